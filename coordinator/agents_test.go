@@ -96,7 +96,7 @@ func TestCancelTellsAgents(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.wait("the late result", func(v registry.View) bool {
-		return v.Records[registry.Key{Origin: proto.OriginMeasured, Cell: task.CellID}].Late == 1
+		return v.Records.Get(registry.Key{Origin: proto.OriginMeasured, Cell: task.CellID}).Late == 1
 	})
 	if r := f.settled(id); r.State != registry.SweepCancelled || r.Cells[0].LateResults != 1 || r.Cells[0].State != proto.CellCancelled {
 		t.Errorf("%s, cell %+v", r.State, r.Cells[0])

@@ -118,12 +118,12 @@ func TestDoubledResults(t *testing.T) {
 	f.check(f.settled(id))
 	v := f.wait("all late results", func(v registry.View) bool {
 		late, taken := v.Late, 0
-		for _, rec := range v.Records {
+		for _, rec := range v.Records.All() {
 			late, taken = late+rec.Late, taken+len(rec.Runs)
 		}
 		return late == taken && int64(late+taken) == runs.Load()
 	})
-	for _, rec := range v.Records {
+	for _, rec := range v.Records.All() {
 		if rec.Late != len(rec.Runs) {
 			t.Errorf("L%d: %d late of %d runs", rec.Cell.SeqLen, rec.Late, len(rec.Runs))
 		}
@@ -148,7 +148,7 @@ func TestRestart(t *testing.T) {
 	for taken := 3; ; taken += 3 {
 		v := f.wait("some results", func(v registry.View) bool {
 			n := 0
-			for _, rec := range v.Records {
+			for _, rec := range v.Records.All() {
 				n += len(rec.Runs)
 			}
 			r, _ := v.Report(id)
@@ -163,7 +163,7 @@ func TestRestart(t *testing.T) {
 	r := f.settled(id)
 	f.check(r)
 	taken := int64(0)
-	for _, rec := range f.registry.View().Records {
+	for _, rec := range f.registry.View().Records.All() {
 		taken += int64(len(rec.Runs))
 	}
 	// A report that was committed and not acked in time comes again and counts

@@ -36,7 +36,7 @@ func issueOne(t *testing.T, f *fleet) (*Coordinator, proto.Task) {
 	if err := d.carryOut(f.ctx, f.registry.View()); err != nil {
 		t.Fatal(err)
 	}
-	for _, rec := range f.registry.View().Records {
+	for _, rec := range f.registry.View().Records.All() {
 		return c, rec.Open[0].Task
 	}
 	panic("unreachable: one cell was submitted")
@@ -91,7 +91,7 @@ func TestTake(t *testing.T) {
 				t.Errorf("%d acks, want %d", r.acks, test.acks)
 			}
 			runs := 0
-			for _, rec := range f.registry.View().Records {
+			for _, rec := range f.registry.View().Records.All() {
 				runs += len(rec.Runs)
 			}
 			if runs != test.runs {

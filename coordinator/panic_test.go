@@ -93,7 +93,7 @@ func TestPoisonedWork(t *testing.T) {
 	t.Run("plan", func(t *testing.T) {
 		f := newFleet(t)
 		d := f.term()
-		v := registry.View{Records: map[registry.Key]*registry.Record{{}: nil}}
+		v := registry.View{Records: registry.Records{}.With(&registry.Record{Runs: []registry.Run{{Kind: proto.TaskRecord, Outcome: "unheard of"}}})}
 		if err := d.carryOut(f.ctx, v); recovery.Reason(err) == "" || stepDown(err) {
 			t.Errorf("got %v", err)
 		}
@@ -113,7 +113,7 @@ func TestPoisonedPlanBacksOff(t *testing.T) {
 	now := time.Unix(1_000_000, 0)
 	d := c.begin(nil)
 	d.now = func() time.Time { return now }
-	poisoned := registry.View{Records: map[registry.Key]*registry.Record{{}: nil}}
+	poisoned := registry.View{Records: registry.Records{}.With(&registry.Record{Runs: []registry.Run{{Kind: proto.TaskRecord, Outcome: "unheard of"}}})}
 	for n, want := range []time.Duration{longestPlanBackoff / 3, 2 * (longestPlanBackoff / 3), longestPlanBackoff, longestPlanBackoff} {
 		if err := d.carryOut(f.ctx, poisoned); recovery.Reason(err) == "" {
 			t.Fatalf("time %d: %v", n+1, err)

@@ -38,7 +38,7 @@ func (c *Coordinator) made(s *registry.Sweep) (SubmitReply, error) {
 	c.log.Info("request came again", "sweep", s.ID)
 	reply := SubmitReply{Matrix: proto.MatrixRef{Name: s.Name, ID: s.ID}, Index: v.AppliedIndex}
 	for _, id := range s.Cells {
-		if v.Records[registry.Key{Origin: s.Origin, Cell: id}].Settled != nil {
+		if v.Records.Get(registry.Key{Origin: s.Origin, Cell: id}).Settled != nil {
 			reply.Settled++
 		} else {
 			reply.Known++

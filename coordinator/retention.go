@@ -251,7 +251,7 @@ func (c *Coordinator) sweepOut(ctx context.Context, got *Collection) error {
 // made from. Evidence has no name there and lives by its age alone.
 func referred(v registry.View) map[proto.Digest]bool {
 	out := make(map[proto.Digest]bool)
-	for _, rec := range v.Records {
+	for _, rec := range v.Records.All() {
 		for i := range rec.Runs {
 			if t := rec.Runs[i].Trace; t != nil {
 				out[t.Digest] = true

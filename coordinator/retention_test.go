@@ -99,7 +99,7 @@ func withGarbage(t *testing.T) (*fleet, *store, *Coordinator) {
 	if _, err := c.begin(nil).Round(f.ctx, true); err != nil {
 		t.Fatal(err)
 	}
-	for _, rec := range f.registry.View().Records {
+	for _, rec := range f.registry.View().Records.All() {
 		r := runOf(rec.Open[0].Task, "a")
 		r.Evidence.Trace = &proto.TraceRef{Digest: digest("run")}
 		if _, err := f.registry.Propose(f.ctx, registry.Command{Version: 1, TakeResult: &registry.TakeResult{Result: r}}); err != nil {
@@ -297,7 +297,7 @@ func TestEveryReferenceCounts(t *testing.T) {
 	for _, into := range []any{&record, &program} {
 		fillDigests(reflect.ValueOf(into).Elem(), &n, 0)
 	}
-	v := registry.View{Records: map[registry.Key]*registry.Record{{}: &record}, Programs: map[registry.FamilyKey]*registry.Program{{}: &program}}
+	v := registry.View{Records: registry.Records{}.With(&record), Programs: map[registry.FamilyKey]*registry.Program{{}: &program}}
 	refers := referred(v)
 	for i := 1; i <= n; i++ {
 		if !refers[digest(fmt.Sprintf("d%d-", i))] {

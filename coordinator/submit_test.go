@@ -152,7 +152,7 @@ func TestCancel(t *testing.T) {
 	}
 	v := f.registry.View()
 	for {
-		if v = f.registry.View(); v.Records[registry.Key{Origin: task.Origin, Cell: task.CellID}].Late == 1 {
+		if v = f.registry.View(); v.Records.Get(registry.Key{Origin: task.Origin, Cell: task.CellID}).Late == 1 {
 			return
 		}
 		select {

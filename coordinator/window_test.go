@@ -65,7 +65,7 @@ func TestNobodyStarves(t *testing.T) {
 
 // openOf counts the open tasks under a driver.
 func openOf(v registry.View, driver string) (n int) {
-	for _, rec := range v.Records {
+	for _, rec := range v.Records.All() {
 		if rec.Cell.Driver == driver {
 			n += len(rec.Open)
 		}

@@ -56,7 +56,7 @@ are in the trace store under the digests that the registry names.`,
 			if a.json {
 				return writeJSON(a.errOrOut(file), backedUp(view, text.Len()))
 			}
-			_, err = fmt.Fprintf(a.err, "%s: %s and %s at entry %d, %d bytes\n", file, counted(len(view.Records), "cell"),
+			_, err = fmt.Fprintf(a.err, "%s: %s and %s at entry %d, %d bytes\n", file, counted(view.Records.Len(), "cell"),
 				counted(len(view.Coefficients), "group"), view.AppliedIndex, text.Len())
 			return err
 		}}
@@ -86,7 +86,7 @@ type backupSummary struct {
 }
 
 func backedUp(v registry.View, size int) backupSummary {
-	return backupSummary{Index: v.AppliedIndex, Sweeps: len(v.Sweeps), Cells: len(v.Records), Coefficients: len(v.Coefficients),
+	return backupSummary{Index: v.AppliedIndex, Sweeps: len(v.Sweeps), Cells: v.Records.Len(), Coefficients: len(v.Coefficients),
 		Programs: len(v.Programs), Content: v.Content(), Bytes: size}
 }
 

@@ -32,7 +32,7 @@ func (r restorable) Restore(_ context.Context, from io.Reader, force bool) (regi
 	if err := next.WriteSnapshot(&file); err != nil {
 		return registry.Restored{}, err
 	}
-	done := registry.Restored{Index: next.AppliedIndex, BackupIndex: backup.AppliedIndex, Sweeps: len(next.Sweeps), Cells: len(next.Records),
+	done := registry.Restored{Index: next.AppliedIndex, BackupIndex: backup.AppliedIndex, Sweeps: len(next.Sweeps), Cells: next.Records.Len(),
 		Coefficients: len(next.Coefficients), Programs: len(next.Programs), Content: next.Content()}
 	return done, r.Machine.Restore(&file)
 }

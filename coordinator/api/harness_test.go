@@ -150,7 +150,7 @@ func (r replica) Restore(_ context.Context, from io.Reader, force bool) (registr
 		return registry.Restored{}, err
 	}
 	r.wakeLocked()
-	return registry.Restored{Index: r.index, BackupIndex: backup.AppliedIndex, Cells: len(next.Records), Content: next.Content()}, nil
+	return registry.Restored{Index: r.index, BackupIndex: backup.AppliedIndex, Cells: next.Records.Len(), Content: next.Content()}, nil
 }
 
 func (r replica) Leadership() (bool, <-chan struct{}) { return r.LeaderID() == r.id, nil }
@@ -333,7 +333,7 @@ func (c *cluster) settle(origin proto.Origin, cell proto.Cell, s registry.Settle
 	if s.Boundary.FailBands == nil {
 		s.Boundary.FailBands = []proto.Band{}
 	}
-	c.apply(registry.Command{Settle: &registry.Settle{Key: key, Settlement: s, Runs: len(c.machine.View().Records[key].Runs)}})
+	c.apply(registry.Command{Settle: &registry.Settle{Key: key, Settlement: s, Runs: len(c.machine.View().Records.Get(key).Runs)}})
 }
 
 // fit commits the coefficients of the recorded cells.
@@ -344,7 +344,7 @@ func (c *cluster) fit(origin proto.Origin, cells ...proto.Cell) {
 	var points []fit.Point
 	var group proto.Group
 	for _, cell := range cells {
-		r := view.Records[registry.Key{Origin: origin, Cell: cell.ID()}]
+		r := view.Records.Get(registry.Key{Origin: origin, Cell: cell.ID()})
 		m := r.Recording().Meters
 		set.Key, group = registry.GroupOf(r), r.Group()
 		set.Evidence = append(set.Evidence, r.Recording().Task)

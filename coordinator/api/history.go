@@ -105,7 +105,7 @@ func (s *server) registerHistory(h huma.API) {
 		func(_ context.Context, q *cellQuery) (*body[BoundaryHistory], error) {
 			view, at := s.look()
 			key := registry.Key{Origin: proto.Origin(q.Origin), Cell: proto.CellID(q.Cell)}
-			if view.Records[key] == nil {
+			if view.Records.Get(key) == nil {
 				return nil, problem(http.StatusNotFound, CodeNotFound, "there is no such "+q.Origin+" cell; matrix status shows the cells of a sweep")
 			}
 			return &body[BoundaryHistory]{BoundaryHistory{key.Cell, key.Origin, settlements(view, key, q.Revision), at}}, nil
@@ -149,7 +149,7 @@ func revisionOf(set *registry.CoefficientSet, newest bool) CoefficientRevision {
 // of lists the settled cells that the query selects, by cell.
 func (q boundaryQuery) of(view registry.View) []BoundaryEntry {
 	out := []BoundaryEntry{}
-	for key, r := range view.Records {
+	for key, r := range view.Records.All() {
 		c := &r.Cell
 		if r.Settled != nil && (q.SeqLen == 0 || q.SeqLen == c.SeqLen) && (q.Batch == 0 || q.Batch == c.Batch) &&
 			(q.GPU == "" || q.GPU == c.GPU) && (q.Driver == "" || q.Driver == c.Driver) && (q.Workload == "" || q.Workload == c.Workload.Name) &&
@@ -158,7 +158,7 @@ func (q boundaryQuery) of(view registry.View) []BoundaryEntry {
 		}
 	}
 	slices.SortFunc(out, func(a, b BoundaryEntry) int {
-		if c := view.Records[registry.Key{Origin: a.Origin, Cell: a.ID}].Cell.Compare(view.Records[registry.Key{Origin: b.Origin, Cell: b.ID}].Cell); c != 0 {
+		if c := view.Records.Get(registry.Key{Origin: a.Origin, Cell: a.ID}).Cell.Compare(view.Records.Get(registry.Key{Origin: b.Origin, Cell: b.ID}).Cell); c != 0 {
 			return c
 		}
 		return strings.Compare(string(a.Origin), string(b.Origin))
@@ -173,7 +173,7 @@ func boundaryOf(r *registry.Record) BoundaryEntry {
 // settlements are all that a cell was settled as; revision 0 is all.
 func settlements(view registry.View, key registry.Key, revision int) []registry.Settlement {
 	out := []registry.Settlement{}
-	for _, s := range append(slices.Clip(view.Settlements[key]), view.Records[key].Settled) {
+	for _, s := range append(slices.Clip(view.Settlements[key]), view.Records.Get(key).Settled) {
 		if s != nil && (revision == 0 || revision == s.Revision) {
 			out = append(out, *s)
 		}

@@ -111,7 +111,7 @@ func (s *server) registerTraces(h huma.API, mux *http.ServeMux) {
 // quota.
 func tracesOf(view registry.View, sweep proto.MatrixID) []TraceEntry {
 	out := []TraceEntry{}
-	for _, rec := range view.Records {
+	for _, rec := range view.Records.All() {
 		if sweep != "" && !slices.Contains(rec.Sweeps, sweep) {
 			continue
 		}

@@ -41,19 +41,19 @@ func TestClocksOfAgents(t *testing.T) {
 // TestOpenTasksAreNotStopped: who runs what is wanted hears nothing, who runs what
 // is not is told.
 func TestOpenTasksAreNotStopped(t *testing.T) {
-	v := registry.View{Records: map[registry.Key]*registry.Record{}}
+	v := registry.View{}
 	running := []proto.AgentInfo{{ID: "idle"}, {ID: "another registry's", Task: "m-ffffffffffffffffffffffffffffffff-1"}}
 	for _, length := range []int{128, 256} {
 		cell := proto.Cell{GPU: stack.GPU, Driver: stack.Driver, SeqLen: length}
 		task := proto.Task{ID: proto.TaskID("m-" + string(cell.ID()) + "-1")}
 		key := registry.Key{Origin: proto.OriginMeasured, Cell: cell.ID()}
-		v.Records[key] = &registry.Record{Key: key, Cell: cell, Open: []registry.OpenTask{{Task: task}}}
+		v.Records = v.Records.With(&registry.Record{Key: key, Cell: cell, Open: []registry.OpenTask{{Task: task}}})
 		running = append(running, proto.AgentInfo{ID: "a", Origin: proto.OriginMeasured, Stack: stack, Task: task.ID})
 	}
 	if closed := unwanted(v, running); len(closed) != 0 {
 		t.Errorf("stopped: %v", closed)
 	}
-	for _, rec := range v.Records {
+	for _, rec := range v.Records.All() {
 		rec.Open = nil
 	}
 	if closed := unwanted(v, running)[stack.Pool(proto.OriginMeasured)]; len(closed) != 2 {

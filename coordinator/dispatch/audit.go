@@ -75,7 +75,7 @@ func (t *Term) auditTasks(ctx context.Context) error {
 // name no record of this view: another registry's, and not ours to remove.
 func compare(v registry.View, waiting map[proto.TaskID]bool) (missing []proto.Task, stale map[proto.Pool][]proto.TaskID, strangers int) {
 	open := make(map[proto.TaskID]bool)
-	for _, rec := range v.Records {
+	for _, rec := range v.Records.All() {
 		for _, o := range rec.Open {
 			open[o.Task.ID] = true
 			if !waiting[o.Task.ID] {
@@ -105,5 +105,5 @@ func recordOf(v registry.View, id proto.TaskID) *registry.Record {
 	letter, rest, _ := strings.Cut(string(id), "-")
 	cell, _, _ := strings.Cut(rest, "-")
 	origins := map[string]proto.Origin{"m": proto.OriginMeasured, "s": proto.OriginSimulated}
-	return v.Records[registry.Key{Origin: origins[letter], Cell: proto.CellID(cell)}]
+	return v.Records.Get(registry.Key{Origin: origins[letter], Cell: proto.CellID(cell)})
 }

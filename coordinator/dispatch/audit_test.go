@@ -16,7 +16,7 @@ func TestCompare(t *testing.T) {
 	for _, n := range []string{"4", "3"} {
 		rec.Open = append(rec.Open, registry.OpenTask{Task: proto.Task{ID: id(n)}})
 	}
-	v := registry.View{Records: map[registry.Key]*registry.Record{key: rec}}
+	v := registry.View{Records: registry.Records{}.With(rec)}
 	measured := proto.TaskID("m-" + string(cell.ID()) + "-1") // the same cell, another origin
 
 	missing, stale, strangers := compare(v, map[proto.TaskID]bool{id("1"): true, id("2"): true, measured: true, "nonsense": true})

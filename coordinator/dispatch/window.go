@@ -125,7 +125,7 @@ func (w *windows) count() (n int) {
 
 // isOpen reports whether this very issue of a task waits for its result.
 func isOpen(v registry.View, t proto.Task) bool {
-	rec := v.Records[registry.Key{Origin: t.Origin, Cell: t.CellID}]
+	rec := v.Records.Get(registry.Key{Origin: t.Origin, Cell: t.CellID})
 	return rec != nil && slices.ContainsFunc(rec.Open, func(o registry.OpenTask) bool { return o.Task.ID == t.ID && o.Task.Fence == t.Fence })
 }
 

@@ -32,7 +32,7 @@ type document struct {
 // Open gives the view of what was measured. Programs is the text of the family of
 // allocation programs that hold for the same card; the view names it by its digest.
 func Open(programs []byte) (registry.View, error) {
-	view := registry.View{Records: map[registry.Key]*registry.Record{},
+	view := registry.View{
 		Coefficients: map[registry.GroupKey]*registry.CoefficientSet{}, Programs: map[registry.FamilyKey]*registry.Program{}}
 	var d document
 	if err := json.Unmarshal(documents, &d); err != nil {
@@ -45,7 +45,7 @@ func Open(programs []byte) (registry.View, error) {
 	digest := trace.DigestOf(programs)
 	for _, c := range d.Cells {
 		r := recordOf(c, d.CardTotal)
-		view.Records[r.Key] = r
+		view.Records = view.Records.With(r)
 		if key := registry.FamilyOf(c.Origin, r.Cell); c.Batch == 1 && view.Programs[key] == nil {
 			view.Programs[key] = programOf(key, digest, family.Domains(), c.ChunkSize)
 		}

@@ -187,14 +187,14 @@ func (h *history) show(out *bytes.Buffer) error {
 			fmt.Fprintln(out, row)
 		}
 	}
-	name := func(k registry.Key) string { return nameOf(v.Records[k].Cell) }
+	name := func(k registry.Key) string { return nameOf(v.Records.Get(k).Cell) }
 	var issues, replays, settles []string
 	for _, r := range a.Issue {
 		row := fmt.Sprintf("%s issue %s", name(r.Key), aim{r.Kind, r.Quota})
 		if r.ExpectPeak > 0 {
 			row += fmt.Sprintf(", refused at a peak of %s", r.ExpectPeak)
 		}
-		if p := v.Records[r.Key].Prediction; r.Kind == proto.TaskProbe && r.Expect == "" && p != nil && p.RefusedPeak > 0 {
+		if p := v.Records.Get(r.Key).Prediction; r.Kind == proto.TaskProbe && r.Expect == "" && p != nil && p.RefusedPeak > 0 {
 			row += ", without a trace"
 		}
 		issues = append(issues, row)
@@ -327,7 +327,7 @@ func (h *history) stale(args []string) error {
 
 // find makes the named cell the current one.
 func (h *history) find(name string) error {
-	for k, rec := range h.machine.View().Records {
+	for k, rec := range h.machine.View().Records.All() {
 		if nameOf(rec.Cell) == name {
 			h.key = k
 			return nil

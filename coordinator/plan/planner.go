@@ -37,10 +37,10 @@ type memo struct {
 
 // Next says what to do in this view; see the function Next.
 func (p *Planner) Next(v registry.View) Actions {
-	if p.cells == nil || len(v.Records) < len(p.cells) {
-		*p = Planner{cells: make(map[registry.Key]*memo, len(v.Records)), families: make(map[registry.FamilyKey]*family)}
+	if p.cells == nil || v.Records.Len() < len(p.cells) {
+		*p = Planner{cells: make(map[registry.Key]*memo, v.Records.Len()), families: make(map[registry.FamilyKey]*family)}
 	}
-	for key, rec := range v.Records {
+	for key, rec := range v.Records.All() {
 		m := p.cells[key]
 		if m == nil {
 			m = p.join(rec)
@@ -49,7 +49,7 @@ func (p *Planner) Next(v registry.View) Actions {
 			m.see(rec)
 		}
 	}
-	if len(p.order) > len(v.Records) { // a view that is no successor of the last
+	if len(p.order) > v.Records.Len() { // a view that is no successor of the last
 		*p = Planner{}
 		return p.Next(v)
 	}

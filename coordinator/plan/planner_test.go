@@ -27,11 +27,10 @@ func many(n int) registry.View {
 func TestPlannerForgets(t *testing.T) {
 	big, small := many(40), many(3)
 	var other registry.View
-	other.Records = make(map[registry.Key]*registry.Record)
-	for _, rec := range many(40).Records {
+	for _, rec := range many(40).Records.All() {
 		c := *rec
 		c.Key.Origin = proto.OriginSimulated
-		other.Records[c.Key] = &c
+		other.Records = other.Records.With(&c)
 	}
 	var p Planner
 	for _, v := range []registry.View{big, small, big, other, big} {

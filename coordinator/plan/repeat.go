@@ -18,17 +18,17 @@ func repeats(v registry.View) []registry.IssueRequest {
 		}
 		for _, id := range s.Cells {
 			key := registry.Key{Origin: s.Origin, Cell: id}
-			if rec := v.Records[key]; len(rec.Open) == 0 && s.Missing(rec) > 0 {
+			if rec := v.Records.Get(key); len(rec.Open) == 0 && s.Missing(rec) > 0 {
 				wanted[key] = true
 			}
 		}
 	}
 	var out []registry.IssueRequest
 	for key := range wanted {
-		out = append(out, registry.IssueRequest{Key: key, Kind: proto.TaskRecord, TimeoutSeconds: TimeoutSeconds(v.Records[key].Cell), Repeat: true})
+		out = append(out, registry.IssueRequest{Key: key, Kind: proto.TaskRecord, TimeoutSeconds: TimeoutSeconds(v.Records.Get(key).Cell), Repeat: true})
 	}
 	slices.SortFunc(out, func(a, b registry.IssueRequest) int {
-		return cmp.Or(v.Records[a.Key].Cell.Compare(v.Records[b.Key].Cell), a.Key.Compare(b.Key))
+		return cmp.Or(v.Records.Get(a.Key).Cell.Compare(v.Records.Get(b.Key).Cell), a.Key.Compare(b.Key))
 	})
 	return out
 }

@@ -95,14 +95,14 @@ func (w *town) step() bool {
 	}
 	v := w.machine.View()
 	keys := slices.SortedFunc(func(yield func(registry.Key) bool) {
-		for k := range v.Records {
+		for k := range v.Records.All() {
 			if !yield(k) {
 				return
 			}
 		}
 	}, registry.Key.Compare)
 	for _, key := range keys {
-		for _, o := range v.Records[key].Open {
+		for _, o := range v.Records.Get(key).Open {
 			ends = append(ends, func() { w.finish(o.Task, w.outcomeOf(key, o.Task), "") })
 		}
 	}
@@ -190,7 +190,7 @@ func (w *town) lesson(r Replay) proto.Prediction {
 func (w *town) run() {
 	for range 200 * len(w.real) {
 		settled := 0
-		for _, rec := range w.machine.View().Records {
+		for _, rec := range w.machine.View().Records.All() {
 			if rec.Settled != nil {
 				settled++
 			}
@@ -199,7 +199,7 @@ func (w *town) run() {
 			return
 		}
 		if !w.step() {
-			for _, rec := range w.machine.View().Records {
+			for _, rec := range w.machine.View().Records.All() {
 				if rec.Settled == nil {
 					w.t.Fatalf("stuck: %s has %d runs, prediction %+v", nameOf(rec.Cell), len(rec.Runs), rec.Prediction)
 				}
@@ -226,7 +226,7 @@ func (w *town) rest() {
 
 // recordings counts accepted uncapped runs.
 func (w *town) recordings() (n int) {
-	for _, rec := range w.machine.View().Records {
+	for _, rec := range w.machine.View().Records.All() {
 		for _, r := range rec.Runs {
 			if r.Kind == proto.TaskRecord {
 				n++
@@ -238,7 +238,7 @@ func (w *town) recordings() (n int) {
 
 // check holds every settlement against the truth.
 func (w *town) check() {
-	for key, rec := range w.machine.View().Records {
+	for key, rec := range w.machine.View().Records.All() {
 		name, got, tr := nameOf(rec.Cell), rec.Settled, w.real[key]
 		b := got.Boundary.Boundary
 		switch got.State {
@@ -339,7 +339,7 @@ func TestSixtyCells(t *testing.T) {
 		w.run()
 		w.check()
 		probes := 0
-		for _, rec := range w.machine.View().Records {
+		for _, rec := range w.machine.View().Records.All() {
 			if rec.Settled.State != proto.CellCertified {
 				t.Fatalf("%s settled %+v", nameOf(rec.Cell), rec.Settled)
 			}

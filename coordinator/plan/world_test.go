@@ -65,7 +65,7 @@ func (w *world) apply(cmd registry.Command) registry.Reply {
 	return reply
 }
 
-func (w *world) rec() *registry.Record { return w.machine.View().Records[w.key] }
+func (w *world) rec() *registry.Record { return w.machine.View().Records.Get(w.key) }
 
 // next asks the planner, which has seen every view before, and Next, which has
 // seen none; they must agree.

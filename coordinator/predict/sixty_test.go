@@ -124,14 +124,14 @@ func (m *memory) sweep(t *testing.T, seed uint64, strategy proto.Strategy) map[s
 		f.round()
 	}
 	out := map[string]*registry.Record{}
-	for _, rec := range f.replica.View().Records {
+	for _, rec := range f.replica.View().Records.All() {
 		out[sixtyName(rec.Cell)] = rec
 	}
 	return out
 }
 
 func (f *sixtyFleet) settled() bool {
-	for _, rec := range f.replica.View().Records {
+	for _, rec := range f.replica.View().Records.All() {
 		if rec.Settled == nil {
 			return false
 		}

@@ -48,7 +48,7 @@ type scope struct {
 // everything lists what a view knows of an origin, in canonical order.
 func everything(view registry.View, origin proto.Origin) []known {
 	var out []known
-	for _, r := range view.Records {
+	for _, r := range view.Records.All() {
 		if r.Key.Origin == origin {
 			out = append(out, known{record: r, group: r.Group()})
 		}

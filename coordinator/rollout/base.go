@@ -17,7 +17,7 @@ type hardware struct{ gpu, driver string }
 func cellsOf(v registry.View, s *registry.Sweep) map[hardware]map[proto.CellID]bool {
 	out := make(map[hardware]map[proto.CellID]bool)
 	for _, id := range s.Cells {
-		c := v.Records[registry.Key{Origin: s.Origin, Cell: id}].Cell
+		c := v.Records.Get(registry.Key{Origin: s.Origin, Cell: id}).Cell
 		on := hardware{c.GPU, c.Driver}
 		if out[on] == nil {
 			out[on] = make(map[proto.CellID]bool)

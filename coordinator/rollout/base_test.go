@@ -76,7 +76,7 @@ func TestBaseOf(t *testing.T) {
 				apply(registry.Command{AddSweep: &registry.AddSweep{ID: proto.MatrixID(s.id), Name: "n", Origin: proto.OriginMeasured, Source: "x", Cells: cells}})
 				for _, cell := range cells {
 					key := registry.Key{Origin: proto.OriginMeasured, Cell: cell.ID()}
-					if m.View().Records[key].Settled == nil {
+					if m.View().Records.Get(key).Settled == nil {
 						apply(registry.Command{Settle: &registry.Settle{Key: key, Settlement: registry.Settlement{State: proto.CellCertified}}})
 					}
 				}
@@ -101,7 +101,7 @@ func TestBasesAreRemembered(t *testing.T) {
 	key := registry.Key{Origin: proto.OriginMeasured, Cell: cell.ID()}
 	s := &registry.Sweep{ID: "s", Origin: proto.OriginMeasured, Cells: []proto.CellID{cell.ID()}}
 	v := registry.View{AppliedIndex: 1, Sweeps: map[proto.MatrixID]*registry.Sweep{"s": s},
-		Records: map[registry.Key]*registry.Record{key: {Key: key, Cell: cell, Settled: &registry.Settlement{State: proto.CellCertified}}}}
+		Records: registry.Records{}.With(&registry.Record{Key: key, Cell: cell, Settled: &registry.Settlement{State: proto.CellCertified}})}
 	term, _ := newTerm(t)
 	for range 2 {
 		if err := term.compareSweep(t.Context(), v, s); err != nil {

@@ -137,7 +137,7 @@ func dueAgain(v registry.View, order *registry.Sweep, n newStack, cells []proto.
 	add = &registry.AddSweep{Name: order.Name, Origin: order.Origin, Search: order.Search, Source: order.Source, Set: order.Set,
 		Rollout: &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: proto.TriggerNewStack, Of: order.ID, Stack: &n.stack, Agent: n.agent, Repeats: 1}}}
 	for _, c := range cells {
-		rec := v.Records[registry.Key{Origin: order.Origin, Cell: c.ID()}]
+		rec := v.Records.Get(registry.Key{Origin: order.Origin, Cell: c.ID()})
 		if rec.Settled == nil {
 			return nil, true
 		}
@@ -162,7 +162,7 @@ func dueAgain(v registry.View, order *registry.Sweep, n newStack, cells []proto.
 
 // known reports whether every cell was asked for before.
 func known(v registry.View, origin proto.Origin, cells []proto.Cell) bool {
-	return !slices.ContainsFunc(cells, func(c proto.Cell) bool { return v.Records[registry.Key{Origin: origin, Cell: c.ID()}] == nil })
+	return !slices.ContainsFunc(cells, func(c proto.Cell) bool { return v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}) == nil })
 }
 
 // startedToday counts the sweeps that an order has started within a day.

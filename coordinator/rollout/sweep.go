@@ -59,7 +59,7 @@ func Repeat(v registry.View, of *registry.Sweep, ids []proto.CellID, n int) (*re
 	add := &registry.AddSweep{Name: of.Name, Origin: of.Origin, Search: of.Search, Source: of.Source, Set: of.Set,
 		Rollout: &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: proto.TriggerRepeat, Of: of.ID, Repeats: n}}}
 	for _, id := range ids {
-		record := v.Records[registry.Key{Origin: of.Origin, Cell: id}]
+		record := v.Records.Get(registry.Key{Origin: of.Origin, Cell: id})
 		if record == nil {
 			return nil, fmt.Errorf("there is no %s cell %q", of.Origin, id)
 		}

@@ -100,7 +100,7 @@ func (t *Term) repeatUndecided(ctx context.Context, v registry.View, s *registry
 		served[a.Stack.Pool(a.Origin)] = true
 	}
 	cells = slices.DeleteFunc(cells, func(id proto.CellID) bool {
-		rec := v.Records[registry.Key{Origin: s.Origin, Cell: id}]
+		rec := v.Records.Get(registry.Key{Origin: s.Origin, Cell: id})
 		return rec == nil || !served[proto.PoolOf(s.Origin, rec.Cell.GPU, rec.Cell.Driver)]
 	})
 	if len(cells) == 0 {
@@ -148,7 +148,7 @@ func acrossTorch(v registry.View, s *registry.Sweep, torch string) (doc diff.Doc
 	var old string
 	var newest uint64
 	for _, id := range s.Cells {
-		for _, run := range v.Records[registry.Key{Origin: s.Origin, Cell: id}].Runs {
+		for _, run := range v.Records.Get(registry.Key{Origin: s.Origin, Cell: id}).Runs {
 			if run.Kind == proto.TaskRecord && run.Outcome.Verdict() == proto.VerdictPass && run.Stack.Torch != torch && run.Index < s.Index && run.Index > newest {
 				old, newest = run.Stack.Torch, run.Index
 			}
@@ -191,7 +191,7 @@ func Trigger(s *registry.Sweep) *proto.RolloutTrigger {
 // settledWhole reports whether nothing of a sweep is in work.
 func settledWhole(v registry.View, s *registry.Sweep) bool {
 	return !slices.ContainsFunc(s.Cells, func(id proto.CellID) bool {
-		rec := v.Records[registry.Key{Origin: s.Origin, Cell: id}]
+		rec := v.Records.Get(registry.Key{Origin: s.Origin, Cell: id})
 		return rec.Settled == nil || s.Missing(rec) > 0
 	})
 }

@@ -157,7 +157,7 @@ func newFleet(t *testing.T) (*node, *quotatest.World) {
 	w.Add("broken", quotatest.Cell(1000, 1, 0))
 	w.Settle(quotatest.Cell(1000, 1, 0), registry.Settlement{State: proto.CellFailed, Reason: "it crashed 3 times: <b>CUDA error</b>", Boundary: proto.Boundary{FailBands: []proto.Band{}}})
 	w.Add("late", quotatest.Cell(900, 1, 0))
-	for _, r := range w.View().Records {
+	for _, r := range w.View().Records.All() {
 		if r.Settled == nil && r.Prediction != nil {
 			w.Settle(r.Cell, registry.Settlement{State: proto.CellPredicted, Boundary: r.Prediction.Boundary})
 		}

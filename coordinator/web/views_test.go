@@ -31,9 +31,8 @@ func TestInBrowser(t *testing.T) {
 // testViews: each view opens at two widths without an error, a request to anybody
 // else or something that does not fit.
 func testViews(b *browser, n *node, w *quotatest.World) {
-	record := w.View().Records
 	var digest proto.Digest
-	for _, r := range record {
+	for _, r := range w.View().Records.All() {
 		if r.Cell.SeqLen == 512 {
 			digest = r.Recording().Trace.Digest
 		}
@@ -152,7 +151,7 @@ func TestSignInByKeyboard(t *testing.T) {
 func testQuotaLine(b *browser, n *node, w *quotatest.World) {
 	c := quotatest.Cell(512, 1, 64)
 	program := w.Recorded(512, 1, 64)
-	for _, r := range w.View().Records {
+	for _, r := range w.View().Records.All() {
 		if r.Cell.ID() == c.ID() {
 			b.do(chromedp.Navigate(n.server.URL + "/runs/" + string(r.Recording().Trace.Digest)))
 		}

@@ -100,7 +100,7 @@ func (a *autopsy) addsUp(t *testing.T, r proto.Report) {
 	view := a.state.View()
 	late, runs := view.Late, 0
 	ran := map[proto.TaskID]int{}
-	for key, rec := range view.Records {
+	for key, rec := range view.Records.All() {
 		late += rec.Late
 		runs += len(rec.Runs)
 		for _, run := range rec.Runs {

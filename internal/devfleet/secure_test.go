@@ -106,7 +106,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 	for _, c := range w.conf.Coordinators {
 		w.down("coordinator-" + c.ID)
 	}
-	committed, err := json.Marshal(slices.Collect(maps.Values(open(t, w.conf.Coordinators[0].DataDir).state.View().Records)))
+	committed, err := json.Marshal(slices.Collect(maps.Values(maps.Collect(open(t, w.conf.Coordinators[0].DataDir).state.View().Records.All()))))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -39,7 +39,7 @@ func aimOf(t proto.Task) aim { return aim{t.CellID, t.Kind, t.Quota} }
 // issues checks a task that the log issues: its cell is in work, nobody is asked
 // for the same already, and no counted run has refused it.
 func (c *checker) issues(t proto.Task, before registry.View) {
-	rec := before.Records[registry.Key{Origin: t.Origin, Cell: t.CellID}]
+	rec := before.Records.Get(registry.Key{Origin: t.Origin, Cell: t.CellID})
 	if _, known := c.books.issued[run{t.ID, t.Fence}]; known {
 		c.fail("reused", fmt.Sprintf("task %s is issued under fence %d a second time", t.ID, t.Fence))
 	}
@@ -114,7 +114,7 @@ func (c *checker) revises(rec *registry.Record) {
 // cancels checks that nobody else's cells end with a sweep.
 func (c *checker) cancels(id proto.MatrixID, after registry.View) {
 	for _, key := range c.town.keys {
-		rec := after.Records[key]
+		rec := after.Records.Get(key)
 		if rec == nil || rec.Settled == nil || rec.Settled.State != proto.CellCancelled {
 			continue
 		}

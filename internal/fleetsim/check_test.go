@@ -78,10 +78,10 @@ func (c *checker) committed(before, after registry.View, p *proposal) {
 		c.books.submitted[cmd.AddSweep.ID] = true
 		for _, cell := range cmd.AddSweep.Cells {
 			key := registry.Key{Origin: cmd.AddSweep.Origin, Cell: cell.ID()}
-			if rec := after.Records[key]; rec != nil && rec.Settled == nil {
+			if rec := after.Records.Get(key); rec != nil && rec.Settled == nil {
 				delete(c.settled, key)
 			}
-			c.widened(after, after.Records[key])
+			c.widened(after, after.Records.Get(key))
 		}
 	case cmd.CancelSweep != nil:
 		for _, t := range p.reply.Closed {
@@ -96,7 +96,7 @@ func (c *checker) committed(before, after registry.View, p *proposal) {
 		c.took(cmd.TakeResult.Result, p.reply)
 		c.tally(after)
 	case cmd.Settle != nil && p.reply.Accepted:
-		c.settles(cmd.Settle.Key, before.Records[cmd.Settle.Key], after)
+		c.settles(cmd.Settle.Key, before.Records.Get(cmd.Settle.Key), after)
 	}
 }
 
@@ -141,7 +141,7 @@ func (c *checker) took(r proto.Result, reply registry.Reply) {
 // tally: what was offered is either a run or counted as late.
 func (c *checker) tally(v registry.View) {
 	runs, late := 0, v.Late
-	for _, rec := range v.Records {
+	for _, rec := range v.Records.All() {
 		runs += len(rec.Runs)
 		late += rec.Late
 	}
@@ -156,8 +156,8 @@ func (c *checker) settles(key registry.Key, rec *registry.Record, after registry
 		c.fail("settled twice", fmt.Sprintf("cell %s settled at entry %d and again", rec.Cell, at))
 	}
 	c.settled[key] = after.AppliedIndex
-	c.revises(after.Records[key])
-	s := after.Records[key].Settled
+	c.revises(after.Records.Get(key))
+	s := after.Records.Get(key).Settled
 	switch s.State {
 	case proto.CellFailed:
 		if why := c.unjustified(rec, s.Reason); why != "" {

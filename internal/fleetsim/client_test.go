@@ -63,7 +63,7 @@ func (c queueClient) Waiting(context.Context) (ids map[proto.TaskID]bool, err er
 	err = c.call(func() {
 		ids = c.node.queue.waiting()
 		if c.node.cfg.mutation == lostTask { // an audit that is told that lost tasks are there
-			for _, rec := range c.node.machine.View().Records {
+			for _, rec := range c.node.machine.View().Records.All() {
 				for _, o := range rec.Open {
 					ids[o.Task.ID] = true
 				}

@@ -2,6 +2,7 @@ package fleetsim
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -50,12 +51,12 @@ func (s *sim) checkQuiet(v registry.View) {
 		s.check.fail("lost", fmt.Sprintf("every cell has settled, and the plan still wants %+v", a))
 	}
 	passed := make(map[proto.TaskID]bool)
-	for _, rec := range v.Records {
+	for _, rec := range v.Records.All() {
 		for _, r := range rec.Runs {
 			passed[r.Task] = r.Kind == proto.TaskRecord && r.Outcome.Verdict() == proto.VerdictPass
 		}
 	}
-	for _, rec := range v.Records {
+	for _, rec := range v.Records.All() {
 		run := rec.Recording()
 		if run == nil {
 			continue
@@ -83,14 +84,14 @@ func (s *sim) drained() bool {
 	return len(s.queue.tasks) == 0 && len(s.queue.reports) == 0
 }
 
-func (s *sim) ending() ending { return s.view().Records }
+func (s *sim) ending() ending { return maps.Collect(s.view().Records.All()) }
 
 // unfitted is a group of which the undisturbed history has coefficients and this one
 // has none, though all that was recorded there was recorded here.
 func (t *town) unfitted(alone, disturbed registry.View) *Violation {
 	for key := range alone.Coefficients {
 		fewer := slices.ContainsFunc(t.keys, func(k registry.Key) bool {
-			return registry.GroupOf(alone.Records[k]) == key && alone.Records[k].Recording() != nil && disturbed.Records[k].Recording() == nil
+			return registry.GroupOf(alone.Records.Get(k)) == key && alone.Records.Get(k).Recording() != nil && disturbed.Records.Get(k).Recording() == nil
 		})
 		if disturbed.Coefficients[key] != nil || fewer {
 			continue

@@ -13,7 +13,7 @@ func (s *sim) lie() proto.Result {
 	var open []proto.Task
 	view := s.view()
 	for _, key := range s.town.keys {
-		if rec := view.Records[key]; rec != nil {
+		if rec := view.Records.Get(key); rec != nil {
 			for _, o := range rec.Open {
 				open = append(open, o.Task)
 			}

@@ -79,7 +79,7 @@ func (n *node) mutate(cmd registry.Command) registry.Command {
 // recount makes a late result fit an open task.
 func (n *node) recount(cmd *registry.TakeResult) {
 	r := &cmd.Result
-	rec := n.machine.View().Records[registry.Key{Origin: r.Origin, Cell: r.CellID}]
+	rec := n.machine.View().Records.Get(registry.Key{Origin: r.Origin, Cell: r.CellID})
 	if rec == nil || slices.ContainsFunc(rec.Open, func(o registry.OpenTask) bool { return o.Task.ID == r.Task && o.Task.Fence == r.Fence }) {
 		return
 	}
@@ -95,7 +95,7 @@ func (n *node) recount(cmd *registry.TakeResult) {
 
 // askAgain makes a probe ask for what has failed already, where something has.
 func (n *node) askAgain(r *registry.IssueRequest) {
-	rec := n.machine.View().Records[r.Key]
+	rec := n.machine.View().Records.Get(r.Key)
 	if rec == nil || r.Kind != proto.TaskProbe {
 		return
 	}

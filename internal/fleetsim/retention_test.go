@@ -107,7 +107,7 @@ func (c *checker) removes(d proto.Digest) {
 
 // refers says what the registry knows an object as; empty for nothing.
 func refers(v registry.View, d proto.Digest) string {
-	for _, rec := range v.Records {
+	for _, rec := range v.Records.All() {
 		for _, r := range rec.Runs {
 			if r.Trace != nil && r.Trace.Digest == d {
 				return fmt.Sprintf("the trace of %s of cell %s", r.Task, rec.Cell)
@@ -124,7 +124,7 @@ func refers(v registry.View, d proto.Digest) string {
 
 // checkStored: every trace of a run that counted, and every program, is in the store.
 func (s *sim) checkStored(v registry.View) {
-	for _, rec := range v.Records {
+	for _, rec := range v.Records.All() {
 		for _, r := range rec.Runs {
 			if r.Trace != nil && s.store.traces[r.Trace.Digest] == nil {
 				s.check.fail("garbage", fmt.Sprintf("the trace of %s of cell %s is not in the store", r.Task, rec.Cell))

@@ -111,13 +111,13 @@ func (c *checker) judges(cmd *registry.SetVerdict, p *proposal) {
 func (c *checker) repeats(v registry.View, s *registry.Sweep) {
 	for _, id := range s.Cells {
 		passed, failed := 0, 0
-		for _, r := range v.Records[keyOf(id)].Runs {
+		for _, r := range v.Records.Get(keyOf(id)).Runs {
 			again := r.Kind == proto.TaskRecord && r.Index > s.Index
 			passed += pick(again && r.Outcome.Verdict() == proto.VerdictPass, 1)
 			failed += pick(again && r.Outcome.Verdict() != proto.VerdictPass, 1)
 		}
 		if want := s.Rollout.Trigger.Repeats; passed < want && failed < 3 {
-			c.fail("verdict", fmt.Sprintf("%s has a verdict, and cell %s was recorded %d of %d times more", s.ID, v.Records[keyOf(id)].Cell, passed, want))
+			c.fail("verdict", fmt.Sprintf("%s has a verdict, and cell %s was recorded %d of %d times more", s.ID, v.Records.Get(keyOf(id)).Cell, passed, want))
 		}
 	}
 }
@@ -147,7 +147,7 @@ func (c *checker) verdictOf(v registry.View, s *registry.Sweep) (diff.Document, 
 // served reports whether an agent is there for one of the cells.
 func (c *checker) served(v registry.View, cells []proto.CellID) bool {
 	return slices.ContainsFunc(cells, func(id proto.CellID) bool {
-		cell := v.Records[keyOf(id)].Cell
+		cell := v.Records.Get(keyOf(id)).Cell
 		return slices.ContainsFunc(c.agents, func(a *agent) bool {
 			return !a.down && a.frozen <= c.now && a.stack.GPU == cell.GPU && a.stack.Driver == cell.Driver
 		})
@@ -169,7 +169,7 @@ func (c *checker) baseOf(v registry.View, s *registry.Sweep) (base *registry.Swe
 	var best rank
 	for _, t := range v.Sweeps {
 		repeats := t.Rollout != nil && t.Rollout.Trigger != nil && t.Rollout.Trigger.Repeats > 0
-		if t.Index >= s.Index || t.Cancelled || repeats || slices.ContainsFunc(t.Cells, func(id proto.CellID) bool { return v.Records[keyOf(id)].Settled == nil }) {
+		if t.Index >= s.Index || t.Cancelled || repeats || slices.ContainsFunc(t.Cells, func(id proto.CellID) bool { return v.Records.Get(keyOf(id)).Settled == nil }) {
 			continue
 		}
 		points, on := c.pointsOf(v, t)
@@ -201,7 +201,7 @@ func (s driverSet) any() string { return slices.Min(slices.Collect(maps.Keys(s))
 func (c *checker) pointsOf(v registry.View, s *registry.Sweep) (map[placed]bool, driverSet) {
 	points, drivers := make(map[placed]bool), make(driverSet)
 	for _, id := range s.Cells {
-		cell := v.Records[keyOf(id)].Cell
+		cell := v.Records.Get(keyOf(id)).Cell
 		driver := cell.Driver
 		cell.Driver = ""
 		points[placed{driver, cell.ID()}], drivers[driver] = true, true
@@ -219,7 +219,7 @@ func keyOf(id proto.CellID) registry.Key {
 func (c *checker) truthOf(v registry.View, s *registry.Sweep) proto.Report {
 	out := proto.Report{Matrix: proto.MatrixRef{Name: s.Name, ID: s.ID}, Origin: s.Origin, State: registry.SweepSettled}
 	for _, id := range s.Cells {
-		rec := v.Records[keyOf(id)]
+		rec := v.Records.Get(keyOf(id))
 		row := proto.CellReport{ID: id, GPU: rec.Cell.GPU, Driver: rec.Cell.Driver, Workload: rec.Cell.Workload, SeqLen: rec.Cell.SeqLen, Batch: rec.Cell.Batch,
 			Env: rec.Cell.Env, QuotaKind: rec.Cell.QuotaKind, Step: rec.Cell.Step, Origin: s.Origin, State: rec.Settled.State, Reason: rec.Settled.Reason, Boundary: rec.Settled.Boundary}
 		t := c.town.truths[rec.Key]
@@ -251,7 +251,7 @@ func (c *checker) misjudged(v registry.View, s *registry.Sweep, said proto.Sweep
 		if before == nil {
 			continue
 		}
-		a, b := v.Records[keyOf(cell.ID())], v.Records[keyOf(id)]
+		a, b := v.Records.Get(keyOf(cell.ID())), v.Records.Get(keyOf(id))
 		if after.deviates == deviateOrder || before.deviates == deviateOrder || a == nil || a.Settled == nil || a.Settled.State == proto.CellFailed || b.Settled.State == proto.CellFailed {
 			return ""
 		}

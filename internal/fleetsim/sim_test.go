@@ -250,7 +250,7 @@ func (s *sim) play() {
 // submitAgain submits cells as before and waits until that is committed.
 func (s *sim) submitAgain(id proto.MatrixID, cells []proto.Cell) {
 	s.trouble.until = s.now // patience counts from here
-	first := s.view().Records[registry.Key{Origin: proto.OriginSimulated, Cell: cells[0].ID()}]
+	first := s.view().Records.Get(registry.Key{Origin: proto.OriginSimulated, Cell: cells[0].ID()})
 	s.submit(registry.Command{AddSweep: &registry.AddSweep{ID: id, Name: "again", Origin: proto.OriginSimulated, Search: first.Search, Cells: cells}})
 	for s.view().Sweeps[id] == nil && s.now < s.trouble.until+patience && s.step() {
 		continue
@@ -276,7 +276,7 @@ func (s *sim) allSettled() bool {
 		}
 	}
 	for _, key := range s.town.keys {
-		if rec := v.Records[key]; rec == nil || rec.Settled == nil {
+		if rec := v.Records.Get(key); rec == nil || rec.Settled == nil {
 			return false
 		}
 	}
@@ -305,7 +305,7 @@ func (s *sim) givenUp() []proto.Cell {
 	v := s.view()
 	var cells []proto.Cell
 	for _, key := range s.town.keys {
-		if rec := v.Records[key]; gaveUp(rec) && s.town.steady(key) && (len(cells) == 0 || rec.Search == v.Records[registry.Key{Origin: key.Origin, Cell: cells[0].ID()}].Search) {
+		if rec := v.Records.Get(key); gaveUp(rec) && s.town.steady(key) && (len(cells) == 0 || rec.Search == v.Records.Get(registry.Key{Origin: key.Origin, Cell: cells[0].ID()}).Search) {
 			cells = append(cells, rec.Cell)
 		}
 	}
@@ -317,7 +317,7 @@ func (s *sim) unsettled() string {
 	v := s.view()
 	var names []string
 	for _, key := range s.town.keys {
-		if rec := v.Records[key]; rec == nil || rec.Settled == nil {
+		if rec := v.Records.Get(key); rec == nil || rec.Settled == nil {
 			name := s.town.truths[key].cell.String()
 			if rec != nil {
 				name += fmt.Sprintf(" (%d runs, %d open)", len(rec.Runs), len(rec.Open))

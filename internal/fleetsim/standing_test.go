@@ -223,7 +223,7 @@ func (s *sim) waitsForDay() bool {
 	if o == nil || s.cluster.leader == nil || s.check.rollouts.covered() == len(o.wants) {
 		return false
 	}
-	for _, rec := range v.Records {
+	for _, rec := range v.Records.All() {
 		if rec.Settled == nil {
 			return false
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 func (m *Machine) setPredictionLocked(cmd *SetPrediction) Reply {
-	record := m.records.m[cmd.Key]
+	record := m.records.Get(cmd.Key)
 	switch {
 	case record == nil:
 		return Reply{Refused: fmt.Sprintf("there is no %s cell %q", cmd.Key.Origin, cmd.Key.Cell)}
@@ -27,7 +27,7 @@ func (m *Machine) setPredictionLocked(cmd *SetPrediction) Reply {
 }
 
 func (m *Machine) settleLocked(cmd *Settle) Reply {
-	record := m.records.m[cmd.Key]
+	record := m.records.Get(cmd.Key)
 	switch {
 	case record == nil:
 		return Reply{Refused: fmt.Sprintf("there is no %s cell %q", cmd.Key.Origin, cmd.Key.Cell)}

@@ -32,10 +32,10 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 	created := make(map[proto.CellID]bool)
 	for i, cell := range cells {
 		key := Key{Origin: cmd.Origin, Cell: ids[i]}
-		record := m.records.m[key]
+		record := m.records.Get(key)
 		if record == nil {
 			created[ids[i]] = true
-			m.records.put(key, &Record{Key: key, Cell: cell, Search: cmd.Search, Sweeps: []proto.MatrixID{cmd.ID},
+			m.records = m.records.With(&Record{Key: key, Cell: cell, Search: cmd.Search, Sweeps: []proto.MatrixID{cmd.ID},
 				NextRun: 1, LastIndex: m.appliedIndex})
 			continue
 		}
@@ -83,7 +83,7 @@ func canonicalCells(cells []proto.Cell) ([]proto.Cell, []proto.CellID) {
 func (m *Machine) countCellsLocked(origin proto.Origin, ids []proto.CellID, created map[proto.CellID]bool) Reply {
 	var reply Reply
 	for _, id := range ids {
-		switch record := m.records.m[Key{Origin: origin, Cell: id}]; {
+		switch record := m.records.Get(Key{Origin: origin, Cell: id}); {
 		case created[id]:
 			reply.New++
 		case record.Settled != nil:
@@ -120,7 +120,7 @@ func (m *Machine) updateLocked(record *Record, change func(*Record)) {
 	next := *record
 	change(&next)
 	next.LastIndex = m.appliedIndex
-	m.records.put(next.Key, &next)
+	m.records = m.records.With(&next)
 }
 
 // widen is the search that satisfies both a and b. Prediction wins over
@@ -157,7 +157,7 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 		return Reply{}
 	}
 	if !slices.ContainsFunc(known.Cells, func(id proto.CellID) bool {
-		record := m.records.m[Key{Origin: known.Origin, Cell: id}]
+		record := m.records.Get(Key{Origin: known.Origin, Cell: id})
 		return record.Settled == nil || known.Missing(record) > 0
 	}) {
 		if known.Standing() {
@@ -171,7 +171,7 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 	m.sweeps.put(sweep.ID, &sweep)
 	reply := Reply{Accepted: true}
 	for _, id := range sweep.Cells {
-		record := m.records.m[Key{Origin: sweep.Origin, Cell: id}]
+		record := m.records.Get(Key{Origin: sweep.Origin, Cell: id})
 		if record.Settled != nil {
 			reply.Closed = append(reply.Closed, m.closeRepeatsLocked(record)...)
 			continue

@@ -15,7 +15,7 @@ func (m *Machine) issueLocked(cmd *Issue) Reply {
 	}
 	var reply Reply
 	for _, request := range cmd.Requests {
-		record := m.records.m[request.Key]
+		record := m.records.Get(request.Key)
 		// A record changed by this same entry is one that got a task already.
 		if record == nil || !issuable(record, request) || record.LastIndex > cmd.Seen && record.LastIndex != m.appliedIndex ||
 			slices.ContainsFunc(record.Open, func(o OpenTask) bool { return o.Task.Kind == request.Kind && o.Task.Quota == request.Quota }) {
@@ -83,7 +83,7 @@ func originPrefix(o proto.Origin) string {
 
 func (m *Machine) takeResultLocked(cmd *TakeResult) Reply {
 	result := cmd.Result
-	record := m.records.m[Key{Origin: result.Origin, Cell: result.CellID}]
+	record := m.records.Get(Key{Origin: result.Origin, Cell: result.CellID})
 	if record == nil {
 		m.late++
 		return Reply{Refused: fmt.Sprintf("there is no %s cell %q", result.Origin, result.CellID)}

@@ -28,7 +28,7 @@ func TestBackupHoldsTheContent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if back.Content() != l.View().Content() || len(back.Members) != 0 || len(back.Records) == 0 {
+	if back.Content() != l.View().Content() || len(back.Members) != 0 || back.Records.Len() == 0 {
 		t.Errorf("content %s, was %s; members %v", back.Content(), l.View().Content(), back.Members)
 	}
 	if back.Hash() == l.Hash() {
@@ -103,7 +103,7 @@ func TestSettlementsAreKept(t *testing.T) {
 		t.Fatalf("%d kept, first %+v", len(kept), kept[0])
 	}
 	l.apply(Command{Settle: &Settle{Key: key, Settlement: Settlement{State: proto.CellFailed}}})
-	if got := l.View().Records[key].Settled.Revision; got != HistoryLimit+4 {
+	if got := l.View().Records.Get(key).Settled.Revision; got != HistoryLimit+4 {
 		t.Errorf("revision %d", got)
 	}
 	var snapshot bytes.Buffer
@@ -136,7 +136,7 @@ func TestWholeBackups(t *testing.T) {
 		says  string
 	}{
 		"nothing":        {func(*View, *Sweep, *Record) {}, ""},
-		"no record":      {func(v *View, _ *Sweep, r *Record) { delete(v.Records, r.Key) }, "without a record"},
+		"no record":      {func(v *View, _ *Sweep, _ *Record) { v.Records = Records{} }, "without a record"},
 		"no sweep":       {func(v *View, s *Sweep, _ *Record) { delete(v.Sweeps, s.ID) }, "that is not there"},
 		"imported sweep": {func(_ *View, s *Sweep, _ *Record) { s.Origin = proto.OriginImported }, "nothing else can be run"},
 		"outcome":        {func(_ *View, _ *Sweep, r *Record) { r.Runs[0].Outcome = "luck" }, `outcome "luck"`},
@@ -151,7 +151,7 @@ func TestWholeBackups(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, s := range v.Sweeps {
-				c.spoil(&v, s, v.Records[Key{Origin: s.Origin, Cell: s.Cells[0]}])
+				c.spoil(&v, s, v.Records.Get(Key{Origin: s.Origin, Cell: s.Cells[0]}))
 				break
 			}
 			if err := v.Whole(); (err == nil) != (c.says == "") || err != nil && (!errors.Is(err, ErrSnapshotDamaged) || !strings.Contains(err.Error(), c.says)) {

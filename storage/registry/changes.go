@@ -38,11 +38,11 @@ type Change struct {
 // A sweep changes when it is submitted, has settled or is cancelled, and a cell
 // when it settles.
 func (v View) Changes() []Change {
-	out := make([]Change, 0, len(v.Coefficients)+len(v.Records)+len(v.Sweeps)+len(v.Programs))
+	out := make([]Change, 0, len(v.Coefficients)+v.Records.Len()+len(v.Sweeps)+len(v.Programs))
 	for _, set := range v.Coefficients {
 		out = append(out, Change{Index: set.Index, Kind: ChangeCoefficients, Coefficients: set})
 	}
-	for _, record := range v.Records {
+	for _, record := range v.Records.All() {
 		if record.Settled != nil {
 			out = append(out, Change{Index: record.Settled.Index, Kind: ChangeBoundary, Record: record})
 		}
@@ -85,7 +85,7 @@ func (v View) sweepChanged(s *Sweep) uint64 {
 	}
 	last := s.Index
 	for _, cell := range s.Cells {
-		record := v.Records[Key{Origin: s.Origin, Cell: cell}]
+		record := v.Records.Get(Key{Origin: s.Origin, Cell: cell})
 		last = max(last, record.Settled.Index)
 		if n := len(record.Runs); repeats(s.Rollout) > 0 && n > 0 {
 			last = max(last, record.Runs[n-1].Index)

@@ -9,7 +9,7 @@ import (
 
 func coefficients(l *log, weights float64, evidence ...proto.TaskID) Command {
 	l.t.Helper()
-	r := l.View().Records[keyOf(64)]
+	r := l.View().Records.Get(keyOf(64))
 	return Command{SetCoefficients: &SetCoefficients{Key: GroupOf(r), Evidence: evidence, Models: []proto.Coefficients{{
 		Group: r.Group(), QuotaKind: proto.QuotaAllocator, Origin: proto.OriginMeasured, Target: "allocated",
 		Terms: []proto.Term{{Name: "weights", Value: weights, Unit: "bytes", Lo: weights - 0.1, Hi: weights + 0.1}}, Model: []byte(`{"k":[1,2]}`)}}}}
@@ -24,7 +24,7 @@ func recordedLog(t *testing.T) *log {
 
 func TestCoefficientRevisions(t *testing.T) {
 	l := recordedLog(t)
-	key := GroupOf(l.View().Records[keyOf(64)])
+	key := GroupOf(l.View().Records.Get(keyOf(64)))
 	if r := l.apply(coefficients(l, 1, "m-b", "m-a", "m-b")); !r.Accepted {
 		t.Fatalf("%+v", r)
 	}
@@ -76,10 +76,10 @@ func TestPredictionOfATraceIsSetOnce(t *testing.T) {
 			Trace: trace, Boundary: proto.Boundary{Boundary: boundary}}}})
 	}
 	set("d0", 10)
-	if r := set("d0", 20); r.Accepted || l.View().Records[keyOf(64)].Prediction.Boundary.Boundary != 10 {
+	if r := set("d0", 20); r.Accepted || l.View().Records.Get(keyOf(64)).Prediction.Boundary.Boundary != 10 {
 		t.Fatalf("a second prediction of the same trace won: %+v", r)
 	}
-	if r := set("d1", 20); !r.Accepted || l.View().Records[keyOf(64)].Prediction.Boundary.Boundary != 20 {
+	if r := set("d1", 20); !r.Accepted || l.View().Records.Get(keyOf(64)).Prediction.Boundary.Boundary != 20 {
 		t.Fatalf("the prediction of a newer trace was not kept: %+v", r)
 	}
 	if r := set("", 30); r.Accepted {

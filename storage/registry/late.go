@@ -47,5 +47,5 @@ func (m *Machine) lateLocked(record *Record, r proto.Result, why string) {
 			Agent: r.Agent, Why: why, Trace: r.Evidence.Trace, AppliedTime: m.appliedTime, Index: m.appliedIndex})
 		next.LateRuns = slices.Clone(late[max(0, len(late)-LateLimit):])
 	}
-	m.records.put(next.Key, &next)
+	m.records = m.records.With(&next)
 }

@@ -29,7 +29,7 @@ func TestLateResultsAreKept(t *testing.T) {
 	}
 	task := issued[0]
 	apply(registry.Command{CancelSweep: &registry.CancelSweep{ID: "s"}})
-	before := m.View().Records[key]
+	before := m.View().Records.Get(key)
 	result := func(agent int) registry.Command {
 		return registry.Command{TakeResult: &registry.TakeResult{Result: proto.Result{Task: task.ID, Protocol: proto.Version, Fence: task.Fence, CellID: task.CellID, Origin: task.Origin,
 			Kind: task.Kind, Agent: proto.AgentID(fmt.Sprintf("gpu-%d", agent)), Outcome: proto.OutcomePass, Evidence: proto.Evidence{Trace: &proto.TraceRef{Digest: "d"}}}}}
@@ -39,7 +39,7 @@ func TestLateResultsAreKept(t *testing.T) {
 			t.Errorf("%+v", r)
 		}
 	}
-	rec := m.View().Records[key]
+	rec := m.View().Records.Get(key)
 	if rec.Late != 3 || len(rec.LateRuns) != 1 || rec.LateRuns[0].Task != task.ID || rec.LateRuns[0].Trace == nil || rec.LateRuns[0].Why == "" {
 		t.Errorf("kept %+v", rec.Lateness)
 	}
@@ -49,7 +49,7 @@ func TestLateResultsAreKept(t *testing.T) {
 	for agent := range 3 * registry.LateLimit {
 		apply(result(agent))
 	}
-	if rec := m.View().Records[key]; rec.Late != 3+3*registry.LateLimit || len(rec.LateRuns) != registry.LateLimit || rec.LateRuns[registry.LateLimit-1].Agent != "gpu-47" {
+	if rec := m.View().Records.Get(key); rec.Late != 3+3*registry.LateLimit || len(rec.LateRuns) != registry.LateLimit || rec.LateRuns[registry.LateLimit-1].Agent != "gpu-47" {
 		t.Errorf("%d late, %d kept", rec.Late, len(rec.LateRuns))
 	}
 }

@@ -45,7 +45,7 @@ func (v View) Summary(sweep *Sweep) Summary {
 func (v View) counts(sweep *Sweep) proto.Counts {
 	var counts proto.Counts
 	for _, cell := range sweep.Cells {
-		record := v.Records[Key{Origin: sweep.Origin, Cell: cell}]
+		record := v.Records.Get(Key{Origin: sweep.Origin, Cell: cell})
 		state := record.State()
 		if sweep.Cancelled && record.Settled == nil {
 			state = proto.CellCancelled

@@ -3,6 +3,7 @@ package registry
 import (
 	"fmt"
 	"maps"
+"reflect"
 	"sync"
 	"time"
 
@@ -23,7 +24,7 @@ type Machine struct {
 	late         int
 	restored     uint64
 	sweeps       cow[proto.MatrixID, *Sweep]
-	records      cow[Key, *Record]
+	records      Records
 	coefficients cow[GroupKey, *CoefficientSet]
 	history      cow[GroupKey, []*CoefficientSet]
 	settlements  cow[Key, []*Settlement]
@@ -94,8 +95,8 @@ func (m *Machine) dispatchLocked(cmd Command) Reply {
 }
 
 // View is the state after the last applied entry. It costs nothing until the
-// next Apply, which copies the maps it writes to; records, sweeps and sets are
-// never changed in place.
+// next Apply, which copies the maps it writes to, and of Records one path;
+// records, sweeps and sets are never changed in place.
 func (m *Machine) View() View {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -103,7 +104,7 @@ func (m *Machine) View() View {
 		AppliedIndex: m.appliedIndex,
 		AppliedTime:  m.appliedTime,
 		Sweeps:       m.sweeps.share(),
-		Records:      m.records.share(),
+		Records:      m.records,
 		Coefficients: m.coefficients.share(),
 		History:      m.history.share(),
 		Settlements:  m.settlements.share(),
@@ -118,6 +119,12 @@ func (m *Machine) View() View {
 // same hash, or one of them must not be trusted. It costs as much as writing a
 // snapshot.
 func (m *Machine) Hash() string { return m.View().Hash() }
+
+// Same reports whether two views share one of their maps, which has not changed
+// between them then. It takes no time; maps that are not the same may be equal.
+func Same[K comparable, V any](a, b map[K]V) bool {
+	return reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer()
+}
 
 // cow is a map that is copied before the first write after it was shared.
 type cow[K comparable, V any] struct {

@@ -141,7 +141,7 @@ func TestOneCellFromSweepToSettlement(t *testing.T) {
 	if r := l.apply(settle(64, 3, proto.CellFailed)); r.Accepted {
 		t.Fatal("a settled cell was settled again")
 	}
-	if got := l.View().Records[keyOf(64)].Settled; got.State != proto.CellCertified || got.Index != uint64(len(l.entries)-1) {
+	if got := l.View().Records.Get(keyOf(64)).Settled; got.State != proto.CellCertified || got.Index != uint64(len(l.entries)-1) {
 		t.Fatalf("settlement %+v", got)
 	}
 }
@@ -231,7 +231,7 @@ func TestTakeResultCountsLate(t *testing.T) {
 			if reply := l.apply(take(r)); reply.Accepted || reply.Refused == "" {
 				t.Fatalf("%+v", reply)
 			}
-			if got := l.View().Records[keyOf(64)]; got.Late != 1 || len(got.Runs) != 0 || len(got.Open) != 1 {
+			if got := l.View().Records.Get(keyOf(64)); got.Late != 1 || len(got.Runs) != 0 || len(got.Open) != 1 {
 				t.Fatalf("%+v", got)
 			}
 		})
@@ -253,7 +253,7 @@ func TestTakeResultCountsLate(t *testing.T) {
 		if reply := l.apply(take(r)); reply.Accepted {
 			t.Fatalf("%+v", reply)
 		}
-		if got := l.View().Records[keyOf(64)]; got.Late != 1 || len(got.Runs) != 1 {
+		if got := l.View().Records.Get(keyOf(64)); got.Late != 1 || len(got.Runs) != 1 {
 			t.Fatalf("%+v", got)
 		}
 	})
@@ -269,10 +269,10 @@ func TestCancelSweep(t *testing.T) {
 		t.Fatalf("closed %+v, want the task of the cell that no other sweep wants", r.Closed)
 	}
 	view := l.View()
-	if s := view.Records[keyOf(32)].Settled; s == nil || s.State != proto.CellCancelled {
+	if s := view.Records.Get(keyOf(32)).Settled; s == nil || s.State != proto.CellCancelled {
 		t.Fatalf("settled %+v", s)
 	}
-	if view.Records[keyOf(64)].Settled != nil {
+	if view.Records.Get(keyOf(64)).Settled != nil {
 		t.Fatal("a cell that sweep b wants was cancelled")
 	}
 	if r := l.apply(take(result(tasks[0], proto.OutcomePass))); r.Accepted {
@@ -281,7 +281,7 @@ func TestCancelSweep(t *testing.T) {
 	if r := l.apply(Command{CancelSweep: &CancelSweep{ID: "zzz"}}); r.Refused == "" {
 		t.Fatal("an unknown sweep was cancelled")
 	}
-	if r := l.apply(sweep("c", 32)); r.Known != 1 || l.View().Records[keyOf(32)].Settled != nil {
+	if r := l.apply(sweep("c", 32)); r.Known != 1 || l.View().Records.Get(keyOf(32)).Settled != nil {
 		t.Fatalf("a new sweep did not revive the cancelled cell: %+v", r)
 	}
 	if got := l.issue(record(32)); len(got) != 1 || got[0].ID == tasks[0].ID {
@@ -317,7 +317,7 @@ func TestAddSweepJoinsKnownCells(t *testing.T) {
 			l.apply(take(result(l.issue(record(64))[0], proto.OutcomePass)))
 			l.apply(settle(64, 1, test.state))
 			reply := l.apply(search("b", test.second))
-			got := l.View().Records[keyOf(64)]
+			got := l.View().Records.Get(keyOf(64))
 			if got.Search != test.want || len(got.Sweeps) != 2 {
 				t.Fatalf("search %+v of sweeps %v", got.Search, got.Sweeps)
 			}
@@ -402,7 +402,7 @@ func TestViewDoesNotChange(t *testing.T) {
 	l.apply(sweep("t", 32, 64))
 	l.apply(Command{SetMember: &SetMember{Member: Member{ID: "n1", API: "http://n1"}}})
 	l.apply(Command{CancelSweep: &CancelSweep{ID: "s"}})
-	if before.Hash() != hash || len(before.Records) != 1 || len(before.Records[keyOf(64)].Open) != 0 {
+	if before.Hash() != hash || before.Records.Len() != 1 || len(before.Records.Get(keyOf(64)).Open) != 0 {
 		t.Fatal("a view changed after it was taken")
 	}
 }

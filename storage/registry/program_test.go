@@ -188,7 +188,7 @@ func TestGroupWithoutRecording(t *testing.T) {
 	l.apply(take(lost))
 	l.apply(take(result(l.issue(probe(32, proto.GiB))[0], proto.OutcomeOOMQuota)))
 	v := l.View()
-	if a, b := GroupOf(v.Records[keyOf(32)]), GroupOf(v.Records[keyOf(64)]); a != b {
+	if a, b := GroupOf(v.Records.Get(keyOf(32))), GroupOf(v.Records.Get(keyOf(64))); a != b {
 		t.Errorf("%+v, the recording's is %+v", a, b)
 	}
 }

@@ -22,8 +22,8 @@ type stream struct {
 func (s *stream) apply(c Command) Reply {
 	before := s.View()
 	reply := s.log.apply(c)
-	for key, r := range s.View().Records {
-		was := before.Records[key]
+	for key, r := range s.View().Records.All() {
+		was := before.Records.Get(key)
 		switch {
 		case was == nil || was.Settled == nil && r.Settled == nil:
 		case was.Settled == nil:
@@ -71,7 +71,7 @@ func body(v View) string {
 func (s *stream) check() {
 	view := s.View()
 	total := view.Late
-	for _, r := range view.Records {
+	for _, r := range view.Records.All() {
 		total += len(r.Runs) + r.Late
 		if r.Settled != nil && len(r.Open) > 0 {
 			s.t.Fatalf("settled cell %v has open tasks", r.Key)
@@ -151,7 +151,7 @@ func TestRandomCommandStreams(t *testing.T) {
 			"settle": func(t *rapid.T) {
 				n := pick()
 				runs := 0
-				if r := s.View().Records[keyOf(n)]; r != nil {
+				if r := s.View().Records.Get(keyOf(n)); r != nil {
 					runs = len(r.Runs)
 				}
 				s.apply(settle(n, runs, rapid.SampledFrom(settledStates()).Draw(t, "state")))

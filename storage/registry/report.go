@@ -30,7 +30,7 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 	}
 	groups := make(map[GroupKey]bool)
 	for _, cell := range sweep.Cells {
-		record := v.Records[Key{Origin: sweep.Origin, Cell: cell}]
+		record := v.Records.Get(Key{Origin: sweep.Origin, Cell: cell})
 		row := record.Report()
 		if sweep.Cancelled && record.Settled == nil {
 			row.State, row.Reason = proto.CellCancelled, "this sweep was cancelled; the cell goes on for another one"
@@ -57,7 +57,7 @@ func (v View) open(sweep *Sweep) []proto.OpenCells {
 	found := make(map[stack]*proto.OpenCells)
 	var out []proto.OpenCells
 	for _, id := range sweep.Cells {
-		r := v.Records[Key{Origin: sweep.Origin, Cell: id}]
+		r := v.Records.Get(Key{Origin: sweep.Origin, Cell: id})
 		if len(r.Open) == 0 || r.Settled != nil && sweep.Missing(r) == 0 {
 			continue
 		}

@@ -119,9 +119,9 @@ func TestReportCarriesItsGroupsCoefficients(t *testing.T) {
 func TestGroupOfTakesTheStackOfTheRecording(t *testing.T) {
 	l := newLog(t)
 	l.apply(sweep("s", 64))
-	before := GroupOf(l.View().Records[keyOf(64)])
+	before := GroupOf(l.View().Records.Get(keyOf(64)))
 	l.apply(take(result(l.issue(record(64))[0], proto.OutcomePass)))
-	r := l.View().Records[keyOf(64)]
+	r := l.View().Records.Get(keyOf(64))
 	if after := GroupOf(r); after == before || !strings.Contains(after.Group, `"torch":"2.11.0"`) {
 		t.Fatalf("%+v", after)
 	}

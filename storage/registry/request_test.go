@@ -67,7 +67,7 @@ func TestRepeatRequestedAgain(t *testing.T) {
 	wider := sweep("all", 32)
 	wider.AddSweep.Search.Certify = "all"
 	l.apply(wider)
-	if l.View().Records[keyOf(32)].Settled != nil {
+	if l.View().Records.Get(keyOf(32)).Settled != nil {
 		t.Fatal("the cell was not reopened")
 	}
 	if r := ask("r-2"); r.Refused != "" || r.Sweep != "r" {

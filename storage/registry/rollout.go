@@ -121,7 +121,7 @@ func (m *Machine) refuseRepeatLocked(cmd *AddSweep, ids []proto.CellID) string {
 		return ""
 	}
 	for _, id := range ids {
-		if r := m.records.m[Key{Origin: cmd.Origin, Cell: id}]; r == nil || !repeatable(r) && m.sweeps.m[cmd.ID] == nil {
+		if r := m.records.Get(Key{Origin: cmd.Origin, Cell: id}); r == nil || !repeatable(r) && m.sweeps.m[cmd.ID] == nil {
 			return fmt.Sprintf("cell %s has no result yet, so there is nothing to repeat", id)
 		}
 	}
@@ -145,7 +145,7 @@ func (m *Machine) closeRepeatsLocked(record *Record) []proto.Task {
 // repeating reports whether a sweep waits for recordings of settled cells.
 func (v View) repeating(s *Sweep) bool {
 	return repeats(s.Rollout) > 0 && slices.ContainsFunc(s.Cells, func(id proto.CellID) bool {
-		return s.Missing(v.Records[Key{Origin: s.Origin, Cell: id}]) > 0
+		return s.Missing(v.Records.Get(Key{Origin: s.Origin, Cell: id})) > 0
 	})
 }
 

@@ -40,7 +40,7 @@ func TestRepeat(t *testing.T) {
 	if r := l.apply(repeatSweep("r", 2, 32)); !r.Accepted || r.Settled != 1 {
 		t.Fatalf("add: %+v", r)
 	}
-	missing := func() int { v := l.View(); return v.Sweeps["r"].Missing(v.Records[keyOf(32)]) }
+	missing := func() int { v := l.View(); return v.Sweeps["r"].Missing(v.Records.Get(keyOf(32))) }
 	state := func(id proto.MatrixID) string { r, _ := l.View().Report(id); return r.State }
 	if missing() != 2 || state("r") != SweepRunning || state("s") != SweepSettled {
 		t.Fatalf("%d missing, states %s and %s", missing(), state("r"), state("s"))
@@ -65,7 +65,7 @@ func TestRepeat(t *testing.T) {
 	if got := report.Cells[0].Recordings[2]; got.PeakAllocated != 100 || got.PeakReserved != 120 || got.ProcessPeak != 700 || got.Torch != "2.11.0" {
 		t.Fatalf("recording %+v", got)
 	}
-	if search := l.View().Records[keyOf(32)].Search; search.Certify != proto.CertifyEdges {
+	if search := l.View().Records.Get(keyOf(32)).Search; search.Certify != proto.CertifyEdges {
 		t.Fatalf("a repeat widened the search to %+v", search)
 	}
 	if got, want := l.replay().Hash(), l.Hash(); got != want {

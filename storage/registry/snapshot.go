@@ -109,8 +109,13 @@ func (v View) writeItems(s *snapshotWriter) {
 	for _, id := range slices.Sorted(maps.Keys(v.Sweeps)) {
 		s.line(snapshotLine{Sweep: v.Sweeps[id]})
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(v.Records), Key.Compare) {
-		s.line(snapshotLine{Record: v.Records[key]})
+	records := make([]*Record, 0, v.Records.Len())
+	for _, r := range v.Records.All() {
+		records = append(records, r)
+	}
+	slices.SortFunc(records, func(a, b *Record) int { return a.Key.Compare(b.Key) })
+	for _, r := range records {
+		s.line(snapshotLine{Record: r})
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(v.Settlements), Key.Compare) {
 		for _, earlier := range v.Settlements[key] {
@@ -263,7 +268,7 @@ func (m *Machine) readLine(line snapshotLine) bool {
 	case line.Sweep != nil:
 		m.sweeps.put(line.Sweep.ID, line.Sweep)
 	case line.Record != nil:
-		m.records.put(line.Record.Key, line.Record)
+		m.records = m.records.With(line.Record)
 	case line.History != nil:
 		m.history.put(line.History.Key, append(m.history.m[line.History.Key], line.History))
 	case line.Coefficients != nil:

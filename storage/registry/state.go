@@ -134,7 +134,7 @@ type View struct {
 	AppliedIndex uint64
 	AppliedTime  time.Time
 	Sweeps       map[proto.MatrixID]*Sweep
-	Records      map[Key]*Record
+	Records      Records
 	// Coefficients are the newest set of each key; History the sets before
 	// it, oldest first, at most HistoryLimit.
 	Coefficients map[GroupKey]*CoefficientSet

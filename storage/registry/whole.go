@@ -28,12 +28,12 @@ func (v View) broken() string {
 			return why
 		}
 		for _, cell := range sweep.Cells {
-			if v.Records[Key{Origin: sweep.Origin, Cell: cell}] == nil {
+			if v.Records.Get(Key{Origin: sweep.Origin, Cell: cell}) == nil {
 				return fmt.Sprintf("sweep %.80q has a cell %.80q without a record", id, cell)
 			}
 		}
 	}
-	for key, record := range v.Records {
+	for key, record := range v.Records.All() {
 		if key.Origin != proto.OriginMeasured && key.Origin != proto.OriginSimulated {
 			return fmt.Sprintf("the record of cell %.80q is of origin %.80q", key.Cell, key.Origin)
 		}

@@ -74,7 +74,7 @@ func wireView() registry.View {
 	sweep, record, program := wiretest.Full[registry.Sweep](w), wiretest.Full[registry.Record](w), wiretest.Full[registry.Program](w)
 	set, member, settled := wiretest.Full[registry.CoefficientSet](w), wiretest.Full[registry.Member](w), wiretest.Full[registry.Settlement](w)
 	return registry.View{AppliedIndex: 99, AppliedTime: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Late: 3, Restored: 7,
-		Sweeps: map[proto.MatrixID]*registry.Sweep{sweep.ID: &sweep}, Records: map[registry.Key]*registry.Record{record.Key: &record},
+		Sweeps: map[proto.MatrixID]*registry.Sweep{sweep.ID: &sweep}, Records: registry.Records{}.With(&record),
 		Coefficients: map[registry.GroupKey]*registry.CoefficientSet{set.Key: &set}, History: map[registry.GroupKey][]*registry.CoefficientSet{set.Key: {&set}},
 		Settlements: map[registry.Key][]*registry.Settlement{record.Key: {&settled}}, Programs: map[registry.FamilyKey]*registry.Program{program.Family: &program},
 		Members: map[string]registry.Member{member.ID: member}}

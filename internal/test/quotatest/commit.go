@@ -92,7 +92,7 @@ func (w *World) sweepOf(c proto.Cell) allocator.SweepResult {
 func (w *World) predict(c proto.Cell) {
 	w.Helper()
 	result := w.sweepOf(c)
-	p := proto.Prediction{Trace: w.View().Records[key(c)].Recording().Trace.Digest, PeakAllocated: proto.Bytes(result.Uncapped.PeakAllocated),
+	p := proto.Prediction{Trace: w.View().Records.Get(key(c)).Recording().Trace.Digest, PeakAllocated: proto.Bytes(result.Uncapped.PeakAllocated),
 		PeakReserved: proto.Bytes(result.Uncapped.PeakReserved), Boundary: replay.Boundary(result)}
 	w.Apply(registry.Command{SetPrediction: &registry.SetPrediction{Key: key(c), Prediction: p}})
 }
@@ -101,7 +101,7 @@ func (w *World) predict(c proto.Cell) {
 // settles it; the outcomes are the recording's under those quotas.
 func (w *World) certify(c proto.Cell) {
 	w.Helper()
-	b := w.View().Records[key(c)].Prediction.Boundary
+	b := w.View().Records.Get(key(c)).Prediction.Boundary
 	program := w.Recorded(c.SeqLen, c.Batch, c.ChunkSize)
 	for _, quota := range []proto.Bytes{b.Boundary, b.Boundary - c.Step} {
 		oom := program.Replay(allocator.Settings{}, allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(quota)}}).OOM
@@ -120,7 +120,7 @@ func (w *World) certify(c proto.Cell) {
 // Settle ends a cell's search.
 func (w *World) Settle(c proto.Cell, s registry.Settlement) {
 	w.Helper()
-	w.Apply(registry.Command{Settle: &registry.Settle{Key: key(c), Settlement: s, Runs: len(w.View().Records[key(c)].Runs)}})
+	w.Apply(registry.Command{Settle: &registry.Settle{Key: key(c), Settlement: s, Runs: len(w.View().Records.Get(key(c)).Runs)}})
 }
 
 // Add adds cells that nothing is known of yet.
@@ -134,7 +134,7 @@ func (w *World) program(cells []proto.Cell) {
 	for _, c := range cells {
 		events, _ := w.Events(c.SeqLen, c.Batch, c.ChunkSize)
 		recordings = append(recordings, allocator.Recording{SeqLen: c.SeqLen, Batch: c.Batch, Chunk: c.ChunkSize, Events: events})
-		set.Inputs = append(set.Inputs, w.View().Records[key(c)].Recording().Trace.Digest)
+		set.Inputs = append(set.Inputs, w.View().Records.Get(key(c)).Recording().Trace.Digest)
 	}
 	slices.Sort(set.Inputs)
 	family, err := allocator.BuildFamily(recordings)
@@ -160,7 +160,7 @@ func (w *World) fit(cells []proto.Cell) {
 	var points []fit.Point
 	var group proto.Group
 	for _, c := range cells {
-		r := w.View().Records[key(c)]
+		r := w.View().Records.Get(key(c))
 		m := r.Recording().Meters
 		set.Key, group = registry.GroupOf(r), r.Group()
 		set.Evidence = append(set.Evidence, r.Recording().Task)
