@@ -36,12 +36,12 @@ func OpenFile(path string, log *slog.Logger, stop func() bool) (*File, error) {
 		return nil, err
 	}
 	r.File = filepath.Base(path)
-	s := &site{log: log, views: views, shelf: newShelf()}
-	s.shelf.add(r)
+	s := &site{log: log, views: views, cache: newRunCache()}
+	s.cache.add(r)
 	return &File{s}, nil
 }
 
-func (f *File) run() *run { return f.site.shelf.runs[0] }
+func (f *File) run() *run { return f.site.cache.runs[0] }
 
 // ServeHTTP shows the run, as a coordinator does.
 func (f *File) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -106,8 +106,8 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// quiet fails for everything that was noted since.
-func (b *browser) quiet(what string) {
+// noErrors fails for everything that was noted since.
+func (b *browser) noErrors(what string) {
 	b.Helper()
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -76,11 +76,11 @@ type runData struct {
 	Picture picture
 }
 
-// open is a run of the shelf, or of the fleet. Nobody sees one whom the API would
+// open is a run of the cache, or of the fleet. Nobody sees one whom the API would
 // not tell of runs.
 func (s *site) open(r *http.Request, client *api.Client) (*run, error) {
 	digest := proto.Digest(r.PathValue("digest"))
-	if found := s.shelf.find(digest); found != nil {
+	if found := s.cache.find(digest); found != nil {
 		if s.api == nil { // somebody's own file, on their machine
 			return found, nil
 		}
@@ -92,7 +92,7 @@ func (s *site) open(r *http.Request, client *api.Client) (*run, error) {
 		return nil, err
 	}
 	defer content.Close()
-	return s.shelf.take(r.Context(), content, "")
+	return s.cache.take(r.Context(), content, "")
 }
 
 func (s *site) run(r *http.Request, client *api.Client) (any, error) {
@@ -106,11 +106,11 @@ func (s *site) run(r *http.Request, client *api.Client) (any, error) {
 func (s *site) runData(r *http.Request, found *run) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), replayWithin)
 	defer cancel()
-	leave, err := s.shelf.seat(ctx)
+	release, err := s.cache.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer leave()
+	defer release()
 	conf := found.Conf()
 	if q := r.URL.Query(); q.Has("conf") {
 		conf = q.Get("conf")
@@ -170,12 +170,12 @@ func (s *site) savings(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), replayWithin)
 	defer cancel()
-	leave, err := s.shelf.seat(ctx)
+	release, err := s.cache.acquire(ctx)
 	if err != nil {
 		s.refuse(w, r, err)
 		return
 	}
-	defer leave()
+	defer release()
 	rows, err := savingsOf(found, func() bool { return ctx.Err() != nil })
 	if err != nil {
 		s.refuse(w, r, err)
@@ -222,7 +222,7 @@ func (s *site) upload(w http.ResponseWriter, r *http.Request) {
 		if part.FormName() != "file" || part.FileName() == "" {
 			continue
 		}
-		found, err := s.shelf.take(r.Context(), part, filepath.Base(part.FileName()))
+		found, err := s.cache.take(r.Context(), part, filepath.Base(part.FileName()))
 		if err != nil {
 			s.refuseFile(w, r, err)
 			return

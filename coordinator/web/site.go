@@ -24,7 +24,7 @@ type site struct {
 	api   http.Handler
 	log   *slog.Logger
 	views views
-	shelf *shelf
+	cache *runCache
 }
 
 // New returns a handler that serves the page, and hands every other request to
@@ -37,7 +37,7 @@ func New(handler http.Handler, log *slog.Logger) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &site{api: handler, log: log, views: views, shelf: newShelf()}
+	s := &site{api: handler, log: log, views: views, cache: newRunCache()}
 	pages := http.NewServeMux()
 	pages.HandleFunc("GET /assets/{name}", serveAsset)
 	pages.HandleFunc("GET /sign-in", s.signInForm)

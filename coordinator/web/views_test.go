@@ -58,7 +58,7 @@ func testViews(b *browser, n *node, w *quotatest.World) {
 			if over := b.text("document.documentElement.scrollWidth - innerWidth"); over != "0" {
 				b.Errorf("%s is %s pixels too wide for %d", path, over, width)
 			}
-			b.quiet(fmt.Sprintf("%s at %d", path, width))
+			b.noErrors(fmt.Sprintf("%s at %d", path, width))
 		}
 	}
 }
@@ -93,7 +93,7 @@ func testAnswers(b *browser, n *node) {
 	if got := b.text(`document.querySelector("#fits [data-value]").dataset.value`); got != strconv.Itoa(largest.Value) {
 		b.Errorf("the longest protein is %s on the page and %d in the API", got, largest.Value)
 	}
-	b.quiet("asking")
+	b.noErrors("asking")
 }
 
 // testCompareByKeyboard: from the start page to the cells that a new driver moved,
@@ -116,7 +116,7 @@ func testCompareByKeyboard(b *browser, n *node) {
 	reach("L384 B1")
 	b.do(chromedp.KeyEvent(kb.Enter))
 	b.until("the cell", `document.querySelector("h1").innerText.includes("L384 B1")`)
-	b.quiet("comparing")
+	b.noErrors("comparing")
 }
 
 // testLive: a page that is open shows a cell that settles, by itself.
@@ -130,7 +130,7 @@ func testLive(b *browser, n *node) {
 		b.Fatal(err, reply.Refused)
 	}
 	b.until("the cell that settled", `document.querySelector("main").innerText.includes("no card is large enough")`)
-	b.quiet("watching")
+	b.noErrors("watching")
 }
 
 // TestSignInByKeyboard: a guarded page asks for a token, and leads on to where
@@ -143,7 +143,7 @@ func TestSignInByKeyboard(t *testing.T) {
 	if path, cookie := b.text("location.pathname"), b.text("document.cookie"); path != "/sweeps" || cookie != "" {
 		t.Errorf("the form leads to %q, and scripts see the cookie %q", path, cookie)
 	}
-	b.quiet("signing in")
+	b.noErrors("signing in")
 }
 
 // testQuotaLine: each place of the quota line says what a replay under that quota
@@ -168,7 +168,7 @@ func testQuotaLine(b *browser, n *node, w *quotatest.World) {
 	if got := b.text("location.search"); got != "?quota=10646" {
 		b.Errorf("the address asks for %q", got)
 	}
-	b.quiet("dragging")
+	b.noErrors("dragging")
 }
 
 // TestRunAsAFile: the one file that is sent on needs nobody, asks nobody, and
@@ -185,5 +185,5 @@ func TestRunAsAFile(t *testing.T) {
 	if conf := b.text(`document.querySelector("section.run:not([hidden])").dataset.conf`); conf != "expandable_segments:True" {
 		t.Errorf("the file shows the setting %q", conf)
 	}
-	b.quiet("the file")
+	b.noErrors("the file")
 }

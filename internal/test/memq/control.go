@@ -9,8 +9,8 @@ import (
 	"github.com/oomfleet/oomfleet/queue"
 )
 
-// ear is one client that listens to a pool.
-type ear struct {
+// listener is one client that listens to a pool.
+type listener struct {
 	pool proto.Pool
 	told chan []byte
 }
@@ -34,7 +34,7 @@ func (q *Queue) Tell(ctx context.Context, pool proto.Pool, c proto.Control) erro
 	}
 	q.s.mu.Lock()
 	defer q.s.mu.Unlock()
-	for e := range q.s.ears {
+	for e := range q.s.listeners {
 		if e.pool == pool {
 			select {
 			case e.told <- data:
@@ -51,17 +51,17 @@ func (q *Queue) Listen(ctx context.Context, pool proto.Pool, heard func(proto.Co
 	if err := checkToken("pool", string(pool)); err != nil {
 		return fmt.Errorf("%s: %w", op, err)
 	}
-	e := &ear{pool, make(chan []byte, heardAtOnce)}
+	e := &listener{pool, make(chan []byte, heardAtOnce)}
 	q.s.mu.Lock()
-	if q.s.ears == nil {
-		q.s.ears = map[*ear]bool{}
+	if q.s.listeners == nil {
+		q.s.listeners = map[*listener]bool{}
 	}
-	q.s.ears[e] = true
+	q.s.listeners[e] = true
 	q.s.mu.Unlock()
 	defer func() {
 		q.s.mu.Lock()
 		defer q.s.mu.Unlock()
-		delete(q.s.ears, e)
+		delete(q.s.listeners, e)
 	}()
 	for {
 		select {

@@ -67,15 +67,15 @@ type Queue struct {
 type store struct {
 	cfg Config
 
-	mu      sync.Mutex // guards the rest
-	seq     uint64
-	pools   map[proto.Pool]*lane
-	tasks   int // in all pools
-	reports *lane
-	seen    map[string]bool // ids of all reports ever stored
-	agents  map[proto.AgentID]announced
-	ears    map[*ear]bool
-	changed chan struct{} // closed and replaced when something became ready
+	mu        sync.Mutex // guards the rest
+	seq       uint64
+	pools     map[proto.Pool]*lane
+	tasks     int // in all pools
+	reports   *lane
+	seen      map[string]bool // ids of all reports ever stored
+	agents    map[proto.AgentID]announced
+	listeners map[*listener]bool
+	changed   chan struct{} // closed and replaced when something became ready
 }
 
 // New returns the first client of a new queue.

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// shelved is how many events the runs that are kept open have together.
-	shelved = 4 << 20
+	// cachedEvents is how many events the runs that are kept open have together.
+	cachedEvents = 4 << 20
 	// maxUpload is the longest file that a coordinator takes; fleetctl trace show
 	// opens larger ones.
 	maxUpload = 128 << 20
@@ -113,29 +113,31 @@ func openRun(path string, stop func() bool) (*run, error) {
 	return r, nil
 }
 
-// shelf keeps runs open that were looked at last.
-type shelf struct {
-	// seats bounds the replays that the page makes at once: a coordinator has other
+// runCache keeps runs open that were looked at last.
+type runCache struct {
+	// slots bounds the replays that the page makes at once: a coordinator has other
 	// work to do.
-	seats chan struct{}
+	slots chan struct{}
 
 	mu   sync.Mutex // guards runs
 	runs []*run     // the one asked for last comes first
 }
 
-func newShelf() *shelf { return &shelf{seats: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))} }
+func newRunCache() *runCache {
+	return &runCache{slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+}
 
-// seat waits for a turn to replay.
-func (s *shelf) seat(ctx context.Context) (leave func(), err error) {
+// acquire waits for a slot to replay in.
+func (s *runCache) acquire(ctx context.Context) (release func(), err error) {
 	select {
-	case s.seats <- struct{}{}:
-		return func() { <-s.seats }, nil
+	case s.slots <- struct{}{}:
+		return func() { <-s.slots }, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-func (s *shelf) find(digest proto.Digest) *run {
+func (s *runCache) find(digest proto.Digest) *run {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, r := range s.runs {
@@ -149,12 +151,12 @@ func (s *shelf) find(digest proto.Digest) *run {
 }
 
 // add keeps a run, and lets go of those that were not looked at for longest.
-func (s *shelf) add(r *run) {
+func (s *runCache) add(r *run) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	kept, events := []*run{r}, r.Events
 	for _, old := range s.runs {
-		if events += old.Events; old.Digest != r.Digest && events <= shelved {
+		if events += old.Events; old.Digest != r.Digest && events <= cachedEvents {
 			kept = append(kept, old)
 		}
 	}
@@ -172,7 +174,7 @@ func digestOf(content io.Reader) (proto.Digest, error) {
 
 // take reads a recording to its end and opens it. name is that of somebody's file,
 // empty for a trace of the fleet.
-func (s *shelf) take(ctx context.Context, from io.Reader, name string) (*run, error) {
+func (s *runCache) take(ctx context.Context, from io.Reader, name string) (*run, error) {
 	file, err := os.CreateTemp("", "oomfleet-run-*")
 	if err != nil {
 		return nil, fmt.Errorf("keep the recording while it is read: %w", err)
@@ -183,11 +185,11 @@ func (s *shelf) take(ctx context.Context, from io.Reader, name string) (*run, er
 	if err != nil {
 		return nil, err
 	}
-	leave, err := s.seat(ctx)
+	release, err := s.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer leave()
+	defer release()
 	r, err := openRun(file.Name(), func() bool { return ctx.Err() != nil })
 	if err != nil {
 		return nil, &unreadableError{file.Name(), err}
