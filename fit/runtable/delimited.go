@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 )
 
@@ -70,10 +71,30 @@ func uncommented(text string) string {
 	return string(out)
 }
 
-// csvGrid reads CSV; lines that begin with # are comments.
+// hashCell is a first cell that begins with # and is no comment: a spreadsheet's
+// error (#N/A, #DIV/0!, #WERT!).
+var hashCell = regexp.MustCompile(`^#(N/?[AVD]|[\p{Lu}/0]+[!?])$`)
+
+// keepHashCells puts a space before each row that would be taken for a comment.
+func keepHashCells(text string, separator rune) string {
+	if !strings.Contains(text, "\n#") {
+		return text
+	}
+	var out strings.Builder
+	out.Grow(len(text))
+	for line := range strings.Lines(text) {
+		if first, _, _ := strings.Cut(line, string(separator)); hashCell.MatchString(first) {
+			out.WriteByte(' ')
+		}
+		out.WriteString(line)
+	}
+	return out.String()
+}
+
+// csvGrid reads CSV with comments.
 func csvGrid(separator rune) func(string) (*grid, error) {
 	return func(text string) (*grid, error) {
-		r := csv.NewReader(strings.NewReader(text))
+		r := csv.NewReader(strings.NewReader(keepHashCells(text, separator)))
 		r.Comma, r.FieldsPerRecord, r.Comment, r.TrimLeadingSpace, r.ReuseRecord = separator, -1, '#', separator != '\t', true
 		g := &grid{}
 		for {
@@ -126,7 +147,7 @@ func alignedGrid(text string) (*grid, error) {
 		for i := range cells {
 			cells[i] = strings.Trim(cells[i], `"`)
 		}
-		if len(cells) > 0 && !strings.HasPrefix(cells[0], "#") {
+		if len(cells) > 0 && (!strings.HasPrefix(cells[0], "#") || hashCell.MatchString(cells[0])) {
 			g.add(line, cells)
 		}
 	}

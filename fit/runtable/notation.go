@@ -110,8 +110,12 @@ func decimalMark(g *grid, h header, o Options) (mark byte, taken []string, err e
 	case point.against < comma.against || either.text == "":
 		mark = '.'
 	default:
-		return 0, nil, fmt.Errorf("%s %s can be two numbers, and no other cell tells which: say --decimal point if the mark is a decimal one, --decimal comma for %s",
-			shown(either.column), shown(either.text), "a mark of thousands")
+		own, other := "point", "comma"
+		if strings.Contains(either.text, ",") {
+			own, other = other, own
+		}
+		return 0, nil, fmt.Errorf("%s %s can be two numbers, and no other cell tells which: say --decimal %s if the mark is a decimal one, --decimal %s for a mark of thousands",
+			shown(either.column), shown(either.text), own, other)
 	}
 	if either.text != "" {
 		digits, _ := splitUnit(either.text)

@@ -181,7 +181,7 @@ func (r *rowReader) group(cells []string, chunk int) int {
 		if blank(r.text[f]) {
 			return otherwise
 		}
-		return r.text[f]
+		return written(r.text[f])
 	}
 	env, err := parseEnv(r.text[environment])
 	if err != nil {
@@ -192,7 +192,7 @@ func (r *rowReader) group(cells []string, chunk int) int {
 	}
 	params := map[string]string{}
 	for _, c := range r.columns {
-		if value := strings.TrimSuffix(cells[c.at], ".0"); c.field == param && !blank(value) {
+		if value := strings.TrimSuffix(written(cells[c.at]), ".0"); c.field == param && !blank(value) {
 			params[strings.ToLower(c.name)] = value
 		}
 	}
