@@ -36,6 +36,11 @@ func (a *app) quotaClient(ctx context.Context) (*api.Client, error) {
 	if named != noServer && (named != "" || !nobodyAt(ctx, home)) {
 		return a.client()
 	}
+	return carriedClient()
+}
+
+// carriedClient asks what the program carries.
+func carriedClient() (*api.Client, error) {
 	view, err := measured.Open(sim.ProgramText())
 	if err != nil {
 		return nil, err

@@ -142,7 +142,7 @@ func (a *app) runCoordinator(ctx context.Context, fleet *config.Fleet, me config
 	if err != nil {
 		return err
 	}
-	if handler, err = web.New(handler, log); err != nil {
+	if handler, err = web.New(handler, carriedClient, log); err != nil {
 		return err
 	}
 	address, err := url.Parse(me.API)

@@ -125,7 +125,8 @@ func (b *browser) until(what, script string) {
 		if err == nil {
 			return
 		}
-		if !strings.Contains(err.Error(), "context") || time.Now().After(end) { // the context of the page before
+		// While one page gives way to the next, a script fails in many ways.
+		if b.ctx.Err() != nil || time.Now().After(end) {
 			b.Fatalf("%s: %v; the page says:\n%s", what, err, b.text("document.body.innerText"))
 		}
 	}

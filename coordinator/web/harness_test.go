@@ -85,7 +85,7 @@ func serve(t *testing.T, machine *registry.Machine, traces store, guarded bool) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	if handler, err = web.New(handler, slog.New(slog.DiscardHandler)); err != nil {
+	if handler, err = web.New(handler, carried, slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	n.server = httptest.NewServer(handler)

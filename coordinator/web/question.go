@@ -21,13 +21,8 @@ type asked struct {
 	Driver string
 }
 
-// The ends of the sliders. A length may go beyond what was swept: whether there is
-// an answer the API says.
-const (
-	longestSlider = 4096
-	largestCard   = 192
-	usualCard     = 24
-)
+// usualCard is where the slider for cards begins, in GiB.
+const usualCard = 24
 
 // askedIn reads the form; what is missing gets a value that makes sense for the
 // subject.
@@ -50,11 +45,15 @@ func number(text string, other int) int {
 	return other
 }
 
-// MaxLength is the end of the slider for lengths.
-func (a asked) MaxLength() int { return min(longestSlider, max(a.SeqLen, 2*a.Subject.Lengths[1])) }
+// MaxLength is the end of the slider for lengths. It goes beyond what was swept: the
+// API says whether there is an answer.
+func (a asked) MaxLength() int { return max(a.SeqLen, 2*a.Subject.Lengths[1]) }
 
 // MaxBatch is that for batches.
 func (a asked) MaxBatch() int { return max(a.Batch, a.Subject.Batches[1], 8) }
+
+// MaxCard is that for cards, in GiB.
+func (a asked) MaxCard() int { return max(a.Card, 192) }
 
 // point is the question for one run.
 func (a asked) point() url.Values {
@@ -69,14 +68,17 @@ type answered struct {
 	asked
 	Need    *api.Recommendation
 	Largest *api.Largest
+	// Carried is what the program's own measurements say where the fleet's end before
+	// the card is full. It is shown apart, with the card that it comes from.
+	Carried *api.Largest
 	Both    *api.QuotaComparison
 	// Refused is why there is no answer, in the API's words.
 	Refused string
 }
 
 // answers are the questions by name; each asks the API once.
-func answers() map[string]func(*http.Request, *api.Client, asked) (answered, error) {
-	return map[string]func(*http.Request, *api.Client, asked) (answered, error){"need": need, "fits": fits, "update": update}
+func (s *site) answers() map[string]func(*http.Request, *api.Client, asked) (answered, error) {
+	return map[string]func(*http.Request, *api.Client, asked) (answered, error){"need": need, "fits": s.fits, "update": update}
 }
 
 func need(r *http.Request, client *api.Client, a asked) (answered, error) {
@@ -84,13 +86,39 @@ func need(r *http.Request, client *api.Client, a asked) (answered, error) {
 	return answered{asked: a, Need: &answer}, err
 }
 
-func fits(r *http.Request, client *api.Client, a asked) (answered, error) {
+func (s *site) fits(r *http.Request, client *api.Client, a asked) (answered, error) {
 	q := a.point()
 	q.Del("seq_len")
 	q.Set("quota_bytes", strconv.FormatInt(int64(proto.Bytes(a.Card)*proto.GiB), 10))
 	q.Set("quota_kind", string(proto.QuotaDevice))
 	answer, err := client.MaxSeqLen(r.Context(), q)
-	return answered{asked: a, Largest: &answer}, err
+	out := answered{asked: a, Largest: &answer}
+	if err == nil && out.AtLeast() {
+		out.Carried = s.carriedLongest(r, q, answer.Value)
+	}
+	return out, err
+}
+
+// AtLeast is whether the longest length is where the fleet's knowledge ends, and
+// not where the card does.
+func (a answered) AtLeast() bool { return a.Largest.LimitedBy == "domain" }
+
+// carriedLongest is nil unless the program's measurements know a longer run of the
+// same workload that fits.
+func (s *site) carriedLongest(r *http.Request, q url.Values, known int) *api.Largest {
+	client, err := s.carried()
+	if err != nil {
+		s.log.Error("the program's measurements cannot be read", "error", err)
+		return nil
+	}
+	for _, ofTheFleet := range []string{"gpu", "driver", "origin"} {
+		q.Del(ofTheFleet)
+	}
+	answer, err := client.MaxSeqLen(r.Context(), q)
+	if err != nil || answer.Value <= known {
+		return nil
+	}
+	return &answer
 }
 
 func update(r *http.Request, client *api.Client, a asked) (answered, error) {
@@ -106,11 +134,11 @@ func update(r *http.Request, client *api.Client, a asked) (answered, error) {
 
 // answer asks one question. That the API has no answer is one too; that it could
 // not be asked, or not by this caller, is an error.
-func answer(r *http.Request, client *api.Client, name string, a asked) (answered, error) {
+func (s *site) answer(r *http.Request, client *api.Client, name string, a asked) (answered, error) {
 	if a.Subject.Query == nil {
 		return answered{asked: a, Refused: "no sweep has settled yet, so nothing is known"}, nil
 	}
-	out, err := answers()[name](r, client, a)
+	out, err := s.answers()[name](r, client, a)
 	if p := (*api.Problem)(nil); errors.As(err, &p) && p.GetStatus() != http.StatusUnauthorized && p.GetStatus() != http.StatusForbidden {
 		return answered{asked: a, Refused: p.Message}, nil
 	}
@@ -121,7 +149,7 @@ func answer(r *http.Request, client *api.Client, name string, a asked) (answered
 // it while somebody drags a slider.
 func (s *site) fragment(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("question")
-	if answers()[name] == nil {
+	if s.answers()[name] == nil {
 		http.NotFound(w, r)
 		return
 	}
@@ -130,7 +158,7 @@ func (s *site) fragment(w http.ResponseWriter, r *http.Request) {
 	if err != nil || len(about) == 0 {
 		about = nil
 	}
-	out, err := answer(r, s.client(r), name, askedIn(q, subject{Query: about}, nil))
+	out, err := s.answer(r, s.client(r), name, askedIn(q, subject{Query: about}, nil))
 	if err != nil {
 		s.refuse(w, r, err)
 		return

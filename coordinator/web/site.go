@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -25,19 +26,22 @@ type site struct {
 	log   *slog.Logger
 	views views
 	cache *runCache
+	// carried asks the measurements that come with the program.
+	carried func() (*api.Client, error)
 }
 
 // New returns a handler that serves the page, and hands every other request to
-// the API's handler as it is. It starts nothing.
-func New(handler http.Handler, log *slog.Logger) (http.Handler, error) {
-	if handler == nil || log == nil {
-		return nil, errors.New("the page needs the API's handler and a log")
+// the API's handler as it is. It starts nothing. Carried is called once, when the
+// measurements that come with the program are first needed.
+func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Logger) (http.Handler, error) {
+	if handler == nil || carried == nil || log == nil {
+		return nil, errors.New("the page needs the API's handler, the program's measurements and a log")
 	}
 	views, err := parseViews()
 	if err != nil {
 		return nil, err
 	}
-	s := &site{api: handler, log: log, views: views, cache: newRunCache()}
+	s := &site{api: handler, log: log, views: views, cache: newRunCache(), carried: sync.OnceValues(carried)}
 	pages := http.NewServeMux()
 	pages.HandleFunc("GET /assets/{name}", serveAsset)
 	pages.HandleFunc("GET /sign-in", s.signInForm)

@@ -40,7 +40,7 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 	}
 	d.Asked = askedIn(r.URL.Query(), chosen(d.Subjects, r.URL.Query().Get("subject")), d.Drivers)
 	for name, into := range map[string]*answered{"need": &d.Need, "fits": &d.Fits, "update": &d.Update} {
-		if *into, err = answer(r, client, name, d.Asked); err != nil {
+		if *into, err = s.answer(r, client, name, d.Asked); err != nil {
 			return nil, err
 		}
 	}

@@ -123,7 +123,7 @@ func gridName(c proto.CellReport) string {
 		parts = append(parts, proto.EnvString(c.Env))
 	}
 	if len(parts) == 0 {
-		return "as it is"
+		return "default settings"
 	}
 	return strings.Join(parts, ", ")
 }

@@ -93,6 +93,9 @@ func testAnswers(b *browser, n *node) {
 	if got := b.text(`document.querySelector("#fits [data-value]").dataset.value`); got != strconv.Itoa(largest.Value) {
 		b.Errorf("the longest protein is %s on the page and %d in the API", got, largest.Value)
 	}
+	b.text(`document.querySelector("[data-typed=seq_len]").select()`)
+	b.do(chromedp.Focus("[data-typed=seq_len]"), chromedp.KeyEvent("9001"))
+	b.until("a typed length beyond the slider's end", `location.search.includes("seq_len=9001") && !!document.querySelector("#need .refused")`)
 	b.noErrors("asking")
 }
 

@@ -16,9 +16,10 @@ import (
 func words() template.FuncMap {
 	return template.FuncMap{
 		"asset": asset, "mark": markOf, "state": stateText, "signed": diff.Signed, "basis": basisText, "env": proto.EnvString, "ago": ago, "holders": holdersOf,
-		"bytes": func(b proto.Bytes) string { return b.String() },
-		"gib":   func(b proto.Bytes) string { return fmt.Sprintf("%.1f GiB", float64(b)/float64(proto.GiB)) },
-		"term":  termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
+		"bytes":     func(b proto.Bytes) string { return b.String() },
+		"gib":       func(b proto.Bytes) string { return fmt.Sprintf("%.1f GiB", float64(b)/float64(proto.GiB)) },
+		"termValue": termValue,
+		"term":      termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
 		"sum":       func(a, b float64) float64 { return a + b },
 		"signedInt": func(b int64) string { return diff.Signed(proto.Bytes(b)) },
 		"minus":     func(b proto.Bytes) proto.Bytes { return -b },
@@ -29,9 +30,9 @@ func words() template.FuncMap {
 func basisText(b quota.Basis) string {
 	switch b {
 	case quota.BasisBoundary:
-		return "Real probes found the edge of exactly this run."
+		return "Probes found the boundary of exactly this run."
 	case quota.BasisPrediction:
-		return "Replay of this very run named it; no probe has held it yet."
+		return "Predicted by a replay of this run; no probe has checked it yet."
 	case quota.BasisRecording:
 		return "A recording of this length was replayed just now."
 	case quota.BasisProgram:
@@ -64,6 +65,17 @@ func ago(t time.Time) string {
 
 // integer is a number as tables for machines have it.
 func integer(v int64) string { return strconv.FormatInt(v, 10) }
+
+// termValue is a fixed term as an amount, and one that grows as a number.
+func termValue(value float64, unit string) string {
+	if unit == "bytes" {
+		return proto.Bytes(value).String()
+	}
+	if value >= 1e4 {
+		return fmt.Sprintf("%.0f", value)
+	}
+	return fmt.Sprintf("%.5g", value)
+}
 
 // termText is a term for people.
 func termText(name string) string {

@@ -26,12 +26,24 @@ for (const form of document.querySelectorAll('form[data-asks]')) {
   const ask = {};
   for (const region of form.querySelectorAll('.answer')) {
     ask[region.id] = latest(async query => {
-      region.replaceChildren(...parsed(await text('/answer/' + region.id + '?' + query)).body.childNodes);
+      // The answer to an earlier question must not stay beside this one.
+      const page = parsed(await text('/answer/' + region.id + '?' + query).catch(() => '<p class="refused">The coordinator does not answer. Move a slider to ask again.</p>'));
+      region.replaceChildren(...(page.querySelector('main') || page.body).childNodes);
     });
   }
+  for (const typed of form.querySelectorAll('[data-typed]')) typed.readOnly = false;
   form.addEventListener('input', event => {
-    const field = event.target, query = new URLSearchParams(new FormData(form)).toString();
-    for (const out of form.querySelectorAll('output[for="' + field.id + '"]')) out.textContent = field.value + (out.dataset.unit || '');
+    let field = event.target;
+    if (field.dataset.typed) { // a typed number moves its slider, beyond the end too
+      if (!field.value || !field.validity.valid) return;
+      const slider = form.elements[field.dataset.typed];
+      slider.max = Math.max(slider.max, field.value);
+      slider.value = field.value;
+      field = slider;
+    } else {
+      for (const typed of form.querySelectorAll('[data-typed="' + field.id + '"]')) typed.value = field.value;
+    }
+    const query = new URLSearchParams(new FormData(form)).toString();
     if ('reload' in field.dataset) { location.search = new URLSearchParams({ subject: field.value }); return; }
     history.replaceState(null, '', '?' + query);
     for (const name of (field.dataset.for || '').split(' ')) if (ask[name]) ask[name](query);
