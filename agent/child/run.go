@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
@@ -262,6 +263,9 @@ func traceAction(letter byte) (allocator.Action, bool) {
 func (r *run) takeTrace(e *runner.Trace) error {
 	if len(r.seen.Events)+len(e.Actions) > maxTraceRows {
 		return &violation{fmt.Errorf("a trace of more than %d events", maxTraceRows)}
+	}
+	if free := cap(r.seen.Events) - len(r.seen.Events); free < len(e.Actions) { // append would grow by a quarter, and copy five times as much
+		r.seen.Events = slices.Grow(r.seen.Events, max(len(e.Actions), len(r.seen.Events)))
 	}
 	for i := range len(e.Actions) {
 		action, ok := traceAction(e.Actions[i])

@@ -30,8 +30,12 @@
 //	exited   id, code or signal: always the last event of a run
 //	fault    id or none, message: the runner itself cannot work; one sentence that says what to do
 //
-// Traces come before done or failed. A line that is no JSON, is longer than 16 MiB or
-// names an unknown event ends the runner, which is started again, and makes the run an
+// A trace has a second, packed form, which both runners of this project write: the word
+// trace, then id, actions and the columns in the order above, each behind one space. The
+// id is base64; a column is base64 of its 64-bit little-endian numbers, or empty for zeros.
+//
+// Traces come before done or failed. A line of neither form, longer than 16 MiB or
+// of an unknown event ends the runner, which is started again, and makes the run an
 // agent fault. Integers are plain JSON numbers; addresses are unsigned 64-bit. An agent
 // brings its runner along and meets no older one, so a new field is no new protocol.
 //

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -132,16 +133,20 @@ type Trace struct {
 func (t *Trace) check() error {
 	n := len(t.Actions)
 	if n > MaxTraceRows {
-		return fmt.Errorf("%d rows in one event, at most %d are allowed", n, MaxTraceRows)
+		return tooManyRows(n)
 	}
 	if len(t.Addr) != n || len(t.Size) != n || len(t.Stream) != n || len(t.TimeUS) != n {
 		return fmt.Errorf("columns of different lengths: %d actions, %d addr, %d size, %d stream, %d time_us",
 			n, len(t.Addr), len(t.Size), len(t.Stream), len(t.TimeUS))
 	}
-	if i := strings.IndexFunc(t.Actions, func(r rune) bool { return !strings.ContainsRune(actionLetters, r) }); i >= 0 {
-		return fmt.Errorf("unknown action %q", t.Actions[i])
+	if rest := strings.TrimLeft(t.Actions, actionLetters); rest != "" {
+		return fmt.Errorf("unknown action %q", rest[0])
 	}
 	return t.RunID.check()
+}
+
+func tooManyRows(n int) error {
+	return fmt.Errorf("%d rows in one event, at most %d are allowed", n, MaxTraceRows)
 }
 
 // Done says that the workload came to its end.
@@ -246,9 +251,16 @@ func WriteEvent(w io.Writer, e Event) error {
 	return nil
 }
 
-// ParseEvent decodes one line. It refuses what is not one JSON object, an
-// unknown ev or field, and an event that breaks the protocol's own rules.
+// ParseEvent decodes one line. It refuses what is neither one JSON object nor a packed
+// trace, an unknown ev or field, and an event that breaks the protocol's own rules.
 func ParseEvent(line []byte) (Event, error) {
+	if rest, ok := bytes.CutPrefix(line, []byte(packedPrefix)); ok {
+		t, err := parsePacked(rest)
+		if err != nil {
+			return nil, fmt.Errorf("packed trace: %w", err)
+		}
+		return t, nil
+	}
 	var h header
 	if err := json.Unmarshal(line, &h); err != nil {
 		return nil, fmt.Errorf("event %s: %.300w", excerpt(line), err)

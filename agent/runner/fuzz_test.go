@@ -28,6 +28,11 @@ func FuzzParseEvent(f *testing.F) {
 		}
 		f.Add(bytes.TrimSuffix(b.Bytes(), []byte("\n")))
 	}
+	var packed bytes.Buffer
+	if err := WritePacked(&packed, stretch(3)); err != nil {
+		f.Fatal(err)
+	}
+	f.Add(bytes.TrimSuffix(packed.Bytes(), []byte("\n")))
 	f.Fuzz(func(t *testing.T, line []byte) {
 		e, err := ParseEvent(line)
 		if err != nil {

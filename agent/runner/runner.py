@@ -2,10 +2,11 @@
 
 The parent imports torch once and never touches CUDA, so that every child starts
 with a fresh CUDA context in a second or two. Requests come as JSON lines on
-stdin; events go out as JSON lines on file descriptor 3 (docs/design.md,
-"Runner protocol"). Nothing is ever pickled.
+stdin; events go out as lines on file descriptor 3 (doc.go has the
+protocol). Nothing is ever pickled.
 """
 
+import base64
 import ctypes
 import gc
 import importlib
@@ -17,6 +18,7 @@ import os
 import select
 import shutil
 import signal
+import struct
 import subprocess
 import sys
 import tempfile
@@ -36,8 +38,12 @@ ACTION_LETTERS = {
 
 
 def emit(event, **fields):
+    write_line(json.dumps({"ev": event, **fields}, separators=(",", ":")).encode())
+
+
+def write_line(line: bytes) -> None:
     """Writes one event whole, however long; a closed pipe means that the agent is gone."""
-    data = memoryview((json.dumps({"ev": event, **fields}, separators=(",", ":")) + "\n").encode())
+    data = memoryview(line + b"\n")
     try:
         while data:
             data = data[os.write(EVENTS_FD, data):]
@@ -239,17 +245,22 @@ def cap_fraction(cap, total):
     raise RuntimeError(f"no fraction of {total} bytes gives exactly {cap}")
 
 
+def packed(column: list[int]) -> bytes:
+    """A column of a packed trace."""
+    if not any(column):
+        return b""
+    return base64.b64encode(struct.pack(f"<{len(column)}{'q' if min(column) < 0 else 'Q'}", *column))
+
+
 def send_trace(torch, run_id, snapshot):
     recorded = (snapshot.get("device_traces") or [[]])[0]
     entries = [e for e in recorded if e["action"] in ACTION_LETTERS]
     for at in range(0, len(entries), ROWS_PER_EVENT):
         rows = entries[at:at + ROWS_PER_EVENT]
-        emit("trace", id=run_id,
-             actions="".join(ACTION_LETTERS[e["action"]] for e in rows),
-             addr=[e.get("addr", e.get("device_free", 0)) for e in rows],
-             size=[e["size"] for e in rows],
-             stream=[e.get("stream", 0) for e in rows],
-             time_us=[e.get("time_us", 0) for e in rows])
+        write_line(b" ".join([
+            b"trace", base64.b64encode(run_id.encode()), "".join(ACTION_LETTERS[e["action"]] for e in rows).encode(),
+            packed([e.get("addr", e.get("device_free", 0)) for e in rows]),
+            *(packed([e.get(key, 0) for e in rows]) for key in ("size", "stream", "time_us"))]))
     return len(recorded) >= MAX_TRACE_ENTRIES
 
 

@@ -102,7 +102,7 @@ runner.send_trace(None, "a", {"device_traces": [[{**row, "action": name} for nam
 	if err != nil {
 		t.Fatal(err)
 	}
-	if trace, ok := e.(*Trace); !ok || trace.Actions != "aro" || len(trace.Addr) != 3 {
+	if trace, ok := e.(*Trace); !ok || trace.Actions != "aro" || trace.ID != "a" || trace.Addr[2] != 512 || trace.Size[2] != 2 || trace.Stream[2] != 0 || trace.TimeUS[2] != 1 {
 		t.Errorf("%+v", e)
 	}
 }

@@ -151,7 +151,7 @@ func (r *run) trace(events []allocator.Event) error {
 			t.Addr[i], t.Size[i], t.Stream[i] = e.Addr, e.Size, e.Stream
 		}
 		t.Actions = actions.String()
-		if err := runner.WriteEvent(r.out, t); err != nil {
+		if err := runner.WritePacked(r.out, t); err != nil {
 			return err
 		}
 	}
