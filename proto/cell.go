@@ -17,7 +17,8 @@ type CellID string
 // Workload names the program that a cell runs and the parameters that change
 // what it allocates.
 type Workload struct {
-	// Name is "esmfold", or "module:function" for a user's own program.
+	// Name is "esmfold", "module:function" for a user's own function, or the name
+	// of a command; see Command.
 	Name string `json:"name"`
 	// Params are the workload's parameters as canonical text, for ESMFold:
 	// model, weights ("random" or a path), stem, trunk (dtypes), recycles.

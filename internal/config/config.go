@@ -47,6 +47,8 @@ type Fleet struct {
 	// Simulated are the drivers that simulated agents may present; empty for
 	// a fleet without any.
 	Simulated []SimulatedDriver `yaml:"simulated,omitempty"`
+	// Commands are what a matrix may name as workload.command.
+	Commands Commands `yaml:"commands,omitempty"`
 	// API guards the coordinators' API, Raft the port that only they use.
 	API  API      `yaml:"api,omitempty"`
 	Raft TLSFiles `yaml:"raft,omitempty"`

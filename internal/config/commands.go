@@ -1,0 +1,67 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Commands are the programs that agents may run for a matrix, by name. They run in the
+// folder of the configuration file.
+type Commands map[string]proto.Command
+
+// UnmarshalYAML takes each argument as it is written: 1e-4, null and no stay text.
+func (c *Commands) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind != yaml.MappingNode {
+		return errors.New(`commands has a name for each command, like fold: [python, fold.py, --length, "{seq_len}"]`)
+	}
+	*c = Commands{}
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		name := n.Content[i].Value
+		words, err := wordsOf(n.Content[i+1])
+		if err == nil {
+			err = c.Add(name, words)
+		}
+		if err != nil {
+			return fmt.Errorf("commands.%.80s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// Add checks a command and adds it.
+func (c Commands) Add(name string, words proto.Command) error {
+	if c[name] != nil {
+		return errors.New("the name stands twice")
+	}
+	if err := proto.CheckCommandName(name); err != nil {
+		return err
+	}
+	if err := words.Validate(); err != nil {
+		return err
+	}
+	c[name] = words
+	return nil
+}
+
+func wordsOf(list *yaml.Node) (words proto.Command, err error) {
+	if list.Alias != nil {
+		list = list.Alias
+	}
+	if list.Kind != yaml.SequenceNode {
+		return nil, errors.New(`no shell splits a command: write a list, like [python, fold.py, --length, "{seq_len}"]`)
+	}
+	for i, word := range list.Content {
+		if word.Alias != nil {
+			word = word.Alias
+		}
+		if word.Kind != yaml.ScalarNode {
+			return nil, fmt.Errorf(`item %d is no text for YAML: put it in quotes, like "{seq_len}"`, i+1)
+		}
+		words = append(words, word.Value)
+	}
+	return words, nil
+}

@@ -1,0 +1,92 @@
+package proto
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// ParamCommand is the one parameter of a workload that is a command: its text. So
+// the text is part of the cell's id, and an edited command is measured anew.
+const ParamCommand = "command"
+
+// Command returns the text of a workload that is a command of the agents'
+// configuration. It is compared and shown, never run: an agent runs its own copy.
+func (w Workload) Command() (text string, ok bool) {
+	text, ok = w.Params[ParamCommand]
+	return text, ok && CheckCommandName(w.Name) == nil
+}
+
+// CommandNamePattern is the form of a command's name.
+const CommandNamePattern = `^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$`
+
+var (
+	commandName = regexp.MustCompile(CommandNamePattern)
+	placeholder = regexp.MustCompile(`\$?\{[A-Za-z_][\w-]*\}`)
+	plainWord   = regexp.MustCompile(`^[\w@%+=:,./{}-]+$`)
+)
+
+// CheckCommandName says why a command cannot have this name.
+func CheckCommandName(name string) error {
+	switch {
+	case name == "esmfold" || name == "check":
+		return fmt.Errorf("%s is a built-in workload: give the command another name", name)
+	case !commandName.MatchString(name):
+		return fmt.Errorf("%.80q is no name of a command: use up to 63 letters, digits, dots, - and _", name)
+	}
+	return nil
+}
+
+// Command is a program and its arguments, in which {seq_len}, {batch} and {chunk_size}
+// stand for a cell's values.
+type Command []string
+
+// maxCommandText bounds a command's text, which every cell carries.
+const maxCommandText = 4096
+
+// Validate says what is wrong with a command.
+func (c Command) Validate() error {
+	switch text := c.String(); {
+	case len(c) == 0 || c[0] == "":
+		return errors.New(`it names no program: write it like [python, fold.py, --length, "{seq_len}"]`)
+	case len(text) > maxCommandText:
+		return fmt.Errorf("it is longer than %d bytes: put it into a script", maxCommandText)
+	case strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f }):
+		return errors.New("it has a line break or another control character: put it into a script")
+	case len(c) == 1 && strings.Contains(c[0], " ") && !strings.HasPrefix(c[0], "/"):
+		return errors.New("it is one word with spaces, and no shell splits it: put commas between the arguments")
+	}
+	for _, word := range c.For(Cell{}) {
+		for _, left := range placeholder.FindAllString(word, -1) {
+			if left[0] != '$' { // ${NAME} is the program's own
+				return fmt.Errorf("%s stands for nothing: there are {seq_len}, {batch} and {chunk_size}", left)
+			}
+		}
+	}
+	return nil
+}
+
+// For is the command line of a cell. Only numbers come from the cell.
+func (c Command) For(cell Cell) []string {
+	values := strings.NewReplacer("{seq_len}", strconv.Itoa(cell.SeqLen), "{batch}", strconv.Itoa(cell.Batch), "{chunk_size}", strconv.Itoa(cell.ChunkSize))
+	words := make([]string, len(c))
+	for i, word := range c {
+		words[i] = values.Replace(word)
+	}
+	return words
+}
+
+// String is the command's text, quoted so that two commands never have the same.
+// Ids of cells depend on it.
+func (c Command) String() string {
+	words := slices.Clone(c)
+	for i, word := range words {
+		if !plainWord.MatchString(word) {
+			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(words, " ")
+}
