@@ -18,13 +18,21 @@ SEED      ?= 1
 N         ?= 10000
 GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 
-.PHONY: help build test test-long check linters race fuzz bench demo gpu lint sim chaos clean
+# The programs are stripped, so the compiler need not make debug information; and
+# it collects its garbage less often while it has less than 1.5 GiB.
+GOBUILD ?= GOGC=400 GOMEMLIMIT=1536MiB go build -trimpath -gcflags=all=-dwarf=false
+LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
+
+.PHONY: help build store test test-long check linters race fuzz bench demo gpu lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/fleetctl, one static-as-can-be program with every role
-	go build -trimpath -ldflags "-s -w -X main.version=$(VERSION)" -o bin/fleetctl ./cmd/fleetctl
+	$(GOBUILD) $(LINK) -o bin/fleetctl ./cmd/fleetctl
+
+store: ## build bin/oomfleet-s3, the S3 server for a fleet that has none
+	$(GOBUILD) $(LINK) -o bin/oomfleet-s3 ./cmd/oomfleet-s3
 
 test: ## vet, and every test but the long ones, whole fleets included; no GPU, no Docker
 	go vet -tags long ./...

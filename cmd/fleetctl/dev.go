@@ -22,7 +22,7 @@ func (a *app) devCommand() *cobra.Command {
 	var set []string
 	var stay bool
 	c := &cobra.Command{Use: "dev", Short: "Run a whole fleet on this machine", Args: cobra.NoArgs,
-		Long: `Run the queue, an S3 server, a coordinator and agents on this machine, each a
+		Long: `Run the queue, a coordinator and agents on this machine, each a
 process of its own, with temporary data. The API is at 127.0.0.1:7400, where the
 other commands look for it, unless that port is taken; all else has random ports.
 Simulated agents (the default) replay recorded runs of the real ESMFold and need no GPU; everything

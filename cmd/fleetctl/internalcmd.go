@@ -9,9 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/agent/child"
-	"github.com/oomfleet/oomfleet/internal/config"
 	"github.com/oomfleet/oomfleet/internal/natsserver"
-	"github.com/oomfleet/oomfleet/internal/s3server"
 )
 
 // internalCommand holds the hidden subcommands: this binary executed again as a
@@ -41,17 +39,9 @@ func (a *app) natsCommand() *cobra.Command {
 }
 
 func (a *app) s3Command() *cobra.Command {
-	var cfg s3server.Config
-	c := &cobra.Command{Use: "s3", Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
-		cfg.AccessKey, cfg.SecretKey = os.Getenv(config.EnvAccessKey), os.Getenv(config.EnvSecretKey)
-		cfg.Ready = a.ready
-		return s3server.Run(untilParentEnds(cmd.Context()), cfg)
+	return &cobra.Command{Use: "s3", DisableFlagParsing: true, RunE: func(_ *cobra.Command, args []string) error {
+		return execS3(append([]string{"--child"}, args...), os.Environ())
 	}}
-	c.Flags().StringVar(&cfg.Dir, "dir", "", "data folder")
-	c.Flags().StringVar(&cfg.Addr, "addr", "", "host:port")
-	c.Flags().StringVar(&cfg.CertFile, "cert", "", "PEM file of the certificate, for TLS")
-	c.Flags().StringVar(&cfg.KeyFile, "key", "", "PEM file of its key")
-	return c
 }
 
 func (a *app) guardCommand() *cobra.Command {

@@ -1,7 +1,8 @@
-// Package devfleet runs a whole fleet on one machine: the queue, the S3 server,
+// Package devfleet runs a whole fleet on one machine: the queue,
 // coordinators and agents, each a process of its own and a re-execution of
 // fleetctl, on random ports of the loopback interface. `fleetctl dev` is it, and
-// the end-to-end tests kill its processes.
+// the end-to-end tests kill its processes. Traces lie in a folder; the tests put a
+// real S3 server in front of it.
 //
 // One program has every role, so that a newcomer sees a whole fleet work without Docker
 // and without installing servers, and tests can kill each part for real. A server prints its

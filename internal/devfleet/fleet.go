@@ -53,6 +53,9 @@ type Config struct {
 	// Secure guards the API by tokens and everything by TLS, as if the fleet
 	// left this machine. The queue has users in any case.
 	Secure bool
+	// S3 puts an S3 server in front of the folder of traces. Its program,
+	// oomfleet-s3, lies beside Binary.
+	S3 bool
 	// AgentArgs and AgentEnv are added to every agent's.
 	AgentArgs []string
 	AgentEnv  []string
@@ -169,24 +172,20 @@ func (f *Fleet) Run(ctx context.Context) (err error) {
 }
 
 func (f *Fleet) startAll(ctx context.Context, s *stage) error {
-	if err := f.makeKeys(); err != nil {
-		return err
-	}
 	if err := f.makeGuards(); err != nil {
 		return err
 	}
 	queue := s.start(ctx, f.serverSpec("queue", "nats", nil, f.queueFlags()...))
-	traces := s.start(ctx, f.serverSpec("s3", "s3", f.keys, f.tlsFlags()...))
+	traces, err := f.startTraces(ctx, s)
+	if err != nil {
+		return err
+	}
 	queueURL, err := queue.awaitReady(ctx)
 	if err != nil {
 		return err
 	}
-	s3Addr, err := traces.awaitReady(ctx)
-	if err != nil {
-		return err
-	}
 	f.conf = config.Fleet{APIVersion: config.APIVersion, Queue: config.Queue{URL: queueURL, Lease: f.cfg.Lease},
-		Traces: config.Traces{URL: f.scheme() + s3Addr, Bucket: "oomfleet", Region: "us-east-1"}, Simulated: f.simulated()}
+		Traces: traces, Simulated: f.simulated()}
 	f.guardConfig()
 	if err := f.placeCoordinators(); err != nil {
 		return err
@@ -210,6 +209,24 @@ func (f *Fleet) startAll(ctx context.Context, s *stage) error {
 		}
 	}
 	return nil
+}
+
+// startTraces says where traces are kept. The folder is the S3 server's bucket,
+// so a data folder that was filled through the server opens without it.
+func (f *Fleet) startTraces(ctx context.Context, s *stage) (config.Traces, error) {
+	const bucket = "oomfleet"
+	if !f.cfg.S3 {
+		return config.Traces{Dir: filepath.Join(f.dir, "s3", "buckets", bucket)}, nil
+	}
+	if err := f.makeKeys(); err != nil {
+		return config.Traces{}, err
+	}
+	address, err := s.start(ctx, f.serverSpec("s3", "s3", f.keys, f.tlsFlags()...)).awaitReady(ctx)
+	traces := config.Traces{URL: f.scheme() + address, Bucket: bucket, Region: "us-east-1"}
+	if f.cfg.Secure {
+		traces.CAFile = f.CAFile()
+	}
+	return traces, err
 }
 
 // placeCoordinators gives each coordinator two free ports, the first one those

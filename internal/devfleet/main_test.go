@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -41,12 +40,12 @@ func TestMain(m *testing.M) {
 		defer os.RemoveAll(built)
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 		defer cancel()
-		args, cgo := []string{"build", "-o", filepath.Join(built, "fleetctl")}, "CGO_ENABLED=0"
+		args, cgo := []string{"build", "-o", built, "-ldflags=-w"}, "CGO_ENABLED=0"
 		if underRace() {
 			args, cgo = append(args, "-race"), "CGO_ENABLED=1"
 			os.Setenv("GORACE", os.Getenv("GORACE")+" log_path="+raceFiles()) // of children: ours is running
 		}
-		build := exec.CommandContext(ctx, "go", append(args, "../../cmd/fleetctl")...)
+		build := exec.CommandContext(ctx, "go", append(args, "../../cmd/fleetctl", "../../cmd/oomfleet-s3")...)
 		build.Env = append(os.Environ(), cgo)
 		if out, err := build.CombinedOutput(); err != nil {
 			fmt.Fprintf(os.Stderr, "build fleetctl: %v\n%s", err, out)

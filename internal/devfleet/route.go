@@ -43,11 +43,14 @@ func (f *Fleet) route(name string) error {
 	if err != nil {
 		return err
 	}
-	traces, err := f.cfg.Via(name, "s3", hostPort(own.Traces.URL))
-	if err != nil {
-		return err
+	own.Queue.URL = "nats://" + queue
+	if f.cfg.S3 {
+		traces, err := f.cfg.Via(name, "s3", hostPort(own.Traces.URL))
+		if err != nil {
+			return err
+		}
+		own.Traces.URL = f.scheme() + traces
 	}
-	own.Queue.URL, own.Traces.URL = "nats://"+queue, f.scheme()+traces
 	for i, c := range own.Coordinators {
 		if "coordinator-"+c.ID == name || name[:1] == "a" { // agents do not speak raft
 			continue

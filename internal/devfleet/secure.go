@@ -150,7 +150,7 @@ func (f *Fleet) guardConfig() {
 		return
 	}
 	files := config.TLSFiles{CAFile: f.keyFile("ca.pem"), CertFile: f.keyFile("fleet.pem"), KeyFile: f.keyFile("fleet.key")}
-	f.conf.Queue.CAFile, f.conf.Traces.CAFile = files.CAFile, files.CAFile
+	f.conf.Queue.CAFile = files.CAFile
 	f.conf.Raft = files
 	f.conf.API = config.API{TLSFiles: files, TokensFile: f.keyFile("tokens")}
 }

@@ -50,11 +50,13 @@ func binary(t *testing.T) string {
 	if err := witness(); err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(t.TempDir(), "fleetctl")
-	if err := os.Link(filepath.Join(built, "fleetctl"), path); err != nil {
-		t.Fatal(err)
+	folder := t.TempDir()
+	for _, name := range []string{"fleetctl", "oomfleet-s3"} {
+		if err := os.Link(filepath.Join(built, name), filepath.Join(folder, name)); err != nil {
+			t.Fatal(err)
+		}
 	}
-	return path
+	return filepath.Join(folder, "fleetctl")
 }
 
 // proc is one living process of a test.
@@ -63,7 +65,7 @@ type proc struct {
 	args        string
 }
 
-// living lists the processes that run the program file now. A zombie runs none.
+// living lists the processes that run the program file now, or the S3 server beside it. A zombie runs none.
 func living(t *testing.T, program string) []proc {
 	t.Helper()
 	entries, err := os.ReadDir("/proc")
@@ -78,7 +80,7 @@ func living(t *testing.T, program string) []proc {
 		}
 		folder := filepath.Join("/proc", e.Name())
 		exe, err := os.Readlink(filepath.Join(folder, "exe"))
-		if err != nil || strings.TrimSuffix(exe, " (deleted)") != program {
+		if err != nil || filepath.Dir(exe) != filepath.Dir(program) {
 			continue
 		}
 		args, errArgs := os.ReadFile(filepath.Join(folder, "cmdline"))
@@ -264,7 +266,7 @@ type world struct {
 func start(t *testing.T, cfg Config) *world {
 	t.Helper()
 	w := &world{t: t, program: binary(t), gate: newGate(t)}
-	cfg.Binary, cfg.DataDir = w.program, t.TempDir()
+	cfg.Binary, cfg.DataDir, cfg.S3 = w.program, t.TempDir(), true
 	if cfg.Agent == "" {
 		cfg.Agent = AgentSim
 	}

@@ -73,7 +73,7 @@ var dependencies = []dependency{
 	{module: "github.com/vbauerster/mpb/v8", product: []string{"cmd/fleetctl"}, licence: "Unlicense", mb: "0.8",
 		use: "progress, quiet when stdout is no terminal", instead: "progressbar: 2.5; bubbletea: 2.1"},
 	{module: "github.com/versity/versitygw", product: []string{"internal/s3server"}, licence: "Apache-2.0", mb: "20.2",
-		use: "S3 server of `fleetctl dev` and tests", instead: "gofakes3 stores multipart uploads corrupted; rclone passes 18 of 24 checks where this passes 22; MinIO's server is AGPL"},
+		use: "oomfleet-s3, a program of its own, and tests", instead: "gofakes3 stores multipart uploads corrupted; rclone passes 18 of 24 checks where this passes 22; MinIO's server is AGPL"},
 	{module: "github.com/xuri/excelize/v2", product: []string{"fit/runtable"}, tests: true, licence: "BSD-3", mb: "4.9",
 		use: "tables of runs in .xlsx", instead: "xlsxreader: no release since 2024, and a damaged file ends the process; tealeg/xlsx: holds the whole sheet as objects"},
 	{module: "go.uber.org/goleak", tests: true, licence: "MIT", mb: "tests",

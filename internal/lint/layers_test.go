@@ -82,6 +82,7 @@ var places = map[string]place{
 	"internal/config":   {layer: wiring},
 	"internal/devfleet": {layer: wiring},
 	"cmd/fleetctl":      {layer: wiring},
+	"cmd/oomfleet-s3":   {layer: wiring},
 
 	"agent/probetest":               {layer: testing_},
 	"internal/fleetsim":             {layer: testing_},

@@ -1,8 +1,8 @@
-// Package s3server runs an S3 server for a fleet on one machine: versitygw over
+// Package s3server runs an S3 server for a fleet that has none: versitygw over
 // a folder. It owns that folder and, while Run is at work, the whole process:
 // the server changes the working directory, allows one instance in a process
-// and writes to standard output. So Run belongs in a process of its own, a
-// re-execution of this binary (a hidden subcommand, or a test's child).
+// and writes to standard output. So Run belongs in a process of its own:
+// oomfleet-s3, or a test's child.
 //
 // It refuses to be a production store. Files are written without fsync: a
 // killed server loses nothing that it acknowledged, a power cut may.

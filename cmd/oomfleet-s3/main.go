@@ -1,0 +1,49 @@
+// Command oomfleet-s3 is an S3 server over a folder, for a fleet that has no S3
+// service. `fleetctl store` starts it. It is a program of its own because the
+// server's libraries would be a third of the time that fleetctl takes to build.
+//
+// Its keys are $OOMFLEET_S3_ACCESS_KEY and $OOMFLEET_S3_SECRET_KEY.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/oomfleet/oomfleet/internal/s3server"
+)
+
+func main() {
+	cfg := s3server.Config{AccessKey: os.Getenv("OOMFLEET_S3_ACCESS_KEY"), SecretKey: os.Getenv("OOMFLEET_S3_SECRET_KEY")}
+	flag.StringVar(&cfg.Dir, "dir", "", "data folder (required)")
+	flag.StringVar(&cfg.Addr, "addr", "", "host:port (default: a free port of 127.0.0.1)")
+	flag.StringVar(&cfg.Region, "region", "", "region that clients must name (default us-east-1)")
+	flag.StringVar(&cfg.CertFile, "cert", "", "PEM file of the certificate, for TLS")
+	flag.StringVar(&cfg.KeyFile, "key", "", "PEM file of its key")
+	child := flag.Bool("child", false, "print the address alone, and end when stdin does")
+	flag.Parse()
+	if cfg.Dir == "" || flag.NArg() > 0 {
+		flag.Usage()
+		os.Exit(2)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	cfg.Ready = func(addr string) { fmt.Fprintln(os.Stderr, "oomfleet-s3 listens on", addr) }
+	if *child {
+		stdout := os.Stdout // Run turns it to stderr
+		cfg.Ready = func(addr string) { fmt.Fprintln(stdout, addr) }
+		go func() { // ends with the process
+			io.Copy(io.Discard, os.Stdin)
+			stop()
+		}()
+	}
+	err := s3server.Run(ctx, cfg)
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "oomfleet-s3:", err)
+		os.Exit(1)
+	}
+}
