@@ -84,8 +84,9 @@ chaos: ## 200 cells while processes are killed, paused and cut off at random, an
 lint: ## the house rules alone, with what they counted
 	go test -v ./internal/lint
 
-linters: ## staticcheck, ruff and mypy, in the versions that .ci/linters installs
+linters: ## staticcheck, ruff and mypy, in the versions that .ci/linters installs; promtool
 	@.ci/linters
+	@.ci/alerts
 
 clean: ## remove what make has built
 	rm -rf bin dist
