@@ -202,6 +202,9 @@ func (a *Allocator) acquire(set uint16, size int64) int32 {
 		a.collect()
 	}
 	id := a.grow(set, size)
+	if a.set.NoRetry {
+		return id
+	}
 	if id == none && a.maxSplit != unlimited && a.releaseOversize(set, size) {
 		id = a.grow(set, size)
 	}

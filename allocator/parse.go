@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,20 +36,29 @@ func (e *UnsupportedEnvError) Error() string {
 // SettingsFromEnv reads the settings of an environment that holds nothing but
 // the allocator's own variables.
 func SettingsFromEnv(env map[string]string) (Settings, error) {
+	conf, err := confOf(env)
+	if err != nil {
+		return Settings{}, err
+	}
+	return ParseSettings(conf)
+}
+
+// confOf is the settings string of such an environment.
+func confOf(env map[string]string) (string, error) {
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		if name != EnvConf && name != EnvConfNew {
-			return Settings{}, &UnsupportedEnvError{name}
+			return "", &UnsupportedEnvError{name}
 		}
 	}
 	old, hasOld := env[EnvConf]
 	conf, hasNew := env[EnvConfNew]
 	if hasOld && hasNew && old != conf {
-		return Settings{}, ErrConflict
+		return "", ErrConflict
 	}
 	if hasOld {
 		conf = old
 	}
-	return ParseSettings(conf)
+	return conf, nil
 }
 
 // token is one word of a settings string.
@@ -104,49 +112,79 @@ func shown(key string) string {
 
 // ParseSettings reads a settings string of torch 2.11 ("key:value,key:value").
 // An empty string is the defaults. Keys that concern pinned host memory, locks
-// or graphs are accepted and change nothing here.
+// or graphs are accepted and change nothing here, as are those of later versions.
+// ReadEnv tells versions apart.
 func ParseSettings(conf string) (Settings, error) {
-	var s Settings
+	p, err := parse(conf, false)
+	return p.Settings, err
+}
+
+// parsed is a settings string as it was read.
+type parsed struct {
+	Settings
+	keys         map[string]bool // those that it names
+	throws       bool            // throw_on_cudamalloc_oom
+	oldDivisions bool            // ">" overwrites the entry before it
+}
+
+func parse(conf string, oldDivisions bool) (parsed, error) {
+	s := parsed{keys: map[string]bool{}, oldDivisions: oldDivisions}
 	if at := strings.Index(conf, "large_segment_size_mb"); at >= 0 {
 		// torch reads this key before the others, whose limits depend on it
 		t := scan(conf[at:])
 		t.at = 2
 		if err := s.setSize("large_segment_size_mb", t.peek()); err != nil {
-			return Settings{}, err
+			return parsed{}, err
 		}
 	}
 	for t := scan(conf); t.peek() != ""; {
 		key := t.next()
 		if strings.ContainsAny(key, ",:[]") {
-			return Settings{}, fmt.Errorf("allocator setting %.200q has an empty item: write key:value pairs with single commas between them", conf)
+			return parsed{}, fmt.Errorf("allocator setting %.200q has an empty item: write key:value pairs with single commas between them", conf)
 		}
 		if sep := t.next(); sep != ":" {
-			return Settings{}, fmt.Errorf("allocator setting %.200q: %s needs a value: write %s:VALUE", conf, shown(key), shown(key))
+			return parsed{}, fmt.Errorf("allocator setting %.200q: %s needs a value: write %s:VALUE", conf, shown(key), shown(key))
 		}
 		if err := s.setKey(key, t); err != nil {
-			return Settings{}, fmt.Errorf("allocator setting %.200q: %w", conf, err)
+			return parsed{}, fmt.Errorf("allocator setting %.200q: %w", conf, err)
 		}
 		if t.peek() == "," {
 			t.next()
 		} else if w := t.peek(); w != "" {
-			return Settings{}, fmt.Errorf("allocator setting %.200q: unexpected %.80q after %s", conf, w, shown(key))
+			return parsed{}, fmt.Errorf("allocator setting %.200q: unexpected %.80q after %s", conf, w, shown(key))
 		}
 	}
 	return s, nil
 }
 
-// Keys lists the settings that torch 2.11 knows, sorted.
+// Keys lists the settings that torch knows, up to 2.15, sorted.
 func Keys() []string {
 	return []string{
-		"backend", "expandable_segments", "garbage_collection_threshold", "graph_capture_record_stream_reuse",
+		"backend", "expandable_segments", "expandable_segments_reserve", "expandable_segments_reserve_by_class",
+		"garbage_collection_threshold", "graph_capture_record_stream_reuse",
 		"large_segment_size_mb", "max_non_split_rounding_mb", "max_split_size_mb", "per_process_memory_fraction",
+		"pinned_free_catch_all", "pinned_max_cached_size_mb", "pinned_max_round_threshold_mb",
 		"pinned_num_register_threads", "pinned_reserve_segment_size_mb", "pinned_use_background_threads",
 		"pinned_use_cuda_host_register", "release_lock_on_cudamalloc", "roundup_power2_divisions",
 		"throw_on_cudamalloc_oom",
 	}
 }
 
-func (s *Settings) setKey(key string, t *tokens) error {
+// skipList passes over a list in brackets.
+func (t *tokens) skipList(key string) error {
+	end := slices.Index(t.words[t.at:], "]")
+	if t.peek() != "[" || end < 0 {
+		return fmt.Errorf("%s takes a list like [serving:0.5]", key)
+	}
+	t.at += end + 1
+	return nil
+}
+
+func (s *parsed) setKey(key string, t *tokens) error {
+	s.keys[key] = true
+	if key == "expandable_segments_reserve_by_class" {
+		return t.skipList(key)
+	}
 	if key == "roundup_power2_divisions" {
 		return s.setDivisions(t)
 	}
@@ -170,13 +208,33 @@ func (s *Settings) setKey(key string, t *tokens) error {
 		}
 		return fmt.Errorf("backend is native or cudaMallocAsync, not %.80q", value)
 	case "release_lock_on_cudamalloc", "graph_capture_record_stream_reuse", "pinned_use_cuda_host_register",
-		"pinned_use_background_threads", "throw_on_cudamalloc_oom":
+		"pinned_use_background_threads", "pinned_free_catch_all":
 		return setBool(key, value, new(bool))
-	case "pinned_num_register_threads", "pinned_reserve_segment_size_mb":
-		_, err := prefixInt(key, value)
-		return err
+	case keyThrow:
+		return setBool(key, value, &s.throws)
+	case "pinned_num_register_threads", "pinned_reserve_segment_size_mb", "pinned_max_round_threshold_mb", "pinned_max_cached_size_mb":
+		return checkPinned(key, value)
+	case "expandable_segments_reserve": // address space, not memory
+		if f, err := strconv.ParseFloat(strings.TrimSuffix(value, "G"), 64); err != nil || !(f > 0) {
+			return fmt.Errorf("%s is a share of the card like 0.5 or a size like 40G, not %.80q", key, value)
+		}
+		return nil
 	}
 	return fmt.Errorf("unknown key %.80q; known are %s", key, strings.Join(Keys(), ", "))
+}
+
+// checkPinned refuses the numbers for pinned host memory that torch refuses.
+func checkPinned(key, value string) error {
+	n, err := prefixInt(key, value)
+	switch {
+	case err != nil:
+		return err
+	case key == "pinned_num_register_threads" && (n < 1 || n > 128 || n&(n-1) != 0):
+		return fmt.Errorf("%s is a power of two from 1 to 128, not %d", key, n)
+	case key == "pinned_reserve_segment_size_mb" && n == 0:
+		return fmt.Errorf("%s must be more than 0", key)
+	}
+	return nil
 }
 
 func setBool(key, value string, to *bool) error {
@@ -262,73 +320,4 @@ func (s *Settings) setShare(key, value string) error {
 	}
 	s.Fraction, s.ZeroFraction = f, f == 0
 	return nil
-}
-
-// setDivisions reads one power of two for all sizes, or a list of size:value
-// pairs in MiB, of which the first holds for everything below too and ">" for
-// everything above the last.
-func (s *Settings) setDivisions(t *tokens) error {
-	if t.peek() != "[" {
-		v, err := powerOfTwo(t.next())
-		if err != nil {
-			return err
-		}
-		for i := range s.Divisions {
-			s.Divisions[i] = v
-		}
-		return nil
-	}
-	t.next()
-	last := -1
-	for first := true; ; first = false {
-		size := t.next()
-		if size == "]" && !first {
-			return nil
-		}
-		if t.next() != ":" {
-			return fmt.Errorf("roundup_power2_divisions takes a power of two or a list like [256:1,512:2,>:4]")
-		}
-		v, err := powerOfTwo(t.next())
-		if err != nil {
-			return err
-		}
-		if size == ">" {
-			for i := last + 1; i < len(s.Divisions); i++ {
-				s.Divisions[i] = v
-			}
-		} else {
-			n, err := strconv.ParseUint(size, 10, 32)
-			if err != nil || n == 0 || n&(n-1) != 0 {
-				return fmt.Errorf("roundup_power2_divisions: %.80q is not a power of two in MiB", size)
-			}
-			last = min(bits.Len64(n)-1, len(s.Divisions)-1)
-			s.Divisions[last] = v
-			for i := 0; first && i < last; i++ {
-				s.Divisions[i] = v
-			}
-		}
-		switch t.peek() {
-		case ",":
-			t.next()
-		case "]":
-			t.next()
-			return nil
-		default:
-			return fmt.Errorf("roundup_power2_divisions: the list has no closing bracket")
-		}
-	}
-}
-
-// mostDivisions leave nothing to divide: that would take a request of more than 512 GiB.
-const mostDivisions = 1 << 30
-
-func powerOfTwo(text string) (int64, error) {
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil && !errors.Is(err, strconv.ErrRange) || err == nil && n&(n-1) != 0 {
-		return 0, fmt.Errorf("roundup_power2_divisions: %.80q is not a power of two", text)
-	}
-	if err != nil || n > mostDivisions {
-		return 0, fmt.Errorf("roundup_power2_divisions: %.80s is too many: only sizes above 512 bytes times the number are divided; at most %d", text, mostDivisions)
-	}
-	return int64(n), nil
 }

@@ -34,6 +34,9 @@ type Settings struct {
 	// ZeroFraction is a per_process_memory_fraction of exactly 0, under which
 	// every request is refused.
 	ZeroFraction bool
+	// NoRetry makes the first refusal final: nothing cached is given back for a
+	// request. It is the worst that throw_on_cudamalloc_oom can do; see ReadEnv.
+	NoRetry bool
 }
 
 // largeSegment is LargeSegment with its default.

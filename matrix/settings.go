@@ -53,7 +53,10 @@ func (r *reader) allocatorSettings(p pair, name string) {
 
 // option checks the value of one option that is known.
 func (r *reader) option(p pair, name, item, large string) {
-	_, err := allocator.ParseSettings(item + large)
+	read, err := allocator.ReadEnv(map[string]string{allocator.EnvConf: item + large}, "") // the agents' torch is not known yet
+	for _, note := range read.Notes {
+		r.notice(p.value, "%s: %s", name, note)
+	}
 	if err == nil || errors.Is(err, allocator.ErrBackend) {
 		return
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/proto"
@@ -132,7 +131,7 @@ func documents() []func(t *testing.T, text []byte) error {
 			if back, err := proto.ParseBytes(strings.TrimSuffix(cap, "0")); amount > 0 && err == nil && back > amount {
 				t.Errorf("%q is %d, and without its last zero %d", cap, amount, back)
 			}
-			_, err = settingsOf(strings.Split(env, "\n"), allocator.Settings{})
+			err = new(replaySettings).want(strings.Split(env, "\n"))
 			return wrongInput(err)
 		},
 		func(t *testing.T, text []byte) error { // doctor

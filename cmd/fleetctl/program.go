@@ -112,7 +112,7 @@ func buildProgram(paths []string, cells cellsFlags) (*programFile, error) {
 		if err := wholeRun(name, rec); err != nil {
 			return nil, err
 		}
-		settings, err := allocator.ParseSettings(meta.Settings[allocator.EnvConf])
+		settings, err := meta.AllocatorSettings()
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
@@ -174,10 +174,11 @@ func (a *app) readProgram(path string) (*programFile, error) {
 // predictionDocument is the document of program predict.
 type predictionDocument struct {
 	boundaryDocument
-	PeakReserved  int64  `json:"peak_reserved_bytes"`
-	PeakAllocated int64  `json:"peak_allocated_bytes"`
-	InDomain      bool   `json:"in_domain"`
-	Tested        string `json:"tested"`
+	PeakReserved  int64    `json:"peak_reserved_bytes"`
+	PeakAllocated int64    `json:"peak_allocated_bytes"`
+	InDomain      bool     `json:"in_domain"`
+	Tested        string   `json:"tested"`
+	Notes         []string `json:"notes,omitempty"`
 }
 
 func (a *app) programPredictCommand() *cobra.Command {
@@ -205,6 +206,9 @@ func (a *app) programPredictCommand() *cobra.Command {
 			t.row("peak allocated", mib(proto.Bytes(d.PeakAllocated)))
 			t.row("of", p.question(f, seqLen, batch, chunk))
 			t.row("program", testedText(d.Tested))
+			for _, note := range d.Notes {
+				t.field("note", note)
+			}
 			if d.Layout {
 				t.row("note", "depends on the addresses that the driver hands out: some MiB either way")
 			}
@@ -242,7 +246,8 @@ func (p *programFile) predict(ctx context.Context, f replayFlags, seqLen, batch,
 	if r.kind != proto.QuotaAllocator && p.Outside == 0 {
 		return predictionDocument{}, errors.New("no recording of this program says what the process held outside the allocator: only --kind allocator can be predicted")
 	}
-	if r.wanted, err = settingsOf(f.env, allocator.Settings{}); err != nil {
+	r.torch = p.Stack.Torch
+	if err := r.want(f.env); err != nil {
 		return predictionDocument{}, err
 	}
 	domain, err := p.Family.Domain(seqLen, batch, chunk)
@@ -257,5 +262,5 @@ func (p *programFile) predict(ctx context.Context, f replayFlags, seqLen, batch,
 		return predictionDocument{}, err
 	}
 	return predictionDocument{boundaryDocument: b, PeakReserved: uncapped.PeakReserved, PeakAllocated: uncapped.PeakAllocated,
-		InDomain: true, Tested: string(domain.Tested)}, nil
+		InDomain: true, Tested: string(domain.Tested), Notes: r.notes}, nil
 }

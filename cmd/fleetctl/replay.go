@@ -22,9 +22,8 @@ const edgeMargin = 16 << 20
 
 // recorded is a trace opened for replay under other settings.
 type recorded struct {
-	program  *allocator.Program
-	recorded allocator.Settings
-	wanted   allocator.Settings
+	program *allocator.Program
+	replaySettings
 	kind     proto.QuotaKind
 	cap      int64
 	overhead int64
@@ -51,7 +50,7 @@ func openReplay(path string, f replayFlags) (*recorded, error) {
 		return nil, err
 	}
 	r.cap = int64(quota)
-	if _, err := settingsOf(f.env, allocator.Settings{}); err != nil { // before the file, which takes longer
+	if err := new(replaySettings).want(f.env); err != nil { // before the file, which takes longer
 		return nil, wrongInput(err)
 	}
 	if path == "-" {
@@ -72,10 +71,11 @@ func openReplay(path string, f replayFlags) (*recorded, error) {
 		return nil, err
 	}
 	meta := rec.Meta
-	if r.recorded, err = allocator.ParseSettings(meta.Settings[allocator.EnvConf]); err != nil {
+	if r.recorded, err = meta.AllocatorSettings(); err != nil {
 		return nil, wrongInput(fmt.Errorf("%s was recorded under settings that cannot be replayed: %w", path, err))
 	}
-	if r.wanted, err = settingsOf(f.env, r.recorded); err != nil {
+	r.torch = meta.Stack.Torch
+	if err := r.want(f.env); err != nil {
 		return nil, wrongInput(err)
 	}
 	r.gaps = gapsOf(rec)
@@ -136,32 +136,6 @@ func (r *recorded) question(what string, env []string) string {
 	return strings.Join(parts, ", ")
 }
 
-// settingsOf reads --env pairs; without any the recording's own settings hold.
-func settingsOf(pairs []string, recorded allocator.Settings) (allocator.Settings, error) {
-	if len(pairs) == 0 {
-		return recorded, nil
-	}
-	env := map[string]string{}
-	for _, pair := range pairs {
-		name, value, ok := strings.Cut(pair, "=")
-		if !ok || name == "" {
-			return allocator.Settings{}, fmt.Errorf("--env takes KEY=VALUE, not %q", pair)
-		}
-		if old, twice := env[name]; twice && old != value {
-			return allocator.Settings{}, fmt.Errorf("--env names %s twice with different values", name)
-		}
-		env[name] = value
-	}
-	s, err := allocator.SettingsFromEnv(env)
-	if err == nil && s.Fraction > 0 && s.Fraction < 1 {
-		return s, errFraction
-	}
-	return s, err
-}
-
-// errFraction refuses a second quota beside the one that is asked about.
-var errFraction = errors.New("per_process_memory_fraction is a quota of its own: leave it out, and give its bytes to `trace replay` as --quota")
-
 // limit is the replay's limit for a quota of the kind that was asked for.
 func (r *recorded) limit(quota int64) allocator.Limit {
 	if quota == 0 {
@@ -208,6 +182,7 @@ func (r *recorded) document() (replayDocument, error) {
 	d := replayDocument{Outcome: outcomeOf(res), PeakRes: res.PeakReserved, PeakAlloc: res.PeakAllocated,
 		Retries: res.Retries, OOMs: res.OOMs, SelfCheck: mismatches, TriedBytes: res.Tried}
 	r.asFarAs(&d)
+	d.Notes = r.notes
 	if r.kind != proto.QuotaAllocator && r.cap > 0 {
 		d.MarginBytes = edgeMargin
 		if r.nearEdge(d.Outcome) {

@@ -164,6 +164,8 @@ type replayDocument struct {
 	TriedBytes  int64  `json:"tried_bytes,omitempty"`
 	MarginBytes int64  `json:"margin_bytes,omitempty"`
 	Note        string `json:"note,omitempty"`
+	// Notes say what the recording's torch makes of the settings.
+	Notes []string `json:"notes,omitempty"`
 }
 
 func (a *app) traceReplayCommand() *cobra.Command {
@@ -195,6 +197,9 @@ outcome is "undetermined".`,
 			t.row("peak allocated", mib(proto.Bytes(d.PeakAlloc)))
 			t.row("allocator retries", fmt.Sprint(d.Retries))
 			t.row("refused request", mib(proto.Bytes(d.TriedBytes)))
+			for _, note := range d.Notes {
+				t.field("note", note)
+			}
 			if d.Note != "" {
 				t.field("note", d.Note)
 			}

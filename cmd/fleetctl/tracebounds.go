@@ -46,7 +46,7 @@ type passing struct {
 
 // judge maps a recording, as far as it goes. checked comes first.
 func (r *recorded) judge(ctx context.Context) (verdict, error) {
-	var v verdict
+	v := verdict{Notes: slices.Clone(r.notes)}
 	g := &r.gaps
 	if g.Convolutions {
 		v.Notes = append(v.Notes, "the run has convolutions, which take smaller workspaces where memory is short: it may pass with less than this")

@@ -106,19 +106,14 @@ func writeWarnings(w io.Writer, rows []whatIfRow) error {
 // read before the trace is, so that a wrong one is refused at once.
 func whatIf(ctx context.Context, path string, f replayFlags, settings []string) ([]whatIfRow, error) {
 	var rows []whatIfRow
-	var wanted []allocator.Settings
 	for i, conf := range settings {
 		if slices.Contains(settings[:i], conf) {
 			continue
 		}
-		set, err := allocator.ParseSettings(conf)
-		if err == nil && set.Fraction > 0 && set.Fraction < 1 {
-			err = errFraction
-		}
-		if err != nil {
+		if err := new(replaySettings).wantConf(conf); err != nil {
 			return nil, wrongInput(err)
 		}
-		rows, wanted = append(rows, whatIfRow{Setting: conf}), append(wanted, set)
+		rows = append(rows, whatIfRow{Setting: conf})
 	}
 	own, err := openReplay(path, f)
 	if err != nil {
@@ -144,7 +139,7 @@ func whatIf(ctx context.Context, path string, f replayFlags, settings []string) 
 		group.Go(func() {
 			turn <- struct{}{}
 			defer func() { <-turn }()
-			errs[i] = rows[i].fill(ctx, *own, wanted[i], base)
+			errs[i] = rows[i].fill(ctx, *own, base)
 		})
 	}
 	group.Wait()
@@ -169,8 +164,11 @@ func (r *recorded) comparable(ctx context.Context, path string) (boundaryDocumen
 }
 
 // fill maps the trace under a row's setting.
-func (row *whatIfRow) fill(ctx context.Context, r recorded, wanted allocator.Settings, base boundaryDocument) error {
-	r.wanted = wanted
+func (row *whatIfRow) fill(ctx context.Context, r recorded, base boundaryDocument) error {
+	if err := r.wantConf(row.Setting); err != nil {
+		return wrongInput(err)
+	}
+	wanted := r.wanted
 	if wanted.Expandable && wanted.MaxSplit > 0 {
 		// Reserved memory follows the quota all the way up: thousands of paths
 		// that nobody asks for.
@@ -189,6 +187,7 @@ func (row *whatIfRow) fill(ctx context.Context, r recorded, wanted allocator.Set
 	if row.MappedUpTo > 0 {
 		row.Warning += fmt.Sprintf("; mapped up to %s", mib(proto.Bytes(row.MappedUpTo)))
 	}
+	row.Warning = strings.Trim(row.Warning+"; "+strings.Join(r.notes, "; "), "; ")
 	return nil
 }
 

@@ -1,6 +1,10 @@
 package trace
 
 import (
+	"encoding/json"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -39,4 +43,24 @@ func (m Meta) OutsideAllocator() (proto.Bytes, bool) {
 		return 0, false
 	}
 	return m.ProcessPeak - m.PeakReserved, true
+}
+
+// AllocatorSettings are the settings that the run was recorded under, as its
+// version of torch read them.
+func (m Meta) AllocatorSettings() (allocator.Settings, error) {
+	conf := m.Settings[allocator.EnvConf]
+	read, err := allocator.ReadEnv(map[string]string{allocator.EnvConf: conf}, m.Stack.Torch)
+	if err != nil { // the run did start, whatever its version says: a nightly build, for example
+		return allocator.ParseSettings(conf)
+	}
+	// Versions disagree on ">". A snapshot names no version, but has the table that torch made.
+	var byMiB map[int64]int64
+	if strings.Contains(conf, ">") && json.Unmarshal([]byte(m.Settings["roundup_power2_divisions"]), &byMiB) == nil {
+		for i := range read.Settings.Divisions {
+			if n, ok := byMiB[1<<i]; ok && n >= 0 && n <= 1<<30 && n&(n-1) == 0 {
+				read.Settings.Divisions[i] = n
+			}
+		}
+	}
+	return read.Settings, nil
 }
