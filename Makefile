@@ -73,7 +73,7 @@ gpu: build ## measure on this machine's GPU into GPU_FILE; PYTHON needs torch an
 	mv $(GPU_FILE).part $(GPU_FILE); echo "measured into $(GPU_FILE)"; \
 	if [ $$code -eq 3 ]; then echo "some cells failed; the file says which and why" >&2; fi
 
-sim: ## N (10000) simulated fleet histories from SEED (1) on; also FAULTS, CELLS, AGENTS (docs/simulator.md)
+sim: ## N (10000) simulated fleet histories from SEED (1) on; also FAULTS, CELLS, AGENTS (internal/fleetsim/doc.go)
 	@go test -count=1 -timeout 12h -run '^TestHistories$$' -v ./internal/fleetsim \
 		-args -seed $(SEED) -n $(N) -faults '$(or $(FAULTS),all)' -cells $(or $(CELLS),0) -agents $(or $(AGENTS),0)
 

@@ -56,6 +56,9 @@
 // the layers that are metered (weights, context, slack, modules) are compared each
 // on its own, so that what moved has a name. noise.go says how much runs differ,
 // growth.go which terms of the program changed, verdict.go what is said of it.
+// "Everything is the same" needs no correction for many comparisons, since all parts
+// must pass, each at the full level. "Changed" needs a difference beyond the margin as
+// well as significance, so repeating until all is settled does not wear the level out.
 //
 // Start reading at Fit, then Model.Predict; sets.go is the choice of terms. For
 // comparisons start at Compare.

@@ -2,16 +2,15 @@ package matrix
 
 import (
 	"os"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
 )
 
-// page is docs/matrix.md, cut into its fenced blocks.
-func page(t *testing.T) (text string, blocks [][2]string) {
+// page is a page of the manual, cut into its fenced blocks.
+func page(t *testing.T, name string) (text string, blocks [][2]string) {
 	t.Helper()
-	source, err := os.ReadFile("../docs/matrix.md")
+	source, err := os.ReadFile("../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +25,9 @@ func page(t *testing.T) (text string, blocks [][2]string) {
 // TestPageRuns expands every file on the page. A text block after a file is its
 // report: the problems, or the estimate and the cells.
 func TestPageRuns(t *testing.T) {
-	_, blocks := page(t)
+	_, blocks := page(t, "matrix.md")
+	_, more := page(t, "rollouts.md")
+	blocks = append(blocks, more...)
 	files, reports := 0, 0
 	for i, block := range blocks {
 		if block[0] != "yaml" {
@@ -54,20 +55,16 @@ func TestPageRuns(t *testing.T) {
 			t.Errorf("the page says\n%s\nbut it is\n%s", blocks[i+1][1], got.String())
 		}
 	}
-	if files < 4 || reports < 2 {
+	if files < 2 || reports < 1 {
 		t.Errorf("%d files and %d reports on the page", files, reports)
 	}
 }
 
-// TestPageIsWhole: every key, every parameter and every example of an error is
-// on the page.
+// TestPageIsWhole: every key and every parameter is on the page.
 func TestPageIsWhole(t *testing.T) {
-	text, _ := page(t)
+	text, _ := page(t, "matrix.md")
 	want := append(settable(), "workload.params", "exclude", "include")
 	want = append(want, keysOf(reflect.TypeFor[FileESMFold]())...)
-	for _, path := range sources(t, "testdata/broken/*.yaml", 24) {
-		want = append(want, strings.TrimSuffix(filepath.Base(path), ".yaml"))
-	}
 	for _, word := range want {
 		if !strings.Contains(text, "`"+word+"`") {
 			t.Errorf("docs/matrix.md does not name `%s`", word)

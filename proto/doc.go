@@ -23,6 +23,22 @@
 //   - An origin says how a number came to be: measured, simulated or imported.
 //     The three never mix in a group and never overwrite one another.
 //
+// Words of the code, which users seldom meet (docs/glossary.md has theirs):
+//
+//   - A pool is the queue of one origin, GPU model and driver. Its window is how
+//     many tasks may lie there; the leader holds back the rest.
+//   - The audit is the leader's look, every few seconds, for open tasks that the
+//     queue lacks and closed ones that it still has.
+//   - An agent keeps a finished run in its outbox until the result is in the queue.
+//     There it is a report, until the leader's intake has committed and acked it.
+//   - A family is the cells that differ only in length, batch, allocator settings
+//     and quota. A bracket is the two quotas between which a boundary is assumed. A
+//     lesson is what the trace of a probe shows that contradicted its prediction.
+//   - A meter is one way to read memory. A ballast is a process that holds all of a
+//     card but a device quota. The guard ends a runner's descendants when its agent dies.
+//   - A canary is a message or an object that tries queue or trace store at a start.
+//   - A trigger is why the fleet submitted a sweep by itself.
+//
 // Start reading at Cell, then Task, Result and Boundary.
 package proto
 

@@ -21,14 +21,8 @@ func TestAPITranscripts(t *testing.T) {
 	}
 	t.Chdir("../..")
 	serveWorld(t, "agent/sim/traces")
-	blocks := consoleBlocks("docs/api.md", strings.ReplaceAll(string(text), "```console fleet\n", "```console\n"))
-	if len(blocks) < 4 {
-		t.Fatalf("only %d blocks", len(blocks))
-	}
-	for _, steps := range blocks {
-		for _, s := range steps {
-			s.check(t, asCurl(t, s))
-		}
+	for _, file := range []string{"docs/api.md", "cmd/fleetctl/testdata/transcripts/api.txt"} {
+		new(shell).play(t, blocksOf(t, file, "console fleet"))
 	}
 	example := regexp.MustCompile("(?s)```python\n(.*?)```\n\nprints\n\n```\n(.*?)```\n").FindStringSubmatch(string(text))
 	if example == nil {

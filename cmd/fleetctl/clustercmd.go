@@ -46,7 +46,7 @@ INDEX are an alarm: the command then exits with 1, and says what to do.`,
 			}
 			if err == nil && status.Alarm {
 				err = errors.New("coordinators have different states at the same entry: stop the one that stands alone, keep a copy of its data_dir, " +
-					"empty it and start it again; the leader sends its state (docs/cluster.md)")
+					"empty it and start it again; the leader sends its state (docs/operate.md)")
 			}
 			return err
 		}}
@@ -97,7 +97,7 @@ func leadText(s api.ClusterStatus) string {
 func answerText(s api.ClusterStatus) string {
 	if short := s.Voters/2 + 1 - s.Answering; short > 0 {
 		return fmt.Sprintf("%d of %s answer, which is no majority: nothing new is taken, reads go on, agents keep what they find. "+
-			"Start %d more; if the disks are lost for good, see \"When it is gone\" in docs/cluster.md", s.Answering, counted(s.Voters, "voter"), short)
+			"Start %d more; if the disks are lost for good, see fleetctl cluster recover --help", s.Answering, counted(s.Voters, "voter"), short)
 	}
 	return fmt.Sprintf("%d of %s answer, %d more may be lost", s.Answering, counted(s.Voters, "voter"), s.MayLose)
 }

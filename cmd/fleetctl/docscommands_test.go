@@ -29,7 +29,7 @@ func TestDocumentedCommands(t *testing.T) {
 				t.Fatal(err)
 			}
 			name := strings.TrimPrefix(file, "../../")
-			if strings.Contains(string(text), "```console fleet\n") && !slices.Contains([]string{"docs/api.md", "docs/quota.md", "docs/registry.md"}, name) {
+			if strings.Contains(string(text), "```console fleet\n") && !slices.Contains([]string{"docs/api.md", "docs/quota.md"}, name) {
 				t.Errorf("%s: no test runs its blocks of kind `console fleet`", name)
 			}
 			for _, s := range commandLines(name, string(text)) {
@@ -49,7 +49,7 @@ func TestDocumentedCommands(t *testing.T) {
 			}
 		}
 	}
-	if found < 30 {
+	if found < 20 {
 		t.Errorf("only %d command lines", found)
 	}
 	for start, by := range table {

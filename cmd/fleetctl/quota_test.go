@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http/httptest"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -62,24 +61,15 @@ func serve(t *testing.T, d api.Deps) {
 	t.Setenv("OOMFLEET_SERVER", server.URL)
 }
 
-// TestQuotaTranscripts runs every block of docs/quota.md that is marked as asked
-// of a fleet, against one in this process.
+// TestQuotaTranscripts runs the questions for quotas that are marked as asked of
+// a fleet, against one in this process.
 func TestQuotaTranscripts(t *testing.T) {
-	text, err := os.ReadFile("../../docs/quota.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if strings.Contains(string(text), "```console\n") {
-		t.Error("docs/quota.md: a block that no fleet answers belongs into another document, or mark it `console fleet`")
-	}
-	blocks := consoleBlocks("docs/quota.md", strings.ReplaceAll(string(text), "```console fleet\n", "```console\n"))
-	if len(blocks) < 8 {
-		t.Fatalf("only %d blocks", len(blocks))
-	}
 	t.Chdir("../..")
 	serveWorld(t, "agent/sim/traces")
 	sh := &shell{files: map[string]string{}, dir: t.TempDir()}
-	sh.play(t, blocks)
+	for _, file := range []string{"docs/quota.md", "cmd/fleetctl/testdata/transcripts/quota.txt"} {
+		sh.play(t, blocksOf(t, file, "console fleet"))
+	}
 }
 
 func recommendation(edit ...func(*api.Recommendation)) api.Recommendation {

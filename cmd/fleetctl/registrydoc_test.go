@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"testing"
 
@@ -37,21 +36,14 @@ func (r restorable) Restore(_ context.Context, from io.Reader, force bool) (regi
 	return done, r.Machine.Restore(&file)
 }
 
-// TestRegistryTranscripts runs every block of docs/registry.md, against a fleet
+// TestRegistryTranscripts runs the registry's transcripts against a fleet
 // in this process. A command that follows changes is stopped after the lines
-// that the page shows.
+// that are shown.
 func TestRegistryTranscripts(t *testing.T) {
-	text, err := os.ReadFile("../../docs/registry.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	blocks := blocksOf(t, "testdata/transcripts/registry.txt", "console fleet")
 	t.Chdir("../..")
 	node := restorable{alone{quotatest.New(t, "agent/sim/traces")}}
 	serve(t, api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: node, Agents: node})
-	blocks := consoleBlocks("docs/registry.md", strings.ReplaceAll(string(text), "```console fleet\n", "```console\n"))
-	if len(blocks) < 3 {
-		t.Fatalf("only %d blocks", len(blocks))
-	}
 	sh := &shell{files: map[string]string{}, dir: t.TempDir()}
 	sh.files["oomfleet.backup"] = sh.dir + "/oomfleet.backup"
 	for _, steps := range blocks {

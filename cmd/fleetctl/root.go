@@ -151,6 +151,7 @@ change.`,
 	root.AddCommand(a.devCommand(), a.coordinatorCommand(), a.agentCommand(), a.matrixCommand(), a.coefficientsCommand(), a.registryCommand(),
 		a.quotaCommand(), a.traceCommand(), a.programCommand(), a.agentsCommand(), a.measureCommand(), a.doctorCommand(), a.fitCommand(), a.versionCommand(), a.internalCommand(),
 		a.tokenCommand(), a.secureCommand(), a.clusterCommand())
+	root.AddCommand(helpTopics()...)
 	root.SetGlobalNormalizationFunc(flagNames)
 	each(root, decimals)
 	strict(root)

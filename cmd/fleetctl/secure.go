@@ -62,7 +62,7 @@ func queueConfig(q config.Queue, name string) natsq.Config {
 func queueRefused(err error) error {
 	what := "start it, or correct queue.url in the configuration"
 	if natsq.Answered(err) {
-		what = "docs/cluster.md says what its server and account must allow"
+		what = "fleetctl help services says what its server and account must allow"
 	}
 	return fmt.Errorf("open the queue: %w: %s", err, what)
 }

@@ -20,7 +20,7 @@ import (
 func (a *app) secureCommand() *cobra.Command {
 	c := &cobra.Command{Use: "secure", Short: "Make keys and certificates for a fleet",
 		Long: `Make what a fleet that leaves one machine needs: users of the queue, and an
-authority with certificates for the API, raft and the queue. docs/security.md
+authority with certificates for the API, raft and the queue. docs/operate.md
 says what goes where.`}
 	c.AddCommand(a.nkeyCommand(), a.authorityCommand(), a.certificateCommand())
 	return c

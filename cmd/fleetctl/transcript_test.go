@@ -10,12 +10,13 @@ import (
 	"testing"
 )
 
-// TestTranscripts runs every `console` block of the documents. What cannot run
-// in one process (a fleet, a shell's own words) stands in a block of another
+// TestTranscripts runs every `console` block of the documents, and of
+// testdata/transcripts, which has whole screens where the manual shows excerpts.
+// What cannot run in one process (a fleet, a shell's own words) stands in a block of another
 // kind.
 func TestTranscripts(t *testing.T) {
 	files := []string{"../../README.md"}
-	for _, pattern := range []string{"../../docs/*.md", "../../docs/*/*.md"} {
+	for _, pattern := range []string{"../../docs/*.md", "../../docs/*/*.md", "testdata/transcripts/*.txt"} {
 		more, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)
@@ -43,6 +44,20 @@ type step struct {
 	at      string // file and line
 	command string
 	output  []string
+}
+
+// blocksOf reads a file's fenced blocks of one kind, of which it must have some.
+func blocksOf(t *testing.T, file, kind string) [][]step {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	blocks := consoleBlocks(file, strings.NewReplacer("```"+kind+"\n", "```console\n", "```console\n", "```text\n").Replace(string(text)))
+	if len(blocks) == 0 {
+		t.Fatalf("%s has no block of kind %q", file, kind)
+	}
+	return blocks
 }
 
 // consoleBlocks finds the steps of each fenced block of kind console.
@@ -134,7 +149,10 @@ func (sh *shell) run(t *testing.T, s step) string {
 		in, command = sh.read(t, s, name), right
 	}
 	words := shellWords(command)
-	if len(words) == 0 || words[0] != "fleetctl" {
+	if len(words) > 0 && words[0] == "curl" {
+		return asCurl(t, s)
+	}
+	if len(words) == 0 || strings.TrimPrefix(words[0], "bin/") != "fleetctl" {
 		t.Fatalf("%s: %q cannot be run here; put it into a block of another kind", s.at, command)
 	}
 	var args []string

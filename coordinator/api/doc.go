@@ -8,5 +8,13 @@
 // be; a read may ask to be consistent or at most so old. A write that reaches a
 // follower is passed on to the leader once; a second hop is refused.
 //
+// A follower's age is the time since it last heard from the leader, if it has applied
+// all that it knows of; else the time since its last entry, by the two machines' clocks.
+// A process that was stopped as a whole may take an old message for a new one until the
+// next heartbeat. A node that has not heard of a sweep asks the leader before it denies it.
+//
+// Traces come through the coordinators, so that the store's keys and network stay the
+// fleet's own. A presigned address is a secret while it lasts: never logged or cached.
+//
 // Start reading at New, then sweeps.go; Client is the other side.
 package api

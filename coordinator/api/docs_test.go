@@ -44,8 +44,10 @@ func TestDocumentListsEverything(t *testing.T) {
 		}
 	}
 	roles := map[string]string{}
-	for _, row := range regexp.MustCompile("(?m)^\\| (GET|POST|PUT|DELETE) \\| `([^`]+)` \\| (\\w+) \\|").FindAllStringSubmatch(apiDocument(t), -1) {
-		roles[row[1]+" "+row[2]] = row[3]
+	for _, row := range regexp.MustCompile(`(?m)^\| (GET|POST|PUT|DELETE) ([^|]+) \| (\w+) \|`).FindAllStringSubmatch(apiDocument(t), -1) {
+		for path := range strings.SplitSeq(row[2], ", ") {
+			roles[row[1]+" "+strings.Trim(path, "`")] = row[3]
+		}
 	}
 	slices.Sort(want)
 	if got := slices.Sorted(maps.Keys(roles)); !slices.Equal(got, slices.Compact(want)) {

@@ -9,7 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 )
 
-// Example asks for a quota. docs/api.md shows the same lines.
+// Example asks for a quota. docs/api.md shows its first lines.
 func Example() {
 	ctx := context.Background()
 	client, err := api.NewClient("http://host-a:7400,http://host-b:7400,http://host-c:7400")

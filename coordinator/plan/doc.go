@@ -32,6 +32,9 @@
 //
 // # Who records
 //
+// Batch 1 and larger batches are two families, and recordings of two versions of CUDA or
+// torch give no program.
+//
 // Of each length and batch one cell: one that must record in any case, else the one
 // with default settings. The first recording made stands for its point from then on,
 // so that what a program was made from does not change under it. The cheapest points
@@ -62,6 +65,9 @@
 // it and a fail at most 64 MiB below, and the reason says so.
 //
 // # What is given up
+//
+// Under a quota, a workload that empties its cache cannot be told from the allocator's own
+// flushes, so programs and fits never read a probe's trace.
 //
 // A program of four recordings is untested until probes certify it. Coefficients end at
 // the longest length that was recorded. A refusal always pays for the allocator's

@@ -47,7 +47,7 @@ func (d *draft) widen(by proto.Bytes, why string) {
 
 // scriptShare is the part of a boundary, one in so many, by which scripts that do
 // more than the recorded run may pass it: they warm up first, keep small results,
-// or load a checkpoint. docs/measured has the runs.
+// or load a checkpoint.
 const scriptShare = 100
 
 // margins settles what to ask for above the boundary, and why.

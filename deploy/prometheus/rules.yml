@@ -1,6 +1,6 @@
 # Alerts on an OOMFleet, one for each thing that a person must look at. Load it
 # with rule_files in prometheus.yml; the coordinators and agents serve /metrics
-# (docs/page.md). Checked by: promtool check rules, promtool test rules.
+# (docs/operate.md). Checked by: promtool check rules, promtool test rules.
 groups:
   - name: oomfleet
     rules:

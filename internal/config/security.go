@@ -117,7 +117,7 @@ func (f *Fleet) Exposed() error {
 	if len(errs) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w (docs/security.md sets it up; insecure: true in the configuration is for a network that is yours alone):\n%w", ErrExposed, errors.Join(errs...))
+	return fmt.Errorf("%w (docs/operate.md sets it up; insecure: true in the configuration is for a network that is yours alone):\n%w", ErrExposed, errors.Join(errs...))
 }
 
 func (q Queue) exposed() []error {

@@ -22,7 +22,7 @@ import (
 const (
 	sixtyMatrix   = "../../deploy/examples/sixty.yaml"
 	sixtyCells    = 60
-	sixtyDocument = "../../docs/measured/sixty-simulated.md"
+	sixtyDocument = "../../docs/measured/sixty-simulated.txt"
 	sixtyPatience = 8 * time.Minute
 )
 

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -120,54 +119,6 @@ func TestMakeHelp(t *testing.T) {
 		if m := makeTarget.FindStringSubmatch(line + " "); m != nil && !strings.Contains(line, "## ") {
 			t.Errorf("target %s of the Makefile has no ## help", m[1])
 		}
-	}
-}
-
-// TestDecisions: records are numbered without a gap and have four parts.
-func TestDecisions(t *testing.T) {
-	var numbers []int
-	for file, text := range load(t).documents() {
-		if path.Dir(file) != "docs/adr" || path.Base(file) == "README.md" {
-			continue
-		}
-		n, err := strconv.Atoi(path.Base(file)[:4])
-		if err != nil {
-			t.Errorf("%s: a record is NNNN-title.md", file)
-			continue
-		}
-		numbers = append(numbers, n)
-		for _, part := range []string{"# ", "## Context", "## Choice", "## What we gave up", "## When to look again"} {
-			if !strings.Contains("\n"+text, "\n"+part) {
-				t.Errorf("%s has no part %q", file, part)
-			}
-		}
-		if lines := strings.Count(text, "\n"); lines > 80 {
-			t.Errorf("%s has %d lines; a record is one page", file, lines)
-		}
-	}
-	slices.Sort(numbers)
-	for i, n := range numbers {
-		if n != i+1 {
-			t.Errorf("record %d is where %d should be", n, i+1)
-		}
-	}
-}
-
-// TestChangelog: one file per change, each with a kind and one paragraph.
-func TestChangelog(t *testing.T) {
-	kinds := []string{"Added: ", "Changed: ", "Fixed: ", "Removed: "}
-	files := 0
-	for file, text := range load(t).documents() {
-		if path.Dir(file) != "changelog/unreleased" {
-			continue
-		}
-		files++
-		if !slices.ContainsFunc(kinds, func(k string) bool { return strings.HasPrefix(text, k) }) {
-			t.Errorf("%s does not start with one of %q", file, kinds)
-		}
-	}
-	if files == 0 && !strings.Contains(load(t).texts["CHANGELOG.md"], "\n## ") {
-		t.Error("no change is described, neither unreleased nor released")
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Document is a comparison of two sweeps; docs/rollouts.md describes it.
+// Document is a comparison of two sweeps; docs/rollouts.md tells how to read it.
 type Document struct {
 	Before Stack `json:"before"`
 	After  Stack `json:"after"`

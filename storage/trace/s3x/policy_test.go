@@ -19,26 +19,26 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace/s3x"
 )
 
-// documented is the bucket policy that docs/security.md tells operators to set.
+// documented is the bucket policy that fleetctl help services tells operators to set.
 func documented(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/security.md")
+	text, err := os.ReadFile("../../../cmd/fleetctl/help/services.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, ok := strings.Cut(string(text), "```json\n")
-	policy, _, end := strings.Cut(rest, "```")
+	_, rest, ok := strings.Cut(string(text), "\n{\n")
+	policy, _, end := strings.Cut(rest, "\n}\n")
 	if !ok || !end || !strings.Contains(policy, "oomfleet-agent") {
-		t.Fatal("docs/security.md has no bucket policy any more")
+		t.Fatal("fleetctl help services has no bucket policy any more")
 	}
-	return policy
+	return "{" + policy + "}"
 }
 
 // TestAgentPolicy: with the documented policy an agent's keys can store and read
 // traces, and do nothing to programs, to other buckets or to what is there.
 //
 // Attack, by thief of an agent's S3 keys: replaces programs, deletes traces, writes elsewhere.
-// Stopped by: the bucket policy below; whoever reads a trace checks it against its digest.
+// Stopped by: that bucket policy; whoever reads a trace checks it against its digest.
 func TestAgentPolicy(t *testing.T) {
 	const bucket, agentSecret = "oomfleet", "an-agent-of-the-tests"
 	accounts := t.TempDir()

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestCommandsInSentences: the commands, flags and help topics that the manual
+// names in its running text exist.
+func TestCommandsInSentences(t *testing.T) {
+	pages, err := filepath.Glob("../../docs/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := 0
+	for _, page := range append(pages, "../../README.md", "../../CHANGELOG.md") {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile("`fleetctl\\s+(?:help\\s+)?([a-z][^`]*)`").FindAllStringSubmatch(string(text), -1) {
+			found++
+			c, rest, err := newRoot(streams{}).Find(strings.Fields(m[1]))
+			if err != nil || c.HasSubCommands() && len(rest) > 0 && !strings.HasPrefix(rest[0], "-") {
+				t.Errorf("%s: %s is no command", page, m[0])
+				continue
+			}
+			c.InitDefaultHelpFlag()
+			for _, word := range rest {
+				if word == "--" {
+					break
+				}
+				if name, ok := strings.CutPrefix(word, "--"); ok && c.Flag(name) == nil {
+					t.Errorf("%s: %s has no flag %s", page, m[0], word)
+				}
+			}
+		}
+	}
+	if found < 20 {
+		t.Errorf("only %d commands", found)
+	}
+}
+
+func TestHelpTopics(t *testing.T) {
+	for args, want := range map[string]string{"help tables": "max_memory_reserved", "--help": "fleetctl verdicts"} {
+		var out bytes.Buffer
+		if code := run(t.Context(), strings.Fields(args), streams{out: &out, err: &out}); code != exitOK || !strings.Contains(out.String(), want) {
+			t.Errorf("%s ends with %d and lacks %q:\n%s", args, code, want, &out)
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package lint
+
+import (
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestManualIsReadInAnHour bounds the manual's words, as wc -w counts them.
+func TestManualIsReadInAnHour(t *testing.T) {
+	limits := map[string]int{"README.md": 700, "CONTRIBUTING.md": 500}
+	total := 0
+	for file, text := range load(t).documents() {
+		words := len(strings.Fields(text))
+		limit, bounded := limits[file]
+		if bounded && words > limit {
+			t.Errorf("%s has %d words, and may have %d", file, words, limit)
+		}
+		if bounded || strings.HasPrefix(file, "docs/") {
+			total += words
+		}
+	}
+	if total > 12000 {
+		t.Errorf("the manual has %d words, and may have 12000; move detail to --help or a package comment", total)
+	}
+}
+
+// TestNamedPagesExist: no message, comment or example sends people to a page
+// that is gone.
+func TestNamedPagesExist(t *testing.T) {
+	tree := load(t)
+	named := regexp.MustCompile(`(?:^|[^\w/])(docs/[\w/-]+\.md)`)
+	look := func(file, text string) {
+		for _, m := range named.FindAllStringSubmatch(text, -1) {
+			if tree.texts[m[1]] == "" {
+				t.Errorf("%s names %s, which is not there", file, m[1])
+			}
+		}
+	}
+	tree.each(func(_ *pkg, s *source) { look(s.path, string(s.text)) })
+	for file, text := range tree.texts {
+		look(file, text)
+	}
+}
+
+// TestLinkedHeadingsExist: a link into a page leads to one of its headings.
+func TestLinkedHeadingsExist(t *testing.T) {
+	docs := load(t).documents()
+	for file, text := range docs {
+		for _, m := range mdLink.FindAllStringSubmatch(text, -1) {
+			target, anchor, ok := strings.Cut(m[1], "#")
+			if !ok || strings.Contains(target, "://") {
+				continue
+			}
+			page := text
+			if target != "" {
+				page = docs[path.Join(path.Dir(file), target)]
+			}
+			if !regexp.MustCompile(`(?mi)^#+ \W*` + strings.ReplaceAll(regexp.QuoteMeta(anchor), "-", `\W+`) + `\W*$`).MatchString(page) {
+				t.Errorf("%s links to %s, which has no such heading", file, m[1])
+			}
+		}
+	}
+}
+
+// TestStandstillsAreQuoted: what the operator's table says that the status says
+// stands in the product's source.
+func TestStandstillsAreQuoted(t *testing.T) {
+	tree := load(t)
+	var product strings.Builder
+	tree.each(func(_ *pkg, s *source) {
+		if !s.test {
+			product.Write(s.text)
+		}
+	})
+	rows := regexp.MustCompile("(?m)^\\| `([^|]+)` \\|").FindAllStringSubmatch(tree.texts["docs/operate.md"], -1)
+	if len(rows) < 5 {
+		t.Fatalf("only %d rows", len(rows))
+	}
+	for _, row := range rows {
+		for quote := range strings.SplitSeq(row[1], "`, `") {
+			if !strings.Contains(product.String(), quote) {
+				t.Errorf("docs/operate.md quotes %q, which nothing says", quote)
+			}
+		}
+	}
+}
