@@ -63,6 +63,8 @@ type Config struct {
 	// LookAgain is how long an idle agent waits for a task before it asks its
 	// card again what it is: a driver may change meanwhile. 0 is 1 min.
 	LookAgain time.Duration
+	// IdleTimeout drains an agent that has had no task for so long; 0 is never.
+	IdleTimeout time.Duration
 }
 
 // Validate returns every problem of c at once.
@@ -71,7 +73,7 @@ func (c Config) Validate() error {
 	if c.WorkDir == "" {
 		errs = append(errs, errors.New("an agent needs a work folder of its own: name one with --work-dir"))
 	}
-	if c.Presence < 0 || c.Pause < 0 || c.LongestPause < 0 || c.LookAgain < 0 {
+	if c.Presence < 0 || c.Pause < 0 || c.LongestPause < 0 || c.LookAgain < 0 || c.IdleTimeout < 0 {
 		errs = append(errs, errors.New("an agent's times cannot be negative"))
 	}
 	return errors.Join(errs...)
@@ -112,6 +114,7 @@ type Agent struct {
 	self    *presence
 	running current
 	drain   drain
+	idle    idleTimer
 	// reported are the runs whose result is with the queue while their task
 	// still lies there: when it comes it is acked, once, and not run again.
 	// Only Run's own goroutine uses it.

@@ -48,6 +48,8 @@ func (a *Agent) Run(ctx context.Context) error {
 		cancel()
 		beside.Wait()
 	}()
+	a.idle.start(a)
+	defer a.idle.stop()
 	return a.loop(ctx, idle, seen)
 }
 

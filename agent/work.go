@@ -47,6 +47,8 @@ func (a *Agent) work(ctx context.Context, d queue.Delivery, on probe.Description
 		a.settle(ctx, d, this, ending{delivered: true})
 		return nil
 	}
+	a.idle.stop()
+	defer a.idle.start(a)
 	a.self.state(proto.AgentBusy, "", task.ID)
 	stop := a.keepLease(ctx, d)
 	end := a.attempt(ctx, task, on)

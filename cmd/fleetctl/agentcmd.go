@@ -30,8 +30,11 @@ type agentFlags struct {
 	simCard                      int
 	simArgs                      []string
 	child                        bool
-	drain                        time.Duration
+	agentTimes
 }
+
+// agentTimes say when an agent ends.
+type agentTimes struct{ drain, idle time.Duration }
 
 func (a *app) agentCommand() *cobra.Command {
 	var f agentFlags
@@ -68,6 +71,7 @@ Asked to end by SIGTERM or Ctrl-C, it takes no more work, lets its run go on for
 	fl.IntVar(&f.simCard, "sim-card", 0, "number of the simulated card, to tell several apart")
 	fl.StringArrayVar(&f.simArgs, "sim-arg", nil, "argument for the simulated runner; may be repeated (tests)")
 	fl.DurationVar(&f.drain, "drain-time", 20*time.Second, "for how long a run may go on when the agent is asked to end (SIGTERM, Ctrl-C)")
+	fl.DurationVar(&f.idle, "idle-timeout", 0, "exit with 0 after so long without a task, like 5m: for an agent in a batch job (default: never)")
 	fl.BoolVar(&f.child, "child", false, "")
 	fl.MarkHidden("child")
 	fl.MarkHidden("sim-arg")
@@ -112,7 +116,7 @@ func (a *app) runAgent(ctx context.Context, fleet *config.Fleet, f agentFlags) (
 	}
 	defer q.Close()
 	reg := metrics()
-	service, err := agent.New(agent.Config{WorkDir: f.workDir, Host: host, PID: os.Getpid(), Version: thisBuild().Version},
+	service, err := agent.New(agent.Config{WorkDir: f.workDir, Host: host, PID: os.Getpid(), Version: thisBuild().Version, IdleTimeout: f.idle},
 		agent.Deps{Queue: q, Prober: prober, Traces: store, Log: log, Metrics: reg})
 	if err != nil {
 		return err
