@@ -100,8 +100,17 @@ func Private(path string) error {
 }
 
 func private(path string, info fs.FileInfo) error {
-	if info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0 {
+	if info.Mode().IsRegular() && tooOpen(info.Mode(), ownedByRoot(info) && os.Geteuid() != 0) {
 		return fmt.Errorf("%s holds a secret and %w: chmod 600 %s", path, ErrReadable, path)
 	}
 	return nil
+}
+
+// tooOpen judges a file's mode. One that root has handed to another user may be read
+// by its group: Kubernetes mounts a Secret for a pod with fsGroup in this way.
+func tooOpen(mode fs.FileMode, handed bool) bool {
+	if handed {
+		mode &^= 0o040
+	}
+	return mode.Perm()&0o077 != 0
 }
