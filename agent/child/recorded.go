@@ -1,9 +1,11 @@
 package child
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -27,6 +29,48 @@ func InstallRecorder(folder string) (string, error) {
 		}
 	}
 	return folder, nil
+}
+
+// Reports reads what the recorded processes of a run said, by rank and number.
+func Reports(folder string) (reports []recorder.Report, err error) {
+	files, err := os.ReadDir(folder)
+	if err != nil {
+		return nil, fmt.Errorf("look for recordings: %w", err)
+	}
+	for _, file := range files {
+		if filepath.Ext(file.Name()) != ".json" {
+			continue
+		}
+		text, err := os.ReadFile(filepath.Join(folder, file.Name()))
+		if err != nil {
+			return nil, fmt.Errorf("read a recording: %w", err)
+		}
+		r, err := recorder.ParseReport(text)
+		if err != nil {
+			return nil, err
+		}
+		reports = append(reports, r)
+	}
+	slices.SortFunc(reports, func(a, b recorder.Report) int {
+		return cmp.Or(cmp.Compare(len(a.Rank), len(b.Rank)), cmp.Compare(a.Rank, b.Rank), cmp.Compare(a.PID, b.PID))
+	})
+	return reports, nil
+}
+
+// AwaitReports waits until no living process has a report in one of these states, or
+// until the time is up.
+func AwaitReports(folder string, within time.Duration, while ...recorder.State) {
+	tick := time.NewTicker(50 * time.Millisecond)
+	defer tick.Stop()
+	for deadline := time.Now().Add(within); time.Now().Before(deadline); <-tick.C {
+		reports, err := Reports(folder) // who reads them next tells of an error
+		if err != nil || !slices.ContainsFunc(reports, func(r recorder.Report) bool {
+			p, err := readProcess(r.PID)
+			return err == nil && !p.zombie && slices.Contains(while, r.State)
+		}) {
+			return
+		}
+	}
 }
 
 // replace writes a file aside and renames it: a process of an older agent may be

@@ -6,6 +6,10 @@
 // Files belongs into a folder of its own, Environ is the environment of the
 // program, and afterwards each PID.json of the answers' folder is a Report.
 //
+// A program cannot undo its recording: its calls of _record_memory_history do nothing
+// (its own snapshots have no stacks), peaks that it resets are remembered, and a
+// fraction that it sets cannot lift the quota. It needs Python 3.9 and torch 2.1.
+//
 // Start reading at Order, then Report and recorder.py.
 package recorder
 
@@ -36,6 +40,8 @@ type Order struct {
 	// Quota is a limit in bytes for the allocator of each process and device, to
 	// the byte; 0 for none.
 	Quota int64
+	// Devices are those that get the quota; none is all.
+	Devices []int
 	// UntilUnix is when to write the snapshot of a program that goes on; 0 is at
 	// its end.
 	UntilUnix int64
@@ -47,6 +53,7 @@ type Order struct {
 const (
 	envAnswers = "OOMFLEET_RECORD_DIR"
 	envQuota   = "OOMFLEET_RECORD_QUOTA"
+	envDevices = "OOMFLEET_RECORD_DEVICES"
 	envUntil   = "OOMFLEET_RECORD_UNTIL"
 	envTrace   = "OOMFLEET_RECORD_TRACE"
 	pythonPath = "PYTHONPATH"
@@ -64,7 +71,7 @@ func (o Order) Environ(environ []string) []string {
 			if value != "" {
 				path = o.Hook + ":" + value
 			}
-		case envAnswers, envQuota, envUntil, envTrace:
+		case envAnswers, envQuota, envDevices, envUntil, envTrace:
 		default:
 			env = append(env, entry)
 		}
@@ -72,6 +79,9 @@ func (o Order) Environ(environ []string) []string {
 	env = append(env, pythonPath+"="+path, envAnswers+"="+o.Answers)
 	if o.Quota > 0 {
 		env = append(env, envQuota+"="+strconv.FormatInt(o.Quota, 10))
+	}
+	if len(o.Devices) > 0 {
+		env = append(env, envDevices+"="+strings.Trim(fmt.Sprint(o.Devices), "[]"))
 	}
 	if o.UntilUnix > 0 {
 		env = append(env, envUntil+"="+strconv.FormatInt(o.UntilUnix, 10))
@@ -88,6 +98,8 @@ type State string
 const (
 	// Recording: the process ended without a word, or is still there.
 	Recording State = "recording"
+	// Writing: it is writing its snapshot, or ended while it did.
+	Writing State = "writing"
 	// Ended: the process came to its end, by an error too.
 	Ended State = "end"
 	// TimedOut: the order's time was up.
@@ -95,6 +107,9 @@ const (
 	// Signalled: SIGTERM ended it.
 	Signalled State = "signal"
 )
+
+// Final reports whether the process has said all that it has to say.
+func (s State) Final() bool { return s != Recording && s != Writing }
 
 // Report is what a process says of itself that has initialised CUDA.
 type Report struct {
@@ -104,8 +119,7 @@ type Report struct {
 	Rank    string `json:"rank"`
 	State   State  `json:"state"`
 	Versions
-	// Quota is what the order asked for, once it was in force.
-	Quota int64 `json:"quota_bytes"`
+	Allocator
 	// Problem is why there is no recording, or no whole one; empty for none.
 	Problem string `json:"problem"`
 	// Exception and Message are of the error that ended the program.
@@ -116,6 +130,21 @@ type Report struct {
 	// Snapshot is the file beside the report; empty for none.
 	Snapshot string   `json:"snapshot"`
 	Devices  []Device `json:"devices"`
+}
+
+// Allocator is how the process's allocator was set, and how much of its history is kept.
+type Allocator struct {
+	// Quota is what the order asked for, once it was in force.
+	Quota int64 `json:"quota_bytes"`
+	// Backend is "native", or the name of one that keeps no history.
+	Backend string `json:"backend"`
+	// Env has its variables at the first CUDA call, which the program may have set;
+	// Settings is what it made of them.
+	Env      map[string]string `json:"env"`
+	Settings map[string]string `json:"settings"`
+	// BeginningOnly says that the run had too many events: the snapshot is of its
+	// beginning, after which no peak rose and nothing was refused.
+	BeginningOnly bool `json:"beginning_only"`
 }
 
 // Versions are what the process ran on.
@@ -139,6 +168,9 @@ type Device struct {
 	// Outside is what the process held beside the allocator's memory; nil where
 	// the driver does not tell.
 	Outside *int64 `json:"outside_allocator_bytes"`
+	// ByDifference says that Outside comes from the whole card's use, before and
+	// after: what other processes did meanwhile is in it.
+	ByDifference bool `json:"outside_by_difference"`
 }
 
 // ParseReport reads a report.

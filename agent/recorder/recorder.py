@@ -10,20 +10,29 @@ is written into the report, and never stops the program.
 from __future__ import annotations
 
 import atexit
+import contextlib
 import ctypes
 import functools
 import json
 import math
 import os
+import pickle
 import signal
 import sys
 import threading
 import time
+from collections.abc import Callable, Iterator
 from typing import Any
 
 # An event takes some hundred bytes of the host's memory, and twice as much while
-# the snapshot is written. Where a run has more events, the newest are kept.
+# the snapshot is written. Where a run has more events, PyTorch keeps the newest.
 MAX_EVENTS = 2_000_000
+LOOK_SECONDS = 0.25
+# The counters of a report, and their names in torch.cuda.memory_stats.
+COUNTERS = {
+    "peak_allocated_bytes": "allocated_bytes.all.peak", "peak_reserved_bytes": "reserved_bytes.all.peak",
+    "num_alloc_retries": "num_alloc_retries", "num_ooms": "num_ooms",
+}  # fmt: skip
 
 
 class _Memory(ctypes.Structure):
@@ -39,6 +48,7 @@ class Cards:
 
     def __init__(self) -> None:
         self.handles: dict[str, ctypes.c_void_p] = {}
+        self.before: dict[str, int | None] = {}  # in use when this process came
         self.driver = ""
         try:
             self.lib = ctypes.CDLL("libnvidia-ml.so.1")
@@ -80,64 +90,110 @@ def fraction_of(quota: int, total: int) -> float:
     return fraction
 
 
+def around(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
+    """Has wrapper called in the place of a function, with that function first; nothing where this torch lacks it."""
+    inner = getattr(owner, name, None)
+    if inner is not None:
+        setattr(owner, name, functools.wraps(inner)(lambda *args, **more: wrapper(inner, *args, **more)))
+
+
 class Recorder:
     """What is recorded of one process. A fork before CUDA's first call begins one of its own."""
 
     def __init__(self, torch: Any, folder: str) -> None:
         self.torch, self.folder = torch, folder
-        self.cards, self.before = Cards(), dict[str, "int | None"]()
-        self.pid, self.report = 0, dict[str, Any]()
-        self.convolutions = False
+        self.traced = os.environ.get("OOMFLEET_RECORD_TRACE") != "0"
+        self.history = torch.cuda.memory._record_memory_history
+        self.pid, self.convolutions = 0, False
+        self.report: dict[str, Any] = {}
+        self.fractions: dict[int, float] = {}
+        # By device: the most that its counters have shown, and the same when the beginning of a long run was written.
+        self.most: dict[int, dict[str, int]] = {}
+        self.most_at_beginning: dict[int, dict[str, int]] | None = None
         # Reentrant: a signal may come while its own thread writes the snapshot.
-        self.lock, self.busy, self.signal = threading.RLock(), False, 0
+        self.lock, self.writer, self.signal = threading.RLock(), 0, 0
 
     def prepare(self) -> None:
-        """Waits for CUDA, which is initialised at the program's first use of it."""
-        initialise = getattr(self.torch._C, "_cuda_init", None)
-        if initialise is not None:
-
-            def cuda_init() -> None:
-                self.before = {uuid: self.cards.used(uuid) for uuid in self.cards.handles}
-                initialise()
-
-            self.torch._C._cuda_init = cuda_init
+        """Waits for CUDA, which is initialised at the program's first use of it, and keeps the program from undoing the recording."""
+        core = self.torch._C
+        around(core, "_cuda_init", self.initialise)
+        around(core, "_cuda_setMemoryFraction", lambda cap, fraction, i: cap(min(fraction, self.fractions.get(i, 1.0)), i))
+        for name in ("_cuda_resetPeakMemoryStats", "_cuda_resetAccumulatedMemoryStats", "_accelerator_resetPeakStats", "_accelerator_resetAccumulatedStats"):
+            around(core, name, self.reset)
+        if self.traced:  # switching the history off would clear it, and a smaller buffer lose its beginning
+            around(self.torch.cuda.memory, "_record_memory_history", lambda *_, **__: None)
+        around(self.torch.nn.modules.conv._ConvNd, "__init__", self.convolution)
         self.torch.cuda._lazy_call(self.start)
-        convolution = getattr(getattr(getattr(self.torch, "nn", None), "modules", None), "conv", None)
-        if convolution is not None:
-            build = convolution._ConvNd.__init__
 
-            @functools.wraps(build)
-            def init(module: Any, *args: Any, **more: Any) -> None:
-                self.convolutions = True
-                build(module, *args, **more)
+    @functools.cached_property
+    def cards(self) -> Cards:
+        """Opened by the process that uses CUDA, not by one that it was forked from."""
+        return Cards()
 
-            convolution._ConvNd.__init__ = init
+    def initialise(self, inner: Callable[[], None]) -> None:
+        with self.guarded():
+            self.cards.before = {uuid: self.cards.used(uuid) for uuid in self.cards.handles}
+        inner()
+
+    def convolution(self, build: Callable[..., None], /, *args: Any, **more: Any) -> None:
+        self.convolutions = True
+        build(*args, **more)
+
+    def reset(self, inner: Callable[[int], None], i: int) -> None:
+        """Training loops reset the peaks for their logs."""
+        with contextlib.suppress(Exception):  # what is wrong with the call, torch says
+            self.count(i)
+        inner(i)
+
+    def count(self, i: int) -> None:
+        """Takes note of a device's counters."""
+        stats = self.torch.cuda.memory_stats(i)
+        if stats.get("reserved_bytes.all.peak") or stats.get("num_ooms"):
+            self.most[i] = {name: max(stats.get(key, 0), self.most.get(i, {}).get(name, 0)) for name, key in COUNTERS.items()}
+
+    def count_all(self) -> None:
+        for i in range(self.torch.cuda.device_count()):
+            self.count(i)
+
+    @contextlib.contextmanager
+    def guarded(self) -> Iterator[None]:
+        try:
+            yield
+        except Exception as error:  # noqa: BLE001  the program goes on without its recording
+            self.report.setdefault("problem", f"{type(error).__name__}: {error}"[:1000])
 
     def start(self) -> None:
         """CUDA is there now, and no tensor yet."""
         self.pid = os.getpid()
-        self.report = {
-            "pid": self.pid, "program": " ".join(getattr(sys, "orig_argv", sys.argv)[:64])[:4096], "rank": os.environ.get("RANK", ""), "state": "recording",
-            "python": sys.version.split()[0], "torch": str(self.torch.__version__), "cuda": str(self.torch.version.cuda or ""), "driver": self.cards.driver,
-        }  # fmt: skip
-        try:
-            quota = int(os.environ.get("OOMFLEET_RECORD_QUOTA") or 0)
-            for i in range(self.torch.cuda.device_count() if quota else 0):
-                total = self.torch.cuda.get_device_properties(i).total_memory
-                self.torch.cuda.set_per_process_memory_fraction(fraction_of(quota, total), i)
-            self.report["quota_bytes"] = quota
-            self.record()
-        except Exception as error:  # noqa: BLE001  the program goes on without its recording
-            self.report["problem"] = f"{type(error).__name__}: {error}"[:1000]
+        self.report.update(
+            pid=self.pid, program=" ".join(getattr(sys, "orig_argv", sys.argv)[:64])[:4096], rank=os.environ.get("RANK", ""), state="recording",
+            python=sys.version.split()[0], torch=str(self.torch.__version__), cuda=str(self.torch.version.cuda or ""),
+            env={name: os.environ[name] for name in ("PYTORCH_CUDA_ALLOC_CONF", "PYTORCH_ALLOC_CONF") if name in os.environ},
+        )  # fmt: skip
+        with self.guarded():
+            self.report["driver"], self.report["backend"] = self.cards.driver, self.torch.cuda.get_allocator_backend()
+            self.traced = self.traced and self.report["backend"] == "native"  # no other keeps a history
+            self.limit(int(os.environ.get("OOMFLEET_RECORD_QUOTA") or 0))
+            if self.traced:
+                self.record()
         self.write()
         self.listen()
 
+    def limit(self, quota: int) -> None:
+        """Setting a device's fraction makes it the current one and gives it a context, so only those that were named get one."""
+        cuda, named = self.torch.cuda, os.environ.get("OOMFLEET_RECORD_DEVICES", "").split()
+        for i in range(cuda.device_count() if quota else 0):
+            if not named or str(i) in named:
+                self.fractions[i] = fraction_of(quota, cuda.get_device_properties(i).total_memory)
+                with cuda.device(i):
+                    cuda.set_per_process_memory_fraction(self.fractions[i], i)
+        self.report["quota_bytes"] = quota
+
     def record(self) -> None:
-        history = self.torch.cuda.memory._record_memory_history
         try:
-            history(enabled="all", context=None, stacks="python", max_entries=MAX_EVENTS)
+            self.history(enabled="all", context=None, stacks="python", max_entries=MAX_EVENTS)
         except TypeError:  # before torch 2.1
-            history(True, record_context=False, trace_alloc_max_entries=MAX_EVENTS)
+            self.history(True, record_context=False, trace_alloc_max_entries=MAX_EVENTS)
 
     def listen(self) -> None:
         """Takes notice of every end that leaves time for it."""
@@ -151,17 +207,29 @@ class Recorder:
         os._exit = _exit  # type: ignore[assignment]
         if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
             signal.signal(signal.SIGTERM, self.terminated)
-        until = os.environ.get("OOMFLEET_RECORD_UNTIL")
-        if until:
-            threading.Thread(target=self.wait, args=(float(until),), daemon=True).start()
+        threading.Thread(target=self.follow, args=(float(os.environ.get("OOMFLEET_RECORD_UNTIL") or "inf"),), daemon=True).start()
 
-    def wait(self, until: float) -> None:
-        time.sleep(max(0.0, until - time.time()))
+    def follow(self, until: float) -> None:
+        """Writes the beginning of a long run before PyTorch forgets it, and everything when the time is up."""
+        while time.time() < until:
+            time.sleep(LOOK_SECONDS)
+            with self.lock, self.guarded():
+                if self.report["state"] != "recording":
+                    return
+                if self.traced and self.most_at_beginning is None and self.events() > MAX_EVENTS * 3 // 4:
+                    self.count_all()
+                    self.most_at_beginning = dict(self.most)
+                    self.snapshot()
         self.finish("time")
+
+    def events(self) -> int:
+        """How many events the busiest device has had: three for each tensor."""
+        cuda = self.torch.cuda
+        return 3 * max((int(cuda.memory_stats(i).get("allocation.all.allocated", 0)) for i in range(cuda.device_count())), default=0)
 
     def terminated(self, number: int, _frame: object) -> None:
         """Ends the process as the signal would have, once the snapshot is written."""
-        if self.busy and os.getpid() == self.pid:
+        if self.writer == threading.get_ident() and os.getpid() == self.pid:
             self.signal = number  # this very thread writes it
             return
         self.finish("signal")
@@ -177,16 +245,16 @@ class Recorder:
         if os.getpid() != self.pid:
             return
         with self.lock:
-            if self.busy or self.report["state"] != "recording":
+            if self.writer or self.report["state"] != "recording":
                 return
-            self.busy = True
-            try:
+            self.writer = threading.get_ident()
+            self.report["state"] = "writing"
+            self.write()
+            with self.guarded():
                 self.collect()
-            except Exception as error:  # noqa: BLE001  the program goes on without its recording
-                self.report["problem"] = f"{type(error).__name__}: {error}"[:1000]
             self.report["state"] = how
             self.write()
-            self.busy = False
+            self.writer = 0
         if self.signal:
             self.die(self.signal)
 
@@ -195,10 +263,23 @@ class Recorder:
         if error is not None:
             self.report["exception"], self.report["message"] = type(error).__name__, str(error)[:16000]
         self.report["convolutions"] = self.convolutions
-        self.report["devices"] = [self.device(i) for i in range(self.torch.cuda.device_count()) if self.torch.cuda.memory_stats(i).get("reserved_bytes.all.peak")]
-        if os.environ.get("OOMFLEET_RECORD_TRACE") != "0":
+        self.count_all()
+        self.report["devices"] = [self.device(i) for i in sorted(self.most)]
+        if self.fractions and self.most.keys() - self.fractions.keys():
+            self.report["quota_bytes"] = 0  # it went to a device without the quota
+        if self.most == self.most_at_beginning and self.events() > MAX_EVENTS:
+            self.report["beginning_only"] = True  # the beginning says more than the end, which is all that PyTorch has left
+        elif self.report["backend"] == "native":
+            self.snapshot()
+
+    def snapshot(self) -> None:
+        snapshot = self.torch.cuda.memory._snapshot()
+        settings = snapshot.get("allocator_settings") or {}
+        self.report["settings"] = {key: value if isinstance(value, str) else json.dumps(value) for key, value in settings.items()}
+        if self.traced:
             name = f"{self.pid}.pickle"
-            self.torch.cuda.memory._dump_snapshot(os.path.join(self.folder, name))
+            with open(os.path.join(self.folder, name), "wb") as file:
+                pickle.dump(snapshot, file, protocol=4)
             self.report["snapshot"] = name
 
     def device(self, i: int) -> dict[str, Any]:
@@ -207,14 +288,10 @@ class Recorder:
         uuid = f"GPU-{getattr(properties, 'uuid', '')}"
         if uuid not in self.cards.handles and len(self.cards.handles) == 1:
             uuid = next(iter(self.cards.handles))
-        found = {
-            "index": i, "gpu": properties.name, "uuid": uuid, "total_bytes": properties.total_memory,
-            "peak_allocated_bytes": stats.get("allocated_bytes.all.peak", 0), "peak_reserved_bytes": stats.get("reserved_bytes.all.peak", 0),
-            "num_alloc_retries": stats.get("num_alloc_retries", 0), "num_ooms": stats.get("num_ooms", 0),
-        }  # fmt: skip
-        own, used, before = self.cards.own(uuid), self.cards.used(uuid), self.before.get(uuid)
+        found = {"index": i, "gpu": properties.name, "uuid": uuid, "total_bytes": properties.total_memory, **self.most[i]}
+        own, used, before = self.cards.own(uuid), self.cards.used(uuid), self.cards.before.get(uuid)
         if own is None and used is not None and before is not None:
-            own = used - before
+            own, found["outside_by_difference"] = used - before, True
         if own is not None:
             found["outside_allocator_bytes"] = max(0, own - stats.get("reserved_bytes.all.current", 0))
         return found
@@ -231,11 +308,13 @@ class Recorder:
 
 def watch(torch: Any) -> None:
     """Begins with a torch that was just imported."""
-    folder = os.environ["OOMFLEET_RECORD_DIR"]
+    folder = os.environ.get("OOMFLEET_RECORD_DIR")
+    if not folder:  # the program has cleared its environment
+        return
     try:
         with open(os.path.join(folder, "torch"), "w", encoding="utf-8") as file:
             file.write(str(torch.__version__))
         Recorder(torch, folder).prepare()
     except Exception as error:  # noqa: BLE001  the program goes on without its recording
-        with open(os.path.join(folder, "problem"), "w", encoding="utf-8") as file:
+        with contextlib.suppress(OSError), open(os.path.join(folder, "problem"), "w", encoding="utf-8") as file:
             file.write(f"{type(error).__name__}: {error}")

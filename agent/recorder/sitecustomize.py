@@ -33,29 +33,36 @@ def watch(torch: ModuleType) -> None:
 
 
 class Lookout:
-    """A finder that finds nothing itself: it sees torch coming, once, and steps aside."""
+    """A finder that finds nothing itself: it sees torch coming, and steps aside once torch is loaded. Not sooner: libraries
+    like transformers first ask whether torch is there, and drop what they found."""
+
+    asking = False  # another finder may ask all finders in turn
 
     def find_spec(self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None) -> ModuleSpec | None:
-        if name != "torch":
+        if name != "torch" or self.asking:
             return None
-        sys.meta_path.remove(self)
-        for finder in sys.meta_path:
-            spec = finder.find_spec(name, path, target)
-            if spec is not None:
-                self.follow(spec)
-                return spec
-        return None
+        self.asking = True
+        try:
+            for finder in sys.meta_path:
+                spec = finder.find_spec(name, path, target) if hasattr(finder, "find_spec") else None
+                if spec is not None:
+                    self.follow(spec)
+                    return spec
+            return None
+        finally:
+            self.asking = False
 
-    @staticmethod
-    def follow(spec: ModuleSpec) -> None:
+    def follow(self, spec: ModuleSpec) -> None:
         """Lets the loader do its work and looks at the module then. The loader stays torch's own."""
         loader = spec.loader
         run = getattr(loader, "exec_module", None)
-        if run is None:
+        if run is None or "exec_module" in vars(loader):
             return
 
         def exec_module(module: ModuleType) -> None:
             vars(loader).pop("exec_module", None)
+            if self in sys.meta_path:
+                sys.meta_path.remove(self)
             run(module)
             watch(module)
 

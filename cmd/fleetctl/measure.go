@@ -140,7 +140,7 @@ func (m *measuring) run(p program, name string, order recorder.Order) (programEn
 	if p.length > 0 {
 		order.UntilUnix = time.Now().Add(p.length + time.Second - 1).Unix()
 	}
-	p.env = order.Environ(os.Environ())
+	p.env, p.answers = order.Environ(os.Environ()), order.Answers
 	return p.run()
 }
 

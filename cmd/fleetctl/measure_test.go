@@ -86,15 +86,16 @@ func TestMeasureEnds(t *testing.T) {
 	}{
 		"by an out-of-memory": {"import torch\na = torch.hold(20000)\nb = torch.hold(9000)", nil, 1,
 			[]string{"OutOfMemoryError: CUDA out of memory", "needs      more than", "refused", "exit code 1"}},
-		"by another error": {steps + "raise KeyError('x')", nil, 1, []string{"KeyError: 'x'", "exit code 1", "survive    564 MiB"}},
+		"by another error": {steps + "raise KeyError('x')", nil, 1, []string{"KeyError: 'x'", "exit code 1", "survive    564 MiB", "it ended by an error"}},
 		"by Ctrl-C":        {"import os, signal, time\n" + steps + "os.kill(os.getpid(), signal.SIGINT); time.sleep(60)", nil, 130, []string{"KeyboardInterrupt", "exit code 130", "survive    564 MiB"}},
 		"by SIGTERM":       {"import os, signal, time\n" + steps + "os.kill(os.getpid(), signal.SIGTERM); time.sleep(60)", nil, 143, []string{"exit code 143", "survive    564 MiB"}},
 		"by os._exit":      {"import os\n" + steps + "sys.stdout.flush(); os._exit(7)", nil, 7, []string{"exit code 7", "survive    564 MiB"}},
-		"by --for": {steps + "import time\nwhile True: time.sleep(60)", []string{"--for", "1s"}, 0,
+		"by --for": {steps + "import signal, time\nsignal.signal(signal.SIGTERM, signal.SIG_DFL)\nwhile True: time.sleep(60)", []string{"--for", "4s"}, 0,
 			[]string{"then it was ended", "survive    564 MiB", "what it would need later is not known"}},
-		"by being killed": {"import os\n" + steps + "os.kill(os.getpid(), 9)", nil, 137, []string{"nothing was measured: process", "left no recording"}},
-		"without a GPU":   {"import torch", nil, 1, []string{"imported torch and never used a GPU"}},
-		"without torch":   {"print(1)", nil, 1, []string{"no Python below this command imported torch"}},
+		"by being killed":   {"import os\n" + steps + "os.kill(os.getpid(), 9)", nil, 137, []string{"nothing was measured: process", "left no recording"}},
+		"without a history": {"import os\nos.environ['PYTORCH_CUDA_ALLOC_CONF'] = 'backend:cudaMallocAsync'\n" + steps, nil, 1, []string{"cudaMallocAsync, keeps no history"}},
+		"without a GPU":     {"import torch", nil, 1, []string{"imported torch and never used a GPU"}},
+		"without torch":     {"print(1)", nil, 1, []string{"no Python below this command imported torch"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code, _, errs := measureScript(t, c.script, c.flags...)
@@ -105,6 +106,45 @@ func TestMeasureEnds(t *testing.T) {
 				if !strings.Contains(errs, want) {
 					t.Errorf("no %q in\n%s", want, errs)
 				}
+			}
+		})
+	}
+}
+
+// TestMeasureHabits: what scripts and their libraries do to torch changes no answer.
+func TestMeasureHabits(t *testing.T) {
+	t.Setenv("STAND_IN_CARDS", "2")
+	code, _, errs := measureScript(t, `import importlib.util, os, sys
+assert importlib.util.find_spec("torch") and sys.stdin.read() == "typed"
+os.environ["PYTORCH_CUDA_ALLOC_CONF"] = "expandable_segments:False"
+import torch
+other = torch.hold(20, 1)
+assert torch.cuda.current == 0
+torch.cuda.set_per_process_memory_fraction(0.9)
+torch.cuda.memory._record_memory_history(max_entries=4)
+`+steps+`torch.cuda.memory._record_memory_history(enabled=None)
+del weights; torch.cuda.cards[0].flush(); torch.cuda.reset_peak_memory_stats()
+`, "--certify")
+	if code != 0 || !strings.Contains(errs, "564 MiB (allocator quota), certified") || !strings.Contains(errs, "sets PYTORCH_CUDA_ALLOC_CONF itself") {
+		t.Errorf("exit %d\n%s", code, errs)
+	}
+}
+
+// TestMeasureLongRun: the beginning answers for a run with too many events, unless the
+// run needed more later.
+func TestMeasureLongRun(t *testing.T) {
+	const long = `import glob, os, sys, time, torch
+sys.modules["oomfleet_recorder"].MAX_EVENTS = 100
+weights = torch.hold(300)
+for _ in range(25): torch.hold(100)
+while not glob.glob(os.environ["OOMFLEET_RECORD_DIR"] + "/*.pickle"): time.sleep(0.01)
+for _ in range(100): torch.hold(100)
+`
+	for later, want := range map[string]string{"": "400 MiB (allocator quota)", "torch.hold(200)": "500 MiB"} {
+		t.Run(want, func(t *testing.T) {
+			_, _, errs := measureScript(t, long+later)
+			if !strings.Contains(errs, want) || strings.Contains(errs, "this is its beginning") != (later == "") {
+				t.Error(errs)
 			}
 		})
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -68,6 +69,10 @@ func (m *measuring) certify(a *measurement) error {
 	if at.Outcome != tryPassed {
 		next = first.AllocatorCap
 	}
+	if next <= 0 { // a quota of 0 would be none
+		c.Why = fmt.Sprintf("it passed with %s, and there is no smaller quota to try", mib(boundary))
+		return nil
+	}
 	below, err := m.try(*a, next)
 	if err != nil {
 		return err
@@ -116,11 +121,15 @@ func (m *measuring) try(a measurement, limit proto.Bytes) (try, error) {
 	}
 	defer log.Close()
 	fmt.Fprintf(m.err, "fleetctl: running it again under a quota of %s\n", mib(limit))
-	p := program{command: m.command, out: log, err: log, length: m.length}
+	p := program{command: m.command, in: rewound(m.in), out: log, err: log, length: m.length}
 	if p.length == 0 { // ranks may wait for one that is gone, for ever
 		p.length = time.Duration(3*a.Seconds)*time.Second + time.Minute
 	}
-	end, err := m.run(p, name, recorder.Order{Quota: int64(limit), NoSnapshot: true})
+	order := recorder.Order{Quota: int64(limit), NoSnapshot: true}
+	for _, n := range a.Needs {
+		order.Devices = append(order.Devices, n.Device)
+	}
+	end, err := m.run(p, name, order)
 	if err != nil {
 		return t, err
 	}
@@ -153,6 +162,17 @@ func (m *measuring) try(a measurement, limit proto.Bytes) (try, error) {
 		t.Said = lastWords(string(text))
 	}
 	return t, nil
+}
+
+// rewound is the program's input once more, where it is a file; nil for a pipe or a
+// terminal.
+func rewound(in io.Reader) io.Reader {
+	if file, ok := in.(io.Seeker); ok {
+		if _, err := file.Seek(0, io.SeekStart); err == nil {
+			return in
+		}
+	}
+	return nil
 }
 
 // lastWords is the last line of a log.

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/proto"
@@ -51,27 +53,9 @@ type need struct {
 	refused bool
 }
 
-// reports reads what the processes of a run said, by rank and number.
-func (m *measuring) reports(name string) (reports []recorder.Report, err error) {
-	files, err := filepath.Glob(filepath.Join(m.folder, name, "*.json"))
-	if err != nil {
-		return nil, fmt.Errorf("look for recordings: %w", err)
-	}
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return nil, fmt.Errorf("read a recording: %w", err)
-		}
-		r, err := recorder.ParseReport(text)
-		if err != nil {
-			return nil, err
-		}
-		reports = append(reports, r)
-	}
-	slices.SortFunc(reports, func(a, b recorder.Report) int {
-		return cmp.Or(cmp.Compare(len(a.Rank), len(b.Rank)), cmp.Compare(a.Rank, b.Rank), cmp.Compare(a.PID, b.PID))
-	})
-	return reports, nil
+// reports reads what the processes of a run said.
+func (m *measuring) reports(name string) ([]recorder.Report, error) {
+	return child.Reports(filepath.Join(m.folder, name))
 }
 
 // answer reads the recordings of the first run and says what each process needs.
@@ -86,7 +70,7 @@ func (m *measuring) answer(ctx context.Context, end programEnd) (measurement, er
 			a.Notes = append(a.Notes, lacks)
 		}
 		for _, d := range r.Devices {
-			if r.Snapshot == "" {
+			if r.Snapshot == "" || !r.State.Final() {
 				continue
 			}
 			n, err := m.need(ctx, r, d, len(a.Needs), len(reports) > 1 || len(r.Devices) > 1)
@@ -95,6 +79,11 @@ func (m *measuring) answer(ctx context.Context, end programEnd) (measurement, er
 				continue
 			}
 			a.Needs = append(a.Needs, n)
+			for _, note := range caveats(r, d) {
+				if !slices.Contains(a.Notes, note) { // ranks have the same
+					a.Notes = append(a.Notes, note)
+				}
+			}
 		}
 	}
 	if len(a.Needs) == 0 {
@@ -106,6 +95,8 @@ func (m *measuring) answer(ctx context.Context, end programEnd) (measurement, er
 		a.Notes = append(a.Notes, fmt.Sprintf("it was ended after %s: what it would need later is not known", m.length))
 	case end.Interrupted:
 		a.Notes = append(a.Notes, "it was interrupted: what it would have needed later is not known")
+	case end.Code != 0 && !a.Needs[0].refused:
+		a.Notes = append(a.Notes, "it ended by an error: what it would have needed later is not known")
 	}
 	if a.Settings, err = whatIf(ctx, a.Needs[0].Trace, replayFlags{capKind: string(proto.QuotaAllocator)}, candidates()); err != nil {
 		var coded *codedError // a recording of which this cannot be said, which its verdict tells
@@ -123,10 +114,28 @@ func lacksOf(r recorder.Report) string {
 	switch {
 	case r.Problem != "":
 		return who + " was not recorded: " + r.Problem
-	case r.State == recorder.Recording:
+	case !r.State.Final():
 		return who + " left no recording: it was killed or crashed, or it still runs"
+	case r.Backend != "native":
+		return who + " was not recorded: its allocator, " + r.Backend + ", keeps no history; run it with PyTorch's native one"
 	}
 	return ""
+}
+
+// caveats are what the reader of a recorded process's numbers must know.
+func caveats(r recorder.Report, d recorder.Device) (notes []string) {
+	if r.BeginningOnly {
+		notes = append(notes, "the run is too long to record whole, so this is its beginning; the rest never held more. --certify tries all of it")
+	}
+	if d.ByDifference {
+		notes = append(notes, "the driver does not show this process, as in many containers: reserve is right only if nothing else took or freed memory of the card meanwhile")
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Env)) {
+		if r.Env[name] != os.Getenv(name) {
+			notes = append(notes, "the program sets "+name+" itself, which may replace the lines below: put their value there")
+		}
+	}
+	return notes
 }
 
 // nothing says why no process was recorded.
@@ -163,11 +172,7 @@ func (m *measuring) need(ctx context.Context, r recorder.Report, d recorder.Devi
 	meta.Origin, meta.DeviceTotal = proto.OriginMeasured, proto.Bytes(d.Total)
 	meta.PeakAllocated, meta.PeakReserved = proto.Bytes(d.PeakAllocated), proto.Bytes(d.PeakReserved)
 	n.run = quota.Recorded{Subject: quota.Subject{Workload: m.name, GPU: d.GPU, Driver: r.Driver, Env: map[string]string{}}, Torch: r.Torch, CardTotal: proto.Bytes(d.Total)}
-	for _, name := range []string{"PYTORCH_CUDA_ALLOC_CONF", "PYTORCH_ALLOC_CONF"} {
-		if value, set := os.LookupEnv(name); set {
-			n.run.Env[name] = value
-		}
-	}
+	maps.Copy(n.run.Env, r.Env)
 	if d.Outside != nil {
 		outside := proto.Bytes(*d.Outside)
 		meta.ProcessPeak, n.run.Outside = meta.PeakReserved+outside, &outside

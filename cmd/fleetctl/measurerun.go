@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/oomfleet/oomfleet/agent/child"
+	"github.com/oomfleet/oomfleet/agent/recorder"
 )
 
 // program is a command line of the user's that is run as it would be without us.
@@ -22,6 +23,7 @@ type program struct {
 	in       io.Reader
 	out, err io.Writer
 	length   time.Duration // after which it is ended; 0 for never
+	answers  string        // the folder of its reports
 }
 
 // programEnd is how it ended.
@@ -37,6 +39,9 @@ type programEnd struct {
 // snapshotTime is how long a program may take to write its snapshots when it is asked
 // to end: millions of events take half a minute.
 const snapshotTime = 2 * time.Minute
+
+// endTime is how long it may take to end after that.
+const endTime = 30 * time.Second
 
 // run starts the program and waits for its end. Signals are handed on.
 func (p program) run() (programEnd, error) {
@@ -70,6 +75,7 @@ func (p program) run() (programEnd, error) {
 			if waited != nil && !errors.As(waited, &failed) {
 				return end, fmt.Errorf("run %s: %w", p.command[0], waited)
 			}
+			child.AwaitReports(p.answers, snapshotTime, recorder.Writing) // workers may outlive it
 			end.Code = exitCode(cmd.ProcessState)
 			return end, nil
 		case s := <-signals:
@@ -79,7 +85,9 @@ func (p program) run() (programEnd, error) {
 			}
 		case <-up:
 			end.TimedOut = true
-			child.EndTree(cmd.Process.Pid, snapshotTime, gone)
+			// First the snapshots: a signal may end a process that has no handler of ours.
+			child.AwaitReports(p.answers, snapshotTime, recorder.Recording, recorder.Writing)
+			child.EndTree(cmd.Process.Pid, endTime, gone)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 func (m *measuring) write(w io.Writer, a measurement) error {
 	first := &a.Needs[0]
 	cards := a.cards()
-	largest := slices.Max(slices.Collect(maps.Values(cards)))
+	taken := slices.Collect(maps.Values(cards))
 	fmt.Fprintf(w, "\n%s on %s, driver %s: %s\n\n", m.name, first.run.GPU, nameOr(first.run.Driver), a.ended())
 	if len(a.Needs) > 1 {
 		if err := writeNeeds(w, a.Needs); err != nil {
@@ -37,8 +37,8 @@ func (m *measuring) write(w io.Writer, a measurement) error {
 		t.field("margin", first.Quota.MarginWhy)
 	}
 	first.verdictRows(t, a.Certified)
-	if largest > 0 {
-		t.field("fits", fits(largest))
+	if slices.Min(taken) > 0 { // the one that is not known may be the largest
+		t.field("fits", fits(slices.Max(taken)))
 	}
 	if first.verdict.bounds == nil {
 		t.field("settings", bestSetting(a.Settings))

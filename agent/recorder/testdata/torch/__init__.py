@@ -16,7 +16,7 @@ class _ConvNd:
 
 
 nn = SimpleNamespace(modules=SimpleNamespace(conv=SimpleNamespace(_ConvNd=_ConvNd)))
-_C = SimpleNamespace(_cuda_init=lambda: None)
+_C = SimpleNamespace(_cuda_init=lambda: None, _cuda_setMemoryFraction=cuda.set_fraction, _cuda_resetPeakMemoryStats=cuda.reset_peaks)
 
 
 class Tensor:
@@ -27,6 +27,7 @@ class Tensor:
         cuda.cards[self.device].free(self.block)
 
 
-def hold(mib, device=0):
+def hold(mib, device=None):
     cuda._lazy_init()
+    device = cuda.current if device is None else device
     return Tensor(cuda.cards[device].take(mib << 20), device)

@@ -1,7 +1,7 @@
 """torch.cuda of the stand-in."""
 
+import contextlib
 import os
-import pickle
 import sys
 import time
 from types import SimpleNamespace
@@ -24,11 +24,12 @@ class Card:
     def __init__(self, index):
         self.index, self.cap, self.next = index, TOTAL, (index + 1) << 40
         self.segments, self.trace, self.recording = [], [], False
-        self.held = self.reserved = self.peak_held = self.peak_reserved = self.retries = self.ooms = 0
+        self.held = self.reserved = self.peak_held = self.peak_reserved = self.retries = self.ooms = self.taken = 0
 
     def note(self, action, addr, size, **more):
         if self.recording:
             self.trace.append({"action": action, "addr": addr, "size": size, "stream": 0, "time_us": time.time_ns() // 1000, "frames": [], **more})
+            del self.trace[: -self.recording]
 
     def take(self, size):
         assert size >= 10 << 20, "the stand-in knows the large pool alone"
@@ -48,6 +49,7 @@ class Card:
             blocks.insert(blocks.index(block) + 1, Block(block.segment, block.addr + size, block.size - size))
             block.size = size
         block.used = True
+        self.taken += 1
         self.held += block.size
         self.peak_held = max(self.peak_held, self.held)
         self.note("alloc", block.addr, size)
@@ -95,7 +97,7 @@ class Card:
 
 
 cards = [Card(i) for i in range(int(os.environ.get("STAND_IN_CARDS", "1")))]
-_calls, _initialized = [], False
+_calls, _initialized, current = [], False, 0
 
 
 def _lazy_call(call):
@@ -123,32 +125,60 @@ def get_device_properties(i):
     return SimpleNamespace(name="Stand-in GPU", total_memory=TOTAL, uuid=f"stand-in-{i}")
 
 
-def set_per_process_memory_fraction(fraction, i):
+def is_initialized():
+    return _initialized
+
+
+def get_allocator_backend():
+    return "cudaMallocAsync" if "cudaMallocAsync" in os.environ.get("PYTORCH_CUDA_ALLOC_CONF", "") else "native"
+
+
+@contextlib.contextmanager
+def device(i):
+    global current
+    before, current = current, i
+    yield
+    current = before
+
+
+def reset_peak_memory_stats(i=0):
+    sys.modules["torch"]._C._cuda_resetPeakMemoryStats(i)
+
+
+def reset_peaks(i):
+    cards[i].peak_held, cards[i].peak_reserved = cards[i].held, cards[i].reserved
+
+
+def set_per_process_memory_fraction(fraction, i=0):
+    _lazy_init()
+    sys.modules["torch"]._C._cuda_setMemoryFraction(fraction, i)
+
+
+def set_fraction(fraction, i):
+    global current
     assert 0 < fraction <= 1
+    current = i  # as the real one does
     cards[i].cap = int(fraction * TOTAL)
 
 
 def memory_stats(i):
     c = cards[i]
     return {"allocated_bytes.all.peak": c.peak_held, "reserved_bytes.all.peak": c.peak_reserved, "reserved_bytes.all.current": c.reserved,
-            "num_alloc_retries": c.retries, "num_ooms": c.ooms}
+            "num_alloc_retries": c.retries, "num_ooms": c.ooms, "allocation.all.allocated": c.taken}
 
 
-def _record_memory_history(enabled, context, stacks, max_entries):
-    assert (enabled, context, stacks) == ("all", None, "python") and max_entries > 1000
+def _record_memory_history(enabled="all", context="all", stacks="all", max_entries=sys.maxsize):
+    assert get_allocator_backend() == "native"
     for c in cards:
-        c.recording = True
+        c.recording = enabled and max_entries
+        if not enabled:
+            c.trace.clear()
 
 
 def _snapshot():
-    return {"segments": [s for c in cards for s in c.shown()], "device_traces": [c.trace for c in cards],
+    return {"segments": [s for c in cards for s in c.shown()], "device_traces": [list(c.trace) for c in cards],
             "allocator_settings": {"PYTORCH_CUDA_ALLOC_CONF": os.environ.get("PYTORCH_CUDA_ALLOC_CONF", ""), "max_split_size": -1,
                                    "garbage_collection_threshold": 0.0, "expandable_segments": False}}
 
 
-def _dump_snapshot(filename):
-    with open(filename, "wb") as file:
-        pickle.dump(_snapshot(), file)
-
-
-memory = SimpleNamespace(_record_memory_history=_record_memory_history, _snapshot=_snapshot, _dump_snapshot=_dump_snapshot)
+memory = SimpleNamespace(_record_memory_history=_record_memory_history, _snapshot=_snapshot)
