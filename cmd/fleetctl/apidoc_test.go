@@ -46,7 +46,7 @@ func TestAPITranscripts(t *testing.T) {
 // asCurl does what curl does with -s, and with -i, which shows the headers too.
 func asCurl(t *testing.T, s step) string {
 	t.Helper()
-	words := shellWords(os.ExpandEnv(s.command))
+	words := shellWords(os.ExpandEnv(strings.ReplaceAll(s.command, "http://127.0.0.1:7400", "$OOMFLEET_SERVER")))
 	var headers bool
 	var url string
 	for _, w := range words[1:] {

@@ -21,11 +21,6 @@ func TestTour(t *testing.T) {
 	server := startDemo(t)
 	t.Setenv("OOMFLEET_SERVER", server) // port 7400 may be somebody else's
 	blocks := blocksOf(t, "README.md", "console demo")
-	for _, steps := range blocks {
-		for i := range steps {
-			steps[i].command = strings.ReplaceAll(steps[i].command, "http://127.0.0.1:7400", server)
-		}
-	}
 	(&shell{files: map[string]string{}, dir: t.TempDir()}).play(t, blocks)
 }
 
