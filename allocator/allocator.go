@@ -163,7 +163,7 @@ func (a *Allocator) splits(id int32, size int64) bool {
 
 // find is the best cached block, in its set; none where none will do.
 func (a *Allocator) find(set uint16, size int64) int32 {
-	if a.ages {
+	if a.ages && !a.private(set) {
 		a.calls[set&1]++
 	}
 	id := a.atLeast(&a.sets[set], size)
@@ -208,7 +208,7 @@ func (a *Allocator) acquire(set uint16, size int64) int32 {
 	if id == none && a.maxSplit != unlimited && a.releaseOversize(set, size) {
 		id = a.grow(set, size)
 	}
-	if id == none {
+	if id == none && !a.private(set) { // a capture must not wait for the device
 		a.flush()
 		a.stats.Retries++
 		if a.retried != nil {
@@ -326,6 +326,12 @@ func (a *Allocator) EmptyCache() { a.flush() }
 
 func (a *Allocator) emit(action Action, addr uint64, size int64, set uint16) {
 	if a.observe != nil {
-		a.observe(Event{Action: action, Addr: addr, Size: size, Stream: a.streams.handles[set/2]})
+		a.tell(action, addr, size, set)
 	}
+}
+
+// tell is kept apart so that emit is small enough to be inlined.
+func (a *Allocator) tell(action Action, addr uint64, size int64, set uint16) {
+	l := a.streams.lanes[set/2]
+	a.observe(Event{Action: action, Addr: addr, Size: size, Stream: l.handle, Pool: l.pool})
 }

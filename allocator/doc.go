@@ -10,7 +10,23 @@
 // 512 bytes, a small and a large pool, best fit with address order on ties,
 // splitting, merging inside a driver segment, release of oversize blocks, flush
 // and retry, garbage collection, expandable segments, and frees deferred by
-// record_stream. Private pools (graphs, MemPool) are not modelled.
+// record_stream. ReadEnv knows where other versions read settings differently.
+//
+// # Private pools
+//
+// A CUDA graph, and a torch.cuda.MemPool, allocates from a pool of its own (Event.Pool).
+// Rounding, best fit and splitting are those of the default pool, and the same limit counts
+// it. Three rules differ (CUDACachingAllocator.cpp: get_pool, malloc, release_cached_blocks):
+//
+//   - Free blocks serve requests of the same pool and stream only.
+//   - A request that the limit refuses is not retried after a flush.
+//   - Flush and garbage collection leave the pool alone while its owner lives.
+//
+// No trace shows when the owner goes, so a pool's segments are given back where the
+// recording gave them back, and never earlier: a run may need less than is said. Not modelled are
+// use_on_oom and no_split of MemPool, the checkpoints of torch.compile's graph trees, and
+// that a capture also denies the retry to other streams. The self-check reports no_split
+// and checkpoints where they move a block.
 //
 // # Cost
 //

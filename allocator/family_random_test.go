@@ -49,7 +49,7 @@ func drawPiece(t *rapid.T, chunk int) func(cell) *Program {
 		parts = append(parts, p)
 	}
 	return func(c cell) *Program {
-		b := builder{p: Program{oomAt: -1, streams: []int64{0}}}
+		b := builder{p: Program{oomAt: -1, streams: []lane{{}}}}
 		full := cell{c.seqLen, c.batch, c.chunk}
 		for _, p := range parts {
 			turns := 1
@@ -142,10 +142,10 @@ func eventsOf(p *Program) []Event {
 // FuzzFamily: no file makes the reader panic, and what it accepts gives a
 // program for its base.
 func FuzzFamily(f *testing.F) {
-	p := builder{p: Program{oomAt: -1, streams: []int64{0}}}
+	p := builder{p: Program{oomAt: -1, streams: []lane{{}}}}
 	p.add(step{opAlloc, 0}, 512)
 	p.add(step{opFree, 0}, 0)
-	small := &piece{base: cell{64, 1, 0}, streams: []int64{0}, steps: []step{{opAlloc, 0}, {opFree, 0}}, sizeOf: []int32{0, 0}}
+	small := &piece{base: cell{64, 1, 0}, streams: []lane{{}}, steps: []step{{opAlloc, 0}, {opFree, 0}}, sizeOf: []int32{0, 0}}
 	small.sizes = []polynomial{{terms: []term{{monomial{1, 1}, big.NewRat(512, 1)}}}}
 	small.domain = Domain{SeqLenFrom: 64, SeqLenTo: 256, BatchFrom: 1, BatchTo: 1, Tested: Untested, recorded: []cell{small.base}}
 	text, err := json.Marshal(&Family{[]*piece{small}})

@@ -10,11 +10,16 @@ import (
 	"io"
 	"math"
 	"math/big"
+	"slices"
 	"strings"
 )
 
-// familyVersion is the version of the JSON form; another is refused.
-const familyVersion = 1
+// The versions of the JSON form; another is refused. Only a family with private pools
+// has the second, so that a build which would overlook them refuses it.
+const (
+	familyVersion = 1
+	pooledVersion = 2
+)
 
 // Bounds on what a file may make this process hold: deflated, a few kilobytes can
 // be any number of steps. A recording of the most events that a trace may have
@@ -32,19 +37,53 @@ type familyDoc struct {
 // pieceDoc is one piece. Steps are packed: for each one a varint of kind and
 // argument, behind an allocation the index of its size; deflated.
 type pieceDoc struct {
-	Chunk    int       `json:"chunk_size"`
-	SeqLen   [2]int    `json:"seq_len"`
-	Batch    [2]int    `json:"batch"`
-	Partial  bool      `json:"partial_chunks"`
-	Tested   []Tested  `json:"tested"` // of full and of partial chunks
-	Recorded [][2]int  `json:"recorded"`
-	Streams  []int64   `json:"streams"`
-	Base     int       `json:"base"` // index into Recorded
-	Loops    [][2]int  `json:"loops"`
-	Sizes    []sizeDoc `json:"sizes"`
-	Steps    []byte    `json:"steps"`
+	Chunk    int      `json:"chunk_size"`
+	SeqLen   [2]int   `json:"seq_len"`
+	Batch    [2]int   `json:"batch"`
+	Partial  bool     `json:"partial_chunks"`
+	Tested   []Tested `json:"tested"` // of full and of partial chunks
+	Recorded [][2]int `json:"recorded"`
+	lanesDoc
+	Base  int       `json:"base"` // index into Recorded
+	Loops [][2]int  `json:"loops"`
+	Sizes []sizeDoc `json:"sizes"`
+	Steps []byte    `json:"steps"`
 	// Segments are addresses and sizes of those of the largest recording.
 	Segments [][2]uint64 `json:"segments,omitempty"`
+}
+
+// lanesDoc has the stream of each lane and, where any is private, the pool of each.
+type lanesDoc struct {
+	Streams []int64  `json:"streams"`
+	Pools   []PoolID `json:"pools,omitempty"`
+}
+
+func docOfLanes(lanes []lane) (d lanesDoc) {
+	for _, l := range lanes {
+		d.Streams, d.Pools = append(d.Streams, l.handle), append(d.Pools, l.pool)
+	}
+	if !slices.ContainsFunc(lanes, lane.private) {
+		d.Pools = nil
+	}
+	return d
+}
+
+func (d lanesDoc) lanes() ([]lane, error) {
+	if len(d.Streams) > maxStreams || d.Pools != nil && len(d.Pools) != len(d.Streams) {
+		return nil, fmt.Errorf("%d streams with %d pools", len(d.Streams), len(d.Pools))
+	}
+	var lanes []lane
+	for i, handle := range d.Streams {
+		l := lane{handle: handle}
+		if d.Pools != nil {
+			l.pool = d.Pools[i]
+		}
+		if slices.Contains(lanes, l) {
+			return nil, fmt.Errorf("stream %d is named twice", handle)
+		}
+		lanes = append(lanes, l)
+	}
+	return lanes, nil
 }
 
 // sizeDoc is one polynomial: exact coefficients by monomial ("1", "L", "BL2").
@@ -78,7 +117,10 @@ func (f *Family) MarshalJSON() ([]byte, error) {
 		d := &p.domain
 		out := pieceDoc{
 			Chunk: d.Chunk, SeqLen: [2]int{d.SeqLenFrom, d.SeqLenTo}, Batch: [2]int{d.BatchFrom, d.BatchTo},
-			Partial: d.Partial, Tested: []Tested{d.Tested, d.partialTested}, Streams: p.streams, Steps: steps,
+			Partial: d.Partial, Tested: []Tested{d.Tested, d.partialTested}, lanesDoc: docOfLanes(p.streams), Steps: steps,
+		}
+		if out.Pools != nil {
+			doc.Version = pooledVersion
 		}
 		for i, c := range d.recorded {
 			out.Recorded = append(out.Recorded, [2]int{c.seqLen, c.batch})
@@ -131,8 +173,8 @@ func (f *Family) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &doc); err != nil {
 		return fmt.Errorf("read allocation programs: %.300w", err)
 	}
-	if doc.Version != familyVersion {
-		return fmt.Errorf("read allocation programs: version %d, this build reads version %d", doc.Version, familyVersion)
+	if doc.Version != familyVersion && doc.Version != pooledVersion {
+		return fmt.Errorf("read allocation programs: version %d, this build reads versions %d and %d", doc.Version, familyVersion, pooledVersion)
 	}
 	var pieces []*piece
 	room := maxStepFile
@@ -149,7 +191,11 @@ func (f *Family) UnmarshalJSON(text []byte) error {
 
 // piece reads one; room is how many bytes of steps it and those behind it may have.
 func (d *pieceDoc) piece(room *int) (*piece, error) {
-	p := &piece{streams: d.Streams, domain: Domain{
+	lanes, err := d.lanes()
+	if err != nil {
+		return nil, err
+	}
+	p := &piece{streams: lanes, domain: Domain{
 		Chunk: d.Chunk, SeqLenFrom: d.SeqLen[0], SeqLenTo: d.SeqLen[1],
 		BatchFrom: d.Batch[0], BatchTo: d.Batch[1], Partial: d.Partial,
 	}}
@@ -194,7 +240,7 @@ func (d *pieceDoc) piece(room *int) (*piece, error) {
 		return nil, err
 	}
 	noteAgain(p.places)
-	_, err := p.extend(p.base)
+	_, err = p.extend(p.base)
 	return p, err
 }
 
@@ -209,7 +255,7 @@ func (p *piece) unpack(packed []byte, room *int) error {
 	for len(raw) > 0 {
 		v, n := binary.Uvarint(raw)
 		s := step{opKind(v & 7), int32(v >> 3)}
-		if n <= 0 || v>>34 != 0 || s.kind > opFlush {
+		if n <= 0 || v>>34 != 0 || s.kind > opRelease || s.kind == opRelease && (int(s.arg) >= len(p.streams) || !p.streams[s.arg].private()) {
 			return fmt.Errorf("step %d is damaged", len(p.steps))
 		}
 		raw = raw[n:]

@@ -48,7 +48,7 @@ func (p *placer) copyLists(old, src *placer) {
 }
 
 func (s *streams) copyFrom(src *streams) {
-	s.handles = append(s.handles[:0], src.handles...)
+	s.lanes = append(s.lanes[:0], src.lanes...)
 	s.order = append(s.order[:0], src.order...)
 	s.unmapped = copyLists(s.unmapped, src.unmapped)
 	s.events = copyLists(s.events, src.events)

@@ -86,7 +86,7 @@ func (s *forks) checkpoint() {
 	a.place.learn() // once for all paths that are resumed here
 	c.copyFrom(s.run)
 	s.meter.scan(s.run.bytes() / 16)
-	if a.ages { // the op has counted its call already
+	if a.ages && !s.p.streams[s.p.ops[at].strm].private() { // the op has counted its call already
 		pool := 0
 		if size > smallSize {
 			pool = 1

@@ -78,7 +78,8 @@ func (a *Allocator) releaseOversize(set uint16, size int64) bool {
 }
 
 // flush waits for deferred frees, then releases every unsplit free segment and
-// unmaps every whole free page, of all streams, the large pools first.
+// unmaps every whole free page, of all streams, the large pools first. Private
+// pools keep what they have.
 func (a *Allocator) flush() {
 	a.stats.SyncAllStreams++
 	a.finishAll()
@@ -89,6 +90,11 @@ func (a *Allocator) flush() {
 		}
 	}
 	a.scratch = list
+	a.giveBack(list)
+}
+
+// giveBack releases or unmaps as much of these free blocks as can be.
+func (a *Allocator) giveBack(list []int32) {
 	for _, id := range list {
 		switch b := &a.blocks[id]; {
 		case b.segment >= 0:

@@ -22,7 +22,7 @@ type half struct {
 // makes a pool depend on the limit (garbage collection) or on addresses
 // themselves (expandable segments).
 func (p *Program) divisible(set *Settings) bool {
-	if set.Expandable || set.NoRetry || set.GCThreshold > 0 || len(p.streams) != 1 || p.slots > 1<<20 {
+	if set.Expandable || set.NoRetry || set.GCThreshold > 0 || len(p.streams) != 1 || p.streams[0].private() || p.slots > 1<<20 {
 		return false
 	}
 	for i := range p.ops {

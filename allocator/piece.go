@@ -37,7 +37,7 @@ type specimen struct {
 	cell
 	steps   []step
 	sizes   []int64
-	streams []int64
+	streams []lane
 	places  []recorded
 }
 
@@ -45,7 +45,7 @@ type specimen struct {
 // that turn more often with more chunks, and a polynomial for each size.
 type piece struct {
 	domain  Domain
-	streams []int64
+	streams []lane
 	base    cell // the recording that steps is of
 	steps   []step
 	sites   []site
@@ -67,6 +67,11 @@ func newPiece(examples []specimen) (*piece, error) {
 	})
 	base := examples[0]
 	p := &piece{base: base.cell, steps: base.steps, streams: base.streams, places: examples[len(examples)-1].places}
+	for _, e := range examples[1:] {
+		if len(e.streams) == len(base.streams) && !slices.EqualFunc(e.streams, base.streams, func(a, b lane) bool { return a.private() == b.private() }) {
+			return nil, fmt.Errorf("%w: %v and %v differ in their private pools", ErrSequencesDiffer, base.cell, e.cell)
+		}
+	}
 	for _, e := range examples[1:] {
 		if e.chunks() > base.chunks() {
 			sites, err := findSites(base.steps, e.steps, e.chunks()-base.chunks())

@@ -11,8 +11,12 @@ const (
 	opFreeDeferred
 	opComplete
 	opFlush
-	opHold // opAlloc of a block that is never freed; in halves only
+	opRelease // of the unused segments of a private lane
+	opHold    // opAlloc of a block that is never freed; in halves only
 )
+
+// empties is whether the step gives cached memory back and concerns no block.
+func (k opKind) empties() bool { return k == opFlush || k == opRelease }
 
 // op is one step: slot numbers name live blocks, so that a replay needs no map
 // of addresses. event is the step's index in the trace.
@@ -30,7 +34,7 @@ type op struct {
 type Program struct {
 	ops     []op
 	slots   int
-	streams []int64 // handles by number
+	streams []lane // by number
 	// addrs are the recorded addresses of allocations, in the order of opAlloc.
 	addrs    []uint64
 	segments []recorded // segment_alloc and segment_map, in order
@@ -86,7 +90,7 @@ func compile(events []Event) (*compiler, error) {
 	if len(events) > 1<<30 {
 		return nil, fmt.Errorf("the trace has %d events, more than a replay takes (2^30)", len(events))
 	}
-	c := &compiler{p: &Program{oomAt: -1}, live: map[uint64]int32{}, deferred: map[uint64]int32{}, streams: map[int64]int32{}}
+	c := &compiler{p: &Program{oomAt: -1}, live: map[uint64]int32{}, deferred: map[uint64]int32{}, streams: map[lane]int32{}}
 	for i := 0; i < len(events); i++ {
 		skip, err := c.step(events, i)
 		if err != nil {
@@ -114,7 +118,7 @@ type compiler struct {
 	p        *Program
 	live     map[uint64]int32
 	deferred map[uint64]int32
-	streams  map[int64]int32
+	streams  map[lane]int32
 	slots    slots
 	given    int     // released segments so far
 	lying    spanSet // segments that are there now
@@ -144,7 +148,10 @@ const maxStreams = 1 << 10
 // step compiles event i and returns how many events behind it were consumed.
 func (c *compiler) step(events []Event, i int) (skip int, err error) {
 	e := events[i]
-	burst := e.Action == SegmentFree || e.Action == SegmentUnmap
+	if e.Action.releases() && e.Pool != 0 && c.empties(events, i) {
+		c.release(e, i)
+	}
+	burst := e.Action.releases() && e.Pool == 0
 	if burst && !c.bursts.in && c.empties(events, i) {
 		c.p.ops = append(c.p.ops, op{kind: opFlush, event: int32(i)})
 	}
@@ -203,6 +210,17 @@ func (c *compiler) empties(events []Event, i int) bool {
 	return b.emptied
 }
 
+// release compiles a segment that a private pool gave back: its owner is gone.
+func (c *compiler) release(e Event, i int) {
+	st, used := c.streams[e.lane()]
+	if !used {
+		return
+	}
+	if last := c.p.ops[len(c.p.ops)-1]; last.kind != opRelease || last.strm != st {
+		c.p.ops = append(c.p.ops, op{kind: opRelease, strm: st, event: int32(i)})
+	}
+}
+
 func (c *compiler) alloc(e Event, i int) error {
 	if e.Size <= 0 || e.Size >= 1<<60 {
 		return fmt.Errorf("the size is not one that the allocator serves")
@@ -212,14 +230,14 @@ func (c *compiler) alloc(e Event, i int) error {
 	}
 	slot := c.slots.take()
 	c.live[e.Addr] = slot
-	st, ok := c.streams[e.Stream]
+	st, ok := c.streams[e.lane()]
 	if !ok {
 		if len(c.p.streams) == maxStreams {
-			return fmt.Errorf("more than %d streams", maxStreams)
+			return fmt.Errorf("more than %d streams and private pools", maxStreams)
 		}
 		st = int32(len(c.p.streams))
-		c.streams[e.Stream] = st
-		c.p.streams = append(c.p.streams, e.Stream)
+		c.streams[e.lane()] = st
+		c.p.streams = append(c.p.streams, e.lane())
 	}
 	c.p.ops = append(c.p.ops, op{kind: opAlloc, size: e.Size, slot: slot, event: int32(i), strm: st})
 	c.p.addrs = append(c.p.addrs, e.Addr)

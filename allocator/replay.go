@@ -70,7 +70,7 @@ func (p *Program) start(s Settings, o ReplayOptions) *replay {
 	a.place = newPlacer(o.Layout, known)
 	a.place.space.meter = a.meter
 	for _, h := range p.streams {
-		a.stream(h) // numbers agree with the program's
+		a.lane(h) // numbers agree with the program's
 	}
 	return &replay{p: p, a: a, live: make([]int32, p.slots), oomAt: -1}
 }
@@ -152,6 +152,8 @@ func (r *replay) rare(o *op) {
 		r.a.completeDeferred(r.live[o.slot], r.flushes[o.slot])
 	case opFlush:
 		r.a.flush()
+	case opRelease:
+		r.a.releasePool(o.strm)
 	}
 }
 

@@ -198,7 +198,7 @@ func FuzzBuild(f *testing.F) {
 		sizes := in.sizes()
 		steps := in.data[:min(len(in.data), 40)]
 		program := func(c cell) *Program {
-			b := builder{p: Program{oomAt: -1, streams: []int64{0}}}
+			b := builder{p: Program{oomAt: -1, streams: []lane{{}}}}
 			live, turns := 0, 1
 			if chunk > 0 {
 				turns = c.chunks()

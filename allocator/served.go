@@ -33,7 +33,7 @@ func Served(events []Event, recorded Settings) ([]Event, error) {
 			out = append(out, events[i])
 		}
 	}
-	request := Event{Action: Alloc, Addr: addressEnd, Size: refused.Size, Stream: refused.Stream, TimeUS: refused.TimeUS}
+	request := Event{Action: Alloc, Addr: addressEnd, Size: refused.Size, Stream: refused.Stream, Pool: refused.Pool, TimeUS: refused.TimeUS}
 	p, err := Compile(append(out, request))
 	if err != nil {
 		return nil, err

@@ -29,6 +29,8 @@ func shapeOf(p *Program) ([]step, []int64) {
 			if o.kind == opFreeDeferred {
 				pending.add(o.slot)
 			}
+		case opRelease:
+			steps[i].arg = o.strm
 		case opComplete:
 			steps[i].arg = pending.takeOut(o.slot)
 		}
@@ -107,6 +109,8 @@ func (b *builder) add(s step, size int64) bool {
 		o.strm = s.arg
 		o.slot = b.slots.take()
 		b.live = append(b.live, o.slot)
+	case opRelease:
+		o.strm = s.arg
 	case opComplete, opFree, opFreeDeferred:
 		if s.kind == opComplete {
 			list = &b.pending

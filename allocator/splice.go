@@ -18,7 +18,7 @@ type CappedRun struct {
 	// last refusal, in order, and all that came behind. It has no recorded
 	// addresses to check, but for those of the segments before the first one was
 	// given back. Emptied caches are left out: under a quota they cannot be told
-	// from the allocator's own.
+	// from the allocator's own. Those before a capture and those of private pools stay.
 	Program *Program
 	Caught  bool
 	// Refused is whether the run ended in a refusal, of Wanted bytes as the
@@ -86,10 +86,14 @@ func asked(events []Event, refusal int) []Event {
 			}
 		}
 	}
-	for _, e := range events[from:] {
+	for i, e := range events[from:] {
 		switch e.Action {
 		case Alloc, FreeRequested, FreeCompleted:
 			out = append(out, e)
+		case SegmentFree, SegmentUnmap:
+			if e.Pool != 0 || captureFollows(events[from+i+1:]) {
+				out = append(out, e)
+			}
 		}
 	}
 	return out
@@ -122,7 +126,8 @@ func (c CappedRun) Compare(p *Program) Change {
 func sameSteps(run, p *Program, end int) bool {
 	a, _ := shapeOf(run)
 	b, _ := shapeOf(p)
-	return slices.Equal(a, slices.DeleteFunc(b[:end], func(s step) bool { return s.kind == opFlush }))
+	empties := func(s step) bool { return s.kind.empties() }
+	return slices.Equal(slices.DeleteFunc(a, empties), slices.DeleteFunc(b[:end], empties))
 }
 
 // request is one allocation of a program.
@@ -243,7 +248,7 @@ func (p *Program) join(whole *Program, at joint) (*Program, Change, error) {
 		if o.kind == opAlloc { // a number that may have stood for another block before
 			slot[o.slot] = int32(p.slots) + o.slot
 		}
-		if o.kind != opFlush {
+		if !o.kind.empties() {
 			o.slot = slot[o.slot]
 		}
 		out.ops = append(out.ops, o)

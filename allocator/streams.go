@@ -5,8 +5,8 @@ import "slices"
 // streams is what the allocator keeps by CUDA stream, and the frees that wait
 // for other streams than their block's own.
 type streams struct {
-	handles  []int64   // by index
-	order    []int32   // indices by handle, as a flush goes over them
+	lanes    []lane    // by index
+	order    []int32   // the default pool's indices by handle, as a flush goes over them
 	unmapped [][]int32 // by set: unmapped blocks of expandable ranges, by address
 	uses     map[int32][]int32
 	waits    map[int32]int
@@ -16,20 +16,26 @@ type streams struct {
 	flushes  int       // so that a recorded completion knows it comes too late
 }
 
-// stream is the index of a stream, added on first use.
-func (a *Allocator) stream(handle int64) int32 {
+// stream is the index of a stream in the default pool.
+func (a *Allocator) stream(handle int64) int32 { return a.lane(lane{handle: handle}) }
+
+// lane is the index of a lane, added on first use.
+func (a *Allocator) lane(l lane) int32 {
 	s := &a.streams
-	if i := slices.Index(s.handles, handle); i >= 0 {
+	if i := slices.Index(s.lanes, l); i >= 0 {
 		return int32(i)
 	}
-	i := int32(len(s.handles))
-	s.handles = append(s.handles, handle)
+	i := int32(len(s.lanes))
+	s.lanes = append(s.lanes, l)
 	s.events = append(s.events, nil)
 	s.finished = append(s.finished, 0)
 	s.unmapped = append(s.unmapped, nil, nil)
 	a.sets = append(a.sets, freeSet{}, freeSet{})
+	if l.private() {
+		return i
+	}
 	at := 0
-	for at < len(s.order) && uint64(s.handles[s.order[at]]) < uint64(handle) {
+	for at < len(s.order) && uint64(s.lanes[s.order[at]].handle) < uint64(l.handle) {
 		at++
 	}
 	s.order = slices.Insert(s.order, at, i)

@@ -44,8 +44,12 @@ func (a Action) String() string {
 	return fmt.Sprintf("action(%d)", uint8(a))
 }
 
-// ParseAction reads torch's name of an action.
+// ParseAction reads torch's name of an action. The "annotate" of torch 2.14 is read
+// as Snapshot: both are marks in the history that move no memory.
 func ParseAction(name string) (Action, error) {
+	if name == "annotate" {
+		return Snapshot, nil
+	}
 	for a := Alloc; a <= Snapshot; a++ {
 		if a.String() == name {
 			return a, nil
@@ -64,6 +68,8 @@ type Event struct {
 	Stream int64
 	TimeUS int64
 	Action Action
+	// Pool is the private pool that the block or segment belongs to; see MarkPools.
+	Pool PoolID
 }
 
 // Limit bounds a replay. The zero value bounds nothing.

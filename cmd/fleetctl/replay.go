@@ -157,7 +157,7 @@ func (r *recorded) checked() (mismatches int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if report.Mismatches > 0 && (r.gaps.Private > 0 || r.gaps.Before > 0) {
+	if report.Mismatches > 0 && (r.gaps.pools || r.gaps.lostPools || r.gaps.Before > 0) {
 		r.gaps.unmodelled = true
 		return report.Mismatches, nil
 	}

@@ -58,6 +58,9 @@ func (r *recorded) judge(ctx context.Context) (verdict, error) {
 		v.bounds = r.outline(v.Notes)
 		return v, nil
 	}
+	if g.pools {
+		v.Notes = append(v.Notes, "the run has private pools (CUDA graphs, MemPool): they count in full for as long as the recording held them")
+	}
 	var err error
 	if v.boundaryDocument, _, err = r.boundary(ctx); err != nil {
 		return v, err
@@ -103,9 +106,10 @@ func (r *recorded) outline(notes []string) *boundsDocument {
 		b.AtMost = &most
 	}
 	switch {
-	case g.Private > 0:
-		b.Reason = fmt.Sprintf("%d segments belong to private pools (CUDA graphs have them), which the replay does not know", g.Private)
-		b.RecordNext = "for the quota itself, record a run without CUDA graphs, with " + recordAll + " right after `import torch`"
+	case g.unmodelled && g.Before == 0:
+		b.Reason = "blocks lie elsewhere than the replay puts them, most likely in private pools that the file does not explain: " +
+			"those of CUDA graphs that were deleted before it was written, or of torch.compile's graph trees"
+		b.RecordNext = "write the snapshot while the graphs are alive, or let a fleet find the boundary by probes"
 	case g.unmodelled:
 		b.Reason = g.began() + ", and from that the replay does not find its way"
 	default:

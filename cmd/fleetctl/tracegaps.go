@@ -25,7 +25,10 @@ type gaps struct {
 	refused *refusal // the out-of-memory at which the recording ends
 	// unmodelled is whether the allocator did what the model does not know.
 	unmodelled bool
-	devices    string // which others the file has, for people
+	// pools is whether the run has private pools, lostPools whether it may have had some
+	// that the file does not name: segments of a side stream were given back.
+	pools, lostPools bool
+	devices          string // which others the file has, for people
 }
 
 // refusal is an out-of-memory as it was recorded.
@@ -78,6 +81,10 @@ func (r *refusal) why() string {
 // gapsOf compares a recording with a whole one.
 func gapsOf(rec *trace.Recording) gaps {
 	g := gaps{Missing: rec.Missing, use: trace.UseOf(rec.Events, rec.Missing)}
+	for _, e := range rec.Events {
+		g.pools = g.pools || e.Pool != 0
+		g.lostPools = g.lostPools || e.Stream != 0 && e.Pool == 0 && (e.Action == allocator.SegmentFree || e.Action == allocator.SegmentUnmap)
+	}
 	var others []string
 	for _, d := range rec.Devices {
 		if d.Index != rec.Device && (d.Events > 0 || d.Reserved > 0) {

@@ -64,6 +64,11 @@ func TestSnapshotsAgreeWithProbes(t *testing.T) {
 				t.Errorf("%s: %s", truth.File, stdout)
 			}
 			said["refused"]++
+		case strings.Contains(truth.File, "graphed"): // not probed at this length
+			if boundary < truth.Reserved-4 || boundary > truth.Reserved || d["selfcheck_mismatches"] != 0.0 {
+				t.Errorf("%s: %s", truth.File, stdout)
+			}
+			said["boundary"]++
 		default:
 			if boundary != -1 || least < truth.Reserved/2 || most != truth.Reserved || d["reason"] == "" {
 				t.Errorf("%s: %s", truth.File, stdout)
@@ -71,7 +76,7 @@ func TestSnapshotsAgreeWithProbes(t *testing.T) {
 			said["bounds"]++
 		}
 	}
-	if said["boundary"] != 4 || said["by default"] != 1 || said["refused"] != 1 || said["bounds"] != 2 {
+	if said["boundary"] != 5 || said["by default"] != 1 || said["refused"] != 1 || said["bounds"] != 1 {
 		t.Errorf("%v", said)
 	}
 }
@@ -99,7 +104,7 @@ func TestGapsAreTold(t *testing.T) {
 		{"what-if " + ring, exitUsage, "does not tell what other settings would do"},
 		{"boundary " + graph, exitOK, "private pools"},
 		{"replay --cap 1534MiB " + graph, exitOK, "outcome            ok"},
-		{"replay --cap 1400MiB " + graph, exitOK, "outcome            undetermined"},
+		{"replay --cap 1400MiB " + graph, exitOK, "outcome            oom"},
 		{"replay --cap 1GiB " + graph, exitOK, "outcome            oom"},
 		{"boundary " + snapshots + "gpt2-256-late.pickle.gz", exitOK, "when PyTorch held 530 MiB already"},
 		{"boundary " + snapshots + "gnn-100.pickle.gz --device 1", exitUsage, "no history of device 1"},

@@ -54,6 +54,7 @@ func findColumns(schema *parquet.Schema) (columnSet, error) {
 		{name: "size", set: func(e *allocator.Event, v int64) { e.Size = v }},
 		{name: "stream", set: func(e *allocator.Event, v int64) { e.Stream = v }},
 		{name: "time_us", set: func(e *allocator.Event, v int64) { e.TimeUS = v }},
+		{name: "pool", set: func(e *allocator.Event, v int64) { e.Pool = allocator.PoolID(v) }},
 		{name: "device_free", holes: anyEvent, set: func(e *allocator.Event, v int64) {
 			if refused(e) {
 				e.Addr = uint64(v)
@@ -61,7 +62,7 @@ func findColumns(schema *parquet.Schema) (columnSet, error) {
 		}},
 	} {
 		leaf, err := findColumn(schema, column.name, parquet.Int64, parquet.Int32, parquet.Double)
-		if optional := column.name == "time_us" || column.name == "device_free"; optional && errors.Is(err, errNoColumn) {
+		if optional := column.name == "time_us" || column.name == "pool" || column.name == "device_free"; optional && errors.Is(err, errNoColumn) {
 			continue
 		}
 		if err != nil {

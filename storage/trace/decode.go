@@ -26,7 +26,7 @@ const maxFooter = 256 << 10
 const maxText = 300
 
 // Decode reads a trace file. It takes the columns action, addr, size, stream
-// and, where the file has it, time_us; other columns are passed over. Columns
+// and, where the file has them, time_us and pool; other columns are passed over. Columns
 // may be nullable as long as no value is null, integers of 32 or 64 bits. Every
 // error wraps ErrFormat: the bytes come from outside and are to blame, also
 // where reading them fails. It does not panic on any input.

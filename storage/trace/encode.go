@@ -32,8 +32,14 @@ type timedRow struct {
 	TimeUS int64 `parquet:"time_us,delta,zstd"`
 }
 
+// pooledRow is an event of a trace with private pools; see allocator.PoolID.
+type pooledRow struct {
+	timedRow
+	Pool int64 `parquet:"pool,dict,zstd"`
+}
+
 // Encode writes a trace file. The column time_us is written when any event has
-// a time. The same events and meta give the same bytes (from one build), so a
+// a time, and with pool when any is of a private pool. The same events and meta give the same bytes (from one build), so a
 // trace that is stored twice is one object. It fails on events that Decode
 // would refuse, and with the writer's own error.
 func Encode(w io.Writer, events []allocator.Event, meta Meta) error {
@@ -48,7 +54,11 @@ func Encode(w io.Writer, events []allocator.Event, meta Meta) error {
 	for _, key := range slices.Sorted(maps.Keys(kv)) {
 		options = append(options, parquet.KeyValueMetadata(key, kv[key]))
 	}
-	if slices.ContainsFunc(events, func(e allocator.Event) bool { return e.TimeUS != 0 }) {
+	if slices.ContainsFunc(events, func(e allocator.Event) bool { return e.Pool != 0 }) {
+		err = write(parquet.NewGenericWriter[pooledRow](w, options...), events, func(e allocator.Event, r row) pooledRow {
+			return pooledRow{timedRow{r, e.TimeUS}, int64(e.Pool)}
+		})
+	} else if slices.ContainsFunc(events, func(e allocator.Event) bool { return e.TimeUS != 0 }) {
 		err = write(parquet.NewGenericWriter[timedRow](w, options...), events, func(e allocator.Event, r row) timedRow {
 			return timedRow{row: r, TimeUS: e.TimeUS}
 		})

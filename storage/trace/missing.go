@@ -23,9 +23,6 @@ type Missing struct {
 	// Kept is how many events the recording seems to have had room for, where the
 	// newest took the place of the oldest; 0 where that is not the reason.
 	Kept int `json:"kept_events,omitempty"`
-	// Private is how many segments belong to private pools (of CUDA graphs), which no
-	// event says.
-	Private int `json:"private_segments,omitempty"`
 	// Convolutions is whether the run has any: their workspaces are smaller where
 	// less memory is free.
 	Convolutions bool `json:"convolutions,omitempty"`

@@ -167,11 +167,6 @@ func ofSnapshot(in io.Reader, device int) (*Recording, error) {
 	r.Meta.Settings[allocator.EnvConf] = s.Conf()
 	missing := &r.Missing
 	missing.Convolutions = s.Convolutions
-	for i := range d.Segments {
-		if d.Segments[i].Private() {
-			missing.Private++
-		}
-	}
 	start, err := d.Start()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFormat, err)

@@ -47,8 +47,8 @@ type Segment struct {
 	Addr   uint64
 	Size   int64
 	Stream int64
-	// Pool is the private pool (of a CUDA graph, for example); 0, 0 for none.
-	Pool       [2]int64
+	// Pool is the private pool (of a CUDA graph, for example); 0 for none.
+	Pool       allocator.PoolID
 	Small      bool
 	Expandable bool
 	Blocks     []Block // by address, without gaps
@@ -73,7 +73,7 @@ type Block struct {
 }
 
 // Private is whether the segment belongs to a private pool.
-func (s *Segment) Private() bool { return s.Pool != [2]int64{} }
+func (s *Segment) Private() bool { return s.Pool != 0 }
 
 // check holds the blocks against the segment. Snapshots before torch 2.1 do not
 // say where they lie, only how long they are.
@@ -152,9 +152,21 @@ func devices(traces, segments *collection) []Device {
 	}
 	out := make([]Device, 0, len(found))
 	for _, i := range slices.Sorted(maps.Keys(found)) {
+		markPools(found[i].Events, found[i].Segments)
 		out = append(out, *found[i])
 	}
 	return out
+}
+
+// markPools gives events the pools of the segments that they lead to.
+func markPools(events []allocator.Event, segments []Segment) {
+	var private []allocator.PrivateSegment
+	for _, s := range segments {
+		if s.Private() {
+			private = append(private, allocator.PrivateSegment{Addr: s.Addr, Size: s.Size, Pool: s.Pool})
+		}
+	}
+	allocator.MarkPools(events, private)
 }
 
 // Reserved is what the device's allocator held at the end, in bytes.

@@ -81,7 +81,7 @@ func TestReal(t *testing.T) {
 				t.Fatal(err)
 			}
 			check, err := allocator.SelfCheck(append(Whole(start), d.Events...), set)
-			if err != nil || (check.Mismatches > 0) != (private > 0) || check.Allocs < 500 {
+			if err != nil || check.Mismatches > 0 || check.Allocs < 500 {
 				t.Errorf("%+v, %v", check, err)
 			}
 		})
@@ -91,7 +91,7 @@ func TestReal(t *testing.T) {
 // TestStartAnywhere: a history that lost its beginning, wherever, leads back to what
 // lay there, and goes on from it as the whole one does.
 func TestStartAnywhere(t *testing.T) {
-	for _, name := range []string{"gpt2-256", "gnn-100", "diffusion-64", "gnn-100-expandable"} {
+	for _, name := range []string{"gpt2-256", "gnn-100", "diffusion-64", "gnn-100-expandable", "graphed-128"} {
 		s := real(t, name)
 		set, err := allocator.ParseSettings(s.Conf())
 		if err != nil {
@@ -232,4 +232,12 @@ func FuzzRead(f *testing.F) {
 			}
 		}
 	})
+}
+
+// TestAnnotations: the action that torch 2.14 adds is a mark, not a reason to refuse.
+func TestAnnotations(t *testing.T) {
+	s, err := Read(strings.NewReader("\x80\x04}\x8c\x0ddevice_traces]]}\x8c\x06action\x8c\x08annotatesaas."))
+	if err != nil || s.Devices[0].Events[0].Action != allocator.Snapshot {
+		t.Errorf("%+v, %v", s, err)
+	}
 }

@@ -128,6 +128,10 @@ var errNumber = errors.New("not a number")
 func (m *machine) set(r *record, key word, v *value) error {
 	switch key {
 	case wordAction:
+		if v.word == wordAnnotate { // see allocator.ParseAction
+			r.event.Action = allocator.Snapshot
+			return nil
+		}
 		if v.kind != text || v.word < wordFirstAction {
 			return fmt.Errorf("%.40q is none that this build knows", v.text)
 		}
@@ -136,11 +140,12 @@ func (m *machine) set(r *record, key word, v *value) error {
 	case wordState, wordType:
 		r.state = v.word
 		return nil
-	case wordPool:
+	case wordPool, wordEventPool:
 		if v.kind != pair {
 			return errors.New("not a pair of numbers")
 		}
-		r.segment.Pool = [2]int64{v.n, v.m}
+		r.segment.Pool = allocator.PoolOf(v.n, v.m)
+		r.event.Pool = r.segment.Pool
 		return nil
 	case wordExpandable:
 		r.segment.Expandable = v.n != 0

@@ -127,11 +127,11 @@ func (b *content) do(e *allocator.Event) error {
 	case allocator.FreeCompleted:
 		delete(b.blocks, e.Addr)
 	case allocator.SegmentAlloc:
-		b.segments[e.Addr] = Segment{Addr: e.Addr, Size: e.Size, Stream: e.Stream, Small: e.Size <= smallSegment}
+		b.segments[e.Addr] = Segment{Addr: e.Addr, Size: e.Size, Stream: e.Stream, Pool: e.Pool, Small: e.Size <= smallSegment}
 	case allocator.SegmentFree:
 		delete(b.segments, e.Addr)
 	case allocator.SegmentMap:
-		b.join(Segment{Addr: e.Addr, Size: e.Size, Stream: e.Stream, Small: e.Size <= smallSegment, Expandable: true})
+		b.join(Segment{Addr: e.Addr, Size: e.Size, Stream: e.Stream, Pool: e.Pool, Small: e.Size <= smallSegment, Expandable: true})
 	case allocator.SegmentUnmap:
 		return b.cut(e)
 	}
@@ -166,11 +166,11 @@ func (b *content) undo(e *allocator.Event) error {
 		}
 		delete(b.segments, e.Addr)
 	case allocator.SegmentFree:
-		b.segments[e.Addr] = Segment{Addr: e.Addr, Size: e.Size, Stream: e.Stream, Small: e.Size <= smallSegment}
+		b.segments[e.Addr] = Segment{Addr: e.Addr, Size: e.Size, Stream: e.Stream, Pool: e.Pool, Small: e.Size <= smallSegment}
 	case allocator.SegmentMap:
 		return b.cut(e)
 	case allocator.SegmentUnmap:
-		b.join(Segment{Addr: e.Addr, Size: e.Size, Stream: e.Stream, Expandable: true})
+		b.join(Segment{Addr: e.Addr, Size: e.Size, Stream: e.Stream, Pool: e.Pool, Expandable: true})
 	}
 	return nil
 }
@@ -197,7 +197,7 @@ func (b *content) cut(e *allocator.Event) error {
 // join adds pages to the runs that they touch.
 func (b *content) join(s Segment) {
 	for addr, other := range b.segments {
-		if !other.Expandable || other.Stream != s.Stream {
+		if !other.Expandable || other.Stream != s.Stream || other.Pool != s.Pool {
 			continue
 		}
 		switch {

@@ -35,6 +35,7 @@ func Whole(start []Segment) []allocator.Event {
 		e.Action = allocator.FreeRequested
 		w.events = append(w.events, e)
 	}
+	markPools(w.events, start)
 	return w.events
 }
 

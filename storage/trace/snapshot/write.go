@@ -122,6 +122,13 @@ func (p *pickler) named(key word, n int64) {
 	p.number(n)
 }
 
+func (p *pickler) pool(key word, id allocator.PoolID) {
+	graph, user := id.Pair()
+	p.named(key, graph)
+	p.number(user)
+	p.bytes(opTuple2)
+}
+
 func (p *pickler) event(e *allocator.Event) {
 	p.bytes(opDict, opMark)
 	p.text(words[wordAction])
@@ -134,6 +141,9 @@ func (p *pickler) event(e *allocator.Event) {
 	p.named(wordSize, e.Size)
 	p.named(wordStream, e.Stream)
 	p.named(wordTime, e.TimeUS)
+	if e.Pool != 0 {
+		p.pool(wordEventPool, e.Pool)
+	}
 	p.bytes(opSetItems)
 }
 
@@ -166,10 +176,7 @@ func (p *pickler) segment(device int, s *Segment) {
 	} else {
 		p.text(words[wordLarge])
 	}
-	p.text(words[wordPool])
-	p.number(s.Pool[0])
-	p.number(s.Pool[1])
-	p.bytes(opTuple2)
+	p.pool(wordPool, s.Pool)
 	p.text(words[wordExpandable])
 	p.truth(s.Expandable)
 	p.text("frames")
