@@ -25,17 +25,39 @@ func programsOf(sweeps Sweeps) *predict.Programs {
 	return &predict.Programs{}
 }
 
-// library reads stored programs and recordings for one question.
-func (d *adviser) library(ctx context.Context) quota.Library {
-	return quota.Library{
-		Family: func(digest proto.Digest) (*allocator.Family, error) {
-			f, err := d.programs.Family(ctx, d.Traces, digest)
-			return f, outward(err)
-		},
-		Recording: func(digest proto.Digest) (*allocator.Program, error) {
-			p, err := d.programs.Recording(ctx, d.Traces, digest)
-			return p, outward(err)
-		},
+// library reads stored programs and recordings for one question. Its first read
+// waits for a slot, which release gives back.
+func (d *adviser) library(ctx context.Context) (library quota.Library, release func()) {
+	held := false
+	wait := func() error {
+		if !held {
+			select {
+			case d.slots <- struct{}{}:
+				held = true
+			case <-ctx.Done():
+			}
+		}
+		return ctx.Err()
+	}
+	library.Answers = &d.programs.Answers
+	library.Family = func(digest proto.Digest) (*allocator.Family, error) {
+		if err := wait(); err != nil {
+			return nil, err
+		}
+		f, err := d.programs.Family(ctx, d.Traces, digest)
+		return f, outward(err)
+	}
+	library.Recording = func(digest proto.Digest) (*allocator.Program, error) {
+		if err := wait(); err != nil {
+			return nil, err
+		}
+		p, err := d.programs.Recording(ctx, d.Traces, digest)
+		return p, outward(err)
+	}
+	return library, func() {
+		if held {
+			<-d.slots
+		}
 	}
 }
 

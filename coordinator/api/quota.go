@@ -71,8 +71,9 @@ func (q *PointQuery) question() (quota.Question, error) {
 type adviser struct {
 	*server
 	programs *predict.Programs
+	index    *quota.Index
 	// slots bounds the questions that replay at once: a coordinator has other
-	// work to do.
+	// work to do. A question that needs no replay takes none, and waits for nobody.
 	slots chan struct{}
 }
 
@@ -81,15 +82,11 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 	ctx, cancel := context.WithTimeout(ctx, questionWithin)
 	defer cancel()
 	tooLong := problem(http.StatusServiceUnavailable, CodeUnavailable, "the question takes more replays than fit into a minute: ask for single lengths and batches, or try again when the coordinator has less to do")
-	select {
-	case d.slots <- struct{}{}:
-		defer func() { <-d.slots }()
-	case <-ctx.Done():
-		return nil, tooLong
-	}
+	library, release := d.library(ctx)
+	defer release()
 	view, at := d.look()
 	_, own := d.Registry.(carried)
-	answer, err := ask(quota.Adviser{View: view, At: quota.Stamp(at), Library: d.library(ctx), Now: time.Now(), Carried: own,
+	answer, err := ask(quota.Adviser{View: view, At: quota.Stamp(at), Library: library, Index: d.index, Now: time.Now(), Carried: own,
 		Stop: func() bool { return ctx.Err() != nil }})
 	var refused *quota.Refusal
 	switch {
@@ -118,7 +115,7 @@ func statusOf(code quota.Code) int {
 }
 
 func (s *server) registerQuota(h huma.API) {
-	d := &adviser{server: s, programs: programsOf(s.Sweeps), slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+	d := &adviser{server: s, programs: programsOf(s.Sweeps), index: &quota.Index{}, slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
 	huma.Register(h, huma.Operation{OperationID: "quota", Method: http.MethodGet, Path: "/v1/quota", Summary: "A quota for one workload, with its evidence"},
 		func(ctx context.Context, in *PointQuery) (*body[Recommendation], error) {
 			q, err := in.question()

@@ -52,22 +52,22 @@ func (d *draft) verdict(quota proto.Bytes) Verdict {
 // reservedPeak is the reserved peak without a quota: measured in this very cell's
 // settings, else what replay or the fit expects.
 func (d *draft) reservedPeak() (proto.Bytes, string) {
-	for _, r := range d.scope.records {
-		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && d.samePoint(r) && d.sameSettings(r) {
+	for _, r := range d.here {
+		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && d.sameSettings(r) {
 			return *run.Meters.PeakReserved, "recorded reserved peak"
 		}
 	}
 	if d.peak > 0 {
 		return d.peak, d.peakBasis
 	}
-	for _, r := range d.scope.records {
-		if d.samePoint(r) && d.sameSettings(r) && r.Prediction != nil && r.Prediction.PeakReserved > 0 {
+	for _, r := range d.here {
+		if d.sameSettings(r) && r.Prediction != nil && r.Prediction.PeakReserved > 0 {
 			return r.Prediction.PeakReserved, "predicted reserved peak"
 		}
 	}
 	for _, set := range d.scope.sets {
-		for _, c := range set.Models {
-			if model, err := ModelOf(c); err == nil && c.Target == string(fit.Reserved) {
+		for i, c := range set.Models {
+			if model, err := set.decoded[i](); err == nil && c.Target == string(fit.Reserved) {
 				return proto.Bytes(model.Predict(d.SeqLen, d.Batch).Value), "fitted reserved peak"
 			}
 		}
@@ -78,15 +78,8 @@ func (d *draft) reservedPeak() (proto.Bytes, string) {
 // weights are what parameters and buffers hold, as the newest recording says or
 // a fit's term.
 func (d *draft) weights() proto.Bytes {
-	var weights proto.Bytes
-	var index uint64
-	for _, r := range d.scope.records {
-		if run := r.Recording(); run != nil && run.Meters.Weights != nil && run.Index >= index {
-			weights, index = *run.Meters.Weights, run.Index
-		}
-	}
-	if weights > 0 {
-		return weights
+	if run := d.scope.cells.summary().weights; run != nil && *run.Meters.Weights > 0 {
+		return *run.Meters.Weights
 	}
 	for _, set := range d.scope.sets {
 		for _, c := range set.Models {

@@ -88,8 +88,8 @@ func (a Adviser) terms(q Question) map[[2]string]sized {
 	}
 	out := map[[2]string]sized{}
 	bytes := func(v float64) proto.Bytes { return proto.Bytes(min(v, fit.Saturated)) }
-	for _, c := range newest.Models {
-		if _, err := ModelOf(c); err != nil {
+	for i, c := range newest.Models {
+		if _, err := newest.decoded[i](); err != nil {
 			continue
 		}
 		for _, t := range c.Terms {

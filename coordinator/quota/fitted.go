@@ -15,13 +15,10 @@ import (
 // boundary among those that are at least as long and as large; nil for none.
 func (d *draft) neighbour() *registry.Record {
 	var best *registry.Record
-	for _, r := range d.scope.records {
-		larger := r.Cell.SeqLen >= d.q.SeqLen && r.Cell.Batch >= d.q.Batch
-		if !larger || d.samePoint(r) || !d.sameSettings(r) || r.Cell.QuotaKind != d.q.Kind || r.Settled == nil || r.Settled.Boundary.Boundary <= 0 {
-			continue
-		}
-		if best == nil || r.Settled.Boundary.Boundary < best.Settled.Boundary.Boundary {
-			best = r
+	most := proto.Bytes(mostBytes)
+	for r := range d.scope.boundaries.in(selection{Domain: proto.Domain{SeqLen: from(d.q.SeqLen), Batch: from(d.q.Batch)}, atMost: &most}) {
+		if !d.samePoint(r) {
+			best, most = r, boundaryOf(r)-1
 		}
 	}
 	return best
@@ -43,7 +40,7 @@ type bound struct {
 	fit.Quota
 	Survive      proto.Bytes
 	Extrapolated bool
-	set          *registry.CoefficientSet
+	set          *fittedSet
 	document     proto.Coefficients
 }
 
@@ -70,11 +67,12 @@ const mostBytes = 1 << 50
 // fitted is the upper bound of the newest coefficients. The error is a *Refusal
 // that names all there is instead.
 func (d *draft) fitted() (bound, error) {
-	set, document := d.coefficients()
+	set, i := d.coefficients()
 	if set == nil {
 		return bound{}, d.nothing("")
 	}
-	model, err := ModelOf(document)
+	document := set.Models[i]
+	model, err := set.decoded[i]()
 	if err != nil {
 		return bound{}, d.nothing(fmt.Sprintf("the stored coefficients %v; fit the group again", err))
 	}
@@ -94,13 +92,13 @@ func (d *draft) fitted() (bound, error) {
 // coefficients are the newest of the scope with the target of the question's
 // kind: those of the kind itself first, though fits are of runs without a quota
 // and the same for all.
-func (d *draft) coefficients() (*registry.CoefficientSet, proto.Coefficients) {
+func (d *draft) coefficients() (set *fittedSet, model int) {
 	target := fit.Reserved
 	if d.q.limitsProcess() {
 		target = fit.Process
 	}
 	sets := slices.Clone(d.scope.sets)
-	slices.SortStableFunc(sets, func(a, b *registry.CoefficientSet) int {
+	slices.SortStableFunc(sets, func(a, b *fittedSet) int {
 		if x, y := a.Key.QuotaKind == d.q.Kind, b.Key.QuotaKind == d.q.Kind; x != y {
 			if x {
 				return -1
@@ -110,13 +108,13 @@ func (d *draft) coefficients() (*registry.CoefficientSet, proto.Coefficients) {
 		return int(int64(b.Index) - int64(a.Index))
 	})
 	for _, set := range sets {
-		for _, c := range set.Models {
+		for i, c := range set.Models {
 			if c.Target == string(target) {
-				return set, c
+				return set, i
 			}
 		}
 	}
-	return nil, proto.Coefficients{}
+	return nil, 0
 }
 
 // inside is whether a question lies in a domain.
@@ -137,15 +135,15 @@ func (d *draft) nothing(why string) error {
 		code, why, cure = NotCovered, "this cell has no boundary and its group no coefficients yet", "wait until the sweep has settled, or add lengths to the matrix"+d.elsewhere(d.q)
 	}
 	var cells []string
-	for _, r := range d.scope.records {
-		if d.sameSettings(r) && r.Cell.QuotaKind == d.q.Kind && r.Settled != nil && r.Settled.Boundary.Boundary > 0 {
-			cells = append(cells, fmt.Sprintf("L%d B%d", r.Cell.SeqLen, r.Cell.Batch))
+	for r := range d.scope.boundaries.in(selection{Domain: proto.Domain{SeqLen: from(0), Batch: from(0)}, backward: true}) {
+		if cells = slices.Insert(cells, 0, fmt.Sprintf("L%d B%d", r.Cell.SeqLen, r.Cell.Batch)); len(cells) == 3 {
+			break
 		}
 	}
 	if len(cells) > 0 {
 		more := ""
-		if n := len(cells); n > 3 {
-			cells, more = cells[n-3:], fmt.Sprintf(" and %d more", n-3)
+		if n := d.scope.boundaries.summary().count - len(cells); n > 0 {
+			more = fmt.Sprintf(" and %d more", n)
 		}
 		why += "; settled cells, none at least as large: " + strings.Join(cells, ", ") + more
 	}

@@ -3,9 +3,11 @@ package quota
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/replay"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -17,13 +19,18 @@ type Library struct {
 	// compiled. Without one, nothing is replayed from its kind.
 	Family    func(digest proto.Digest) (*allocator.Family, error)
 	Recording func(digest proto.Digest) (*allocator.Program, error)
+	// Answers, if set, keeps what replays have said. Neither of the above is called
+	// for what it knows.
+	Answers *replay.Answers
 }
 
 // Adviser answers questions from one view. The zero Library answers without
-// replay. It holds no state and is safe for concurrent use if its Library is.
+// replay. It is safe for concurrent use if its Library is.
 type Adviser struct {
 	View    registry.View
 	Library Library
+	// Index is kept from one question to the next; without one, each reads the whole view.
+	Index *Index
 	// At is where the view stands, for every answer.
 	At Stamp
 	// Now is the time that ages are counted to.
@@ -51,11 +58,19 @@ func (a Adviser) Recommend(q Question) (Recommendation, error) {
 	return a.at(s, q)
 }
 
-// at walks the ladder for one length and batch of a scope.
-func (a Adviser) at(s scope, q Question) (Recommendation, error) {
-	d := &draft{Adviser: a, scope: s, q: q, outside: s.outside(q)}
+// draft begins the answer for one length and batch of a scope.
+func (a Adviser) draft(s scope, q Question) *draft {
+	d := &draft{Adviser: a, scope: s, q: q}
+	d.here = slices.Collect(s.cells.in(selection{Domain: proto.Domain{SeqLen: only(q.SeqLen), Batch: only(q.Batch)}}))
+	d.outside = s.outside(d.here)
 	d.QuotaKind, d.Origin, d.SeqLen, d.Batch, d.Subject = q.Kind, q.Origin, q.SeqLen, q.Batch, s.subject
 	d.Step, d.FailBands, d.Notes, d.Article = proto.DefaultStep, []proto.Band{}, []string{}, []Rule{}
+	return d
+}
+
+// at walks the ladder for one length and batch of a scope.
+func (a Adviser) at(s scope, q Question) (Recommendation, error) {
+	d := a.draft(s, q)
 	for _, rung := range []func() bool{d.fromProbes, d.fromPrediction, d.fromRecording, d.fromProgram, d.fromOtherKind} {
 		if rung() {
 			return d.done()
@@ -83,6 +98,8 @@ type draft struct {
 	scope   scope
 	q       Question
 	outside outside
+	// here are the records of exactly this length and batch.
+	here []*registry.Record
 	// peak is the reserved peak without a quota, and where it is from.
 	peak      proto.Bytes
 	peakBasis string
@@ -101,8 +118,8 @@ func (d *draft) samePoint(r *registry.Record) bool {
 // kind of quota that keep wants, on the finest grid if there are several.
 func (d *draft) finest(kind proto.QuotaKind, keep func(*registry.Record) bool) *registry.Record {
 	var best *registry.Record
-	for _, r := range d.scope.records {
-		if d.samePoint(r) && d.sameSettings(r) && r.Cell.QuotaKind == kind && keep(r) && (best == nil || r.Cell.Step < best.Cell.Step) {
+	for _, r := range d.here {
+		if d.sameSettings(r) && r.Cell.QuotaKind == kind && keep(r) && (best == nil || r.Cell.Step < best.Cell.Step) {
 			best = r
 		}
 	}

@@ -82,8 +82,8 @@ func (d *draft) margins() {
 // how many there are: two of them differ by some MiB where the driver's addresses
 // or the build of the runner do.
 func (d *draft) widest() (widest proto.Bytes, recordings int) {
-	for _, r := range d.scope.records {
-		if !d.samePoint(r) || !d.sameSettings(r) || r.Cell.QuotaKind != d.q.Kind || r.Cell.Step > d.Step {
+	for _, r := range d.here {
+		if !d.sameSettings(r) || r.Cell.QuotaKind != d.q.Kind || r.Cell.Step > d.Step {
 			continue // a boundary on a coarser grid is rounded up further
 		}
 		widest = max(widest, predicted(r).Boundary.Boundary)
@@ -113,15 +113,11 @@ func (d *draft) recorded(r *registry.Record, digest proto.Digest) proto.Bytes {
 	if err != nil || d.Library.Recording == nil {
 		return 0
 	}
-	program, err := d.Library.Recording(digest)
+	p, err := d.replayRecording(digest, settings)
 	if err != nil {
 		return 0
 	}
-	result, err := d.sweep(program, settings)
-	if err != nil || result.SelfCheckMismatches > 0 {
-		return 0
-	}
-	return proto.Bytes(result.Boundary)
+	return p.Boundary.Boundary
 }
 
 // clear is a quota, or the next one that neither lies in a band that is known to
@@ -129,8 +125,8 @@ func (d *draft) recorded(r *registry.Record, digest proto.Digest) proto.Bytes {
 // one edge alone, those that replay names.
 func (d *draft) clear(quota proto.Bytes) proto.Bytes {
 	bands := slices.Clone(d.FailBands)
-	for _, r := range d.scope.records {
-		if d.samePoint(r) && d.sameSettings(r) && r.Cell.QuotaKind == d.q.Kind && r.Prediction != nil {
+	for _, r := range d.here {
+		if d.sameSettings(r) && r.Cell.QuotaKind == d.q.Kind && r.Prediction != nil {
 			bands = append(bands, r.Prediction.FailBands...)
 		}
 	}
@@ -154,8 +150,8 @@ func (d *draft) done() (Recommendation, error) {
 	if d.outside.recordings > 0 {
 		d.Outside = d.outside.most
 	}
-	if set, c := d.coefficients(); set != nil && d.Basis != BasisCoefficients && !inside(c.Domain, d.q) {
-		d.note("%s; what answers is the %s, not the fit", d.outsideOf(c.Domain), d.Basis)
+	if set, i := d.coefficients(); set != nil && d.Basis != BasisCoefficients && !inside(set.Models[i].Domain, d.q) {
+		d.note("%s; what answers is the %s, not the fit", d.outsideOf(set.Models[i].Domain), d.Basis)
 	}
 	if d.Needs = d.needs(); d.Card == 0 {
 		d.note("what the run takes of the card is not known: no recording says what such a process holds beside the allocator's memory")

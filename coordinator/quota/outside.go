@@ -1,6 +1,8 @@
 package quota
 
 import (
+	"cmp"
+
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -12,47 +14,43 @@ type outside struct {
 	// context is the largest that was held before the first tensor.
 	context    proto.Bytes
 	recordings int
-	// index and at are of the newest recording.
-	newest *registry.Run
+	newest     *registry.Run
 }
 
 // outside collects it from the recordings of exactly this length and batch, or,
 // without any, of all the scope's: it depends on the kernels that were loaded,
 // hardly on sizes.
-func (s scope) outside(q Question) outside {
-	var here, all outside
-	for _, r := range s.records {
-		run := r.Recording()
-		if run == nil || run.Meters.ProcessPeak == nil || run.Meters.PeakReserved == nil {
-			continue
-		}
-		all.add(run)
-		if r.Cell.SeqLen == q.SeqLen && r.Cell.Batch == q.Batch {
-			here.add(run)
-		}
+func (s scope) outside(here []*registry.Record) outside {
+	var o outside
+	for _, r := range here {
+		o = o.and(outsideOf(r.Recording()))
 	}
-	if here.recordings > 0 {
-		return here
+	if o.recordings > 0 {
+		return o
 	}
-	return all
+	return s.cells.summary().outside
 }
 
-func (o *outside) add(run *registry.Run) {
+// outsideOf is that of one recording, which may be nil. Meters of two kinds that
+// contradict each other say nothing.
+func outsideOf(run *registry.Run) outside {
+	if run == nil || run.Meters.ProcessPeak == nil || run.Meters.PeakReserved == nil || *run.Meters.ProcessPeak < *run.Meters.PeakReserved {
+		return outside{}
+	}
 	bytes := *run.Meters.ProcessPeak - *run.Meters.PeakReserved
-	if bytes < 0 {
-		return // meters of two kinds that contradict each other say nothing
-	}
-	if o.recordings == 0 || bytes < o.least {
-		o.least = bytes
-	}
-	o.most = max(o.most, bytes)
+	o := outside{most: bytes, least: bytes, recordings: 1, newest: run}
 	if c := run.Meters.Context; c != nil {
-		o.context = max(o.context, *c)
+		o.context = max(0, *c)
 	}
-	if o.newest == nil || run.Index > o.newest.Index {
-		o.newest = run
+	return o
+}
+
+func (o outside) and(p outside) outside {
+	if o.recordings == 0 || p.recordings == 0 {
+		return cmp.Or(o, p)
 	}
-	o.recordings++
+	return outside{most: max(o.most, p.most), least: min(o.least, p.least), context: max(o.context, p.context),
+		recordings: o.recordings + p.recordings, newest: newer(o.newest, p.newest)}
 }
 
 // translation says what was added, or taken off.
@@ -122,14 +120,8 @@ func (d *draft) fromOtherKind() bool {
 
 // cardTotal is the memory of the card that the newest run of the scope had.
 func (s scope) cardTotal() proto.Bytes {
-	var total proto.Bytes
-	var index uint64
-	for _, r := range s.records {
-		for _, run := range r.Runs {
-			if run.Index >= index && run.Card.Total > 0 {
-				total, index = run.Card.Total, run.Index
-			}
-		}
+	if run := s.cells.summary().card; run != nil {
+		return run.Card.Total
 	}
-	return total
+	return 0
 }

@@ -28,21 +28,21 @@ func (d *draft) fromRecording() bool {
 	if d.Library.Recording == nil {
 		return false
 	}
-	for _, r := range d.scope.records {
+	for _, r := range d.here {
 		run := r.Recording()
-		if run == nil || run.Trace == nil || run.Trace.Digest == "" || !d.samePoint(r) {
+		if run == nil || run.Trace == nil || run.Trace.Digest == "" {
 			continue
 		}
 		recorded, err := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
-		if err != nil {
+		if err != nil || !d.replays() {
 			continue
 		}
-		program, err := d.Library.Recording(run.Trace.Digest)
+		said, err := d.replayRecording(run.Trace.Digest, recorded)
 		if err != nil {
 			d.note("the recording of %s could not be read: %v", r.Cell, err)
 			continue
 		}
-		if d.replay(program, recorded) {
+		if d.replayed(said, false) {
 			d.Basis, d.Torch = BasisRecording, run.Stack.Torch
 			d.Evidence = append([]Evidence{{What: "recording", Cell: r.Cell.String(), ID: r.Key.Cell, State: r.State(), Trace: run.Trace.Digest, Bytes: d.Survive,
 				Index: run.Index, AgeSeconds: d.age(run.AppliedTime), Detail: "replayed now under the asked settings and kind of quota"}}, d.Evidence...)
@@ -63,34 +63,27 @@ func (d *draft) fromProgram() bool {
 		d.note("the allocation program is stale (%s) and was not asked", p.Stale)
 		return false
 	}
-	if !p.Covers(cell) {
+	if !p.Covers(cell) || !d.replays() {
 		return false
 	}
-	family, err := d.Library.Family(p.Digest)
-	if err != nil {
-		d.note("the allocation program could not be read: %v", err)
-		return false
-	}
-	program, err := family.At(cell.SeqLen, cell.Batch, cell.ChunkSize)
-	if err != nil {
-		if !errors.Is(err, allocator.ErrOutOfDomain) {
-			d.note("the allocation program does not say: %v", err)
+	source := replay.Source{Digest: p.Digest, SeqLen: cell.SeqLen, Batch: cell.Batch, ChunkSize: cell.ChunkSize}
+	said, err := d.replay(source, allocator.Settings{}, func() (*allocator.Program, error) {
+		family, err := d.Library.Family(p.Digest)
+		if err != nil {
+			return nil, err
 		}
-		return false
+		return family.At(cell.SeqLen, cell.Batch, cell.ChunkSize)
+	})
+	if err != nil && !errors.Is(err, allocator.ErrOutOfDomain) {
+		d.note("the allocation program could not be read: %v", err)
 	}
-	if !d.replay(program, allocator.Settings{}) {
+	if err != nil || !d.replayed(said, true) {
 		return false
 	}
 	d.Basis = BasisProgram
-	d.Margin, d.MarginWhy = 0, ""
-	d.addMargin(true, true)
 	d.Evidence = append([]Evidence{{What: "program", Program: p.Digest, Bytes: d.Survive, Index: p.Index, AgeSeconds: d.age(p.Set),
 		Detail: fmt.Sprintf("made of %s (%s), replayed now under the asked settings and kind of quota", recordings(len(p.Inputs)), p.Tested)}}, d.Evidence...)
-	for _, r := range d.scope.records {
-		if stack := r.Group().Torch; stack != "" {
-			d.Torch = stack
-		}
-	}
+	d.Torch = d.scope.torch()
 	for _, piece := range p.Domains {
 		if piece.Holds(cell) {
 			d.Domain = &proto.Domain{SeqLen: piece.SeqLen, Batch: piece.Batch}
@@ -107,19 +100,8 @@ func recordings(n int) string {
 	return fmt.Sprintf("%d recordings", n)
 }
 
-// sweep holds a program against every quota of the question's kind and settings.
-func (d *draft) sweep(program *allocator.Program, recorded allocator.Settings) (allocator.SweepResult, error) {
-	settings, _ := d.settings()
-	o := allocator.SweepOptions{Settings: settings, Recorded: recorded, Step: int64(d.Step), Stop: d.Stop}
-	if d.q.limitsProcess() {
-		o.Kind, o.Overhead = allocator.SweepDevice, int64(d.outside.most)
-	}
-	return program.Sweep(o)
-}
-
-// replay reads the answer off a program; false where that says nothing, and the
-// reason is noted.
-func (d *draft) replay(program *allocator.Program, recorded allocator.Settings) bool {
+// replays is whether a replay can answer the question; the reason against is noted.
+func (d *draft) replays() bool {
 	if _, ok := d.settings(); !ok {
 		return false
 	}
@@ -127,18 +109,44 @@ func (d *draft) replay(program *allocator.Program, recorded allocator.Settings) 
 		d.note("no recording says what a process holds outside the allocator, which a %s quota counts", d.q.Kind)
 		return false
 	}
-	result, err := d.sweep(program, recorded)
-	switch {
-	case err != nil:
-		d.note("a replay gave nothing: %v", err)
-		return false
-	case result.SelfCheckMismatches > 0:
-		d.note("a recording holds what the model does not know (%d events landed elsewhere), and nothing is read off it", result.SelfCheckMismatches)
+	return true
+}
+
+// replay holds a program against every quota of the question's kind and settings,
+// unless the answer was kept. It fails as read does, or with allocator.ErrStopped.
+func (d *draft) replay(of replay.Source, recorded allocator.Settings, read func() (*allocator.Program, error)) (proto.Prediction, error) {
+	q := replay.Question{Cell: proto.Cell{Env: d.allocatorEnv(), QuotaKind: d.q.Kind}, Recorded: recorded, Overhead: d.outside.most, Step: d.Step}
+	key, keep := q.Key(of)
+	if keep = keep && d.Library.Answers != nil; keep {
+		if p, ok := d.Library.Answers.Known(key); ok {
+			return p, nil
+		}
+	}
+	program, err := read()
+	if err != nil {
+		return proto.Prediction{}, err
+	}
+	p, err := replay.Predict(program, q, func() bool { return d.Stop != nil && d.Stop() })
+	if err == nil && keep {
+		d.Library.Answers.Keep(key, p)
+	}
+	return p, err
+}
+
+func (d *draft) replayRecording(digest proto.Digest, recorded allocator.Settings) (proto.Prediction, error) {
+	return d.replay(replay.Source{Digest: digest}, recorded, func() (*allocator.Program, error) { return d.Library.Recording(digest) })
+}
+
+// replayed reads the answer off a replay, of a program or a recording; false where
+// that says nothing.
+func (d *draft) replayed(p proto.Prediction, program bool) bool {
+	if p.Refused != "" {
+		d.note("a replay gave nothing: %s", p.Refused)
 		return false
 	}
-	d.boundary(replay.Boundary(result))
-	d.addMargin(false, result.LayoutSensitive)
-	d.peak, d.peakBasis = proto.Bytes(result.Uncapped.PeakReserved), "replayed reserved peak"
+	d.boundary(p.Boundary)
+	d.addMargin(program, p.LayoutSensitive)
+	d.peak, d.peakBasis = p.PeakReserved, "replayed reserved peak"
 	if d.q.limitsProcess() {
 		d.Translation = d.outside.translation(proto.QuotaAllocator, d.q.Kind)
 		d.measured()

@@ -68,12 +68,8 @@ func (a Adviser) ReplicasOn(q Question, card proto.Bytes) (Replicas, error) {
 // taken is what the card had in use before the newest recording began, by its
 // own meters; 0 where they do not say.
 func (s scope) taken() proto.Bytes {
-	var taken proto.Bytes
-	var index uint64
-	for _, r := range s.records {
-		if run := r.Recording(); run != nil && run.Meters.DeviceFreeBefore != nil && run.Meters.DeviceTotal != nil && run.Index >= index {
-			taken, index = max(0, *run.Meters.DeviceTotal-*run.Meters.DeviceFreeBefore), run.Index
-		}
+	if run := s.cells.summary().free; run != nil {
+		return max(0, *run.Meters.DeviceTotal-*run.Meters.DeviceFreeBefore)
 	}
-	return taken
+	return 0
 }

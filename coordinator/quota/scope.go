@@ -7,59 +7,31 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
-
-// known is one thing that a view knows of some subject: a cell's record or a set
-// of coefficients.
-type known struct {
-	record *registry.Record
-	set    *registry.CoefficientSet
-	group  proto.Group
-}
-
-// settled is whether it answers anything: coverage counts nothing else.
-func (k known) settled() bool {
-	return k.set != nil || k.record.Settled != nil && k.record.Settled.Boundary.Boundary > 0
-}
-
-// answers is whether a question can rest on it. A cell that nobody has run, as
-// after a slip in a matrix, is none.
-func (k known) answers() bool {
-	return k.settled() || k.record.Recording() != nil || k.record.Prediction != nil && k.record.Prediction.Refused == ""
-}
-
-func (k known) programEnv() map[string]string { return proto.Cell{Env: k.group.Env}.ProgramEnv() }
 
 // scope is what is known of one subject: one origin, workload, stack, chunk size
 // and environment but for the allocator's own variables. Quota kinds, lengths,
 // batches and allocator settings are all in it.
 type scope struct {
 	subject Subject
-	params  map[string]string
-	records []*registry.Record
+	// cells are its records that answer anything, boundaries the settled ones of
+	// exactly the question's environment and kind.
+	cells, boundaries *cells
 	// borrowed is the card and driver that were asked about, where these are
 	// another's.
 	borrowed string
 	// sets are the coefficients of exactly the question's environment.
-	sets []*registry.CoefficientSet
+	sets []*fittedSet
 }
 
-// everything lists what a view knows of an origin, in canonical order.
-func everything(view registry.View, origin proto.Origin) []known {
-	var out []known
-	for _, r := range view.Records.All() {
-		if r.Key.Origin == origin {
-			out = append(out, known{record: r, group: r.Group()})
-		}
+// index locks the index at the adviser's view; the caller unlocks it.
+func (a *Adviser) index() *Index {
+	if a.Index == nil {
+		a.Index = &Index{}
 	}
-	slices.SortFunc(out, func(a, b known) int { return a.record.Cell.Compare(b.record.Cell) })
-	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
-		if set := view.Coefficients[key]; key.Origin == origin && len(set.Models) > 0 {
-			out = append(out, known{set: set, group: set.Models[0].Group})
-		}
-	}
-	return out
+	a.Index.mu.Lock()
+	a.Index.followLocked(a.View)
+	return a.Index
 }
 
 // origins in the order in which they are asked where the question names none.
@@ -69,12 +41,14 @@ func origins() []proto.Origin {
 
 // withOrigin is the question with its origin: the first that answers anything of
 // the workload. Where measured numbers exist, no other is asked.
-func (a Adviser) withOrigin(q Question) Question {
+func (a *Adviser) withOrigin(q Question) Question {
 	if q.Origin != "" {
 		return q
 	}
+	x := a.index()
+	defer x.mu.Unlock()
 	for _, origin := range origins() {
-		if slices.ContainsFunc(everything(a.View, origin), func(k known) bool { return k.answers() && k.group.Workload.Name == q.Workload }) {
+		if x.answering[nameKey{origin, q.Workload}] > 0 {
 			q.Origin = origin
 			return q
 		}
@@ -85,17 +59,22 @@ func (a Adviser) withOrigin(q Question) Question {
 
 // scopeOf narrows a view down to the question's subject. What answers nothing
 // counts only where nothing else is left: the refusal then says to wait.
-func (a Adviser) scopeOf(q Question) (scope, error) {
-	all := everything(a.View, q.Origin)
-	s, err := a.narrow(slices.DeleteFunc(slices.Clone(all), func(k known) bool { return !k.answers() }), q)
+func (a *Adviser) scopeOf(q Question) (scope, error) {
+	x := a.index()
+	defer x.mu.Unlock()
+	if k := x.findLocked(q); k != nil {
+		return k.scope(q), nil
+	}
+	all := x.allLocked(q.Origin)
+	s, err := x.narrowLocked(slices.DeleteFunc(slices.Clone(all), func(k *known) bool { return !k.answers() }), q)
 	if err != nil {
-		if waiting, none := a.narrow(all, q); none == nil {
+		if waiting, none := x.narrowLocked(all, q); none == nil {
 			return waiting, nil
 		}
 	}
 	if asked := strings.TrimSpace(q.GPU + " " + q.Driver); err != nil && a.Carried && asked != "" {
 		q.GPU, q.Driver = "", ""
-		if near, none := a.narrow(all, q); none == nil {
+		if near, none := x.narrowLocked(all, q); none == nil {
 			near.borrowed = asked
 			return near, nil
 		}
@@ -103,23 +82,42 @@ func (a Adviser) scopeOf(q Question) (scope, error) {
 	return s, err
 }
 
-// narrow says at which word of the question nothing was left.
-func (a Adviser) narrow(all []known, q Question) (scope, error) {
-	if len(all) == 0 {
-		return scope{}, refusef(NotCovered, "no %s sweep has run: submit a matrix first%s", q.Origin, a.elsewhere(q))
+// findLocked is the one subject that answers a question, without a look at other
+// workloads, chunk sizes and environments; nil where narrowLocked must say more.
+func (x *Index) findLocked(q Question) *known {
+	var left []*known
+	exact := q.GPU != "" && x.gpus[nameKey{q.Origin, q.GPU}] > 0
+	for stack, k := range x.subjects[runKey{nameKey{q.Origin, q.Workload}, q.ChunkSize, keyOf(proto.Cell{Env: q.Env}.ProgramEnv())}] {
+		if (q.Driver == "" || q.Driver == stack.driver) && (!exact || q.GPU == stack.gpu) && k.answers() && within(q.Params, k.group.Workload.Params) {
+			left = append(left, k)
+		}
 	}
-	left := slices.DeleteFunc(slices.Clone(all), func(k known) bool {
+	if q.GPU != "" {
+		left = ofGPU(left, q.GPU)
+	}
+	if len(left) != 1 {
+		return nil
+	}
+	return left[0]
+}
+
+// narrowLocked says at which word of the question nothing was left.
+func (x *Index) narrowLocked(all []*known, q Question) (scope, error) {
+	if len(all) == 0 {
+		return scope{}, refusef(NotCovered, "no %s sweep has run: submit a matrix first%s", q.Origin, x.elsewhereLocked(q))
+	}
+	left := slices.DeleteFunc(slices.Clone(all), func(k *known) bool {
 		return k.group.Workload.Name != q.Workload || !within(q.Params, k.group.Workload.Params)
 	})
 	if len(left) == 0 {
 		return scope{}, refusef(NotCovered, "no %s sweep covers workload %s; workloads covered: %s%s", q.Origin,
-			proto.Workload{Name: q.Workload, Params: q.Params}, namesOf(all, func(k known) string { return k.group.Workload.Name }), a.elsewhere(q))
+			proto.Workload{Name: q.Workload, Params: q.Params}, namesOf(all, func(k *known) string { return k.group.Workload.Name }), x.elsewhereLocked(q))
 	}
 	if q.Driver != "" {
-		of := slices.DeleteFunc(slices.Clone(left), func(k known) bool { return k.group.Driver != q.Driver })
+		of := slices.DeleteFunc(slices.Clone(left), func(k *known) bool { return k.group.Driver != q.Driver })
 		if len(of) == 0 {
 			return scope{}, refusef(UnknownDriver, "driver %s is not known to any %s sweep of %s; drivers covered: %s%s", q.Driver, q.Origin, q.Workload,
-				namesOf(left, driverOf), a.elsewhere(q))
+				namesOf(left, driverOf), x.elsewhereLocked(q))
 		}
 		left = of
 	}
@@ -127,28 +125,28 @@ func (a Adviser) narrow(all []known, q Question) (scope, error) {
 		of := ofGPU(left, q.GPU)
 		if len(of) == 0 {
 			return scope{}, refusef(NotCovered, "no %s sweep covers GPU %q; GPUs covered: %s%s", q.Origin, q.GPU,
-				namesOf(left, func(k known) string { return k.group.GPU }), a.elsewhere(q))
+				namesOf(left, func(k *known) string { return k.group.GPU }), x.elsewhereLocked(q))
 		}
 		left = of
 	}
 	env := proto.Cell{Env: q.Env}.ProgramEnv()
-	of := slices.DeleteFunc(slices.Clone(left), func(k known) bool {
-		return k.group.ChunkSize != q.ChunkSize || !maps.Equal(k.programEnv(), env)
+	of := slices.DeleteFunc(slices.Clone(left), func(k *known) bool {
+		return k.group.ChunkSize != q.ChunkSize || !maps.Equal(k.group.Env, env)
 	})
 	if len(of) == 0 {
 		return scope{}, refusef(NotCovered, "no %s sweep covers chunk size %d%s; covered: %s%s", q.Origin, q.ChunkSize, withEnv(env),
-			namesOf(left, func(k known) string {
-				return fmt.Sprintf("chunk size %d%s", k.group.ChunkSize, withEnv(k.programEnv()))
-			}), a.elsewhere(q))
+			namesOf(left, func(k *known) string {
+				return fmt.Sprintf("chunk size %d%s", k.group.ChunkSize, withEnv(k.group.Env))
+			}), x.elsewhereLocked(q))
 	}
 	return oneOf(of, q)
 }
 
 // ofGPU is what is known of a card by its name, or by a part of it that people
 // use: H200 for NVIDIA H200.
-func ofGPU(all []known, name string) []known {
-	of := func(is func(gpu string) bool) []known {
-		return slices.DeleteFunc(slices.Clone(all), func(k known) bool { return !is(k.group.GPU) })
+func ofGPU(all []*known, name string) []*known {
+	of := func(is func(gpu string) bool) []*known {
+		return slices.DeleteFunc(slices.Clone(all), func(k *known) bool { return !is(k.group.GPU) })
 	}
 	if exact := of(func(gpu string) bool { return gpu == name }); len(exact) > 0 {
 		return exact
@@ -161,7 +159,7 @@ func ofGPU(all []known, name string) []known {
 }
 
 // oneOf refuses to answer for numbers that have nothing to do with each other.
-func oneOf(left []known, q Question) (scope, error) {
+func oneOf(left []*known, q Question) (scope, error) {
 	stacks, variants := map[string]bool{}, map[string]bool{}
 	for _, k := range left {
 		stacks[k.group.GPU+" under driver "+k.group.Driver] = true
@@ -170,36 +168,23 @@ func oneOf(left []known, q Question) (scope, error) {
 	if len(stacks) > 1 {
 		return scope{}, refusef(Ambiguous, "several stacks are known (%s): name one with gpu and driver", strings.ReplaceAll(sortedKeys(stacks), ", ", "; "))
 	}
-	if len(variants) > 1 {
+	if len(left) > 1 {
 		return scope{}, refusef(Ambiguous, "several variants of workload %s are known (%s): name one with param", q.Workload,
 			strings.ReplaceAll(sortedKeys(variants), ", ", "; "))
 	}
-	s := scope{subject: q.Subject, params: left[0].group.Workload.Params}
-	s.subject.GPU, s.subject.Driver, s.subject.Params = left[0].group.GPU, left[0].group.Driver, s.params
-	if s.subject.Env == nil {
-		s.subject.Env = map[string]string{}
-	}
-	for _, k := range left {
-		switch {
-		case k.record != nil:
-			s.records = append(s.records, k.record)
-		case maps.Equal(k.group.Env, s.subject.Env):
-			s.sets = append(s.sets, k.set)
-		}
-	}
-	return s, nil
+	return left[0].scope(q), nil
 }
 
 // cell is the question's cell, on the given grid.
 func (s scope) cell(q Question, step proto.Bytes) proto.Cell {
-	return proto.Cell{Workload: proto.Workload{Name: s.subject.Workload, Params: s.params}, GPU: s.subject.GPU, Driver: s.subject.Driver,
+	return proto.Cell{Workload: proto.Workload{Name: s.subject.Workload, Params: s.subject.Params}, GPU: s.subject.GPU, Driver: s.subject.Driver,
 		SeqLen: q.SeqLen, Batch: q.Batch, ChunkSize: q.ChunkSize, Env: s.subject.Env, QuotaKind: q.Kind, Step: step}
 }
 
-func driverOf(k known) string { return k.group.Driver }
+func driverOf(k *known) string { return k.group.Driver }
 
 // namesOf lists what the settled ones have of something.
-func namesOf(all []known, name func(known) string) string {
+func namesOf(all []*known, name func(*known) string) string {
 	set := map[string]bool{}
 	for _, k := range all {
 		if k.settled() {
@@ -214,14 +199,20 @@ func namesOf(all []known, name func(known) string) string {
 
 // elsewhere names the origins that know the workload under other names than the
 // one asked for; empty for none. Origins never mix, so it is only a hint.
-func (a Adviser) elsewhere(q Question) string {
+func (a *Adviser) elsewhere(q Question) string {
+	x := a.index()
+	defer x.mu.Unlock()
+	return x.elsewhereLocked(q)
+}
+
+func (x *Index) elsewhereLocked(q Question) string {
 	hint := ""
 	for _, origin := range origins() {
-		if origin == q.Origin {
+		if origin == q.Origin || x.answering[nameKey{origin, q.Workload}] == 0 {
 			continue
 		}
 		drivers := map[string]bool{}
-		for _, k := range everything(a.View, origin) {
+		for _, k := range x.allLocked(origin) {
 			if k.settled() && k.group.Workload.Name == q.Workload && (q.Driver == "" || k.group.Driver == q.Driver) {
 				drivers[k.group.Driver] = true
 			}

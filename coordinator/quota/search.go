@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -65,6 +66,9 @@ type finder struct {
 	q     Question
 	search
 	known map[int]*Recommendation // nil for refused
+	// spans are the ranges of the axis that a fit or a program covers, ascending and
+	// apart from each other. Between them single cells may answer.
+	spans [][2]int
 }
 
 func (a Adviser) largest(q Question, look search) (Largest, error) {
@@ -84,7 +88,8 @@ func (a Adviser) largest(q Question, look search) (Largest, error) {
 		return Largest{}, err
 	}
 	f := &finder{Adviser: a, scope: s, q: q, search: look, known: map[int]*Recommendation{}}
-	spans := f.spans()
+	f.spans = f.covered()
+	spans := f.stretches()
 	if len(spans) == 0 {
 		return Largest{}, refusef(NotCovered, "nothing is known of this combination yet, at any %s: wait until the sweep has settled, or add to the matrix%s", axis, a.elsewhere(q))
 	}
@@ -98,7 +103,10 @@ func (a Adviser) largest(q Question, look search) (Largest, error) {
 		if r.Quota > quota {
 			continue
 		}
-		return f.answer(f.bisect(lo, spans[i][1]), spans[i], i == len(spans)-1), nil
+		return f.answer(f.bisect(lo, spans[i][1])), nil
+	}
+	if n := f.probed(0); n > 0 {
+		return f.answer(n), nil
 	}
 	if smallest == nil {
 		_, err := a.at(s, f.question(spans[0][0]))
@@ -130,12 +138,48 @@ func (f *finder) ask(n int) *Recommendation {
 	return r
 }
 
+// along selects the cells with these values of the axis.
+func (f *finder) along(values proto.Range) selection {
+	if f.axis == "batch" {
+		return selection{Domain: proto.Domain{SeqLen: only(f.q.SeqLen), Batch: values}}
+	}
+	return selection{Domain: proto.Domain{SeqLen: values, Batch: only(f.q.Batch)}}
+}
+
+func (f *finder) valueOf(r *registry.Record) int {
+	if f.axis == "batch" {
+		return r.Cell.Batch
+	}
+	return r.Cell.SeqLen
+}
+
+// nothingMore stands for a value behind the last of which anything is known.
+const nothingMore = math.MaxInt
+
+// next is the first value from n on that a span or a cell holds.
+func (f *finder) next(n int) int {
+	first := nothingMore
+	if i := slices.IndexFunc(f.spans, func(s [2]int) bool { return s[1] >= n }); i >= 0 {
+		first = max(n, f.spans[i][0])
+	}
+	if first > n {
+		for r := range f.scope.cells.in(f.along(proto.Range{n, first})) {
+			return f.valueOf(r)
+		}
+	}
+	return first
+}
+
 // up is the first value from n on, to end, that has an answer.
 func (f *finder) up(n, end int) (int, *Recommendation) {
-	for last := min(end, n+mostGap); n <= last; n++ {
+	for range mostGap + 1 {
+		if n = f.next(n); n > end {
+			break
+		}
 		if r := f.ask(n); r != nil {
 			return n, r
 		}
+		n++
 	}
 	return 0, nil
 }
@@ -153,12 +197,12 @@ func (f *finder) bisect(lo, end int) int {
 			hi = mid
 		}
 	}
-	for n := lo - 1; n >= max(first, lo-downTo); n-- {
+	for n := lo - 1; n >= max(first, lo-downTo) && f.next(n) == n; n-- {
 		if r := f.ask(n); r != nil && r.Quota > f.quota {
 			lo = n - 1
 		}
 	}
-	for lo > first && f.ask(lo) == nil {
+	for lo > first && (f.next(lo) != lo || f.ask(lo) == nil || f.ask(lo).Quota > f.quota) {
 		lo--
 	}
 	return f.probed(lo)
@@ -168,27 +212,38 @@ func (f *finder) bisect(lo, end int) int {
 // else n. What lies between may be predicted with a margin that the quota does
 // not hold, and is taken to need no more than the larger run did.
 func (f *finder) probed(n int) int {
-	at := f.question(n)
-	for _, r := range f.scope.records {
-		own, fixed, wanted := r.Cell.SeqLen, r.Cell.Batch, at.Batch
-		if f.axis == "batch" {
-			own, fixed, wanted = r.Cell.Batch, r.Cell.SeqLen, at.SeqLen
-		}
-		if own <= n || fixed != wanted || !probed(r) {
+	larger, most := f.along(from(n+1)), f.mostBoundary()
+	larger.atMost, larger.backward = &most, true
+	for r := range f.scope.boundaries.in(larger) {
+		if !probed(r) {
 			continue
 		}
-		if a := f.ask(own); a != nil && a.Basis == BasisBoundary && a.Quota <= f.quota {
-			n = own
+		if a := f.ask(f.valueOf(r)); a != nil && a.Basis == BasisBoundary && a.Quota <= f.quota {
+			return f.valueOf(r)
 		}
 	}
 	return n
 }
 
-func (f *finder) answer(n int, span [2]int, last bool) Largest {
+// mostBoundary is a boundary above which none fits the quota with its margin.
+func (f *finder) mostBoundary() proto.Bytes {
+	if f.q.Margin != nil {
+		return f.quota - *f.q.Margin
+	}
+	own := f.quota
+	if f.q.limitsProcess() {
+		own = max(0, own-f.scope.cells.summary().outside.most)
+	}
+	return f.quota - own/(scriptShare+1)
+}
+
+func (f *finder) answer(n int) Largest {
 	out := Largest{Axis: f.axis, Value: n, Quota: f.quota, LimitedBy: "quota", At: *f.ask(n), Stamp: f.Adviser.At}
-	if _, next := f.up(n+1, span[1]); next != nil {
-		out.Next = next
-	} else if last {
+	after := n + 1
+	for ; out.Next == nil && after <= n+1+mostGap && f.next(after) == after; after++ {
+		out.Next = f.ask(after)
+	}
+	if further := f.next(after); out.Next == nil && (further == after || further == nothingMore) {
 		out.LimitedBy = "domain"
 		out.At.Notes = append(out.At.Notes, fmt.Sprintf("nothing is known beyond %s %d: the quota may hold more", f.axis, n))
 	}
@@ -200,13 +255,34 @@ func (f *finder) answer(n int, span [2]int, last bool) Largest {
 	return out
 }
 
-// spans are the ranges of the axis in which something may answer, ascending and
-// apart from each other.
-func (f *finder) spans() [][2]int {
+// stretches are the spans, and what lies between and around them where cells are,
+// ascending. Needs grow within each; from one to the next the evidence changes, and
+// they may fall.
+func (f *finder) stretches() [][2]int {
+	var out [][2]int
+	n := 1
+	cellsUpTo := func(end int) {
+		last := f.along(proto.Range{n, end})
+		last.backward = true
+		for r := range f.scope.cells.in(last) {
+			out = append(out, [2]int{f.next(n), f.valueOf(r)})
+			break
+		}
+	}
+	for _, span := range f.spans {
+		cellsUpTo(span[0] - 1)
+		out, n = append(out, span), span[1]+1
+	}
+	cellsUpTo(nothingMore)
+	return out
+}
+
+// covered finds the spans.
+func (f *finder) covered() [][2]int {
 	var out [][2]int
 	add := func(own, other proto.Range, fixed int) {
 		if fixed >= other[0] && fixed <= other[1] && own[0] <= own[1] {
-			out = append(out, [2]int{max(1, own[0]), own[1]})
+			out = append(out, [2]int{max(1, own[0]), min(own[1], math.MaxInt32)})
 		}
 	}
 	along := func(d proto.Domain) {
@@ -230,12 +306,6 @@ func (f *finder) spans() [][2]int {
 			for _, piece := range p.Domains {
 				along(proto.Domain{SeqLen: piece.SeqLen, Batch: piece.Batch})
 			}
-		}
-	}
-	for _, r := range f.scope.records {
-		if r.Settled != nil && r.Settled.Boundary.Boundary > 0 || r.Recording() != nil {
-			c := r.Cell
-			along(proto.Domain{SeqLen: proto.Range{c.SeqLen, c.SeqLen}, Batch: proto.Range{c.Batch, c.Batch}})
 		}
 	}
 	return merged(out)

@@ -21,15 +21,10 @@ func BeforeTorch210(version string) bool {
 
 // torch is the version of the scope's newest run; empty where none names one.
 func (s scope) torch() string {
-	version, index := "", uint64(0)
-	for _, r := range s.records {
-		for _, run := range r.Runs {
-			if run.Stack.Torch != "" && run.Index >= index {
-				version, index = run.Stack.Torch, run.Index
-			}
-		}
+	if run := s.cells.summary().torch; run != nil {
+		return run.Stack.Torch
 	}
-	return version
+	return ""
 }
 
 // allocatorEnv are the question's variables that this version of torch reads.
