@@ -275,6 +275,11 @@ func (r *run) takeTrace(e *runner.Trace) error {
 		r.seen.Events = append(r.seen.Events, allocator.Event{
 			Action: action, Addr: e.Addr[i], Size: e.Size[i], Stream: e.Stream[i], TimeUS: e.TimeUS[i]})
 	}
+	var private []allocator.PrivateSegment
+	for _, s := range e.PrivateSegments {
+		private = append(private, allocator.PrivateSegment{Addr: uint64(s[0]), Size: s[1], Pool: allocator.PoolOf(s[2], s[3])})
+	}
+	allocator.MarkPools(r.seen.Events, private)
 	return nil
 }
 

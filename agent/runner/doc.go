@@ -25,6 +25,7 @@
 //	trace    id, actions (a letter each: a alloc, r free_requested, f free_completed,
 //	         s segment_alloc, x segment_free, m segment_map, u segment_unmap, o oom, p snapshot),
 //	         addr, size, stream, time_us: arrays of one length, 20,000 rows an event at most
+//	         and, in the last of a run that has any, private_segments
 //	done     id, meters, output_finite, settings, dtypes, seconds, trace_truncated
 //	failed   id, phase, exception, message, traceback, meters, settings, seconds, bad_cell
 //	exited   id, code or signal: always the last event of a run

@@ -128,6 +128,9 @@ type Trace struct {
 	Size    []int64  `json:"size"`
 	Stream  []int64  `json:"stream"`
 	TimeUS  []int64  `json:"time_us"`
+	// PrivateSegments are those of CUDA graphs and MemPools after the last row: address,
+	// size and the two numbers of segment_pool_id. The packed form has none.
+	PrivateSegments [][4]int64 `json:"private_segments,omitempty"`
 }
 
 func (t *Trace) check() error {

@@ -261,6 +261,10 @@ def send_trace(torch, run_id, snapshot):
             b"trace", base64.b64encode(run_id.encode()), "".join(ACTION_LETTERS[e["action"]] for e in rows).encode(),
             packed([e.get("addr", e.get("device_free", 0)) for e in rows]),
             *(packed([e.get(key, 0) for e in rows]) for key in ("size", "stream", "time_us"))]))
+    private = [[s["address"], s["total_size"], *s["segment_pool_id"]] for s in snapshot.get("segments", ())
+               if not s.get("device") and any(s.get("segment_pool_id", ()))]
+    if private:
+        emit("trace", id=run_id, private_segments=private)
     return len(recorded) >= MAX_TRACE_ENTRIES
 
 
