@@ -34,6 +34,22 @@ func formats() []string {
 	return []string{formatTable, formatJSON, formatSlurm, formatKubernetes, formatHAMi, formatMPS, formatDmem, formatECS, formatEnv}
 }
 
+// formsHelp ends the help of a command with --format.
+const formsHelp = `
+
+  env         shell exports: PyTorch's cap, or MPS's limit with --kind process
+  slurm       those, and --gres: a whole GPU, shards with --shards-per-gpu, or a share
+              of MPS's threads with --kind process. --mem-per-gpu is host memory.
+  kubernetes  a part of a pod, to merge into yours: a whole GPU and PyTorch's cap
+  hami        the same with nvidia.com/gpumem, which counts the CUDA context too
+  mps         the NVIDIA device plugin's even split of a card, and a pod with MPS's limit
+  dmem, ecs   a cgroup's dmem.max; a task definition for Amazon ECS (both untried)
+
+Every form carries --env, as the quota holds only under it. The cap is the smallest
+fraction of the card that torch turns into at least the quota: give --card-memory for
+another card than the measured one. Before torch 2.10 the job has to set the cap
+itself, and the form shows the call. Set one limit, not two.`
+
 // maxShards is more than any card is divided into.
 const maxShards = 1024
 
@@ -47,6 +63,7 @@ type formFlags struct {
 }
 
 func (f *formFlags) add(c *cobra.Command) {
+	c.Long += formsHelp
 	fl := c.Flags()
 	fl.StringVar(&f.format, "format", formatTable, strings.Join(formats(), ", "))
 	amountFlag(c, &f.card, "card-memory", "total memory of the card that the job will run on, as torch reports it (default: the card that the evidence is of)")
@@ -78,14 +95,7 @@ func (f *formFlags) check(q *quotaFlags, asJSON bool) error {
 // write prints the answer in a scheduler's form. The error says which kind of
 // quota the form can carry.
 func (f *formFlags) write(w io.Writer, r api.Recommendation) error {
-	if r.Quota <= 0 {
-		return fmt.Errorf("the answer is a quota of %d bytes, which is none", int64(r.Quota))
-	}
-	f.total = cmp.Or(f.total, r.CardTotal)
-	if f.total > 0 && r.Quota > f.total {
-		return fmt.Errorf("the run needs %s, and the card has %s: it does not fit", r.Quota, f.total)
-	}
-	sheet, err := f.sheet(r)
+	sheet, err := f.fitting(r)
 	if err != nil {
 		return err
 	}
@@ -99,11 +109,36 @@ func (f *formFlags) write(w io.Writer, r api.Recommendation) error {
 	return nil
 }
 
+// fitting is the sheet of an answer that the card holds.
+func (f *formFlags) fitting(r api.Recommendation) (sheet, error) {
+	if r.Quota <= 0 {
+		return sheet{}, fmt.Errorf("the answer is a quota of %d bytes, which is none", int64(r.Quota))
+	}
+	if r.BorrowedFor == "" { // a share of the lender's total would be another amount on this card
+		f.total = cmp.Or(f.total, r.CardTotal)
+	}
+	if needs := max(r.Quota, r.Card); f.total > 0 && needs > f.total {
+		return sheet{}, fmt.Errorf("the run needs %s, and the card has %s: it does not fit", mib(needs), mib(f.total))
+	}
+	return f.sheet(r)
+}
+
+// enforceable refuses to limit other people's jobs by a simulation that was not asked for.
+func enforceable(r api.Recommendation, askedOrigin string) error {
+	if r.Origin == proto.OriginSimulated && askedOrigin == "" {
+		return fmt.Errorf("the fleet has only simulated numbers for %s, which limit jobs only with --origin simulated", r.Workload)
+	}
+	return nil
+}
+
 // summary is the answer in a line, for a comment.
 func summary(r api.Recommendation) string {
 	text := fmt.Sprintf("%s quota %s for %s (%s, %s, index %d)", r.QuotaKind, mib(r.Quota), runOf(r), r.Basis, r.Origin, r.AppliedIndex)
 	if r.Extrapolated {
 		text += " EXTRAPOLATED"
+	}
+	if r.BorrowedFor != "" {
+		text += " BORROWED from " + r.GPU
 	}
 	return text
 }

@@ -125,3 +125,18 @@ func TestUntriedForms(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 }
+
+// TestFormsForAnotherCard: the context has to fit too, and a fraction is never of the
+// card that an answer was borrowed from.
+func TestFormsForAnotherCard(t *testing.T) {
+	r := recommendation(func(r *api.Recommendation) { r.BorrowedFor, r.Card = "RTX 4090", 11720*proto.MiB })
+	for total, want := range map[proto.Bytes]string{0: "give --card-memory", 11 * proto.GiB: "it does not fit", 24 * proto.GiB: "BORROWED from NVIDIA H200"} {
+		text, err := form(t, formatSlurm, r, formFlags{total: total, shards: 24})
+		if err != nil {
+			text = err.Error()
+		}
+		if !strings.Contains(text, want) {
+			t.Errorf("%s: %s", total, text)
+		}
+	}
+}

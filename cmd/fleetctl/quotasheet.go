@@ -69,6 +69,9 @@ func (f *formFlags) sheet(r api.Recommendation) (sheet, error) {
 	s.Head = append(s.Head, summary(r))
 	s.Annotations = append(s.Annotations, []pair{{"quota-kind", string(r.QuotaKind)}, {"quota-bytes", fmt.Sprint(int64(r.Quota))}, {"basis", string(r.Basis)},
 		{"origin", string(r.Origin)}, {"run", runOf(r)}, {"gpu", r.GPU}, {"driver", r.Driver}, {"applied-index", fmt.Sprint(r.AppliedIndex)}}...)
+	if r.BorrowedFor != "" {
+		s.Annotations = append(s.Annotations, pair{"borrowed-for", r.BorrowedFor})
+	}
 	fill := map[string]func(*sheet, api.Recommendation) error{formatSlurm: f.slurm, formatKubernetes: f.kubernetes, formatHAMi: f.hami, formatMPS: f.mps,
 		formatDmem: f.dmem, formatECS: f.ecs, formatEnv: f.env}[f.format]
 	return s, fill(&s, r)
