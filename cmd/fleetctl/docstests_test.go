@@ -10,6 +10,8 @@ func namedTests() map[string][3]string {
 		"make demo":                   {fleet, "TestDevSettlesTheSmallMatrix", `"dev", "--submit", smallMatrix`},
 		"make test":                   {"../../internal/lint", "TestMakeHelp", `texts["Makefile"]`},
 		"fleetctl dev --agent gpu":    {"../../matrix", "TestExamplesHold", `"esmfold-gpu.yaml"`},
+		"fleetctl slurm table":        {".", "TestSlurmTable", `"slurm", "table"`},
+		"fleetctl quota recommend":    {"../../internal/schedulertest", "TestSchedulers", "testSlurm"},
 		"fleetctl matrix submit":      {fleet, "TestRollout", `"matrix", "submit", nightlyMatrix`},
 		"make chaos":                  {fleet, "TestChaos", `"chaos"`},
 		"go install":                  {".", "TestTour", `"./cmd/fleetctl"`},

@@ -84,7 +84,7 @@ func serves(args []string) bool {
 		return false
 	}
 	words := strings.Fields(c.CommandPath())
-	return len(words) > 1 && slices.Contains([]string{"dev", "coordinator", "agent", "internal", "measure"}, words[1])
+	return len(words) > 1 && slices.Contains([]string{"dev", "coordinator", "agent", "internal", "measure", "webhook"}, words[1])
 }
 
 func execute(ctx context.Context, args []string, s streams) int {
@@ -152,6 +152,7 @@ change.`,
 		a.quotaCommand(), a.traceCommand(), a.programCommand(), a.agentsCommand(), a.measureCommand(), a.doctorCommand(), a.fitCommand(), a.versionCommand(), a.internalCommand(),
 		a.tokenCommand(), a.secureCommand(), a.clusterCommand())
 	root.AddCommand(helpTopics()...)
+	root.AddCommand(a.slurmCommand(), a.webhookCommand())
 	root.SetGlobalNormalizationFunc(flagNames)
 	each(root, decimals)
 	strict(root)

@@ -31,6 +31,7 @@ var fuzzed = map[string][]string{
 	"the configuration (YAML)":                                            {"internal/config FuzzParse"},
 	"requests to the API: paths, queries, bodies, headers":                {"coordinator/api FuzzRequest"},
 	"answers of the API and its stream of events, in the Go client":       {"coordinator/api FuzzAnswer"},
+	"admission reviews of Kubernetes":                                     {"internal/webhook FuzzReview"},
 	"the token file":                                                      {"coordinator/api FuzzTokenFile"},
 	"tasks, results, control messages":                                    {"queue/natsq FuzzMessages"},
 	"seeds of nkeys":                                                      {"queue/natsq FuzzSeed"},

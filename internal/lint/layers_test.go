@@ -73,6 +73,7 @@ var places = map[string]place{
 	"storage/trace/dir": {layer: adapter},
 	"agent/child":       {layer: adapter},
 	"agent/gpu":         {layer: adapter},
+	"internal/webhook":  {layer: adapter},
 	"agent/sim":         {layer: adapter},
 
 	"internal/natsserver": {layer: server},
@@ -86,6 +87,7 @@ var places = map[string]place{
 
 	"agent/probetest":               {layer: testing_},
 	"internal/fleetsim":             {layer: testing_},
+	"internal/schedulertest":        {layer: testing_},
 	"internal/lint":                 {layer: testing_},
 	"internal/test/coordinatortest": {layer: testing_},
 	"internal/test/memq":            {layer: testing_},

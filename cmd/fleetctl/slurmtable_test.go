@@ -1,0 +1,32 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/test/quotatest"
+)
+
+// TestSlurmTable: a length has its answer or its reason, and a run that fails leaves
+// the table as it was.
+func TestSlurmTable(t *testing.T) {
+	serveWorld(t, traceDir)
+	file := filepath.Join(t.TempDir(), "gpu", "esmfold.tsv")
+	base := []string{"slurm", "table", "--out", file, "--from=384", "--to=385", "--shards-per-gpu=140", "--origin=simulated", "--driver=" + quotatest.Synthetic}
+	if out, errs, code := fleetctl(t, base...); code != exitOK || !strings.Contains(out, "quotas for 1 of") {
+		t.Fatalf("exit code %d: %s%s", code, out, errs)
+	}
+	table, _ := os.ReadFile(file)
+	if !strings.Contains(string(table), "\n384\tshard:12\t") || !strings.Contains(string(table), "\n385\t-\tlength 385 at batch 1 is outside") {
+		t.Errorf("%s", table)
+	}
+	for flag, want := range map[string]string{"--origin=": "only simulated numbers", "--card-memory=8GiB": "does not fit", "--from=385": "no length from 385",
+		"--driver=1": "drivers covered", "--to=1": "lengths begin at 1", "--to=99999": "a table holds", "--valid=0": "--valid", "--out=" + file + "x": "end in .tsv"} {
+		_, errs, code := fleetctl(t, append(base, flag)...)
+		if now, _ := os.ReadFile(file); code != exitUsage || !strings.Contains(errs, want) || string(now) != string(table) {
+			t.Errorf("%s: exit code %d: %s%s", flag, code, errs, now)
+		}
+	}
+}

@@ -1,0 +1,48 @@
+# Untried on a GPU. An agent holds a whole card, so this is no DaemonSet: scale it up for
+# a sweep and to 0 afterwards, and choose cards and drivers with a nodeSelector. Keep it off
+# cards that HAMi, MPS or time slicing share, where neighbours change what it measures.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: agent}
+spec:
+  replicas: 1
+  strategy: {type: Recreate} # a second card may not be free
+  selector: {matchLabels: {app.kubernetes.io/name: oomfleet-agent}}
+  template:
+    metadata: {labels: {app.kubernetes.io/name: oomfleet-agent}}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      terminationGracePeriodSeconds: 60 # more than --drain-time
+      tolerations: [{key: nvidia.com/gpu, operator: Exists, effect: NoSchedule}]
+      containers:
+        - name: agent
+          image: oomfleet-agent
+          args: [agent, --config=/etc/oomfleet/fleet.yaml, --work-dir=/var/lib/oomfleet/agent, "--metrics-addr=:7401"]
+          env: [{name: HOME, value: /var/lib/oomfleet}]
+          envFrom: [{secretRef: {name: agent-s3}}]
+          ports: [{name: metrics, containerPort: 7401}]
+          readinessProbe: {httpGet: {path: /healthz, port: metrics}}
+          resources:
+            requests: {cpu: 2, memory: 32Gi}
+            limits: {nvidia.com/gpu: 1}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: config, mountPath: /etc/oomfleet}
+            - {name: keys, mountPath: /run/oomfleet}
+            - {name: data, mountPath: /var/lib/oomfleet}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: config, configMap: {name: fleet}}
+        - {name: keys, secret: {secretName: agent, defaultMode: 0440}}
+        - {name: data, emptyDir: {}}
+        - {name: tmp, emptyDir: {}}

@@ -1,0 +1,146 @@
+package webhook
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/allocator"
+)
+
+const (
+	prefix  = "oomfleet/"
+	skipped = prefix + "skipped"
+	gpus    = "nvidia.com/gpu"
+)
+
+// Question is what a pod asks. What it leaves out is zero.
+type Question struct {
+	Workload, GPU, Driver, CardMemory string
+	SeqLen, Batch, ChunkSize          int
+	// Params are the workload's and Env the container's allocator settings, as KEY=VALUE.
+	Params, Env []string
+}
+
+// pod is as much of a pod, or of a form, as is read.
+type pod struct {
+	Metadata struct {
+		Name, GenerateName string
+		Annotations        map[string]string
+	}
+	Spec struct{ Containers []container }
+}
+
+type container struct {
+	Name      string
+	Env       []variable
+	Resources struct{ Limits map[string]string }
+}
+
+type variable struct {
+	Name      string `json:"name"`
+	Value     string `json:"value"`
+	ValueFrom any    `json:"valueFrom,omitempty"`
+}
+
+func (p pod) annotation(name string) string {
+	return strings.TrimSpace(p.Metadata.Annotations[prefix+name])
+}
+
+// asks is true of half a question too, whose author wants to hear what is missing.
+func (p pod) asks() bool { return p.annotation("workload") != "" || p.annotation("seq-len") != "" }
+
+// gpuContainer finds the container that is asked about. It has to ask for its GPU
+// itself: only then does it also run when nothing is filled in.
+func (p pod) gpuContainer() (int, error) {
+	name := p.annotation("container")
+	var found []int
+	for i, c := range p.Spec.Containers {
+		if n := c.Resources.Limits[gpus]; c.Name == name || name == "" && n != "" && n != "0" {
+			found = append(found, i)
+		}
+	}
+	switch {
+	case len(found) > 1:
+		return 0, errors.New("several containers have a GPU: name one in the annotation oomfleet/container")
+	case len(found) == 0 && name != "":
+		return 0, fmt.Errorf("oomfleet/container is %q, and the pod has no such container", name)
+	case len(found) == 0 || p.Spec.Containers[found[0]].Resources.Limits[gpus] != "1":
+		return 0, errors.New("a quota is for one GPU: give the container the limit nvidia.com/gpu: 1")
+	}
+	return found[0], nil
+}
+
+func (p pod) question(at int) (q Question, err error) {
+	q = Question{Workload: p.annotation("workload"), GPU: p.annotation("gpu"), Driver: p.annotation("driver"), CardMemory: p.annotation("card-memory")}
+	if q.Workload == "" || p.annotation("seq-len") == "" {
+		return q, errors.New("give both annotations, oomfleet/workload and oomfleet/seq-len")
+	}
+	for _, n := range []struct {
+		name  string
+		to    *int
+		least int
+	}{{"seq-len", &q.SeqLen, 1}, {"batch", &q.Batch, 1}, {"chunk-size", &q.ChunkSize, 0}} {
+		if text := p.annotation(n.name); text != "" {
+			if *n.to, err = strconv.Atoi(text); err != nil || *n.to < n.least {
+				return q, fmt.Errorf("%s%s is %q, and must be a whole number of at least %d", prefix, n.name, text, n.least)
+			}
+		}
+	}
+	if err := p.misspelt(); err != nil {
+		return q, err
+	}
+	for param := range strings.SplitSeq(p.annotation("params"), ",") {
+		if param = strings.TrimSpace(param); param != "" {
+			q.Params = append(q.Params, param)
+		}
+	}
+	q.Env, err = p.Spec.Containers[at].settings()
+	return q, err
+}
+
+// misspelt refuses an annotation of ours that nobody reads or writes. If it were passed
+// over, oomfleet/batch-size: "8" would get the quota of one sequence.
+func (p pod) misspelt() error {
+	read := []string{"workload", "seq-len", "batch", "chunk-size", "params", "container", "gpu", "driver", "card-memory"}
+	written := []string{"skipped", "card-bytes", "allocator-cap-bytes", "quota-kind", "quota-bytes", "basis", "origin", "run", "applied-index", "borrowed-for"}
+	for _, key := range slices.Sorted(maps.Keys(p.Metadata.Annotations)) {
+		if name, ours := strings.CutPrefix(key, prefix); ours && !slices.Contains(read, name) && !slices.Contains(written, name) {
+			return fmt.Errorf("the annotation %s is not known; there are %s", key, strings.Join(read, ", "))
+		}
+	}
+	return nil
+}
+
+// settings are the allocator's variables; no other leaves the pod. A limit that the
+// container has already is its author's choice, and an error here.
+func (c container) settings() (env []string, err error) {
+	for _, name := range []string{"nvidia.com/gpumem", "nvidia.com/gpumem-percentage"} {
+		if c.Resources.Limits[name] != "" {
+			return nil, fmt.Errorf("the container has its own limit in %s", name)
+		}
+	}
+	last := map[string]variable{} // of two with one name, the later counts
+	for _, v := range c.Env {
+		last[v.Name] = v
+	}
+	for _, name := range []string{"CUDA_MPS_PINNED_DEVICE_MEM_LIMIT", "OOMFLEET_MEMORY_FRACTION"} {
+		if _, set := last[name]; set {
+			return nil, fmt.Errorf("the container has its own limit in %s", name)
+		}
+	}
+	for _, name := range []string{allocator.EnvConf, allocator.EnvConfNew} {
+		switch v := last[name]; {
+		case v.ValueFrom != nil || strings.Contains(v.Value, "$("):
+			return nil, fmt.Errorf("the quota depends on %s, whose value is not in the pod: write it out", name)
+		case strings.Contains(v.Value, "per_process_memory_fraction"):
+			return nil, fmt.Errorf("the container has its own limit in %s", name)
+		case v.Name != "": // an empty one hides the other name from torch
+			env = append(env, name+"="+v.Value)
+		}
+	}
+	return env, nil
+}
