@@ -96,7 +96,7 @@ func (a *Agent) info(d probe.Description) proto.AgentInfo {
 		kinds = []proto.QuotaKind{}
 	}
 	return proto.AgentInfo{ID: IDOf(d.Card.UUID), Origin: d.Origin(), Stack: d.Stack, Card: d.Card, Host: a.cfg.Host, PID: a.cfg.PID,
-		Version: a.cfg.Version, QuotaKinds: kinds, State: proto.AgentIdle}
+		Version: a.cfg.Version, QuotaKinds: kinds, Commands: d.Commands, State: proto.AgentIdle}
 }
 
 // quarantine stops taking work for a while and says why; the agent describes

@@ -78,6 +78,7 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 	if err != nil {
 		seen.Evidence.Fault = err.Error()
 	}
+	on = seen.On(on)
 	p := entry{Result: a.result(task, on, seen)}
 	if verdict := p.Result.Outcome.Verdict(); ended != nil && verdict != proto.VerdictPass && verdict != proto.VerdictFail {
 		// Whatever ended the agent, or the task, may have ended the run too.

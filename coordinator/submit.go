@@ -82,6 +82,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	for _, a := range agents {
 		if a.Origin == r.Origin {
 			options.Installed = append(options.Installed, a.Stack)
+			options.Agents = append(options.Agents, a)
 		}
 	}
 	expansion, err := matrix.Expand([]byte(r.Source), options)

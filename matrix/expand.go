@@ -34,6 +34,7 @@ func Expand(source []byte, options Options) (*Expansion, error) {
 			r.leave(spec)
 		} else {
 			r.resolve(spec, options.Installed)
+			r.resolveCommand(spec, options.Agents)
 		}
 		r.judge(spec)
 	}
@@ -50,11 +51,14 @@ func Expand(source []byte, options Options) (*Expansion, error) {
 
 // leave keeps `installed` as it is, and says what that means.
 func (r *reader) leave(spec *Spec) {
-	if spec.NeedsInstalled() {
+	if spec.commandAt != nil {
+		r.notice(spec.commandAt, "the text of a command is part of its cells, and only a fleet knows it")
+	}
+	if spec.saysInstalled() {
 		r.notice(spec.axes.at, "installed stands for the GPU and the drivers of the registered agents, which only a fleet knows; each driver gets cells of its own")
 	}
 	for i := range spec.exclude { // versions that the word may come to
-		spec.exclude[i].broken["driver"] = spec.exclude[i].broken["driver"] || spec.NeedsInstalled()
+		spec.exclude[i].broken["driver"] = spec.exclude[i].broken["driver"] || spec.saysInstalled()
 	}
 }
 

@@ -52,9 +52,11 @@ type File struct {
 // FileWorkload is the program that every cell runs.
 type FileWorkload struct {
 	// Either esmfold, or module:function for a program of your own.
-	Name string `json:"name"`
+	Name string `json:"name,omitempty"`
 	// For esmfold: model, weights, stem, trunk, recycles. For a program of your own: any names with plain values, passed on as text.
 	Params map[string]string `json:"params,omitempty"`
+	// Instead of name and params: one of the commands in the agents' configuration, by its name.
+	Command string `json:"command,omitempty"`
 }
 
 // FileESMFold is the parameters of the workload esmfold.

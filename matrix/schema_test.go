@@ -123,6 +123,9 @@ func generate(t *testing.T) []byte {
 	set("File", "apiVersion", &object{Const: APIVersion})
 	set("File", "name", &object{Type: "string", Pattern: sweepName.String()})
 	set("FileWorkload", "name", &object{OneOf: []*object{{Const: ESMFold}, {Type: "string", Pattern: ownProgram.String()}}})
+	set("FileWorkload", "command", &object{Type: "string", Pattern: proto.CommandNamePattern})
+	root.Definitions["FileWorkload"].OneOf = []*object{{Required: []string{"name"}}, {Required: []string{"command"}}}
+	root.Definitions["FileWorkload"].DependentRequired = map[string][]string{"params": {"name"}}
 	set("FileESMFold", "model", enum(esmfoldModels()...))
 	set("FileESMFold", "weights", &object{Type: "string", Pattern: `^(random|/.*)$`})
 	set("FileESMFold", "stem", enum(stemTypes()...))

@@ -23,6 +23,8 @@ type Options struct {
 	// Set are overrides in the order given, each "path=value" as --set takes
 	// it: see docs/matrix.md.
 	Set []string
+	// Agents are the registered agents, which have the text of a workload.command.
+	Agents []proto.AgentInfo
 }
 
 // Spec is a matrix file that was read and found good, before `installed` is
@@ -49,15 +51,19 @@ type Spec struct {
 
 // layout is what of a file `installed` and the product still have to come to.
 type layout struct {
-	gpuAt   *yaml.Node
-	axes    selection
-	exclude []selection
-	include []selection
+	gpuAt     *yaml.Node
+	commandAt *yaml.Node
+	axes      selection
+	exclude   []selection
+	include   []selection
 }
 
 // NeedsInstalled reports whether cells of the spec depend on which agents are
 // registered.
-func (s *Spec) NeedsInstalled() bool {
+func (s *Spec) NeedsInstalled() bool { return s.commandAt != nil || s.saysInstalled() }
+
+// saysInstalled reports whether the GPU or a driver is `installed`.
+func (s *Spec) saysInstalled() bool {
 	if s.GPU == Installed {
 		return true
 	}
@@ -102,7 +108,7 @@ func (r *reader) parse(source []byte, options Options) *Spec {
 	}
 	r.header(s, spec)
 	if at := s.value("workload"); at != nil {
-		spec.Workload = r.workload(at)
+		spec.Workload = r.workload(at, &spec.layout)
 	} else {
 		r.fail(s.node, "workload is missing: the program to run, for example workload: {name: esmfold}")
 	}

@@ -33,14 +33,18 @@ const (
 // workload reads the program and its parameters. Parameters that are left out
 // get their defaults here, so that a file which spells a default out names the
 // same cells as one which does not.
-func (r *reader) workload(n *yaml.Node) proto.Workload {
+func (r *reader) workload(n *yaml.Node, l *layout) proto.Workload {
 	s, ok := r.section(n, "workload", reflect.TypeFor[FileWorkload]())
 	if !ok {
 		return proto.Workload{}
 	}
+	if at := s.value("command"); at != nil {
+		l.commandAt = follow(at)
+		return r.command(s, at)
+	}
 	at := s.value("name")
 	if at == nil {
-		r.fail(s.node, "workload.name is missing: write esmfold, or module:function for a program of your own")
+		r.fail(s.node, "workload.name is missing: write esmfold, or module:function for a program of your own; or name a command of the agents in workload.command")
 		return proto.Workload{}
 	}
 	name, ok := r.word(at, "workload.name")

@@ -20,6 +20,14 @@ func (w Workload) Command() (text string, ok bool) {
 	return text, ok && CheckCommandName(w.Name) == nil
 }
 
+// What an agent puts into Evidence.Exception of a command.
+const (
+	// ExceptionOtherCommand: the agent lacks the cell's command, or has another text.
+	ExceptionOtherCommand = "OtherCommand"
+	// ExceptionCaughtOOM: the allocator refused a request, and the command went on.
+	ExceptionCaughtOOM = "CaughtOutOfMemory"
+)
+
 // CommandNamePattern is the form of a command's name.
 const CommandNamePattern = `^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$`
 

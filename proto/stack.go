@@ -51,6 +51,8 @@ type AgentInfo struct {
 	Version string `json:"version,omitempty"`
 	// QuotaKinds are the kinds that this agent can enforce.
 	QuotaKinds []QuotaKind `json:"quota_kinds"`
+	// Commands are the texts of the commands that it may run, by name.
+	Commands map[string]string `json:"commands,omitempty"`
 	// State is what it does; Reason says why, Task what it runs.
 	State  AgentState `json:"state"`
 	Reason string     `json:"reason,omitempty"`

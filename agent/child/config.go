@@ -29,6 +29,10 @@ type Config struct {
 	// nothing but what Extra has. Extra is added whatever it is.
 	Environ []string
 	Extra   []string
+	// Commands are those that a task may name. Their recordings pass through
+	// WorkDir, a folder of the prober's own.
+	Commands map[string]Command
+	WorkDir  string
 	// Meter reads the card; nil for a simulated runner, which brings its own.
 	Meter  Meter
 	Timing Timing
@@ -43,6 +47,9 @@ func (c Config) Validate() error {
 	}
 	if len(c.Command) == 0 {
 		errs = append(errs, errors.New("no runner command"))
+	}
+	if len(c.Commands) > 0 && c.WorkDir == "" {
+		errs = append(errs, errors.New("commands, and no work folder"))
 	}
 	if c.Log == nil {
 		errs = append(errs, errors.New("no logger"))

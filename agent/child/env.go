@@ -52,6 +52,27 @@ func agentsOwn(name string) bool {
 	return false
 }
 
+// steersCommand reports whether a variable makes a shell, a launcher or a compiler
+// below a command run something else than the command says.
+func steersCommand(name string) bool {
+	for _, prefix := range []string{"BASH", "PERL", "RUBY", "CONDA", "MAMBA_", "UV_", "PIP_", "GIT_", "PET_", "APPTAINER", "SINGULARITY"} {
+		if strings.HasPrefix(name, prefix) {
+			return true
+		}
+	}
+	return slices.Contains([]string{"SHELLOPTS", "PS4", "CDPATH", "ZDOTDIR", "MAKEFLAGS", "MAKEFILES", "NODE_OPTIONS", "JAVA_TOOL_OPTIONS", "CC", "CXX"}, name)
+}
+
+// refuseCommandEnv is what refuseEnv adds for a command.
+func refuseCommandEnv(env map[string]string) string {
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		if steersCommand(name) {
+			return name + " changes what a command runs, a cell may not set it: put it into the command"
+		}
+	}
+	return ""
+}
+
 // refuseEnv says why a cell's environment is not handed to a run, empty when it
 // is.
 func refuseEnv(env map[string]string) string {

@@ -87,6 +87,7 @@ func (p *Prober) describe() (probe.Description, error) {
 			Transformers: hello.Transformers, Python: hello.Python},
 		Card:      proto.Card{UUID: id.UUID, Total: id.Total},
 		Simulated: hello.Simulated,
+		Commands:  p.cfg.commandTexts(),
 	}
 	for _, name := range hello.QuotaKinds {
 		kind, err := proto.ParseQuotaKind(name)

@@ -24,20 +24,33 @@ const maxTraceRows = trace.MaxEvents
 // Run runs one task and returns what was seen of it. Under a cancelled context
 // it kills the run with everything that it started and returns the cause.
 func (p *Prober) Run(ctx context.Context, task proto.Task) (probe.Observation, error) {
-	if why := refuseEnv(task.Cell.Env); why != "" {
+	_, isCommand := task.Cell.Workload.Command()
+	why := refuseEnv(task.Cell.Env)
+	if isCommand && why == "" {
+		why = refuseCommandEnv(task.Cell.Env)
+	}
+	if why != "" {
 		return probe.Observation{BadCell: true, Evidence: proto.Evidence{Exception: "EnvironmentRefused", Message: why, Phase: "start"}}, nil
 	}
 	if err := p.acquire(ctx); err != nil {
 		return probe.Observation{}, err
 	}
 	defer p.release()
+	if isCommand {
+		return p.runCommand(ctx, task)
+	}
+	return p.run(ctx, task, nil)
+}
+
+// run has the runner run a task's workload, or else a command.
+func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Command) (probe.Observation, error) {
 	err := p.ensure(ctx)
 	p.read = false
 	if err != nil {
 		return probe.Observation{}, err
 	}
 	p.runs++
-	r := &run{task: task, tree: p.tree, timing: p.cfg.Timing, id: fmt.Sprintf("%s.%d.%d", task.ID, task.Attempt, p.runs)}
+	r := &run{task: task, command: command, tree: p.tree, timing: p.cfg.Timing, id: fmt.Sprintf("%s.%d.%d", task.ID, task.Attempt, p.runs)}
 	r.tree.stdout.begin()
 	r.tree.stderr.begin()
 	killsBefore, killsErr := oomKills()
@@ -101,6 +114,7 @@ var errOverdue = errors.New("run does not end after kill")
 // run is the state of one run.
 type run struct {
 	task    proto.Task
+	command *runner.Command
 	id      string
 	tree    *tree
 	timing  Timing
@@ -121,7 +135,7 @@ func (r *run) request() runner.Request {
 	return runner.Request{
 		Op: runner.OpRun, ID: r.id, Workload: runner.Workload{Name: c.Workload.Name, Params: c.Workload.Params},
 		SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize, Env: c.Env,
-		QuotaKind: string(c.QuotaKind), QuotaBytes: int64(r.task.Quota), Record: r.task.Watched(),
+		QuotaKind: string(c.QuotaKind), QuotaBytes: int64(r.task.Quota), Record: r.task.Watched(), Command: r.command,
 	}
 }
 

@@ -41,6 +41,8 @@ func Classify(run Run) (proto.Outcome, string) {
 		return proto.OutcomeWrongStack, fmt.Sprintf("the cell wants GPU %q, the run was on %q", run.Task.Cell.GPU, run.Stack.GPU)
 	case run.Stack.Driver != run.Task.Cell.Driver:
 		return proto.OutcomeWrongStack, fmt.Sprintf("the cell wants driver %q, the run was on %q", run.Task.Cell.Driver, run.Stack.Driver)
+	case e.Exception == proto.ExceptionOtherCommand:
+		return proto.OutcomeWrongStack, excerpt(e.Message)
 	case run.BadCell:
 		return proto.OutcomeBadCell, "the cell's environment was rejected: " + run.error()
 	case e.Exception == "Unsupported":
@@ -55,6 +57,11 @@ func Classify(run Run) (proto.Outcome, string) {
 		return run.classifyEnded()
 	}
 	return run.classifyFailed()
+}
+
+func (run Run) isCommand() bool {
+	_, ok := run.Task.Cell.Workload.Command()
+	return ok
 }
 
 // ended reports whether the workload came to its end.
@@ -107,6 +114,8 @@ func (run Run) classifyFailed() (proto.Outcome, string) {
 	switch {
 	case e.HostOOMKills > 0:
 		return proto.OutcomeHostMemory, fmt.Sprintf("the host's kernel killed %d processes of the agent's group for their memory", e.HostOOMKills)
+	case e.Exception == proto.ExceptionCaughtOOM:
+		return run.classifyCaught()
 	case r.Kind == KindHostOOM || r.Kind == KindHostOOMKill:
 		return proto.OutcomeHostMemory, "the host's memory ran out: " + text
 	case r.Kind == KindEnvFault:
@@ -121,6 +130,9 @@ func (run Run) classifyFailed() (proto.Outcome, string) {
 		return proto.OutcomeCrash, fmt.Sprintf("an error that is no out-of-memory, in phase %s: %s", sentenceOr(e.Phase, "start"), run.error())
 	case e.Signal != "":
 		return proto.OutcomeCrash, fmt.Sprintf("ended by signal %s in phase %s, and the host's kernel counted no out-of-memory kill", e.Signal, sentenceOr(e.Phase, "start"))
+	case e.ExitCode != nil && run.isCommand() && strings.TrimSpace(e.StderrTail) != "":
+		words := strings.TrimSpace(e.StderrTail)
+		return proto.OutcomeCrash, fmt.Sprintf("ended with exit code %d, last words: %s", *e.ExitCode, excerpt(words[strings.LastIndexByte(words, '\n')+1:]))
 	case e.ExitCode != nil:
 		return proto.OutcomeCrash, fmt.Sprintf("ended with exit code %d in phase %s and said nothing", *e.ExitCode, sentenceOr(e.Phase, "start"))
 	}

@@ -25,6 +25,9 @@ func (run Run) classifyRefusal(r Reading, text string) (proto.Outcome, string) {
 		if strings.Contains(run.allocConf(), "per_process_memory_fraction") {
 			return proto.OutcomeBadCell, why + "; the cell's environment sets a cap of its own"
 		}
+		if run.isCommand() {
+			return proto.OutcomeBadCell, why + "; the command sets a cap of its own"
+		}
 		return proto.OutcomeAgentFault, why + "; look for what else sets a cap on this agent"
 	}
 	switch {
@@ -36,6 +39,22 @@ func (run Run) classifyRefusal(r Reading, text string) (proto.Outcome, string) {
 		return run.underProcessQuota(r)
 	}
 	return run.underDeviceQuota(r)
+}
+
+// classifyCaught judges a command that went on after a refusal. That is no pass: scripts
+// skip the input that was too large and end with 0, and nobody sees their output.
+func (run Run) classifyCaught() (proto.Outcome, string) {
+	const why = "the command caught an out-of-memory, and may have left work undone"
+	e, quota := run.Evidence, run.Task.Quota
+	free := e.Meters.DeviceFreeBefore
+	cardRefuses := quota == 0 || run.Task.Cell.QuotaKind != proto.QuotaDevice && free != nil && *free < quota+maxContext
+	switch {
+	case e.NeighbourMoved > neighbourMargin || e.Neighbours > 0 && cardRefuses:
+		return proto.OutcomeCrowded, why + "; other processes share the card"
+	case quota > 0 && run.Task.Cell.QuotaKind == proto.QuotaAllocator:
+		return proto.OutcomeOOMQuota, why
+	}
+	return proto.OutcomeOOMDevice, why
 }
 
 // foreignCap says whether a cap that is not the run's own quota refused it.

@@ -25,6 +25,8 @@ type Description struct {
 	Simulated bool
 	// QuotaKinds are the kinds of quota that the prober can enforce.
 	QuotaKinds []proto.QuotaKind
+	// Commands are the texts of the commands that it may run, by name; they never change.
+	Commands map[string]string
 }
 
 // Origin is the origin of everything that the prober finds.
@@ -52,6 +54,18 @@ type Observation struct {
 	// BadCell says that the runner rejected the cell's environment itself,
 	// before anything ran: no agent can run the cell.
 	BadCell bool
+	// Libraries has CUDA, torch and Python of a command, which may bring its own;
+	// it is zero for every other run.
+	Libraries proto.Stack
+}
+
+// On is what the run really ran on, where d is what its prober does.
+func (o Observation) On(d Description) Description {
+	if own := o.Libraries; own != (proto.Stack{}) {
+		own.GPU, own.Driver = d.Stack.GPU, d.Stack.Driver
+		d.Stack = own
+	}
+	return d
 }
 
 // Identity is what NVML says of the card.

@@ -11,7 +11,8 @@
 //
 // An agent writes one Request a line to the runner's stdin, as JSON:
 //
-//	run   id, workload, seq_len, batch, chunk_size, env, quota_kind, quota_bytes (0 = none), record
+//	run   id, workload, seq_len, batch, chunk_size, env, quota_kind, quota_bytes (0 = none), record,
+//	      command (args, dir, env; see Command)
 //	kill  id: end this run's whole process group with SIGKILL
 //	exit  end of work; closing stdin means the same
 //

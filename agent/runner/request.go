@@ -56,6 +56,17 @@ type Request struct {
 	QuotaBytes int64 `json:"quota_bytes"`
 	// Record asks for the allocator's trace.
 	Record bool `json:"record"`
+	// Command takes the workload's place; nil for none.
+	Command *Command `json:"command,omitempty"`
+}
+
+// Command is a program that the run's process becomes, without a shell. It sends no
+// events: an allocator's quota and the trace are its environment's business.
+type Command struct {
+	Args []string `json:"args"`
+	Dir  string   `json:"dir"`
+	// Env has NAME=VALUE for each variable that is added to the runner's.
+	Env []string `json:"env"`
 }
 
 // WriteRequest writes r as one line.

@@ -405,6 +405,25 @@ def report_failure(request, run, error, began):
          seconds=time.monotonic() - began, bad_cell=is_bad_setting(phase, error, request.get("env") or {}))
 
 
+def become_command(request: dict) -> None:
+    """Replaces this process by a command. Never returns."""
+    emit("started", id=request["id"], pid=os.getpid())
+    command = request["command"]
+    program, *args = command["args"]
+    try:
+        env = {**os.environ, **(request.get("env") or {}), **dict(entry.split("=", 1) for entry in command["env"])}
+        env["PATH"] = os.path.dirname(sys.executable) + os.pathsep + env.get("PATH", os.defpath)  # as in an activated environment
+        program = sys.executable if program == "python" else program
+        os.chdir(command["dir"])
+        os.set_inheritable(EVENTS_FD, False)
+        for number in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores them, and exec would hand that on
+            signal.signal(number, signal.SIG_DFL)
+        os.execvpe(program, [program, *args], env)
+    except (OSError, ValueError) as error:
+        emit("failed", id=request["id"], phase="start", exception=type(error).__name__, message=f"{program} cannot be started in {command['dir']}: {error}")
+    os._exit(127)
+
+
 # --- the quotas that need another process ------------------------------------------------------------------------
 
 
@@ -522,6 +541,8 @@ class Parent:
             signal.signal(signal.SIGTERM, signal.SIG_DFL)
             os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
             os.environ.update(extra)
+            if request.get("command"):
+                become_command(request)
             if "backend:" in str(request.get("env") or {}):
                 # Read when the library loads: a fork is too late, so begin with a new interpreter.
                 os.environ.update(request["env"])

@@ -24,17 +24,23 @@ import (
 // agentFlags are how one agent runs.
 type agentFlags struct {
 	config, workDir, metricsAddr string
-	python, pythonPath, card     string
-	sim                          bool
-	simDriver                    string
-	simCard                      int
-	simArgs                      []string
-	child                        bool
+	gpuFlags
+	sim       bool
+	simDriver string
+	simCard   int
+	simArgs   []string
+	child     bool
 	agentTimes
 }
 
 // agentTimes say when an agent ends.
 type agentTimes struct{ drain, idle time.Duration }
+
+// gpuFlags are those of an agent on a real card.
+type gpuFlags struct {
+	python, pythonPath, card string
+	commands                 []string
+}
 
 func (a *app) agentCommand() *cobra.Command {
 	var f agentFlags
@@ -42,6 +48,10 @@ func (a *app) agentCommand() *cobra.Command {
 		Long: `Run an agent: it works for one card, named by --card, and pulls the tasks of that
 card's model and driver. The runner is a Python program that fleetctl carries;
 it needs torch, and transformers for ESMFold.
+
+A matrix may name the configuration's commands, which run in the folder of that
+file, and those of --command, which run in this one. "python" there is --python.
+They get little of the agent's environment: begin with env NAME=VALUE for more.
 
 Asked to end by SIGTERM or Ctrl-C, it takes no more work, lets its run go on for
 --drain-time, then ends it and hands its task to others, and exits with 0.`,
@@ -65,6 +75,7 @@ Asked to end by SIGTERM or Ctrl-C, it takes no more work, lets its run go on for
 	fl.StringVar(&f.metricsAddr, "metrics-addr", "127.0.0.1:0", "host:port for /metrics and /healthz")
 	fl.StringVar(&f.python, "python", "python3", "interpreter that runs the model")
 	fl.StringVar(&f.pythonPath, "python-path", "", "folder with your own workload's module")
+	fl.StringArrayVar(&f.commands, "command", nil, commandUsage)
 	fl.StringVar(&f.card, "card", "", "which GPU: an index, or a UUID like GPU-... (default: the first)")
 	fl.BoolVar(&f.sim, "sim", false, "simulate the GPU; all results are marked simulated")
 	fl.StringVar(&f.simDriver, "sim-driver", "", "simulated driver, one of the configuration's (default: its first)")
@@ -182,6 +193,9 @@ func proberConfig(fleet *config.Fleet, f agentFlags) (child.Config, func(), erro
 		cfg.Command = append([]string{self, "internal", "simrunner"}, append(card.Flags(), f.simArgs...)...)
 		return cfg, func() {}, nil
 	}
+	if cfg.Commands, err = agentCommands(fleet, f); err != nil {
+		return cfg, nil, err
+	}
 	card, id, err := gpu.Open(f.card)
 	if err != nil {
 		return cfg, nil, err
@@ -190,7 +204,7 @@ func proberConfig(fleet *config.Fleet, f agentFlags) (child.Config, func(), erro
 		card.Close()
 		return cfg, nil, err
 	}
-	cfg.Meter = card
+	cfg.Meter, cfg.WorkDir = card, f.workDir
 	// The runner sees this card alone, as device 0.
 	cfg.Extra = []string{"CUDA_VISIBLE_DEVICES=" + id.UUID, "OOMFLEET_CARD=" + id.UUID, "OOMFLEET_WORKLOADS=" + f.pythonPath}
 	if f.pythonPath != "" {

@@ -19,7 +19,7 @@ import (
 func (a *app) devCommand() *cobra.Command {
 	var cfg devfleet.Config
 	var agent, submit, python, pythonPath string
-	var set []string
+	var set, commands []string
 	var stay bool
 	c := &cobra.Command{Use: "dev", Short: "Run a whole fleet on this machine", Args: cobra.NoArgs,
 		Long: `Run the queue, a coordinator and agents on this machine, each a
@@ -31,7 +31,13 @@ settled, unless --stay keeps it for the page that it serves.`,
 		Example: "  fleetctl dev --submit deploy/examples/esmfold-small.yaml\n  fleetctl dev --agent gpu --submit deploy/examples/esmfold-gpu.yaml --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg.Agent = devfleet.AgentKind(agent)
+			if _, err := commandFlags(commands); err != nil {
+				return err
+			}
 			if cfg.Agent == devfleet.AgentGPU {
+				for _, command := range commands {
+					cfg.AgentArgs = append(cfg.AgentArgs, "--command", command)
+				}
 				cfg.AgentArgs = append(cfg.AgentArgs, "--python", python)
 				if pythonPath != "" {
 					cfg.AgentArgs = append(cfg.AgentArgs, "--python-path", pythonPath)
@@ -63,6 +69,7 @@ settled, unless --stay keeps it for the page that it serves.`,
 	f.BoolVar(&cfg.Secure, "secure", false, "guard the API by tokens, and everything by TLS")
 	f.StringVar(&cfg.DataDir, "data-dir", "", "keep all data here (default: temporary, removed at the end)")
 	f.StringVar(&python, "python", "python3", "interpreter with torch and transformers, for --agent gpu")
+	f.StringArrayVar(&commands, "command", nil, commandUsage)
 	f.StringVar(&pythonPath, "python-path", "", "folder with your own workload's module, for --agent gpu")
 	return c
 }

@@ -79,7 +79,7 @@ type expandedCell struct {
 
 // expandedID is a cell's id; empty where only a fleet knows the GPU or the driver.
 func expandedID(c proto.Cell) proto.CellID {
-	if c.GPU == matrix.Installed || c.Driver == matrix.Installed {
+	if _, command := c.Workload.Command(); command || c.GPU == matrix.Installed || c.Driver == matrix.Installed {
 		return ""
 	}
 	return c.ID()

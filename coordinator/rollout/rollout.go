@@ -114,7 +114,7 @@ func (t *Term) StartSweeps(ctx context.Context) error {
 		byOrder[i] = newStacks(order.Origin, agents)
 		fmt.Fprintln(&seen, order.ID, len(view.Sweeps))
 		for _, n := range byOrder[i] {
-			fmt.Fprintln(&seen, n.stack.GPU, n.stack.Driver, n.stack.CUDA, n.stack.Torch)
+			fmt.Fprintln(&seen, n.stack.GPU, n.stack.Driver, n.stack.CUDA, n.stack.Torch, n.commands())
 		}
 	}
 	if seen.String() == t.orders {

@@ -43,15 +43,29 @@ func standingOrders(v registry.View) []*registry.Sweep {
 type newStack struct {
 	stack proto.Stack
 	agent proto.AgentID
+	// peers are the agents of its GPU and driver: one for each set of commands, by
+	// that set as text.
+	peers map[string]proto.AgentInfo
 }
+
+// commands changes when the commands of the stack's agents do.
+func (n newStack) commands() []string { return slices.Sorted(maps.Keys(n.peers)) }
 
 // newStacks are the stacks of an origin's agents, each once, in a fixed order.
 // An agent in quarantine could run nothing, so its stack can wait.
 func newStacks(origin proto.Origin, agents []proto.AgentInfo) []newStack {
 	var out []newStack
+	peers := map[[2]string]map[string]proto.AgentInfo{}
 	for _, a := range agents {
 		if a.Origin == origin && a.State != proto.AgentQuarantined && a.Stack.GPU != "" && a.Stack.Driver != "" {
-			out = append(out, newStack{a.Stack, a.ID})
+			pool := [2]string{a.Stack.GPU, a.Stack.Driver}
+			if peers[pool] == nil {
+				peers[pool] = map[string]proto.AgentInfo{}
+			}
+			if a.State != proto.AgentDraining {
+				peers[pool][fmt.Sprintf("%q", a.Commands)] = a
+			}
+			out = append(out, newStack{a.Stack, a.ID, peers[pool]})
 		}
 	}
 	slices.SortFunc(out, func(a, b newStack) int {
@@ -76,13 +90,13 @@ const mostExpansions = 64
 // of is an order's matrix with the cells of one stack alone; they are none where
 // the order is about another GPU. Nobody may change it.
 func (x *expansions) of(order *registry.Sweep, n newStack, all []newStack) (*matrix.Expansion, error) {
-	options := matrix.Options{Set: order.Set}
+	options := matrix.Options{Set: order.Set, Agents: slices.Collect(maps.Values(n.peers))}
 	for _, other := range all {
 		if other.stack.GPU == n.stack.GPU { // the model may be `installed` too
 			options.Installed = append(options.Installed, other.stack)
 		}
 	}
-	key := fmt.Sprintf("%q %q %q %q %q", order.Source, order.Set, n.stack.GPU, n.stack.Driver, options.Installed)
+	key := fmt.Sprintf("%q %q %q %q %q %q", order.Source, order.Set, n.stack.GPU, n.stack.Driver, options.Installed, n.commands())
 	if known := x.known[key]; known != nil {
 		return known, nil
 	}

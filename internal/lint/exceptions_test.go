@@ -41,6 +41,7 @@ type exception struct {
 // exceptions are all of them. A line that excuses nothing fails.
 var exceptions = []exception{
 	{ruleFields, "internal/devfleet Config", "options without state, each set by its name"},
+	{ruleFields, "proto AgentInfo", "a document: all that an agent announces, flat"},
 	{ruleFields, "proto CellReport", "a document: its fields are fixed, flat"},
 	{ruleFields, "proto Evidence", "a document: all that was seen of one run, flat"},
 	{ruleFields, "proto Result", "a document: identity, evidence and judgement of one run"},

@@ -1,0 +1,140 @@
+package child
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/agent/probe"
+	"github.com/oomfleet/oomfleet/agent/recorder"
+	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// Command is a program that a task may name. The runner starts it in the place of a
+// workload, with the ballast or MPS of its quota, and package recorder watches it.
+type Command struct {
+	Words proto.Command
+	// Dir is the folder that it runs in.
+	Dir string
+}
+
+// commandTexts is what the agent announces of its commands; nil for none.
+func (c Config) commandTexts() map[string]string {
+	if len(c.Commands) == 0 {
+		return nil
+	}
+	texts := make(map[string]string, len(c.Commands))
+	for name, command := range c.Commands {
+		texts[name] = command.Words.String()
+	}
+	return texts
+}
+
+// runCommand runs the agent's own command of the task's name, if its text is the cell's.
+func (p *Prober) runCommand(ctx context.Context, task proto.Task) (probe.Observation, error) {
+	name := task.Cell.Workload.Name
+	command, known := p.cfg.Commands[name]
+	if text, _ := task.Cell.Workload.Command(); !known || command.Words.String() != text {
+		return probe.Observation{Evidence: proto.Evidence{Exception: proto.ExceptionOtherCommand, Phase: "start",
+			Message: fmt.Sprintf("this agent's command %s is missing or not the cell's: give all agents the same configuration, and submit the matrix again", name)}}, nil
+	}
+	folder := filepath.Join(p.cfg.WorkDir, "recording")
+	order, err := newOrder(folder, task)
+	if err != nil {
+		return probe.Observation{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)
+	}
+	defer os.RemoveAll(folder) //nolint:errcheck // the next run tries again, and tells
+	seen, err := p.run(ctx, task, &runner.Command{Args: command.Words.For(task.Cell), Dir: command.Dir, Env: order.Environ(runnerEnv(p.cfg.Environ, p.cfg.Extra))})
+	if err != nil || seen.Evidence.Exception != "" || seen.Evidence.TimedOut {
+		return seen, err
+	}
+	if err := takeRecording(&seen, order); err != nil {
+		seen.Evidence.Exception, seen.Evidence.Message = "NotRecorded", err.Error()
+	}
+	return seen, nil
+}
+
+// newOrder makes the folder of one run anew.
+func newOrder(folder string, task proto.Task) (order recorder.Order, err error) {
+	if err := os.RemoveAll(folder); err != nil {
+		return order, fmt.Errorf("remove the last recording: %w", err)
+	}
+	if order.Hook, err = InstallRecorder(filepath.Join(folder, "hook")); err != nil {
+		return order, err
+	}
+	order.Answers, order.NoSnapshot = filepath.Dir(order.Hook), !task.Watched()
+	if task.Cell.QuotaKind == proto.QuotaAllocator {
+		order.Quota = int64(task.Quota)
+	}
+	return order, nil
+}
+
+// takeRecording adds what the recorder says to what was seen of a command's process.
+// An exit code of 0 proves nothing without a whole report: the error says what is missing.
+func takeRecording(seen *probe.Observation, order recorder.Order) error {
+	reports, err := Reports(order.Answers)
+	if err != nil {
+		return err
+	}
+	e := &seen.Evidence
+	well := e.ExitCode != nil && *e.ExitCode == 0
+	lacking := slices.IndexFunc(reports, func(r recorder.Report) bool { return !r.State.Final() || r.Problem != "" || r.Quota != order.Quota })
+	users := slices.DeleteFunc(slices.Clone(reports), func(r recorder.Report) bool { return len(r.Devices) == 0 })
+	switch {
+	case len(users) > 1:
+		e.Exception, e.Message = "Unsupported", fmt.Sprintf("%d processes of the command hold GPU memory, and a cell is about one: use fleetctl measure", len(users))
+		return nil
+	case !well && (lacking >= 0 || len(users) == 0):
+		return nil // its stderr tells
+	case lacking >= 0:
+		return fmt.Errorf("process %d of the command left no recording: %s", reports[lacking].PID, cmp.Or(reports[lacking].Problem, "it was killed, or the command did not wait for it"))
+	case len(users) == 0:
+		return errors.New("the command ended without using GPU memory of PyTorch: fleetctl measure -- COMMAND on this machine says why")
+	}
+	r := users[0]
+	takeReport(seen, r, well)
+	if r.Snapshot == "" {
+		return nil
+	}
+	recording, err := trace.Open(filepath.Join(order.Answers, r.Snapshot), r.Devices[0].Index)
+	if err != nil {
+		return err
+	}
+	seen.Events = recording.Events
+	e.TraceTruncated = r.BeginningOnly || recording.Missing.Start || recording.Missing.Before > 0
+	if refused := slices.IndexFunc(seen.Events, func(e allocator.Event) bool { return e.Action == allocator.OOM }); refused >= 0 {
+		seen.Events = seen.Events[:refused+1] // the run counts as ended there
+	}
+	return nil
+}
+
+// takeReport takes meters and error from the one process that used the card; well is
+// whether the command's exit code was 0.
+func takeReport(seen *probe.Observation, r recorder.Report, well bool) {
+	e, d := &seen.Evidence, r.Devices[0]
+	seen.Libraries = proto.Stack{CUDA: r.CUDA, Torch: r.Torch, Python: r.Python}
+	meters := runner.Meters{PeakAllocated: &d.PeakAllocated, PeakReserved: &d.PeakReserved, NumAllocRetries: &d.Retries, NumOOMs: &d.OOMs}
+	if d.Outside != nil {
+		if peak := d.PeakReserved + *d.Outside; e.Meters.ProcessPeak == nil || peak > int64(*e.Meters.ProcessPeak) {
+			meters.ProcessPeak = &peak
+		}
+		delete(e.Meters.Missing, "process_peak_bytes")
+	}
+	mergeMeters(&e.Meters, meters)
+	e.Settings, e.Phase = r.Settings, "forward"
+	switch {
+	case d.OOMs > 0 && r.Exception != "OutOfMemoryError":
+		e.Exception, e.Message = proto.ExceptionCaughtOOM, r.Message
+	case r.Exception != "": // also where a wrapper hides the exit code
+		e.Exception, e.Message, e.Traceback = r.Exception, r.Message, e.StderrTail
+	case well:
+		e.Phase = "done"
+	}
+}
