@@ -22,7 +22,7 @@ type metrics struct {
 	results                     *prometheus.CounterVec
 	late, unreadable, foreign   prometheus.Counter // results that changed nothing
 	collections, removedObjects *prometheus.CounterVec
-	removedBytes                prometheus.Counter
+	removedBytes, examined      prometheus.Counter
 	replica                     *replica
 	troubles                    *troubles
 }
@@ -36,6 +36,7 @@ func newMetrics(reg Registry, trouble *troubles) *metrics {
 		collections:    metric.Counters("collections_total", "Looks for garbage in the trace store by this node as the leader, by what came of it.", "result", collectDone, collectDry, collectRefused, collectFailed),
 		removedObjects: metric.Counters("collected_objects_total", "Objects that this node removed from the trace store, by kind.", "kind", texts(trace.ObjectKinds())...),
 		removedBytes:   metric.Counter("collected_bytes_total", "Bytes that this node removed from the trace store."),
+		examined:       metric.Counter("plan_examined_total", "Cells, and lengths and batches of their families, that this node's planner looked at."),
 		replica:        newReplica(reg), troubles: trouble,
 	}
 }
@@ -48,7 +49,7 @@ func texts[T ~string](values []T) (out []string) {
 }
 
 func (m *metrics) register(to prometheus.Registerer) error {
-	return metric.Register(to, m.results, m.late, m.unreadable, m.foreign, m.collections, m.removedObjects, m.removedBytes, m.replica, m.troubles)
+	return metric.Register(to, m.results, m.late, m.unreadable, m.foreign, m.collections, m.removedObjects, m.removedBytes, m.examined, m.replica, m.troubles)
 }
 
 // replica reads gauges off the node's replica when they are collected, so that

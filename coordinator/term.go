@@ -43,8 +43,9 @@ type Term struct {
 
 // host is what the term has of its machine.
 type host struct {
-	log *slog.Logger
-	now func() time.Time
+	log     *slog.Logger
+	metrics *metrics
+	now     func() time.Time
 	// forEach does n things, some of them at once, and returns when all are done.
 	forEach func(n int, do func(i int))
 }
@@ -58,7 +59,7 @@ func (c *Coordinator) begin(spawn func(work func())) *Term {
 	return &Term{
 		registry: c.registry, planBackoff: backoff.Backoff{First: c.cfg.Pause, Longest: longestPlanBackoff},
 		dispatch: c.dispatch.Begin(), predict: c.predict.Begin(spawn), rollout: c.rollout.Begin(), intake: c.intake,
-		troubles: c.troubles, panics: c.panics, host: host{c.log, c.now, atOnce},
+		troubles: c.troubles, panics: c.panics, host: host{c.log, c.metrics, c.now, atOnce},
 	}
 }
 
@@ -165,6 +166,9 @@ func (t *Term) forget(v registry.View) {
 // carryOut does what the plan for this view wants. Settlements come first, so
 // that a fit that waits for them is planned in the next round.
 func (t *Term) carryOut(ctx context.Context, view registry.View) error {
+	if !t.planBackoff.Ready(t.now()) {
+		return nil
+	}
 	actions, err := t.plan(view)
 	if err != nil {
 		return err
@@ -174,7 +178,7 @@ func (t *Term) carryOut(ctx context.Context, view registry.View) error {
 		return err
 	}
 	t.predict.Start(ctx, actions)
-	if len(actions.Predict)+len(actions.Build) == 0 { // nothing waits for the store
+	if !actions.NeedsTraces {
 		t.troubles.over(PartTraces, PartPrograms)
 	}
 	return t.dispatch.Issue(ctx, view.AppliedIndex, actions.Issue)
@@ -184,20 +188,18 @@ func (t *Term) carryOut(ctx context.Context, view registry.View) error {
 // goes on leading, answers questions and takes results, so that the sweep behind
 // it can be looked at and cancelled. It is tried again, less and less often;
 // meanwhile there is nothing to do.
-func (t *Term) plan(view registry.View) (actions plan.Actions, err error) {
-	if !t.planBackoff.Ready(t.now()) {
-		return plan.Actions{}, nil
-	}
+func (t *Term) plan(view registry.View) (actions plan.Agenda, err error) {
 	err = t.panics.Do(recovery.Plan, "a backup of the registry", func() error {
-		actions = t.planner.Next(view)
+		actions = t.planner.Plan(view)
 		return nil
 	})
 	if err != nil {
 		t.planner = plan.Planner{} // what it remembers may be half of something
 		t.planBackoff.Fail(t.now())
-		return plan.Actions{}, fmt.Errorf("plan: %w", err)
+		return plan.Agenda{}, fmt.Errorf("plan: %w", err)
 	}
 	t.planBackoff.Reset()
+	t.metrics.examined.Add(float64(actions.Examined))
 	return actions, nil
 }
 

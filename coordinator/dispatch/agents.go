@@ -20,6 +20,7 @@ const maxStopped = 10_000
 type agents struct {
 	mu        sync.Mutex // guards all below
 	announced []proto.AgentInfo
+	byPool    map[proto.Pool]int
 	clocksOff map[proto.AgentID]bool // those whose clocks are, which the log has
 }
 
@@ -34,7 +35,9 @@ func (a *agents) set(announced []proto.AgentInfo, at time.Time) (off []proto.Age
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	clocksOff := map[proto.AgentID]bool{}
+	a.byPool = map[proto.Pool]int{}
 	for _, agent := range announced {
+		a.byPool[agent.Stack.Pool(agent.Origin)]++
 		if agent.SeenUnixMS == 0 || at.Sub(time.UnixMilli(agent.SeenUnixMS)).Abs() <= clockLimit {
 			continue
 		}
@@ -45,6 +48,13 @@ func (a *agents) set(announced []proto.AgentInfo, at time.Time) (off []proto.Age
 	}
 	a.announced, a.clocksOff = announced, clocksOff
 	return off
+}
+
+// serving is how many are of a pool.
+func (a *agents) serving(pool proto.Pool) int {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.byPool[pool]
 }
 
 func (a *agents) list() []proto.AgentInfo {

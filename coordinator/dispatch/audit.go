@@ -45,8 +45,8 @@ func (t *Term) auditTasks(ctx context.Context) error {
 		t.noReports(asked)
 	}
 	view := t.Registry.View()
-	missing, stale, strangers := compare(view, waiting)
-	lost := t.windows.audited(view, waiting, missing)
+	lost := t.windows.audited(view, waiting)
+	stale, strangers := compare(view, waiting, t.windows.open)
 	if strangers != t.strangers { // once, not at every audit
 		t.strangers = strangers
 		t.Log.Warn("queue holds tasks of cells that the registry never knew", "tasks", strangers)
@@ -64,29 +64,18 @@ func (t *Term) auditTasks(ctx context.Context) error {
 	if pending > 0 || len(lost) == 0 {
 		return nil
 	}
-	now := t.windows.admit(lost)
+	now := t.windows.admit(view, lost)
 	t.Log.Warn("open tasks were not in the queue, they are published again", "tasks", len(now), "held", len(lost)-len(now))
 	t.metrics.republished.Add(float64(len(now)))
 	return t.publish(ctx, now)
 }
 
-// compare lists the open tasks that do not wait in the queue, in canonical
-// order, and the ids that wait there and are not open, by pool. Strangers
+// compare lists the ids that wait in the queue and are not open, by pool. Strangers
 // name no record of this view: another registry's, and not ours to remove.
-func compare(v registry.View, waiting map[proto.TaskID]bool) (missing []proto.Task, stale map[proto.Pool][]proto.TaskID, strangers int) {
-	open := make(map[proto.TaskID]bool)
-	for _, rec := range v.Records.All() {
-		for _, o := range rec.Open {
-			open[o.Task.ID] = true
-			if !waiting[o.Task.ID] {
-				missing = append(missing, o.Task)
-			}
-		}
-	}
-	slices.SortFunc(missing, func(a, b proto.Task) int { return strings.Compare(string(a.ID), string(b.ID)) })
+func compare(v registry.View, waiting map[proto.TaskID]bool, open map[proto.TaskID]*openTask) (stale map[proto.Pool][]proto.TaskID, strangers int) {
 	stale = make(map[proto.Pool][]proto.TaskID)
 	for _, id := range slices.Sorted(maps.Keys(waiting)) {
-		if open[id] {
+		if open[id] != nil {
 			continue
 		}
 		rec := recordOf(v, id)
@@ -97,7 +86,7 @@ func compare(v registry.View, waiting map[proto.TaskID]bool) (missing []proto.Ta
 		pool := proto.PoolOf(rec.Key.Origin, rec.Cell.GPU, rec.Cell.Driver)
 		stale[pool] = append(stale[pool], id)
 	}
-	return missing, stale, strangers
+	return stale, strangers
 }
 
 // recordOf finds the record of a task id, <m|s>-<cell>-<number>; nil for none.

@@ -19,7 +19,13 @@ func TestCompare(t *testing.T) {
 	v := registry.View{Records: registry.Records{}.With(rec)}
 	measured := proto.TaskID("m-" + string(cell.ID()) + "-1") // the same cell, another origin
 
-	missing, stale, strangers := compare(v, map[proto.TaskID]bool{id("1"): true, id("2"): true, measured: true, "nonsense": true})
+	w := newWindows(nil)
+	audit := func(waiting map[proto.TaskID]bool) (missing []proto.Task, stale map[proto.Pool][]proto.TaskID, strangers int) {
+		missing = w.audited(v, waiting)
+		stale, strangers = compare(v, waiting, w.open)
+		return missing, stale, strangers
+	}
+	missing, stale, strangers := audit(map[proto.TaskID]bool{id("1"): true, id("2"): true, measured: true, "nonsense": true})
 	if len(missing) != 2 || missing[0].ID != id("3") || missing[1].ID != id("4") {
 		t.Errorf("missing %v", missing)
 	}
@@ -30,7 +36,7 @@ func TestCompare(t *testing.T) {
 	if strangers != 2 {
 		t.Errorf("%d strangers tasks, want 2", strangers)
 	}
-	if missing, stale, _ := compare(v, map[proto.TaskID]bool{id("3"): true, id("4"): true}); len(missing)+len(stale) != 0 {
+	if missing, stale, _ := audit(map[proto.TaskID]bool{id("3"): true, id("4"): true}); len(missing)+len(stale) != 0 {
 		t.Errorf("missing %v, stale %v where registry and queue agree", missing, stale)
 	}
 }

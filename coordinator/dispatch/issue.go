@@ -31,7 +31,7 @@ func (t *Term) Issue(ctx context.Context, seen uint64, requests []registry.Issue
 			t.metrics.issued.WithLabelValues(string(task.Kind)).Inc()
 			t.Log.Debug("task issued", "task", task.ID, "cell", task.CellID, "fence", task.Fence)
 		}
-		if err := t.publish(ctx, t.windows.admit(reply.Issued)); err != nil {
+		if err := t.publish(ctx, t.windows.admit(t.Registry.View(), reply.Issued)); err != nil {
 			return err
 		}
 		requests = requests[n:]
@@ -42,7 +42,7 @@ func (t *Term) Issue(ctx context.Context, seen uint64, requests []registry.Issue
 // Refill publishes what was held back and has room now.
 func (t *Term) Refill(ctx context.Context) error {
 	defer func() { t.metrics.held.Set(float64(t.windows.count())) }()
-	if len(t.windows.held) == 0 {
+	if t.windows.count() == 0 {
 		return nil
 	}
 	return t.publish(ctx, t.windows.more(t.Registry.View()))

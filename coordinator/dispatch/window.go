@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -20,123 +21,168 @@ const perAgent = 4
 type windows struct {
 	// limit is how many tasks of a pool may lie in the queue.
 	limit func(proto.Pool) int
-	// out are the tasks that were published and, when last looked at, open.
-	out map[proto.Pool]map[proto.TaskID]proto.Task
-	// held are tasks that are open and not in the queue.
-	held map[proto.Pool][]proto.Task
+	// records are those that follow has seen last, and open their open tasks.
+	records registry.Records
+	open    map[proto.TaskID]*openTask
+	// due are the open tasks that are not held back: the queue ought to have them.
+	due   map[proto.TaskID]*openTask
+	pools map[proto.Pool]*window
 }
+
+// window is one pool's.
+type window struct {
+	pool proto.Pool
+	// out is how many open tasks were published, held how many are held back.
+	out, held int
+	// line has the held tasks in order, between others that were held once.
+	line []*openTask
+}
+
+type openTask struct {
+	*proto.Task
+	window *window
+	state  taskState
+}
+
+type taskState int
+
+const (
+	taskUnsent taskState = iota // just issued, or lost
+	taskHeld
+	taskOut
+	taskClosed
+)
 
 func newWindows(limit func(proto.Pool) int) *windows {
-	return &windows{limit: limit, out: map[proto.Pool]map[proto.TaskID]proto.Task{}, held: map[proto.Pool][]proto.Task{}}
+	return &windows{limit: limit, open: map[proto.TaskID]*openTask{}, due: map[proto.TaskID]*openTask{}, pools: map[proto.Pool]*window{}}
 }
 
-// admit returns the tasks that may be published now, and holds the others back.
-func (w *windows) admit(tasks []proto.Task) []proto.Task {
-	now := make([]proto.Task, 0, len(tasks))
-	limits := map[proto.Pool]int{}
-	for _, t := range tasks {
-		pool := t.Pool()
-		if limits[pool] == 0 {
-			limits[pool] = w.limit(pool)
+// move is the one place where a task's state, and what is counted of it, changes.
+func (w *windows) move(t *openTask, to taskState) {
+	win := t.window
+	switch t.state {
+	case taskHeld:
+		win.held--
+	case taskOut:
+		win.out--
+	}
+	switch t.state = to; to {
+	case taskUnsent:
+		w.due[t.ID] = t
+	case taskOut:
+		w.due[t.ID] = t
+		win.out++
+	case taskHeld:
+		delete(w.due, t.ID)
+		win.line = append(win.line, t)
+		win.held++
+	case taskClosed:
+		delete(w.due, t.ID)
+		delete(w.open, t.ID)
+	}
+}
+
+// follow takes the tasks that were opened and closed since the last view.
+func (w *windows) follow(v registry.View) {
+	for before, after := range v.Records.Since(w.records) {
+		now := openOf(after)
+		for _, o := range openOf(before) {
+			stays := slices.ContainsFunc(now, func(n registry.OpenTask) bool { return n.Task.ID == o.Task.ID && n.Task.Fence == o.Task.Fence })
+			if t := w.open[o.Task.ID]; t != nil && !stays {
+				w.move(t, taskClosed)
+			}
 		}
-		if len(w.held[pool]) > 0 || len(w.out[pool]) >= limits[pool] {
-			w.held[pool] = append(w.held[pool], t)
-			continue
+		for i := range now {
+			if task := &now[i].Task; w.open[task.ID] == nil {
+				pool := task.Pool()
+				if w.pools[pool] == nil {
+					w.pools[pool] = &window{pool: pool}
+				}
+				w.open[task.ID] = &openTask{Task: task, window: w.pools[pool]}
+				w.move(w.open[task.ID], taskUnsent)
+			}
 		}
-		w.published(t)
-		now = append(now, t)
+	}
+	w.records = v.Records
+}
+
+func openOf(r *registry.Record) []registry.OpenTask {
+	if r == nil {
+		return nil
+	}
+	return r.Open
+}
+
+// admit returns those of the tasks that may be published now, and holds back the
+// others that are open in the view.
+func (w *windows) admit(v registry.View, tasks []proto.Task) (now []proto.Task) {
+	w.follow(v)
+	for _, task := range tasks {
+		switch t := w.open[task.ID]; {
+		case t == nil:
+		case t.window.held > 0 || t.window.out >= w.limit(t.window.pool):
+			w.move(t, taskHeld)
+		default:
+			w.move(t, taskOut)
+			now = append(now, *t.Task)
+		}
 	}
 	return now
-}
-
-func (w *windows) published(t proto.Task) {
-	pool := t.Pool()
-	if w.out[pool] == nil {
-		w.out[pool] = map[proto.TaskID]proto.Task{}
-	}
-	w.out[pool][t.ID] = t
 }
 
 // more returns the held tasks that there is room for by now. A window is filled
 // up once half of it is free, so that tasks go in batches.
-func (w *windows) more(v registry.View) []proto.Task {
-	var now []proto.Task
-	for _, pool := range slices.Sorted(maps.Keys(w.held)) {
-		held, out := w.held[pool], w.out[pool]
-		for id, t := range out {
-			if !isOpen(v, t) {
-				delete(out, id)
-			}
-		}
-		limit := w.limit(pool)
-		if len(out) > limit/2 {
+func (w *windows) more(v registry.View) (now []proto.Task) {
+	w.follow(v)
+	for _, pool := range slices.Sorted(maps.Keys(w.pools)) {
+		win, limit := w.pools[pool], w.limit(pool)
+		if win.out > limit/2 {
 			continue
 		}
-		for len(held) > 0 && len(w.out[pool]) < limit {
-			if isOpen(v, held[0]) {
-				w.published(held[0])
-				now = append(now, held[0])
+		for ; len(win.line) > 0 && win.out < limit; win.line = win.line[1:] {
+			if t := win.line[0]; t.state == taskHeld {
+				w.move(t, taskOut)
+				now = append(now, *t.Task)
 			}
-			held = held[1:]
-		}
-		if w.held[pool] = held; len(held) == 0 {
-			delete(w.held, pool)
 		}
 	}
 	return now
 }
 
-// audited takes over what the queue really holds, forgets held tasks that are
-// closed by now, and returns which of the missing ones are not held: those were
-// lost.
-func (w *windows) audited(v registry.View, waiting map[proto.TaskID]bool, missing []proto.Task) (lost []proto.Task) {
-	clear(w.out)
+// audited takes over what the queue really holds, and returns the open tasks that are
+// neither there nor held back, in canonical order: those were lost.
+func (w *windows) audited(v registry.View, waiting map[proto.TaskID]bool) (lost []proto.Task) {
+	w.follow(v)
 	for id := range waiting {
-		rec := recordOf(v, id)
-		if rec == nil {
-			continue
-		}
-		for _, o := range rec.Open {
-			if o.Task.ID == id {
-				w.published(o.Task)
-			}
+		if t := w.open[id]; t != nil {
+			w.move(t, taskOut)
 		}
 	}
-	held := map[proto.TaskID]bool{}
-	for pool, tasks := range w.held {
-		tasks = slices.DeleteFunc(tasks, func(t proto.Task) bool { return waiting[t.ID] || !isOpen(v, t) })
-		if w.held[pool] = tasks; len(tasks) == 0 {
-			delete(w.held, pool)
-		}
-		for _, t := range tasks {
-			held[t.ID] = true
+	for id, t := range w.due {
+		if !waiting[id] {
+			w.move(t, taskUnsent)
+			lost = append(lost, *t.Task)
 		}
 	}
-	return slices.DeleteFunc(missing, func(t proto.Task) bool { return held[t.ID] })
+	for _, win := range w.pools {
+		if len(win.line) > 2*win.held { // a sweep was cancelled
+			win.line = slices.DeleteFunc(win.line, func(t *openTask) bool { return t.state != taskHeld })
+		}
+	}
+	slices.SortFunc(lost, func(a, b proto.Task) int { return cmp.Compare(a.ID, b.ID) })
+	return lost
 }
 
 // count is how many tasks are held back.
 func (w *windows) count() (n int) {
-	for _, tasks := range w.held {
-		n += len(tasks)
+	for _, win := range w.pools {
+		n += win.held
 	}
 	return n
-}
-
-// isOpen reports whether this very issue of a task waits for its result.
-func isOpen(v registry.View, t proto.Task) bool {
-	rec := v.Records.Get(registry.Key{Origin: t.Origin, Cell: t.CellID})
-	return rec != nil && slices.ContainsFunc(rec.Open, func(o registry.OpenTask) bool { return o.Task.ID == t.ID && o.Task.Fence == t.Fence })
 }
 
 // windowOf is how many tasks of a pool may lie in the queue: more than the
 // default where many agents were announced at the last audit.
 func (d *Dispatcher) windowOf(pool proto.Pool) int {
-	agents := 0
-	for _, a := range d.agents.list() {
-		if a.Stack.Pool(a.Origin) == pool {
-			agents++
-		}
-	}
-	return max(d.tasksPerPool, perAgent*agents)
+	return max(d.tasksPerPool, perAgent*d.agents.serving(pool))
 }

@@ -1,7 +1,7 @@
 package plan
 
 import (
-	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -22,48 +22,102 @@ const (
 // family is a set of cells that a few recordings may determine, and what is to
 // be done about it.
 type family struct {
-	key     registry.FamilyKey
-	members []*memo
-	program *registry.Program
-	dirty   bool
-	build   *Build
+	key       registry.FamilyKey
+	chunkSize int
+	points    map[[2]int]*point // by length and batch
+	program   *registry.Program
+	census
+	// changed are the points that arrange has to read again.
+	changed pending[*point]
+	rule    rule
+	// picked are the points that are recorded beside those of the rule.
+	picked []*point
+	build  *Build
 }
 
-// point is one length and batch of a family. Its cells differ in allocator
-// settings and quota alone: one recording serves them all.
-type point struct {
-	cell    proto.Cell // of any member: length, batch and chunk size
-	members []*memo
-	// donor is the member whose recording stands for the point, the first that
-	// was made; nil without one. recorder is who is to make one.
-	donor, recorder *memo
-	waits, record   bool
+// rule is what holds for every point of a family. It changes a few times in a sweep,
+// and only then, or with the program, are all points looked at.
+type rule struct {
+	// trusted: all recordings were made with the same CUDA and torch.
+	trusted bool
+	// everyOpen, everyUncovered: each such point is recorded.
+	everyOpen, everyUncovered bool
+	// total is the memory of the card of the most expensive recording.
+	total proto.Bytes
 }
 
-// place is what a family says of one of its cells.
-type place struct {
-	shares bool
-	// record: the cell is to make a recording for its family, or for itself
-	// when it does not share.
-	record bool
-	// source is what it is predicted from without a recording of its own, and
-	// total the memory of the card that the source was recorded on.
-	source source
-	total  proto.Bytes
-	// check is a program that its own recording is to be held against.
-	check proto.Digest
+// census is what a family's points come to.
+type census struct {
+	// By cost; the uncovered are among the open.
+	recorded, open, uncovered ordered[*point]
+	// lengths and batches are of the recorded and the open points, the other two of
+	// the recorded.
+	lengths, batches, recordedLengths multiset[int]
+	stacks                            multiset[[2]string]
 }
 
-// source is a recording of the same point, with its allocator's settings, or a
-// program; neither when there is nothing to predict from yet.
-type source struct {
-	trace   proto.TraceRef
-	donor   *memo
-	program proto.Digest
+func newFamily(key registry.FamilyKey, chunkSize int, program *registry.Program) *family {
+	return &family{key: key, chunkSize: chunkSize, program: program, points: make(map[[2]int]*point),
+		census: census{recorded: newOrdered(byCost), open: newOrdered(byCost), uncovered: newOrdered(byCost)}}
+}
+
+// join puts a cell into its point.
+func (f *family) join(m *memo, c proto.Cell) {
+	at := [2]int{c.SeqLen, c.Batch}
+	if f.points[at] == nil {
+		f.points[at] = &point{family: f, cell: new(c)}
+	}
+	m.point = f.points[at]
+	m.point.members = append(m.point.members, m)
+}
+
+// count adds a point (1) or takes it out (-1).
+func (c *census) count(pt *point, by int) {
+	switch {
+	case pt.donor != nil:
+		c.recorded.keep(pt, by > 0)
+		c.recordedLengths.add(pt.cell.SeqLen, by)
+		c.stacks.add(pt.stack, by)
+	case pt.waits:
+		c.open.keep(pt, by > 0)
+		c.uncovered.keep(pt, by > 0 && !pt.covered)
+	default:
+		return
+	}
+	c.lengths.add(pt.cell.SeqLen, by)
+	c.batches.add(pt.cell.Batch, by)
+}
+
+func (f *family) changeAll() {
+	for _, pt := range f.points {
+		f.changed.add(pt)
+	}
 }
 
 // arrange decides who records, what is built and what each member is predicted
-// from, anew from what the members show.
+// from, and notes the members for which that has changed. It returns how many
+// points it has looked at.
+func (f *family) arrange(moved *pending[*memo]) int {
+	for pt := range f.changed {
+		f.count(pt, -1)
+		pt.read(f.program)
+		f.count(pt, 1)
+	}
+	before, picked := f.rule, f.picked
+	if f.choose(); f.rule != before {
+		f.changeAll()
+	}
+	for _, pt := range slices.Concat(picked, f.picked) {
+		f.changed.add(pt)
+	}
+	changed := f.changed.take()
+	for pt := range changed {
+		pt.assign(moved)
+	}
+	return len(changed)
+}
+
+// choose sets the rule, the picked points and the build.
 //
 // Without a program the design points are recorded, and one is built when they
 // are in. A program leaves out what it does not cover; then the cheapest such
@@ -74,145 +128,63 @@ type source struct {
 // Where no cell waits, a program is built all the same as soon as the design's
 // number of lengths is recorded: it answers what a person or a scheduler asks
 // of lengths that no matrix holds.
-func (f *family) arrange() {
-	points := f.points()
-	var recorded, open, uncovered []*point
-	for _, pt := range points {
-		switch {
-		case pt.donor != nil:
-			recorded = append(recorded, pt)
-		case pt.waits:
-			open = append(open, pt)
-			if !f.covers(pt) {
-				uncovered = append(uncovered, pt)
-			}
-		}
+func (f *family) choose() {
+	p, inputs := f.program, inputsOf(f.recorded.all)
+	recorded, open, uncovered := f.recorded.len(), f.open.len(), f.uncovered.len()
+	f.rule, f.picked, f.build = rule{trusted: len(f.stacks) <= 1}, nil, nil
+	if recorded > 0 {
+		f.rule.total = f.recorded.last().donor.traits.total
 	}
-	inputs := inputsOf(recorded)
-	p, trusted := f.program, oneStack(recorded)
-	var record []*point
-	f.build = nil
 	switch {
-	case len(open) == 0:
-	case !trusted || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore):
-		record = open
+	case !f.rule.trusted || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore):
+		f.rule.everyOpen = true
+	case p == nil && (recorded+open <= designLengths || len(f.lengths) < fewestLengths):
+		f.rule.everyOpen = true // a program would save nothing, or there can be none
 	case p == nil:
-		record = design(recorded, open)
-	case len(uncovered) > 0 && len(recorded) >= mostInputs:
-		record = uncovered
-	case len(uncovered) > 0 && p.MadeFrom(digestsOf(inputs)):
-		record = uncovered[:1]
+		f.picked = f.design()
+	case recorded >= mostInputs:
+		f.rule.everyUncovered = true
+	case uncovered > 0 && p.MadeFrom(digestsOf(inputs)):
+		f.picked = []*point{f.uncovered.first()}
 	}
-	wanted := len(open) > 0 && len(record) == 0 && (p == nil || len(uncovered) > 0)
-	asked := len(open) == 0 && trusted && unbuilt(p, digestsOf(inputs)) && lengthsOf(recorded) >= designLengths
+	wanted := uncovered > 0 && !f.rule.everyOpen && !f.rule.everyUncovered && len(f.picked) == 0
+	asked := open == 0 && f.rule.trusted && len(f.recordedLengths) >= designLengths && unbuilt(p, digestsOf(inputs))
 	if wanted || asked {
-		f.build = &Build{Family: f.key, ChunkSize: points[0].cell.ChunkSize, Inputs: inputs}
-	}
-	for _, pt := range record {
-		pt.record = true
-	}
-	for _, pt := range points {
-		f.assign(pt, trusted, lastTotal(recorded))
+		f.build = &Build{Family: f.key, ChunkSize: f.chunkSize, Inputs: inputs}
 	}
 }
 
-// points groups the members, by cost.
-func (f *family) points() []*point {
-	type at struct{ seqLen, batch int }
-	known := make(map[at]*point)
-	var points []*point
-	for _, m := range f.members {
-		c := m.record.Cell
-		pt := known[at{c.SeqLen, c.Batch}]
-		if pt == nil {
-			pt = &point{cell: c}
-			known[at{c.SeqLen, c.Batch}] = pt
-			points = append(points, pt)
-		}
-		pt.members = append(pt.members, m)
-	}
-	for _, pt := range points {
-		slices.SortFunc(pt.members, byRank)
-		for _, m := range pt.members {
-			if m.traits.trace.Digest != "" && (pt.donor == nil || m.traits.index < pt.donor.traits.index) {
-				pt.donor = m
-			}
-			if m.traits.able && pt.recorder == nil {
-				pt.recorder = m
-			}
-			pt.waits = pt.waits || m.traits.waits
-		}
-	}
-	slices.SortFunc(points, byCost)
-	return points
-}
-
-// byCost: the work of a run grows with the batch and the cube of the length.
-func byCost(a, b *point) int {
-	cost := func(c proto.Cell) float64 {
-		return float64(c.Batch) * float64(c.SeqLen) * float64(c.SeqLen) * float64(c.SeqLen)
-	}
-	return cmp.Or(cmp.Compare(cost(a.cell), cost(b.cell)), a.cell.SeqLen-b.cell.SeqLen, a.cell.Batch-b.cell.Batch)
+// records reports whether a recording of the point is to be made.
+func (f *family) records(pt *point) bool {
+	return pt.open() && (f.rule.everyOpen || f.rule.everyUncovered && !pt.covered || slices.Contains(f.picked, pt))
 }
 
 // design picks the points that a program is made from: what is recorded
 // already, then the cheapest, of designLengths lengths and, where batches
-// differ, of two batches. It returns those that are still to be recorded: all,
-// where there are no more points than that, or too few lengths for any program.
-func design(recorded, open []*point) []*point {
-	all := slices.Concat(recorded, open)
-	if len(all) <= designLengths || lengthsOf(all) < fewestLengths {
-		return open
+// differ, of two batches. It returns those that are still to be recorded.
+func (c *census) design() (record []*point) {
+	if c.open.len() == 0 {
+		return nil
 	}
-	batches := make(map[int]bool)
-	for _, pt := range all {
-		batches[pt.cell.Batch] = true
-	}
-	var picked []*point
-	seen, seenBatches := make(map[int]bool), make(map[int]bool)
-	pick := func(pt *point) {
-		seen[pt.cell.SeqLen], seenBatches[pt.cell.Batch] = true, true
-		picked = append(picked, pt)
-	}
-	for _, pt := range all {
-		if len(seen) < designLengths && !seen[pt.cell.SeqLen] {
-			pick(pt)
+	lengths, batches := make(map[int]bool), make(map[int]bool)
+	fill := func(seen map[int]bool, want int, of func(*proto.Cell) int) {
+		for _, points := range []ordered[*point]{c.recorded, c.open} {
+			for pt := range points.all {
+				if len(seen) >= want {
+					return
+				}
+				if seen[of(pt.cell)] {
+					continue
+				}
+				if lengths[pt.cell.SeqLen], batches[pt.cell.Batch] = true, true; pt.donor == nil {
+					record = append(record, pt)
+				}
+			}
 		}
 	}
-	for _, pt := range all {
-		if len(batches) > 1 && len(seenBatches) == 1 && !seenBatches[pt.cell.Batch] {
-			pick(pt)
-		}
-	}
-	return slices.DeleteFunc(picked, func(pt *point) bool { return pt.donor != nil })
-}
-
-// covers reports whether the program may be asked for the point. One that has
-// refused any cell of it is not asked again.
-func (f *family) covers(pt *point) bool {
-	return f.program.Covers(pt.cell) &&
-		!slices.ContainsFunc(pt.members, func(m *memo) bool { return m.traits.refusedBy == f.program.Digest })
-}
-
-// assign gives each member of a point its place.
-func (f *family) assign(pt *point, trusted bool, total proto.Bytes) {
-	covered := trusted && f.covers(pt)
-	for _, m := range pt.members {
-		next := place{shares: m.traits.shares, record: !m.traits.shares || pt.record && m == pt.recorder}
-		switch {
-		case !m.traits.waits:
-		case pt.donor != nil:
-			next.source, next.total = source{trace: pt.donor.traits.trace, donor: pt.donor}, pt.donor.traits.total
-		case covered:
-			next.source, next.total = source{program: f.program.Digest}, total
-		}
-		if own := m.traits.trace.Digest; own != "" && f.program.Covers(pt.cell) && !slices.Contains(f.program.Inputs, own) {
-			next.check = f.program.Digest
-		}
-		if next != m.place {
-			m.place, m.decided = next, false
-		}
-	}
+	fill(lengths, min(designLengths, len(c.lengths)), func(c *proto.Cell) int { return c.SeqLen })
+	fill(batches, min(2, len(c.batches)), func(c *proto.Cell) int { return c.Batch })
+	return record
 }
 
 // unbuilt reports whether these recordings, sorted, may give a program where
@@ -221,19 +193,13 @@ func unbuilt(p *registry.Program, inputs []proto.Digest) bool {
 	return p == nil || p.NeedMore && p.Stale == "" && !p.MadeFrom(inputs)
 }
 
-// lengthsOf counts the lengths among the points.
-func lengthsOf(points []*point) int {
-	lengths := make(map[int]bool)
-	for _, pt := range points {
-		lengths[pt.cell.SeqLen] = true
-	}
-	return len(lengths)
-}
-
 // inputsOf are the recordings that a program is made from, the cheapest first.
-func inputsOf(recorded []*point) []Input {
+func inputsOf(recorded iter.Seq[*point]) []Input {
 	var inputs []Input
-	for _, pt := range recorded[:min(len(recorded), mostInputs)] {
+	for pt := range recorded {
+		if len(inputs) == mostInputs {
+			break
+		}
 		d := pt.donor
 		inputs = append(inputs, Input{Trace: d.traits.trace, SeqLen: pt.cell.SeqLen, Batch: pt.cell.Batch, Env: d.record.Cell.AllocatorEnv()})
 	}
@@ -248,23 +214,4 @@ func digestsOf(inputs []Input) []proto.Digest {
 	}
 	slices.Sort(digests)
 	return slices.Compact(digests)
-}
-
-// oneStack reports whether all recordings were made with the same CUDA and
-// torch. The versions are known only once something ran.
-func oneStack(recorded []*point) bool {
-	for _, pt := range recorded {
-		if a, b := pt.donor.traits, recorded[0].donor.traits; a.cuda != b.cuda || a.torch != b.torch {
-			return false
-		}
-	}
-	return true
-}
-
-// lastTotal is the memory of the card of the most expensive recording.
-func lastTotal(recorded []*point) proto.Bytes {
-	if n := len(recorded); n > 0 {
-		return recorded[n-1].donor.traits.total
-	}
-	return 0
 }

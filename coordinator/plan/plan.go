@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"iter"
+
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -19,6 +21,21 @@ type Actions struct {
 	// Fit are groups of which all cells have settled and whose recordings are
 	// not yet in the committed coefficients.
 	Fit []Fit
+}
+
+// Agenda is Actions for a caller that has room for a few jobs at a time: the replays,
+// builds and fits that it does not come to cost nothing. They can be read until the
+// Planner is asked again.
+type Agenda struct {
+	Issue   []registry.IssueRequest
+	Settle  []registry.Settle
+	Predict iter.Seq[Replay]
+	Build   iter.Seq[Build]
+	Fit     iter.Seq[Fit]
+	// NeedsTraces: there is something in Predict or Build.
+	NeedsTraces bool
+	// Examined is how many cells and points the Planner looked at to say this.
+	Examined int
 }
 
 // Empty reports whether there is nothing to do.
@@ -78,6 +95,8 @@ type Fit struct {
 	// Records are all of the group that have a recording, by length, batch and
 	// cell.
 	Records []*registry.Record
+	// Recordings names their recordings: a fit of the same comes to the same.
+	Recordings string
 }
 
 // Next says what to do in this view. It looks at nothing else, and the same
@@ -85,17 +104,14 @@ type Fit struct {
 // the view reaches. A caller that asks often keeps a Planner instead.
 func Next(v registry.View) Actions { return new(Planner).Next(v) }
 
-// add puts one cell's step into the lists; seen is the view's applied index.
-func (a *Actions) add(rec *registry.Record, s step, seen uint64) {
+// add puts one cell's runs and settlement into the lists; seen is the view's applied index.
+func (a *Agenda) add(rec *registry.Record, s step, seen uint64) {
 	for _, w := range s.wants {
 		r := registry.IssueRequest{Key: rec.Key, Kind: w.kind, Quota: w.quota, TimeoutSeconds: TimeoutSeconds(rec.Cell)}
 		if s.expects {
 			r.Expect, r.ExpectPeak = expectation(rec, w.quota)
 		}
 		a.Issue = append(a.Issue, r)
-	}
-	if s.replay != nil {
-		a.Predict = append(a.Predict, *s.replay)
 	}
 	if s.settle != nil {
 		a.Settle = append(a.Settle, registry.Settle{Key: rec.Key, Settlement: *s.settle, Runs: len(rec.Runs), Seen: seen})

@@ -1,108 +1,141 @@
 package plan
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Planner is Next for a caller that asks after every change: it decides again
-// only for the records that are other ones than in the last view, and for those
-// whose family changed. What it remembers is derived from the views alone, so a
-// Planner that has seen anything before, and one that has seen nothing, give
-// the same actions. The zero value is ready. One goroutine at a time may use it.
+// Planner is Next for a caller that asks after every change. Its work goes by the
+// change and not by the sweep: it decides again for the records that are other ones
+// than in the last view, and for those whose place in their family has moved by that.
+// What it remembers is derived from the views alone, so a Planner that has seen
+// anything before, and one that has seen nothing, give the same actions. The zero
+// value is ready. One goroutine at a time may use it.
 type Planner struct {
-	cells map[registry.Key]*memo
-	// order is the canonical order of the keys in cells.
-	order    []registry.Key
+	// records and programs are those of the last view.
+	records  registry.Records
+	programs map[registry.FamilyKey]*registry.Program
+	cells    map[registry.Key]*memo
 	families map[registry.FamilyKey]*family
+	// What the view at hand has changed, until it is dealt with.
+	undecided  pending[*memo]
+	unarranged pending[*family]
+	// acting are the cells that want a run or their settlement.
+	acting, replaying ordered[*memo]
+	building          ordered[*family]
+	fits              fits
+	repeats           repeats
 }
 
-// memo is what was decided for a record. Records are never changed in place, so
-// the pointer says whether it is still true.
+// memo is what is known of a cell.
 type memo struct {
+	key    registry.Key
 	record *registry.Record
-	family *family
+	point  *point
+	cohort *cohort
 	// settings are the cell's allocator settings as text.
 	settings string
 	traits   traits
 	place    place
-	// decided: step is what record and place come to.
-	decided bool
-	step    step
-	member  member
+	// step is what record and place come to.
+	step step
 }
 
-// Next says what to do in this view; see the function Next.
+func byKey(a, b *memo) int { return a.key.Compare(b.key) }
+
+// Next says all that is to do in this view; see the function Next.
 func (p *Planner) Next(v registry.View) Actions {
-	if p.cells == nil || v.Records.Len() < len(p.cells) {
-		*p = Planner{cells: make(map[registry.Key]*memo, v.Records.Len()), families: make(map[registry.FamilyKey]*family)}
-	}
-	for key, rec := range v.Records.All() {
-		m := p.cells[key]
-		if m == nil {
-			m = p.join(rec)
-		}
-		if m.record != rec {
-			m.see(rec)
-		}
-	}
-	if len(p.order) > v.Records.Len() { // a view that is no successor of the last
-		*p = Planner{}
-		return p.Next(v)
-	}
-	if !slices.IsSortedFunc(p.order, registry.Key.Compare) {
-		slices.SortFunc(p.order, registry.Key.Compare)
-	}
-	for key, f := range p.families {
-		if f.dirty || f.program != v.Programs[key] {
-			f.program, f.dirty = v.Programs[key], false
-			f.arrange()
-		}
-	}
-	return p.actions(v)
+	a := p.Plan(v)
+	return Actions{Issue: a.Issue, Settle: a.Settle, Predict: slices.Collect(a.Predict), Build: slices.Collect(a.Build), Fit: slices.Collect(a.Fit)}
 }
 
-func (p *Planner) actions(v registry.View) Actions {
-	var a Actions
-	for _, key := range p.order {
-		m := p.cells[key]
-		if !m.decided {
-			m.step, m.decided = decide(m.record, m.place), true
-		}
+// Plan says the same as Next, without a list of the jobs that are outstanding.
+func (p *Planner) Plan(v registry.View) (a Agenda) {
+	if p.cells == nil || !p.seeRecords(v.Records) {
+		p.reset()
+		p.seeRecords(v.Records)
+	}
+	p.seePrograms(v.Programs)
+	p.fits.update(v.Coefficients)
+	p.repeats.update(v.Sweeps, p.cells)
+	for f := range p.unarranged.take() {
+		a.Examined += f.arrange(&p.undecided)
+		p.building.keep(f, f.build != nil)
+	}
+	for m := range p.undecided.take() {
+		a.Examined++
+		m.step = decide(m.record, m.place)
+		p.acting.keep(m, len(m.step.wants) > 0 || m.step.settle != nil)
+		p.replaying.keep(m, m.step.replay != nil)
+		p.repeats.see(m)
+	}
+	for m := range p.acting.all {
 		a.add(m.record, m.step, v.AppliedIndex)
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(p.families), registry.FamilyKey.Compare) {
-		if build := p.families[key].build; build != nil {
-			a.Build = append(a.Build, *build)
+	a.Issue = append(a.Issue, p.repeats.requests()...)
+	a.Predict = each(p.replaying, func(m *memo) Replay { return *m.step.replay })
+	a.Build = each(p.building, func(f *family) Build { return *f.build })
+	a.Fit = each(p.fits.due, func(g *group) Fit { return g.fit })
+	a.NeedsTraces = p.replaying.len()+p.building.len() > 0
+	return a
+}
+
+func (p *Planner) reset() {
+	*p = Planner{cells: make(map[registry.Key]*memo), families: make(map[registry.FamilyKey]*family),
+		acting: newOrdered(byKey), replaying: newOrdered(byKey), building: newOrdered(func(a, b *family) int { return a.key.Compare(b.key) }),
+		fits: newFits(), repeats: repeats{wanted: newOrdered(byCell)}}
+}
+
+// seeRecords takes what has changed. It gives up, with false, where a record is gone:
+// a backup has replaced the registry.
+func (p *Planner) seeRecords(records registry.Records) bool {
+	for before, rec := range records.Since(p.records) {
+		if rec == nil {
+			return false
+		}
+		m := p.cells[rec.Key]
+		if before == nil {
+			m = p.join(rec)
+		} else {
+			p.fits.count(m.cohort, before, -1)
+		}
+		m.record = rec
+		p.fits.count(m.cohort, rec, 1)
+		p.undecided.add(m)
+		if next := traitsOf(rec); before == nil || next != m.traits {
+			m.traits = next
+			m.point.family.changed.add(m.point)
+			p.unarranged.add(m.point.family)
 		}
 	}
-	a.Issue = append(a.Issue, repeats(v)...)
-	a.Fit = p.fits(v)
-	return a
+	p.records = records
+	return true
+}
+
+func (p *Planner) seePrograms(programs map[registry.FamilyKey]*registry.Program) {
+	if registry.Same(p.programs, programs) {
+		return
+	}
+	p.programs = programs
+	for key, f := range p.families {
+		if f.program != programs[key] {
+			f.program = programs[key]
+			f.changeAll()
+			p.unarranged.add(f)
+		}
+	}
 }
 
 // join remembers a new record and puts it into its family.
 func (p *Planner) join(rec *registry.Record) *memo {
-	m := &memo{settings: proto.EnvString(rec.Cell.AllocatorEnv())}
+	m := &memo{key: rec.Key, settings: proto.EnvString(rec.Cell.AllocatorEnv()), cohort: p.fits.cohortOf(rec)}
 	p.cells[rec.Key] = m
-	p.order = append(p.order, rec.Key)
 	key := registry.FamilyOf(rec.Key.Origin, rec.Cell)
 	if p.families[key] == nil {
-		p.families[key] = &family{key: key}
+		p.families[key] = newFamily(key, rec.Cell.ChunkSize, p.programs[key])
 	}
-	m.family = p.families[key]
-	m.family.members = append(m.family.members, m)
-	m.family.dirty = true
+	p.families[key].join(m, rec.Cell)
 	return m
-}
-
-// see takes the newest state of a record.
-func (m *memo) see(rec *registry.Record) {
-	m.record, m.member, m.decided = rec, memberOf(rec), false
-	if next := traitsOf(rec); next != m.traits {
-		m.traits, m.family.dirty = next, true
-	}
 }

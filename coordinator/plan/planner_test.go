@@ -34,7 +34,7 @@ func TestPlannerForgets(t *testing.T) {
 	}
 	var p Planner
 	for _, v := range []registry.View{big, small, big, other, big} {
-		if got, want := fmt.Sprint(p.Next(v)), fmt.Sprint(Next(v)); got != want {
+		if got, want := fmt.Sprint(p.Next(v)), fmt.Sprint(reference(v)); got != want {
 			t.Fatalf("got %s\nwant %s", got, want)
 		}
 	}
@@ -50,7 +50,7 @@ func BenchmarkNext(b *testing.B) {
 	b.Run("again", func(b *testing.B) {
 		var p Planner
 		for b.Loop() {
-			p.Next(v)
+			p.Plan(v)
 		}
 	})
 }

@@ -8,27 +8,46 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// repeats are the recordings that repeating sweeps still want, one at a time
+// repeats finds the recordings that repeating sweeps still want, one at a time
 // for each cell.
-func repeats(v registry.View) []registry.IssueRequest {
-	wanted := make(map[registry.Key]bool)
-	for _, s := range v.Sweeps {
-		if s.Cancelled || s.Rollout == nil || s.Rollout.Trigger == nil || s.Rollout.Trigger.Repeats == 0 || s.Rollout.Verdict != nil {
-			continue
-		}
-		for _, id := range s.Cells {
-			key := registry.Key{Origin: s.Origin, Cell: id}
-			if rec := v.Records.Get(key); len(rec.Open) == 0 && s.Missing(rec) > 0 {
-				wanted[key] = true
+type repeats struct {
+	sweeps map[proto.MatrixID]*registry.Sweep
+	wanted ordered[*memo]
+}
+
+func byCell(a, b *memo) int { return cmp.Or(a.record.Cell.Compare(b.record.Cell), byKey(a, b)) }
+
+// repeating reports whether a sweep may want repeats; nil does not.
+func repeating(s *registry.Sweep) bool {
+	return s != nil && !s.Cancelled && s.Rollout != nil && s.Rollout.Trigger != nil && s.Rollout.Trigger.Repeats > 0 && s.Rollout.Verdict == nil
+}
+
+// update takes the sweeps, and looks at the cells of those that have begun or ceased
+// to repeat.
+func (r *repeats) update(sweeps map[proto.MatrixID]*registry.Sweep, cells map[registry.Key]*memo) {
+	if registry.Same(r.sweeps, sweeps) {
+		return
+	}
+	before := r.sweeps
+	r.sweeps = sweeps
+	for id, s := range sweeps {
+		if s != before[id] && (repeating(s) || repeating(before[id])) {
+			for _, cell := range s.Cells {
+				r.see(cells[registry.Key{Origin: s.Origin, Cell: cell}])
 			}
 		}
 	}
-	var out []registry.IssueRequest
-	for key := range wanted {
-		out = append(out, registry.IssueRequest{Key: key, Kind: proto.TaskRecord, TimeoutSeconds: TimeoutSeconds(v.Records.Get(key).Cell), Repeat: true})
+}
+
+func (r *repeats) see(m *memo) {
+	r.wanted.keep(m, len(m.record.Open) == 0 && slices.ContainsFunc(m.record.Sweeps, func(id proto.MatrixID) bool {
+		return repeating(r.sweeps[id]) && r.sweeps[id].Missing(m.record) > 0
+	}))
+}
+
+func (r *repeats) requests() (out []registry.IssueRequest) {
+	for m := range r.wanted.all {
+		out = append(out, registry.IssueRequest{Key: m.key, Kind: proto.TaskRecord, TimeoutSeconds: TimeoutSeconds(m.record.Cell), Repeat: true})
 	}
-	slices.SortFunc(out, func(a, b registry.IssueRequest) int {
-		return cmp.Or(v.Records.Get(a.Key).Cell.Compare(v.Records.Get(b.Key).Cell), a.Key.Compare(b.Key))
-	})
 	return out
 }

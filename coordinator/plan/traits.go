@@ -74,7 +74,7 @@ func byRank(a, b *memo) int {
 		-compareBools(a.traits.out, b.traits.out),
 		compareBools(a.traits.shares, b.traits.shares),
 		cmp.Compare(a.settings, b.settings), // none is the smallest
-		a.record.Key.Compare(b.record.Key),
+		byKey(a, b),
 	)
 }
 

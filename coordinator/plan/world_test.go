@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
 
@@ -68,12 +69,12 @@ func (w *world) apply(cmd registry.Command) registry.Reply {
 func (w *world) rec() *registry.Record { return w.machine.View().Records.Get(w.key) }
 
 // next asks the planner, which has seen every view before, and Next, which has
-// seen none; they must agree.
+// seen none; both must agree with the reference.
 func (w *world) next() (Actions, error) {
 	v := w.machine.View()
-	a, fresh := w.planner.Next(v), Next(v)
-	if got, want := fmt.Sprintf("%+v", a), fmt.Sprintf("%+v", fresh); got != want {
-		return a, fmt.Errorf("the planner wants %s, a fresh one %s", got, want)
+	a, fresh, want := w.planner.Next(v), Next(v), reference(v)
+	if !reflect.DeepEqual(a, want) || !reflect.DeepEqual(fresh, want) {
+		return a, fmt.Errorf("the planner wants %+v, a fresh one %+v, the reference %+v", a, fresh, want)
 	}
 	return a, nil
 }

@@ -42,7 +42,7 @@ func newJobs[K comparable](slots int, room chan struct{}, done chan<- func()) *j
 // ago, or no slot is free; then the owner asks again later. ended is told what came
 // of it. It reports whether it began.
 func (j *jobs[K]) start(key K, work func() error, ended func(error)) bool {
-	if b := j.failed[key]; j.busy[key] || b != nil && !b.Ready(j.now()) || len(j.busy) >= j.slots {
+	if b := j.failed[key]; j.busy[key] || b != nil && !b.Ready(j.now()) || j.full() {
 		return false
 	}
 	j.busy[key] = true
@@ -66,6 +66,9 @@ func (j *jobs[K]) start(key K, work func() error, ended func(error)) bool {
 	})
 	return true
 }
+
+// full reports whether no slot is free.
+func (j *jobs[K]) full() bool { return len(j.busy) >= j.slots }
 
 // finished frees the slot of a job.
 func (j *jobs[K]) finished(key K, err error) {

@@ -3,7 +3,6 @@ package predict
 import (
 	"context"
 	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/plan"
@@ -38,14 +37,23 @@ func (pr *Predictor) Begin(spawn func(work func())) *Term {
 
 // Start begins what a plan asks for, as far as there is room; the rest is asked
 // for again by the next plan.
-func (t *Term) Start(ctx context.Context, a plan.Actions) {
-	for _, r := range a.Predict {
+func (t *Term) Start(ctx context.Context, a plan.Agenda) {
+	for r := range a.Predict {
+		if t.replays.full() {
+			break
+		}
 		t.replays.start(r.Key, func() error { return t.Replay(ctx, r) }, func(err error) { t.note(ctx, err, "replay of cell "+string(r.Key.Cell)) })
 	}
-	for _, b := range a.Build {
+	for b := range a.Build {
+		if t.builds.full() {
+			break
+		}
 		t.builds.start(b.Family, func() error { return t.Build(ctx, b) }, func(err error) { t.note(ctx, err, "program of "+b.Family.Family) })
 	}
-	for _, f := range a.Fit {
+	for f := range a.Fit {
+		if t.fits.full() {
+			break
+		}
 		t.startFit(ctx, f)
 	}
 }
@@ -53,12 +61,7 @@ func (t *Term) Start(ctx context.Context, a plan.Actions) {
 // startFit fits a group, unless the same recordings were tried before and gave
 // nothing.
 func (t *Term) startFit(ctx context.Context, f plan.Fit) {
-	var tasks []string
-	for _, rec := range f.Records {
-		tasks = append(tasks, string(rec.Recording().Task))
-	}
-	recordings := strings.Join(tasks, " ")
-	if t.fitted[f.Key] == recordings {
+	if t.fitted[f.Key] == f.Recordings {
 		return
 	}
 	began := t.fits.start(f.Key, func() error { return t.Fit(ctx, f) }, func(err error) {
@@ -67,7 +70,7 @@ func (t *Term) startFit(ctx context.Context, f plan.Fit) {
 		}
 	})
 	if began {
-		t.fitted[f.Key] = recordings
+		t.fitted[f.Key] = f.Recordings
 	}
 }
 

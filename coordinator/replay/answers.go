@@ -37,9 +37,9 @@ func (q Question) Key(of Source) (Key, bool) {
 }
 
 const (
-	// maxAnswers is how many answers are kept, of half a KiB or so: those of a large
-	// sweep under two drivers. maxBands bounds their fail bands, all together.
-	maxAnswers = 1 << 15
+	// maxAnswers is how many answers are kept, of half a KiB or so: those of 100,000
+	// cells under two drivers. maxBands bounds their fail bands, all together.
+	maxAnswers = 1 << 16
 	maxBands   = 1 << 18
 )
 

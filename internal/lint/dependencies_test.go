@@ -70,6 +70,8 @@ var dependencies = []dependency{
 		use: "the flags of cobra, which brings it: names and values of our own", instead: "none: cobra takes no other"},
 	{module: "github.com/synadia-io/orbit.go/jetstreamext", product: []string{"queue/natsq"}, licence: "Apache-2.0", mb: "0.01",
 		use: "atomic batches: 40 to 50 thousand synced tasks/s", instead: "nats.go alone: 2 thousand/s, and no all-or-nothing"},
+	{module: "github.com/tidwall/btree", product: []string{"coordinator/plan"}, licence: "MIT", mb: "not measured",
+		use: "the planner's sets, which stay in order while one cell changes", instead: "sorted slices: each change moves half a sweep; container/heap: cannot be read in order"},
 	{module: "github.com/vbauerster/mpb/v8", product: []string{"cmd/fleetctl"}, licence: "Unlicense", mb: "0.8",
 		use: "progress, quiet when stdout is no terminal", instead: "progressbar: 2.5; bubbletea: 2.1"},
 	{module: "github.com/versity/versitygw", product: []string{"internal/s3server"}, licence: "Apache-2.0", mb: "20.2",

@@ -1,0 +1,96 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// point is one length and batch of a family. Its cells differ in allocator
+// settings and quota alone: one recording serves them all.
+type point struct {
+	family  *family
+	cell    *proto.Cell // of any member: length, batch and chunk size
+	members []*memo
+	// donor is the member whose recording stands for the point, the first that
+	// was made; nil without one. recorder is who is to make one.
+	donor, recorder *memo
+	// stack is the donor's CUDA and torch.
+	stack [2]string
+	// waits: a member needs a recording. covered: the family's program may be asked
+	// for the point; one that has refused any cell of it is not asked again.
+	waits, covered bool
+}
+
+// place is what a family says of one of its cells.
+type place struct {
+	shares bool
+	// record: the cell is to make a recording for its family, or for itself
+	// when it does not share.
+	record bool
+	// source is what it is predicted from without a recording of its own, and
+	// total the memory of the card that the source was recorded on.
+	source source
+	total  proto.Bytes
+	// check is a program that its own recording is to be held against.
+	check proto.Digest
+}
+
+// source is a recording of the same point, with its allocator's settings, or a
+// program; neither when there is nothing to predict from yet.
+type source struct {
+	trace   proto.TraceRef
+	donor   *memo
+	program proto.Digest
+}
+
+// read takes what the members show.
+func (pt *point) read(program *registry.Program) {
+	pt.donor, pt.recorder, pt.waits, pt.covered = nil, nil, false, program.Covers(*pt.cell)
+	for _, m := range pt.members {
+		if m.traits.trace.Digest != "" && (pt.donor == nil || m.traits.index < pt.donor.traits.index) {
+			pt.donor, pt.stack = m, [2]string{m.traits.cuda, m.traits.torch}
+		}
+		if m.traits.able && (pt.recorder == nil || byRank(m, pt.recorder) < 0) {
+			pt.recorder = m
+		}
+		pt.waits = pt.waits || m.traits.waits
+		pt.covered = pt.covered && m.traits.refusedBy != program.Digest
+	}
+}
+
+// open reports whether cells wait for a recording that the point has not.
+func (pt *point) open() bool { return pt.donor == nil && pt.waits }
+
+// assign gives each member its place, and notes those whose place is a new one.
+func (pt *point) assign(moved *pending[*memo]) {
+	f := pt.family
+	record, inDomain := f.records(pt), f.program.Covers(*pt.cell)
+	for _, m := range pt.members {
+		next := place{shares: m.traits.shares, record: !m.traits.shares || record && m == pt.recorder}
+		switch {
+		case !m.traits.waits:
+		case pt.donor != nil:
+			next.source, next.total = source{trace: pt.donor.traits.trace, donor: pt.donor}, pt.donor.traits.total
+		case f.rule.trusted && pt.covered:
+			next.source, next.total = source{program: f.program.Digest}, f.rule.total
+		}
+		if own := m.traits.trace.Digest; own != "" && inDomain && !slices.Contains(f.program.Inputs, own) {
+			next.check = f.program.Digest
+		}
+		if next != m.place {
+			m.place = next
+			moved.add(m)
+		}
+	}
+}
+
+// byCost: the work of a run grows with the batch and the cube of the length.
+func byCost(a, b *point) int {
+	cost := func(c *proto.Cell) float64 {
+		return float64(c.Batch) * float64(c.SeqLen) * float64(c.SeqLen) * float64(c.SeqLen)
+	}
+	return cmp.Or(cmp.Compare(cost(a.cell), cost(b.cell)), a.cell.SeqLen-b.cell.SeqLen, a.cell.Batch-b.cell.Batch)
+}

@@ -1,0 +1,242 @@
+package plan
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// reference is what a Planner must say: the plan by a walk over all records, with
+// nothing kept.
+func reference(v registry.View) (a Actions) {
+	var cells []*memo
+	families := make(map[registry.FamilyKey]*wholeFamily)
+	for _, rec := range v.Records.All() {
+		m := &memo{key: rec.Key, record: rec, traits: traitsOf(rec), settings: proto.EnvString(rec.Cell.AllocatorEnv())}
+		key := registry.FamilyOf(rec.Key.Origin, rec.Cell)
+		if families[key] == nil {
+			families[key] = &wholeFamily{key: key, program: v.Programs[key]}
+		}
+		cells, families[key].members = append(cells, m), append(families[key].members, m)
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(families), registry.FamilyKey.Compare) {
+		if families[key].arrange(); families[key].build != nil {
+			a.Build = append(a.Build, *families[key].build)
+		}
+	}
+	slices.SortFunc(cells, byKey)
+	var now Agenda
+	for _, m := range cells {
+		s := decide(m.record, m.place)
+		if now.add(m.record, s, v.AppliedIndex); s.replay != nil {
+			a.Predict = append(a.Predict, *s.replay)
+		}
+	}
+	a.Issue, a.Settle, a.Fit = append(now.Issue, allRepeats(v)...), now.Settle, allFits(v)
+	return a
+}
+
+type wholeFamily struct {
+	key     registry.FamilyKey
+	members []*memo
+	program *registry.Program
+	build   *Build
+}
+
+func (f *wholeFamily) arrange() {
+	points := f.points()
+	var recorded, open, uncovered []*point
+	for _, pt := range points {
+		switch {
+		case pt.donor != nil:
+			recorded = append(recorded, pt)
+		case pt.waits:
+			open = append(open, pt)
+			if !f.covers(pt) {
+				uncovered = append(uncovered, pt)
+			}
+		}
+	}
+	inputs := inputsOf(slices.Values(recorded))
+	p, trusted := f.program, oneStack(recorded)
+	var record []*point
+	f.build = nil
+	switch {
+	case len(open) == 0:
+	case !trusted || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore):
+		record = open
+	case p == nil:
+		record = design(recorded, open)
+	case len(uncovered) > 0 && len(recorded) >= mostInputs:
+		record = uncovered
+	case len(uncovered) > 0 && p.MadeFrom(digestsOf(inputs)):
+		record = uncovered[:1]
+	}
+	wanted := len(open) > 0 && len(record) == 0 && (p == nil || len(uncovered) > 0)
+	asked := len(open) == 0 && trusted && unbuilt(p, digestsOf(inputs)) && lengthsOf(recorded) >= designLengths
+	if wanted || asked {
+		f.build = &Build{Family: f.key, ChunkSize: points[0].cell.ChunkSize, Inputs: inputs}
+	}
+	for _, pt := range points {
+		f.assign(pt, slices.Contains(record, pt), trusted, lastTotal(recorded))
+	}
+}
+
+// points groups the members, by cost.
+func (f *wholeFamily) points() []*point {
+	type at struct{ seqLen, batch int }
+	known := make(map[at]*point)
+	var points []*point
+	for _, m := range f.members {
+		c := m.record.Cell
+		pt := known[at{c.SeqLen, c.Batch}]
+		if pt == nil {
+			pt = &point{cell: &c}
+			known[at{c.SeqLen, c.Batch}] = pt
+			points = append(points, pt)
+		}
+		pt.members = append(pt.members, m)
+	}
+	for _, pt := range points {
+		slices.SortFunc(pt.members, byRank)
+		for _, m := range pt.members {
+			if m.traits.trace.Digest != "" && (pt.donor == nil || m.traits.index < pt.donor.traits.index) {
+				pt.donor = m
+			}
+			if m.traits.able && pt.recorder == nil {
+				pt.recorder = m
+			}
+			pt.waits = pt.waits || m.traits.waits
+		}
+	}
+	slices.SortFunc(points, byCost)
+	return points
+}
+
+func design(recorded, open []*point) []*point {
+	all := slices.Concat(recorded, open)
+	if len(all) <= designLengths || lengthsOf(all) < fewestLengths {
+		return open
+	}
+	batches := make(map[int]bool)
+	for _, pt := range all {
+		batches[pt.cell.Batch] = true
+	}
+	var picked []*point
+	seen, seenBatches := make(map[int]bool), make(map[int]bool)
+	pick := func(pt *point) {
+		seen[pt.cell.SeqLen], seenBatches[pt.cell.Batch] = true, true
+		picked = append(picked, pt)
+	}
+	for _, pt := range all {
+		if len(seen) < designLengths && !seen[pt.cell.SeqLen] {
+			pick(pt)
+		}
+	}
+	for _, pt := range all {
+		if len(batches) > 1 && len(seenBatches) == 1 && !seenBatches[pt.cell.Batch] {
+			pick(pt)
+		}
+	}
+	return slices.DeleteFunc(picked, func(pt *point) bool { return pt.donor != nil })
+}
+
+func (f *wholeFamily) covers(pt *point) bool {
+	return f.program.Covers(*pt.cell) &&
+		!slices.ContainsFunc(pt.members, func(m *memo) bool { return m.traits.refusedBy == f.program.Digest })
+}
+
+// assign gives each member of a point its place.
+func (f *wholeFamily) assign(pt *point, record, trusted bool, total proto.Bytes) {
+	covered := trusted && f.covers(pt)
+	for _, m := range pt.members {
+		next := place{shares: m.traits.shares, record: !m.traits.shares || record && m == pt.recorder}
+		switch {
+		case !m.traits.waits:
+		case pt.donor != nil:
+			next.source, next.total = source{trace: pt.donor.traits.trace, donor: pt.donor}, pt.donor.traits.total
+		case covered:
+			next.source, next.total = source{program: f.program.Digest}, total
+		}
+		if own := m.traits.trace.Digest; own != "" && f.program.Covers(*pt.cell) && !slices.Contains(f.program.Inputs, own) {
+			next.check = f.program.Digest
+		}
+		m.place = next
+	}
+}
+
+// lengthsOf counts the lengths among the points.
+func lengthsOf(points []*point) int {
+	lengths := make(map[int]bool)
+	for _, pt := range points {
+		lengths[pt.cell.SeqLen] = true
+	}
+	return len(lengths)
+}
+
+// oneStack reports whether all recordings were made with the same CUDA and
+// torch. The versions are known only once something ran.
+func oneStack(recorded []*point) bool {
+	for _, pt := range recorded {
+		if a, b := pt.donor.traits, recorded[0].donor.traits; a.cuda != b.cuda || a.torch != b.torch {
+			return false
+		}
+	}
+	return true
+}
+
+// lastTotal is the memory of the card of the most expensive recording.
+func lastTotal(recorded []*point) proto.Bytes {
+	if n := len(recorded); n > 0 {
+		return recorded[n-1].donor.traits.total
+	}
+	return 0
+}
+
+func allFits(v registry.View) (fits []Fit) {
+	waiting, fresh := make(map[registry.GroupKey]bool), make(map[registry.GroupKey]bool)
+	recorded := make(map[registry.GroupKey][]*registry.Record)
+	for _, rec := range v.Records.All() {
+		if rec.Settled == nil {
+			waiting[registry.AwaitedGroupOf(rec)] = true
+		} else if run := rec.Recording(); run != nil {
+			key := registry.GroupOf(rec)
+			recorded[key] = append(recorded[key], rec)
+			if set := v.Coefficients[key]; set == nil || !slices.Contains(set.Evidence, run.Task) {
+				fresh[key] = true
+			}
+		}
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(fresh), registry.GroupKey.Compare) {
+		if !waiting[registry.AwaitedGroupOf(recorded[key][0])] {
+			fits = append(fits, fitOf(key, recorded[key]))
+		}
+	}
+	return fits
+}
+
+func allRepeats(v registry.View) []registry.IssueRequest {
+	wanted := make(map[registry.Key]bool)
+	for _, s := range v.Sweeps {
+		if s.Cancelled || s.Rollout == nil || s.Rollout.Trigger == nil || s.Rollout.Trigger.Repeats == 0 || s.Rollout.Verdict != nil {
+			continue
+		}
+		for _, id := range s.Cells {
+			key := registry.Key{Origin: s.Origin, Cell: id}
+			if rec := v.Records.Get(key); len(rec.Open) == 0 && s.Missing(rec) > 0 {
+				wanted[key] = true
+			}
+		}
+	}
+	var out []registry.IssueRequest
+	for key := range wanted {
+		out = append(out, registry.IssueRequest{Key: key, Kind: proto.TaskRecord, TimeoutSeconds: TimeoutSeconds(v.Records.Get(key).Cell), Repeat: true})
+	}
+	slices.SortFunc(out, func(a, b registry.IssueRequest) int {
+		return cmp.Or(v.Records.Get(a.Key).Cell.Compare(v.Records.Get(b.Key).Cell), a.Key.Compare(b.Key))
+	})
+	return out
+}
