@@ -17,6 +17,20 @@ func WaitsForAgents(r proto.Report, agents []proto.AgentInfo) []proto.Wait {
 	if r.State != registry.SweepRunning {
 		return nil
 	}
+	return withoutAgents(r.Origin, unsettled(r), agents)
+}
+
+// Unserved is WaitsForAgents from counts alone, which do not tell since when.
+func Unserved(origin proto.Origin, inWork []registry.StackCells, agents []proto.AgentInfo) []proto.Wait {
+	var stacks []proto.Wait
+	for _, s := range inWork {
+		stacks = append(stacks, proto.Wait{GPU: s.GPU, Driver: s.Driver, Cells: s.Cells})
+	}
+	return withoutAgents(origin, stacks, agents)
+}
+
+// withoutAgents completes the waits of the stacks that no agent works for, and drops the others.
+func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.AgentInfo) []proto.Wait {
 	announced, working, reasons := map[proto.Pool]bool{}, map[proto.Pool]bool{}, map[proto.Pool][]string{}
 	for _, a := range agents {
 		pool := a.Stack.Pool(a.Origin)
@@ -32,8 +46,8 @@ func WaitsForAgents(r proto.Report, agents []proto.AgentInfo) []proto.Wait {
 		reasons[pool] = append(reasons[pool], text)
 	}
 	var out []proto.Wait
-	for _, w := range unsettled(r) {
-		pool := proto.PoolOf(r.Origin, w.GPU, w.Driver)
+	for _, w := range stacks {
+		pool := proto.PoolOf(origin, w.GPU, w.Driver)
 		if working[pool] {
 			continue
 		}
@@ -42,13 +56,13 @@ func WaitsForAgents(r proto.Report, agents []proto.AgentInfo) []proto.Wait {
 		if announced[pool] {
 			w.Reason, why = proto.WaitNoWorkingAgent, strings.Join(reasons[pool], ", ")
 		} else {
-			w.Advice = startAgent(r.Origin, w.Driver, announced[proto.PoolOf(proto.OriginSimulated, w.GPU, w.Driver)])
+			w.Advice = startAgent(origin, w.Driver, announced[proto.PoolOf(proto.OriginSimulated, w.GPU, w.Driver)])
 		}
 		verb := "cells wait"
 		if w.Cells == 1 {
 			verb = "cell waits"
 		}
-		w.Message = fmt.Sprintf("%d %s for an agent of %s, driver %s, %s: %s", w.Cells, verb, w.GPU, w.Driver, r.Origin, why)
+		w.Message = fmt.Sprintf("%d %s for an agent of %s, driver %s, %s: %s", w.Cells, verb, w.GPU, w.Driver, origin, why)
 		out = append(out, w)
 	}
 	return out

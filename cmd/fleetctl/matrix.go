@@ -164,7 +164,8 @@ is harmless: the sweep is the same, and what is settled stays settled.`,
 				a.submitted(a.err, reply)
 				return a.follow(cmd.Context(), client, reply.Matrix.ID, false)
 			}
-			if report, err := client.Sweep(cmd.Context(), reply.Matrix.ID); err == nil {
+			sweep := follower{client: client, id: reply.Matrix.ID}
+			if report, err := sweep.look(cmd.Context(), time.Now()); err == nil {
 				for _, w := range report.Waits {
 					fmt.Fprintln(a.err, w.Message+remedy(w))
 				}

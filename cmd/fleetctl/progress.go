@@ -24,15 +24,21 @@ type progress struct {
 	w        io.Writer
 	terminal bool
 	watch    bool
-	bars     *mpb.Progress
-	bar      *mpb.Bar
-	settled  int
-	first    int       // cells that were settled at the first look
-	moved    time.Time // when their number changed last
-	began    time.Time
-	warned   []string                   // to what is no screen, each once
-	waits    []proto.Wait               // as the fleet said last
-	size     func() (columns, rows int) // of the terminal; zero where unknown
+	settledBar
+	settled int
+	first   int       // cells that were settled at the first look
+	moved   time.Time // when their number changed last
+	began   time.Time
+	warned  []string     // to what is no screen, each once
+	waits   []proto.Wait // as the fleet said last
+	cells   cellLines
+	size    func() (columns, rows int) // of the terminal; zero where unknown
+}
+
+// settledBar is the bar on a terminal; nil until it is shown.
+type settledBar struct {
+	bars *mpb.Progress
+	bar  *mpb.Bar
 }
 
 func newProgress(w io.Writer) *progress {
@@ -95,6 +101,23 @@ const mostOnScreen = 15
 // stillLimit is after how long a screen on which nothing changes says so.
 const stillLimit = 2 * time.Minute
 
+// oldCells is from what age on a screen says how old its cells are.
+const oldCells = 5 * time.Second
+
+// cellLines are what a screen says of a report's cells. They are made once for each
+// whole report, not for each look.
+type cellLines struct {
+	of           []proto.CellReport
+	read         time.Time
+	head, inWork []string
+}
+
+func (c *cellLines) update(r proto.Report) {
+	if len(r.Cells) == 0 || len(r.Cells) != len(c.of) || &r.Cells[0] != &c.of[0] {
+		c.of, c.head, c.inWork = r.Cells, reportHead(r, "")[1:], inWork(r)
+	}
+}
+
 // screen draws the head of the status anew, and the cells that are in work.
 func (p *progress) screen(r proto.Report) {
 	columns, rows := 0, 0
@@ -106,7 +129,12 @@ func (p *progress) screen(r proto.Report) {
 		pace = "" // it promises an end that is not in sight
 	}
 	var lines []string
-	head := reportHead(r, pace)
+	p.cells.update(r)
+	r.Cells = nil
+	head := append(reportHead(r, pace), p.cells.head...)
+	if age := time.Since(p.cells.read); !p.cells.read.IsZero() && age > oldCells {
+		head = append(head, fmt.Sprintf("the cells are shown as they were %s ago", roughly(age)))
+	}
 	for _, w := range p.waits {
 		head = append(head, wrapped(w.Message+remedy(w)))
 	}
@@ -116,12 +144,12 @@ func (p *progress) screen(r proto.Report) {
 	for _, line := range head {
 		lines = append(lines, fitted(line, columns)...)
 	}
-	open, room := inWork(r), mostOnScreen
+	open, room := p.cells.inWork, mostOnScreen
 	if rows > 0 {
 		room = max(0, min(room, rows-2-len(lines)))
 	}
 	if len(open) > room {
-		open = append(open[:room], fmt.Sprintf("  and %d more in work", len(open)-room))
+		open = append(open[:room:room], fmt.Sprintf("  and %d more in work", len(open)-room))
 	}
 	for _, line := range open {
 		if columns > 0 && len([]rune(line)) > columns { // a line each, whatever it takes
@@ -240,11 +268,13 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 	defer tick.Stop()
 	var silentSince, settledSince time.Time
 	var last proto.Report
+	f := follower{client: client, id: id, cells: p.watch && p.terminal}
 	for {
-		report, err := client.Sweep(ctx, id)
+		report, err := f.look(ctx, time.Now())
 		switch {
 		case err == nil:
 			silentSince, last = time.Time{}, report
+			p.cells.read = f.read
 			p.warn(report.Waits)
 			p.show(report)
 			if report.State == "running" {

@@ -202,13 +202,18 @@ func TestInstalledWhere(t *testing.T) {
 	server := httptest.NewServer(mux)
 	defer server.Close()
 	const file = "../../deploy/examples/nightly.yaml"
-	for line, says := range map[string]string{
-		"matrix submit " + file + " --server " + server.URL:                    "no agent that is announced is measured; all are simulated: --origin simulated asks them",
-		"matrix expand " + file:                                                "expand asks no fleet",
-		"matrix submit " + file + " --origin simulated --server " + server.URL: "no registered agent has the GPU",
+	submit := "matrix submit " + file + " --server " + server.URL
+	for line, want := range map[string]struct {
+		code int
+		says string
+	}{
+		submit:                         {exitUsage, "every agent is simulated"},
+		submit + " --origin measured":  {exitUsage, "no agent that is announced is measured; all are simulated: --origin simulated asks them"},
+		submit + " --origin simulated": {exitUsage, "no registered agent has the GPU"},
+		"matrix expand " + file:        {0, "which only a fleet knows"},
 	} {
 		_, stderr, code := fleetctl(t, strings.Fields(line)...)
-		if code != exitUsage || !strings.Contains(stderr, says) || strings.Contains(line, "--origin") && strings.Contains(stderr, "asks them") {
+		if code != want.code || !strings.Contains(stderr, want.says) || strings.Contains(line, "measured") != strings.Contains(stderr, "asks them") {
 			t.Errorf("%s: exit %d, %s", line, code, stderr)
 		}
 	}

@@ -6,12 +6,10 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// feed lists a view's changes once for all who watch, and counts those.
+// feed counts those who watch.
 type feed struct {
-	mu       sync.Mutex // guards all below
+	mu       sync.Mutex // guards watchers
 	watchers int
-	index    uint64
-	listed   []registry.Change
 }
 
 // enter lets one more watch, unless there are most already.
@@ -28,23 +26,11 @@ func (f *feed) enter(most int) bool {
 func (f *feed) leave() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.watchers--; f.watchers == 0 {
-		f.index, f.listed = 0, nil
-	}
-}
-
-// changes are the view's, which nobody may change.
-func (f *feed) changes(view registry.View) []registry.Change {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.listed == nil || f.index != view.AppliedIndex {
-		f.index, f.listed = view.AppliedIndex, view.Changes()
-	}
-	return f.listed
+	f.watchers--
 }
 
 // eventOf is a change as it is sent.
-func eventOf(view registry.View, c registry.Change) Event {
+func eventOf(tally *registry.Tally, view registry.View, c registry.Change) Event {
 	e := Event{Kind: string(c.Kind), Index: c.Index}
 	switch c.Kind {
 	case registry.ChangeCoefficients:
@@ -54,7 +40,7 @@ func eventOf(view registry.View, c registry.Change) Event {
 		boundary := boundaryOf(c.Record)
 		e.Boundary = &boundary
 	case registry.ChangeSweep:
-		summary := view.Summary(c.Sweep)
+		summary := tally.Summary(view, c.Sweep)
 		e.Sweep = &summary
 	case registry.ChangeProgram:
 		e.Program = c.Program

@@ -29,11 +29,14 @@ func (nothing) Cancel(context.Context, proto.MatrixID) (int, error) {
 	return 0, errors.New("not this one")
 }
 
-// counted counts the requests that reach a server.
+// counted counts the requests that reach a server, but for the status: a follower
+// asks for that by itself, to say what a sweep waits for.
 func counted(n *atomic.Int32) func(http.Handler) http.Handler {
 	return func(next http.Handler) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			n.Add(1)
+			if r.RequestURI != "/v1/status?hashes=false" {
+				n.Add(1)
+			}
 			next.ServeHTTP(w, r)
 		})
 	}

@@ -51,11 +51,12 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 	}
 	q := func(text string) url.Values { return query(t, text) }
 	calls := map[string]func(context.Context) error{
-		"Submit": func(ctx context.Context) error { return only(client.Submit(ctx, sub)) },
-		"Sweep":  func(ctx context.Context) error { return only(client.Sweep(ctx, reply.Matrix.ID)) },
-		"Sweeps": func(ctx context.Context) error { return only(client.Sweeps(ctx)) },
-		"Cancel": func(ctx context.Context) error { return only(client.Cancel(ctx, reply.Matrix.ID)) },
-		"Agents": func(ctx context.Context) error { return only(client.Agents(ctx)) },
+		"Submit":   func(ctx context.Context) error { return only(client.Submit(ctx, sub)) },
+		"Sweep":    func(ctx context.Context) error { return only(client.Sweep(ctx, reply.Matrix.ID)) },
+		"Progress": func(ctx context.Context) error { return only(client.Progress(ctx, reply.Matrix.ID)) },
+		"Sweeps":   func(ctx context.Context) error { return only(client.Sweeps(ctx)) },
+		"Cancel":   func(ctx context.Context) error { return only(client.Cancel(ctx, reply.Matrix.ID)) },
+		"Agents":   func(ctx context.Context) error { return only(client.Agents(ctx)) },
 		"Drain": func(ctx context.Context) error {
 			if err := c.queue.Announce(ctx, proto.AgentInfo{ID: "gpu-1"}, time.Minute); err != nil {
 				return err

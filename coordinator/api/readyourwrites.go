@@ -44,10 +44,10 @@ func (s *server) knows(w http.ResponseWriter, r *http.Request, pattern string) b
 			return false
 		}
 	}
-	if pattern != "GET "+sweepPath || s.leads() || r.Header.Get(hopHeader) != "" || s.Registry.LeaderID() == "" {
+	if pattern != "GET "+sweepPath && pattern != "GET "+progressPath || s.leads() || r.Header.Get(hopHeader) != "" || s.Registry.LeaderID() == "" {
 		return true
 	}
-	id := proto.MatrixID(strings.TrimPrefix(r.URL.Path, strings.TrimSuffix(sweepPath, "{id}")))
+	id := proto.MatrixID(strings.TrimSuffix(strings.TrimPrefix(r.URL.Path, strings.TrimSuffix(sweepPath, "{id}")), "/progress"))
 	if s.Registry.View().Sweeps[id] != nil {
 		return true
 	}

@@ -88,6 +88,7 @@ type server struct {
 	Deps
 	proxy  *http.Client
 	feed   feed
+	tally  registry.Tally
 	denied denials
 }
 

@@ -43,8 +43,11 @@ type Cancelled struct {
 	Closed int            `json:"closed"`
 }
 
-// sweepPath is one sweep's.
-const sweepPath = "/v1/sweeps/{id}"
+// The paths of one sweep.
+const (
+	sweepPath    = "/v1/sweeps/{id}"
+	progressPath = sweepPath + "/progress"
+)
 
 // body wraps an answer's document the way huma wants it.
 type body[T any] struct{ Body T }
@@ -65,9 +68,10 @@ func (s *server) registerSweeps(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "sweeps", Method: http.MethodGet, Path: "/v1/sweeps", Summary: "List sweeps"},
 		func(context.Context, *struct{}) (*body[SweepList], error) {
 			view, at := s.look()
-			return &body[SweepList]{SweepList{view.SweepList(), at}}, nil
+			return &body[SweepList]{SweepList{s.tally.SweepList(view), at}}, nil
 		})
 	waits := &waits{server: s}
+	s.registerProgress(h, waits)
 	huma.Register(h, huma.Operation{OperationID: "sweep", Method: http.MethodGet, Path: sweepPath, Summary: "Where a sweep stands"},
 		func(ctx context.Context, in *struct {
 			ID            string `path:"id"`
@@ -79,7 +83,9 @@ func (s *server) registerSweeps(h huma.API) {
 				return nil, s.problemOf(coordinator.ErrUnknownSweep)
 			}
 			report.Role, report.Submitted = at.Role, view.Sweeps[report.Matrix.ID].Submitted
-			report.Waits = waits.of(ctx, report, in.Authorization)
+			report.Waits = waits.of(ctx, report.State, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
+				return coordinator.WaitsForAgents(report, agents)
+			})
 			return &body[SweepReport]{SweepReport{report, at.AgeSeconds}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "cancel", Method: http.MethodPost, Path: "/v1/sweeps/{id}/cancel", Summary: "Cancel a sweep"},

@@ -32,9 +32,9 @@ type waits struct {
 }
 
 // of is empty for a sweep that goes on, or does not run. authorization is the
-// caller's, for the leader.
-func (w *waits) of(ctx context.Context, r proto.Report, authorization string) (out []proto.Wait) {
-	if r.State != "running" {
+// caller's, for the leader; forAgents says which of its cells none of these agents serves.
+func (w *waits) of(ctx context.Context, state, authorization string, forAgents func([]proto.AgentInfo) []proto.Wait) (out []proto.Wait) {
+	if state != "running" {
 		return nil
 	}
 	ctx = context.WithoutCancel(ctx) // others get the answer too; each question has its own end
@@ -58,7 +58,7 @@ func (w *waits) of(ctx context.Context, r proto.Report, authorization string) (o
 		return append(out, proto.Wait{Reason: proto.WaitAgentsUnknown, Message: "which agents there are is not known: the queue (NATS) does not answer the coordinators",
 			Advice: "start it, or look at queue in the coordinators' configuration"})
 	}
-	return append(out, coordinator.WaitsForAgents(r, agents)...)
+	return append(out, forAgents(agents)...)
 }
 
 // known is what the leader cannot use; none where nobody says.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http/httptest"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -54,6 +55,9 @@ func TestReportSaysWhatItWaitsFor(t *testing.T) {
 			r, err := follower.Sweep(t.Context(), "s")
 			if err != nil {
 				t.Fatal(err)
+			}
+			if p, err := follower.Progress(t.Context(), "s"); err != nil || p.Counts != r.Counts || p.State != r.State || !reflect.DeepEqual(p.Waits, r.Waits) {
+				t.Errorf("progress %+v, %v; the report has %+v and %+v", p, err, r.Counts, r.Waits)
 			}
 			var got []proto.WaitReason
 			for _, w := range r.Waits {

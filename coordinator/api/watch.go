@@ -105,7 +105,7 @@ func (s *server) watch(w http.ResponseWriter, r *http.Request) {
 	if since == nil {
 		since = &view.AppliedIndex
 	}
-	stream := &stream{w: w, control: http.NewResponseController(w), limits: s.Watch}
+	stream := &stream{w: w, control: http.NewResponseController(w), limits: s.Watch, tally: &s.tally}
 	if err := s.follow(r.Context(), stream, *since, kinds); err != nil {
 		s.Log.Debug("watch ended", "why", err)
 	}
@@ -148,6 +148,10 @@ func (s *server) follow(ctx context.Context, to *stream, since uint64, kinds []r
 	}
 	beat := time.NewTicker(s.Watch.Heartbeat)
 	defer beat.Stop()
+	var sent registry.Records // those that the watcher has heard all of
+	if since >= view.AppliedIndex {
+		sent = view.Records
+	}
 	for {
 		view := s.Registry.View()
 		changed := s.Registry.Changed(view.AppliedIndex)
@@ -155,12 +159,12 @@ func (s *server) follow(ctx context.Context, to *stream, since uint64, kinds []r
 			if err := to.send(Event{Kind: EventReset, Index: view.Restored, Message: "a backup was restored: forget what you know, all that is there follows"}); err != nil {
 				return err
 			}
-			since = 0
+			since, sent = 0, registry.Records{}
 		}
-		if err := to.changes(ctx, s.feed.changes(view), since, view, kinds); err != nil {
+		if err := to.changes(ctx, s.tally.Changes(view, since, sent), view, kinds); err != nil {
 			return err
 		}
-		since = max(since, view.AppliedIndex)
+		since, sent = max(since, view.AppliedIndex), view.Records
 		for waiting := true; waiting; {
 			select {
 			case <-ctx.Done():
@@ -190,20 +194,15 @@ type stream struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
 	limits  WatchLimits
+	tally   *registry.Tally
 }
 
-// changes sends those above since. All of one entry have gone before its index
+// changes sends those of some kinds. All of one entry have gone before its index
 // is given as an id: whoever resumes there misses none.
-func (t *stream) changes(ctx context.Context, all []registry.Change, since uint64, view registry.View, kinds []registry.ChangeKind) error {
-	at, _ := slices.BinarySearchFunc(all, since, func(c registry.Change, since uint64) int {
-		if c.Index <= since {
-			return -1
-		}
-		return 1
-	})
-	wanted := slices.DeleteFunc(slices.Clone(all[at:]), func(c registry.Change) bool { return !slices.Contains(kinds, c.Kind) })
+func (t *stream) changes(ctx context.Context, all []registry.Change, view registry.View, kinds []registry.ChangeKind) error {
+	wanted := slices.DeleteFunc(all, func(c registry.Change) bool { return !slices.Contains(kinds, c.Kind) })
 	for i, c := range wanted {
-		event := eventOf(view, c)
+		event := eventOf(t.tally, view, c)
 		if last := i == len(wanted)-1; last || wanted[i+1].Index > c.Index {
 			event.ID = c.Index
 		}

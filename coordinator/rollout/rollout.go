@@ -75,8 +75,9 @@ type memory struct {
 	orders string
 	// told are the refusals and delays that the log has.
 	told map[string]bool
-	// judged is the applied index of the last comparison.
-	judged uint64
+	// judged are the sweeps that had settled at the last comparison.
+	judged []*registry.Sweep
+	tally  registry.Tally
 	// incomparable are sweeps of which the comparison was refused.
 	incomparable map[proto.MatrixID]bool
 	bases        bases

@@ -19,18 +19,21 @@ import (
 // one is compared again.
 func (t *Term) Judge(ctx context.Context) error {
 	v := t.Registry.View() // with what this round has settled
-	if t.judged == v.AppliedIndex {
+	settled := slices.DeleteFunc(byIndex(v), func(s *registry.Sweep) bool {
+		return s.Cancelled || t.tally.Summary(v, s).State != registry.SweepSettled
+	})
+	if slices.Equal(settled, t.judged) {
 		return nil
 	}
-	for _, s := range byIndex(v) {
-		if s.Cancelled || s.Rollout != nil && s.Rollout.Verdict != nil || t.incomparable[s.ID] || !settledWhole(v, s) {
+	for _, s := range settled {
+		if s.Rollout != nil && s.Rollout.Verdict != nil || t.incomparable[s.ID] {
 			continue
 		}
 		if err := t.compareSweep(ctx, v, s); err != nil {
 			return err
 		}
 	}
-	t.judged = v.AppliedIndex
+	t.judged = settled
 	return nil
 }
 

@@ -3,6 +3,8 @@ package registry
 import (
 	"cmp"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // ChangeKind is what a change is about.
@@ -37,21 +39,40 @@ type Change struct {
 //
 // A sweep changes when it is submitted, has settled or is cancelled, and a cell
 // when it settles.
-func (v View) Changes() []Change {
-	out := make([]Change, 0, len(v.Coefficients)+v.Records.Len()+len(v.Sweeps)+len(v.Programs))
-	for _, set := range v.Coefficients {
-		out = append(out, Change{Index: set.Index, Kind: ChangeCoefficients, Coefficients: set})
-	}
-	for _, record := range v.Records.All() {
-		if record.Settled != nil {
-			out = append(out, Change{Index: record.Settled.Index, Kind: ChangeBoundary, Record: record})
+//
+// Those up to since are left out. known are the records of any view at or before
+// since, or none: only the records that differ from them are read.
+func (t *Tally) Changes(v View, since uint64, known Records) (out []Change) {
+	add := func(c Change) {
+		if c.Index > since {
+			out = append(out, c)
 		}
 	}
-	for _, sweep := range v.Sweeps {
-		out = append(out, Change{Index: v.sweepChanged(sweep), Kind: ChangeSweep, Sweep: sweep})
+	for _, set := range v.Coefficients {
+		add(Change{Index: set.Index, Kind: ChangeCoefficients, Coefficients: set})
+	}
+	ended := make(map[proto.MatrixID]uint64) // the last entry that ended work of a sweep
+	for _, record := range v.Records.Since(known) {
+		if record == nil || record.Settled == nil {
+			continue
+		}
+		add(Change{Index: record.Settled.Index, Kind: ChangeBoundary, Record: record})
+		for _, id := range record.Sweeps {
+			ended[id] = max(ended[id], record.Settled.Index)
+			if n := len(record.Runs); n > 0 && repeats(v.Sweeps[id].Rollout) > 0 {
+				ended[id] = max(ended[id], record.Runs[n-1].Index)
+			}
+		}
+	}
+	for id, sweep := range v.Sweeps {
+		index := max(sweep.Index, sweep.CancelledIndex)
+		if ended[id] > max(index, since) && t.Summary(v, sweep).State == SweepSettled {
+			index = ended[id]
+		}
+		add(Change{Index: index, Kind: ChangeSweep, Sweep: sweep})
 	}
 	for _, program := range v.Programs {
-		out = append(out, Change{Index: program.Index, Kind: ChangeProgram, Program: program})
+		add(Change{Index: program.Index, Kind: ChangeProgram, Program: program})
 	}
 	slices.SortFunc(out, Change.compare)
 	return out
@@ -73,23 +94,4 @@ func (c Change) compare(o Change) int {
 		return c.Program.Family.Compare(o.Program.Family)
 	}
 	panic("registry: change kind " + string(c.Kind) + " has no order")
-}
-
-// sweepChanged is the entry since which the sweep is in its state.
-func (v View) sweepChanged(s *Sweep) uint64 {
-	switch v.sweepState(s, v.counts(s)) {
-	case SweepCancelled:
-		return max(s.Index, s.CancelledIndex)
-	case SweepRunning:
-		return s.Index
-	}
-	last := s.Index
-	for _, cell := range s.Cells {
-		record := v.Records.Get(Key{Origin: s.Origin, Cell: cell})
-		last = max(last, record.Settled.Index)
-		if n := len(record.Runs); repeats(s.Rollout) > 0 && n > 0 {
-			last = max(last, record.Runs[n-1].Index)
-		}
-	}
-	return last
 }

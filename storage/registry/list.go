@@ -20,7 +20,10 @@ type Summary struct {
 }
 
 // SweepList is every sweep, the newest first; empty, never nil, for none.
-func (v View) SweepList() []Summary {
+func (v View) SweepList() []Summary { return new(Tally).SweepList(v) }
+
+// SweepList is View.SweepList.
+func (t *Tally) SweepList(v View) []Summary {
 	sweeps := make([]*Sweep, 0, len(v.Sweeps))
 	for _, sweep := range v.Sweeps {
 		sweeps = append(sweeps, sweep)
@@ -30,27 +33,7 @@ func (v View) SweepList() []Summary {
 	})
 	list := make([]Summary, 0, len(sweeps))
 	for _, sweep := range sweeps {
-		list = append(list, v.Summary(sweep))
+		list = append(list, t.Summary(v, sweep))
 	}
 	return list
-}
-
-// Summary is one sweep as it is listed.
-func (v View) Summary(sweep *Sweep) Summary {
-	counts := v.counts(sweep)
-	return Summary{Matrix: proto.MatrixRef{Name: sweep.Name, ID: sweep.ID}, Origin: sweep.Origin,
-		State: v.sweepState(sweep, counts), Counts: counts, Submitted: sweep.Submitted, Rollout: sweep.Rollout}
-}
-
-func (v View) counts(sweep *Sweep) proto.Counts {
-	var counts proto.Counts
-	for _, cell := range sweep.Cells {
-		record := v.Records.Get(Key{Origin: sweep.Origin, Cell: cell})
-		state := record.State()
-		if sweep.Cancelled && record.Settled == nil {
-			state = proto.CellCancelled
-		}
-		count(&counts, state, record.Settled != nil)
-	}
-	return counts
 }

@@ -3,7 +3,7 @@ package registry
 import (
 	"fmt"
 	"maps"
-"reflect"
+	"reflect"
 	"sync"
 	"time"
 

@@ -17,6 +17,7 @@ type stream struct {
 	issued  []proto.Task
 	// settled is how often each cell settled since it was last reopened.
 	settled map[Key]int
+	tally   Tally
 }
 
 func (s *stream) apply(c Command) Reply {
@@ -40,6 +41,7 @@ func (s *stream) apply(c Command) Reply {
 			s.t.Fatalf("cell %v settled %d times", key, s.settled[key])
 		}
 	}
+	s.tallies(before, s.View())
 	if c.TakeResult == nil {
 		s.again(c)
 	} else {
@@ -47,6 +49,23 @@ func (s *stream) apply(c Command) Reply {
 	}
 	s.issued = append(s.issued, reply.Issued...)
 	return reply
+}
+
+// tallies holds a Tally that has seen every view, forward and back, to the reports,
+// and the changes from one view to the next to those of all records.
+func (s *stream) tallies(before, after View) {
+	for _, v := range []View{after, before, after} {
+		for id, sweep := range v.Sweeps {
+			want, _ := v.Report(id)
+			if got := s.tally.Summary(v, sweep); got.Counts != want.Counts || got.State != want.State {
+				s.t.Fatalf("tallied %+v, reported %s and %+v", got, want.State, want.Counts)
+			}
+		}
+	}
+	got, want := s.tally.Changes(after, before.AppliedIndex, before.Records), new(Tally).Changes(after, before.AppliedIndex, Records{})
+	if !slices.Equal(got, want) {
+		s.t.Fatalf("changes %+v, want %+v", got, want)
+	}
 }
 
 // again checks that a command applied a second time changes nothing.

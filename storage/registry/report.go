@@ -35,7 +35,7 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 		if sweep.Cancelled && record.Settled == nil {
 			row.State, row.Reason = proto.CellCancelled, "this sweep was cancelled; the cell goes on for another one"
 		}
-		count(&report.Counts, row.State, record.Settled != nil)
+		count(&report.Counts, row.State, record.Settled != nil, 1)
 		report.Cells = append(report.Cells, row)
 		groups[GroupOf(record)] = true
 	}
@@ -143,27 +143,27 @@ func known(b *proto.Bytes) proto.Bytes {
 	return *b
 }
 
-// count puts a cell into its bucket. A cell that is recorded or predicted but
+// count adds to a cell's bucket. A cell that is recorded or predicted but
 // not settled is in work, hence running.
-func count(c *proto.Counts, state proto.CellState, settled bool) {
-	c.Total++
+func count(c *proto.Counts, state proto.CellState, settled bool, by int) {
+	c.Total += by
 	switch {
 	case state == proto.CellPending:
-		c.Pending++
+		c.Pending += by
 	case state == proto.CellRunning, state == proto.CellRecorded, state == proto.CellPredicted && !settled:
-		c.Running++
+		c.Running += by
 	case state == proto.CellPredicted:
-		c.Predicted++
+		c.Predicted += by
 	case state == proto.CellCertified:
-		c.Certified++
+		c.Certified += by
 	case state == proto.CellBisected:
-		c.Bisected++
+		c.Bisected += by
 	case state == proto.CellAdaptive:
-		c.Adaptive++
+		c.Adaptive += by
 	case state == proto.CellFailed:
-		c.Failed++
+		c.Failed += by
 	case state == proto.CellCancelled:
-		c.Cancelled++
+		c.Cancelled += by
 	default:
 		panic("registry: cell state " + string(state) + " has no bucket in proto.Counts")
 	}

@@ -149,7 +149,7 @@ func TestEveryCellStateHasABucket(t *testing.T) {
 		proto.CellCertified, proto.CellBisected, proto.CellAdaptive, proto.CellFailed, proto.CellCancelled} {
 		for _, settled := range []bool{false, true} {
 			var c proto.Counts
-			count(&c, state, settled)
+			count(&c, state, settled, 1)
 			if c.Total != 1 || c.Pending+c.Running+c.Settled() != 1 {
 				t.Errorf("%s settled %v: %+v", state, settled, c)
 			}

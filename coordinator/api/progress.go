@@ -1,0 +1,47 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// SweepProgress is how far a sweep is, without its cells: what to ask for while
+// waiting, since it costs the same for a sweep of any size.
+type SweepProgress struct {
+	registry.Summary
+	// Waits are what keeps a running sweep from going on.
+	Waits []proto.Wait `json:"waits,omitempty"`
+	Position
+}
+
+func (s *server) registerProgress(h huma.API, waits *waits) {
+	huma.Register(h, huma.Operation{OperationID: "progress", Method: http.MethodGet, Path: progressPath, Summary: "How far a sweep is, without its cells"},
+		func(ctx context.Context, in *struct {
+			ID            string `path:"id"`
+			Authorization string `header:"Authorization" hidden:"true"`
+		}) (*body[SweepProgress], error) {
+			view, at := s.look()
+			sweep := view.Sweeps[proto.MatrixID(in.ID)]
+			if sweep == nil {
+				return nil, s.problemOf(coordinator.ErrUnknownSweep)
+			}
+			out := SweepProgress{Summary: s.tally.Summary(view, sweep), Position: at}
+			out.Waits = waits.of(ctx, out.State, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
+				return coordinator.Unserved(sweep.Origin, s.tally.InWork(view, sweep), agents)
+			})
+			return &body[SweepProgress]{out}, nil
+		})
+}
+
+// Progress reads how far a sweep is. A coordinator that is older than this route
+// answers CodeNotFound, as for an unknown sweep.
+func (c *Client) Progress(ctx context.Context, id proto.MatrixID) (SweepProgress, error) {
+	return ask[SweepProgress](ctx, c, http.MethodGet, "/v1/sweeps/"+url.PathEscape(string(id))+"/progress", nil)
+}
