@@ -68,7 +68,7 @@ func (a *app) webhookCommand() *cobra.Command {
 		}}
 	a.serverFlag(c)
 	fl := c.Flags()
-	fl.StringVar(&f.form.format, "format", formatKubernetes, "kubernetes (PyTorch's cap), hami (nvidia.com/gpumem) or mps (MPS's limit)")
+	fl.StringVar(&f.form.format, "format", formatKubernetes, "kubernetes, hami or mps")
 	fl.StringVar(&f.listen, "listen", "127.0.0.1:8443", "host:port to serve at")
 	fl.StringVar(&f.files.Cert, "cert-file", "", "PEM file of the webhook's certificate (required)")
 	fl.StringVar(&f.files.Key, "key-file", "", "PEM file of its key (required)")
