@@ -43,10 +43,11 @@ type Evidence struct {
 	// it never started. Signal is the signal's name ("killed").
 	ExitCode *int   `json:"exit_code,omitempty"`
 	Signal   string `json:"signal,omitempty"`
-	// Phase is how far the run came: start, load, forward, done.
+	// Phase is how far the run came: start, load, forward, compare, done.
 	Phase string `json:"phase,omitempty"`
 	// Exception and Message are the error that the run itself reported,
-	// Traceback its tail; StderrTail the last bytes it wrote to stderr.
+	// Traceback its tail; StderrTail the last bytes it wrote to stderr. Of a run
+	// that ended well, Message says how its output compared with a reference run.
 	Exception  string `json:"exception,omitempty"`
 	Message    string `json:"message,omitempty"`
 	Traceback  string `json:"traceback,omitempty"`

@@ -26,9 +26,10 @@ const (
 	OutcomeCrash Outcome = "crash"
 	// OutcomeHang: the run made no end within its time.
 	OutcomeHang Outcome = "hang"
-	// OutcomeWrongOutput: the run ended, but what it computed is not finite.
+	// OutcomeWrongOutput: the run ended, but what it computed is not finite, or
+	// not what its reference run computed.
 	OutcomeWrongOutput Outcome = "wrong_output"
-	// OutcomeWrongStack: the agent's stack is not the cell's.
+	// OutcomeWrongStack: the agent's stack or command is not the cell's.
 	OutcomeWrongStack Outcome = "wrong_stack"
 	// OutcomeUnsupported: this agent can never run this cell.
 	OutcomeUnsupported Outcome = "unsupported"

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
@@ -58,7 +59,9 @@ type sampled struct {
 	// low and high are the ends between which the strangers' sum moved.
 	low, high proto.Bytes
 	looks     int
-	err       error
+	// ours is the most processes that the run and its company were seen to be.
+	ours int
+	err  error
 }
 
 // newSampler takes the look before the run.
@@ -126,17 +129,17 @@ func (s *sampler) watch(pid int) sampled {
 // stranger, unless NVML shows ids of another pid namespace: then none can be
 // told, which shows in that our own run is not among them either.
 func (s *sampler) add(seen *sampled, sample probe.Sample, pid int, own map[int]bool) {
-	seesUs := false
-	for _, p := range sample.Processes {
-		seesUs = seesUs || p.PID == pid
-	}
+	// A command's process may be a wrapper, whose child has the memory.
+	ofRun := func(p probe.Process) bool { return p.PID == pid || !s.strangers[p.PID] && isBelow(p.PID, pid) }
+	seesUs := slices.ContainsFunc(sample.Processes, ofRun)
 	var sum proto.Bytes
+	var untold []proto.Bytes
 	for _, p := range sample.Processes {
 		used := proto.Bytes(0)
 		if p.Used != nil {
 			used = *p.Used
 		}
-		if p.PID == pid && p.Used != nil && (seen.ownPeak == nil || used > *seen.ownPeak) {
+		if ofRun(p) && p.Used != nil && (seen.ownPeak == nil || used > *seen.ownPeak) {
 			seen.ownPeak = &used
 		}
 		if !s.strangers[p.PID] && seesUs && !own[p.PID] {
@@ -148,13 +151,34 @@ func (s *sampler) add(seen *sampled, sample probe.Sample, pid int, own map[int]b
 		}
 		if s.strangers[p.PID] {
 			sum += used
+		} else if !own[p.PID] {
+			untold = append(untold, used)
 		}
 	}
+	sum += s.surplus(seen, untold)
 	if seen.looks == 0 {
 		seen.low, seen.high = sum, sum
 	}
 	seen.low, seen.high, seen.looks = min(seen.low, sum), max(seen.high, sum), seen.looks+1
 	seen.strangers = len(s.strangers)
+}
+
+// surplus is the least that strangers hold among new processes whose ids tell nothing:
+// those are strangers that are more than we have started.
+func (s *sampler) surplus(seen *sampled, untold []proto.Bytes) (least proto.Bytes) {
+	if len(untold) <= max(1, seen.ours) {
+		return 0
+	}
+	below, err := descendants(s.guard)
+	if err != nil {
+		return 0
+	}
+	seen.ours = max(1, seen.ours, len(below)-1) // the runner has no context
+	slices.Sort(untold)
+	for _, used := range untold[:max(0, len(untold)-seen.ours)] {
+		least += used
+	}
+	return least
 }
 
 // finish puts what was seen into the evidence. Where the meter and the runner

@@ -21,7 +21,8 @@ type fakeMeter struct {
 	identity probe.Identity
 	fails    error
 	tree     func() *tree
-	foreign  bool // ids are of another pid namespace
+	foreign  bool        // ids are of another pid namespace
+	newcomer proto.Bytes // what a neighbour takes that comes during the run
 	looks    int
 	read     int // how often Identify was called
 	fifo     string
@@ -48,6 +49,9 @@ func (m *fakeMeter) Sample() (probe.Sample, error) {
 	size := func(n proto.Bytes) *proto.Bytes { return &n }
 	s := probe.Sample{Used: 2 * proto.GiB, Free: 100 * proto.GiB, Total: 102 * proto.GiB,
 		Processes: []probe.Process{{PID: 1, Used: size(proto.GiB + proto.Bytes(m.looks)*proto.MiB)}, {PID: 1 << 30, Used: nil}}}
+	if m.newcomer > 0 && m.looks > 2 {
+		s.Processes = append(s.Processes, probe.Process{PID: 1<<30 + 1, Used: &m.newcomer})
+	}
 	below, err := descendants(m.tree().cmd.Process.Pid)
 	if err != nil {
 		return s, err
@@ -135,5 +139,14 @@ func TestCardIsReadAgainAtEachDescribe(t *testing.T) {
 	m.fails = errors.New("NVML: Driver/library version mismatch: reload the driver or restart the host")
 	if _, err := p.Describe(t.Context()); !errors.Is(err, m.fails) || !strings.Contains(err.Error(), "read the card") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// TestNewcomerInAnotherPIDNamespace: no id tells whose a process is, but two new ones
+// are more than a run of one process.
+func TestNewcomerInAnotherPIDNamespace(t *testing.T) {
+	e := runMetered(t, func(m *fakeMeter) { m.foreign, m.newcomer = true, 4*proto.GiB }).Evidence
+	if e.NeighbourMoved < 3*proto.GiB {
+		t.Errorf("neighbours moved by %v", e.NeighbourMoved)
 	}
 }

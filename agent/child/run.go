@@ -205,12 +205,17 @@ func (r *run) take(event runner.Event) (over bool, err error) {
 	case *runner.Phase:
 		evidence.Phase = e.Phase
 		mergeMeters(&evidence.Meters, e.Meters)
+		if e.Phase == runner.PhaseCompare {
+			r.sampler.stop()
+		}
 	case *runner.Trace:
 		return false, r.takeTrace(e)
+	case *runner.Pools:
+		return false, markPools(r.seen.Events, e)
 	case *runner.Done:
 		r.ended, evidence.Phase = true, "done"
 		evidence.OutputFinite, evidence.Settings, evidence.Dtypes = e.OutputFinite, e.Settings, e.Dtypes
-		evidence.Seconds, evidence.TraceTruncated = e.Seconds, e.TraceTruncated
+		evidence.Seconds, evidence.TraceTruncated, evidence.Message = e.Seconds, e.TraceTruncated, e.Compared
 		mergeMeters(&evidence.Meters, e.Meters)
 		r.sampler.stop()
 	case *runner.Failed:
@@ -289,11 +294,6 @@ func (r *run) takeTrace(e *runner.Trace) error {
 		r.seen.Events = append(r.seen.Events, allocator.Event{
 			Action: action, Addr: e.Addr[i], Size: e.Size[i], Stream: e.Stream[i], TimeUS: e.TimeUS[i]})
 	}
-	var private []allocator.PrivateSegment
-	for _, s := range e.PrivateSegments {
-		private = append(private, allocator.PrivateSegment{Addr: uint64(s[0]), Size: s[1], Pool: allocator.PoolOf(s[2], s[3])})
-	}
-	allocator.MarkPools(r.seen.Events, private)
 	return nil
 }
 

@@ -47,6 +47,10 @@ func Classify(run Run) (proto.Outcome, string) {
 		return proto.OutcomeBadCell, "the cell's environment was rejected: " + run.error()
 	case e.Exception == "Unsupported":
 		return proto.OutcomeUnsupported, sentenceOr(e.Message, "the runner does not support this cell")
+	case run.overdrawn() != "":
+		return proto.OutcomeAgentFault, run.overdrawn()
+	case e.Exception == "WrongOutput":
+		return proto.OutcomeWrongOutput, sentenceOr(e.Message, "the output is wrong")
 	case e.TimedOut:
 		return proto.OutcomeHang, fmt.Sprintf("the run made no end within %d s, in phase %s", run.Task.TimeoutSeconds, sentenceOr(e.Phase, "start"))
 	}
@@ -80,6 +84,8 @@ func (run Run) classifyEnded() (proto.Outcome, string) {
 		output = "output that nobody judged"
 	case !*e.OutputFinite:
 		return proto.OutcomeWrongOutput, "the run ended, but its output is not finite; parameters: " + sentenceOr(proto.EnvString(e.Dtypes), "types unknown")
+	case e.Message != "":
+		output += " that " + excerpt(e.Message)
 	}
 	if e.NeighbourMoved > neighbourMargin && run.neighbourMatters() {
 		return proto.OutcomeCrowded, fmt.Sprintf("the run passed, but other processes moved %s of the card's memory meanwhile", pretty(e.NeighbourMoved))
@@ -91,16 +97,31 @@ func (run Run) classifyEnded() (proto.Outcome, string) {
 }
 
 // neighbourMatters reports whether a pass beside a moving neighbour is void: the
-// card's free memory is what a device quota limits, and what a recording for a
-// device or process quota measures the overhead by.
+// card's free memory is what a device quota limits, and every recording measures by
+// it what the job takes of the card.
 func (run Run) neighbourMatters() bool {
-	switch run.Task.Cell.QuotaKind {
-	case proto.QuotaDevice:
-		return true
-	case proto.QuotaProcess:
-		return run.Task.Kind == proto.TaskRecord
+	return run.Task.Cell.QuotaKind == proto.QuotaDevice || run.Task.Kind == proto.TaskRecord
+}
+
+// spills is what to do about a machine whose driver moves GPU memory to the host. It
+// is that agent's fault: another one may run the cell.
+const spills = "the driver moves GPU memory to the host here, as under WSL: turn its system memory fallback off, or take this agent out"
+
+// overdrawn says why a run proves nothing, however it ended: it held more than the
+// driver had to give. It is empty for all others.
+func (run Run) overdrawn() string {
+	m, kind := run.Evidence.Meters, run.Task.Cell.QuotaKind
+	held, total := max(orZero(m.PeakReserved), orZero(m.PeakAllocated)), orZero(m.DeviceTotal)
+	switch {
+	case total > 0 && held > total:
+		return fmt.Sprintf("the run held %s on a card of %s; %s", pretty(held), pretty(total), spills)
+	case run.Task.Quota == 0 || held <= run.Task.Quota+run.Evidence.NeighbourMoved:
+	case kind == proto.QuotaDevice:
+		return fmt.Sprintf("the run held %s where %s were free; %s", pretty(held), pretty(run.Task.Quota), spills)
+	case kind == proto.QuotaProcess:
+		return fmt.Sprintf("the run held %s under a process quota of %s: look why MPS limits nothing on this agent", pretty(held), pretty(run.Task.Quota))
 	}
-	return false
+	return ""
 }
 
 // classifyFailed judges a run that did not come to its end.

@@ -63,6 +63,13 @@ func ended(finite bool, retries int64) func(*Run) {
 
 func seen(edit func(*proto.Evidence)) func(*Run) { return func(r *Run) { edit(&r.Evidence) } }
 
+// holds is a run's peak and its card's size, in GiB.
+func holds(peak, card proto.Bytes) func(*Run) {
+	return seen(func(e *proto.Evidence) {
+		e.Meters.PeakReserved, e.Meters.DeviceTotal = new(peak*proto.GiB), new(card*proto.GiB)
+	})
+}
+
 func moved(r *Run)  { r.Evidence.NeighbourMoved = 16*proto.MiB + 1 }
 func shared(r *Run) { r.Evidence.Neighbours = 1 }
 
@@ -125,7 +132,17 @@ var classifyCases = []struct {
 	{"recording too large for the card", probe("allocator", recording, oom(alone)), proto.OutcomeOOMDevice, "whole card"},
 	{"recording on a shared card", probe("allocator", recording, oom(byBallast)), proto.OutcomeCrowded, ""},
 	{"recording under a cap", probe("allocator", recording, oom(atCap)), proto.OutcomeAgentFault, ""},
-	{"memory moved to the host", probe("device", oom("CUDA out of memory. Tried to allocate 30.00 GiB. GPU 0 has a total capacty of 15.99 GiB of which 0 bytes is free. Of the allocated memory 30.00 GiB is allocated by PyTorch, and 0 bytes is reserved by PyTorch but unallocated.")), proto.OutcomeUnsupported, ""},
+	{"memory moved to the host", probe("device", oom("CUDA out of memory. Tried to allocate 30.00 GiB. GPU 0 has a total capacty of 15.99 GiB of which 0 bytes is free. Of the allocated memory 30.00 GiB is allocated by PyTorch, and 0 bytes is reserved by PyTorch but unallocated.")), proto.OutcomeAgentFault, "to the host"},
+	{"a pass with more than the card", probe("allocator", recording, ended(true, 0), holds(30, 16)), proto.OutcomeAgentFault, "30.00 GiB on a card of 16.00 GiB"},
+	{"a refusal with more than the card", probe("allocator", oom(atCap), holds(10, 8)), proto.OutcomeAgentFault, "to the host"},
+	{"a pass with more than the ballast left", probe("device", ended(true, 0), holds(12, 16)), proto.OutcomeAgentFault, "to the host"},
+	{"a pass with more than MPS allows", probe("process", ended(true, 0), holds(12, 16)), proto.OutcomeAgentFault, "MPS"},
+	{"a pass within card and quota", probe("device", ended(true, 0), holds(10, 16)), proto.OutcomePass, ""},
+	{"neighbour beside a recording for an allocator quota", probe("allocator", recording, ended(true, 0), moved), proto.OutcomeCrowded, ""},
+	{"finite and wrong", probe("allocator", failed("WrongOutput", "the output differs")), proto.OutcomeWrongOutput, "differs"},
+	{"finite and right", probe("allocator", ended(true, 0), seen(func(e *proto.Evidence) { e.Message = "agrees" })), proto.OutcomePass, "output that agrees"},
+	{"a command caught the card's refusal", probe("allocator", recording, failed(proto.ExceptionCaughtOOM, "")), proto.OutcomeOOMDevice, "caught"},
+	{"a command caught a shared card's refusal", probe("allocator", recording, failed(proto.ExceptionCaughtOOM, ""), shared), proto.OutcomeCrowded, ""},
 
 	// Outside the caching allocator.
 	{"no sizes", probe("device", failed("AcceleratorError", "CUDA error: out of memory")), proto.OutcomeOOMOutside, "confirmed"},

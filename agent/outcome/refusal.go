@@ -19,7 +19,7 @@ func (run Run) classifyRefusal(r Reading, text string) (proto.Outcome, string) {
 	case KindMaybe:
 		return proto.OutcomeOOMOutside, "an error that may hide an out-of-memory, to be confirmed: " + text
 	case KindHostSpill:
-		return proto.OutcomeUnsupported, "the driver moves GPU memory to the host here (more was allocated than the card has), so no quota can be measured"
+		return proto.OutcomeAgentFault, "more was allocated than the card has; " + spills
 	}
 	if why := run.foreignCap(r); why != "" {
 		if strings.Contains(run.allocConf(), "per_process_memory_fraction") {

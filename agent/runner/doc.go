@@ -22,12 +22,12 @@
 //	hello    protocol (1), pid, python, torch, transformers, cuda, quota_kinds; a simulated
 //	         runner adds simulated, gpu, driver, uuid, total_bytes
 //	started  id, pid of the run's process
-//	phase    id, phase (start, load, forward, done), meters (as in proto.Meters, all optional)
+//	phase    id, phase (start, load, forward, compare, done), meters (as in proto.Meters, all optional)
 //	trace    id, actions (a letter each: a alloc, r free_requested, f free_completed,
 //	         s segment_alloc, x segment_free, m segment_map, u segment_unmap, o oom, p snapshot),
 //	         addr, size, stream, time_us: arrays of one length, 20,000 rows an event at most
-//	         and, in the last of a run that has any, private_segments
-//	done     id, meters, output_finite, settings, dtypes, seconds, trace_truncated
+//	pools    id, rows, segments: after the trace, what of it lies in private pools
+//	done     id, meters, output_finite, settings, dtypes, seconds, trace_truncated, compared
 //	failed   id, phase, exception, message, traceback, meters, settings, seconds, bad_cell
 //	exited   id, code or signal: always the last event of a run
 //	fault    id or none, message: the runner itself cannot work; one sentence that says what to do
@@ -54,6 +54,15 @@
 // device quota, as a client of MPS beside another one for a process quota. A driver
 // charges what processes share to the first of them, so the context of one run differs by
 // 3 to 10 MiB with who else is there.
+//
+// # Reference runs
+//
+// A kernel whose 32-bit indices overflow gives finite nonsense, and ESMFold is known to
+// do so above length 1,024 unless it runs in chunks (facebookresearch/esm, issue 641). So
+// a workload may name a cheaper way to the same output. It runs in the same process, which
+// has the same weights and input, after meters and trace are taken, without the
+// allocator's cap. The measure is the sum of absolute differences over the reference's
+// absolute sum: rounding that tips a few values into another bin hardly moves it.
 //
 // Start reading at Request, then Event.
 package runner

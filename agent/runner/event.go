@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Event is one line from runner to agent: *Hello, *Started, *Phase, *Trace,
+// Event is one line from runner to agent: *Hello, *Started, *Phase, *Trace, *Pools,
 // *Done, *Failed, *Exited or *Fault. The set is closed.
 type Event interface {
 	kind() string
@@ -89,7 +89,11 @@ type Started struct {
 	PID int `json:"pid"`
 }
 
-// Phase says how far a run is: start, load, forward, done.
+// PhaseCompare begins when a workload that has a reference run was measured: what the
+// process holds from then on is not the workload's.
+const PhaseCompare = "compare"
+
+// Phase says how far a run is: start, load, forward, compare, done.
 type Phase struct {
 	header
 	RunID
@@ -128,9 +132,6 @@ type Trace struct {
 	Size    []int64  `json:"size"`
 	Stream  []int64  `json:"stream"`
 	TimeUS  []int64  `json:"time_us"`
-	// PrivateSegments are those of CUDA graphs and MemPools after the last row: address,
-	// size and the two numbers of segment_pool_id. The packed form has none.
-	PrivateSegments [][4]int64 `json:"private_segments,omitempty"`
 }
 
 func (t *Trace) check() error {
@@ -162,6 +163,9 @@ type Done struct {
 	Dtypes         map[string]string `json:"dtypes"`
 	Seconds        float64           `json:"seconds"`
 	TraceTruncated bool              `json:"trace_truncated"`
+	// Compared ends the sentence "the output ...", for a workload with a reference
+	// run. Output that differs is a Failed with the exception WrongOutput.
+	Compared string `json:"compared,omitempty"`
 }
 
 // Failed says that the workload ended by an error of its own. An out-of-memory
@@ -233,7 +237,7 @@ func (*Exited) kind() string  { return "exited" }
 func (*Fault) kind() string   { return "fault" }
 
 func newEvent(kind string) Event {
-	for _, e := range []Event{&Hello{}, &Started{}, &Phase{}, &Trace{}, &Done{}, &Failed{}, &Exited{}, &Fault{}} {
+	for _, e := range []Event{&Hello{}, &Started{}, &Phase{}, &Trace{}, &Pools{}, &Done{}, &Failed{}, &Exited{}, &Fault{}} {
 		if e.kind() == kind {
 			return e
 		}

@@ -12,6 +12,7 @@ import gc
 import importlib
 import importlib.machinery
 import importlib.util
+import itertools
 import json
 import math
 import os
@@ -25,6 +26,7 @@ import tempfile
 import time
 import traceback
 import warnings
+from typing import Any
 
 PROTOCOL = 1
 EVENTS_FD = int(os.environ.get("OOMFLEET_EVENTS_FD", "3"))
@@ -58,6 +60,14 @@ class _Memory(ctypes.Structure):
     _fields_ = [("total", ctypes.c_ulonglong), ("free", ctypes.c_ulonglong), ("used", ctypes.c_ulonglong)]
 
 
+class _Process(ctypes.Structure):
+    _fields_ = [("pid", ctypes.c_uint), ("used", ctypes.c_ulonglong), ("gpu_instance", ctypes.c_uint), ("compute_instance", ctypes.c_uint)]
+
+
+# What a process adds to a card's use and what the driver charges it are some MiB apart. More than this is a neighbour's doing.
+OWN_USE_SLACK = 64 << 20
+
+
 class Card:
     """NVML's view of the agent's GPU ($OOMFLEET_CARD, a UUID). It makes no CUDA context, so the parent may use it."""
 
@@ -85,6 +95,14 @@ class Card:
         if self.lib.nvmlDeviceGetMemoryInfo(self.handle, ctypes.byref(memory)) != 0:
             return None
         return memory.used
+
+    def own(self) -> "int | None":
+        """Bytes of this process; None where NVML knows it by another id, as in many containers, or not its size."""
+        count, found = ctypes.c_uint(512), (_Process * 512)()
+        ask = getattr(self.lib, "nvmlDeviceGetComputeRunningProcesses_v3", None)
+        if ask is None or ask(self.handle, ctypes.byref(count), found) != 0:
+            return None
+        return next((p.used for p in found[:count.value] if p.pid == os.getpid() and 0 < p.used < 1 << 60), None)
 
 
 # --- ESMFold ------------------------------------------------------------------------------------------------
@@ -165,8 +183,24 @@ def run_esmfold(run, torch):
     run.phase("load")
     model.trunk.set_chunk_size(run.chunk_size or None)
     aatype = torch.randint(0, 20, (run.batch, run.seq_len), device=run.device, dtype=torch.int64)
+
+    def fold() -> Any:
+        return model(aatype, attention_mask=torch.ones_like(aatype), num_recycles=int(params.get("recycles", "1")))
+
+    rows = min(run.chunk_size or math.inf, run.batch * run.seq_len)  # of the triangle attention at once, each with 4 heads of L x L
+
+    def in_smaller_chunks() -> dict:
+        model.trunk.set_chunk_size(max(1, min(64, rows // 2)))
+        with torch.no_grad():
+            return {"s_z": fold()["s_z"]}  # the pair representation, which all that is chunked goes into
+
+    # Halves round too coarsely to be compared. A probe repeats the kernels of a recording, unless it is large enough to overflow them.
+    if params.get("trunk", "float32") == "float32" and (not run.quota or rows * 4 * run.seq_len**2 >= 1 << 31):
+        run.reference = in_smaller_chunks
+        if params.get("weights", "random") == "random" and not any("TF32" in name for name in os.environ):
+            run.tolerance = 1e-3  # small random weights damp rounding, and faults too
     run.phase("forward")
-    return model(aatype, attention_mask=torch.ones_like(aatype), num_recycles=int(params.get("recycles", "1")))
+    return fold()
 
 
 # --- the agent's own look at its card ------------------------------------------------------------------------
@@ -196,6 +230,8 @@ class Run:
         self.seq_len, self.batch, self.chunk_size = request["seq_len"], request["batch"], request.get("chunk_size", 0)
         self.device, self.weights, self.dtypes = "cuda:0", None, {}
         self.keep = None  # what must outlive the workload's function, so that a trace ends with it alive
+        self.reference, self.tolerance = None, 0.05  # another way to the same output, and how far the two may differ
+        self.quota = request.get("quota_bytes") or 0
         self.now, self._torch, self._card, self._before = "start", torch, card, used_before
         self._meters, self._peak = {}, 0
 
@@ -222,11 +258,14 @@ class Run:
             meters["weights_bytes"] = self.weights
         used = self._card.used()
         if used is not None and self._before is not None:
+            held, own = used - self._before, self._card.own()
+            if own is not None and abs(held - own) > OWN_USE_SLACK:
+                held = own
             # What the allocator gave back before this reading was held at the same time as its peak.
             given_back = meters["peak_reserved_bytes"] - stats.get("reserved_bytes.all.current", 0)
-            self._peak = max(self._peak, used - self._before + given_back)
+            self._peak = max(self._peak, held + given_back)
             if self.now == "start":
-                meters["context_bytes"] = used - self._before
+                meters["context_bytes"] = held
             meters["process_peak_bytes"] = self._peak
         return meters
 
@@ -261,11 +300,24 @@ def send_trace(torch, run_id, snapshot):
             b"trace", base64.b64encode(run_id.encode()), "".join(ACTION_LETTERS[e["action"]] for e in rows).encode(),
             packed([e.get("addr", e.get("device_free", 0)) for e in rows]),
             *(packed([e.get(key, 0) for e in rows]) for key in ("size", "stream", "time_us"))]))
-    private = [[s["address"], s["total_size"], *s["segment_pool_id"]] for s in snapshot.get("segments", ())
-               if not s.get("device") and any(s.get("segment_pool_id", ()))]
-    if private:
-        emit("trace", id=run_id, private_segments=private)
+    send_pools(run_id, entries, snapshot.get("segments") or [])
     return len(recorded) >= MAX_TRACE_ENTRIES
+
+
+def send_pools(run_id: str, entries: list[dict], segments: list[dict]) -> None:
+    """Says what of a trace lies in private pools, if anything does."""
+    rows, at = [], 0
+    for pool, stretch in itertools.groupby(e.get("pool_id", ()) for e in entries):
+        length = sum(1 for _ in stretch)
+        if any(pool):
+            rows.append({"start": at, "length": length, "pool": pool})
+        at += length
+    for at in range(0, len(rows), ROWS_PER_EVENT):
+        emit("pools", id=run_id, rows=rows[at:at + ROWS_PER_EVENT])
+    held = [{"start": s["address"], "length": s["total_size"], "pool": s["segment_pool_id"]}
+            for s in segments if s["device"] == 0 and any(s.get("segment_pool_id", ()))]
+    if held:
+        emit("pools", id=run_id, segments=held)
 
 
 def tensors_of(value):
@@ -278,6 +330,45 @@ def tensors_of(value):
     elif isinstance(value, (list, tuple)):
         for item in value:
             yield from tensors_of(item)
+
+
+class WrongOutput(Exception):
+    """The output is finite, and not what its reference run gave."""
+
+
+def host_copies(output: Any) -> dict[Any, list]:
+    """The tensors of an output by its keys, if it has any. They are copies: a reference run may write to the same place."""
+    parts = output.items() if hasattr(output, "items") else [(None, output)]
+    return {key: [t.detach().to("cpu", copy=True) for t in tensors_of(part)] for key, part in parts}
+
+
+def difference(got: Any, want: Any) -> float:
+    """How far a tensor is from its reference, relative to that; in pieces, since either may be gigabytes."""
+    off = size = 0.0
+    for a, b in zip(got.flatten().split(1 << 22), want.flatten().split(1 << 22)):
+        off += float((a.double() - b.double()).abs().sum())
+        size += float(b.double().abs().sum())
+    return off / size if size else math.inf if off else 0.0
+
+
+def compare(run: Run, torch: Any, got: dict[Any, list]) -> str:
+    """Holds an output to its reference run, which may leave keys out. Returns how that went, or raises WrongOutput."""
+    torch.cuda.set_per_process_memory_fraction(1.0, 0)
+    torch.cuda.empty_cache()
+    try:
+        want = host_copies(run.reference())
+    except RuntimeError as error:
+        if "out of memory" not in str(error) and "ALLOC_FAILED" not in str(error):
+            raise
+        return "was not compared: its reference run was out of memory"
+    if any([t.shape for t in got.get(key, [])] != [t.shape for t in part] for key, part in want.items()):
+        raise WrongOutput("the output has other keys or shapes than its reference run's")
+    found = [difference(a, b) for key, part in want.items() for a, b in zip(got.get(key, []), part)]
+    if not found or any(map(math.isnan, found)):
+        return "was not compared: its reference run gave no finite tensors"
+    if max(found) > run.tolerance:
+        raise WrongOutput(f"the output differs from its reference run's by {max(found):.2g}, and the tolerance is {run.tolerance:g}: try a smaller chunk size or batch")
+    return f"agrees with its reference run to {max(found):.1g}"
 
 
 def workload_of(name):
@@ -355,7 +446,7 @@ def guarded_run(request, run, torch, began):
     torch.zeros(0, device=run.device)  # makes the context; zero bytes never reach the allocator
     torch.cuda.synchronize()
     run.phase("start")
-    if request.get("record"):
+    if request.get("record") and torch.cuda.get_allocator_backend() == "native":  # any other raises an error here
         torch.cuda.memory._record_memory_history(enabled="all", context=None, stacks="python", max_entries=MAX_TRACE_ENTRIES)
     if request.get("quota_kind") == "allocator" and request.get("quota_bytes"):
         total = torch.cuda.get_device_properties(0).total_memory
@@ -365,11 +456,19 @@ def guarded_run(request, run, torch, began):
     run.now = "done"
     meters = run.read_meters()
     seconds = time.monotonic() - began
+    if run.reference:
+        run.now = "compare"
+        emit("phase", id=run.id, phase=run.now, meters=meters)
     snapshot = take_snapshot(torch)
     truncated = send_trace(torch, run.id, snapshot) if request.get("record") else False
     # Only now may the check itself allocate: peaks and trace are taken.
     finite = all(bool(torch.isfinite(t.detach().cpu()).all()) for t in tensors_of(output) if t.is_floating_point())
-    emit("done", id=run.id, meters=meters, output_finite=finite, dtypes=run.dtypes, seconds=seconds,
+    compared = ""
+    if run.reference and finite:
+        output = host_copies(output)  # which leaves its place on the card to the reference
+        compared = compare(run, torch, output)
+        seconds = time.monotonic() - began
+    emit("done", id=run.id, compared=compared, meters=meters, output_finite=finite, dtypes=run.dtypes, seconds=seconds,
          settings=settings_of(snapshot), trace_truncated=truncated)
     return 0
 
@@ -392,7 +491,7 @@ def report_failure(request, run, error, began):
     try:
         import torch
 
-        if run and torch.cuda.is_initialized():
+        if run and phase != "compare" and torch.cuda.is_initialized():  # else meters and trace were sent
             meters = run.read_meters()
             snapshot = take_snapshot(torch)
             settings = settings_of(snapshot)

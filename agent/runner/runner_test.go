@@ -21,6 +21,7 @@ func everyEvent() []Event {
 		&Phase{RunID: id("t1"), Phase: "load", Meters: Meters{Weights: ptr(int64(8435267018)), NumOOMs: ptr(int64(0))}},
 		&Trace{RunID: id("t1"), Actions: "sarfo", Addr: []uint64{1 << 63, 1, 2, 3, 4}, Size: []int64{1, 2, 3, 4, 5},
 			Stream: []int64{0, 0, 0, 0, 0}, TimeUS: []int64{1, 2, 3, 4, 5}},
+		&Pools{RunID: id("t1"), Segments: []PoolRange{{Start: 1 << 63, Length: 2, Pool: [2]int64{1, 0}}}},
 		&Done{RunID: id("t1"), OutputFinite: ptr(true), Settings: map[string]string{"a": "b"}, Dtypes: map[string]string{"esm": "bfloat16"}, Seconds: 1.5},
 		&Failed{RunID: id("t1"), Phase: "forward", Exception: "OutOfMemoryError", Message: "CUDA out of memory.\x00", BadCell: true},
 		&Exited{RunID: id("t1"), Code: ptr(0)},
