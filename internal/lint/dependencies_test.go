@@ -42,7 +42,7 @@ var dependencies = []dependency{
 	{module: "github.com/hashicorp/raft", product: []string{"storage/raftnode"}, tests: true, licence: "MPL-2.0", mb: "4.7 with its log",
 		use: "the registry's consensus", instead: "etcd's raft: transport and storage would be ours"},
 	{module: "github.com/hashicorp/raft-wal", product: []string{"storage/raftnode"}, tests: true, licence: "MPL-2.0", mb: "with raft",
-		use: "raft's log", instead: "bolt: a quarter of its writes/s, and v2.3.1 does not build with raft 1.8"},
+		use: "raft's log; it calls itself experimental, so raftnode adds a checksum to each entry and tests cut and changed logs", instead: "bolt: a quarter of its writes/s, and v2.3.1 does not build with raft 1.8"},
 	{module: "github.com/invopop/jsonschema", tests: true, licence: "MIT", mb: "tests",
 		use: "holds matrix/schema.json to the Go structs", instead: "a schema by hand drifts"},
 	{module: "github.com/klauspost/compress", product: []string{"storage/raftnode"}, tests: true, licence: "BSD-3", mb: "0.7",

@@ -178,12 +178,14 @@ func (q *Queue) ensureConsumer(ctx context.Context, src source) (pullConsumer, e
 // makeConsumer makes a consumer or changes it. Where the server, the account or the
 // stream allows fewer unacked messages than are wanted, it has as many as they allow.
 func makeConsumer(ctx context.Context, s jetstream.Stream, want jetstream.ConsumerConfig) (jetstream.Consumer, error) {
-	cons, err := s.CreateOrUpdateConsumer(ctx, want)
-	if limit := allowed(err, codeUnackedLimit); limit > 0 {
+	for { // each of the three may have a limit, and a refusal names one
+		cons, err := s.CreateOrUpdateConsumer(ctx, want)
+		limit := allowed(err, codeUnackedLimit)
+		if limit <= 0 || want.MaxAckPending > 0 && limit >= want.MaxAckPending {
+			return cons, err
+		}
 		want.MaxAckPending = limit
-		cons, err = s.CreateOrUpdateConsumer(ctx, want)
 	}
-	return cons, err
 }
 
 // lost is errReconnected where a reconnect ended scoped, else err.

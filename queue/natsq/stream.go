@@ -30,6 +30,12 @@ const (
 // repeated later is stored twice, and the registry counts it as late.
 const resultWindow = time.Hour
 
+// Errors of nats-server that its client has no names for.
+const (
+	codeInvalidStream    jetstream.ErrorCode = 10052
+	codeMaxBytesRequired jetstream.ErrorCode = 10113
+)
+
 func (q *Queue) tasksConfig() jetstream.StreamConfig {
 	c := q.workQueue(TasksStream, taskPrefix+">", "what agents have to run; a task is gone once acked")
 	c.AllowAtomicPublish = true
@@ -78,6 +84,10 @@ func (q *Queue) ensureStream(ctx context.Context, want jetstream.StreamConfig) e
 	s, err := q.js.Stream(ctx, want.Name)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		s, err = q.js.CreateStream(ctx, want)
+		if want.Duplicates > 0 && errors.Is(err, &jetstream.APIError{ErrorCode: codeInvalidStream}) {
+			want.Duplicates = 0 // the server allows no such window, and takes its own
+			s, err = q.js.CreateStream(ctx, want)
+		}
 		if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // another was faster, with another limit
 			s, err = q.js.Stream(ctx, want.Name)
 		}
@@ -122,7 +132,7 @@ func (q *Queue) stream(ctx context.Context, name string) (jetstream.Stream, erro
 }
 
 // checkStream returns everything in have that breaks a promise of this package,
-// at once. Limits of size and replicas are the operator's own.
+// at once. The number of messages and of replicas are the operator's own.
 func checkStream(have, want jetstream.StreamConfig) error {
 	var errs []error
 	differ := func(what string, have, want any, why string) {
@@ -162,6 +172,8 @@ func explainServer(err error) error {
 	switch {
 	case errors.Is(err, jetstream.ErrJetStreamNotEnabled), errors.Is(err, jetstream.ErrJetStreamNotEnabledForAccount):
 		return fmt.Errorf("start the server with JetStream (-js): %w", err)
+	case errors.Is(err, &jetstream.APIError{ErrorCode: codeMaxBytesRequired}):
+		return fmt.Errorf("take max_bytes_required off the account, and bound it with max_file: a stream with limits on both messages and bytes can lose tasks: %w", err)
 	case errors.Is(err, nats.ErrNoResponders):
 		return fmt.Errorf("the server has no JetStream (start it with -js): %w", err)
 	}

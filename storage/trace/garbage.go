@@ -115,8 +115,9 @@ func (s *Store) unfinished(ctx context.Context, yield func(StoredObject, error) 
 
 // Remove deletes an object that Objects yielded, unless it was written since:
 // then it fails with ErrChanged and leaves it. One that is gone is no error.
-// Between the last look and the deletion lies one request: stores do not offer
-// both in one.
+// Between the last look and the deletion lies one request: S3 can delete on
+// condition of an ETag, but an object that is put again has the same content, and so
+// the same ETag.
 func (s *Store) Remove(ctx context.Context, o StoredObject) error {
 	if o.Kind == KindUpload {
 		driver, ok := s.driver.(Uploads)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -57,7 +58,7 @@ var errNone = errors.New("none there")
 
 // RetrieveWithCredContext implements credentials.Provider.
 func (s *sources) RetrieveWithCredContext(with *credentials.CredContext) (credentials.Value, error) {
-	var errs []error
+	var why []string
 	for _, from := range s.all {
 		found, err := from.RetrieveWithCredContext(with)
 		if err == nil && (found.AccessKeyID == "" || found.SecretAccessKey == "") {
@@ -67,9 +68,9 @@ func (s *sources) RetrieveWithCredContext(with *credentials.CredContext) (creden
 			s.last = from
 			return found, nil
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", from.name, err))
+		why = append(why, from.name+": "+strings.ReplaceAll(err.Error(), "\n", ", "))
 	}
-	return credentials.Value{}, fmt.Errorf("%w: %w", ErrNoKeys, errors.Join(errs...))
+	return credentials.Value{}, fmt.Errorf("%w (%s)", ErrNoKeys, strings.Join(why, "; "))
 }
 
 // Retrieve implements credentials.Provider.
