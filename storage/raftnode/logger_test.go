@@ -5,9 +5,27 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 )
+
+// TestLoggerDoesNotFlood: members that are away for six minutes cost two lines each.
+func TestLoggerDoesNotFlood(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		logger := newLogger(slog.New(slog.NewTextHandler(&out, nil)))
+		for second := range 360 {
+			logger.Error("no heartbeat", "peer", "b", "backoff time", second)
+			logger.Error("no heartbeat", "peer", "c", "backoff time", second)
+			<-time.After(time.Second)
+		}
+		if strings.Count(out.String(), "peer=b") != 2 || strings.Count(out.String(), "peer=c") != 2 {
+			t.Error(out.String())
+		}
+	})
+}
 
 func TestLoggerIsQuiet(t *testing.T) {
 	t.Parallel()

@@ -20,6 +20,7 @@ type maintainer struct {
 	term     uint64                      // of which the rest is
 	seen     map[raft.ServerID]time.Time // when a member was first there
 	steady   map[raft.ServerID]int       // looks in a row that found a member caught up
+	silent   map[raft.ServerID]bool      // at the last look
 	compared time.Time
 	voters   int // at the last look
 	// asked is when the others were asked last because nobody leads.
@@ -64,17 +65,12 @@ func (m *maintainer) look(ctx context.Context) {
 	m.asked = time.Time{}
 	if term := m.Term(); term != m.term {
 		m.term, m.seen, m.steady, m.compared, m.voters = term, map[raft.ServerID]time.Time{}, map[raft.ServerID]int{}, time.Time{}, 0
+		m.silent = nil
 	}
 	m.warnOfTwoVoters(servers)
 	m.group.forget(servers)
 	m.noteNew(servers)
-	silent := 0
-	for _, s := range servers {
-		if m.silence(s.ID) > m.patience() {
-			silent++
-		}
-	}
-	m.group.count(func(s *GroupStats) { s.Silent = silent })
+	m.noteSilent(servers)
 	if id := m.caughtUp(servers); id != "" {
 		m.promote(servers, id)
 	} else if id := m.removable(servers); id != "" {
@@ -84,6 +80,24 @@ func (m *maintainer) look(ctx context.Context) {
 		m.compared = now
 		m.compare(ctx)
 	}
+}
+
+// noteSilent counts the members that do not answer, and logs when one goes or returns.
+func (m *maintainer) noteSilent(servers []raft.Server) {
+	silent := map[raft.ServerID]bool{}
+	for _, s := range servers {
+		if m.silence(s.ID) > m.patience() {
+			silent[s.ID] = true
+		}
+		switch {
+		case silent[s.ID] && !m.silent[s.ID]:
+			m.logger.Warn("member does not answer", "member", s.ID)
+		case !silent[s.ID] && m.silent[s.ID]:
+			m.logger.Warn("member answers again", "member", s.ID)
+		}
+	}
+	m.silent = silent
+	m.group.count(func(s *GroupStats) { s.Silent = len(silent) })
 }
 
 // missLeader counts who does not answer where nobody leads for longer than an
