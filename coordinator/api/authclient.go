@@ -17,7 +17,8 @@ import (
 type Access struct {
 	// Token is sent to every coordinator, but only over TLS or to this
 	// machine: over plain HTTP anybody on the way could keep it.
-	Token secret.Text
+	// TokenOf and ReadToken make one.
+	Token Token
 	// TLS says whom to trust; nil is the system's authorities.
 	TLS *tls.Config
 	// Insecure sends the token over plain HTTP all the same.
