@@ -16,6 +16,8 @@ FUZZJOBS  ?= 2
 PYTHON    ?= python3
 SEED      ?= 1
 N         ?= 10000
+ARCH      ?= $(shell go env GOHOSTARCH)
+NFPM      ?= go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.43.0
 GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 
 # The programs are stripped, so the compiler need not make debug information; and
@@ -23,7 +25,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= GOGC=400 GOMEMLIMIT=1536MiB go build -trimpath -gcflags=all=-dwarf=false
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help build store test test-long check linters race fuzz bench demo gpu lint sim chaos clean
+.PHONY: help build store dist test test-long check linters race fuzz bench demo gpu lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -33,6 +35,12 @@ build: ## build bin/fleetctl, one static-as-can-be program with every role
 
 store: ## build bin/oomfleet-s3, the S3 server for a fleet that has none
 	$(GOBUILD) $(LINK) -o bin/oomfleet-s3 ./cmd/oomfleet-s3
+
+dist: build ## tarball, .deb, .rpm and the images' files in dist/; also ARCH=arm64
+	rm -rf dist
+	GOARCH=$(ARCH) $(GOBUILD) $(LINK) -o dist/root/usr/bin/ ./cmd/...
+	GOARCH=$(ARCH) $(GOBUILD) $(LINK) -tags nonvml -o dist/image/usr/bin/ ./cmd/...
+	ARCH=$(ARCH) NFPM='$(NFPM)' deploy/package/pack
 
 test: ## vet, and every test but the long ones, whole fleets included; no GPU, no Docker
 	go vet -tags long ./...

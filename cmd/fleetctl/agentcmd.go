@@ -136,7 +136,6 @@ func (a *app) runAgent(ctx context.Context, fleet *config.Fleet, f agentFlags) (
 	if err != nil {
 		return fmt.Errorf("listen for /metrics: %w: name another address with --metrics-addr", err)
 	}
-	log.Info("metrics served", "address", listener.Addr().String())
 	if f.child {
 		f.drain = 0 // its parent waits for it, or has died
 	}
@@ -161,6 +160,7 @@ func (a *app) runAgent(ctx context.Context, fleet *config.Fleet, f agentFlags) (
 		func(ctx context.Context) error {
 			select {
 			case <-service.Ready():
+				a.logStart("agent", "simulated", f.sim, "metrics", listener.Addr().String(), "work_dir", f.workDir)
 				if f.child {
 					a.ready(listener.Addr().String())
 				}

@@ -153,7 +153,9 @@ func (a *app) runCoordinator(ctx context.Context, fleet *config.Fleet, me config
 	if err != nil {
 		return fmt.Errorf("listen for the API: %w: end what uses the address, or change api of coordinator %s in the configuration", err, me.ID)
 	}
+	a.logStart("coordinator", "id", me.ID, "api", me.API, "raft", me.Raft, "data_dir", me.DataDir)
 	return runAll(ctx,
+		func(ctx context.Context) error { return logCluster(ctx, node, a.eventLog().With("id", me.ID)) },
 		service.Run,
 		func(ctx context.Context) error { return serveHTTP(ctx, guards.wrap(listener), handler) },
 		local.run,

@@ -13,6 +13,8 @@ func namedTests() map[string][3]string {
 		"fleetctl slurm table":        {".", "TestSlurmTable", `"slurm", "table"`},
 		"fleetctl quota recommend":    {"../../internal/schedulertest", "TestSchedulers", "testSlurm"},
 		"fleetctl matrix submit":      {fleet, "TestRollout", `"matrix", "submit", nightlyMatrix`},
+		"fleetctl config init":        {fleet, "TestInstallPage", "docs/install.md"},
+		"fleetctl matrix example":     {fleet, "TestInstallPage", "docs/install.md"},
 		"make chaos":                  {fleet, "TestChaos", `"chaos"`},
 		"go install":                  {".", "TestTour", `"./cmd/fleetctl"`},
 		"fleetctl matrix status":      {fleet, "TestCommands", `"matrix", "status"`},

@@ -22,7 +22,7 @@ import (
 func (a *app) matrixCommand() *cobra.Command {
 	c := &cobra.Command{Use: "matrix", Short: "Matrix files and their sweeps"}
 	a.serverFlag(c)
-	c.AddCommand(a.matrixExpandCommand(), a.matrixSubmitCommand(), a.matrixStatusCommand(), a.matrixListCommand(), a.matrixCancelCommand(), a.matrixSchemaCommand(), a.matrixDiffCommand())
+	c.AddCommand(a.matrixExpandCommand(), a.matrixSubmitCommand(), a.matrixStatusCommand(), a.matrixListCommand(), a.matrixCancelCommand(), a.matrixSchemaCommand(), a.matrixDiffCommand(), a.matrixExampleCommand())
 	return c
 }
 

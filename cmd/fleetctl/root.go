@@ -84,7 +84,7 @@ func serves(args []string) bool {
 		return false
 	}
 	words := strings.Fields(c.CommandPath())
-	return len(words) > 1 && slices.Contains([]string{"dev", "coordinator", "agent", "internal", "measure", "webhook"}, words[1])
+	return len(words) > 1 && slices.Contains([]string{"dev", "coordinator", "agent", "queue", "internal", "measure", "webhook"}, words[1])
 }
 
 func execute(ctx context.Context, args []string, s streams) int {
@@ -150,12 +150,13 @@ change.`,
 	root.PersistentFlags().BoolVarP(&a.verbose, "verbose", "v", false, "log what happens to stderr")
 	root.AddCommand(a.devCommand(), a.coordinatorCommand(), a.agentCommand(), a.matrixCommand(), a.coefficientsCommand(), a.registryCommand(),
 		a.quotaCommand(), a.traceCommand(), a.programCommand(), a.agentsCommand(), a.measureCommand(), a.doctorCommand(), a.fitCommand(), a.versionCommand(), a.internalCommand(),
-		a.tokenCommand(), a.secureCommand(), a.clusterCommand())
+		a.tokenCommand(), a.secureCommand(), a.clusterCommand(), a.configCommand(), a.queueCommand(), a.storeCommand())
 	root.AddCommand(helpTopics()...)
 	root.AddCommand(a.slurmCommand(), a.webhookCommand())
 	root.SetGlobalNormalizationFunc(flagNames)
 	each(root, decimals)
 	strict(root)
+	a.versionFlag(root)
 	a.completions(root)
 	return root
 }

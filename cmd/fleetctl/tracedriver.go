@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,14 +16,15 @@ import (
 const envRoleURL = "AWS_EC2_METADATA_SERVICE_ENDPOINT"
 
 // s3Config is how a process of the fleet reaches the S3 service. The fleet's own
-// variables go before those of AWS, so that a machine may have both.
+// keys go before those of AWS, so that a machine may have both.
 func s3Config(t config.Traces) (s3x.Config, error) {
+	access, key, err := t.Keys()
 	c := s3x.Config{URL: t.URL, PublicURL: t.PublicURL, Bucket: t.Bucket, Region: t.Region, CAFile: t.CAFile, Checksum: t.Checksum, PathStyle: t.PathStyle,
-		AccessKey: os.Getenv(config.EnvAccessKey), SecretKey: os.Getenv(config.EnvSecretKey)}
+		AccessKey: access, SecretKey: key.Reveal()}
 	switch {
-	case c.AccessKey != "" && c.SecretKey != "":
-	case cmp.Or(c.AccessKey, c.SecretKey) != "":
-		return c, usagef("the trace store's keys are not whole: $%s and $%s go together", config.EnvAccessKey, config.EnvSecretKey)
+	case err != nil:
+		return c, wrongInput(err)
+	case access != "":
 	case t.Role:
 		c.KeysFrom, c.RoleURL = s3x.KeysFromRole, os.Getenv(envRoleURL)
 	default:

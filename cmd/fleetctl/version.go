@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/deploy"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -20,6 +21,7 @@ type build struct {
 	Protocol int    `json:"protocol"`
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
+	Notices  string `json:"notices,omitempty"`
 }
 
 func thisBuild() build {
@@ -34,13 +36,33 @@ func thisBuild() build {
 }
 
 func (a *app) versionCommand() *cobra.Command {
-	return &cobra.Command{Use: "version", Short: "Print the version of this build", Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			b := thisBuild()
-			if a.json {
-				return writeJSON(a.out, b)
-			}
-			_, err := fmt.Fprintf(a.out, "fleetctl %s (protocol %d, %s, %s)\n", b.Version, b.Protocol, b.Go, b.Platform)
-			return err
-		}}
+	var notices bool
+	c := &cobra.Command{Use: "version", Short: "Print the version of this build", Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error { return a.printVersion(notices) }}
+	c.Flags().BoolVar(&notices, "notices", false, "also print the licences of the libraries in it")
+	return c
+}
+
+// versionFlag makes `fleetctl --version` the same as `fleetctl version`. Cobra's own
+// flag would not heed --json.
+func (a *app) versionFlag(root *cobra.Command) {
+	asked, otherwise := root.Flags().Bool("version", false, "print the version of this build"), root.RunE
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if *asked {
+			return a.printVersion(false)
+		}
+		return otherwise(cmd, args)
+	}
+}
+
+func (a *app) printVersion(notices bool) error {
+	b := thisBuild()
+	if notices {
+		b.Notices = deploy.Notices()
+	}
+	if a.json {
+		return writeJSON(a.out, b)
+	}
+	_, err := fmt.Fprintf(a.out, "fleetctl %s (protocol %d, %s, %s)\n%s", b.Version, b.Protocol, b.Go, b.Platform, b.Notices)
+	return err
 }

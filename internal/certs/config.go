@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/oomfleet/oomfleet/internal/secret"
 )
@@ -84,4 +85,29 @@ func (f Files) Pool() (*x509.CertPool, error) {
 		return nil, fmt.Errorf("%s holds no certificate in PEM form", f.CA)
 	}
 	return pool, nil
+}
+
+// Verify returns when Cert expires, or why a client that trusts CA would refuse it
+// now as the certificate of host.
+func (f Files) Verify(host string) (time.Time, error) {
+	pair, err := f.pair()
+	if err != nil {
+		return time.Time{}, err
+	}
+	trust, err := f.Client()
+	if err != nil {
+		return time.Time{}, err
+	}
+	between := x509.NewCertPool()
+	for _, der := range pair.Certificate[1:] {
+		cert, err := x509.ParseCertificate(der)
+		if err != nil {
+			return time.Time{}, fmt.Errorf("%s: %w", f.Cert, err)
+		}
+		between.AddCert(cert)
+	}
+	if _, err := pair.Leaf.Verify(x509.VerifyOptions{DNSName: host, Roots: trust.RootCAs, Intermediates: between}); err != nil {
+		return time.Time{}, fmt.Errorf("%s: %w", f.Cert, err)
+	}
+	return pair.Leaf.NotAfter, nil
 }

@@ -1,6 +1,6 @@
 // Package config owns the one configuration file of a fleet, shared by every
 // coordinator and agent: where the queue, the trace store and the coordinators
-// are. It refuses to hold secrets: keys come from the environment, so that the
+// are. It refuses to hold secrets: keys come from files and the environment, so that the
 // file can be kept in version control and shown in a log.
 //
 // Start reading at Fleet.
@@ -26,6 +26,9 @@ import (
 
 // APIVersion is the version of the file's form.
 const APIVersion = "oomfleet/v1"
+
+// DefaultFile is where the package's services look for the configuration.
+const DefaultFile = "/etc/oomfleet/fleet.yaml"
 
 // The environment variables that carry the store's keys.
 const (
@@ -113,6 +116,8 @@ type Traces struct {
 	Bucket    string `yaml:"bucket,omitempty"`
 	Region    string `yaml:"region,omitempty"`
 	CAFile    string `yaml:"ca_file,omitempty"`
+	// KeysFile holds ACCESS_KEY:SECRET_KEY; see Keys.
+	KeysFile string `yaml:"keys_file,omitempty"`
 	// Role asks AWS for the keys of the role that this machine, container or pod
 	// has, where neither the environment nor ~/.aws has any.
 	Role bool `yaml:"role,omitempty"`
@@ -231,6 +236,8 @@ func (f *Fleet) Validate() error {
 		bad("traces.public_url is of an S3 service, and a folder has none")
 	case t.URL == "" && (t.Role || t.PathStyle || t.Checksum != ""):
 		bad("traces.role, traces.path_style and traces.checksum are of an S3 service, and a folder has none")
+	case t.KeysFile != "" && (t.URL == "" || t.Role):
+		bad("traces.keys_file goes with neither traces.dir nor traces.role: keep one")
 	case t.Checksum != "" && t.Checksum != "crc32c" && t.Checksum != "md5":
 		bad("traces.checksum is crc32c or md5, not %q", t.Checksum)
 	case t.URL != "" && t.Bucket == "":

@@ -97,7 +97,7 @@ func TestCoordinatorByID(t *testing.T) {
 // TestReadable: what is no configuration is told in words of the file.
 func TestReadable(t *testing.T) {
 	for text, want := range map[string]string{
-		"": "the file is empty; deploy/fleet.yaml is one to start from",
+		"": "the file is empty; fleetctl config init writes one",
 		"foo: 1\nqueue: {bar: 2, lease: x}\ncoordinators:\n  - {id: a, zzz: 1}\n": "line 1: there is no key \"foo\" here\nline 2: there is no key \"bar\" here\n" +
 			"line 2: \"x\" does not fit here; a time is a number with a unit, like 30s or 5m\nline 4: there is no key \"zzz\" here",
 		"queue: [1]\n":         "line 1: a list does not fit here; it takes keys with values",

@@ -11,7 +11,7 @@ import (
 // package has those of this program's types.
 func readable(err error) error {
 	if errors.Is(err, io.EOF) {
-		return errors.New("the file is empty; deploy/fleet.yaml is one to start from")
+		return errors.New("the file is empty; fleetctl config init writes one")
 	}
 	text := err.Error()
 	for _, w := range []struct{ found, said string }{

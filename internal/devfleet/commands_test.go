@@ -177,7 +177,7 @@ func metricsAreServed(t *testing.T, w *world) {
 			t.Errorf("the coordinator does not serve %s", name)
 		}
 	}
-	served := regexp.MustCompile(`msg="metrics served".* address=(\S+)`)
+	served := regexp.MustCompile(`msg=started role=agent .* metrics=(\S+)`)
 	for _, name := range w.agents() {
 		found := served.FindStringSubmatch(w.logs()[name])
 		if found == nil {

@@ -85,6 +85,9 @@ var places = map[string]place{
 	"cmd/fleetctl":      {layer: wiring},
 	"cmd/oomfleet-s3":   {layer: wiring},
 
+	"deploy":             {layer: words},
+	"internal/provision": {layer: wiring},
+
 	"agent/probetest":               {layer: testing_},
 	"internal/fleetsim":             {layer: testing_},
 	"internal/schedulertest":        {layer: testing_},

@@ -1,0 +1,45 @@
+//go:build !nonvml
+
+package gpu
+
+import (
+	"fmt"
+
+	"github.com/ebitengine/purego"
+)
+
+// libraries are where the driver puts NVML, tried in order by the loader.
+var libraries = [...]string{"libnvidia-ml.so.1", "libnvidia-ml.so"}
+
+// load opens the library and binds every entry point; one that is missing is an
+// error that names it (an older driver), since calling it would end the process.
+func load() (*nvml, error) {
+	var handle uintptr
+	var err error
+	for _, name := range libraries {
+		if handle, err = purego.Dlopen(name, purego.RTLD_NOW|purego.RTLD_GLOBAL); err == nil {
+			break
+		}
+	}
+	if err != nil {
+		return nil, ErrNoDriver
+	}
+	n := &nvml{}
+	for _, b := range []struct {
+		symbol string
+		to     any
+	}{
+		{"nvmlInit_v2", &n.initV2}, {"nvmlShutdown", &n.shutdown},
+		{"nvmlDeviceGetCount_v2", &n.count}, {"nvmlDeviceGetHandleByIndex_v2", &n.byIndex},
+		{"nvmlDeviceGetHandleByUUID", &n.byUUID}, {"nvmlDeviceGetName", &n.name}, {"nvmlDeviceGetUUID", &n.uuid},
+		{"nvmlSystemGetDriverVersion", &n.driver}, {"nvmlDeviceGetMemoryInfo", &n.memory},
+		{"nvmlDeviceGetComputeRunningProcesses_v3", &n.computeProc},
+	} {
+		at, err := purego.Dlsym(handle, b.symbol)
+		if err != nil {
+			return nil, fmt.Errorf("this driver's NVML has no %s: update the driver (version 510 or later)", b.symbol)
+		}
+		purego.RegisterFunc(b.to, at)
+	}
+	return n, nil
+}
