@@ -70,7 +70,7 @@ func (s *forks) decide() {
 func (s *forks) checkpoint() {
 	a, at := s.run.a, s.run.at
 	g := &a.gate
-	size := a.set.round(s.p.ops[at].size)
+	size := a.set.round(s.run.request(&s.p.ops[at]))
 	v := a.stats.Reserved + a.set.ask(size)
 	if a.set.Expandable {
 		v = a.stats.Reserved + upTo(size, a.set.largeSegment())

@@ -26,7 +26,7 @@ func (p *Program) divisible(set *Settings) bool {
 		return false
 	}
 	for i := range p.ops {
-		if k := p.ops[i].kind; k == opFreeDeferred || k == opComplete || p.ops[i].size >= int64(apartBytes/2) {
+		if k := p.ops[i].kind; k == opFreeDeferred || k == opComplete || k == opWorkspace || p.ops[i].size >= int64(apartBytes/2) {
 			return false
 		}
 	}

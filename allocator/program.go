@@ -11,8 +11,9 @@ const (
 	opFreeDeferred
 	opComplete
 	opFlush
-	opRelease // of the unused segments of a private lane
-	opHold    // opAlloc of a block that is never freed; in halves only
+	opRelease   // of the unused segments of a private lane
+	opHold      // opAlloc of a block that is never freed; in halves only
+	opWorkspace // opAlloc and opFree of a block that may be refused; see Adaptive
 )
 
 // empties is whether the step gives cached memory back and concerns no block.
@@ -45,6 +46,7 @@ type Program struct {
 	// synthetic is a program that no recording shows: there is nothing to check
 	// it with.
 	synthetic bool
+	fallbacks fallbacks // nil without opWorkspace
 }
 
 // Events is how many allocations and frees a full replay executes.

@@ -53,6 +53,7 @@ type replay struct {
 	oomAt   int     // event of the refused allocation, -1 without one
 	steps   int     // ops executed
 	check   *checker
+	plans   plans
 }
 
 func (p *Program) start(s Settings, o ReplayOptions) *replay {
@@ -132,7 +133,11 @@ func (r *replay) execute(end int) bool {
 			a.free(live[o.slot])
 			live[o.slot] = none
 		default:
-			r.rare(o)
+			if !r.rare(o) {
+				r.oomAt = int(o.event)
+				r.steps += i - from
+				return false
+			}
 		}
 	}
 	r.at = max(from, len(ops))
@@ -140,8 +145,9 @@ func (r *replay) execute(end int) bool {
 	return true
 }
 
-// rare executes the kinds of op that most programs have few of, or none.
-func (r *replay) rare(o *op) {
+// rare executes the kinds of op that most programs have few of, or none; false
+// when it is refused.
+func (r *replay) rare(o *op) bool {
 	if r.flushes == nil {
 		r.flushes = make([]int, r.p.slots)
 	}
@@ -154,7 +160,10 @@ func (r *replay) rare(o *op) {
 		r.a.flush()
 	case opRelease:
 		r.a.releasePool(o.strm)
+	case opWorkspace:
+		return r.workspace(o)
 	}
+	return true
 }
 
 func (r *replay) result() ReplayResult {

@@ -25,12 +25,14 @@ type CappedRun struct {
 	// allocator rounded them. Program is then a beginning only: see Splice.
 	Refused bool
 	Wanted  int64
+
+	attempts []attempt
 }
 
 // ReadCapped reads the trace of a run under a quota. It refuses what Compile
 // does: a trace that lost its start.
 func ReadCapped(events []Event) (CappedRun, error) {
-	var c CappedRun
+	c := CappedRun{attempts: attemptsOf(events)}
 	caught, end := -1, len(events) // the last refusal that was caught; the one that ended the run
 	for i, last := 0, -1; i < len(events); i++ {
 		switch events[i].Action {
@@ -155,11 +157,28 @@ func Splice(c CappedRun, whole *Program, set Settings) (*Program, Change, error)
 	if !c.Refused {
 		return nil, Change{}, fmt.Errorf("%w: it was not refused", ErrSplice)
 	}
-	prefix := c.Program
-	j, extra, err := align(allocations(prefix), allocations(whole))
+	j, extra, err := align(allocations(c.Program), allocations(whole))
 	if err != nil {
 		return nil, Change{}, err
 	}
+	return c.spliceAt(whole, &set, j, extra)
+}
+
+// SpliceApart is Splice for a run that also lacks parts of the whole, or has long ones of
+// its own, as runs of compiled code do. Extra counts all allocations in these parts.
+func SpliceApart(c CappedRun, whole *Program, set Settings) (*Program, Change, error) {
+	p, change, err := Splice(c, whole, set)
+	if err != nil && c.Refused {
+		if j, differ, ok := alignApart(allocations(c.Program), allocations(whole)); ok && differ > 0 {
+			return c.spliceAt(whole, &set, j, differ)
+		}
+	}
+	return p, change, err
+}
+
+// spliceAt goes on with the j-th allocation of the whole.
+func (c CappedRun) spliceAt(whole *Program, set *Settings, j, extra int) (*Program, Change, error) {
+	prefix := c.Program
 	cut := whole.nthAlloc(j)
 	if cut == len(whole.ops) {
 		return nil, Change{}, fmt.Errorf("%w: the program ends before the refusal", ErrSplice)
@@ -234,10 +253,13 @@ func (p *Program) join(whole *Program, at joint) (*Program, Change, error) {
 			continue
 		}
 		left = append(left, h)
-		change.ExtraBytes += h.size
 	}
-	if next < len(at.want) {
-		return nil, change, fmt.Errorf("%w: it does not hold the block of %d bytes that the program holds there", ErrSplice, at.want[next].size)
+	left, err := pairUp(left, at.want[next:], slot)
+	if err != nil {
+		return nil, change, err
+	}
+	for _, h := range left {
+		change.ExtraBytes += h.size
 	}
 	out := &Program{oomAt: -1, synthetic: true, streams: whole.streams, segments: p.segments, slots: p.slots + whole.slots}
 	if len(p.streams) > len(whole.streams) {
@@ -265,38 +287,22 @@ func (p *Program) join(whole *Program, at joint) (*Program, Change, error) {
 	return out, change, nil
 }
 
-const (
-	// sure is how many equal allocations in a row make it certain that two runs
-	// go the same way again; astray is how many may differ before that.
-	sure   = 8
-	astray = 64
-)
-
-// align lays allocations over those of a program: j of the program's have been
-// made, and extra that it lacks.
-func align(have, want []request) (j, extra int, err error) {
-	i := 0
-	for i < len(have) {
-		if j < len(want) && have[i] == want[j] {
-			i, j = i+1, j+1
-			continue
-		}
-		k := 1
-		for k <= astray && !sameWay(have[min(i+k, len(have)):], want[j:]) {
-			k++
-		}
-		if k > astray || j >= len(want) {
-			return 0, 0, fmt.Errorf("%w: at allocation %d it asks for %d bytes and goes another way", ErrSplice, i, have[i].size)
-		}
-		k = min(k, len(have)-i)
-		i, extra = i+k, extra+k
+// pairUp finds the blocks that two runs both hold and allocated in different order, notes
+// them in slot, and returns the rest of have.
+func pairUp(have, want []*op, slot []int32) ([]*op, error) {
+	alike := map[request][]int{}
+	for i, h := range have {
+		key := request{h.size, h.strm}
+		alike[key] = append(alike[key], i)
 	}
-	return j, extra, nil
-}
-
-// sameWay is whether two runs ask for the same, as far as it takes to be sure. At
-// the end of one nothing is left to disagree.
-func sameWay(have, want []request) bool {
-	n := min(sure, len(have), len(want))
-	return slices.Equal(have[:n], want[:n]) && (n > 0 || len(have) == 0)
+	for _, w := range want {
+		key := request{w.size, w.strm}
+		found := alike[key]
+		if len(found) == 0 {
+			return nil, fmt.Errorf("%w: it does not hold the block of %d bytes that the program holds there", ErrSplice, w.size)
+		}
+		slot[w.slot] = have[found[0]].slot
+		have[found[0]], alike[key] = nil, found[1:]
+	}
+	return slices.DeleteFunc(have, func(o *op) bool { return o == nil }), nil
 }

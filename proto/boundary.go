@@ -86,10 +86,11 @@ type Lesson struct {
 type LessonKind string
 
 const (
-	LessonCaught LessonKind = "caught" // it went on after a refusal
-	LessonOrder  LessonKind = "order"  // the same blocks, freed elsewhere: runs differ
-	LessonExtra  LessonKind = "extra"  // other blocks
-	LessonSame   LessonKind = "same"   // the same requests, placed otherwise
+	LessonCaught    LessonKind = "caught"    // it went on after a refusal
+	LessonWorkspace LessonKind = "workspace" // it did so with a smaller workspace, and changed nothing else
+	LessonOrder     LessonKind = "order"     // the same blocks, freed elsewhere: runs differ
+	LessonExtra     LessonKind = "extra"     // other blocks
+	LessonSame      LessonKind = "same"      // the same requests, placed otherwise
 )
 
 // PredictedFrom says what a prediction was read off.

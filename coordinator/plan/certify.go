@@ -35,6 +35,7 @@ func certify(rec *registry.Record, l ledger, lim limits) (s step, missed miss) {
 	if varies(rec) {
 		claims = l.claimsOfRange(p, lim)
 	}
+	likeliestWrongFirst(p, claims)
 	var missing []aim
 	first := false
 	for i, c := range claims {

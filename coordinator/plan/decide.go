@@ -49,7 +49,7 @@ func decide(rec *registry.Record, at place) step {
 		return step{replay: replayOf(rec, run, at.check)}
 	}
 	if p := rec.Prediction; p.Lesson != nil && unusable(*p) != "" {
-		return searchOn(rec, l, lim, sentences(taught(*p), unusable(*p)))
+		return wholeRun(rec, l, lim)
 	}
 	s, missed := certify(rec, l, lim)
 	if missed.why == "" {

@@ -58,7 +58,9 @@
 // another peak is one of another program. A run that does otherwise leaves its trace, which is replayed before
 // anything else is asked for (Lesson); what it did otherwise goes into the prediction,
 // and that is certified anew. After three contradictions the search gallops from the
-// nearest real edge and halves.
+// nearest real edge and halves. One workspace that a run did without speaks for all of them
+// (allocator.Program.Adaptive). A refused run that cannot be laid over the recording is
+// followed by one with room to pass, whose trace takes the recording's place.
 //
 // A cell whose workload passes after a refusal is adaptive, and its bands are unknown.
 // Where two runs of a cell free in another order, its boundary is one of a range: it takes two passes at

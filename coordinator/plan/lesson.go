@@ -57,6 +57,36 @@ func learn(rec *registry.Record, m miss) *Replay {
 	return r
 }
 
+// wholeRun goes on after a lesson that came to nothing. Where that was of a refused run,
+// the search's first pass shows the whole program, and is the next lesson.
+func wholeRun(rec *registry.Record, l ledger, lim limits) step {
+	p := rec.Prediction
+	s := searchOn(rec, l, lim, sentences(taught(*p), unusable(*p)))
+	if p.Lesson.Passed || s.settle != nil {
+		return s
+	}
+	fail, pass := l.points().edges()
+	if pass.real {
+		if lesson := learn(rec, miss{at: aim{proto.TaskProbe, pass.at}, seen: passes}); lesson != nil {
+			return step{replay: lesson}
+		}
+		return s
+	}
+	if said := p.Lesson.Said.Boundary; fail.at < said { // that is another program's boundary: leave room
+		s = l.wanting(aim{proto.TaskProbe, min(lim.max, said+farStride*lim.step)})
+	}
+	s.expects = true
+	return s
+}
+
+// likeliestWrongFirst orders claims. A lesson on workspaces takes each for dispensable,
+// so that it is the pass at its boundary that may fail, and teach.
+func likeliestWrongFirst(p proto.Prediction, claims []claim) {
+	if p.Lesson != nil && p.Lesson.Kind == proto.LessonWorkspace && len(claims) > 1 && claims[0].says == fails {
+		claims[0], claims[1] = claims[1], claims[0]
+	}
+}
+
 // tracedProbe is the newest run of a miss that left a trace; nil without one.
 func tracedProbe(rec *registry.Record, m miss) *registry.Run {
 	want := proto.VerdictPass
@@ -84,6 +114,8 @@ func expectation(rec *registry.Record, q proto.Bytes) (proto.Expectation, proto.
 	switch {
 	case p.Lesson != nil && p.Lesson.Number >= maxLessons:
 		return "", 0
+	case unusable(*p) != "": // see wholeRun: it is the trace of a pass that is wanted
+		return proto.ExpectFail, 0
 	case q == p.Boundary.Boundary && rec.Recording() == nil && !varies(rec) && refusedAt(rec, edge, p.RefusedPeak):
 		return "", 0
 	case q == p.Boundary.Boundary && p.Lesson != nil && p.Lesson.Kind == proto.LessonCaught && readLedger(rec).verdict(aim{proto.TaskProbe, edge}) == fails:
@@ -222,10 +254,11 @@ func taught(p proto.Prediction) string {
 	}
 	said := fmt.Sprintf("replay said boundary %s; the run at %s %s", t.Said.Boundary, t.Quota, came)
 	showed := map[proto.LessonKind]string{
-		proto.LessonCaught: "caught a refusal and went on without what it was refused",
-		proto.LessonOrder:  "freed the same blocks in another order; " + differ,
-		proto.LessonExtra:  "asked for other blocks than were predicted",
-		proto.LessonSame:   "asked for the same blocks, which lay elsewhere",
+		proto.LessonCaught:    "caught a refusal and went on without what it was refused",
+		proto.LessonWorkspace: "took smaller workspaces where they were refused, as convolutions do",
+		proto.LessonOrder:     "freed the same blocks in another order; " + differ,
+		proto.LessonExtra:     "asked for other blocks than were predicted",
+		proto.LessonSame:      "asked for the same blocks, which lay elsewhere",
 	}[t.Kind]
 	if showed == "" {
 		return said

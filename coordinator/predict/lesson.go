@@ -17,7 +17,8 @@ import (
 // teach predicts from the trace of a probe that spoke against a prediction. One
 // that was refused as predicted, only elsewhere, leaves what was said standing
 // where it shows no other program. Where it shows another order, that of a cell
-// which was not recorded, its beginning alone says too little.
+// which was not recorded, its beginning alone says too little; so it does where it
+// cannot be laid over the cell's own recording, and a whole run has to tell.
 func (pr *Predictor) teach(ctx context.Context, r plan.Replay) (proto.Prediction, error) {
 	p, err := pr.taught(ctx, r)
 	l := r.Lesson
@@ -26,7 +27,7 @@ func (pr *Predictor) teach(ctx context.Context, r plan.Replay) (proto.Prediction
 		return p, err
 	}
 	kind := p.Lesson.Kind
-	if kind == proto.LessonSame || p.Refused != "" && kind != proto.LessonOrder {
+	if kind == proto.LessonSame || p.Refused != "" && kind != proto.LessonOrder && kind != proto.LessonExtra {
 		return proto.Prediction{Boundary: l.Said, Lesson: p.Lesson, Varies: r.Varies}, nil
 	}
 	return p, nil
@@ -55,6 +56,8 @@ func (pr *Predictor) taught(ctx context.Context, r plan.Replay) (proto.Predictio
 	}
 	p.BandsKnown = p.BandsKnown && !varies
 	switch {
+	case seen.kind == proto.LessonWorkspace:
+		p.BandsKnown, p.RefusedPeak = false, 0 // both hang on plans that no run has shown
 	case seen.kind == proto.LessonCaught:
 		p.Boundary = either(l.Said, p.Boundary, r.Step)
 		p.RefusedPeak = 0 // what it held before it was refused first counts too
@@ -98,12 +101,15 @@ type showing struct {
 }
 
 func (pr *Predictor) shown(ctx context.Context, r plan.Replay, run allocator.CappedRun) (showing, error) {
-	if run.Caught && !run.Refused {
-		return showing{program: run.Program, kind: proto.LessonCaught}, nil
-	}
 	set, err := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
 	if err != nil {
 		return showing{why: replay.Unmodelled(err)}, nil
+	}
+	if p, err := pr.adaptive(ctx, r, run, set); p != nil || err != nil {
+		return showing{program: p, kind: proto.LessonWorkspace}, err
+	}
+	if run.Caught && !run.Refused {
+		return showing{program: run.Program, kind: proto.LessonCaught}, nil
 	}
 	others, why, err := pr.others(ctx, r)
 	if err != nil || why != "" {
@@ -125,7 +131,35 @@ func (pr *Predictor) shown(ctx context.Context, r plan.Replay, run allocator.Cap
 		}
 		return showing{program: p, kind: kind, own: other.own}, nil
 	}
-	return showing{why: strings.Join(failed, "; ")}, nil
+	seen := showing{why: strings.Join(failed, "; ")}
+	if r.Lesson.Own {
+		seen.kind = proto.LessonExtra
+	}
+	return seen, nil
+}
+
+// adaptive is the source's program with the smaller workspaces that this probe and the
+// one before took; nil where that is not what they did.
+func (pr *Predictor) adaptive(ctx context.Context, r plan.Replay, run allocator.CappedRun, set allocator.Settings) (*allocator.Program, error) {
+	runs := []allocator.CappedRun{run}
+	if r.Lesson.Before != "" {
+		before, why, err := pr.capped(ctx, r.Lesson.Before)
+		if err != nil {
+			return nil, err
+		}
+		if why == "" {
+			runs = []allocator.CappedRun{before, run}
+		}
+	}
+	if !run.Caught && !runs[0].Caught {
+		return nil, nil
+	}
+	source, why, err := pr.source(ctx, r)
+	if err != nil || why != "" {
+		return nil, err
+	}
+	p, _ := source.Adaptive(set, runs...)
+	return p, nil
 }
 
 func kindOf(c allocator.Change) proto.LessonKind {
@@ -142,7 +176,7 @@ func kindOf(c allocator.Change) proto.LessonKind {
 // from another program.
 func against(run allocator.CappedRun, other *allocator.Program, set allocator.Settings) (*allocator.Program, allocator.Change, error) {
 	if run.Refused {
-		return allocator.Splice(run, other, set)
+		return allocator.SpliceApart(run, other, set)
 	}
 	return run.Program, run.Compare(other), nil
 }
