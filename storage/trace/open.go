@@ -27,6 +27,8 @@ type Recording struct {
 	// Segments are what the allocator held when a snapshot was written, private
 	// pools included.
 	Segments []snapshot.Segment
+
+	sites []*snapshot.Site // of the events behind Missing.Before
 }
 
 // DeviceUse is what a snapshot has of one device.
@@ -99,7 +101,7 @@ func open(f io.ReaderAt, size int64, device int) (*Recording, error) {
 }
 
 // Encode writes the recording as a trace file, from which Open reads the same, but
-// for devices and segments.
+// for devices, segments and stacks.
 func (r *Recording) Encode(w io.Writer) error {
 	meta := r.Meta
 	if r.Missing != (Missing{}) {
@@ -159,7 +161,7 @@ func ofSnapshot(in io.Reader, device int) (*Recording, error) {
 	if d == nil || len(d.Events) == 0 {
 		return nil, fmt.Errorf("%w: the snapshot has no history of device %d", ErrFormat, device)
 	}
-	r.Device, r.Events, r.Segments = d.Index, d.Events, d.Segments
+	r.Device, r.Events, r.Segments, r.sites = d.Index, d.Events, d.Segments, d.Sites
 	r.Meta.Settings = map[string]string{}
 	for name, value := range s.Settings {
 		r.Meta.Settings[name] = value

@@ -73,9 +73,11 @@ const (
 	fraction // n has its bits
 	truth
 	text
-	pair // a tuple of two numbers
-	dict // n is its record
-	list // n is its collection
+	pair     // a tuple of two numbers
+	dict     // n is its record
+	list     // n is its collection
+	frameRef // a frame of the memo; n is its number
+	siteRef  // a list of frames of the memo; n is the number of its site
 )
 
 // value is an entry of the stack.
@@ -98,9 +100,9 @@ type machine struct {
 	texts       []string // by index, those of the memo
 	pairs       [][2]int64
 	words       map[string]word
+	stacks      stackTable
 	events      int
 	found       bool // a block, a segment or an event
-	convolution bool
 }
 
 // run executes the whole pickle and returns what it leaves.
@@ -239,7 +241,7 @@ func (m *machine) text(op byte) error {
 	v := value{kind: text, word: w}
 	if !known {
 		v.text = string(b)
-		m.convolution = m.convolution || isConvolution(v.text)
+		m.stacks.convolution = m.stacks.convolution || isConvolution(v.text)
 	}
 	m.push(v)
 	return nil
@@ -325,11 +327,15 @@ func (m *machine) remember(op byte) error {
 	switch v := m.stack[n-1]; {
 	case v.kind == text && v.word != otherWord:
 		entry = uint32(text)<<28 | uint32(v.word)
-	case v.kind == text && len(m.texts) < keptTexts && len(v.text) <= 64:
+	case v.kind == text && len(m.texts) < keptTexts && (len(v.text) <= 64 || isPython(v.text)):
 		entry = uint32(text)<<28 | uint32(len(words)+len(m.texts))
 		m.texts = append(m.texts, v.text)
 	case v.kind == text:
 		entry = uint32(text) << 28
+	case v.kind == dict:
+		m.records[v.n].memo = uint32(at) + 1
+	case v.kind == list:
+		m.collections[v.n].memo = uint32(at) + 1
 	case v.kind == pair && len(m.pairs) < 1<<28:
 		entry = uint32(pair)<<28 | uint32(len(m.pairs))
 		m.pairs = append(m.pairs, [2]int64{v.n, v.m})
@@ -338,9 +344,8 @@ func (m *machine) remember(op byte) error {
 	return nil
 }
 
-// recall puts something of the memo on the stack once more. Of a dict or a list
-// that is only that there is one: those of a snapshot that count are written
-// where they belong, and the others are stacks.
+// recall puts something of the memo on the stack once more. Of dicts and lists only
+// frames and stacks are known again: a snapshot writes the others where they belong.
 func (m *machine) recall(op byte) error {
 	width := 1
 	if op == opLongGet {
@@ -362,6 +367,8 @@ func (m *machine) recall(op byte) error {
 		} else {
 			v.text = m.texts[i-len(words)]
 		}
+	case frameRef, siteRef:
+		v.n = int64(i)
 	case pair:
 		v.n, v.m = m.pairs[i][0], m.pairs[i][1]
 	}

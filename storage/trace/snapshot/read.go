@@ -38,6 +38,9 @@ type Device struct {
 	Index    int
 	Events   []allocator.Event
 	Segments []Segment
+	// Sites are where each event allocated, nil for one without a line of Python.
+	// They end with the last that is not nil.
+	Sites []*Site
 }
 
 // Segment is memory that the allocator got from the driver: what one request got,
@@ -103,12 +106,12 @@ var ErrNoHistory = errors.New("it says what was held when it was written, and no
 // Read takes a snapshot apart. It runs nothing of it, does not panic, and takes
 // memory in proportion to what it has read. Errors say what is wrong with it.
 func Read(r io.Reader) (*Snapshot, error) {
-	m := &machine{in: newInput(r, MaxSize), words: wordList()}
+	m := &machine{in: newInput(r, MaxSize), words: wordList(), stacks: newStackTable()}
 	top, err := m.run()
 	if err != nil {
 		return nil, fmt.Errorf("not a memory snapshot of PyTorch: %w", err)
 	}
-	s := &Snapshot{Convolutions: m.convolution}
+	s := &Snapshot{Convolutions: m.stacks.convolution}
 	var traces, segments *collection
 	switch top.kind {
 	case dict:
@@ -139,9 +142,9 @@ func devices(traces, segments *collection) []Device {
 		}
 		return found[i]
 	}
-	for i, events := range traces.lists {
-		if len(events) > 0 {
-			at(i).Events = events
+	for i, history := range traces.lists {
+		if len(history.Events) > 0 {
+			at(i).Events, at(i).Sites = history.Events, history.Sites
 		}
 	}
 	if segments != nil {

@@ -20,10 +20,11 @@ type record struct {
 	free      uint64  // the device's, of an out-of-memory
 	segment   Segment // its address is a block's too
 	requested int64
-	segments  *collection
-	traces    *collection
-	settings  map[string]string
-	plain     map[string]string // the pairs of a dict of texts and numbers
+	stackPart
+	segments *collection
+	traces   *collection
+	settings map[string]string
+	plain    map[string]string // the pairs of a dict of texts and numbers
 }
 
 func (r *record) holds(w word) bool { return r.has&(1<<w) != 0 }
@@ -33,8 +34,11 @@ type collection struct {
 	events   []allocator.Event
 	segments []Segment
 	blocks   []Block
-	lists    [][]allocator.Event
-	others   int // things that are none of these
+	sites    []*Site  // see Device
+	lists    []Device // only their histories
+	site     siteKey  // of a list of frames
+	memo     uint32   // see resolve
+	others   int      // things that are none of these
 }
 
 // isConvolution is whether a file of a stack is that of PyTorch's convolutions.
@@ -78,14 +82,13 @@ func (m *machine) fill(all bool) error {
 // maxPlain is the most pairs that are kept of one dict of settings.
 const maxPlain = 64
 
-// keep notes a pair that may be a setting: a scalar, or a dict of numbers. Stacks
-// have a file in every dict, which is long, so that they are left out.
+// keep notes a pair that may be a setting: a scalar, or a dict of numbers.
 func (m *machine) keep(r *record, key, v *value) error {
 	name := key.text
 	if key.word == wordConf {
 		name = allocator.EnvConf
 	}
-	if r.has != 0 || len(r.plain) == maxPlain || name == "" || name == "name" || name == "filename" || name == "line" {
+	if r.has != 0 || len(r.plain) == maxPlain || name == "" {
 		return nil // a dict with other keys, or one of a stack, of which there are many
 	}
 	shown := ""
@@ -136,6 +139,9 @@ func (m *machine) set(r *record, key word, v *value) error {
 			return fmt.Errorf("%.40q is none that this build knows", v.text)
 		}
 		r.event.Action = allocator.Alloc + allocator.Action(v.word-wordFirstAction)
+		return nil
+	case wordFrames, wordFile, wordLine, wordFunction:
+		m.setStack(r, key, v)
 		return nil
 	case wordState, wordType:
 		r.state = v.word
@@ -218,8 +224,11 @@ func (m *machine) gather(all bool) error {
 			if len(c.lists) == maxDevices {
 				return fmt.Errorf("it has more than %d devices", maxDevices)
 			}
-			c.lists = append(c.lists, m.collections[v.n].events)
+			c.lists = append(c.lists, Device{Events: m.collections[v.n].events, Sites: m.collections[v.n].sites})
 			c.others += m.collections[v.n].others
+		case frameRef:
+			c.site = m.stacks.outward(c.site, uint32(v.n))
+			c.others++
 		case dict:
 			if err := m.add(c, &m.records[v.n]); err != nil {
 				return err
@@ -247,7 +256,16 @@ func (m *machine) add(c *collection, r *record) error {
 		if r.holds(wordFree) {
 			e.Addr = r.free
 		}
+		if r.site != 0 && e.Action == allocator.Alloc {
+			c.sites = append(c.sites, make([]*Site, len(c.events)-len(c.sites))...)
+			c.sites = append(c.sites, m.stacks.sites[r.site])
+		}
 		c.events = append(c.events, e)
+	case r.holds(wordFile):
+		id := m.stacks.frame(r.frame)
+		m.resolve(r.memo, frameRef, id)
+		c.site = m.stacks.outward(c.site, id)
+		c.others++
 	case r.holds(wordTotal):
 		s := r.segment
 		s.Stream, s.Small = r.event.Stream, r.state == wordSmall

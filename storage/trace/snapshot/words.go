@@ -27,6 +27,10 @@ const (
 	wordSettings
 	wordConf
 	wordDevice
+	wordFrames
+	wordFile
+	wordLine
+	wordFunction
 	wordActive
 	wordPending
 	wordInactive
@@ -42,7 +46,7 @@ var words = [...]string{
 	wordPool: "segment_pool_id", wordType: "segment_type", wordExpandable: "is_expandable", wordSegments: "segments",
 	wordTraces: "device_traces", wordSettings: "allocator_settings", wordConf: "PYTORCH_CUDA_ALLOC_CONF", wordDevice: "device",
 	wordActive: "active_allocated", wordPending: "active_pending_free", wordInactive: "inactive", wordSmall: "small", wordLarge: "large",
-	wordEventPool: "pool_id", wordAnnotate: "annotate",
+	wordEventPool: "pool_id", wordAnnotate: "annotate", wordFrames: "frames", wordFile: "filename", wordLine: "line", wordFunction: "name",
 	wordFirstAction: "alloc", "free_requested", "free_completed", "segment_alloc", "segment_free", "segment_map", "segment_unmap", "oom", "snapshot",
 }
 

@@ -12,6 +12,7 @@ import (
 func TestWriteRead(t *testing.T) {
 	for _, name := range []string{"gpt2-256-late", "gnn-100-expandable", "graphed-128", "gpt2-256-oom3000"} {
 		s := real(t, name)
+		s.Devices[0].Sites = nil // stacks are not written
 		var file bytes.Buffer
 		if err := Write(&file, s); err != nil {
 			t.Fatal(err)

@@ -1,0 +1,35 @@
+package trace_test
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// The sums are those of the same files read by Python's own pickle.
+func TestSitesAtPeak(t *testing.T) {
+	for name, want := range map[string]map[string]proto.Bytes{
+		"gpt2-256-oom3000":   {"gpt2:189": 1399683108, "gpt2:191": 995518464, "gpt2:182": 497759232, "gpt2:186": 8192, "none": 33554432},
+		"gpt2-256-late":      {"gpt2:189": 1399666692, "gpt2:191": 995518464, "gpt2:186": 8192, "gpt2:190": 4, "none": 445259776 + 497759232}, // weights came before
+		"gnn-100-expandable": {},
+	} {
+		r, err := trace.Open("snapshot/testdata/"+name+".pickle.gz", trace.MostUsed)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := map[string]proto.Bytes{}
+		for _, use := range r.SitesAtPeak() {
+			line := "none"
+			if use.Site != nil {
+				line = fmt.Sprintf("%s:%d", use.Site.From.Function, use.Site.From.Line)
+			}
+			got[line] += use.Bytes
+		}
+		if !maps.Equal(got, want) {
+			t.Errorf("%s: %v, want %v", name, got, want)
+		}
+	}
+}
