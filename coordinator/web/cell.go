@@ -74,7 +74,7 @@ func stateText(s proto.CellState) string {
 	case proto.CellPredicted:
 		return "Replay named the boundary; no probe was asked for, or none has come back."
 	case proto.CellCertified:
-		return "Real probes passed at the boundary and failed one step below."
+		return "Probes passed at the boundary and failed one step below."
 	case proto.CellBisected:
 		return "Probes alone found one edge; whether larger quotas fail again is not known."
 	case proto.CellAdaptive:

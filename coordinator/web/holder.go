@@ -4,9 +4,10 @@ import (
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
-// shownHolders is how many sizes of block the page names.
+// shownHolders is how many sizes of block, and how many lines, the page names.
 const shownHolders = 12
 
 // held is one row of what held the memory at the peak.
@@ -38,6 +39,15 @@ func holdersOf(r *run) []held {
 		out = append(out, rest)
 	}
 	return out
+}
+
+// largestSites are the lines that hold most, and the sum of the others.
+func largestSites(all []trace.SiteUse) (largest []trace.SiteUse, others trace.SiteUse) {
+	largest = all[:min(len(all), shownHolders)]
+	for _, use := range all[len(largest):] {
+		others.Blocks, others.Bytes = others.Blocks+use.Blocks, others.Bytes+use.Bytes
+	}
+	return largest, others
 }
 
 // sizeText is the size of a block, which may be small.

@@ -85,7 +85,7 @@ func (s stripe) Width() int {
 
 // pictureOf draws a run under a setting. quota is in MiB; 0 is the boundary.
 func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, error) {
-	set, err := allocator.ParseSettings(conf)
+	set, err := run.settings(conf)
 	if err != nil {
 		return picture{}, fmt.Errorf("%w: %w", errSetting, err)
 	}

@@ -134,7 +134,7 @@ func savingsOf(found *run, stop func() bool) ([]saving, error) {
 	var out []saving
 	var own proto.Bytes
 	for _, c := range menuOf(found.Conf(), found.Conf()) {
-		set, err := allocator.ParseSettings(c.Conf)
+		set, err := found.settings(c.Conf)
 		if err != nil {
 			return nil, err
 		}

@@ -30,14 +30,16 @@ const (
 
 // run is a recording that is open, of the fleet or of somebody's file.
 type run struct {
-	Digest  proto.Digest
-	File    string // its name, of an uploaded one
-	Meta    trace.Meta
-	Missing trace.Missing
-	Events  int
-	Refused bool // whether it ended in an out-of-memory
-	Peak    timeline.Peak
-	course  *timeline.Run
+	Digest     proto.Digest
+	File       string // its name, of an uploaded one
+	Meta       trace.Meta
+	Missing    trace.Missing
+	Events     int
+	Refused    bool // whether it ended in an out-of-memory
+	Peak       timeline.Peak
+	Sites      []trace.SiteUse // the largest at the peak, where stacks were recorded
+	OtherSites trace.SiteUse
+	course     *timeline.Run
 
 	mu   sync.Mutex // guards maps
 	maps map[string]timeline.Map
@@ -45,6 +47,15 @@ type run struct {
 
 // Conf is the setting that the run was recorded under.
 func (r *run) Conf() string { return r.Meta.Settings[allocator.EnvConf] }
+
+// settings reads a setting as the recording's version of torch does.
+func (r *run) settings(conf string) (allocator.Settings, error) {
+	if conf == r.Conf() {
+		return r.Meta.AllocatorSettings()
+	}
+	read, err := allocator.ReadEnv(map[string]string{allocator.EnvConf: conf}, r.Meta.Stack.Torch)
+	return read.Settings, err
+}
 
 // Caveats are sentences on what the recording does not show.
 func (r *run) Caveats() (out []string) {
@@ -95,10 +106,11 @@ func openRun(path string, stop func() bool) (*run, error) {
 		return nil, errors.New("nothing was recorded: switch the history on before the model is loaded")
 	}
 	r := &run{Meta: recording.Meta, Missing: recording.Missing, Events: len(recording.Events), maps: map[string]timeline.Map{}}
-	set, err := allocator.ParseSettings(r.Conf())
+	set, err := r.Meta.AllocatorSettings()
 	if err != nil {
 		return nil, fmt.Errorf("it was recorded under settings that cannot be replayed: %w", err)
 	}
+	r.Sites, r.OtherSites = largestSites(recording.SitesAtPeak())
 	events := recording.Events
 	if slices.ContainsFunc(events, func(e allocator.Event) bool { return e.Action == allocator.OOM }) {
 		r.Refused = true

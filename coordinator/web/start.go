@@ -24,23 +24,14 @@ type startData struct {
 const shortList = 6
 
 func (s *site) start(r *http.Request, client *api.Client) (any, error) {
-	boundaries, err := client.Boundaries(r.Context(), nil)
-	if err != nil {
-		return nil, err
-	}
 	sweeps, err := client.Sweeps(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	d := startData{Subjects: subjectsOf(boundaries.Boundaries)}
-	for _, about := range d.Subjects {
-		if driver := about.Query.Get("driver"); !slices.Contains(d.Drivers, driver) {
-			d.Drivers = append(d.Drivers, driver)
-		}
-	}
-	d.Asked = askedIn(r.URL.Query(), chosen(d.Subjects, r.URL.Query().Get("subject")), d.Drivers)
-	for name, into := range map[string]*answered{"need": &d.Need, "fits": &d.Fits, "update": &d.Update} {
-		if *into, err = s.answer(r, client, name, d.Asked); err != nil {
+	var d startData
+	// An open page that follows the fleet needs no answers, which cost a look at every cell.
+	if !r.URL.Query().Has("live") {
+		if err := s.questions(r, client, &d); err != nil {
 			return nil, err
 		}
 	}
@@ -58,6 +49,27 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 	}
 	d.Fleet = fleetNow(r, client, d.Running)
 	return d, nil
+}
+
+// questions fills in what can be asked, and the answers.
+func (s *site) questions(r *http.Request, client *api.Client, d *startData) error {
+	boundaries, err := client.Boundaries(r.Context(), nil)
+	if err != nil {
+		return err
+	}
+	d.Subjects = subjectsOf(boundaries.Boundaries)
+	for _, about := range d.Subjects {
+		if driver := about.Query.Get("driver"); !slices.Contains(d.Drivers, driver) {
+			d.Drivers = append(d.Drivers, driver)
+		}
+	}
+	d.Asked = askedIn(r.URL.Query(), chosen(d.Subjects, r.URL.Query().Get("subject")), d.Drivers)
+	for name, into := range map[string]*answered{"need": &d.Need, "fits": &d.Fits, "update": &d.Update} {
+		if *into, err = s.answer(r, client, name, d.Asked); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // fleet is who works, and what is waited for.
@@ -79,11 +91,11 @@ func fleetNow(r *http.Request, client *api.Client, running []registry.Summary) f
 		}
 	}
 	for _, one := range running[:min(len(running), asksWaits)] {
-		report, err := client.Sweep(r.Context(), one.Matrix.ID)
+		progress, err := client.Progress(r.Context(), one.Matrix.ID)
 		if err != nil {
 			add(proto.Wait{Message: err.Error()})
 		}
-		for _, w := range report.Waits {
+		for _, w := range progress.Waits {
 			add(w)
 		}
 	}

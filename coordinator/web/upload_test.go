@@ -50,6 +50,9 @@ func TestOwnFile(t *testing.T) {
 	if !strings.Contains(shown.body, "1748 MiB") || !strings.Contains(shown.body, "&lt;b&gt;mine.gz") || strings.Contains(shown.body, "<b>mine") {
 		t.Errorf("its page is %d without its boundary or its name", shown.status)
 	}
+	if !strings.Contains(shown.body, "<code>torch_geometric/nn/conv/gatv2_conv.py:") {
+		t.Error("its page names no line that holds memory at the peak")
+	}
 	if csv := n.ask("GET", sent.header.Get("Location")+"?format=csv", "", nil); !strings.HasPrefix(csv.body, "from_mib,to_mib,outcome") || strings.Count(csv.body, "\n") < 3 {
 		t.Errorf("its table is %q", csv.body)
 	}

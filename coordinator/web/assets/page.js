@@ -54,15 +54,19 @@ for (const form of document.querySelectorAll('form[data-asks]')) {
 const live = [...document.querySelectorAll('[data-live]')];
 if (live.length > 0) {
   const refresh = latest(async () => {
-    const fresh = parsed(await text(location.href));
+    const url = new URL(location), began = performance.now();
+    url.searchParams.set('live', '');
+    const fresh = parsed(await text(url));
     for (const region of live) {
       const now = fresh.getElementById(region.id);
       if (now && !region.contains(document.activeElement)) region.replaceChildren(...now.childNodes);
     }
-    await new Promise(done => setTimeout(done, 1000)); // however fast cells settle
+    // However fast cells settle and however many there are, a page takes a tenth of a core at most.
+    await new Promise(done => setTimeout(done, Math.max(1000, 10 * (performance.now() - began))));
   });
   const stream = new EventSource('/live');
-  for (const kind of ['sweeps', 'reset']) stream.addEventListener(kind, refresh);
+  for (const kind of ['hello', 'sweeps', 'reset']) stream.addEventListener(kind, refresh);
+  setInterval(() => document.hidden || refresh(), 15000); // agents come and go without an event
   addEventListener('pagehide', () => stream.close());
 }
 
