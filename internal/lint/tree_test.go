@@ -105,7 +105,7 @@ var read = sync.OnceValues(func() (*tree, error) {
 		switch {
 		case entry.IsDir() && rel != "" && skipped(rel):
 			return fs.SkipDir
-		case !entry.Type().IsRegular():
+		case !entry.Type().IsRegular(), rel == ".git": // a file, in a worktree of git
 			return nil
 		case path.Ext(rel) != ".go":
 			return t.addText(file, rel)
