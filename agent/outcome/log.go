@@ -29,6 +29,9 @@ type Log struct {
 	// WentOn is the line that shows that the run lived through the refusal; 0 where
 	// none does.
 	WentOn int
+	// LivedThrough is the line of an earlier refusal that the run survived before the
+	// host's memory ran out; 0 for none.
+	LivedThrough int
 	// Size is how many bytes were read, Odd how many of them no log has.
 	Size, Odd int64
 }
@@ -51,7 +54,8 @@ const (
 // live through the earlier ones, and the last is what ended it. Where several
 // processes of a job were refused together, the first of them counts, and so does
 // the first of those that one traceback chains: the others are its aftermath. Whatever the length, sentences count before everything
-// else, in the order that Read describes.
+// else, in the order that Read describes, unless the run went on and the host's
+// memory ended it.
 //
 // An error is the reader's.
 func ReadLog(r io.Reader) (Log, error) {
@@ -63,16 +67,44 @@ func ReadLog(r io.Reader) (Log, error) {
 		switch continued = errors.Is(err, bufio.ErrBufferFull); {
 		case err == nil || continued:
 		case errors.Is(err, io.EOF):
-			s.look(true)
-			if s.rank > 0 && s.rank < rankSentence {
-				s.log.Line = s.lineOfWords()
-			}
-			if s.log.Reading.refused() {
-				s.log.WentOn = s.around.life.wentOn(s.log.Line)
-			}
+			s.finish()
 			return s.log, nil
 		default:
 			return s.log, fmt.Errorf("read the log: %w", err)
+		}
+	}
+}
+
+// finish decides what counts, once the whole log is read.
+func (s *logScan) finish() {
+	s.look(true)
+	switch {
+	case s.rank == 0 && s.around.complaint > 0:
+		s.log.Reading, s.log.Line = Reading{Kind: KindUnrecognised}, s.around.complaint
+	case s.rank > 0 && s.rank < rankSentence:
+		s.log.Line = s.lineOfWords()
+	}
+	if r := s.log.Reading; r.refused() || r.warning {
+		s.endedByHost()
+		s.log.WentOn = s.around.life.wentOn(s.log.Line)
+	}
+}
+
+// endedByHost lets the host's refusal count where the run had lived through the GPU's.
+func (s *logScan) endedByHost() {
+	before := s.around.life
+	before.ended = 0
+	i := slices.IndexFunc(s.starts, func(start lineStart) bool { return start.line >= before.steps[2] })
+	if i < 0 || before.wentOn(s.log.Line) == 0 {
+		return
+	}
+	text := string(s.text.compact)
+	for _, reader := range []func(folded) (Reading, bool){readHostWording, readHostAllocation} {
+		if r, ok := reader(folded{compact: text[s.starts[i].at:]}); ok {
+			s.log.Reading, s.log.LivedThrough = r, s.log.Line
+			s.window, s.windowStarts = text, s.starts[i:]
+			s.log.Line = s.lineOfWords()
+			return
 		}
 	}
 }
@@ -102,6 +134,8 @@ type logScan struct {
 type around struct {
 	ranks ranks
 	life  life
+	// complaint is the first line that tells of a failure and names memory.
+	complaint int
 }
 
 // lineStart is where a line begins; by is the process that wrote it, see speaker.
@@ -111,6 +145,10 @@ func (s *logScan) add(piece string, continued bool) {
 	s.log.Size += int64(len(piece))
 	s.log.Odd += odd(piece)
 	if !continued {
+		if s.rank == 0 && s.around.complaint == 0 && complains(piece) {
+			s.around.complaint = s.line
+		}
+		piece = strings.ReplaceAll(piece, "\x00", "") // every second byte of UTF-16
 		s.starts = append(s.starts, lineStart{len(s.text.compact), s.line, speaker(piece)})
 		s.around.life.see(piece, s.line)
 	}

@@ -22,6 +22,7 @@ var (
 	rawBytes = regexp.MustCompile(`^\(?(?:roundedto)?([0-9]+)(bytes|b|\))`)
 	xTried   = regexp.MustCompile(`(?:outofmemory(?:whiletryingtoallocate|allocating|tryingtoallocate)|failedtoallocate(?:requestfor)?|attemptingto(?:allocate|reserve)|ranoutofmemorytryingtoallocate)` + looseSize)
 	xFree    = regexp.MustCompile(`thatwasnotpossible\.thereare` + looseSize + `free`)
+	tDevice  = regexp.MustCompile(`gpu_[0-9]+_bfc`)
 	tTried   = regexp.MustCompile(`(?:ranoutofmemorytryingtoallocate|failedtoalloc(?:ate)?|allocatememoryforrequestedbufferofsize)` + looseSize + `?`)
 
 	oTried     = regexp.MustCompile(`(?:outofmemoryallocating|cannotallocate)([0-9,]+(?:\.[0-9]+)?)(bytes|[kmgt]i?b)`)
@@ -46,6 +47,9 @@ func readAsync(f folded) (Reading, bool) {
 }
 
 func readNCCL(f folded) (Reading, bool) {
+	if f.has("failedtocudahostalloc") && !f.has("failedtocudacalloc", "failedtocudamalloc") {
+		return Reading{}, false // pinned memory, which is the host's
+	}
 	calloc := f.has("ncclwarnfailedtocuda") && !f.has("cudafailure")
 	if !calloc && (!f.has("cudafailure") || !nFailure.MatchString(f.compact)) {
 		return Reading{}, false
@@ -75,6 +79,9 @@ func readXLA(f folded) (Reading, bool) {
 }
 
 func readTF(f folded) (Reading, bool) {
+	if f.has("host_bfc)ranout", "cpu_bfc)ranout", "byallocatorcpu", "byallocatormklcpu") && !tDevice.MatchString(f.compact) {
+		return Reading{}, false
+	}
 	bfc := f.has("_bfc)ranoutofmemory", "ranoutofmemorytryingtoallocate", "bfcarena", "bfc_arena")
 	device := f.has("fromdevice:cuda_error_out_of_memory", "fromdevice:cudaerror")
 	if !bfc && !device && !f.has("oomwhenallocatingtensor", "resourceexhaustederror:failedtoallocatememory", "failedtoallocatememory[op:") {
@@ -169,7 +176,7 @@ func deviceOOM(f folded) bool {
 		at = end
 		before, after := f.compact[:start], f.compact[end:]
 		near, far := before[max(0, start-window):], before[max(0, start-farWindow):]
-		if questioned(after) || hedge.MatchString(near) {
+		if questioned(after) || hedge.MatchString(near) || strings.HasPrefix(after, "error:outofresource") || strings.HasPrefix(after, "happened.#retracted") {
 			continue
 		}
 		if strings.HasPrefix(after, "error") && !strings.HasSuffix(near, "java.lang.") || deviceWord.MatchString(near) || deviceError.MatchString(far) {

@@ -1,6 +1,9 @@
 package outcome
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Read says what kind of text this is, and the numbers in it. It accepts any
 // bytes: log prefixes, line wraps inside words, comment marks, control bytes,
@@ -14,7 +17,14 @@ func Read(text string) Reading {
 	if s, ok := findSentence(f); ok {
 		return s.reading()
 	}
-	r, _ := readOthers(f)
+	r, rank := readOthers(f)
+	if rank == 0 {
+		for line := range strings.Lines(bothEnds(text)) {
+			if complains(line) {
+				return Reading{Kind: KindUnrecognised}
+			}
+		}
+	}
 	return r
 }
 
@@ -23,6 +33,7 @@ func Read(text string) Reading {
 const (
 	rankSentence   = 100
 	rankAllocators = 50
+	rankWarning    = 3
 )
 
 // readOthers reads a text without a sentence of PyTorch's allocator.
@@ -35,26 +46,33 @@ func readOthers(f folded) (r Reading, rank int) {
 		}
 	}
 	kind, rank := wordsKind(f)
+	if rank < rankWarning {
+		if r, ok := readWarning(f); ok {
+			return r, rankWarning
+		}
+	}
 	return Reading{Kind: kind, Where: whereKind(kind, f)}, rank
 }
 
 // wordsKind is the kind of a text in which no number counts, and its rank.
 func wordsKind(f folded) (kind string, rank int) {
 	switch {
-	case f.has(killWords...):
-		return KindHostOOMKill, 9
+	case f.has(killWords...), oomKilled(f):
+		return KindHostOOMKill, 11
 	case deviceOOM(f):
-		return KindNoSize, 8
+		return KindNoSize, 10
+	case f.has(signalWords...) && !f.has(otherEnds...):
+		return KindHostOOMKill, 9
 	case f.has(badOptions...):
-		return KindEnvFault, 7
+		return KindEnvFault, 8
 	case f.has(maybeWords...) && !hardFault(f), f.has("internalassertfailedat") && maybeAssert.MatchString(f.compact):
-		return KindMaybe, 6
+		return KindMaybe, 7
 	case hardFault(f):
-		return KindEnvFault, 5
-	case f.has(hostWords...) || f.has("memoryerror") && memoryError.MatchString(f.compact):
-		return KindHostOOM, 4
-	case killed(f):
-		return KindHostOOMKill, 3
+		return KindEnvFault, 6
+	case f.has(hostWords...) || f.has("memoryerror") && (memoryError.MatchString(f.compact) || slices.Contains(f.lines, "MemoryError")):
+		return KindHostOOM, 5
+	case killed(f) && !f.has(otherEnds...):
+		return KindHostOOMKill, 4
 	case f.has(softFaults...):
 		return KindEnvFault, 2
 	case unknownRefusal(f):

@@ -68,11 +68,15 @@ type Reading struct {
 	// says is the advice that belongs to the program's own words; empty for what
 	// the kind alone explains.
 	says string
+	// warning is set for words that programs mostly live through.
+	warning bool
 }
 
 // refused reports whether the text is evidence of anything: a refusal, a fault or
-// a kill. An error in unknown words is none.
-func (r Reading) refused() bool { return r.Kind != KindNotOOM && r.Kind != KindUnrecognised }
+// a kill. An error in unknown words is none, nor is a warning.
+func (r Reading) refused() bool {
+	return r.Kind != KindNotOOM && r.Kind != KindUnrecognised && !r.warning
+}
 
 // Where is a place in a program that explains a refusal.
 type Where string

@@ -84,12 +84,16 @@ func prefix(line string) int {
 // maxPrefixes bounds how many prefixes one line can have.
 const maxPrefixes = 8
 
-func fold(text string) folded {
+func bothEnds(text string) string {
 	if len(text) > maxText {
-		text = text[:maxText/2] + "\n" + text[len(text)-maxText/2:]
+		return text[:maxText/2] + "\n" + text[len(text)-maxText/2:]
 	}
+	return text
+}
+
+func fold(text string) folded {
 	var f folding
-	f.add(text, false)
+	f.add(bothEnds(text), false)
 	return f.folded()
 }
 

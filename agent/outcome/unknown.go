@@ -18,7 +18,7 @@ func unknownRefusal(f folded) bool {
 		start := at + i
 		at = start + len(word)
 		before, after := f.compact[max(0, start-72):start], f.compact[at:min(len(f.compact), at+48)]
-		if otherSense.MatchString(after) || questioned(after) || hedge.MatchString(before) || strings.HasSuffix(before, "outof") && hedge.MatchString(strings.TrimSuffix(before, "outof")) {
+		if otherSense.MatchString(after) || questioned(after) || hedge.MatchString(strings.TrimSuffix(strings.TrimSuffix(before, "outof"), "out-of-")) {
 			continue
 		}
 		if wanting.MatchString(before) || failing.MatchString(after) || strings.HasSuffix(before, "outof") && !goesOn.MatchString(after) {
@@ -39,4 +39,35 @@ var (
 	otherSense = regexp.MustCompile(`^(?:access|address|leak|format|layout|location|align|corrupt|mapped)`)
 	// goesOn is a longer word or another sense of "out of memory".
 	goesOn = regexp.MustCompile(`^(?:budget|error)`)
+)
+
+// complains reports whether one line tells of a failure and names memory, in any
+// order and by any of its names. It takes the line as it was written: "OOM" and
+// "RAM" are words only where the spaces are still there.
+func complains(line string) bool {
+	line = strings.ReplaceAll(line[:min(len(line), 2*maxSign)], "\x00", "")
+	low := strings.ToLower(line)
+	if hasAny(low, lackWords) {
+		return true
+	}
+	if !hasAny(low, failureWords) || !hasAny(low, memoryWords) {
+		return false
+	}
+	low = strings.ToLower(ansiEscape.ReplaceAllString(line, ""))
+	return failure.MatchString(low) && memoryName.MatchString(harmless.ReplaceAllString(low, ""))
+}
+
+var (
+	// lackWords need no second word.
+	lackWords = []string{"显存不足", "内存不足", "メモリ不足", "메모리 부족", "nicht genügend arbeitsspeicher", "mémoire insuffisante", "memoria insuficiente"}
+	// The words without which failure and memoryName match nothing.
+	failureWords = []string{"error", "exception", "fatal", "fail", "cannot", "can't", "could not", "unable", "insufficient", "enough", "out of", "killed", "crash", "oom"}
+	memoryWords  = []string{"mem", "ram", "oom", "alloc", "hbm"}
+
+	failure = regexp.MustCompile(`(?:error|exception)[:\]]|^[^a-z]*error\b|returned error|\b(?:cuda|gpu|hit|got|due to) oom\b|\boom (?:at|on|in|during|when|while|detected|occurred)\b|` +
+		`\b(?:fatal|failed|failure|cannot|can't|could not|unable to|insufficient|not enough|out of v?ram|killed|crashed)\b`)
+	memoryName = regexp.MustCompile(`\b(?:memory|v?ram|hbm|oom|enomem|[a-z]*malloc|alloc(?:ate|ating|ation of) [0-9.]+ ?(?:bytes|[kmgt]i?b?))\b`)
+	// harmless is advice, a counter, a file, a flag, or memory in another sense than an amount.
+	harmless = regexp.MustCompile(`\b(?:if|may|might|avoid|prevent|except)\b.*|.*\?(?:\s|$)|\boom\W{1,3}(?:0|false)\b|\S*/\S*|--\S+|in-memory|(?:illegal|invalid) memory|` +
+		`memory[ -](?:access|address|leak|format|layout|location|align|corrupt|mapped|efficient)|memory\.[a-z]`)
 )

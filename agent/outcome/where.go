@@ -14,7 +14,7 @@ var (
 	loading = regexp.MustCompile(`load_state_dict|from_pretrained|_load_pretrained_model|load_checkpoint|load_model|torch\.load\(|safe_open\(|load_file\(|` +
 		`model\.(?:to|cuda|half|float|bfloat16)\(`)
 	// starting are calls that a library makes once, when it is first used.
-	starting = []string{"cublascreate", "cudnncreate", "cusolverdncreate", "cusparsecreate", "hipblascreate", "cublasltcreate", "miopencreate"}
+	starting = []string{"cublascreate", "cudnncreate", "solverdncreate", "cusparsecreate", "hipblascreate", "cublasltcreate", "miopencreate"}
 	// oldBuild says that the library has no code for this card.
 	oldBuild = []string{"nokernelimageisavailable", "nobinaryforgpu", "notcompatiblewiththecurrentpytorchinstallation", "devicekernelimageisinvalid"}
 )

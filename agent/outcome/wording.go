@@ -134,11 +134,15 @@ var deviceWordings = []wording{
 		says: "Weights and a trial run fill vLLM's share of the card, so that too little is left for its cache. Raise gpu_memory_utilization if the card has more, else lower max_model_len, quantise the weights or use more cards."},
 	{words: []string{"errorinmemoryprofiling."}, kind: KindOtherTenant,
 		says: "Another process took or gave back memory on this card while vLLM measured it. Start one server after the other, or give each a card of its own."},
+	{words: []string{"outofmemoryoccurredwhenwarmingup"}, kind: KindNoSize,
+		says: "vLLM's warm-up did not fit beside its weights and cache. Lower max_num_seqs, or lower gpu_memory_utilization so that the cache leaves more room."},
+	{words: []string{"memorycapacityisunbalanced"}, kind: KindOtherTenant, needed: true, sizes: sizes(`error:thememorycapacityisunbalanced`),
+		says: "SGLang found much less free memory on one of its cards than on the others. Look with nvidia-smi who holds it, or choose free cards with CUDA_VISIBLE_DEVICES."},
 	{words: []string{"toincrease--mem-fraction-static", "leavenogpumemoryforthekvcache"}, kind: KindNoSize,
 		says: "The weights leave no room for the cache in SGLang's share of the card. Raise --mem-fraction-static (it counts weights and cache together), quantise the weights or use more cards."},
 	{words: []string{"alloc_req_slotsrunsoutofmemory", "prefilloutofmemory.", "decodeoutofmemory."}, kind: KindNoSize,
 		says: "SGLang's own pool for requests is full, not the card. Allow fewer requests at once (--max-running-requests) or shorter ones."},
-	{words: []string{"inalignedallocator"}, kind: KindOOM, needed: true, sizes: sizes(`failedtoallocatememoryfor[a-z0-9_]+withsize(?P<tried>#)`),
+	{words: []string{"inalignedallocator"}, kind: KindOOM, needed: true, sizes: sizes(`(?:failedtoallocate|whenallocating)memoryfor[a-z0-9_]+withsize(?P<tried>#)`),
 		says: "FlashInfer's workspace, which has a fixed size, is too small for this batch{}. Allow fewer requests or shorter prompts at once, or raise that size (in SGLang by SGLANG_FLASHINFER_WORKSPACE_SIZE)."},
 	{words: []string{"notenoughmemorytohandle"}, kind: KindNoSize,
 		says: "The trial run of text-generation-inference did not fit beside the weights. Lower --max-batch-prefill-tokens (and --max-input-length with it), or use a larger card; the refusal with its sizes stands further up in the log."},
@@ -146,6 +150,12 @@ var deviceWordings = []wording{
 		says: "HAMi refused it at the limit of this container, not the card{}, all of the container's memory counted. Raise nvidia.com/gpumem of the pod, or make the run smaller."},
 	{words: []string{"cumemoryallocatefailedres=2"}, kind: KindNoSize,
 		says: "The driver refused memory below HAMi's limit, so the card itself is full: more is promised on it than it has. Look with nvidia-smi on the host who holds it, and check HAMi's memory scaling."},
+	{words: []string{"cardinsufficientmemory"}, kind: KindNoSize,
+		says: "HAMi's scheduler found no card with as much unassigned memory as the pod asks for, so the pod has not started. Lower its nvidia.com/gpumem, or wait for other pods to end."},
+	{words: []string{"offloadthewholemodeltothedisk", "insufficientvramformodel", "insufficientvraminsplit"}, kind: KindNoSize,
+		says: "The loader found too little free memory for the model. Look with nvidia-smi who holds the card; if nobody does, quantise the weights or use a larger card."},
+	{words: []string{"bad_alloc:out_of_memory"}, kind: KindOOM, needed: true, sizes: sizes(`\(failedtoallocate(?P<tried>#)\)`),
+		says: "RMM, the allocator of cuDF and cuML, got no memory on the card{}. Work on smaller partitions, or turn on spilling or managed memory."},
 	{words: []string{"erroroutofmemoryatline"}, kind: KindNoSize,
 		says: "bitsandbytes got no memory from the driver; it asks beside PyTorch's cache. Leave room there: a smaller batch, paged optimizers, or a lower memory fraction for PyTorch."},
 	{words: []string{"somemodulesaredispatchedonthecpuorthedisk"}, kind: KindNoSize,
@@ -166,32 +176,6 @@ var deviceWordings = []wording{
 	{words: []string{"devicememoryallocationofsize"}, kind: KindOOM, needed: true, sizes: sizes(`devicememoryallocationofsize(?P<tried>#)failed`),
 		says: "The device refused the block{}. Put less of the model there, or use a larger card."},
 }
-
-// hostWordings are refusals of the host's memory, which the same logs hold.
-var hostWordings = []wording{
-	{words: []string{"outofsharedmemory", "insufficientsharedmemory", "unabletowritetofile</torch_", "creatingsharedmemorysegment", "nospaceleftondevice:'/dev/shm"}, kind: KindHostOOM,
-		sizes: sizes(`creatingsharedmemorysegment[^(]{0,80}\(size(?P<tried>#)\)`),
-		says:  "Shared memory (/dev/shm) is full{}, not the GPU. A container has 64 MB of it by default: start it with --shm-size or --ipc=host (Kubernetes: an emptyDir of medium Memory), or use fewer loader workers."},
-	{words: []string{"pinnedhostmemoryofsize", "cudahostalloc", "cudamallochost", "cumemhostalloc"}, kind: KindHostOOM, needed: true,
-		sizes: sizes(`pinnedhostmemoryofsize:?(?P<tried>#)`, `(?:cudahostalloc|cudamallochost|cumemhostalloc)[^;]{0,80}?(?P<tried>[0-9]+(?:bytes|[kmgt]i?b))`),
-		says:  pinned},
-	{words: []string{"requiresmoresystemmemory"}, kind: KindHostOOM, sizes: sizes(`systemmemory\((?P<tried>#)\)thanisavailable\((?P<free>#)\)`),
-		says: "The host has too little memory for the part of the model that does not go to the GPU{}. Free some, use a smaller model or context, or put more layers on the GPU."},
-	{words: []string{"failedtoallocatecpubuffer", "failedtoallocatecuda_hostbuffer"}, kind: KindHostOOM, sizes: sizes(`bufferofsize(?P<tried>#)`),
-		says: "The host's memory did not hold this buffer{}, the GPU was not asked. Put more layers on the GPU, or use a smaller model or context."},
-	{words: []string{"exceededlimit"}, kind: KindHostOOMKill, needed: true, sizes: sizes(`mem(?P<tried>#)exceededlimit(?P<allowed>#)`), says: manager},
-	{words: []string{"memusagehardlimit("}, kind: KindHostOOMKill, unit: "mb", sizes: sizes(`hardlimit\((?P<tried>#)>(?P<allowed>#)\)`), says: manager},
-	{words: []string{"exceededmemorylimit("}, kind: KindHostOOMKill, unit: "kb", sizes: sizes(`memorylimit\((?P<tried>#)>(?P<allowed>#)\)`), says: manager},
-	{words: []string{"term_memlimit", "lsfmemoryusagelimit", "exceededamemoryresourcelimit", "exceededstepmemorylimit", "cgroupmemlimitexceeded", `hardlimit"h_vmem"`,
-		"goneovermemorylimitof", "lowonresource:memory", "state:out_of_me", "stateout_of_me", "state=out_of_me"}, kind: KindHostOOMKill, says: manager},
-	{words: []string{":outofmemory"}, kind: KindHostOOMKill, needed: true, sizes: sizes(`tasks?[0-9,-]+:outofmemory`), says: manager},
-}
-
-const (
-	pinned = "The host refused pinned memory{}, which the driver must be able to lock; the GPU's is not to blame. Check the limit on locked memory (ulimit -l) and the cgroup's; WSL pins only part of the host's memory. Without pin_memory=True it is not needed."
-	// manager is for a job that its workload manager ended.
-	manager = "The workload manager ended the job for the host's memory{}, not the GPU's. Ask for more of it (Slurm --mem, LSF -M or rusage[mem=], PBS -l mem=), or load fewer copies; it says nothing about the GPU's boundary."
-)
 
 // advice is what the wording means, with the numbers of the text.
 func (r Reading) advice() string {

@@ -1,6 +1,9 @@
 package outcome
 
-import "regexp"
+import (
+	"regexp"
+	"strings"
+)
 
 // The words below are sought in compact text: lower case, no white space.
 
@@ -68,6 +71,7 @@ var maybeWords = []string{
 	"unabletofindanenginetoexecutethiscomputation", "cudnnfrontenderror", "novalidexecutionplans", "noexecutionplans",
 	"cusolver_status_alloc_failed", "cusolver_status_not_initialized", "cusolver_status_internal_error", "cusolvererror:7", "failedtocreatecusolverdninstance",
 	"cusparse_status_alloc_failed", "cusparse_status_insufficient_resources", "cusparse_status_not_initialized",
+	"cusolverinternalerror", "cusolverallocationfailed", "dsttensorisnotinitialized", "gemmlaunchfailed", "curand_status_allocation_failed",
 	"cufft_alloc_failed", "cufft_internal_error",
 	"nvml_success==rinternalassertfailed",
 }
@@ -89,16 +93,29 @@ var (
 		`device|(?:xpu|npu|mlu|gcu|musa|runtimeerror:|error:)$`)
 	deviceError = regexp.MustCompile(`cuda(?:runtime|driver|api)?(?:error|failure)|hiperror|tritonerror`)
 	// hedge ends the text before a mention that is advice, not an event.
-	hedge = regexp.MustCompile(`(?:avoid|avoids|avoiding|prevent|prevents|preventing|against|reduce|might|may|could|can|would|cancause|incaseof|ifyou(?:get|see|hit|have|encounter|runinto|runoutof)|riskof|except|toresolve|tofix|fixes|solve)(?:the|a|an|any|possible|potential|cause|causes|result|in|be|run|running|leadto|throw|raise|hit)*(?:torch\.)?(?:cuda\.?|gpu|hip)?$`)
+	hedge = regexp.MustCompile(`(?:avoid|avoids|avoiding|prevent|prevents|preventing|against|reduce|might|may|could|can|would|cancause|incaseof|(?:^|[.,])if|ifyou(?:are|'re|run|get|see|hit|have|encounter|runinto|runoutof)|riskof|except|toresolve|tofix|fixes|solve)(?:the|a|an|any|possible|potential|cause|causes|result|in|be|run|running|leadto|throw|raise|hit)*(?:torch\.)?(?:cuda\.?|gpu|hip)?$`)
 )
 
 // killWords say that the host's kernel or a workload manager ended a process
 // for its memory.
 var killWords = []string{
-	"oom_killevent", "oom-killevent", "oom-kill:", "'oom-kill'", "oom-killer", "oomkiller", "oomkilled", "outofmemory:kill", "outofmemory(oom)",
-	"memorycgroupoutofmemory", "runninglowonmemory", "killedbysignal:killed", "killedbysignal9", "terminatedbysignal9",
-	"signal9(sigkill)", "signals.sigkill", "signal:9", "status=9/kill", "signal:killed", "exceededmemorylimit", "exceededjobmemorylimit",
+	"oom-kill:", "'oom-kill'", "oom-killer", "oomkiller", "outofmemory:kill", "outofmemory(oom)",
+	"memorycgroupoutofmemory", "runninglowonmemory", "exceededmemorylimit", "exceededjobmemorylimit",
 }
+
+// oomKilled is a container's state; docker inspect prints the word for every container.
+func oomKilled(f folded) bool {
+	return strings.Count(f.compact, "oomkilled") > strings.Count(f.compact, `oomkilled":false`)+strings.Count(f.compact, "oomkilled:false")+strings.Count(f.compact, "oomkilled=false")
+}
+
+// signalWords say SIGKILL and not why: a launcher also sends it to the other
+// processes after one has failed.
+var signalWords = []string{
+	"killedbysignal9", "terminatedbysignal9", "shutdownwithsignal9", "signal9(sigkill)", "signals.sigkill", "signal:9", "status=9/kill", "signal:killed",
+}
+
+// otherEnds are reasons of a workload manager for a SIGKILL that are not memory.
+var otherEnds = []string{"duetotimelimit", "duetopreemption", "term_runlimit", "jobkilled:walltime"}
 
 var (
 	killCode = regexp.MustCompile(`(?:exit|return|terminat)(?:ed|s)?(?:with)?(?:code|status|value)*["']?[:=("']*(?:137|247|-9)(?:[^0-9]|$)`)

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bufio"
+	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
@@ -31,8 +33,8 @@ type doctorDocument struct {
 
 func (a *app) doctorCommand() *cobra.Command {
 	return &cobra.Command{Use: "doctor FILE|-", Short: "Say what an out-of-memory text means and what to do", Args: cobra.ExactArgs(1),
-		Long: `Doctor reads the text of an error, or a whole log of any size, and says what was
-refused, by whom, and what to do next. It needs no fleet and no GPU.
+		Long: `Doctor reads the text of an error, or a whole log of any size (also .gz), and says
+what was refused, by whom, and what to do next. It needs no fleet and no GPU.
 
 Of several refusals the last counts, as a program may live through the others; of
 those of several processes at once, or that one traceback chains, the first does.
@@ -66,23 +68,40 @@ func (a *app) readLog(path string) (outcome.Log, error) {
 		return outcome.Log{}, err
 	}
 	defer in.Close()
-	log, err := outcome.ReadLog(in)
+	log, err := readPackedLog(in)
 	var bad *os.PathError // a directory, for one
 	switch {
 	case errors.As(err, &bad):
 		return log, wrongInput(err)
 	case err != nil:
-		return log, err
+		return log, wrongInput(fmt.Errorf("%s is damaged or cut off: %w", name, err))
 	case log.Size == 0:
 		return log, usagef("%s is empty: give the text of the error, or the log that holds it", name)
 	case log.Reading.Kind == outcome.KindNotOOM && log.Binary():
-		return log, usagef("%s is no text (is it compressed?): give the log itself, for example with zcat %s | fleetctl doctor -", name, path)
+		return log, usagef("%s is no text (is it compressed?): give the log itself, for example with zstdcat FILE | fleetctl doctor -", name)
 	}
 	return log, nil
 }
 
+// readPackedLog reads a log that gzip may have packed, as rotation leaves it.
+func readPackedLog(in io.Reader) (outcome.Log, error) {
+	buffered := bufio.NewReader(in)
+	if head, _ := buffered.Peek(3); string(head) != "\x1f\x8b\x08" { // an error comes again when it is read
+		return outcome.ReadLog(buffered)
+	}
+	unpacked, err := gzip.NewReader(buffered)
+	if err != nil {
+		return outcome.Log{}, fmt.Errorf("unpack the log: %w", err)
+	}
+	return outcome.ReadLog(unpacked)
+}
+
 // severalRefusals says which of several refusals is told.
 func (a *app) severalRefusals(log outcome.Log) {
+	if log.LivedThrough > 0 {
+		fmt.Fprintf(a.err, "the run lived through a refusal in line %d; this is about the later one in line %d\n", log.LivedThrough, log.Line)
+		return
+	}
 	if log.Refusals < 2 {
 		return
 	}

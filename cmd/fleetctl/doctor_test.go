@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"math/rand/v2"
 	"os"
@@ -137,5 +138,19 @@ func TestDoctorKnowsEveryKind(t *testing.T) {
 		if doctorKind(kind) == "" {
 			t.Errorf("%s has no words", kind)
 		}
+	}
+}
+
+func TestDoctorReadsARotatedLog(t *testing.T) {
+	var packed strings.Builder
+	w := gzip.NewWriter(&packed)
+	if _, err := w.Write([]byte("RuntimeError: CUDA error: out of memory\n")); err != nil || w.Close() != nil {
+		t.Fatal(err)
+	}
+	if stdout, stderr, code := fleetctl(t, "doctor", writeFile(t, "a.log.gz", packed.String())); code != 0 || !strings.Contains(stdout, "oom_no_size") {
+		t.Errorf("exit %d: %s%s", code, stdout, stderr)
+	}
+	if _, stderr, code := fleetctl(t, "doctor", writeFile(t, "b.log.gz", packed.String()[:20])); code != 2 || !strings.Contains(stderr, "cut off") {
+		t.Errorf("exit %d: %s", code, stderr)
 	}
 }

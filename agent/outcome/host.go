@@ -1,0 +1,50 @@
+package outcome
+
+// hostWordings are refusals of the host's memory, which the same logs hold.
+var hostWordings = []wording{
+	{words: []string{"outofsharedmemory", "insufficientsharedmemory", "unabletowritetofile</torch_", "creatingsharedmemorysegment", "nospaceleftondevice:'/dev/shm",
+		"failedtoextend/dev/shm", "unabletoallocatesharedmemory", "iskilledbysignal:buserror"}, kind: KindHostOOM,
+		sizes: sizes(`creatingsharedmemorysegment[^(]{0,80}\(size(?P<tried>#)\)`, `failedtoextend/dev/shm/.{0,40}to(?P<tried>[0-9]+bytes)`),
+		says:  "Shared memory (/dev/shm) is full{}, not the GPU. A container has 64 MB of it by default: start it with --shm-size or --ipc=host (Kubernetes: an emptyDir of medium Memory), or use fewer loader workers."},
+	{words: []string{"pinnedhostmemoryofsize", "cudahostalloc", "cudamallochost", "cumemhostalloc"}, kind: KindHostOOM, needed: true,
+		sizes: sizes(`pinnedhostmemoryofsize:?(?P<tried>#)`, `(?:cudahostalloc|cudamallochost|cumemhostalloc)[^;]{0,80}?(?P<tried>[0-9]+(?:bytes|[kmgt]i?b))`),
+		says:  pinned},
+	{words: []string{"ofpinnedmemory:"}, kind: KindHostOOM, needed: true, sizes: sizes(`failedtoallocate(?P<tried>#)ofpinnedmemory`), says: pinned},
+	{words: []string{".pin_memory("}, kind: KindHostOOM, needed: true, sizes: sizes(`\.pin_memory\([a-z_.]*\)[~^]*[a-z.]+error:cudaerror:outofmemory`),
+		says: "Pinning host memory failed. Try pin_memory=False, and check the host's free memory and ulimit -l. A card too full for a new context fails in the same line, so look at nvidia-smi as well."},
+	{words: []string{"calltoibv_"}, kind: KindHostOOM, needed: true, sizes: sizes(`calltoibv_[a-z0-9_]+failedwitherrorcannotallocatememory`),
+		says: "InfiniBand could not lock memory for NCCL. Raise the limit on locked memory (ulimit -l unlimited; Docker: --ulimit memlock=-1); a larger GPU does not help."},
+	// Languages and libraries beside the model: R, Rust, Arrow, mmap, TensorFlow on the host.
+	{words: []string{"cannotallocatevectorofsize", "bytesfailed", "arrowmemoryerror", "unabletommap", "_bfc)ranoutofmemory"}, kind: KindHostOOM, needed: true,
+		sizes: sizes(`cannotallocatevectorofsize(?P<tried>#)`, `memoryallocationof(?P<tried>#)failed`, `allocofsize(?P<tried>#)failed`,
+			`unabletommap(?P<tried>#)fromfile.{0,400}cannotallocatememory`, `(?:host|cpu)_bfc\)ranoutofmemorytryingtoallocate(?P<tried>#)`)},
+	{words: []string{"fatalerror:runtime:outofmemory", "javascriptheapoutofmemory", "data.cerror:outofmemory", "objectstorefullerror:", "byallocatorcpu", "byallocatormklcpu"}, kind: KindHostOOM},
+	{words: []string{"memoryspecificationcannotbesatisfied", "memoryrequiredbytaskisnotavailable"}, kind: KindHostOOM,
+		says: "Slurm did not start this: it asks for more host memory than the nodes, or its own job, have. Lower --mem or --mem-per-cpu, which do not count the GPU's memory; sinfo -o '%P %m' lists what the nodes have."},
+	{words: []string{"nodesareavailable:"}, kind: KindHostOOM, needed: true, sizes: sizes(`[0-9]insufficientmemory`),
+		says: "Kubernetes found nodes with too little host memory left for this pod. Lower resources.requests.memory, which does not count the GPU's memory, or wait for a node."},
+	{words: []string{"requiresmoresystemmemory"}, kind: KindHostOOM, sizes: sizes(`systemmemory\((?P<tried>#)\)thanisavailable\((?P<free>#)\)`),
+		says: "The host has too little memory for the part of the model that does not go to the GPU{}. Free some, use a smaller model or context, or put more layers on the GPU."},
+	{words: []string{"failedtoallocatecpubuffer", "failedtoallocatecuda_hostbuffer"}, kind: KindHostOOM, sizes: sizes(`bufferofsize(?P<tried>#)`),
+		says: "The host's memory did not hold this buffer{}, the GPU was not asked. Put more layers on the GPU, or use a smaller model or context."},
+	{words: []string{"exceededlimit"}, kind: KindHostOOMKill, needed: true, sizes: sizes(`mem(?P<tried>#)exceededlimit(?P<allowed>#)`), says: manager},
+	{words: []string{"memusagehardlimit("}, kind: KindHostOOMKill, unit: "mb", sizes: sizes(`hardlimit\((?P<tried>#)>(?P<allowed>#)\)`), says: manager},
+	{words: []string{"exceededmemorylimit("}, kind: KindHostOOMKill, unit: "kb", sizes: sizes(`memorylimit\((?P<tried>#)>(?P<allowed>#)\)`), says: manager},
+	{words: []string{"term_memlimit", "lsfmemoryusagelimit", "exceededamemoryresourcelimit", "exceededstepmemorylimit", "cgroupmemlimitexceeded", `hardlimit"h_vmem"`,
+		"goneovermemorylimitof", "lowonresource:memory", "state:out_of_me", "stateout_of_me", "state=out_of_me", "out_of_me+", "|out_of_memory", "out_of_memory0:125",
+		"overcgroupmemorylimit", "exceededmemoryallocationonnode", "cgroupmemswlimitexceeded", "containerkilledduetomemory", "forexceedingmemorylimits"}, kind: KindHostOOMKill,
+		unit: "mb", sizes: sizes(`memorylimitof(?P<allowed>[0-9]+)megabytes`), says: manager},
+	{words: []string{",out_of_memory"}, kind: KindHostOOMKill, needed: true, sizes: sizes(`runtime[0-9:-]+,out_of_memory`), says: manager},
+	{words: []string{"oom_killevent", "oom-killevent"}, kind: KindHostOOMKill, says: manager},
+	{words: []string{"reason:oomkilled", `"reason":"oomkilled"`, `"oomkilled":true`}, kind: KindHostOOMKill,
+		says: "The kernel ended the container for the host's memory, not the GPU's. Raise resources.limits.memory (Docker: --memory); what lies in /dev/shm counts against it too."},
+	{words: []string{"afterusingallavailableram", "notebooktriedtoallocatemorememory"}, kind: KindHostOOMKill,
+		says: "The notebook was restarted because the host's memory ran out, not the GPU's. Choose a runtime with more RAM, or load less at once."},
+	{words: []string{":outofmemory"}, kind: KindHostOOMKill, needed: true, sizes: sizes(`tasks?[0-9,-]+:outofmemory`), says: manager},
+}
+
+const (
+	pinned = "The host refused pinned memory{}, which the driver must be able to lock; the GPU's is not to blame. Check the limit on locked memory (ulimit -l) and the cgroup's; WSL pins only part of the host's memory. Without pin_memory=True it is not needed."
+	// manager is for a job that its workload manager ended.
+	manager = "The workload manager ended the job for the host's memory{}, not the GPU's. Ask for more of it (Slurm --mem, LSF -M or rusage[mem=], PBS -l mem=, Kubernetes resources.requests.memory), or load fewer copies; it says nothing about the GPU's boundary."
+)

@@ -1,0 +1,68 @@
+package outcome
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func logOf(t *testing.T, text string) Log {
+	t.Helper()
+	log, err := ReadLog(strings.NewReader(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return log
+}
+
+// TestLinesOfOtherPrograms reads each "kind|text" of a file, alone and inside a log.
+// The texts are written after the programs' messages; kinds are model-labelled.
+func TestLinesOfOtherPrograms(t *testing.T) {
+	data, err := os.ReadFile("testdata/lines.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(data)) {
+		want, text, _ := strings.Cut(strings.ReplaceAll(line, `\n`, "\n"), "|")
+		if alone, inside := Read(text), logOf(t, "loaded 3 shards\n"+text+"bye\n").Reading; alone.Kind != want || inside.Kind != want {
+			t.Errorf("%q is %s alone and %s in a log, want %s", text, alone.Kind, inside.Kind, want)
+		}
+	}
+}
+
+func TestWarningsHaveSizesAndAreNoEvidence(t *testing.T) {
+	for text, want := range map[string]string{
+		"memory mapping failed with OOM on device 1 while trying to map 2048 bytes (free: 1024, total: 8192).":          `{"Kind":"oom","Tried":2048,"Total":8192,"Free":1024}`,
+		"OutOfMemoryError: out of resource: mm Required: 4096 Hardware limit:1024 Reducing block sizes":                 `{"Kind":"env_fault","Tried":4096,"Allowed":1024}`,
+		"Can't reduce memory use below 1.00KiB (1024 bytes) by rematerialization; only reduced to 2.00KiB (2048 bytes)": `{"Kind":"oom_xla","Tried":2048,"Allowed":1024}`,
+	} {
+		if r := Read(text); brief(r) != want || r.refused() {
+			t.Errorf("%q: %s, evidence: %v", text, brief(r), r.refused())
+		}
+		if r := Read(text + "\nKilled\n"); r.Kind != KindHostOOMKill {
+			t.Errorf("%q hides the kill after it: %s", text, r.Kind)
+		}
+	}
+}
+
+func TestTheFailureThatEndedTheRunCounts(t *testing.T) {
+	const (
+		refusal = "CUDA out of memory. Tried to allocate 2.00 GiB (GPU 0; 8.00 GiB total capacity; 7.00 GiB already allocated; 0 bytes free; 7.50 GiB reserved in total by PyTorch)\n"
+		goesOn  = "retrying with half the samples\nstep 1\nstep 2\n"
+		kill    = "slurmstepd: error: Detected 1 oom_kill event in StepId=7.0. Some of the step tasks have been OOM Killed.\n"
+	)
+	for _, c := range []struct {
+		text, kind    string
+		line, through int
+	}{
+		{refusal + goesOn + kill, KindHostOOMKill, 5, 1},
+		{strings.Join(strings.Split(refusal+goesOn+kill, ""), "\x00"), KindHostOOMKill, 5, 1},
+		{refusal + kill, KindOOM, 1, 0},
+		{"RuntimeError: CUDA error: out of memory\nrank 1: Signal 9 (SIGKILL) received\n", KindNoSize, 1, 0},
+		{"start\nstep 1\nworker failed: too little VRAM\n", KindUnrecognised, 3, 0},
+	} {
+		if log := logOf(t, c.text); log.Reading.Kind != c.kind || log.Line != c.line || log.LivedThrough != c.through {
+			t.Errorf("%q: %+v", c.text, log)
+		}
+	}
+}

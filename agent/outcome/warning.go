@@ -1,0 +1,31 @@
+package outcome
+
+// readWarning reads what programs say when memory is short and they help
+// themselves. It counts only where a text holds nothing worse, and is never
+// evidence of how a run of the fleet ended.
+func readWarning(f folded) (Reading, bool) {
+	r, ok := readWording(f, warnings)
+	r.warning = ok
+	return r, ok
+}
+
+var warnings = []wording{
+	{words: []string{"failedwithoomondevice"}, kind: KindOOM, needed: true,
+		sizes: sizes(`whiletryingto(?:allocate|map)(?P<tried>#)\(free:(?P<free>[0-9]+),total:(?P<total>[0-9]+)\)`),
+		says:  "The driver refused PyTorch a block{}. This is a warning: PyTorch empties its cache and tries again, and no OutOfMemoryError follows in this text. The run is at the card's limit, so a slightly larger input may fail."},
+	{words: []string{"byrematerialization;onlyreducedto"}, kind: KindXLA,
+		sizes: sizes(`memoryusebelow[0-9.]+[a-z]+\((?P<allowed>#)\)`, `onlyreducedto(?P<tried>#)`),
+		says:  "XLA warns that the compiled program needs more than its share of the card{}. If the run fails, use a shorter input or a larger card, or let it spill to the host (TF_FORCE_UNIFIED_MEMORY=true and a memory fraction above 1)."},
+	{words: []string{"decodeoutofmemoryhappened", "kvcachepoolisfull"}, kind: KindNoSize,
+		says: "SGLang's KV cache was full, so it put requests back in the queue; the server goes on, more slowly. If this is frequent, lower --max-running-requests or raise --mem-fraction-static."},
+	{words: []string{"notenoughkvcachespace"}, kind: KindNoSize,
+		says: "vLLM's KV cache was full, so it preempted requests; the server goes on, more slowly. If this is frequent, lower max_num_seqs or raise gpu_memory_utilization."},
+	{words: []string{"becausetheywereoffloadedtothe"}, kind: KindNoSize,
+		says: "accelerate left a part of the model on the host or the disk, as it does when the GPU's free memory is too small; the run goes on, much more slowly. Free the card, quantise the weights or use a larger card."},
+	{words: []string{"allocatorcacheflushessincelaststep"}, kind: KindNoSize,
+		says: "DeepSpeed warns that the card was full and PyTorch had to empty its cache; the run goes on, more slowly. If this is frequent, lower the batch or try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True."},
+	// Autotuners print this for each candidate that they drop.
+	{words: []string{"outofresource:sharedmemory", "outofmemoryerror:outofresource", "sharedmemorysizelimitexceeded"}, kind: KindEnvFault,
+		sizes: sizes(`(?:required:|requested)(?P<tried>[0-9]+),?(?:hardwarelimit|available):(?P<allowed>[0-9]+)`),
+		says:  "A Triton or XLA kernel needs more on-chip shared memory than this kind of GPU has{}. That is neither the card's memory nor /dev/shm, so a larger quota does not help. Use smaller block sizes, fewer num_stages or another attention implementation; during autotuning it is harmless."},
+}
