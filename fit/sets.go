@@ -18,6 +18,9 @@ const relFloor = 1e-7
 // and still be chosen: a term that buys less only adds noise.
 const parsimony = 1.1
 
+// grossMiss is a relative standard error that no noise of a meter explains.
+const grossMiss = 0.1
+
 // Set is one set of terms that the data allow for a component. Values are in bytes
 // by the variable of each name.
 type Set struct {
@@ -105,6 +108,13 @@ func plausible(obs []observation, names []string, least int, confidence float64)
 	chosen := 0
 	for k, s := range sets {
 		if s.press <= best.press*parsimony && len(s.Names) < len(sets[chosen].Names) {
+			chosen = k
+		}
+	}
+	// A short run far from the others fixes the constant alone, and leaving it out
+	// punishes every set that has one. That must not elect a set that misses it by half.
+	if miss := sets[chosen].Sigma; miss > grossMiss {
+		if k := slices.IndexFunc(sets, func(s Set) bool { return s.Sigma < miss/3 }); k >= 0 {
 			chosen = k
 		}
 	}
