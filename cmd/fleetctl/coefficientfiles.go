@@ -102,7 +102,7 @@ func writeCoefficientCSV(w io.Writer, all []proto.Coefficients) error {
 		g := c.Group
 		for _, t := range c.Terms {
 			out.Write([]string{string(c.Origin), inCell(g.Workload.Name), inCell(proto.EnvString(g.Workload.Params)), inCell(g.GPU), inCell(g.Driver),
-				inCell(g.CUDA), inCell(g.Torch), strconv.Itoa(g.ChunkSize), inCell(proto.EnvString(g.Env)), string(c.QuotaKind), c.Target, t.Name, number(t.Value), t.Unit, number(t.Lo), number(t.Hi),
+				inCell(g.CUDA), inCell(g.Torch), strconv.Itoa(g.ChunkSize), inCell(proto.EnvString(g.Env)), string(c.QuotaKind), inCell(c.Target), inCell(t.Name), number(t.Value), inCell(t.Unit), number(t.Lo), number(t.Hi),
 				number(c.ResidualMaxRel), strconv.Itoa(c.Domain.SeqLen[0]), strconv.Itoa(c.Domain.SeqLen[1]), strconv.Itoa(c.Domain.Batch[0]),
 				strconv.Itoa(c.Domain.Batch[1]), strconv.Itoa(c.Points)})
 		}
@@ -145,7 +145,7 @@ What does not fit in a table is said, and kept beside its coefficients.`,
 				return a.explain(err)
 			}
 			for _, note := range notesOf(models) {
-				fmt.Fprintln(a.err, "note: "+note)
+				fmt.Fprintln(a.err, "note: "+printable(note))
 			}
 			if a.json {
 				return writeJSON(a.out, reply)
@@ -165,7 +165,7 @@ What does not fit in a table is said, and kept beside its coefficients.`,
 
 // readImport reads either kind of file.
 func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients, error) {
-	data, name, err := a.readAll(path)
+	data, name, err := a.readAll(path, "runs", runtable.Limit)
 	if err != nil {
 		return nil, err
 	}
@@ -200,9 +200,11 @@ func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients
 // notesOf are what models say of themselves, each once.
 func notesOf(models []proto.Coefficients) []string {
 	var out []string
+	seen := map[string]bool{}
 	for _, m := range models {
 		for _, note := range m.Notes {
-			if !slices.Contains(out, note) {
+			if !seen[note] {
+				seen[note] = true
 				out = append(out, note)
 			}
 		}

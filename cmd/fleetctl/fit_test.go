@@ -277,3 +277,20 @@ func TestFitRunsFromStdin(t *testing.T) {
 		t.Errorf("exit %d, %s", code, errs.String())
 	}
 }
+
+func TestFitPredictRefusesAHugeFileUnread(t *testing.T) {
+	file := writeFile(t, "huge.json", "")
+	if err := os.Truncate(file, maxCoefficients+1); err != nil {
+		t.Fatal(err)
+	}
+	if _, stderr, code := fleetctl(t, "fit", "predict", file, "--seq-len", "1"); code != 2 || !strings.Contains(stderr, "more than 256 MiB") {
+		t.Errorf("exit %d: %s", code, stderr)
+	}
+}
+
+func TestFitPredictRecallsWhatDidNotFit(t *testing.T) {
+	document, _, _ := fleetctl(t, "fit", "runs", "--json", "--column", "seq_len=size", writeFile(t, "runs.csv", "size,vram_gb\n100,9\n200,12\n300,15\n800,OOM\n"))
+	if _, stderr, _ := fleetctl(t, "fit", "predict", writeFile(t, "c.json", document), "--seq-len", "900", "--extrapolate"); !strings.Contains(stderr, "did not fit the card: L800") {
+		t.Error(stderr)
+	}
+}

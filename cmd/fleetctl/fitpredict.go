@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -64,6 +65,11 @@ and batches that were fitted it refuses unless told to --extrapolate.`,
 			}
 			if !d.InDomain {
 				fmt.Fprintf(a.err, "extrapolated: %s\n", outside(group, f))
+				for _, note := range notesOf(group) {
+					if strings.HasPrefix(note, didNotFit) {
+						fmt.Fprintln(a.err, printable(note))
+					}
+				}
 			}
 			if err := a.warnOfMisses(group); err != nil {
 				return err
@@ -106,14 +112,9 @@ const maxCoefficients = 256 << 20
 
 // readCoefficients reads the list of any document that has one.
 func (a *app) readCoefficients(path string) ([]proto.Coefficients, error) {
-	in, name, err := a.input(path, "the coefficients")
+	data, name, err := a.readAll(path, "coefficients", maxCoefficients)
 	if err != nil {
 		return nil, err
-	}
-	defer in.Close()
-	data, err := io.ReadAll(io.LimitReader(in, maxCoefficients))
-	if err != nil {
-		return nil, wrongInput(fmt.Errorf("read the coefficients: %w", err))
 	}
 	text, err := runtable.Text(data)
 	if err != nil {

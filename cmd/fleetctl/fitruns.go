@@ -33,6 +33,8 @@ workload, card, driver, torch version, chunk size and environment. The file is a
 table as you have it: CSV of any spreadsheet, Markdown, .xlsx or JSON, packed by
 gzip or not. It needs a column of lengths and one of peaks with their unit, like
 seq_len and peak_reserved_gib; "fleetctl help tables" lists the names.
+Usual names like "Prompt Tokens" or "Peak VRAM (GB)" are understood, and --column
+says what any other means.
 
 Only runs without a quota that passed are fitted. What was taken for what, what
 is left out and which groups have too few points is said on stderr. All numbers are of origin

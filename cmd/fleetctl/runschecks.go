@@ -121,6 +121,9 @@ func belowReserved(rows []runtable.Row) (notes []string) {
 
 func inGiB(b int64) float64 { return float64(b) / float64(proto.GiB) }
 
+// didNotFit begins the note on runs that ran out of memory.
+const didNotFit = "did not fit the card: "
+
 // outOfCard says of runs that ran out of memory what the fit expects there, and
 // where that is less than what passed.
 func outOfCard(rows []runtable.Row, models []fit.Model) []string {
@@ -143,7 +146,7 @@ func outOfCard(rows []runtable.Row, models []fit.Model) []string {
 	if len(places) == 0 {
 		return nil
 	}
-	text := "did not fit the card: " + strings.Join(places[:min(len(places), maxExamples)], ", ")
+	text := didNotFit + strings.Join(places[:min(len(places), maxExamples)], ", ")
 	if n := len(places) - maxExamples; n > 0 {
 		text += fmt.Sprintf(" and %d more", n)
 	}

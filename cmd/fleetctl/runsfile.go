@@ -20,6 +20,7 @@ import (
 type importLabels struct {
 	workload, gpu, driver string
 	decimal, unit         string
+	columns               []string
 }
 
 func (l *importLabels) add(c *cobra.Command) {
@@ -29,11 +30,12 @@ func (l *importLabels) add(c *cobra.Command) {
 	f.StringVar(&l.driver, "driver", "", "driver of the runs")
 	f.StringVar(&l.decimal, "decimal", "", "decimal mark of the numbers, point or comma, where the file does not tell it")
 	f.StringVar(&l.unit, "unit", "", "unit of amounts without one: bytes, MiB or GiB")
+	f.StringArrayVar(&l.columns, "column", nil, "what a column holds, as `ROLE=NAME`: seq_len=Size, process_gib=Used, param=Kernel (one fit for each value), ignore=Memory; repeatable")
 }
 
 // options are the labels as the reader of tables takes them.
 func (l importLabels) options(name string) (runtable.Options, error) {
-	o := runtable.Options{Workload: l.workload, GPU: l.gpu, Driver: l.driver, Unit: strings.ToLower(l.unit), File: tableName(name)}
+	o := runtable.Options{Workload: l.workload, GPU: l.gpu, Driver: l.driver, Unit: strings.ToLower(l.unit), File: tableName(name), Columns: l.columns}
 	switch l.decimal {
 	case "":
 	case "point", ".":
@@ -80,7 +82,7 @@ func (g runGroup) fitted() (out []runtable.Row) {
 
 // readRuns reads a file of runs in any form, or stdin for "-".
 func (a *app) readRuns(path string, labels importLabels) ([]runGroup, error) {
-	data, name, err := a.readAll(path)
+	data, name, err := a.readAll(path, "runs", runtable.Limit)
 	if err != nil {
 		return nil, err
 	}
@@ -122,10 +124,9 @@ func (a *app) groupRuns(data []byte, name string, labels importLabels) ([]runGro
 	return groups, nil
 }
 
-// readAll reads a file or stdin whole; one past the limit of files of runs is
-// refused before it is read.
-func (a *app) readAll(path string) (data []byte, name string, err error) {
-	in, name, err := a.input(path, "the runs")
+// readAll reads a file or stdin whole; a file past the limit is refused before it is read.
+func (a *app) readAll(path, what string, limit int64) (data []byte, name string, err error) {
+	in, name, err := a.input(path, "the "+what)
 	if err != nil {
 		return nil, name, err
 	}
@@ -136,20 +137,20 @@ func (a *app) readAll(path string) (data []byte, name string, err error) {
 		if err != nil {
 			return nil, name, wrongInput(fmt.Errorf("read %s: %w", name, err))
 		}
-		if about.Size() > runtable.Limit {
-			return nil, name, tooLarge(name)
+		if about.Size() > limit {
+			return nil, name, tooLarge(name, what, limit)
 		}
 		out.Grow(int(about.Size()) + bytes.MinRead)
 	}
-	if _, err := out.ReadFrom(io.LimitReader(in, runtable.Limit+1)); err != nil {
+	if _, err := out.ReadFrom(io.LimitReader(in, limit+1)); err != nil {
 		return nil, name, wrongInput(fmt.Errorf("read %s: %w", name, err))
 	}
-	if out.Len() > runtable.Limit {
-		return nil, name, tooLarge(name)
+	if int64(out.Len()) > limit {
+		return nil, name, tooLarge(name, what, limit)
 	}
 	return out.Bytes(), name, nil
 }
 
-func tooLarge(name string) error {
-	return usagef("%s has more than %d MiB: give fewer runs", name, runtable.Limit>>20)
+func tooLarge(name, what string, limit int64) error {
+	return usagef("%s has more than %d MiB: give fewer %s", name, limit>>20, what)
 }

@@ -1,6 +1,7 @@
 package runtable
 
 import (
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -57,7 +58,7 @@ func (f field) name() string {
 func synonyms(f field) string {
 	return [fields]string{
 		unused:         "source phase seconds message index unnamed0 loadedallocated",
-		seqLen:         "seqlen sequencelength seqlength length maxseqlen maxlength maxlen inputlength inputlen proteinlength residues nresidues numresidues aminoacids contextlength contextlen ctxlen tokens ntokens numtokens seqlens len l",
+		seqLen:         "seqlen sequencelength seqlength length maxseqlen maxlength maxlen inputlength inputlen proteinlength residues nresidues numresidues aminoacids contextlength contextlen ctxlen tokens ntokens numtokens seqlens len l seq",
 		batch:          "batch batchsize batchsz nbatch bs b",
 		chunkSize:      "chunksize chunk trunkchunksize",
 		environment:    "env environment",
@@ -71,11 +72,11 @@ func synonyms(f field) string {
 			"peakgpumemory peakgpumem gpumemory gpumem gpumemused",
 		capBytes: "cap",
 		workload: "workload",
-		gpu:      "gpu gpuname gpumodel devicename device card",
+		gpu:      "gpu gpuname gputype gpumodel devicename device card",
 		driver:   "driver driverversion nvidiadriver",
 		cuda:     "cuda cudaversion",
 		torch:    "torch torchversion pytorch pytorchversion",
-		param:    "model stem trunk recycles dtype precision attention attnimplementation",
+		param:    "model stem trunk recycles dtype precision attention attnimplementation modelname modelid quantization quant numrecycles",
 		outcome:  "outcome status result state success passed ok",
 		refused:  "oom outofmemory oomed",
 		capKind:  "capkind",
@@ -99,9 +100,9 @@ func unitBytes(unit string) int64 {
 		return 1
 	case "kb", "kib", "k", "ki":
 		return 1 << 10
-	case "mb", "mib", "m", "mi", "mbs", "megabytes":
+	case "mb", "mib", "m", "mi", "mbs", "mo", "mio", "megabytes":
 		return int64(proto.MiB)
-	case "gb", "gib", "g", "gi", "gbs", "gigabytes":
+	case "gb", "gib", "g", "gi", "gbs", "go", "gio", "gigabytes":
 		return int64(proto.GiB)
 	case "tb", "tib":
 		return 1 << 40
@@ -122,6 +123,14 @@ func meaningOf(name string) meaning {
 			return m
 		}
 	}
+	if elsewhere.MatchString(inner) {
+		return meaning{}
+	}
+	if inner != "" {
+		if m := phrase(name); m.field.peak() { // "Memory (allocated, GB)"
+			return m
+		}
+	}
 	for _, text := range []string{plain(name), plain(outer)} {
 		if m := lookUp(text); m.field != nothing {
 			return m
@@ -134,8 +143,11 @@ func meaningOf(name string) meaning {
 			}
 		}
 	}
-	return meaning{}
+	return phrase(name)
 }
+
+// elsewhere, in a name's brackets, says that its numbers are not what the name alone means.
+var elsewhere = regexp.MustCompile(`(?i)%|\b(?:cpu|host|rss|free|k tokens)\b`)
 
 // plain is a name without case, white space and marks.
 func plain(name string) string {

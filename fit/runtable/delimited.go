@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -17,20 +18,23 @@ const sample = 64 << 10
 
 // delimitedGrid reads CSV with any separator, a Markdown table, or columns that
 // stand below each other.
-func delimitedGrid(text string) (*grid, error) {
+func delimitedGrid(text string, n named) (*grid, error) {
 	head := text
 	if len(head) > sample {
 		head = head[:strings.LastIndexByte(head[:sample], '\n')+1]
 	}
-	read, most := csvGrid(','), 0
+	read, most, nearest := csvGrid(','), 0, 0
 	for _, candidate := range []string{head, uncommented(head)} {
 		for _, form := range readings(candidate) {
 			g, err := form(candidate)
 			if err != nil {
 				continue
 			}
-			if h, err := findHeader(g); err == nil && len(h.columns) > most {
+			switch h, err := findHeader(g, n); {
+			case err == nil && len(h.columns) > most && (most == 0 || !g.rowNames):
 				read, most = form, len(h.columns)
+			case most == 0 && len(h.columns) > nearest && (nearest == 0 || !g.rowNames): // its error says best what is missing
+				read, nearest = form, len(h.columns)
 			}
 		}
 		if most > 0 {
@@ -46,14 +50,14 @@ func delimitedGrid(text string) (*grid, error) {
 // readings are the ways in which a text may be a table. White space separates only
 // where nothing else could: names and amounts have some of their own.
 func readings(text string) []func(string) (*grid, error) {
-	if !strings.ContainsAny(text, separators+"|") {
+	if !strings.ContainsAny(text, separators+"|│┃") {
 		return []func(string) (*grid, error){alignedGrid}
 	}
 	out := []func(string) (*grid, error){}
 	for _, separator := range separators {
 		out = append(out, csvGrid(separator))
 	}
-	return append(out, markdownGrid)
+	return append(out, markdownGrid, alignedGrid)
 }
 
 // uncommented takes the mark off comments before the first row, where numpy
@@ -115,12 +119,15 @@ func csvGrid(separator rune) func(string) (*grid, error) {
 	}
 }
 
+// boxLines are what rich, tabulate and DuckDB draw between cells.
+var boxLines = strings.NewReplacer("│", "|", "┃", "|")
+
 // markdownGrid reads rows with a | between cells, as Markdown has them, and leaves out the text around it.
 func markdownGrid(text string) (*grid, error) {
 	g, line := &grid{}, 0
 	for row := range strings.Lines(text) {
 		line++
-		row = trim(row)
+		row = trim(boxLines.Replace(row))
 		if !strings.Contains(row, "|") {
 			continue
 		}
@@ -129,7 +136,7 @@ func markdownGrid(text string) (*grid, error) {
 		rule := true
 		for i := range cells {
 			cells[i] = strings.ReplaceAll(strings.Trim(trim(cells[i]), "*`\""), "\x00", "|")
-			rule = rule && strings.Trim(cells[i], ":-") == "" && cells[i] != ""
+			rule = rule && strings.Trim(cells[i], ":-+=") == "" && cells[i] != ""
 		}
 		if !rule {
 			g.add(line, cells)
@@ -139,11 +146,14 @@ func markdownGrid(text string) (*grid, error) {
 }
 
 // alignedGrid reads columns that white space separates, as a terminal shows them.
+// Names may have spaces where two or more stand between all columns.
 func alignedGrid(text string) (*grid, error) {
-	g, line := &grid{loose: true}, 0
+	g, line := &grid{loose: true, rowNames: true}, 0
 	for row := range strings.Lines(text) {
-		line++
-		cells := strings.Fields(row)
+		if line++; strings.Trim(row, "-=─━ \r\n") == "" {
+			continue
+		}
+		cells := spacedCells(row)
 		for i := range cells {
 			cells[i] = strings.Trim(cells[i], `"`)
 		}
@@ -152,4 +162,25 @@ func alignedGrid(text string) (*grid, error) {
 		}
 	}
 	return g, nil
+}
+
+var gap = regexp.MustCompile(`\s{2,}`)
+
+// spacedCells splits a row at white space, and keeps an amount or a name with its unit.
+func spacedCells(row string) (cells []string) {
+	if !strings.ContainsAny(row, "0123456789_") {
+		if names := gap.Split(trim(row), -1); len(names) > 1 && slices.ContainsFunc(names, func(name string) bool {
+			return strings.Contains(name, " ") && meaningOf(name).field != nothing
+		}) {
+			return names
+		}
+	}
+	for text := range strings.FieldsSeq(row) {
+		if len(cells) > 0 && len(text) > 1 && unitBytes(strings.Trim(text, "[]()")) > 0 {
+			cells[len(cells)-1] += " " + text
+		} else {
+			cells = append(cells, text)
+		}
+	}
+	return cells
 }

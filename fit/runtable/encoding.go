@@ -24,7 +24,7 @@ var forms = [...]struct{ magic, says string }{
 }
 
 // gridOf reads a file of any form into cells.
-func gridOf(data []byte) (*grid, error) {
+func gridOf(data []byte, n named) (*grid, error) {
 	if bytes.HasPrefix(data, []byte("\x1f\x8b")) {
 		var err error
 		if data, err = unpack(data); err != nil {
@@ -32,7 +32,7 @@ func gridOf(data []byte) (*grid, error) {
 		}
 	}
 	if bytes.HasPrefix(data, []byte("PK\x03\x04")) {
-		return sheetGrid(data)
+		return sheetGrid(data, n)
 	}
 	for _, f := range forms {
 		if bytes.HasPrefix(bytes.TrimLeft(data, " \t\r\n\ufeff"), []byte(f.magic)) {
@@ -51,9 +51,9 @@ func gridOf(data []byte) (*grid, error) {
 	case first == "":
 		return nil, errors.New("it is empty; give runs as a table or as JSON lines")
 	case first[0] == '{', first[0] == '[':
-		return jsonGrid(text)
+		return jsonGrid(text, n)
 	}
-	return delimitedGrid(text)
+	return delimitedGrid(text, n)
 }
 
 // Text is what a file holds as UTF-8: unpacked, without a mark, whatever the

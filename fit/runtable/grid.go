@@ -11,8 +11,10 @@ type grid struct {
 	// names are those of JSON's fields; nil where a row has them.
 	names []string
 	// json is set for objects; loose where a row may have fewer cells than the
-	// header, or a first one more (row names).
-	json, loose bool
+	// header, rowNames where it may have a first one more.
+	json, loose, rowNames bool
+	// said is what the reader of this form has to say of the file.
+	said []string
 	// bad are the lines that are none of the form.
 	bad Problems
 }

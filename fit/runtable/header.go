@@ -23,22 +23,23 @@ type header struct {
 	size    int
 	columns []column
 	names   []string
+	named   named
 	idle    []string // columns that are not used
 }
 
 // findHeader finds the row that names a length and a peak.
-func findHeader(g *grid) (header, error) {
+func findHeader(g *grid, n named) (header, error) {
 	if g.names != nil {
-		h, err := readHeader(g.names)
+		h, err := readHeader(g.names, n)
 		h.row = -1
 		return h, err
 	}
 	var nearest header
-	why := errors.New("there is no header: the first line names the columns, as in seq_len,batch,peak_reserved_gib")
+	why := errors.New("there is no header: the first line names the columns, as in seq_len,batch,peak_reserved_gib; " + nameThem)
 	var cells []string
 	for i := range min(g.len(), preamble) {
 		cells = g.cells(i, cells[:0])
-		h, err := readHeader(cells)
+		h, err := readHeader(cells, n)
 		if h.row = i; err == nil {
 			if i+1 < g.len() {
 				h.unitsBelow(g.cells(i+1, nil))
@@ -67,12 +68,12 @@ func (h header) unitsBelow(cells []string) {
 }
 
 // readHeader reads names. The error says what is missing or there twice.
-func readHeader(names []string) (header, error) {
-	h := header{size: len(names), names: slices.Clone(names)}
+func readHeader(names []string, n named) (header, error) {
+	h := header{size: len(names), names: slices.Clone(names), named: n}
 	var problems []string
 	seen := map[string]bool{}
-	for i, name := range names {
-		m := meaningOf(name)
+	for i, m := range n.meanings(names) {
+		name := names[i]
 		if m.field != nothing && m.field != unused && seen[plain(name)] {
 			problems = append(problems, fmt.Sprintf("column %q is there twice", name))
 			continue
@@ -93,16 +94,43 @@ func readHeader(names []string) (header, error) {
 			h.idle = append(h.idle, name)
 		}
 	}
+	twice := len(problems)
 	if _, ok := h.of(seqLen); !ok {
 		problems = append(problems, "a column of lengths is missing (seq_len)")
 	}
 	if !slices.ContainsFunc(h.columns, func(c column) bool { return c.field.peak() }) {
 		problems = append(problems, "a column of peaks is missing (peak_allocated_gib, peak_reserved_gib or process_gib)")
 	}
+	if len(problems) > twice && len(h.idle) > 0 {
+		problems = append(problems, "not known: "+listed(h.idle), nameThem)
+	}
 	if len(problems) > 0 {
 		return h, errors.New(strings.Join(problems, "; "))
 	}
 	return h, nil
+}
+
+const nameThem = "say what other names mean with --column seq_len=NAME or --column process_gib=NAME"
+
+// meanings reads a row of names, of which some depend on the others: "context" is the
+// length where nothing else is, and a guess at a peak gives way to a sure one.
+func (n named) meanings(names []string) []meaning {
+	all := make([]meaning, len(names))
+	var hasLength, hasPeak bool
+	for i, name := range names {
+		all[i] = n.meaning(name)
+		hasLength = hasLength || all[i].field == seqLen
+		hasPeak = hasPeak || all[i].field.peak() && all[i].rank != rankPhrase
+	}
+	for i, m := range all {
+		switch {
+		case m == meaning{field: context} && !hasLength:
+			all[i] = meaning{field: seqLen, rank: rankPhrase}
+		case m.field.peak() && m.rank == rankPhrase && hasPeak && (m.unit == "" || m.vague):
+			all[i] = meaning{}
+		}
+	}
+	return all
 }
 
 func (h header) of(f field) (column, bool) {
@@ -119,13 +147,14 @@ func (h header) each(g *grid, do func(line int, cells []string, problem string))
 	for i := h.row + 1; i < g.len(); i++ {
 		buffer = g.cells(i, buffer[:0])
 		cells := buffer
-		if g.loose && !g.json && len(cells) == h.size+1 {
+		if g.rowNames && len(cells) == h.size+1 {
 			cells = cells[1:] // the row's name, which has none itself
 		}
-		for len(cells) > h.size && cells[len(cells)-1] == "" {
+		// In a sheet no cell can slip into another column: what stands beside the table is a note.
+		for len(cells) > h.size && (cells[len(cells)-1] == "" || g.loose && !g.rowNames) {
 			cells = cells[:len(cells)-1]
 		}
-		if h.skips(cells) {
+		if h.skips(cells) || h.sumsUp(cells) {
 			continue
 		}
 		problem := ""
@@ -165,10 +194,19 @@ func (h header) skips(cells []string) bool {
 	return values == 0 || filled == 1 && h.size > 1 && !strings.ContainsAny(last[:1], "0123456789+-.,{[") && !outOfMemory(last)
 }
 
+// sumsUp is whether a row is a spreadsheet's total or mean of the others.
+func (h header) sumsUp(cells []string) bool {
+	return len(cells[0]) <= len("average:") && says(strings.TrimSuffix(cells[0], ":"), "total sum mean average avg median") &&
+		slices.ContainsFunc(h.columns, func(c column) bool {
+			return c.field == seqLen && (c.at == 0 || c.at >= len(cells) || cells[c.at] == "")
+		})
+}
+
 // again is whether a row names columns once more, as files that were put together do.
 func (h header) again(cells []string) bool {
 	length, _ := h.of(seqLen)
-	return length.at < len(cells) && cells[length.at] != "" && !strings.ContainsAny(cells[length.at], "0123456789") && meaningOf(cells[length.at]).field == seqLen
+	return length.at < len(cells) && cells[length.at] != "" && !strings.ContainsAny(cells[length.at], "0123456789") &&
+		(cells[length.at] == length.name || h.named.meaning(cells[length.at]).field == seqLen)
 }
 
 // taken says which columns were taken for what, where the names do not say it in
@@ -188,14 +226,14 @@ func (h header) taken() (out []string) {
 	return out
 }
 
-// unused names the columns that nobody asked for.
-func (h header) unused() string {
-	names := make([]string, min(len(h.idle), maxIdle))
+// listed names columns in a sentence.
+func listed(all []string) string {
+	names := make([]string, min(len(all), maxIdle))
 	for i := range names {
-		names[i] = shown(h.idle[i])
+		names[i] = shown(all[i])
 	}
 	text := strings.Join(names, ", ")
-	if more := len(h.idle) - len(names); more > 0 {
+	if more := len(all) - len(names); more > 0 {
 		text += fmt.Sprintf(" and %d columns more", more)
 	}
 	return text

@@ -11,9 +11,9 @@ import (
 
 // jsonGrid reads JSON lines, an array of objects, objects one after the other, or
 // an object that holds such an array. The first row has the names of the fields.
-func jsonGrid(text string) (*grid, error) {
+func jsonGrid(text string, n named) (*grid, error) {
 	text = withoutNaN(text)
-	o := objects{grid: grid{json: true, loose: true, names: []string{}}, at: map[string]int{}, length: -1}
+	o := objects{grid: grid{json: true, loose: true, names: []string{}}, at: map[string]int{}, length: -1, named: n}
 	first, _, _ := strings.Cut(strings.TrimLeft(text, " \t\r\n"), "\n")
 	if json.Valid([]byte(first)) && first[0] == '{' {
 		line := 0
@@ -26,7 +26,7 @@ func jsonGrid(text string) (*grid, error) {
 				o.bad.add(line, "%v", err)
 			}
 		}
-	} else if err := o.stream(text); err != nil {
+	} else if err := o.stream(text, 1); err != nil {
 		return nil, err
 	}
 	return &o.grid, nil
@@ -40,6 +40,10 @@ type objects struct {
 	last   []int          // the object that had each name last, to find what is given twice
 	cells  []string       // of the object that is read
 	count  int
+	named  named
+	// inherited are the cells of the objects around this one, depth how many those are.
+	inherited []string
+	depth     int
 }
 
 // one reads a line that holds one object.
@@ -59,10 +63,10 @@ func (o *objects) one(text string, line int) error {
 }
 
 // stream reads values one after the other, over any number of lines.
-func (o *objects) stream(text string) error {
+func (o *objects) stream(text string, line int) error {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()
-	line, seen := 1, 0
+	seen := 0
 	at := func() int {
 		now := int(d.InputOffset())
 		line += strings.Count(text[seen:now], "\n")
@@ -89,8 +93,9 @@ func (o *objects) stream(text string) error {
 // object reads the fields of an object whose brace was read.
 func (o *objects) object(d *json.Decoder, line int) error {
 	clear(o.cells)
+	copy(o.cells, o.inherited)
 	o.count++
-	var inner json.RawMessage
+	var inner []string
 	for d.More() {
 		token, err := d.Token()
 		var value json.RawMessage
@@ -102,7 +107,7 @@ func (o *objects) object(d *json.Decoder, line int) error {
 		}
 		name, _ := token.(string) // the decoder allows no other name
 		if value[0] == '[' && strings.HasPrefix(strings.TrimLeft(string(value[1:min(len(value), 64)]), " \t\r\n"), "{") {
-			inner = value
+			inner = append(inner, string(value))
 			continue
 		}
 		at, err := o.place(name)
@@ -121,8 +126,16 @@ func (o *objects) object(d *json.Decoder, line int) error {
 	switch {
 	case strings.HasPrefix(length, "{"), strings.HasPrefix(length, "["):
 		return o.columns(line)
-	case inner != nil && length == "":
-		return o.stream(string(inner))
+	case length == "":
+		if ok, err := o.split(line); ok {
+			return err
+		}
+		if err := o.flatten(); err != nil {
+			return err
+		}
+		if inner != nil {
+			return o.within(o.withRuns(inner), line)
+		}
 	}
 	o.add(line, o.cells)
 	return nil
@@ -139,7 +152,7 @@ func (o *objects) place(name string) (int, error) {
 	case !ok:
 		at = len(o.names)
 		o.at[name], o.names, o.cells, o.last = at, append(o.names, name), append(o.cells, ""), append(o.last, 0)
-		if o.length < 0 && meaningOf(name).field == seqLen {
+		if m := o.named.meaning(name); m.field == seqLen && (o.length < 0 || m.rank < o.named.meaning(o.names[o.length]).rank) {
 			o.length = at
 		}
 	}
@@ -170,6 +183,9 @@ func (o *objects) columns(line int) error {
 	}
 	for row := range most {
 		for i, list := range lists {
+			if list == nil && !strings.HasPrefix(o.cells[i], "[") && len(o.cells[i]) <= 256 {
+				continue // one value for all rows
+			}
 			if o.cells[i] = ""; row < len(list) {
 				o.cells[i] = list[row]
 			}

@@ -86,7 +86,7 @@ func decimalMark(g *grid, h header, o Options) (mark byte, taken []string, err e
 	err = h.each(g, func(_ int, cells []string, _ string) {
 		for _, c := range h.columns {
 			text := cells[c.at]
-			if c.field > capBytes || c.field == environment || !strings.ContainsAny(text, ".,") {
+			if c.field > capBytes || c.field == environment || !strings.ContainsAny(text, ".,") || outOfMemory(text) {
 				continue
 			}
 			a, okA := c.sensible(text, '.', o.Unit)
@@ -117,7 +117,7 @@ func decimalMark(g *grid, h header, o Options) (mark byte, taken []string, err e
 		return 0, nil, fmt.Errorf("%s %s can be two numbers, and no other cell tells which: say --decimal %s if the mark is a decimal one, --decimal %s for a mark of thousands",
 			shown(either.column), shown(either.text), own, other)
 	}
-	if either.text != "" {
+	if either.text != "" && min(point.against, comma.against) > 0 { // the cells disagree, and the majority decided
 		digits, _ := splitUnit(either.text)
 		v, _ := parseNumber(digits, mark)
 		if whole, ok := v.whole(); ok {
@@ -133,9 +133,12 @@ func (c column) sensible(text string, decimal byte, without string) (bytes int64
 	digits, unit := splitUnit(text)
 	n, ok := parseNumber(digits, decimal)
 	if !ok {
-		return 0, blank(text) || outOfMemory(text)
+		return 0, blank(text)
 	}
 	if !c.field.amount() {
+		if strings.EqualFold(unit, "k") {
+			return n.times(1 << 10), true
+		}
 		return n.whole()
 	}
 	for _, other := range []string{c.unit, without, "bytes"} {

@@ -2,9 +2,9 @@ package runtable
 
 import (
 	"math/bits"
+	"regexp"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 )
 
 // number is digits / 10^scale.
@@ -171,8 +171,19 @@ func ungrouped(text string, decimal byte) (string, bool) {
 	return strings.Join(parts, ""), true
 }
 
-// splitUnit cuts the letters off the end of an amount.
+// remark is what people write around a number: "~12 GB", "12.3 ± 0.1", "2048 (default)", "12 GB ✅".
+var remark = regexp.MustCompile(`^[~≈] ?| ?(?:±|\+/-) ?[0-9.,]+| \([^()]*\)$| ?[*†✅✓]+$`)
+
+// splitUnit cuts the letters off the end of an amount, and drops remarks.
 func splitUnit(text string) (digits, unit string) {
+	if strings.IndexFunc(text, func(r rune) bool { return r >= '~' || r == '(' || r == '*' || r == '/' }) >= 0 {
+		text = remark.ReplaceAllStringFunc(text, func(found string) string {
+			if unit := strings.Trim(found, " ()"); unitBytes(unit) > 0 {
+				return unit
+			}
+			return ""
+		})
+	}
 	digits = strings.TrimRightFunc(text, unicode.IsLetter)
 	return trim(digits), text[len(digits):]
 }
@@ -183,7 +194,7 @@ func blank(text string) bool {
 		return false
 	}
 	switch strings.ToLower(text) {
-	case "", "-", "--", "–", "—", "?", "n/a", "na", "nan", "null", "none", "nil", "#n/a", "<na>", "#value!", "#div/0!", "tbd", "inf", "-inf", "infinity":
+	case "", "-", "--", "–", "—", "?", "n/a", "na", "nan", "null", "none", "nil", "#n/a", "[n/a]", "#nv", "<na>", "#value!", "#div/0!", "tbd", "inf", "-inf", "infinity":
 		return true
 	}
 	return false
@@ -191,9 +202,12 @@ func blank(text string) bool {
 
 // outOfMemory is whether a cell says that a run ran out of memory.
 func outOfMemory(text string) bool {
-	if r, _ := utf8.DecodeRuneInString(text); !unicode.IsLetter(r) && r != '(' || len(text) > 1000 {
+	if len(text) > 4000 || !strings.ContainsAny(text, "oO") {
 		return false
 	}
 	text = plain(text)
+	if strings.HasSuffix(text, "nooom") || strings.HasSuffix(text, "nearoom") || strings.HasSuffix(text, "headroom") {
+		return false
+	}
 	return strings.HasPrefix(text, "oom") || strings.HasSuffix(text, "oom") || strings.Contains(text, "outofmemory")
 }

@@ -22,6 +22,9 @@ type Options struct {
 	Decimal byte
 	// Unit is that of amounts without one: bytes, mib, gib; empty for none.
 	Unit string
+	// Columns say what columns hold, each as ROLE=NAME. ROLE is a name that is known
+	// (seq_len, process_gib), "param" for a setting that tells groups apart, or "ignore".
+	Columns []string
 }
 
 // Row is one run.
@@ -60,15 +63,22 @@ type Table struct {
 
 // Read reads a file of runs. Wrong rows are told all at once, by a *Problems.
 func Read(data []byte, o Options) (Table, error) {
-	g, err := gridOf(data)
+	names, err := readNamed(o.Columns)
 	if err != nil {
 		return Table{}, err
 	}
-	h, err := findHeader(g)
+	g, err := gridOf(data, names)
+	if err != nil {
+		return Table{}, err
+	}
+	h, err := findHeader(g, names)
 	if err != nil {
 		if len(g.bad.lines) > 0 {
 			return Table{}, &g.bad
 		}
+		return Table{}, err
+	}
+	if err := h.hasAll(o.Columns); err != nil {
 		return Table{}, err
 	}
 	r, err := newRowReader(g, h, o)
@@ -76,6 +86,7 @@ func Read(data []byte, o Options) (Table, error) {
 		return Table{}, err
 	}
 	table, bad := Table{JSON: g.json, Rows: make([]Row, 0, g.len())}, g.bad
+	mixed := mixture{first: map[[3]int]seenRun{}}
 	err = h.each(g, func(line int, cells []string, problem string) {
 		var row Row
 		if problem == "" {
@@ -86,6 +97,7 @@ func Read(data []byte, o Options) (Table, error) {
 			return
 		}
 		row.Line = line
+		mixed.see(h, row, cells)
 		table.Rows = append(table.Rows, row)
 	})
 	if err != nil {
@@ -99,7 +111,10 @@ func Read(data []byte, o Options) (Table, error) {
 		table.Taken = append(table.Taken, "taken: "+strings.Join(taken, ", "))
 	}
 	if len(h.idle) > 0 {
-		table.Taken = append(table.Taken, "not used: "+h.unused())
+		table.Taken = append(table.Taken, "not used: "+listed(h.idle))
+	}
+	if table.Taken = append(table.Taken, g.said...); mixed.note != "" {
+		table.Taken = append(table.Taken, mixed.note)
 	}
 	return table, nil
 }

@@ -19,7 +19,8 @@ type rowReader struct {
 	groups  map[string]int // by the texts that tell them apart
 	all     []proto.Group
 	taken   []string
-	shared  []string // units of 1000 by name, read as 1024
+	shared  []string       // units of 1000 by name, read as 1024
+	above   map[int]string // the last text of each column that fillDown fills
 	// Of the row that is read:
 	text     [fields]string
 	problems []string
@@ -36,16 +37,46 @@ func newRowReader(g *grid, h header, o Options) (*rowReader, error) {
 			o.Workload = "esmfold"
 		}
 	}
-	return &rowReader{header: h, notation: n, options: o, groups: map[string]int{}, taken: taken}, nil
+	above := map[int]string{}
+	for i, c := range h.columns {
+		if !g.json && (c.field == gpu && o.GPU == "" || c.field == param && strings.HasPrefix(plain(c.name), "model")) {
+			above[i] = ""
+		}
+	}
+	return &rowReader{above: above, header: h, notation: n, options: o, groups: map[string]int{}, taken: taken}, nil
 }
 
 func (r *rowReader) problem(format string, args ...any) {
 	r.problems = append(r.problems, fmt.Sprintf(format, args...))
 }
 
+// take says once what was taken for what.
+func (r *rowReader) take(text string) {
+	if !slices.Contains(r.taken, text) {
+		r.taken = append(r.taken, text)
+	}
+}
+
+// fillDown gives an empty cell of a model or a card the name above it: tables for
+// people name it once, often in a merged cell.
+func (r *rowReader) fillDown(cells []string) {
+	for i, c := range r.columns {
+		above, ok := r.above[i]
+		switch {
+		case !ok:
+		case cells[c.at] != "":
+			r.above[i] = cells[c.at]
+		case above != "":
+			cells[c.at] = above
+			r.take("an empty " + shown(c.name) + " as the one above it")
+		}
+	}
+}
+
 // row reads one row; the problem is one sentence about all that is wrong.
 func (r *rowReader) row(cells []string) (row Row, problem string) {
 	r.problems = r.problems[:0]
+	r.fillDown(cells)
 	for _, c := range r.columns {
 		r.text[c.field] = cells[c.at]
 	}
@@ -58,7 +89,7 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 		p.Chunk = r.whole(chunkSize, 0)
 	}
 	var amounts [fields]int64
-	refusedRun := false
+	refusedRun, failed := false, false
 	for i, c := range r.columns {
 		text := cells[c.at]
 		if !c.field.amount() || blank(text) {
@@ -66,6 +97,10 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 		}
 		if outOfMemory(text) {
 			refusedRun = true
+			continue
+		}
+		if text[0] > '9' && says(text, "fail failed error crash crashed timeout killed x ✗ ❌") {
+			failed = true
 			continue
 		}
 		var rounding int64
@@ -78,6 +113,9 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 	p.Weights, p.Context, p.LoadedReserved = amounts[weights], amounts[context], amounts[loadedReserved]
 	row.Group = r.group(cells, p.Chunk)
 	row.LeftOut = r.leftOut(amounts[capBytes], refusedRun)
+	if row.LeftOut == "" && failed {
+		row.LeftOut = NotPassed
+	}
 	if row.LeftOut == "" {
 		row.LeftOut = unfit(*p, r.all[row.Group].Env)
 	}
@@ -91,8 +129,15 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 func (r *rowReader) whole(f field, least int64) int {
 	c, _ := r.of(f)
 	text := r.text[f]
-	n, ok := parseNumber(text, r.decimal)
+	digits, unit := splitUnit(text)
+	n, ok := parseNumber(digits, r.decimal)
 	v, isWhole := n.whole()
+	if f == seqLen && strings.EqualFold(unit, "k") {
+		v, isWhole = n.times(1<<10), true
+		r.take("k in a length as 1024")
+	} else if unit != "" {
+		ok = ok && says(unit, "tokens token tok aa residues res nt bp")
+	}
 	switch {
 	case text == "" || blank(text) && text[0] != '-':
 		r.problem("%s is missing", c.field.name())
@@ -128,6 +173,8 @@ func (r *rowReader) amount(i int, text string) (bytes, rounding int64) {
 		return 0, 0
 	case !ok && size > 0 && r.otherwise(digits):
 		r.problem("%s is %s, with another decimal mark than the rest of the table: write all numbers in one way", shown(c.name), quote(text))
+		return 0, 0
+	case ok && n.digits == 0 && unit == "":
 		return 0, 0
 	case !ok || size == 0:
 		r.problem("%s is %s, and must be an amount, like 18.7 GiB", shown(c.name), quote(text))
@@ -231,9 +278,9 @@ func (r *rowReader) leftOut(cap int64, refusedRun bool) Reason {
 	switch {
 	case capped || cap > 0:
 		return Capped
-	case refusedRun, outOfMemory(how), says(r.text[refused], "true yes 1 x"):
+	case refusedRun, outOfMemory(how), says(written(r.text[refused]), yes+" x oom"):
 		return OutOfCard
-	case !blank(how) && !says(how, "ok pass passed success successful succeeded done finished complete completed true yes 1"):
+	case !blank(how) && !passed(how):
 		return NotPassed
 	case tries > 0:
 		return MetTheEnd
@@ -241,8 +288,26 @@ func (r *rowReader) leftOut(cap int64, refusedRun bool) Reason {
 	return ""
 }
 
+// yes is how people, pandas and spreadsheets of several languages write true.
+const yes = "true yes y 1 1.0 wahr vrai verdadero ja oui ✓ ✔ ✅"
+
+// passed is whether a status says that a run came to its end.
+func passed(status string) bool {
+	return says(written(status), yes) || strings.ContainsAny(status, "✓✔✅") ||
+		says(plain(status), "ok pass passed success successful succeeded done finished complete completed fits works nooom")
+}
+
+// says is whether a text is one of the words, in any case.
 func says(text, words string) bool {
-	return text != "" && slices.Contains(strings.Fields(words), strings.ToLower(text))
+	if text == "" {
+		return false
+	}
+	for w := range strings.SplitSeq(words, " ") {
+		if strings.EqualFold(w, text) {
+			return true
+		}
+	}
+	return false
 }
 
 // unfit says why a run without a quota that passed is still not one to fit.

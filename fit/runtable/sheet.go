@@ -11,7 +11,7 @@ import (
 )
 
 // sheetGrid reads the first sheet of an .xlsx file that holds a table of runs.
-func sheetGrid(data []byte) (*grid, error) {
+func sheetGrid(data []byte, n named) (*grid, error) {
 	if err := checkArchive(data); err != nil {
 		return nil, err
 	}
@@ -22,12 +22,14 @@ func sheetGrid(data []byte) (*grid, error) {
 	}
 	defer book.Close()
 	var first *grid
-	for _, name := range book.GetSheetList() {
+	sheets := book.GetSheetList()
+	for i, name := range sheets {
 		g, err := readSheet(book, name)
 		if err != nil {
 			return nil, fmt.Errorf("sheet %s: %w", quote(name), err)
 		}
-		if _, err := findHeader(g); err == nil {
+		if _, err := findHeader(g, n); err == nil {
+			g.said = otherSheets(book, name, sheets[i+1:], n)
 			return g, nil
 		}
 		if first == nil || first.len() == 0 {
@@ -38,6 +40,18 @@ func sheetGrid(data []byte) (*grid, error) {
 		return nil, errors.New("this .xlsx file has no sheets")
 	}
 	return first, nil
+}
+
+// otherSheets names the further sheets that hold runs.
+func otherSheets(book *excelize.File, taken string, others []string, n named) (said []string) {
+	for _, name := range others {
+		if g, err := readSheet(book, name); err == nil {
+			if _, err := findHeader(g, n); err == nil {
+				said = append(said, fmt.Sprintf("not used: sheet %s, as only %s is read; save it as a file of its own", quote(name), quote(taken)))
+			}
+		}
+	}
+	return said
 }
 
 // checkArchive refuses what unpacks to more than the limit before any of it is
@@ -88,6 +102,7 @@ func readSheet(book *excelize.File, name string) (*grid, error) {
 			if looksLikeDate(shown[i]) {
 				cells[i] = shown[i]
 			}
+			cells[i] = strings.Map(narrow, cells[i])
 		}
 		g.add(line, cells)
 	}

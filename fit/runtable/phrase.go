@@ -1,0 +1,115 @@
+package runtable
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A column that the caller names goes before every synonym, one that is known by
+// its words alone after them.
+const (
+	rankNamed  = -1
+	rankPhrase = 1000
+)
+
+// The words that a name may consist of. One word from elsewhere ("cpu", "free",
+// "output", "delta", "global") makes it the name of something else.
+const (
+	lengthNouns = "len length lengths seqlen tokens token residues residue res aa ctx window"
+	lengthWords = lengthNouns + " seq sequence input prompt context protein query source model total max n num number no of in count size amino acids"
+	batchNouns  = "batch batchsize microbatch minibatch bs bsz"
+	batchWords  = batchNouns + " size sizes micro mini per device gpu train eval inference max"
+	memoryNouns = "memory mem vram peak allocated alloc reserved"
+	memoryWords = memoryNouns + " max maximum gpu cuda torch pytorch device process nvidia smi nvml used usage use consumption footprint required needed measured all in per by"
+)
+
+// word is one word of a name in snake case, camel case or prose.
+var word = regexp.MustCompile(`[KMGT]i?Bs?\b|vRAM|PyTorch|GPU|\p{Lu}?\p{Ll}+|\p{Lu}+|\p{L}+|[0-9]+|%`)
+
+// phrase reads a name that is no synonym by its words, in any order: "Prompt Tokens",
+// "per_device_train_batch_size", "Max GPU memory allocated (MB)".
+func phrase(name string) meaning {
+	m := meaning{rank: rankPhrase}
+	var words []string
+	for _, w := range word.FindAllString(name[:min(len(name), 200)], -1) {
+		if unitBytes(w) > 0 {
+			m.unit = strings.ToLower(w) // the last: "allocated_bytes.all.peak (MiB)"
+		} else {
+			words = append(words, w)
+		}
+	}
+	some := func(list string) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return says(w, list) })
+	}
+	only := func(list string) bool {
+		return !slices.ContainsFunc(words, func(w string) bool { return !says(w, list) })
+	}
+	switch {
+	case m.unit == "" && some(lengthNouns) && only(lengthWords):
+		m.field = seqLen
+	case m.unit == "" && some(batchNouns) && only(batchWords):
+		m.field = batch
+	case !some(memoryNouns) || !only(memoryWords):
+		return meaning{}
+	case some("allocated alloc"):
+		m.field = allocated
+	case some("reserved"):
+		m.field = reserved
+	case some("vram gpu process smi nvml") && !some("torch pytorch"):
+		m.field = process
+	default:
+		m.field, m.vague = reserved, true
+	}
+	return m
+}
+
+// named is what the caller says that columns hold, by their plain names.
+type named map[string]meaning
+
+// readNamed reads Options.Columns.
+func readNamed(columns []string) (named, error) {
+	out := named{}
+	for _, pair := range columns {
+		role, name, _ := strings.Cut(pair, "=")
+		m := meaningOf(role)
+		switch role {
+		case "param":
+			m.field = param
+		case "ignore":
+			m.field = unused
+		}
+		if m.field == nothing || plain(name) == "" {
+			return nil, fmt.Errorf("--column %s is not ROLE=NAME: ROLE is seq_len, batch, peak_allocated_gib, peak_reserved_mib, process_gib or the like, param or ignore; NAME is the column's", shown(pair))
+		}
+		m.rank = rankNamed
+		out[plain(name)] = m
+	}
+	return out, nil
+}
+
+// meaning is the caller's word on a column, or else its name's.
+func (n named) meaning(name string) meaning {
+	m, ok := n[plain(name)]
+	if !ok {
+		return meaningOf(name)
+	}
+	for _, w := range word.FindAllString(name, -1) {
+		if m.unit == "" && m.field.amount() && len(w) > 1 && unitBytes(w) > 0 {
+			m.unit = strings.ToLower(w)
+		}
+	}
+	return m
+}
+
+// hasAll refuses a column that the caller names and the table has not.
+func (h header) hasAll(columns []string) error {
+	for _, pair := range columns {
+		_, name, _ := strings.Cut(pair, "=")
+		if !slices.ContainsFunc(h.names, func(n string) bool { return plain(n) == plain(name) }) {
+			return fmt.Errorf("--column names %s, and the columns are %s", shown(name), listed(h.names))
+		}
+	}
+	return nil
+}
