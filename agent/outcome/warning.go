@@ -24,6 +24,12 @@ var warnings = []wording{
 		says: "accelerate left a part of the model on the host or the disk, as it does when the GPU's free memory is too small; the run goes on, much more slowly. Free the card, quantise the weights or use a larger card."},
 	{words: []string{"allocatorcacheflushessincelaststep"}, kind: KindNoSize,
 		says: "DeepSpeed warns that the card was full and PyTorch had to empty its cache; the run goes on, more slowly. If this is frequent, lower the batch or try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True."},
+	// A program falls back to memory that is not pinned, and a pod that waited may start later.
+	{words: []string{"ofpinnedmemory:"}, kind: KindHostOOM, needed: true, sizes: sizes(`failedtoallocate(?P<tried>#)ofpinnedmemory`), says: pinned},
+	{words: []string{"cardinsufficientmemory"}, kind: KindNoSize,
+		says: "HAMi's scheduler found no card with as much unassigned memory as the pod asks for, so the pod has not started. Lower its nvidia.com/gpumem, or wait for other pods to end."},
+	{words: []string{"nodesareavailable:"}, kind: KindHostOOM, needed: true, sizes: sizes(`[0-9]insufficientmemory`),
+		says: "Kubernetes found nodes with too little host memory left for this pod. Lower resources.requests.memory, which does not count the GPU's memory, or wait for a node."},
 	// Autotuners print this for each candidate that they drop.
 	{words: []string{"outofresource:sharedmemory", "outofmemoryerror:outofresource", "sharedmemorysizelimitexceeded"}, kind: KindEnvFault,
 		sizes: sizes(`(?:required:|requested)(?P<tried>[0-9]+),?(?:hardwarelimit|available):(?P<allowed>[0-9]+)`),

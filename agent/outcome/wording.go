@@ -150,8 +150,6 @@ var deviceWordings = []wording{
 		says: "HAMi refused it at the limit of this container, not the card{}, all of the container's memory counted. Raise nvidia.com/gpumem of the pod, or make the run smaller."},
 	{words: []string{"cumemoryallocatefailedres=2"}, kind: KindNoSize,
 		says: "The driver refused memory below HAMi's limit, so the card itself is full: more is promised on it than it has. Look with nvidia-smi on the host who holds it, and check HAMi's memory scaling."},
-	{words: []string{"cardinsufficientmemory"}, kind: KindNoSize,
-		says: "HAMi's scheduler found no card with as much unassigned memory as the pod asks for, so the pod has not started. Lower its nvidia.com/gpumem, or wait for other pods to end."},
 	{words: []string{"offloadthewholemodeltothedisk", "insufficientvramformodel", "insufficientvraminsplit"}, kind: KindNoSize,
 		says: "The loader found too little free memory for the model. Look with nvidia-smi who holds the card; if nobody does, quantise the weights or use a larger card."},
 	{words: []string{"bad_alloc:out_of_memory"}, kind: KindOOM, needed: true, sizes: sizes(`\(failedtoallocate(?P<tried>#)\)`),

@@ -83,7 +83,7 @@ var maybeAssert = regexp.MustCompile(`internalassertfailedat.{0,200}(?:cuda|hip)
 var noSizeWords = []string{
 	"cuda_error_out_of_memory", "cuda_out_of_memory", "rmm_error_out_of_memory", "cudaerrormemoryallocation", "hiperroroutofmemory", "hiperrormemoryallocation",
 	"outofdevicememory", "out_of_device_memory", "cl_mem_object_allocation_failure", "out_of_memory:cudaerror",
-	"bad_alloc:cudaerror", "maximumpoolsizeexceeded",
+	"bad_alloc:cudaerror", "maximumpoolsizeexceeded", "ranoutofmemoryonthegpu",
 }
 
 var (
