@@ -163,7 +163,7 @@ type Cluster struct {
 
 // Read reads and checks a file.
 func Read(path string) (*Fleet, error) {
-	text, err := os.ReadFile(path)
+	text, err := readSmall(path)
 	if err != nil {
 		return nil, fmt.Errorf("read the fleet's configuration: %w: name the file with --config", err)
 	}
