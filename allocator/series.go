@@ -1,0 +1,254 @@
+package allocator
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// ErrNoSeries is returned for a program in which no size grows with the length:
+// nothing tells its loading from its work.
+var ErrNoSeries = errors.New("no allocation of the program depends on the length")
+
+// Series replays a process that loads its model once and then works through inputs
+// of several lengths. A recording shows one input, so its parts are told apart by
+// their sizes:
+//
+//   - loading is all before the first allocation that depends on the length;
+//   - a later block of constant size that is never freed is a workspace, which the
+//     first input alone allocates;
+//   - results are the blocks that depend on the length and are live after the last
+//     allocation.
+//
+// A Series is not safe for concurrent use.
+type Series struct {
+	family       *Family
+	batch, chunk int
+	passes       map[passKey]*pass
+	ops          int             // of all passes
+	sizes        map[int][]int64 // by length
+}
+
+// SeriesOptions say how a series is replayed.
+type SeriesOptions struct {
+	Settings Settings
+	// Limit is the cap or what the driver can give, as Kind says; 0 is none.
+	Kind  LimitKind
+	Limit int64
+	// Raise, if not 0, keeps the replay going where it would run out of memory: the
+	// limit is raised in steps of so many bytes until the allocation is served.
+	Raise  int64
+	Layout Layout
+	// KeepLast holds the results of each input until those of the next are there, as
+	// `out = model(x)` in a loop does. Without it they are freed before the next.
+	KeepLast bool
+	// Stop, when set, is asked before each input; true ends the replay.
+	Stop func() bool
+}
+
+// SeriesResult is what the replay of a series came to.
+type SeriesResult struct {
+	ReplayResult
+	// Limit is the limit at the end: the given one, unless it was raised. Asked is the
+	// most that it let through: every limit from there up to it gives the same replay,
+	// garbage collection aside.
+	Limit, Asked int64
+}
+
+// Series is the replay of inputs of any lengths at one batch and chunk size.
+func (f *Family) Series(batch, chunk int) *Series {
+	return &Series{family: f, batch: batch, chunk: chunk, passes: map[passKey]*pass{}, sizes: map[int][]int64{}}
+}
+
+// Replay works through the lengths in their order. It fails with ErrOutOfDomain,
+// ErrNoSeries, ErrUncapped and ErrStopped.
+func (s *Series) Replay(lengths []int, o SeriesOptions) (SeriesResult, error) {
+	if len(lengths) == 0 {
+		return SeriesResult{}, fmt.Errorf("%w: a series of no lengths", ErrOutOfDomain)
+	}
+	if o.Settings.ZeroFraction {
+		return SeriesResult{}, ErrUncapped
+	}
+	var r *replay
+	var results []int32 // blocks
+	drop := func() {
+		for _, id := range results {
+			r.a.free(id)
+		}
+		results = results[:0]
+	}
+	for i, length := range lengths {
+		if o.Stop != nil && o.Stop() {
+			return SeriesResult{}, ErrStopped
+		}
+		p, err := s.pass(length, i == 0)
+		if err != nil {
+			return SeriesResult{}, err
+		}
+		if i == 0 {
+			r = p.start(o.Settings, ReplayOptions{Limit: o.limit(), Layout: o.Layout})
+		}
+		r.p, r.at, r.flushes = &p.Program, 0, nil
+		r.live = slices.Grow(r.live[:0], p.slots)[:p.slots]
+		for r.run(len(p.ops)); r.oomAt >= 0 && o.Raise > 0 && o.Limit > 0 && r.a.stats.OOMs < maxReplays; r.run(len(p.ops)) {
+			o.Limit += o.Raise
+			if !o.Settings.Expandable { // else a part of what was tried may be mapped already
+				o.Limit += max(0, r.a.stats.Reserved+r.a.tried-o.Limit+o.Raise-1) / o.Raise * o.Raise
+			}
+			r.a.setLimit(o.limit())
+			r.oomAt = -1
+		}
+		if r.oomAt >= 0 {
+			break
+		}
+		drop()
+		for _, slot := range p.results {
+			results = append(results, r.live[slot])
+		}
+		if !o.KeepLast {
+			drop()
+		}
+	}
+	return SeriesResult{ReplayResult: r.result(), Limit: o.Limit, Asked: r.a.gate.passed}, nil
+}
+
+func (o *SeriesOptions) limit() Limit {
+	if o.Kind == SweepDevice {
+		return Limit{Device: o.Limit}
+	}
+	return Limit{Cap: o.Limit}
+}
+
+// pass is what one input of a series does. All lengths of as many chunks share it,
+// and write their own sizes into it.
+type pass struct {
+	Program
+	varying []varying
+	results []int32 // slots
+}
+
+// varying is an allocation that depends on the length: its op, and its size's number.
+type varying struct{ op, size int32 }
+
+type passKey struct {
+	chunks int
+	first  bool
+}
+
+// maxPassOps bounds the passes that a Series keeps, at some 30 bytes an op.
+const maxPassOps = 4 << 20
+
+// pass is the pass of a length, good until the next is asked for.
+func (s *Series) pass(length int, first bool) (*pass, error) {
+	c := cell{length, s.batch, s.chunk}
+	of, err := s.family.piece(c)
+	if err != nil {
+		return nil, err
+	}
+	if s.sizes[length] == nil {
+		sizes := make([]int64, len(of.sizes))
+		for i := range sizes {
+			if sizes[i], err = of.sizes[i].at(c); err != nil {
+				return nil, fmt.Errorf("%w: at %v %w", ErrOutOfDomain, c, err)
+			}
+		}
+		s.sizes[length] = sizes
+	}
+	key, sizes := passKey{c.chunks(), first}, s.sizes[length]
+	p := s.passes[key]
+	if p == nil {
+		if p, err = of.pass(c, first); err != nil {
+			return nil, err
+		}
+		if s.ops+len(p.ops) <= maxPassOps {
+			s.passes[key], s.ops = p, s.ops+len(p.ops)
+		}
+	}
+	for _, v := range p.varying {
+		p.ops[v.op].size = sizes[v.size]
+	}
+	return p, nil
+}
+
+// pass cuts the program of a cell: it never frees the results, and unless it is
+// the first it neither loads nor allocates workspaces.
+func (p *piece) pass(c cell, first bool) (*pass, error) {
+	whole, err := p.extend(c)
+	if err != nil {
+		return nil, err
+	}
+	varies, loaded, last := p.varies(c), -1, 0
+	for i, k := range unroll(p.sites, len(p.steps), c.chunks()-p.base.chunks()) {
+		if whole.ops[i].kind != opAlloc {
+			continue
+		}
+		if last = i; varies[p.sizeOf[k]] {
+			// Its number stands for the size, so that stretches hold for every length.
+			whole.ops[i].size = ^int64(p.sizeOf[k])
+			if loaded < 0 {
+				loaded = i
+			}
+		}
+	}
+	if loaded < 0 {
+		return nil, ErrNoSeries
+	}
+	out := &pass{Program: Program{oomAt: -1, synthetic: true, streams: whole.streams, segments: whole.segments, slots: whole.slots}}
+	ends := freedAt(whole)
+	keepFree, pending := make([]bool, whole.slots), make([]bool, whole.slots)
+	for i, o := range whole.ops {
+		keep := first || i >= loaded
+		switch o.kind {
+		case opAlloc:
+			keep = keep && (first || o.size < 0 || ends[i] < len(whole.ops))
+			result := o.size < 0 && ends[i] > last
+			if keepFree[o.slot] = keep && !result; result {
+				out.results = append(out.results, o.slot)
+			}
+			if o.size < 0 {
+				out.varying = append(out.varying, varying{int32(len(out.ops)), int32(^o.size)})
+			}
+		case opFree, opFreeDeferred, opComplete:
+			keep = keepFree[o.slot]
+			pending[o.slot] = keep && o.kind == opFreeDeferred
+		}
+		if keep {
+			out.ops = append(out.ops, o)
+		}
+	}
+	for slot, waits := range pending { // the job waits for the card before it reads a result
+		if waits {
+			out.ops = append(out.ops, op{kind: opComplete, slot: int32(slot)})
+		}
+	}
+	out.repeated = findStretches(out.ops)
+	return out, nil
+}
+
+// varies is, by size, whether it depends on the length. A polynomial of degree 3
+// that has one value at four lengths is constant.
+func (p *piece) varies(c cell) []bool {
+	out := make([]bool, len(p.sizes))
+	for i := range p.sizes {
+		here, _ := p.sizes[i].at(c)
+		for _, further := range []int{1, 2, 3, c.chunk} {
+			there, err := p.sizes[i].at(cell{c.seqLen + further, c.batch, c.chunk})
+			out[i] = out[i] || err != nil || there != here
+		}
+	}
+	return out
+}
+
+// freedAt is, by allocation, the op that frees it; the number of ops where none does.
+func freedAt(p *Program) []int {
+	out, by := make([]int, len(p.ops)), make([]int, p.slots)
+	for i, o := range p.ops {
+		switch o.kind {
+		case opAlloc:
+			by[o.slot], out[i] = i, len(p.ops)
+		case opFree, opFreeDeferred:
+			out[by[o.slot]] = i
+		}
+	}
+	return out
+}
