@@ -54,8 +54,7 @@ train.py on Stand-in GPU, driver unknown: N s, exit code 0
 
 reserve    not known: the driver does not tell what the process holds beside PyTorch's memory
 set        570 MiB as the cap of PyTorch's allocator, which counts no context; the lines below do
-margin     6 MiB: 1 %, for scripts that do a little more than the recorded run: warm up, keep small results, load a
-           checkpoint
+margin     6 MiB: 1 %, an allowance for a script that differs a little from the recorded run
 survive    564 MiB (allocator quota), certified: it passed with it, and was out of memory with 562 MiB
 no-retry   564 MiB (from here on the allocator never flushes and tries again)
 settings   none of 9 that were compared needs less

@@ -56,7 +56,7 @@ evidence is; where that ends before the quota does, the answer says so.`,
 			if a.json {
 				return writeJSON(a.out, r)
 			}
-			if err := writeLargest(a.out, r); err != nil || !r.At.Carried || axis != "seq-len" || f.chunk != 0 {
+			if err := writeLargest(a.out, r, card != ""); err != nil || !r.At.Carried || axis != "seq-len" || f.chunk != 0 {
 				return err
 			}
 			q.Set("chunk_size", strconv.Itoa(carriedChunk)) // the other half of what is carried
@@ -81,7 +81,14 @@ func (t *table) source(r api.Recommendation) {
 	}
 }
 
-func writeLargest(w io.Writer, r api.Largest) error {
+// needs adds both numbers in one row, where they are known.
+func (t *table) needs(r api.Recommendation) {
+	if r.Card > 0 && r.AllocatorCap > 0 {
+		t.row("reserve", fmt.Sprintf("%s of the card, and set %s as PyTorch's cap; for one input in a process", mib(r.Card), mib(r.AllocatorCap)))
+	}
+}
+
+func writeLargest(w io.Writer, r api.Largest, ofCard bool) error {
 	name := strings.ReplaceAll(r.Axis, "seq_len", "length")
 	largest := fmt.Sprint(r.Value)
 	if r.Next == nil {
@@ -90,6 +97,7 @@ func writeLargest(w io.Writer, r api.Largest) error {
 	t := newTable(w, "largest "+name, largest)
 	t.field("of", titleOf(r.At))
 	t.row("needs", fmt.Sprintf("%s of %s", mib(r.At.Quota), mib(r.Quota)))
+	t.needs(r.At)
 	t.row("evidence", basisText(r.At))
 	if r.At.Risk != nil {
 		t.row("risk", fmt.Sprintf("%g: the probability that one run needs more", *r.At.Risk))
@@ -101,6 +109,9 @@ func writeLargest(w io.Writer, r api.Largest) error {
 		t.row("next", fmt.Sprintf("length %d needs %s", r.Next.SeqLen, mib(r.Next.Quota)))
 	default:
 		t.row("next", "nothing is known of a larger one: add it to the matrix")
+	}
+	if ofCard && nominal(r.Quota, r.At.Quota) {
+		t.field("note", "this takes all of it to be free; "+driverKeeps)
 	}
 	t.source(r.At)
 	if r.At.QuotaKind == proto.QuotaAllocator {
@@ -138,6 +149,9 @@ pays for its own CUDA context and modules, which an allocator quota does not cou
 			t.field("of", titleOf(r.At))
 			t.row("each takes", fmt.Sprintf("%s of the card", mib(r.Each)))
 			t.row("quota of each", fmt.Sprintf("%s (%s)", mib(r.At.Quota), r.At.QuotaKind))
+			if r.At.AllocatorCap > 0 && r.At.AllocatorCap != r.At.Quota {
+				t.row("set", mib(r.At.AllocatorCap)+" as the cap of PyTorch's allocator in each")
+			}
 			t.row("card", mib(r.Card))
 			if r.Taken > 0 {
 				t.row("taken before", mib(r.Taken))
@@ -203,6 +217,10 @@ func writeComparison(w io.Writer, r api.QuotaComparison) error {
 	}
 	fmt.Fprintln(w)
 	t := newTable(w, " ", "A", "B", "B - A")
+	if min(r.A.Card, r.B.Card, r.A.AllocatorCap, r.B.AllocatorCap) > 0 {
+		t.row("reserve of the card", mib(r.A.Card), mib(r.B.Card), moved(r.B.Card-r.A.Card))
+		t.row("set as PyTorch's cap", mib(r.A.AllocatorCap), mib(r.B.AllocatorCap), moved(r.B.AllocatorCap-r.A.AllocatorCap))
+	}
 	t.row("ask for", mib(r.A.Quota), mib(r.B.Quota), moved(r.Difference))
 	t.row("survive", mib(r.A.Survive), mib(r.B.Survive), moved(r.Survive))
 	if r.A.Outside > 0 && r.B.Outside > 0 {

@@ -26,7 +26,8 @@ func (f *formFlags) variables(r api.Recommendation) (vars map[string]string, not
 	case proto.QuotaDevice:
 		return nil, nil, errors.New("no variable sets a device quota, which is what the card has left: ask with --kind allocator or process")
 	}
-	share, err := f.fraction(r.Quota)
+	card, notes := f.torchTotal(r)
+	share, err := card.fraction(r.Quota)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -54,7 +55,23 @@ func (f *formFlags) variables(r api.Recommendation) (vars map[string]string, not
 	if _, both := vars[allocator.EnvConfNew]; both {
 		vars[allocator.EnvConfNew] = vars[name] // versions of torch disagree on which one wins
 	}
-	return vars, []string{"the key per_process_memory_fraction is known to torch from 2.10 on; an older one refuses it"}, nil
+	return vars, append(notes, "the key per_process_memory_fraction is known to torch from 2.10 on; an older one refuses it"), nil
+}
+
+// torchTotal is the flags with the total that a fraction is of. People know nvidia-smi's,
+// which is larger than torch's and gives a cap that is too low. Of the measured card the
+// right one is known; of another, whole MiB tell that it is not from torch.
+func (f formFlags) torchTotal(r api.Recommendation) (card formFlags, notes []string) {
+	switch more := f.total - r.CardTotal; {
+	case f.total == 0 || more == 0:
+	case r.CardTotal > 0 && r.BorrowedFor == "" && more > 0 && more <= quota.MostDriverReserve:
+		notes = []string{fmt.Sprintf("the fraction is of the %s that torch counts of this card, not of the given %s", mib(r.CardTotal), mib(f.total))}
+		f.total = r.CardTotal
+	case f.total%proto.MiB == 0:
+		notes = []string{fmt.Sprintf("WARNING: if %s is from nvidia-smi or a data sheet, this cap is too low, since torch counts less of a card;", mib(f.total)),
+			"give --card-memory the bytes of torch.cuda.get_device_properties(0).total_memory"}
+	}
+	return f, notes
 }
 
 // share is what the run takes of the card: what a scheduler that counts memory

@@ -22,8 +22,13 @@ func writeRecommendation(w io.Writer, r api.Recommendation, card proto.Bytes) er
 	switch {
 	case card > 0 && r.Card > card:
 		t.row("fits", fmt.Sprintf("NO: the card has %s", mib(card)))
+	case card > 0 && r.Card > 0 && nominal(card, r.Card):
+		t.field("fits", fmt.Sprintf("if %s are free; %s", mib(card), driverKeeps))
 	case card > 0 && r.Card > 0:
 		t.row("fits", fmt.Sprintf("yes: the card has %s, as long as nothing else is on it", mib(card)))
+	}
+	if r.Stream == nil {
+		t.row("for", "one input in a process of its own; many need more (--seq-len FROM..TO, --lengths FILE)")
 	}
 	t.row("survive", fmt.Sprintf("%s (%s quota)", mib(r.Survive), r.QuotaKind))
 	if r.Predicted > 0 {
@@ -34,8 +39,12 @@ func writeRecommendation(w io.Writer, r api.Recommendation, card proto.Bytes) er
 	if r.NoRetry != nil {
 		noRetry = mib(*r.NoRetry) + " (from here on the allocator never flushes and tries again)"
 	}
-	t.field("no-retry", noRetry)
-	t.field("fail bands", bands(proto.Boundary{FailBands: r.FailBands, BandsKnown: r.BandsKnown}))
+	if r.Stream != nil {
+		t.stream(r)
+	} else {
+		t.field("no-retry", noRetry)
+		t.field("fail bands", bands(proto.Boundary{FailBands: r.FailBands, BandsKnown: r.BandsKnown}))
+	}
 	t.field("evidence", basisText(r))
 	for _, e := range r.Evidence {
 		t.field(" ", evidenceText(e))
@@ -69,11 +78,19 @@ func writeRecommendation(w io.Writer, r api.Recommendation, card proto.Bytes) er
 		if i == 0 {
 			fmt.Fprintln(w)
 		}
-		if err := writeNote(w, "", "note: "+note); err != nil {
+		if err := writeNote(w, "", "note: "+strings.Replace(note, "ask with order ", "--order ", 1)); err != nil {
 			return fmt.Errorf("write the answer: %w", err)
 		}
 	}
 	return nil
+}
+
+const driverKeeps = "a driver keeps some hundred MiB, so give nvidia-smi's memory.free"
+
+// nominal is whether a card's memory looks like that of its data sheet, and what the
+// driver keeps of it could matter to a run that needs so much.
+func nominal(card, needs proto.Bytes) bool {
+	return card%proto.GiB == 0 && card-needs < quota.MostDriverReserve
 }
 
 // needsTable begins with the two numbers that a job is given. An older coordinator
@@ -99,6 +116,9 @@ func titleOf(r api.Recommendation) string {
 
 func runOf(r api.Recommendation) string {
 	text := fmt.Sprintf("%s, length %d, batch %d", r.Workload, r.SeqLen, r.Batch)
+	if r.Stream != nil {
+		text = fmt.Sprintf("%s, %s, batch %d", r.Workload, streamText(r.Stream), r.Batch)
+	}
 	if r.ChunkSize > 0 {
 		text += fmt.Sprintf(", chunk %d", r.ChunkSize)
 	}
@@ -116,6 +136,9 @@ func nameOr(name string) string {
 }
 
 func basisText(r api.Recommendation) string {
+	if s := r.Stream; s != nil {
+		return fmt.Sprintf("replay: %d orders of these lengths, each in one process, all pass at this quota", s.Orders)
+	}
 	switch r.Basis {
 	case quota.BasisBoundary:
 		return "boundary: this very cell is " + string(r.CellState)

@@ -275,7 +275,11 @@ func TestPythonClient(t *testing.T) {
 	if _, answers = pyAsk(t, access, link); answers[0].Refused == nil || answers[0].Refused.Code != api.CodeRefused {
 		t.Errorf("an address of a folder: %+v", answers[0])
 	}
-	for _, w := range append(writes, pyCall{Method: "cancel"}, link) {
+	stream := pyCall{"stream_quota", with("seq_len", []int{64, 32, 64}, "batch", 3, "order", "longest-first")} // it has no program
+	if _, answers = pyAsk(t, access, stream); answers[0].Refused == nil || !strings.Contains(answers[0].Refused.Message, "none at batch 3") {
+		t.Errorf("a stream: %+v", answers[0].Refused)
+	}
+	for _, w := range append(writes, stream, pyCall{Method: "cancel"}, link) {
 		called = append(called, w.Method)
 	}
 	slices.Sort(called)

@@ -35,7 +35,7 @@ type SubjectQuery struct {
 	Kind      string   `query:"quota_kind" enum:"allocator,process,device" default:"allocator"`
 	Origin    string   `query:"origin" enum:"measured,simulated,imported" doc:"default: measured where there is any measured number of the workload, else simulated, else imported"`
 	Risk      float64  `query:"risk" minimum:"0.0001" maximum:"0.5" default:"0.01" doc:"how probable an out-of-memory may be where the answer is a fit's bound"`
-	Margin    int64    `query:"margin_bytes" minimum:"-1" default:"-1" doc:"what to ask for above the boundary; -1 is what scripts that differ from the recorded one were measured to need, 0 the bare boundary"`
+	Margin    int64    `query:"margin_bytes" minimum:"-1" default:"-1" doc:"what to ask for above the boundary; -1 is 1 % and what the evidence leaves open, 0 the bare boundary"`
 }
 
 // PointQuery is a question for one length and batch.
@@ -128,4 +128,5 @@ func (s *server) registerQuota(h huma.API) {
 		})
 	d.registerBackward(h)
 	d.registerCompare(h)
+	d.registerStream(h)
 }

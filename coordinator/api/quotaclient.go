@@ -11,6 +11,11 @@ func (c *Client) Quota(ctx context.Context, question url.Values) (Recommendation
 	return ask[Recommendation](ctx, c, http.MethodGet, "/v1/quota?"+question.Encode(), nil)
 }
 
+// StreamQuota asks for the quota of many inputs in one process; see streamQuery.
+func (c *Client) StreamQuota(ctx context.Context, question url.Values) (Recommendation, error) {
+	return ask[Recommendation](ctx, c, http.MethodGet, "/v1/quota/stream?"+question.Encode(), nil)
+}
+
 // MaxSeqLen asks for the largest length that fits a quota; see lengthQuery.
 func (c *Client) MaxSeqLen(ctx context.Context, question url.Values) (Largest, error) {
 	return ask[Largest](ctx, c, http.MethodGet, "/v1/quota/max-seq-len?"+question.Encode(), nil)

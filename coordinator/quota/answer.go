@@ -24,6 +24,8 @@ const (
 	BasisNeighbour Basis = "neighbour"
 	// BasisCoefficients: the fit's upper bound at the risk.
 	BasisCoefficients Basis = "coefficients"
+	// BasisStream: the family's program was replayed for many inputs in one process.
+	BasisStream Basis = "stream"
 )
 
 // Recommendation is a quota with its evidence.
@@ -32,6 +34,9 @@ type Recommendation struct {
 	Asked
 	Amounts
 	Grounds
+	// Stream is set where many inputs were asked about. SeqLen is then the longest,
+	// and Survive a quota under which all replayed orders pass.
+	Stream *Stream `json:"stream,omitempty"`
 	// Article is what the rules of thumb would have asked for.
 	Article []Rule `json:"article"`
 	// Notes are what a reader should know before trusting the numbers.
@@ -68,7 +73,7 @@ type Amounts struct {
 	Predicted proto.Bytes `json:"predicted_bytes,omitempty"`
 	// Outside is what such a process holds on the card beside the allocator's
 	// memory (the most that was measured), CardTotal the card that evidence
-	// comes from; 0 where it is not known.
+	// comes from, as torch counts it; 0 where it is not known.
 	Outside   proto.Bytes `json:"outside_allocator_bytes,omitempty"`
 	CardTotal proto.Bytes `json:"card_total_bytes,omitempty"`
 	Step      proto.Bytes `json:"step_bytes"`

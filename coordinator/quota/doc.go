@@ -17,5 +17,6 @@
 //  3. the upper bound of the fitted coefficients at the asked risk.
 //
 // Start reading at Question, then Adviser.Recommend, then ladder.go; search.go and
-// replicas.go ask the same ladder backwards.
+// replicas.go ask the same ladder backwards, stream.go answers for many inputs in one
+// process, and index.go finds what a question rests on.
 package quota

@@ -16,8 +16,11 @@ import (
 // question. It follows whichever view it is asked about, older ones too, and changes
 // no answer. The zero value is ready and safe for concurrent use.
 type Index struct {
+	streams streamAnswers
+
 	mu           sync.Mutex // guards all below, and every known
 	records      registry.Records
+	sweeps       map[proto.MatrixID]*registry.Sweep
 	coefficients map[registry.GroupKey]*registry.CoefficientSet
 	subjects     map[runKey]map[stackKey]*known
 	// answering counts the subjects that answer: of a workload, and of a GPU.
@@ -61,6 +64,7 @@ type known struct {
 	cells      *cells
 	boundaries map[settingsKey]*cells
 	waiting    int
+	sweeps     map[proto.MatrixID]int // counts cells
 	sets       map[registry.GroupKey]*fittedSet
 }
 
@@ -91,7 +95,7 @@ func (x *Index) followLocked(view registry.View) {
 			k.file(after, 1, (*cells).with)
 		})
 	}
-	if x.records = view.Records; registry.Same(view.Coefficients, x.coefficients) {
+	if x.records, x.sweeps = view.Records, view.Sweeps; registry.Same(view.Coefficients, x.coefficients) {
 		return
 	}
 	for key, set := range x.coefficients {
@@ -121,7 +125,7 @@ func (x *Index) changeLocked(origin proto.Origin, g proto.Group, change func(*kn
 	}
 	k := x.subjects[run][stack]
 	if k == nil {
-		k = &known{group: g, boundaries: map[settingsKey]*cells{}, sets: map[registry.GroupKey]*fittedSet{}}
+		k = &known{group: g, sweeps: map[proto.MatrixID]int{}, boundaries: map[settingsKey]*cells{}, sets: map[registry.GroupKey]*fittedSet{}}
 		x.subjects[run][stack] = k
 	}
 	answered := k.answers()
@@ -147,6 +151,11 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, entry) *cells
 	if !settled && r.Recording() == nil && (r.Prediction == nil || r.Prediction.Refused != "") {
 		k.waiting += by
 		return
+	}
+	for _, id := range r.Sweeps {
+		if k.sweeps[id] += by; k.sweeps[id] == 0 {
+			delete(k.sweeps, id)
+		}
 	}
 	e := entryOf(r)
 	if k.cells = move(k.cells, e); settled {

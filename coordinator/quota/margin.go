@@ -45,9 +45,11 @@ func (d *draft) widen(by proto.Bytes, why string) {
 	d.MarginWhy = why
 }
 
-// scriptShare is the part of a boundary, one in so many, by which scripts that do
-// more than the recorded run may pass it: they warm up first, keep small results,
-// or load a checkpoint.
+// scriptShare is the part of a boundary, one in so many, that is allowed for a script
+// that differs from the recorded run. It is chosen, not measured. On a card, recordings
+// of different builds of the runner differed by 4 MiB at most (docs/measured). In
+// replay a second input of some length can fail in spite of it, so that such a
+// job is a stream (TestOneInputsQuotaHoldsNoStream). make gpu-margin measures it.
 const scriptShare = 100
 
 // margins settles what to ask for above the boundary, and why.
@@ -72,9 +74,9 @@ func (d *draft) margins() {
 	}
 	own := d.Survive
 	if d.q.limitsProcess() {
-		own = max(0, own-d.outside.most) // the context is the same for every script
+		own = max(0, own-d.outside.most).RoundDown(d.Step) // the context is the same for every script
 	}
-	d.widen((own / scriptShare).RoundUp(d.Step), "1 %, for scripts that do a little more than the recorded run: warm up, keep small results, load a checkpoint")
+	d.widen((own / scriptShare).RoundUp(d.Step), "1 %, an allowance for a script that differs a little from the recorded run")
 	d.Quota = d.clear((d.Survive + d.Margin).RoundUp(d.Step))
 }
 
@@ -142,25 +144,33 @@ func (d *draft) clear(quota proto.Bytes) proto.Bytes {
 
 // done fills in what follows from the rest. The error is a *Refusal.
 func (d *draft) done() (Recommendation, error) {
+	if set, _ := d.settings(); set.NoRetry && d.NoRetry != nil && !d.q.limitsProcess() {
+		d.Survive = max(d.Survive, *d.NoRetry) // a job with its cap in the same variable never retries
+	}
 	d.Survive = d.Survive.RoundUp(d.Step)
 	d.margins()
+	return d.told()
+}
+
+// told adds to the amounts what a reader must know of them. The error is a *Refusal.
+func (d *draft) told() (Recommendation, error) {
 	if d.Survive <= 0 || d.Quota <= 0 {
 		return Recommendation{}, refusef(NotCovered, "what the %s says comes to %d bytes, which no run can have: its evidence is wrong, record the cell again", d.Basis, int64(d.Quota))
 	}
 	if d.outside.recordings > 0 {
 		d.Outside = d.outside.most
 	}
-	if set, i := d.coefficients(); set != nil && d.Basis != BasisCoefficients && !inside(set.Models[i].Domain, d.q) {
+	if set, i := d.coefficients(); set != nil && d.Basis != BasisCoefficients && d.Stream == nil && !inside(set.Models[i].Domain, d.q) {
 		d.note("%s; what answers is the %s, not the fit", d.outsideOf(set.Models[i].Domain), d.Basis)
 	}
 	if d.Needs = d.needs(); d.Card == 0 {
 		d.note("what the run takes of the card is not known: no recording says what such a process holds beside the allocator's memory")
 	}
-	if len(d.allocatorEnv()) < len(proto.Cell{Env: d.Env}.AllocatorEnv()) {
-		d.note("torch %s does not read %s, so the answer holds for a run without it: set %s", d.scope.torch(), allocator.EnvConfNew, allocator.EnvConf)
+	if r, err := d.scope.reading(); err == nil {
+		d.Notes = append(d.Notes, r.Notes...)
 	}
 	d.CardTotal = d.scope.cardTotal()
-	if d.CardTotal > 0 && d.Quota > d.CardTotal {
+	if d.CardTotal > 0 && max(d.Quota, d.Card) > d.CardTotal {
 		d.note("this is more than the card has (%s): the run does not fit on it", d.CardTotal)
 	}
 	if d.Driver != "" && strings.HasSuffix(d.Driver, "-synthetic") {
@@ -170,7 +180,7 @@ func (d *draft) done() (Recommendation, error) {
 		d.note("simulated: replayed from recordings of real runs, not measured on a card of this fleet")
 	}
 	if d.Recommendation.Carried = d.Adviser.Carried; d.Adviser.Carried {
-		d.note("no fleet was asked: this was measured on one %s, driver %s, torch %s, and comes with the program", d.GPU, d.Driver, d.scope.torch())
+		d.note("no fleet was asked: the evidence was measured on one %s, driver %s, torch %s, and comes with the program", d.GPU, d.Driver, d.scope.torch())
 	}
 	if d.BorrowedFor = d.scope.borrowed; d.BorrowedFor != "" {
 		d.note("BORROWED: nobody ran this on %s; another card chooses other kernels and has a context of another size, so measure it there before you rely on it", d.BorrowedFor)
@@ -178,6 +188,8 @@ func (d *draft) done() (Recommendation, error) {
 	if d.NoRetry == nil {
 		d.note("the no-retry quota is unknown: at this quota the allocator may flush and try again, which is slower")
 	}
-	d.Article, d.Stamp = d.rules(), d.At
+	if d.Stamp = d.At; d.Stream == nil { // the rules of thumb are for one input
+		d.Article = d.rules()
+	}
 	return d.Recommendation, nil
 }

@@ -118,10 +118,20 @@ func (d *draft) fromOtherKind() bool {
 	return true
 }
 
-// cardTotal is the memory of the card that the newest run of the scope had.
+// MostDriverReserve bounds what a driver keeps of a card for itself: nvidia-smi's total
+// holds it, torch's does not. On an H200 it is 615 MiB.
+const MostDriverReserve = proto.GiB
+
+// cardTotal is the memory of the newest run's card as torch counts it, since a cap is a
+// fraction of that. Agents report NVML's total; torch's is what the idle card has free,
+// and the total that CUDA tells under a device quota.
 func (s scope) cardTotal() proto.Bytes {
-	if run := s.cells.summary().card; run != nil {
-		return run.Card.Total
+	sum := s.cells.summary()
+	if sum.card == nil || s.otherCard {
+		return 0
 	}
-	return 0
+	if total := sum.card.Card.Total; sum.usable == 0 || sum.usable > total || sum.usable < total-MostDriverReserve {
+		return total
+	}
+	return sum.usable
 }

@@ -1,7 +1,6 @@
 package quota
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -48,8 +47,8 @@ type Question struct {
 	// Risk is how probable an out-of-memory may be where the answer is a
 	// fit's; 0 is DefaultRisk.
 	Risk float64
-	// Margin is what to ask for above the boundary; nil is what the evidence and
-	// scripts that differ from the recorded one need, 0 the bare boundary.
+	// Margin is what to ask for above the boundary; nil is 1 % and what the
+	// evidence leaves open, 0 the bare boundary.
 	Margin *proto.Bytes
 	// Extrapolate answers outside the fitted domain too, and marks it.
 	Extrapolate bool
@@ -121,12 +120,11 @@ func (q Question) valid() error {
 }
 
 // settings refuses what torch would, and the limit that is the answer itself.
-// Settings that no replay knows are fine: their cells are probed.
 func (q Question) settings() error {
 	env := proto.Cell{Env: q.Env}.AllocatorEnv()
-	var unsupported *allocator.UnsupportedEnvError
-	if _, err := allocator.SettingsFromEnv(env); err != nil && !errors.Is(err, allocator.ErrBackend) && !errors.As(err, &unsupported) {
-		return refusef(BadQuestion, "env: %v", err)
+	_, err := allocator.SettingsFromEnv(env)
+	if err := refuseSettings(err); err != nil {
+		return err
 	}
 	for name, conf := range env {
 		if strings.Contains(strings.Join(strings.Fields(conf), ""), "per_process_memory_fraction") {

@@ -13,8 +13,8 @@ import (
 // settings are the question's allocator settings; false where the model does not
 // know them, which is then noted once.
 func (d *draft) settings() (allocator.Settings, bool) {
-	set, err := allocator.SettingsFromEnv(d.allocatorEnv())
-	return set, err == nil
+	r, err := d.scope.reading()
+	return r.Settings, err == nil
 }
 
 func (d *draft) expandable() bool {
@@ -115,7 +115,8 @@ func (d *draft) replays() bool {
 // replay holds a program against every quota of the question's kind and settings,
 // unless the answer was kept. It fails as read does, or with allocator.ErrStopped.
 func (d *draft) replay(of replay.Source, recorded allocator.Settings, read func() (*allocator.Program, error)) (proto.Prediction, error) {
-	q := replay.Question{Cell: proto.Cell{Env: d.allocatorEnv(), QuotaKind: d.q.Kind}, Recorded: recorded, Overhead: d.outside.most, Step: d.Step}
+	settings, _ := d.settings()
+	q := replay.Question{Cell: proto.Cell{QuotaKind: d.q.Kind}, Settings: &settings, Recorded: recorded, Overhead: d.outside.most, Step: d.Step}
 	key, keep := q.Key(of)
 	if keep = keep && d.Library.Answers != nil; keep {
 		if p, ok := d.Library.Answers.Known(key); ok {
@@ -144,12 +145,34 @@ func (d *draft) replayed(p proto.Prediction, program bool) bool {
 		d.note("a replay gave nothing: %s", p.Refused)
 		return false
 	}
+	switch certified := d.certifiedWhole(); certified {
+	case 0:
+		d.addMargin(program, p.LayoutSensitive)
+	case p.Boundary.Boundary: // probes have held this edge
+	default:
+		return false // they know better, and are translated
+	}
 	d.boundary(p.Boundary)
-	d.addMargin(program, p.LayoutSensitive)
 	d.peak, d.peakBasis = p.PeakReserved, "replayed reserved peak"
 	if d.q.limitsProcess() {
 		d.Translation = d.outside.translation(proto.QuotaAllocator, d.q.Kind)
 		d.measured()
 	}
 	return true
+}
+
+// certifiedWhole is the boundary of the whole process that follows from the cell's
+// certified cap; 0 for none, and under settings with which a cap acts otherwise than a
+// full card. So a run takes as much of the card whichever kind of quota is asked for.
+func (d *draft) certifiedWhole() proto.Bytes {
+	if set, _ := d.settings(); !d.q.limitsProcess() || set.Expandable || set.GCThreshold > 0 {
+		return 0
+	}
+	r := d.finest(proto.QuotaAllocator, func(r *registry.Record) bool {
+		return probed(r) && r.Settled.State == proto.CellCertified && r.Cell.Step == d.Step
+	})
+	if r == nil {
+		return 0
+	}
+	return (boundaryOf(r) + d.outside.most).RoundUp(d.Step)
 }

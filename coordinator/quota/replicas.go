@@ -56,6 +56,9 @@ func (a Adviser) ReplicasOn(q Question, card proto.Bytes) (Replicas, error) {
 		return Replicas{}, err
 	}
 	out.Taken = s.taken()
+	if run := s.cells.summary().free; card == 0 && run != nil {
+		out.Card = *run.Meters.DeviceTotal // the total that Taken is a part of
+	}
 	room := max(0, out.Card-out.Taken)
 	out.Replicas, out.WithoutContext = int(room/out.Each), int(room/inner)
 	out.Left = room - proto.Bytes(out.Replicas)*out.Each

@@ -20,6 +20,8 @@ type scope struct {
 	// borrowed is the card and driver that were asked about, where these are
 	// another's.
 	borrowed string
+	// otherCard is whether the asked card is not the one that answers.
+	otherCard bool
 	// sets are the coefficients of exactly the question's environment.
 	sets []*fittedSet
 }
@@ -57,9 +59,19 @@ func (a *Adviser) withOrigin(q Question) Question {
 	return q
 }
 
-// scopeOf narrows a view down to the question's subject. What answers nothing
-// counts only where nothing else is left: the refusal then says to wait.
+// scopeOf is what a question rests on. Every error is a *Refusal.
 func (a *Adviser) scopeOf(q Question) (scope, error) {
+	s, err := a.narrowed(q)
+	if err != nil {
+		return s, err
+	}
+	_, err = s.reading()
+	return s, refuseSettings(err)
+}
+
+// narrowed narrows a view down to the question's subject. What answers nothing
+// counts only where nothing else is left: the refusal then says to wait.
+func (a *Adviser) narrowed(q Question) (scope, error) {
 	x := a.index()
 	defer x.mu.Unlock()
 	if k := x.findLocked(q); k != nil {
@@ -73,9 +85,10 @@ func (a *Adviser) scopeOf(q Question) (scope, error) {
 		}
 	}
 	if asked := strings.TrimSpace(q.GPU + " " + q.Driver); err != nil && a.Carried && asked != "" {
+		otherCard := q.GPU != "" && len(ofGPU(all, q.GPU)) == 0
 		q.GPU, q.Driver = "", ""
 		if near, none := x.narrowLocked(all, q); none == nil {
-			near.borrowed = asked
+			near.borrowed, near.otherCard = asked, otherCard
 			return near, nil
 		}
 	}
@@ -95,10 +108,27 @@ func (x *Index) findLocked(q Question) *known {
 	if q.GPU != "" {
 		left = ofGPU(left, q.GPU)
 	}
-	if len(left) != 1 {
+	if left = x.currentLocked(left); len(left) != 1 {
 		return nil
 	}
 	return left[0]
+}
+
+// currentLocked is the one of the newest sweep, where all are texts of one command on
+// one stack: an edited command takes the place of the old one. Else it is all.
+func (x *Index) currentLocked(all []*known) []*known {
+	current, newest := all, uint64(0)
+	for i, k := range all {
+		if _, command := k.group.Workload.Command(); !command || k.group.GPU != all[0].group.GPU || k.group.Driver != all[0].group.Driver {
+			return all
+		}
+		for id := range k.sweeps {
+			if s := x.sweeps[id]; s != nil && !s.Cancelled && s.Index > newest {
+				current, newest = all[i:i+1], s.Index
+			}
+		}
+	}
+	return current
 }
 
 // narrowLocked says at which word of the question nothing was left.

@@ -130,12 +130,22 @@ func (f *finder) question(n int) Question {
 func (f *finder) ask(n int) *Recommendation {
 	r, seen := f.known[n]
 	if !seen {
-		if answer, err := f.at(f.scope, f.question(n)); err == nil {
+		if answer, err := f.at(f.scope, f.question(n)); err == nil && !f.gap(answer, n) {
 			r = &answer
 		}
 		f.known[n] = r
 	}
 	return r
+}
+
+// gap is whether an answer is only a loose bound because its last chunk holds a single
+// row, which no program covers. Taken for the run's need it would end the search early.
+func (f *finder) gap(r Recommendation, n int) bool {
+	if r.Basis != BasisNeighbour && r.Basis != BasisCoefficients || r.ChunkSize < 2 || r.SeqLen*r.Batch%r.ChunkSize != 1 {
+		return false
+	}
+	next, err := f.at(f.scope, f.question(n+1))
+	return err == nil && next.Basis == BasisProgram
 }
 
 // along selects the cells with these values of the axis.
@@ -234,7 +244,7 @@ func (f *finder) mostBoundary() proto.Bytes {
 	if f.q.limitsProcess() {
 		own = max(0, own-f.scope.cells.summary().outside.most)
 	}
-	return f.quota - own/(scriptShare+1)
+	return f.quota - own/(scriptShare+1) + proto.DefaultStep
 }
 
 func (f *finder) answer(n int) Largest {

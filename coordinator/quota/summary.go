@@ -12,7 +12,9 @@ type summary struct {
 	count  int
 	domain proto.Domain
 	// least is the smallest settled boundary; 0 for none.
-	least   proto.Bytes
+	least proto.Bytes
+	// usable is the most of its card that any run could have had.
+	usable  proto.Bytes
 	outside outside
 	// The newest run that names its card's total, and its torch; the newest recording
 	// that measured its weights, and what its card had free. nil for none.
@@ -33,6 +35,12 @@ func summaryOf(r *registry.Record) summary {
 		run := &r.Runs[i]
 		if run.Card.Total > 0 {
 			s.card = newer(s.card, run)
+		}
+		if free := run.Meters.DeviceFreeBefore; free != nil {
+			s.usable = max(s.usable, *free)
+		}
+		if total := run.Meters.DeviceTotal; total != nil && *total < run.Card.Total {
+			s.usable = max(s.usable, *total)
 		}
 		if run.Stack.Torch != "" {
 			s.torch = newer(s.torch, run)
@@ -59,7 +67,7 @@ func (s summary) and(o summary) summary {
 		return s
 	}
 	around := func(a, b proto.Range) proto.Range { return proto.Range{min(a[0], b[0]), max(a[1], b[1])} }
-	return summary{count: s.count + o.count,
+	return summary{count: s.count + o.count, usable: max(s.usable, o.usable),
 		domain: proto.Domain{SeqLen: around(s.domain.SeqLen, o.domain.SeqLen), Batch: around(s.domain.Batch, o.domain.Batch)},
 		least:  min(cmp.Or(s.least, o.least), cmp.Or(o.least, s.least)), outside: s.outside.and(o.outside),
 		card: newer(s.card, o.card), torch: newer(s.torch, o.torch), weights: newer(s.weights, o.weights), free: newer(s.free, o.free)}

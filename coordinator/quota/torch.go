@@ -1,9 +1,7 @@
 package quota
 
 import (
-	"maps"
-	"strconv"
-	"strings"
+	"errors"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
@@ -12,11 +10,7 @@ import (
 // BeforeTorch210 is whether a version of torch is known and before 2.10, the first
 // that reads PYTORCH_ALLOC_CONF and has a key for a memory fraction.
 func BeforeTorch210(version string) bool {
-	major, rest, ok := strings.Cut(version, ".")
-	minor, _, _ := strings.Cut(rest, ".")
-	x, errX := strconv.Atoi(major)
-	y, errY := strconv.Atoi(minor)
-	return ok && errX == nil && errY == nil && (x < 2 || x == 2 && y < 10)
+	return allocator.TorchBefore(version, 2, 10)
 }
 
 // torch is the version of the scope's newest run; empty where none names one.
@@ -27,13 +21,17 @@ func (s scope) torch() string {
 	return ""
 }
 
-// allocatorEnv are the question's variables that this version of torch reads.
-func (d *draft) allocatorEnv() map[string]string {
-	env := proto.Cell{Env: d.scope.subject.Env}.AllocatorEnv()
-	if env[allocator.EnvConfNew] == "" || !BeforeTorch210(d.scope.torch()) {
-		return env
+// reading is what the scope's version of torch makes of the question's variables.
+func (s scope) reading() (allocator.Reading, error) {
+	return allocator.ReadEnv(proto.Cell{Env: s.subject.Env}.AllocatorEnv(), s.torch())
+}
+
+// refuseSettings is the refusal of settings with which torch does not start. Those that
+// no replay knows are fine: their cells are probed.
+func refuseSettings(err error) error {
+	var unsupported *allocator.UnsupportedEnvError
+	if err == nil || errors.Is(err, allocator.ErrBackend) || errors.As(err, &unsupported) {
+		return nil
 	}
-	env = maps.Clone(env)
-	delete(env, allocator.EnvConfNew)
-	return env
+	return refusef(BadQuestion, "env: %v", err)
 }

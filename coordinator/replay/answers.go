@@ -28,7 +28,7 @@ type Key struct {
 // Key is the key of the question, asked of a source; false where the model does not
 // know the cell's settings.
 func (q Question) Key(of Source) (Key, bool) {
-	settings, err := allocator.SettingsFromEnv(q.Cell.AllocatorEnv())
+	settings, err := q.settings()
 	k := Key{Source: of, Settings: settings, Recorded: q.Recorded, Step: q.Step}
 	if q.Cell.QuotaKind != proto.QuotaAllocator {
 		k.Whole, k.Overhead = true, q.Overhead

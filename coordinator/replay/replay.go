@@ -16,12 +16,21 @@ type Question struct {
 	// Cell gives the allocator's settings and the kind of quota; its length and
 	// batch are the program's already.
 	Cell proto.Cell
+	// Settings, if set, stand in for the cell's: as a version of torch reads them.
+	Settings *allocator.Settings
 	// Recorded are the settings that the program was recorded under; those of a
 	// program that was made from several recordings are the default.
 	Recorded allocator.Settings
 	// Overhead is what a device or process quota pays beside the allocator, Step
 	// the grid of quotas.
 	Overhead, Step proto.Bytes
+}
+
+func (q Question) settings() (allocator.Settings, error) {
+	if q.Settings != nil {
+		return *q.Settings, nil
+	}
+	return allocator.SettingsFromEnv(q.Cell.AllocatorEnv())
 }
 
 // Boundary is what a sweep over quotas comes to.
@@ -40,7 +49,7 @@ func Boundary(r allocator.SweepResult) proto.Boundary {
 // the prediction's Refused. It fails with allocator.ErrStopped alone, once stop
 // says so.
 func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Prediction, error) {
-	settings, err := allocator.SettingsFromEnv(q.Cell.AllocatorEnv())
+	settings, err := q.settings()
 	if err != nil {
 		return proto.Prediction{Refused: Unmodelled(err)}, nil
 	}

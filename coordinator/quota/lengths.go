@@ -1,0 +1,78 @@
+package quota
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// maxLengths is how many different lengths a stream may have: as text they fit the
+// header of a request.
+const maxLengths = 6000
+
+// Lengths are the lengths of a stream's inputs: ascending, each once.
+type Lengths []int
+
+// LengthsOf sorts lengths and drops repeats. The error is a *Refusal.
+func LengthsOf(all []int) (Lengths, error) {
+	l := slices.Compact(slices.Sorted(slices.Values(all)))
+	switch {
+	case len(l) == 0:
+		return nil, refusef(BadQuestion, "there is no length")
+	case l[0] < 1 || l[len(l)-1] > maxSeqLen:
+		return nil, refusef(BadQuestion, "the lengths are %d to %d, and must be between 1 and %d", l[0], l[len(l)-1], maxSeqLen)
+	case len(l) > maxLengths:
+		return nil, refusef(BadQuestion, "there are more than %d different lengths: name fewer, with the longest among them", maxLengths)
+	}
+	return l, nil
+}
+
+// ParseLengths reads lengths and ranges between commas, like 64,100..384. The error
+// is a *Refusal.
+func ParseLengths(text string) (Lengths, error) {
+	var ranges [][2]int
+	for part := range strings.SplitSeq(text, ",") {
+		first, last, isRange := strings.Cut(part, "..")
+		if !isRange {
+			last = first
+		}
+		lo, errLo := strconv.Atoi(strings.TrimSpace(first))
+		hi, errHi := strconv.Atoi(strings.TrimSpace(last))
+		switch {
+		case cmp.Or(errLo, errHi) != nil:
+			return nil, refusef(BadQuestion, "%.40q is neither a length nor a range like 60..384", part)
+		case lo > hi:
+			return nil, refusef(BadQuestion, "the range %d..%d is empty: write %d..%d", lo, hi, hi, lo)
+		}
+		if _, err := LengthsOf([]int{lo, hi}); err != nil {
+			return nil, err
+		}
+		ranges = append(ranges, [2]int{lo, hi})
+	}
+	var all []int
+	for _, r := range merged(ranges) {
+		for n := r[0]; n <= r[1] && len(all) <= maxLengths; n++ {
+			all = append(all, n)
+		}
+	}
+	return LengthsOf(all)
+}
+
+// String is the text that ParseLengths reads.
+func (l Lengths) String() string {
+	var parts []string
+	for i := 0; i < len(l); i++ {
+		part, first := strconv.Itoa(l[i]), i
+		for i+1 < len(l) && l[i+1] == l[i]+1 {
+			i++
+		}
+		if i > first {
+			part += ".." + strconv.Itoa(l[i])
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, ",")
+}
+
+func (l Lengths) longest() int { return l[len(l)-1] }

@@ -1,0 +1,43 @@
+//go:build long
+
+package quota_test
+
+import (
+	"flag"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+)
+
+var lower = flag.Bool("lower", false, "with -v, print how many nights fail under lower quotas")
+
+// TestNightsAtTheStreamsQuota is what the margin of a stream rests on: replays of
+// orders that the answer has not seen.
+func TestNightsAtTheStreamsQuota(t *testing.T) {
+	const nights = 20
+	a, family := carried(t)
+	for _, c := range []struct {
+		lengths string
+		order   quota.Order
+		edit    func(*quota.Question)
+	}{
+		{"60..384", quota.AnyOrder, anyOrigin}, {"60..384", quota.LongestFirst, anyOrigin}, {"60..384", quota.AnyOrder, expandable},
+		{"100..700", quota.AnyOrder, anyOrigin}, {"300..512", quota.AnyOrder, chunk64},
+	} {
+		lengths, _ := quota.ParseLengths(c.lengths)
+		q := question(lengths[len(lengths)-1], 1, anyOrigin, c.edit)
+		one, _ := a.Recommend(q)
+		r, err := a.ForStream(q, lengths, c.order)
+		if err != nil {
+			t.Fatal(err)
+		}
+		failed := failingNights(t, family, r, r.Quota, nights)
+		if failed > 0 {
+			t.Errorf("%s, %s: %d nights fail at %s", c.lengths, c.order, failed, r.Quota)
+		}
+		if *lower {
+			t.Logf("%s, %s, chunk %d, %v: of %d replayed nights %d fail at the longest input's %s, %d without a margin at %s, %d at %s", c.lengths, c.order, q.ChunkSize, q.Env,
+				nights, failingNights(t, family, r, one.Quota, nights), one.Quota, failingNights(t, family, r, r.Survive, nights), r.Survive, failed, r.Quota)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package quota_test
+
+import (
+	"math/rand/v2"
+	"os"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/measured"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// carried answers from what was measured on an H200.
+func carried(t *testing.T) (quota.Adviser, *allocator.Family) {
+	t.Helper()
+	text, err := os.ReadFile("../../agent/sim/programs/esmfold.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	view, err := measured.Open(text)
+	family := &allocator.Family{}
+	if err != nil || family.UnmarshalJSON(text) != nil {
+		t.Fatal("the carried numbers cannot be read:", err)
+	}
+	return quota.Adviser{View: view, Index: &quota.Index{}, Library: quota.Library{Family: func(proto.Digest) (*allocator.Family, error) { return family, nil }}}, family
+}
+
+func anyOrigin(q *quota.Question) { q.Origin, q.Driver = "", "" }
+
+// failingNights replays jobs of 100 inputs that no answer has seen, under other
+// addresses too, and counts those that run out of memory under a cap.
+func failingNights(t *testing.T, family *allocator.Family, r quota.Recommendation, limit proto.Bytes, nights int) (failed int) {
+	t.Helper()
+	random, series := rand.New(rand.NewPCG(7, 7)), family.Series(r.Batch, r.ChunkSize)
+	settings, _ := allocator.SettingsFromEnv(r.Env)
+	for night := range nights {
+		lengths := []int{r.Stream.Longest}
+		for len(lengths) < 100 {
+			n := r.Stream.Shortest + random.IntN(r.Stream.Lengths)
+			if _, err := family.Domain(n, r.Batch, r.ChunkSize); err == nil {
+				lengths = slices.Insert(lengths, random.IntN(len(lengths)+1), n)
+			}
+		}
+		if r.Stream.Order == quota.LongestFirst {
+			slices.SortFunc(lengths, func(a, b int) int { return b - a })
+		} else if night%5 == 4 {
+			slices.Sort(lengths)
+		}
+		got, err := series.Replay(lengths, allocator.SeriesOptions{Settings: settings, Limit: int64(limit), KeepLast: night%3 < 2, Layout: allocator.Layout(night % 4)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got.OOM {
+			failed++
+		}
+	}
+	return failed
+}
+
+func TestStream(t *testing.T) {
+	a, family := carried(t)
+	lengths, _ := quota.ParseLengths("60..256")
+	r, err := a.ForStream(question(0, 1, anyOrigin), lengths, quota.AnyOrder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s := r.Stream; r.Basis != quota.BasisStream || s.Alone != 9214*proto.MiB || s.StandIns != 36 || s.Flushes == 0 || r.Survive <= s.Alone ||
+		r.Quota != r.Survive+r.Margin || r.AllocatorCap != r.Quota || r.Card <= r.Quota || r.BandsKnown || !has(r.Notes, "no stream was run on a card") {
+		t.Errorf("%+v, %+v", r, s)
+	}
+	if failed := failingNights(t, family, r, r.Quota, 5); failed > 0 {
+		t.Errorf("%d of 5 other orders fail at %s", failed, r.Quota)
+	}
+	for limit, flushes := range map[proto.Bytes]bool{*r.NoRetry: false, *r.NoRetry - r.Step: true} {
+		got, err := family.Series(1, 0).Replay(lengths[36:], allocator.SeriesOptions{Limit: int64(limit), KeepLast: true})
+		if err != nil || got.Retries > 0 != flushes {
+			t.Errorf("shortest first at %s: %d flushes, %v", limit, got.Retries, err)
+		}
+	}
+	a.Stop = func() bool { return true } // no replay gets anywhere
+	if again, err := a.ForStream(question(0, 1, anyOrigin), lengths, quota.AnyOrder); err != nil || !reflect.DeepEqual(again, r) {
+		t.Errorf("the answer was not kept: %v", err)
+	}
+	if _, err := a.ForStream(question(0, 1, anyOrigin), lengths, quota.LongestFirst); err == nil {
+		t.Error("another order got the kept answer")
+	}
+	a.Stop = nil
+	sorted, err := a.ForStream(question(0, 1, anyOrigin, bare, device), lengths, quota.LongestFirst)
+	if err != nil || sorted.Quota != sorted.Survive || sorted.Card >= r.Card || *sorted.NoRetry >= *r.NoRetry {
+		t.Errorf("%+v, %v", sorted, err)
+	}
+	_, err = a.ForStream(question(0, 1, anyOrigin), quota.Lengths{100, 9000}, quota.AnyOrder)
+	wantRefusal(t, err, quota.OutsideDomain, "not within 96 to 2560")
+	_, err = a.ForStream(question(0, 2, anyOrigin), lengths, quota.AnyOrder)
+	wantRefusal(t, err, quota.NotCovered, "none at batch 2")
+}
+
+// TestOneInputsQuotaHoldsNoStream is why an answer says that it is for one input: in
+// replay, a protein of 200 residues before one of 512 runs it out of memory.
+func TestOneInputsQuotaHoldsNoStream(t *testing.T) {
+	a, family := carried(t)
+	one, err := a.Recommend(question(512, 1, anyOrigin))
+	if err != nil {
+		t.Fatal(err)
+	}
+	both, err := a.ForStream(question(0, 1, anyOrigin), quota.Lengths{200, 512}, quota.AnyOrder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for limit, fails := range map[proto.Bytes]bool{one.Quota: true, both.Quota: false} {
+		if got, err := family.Series(1, 0).Replay([]int{200, 512}, allocator.SeriesOptions{Limit: int64(limit)}); err != nil || got.OOM != fails {
+			t.Errorf("at %s: out of memory is %v, %v", limit, got.OOM, err)
+		}
+	}
+}
+
+func TestParseLengths(t *testing.T) {
+	for text, want := range map[string]string{"60..384": "60..384", "9, 3,4 ,3..5": "3..5,9", "7..7": "7", "": "", "1,,2": "", "9..3": "", "0..4": "", "60-384": "",
+		"1..7000": "", "1..9223372036854775807": "", "1..2..3": ""} {
+		if got, err := quota.ParseLengths(text); got.String() != want || (err != nil) != (want == "") {
+			t.Errorf("%q: %s, %v", text, got, err)
+		}
+	}
+}
