@@ -25,7 +25,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= GOGC=400 GOMEMLIMIT=1536MiB go build -trimpath -gcflags=all=-dwarf=false
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help build store dist test test-long check linters race fuzz bench demo gpu lint sim chaos clean
+.PHONY: help build store dist test test-long check linters race fuzz bench demo gpu gpu-margin lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -71,6 +71,9 @@ bench: ## every benchmark, with allocations
 
 demo: build ## a whole fleet on this machine, one matrix, its boundaries, and at a terminal its page; leaves only bin/ behind
 	bin/fleetctl dev --submit deploy/examples/esmfold-small.yaml $$([ -t 0 ] && [ -t 2 ] && echo --stay)
+
+gpu-margin: build ## run plain scripts and streams on this machine's GPU at their default quotas; fails on any out-of-memory
+	$(PYTHON) docs/measured/h200-esmfold/margin.py --fleetctl bin/fleetctl
 
 gpu: build ## measure on this machine's GPU into GPU_FILE; PYTHON needs torch and transformers
 	@$(PYTHON) -c 'import torch; raise SystemExit(not torch.cuda.is_available())' \
