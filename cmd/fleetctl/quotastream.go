@@ -42,7 +42,7 @@ func (a *app) readLengths(s *streamFlags, f *quotaFlags) (err error) {
 	one, notOne := strconv.Atoi(s.text)
 	switch {
 	case s.text == "" && s.file == "":
-		return usagef(`required flag "seq-len" not set: give --seq-len 384, --seq-len 60..384 or --lengths FILE`)
+		return usagef("fleetctl quota recommend wants --seq-len; see fleetctl quota recommend --help")
 	case s.text != "" && s.file != "":
 		return usagef("--seq-len and --lengths exclude each other")
 	case notOne == nil && s.order != "":

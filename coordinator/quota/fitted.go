@@ -68,6 +68,9 @@ const mostBytes = 1 << 50
 // that names all there is instead.
 func (d *draft) fitted() (bound, error) {
 	set, i := d.coefficients()
+	if set == nil && len(d.scope.sets) > 0 && d.q.limitsProcess() && d.q.Origin == proto.OriginImported {
+		return bound{}, refusef(NotCovered, "the imported runs say what PyTorch held, not what the whole process took of the card: import process peaks too, or ask for an allocator quota and leave room for the CUDA context")
+	}
 	if set == nil {
 		return bound{}, d.nothing("")
 	}

@@ -103,3 +103,10 @@ func TestSearchPassesASingleRow(t *testing.T) {
 		t.Errorf("%s hold length %d: %v", most, r.Value, err)
 	}
 }
+
+func TestImportedRunsWithoutProcessPeaks(t *testing.T) {
+	a, q := stored(1<<30, "")
+	device(&q)
+	_, err := a.Recommend(q)
+	wantRefusal(t, err, quota.NotCovered, "import process peaks too")
+}
