@@ -80,7 +80,7 @@ type testConfig struct {
 const (
 	// snapshotEvery is after how many entries a snapshot is taken. A registry is
 	// written to a few times a minute, so that is hours of log and less than a
-	// second of replay.
+	// second of replay. A large state waits for more: paceSnapshots.
 	snapshotEvery = 2048
 	// MaxEntry is the most bytes that a command may have in the log, packed.
 	// 10,000 cells need less than 512 KiB. The log's own limit is 64 MiB, but

@@ -78,7 +78,7 @@ func (g *group) says(id string, applies int) {
 
 // Applies is, for each member that has been asked, the newest command version of
 // its build as it said itself. A leader asks all of them when it begins to lead
-// and every compareEvery after; its own is always there.
+// and with every comparison after; its own is always there.
 func (n *Node) Applies() map[string]int {
 	n.group.mu.Lock()
 	defer n.group.mu.Unlock()

@@ -50,6 +50,7 @@ func (n *Node) maintain() {
 			return
 		case <-tick.C:
 			n.noteReached()
+			n.paceSnapshots(n.View().Records.Len())
 			m.look(ctx)
 		}
 	}
@@ -76,7 +77,7 @@ func (m *maintainer) look(ctx context.Context) {
 	} else if id := m.removable(servers); id != "" {
 		m.removeDead(id)
 	}
-	if now := time.Now(); now.Sub(m.compared) >= m.cfg.compareEvery() {
+	if now := time.Now(); now.Sub(m.compared) >= m.cfg.compareAfter(m.View().Records.Len()) {
 		m.compared = now
 		m.compare(ctx)
 	}
