@@ -25,10 +25,10 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= GOGC=400 GOMEMLIMIT=1536MiB go build -trimpath -gcflags=all=-dwarf=false
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help build store dist test test-long check linters race fuzz bench demo gpu gpu-margin lint sim chaos clean
+.PHONY: help build store dist test test-long check linters race fuzz bench bench-fleet demo gpu gpu-margin lint sim chaos clean
 
 help: ## print this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/fleetctl, one static-as-can-be program with every role
 	$(GOBUILD) $(LINK) -o bin/fleetctl ./cmd/fleetctl
@@ -68,6 +68,16 @@ fuzz: ## every fuzz target for FUZZTIME (10s), FUZZJOBS (2) at a time; also FUZZ
 
 bench: ## every benchmark, with allocations
 	go test -run '^$$' -bench . -benchmem ./...
+
+bench-fleet: build ## processor time of a cell, and quotas a second; also CELLS=esmfold,1000 WINDOW=3m BESIDE=commit or program
+	@other='$(abspath $(BESIDE))'; \
+	if [ -n "$$other" ] && [ ! -f "$$other" ]; then \
+		commit=$$(git rev-parse -q --verify '$(BESIDE)^{commit}') || { echo 'BESIDE is a commit or a program, not $(BESIDE)' >&2; exit 2; }; \
+		source=$$(mktemp -d); trap 'rm -rf "$$source"' EXIT; other=$$source/fleetctl; \
+		git archive "$$commit" | tar -x -C "$$source"; (cd "$$source" && $(GOBUILD) -o "$$other" ./cmd/fleetctl); \
+	fi; \
+	go test -vet=off -tags long -run '^$$' -bench Fleet -benchtime 1x -timeout 0 ./internal/fleetbench \
+		-args -fleetctl "$$PWD/bin/fleetctl" -beside "$$other" $(if $(CELLS),-cells $(CELLS)) $(if $(WINDOW),-window $(WINDOW))
 
 demo: build ## a whole fleet on this machine, one matrix, its boundaries, and at a terminal its page; leaves only bin/ behind
 	bin/fleetctl dev --submit deploy/examples/esmfold-small.yaml $$([ -t 0 ] && [ -t 2 ] && echo --stay)

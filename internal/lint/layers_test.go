@@ -89,6 +89,7 @@ var places = map[string]place{
 	"internal/provision": {layer: wiring},
 
 	"agent/probetest":               {layer: testing_},
+	"internal/fleetbench":           {layer: testing_},
 	"internal/fleetsim":             {layer: testing_},
 	"internal/schedulertest":        {layer: testing_},
 	"internal/lint":                 {layer: testing_},

@@ -1,0 +1,20 @@
+// Package fleetbench measures what a settled cell costs a coordinator and its queue:
+// make bench-fleet. Both are real processes of any build of fleetctl, with raft on
+// disk and a folder as trace store. The agents are goroutines that report at once
+// what was predicted, so it says nothing of GPUs, agents or boundaries.
+//
+// A load is "esmfold", 898 cells with the simulator's recordings, where replay is most
+// of the work; or a number of cells whose trace has four events, which leaves replay
+// out. Each runs on a new fleet of each build in turn. Processor time counts from the
+// submission on. Then the coordinator is asked for the quota of a certified cell, one
+// question after another.
+//
+// A sweep that has not ended within the window is cancelled, and its row is marked.
+// Two runs count as a cell there, and the submission and the predictions of cells that
+// were never run are in its time: the figure is an estimate, most often too high.
+//
+// Only figures of one run compare. The form for CI counts work instead of time:
+// TestWorkOfACellDoesNotGrowWithTheSweep in package coordinator.
+//
+// Start reading at BenchmarkFleet.
+package fleetbench
