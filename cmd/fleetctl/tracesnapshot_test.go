@@ -183,3 +183,23 @@ func TestRanks(t *testing.T) {
 		t.Errorf("%v\n%s", err, stdout)
 	}
 }
+
+// TestPoolsThatTheFileDoesNotName: where a graph was deleted before the dump, nothing
+// tells its pool, and the answer is bounds.
+func TestPoolsThatTheFileDoesNotName(t *testing.T) {
+	rec, err := trace.Open(snapshots+"graphed-128.pickle.gz", trace.MostUsed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range rec.Events {
+		rec.Events[i].Pool = 0
+	}
+	path := filepath.Join(t.TempDir(), "run.parquet")
+	if err := replaceFile(path, rec.Encode); err != nil {
+		t.Fatal(err)
+	}
+	stdout, stderr, code := fleetctl(t, "trace", "boundary", path)
+	if code != exitOK || !strings.Contains(stdout, "at most   1534 MiB") || !strings.Contains(stdout, "while the graphs are alive") {
+		t.Errorf("exit %d\n%s%s", code, stdout, stderr)
+	}
+}

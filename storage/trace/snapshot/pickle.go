@@ -47,23 +47,6 @@ var running = map[byte]string{
 	0x82: "EXT1", 0x83: "EXT2", 0x84: "EXT4", 'P': "PERSID", 'Q': "BINPERSID",
 }
 
-// Limits of what a file may ask for. Picklers put at most 1,000 things on the
-// stack before they add them to a list, and a snapshot is nested eight deep.
-const (
-	maxStack = 1 << 16
-	maxMarks = 32
-	maxMemo  = 1 << 27
-	// maxKept is the longest text whose content is kept, keptTexts how many of
-	// those that are referred to again.
-	maxKept   = 4 << 10
-	keptTexts = 1 << 16
-	// maxEmpty is how much is read before the first block, segment or event: a
-	// snapshot begins with them.
-	maxEmpty = 8 << 20
-)
-
-var errLong = errors.New("it is longer than any snapshot that is read")
-
 // kind is what a value on the stack is.
 type kind uint8
 
@@ -98,11 +81,10 @@ type machine struct {
 	collections []collection
 	memo        []uint32 // kind in the upper 4 bits, then a word or an index
 	texts       []string // by index, those of the memo
-	pairs       [][2]int64
 	words       map[string]word
 	stacks      stackTable
 	events      int
-	found       bool // a block, a segment or an event
+	found       int // blocks, segments and events
 }
 
 // run executes the whole pickle and returns what it leaves.
@@ -129,7 +111,7 @@ func (m *machine) run() (value, error) {
 		if len(m.stack) > maxStack || len(m.marks) > maxMarks {
 			return value{}, fmt.Errorf("at byte %d it is nested deeper than any snapshot", m.in.pos())
 		}
-		if !m.found && m.in.pos() > maxEmpty {
+		if m.found == 0 && m.in.pos() > maxEmpty {
 			return value{}, fmt.Errorf("its first %d bytes have nothing of an allocator", maxEmpty)
 		}
 	}
@@ -336,9 +318,11 @@ func (m *machine) remember(op byte) error {
 		m.records[v.n].memo = uint32(at) + 1
 	case v.kind == list:
 		m.collections[v.n].memo = uint32(at) + 1
-	case v.kind == pair && len(m.pairs) < 1<<28:
-		entry = uint32(pair)<<28 | uint32(len(m.pairs))
-		m.pairs = append(m.pairs, [2]int64{v.n, v.m})
+	case v.kind == pair && (v.n == 0 || v.m == 0) && uint64(v.n|v.m) < 1<<27: // a pool: its number, and which of the two that is
+		entry = uint32(pair)<<28 | uint32((v.n|v.m)<<1|min(v.m, 1))
+	}
+	if m.crowded(len(m.memo), memoBytes) {
+		return errCrowded
 	}
 	m.memo = append(m.memo, entry)
 	return nil
@@ -370,7 +354,9 @@ func (m *machine) recall(op byte) error {
 	case frameRef, siteRef:
 		v.n = int64(i)
 	case pair:
-		v.n, v.m = m.pairs[i][0], m.pairs[i][1]
+		if v.n = int64(i >> 1); i&1 == 1 {
+			v.n, v.m = 0, v.n
+		}
 	}
 	m.push(v)
 	return nil

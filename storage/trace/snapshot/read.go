@@ -123,7 +123,7 @@ func Read(r io.Reader) (*Snapshot, error) {
 	if traces == nil && (segments == nil || len(segments.segments) == 0) {
 		return nil, errors.New("a pickle, but no memory snapshot of PyTorch: it has no device_traces")
 	}
-	if m.events == 0 {
+	if m.events == 0 || traces == nil {
 		return nil, fmt.Errorf("a memory snapshot of PyTorch without events (device_traces is empty): %w", ErrNoHistory)
 	}
 	if traces.others > 0 {

@@ -88,7 +88,7 @@ func (m *machine) keep(r *record, key, v *value) error {
 	if key.word == wordConf {
 		name = allocator.EnvConf
 	}
-	if r.has != 0 || len(r.plain) == maxPlain || name == "" {
+	if r.has != 0 || len(r.plain) == maxPlain || name == "" || len(m.records) > settingsDepth {
 		return nil // a dict with other keys, or one of a stack, of which there are many
 	}
 	shown := ""
@@ -106,7 +106,7 @@ func (m *machine) keep(r *record, key, v *value) error {
 	case dict:
 		inner := map[string]json.RawMessage{}
 		for name, value := range m.records[v.n].plain {
-			if json.Valid([]byte(value)) {
+			if !strings.HasPrefix(value, "{") && json.Valid([]byte(value)) {
 				inner[name] = json.RawMessage(value)
 			}
 		}
@@ -243,7 +243,11 @@ func (m *machine) gather(all bool) error {
 
 // add files a dict of a list by what it says.
 func (m *machine) add(c *collection, r *record) error {
-	m.found = m.found || r.holds(wordAction) || r.holds(wordTotal) || r.holds(wordState)
+	if r.holds(wordAction) || r.holds(wordTotal) || r.holds(wordState) {
+		if m.found++; m.crowded(m.found, eventBytes) || m.crowded(len(c.segments), segmentBytes) {
+			return errCrowded
+		}
+	}
 	switch {
 	case r.holds(wordAction):
 		if m.events++; m.events > MaxEvents {
