@@ -30,7 +30,10 @@ func (r *reader) spread(n *yaml.Node, most int) *yaml.Node {
 	}
 	var out []*yaml.Node
 	changed := false
-	for _, item := range items {
+	for i, item := range items {
+		if i > 0 && cutAtThousands(items[i-1], item) {
+			r.fail(items[i-1], "%[1]s,%[2]s is two numbers in a list: write %[1]s%[2]s, or put a space after the comma", items[i-1].Value, item.Value)
+		}
 		texts := numbersIn(follow(item), most)
 		if texts == nil || len(out)+len(texts) > HardMaxCells {
 			out = append(out, item)
@@ -47,6 +50,11 @@ func (r *reader) spread(n *yaml.Node, most int) *yaml.Node {
 	list := r.like(n, "")
 	list.Kind, list.Tag, list.Content = yaml.SequenceNode, "", out
 	return list
+}
+
+// cutAtThousands is whether two items of a list were typed as one number, as in [1,024].
+func cutAtThousands(a, b *yaml.Node) bool {
+	return a.Line == b.Line && b.Column == a.Column+len(a.Value)+1 && strings.HasPrefix(b.Value, "0") && grouped.MatchString(a.Value+","+b.Value)
 }
 
 // like is a plain value in the place of another.

@@ -65,3 +65,12 @@ func TestPlaceholder(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+func TestThousandsInAListAreNotTwoLengths(t *testing.T) {
+	for list, refused := range map[string]bool{"[512, 1,024]": true, "[128,256]": false, "[32, 064]": false} {
+		_, err := Expand([]byte(strings.Replace(typedPlain, "[256, 384]", list, 1)), Options{})
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "write 1024") {
+			t.Errorf("%s: %v", list, err)
+		}
+	}
+}
