@@ -44,6 +44,10 @@
 // under the other layouts would be quicker and miss fail bands. TestSweepWithinTenReplays and
 // TestManyCellsWithinTheirReplays count the work; make bench takes the time.
 //
+// Compiling a trace costs more than replaying it, so keep the Program. Three things were tried
+// and gained nothing: finer bins of free blocks (most steps pass blocks of equal size), keeping
+// more or fewer states in a sweep, and merging states inside loops under max_split_size_mb.
+//
 // Start reading at Event and Settings, then Allocator.Malloc, then Program,
 // which is a compiled trace with Replay, SelfCheck and Sweep, then Family, which
 // gives a Program for cells that nobody recorded.

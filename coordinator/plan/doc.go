@@ -71,6 +71,8 @@
 // Under a quota, a workload that empties its cache cannot be told from the allocator's own
 // flushes, so programs and fits never read a probe's trace.
 //
+// An environment whose cells only borrowed has no coefficients.
+//
 // A program of four recordings is untested until probes certify it. Coefficients end at
 // the longest length that was recorded. A refusal always pays for the allocator's
 // history (0 to 10 % of a run), mostly for nothing. A workload that varies from run to

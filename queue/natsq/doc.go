@@ -42,5 +42,9 @@
 // repetition, and every repetition is harmless. Look at this again when one leader's
 // commits bound a fleet, or when the queue gains fenced acks.
 //
+// Posting results to the HTTP API instead would make every agent find the leader and wait
+// for it. A report that can never be committed is logged, counted and acked, or it would
+// come for ever.
+//
 // Start reading at Open, then publish.go and pull.go.
 package natsq

@@ -18,5 +18,8 @@
 // the leader (maintain.go) gives votes, removes the dead, and compares
 // states. Recover is for a node whose cluster is gone.
 //
+// raft-wal stays at 0.4.1: 0.4.0 cannot reopen a log whose end was cut off, as a deposed
+// leader's is (TestLogThatWasCutOpensAgain), and 0.4.2 does not build with raft 1.8.
+//
 // Start reading at Config and Open, then Node.Propose and fsm.
 package raftnode
