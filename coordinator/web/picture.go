@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/allocator/timeline"
+	"github.com/oomfleet/oomfleet/coordinator/replay"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -96,10 +97,7 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 	switch {
 	case err == nil:
 		p.Whole, cases = true, m.Cases
-		p.Edges = proto.Boundary{Boundary: proto.Bytes(m.Boundary), LowestPass: proto.Bytes(m.LowestPass), NoRetry: proto.Bytes(m.NoRetry), BandsKnown: true, LayoutSensitive: m.LayoutSensitive}
-		for _, b := range m.FailBands {
-			p.Edges.FailBands = append(p.Edges.FailBands, proto.Band{From: proto.Bytes(b.From), To: proto.Bytes(b.To)})
-		}
+		p.Edges = replay.Boundary(m.SweepResult)
 		p.Low, p.High = mebi(cases[len(cases)-1].From), mebi(max(m.NoRetry, m.Boundary)*103/100)
 	case errors.Is(err, allocator.ErrStopped):
 		return picture{}, err
