@@ -220,9 +220,10 @@ func TestProgramsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	known := d.programs.families.known
-	if known[digests[0]].value != nil || known[digests[1]].value == nil || len(known) != maxFamilies {
-		t.Errorf("%d programs are kept", len(known))
+	first, _ := d.programs.families.Get(digests[0])
+	second, _ := d.programs.families.Get(digests[1])
+	if kept, _ := d.programs.families.Size(); first != nil || second == nil || kept != maxFamilies {
+		t.Errorf("%d programs are kept", kept)
 	}
 }
 

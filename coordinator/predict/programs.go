@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/cache"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -47,15 +47,15 @@ type TraceReader interface {
 // ready and safe for concurrent use; two that ask for the same at once may both
 // read it.
 type Programs struct {
-	families   cache[*allocator.Family]
-	recordings cache[*allocator.Program]
+	families   cache.Cache[proto.Digest, *allocator.Family]
+	recordings cache.Cache[proto.Digest, *allocator.Program]
 	// Answers are what these programs have said.
 	Answers replay.Answers
 }
 
 // Family is a stored program. It fails with ErrUnreadable, and as the reader does.
 func (p *Programs) Family(ctx context.Context, from ProgramReader, digest proto.Digest) (*allocator.Family, error) {
-	return p.families.get(digest, limit{values: maxFamilies}, func() (*allocator.Family, int, error) {
+	return p.families.Load(digest, cache.Limit{Values: maxFamilies}, func() (*allocator.Family, int, error) {
 		text, err := from.GetProgram(ctx, digest)
 		if err != nil {
 			return nil, 0, err
@@ -71,7 +71,7 @@ func (p *Programs) Family(ctx context.Context, from ProgramReader, digest proto.
 // Recording is the program that a recording shows. It fails with ErrTruncated and
 // ErrUnreadable, and as the reader does.
 func (p *Programs) Recording(ctx context.Context, from TraceReader, digest proto.Digest) (*allocator.Program, error) {
-	return p.recordings.get(digest, limit{maxRecordings, maxEvents}, func() (*allocator.Program, int, error) {
+	return p.recordings.Load(digest, cache.Limit{Values: maxRecordings, Weight: maxEvents}, func() (*allocator.Program, int, error) {
 		events, meta, err := from.GetTrace(ctx, digest)
 		if err != nil {
 			return nil, 0, err
@@ -85,50 +85,4 @@ func (p *Programs) Recording(ctx context.Context, from TraceReader, digest proto
 		}
 		return program, len(events), nil
 	})
-}
-
-// limit bounds a cache: how many values, and how many events these were made from;
-// 0 events is no bound.
-type limit struct{ values, events int }
-
-// cache keeps values by digest; the oldest goes first.
-type cache[T any] struct {
-	mu     sync.Mutex // guards all below
-	known  map[proto.Digest]entry[T]
-	order  []proto.Digest
-	events int // of all that are known
-}
-
-type entry[T any] struct {
-	value  T
-	events int
-}
-
-// get returns what is kept, or reads it.
-func (c *cache[T]) get(digest proto.Digest, most limit, read func() (value T, events int, err error)) (T, error) {
-	c.mu.Lock()
-	found, ok := c.known[digest]
-	c.mu.Unlock()
-	if ok {
-		return found.value, nil
-	}
-	value, events, err := read()
-	if err != nil {
-		return value, err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.known == nil {
-		c.known = make(map[proto.Digest]entry[T])
-	}
-	if _, again := c.known[digest]; !again {
-		c.known[digest], c.order = entry[T]{value, events}, append(c.order, digest)
-		c.events += events
-	}
-	for len(c.order) > most.values || most.events > 0 && c.events > most.events {
-		c.events -= c.known[c.order[0]].events
-		delete(c.known, c.order[0])
-		c.order = c.order[1:]
-	}
-	return value, nil
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/cache"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -16,7 +17,7 @@ import (
 // question. It follows whichever view it is asked about, older ones too, and changes
 // no answer. The zero value is ready and safe for concurrent use.
 type Index struct {
-	streams streamAnswers
+	streams cache.Cache[streamKey, held]
 
 	mu           sync.Mutex // guards all below, and every known
 	records      registry.Records

@@ -47,11 +47,7 @@ type Adviser struct {
 // Recommend answers with the best evidence that there is. Every error is a
 // *Refusal.
 func (a Adviser) Recommend(q Question) (Recommendation, error) {
-	if err := q.Validate(); err != nil {
-		return Recommendation{}, err
-	}
-	q = a.withOrigin(q)
-	s, err := a.scopeOf(q)
+	q, s, err := a.resolve(q)
 	if err != nil {
 		return Recommendation{}, err
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/cache"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -21,6 +22,8 @@ const (
 	mostSorted = 1024
 	// mostRaises is how often an order may fail before the search is given up.
 	mostRaises = 200
+	// maxStreamAnswers is how many outcomes of trials are kept, three for a question.
+	maxStreamAnswers = 3 << 10
 )
 
 // trial is one order of inputs, and whether the job holds its last results.
@@ -81,7 +84,7 @@ type trials struct {
 	all    Lengths
 	orders []trial
 	stop   func() bool
-	kept   *streamAnswers
+	kept   *cache.Cache[streamKey, held]
 	err    error
 }
 
@@ -89,7 +92,7 @@ type trials struct {
 // pass; from 0, that under which none flushes.
 func (t *trials) hold(from proto.Bytes) held {
 	t.from = from
-	h, known := t.kept.get(t.streamKey)
+	h, known := t.kept.Get(t.streamKey)
 	switch {
 	case known:
 		return h
@@ -104,7 +107,7 @@ func (t *trials) hold(from proto.Bytes) held {
 		h = t.raised(from)
 	}
 	if t.err == nil {
-		t.kept.keep(t.streamKey, h)
+		t.kept.Put(t.streamKey, h, 0, cache.Limit{Values: maxStreamAnswers})
 	}
 	return h
 }

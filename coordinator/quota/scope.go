@@ -41,6 +41,17 @@ func origins() []proto.Origin {
 	return []proto.Origin{proto.OriginMeasured, proto.OriginSimulated, proto.OriginImported}
 }
 
+// resolve validates a question, fills in its origin and finds what it rests on.
+// Every error is a *Refusal.
+func (a *Adviser) resolve(q Question) (Question, scope, error) {
+	if err := q.Validate(); err != nil {
+		return q, scope{}, err
+	}
+	q = a.withOrigin(q)
+	s, err := a.scopeOf(q)
+	return q, s, err
+}
+
 // withOrigin is the question with its origin: the first that answers anything of
 // the workload. Where measured numbers exist, no other is asked.
 func (a *Adviser) withOrigin(q Question) Question {

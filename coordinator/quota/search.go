@@ -79,11 +79,7 @@ func (a Adviser) largest(q Question, look search) (Largest, error) {
 	if q.Extrapolate {
 		return Largest{}, refusef(BadQuestion, "the largest %s is looked for where evidence is; extrapolate answers a single length and batch alone", axis)
 	}
-	if err := q.Validate(); err != nil {
-		return Largest{}, err
-	}
-	q = a.withOrigin(q)
-	s, err := a.scopeOf(q)
+	q, s, err := a.resolve(q)
 	if err != nil {
 		return Largest{}, err
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"sync"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
@@ -52,11 +51,7 @@ func (a Adviser) ForStream(q Question, lengths Lengths, order Order) (Recommenda
 		return Recommendation{}, refusef(BadQuestion, "order is %.40q, and must be %s or %s", order, AnyOrder, LongestFirst)
 	}
 	q.SeqLen = lengths.longest()
-	if err := q.Validate(); err != nil {
-		return Recommendation{}, err
-	}
-	q = a.withOrigin(q)
-	s, err := a.scopeOf(q)
+	q, s, err := a.resolve(q)
 	if err != nil {
 		return Recommendation{}, err
 	}
@@ -158,29 +153,4 @@ func (d *draft) covered(family *allocator.Family, lengths Lengths) (Lengths, err
 		d.note("the program does not cover %d of the lengths: each is replayed as the next longer one that it does (%s)", d.Stream.StandIns, example)
 	}
 	return LengthsOf(out)
-}
-
-// maxStreamAnswers is how many outcomes of trials are kept, three for a question.
-const maxStreamAnswers = 3 << 10
-
-// streamAnswers keeps what trials came to; when it is full it begins anew.
-type streamAnswers struct {
-	mu    sync.Mutex // guards known
-	known map[streamKey]held
-}
-
-func (s *streamAnswers) get(key streamKey) (held, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	h, ok := s.known[key]
-	return h, ok
-}
-
-func (s *streamAnswers) keep(key streamKey, h held) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.known == nil || len(s.known) >= maxStreamAnswers {
-		s.known = map[streamKey]held{}
-	}
-	s.known[key] = h
 }

@@ -1,9 +1,10 @@
 package replay
 
 import (
-	"sync"
+	"sync/atomic"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/cache"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -47,45 +48,19 @@ const (
 // value is ready and safe for concurrent use. What it returns is shared and must
 // not be changed.
 type Answers struct {
-	mu    sync.Mutex // guards all below
-	known map[Key]proto.Prediction
-	order []Key
-	bands int // of all that are known
-	made  int
+	known cache.Cache[Key, proto.Prediction]
+	made  atomic.Int64
 }
 
 // Known is the answer that was kept for the key.
-func (a *Answers) Known(k Key) (proto.Prediction, bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	p, ok := a.known[k]
-	return p, ok
-}
+func (a *Answers) Known(k Key) (proto.Prediction, bool) { return a.known.Get(k) }
 
 // Keep keeps an answer. Two that were asked the same at once may both keep theirs,
 // which are the same.
 func (a *Answers) Keep(k Key, p proto.Prediction) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.made++
-	if _, again := a.known[k]; again {
-		return
-	}
-	if a.known == nil {
-		a.known = make(map[Key]proto.Prediction)
-	}
-	a.known[k], a.order = p, append(a.order, k)
-	a.bands += len(p.FailBands)
-	for len(a.order) > maxAnswers || a.bands > maxBands {
-		a.bands -= len(a.known[a.order[0]].FailBands)
-		delete(a.known, a.order[0])
-		a.order = a.order[1:]
-	}
+	a.made.Add(1)
+	a.known.Put(k, p, len(p.FailBands), cache.Limit{Values: maxAnswers, Weight: maxBands})
 }
 
 // Made is how many answers were made, not found here.
-func (a *Answers) Made() int {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.made
-}
+func (a *Answers) Made() int { return int(a.made.Load()) }

@@ -64,8 +64,8 @@ func TestAnswersAreBounded(t *testing.T) {
 	}
 	a.Keep(key(-1), proto.Prediction{Boundary: proto.Boundary{FailBands: make([]proto.Band, maxBands)}})
 	a.Keep(key(-2), proto.Prediction{Boundary: proto.Boundary{FailBands: make([]proto.Band, 1)}})
-	if len(a.known) != 1 || len(a.order) != 1 || a.bands != 1 {
-		t.Errorf("%d are kept with %d bands", len(a.known), a.bands)
+	if kept, bands := a.known.Size(); kept != 1 || bands != 1 {
+		t.Errorf("%d are kept with %d bands", kept, bands)
 	}
 	if made := a.Made(); made != maxAnswers+3 {
 		t.Errorf("%d made", made)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/allocator/timeline"
+	"github.com/oomfleet/oomfleet/internal/cache"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -41,8 +42,7 @@ type run struct {
 	OtherSites trace.SiteUse
 	course     *timeline.Run
 
-	mu   sync.Mutex // guards maps
-	maps map[string]timeline.Map
+	maps cache.Cache[string, timeline.Map] // by setting
 }
 
 // Conf is the setting that the run was recorded under.
@@ -73,23 +73,10 @@ func (r *run) Caveats() (out []string) {
 
 // mapped is the run's map under a setting, made once.
 func (r *run) mapped(conf string, set allocator.Settings, stop func() bool) (timeline.Map, error) {
-	r.mu.Lock()
-	m, ok := r.maps[conf]
-	r.mu.Unlock()
-	if ok {
-		return m, nil
-	}
-	m, err := r.course.Cases(set, stop)
-	if err != nil {
-		return m, err
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.maps) >= keptMaps {
-		clear(r.maps)
-	}
-	r.maps[conf] = m
-	return m, nil
+	return r.maps.Load(conf, cache.Limit{Values: keptMaps}, func() (timeline.Map, int, error) {
+		m, err := r.course.Cases(set, stop)
+		return m, 0, err
+	})
 }
 
 // openRun reads a recording from a file of whatever form and checks that it can be
@@ -105,7 +92,7 @@ func openRun(path string, stop func() bool) (*run, error) {
 	case len(recording.Events) == 0:
 		return nil, errors.New("nothing was recorded: switch the history on before the model is loaded")
 	}
-	r := &run{Meta: recording.Meta, Missing: recording.Missing, Events: len(recording.Events), maps: map[string]timeline.Map{}}
+	r := &run{Meta: recording.Meta, Missing: recording.Missing, Events: len(recording.Events)}
 	set, err := r.Meta.AllocatorSettings()
 	if err != nil {
 		return nil, fmt.Errorf("it was recorded under settings that cannot be replayed: %w", err)

@@ -35,6 +35,7 @@ var places = map[string]place{
 	"agent/recorder": {layer: words},
 
 	"internal/backoff":   {layer: words},
+	"internal/cache":     {layer: words},
 	"internal/metric":    {layer: words},
 	"internal/plaintext": {layer: words},
 	"internal/secret":    {layer: words},
