@@ -150,7 +150,7 @@ func (m Model) value(seqLen, batch int) int64 {
 }
 
 // complete reports whether the model knows its errors, beyond its terms' own
-// intervals; a document of an earlier build, or one cut short, does not.
+// intervals; a document that was cut short does not.
 func (m Model) complete() bool {
 	for _, c := range m.Components {
 		if len(c.Sets) == 0 || slices.ContainsFunc(c.Sets, func(s Set) bool { return s.DOF == 0 }) {

@@ -31,7 +31,7 @@ func FuzzMessages(f *testing.F) {
 	task.CellID = task.Cell.ID()
 	result := proto.Result{Task: "s-1-1", Agent: "gpu-1", Origin: proto.OriginSimulated, Stack: proto.Stack{GPU: "g", Driver: "d"}}
 	for subject, v := range map[string]any{"oomfleet.task.p.s-1-1": task, resultSubject(result): result, "oomfleet.control.p": proto.Control{Stop: []proto.TaskID{"s-1-1"}},
-		"$KV.oomfleet_agents.gpu-1": proto.AgentInfo{ID: "gpu-1"}} {
+		resultPrefix + string(result.Stack.Pool(result.Origin)): result, "$KV.oomfleet_agents.gpu-1": proto.AgentInfo{ID: "gpu-1"}} {
 		text, err := json.Marshal(v)
 		if err != nil {
 			f.Fatal(err)
@@ -51,7 +51,7 @@ func FuzzMessages(f *testing.F) {
 			}
 		}
 		if r, err := (&report{msg: m}).Result(); err == nil {
-			if own := resultSubject(r); subject != own && subject != resultPrefix+string(r.Stack.Pool(r.Origin)) && resultPrefix+subject != own && subject != string(r.Stack.Pool(r.Origin)) {
+			if own := resultSubject(r); subject != own && resultPrefix+subject != own {
 				t.Errorf("under %q comes a result of %q", subject, own)
 			}
 		} else if errors.Is(err, queue.ErrForeign) && r.Task != "" {

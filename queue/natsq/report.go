@@ -93,11 +93,10 @@ func (r *report) Result() (proto.Result, error) {
 }
 
 // checkSender holds what a result says of its sender to the subject it came
-// under, which the server let the sender's credential publish to. An agent that
-// does not name itself there is of a build before credentials.
+// under, which the server let the sender's credential publish to.
 func checkSender(subject string, r proto.Result) error {
 	pool, agent, named := strings.Cut(strings.TrimPrefix(subject, resultPrefix), ".")
-	if pool == string(r.Stack.Pool(r.Origin)) && (!named || agent == string(r.Agent)) {
+	if pool == string(r.Stack.Pool(r.Origin)) && named && agent == string(r.Agent) {
 		return nil
 	}
 	return fmt.Errorf("%w: the result of task %.80q names agent %.80q of pool %.80s and came from %.80q of pool %.80s",

@@ -21,8 +21,7 @@ var errRotten = errors.New("it is not as it was written")
 // checkedLog is the log with a checksum in each entry. The log underneath has
 // checksums only for what it writes again after a crash, so that a byte that has
 // changed on disk would be applied: a boundary would silently be another one. The
-// checksum lies in the entry's extensions, which are there for that; an entry of
-// a build before there were checksums has none, and passes.
+// checksum lies in the entry's extensions, which are there for that.
 type checkedLog struct{ *wal.WAL }
 
 // StoreLog writes one entry.
@@ -46,7 +45,7 @@ func (l checkedLog) GetLog(index uint64, out *raft.Log) error {
 	}
 	sum := out.Extensions
 	out.Extensions = nil
-	if out.Index != index || len(sum) > 0 && !bytes.Equal(sum, checksum(out)) {
+	if out.Index != index || !bytes.Equal(sum, checksum(out)) {
 		return fmt.Errorf("entry %d of the log: %w", index, errRotten)
 	}
 	return nil

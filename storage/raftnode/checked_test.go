@@ -80,7 +80,7 @@ func TestCutLogIsRefused(t *testing.T) {
 	propose(t, again, setMember("8003"))
 }
 
-// TestEntriesWithoutAChecksum: those of a build that wrote none are read, and what
+// TestEntriesWithoutAChecksum: they are refused. Of the others, what
 // raft gets is what it gave.
 func TestEntriesWithoutAChecksum(t *testing.T) {
 	t.Parallel()
@@ -89,18 +89,19 @@ func TestEntriesWithoutAChecksum(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.close()
-	old := &raft.Log{Index: 1, Term: 1, Data: []byte("old"), AppendedAt: time.Unix(1, 2)}
+	bare := &raft.Log{Index: 1, Term: 1, Data: []byte("bare"), AppendedAt: time.Unix(1, 2)}
 	next := &raft.Log{Index: 2, Term: 1, Data: []byte("new"), AppendedAt: time.Unix(3, 4)}
-	if err := errors.Join(s.log.WAL.StoreLog(old), s.log.StoreLog(next)); err != nil {
+	if err := errors.Join(s.log.WAL.StoreLog(bare), s.log.StoreLog(next)); err != nil {
 		t.Fatal(err)
 	}
 	if next.Extensions != nil {
 		t.Error("raft's own entry was changed")
 	}
-	for _, want := range []*raft.Log{old, next} {
-		var got raft.Log
-		if err := s.log.GetLog(want.Index, &got); err != nil || string(got.Data) != string(want.Data) || got.Extensions != nil || !got.AppendedAt.Equal(want.AppendedAt) {
-			t.Errorf("%+v, %v", got, err)
-		}
+	var got raft.Log
+	if err := s.log.GetLog(bare.Index, &got); !errors.Is(err, errRotten) {
+		t.Errorf("without a checksum: %v", err)
+	}
+	if err := s.log.GetLog(next.Index, &got); err != nil || string(got.Data) != string(next.Data) || got.Extensions != nil || !got.AppendedAt.Equal(next.AppendedAt) {
+		t.Errorf("%+v, %v", got, err)
 	}
 }

@@ -14,8 +14,8 @@ import (
 )
 
 // statusByte begins a connection to the raft port on which nodes ask each other how
-// they stand. Raft's own calls begin with small numbers; a build that does not
-// know this one closes the connection. With TLS it is as guarded as raft.
+// they stand. Raft's own calls begin with small numbers. With TLS it is as guarded
+// as raft.
 const statusByte = 0xF0
 
 // statusTimeout bounds a request for a status, waiting included.
