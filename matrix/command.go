@@ -87,7 +87,7 @@ func (s *Spec) runsOn(stack proto.Stack) bool {
 func (r *reader) idleAxes(spec *Spec, text string) {
 	axes := map[string][]entry[int]{}
 	for _, sel := range append([]selection{spec.axes}, spec.include...) {
-		for name, values := range map[string][]entry[int]{"seq_len": sel.seqLen, "batch": sel.batch, "chunk_size": sel.chunk} {
+		for name, values := range sel.numbers() {
 			axes[name] = append(axes[name], values...)
 		}
 	}

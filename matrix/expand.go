@@ -1,7 +1,6 @@
 package matrix
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -196,7 +195,7 @@ func (r *reader) combine(spec *Spec) []proto.Cell {
 // the limit.
 func (r *reader) within(spec *Spec, sel selection, total int, what string) int {
 	size := 1
-	for _, n := range []int{len(sel.seqLen), len(sel.batch), len(sel.chunk), len(sel.driver), len(sel.env)} {
+	for _, n := range sel.lengths() {
 		if size > HardMaxCells {
 			break // more than any limit already; multiplying on could overflow
 		}
@@ -210,50 +209,4 @@ func (r *reader) within(spec *Spec, sel selection, total int, what string) int {
 		r.fail(sel.at, "%s comes to %s cells; limits.max_cells is %d (it can be raised to %d)", what, more, spec.MaxCells, HardMaxCells)
 	}
 	return total
-}
-
-// or fills the axes that a rule leaves out with every value of the axis.
-func (sel selection) or(axes selection) selection {
-	if sel.seqLen == nil {
-		sel.seqLen = axes.seqLen
-	}
-	if sel.batch == nil {
-		sel.batch = axes.batch
-	}
-	if sel.chunk == nil {
-		sel.chunk = axes.chunk
-	}
-	if sel.driver == nil {
-		sel.driver = axes.driver
-	}
-	if sel.env == nil {
-		sel.env = axes.env
-	}
-	return sel
-}
-
-// product calls yield for every combination of a selection, in the order of
-// proto.Cell.Compare as far as the axes decide it, which makes sorting cheap.
-func (s *Spec) product(sel selection, yield func(c proto.Cell, envKey string)) {
-	drivers, chunks := inOrder(sel.driver, strings.Compare), inOrder(sel.chunk, cmp.Compare[int])
-	batches, seqLens := inOrder(sel.batch, cmp.Compare[int]), inOrder(sel.seqLen, cmp.Compare[int])
-	envs := inOrder(sel.env, func(a, b environment) int { return strings.Compare(a.key, b.key) })
-	cell := proto.Cell{Workload: s.Workload, GPU: s.GPU, QuotaKind: s.QuotaKind, Step: s.Step}
-	for _, driver := range drivers {
-		for _, chunk := range chunks {
-			for _, batch := range batches {
-				for _, seqLen := range seqLens {
-					for _, env := range envs {
-						cell.Driver, cell.ChunkSize, cell.Batch, cell.SeqLen = driver.value, chunk.value, batch.value, seqLen.value
-						cell.Env = env.value.vars
-						yield(cell, env.value.key)
-					}
-				}
-			}
-		}
-	}
-}
-
-func inOrder[T any](entries []entry[T], compare func(a, b T) int) []entry[T] {
-	return slices.SortedFunc(slices.Values(entries), func(a, b entry[T]) int { return compare(a.value, b.value) })
 }

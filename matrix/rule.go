@@ -48,56 +48,6 @@ func (r *reader) rules(s section, key string) []selection {
 	return rules
 }
 
-// filter is an exclusion that is quick to ask. A nil set holds every value.
-type filter struct {
-	seqLen, batch, chunk map[int]bool
-	driver, env          map[string]bool
-}
-
-func newFilter(rule selection) filter {
-	return filter{
-		seqLen: setOf(rule.seqLen, func(v int) int { return v }),
-		batch:  setOf(rule.batch, func(v int) int { return v }),
-		chunk:  setOf(rule.chunk, func(v int) int { return v }),
-		driver: setOf(rule.driver, func(v string) string { return v }),
-		env:    setOf(rule.env, func(v environment) string { return v.key }),
-	}
-}
-
-func setOf[T any, K comparable](entries []entry[T], key func(T) K) map[K]bool {
-	if entries == nil {
-		return nil
-	}
-	set := make(map[K]bool, len(entries))
-	for _, e := range entries {
-		set[key(e.value)] = true
-	}
-	return set
-}
-
-func (f filter) matches(c proto.Cell, envKey string) bool {
-	return (f.seqLen == nil || f.seqLen[c.SeqLen]) && (f.batch == nil || f.batch[c.Batch]) &&
-		(f.chunk == nil || f.chunk[c.ChunkSize]) && (f.driver == nil || f.driver[c.Driver]) && (f.env == nil || f.env[envKey])
-}
-
-// judgeExclude reports a rule that matches nothing, and gives notice of values
-// in it that no cell has: both are most likely typing mistakes. A rule matches
-// exactly when it has a value of every axis that it names.
-func (r *reader) judgeExclude(rule, axes selection) {
-	judges := map[string]func(){
-		"seq_len":    func() { judge(r, "seq_len", rule.seqLen, axes.seqLen) },
-		"batch":      func() { judge(r, "batch", rule.batch, axes.batch) },
-		"chunk_size": func() { judge(r, "chunk_size", rule.chunk, axes.chunk) },
-		"driver":     func() { judge(r, "driver", rule.driver, axes.driver) },
-		"env":        func() { judge(r, "env", rule.env, axes.env) },
-	}
-	for _, axis := range axisNames() {
-		if !rule.broken[axis] && !axes.broken[axis] {
-			judges[axis]()
-		}
-	}
-}
-
 func judge[T any](r *reader, axis string, rule, have []entry[T]) {
 	var unknown []entry[T]
 	known := map[any]bool{}

@@ -40,6 +40,11 @@ func (w Workload) Equal(o Workload) bool {
 
 // Cell is one combination of a matrix. A cell is a value: all that tells it
 // apart from another is here, and ID hashes exactly these fields.
+//
+// A new setting of a run needs no field: Env and Workload.Params reach the runner
+// and keep programs, fits and answers apart. A new field needs omitempty, or the ID
+// of every stored cell changes. It must then follow ChunkSize into runner.Request,
+// registry.FamilyOf, Group, CellReport, quota.Question and a trace's metadata.
 type Cell struct {
 	Workload Workload `json:"workload"`
 	// GPU is the card's model as NVML names it, for example "NVIDIA H200".
