@@ -114,7 +114,8 @@ func (t *truth) run(quota proto.Bytes, way int, seen func(allocator.Event)) allo
 	if result.OOM && quota > 0 && t.deviates == deviateAdaptive {
 		o.Limit, o.Observe = t.limit(quota+t.bytes), nil
 		if wider := p.Replay(t.settings, o); !wider.OOM {
-			wider.Retries = result.Retries
+			// It made do with less, so it held no more than it got before the refusal.
+			wider.Retries, wider.PeakReserved, wider.PeakAllocated = result.Retries, result.PeakReserved, result.PeakAllocated
 			return wider
 		}
 	}
