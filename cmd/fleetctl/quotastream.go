@@ -33,7 +33,7 @@ type streamFlags struct {
 func (s *streamFlags) add(c *cobra.Command) {
 	fl := c.Flags()
 	fl.StringVar(&s.text, "seq-len", "", "sequence length in residues; 60..384 or 128,384 for many inputs in one process")
-	fl.StringVar(&s.file, "lengths", "", "the inputs of one process: a FASTA file, its .fai index, or a length on each line; may be gzipped, - is stdin")
+	fl.StringVar(&s.file, "lengths", "", "the inputs of one process: FASTA, its .fai index, a length on each line, or a table with a column length or sequence; may be gzipped, - is stdin")
 	fl.StringVar(&s.order, "order", "", "of many inputs: any, or longest-first if the job sorts them so (default any)")
 }
 

@@ -12,13 +12,9 @@ import (
 
 // sheetGrid reads the first sheet of an .xlsx file that holds a table of runs.
 func sheetGrid(data []byte, n named) (*grid, error) {
-	if err := checkArchive(data); err != nil {
-		return nil, err
-	}
-	// Both limits are the same, so that nothing is spooled to a file.
-	book, err := excelize.OpenReader(bytes.NewReader(data), excelize.Options{UnzipSizeLimit: Limit, UnzipXMLSizeLimit: Limit})
+	book, err := openBook(data)
 	if err != nil {
-		return nil, fmt.Errorf("this .xlsx file cannot be read (%w): save it again, or as CSV", err)
+		return nil, err
 	}
 	defer book.Close()
 	var first *grid
@@ -40,6 +36,19 @@ func sheetGrid(data []byte, n named) (*grid, error) {
 		return nil, errors.New("this .xlsx file has no sheets")
 	}
 	return first, nil
+}
+
+// openBook opens an .xlsx file. The caller closes it.
+func openBook(data []byte) (*excelize.File, error) {
+	if err := checkArchive(data); err != nil {
+		return nil, err
+	}
+	// Both limits are the same, so that nothing is spooled to a file.
+	book, err := excelize.OpenReader(bytes.NewReader(data), excelize.Options{UnzipSizeLimit: Limit, UnzipXMLSizeLimit: Limit})
+	if err != nil {
+		return nil, fmt.Errorf("this .xlsx file cannot be read (%w): save it again, or as CSV", err)
+	}
+	return book, nil
 }
 
 // otherSheets names the further sheets that hold runs.

@@ -1,0 +1,46 @@
+package lengthfile
+
+import (
+	"encoding/csv"
+	"errors"
+	"strings"
+)
+
+var errOpenQuote = errors.New("a quotation mark opens a cell and none closes it: save the table again as CSV")
+
+// separatorsOf are those that a line may have, the likeliest first. The last is a
+// space, which stands for any white space.
+func separatorsOf(line string) (out []rune) {
+	for _, r := range "\t;," {
+		if strings.ContainsRune(line, r) {
+			out = append(out, r)
+		}
+	}
+	if strings.HasPrefix(line, "|") || strings.Contains(line, " | ") { // elsewhere it is part of a name: sp|P69905
+		out = append(out, '|')
+	}
+	return append(out, ' ')
+}
+
+// cellsOf splits a row. It is not whole where a quoted cell goes on in the next line.
+func cellsOf(row string, separator rune) (cells []string, whole bool) {
+	switch {
+	case separator == ' ':
+		cells = strings.Fields(row)
+	case !strings.Contains(row, `"`):
+		cells = strings.Split(row, string(separator))
+	default:
+		r := csv.NewReader(strings.NewReader(row))
+		r.Comma, r.TrimLeadingSpace = separator, separator != '\t'
+		var err error
+		if cells, err = r.Read(); errors.Is(err, csv.ErrQuote) && strings.Count(row, `"`)%2 == 1 {
+			return nil, false
+		} else if err != nil { // the marks are part of a text
+			cells = strings.Split(row, string(separator))
+		}
+	}
+	for i := range cells {
+		cells[i] = strings.TrimSpace(cells[i])
+	}
+	return cells, true
+}

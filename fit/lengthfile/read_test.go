@@ -1,0 +1,96 @@
+package lengthfile
+
+import (
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/xuri/excelize/v2"
+)
+
+func packed(text string) string {
+	var out bytes.Buffer
+	z := gzip.NewWriter(&out)
+	z.Write([]byte(text))
+	z.Close()
+	return out.String()
+}
+
+// workbook has the same table on each of its sheets.
+func workbook(t *testing.T, sheets ...string) string {
+	t.Helper()
+	book := excelize.NewFile()
+	defer book.Close()
+	for _, sheet := range sheets {
+		if _, err := book.NewSheet(sheet); err != nil {
+			t.Fatal(err)
+		}
+		for i, row := range [][]any{{"Targets"}, {"Entry", "Length", "Remark"}, {"a", 1200, "long,\nslow"}, {"b", 90}} {
+			if err := book.SetSheetRow(sheet, fmt.Sprint("A", i+1), &row); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	out, err := book.WriteToBuffer()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out.String()
+}
+
+func TestRead(t *testing.T) {
+	long, short := strings.Repeat("M", 1200), strings.Repeat("K", 90)
+	for _, c := range []struct{ name, text, taken string }{
+		{"counts behind the lengths", "length\tcount\n1200\t3\n90\t8\n", `"length"`},
+		{"five columns that are no index", "id\tstart\tend\tlen\tx\na\t2\t1201\t1200\t1\nb\t1\t90\t90\t\n", `"len"`},
+		{"a first name with len in it", "selenoprotein N,1200\nb,90\n", ""},
+		{"UniProt", "Entry\tProtein names\tLength\tSequence\nP1\t3\" end, long\t1200\tM\nP2\tb\t90\tK\n", `"Length"`},
+		{"seqkit", "#name\tlength\tGC\na\t1200\t4\nb\t90\t5\n", `"length"`},
+		{"sequences", "id,signal_length,sequence\nfull_length,20," + long + "\nb,20," + short, "sequences"},
+		{"pandas", ",id,seq_len\n0,a,1200.0\n1,b,90.0\n", "seq_len"},
+		{"numpy", "1.200000000000000000e+03\n9.000000000000000000e+01\n", ""},
+		{"German spreadsheet", "Ziele;\r\n;\r\nName;Length (aa)\r\n;1.200\r\n#2;90\r\nTotal;1.290\r\n", "Length"},
+		{"a title that speaks of lengths", "Lengths for tonight\nid,length\na,\"1,200\"\n\"b\n\nc\",90\n", `"length"`},
+		{"one column, twice", "Protein length\n1,200\nProtein length\n#small\n90 aa\n", ""},
+		{"Markdown", "| id | length |\n|---|--:|\n| a | 1200 |\n| b | 90 |\n", "length"},
+		{"numbers for names", "1\t1200\n2\t90\n", "second column"},
+		{"names with bars", "sp|P1|A 1200\nsp|P2|B 90\n", ""},
+		{"pasted FASTA", "```\n>a\n" + long + "\u00a0\u200b\n>b\n" + short + "\n```\n", ""},
+		{"packed UTF-16 without a mark", packed("1\x002\x000\x000\x00\n\x009\x000\x00"), ""},
+		{"xlsx", workbook(t, "May"), "Length"},
+	} {
+		got, err := Read(strings.NewReader(c.text))
+		if err != nil || fmt.Sprint(got.Lengths) != "[90 1200]" || !strings.Contains(got.Taken, c.taken) || (got.Taken == "") != (c.taken == "") {
+			t.Errorf("%s: %+v, %v", c.name, got, err)
+		}
+	}
+}
+
+func TestReadRefuses(t *testing.T) {
+	for _, c := range [][2]string{
+		{"a\t2\t1201\t1200\t1\n", "needs a header"},
+		{"P1 1,200\n", "line 1"},
+		{"full_length,1,200\nb,90\n", "line 1"},
+		{"id,length\na,1,200\nb,90\n", "line 2: 3 cells"},
+		{"id,length\na,90\nb,\n", "line 3"},
+		{"id,length\nfull_length,?\nb,90\n", "line"},
+		{"length\n90\n#N/A\n", "line 3"},
+		{"length\n2.000\n", "whole number"},
+		{"length\n90.5\n", "whole number"},
+		{"qlen,slen\n90,1200\n", "both"},
+		{"sequence,size\nP69905,142\n", "must be a sequence"},
+		{"id,length\na,90\n\"b,1200\n", "quotation mark"},
+		{"MKVLA\n>b\nMK\n", "line 1"},
+		{">A|protein|a.a3m\nMKV\n>B|protein\nMK\n", "complex"},
+		{">protein|name=heavy\nMKV\n", "complex"},
+		{">a\nMKV>b\nMK\n", "line break"},
+		{"\x00\x00\x00\x00", "no text"},
+		{workbook(t, "May", "June"), `"June"`},
+	} {
+		if got, err := Read(strings.NewReader(c[0])); err == nil || !strings.Contains(err.Error(), c[1]) {
+			t.Errorf("%.60q: %+v, %v", c[0], got, err)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package lengthfile
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// table is one whose header names a column of lengths or of sequences.
+type table struct {
+	separator rune
+	names     []string
+	at        int
+	sequences bool
+	// open are the lines of a row whose quoted cell has not ended yet.
+	open []string
+}
+
+// mostOpen is how many lines one row may take.
+const mostOpen = 1000
+
+// The names of columns. One that only speaks of a length (signal_length) may be that
+// of a part, and counts where there is no other.
+var (
+	lengthName   = regexp.MustCompile(`(?i)^\W*(?:(?:seq|sequence|protein|input|aa)?[ _.-]*(?:len|length)s?|(?:n|num)?[ _.]*(?:residues|tokens))(?:[ _(\[]+(?:aa|residues|tokens))?\W*$`)
+	sequenceName = regexp.MustCompile(`(?i)^\W*(?:protein|aa|amino[ _]acid)?[ _.-]*(?:seq|sequence|seqres)s?\W*$`)
+	someLength   = regexp.MustCompile(`(?i)length|(?:^|[^a-z])[qs]?len(?:$|[^a-z])`)
+)
+
+// tableOf is the table that a line is the header of, nil where it is none.
+func tableOf(line string) (*table, error) {
+	separator := separatorsOf(line)[0]
+	if separator == ' ' && strings.Contains(line, "|") {
+		separator = '|'
+	}
+	if separator == ' ' && (lengthName.MatchString(line) || sequenceName.MatchString(line)) {
+		separator = '\t' // one column, whose cells may have spaces and commas
+	}
+	names, _ := cellsOf(line, separator)
+	if slices.ContainsFunc(names, isLength) {
+		return nil, nil
+	}
+	for _, name := range []*regexp.Regexp{lengthName, sequenceName, someLength} {
+		at := slices.IndexFunc(names, name.MatchString)
+		if at < 0 {
+			continue
+		}
+		if other := slices.IndexFunc(names[at+1:], name.MatchString); other >= 0 {
+			return nil, fmt.Errorf(`both %.40q and %.40q can be the lengths: call the right column "length", and rename the other`, names[at], names[at+1+other])
+		}
+		return &table{separator: separator, names: names, at: at, sequences: name == sequenceName}, nil
+	}
+	return nil, nil
+}
+
+func (t *table) taken() string {
+	switch {
+	case t.sequences:
+		return fmt.Sprintf("the lengths of the sequences in column %.40q", t.names[t.at])
+	case len(t.names) > 1:
+		return fmt.Sprintf("column %.40q as the lengths", t.names[t.at])
+	}
+	return ""
+}
+
+// row reads a line; ok is false for one that holds no input, or not yet.
+func (t *table) row(line string) (n int, ok bool, err error) {
+	if t.open == nil && (strings.HasPrefix(line, "# ") || strings.Trim(line, "|-:=+ ") == "") {
+		return 0, false, nil
+	}
+	t.open = append(t.open, line)
+	cells, whole := cellsOf(strings.Join(t.open, "\n"), t.separator)
+	if !whole && len(t.open) > mostOpen {
+		return 0, false, errOpenQuote
+	} else if !whole {
+		return 0, false, nil
+	}
+	t.open = nil
+	if slices.Equal(cells, t.names) || strings.EqualFold(cells[0], "total") {
+		return 0, false, nil
+	}
+	n, err = t.lengthIn(cells)
+	if err != nil && strings.HasPrefix(line, "#") && len(cells) == 1 && !strings.ContainsAny(line, "/!") { // a comment, and no #N/A
+		return 0, false, nil
+	}
+	return n, err == nil, err
+}
+
+func (t *table) lengthIn(cells []string) (int, error) {
+	for len(cells) > len(t.names) && cells[len(cells)-1] == "" {
+		cells = cells[:len(cells)-1]
+	}
+	if len(cells) != len(t.names) {
+		return 0, fmt.Errorf("%d cells where the header has %d: give every row all columns, and quote a cell that holds the separator", len(cells), len(t.names))
+	}
+	cell := cells[t.at]
+	if !t.sequences {
+		if n, ok := length(cell); ok {
+			return n, nil
+		}
+		return 0, fmt.Errorf("%.40q is %.40q, and must be a whole number like 1024", t.names[t.at], cell)
+	}
+	n, err := residues(cell)
+	if err == nil && (n == 0 || strings.ContainsAny(cell, "0123456789")) { // a name, like P69905
+		err = fmt.Errorf(`%.40q is %.40q, and must be a sequence; a column of lengths is called "length"`, t.names[t.at], cell)
+	}
+	return n, err
+}
