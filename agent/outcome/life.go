@@ -16,7 +16,21 @@ type life struct {
 	// says that it helps itself, and steps the last three that show progress.
 	ended, handled int
 	steps          [3]int
+	past
 }
+
+// past is what the lines so far say of the refusals among them.
+type past struct {
+	// recovered is the last line in which the program helped itself and then made
+	// three steps: it lived through every refusal up to there.
+	recovered int
+	// closing is the last line in which it began to clean up, lastStep its last step
+	// before that.
+	closing, lastStep int
+}
+
+// cleansUpAfter reports whether the program went from a refusal to cleaning up.
+func (p past) cleansUpAfter(refusal int) bool { return p.lastStep <= refusal && refusal < p.closing }
 
 var (
 	handles = regexp.MustCompile(`\b(?:re-?try(?:ing)?|try(?:ing)? again|falling back|fall back to|skipping|continuing|reduc(?:ed|ing) (?:the )?batch|halving|recovered)\b`)
@@ -29,6 +43,7 @@ var (
 var (
 	handleWords = []string{"try", "fall", "skipping", "continuing", "reduc", "halving", "recovered"}
 	endWords    = []string{"traceback", "abort", "dumped", "killed", "exit", "terminat", "giving", "shutting", "error loading", "failed to", "cancelled"}
+	closeWords  = []string{"exception ignored in", "error in atexit", "emergency checkpoint", "checkpoint on exception", "before exit"}
 	stepWords   = []string{"epoch", "step", "iter", "batch", "%|", "it/s", "s/it", "server", "service", "listening", "initializing"}
 )
 
@@ -46,12 +61,17 @@ func (l *life) see(line string, number int) {
 	}
 	low := strings.ToLower(line)
 	switch {
+	case hasAny(low, closeWords):
+		l.closing, l.lastStep = number, l.steps[2]
 	case hasAny(low, endWords) && ends.MatchString(low):
 		l.ended = number
 	case hasAny(low, handleWords) && handles.MatchString(low):
 		l.handled = number
 	case hasAny(low, stepWords) && steps.MatchString(low):
 		l.steps = [3]int{l.steps[1], l.steps[2], number}
+		if l.steps[0] > l.handled && l.handled > l.ended {
+			l.recovered = l.handled
+		}
 	}
 }
 

@@ -13,6 +13,26 @@ func rankedOOM(rank, gib int) string {
 	return prefix + strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "\n"+prefix) + "\n"
 }
 
+const recovery = "skipping this batch\nstep 7\nstep 8\nstep 9\n"
+
+// TestReadLogEndedLater: a refusal that the run recovered from is not blamed for its end.
+func TestReadLogEndedLater(t *testing.T) {
+	for _, c := range []struct {
+		end          string
+		sized        bool
+		lived, ended int
+	}{
+		{"RuntimeError: CUDA error: out of memory", false, 1, 0},
+		{"ValueError: the loss is nan", true, 0, 6},
+		{sentenceOf(2), true, 0, 0},
+	} {
+		l := readLog(t, sentenceOf(2)+"\n"+recovery+tracebackHead+c.end)
+		if (l.Reading.Tried != nil) != c.sized || l.LivedThrough != c.lived || l.EndedLater != c.ended {
+			t.Errorf("%.40s: %+v", c.end, l)
+		}
+	}
+}
+
 // TestReadLogOfRanks: of the processes of a job the first that was refused counts,
 // with labels and without; one that is refused a second time lived through the first.
 func TestReadLogOfRanks(t *testing.T) {
@@ -30,6 +50,13 @@ func TestReadLogOfRanks(t *testing.T) {
 		{"four ranks", all, 1, 4, 4},
 		{"four cards without labels", plain(all), 1, 4, 4},
 		{"a second round", rankedOOM(0, 1) + rankedOOM(1, 2) + "retrying with half the batch\n" + rankedOOM(1, 4) + rankedOOM(0, 8), 4, 4, 2},
+		{"a rank that says it twice", all + rankedOOM(1, 4), 1, 4, 4},
+		{"the launcher's summary", all + plain(all), 1, 4, 4},
+		{"workers that each see GPU 0", "(Actor pid=71) " + sentenceOf(1) + "\n(Actor pid=72, ip=10.0.0.2) " + sentenceOf(2), 1, 2, 2},
+		{"another rank after a recovery", rankedOOM(0, 1) + recovery + rankedOOM(1, 2), 2, 2, 1},
+		{"progress bars of ranks that end", rankedOOM(0, 1) + strings.Repeat(" 0%| | 0/9\n", 4) + rankedOOM(1, 2), 1, 2, 2},
+		{"cleaning up", rankedOOM(0, 4) + "Exception ignored in atexit callback\n" + rankedOOM(0, 1), 4, 1, 1},
+		{"cleaning up after more steps", rankedOOM(0, 4) + recovery + "Exception ignored in atexit callback\n" + rankedOOM(0, 1), 1, 2, 1},
 		{"much later", rankedOOM(0, 1) + strings.Repeat("epoch 3 of 9\n", apart) + rankedOOM(1, 2), 2, 2, 1},
 	} {
 		l := readLog(t, c.text)

@@ -29,9 +29,12 @@ type Log struct {
 	// WentOn is the line that shows that the run lived through the refusal; 0 where
 	// none does.
 	WentOn int
-	// LivedThrough is the line of an earlier refusal that the run survived before the
-	// host's memory ran out; 0 for none.
+	// LivedThrough is the line of an earlier refusal that the run survived before it
+	// failed in other words; 0 for none.
 	LivedThrough int
+	// EndedLater is the line of an end that names no refusal, after the run had lived
+	// through this one; 0 for none.
+	EndedLater int
 	// Size is how many bytes were read, Odd how many of them no log has.
 	Size, Odd int64
 }
@@ -47,6 +50,8 @@ const (
 	logOverlap = maxSentence + 2*maxTraceback
 	// logPiece is how much of one line is taken at a time.
 	logPiece = 64 << 10
+	// cleanup is more lines than the traceback of a program's last duties takes.
+	cleanup = 60
 )
 
 // ReadLog reads a log of any length in bounded memory. A text with one refusal
@@ -54,8 +59,8 @@ const (
 // live through the earlier ones, and the last is what ended it. Where several
 // processes of a job were refused together, the first of them counts, and so does
 // the first of those that one traceback chains: the others are its aftermath. Whatever the length, sentences count before everything
-// else, in the order that Read describes, unless the run went on and the host's
-// memory ended it.
+// else, in the order that Read describes, unless the run went on and something
+// else ended it.
 //
 // An error is the reader's.
 func ReadLog(r io.Reader) (Log, error) {
@@ -86,6 +91,7 @@ func (s *logScan) finish() {
 	}
 	if r := s.log.Reading; r.refused() || r.warning {
 		s.endedByHost()
+		s.endedLater()
 		s.log.WentOn = s.around.life.wentOn(s.log.Line)
 	}
 }
@@ -101,12 +107,36 @@ func (s *logScan) endedByHost() {
 	text := string(s.text.compact)
 	for _, reader := range []func(folded) (Reading, bool){readHostWording, readHostAllocation} {
 		if r, ok := reader(folded{compact: text[s.starts[i].at:]}); ok {
-			s.log.Reading, s.log.LivedThrough = r, s.log.Line
-			s.window, s.windowStarts = text, s.starts[i:]
-			s.log.Line = s.lineOfWords()
+			s.endedBy(r, text, s.starts[i:])
 			return
 		}
 	}
+}
+
+// endedLater looks at what ended a run that had recovered from every sentence.
+func (s *logScan) endedLater() {
+	life := s.around.life
+	if s.rank != rankSentence || s.log.LivedThrough > 0 || life.recovered < s.around.latest || life.ended <= life.steps[2] {
+		return
+	}
+	i := slices.IndexFunc(s.starts, func(start lineStart) bool { return start.line > life.steps[2] })
+	if i < 0 {
+		return
+	}
+	text := string(s.text.compact)
+	r, _ := readOthers(folded{compact: text[s.starts[i].at:]})
+	if !r.refused() {
+		s.log.EndedLater = life.ended
+		return
+	}
+	s.endedBy(r, text, s.starts[i:])
+}
+
+// endedBy lets words in the last lines count in place of an earlier refusal.
+func (s *logScan) endedBy(r Reading, text string, lines []lineStart) {
+	s.log.Reading, s.log.LivedThrough = r, s.log.Line
+	s.window, s.windowStarts = text, lines
+	s.log.Line = s.lineOfWords()
 }
 
 // logScan is a log on its way through ReadLog.
@@ -136,10 +166,15 @@ type around struct {
 	life  life
 	// complaint is the first line that tells of a failure and names memory.
 	complaint int
+	// latest is the line of the last sentence, whether it counts or not.
+	latest int
 }
 
 // lineStart is where a line begins; by is the process that wrote it, see speaker.
-type lineStart struct{ at, line, by int }
+type lineStart struct {
+	at, line, by int
+	past
+}
 
 func (s *logScan) add(piece string, continued bool) {
 	s.log.Size += int64(len(piece))
@@ -149,7 +184,7 @@ func (s *logScan) add(piece string, continued bool) {
 			s.around.complaint = s.line
 		}
 		piece = strings.ReplaceAll(piece, "\x00", "") // every second byte of UTF-16
-		s.starts = append(s.starts, lineStart{len(s.text.compact), s.line, speaker(piece)})
+		s.starts = append(s.starts, lineStart{len(s.text.compact), s.line, speaker(piece), s.around.life.past})
 		s.around.life.see(piece, s.line)
 	}
 	s.line += strings.Count(piece, "\n")
@@ -220,15 +255,17 @@ func (s *logScan) count(text string, to int) {
 func (s *logScan) take(r Reading, from lineStart, chained bool) {
 	first := s.log.Refusals == 0
 	before := s.log.Reading
+	s.around.latest = from.line
+	chained = chained || !first && from.cleansUpAfter(s.log.Line) && from.line-from.closing <= cleanup
 	switch {
-	case !first && sameNumbers(before, r):
+	case !first && (sameNumbers(before, r) || s.around.ranks.repeats(r, from)):
 		return
 	case !first && chained && (before.Total != nil || r.Total == nil):
 		return
 	case !first && before.Total != nil && r.Total == nil && !chained:
 		s.log.Refusals++ // it says less than one that is complete
 		return
-	case !first && s.around.ranks.together(from) && (before.Total != nil || r.Total == nil):
+	case !first && s.around.ranks.together(r, from) && (before.Total != nil || r.Total == nil):
 		s.log.Refusals++
 		s.log.Processes = len(s.around.ranks.refused)
 		return
@@ -236,7 +273,7 @@ func (s *logScan) take(r Reading, from lineStart, chained bool) {
 	if first {
 		s.log.First, s.log.FirstLine = r, from.line
 	}
-	s.around.ranks.begin(from)
+	s.around.ranks.begin(r, from)
 	s.log.Processes = 1
 	if !chained || first {
 		s.log.Refusals++

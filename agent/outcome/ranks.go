@@ -2,6 +2,7 @@ package outcome
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -11,27 +12,46 @@ import (
 // of its job was is mostly carried along.
 type ranks struct {
 	refused map[int]bool
+	said    []Reading
 	last    int // the line of the latest refusal
 }
 
 // apart is more lines than the tracebacks of a job's processes take together.
 const apart = 2000
 
-func (r *ranks) begin(from lineStart) {
+// mostSaid is how many refusals of one moment are known again when they are repeated.
+const mostSaid = 1024
+
+func (r *ranks) begin(said Reading, from lineStart) {
+	r.said = []Reading{said}
 	r.refused, r.last = map[int]bool{from.by: true}, from.line
 }
 
+// over reports whether a line comes after the moment of these refusals.
+func (r *ranks) over(from lineStart) bool {
+	return from.line-r.last > apart || from.recovered >= r.last
+}
+
+// repeats reports whether a refusal is one of these once more, as loggers and
+// launchers print it again.
+func (r *ranks) repeats(said Reading, from lineStart) bool {
+	return !r.over(from) && (from.by <= 0 || r.refused[from.by]) && slices.ContainsFunc(r.said, func(o Reading) bool { return sameNumbers(o, said) })
+}
+
 // together reports whether a refusal is that of another process of the same moment.
-func (r *ranks) together(from lineStart) bool {
-	if from.by == 0 || r.refused[0] || r.refused[from.by] || from.line-r.last > apart {
+func (r *ranks) together(said Reading, from lineStart) bool {
+	if from.by == 0 || r.refused[0] || r.refused[from.by] || r.over(from) {
 		return false
 	}
 	r.refused[from.by], r.last = true, from.line
+	if len(r.said) < mostSaid {
+		r.said = append(r.said, said)
+	}
 	return true
 }
 
 var (
-	rankName = regexp.MustCompile(`^(?:.{0,60}[^a-zA-Z])?[Rr]ank[ =:]?([0-9]{1,5})\b|^([0-9]{1,5}): `)
+	rankName = regexp.MustCompile(`^(?:.{0,60}[^a-zA-Z])?[Rr]ank[ =:]?([0-9]{1,5})\b|^([0-9]{1,5}): |\bpid=([0-9]{1,7})[,)]`)
 	cardName = regexp.MustCompile(`^triedtoallocate[0-9.]+[a-z]+(?:\.|\()gpu([0-9]{1,3})`)
 )
 
@@ -44,7 +64,7 @@ func speaker(line string) int {
 	if m == nil {
 		return 0
 	}
-	n, _ := strconv.Atoi(m[1] + m[2]) // digits, five at most
+	n, _ := strconv.Atoi(m[1] + m[2] + m[3]) // digits, seven at most
 	return n + 1
 }
 

@@ -38,6 +38,7 @@ what was refused, by whom, and what to do next. It needs no fleet and no GPU.
 
 Of several refusals the last counts, as a program may live through the others; of
 those of several processes at once, or that one traceback chains, the first does.
+One that follows while the program cleans up is the aftermath, and does not count.
 Where the log goes on after it, that is said. A text without any is a result too:
 kind not_oom, or not_recognised where an error speaks of memory in unknown words.`,
 		Example: "  fleetctl doctor train.log\n  kubectl logs job/fold | fleetctl doctor -",
@@ -52,6 +53,9 @@ kind not_oom, or not_recognised where an error speaks of memory in unknown words
 				Allowed: r.Allowed, Advice: outcome.Advise(r), WentOn: log.WentOn}
 			if d.WentOn > 0 {
 				d.Advice = fmt.Sprintf("The run went on after this, as line %d shows, so look first whether its result is whole. ", d.WentOn) + d.Advice
+			}
+			if log.EndedLater > 0 {
+				d.Advice = fmt.Sprintf("The run lived through this and ended later, so look first at line %d. ", log.EndedLater) + d.Advice
 			}
 			if a.json {
 				return writeJSON(a.out, d)

@@ -122,7 +122,7 @@ func (a *app) readCoefficients(path string) ([]proto.Coefficients, error) {
 	}
 	var d coefficientsDocument
 	if err := json.Unmarshal([]byte(text), &d); err != nil {
-		return nil, usagef("%s is no document with coefficients: give what fit runs, coefficients get or matrix status print with --json", name)
+		return nil, usagef("%s is no document with coefficients: give what fit runs, coefficients get or matrix status print with --json (%v)", name, err)
 	}
 	if len(d.Coefficients) == 0 {
 		return nil, usagef("%s holds no coefficients: give what fit runs, coefficients get or matrix status print with --json", name)
