@@ -35,6 +35,10 @@ func Read(in io.Reader) (File, error) {
 		return File{}, err
 	}
 	s := scan{seen: map[int]bool{}}
+	return s.read(in)
+}
+
+func (s *scan) read(in io.Reader) (File, error) {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, limit)
 	for lines.Scan() {

@@ -18,11 +18,14 @@ func packed(text string) string {
 	return out.String()
 }
 
-// workbook has the same table on each of its sheets.
+// workbook has the same table on each of these sheets, behind one with a note.
 func workbook(t *testing.T, sheets ...string) string {
 	t.Helper()
 	book := excelize.NewFile()
 	defer book.Close()
+	if err := book.SetCellValue("Sheet1", "A1", "The lengths are on the next sheet"); err != nil {
+		t.Fatal(err)
+	}
 	for _, sheet := range sheets {
 		if _, err := book.NewSheet(sheet); err != nil {
 			t.Fatal(err)
@@ -54,6 +57,7 @@ func TestRead(t *testing.T) {
 		{"German spreadsheet", "Ziele;\r\n;\r\nName;Length (aa)\r\n;1.200\r\n#2;90\r\nTotal;1.290\r\n", "Length"},
 		{"a title that speaks of lengths", "Lengths for tonight\nid,length\na,\"1,200\"\n\"b\n\nc\",90\n", `"length"`},
 		{"one column, twice", "Protein length\n1,200\nProtein length\n#small\n90 aa\n", ""},
+		{"a row of units", "id,length\n-,[aa]\na,1200\nb,90\n", "length"},
 		{"Markdown", "| id | length |\n|---|--:|\n| a | 1200 |\n| b | 90 |\n", "length"},
 		{"numbers for names", "1\t1200\n2\t90\n", "second column"},
 		{"names with bars", "sp|P1|A 1200\nsp|P2|B 90\n", ""},

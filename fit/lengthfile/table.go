@@ -77,7 +77,7 @@ func (t *table) row(line string) (n int, ok bool, err error) {
 		return 0, false, nil
 	}
 	t.open = nil
-	if slices.Equal(cells, t.names) || strings.EqualFold(cells[0], "total") {
+	if slices.Equal(cells, t.names) || strings.EqualFold(cells[0], "total") || !t.sequences && !slices.ContainsFunc(cells, isValue) {
 		return 0, false, nil
 	}
 	n, err = t.lengthIn(cells)
@@ -85,6 +85,11 @@ func (t *table) row(line string) (n int, ok bool, err error) {
 		return 0, false, nil
 	}
 	return n, err == nil, err
+}
+
+// isValue is whether a cell holds more than a row of units does.
+func isValue(cell string) bool {
+	return !slices.Contains([]string{"", "aa", "residues", "tokens", "da", "kda"}, strings.ToLower(strings.Trim(cell, "[]()-")))
 }
 
 func (t *table) lengthIn(cells []string) (int, error) {

@@ -30,7 +30,7 @@ func textOf(in io.Reader) (io.Reader, error) {
 	head, _ := r.Peek(256)
 	switch {
 	case bytes.HasPrefix(head, []byte("PK\x03\x04")):
-		return converted(r, runtable.SheetCSV)
+		return converted(r, sheetText)
 	case !bytes.Contains(head, []byte{0}):
 		return r, nil
 	}

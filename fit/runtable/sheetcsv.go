@@ -6,27 +6,28 @@ import (
 	"strings"
 )
 
-// SheetCSV is the one filled sheet of an .xlsx file as CSV with tabs, for tables of
-// something else than runs. All rows have the same number of cells.
-func SheetCSV(data []byte) (string, error) {
+// EachSheet gives every filled sheet of an .xlsx file as CSV with tabs, for tables of
+// something else than runs. All rows of one have the same number of cells.
+func EachSheet(data []byte, do func(name, text string)) error {
 	book, err := openBook(data)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer book.Close()
-	filled, taken := &grid{}, ""
 	for _, name := range book.GetSheetList() {
-		switch g, err := readSheet(book, name); {
-		case err != nil:
-			return "", fmt.Errorf("sheet %s: %w", quote(name), err)
-		case g.text.Len() == 0:
-		case taken != "":
-			return "", fmt.Errorf("it has the sheets %s and %s: save the right one as CSV", quote(taken), quote(name))
-		default:
-			filled, taken = g, name
+		text := ""
+		g, err := readSheet(book, name)
+		if err == nil {
+			text, err = g.csv()
+		}
+		if err != nil {
+			return fmt.Errorf("sheet %s: %w", quote(name), err)
+		}
+		if g.text.Len() > 0 {
+			do(name, text)
 		}
 	}
-	return filled.csv()
+	return nil
 }
 
 func (g *grid) csv() (string, error) {
@@ -35,7 +36,7 @@ func (g *grid) csv() (string, error) {
 		width = max(width, len(g.cells(i, nil)))
 	}
 	if width > Limit/max(1, g.len()) {
-		return "", fmt.Errorf("its sheet has %d rows of %d cells: save the table alone as CSV", g.len(), width)
+		return "", fmt.Errorf("it has %d rows of %d cells: save the table alone as CSV", g.len(), width)
 	}
 	var out strings.Builder
 	w := csv.NewWriter(&out)

@@ -42,7 +42,7 @@ var places = map[string]place{
 
 	"matrix":             {layer: domain},
 	"allocator/timeline": {layer: domain},
-	"fit/lengthfile":     {layer: domain},
+	"fit/lengthfile":     {layer: domain, also: []string{"fit/runtable"}, why: "spreadsheets have one reader"},
 	"fit/runtable":       {layer: domain},
 	"queue":              {layer: domain},
 	"storage/registry":   {layer: domain},
