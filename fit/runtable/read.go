@@ -110,8 +110,8 @@ func Read(data []byte, o Options) (Table, error) {
 	if taken := append(h.taken(), r.taken...); len(taken) > 0 {
 		table.Taken = append(table.Taken, "taken: "+strings.Join(taken, ", "))
 	}
-	if len(h.idle) > 0 {
-		table.Taken = append(table.Taken, "not used: "+listed(h.idle))
+	if len(r.idle) > 0 {
+		table.Taken = append(table.Taken, "not used: "+listed(r.idle))
 	}
 	if table.Taken = append(table.Taken, g.said...); mixed.note != "" {
 		table.Taken = append(table.Taken, mixed.note)

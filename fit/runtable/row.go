@@ -15,12 +15,13 @@ import (
 type rowReader struct {
 	header
 	notation
-	options Options
-	groups  map[string]int // by the texts that tell them apart
-	all     []proto.Group
-	taken   []string
-	shared  []string       // units of 1000 by name, read as 1024
-	above   map[int]string // the last text of each column that fillDown fills
+	options   Options
+	groups    map[string]int // by the texts that tell them apart
+	all       []proto.Group
+	taken     []string
+	shared    []string       // units of 1000 by name, read as 1024
+	above     map[int]string // the last text of each column that fillDown fills
+	remarksAt []int
 	// Of the row that is read:
 	text     [fields]string
 	problems []string
@@ -43,7 +44,7 @@ func newRowReader(g *grid, h header, o Options) (*rowReader, error) {
 			above[i] = ""
 		}
 	}
-	return &rowReader{above: above, header: h, notation: n, options: o, groups: map[string]int{}, taken: taken}, nil
+	return &rowReader{above: above, remarksAt: h.remarks(), header: h, notation: n, options: o, groups: map[string]int{}, taken: taken}, nil
 }
 
 func (r *rowReader) problem(format string, args ...any) {
@@ -89,7 +90,7 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 		p.Chunk = r.whole(chunkSize, 0)
 	}
 	var amounts [fields]int64
-	refusedRun, failed := false, false
+	refusedRun, failed := r.remarked(cells)
 	for i, c := range r.columns {
 		text := cells[c.at]
 		if !c.field.amount() || blank(text) {
@@ -99,7 +100,7 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 			refusedRun = true
 			continue
 		}
-		if text[0] > '9' && says(text, "fail failed error crash crashed timeout killed x ✗ ❌") {
+		if failedAmount(text) {
 			failed = true
 			continue
 		}

@@ -1,0 +1,50 @@
+package runtable
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// remarks are the places of the columns in which scripts and people note how a run
+// ended, unless the caller gave them another meaning.
+func (h header) remarks() (out []int) {
+	for i, name := range h.names {
+		if _, named := h.named[plain(name)]; !named && isRemark(name) {
+			out = append(out, i)
+		}
+	}
+	return out
+}
+
+func isRemark(name string) bool {
+	return says(plain(name), "error err errormessage errormsg exception note notes comment comments remark remarks")
+}
+
+// refusal is a remark that says that this very run ran out of memory, as "OOM at
+// batch 2" does not.
+var refusal = regexp.MustCompile(`(?i)^(?:cuda[ _])?(?:oom|out.of.memory)\W*$|^[\w.]*OutOfMemoryError\b|^(?:\w+: )?CUDA (?:error: )?out of memory(?:[.\n]|$)`)
+
+// remarked says how a run failed, where only a remark tells: the peak beside it is
+// how far the run came, and less than its need.
+func (r *rowReader) remarked(cells []string) (refusedRun, failed bool) {
+	for _, at := range r.remarksAt {
+		oom := refusal.MatchString(cells[at])
+		if oom || says(cells[at], failures) {
+			refusedRun, failed = refusedRun || oom, true
+			r.take("a failure in " + shown(r.names[at]) + " as the run's outcome")
+			r.idle = slices.DeleteFunc(r.idle, func(name string) bool { return name == r.names[at] })
+		}
+	}
+	return refusedRun, failed
+}
+
+const failures = "fail failed error crash crashed timeout killed"
+
+// failedAmount is whether a cell has a failure in place of its amount, or behind it.
+func failedAmount(text string) bool {
+	if _, behind, ok := strings.Cut(text, "("); ok {
+		return says(strings.TrimSuffix(behind, ")"), failures)
+	}
+	return text[0] > '9' && says(text, failures+" x ✗ ❌")
+}

@@ -1,0 +1,25 @@
+package runtable
+
+import "testing"
+
+// TestFailureInARemark: the peak of a run that broke off is not fitted as its need.
+func TestFailureInARemark(t *testing.T) {
+	for text, want := range map[string]Reason{
+		"seq_len,peak_gb,error\n700,21,CUDA out of memory. Tried to allocate 2 GiB": OutOfCard,
+		`{"seq_len":700,"peak_gb":21,"error":"torch.OutOfMemoryError: no room"}`:    OutOfCard,
+		"seq_len,peak_gb,Notes\n700,21,OOM":                                         OutOfCard,
+		"seq_len,peak_gb,Notes\n700,21,OOM at batch 2":                              "",
+		"seq_len,peak_gb,error\n700,21,0.3":                                         "",
+		"seq_len,peak_gb,comment\n700,21,timeout":                                   NotPassed,
+		"seq_len,peak_gb\n600,20\n700,21 (killed)":                                  NotPassed,
+	} {
+		table, err := Read([]byte(text), Options{})
+		if err != nil || table.Rows[len(table.Rows)-1].LeftOut != want {
+			t.Errorf("%q: %+v, %v", text, table.Rows, err)
+		}
+	}
+	table, err := Read([]byte("seq_len,peak_gb,note\n700,21,OOM"), Options{Columns: []string{"ignore=note"}})
+	if err != nil || table.Rows[0].LeftOut != "" {
+		t.Errorf("an ignored column: %+v, %v", table.Rows, err)
+	}
+}
