@@ -1,0 +1,42 @@
+package deploy_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+)
+
+// TestPackageVersion: a package has the version of its programs, in a form that
+// sorts. Where they have only a hash, it counts the commits.
+func TestPackageVersion(t *testing.T) {
+	script, err := filepath.Abs("package/version")
+	if err != nil {
+		t.Fatal(err)
+	}
+	clone := t.TempDir()
+	run := func(args ...string) []byte {
+		t.Helper()
+		c := exec.CommandContext(t.Context(), args[0], args[1:]...)
+		c.Dir, c.Env = clone, []string{"PATH=" + os.Getenv("PATH")}
+		out, err := c.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%q: %v\n%s", args, err, out)
+		}
+		return out
+	}
+	run("git", "init")
+	run("git", "-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "--allow-empty", "-m", "first")
+	for version, want := range map[string]string{
+		"v1.2.0":              `1\.2\.0`,
+		"1.2":                 `1\.2`,
+		"v1.2.0-rc1":          `1\.2\.0~rc1`,
+		"v1.2.0-5-gabc-dirty": `1\.2\.0\+5\.gabc`,
+		"1234abc":             `0\.0\.0\+1\.g[0-9a-f]+`,
+	} {
+		if got := run(script, version); !regexp.MustCompile(`^` + want + `\n$`).Match(got) {
+			t.Errorf("%s becomes %s", version, got)
+		}
+	}
+}
