@@ -133,3 +133,51 @@ func TestSessionToken(t *testing.T) {
 		t.Errorf("sent %q", seen.Load())
 	}
 }
+
+// TestKeysAreRenewed: a pod proves itself with the token in its file, and keys that
+// have ended are replaced without a restart. One server stands for AWS and the store.
+func TestKeysAreRenewed(t *testing.T) {
+	const (
+		ended  = "2001-01-01T00:00:00Z"
+		asJSON = `{"AccessKeyId": "ASIA", "SecretAccessKey": "hush", "Token": %q, "Expiration": %q}`
+		asXML  = `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult>
+<Credentials><AccessKeyId>ASIA</AccessKeyId><SecretAccessKey>hush</SecretAccessKey><SessionToken>%s</SessionToken><Expiration>%s</Expiration></Credentials>
+</AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`
+	)
+	var seen atomic.Value
+	mux := http.NewServeMux()
+	mux.HandleFunc("/traces/", func(_ http.ResponseWriter, r *http.Request) { seen.Store(r.Header.Get("X-Amz-Security-Token")) })
+	mux.HandleFunc("GET /pod", func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, asJSON, r.Header.Get("Authorization"), ended)
+	})
+	mux.HandleFunc("POST /{$}", func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, asXML, r.FormValue("WebIdentityToken"), ended)
+	})
+	aws := httptest.NewServer(mux)
+	defer aws.Close()
+	for variable, content := range map[string]string{
+		"AWS_WEB_IDENTITY_TOKEN_FILE":            "",
+		"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": "",
+		"AWS_SHARED_CREDENTIALS_FILE":            "[default]\naws_access_key_id = ASIA\naws_secret_access_key = hush\naws_session_token = ",
+	} {
+		t.Run(variable, func(t *testing.T) {
+			withoutAWS(t)
+			file := filepath.Join(t.TempDir(), "token")
+			t.Setenv(variable, file)
+			t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", aws.URL+"/pod")
+			d, err := s3x.New(s3x.Config{URL: aws.URL, Bucket: "traces", Region: "us-east-1", KeysFrom: s3x.KeysFromRole, RoleURL: aws.URL})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer d.Close()
+			for _, token := range []string{"first", "second"} {
+				if err := os.WriteFile(file, []byte(content+token), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				if err := d.Put(t.Context(), "traces/one", strings.NewReader("a trace"), trace.Info{Size: 7}); err != nil || seen.Load() != token {
+					t.Errorf("signed with %q, want %q: %v", seen.Load(), token, err)
+				}
+			}
+		})
+	}
+}
