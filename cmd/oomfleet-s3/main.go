@@ -10,12 +10,25 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"syscall"
 
 	"github.com/oomfleet/oomfleet/internal/s3server"
 )
+
+// version is set at build time (-X main.version=...).
+var version = ""
+
+// thisVersion is version, or else what the Go tool knows.
+func thisVersion() string {
+	if info, ok := debug.ReadBuildInfo(); ok && version == "" {
+		return info.Main.Version
+	}
+	return version
+}
 
 func main() {
 	cfg := s3server.Config{AccessKey: os.Getenv("OOMFLEET_S3_ACCESS_KEY"), SecretKey: os.Getenv("OOMFLEET_S3_SECRET_KEY")}
@@ -25,13 +38,20 @@ func main() {
 	flag.StringVar(&cfg.CertFile, "cert", "", "PEM file of the certificate, for TLS")
 	flag.StringVar(&cfg.KeyFile, "key", "", "PEM file of its key")
 	child := flag.Bool("child", false, "print the address alone, and end when stdin does")
+	tell := flag.Bool("version", false, "print the version of this build")
 	flag.Parse()
+	if *tell {
+		fmt.Fprintln(os.Stdout, "oomfleet-s3", thisVersion())
+		return
+	}
 	if cfg.Dir == "" || flag.NArg() > 0 {
 		flag.Usage()
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	cfg.Ready = func(addr string) { fmt.Fprintln(os.Stderr, "oomfleet-s3 listens on", addr) }
+	cfg.Ready = func(addr string) {
+		slog.New(slog.NewTextHandler(os.Stderr, nil)).Info("started", "role", "store", "version", thisVersion(), "address", addr, "data_dir", cfg.Dir)
+	}
 	if *child {
 		stdout := os.Stdout // Run turns it to stderr
 		cfg.Ready = func(addr string) { fmt.Fprintln(stdout, addr) }
