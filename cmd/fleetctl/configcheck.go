@@ -88,7 +88,7 @@ func servicePreflights(fleet *config.Fleet, own []config.Coordinator) []prefligh
 			if agent {
 				return "valid; checked for an agent (--id checks for a coordinator)", nil
 			}
-			return "valid", nil
+			return "valid", clashes(fleet.Coordinators)
 		}},
 		{"queue", func(ctx context.Context) (string, error) {
 			cfg := queueConfig(fleet.Queue, name)

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/config"
 	"github.com/oomfleet/oomfleet/internal/devfleet"
 	"github.com/oomfleet/oomfleet/internal/provision"
+	"github.com/oomfleet/oomfleet/storage/trace/s3x"
 )
 
 func (a *app) configCommand() *cobra.Command {
@@ -35,6 +36,9 @@ docs/install.md explains every key of fleet.yaml.`,
 			if plan.Dir, err = filepath.Abs(args[0]); err != nil {
 				return err
 			}
+			if err := checkPlan(plan); err != nil {
+				return wrongInput(err)
+			}
 			if err := plan.Write(); err != nil {
 				return wrongInput(err)
 			}
@@ -45,11 +49,23 @@ docs/install.md explains every key of fleet.yaml.`,
 			return a.tellProvisioned(plan)
 		}}
 	f := c.Flags()
-	f.StringSliceVar(&plan.Hosts, "hosts", nil, "the coordinators' machines, one or three, with commas (default: all on this machine)")
+	f.StringSliceVar(&plan.Hosts, "hosts", nil, "the coordinators' machines, one, three or five, with commas (default: all on this machine)")
 	f.StringVar(&plan.Queue, "queue", "", "URL of your NATS server (default: fleetctl queue on the first host)")
 	f.StringVar(&plan.Traces, "traces", "", "URL of your S3 service, or a folder that all machines share (default: fleetctl store on the first host)")
 	f.StringVar(&plan.Bucket, "bucket", "oomfleet", "the S3 bucket")
 	return c
+}
+
+// checkPlan also refuses what the S3 client would, before it is copied to every machine.
+func checkPlan(plan provision.Plan) error {
+	if err := plan.Validate(); err != nil {
+		return err
+	}
+	t := plan.Fleet().Traces
+	if err := (s3x.Config{URL: t.URL, Bucket: t.Bucket, KeysFrom: s3x.KeysFromAWS}).Validate(); err != nil && t.Dir == "" {
+		return fmt.Errorf("correct --traces or --bucket: %w", err)
+	}
+	return nil
 }
 
 // tellProvisioned says where each folder goes, and what is left to do.

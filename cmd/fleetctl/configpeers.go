@@ -53,6 +53,29 @@ func (a *app) coordinatorPreflights(fleet *config.Fleet, own []config.Coordinato
 	return all
 }
 
+// clashes finds an address that stands twice, and a data folder that two
+// coordinators of one host name. Either would stop only the second to start.
+func clashes(all []config.Coordinator) error {
+	var errs []error
+	users := map[string]string{}
+	take := func(what, user string) {
+		if first, taken := users[what]; taken {
+			errs = append(errs, fmt.Errorf("%s and %s are both %s: give each its own", first, user, what))
+		}
+		users[what] = user
+	}
+	for _, c := range all {
+		take(c.Raft, "raft of "+c.ID)
+		if api, err := url.Parse(c.API); err == nil {
+			take(api.Host, "api of "+c.ID)
+		}
+		if host, _, err := net.SplitHostPort(c.Raft); err == nil {
+			take(filepath.Clean(c.DataDir)+" on "+host, "data_dir of "+c.ID)
+		}
+	}
+	return errors.Join(errs...)
+}
+
 // coordinatorsHere are those whose raft address is one of this machine.
 func coordinatorsHere(fleet *config.Fleet) []config.Coordinator {
 	return slices.DeleteFunc(slices.Clone(fleet.Coordinators), func(c config.Coordinator) bool {
@@ -129,6 +152,9 @@ func portAnswers(ctx context.Context, address string, secure *tls.Config) (bool,
 	conn, err := dial(ctx, "tcp", address)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return false, nil
+	}
+	if errors.As(err, new(tls.RecordHeaderError)) {
+		return false, fmt.Errorf("a program without TLS has %s, perhaps fleetctl dev: end it, or change the port in the configuration", address)
 	}
 	if err != nil {
 		return false, fmt.Errorf("reach %s: %w: look at its name, the firewall and who listens there", address, err)

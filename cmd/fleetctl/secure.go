@@ -2,6 +2,7 @@ package main
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -60,8 +61,15 @@ func queueConfig(q config.Queue, name string) natsq.Config {
 
 // queueRefused says what to do about a queue that cannot be opened.
 func queueRefused(err error) error {
-	what := "start it, or correct queue.url in the configuration"
-	if natsq.Answered(err) {
+	what := "look at queue in the configuration"
+	switch {
+	case errors.Is(err, natsq.ErrNoAnswer):
+		what = "start it, or correct queue.url in the configuration"
+	case errors.Is(err, natsq.ErrCredentials):
+		what = "queue.nkey_file or queue.creds_file must name a user that the server has (fleetctl help services)"
+	case errors.Is(err, natsq.ErrUntrusted):
+		what = "queue.ca_file must name its authority, and queue.url a host that it is valid for"
+	case natsq.Answered(err):
 		what = "fleetctl help services says what its server and account must allow"
 	}
 	return fmt.Errorf("open the queue: %w: %s", err, what)

@@ -57,7 +57,21 @@ func traceDriver(ctx context.Context, t config.Traces, agent bool) (trace.Driver
 	case agent && errors.Is(err, trace.ErrRefused) && driver != nil:
 		return driver, nil // it may not make buckets; whether it may do its own part, its canary says
 	case err != nil:
-		return nil, fmt.Errorf("open the trace store: %w: look at traces in the configuration, and at $%s and $%s", err, config.EnvAccessKey, config.EnvSecretKey)
+		return nil, fmt.Errorf("open the trace store: %w: %s", err, storeAdvice(t, err))
 	}
 	return driver, nil
+}
+
+// storeAdvice says what to do about an S3 service that cannot be opened.
+func storeAdvice(t config.Traces, err error) string {
+	const look = "look at traces in the configuration"
+	switch {
+	case !errors.Is(err, trace.ErrRefused) && !errors.Is(err, trace.ErrClockSkew):
+		return "see that it runs, or " + look
+	case os.Getenv(config.EnvAccessKey) != "":
+		return fmt.Sprintf("%s; the keys are from $%s and $%s", look, config.EnvAccessKey, config.EnvSecretKey)
+	case t.KeysFile != "":
+		return look + "; the keys are from " + t.KeysFile
+	}
+	return look + "; the keys are those of AWS's tools (fleetctl help services)"
 }

@@ -2,6 +2,7 @@ package natsq
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"sync"
@@ -20,6 +21,16 @@ import (
 const (
 	requestLimit = 10 * time.Second
 	chunkLimit   = time.Minute
+)
+
+// Errors of Open, each with another remedy.
+var (
+	// ErrNoAnswer is returned where no server was reached.
+	ErrNoAnswer = errors.New("does not answer")
+	// ErrCredentials is returned where the server does not let this user in.
+	ErrCredentials = errors.New("refuses these credentials")
+	// ErrUntrusted is returned for a server's certificate of another authority, host or time.
+	ErrUntrusted = errors.New("has a certificate that is not trusted here")
 )
 
 // errReconnected ends a pull whose request the server has forgotten.
@@ -68,9 +79,11 @@ func Open(ctx context.Context, cfg Config) (*Queue, error) {
 	nc, err := nats.Connect(cfg.URL, opts...)
 	switch {
 	case errors.Is(err, nats.ErrAuthorization):
-		return nil, fmt.Errorf("queue at %s refuses these credentials: %w", cfg.shownURL(), err)
+		return nil, fmt.Errorf("queue at %s %w: %w", cfg.shownURL(), ErrCredentials, err)
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return nil, fmt.Errorf("queue at %s %w: %w", cfg.shownURL(), ErrUntrusted, err)
 	case err != nil:
-		return nil, fmt.Errorf("queue at %s does not answer: %w", cfg.shownURL(), err)
+		return nil, fmt.Errorf("queue at %s %w: %w", cfg.shownURL(), ErrNoAnswer, err)
 	}
 	q.nc = nc
 	q.js, err = jetstream.New(nc, jetstream.WithDefaultTimeout(requestLimit))

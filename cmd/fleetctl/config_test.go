@@ -1,0 +1,89 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/config"
+	"github.com/oomfleet/oomfleet/internal/natsserver"
+	"github.com/oomfleet/oomfleet/internal/provision"
+)
+
+// initialised is the fleet that `config init` writes into a new folder.
+func initialised(t *testing.T) (*config.Fleet, string) {
+	t.Helper()
+	dir := t.TempDir()
+	_, stderr, _ := fleetctl(t, "config", "init", dir)
+	fleet, err := config.Read(filepath.Join(dir, "fleet.yaml"))
+	if err != nil {
+		t.Fatal(err, stderr)
+	}
+	return fleet, dir
+}
+
+// TestConfigCheckAdvises: each fault is told with the key that mends it.
+func TestConfigCheckAdvises(t *testing.T) {
+	t.Setenv(config.EnvAccessKey, "")
+	t.Setenv(config.EnvSecretKey, "")
+	good, dir := initialised(t)
+	other, _ := initialised(t)
+	ready, done := make(chan string, 1), make(chan error, 1)
+	go func() { // ends with the test
+		done <- natsserver.Run(t.Context(), natsserver.Config{Dir: filepath.Join(dir, "queue"), UsersFile: filepath.Join(dir, provision.UsersFile),
+			CertFile: good.API.CertFile, KeyFile: good.API.KeyFile, Ready: func(url string) { ready <- url }})
+	}()
+	select {
+	case good.Queue.URL = <-ready:
+		t.Cleanup(func() { <-done })
+	case err := <-done:
+		t.Fatal(err)
+	}
+	plain := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
+	defer plain.Close()
+	taken := plain.Listener.Addr().String()
+	good.Traces.URL = plain.URL
+	good.Coordinators = []config.Coordinator{{ID: "a", Raft: taken, API: "https://" + taken, DataDir: dir}}
+	for want, spoil := range map[string]func(*config.Queue){
+		"refuses these credentials.*queue.nkey_file": func(q *config.Queue) { q.NKeyFile = other.Queue.NKeyFile },
+		"not trusted here.*queue.ca_file":            func(q *config.Queue) { q.CAFile = other.Queue.CAFile },
+		"no seed.*look at queue in":                  func(q *config.Queue) { q.NKeyFile = q.CAFile },
+	} {
+		fleet, file := *good, filepath.Join(dir, "spoilt.yaml")
+		spoil(&fleet.Queue)
+		if err := fleet.Write(file); err != nil {
+			t.Fatal(err)
+		}
+		stdout, stderr, code := fleetctl(t, "config", "check", "--config", file, "--timeout", "2m")
+		for _, line := range []string{"queue .*" + want, "file +raft of a and api of a", "traces .*keys are from .*s3.keys", "coordinator a .*perhaps fleetctl dev"} {
+			if code != 1 || !regexp.MustCompile("FAILED +"+line).MatchString(stdout) {
+				t.Errorf("exit %d, want %q\n%s%s", code, line, stdout, stderr)
+			}
+		}
+	}
+}
+
+func TestConfigClashes(t *testing.T) {
+	a := config.Coordinator{ID: "a", Raft: "one:1", API: "https://one:2", DataDir: "/data"}
+	if err := clashes([]config.Coordinator{a, {ID: "b", Raft: "two:1", API: "https://two:2", DataDir: "/data"}}); err != nil {
+		t.Error(err)
+	}
+	err := clashes([]config.Coordinator{a, {ID: "b", Raft: "one:3", API: "https://one:2/", DataDir: "/data/"}})
+	if err == nil || !strings.Contains(err.Error(), "api of a and api of b") || !strings.Contains(err.Error(), "both /data on one") {
+		t.Errorf("%v", err)
+	}
+}
+
+func TestConfigInitRefusesWhatS3Would(t *testing.T) {
+	for _, flag := range []string{"--bucket=My_Traces", "--traces=https://s3.example/bucket"} {
+		dir := filepath.Join(t.TempDir(), "fleet")
+		_, stderr, code := fleetctl(t, "config", "init", dir, flag)
+		if _, err := os.Stat(dir); err == nil || code != exitUsage || !strings.Contains(stderr, "--traces or --bucket") {
+			t.Errorf("%s: exit %d, %v, %s", flag, code, err, stderr)
+		}
+	}
+}
