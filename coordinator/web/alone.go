@@ -51,7 +51,7 @@ func (f *File) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "/runs/"+string(f.run().Digest), http.StatusSeeOther)
 	})
 	pages.HandleFunc("GET /runs/{digest}", f.site.page("run", f.site.run))
-	pages.HandleFunc("GET /runs/{digest}/savings", f.site.savings)
+	pages.HandleFunc("GET /runs/{digest}/savings", f.site.page("run", f.site.savings))
 	headed(f.site.log, pages).ServeHTTP(w, r)
 }
 

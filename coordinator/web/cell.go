@@ -68,7 +68,7 @@ func stateText(s proto.CellState) string {
 	case proto.CellPending:
 		return "Nothing was run yet."
 	case proto.CellRunning:
-		return "A run of it is out."
+		return "A run of it is queued or under way."
 	case proto.CellRecorded:
 		return "It was recorded; its boundary is being looked for."
 	case proto.CellPredicted:
@@ -80,7 +80,7 @@ func stateText(s proto.CellState) string {
 	case proto.CellAdaptive:
 		return "The workload passes below what replay says: it goes another way when memory is short."
 	case proto.CellFailed:
-		return "It was given up."
+		return "Once the cause is gone, submit the matrix with --again to retry this cell."
 	case proto.CellCancelled:
 		return "Every sweep that wanted it was cancelled."
 	}

@@ -70,13 +70,7 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := coefficientsData{}
-	for _, c := range list.Coefficients {
-		if c.Target == string(fit.Process) {
-			key := groupKey(c)
-			d.Groups = append(d.Groups, fitted{key, groupName(c), c})
-		}
-	}
+	d := coefficientsData{Groups: fittedOf(list.Coefficients)}
 	if len(d.Groups) == 0 {
 		return d, nil
 	}
@@ -95,13 +89,11 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	if err := d.draw(cells.Boundaries); err != nil {
 		return nil, err
 	}
-	if len(cells.Boundaries) > 0 {
-		q := subjectQuery(cells.Boundaries[0].CellReport)
-		q.Set("seq_len", strconv.Itoa(d.Chosen.Domain.SeqLen[1]))
-		q.Set("batch", strconv.Itoa(d.Batch))
-		if answer, err := client.Quota(r.Context(), q); err == nil { // without one there is nothing to set rules beside
-			d.Rules = answer.Article
-		}
+	q := subjectQuery(groupCell(d.Chosen.Coefficients))
+	q.Set("seq_len", strconv.Itoa(d.Chosen.Domain.SeqLen[1]))
+	q.Set("batch", strconv.Itoa(d.Batch))
+	if answer, err := client.Quota(r.Context(), q); err == nil { // without one there is nothing to set rules beside
+		d.Rules = answer.Article
 	}
 	return d, nil
 }
@@ -111,9 +103,32 @@ func groupKey(c proto.Coefficients) string {
 		"t": {c.Group.Torch}, "c": {strconv.Itoa(c.Group.ChunkSize)}, "e": {proto.EnvString(c.Group.Env)}, "k": {string(c.QuotaKind)}}.Encode()
 }
 
-func groupName(c proto.Coefficients) string {
+// fittedOf takes from each group the curve that counts most of a process.
+func fittedOf(curves []proto.Coefficients) (groups []fitted) {
+	seen := map[string]bool{}
+	var names []subject
+	for _, target := range []fit.Target{fit.Process, fit.Reserved, fit.Allocated} {
+		for _, c := range curves {
+			if key := groupKey(c); c.Target == string(target) && !seen[key] {
+				seen[key] = true
+				groups = append(groups, fitted{Key: key, Coefficients: c})
+				about := subject{Query: subjectQuery(groupCell(c)), Name: subjectName(groupCell(c))}
+				about.Query["param"] = append(about.Query["param"], "torch "+c.Group.Torch, string(c.QuotaKind)+" quotas")
+				names = append(names, about)
+			}
+		}
+	}
+	tellApart(names)
+	for i := range groups {
+		groups[i].Name = names[i].Name
+	}
+	return groups
+}
+
+// groupCell is what all cells of a fitted group have in common.
+func groupCell(c proto.Coefficients) proto.CellReport {
 	g := c.Group
-	return subjectName(proto.CellReport{Workload: g.Workload, GPU: g.GPU, Driver: g.Driver, ChunkSize: g.ChunkSize, Env: g.Env, Origin: c.Origin})
+	return proto.CellReport{Workload: g.Workload, GPU: g.GPU, Driver: g.Driver, ChunkSize: g.ChunkSize, Env: g.Env, Origin: c.Origin}
 }
 
 // ofGroup is whether a cell is one of those that coefficients are fitted to.

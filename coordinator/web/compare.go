@@ -60,7 +60,7 @@ func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 		}
 	}
 	if d.Asked.Get("after") == "" {
-		d.Refused = "no two stacks are known yet: submit a matrix again under the new driver, and compare the two sweeps here"
+		d.Refused = "No matrix was swept under two drivers yet. Submit one again under the new driver, and compare the two sweeps here."
 		return d, nil
 	}
 	found, err := client.CompareSweeps(r.Context(), d.Asked)
@@ -75,11 +75,13 @@ func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 	return d, nil
 }
 
-// choose finds the newest sweeps that have the drivers which were asked for; any
-// two, where none were.
+// choose finds the newest sweeps that have the drivers which were asked for. Where
+// none were, it takes the newest verdict, or a matrix that was swept under two.
 func (d *compareData) choose(r *http.Request, client *api.Client) error {
 	newest := map[string]proto.MatrixID{}
 	before, after := d.Asked.Get("before_driver"), d.Asked.Get("after_driver")
+	open := before == "" && after == ""
+	later := map[string]url.Values{} // by name, the newest sweep as the side "after"
 	looked := 0
 	for _, one := range d.Sweeps {
 		if one.State != registry.SweepSettled || looked >= searched {
@@ -91,7 +93,20 @@ func (d *compareData) choose(r *http.Request, client *api.Client) error {
 			return err
 		}
 		drivers := diff.Drivers(report)
-		if before == "" && after == "" && len(drivers) > 1 {
+		if open && one.Rollout != nil && one.Rollout.Verdict != nil {
+			d.Asked = url.Values{"after": {string(one.Matrix.ID)}}
+			return nil
+		}
+		if open && len(drivers) == 1 {
+			if q := later[one.Matrix.Name]; q == nil {
+				later[one.Matrix.Name] = url.Values{"after": {string(one.Matrix.ID)}, "after_driver": drivers}
+			} else if q.Get("after_driver") != drivers[0] {
+				q["before"], q["before_driver"] = []string{string(one.Matrix.ID)}, drivers
+				d.Asked = q
+				return nil
+			}
+		}
+		if open && len(drivers) > 1 {
 			before, after = drivers[0], drivers[1]
 		}
 		if before != "" && slices.Contains(drivers, before) && slices.Contains(drivers, after) {

@@ -69,7 +69,7 @@ func serve(t *testing.T, machine *registry.Machine, traces store, guarded bool) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	deps.Sweeps = service
+	deps.Sweeps, deps.Imports = service, service
 	if guarded {
 		token, holder, err := api.NewToken("reader", api.RoleRead, time.Time{})
 		file := filepath.Join(t.TempDir(), "tokens")
@@ -127,11 +127,52 @@ func (n *node) Propose(_ context.Context, cmd registry.Command) (registry.Reply,
 
 func (n *node) sweep(name string, cells ...proto.Cell) {
 	n.Helper()
-	reply, err := n.Propose(n.Context(), registry.Command{AddSweep: &registry.AddSweep{ID: "s1", Name: name, Origin: proto.OriginSimulated, Cells: cells,
+	n.add("s1", name, cells...)
+}
+
+func (n *node) add(id proto.MatrixID, name string, cells ...proto.Cell) {
+	n.Helper()
+	n.apply(registry.Command{AddSweep: &registry.AddSweep{ID: id, Name: name, Origin: proto.OriginSimulated, Cells: cells,
 		Source: "matrix", Search: proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyEdges}}})
-	if err != nil || reply.Refused != "" {
-		n.Fatalf("add a sweep: %v %s", err, reply.Refused)
+}
+
+// settle gives a cell its boundary; without one it has failed.
+func (n *node) settle(c proto.Cell, boundary proto.Bytes) {
+	n.Helper()
+	s := registry.Settlement{State: proto.CellBisected, Boundary: proto.Boundary{Boundary: boundary, LowestPass: boundary, FailBands: []proto.Band{}}}
+	if boundary == 0 {
+		s.State, s.Reason = proto.CellFailed, "it crashed"
 	}
+	n.apply(registry.Command{Settle: &registry.Settle{Key: registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}, Settlement: s}})
+}
+
+func (n *node) apply(cmd registry.Command) {
+	n.Helper()
+	if reply, err := n.Propose(n.Context(), cmd); err != nil || reply.Refused != "" {
+		n.Fatalf("apply: %v %s", err, reply.Refused)
+	}
+}
+
+func (n *node) client() *api.Client {
+	n.Helper()
+	client, err := api.NewClient(n.server.URL)
+	if err != nil {
+		n.Fatal(err)
+	}
+	return client
+}
+
+// shows returns a view, and fails unless it has these texts in this order.
+func (n *node) shows(path string, texts ...string) string {
+	n.Helper()
+	body := n.ask("GET", path, "", nil).body
+	rest, found := body, false
+	for _, text := range texts {
+		if _, rest, found = strings.Cut(rest, text); !found {
+			n.Fatalf("%s lacks %q:\n%.5000s", path, text, body)
+		}
+	}
+	return body
 }
 
 // answer is one answer, without redirects being followed.

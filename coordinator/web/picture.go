@@ -154,6 +154,9 @@ func (p *picture) draw(run *timeline.Run, uncapped timeline.Course, cases []time
 		p.Cases = append(p.Cases, d)
 		p.stripe(y, d)
 	}
+	if n := len(p.Strip); n > 0 && p.Strip[n-1].Kind == "dies" { // and so it does under all smaller quotas
+		p.Strip[n-1].Height = round(side - p.Strip[n-1].Y)
+	}
 }
 
 // bottomOf is where the picture begins, in MiB: at nothing, unless most of the memory

@@ -37,6 +37,26 @@ func askedIn(q url.Values, s subject, drivers []string) asked {
 	return a
 }
 
+// askedOf reads a request's question, and lists all that it could have asked about.
+func askedOf(r *http.Request, client *api.Client) (asked, []subject, error) {
+	boundaries, err := client.Boundaries(r.Context(), nil)
+	if err != nil {
+		return asked{}, nil, err
+	}
+	imported, err := client.Coefficients(r.Context(), url.Values{"origin": {string(proto.OriginImported)}})
+	if err != nil {
+		return asked{}, nil, err
+	}
+	all := subjectsOf(boundaries.Boundaries, imported.Coefficients)
+	own, err := chosen(all, r.URL.Query().Get("subject"))
+	return askedIn(r.URL.Query(), own, otherDrivers(own, all)), all, err
+}
+
+// Address is the view at a path for the same run.
+func (a asked) Address(path string) string {
+	return path + "?" + url.Values{"subject": {a.Subject.Key()}, "seq_len": {strconv.Itoa(a.SeqLen)}, "batch": {strconv.Itoa(a.Batch)}}.Encode()
+}
+
 // number reads a whole number from 1 on, else takes another.
 func number(text string, other int) int {
 	if n, err := strconv.Atoi(text); err == nil && n > 0 {
@@ -60,6 +80,9 @@ func (a asked) point() url.Values {
 	q := maps.Clone(a.Subject.Query)
 	q.Set("seq_len", strconv.Itoa(a.SeqLen))
 	q.Set("batch", strconv.Itoa(a.Batch))
+	if a.Subject.Kind != "" {
+		q.Set("quota_kind", string(a.Subject.Kind))
+	}
 	return q
 }
 
@@ -99,6 +122,12 @@ func (s *site) fits(r *http.Request, client *api.Client, a asked) (answered, err
 	return out, err
 }
 
+// Longest is the question for the longest run that fits.
+func (a answered) Longest() asked {
+	a.SeqLen = a.Largest.Value
+	return a.asked
+}
+
 // AtLeast is whether the longest length is where the fleet's knowledge ends, and
 // not where the card does.
 func (a answered) AtLeast() bool { return a.Largest.LimitedBy == "domain" }
@@ -123,7 +152,7 @@ func (s *site) carriedLongest(r *http.Request, q url.Values, known int) *api.Lar
 
 func update(r *http.Request, client *api.Client, a asked) (answered, error) {
 	if a.Driver == "" {
-		return answered{asked: a, Refused: "only one driver is known here: submit the matrix again under the new one"}, nil
+		return answered{asked: a, Refused: "This workload is known under one driver only. Submit its matrix again under the new one."}, nil
 	}
 	q := a.point()
 	q.Set("quota_kind", string(proto.QuotaDevice))
@@ -136,13 +165,24 @@ func update(r *http.Request, client *api.Client, a asked) (answered, error) {
 // not be asked, or not by this caller, is an error.
 func (s *site) answer(r *http.Request, client *api.Client, name string, a asked) (answered, error) {
 	if a.Subject.Query == nil {
-		return answered{asked: a, Refused: "no sweep has settled yet, so nothing is known"}, nil
+		return answered{asked: a, Refused: nothingKnown}, nil
 	}
 	out, err := s.answers()[name](r, client, a)
-	if p := (*api.Problem)(nil); errors.As(err, &p) && p.GetStatus() != http.StatusUnauthorized && p.GetStatus() != http.StatusForbidden {
-		return answered{asked: a, Refused: p.Message}, nil
+	if err != nil {
+		out.Refused, err = refusal(err)
 	}
 	return out, err
+}
+
+// nothingKnown is the answer of an empty fleet.
+const nothingKnown = "no sweep has settled yet, so nothing is known"
+
+// refusal is the API's reason for having no answer; any other error stays one.
+func refusal(err error) (string, error) {
+	if p := (*api.Problem)(nil); errors.As(err, &p) && p.GetStatus() != http.StatusUnauthorized && p.GetStatus() != http.StatusForbidden {
+		return p.Message, nil
+	}
+	return "", err
 }
 
 // fragment answers one question alone, for a page that is open: the form asks for
@@ -158,7 +198,7 @@ func (s *site) fragment(w http.ResponseWriter, r *http.Request) {
 	if err != nil || len(about) == 0 {
 		about = nil
 	}
-	out, err := s.answer(r, s.client(r), name, askedIn(q, subject{Query: about}, nil))
+	out, err := s.answer(r, s.client(r), name, askedIn(q, subject{Query: about, Kind: proto.QuotaKind(q.Get("kind"))}, nil))
 	if err != nil {
 		s.refuse(w, r, err)
 		return

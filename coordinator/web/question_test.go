@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -53,9 +54,76 @@ func TestLongestKnownIsNotToldAsLongestThatFits(t *testing.T) {
 
 func TestSimulatedNumbersAreMarked(t *testing.T) {
 	n, _ := newFleet(t)
-	for _, path := range []string{"/", "/compare", "/coefficients"} {
+	for _, path := range []string{"/", "/compare", "/coefficients", "/stream", "/saves"} {
 		if !strings.Contains(n.ask("GET", path, "", nil).body, "Simulated: these numbers") {
 			t.Errorf("%s does not say that its numbers are simulated", path)
 		}
+	}
+}
+
+func TestSettingsAreComparedAtAnyLength(t *testing.T) {
+	n, _ := newFleet(t)
+	q := url.Values{"driver": {quotatest.Driver}, "origin": {"simulated"}, "seq_len": {"512"}, "quota_kind": {"device"}, "with": {"chunk_size=64"}}
+	want, err := n.client().CompareQuotas(t.Context(), q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.shows("/?seq_len=401", `href="/saves?batch=1&amp;seq_len=401`)
+	n.shows("/saves?seq_len=512", "chunk 64", want.B.Quota.String(), "Saves", (-want.Difference).String(), "as you asked", want.A.Quota.String())
+	n.shows("/saves?seq_len=60000", "expandable_segments", `class="refused"`)
+}
+
+func TestQuestionsWithoutAnAnswer(t *testing.T) {
+	n := newNode(t, false)
+	n.shows("/stream", "nothing is known")
+	n.shows("/saves", "No sweep has settled")
+	n.sweep("one", cell(128))
+	n.settle(cell(128), proto.GiB)
+	n.shows("/saves", "Cap for PyTorch", "expandable_segments", `class="refused"`)
+	n.shows("/stream?answer", "sweep four or more lengths")
+	n.shows("/stream?answer&lengths=%3Cb%3E", `class="refused"`, "&lt;b&gt;")
+	n.shows("/?subject=workload%3Dother", "does not know the workload")
+}
+
+func TestMenusOfferWhatDiffers(t *testing.T) {
+	n := newNode(t, false)
+	half, full, elsewhere := cell(128), cell(128), cell(128)
+	half.Workload.Params, full.Workload.Params = map[string]string{"trunk": "float16"}, map[string]string{"trunk": "float32"}
+	elsewhere.GPU, elsewhere.Driver = "NVIDIA L4", "590.1"
+	for i, c := range []proto.Cell{half, full, elsewhere} {
+		n.add(proto.MatrixID(fmt.Sprint("s", i)), "one", c)
+		n.settle(c, proto.GiB)
+	}
+	n.shows("/", "trunk=float16</option>", "trunk=float32</option>", "under one driver only")
+}
+
+func TestImportedRunsAnswer(t *testing.T) {
+	other, _ := newFleet(t)
+	list, err := other.client().Coefficients(t.Context(), url.Values{"driver": {quotatest.Driver}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for target, kind := range map[string]string{"reserved": "allocator", "process": "device"} {
+		c := list.Coefficients[slices.IndexFunc(list.Coefficients, func(c proto.Coefficients) bool { return c.Target == target })]
+		c.Origin, c.Group.Workload = proto.OriginImported, proto.Workload{Name: "notebook"}
+		n := newNode(t, false)
+		if _, err := n.client().Import(t.Context(), []proto.Coefficients{c}); err != nil {
+			t.Fatal(err)
+		}
+		want, err := n.client().Quota(t.Context(), url.Values{"workload": {"notebook"}, "origin": {"imported"}, "seq_len": {"300"}, "quota_kind": {kind}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.shows("/?seq_len=300", "imported</option>", `name="kind" value="`+kind, want.Quota.String(), "How long an input")
+		n.shows("/answer/need?seq_len=300&subject=workload%3Dnotebook%26origin%3Dimported&kind="+kind, want.Quota.String())
+		n.shows("/coefficients", "notebook", "weights")
+	}
+}
+
+func TestUnlikeEvidenceIsNotBlamedOnTheDriver(t *testing.T) {
+	n, _ := newFleet(t)
+	n.shows("/?seq_len=301", "different kinds of evidence")
+	if strings.Contains(n.shows("/?seq_len=384", "Only if you reserve"), "different kinds of evidence") {
+		t.Error("a cell that both drivers ran is doubted")
 	}
 }

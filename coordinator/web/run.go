@@ -59,7 +59,7 @@ func menuOf(recorded, chosen string) []choice {
 	for _, c := range confs {
 		name := c
 		if c == "" {
-			name = "default settings"
+			name = defaultSettings
 		}
 		if c == recorded {
 			name += " (as recorded)"
@@ -74,7 +74,11 @@ type runData struct {
 	Run     *run
 	Menu    []choice
 	Picture picture
+	Savings []saving // nil until they are asked for
 }
+
+// errNoRun is returned for a run that is neither open nor stored.
+var errNoRun = errors.New("this run is not here: a file of your own stays open only for a while, so open it again")
 
 // open is a run of the cache, or of the fleet. Nobody sees one whom the API would
 // not tell of runs.
@@ -87,7 +91,13 @@ func (s *site) open(r *http.Request, client *api.Client) (*run, error) {
 		_, err := client.Sweeps(r.Context())
 		return found, err
 	}
+	if s.api == nil {
+		return nil, errNoRun
+	}
 	content, err := client.Trace(r.Context(), digest)
+	if p := (*api.Problem)(nil); errors.As(err, &p) && p.GetStatus() == http.StatusNotFound {
+		return nil, errNoRun
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -103,12 +113,12 @@ func (s *site) run(r *http.Request, client *api.Client) (any, error) {
 	return s.runData(r, found)
 }
 
-func (s *site) runData(r *http.Request, found *run) (any, error) {
+func (s *site) runData(r *http.Request, found *run) (runData, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), replayWithin)
 	defer cancel()
 	release, err := s.cache.acquire(ctx)
 	if err != nil {
-		return nil, err
+		return runData{}, err
 	}
 	defer release()
 	conf := found.Conf()
@@ -162,26 +172,25 @@ func savingsOf(found *run, stop func() bool) ([]saving, error) {
 	return out, nil
 }
 
-func (s *site) savings(w http.ResponseWriter, r *http.Request) {
-	found, err := s.open(r, s.client(r))
+// savings is the view of a run with the comparison of settings, which takes a while.
+func (s *site) savings(r *http.Request, client *api.Client) (any, error) {
+	found, err := s.open(r, client)
 	if err != nil {
-		s.refuse(w, r, err)
-		return
+		return nil, err
+	}
+	d, err := s.runData(r, found)
+	if err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), replayWithin)
 	defer cancel()
 	release, err := s.cache.acquire(ctx)
 	if err != nil {
-		s.refuse(w, r, err)
-		return
+		return nil, err
 	}
 	defer release()
-	rows, err := savingsOf(found, func() bool { return ctx.Err() != nil })
-	if err != nil {
-		s.refuse(w, r, err)
-		return
-	}
-	s.renderPart(w, "run", "savings", rows)
+	d.Savings, err = savingsOf(found, func() bool { return ctx.Err() != nil })
+	return d, err
 }
 
 // runsData is the list of runs.
@@ -238,7 +247,7 @@ func (s *site) refuseFile(w http.ResponseWriter, r *http.Request, err error) {
 	case errors.As(err, new(*http.MaxBytesError)):
 		status, message = http.StatusRequestEntityTooLarge, fmt.Sprintf("the file is larger than the %d MiB that a coordinator takes: fleetctl trace show FILE opens it on your machine", maxUpload>>20)
 	case errors.Is(err, trace.ErrFormat):
-		message += "; a trace of the fleet or a memory snapshot of PyTorch is wanted"
+		message = "choose a memory snapshot of PyTorch (.pickle) or a trace of the fleet (.parquet); this file is " + strings.TrimPrefix(message, "read trace the file: ")
 	}
 	s.render(w, r, shown{"problem", status, message})
 }

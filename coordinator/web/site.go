@@ -49,6 +49,8 @@ func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Lo
 	pages.HandleFunc("POST /sign-out", s.signOut)
 	pages.HandleFunc("GET /{$}", s.page("start", s.start))
 	pages.HandleFunc("GET /answer/{question}", s.fragment)
+	pages.HandleFunc("GET /stream", s.page("stream", s.stream))
+	pages.HandleFunc("GET /saves", s.page("variants", s.variants))
 	pages.HandleFunc("GET /live", s.live)
 	pages.HandleFunc("GET /sweeps", s.page("sweeps", s.sweeps))
 	pages.HandleFunc("GET /sweeps/{id}", s.page("sweep", s.sweep))
@@ -58,7 +60,7 @@ func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Lo
 	pages.HandleFunc("GET /runs", s.page("runs", s.runs))
 	pages.HandleFunc("POST /runs", s.upload)
 	pages.HandleFunc("GET /runs/{digest}", s.page("run", s.run))
-	pages.HandleFunc("GET /runs/{digest}/savings", s.savings)
+	pages.HandleFunc("GET /runs/{digest}/savings", s.page("run", s.savings))
 	guarded := http.NewCrossOriginProtection().Handler(headed(log, pages))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, pattern := pages.Handler(r); pattern == "" {
@@ -122,7 +124,7 @@ func (s *site) refuse(w http.ResponseWriter, r *http.Request, err error) {
 		status, message = p.GetStatus(), p.Message
 	case errors.Is(err, errSetting):
 		status = http.StatusBadRequest
-	case errors.Is(err, errNoCell):
+	case errors.Is(err, errNoCell), errors.Is(err, errNoRun), errors.Is(err, errNoSubject):
 		status = http.StatusNotFound
 	case errors.As(err, new(*unreadableError)):
 		status = http.StatusUnprocessableEntity

@@ -53,17 +53,11 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 
 // questions fills in what can be asked, and the answers.
 func (s *site) questions(r *http.Request, client *api.Client, d *startData) error {
-	boundaries, err := client.Boundaries(r.Context(), nil)
-	if err != nil {
+	var err error
+	if d.Asked, d.Subjects, err = askedOf(r, client); err != nil {
 		return err
 	}
-	d.Subjects = subjectsOf(boundaries.Boundaries)
-	for _, about := range d.Subjects {
-		if driver := about.Query.Get("driver"); !slices.Contains(d.Drivers, driver) {
-			d.Drivers = append(d.Drivers, driver)
-		}
-	}
-	d.Asked = askedIn(r.URL.Query(), chosen(d.Subjects, r.URL.Query().Get("subject")), d.Drivers)
+	d.Drivers = otherDrivers(d.Asked.Subject, d.Subjects)
 	for name, into := range map[string]*answered{"need": &d.Need, "fits": &d.Fits, "update": &d.Update} {
 		if *into, err = s.answer(r, client, name, d.Asked); err != nil {
 			return err
@@ -76,6 +70,16 @@ func (s *site) questions(r *http.Request, client *api.Client, d *startData) erro
 type fleet struct {
 	Agents []proto.AgentInfo
 	Waits  []proto.Wait
+}
+
+// Busy is how many agents run something.
+func (f fleet) Busy() (n int) {
+	for _, a := range f.Agents {
+		if a.State == proto.AgentBusy {
+			n++
+		}
+	}
+	return n
 }
 
 // asksWaits is how many running sweeps are asked what they wait for.

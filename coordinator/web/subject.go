@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -20,14 +22,45 @@ type subject struct {
 	Name  string
 	// Lengths and Batches are what cells of it were settled at.
 	Lengths, Batches [2]int
+	// Kind is set where imported runs answer for one kind of quota only.
+	Kind proto.QuotaKind
 }
 
 // Key is the subject in an address.
 func (s subject) Key() string { return s.Query.Encode() }
 
-// subjectsOf lists what the boundaries tell of, measured ones first.
-func subjectsOf(cells []api.BoundaryEntry) []subject {
+// Folds is whether its inputs are known to be proteins.
+func (s subject) Folds() bool { return cmp.Or(s.Query.Get("workload"), "esmfold") == "esmfold" }
+
+// sameBut is whether two subjects differ in these parameters at most.
+func (s subject) sameBut(o subject, names ...string) bool {
+	a, b := maps.Clone(s.Query), maps.Clone(o.Query)
+	for _, name := range names {
+		a.Del(name)
+		b.Del(name)
+	}
+	return maps.EqualFunc(a, b, slices.Equal)
+}
+
+// importedSubjects are those that have curves and no cells, by key.
+func importedSubjects(curves []proto.Coefficients) map[string]*subject {
 	found := map[string]*subject{}
+	for _, c := range curves {
+		kind, answers := map[fit.Target]proto.QuotaKind{fit.Reserved: proto.QuotaAllocator, fit.Process: proto.QuotaDevice}[fit.Target(c.Target)]
+		if !answers {
+			continue
+		}
+		s := &subject{Query: subjectQuery(groupCell(c)), Name: subjectName(groupCell(c)), Lengths: c.Domain.SeqLen, Batches: c.Domain.Batch, Kind: kind}
+		if found[s.Key()] == nil || kind == proto.QuotaDevice {
+			found[s.Key()] = s
+		}
+	}
+	return found
+}
+
+// subjectsOf lists what boundaries and imported curves tell of, measured ones first.
+func subjectsOf(cells []api.BoundaryEntry, imported []proto.Coefficients) []subject {
+	found := importedSubjects(imported)
 	for _, c := range cells {
 		if c.Boundary.Boundary == 0 { // it failed, and says nothing of others
 			continue
@@ -45,10 +78,37 @@ func subjectsOf(cells []api.BoundaryEntry) []subject {
 	for _, key := range slices.Sorted(maps.Keys(found)) {
 		out = append(out, *found[key])
 	}
+	tellApart(out)
+	rank := map[string]int{string(proto.OriginImported): 1, string(proto.OriginSimulated): 2}
 	slices.SortStableFunc(out, func(a, b subject) int {
-		return cmp.Or(cmp.Compare(a.Query.Get("origin"), b.Query.Get("origin")), cmp.Compare(len(a.Query["env"]), len(b.Query["env"])), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(rank[a.Query.Get("origin")], rank[b.Query.Get("origin")]), cmp.Compare(len(a.Query["env"]), len(b.Query["env"])), cmp.Compare(a.Name, b.Name))
 	})
 	return out
+}
+
+// tellApart adds to equal names the parameters in which their subjects differ.
+func tellApart(all []subject) {
+	byName := map[string][]subject{}
+	for _, s := range all {
+		byName[s.Name] = append(byName[s.Name], s)
+	}
+	for i, s := range all {
+		for _, param := range s.Query["param"] {
+			if slices.ContainsFunc(byName[s.Name], func(o subject) bool { return !slices.Contains(o.Query["param"], param) }) {
+				all[i].Name += " · " + param
+			}
+		}
+	}
+}
+
+// otherDrivers are those under which the subject's workload is known on its card.
+func otherDrivers(own subject, all []subject) (drivers []string) {
+	for _, s := range all {
+		if d := s.Query.Get("driver"); d != own.Query.Get("driver") && s.sameBut(own, "driver", "env") && !slices.Contains(drivers, d) {
+			drivers = append(drivers, d)
+		}
+	}
+	return drivers
 }
 
 func subjectQuery(c proto.CellReport) url.Values {
@@ -80,15 +140,18 @@ func subjectName(c proto.CellReport) string {
 	return strings.Join(parts, " · ")
 }
 
-// chosen is the subject that an address names, else the first.
-func chosen(all []subject, key string) subject {
+// errNoSubject keeps a shared address from being answered for another workload.
+var errNoSubject = errors.New("this fleet does not know the workload that the address names: choose one under Questions")
+
+// chosen is the subject that an address names, or the first if it names none.
+func chosen(all []subject, key string) (subject, error) {
 	for _, s := range all {
-		if s.Key() == key {
-			return s
+		if key == "" || s.Key() == key {
+			return s, nil
 		}
 	}
-	if len(all) == 0 {
-		return subject{}
+	if key != "" {
+		return subject{}, errNoSubject
 	}
-	return all[0]
+	return subject{}, nil
 }

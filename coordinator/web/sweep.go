@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -22,6 +23,10 @@ type sweepData struct {
 	Report proto.Report
 	Grids  []grid
 	Failed []proto.CellReport
+	// MoreFailed is how many failed cells are left out of the list.
+	MoreFailed int
+	// Part is whether only some lengths are shown, Folded whether rows join several.
+	Part, Folded bool
 	// Least and Most are the ends of the shades.
 	Least, Most proto.Bytes
 }
@@ -36,18 +41,27 @@ type grid struct {
 }
 
 type gridRow struct {
-	SeqLen int
-	Cells  []*heat // nil where the matrix has no such cell
+	SeqLen  int
+	Through int     // the last length of a row that joins several, else 0
+	Cells   []*heat // nil where the matrix has no such cell
 }
 
 // heat is one cell of the heatmap.
 type heat struct {
-	proto.CellReport
+	ID    proto.CellID
+	State proto.CellState
+	Bytes proto.Bytes
 	Shade int
 }
 
-// Bytes is the cell's boundary, or what is predicted of it so far.
-func (h *heat) Bytes() proto.Bytes { return cmp.Or(h.Boundary.Boundary, h.PredictedBytes) }
+// heatOf has the cell's boundary, or what is predicted of it so far.
+func heatOf(c proto.CellReport) *heat {
+	h := &heat{ID: c.ID, State: c.State}
+	if c.State != proto.CellFailed {
+		h.Bytes = cmp.Or(c.Boundary.Boundary, c.PredictedBytes)
+	}
+	return h
+}
 
 // markOf is a state as one sign, so that it can be told without colour.
 func markOf(state proto.CellState) string {
@@ -79,13 +93,17 @@ func (s *site) sweep(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sweepOf(report), nil
+	from, to, all := number(r.URL.Query().Get("from"), 1), number(r.URL.Query().Get("to"), math.MaxInt), len(report.Cells)
+	report.Cells = slices.DeleteFunc(report.Cells, func(c proto.CellReport) bool { return c.SeqLen < from || c.SeqLen > to })
+	d := sweepOf(report)
+	d.Part = len(report.Cells) < all
+	return d, nil
 }
 
 func sweepOf(report proto.Report) sweepData {
 	d := sweepData{Report: report}
 	for _, c := range report.Cells {
-		if b := (&heat{CellReport: c}).Bytes(); b > 0 {
+		if b := heatOf(c).Bytes; b > 0 {
 			if d.Least == 0 || b < d.Least {
 				d.Least = b
 			}
@@ -95,6 +113,8 @@ func sweepOf(report proto.Report) sweepData {
 			d.Failed = append(d.Failed, c)
 		}
 	}
+	d.MoreFailed = max(0, len(d.Failed)-mostRows)
+	d.Failed = d.Failed[:len(d.Failed)-d.MoreFailed]
 	groups := map[[2]string][]proto.CellReport{}
 	for _, c := range report.Cells {
 		name := [2]string{c.Driver, gridName(c)}
@@ -102,7 +122,7 @@ func sweepOf(report proto.Report) sweepData {
 	}
 	driver := ""
 	for _, name := range slices.SortedFunc(maps.Keys(groups), func(a, b [2]string) int { return cmp.Or(cmp.Compare(a[0], b[0]), cmp.Compare(a[1], b[1])) }) {
-		g := d.grid(name[1], groups[name])
+		g := d.grid(cmp.Or(name[1], defaultSettings), groups[name])
 		if name[0] != driver {
 			driver, g.Driver = name[0], name[0]
 		}
@@ -122,9 +142,6 @@ func gridName(c proto.CellReport) string {
 	} else if len(c.Env) > 0 {
 		parts = append(parts, proto.EnvString(c.Env))
 	}
-	if len(parts) == 0 {
-		return "default settings"
-	}
 	return strings.Join(parts, ", ")
 }
 
@@ -139,8 +156,8 @@ func (d *sweepData) grid(name string, cells []proto.CellReport) grid {
 			rows[c.SeqLen] = map[int]*heat{}
 			g.Rows = append(g.Rows, gridRow{SeqLen: c.SeqLen})
 		}
-		h := &heat{CellReport: c}
-		if b := h.Bytes(); b > 0 {
+		h := heatOf(c)
+		if b := h.Bytes; b > 0 {
 			h.Shade = 1 + int(float64(b-d.Least)/float64(max(1, d.Most-d.Least))*(heatSteps-1))
 		}
 		rows[c.SeqLen][c.Batch] = h
@@ -152,6 +169,8 @@ func (d *sweepData) grid(name string, cells []proto.CellReport) grid {
 			g.Rows[i].Cells = append(g.Rows[i].Cells, rows[g.Rows[i].SeqLen][batch])
 		}
 	}
+	d.Folded = d.Folded || len(g.Rows) > mostRows
+	g.Rows = folded(g.Rows)
 	return g
 }
 

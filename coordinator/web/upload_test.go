@@ -2,11 +2,15 @@ package web_test
 
 import (
 	"bytes"
+	"log/slog"
 	"mime/multipart"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/web"
 )
 
 // snapshotFile is a memory snapshot of PyTorch.
@@ -53,6 +57,8 @@ func TestOwnFile(t *testing.T) {
 	if !strings.Contains(shown.body, "<code>torch_geometric/nn/conv/gatv2_conv.py:") {
 		t.Error("its page names no line that holds memory at the peak")
 	}
+	n.shows(sent.header.Get("Location")+"/savings", "<html", "Set <code>PYTORCH_CUDA_ALLOC_CONF=")
+	newNode(t, false).shows(sent.header.Get("Location"), "open it again")
 	if csv := n.ask("GET", sent.header.Get("Location")+"?format=csv", "", nil); !strings.HasPrefix(csv.body, "from_mib,to_mib,outcome") || strings.Count(csv.body, "\n") < 3 {
 		t.Errorf("its table is %q", csv.body)
 	}
@@ -64,5 +70,17 @@ func TestOwnFile(t *testing.T) {
 	}
 	if stranger := newNode(t, true).send("mine.gz", content, nil); stranger.status != http.StatusSeeOther || !strings.HasPrefix(stranger.header.Get("Location"), "/sign-in") {
 		t.Errorf("a stranger's file gets %d to %q", stranger.status, stranger.header.Get("Location"))
+	}
+}
+
+func TestAddressOfAnotherFile(t *testing.T) {
+	file, err := web.OpenFile(snapshotFile, slog.New(slog.DiscardHandler), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := httptest.NewRecorder()
+	file.ServeHTTP(got, httptest.NewRequest("GET", "/runs/"+strings.Repeat("a", 64), nil))
+	if got.Code != http.StatusNotFound {
+		t.Errorf("it gets %d: %s", got.Code, got.Body)
 	}
 }

@@ -20,7 +20,9 @@ import (
 // TestInBrowser holds the views to the API in a real browser.
 func TestInBrowser(t *testing.T) {
 	n, w := newFleet(t)
+	n.add("large", "large", manyCells()...)
 	b := newBrowser(t, n.server.URL)
+	t.Run("stream", func(t *testing.T) { testStream(b.in(t), n) })
 	t.Run("views", func(t *testing.T) { testViews(b.in(t), n, w) })
 	t.Run("answers", func(t *testing.T) { testAnswers(b.in(t), n) })
 	t.Run("keyboard", func(t *testing.T) { testCompareByKeyboard(b.in(t), n) })
@@ -39,10 +41,13 @@ func testViews(b *browser, n *node, w *quotatest.World) {
 	}
 	failed := quotatest.Cell(1000, 1, 0).ID()
 	for path, words := range map[string]string{
-		"/":               "How much memory does this run need?",
-		"/sweeps":         "rollout",
-		"/sweeps/rollout": "Smallest quota from which on each run lives",
-		"/sweeps/broken":  "it crashed 3 times: <b>CUDA error</b>",
+		"/":                   "How much memory does this run need?",
+		"/sweeps":             "rollout",
+		"/sweeps/rollout":     "The quota that each run needs",
+		"/sweeps/large":       "2000–2002",
+		"/saves":              "What saves memory at length",
+		"/stream?lengths=128": "Order of the inputs",
+		"/sweeps/broken":      "it crashed 3 times: <b>CUDA error</b>",
 		"/cells/" + string(failed) + "?sweep=broken": "it crashed 3 times: <b>CUDA error</b>",
 		"/compare":                "context +40 MiB",
 		"/coefficients":           "CUDA context",
@@ -97,6 +102,21 @@ func testAnswers(b *browser, n *node) {
 	b.do(chromedp.Focus("[data-typed=seq_len]"), chromedp.KeyEvent("9001"))
 	b.until("a typed length beyond the slider's end", `location.search.includes("seq_len=9001") && !!document.querySelector("#need .refused")`)
 	b.noErrors("asking")
+}
+
+// testStream: the answer for one input says so, and leads to the API's answer for many.
+func testStream(b *browser, n *node) {
+	want, err := n.client().StreamQuota(b.Context(), url.Values{"driver": {quotatest.Driver}, "origin": {"simulated"}, "seq_len": {"1..130"}})
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.do(chromedp.Navigate(n.server.URL + "/?seq_len=130"))
+	if said := b.text(`document.querySelector("#need").innerText`); !strings.Contains(said, "one input in a process of its own") {
+		b.Errorf("the answer does not say what it is for: %s", said)
+	}
+	b.do(chromedp.Focus(`#need a[href^="/stream"]`), chromedp.KeyEvent(kb.Enter))
+	b.until("the answer for many", fmt.Sprintf(`[...document.querySelectorAll("#stream [data-bytes]")].map(e => e.dataset.bytes).join() === "%d,%d"`, want.Card, want.AllocatorCap))
+	b.noErrors("asking for a stream")
 }
 
 // testCompareByKeyboard: from the start page to the cells that a new driver moved,
@@ -171,6 +191,8 @@ func testQuotaLine(b *browser, n *node, w *quotatest.World) {
 	if got := b.text("location.search"); got != "?quota=10646" {
 		b.Errorf("the address asks for %q", got)
 	}
+	b.text(`(s => { for (let n = 300; n >= 0; n--) { s.value = 10700 + 2 * n; s.dispatchEvent(new Event("input")); } })(document.querySelector("#quota0"))`)
+	b.until("the address after a long drag", `location.search === "?quota=10700"`)
 	b.noErrors("dragging")
 }
 

@@ -12,12 +12,16 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// defaultSettings names a run without chunks or variables.
+const defaultSettings = "default settings"
+
 // words are the functions that templates call.
 func words() template.FuncMap {
 	return template.FuncMap{
 		"asset": asset, "mark": markOf, "state": stateText, "signed": diff.Signed, "basis": basisText, "env": proto.EnvString, "ago": ago, "holders": holdersOf,
 		"bytes":     func(b proto.Bytes) string { return b.String() },
 		"gib":       func(b proto.Bytes) string { return fmt.Sprintf("%.1f GiB", float64(b)/float64(proto.GiB)) },
+		"mib":       func(b proto.Bytes) string { return fmt.Sprintf("%.0f MiB", float64(b)/float64(proto.MiB)) },
 		"termValue": termValue,
 		"term":      termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
 		"sum":       func(a, b float64) float64 { return a + b },
@@ -36,7 +40,7 @@ func basisText(b quota.Basis) string {
 	case quota.BasisRecording:
 		return "A recording of this length was replayed just now."
 	case quota.BasisProgram:
-		return "What the workload allocates at this length was worked out from its recordings, and replayed."
+		return "Predicted from recordings of other lengths."
 	case quota.BasisTranslated:
 		return "The same run was probed under another kind of quota."
 	case quota.BasisNeighbour:

@@ -14,6 +14,22 @@ function latest(work) {
   };
 }
 
+// remember puts a question into the address. Browsers stop obeying a page that does
+// so at every move of a slider, so after many moves it waits until the slider rests.
+let remembering;
+let allowance = 20;
+function remember(url) {
+  const write = () => history.replaceState(null, '', url);
+  clearTimeout(remembering);
+  if (allowance > 0) {
+    allowance--;
+    setTimeout(() => allowance++, 30000);
+    write();
+  } else {
+    remembering = setTimeout(write, 400);
+  }
+}
+
 async function text(url) {
   const answer = await fetch(url, { headers: { Accept: 'text/html' } });
   if (answer.redirected) { location.reload(); throw new Error('signed out'); }
@@ -44,8 +60,14 @@ for (const form of document.querySelectorAll('form[data-asks]')) {
       for (const typed of form.querySelectorAll('[data-typed="' + field.id + '"]')) typed.value = field.value;
     }
     const query = new URLSearchParams(new FormData(form)).toString();
-    if ('reload' in field.dataset) { location.search = new URLSearchParams({ subject: field.value }); return; }
-    history.replaceState(null, '', '?' + query);
+    if ('reload' in field.dataset) { // another subject keeps the numbers that somebody chose
+      const kept = new URLSearchParams(location.search);
+      kept.set('subject', field.value);
+      kept.delete('other');
+      location.search = kept;
+      return;
+    }
+    remember('?' + query);
     for (const name of (field.dataset.for || '').split(' ')) if (ask[name]) ask[name](query);
   });
 }
@@ -72,7 +94,10 @@ if (live.length > 0) {
 
 // Parts that take a while come after the page.
 for (const region of document.querySelectorAll('[data-later]')) {
-  text(region.dataset.later).then(html => region.replaceChildren(...parsed(html).body.childNodes), () => {});
+  text(region.dataset.later).catch(() => '<p class="refused">The coordinator does not answer. Reload the page to ask again.</p>').then(html => {
+    const page = parsed(html);
+    region.replaceChildren(...(page.getElementById(region.id) || page.querySelector('[role=alert]') || page.body).childNodes);
+  });
 }
 
 for (const form of document.querySelectorAll('form[data-pick]')) form.addEventListener('change', () => form.requestSubmit());
@@ -96,7 +121,7 @@ function course(section) {
     if (whole) for (const c of cases) c.e.toggleAttribute('hidden', quota < c.from || quota > c.to);
     const url = new URL(location);
     url.searchParams.set('quota', quota);
-    if (url.protocol !== 'file:') history.replaceState(null, '', url);
+    if (url.protocol !== 'file:') remember(url);
     if (!whole) ask(url.href);
   }
   slider.addEventListener('input', () => move(slider.value));

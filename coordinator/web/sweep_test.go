@@ -1,0 +1,49 @@
+package web_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// manyCells are the lengths 2000 to 2099, at one batch after the other.
+func manyCells() (cells []proto.Cell) {
+	for i := range 600 {
+		c := cell(2000 + i%100)
+		c.Batch += i / 100
+		cells = append(cells, c)
+	}
+	return cells
+}
+
+func TestLargeSweepIsFoldedAndHidesNoFailure(t *testing.T) {
+	n, cells := newNode(t, false), manyCells()
+	n.sweep("large", cells...)
+	n.settle(cells[0], 3*proto.GiB)
+	n.settle(cells[1], 0)
+	n.settle(cells[2], proto.GiB)
+	for _, c := range cells[550:] {
+		n.settle(c, 0)
+	}
+	body := n.shows("/sweeps/s1", `failed"><a href="?from=2000&amp;to=2002"`, "3.0 GiB", "2003–2005", "/cells/"+string(cells[99].ID()), "11 more failed")
+	if rows := strings.Count(body, `scope="row"`); rows != 34 {
+		t.Errorf("100 lengths in threes make %d rows", rows)
+	}
+	n.shows("/sweeps/s1?from=2000&to=2002", "Show all", string(cells[0].ID()), "3.0 GiB", string(cells[1].ID()), string(cells[2].ID()), "1.0 GiB")
+	if lines := strings.Count(n.shows("/sweeps/s1?format=csv"), "\n"); lines != len(cells)+1 {
+		t.Errorf("the table has %d lines", lines)
+	}
+	n.shows("/cells/"+string(cells[1].ID())+"?sweep=s1", "it crashed", "not known", "None.", "Back to the sweep")
+}
+
+func TestMatrixSweptAgainIsCompared(t *testing.T) {
+	n, before, after := newNode(t, false), cell(128), cell(128)
+	after.Driver = "590.1"
+	n.add("old", "nightly", before)
+	n.settle(before, proto.GiB)
+	n.shows("/compare", "No matrix was swept under two drivers")
+	n.add("new", "nightly", after)
+	n.settle(after, 2*proto.GiB)
+	n.shows("/compare", "<dt>Before</dt><dd>driver 580.1", "<dt>After</dt><dd>driver 590.1")
+}

@@ -1,0 +1,95 @@
+package web
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// mostVariants bounds the questions to the API for one table.
+const mostVariants = 16
+
+// variantsData is one run under other chunk sizes and environments.
+type variantsData struct {
+	asked
+	Rows []variant // the smallest need first, those without an answer last
+	More int
+}
+
+// variant is the run under one chunk size and environment.
+type variant struct {
+	Name, Refused string
+	Own           bool
+	Need          api.Recommendation
+	Saves         proto.Bytes
+}
+
+// variantsOf is the subject itself, then the same with expandable segments, which
+// replay answers without a sweep, then all that differ from it by settings alone.
+func variantsOf(own subject, all []subject) []subject {
+	out := []subject{own}
+	if !own.Query.Has("env") {
+		expandable := own
+		expandable.Query = maps.Clone(own.Query)
+		expandable.Query.Set("env", allocator.EnvConf+"=expandable_segments:True")
+		out = append(out, expandable)
+	}
+	for _, s := range all {
+		if s.sameBut(own, "chunk_size", "env") && !slices.ContainsFunc(out, func(o subject) bool { return o.sameBut(s) }) {
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+func variantName(s subject) string {
+	parts := s.Query["env"]
+	if chunk := s.Query.Get("chunk_size"); chunk != "" {
+		parts = append([]string{"chunk " + chunk}, parts...)
+	}
+	return cmp.Or(strings.Join(parts, ", "), defaultSettings)
+}
+
+func (s *site) variants(r *http.Request, client *api.Client) (any, error) {
+	a, all, err := askedOf(r, client)
+	d := variantsData{asked: a}
+	if err != nil || len(all) == 0 {
+		return d, err
+	}
+	others := variantsOf(a.Subject, all)
+	d.More = max(0, len(others)-mostVariants)
+	kind := cmp.Or(a.Subject.Kind, proto.QuotaDevice)
+	if first, err := client.Quota(r.Context(), a.point()); err == nil && first.Card == 0 {
+		kind = first.QuotaKind // nothing says what the whole process holds
+	}
+	var own proto.Bytes
+	var refused []variant
+	for n, other := range others[:len(others)-d.More] {
+		other.Kind = kind
+		q := asked{Subject: other, SeqLen: a.SeqLen, Batch: a.Batch}.point()
+		row := variant{Name: variantName(other), Own: n == 0}
+		row.Need, err = client.Quota(r.Context(), q)
+		if row.Refused, err = refusal(err); err != nil {
+			return nil, err
+		}
+		switch {
+		case row.Refused != "":
+			refused = append(refused, row)
+			continue
+		case row.Own:
+			own = row.Need.Quota
+		case own > 0:
+			row.Saves = own - row.Need.Quota
+		}
+		d.Rows = append(d.Rows, row)
+	}
+	slices.SortStableFunc(d.Rows, func(a, b variant) int { return cmp.Compare(a.Need.Quota, b.Need.Quota) })
+	d.Rows = append(d.Rows, refused...)
+	return d, nil
+}
