@@ -146,6 +146,7 @@ func testCompareByKeyboard(b *browser, n *node) {
 func testLive(b *browser, n *node) {
 	b.do(chromedp.Navigate(n.server.URL + "/sweeps/late"))
 	b.until("the sweep", `document.querySelector("main").innerText.includes("0 of 1 cells")`)
+	b.do(chromedp.Focus(".heat a"))
 	key := registry.Key{Origin: proto.OriginSimulated, Cell: quotatest.Cell(900, 1, 0).ID()}
 	reply, err := n.Propose(b.Context(), registry.Command{Settle: &registry.Settle{Key: key,
 		Settlement: registry.Settlement{State: proto.CellFailed, Reason: "no card is large enough", Boundary: proto.Boundary{FailBands: []proto.Band{}}}}})
@@ -153,6 +154,9 @@ func testLive(b *browser, n *node) {
 		b.Fatal(err, reply.Refused)
 	}
 	b.until("the cell that settled", `document.querySelector("main").innerText.includes("no card is large enough")`)
+	if b.text(`document.activeElement.matches(".heat a")`) != "true" {
+		b.Error("the keyboard has lost its place")
+	}
 	b.noErrors("watching")
 }
 

@@ -72,6 +72,16 @@ for (const form of document.querySelectorAll('form[data-asks]')) {
   });
 }
 
+// renew gives a region new content, and keeps the reader's place in it.
+function renew(region, now) {
+  const same = href => [...region.querySelectorAll('a')].filter(a => a.href === href);
+  const href = document.activeElement.href, nth = same(href).indexOf(document.activeElement);
+  const scrolled = [...region.querySelectorAll('.wide')].map(table => table.scrollLeft);
+  region.replaceChildren(...now.childNodes);
+  region.querySelectorAll('.wide').forEach((table, n) => { table.scrollLeft = scrolled[n] || 0; });
+  same(href)[nth]?.focus({ preventScroll: true });
+}
+
 // Regions that show what the fleet does follow its stream of changes.
 const live = [...document.querySelectorAll('[data-live]')];
 if (live.length > 0) {
@@ -81,7 +91,7 @@ if (live.length > 0) {
     const fresh = parsed(await text(url));
     for (const region of live) {
       const now = fresh.getElementById(region.id);
-      if (now && !region.contains(document.activeElement)) region.replaceChildren(...now.childNodes);
+      if (now && !now.isEqualNode(region)) renew(region, now);
     }
     // However fast cells settle and however many there are, a page takes a tenth of a core at most.
     await new Promise(done => setTimeout(done, Math.max(1000, 10 * (performance.now() - began))));
