@@ -15,6 +15,7 @@ recommends: [ca-certificates]
 contents:
   - {src: dist/root/usr/, dst: /usr}
   - {dst: /usr/share/zsh/vendor-completions/_fleetctl, src: ../site-functions/_fleetctl, type: symlink, packager: deb}
+  - {dst: /usr/share/doc/oomfleet/deploy, src: ../../oomfleet, type: symlink}
 scripts:
   postinstall: deploy/package/postinstall
   preremove: deploy/package/preremove
