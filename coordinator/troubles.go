@@ -32,7 +32,8 @@ func allParts() []Part { return []Part{PartQueue, PartTraces, PartPrograms} }
 
 // Trouble is a part of the fleet that refuses what the leader asks of it, or does
 // not answer, so that sweeps stand still. It ends with the next success, with the
-// term, and when nothing waits for that part any more.
+// term, and when nothing waits for that part any more. The audit always waits for the
+// queue's answer, so a silent queue is a trouble of an idle fleet too.
 type Trouble struct {
 	Part Part `json:"part" doc:"queue, traces (reading the store) or programs (writing to it)"`
 	// Since is when it failed first, Last when it did so again, by the leader's
@@ -41,6 +42,8 @@ type Trouble struct {
 	Last  time.Time `json:"last"`
 	// Message is what it said last.
 	Message string `json:"message"`
+	// Silent is whether the queue gave no answer, rather than a refusal.
+	Silent bool `json:"silent,omitempty" doc:"the queue gave no answer, rather than a refusal"`
 }
 
 // troubleLimit bounds what a part may say of itself.
@@ -76,7 +79,7 @@ func (t *troubles) note(ctx context.Context, p Part, err error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	trouble := Trouble{Part: p, Since: t.now(), Last: t.now(), Message: text}
+	trouble := Trouble{Part: p, Since: t.now(), Last: t.now(), Message: text, Silent: errors.Is(err, queue.ErrNoAnswer)}
 	if before, ok := t.at[p]; ok {
 		trouble.Since = before.Since
 	}
@@ -123,7 +126,7 @@ func (t *troubles) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// watchedQueue notes whether tasks could be published.
+// watchedQueue notes whether tasks could be published and audited.
 type watchedQueue struct {
 	Queue
 	troubles *troubles
@@ -135,6 +138,32 @@ func (q watchedQueue) Publish(ctx context.Context, tasks []proto.Task) (int, err
 	n, err := q.Queue.Publish(ctx, tasks)
 	q.note(ctx, err)
 	return n, err
+}
+
+// Waiting lists the tasks in the queue.
+func (q watchedQueue) Waiting(ctx context.Context) (map[proto.TaskID]bool, error) {
+	ids, err := q.Queue.Waiting(ctx)
+	return ids, q.failed(ctx, err)
+}
+
+// ReportsPending counts the reports that were not taken yet.
+func (q watchedQueue) ReportsPending(ctx context.Context) (int, error) {
+	n, err := q.Queue.ReportsPending(ctx)
+	return n, q.failed(ctx, err)
+}
+
+// Remove takes tasks out of the queue.
+func (q watchedQueue) Remove(ctx context.Context, pool proto.Pool, ids []proto.TaskID) error {
+	return q.failed(ctx, q.Queue.Remove(ctx, pool, ids))
+}
+
+// failed notes a failure and returns it. A success ends no trouble: a queue that
+// can be read may still take nothing, which Probe and Publish find out.
+func (q watchedQueue) failed(ctx context.Context, err error) error {
+	if err != nil {
+		q.troubles.note(ctx, PartQueue, err)
+	}
+	return err
 }
 
 // prober is a queue that can try whether it would take a task.

@@ -179,3 +179,34 @@ func TestTroubleOfAnEndingTerm(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+// unlisted is a queue that cannot be audited.
+type unlisted struct {
+	queue.Queue
+	why func() error
+}
+
+func (q *unlisted) Waiting(ctx context.Context) (map[proto.TaskID]bool, error) {
+	if err := q.why(); err != nil {
+		return nil, err
+	}
+	return q.Queue.Waiting(ctx)
+}
+
+func TestSilentQueueOfAnIdleFleet(t *testing.T) {
+	f, r, audited := newFleet(t), refusing(), make(chan struct{}, 1)
+	f.queue = &looked{&unlisted{f.queue, func() error { return r.next(queue.ErrNoAnswer) }}, audited}
+	c, stop := f.start()
+	r.await(f.ctx, t)
+	if got := c.Troubles(); len(got) != 1 || got[0].Part != PartQueue || !strings.HasPrefix(got[0].Wait().Advice, "start it") {
+		t.Errorf("%+v", got)
+	}
+	r.on.Store(false)
+	for range 4 {
+		<-audited
+	}
+	if got := c.Troubles(); len(got) > 0 {
+		t.Errorf("after the queue is back: %+v", got)
+	}
+	stop()
+}

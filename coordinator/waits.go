@@ -117,6 +117,10 @@ func (t Trouble) Wait() proto.Wait {
 	case PartQueue:
 		w.Message = "the queue (NATS) takes nothing more, neither tasks nor results"
 		w.Advice = "look at the disk and the log of the NATS server; make room, and start it again, as it may go on refusing what agents report until then. Nothing is lost"
+		if t.Silent {
+			w.Reason, w.Message = proto.WaitAgentsUnknown, "which agents there are is not known: the queue (NATS) does not answer the coordinators"
+			w.Advice = "start it, or look at queue in the coordinators' configuration. Sweeps wait until then, and nothing is lost"
+		}
 	case PartTraces:
 		w.Message = "the leader cannot read the trace store, so nothing is predicted"
 		w.Advice = "look whether it runs, and at the coordinators' keys for it. Nothing is lost"

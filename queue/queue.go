@@ -30,6 +30,8 @@ var (
 	// less than it may: its server's disk is full, or a limit of its account is
 	// reached. The same can be sent again later.
 	ErrNoRoom = errors.New("the queue takes nothing more (its disk or its limit is full?)")
+	// ErrNoAnswer is returned, after the server's name, when it gave no answer in time.
+	ErrNoAnswer = errors.New("does not answer")
 	// ErrClosed is returned by calls after Close.
 	ErrClosed = errors.New("queue is closed")
 	// ErrForeign is returned by Report.Result for a result whose sender is not

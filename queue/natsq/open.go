@@ -26,7 +26,7 @@ const (
 // Errors of Open, each with another remedy.
 var (
 	// ErrNoAnswer is returned where no server was reached.
-	ErrNoAnswer = errors.New("does not answer")
+	ErrNoAnswer = queue.ErrNoAnswer
 	// ErrCredentials is returned where the server does not let this user in.
 	ErrCredentials = errors.New("refuses these credentials")
 	// ErrUntrusted is returned for a server's certificate of another authority, host or time.
@@ -204,7 +204,7 @@ func (q *Queue) explain(scoped context.Context, err error) error {
 	case errors.Is(err, nats.ErrConnectionClosed):
 		return queue.ErrClosed
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, nats.ErrTimeout), errors.Is(err, nats.ErrNoResponders):
-		return fmt.Errorf("queue at %s does not answer: %w", q.cfg.shownURL(), err)
+		return fmt.Errorf("queue at %s %w: %w", q.cfg.shownURL(), queue.ErrNoAnswer, err)
 	}
 	return err
 }
