@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,15 +55,15 @@ INDEX are an alarm: the command then exits with 1, and says what to do.`,
 
 func writeCluster(w io.Writer, s api.ClusterStatus) error {
 	t := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "ID\tROLE\tVOTE\tINDEX\tLAG\tAGE\tHASH\tSTATE\tRAFT\tAPI")
+	fmt.Fprintln(t, "ID\tROLE\tVOTE\tINDEX\tLAG\tAGE\tHASH\tSTATE\tRAFT\tAPI\tVERSION")
 	for _, m := range s.Members {
 		vote := map[bool]string{true: "yes", false: "not yet"}[m.Voter]
 		if m.Role == "" {
-			fmt.Fprintf(t, "%s\tsilent\t%s\t-\t-\t-\t-\t-\t%s\t%s\n", m.ID, vote, m.RaftAddr, m.API)
+			fmt.Fprintf(t, "%s\tsilent\t%s\t-\t-\t-\t-\t-\t%s\t%s\t-\n", m.ID, vote, m.RaftAddr, m.API)
 			continue
 		}
 		age := time.Duration(m.Age * float64(time.Second)).Round(time.Millisecond)
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%s\t%.12s\t%s\t%s\t%s\n", m.ID, m.Role, vote, m.AppliedIndex, m.Lag, age, m.Hash, m.State, m.RaftAddr, m.API)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%s\t%.12s\t%s\t%s\t%s\t%s\n", m.ID, m.Role, vote, m.AppliedIndex, m.Lag, age, m.Hash, m.State, m.RaftAddr, m.API, cmp.Or(m.Version, "-"))
 	}
 	if err := t.Flush(); err != nil {
 		return err

@@ -65,6 +65,8 @@ type ClusterMember struct {
 	State string `json:"state"`
 	// Trouble is what a person has to do for it to go on, by its own word.
 	Trouble string `json:"trouble,omitempty"`
+	// Version is the build that it runs; empty where its API does not say.
+	Version string `json:"version,omitempty"`
 }
 
 // ClusterStatus is one coordinator's look at its cluster.
@@ -110,12 +112,16 @@ type memberName struct {
 
 func (s *server) registerCluster(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "cluster", Method: http.MethodGet, Path: clusterPath, Summary: "How the coordinators stand, each by its own word"},
-		func(ctx context.Context, _ *struct{}) (*body[ClusterStatus], error) {
+		func(ctx context.Context, in *struct {
+			Authorization string `header:"Authorization" hidden:"true"`
+		}) (*body[ClusterStatus], error) {
 			cluster, err := s.cluster()
 			if err != nil {
 				return nil, err
 			}
-			return &body[ClusterStatus]{clusterStatus(s.ID, s.Registry.LeaderID(), cluster.ClusterMembers(ctx))}, nil
+			members := cluster.ClusterMembers(ctx)
+			s.addVersions(ctx, members, in.Authorization)
+			return &body[ClusterStatus]{clusterStatus(s.ID, s.Registry.LeaderID(), members)}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "join", Method: http.MethodPost, Path: clusterPath + "/join", Summary: "Add a coordinator, or say where one is now"},
 		func(ctx context.Context, in *struct{ Body NewMember }) (*body[NewMember], error) {

@@ -114,3 +114,17 @@ func TestClusterChanges(t *testing.T) {
 	// A registry without a cluster has none to change.
 	c.request("GET", c.serve("n3", nil).URL+"/v1/cluster", "").wantProblem(t, 503, api.CodeUnavailable, "no cluster")
 }
+
+func TestClusterStatusHasVersions(t *testing.T) {
+	c := newCluster(t)
+	node, server := tend(t, c, "n1")
+	other := c.serve("n2", nil)
+	node.members = []api.ClusterMember{
+		{NewMember: api.NewMember{ID: "n2", API: other.URL}, Role: "follower"},
+		{NewMember: api.NewMember{ID: "n3", API: other.URL}, Role: "follower"}, // another one answers there
+	}
+	got, err := c.client(server).Cluster(t.Context())
+	if err != nil || got.Members[0].Version != "v1" || got.Members[1].Version != "" {
+		t.Errorf("%+v, %v", got, err)
+	}
+}

@@ -2,9 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
-	"net/http"
-	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -79,30 +76,7 @@ func (w *waits) askLeader(ctx context.Context, authorization string) ([]coordina
 	if !known {
 		return nil, nil
 	}
-	target, err := url.JoinPath(leader.API, "/v1/status")
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, fleetTimeout)
-	defer cancel()
-	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, target+"?hashes=false", nil)
-	if err != nil {
-		return nil, err
-	}
-	ask.Header.Set(hopHeader, w.ID)
-	if authorization != "" && (w.Peers.Insecure || private(ask.URL)) {
-		ask.Header.Set("Authorization", authorization)
-	}
-	answer, err := w.proxy.Do(ask)
-	if err != nil {
-		return nil, err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return nil, nil
-	}
-	var status Status
-	err = json.NewDecoder(answer.Body).Decode(&status)
+	status, err := w.statusOf(ctx, leader.API, authorization)
 	return status.Troubles, err
 }
 
