@@ -26,6 +26,10 @@ type RefusedError struct {
 // Error is the registry's sentence.
 func (e *RefusedError) Error() string { return "the registry refuses: " + e.Why }
 
+// ErrAgentsUnknown is returned when a matrix names what is installed, and the queue
+// does not say which agents there are.
+var ErrAgentsUnknown = errors.New("the agents that the matrix asks for cannot be listed")
+
 // SubmitRequest is a matrix as a person submits it.
 type SubmitRequest struct {
 	// Source is the matrix file, Set its overrides (matrix.Options.Set).
@@ -77,7 +81,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	}
 	agents, err := c.queue.Agents(ctx)
 	if err != nil && spec.NeedsInstalled() {
-		return SubmitReply{}, fmt.Errorf("list the agents that the matrix asks for: %w", err)
+		return SubmitReply{}, fmt.Errorf("%w: %w", ErrAgentsUnknown, err)
 	}
 	for _, a := range agents {
 		if a.Origin == r.Origin {

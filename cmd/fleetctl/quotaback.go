@@ -221,6 +221,9 @@ func writeComparison(w io.Writer, r api.QuotaComparison) error {
 		t.row("reserve of the card", mib(r.A.Card), mib(r.B.Card), moved(r.B.Card-r.A.Card))
 		t.row("set as PyTorch's cap", mib(r.A.AllocatorCap), mib(r.B.AllocatorCap), moved(r.B.AllocatorCap-r.A.AllocatorCap))
 	}
+	if r.A.OverCard() || r.B.OverCard() {
+		t.row("fits", fitsText(r.A), fitsText(r.B), " ")
+	}
 	t.row("ask for", mib(r.A.Quota), mib(r.B.Quota), moved(r.Difference))
 	t.row("survive", mib(r.A.Survive), mib(r.B.Survive), moved(r.Survive))
 	if r.A.Outside > 0 && r.B.Outside > 0 {

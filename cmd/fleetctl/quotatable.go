@@ -20,6 +20,8 @@ func writeRecommendation(w io.Writer, r api.Recommendation, card proto.Bytes) er
 	fmt.Fprintln(w)
 	t := needsTable(w, r)
 	switch {
+	case card == 0 && r.OverCard():
+		t.row("fits", fitsText(r))
 	case card > 0 && r.Card > card:
 		t.row("fits", fmt.Sprintf("NO: the card has %s", mib(card)))
 	case card > 0 && r.Card > 0 && nominal(card, r.Card):
@@ -83,6 +85,17 @@ func writeRecommendation(w io.Writer, r api.Recommendation, card proto.Bytes) er
 		}
 	}
 	return nil
+}
+
+// fitsText says whether the card that the evidence comes from holds the run.
+func fitsText(r api.Recommendation) string {
+	switch {
+	case r.OverCard():
+		return "NO: the card has " + mib(r.CardTotal)
+	case r.CardTotal == 0 || r.Card == 0:
+		return "unknown"
+	}
+	return "yes"
 }
 
 const driverKeeps = "a driver keeps some hundred MiB, so give nvidia-smi's memory.free"

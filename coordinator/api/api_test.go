@@ -500,3 +500,13 @@ func TestNewRefuses(t *testing.T) {
 		}
 	}
 }
+
+func TestSubmitNamesTheQueue(t *testing.T) {
+	c := newCluster(t)
+	client := c.client(c.serve("n1", nil))
+	c.queue.Close()
+	_, err := client.Submit(t.Context(), api.Submission{Source: source("[64]", "[installed]"), Origin: proto.OriginSimulated})
+	if err == nil || !strings.Contains(err.Error(), "the queue (NATS) cannot be reached") {
+		t.Error(err)
+	}
+}

@@ -77,7 +77,7 @@ func (s *server) registerLifecycle(h huma.API) {
 			}
 			got, err := keeper.Collect(ctx, coordinator.CollectRequest{Keep: time.Duration(in.Body.KeepSeconds) * time.Second, DryRun: in.Body.DryRun, Force: in.Body.Force})
 			if err != nil {
-				return nil, s.problemOf(err)
+				return nil, s.problemAt(partTraces, err)
 			}
 			return &body[coordinator.Collection]{got}, nil
 		})

@@ -71,7 +71,6 @@ func (q *PointQuery) question() (quota.Question, error) {
 type adviser struct {
 	*server
 	programs *predict.Programs
-	index    *quota.Index
 	// slots bounds the questions that replay at once: a coordinator has other
 	// work to do. A question that needs no replay takes none, and waits for nobody.
 	slots chan struct{}
@@ -86,7 +85,7 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 	defer release()
 	view, at := d.look()
 	_, own := d.Registry.(carried)
-	answer, err := ask(quota.Adviser{View: view, At: quota.Stamp(at), Library: library, Index: d.index, Now: time.Now(), Carried: own,
+	answer, err := ask(quota.Adviser{View: view, At: quota.Stamp(at), Library: library, Index: &d.subjects, Now: time.Now(), Carried: own,
 		Stop: func() bool { return ctx.Err() != nil }})
 	var refused *quota.Refusal
 	switch {
@@ -115,7 +114,7 @@ func statusOf(code quota.Code) int {
 }
 
 func (s *server) registerQuota(h huma.API) {
-	d := &adviser{server: s, programs: programsOf(s.Sweeps), index: &quota.Index{}, slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+	d := &adviser{server: s, programs: programsOf(s.Sweeps), slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
 	huma.Register(h, huma.Operation{OperationID: "quota", Method: http.MethodGet, Path: "/v1/quota", Summary: "A quota for one workload, with its evidence"},
 		func(ctx context.Context, in *PointQuery) (*body[Recommendation], error) {
 			q, err := in.question()

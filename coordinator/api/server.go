@@ -13,6 +13,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -86,10 +87,11 @@ type Deps struct {
 // server holds what the operations share.
 type server struct {
 	Deps
-	proxy  *http.Client
-	feed   feed
-	tally  registry.Tally
-	denied denials
+	proxy    *http.Client
+	feed     feed
+	tally    registry.Tally
+	subjects quota.Index
+	denied   denials
 }
 
 // New returns the handler of the whole API. It starts nothing.

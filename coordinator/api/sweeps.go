@@ -2,11 +2,13 @@ package api
 
 import (
 	"context"
+	"errors"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -60,6 +62,9 @@ func (s *server) registerSweeps(h huma.API) {
 			Body Submission
 		}) (*body[coordinator.SubmitReply], error) {
 			reply, err := s.Sweeps.Submit(ctx, coordinator.SubmitRequest{Source: in.Body.Source, Set: in.Body.Set, Origin: in.Body.Origin, Again: in.Body.Again, Request: in.Key})
+			if errors.Is(err, coordinator.ErrAgentsUnknown) {
+				return nil, s.problemAt(partQueue, err)
+			}
 			if err != nil {
 				return nil, s.problemOf(err)
 			}
@@ -83,6 +88,7 @@ func (s *server) registerSweeps(h huma.API) {
 				return nil, s.problemOf(coordinator.ErrUnknownSweep)
 			}
 			report.Role, report.Submitted = at.Role, view.Sweeps[report.Matrix.ID].Submitted
+			quota.Adviser{View: view, Index: &s.subjects}.Remark(report.Cells)
 			report.Waits = waits.of(ctx, report.State, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
 				return coordinator.WaitsForAgents(report, agents)
 			})

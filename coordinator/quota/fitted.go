@@ -54,6 +54,9 @@ func (d *draft) take(b bound) {
 	d.Evidence = append(d.Evidence, Evidence{What: "coefficients", Bytes: d.Survive, Index: b.set.Index, AgeSeconds: d.age(b.set.Fitted),
 		Detail: fmt.Sprintf("%s peak fitted to %d recordings, lengths %d to %d, batches %d to %d; worst residual %.2f %%", c.Target, c.Points,
 			c.Domain.SeqLen[0], c.Domain.SeqLen[1], c.Domain.Batch[0], c.Domain.Batch[1], 100*c.ResidualMaxRel)})
+	if room := b.Survive - d.Predicted; !b.Extrapolated && room > d.Predicted/10 {
+		d.note("the bound is %s above what the fit expects, as its runs leave that much open, and it can jump just past a measured length; a run at this length and batch narrows it", room.RoundDown(proto.MiB))
+	}
 	if b.Extrapolated {
 		d.note("EXTRAPOLATED: %s; the terms need not hold there, and the risk is not known", d.outsideOf(c.Domain))
 		d.Risk = nil
@@ -135,7 +138,7 @@ func (d *draft) outsideOf(domain proto.Domain) string {
 func (d *draft) nothing(why string) error {
 	code, cure := OutsideDomain, "add it to the matrix, or ask to extrapolate"
 	if why == "" {
-		code, why, cure = NotCovered, "this cell has no boundary and its group no coefficients yet", "wait until the sweep has settled, or add lengths to the matrix"+d.elsewhere(d.q)
+		code, why, cure = NotCovered, "this cell has no boundary and its group no coefficients yet", d.scope.remedy(d.q.Origin)+d.elsewhere(d.q)
 	}
 	var cells []string
 	for r := range d.scope.boundaries.in(selection{Domain: proto.Domain{SeqLen: from(0), Batch: from(0)}, backward: true}) {

@@ -65,6 +65,7 @@ type known struct {
 	cells      *cells
 	boundaries map[settingsKey]*cells
 	waiting    int
+	inWork     int                    // records that have not settled
 	sweeps     map[proto.MatrixID]int // counts cells
 	sets       map[registry.GroupKey]*fittedSet
 }
@@ -148,6 +149,9 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, entry) *cells
 	if r == nil {
 		return
 	}
+	if r.Settled == nil {
+		k.inWork += by
+	}
 	settled := boundaryOf(r) > 0
 	if !settled && r.Recording() == nil && (r.Prediction == nil || r.Prediction.Refused != "") {
 		k.waiting += by
@@ -180,7 +184,7 @@ func (x *Index) allLocked(origin proto.Origin) []*known {
 
 // scope is what a question reads of a subject, and needs no lock.
 func (k *known) scope(q Question) scope {
-	s := scope{subject: q.Subject, cells: k.cells.seal(), boundaries: k.boundaries[settingsKey{keyOf(q.Env), q.Kind}].seal()}
+	s := scope{subject: q.Subject, inWork: k.inWork > 0, cells: k.cells.seal(), boundaries: k.boundaries[settingsKey{keyOf(q.Env), q.Kind}].seal()}
 	s.subject.GPU, s.subject.Driver, s.subject.Params = k.group.GPU, k.group.Driver, k.group.Workload.Params
 	if s.subject.Env == nil {
 		s.subject.Env = map[string]string{}

@@ -170,7 +170,7 @@ func (d *draft) told() (Recommendation, error) {
 		d.Notes = append(d.Notes, r.Notes...)
 	}
 	d.CardTotal = d.scope.cardTotal()
-	if d.CardTotal > 0 && max(d.Quota, d.Card) > d.CardTotal {
+	if d.OverCard() {
 		d.note("this is more than the card has (%s): the run does not fit on it", d.CardTotal)
 	}
 	if d.Driver != "" && strings.HasSuffix(d.Driver, "-synthetic") {

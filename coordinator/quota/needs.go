@@ -30,3 +30,6 @@ func (d *draft) needs() Needs {
 	}
 	return Needs{Card: d.Quota}
 }
+
+// OverCard is whether the run needs more than the card that the evidence comes from has.
+func (r Recommendation) OverCard() bool { return r.CardTotal > 0 && max(r.Quota, r.Card) > r.CardTotal }

@@ -366,3 +366,19 @@ func TestStopped(t *testing.T) {
 		t.Errorf("replayed after the end: %+v", r)
 	}
 }
+
+func TestOnlyARunningSweepIsWaitedFor(t *testing.T) {
+	w, c, index := quotatest.New(t, traces), quotatest.Cell(384, 1, 0), &quota.Index{}
+	c.Driver = "600.1"
+	refused := func(words string) {
+		t.Helper()
+		a := adviser(w)
+		a.Index = index
+		_, err := a.Recommend(question(384, 1, func(q *quota.Question) { q.Driver = c.Driver }))
+		wantRefusal(t, err, quota.NotCovered, words)
+	}
+	w.Add("waiting", c)
+	refused("wait until the sweep has settled")
+	w.Apply(registry.Command{CancelSweep: &registry.CancelSweep{ID: "waiting"}})
+	refused("no sweep is working on it")
+}

@@ -22,6 +22,8 @@ type scope struct {
 	borrowed string
 	// otherCard is whether the asked card is not the one that answers.
 	otherCard bool
+	// inWork is whether a sweep is still at any of its cells.
+	inWork bool
 	// sets are the coefficients of exactly the question's environment.
 	sets []*fittedSet
 }
@@ -220,6 +222,17 @@ func oneOf(left []*known, q Question) (scope, error) {
 func (s scope) cell(q Question, step proto.Bytes) proto.Cell {
 	return proto.Cell{Workload: proto.Workload{Name: s.subject.Workload, Params: s.subject.Params}, GPU: s.subject.GPU, Driver: s.subject.Driver,
 		SeqLen: q.SeqLen, Batch: q.Batch, ChunkSize: q.ChunkSize, Env: s.subject.Env, QuotaKind: q.Kind, Step: step}
+}
+
+// remedy is what to do about a question that nothing answers.
+func (s scope) remedy(origin proto.Origin) string {
+	switch {
+	case origin == proto.OriginImported:
+		return "import runs of several lengths with these settings"
+	case s.inWork:
+		return "wait until the sweep has settled, or add lengths to the matrix"
+	}
+	return "no sweep is working on it: submit a matrix that has it, or see in matrix status why its cells failed"
 }
 
 func driverOf(k *known) string { return k.group.Driver }

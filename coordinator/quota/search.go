@@ -87,7 +87,7 @@ func (a Adviser) largest(q Question, look search) (Largest, error) {
 	f.spans = f.covered()
 	spans := f.stretches()
 	if len(spans) == 0 {
-		return Largest{}, refusef(NotCovered, "nothing is known of this combination yet, at any %s: wait until the sweep has settled, or add to the matrix%s", axis, a.elsewhere(q))
+		return Largest{}, refusef(NotCovered, "nothing is known of this combination yet, at any %s; %s%s", axis, s.remedy(q.Origin), a.elsewhere(q))
 	}
 	var smallest *Recommendation
 	for i := len(spans) - 1; i >= 0; i-- {

@@ -62,6 +62,15 @@ func (s *site) cell(r *http.Request, client *api.Client) (any, error) {
 	return d, err
 }
 
+// stateName is a state for people. The registry calls a cell running from when its
+// task is queued, whether or not there is an agent to take it.
+func stateName(s proto.CellState) string {
+	if s == proto.CellRunning {
+		return "queued or running"
+	}
+	return string(s)
+}
+
 // stateText says what a cell's state means.
 func stateText(s proto.CellState) string {
 	switch s {

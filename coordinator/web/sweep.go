@@ -23,6 +23,8 @@ type sweepData struct {
 	Report proto.Report
 	Grids  []grid
 	Failed []proto.CellReport
+	// Beyond counts the predicted cells that exceed a limit, by their reason.
+	Beyond map[string]int
 	// MoreFailed is how many failed cells are left out of the list.
 	MoreFailed int
 	// Part is whether only some lengths are shown, Folded whether rows join several.
@@ -52,11 +54,13 @@ type heat struct {
 	State proto.CellState
 	Bytes proto.Bytes
 	Shade int
+	// Beyond is whether it is predicted to need more than its card or matrix allows.
+	Beyond bool
 }
 
 // heatOf has the cell's boundary, or what is predicted of it so far.
 func heatOf(c proto.CellReport) *heat {
-	h := &heat{ID: c.ID, State: c.State}
+	h := &heat{ID: c.ID, State: c.State, Beyond: c.State == proto.CellPredicted && c.Reason != ""}
 	if c.State != proto.CellFailed {
 		h.Bytes = cmp.Or(c.Boundary.Boundary, c.PredictedBytes)
 	}
@@ -101,13 +105,16 @@ func (s *site) sweep(r *http.Request, client *api.Client) (any, error) {
 }
 
 func sweepOf(report proto.Report) sweepData {
-	d := sweepData{Report: report}
+	d := sweepData{Report: report, Beyond: map[string]int{}}
 	for _, c := range report.Cells {
 		if b := heatOf(c).Bytes; b > 0 {
 			if d.Least == 0 || b < d.Least {
 				d.Least = b
 			}
 			d.Most = max(d.Most, b)
+		}
+		if heatOf(c).Beyond {
+			d.Beyond[c.Reason]++
 		}
 		if c.State == proto.CellFailed {
 			d.Failed = append(d.Failed, c)

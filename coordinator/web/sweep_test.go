@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // manyCells are the lengths 2000 to 2099, at one batch after the other.
@@ -45,5 +46,25 @@ func TestMatrixSweptAgainIsCompared(t *testing.T) {
 	n.shows("/compare", "No matrix was swept under two drivers")
 	n.add("new", "nightly", after)
 	n.settle(after, 2*proto.GiB)
-	n.shows("/compare", "<dt>Before</dt><dd>driver 580.1", "<dt>After</dt><dd>driver 590.1")
+	n.shows("/compare", "<dt>Before</dt><dd>driver 580.1", "<dt>After</dt><dd>driver 590.1", "less than the process peak")
+}
+
+func TestQueuedCellIsNotSaidToRun(t *testing.T) {
+	n, c := newNode(t, false), cell(128)
+	n.sweep("queued", c)
+	n.apply(registry.Command{Issue: &registry.Issue{Seen: n.View().AppliedIndex, Requests: []registry.IssueRequest{
+		{Key: registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}, Kind: proto.TaskRecord, TimeoutSeconds: 60}}}})
+	n.shows("/sweeps/s1", "1 queued or running", "</span> queued or running", "1 cell waits for an agent")
+	n.shows("/cells/"+string(c.ID())+"?sweep=s1", "</span> queued or running")
+	n.shows("/sweeps/s1?format=csv", ",running,")
+}
+
+func TestTooLargePredictionIsMarked(t *testing.T) {
+	n, c := newNode(t, false), cell(2000)
+	n.apply(registry.Command{AddSweep: &registry.AddSweep{ID: "s1", Name: "long", Origin: proto.OriginSimulated, Cells: []proto.Cell{c}, Source: "matrix",
+		Search: proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyNone, Max: 130 * proto.GiB}}})
+	n.apply(registry.Command{Settle: &registry.Settle{Key: registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}, Settlement: registry.Settlement{
+		State: proto.CellPredicted, Boundary: proto.Boundary{Boundary: 309 * proto.GiB, LowestPass: 309 * proto.GiB, FailBands: []proto.Band{}}}}})
+	n.shows("/sweeps/s1", "309.0 GiB, too large", "needs more than quota.max")
+	n.shows("/cells/"+string(c.ID())+"?sweep=s1", "needs more than quota.max")
 }
