@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -54,7 +55,7 @@ func TestQueuedCellIsNotSaidToRun(t *testing.T) {
 	n.sweep("queued", c)
 	n.apply(registry.Command{Issue: &registry.Issue{Seen: n.View().AppliedIndex, Requests: []registry.IssueRequest{
 		{Key: registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}, Kind: proto.TaskRecord, TimeoutSeconds: 60}}}})
-	n.shows("/sweeps/s1", "1 queued or running", "</span> queued or running", "1 cell waits for an agent")
+	n.shows("/sweeps/s1", "1 queued or running", "1 cell waits for an agent", "</span> queued or running")
 	n.shows("/cells/"+string(c.ID())+"?sweep=s1", "</span> queued or running")
 	n.shows("/sweeps/s1?format=csv", ",running,")
 }
@@ -65,6 +66,16 @@ func TestTooLargePredictionIsMarked(t *testing.T) {
 		Search: proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyNone, Max: 130 * proto.GiB}}})
 	n.apply(registry.Command{Settle: &registry.Settle{Key: registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}, Settlement: registry.Settlement{
 		State: proto.CellPredicted, Boundary: proto.Boundary{Boundary: 309 * proto.GiB, LowestPass: 309 * proto.GiB, FailBands: []proto.Band{}}}}})
-	n.shows("/sweeps/s1", "309.0 GiB, too large", "needs more than quota.max")
+	n.shows("/sweeps/s1", "needs more than quota.max", "309.0 GiB, too large")
 	n.shows("/cells/"+string(c.ID())+"?sweep=s1", "needs more than quota.max")
+}
+
+func TestAnswerBeyondTheCardSaysSo(t *testing.T) {
+	n, _ := newFleet(t)
+	c := quotatest.Cell(4000, 1, 0)
+	n.add("long", "long", c)
+	n.settle(c, 309*proto.GiB)
+	for _, path := range []string{"/", "/saves"} {
+		n.shows(path+"?seq_len=4000", "This does not fit the NVIDIA H200")
+	}
 }
