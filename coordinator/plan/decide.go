@@ -46,6 +46,9 @@ func decide(rec *registry.Record, at place) step {
 		return bisect(l, lim, bracketOf(rec.Cell, run, lim), why)
 	}
 	if !own(rec, run) {
+		if at.check == "" && at.checkSoon && missed(rec) {
+			return step{} // the program will tell whether its runs differ, which saves probes
+		}
 		return step{replay: replayOf(rec, run, at.check)}
 	}
 	if p := rec.Prediction; p.Lesson != nil && unusable(*p) != "" {

@@ -42,6 +42,8 @@ type rule struct {
 	trusted bool
 	// everyOpen, everyUncovered: each such point is recorded.
 	everyOpen, everyUncovered bool
+	// building: a program is being built.
+	building bool
 	// total is the memory of the card of the most expensive recording.
 	total proto.Bytes
 }
@@ -151,6 +153,7 @@ func (f *family) choose() {
 	asked := open == 0 && f.rule.trusted && len(f.recordedLengths) >= designLengths && unbuilt(p, digestsOf(inputs))
 	if wanted || asked {
 		f.build = &Build{Family: f.key, ChunkSize: f.chunkSize, Inputs: inputs}
+		f.rule.building = true
 	}
 }
 

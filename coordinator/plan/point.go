@@ -34,8 +34,10 @@ type place struct {
 	// total the memory of the card that the source was recorded on.
 	source source
 	total  proto.Bytes
-	// check is a program that its own recording is to be held against.
-	check proto.Digest
+	// check is a program that its own recording is to be held against, and
+	// checkSoon says that one is being built.
+	check     proto.Digest
+	checkSoon bool
 }
 
 // source is a recording of the same point, with its allocator's settings, or a
@@ -80,6 +82,7 @@ func (pt *point) assign(moved *pending[*memo]) {
 		if own := m.traits.trace.Digest; own != "" && inDomain && !slices.Contains(f.program.Inputs, own) {
 			next.check = f.program.Digest
 		}
+		next.checkSoon = f.rule.building && m.traits.trace.Digest != ""
 		if next != m.place {
 			m.place = next
 			moved.add(m)

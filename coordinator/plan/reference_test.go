@@ -164,6 +164,7 @@ func (f *wholeFamily) assign(pt *point, record, trusted bool, total proto.Bytes)
 		if own := m.traits.trace.Digest; own != "" && f.program.Covers(*pt.cell) && !slices.Contains(f.program.Inputs, own) {
 			next.check = f.program.Digest
 		}
+		next.checkSoon = f.build != nil
 		m.place = next
 	}
 }

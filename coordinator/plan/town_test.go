@@ -480,3 +480,26 @@ func (w *town) drawProgram() func(Build) registry.SetProgram {
 		return set
 	}
 }
+
+// TestAMissWaitsForTheProgram: a cell that had to record after all is held against its
+// family's program, however long that takes to build.
+func TestAMissWaitsForTheProgram(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := newTown(t)
+		cells := cellsOf([]int{128, 192, 256, 320, 384}, []int{1}, []int{0}, []string{"", "exp"}, proto.QuotaAllocator)
+		for _, c := range cells {
+			w.plant(c)
+			w.off[registry.Key{Origin: w.key.Origin, Cell: c.ID()}] = s2
+		}
+		w.submit("s", proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyEdges}, cells...)
+		for w.step() {
+			a := new(Planner).Next(w.machine.View())
+			for _, r := range a.Predict {
+				if r.Missed && r.Check == "" && len(a.Build) > 0 {
+					t.Fatalf("%s is replayed without the program that is being built", nameOf(r.Cell))
+				}
+			}
+		}
+		w.check()
+	})
+}
