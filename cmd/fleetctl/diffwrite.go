@@ -178,7 +178,7 @@ func headline(d diff.Document) string {
 		gpu = d.Before.GPU + " -> " + d.After.GPU
 	}
 	return fmt.Sprintf("%s -> %s, %s, %s, %s quotas: %s same, %d changed, %d need more (margin %v, confidence %v)", side(d.Before), side(d.After), gpu,
-		d.Basis.Origin, d.Basis.QuotaKind, plural(d.Counts.Same, "cell"), d.Counts.Changed, d.Counts.NeedMore, d.Basis.Margin, d.Basis.Confidence)
+		d.Basis.Origin, d.Basis.QuotaKind, counted(d.Counts.Same, "cell"), d.Counts.Changed, d.Counts.NeedMore, d.Basis.Margin, d.Basis.Confidence)
 }
 
 func termHeader() []string { return []string{"GROUP", "TERM", "VERDICT", "CHANGE", "INTERVAL", "P"} }
@@ -249,7 +249,7 @@ func remarks(d diff.Document) []string {
 		}
 	}
 	for _, r := range d.Repeat {
-		out = append(out, fmt.Sprintf("%s needs %s more on each side: %s", r.Cell, plural(r.More, "recording"), power(r, r.More)))
+		out = append(out, fmt.Sprintf("%s needs %s more on each side: %s", r.Cell, counted(r.More, "recording"), power(r, r.More)))
 	}
 	for _, u := range d.Unpaired {
 		out = append(out, fmt.Sprintf("%s is there %s only, and counts for nothing", u.Cell, u.Only))

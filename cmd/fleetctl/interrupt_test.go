@@ -27,6 +27,17 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
+// TestInterruptedQuestion: Ctrl-C is not taken for a question that takes too long.
+func TestInterruptedQuestion(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	var out, errs bytes.Buffer
+	code := execute(ctx, []string{"quota", "recommend", "--seq-len", "60..2000", "--server", "none"}, streams{out: &out, err: &errs})
+	if code != exitFailed || errs.String() != "fleetctl: interrupted\n" {
+		t.Errorf("exit %d, %q", code, errs.String())
+	}
+}
+
 // TestServes: a service is left the time that it needs.
 func TestServes(t *testing.T) {
 	for args, want := range map[string]bool{"dev": true, "coordinator": true, "agent": true, "agents": false, "doctor": false, "nosuch": false} {

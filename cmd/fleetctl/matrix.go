@@ -187,7 +187,7 @@ is harmless: the sweep is the same, and what is settled stays settled.`,
 
 func (a *app) submitted(w io.Writer, r coordinator.SubmitReply) {
 	a.notices(r.Notices)
-	fmt.Fprintf(w, "%s: %d cells new, %d in work, %d settled already\n", r.Matrix.ID, r.New, r.Known, r.Settled)
+	fmt.Fprintf(w, "%s: %s new, %d in work, %d settled already\n", r.Matrix.ID, counted(r.New, "cell"), r.Known, r.Settled)
 }
 
 func (a *app) matrixStatusCommand() *cobra.Command {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net/http"
 	"net/url"
@@ -126,6 +127,9 @@ func (f *quotaFlags) values() url.Values {
 // explainQuota turns a refused question into the command's error: wrong
 // questions and those that nothing answers exit with 2.
 func (a *app) explainQuota(err error) error {
+	if errors.Is(err, context.Canceled) {
+		return errors.New("interrupted")
+	}
 	var p *api.Problem
 	if !errors.As(err, &p) {
 		return a.explain(err)

@@ -60,7 +60,7 @@ func rolloutText(report proto.Report) string {
 		}
 	}
 	if v := r.Verdict; v != nil {
-		say("verdict: %s (%s same, %d changed, %d need more, against %s under %s)", v.Summary, plural(v.Same, "cell"), v.Changed, v.NeedMore, v.Base, fromText(v))
+		say("verdict: %s (%s same, %d changed, %d need more, against %s under %s)", v.Summary, counted(v.Same, "cell"), v.Changed, v.NeedMore, v.Base, fromText(v))
 		say("the whole comparison: fleetctl matrix diff %s%s", diffArguments(v, report), marginFlag(v.Margin))
 	}
 	return strings.Join(lines, "\n")
@@ -92,11 +92,4 @@ func marginFlag(margin proto.Bytes) string {
 		return ""
 	}
 	return fmt.Sprintf(" --margin %d", int64(margin))
-}
-
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }

@@ -30,6 +30,9 @@ type within struct{ http.Handler }
 func (t within) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := &answer{header: http.Header{}, status: http.StatusOK}
 	t.ServeHTTP(w, r)
+	if err := r.Context().Err(); err != nil { // as over a network, whoever gave up gets no answer
+		return nil, err
+	}
 	return &http.Response{StatusCode: w.status, Status: http.StatusText(w.status), Header: w.header, Body: io.NopCloser(&w.body),
 		ContentLength: int64(w.body.Len()), Request: r, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}, nil
 }

@@ -79,7 +79,7 @@ func document(p proto.Prediction) proto.Boundary {
 }
 
 func noPass(lim limits, why string) string {
-	return sentences(fmt.Sprintf("does not pass at the largest quota of the range, %s", lim.max), why)
+	return sentences(fmt.Sprintf("does not pass at the largest quota of the range, %s (quota.max, or the whole card)", lim.max), why)
 }
 
 func tooSmallCard(last string) string {
