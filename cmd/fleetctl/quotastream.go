@@ -79,10 +79,10 @@ func (s *streamFlags) ask(ctx context.Context, client *api.Client, f *quotaFlags
 	if s.lengths == nil {
 		return client.Quota(ctx, q)
 	}
-	if q.Set("seq_len", s.lengths.String()); s.order != "" {
+	if q.Del("seq_len"); s.order != "" {
 		q.Set("order", s.order)
 	}
-	r, err := client.StreamQuota(ctx, q)
+	r, err := client.StreamQuota(ctx, s.lengths.String(), q)
 	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == api.CodeNotFound {
 		return r, errors.New("this coordinator is too old to answer for many inputs: upgrade it, or ask for one length")
 	}

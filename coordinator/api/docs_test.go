@@ -56,7 +56,7 @@ func TestDocumentListsEverything(t *testing.T) {
 	ranks := []string{"none", "read", "write", "admin"}
 	for op, role := range roles {
 		method, path, _ := strings.Cut(op, " ")
-		path = strings.NewReplacer("{id}", "none", "{cell}", "none", "{digest}", strings.Repeat("0", 64)).Replace(path)
+		path = strings.NewReplacer("{id}", "none", "{cell}", "none", "{lengths}", "32..64", "{digest}", strings.Repeat("0", 64)).Replace(path)
 		if path == "/v1/watch" {
 			path += "?kinds=none" // else it has no end
 		}

@@ -95,7 +95,7 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 			return only(client.MaxBatch(ctx, q("quota_bytes=8589934592&seq_len=64")))
 		},
 		"StreamQuota": func(ctx context.Context) error { // this fleet has no program of batch 3
-			_, err := client.StreamQuota(ctx, q("seq_len=32..64&batch=3"))
+			_, err := client.StreamQuota(ctx, "32..64", q("batch=3"))
 			if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == "not_covered" {
 				return nil
 			}

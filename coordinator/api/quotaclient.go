@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 )
 
 // Quota asks for a quota; see PointQuery for the parameters.
@@ -11,9 +13,14 @@ func (c *Client) Quota(ctx context.Context, question url.Values) (Recommendation
 	return ask[Recommendation](ctx, c, http.MethodGet, "/v1/quota?"+question.Encode(), nil)
 }
 
-// StreamQuota asks for the quota of many inputs in one process; see streamQuery.
-func (c *Client) StreamQuota(ctx context.Context, question url.Values) (Recommendation, error) {
-	return ask[Recommendation](ctx, c, http.MethodGet, "/v1/quota/stream?"+question.Encode(), nil)
+// StreamQuota asks for the quota of many inputs in one process, with lengths like
+// "60..384" or "120,200,384"; see streamQuery.
+func (c *Client) StreamQuota(ctx context.Context, lengths string, question url.Values) (Recommendation, error) {
+	parsed, err := quota.ParseLengths(lengths) // so that nothing but numbers goes into the path
+	if err != nil {
+		return Recommendation{}, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
+	}
+	return ask[Recommendation](ctx, c, http.MethodGet, "/v1/quota/stream/"+parsed.String()+"?"+question.Encode(), nil)
 }
 
 // MaxSeqLen asks for the largest length that fits a quota; see lengthQuery.

@@ -12,25 +12,25 @@ import (
 // streamQuery asks for a job that works through many inputs in one process.
 type streamQuery struct {
 	SubjectQuery
-	SeqLen string `query:"seq_len" required:"true" doc:"lengths and ranges between commas, like 60..384 or 128,200,384; each may come any number of times"`
-	Batch  int    `query:"batch" minimum:"1" default:"1"`
-	Order  string `query:"order" enum:"any,longest-first" default:"any" doc:"longest-first if the job sorts its inputs so"`
+	Lengths string `path:"lengths" doc:"lengths and ranges between commas, like 60..384 or 128,200,384; each may come any number of times"`
+	Batch   int    `query:"batch" minimum:"1" default:"1"`
+	Order   string `query:"order" enum:"any,longest-first" default:"any" doc:"longest-first if the job sorts its inputs so"`
 }
 
 func (d *adviser) registerStream(h huma.API) {
 	// A stream takes seconds: with slots of its own, no other question waits for it.
 	own := *d
 	own.slots = make(chan struct{}, max(1, cap(d.slots)/2))
-	huma.Register(h, huma.Operation{OperationID: "stream-quota", Method: http.MethodGet, Path: "/v1/quota/stream", Summary: "A quota for many inputs in one process"},
+	huma.Register(h, huma.Operation{OperationID: "stream-quota", Method: http.MethodGet, Path: "/v1/quota/stream/{lengths}", Summary: "A quota for many inputs in one process"},
 		func(ctx context.Context, in *streamQuery) (*body[Recommendation], error) {
 			q, err := in.question()
 			if err != nil {
 				return nil, err
 			}
 			q.Batch = in.Batch
-			lengths, err := quota.ParseLengths(in.SeqLen)
+			lengths, err := quota.ParseLengths(in.Lengths)
 			if err != nil {
-				return nil, problem(http.StatusBadRequest, CodeBadRequest, "seq_len: "+err.Error())
+				return nil, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
 			}
 			return answered(ctx, &own, func(a quota.Adviser) (Recommendation, error) {
 				return a.ForStream(q, lengths, quota.Order(in.Order))

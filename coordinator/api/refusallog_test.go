@@ -28,7 +28,7 @@ func routes(t *testing.T, c *cluster, at string) []route {
 	var out []route
 	for path, methods := range doc.Paths {
 		for method := range methods {
-			out = append(out, route{strings.ToUpper(method), strings.NewReplacer("{id}", "x", "{digest}", strings.Repeat("a", 64), "{cell}", "x").Replace(path)})
+			out = append(out, route{strings.ToUpper(method), strings.NewReplacer("{id}", "x", "{lengths}", "32..64", "{digest}", strings.Repeat("a", 64), "{cell}", "x").Replace(path)})
 		}
 	}
 	return out

@@ -33,9 +33,9 @@ func (s *site) stream(r *http.Request, client *api.Client) (any, error) {
 		d.Later = "/stream?" + form.Encode()
 	default:
 		q := a.point()
-		q.Set("seq_len", d.Lengths)
+		q.Del("seq_len")
 		q.Set("order", d.Order)
-		answer, err := client.StreamQuota(r.Context(), q)
+		answer, err := client.StreamQuota(r.Context(), d.Lengths, q)
 		d.Need = &answer
 		if d.Refused, err = refusal(err); err != nil {
 			return nil, err

@@ -106,7 +106,7 @@ func testAnswers(b *browser, n *node) {
 
 // testStream: the answer for one input says so, and leads to the API's answer for many.
 func testStream(b *browser, n *node) {
-	want, err := n.client().StreamQuota(b.Context(), url.Values{"driver": {quotatest.Driver}, "origin": {"simulated"}, "seq_len": {"1..130"}})
+	want, err := n.client().StreamQuota(b.Context(), "1..130", url.Values{"driver": {quotatest.Driver}, "origin": {"simulated"}})
 	if err != nil {
 		b.Fatal(err)
 	}
