@@ -12,6 +12,8 @@ import (
 	"testing"
 	"text/tabwriter"
 	"time"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 var (
@@ -25,17 +27,19 @@ var (
 type load struct {
 	name, workload    string
 	lengths, settings int
+	// card holds some of the lengths, and not all.
+	card proto.Bytes
 }
 
 func loadOf(name string) (load, error) {
 	if name == "esmfold" {
-		return load{"898 ESMFold", "{name: esmfold, params: {model: esmfold_v1, weights: random, stem: bfloat16, trunk: float32, recycles: 1}}", 449, 1}, nil
+		return load{"898 ESMFold", "{name: esmfold, params: {model: esmfold_v1, weights: random, stem: bfloat16, trunk: float32, recycles: 1}}", 449, 1, 12 * proto.GiB}, nil
 	}
 	n, err := strconv.Atoi(name)
 	if err != nil || n < 1000 || n > 100_000 || n%1000 != 0 {
 		return load{}, fmt.Errorf("a load is esmfold, or whole thousands of cells up to 100000, not %q", name)
 	}
-	return load{name, `{name: "block:run"}`, 500, n / 1000}, nil
+	return load{name, `{name: "block:run"}`, 500, n / 1000, 800 * proto.MiB}, nil
 }
 
 func (l load) replays() bool { return strings.Contains(l.workload, "esmfold") }
@@ -65,8 +69,8 @@ type result struct {
 	cut  bool
 	took time.Duration
 	usage
-	peakMiB int
-	quota   answers
+	peakMiB        int
+	quota, longest answers
 }
 
 // perCell is in milliseconds.
@@ -87,7 +91,7 @@ func BenchmarkFleet(b *testing.B) {
 		all = append(all, l)
 	}
 	t := table{Writer: tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)}
-	fmt.Fprintln(t, "cells\tbuild\tdone\tcells/s\tcoordinator\tqueue\tboth\tagents\tpeak MiB\tquotas/s\tp50 ms\t")
+	fmt.Fprintln(t, "cells\tbuild\tdone\tcells/s\tcoordinator\tqueue\tboth\tagents\tpeak MiB\tquotas/s\tp50 ms\tfirst ms\tmax-seq-len/s\tp50 ms\tfirst ms\t")
 	for _, l := range all {
 		this := t.measure(b, l, "this", *fleetctl)
 		if *beside != "" {
@@ -138,12 +142,8 @@ func (t *table) measure(b *testing.B, l load, build, program string) (r result) 
 		b.FailNow()
 	}
 	t.cut = t.cut || r.cut
-	quota := "-\t-" // no cell was certified
-	if r.quota.median > 0 {
-		quota = fmt.Sprintf("%.1f\t%.2f", r.quota.perSecond, r.quota.median.Seconds()*1000)
-	}
-	fmt.Fprintf(t, "%s\t%s\t%.0f%s\t%.1f\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%s\t\n", l.name, build, r.cells, mark(r.cut), r.cells/r.took.Seconds(),
-		r.perCell(r.coordinator), r.perCell(r.queue), r.both(), r.perCell(r.agents), r.peakMiB, quota)
+	fmt.Fprintf(t, "%s\t%s\t%.0f%s\t%.1f\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%s\t%s\t\n", l.name, build, r.cells, mark(r.cut), r.cells/r.took.Seconds(),
+		r.perCell(r.coordinator), r.perCell(r.queue), r.both(), r.perCell(r.agents), r.peakMiB, r.quota.columns(), r.longest.columns())
 	return r
 }
 

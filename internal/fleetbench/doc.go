@@ -7,7 +7,8 @@
 // of the work; or a number of cells whose trace has four events, which leaves replay
 // out. Each runs on a new fleet of each build in turn. Processor time counts from the
 // submission on. Then the coordinator is asked for the quota of a certified cell, one
-// question after another.
+// question after another, and then for the longest input that a card holds. The first
+// answer stands apart, since it fills the index and makes the replays that later ones find.
 //
 // A sweep that has not ended within the window is cancelled, and its row is marked.
 // Two runs count as a cell there, and the submission and the predictions of cells that
