@@ -165,7 +165,9 @@ func testLive(b *browser, n *node) {
 func TestSignInByKeyboard(t *testing.T) {
 	n := newNode(t, true)
 	b := newBrowser(t, n.server.URL)
-	b.do(chromedp.Navigate(n.server.URL+"/sweeps"), chromedp.KeyEvent(n.token.Reveal()), chromedp.KeyEvent(kb.Enter))
+	b.do(chromedp.Navigate(n.server.URL + "/sweeps"))
+	b.until("the focus on the token", `document.activeElement.id === "token"`)
+	b.do(chromedp.KeyEvent(n.token.Reveal()), chromedp.KeyEvent(kb.Enter))
 	b.until("the page behind the form", `document.querySelector("h1").innerText === "Sweeps"`)
 	if path, cookie := b.text("location.pathname"), b.text("document.cookie"); path != "/sweeps" || cookie != "" {
 		t.Errorf("the form leads to %q, and scripts see the cookie %q", path, cookie)
