@@ -129,7 +129,7 @@ func (k *kernel) end() {
 	for _, p := range k.all {
 		p.dead = true
 	}
-	for _, p := range k.all {
-		p.kill()
+	for i := 0; i < len(k.all); i++ { // one that unwinds may start another
+		k.all[i].kill()
 	}
 }
