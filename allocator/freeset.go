@@ -1,6 +1,9 @@
 package allocator
 
-import "math/bits"
+import (
+	"math"
+	"math/bits"
+)
 
 // Sizes fall into bins: eight to an octave, exact below 8 KiB.
 const (
@@ -15,8 +18,9 @@ func binOf(size int64) int {
 	if u < 2<<binBits {
 		return int(u)
 	}
-	e := bits.Len64(u) - (binBits + 1)
-	return e<<binBits + int(u>>e)
+	// The exponent and the first bits of the fraction. bits.Len64 is slow on AMD's processors.
+	const fractionBits, bias = 52, 1023
+	return int(math.Float64bits(float64(int64(u)))>>(fractionBits-binBits)) - (bias+binBits-1)<<binBits
 }
 
 // freeSet is the ordered set of the free blocks of one pool and stream: by

@@ -142,12 +142,23 @@ func (o *op) hash() uint64 {
 // runsOf are the stretches of one period between two ops.
 func runsOf(ops []op, from, to, period int) []stretch {
 	var out []stretch
-	for i := from; i+period <= to; {
-		n := i
+	// So many ops in a row must repeat. They are tried from the last one back, since
+	// no stretch begins between i and an op that does not: most are never looked at.
+	least := max(leastTurns*period, leastLength) - period
+	for i := from; i+period <= to && i+least+period <= len(ops); {
+		n := i + least
+		for n > i && ops[n-1].repeats(&ops[n-1+period]) {
+			n--
+		}
+		if n > i {
+			i = n
+			continue
+		}
+		n += least
 		for n+period < len(ops) && ops[n].repeats(&ops[n+period]) {
 			n++
 		}
-		if turns := (n + period - i) / period; n > i && turns >= leastTurns && turns*period >= leastLength {
+		if turns := (n + period - i) / period; turns*period >= leastLength {
 			out = append(out, stretch{start: i, period: period, turns: turns})
 		}
 		i = n + 1

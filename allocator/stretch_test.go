@@ -2,6 +2,7 @@ package allocator
 
 import (
 	"path/filepath"
+	"reflect"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -134,4 +135,32 @@ func TestStretchesOfRealTraces(t *testing.T) {
 			}
 		}
 	}
+}
+
+// runsOf skips ops, and finds what a look at every op finds.
+func TestRunsOfMissesNoStretch(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		period := rapid.IntRange(1, 200).Draw(t, "period")
+		shortest := max(leastTurns*period, leastLength)
+		var ops []op
+		for part, length := range rapid.SliceOfN(rapid.OneOf(rapid.IntRange(1, 2000), rapid.IntRange(shortest-1, shortest+1)), 1, 8).Draw(t, "lengths") {
+			for i := range length {
+				ops = append(ops, op{size: int64(part), slot: int32(i % period)})
+			}
+		}
+		from, to := rapid.IntRange(0, len(ops)).Draw(t, "from"), len(ops)-rapid.IntRange(1, len(ops)).Draw(t, "behind")
+		var want []stretch
+		for i := from; i+period <= to; i++ {
+			start := i
+			for i+period < len(ops) && ops[i].repeats(&ops[i+period]) {
+				i++
+			}
+			if turns := (i-start)/period + 1; turns*period >= shortest {
+				want = append(want, stretch{start: start, period: period, turns: turns})
+			}
+		}
+		if got := runsOf(ops, from, to, period); !reflect.DeepEqual(got, want) {
+			t.Fatalf("found %v, want %v", got, want)
+		}
+	})
 }
