@@ -14,6 +14,10 @@ import (
 // registry's log and the queue take a thousand with room to spare.
 const batch = 500
 
+// fewTasks are published one by one. NATS makes and removes a store on disk for each
+// batch, which costs it more than so many single messages.
+const fewTasks = 4
+
 // Issue commits requests that were planned at a log position, and publishes the
 // tasks that came of them, as far as their pools' windows go. What is committed
 // and cannot be published is left to the audit.
@@ -53,6 +57,9 @@ func (t *Term) Refill(ctx context.Context) error {
 func (t *Term) publish(ctx context.Context, tasks []proto.Task) error {
 	for len(tasks) > 0 {
 		n := min(batch, len(tasks))
+		if n <= fewTasks {
+			n = 1
+		}
 		_, err := t.Queue.Publish(ctx, tasks[:n])
 		switch {
 		case err == nil:

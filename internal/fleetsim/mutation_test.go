@@ -30,7 +30,7 @@ const (
 	unprobed mutation = "a prediction is called certified"
 	// again: a quota that has failed is probed once more.
 	again mutation = "a decided quota is probed again"
-	// skipped: one replica leaves out an entry.
+	// skipped: one replica leaves out the entry of a result.
 	skipped mutation = "a replica skips an entry"
 	// twice: another leader than the first submits a triggered sweep under a name of its own.
 	twice mutation = "a standing order is triggered twice"
@@ -69,7 +69,7 @@ func (n *node) mutate(cmd registry.Command) registry.Command {
 			cmd.Issue = &own
 		}
 	case skipped:
-		if n.id == 1 && n.applied == 30 {
+		if n.id == 1 && n.applied == 30 && cmd.TakeResult != nil {
 			return registry.Command{Version: cmd.Version, CancelSweep: &registry.CancelSweep{ID: "never-seen"}}
 		}
 	}
