@@ -121,13 +121,19 @@ func TestCancelledBacklogIsForgotten(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.wait("all tasks", func(v registry.View) bool { return openOf(v, "999.1") == 50 })
+	n := 0
+	select { // a task that is cancelled before its window is out is not published either
+	case window := <-published:
+		n = len(window)
+	case <-f.ctx.Done():
+		t.Fatal("nothing was published")
+	}
 	if _, err := c.Cancel(f.ctx, reply.Matrix.ID); err != nil {
 		t.Fatal(err)
 	}
 	f.check(f.settled(f.submitServed(c)))
 	stop()
 	close(published)
-	n := 0
 	for tasks := range published {
 		for _, task := range tasks {
 			if task.Cell.Driver == "999.1" {
