@@ -8,9 +8,9 @@ import (
 	"sync"
 )
 
-// statusOf asks another coordinator about itself, with the caller's authorization.
+// peerStatus asks another coordinator about itself, with the caller's authorization.
 // The status is empty where it refuses.
-func (s *server) statusOf(ctx context.Context, base, authorization string) (Status, error) {
+func (s *server) peerStatus(ctx context.Context, base, authorization string) (Status, error) {
 	target, err := url.JoinPath(base, "/v1/status")
 	if err != nil {
 		return Status{}, err
@@ -48,7 +48,7 @@ func (s *server) addVersions(ctx context.Context, members []ClusterMember, autho
 			members[i].Version = s.Version
 		case m.Role != "" && m.API != "":
 			asking.Go(func() {
-				if status, err := s.statusOf(ctx, m.API, authorization); err == nil && status.ID == m.ID {
+				if status, err := s.peerStatus(ctx, m.API, authorization); err == nil && status.ID == m.ID {
 					members[i].Version = status.Version
 				}
 			})

@@ -76,7 +76,7 @@ func (w *waits) askLeader(ctx context.Context, authorization string) ([]coordina
 	if !known {
 		return nil, nil
 	}
-	status, err := w.statusOf(ctx, leader.API, authorization)
+	status, err := w.peerStatus(ctx, leader.API, authorization)
 	return status.Troubles, err
 }
 
