@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -118,16 +119,8 @@ func unknownTo(ctx context.Context, events []allocator.Event, env map[string]str
 	if err != nil {
 		return replay.Unmodelled(err)
 	}
-	program, err := allocator.Compile(events)
-	if err != nil {
+	if err := recording.Check(events, settings, func() bool { return ctx.Err() != nil }); err != nil {
 		return err.Error()
-	}
-	check, err := program.SelfCheckUntil(settings, func() bool { return ctx.Err() != nil })
-	if err != nil {
-		return err.Error()
-	}
-	if check.Mismatches > 0 {
-		return fmt.Sprintf("the recording holds what the model does not know: %s", check.First)
 	}
 	return ""
 }

@@ -49,7 +49,7 @@ func TestBuild(t *testing.T) {
 			b := buildFrom(64, 66, 68, 72)
 			b.Inputs[1].Env = expandable
 			return b
-		}(), refused: "length 66 at batch 1: the recording holds what the model does not know"},
+		}(), refused: "length 66 at batch 1: the recording fails its self-check"},
 		{name: "truncated", build: buildFrom(64, 66, 68, 72), traces: &coordinatortest.Recordings{Truncated: true}, refused: "start"},
 		{name: "gone", build: buildFrom(64, 66, 68, 72), traces: &coordinatortest.Recordings{Fail: func(int) error { return trace.ErrNotFound }}, refused: "cannot be read"},
 		{name: "store is down", build: buildFrom(64, 66, 68, 72), traces: &coordinatortest.Recordings{Fail: func(int) error { return down }}, err: down},

@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -241,7 +242,7 @@ func (pr *Predictor) source(ctx context.Context, r plan.Replay) (p *allocator.Pr
 	if err != nil || why != "" {
 		return nil, why, err
 	}
-	if p, err = allocator.Compile(events); err != nil {
+	if p, err = recording.Compile(events); err != nil {
 		return nil, err.Error(), nil
 	}
 	return p, "", nil

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
 	"github.com/oomfleet/oomfleet/internal/cache"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -79,7 +80,7 @@ func (p *Programs) Recording(ctx context.Context, from TraceReader, digest proto
 		if meta.Truncated {
 			return nil, 0, ErrTruncated
 		}
-		program, err := allocator.Compile(events)
+		program, err := recording.Compile(events)
 		if err != nil {
 			return nil, 0, fmt.Errorf("%w %s: %w", ErrUnreadable, digest, err)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -97,7 +98,7 @@ func (pr *Predictor) predictByRecording(ctx context.Context, r plan.Replay, even
 	if err != nil {
 		return proto.Prediction{Refused: replay.Unmodelled(err)}, nil
 	}
-	program, err := allocator.Compile(events)
+	program, err := recording.Compile(events)
 	if err != nil {
 		return proto.Prediction{Refused: err.Error()}, nil
 	}

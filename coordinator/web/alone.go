@@ -14,7 +14,10 @@ import (
 )
 
 // File is somebody's own recording, shown without a fleet.
-type File struct{ site *site }
+type File struct {
+	site *site
+	run  *run
+}
 
 // OpenFile reads a recording of whatever form and checks that it can be replayed.
 // stop, when not nil, ends the work.
@@ -38,17 +41,15 @@ func OpenFile(path string, log *slog.Logger, stop func() bool) (*File, error) {
 	r.File = filepath.Base(path)
 	s := &site{log: log, views: views, cache: newRunCache()}
 	s.cache.add(r)
-	return &File{s}, nil
+	return &File{s, r}, nil
 }
-
-func (f *File) run() *run { return f.site.cache.runs[0] }
 
 // ServeHTTP shows the run, as a coordinator does.
 func (f *File) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	pages := http.NewServeMux()
 	pages.HandleFunc("GET /assets/{name}", serveAsset)
 	pages.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
-		http.Redirect(w, r, "/runs/"+string(f.run().Digest), http.StatusSeeOther)
+		http.Redirect(w, r, "/runs/"+string(f.run.Digest), http.StatusSeeOther)
 	})
 	pages.HandleFunc("GET /runs/{digest}", f.site.page("run", f.site.run))
 	pages.HandleFunc("GET /runs/{digest}/savings", f.site.page("run", f.site.savings))
@@ -66,7 +67,7 @@ type export struct {
 // Write writes one HTML file that needs nothing else and holds the answers for
 // every quota under every setting of the menu. Nothing in it reaches a network.
 func (f *File) Write(w io.Writer, stop func() bool) error {
-	r := f.run()
+	r := f.run
 	d := export{Run: r, Menu: menuOf(r.Conf(), r.Conf())}
 	for n, c := range d.Menu {
 		p, err := pictureOf(r, c.Conf, 0, stop)

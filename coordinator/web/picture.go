@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/allocator/timeline"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -29,6 +30,8 @@ type picture struct {
 	Whole bool
 	Why   string
 	Edges proto.Boundary
+	// Bounds replace Edges where the recording does not show the boundary.
+	Bounds *recording.Bounds
 }
 
 // slider is the choice of a quota, in MiB.
@@ -66,11 +69,14 @@ type drawn struct {
 	Retries int
 	Peak    proto.Bytes
 	Tried   proto.Bytes
+	Doubt   string // why the job's outcome may be another
 }
 
 // Kind is the outcome in one word.
 func (d drawn) Kind() string {
 	switch {
+	case d.Doubt != "":
+		return recording.Undetermined
 	case d.Dies:
 		return "dies"
 	case d.Retries > 0:
@@ -86,11 +92,11 @@ func (s stripe) Width() int {
 
 // pictureOf draws a run under a setting. quota is in MiB; 0 is the boundary.
 func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, error) {
-	set, err := run.settings(conf)
+	asked, err := run.source.WithConf(conf)
 	if err != nil {
 		return picture{}, fmt.Errorf("%w: %w", errSetting, err)
 	}
-	p := picture{Conf: conf, slider: slider{Quota: quota}}
+	p, set := picture{Conf: conf, slider: slider{Quota: quota}}, asked.AllocatorSettings()
 	uncapped := run.course.Under(set, 0, stop)
 	m, err := run.mapped(conf, set, stop)
 	var cases []timeline.Case
@@ -105,9 +111,14 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 		p.Why = "each quota is replayed as you ask for it: " + err.Error()
 		p.Low, p.High = mebi(uncapped.PeakAllocated*9/10), mebi(uncapped.PeakReserved*103/100)
 	}
+	if conf == run.Conf() {
+		p.Edges, p.Bounds = run.Result.Boundary.Boundary, run.Result.Bounds
+	} else if p.Whole {
+		p.Bounds = asked.BoundsFor(p.Edges.Boundary)
+	}
 	if p.Quota == 0 {
 		p.Quota = mebi(int64(p.Edges.Boundary))
-		if !p.Whole {
+		if p.Quota == 0 {
 			p.Quota = p.High
 		}
 	}
@@ -115,7 +126,7 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 	if !p.Whole {
 		cases = []timeline.Case{{From: p.Quota << 20, To: (p.Quota + 2) << 20, Course: run.course.Under(set, p.Quota<<20, stop)}}
 	}
-	p.draw(run.course, uncapped, cases)
+	p.draw(run.course, asked, uncapped, cases)
 	return p, nil
 }
 
@@ -125,7 +136,7 @@ var errSetting = errors.New("this is no setting of PyTorch's allocator")
 // mebi is an amount in MiB, to the grid of 2.
 func mebi(b int64) int64 { return b >> 21 << 1 }
 
-func (p *picture) draw(run *timeline.Run, uncapped timeline.Course, cases []timeline.Case) {
+func (p *picture) draw(run *timeline.Run, asked *recording.Run, uncapped timeline.Course, cases []timeline.Case) {
 	top := max(p.High<<20, uncapped.PeakReserved)
 	p.Bottom = bottomOf(uncapped.Allocated, p.Low, top>>20)
 	y := scale{float64(p.Bottom << 20), float64(top), side, 0}
@@ -144,6 +155,7 @@ func (p *picture) draw(run *timeline.Run, uncapped timeline.Course, cases []time
 		if d.From > p.High {
 			continue
 		}
+		d.Doubt = asked.Doubt(proto.Bytes(d.To<<20), c.OOM)
 		last := -1.0
 		for _, op := range c.Flushes {
 			if x := round(float64(op) / float64(run.Ops()) * side); x-last >= 1 {

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -43,13 +45,8 @@ type choice struct {
 	Chosen     bool
 }
 
-// settings are those that the menu offers beside the recording's own.
-func settings() []string {
-	return []string{"", "expandable_segments:True", "max_split_size_mb:128", "max_split_size_mb:512", "roundup_power2_divisions:8", "garbage_collection_threshold:0.8"}
-}
-
 func menuOf(recorded, chosen string) []choice {
-	confs := settings()
+	confs := recording.Settings()
 	for _, c := range []string{chosen, recorded} {
 		if !slices.Contains(confs, c) {
 			confs = append([]string{c}, confs...)
@@ -84,7 +81,7 @@ var errNoRun = errors.New("this run is not here: a file of your own stays open o
 // not tell of runs.
 func (s *site) open(r *http.Request, client *api.Client) (*run, error) {
 	digest := proto.Digest(r.PathValue("digest"))
-	if found := s.cache.find(digest); found != nil {
+	if found, ok := s.cache.runs.Get(digest); ok {
 		if s.api == nil { // somebody's own file, on their machine
 			return found, nil
 		}
@@ -136,40 +133,28 @@ type saving struct {
 	Boundary, NoRetry proto.Bytes
 	Saves             proto.Bytes // against the recording's own
 	Own               bool
-	Unknown           string
+	Prefix, Unknown   string // Prefix qualifies Boundary; Unknown says why there is none
 }
 
 // savingsOf compares the settings of the menu, lowest boundary first.
 func savingsOf(found *run, stop func() bool) ([]saving, error) {
+	rows, err := found.source.Compare(recording.CompareOptions{Stop: stop})
+	switch {
+	case errors.Is(err, allocator.ErrStopped):
+		return []saving{{Name: "all settings", Unknown: "the comparison takes too long here: run fleetctl trace what-if"}}, nil
+	case recording.IsUnusable(err):
+		return []saving{{Name: "all settings", Unknown: err.Error()}}, nil
+	}
 	var out []saving
-	var own proto.Bytes
-	for _, c := range menuOf(found.Conf(), found.Conf()) {
-		set, err := found.settings(c.Conf)
-		if err != nil {
-			return nil, err
-		}
-		row := saving{Conf: c.Conf, Name: c.Name, Own: c.Chosen}
-		m, err := found.course.Edges(set, stop)
-		switch {
-		case errors.Is(err, allocator.ErrStopped):
-			row.Unknown = "it takes too long to find out here: fleetctl trace what-if has the time"
-		case err != nil:
-			row.Unknown = err.Error()
-		default:
-			row.Boundary, row.NoRetry = proto.Bytes(m.Boundary), proto.Bytes(m.NoRetry)
-		}
-		if c.Chosen {
-			own = row.Boundary
+	for _, c := range rows {
+		row := saving{Conf: c.Setting, Name: cmp.Or(c.Setting, defaultSettings), Boundary: c.Boundary.Boundary.Boundary, NoRetry: c.NoRetry,
+			Saves: proto.Bytes(c.Saves), Own: c.Setting == found.Conf(), Prefix: c.Prefix(), Unknown: c.Error}
+		if row.Own {
+			row.Name += " (as recorded)"
 		}
 		out = append(out, row)
 	}
-	for i := range out {
-		if out[i].Unknown == "" && own > 0 {
-			out[i].Saves = own - out[i].Boundary
-		}
-	}
-	slices.SortStableFunc(out, func(a, b saving) int { return int((b.Saves - a.Saves) >> 20) })
-	return out, nil
+	return out, err
 }
 
 // savings is the view of a run with the comparison of settings, which takes a while.

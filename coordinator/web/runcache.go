@@ -4,17 +4,15 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"runtime"
-	"slices"
-	"sync"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/allocator/timeline"
 	"github.com/oomfleet/oomfleet/internal/cache"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -25,6 +23,8 @@ const (
 	// maxUpload is the longest file that a coordinator takes; fleetctl trace show
 	// opens larger ones.
 	maxUpload = 128 << 20
+	// cachedRuns is how many runs are kept open at most.
+	cachedRuns = 256
 	// keptMaps is how many settings of one run are kept mapped.
 	keptMaps = 12
 )
@@ -34,39 +34,27 @@ type run struct {
 	Digest     proto.Digest
 	File       string // its name, of an uploaded one
 	Meta       trace.Meta
-	Missing    trace.Missing
 	Events     int
-	Refused    bool // whether it ended in an out-of-memory
+	Result     recording.Result // under the recorded settings
 	Peak       timeline.Peak
 	Sites      []trace.SiteUse // the largest at the peak, where stacks were recorded
 	OtherSites trace.SiteUse
 	course     *timeline.Run
+	source     *recording.Run
 
 	maps cache.Cache[string, timeline.Map] // by setting
 }
 
 // Conf is the setting that the run was recorded under.
-func (r *run) Conf() string { return r.Meta.Settings[allocator.EnvConf] }
-
-// settings reads a setting as the recording's version of torch does.
-func (r *run) settings(conf string) (allocator.Settings, error) {
-	if conf == r.Conf() {
-		return r.Meta.AllocatorSettings()
-	}
-	read, err := allocator.ReadEnv(map[string]string{allocator.EnvConf: conf}, r.Meta.Stack.Torch)
-	return read.Settings, err
-}
+func (r *run) Conf() string { return r.source.Conf() }
 
 // Caveats are sentences on what the recording does not show.
 func (r *run) Caveats() (out []string) {
-	if r.Refused {
-		out = append(out, "The recorded run was refused memory. It is drawn as if there had been room, up to there; what it would have asked for next is not in the recording, so it may need more.")
+	if b := r.Result.Bounds; b != nil {
+		out = append(out, "The boundary is not known: "+b.Reason+".", "Next: "+b.RecordNext+".")
 	}
-	if m := r.Missing; m.Before > 0 {
-		out = append(out, fmt.Sprintf("The recording began when %s was held already. What led there is one way of many.", m.HeldBefore))
-	}
-	if r.Missing.Convolutions {
-		out = append(out, "The run has convolutions, whose workspaces are smaller where less memory is free: it may live with less than is said here.")
+	for _, note := range r.Result.Notes {
+		out = append(out, "Note: "+note+".")
 	}
 	return out
 }
@@ -82,44 +70,32 @@ func (r *run) mapped(conf string, set allocator.Settings, stop func() bool) (tim
 // openRun reads a recording from a file of whatever form and checks that it can be
 // replayed.
 func openRun(path string, stop func() bool) (*run, error) {
-	recording, err := trace.Open(path, trace.MostUsed)
+	rec, err := recording.Read(path, trace.MostUsed)
 	if err != nil {
 		return nil, err
 	}
-	switch {
-	case recording.Meta.Truncated || recording.Missing.Start:
-		return nil, errors.New("the start of the recording was lost, so it cannot be replayed: switch the history on before the model is loaded")
-	case len(recording.Events) == 0:
-		return nil, errors.New("nothing was recorded: switch the history on before the model is loaded")
+	r := &run{Meta: rec.Meta, Events: len(rec.Events)}
+	if r.source, err = recording.New(rec, stop); err != nil {
+		return nil, err
 	}
-	r := &run{Meta: recording.Meta, Missing: recording.Missing, Events: len(recording.Events)}
-	set, err := r.Meta.AllocatorSettings()
-	if err != nil {
-		return nil, fmt.Errorf("it was recorded under settings that cannot be replayed: %w", err)
+	if r.Result, err = r.source.Analyze(stop); err != nil {
+		return nil, err
 	}
-	r.Sites, r.OtherSites = largestSites(recording.SitesAtPeak())
-	events := recording.Events
-	if slices.ContainsFunc(events, func(e allocator.Event) bool { return e.Action == allocator.OOM }) {
-		r.Refused = true
-		if events, err = allocator.Served(events, set); err != nil {
-			return nil, err
-		}
-	}
-	if r.course, err = timeline.Open(events, set, int64(r.Meta.DeviceTotal), stop); err != nil {
+	r.Sites, r.OtherSites = largestSites(rec.SitesAtPeak())
+	set := r.source.AllocatorSettings()
+	if r.course, err = timeline.Open(r.source.Events(), set, int64(r.Meta.DeviceTotal), stop); err != nil {
 		return nil, err
 	}
 	r.Peak = r.course.Peak(set, stop)
 	return r, nil
 }
 
-// runCache keeps runs open that were looked at last.
+// runCache keeps the runs that were opened last.
 type runCache struct {
 	// slots bounds the replays that the page makes at once: a coordinator has other
 	// work to do.
 	slots chan struct{}
-
-	mu   sync.Mutex // guards runs
-	runs []*run     // the one asked for last comes first
+	runs  cache.Cache[proto.Digest, *run]
 }
 
 func newRunCache() *runCache {
@@ -136,30 +112,9 @@ func (s *runCache) acquire(ctx context.Context) (release func(), err error) {
 	}
 }
 
-func (s *runCache) find(digest proto.Digest) *run {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i, r := range s.runs {
-		if r.Digest == digest {
-			copy(s.runs[1:i+1], s.runs[:i])
-			s.runs[0] = r
-			return r
-		}
-	}
-	return nil
-}
-
-// add keeps a run, and lets go of those that were not looked at for longest.
+// add keeps a run. One that exceeds the limit alone replaces all others.
 func (s *runCache) add(r *run) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	kept, events := []*run{r}, r.Events
-	for _, old := range s.runs {
-		if events += old.Events; old.Digest != r.Digest && events <= cachedEvents {
-			kept = append(kept, old)
-		}
-	}
-	s.runs = kept
+	s.runs.Put(r.Digest, r, min(r.Events, cachedEvents), cache.Limit{Values: cachedRuns, Weight: cachedEvents})
 }
 
 // digestOf is the name of a recording, as of a trace of the fleet.

@@ -60,6 +60,8 @@ var places = map[string]place{
 	"coordinator/quota":        {layer: decisions},
 	"coordinator/rollout/diff": {layer: decisions},
 
+	"internal/recording": {layer: decisions, also: []string{"coordinator/quota"}, why: "a recording's cap has the margins of every other answer"},
+
 	"coordinator/dispatch": {layer: service},
 	"coordinator/predict":  {layer: service},
 	"coordinator/rollout":  {layer: service},

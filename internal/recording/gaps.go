@@ -1,0 +1,89 @@
+package recording
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// gaps lists what a recording lacks.
+type gaps struct {
+	trace.Missing
+	use        trace.Use
+	refused    *Refusal // the first out-of-memory error; replay ends there
+	mismatches int      // of the self-check; with any, only the sums in use are trusted
+	pools      bool     // the run has private pools
+	lostPools  bool     // it may have had some that the file does not name
+	notes      []string
+}
+
+func findGaps(rec *trace.Recording) gaps {
+	g := gaps{Missing: rec.Missing, use: trace.UseOf(rec.Events, rec.Missing)}
+	for _, e := range rec.Events {
+		g.pools = g.pools || e.Pool != 0
+		g.lostPools = g.lostPools || e.Stream != 0 && e.Pool == 0 && reservedChange(e) < 0
+	}
+	if g.Convolutions {
+		g.notes = append(g.notes, "the job has convolutions, which use smaller workspaces when memory is short: it may fit in less")
+	}
+	if g.pools {
+		g.notes = append(g.notes, "the job has private pools (CUDA graphs, MemPool), which are counted in full")
+	}
+	var others []string
+	for _, d := range rec.Devices {
+		if d.Index != rec.Device && (d.Events > 0 || d.Reserved > 0) {
+			others = append(others, fmt.Sprintf("--device %d (%s held)", d.Index, d.Reserved))
+		}
+	}
+	if len(others) > 0 {
+		g.notes = append(g.notes, fmt.Sprintf("this is device %d; the file also has %s", rec.Device, strings.Join(others, ", ")))
+	}
+	return g
+}
+
+// reservedChange returns how much an event adds to the allocator's reserved memory.
+func reservedChange(e allocator.Event) int64 {
+	switch e.Action {
+	case allocator.SegmentAlloc, allocator.SegmentMap:
+		return e.Size
+	case allocator.SegmentFree, allocator.SegmentUnmap:
+		return -e.Size
+	}
+	return 0
+}
+
+// RequireWhole fails unless the recording shows a whole run that the model reproduces.
+func (r *Run) RequireWhole() error {
+	switch g := &r.gaps; {
+	case g.refused != nil:
+		return unusablef("the recording ends in an out-of-memory error; %s", g.nextStep())
+	case g.Before > 0:
+		return unusablef("the recording is not of a whole run: %s; %s", g.describeStart(), g.nextStep())
+	case g.mismatches > 0:
+		return unusablef("the recording fails its self-check: %s", r.boundsFromSums().Reason)
+	}
+	return nil
+}
+
+func (g *gaps) describeStart() string {
+	if g.Kept > 0 {
+		return fmt.Sprintf("the file keeps only the last %d events, and PyTorch held %s before them", g.Kept, g.HeldBefore)
+	}
+	return fmt.Sprintf("the history was switched on when PyTorch held %s already", g.HeldBefore)
+}
+
+// nextStep says how to get a recording without these gaps.
+func (g *gaps) nextStep() string {
+	switch {
+	case g.refused != nil:
+		return "record a run that finishes (without the cap, on a larger GPU or with a smaller batch): `fleetctl measure -- COMMAND`"
+	case g.Kept > 0:
+		return recordAdvice + ", without max_entries"
+	}
+	return recordAdvice
+}
+
+func roundUp(b proto.Bytes) proto.Bytes { return b.RoundUp(proto.DefaultStep) }
