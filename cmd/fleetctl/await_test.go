@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -38,7 +40,7 @@ func TestWhoWaitsBearsSilence(t *testing.T) {
 	defer server.Close()
 	var out, errs bytes.Buffer
 	status := func(id string) int {
-		return run(t.Context(), []string{"matrix", "status", id, "--wait", "--server", server.URL}, streams{in: strings.NewReader(""), out: &out, err: &errs})
+		return program().Run(t.Context(), []string{"matrix", "status", id, "--wait", "--server", server.URL}, cli.Streams{In: strings.NewReader(""), Out: &out, Err: &errs})
 	}
 	if code := status(string(report.Matrix.ID)); code != 0 {
 		t.Errorf("exit code %d: %s", code, errs.String())
@@ -47,7 +49,7 @@ func TestWhoWaitsBearsSilence(t *testing.T) {
 		t.Errorf("the wait was said %d times: %s", n, errs.String())
 	}
 	before := asked.Load()
-	if code := status("unknown"); code != exitUsage || asked.Load() > before+2 {
+	if code := status("unknown"); code != exitcode.Usage || asked.Load() > before+2 {
 		t.Errorf("exit code %d after %d requests: %s", code, asked.Load()-before, errs.String())
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 )
 
 // TestDifferingStatesAreAnAlarm: a script that runs cluster status learns by its
@@ -19,9 +21,9 @@ func TestDifferingStatesAreAnAlarm(t *testing.T) {
 		args  []string
 		code  int
 	}{
-		"alarm":             {true, nil, exitFailed},
-		"alarm, a document": {true, []string{"--json"}, exitFailed},
-		"all is well":       {false, nil, exitOK},
+		"alarm":             {true, nil, exitcode.Failed},
+		"alarm, a document": {true, []string{"--json"}, exitcode.Failed},
+		"all is well":       {false, nil, exitcode.OK},
 	} {
 		t.Run(name, func(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -30,7 +32,7 @@ func TestDifferingStatesAreAnAlarm(t *testing.T) {
 			}))
 			defer server.Close()
 			var out, errs bytes.Buffer
-			code := run(t.Context(), append([]string{"cluster", "status", "--server", server.URL}, c.args...), streams{in: strings.NewReader(""), out: &out, err: &errs})
+			code := program().Run(t.Context(), append([]string{"cluster", "status", "--server", server.URL}, c.args...), cli.Streams{In: strings.NewReader(""), Out: &out, Err: &errs})
 			if code != c.code || strings.Contains(errs.String(), "different states at the same entry") != c.alarm || out.Len() == 0 {
 				t.Errorf("exit code %d, want %d: %s%s", code, c.code, out.String(), errs.String())
 			}

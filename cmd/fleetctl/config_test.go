@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/config"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/internal/natsserver"
 	"github.com/oomfleet/oomfleet/internal/provision"
 )
@@ -67,22 +68,11 @@ func TestConfigCheckAdvises(t *testing.T) {
 	}
 }
 
-func TestConfigClashes(t *testing.T) {
-	a := config.Coordinator{ID: "a", Raft: "one:1", API: "https://one:2", DataDir: "/data"}
-	if err := clashes([]config.Coordinator{a, {ID: "b", Raft: "two:1", API: "https://two:2", DataDir: "/data"}}); err != nil {
-		t.Error(err)
-	}
-	err := clashes([]config.Coordinator{a, {ID: "b", Raft: "one:3", API: "https://one:2/", DataDir: "/data/"}})
-	if err == nil || !strings.Contains(err.Error(), "api of a and api of b") || !strings.Contains(err.Error(), "both /data on one") {
-		t.Errorf("%v", err)
-	}
-}
-
 func TestConfigInitRefusesWhatS3Would(t *testing.T) {
 	for _, flag := range []string{"--bucket=My_Traces", "--traces=https://s3.example/bucket"} {
 		dir := filepath.Join(t.TempDir(), "fleet")
 		_, stderr, code := fleetctl(t, "config", "init", dir, flag)
-		if _, err := os.Stat(dir); err == nil || code != exitUsage || !strings.Contains(stderr, "--traces or --bucket") {
+		if _, err := os.Stat(dir); err == nil || code != exitcode.Usage || !strings.Contains(stderr, "--traces or --bucket") {
 			t.Errorf("%s: exit %d, %v, %s", flag, code, err, stderr)
 		}
 	}

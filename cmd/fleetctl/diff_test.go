@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 )
 
 var rewriteDiff = flag.Bool("rewrite-diff", false, "write the golden files of matrix diff instead of comparing with them")
@@ -24,7 +26,7 @@ func diffed(t *testing.T, stdin string, args ...string) (code int, out, errs str
 	t.Helper()
 	t.Setenv("OOMFLEET_SERVER", "http://127.0.0.1:1")
 	var o, e bytes.Buffer
-	code = run(t.Context(), append([]string{"matrix", "diff"}, args...), streams{in: strings.NewReader(stdin), out: &o, err: &e})
+	code = program().Run(t.Context(), append([]string{"matrix", "diff"}, args...), cli.Streams{In: strings.NewReader(stdin), Out: &o, Err: &e})
 	return code, o.String(), e.String()
 }
 
@@ -35,13 +37,13 @@ func TestDiffFormats(t *testing.T) {
 		args []string
 		code int
 	}{
-		"changed.txt":  {[]string{before, after}, exitPartial},
-		"changed.json": {[]string{before, after, "--format", "json"}, exitPartial},
-		"changed.md":   {[]string{before, after, "--format", "markdown"}, exitPartial},
-		"changed.csv":  {[]string{before, after, "--format", "csv"}, exitPartial},
-		"card.txt":     {[]string{before, after, "--card", "10633MiB"}, exitPartial},
-		"margin.txt":   {[]string{before, after, "--margin", "64MiB", "--confidence", "0.99"}, exitOK},
-		"needmore.txt": {[]string{rolloutFile("contract.json"), before}, exitOK},
+		"changed.txt":  {[]string{before, after}, exitcode.Partial},
+		"changed.json": {[]string{before, after, "--format", "json"}, exitcode.Partial},
+		"changed.md":   {[]string{before, after, "--format", "markdown"}, exitcode.Partial},
+		"changed.csv":  {[]string{before, after, "--format", "csv"}, exitcode.Partial},
+		"card.txt":     {[]string{before, after, "--card", "10633MiB"}, exitcode.Partial},
+		"margin.txt":   {[]string{before, after, "--margin", "64MiB", "--confidence", "0.99"}, exitcode.OK},
+		"needmore.txt": {[]string{rolloutFile("contract.json"), before}, exitcode.OK},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code, out, errs := diffed(t, "", c.args...)
@@ -144,7 +146,7 @@ func TestDiffExitCodes(t *testing.T) {
 				t.Errorf("exit code %d, want %d\n%s%s", code, c.code, out, errs)
 			}
 			where := out
-			if c.code == exitUsage {
+			if c.code == exitcode.Usage {
 				if where = errs; out != "" && !strings.Contains(name, "repeat of") {
 					t.Errorf("it prints %s", out)
 				}

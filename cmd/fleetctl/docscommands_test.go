@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/matrix"
 )
 
@@ -122,7 +123,7 @@ func givable(command string) error {
 	if words[0] != "fleetctl" {
 		return nil
 	}
-	c, rest, err := newRoot(streams{in: &bytes.Buffer{}, out: &bytes.Buffer{}, err: &bytes.Buffer{}}).Find(words[1:])
+	c, rest, err := program().NewRoot(cli.Streams{In: &bytes.Buffer{}, Out: &bytes.Buffer{}, Err: &bytes.Buffer{}}).Find(words[1:])
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 )
 
 // TestCommandsInSentences: the commands, flags and help topics that the manual
@@ -24,7 +27,7 @@ func TestCommandsInSentences(t *testing.T) {
 		}
 		for _, m := range regexp.MustCompile("`fleetctl\\s+(?:help\\s+)?([a-z][^`]*)`").FindAllStringSubmatch(string(text), -1) {
 			found++
-			c, rest, err := newRoot(streams{}).Find(strings.Fields(m[1]))
+			c, rest, err := program().NewRoot(cli.Streams{}).Find(strings.Fields(m[1]))
 			if err != nil || c.HasSubCommands() && len(rest) > 0 && !strings.HasPrefix(rest[0], "-") {
 				t.Errorf("%s: %s is no command", page, m[0])
 				continue
@@ -48,7 +51,7 @@ func TestCommandsInSentences(t *testing.T) {
 func TestHelpTopics(t *testing.T) {
 	for args, want := range map[string]string{"help tables": "max_memory_reserved", "--help": "fleetctl verdicts"} {
 		var out bytes.Buffer
-		if code := run(t.Context(), strings.Fields(args), streams{out: &out, err: &out}); code != exitOK || !strings.Contains(out.String(), want) {
+		if code := program().Run(t.Context(), strings.Fields(args), cli.Streams{Out: &out, Err: &out}); code != exitcode.OK || !strings.Contains(out.String(), want) {
 			t.Errorf("%s ends with %d and lacks %q:\n%s", args, code, want, &out)
 		}
 	}

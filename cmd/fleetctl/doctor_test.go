@@ -13,6 +13,9 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/outcome"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	doctorcmd "github.com/oomfleet/oomfleet/internal/cli/doctor"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 )
 
 const messagesFile = "../../agent/outcome/testdata/oom_messages.jsonl"
@@ -30,7 +33,7 @@ func doctor(t *testing.T, text string, flags ...string) (stdout, stderr string, 
 	}
 	stdout, stderr, code = fleetctl(t, append([]string{"doctor", file}, flags...)...)
 	var out, errs bytes.Buffer
-	again := run(t.Context(), append([]string{"doctor", "-"}, flags...), streams{in: strings.NewReader(text), out: &out, err: &errs})
+	again := program().Run(t.Context(), append([]string{"doctor", "-"}, flags...), cli.Streams{In: strings.NewReader(text), Out: &out, Err: &errs})
 	if again != code || out.String() != stdout {
 		t.Errorf("stdin: exit %d, %s; file: exit %d, %s", again, out.String(), code, stdout)
 	}
@@ -75,7 +78,7 @@ func TestDoctorOnEveryMessage(t *testing.T) {
 // TestDoctorOnTheArticle: 15 GiB free and yet refused is a quota, not the card.
 func TestDoctorOnTheArticle(t *testing.T) {
 	stdout, _, code := doctor(t, article, "--json")
-	var d doctorDocument
+	var d doctorcmd.DoctorDocument
 	if err := json.Unmarshal([]byte(stdout), &d); err != nil || code != 0 {
 		t.Fatal(code, err)
 	}
@@ -115,29 +118,18 @@ func TestDoctorRefuses(t *testing.T) {
 		"empty":   {"", "is empty: give the text"},
 		"garbage": {string(garbage), "is no text"},
 	} {
-		if stdout, stderr, code := doctor(t, c.text, "--json"); code != exitUsage || stdout != "" || !strings.Contains(stderr, c.says) {
+		if stdout, stderr, code := doctor(t, c.text, "--json"); code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, c.says) {
 			t.Errorf("%s: exit %d, %q, %q", name, code, stdout, stderr)
 		}
 	}
 	for _, args := range [][]string{{"doctor", "nowhere.log"}, {"doctor", t.TempDir()}, {"doctor"}, {"doctor", "a", "b"}} {
-		if stdout, stderr, code := fleetctl(t, args...); code != exitUsage || stdout != "" || strings.Count(stderr, "\n") != 1 {
+		if stdout, stderr, code := fleetctl(t, args...); code != exitcode.Usage || stdout != "" || strings.Count(stderr, "\n") != 1 {
 			t.Errorf("%v: exit %d, %q, %q", args, code, stdout, stderr)
 		}
 	}
 	// What is found in garbage counts: a log with some binary output is a log.
 	if stdout, _, code := doctor(t, string(garbage)+"\n"+article+"\n"+string(garbage), "--json"); code != 0 || !strings.Contains(stdout, outcome.KindFreeExceedsTried) {
 		t.Errorf("exit %d, %s", code, stdout)
-	}
-}
-
-// TestDoctorKnowsEveryKind: a kind without words would be an empty bracket.
-func TestDoctorKnowsEveryKind(t *testing.T) {
-	for _, kind := range []string{outcome.KindOOM, outcome.KindAtCap, outcome.KindOtherTenant, outcome.KindFreeExceedsTried, outcome.KindUnaccounted,
-		outcome.KindHostSpill, outcome.KindTruncated, outcome.KindNoSize, outcome.KindAsyncBackend, outcome.KindNCCL, outcome.KindXLA, outcome.KindTF,
-		outcome.KindMaybe, outcome.KindHostOOM, outcome.KindHostOOMKill, outcome.KindBogus, outcome.KindEnvFault, outcome.KindUnrecognised, outcome.KindNotOOM} {
-		if doctorKind(kind) == "" {
-			t.Errorf("%s has no words", kind)
-		}
 	}
 }
 

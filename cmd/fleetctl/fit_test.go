@@ -12,6 +12,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/cli"
+	fitcmd "github.com/oomfleet/oomfleet/internal/cli/fit"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -34,7 +37,7 @@ func fitRuns(t *testing.T, args ...string) (all []proto.Coefficients, file, stde
 	if code != 0 {
 		t.Fatalf("exit %d: %s", code, stderr)
 	}
-	var d coefficientsDocument
+	var d fitcmd.CoefficientsDocument
 	if err := json.Unmarshal([]byte(stdout), &d); err != nil {
 		t.Fatal(err)
 	}
@@ -42,13 +45,13 @@ func fitRuns(t *testing.T, args ...string) (all []proto.Coefficients, file, stde
 }
 
 // forecastOf runs fit predict --json.
-func forecastOf(t *testing.T, file string, args ...string) forecastDocument {
+func forecastOf(t *testing.T, file string, args ...string) fitcmd.ForecastDocument {
 	t.Helper()
 	stdout, stderr, code := fleetctl(t, append([]string{"fit", "predict", file, "--json"}, args...)...)
 	if code != 0 {
 		t.Fatalf("exit %d: %s", code, stderr)
 	}
-	var d forecastDocument
+	var d fitcmd.ForecastDocument
 	if err := json.Unmarshal([]byte(stdout), &d); err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +114,7 @@ func TestFitLeavesOut(t *testing.T) {
 				d := forecastOf(t, file, "--seq-len", fmt.Sprint(r.SeqLen), "--batch", fmt.Sprint(r.Batch), "--extrapolate")
 				for _, check := range []struct {
 					name     string
-					f        *forecast
+					f        *fitcmd.Forecast
 					measured int64
 					within   float64
 				}{{"allocated", d.Allocated, r.Allocated, 0.001}, {"reserved", d.Reserved, r.Reserved, 0.025}, {"process", d.Process, r.Process, 0.025}} {
@@ -136,7 +139,7 @@ func TestFitRunsOfTheWholeFile(t *testing.T) {
 	all, _, stderr := fitRuns(t, runsFile)
 	groups := map[string][]string{}
 	for _, c := range all {
-		groups[groupLabel(c.Group)] = append(groups[groupLabel(c.Group)], c.Target)
+		groups[fitcmd.GroupLabel(c.Group)] = append(groups[fitcmd.GroupLabel(c.Group)], c.Target)
 		if c.Origin != proto.OriginImported || c.QuotaKind != proto.QuotaAllocator || len(c.Model) == 0 || c.Domain.SeqLen[0] < 64 {
 			t.Errorf("%+v", c)
 		}
@@ -193,7 +196,7 @@ func TestFitArticle(t *testing.T) {
 	}
 	// What is printed with one decimal is good to half of it: the intervals know.
 	d := forecastOf(t, file, "--seq-len", "384")
-	for _, f := range []*forecast{d.Allocated, d.Reserved, d.Process} {
+	for _, f := range []*fitcmd.Forecast{d.Allocated, d.Reserved, d.Process} {
 		if half := (f.Hi - f.Lo) / 2; half < int64(proto.GiB)/20 {
 			t.Errorf("%+v claims more than the table holds", *f)
 		}
@@ -251,7 +254,7 @@ func TestFitRunsRefuses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			stdout, stderr, code := fleetctl(t, "fit", "runs", writeFile(t, "runs", c.text), "--json")
-			if code != exitUsage || stdout != "" {
+			if code != exitcode.Usage || stdout != "" {
 				t.Errorf("exit %d, stdout %q", code, stdout)
 			}
 			for _, part := range c.says {
@@ -261,7 +264,7 @@ func TestFitRunsRefuses(t *testing.T) {
 			}
 		})
 	}
-	if _, stderr, code := fleetctl(t, "fit", "runs", "nowhere.csv"); code != exitUsage || !strings.Contains(stderr, "nowhere.csv") {
+	if _, stderr, code := fleetctl(t, "fit", "runs", "nowhere.csv"); code != exitcode.Usage || !strings.Contains(stderr, "nowhere.csv") {
 		t.Errorf("exit %d, %s", code, stderr)
 	}
 }
@@ -272,7 +275,7 @@ func TestFitRunsFromStdin(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out, errs bytes.Buffer
-	code := run(t.Context(), []string{"fit", "runs", "-", "--json", "--workload", "fold"}, streams{in: bytes.NewReader(text), out: &out, err: &errs})
+	code := program().Run(t.Context(), []string{"fit", "runs", "-", "--json", "--workload", "fold"}, cli.Streams{In: bytes.NewReader(text), Out: &out, Err: &errs})
 	if code != 0 || !strings.Contains(out.String(), `"name": "fold"`) {
 		t.Errorf("exit %d, %s", code, errs.String())
 	}
@@ -280,7 +283,7 @@ func TestFitRunsFromStdin(t *testing.T) {
 
 func TestFitPredictRefusesAHugeFileUnread(t *testing.T) {
 	file := writeFile(t, "huge.json", "")
-	if err := os.Truncate(file, maxCoefficients+1); err != nil {
+	if err := os.Truncate(file, fitcmd.MaxCoefficients+1); err != nil {
 		t.Fatal(err)
 	}
 	if _, stderr, code := fleetctl(t, "fit", "predict", file, "--seq-len", "1"); code != 2 || !strings.Contains(stderr, "more than 256 MiB") {

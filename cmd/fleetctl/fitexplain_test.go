@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	fitcmd "github.com/oomfleet/oomfleet/internal/cli/fit"
 )
 
 // TestExplainAddsUp: every fitted run of the real file is taken apart, and what
@@ -14,7 +16,7 @@ func TestExplainAddsUp(t *testing.T) {
 	if code != 0 {
 		t.Fatalf("exit %d: %s", code, stderr)
 	}
-	var d coefficientsDocument
+	var d fitcmd.CoefficientsDocument
 	if err := json.Unmarshal([]byte(stdout), &d); err != nil {
 		t.Fatal(err)
 	}

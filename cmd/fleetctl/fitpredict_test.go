@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	fitcmd "github.com/oomfleet/oomfleet/internal/cli/fit"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -14,7 +16,7 @@ import (
 func TestPredictAsksWhichGroup(t *testing.T) {
 	_, file, _ := fitRuns(t, runsFile)
 	stdout, stderr, code := fleetctl(t, "fit", "predict", file, "--seq-len", "300")
-	if code != exitUsage || stdout != "" || !strings.Contains(stderr, "4 groups are as the flags say; choose one with\n") || strings.Contains(stderr, "--origin") {
+	if code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, "4 groups are as the flags say; choose one with\n") || strings.Contains(stderr, "--origin") {
 		t.Errorf("exit %d, %s%s", code, stdout, stderr)
 	}
 	lines := strings.Split(strings.TrimSpace(stderr), "\n")[1:]
@@ -39,11 +41,11 @@ func TestPredictAsksWhichGroup(t *testing.T) {
 		{[]string{"--chunk-size", "64", "--batch", "2"}, "length 300 at batch 2 is outside what was fitted (lengths 128 to 768, batches 1 to 1); --extrapolate"},
 		{[]string{"--batch", "0"}, "at least 1"},
 	} {
-		if stdout, stderr, code := fleetctl(t, append([]string{"fit", "predict", file, "--seq-len", "300"}, c.args...)...); code != exitUsage || stdout != "" || !strings.Contains(stderr, c.says) {
+		if stdout, stderr, code := fleetctl(t, append([]string{"fit", "predict", file, "--seq-len", "300"}, c.args...)...); code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, c.says) {
 			t.Errorf("%v: exit %d, %s%s", c.args, code, stdout, stderr)
 		}
 	}
-	if _, stderr, code := fleetctl(t, "fit", "predict", file); code != exitUsage || !strings.Contains(stderr, "seq-len") {
+	if _, stderr, code := fleetctl(t, "fit", "predict", file); code != exitcode.Usage || !strings.Contains(stderr, "seq-len") {
 		t.Errorf("exit %d, %s", code, stderr)
 	}
 }
@@ -74,7 +76,7 @@ func TestPredictFromTermsAlone(t *testing.T) {
 	for i := range all {
 		all[i].Model = nil
 	}
-	text, err := json.Marshal(coefficientsDocument{Coefficients: all[:2]})
+	text, err := json.Marshal(fitcmd.CoefficientsDocument{Coefficients: all[:2]})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +115,7 @@ func TestPredictRefusesDocuments(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			stdout, stderr, code := fleetctl(t, "fit", "predict", writeFile(t, "c.json", c.text), "--seq-len", "300", "--json")
-			if code != exitUsage || stdout != "" || !strings.Contains(stderr, c.says) {
+			if code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, c.says) {
 				t.Errorf("exit %d, %s%s", code, stdout, stderr)
 			}
 		})
@@ -123,7 +125,7 @@ func TestPredictRefusesDocuments(t *testing.T) {
 func TestPredictBeyondTheDomain(t *testing.T) {
 	_, file, _ := fitRuns(t, articleFile)
 	stdout, stderr, code := fleetctl(t, "fit", "predict", file, "--seq-len", "1024")
-	if code != exitUsage || stdout != "" || !strings.Contains(stderr, "lengths 128 to 512, batches 1 to 1") {
+	if code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, "lengths 128 to 512, batches 1 to 1") {
 		t.Errorf("exit %d, %s%s", code, stdout, stderr)
 	}
 	stdout, stderr, code = fleetctl(t, "fit", "predict", file, "--seq-len", "1024", "--extrapolate")

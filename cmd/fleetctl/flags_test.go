@@ -3,6 +3,9 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 )
 
 // TestFlagNames: a quota's kind and amount have one name everywhere, the older
@@ -15,7 +18,7 @@ func TestFlagNames(t *testing.T) {
 	} {
 		now, said, code := fleetctl(t, c.now...)
 		older, olderSaid, olderCode := fleetctl(t, c.older...)
-		if code != exitOK || olderCode != exitOK || now != older || said+olderSaid != "" {
+		if code != exitcode.OK || olderCode != exitcode.OK || now != older || said+olderSaid != "" {
 			t.Errorf("%v: exit %d, %q\n%s\n%v: exit %d, %q\n%s", c.now, code, said, now, c.older, olderCode, olderSaid, older)
 		}
 	}
@@ -31,7 +34,7 @@ func TestFlagNames(t *testing.T) {
 // base.
 func TestNumbersAreDecimal(t *testing.T) {
 	for text, want := range map[string]int{"0512": 512, "010": 10, "00": 0, "0": 0, "640": 640, "0x10": 16} {
-		c, _, err := newRoot(streams{}).Find([]string{"program", "predict"})
+		c, _, err := program().NewRoot(cli.Streams{}).Find([]string{"program", "predict"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +54,7 @@ func TestAmountsOfFlags(t *testing.T) {
 	want, _, _ := fleetctl(t, "trace", "replay", file, "--quota", "8704MiB")
 	for text, says := range map[string]string{"8.5GB": "--quota: 8.5GB is read as 8.5 GiB\n", "8,5 gib": "", "8.501Gi": ""} {
 		got, said, code := fleetctl(t, "trace", "replay", file, "--quota", text)
-		if code != exitOK || got != want || said != says {
+		if code != exitcode.OK || got != want || said != says {
 			t.Errorf("--quota %s: exit %d, %q\n%s\nwant %q\n%s", text, code, said, got, says, want)
 		}
 	}

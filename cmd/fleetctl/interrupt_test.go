@@ -6,6 +6,9 @@ import (
 	"io"
 	"testing"
 	"testing/synctest"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 )
 
 // TestInterrupt: Ctrl-C ends a command that waits for input for ever.
@@ -17,10 +20,10 @@ func TestInterrupt(t *testing.T) {
 			defer keyboard.Close()
 			var out, errs bytes.Buffer
 			code := make(chan int)
-			go func() { code <- run(ctx, args, streams{in: in, out: &out, err: &errs}) }()
+			go func() { code <- program().Run(ctx, args, cli.Streams{In: in, Out: &out, Err: &errs}) }()
 			synctest.Wait()
 			cancel()
-			if got := <-code; got != exitFailed || errs.String() != "fleetctl: interrupted\n" || out.Len() > 0 {
+			if got := <-code; got != exitcode.Failed || errs.String() != "fleetctl: interrupted\n" || out.Len() > 0 {
 				t.Errorf("%v: exit %d, %q %q", args, got, out.String(), errs.String())
 			}
 		})
@@ -32,8 +35,8 @@ func TestInterruptedQuestion(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var out, errs bytes.Buffer
-	code := execute(ctx, []string{"quota", "recommend", "--seq-len", "60..2000", "--server", "none"}, streams{out: &out, err: &errs})
-	if code != exitFailed || errs.String() != "fleetctl: interrupted\n" {
+	code := program().Execute(ctx, []string{"quota", "recommend", "--seq-len", "60..2000", "--server", "none"}, cli.Streams{Out: &out, Err: &errs})
+	if code != exitcode.Failed || errs.String() != "fleetctl: interrupted\n" {
 		t.Errorf("exit %d, %q", code, errs.String())
 	}
 }
@@ -41,7 +44,7 @@ func TestInterruptedQuestion(t *testing.T) {
 // TestServes: a service is left the time that it needs.
 func TestServes(t *testing.T) {
 	for args, want := range map[string]bool{"dev": true, "coordinator": true, "agent": true, "agents": false, "doctor": false, "nosuch": false} {
-		if got := serves([]string{args, "--json"}); got != want {
+		if got := program().Serves([]string{args, "--json"}); got != want {
 			t.Errorf("%s serves: %v", args, got)
 		}
 	}

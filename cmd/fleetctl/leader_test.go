@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -54,7 +55,7 @@ func TestWritesAwaitALeader(t *testing.T) {
 			server := httptest.NewServer(e)
 			defer server.Close()
 			var out, errs bytes.Buffer
-			code := run(t.Context(), append(args, "--server", server.URL), streams{in: strings.NewReader(""), out: &out, err: &errs})
+			code := program().Run(t.Context(), append(args, "--server", server.URL), cli.Streams{In: strings.NewReader(""), Out: &out, Err: &errs})
 			if code != 0 || len(e.keys) != 3 {
 				t.Fatalf("%d after %d requests: %s", code, len(e.keys), errs.String())
 			}

@@ -12,11 +12,43 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+	clustercmd "github.com/oomfleet/oomfleet/internal/cli/cluster"
+	doctorcmd "github.com/oomfleet/oomfleet/internal/cli/doctor"
+	fitcmd "github.com/oomfleet/oomfleet/internal/cli/fit"
+	matrixcmd "github.com/oomfleet/oomfleet/internal/cli/matrix"
+	measurecmd "github.com/oomfleet/oomfleet/internal/cli/measure"
+	programcmd "github.com/oomfleet/oomfleet/internal/cli/program"
+	quotacmd "github.com/oomfleet/oomfleet/internal/cli/quota"
+	servecmd "github.com/oomfleet/oomfleet/internal/cli/serve"
+	setupcmd "github.com/oomfleet/oomfleet/internal/cli/setup"
+	tracecmd "github.com/oomfleet/oomfleet/internal/cli/trace"
 )
+
+// version is set at build time (-X main.version=...).
+var version = ""
+
+func program() cli.Program {
+	return cli.Program{Version: version, Groups: []func(*cli.App) []*cobra.Command{
+		clustercmd.Commands,
+		doctorcmd.Commands,
+		fitcmd.Commands,
+		matrixcmd.Commands,
+		measurecmd.Commands,
+		programcmd.Commands,
+		quotacmd.Commands,
+		servecmd.Commands,
+		setupcmd.Commands,
+		tracecmd.Commands,
+	}}
+}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	code := run(ctx, os.Args[1:], streams{in: os.Stdin, out: os.Stdout, err: os.Stderr})
+	code := program().Run(ctx, os.Args[1:], cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
 	stop()
 	os.Exit(code)
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -28,7 +30,7 @@ func measureScript(t *testing.T, script string, flags ...string) (code int, out,
 	}
 	var stdout, stderr bytes.Buffer
 	args := append(append([]string{"measure"}, flags...), "--", "python3", "train.py", "--any", "argument")
-	code = run(t.Context(), args, streams{in: strings.NewReader("typed"), out: &stdout, err: &stderr})
+	code = program().Run(t.Context(), args, cli.Streams{In: strings.NewReader("typed"), Out: &stdout, Err: &stderr})
 	return code, stdout.String(), stderr.String()
 }
 
@@ -212,7 +214,7 @@ func TestMeasureRefuses(t *testing.T) {
 		"name another place with --output": {"-o", "nosuch/x.parquet", "true"}, "requires at least 1 arg": {},
 	} {
 		var out, errs bytes.Buffer
-		if code := run(t.Context(), append([]string{"measure"}, args...), streams{out: &out, err: &errs}); code != exitUsage || !strings.Contains(errs.String(), want) {
+		if code := program().Run(t.Context(), append([]string{"measure"}, args...), cli.Streams{Out: &out, Err: &errs}); code != exitcode.Usage || !strings.Contains(errs.String(), want) {
 			t.Errorf("%v: exit %d, %s", args, code, errs.String())
 		}
 	}

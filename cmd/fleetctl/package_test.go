@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/deploy"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/matrix"
 )
 
@@ -19,14 +21,14 @@ func TestCarriedExamplesAreMatrices(t *testing.T) {
 			t.Errorf("%s: %v %s\n%s", name, err, stderr, source)
 		}
 	}
-	if _, stderr, code := fleetctl(t, "matrix", "example", "none"); code != exitUsage || !strings.Contains(stderr, "nightly") {
+	if _, stderr, code := fleetctl(t, "matrix", "example", "none"); code != exitcode.Usage || !strings.Contains(stderr, "nightly") {
 		t.Errorf("exit %d, %s", code, stderr)
 	}
 }
 
 func TestVersionFlags(t *testing.T) {
 	for line, want := range map[string]string{"--version": "(protocol ", "--version --json": `"protocol"`, "version --notices": "hashicorp/raft (LICENSE)"} {
-		if stdout, stderr, code := fleetctl(t, strings.Fields(line)...); code != exitOK || !strings.Contains(stdout, want) {
+		if stdout, stderr, code := fleetctl(t, strings.Fields(line)...); code != exitcode.OK || !strings.Contains(stdout, want) {
 			t.Errorf("%s: exit %d, %.200s%s", line, code, stdout, stderr)
 		}
 	}
@@ -35,7 +37,7 @@ func TestVersionFlags(t *testing.T) {
 // TestSystemdUnits: each starts a command that exists, and names its man page.
 func TestSystemdUnits(t *testing.T) {
 	man := t.TempDir()
-	if _, stderr, code := fleetctl(t, "internal", "man", man); code != exitOK {
+	if _, stderr, code := fleetctl(t, "internal", "man", man); code != exitcode.OK {
 		t.Fatal(stderr)
 	}
 	for _, name := range []string{"coordinator@", "agent@", "queue", "store"} {
@@ -45,7 +47,7 @@ func TestSystemdUnits(t *testing.T) {
 			t.Fatalf("%s: no man page or no command (%v)", name, err)
 		}
 		_, errPage := os.Stat(filepath.Join(man, m[1]+".1"))
-		c, rest, err := newRoot(streams{}).Find(strings.Fields(m[2]))
+		c, rest, err := program().NewRoot(cli.Streams{}).Find(strings.Fields(m[2]))
 		if err := errors.Join(errPage, err, c.ParseFlags(rest), c.ValidateArgs(c.Flags().Args()), c.ValidateRequiredFlags()); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	programcmd "github.com/oomfleet/oomfleet/internal/cli/program"
+	tracecmd "github.com/oomfleet/oomfleet/internal/cli/trace"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -52,11 +55,11 @@ func TestProgramsPredictLongerRuns(t *testing.T) {
 			t.Fatalf("build: exit %d: %s", code, stderr)
 		}
 		for _, l := range c.to {
-			var got predictionDocument
+			var got programcmd.PredictionDocument
 			document(t, &got, "program", "predict", file, "--seq-len", fmt.Sprint(l), "--chunk-size", fmt.Sprint(c.chunk))
-			var own boundaryDocument
+			var own tracecmd.BoundaryDocument
 			document(t, &own, "trace", "boundary", traceFile(l, c.chunk))
-			var run replayDocument
+			var run tracecmd.ReplayDocument
 			document(t, &run, "trace", "replay", traceFile(l, c.chunk))
 			t.Logf("L%d c%d: boundary %v, own trace's %v; reserved %d, own %d; %s", l, c.chunk, got.Boundary.Boundary, own.Boundary.Boundary, got.PeakReserved, run.PeakRes, got.Tested)
 			if d := got.Boundary.Boundary - own.Boundary.Boundary; d < -24*MiB || d > 24*MiB {
@@ -103,7 +106,7 @@ func TestProgramRefusesWhatItCannotKnow(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			stdout, stderr, code := fleetctl(t, c.args...)
-			if code != exitUsage || stdout != "" || !strings.Contains(stderr, c.says) {
+			if code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, c.says) {
 				t.Errorf("exit %d, stdout %q, stderr %q; want a sentence with %q", code, stdout, stderr, c.says)
 			}
 		})
@@ -113,7 +116,7 @@ func TestProgramRefusesWhatItCannotKnow(t *testing.T) {
 // TestWhatIfRefusesFirst: a wrong setting is refused before the trace is opened.
 func TestWhatIfRefusesFirst(t *testing.T) {
 	stdout, stderr, code := fleetctl(t, "trace", "what-if", "nowhere.parquet", "--setting", "max_split_size_mb:12")
-	if code != exitUsage || stdout != "" || !strings.Contains(stderr, "at least 20") {
+	if code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, "at least 20") {
 		t.Errorf("exit %d, stdout %q, stderr %q", code, stdout, stderr)
 	}
 }
@@ -121,9 +124,9 @@ func TestWhatIfRefusesFirst(t *testing.T) {
 // TestWhatIfOrdersSettingsAndWarns: best first, and the article's pair of
 // settings comes with its warning.
 func TestWhatIfOrdersSettingsAndWarns(t *testing.T) {
-	var d struct{ Settings []whatIfRow }
+	var d struct{ Settings []tracecmd.WhatIfRow }
 	document(t, &d, "trace", "what-if", traceFile(384, 0))
-	if len(d.Settings) != len(candidates()) || d.Settings[0].Setting != "expandable_segments:True" || d.Settings[0].Boundary.Boundary != 10602<<20 {
+	if len(d.Settings) != len(tracecmd.Candidates()) || d.Settings[0].Setting != "expandable_segments:True" || d.Settings[0].Boundary.Boundary != 10602<<20 {
 		t.Fatalf("got %+v", d.Settings)
 	}
 	for i, r := range d.Settings {

@@ -1,56 +1,10 @@
 package main
 
 import (
-	"bytes"
-	"compress/gzip"
-	"io"
 	"os"
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/proto"
 )
-
-func TestScanLengths(t *testing.T) {
-	var packed bytes.Buffer
-	z := gzip.NewWriter(&packed)
-	z.Write([]byte(">a\nMKV\n"))
-	z.Close()
-	for text, want := range map[string]string{
-		">a 12\r\nMKV\r\nla*\r\n\r\n>empty\n>b\nM-K": "2,5", "\ufeff>a\rMK\rV\r": "3", packed.String(): "3", "\xff\xfe6\x004\x00\n\x00": "64",
-		">a\n" + strings.Repeat("A", 70000): "70000", "# night\nlength\n128\n64\n128\n": "64,128", "id,seq_len\nP1,77\n": "77", "1\t250\t4\t60\t61\n": "250",
-	} {
-		if got, err := scanLengths(strings.NewReader(text), io.Discard); err != nil || got.String() != want {
-			t.Errorf("%.40q: %s, %v", text, got, err)
-		}
-	}
-	for text, want := range map[string]string{
-		"": "no length", ">a\n": "no length", "64\nMKV\n": "line 2", "1,024\n": "line 1", "900 100\n": "line 1", "-3": "between 1", ">a\nMK:VL": "linker",
-		">a\nM(K": "no residue", packed.String()[:packed.Len()-4]: "unexpected EOF",
-	} {
-		if got, err := scanLengths(strings.NewReader(text), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %s, %v", text, got, err)
-		}
-	}
-}
-
-// FuzzLengths: what is read here, the coordinator reads alike.
-func FuzzLengths(f *testing.F) {
-	for _, seed := range []string{">a\nMKV\n", "len\n3\n4\n", "60..384,7"} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		lengths, err := scanLengths(strings.NewReader(text), io.Discard)
-		if err != nil {
-			lengths, _ = quota.ParseLengths(text)
-		}
-		if again, _ := quota.ParseLengths(lengths.String()); !slices.Equal(again, lengths) {
-			t.Errorf("%v became %v", lengths, again)
-		}
-	})
-}
 
 func TestQuotaOfAStream(t *testing.T) {
 	t.Chdir(t.TempDir())
@@ -68,19 +22,6 @@ func TestQuotaOfAStream(t *testing.T) {
 		"--seq-len=1,024": "1024"} {
 		if out, errs, code := fleetctl(t, strings.Fields("quota recommend "+args)...); code != 2 || out != "" || !strings.Contains(errs, want) {
 			t.Errorf("%s: %d %s%s", args, code, out, errs)
-		}
-	}
-}
-
-// TestQuotaWithNvidiaSmisTotal: of the measured card it gives the same cap as torch's
-// total, of another a warning.
-func TestQuotaWithNvidiaSmisTotal(t *testing.T) {
-	plain, _ := form(t, formatEnv, recommendation(), formFlags{})
-	_, export, _ := strings.Cut(plain, "export ")
-	for total, want := range map[proto.Bytes]string{143771 * proto.MiB: export, 24564 * proto.MiB: "WARNING", 25_390_809_088: "fraction:0.4548"} {
-		got, err := form(t, formatEnv, recommendation(), formFlags{total: total})
-		if err != nil || export == "" || !strings.Contains(got, want) || strings.Contains(got, "WARNING") != (want == "WARNING") {
-			t.Errorf("%s: %s%v", total, got, err)
 		}
 	}
 }

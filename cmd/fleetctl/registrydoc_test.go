@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -65,7 +66,7 @@ func follow(t *testing.T, s step) string {
 	defer cancel()
 	out := &untilLines{want: len(s.output), done: cancel}
 	var errs bytes.Buffer
-	run(ctx, shellWords(s.command)[1:], streams{in: strings.NewReader(""), out: out, err: &errs})
+	program().Run(ctx, shellWords(s.command)[1:], cli.Streams{In: strings.NewReader(""), Out: out, Err: &errs})
 	if bytes.Count(out.Bytes(), []byte("\n")) < out.want {
 		return fmt.Sprint(out.String(), errs.String())
 	}

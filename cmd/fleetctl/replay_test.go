@@ -3,9 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,7 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	tracecmd "github.com/oomfleet/oomfleet/internal/cli/trace"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 )
 
 const (
@@ -68,7 +68,7 @@ func readRealRuns(t *testing.T) []realRun {
 func fleetctl(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	var out, errs bytes.Buffer
-	code = run(t.Context(), args, streams{in: strings.NewReader(""), out: &out, err: &errs})
+	code = program().Run(t.Context(), args, cli.Streams{In: strings.NewReader(""), Out: &out, Err: &errs})
 	return out.String(), errs.String(), code
 }
 
@@ -124,7 +124,7 @@ func TestReplayAgreesWithEveryRealRun(t *testing.T) {
 		if code != 0 {
 			t.Fatalf("row %d: exit %d: %s", i+1, code, stderr)
 		}
-		var d replayDocument
+		var d tracecmd.ReplayDocument
 		if err := json.Unmarshal([]byte(stdout), &d); err != nil {
 			t.Fatalf("row %d: %v", i+1, err)
 		}
@@ -179,7 +179,7 @@ func TestReplayRefusesWhatItCannotKnow(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			stdout, stderr, code := fleetctl(t, append([]string{"trace", "replay"}, c.args...)...)
-			if code != exitUsage || stdout != "" || !strings.Contains(stderr, c.says) {
+			if code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, c.says) {
 				t.Errorf("exit %d, stdout %q, stderr %q; want exit 2 and a sentence with %q", code, stdout, stderr, c.says)
 			}
 		})
@@ -192,7 +192,7 @@ func TestBoundaryOfTheContract(t *testing.T) {
 	if code != 0 {
 		t.Fatal(stderr)
 	}
-	var d boundaryDocument
+	var d tracecmd.BoundaryDocument
 	if err := json.Unmarshal([]byte(stdout), &d); err != nil {
 		t.Fatal(err)
 	}
@@ -200,28 +200,5 @@ func TestBoundaryOfTheContract(t *testing.T) {
 	if d.Boundary.Boundary != 10662*MiB || d.LowestPass != 10464*MiB || len(d.FailBands) != 1 ||
 		d.FailBands[0].From != 10652*MiB || d.FailBands[0].To != 10660*MiB || !d.BandsKnown {
 		t.Errorf("got %s", stdout)
-	}
-}
-
-// TestBoundaryBeyondTheCard: where the card of the recording is too small, the
-// boundary is the smallest quota all the same.
-func TestBoundaryBeyondTheCard(t *testing.T) {
-	r, err := openReplay("../../agent/sim/traces/L384_B1.parquet", replayFlags{capKind: "allocator", env: []string{"PYTORCH_CUDA_ALLOC_CONF=max_split_size_mb:128"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	want, _, err := r.boundary(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.total = 8 << 30
-	got, _, err := r.boundary(t.Context())
-	if err != nil || got.Boundary.Boundary != want.Boundary.Boundary || got.NoRetry != want.NoRetry || int64(got.Boundary.Boundary) <= r.total {
-		t.Errorf("on a small card %+v, %v; want %+v", got, err, want)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if _, _, err := r.boundary(ctx); !errors.Is(err, allocator.ErrStopped) {
-		t.Errorf("stopped: %v", err)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
@@ -17,13 +19,13 @@ func TestSettingsFollowTheRecordedTorch(t *testing.T) {
 		code               int
 		says               string
 	}{
-		{"L384_B1", "2.9.1", "boundary" + newName, exitOK, "boundary 11014 MiB"},
-		{"L384_B1", "2.9.1", "replay" + newName, exitOK, "torch 2.9.1 ignores PYTORCH_ALLOC_CONF"},
-		{"L384_B1", "2.11.0", "boundary" + newName, exitOK, "boundary 10602 MiB"},
-		{"L384_B1", "2.11.0", "boundary" + conf + "roundup_power2_divisions:[>:4,256:2]", exitOK, "boundary 12572 MiB"},
-		{"L384_B1", "2.11.0", "boundary" + conf + "pinned_free_catch_all:True", exitOK, "needs torch 2.12"},
-		{"L384_B1", "2.11.0", "boundary" + conf + "throw_on_cudamalloc_oom:True", exitUsage, "does not start"},
-		{"L512_B1_c64", "2.12.1", "boundary" + conf + "throw_on_cudamalloc_oom:True", exitOK, "boundary 11504 MiB"},
+		{"L384_B1", "2.9.1", "boundary" + newName, exitcode.OK, "boundary 11014 MiB"},
+		{"L384_B1", "2.9.1", "replay" + newName, exitcode.OK, "torch 2.9.1 ignores PYTORCH_ALLOC_CONF"},
+		{"L384_B1", "2.11.0", "boundary" + newName, exitcode.OK, "boundary 10602 MiB"},
+		{"L384_B1", "2.11.0", "boundary" + conf + "roundup_power2_divisions:[>:4,256:2]", exitcode.OK, "boundary 12572 MiB"},
+		{"L384_B1", "2.11.0", "boundary" + conf + "pinned_free_catch_all:True", exitcode.OK, "needs torch 2.12"},
+		{"L384_B1", "2.11.0", "boundary" + conf + "throw_on_cudamalloc_oom:True", exitcode.Usage, "does not start"},
+		{"L512_B1_c64", "2.12.1", "boundary" + conf + "throw_on_cudamalloc_oom:True", exitcode.OK, "boundary 11504 MiB"},
 	} {
 		rec, err := trace.Open("../../agent/sim/traces/"+c.trace+".parquet", trace.MostUsed)
 		if err != nil {
@@ -31,7 +33,7 @@ func TestSettingsFollowTheRecordedTorch(t *testing.T) {
 		}
 		rec.Meta.Stack.Torch = c.torch
 		path := filepath.Join(t.TempDir(), "run.parquet")
-		if err := replaceFile(path, rec.Encode); err != nil {
+		if err := cli.ReplaceFile(path, rec.Encode); err != nil {
 			t.Fatal(err)
 		}
 		stdout, stderr, code := fleetctl(t, append(strings.Fields("trace "+c.args), path)...)

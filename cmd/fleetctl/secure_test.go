@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/internal/natsserver"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue/natsq"
@@ -18,7 +20,7 @@ import (
 func secureCommand(t *testing.T, args ...string) (code int, out, errs string) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	code = run(t.Context(), args, streams{in: strings.NewReader(""), out: &stdout, err: &stderr})
+	code = program().Run(t.Context(), args, cli.Streams{In: strings.NewReader(""), Out: &stdout, Err: &stderr})
 	return code, stdout.String(), stderr.String()
 }
 
@@ -30,7 +32,7 @@ func TestSecureSetsUpAQueue(t *testing.T) {
 	must := func(args ...string) string {
 		t.Helper()
 		code, out, errs := secureCommand(t, args...)
-		if code != exitOK {
+		if code != exitcode.OK {
 			t.Fatalf("%v: exit code %d: %s", args, code, errs)
 		}
 		return out
@@ -102,7 +104,7 @@ func TestSecureSetsUpAQueue(t *testing.T) {
 
 func TestSecureRefuses(t *testing.T) {
 	dir := t.TempDir()
-	if code, _, errs := secureCommand(t, "secure", "authority", "--dir", dir); code != exitOK {
+	if code, _, errs := secureCommand(t, "secure", "authority", "--dir", dir); code != exitcode.OK {
 		t.Fatal(errs)
 	}
 	taken := filepath.Join(dir, "taken")
@@ -114,18 +116,18 @@ func TestSecureRefuses(t *testing.T) {
 		code int
 		says string
 	}{
-		"authority twice":        {[]string{"secure", "authority", "--dir", dir}, exitUsage, "exists"},
-		"agent of every stack":   {[]string{"secure", "nkey", "--role", "agent", "--out", "x"}, exitUsage, "name --gpu and --driver"},
-		"coordinator of one":     {[]string{"secure", "nkey", "--role", "coordinator", "--gpu", "x", "--out", "x"}, exitUsage, "every stack"},
-		"another role":           {[]string{"secure", "nkey", "--role", "root", "--out", "x"}, exitUsage, "coordinator or agent"},
-		"no seed in the file":    {[]string{"secure", "nkey", "--role", "coordinator", "--out", taken}, exitUsage, "no seed"},
-		"certificate outside":    {[]string{"secure", "certificate", "--dir", dir, "--name", "../x", "--host", "h"}, exitUsage, "without a folder"},
-		"certificate for nobody": {[]string{"secure", "certificate", "--dir", dir, "--name", "x"}, exitUsage, "host"},
-		"no authority":           {[]string{"secure", "certificate", "--dir", filepath.Join(dir, "none"), "--name", "x", "--host", "h"}, exitUsage, "authority"},
-		"token of no role":       {[]string{"token", "new", "--role", "root", "--name", "x"}, exitUsage, `"read", "write" or "admin"`},
-		"token of yesterday":     {[]string{"token", "new", "--role", "read", "--name", "x", "--expires", "-1h"}, exitUsage, "over already"},
-		"token over a file":      {[]string{"token", "new", "--role", "read", "--name", "x", "--out", taken}, exitUsage, "there already"},
-		"token for a bad name":   {[]string{"token", "new", "--role", "read", "--name", "a b"}, exitUsage, "letters"},
+		"authority twice":        {[]string{"secure", "authority", "--dir", dir}, exitcode.Usage, "exists"},
+		"agent of every stack":   {[]string{"secure", "nkey", "--role", "agent", "--out", "x"}, exitcode.Usage, "name --gpu and --driver"},
+		"coordinator of one":     {[]string{"secure", "nkey", "--role", "coordinator", "--gpu", "x", "--out", "x"}, exitcode.Usage, "every stack"},
+		"another role":           {[]string{"secure", "nkey", "--role", "root", "--out", "x"}, exitcode.Usage, "coordinator or agent"},
+		"no seed in the file":    {[]string{"secure", "nkey", "--role", "coordinator", "--out", taken}, exitcode.Usage, "no seed"},
+		"certificate outside":    {[]string{"secure", "certificate", "--dir", dir, "--name", "../x", "--host", "h"}, exitcode.Usage, "without a folder"},
+		"certificate for nobody": {[]string{"secure", "certificate", "--dir", dir, "--name", "x"}, exitcode.Usage, "host"},
+		"no authority":           {[]string{"secure", "certificate", "--dir", filepath.Join(dir, "none"), "--name", "x", "--host", "h"}, exitcode.Usage, "authority"},
+		"token of no role":       {[]string{"token", "new", "--role", "root", "--name", "x"}, exitcode.Usage, `"read", "write" or "admin"`},
+		"token of yesterday":     {[]string{"token", "new", "--role", "read", "--name", "x", "--expires", "-1h"}, exitcode.Usage, "over already"},
+		"token over a file":      {[]string{"token", "new", "--role", "read", "--name", "x", "--out", taken}, exitcode.Usage, "there already"},
+		"token for a bad name":   {[]string{"token", "new", "--role", "read", "--name", "a b"}, exitcode.Usage, "letters"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code, out, errs := secureCommand(t, c.args...)
@@ -141,13 +143,13 @@ func TestSecureRefuses(t *testing.T) {
 func TestTokenIsShownOnce(t *testing.T) {
 	dir := t.TempDir()
 	code, out, _ := secureCommand(t, "token", "new", "--role", "write", "--name", "ci", "--expires", (24 * time.Hour).String(), "--json")
-	if code != exitOK || strings.Count(out, "oomfleet_") != 1 || !strings.Contains(out, `"line":"write ci 2`) {
+	if code != exitcode.OK || strings.Count(out, "oomfleet_") != 1 || !strings.Contains(out, `"line":"write ci 2`) {
 		t.Errorf("exit code %d: %s", code, out)
 	}
 	file, tokens := filepath.Join(dir, "token"), filepath.Join(dir, "tokens")
 	for range 2 {
 		code, out, errs := secureCommand(t, "token", "new", "--role", "read", "--name", "ci", "--out", file, "--add", tokens)
-		if code != exitOK || strings.Contains(out, "oomfleet_") || !strings.HasPrefix(out, "line   read ci never sha256:") {
+		if code != exitcode.OK || strings.Contains(out, "oomfleet_") || !strings.HasPrefix(out, "line   read ci never sha256:") {
 			t.Errorf("exit code %d: %s %s", code, out, errs)
 		}
 		if err := os.Rename(file, file+".handed-over"); err != nil {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
@@ -46,7 +48,7 @@ func TestSelfCheckIsInput(t *testing.T) {
 		{"program", "build", path, traceFile(192, 0), traceFile(256, 0), traceFile(320, 0), "-o", path + "x"},
 	} {
 		stdout, stderr, code := fleetctl(t, args...)
-		if code != exitUsage || stdout != "" || !strings.Contains(stderr, "self-check") {
+		if code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, "self-check") {
 			t.Errorf("%v: exit %d, %q, %q", args, code, stdout, stderr)
 		}
 	}
@@ -60,7 +62,7 @@ func TestProgramFromStdin(t *testing.T) {
 	for _, l := range []int{128, 192, 256, 320} {
 		build = append(build, traceFile(l, 0))
 	}
-	if _, stderr, code := fleetctl(t, build...); code != exitOK {
+	if _, stderr, code := fleetctl(t, build...); code != exitcode.OK {
 		t.Fatal(stderr)
 	}
 	whole, err := os.ReadFile(file)
@@ -73,20 +75,20 @@ func TestProgramFromStdin(t *testing.T) {
 		code int
 		says string
 	}{
-		"a program":         {string(whole), exitOK, ""},
-		"without programs":  {`{"version": 1}`, exitUsage, "it holds no programs"},
-		"a newer version":   {`{"version": 2}`, exitUsage, "of program version 2, and this build reads version 1"},
-		"another document":  {`{"cells": []}`, exitUsage, "is not a program file"},
-		"nothing":           {"", exitUsage, "is not a program file"},
-		"a matrix, in YAML": {"apiVersion: oomfleet/v1\n", exitUsage, "is not a program file"},
+		"a program":         {string(whole), exitcode.OK, ""},
+		"without programs":  {`{"version": 1}`, exitcode.Usage, "it holds no programs"},
+		"a newer version":   {`{"version": 2}`, exitcode.Usage, "of program version 2, and this build reads version 1"},
+		"another document":  {`{"cells": []}`, exitcode.Usage, "is not a program file"},
+		"nothing":           {"", exitcode.Usage, "is not a program file"},
+		"a matrix, in YAML": {"apiVersion: oomfleet/v1\n", exitcode.Usage, "is not a program file"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out, errs bytes.Buffer
-			code := run(t.Context(), []string{"program", "predict", "-", "--seq-len", "320", "--json"}, streams{in: strings.NewReader(c.text), out: &out, err: &errs})
+			code := program().Run(t.Context(), []string{"program", "predict", "-", "--seq-len", "320", "--json"}, cli.Streams{In: strings.NewReader(c.text), Out: &out, Err: &errs})
 			if code != c.code || !strings.Contains(errs.String(), c.says) {
 				t.Errorf("exit %d, %s", code, errs.String())
 			}
-			if c.code == exitOK && out.String() != named {
+			if c.code == exitcode.OK && out.String() != named {
 				t.Errorf("from a pipe\n%s\nfrom the file\n%s", out.String(), named)
 			}
 		})

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 )
 
@@ -15,7 +16,7 @@ func TestSlurmTable(t *testing.T) {
 	serveWorld(t, traceDir)
 	file := filepath.Join(t.TempDir(), "gpu", "esmfold.tsv")
 	base := []string{"slurm", "table", "--out", file, "--from=384", "--to=385", "--shards-per-gpu=140", "--origin=simulated", "--driver=" + quotatest.Synthetic}
-	if out, errs, code := fleetctl(t, base...); code != exitOK || !strings.Contains(out, "quotas for 1 of") {
+	if out, errs, code := fleetctl(t, base...); code != exitcode.OK || !strings.Contains(out, "quotas for 1 of") {
 		t.Fatalf("exit code %d: %s%s", code, out, errs)
 	}
 	table, _ := os.ReadFile(file)
@@ -25,7 +26,7 @@ func TestSlurmTable(t *testing.T) {
 	for flag, want := range map[string]string{"--origin=": "only simulated numbers", "--card-memory=8GiB": "does not fit", "--from=385": "no length from 385",
 		"--driver=1": "drivers covered", "--to=1": "lengths begin at 1", "--to=99999": "a table holds", "--valid=0": "--valid", "--out=" + file + "x": "end in .tsv"} {
 		_, errs, code := fleetctl(t, append(base, flag)...)
-		if now, _ := os.ReadFile(file); code != exitUsage || !strings.Contains(errs, want) || string(now) != string(table) {
+		if now, _ := os.ReadFile(file); code != exitcode.Usage || !strings.Contains(errs, want) || string(now) != string(table) {
 			t.Errorf("%s: exit code %d: %s%s", flag, code, errs, now)
 		}
 	}

@@ -16,6 +16,9 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	clustercmd "github.com/oomfleet/oomfleet/internal/cli/cluster"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -31,8 +34,8 @@ func TestLostOutputIsAFailure(t *testing.T) {
 	for _, line := range []string{"version", "version --json", "matrix schema", "coefficients export --server " + server,
 		"coefficients export -o " + filepath.Join(t.TempDir(), "c.json") + " --server " + server, "matrix --help"} {
 		var errs bytes.Buffer
-		code := run(t.Context(), strings.Fields(line), streams{in: strings.NewReader(""), out: full{}, err: &errs})
-		if code != exitFailed || !strings.Contains(errs.String(), "no space left") {
+		code := program().Run(t.Context(), strings.Fields(line), cli.Streams{In: strings.NewReader(""), Out: full{}, Err: &errs})
+		if code != exitcode.Failed || !strings.Contains(errs.String(), "no space left") {
 			t.Errorf("%s: exit %d, %q", line, code, errs.String())
 		}
 	}
@@ -46,7 +49,7 @@ func coefficientServer(t *testing.T) string {
 	two.Origin = proto.OriginImported
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		if err := writeJSON(w, map[string]any{"coefficients": []proto.Coefficients{one, two}}); err != nil && r.Context().Err() == nil {
+		if err := cli.WriteJSON(w, map[string]any{"coefficients": []proto.Coefficients{one, two}}); err != nil && r.Context().Err() == nil {
 			t.Error(err)
 		}
 	}))
@@ -67,17 +70,17 @@ func TestOneDocument(t *testing.T) {
 	} {
 		stdout, stderr, code := fleetctl(t, append(strings.Fields(line), "--json")...)
 		var document map[string]any
-		if err := json.Unmarshal([]byte(stdout), &document); err != nil || code != exitOK || len(document) < 2 {
+		if err := json.Unmarshal([]byte(stdout), &document); err != nil || code != exitcode.OK || len(document) < 2 {
 			t.Errorf("%s: exit %d, %v, %q, %s", line, code, err, stdout, stderr)
 		}
 	}
 	for _, line := range []string{"coefficients export --format csv --server " + server, "matrix diff a b --format csv", "matrix diff a b --format markdown"} {
-		if stdout, stderr, code := fleetctl(t, append(strings.Fields(line), "--json")...); code != exitUsage || stdout != "" || !strings.Contains(stderr, "exclude each other") {
+		if stdout, stderr, code := fleetctl(t, append(strings.Fields(line), "--json")...); code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, "exclude each other") {
 			t.Errorf("%s: exit %d, %q, %s", line, code, stdout, stderr)
 		}
 	}
 	// Two origins of one group would overwrite one another where they are imported.
-	if _, stderr, code := fleetctl(t, "coefficients", "import", filepath.Join(dir, "c.json"), "--server", server); code != exitUsage || !strings.Contains(stderr, "--origin ORIGIN") {
+	if _, stderr, code := fleetctl(t, "coefficients", "import", filepath.Join(dir, "c.json"), "--server", server); code != exitcode.Usage || !strings.Contains(stderr, "--origin ORIGIN") {
 		t.Errorf("exit %d, %s", code, stderr)
 	}
 }
@@ -91,19 +94,19 @@ func TestKeysAreNeverReplaced(t *testing.T) {
 			t.Errorf("%v: exit %d, %s", args, code, stderr)
 		}
 	}
-	must(exitOK, "", "secure", "authority")
+	must(exitcode.OK, "", "secure", "authority")
 	key, err := os.ReadFile(filepath.Join(dir, "ca.key"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	must(exitUsage, "never replaced", "secure", "authority")
+	must(exitcode.Usage, "never replaced", "secure", "authority")
 	if again, err := os.ReadFile(filepath.Join(dir, "ca.key")); err != nil || !bytes.Equal(key, again) {
 		t.Errorf("%v, or another key", err)
 	}
-	must(exitOK, "", "secure", "certificate", "--name", "a", "--host", "10.0.0.1")
-	must(exitUsage, "never replaced", "secure", "certificate", "--name", "a", "--host", "10.0.0.1")
+	must(exitcode.OK, "", "secure", "certificate", "--name", "a", "--host", "10.0.0.1")
+	must(exitcode.Usage, "never replaced", "secure", "certificate", "--name", "a", "--host", "10.0.0.1")
 	for _, host := range []string{"", "host-a:7400", "https://host-a", "[::1]", "a b"} {
-		must(exitUsage, "without a port", "secure", "certificate", "--name", "b", "--host", host)
+		must(exitcode.Usage, "without a port", "secure", "certificate", "--name", "b", "--host", host)
 	}
 }
 
@@ -119,7 +122,7 @@ func TestFlagErrors(t *testing.T) {
 		"token new --role read --name a --expires 1":     `missing unit in duration "1"`,
 	} {
 		_, stderr, code := fleetctl(t, strings.Fields(line)...)
-		if code != exitUsage || !strings.Contains(stderr, says) || strings.Contains(stderr, "strconv") {
+		if code != exitcode.Usage || !strings.Contains(stderr, says) || strings.Contains(stderr, "strconv") {
 			t.Errorf("%s: exit %d, %s", line, code, stderr)
 		}
 	}
@@ -139,50 +142,22 @@ func TestUnreached(t *testing.T) {
 		strings.Replace(secure.URL, "https", "http", 1): "is asked with https://",
 		strings.Replace(plain.URL, "http", "https", 1):  "it speaks plain http",
 	} {
-		if _, stderr, code := fleetctl(t, "matrix", "list", "--server", address); code != exitFailed || !strings.Contains(stderr, says) {
+		if _, stderr, code := fleetctl(t, "matrix", "list", "--server", address); code != exitcode.Failed || !strings.Contains(stderr, says) {
 			t.Errorf("%s: exit %d, %s", address, code, stderr)
 		}
 	}
-	if err := agentsUnknown(fmt.Errorf("ask: %w", context.DeadlineExceeded), agentsLimit); !strings.Contains(err.Error(), "within 10 s; does the queue (NATS)") {
+	if err := cli.AgentsUnknown(fmt.Errorf("ask: %w", context.DeadlineExceeded), clustercmd.AgentsLimit); !strings.Contains(err.Error(), "within 10 s; does the queue (NATS)") {
 		t.Errorf("%v", err)
 	}
-	a := &app{server: "https://host-a"}
-	if err := a.explain(&api.Problem{Code: api.CodeNoLeader, Message: "no leader"}); !strings.Contains(err.Error(), "cluster status") {
+	a := &cli.App{Server: "https://host-a"}
+	if err := a.Explain(&api.Problem{Code: api.CodeNoLeader, Message: "no leader"}); !strings.Contains(err.Error(), "cluster status") {
 		t.Errorf("%v", err)
 	}
-	if err := a.explain(fmt.Errorf("ask: %w", x509.CertificateInvalidError{Cert: &x509.Certificate{}, Reason: x509.Expired})); !strings.Contains(err.Error(), "clock") {
+	if err := a.Explain(fmt.Errorf("ask: %w", x509.CertificateInvalidError{Cert: &x509.Certificate{}, Reason: x509.Expired})); !strings.Contains(err.Error(), "clock") {
 		t.Errorf("%v", err)
 	}
-	if err := a.explain(fmt.Errorf("ask: %w", x509.HostnameError{Certificate: &x509.Certificate{}, Host: "host-a"})); !strings.Contains(err.Error(), "--host") {
+	if err := a.Explain(fmt.Errorf("ask: %w", x509.HostnameError{Certificate: &x509.Certificate{}, Host: "host-a"})); !strings.Contains(err.Error(), "--host") {
 		t.Errorf("%v", err)
-	}
-}
-
-// TestClusterInWords: what the silent ones cost, and a leader of before is none.
-func TestClusterInWords(t *testing.T) {
-	members := func(roles ...string) (out []api.ClusterMember) {
-		for i, role := range roles {
-			m := api.ClusterMember{NewMember: api.NewMember{ID: string(rune('a' + i))}, Voter: true}
-			if m.Role = role; role == "" {
-				m.Why = "connection refused"
-			}
-			out = append(out, m)
-		}
-		return out
-	}
-	for says, s := range map[string]api.ClusterStatus{
-		"\na leads; 3 of 3 voters answer, 1 more may be lost\n":                               {Leader: "a", Voters: 3, Answering: 3, MayLose: 1, Members: members("leader", "follower", "follower")},
-		"a is silent: connection refused\na led, and is silent; 2 of 3 voters answer, 0 more": {Leader: "a", Voters: 3, Answering: 2, Members: members("", "follower", "follower")},
-		"nobody leads; 1 of 3 voters answer, which is no majority":                            {Voters: 3, Answering: 1, Members: members("", "", "candidate")},
-		"Start 1 more": {Voters: 3, Answering: 1, Members: members("", "", "candidate")},
-	} {
-		if s.Leader == "a" && s.MayLose > 0 {
-			s.Members[1].Trouble, says = "its disk is full", "\nb needs help: its disk is full"+says
-		}
-		var out bytes.Buffer
-		if err := writeCluster(&out, s); err != nil || !strings.Contains(out.String(), says) {
-			t.Errorf("%v\n%s\nlacks %q", err, out.String(), says)
-		}
 	}
 }
 
@@ -207,9 +182,9 @@ func TestInstalledWhere(t *testing.T) {
 		code int
 		says string
 	}{
-		submit:                         {exitUsage, "every agent is simulated"},
-		submit + " --origin measured":  {exitUsage, "no agent that is announced is measured; all are simulated: --origin simulated asks them"},
-		submit + " --origin simulated": {exitUsage, "no registered agent has the GPU"},
+		submit:                         {exitcode.Usage, "every agent is simulated"},
+		submit + " --origin measured":  {exitcode.Usage, "no agent that is announced is measured; all are simulated: --origin simulated asks them"},
+		submit + " --origin simulated": {exitcode.Usage, "no registered agent has the GPU"},
 		"matrix expand " + file:        {0, "which only a fleet knows"},
 	} {
 		_, stderr, code := fleetctl(t, strings.Fields(line)...)

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 )
 
 // TestConvertKeepsAnswers: recordings of the fleet, written as snapshots and read
@@ -16,12 +18,12 @@ func TestConvertKeepsAnswers(t *testing.T) {
 		snapshots + "gnn-100.pickle.gz", snapshots + "gpt2-256-late.pickle.gz", snapshots + "gpt2-256-oom3000.pickle.gz", snapshots + "gnn-100-expandable.pickle.gz",
 	} {
 		want, stderr, code := fleetctl(t, "trace", "boundary", from, "--json")
-		if code != exitOK {
+		if code != exitcode.OK {
 			t.Fatal(stderr)
 		}
 		for _, form := range []string{".pickle", ".parquet"} {
 			to := filepath.Join(dir, string(rune('a'+i))+form)
-			if stdout, stderr, code := fleetctl(t, "trace", "convert", from, "-o", to); code != exitOK || !strings.Contains(stdout, " events") {
+			if stdout, stderr, code := fleetctl(t, "trace", "convert", from, "-o", to); code != exitcode.OK || !strings.Contains(stdout, " events") {
 				t.Fatalf("%s: exit %d, %s", from, code, stderr)
 			}
 			if got, stderr, _ := fleetctl(t, "trace", "boundary", to, "--json"); got != want {
@@ -30,7 +32,7 @@ func TestConvertKeepsAnswers(t *testing.T) {
 		}
 	}
 	for _, to := range []string{"", "run", "run.json"} {
-		if _, stderr, code := fleetctl(t, "trace", "convert", traceFile(128, 0), "-o", to); code != exitUsage || !strings.Contains(stderr, ".parquet or .pickle") {
+		if _, stderr, code := fleetctl(t, "trace", "convert", traceFile(128, 0), "-o", to); code != exitcode.Usage || !strings.Contains(stderr, ".parquet or .pickle") {
 			t.Errorf("%q: exit %d, %s", to, code, stderr)
 		}
 	}
@@ -46,7 +48,7 @@ func TestProgramFromSnapshots(t *testing.T) {
 	build := []string{"program", "build", "-o", filepath.Join(dir, "p.program")}
 	for _, l := range []int{128, 192, 256, 320} {
 		to := filepath.Join(dir, filepath.Base(traceFile(l, 0))+".pickle")
-		if _, stderr, code := fleetctl(t, "trace", "convert", traceFile(l, 0), "-o", to); code != exitOK {
+		if _, stderr, code := fleetctl(t, "trace", "convert", traceFile(l, 0), "-o", to); code != exitcode.OK {
 			t.Fatal(stderr)
 		}
 		build = append(build, to)
@@ -58,16 +60,16 @@ func TestProgramFromSnapshots(t *testing.T) {
 		if lengths != "" {
 			args = append(build[:len(build):len(build)], lengths)
 		}
-		if _, stderr, code := fleetctl(t, args...); (code == exitOK) != (says == "") || !strings.Contains(stderr, says) {
+		if _, stderr, code := fleetctl(t, args...); (code == exitcode.OK) != (says == "") || !strings.Contains(stderr, says) {
 			t.Errorf("%s: exit %d, %s", lengths, code, stderr)
 		}
 	}
 	stdout, stderr, code := fleetctl(t, "program", "predict", build[3], "--seq-len", "384")
-	if code != exitOK || !strings.Contains(stdout, "11014 MiB") {
+	if code != exitcode.OK || !strings.Contains(stdout, "11014 MiB") {
 		t.Errorf("exit %d, %s%s", code, stdout, stderr)
 	}
 	for name, says := range map[string]string{"gpt2-256-late": "not of a whole run", "gpt2-256-oom3000": "ends in an out-of-memory"} {
-		if _, stderr, code := fleetctl(t, "program", "build", snapshots+name+".pickle.gz", "--seq-len", "256", "-o", os.DevNull); code != exitUsage || !strings.Contains(stderr, says) {
+		if _, stderr, code := fleetctl(t, "program", "build", snapshots+name+".pickle.gz", "--seq-len", "256", "-o", os.DevNull); code != exitcode.Usage || !strings.Contains(stderr, says) {
 			t.Errorf("%s: exit %d, %s", name, code, stderr)
 		}
 	}

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/cli"
+	tracecmd "github.com/oomfleet/oomfleet/internal/cli/trace"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/storage/trace"
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
@@ -44,7 +47,7 @@ func TestSnapshotsAgreeWithProbes(t *testing.T) {
 		}
 		stdout, stderr, code := fleetctl(t, "trace", "boundary", snapshots+truth.File+".gz", "--json")
 		var d map[string]any
-		if err := json.Unmarshal([]byte(stdout), &d); err != nil || code != exitOK {
+		if err := json.Unmarshal([]byte(stdout), &d); err != nil || code != exitcode.OK {
 			t.Fatalf("%s: exit %d, %v, %s", truth.File, code, err, stderr)
 		}
 		boundary, least, most := mibs(d, "boundary_bytes"), mibs(d, "at_least_bytes"), mibs(d, "at_most_bytes")
@@ -91,30 +94,30 @@ func TestGapsAreTold(t *testing.T) {
 		code int
 		says string
 	}{
-		{"boundary " + oom, exitOK, "expandable_segments:True lets this request pass from 3002 MiB on"},
-		{"replay --cap 3000MiB " + oom, exitOK, "outcome            oom"},
-		{"replay --cap 3001MiB --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True " + oom, exitOK, "outcome            oom"},
-		{"replay --cap 3002MiB --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True " + oom, exitOK, "outcome            undetermined"},
-		{"what-if " + oom, exitOK, "AT LEAST"},
-		{"boundary " + ring, exitOK, "keeps only the last 1000 events"},
-		{"boundary " + ring, exitOK, recordAll},
-		{"replay --cap 3356MiB " + ring, exitOK, "outcome            ok"},
-		{"replay --cap 3000MiB " + ring, exitOK, "outcome            undetermined"},
-		{"replay --cap 2000MiB " + ring, exitOK, "outcome            oom"},
-		{"what-if " + ring, exitUsage, "does not tell what other settings would do"},
-		{"boundary " + graph, exitOK, "private pools"},
-		{"replay --cap 1534MiB " + graph, exitOK, "outcome            ok"},
-		{"replay --cap 1400MiB " + graph, exitOK, "outcome            oom"},
-		{"replay --cap 1GiB " + graph, exitOK, "outcome            oom"},
-		{"boundary " + snapshots + "gpt2-256-late.pickle.gz", exitOK, "when PyTorch held 530 MiB already"},
-		{"boundary " + snapshots + "gnn-100.pickle.gz --device 1", exitUsage, "no history of device 1"},
-		{"boundary " + snapshots + "gnn-100.pickle.gz --device first", exitUsage, "--device is the number of a device"},
-		{"boundary " + own + "refused.pickle", exitOK, "PyTorch"},
-		{"replay --cap 8GiB " + own + "refused.parquet", exitOK, "outcome            oom"},
-		{"replay --cap 8GiB " + own + "refused_floats.parquet", exitOK, "outcome            oom"},
-		{"boundary " + own + "late.parquet", exitUsage, "began after the model was loaded"},
-		{"boundary " + own + "empty.parquet", exitUsage, "no events"},
-		{"boundary " + own + "lz4.parquet", exitOK, "4228 MiB"},
+		{"boundary " + oom, exitcode.OK, "expandable_segments:True lets this request pass from 3002 MiB on"},
+		{"replay --cap 3000MiB " + oom, exitcode.OK, "outcome            oom"},
+		{"replay --cap 3001MiB --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True " + oom, exitcode.OK, "outcome            oom"},
+		{"replay --cap 3002MiB --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True " + oom, exitcode.OK, "outcome            undetermined"},
+		{"what-if " + oom, exitcode.OK, "AT LEAST"},
+		{"boundary " + ring, exitcode.OK, "keeps only the last 1000 events"},
+		{"boundary " + ring, exitcode.OK, tracecmd.RecordAll},
+		{"replay --cap 3356MiB " + ring, exitcode.OK, "outcome            ok"},
+		{"replay --cap 3000MiB " + ring, exitcode.OK, "outcome            undetermined"},
+		{"replay --cap 2000MiB " + ring, exitcode.OK, "outcome            oom"},
+		{"what-if " + ring, exitcode.Usage, "does not tell what other settings would do"},
+		{"boundary " + graph, exitcode.OK, "private pools"},
+		{"replay --cap 1534MiB " + graph, exitcode.OK, "outcome            ok"},
+		{"replay --cap 1400MiB " + graph, exitcode.OK, "outcome            oom"},
+		{"replay --cap 1GiB " + graph, exitcode.OK, "outcome            oom"},
+		{"boundary " + snapshots + "gpt2-256-late.pickle.gz", exitcode.OK, "when PyTorch held 530 MiB already"},
+		{"boundary " + snapshots + "gnn-100.pickle.gz --device 1", exitcode.Usage, "no history of device 1"},
+		{"boundary " + snapshots + "gnn-100.pickle.gz --device first", exitcode.Usage, "--device is the number of a device"},
+		{"boundary " + own + "refused.pickle", exitcode.OK, "PyTorch"},
+		{"replay --cap 8GiB " + own + "refused.parquet", exitcode.OK, "outcome            oom"},
+		{"replay --cap 8GiB " + own + "refused_floats.parquet", exitcode.OK, "outcome            oom"},
+		{"boundary " + own + "late.parquet", exitcode.Usage, "began after the model was loaded"},
+		{"boundary " + own + "empty.parquet", exitcode.Usage, "no events"},
+		{"boundary " + own + "lz4.parquet", exitcode.OK, "4228 MiB"},
 	} {
 		stdout, stderr, code := fleetctl(t, append([]string{"trace"}, strings.Fields(c.args)...)...)
 		if text := strings.Join(strings.Fields(stdout+stderr), " "); code != c.code || !strings.Contains(text, strings.Join(strings.Fields(c.says), " ")) {
@@ -146,7 +149,7 @@ func TestSeveralDevices(t *testing.T) {
 		"": {"3356 MiB", "this is device 2; the file also has --device 0 (1750 MiB held)"}, "--device=0": {"1748 MiB", "--device 2 (3356 MiB held)"},
 	} {
 		stdout, stderr, code := fleetctl(t, append([]string{"trace", "boundary", path}, strings.Fields(args)...)...)
-		if code != exitOK || !strings.HasPrefix(stdout, "boundary     "+says[0]) || !strings.Contains(stdout, says[1]) {
+		if code != exitcode.OK || !strings.HasPrefix(stdout, "boundary     "+says[0]) || !strings.Contains(stdout, says[1]) {
 			t.Errorf("%s: exit %d\n%s%s", args, code, stdout, stderr)
 		}
 	}
@@ -158,7 +161,7 @@ func TestSeveralDevices(t *testing.T) {
 	if err := os.WriteFile(path, file.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, stderr, code := fleetctl(t, "trace", "boundary", path); code != exitUsage || !strings.Contains(stderr, "never switched on; to have") || !strings.Contains(stderr, recordAll) {
+	if _, stderr, code := fleetctl(t, "trace", "boundary", path); code != exitcode.Usage || !strings.Contains(stderr, "never switched on; to have") || !strings.Contains(stderr, tracecmd.RecordAll) {
 		t.Errorf("without a history: exit %d, %s", code, stderr)
 	}
 }
@@ -168,7 +171,7 @@ func TestRanks(t *testing.T) {
 	args := []string{"trace", "boundary", snapshots + "gnn-100.pickle.gz", snapshots + "gpt2-256-ring.pickle.gz", snapshots + "gpt2-256.pickle.gz"}
 	stdout, stderr, code := fleetctl(t, args...)
 	lines := strings.Split(stdout, "\n")
-	if code != exitOK || len(lines) < 5 || !strings.Contains(lines[1], "gpt2-256.pickle.gz") || !strings.Contains(lines[1], "3356 MiB") ||
+	if code != exitcode.OK || len(lines) < 5 || !strings.Contains(lines[1], "gpt2-256.pickle.gz") || !strings.Contains(lines[1], "3356 MiB") ||
 		!strings.Contains(lines[2], "at least 2232 MiB, at most 3356 MiB") || !strings.Contains(lines[3], "1748 MiB") {
 		t.Errorf("exit %d\n%s%s", code, stdout, stderr)
 	}
@@ -195,11 +198,11 @@ func TestPoolsThatTheFileDoesNotName(t *testing.T) {
 		rec.Events[i].Pool = 0
 	}
 	path := filepath.Join(t.TempDir(), "run.parquet")
-	if err := replaceFile(path, rec.Encode); err != nil {
+	if err := cli.ReplaceFile(path, rec.Encode); err != nil {
 		t.Fatal(err)
 	}
 	stdout, stderr, code := fleetctl(t, "trace", "boundary", path)
-	if code != exitOK || !strings.Contains(stdout, "at most   1534 MiB") || !strings.Contains(stdout, "while the graphs are alive") {
+	if code != exitcode.OK || !strings.Contains(stdout, "at most   1534 MiB") || !strings.Contains(stdout, "while the graphs are alive") {
 		t.Errorf("exit %d\n%s%s", code, stdout, stderr)
 	}
 }

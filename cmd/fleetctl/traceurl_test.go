@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/secret"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -26,7 +27,7 @@ func TestTraceGetURL(t *testing.T) {
 	digest := strings.Repeat("ab", 32)
 	get := func(args ...string) (int, string, string) {
 		var out, errs bytes.Buffer
-		code := run(t.Context(), append([]string{"trace", "get", digest}, args...), streams{in: strings.NewReader(""), out: &out, err: &errs})
+		code := program().Run(t.Context(), append([]string{"trace", "get", digest}, args...), cli.Streams{In: strings.NewReader(""), Out: &out, Err: &errs})
 		return code, out.String(), errs.String()
 	}
 	if code, out, errs := get("--url"); code != 1 || out != "" || !strings.Contains(errs, "traces.public_url") {

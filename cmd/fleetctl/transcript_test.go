@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
 )
 
 // TestTranscripts runs every `console` block of the documents, and of
@@ -157,11 +159,11 @@ func (sh *shell) run(t *testing.T, s step) string {
 	}
 	var args []string
 	var out, all bytes.Buffer
-	streams := streams{out: &all, err: &all}
+	streams := cli.Streams{Out: &all, Err: &all}
 	into := ""
 	for _, word := range words[1:] {
 		if name, ok := strings.CutPrefix(word, ">"); ok {
-			into, streams.out = name, &out
+			into, streams.Out = name, &out
 		} else if name, ok := strings.CutPrefix(word, "<"); ok {
 			in = sh.read(t, s, name)
 		} else if path, ok := sh.files[word]; ok {
@@ -170,8 +172,8 @@ func (sh *shell) run(t *testing.T, s step) string {
 			args = append(args, word)
 		}
 	}
-	streams.in = bytes.NewReader(in)
-	sh.code = run(t.Context(), args, streams)
+	streams.In = bytes.NewReader(in)
+	sh.code = program().Run(t.Context(), args, streams)
 	if into != "" {
 		path := filepath.Join(sh.dir, fmt.Sprint(len(sh.files)))
 		if err := os.WriteFile(path, out.Bytes(), 0o600); err != nil {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 )
 
 // TestTroublesAreSaid: what the leader cannot use is on every screen that somebody
@@ -64,7 +66,7 @@ func TestTroublesAreSaid(t *testing.T) {
 				if tt.agents {
 					report.Waits = append(report.Waits, coordinator.WaitsForAgents(report, nil)...)
 				}
-				if err := writeJSON(w, report); err != nil {
+				if err := cli.WriteJSON(w, report); err != nil {
 					t.Error(err)
 				}
 			})
@@ -72,7 +74,7 @@ func TestTroublesAreSaid(t *testing.T) {
 			defer server.Close()
 			for _, screen := range []string{"matrix status nightly-2794c5ed", "agents list", "cluster status"} {
 				_, stderr, code := fleetctl(t, append(strings.Fields(screen), "--server", server.URL)...)
-				if code != exitOK {
+				if code != exitcode.OK {
 					t.Errorf("%s: exit %d, %s", screen, code, stderr)
 				}
 				said := strings.Join(strings.Fields(stderr), " ")

@@ -57,22 +57,22 @@ var dependencies = []dependency{
 		use: "traces that DuckDB, pandas and polars read", instead: "Arrow IPC: as small, read by less; JSON lines: 16 bytes an event for 9"},
 	{module: "github.com/pierrec/lz4/v4", product: []string{"storage/trace"}, licence: "BSD-3", mb: "0.1",
 		use: "traces whose columns are in LZ4; Parquet links it anyway", instead: "parquet-go's own way through it gives zeros for some pages, and never ends on a broken one"},
-	{module: "github.com/prometheus/client_golang", product: []string{"agent", "cmd/fleetctl", "coordinator", "coordinator/dispatch", "coordinator/predict", "coordinator/recovery", "coordinator/rollout", "internal/metric", "storage/raftnode"}, tests: true, licence: "Apache-2.0", mb: "7.1",
+	{module: "github.com/prometheus/client_golang", product: []string{"agent", commands, "internal/node", "coordinator", "coordinator/dispatch", "coordinator/predict", "coordinator/recovery", "coordinator/rollout", "internal/metric", "storage/raftnode"}, tests: true, licence: "Apache-2.0", mb: "7.1",
 		use: "metrics; services, raft node and the command each register their own", instead: "OpenTelemetry: 19 MB more",
 		why: "each service registers its own metrics.go with the injected registry; the command serves it"},
 	{module: "github.com/prometheus/common", tests: true, licence: "Apache-2.0", mb: "tests",
 		use: "reads /metrics as Prometheus does", instead: "client_golang links it anyway"},
 	{module: "github.com/santhosh-tekuri/jsonschema/v6", tests: true, licence: "Apache-2.0", mb: "tests",
 		use: "the schema accepts and refuses what the parser does", instead: "none reports every violation"},
-	{module: "github.com/spf13/cobra", product: []string{"cmd/fleetctl"}, licence: "Apache-2.0", mb: "1.0",
+	{module: "github.com/spf13/cobra", product: []string{"cmd/fleetctl", commands}, why: "main lists the groups of commands", licence: "Apache-2.0", mb: "1.0",
 		use: "commands, completion", instead: "kong: 2.2 and no completion; urfave: 1.8"},
-	{module: "github.com/spf13/pflag", product: []string{"cmd/fleetctl"}, licence: "BSD-3", mb: "0",
+	{module: "github.com/spf13/pflag", product: []string{commands}, licence: "BSD-3", mb: "0",
 		use: "the flags of cobra, which brings it: names and values of our own", instead: "none: cobra takes no other"},
 	{module: "github.com/synadia-io/orbit.go/jetstreamext", product: []string{"queue/natsq"}, licence: "Apache-2.0", mb: "0.01",
 		use: "atomic batches: 40 to 50 thousand synced tasks/s", instead: "nats.go alone: 2 thousand/s, and no all-or-nothing"},
 	{module: "github.com/tidwall/btree", product: []string{"coordinator/plan"}, licence: "MIT", mb: "not measured",
 		use: "the planner's sets, which stay in order while one cell changes", instead: "sorted slices: each change moves half a sweep; container/heap: cannot be read in order"},
-	{module: "github.com/vbauerster/mpb/v8", product: []string{"cmd/fleetctl"}, licence: "Unlicense", mb: "0.8",
+	{module: "github.com/vbauerster/mpb/v8", product: []string{commands}, licence: "Unlicense", mb: "0.8",
 		use: "progress, quiet when stdout is no terminal", instead: "progressbar: 2.5; bubbletea: 2.1"},
 	{module: "github.com/versity/versitygw", product: []string{"internal/s3server"}, licence: "Apache-2.0", mb: "20.2",
 		use: "oomfleet-s3, a program of its own, and tests", instead: "gofakes3 stores multipart uploads corrupted; rclone passes 18 of 24 checks where this passes 22; MinIO's server is AGPL"},
@@ -83,7 +83,7 @@ var dependencies = []dependency{
 	{module: "go.yaml.in/yaml/v4", product: []string{"internal/config", "internal/webhook", "matrix"}, tests: true, licence: "Apache-2.0", mb: "1.1",
 		use: "matrix and configuration: every error at once, with lines", instead: "v3: first line only for some; goccy: stops at the first error",
 		why: "three kinds of text: the fleet's configuration, the form of a pod and the matrix"},
-	{module: "golang.org/x/sys", product: []string{"agent/child", "cmd/fleetctl", "internal/s3server"}, tests: true, licence: "BSD-3", mb: "0.1",
+	{module: "golang.org/x/sys", product: []string{"agent/child", commands, "internal/s3server"}, tests: true, licence: "BSD-3", mb: "0.1",
 		use: "sub-reaper, process groups, terminal", instead: "syscall: frozen, lacks prctl",
 		why: "prctl, process groups and terminal size; the standard library's syscall is frozen"},
 	{module: "gonum.org/v1/gonum", product: []string{"fit"}, licence: "BSD-3", mb: "0.6",
@@ -137,13 +137,13 @@ func TestDependencies(t *testing.T) {
 			if p.helper() && d.tests {
 				continue
 			}
-			if !slices.Contains(d.product, p.dir) {
+			if !slices.Contains(d.product, family(p.dir)) {
 				t.Errorf("%s imports %s; only %v may", file, importPath, d.product)
 			}
-			importers[d.module] = append(importers[d.module], p.dir)
+			importers[d.module] = append(importers[d.module], family(p.dir))
 		}
 		for importPath, file := range imports(p.tests()) {
-			if d := owner(importPath); thirdParty(importPath) && (d == nil || !d.tests && !slices.Contains(d.product, p.dir)) {
+			if d := owner(importPath); thirdParty(importPath) && (d == nil || !d.tests && !slices.Contains(d.product, family(p.dir))) {
 				t.Errorf("%s: no test here may import %s", file, importPath)
 			}
 		}

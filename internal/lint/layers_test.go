@@ -36,6 +36,7 @@ var places = map[string]place{
 
 	"internal/backoff":   {layer: words},
 	"internal/cache":     {layer: words},
+	"internal/exitcode":  {layer: words},
 	"internal/metric":    {layer: words},
 	"internal/plaintext": {layer: words},
 	"internal/secret":    {layer: words},
@@ -83,6 +84,9 @@ var places = map[string]place{
 	"internal/natsserver": {layer: server},
 	"internal/s3server":   {layer: server},
 
+	"internal/builtin":  {layer: wiring},
+	"internal/cli":      {layer: wiring},
+	"internal/node":     {layer: wiring},
 	"internal/certs":    {layer: wiring},
 	"internal/config":   {layer: wiring},
 	"internal/devfleet": {layer: wiring},
@@ -98,6 +102,7 @@ var places = map[string]place{
 	"internal/schedulertest":        {layer: testing_},
 	"internal/lint":                 {layer: testing_},
 	"internal/test/coordinatortest": {layer: testing_},
+	"internal/test/clitest":         {layer: testing_, also: []string{"internal/cli"}, why: "it builds the App that commands take"},
 	"internal/test/memq":            {layer: testing_},
 	"internal/test/queuetest":       {layer: testing_},
 	"internal/test/quotatest":       {layer: testing_},
@@ -126,7 +131,7 @@ func TestLayers(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, p := range load(t).packages {
 		seen[p.dir] = true
-		here, placed := places[p.dir]
+		here, placed := places[family(p.dir)]
 		if !placed {
 			t.Errorf("%s stands in no layer; give it a line in places", p.dir)
 			continue
@@ -141,7 +146,7 @@ func TestLayers(t *testing.T) {
 				also[target] = true
 				continue
 			}
-			if to, ok := places[target]; ok && !mayImport(here.layer, to.layer) {
+			if to, ok := places[family(target)]; ok && !mayImport(here.layer, to.layer) {
 				found = append(found, finding{p.dir + " " + target, file, "imports " + target + ", which its layer may not"})
 			}
 		}
@@ -222,7 +227,7 @@ var impureAllowed = map[string]string{
 func TestPurePackages(t *testing.T) {
 	used := make(map[string]bool)
 	for _, p := range load(t).packages {
-		if places[p.dir].layer > decisions {
+		if places[family(p.dir)].layer > decisions {
 			continue
 		}
 		found := imports(p.product())

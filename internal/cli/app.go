@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"io"
+	"log/slog"
+
+	"github.com/oomfleet/oomfleet/internal/node"
+)
+
+// Streams are where a command reads and writes; documents go to out, all else
+// to err.
+type Streams struct {
+	In       io.Reader
+	Out, Err io.Writer
+}
+
+// App is what all commands share.
+type App struct {
+	Streams
+	Version string
+	JSON    bool
+	Server  string
+	verbose bool
+	// ca, tokenFile and insecure are a client's; see access.
+	ca, tokenFile string
+	insecure      bool
+}
+
+// Logger writes to stderr: warnings, or everything with --verbose.
+func (a *App) Logger() *slog.Logger {
+	level := slog.LevelWarn
+	if a.verbose {
+		level = slog.LevelInfo
+	}
+	return slog.New(slog.NewTextHandler(a.Err, &slog.HandlerOptions{Level: level}))
+}
+
+// EventLog takes the few lines that a service writes without --verbose too.
+func (a *App) EventLog() *slog.Logger { return slog.New(slog.NewTextHandler(a.Err, nil)) }
+
+// Process returns what a coordinator or agent needs to know of this process.
+func (a *App) Process() *node.Process {
+	return &node.Process{Version: a.Version, Log: a.Logger(), Events: a.EventLog()}
+}

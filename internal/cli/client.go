@@ -1,0 +1,150 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/certs"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/secret"
+)
+
+// Client returns a client for --server, $OOMFLEET_SERVER or this machine, with
+// this user's access.
+func (a *App) Client() (*api.Client, error) {
+	c, err := api.NewClient(cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER"), "http://127.0.0.1:7400"))
+	if err != nil {
+		return nil, exitcode.WrongInput(err)
+	}
+	access, err := a.access()
+	if err != nil {
+		return nil, exitcode.WrongInput(err)
+	}
+	c, err = c.With(access)
+	return c, exitcode.WrongInput(err)
+}
+
+// Explain turns an API error into the command's: a bad matrix shows every
+// problem with its place, wrong questions exit with 2.
+func (a *App) Explain(err error) error {
+	var p *api.Problem
+	if !errors.As(err, &p) {
+		if hint := a.unreached(err); hint != "" {
+			return fmt.Errorf("%w; %s", err, hint)
+		}
+		return err
+	}
+	switch p.Code {
+	case api.CodeBadMatrix:
+		return exitcode.Usagef("%s\n%s", p.Message, strings.TrimRight(p.Details.String(), "\n"))
+	case api.CodeBadRequest, api.CodeNotFound, api.CodeNotCovered,
+		api.CodeBadBackup, api.CodeNotEmpty, api.CodeNoToken, api.CodeBadToken, api.CodeStaleToken, api.CodeForbidden:
+		return exitcode.WrongInput(err)
+	}
+	if p.Code == api.CodeNoLeader {
+		return fmt.Errorf("%w; fleetctl cluster status says which are silent", err)
+	}
+	return fmt.Errorf("%w", err)
+}
+
+// unreached is what to do about a coordinator that could not be asked, empty where
+// the error says enough.
+func (a *App) unreached(err error) string {
+	var authority x509.UnknownAuthorityError
+	var host x509.HostnameError
+	var invalid x509.CertificateInvalidError
+	named := cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER"))
+	switch {
+	case err == nil:
+		return ""
+	case errors.As(err, &authority):
+		return "it is running, and its certificate is of an authority that is not trusted here: name the fleet's with --ca or OOMFLEET_CA"
+	case errors.As(err, &host):
+		return "it is running: ask it by a name of its certificate, or make one for this name with fleetctl secure certificate --host"
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		return "it is running: renew its certificate, or set this machine's clock"
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return "it speaks plain http: write http:// in --server or OOMFLEET_SERVER"
+	case strings.Contains(named, "http://") && strings.Contains(err.Error(), "400 Bad Request"):
+		return "a coordinator with TLS is asked with https:// in --server or OOMFLEET_SERVER"
+	case errors.Is(err, syscall.ECONNREFUSED) && named == "":
+		return "that is the address where none is named: name your fleet's with --server or OOMFLEET_SERVER, or start one with fleetctl dev"
+	}
+	return ""
+}
+
+// UntilLeader asks again while the coordinators choose a leader, as they do when
+// one was lost, or handed over since it is asked to remove itself. So ask has to
+// be one that is harmless twice: a submission or a repeat carries one key.
+func UntilLeader[T any](ctx context.Context, ask func(context.Context) (T, error)) (T, error) {
+	limit := time.NewTimer(10 * time.Second)
+	defer limit.Stop()
+	for {
+		out, err := ask(ctx)
+		var p *api.Problem
+		if err == nil || !errors.As(err, &p) || p.Code != api.CodeNoLeader && p.Code != api.CodeUncertain {
+			return out, err
+		}
+		select {
+		case <-time.After(250 * time.Millisecond):
+		case <-limit.C:
+			return out, err
+		case <-ctx.Done():
+			return out, ctx.Err()
+		}
+	}
+}
+
+// ServerFlag adds --server to a command that talks to a fleet.
+func (a *App) ServerFlag(c *cobra.Command) {
+	c.PersistentFlags().StringVar(&a.Server, "server", "", "coordinators' API, URLs with commas (default $OOMFLEET_SERVER, then http://127.0.0.1:7400)")
+	c.PersistentFlags().StringVar(&a.tokenFile, "token-file", "", "file with the API token (default $OOMFLEET_TOKEN_FILE; or the token in $OOMFLEET_TOKEN)")
+	c.PersistentFlags().StringVar(&a.ca, "ca", "", "PEM file of the authority to trust, for https (default $OOMFLEET_CA)")
+	c.PersistentFlags().BoolVar(&a.insecure, "insecure", false, "send the token over plain http beyond this machine")
+}
+
+// The environment variables of a client's access. A token has no flag: command
+// lines are in the list of processes for all to read.
+const (
+	envToken     = "OOMFLEET_TOKEN"
+	EnvTokenFile = "OOMFLEET_TOKEN_FILE"
+	EnvCA        = "OOMFLEET_CA"
+)
+
+// access reads how this user shows who they are.
+func (a *App) access() (api.Access, error) {
+	access := api.Access{Insecure: a.insecure, Token: secret.Of(os.Getenv(envToken))}
+	path := a.tokenFile
+	if path == "" && access.Token.Empty() {
+		path = os.Getenv(EnvTokenFile)
+	}
+	if path != "" {
+		var err error
+		if access.Token, err = secret.ReadFile(path); err != nil {
+			return access, fmt.Errorf("the token: %w", err)
+		}
+	}
+	ca := a.ca
+	if ca == "" {
+		ca = os.Getenv(EnvCA)
+	}
+	if ca == "" {
+		return access, nil
+	}
+	var err error
+	if access.TLS, err = (certs.Files{CA: ca}).Client(); err != nil {
+		return access, fmt.Errorf("whom to trust (--ca): %w", err)
+	}
+	return access, nil
+}

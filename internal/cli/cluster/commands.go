@@ -1,0 +1,18 @@
+// Package cluster holds the commands that manage a running fleet's coordinators, agents
+// and backups. They parse flags and print; decisions belong to the packages that they
+// call. Start reading at Commands.
+package cluster
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+)
+
+type app struct{ *cli.App }
+
+// Commands returns this package's top-level commands.
+func Commands(shared *cli.App) []*cobra.Command {
+	a := &app{shared}
+	return []*cobra.Command{a.registryCommand(), a.agentsCommand(), a.clusterCommand()}
+}

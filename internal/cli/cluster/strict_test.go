@@ -1,0 +1,37 @@
+package cluster
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+)
+
+// TestClusterInWords: what the silent ones cost, and a leader of before is none.
+func TestClusterInWords(t *testing.T) {
+	members := func(roles ...string) (out []api.ClusterMember) {
+		for i, role := range roles {
+			m := api.ClusterMember{NewMember: api.NewMember{ID: string(rune('a' + i))}, Voter: true}
+			if m.Role = role; role == "" {
+				m.Why = "connection refused"
+			}
+			out = append(out, m)
+		}
+		return out
+	}
+	for says, s := range map[string]api.ClusterStatus{
+		"\na leads; 3 of 3 voters answer, 1 more may be lost\n":                               {Leader: "a", Voters: 3, Answering: 3, MayLose: 1, Members: members("leader", "follower", "follower")},
+		"a is silent: connection refused\na led, and is silent; 2 of 3 voters answer, 0 more": {Leader: "a", Voters: 3, Answering: 2, Members: members("", "follower", "follower")},
+		"nobody leads; 1 of 3 voters answer, which is no majority":                            {Voters: 3, Answering: 1, Members: members("", "", "candidate")},
+		"Start 1 more": {Voters: 3, Answering: 1, Members: members("", "", "candidate")},
+	} {
+		if s.Leader == "a" && s.MayLose > 0 {
+			s.Members[1].Trouble, says = "its disk is full", "\nb needs help: its disk is full"+says
+		}
+		var out bytes.Buffer
+		if err := writeCluster(&out, s); err != nil || !strings.Contains(out.String(), says) {
+			t.Errorf("%v\n%s\nlacks %q", err, out.String(), says)
+		}
+	}
+}

@@ -1,0 +1,19 @@
+package doctor
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/test/clitest"
+)
+
+func FuzzLog(f *testing.F) {
+	seeds := []string{"CUDA out of memory. Tried to allocate 2.00 GiB. GPU 0 has a total capacity of 31.37 GiB of which 1.20 GiB is free.\n", "all is well\n"}
+	clitest.FuzzReader(f, seeds, func(t *testing.T, text []byte) error {
+		log, err := (&app{clitest.App(bytes.NewReader(text))}).readLog("-")
+		if err == nil && (log.Reading.Kind == "" || doctorKind(log.Reading.Kind) == "") {
+			t.Errorf("read as %+v", log.Reading)
+		}
+		return err
+	})
+}

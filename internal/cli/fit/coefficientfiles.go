@@ -1,0 +1,231 @@
+package fit
+
+import (
+	"context"
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/fit/runtable"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func (a *app) exportCommand() *cobra.Command {
+	var read reading
+	var format, file string
+	c := &cobra.Command{Use: "export", Short: "Write coefficients to a file, as JSON or CSV", Args: cobra.NoArgs,
+		Long: `Export writes the newest coefficients. The JSON form is the document of
+coefficients get and of fit runs: fit predict reads it, and coefficients import
+takes it into another fleet. The CSV form has one line a term, for spreadsheets.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if format != "json" && format != "csv" {
+				return exitcode.Usagef("--format is json or csv, not %q", format)
+			}
+			if a.JSON && format == "csv" {
+				return exitcode.Usagef("--json and --format csv exclude each other")
+			}
+			client, err := a.Client()
+			if err != nil {
+				return err
+			}
+			answer, err := client.Coefficients(cmd.Context(), read.query())
+			if err != nil {
+				return a.Explain(err)
+			}
+			err = a.ToFile(file, func(w io.Writer) error {
+				if format == "csv" {
+					return writeCoefficientCSV(w, answer.Coefficients)
+				}
+				return cli.WriteJSON(w, CoefficientsDocument{Coefficients: answer.Coefficients})
+			})
+			if err != nil || file == "-" {
+				return err
+			}
+			done := exported{File: file, Coefficients: len(answer.Coefficients)}
+			if a.JSON {
+				return cli.WriteJSON(a.Out, done)
+			}
+			_, err = fmt.Fprintf(a.Out, "%s: %d coefficients\n", done.File, done.Coefficients)
+			return err
+		}}
+	read.add(c)
+	c.Flags().StringVar(&format, "format", "json", "json or csv")
+	c.Flags().StringVarP(&file, "output", "o", "-", "the file, - for stdout")
+	return c
+}
+
+// exported is what `coefficients export -o FILE --json` prints.
+type exported struct {
+	File         string `json:"file"`
+	Coefficients int    `json:"coefficients"`
+}
+
+// writeCoefficientCSV writes one line for each term of each group and target.
+func writeCoefficientCSV(w io.Writer, all []proto.Coefficients) error {
+	out := csv.NewWriter(w)
+	out.Write([]string{"origin", "workload", "params", "gpu", "driver", "cuda", "torch", "chunk_size", "env", "quota_kind", "target", "term",
+		"value", "unit", "lo", "hi", "residual_max_rel", "seq_len_from", "seq_len_to", "batch_from", "batch_to", "points"})
+	number := func(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
+	for _, c := range all {
+		g := c.Group
+		for _, t := range c.Terms {
+			out.Write([]string{string(c.Origin), inCell(g.Workload.Name), inCell(proto.EnvString(g.Workload.Params)), inCell(g.GPU), inCell(g.Driver),
+				inCell(g.CUDA), inCell(g.Torch), strconv.Itoa(g.ChunkSize), inCell(proto.EnvString(g.Env)), string(c.QuotaKind), inCell(c.Target), inCell(t.Name), number(t.Value), inCell(t.Unit), number(t.Lo), number(t.Hi),
+				number(c.ResidualMaxRel), strconv.Itoa(c.Domain.SeqLen[0]), strconv.Itoa(c.Domain.SeqLen[1]), strconv.Itoa(c.Domain.Batch[0]),
+				strconv.Itoa(c.Domain.Batch[1]), strconv.Itoa(c.Points)})
+		}
+	}
+	out.Flush()
+	if err := out.Error(); err != nil {
+		return fmt.Errorf("write the table: %w", err)
+	}
+	return nil
+}
+
+// inCell is a text that a spreadsheet shows and does not calculate.
+func inCell(text string) string {
+	if text != "" && strings.ContainsAny(text[:1], "=+-@\t\r\n") {
+		return "'" + text
+	}
+	return text
+}
+
+func (a *app) importCommand() *cobra.Command {
+	var labels importLabels
+	c := &cobra.Command{Use: "import FILE|-", Short: "Import a table of runs, or coefficients of another fleet", Args: cobra.ExactArgs(1),
+		Long: `Import fits a table of runs (in any form that fit runs takes) and commits
+the coefficients to the registry, or commits a document of coefficients as
+export and fit runs write it. Either way they are of origin "imported": they never
+mix with what the fleet measured or simulated, and are asked for by that origin.
+What does not fit in a table is said, and kept beside its coefficients.`,
+		Example: "  fleetctl coefficients import my_runs.csv --gpu 'NVIDIA GeForce RTX 5090' --driver 575.57.08",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			models, err := a.readImport(args[0], labels)
+			if err != nil {
+				return err
+			}
+			client, err := a.Client()
+			if err != nil {
+				return err
+			}
+			reply, err := cli.UntilLeader(cmd.Context(), func(ctx context.Context) (coordinator.ImportReply, error) { return client.Import(ctx, models) })
+			if err != nil {
+				return a.Explain(err)
+			}
+			for _, note := range notesOf(models) {
+				fmt.Fprintln(a.Err, "note: "+printable(note))
+			}
+			if a.JSON {
+				return cli.WriteJSON(a.Out, reply)
+			}
+			for _, g := range reply.Groups {
+				word := "the same as before"
+				if g.Changed {
+					word = "imported"
+				}
+				fmt.Fprintf(a.Out, "%s: %s, revision %d (%s)\n", GroupLabel(g.Group), word, g.Revision, strings.Join(g.Targets, ", "))
+			}
+			return nil
+		}}
+	labels.add(c)
+	return c
+}
+
+// readImport reads either kind of file.
+func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients, error) {
+	data, name, err := a.readAll(path, "runs", runtable.Limit)
+	if err != nil {
+		return nil, err
+	}
+	var document struct {
+		Coefficients []proto.Coefficients `json:"coefficients"`
+	}
+	if text, err := runtable.Text(data); err == nil && json.Unmarshal([]byte(text), &document) == nil && document.Coefficients != nil {
+		origins := map[string]proto.Origin{}
+		for i := range document.Coefficients {
+			c := &document.Coefficients[i]
+			key := fmt.Sprint(c.Group, c.QuotaKind, c.Target)
+			if o, ok := origins[key]; ok && o != c.Origin {
+				return nil, exitcode.Usagef("%s holds %s of two origins, %s and %s, and would import one over the other: export one, with coefficients export --origin ORIGIN",
+					name, GroupLabel(c.Group), o, c.Origin)
+			}
+			origins[key] = c.Origin
+			if c.Origin != proto.OriginImported {
+				c.Notes = append(slices.Clone(c.Notes), fmt.Sprintf("%s by another fleet, imported here", c.Origin))
+				c.Origin = proto.OriginImported
+			}
+		}
+		return document.Coefficients, nil
+	}
+	groups, err := a.groupRuns(data, name, labels)
+	if err != nil {
+		return nil, err
+	}
+	all, err := a.fitRuns(name, groups)
+	return coefficientsOf(all), err
+}
+
+// notesOf are what models say of themselves, each once.
+func notesOf(models []proto.Coefficients) []string {
+	var out []string
+	seen := map[string]bool{}
+	for _, m := range models {
+		for _, note := range m.Notes {
+			if !seen[note] {
+				seen[note] = true
+				out = append(out, note)
+			}
+		}
+	}
+	return out
+}
+
+func (a *app) coefficientHistoryCommand() *cobra.Command {
+	var read reading
+	var revision int
+	c := &cobra.Command{Use: "history", Short: "List the coefficients of each group by revision", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			client, err := a.Client()
+			if err != nil {
+				return err
+			}
+			query := read.query()
+			if revision > 0 {
+				query.Set("revision", strconv.Itoa(revision))
+			}
+			answer, err := client.CoefficientHistory(cmd.Context(), query)
+			if err != nil {
+				return a.Explain(err)
+			}
+			if a.JSON {
+				return cli.WriteJSON(a.Out, answer)
+			}
+			return historyTable(a.Out, answer.History)
+		}}
+	read.add(c)
+	c.Flags().IntVar(&revision, "revision", 0, "only this revision of each group")
+	return c
+}
+
+func historyTable(w io.Writer, all []api.CoefficientRevision) error {
+	t := cli.NewTable(w, "GROUP", "ORIGIN", "REVISION", "INDEX", "FITTED", "EVIDENCE", "NEWEST")
+	for _, r := range all {
+		newest := ""
+		if r.Newest {
+			newest = "yes"
+		}
+		t.Row(cli.GroupName(r.Group), string(r.Origin), strconv.Itoa(r.Revision), strconv.FormatUint(r.Index, 10),
+			r.Fitted.Local().Format("2006-01-02 15:04:05"), cli.Counted(len(r.Evidence), "run"), newest)
+	}
+	return t.Flush()
+}

@@ -1,0 +1,18 @@
+// Package fit holds the commands that fit coefficients to runs, and read and write
+// those of a fleet. They parse flags and print; decisions belong to the packages that
+// they call. Start reading at Commands.
+package fit
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+)
+
+type app struct{ *cli.App }
+
+// Commands returns this package's top-level commands.
+func Commands(shared *cli.App) []*cobra.Command {
+	a := &app{shared}
+	return []*cobra.Command{a.coefficientsCommand(), a.fitCommand()}
+}

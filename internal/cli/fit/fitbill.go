@@ -1,0 +1,122 @@
+package fit
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/cli"
+)
+
+// billRow is where the memory of one run's process went. The four parts are
+// differences of what was measured, and add up to the process peak.
+type billRow struct {
+	run                                 fit.Point
+	weights, activations, cache, beside int64
+}
+
+// billOf takes apart the smallest runs of a group of which all three peaks were
+// measured; more is set where there are others. Weights are the fitted term, which is the claimed amount where that fits.
+func billOf(g groupFit) (rows []billRow, more bool) {
+	weights := int64(0)
+	for _, c := range g.coefficients {
+		for _, t := range c.Terms {
+			if c.Target == string(fit.Allocated) && t.Name == "weights" {
+				weights = int64(t.Value + 0.5)
+			}
+		}
+	}
+	for _, r := range g.rows {
+		p := r.Point
+		if r.LeftOut != "" || weights == 0 || p.Allocated == 0 || p.Reserved == 0 || p.Process == 0 {
+			continue
+		}
+		row := billRow{p, weights, p.Allocated - weights, p.Reserved - p.Allocated, p.Process - p.Reserved}
+		at := len(rows)
+		for at > 0 && row.before(rows[at-1]) {
+			at--
+		}
+		if slices.ContainsFunc(rows, row.repeats) {
+			continue
+		}
+		if at == mostBilled {
+			more = true
+			continue
+		}
+		rows = slices.Insert(rows, at, row)
+		if len(rows) > mostBilled {
+			rows, more = rows[:mostBilled], true
+		}
+	}
+	return rows, more
+}
+
+// before is the order in which runs are shown.
+func (r billRow) before(o billRow) bool {
+	return cmp.Or(cmp.Compare(r.run.Batch, o.run.Batch), cmp.Compare(r.run.SeqLen, o.run.SeqLen)) < 0
+}
+
+// repeats is whether two rows show the same to the last digit.
+func (r billRow) repeats(o billRow) bool {
+	return r.run.SeqLen == o.run.SeqLen && r.run.Batch == o.run.Batch && r.shown() == o.shown()
+}
+
+// shown is all that a table shows of a row, to the last digit.
+func (r billRow) shown() string {
+	return fmt.Sprint(r.run.SeqLen, r.run.Batch, twoDigits(r.activations), twoDigits(r.cache), twoDigits(r.beside), twoDigits(r.run.Process))
+}
+
+// mostBilled is how many runs of a group are shown; a file may hold thousands.
+const mostBilled = 16
+
+// writeBill answers in GiB where a process's memory goes, and how much of it is
+// missing from a quota that counts the weights alone.
+func writeBill(w io.Writer, g groupFit) error {
+	rows, more := billOf(g)
+	if len(rows) == 0 {
+		return nil
+	}
+	fmt.Fprintln(w, "  where the memory of a process goes, in GiB:")
+	t := cli.NewTable(w, "  LENGTH", "BATCH", "WEIGHTS", "+ ACTIVATIONS", "+ CACHE", "+ OUTSIDE PYTORCH", "= PROCESS", "MORE THAN CLAIMED WEIGHTS")
+	for _, r := range rows {
+		more := ""
+		if claim := r.run.Weights; claim > 0 {
+			more = fmt.Sprintf("%.2f over %.2f", cli.InGiB(r.run.Process-claim), cli.InGiB(claim))
+		}
+		t.Row(fmt.Sprintf("  %d", r.run.SeqLen), fmt.Sprint(r.run.Batch), twoDigits(r.weights), twoDigits(r.activations), twoDigits(r.cache),
+			twoDigits(r.beside), twoDigits(r.run.Process), more)
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	if more {
+		fmt.Fprintln(w, "  and more; --explain has all")
+	}
+	return cli.WriteNote(w, "  ", billText(rows))
+}
+
+// billText says the account of the run that misses most in words.
+func billText(rows []billRow) string {
+	worst := rows[0]
+	for _, r := range rows {
+		if r.run.Process-r.run.Weights > worst.run.Process-worst.run.Weights {
+			worst = r
+		}
+	}
+	p := worst.run
+	parts := []string{
+		fmt.Sprintf("%.2f GiB of activations and whatever else tensors hold", cli.InGiB(worst.activations)),
+		fmt.Sprintf("%.2f GiB that PyTorch's allocator keeps cached", cli.InGiB(worst.cache)),
+		fmt.Sprintf("%.2f GiB outside PyTorch (context, modules, libraries)", cli.InGiB(worst.beside)),
+	}
+	text := fmt.Sprintf("at L%d B%d a process takes %.2f GiB: %.2f GiB of weights, %s", p.SeqLen, p.Batch, cli.InGiB(p.Process), cli.InGiB(worst.weights), strings.Join(parts, ", "))
+	if p.Weights > 0 && p.Weights-worst.weights > p.Weights/100 {
+		text += fmt.Sprintf("; of the %.2f GiB that are claimed as weights, %.2f GiB are not there", cli.InGiB(p.Weights), cli.InGiB(p.Weights-worst.weights))
+	}
+	return text
+}
+
+func twoDigits(b int64) string { return fmt.Sprintf("%.2f", cli.InGiB(b)) }

@@ -1,0 +1,185 @@
+package fit
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/fit/runtable"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// ForecastDocument is the document of fit predict; a target without
+// coefficients is null.
+type ForecastDocument struct {
+	Allocated *Forecast `json:"allocated"`
+	Reserved  *Forecast `json:"reserved"`
+	Process   *Forecast `json:"process"`
+	InDomain  bool      `json:"in_domain"`
+}
+
+// Forecast is a peak in bytes and the interval in which a new run lies.
+type Forecast struct {
+	Value int64 `json:"value"`
+	Lo    int64 `json:"lo"`
+	Hi    int64 `json:"hi"`
+}
+
+// predictFlags are the question and the choice of a group.
+type predictFlags struct {
+	seqLen, batch int
+	extrapolate   bool
+	choice        groupChoice
+}
+
+func (a *app) fitPredictCommand() *cobra.Command {
+	var f predictFlags
+	c := &cobra.Command{Use: "predict COEFFICIENTS|-", Short: "Predict peaks from fitted coefficients", Args: cobra.ExactArgs(1),
+		Long: `Predict adds up fitted terms for a length and batch, with the interval in which a
+new run's peak lies. COEFFICIENTS is a document with a list "coefficients": what
+fit runs, coefficients get and matrix status print with --json.
+
+Where the document holds several groups, flags choose one. Outside the lengths
+and batches that were fitted it refuses unless told to --extrapolate.`,
+		Example: "  fleetctl fit predict coefficients.json --seq-len 500 --batch 1 --chunk-size 64",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.choice.chunkGiven = cmd.Flags().Changed("chunk-size")
+			if f.seqLen < 1 || f.batch < 1 || f.choice.chunk < 0 {
+				return exitcode.Usagef("--seq-len and --batch are at least 1, --chunk-size at least 0")
+			}
+			all, err := a.readCoefficients(args[0])
+			if err != nil {
+				return err
+			}
+			group, err := f.choice.pick(all)
+			if err != nil {
+				return exitcode.WrongInput(err)
+			}
+			d, err := predict(group, f)
+			if err != nil {
+				return exitcode.WrongInput(err)
+			}
+			if !d.InDomain {
+				fmt.Fprintf(a.Err, "extrapolated: %s\n", outside(group, f))
+				for _, note := range notesOf(group) {
+					if strings.HasPrefix(note, didNotFit) {
+						fmt.Fprintln(a.Err, printable(note))
+					}
+				}
+			}
+			if err := a.warnOfMisses(group); err != nil {
+				return err
+			}
+			if a.JSON {
+				return cli.WriteJSON(a.Out, d)
+			}
+			return d.write(a.Out)
+		}}
+	c.Flags().IntVar(&f.seqLen, "seq-len", 0, "sequence length in residues (required)")
+	c.Flags().IntVar(&f.batch, "batch", 1, "sequences at once")
+	c.Flags().BoolVar(&f.extrapolate, "extrapolate", false, "answer outside the fitted lengths and batches too")
+	f.choice.add(c)
+	c.MarkFlagRequired("seq-len")
+	return c
+}
+
+// far is a miss that nobody would plan with.
+const far = 0.05
+
+// warnOfMisses says on stderr where a fit is far off its own points.
+func (a *app) warnOfMisses(group []proto.Coefficients) error {
+	for _, c := range group {
+		if c.ResidualMaxRel < far {
+			continue
+		}
+		text := fmt.Sprintf("the terms miss a measured %s peak by %.1f %%", c.Target, 100*c.ResidualMaxRel)
+		if m, err := quota.ModelOf(c); err == nil && m.Misses() != "" {
+			text = m.Misses()
+		}
+		if err := cli.WriteNote(a.Err, "", "careful: "+text+"; between the lengths that were measured, any amount is possible"); err != nil {
+			return fmt.Errorf("say what the fit misses: %w", err)
+		}
+	}
+	return nil
+}
+
+// MaxCoefficients is more than any document of coefficients has.
+const MaxCoefficients = 256 << 20
+
+// readCoefficients reads the list of any document that has one.
+func (a *app) readCoefficients(path string) ([]proto.Coefficients, error) {
+	data, name, err := a.readAll(path, "coefficients", MaxCoefficients)
+	if err != nil {
+		return nil, err
+	}
+	text, err := runtable.Text(data)
+	if err != nil {
+		return nil, exitcode.WrongInput(fmt.Errorf("%s: %w", name, err))
+	}
+	var d CoefficientsDocument
+	if err := json.Unmarshal([]byte(text), &d); err != nil {
+		return nil, exitcode.Usagef("%s is no document with coefficients: give what fit runs, coefficients get or matrix status print with --json (%v)", name, err)
+	}
+	if len(d.Coefficients) == 0 {
+		return nil, exitcode.Usagef("%s holds no coefficients: give what fit runs, coefficients get or matrix status print with --json", name)
+	}
+	return d.Coefficients, nil
+}
+
+// predict answers from the coefficients of one group.
+func predict(group []proto.Coefficients, f predictFlags) (ForecastDocument, error) {
+	d := ForecastDocument{InDomain: true}
+	for _, c := range group {
+		m, err := quota.ModelOf(c)
+		if err != nil {
+			return d, fmt.Errorf("the %s coefficients %w", c.Target, err)
+		}
+		at := map[string]**Forecast{"allocated": &d.Allocated, "reserved": &d.Reserved, "process": &d.Process}[c.Target]
+		if at == nil {
+			return d, fmt.Errorf("target %q is not one of allocated, reserved, process", c.Target)
+		}
+		if *at != nil {
+			return d, fmt.Errorf("the document has two sets of %s coefficients for one group", c.Target)
+		}
+		p := m.Predict(f.seqLen, f.batch)
+		*at = &Forecast{p.Value, p.Lo, p.Hi}
+		d.InDomain = d.InDomain && p.InDomain
+	}
+	if !d.InDomain && !f.extrapolate {
+		return d, fmt.Errorf("%s; --extrapolate answers all the same", outside(group, f))
+	}
+	return d, nil
+}
+
+// outside names the domain that a question leaves: the smallest of the targets'.
+func outside(group []proto.Coefficients, f predictFlags) string {
+	d := group[0].Domain
+	for _, c := range group[1:] {
+		d.SeqLen = proto.Range{max(d.SeqLen[0], c.Domain.SeqLen[0]), min(d.SeqLen[1], c.Domain.SeqLen[1])}
+		d.Batch = proto.Range{max(d.Batch[0], c.Domain.Batch[0]), min(d.Batch[1], c.Domain.Batch[1])}
+	}
+	return fmt.Sprintf("length %d at batch %d is outside what was fitted (lengths %d to %d, batches %d to %d)",
+		f.seqLen, f.batch, d.SeqLen[0], d.SeqLen[1], d.Batch[0], d.Batch[1])
+}
+
+func (d ForecastDocument) write(w io.Writer) error {
+	t := cli.NewTable(w, "PEAK", "EXPECTED", "INTERVAL")
+	for _, row := range []struct {
+		name string
+		f    *Forecast
+	}{{"allocated", d.Allocated}, {"reserved", d.Reserved}, {"process", d.Process}} {
+		if row.f != nil {
+			t.Row(row.name, wholeMiB(row.f.Value), wholeMiB(row.f.Lo)+" .. "+wholeMiB(row.f.Hi))
+		}
+	}
+	return t.Flush()
+}
+
+// wholeMiB is an amount to the MiB: a prediction has no decimals to show.
+func wholeMiB(b int64) string { return fmt.Sprintf("%d MiB", (b+int64(proto.MiB)/2)/int64(proto.MiB)) }

@@ -1,0 +1,283 @@
+package fit
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/fit/runtable"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func (a *app) fitCommand() *cobra.Command {
+	c := &cobra.Command{Use: "fit", Short: "Fit measured peaks and predict from them, without a fleet"}
+	c.AddCommand(a.fitRunsCommand(), a.fitPredictCommand())
+	return c
+}
+
+func (a *app) fitRunsCommand() *cobra.Command {
+	var labels importLabels
+	var explain bool
+	c := &cobra.Command{Use: "runs FILE|-", Short: "Fit coefficients to a file of measured runs", Args: cobra.ExactArgs(1),
+		Long: `Runs fits one set of coefficients to each group of a file: all runs of one
+workload, card, driver, torch version, chunk size and environment. The file is a
+table as you have it: CSV of any spreadsheet, Markdown, .xlsx or JSON, packed by
+gzip or not. It needs a column of lengths and one of peaks with their unit, like
+seq_len and peak_reserved_gib; "fleetctl help tables" lists the names.
+Usual names like "Prompt Tokens" or "Peak VRAM (GB)" are understood, and --column
+says what any other means.
+
+Only runs without a quota that passed are fitted. What was taken for what, what
+is left out and which groups have too few points is said on stderr. All numbers are of origin
+"imported", wherever they were measured: the fleet has not seen them being made.`,
+		Example: "  fleetctl fit runs my_runs.csv --json >coefficients.json",
+		RunE: func(_ *cobra.Command, args []string) error {
+			groups, err := a.readRuns(args[0], labels)
+			if err != nil {
+				return err
+			}
+			all, err := a.fitRuns(args[0], groups)
+			if err != nil {
+				return err
+			}
+			var accounts []account
+			if explain {
+				if accounts, err = accountsOf(all); err != nil {
+					return err
+				}
+			}
+			if a.JSON {
+				return cli.WriteJSON(a.Out, CoefficientsDocument{Coefficients: coefficientsOf(all), Accounts: accounts})
+			}
+			return errors.Join(writeFits(a.Out, all), writeAccounts(a.Out, accounts))
+		}}
+	labels.add(c)
+	c.Flags().BoolVar(&explain, "explain", false, "take every fitted run's peak apart, to the byte")
+	return c
+}
+
+// CoefficientsDocument is what fit runs prints, and the part of any document
+// that fit predict reads.
+type CoefficientsDocument struct {
+	Coefficients []proto.Coefficients `json:"coefficients"`
+	// Accounts are of fit runs --explain alone.
+	Accounts []account `json:"accounts,omitempty"`
+}
+
+// groupFit is a group of runs with what was fitted to it.
+type groupFit struct {
+	runGroup
+	coefficients []proto.Coefficients
+}
+
+func coefficientsOf(all []groupFit) (out []proto.Coefficients) {
+	for _, g := range all {
+		out = append(out, g.coefficients...)
+	}
+	return out
+}
+
+// mostUnfitted is how many groups are named that have too few runs.
+const mostUnfitted = 20
+
+// fitRuns fits every group of a table, in the groups' order in the file.
+func (a *app) fitRuns(name string, groups []runGroup) ([]groupFit, error) {
+	var all []groupFit
+	leftOut := map[string]int{}
+	runs, fitted, tooFew, pools := 0, 0, []string{}, []string{}
+	for _, g := range groups {
+		for _, r := range g.rows {
+			if runs++; r.LeftOut != "" {
+				leftOut[string(r.LeftOut)]++
+			}
+		}
+		rows := g.fitted()
+		if len(rows) == 0 {
+			continue
+		}
+		coefficients, err := fitGroup(g, rows)
+		switch {
+		case errors.Is(err, errPool):
+			pools = append(pools, fmt.Sprintf("%s: %v", GroupLabel(g.Group), err))
+			continue
+		case errors.Is(err, fit.ErrTooFewPoints):
+			tooFew = append(tooFew, fmt.Sprintf("  %s (%s)", GroupLabel(g.Group), cli.Counted(len(rows), "run")))
+			continue
+		case err != nil:
+			return nil, exitcode.WrongInput(fmt.Errorf("fit %s: %w", GroupLabel(g.Group), err))
+		}
+		fitted += len(rows)
+		all = append(all, groupFit{g, coefficients})
+	}
+	if n := len(tooFew) - mostUnfitted; n > 0 {
+		tooFew = append(tooFew[:mostUnfitted], fmt.Sprintf("  and %s more", cli.Counted(n, "group")))
+	}
+	if len(tooFew) > 0 {
+		tooFew = slices.Insert(tooFew, 0, "not fitted, as a fit needs 2 combinations of length and batch where weights are known, else 3:")
+	}
+	tooFew = append(tooFew, pools...)
+	if len(all) == 0 {
+		return nil, exitcode.Usagef("%s: nothing can be fitted\n%s", name, strings.Join(append([]string{whatIsLeftOut(leftOut)}, tooFew...), "\n"))
+	}
+	fmt.Fprintf(a.Err, "%d of %s fitted; %s\n", fitted, cli.Counted(runs, "run"), whatIsLeftOut(leftOut))
+	for _, text := range tooFew {
+		fmt.Fprintln(a.Err, text)
+	}
+	return all, nil
+}
+
+func whatIsLeftOut(leftOut map[string]int) string {
+	if len(leftOut) == 0 {
+		return "none left out"
+	}
+	var parts []string
+	for _, reason := range slices.Sorted(maps.Keys(leftOut)) {
+		parts = append(parts, fmt.Sprintf("%d %s", leftOut[reason], reason))
+	}
+	return "left out: " + strings.Join(parts, ", ")
+}
+
+// errPool is of a group whose every peak is a pool's size.
+var errPool = errors.New("not fitted")
+
+// withoutPools forgets peaks that do not grow with length, and says so.
+func withoutPools(points []fit.Point) (notes []string) {
+	for _, t := range []fit.Target{fit.Allocated, fit.Reserved, fit.Process} {
+		if !fit.Flat(points, t) {
+			continue
+		}
+		for i := range points {
+			switch p := &points[i]; t {
+			case fit.Allocated:
+				p.Allocated = 0
+			case fit.Reserved:
+				p.Reserved = 0
+			case fit.Process:
+				p.Process = 0
+			}
+		}
+		notes = append(notes, fmt.Sprintf("%s peaks do not grow with length: a pool that is taken ahead (vLLM, JAX) hides what runs need; "+
+			"measure what is allocated, or with the pool off (XLA_PYTHON_CLIENT_PREALLOCATE=false, a small gpu_memory_utilization)", t))
+	}
+	return notes
+}
+
+// fitGroup fits the runs of one group that are to be fitted.
+func fitGroup(g runGroup, rows []runtable.Row) ([]proto.Coefficients, error) {
+	points := make([]fit.Point, len(rows))
+	for i, r := range rows {
+		points[i] = r.Point
+	}
+	notes := withoutPools(points)
+	models, err := fit.Fit(points, fit.Options{})
+	if errors.Is(err, fit.ErrTooFewPoints) && len(notes) > 0 {
+		return nil, fmt.Errorf("%w: %s", errPool, notes[0])
+	}
+	if err != nil {
+		return nil, err
+	}
+	notes = append(notes, outOfCard(g.rows, models)...)
+	if g.check {
+		notes = append(append(notes, checkImport(rows)...), lessThanWeights(points, models)...)
+	}
+	notes = append(notes, g.notes...)
+	var out []proto.Coefficients
+	for _, m := range models {
+		m.Notes = append(slices.Clone(m.Notes), notes...)
+		text, err := json.Marshal(m)
+		if err != nil {
+			return nil, fmt.Errorf("encode the model of %s: %w", m.Target, err)
+		}
+		c := proto.Coefficients{Group: g.Group, QuotaKind: proto.QuotaAllocator, Origin: proto.OriginImported, Target: string(m.Target),
+			ResidualMaxRel: m.ResidualMaxRel, Domain: proto.Domain{SeqLen: m.Domain.SeqLen, Batch: m.Domain.Batch},
+			Points: m.Points, Notes: m.Notes, Model: text}
+		for _, t := range m.Terms {
+			c.Terms = append(c.Terms, proto.Term(t))
+		}
+		out = append(out, c)
+	}
+	return out, nil
+}
+
+// groupKey tells groups apart.
+func groupKey(g proto.Group) string {
+	text, err := json.Marshal(g) // sorts map keys
+	if err != nil {
+		panic(fmt.Sprintf("a group is plain data and always marshals: %v", err))
+	}
+	return string(text)
+}
+
+// GroupLabel is all of a group that is known, for people.
+func GroupLabel(g proto.Group) string {
+	parts := []string{g.Workload.Name}
+	for _, name := range slices.Sorted(maps.Keys(g.Workload.Params)) {
+		parts = append(parts, name+"="+g.Workload.Params[name])
+	}
+	for _, known := range [][2]string{{"", g.GPU}, {"", g.Driver}, {"CUDA ", g.CUDA}, {"torch ", g.Torch}} {
+		if known[1] != "" {
+			parts = append(parts, known[0]+known[1])
+		}
+	}
+	parts = append(parts, fmt.Sprintf("chunk %d", g.ChunkSize))
+	if env := proto.EnvString(g.Env); env != "" {
+		parts = append(parts, env)
+	}
+	return printable(strings.Join(parts, " "))
+}
+
+// printable is a text of a file as one line on a terminal: what would move its
+// cursor or colour it is written as Go writes it in a string.
+func printable(text string) string {
+	if strings.IndexFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
+		return text
+	}
+	var out strings.Builder
+	for _, r := range text {
+		if unicode.IsPrint(r) {
+			out.WriteRune(r)
+		} else {
+			out.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return out.String()
+}
+
+// writeFits shows a block for each group: a formula a target, where the memory
+// of its runs goes, then the notes.
+func writeFits(w io.Writer, all []groupFit) error {
+	for _, g := range all {
+		fmt.Fprintf(w, "%s (%s)\n", GroupLabel(g.Group), proto.OriginImported)
+		t := cli.NewTable(w, "  TARGET", "WORST RESIDUAL", "LENGTHS", "BATCHES", "POINTS", "BYTES = SUM OF")
+		var notes []string
+		for _, c := range g.coefficients {
+			t.Formula(c, 64, fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel), cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch), fmt.Sprint(c.Points))
+			for _, note := range c.Notes {
+				if !slices.Contains(notes, note) {
+					notes = append(notes, note)
+				}
+			}
+		}
+		if err := errors.Join(t.Flush(), writeBill(w, g)); err != nil {
+			return err
+		}
+		for _, note := range notes {
+			if err := cli.WriteNote(w, "  ", "note: "+note); err != nil {
+				return err
+			}
+		}
+		fmt.Fprintln(w)
+	}
+	return nil
+}

@@ -1,0 +1,153 @@
+package fit
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/fit/runtable"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// maxExamples is how many runs a note names.
+const maxExamples = 8
+
+// checkImport holds a group's rows against what else is claimed of such runs: a
+// rule of thumb that is passed around, and each other.
+func checkImport(rows []runtable.Row) []string {
+	var asks, notes []string
+	for _, r := range rows {
+		p := r.Point
+		if p.Weights == 0 || p.Reserved == 0 || p.Batch != 1 {
+			continue
+		}
+		asked := p.Weights + int64(p.SeqLen)*int64(8*proto.GiB)/256 + int64(8*proto.GiB)
+		if off := float64(asked)/float64(p.Reserved) - 1; (off > 0.1 || off < -0.02) && len(asks) < maxExamples {
+			asks = append(asks, fmt.Sprintf("%.1f GiB at L%d where %.1f GiB were reserved (%+.0f %%)", cli.InGiB(asked), p.SeqLen, cli.InGiB(p.Reserved), 100*off))
+		}
+	}
+	if len(asks) > 0 {
+		notes = append(notes, "the rule of thumb weights + seq_len/256 * 8 GiB + 8 GiB does not fit: it asks for "+strings.Join(asks, ", "))
+	}
+	return append(append(notes, disagreeing(rows)...), belowReserved(rows)...)
+}
+
+// cells calls do for the runs of each length and batch, smaller ones first.
+func cells(rows []runtable.Row, do func([]*runtable.Row)) {
+	all := make([]*runtable.Row, len(rows))
+	for i := range rows {
+		all[i] = &rows[i]
+	}
+	order := func(a, b *runtable.Row) int {
+		return cmp.Or(cmp.Compare(a.Point.Batch, b.Point.Batch), cmp.Compare(a.Point.SeqLen, b.Point.SeqLen))
+	}
+	slices.SortStableFunc(all, order)
+	for len(all) > 0 {
+		n := 1
+		for n < len(all) && order(all[0], all[n]) == 0 {
+			n++
+		}
+		do(all[:n])
+		all = all[n:]
+	}
+}
+
+// disagreeing finds runs of one length and batch whose process peaks lie further
+// apart than rounding explains.
+func disagreeing(rows []runtable.Row) []string {
+	var places []string
+	cells(rows, func(runs []*runtable.Row) {
+		var least, most fit.Point
+		for _, r := range runs {
+			p := r.Point
+			if p.Process > 0 && (least.Process == 0 || p.Process < least.Process) {
+				least = p
+			}
+			if p.Process > most.Process {
+				most = p
+			}
+		}
+		if most.Process-least.Process > least.Rounding+most.Rounding+int64(proto.MiB) && len(places) < maxExamples {
+			places = append(places, fmt.Sprintf("%.1f and %.1f GiB at L%d B%d", cli.InGiB(least.Process), cli.InGiB(most.Process), most.SeqLen, most.Batch))
+		}
+	})
+	if len(places) == 0 {
+		return nil
+	}
+	return []string{"runs of one length and batch disagree on the process peak: " + strings.Join(places, ", ") +
+		": one of the meters missed a peak, or the runs were not alike; size by the larger"}
+}
+
+// lessThanWeights finds weights that are claimed and do not fit into what a run
+// of length zero would take.
+func lessThanWeights(points []fit.Point, models []fit.Model) []string {
+	var claimed int64
+	for _, p := range points {
+		claimed = max(claimed, p.Weights)
+	}
+	for _, m := range models {
+		if m.Target != fit.Allocated {
+			continue
+		}
+		var fixed float64
+		for _, t := range m.Terms {
+			if t.Name != "BL" && t.Name != "BL2" && t.Name != "BL3" {
+				fixed += t.Value
+			}
+		}
+		if fixed < 0.99*float64(claimed) {
+			return []string{fmt.Sprintf("the table does not fit its weights: at length 0 it leaves %.1f GiB, less than the %.1f GiB of weights that it claims",
+				cli.InGiB(int64(fixed)), cli.InGiB(claimed))}
+		}
+	}
+	return nil
+}
+
+// belowReserved finds processes that are said to hold less than their own cache.
+func belowReserved(rows []runtable.Row) (notes []string) {
+	cells(rows, func(runs []*runtable.Row) {
+		m := slices.MaxFunc(runs, func(a, b *runtable.Row) int { return cmp.Compare(a.Point.Reserved, b.Point.Reserved) })
+		for _, r := range runs {
+			if p, q := r.Point, m.Point; p.Process > 0 && p.Process+p.Rounding+q.Rounding+int64(proto.MiB) < q.Reserved && len(notes) < maxExamples {
+				notes = append(notes, fmt.Sprintf("L%d B%d: the process (line %d, %.2f GiB) is below what it reserved (line %d, %.2f GiB): a meter that looks now and then misses peaks",
+					p.SeqLen, p.Batch, r.Line, cli.InGiB(p.Process), m.Line, cli.InGiB(q.Reserved)))
+			}
+		}
+	})
+	return notes
+}
+
+// didNotFit begins the note on runs that ran out of memory.
+const didNotFit = "did not fit the card: "
+
+// outOfCard says of runs that ran out of memory what the fit expects there, and
+// where that is less than what passed.
+func outOfCard(rows []runtable.Row, models []fit.Model) []string {
+	m := models[len(models)-1]
+	most := map[[2]int]bool{}
+	var places []string
+	odd := ""
+	for _, r := range rows {
+		at := [2]int{r.Point.SeqLen, r.Point.Batch}
+		if r.LeftOut != runtable.OutOfCard || most[at] {
+			continue
+		}
+		most[at] = true
+		expected := m.Predict(at[0], at[1])
+		places = append(places, fmt.Sprintf("L%d B%d (%.1f GiB %s expected)", at[0], at[1], cli.InGiB(expected.Value), m.Target))
+		if m.Domain.Contains(at[0], at[1]) && odd == "" {
+			odd = fmt.Sprintf("; L%d B%d is within what passed: something else held a part of the card, or it was a smaller one", at[0], at[1])
+		}
+	}
+	if len(places) == 0 {
+		return nil
+	}
+	text := didNotFit + strings.Join(places[:min(len(places), maxExamples)], ", ")
+	if n := len(places) - maxExamples; n > 0 {
+		text += fmt.Sprintf(" and %d more", n)
+	}
+	return []string{text + odd}
+}

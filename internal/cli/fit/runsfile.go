@@ -1,0 +1,158 @@
+package fit
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/fit/runtable"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// importLabels name what a file of runs does not say of itself.
+type importLabels struct {
+	workload, gpu, driver string
+	decimal, unit         string
+	columns               []string
+}
+
+func (l *importLabels) add(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVar(&l.workload, "workload", "", "workload of the runs (default esmfold for JSON, the file's name for a table)")
+	f.StringVar(&l.gpu, "gpu", "", "GPU model of the runs")
+	f.StringVar(&l.driver, "driver", "", "driver of the runs")
+	f.StringVar(&l.decimal, "decimal", "", "decimal mark of the numbers, point or comma, where the file does not tell it")
+	f.StringVar(&l.unit, "unit", "", "unit of amounts without one: bytes, MiB or GiB")
+	f.StringArrayVar(&l.columns, "column", nil, "what a column holds, as `ROLE=NAME`: seq_len=Size, process_gib=Used, param=Kernel (one fit for each value), ignore=Memory; repeatable")
+}
+
+// options are the labels as the reader of tables takes them.
+func (l importLabels) options(name string) (runtable.Options, error) {
+	o := runtable.Options{Workload: l.workload, GPU: l.gpu, Driver: l.driver, Unit: strings.ToLower(l.unit), File: tableName(name), Columns: l.columns}
+	switch l.decimal {
+	case "":
+	case "point", ".":
+		o.Decimal = '.'
+	case "comma", ",":
+		o.Decimal = ','
+	default:
+		return o, exitcode.Usagef("--decimal is point or comma, not %q", l.decimal)
+	}
+	if !slices.Contains([]string{"", "bytes", "mib", "gib", "mb", "gb"}, o.Unit) {
+		return o, exitcode.Usagef("--unit is bytes, MiB or GiB, not %q", l.unit)
+	}
+	return o, nil
+}
+
+// tableName is a file's name without its folder and endings.
+func tableName(name string) string {
+	name = strings.TrimSuffix(filepath.Base(name), ".gz")
+	return strings.TrimSuffix(name, filepath.Ext(name))
+}
+
+// runGroup are the runs of one workload, stack and settings, in the file's order.
+type runGroup struct {
+	proto.Group
+	rows []runtable.Row
+	// check is set for tables that people write, whose rows may contradict each
+	// other; notes hold for everything that is fitted from the table.
+	check bool
+	notes []string
+}
+
+// fitted are the group's runs that are fitted.
+func (g runGroup) fitted() (out []runtable.Row) {
+	if !slices.ContainsFunc(g.rows, func(r runtable.Row) bool { return r.LeftOut != "" }) {
+		return g.rows
+	}
+	for _, r := range g.rows {
+		if r.LeftOut == "" {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+// readRuns reads a file of runs in any form, or stdin for "-".
+func (a *app) readRuns(path string, labels importLabels) ([]runGroup, error) {
+	data, name, err := a.readAll(path, "runs", runtable.Limit)
+	if err != nil {
+		return nil, err
+	}
+	return a.groupRuns(data, name, labels)
+}
+
+// groupRuns sorts a file's runs into their groups, and says on stderr what was
+// taken for what.
+func (a *app) groupRuns(data []byte, name string, labels importLabels) ([]runGroup, error) {
+	options, err := labels.options(name)
+	if err != nil {
+		return nil, err
+	}
+	table, err := runtable.Read(data, options)
+	var bad *runtable.Problems
+	switch {
+	case errors.As(err, &bad):
+		return nil, exitcode.Usagef("%s has errors\n%w", name, bad)
+	case err != nil:
+		return nil, exitcode.WrongInput(fmt.Errorf("%s: %w", name, err))
+	case len(table.Rows) == 0:
+		return nil, exitcode.Usagef("%s has no runs", name)
+	}
+	for _, text := range table.Taken {
+		if err := cli.WriteNote(a.Err, "", text); err != nil {
+			return nil, fmt.Errorf("say what was read: %w", err)
+		}
+	}
+	slices.SortStableFunc(table.Rows, func(a, b runtable.Row) int { return a.Group - b.Group })
+	var groups []runGroup
+	for rest := table.Rows; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && rest[n].Group == rest[0].Group {
+			n++
+		}
+		groups = append(groups, runGroup{Group: table.Groups[rest[0].Group], rows: rest[:n], check: !table.JSON, notes: table.Notes})
+		rest = rest[n:]
+	}
+	return groups, nil
+}
+
+// readAll reads a file or stdin whole; a file past the limit is refused before it is read.
+func (a *app) readAll(path, what string, limit int64) (data []byte, name string, err error) {
+	in, name, err := a.Input(path, "the "+what)
+	if err != nil {
+		return nil, name, err
+	}
+	defer in.Close()
+	var out bytes.Buffer
+	if file, ok := in.(*os.File); ok {
+		about, err := file.Stat()
+		if err != nil {
+			return nil, name, exitcode.WrongInput(fmt.Errorf("read %s: %w", name, err))
+		}
+		if about.Size() > limit {
+			return nil, name, tooLarge(name, what, limit)
+		}
+		out.Grow(int(about.Size()) + bytes.MinRead)
+	}
+	if _, err := out.ReadFrom(io.LimitReader(in, limit+1)); err != nil {
+		return nil, name, exitcode.WrongInput(fmt.Errorf("read %s: %w", name, err))
+	}
+	if int64(out.Len()) > limit {
+		return nil, name, tooLarge(name, what, limit)
+	}
+	return out.Bytes(), name, nil
+}
+
+func tooLarge(name, what string, limit int64) error {
+	return exitcode.Usagef("%s has more than %d MiB: give fewer %s", name, limit>>20, what)
+}

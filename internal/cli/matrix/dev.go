@@ -1,0 +1,187 @@
+package matrix
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/devfleet"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/node"
+	"github.com/oomfleet/oomfleet/matrix"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func (a *app) devCommand() *cobra.Command {
+	var cfg devfleet.Config
+	var agent, submit, python, pythonPath string
+	var set, commands []string
+	var stay bool
+	c := &cobra.Command{Use: "dev", Short: "Run a whole fleet on this machine", Args: cobra.NoArgs,
+		Long: `Run the queue, a coordinator and agents on this machine, each a
+process of its own, with temporary data. The API is at 127.0.0.1:7400, where the
+other commands look for it, unless that port is taken; all else has random ports.
+Simulated agents (the default) replay recorded runs of the real ESMFold and need no GPU; everything
+they report is marked simulated. With --submit the fleet ends when the matrix is
+settled, unless --stay keeps it for the page that it serves.`,
+		Example: "  fleetctl dev --submit deploy/examples/esmfold-small.yaml\n  fleetctl dev --agent gpu --submit deploy/examples/esmfold-gpu.yaml --json",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			cfg.Agent = devfleet.AgentKind(agent)
+			if _, err := node.ParseCommands(commands); err != nil {
+				return err
+			}
+			if cfg.Agent == devfleet.AgentGPU {
+				for _, command := range commands {
+					cfg.AgentArgs = append(cfg.AgentArgs, "--command", command)
+				}
+				cfg.AgentArgs = append(cfg.AgentArgs, "--python", python)
+				if pythonPath != "" {
+					cfg.AgentArgs = append(cfg.AgentArgs, "--python-path", pythonPath)
+				}
+			}
+			cfg.API = cli.Home
+			if err := cfg.Validate(); err != nil {
+				return exitcode.WrongInput(err)
+			}
+			var source []byte
+			if submit != "" {
+				var err error
+				if source, err = a.readMatrix(submit); err != nil {
+					return err
+				}
+				if _, err := matrix.Parse(source, matrix.Options{Set: set}); err != nil {
+					return badMatrix(submit, err)
+				}
+			}
+			return a.runDev(cmd.Context(), cfg, submission{source, set, stay})
+		}}
+	f := c.Flags()
+	f.StringVar(&submit, "submit", "", "matrix file to run; the fleet ends when it is settled")
+	f.BoolVar(&stay, "stay", false, "with --submit: keep the fleet and its page until Ctrl-C")
+	f.StringArrayVar(&set, "set", nil, "override a key of the matrix, like axes.seq_len=128,256; may be repeated")
+	f.StringVar(&agent, "agent", "sim", "sim: simulated GPUs of two drivers; gpu: this machine's GPU")
+	f.IntVar(&cfg.Agents, "agents", 0, "number of agents (default 2 simulated, or 1 on the first GPU; more GPU agents take one card each)")
+	f.IntVar(&cfg.Coordinators, "coordinators", 1, "1, or 3 as a raft cluster")
+	f.BoolVar(&cfg.Secure, "secure", false, "guard the API by tokens, and everything by TLS")
+	f.StringVar(&cfg.DataDir, "data-dir", "", "keep all data here (default: temporary, removed at the end)")
+	f.StringVar(&python, "python", "python3", "interpreter with torch and transformers, for --agent gpu")
+	f.StringArrayVar(&commands, "command", nil, node.CommandUsage)
+	f.StringVar(&pythonPath, "python-path", "", "folder with your own workload's module, for --agent gpu")
+	return c
+}
+
+// submission is what a fleet on this machine is started for.
+type submission struct {
+	source []byte // of a matrix; nil for none
+	set    []string
+	stay   bool // once it is settled
+}
+
+// runDev runs the fleet, and a matrix on it if there is one.
+func (a *app) runDev(ctx context.Context, cfg devfleet.Config, what submission) error {
+	var err error
+	if cfg.Binary, err = os.Executable(); err != nil {
+		return fmt.Errorf("find this program's own file: %w", err)
+	}
+	fleet, err := devfleet.New(cfg)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() { ended <- fleet.Run(ctx) }()
+	select {
+	case err := <-ended:
+		return err
+	case <-fleet.Ready():
+	}
+	if what.source == nil {
+		fmt.Fprintf(a.Err, "fleet is up; use it with:\n  export OOMFLEET_SERVER=%s\n", fleet.API())
+		if cfg.Secure {
+			fmt.Fprintf(a.Err, "  export %s=%s %s=%s\n", cli.EnvTokenFile, fleet.TokenFile(), cli.EnvCA, fleet.CAFile())
+		}
+		fmt.Fprintf(a.Err, "logs: %s\n", fleet.Logs())
+		a.tellPage(fleet)
+		return <-ended
+	}
+	failed := make(chan error, 1)
+	go func() { failed <- a.submitAndFollow(ctx, fleet, cfg.Agent, what) }()
+	select {
+	case err := <-ended: // the fleet broke under the sweep; its error says why
+		cancel()
+		if stopped := <-failed; err == nil {
+			err = stopped
+		}
+		return err
+	case err := <-failed:
+		if what.stay && ctx.Err() == nil {
+			a.tellPage(fleet)
+			return errors.Join(<-ended, err)
+		}
+		cancel()
+		if stop := <-ended; err == nil {
+			err = stop
+		}
+		return err
+	}
+}
+
+// tellPage says where to look, as the last thing before a fleet is left to itself.
+func (a *app) tellPage(fleet *devfleet.Fleet) {
+	address, _, _ := strings.Cut(fleet.API(), ",")
+	fmt.Fprintf(a.Err, "\nlook at it in a browser: %s/\nend it with Ctrl-C\n", address)
+}
+
+func (a *app) submitAndFollow(ctx context.Context, fleet *devfleet.Fleet, agent devfleet.AgentKind, what submission) error {
+	client, err := api.NewClient(fleet.API())
+	if err != nil {
+		return err
+	}
+	access, err := fleet.Access()
+	if err != nil {
+		return err
+	}
+	if client, err = client.With(access); err != nil {
+		return err
+	}
+	origin := proto.OriginSimulated
+	if agent == devfleet.AgentGPU {
+		origin = proto.OriginMeasured
+	}
+	reply, err := client.Submit(ctx, api.Submission{Source: string(what.source), Set: what.set, Origin: origin})
+	if err != nil {
+		return a.Explain(err)
+	}
+	a.submitted(a.Err, reply)
+	report, err := client.Sweep(ctx, reply.Matrix.ID)
+	if err != nil {
+		return a.Explain(err)
+	}
+	agents, err := client.Agents(ctx)
+	if err != nil {
+		return a.Explain(err)
+	}
+	var unserved []string
+	for _, w := range coordinator.WaitsForAgents(report, agents.Agents) {
+		if w.Reason == proto.WaitNoAgent {
+			unserved = append(unserved, w.Message)
+		}
+	}
+	if len(unserved) > 0 {
+		return fmt.Errorf("%s; this fleet's agents are of other stacks, so the sweep would never end: change target.gpu and axes.driver, or write installed",
+			strings.Join(unserved, "; "))
+	}
+	err = a.follow(ctx, client, reply.Matrix.ID, false)
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("stopped before %s was settled: %w; its fleet ends here too, and with --data-dir the same command goes on another time", reply.Matrix.ID, context.Cause(ctx))
+	}
+	return err
+}

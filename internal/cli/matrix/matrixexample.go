@@ -1,0 +1,34 @@
+package matrix
+
+import (
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/deploy"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+)
+
+func (a *app) matrixExampleCommand() *cobra.Command {
+	names := strings.Join(deploy.Examples(), ", ")
+	return &cobra.Command{Use: "example [NAME]", Short: "Print a matrix file to start from", Args: cobra.MaximumNArgs(1), ValidArgs: deploy.Examples(),
+		Long:    "Print a matrix file to start from. The default, esmfold-small, needs no GPU.\nThere are: " + names + ".",
+		Example: "  fleetctl matrix example | fleetctl dev --submit -\n  fleetctl matrix example nightly > nightly.yaml",
+		RunE: func(_ *cobra.Command, args []string) error {
+			name := "esmfold-small"
+			if len(args) > 0 {
+				name = strings.TrimSuffix(args[0], ".yaml")
+			}
+			source, ok := deploy.Example(name)
+			if !ok {
+				return exitcode.Usagef("there is no example %q; there are %s", name, names)
+			}
+			if a.JSON {
+				return cli.WriteJSON(a.Out, map[string]string{"name": name, "source": source})
+			}
+			_, err := io.WriteString(a.Out, source)
+			return err
+		}}
+}

@@ -1,0 +1,150 @@
+package matrix
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// printReport writes a sweep's status: its document, or a table and
+// the coefficients. Failed cells make the exit code 3 once the sweep is done.
+func (a *app) printReport(r proto.Report) error {
+	if err := a.writeReport(r); err != nil {
+		return err
+	}
+	if r.State != "running" && r.Counts.Failed > 0 {
+		return &exitcode.Error{Code: exitcode.Partial, Err: fmt.Errorf("%d of %d cells failed; the reasons are in the status", r.Counts.Failed, r.Counts.Total)}
+	}
+	return nil
+}
+
+// writeReport shows first how far the sweep is and what keeps it from its end,
+// as the cells of a large one take more than a screen.
+func (a *app) writeReport(r proto.Report) error {
+	if a.JSON {
+		return cli.WriteJSON(a.Out, r)
+	}
+	fmt.Fprintln(a.Out, strings.Join(reportHead(r, sinceSubmission(r)), "\n"))
+	if text := rolloutText(r); text != "" {
+		fmt.Fprintf(a.Out, "%s\n", text)
+	}
+	fmt.Fprintln(a.Out)
+	if err := cellTable(a.Out, r); err != nil {
+		return err
+	}
+	if len(r.Coefficients) > 0 {
+		fmt.Fprintln(a.Out)
+		return cli.FormulaTable(a.Out, r.Coefficients)
+	}
+	return nil
+}
+
+// reportHead is where a sweep stands, a line each: the counts, the pace, whose
+// numbers these are, and why cells failed.
+func reportHead(r proto.Report, pace string) []string {
+	c := r.Counts
+	head := fmt.Sprintf("%s (%s): %s, %d of %d cells settled", r.Matrix.ID, r.Origin, r.State, c.Settled(), c.Total)
+	if r.State == "running" && c.Total > 0 {
+		head += fmt.Sprintf(" (%d %%), %d queued or running, %d pending", 100*c.Settled()/c.Total, c.Running, c.Pending)
+	}
+	lines := []string{head + fmt.Sprintf(", %d failed", c.Failed)}
+	if pace != "" {
+		lines = append(lines, pace)
+	}
+	if len(r.Cells) > 0 {
+		cell := r.Cells[0]
+		lines = append(lines, cli.Wrapped(fmt.Sprintf("%s on %s, %s, %s quotas", cell.Workload, cell.GPU, driversText(r.Cells), cell.QuotaKind)))
+	}
+	for i, env := range environments(r.Cells) {
+		lines = append(lines, fmt.Sprintf("env %d: %s", i+1, env))
+	}
+	return append(lines, reasons(r.Cells)...)
+}
+
+// reasons groups the cells that say something of themselves by what it is.
+func reasons(cells []proto.CellReport) (lines []string) {
+	const named = 3
+	var order []string
+	places := map[string][]string{}
+	for _, c := range cells {
+		if c.Reason == "" {
+			continue
+		}
+		key := string(c.State) + ": " + c.Reason
+		if places[key] == nil {
+			order = append(order, key)
+		}
+		places[key] = append(places[key], fmt.Sprintf("%s %s", cli.CellPlace(c), c.Driver))
+	}
+	for _, key := range order {
+		where := places[key]
+		text := strings.Join(where[:min(len(where), named)], ", ")
+		if more := len(where) - named; more > 0 {
+			text += fmt.Sprintf(" and %d more", more)
+		}
+		lines = append(lines, cli.Wrapped(text+": "+key))
+	}
+	return lines
+}
+
+func driversText(cells []proto.CellReport) string {
+	all := drivers(cells)
+	if len(all) == 1 {
+		return "driver " + all[0]
+	}
+	return "drivers " + strings.Join(all, ", ")
+}
+
+func drivers(cells []proto.CellReport) (all []string) {
+	for _, c := range cells {
+		if !slices.Contains(all, c.Driver) {
+			all = append(all, c.Driver)
+		}
+	}
+	return all
+}
+
+// environments are those of a sweep that set something, in the cells' order. A
+// table names them by their number, as one alone can fill half a line.
+func environments(cells []proto.CellReport) (all []string) {
+	for _, c := range cells {
+		if env := proto.EnvString(c.Env); env != "" && !slices.Contains(all, env) {
+			all = append(all, env)
+		}
+	}
+	return all
+}
+
+// cellTable shows each cell on a line; a column that says the same everywhere is
+// in the head instead.
+func cellTable(w io.Writer, r proto.Report) error {
+	several, envs := len(drivers(r.Cells)) > 1, environments(r.Cells)
+	row := func(cell, env, driver string, rest ...string) []string {
+		out := []string{cell}
+		if len(envs) > 0 {
+			out = append(out, env)
+		}
+		if several {
+			out = append(out, driver)
+		}
+		return append(out, rest...)
+	}
+	t := cli.NewTable(w, row("CELL", "ENV", "DRIVER", "STATE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "RESERVED", "PROBES", "GPU S")...)
+	for _, c := range r.Cells {
+		env, failBands := "", ""
+		if i := slices.Index(envs, proto.EnvString(c.Env)); i >= 0 {
+			env = fmt.Sprint(i + 1)
+		}
+		if c.Boundary.Boundary > 0 {
+			failBands = cli.ShortBands(c.Boundary)
+		}
+		t.Row(row(cli.CellPlace(c), env, c.Driver, string(c.State), cli.MiB(c.Boundary.Boundary), cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved),
+			fmt.Sprint(c.Probes), fmt.Sprintf("%.1f", c.GPUSeconds))...)
+	}
+	return t.Flush()
+}

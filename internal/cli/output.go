@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"text/tabwriter"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// CheckedWriter remembers that a write failed, so that no command says that it is
+// done whose output is lost. Several may write.
+type CheckedWriter struct {
+	W   io.Writer
+	mu  sync.Mutex // guards err
+	err error
+}
+
+// Write implements io.Writer.
+func (c *CheckedWriter) Write(b []byte) (int, error) {
+	n, err := c.W.Write(b)
+	if err != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.err = err
+	}
+	return n, err
+}
+
+func (c *CheckedWriter) failure() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.err
+}
+
+// WriteJSON writes one document.
+func WriteJSON(w io.Writer, v any) error {
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	e.SetEscapeHTML(false)
+	if err := e.Encode(v); err != nil {
+		return fmt.Errorf("write the document: %w", err)
+	}
+	return nil
+}
+
+// Table writes rows in aligned columns, under a header where there is one.
+type Table struct {
+	w *tabwriter.Writer
+}
+
+func NewTable(w io.Writer, header ...string) *Table {
+	t := &Table{tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)}
+	if len(header) > 0 {
+		t.Row(header...)
+	}
+	return t
+}
+
+func (t *Table) Row(cells ...string) {
+	for i, c := range cells {
+		if c == "" {
+			cells[i] = "-"
+		}
+	}
+	fmt.Fprintln(t.w, strings.Join(cells, "\t"))
+}
+
+func (t *Table) Flush() error { return t.w.Flush() }
+
+// fieldWidth is how much of a line a value beside its name may take.
+const fieldWidth = 104
+
+// Field writes a value beside its name, in as many lines as it takes.
+func (t *Table) Field(name, text string) {
+	for line := range strings.SplitSeq(Wrap(text, fieldWidth), "\n") {
+		t.Row(name, line)
+		name = " "
+	}
+}
+
+// ScreenWidth is how many columns a table or a note may take.
+const ScreenWidth = 120
+
+// WriteNote writes a sentence in as many lines as it takes, what follows the
+// first one indented further.
+func WriteNote(w io.Writer, indent, text string) error {
+	_, err := fmt.Fprintln(w, indent+strings.ReplaceAll(Wrap(text, ScreenWidth-len(indent)-2), "\n", "\n"+indent+"  "))
+	return err
+}
+
+// Wrapped is a sentence as writeNote writes it, without the end of the line.
+func Wrapped(text string) string {
+	return strings.ReplaceAll(Wrap(text, ScreenWidth-2), "\n", "\n  ")
+}
+
+// MiB shows an amount in MiB, or a dash where it is not known.
+func MiB(b proto.Bytes) string {
+	if b == 0 {
+		return "-"
+	}
+	text := fmt.Sprintf("%.2f", float64(b)/float64(proto.MiB))
+	return strings.TrimSuffix(strings.TrimRight(text, "0"), ".") + " MiB"
+}
+
+// BoundaryTable begins the table of a mapped run.
+func BoundaryTable(w io.Writer, b proto.Boundary) *Table {
+	t := NewTable(w, "boundary", MiB(b.Boundary))
+	t.Row("lowest pass", MiB(b.LowestPass))
+	t.Row("no-retry", MiB(b.NoRetry))
+	t.Row("fail bands", Bands(b))
+	return t
+}
+
+// Bands shows fail bands in MiB, both ends inside.
+func Bands(b proto.Boundary) string {
+	if !b.BandsKnown {
+		return "unknown"
+	}
+	if len(b.FailBands) == 0 {
+		return "none"
+	}
+	parts := make([]string, len(b.FailBands))
+	for i, band := range b.FailBands {
+		parts[i] = fmt.Sprintf("%d-%d MiB", band.From/proto.MiB, band.To/proto.MiB)
+	}
+	return strings.Join(parts, ", ")
+}

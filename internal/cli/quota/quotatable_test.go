@@ -1,0 +1,20 @@
+package quota
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestTablesSayWhatDoesNotFit(t *testing.T) {
+	var both api.QuotaComparison
+	both.B.Quota, both.B.CardTotal = 2*proto.GiB, proto.GiB
+	var out strings.Builder
+	err := errors.Join(writeRecommendation(&out, both.B, 0), writeComparison(&out, both))
+	if err != nil || strings.Count(out.String(), "NO: the card has 1024 MiB") != 2 {
+		t.Errorf("%v\n%s", err, out.String())
+	}
+}

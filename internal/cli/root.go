@@ -1,0 +1,149 @@
+// Package cli holds what fleetctl's commands share: the root command, streams, common
+// flags, the API client and tables. Each group of commands is a package below it, and
+// no group imports another. Start reading at Program.
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+)
+
+// Program is fleetctl: a version and groups of commands.
+type Program struct {
+	Version string // empty for the version of the Go module
+	Groups  []func(*App) []*cobra.Command
+}
+
+// grace is how long a command that was told to end may tidy up.
+const grace = time.Second
+
+// Run executes one command line and returns the exit code. It is the whole
+// program, so that tests run what people run. It also ends commands that do not
+// look at their context, as they wait for input or compute.
+func (p Program) Run(ctx context.Context, args []string, s Streams) int {
+	done := make(chan int, 1)
+	go func() { done <- p.Execute(ctx, args, s) }()
+	select {
+	case code := <-done:
+		return code
+	case <-ctx.Done():
+	}
+	if p.Serves(args) {
+		return <-done
+	}
+	select {
+	case code := <-done:
+		return code
+	case <-time.After(grace):
+		fmt.Fprintln(s.Err, "fleetctl: interrupted")
+		return exitcode.Failed
+	}
+}
+
+// Serves reports whether a command line is of a service, which has others to see off
+// and takes the time that it needs.
+func (p Program) Serves(args []string) bool {
+	c, _, err := p.NewRoot(Streams{}).Find(args)
+	if err != nil {
+		return false
+	}
+	words := strings.Fields(c.CommandPath())
+	return len(words) > 1 && slices.Contains([]string{"dev", "coordinator", "agent", "queue", "internal", "measure", "webhook"}, words[1])
+}
+
+func (p Program) Execute(ctx context.Context, args []string, s Streams) int {
+	out := &CheckedWriter{W: s.Out}
+	s.Out = out
+	root := p.NewRoot(s)
+	root.SetArgs(args)
+	c, err := root.ExecuteContextC(ctx)
+	if err == nil {
+		if err = out.failure(); err == nil {
+			return exitcode.OK
+		}
+		err = fmt.Errorf("write the output: %w", err)
+	}
+	if missing, ok := missingFlags(c, err); ok {
+		err = missing
+	}
+	if text := strings.TrimSpace(err.Error()); text != "" {
+		fmt.Fprintln(s.Err, "fleetctl: "+text)
+	}
+	var coded *exitcode.Error
+	if errors.As(err, &coded) {
+		return coded.Code
+	}
+	return exitcode.Failed
+}
+
+func (p Program) NewRoot(s Streams) *cobra.Command {
+	a := &App{Streams: s, Version: cmp.Or(p.Version, moduleVersion())}
+	root := &cobra.Command{
+		Use:   "fleetctl",
+		Short: "How much GPU memory a workload really needs",
+		Long: `fleetctl finds, for each cell of a test matrix, the smallest memory quota under
+which the workload really runs, and serves the boundaries and fitted
+coefficients to schedulers.
+
+Exit codes: 0 done (an out-of-memory is a result, not a failure), 1 it failed,
+2 wrong usage or input, 3 done but some cells failed or a comparison found a
+change.`,
+		SilenceUsage: true, SilenceErrors: true,
+	}
+	root.SetIn(s.In)
+	root.SetOut(s.Out)
+	root.SetErr(s.Err)
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if words := c.Flags().Args(); c.HasSubCommands() && len(words) > 0 {
+			return unknownCommand(c, words[0]) // the flag is the misspelt command's, not the group's
+		}
+		return exitcode.Usagef("%s%s; see %s --help", flagError(err), nearestFlag(c, err), c.CommandPath())
+	})
+	root.PersistentFlags().BoolVar(&a.JSON, "json", false, "write exactly one JSON document to stdout")
+	root.PersistentFlags().BoolVarP(&a.verbose, "verbose", "v", false, "log what happens to stderr")
+	for _, group := range p.Groups {
+		root.AddCommand(group(a)...)
+	}
+	root.AddCommand(a.versionCommand())
+	root.AddCommand(helpTopics()...)
+	root.SetGlobalNormalizationFunc(flagNames)
+	each(root, decimals)
+	strict(root)
+	a.versionFlag(root)
+	a.completions(root)
+	return root
+}
+
+// strict makes wrong arguments of every command exit with code 2, and a group
+// without a subcommand name what it has.
+func strict(c *cobra.Command) {
+	if check := c.Args; check != nil {
+		c.Args = func(cmd *cobra.Command, args []string) error {
+			if err := check(cmd, args); err != nil {
+				return exitcode.Usagef("%w; usage: %s", err, cmd.UseLine())
+			}
+			return nil
+		}
+	}
+	if c.HasSubCommands() && c.RunE == nil {
+		c.Args = cobra.ArbitraryArgs
+		c.RunE = func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return unknownCommand(cmd, args[0])
+			}
+			return cmd.Help()
+		}
+	}
+	for _, sub := range c.Commands() {
+		strict(sub)
+	}
+}

@@ -1,0 +1,40 @@
+package serve
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/node"
+)
+
+func (a *app) coordinatorCommand() *cobra.Command {
+	var file, id string
+	var child bool
+	c := &cobra.Command{Use: "coordinator", Short: "Run a coordinator", Args: cobra.NoArgs,
+		Long: `Run one coordinator of the fleet that a configuration file describes. With three
+in the file, start one of each --id; any one of them may be lost.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			fleet, me, err := node.LoadCoordinator(file, id)
+			if err != nil {
+				return err
+			}
+			if err := fleet.Exposed(); err != nil {
+				return exitcode.WrongInput(err)
+			}
+			ctx := cmd.Context()
+			if child {
+				ctx = untilParentEnds(ctx)
+			}
+			return a.Process().RunCoordinator(ctx, fleet, me, func() {
+				if child {
+					a.ready(me.API)
+				}
+			})
+		}}
+	c.Flags().StringVar(&file, "config", "", "the fleet's configuration file (required)")
+	c.Flags().StringVar(&id, "id", "", "which coordinator of the file this is (needed with more than one)")
+	c.Flags().BoolVar(&child, "child", false, "")
+	c.Flags().MarkHidden("child")
+	c.MarkFlagRequired("config")
+	return c
+}

@@ -1,0 +1,134 @@
+package serve
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/internal/certs"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/config"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/natsserver"
+	"github.com/oomfleet/oomfleet/internal/provision"
+)
+
+// s3Program is the S3 server that comes with fleetctl.
+const s3Program = "oomfleet-s3"
+
+// execS3 replaces this process by the S3 server: the one beside fleetctl, else
+// the one on the PATH. It returns only with an error.
+func execS3(args, env []string) error {
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find this program's own file: %w", err)
+	}
+	path, err := exec.LookPath(filepath.Join(filepath.Dir(self), s3Program))
+	if err != nil {
+		path, err = exec.LookPath(s3Program)
+	}
+	if err != nil {
+		return fmt.Errorf("the S3 server %s is neither beside fleetctl nor on the PATH: the package has it, and `make store` builds it", s3Program)
+	}
+	return fmt.Errorf("start %s: %w", path, syscall.Exec(path, append([]string{path}, args...), env))
+}
+
+// serverFlags are those of the two servers that a fleet can bring itself.
+type serverFlags struct{ config, dir, listen, cert, key string }
+
+func (f *serverFlags) add(c *cobra.Command) {
+	c.Flags().StringVar(&f.config, "config", config.DefaultFile, "the fleet's configuration file")
+	c.Flags().StringVar(&f.dir, "data-dir", "", "folder for its data (required)")
+	c.Flags().StringVar(&f.listen, "listen", "", "host:port (default: that of its url in the configuration)")
+	c.Flags().StringVar(&f.cert, "cert", "", "PEM file of its certificate (default: api.cert_file)")
+	c.Flags().StringVar(&f.key, "key", "", "PEM file of that certificate's key (default: api.key_file)")
+	c.MarkFlagRequired("data-dir")
+}
+
+// complete takes what no flag says from the URL under a key of the configuration.
+func (f *serverFlags) complete(fleet *config.Fleet, key, address string, secure bool) error {
+	if f.listen == "" {
+		u, err := url.Parse(address)
+		if err != nil || u.Port() == "" || strings.Contains(address, ",") {
+			return exitcode.Usagef("%s of the configuration is not one URL with a port: correct it, or name host:port with --listen", key)
+		}
+		f.listen = u.Host
+	}
+	if !secure {
+		return nil
+	}
+	f.cert, f.key = cmp.Or(f.cert, fleet.API.CertFile), cmp.Or(f.key, fleet.API.KeyFile)
+	if _, err := (certs.Files{Cert: f.cert, Key: f.key}).Server(); err != nil {
+		return exitcode.Usagef("%s asks for TLS: %w; name the files with --cert and --key", key, err)
+	}
+	return nil
+}
+
+func (a *app) queueCommand() *cobra.Command {
+	var f serverFlags
+	var users string
+	c := &cobra.Command{Use: "queue", Short: "Run a NATS server, for a fleet that has none", Args: cobra.NoArgs,
+		Long: `Run one nats-server with JetStream at queue.url of the configuration. While it is
+down, sweeps wait and quotas are still answered. It reads its users at the start.
+For a queue that outlives a machine, run a NATS cluster and name its URLs.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			fleet, err := cli.ReadProtected(f.config)
+			if err != nil {
+				return err
+			}
+			q := fleet.Queue
+			if err := f.complete(fleet, "queue.url", q.URL, q.CAFile != "" || strings.HasPrefix(q.URL, "tls://")); err != nil {
+				return err
+			}
+			if users == "" && q.SeedFile() != "" {
+				users = filepath.Join(filepath.Dir(f.config), provision.UsersFile)
+			}
+			return natsserver.Run(cmd.Context(), natsserver.Config{Dir: f.dir, Addr: f.listen, UsersFile: users, CertFile: f.cert, KeyFile: f.key,
+				Log: a.Logger(), Ready: func(address string) { a.Process().LogStart("queue", "url", address, "data_dir", f.dir) }})
+		}}
+	f.add(c)
+	c.Flags().StringVar(&users, "users", "", "file with nats-server's authorization block (default: users.conf beside the configuration)")
+	return c
+}
+
+func (a *app) storeCommand() *cobra.Command {
+	var f serverFlags
+	c := &cobra.Command{Use: "store", Short: "Run an S3 server, for a fleet that has none", Args: cobra.NoArgs,
+		Long: `Run an S3 server (the program oomfleet-s3, which is versitygw over a folder) at
+traces.url of the configuration. It has one pair of keys, which agents share with
+coordinators, and a power cut can lose the newest traces. Boundaries are kept by the
+coordinators, not here. Prefer an S3 service where you have one.`,
+		RunE: func(*cobra.Command, []string) error {
+			fleet, err := cli.ReadProtected(f.config)
+			if err != nil {
+				return err
+			}
+			t := fleet.Traces
+			if t.Dir != "" {
+				return exitcode.Usagef("this fleet keeps traces in the folder %s, and needs no S3 server", t.Dir)
+			}
+			if err := f.complete(fleet, "traces.url", t.URL, strings.HasPrefix(t.URL, "https://")); err != nil {
+				return err
+			}
+			access, key, err := t.Keys()
+			if err != nil {
+				return exitcode.WrongInput(err)
+			}
+			if access == "" {
+				return exitcode.Usagef("the store has no keys: name traces.keys_file, or set $%s and $%s", config.EnvAccessKey, config.EnvSecretKey)
+			}
+			env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "OOMFLEET_S3_") })
+			return execS3([]string{"--dir", f.dir, "--addr", f.listen, "--region", t.Region, "--cert", f.cert, "--key", f.key},
+				append(env, config.EnvAccessKey+"="+access, config.EnvSecretKey+"="+key.Reveal()))
+		}}
+	f.add(c)
+	return c
+}

@@ -1,0 +1,146 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/config"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/node"
+	"github.com/oomfleet/oomfleet/queue/natsq"
+)
+
+// preflight is one thing to try before a start. try says what it found.
+type preflight struct {
+	name string
+	try  func(context.Context) (string, error)
+}
+
+// preflightResult is a line of `config check`.
+type preflightResult struct {
+	Name   string `json:"name"`
+	OK     bool   `json:"ok"`
+	Detail string `json:"detail"`
+}
+
+func (a *app) configCheckCommand() *cobra.Command {
+	var file, id string
+	var agent bool
+	var limit time.Duration
+	c := &cobra.Command{Use: "check", Short: "Say what would keep a coordinator or an agent from working on this machine", Args: cobra.NoArgs,
+		Long: `Try the configuration from this machine, as the user who will run the service:
+the file, the queue, the trace store, and on a coordinator's machine also tokens,
+certificates, the data folder and the way to each peer. A peer that is not started
+yet is no fault. A machine that has no coordinator's address is checked as an agent's.
+
+Like a start, it makes missing streams and the bucket, and sends a test message and
+a test object. It is safe beside a running fleet. Exit code 1: something failed;
+2: the file itself is wrong.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			fleet, err := cli.ReadProtected(file)
+			if err != nil {
+				return err
+			}
+			var own []config.Coordinator
+			switch {
+			case agent && id != "":
+				return exitcode.Usagef("--agent and --id exclude each other")
+			case id != "":
+				me, err := fleet.Coordinator(id)
+				if err != nil {
+					return exitcode.WrongInput(err)
+				}
+				own = append(own, me)
+			case !agent:
+				own = coordinatorsHere(fleet)
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), limit)
+			defer cancel()
+			return a.runPreflights(ctx, append(servicePreflights(fleet, own), a.coordinatorPreflights(fleet, own)...))
+		}}
+	c.Flags().StringVar(&file, "config", config.DefaultFile, "the fleet's configuration file")
+	c.Flags().StringVar(&id, "id", "", "check for this coordinator (default: those whose address this machine has)")
+	c.Flags().BoolVar(&agent, "agent", false, "check for an agent")
+	c.Flags().DurationVar(&limit, "timeout", 20*time.Second, "how long to wait for answers")
+	return c
+}
+
+// servicePreflights try queue and store as these coordinators do, without any as an agent does.
+func servicePreflights(fleet *config.Fleet, own []config.Coordinator) []preflight {
+	host, _ := os.Hostname() // it keeps the canaries of machines apart
+	name, agent := "check "+host, len(own) == 0
+	return []preflight{
+		{"file", func(context.Context) (string, error) {
+			if agent {
+				return "valid; checked for an agent (--id checks for a coordinator)", nil
+			}
+			return "valid", clashes(fleet.Coordinators)
+		}},
+		{"queue", func(ctx context.Context) (string, error) {
+			cfg := node.QueueConfig(fleet.Queue, name)
+			cfg.Agent = agent
+			q, err := natsq.Open(ctx, cfg)
+			if err != nil {
+				return "", node.QueueRefused(err)
+			}
+			defer q.Close()
+			if agent {
+				return "lets this user in", nil
+			}
+			return "takes streams, batches and consumers", q.Canary(ctx)
+		}},
+		{"traces", func(ctx context.Context) (string, error) {
+			if agent {
+				_, err := node.OpenTraces(ctx, fleet.Traces, name)
+				return "stores and reads", err
+			}
+			_, err := node.OpenTraces(ctx, fleet.Traces, "")
+			return "stores, reads, lists and deletes", err
+		}},
+	}
+}
+
+// runPreflights tries all at once, so that what does not answer is waited for once.
+func (a *app) runPreflights(ctx context.Context, all []preflight) error {
+	results := make([]preflightResult, len(all))
+	var wg sync.WaitGroup
+	for i, p := range all {
+		wg.Go(func() {
+			detail, err := p.try(ctx)
+			if err != nil {
+				detail = strings.ReplaceAll(err.Error(), "\n", "; ")
+			}
+			results[i] = preflightResult{p.name, err == nil, detail}
+		})
+	}
+	wg.Wait()
+	failed := 0
+	for _, r := range results {
+		if !r.OK {
+			failed++
+		}
+	}
+	if err := a.writePreflights(results, failed == 0); err != nil || failed == 0 {
+		return err
+	}
+	return fmt.Errorf("%d of %d checks failed", failed, len(all))
+}
+
+func (a *app) writePreflights(results []preflightResult, ok bool) error {
+	if a.JSON {
+		return cli.WriteJSON(a.Out, map[string]any{"ok": ok, "checks": results})
+	}
+	t := tabwriter.NewWriter(a.Out, 0, 4, 2, ' ', 0)
+	for _, r := range results {
+		fmt.Fprintf(t, "%s\t%s\t%s\n", map[bool]string{true: "ok", false: "FAILED"}[r.OK], r.Name, r.Detail)
+	}
+	return t.Flush()
+}

@@ -1,0 +1,97 @@
+package setup
+
+import (
+	"fmt"
+	"path/filepath"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/config"
+	"github.com/oomfleet/oomfleet/internal/devfleet"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/provision"
+	"github.com/oomfleet/oomfleet/storage/trace/s3x"
+)
+
+func (a *app) configCommand() *cobra.Command {
+	c := &cobra.Command{Use: "config", Short: "Write and check a fleet's configuration"}
+	c.AddCommand(a.configInitCommand(), a.configCheckCommand())
+	return c
+}
+
+func (a *app) configInitCommand() *cobra.Command {
+	plan := provision.Plan{Simulated: []config.SimulatedDriver{{Driver: devfleet.RecordedDriver}, {Driver: devfleet.SyntheticDriver, ContextOffset: devfleet.SyntheticOffset}}}
+	c := &cobra.Command{Use: "init FOLDER", Short: "Write the configuration and the keys of a new fleet", Args: cobra.ExactArgs(1),
+		Long: `Write all that a new fleet needs into a new folder: fleet.yaml, an authority,
+certificates for a year, users of the queue, keys of the store and an admin token.
+With --hosts there is a folder for /etc/oomfleet of each coordinator's machine and
+one for all GPU machines. Without it, three coordinators run on this machine.
+
+All agents share one user of the queue, which may report for any card. Where GPU
+machines do not trust one another, give each its own with fleetctl secure nkey.
+docs/install.md explains every key of fleet.yaml.`,
+		Example: "  fleetctl config init trial\n  fleetctl config init fleet --hosts host-a,host-b,host-c --traces https://s3.example",
+		RunE: func(_ *cobra.Command, args []string) (err error) {
+			if plan.Dir, err = filepath.Abs(args[0]); err != nil {
+				return err
+			}
+			if err := checkPlan(plan); err != nil {
+				return exitcode.WrongInput(err)
+			}
+			if err := plan.Write(); err != nil {
+				return exitcode.WrongInput(err)
+			}
+			if a.JSON {
+				return cli.WriteJSON(a.Out, map[string]any{"machines": plan.Machines(), "env_file": plan.Admin("env")})
+			}
+			plan.Dir = args[0] // as it was typed
+			return a.tellProvisioned(plan)
+		}}
+	f := c.Flags()
+	f.StringSliceVar(&plan.Hosts, "hosts", nil, "the coordinators' machines, one, three or five, with commas (default: all on this machine)")
+	f.StringVar(&plan.Queue, "queue", "", "URL of your NATS server (default: fleetctl queue on the first host)")
+	f.StringVar(&plan.Traces, "traces", "", "URL of your S3 service, or a folder that all machines share (default: fleetctl store on the first host)")
+	f.StringVar(&plan.Bucket, "bucket", "oomfleet", "the S3 bucket")
+	return c
+}
+
+// checkPlan also refuses what the S3 client would, before it is copied to every machine.
+func checkPlan(plan provision.Plan) error {
+	if err := plan.Validate(); err != nil {
+		return err
+	}
+	t := plan.Fleet().Traces
+	if err := (s3x.Config{URL: t.URL, Bucket: t.Bucket, KeysFrom: s3x.KeysFromAWS}).Validate(); err != nil && t.Dir == "" {
+		return fmt.Errorf("correct --traces or --bucket: %w", err)
+	}
+	return nil
+}
+
+// tellProvisioned says where each folder goes, and what is left to do.
+func (a *app) tellProvisioned(plan provision.Plan) error {
+	t := tabwriter.NewWriter(a.Out, 0, 4, 2, ' ', 0)
+	machines := plan.Machines()
+	for _, m := range machines {
+		switch {
+		case len(plan.Hosts) == 0:
+			fmt.Fprintf(t, "%s\tcoordinators a, b and c on this machine\n", filepath.Join(m.Folder, "fleet.yaml"))
+		case m.Host == "":
+			fmt.Fprintf(t, "%s/\tcopy to /etc/oomfleet on each GPU machine\n", m.Folder)
+		default:
+			fmt.Fprintf(t, "%s/\tcopy to /etc/oomfleet on %s\n", m.Folder, m.Host)
+		}
+	}
+	fmt.Fprintf(t, "%s/\tkeep to yourself: the authority's key and the admin token\n", plan.Admin(""))
+	fmt.Fprintf(t, "%s\tsource it in a shell to use the fleet\n\n", plan.Admin("env"))
+	if plan.Queue != "" {
+		fmt.Fprintf(t, "Add the users of %s to your NATS server; if its authority is private, name queue.ca_file.\n", filepath.Join(machines[0].Folder, provision.UsersFile))
+	}
+	if plan.Traces != "" && !filepath.IsAbs(plan.Traces) {
+		fmt.Fprintln(t, "Give each machine keys for your S3 service: fleetctl help services.")
+	}
+	fmt.Fprintf(t, "The certificates expire on %s. Start the queue and the store, then run fleetctl config check.\n", time.Now().Add(provision.Validity).Format(time.DateOnly))
+	return t.Flush()
+}

@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// SweepNamed asks for a sweep by its id or its matrix's name, which means the
+// newest sweep of that name; repeats that a comparison asked for have the name too
+// and are not meant.
+func (a *App) SweepNamed(ctx context.Context, client *api.Client, name string) (proto.Report, error) {
+	report, missing := client.Sweep(ctx, proto.MatrixID(name))
+	var p *api.Problem
+	if missing == nil || !errors.As(missing, &p) || p.Code != api.CodeNotFound && p.Code != api.CodeUnavailable {
+		return report, a.Explain(missing)
+	}
+	list, err := client.Sweeps(ctx)
+	if err != nil {
+		return report, a.Explain(err)
+	}
+	for _, s := range list.Sweeps { // the newest first
+		if t := s.Rollout; s.Matrix.Name == name && (t == nil || t.Trigger == nil || t.Trigger.Kind != proto.TriggerRepeat) {
+			report, err = client.Sweep(ctx, s.Matrix.ID)
+			return report, a.Explain(err)
+		}
+	}
+	if p.Code == api.CodeUnavailable { // nobody leads, and those who follow may lack it
+		return report, a.Explain(missing)
+	}
+	return report, noSuchSweep(name, list.Sweeps)
+}
+
+// Roughly is a time in the two figures that an estimate is worth.
+func Roughly(d time.Duration) string {
+	switch {
+	case d < 90*time.Second:
+		return fmt.Sprintf("%d s", max(1, int(math.Round(d.Seconds()))))
+	case d < 90*time.Minute:
+		return fmt.Sprintf("%d min", int(math.Round(d.Minutes())))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", int(math.Round(d.Hours())))
+	}
+	return fmt.Sprintf("%d days", int(math.Round(d.Hours()/24)))
+}
+
+// CellPlace is a cell's length, batch and chunk size as everywhere: L384 B1 c64.
+func CellPlace(c proto.CellReport) string {
+	text := fmt.Sprintf("L%d B%d", c.SeqLen, c.Batch)
+	if c.ChunkSize > 0 {
+		text += fmt.Sprintf(" c%d", c.ChunkSize)
+	}
+	return text
+}
+
+// ShortBands is bands where a column has room for one.
+func ShortBands(b proto.Boundary) string {
+	if n := len(b.FailBands); b.BandsKnown && n > 1 {
+		first := proto.Boundary{BandsKnown: true, FailBands: b.FailBands[:1]}
+		return fmt.Sprintf("%s +%d", Bands(first), n-1)
+	}
+	return Bands(b)
+}
+
+// WaitText is what a sweep waits for, for how long at a time, and how it ends.
+func WaitText(w proto.Wait, now time.Time) string {
+	text := w.Message
+	if !w.Since.IsZero() {
+		text += fmt.Sprintf(", for %s now", Roughly(max(0, now.Sub(w.Since))))
+	}
+	return text + Remedy(w)
+}
+
+// Remedy is what a part of the fleet said and what ends the wait; it goes behind
+// the sentence.
+func Remedy(w proto.Wait) (text string) {
+	if w.Detail != "" {
+		text = ": " + w.Detail
+	}
+	if w.Advice != "" {
+		text += "; " + w.Advice
+	}
+	return text
+}
+
+// RequestTimeout bounds what is asked beside something else, which nothing that is
+// broken may hold up.
+const RequestTimeout = 4 * time.Second
+
+// TellTroubles writes what the leader cannot use beside something else that was
+// asked for, and nothing where no leader answers.
+func TellTroubles(ctx context.Context, w io.Writer, client *api.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout/2)
+	defer cancel()
+	at, err := client.LeaderStatus(ctx)
+	if err != nil {
+		return nil // the status of the leader is not what was asked for
+	}
+	for _, t := range at.Troubles {
+		if err := WriteNote(w, "", WaitText(t.Wait(), time.Now())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// AgentsUnknown is why a list of agents was not had within a limit. Nobody but
+// the queue has it, which each coordinator in turn waits for.
+func AgentsUnknown(err error, limit time.Duration) error {
+	const what = "which agents there are is not known: "
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("%sno answer within %.0f s; does the queue (NATS) answer the coordinators?", what, limit.Seconds())
+	}
+	return fmt.Errorf("%s%w", what, err)
+}

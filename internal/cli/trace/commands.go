@@ -1,0 +1,18 @@
+// Package trace holds the commands that list, replay, convert and show recordings. They
+// parse flags and print; decisions belong to the packages that they call. Start reading
+// at Commands.
+package trace
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+)
+
+type app struct{ *cli.App }
+
+// Commands returns this package's top-level commands.
+func Commands(shared *cli.App) []*cobra.Command {
+	a := &app{shared}
+	return []*cobra.Command{a.traceCommand()}
+}

@@ -1,0 +1,27 @@
+package trace
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/test/clitest"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func FuzzFlags(f *testing.F) {
+	seeds := []string{"11012MiB\nPYTORCH_CUDA_ALLOC_CONF=max_split_size_mb:128", "0.5 GiB\nA=b\nA=c", "1152921504606846976"}
+	clitest.FuzzReader(f, seeds, func(t *testing.T, text []byte) error {
+		cap, env, _ := strings.Cut(string(text), "\n")
+		amount, err := cli.ParseAmountFlag("--quota", cap)
+		if err != nil {
+			return err
+		}
+		if back, err := proto.ParseBytes(strings.TrimSuffix(cap, "0")); amount > 0 && err == nil && back > amount {
+			t.Errorf("%q is %d, and without its last zero %d", cap, amount, back)
+		}
+		err = new(replaySettings).Want(strings.Split(env, "\n"))
+		return exitcode.WrongInput(err)
+	})
+}

@@ -1,0 +1,221 @@
+package trace
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+func (a *app) traceCommand() *cobra.Command {
+	c := &cobra.Command{Use: "trace", Short: "Recorded allocator traces: list, fetch, replay"}
+	a.ServerFlag(c)
+	c.AddCommand(a.traceListCommand(), a.traceGetCommand(), a.traceReplayCommand(), a.traceBoundaryCommand(), a.traceWhatIfCommand(), a.traceConvertCommand(), a.traceShowCommand(), a.traceGCCommand())
+	return c
+}
+
+func (a *app) traceListCommand() *cobra.Command {
+	var sweep string
+	c := &cobra.Command{Use: "list", Short: "List the recorded traces", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			client, err := a.Client()
+			if err != nil {
+				return err
+			}
+			id := proto.MatrixID(sweep)
+			if sweep != "" {
+				report, err := a.SweepNamed(cmd.Context(), client, sweep)
+				if err != nil {
+					return err
+				}
+				id = report.Matrix.ID
+			}
+			answer, err := client.Traces(cmd.Context(), id)
+			if err != nil {
+				return a.Explain(err)
+			}
+			if a.JSON {
+				return cli.WriteJSON(a.Out, answer)
+			}
+			t := cli.NewTable(a.Out, "TRACE", "CELL", "ORIGIN", "QUOTA", "OUTCOME", "EVENTS", "SIZE", "AGENT")
+			for _, e := range answer.Traces {
+				t.Row(string(e.Ref.Digest), e.Cell.String(), string(e.Origin), tracedQuota(e), string(e.Outcome), fmt.Sprint(e.Ref.Events), e.Ref.Size.String(), string(e.Agent))
+			}
+			return t.Flush()
+		}}
+	c.Flags().StringVar(&sweep, "sweep", "", "only traces of this sweep's cells; its id, or the name of its matrix")
+	return c
+}
+
+// tracedQuota is the quota that a trace's run was given, with its kind.
+func tracedQuota(e api.TraceEntry) string {
+	if e.Quota == 0 {
+		return "none"
+	}
+	return fmt.Sprintf("%s %s", e.QuotaKind, cli.MiB(e.Quota))
+}
+
+func (a *app) traceGetCommand() *cobra.Command {
+	var out string
+	var link bool
+	c := &cobra.Command{Use: "get DIGEST", Short: "Fetch a trace file and check it against its digest", Args: cobra.ExactArgs(1),
+		Long: `Get fetches a trace through a coordinator. With --url it prints an address of
+the trace store instead, from which whoever has it can fetch this one file for
+15 minutes, without a token: keep it out of logs and tickets, and compare what
+comes (sha256sum) with DIGEST. That needs a store that clients can reach:
+traces.public_url in the coordinators' configuration, or an S3 service that is
+not on their own machine.`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case link && out != "":
+				return exitcode.Usagef("--url prints an address and --output writes a file: give one of them")
+			case link:
+				return a.traceURL(cmd.Context(), proto.Digest(args[0]))
+			}
+			if out == "" {
+				out = args[0] + ".parquet"
+			}
+			size, err := a.fetchTrace(cmd.Context(), proto.Digest(args[0]), out)
+			if err != nil {
+				return err
+			}
+			if a.JSON {
+				return cli.WriteJSON(a.Out, map[string]any{"digest": args[0], "size_bytes": size, "file": out})
+			}
+			fmt.Fprintf(a.Out, "%s: %s, content matches its digest\n", out, proto.Bytes(size))
+			return nil
+		}}
+	c.Flags().StringVarP(&out, "output", "o", "", "file to write (default DIGEST.parquet)")
+	c.Flags().BoolVar(&link, "url", false, "print an address of the store to fetch the file from, good for 15 minutes")
+	return c
+}
+
+// traceURL prints an address that a trace can be fetched from.
+func (a *app) traceURL(ctx context.Context, digest proto.Digest) error {
+	if !trace.ValidDigest(digest) {
+		return notADigest(digest)
+	}
+	client, err := a.Client()
+	if err != nil {
+		return err
+	}
+	link, err := client.TraceURL(ctx, digest)
+	if err != nil {
+		return a.Explain(err)
+	}
+	if a.JSON {
+		return cli.WriteJSON(a.Out, link)
+	}
+	fmt.Fprintf(a.Err, "good until %s, for everybody who has it\n", link.Expires.Local().Format("2006-01-02 15:04:05"))
+	fmt.Fprintln(a.Out, link.URL)
+	return nil
+}
+
+func notADigest(digest proto.Digest) error {
+	return exitcode.Usagef("%q is not a trace: it is named by 64 lower-case hexadecimal digits; trace list shows them", digest)
+}
+
+// ReplayFlags are what all commands that replay a trace file take.
+type ReplayFlags struct {
+	cap     string
+	CapKind string
+	Env     []string
+	device  string
+}
+
+// addDevice gives a command that reads a trace the flag for snapshots of several.
+func (f *ReplayFlags) addDevice(c *cobra.Command) {
+	c.Flags().StringVar(&f.device, "device", "", "of a memory snapshot, the device by its number (default the one that holds most)")
+}
+
+// deviceOf reads the flag.
+func deviceOf(text string) (int, error) {
+	if text == "" {
+		return trace.MostUsed, nil
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 0 {
+		return 0, exitcode.Usagef("--device is the number of a device, like 0, not %q", text)
+	}
+	return n, nil
+}
+
+func (f *ReplayFlags) Add(c *cobra.Command, withCap bool) {
+	if withCap {
+		cli.AmountFlag(c, &f.cap, "quota", "the quota, in bytes or with MiB or GiB (default none)")
+	}
+	cli.KindFlag(c, &f.CapKind, "allocator", "what the quota limits: allocator, device or process")
+	c.Flags().StringArrayVar(&f.Env, "env", nil, "KEY=VALUE, an allocator variable to replay under; may be repeated")
+}
+
+// ReplayDocument is the document of trace replay.
+type ReplayDocument struct {
+	Outcome     string `json:"outcome"`
+	PeakRes     int64  `json:"peak_reserved_bytes"`
+	PeakAlloc   int64  `json:"peak_allocated_bytes"`
+	Retries     int    `json:"num_alloc_retries"`
+	OOMs        int    `json:"num_ooms"`
+	SelfCheck   int    `json:"selfcheck_mismatches"`
+	TriedBytes  int64  `json:"tried_bytes,omitempty"`
+	MarginBytes int64  `json:"margin_bytes,omitempty"`
+	Note        string `json:"note,omitempty"`
+	// Notes say what the recording's torch makes of the settings.
+	Notes []string `json:"notes,omitempty"`
+}
+
+func (a *app) traceReplayCommand() *cobra.Command {
+	var f ReplayFlags
+	c := &cobra.Command{Use: "replay TRACE", Short: "Say what a recorded run does under another quota or setting", Args: cobra.ExactArgs(1),
+		Long: `Replay runs a recorded trace through the model of PyTorch's caching allocator.
+
+Only the allocator's own variables can be replayed; any other may change the
+program and is refused. Under a device or process quota the bytes outside the
+allocator are taken from the recording, and within 16 MiB of the edge the
+outcome is "undetermined".`,
+		Example: "  fleetctl trace replay L384_B1.parquet --quota 11014MiB --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r, err := openReplay(args[0], f)
+			if err != nil {
+				return err
+			}
+			r.stop = endsWith(cmd.Context())
+			d, err := r.document()
+			if err != nil {
+				return err
+			}
+			if a.JSON {
+				return cli.WriteJSON(a.Out, d)
+			}
+			t := cli.NewTable(a.Out, "outcome", d.Outcome)
+			t.Row("under", r.Question(r.underText(), f.Env))
+			t.Row("peak reserved", cli.MiB(proto.Bytes(d.PeakRes)))
+			t.Row("peak allocated", cli.MiB(proto.Bytes(d.PeakAlloc)))
+			t.Row("allocator retries", fmt.Sprint(d.Retries))
+			t.Row("refused request", cli.MiB(proto.Bytes(d.TriedBytes)))
+			for _, note := range d.Notes {
+				t.Field("note", note)
+			}
+			if d.Note != "" {
+				t.Field("note", d.Note)
+			}
+			return t.Flush()
+		}}
+	f.Add(c, true)
+	f.addDevice(c)
+	return c
+}
+
+// BoundaryDocument is the document of trace boundary.
+type BoundaryDocument struct {
+	proto.Boundary
+	Replays   int  `json:"replays"`
+	Layout    bool `json:"layout_sensitive"`
+	SelfCheck int  `json:"selfcheck_mismatches"`
+}

@@ -1,0 +1,62 @@
+package trace
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+)
+
+func (a *app) traceGCCommand() *cobra.Command {
+	var r api.Collect
+	var keep time.Duration
+	c := &cobra.Command{Use: "gc", Short: "Remove stored objects that the registry does not refer to", Args: cobra.NoArgs,
+		Long: `Gc asks the leader to look through the trace store. What no record, prediction or
+program of the registry refers to and is older than --keep is removed: traces of
+results that never came or are kept no longer, superseded programs, abandoned uploads.
+With --dry-run it is only listed. A coordinator whose configuration has traces.keep
+does the same by itself every six hours.`,
+		Example: "  fleetctl trace gc --dry-run\n  fleetctl trace gc --keep 336h",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if keep < 24*time.Hour {
+				return exitcode.Usagef("--keep %s is shorter than 24h, which an agent that waits for its queue may need", keep)
+			}
+			client, err := a.Client()
+			if err != nil {
+				return err
+			}
+			r.KeepSeconds = int(keep.Seconds())
+			got, err := cli.UntilLeader(cmd.Context(), func(ctx context.Context) (coordinator.Collection, error) { return client.Collect(ctx, r) })
+			if err != nil {
+				return a.Explain(err)
+			}
+			if a.JSON {
+				return cli.WriteJSON(a.Out, got)
+			}
+			if r.DryRun && len(got.Garbage) > 0 {
+				t := cli.NewTable(a.Out, "KIND", "OBJECT", "SIZE", "SINCE")
+				for _, o := range got.Garbage {
+					t.Row(string(o.Kind), o.Key, o.Size.String(), o.Modified.UTC().Format(time.DateTime))
+				}
+				if err := t.Flush(); err != nil {
+					return err
+				}
+			}
+			did := fmt.Sprintf("%d removed, %s freed", got.Removed, got.Freed)
+			if r.DryRun {
+				did = "nothing removed"
+			}
+			fmt.Fprintf(a.Out, "%d objects, %s: %d referred to, %d too young, %d garbage; %s\n", got.Objects, got.Size, got.Referred, got.Young, got.Found, did)
+			return nil
+		}}
+	c.Flags().DurationVar(&keep, "keep", 7*24*time.Hour, "how old an object must be that nothing refers to")
+	c.Flags().BoolVar(&r.DryRun, "dry-run", false, "list what would go, and remove nothing")
+	c.Flags().BoolVar(&r.Force, "force", false, "remove even if most of the store would go")
+	return c
+}

@@ -1,0 +1,69 @@
+package trace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/coordinator/web"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/node"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+func (a *app) traceShowCommand() *cobra.Command {
+	var out, listen string
+	c := &cobra.Command{Use: "show TRACE", Short: "Show a recorded run in the browser, under every quota", Args: cobra.ExactArgs(1),
+		Long: `Show opens the view of a run that the fleet's page has, for a trace or a memory
+snapshot of PyTorch on this machine: what it held, and what any quota and
+setting would have done to it. No fleet is needed.
+
+It serves the view on this machine alone until Ctrl-C. With --output it writes
+one HTML file instead, to look at offline or to send on: it holds the answers
+for every quota.`,
+		Example: "  fleetctl trace show L512_B1_c64.parquet\n  fleetctl trace show snapshot.pickle --output run.html",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			file, err := web.OpenFile(args[0], a.Logger(), endsWith(cmd.Context()))
+			if errors.Is(err, trace.ErrFormat) || errors.Is(err, os.ErrNotExist) {
+				return exitcode.WrongInput(err)
+			}
+			if err != nil {
+				return exitcode.WrongInput(fmt.Errorf("%s: %w", args[0], err))
+			}
+			if out != "" {
+				return a.writeRun(cmd.Context(), file, out)
+			}
+			listener, err := net.Listen("tcp", listen)
+			if err != nil {
+				return fmt.Errorf("serve the view: %w: choose another address with --listen", err)
+			}
+			fmt.Fprintf(a.Err, "open http://%s/ in a browser; end it with Ctrl-C\n", listener.Addr())
+			return node.ServeHTTP(cmd.Context(), listener, file)
+		}}
+	c.Flags().StringVarP(&out, "output", "o", "", "write one HTML file, and serve nothing")
+	c.Flags().StringVar(&listen, "listen", "127.0.0.1:0", "address to serve on")
+	return c
+}
+
+// writeRun writes the file whole, or leaves what was there.
+func (a *app) writeRun(ctx context.Context, file *web.File, out string) error {
+	f, err := os.CreateTemp(filepath.Dir(out), ".run-*")
+	if err != nil {
+		return fmt.Errorf("write %s: %w", out, err)
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	if err := file.Write(f, endsWith(ctx)); err != nil {
+		return fmt.Errorf("write %s: %w", out, err)
+	}
+	if err := errors.Join(f.Chmod(0o644), f.Close(), os.Rename(f.Name(), out)); err != nil {
+		return fmt.Errorf("write %s: %w", out, err)
+	}
+	fmt.Fprintf(a.Err, "%s: open it in a browser, or send it on\n", out)
+	return nil
+}

@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"fmt"
+	"runtime"
+	"runtime/debug"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/deploy"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// build is what `fleetctl version --json` prints.
+type build struct {
+	Version  string `json:"version"`
+	Protocol int    `json:"protocol"`
+	Go       string `json:"go"`
+	Platform string `json:"platform"`
+	Notices  string `json:"notices,omitempty"`
+}
+
+func moduleVersion() string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		return info.Main.Version
+	}
+	return "unknown"
+}
+
+func (a *App) versionCommand() *cobra.Command {
+	var notices bool
+	c := &cobra.Command{Use: "version", Short: "Print the version of this build", Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error { return a.printVersion(notices) }}
+	c.Flags().BoolVar(&notices, "notices", false, "also print the licences of the libraries in it")
+	return c
+}
+
+// versionFlag makes `fleetctl --version` the same as `fleetctl version`. Cobra's own
+// flag would not heed --json.
+func (a *App) versionFlag(root *cobra.Command) {
+	asked, otherwise := root.Flags().Bool("version", false, "print the version of this build"), root.RunE
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if *asked {
+			return a.printVersion(false)
+		}
+		return otherwise(cmd, args)
+	}
+}
+
+func (a *App) printVersion(notices bool) error {
+	b := build{Version: a.Version, Protocol: proto.Version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	if notices {
+		b.Notices = deploy.Notices()
+	}
+	if a.JSON {
+		return WriteJSON(a.Out, b)
+	}
+	_, err := fmt.Fprintf(a.Out, "fleetctl %s (protocol %d, %s, %s)\n%s", b.Version, b.Protocol, b.Go, b.Platform, b.Notices)
+	return err
+}

@@ -1,0 +1,13 @@
+// Package node assembles a coordinator or an agent from a fleet's configuration: raft,
+// NATS, the trace store, TLS and metrics. It parses no flags. Start reading at
+// Process.RunCoordinator and Process.RunAgent.
+package node
+
+import "log/slog"
+
+// Process is the process in which a coordinator or agent runs.
+type Process struct {
+	Version string
+	Log     *slog.Logger
+	Events  *slog.Logger // for the few lines that are written at every log level
+}
