@@ -20,6 +20,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/agent/runner"
 )
 
 //go:embed sitecustomize.py
@@ -30,7 +32,7 @@ var script string
 
 // Files are the Python files by name, to be written into a folder of their own.
 func Files() map[string]string {
-	return map[string]string{"sitecustomize.py": hook, "recorder.py": script}
+	return map[string]string{"sitecustomize.py": hook, "recorder.py": runner.InlineShared(script)}
 }
 
 // Order is what is to be recorded of a program.

@@ -11,10 +11,8 @@ from __future__ import annotations
 
 import atexit
 import contextlib
-import ctypes
 import functools
 import json
-import math
 import os
 import pickle
 import signal
@@ -24,70 +22,12 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from oomfleet_gpu import Card, cap_fraction, driver_version, list_cards, read_counters
+
 # An event takes some hundred bytes of the host's memory, and twice as much while
 # the snapshot is written. Where a run has more events, PyTorch keeps the newest.
 MAX_EVENTS = 2_000_000
 LOOK_SECONDS = 0.25
-# The counters of a report, and their names in torch.cuda.memory_stats.
-COUNTERS = {
-    "peak_allocated_bytes": "allocated_bytes.all.peak", "peak_reserved_bytes": "reserved_bytes.all.peak",
-    "num_alloc_retries": "num_alloc_retries", "num_ooms": "num_ooms",
-}  # fmt: skip
-
-
-class _Memory(ctypes.Structure):
-    _fields_ = (("total", ctypes.c_ulonglong), ("free", ctypes.c_ulonglong), ("used", ctypes.c_ulonglong))
-
-
-class _Process(ctypes.Structure):
-    _fields_ = (("pid", ctypes.c_uint), ("used", ctypes.c_ulonglong), ("gpu_instance", ctypes.c_uint), ("compute_instance", ctypes.c_uint))
-
-
-class Cards:
-    """NVML's view of all cards, by UUID. It makes no CUDA context."""
-
-    def __init__(self) -> None:
-        self.handles: dict[str, ctypes.c_void_p] = {}
-        self.before: dict[str, int | None] = {}  # in use when this process came
-        self.driver = ""
-        try:
-            self.lib = ctypes.CDLL("libnvidia-ml.so.1")
-        except OSError:
-            return  # what it would tell is left out of the report
-        count, text = ctypes.c_uint(), ctypes.create_string_buffer(96)
-        if self.lib.nvmlInit_v2() != 0 or self.lib.nvmlDeviceGetCount_v2(ctypes.byref(count)) != 0:
-            return
-        if self.lib.nvmlSystemGetDriverVersion(text, len(text)) == 0:
-            self.driver = text.value.decode()
-        for i in range(count.value):
-            handle = ctypes.c_void_p()
-            if self.lib.nvmlDeviceGetHandleByIndex_v2(i, ctypes.byref(handle)) == 0 and self.lib.nvmlDeviceGetUUID(handle, text, len(text)) == 0:
-                self.handles[text.value.decode()] = handle
-
-    def used(self, uuid: str) -> int | None:
-        """Bytes in use on a whole card."""
-        memory = _Memory()
-        if uuid not in self.handles or self.lib.nvmlDeviceGetMemoryInfo(self.handles[uuid], ctypes.byref(memory)) != 0:
-            return None
-        return int(memory.used)
-
-    def own(self, uuid: str) -> int | None:
-        """Bytes of this process on a card; None where NVML knows it by another id, as in many containers."""
-        count, found = ctypes.c_uint(512), (_Process * 512)()
-        ask = getattr(self.lib, "nvmlDeviceGetComputeRunningProcesses_v3", None) if uuid in self.handles else None
-        if ask is None or ask(self.handles[uuid], ctypes.byref(count), found) != 0:
-            return None
-        return next((int(p.used) for p in found[: count.value] if p.pid == os.getpid() and p.used < 1 << 60), None)
-
-
-def fraction_of(quota: int, total: int) -> float:
-    """The fraction of total that PyTorch cuts off to exactly quota bytes; 1 where the quota limits nothing."""
-    if quota >= total:
-        return 1.0
-    fraction = quota / total
-    while int(fraction * total) != quota:
-        fraction = math.nextafter(fraction, math.inf if int(fraction * total) < quota else -math.inf)
-    return fraction
 
 
 def around(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
@@ -106,6 +46,7 @@ class Recorder:
         self.history = torch.cuda.memory._record_memory_history
         self.pid, self.convolutions = 0, False
         self.report: dict[str, Any] = {}
+        self.used_before: dict[str, int | None] = {}
         self.fractions: dict[int, float] = {}
         # By device: the most that its counters have shown, and the same when the beginning of a long run was written.
         self.most: dict[int, dict[str, int]] = {}
@@ -126,13 +67,13 @@ class Recorder:
         self.torch.cuda._lazy_call(self.start)
 
     @functools.cached_property
-    def cards(self) -> Cards:
+    def cards(self) -> dict[str, Card]:
         """Opened by the process that uses CUDA, not by one that it was forked from."""
-        return Cards()
+        return list_cards()
 
     def initialise(self, inner: Callable[[], None]) -> None:
         with self.guarded():
-            self.cards.before = {uuid: self.cards.used(uuid) for uuid in self.cards.handles}
+            self.used_before = {uuid: card.used() for uuid, card in self.cards.items()}
         inner()
 
     def convolution(self, build: Callable[..., None], /, *args: Any, **more: Any) -> None:
@@ -149,7 +90,7 @@ class Recorder:
         """Takes note of a device's counters."""
         stats = self.torch.cuda.memory_stats(i)
         if stats.get("reserved_bytes.all.peak") or stats.get("num_ooms"):
-            self.most[i] = {name: max(stats.get(key, 0), self.most.get(i, {}).get(name, 0)) for name, key in COUNTERS.items()}
+            self.most[i] = {name: max(n, self.most.get(i, {}).get(name, 0)) for name, n in read_counters(stats).items()}
 
     def count_all(self) -> None:
         for i in range(self.torch.cuda.device_count()):
@@ -171,7 +112,7 @@ class Recorder:
             env={name: os.environ[name] for name in ("PYTORCH_CUDA_ALLOC_CONF", "PYTORCH_ALLOC_CONF") if name in os.environ},
         )  # fmt: skip
         with self.guarded():
-            self.report["driver"], self.report["backend"] = self.cards.driver, self.torch.cuda.get_allocator_backend()
+            self.report["driver"], self.report["backend"] = driver_version(), self.torch.cuda.get_allocator_backend()
             self.traced = self.traced and self.report["backend"] == "native"  # no other keeps a history
             self.limit(int(os.environ.get("OOMFLEET_RECORD_QUOTA") or 0))
             if self.traced:
@@ -184,7 +125,7 @@ class Recorder:
         cuda, named = self.torch.cuda, os.environ.get("OOMFLEET_RECORD_DEVICES", "").split()
         for i in range(cuda.device_count() if quota else 0):
             if not named or str(i) in named:
-                self.fractions[i] = fraction_of(quota, cuda.get_device_properties(i).total_memory)
+                self.fractions[i] = cap_fraction(quota, cuda.get_device_properties(i).total_memory)
                 with cuda.device(i):
                     cuda.set_per_process_memory_fraction(self.fractions[i], i)
         self.report["quota_bytes"] = quota
@@ -286,10 +227,12 @@ class Recorder:
         """The allocator's counters, and what the process held beside its memory: context, modules, libraries."""
         stats, properties = self.torch.cuda.memory_stats(i), self.torch.cuda.get_device_properties(i)
         uuid = f"GPU-{getattr(properties, 'uuid', '')}"
-        if uuid not in self.cards.handles and len(self.cards.handles) == 1:
-            uuid = next(iter(self.cards.handles))
+        if uuid not in self.cards and len(self.cards) == 1:
+            uuid = next(iter(self.cards))
         found = {"index": i, "gpu": properties.name, "uuid": uuid, "total_bytes": properties.total_memory, **self.most[i]}
-        own, used, before = self.cards.own(uuid), self.cards.used(uuid), self.cards.before.get(uuid)
+        if uuid not in self.cards:
+            return found
+        own, used, before = self.cards[uuid].own(), self.cards[uuid].used(), self.used_before.get(uuid)
         if own is None and used is not None and before is not None:
             own, found["outside_by_difference"] = used - before, True
         if own is not None:

@@ -47,7 +47,7 @@
 // each run. PYTORCH_CUDA_ALLOC_CONF, CUBLAS_WORKSPACE_CONFIG and CUDA_MODULE_LOADING are
 // read when CUDA starts, so they are set in the child. backend:cudaMallocAsync is read
 // when torch is loaded: such a run gets a new interpreter, and has no trace. The process's
-// fraction is stepped until torch truncates it to the quota's exact bytes; of a quota
+// fraction is one that torch truncates to the quota's exact bytes; of a quota
 // above what torch counts it is 1, since NVML shows more memory than torch does.
 //
 // A recording has the company that its cell's probes will have: beside a ballast for a
@@ -67,10 +67,27 @@
 // Start reading at Request, then Event.
 package runner
 
-import _ "embed"
+import (
+	_ "embed"
+	"strings"
+)
 
 //go:embed runner.py
 var script string
 
-// Script returns the Python runner's source text.
-func Script() string { return script }
+//go:embed oomfleet_gpu.py
+var shared string
+
+// Script returns the Python runner's source text, which needs no other file.
+func Script() string { return InlineShared(script) }
+
+// InlineShared replaces a Python script's one-line import from oomfleet_gpu with
+// the text of that module.
+func InlineShared(script string) string {
+	before, rest, found := strings.Cut(script, "\nfrom oomfleet_gpu import ")
+	if !found {
+		return script
+	}
+	_, after, _ := strings.Cut(rest, "\n")
+	return before + "\n" + shared + after
+}

@@ -28,6 +28,8 @@ import traceback
 import warnings
 from typing import Any
 
+from oomfleet_gpu import Card, cap_fraction, read_counters
+
 PROTOCOL = 1
 EVENTS_FD = int(os.environ.get("OOMFLEET_EVENTS_FD", "3"))
 ROWS_PER_EVENT = 20_000
@@ -56,53 +58,13 @@ def write_line(line: bytes) -> None:
 # --- the card, seen from outside any CUDA context -----------------------------------------------------------
 
 
-class _Memory(ctypes.Structure):
-    _fields_ = [("total", ctypes.c_ulonglong), ("free", ctypes.c_ulonglong), ("used", ctypes.c_ulonglong)]
-
-
-class _Process(ctypes.Structure):
-    _fields_ = [("pid", ctypes.c_uint), ("used", ctypes.c_ulonglong), ("gpu_instance", ctypes.c_uint), ("compute_instance", ctypes.c_uint)]
-
-
 # What a process adds to a card's use and what the driver charges it are some MiB apart. More than this is a neighbour's doing.
 OWN_USE_SLACK = 64 << 20
 
 
-class Card:
-    """NVML's view of the agent's GPU ($OOMFLEET_CARD, a UUID). It makes no CUDA context, so the parent may use it."""
-
-    def __init__(self):
-        self.lib, self.handle = None, ctypes.c_void_p()
-        try:
-            lib = ctypes.CDLL("libnvidia-ml.so.1")
-            if lib.nvmlInit_v2() != 0:
-                return
-            uuid = os.environ.get("OOMFLEET_CARD", "").encode()
-            if uuid:
-                found = lib.nvmlDeviceGetHandleByUUID(uuid, ctypes.byref(self.handle))
-            else:
-                found = lib.nvmlDeviceGetHandleByIndex_v2(0, ctypes.byref(self.handle))
-            if found == 0:
-                self.lib = lib
-        except OSError:
-            return  # no driver library: the agent says so, in its own words
-
-    def used(self):
-        """Bytes in use on the whole card, or None where NVML does not tell."""
-        if self.lib is None:
-            return None
-        memory = _Memory()
-        if self.lib.nvmlDeviceGetMemoryInfo(self.handle, ctypes.byref(memory)) != 0:
-            return None
-        return memory.used
-
-    def own(self) -> "int | None":
-        """Bytes of this process; None where NVML knows it by another id, as in many containers, or not its size."""
-        count, found = ctypes.c_uint(512), (_Process * 512)()
-        ask = getattr(self.lib, "nvmlDeviceGetComputeRunningProcesses_v3", None)
-        if ask is None or ask(self.handle, ctypes.byref(count), found) != 0:
-            return None
-        return next((p.used for p in found[:count.value] if p.pid == os.getpid() and 0 < p.used < 1 << 60), None)
+def open_card() -> Card:
+    """The agent's GPU. It makes no CUDA context, so the parent may use it."""
+    return Card(os.environ.get("OOMFLEET_CARD") or 0)
 
 
 # --- ESMFold ------------------------------------------------------------------------------------------------
@@ -250,10 +212,7 @@ class Run:
         """The allocator's counters, and what the card holds more than before this process began."""
         stats = self._torch.cuda.memory_stats()
         meters = self._meters
-        meters["peak_allocated_bytes"] = stats.get("allocated_bytes.all.peak", 0)
-        meters["peak_reserved_bytes"] = stats.get("reserved_bytes.all.peak", 0)
-        meters["num_alloc_retries"] = stats.get("num_alloc_retries", 0)
-        meters["num_ooms"] = stats.get("num_ooms", 0)
+        meters.update(read_counters(stats))
         if self.weights is not None:
             meters["weights_bytes"] = self.weights
         used = self._card.used()
@@ -268,20 +227,6 @@ class Run:
                 meters["context_bytes"] = held
             meters["process_peak_bytes"] = self._peak
         return meters
-
-
-def cap_fraction(cap, total):
-    """The fraction of total that truncates to exactly cap bytes, found by steps of one unit in the last place. NVML shows more
-    memory than torch does, so a cap may lie above total: it limits nothing, and torch takes no fraction above 1."""
-    if cap >= total:
-        return 1.0
-    fraction = cap / total
-    for _ in range(64):
-        got = int(fraction * total)
-        if got == cap:
-            return fraction
-        fraction = math.nextafter(fraction, math.inf if got < cap else -math.inf)
-    raise RuntimeError(f"no fraction of {total} bytes gives exactly {cap}")
 
 
 def packed(column: list[int]) -> bytes:
@@ -430,7 +375,7 @@ def child(request, used_before):
     try:
         import torch
 
-        run = Run(request, torch, Card(), used_before)
+        run = Run(request, torch, open_card(), used_before)
         if not torch.cuda.is_available():
             emit("fault", id=request["id"], message="torch finds no CUDA device: check the driver with nvidia-smi, and that torch was built for CUDA")
             os._exit(1)
@@ -593,7 +538,7 @@ class Mps:
 
 class Parent:
     def __init__(self):
-        self.card, self.mps = Card(), Mps()
+        self.card, self.mps = open_card(), Mps()
         self.run_id, self.pid, self.ballast_pid = None, None, None
         self.buffer = b""
 

@@ -1,0 +1,84 @@
+# What runner.py and recorder.py share: NVML, the memory fraction and the allocator's counters.
+# InlineShared puts this text in the place of their import of it, so that each ships as one file.
+
+import ctypes
+import os
+from typing import Any
+
+# The counters that a run reports, and their names in torch.cuda.memory_stats.
+COUNTERS = {
+    "peak_allocated_bytes": "allocated_bytes.all.peak", "peak_reserved_bytes": "reserved_bytes.all.peak",
+    "num_alloc_retries": "num_alloc_retries", "num_ooms": "num_ooms",
+}  # fmt: skip
+
+
+def read_counters(stats: "dict[str, int]") -> "dict[str, int]":
+    return {name: stats.get(key, 0) for name, key in COUNTERS.items()}
+
+
+def cap_fraction(cap: int, total: int) -> float:
+    """Returns the fraction of total that PyTorch truncates to exactly cap bytes. NVML shows more memory than torch does, so a
+    cap may lie above total: it limits nothing, and torch takes no fraction above 1."""
+    return min(1.0, cap / total if int(cap / total * total) == cap else (cap + 0.5) / total)
+
+
+class _Memory(ctypes.Structure):
+    _fields_ = (("total", ctypes.c_ulonglong), ("free", ctypes.c_ulonglong), ("used", ctypes.c_ulonglong))
+
+
+class _Process(ctypes.Structure):
+    _fields_ = (("pid", ctypes.c_uint), ("used", ctypes.c_ulonglong), ("gpu_instance", ctypes.c_uint), ("compute_instance", ctypes.c_uint))
+
+
+class Card:
+    """NVML's view of one GPU, named by its UUID or NVML's index. It makes no CUDA context. Without NVML or that GPU, uuid is
+    empty and every reading is None."""
+
+    def __init__(self, which: "str | int") -> None:
+        self.lib: Any = load_nvml()
+        self.handle, self.uuid = ctypes.c_void_p(), ""
+        if self.lib is None:
+            return
+        if isinstance(which, str):
+            status = self.lib.nvmlDeviceGetHandleByUUID(which.encode(), ctypes.byref(self.handle))
+        else:
+            status = self.lib.nvmlDeviceGetHandleByIndex_v2(which, ctypes.byref(self.handle))
+        text = ctypes.create_string_buffer(96)
+        if status == 0 and self.lib.nvmlDeviceGetUUID(self.handle, text, len(text)) == 0:
+            self.uuid = text.value.decode()
+
+    def used(self) -> "int | None":
+        """Returns the bytes in use on the whole GPU."""
+        memory = _Memory()
+        if not self.uuid or self.lib.nvmlDeviceGetMemoryInfo(self.handle, ctypes.byref(memory)) != 0:
+            return None
+        return int(memory.used)
+
+    def own(self) -> "int | None":
+        """Returns the bytes of this process; None where NVML knows it by another id, as in many containers, or not its size."""
+        count, found = ctypes.c_uint(512), (_Process * 512)()
+        ask = getattr(self.lib, "nvmlDeviceGetComputeRunningProcesses_v3", None)
+        if not self.uuid or ask is None or ask(self.handle, ctypes.byref(count), found) != 0:
+            return None
+        return next((int(p.used) for p in found[: count.value] if p.pid == os.getpid() and 0 < p.used < 1 << 60), None)
+
+
+def load_nvml() -> Any:
+    try:
+        lib = ctypes.CDLL("libnvidia-ml.so.1")
+    except OSError:
+        return None
+    return lib if lib.nvmlInit_v2() == 0 else None
+
+
+def list_cards() -> "dict[str, Card]":
+    """Returns the GPUs by UUID, in NVML's order."""
+    lib, count = load_nvml(), ctypes.c_uint()
+    if lib is None or lib.nvmlDeviceGetCount_v2(ctypes.byref(count)) != 0:
+        return {}
+    return {card.uuid: card for card in map(Card, range(count.value)) if card.uuid}
+
+
+def driver_version() -> str:
+    lib, text = load_nvml(), ctypes.create_string_buffer(96)
+    return text.value.decode() if lib is not None and lib.nvmlSystemGetDriverVersion(text, len(text)) == 0 else ""
