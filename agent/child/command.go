@@ -109,10 +109,18 @@ func takeRecording(seen *probe.Observation, order recorder.Order) error {
 	}
 	seen.Events = recording.Events
 	e.TraceTruncated = r.BeginningOnly || recording.Missing.Start || recording.Missing.Before > 0
-	if refused := slices.IndexFunc(seen.Events, func(e allocator.Event) bool { return e.Action == allocator.OOM }); refused >= 0 {
-		seen.Events = seen.Events[:refused+1] // the run counts as ended there
+	if e.Exception != "" {
+		cutAtRefusal(seen)
 	}
 	return nil
+}
+
+// cutAtRefusal drops the events after the first refusal of a run that caught an
+// out-of-memory error or ended by one: the run counts as ended there.
+func cutAtRefusal(seen *probe.Observation) {
+	if refused := slices.IndexFunc(seen.Events, func(e allocator.Event) bool { return e.Action == allocator.OOM }); refused >= 0 {
+		seen.Events = seen.Events[:refused+1]
+	}
 }
 
 // takeReport takes meters and error from the one process that used the card; well is
@@ -129,12 +137,21 @@ func takeReport(seen *probe.Observation, r recorder.Report, well bool) {
 	}
 	mergeMeters(&e.Meters, meters)
 	e.Settings, e.Phase = r.Settings, "forward"
-	switch {
-	case d.OOMs > 0 && r.Exception != "OutOfMemoryError":
-		e.Exception, e.Message = proto.ExceptionCaughtOOM, r.Message
-	case r.Exception != "": // also where a wrapper hides the exit code
-		e.Exception, e.Message, e.Traceback = r.Exception, r.Message, e.StderrTail
-	case well:
+	if exception := Failure(r); exception != "" {
+		e.Exception, e.Message, e.Traceback = exception, r.Message, e.StderrTail
+	} else if well {
 		e.Phase = "done"
 	}
+}
+
+// Failure returns the exception that keeps a recorded process from being a pass,
+// whatever the exit code of its command, or "" if there is none. An out-of-memory
+// error that the script caught is proto.ExceptionCaughtOOM; a refusal that a library
+// handled below Python is no failure.
+func Failure(r recorder.Report) string {
+	raised := slices.ContainsFunc(r.Devices, func(d recorder.Device) bool { return *cmp.Or(d.RaisedOOMs, &d.OOMs) > 0 })
+	if raised && r.Exception != "OutOfMemoryError" {
+		return proto.ExceptionCaughtOOM
+	}
+	return r.Exception
 }

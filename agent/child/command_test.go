@@ -32,6 +32,7 @@ weights = torch.hold(300)
 try: torch.hold(length)
 except torch.cuda.OutOfMemoryError:
     if how != "skips": raise
+if how == "convolves": torch.convolve(100)
 if how == "breaks": raise KeyError("chain")
 if how == "exits": sys.exit("no such protein")
 `
@@ -49,7 +50,7 @@ func TestCommands(t *testing.T) {
 	}
 	commands := map[string]Command{"missing": {proto.Command{"no-such-program"}, dir},
 		"wrapped": {proto.Command{"sh", "-c", "STAND_IN_TORCH=2.9.1 python3 job.py fold {seq_len} 'a b; $HOME'; true"}, dir}}
-	for _, how := range []string{"fold", "on-the-host", "two", "skips", "breaks", "exits"} {
+	for _, how := range []string{"fold", "on-the-host", "two", "skips", "convolves", "breaks", "exits"} {
 		commands[how] = Command{proto.Command{"python", "job.py", how, "{seq_len}", "a b; $HOME"}, dir}
 	}
 	p := newTestProber(t, "", func(cfg *Config) {
@@ -84,6 +85,7 @@ func TestCommands(t *testing.T) {
 	}
 	try("fold", 362, proto.OutcomeOOMQuota, "asked for 64")
 	try("skips", 362, proto.OutcomeOOMQuota, "caught")
+	try("convolves", 364, proto.OutcomePassRetried, "")
 	try("wrapped", 362, proto.OutcomeOOMQuota, "")
 	if seen := try("wrapped", 364, proto.OutcomePass, ""); seen.On(on).Stack.Torch != "2.9.1" || seen.Events != nil {
 		t.Errorf("a probe with a torch of its own: %+v", seen)

@@ -39,7 +39,11 @@ func (p *Prober) Run(ctx context.Context, task proto.Task) (probe.Observation, e
 	if isCommand {
 		return p.runCommand(ctx, task)
 	}
-	return p.run(ctx, task, nil)
+	seen, err := p.run(ctx, task, nil)
+	if seen.Evidence.Exception == proto.ExceptionCaughtOOM {
+		cutAtRefusal(&seen)
+	}
+	return seen, err
 }
 
 // run has the runner run a task's workload, or else a command.

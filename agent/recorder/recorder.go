@@ -167,6 +167,9 @@ type Device struct {
 	PeakReserved  int64  `json:"peak_reserved_bytes"`
 	Retries       int64  `json:"num_alloc_retries"`
 	OOMs          int64  `json:"num_ooms"`
+	// RaisedOOMs is how many of the OOMs reached Python code; libraries such as
+	// cuDNN handled the others. It is nil where the recorder did not count them.
+	RaisedOOMs *int64 `json:"raised_ooms"`
 	// Outside is what the process held beside the allocator's memory; nil where
 	// the driver does not tell.
 	Outside *int64 `json:"outside_allocator_bytes"`

@@ -22,7 +22,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from oomfleet_gpu import Card, cap_fraction, driver_version, list_cards, read_counters
+from oomfleet_gpu import Card, RaisedOOMs, cap_fraction, driver_version, list_cards, read_counters  # isort: skip
 
 # An event takes some hundred bytes of the host's memory, and twice as much while
 # the snapshot is written. Where a run has more events, PyTorch keeps the newest.
@@ -46,6 +46,7 @@ class Recorder:
         self.history = torch.cuda.memory._record_memory_history
         self.pid, self.convolutions = 0, False
         self.report: dict[str, Any] = {}
+        self.raised = RaisedOOMs(torch)
         self.used_before: dict[str, int | None] = {}
         self.fractions: dict[int, float] = {}
         # By device: the most that its counters have shown, and the same when the beginning of a long run was written.
@@ -230,6 +231,7 @@ class Recorder:
         if uuid not in self.cards and len(self.cards) == 1:
             uuid = next(iter(self.cards))
         found = {"index": i, "gpu": properties.name, "uuid": uuid, "total_bytes": properties.total_memory, **self.most[i]}
+        found["raised_ooms"] = self.raised.count(found["num_ooms"])
         if uuid not in self.cards:
             return found
         own, used, before = self.cards[uuid].own(), self.cards[uuid].used(), self.used_before.get(uuid)

@@ -82,3 +82,24 @@ def list_cards() -> "dict[str, Card]":
 def driver_version() -> str:
     lib, text = load_nvml(), ctypes.create_string_buffer(96)
     return text.value.decode() if lib is not None and lib.nvmlSystemGetDriverVersion(text, len(text)) == 0 else ""
+
+
+class RaisedOOMs:
+    """Counts the out-of-memory errors that reach Python code. A run with one is no pass, even if it ends well: the script may
+    have skipped an input or shrunk its batch. The allocator's num_ooms also counts the refusals that cuDNN answers with an
+    algorithm that needs less workspace, and those change no result."""
+
+    def __init__(self, torch: Any) -> None:
+        self.seen: float = 0
+
+        def note(error: BaseException, *args: object) -> None:
+            self.seen += 1
+            RuntimeError.__init__(error, *args)  # type: ignore[arg-type]
+
+        try:
+            torch.cuda.OutOfMemoryError.__init__ = note
+        except (AttributeError, TypeError):  # this torch cannot tell, so every refusal counts
+            self.seen = float("inf")
+
+    def count(self, num_ooms: int) -> int:
+        return int(min(self.seen, num_ooms))

@@ -28,7 +28,7 @@ import traceback
 import warnings
 from typing import Any
 
-from oomfleet_gpu import Card, cap_fraction, read_counters
+from oomfleet_gpu import Card, RaisedOOMs, cap_fraction, read_counters
 
 PROTOCOL = 1
 EVENTS_FD = int(os.environ.get("OOMFLEET_EVENTS_FD", "3"))
@@ -277,6 +277,10 @@ def tensors_of(value):
             yield from tensors_of(item)
 
 
+class CaughtOutOfMemory(Exception):
+    """The workload caught an out-of-memory error and went on."""
+
+
 class WrongOutput(Exception):
     """The output is finite, and not what its reference run gave."""
 
@@ -396,8 +400,11 @@ def guarded_run(request, run, torch, began):
     if request.get("quota_kind") == "allocator" and request.get("quota_bytes"):
         total = torch.cuda.get_device_properties(0).total_memory
         torch.cuda.set_per_process_memory_fraction(cap_fraction(request["quota_bytes"], total), 0)
+    raised = RaisedOOMs(torch)
     output = workload_of(request["workload"]["name"])(run, torch)
     torch.cuda.synchronize()
+    if raised.count(torch.cuda.memory_stats().get("num_ooms", 0)):
+        raise CaughtOutOfMemory
     run.now = "done"
     meters = run.read_meters()
     seconds = time.monotonic() - began

@@ -31,3 +31,10 @@ def hold(mib, device=None):
     cuda._lazy_init()
     device = cuda.current if device is None else device
     return Tensor(cuda.cards[device].take(mib << 20), device)
+
+
+def convolve(workspace_mib):
+    """Does without its workspace if that is refused, as cuDNN does."""
+    block = cuda.cards[0].take(workspace_mib << 20, optional=True)
+    if block:
+        cuda.cards[0].free(block)

@@ -31,7 +31,7 @@ class Card:
             self.trace.append({"action": action, "addr": addr, "size": size, "stream": 0, "time_us": time.time_ns() // 1000, "frames": [], **more})
             del self.trace[: -self.recording]
 
-    def take(self, size):
+    def take(self, size, optional=False):
         assert size >= 10 << 20, "the stand-in knows the large pool alone"
         block = self.cached(size) or self.fresh(size)
         if not block:
@@ -42,6 +42,8 @@ class Card:
             self.ooms += 1
             free = TOTAL - self.reserved
             self.trace.append({"action": "oom", "device_free": free, "size": size, "stream": 0, "time_us": time.time_ns() // 1000, "frames": []})
+            if optional:
+                return None
             raise OutOfMemoryError(f"CUDA out of memory. Tried to allocate {size / 2**20:.2f} MiB. GPU {self.index} has a total capacity of {TOTAL / 2**30:.2f} GiB of which {free / 2**30:.2f} GiB is free. "
                                    f"{self.cap / 2**30:.2f} GiB allowed; Of the allocated memory {self.held / 2**30:.2f} GiB is allocated by PyTorch, and {(self.reserved - self.held) / 2**20:.2f} MiB is reserved by PyTorch but unallocated.")
         if block.size - size > SPLIT:
