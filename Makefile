@@ -26,7 +26,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= GOGC=400 GOMEMLIMIT=1536MiB go build -trimpath -gcflags=all=-dwarf=false
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help build store dist test test-long check linters race fuzz bench bench-fleet demo gpu gpu-margin lint sim chaos clean
+.PHONY: help build store dist test test-long check linters race fuzz bench bench-fleet test-gpu demo gpu gpu-margin lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -44,11 +44,14 @@ dist: build ## tarball, .deb, .rpm and the images' files in dist/; also ARCH=arm
 	ARCH=$(ARCH) NFPM='$(NFPM)' deploy/package/pack
 
 test: ## vet, and every test but the long ones, whole fleets included; no GPU, no Docker
-	go vet -tags long ./...
+	go vet -tags long,gpu ./...
 	go test $(TESTFLAGS) ./...
 
-test-long: ## the long tests: fleets while their parts die, thousands of simulated histories
+test-long: ## the long tests: fleets while their parts die, thousands of simulated histories, the page in Chromium, real torch
 	@.ci/long $(TESTFLAGS)
+
+test-gpu: ## the tests that need this machine's GPU; PYTHON needs torch and transformers
+	PYTHON='$(PYTHON)' go test -tags gpu -count=1 -p 1 -timeout 30m $$(grep -rl '^//go:build gpu' --include='*_test.go' . | xargs dirname | sort -u)
 
 check: ## formatting, then `test`
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "run gofmt -w on:" $$unformatted >&2; exit 1; fi
