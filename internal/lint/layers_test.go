@@ -32,7 +32,7 @@ var places = map[string]place{
 	"allocator":      {layer: words},
 	"fit":            {layer: words},
 	"agent/runner":   {layer: words},
-	"agent/recorder": {layer: words},
+	"agent/recorder": {layer: words, also: []string{"agent/runner"}, why: "their Python shares one module"},
 
 	"internal/backoff":   {layer: words},
 	"internal/cache":     {layer: words},
@@ -107,6 +107,7 @@ var places = map[string]place{
 	"internal/test/queuetest":       {layer: testing_},
 	"internal/test/quotatest":       {layer: testing_},
 	"internal/test/s3servertest":    {layer: testing_, also: []string{"internal/s3server"}, why: "it starts that server in a process of its own"},
+	"internal/test/torchtest":       {layer: testing_},
 	"internal/test/tracetest":       {layer: testing_},
 	"internal/test/wiretest":        {layer: testing_},
 }

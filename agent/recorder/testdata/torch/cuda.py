@@ -4,6 +4,7 @@ import contextlib
 import os
 import sys
 import time
+import uuid
 from types import SimpleNamespace
 
 STEP, SPLIT, TOTAL = 2 << 20, 1 << 20, 24 << 30
@@ -124,7 +125,7 @@ def device_count():
 
 
 def get_device_properties(i):
-    return SimpleNamespace(name="Stand-in GPU", total_memory=TOTAL, uuid=f"stand-in-{i}")
+    return SimpleNamespace(name="Stand-in GPU", total_memory=TOTAL, uuid=uuid.UUID(int=i))
 
 
 def is_initialized():
