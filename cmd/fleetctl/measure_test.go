@@ -63,6 +63,7 @@ settings   none of 9 that were compared needs less
 recording  train.memory.parquet
 
 Shell
+  # the key per_process_memory_fraction is known to torch from 2.10 on; an older one refuses it
   export PYTORCH_CUDA_ALLOC_CONF=per_process_memory_fraction:0.023193359375
 
 Slurm

@@ -2,10 +2,9 @@ package cli
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
-	"unicode"
 
+	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -37,32 +36,10 @@ func Counted(n int, noun string) string {
 }
 
 // Quoted is a word as a shell takes it, and as a terminal shows it.
-func Quoted(word string) string {
-	plain := strings.IndexFunc(word, func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_-./:=,@%+", r)
-	}) < 0
-	switch {
-	case word != "" && plain:
-		return word
-	case strings.IndexFunc(word, func(r rune) bool { return !unicode.IsPrint(r) }) >= 0:
-		return "$'" + strings.ReplaceAll(strings.Trim(strconv.Quote(word), `"`), "'", `\'`) + "'"
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
+func Quoted(word string) string { return jobspec.QuoteShell(word) }
 
-// OneLine shows what cannot be printed as an escape: a comment ends with its line,
-// and what follows would be run.
-func OneLine(text string) string {
-	var b strings.Builder
-	for _, r := range text {
-		if unicode.IsPrint(r) {
-			b.WriteRune(r)
-		} else {
-			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return b.String()
-}
+// OneLine shows what cannot be printed as an escape.
+func OneLine(text string) string { return jobspec.OneLine(text) }
 
 func NameOr(name string) string {
 	if name == "" {

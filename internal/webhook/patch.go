@@ -1,13 +1,10 @@
 package webhook
 
 import (
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
+	"github.com/oomfleet/oomfleet/internal/jobspec"
 )
 
 // operation is one of a JSON Patch (RFC 6902). An API server refuses the pod when a
@@ -26,31 +23,27 @@ func annotate(key, value string) operation {
 	return operation{"add", "/metadata/annotations/" + escape(key), value}
 }
 
-// merge is the patch that gives a container, which has limits, all that a form holds.
-func (p pod) merge(at int, form string) ([]operation, error) {
-	documents := strings.Split(form, "\n---\n")
-	var part pod
-	if err := yaml.Unmarshal([]byte(documents[len(documents)-1]), &part); err != nil {
-		return nil, fmt.Errorf("read the form: %w", err)
-	}
-	if len(part.Spec.Containers) != 1 {
-		return nil, errors.New("the form is not a pod with one container")
-	}
+// merge returns the patch that gives a container, which has limits, all that a Spec holds.
+func (p pod) merge(at int, spec jobspec.Spec) []operation {
 	var patch []operation
 	if _, copied := p.Metadata.Annotations[skipped]; copied {
 		patch = append(patch, operation{Op: "remove", Path: "/metadata/annotations/" + escape(skipped)})
 	}
-	for _, key := range slices.Sorted(maps.Keys(part.Metadata.Annotations)) {
-		patch = append(patch, annotate(key, part.Metadata.Annotations[key]))
+	for _, a := range spec.Annotations {
+		patch = append(patch, annotate(prefix+a.Name, a.Value))
 	}
-	have, want, path := p.Spec.Containers[at], part.Spec.Containers[0], fmt.Sprintf("/spec/containers/%d", at)
-	for _, name := range slices.Sorted(maps.Keys(want.Resources.Limits)) {
-		patch = append(patch, operation{"add", path + "/resources/limits/" + escape(name), want.Resources.Limits[name]})
+	have, path := p.Spec.Containers[at], fmt.Sprintf("/spec/containers/%d", at)
+	for _, limit := range spec.Limits() {
+		patch = append(patch, operation{"add", path + "/resources/limits/" + escape(limit.Name), limit.Value})
 	}
-	if len(have.Env) == 0 && len(want.Env) > 0 {
-		return append(patch, operation{"add", path + "/env", want.Env}), nil
+	var env []variable
+	for _, v := range spec.Vars {
+		env = append(env, variable{Name: v.Name, Value: v.Value})
 	}
-	for _, v := range want.Env {
+	if len(have.Env) == 0 && len(env) > 0 {
+		return append(patch, operation{"add", path + "/env", env})
+	}
+	for _, v := range env {
 		set := operation{"add", path + "/env/-", v}
 		for i, old := range have.Env {
 			if old.Name == v.Name {
@@ -59,5 +52,5 @@ func (p pod) merge(at int, form string) ([]operation, error) {
 		}
 		patch = append(patch, set)
 	}
-	return patch, nil
+	return patch
 }

@@ -25,7 +25,7 @@ type Question struct {
 	Params, Env []string
 }
 
-// pod is as much of a pod, or of a form, as is read.
+// pod is as much of a pod as is read.
 type pod struct {
 	Metadata struct {
 		Name, GenerateName string

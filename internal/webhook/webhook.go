@@ -1,6 +1,6 @@
 // Package webhook is the mutating admission webhook for Kubernetes. It reads a question
-// from a new pod's annotations, has it answered as `fleetctl quota recommend --format`
-// would print it, and merges that text into the pod as a JSON Patch.
+// from a new pod's annotations, has it answered with a jobspec.Spec, and merges that
+// into the pod as a JSON Patch.
 //
 // It never denies a pod. Whatever goes wrong, the pod's spec stays as it was, and a
 // warning and the annotation oomfleet/skipped say why. It declares the few fields of
@@ -19,6 +19,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/oomfleet/oomfleet/internal/jobspec"
 )
 
 // maxReview is above the 3 MiB that an API server takes for an object.
@@ -26,10 +28,9 @@ const maxReview = 4 << 20
 
 // Handler answers AdmissionReviews. Every field is required.
 type Handler struct {
-	// Form answers a question with YAML whose last document is a part of a pod with
-	// one container. It returns when ctx ends. The pod's author reads its error.
-	Form func(ctx context.Context, q Question) (string, error)
-	// Timeout is how long a pod waits for Form.
+	// Answer answers a question. It returns when ctx ends. The pod's author reads its error.
+	Answer func(ctx context.Context, q Question) (jobspec.Spec, error)
+	// Timeout is how long a pod waits for Answer.
 	Timeout time.Duration
 	// Count is told of each pod that asks: "filled" or "skipped".
 	Count func(result string)
@@ -106,14 +107,14 @@ func (h Handler) fill(ctx context.Context, p pod) ([]operation, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.Timeout)
 	defer cancel()
-	form, err := h.Form(ctx, q)
+	spec, err := h.Answer(ctx, q)
 	if err != nil {
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return nil, fmt.Errorf("the fleet did not answer within %s", h.Timeout)
 		}
 		return nil, err
 	}
-	return p.merge(at, form)
+	return p.merge(at, spec), nil
 }
 
 // sentence is an error as one short line: a warning travels in an HTTP header, and

@@ -12,13 +12,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/oomfleet/oomfleet/internal/jobspec"
 )
 
 const (
 	asking = `"oomfleet/workload": "esmfold", "oomfleet/seq-len": "384"`
 	oneGPU = `"resources": {"limits": {"nvidia.com/gpu": "1"}}`
 	plain  = `{"name": "a", ` + oneGPU + `}`
-	form   = "version: v1\n---\nspec: {containers: [{env: [{name: A, value: new}], resources: {limits: {nvidia.com/gpumem: 9}}}]}"
 )
 
 func reviewOf(annotations, containers string) string {
@@ -32,11 +33,11 @@ func withEnv(env string) string { return `{"name": "a", "env": [` + env + `], ` 
 func post(t *testing.T, body string) (out response, asked Question) {
 	t.Helper()
 	w := httptest.NewRecorder()
-	Handler{Timeout: time.Hour, Count: func(string) {}, Log: slog.New(slog.DiscardHandler), Form: func(_ context.Context, q Question) (string, error) {
+	Handler{Timeout: time.Hour, Count: func(string) {}, Log: slog.New(slog.DiscardHandler), Answer: func(_ context.Context, q Question) (jobspec.Spec, error) {
 		if asked = q; q.Workload != "esmfold" {
-			return "", errors.New("not\r\nknown " + strings.Repeat("x", 5000))
+			return jobspec.Spec{}, errors.New("not\r\nknown " + strings.Repeat("x", 5000))
 		}
-		return form, nil
+		return jobspec.Spec{Vars: []jobspec.Pair{{Name: "A", Value: "new"}}, Pod: jobspec.Pod{GPUs: 1, GPUMem: 9}}, nil
 	}}.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/", strings.NewReader(body)))
 	if w.Code == http.StatusBadRequest {
 		return out, asked

@@ -16,17 +16,18 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/agent/recorder"
+	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	quotacmd "github.com/oomfleet/oomfleet/internal/cli/quota"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
 )
 
 // measureFlags are how a program is measured.
 type measureFlags struct {
-	certify bool
-	length  time.Duration
-	output  string
-	form    quotacmd.FormFlags
+	certify    bool
+	length     time.Duration
+	output     string
+	card       cards.Card
+	cardMemory string
 }
 
 func (a *app) measureCommand() *cobra.Command {
@@ -48,7 +49,7 @@ one step below; with --json the document has stdout, and the program writes to s
 	fl.BoolVar(&f.certify, "certify", false, "run it twice more: under the quota, and one step below")
 	fl.DurationVar(&f.length, "for", 0, "end the program after this time, like 5m")
 	fl.StringVarP(&f.output, "output", "o", "", "file for the recording (default: PROGRAM.memory.parquet in this folder)")
-	cli.AmountFlag(c, &f.form.Card, "card-memory", "total memory of the card that the lines are for, as torch reports it (default: this machine's)")
+	cli.AmountFlag(c, &f.cardMemory, "card-memory", "total memory of the card that the lines are for, as torch reports it (default: this machine's)")
 	return c
 }
 
@@ -109,7 +110,7 @@ func (m *measuring) prepare() error {
 		return exitcode.Usagef("--for is %s, and must be 1s or more", m.length)
 	}
 	var err error
-	if m.form.Total, err = cli.ParseAmountFlag("--card-memory", m.form.Card); err != nil {
+	if m.card.Usable, err = cli.ParseAmountFlag("--card-memory", m.cardMemory); err != nil {
 		return err
 	}
 	if _, err := exec.LookPath(m.command[0]); err != nil {

@@ -9,18 +9,17 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	quotacmd "github.com/oomfleet/oomfleet/internal/cli/quota"
 	tracecmd "github.com/oomfleet/oomfleet/internal/cli/trace"
+	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // write shows the answer on one screen.
 func (m *measuring) write(w io.Writer, a measurement) error {
 	first := &a.Needs[0]
-	cards := a.cards()
-	taken := slices.Collect(maps.Values(cards))
+	taken := slices.Collect(maps.Values(a.cards()))
 	fmt.Fprintf(w, "\n%s on %s, driver %s: %s\n\n", m.name, first.run.GPU, cli.NameOr(first.run.Driver), a.ended())
 	if len(a.Needs) > 1 {
 		if err := writeNeeds(w, a.Needs); err != nil {
@@ -41,7 +40,7 @@ func (m *measuring) write(w io.Writer, a measurement) error {
 	}
 	first.verdictRows(t, a.Certified)
 	if slices.Min(taken) > 0 { // the one that is not known may be the largest
-		t.Field("fits", fits(slices.Max(taken)))
+		t.Field("fits", cards.DescribeFit(slices.Max(taken)))
 	}
 	if first.verdict.Bounds == nil {
 		t.Field("settings", bestSetting(a.Settings))
@@ -53,7 +52,7 @@ func (m *measuring) write(w io.Writer, a measurement) error {
 	if err := t.Flush(); err != nil || first.Quota == nil {
 		return err
 	}
-	return m.writeForms(w, *first.Quota, len(cards))
+	return m.writeForms(w, *first.Quota, len(taken))
 }
 
 // ended is how the run went.
@@ -153,22 +152,12 @@ func bestSetting(rows []tracecmd.WhatIfRow) string {
 
 // writeForms has the lines that set the answer.
 func (m *measuring) writeForms(w io.Writer, r api.Recommendation, cards int) error {
-	for _, f := range []struct{ title, format string }{{"Shell", quotacmd.FormatEnv}, {"Slurm", quotacmd.FormatSlurm}, {"Kubernetes", quotacmd.FormatKubernetes}} {
-		form := m.form
-		form.Format, form.Total = f.format, cmp.Or(form.Total, r.CardTotal)
-		s, err := form.Sheet(r)
+	for _, f := range []struct{ title, format string }{{"Shell", jobspec.Env}, {"Slurm", jobspec.Slurm}, {"Kubernetes", jobspec.Kubernetes}} {
+		spec, err := jobspec.New(r, jobspec.Options{Format: f.format, Card: m.card, GPUs: cards})
 		if err != nil {
 			return cli.WriteNote(w, "", "\nno lines for a scheduler: "+err.Error())
 		}
-		_, notes, _ := form.Variables(r) // sheet has had its error
-		if s.Head = nil; f.format == quotacmd.FormatEnv && quota.BeforeTorch210(r.Torch) {
-			s.Head = notes
-		}
-		s.Limits, s.Annotations, s.GPUs = nil, s.Annotations[:min(2, len(s.Annotations))], int64(cards)
-		if f.format == quotacmd.FormatSlurm {
-			s.Gres = []string{fmt.Sprintf("#SBATCH --gres=gpu:%d", cards)}
-		}
-		text, err := s.Fill(f.format)
+		text, err := spec.Brief().Text()
 		if err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
 )
 
@@ -40,7 +41,7 @@ func (s *streamFlags) add(c *cobra.Command) {
 }
 
 // readLengths reads the flags, and gives the question its length: the longest.
-func (a *app) readLengths(s *streamFlags, f *quotaFlags) (err error) {
+func (a *app) readLengths(s *streamFlags, f *quotaflags.Question) (err error) {
 	one, notOne := strconv.Atoi(s.text)
 	switch {
 	case s.text == "" && s.file == "":
@@ -50,11 +51,11 @@ func (a *app) readLengths(s *streamFlags, f *quotaFlags) (err error) {
 	case notOne == nil && s.order != "":
 		return exitcode.Usagef("--order is for many inputs: give a range like --seq-len 60..384, or --lengths FILE")
 	case notOne == nil:
-		f.seqLen = one
+		f.SeqLen = one
 		return nil
 	case s.order != "" && s.order != string(quota.AnyOrder) && s.order != string(quota.LongestFirst):
 		return exitcode.Usagef("--order is %q, and must be %s or %s", s.order, quota.AnyOrder, quota.LongestFirst)
-	case f.extrapolate:
+	case f.Extrapolate:
 		return exitcode.Usagef("--extrapolate answers a single length: many inputs are replayed, and no fit is asked")
 	case thousands.MatchString(s.text): // read as a list, it would get a quota that is far too low
 		return exitcode.Usagef("--seq-len: a comma separates lengths: write %s", strings.ReplaceAll(s.text, ",", ""))
@@ -70,14 +71,14 @@ func (a *app) readLengths(s *streamFlags, f *quotaFlags) (err error) {
 		}
 	}
 	if err == nil {
-		f.seqLen = s.lengths[len(s.lengths)-1]
+		f.SeqLen = s.lengths[len(s.lengths)-1]
 	}
 	return err
 }
 
 // ask asks for one input or for the stream.
-func (s *streamFlags) ask(ctx context.Context, client *api.Client, f *quotaFlags) (api.Recommendation, error) {
-	q := f.values()
+func (s *streamFlags) ask(ctx context.Context, client *api.Client, f *quotaflags.Question) (api.Recommendation, error) {
+	q := f.Values()
 	if s.lengths == nil {
 		return client.Quota(ctx, q)
 	}
@@ -89,17 +90,6 @@ func (s *streamFlags) ask(ctx context.Context, client *api.Client, f *quotaFlags
 		return r, errors.New("this coordinator is too old to answer for many inputs: upgrade it, or ask for one length")
 	}
 	return r, err
-}
-
-// streamText is the inputs of a stream in words.
-func streamText(s *quota.Stream) string {
-	switch {
-	case s.Lengths == 1:
-		return fmt.Sprintf("a stream of length %d", s.Longest)
-	case s.Order == quota.LongestFirst:
-		return fmt.Sprintf("a stream of lengths %d to %d, longest first", s.Shortest, s.Longest)
-	}
-	return fmt.Sprintf("a stream of lengths %d to %d in any order", s.Shortest, s.Longest)
 }
 
 // writeStream adds what a stream costs beside one input.

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 func TestScanLengths(t *testing.T) {
@@ -49,17 +48,4 @@ func FuzzLengths(f *testing.F) {
 			t.Errorf("%v became %v", lengths, again)
 		}
 	})
-}
-
-// TestQuotaWithNvidiaSmisTotal: of the measured card it gives the same cap as torch's
-// total, of another a warning.
-func TestQuotaWithNvidiaSmisTotal(t *testing.T) {
-	plain, _ := form(t, FormatEnv, recommendation(), FormFlags{})
-	_, export, _ := strings.Cut(plain, "export ")
-	for total, want := range map[proto.Bytes]string{143771 * proto.MiB: export, 24564 * proto.MiB: "WARNING", 25_390_809_088: "fraction:0.4548"} {
-		got, err := form(t, FormatEnv, recommendation(), FormFlags{Total: total})
-		if err != nil || export == "" || !strings.Contains(got, want) || strings.Contains(got, "WARNING") != (want == "WARNING") {
-			t.Errorf("%s: %s%v", total, got, err)
-		}
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -125,21 +126,7 @@ func needsTable(w io.Writer, r api.Recommendation) *cli.Table {
 
 // titleOf is the question as it was understood.
 func titleOf(r api.Recommendation) string {
-	return fmt.Sprintf("%s quota for %s on %s, driver %s (%s)", r.QuotaKind, runOf(r), cli.NameOr(r.GPU), cli.NameOr(r.Driver), r.Origin)
-}
-
-func runOf(r api.Recommendation) string {
-	text := fmt.Sprintf("%s, length %d, batch %d", r.Workload, r.SeqLen, r.Batch)
-	if r.Stream != nil {
-		text = fmt.Sprintf("%s, %s, batch %d", r.Workload, streamText(r.Stream), r.Batch)
-	}
-	if r.ChunkSize > 0 {
-		text += fmt.Sprintf(", chunk %d", r.ChunkSize)
-	}
-	if env := proto.EnvString(r.Env); env != "" {
-		text += " with " + env
-	}
-	return text
+	return fmt.Sprintf("%s quota for %s on %s, driver %s (%s)", r.QuotaKind, jobspec.DescribeJob(r), cli.NameOr(r.GPU), cli.NameOr(r.Driver), r.Origin)
 }
 
 func basisText(r api.Recommendation) string {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
+	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -16,5 +18,14 @@ func TestTablesSayWhatDoesNotFit(t *testing.T) {
 	err := errors.Join(writeRecommendation(&out, both.B, 0), writeComparison(&out, both))
 	if err != nil || strings.Count(out.String(), "NO: the card has 1024 MiB") != 2 {
 		t.Errorf("%v\n%s", err, out.String())
+	}
+}
+
+func TestShardsAreBounded(t *testing.T) {
+	for shards, ok := range map[int]bool{0: true, 1: true, jobspec.MaxShards: true, -1: false, jobspec.MaxShards + 1: false, 1 << 62: false} {
+		f := formFlags{Options: jobspec.Options{Format: jobspec.Slurm, Shards: shards}}
+		if err := f.check(&quotaflags.Question{}, false); (err == nil) != ok {
+			t.Errorf("%d: %v", shards, err)
+		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -19,7 +18,9 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/certs"
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/internal/node"
 	"github.com/oomfleet/oomfleet/internal/webhook"
 )
@@ -46,41 +47,41 @@ reads a renewed certificate without a restart. Whoever reaches it can read quota
 
 // webhookFlags are how the webhook runs, and what it asks where a pod does not say.
 type webhookFlags struct {
-	question quotaFlags
-	form     FormFlags
+	question quotaflags.Question
+	form     formFlags
 	listen   string
 	files    certs.Files
 	timeout  time.Duration
 }
 
 func (a *app) webhookCommand() *cobra.Command {
-	f := webhookFlags{question: quotaFlags{risk: 0.01}}
+	f := webhookFlags{question: quotaflags.Question{Risk: 0.01}}
 	c := &cobra.Command{Use: "webhook", Short: "Fill in the GPU memory of Kubernetes pods", Args: cobra.NoArgs, Long: webhookHelp,
 		Example: "  fleetctl webhook --format hami --listen :8443 --cert-file tls.crt --key-file tls.key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !slices.Contains([]string{FormatKubernetes, formatHAMi, formatMPS}, f.form.Format) {
+			if !slices.Contains([]string{jobspec.Kubernetes, jobspec.HAMi, jobspec.MPS}, f.form.Format) {
 				return exitcode.Usagef("--format is %q, and must be kubernetes, hami or mps", f.form.Format)
 			}
 			if f.timeout <= 0 {
 				return exitcode.Usagef("--timeout is %s, and must be more than 0", f.timeout)
 			}
-			if err := errors.Join(f.question.check(false, false), f.form.check(&f.question, false)); err != nil {
+			if err := errors.Join(f.question.Check(false, false), f.form.check(&f.question, false)); err != nil {
 				return err
 			}
 			return a.runWebhook(cmd.Context(), f)
 		}}
 	a.ServerFlag(c)
 	fl := c.Flags()
-	fl.StringVar(&f.form.Format, "format", FormatKubernetes, "kubernetes, hami or mps")
+	fl.StringVar(&f.form.Format, "format", jobspec.Kubernetes, "kubernetes, hami or mps")
 	fl.StringVar(&f.listen, "listen", "127.0.0.1:8443", "host:port to serve at")
 	fl.StringVar(&f.files.Cert, "cert-file", "", "PEM file of the webhook's certificate (required)")
 	fl.StringVar(&f.files.Key, "key-file", "", "PEM file of its key (required)")
 	fl.DurationVar(&f.timeout, "timeout", 3*time.Second, "how long a pod waits for the fleet; keep it below the webhook's timeoutSeconds")
-	fl.StringVar(&f.question.gpu, "gpu", "", "GPU model (needed when several are known)")
-	fl.StringVar(&f.question.driver, "driver", "", "driver version (needed when several are known)")
-	fl.StringVar(&f.question.origin, "origin", "", "measured, imported or simulated; simulated numbers limit no pod unless named here")
-	fl.StringVar(&f.question.margin, "margin", "", "what to ask for above the boundary, like 64MiB (default: as quota recommend)")
-	cli.AmountFlag(c, &f.form.Card, "card-memory", "total memory of the card, as torch reports it (default: the card that the evidence is of)")
+	fl.StringVar(&f.question.GPU, "gpu", "", "GPU model (needed when several are known)")
+	fl.StringVar(&f.question.Driver, "driver", "", "driver version (needed when several are known)")
+	fl.StringVar(&f.question.Origin, "origin", "", "measured, imported or simulated; simulated numbers limit no pod unless named here")
+	fl.StringVar(&f.question.Margin, "margin", "", "what to ask for above the boundary, like 64MiB (default: as quota recommend)")
+	cli.AmountFlag(c, &f.form.cardMemory, "card-memory", "total memory of the card, as torch reports it (default: the card that the evidence is of)")
 	c.MarkFlagRequired("cert-file")
 	c.MarkFlagRequired("key-file")
 	return c
@@ -100,8 +101,8 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 	mux := http.NewServeMux()
 	mux.Handle("/", node.MetricsHandler(promhttp.HandlerFor(reg, promhttp.HandlerOpts{})))
 	mux.Handle("POST /mutate", webhook.Handler{Timeout: f.timeout, Log: log,
-		Count: func(result string) { pods.WithLabelValues(result).Inc() },
-		Form:  func(ctx context.Context, q webhook.Question) (string, error) { return f.answer(ctx, client, q) }})
+		Count:  func(result string) { pods.WithLabelValues(result).Inc() },
+		Answer: func(ctx context.Context, q webhook.Question) (jobspec.Spec, error) { return f.answer(ctx, client, q) }})
 	listener, err := net.Listen("tcp", f.listen)
 	if err != nil {
 		return fmt.Errorf("listen for the API server: %w: name another address with --listen", err)
@@ -113,25 +114,23 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 }
 
 // answer is what quota recommend prints for a pod's question.
-func (f webhookFlags) answer(ctx context.Context, client *api.Client, pod webhook.Question) (string, error) {
+func (f webhookFlags) answer(ctx context.Context, client *api.Client, pod webhook.Question) (jobspec.Spec, error) {
 	q, form := f.question, f.form
-	q.workload, q.params, q.env = pod.Workload, pod.Params, pod.Env
-	q.seqLen, q.batch, q.chunk = pod.SeqLen, cmp.Or(pod.Batch, 1), pod.ChunkSize
-	q.gpu, q.driver = cmp.Or(pod.GPU, q.gpu), cmp.Or(pod.Driver, q.driver)
-	if pod.CardMemory != "" || q.gpu != f.question.gpu { // the flag's total is of the flag's card
+	q.Workload, q.Params, q.Env = pod.Workload, pod.Params, pod.Env
+	q.SeqLen, q.Batch, q.ChunkSize = pod.SeqLen, cmp.Or(pod.Batch, 1), pod.ChunkSize
+	q.GPU, q.Driver = cmp.Or(pod.GPU, q.GPU), cmp.Or(pod.Driver, q.Driver)
+	if pod.CardMemory != "" || q.GPU != f.question.GPU { // the flag's total is of the flag's card
 		var err error
-		if form.Total, err = cli.ParseAmountFlag("oomfleet/card-memory", pod.CardMemory); err != nil {
-			return "", err
+		if form.Card.Usable, err = cli.ParseAmountFlag("oomfleet/card-memory", pod.CardMemory); err != nil {
+			return jobspec.Spec{}, err
 		}
 	}
-	r, err := client.Quota(ctx, q.values())
+	r, err := client.Quota(ctx, q.Values())
 	if err == nil {
-		err = enforceable(r, q.origin)
+		err = jobspec.CheckEnforceable(r, q.Origin)
 	}
 	if err != nil {
-		return "", err
+		return jobspec.Spec{}, err
 	}
-	var text strings.Builder
-	err = form.write(&text, r)
-	return text.String(), err
+	return jobspec.New(r, form.Options)
 }

@@ -1,0 +1,91 @@
+// Package cards is the one table of NVIDIA cards and the memory that a process can use
+// on each. That is less than the size on the box, and less than nvidia-smi's total: the
+// driver keeps some, and error correction more. It reads no hardware.
+//
+// Start reading at All, then Resolve.
+package cards
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Card is a GPU model, any card of one size, or an exact amount of memory.
+type Card struct {
+	// Name is like "RTX 5090" or "32 GB card"; empty for an exact amount.
+	Name string
+	// GB is the size that it is sold as.
+	GB int
+	// Usable is the lowest total that torch has been seen to report.
+	Usable proto.Bytes
+	// Source says where Usable comes from; empty if the user gave it.
+	Source string
+}
+
+// String names the card with its usable memory.
+func (c Card) String() string {
+	if c.Name == "" {
+		return fmt.Sprintf("a card with %d MiB usable", c.Usable/proto.MiB)
+	}
+	return fmt.Sprintf("%s (%d MiB usable)", c.Name, c.Usable/proto.MiB)
+}
+
+const (
+	logs       = "public out-of-memory messages; the card is inferred from the size"
+	properties = "public prints of torch.cuda.get_device_properties"
+)
+
+// All returns the known cards by size. The first of each size has the least usable
+// memory. Totals vary between machines, so each is the lowest that was found.
+func All() []Card {
+	card := func(name string, gb int, gib float64, source string) Card {
+		return Card{name, gb, proto.Bytes(gib * float64(proto.GiB)).RoundDown(proto.DefaultStep), source}
+	}
+	return []Card{
+		card("RTX 4060", 8, 7.60, logs),
+		card("RTX 3060", 12, 11.61, logs),
+		card("T4", 16, 14.56, logs),
+		card("RTX 4080", 16, 15.56, logs),
+		card("V100", 16, 15.75, properties),
+		card("L4", 24, 21.95, logs),
+		card("A10G", 24, 21.95, logs),
+		card("RTX 3090", 24, 23.52, logs),
+		card("RTX 4090", 24, 23.52, "Comfy-Org/ComfyUI#7063, zai-org/CogVideo#36, "+logs),
+		card("RTX A5000", 24, 23.54, properties),
+		card("RTX 5090", 32, 31.31, "Wan-Video/Wan2.1#465, Comfy-Org/ComfyUI#11186, "+logs),
+		card("A100", 40, 39.38, properties),
+		card("L40S", 48, 44.34, logs),
+		card("A40", 48, 44.34, logs),
+		card("RTX A6000", 48, 47.26, logs),
+		card("RTX 6000 Ada", 48, 47.26, logs),
+		card("H100", 80, 79.11, logs),
+		card("A100 80GB", 80, 79.11, logs),
+		card("RTX PRO 6000", 96, 94.97, properties),
+		card("H200", 141, 139.80, "measured"),
+	}
+}
+
+// Common returns the card with the least usable memory of each size, smallest first.
+func Common() []Card {
+	return slices.CompactFunc(All(), func(a, b Card) bool { return a.GB == b.GB })
+}
+
+// DescribeFit says which sizes of card hold a reserve.
+func DescribeFit(reserve proto.Bytes) string {
+	var small []string
+	for _, c := range Common() {
+		if c.Usable < reserve {
+			small = append(small, fmt.Sprintf("%d GB", c.GB))
+			continue
+		}
+		text := fmt.Sprintf("cards of %d GB (%s) and more", c.GB, c.Name)
+		if len(small) > 0 {
+			text += ", not of " + strings.Join(small, ", ")
+		}
+		return text
+	}
+	return "none of the usual cards"
+}

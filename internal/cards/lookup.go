@@ -1,0 +1,97 @@
+package cards
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+var (
+	// decoration is what a name may have or lack without being another card.
+	decoration = regexp.MustCompile(`nvidia|geforce|tesla|rtx|generation|blackwell|(server|workstation).edition|sxm\d?|pcie|hbm\de?|[\s_-]`)
+	sizeInName = regexp.MustCompile(`[\s_-](\d{1,3}) ?gb?\b`)
+)
+
+// splitName returns a name's model, and the size that it states or 0.
+func splitName(name string) (model string, gb int) {
+	name = strings.ToLower(name)
+	if m := sizeInName.FindStringSubmatch(name); m != nil {
+		gb, _ = strconv.Atoi(m[1]) // three digits at most
+	}
+	return decoration.ReplaceAllString(sizeInName.ReplaceAllString(name, ""), ""), gb
+}
+
+// Lookup finds a card by its short name or by the name that the driver reports. A model
+// sold in two sizes is the smaller one unless the name says otherwise. Laptop, Ti and MIG
+// variants have other amounts of memory and are not found.
+func Lookup(name string) (Card, bool) {
+	model, gb := splitName(name)
+	var other Card
+	for _, c := range All() {
+		if known, _ := splitName(c.Name); known != model {
+			continue
+		}
+		if gb == 0 || gb == c.GB {
+			return c, true
+		}
+		other = ofSize(proto.Bytes(gb) * proto.GiB)
+		other.Name = strings.TrimSpace(name)
+	}
+	return other, other.Usable > 0
+}
+
+// ofSize returns the least that a card sold with this size offers. For a size that is not
+// in the table, that is the lowest share of any card in it: the T4's 91 %.
+func ofSize(size proto.Bytes) Card {
+	out := Card{Name: fmt.Sprintf("%.4g GB card", float64(size)/float64(proto.GiB)), GB: int(size / proto.GiB),
+		Usable: (size / 100 * 91).RoundDown(proto.DefaultStep), Source: "estimate: 91 % of the size"}
+	for _, c := range Common() {
+		if proto.Bytes(c.GB)*proto.GiB == size {
+			out.Usable, out.Source = c.Usable, c.Name+": "+c.Source
+		}
+	}
+	return out
+}
+
+// ParseMemory reads a card's memory. A whole number of GB is the size that a card is sold
+// as; everything else is exact. An empty text is the zero Card.
+func ParseMemory(text string) (Card, error) {
+	if text == "" {
+		return Card{}, nil
+	}
+	amount, err := proto.ParseAmount(text)
+	switch {
+	case err != nil:
+		return Card{}, err
+	case amount.Bytes < proto.MiB:
+		return Card{}, fmt.Errorf("%.40q is %d bytes, less than any card has: add a unit, like 32GB or 32060MiB", text, int64(amount.Bytes))
+	case amount.Note != "" && strings.ContainsAny(text, "gG") && amount.Bytes%proto.GiB == 0:
+		return ofSize(amount.Bytes), nil
+	}
+	return Card{Usable: amount.Quota(proto.DefaultStep)}, nil
+}
+
+// Resolve returns the card that a GPU name and a memory text describe together; the zero
+// Card if both are empty. The memory wins, unless it only repeats the named card's size.
+func Resolve(gpu, memory string) (Card, error) {
+	sized, err := ParseMemory(memory)
+	if err != nil || gpu == "" {
+		return sized, err
+	}
+	named, known := Lookup(gpu)
+	switch {
+	case known && (memory == "" || sized.GB == named.GB):
+		return named, nil
+	case memory != "":
+		sized.Name = gpu
+		return sized, nil
+	}
+	var names []string
+	for _, c := range All() {
+		names = append(names, c.Name)
+	}
+	return Card{}, fmt.Errorf("the memory of GPU %.60q is not known: give --card-memory (like 16GB), or name one of %s", gpu, strings.Join(names, ", "))
+}

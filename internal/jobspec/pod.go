@@ -1,0 +1,133 @@
+package jobspec
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Pod is the part of a Spec that container schedulers take.
+type Pod struct {
+	// Annotations are named without the prefix "oomfleet/".
+	Annotations []Pair
+	Container   string
+	// GPUs is how many cards the job gets, GPUMem how many MiB of each where they are counted.
+	GPUs, GPUMem int64
+	// Replicas is how many parts MPS divides a card into, Part the size of each.
+	Replicas int64
+	Part     string
+}
+
+// Limits returns the container's resource limits.
+func (p Pod) Limits() []Pair {
+	limits := []Pair{{"nvidia.com/gpu", fmt.Sprint(p.GPUs)}}
+	if p.GPUMem > 0 {
+		limits = append(limits, Pair{"nvidia.com/gpumem", fmt.Sprint(p.GPUMem)})
+	}
+	return limits
+}
+
+func newPod(r quota.Recommendation, o Options) Pod {
+	p := Pod{Container: containerName(r.Workload), GPUs: int64(max(1, o.GPUs))}
+	if r.Card > 0 && r.AllocatorCap > 0 {
+		p.Annotations = []Pair{{"card-bytes", fmt.Sprint(int64(r.Card))}, {"allocator-cap-bytes", fmt.Sprint(int64(r.AllocatorCap))}}
+	}
+	p.Annotations = append(p.Annotations, []Pair{{"quota-kind", string(r.QuotaKind)}, {"quota-bytes", fmt.Sprint(int64(r.Quota))}, {"basis", string(r.Basis)},
+		{"origin", string(r.Origin)}, {"run", DescribeJob(r)}, {"gpu", r.GPU}, {"driver", r.Driver}, {"applied-index", fmt.Sprint(r.AppliedIndex)}}...)
+	if r.BorrowedFor != "" {
+		p.Annotations = append(p.Annotations, Pair{"borrowed-for", r.BorrowedFor})
+	}
+	return p
+}
+
+// containerName is a workload's name in the letters that Kubernetes takes.
+func containerName(workload string) string {
+	name := strings.Trim(strings.Map(func(r rune) rune {
+		switch {
+		case r >= 'a' && r <= 'z', r >= '0' && r <= '9':
+			return r
+		case r >= 'A' && r <= 'Z':
+			return r + 'a' - 'A'
+		}
+		return '-'
+	}, workload), "-")
+	if name == "" {
+		return "workload"
+	}
+	return strings.TrimRight(name[:min(len(name), 63)], "-")
+}
+
+// fillKubernetes writes the plain form: a whole card, and PyTorch's own limit.
+func (b *builder) fillKubernetes() error {
+	if b.r.QuotaKind != proto.QuotaAllocator {
+		return fmt.Errorf("plain Kubernetes hands out whole cards and enforces no %s quota: ask with --kind allocator, or with --format hami or mps", b.r.QuotaKind)
+	}
+	return b.setLimit()
+}
+
+// fillHAMi writes HAMi's form: it limits what a container holds on the card.
+func (b *builder) fillHAMi() error {
+	if b.r.QuotaKind == proto.QuotaAllocator {
+		return errors.New("HAMi limits all that a container holds on the card, CUDA context included, which an allocator quota does not count: ask with --kind process or device")
+	}
+	b.setVars(b.r.Env)
+	b.GPUMem = wholeMiBUp(b.r.Quota)
+	b.Comments = append(b.Comments, "gpumem is in MiB, one virtual GPU of it")
+	return nil
+}
+
+// The replicas into which NVIDIA's device plugin divides a card with MPS: it
+// refuses a file with fewer, and its daemon one with more.
+const minReplicas, maxReplicas = 2, 48
+
+// fillMPS writes the NVIDIA device plugin's form: its configuration, which divides a
+// card's memory evenly, and the pod that takes one part.
+func (b *builder) fillMPS() error {
+	if b.r.QuotaKind != proto.QuotaProcess {
+		return fmt.Errorf("MPS limits a process, which is not what %s counts: ask with --kind process", quotaOf(b.r.QuotaKind))
+	}
+	if b.o.Card.Usable == 0 {
+		return errors.New("the card's total is not known from any run, and MPS divides it: give --card-memory")
+	}
+	if b.Replicas = min(int64(b.o.Card.Usable/b.r.Quota), maxReplicas); b.Replicas < minReplicas {
+		return fmt.Errorf("the run needs %s, more than half of the card's %s, and the plugin shares a card among at least two: give it a whole card, with --format kubernetes", b.r.Quota, b.o.Card.Usable)
+	}
+	b.Part = mib((b.o.Card.Usable / proto.Bytes(b.Replicas)).RoundDown(proto.MiB))
+	return b.setLimit()
+}
+
+// untried marks the forms of systems that no run of ours has seen.
+const untried = "UNTRIED: written from the maker's documentation, and run on no such system"
+
+// fillDmem writes the limit of a cgroup, which MPS v3 enforces for all device memory.
+func (b *builder) fillDmem() error {
+	if b.r.QuotaKind == proto.QuotaAllocator {
+		return errors.New("dmem.max limits all that a cgroup holds on the card, CUDA context included, which an allocator quota does not count: ask with --kind process or device")
+	}
+	b.setVars(b.r.Env)
+	b.Comments = append(b.Comments, untried, "MPS v3 enforces this: driver 615 and CUDA 13.4 or newer, Linux 6.14 or newer with cgroup v2, no MIG; run it as root before the job starts")
+	return nil
+}
+
+// fillECS writes a part of a task definition of Amazon ECS, which shares a card by MPS. JSON
+// has no comments, so a label says what is to be known.
+func (b *builder) fillECS() error {
+	if b.r.QuotaKind != proto.QuotaProcess {
+		return fmt.Errorf("ECS shares a card by MPS, which limits a process, and that is not what %s counts: ask with --kind process", quotaOf(b.r.QuotaKind))
+	}
+	b.setVars(b.r.Env)
+	b.GPUMem = wholeMiBUp(b.r.Quota)
+	b.Annotations = append([]Pair{{"note", untried}}, b.Annotations...)
+	return nil
+}
+
+// quotaOf is a kind's quota with its article.
+func quotaOf(kind proto.QuotaKind) string {
+	if kind == proto.QuotaAllocator {
+		return "an allocator quota"
+	}
+	return fmt.Sprintf("a %s quota", kind)
+}
