@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/oomfleet/oomfleet/internal/table"
 )
 
 var (
@@ -41,8 +43,8 @@ func length(cell string) (n int, ok bool) {
 // Where the name is a number too, it says what it took.
 func listed(line string) (n int, taken string, err error) {
 	line = strings.TrimRight(line, ",;")
-	separator := separatorsOf(line)[0]
-	cells, _ := cellsOf(line, separator) // none where a quote stays open
+	separator := table.Separators(line)[0]
+	cells, _ := table.SplitRow(line, separator) // none where a quote stays open
 	ok := false
 	switch {
 	case separator == ',' && endsGrouped.MatchString(line):

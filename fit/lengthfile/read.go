@@ -15,6 +15,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/table"
 )
 
 // File is what a file of lengths says.
@@ -30,7 +32,7 @@ const mostTitles = 100
 
 // Read reads a file of any form, packed by gzip or not.
 func Read(in io.Reader) (File, error) {
-	in, err := textOf(in)
+	in, err := table.Open(in, sheetText)
 	if err != nil {
 		return File{}, err
 	}
@@ -40,21 +42,21 @@ func Read(in io.Reader) (File, error) {
 
 func (s *scan) read(in io.Reader) (File, error) {
 	lines := bufio.NewScanner(in)
-	lines.Buffer(nil, limit)
+	lines.Buffer(nil, table.Limit)
 	for lines.Scan() {
 		for line := range strings.SplitSeq(strings.TrimRight(lines.Text(), "\r"), "\r") {
 			s.number++
-			if err := s.line(strings.Map(usual, line)); err != nil {
-				return File{}, cmp.Or(readError(lines.Err()), s.stray, s.at(err))
+			if err := s.line(strings.Map(table.PlainRune, line)); err != nil {
+				return File{}, cmp.Or(table.ReadError(lines.Err()), s.stray, s.at(err))
 			}
 		}
 	}
 	s.endSequence()
-	switch err := cmp.Or(readError(lines.Err()), s.stray); {
+	switch err := cmp.Or(table.ReadError(lines.Err()), s.stray); {
 	case err != nil:
 		return File{}, err
 	case s.table != nil && s.table.open != nil:
-		return File{}, s.at(errOpenQuote)
+		return File{}, s.at(table.ErrOpenQuote)
 	case len(s.seen) == 0:
 		return File{}, errors.New("no length is in it: give a FASTA file, or a length on each line")
 	}
@@ -69,7 +71,7 @@ type scan struct {
 	// stray is what is wrong with the first lines, unless a header follows and makes
 	// them a title.
 	stray    error
-	table    *table
+	table    *header
 	fasta    bool
 	residues int // of the sequence that is being read
 }

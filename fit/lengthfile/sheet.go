@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/fit/runtable"
+	"github.com/oomfleet/oomfleet/internal/table"
 )
 
 // sheetText is the one sheet of an .xlsx file that has lengths or a header for them,
@@ -13,7 +13,7 @@ import (
 func sheetText(data []byte) (string, error) {
 	var first, found string
 	var names []string
-	err := runtable.EachSheet(data, func(name, text string) {
+	err := table.EachSheet(data, func(name, text string) {
 		first = cmp.Or(first, text)
 		s := scan{seen: map[int]bool{}}
 		if _, err := s.read(strings.NewReader(text)); err == nil || len(s.seen) > 0 || s.table != nil && s.table.separator == '\t' {

@@ -5,10 +5,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/table"
 )
 
-// table is one whose header names a column of lengths or of sequences.
-type table struct {
+// header names a column of lengths or of sequences.
+type header struct {
 	separator rune
 	names     []string
 	at        int
@@ -29,15 +31,15 @@ var (
 )
 
 // tableOf is the table that a line is the header of, nil where it is none.
-func tableOf(line string) (*table, error) {
-	separator := separatorsOf(line)[0]
+func tableOf(line string) (*header, error) {
+	separator := table.Separators(line)[0]
 	if separator == ' ' && strings.Contains(line, "|") {
 		separator = '|'
 	}
 	if separator == ' ' && (lengthName.MatchString(line) || sequenceName.MatchString(line)) {
 		separator = '\t' // one column, whose cells may have spaces and commas
 	}
-	names, _ := cellsOf(line, separator)
+	names, _ := table.SplitRow(line, separator)
 	if slices.ContainsFunc(names, isLength) {
 		return nil, nil
 	}
@@ -49,12 +51,12 @@ func tableOf(line string) (*table, error) {
 		if other := slices.IndexFunc(names[at+1:], name.MatchString); other >= 0 {
 			return nil, fmt.Errorf(`both %.40q and %.40q can be the lengths: call the right column "length", and rename the other`, names[at], names[at+1+other])
 		}
-		return &table{separator: separator, names: names, at: at, sequences: name == sequenceName}, nil
+		return &header{separator: separator, names: names, at: at, sequences: name == sequenceName}, nil
 	}
 	return nil, nil
 }
 
-func (t *table) taken() string {
+func (t *header) taken() string {
 	switch {
 	case t.sequences:
 		return fmt.Sprintf("the lengths of the sequences in column %.40q", t.names[t.at])
@@ -65,14 +67,14 @@ func (t *table) taken() string {
 }
 
 // row reads a line; ok is false for one that holds no input, or not yet.
-func (t *table) row(line string) (n int, ok bool, err error) {
+func (t *header) row(line string) (n int, ok bool, err error) {
 	if t.open == nil && (strings.HasPrefix(line, "# ") || strings.Trim(line, "|-:=+ ") == "") {
 		return 0, false, nil
 	}
 	t.open = append(t.open, line)
-	cells, whole := cellsOf(strings.Join(t.open, "\n"), t.separator)
+	cells, whole := table.SplitRow(strings.Join(t.open, "\n"), t.separator)
 	if !whole && len(t.open) > mostOpen {
-		return 0, false, errOpenQuote
+		return 0, false, table.ErrOpenQuote
 	} else if !whole {
 		return 0, false, nil
 	}
@@ -92,7 +94,7 @@ func isValue(cell string) bool {
 	return !slices.Contains([]string{"", "aa", "residues", "tokens", "da", "kda"}, strings.ToLower(strings.Trim(cell, "[]()-")))
 }
 
-func (t *table) lengthIn(cells []string) (int, error) {
+func (t *header) lengthIn(cells []string) (int, error) {
 	for len(cells) > len(t.names) && cells[len(cells)-1] == "" {
 		cells = cells[:len(cells)-1]
 	}

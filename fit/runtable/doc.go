@@ -6,8 +6,8 @@
 // guess where a number can be two things (1.234), to mix runs of different stacks
 // or settings in one group, and to unpack more than Limit. It fits nothing.
 //
-// Every form of file becomes a grid of texts first (delimited.go, jsonrows.go,
-// sheet.go); header.go finds the columns (columns.go and phrase.go know their
+// Package table turns the file into a grid of texts first;
+// header.go finds the columns (columns.go and phrase.go know their
 // names), notation.go how numbers are written, and
 // row.go makes a run of a row. Start reading at Read.
 package runtable

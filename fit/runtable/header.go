@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/table"
 )
 
 // preamble is how many rows may stand above the names of the columns.
@@ -28,26 +30,26 @@ type header struct {
 }
 
 // findHeader finds the row that names a length and a peak.
-func findHeader(g *grid, n named) (header, error) {
-	if g.names != nil {
-		h, err := readHeader(g.names, n)
+func findHeader(g *table.Grid, n named) (header, error) {
+	if g.Names != nil {
+		h, err := readHeader(g.Names, n)
 		h.row = -1
 		return h, err
 	}
 	var nearest header
 	why := errors.New("there is no header: the first line names the columns, as in seq_len,batch,peak_reserved_gib; " + nameThem)
 	var cells []string
-	for i := range min(g.len(), preamble) {
-		cells = g.cells(i, cells[:0])
+	for i := range min(g.Len(), preamble) {
+		cells = g.Cells(i, cells[:0])
 		h, err := readHeader(cells, n)
 		if h.row = i; err == nil {
-			if i+1 < g.len() {
-				h.unitsBelow(g.cells(i+1, nil))
+			if i+1 < g.Len() {
+				h.unitsBelow(g.Cells(i+1, nil))
 			}
 			return h, nil
 		}
 		if len(h.columns) > len(nearest.columns) {
-			nearest, why = h, fmt.Errorf("line %d: %w", g.line(i), err)
+			nearest, why = h, fmt.Errorf("line %d: %w", g.Line(i), err)
 		}
 	}
 	return nearest, why
@@ -142,16 +144,16 @@ func (h header) of(f field) (column, bool) {
 }
 
 // each calls do for every row of the table, with what is wrong with its form.
-func (h header) each(g *grid, do func(line int, cells []string, problem string)) error {
+func (h header) each(g *table.Grid, do func(line int, cells []string, problem string)) error {
 	var buffer []string
-	for i := h.row + 1; i < g.len(); i++ {
-		buffer = g.cells(i, buffer[:0])
+	for i := h.row + 1; i < g.Len(); i++ {
+		buffer = g.Cells(i, buffer[:0])
 		cells := buffer
-		if g.rowNames && len(cells) == h.size+1 {
+		if g.RowNames && len(cells) == h.size+1 {
 			cells = cells[1:] // the row's name, which has none itself
 		}
 		// In a sheet no cell can slip into another column: what stands beside the table is a note.
-		for len(cells) > h.size && (cells[len(cells)-1] == "" || g.loose && !g.rowNames) {
+		for len(cells) > h.size && (cells[len(cells)-1] == "" || g.Loose && !g.RowNames) {
 			cells = cells[:len(cells)-1]
 		}
 		if h.skips(cells) || h.sumsUp(cells) {
@@ -161,7 +163,7 @@ func (h header) each(g *grid, do func(line int, cells []string, problem string))
 		switch {
 		case len(cells) > h.size:
 			problem = fmt.Sprintf("%d cells where the header has %d; where commas are decimal ones, separate by semicolons", len(cells), h.size)
-		case len(cells) < h.size && !g.loose:
+		case len(cells) < h.size && !g.Loose:
 			problem = fmt.Sprintf("%d cells where the header has %d", len(cells), h.size)
 		}
 		for len(cells) < h.size {
@@ -169,11 +171,11 @@ func (h header) each(g *grid, do func(line int, cells []string, problem string))
 		}
 		if h.again(cells) {
 			if !slices.Equal(cells, h.names) {
-				return fmt.Errorf("line %d: another table begins here, with other columns: give one table a file", g.line(i))
+				return fmt.Errorf("line %d: another table begins here, with other columns: give one table a file", g.Line(i))
 			}
 			continue
 		}
-		do(g.line(i), cells, problem)
+		do(g.Line(i), cells, problem)
 	}
 	return nil
 }

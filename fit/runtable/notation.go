@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/table"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -35,7 +36,7 @@ type evidence struct {
 
 // learnNotation reads every number of a table twice, with a decimal point and with
 // a decimal comma, and keeps what makes sense.
-func learnNotation(g *grid, h header, o Options) (n notation, taken []string, err error) {
+func learnNotation(g *table.Grid, h header, o Options) (n notation, taken []string, err error) {
 	n.decimal = o.Decimal
 	if n.decimal == 0 {
 		if n.decimal, taken, err = decimalMark(g, h, o); err != nil {
@@ -80,7 +81,7 @@ func learnNotation(g *grid, h header, o Options) (n notation, taken []string, er
 
 // decimalMark finds the decimal mark. The error is for a table that makes sense
 // either way and says something else each time.
-func decimalMark(g *grid, h header, o Options) (mark byte, taken []string, err error) {
+func decimalMark(g *table.Grid, h header, o Options) (mark byte, taken []string, err error) {
 	var point, comma evidence
 	var either struct{ column, text string }
 	err = h.each(g, func(_ int, cells []string, _ string) {

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"unicode"
+
+	"github.com/oomfleet/oomfleet/internal/table"
 )
 
 // number is digits / 10^scale.
@@ -185,7 +187,7 @@ func splitUnit(text string) (digits, unit string) {
 		})
 	}
 	digits = strings.TrimRightFunc(text, unicode.IsLetter)
-	return trim(digits), text[len(digits):]
+	return table.Trim(digits), text[len(digits):]
 }
 
 // blank is whether a cell says that a value is not known.

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/table"
 )
 
 // A column that the caller names goes before every synonym, one that is known by
@@ -113,3 +115,19 @@ func (h header) hasAll(columns []string) error {
 	}
 	return nil
 }
+
+// MatchHeader implements table.Schema.
+func (n named) MatchHeader(g *table.Grid) (known int, ok bool) {
+	h, err := findHeader(g, n)
+	return len(h.columns), err == nil
+}
+
+// Column implements table.Schema.
+func (n named) Column(name string) table.Column {
+	m := n.meaning(name)
+	return table.Column{Used: m.field > unused, IsLength: m.field == seqLen, Rank: m.rank,
+		PerRow: m.field.peak() || m.field == outcome || m.field == refused, IsObject: m.field == environment}
+}
+
+// IsUnit implements table.Schema.
+func (named) IsUnit(word string) bool { return unitBytes(word) > 0 }

@@ -1,16 +1,15 @@
 package runtable
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/table"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Limit is the most that a file may hold, packed or unpacked.
-const Limit = 64 << 20
+const Limit = table.Limit
 
 // Options say what a file does not say of itself; the zero value leaves all open.
 type Options struct {
@@ -67,14 +66,14 @@ func Read(data []byte, o Options) (Table, error) {
 	if err != nil {
 		return Table{}, err
 	}
-	g, err := gridOf(data, names)
+	g, err := table.Read(data, names)
 	if err != nil {
 		return Table{}, err
 	}
 	h, err := findHeader(g, names)
 	if err != nil {
-		if len(g.bad.lines) > 0 {
-			return Table{}, &g.bad
+		if g.Bad.Any() {
+			return Table{}, &Problems{g.Bad}
 		}
 		return Table{}, err
 	}
@@ -85,7 +84,7 @@ func Read(data []byte, o Options) (Table, error) {
 	if err != nil {
 		return Table{}, err
 	}
-	table, bad := Table{JSON: g.json, Rows: make([]Row, 0, g.len())}, g.bad
+	runs, bad := Table{JSON: g.JSON, Rows: make([]Row, 0, g.Len())}, g.Bad
 	mixed := mixture{first: map[[3]int]seenRun{}}
 	err = h.each(g, func(line int, cells []string, problem string) {
 		var row Row
@@ -93,69 +92,40 @@ func Read(data []byte, o Options) (Table, error) {
 			row, problem = r.row(cells)
 		}
 		if problem != "" {
-			bad.add(line, "%s", problem)
+			bad.Add(line, "%s", problem)
 			return
 		}
 		row.Line = line
 		mixed.see(h, row, cells)
-		table.Rows = append(table.Rows, row)
+		runs.Rows = append(runs.Rows, row)
 	})
 	if err != nil {
 		return Table{}, err
 	}
-	if len(bad.lines) > 0 {
-		return Table{}, &bad
+	if bad.Any() {
+		return Table{}, &Problems{bad}
 	}
-	table.Groups, table.Notes = r.all, r.notes()
+	runs.Groups, runs.Notes = r.all, r.notes()
 	if taken := append(h.taken(), r.taken...); len(taken) > 0 {
-		table.Taken = append(table.Taken, "taken: "+strings.Join(taken, ", "))
+		runs.Taken = append(runs.Taken, "taken: "+strings.Join(taken, ", "))
 	}
 	if len(r.idle) > 0 {
-		table.Taken = append(table.Taken, "not used: "+listed(r.idle))
+		runs.Taken = append(runs.Taken, "not used: "+listed(r.idle))
 	}
-	if table.Taken = append(table.Taken, g.said...); mixed.note != "" {
-		table.Taken = append(table.Taken, mixed.note)
+	if runs.Taken = append(runs.Taken, g.Notes...); mixed.note != "" {
+		runs.Taken = append(runs.Taken, mixed.note)
 	}
-	return table, nil
+	return runs, nil
 }
 
 // Problems are sentences about wrong lines.
-type Problems struct {
-	lines []problem
-	more  int
-}
-
-type problem struct {
-	line int
-	text string
-}
-
-// maxTold is how many wrong lines are told at once, maxProblem how much of one,
-// which may be of any length.
-const maxTold, maxProblem = 100, 1000
-
-func (p *Problems) add(line int, format string, args ...any) {
-	if len(p.lines) >= maxTold {
-		p.more++
-		return
-	}
-	text := fmt.Sprintf(format, args...)
-	if len(text) > maxProblem {
-		text = strings.ToValidUTF8(text[:maxProblem], "") + "..."
-	}
-	p.lines = append(p.lines, problem{line, text})
-}
+type Problems struct{ lines table.Problems }
 
 // Error lists the lines, each on one of its own.
-func (p *Problems) Error() string {
-	lines := slices.Clone(p.lines)
-	slices.SortStableFunc(lines, func(a, b problem) int { return a.line - b.line })
-	var out strings.Builder
-	for _, one := range lines {
-		fmt.Fprintf(&out, "\nline %d: %s", one.line, one.text)
-	}
-	if p.more > 0 {
-		fmt.Fprintf(&out, "\nand %d lines more", p.more)
-	}
-	return out.String()[min(1, out.Len()):]
-}
+func (p *Problems) Error() string { return p.lines.Error() }
+
+// Text returns a file's content as UTF-8, decompressed.
+func Text(data []byte) (string, error) { return table.Text(data) }
+
+// EachSheet calls do with every filled sheet of an .xlsx file, as CSV with tabs.
+func EachSheet(data []byte, do func(name, text string)) error { return table.EachSheet(data, do) }

@@ -244,7 +244,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		table, err := Read(data, Options{})
 		if err != nil {
-			if len(err.Error()) > 2000+maxTold*(maxProblem+50) {
+			if len(err.Error()) > 107_000 {
 				t.Errorf("an error of %d bytes", len(err.Error()))
 			}
 			return

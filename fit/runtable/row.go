@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/table"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -28,19 +29,19 @@ type rowReader struct {
 	key      []byte
 }
 
-func newRowReader(g *grid, h header, o Options) (*rowReader, error) {
+func newRowReader(g *table.Grid, h header, o Options) (*rowReader, error) {
 	n, taken, err := learnNotation(g, h, o)
 	if err != nil {
 		return nil, err
 	}
 	if o.Workload == "" {
-		if o.Workload = o.File; g.json {
+		if o.Workload = o.File; g.JSON {
 			o.Workload = "esmfold"
 		}
 	}
 	above := map[int]string{}
 	for i, c := range h.columns {
-		if !g.json && (c.field == gpu && o.GPU == "" || c.field == param && strings.HasPrefix(plain(c.name), "model")) {
+		if !g.JSON && (c.field == gpu && o.GPU == "" || c.field == param && strings.HasPrefix(plain(c.name), "model")) {
 			above[i] = ""
 		}
 	}

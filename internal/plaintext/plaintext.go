@@ -7,45 +7,45 @@ package plaintext
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
 )
 
 // Decode turns a text of any usual encoding into UTF-8 with line feeds, without a
 // mark. What is no UTF-8 is taken for the encoding of Windows in the West.
 func Decode(data []byte) (string, error) {
-	var text string
-	switch order := wide(data); {
+	from := wide(data)
+	switch {
 	case bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff")):
 		return "", errors.New("it is encoded in UTF-32; save it as UTF-8")
-	case order != nil:
-		if len(data)%2 != 0 {
-			return "", errors.New("it is encoded in UTF-16 and cut off in the middle of a character")
-		}
-		units := make([]uint16, len(data)/2)
-		for i := range units {
-			units[i] = order.Uint16(data[2*i:])
-		}
-		text = string(utf16.Decode(units))
-	case utf8.Valid(data):
-		text = string(data)
-	default:
-		text = windows(data)
+	case from != nil && len(data)%2 != 0:
+		return "", errors.New("it is encoded in UTF-16 and cut off in the middle of a character")
+	case from == nil && !utf8.Valid(data):
+		from = charmap.Windows1252
 	}
-	text = strings.TrimPrefix(text, "\ufeff")
+	if from != nil {
+		var err error
+		if data, err = from.NewDecoder().Bytes(data); err != nil {
+			return "", fmt.Errorf("decode %v: %w", from, err)
+		}
+	}
+	text := strings.TrimPrefix(string(data), "\ufeff")
 	if strings.Contains(text, "\r") && !strings.Contains(text, "\n") {
 		text = strings.ReplaceAll(text, "\r", "\n")
 	}
 	return text, nil
 }
 
-// wide is the byte order of UTF-16, nil for another encoding. Without a mark, it is
+// wide is UTF-16 in the data's byte order, nil for another encoding. Without a mark, it is
 // told by the zeros that every second byte of a table has.
-func wide(data []byte) binary.ByteOrder {
+func wide(data []byte) encoding.Encoding {
 	head := data[:min(len(data), 256)]
 	zeros := [2]int{}
 	for i, b := range head {
@@ -55,30 +55,11 @@ func wide(data []byte) binary.ByteOrder {
 	}
 	switch {
 	case bytes.HasPrefix(data, []byte("\xff\xfe")), zeros[1] > len(head)/3 && zeros[0] == 0:
-		return binary.LittleEndian
+		return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
 	case bytes.HasPrefix(data, []byte("\xfe\xff")), zeros[0] > len(head)/3 && zeros[1] == 0:
-		return binary.BigEndian
+		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
 	}
 	return nil
-}
-
-// windows1252 are the characters of the bytes 0x80 to 0x9f there; the others are
-// those of Unicode.
-const windows1252 = "€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ"
-
-// windows decodes what Excel writes as "CSV" in the West.
-func windows(data []byte) string {
-	high := []rune(windows1252)
-	var out strings.Builder
-	out.Grow(len(data) + len(data)/8)
-	for _, b := range data {
-		if b >= 0x80 && b < 0xa0 {
-			out.WriteRune(high[b-0x80])
-		} else {
-			out.WriteRune(rune(b))
-		}
-	}
-	return out.String()
 }
 
 // spaces are characters that look like a space, or like nothing, and are neither to

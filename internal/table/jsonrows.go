@@ -1,4 +1,4 @@
-package runtable
+package table
 
 import (
 	"bytes"
@@ -11,36 +11,36 @@ import (
 
 // jsonGrid reads JSON lines, an array of objects, objects one after the other, or
 // an object that holds such an array. The first row has the names of the fields.
-func jsonGrid(text string, n named) (*grid, error) {
+func jsonGrid(text string, schema Schema) (*Grid, error) {
 	text = withoutNaN(text)
-	o := objects{grid: grid{json: true, loose: true, names: []string{}}, at: map[string]int{}, length: -1, named: n}
+	o := objects{Grid: Grid{JSON: true, Loose: true, Names: []string{}}, at: map[string]int{}, length: -1, schema: schema}
 	first, _, _ := strings.Cut(strings.TrimLeft(text, " \t\r\n"), "\n")
 	if json.Valid([]byte(first)) && first[0] == '{' {
 		line := 0
 		for one := range strings.Lines(text) {
 			line++
-			if one = trim(one); one == "" {
+			if one = Trim(one); one == "" {
 				continue
 			}
 			if err := o.one(one, line); err != nil {
-				o.bad.add(line, "%v", err)
+				o.Bad.Add(line, "%v", err)
 			}
 		}
 	} else if err := o.stream(text, 1); err != nil {
 		return nil, err
 	}
-	return &o.grid, nil
+	return &o.Grid, nil
 }
 
 // objects gathers objects whose fields differ; missing fields are empty cells.
 type objects struct {
-	grid
+	Grid
 	at     map[string]int // place of each name
 	length int            // place of the lengths, -1 where no name is of them
 	last   []int          // the object that had each name last, to find what is given twice
 	cells  []string       // of the object that is read
 	count  int
-	named  named
+	schema Schema
 	// inherited are the cells of the objects around this one, depth how many those are.
 	inherited []string
 	depth     int
@@ -147,12 +147,12 @@ func (o *objects) place(name string) (int, error) {
 	switch {
 	case ok && o.last[at] == o.count:
 		return 0, fmt.Errorf("%.80s is given twice", name)
-	case !ok && len(o.names) >= maxColumns:
+	case !ok && len(o.Names) >= maxColumns:
 		return 0, fmt.Errorf("there are more than %d different fields", maxColumns)
 	case !ok:
-		at = len(o.names)
-		o.at[name], o.names, o.cells, o.last = at, append(o.names, name), append(o.cells, ""), append(o.last, 0)
-		if m := o.named.meaning(name); m.field == seqLen && (o.length < 0 || m.rank < o.named.meaning(o.names[o.length]).rank) {
+		at = len(o.Names)
+		o.at[name], o.Names, o.cells, o.last = at, append(o.Names, name), append(o.cells, ""), append(o.last, 0)
+		if m := o.schema.Column(name); m.IsLength && (o.length < 0 || m.Rank < o.schema.Column(o.Names[o.length]).Rank) {
 			o.length = at
 		}
 	}
@@ -175,7 +175,7 @@ func (o *objects) columns(line int) error {
 				d.Token() // the row's name
 			}
 			if err := d.Decode(&value); err != nil {
-				return fmt.Errorf("%.80s is no list of values: %w", o.names[i], err)
+				return fmt.Errorf("%.80s is no list of values: %w", o.Names[i], err)
 			}
 			lists[i] = append(lists[i], jsonCell(value))
 		}

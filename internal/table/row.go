@@ -1,4 +1,4 @@
-package lengthfile
+package table
 
 import (
 	"encoding/csv"
@@ -6,11 +6,12 @@ import (
 	"strings"
 )
 
-var errOpenQuote = errors.New("a quotation mark opens a cell and none closes it: save the table again as CSV")
+// ErrOpenQuote is returned for a row that never becomes whole.
+var ErrOpenQuote = errors.New("a quotation mark opens a cell and none closes it: save the table again as CSV")
 
-// separatorsOf are those that a line may have, the likeliest first. The last is a
+// Separators are those that a line may have, the likeliest first. The last is a
 // space, which stands for any white space.
-func separatorsOf(line string) (out []rune) {
+func Separators(line string) (out []rune) {
 	for _, r := range "\t;," {
 		if strings.ContainsRune(line, r) {
 			out = append(out, r)
@@ -22,8 +23,8 @@ func separatorsOf(line string) (out []rune) {
 	return append(out, ' ')
 }
 
-// cellsOf splits a row. It is not whole where a quoted cell goes on in the next line.
-func cellsOf(row string, separator rune) (cells []string, whole bool) {
+// SplitRow splits a row. It is not whole where a quoted cell goes on in the next line.
+func SplitRow(row string, separator rune) (cells []string, whole bool) {
 	switch {
 	case separator == ' ':
 		cells = strings.Fields(row)

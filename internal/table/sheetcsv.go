@@ -1,4 +1,4 @@
-package runtable
+package table
 
 import (
 	"encoding/csv"
@@ -21,7 +21,7 @@ func EachSheet(data []byte, do func(name, text string)) error {
 			text, err = g.csv()
 		}
 		if err != nil {
-			return fmt.Errorf("sheet %s: %w", quote(name), err)
+			return fmt.Errorf("sheet %.60q: %w", name, err)
 		}
 		if g.text.Len() > 0 {
 			do(name, text)
@@ -30,20 +30,20 @@ func EachSheet(data []byte, do func(name, text string)) error {
 	return nil
 }
 
-func (g *grid) csv() (string, error) {
+func (g *Grid) csv() (string, error) {
 	width := 0
-	for i := range g.len() {
-		width = max(width, len(g.cells(i, nil)))
+	for i := range g.Len() {
+		width = max(width, len(g.Cells(i, nil)))
 	}
-	if width > Limit/max(1, g.len()) {
-		return "", fmt.Errorf("it has %d rows of %d cells: save the table alone as CSV", g.len(), width)
+	if width > Limit/max(1, g.Len()) {
+		return "", fmt.Errorf("it has %d rows of %d cells: save the table alone as CSV", g.Len(), width)
 	}
 	var out strings.Builder
 	w := csv.NewWriter(&out)
 	w.Comma = '\t'
-	for i := range g.len() {
-		if err := w.Write(g.cells(i, make([]string, 0, width))[:width]); err != nil {
-			return "", fmt.Errorf("row %d: %w", g.line(i), err)
+	for i := range g.Len() {
+		if err := w.Write(g.Cells(i, make([]string, 0, width))[:width]); err != nil {
+			return "", fmt.Errorf("row %d: %w", g.Line(i), err)
 		}
 	}
 	w.Flush()

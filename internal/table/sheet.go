@@ -1,4 +1,4 @@
-package runtable
+package table
 
 import (
 	"archive/zip"
@@ -11,24 +11,24 @@ import (
 )
 
 // sheetGrid reads the first sheet of an .xlsx file that holds a table of runs.
-func sheetGrid(data []byte, n named) (*grid, error) {
+func sheetGrid(data []byte, schema Schema) (*Grid, error) {
 	book, err := openBook(data)
 	if err != nil {
 		return nil, err
 	}
 	defer book.Close()
-	var first *grid
+	var first *Grid
 	sheets := book.GetSheetList()
 	for i, name := range sheets {
 		g, err := readSheet(book, name)
 		if err != nil {
-			return nil, fmt.Errorf("sheet %s: %w", quote(name), err)
+			return nil, fmt.Errorf("sheet %.60q: %w", name, err)
 		}
-		if _, err := findHeader(g, n); err == nil {
-			g.said = otherSheets(book, name, sheets[i+1:], n)
+		if _, ok := schema.MatchHeader(g); ok {
+			g.Notes = otherSheets(book, name, sheets[i+1:], schema)
 			return g, nil
 		}
-		if first == nil || first.len() == 0 {
+		if first == nil || first.Len() == 0 {
 			first = g
 		}
 	}
@@ -52,11 +52,11 @@ func openBook(data []byte) (*excelize.File, error) {
 }
 
 // otherSheets names the further sheets that hold runs.
-func otherSheets(book *excelize.File, taken string, others []string, n named) (said []string) {
+func otherSheets(book *excelize.File, taken string, others []string, schema Schema) (said []string) {
 	for _, name := range others {
 		if g, err := readSheet(book, name); err == nil {
-			if _, err := findHeader(g, n); err == nil {
-				said = append(said, fmt.Sprintf("not used: sheet %s, as only %s is read; save it as a file of its own", quote(name), quote(taken)))
+			if _, ok := schema.MatchHeader(g); ok {
+				said = append(said, fmt.Sprintf("not used: sheet %.60q, as only %.60q is read; save it as a file of its own", name, taken))
 			}
 		}
 	}
@@ -86,7 +86,7 @@ func checkArchive(data []byte) error {
 
 // readSheet reads a sheet's cells with all their digits. Where a spreadsheet shows
 // a date, the date is taken: it made one of a number that it did not know.
-func readSheet(book *excelize.File, name string) (*grid, error) {
+func readSheet(book *excelize.File, name string) (*Grid, error) {
 	raw, err := book.Rows(name)
 	if err != nil {
 		return nil, fmt.Errorf("read it: %w", err)
@@ -97,7 +97,7 @@ func readSheet(book *excelize.File, name string) (*grid, error) {
 		return nil, fmt.Errorf("read it: %w", err)
 	}
 	defer seen.Close()
-	g := &grid{loose: true}
+	g := &Grid{Loose: true}
 	for line := 1; raw.Next() && seen.Next(); line++ {
 		cells, err := raw.Columns(excelize.Options{RawCellValue: true})
 		if err != nil {
@@ -111,7 +111,7 @@ func readSheet(book *excelize.File, name string) (*grid, error) {
 			if looksLikeDate(shown[i]) {
 				cells[i] = shown[i]
 			}
-			cells[i] = strings.Map(narrow, cells[i])
+			cells[i] = strings.Map(PlainRune, cells[i])
 		}
 		g.add(line, cells)
 	}

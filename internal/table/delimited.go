@@ -1,4 +1,4 @@
-package runtable
+package table
 
 import (
 	"encoding/csv"
@@ -18,23 +18,23 @@ const sample = 64 << 10
 
 // delimitedGrid reads CSV with any separator, a Markdown table, or columns that
 // stand below each other.
-func delimitedGrid(text string, n named) (*grid, error) {
+func delimitedGrid(text string, schema Schema) (*Grid, error) {
 	head := text
 	if len(head) > sample {
 		head = head[:strings.LastIndexByte(head[:sample], '\n')+1]
 	}
 	read, most, nearest := csvGrid(','), 0, 0
 	for _, candidate := range []string{head, uncommented(head)} {
-		for _, form := range readings(candidate) {
+		for _, form := range readings(candidate, schema) {
 			g, err := form(candidate)
 			if err != nil {
 				continue
 			}
-			switch h, err := findHeader(g, n); {
-			case err == nil && len(h.columns) > most && (most == 0 || !g.rowNames):
-				read, most = form, len(h.columns)
-			case most == 0 && len(h.columns) > nearest && (nearest == 0 || !g.rowNames): // its error says best what is missing
-				read, nearest = form, len(h.columns)
+			switch known, ok := schema.MatchHeader(g); {
+			case ok && known > most && (most == 0 || !g.RowNames):
+				read, most = form, known
+			case most == 0 && known > nearest && (nearest == 0 || !g.RowNames): // its error says best what is missing
+				read, nearest = form, known
 			}
 		}
 		if most > 0 {
@@ -49,15 +49,16 @@ func delimitedGrid(text string, n named) (*grid, error) {
 
 // readings are the ways in which a text may be a table. White space separates only
 // where nothing else could: names and amounts have some of their own.
-func readings(text string) []func(string) (*grid, error) {
+func readings(text string, schema Schema) []func(string) (*Grid, error) {
+	aligned := func(text string) (*Grid, error) { return alignedGrid(text, schema) }
 	if !strings.ContainsAny(text, separators+"|│┃") {
-		return []func(string) (*grid, error){alignedGrid}
+		return []func(string) (*Grid, error){aligned}
 	}
-	out := []func(string) (*grid, error){}
+	out := []func(string) (*Grid, error){}
 	for _, separator := range separators {
 		out = append(out, csvGrid(separator))
 	}
-	return append(out, markdownGrid, alignedGrid)
+	return append(out, markdownGrid, aligned)
 }
 
 // uncommented takes the mark off comments before the first row, where numpy
@@ -96,11 +97,11 @@ func keepHashCells(text string, separator rune) string {
 }
 
 // csvGrid reads CSV with comments.
-func csvGrid(separator rune) func(string) (*grid, error) {
-	return func(text string) (*grid, error) {
+func csvGrid(separator rune) func(string) (*Grid, error) {
+	return func(text string) (*Grid, error) {
 		r := csv.NewReader(strings.NewReader(keepHashCells(text, separator)))
 		r.Comma, r.FieldsPerRecord, r.Comment, r.TrimLeadingSpace, r.ReuseRecord = separator, -1, '#', separator != '\t', true
-		g := &grid{}
+		g := &Grid{}
 		for {
 			cells, err := r.Read()
 			var wrong *csv.ParseError
@@ -108,7 +109,7 @@ func csvGrid(separator rune) func(string) (*grid, error) {
 			case errors.Is(err, io.EOF):
 				return g, nil
 			case errors.As(err, &wrong):
-				g.bad.add(wrong.StartLine, "this is no line of CSV: %v", wrong.Err)
+				g.Bad.Add(wrong.StartLine, "this is no line of CSV: %v", wrong.Err)
 				continue
 			case err != nil:
 				return nil, fmt.Errorf("read the table: %w", err)
@@ -123,11 +124,11 @@ func csvGrid(separator rune) func(string) (*grid, error) {
 var boxLines = strings.NewReplacer("│", "|", "┃", "|")
 
 // markdownGrid reads rows with a | between cells, as Markdown has them, and leaves out the text around it.
-func markdownGrid(text string) (*grid, error) {
-	g, line := &grid{}, 0
+func markdownGrid(text string) (*Grid, error) {
+	g, line := &Grid{}, 0
 	for row := range strings.Lines(text) {
 		line++
-		row = trim(boxLines.Replace(row))
+		row = Trim(boxLines.Replace(row))
 		if !strings.Contains(row, "|") {
 			continue
 		}
@@ -135,7 +136,7 @@ func markdownGrid(text string) (*grid, error) {
 		cells := strings.Split(strings.ReplaceAll(row, `\|`, "\x00"), "|")
 		rule := true
 		for i := range cells {
-			cells[i] = strings.ReplaceAll(strings.Trim(trim(cells[i]), "*`\""), "\x00", "|")
+			cells[i] = strings.ReplaceAll(strings.Trim(Trim(cells[i]), "*`\""), "\x00", "|")
 			rule = rule && strings.Trim(cells[i], ":-+=") == "" && cells[i] != ""
 		}
 		if !rule {
@@ -147,13 +148,13 @@ func markdownGrid(text string) (*grid, error) {
 
 // alignedGrid reads columns that white space separates, as a terminal shows them.
 // Names may have spaces where two or more stand between all columns.
-func alignedGrid(text string) (*grid, error) {
-	g, line := &grid{loose: true, rowNames: true}, 0
+func alignedGrid(text string, schema Schema) (*Grid, error) {
+	g, line := &Grid{Loose: true, RowNames: true}, 0
 	for row := range strings.Lines(text) {
 		if line++; strings.Trim(row, "-=─━ \r\n") == "" {
 			continue
 		}
-		cells := spacedCells(row)
+		cells := spacedCells(row, schema)
 		for i := range cells {
 			cells[i] = strings.Trim(cells[i], `"`)
 		}
@@ -167,16 +168,16 @@ func alignedGrid(text string) (*grid, error) {
 var gap = regexp.MustCompile(`\s{2,}`)
 
 // spacedCells splits a row at white space, and keeps an amount or a name with its unit.
-func spacedCells(row string) (cells []string) {
+func spacedCells(row string, schema Schema) (cells []string) {
 	if !strings.ContainsAny(row, "0123456789_") {
-		if names := gap.Split(trim(row), -1); len(names) > 1 && slices.ContainsFunc(names, func(name string) bool {
-			return strings.Contains(name, " ") && meaningOf(name).field != nothing
+		if names := gap.Split(Trim(row), -1); len(names) > 1 && slices.ContainsFunc(names, func(name string) bool {
+			return strings.Contains(name, " ") && schema.Column(name).Used
 		}) {
 			return names
 		}
 	}
 	for text := range strings.FieldsSeq(row) {
-		if len(cells) > 0 && len(text) > 1 && unitBytes(strings.Trim(text, "[]()")) > 0 {
+		if len(cells) > 0 && len(text) > 1 && schema.IsUnit(strings.Trim(text, "[]()")) {
 			cells[len(cells)-1] += " " + text
 		} else {
 			cells = append(cells, text)

@@ -1,4 +1,4 @@
-package lengthfile
+package table
 
 import (
 	"bufio"
@@ -10,26 +10,25 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/oomfleet/oomfleet/fit/runtable"
 	"github.com/oomfleet/oomfleet/internal/plaintext"
 )
 
-// limit bounds a line, and all of a file that cannot be read line by line.
-const limit = runtable.Limit
-
-// textOf undoes gzip, UTF-16 and .xlsx.
-func textOf(in io.Reader) (io.Reader, error) {
+// Open returns the text of a file. It undoes gzip and UTF-16, and hands an .xlsx file to sheetText.
+func Open(in io.Reader, sheetText func([]byte) (string, error)) (io.Reader, error) {
 	r := bufio.NewReader(in)
-	if head, _ := r.Peek(2); string(head) == "\x1f\x8b" { // a shorter file is plain, and an error comes again
+	if head, _ := r.Peek(2); string(head) == gzipMagic { // a shorter file is plain, and an error comes again
 		unpacked, err := gzip.NewReader(r)
 		if err != nil {
-			return nil, readError(err)
+			return nil, ReadError(err)
 		}
 		r = bufio.NewReader(unpacked)
 	}
 	head, _ := r.Peek(256)
+	if err := checkFormat(head); err != nil {
+		return nil, err
+	}
 	switch {
-	case bytes.HasPrefix(head, []byte("PK\x03\x04")):
+	case bytes.HasPrefix(head, []byte(zipMagic)):
 		return converted(r, sheetText)
 	case !bytes.Contains(head, []byte{0}):
 		return r, nil
@@ -44,30 +43,30 @@ func textOf(in io.Reader) (io.Reader, error) {
 
 // converted reads all of a file and makes a text of it.
 func converted(in io.Reader, convert func([]byte) (string, error)) (io.Reader, error) {
-	data, err := io.ReadAll(io.LimitReader(in, limit+1))
+	data, err := io.ReadAll(io.LimitReader(in, Limit+1))
 	if err != nil {
-		return nil, readError(err)
+		return nil, ReadError(err)
 	}
-	if len(data) > limit {
-		return nil, fmt.Errorf("it has more than %d MiB: save it as text in UTF-8, which may be of any size", limit>>20)
+	if len(data) > Limit {
+		return nil, fmt.Errorf("it has more than %d MiB: save it as text in UTF-8, which may be of any size", Limit>>20)
 	}
 	text, err := convert(data)
 	return strings.NewReader(text), err
 }
 
-// readError is a reader's error in words, nil for none.
-func readError(err error) error {
+// ReadError is a reader's error in words, nil for none.
+func ReadError(err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, bufio.ErrTooLong):
-		return fmt.Errorf("a line has more than %d MiB: give a FASTA file, or a length on each line", limit>>20)
+		return fmt.Errorf("a line has more than %d MiB: give a FASTA file, or a length on each line", Limit>>20)
 	}
 	return fmt.Errorf("it cannot be read to its end: %w", err)
 }
 
-// usual undoes what copying adds: invisible marks, unusual spaces and wide characters.
-func usual(r rune) rune {
+// PlainRune undoes what copying adds: invisible marks, unusual spaces and wide characters.
+func PlainRune(r rune) rune {
 	switch {
 	case r <= unicode.MaxASCII:
 		return r

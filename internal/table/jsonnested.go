@@ -1,4 +1,4 @@
-package runtable
+package table
 
 import (
 	"encoding/json"
@@ -20,8 +20,8 @@ func (o *objects) within(texts []string, line int) error {
 	}
 	outer := o.inherited
 	o.inherited = slices.Clone(o.cells)
-	for i, name := range o.names {
-		if f := o.named.meaning(name).field; f <= unused && len(o.cells[i]) > 64 || f.peak() || f == outcome || f == refused {
+	for i, name := range o.Names {
+		if c := o.schema.Column(name); !c.Used && len(o.cells[i]) > 64 || c.PerRow {
 			o.inherited[i] = "" // a summary of the runs, or too long to repeat
 		}
 	}
@@ -40,12 +40,12 @@ func (o *objects) within(texts []string, line int) error {
 func (o *objects) flatten() error {
 	for i := range len(o.cells) {
 		var fields map[string]json.RawMessage
-		if !strings.HasPrefix(o.cells[i], "{") || o.named.meaning(o.names[i]).field == environment || json.Unmarshal([]byte(o.cells[i]), &fields) != nil {
+		if !strings.HasPrefix(o.cells[i], "{") || o.schema.Column(o.Names[i]).IsObject || json.Unmarshal([]byte(o.cells[i]), &fields) != nil {
 			continue
 		}
 		o.cells[i] = ""
 		for _, name := range slices.Sorted(maps.Keys(fields)) {
-			if at, ok := o.at[name]; !ok && o.named.meaning(name).field <= unused || ok && o.cells[at] == jsonCell(fields[name]) {
+			if at, ok := o.at[name]; !ok && !o.schema.Column(name).Used || ok && o.cells[at] == jsonCell(fields[name]) {
 				continue
 			}
 			at, err := o.place(name)
@@ -94,7 +94,7 @@ func (o *objects) withRuns(lists []string) (runs []string) {
 		if json.NewDecoder(strings.NewReader(list[1:])).Decode(&first) != nil {
 			continue
 		}
-		if _, err := readHeader(slices.Sorted(maps.Keys(first)), o.named); err == nil {
+		if _, ok := o.schema.MatchHeader(&Grid{Names: slices.Sorted(maps.Keys(first))}); ok {
 			runs = append(runs, list)
 		}
 	}

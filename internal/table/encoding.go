@@ -1,4 +1,4 @@
-package runtable
+package table
 
 import (
 	"bytes"
@@ -23,53 +23,62 @@ var forms = [...]struct{ magic, says string }{
 	{"<", "this is HTML or XML: give the table as CSV, or as Markdown"},
 }
 
-// gridOf reads a file of any form into cells.
-func gridOf(data []byte, n named) (*grid, error) {
-	if bytes.HasPrefix(data, []byte("\x1f\x8b")) {
-		var err error
-		if data, err = unpack(data); err != nil {
-			return nil, err
-		}
-	}
-	if bytes.HasPrefix(data, []byte("PK\x03\x04")) {
-		return sheetGrid(data, n)
-	}
+// checkFormat returns an error if a file begins like one of the forms.
+func checkFormat(head []byte) error {
 	for _, f := range forms {
-		if bytes.HasPrefix(bytes.TrimLeft(data, " \t\r\n\ufeff"), []byte(f.magic)) {
-			return nil, errors.New(f.says)
+		if bytes.HasPrefix(bytes.TrimLeft(head, " \t\r\n\ufeff"), []byte(f.magic)) {
+			return errors.New(f.says)
 		}
+	}
+	return nil
+}
+
+const gzipMagic, zipMagic = "\x1f\x8b", "PK\x03\x04"
+
+// Read reads a file of any form into cells.
+func Read(data []byte, schema Schema) (*Grid, error) {
+	data, err := unpack(data)
+	if err != nil {
+		return nil, err
+	}
+	if bytes.HasPrefix(data, []byte(zipMagic)) {
+		return sheetGrid(data, schema)
+	}
+	if err := checkFormat(data); err != nil {
+		return nil, err
 	}
 	text, err := plaintext.Decode(data)
 	if err != nil {
 		return nil, err
 	}
 	if strings.Contains(text, "\xef\xbc") {
-		text = strings.Map(narrow, text)
+		text = strings.Map(PlainRune, text)
 	}
 	text = unfenced(text)
 	switch first := strings.TrimLeft(text, " \t\r\n"); {
 	case first == "":
 		return nil, errors.New("it is empty; give runs as a table or as JSON lines")
 	case first[0] == '{', first[0] == '[':
-		return jsonGrid(text, n)
+		return jsonGrid(text, schema)
 	}
-	return delimitedGrid(text, n)
+	return delimitedGrid(text, schema)
 }
 
 // Text is what a file holds as UTF-8: unpacked, without a mark, whatever the
 // program that saved it wrote.
 func Text(data []byte) (string, error) {
-	if bytes.HasPrefix(data, []byte("\x1f\x8b")) {
-		var err error
-		if data, err = unpack(data); err != nil {
-			return "", err
-		}
+	data, err := unpack(data)
+	if err != nil {
+		return "", err
 	}
 	return plaintext.Decode(data)
 }
 
 // unpack reads what gzip packed, to the limit.
 func unpack(data []byte) ([]byte, error) {
+	if !bytes.HasPrefix(data, []byte(gzipMagic)) {
+		return data, nil
+	}
 	in, err := gzip.NewReader(bytes.NewReader(data))
 	var out []byte
 	if err == nil {
@@ -84,14 +93,6 @@ func unpack(data []byte) ([]byte, error) {
 	return out, nil
 }
 
-// narrow makes digits and marks of the width of a Chinese character usual ones.
-func narrow(r rune) rune {
-	if r >= '０' && r <= '９' || r == '．' || r == '，' {
-		return r - '０' + '0'
-	}
-	return r
-}
-
 // unfenced empties the lines of a Markdown fence around a table, and the comments
 // above JSON, which has none.
 func unfenced(text string) string {
@@ -99,7 +100,7 @@ func unfenced(text string) string {
 	rest, fenced := text, false
 	for {
 		line, after, more := strings.Cut(rest, "\n")
-		trimmed := trim(line)
+		trimmed := Trim(line)
 		if trimmed != "" && !strings.HasPrefix(trimmed, "```") && !strings.HasPrefix(trimmed, "#") && !strings.HasPrefix(trimmed, "//") {
 			break
 		}
@@ -109,7 +110,7 @@ func unfenced(text string) string {
 		}
 		rest = after
 	}
-	if !fenced && !strings.HasPrefix(trim(rest), "{") && !strings.HasPrefix(trim(rest), "[") {
+	if !fenced && !strings.HasPrefix(Trim(rest), "{") && !strings.HasPrefix(Trim(rest), "[") {
 		return text
 	}
 	if fenced {
