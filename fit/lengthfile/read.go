@@ -41,7 +41,13 @@ func Read(in io.Reader) (File, error) {
 }
 
 func (s *scan) read(in io.Reader) (File, error) {
-	lines := bufio.NewScanner(in)
+	text := bufio.NewReader(in)
+	if head, _ := text.Peek(4096); jsonStart.Match(head) {
+		if err := s.readJSON(text); err != nil {
+			return File{}, err
+		}
+	}
+	lines := bufio.NewScanner(text)
 	lines.Buffer(nil, table.Limit)
 	for lines.Scan() {
 		for line := range strings.SplitSeq(strings.TrimRight(lines.Text(), "\r"), "\r") {

@@ -63,6 +63,10 @@ func TestRead(t *testing.T) {
 		{"names with bars", "sp|P1|A 1200\nsp|P2|B 90\n", ""},
 		{"pasted FASTA", "```\n>a\n" + long + "\u00a0\u200b\n>b\n" + short + "\n```\n", ""},
 		{"packed UTF-16 without a mark", packed("1\x002\x000\x000\x00\n\x009\x000\x00"), ""},
+		{"a column L", "L,B,peak_gib\n1200,1,20\n90,1,9\n", `"L"`},
+		{"a name that tables of runs use", "Prompt Tokens;VRAM\n1200;20,5\n90;9,1\n", "Prompt Tokens"},
+		{"JSON lines", "{\"seq_len\": 1200.0}\n{\"seq_len\": 90, \"batch\": 1}\n", "seq_len"},
+		{"a JSON list", `{"proteins": [{"id": "a", "sequence": "` + long + `"}, {"id": "b", "sequence": "` + short + `"}]}`, "sequences"},
 		{"xlsx", workbook(t, "May"), "Length"},
 	} {
 		got, err := Read(strings.NewReader(c.text))
@@ -75,6 +79,7 @@ func TestRead(t *testing.T) {
 func TestReadRefuses(t *testing.T) {
 	for _, c := range [][2]string{
 		{"a\t2\t1201\t1200\t1\n", "needs a header"},
+		{"{\"L\": 90}\n{\"batch\": 1}\n", "line 2"},
 		{"P1 1,200\n", "line 1"},
 		{"full_length,1,200\nb,90\n", "line 1"},
 		{"id,length\na,1,200\nb,90\n", "line 2: 3 cells"},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/fit/runtable"
 	"github.com/oomfleet/oomfleet/internal/table"
 )
 
@@ -43,15 +44,25 @@ func tableOf(line string) (*header, error) {
 	if slices.ContainsFunc(names, isLength) {
 		return nil, nil
 	}
-	for _, name := range []*regexp.Regexp{lengthName, sequenceName, someLength} {
-		at := slices.IndexFunc(names, name.MatchString)
+	h, err := matchHeader(names)
+	if h != nil {
+		h.separator = separator
+	}
+	return h, err
+}
+
+// matchHeader picks the column of lengths or sequences. It returns nil if there is none.
+func matchHeader(names []string) (*header, error) {
+	isL := func(name string) bool { return strings.EqualFold(name, "L") }
+	for _, matches := range []func(string) bool{lengthName.MatchString, sequenceName.MatchString, isL, someLength.MatchString, runtable.IsLengthColumn} {
+		at := slices.IndexFunc(names, matches)
 		if at < 0 {
 			continue
 		}
-		if other := slices.IndexFunc(names[at+1:], name.MatchString); other >= 0 {
+		if other := slices.IndexFunc(names[at+1:], matches); other >= 0 {
 			return nil, fmt.Errorf(`both %.40q and %.40q can be the lengths: call the right column "length", and rename the other`, names[at], names[at+1+other])
 		}
-		return &header{separator: separator, names: names, at: at, sequences: name == sequenceName}, nil
+		return &header{names: names, at: at, sequences: sequenceName.MatchString(names[at])}, nil
 	}
 	return nil, nil
 }

@@ -184,3 +184,6 @@ func vagueFrom() int {
 	}
 	panic("runtable: the reserved peak has no vague names")
 }
+
+// IsLengthColumn reports whether a column of this name holds sequence lengths.
+func IsLengthColumn(name string) bool { return meaningOf(name).field == seqLen }

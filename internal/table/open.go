@@ -41,14 +41,23 @@ func Open(in io.Reader, sheetText func([]byte) (string, error)) (io.Reader, erro
 	return converted(r, plaintext.Decode)
 }
 
-// converted reads all of a file and makes a text of it.
-func converted(in io.Reader, convert func([]byte) (string, error)) (io.Reader, error) {
+// ReadAll reads a file of at most Limit bytes.
+func ReadAll(in io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(in, Limit+1))
 	if err != nil {
 		return nil, ReadError(err)
 	}
 	if len(data) > Limit {
-		return nil, fmt.Errorf("it has more than %d MiB: save it as text in UTF-8, which may be of any size", Limit>>20)
+		return nil, fmt.Errorf("it has more than %d MiB: save it as FASTA or CSV in UTF-8, which may be of any size", Limit>>20)
+	}
+	return data, nil
+}
+
+// converted reads all of a file and makes a text of it.
+func converted(in io.Reader, convert func([]byte) (string, error)) (io.Reader, error) {
+	data, err := ReadAll(in)
+	if err != nil {
+		return nil, err
 	}
 	text, err := convert(data)
 	return strings.NewReader(text), err

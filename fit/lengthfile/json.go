@@ -1,0 +1,57 @@
+package lengthfile
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"regexp"
+
+	"github.com/oomfleet/oomfleet/internal/table"
+)
+
+// jsonStart matches an object or a list of objects, also below comments or a code fence.
+var jsonStart = regexp.MustCompile("^\ufeff?(?:\\s*(?:#|//|```).*\n)*\\s*(?:\\[\\s*)?\\{")
+
+// readJSON reads objects that have a field of lengths or of sequences.
+func (s *scan) readJSON(in io.Reader) error {
+	data, err := table.ReadAll(in)
+	if err != nil {
+		return err
+	}
+	grid, err := table.Read(data, schema{})
+	if err != nil {
+		return err
+	}
+	if grid.Bad.Any() {
+		return &grid.Bad
+	}
+	h, err := matchHeader(grid.Names)
+	if h == nil {
+		return cmp.Or(err, errors.New(`each JSON object needs a field "length" or "sequence"`))
+	}
+	s.taken = h.taken()
+	for i := range grid.Len() {
+		s.number = grid.Line(i)
+		n, err := h.lengthIn(grid.Cells(i, make([]string, 0, len(h.names)))[:len(h.names)])
+		if err != nil {
+			return s.at(err)
+		}
+		s.seen[n] = true
+	}
+	return nil
+}
+
+// schema is the table.Schema of a table of lengths.
+type schema struct{}
+
+func (schema) MatchHeader(g *table.Grid) (known int, ok bool) {
+	h, _ := matchHeader(g.Names)
+	return 1, h != nil
+}
+
+func (schema) Column(name string) table.Column {
+	h, _ := matchHeader([]string{name})
+	return table.Column{Used: h != nil, IsLength: h != nil}
+}
+
+func (schema) IsUnit(string) bool { return false }
