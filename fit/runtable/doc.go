@@ -4,7 +4,8 @@
 //
 // It owns the names of columns, the units and the forms of numbers. It refuses to
 // guess where a number can be two things (1.234), to mix runs of different stacks
-// or settings in one group, and to unpack more than Limit. It fits nothing.
+// or settings in one group, and to unpack more than Limit. RunGroup.Fit hands a
+// group to package fit.
 //
 // Package table turns the file into a grid of texts first;
 // header.go finds the columns (columns.go and phrase.go know their

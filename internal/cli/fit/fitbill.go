@@ -29,7 +29,7 @@ func billOf(g groupFit) (rows []billRow, more bool) {
 			}
 		}
 	}
-	for _, r := range g.rows {
+	for _, r := range g.Rows {
 		p := r.Point
 		if r.LeftOut != "" || weights == 0 || p.Allocated == 0 || p.Reserved == 0 || p.Process == 0 {
 			continue

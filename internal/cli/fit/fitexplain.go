@@ -27,7 +27,7 @@ func accountsOf(all []groupFit) ([]account, error) {
 			if err := json.Unmarshal(c.Model, &m); err != nil {
 				return nil, fmt.Errorf("read the model of %s: %w", c.Target, err)
 			}
-			for _, r := range g.fitted() {
+			for _, r := range g.Fitted() {
 				if a, ok := m.Account(r.Point); ok {
 					out = append(out, account{c.Group, c.Target, a})
 				}

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -68,7 +67,7 @@ and batches that were fitted it refuses unless told to --extrapolate.`,
 			if !d.InDomain {
 				fmt.Fprintf(a.Err, "extrapolated: %s\n", outside(group, f))
 				for _, note := range notesOf(group) {
-					if strings.HasPrefix(note, didNotFit) {
+					if runtable.IsOutOfMemoryNote(note) {
 						fmt.Fprintln(a.Err, printable(note))
 					}
 				}

@@ -77,7 +77,7 @@ type CoefficientsDocument struct {
 
 // groupFit is a group of runs with what was fitted to it.
 type groupFit struct {
-	runGroup
+	runtable.RunGroup
 	coefficients []proto.Coefficients
 }
 
@@ -92,23 +92,23 @@ func coefficientsOf(all []groupFit) (out []proto.Coefficients) {
 const mostUnfitted = 20
 
 // fitRuns fits every group of a table, in the groups' order in the file.
-func (a *app) fitRuns(name string, groups []runGroup) ([]groupFit, error) {
+func (a *app) fitRuns(name string, groups []runtable.RunGroup) ([]groupFit, error) {
 	var all []groupFit
 	leftOut := map[string]int{}
 	runs, fitted, tooFew, pools := 0, 0, []string{}, []string{}
 	for _, g := range groups {
-		for _, r := range g.rows {
+		for _, r := range g.Rows {
 			if runs++; r.LeftOut != "" {
 				leftOut[string(r.LeftOut)]++
 			}
 		}
-		rows := g.fitted()
+		rows := g.Fitted()
 		if len(rows) == 0 {
 			continue
 		}
-		coefficients, err := fitGroup(g, rows)
+		coefficients, err := g.Fit()
 		switch {
-		case errors.Is(err, errPool):
+		case errors.Is(err, runtable.ErrPool):
 			pools = append(pools, fmt.Sprintf("%s: %v", GroupLabel(g.Group), err))
 			continue
 		case errors.Is(err, fit.ErrTooFewPoints):
@@ -146,68 +146,6 @@ func whatIsLeftOut(leftOut map[string]int) string {
 		parts = append(parts, fmt.Sprintf("%d %s", leftOut[reason], reason))
 	}
 	return "left out: " + strings.Join(parts, ", ")
-}
-
-// errPool is of a group whose every peak is a pool's size.
-var errPool = errors.New("not fitted")
-
-// withoutPools forgets peaks that do not grow with length, and says so.
-func withoutPools(points []fit.Point) (notes []string) {
-	for _, t := range []fit.Target{fit.Allocated, fit.Reserved, fit.Process} {
-		if !fit.Flat(points, t) {
-			continue
-		}
-		for i := range points {
-			switch p := &points[i]; t {
-			case fit.Allocated:
-				p.Allocated = 0
-			case fit.Reserved:
-				p.Reserved = 0
-			case fit.Process:
-				p.Process = 0
-			}
-		}
-		notes = append(notes, fmt.Sprintf("%s peaks do not grow with length: a pool that is taken ahead (vLLM, JAX) hides what runs need; "+
-			"measure what is allocated, or with the pool off (XLA_PYTHON_CLIENT_PREALLOCATE=false, a small gpu_memory_utilization)", t))
-	}
-	return notes
-}
-
-// fitGroup fits the runs of one group that are to be fitted.
-func fitGroup(g runGroup, rows []runtable.Row) ([]proto.Coefficients, error) {
-	points := make([]fit.Point, len(rows))
-	for i, r := range rows {
-		points[i] = r.Point
-	}
-	notes := withoutPools(points)
-	models, err := fit.Fit(points, fit.Options{})
-	if errors.Is(err, fit.ErrTooFewPoints) && len(notes) > 0 {
-		return nil, fmt.Errorf("%w: %s", errPool, notes[0])
-	}
-	if err != nil {
-		return nil, err
-	}
-	notes = append(notes, outOfCard(g.rows, models)...)
-	if g.check {
-		notes = append(append(notes, checkImport(rows)...), lessThanWeights(points, models)...)
-	}
-	notes = append(notes, g.notes...)
-	var out []proto.Coefficients
-	for _, m := range models {
-		m.Notes = append(slices.Clone(m.Notes), notes...)
-		text, err := json.Marshal(m)
-		if err != nil {
-			return nil, fmt.Errorf("encode the model of %s: %w", m.Target, err)
-		}
-		c := proto.Coefficients{Group: g.Group, QuotaKind: proto.QuotaAllocator, Origin: proto.OriginImported, Target: string(m.Target),
-			ResidualMaxRel: m.ResidualMaxRel, Domain: proto.Domain{SeqLen: m.Domain.SeqLen, Batch: m.Domain.Batch},
-			Points: m.Points, Notes: m.Notes, Model: text}
-		for _, t := range m.Terms {
-			c.Terms = append(c.Terms, proto.Term(t))
-		}
-		out = append(out, c)
-	}
-	return out, nil
 }
 
 // groupKey tells groups apart.

@@ -23,7 +23,7 @@ func FuzzFitRuns(f *testing.F) {
 	f.Add("seq_len,batch,peak_reserved_gb\n0,x,-3\n1,1,18700\n1,2\n1,1,NaN\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		groups, err := (&app{clitest.App(strings.NewReader(text))}).readRuns("-", importLabels{})
-		if clitest.Refused(t, len(text), err) || len(groups[0].rows) > 6 { // to fit takes long, and has nothing more to read
+		if clitest.Refused(t, len(text), err) || len(groups[0].Rows) > 6 { // to fit takes long, and has nothing more to read
 			return
 		}
 		fits, err := (&app{clitest.App(nil)}).fitRuns("stdin", groups)

@@ -15,7 +15,6 @@ import (
 	"github.com/oomfleet/oomfleet/fit/runtable"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 // importLabels name what a file of runs does not say of itself.
@@ -59,31 +58,8 @@ func tableName(name string) string {
 	return strings.TrimSuffix(name, filepath.Ext(name))
 }
 
-// runGroup are the runs of one workload, stack and settings, in the file's order.
-type runGroup struct {
-	proto.Group
-	rows []runtable.Row
-	// check is set for tables that people write, whose rows may contradict each
-	// other; notes hold for everything that is fitted from the table.
-	check bool
-	notes []string
-}
-
-// fitted are the group's runs that are fitted.
-func (g runGroup) fitted() (out []runtable.Row) {
-	if !slices.ContainsFunc(g.rows, func(r runtable.Row) bool { return r.LeftOut != "" }) {
-		return g.rows
-	}
-	for _, r := range g.rows {
-		if r.LeftOut == "" {
-			out = append(out, r)
-		}
-	}
-	return out
-}
-
 // readRuns reads a file of runs in any form, or stdin for "-".
-func (a *app) readRuns(path string, labels importLabels) ([]runGroup, error) {
+func (a *app) readRuns(path string, labels importLabels) ([]runtable.RunGroup, error) {
 	data, name, err := a.readAll(path, "runs", runtable.Limit)
 	if err != nil {
 		return nil, err
@@ -93,7 +69,7 @@ func (a *app) readRuns(path string, labels importLabels) ([]runGroup, error) {
 
 // groupRuns sorts a file's runs into their groups, and says on stderr what was
 // taken for what.
-func (a *app) groupRuns(data []byte, name string, labels importLabels) ([]runGroup, error) {
+func (a *app) groupRuns(data []byte, name string, labels importLabels) ([]runtable.RunGroup, error) {
 	options, err := labels.options(name)
 	if err != nil {
 		return nil, err
@@ -113,17 +89,7 @@ func (a *app) groupRuns(data []byte, name string, labels importLabels) ([]runGro
 			return nil, fmt.Errorf("say what was read: %w", err)
 		}
 	}
-	slices.SortStableFunc(table.Rows, func(a, b runtable.Row) int { return a.Group - b.Group })
-	var groups []runGroup
-	for rest := table.Rows; len(rest) > 0; {
-		n := 1
-		for n < len(rest) && rest[n].Group == rest[0].Group {
-			n++
-		}
-		groups = append(groups, runGroup{Group: table.Groups[rest[0].Group], rows: rest[:n], check: !table.JSON, notes: table.Notes})
-		rest = rest[n:]
-	}
-	return groups, nil
+	return table.SplitGroups(), nil
 }
 
 // readAll reads a file or stdin whole; a file past the limit is refused before it is read.

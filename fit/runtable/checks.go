@@ -1,4 +1,4 @@
-package fit
+package runtable
 
 import (
 	"cmp"
@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/fit/runtable"
-	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -17,7 +15,7 @@ const maxExamples = 8
 
 // checkImport holds a group's rows against what else is claimed of such runs: a
 // rule of thumb that is passed around, and each other.
-func checkImport(rows []runtable.Row) []string {
+func checkImport(rows []Row) []string {
 	var asks, notes []string
 	for _, r := range rows {
 		p := r.Point
@@ -26,7 +24,7 @@ func checkImport(rows []runtable.Row) []string {
 		}
 		asked := p.Weights + int64(p.SeqLen)*int64(8*proto.GiB)/256 + int64(8*proto.GiB)
 		if off := float64(asked)/float64(p.Reserved) - 1; (off > 0.1 || off < -0.02) && len(asks) < maxExamples {
-			asks = append(asks, fmt.Sprintf("%.1f GiB at L%d where %.1f GiB were reserved (%+.0f %%)", cli.InGiB(asked), p.SeqLen, cli.InGiB(p.Reserved), 100*off))
+			asks = append(asks, fmt.Sprintf("%.1f GiB at L%d where %.1f GiB were reserved (%+.0f %%)", inGiB(asked), p.SeqLen, inGiB(p.Reserved), 100*off))
 		}
 	}
 	if len(asks) > 0 {
@@ -36,12 +34,12 @@ func checkImport(rows []runtable.Row) []string {
 }
 
 // cells calls do for the runs of each length and batch, smaller ones first.
-func cells(rows []runtable.Row, do func([]*runtable.Row)) {
-	all := make([]*runtable.Row, len(rows))
+func cells(rows []Row, do func([]*Row)) {
+	all := make([]*Row, len(rows))
 	for i := range rows {
 		all[i] = &rows[i]
 	}
-	order := func(a, b *runtable.Row) int {
+	order := func(a, b *Row) int {
 		return cmp.Or(cmp.Compare(a.Point.Batch, b.Point.Batch), cmp.Compare(a.Point.SeqLen, b.Point.SeqLen))
 	}
 	slices.SortStableFunc(all, order)
@@ -57,9 +55,9 @@ func cells(rows []runtable.Row, do func([]*runtable.Row)) {
 
 // disagreeing finds runs of one length and batch whose process peaks lie further
 // apart than rounding explains.
-func disagreeing(rows []runtable.Row) []string {
+func disagreeing(rows []Row) []string {
 	var places []string
-	cells(rows, func(runs []*runtable.Row) {
+	cells(rows, func(runs []*Row) {
 		var least, most fit.Point
 		for _, r := range runs {
 			p := r.Point
@@ -71,7 +69,7 @@ func disagreeing(rows []runtable.Row) []string {
 			}
 		}
 		if most.Process-least.Process > least.Rounding+most.Rounding+int64(proto.MiB) && len(places) < maxExamples {
-			places = append(places, fmt.Sprintf("%.1f and %.1f GiB at L%d B%d", cli.InGiB(least.Process), cli.InGiB(most.Process), most.SeqLen, most.Batch))
+			places = append(places, fmt.Sprintf("%.1f and %.1f GiB at L%d B%d", inGiB(least.Process), inGiB(most.Process), most.SeqLen, most.Batch))
 		}
 	})
 	if len(places) == 0 {
@@ -100,20 +98,20 @@ func lessThanWeights(points []fit.Point, models []fit.Model) []string {
 		}
 		if fixed < 0.99*float64(claimed) {
 			return []string{fmt.Sprintf("the table does not fit its weights: at length 0 it leaves %.1f GiB, less than the %.1f GiB of weights that it claims",
-				cli.InGiB(int64(fixed)), cli.InGiB(claimed))}
+				inGiB(int64(fixed)), inGiB(claimed))}
 		}
 	}
 	return nil
 }
 
 // belowReserved finds processes that are said to hold less than their own cache.
-func belowReserved(rows []runtable.Row) (notes []string) {
-	cells(rows, func(runs []*runtable.Row) {
-		m := slices.MaxFunc(runs, func(a, b *runtable.Row) int { return cmp.Compare(a.Point.Reserved, b.Point.Reserved) })
+func belowReserved(rows []Row) (notes []string) {
+	cells(rows, func(runs []*Row) {
+		m := slices.MaxFunc(runs, func(a, b *Row) int { return cmp.Compare(a.Point.Reserved, b.Point.Reserved) })
 		for _, r := range runs {
 			if p, q := r.Point, m.Point; p.Process > 0 && p.Process+p.Rounding+q.Rounding+int64(proto.MiB) < q.Reserved && len(notes) < maxExamples {
 				notes = append(notes, fmt.Sprintf("L%d B%d: the process (line %d, %.2f GiB) is below what it reserved (line %d, %.2f GiB): a meter that looks now and then misses peaks",
-					p.SeqLen, p.Batch, r.Line, cli.InGiB(p.Process), m.Line, cli.InGiB(q.Reserved)))
+					p.SeqLen, p.Batch, r.Line, inGiB(p.Process), m.Line, inGiB(q.Reserved)))
 			}
 		}
 	})
@@ -125,19 +123,19 @@ const didNotFit = "did not fit the card: "
 
 // outOfCard says of runs that ran out of memory what the fit expects there, and
 // where that is less than what passed.
-func outOfCard(rows []runtable.Row, models []fit.Model) []string {
+func outOfCard(rows []Row, models []fit.Model) []string {
 	m := models[len(models)-1]
 	most := map[[2]int]bool{}
 	var places []string
 	odd := ""
 	for _, r := range rows {
 		at := [2]int{r.Point.SeqLen, r.Point.Batch}
-		if r.LeftOut != runtable.OutOfCard || most[at] {
+		if r.LeftOut != OutOfCard || most[at] {
 			continue
 		}
 		most[at] = true
 		expected := m.Predict(at[0], at[1])
-		places = append(places, fmt.Sprintf("L%d B%d (%.1f GiB %s expected)", at[0], at[1], cli.InGiB(expected.Value), m.Target))
+		places = append(places, fmt.Sprintf("L%d B%d (%.1f GiB %s expected)", at[0], at[1], inGiB(expected.Value), m.Target))
 		if m.Domain.Contains(at[0], at[1]) && odd == "" {
 			odd = fmt.Sprintf("; L%d B%d is within what passed: something else held a part of the card, or it was a smaller one", at[0], at[1])
 		}
@@ -151,3 +149,8 @@ func outOfCard(rows []runtable.Row, models []fit.Model) []string {
 	}
 	return []string{text + odd}
 }
+
+// IsOutOfMemoryNote reports whether a note of a fit lists the runs that ran out of memory.
+func IsOutOfMemoryNote(note string) bool { return strings.HasPrefix(note, didNotFit) }
+
+func inGiB(b int64) float64 { return float64(b) / float64(proto.GiB) }

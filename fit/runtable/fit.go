@@ -1,0 +1,112 @@
+package runtable
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// RunGroup are the runs of one workload, stack and settings, in the file's order.
+type RunGroup struct {
+	proto.Group
+	Rows []Row
+	// check is set for tables that people write, whose rows may contradict each
+	// other; notes hold for everything that is fitted from the table.
+	check bool
+	notes []string
+}
+
+// Fitted are the group's runs that are fitted.
+func (g RunGroup) Fitted() (out []Row) {
+	if !slices.ContainsFunc(g.Rows, func(r Row) bool { return r.LeftOut != "" }) {
+		return g.Rows
+	}
+	for _, r := range g.Rows {
+		if r.LeftOut == "" {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+// SplitGroups sorts the rows by group, in place, and returns the groups.
+func (t Table) SplitGroups() []RunGroup {
+	slices.SortStableFunc(t.Rows, func(a, b Row) int { return a.Group - b.Group })
+	var groups []RunGroup
+	for rest := t.Rows; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && rest[n].Group == rest[0].Group {
+			n++
+		}
+		groups = append(groups, RunGroup{Group: t.Groups[rest[0].Group], Rows: rest[:n], check: !t.JSON, notes: t.Notes})
+		rest = rest[n:]
+	}
+	return groups
+}
+
+// ErrPool is returned for a group whose every peak is a pool's size.
+var ErrPool = errors.New("not fitted")
+
+// withoutPools forgets peaks that do not grow with length, and says so.
+func withoutPools(points []fit.Point) (notes []string) {
+	for _, t := range []fit.Target{fit.Allocated, fit.Reserved, fit.Process} {
+		if !fit.Flat(points, t) {
+			continue
+		}
+		for i := range points {
+			switch p := &points[i]; t {
+			case fit.Allocated:
+				p.Allocated = 0
+			case fit.Reserved:
+				p.Reserved = 0
+			case fit.Process:
+				p.Process = 0
+			}
+		}
+		notes = append(notes, fmt.Sprintf("%s peaks do not grow with length: a pool that is taken ahead (vLLM, JAX) hides what runs need; "+
+			"measure what is allocated, or with the pool off (XLA_PYTHON_CLIENT_PREALLOCATE=false, a small gpu_memory_utilization)", t))
+	}
+	return notes
+}
+
+// Fit fits the runs of one group that are to be fitted.
+func (g RunGroup) Fit() ([]proto.Coefficients, error) {
+	rows := g.Fitted()
+	points := make([]fit.Point, len(rows))
+	for i, r := range rows {
+		points[i] = r.Point
+	}
+	notes := withoutPools(points)
+	models, err := fit.Fit(points, fit.Options{})
+	if errors.Is(err, fit.ErrTooFewPoints) && len(notes) > 0 {
+		return nil, fmt.Errorf("%w: %s", ErrPool, notes[0])
+	}
+	if err != nil {
+		return nil, err
+	}
+	notes = append(notes, outOfCard(g.Rows, models)...)
+	if g.check {
+		notes = append(append(notes, checkImport(rows)...), lessThanWeights(points, models)...)
+	}
+	notes = append(notes, g.notes...)
+	var out []proto.Coefficients
+	for _, m := range models {
+		m.Notes = append(slices.Clone(m.Notes), notes...)
+		text, err := json.Marshal(m)
+		if err != nil {
+			return nil, fmt.Errorf("encode the model of %s: %w", m.Target, err)
+		}
+		c := proto.Coefficients{Group: g.Group, QuotaKind: proto.QuotaAllocator, Origin: proto.OriginImported, Target: string(m.Target),
+			ResidualMaxRel: m.ResidualMaxRel, Domain: proto.Domain{SeqLen: m.Domain.SeqLen, Batch: m.Domain.Batch},
+			Points: m.Points, Notes: m.Notes, Model: text}
+		for _, t := range m.Terms {
+			c.Terms = append(c.Terms, proto.Term(t))
+		}
+		out = append(out, c)
+	}
+	return out, nil
+}
