@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	programcmd "github.com/oomfleet/oomfleet/internal/cli/program"
-	tracecmd "github.com/oomfleet/oomfleet/internal/cli/trace"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -57,12 +57,12 @@ func TestProgramsPredictLongerRuns(t *testing.T) {
 		for _, l := range c.to {
 			var got programcmd.PredictionDocument
 			document(t, &got, "program", "predict", file, "--seq-len", fmt.Sprint(l), "--chunk-size", fmt.Sprint(c.chunk))
-			var own tracecmd.BoundaryDocument
+			var own recording.Boundary
 			document(t, &own, "trace", "boundary", traceFile(l, c.chunk))
-			var run tracecmd.ReplayDocument
+			var run recording.Outcome
 			document(t, &run, "trace", "replay", traceFile(l, c.chunk))
-			t.Logf("L%d c%d: boundary %v, own trace's %v; reserved %d, own %d; %s", l, c.chunk, got.Boundary.Boundary, own.Boundary.Boundary, got.PeakReserved, run.PeakRes, got.Tested)
-			if d := got.Boundary.Boundary - own.Boundary.Boundary; d < -24*MiB || d > 24*MiB {
+			t.Logf("L%d c%d: boundary %v, own trace's %v; reserved %d, own %d; %s", l, c.chunk, got.Boundary.Boundary.Boundary, own.Boundary.Boundary, got.PeakReserved, run.PeakRes, got.Tested)
+			if d := got.Boundary.Boundary.Boundary - own.Boundary.Boundary; d < -24*MiB || d > 24*MiB {
 				t.Errorf("L%d c%d: boundary off by %v", l, c.chunk, d)
 			}
 			if rel := float64(got.PeakReserved-run.PeakRes) / float64(run.PeakRes); rel < -c.reservedRel || rel > c.reservedRel {
@@ -124,19 +124,19 @@ func TestWhatIfRefusesFirst(t *testing.T) {
 // TestWhatIfOrdersSettingsAndWarns: best first, and the article's pair of
 // settings comes with its warning.
 func TestWhatIfOrdersSettingsAndWarns(t *testing.T) {
-	var d struct{ Settings []tracecmd.WhatIfRow }
+	var d struct{ Settings []recording.Comparison }
 	document(t, &d, "trace", "what-if", traceFile(384, 0))
-	if len(d.Settings) != len(tracecmd.Candidates()) || d.Settings[0].Setting != "expandable_segments:True" || d.Settings[0].Boundary.Boundary != 10602<<20 {
+	if len(d.Settings) != len(recording.Settings()) || d.Settings[0].Setting != "expandable_segments:True" || d.Settings[0].Boundary.Boundary.Boundary != 10602<<20 {
 		t.Fatalf("got %+v", d.Settings)
 	}
 	for i, r := range d.Settings {
-		if i > 0 && r.Boundary.Boundary < d.Settings[i-1].Boundary.Boundary {
+		if i > 0 && r.Boundary.Boundary.Boundary < d.Settings[i-1].Boundary.Boundary.Boundary {
 			t.Errorf("row %d is out of order", i)
 		}
-		if mapped := r.MappedUpTo > 0; mapped != strings.Contains(r.Warning, "mapped up to") || mapped && r.Boundary.Boundary > proto.Bytes(r.MappedUpTo) {
+		if mapped := r.MappedUpTo > 0; mapped != strings.Contains(r.Warning, "searched up to") || mapped && r.Boundary.Boundary.Boundary > proto.Bytes(r.MappedUpTo) {
 			t.Errorf("%s: mapped up to %d, %q", r.Setting, r.MappedUpTo, r.Warning)
 		}
-		if both := r.Setting == "expandable_segments:True,max_split_size_mb:128"; both != strings.Contains(r.Warning, "whatever quota") {
+		if both := r.Setting == "expandable_segments:True,max_split_size_mb:128"; both != strings.Contains(r.Warning, "whatever cap") {
 			t.Errorf("%s: warning %q", r.Setting, r.Warning)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
-	tracecmd "github.com/oomfleet/oomfleet/internal/cli/trace"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/recording"
 )
 
 const (
@@ -124,7 +124,7 @@ func TestReplayAgreesWithEveryRealRun(t *testing.T) {
 		if code != 0 {
 			t.Fatalf("row %d: exit %d: %s", i+1, code, stderr)
 		}
-		var d tracecmd.ReplayDocument
+		var d recording.Outcome
 		if err := json.Unmarshal([]byte(stdout), &d); err != nil {
 			t.Fatalf("row %d: %v", i+1, err)
 		}
@@ -192,7 +192,7 @@ func TestBoundaryOfTheContract(t *testing.T) {
 	if code != 0 {
 		t.Fatal(stderr)
 	}
-	var d tracecmd.BoundaryDocument
+	var d recording.Boundary
 	if err := json.Unmarshal([]byte(stdout), &d); err != nil {
 		t.Fatal(err)
 	}

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
-	tracecmd "github.com/oomfleet/oomfleet/internal/cli/trace"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/storage/trace"
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
@@ -100,7 +100,7 @@ func TestGapsAreTold(t *testing.T) {
 		{"replay --cap 3002MiB --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True " + oom, exitcode.OK, "outcome            undetermined"},
 		{"what-if " + oom, exitcode.OK, "AT LEAST"},
 		{"boundary " + ring, exitcode.OK, "keeps only the last 1000 events"},
-		{"boundary " + ring, exitcode.OK, tracecmd.RecordAll},
+		{"boundary " + ring, exitcode.OK, recording.RecordLine},
 		{"replay --cap 3356MiB " + ring, exitcode.OK, "outcome            ok"},
 		{"replay --cap 3000MiB " + ring, exitcode.OK, "outcome            undetermined"},
 		{"replay --cap 2000MiB " + ring, exitcode.OK, "outcome            oom"},
@@ -161,7 +161,7 @@ func TestSeveralDevices(t *testing.T) {
 	if err := os.WriteFile(path, file.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, stderr, code := fleetctl(t, "trace", "boundary", path); code != exitcode.Usage || !strings.Contains(stderr, "never switched on; to have") || !strings.Contains(stderr, tracecmd.RecordAll) {
+	if _, stderr, code := fleetctl(t, "trace", "boundary", path); code != exitcode.Usage || !strings.Contains(stderr, "never switched on; to record") || !strings.Contains(stderr, recording.RecordLine) {
 		t.Errorf("without a history: exit %d, %s", code, stderr)
 	}
 }

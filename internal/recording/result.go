@@ -121,6 +121,9 @@ func (r *Run) BoundsFor(boundary proto.Bytes) *Bounds {
 // peakedBeforeStart reports whether a replayed boundary only reflects the memory that
 // was reserved before the history began.
 func (r *Run) peakedBeforeStart(boundary proto.Bytes) bool {
+	if g := &r.gaps; g.Before > 0 && g.use.Reserved <= g.HeldBefore {
+		return true // whatever other settings make of the reconstructed start
+	}
 	return r.gaps.Before > 0 && boundary <= roundUp(r.gaps.HeldBefore+r.overhead)
 }
 

@@ -12,6 +12,7 @@ import (
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
@@ -29,8 +30,8 @@ type UnusableError struct{ Err error }
 // Error returns the reason.
 func (e *UnusableError) Error() string { return e.Err.Error() }
 
-// Unwrap returns the cause.
-func (e *UnusableError) Unwrap() error { return e.Err }
+// Unwrap returns the cause, marked as wrong input.
+func (e *UnusableError) Unwrap() error { return exitcode.WrongInput(e.Err) }
 
 // IsUnusable reports whether err blames the recording or the question.
 func IsUnusable(err error) bool { return errors.As(err, new(*UnusableError)) }

@@ -60,7 +60,7 @@ func (m *measuring) certify(a *measurement) error {
 	if c.Why != "" {
 		return nil
 	}
-	boundary := first.verdict.Boundary.Boundary
+	boundary := first.verdict.Least()
 	at, err := m.try(*a, boundary)
 	if err != nil {
 		return err

@@ -16,8 +16,8 @@ import (
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	tracecmd "github.com/oomfleet/oomfleet/internal/cli/trace"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -29,8 +29,8 @@ type measurement struct {
 	// Needs has one entry for each process and card, the one that needs most first.
 	Needs []need `json:"needs"`
 	// Settings compares allocator settings for the first of them, best first.
-	Settings  []tracecmd.WhatIfRow `json:"settings,omitempty"`
-	Certified *certificate         `json:"certified,omitempty"`
+	Settings  []recording.Comparison `json:"settings,omitempty"`
+	Certified *certificate           `json:"certified,omitempty"`
 	// Notes are what the recording lacks.
 	Notes []string `json:"notes,omitempty"`
 }
@@ -50,7 +50,7 @@ type need struct {
 	// is enough.
 	Quota *quota.Recommendation `json:"quota,omitempty"`
 
-	verdict tracecmd.Verdict
+	verdict recording.Result
 	run     quota.Recorded
 	// refused is whether the allocator was: the program needs more than it had.
 	refused bool
@@ -101,7 +101,7 @@ func (m *measuring) answer(ctx context.Context, end programEnd) (measurement, er
 	case end.Code != 0 && !a.Needs[0].refused:
 		a.Notes = append(a.Notes, "it ended by an error: what it would have needed later is not known")
 	}
-	if a.Settings, err = tracecmd.WhatIf(ctx, a.Needs[0].Trace, tracecmd.ReplayFlags{CapKind: string(proto.QuotaAllocator)}, tracecmd.Candidates()); err != nil {
+	if a.Settings, err = compareSettings(ctx, a.Needs[0].Trace); err != nil {
 		var coded *exitcode.Error // a recording of which this cannot be said, which its verdict tells
 		if !errors.As(err, &coded) {
 			return a, err
@@ -183,18 +183,22 @@ func (m *measuring) need(ctx context.Context, r recorder.Report, d recorder.Devi
 	if err := cli.ReplaceFile(n.Trace, func(w io.Writer) error { return rec.Encode(w) }); err != nil {
 		return n, err
 	}
-	j, err := tracecmd.Judge(ctx, n.Trace, tracecmd.ReplayFlags{CapKind: string(proto.QuotaAllocator)})
+	stop := func() bool { return ctx.Err() != nil }
+	run, err := recording.Open(n.Trace, trace.MostUsed, stop)
+	if err == nil {
+		n.verdict, err = run.Analyze(stop)
+	}
 	if err != nil {
 		return n, err
 	}
-	n.verdict, n.Answer = j.Verdict, j.Answer
+	n.Answer = n.verdict.Document()
 	n.recommend()
 	return n, nil
 }
 
 // recommend settles the two numbers, where the recording shows a quota that is enough.
 func (n *need) recommend() {
-	n.run.Boundary = n.verdict.Boundary
+	n.run.Boundary = n.verdict.Boundary.Boundary
 	if b := n.verdict.Bounds; b != nil {
 		if b.AtMost == nil {
 			return
@@ -210,5 +214,14 @@ func (n *need) least() proto.Bytes {
 	if b := n.verdict.Bounds; b != nil {
 		return b.AtLeast
 	}
-	return n.verdict.Boundary.Boundary
+	return n.verdict.Least()
+}
+
+func compareSettings(ctx context.Context, path string) ([]recording.Comparison, error) {
+	stop := func() bool { return ctx.Err() != nil }
+	run, err := recording.Open(path, trace.MostUsed, stop)
+	if err != nil {
+		return nil, err
+	}
+	return run.Compare(recording.CompareOptions{Stop: stop})
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	tracecmd "github.com/oomfleet/oomfleet/internal/cli/trace"
 	"github.com/oomfleet/oomfleet/internal/jobspec"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -91,7 +91,7 @@ func writeNeeds(w io.Writer, needs []need) error {
 		if n.Rank != "" {
 			who = "rank " + n.Rank
 		}
-		survive, noRetry := cli.MiB(n.verdict.Boundary.Boundary), cli.MiB(n.verdict.NoRetry)
+		survive, noRetry := cli.MiB(n.verdict.Least()), cli.MiB(n.verdict.NoRetry)
 		if b := n.verdict.Bounds; b != nil {
 			survive, noRetry = "at least "+cli.MiB(b.AtLeast), ""
 		}
@@ -110,23 +110,23 @@ func (n *need) verdictRows(t *cli.Table, c *certificate) {
 		}
 		t.Row("survive", between)
 		if b.Refused != nil {
-			t.Field("refused", b.Refused.Text())
-			t.Field("settings", b.SettingsText())
+			t.Field("refused", b.Refused.String())
+			t.Field("settings", b.DescribeSettings())
 		}
 		t.Field("why", b.Reason)
 		t.Field("next", b.RecordNext)
-		for _, note := range b.Notes {
+		for _, note := range n.verdict.Notes {
 			t.Field("note", note)
 		}
 	} else {
-		survive := cli.MiB(n.verdict.Boundary.Boundary) + " (allocator quota), read off the recording"
+		survive := cli.MiB(n.verdict.Least()) + " (allocator quota), read off the recording"
 		if c != nil && c.Holds {
 			survive = fmt.Sprintf("%s (allocator quota), certified: it passed with it, and was out of memory with %s", cli.MiB(c.Runs[0].Quota), cli.MiB(c.Runs[1].Quota))
 		}
 		t.Field("survive", survive)
 		t.Row("no-retry", cli.MiB(n.verdict.NoRetry)+" (from here on the allocator never flushes and tries again)")
 		if len(n.verdict.FailBands) > 0 {
-			t.Field("fail bands", cli.Bands(n.verdict.Boundary))
+			t.Field("fail bands", cli.Bands(n.verdict.Boundary.Boundary))
 		}
 	}
 	if c != nil && !c.Holds {
@@ -138,7 +138,7 @@ func (n *need) verdictRows(t *cli.Table, c *certificate) {
 }
 
 // bestSetting is what the best of the compared allocator settings would save.
-func bestSetting(rows []tracecmd.WhatIfRow) string {
+func bestSetting(rows []recording.Comparison) string {
 	for _, r := range rows { // best first
 		if r.Saves > 0 && r.Warning == "" {
 			return fmt.Sprintf("PYTORCH_CUDA_ALLOC_CONF=%s would save %s", cmp.Or(r.Setting, "''"), cli.MiB(proto.Bytes(r.Saves)))

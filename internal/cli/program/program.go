@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -15,8 +14,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	tracecmd "github.com/oomfleet/oomfleet/internal/cli/trace"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -49,7 +48,7 @@ func (a *app) programCommand() *cobra.Command {
 
 func (a *app) programBuildCommand() *cobra.Command {
 	var out string
-	var cells tracecmd.CellsFlags
+	var cells cellsFlags
 	c := &cobra.Command{Use: "build TRACE...", Short: "Build a workload's programs from its recordings", Args: cobra.MinimumNArgs(1),
 		Long: `Build finds, for one workload, the sequence of allocations with each size as an
 exact polynomial in the sequence length, affine in the batch. Recordings that do
@@ -83,7 +82,7 @@ TRACE, in their order.`,
 			return nil
 		}}
 	c.Flags().StringVarP(&out, "output", "o", "", "file to write (required)")
-	cells.Add(c)
+	cells.add(c)
 	return c
 }
 
@@ -96,51 +95,44 @@ func domainsOf(f *allocator.Family) []string {
 }
 
 // buildProgram reads and checks recordings of one workload and builds from them.
-func buildProgram(paths []string, cells tracecmd.CellsFlags) (*programFile, error) {
+func buildProgram(paths []string, cells cellsFlags) (*programFile, error) {
 	p := &programFile{Version: programVersion}
 	var recordings []allocator.Recording
-	var kinds tracecmd.Mixture
+	var kinds mixture
 	for i, path := range paths {
-		rec, err := tracecmd.OpenTrace(path, trace.MostUsed)
+		rec, err := recording.Read(path, trace.MostUsed)
 		if err != nil {
 			return nil, err
 		}
-		if err := cells.Set(i, len(paths), path, &rec.Meta); err != nil {
+		if err := cells.set(i, len(paths), path, &rec.Meta); err != nil {
 			return nil, err
 		}
-		events, meta, name := rec.Events, rec.Meta, filepath.Base(path)
+		meta, name := rec.Meta, filepath.Base(path)
 		if meta.Cell.SeqLen == 0 || meta.Cell.Batch == 0 {
 			return nil, fmt.Errorf("%s does not say its sequence length and batch: give --seq-len, and --batch if it is not 1", name)
 		}
-		if err := tracecmd.WholeRun(name, rec); err != nil {
-			return nil, err
+		run, err := recording.New(rec, nil)
+		if err == nil {
+			err = run.RequireWhole()
 		}
-		settings, err := meta.AllocatorSettings()
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
-		check, err := allocator.SelfCheck(events, settings)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		if check.Mismatches > 0 {
-			return nil, fmt.Errorf("%s fails its self-check (%s): nothing is built from it", name, check.First)
-		}
-		kinds.Add(name, meta)
+		kinds.add(name, meta)
 		if i == 0 {
 			p.Workload, p.Stack, p.Origin, p.Total = meta.Cell.Workload, meta.Stack, meta.Origin, meta.DeviceTotal
 		}
 		if outside, known := meta.OutsideAllocator(); known {
 			p.Outside = max(p.Outside, outside)
 		}
-		recordings = append(recordings, allocator.Recording{SeqLen: meta.Cell.SeqLen, Batch: meta.Cell.Batch, Chunk: meta.Cell.ChunkSize, Events: events})
+		recordings = append(recordings, allocator.Recording{SeqLen: meta.Cell.SeqLen, Batch: meta.Cell.Batch, Chunk: meta.Cell.ChunkSize, Events: run.Events()})
 	}
-	if err := kinds.Check(); err != nil {
+	if err := kinds.check(); err != nil {
 		return nil, err
 	}
 	var err error
 	if p.Family, err = allocator.BuildFamily(recordings); err != nil {
-		return nil, fmt.Errorf("no program: %w%s", err, tracecmd.Parts(paths, recordings))
+		return nil, fmt.Errorf("no program: %w%s", err, parts(paths, recordings))
 	}
 	return p, nil
 }
@@ -176,7 +168,7 @@ func (a *app) readProgram(path string) (*programFile, error) {
 
 // PredictionDocument is the document of program predict.
 type PredictionDocument struct {
-	tracecmd.BoundaryDocument
+	recording.Boundary
 	PeakReserved  int64    `json:"peak_reserved_bytes"`
 	PeakAllocated int64    `json:"peak_allocated_bytes"`
 	InDomain      bool     `json:"in_domain"`
@@ -185,7 +177,7 @@ type PredictionDocument struct {
 }
 
 func (a *app) programPredictCommand() *cobra.Command {
-	var f tracecmd.ReplayFlags
+	var f cli.ReplayFlags
 	var seqLen, batch, chunk int
 	c := &cobra.Command{Use: "predict FILE|-", Short: "Say which quotas a run that was never made needs", Args: cobra.ExactArgs(1),
 		Example: "  fleetctl program predict esmfold.program --seq-len 640 --batch 1",
@@ -204,7 +196,7 @@ func (a *app) programPredictCommand() *cobra.Command {
 			if a.JSON {
 				return cli.WriteJSON(a.Out, d)
 			}
-			t := cli.BoundaryTable(a.Out, d.Boundary)
+			t := cli.BoundaryTable(a.Out, d.Boundary.Boundary)
 			t.Row("peak reserved", cli.MiB(proto.Bytes(d.PeakReserved)))
 			t.Row("peak allocated", cli.MiB(proto.Bytes(d.PeakAllocated)))
 			t.Row("of", p.question(f, seqLen, batch, chunk))
@@ -221,15 +213,14 @@ func (a *app) programPredictCommand() *cobra.Command {
 	fl.IntVar(&seqLen, "seq-len", 0, "sequence length in residues (required)")
 	fl.IntVar(&batch, "batch", 1, "sequences at once")
 	fl.IntVar(&chunk, "chunk-size", 0, "trunk chunk size, 0 for none")
-	f.Add(c, false)
+	f.Add(c)
 	c.MarkFlagRequired("seq-len")
 	return c
 }
 
 // question is what a prediction is for.
-func (p *programFile) question(f tracecmd.ReplayFlags, seqLen, batch, chunk int) string {
-	r := tracecmd.Recorded{Run: tracecmd.RunText(trace.Meta{Stack: p.Stack, Cell: proto.Cell{Workload: p.Workload, SeqLen: seqLen, Batch: batch, ChunkSize: chunk}})}
-	return r.Question(f.CapKind+" quotas", f.Env)
+func (p *programFile) question(f cli.ReplayFlags, seqLen, batch, chunk int) string {
+	return f.Describe(f.Kind+" quotas", trace.Meta{Stack: p.Stack, Cell: proto.Cell{Workload: p.Workload, SeqLen: seqLen, Batch: batch, ChunkSize: chunk}})
 }
 
 // testedText says what stands behind a program.
@@ -240,30 +231,23 @@ func testedText(tested string) string {
 	return tested + ": it has no more recordings than it needs"
 }
 
-func (p *programFile) predict(ctx context.Context, f tracecmd.ReplayFlags, seqLen, batch, chunk int) (PredictionDocument, error) {
-	r := &tracecmd.Recorded{Total: int64(p.Total), Overhead: int64(p.Outside)}
-	var err error
-	if r.Kind, err = proto.ParseQuotaKind(f.CapKind); err != nil {
-		return PredictionDocument{}, err
-	}
-	if r.Kind != proto.QuotaAllocator && p.Outside == 0 {
-		return PredictionDocument{}, errors.New("no recording of this program says what the process held outside the allocator: only --kind allocator can be predicted")
-	}
-	r.Torch = p.Stack.Torch
-	if err := r.Want(f.Env); err != nil {
-		return PredictionDocument{}, err
-	}
+func (p *programFile) predict(ctx context.Context, f cli.ReplayFlags, seqLen, batch, chunk int) (PredictionDocument, error) {
 	domain, err := p.Family.Domain(seqLen, batch, chunk)
 	if err != nil {
 		return PredictionDocument{}, fmt.Errorf("%w; this program holds for %s", err, strings.Join(domainsOf(p.Family), "; "))
 	}
-	if r.Program, err = p.Family.At(seqLen, batch, chunk); err != nil {
-		return PredictionDocument{}, err
-	}
-	b, uncapped, err := r.Boundary(ctx)
+	program, err := p.Family.At(seqLen, batch, chunk)
 	if err != nil {
 		return PredictionDocument{}, err
 	}
-	return PredictionDocument{BoundaryDocument: b, PeakReserved: uncapped.PeakReserved, PeakAllocated: uncapped.PeakAllocated,
-		InDomain: true, Tested: string(domain.Tested), Notes: r.Notes}, nil
+	r, err := f.Apply(recording.FromProgram(program, trace.Meta{Stack: p.Stack, DeviceTotal: p.Total}, p.Outside))
+	if err != nil {
+		return PredictionDocument{}, err
+	}
+	b, uncapped, err := r.Sweep(func() bool { return ctx.Err() != nil })
+	if err != nil {
+		return PredictionDocument{}, err
+	}
+	return PredictionDocument{Boundary: b, PeakReserved: uncapped.PeakReserved, PeakAllocated: uncapped.PeakAllocated,
+		InDomain: true, Tested: string(domain.Tested), Notes: r.Notes()}, nil
 }

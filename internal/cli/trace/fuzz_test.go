@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/internal/test/clitest"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -21,7 +21,6 @@ func FuzzFlags(f *testing.F) {
 		if back, err := proto.ParseBytes(strings.TrimSuffix(cap, "0")); amount > 0 && err == nil && back > amount {
 			t.Errorf("%q is %d, and without its last zero %d", cap, amount, back)
 		}
-		err = new(replaySettings).Want(strings.Split(env, "\n"))
-		return exitcode.WrongInput(err)
+		return recording.CheckEnv(strings.Split(env, "\n"))
 	})
 }

@@ -3,7 +3,6 @@ package trace
 import (
 	"context"
 	"fmt"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -120,102 +119,4 @@ func (a *app) traceURL(ctx context.Context, digest proto.Digest) error {
 
 func notADigest(digest proto.Digest) error {
 	return exitcode.Usagef("%q is not a trace: it is named by 64 lower-case hexadecimal digits; trace list shows them", digest)
-}
-
-// ReplayFlags are what all commands that replay a trace file take.
-type ReplayFlags struct {
-	cap     string
-	CapKind string
-	Env     []string
-	device  string
-}
-
-// addDevice gives a command that reads a trace the flag for snapshots of several.
-func (f *ReplayFlags) addDevice(c *cobra.Command) {
-	c.Flags().StringVar(&f.device, "device", "", "of a memory snapshot, the device by its number (default the one that holds most)")
-}
-
-// deviceOf reads the flag.
-func deviceOf(text string) (int, error) {
-	if text == "" {
-		return trace.MostUsed, nil
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 0 {
-		return 0, exitcode.Usagef("--device is the number of a device, like 0, not %q", text)
-	}
-	return n, nil
-}
-
-func (f *ReplayFlags) Add(c *cobra.Command, withCap bool) {
-	if withCap {
-		cli.AmountFlag(c, &f.cap, "quota", "the quota, in bytes or with MiB or GiB (default none)")
-	}
-	cli.KindFlag(c, &f.CapKind, "allocator", "what the quota limits: allocator, device or process")
-	c.Flags().StringArrayVar(&f.Env, "env", nil, "KEY=VALUE, an allocator variable to replay under; may be repeated")
-}
-
-// ReplayDocument is the document of trace replay.
-type ReplayDocument struct {
-	Outcome     string `json:"outcome"`
-	PeakRes     int64  `json:"peak_reserved_bytes"`
-	PeakAlloc   int64  `json:"peak_allocated_bytes"`
-	Retries     int    `json:"num_alloc_retries"`
-	OOMs        int    `json:"num_ooms"`
-	SelfCheck   int    `json:"selfcheck_mismatches"`
-	TriedBytes  int64  `json:"tried_bytes,omitempty"`
-	MarginBytes int64  `json:"margin_bytes,omitempty"`
-	Note        string `json:"note,omitempty"`
-	// Notes say what the recording's torch makes of the settings.
-	Notes []string `json:"notes,omitempty"`
-}
-
-func (a *app) traceReplayCommand() *cobra.Command {
-	var f ReplayFlags
-	c := &cobra.Command{Use: "replay TRACE", Short: "Say what a recorded run does under another quota or setting", Args: cobra.ExactArgs(1),
-		Long: `Replay runs a recorded trace through the model of PyTorch's caching allocator.
-
-Only the allocator's own variables can be replayed; any other may change the
-program and is refused. Under a device or process quota the bytes outside the
-allocator are taken from the recording, and within 16 MiB of the edge the
-outcome is "undetermined".`,
-		Example: "  fleetctl trace replay L384_B1.parquet --quota 11014MiB --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := openReplay(args[0], f)
-			if err != nil {
-				return err
-			}
-			r.stop = endsWith(cmd.Context())
-			d, err := r.document()
-			if err != nil {
-				return err
-			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, d)
-			}
-			t := cli.NewTable(a.Out, "outcome", d.Outcome)
-			t.Row("under", r.Question(r.underText(), f.Env))
-			t.Row("peak reserved", cli.MiB(proto.Bytes(d.PeakRes)))
-			t.Row("peak allocated", cli.MiB(proto.Bytes(d.PeakAlloc)))
-			t.Row("allocator retries", fmt.Sprint(d.Retries))
-			t.Row("refused request", cli.MiB(proto.Bytes(d.TriedBytes)))
-			for _, note := range d.Notes {
-				t.Field("note", note)
-			}
-			if d.Note != "" {
-				t.Field("note", d.Note)
-			}
-			return t.Flush()
-		}}
-	f.Add(c, true)
-	f.addDevice(c)
-	return c
-}
-
-// BoundaryDocument is the document of trace boundary.
-type BoundaryDocument struct {
-	proto.Boundary
-	Replays   int  `json:"replays"`
-	Layout    bool `json:"layout_sensitive"`
-	SelfCheck int  `json:"selfcheck_mismatches"`
 }

@@ -3,17 +3,18 @@ package trace
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/internal/recording"
 )
 
 func (a *app) traceBoundaryCommand() *cobra.Command {
-	var f ReplayFlags
+	var f replayFlags
 	c := &cobra.Command{Use: "boundary TRACE...", Short: "Map a recorded run's outcome over all quotas", Args: cobra.MinimumNArgs(1),
 		Long: `Boundary says which quotas a recorded run needs. TRACE is a trace file or a memory
 snapshot of PyTorch (torch.cuda.memory._dump_snapshot). Where the recording lacks a
@@ -24,7 +25,7 @@ recordings, those of a job's ranks for example, the one that needs most comes fi
 			answers := make([]judged, len(args))
 			for i, path := range args {
 				var err error
-				if answers[i], err = Judge(cmd.Context(), path, f); err != nil {
+				if answers[i], err = judge(cmd.Context(), path, f); err != nil {
 					return err
 				}
 			}
@@ -34,9 +35,9 @@ recordings, those of a job's ranks for example, the one that needs most comes fi
 			case a.JSON:
 				return cli.WriteJSON(a.Out, answers[0].Answer)
 			}
-			return answers[0].Verdict.write(a.Out, answers[0].question)
+			return answers[0].write(a.Out)
 		}}
-	f.Add(c, false)
+	f.Add(c)
 	f.addDevice(c)
 	return c
 }
@@ -46,39 +47,58 @@ type judged struct {
 	Trace string `json:"trace"`
 	// Answer is the document that the recording has alone.
 	Answer   any `json:"answer"`
-	Verdict  Verdict
+	result   recording.Result
 	question string
 }
 
-// Judge opens a recording and maps it.
-func Judge(ctx context.Context, path string, f ReplayFlags) (judged, error) {
-	r, err := openReplay(path, f)
+func judge(ctx context.Context, path string, f replayFlags) (judged, error) {
+	r, err := f.open(ctx, path)
 	if err != nil {
 		return judged{}, err
 	}
-	r.stop = endsWith(ctx)
-	if _, err := r.checked(); err != nil {
-		return judged{}, err
-	}
-	v, err := r.judge(ctx)
-	j := judged{Trace: path, Answer: v, Verdict: v, question: r.Question(string(r.Kind)+" quotas", f.Env)}
-	if v.Bounds != nil {
-		j.Answer = v.Bounds
-	}
-	return j, err
+	res, err := r.Analyze(endsWith(ctx))
+	return judged{Trace: path, Answer: res.Document(), result: res, question: f.Describe(f.Kind+" quotas", r.Meta)}, err
 }
 
-// needs is the quota that the run needs for certain.
-func (j *judged) needs() proto.Bytes {
-	if j.Verdict.Bounds != nil {
-		return j.Verdict.Bounds.AtLeast
+func (j *judged) write(w io.Writer) error {
+	res, b := &j.result, j.result.Bounds
+	var t *cli.Table
+	if res.Exact() {
+		t = cli.BoundaryTable(w, res.Boundary.Boundary)
+	} else {
+		t = cli.NewTable(w, "boundary", "not known from this recording")
+		t.Row("at least", cli.MiB(b.AtLeast))
+		if b.AtMost != nil {
+			t.Row("at most", cli.MiB(*b.AtMost))
+		}
+		if b.Refused != nil {
+			t.Field("refused", b.Refused.String())
+			t.Field("settings", b.DescribeSettings())
+		}
+		t.Field("why", b.Reason)
 	}
-	return j.Verdict.Boundary.Boundary
+	if res.ByDefault > 0 {
+		t.Row("by default", cli.MiB(res.ByDefault)+", under the allocator's default settings")
+	}
+	t.Row("of", j.question)
+	if res.Exact() {
+		t.Row("replays", fmt.Sprint(res.Replays))
+	}
+	if res.Exact() && res.Layout {
+		t.Row("note", "depends on the addresses that the driver hands out")
+	}
+	for _, note := range res.Notes {
+		t.Field("note", note)
+	}
+	if !res.Exact() {
+		t.Field("next", b.RecordNext)
+	}
+	return t.Flush()
 }
 
 // writeRanks compares recordings.
 func (a *app) writeRanks(answers []judged) error {
-	slices.SortStableFunc(answers, func(x, y judged) int { return cmp.Compare(y.needs(), x.needs()) })
+	slices.SortStableFunc(answers, func(x, y judged) int { return cmp.Compare(y.result.Least(), x.result.Least()) })
 	if a.JSON {
 		return cli.WriteJSON(a.Out, map[string]any{"traces": answers})
 	}
@@ -89,7 +109,7 @@ func writeRanks(w io.Writer, answers []judged) error {
 	t := cli.NewTable(w, "TRACE", "BOUNDARY", "NO-RETRY", "FAIL BANDS")
 	partial := false
 	for _, j := range answers {
-		if b := j.Verdict.Bounds; b != nil {
+		if b := j.result.Bounds; b != nil {
 			partial = true
 			text := "at least " + cli.MiB(b.AtLeast)
 			if b.AtMost != nil {
@@ -98,7 +118,7 @@ func writeRanks(w io.Writer, answers []judged) error {
 			t.Row(j.Trace, text, "", "unknown")
 			continue
 		}
-		t.Row(j.Trace, cli.MiB(j.Verdict.Boundary.Boundary), cli.MiB(j.Verdict.NoRetry), cli.ShortBands(j.Verdict.Boundary))
+		t.Row(j.Trace, cli.MiB(j.result.Least()), cli.MiB(j.result.NoRetry), cli.ShortBands(j.result.Boundary.Boundary))
 	}
 	if err := t.Flush(); err != nil || !partial {
 		return err

@@ -1,4 +1,4 @@
-package trace
+package program
 
 import (
 	"errors"
@@ -11,15 +11,15 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
-// Mixture sorts the files of one `program build` by what they are recordings of.
-type Mixture struct{ kinds []kindOfFiles }
+// mixture sorts the files of one `program build` by what they are recordings of.
+type mixture struct{ kinds []kindOfFiles }
 
 type kindOfFiles struct {
 	meta  trace.Meta
 	files []string
 }
 
-func (m *Mixture) Add(file string, meta trace.Meta) {
+func (m *mixture) add(file string, meta trace.Meta) {
 	for i := range m.kinds {
 		k := &m.kinds[i]
 		if k.meta.Cell.Workload.Equal(meta.Cell.Workload) && k.meta.Stack == meta.Stack && k.meta.Origin == meta.Origin {
@@ -30,9 +30,9 @@ func (m *Mixture) Add(file string, meta trace.Meta) {
 	m.kinds = append(m.kinds, kindOfFiles{meta, []string{file}})
 }
 
-// Check refuses recordings of more than one workload, stack or origin, and says
+// check refuses recordings of more than one workload, stack or origin, and says
 // which are of which.
-func (m *Mixture) Check() error {
+func (m *mixture) check() error {
 	if len(m.kinds) < 2 {
 		return nil
 	}
@@ -44,9 +44,9 @@ func (m *Mixture) Check() error {
 	return errors.New(text.String())
 }
 
-// Parts says which of the recordings make a program without the others. Empty
+// parts says which of the recordings make a program without the others. Empty
 // where that tells nothing new.
-func Parts(paths []string, recordings []allocator.Recording) string {
+func parts(paths []string, recordings []allocator.Recording) string {
 	groups := alike(recordings)
 	if len(groups) < 2 {
 		return ""

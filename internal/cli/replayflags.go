@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/recording"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// ReplayFlags are the quota kind and the allocator variables to replay under.
+type ReplayFlags struct {
+	Kind string
+	Env  []string
+}
+
+// Add declares the flags.
+func (f *ReplayFlags) Add(c *cobra.Command) {
+	KindFlag(c, &f.Kind, "allocator", "what the quota limits: allocator, device or process")
+	c.Flags().StringArrayVar(&f.Env, "env", nil, "KEY=VALUE, an allocator variable to replay under; may be repeated")
+}
+
+// Apply returns the run under the flags.
+func (f *ReplayFlags) Apply(r *recording.Run) (*recording.Run, error) {
+	kind, err := proto.ParseQuotaKind(f.Kind)
+	if err != nil {
+		return nil, exitcode.WrongInput(err)
+	}
+	return r.With(kind, f.Env)
+}
+
+// Describe names the quota, the recorded job and the variables that an answer is for.
+func (f *ReplayFlags) Describe(quota string, m trace.Meta) string {
+	job := m.Cell.Workload.Name
+	if m.Cell.SeqLen > 0 {
+		job += " " + CellPlace(proto.CellReport{SeqLen: m.Cell.SeqLen, Batch: m.Cell.Batch, ChunkSize: m.Cell.ChunkSize})
+	}
+	if m.Stack.GPU != "" {
+		job += " on " + m.Stack.GPU
+	}
+	parts := []string{quota}
+	if job != "" {
+		parts = append(parts, strings.TrimSpace(job))
+	}
+	if m.Stack.Driver != "" {
+		parts = append(parts, "driver "+m.Stack.Driver)
+	}
+	if len(f.Env) > 0 {
+		parts = append(parts, "with "+strings.Join(f.Env, " "))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// CellFlags say of which cell a recording is that does not say so itself.
+type CellFlags struct {
+	SeqLen, Batch, Chunk int
+}
+
+// Add declares the flags.
+func (f *CellFlags) Add(c *cobra.Command) {
+	fl := c.Flags()
+	fl.IntVar(&f.SeqLen, "seq-len", 0, "the run's sequence length, where the recording does not say")
+	fl.IntVar(&f.Batch, "batch", 1, "sequences at once, with --seq-len")
+	fl.IntVar(&f.Chunk, "chunk-size", 0, "trunk chunk size, with --seq-len; 0 for none")
+}
+
+// Set fills in what the recording does not say, and refuses to contradict it.
+func (f *CellFlags) Set(path string, meta *trace.Meta) error {
+	switch cell := &meta.Cell; {
+	case f.SeqLen == 0:
+		return nil
+	case f.SeqLen < 1 || f.Batch < 1 || f.Chunk < 0:
+		return exitcode.Usagef("--seq-len and --batch are at least 1, --chunk-size at least 0")
+	case cell.SeqLen != 0 && (cell.SeqLen != f.SeqLen || cell.Batch != f.Batch || cell.ChunkSize != f.Chunk):
+		return exitcode.Usagef("%s is of %s, and not of what --seq-len, --batch and --chunk-size say", path, cell)
+	default:
+		cell.SeqLen, cell.Batch, cell.ChunkSize = f.SeqLen, f.Batch, f.Chunk
+	}
+	return nil
+}
