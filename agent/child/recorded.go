@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/oomfleet/oomfleet/agent/recorder"
+	"github.com/oomfleet/oomfleet/internal/atomicfile"
 )
 
 // InstallRecorder writes the files that record other programs into a folder, which it
@@ -76,10 +77,7 @@ func AwaitReports(folder string, within time.Duration, while ...recorder.State) 
 // replace writes a file aside and renames it: a process of an older agent may be
 // reading it.
 func replace(path, text string) error {
-	if err := os.WriteFile(path+".new", []byte(text), 0o644); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
+	return atomicfile.WriteFile(path, []byte(text), 0o644)
 }
 
 // EndTree asks a process and everything below it to end by SIGTERM, and kills what is

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/oomfleet/oomfleet/internal/atomicfile"
 )
 
 // addresses decides between the two places that name a server's address: the
@@ -69,8 +71,7 @@ func (a *addresses) note(file []Server, log []raft.Server) error {
 	if err != nil {
 		return fmt.Errorf("note addresses: %w", err)
 	}
-	half := a.path + ".half"
-	if err := errors.Join(os.WriteFile(half, append(text, '\n'), 0o640), os.Rename(half, a.path)); err != nil {
+	if err := atomicfile.WriteFile(a.path, append(text, '\n'), 0o640); err != nil {
 		return fmt.Errorf("note addresses: %w", err)
 	}
 	return nil

@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/coordinator/web"
+	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/internal/node"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -52,17 +53,8 @@ for every quota.`,
 
 // writeRun writes the file whole, or leaves what was there.
 func (a *app) writeRun(ctx context.Context, file *web.File, out string) error {
-	f, err := os.CreateTemp(filepath.Dir(out), ".run-*")
-	if err != nil {
-		return fmt.Errorf("write %s: %w", out, err)
-	}
-	defer os.Remove(f.Name())
-	defer f.Close()
-	if err := file.Write(f, endsWith(ctx)); err != nil {
-		return fmt.Errorf("write %s: %w", out, err)
-	}
-	if err := errors.Join(f.Chmod(0o644), f.Close(), os.Rename(f.Name(), out)); err != nil {
-		return fmt.Errorf("write %s: %w", out, err)
+	if err := cli.ReplaceFile(out, func(w io.Writer) error { return file.Write(w, endsWith(ctx)) }); err != nil {
+		return err
 	}
 	fmt.Fprintf(a.Err, "%s: open it in a browser, or send it on\n", out)
 	return nil

@@ -21,6 +21,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/atomicfile"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -101,34 +102,19 @@ func (d *Driver) Put(ctx context.Context, key string, body io.ReadSeeker, info t
 
 // write makes the object in three steps: temporary file, flush, rename. The
 // folder is flushed last, so that the new name survives a power cut.
-func (d *Driver) write(path string, body io.Reader, size proto.Bytes) (err error) {
-	temp, err := os.CreateTemp(d.path(tempDir), "put-*")
-	if err != nil {
-		return err
-	}
-	defer func() {
+func (d *Driver) write(path string, body io.Reader, size proto.Bytes) error {
+	err := atomicfile.WriteVia(d.path(tempDir), path, 0o644, func(w io.Writer) error {
+		// One byte more than announced tells a body that is too long.
+		n, err := io.Copy(w, io.LimitReader(body, int64(size)+1))
 		if err != nil {
-			err = errors.Join(err, os.Remove(temp.Name()))
+			return err
 		}
-	}()
-	// One byte more than announced tells a body that is too long.
-	n, err := io.Copy(temp, io.LimitReader(body, int64(size)+1))
-	if err == nil && n != int64(size) {
-		err = fmt.Errorf("the body is not the %d bytes that were announced", int64(size))
-	}
-	if err == nil {
-		err = temp.Sync()
-	}
-	if err == nil {
-		err = temp.Chmod(0o644)
-	}
-	if err = errors.Join(err, temp.Close()); err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	if err := os.Rename(temp.Name(), path); err != nil {
+		if n != int64(size) {
+			return fmt.Errorf("the body is not the %d bytes that were announced", int64(size))
+		}
+		return os.MkdirAll(filepath.Dir(path), 0o755)
+	})
+	if err != nil {
 		return err
 	}
 	return flush(filepath.Dir(path))
