@@ -26,13 +26,14 @@ type CappedRun struct {
 	Refused bool
 	Wanted  int64
 
-	attempts []attempt
+	attempts *[]attempt // a pointer, so that CappedRun stays comparable
 }
 
 // ReadCapped reads the trace of a run under a quota. It refuses what Compile
 // does: a trace that lost its start.
 func ReadCapped(events []Event) (CappedRun, error) {
-	c := CappedRun{attempts: attemptsOf(events)}
+	attempts := attemptsOf(events)
+	c := CappedRun{attempts: &attempts}
 	caught, end := -1, len(events) // the last refusal that was caught; the one that ended the run
 	for i, last := 0, -1; i < len(events); i++ {
 		switch events[i].Action {

@@ -51,7 +51,11 @@ func (p *Program) brief(i int) bool {
 func (p *Program) Adaptive(set Settings, runs ...CappedRun) (*Program, bool) {
 	known, caught := fallbacks{}, false
 	for _, run := range runs {
-		if !known.learn(p, &set, run.attempts) {
+		var attempts []attempt
+		if run.attempts != nil {
+			attempts = *run.attempts
+		}
+		if !known.learn(p, &set, attempts) {
 			return nil, false
 		}
 		caught = caught || run.Caught

@@ -25,7 +25,7 @@ import (
 // (NewTerm), to interleave several nodes and to repeat them exactly.
 type Term struct {
 	registry Registry
-	planner  plan.Planner
+	planner  *plan.Planner
 	// planBackoff is after a plan that panicked.
 	planBackoff backoff.Backoff
 	dispatch    *dispatch.Term
@@ -38,7 +38,7 @@ type Term struct {
 	restored uint64
 	troubles *troubles
 	panics   *recovery.Catcher
-	host
+	*host
 }
 
 // host is what the term has of its machine.
@@ -59,7 +59,7 @@ func (c *Coordinator) begin(spawn func(work func())) *Term {
 	return &Term{
 		registry: c.registry, planBackoff: backoff.Backoff{First: c.cfg.Pause, Longest: longestPlanBackoff},
 		dispatch: c.dispatch.Begin(), predict: c.predict.Begin(spawn), rollout: c.rollout.Begin(), intake: c.intake,
-		troubles: c.troubles, panics: c.panics, host: host{c.log, c.metrics, c.now, atOnce},
+		troubles: c.troubles, panics: c.panics, planner: &plan.Planner{}, host: &host{c.log, c.metrics, c.now, atOnce},
 	}
 }
 
@@ -194,7 +194,7 @@ func (t *Term) plan(view registry.View) (actions plan.Agenda, err error) {
 		return nil
 	})
 	if err != nil {
-		t.planner = plan.Planner{} // what it remembers may be half of something
+		t.planner = &plan.Planner{} // what it remembers may be half of something
 		t.planBackoff.Fail(t.now())
 		return plan.Agenda{}, fmt.Errorf("plan: %w", err)
 	}

@@ -46,6 +46,7 @@ var exceptions = []exception{
 	{ruleFields, "proto Evidence", "a document: all that was seen of one run, flat"},
 	{ruleFields, "proto Result", "a document: identity, evidence and judgement of one run"},
 	{ruleFields, "storage/registry Run", "a document: what the registry keeps of a result"},
+	{ruleFields, "storage/raftnode Config", "two fields are deprecated, and stay for the first release's callers"},
 	{ruleImport, "agent/gpu/gpu_test.go unsafe", "it holds the layout of the NVML structs to the C ones"},
 	{ruleImport, "storage/trace/s3x/s3x_test.go log", "net/http takes no other logger for its server's errors"},
 	{ruleBackground, "internal/natsserver/logger.go", "nats-server's logger interface passes no context"},

@@ -26,6 +26,8 @@ type place struct {
 	why   string // of also
 }
 
+const releasedPath = "it keeps a released import path working"
+
 // places has every package of the tree. A new package gets its line here first.
 var places = map[string]place{
 	"proto":          {layer: words},
@@ -52,6 +54,11 @@ var places = map[string]place{
 
 	"storage/trace/snapshot": {layer: domain},
 	"agent/probe":            {layer: domain},
+
+	"internal/atomicfile": {layer: words},
+	"internal/table":      {layer: words, also: []string{"internal/plaintext"}, why: "text encodings have one decoder"},
+	"internal/cards":      {layer: domain},
+	"internal/jobspec":    {layer: decisions, also: []string{"coordinator/quota"}, why: "it formats that package's answers"},
 
 	"coordinator/recovery": {layer: domain},
 	"coordinator/replay":   {layer: domain},
@@ -95,6 +102,12 @@ var places = map[string]place{
 
 	"deploy":             {layer: words},
 	"internal/provision": {layer: wiring},
+
+	"coordinator/diff":            {layer: decisions, also: []string{"coordinator/rollout/diff"}, why: releasedPath},
+	"coordinator/quota/quotatest": {layer: testing_, also: []string{"internal/test/quotatest"}, why: releasedPath},
+	"queue/memq":                  {layer: testing_, also: []string{"internal/test/memq"}, why: releasedPath},
+	"queue/queuetest":             {layer: testing_, also: []string{"internal/test/queuetest"}, why: releasedPath},
+	"storage/trace/tracetest":     {layer: testing_, also: []string{"internal/test/tracetest"}, why: releasedPath},
 
 	"agent/probetest":               {layer: testing_},
 	"internal/fleetbench":           {layer: testing_},
@@ -198,7 +211,7 @@ func TestKitsAreApart(t *testing.T) {
 		if shared && !p.helper() {
 			t.Errorf("%s stands below %s and not in the layer of tests", p.dir, kits)
 		}
-		if shared || !p.helper() {
+		if released := !strings.HasPrefix(p.dir, "internal/"); shared || released || !p.helper() {
 			continue
 		}
 		for _, s := range p.product() {

@@ -58,6 +58,14 @@ type Config struct {
 	// an election; 0 is 250 ms, at which a crashed leader is replaced within
 	// about half a second. Slow disks or far machines want more.
 	Heartbeat time.Duration
+	// Keep tunes how a leader checks its members.
+	//
+	// Deprecated: Use RemoveDeadAfter.
+	Keep Keep
+	// SnapshotEvery fixes after how many entries a snapshot is taken.
+	//
+	// Deprecated: Leave it 0, so that the interval grows with the registry.
+	SnapshotEvery uint64
 	// forTests is what only tests change.
 	forTests testConfig
 	// Logger takes what raft has to say; nil discards it.
@@ -166,11 +174,19 @@ func (c Config) joins() bool {
 
 func (c Config) applies() int { return cmp.Or(c.forTests.build, registry.CommandVersion) }
 
-func (c Config) lookEvery() time.Duration { return cmp.Or(c.forTests.lookEvery, 4*c.heartbeat()) }
+func (c Config) lookEvery() time.Duration {
+	return cmp.Or(c.forTests.lookEvery, c.Keep.Every, 4*c.heartbeat())
+}
 
-func (c Config) compareEvery() time.Duration { return cmp.Or(c.forTests.compareEvery, 15*time.Second) }
+func (c Config) compareEvery() time.Duration {
+	return cmp.Or(c.forTests.compareEvery, c.Keep.CompareEvery, 15*time.Second)
+}
 
-func (c Config) removeDeadAfter() time.Duration { return cmp.Or(c.RemoveDeadAfter, 30*time.Minute) }
+func (c Config) removeDeadAfter() time.Duration {
+	return cmp.Or(c.RemoveDeadAfter, c.Keep.RemoveDeadAfter, 30*time.Minute)
+}
+
+func (c Config) minVoters() int { return cmp.Or(c.Keep.MinVoters, len(c.cluster("").Servers)) }
 
 func (c Config) heartbeat() time.Duration { return cmp.Or(c.Heartbeat, 250*time.Millisecond) }
 
@@ -181,7 +197,7 @@ func (c Config) raft(logger hclog.Logger) *raft.Config {
 	out.HeartbeatTimeout, out.ElectionTimeout, out.LeaderLeaseTimeout = heartbeat, heartbeat, heartbeat
 	out.CommitTimeout = min(out.CommitTimeout, heartbeat/5)
 	out.BatchApplyCh = true
-	out.SnapshotThreshold = snapshotEvery
+	out.SnapshotThreshold = cmp.Or(c.SnapshotEvery, snapshotEvery)
 	out.SnapshotInterval = 30 * time.Second
 	out.TrailingLogs = trailing
 	out.NoLegacyTelemetry = true

@@ -218,7 +218,7 @@ func (m *maintainer) removable(servers []raft.Server) raft.ServerID {
 	}
 	// As many as formed the cluster: one of three that loses one waits for it, or for
 	// the one that is to replace it.
-	if well < len(m.cfg.cluster("").Servers) {
+	if well < m.cfg.minVoters() {
 		return ""
 	}
 	return dead

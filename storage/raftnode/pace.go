@@ -1,6 +1,9 @@
 package raftnode
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // A snapshot and a hash each read the whole state. The larger that is the less often
 // they are made, so that their share of an entry's cost does not grow with it.
@@ -14,7 +17,7 @@ func (c Config) compareAfter(records int) time.Duration {
 // records, where that is more than snapshotEvery. The log is kept long enough to meet
 // the older snapshot.
 func (n *Node) paceSnapshots(records int) {
-	cfg, every := n.raft.ReloadableConfig(), uint64(max(snapshotEvery, records))
+	cfg, every := n.raft.ReloadableConfig(), cmp.Or(n.cfg.SnapshotEvery, uint64(max(snapshotEvery, records)))
 	if cfg.SnapshotThreshold == every {
 		return
 	}
