@@ -383,8 +383,10 @@ func TestOOMKillCounter(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
-			membership := filepath.Join(root, "membership")
-			files := map[string]string{"membership": c.membership}
+			if err := os.Symlink("7", filepath.Join(root, "self")); err != nil {
+				t.Fatal(err)
+			}
+			files := map[string]string{"7/cgroup": c.membership}
 			for f, text := range c.files {
 				files[f] = text
 			}
@@ -396,7 +398,7 @@ func TestOOMKillCounter(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			got, err := oomKillsUnder(membership, root)
+			got, err := oomKillsUnder(root, root)
 			if got != c.want || (err != nil) != c.fails {
 				t.Errorf("got %d, %v", got, err)
 			}

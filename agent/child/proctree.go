@@ -1,13 +1,11 @@
 package child
 
 import (
-	"bytes"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
+	"slices"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -23,48 +21,30 @@ type process struct {
 
 // readProcess reads /proc/<pid>/stat.
 func readProcess(pid int) (process, error) {
-	stat, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
+	p, err := procfs.NewProc(pid)
 	if err != nil {
 		return process{}, err
 	}
-	return parseStat(pid, stat)
+	return readStat(p)
 }
 
-// parseStat reads the text of a stat file. The command's name may hold anything,
-// spaces and brackets too, so fields are counted from its last bracket.
-func parseStat(pid int, stat []byte) (process, error) {
-	_, after, ok := bytes.Cut(stat[bytes.LastIndexByte(stat, ')')+1:], []byte(" "))
-	fields := strings.Fields(string(after))
-	if !ok || len(fields) < 20 {
-		return process{}, fmt.Errorf("stat of process %d has %d fields", pid, len(fields))
-	}
-	parent, err := strconv.Atoi(fields[1])
-	if err != nil {
-		return process{}, fmt.Errorf("parent of process %d: %w", pid, err)
-	}
-	started, err := strconv.ParseUint(fields[19], 10, 64)
-	if err != nil {
-		return process{}, fmt.Errorf("start of process %d: %w", pid, err)
-	}
-	return process{pid: pid, parent: parent, started: started, zombie: fields[0] == "Z"}, nil
+func readStat(p procfs.Proc) (process, error) {
+	stat, err := p.Stat()
+	return process{pid: p.PID, parent: stat.PPID, started: stat.Starttime, zombie: stat.State == "Z"}, err
 }
 
 // processes reads every process that exists now, by id. Those that end while
 // it reads are left out. (/proc/<pid>/task/*/children would be shorter, but
 // kernels without CONFIG_PROC_CHILDREN exist.)
 func processes() (map[int]process, error) {
-	entries, err := os.ReadDir("/proc")
+	entries, err := procfs.AllProcs()
 	if err != nil {
 		return nil, fmt.Errorf("list processes: %w", err)
 	}
 	all := make(map[int]process, len(entries))
 	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil {
-			continue
-		}
-		if p, err := readProcess(pid); err == nil {
-			all[pid] = p
+		if p, err := readStat(e); err == nil {
+			all[p.pid] = p
 		}
 	}
 	return all, nil
@@ -109,18 +89,14 @@ func isBelow(pid, root int) bool {
 // one may fork while it looks; the bound is for one that cannot die.
 func killMarked(entry string) {
 	for range 100 {
-		all, err := processes()
+		all, err := procfs.AllProcs()
 		if err != nil {
 			return
 		}
 		found := false
-		for pid := range all {
-			env, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "environ"))
-			if err != nil || pid == os.Getpid() {
-				continue
-			}
-			if bytes.Contains(append([]byte{0}, env...), []byte("\x00"+entry+"\x00")) {
-				found = unix.Kill(pid, unix.SIGKILL) == nil || found
+		for _, p := range all {
+			if env, err := p.Environ(); err == nil && p.PID != os.Getpid() && slices.Contains(env, entry) {
+				found = unix.Kill(p.PID, unix.SIGKILL) == nil || found
 			}
 		}
 		if !found {
