@@ -19,6 +19,12 @@ import (
 // stand-in with the allocator of the real one, so that no GPU is needed.
 func measureScript(t *testing.T, script string, flags ...string) (code int, out, errs string) {
 	t.Helper()
+	return runWithScript(t, script, append(append([]string{"measure"}, flags...), "--", "python3", "train.py", "--any", "argument")...)
+}
+
+// runWithScript runs a command line in a folder that has the script as train.py.
+func runWithScript(t *testing.T, script string, args ...string) (code int, out, errs string) {
+	t.Helper()
 	standIn, err := filepath.Abs("../../agent/recorder/testdata")
 	if err != nil {
 		t.Fatal(err)
@@ -29,7 +35,6 @@ func measureScript(t *testing.T, script string, flags ...string) (code int, out,
 		t.Fatal(err)
 	}
 	var stdout, stderr bytes.Buffer
-	args := append(append([]string{"measure"}, flags...), "--", "python3", "train.py", "--any", "argument")
 	code = program().Run(t.Context(), args, cli.Streams{In: strings.NewReader("typed"), Out: &stdout, Err: &stderr})
 	return code, stdout.String(), stderr.String()
 }
@@ -49,18 +54,17 @@ func TestMeasure(t *testing.T) {
 		t.Errorf("exit %d, the program wrote %q", code, out)
 	}
 	errs = regexp.MustCompile(`\d+ s, exit`).ReplaceAllString(errs, "N s, exit")
-	const want = `fleetctl: running it again under a quota of 564 MiB
-fleetctl: running it again under a quota of 562 MiB
+	const want = `fleetctl: running the job under a cap of 564 MiB
+fleetctl: running the job under a cap of 562 MiB
 
 train.py on Stand-in GPU, driver unknown: N s, exit code 0
 
-reserve    not known: the driver does not tell what the process holds beside PyTorch's memory
-set        570 MiB as the cap of PyTorch's allocator, which counts no context; the lines below do
-margin     6 MiB: 1 %, an allowance for a script that differs a little from the recorded run
-survive    564 MiB (allocator quota), certified: it passed with it, and was out of memory with 562 MiB
-no-retry   564 MiB (from here on the allocator never flushes and tries again)
-settings   none of 9 that were compared needs less
+reserve    unknown: the driver does not report how much GPU memory the process uses
+cap        570 MiB for PyTorch's allocator, margin included
+boundary   564 MiB: the recorded run fits under this cap and any larger one
+certified  yes: the job passed under 564 MiB and ran out of memory under 562 MiB
 recording  train.memory.parquet
+settings   no allocator setting that was compared needs less
 
 Shell
   # the key per_process_memory_fraction is known to torch from 2.10 on; an older one refuses it
@@ -87,17 +91,17 @@ func TestMeasureEnds(t *testing.T) {
 		errs   []string // what is on the screen
 	}{
 		"by an out-of-memory": {"import torch\na = torch.hold(20000)\nb = torch.hold(9000)", nil, 1,
-			[]string{"OutOfMemoryError: CUDA out of memory", "needs      more than", "refused", "exit code 1"}},
-		"by another error": {steps + "raise KeyError('x')", nil, 1, []string{"KeyError: 'x'", "exit code 1", "survive    564 MiB", "it ended by an error"}},
-		"by Ctrl-C":        {"import os, signal, time\n" + steps + "os.kill(os.getpid(), signal.SIGINT); time.sleep(60)", nil, 130, []string{"KeyboardInterrupt", "exit code 130", "survive    564 MiB"}},
-		"by SIGTERM":       {"import os, signal, time\n" + steps + "os.kill(os.getpid(), signal.SIGTERM); time.sleep(60)", nil, 143, []string{"exit code 143", "survive    564 MiB"}},
-		"by os._exit":      {"import os\n" + steps + "sys.stdout.flush(); os._exit(7)", nil, 7, []string{"exit code 7", "survive    564 MiB"}},
+			[]string{"OutOfMemoryError: CUDA out of memory", "boundary   at least 29000 MiB", "refused", "exit code 1"}},
+		"by another error": {steps + "raise KeyError('x')", nil, 1, []string{"KeyError: 'x'", "exit code 1", "at least 564 MiB", "the job failed (KeyError"}},
+		"by Ctrl-C":        {"import os, signal, time\n" + steps + "os.kill(os.getpid(), signal.SIGINT); time.sleep(60)", nil, 130, []string{"KeyboardInterrupt", "exit code 130", "boundary   564 MiB"}},
+		"by SIGTERM":       {"import os, signal, time\n" + steps + "os.kill(os.getpid(), signal.SIGTERM); time.sleep(60)", nil, 143, []string{"exit code 143", "boundary   564 MiB"}},
+		"by os._exit":      {"import os\n" + steps + "sys.stdout.flush(); os._exit(7)", nil, 7, []string{"exit code 7", "at least 564 MiB"}},
 		"by --for": {steps + "import signal, time\nsignal.signal(signal.SIGTERM, signal.SIG_DFL)\nwhile True: time.sleep(60)", []string{"--for", "4s"}, 0,
-			[]string{"then it was ended", "survive    564 MiB", "what it would need later is not known"}},
+			[]string{"stopped after", "boundary   564 MiB", "what it would need later is not known"}},
 		"by being killed":   {"import os\n" + steps + "os.kill(os.getpid(), 9)", nil, 137, []string{"nothing was measured: process", "left no recording"}},
 		"without a history": {"import os\nos.environ['PYTORCH_CUDA_ALLOC_CONF'] = 'backend:cudaMallocAsync'\n" + steps, nil, 1, []string{"cudaMallocAsync, keeps no history"}},
 		"without a GPU":     {"import torch", nil, 1, []string{"imported torch and never used a GPU"}},
-		"without torch":     {"print(1)", nil, 1, []string{"no Python below this command imported torch"}},
+		"without torch":     {"print(1)", nil, 1, []string{"no Python process of this command imported torch"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code, _, errs := measureScript(t, c.script, c.flags...)
@@ -110,6 +114,15 @@ func TestMeasureEnds(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestMeasureWrappedJob: a shell that hides the exit code does not make a pass.
+func TestMeasureWrappedJob(t *testing.T) {
+	_, _, errs := runWithScript(t, "import torch\na = torch.hold(300)\nraise KeyError('label')\nb = torch.hold(5000)",
+		"measure", "--certify", "--", "sh", "-c", "python3 train.py 2>/dev/null; echo finished")
+	if !strings.Contains(errs, "KeyError: 'label'") || !strings.Contains(errs, "at least 300 MiB") || strings.Contains(errs, "304") || strings.Contains(errs, "passed") {
+		t.Error(errs)
 	}
 }
 
@@ -127,7 +140,7 @@ torch.cuda.memory._record_memory_history(max_entries=4)
 `+steps+`torch.cuda.memory._record_memory_history(enabled=None)
 del weights; torch.cuda.cards[0].flush(); torch.cuda.reset_peak_memory_stats()
 `, "--certify")
-	if code != 0 || !strings.Contains(errs, "564 MiB (allocator quota), certified") || !strings.Contains(errs, "sets PYTORCH_CUDA_ALLOC_CONF itself") {
+	if code != 0 || !strings.Contains(errs, "yes: the job passed under 564 MiB") || !strings.Contains(errs, "sets PYTORCH_CUDA_ALLOC_CONF itself") {
 		t.Errorf("exit %d\n%s", code, errs)
 	}
 }
@@ -142,10 +155,10 @@ for _ in range(25): torch.hold(100)
 while not glob.glob(os.environ["OOMFLEET_RECORD_DIR"] + "/*.pickle"): time.sleep(0.01)
 for _ in range(100): torch.hold(100)
 `
-	for later, want := range map[string]string{"": "400 MiB (allocator quota)", "torch.hold(200)": "500 MiB"} {
+	for later, want := range map[string]string{"": "boundary   400 MiB", "torch.hold(200)": "500 MiB"} {
 		t.Run(want, func(t *testing.T) {
 			_, _, errs := measureScript(t, long+later)
-			if !strings.Contains(errs, want) || strings.Contains(errs, "this is its beginning") != (later == "") {
+			if !strings.Contains(errs, want) || strings.Contains(errs, "only the start") != (later == "") {
 				t.Error(errs)
 			}
 		})

@@ -95,6 +95,7 @@ var places = map[string]place{
 	"internal/cli":      {layer: wiring},
 	"internal/node":     {layer: wiring},
 	"internal/certs":    {layer: wiring},
+	"internal/measure":  {layer: wiring},
 	"internal/config":   {layer: wiring},
 	"internal/devfleet": {layer: wiring},
 	"cmd/fleetctl":      {layer: wiring},

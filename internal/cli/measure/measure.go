@@ -1,24 +1,23 @@
 package measure
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
-	"os/exec"
 	"os/signal"
-	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/oomfleet/oomfleet/agent/child"
-	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/measure"
+	"github.com/oomfleet/oomfleet/internal/recording"
 )
 
 // measureFlags are how a program is measured.
@@ -53,111 +52,69 @@ one step below; with --json the document has stdout, and the program writes to s
 	return c
 }
 
-// measure runs the program, then says what it needs. The program's own exit code is
-// the command's, unless the program was to be ended.
-func (a *app) measure(ctx context.Context, f measureFlags, command []string) error {
-	m := &measuring{app: a, measureFlags: f, command: command, name: programName(command)}
-	if err := m.prepare(); err != nil {
+// newJob returns a job with this command's streams.
+func (a *app) newJob(command []string) measure.Job {
+	return measure.Job{Command: command, Stdin: a.In, Stdout: a.rawStdout(), Stderr: a.Err,
+		Progress: func(text string) { fmt.Fprintln(a.Err, "fleetctl: "+text) }}
+}
+
+// rawStdout returns the terminal or file itself, which a job may inspect.
+func (a *app) rawStdout() io.Writer {
+	if checked, ok := a.Out.(*cli.CheckedWriter); ok {
+		return checked.W
+	}
+	return a.Out
+}
+
+// withExitCode makes a job's exit code the command's, unless it is 0 or --for ended the job.
+func withExitCode(exit measure.Exit, err error) error {
+	if exit.Code == 0 || exit.TimedOut {
 		return err
 	}
-	defer os.RemoveAll(m.folder)
-	out := a.Out
-	if checked, ok := out.(*cli.CheckedWriter); ok {
-		out = checked.W // the very terminal or file, which the program may look at
-	}
-	if a.JSON {
-		out = a.Err
-	}
-	first := program{command: command, in: a.In, out: out, err: a.Err, length: f.length}
-	end, err := m.run(first, "first", recorder.Order{})
-	if err != nil {
+	return &exitcode.Error{Code: exit.Code, Err: cmp.Or(err, errors.New(""))}
+}
+
+func (a *app) measure(ctx context.Context, f measureFlags, command []string) (err error) {
+	if f.card.Usable, err = cli.ParseAmountFlag("--card-memory", f.cardMemory); err != nil {
 		return err
 	}
-	// Ctrl-C was for the program; the next one is for what follows.
+	job := a.newJob(command)
+	if job.Limit = f.length; a.JSON {
+		job.Stdout = a.Err
+	}
+	m, err := measure.Record(ctx, job, measure.Options{Output: f.output})
+	if m == nil {
+		return err
+	}
+	// A Ctrl-C so far was for the job; the next one is for what follows.
 	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	answer, err := m.answer(ctx, end)
 	if err == nil && f.certify {
-		err = m.certify(&answer)
+		err = m.Certify(ctx)
 	}
-	if err == nil && a.JSON {
-		err = cli.WriteJSON(a.Out, answer)
-	} else if err == nil {
-		err = m.write(a.Err, answer)
+	if err == nil {
+		err = a.report(ctx, f, screen{m, a.Err, job, &m.Needs[0]})
 	}
-	switch {
-	case end.Code == 0 || end.TimedOut:
-		return err
-	case err != nil:
-		return &exitcode.Error{Code: end.Code, Err: err}
-	}
-	return &exitcode.Error{Code: end.Code, Err: errors.New("")}
+	return withExitCode(m.Exit, err)
 }
 
-// measuring is one call of measure.
-type measuring struct {
-	*app
-	measureFlags
-	command []string
-	name    string
-	folder  string // temporary: the recorder, reports and snapshots
-	hook    string
-}
-
-// prepare finds out what would fail after a long run.
-func (m *measuring) prepare() error {
-	if m.length < 0 || m.length > 0 && m.length < time.Second {
-		return exitcode.Usagef("--for is %s, and must be 1s or more", m.length)
-	}
-	var err error
-	if m.card.Usable, err = cli.ParseAmountFlag("--card-memory", m.cardMemory); err != nil {
-		return err
-	}
-	if _, err := exec.LookPath(m.command[0]); err != nil {
-		return exitcode.Usagef("there is no program %s to run: %w", m.command[0], errors.Unwrap(err))
-	}
-	if m.output == "" {
-		m.output = strings.TrimSuffix(m.name, ".py") + ".memory.parquet"
-	}
-	if filepath.Ext(m.output) != ".parquet" {
-		return exitcode.Usagef("--output is %s, and must end in .parquet", m.output)
-	}
-	probe, err := os.CreateTemp(filepath.Dir(m.output), ".trace-*")
-	if err != nil {
-		return exitcode.Usagef("the recording cannot be written: %w: name another place with --output", err)
-	}
-	probe.Close()
-	os.Remove(probe.Name())
-	if m.folder, err = os.MkdirTemp("", "fleetctl-measure-"); err != nil {
-		return fmt.Errorf("make a folder for the recording: %w", err)
-	}
-	m.hook, err = child.InstallRecorder(filepath.Join(m.folder, "hook"))
-	return err
-}
-
-// run runs the program once and keeps what its processes report under a name.
-func (m *measuring) run(p program, name string, order recorder.Order) (programEnd, error) {
-	order.Hook, order.Answers = m.hook, filepath.Join(m.folder, name)
-	if err := os.Mkdir(order.Answers, 0o700); err != nil {
-		return programEnd{}, fmt.Errorf("make a folder for the recording: %w", err)
-	}
-	if p.length > 0 {
-		order.UntilUnix = time.Now().Add(p.length + time.Second - 1).Unix()
-	}
-	p.env, p.answers = order.Environ(os.Environ()), order.Answers
-	return p.run()
-}
-
-// programName is what people call a command line: the script, the module, or else the
-// program.
-func programName(command []string) string {
-	for i, word := range command[1:] {
-		switch {
-		case strings.HasSuffix(word, ".py"):
-			return filepath.Base(word)
-		case word == "-m" && i+2 < len(command) && !strings.HasPrefix(command[i+2], "torch.distributed"):
-			return command[i+2]
+// report prints the answer, and only then waits for the comparison of settings.
+func (a *app) report(ctx context.Context, f measureFlags, s screen) error {
+	if !a.JSON {
+		if err := s.writeResult(); err != nil {
+			return err
 		}
 	}
-	return filepath.Base(command[0])
+	err := s.CompareSettings(recording.CompareOptions{Stop: func() bool { return ctx.Err() != nil }})
+	if err != nil && !recording.IsUnusable(err) {
+		s.writeField("settings", "not compared: "+err.Error())
+	}
+	if a.JSON {
+		return cli.WriteJSON(a.Out, s.Measurement)
+	}
+	s.writeField("settings", s.describeSettings())
+	if s.HasCap() {
+		s.writeSpecs(f.card)
+	}
+	return nil
 }
