@@ -33,3 +33,21 @@ func TestAdviceForAnAmbiguousMarkReadsItAsItSays(t *testing.T) {
 		}
 	}
 }
+
+func TestRowWithANumberLabelIsARun(t *testing.T) {
+	for _, separator := range []string{",", ";", "\t", " "} {
+		for _, first := range []string{"source", "#"} {
+			text := strings.ReplaceAll(first+",seq_len,process_gib\nj12,128,18\n#13,256,21\n# slow, but \"fine\n#j14,384,24\n", ",", separator)
+			got := mustRead(t, text, Options{})
+			if len(got.Rows) != 2 || got.Rows[1].Point.SeqLen != 256 || separator != " " && !strings.Contains(strings.Join(got.Taken, "\n"), "line 5 (commented out") {
+				t.Errorf("%q: %+v", text, got)
+			}
+		}
+	}
+}
+
+func TestEnvNeedsValidNames(t *testing.T) {
+	if _, err := Read([]byte(`{"seq_len": 96, "process_mib": 1900, "env": {"A;B": "1"}}`), Options{}); err == nil || !strings.Contains(err.Error(), "environment variable") {
+		t.Error(err)
+	}
+}

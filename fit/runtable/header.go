@@ -41,6 +41,9 @@ func findHeader(g *table.Grid, n named) (header, error) {
 	var cells []string
 	for i := range min(g.Len(), preamble) {
 		cells = g.Cells(i, cells[:0])
+		if len(cells) > 0 && cells[0] != "#" && g.MayBeComment(cells[0]) {
+			continue
+		}
 		h, err := readHeader(cells, n)
 		if h.row = i; err == nil {
 			if i+1 < g.Len() {
@@ -149,14 +152,14 @@ func (h header) each(g *table.Grid, do func(line int, cells []string, problem st
 	for i := h.row + 1; i < g.Len(); i++ {
 		buffer = g.Cells(i, buffer[:0])
 		cells := buffer
-		if g.RowNames && len(cells) == h.size+1 {
+		if g.RowNames && len(cells) == h.size+1 && (!g.MayBeComment(cells[0]) || table.IsNumberLabel(cells[0])) {
 			cells = cells[1:] // the row's name, which has none itself
 		}
 		// In a sheet no cell can slip into another column: what stands beside the table is a note.
 		for len(cells) > h.size && (cells[len(cells)-1] == "" || g.Loose && !g.RowNames) {
 			cells = cells[:len(cells)-1]
 		}
-		if h.skips(cells) || h.sumsUp(cells) {
+		if h.isComment(g, cells) || h.skips(cells) || h.sumsUp(cells) {
 			continue
 		}
 		problem := ""
@@ -236,7 +239,7 @@ func listed(all []string) string {
 	}
 	text := strings.Join(names, ", ")
 	if more := len(all) - len(names); more > 0 {
-		text += fmt.Sprintf(" and %d columns more", more)
+		text += fmt.Sprintf(" and %d more", more)
 	}
 	return text
 }

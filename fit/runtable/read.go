@@ -112,6 +112,7 @@ func Read(data []byte, o Options) (Table, error) {
 	if len(r.idle) > 0 {
 		runs.Taken = append(runs.Taken, "not used: "+listed(r.idle))
 	}
+	runs.Taken = append(runs.Taken, h.noteCommentedRuns(g)...)
 	if runs.Taken = append(runs.Taken, g.Notes...); mixed.note != "" {
 		runs.Taken = append(runs.Taken, mixed.note)
 	}

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -236,6 +238,11 @@ func (r *rowReader) group(cells []string, chunk int) int {
 	if err != nil {
 		r.problem("%v", err)
 	}
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		if !variableName.MatchString(name) {
+			r.problem("env has %s, which is not a valid name for an environment variable", quote(name))
+		}
+	}
 	if strings.Trim(r.text[gpu], "0123456789") == "" {
 		r.text[gpu] = "" // the card's number in its machine
 	}
@@ -324,6 +331,8 @@ func unfit(p fit.Point, env map[string]string) Reason {
 	}
 	return ""
 }
+
+var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // parseEnv reads KEY=VALUE pairs separated by single spaces, or a JSON object.
 func parseEnv(text string) (map[string]string, error) {

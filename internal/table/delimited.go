@@ -76,21 +76,38 @@ func uncommented(text string) string {
 	return string(out)
 }
 
-// hashCell is a first cell that begins with # and is no comment: a spreadsheet's
-// error (#N/A, #DIV/0!, #WERT!).
-var hashCell = regexp.MustCompile(`^#(N/?[AVD]|[\p{Lu}/0]+[!?])$`)
+var (
+	spreadsheetError = regexp.MustCompile(`^#(N/?[AVD]|[\p{Lu}/0]+[!?])$`) // #N/A, #DIV/0!, #WERT!
+	numberLabel      = regexp.MustCompile(`^# ?[0-9]\S*$`)
+)
 
-// keepHashCells puts a space before each row that would be taken for a comment.
-func keepHashCells(text string, separator rune) string {
-	if !strings.Contains(text, "\n#") {
+// IsNumberLabel reports whether a cell is a label like #13.
+func IsNumberLabel(cell string) bool { return numberLabel.MatchString(cell) }
+
+// MayBeComment reports whether a row with this first cell may be a comment. The grid
+// keeps such rows below the header, because only the caller can tell them from data.
+func (g *Grid) MayBeComment(first string) bool {
+	return g.comments && strings.HasPrefix(first, "#") && !spreadsheetError.MatchString(first)
+}
+
+// blankComments empties the lines that begin with # and cannot be rows: those above
+// the table, those without a separator, and those that are not valid CSV.
+func blankComments(text string, separator rune) string {
+	if !strings.Contains(text, "#") {
 		return text
 	}
 	var out strings.Builder
 	out.Grow(len(text))
+	var inTable, quoted bool
 	for line := range strings.Lines(text) {
-		if first, _, _ := strings.Cut(line, string(separator)); hashCell.MatchString(first) {
-			out.WriteByte(' ')
+		separated := strings.ContainsRune(line, separator)
+		if line[0] == '#' && !quoted {
+			if _, err := parseCSV(line, separator); !inTable || !separated || err != nil {
+				out.WriteByte('\n')
+				continue
+			}
 		}
+		inTable, quoted = inTable || separated, quoted != (strings.Count(line, `"`)%2 == 1)
 		out.WriteString(line)
 	}
 	return out.String()
@@ -99,9 +116,9 @@ func keepHashCells(text string, separator rune) string {
 // csvGrid reads CSV with comments.
 func csvGrid(separator rune) func(string) (*Grid, error) {
 	return func(text string) (*Grid, error) {
-		r := csv.NewReader(strings.NewReader(keepHashCells(text, separator)))
-		r.Comma, r.FieldsPerRecord, r.Comment, r.TrimLeadingSpace, r.ReuseRecord = separator, -1, '#', separator != '\t', true
-		g := &Grid{}
+		r := csv.NewReader(strings.NewReader(blankComments(text, separator)))
+		r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace, r.ReuseRecord = separator, -1, separator != '\t', true
+		g := &Grid{comments: true}
 		for {
 			cells, err := r.Read()
 			var wrong *csv.ParseError
@@ -109,7 +126,7 @@ func csvGrid(separator rune) func(string) (*Grid, error) {
 			case errors.Is(err, io.EOF):
 				return g, nil
 			case errors.As(err, &wrong):
-				g.Bad.Add(wrong.StartLine, "this is no line of CSV: %v", wrong.Err)
+				g.Bad.Add(wrong.StartLine, "not valid CSV: %v", wrong.Err)
 				continue
 			case err != nil:
 				return nil, fmt.Errorf("read the table: %w", err)
@@ -149,7 +166,7 @@ func markdownGrid(text string) (*Grid, error) {
 // alignedGrid reads columns that white space separates, as a terminal shows them.
 // Names may have spaces where two or more stand between all columns.
 func alignedGrid(text string, schema Schema) (*Grid, error) {
-	g, line := &Grid{Loose: true, RowNames: true}, 0
+	g, line := &Grid{Loose: true, RowNames: true, comments: true}, 0
 	for row := range strings.Lines(text) {
 		if line++; strings.Trim(row, "-=─━ \r\n") == "" {
 			continue
@@ -158,7 +175,7 @@ func alignedGrid(text string, schema Schema) (*Grid, error) {
 		for i := range cells {
 			cells[i] = strings.Trim(cells[i], `"`)
 		}
-		if len(cells) > 0 && (!strings.HasPrefix(cells[0], "#") || hashCell.MatchString(cells[0])) {
+		if len(cells) > 0 && (!strings.HasPrefix(cells[0], "#") || g.Len() > 0 && cells[0] != "#") {
 			g.add(line, cells)
 		}
 	}

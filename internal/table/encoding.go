@@ -37,7 +37,7 @@ const gzipMagic, zipMagic = "\x1f\x8b", "PK\x03\x04"
 
 // Read reads a file of any form into cells.
 func Read(data []byte, schema Schema) (*Grid, error) {
-	data, err := unpack(data)
+	data, err := Decompress(data)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func Read(data []byte, schema Schema) (*Grid, error) {
 		return nil, err
 	}
 	if strings.Contains(text, "\xef\xbc") {
-		text = strings.Map(PlainRune, text)
+		text = strings.Map(plainRune, text)
 	}
 	text = unfenced(text)
 	switch first := strings.TrimLeft(text, " \t\r\n"); {
@@ -67,15 +67,15 @@ func Read(data []byte, schema Schema) (*Grid, error) {
 // Text is what a file holds as UTF-8: unpacked, without a mark, whatever the
 // program that saved it wrote.
 func Text(data []byte) (string, error) {
-	data, err := unpack(data)
+	data, err := Decompress(data)
 	if err != nil {
 		return "", err
 	}
 	return plaintext.Decode(data)
 }
 
-// unpack reads what gzip packed, to the limit.
-func unpack(data []byte) ([]byte, error) {
+// Decompress undoes gzip, up to Limit. Other data is returned as it is.
+func Decompress(data []byte) ([]byte, error) {
 	if !bytes.HasPrefix(data, []byte(gzipMagic)) {
 		return data, nil
 	}
@@ -89,6 +89,8 @@ func unpack(data []byte) ([]byte, error) {
 		return nil, fmt.Errorf("it is packed by gzip, and damaged or cut off (%v)", err)
 	case len(out) > Limit:
 		return nil, fmt.Errorf("it unpacks to more than %d MiB; give fewer runs", Limit>>20)
+	case bytes.HasPrefix(out, []byte(gzipMagic)):
+		return nil, errors.New("it is compressed twice: decompress it first")
 	}
 	return out, nil
 }

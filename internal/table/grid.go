@@ -13,6 +13,7 @@ type Grid struct {
 	// JSON is set for objects; Loose where a row may have fewer cells than the
 	// header, RowNames where it may have a first one more.
 	JSON, Loose, RowNames bool
+	comments              bool // the format has comments that begin with #
 	// Notes are what the reader of this form has to say of the file.
 	Notes []string
 	// Bad are the lines that are none of the form.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/oomfleet/oomfleet/internal/plaintext"
 )
@@ -74,8 +75,8 @@ func ReadError(err error) error {
 	return fmt.Errorf("it cannot be read to its end: %w", err)
 }
 
-// PlainRune undoes what copying adds: invisible marks, unusual spaces and wide characters.
-func PlainRune(r rune) rune {
+// plainRune undoes what copying adds: invisible marks, unusual spaces and wide characters.
+func plainRune(r rune) rune {
 	switch {
 	case r <= unicode.MaxASCII:
 		return r
@@ -87,4 +88,14 @@ func PlainRune(r rune) rune {
 		return r - '！' + '!'
 	}
 	return r
+}
+
+// PlainLine returns a line of a streamed file as UTF-8, without what copying adds.
+func PlainLine(line string) string {
+	if !utf8.ValidString(line) {
+		if text, err := plaintext.Decode([]byte(line)); err == nil {
+			line = text
+		}
+	}
+	return strings.Map(plainRune, line)
 }

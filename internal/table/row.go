@@ -7,7 +7,7 @@ import (
 )
 
 // ErrOpenQuote is returned for a row that never becomes whole.
-var ErrOpenQuote = errors.New("a quotation mark opens a cell and none closes it: save the table again as CSV")
+var ErrOpenQuote = errors.New("a quotation mark is never closed: save the table again as CSV")
 
 // Separators are those that a line may have, the likeliest first. The last is a
 // space, which stands for any white space.
@@ -31,10 +31,8 @@ func SplitRow(row string, separator rune) (cells []string, whole bool) {
 	case !strings.Contains(row, `"`):
 		cells = strings.Split(row, string(separator))
 	default:
-		r := csv.NewReader(strings.NewReader(row))
-		r.Comma, r.TrimLeadingSpace = separator, separator != '\t'
 		var err error
-		if cells, err = r.Read(); errors.Is(err, csv.ErrQuote) && strings.Count(row, `"`)%2 == 1 {
+		if cells, err = parseCSV(row, separator); errors.Is(err, csv.ErrQuote) && strings.Count(row, `"`)%2 == 1 {
 			return nil, false
 		} else if err != nil { // the marks are part of a text
 			cells = strings.Split(row, string(separator))
@@ -44,4 +42,10 @@ func SplitRow(row string, separator rune) (cells []string, whole bool) {
 		cells[i] = strings.TrimSpace(cells[i])
 	}
 	return cells, true
+}
+
+func parseCSV(row string, separator rune) ([]string, error) {
+	r := csv.NewReader(strings.NewReader(row))
+	r.Comma, r.TrimLeadingSpace = separator, separator != '\t'
+	return r.Read()
 }

@@ -111,7 +111,7 @@ func readSheet(book *excelize.File, name string) (*Grid, error) {
 			if looksLikeDate(shown[i]) {
 				cells[i] = shown[i]
 			}
-			cells[i] = strings.Map(PlainRune, cells[i])
+			cells[i] = strings.Map(plainRune, cells[i])
 		}
 		g.add(line, cells)
 	}
