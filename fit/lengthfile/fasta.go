@@ -1,36 +1,154 @@
 package lengthfile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 )
 
-// chain is how Boltz (>A|protein) and Chai (>protein|name=a) head one part of a complex.
-var chain = regexp.MustCompile(`^>(?:\w{1,2}\|(?:protein|dna|rna|smiles|ccd)(?:\||$)|(?:protein|dna|rna|ligand)\|name=)`)
+// Linker is how many glycines ESMFold puts between two chains.
+const Linker = 25
 
-// checkRecord refuses the head of a record that is no input of its own.
-func checkRecord(head string) error {
-	if chain.MatchString(head) {
-		return fmt.Errorf("%.40q is one chain of a complex, and the model takes all of them at once: give the length of each whole complex on a line", head)
+// ErrAlignment is returned for an alignment that cannot be read as a list of proteins.
+var ErrAlignment = errors.New(`this is a multiple sequence alignment, and ESMFold folds single sequences: give a FASTA file with only the sequences to fold, without gaps, and join the chains or copies of a complex with ":"`)
+
+var (
+	// chainHeader is how Boltz (>A|protein) and Chai (>protein|name=a) head one part of a complex.
+	chainHeader = regexp.MustCompile(`^>(?:\w{1,2}\|(?:protein|dna|rna|smiles|ccd)(?:\||$)|(?:protein|dna|rna|ligand)\|name=)`)
+	// a3mHeader is ColabFold's first line, the chains' lengths and copies, or HH-suite's.
+	a3mHeader = regexp.MustCompile(`^#(?:[0-9,]+\s+[0-9,]+$|A3M)`)
+	// alignmentHeader begins the Stockholm, Clustal and NEXUS formats.
+	alignmentHeader = regexp.MustCompile(`^(?:# STOCKHOLM|CLUSTAL\b|MUSCLE \(|#NEXUS)`)
+	// bareSequence is a line that may be a record without its header, and so is no title.
+	bareSequence = regexp.MustCompile(`^(?:[AC-IK-NP-TV-Y:/*-]+|[A-Za-z:/*-]{30,})$`)
+)
+
+// SequenceLength returns how many residues the model sees of a Record's Sequence.
+func SequenceLength(sequence string) int {
+	return len(sequence) + (Linker-1)*strings.Count(sequence, ":")
+}
+
+// sequence collects the lines of one sequence.
+type sequence struct {
+	residues    []byte
+	gaps, lower int
+}
+
+// add appends a line. Gaps, stop signs and position numbers are dropped.
+func (s *sequence) add(line string) error {
+	for _, r := range line {
+		switch {
+		case 'A' <= r && r <= 'Z':
+			s.residues = append(s.residues, byte(r))
+		case 'a' <= r && r <= 'z':
+			s.residues = append(s.residues, byte(r-'a'+'A'))
+			s.lower++
+		case r == ':' || r == '/':
+			if n := len(s.residues); n > 0 && s.residues[n-1] != ':' {
+				s.residues = append(s.residues, ':')
+			}
+		case r == '-':
+			s.gaps++
+		case r == '>':
+			return errors.New("a record begins in the middle of the line: put a line break before the >")
+		case !strings.ContainsRune("*. \t\n0123456789", r):
+			return fmt.Errorf("%q is not a residue: use one-letter amino acid codes", r)
+		}
+	}
+	if len(s.residues) > maxResidues {
+		return fmt.Errorf("a sequence has more than %d residues: give proteins, not a genome", maxResidues)
 	}
 	return nil
 }
 
-// residues counts those of a sequence. Gaps of alignments, stops and positions are none.
-func residues(sequence string) (n int, err error) {
-	for _, r := range sequence {
-		switch {
-		case 'A' <= r && r <= 'Z' || 'a' <= r && r <= 'z':
-			n++
-		case r == ':':
-			return 0, errors.New("a colon joins chains, and how long the model's input is then depends on its linker: give a length on each line, linkers included")
-		case r == '>':
-			return 0, errors.New("a record begins in the middle of the line: put a line break before the >")
-		case !strings.ContainsRune("*-. \t\n0123456789", r):
-			return 0, fmt.Errorf("%q is no residue", r)
+const maxResidues = 1_000_000
+
+func (s *sequence) text() string { return string(bytes.TrimSuffix(s.residues, []byte(":"))) }
+
+// alignmentCheck recognises an alignment: records with gaps or insertions that all have
+// the same number of columns. A3M does not count its lower-case insertions as columns.
+type alignmentCheck struct {
+	records, columns, matches            int
+	gapped, columnsDiffer, matchesDiffer bool
+}
+
+func (a *alignmentCheck) add(s *sequence) {
+	columns := len(s.residues) + s.gaps
+	if a.records++; a.records == 1 {
+		a.columns, a.matches = columns, columns-s.lower
+	}
+	a.gapped = a.gapped || s.gaps > 0
+	a.columnsDiffer = a.columnsDiffer || columns != a.columns
+	a.matchesDiffer = a.matchesDiffer || columns-s.lower != a.matches || s.lower == len(s.residues)
+}
+
+func (a *alignmentCheck) isAlignment() bool {
+	if a.columnsDiffer {
+		return !a.matchesDiffer
+	}
+	return a.gapped && a.records > 1
+}
+
+// fasta is the state of a file from its first record on.
+type fasta struct {
+	record    Record
+	sequence  sequence
+	alignment alignmentCheck
+}
+
+// beginFASTA takes what stands above the first record for a title, unless that would lose an input.
+func (s *scan) beginFASTA() error {
+	for _, line := range s.top {
+		if a3mHeader.MatchString(line) {
+			s.stray = ErrAlignment
+			return s.stray
+		}
+		if s.stray != nil && bareSequence.MatchString(line) {
+			return s.stray
 		}
 	}
-	return n, nil
+	if len(s.held) == 1 && s.held[0].Name != "" && s.table == nil { // like "Targets 2026"
+		s.note(fmt.Sprintf("line %d as a title", s.held[0].Line))
+		s.held = nil
+	}
+	s.fasta, s.table, s.stray = &fasta{}, nil, nil
+	if !s.hasRecords() {
+		s.column = ""
+	}
+	return s.release()
+}
+
+func (s *scan) readFASTALine(text string) error {
+	switch {
+	case text == "", text[0] == '#', text[0] == ';', strings.HasPrefix(text, "```"):
+		return nil
+	case text[0] != '>':
+		return s.fasta.sequence.add(strings.TrimRight(text, ",;"))
+	case strings.Contains(text, "|") && chainHeader.MatchString(text):
+		return fmt.Errorf(`%.40q is one chain of a complex, and the model folds all chains at once: join them with ":" in one record, or give the length of each whole complex on a line`, text)
+	}
+	err := s.endRecord()
+	name := strings.TrimSpace(text[1:])
+	if end := strings.IndexAny(name, " \t"); end >= 0 {
+		name = name[:end]
+	}
+	s.fasta.record = Record{Name: strings.Clone(name), Line: s.number}
+	return err
+}
+
+func (s *scan) endRecord() error {
+	f := s.fasta
+	if f == nil || f.record.Line == 0 {
+		return nil
+	}
+	defer func() { f.sequence = sequence{residues: f.sequence.residues[:0]} }()
+	if f.record.Sequence = f.sequence.text(); f.record.Sequence == "" {
+		s.note(fmt.Sprintf("nothing from line %d, a record without residues", f.record.Line))
+		return nil
+	}
+	f.alignment.add(&f.sequence)
+	f.record.Length = SequenceLength(f.record.Sequence)
+	return s.add(f.record)
 }

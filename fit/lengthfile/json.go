@@ -29,14 +29,17 @@ func (s *scan) readJSON(in io.Reader) error {
 	if h == nil {
 		return cmp.Or(err, errors.New(`each JSON object needs a field "length" or "sequence"`))
 	}
-	s.taken = h.taken()
+	s.column = h.taken()
 	for i := range grid.Len() {
 		s.number = grid.Line(i)
-		n, err := h.lengthIn(grid.Cells(i, make([]string, 0, len(h.names)))[:len(h.names)])
+		r, err := h.readRecord(grid.Cells(i, make([]string, 0, len(h.names)))[:len(h.names)])
 		if err != nil {
 			return s.at(err)
 		}
-		s.seen[n] = true
+		r.Line = s.number
+		if err := s.add(r); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -41,25 +41,28 @@ func length(cell string) (n int, ok bool) {
 
 // listed reads a line of a file without a header: a length alone, or behind a name.
 // Where the name is a number too, it says what it took.
-func listed(line string) (n int, taken string, err error) {
+func listed(line string) (r Record, taken string, err error) {
 	line = strings.TrimRight(line, ",;")
 	separator := table.Separators(line)[0]
 	cells, _ := table.SplitRow(line, separator) // none where a quote stays open
 	ok := false
 	switch {
-	case separator == ',' && endsGrouped.MatchString(line):
+	case separator == ',' && endsGrouped.MatchString(line) && !strings.HasPrefix(line, "# "):
 	case len(cells) == 1:
-		n, ok = length(cells[0])
-	case len(cells) == 2 && strings.ContainsFunc(cells[0], unicode.IsLetter) && !isLength(cells[0]), separator == '\t' && isIndex(cells):
-		n, ok = length(cells[1])
+		r.Length, ok = length(cells[0])
+	case len(cells) == 2 && strings.ContainsFunc(cells[0], unicode.IsLetter) && !isLength(cells[0]), len(cells) == 2 && table.IsNumberLabel(cells[0]), separator == '\t' && isIndex(cells):
+		r.Length, ok = length(cells[1])
 	case len(cells) == 2 && separator == '\t':
-		n, ok = length(cells[1])
+		r.Length, ok = length(cells[1])
 		taken = "the second column as the lengths, as no header names them"
 	}
 	if !ok {
-		return 0, "", fmt.Errorf(`%.40q is neither a length, nor a name and a length, nor FASTA; a table needs a header with a column "length" or "sequence"`, line)
+		return r, "", fmt.Errorf(`%.40q is not a length, a name with a length, or a FASTA header (">name"); a table needs a header with a column "length" or "sequence"`, line)
 	}
-	return n, taken, nil
+	if len(cells) > 1 {
+		r.Name = cells[0]
+	}
+	return r, taken, nil
 }
 
 func isLength(cell string) bool {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -67,6 +68,18 @@ func TestRead(t *testing.T) {
 		{"a name that tables of runs use", "Prompt Tokens;VRAM\n1200;20,5\n90;9,1\n", "Prompt Tokens"},
 		{"JSON lines", "{\"seq_len\": 1200.0}\n{\"seq_len\": 90, \"batch\": 1}\n", "seq_len"},
 		{"a JSON list", `{"proteins": [{"id": "a", "sequence": "` + long + `"}, {"id": "b", "sequence": "` + short + `"}]}`, "sequences"},
+		{"labels like #13", "a,90\n#13,1200\n", ""},
+		{"a label first", "#13\t1200\n# 14,90\n", ""},
+		{"labels in a table", "#,length\n# 13,1200\n#14,90\n# old,5000\n", "line 4 as a comment"},
+		{"a length that is commented out", "1200\n#5000\n90\n", "line 2 as a comment"},
+		{"decimal commas", "id;length\na;1200,0\nb;90,0\n", "length"},
+		{"a title above FASTA", "Targets for tonight\n\n>a\n" + long + "\n>b\n" + short, ""},
+		{"a title like a header", "Protein sequences\n>a\n" + long + "\n>b\n" + short, ""},
+		{"a title like a length", "Targets 2026\n>a\n" + long + "\n>b\n" + short, "line 1 as a title"},
+		{"chains", ">a\n" + long[:600] + ":\n" + long[:575] + ":\n>b\nMK/VL/" + short[:36] + "\n//\n", "linker of 25"},
+		{"aligned FASTA", ">a\n" + long + "\n>b\n" + short + strings.Repeat("-", 1110), "alignment"},
+		{"A3M", ">a\n" + short + "\n>b\n" + short + strings.Repeat("m", 1110), "alignment"},
+		{"lower case", strings.ToLower(">a\n" + long + "\n>b\n" + short), ""},
 		{"xlsx", workbook(t, "May"), "Length"},
 	} {
 		got, err := Read(strings.NewReader(c.text))
@@ -80,6 +93,10 @@ func TestReadRefuses(t *testing.T) {
 	for _, c := range [][2]string{
 		{"a\t2\t1201\t1200\t1\n", "needs a header"},
 		{"{\"L\": 90}\n{\"batch\": 1}\n", "line 2"},
+		{"#200\t4\n>101\nMKV\n", "alignment"},
+		{"#200,90\t1,1\n>101\t102\nMKV\n", "alignment"},
+		{"# STOCKHOLM 1.0\na MKV\n//\n", "alignment"},
+		{"CLUSTAL W (1.83)\n", "alignment"},
 		{"P1 1,200\n", "line 1"},
 		{"full_length,1,200\nb,90\n", "line 1"},
 		{"id,length\na,1,200\nb,90\n", "line 2: 3 cells"},
@@ -100,6 +117,19 @@ func TestReadRefuses(t *testing.T) {
 	} {
 		if got, err := Read(strings.NewReader(c[0])); err == nil || !strings.Contains(err.Error(), c[1]) {
 			t.Errorf("%.60q: %+v, %v", c[0], got, err)
+		}
+	}
+}
+
+func TestEach(t *testing.T) {
+	for text, want := range map[string][]Record{
+		">sp|P1|\xe4 heavy chain\nmk/\nV*\n>\nMK\n": {{"sp|P1|ä", 1, 28, "MK:V"}, {"", 4, 2, "MK"}},
+		"Entry\tLength\tSequence\nP1\t3\tMKV\n":     {{"P1", 2, 3, "MKV"}},
+		"a 90\na 90\n":                              {{"a", 1, 90, ""}, {"a", 2, 90, ""}},
+	} {
+		var got []Record
+		if _, err := Each(strings.NewReader(text), func(r Record) error { got = append(got, r); return nil }); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%q: %v, %v", text, got, err)
 		}
 	}
 }

@@ -16,7 +16,7 @@ func sheetText(data []byte) (string, error) {
 	err := table.EachSheet(data, func(name, text string) {
 		first = cmp.Or(first, text)
 		s := scan{seen: map[int]bool{}}
-		if _, err := s.read(strings.NewReader(text)); err == nil || len(s.seen) > 0 || s.table != nil && s.table.separator == '\t' {
+		if _, err := s.read(strings.NewReader(text)); err == nil || s.hasRecords() || s.table != nil && s.table.separator == '\t' {
 			found, names = text, append(names, name)
 		}
 	})

@@ -1,6 +1,7 @@
 package lengthfile
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -16,6 +17,8 @@ type header struct {
 	names     []string
 	at        int
 	sequences bool
+	// nameAt and sequenceAt are further columns, -1 if absent.
+	nameAt, sequenceAt int
 	// open are the lines of a row whose quoted cell has not ended yet.
 	open []string
 }
@@ -28,7 +31,10 @@ const mostOpen = 1000
 var (
 	lengthName   = regexp.MustCompile(`(?i)^\W*(?:(?:seq|sequence|protein|input|aa)?[ _.-]*(?:len|length)s?|(?:n|num)?[ _.]*(?:residues|tokens))(?:[ _(\[]+(?:aa|residues|tokens))?\W*$`)
 	sequenceName = regexp.MustCompile(`(?i)^\W*(?:protein|aa|amino[ _]acid)?[ _.-]*(?:seq|sequence|seqres)s?\W*$`)
-	someLength   = regexp.MustCompile(`(?i)length|(?:^|[^a-z])[qs]?len(?:$|[^a-z])`)
+	idName       = regexp.MustCompile(`(?i)^\W*(?:protein|seq|sequence|gene)?[ _.-]*(?:id|name|entry|accession|header|target|protein|gene)\W*$`)
+	// hashHeader begins with "#" and has a separator that no space follows, as prose would have.
+	hashHeader = regexp.MustCompile(`^# ?\w*[,;]\S`)
+	someLength = regexp.MustCompile(`(?i)length|(?:^|[^a-z])[qs]?len(?:$|[^a-z])`)
 )
 
 // tableOf is the table that a line is the header of, nil where it is none.
@@ -62,7 +68,8 @@ func matchHeader(names []string) (*header, error) {
 		if other := slices.IndexFunc(names[at+1:], matches); other >= 0 {
 			return nil, fmt.Errorf(`both %.40q and %.40q can be the lengths: call the right column "length", and rename the other`, names[at], names[at+1+other])
 		}
-		return &header{names: names, at: at, sequences: sequenceName.MatchString(names[at])}, nil
+		return &header{names: names, at: at, sequences: sequenceName.MatchString(names[at]),
+			nameAt: slices.IndexFunc(names, idName.MatchString), sequenceAt: slices.IndexFunc(names, sequenceName.MatchString)}, nil
 	}
 	return nil, nil
 }
@@ -77,27 +84,46 @@ func (t *header) taken() string {
 	return ""
 }
 
+// errCommentedOut is returned for a comment that would otherwise be an input.
+var errCommentedOut = errors.New("the row is commented out")
+
+// isRow reports whether a line is a whole input of this table.
+func (t *header) isRow(line string) bool {
+	cells, _ := table.SplitRow(line, t.separator)
+	_, err := t.readRecord(cells)
+	return err == nil
+}
+
 // row reads a line; ok is false for one that holds no input, or not yet.
-func (t *header) row(line string) (n int, ok bool, err error) {
-	if t.open == nil && (strings.HasPrefix(line, "# ") || strings.Trim(line, "|-:=+ ") == "") {
-		return 0, false, nil
+func (t *header) row(line string) (r Record, ok bool, err error) {
+	if first, _, _ := strings.Cut(line, string(t.separator)); t.open == nil && strings.HasPrefix(line, "#") {
+		switch isLabel := t.at > 0 && (table.IsNumberLabel(first) || !strings.HasPrefix(line, "# ")); {
+		case isLabel:
+		case t.isRow(line[1:]):
+			return r, false, errCommentedOut
+		case strings.HasPrefix(line, "# "):
+			return r, false, nil
+		}
+	}
+	if t.open == nil && strings.Trim(line, "|-:=+ ") == "" {
+		return r, false, nil
 	}
 	t.open = append(t.open, line)
 	cells, whole := table.SplitRow(strings.Join(t.open, "\n"), t.separator)
 	if !whole && len(t.open) > mostOpen {
-		return 0, false, table.ErrOpenQuote
+		return r, false, table.ErrOpenQuote
 	} else if !whole {
-		return 0, false, nil
+		return r, false, nil
 	}
 	t.open = nil
 	if slices.Equal(cells, t.names) || strings.EqualFold(cells[0], "total") || !t.sequences && !slices.ContainsFunc(cells, isValue) {
-		return 0, false, nil
+		return r, false, nil
 	}
-	n, err = t.lengthIn(cells)
+	r, err = t.readRecord(cells)
 	if err != nil && strings.HasPrefix(line, "#") && len(cells) == 1 && !strings.ContainsAny(line, "/!") { // a comment, and no #N/A
-		return 0, false, nil
+		return r, false, nil
 	}
-	return n, err == nil, err
+	return r, err == nil, err
 }
 
 // isValue is whether a cell holds more than a row of units does.
@@ -105,23 +131,36 @@ func isValue(cell string) bool {
 	return !slices.Contains([]string{"", "aa", "residues", "tokens", "da", "kda"}, strings.ToLower(strings.Trim(cell, "[]()-")))
 }
 
-func (t *header) lengthIn(cells []string) (int, error) {
+func (t *header) readRecord(cells []string) (r Record, err error) {
 	for len(cells) > len(t.names) && cells[len(cells)-1] == "" {
 		cells = cells[:len(cells)-1]
 	}
 	if len(cells) != len(t.names) {
-		return 0, fmt.Errorf("%d cells where the header has %d: give every row all columns, and quote a cell that holds the separator", len(cells), len(t.names))
+		return r, fmt.Errorf("%d cells where the header has %d: give every row all columns, and quote a cell that holds the separator", len(cells), len(t.names))
+	}
+	if t.nameAt >= 0 {
+		r.Name = strings.Clone(strings.TrimPrefix(cells[t.nameAt], ">"))
+	}
+	if t.sequenceAt >= 0 && !strings.ContainsAny(cells[t.sequenceAt], "0123456789") { // else a name, like P69905
+		var s sequence
+		if err = s.add(cells[t.sequenceAt]); err == nil && !strings.EqualFold(cells[t.sequenceAt], "n/a") {
+			r.Sequence = s.text()
+			r.Length = SequenceLength(r.Sequence)
+		}
 	}
 	cell := cells[t.at]
-	if !t.sequences {
-		if n, ok := length(cell); ok {
-			return n, nil
+	if t.sequences {
+		if err == nil && r.Length == 0 {
+			err = fmt.Errorf(`%.40q is %.40q, and must be a sequence; name a column of lengths "length"`, t.names[t.at], cell)
 		}
-		return 0, fmt.Errorf("%.40q is %.40q, and must be a whole number like 1024", t.names[t.at], cell)
+		return r, err
 	}
-	n, err := residues(cell)
-	if err == nil && (n == 0 || strings.ContainsAny(cell, "0123456789")) { // a name, like P69905
-		err = fmt.Errorf(`%.40q is %.40q, and must be a sequence; a column of lengths is called "length"`, t.names[t.at], cell)
+	n, ok := length(cell)
+	if !ok {
+		return r, fmt.Errorf("%.40q is %.40q, and must be a whole number like 1024", t.names[t.at], cell)
 	}
-	return n, err
+	if n > r.Length || !strings.Contains(r.Sequence, ":") { // a stated length may lack the linkers
+		r.Length = n
+	}
+	return r, nil
 }
