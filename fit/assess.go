@@ -47,10 +47,10 @@ func (g *group) assess(m *Model) {
 		}
 	}
 	if m.Domain.Batch[0] == m.Domain.Batch[1] && m.Target == Allocated {
-		m.Notes = append(slices.Clone(m.Notes), fmt.Sprintf("only batch %d was fitted: what is fixed and what grows with the batch are told apart by length alone", m.Domain.Batch[0]))
+		m.Notes = append(slices.Clone(m.Notes), fmt.Sprintf("only batch %d was fitted: predictions for other batch sizes are untested", m.Domain.Batch[0]))
 	}
 	if text := m.Misses(); text != "" {
-		m.Notes = append(slices.Clone(m.Notes), text+"; another place in the program may bind there")
+		m.Notes = append(slices.Clone(m.Notes), text+"; another operation may set the peak there")
 	}
 	m.Measured = measuredOf(g.points, m.Target)
 }
@@ -83,7 +83,7 @@ func (g *group) narrow() {
 	}
 	g.points, g.left = filter(g.points, best), filter(g.points, func(p Point) bool { return !best(p) })
 	first, last := g.left[0], g.left[len(g.left)-1]
-	g.note("one sum of terms does not hold for all points (off by %.1f %%): %d runs (L%d B%d to L%d B%d) are left out and the domain ends before them",
+	g.note("no single formula fits all runs (off by %.1f %%): %d runs (L%d B%d to L%d B%d) are left out and the fitted range excludes them",
 		100*whole, len(g.left), first.SeqLen, first.Batch, last.SeqLen, last.Batch)
 }
 

@@ -60,12 +60,12 @@ func newGroup(points []Point, confidence float64) *group {
 	weights := known(points, func(p Point) int64 { return p.Weights })
 	g.context = known(points, func(p Point) int64 { return p.Context })
 	if len(weights) == 0 {
-		g.note("weights were not measured: the term is the fitted constant and holds every other fixed part as well")
+		g.note("weights were not measured: the weights term includes all other fixed memory")
 		return g
 	}
 	g.weights = weights[len(weights)/2]
 	if weights[0] != weights[len(weights)-1] {
-		g.note("weights differ between points (%d to %d bytes): are they of one group?", weights[0], weights[len(weights)-1])
+		g.note("weights differ between points (%d to %d bytes): do these runs use the same model?", weights[0], weights[len(weights)-1])
 	}
 	g.checkWeights()
 	return g
@@ -117,7 +117,7 @@ func (g *group) checkWeights() {
 }
 
 func (g *group) dropWeights(format string, args ...any) {
-	g.note("weights conflict: %s are claimed, but %s; the claim is not used, and the term is the fitted constant",
+	g.note("weights conflict: %s are stated, but %s; the weights were fitted instead",
 		inUnits(float64(g.weights)), fmt.Sprintf(format, args...))
 	g.weights = 0
 }

@@ -64,7 +64,7 @@ func (g *group) direct(t Target) recipe {
 		return r
 	}
 	if !g.tellsChunks() {
-		r.notes = append(r.notes, fmt.Sprintf("with chunks of %d and fewer than two batches of two lengths each, what grows with the rows of a chunk cannot be told from BL and BL2, which hold it", g.points[0].Chunk))
+		r.notes = append(r.notes, fmt.Sprintf("with chunks of %d and fewer than two batches of two lengths each, the chunks' memory cannot be separated, and is included in BL and BL2", g.points[0].Chunk))
 		return r
 	}
 	r.names = append(r.names, "CL", "CL2")
@@ -125,7 +125,7 @@ func slack() recipe {
 		target: Reserved, on: Allocated, least: 2, loaded: true,
 		read:  difference(Allocated, Reserved),
 		names: []string{"slack", "BL", "BL2"},
-		notes: []string{"BL and BL2 of reserved hold the part of the allocator's slack that grows; the same terms of allocated are without it"},
+		notes: []string{"the BL and BL2 terms of reserved include the allocator's unused cache; those of allocated do not"},
 	}
 }
 
@@ -139,7 +139,7 @@ func (g *group) outside() recipe {
 	}
 	if len(g.context) == 0 {
 		r.names = []string{"context"}
-		r.notes = []string{"context was not measured: the term holds context and modules, not told apart"}
+		r.notes = []string{"context was not measured: the context term includes loaded kernels (modules)"}
 		return r
 	}
 	// Each point's own context is subtracted; the fixed term is their middle.

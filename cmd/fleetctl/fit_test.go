@@ -153,7 +153,7 @@ func TestFitRunsOfTheWholeFile(t *testing.T) {
 	if !reflect.DeepEqual(groups, want) {
 		t.Errorf("groups %v", groups)
 	}
-	for _, part := range []string{"47 of 105 runs fitted", "3 that did not pass", "39 under a quota", "1 whose allocator met the end of the card",
+	for _, part := range []string{"47 of 105 runs fitted", "3 that did not pass", "39 under a quota", "1 with allocator retries",
 		"1 with a cap in the environment", v1 + "chunk 0 CUBLAS_WORKSPACE_CONFIG=:16:8 (1 run)", "expandable_segments:True (2 runs)", "trunk=bfloat16 chunk 0 (1 run)"} {
 		if !strings.Contains(stderr, part) {
 			t.Errorf("no %q in\n%s", part, stderr)
@@ -181,7 +181,7 @@ func TestFitArticle(t *testing.T) {
 	}
 	for _, c := range all {
 		notes := strings.Join(c.Notes, "\n")
-		for _, part := range []string{"weights conflict: 16.00 GiB are claimed, but L128 B1 peaked at 15.80 GiB allocated;", "36.0 GiB at L384 where 24.2 GiB were reserved (+49 %)", "gb was read as 1073741824 bytes"} {
+		for _, part := range []string{"weights conflict: 16.00 GiB are stated, but L128 B1 peaked at 15.80 GiB allocated;", "36.0 GiB at L384 where 24.2 GiB were reserved (+49 %)", "gb was read as 1073741824 bytes"} {
 			if !strings.Contains(notes, part) {
 				t.Errorf("%s: no %q in %s", c.Target, part, notes)
 			}
@@ -236,19 +236,19 @@ func TestFitRunsRefuses(t *testing.T) {
 		"no peak at all": {`[{"seq_len":1}]`, []string{"a column of peaks is missing"}},
 		"header alone":   {header, []string{"has no runs"}},
 		"no unit":        {"seq_len,batch,peak_reserved\n1,1,2\n", []string{"does not name its unit", "--unit"}},
-		"column twice":   {"seq_len,batch,batch,peak_reserved_gb\n1,1,1,2\n", []string{`column "batch" is there twice`}},
+		"column twice":   {"seq_len,batch,batch,peak_reserved_gb\n1,1,1,2\n", []string{`column "batch" appears twice`}},
 		"no peaks":       {"seq_len,batch,weights_gb\n1,1,2\n", []string{"a column of peaks is missing"}},
 		"every bad line of a table": {header + "0,1,1\n128,x,-3\n128,1,18.7 parsec\n128,1,18700\n1,2\n", []string{
 			"line 2: seq_len is 0", `line 3: batch is "x", and must be a whole number; peak_reserved_gb is -3, and must not be negative`,
 			`line 4: peak_reserved_gb is "18.7 parsec"`, "line 5: peak_reserved_gb is 18700, more than any card has: is it in another unit?", "line 6: 2 cells where the header has 3"}},
-		"env":        {"seq_len,batch,peak_reserved_gb,env\n1,1,2,A=1  B=2\n1,1,2,A\n1,1,2,A=1 A=2\n", []string{"line 2: env separates", `line 3: env holds "A"`, "line 4: env sets A twice"}},
+		"env":        {"seq_len,batch,peak_reserved_gb,env\n1,1,2,A=1  B=2\n1,1,2,A\n1,1,2,A=1 A=2\n", []string{"line 2: env must be", `line 3: env holds "A"`, "line 4: env sets A twice"}},
 		"impossible": {"seq_len,batch,peak_allocated_gb,peak_reserved_gb\n1,1,20.0,18.0\n", []string{"line 2: 20480 MiB allocated is more than 18432 MiB reserved"}},
 		"every bad line of objects": {`{"seq_len":1.5,"batch":"2","peak_reserved_bytes":-3}` + "\n\n" + `{"seq_len":1,"batch":1,"peak_reserved_gb":3}` + "\n" + `{"seq_len":1,` + "\nhello\n" +
 			`{"seq_len":2,"batch":1,"seq_len":3}` + "\n" + `{"batch":1,"cap_kind":"foo","env":{"A":1}} x` + "\n" + `{"batch":1,"cap_kind":"foo","env":{"A":2},"peak_reserved_bytes":18}` + "\n", []string{
 			`line 1: seq_len is "1.5", and must be a whole number; peak_reserved_bytes is -3`,
-			"line 4: this is no valid JSON", "line 5: this is no JSON object", "line 6: seq_len is given twice", "line 7: there is more on this line",
-			"line 8: seq_len is missing", `env is "{\"A\":2}"`, "peak_reserved_bytes is 18, less than any run holds", `cap_kind is "foo"`}},
-		"too few":     {header + "128,1,8\n256,1,9\n", []string{"nothing can be fitted", "(2 runs)", "2 combinations of length and batch where weights are known, else 3"}},
+			"line 4: not valid JSON", "line 5: expected a JSON object", "line 6: seq_len is given twice", "line 7: there is more on this line",
+			"line 8: seq_len is missing", `env is "{\"A\":2}"`, "peak_reserved_bytes is 18, too little for a GPU run", `cap_kind is "foo"`}},
+		"too few":     {header + "128,1,8\n256,1,9\n", []string{"nothing can be fitted", "(2 runs)", "3 combinations of length and batch"}},
 		"only capped": {`{"seq_len":1,"batch":1,"cap_kind":"allocator","cap_bytes":5,"peak_reserved_bytes":null}`, []string{"nothing can be fitted", "1 under a quota"}},
 		"garbage":     {"\x00\x01\"\xff\n\"", []string{"line 1"}},
 	} {

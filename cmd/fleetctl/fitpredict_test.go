@@ -16,7 +16,7 @@ import (
 func TestPredictAsksWhichGroup(t *testing.T) {
 	_, file, _ := fitRuns(t, runsFile)
 	stdout, stderr, code := fleetctl(t, "fit", "predict", file, "--seq-len", "300")
-	if code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, "4 groups are as the flags say; choose one with\n") || strings.Contains(stderr, "--origin") {
+	if code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, "4 groups match the flags; choose one with\n") || strings.Contains(stderr, "--origin") {
 		t.Errorf("exit %d, %s%s", code, stdout, stderr)
 	}
 	lines := strings.Split(strings.TrimSpace(stderr), "\n")[1:]
@@ -35,7 +35,7 @@ func TestPredictAsksWhichGroup(t *testing.T) {
 		args []string
 		says string
 	}{
-		{[]string{"--chunk-size", "32"}, "no group is as the flags say; the document has\n"},
+		{[]string{"--chunk-size", "32"}, "no group matches the flags; the document has\n"},
 		{[]string{"--env", "X"}, "KEY=VALUE"},
 		{[]string{"--env", "A=1", "--env", "A=2"}, "twice"},
 		{[]string{"--chunk-size", "64", "--batch", "2"}, "length 300 at batch 2 is outside what was fitted (lengths 128 to 768, batches 1 to 1); --extrapolate"},

@@ -112,7 +112,7 @@ func TestReadRefuses(t *testing.T) {
 		{">A|protein|a.a3m\nMKV\n>B|protein\nMK\n", "complex"},
 		{">protein|name=heavy\nMKV\n", "complex"},
 		{">a\nMKV>b\nMK\n", "line break"},
-		{"\x00\x00\x00\x00", "no text"},
+		{"\x00\x00\x00\x00", "not a text file"},
 		{workbook(t, "May", "June"), `"June"`},
 	} {
 		if got, err := Read(strings.NewReader(c[0])); err == nil || !strings.Contains(err.Error(), c[1]) {

@@ -27,7 +27,7 @@ func TestNumbersOfJSONNameAGroupAsWritten(t *testing.T) {
 }
 
 func TestAdviceForAnAmbiguousMarkReadsItAsItSays(t *testing.T) {
-	for cell, want := range map[string]string{"1.234": "--decimal point if the mark is a decimal one", "1,234": "--decimal comma if the mark is a decimal one"} {
+	for cell, want := range map[string]string{"1.234": "--decimal point if it has decimals", "1,234": "--decimal comma if it has decimals"} {
 		if _, err := Read([]byte("seq_len;peak_allocated_mib\n96;"+cell+"\n"), Options{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", cell, err)
 		}

@@ -28,7 +28,7 @@ func checkImport(rows []Row) []string {
 		}
 	}
 	if len(asks) > 0 {
-		notes = append(notes, "the rule of thumb weights + seq_len/256 * 8 GiB + 8 GiB does not fit: it asks for "+strings.Join(asks, ", "))
+		notes = append(notes, "the rule of thumb weights + seq_len/256 * 8 GiB + 8 GiB does not match these runs: it asks for "+strings.Join(asks, ", "))
 	}
 	return append(append(notes, disagreeing(rows)...), belowReserved(rows)...)
 }
@@ -76,7 +76,7 @@ func disagreeing(rows []Row) []string {
 		return nil
 	}
 	return []string{"runs of one length and batch disagree on the process peak: " + strings.Join(places, ", ") +
-		": one of the meters missed a peak, or the runs were not alike; size by the larger"}
+		": one measurement missed the peak, or the runs had different settings; plan for the larger"}
 }
 
 // lessThanWeights finds weights that are claimed and do not fit into what a run
@@ -97,7 +97,7 @@ func lessThanWeights(points []fit.Point, models []fit.Model) []string {
 			}
 		}
 		if fixed < 0.99*float64(claimed) {
-			return []string{fmt.Sprintf("the table does not fit its weights: at length 0 it leaves %.1f GiB, less than the %.1f GiB of weights that it claims",
+			return []string{fmt.Sprintf("the peaks contradict the weights column: extended to length 0 they come to %.1f GiB, less than the stated %.1f GiB of weights",
 				inGiB(int64(fixed)), inGiB(claimed))}
 		}
 	}
@@ -110,7 +110,7 @@ func belowReserved(rows []Row) (notes []string) {
 		m := slices.MaxFunc(runs, func(a, b *Row) int { return cmp.Compare(a.Point.Reserved, b.Point.Reserved) })
 		for _, r := range runs {
 			if p, q := r.Point, m.Point; p.Process > 0 && p.Process+p.Rounding+q.Rounding+int64(proto.MiB) < q.Reserved && len(notes) < maxExamples {
-				notes = append(notes, fmt.Sprintf("L%d B%d: the process (line %d, %.2f GiB) is below what it reserved (line %d, %.2f GiB): a meter that looks now and then misses peaks",
+				notes = append(notes, fmt.Sprintf("L%d B%d: the process (line %d, %.2f GiB) is below what it reserved (line %d, %.2f GiB): sampling, as with nvidia-smi, can miss peaks",
 					p.SeqLen, p.Batch, r.Line, inGiB(p.Process), m.Line, inGiB(q.Reserved)))
 			}
 		}
@@ -137,7 +137,7 @@ func outOfCard(rows []Row, models []fit.Model) []string {
 		expected := m.Predict(at[0], at[1])
 		places = append(places, fmt.Sprintf("L%d B%d (%.1f GiB %s expected)", at[0], at[1], inGiB(expected.Value), m.Target))
 		if m.Domain.Contains(at[0], at[1]) && odd == "" {
-			odd = fmt.Sprintf("; L%d B%d is within what passed: something else held a part of the card, or it was a smaller one", at[0], at[1])
+			odd = fmt.Sprintf("; L%d B%d is no larger than runs that fitted: another process used the card, or it was a smaller card", at[0], at[1])
 		}
 	}
 	if len(places) == 0 {

@@ -67,8 +67,8 @@ func withoutPools(points []fit.Point) (notes []string) {
 				p.Process = 0
 			}
 		}
-		notes = append(notes, fmt.Sprintf("%s peaks do not grow with length: a pool that is taken ahead (vLLM, JAX) hides what runs need; "+
-			"measure what is allocated, or with the pool off (XLA_PYTHON_CLIENT_PREALLOCATE=false, a small gpu_memory_utilization)", t))
+		notes = append(notes, fmt.Sprintf("%s peaks do not grow with length: a preallocated memory pool (vLLM, JAX) hides what the runs need; "+
+			"measure allocated memory, or turn the pool off (XLA_PYTHON_CLIENT_PREALLOCATE=false, a small gpu_memory_utilization)", t))
 	}
 	return notes
 }

@@ -37,7 +37,7 @@ func findHeader(g *table.Grid, n named) (header, error) {
 		return h, err
 	}
 	var nearest header
-	why := errors.New("there is no header: the first line names the columns, as in seq_len,batch,peak_reserved_gib; " + nameThem)
+	why := errors.New("there is no header: the first line must name the columns, as in seq_len,batch,peak_reserved_gib; " + nameThem)
 	var cells []string
 	for i := range min(g.Len(), preamble) {
 		cells = g.Cells(i, cells[:0])
@@ -80,7 +80,7 @@ func readHeader(names []string, n named) (header, error) {
 	for i, m := range n.meanings(names) {
 		name := names[i]
 		if m.field != nothing && m.field != unused && seen[plain(name)] {
-			problems = append(problems, fmt.Sprintf("column %q is there twice", name))
+			problems = append(problems, fmt.Sprintf("column %q appears twice", name))
 			continue
 		}
 		seen[plain(name)] = true
@@ -107,7 +107,7 @@ func readHeader(names []string, n named) (header, error) {
 		problems = append(problems, "a column of peaks is missing (peak_allocated_gib, peak_reserved_gib or process_gib)")
 	}
 	if len(problems) > twice && len(h.idle) > 0 {
-		problems = append(problems, "not known: "+listed(h.idle), nameThem)
+		problems = append(problems, "unrecognised columns: "+listed(h.idle), nameThem)
 	}
 	if len(problems) > 0 {
 		return h, errors.New(strings.Join(problems, "; "))
@@ -115,7 +115,7 @@ func readHeader(names []string, n named) (header, error) {
 	return h, nil
 }
 
-const nameThem = "say what other names mean with --column seq_len=NAME or --column process_gib=NAME"
+const nameThem = "map your own column names with --column seq_len=NAME or --column process_gib=NAME"
 
 // meanings reads a row of names, of which some depend on the others: "context" is the
 // length where nothing else is, and a guess at a peak gives way to a sure one.
@@ -165,7 +165,7 @@ func (h header) each(g *table.Grid, do func(line int, cells []string, problem st
 		problem := ""
 		switch {
 		case len(cells) > h.size:
-			problem = fmt.Sprintf("%d cells where the header has %d; where commas are decimal ones, separate by semicolons", len(cells), h.size)
+			problem = fmt.Sprintf("%d cells where the header has %d; if the numbers have decimal commas, separate the cells with semicolons", len(cells), h.size)
 		case len(cells) < h.size && !g.Loose:
 			problem = fmt.Sprintf("%d cells where the header has %d", len(cells), h.size)
 		}
@@ -174,7 +174,7 @@ func (h header) each(g *table.Grid, do func(line int, cells []string, problem st
 		}
 		if h.again(cells) {
 			if !slices.Equal(cells, h.names) {
-				return fmt.Errorf("line %d: another table begins here, with other columns: give one table a file", g.Line(i))
+				return fmt.Errorf("line %d: another table begins here, with other columns: put each table in its own file", g.Line(i))
 			}
 			continue
 		}
@@ -226,7 +226,7 @@ func (h header) taken() (out []string) {
 		}
 	}
 	if _, ok := h.of(batch); !ok {
-		out = append(out, "every run as one of batch 1, as no column says it")
+		out = append(out, "batch 1 for every run (there is no batch column)")
 	}
 	return out
 }

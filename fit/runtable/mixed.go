@@ -38,7 +38,7 @@ func (m *mixture) see(h header, row Row, cells []string) {
 		if a == 0 || b == 0 || float64(max(a, b)) < farApart*float64(min(a, b)) {
 			continue
 		}
-		m.note = fmt.Sprintf("careful: lines %d and %d have the same length and batch but peaks %.0f %% apart, and are fitted together", other.line, row.Line, 100*(float64(max(a, b))/float64(min(a, b))-1))
+		m.note = fmt.Sprintf("warning: lines %d and %d have the same length and batch but peaks %.0f %% apart, and are fitted together", other.line, row.Line, 100*(float64(max(a, b))/float64(min(a, b))-1))
 		var differ []string
 		for at, name := range h.names {
 			if cells[at] != other.cells[at] && name != "" && h.named.meaning(name).field <= unused {

@@ -73,7 +73,7 @@ func learnNotation(g *table.Grid, h header, o Options) (n notation, taken []stri
 			n.units[i] = "bytes"
 			taken = append(taken, fmt.Sprintf("%s in bytes", shown(c.name)))
 		default:
-			return n, nil, fmt.Errorf("column %s does not name its unit: write it as in %s_gib, _mib or _bytes, or say --unit", shown(c.name), c.field.name())
+			return n, nil, fmt.Errorf("column %s does not name its unit: write it as in %s_gib, _mib or _bytes, or use --unit", shown(c.name), c.field.name())
 		}
 	}
 	return n, taken, err
@@ -115,7 +115,7 @@ func decimalMark(g *table.Grid, h header, o Options) (mark byte, taken []string,
 		if strings.Contains(either.text, ",") {
 			own, other = other, own
 		}
-		return 0, nil, fmt.Errorf("%s %s can be two numbers, and no other cell tells which: say --decimal %s if the mark is a decimal one, --decimal %s for a mark of thousands",
+		return 0, nil, fmt.Errorf("%s %s is ambiguous: use --decimal %s if it has decimals, or --decimal %s if it has a thousands separator",
 			shown(either.column), shown(either.text), own, other)
 	}
 	if either.text != "" && min(point.against, comma.against) > 0 { // the cells disagree, and the majority decided

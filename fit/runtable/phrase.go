@@ -83,7 +83,7 @@ func readNamed(columns []string) (named, error) {
 			m.field = unused
 		}
 		if m.field == nothing || plain(name) == "" {
-			return nil, fmt.Errorf("--column %s is not ROLE=NAME: ROLE is seq_len, batch, peak_allocated_gib, peak_reserved_mib, process_gib or the like, param or ignore; NAME is the column's", shown(pair))
+			return nil, fmt.Errorf("--column %s is not ROLE=NAME: NAME is your column, and ROLE is param, ignore, or a known column like seq_len, batch or process_gib", shown(pair))
 		}
 		m.rank = rankNamed
 		out[plain(name)] = m
@@ -110,7 +110,7 @@ func (h header) hasAll(columns []string) error {
 	for _, pair := range columns {
 		_, name, _ := strings.Cut(pair, "=")
 		if !slices.ContainsFunc(h.names, func(n string) bool { return plain(n) == plain(name) }) {
-			return fmt.Errorf("--column names %s, and the columns are %s", shown(name), listed(h.names))
+			return fmt.Errorf("--column names %s, but the columns are %s", shown(name), listed(h.names))
 		}
 	}
 	return nil

@@ -60,7 +60,7 @@ func TestColumnsThatTheCallerNames(t *testing.T) {
 	if table := mustRead(t, text, Options{Columns: append(columns, "param=kern")}); len(table.Groups) != 2 || table.Rows[1].Point.Process != 3000<<20 {
 		t.Errorf("%+v", table)
 	}
-	for want, columns := range map[string][]string{"--column seq_len=NAME": nil, "not known: Kern": columns[:1], "ROLE=NAME": {"Länge"}, "names Stapel": append(columns, "batch=Stapel")} {
+	for want, columns := range map[string][]string{"--column seq_len=NAME": nil, "unrecognised columns: Kern": columns[:1], "ROLE=NAME": {"Länge"}, "names Stapel": append(columns, "batch=Stapel")} {
 		if _, err := Read([]byte(text), Options{Columns: columns}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", columns, err)
 		}

@@ -125,7 +125,7 @@ func TestFormsAreOneTable(t *testing.T) {
 func TestAmbiguousNumbersAreAsked(t *testing.T) {
 	const table = "seq_len;batch;peak_allocated_mib\n128;1;16.179\n256;1;18.637\n"
 	_, err := Read([]byte(table), Options{})
-	if err == nil || !strings.Contains(err.Error(), "16.179 can be two numbers") || !strings.Contains(err.Error(), "--decimal comma") {
+	if err == nil || !strings.Contains(err.Error(), "16.179 is ambiguous") || !strings.Contains(err.Error(), "--decimal comma") {
 		t.Errorf("%v", err)
 	}
 	for _, c := range []struct {
@@ -155,7 +155,7 @@ func TestAmbiguousNumbersAreAsked(t *testing.T) {
 func TestWhatIsTakenIsSaid(t *testing.T) {
 	table := mustRead(t, "date,tokens,peak_gb,max_memory_allocated\nMay,128,18.7,\nMay,256,21.4,22000000000\n", Options{})
 	want := []string{"taken: tokens as seq_len, peak_gb as what PyTorch reserved (name it peak_allocated or process if it is that), " +
-		"max_memory_allocated as peak_allocated, every run as one of batch 1, as no column says it, max_memory_allocated in bytes", "not used: date"}
+		"max_memory_allocated as peak_allocated, batch 1 for every run (there is no batch column), max_memory_allocated in bytes", "not used: date"}
 	if !reflect.DeepEqual(table.Taken, want) {
 		t.Errorf("%q", table.Taken)
 	}
@@ -213,9 +213,9 @@ func TestRefusals(t *testing.T) {
 	book := workbook(t, [][]any{{"seq_len", "process_gib"}, {1, 2}})
 	for name, c := range map[string]struct{ text, says string }{
 		"nothing":        {" \n\r\n", "it is empty"},
-		"no header":      {"128,1,18.7\n256,1,21.4\n", "the first line names the columns"},
+		"no header":      {"128,1,18.7\n256,1,21.4\n", "the first line must name the columns"},
 		"no peaks":       {"seq_len,batch\n1,2\n", "a column of peaks is missing"},
-		"twice":          {"seq_len,batch,Batch,process_gib\n1,1,1,2\n", `column "Batch" is there twice`},
+		"twice":          {"seq_len,batch,Batch,process_gib\n1,1,1,2\n", `column "Batch" appears twice`},
 		"two tables":     {"seq_len,process_gib\n1,2\nseq_len,peak_allocated_gib\n1,2\n", "line 3: another table begins here"},
 		"gzip bomb":      {bomb, "unpacks to more than 64 MiB"},
 		"cut off gzip":   {bomb[:len(bomb)/2], "damaged or cut off"},
@@ -223,7 +223,7 @@ func TestRefusals(t *testing.T) {
 		"old Excel":      {"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "save it as .xlsx or CSV"},
 		"Parquet":        {"PAR1xxxx", "Parquet"},
 		"page":           {"<html><table>", "HTML"},
-		"commas in both": {"seq_len,batch,process_gib\n128,1,18,7\n", "where commas are decimal ones"},
+		"commas in both": {"seq_len,batch,process_gib\n128,1,18,7\n", "decimal commas"},
 		"both marks":     {"seq_len;process_mib\n1;1234,5\n2;1234,7\n3;1234.5\n", "another decimal mark"},
 		"date":           {"seq_len,process_gib\n1,7/18/26\n", `process_gib is "7/18/26", and must be an amount`},
 	} {

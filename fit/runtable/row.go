@@ -124,7 +124,7 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 		row.LeftOut = unfit(*p, r.all[row.Group].Env)
 	}
 	if p.Reserved > 0 && p.Allocated > p.Reserved+2*p.Rounding {
-		r.problem("%s allocated is more than %s reserved, of which it is a part", proto.Bytes(p.Allocated), proto.Bytes(p.Reserved))
+		r.problem("%s allocated is more than %s reserved, which is impossible: are the columns swapped?", proto.Bytes(p.Allocated), proto.Bytes(p.Reserved))
 	}
 	return row, strings.Join(r.problems, "; ")
 }
@@ -152,7 +152,7 @@ func (r *rowReader) whole(f field, least int64) int {
 	case v < least:
 		r.problem("%s is %d, and must be at least %d", c.field.name(), v, least)
 	case v > maxAxis:
-		r.problem("%s is %d, more than any run has (%d)", c.field.name(), v, maxAxis)
+		r.problem("%s is %d, and must be at most %d", c.field.name(), v, maxAxis)
 	default:
 		return int(v)
 	}
@@ -190,7 +190,7 @@ func (r *rowReader) amount(i int, text string) (bytes, rounding int64) {
 		r.problem("%s is %s, more than any card has: is it in another unit?", shown(c.name), shown(text))
 		return 0, 0
 	case bytes > 0 && bytes < int64(proto.MiB) && c.field != capBytes:
-		r.problem("%s is %s, less than any run holds: is it in another unit?", shown(c.name), shown(text))
+		r.problem("%s is %s, too little for a GPU run: is it in another unit?", shown(c.name), shown(text))
 		return 0, 0
 	}
 	if u := strings.ToLower(unit); (u == "gb" || u == "mb" || u == "kb") && !slices.Contains(r.shared, u) {
@@ -278,7 +278,7 @@ func (r *rowReader) leftOut(cap int64, refusedRun bool) Reason {
 		r.problem("cap_kind is %s, and must be none, allocator, process or device", quote(kind))
 	}
 	if !capped && cap > 0 && r.text[capKind] != "" {
-		r.problem("cap_bytes is %d where cap_kind is none", cap)
+		r.problem("cap_bytes is %d, but cap_kind is none", cap)
 	}
 	tries := 0
 	if !blank(r.text[retries]) {
@@ -342,7 +342,7 @@ func parseEnv(text string) (map[string]string, error) {
 	}
 	if text[0] == '{' {
 		if json.Unmarshal([]byte(text), &env) != nil || env == nil {
-			return nil, fmt.Errorf("env is %s, and must be an object of texts", quote(text))
+			return nil, fmt.Errorf("env is %s, and must be a JSON object of strings", quote(text))
 		}
 		return env, nil
 	}
@@ -350,7 +350,7 @@ func parseEnv(text string) (map[string]string, error) {
 		name, value, ok := strings.Cut(pair, "=")
 		switch {
 		case pair == "":
-			return nil, errors.New("env separates its pairs by single spaces, with none at the ends")
+			return nil, errors.New("env must be KEY=VALUE pairs separated by single spaces")
 		case !ok || name == "":
 			return nil, fmt.Errorf("env holds %s, which is not KEY=VALUE", quote(pair))
 		}

@@ -13,11 +13,11 @@ import (
 
 // forms are files that are known by their first bytes and not read.
 var forms = [...]struct{ magic, says string }{
-	{"\xd0\xcf\x11\xe0", "this is an Excel file of the old form (.xls): save it as .xlsx or CSV"},
+	{"\xd0\xcf\x11\xe0", "this is an old Excel file (.xls): save it as .xlsx or CSV"},
 	{"PAR1", "this is a Parquet file: write it as CSV or JSON lines"},
-	{"\x28\xb5\x2f\xfd", "this is packed by zstd: unpack it first"},
-	{"BZh", "this is packed by bzip2: unpack it first"},
-	{"\xfd7zXZ\x00", "this is packed by xz: unpack it first"},
+	{"\x28\xb5\x2f\xfd", "this is compressed with zstd: decompress it first"},
+	{"BZh", "this is compressed with bzip2: decompress it first"},
+	{"\xfd7zXZ\x00", "this is compressed with xz: decompress it first"},
 	{"7z\xbc\xaf", "this is an archive (7z): unpack it first"},
 	{"%PDF", "this is a PDF: give the table as CSV"},
 	{"<", "this is HTML or XML: give the table as CSV, or as Markdown"},
@@ -86,9 +86,9 @@ func Decompress(data []byte) ([]byte, error) {
 	}
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("it is packed by gzip, and damaged or cut off (%v)", err)
+		return nil, fmt.Errorf("the gzip file is damaged or cut off (%v)", err)
 	case len(out) > Limit:
-		return nil, fmt.Errorf("it unpacks to more than %d MiB; give fewer runs", Limit>>20)
+		return nil, fmt.Errorf("it unpacks to more than %d MiB; split it into smaller files", Limit>>20)
 	case bytes.HasPrefix(out, []byte(gzipMagic)):
 		return nil, errors.New("it is compressed twice: decompress it first")
 	}

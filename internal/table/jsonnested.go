@@ -16,7 +16,7 @@ const maxDepth = 4
 // for each of them.
 func (o *objects) within(texts []string, line int) error {
 	if o.depth >= maxDepth {
-		return errors.New("the runs lie too deep in this JSON: give a list of objects, one for each run")
+		return errors.New("this JSON is nested too deeply: give a list of objects, one for each run")
 	}
 	outer := o.inherited
 	o.inherited = slices.Clone(o.cells)

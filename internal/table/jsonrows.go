@@ -51,7 +51,7 @@ func (o *objects) one(text string, line int) error {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.UseNumber()
 	if start, err := d.Token(); err != nil || start != json.Delim('{') {
-		return errors.New("this is no JSON object; one run is one object")
+		return errors.New("expected a JSON object, one for each row")
 	}
 	if err := o.object(d, line); err != nil {
 		return err
@@ -79,13 +79,13 @@ func (o *objects) stream(text string, line int) error {
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
-			return fmt.Errorf("line %d: this is no valid JSON: %w", at(), err)
+			return fmt.Errorf("line %d: not valid JSON: %w", at(), err)
 		case token == json.Delim('{'):
 			if err := o.object(d, at()); err != nil {
 				return fmt.Errorf("line %d: %w", at(), err)
 			}
 		case token != json.Delim('[') && token != json.Delim(']'):
-			return fmt.Errorf("line %d: this is no JSON object; one run is one object", at())
+			return fmt.Errorf("line %d: expected a JSON object, one for each row", at())
 		}
 	}
 }
@@ -103,7 +103,7 @@ func (o *objects) object(d *json.Decoder, line int) error {
 			err = d.Decode(&value)
 		}
 		if err != nil {
-			return fmt.Errorf("this is no valid JSON after %d characters (%w)", d.InputOffset(), err)
+			return fmt.Errorf("not valid JSON after %d characters (%w)", d.InputOffset(), err)
 		}
 		name, _ := token.(string) // the decoder allows no other name
 		if value[0] == '[' && strings.HasPrefix(strings.TrimLeft(string(value[1:min(len(value), 64)]), " \t\r\n"), "{") {
@@ -117,7 +117,7 @@ func (o *objects) object(d *json.Decoder, line int) error {
 		o.cells[at] = jsonCell(value)
 	}
 	if _, err := d.Token(); err != nil {
-		return errors.New("the JSON object does not end")
+		return errors.New("the JSON object has no closing brace")
 	}
 	length := ""
 	if o.length >= 0 {
@@ -175,7 +175,7 @@ func (o *objects) columns(line int) error {
 				d.Token() // the row's name
 			}
 			if err := d.Decode(&value); err != nil {
-				return fmt.Errorf("%.80s is no list of values: %w", o.Names[i], err)
+				return fmt.Errorf("%.80s is not a list of values: %w", o.Names[i], err)
 			}
 			lists[i] = append(lists[i], jsonCell(value))
 		}

@@ -37,7 +37,7 @@ func Open(in io.Reader, sheetText func([]byte) (string, error)) (io.Reader, erro
 	if text, err := plaintext.Decode(head); err != nil {
 		return nil, err
 	} else if strings.Contains(text, "\x00") {
-		return nil, errors.New("it is no text: unpack it, or save it as FASTA, CSV or .xlsx")
+		return nil, errors.New("it is not a text file: decompress it, or save it as FASTA, CSV or .xlsx")
 	}
 	return converted(r, plaintext.Decode)
 }
@@ -72,7 +72,7 @@ func ReadError(err error) error {
 	case errors.Is(err, bufio.ErrTooLong):
 		return fmt.Errorf("a line has more than %d MiB: give a FASTA file, or a length on each line", Limit>>20)
 	}
-	return fmt.Errorf("it cannot be read to its end: %w", err)
+	return fmt.Errorf("reading stopped before the end of the file: %w", err)
 }
 
 // plainRune undoes what copying adds: invisible marks, unusual spaces and wide characters.

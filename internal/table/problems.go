@@ -46,7 +46,7 @@ func (p *Problems) Error() string {
 		fmt.Fprintf(&out, "\nline %d: %s", one.line, one.text)
 	}
 	if p.more > 0 {
-		fmt.Fprintf(&out, "\nand %d lines more", p.more)
+		fmt.Fprintf(&out, "\nand %d more lines", p.more)
 	}
 	return out.String()[min(1, out.Len()):]
 }

@@ -68,7 +68,7 @@ func otherSheets(book *excelize.File, taken string, others []string, schema Sche
 func checkArchive(data []byte) error {
 	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	if err != nil {
-		return fmt.Errorf("this is an .xlsx file or another archive, and damaged or cut off (%w)", err)
+		return fmt.Errorf("this .xlsx file or zip archive is damaged or cut off (%w)", err)
 	}
 	size, book := uint64(0), false
 	for _, f := range archive.File {
@@ -77,7 +77,7 @@ func checkArchive(data []byte) error {
 	}
 	switch {
 	case !book:
-		return errors.New("this is an archive, and no .xlsx file: unpack it, or save an OpenDocument table as .xlsx or CSV")
+		return errors.New("this is a zip archive, not an .xlsx file: unpack it, or save an OpenDocument table as .xlsx or CSV")
 	case size > Limit:
 		return fmt.Errorf("this .xlsx file unpacks to more than %d MiB: save the table as CSV", Limit>>20)
 	}

@@ -105,9 +105,9 @@ func (a *app) importCommand() *cobra.Command {
 	c := &cobra.Command{Use: "import FILE|-", Short: "Import a table of runs, or coefficients of another fleet", Args: cobra.ExactArgs(1),
 		Long: `Import fits a table of runs (in any form that fit runs takes) and commits
 the coefficients to the registry, or commits a document of coefficients as
-export and fit runs write it. Either way they are of origin "imported": they never
-mix with what the fleet measured or simulated, and are asked for by that origin.
-What does not fit in a table is said, and kept beside its coefficients.`,
+export and fit runs write it. They are marked "imported" and never mix with the
+fleet's own results; ask for them with --origin imported. Contradictions in the
+table are reported, and stored as notes.`,
 		Example: "  fleetctl coefficients import my_runs.csv --gpu 'NVIDIA GeForce RTX 5090' --driver 575.57.08",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			models, err := a.readImport(args[0], labels)

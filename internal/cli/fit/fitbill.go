@@ -80,7 +80,7 @@ func writeBill(w io.Writer, g groupFit) error {
 		return nil
 	}
 	fmt.Fprintln(w, "  where the memory of a process goes, in GiB:")
-	t := cli.NewTable(w, "  LENGTH", "BATCH", "WEIGHTS", "+ ACTIVATIONS", "+ CACHE", "+ OUTSIDE PYTORCH", "= PROCESS", "MORE THAN CLAIMED WEIGHTS")
+	t := cli.NewTable(w, "  LENGTH", "BATCH", "WEIGHTS", "+ ACTIVATIONS", "+ CACHE", "+ OUTSIDE PYTORCH", "= PROCESS", "ABOVE STATED WEIGHTS")
 	for _, r := range rows {
 		more := ""
 		if claim := r.run.Weights; claim > 0 {
@@ -93,7 +93,7 @@ func writeBill(w io.Writer, g groupFit) error {
 		return err
 	}
 	if more {
-		fmt.Fprintln(w, "  and more; --explain has all")
+		fmt.Fprintln(w, "  and more; --explain lists all runs")
 	}
 	return cli.WriteNote(w, "  ", billText(rows))
 }
@@ -108,13 +108,13 @@ func billText(rows []billRow) string {
 	}
 	p := worst.run
 	parts := []string{
-		fmt.Sprintf("%.2f GiB of activations and whatever else tensors hold", cli.InGiB(worst.activations)),
+		fmt.Sprintf("%.2f GiB of activations and other tensors", cli.InGiB(worst.activations)),
 		fmt.Sprintf("%.2f GiB that PyTorch's allocator keeps cached", cli.InGiB(worst.cache)),
 		fmt.Sprintf("%.2f GiB outside PyTorch (context, modules, libraries)", cli.InGiB(worst.beside)),
 	}
 	text := fmt.Sprintf("at L%d B%d a process takes %.2f GiB: %.2f GiB of weights, %s", p.SeqLen, p.Batch, cli.InGiB(p.Process), cli.InGiB(worst.weights), strings.Join(parts, ", "))
 	if p.Weights > 0 && p.Weights-worst.weights > p.Weights/100 {
-		text += fmt.Sprintf("; of the %.2f GiB that are claimed as weights, %.2f GiB are not there", cli.InGiB(p.Weights), cli.InGiB(p.Weights-worst.weights))
+		text += fmt.Sprintf("; the table states %.2f GiB of weights, %.2f GiB more than the peaks allow", cli.InGiB(p.Weights), cli.InGiB(p.Weights-worst.weights))
 	}
 	return text
 }

@@ -44,7 +44,7 @@ func writeAccounts(w io.Writer, all []account) error {
 		for n < len(all) && all[n].Target == all[0].Target && groupKey(all[n].Group) == groupKey(all[0].Group) {
 			n++
 		}
-		fmt.Fprintf(w, "%s, %s: bytes, to the last one\n", GroupLabel(all[0].Group), all[0].Target)
+		fmt.Fprintf(w, "%s, %s: breakdown in bytes\n", GroupLabel(all[0].Group), all[0].Target)
 		used := usedTerms(all[:n])
 		header := []string{"  LENGTH", "BATCH", "MEASURED"}
 		sign := "= "

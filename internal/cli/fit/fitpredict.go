@@ -50,7 +50,7 @@ and batches that were fitted it refuses unless told to --extrapolate.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.choice.chunkGiven = cmd.Flags().Changed("chunk-size")
 			if f.seqLen < 1 || f.batch < 1 || f.choice.chunk < 0 {
-				return exitcode.Usagef("--seq-len and --batch are at least 1, --chunk-size at least 0")
+				return exitcode.Usagef("--seq-len and --batch must be at least 1, --chunk-size at least 0")
 			}
 			all, err := a.readCoefficients(args[0])
 			if err != nil {
@@ -101,7 +101,7 @@ func (a *app) warnOfMisses(group []proto.Coefficients) error {
 		if m, err := quota.ModelOf(c); err == nil && m.Misses() != "" {
 			text = m.Misses()
 		}
-		if err := cli.WriteNote(a.Err, "", "careful: "+text+"; between the lengths that were measured, any amount is possible"); err != nil {
+		if err := cli.WriteNote(a.Err, "", "warning: "+text+"; predictions between the measured lengths are unreliable"); err != nil {
 			return fmt.Errorf("say what the fit misses: %w", err)
 		}
 	}
@@ -123,10 +123,10 @@ func (a *app) readCoefficients(path string) ([]proto.Coefficients, error) {
 	}
 	var d CoefficientsDocument
 	if err := json.Unmarshal([]byte(text), &d); err != nil {
-		return nil, exitcode.Usagef("%s is no document with coefficients: give what fit runs, coefficients get or matrix status print with --json (%v)", name, err)
+		return nil, exitcode.Usagef("%s is not coefficients JSON: use the --json output of fit runs, coefficients get or matrix status (%v)", name, err)
 	}
 	if len(d.Coefficients) == 0 {
-		return nil, exitcode.Usagef("%s holds no coefficients: give what fit runs, coefficients get or matrix status print with --json", name)
+		return nil, exitcode.Usagef("%s holds no coefficients: use the --json output of fit runs, coefficients get or matrix status", name)
 	}
 	return d.Coefficients, nil
 }
@@ -151,7 +151,7 @@ func predict(group []proto.Coefficients, f predictFlags) (ForecastDocument, erro
 		d.InDomain = d.InDomain && p.InDomain
 	}
 	if !d.InDomain && !f.extrapolate {
-		return d, fmt.Errorf("%s; --extrapolate answers all the same", outside(group, f))
+		return d, fmt.Errorf("%s; add --extrapolate for an estimate", outside(group, f))
 	}
 	return d, nil
 }

@@ -32,15 +32,15 @@ func (a *app) fitRunsCommand() *cobra.Command {
 	c := &cobra.Command{Use: "runs FILE|-", Short: "Fit coefficients to a file of measured runs", Args: cobra.ExactArgs(1),
 		Long: `Runs fits one set of coefficients to each group of a file: all runs of one
 workload, card, driver, torch version, chunk size and environment. The file is a
-table as you have it: CSV of any spreadsheet, Markdown, .xlsx or JSON, packed by
-gzip or not. It needs a column of lengths and one of peaks with their unit, like
+table as you have it: CSV of any spreadsheet, Markdown, .xlsx or JSON, with or
+without gzip. It needs a column of lengths and one of peaks with their unit, like
 seq_len and peak_reserved_gib; "fleetctl help tables" lists the names.
 Usual names like "Prompt Tokens" or "Peak VRAM (GB)" are understood, and --column
 says what any other means.
 
-Only runs without a quota that passed are fitted. What was taken for what, what
-is left out and which groups have too few points is said on stderr. All numbers are of origin
-"imported", wherever they were measured: the fleet has not seen them being made.`,
+Only successful runs without a memory limit are fitted. Stderr says how the
+columns were read and what was left out. Results are marked "imported", because
+the fleet did not measure them.`,
 		Example: "  fleetctl fit runs my_runs.csv --json >coefficients.json",
 		RunE: func(_ *cobra.Command, args []string) error {
 			groups, err := a.readRuns(args[0], labels)
@@ -63,7 +63,7 @@ is left out and which groups have too few points is said on stderr. All numbers 
 			return errors.Join(writeFits(a.Out, all), writeAccounts(a.Out, accounts))
 		}}
 	labels.add(c)
-	c.Flags().BoolVar(&explain, "explain", false, "take every fitted run's peak apart, to the byte")
+	c.Flags().BoolVar(&explain, "explain", false, "break each run's peak down by term, in bytes")
 	return c
 }
 
@@ -99,7 +99,7 @@ func (a *app) fitRuns(name string, groups []runtable.RunGroup) ([]groupFit, erro
 	for _, g := range groups {
 		for _, r := range g.Rows {
 			if runs++; r.LeftOut != "" {
-				leftOut[string(r.LeftOut)]++
+				leftOut[describeReason(r.LeftOut)]++
 			}
 		}
 		rows := g.Fitted()
@@ -124,7 +124,7 @@ func (a *app) fitRuns(name string, groups []runtable.RunGroup) ([]groupFit, erro
 		tooFew = append(tooFew[:mostUnfitted], fmt.Sprintf("  and %s more", cli.Counted(n, "group")))
 	}
 	if len(tooFew) > 0 {
-		tooFew = slices.Insert(tooFew, 0, "not fitted, as a fit needs 2 combinations of length and batch where weights are known, else 3:")
+		tooFew = slices.Insert(tooFew, 0, "not fitted, too few runs (a fit needs 3 combinations of length and batch, or 2 if the weights are known):")
 	}
 	tooFew = append(tooFew, pools...)
 	if len(all) == 0 {
@@ -135,6 +135,13 @@ func (a *app) fitRuns(name string, groups []runtable.RunGroup) ([]groupFit, erro
 		fmt.Fprintln(a.Err, text)
 	}
 	return all, nil
+}
+
+func describeReason(r runtable.Reason) string {
+	if r == runtable.MetTheEnd {
+		return "with allocator retries"
+	}
+	return string(r)
 }
 
 func whatIsLeftOut(leftOut map[string]int) string {

@@ -69,13 +69,13 @@ func (g *groupChoice) pick(all []proto.Coefficients) ([]proto.Coefficients, erro
 	}
 	switch len(groups) {
 	case 0:
-		return nil, errors.New("no group is as the flags say; the document has" + listGroups(every))
+		return nil, errors.New("no group matches the flags; the document has" + listGroups(every))
 	case 1:
 		for _, group := range groups {
 			return group, nil
 		}
 	}
-	return nil, fmt.Errorf("%d groups are as the flags say; choose one with%s", len(groups), listGroups(groups))
+	return nil, fmt.Errorf("%d groups match the flags; choose one with%s", len(groups), listGroups(groups))
 }
 
 // listGroups shows the flags by which groups differ, one group a line.

@@ -26,8 +26,8 @@ func (r *reading) add(c *cobra.Command) {
 	} {
 		r.filter[name] = c.Flags().String(strings.ReplaceAll(name, "_", "-"), "", help)
 	}
-	c.Flags().BoolVar(&r.consistent, "consistent", false, "with everything that was acknowledged before, from the leader")
-	c.Flags().DurationVar(&r.maxAge, "max-age", 0, "refuse rather than answer from a replica that may be further behind, like 5s")
+	c.Flags().BoolVar(&r.consistent, "consistent", false, "read from the leader, so that every acknowledged write is included")
+	c.Flags().DurationVar(&r.maxAge, "max-age", 0, "fail if the coordinator's data may be older than this, like 5s")
 }
 
 // query is the same for the API.

@@ -29,7 +29,7 @@ func (l *importLabels) add(c *cobra.Command) {
 	f.StringVar(&l.workload, "workload", "", "workload of the runs (default esmfold for JSON, the file's name for a table)")
 	f.StringVar(&l.gpu, "gpu", "", "GPU model of the runs")
 	f.StringVar(&l.driver, "driver", "", "driver of the runs")
-	f.StringVar(&l.decimal, "decimal", "", "decimal mark of the numbers, point or comma, where the file does not tell it")
+	f.StringVar(&l.decimal, "decimal", "", "decimal mark of the numbers, point or comma, if the file is ambiguous")
 	f.StringVar(&l.unit, "unit", "", "unit of amounts without one: bytes, MiB or GiB")
 	f.StringArrayVar(&l.columns, "column", nil, "what a column holds, as `ROLE=NAME`: seq_len=Size, process_gib=Used, param=Kernel (one fit for each value), ignore=Memory; repeatable")
 }

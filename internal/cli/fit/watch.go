@@ -14,8 +14,8 @@ func (a *app) watchCommand() *cobra.Command {
 	var kinds string
 	c := &cobra.Command{Use: "watch", Short: "Follow changes as they are committed, one JSON document a line", Args: cobra.NoArgs,
 		Long: `Watch prints each change on a line: coefficients, and with --kinds boundaries,
-sweeps and programs. It goes on at another coordinator when one stops, where it
-was. A line's index is the position to go on from with --since.`,
+sweeps and programs. If a coordinator stops, it continues on another without a
+gap. To resume later, pass a line's index to --since.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -30,7 +30,7 @@ was. A line's index is the position to go on from with --since.`,
 			lines.SetEscapeHTML(false)
 			return a.Explain(client.Watch(cmd.Context(), options, func(e api.Event) error { return lines.Encode(e) }))
 		}}
-	c.Flags().Int64Var(&since, "since", -1, "the position after which changes are wanted, 0 for all that is there (default: from now on)")
+	c.Flags().Int64Var(&since, "since", -1, "show changes after this log index, 0 for all (default: from now on)")
 	c.Flags().StringVar(&kinds, "kinds", "coefficients", "kinds of changes, separated by commas: coefficients, boundaries, sweeps, programs")
 	return c
 }
