@@ -173,7 +173,7 @@ func TestTheMissingEightGiB(t *testing.T) {
 	text := strings.Join(strings.Fields(stdout), " ")
 	for _, part := range []string{
 		"384 1 13.36 7.24 3.60 0.10 24.30 8.30 over 16.00",
-		"of the 16.00 GiB that are claimed as weights, 2.64 GiB are not there",
+		"the table states 16.00 GiB of weights, 2.64 GiB more than the peaks allow",
 		"24.1 and 24.3 GiB at L384 B1",
 		"36.0 GiB at L384 where 24.2 GiB were reserved (+49 %)",
 	} {
