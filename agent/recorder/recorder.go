@@ -42,7 +42,7 @@ type Order struct {
 	// Quota is a limit in bytes for the allocator of each process and device, to
 	// the byte; 0 for none.
 	Quota int64
-	// Devices are those that get the quota; none is all.
+	// Devices get the quota when CUDA starts, the others when they are first used.
 	Devices []int
 	// UntilUnix is when to write the snapshot of a program that goes on; 0 is at
 	// its end.
@@ -64,21 +64,7 @@ const (
 // Environ is an environment with the order in it, for the program and all that it
 // starts.
 func (o Order) Environ(environ []string) []string {
-	path := o.Hook
-	var env []string
-	for _, entry := range environ {
-		name, value, _ := strings.Cut(entry, "=")
-		switch name {
-		case pythonPath:
-			if value != "" {
-				path = o.Hook + ":" + value
-			}
-		case envAnswers, envQuota, envDevices, envUntil, envTrace:
-		default:
-			env = append(env, entry)
-		}
-	}
-	env = append(env, pythonPath+"="+path, envAnswers+"="+o.Answers)
+	env := append(withHook(environ, o.Hook, envAnswers, envQuota, envDevices, envUntil, envTrace), envAnswers+"="+o.Answers)
 	if o.Quota > 0 {
 		env = append(env, envQuota+"="+strconv.FormatInt(o.Quota, 10))
 	}

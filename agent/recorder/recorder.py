@@ -22,12 +22,14 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from oomfleet_gpu import Card, RaisedOOMs, cap_fraction, driver_version, list_cards, read_counters  # isort: skip
+from oomfleet_gpu import Card, RaisedOOMs, driver_version, list_cards, read_counters  # isort: skip
 
 # An event takes some hundred bytes of the host's memory, and twice as much while
 # the snapshot is written. Where a run has more events, PyTorch keeps the newest.
 MAX_EVENTS = 2_000_000
 LOOK_SECONDS = 0.25
+# A cap does not count the last pages of expandable segments.
+CAP_SLACK = 40 << 20
 
 
 def around(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
@@ -40,15 +42,14 @@ def around(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
 class Recorder:
     """What is recorded of one process. A fork before CUDA's first call begins one of its own."""
 
-    def __init__(self, torch: Any, folder: str) -> None:
-        self.torch, self.folder = torch, folder
+    def __init__(self, torch: Any, folder: str, cap: int) -> None:
+        self.torch, self.folder, self.cap = torch, folder, cap
         self.traced = os.environ.get("OOMFLEET_RECORD_TRACE") != "0"
         self.history = torch.cuda.memory._record_memory_history
         self.pid, self.convolutions = 0, False
         self.report: dict[str, Any] = {}
         self.raised = RaisedOOMs(torch)
         self.used_before: dict[str, int | None] = {}
-        self.fractions: dict[int, float] = {}
         # By device: the most that its counters have shown, and the same when the beginning of a long run was written.
         self.most: dict[int, dict[str, int]] = {}
         self.most_at_beginning: dict[int, dict[str, int]] | None = None
@@ -59,7 +60,6 @@ class Recorder:
         """Waits for CUDA, which is initialised at the program's first use of it, and keeps the program from undoing the recording."""
         core = self.torch._C
         around(core, "_cuda_init", self.initialise)
-        around(core, "_cuda_setMemoryFraction", lambda cap, fraction, i: cap(min(fraction, self.fractions.get(i, 1.0)), i))
         for name in ("_cuda_resetPeakMemoryStats", "_cuda_resetAccumulatedMemoryStats", "_accelerator_resetPeakStats", "_accelerator_resetAccumulatedStats"):
             around(core, name, self.reset)
         if self.traced:  # switching the history off would clear it, and a smaller buffer lose its beginning
@@ -115,21 +115,11 @@ class Recorder:
         with self.guarded():
             self.report["driver"], self.report["backend"] = driver_version(), self.torch.cuda.get_allocator_backend()
             self.traced = self.traced and self.report["backend"] == "native"  # no other keeps a history
-            self.limit(int(os.environ.get("OOMFLEET_RECORD_QUOTA") or 0))
+            self.report["quota_bytes"] = self.cap if os.environ.get("OOMFLEET_RECORD_QUOTA") else 0
             if self.traced:
                 self.record()
         self.write()
         self.listen()
-
-    def limit(self, quota: int) -> None:
-        """Setting a device's fraction makes it the current one and gives it a context, so only those that were named get one."""
-        cuda, named = self.torch.cuda, os.environ.get("OOMFLEET_RECORD_DEVICES", "").split()
-        for i in range(cuda.device_count() if quota else 0):
-            if not named or str(i) in named:
-                self.fractions[i] = cap_fraction(quota, cuda.get_device_properties(i).total_memory)
-                with cuda.device(i):
-                    cuda.set_per_process_memory_fraction(self.fractions[i], i)
-        self.report["quota_bytes"] = quota
 
     def record(self) -> None:
         try:
@@ -207,8 +197,8 @@ class Recorder:
         self.report["convolutions"] = self.convolutions
         self.count_all()
         self.report["devices"] = [self.device(i) for i in sorted(self.most)]
-        if self.fractions and self.most.keys() - self.fractions.keys():
-            self.report["quota_bytes"] = 0  # it went to a device without the quota
+        if any(most["peak_allocated_bytes"] > self.cap + CAP_SLACK for most in self.most.values()):
+            self.report["quota_bytes"] = 0  # the cap came too late for a device
         if self.most == self.most_at_beginning and self.events() > MAX_EVENTS:
             self.report["beginning_only"] = True  # the beginning says more than the end, which is all that PyTorch has left
         elif self.report["backend"] == "native":
@@ -251,15 +241,8 @@ class Recorder:
             pass  # a full disk: who started the program finds no report, and says so
 
 
-def watch(torch: Any) -> None:
-    """Begins with a torch that was just imported."""
-    folder = os.environ.get("OOMFLEET_RECORD_DIR")
-    if not folder:  # the program has cleared its environment
-        return
-    try:
-        with open(os.path.join(folder, "torch"), "w", encoding="utf-8") as file:
-            file.write(str(torch.__version__))
-        Recorder(torch, folder).prepare()
-    except Exception as error:  # noqa: BLE001  the program goes on without its recording
-        with contextlib.suppress(OSError), open(os.path.join(folder, "problem"), "w", encoding="utf-8") as file:
-            file.write(f"{type(error).__name__}: {error}")
+def watch(torch: Any, folder: str, cap: int) -> None:
+    """Begins with a torch that was just imported. cap is the limit that sitecustomize.py sets, or 0."""
+    with open(os.path.join(folder, "torch"), "w", encoding="utf-8") as file:
+        file.write(str(torch.__version__))
+    Recorder(torch, folder, cap).prepare()

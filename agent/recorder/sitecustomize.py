@@ -1,8 +1,10 @@
 """Python loads this file when it starts, wherever PYTHONPATH begins with its folder.
 
-It waits for torch to be imported, has recorder.py watch it, and hands on to the
-sitecustomize that it stands in front of. It imports next to nothing: what it
-imported, a program's own module of that name would no longer hide.
+It waits for torch to be imported, caps its allocator at $OOMFLEET_CAP_BYTES, has
+recorder.py watch it if a recording was ordered, and hands on to the sitecustomize
+that it stands in front of. The cap needs no other file, and works from Python 3.7
+and torch 1.12 on. This file imports next to nothing: what it imported, a program's
+own module of that name would no longer hide.
 """
 
 from __future__ import annotations
@@ -15,21 +17,110 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from importlib.machinery import ModuleSpec
     from types import ModuleType
+    from typing import Any
 
 FOLDER = os.path.dirname(os.path.abspath(__file__))
 
 
+def warn(what: str, error: Exception) -> None:
+    print(f"oomfleet: {what}: {type(error).__name__}: {error}", file=sys.stderr)
+
+
+class Cap:
+    """Limits the allocator to the same bytes on each GPU. The script may lower the limit, but not raise it."""
+
+    def __init__(self, torch: Any, limit: int) -> None:
+        self.cuda, self.core, self.limit = torch.cuda, torch._C, limit
+        self.capped: set[int] = set()
+        self.chose_device = False
+
+    def install(self) -> None:
+        set_fraction, set_device = self.core._cuda_setMemoryFraction, getattr(self.core, "_cuda_setDevice", None)
+
+        def lower_fraction(fraction: float, i: int) -> None:
+            total = self.cuda.get_device_properties(i).total_memory
+            set_fraction(min(fraction, (self.limit + 0.5) / total), i)  # torch truncates the product
+            self.capped.add(i)
+
+        self.core._cuda_setMemoryFraction = lower_fraction
+        if set_device:
+
+            def set_capped_device(i: int) -> None:
+                self.chose_device = True
+                set_device(i)
+                self.apply(i)
+
+            self.core._cuda_setDevice = set_capped_device
+        self.cuda._lazy_call(self.start)
+
+    def apply(self, i: int) -> None:
+        if i in self.capped or i < 0:
+            return
+        self.capped.add(i)
+        try:
+            self.cuda.set_per_process_memory_fraction(1.0, i)
+        except Exception as error:  # noqa: BLE001  the job goes on
+            warn(f"no memory cap is set on GPU {i}", error)
+
+    def start(self) -> None:
+        """Setting a fraction creates a CUDA context of some hundred MiB. So of several GPUs, only those that the process is
+        likely to use are capped at once, and the others when it first uses them."""
+        import multiprocessing
+        import threading
+
+        devices = range(self.cuda.device_count())
+        now = [i for i in devices if str(i) in os.environ.get("OOMFLEET_RECORD_DEVICES", "").split()]
+        is_worker = "LOCAL_RANK" in os.environ or multiprocessing.current_process().name != "MainProcess"
+        if len(devices) == 1 or not hasattr(self.core, "_cuda_hasPrimaryContext"):
+            now = list(devices)
+        elif not (now or is_worker or self.chose_device):
+            now = [0]
+        for i in now:
+            with self.cuda.device(i):  # setting a fraction makes its device the current one
+                self.apply(i)
+        if len(now) < len(devices):
+            threading.Thread(target=self.follow, args=(devices,), daemon=True).start()
+
+    def follow(self, devices: range) -> None:
+        import time
+
+        while len(self.capped) < len(devices):
+            time.sleep(0.1 if self.capped else 0.01)
+            for i in devices:
+                if i not in self.capped and self.core._cuda_hasPrimaryContext(i):
+                    self.apply(i)
+
+
 def watch(torch: ModuleType) -> None:
-    """Has the recorder watch torch. Whatever goes wrong there is no business of the program's."""
+    """Caps and records torch as the environment says. Nothing that goes wrong here stops the program."""
+    limit = 0
+    try:
+        asked = [int(os.environ.get(name) or 0) for name in ("OOMFLEET_CAP_BYTES", "OOMFLEET_RECORD_QUOTA")]
+        if max(asked) > 0 and hasattr(torch._C, "_cuda_init"):  # a build for the CPU has nothing to cap
+            cap = Cap(torch, min(n for n in asked if n > 0))
+            cap.install()
+            limit = cap.limit
+    except Exception as error:  # noqa: BLE001
+        warn("no memory cap is set", error)
+    folder = os.environ.get("OOMFLEET_RECORD_DIR")
+    try:
+        if folder:
+            load_recorder().watch(torch, folder, limit)
+    except Exception as error:  # noqa: BLE001
+        try:
+            with open(f"{folder}/problem", "w", encoding="utf-8") as file:
+                file.write(f"{type(error).__name__}: {error}")
+        except OSError:
+            warn("this process is not recorded", error)
+
+
+def load_recorder() -> Any:
     import importlib.util
 
-    spec = importlib.util.spec_from_file_location("oomfleet_recorder", os.path.join(FOLDER, "recorder.py"))
-    if spec is None or spec.loader is None:
-        return
-    module = importlib.util.module_from_spec(spec)
-    sys.modules[spec.name] = module
+    spec: Any = importlib.util.spec_from_file_location("oomfleet_recorder", os.path.join(FOLDER, "recorder.py"))
+    module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
-    module.watch(torch)
+    return module
 
 
 class Lookout:
@@ -83,7 +174,7 @@ def hand_on() -> None:
             sys.modules.setdefault("sitecustomize", this)
 
 
-if os.environ.get("OOMFLEET_RECORD_DIR"):
+if os.environ.get("OOMFLEET_RECORD_DIR") or os.environ.get("OOMFLEET_CAP_BYTES"):
     sys.meta_path.insert(0, Lookout())
 if __name__ == "sitecustomize":
     hand_on()

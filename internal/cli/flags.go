@@ -13,11 +13,13 @@ import (
 
 // flagNames makes every command take the older names of a flag, and names typed as
 // the API and the documents write them: --seq_len is --seq-len.
-func flagNames(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+func flagNames(flags *pflag.FlagSet, name string) pflag.NormalizedName {
 	name = strings.ReplaceAll(name, "_", "-")
 	switch name {
-	case "cap":
-		name = "quota"
+	case "cap", "quota":
+		if name = "quota"; flags.Name() == "run" { // which sets no other kind of quota
+			name = "cap"
+		}
 	case "cap-kind", "quota-kind":
 		name = "kind"
 	}

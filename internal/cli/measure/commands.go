@@ -14,5 +14,5 @@ type app struct{ *cli.App }
 // Commands returns this package's top-level commands.
 func Commands(shared *cli.App) []*cobra.Command {
 	a := &app{shared}
-	return []*cobra.Command{a.measureCommand()}
+	return []*cobra.Command{a.measureCommand(), a.runCommand()}
 }

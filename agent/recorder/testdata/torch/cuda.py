@@ -144,6 +144,20 @@ def device(i):
     current = before
 
 
+def set_device(i):
+    sys.modules["torch"]._C._cuda_setDevice(i)
+
+
+def make_current(i):
+    global current
+    _lazy_init()
+    current = i
+
+
+def mem_get_info():
+    return TOTAL - cards[current].reserved, TOTAL
+
+
 def reset_peak_memory_stats(i=0):
     sys.modules["torch"]._C._cuda_resetPeakMemoryStats(i)
 

@@ -1,0 +1,35 @@
+package recorder
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// EnvCap is the variable that gives CapHook its cap, in bytes. Empty is no cap.
+const EnvCap = "OOMFLEET_CAP_BYTES"
+
+// CapHook returns a sitecustomize.py that needs no other file. With its folder first on
+// PYTHONPATH, it caps PyTorch's allocator at EnvCap on every GPU that a process uses. It
+// works from Python 3.7 and torch 1.12 on, and loads the sitecustomize that it hides.
+func CapHook() string { return hook }
+
+// CapEnviron returns an environment in which the CapHook in a folder sets a cap.
+func CapEnviron(environ []string, folder string, bytes int64) []string {
+	return append(withHook(environ, folder, EnvCap), EnvCap+"="+strconv.FormatInt(bytes, 10))
+}
+
+// withHook returns an environment whose PYTHONPATH begins with a folder, without the
+// variables named in drop.
+func withHook(environ []string, folder string, drop ...string) (env []string) {
+	path := folder
+	for _, entry := range environ {
+		switch name, value, _ := strings.Cut(entry, "="); {
+		case name == pythonPath && value != "":
+			path = folder + ":" + value
+		case name != pythonPath && !slices.Contains(drop, name):
+			env = append(env, entry)
+		}
+	}
+	return append(env, pythonPath+"="+path)
+}

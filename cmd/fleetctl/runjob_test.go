@@ -1,0 +1,46 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestRunUnderACap(t *testing.T) {
+	const caps = "\nprint(*[c.cap / 2**20 for c in torch.cuda.cards])"
+	for name, c := range map[string]struct {
+		script, gpus string
+		code         int
+		want         string
+	}{
+		"fits":          {steps + "sys.exit(7)", "1", 7, "['--json'] typed"},
+		"does not fit":  {"torch.hold(566)", "1", 1, "CUDA out of memory"},
+		"cannot raise":  {"torch.cuda.set_per_process_memory_fraction(0.9)" + caps, "1", 0, "564.0\n"},
+		"may lower":     {"torch.cuda.set_per_process_memory_fraction(1 / 64)" + caps, "1", 0, "384.0\n"},
+		"no recording":  {"torch.hold(20); print(torch.cuda.cards[0].trace)", "1", 0, "[]"},
+		"default GPU":   {"torch.hold(20)" + caps, "2", 0, "564.0 24576.0"},
+		"chosen GPU":    {"torch.cuda.set_device(1)" + caps, "2", 0, "24576.0 564.0"},
+		"GPU used late": {"torch.hold(20, 2)\nfor _ in range(3000): torch.cuda.cards[2].cap > 1e9 and time.sleep(.01)" + caps, "3", 0, "564.0 24576.0 564.0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv("STAND_IN_CARDS", c.gpus)
+			t.Setenv("XDG_CACHE_HOME", t.TempDir())
+			code, out, errs := runWithScript(t, "import time, torch\n"+c.script, "run", "--cap", "564MiB", "python3", "train.py", "--json")
+			if code != c.code || !strings.Contains(out+errs, c.want) || strings.Contains(errs, "fleetctl:") {
+				t.Errorf("exit %d, want %d and %q\n%s%s", code, c.code, c.want, out, errs)
+			}
+		})
+	}
+}
+
+func TestRunRefuses(t *testing.T) {
+	for args, want := range map[string]string{
+		"-- true": "give --cap", "--cap 11126 true": "MiB or GiB", "--cap 1GiB nosuch": "no program nosuch",
+		"--quota 1GiB python3 -X dev -uI train.py": "remove Python's option -I",
+	} {
+		t.Run(args, func(t *testing.T) {
+			if code, _, errs := runWithScript(t, "", strings.Fields("run "+args)...); code != 2 || !strings.Contains(errs, want) {
+				t.Errorf("exit %d: %s", code, errs)
+			}
+		})
+	}
+}
