@@ -163,10 +163,10 @@ func readEvents(file *parquet.File, r io.ReaderAt, size int64) ([]allocator.Even
 	if err != nil {
 		return nil, err
 	}
-	if err := weigh(file, columns, r, size); err != nil {
+	if err := weigh(file, weight{columns: columns.indexes()}, r, size); err != nil {
 		return nil, err
 	}
-	if file, err = withoutLZ4(file, columns, r); err != nil {
+	if file, err = withoutLZ4(file, columns.indexes(), r); err != nil {
 		return nil, err
 	}
 	events := make([]allocator.Event, 0, file.NumRows()) // as weighed

@@ -4,7 +4,7 @@
 //
 // A trace file is Parquet with zstd: one row an event of the caching
 // allocator, in order, in the columns action, addr, size, stream and
-// optionally time_us; what is known of the run is key-value metadata (Meta).
+// optionally time_us, pool and the Python stacks; what is known of the run is key-value metadata (Meta).
 // Any data tool reads it straight from the store. Encode and Decode are the
 // only code that knows the format.
 //

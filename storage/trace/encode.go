@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 	"github.com/parquet-go/parquet-go"
 )
 
@@ -43,6 +44,12 @@ type pooledRow struct {
 // trace that is stored twice is one object. It fails on events that Decode
 // would refuse, and with the writer's own error.
 func Encode(w io.Writer, events []allocator.Event, meta Meta) error {
+	return encode(w, &Recording{Events: events}, meta)
+}
+
+// encode writes the events and stacks of a recording.
+func encode(w io.Writer, rec *Recording, meta Meta) error {
+	events := rec.Events
 	if len(events) > MaxEvents {
 		return fmt.Errorf("encode trace: %d events, the most is %d", len(events), MaxEvents)
 	}
@@ -54,7 +61,15 @@ func Encode(w io.Writer, events []allocator.Event, meta Meta) error {
 	for _, key := range slices.Sorted(maps.Keys(kv)) {
 		options = append(options, parquet.KeyValueMetadata(key, kv[key]))
 	}
-	if slices.ContainsFunc(events, func(e allocator.Event) bool { return e.Pool != 0 }) {
+	if rec.HasStacks() {
+		stacks, next := stackWriter{ids: map[*snapshot.Site]int64{}}, 0
+		options = append(options, parquet.SkipPageBounds(columnStack), parquet.SkipPageStatistics(columnStack))
+		err = write(parquet.NewGenericWriter[stackRow](w, options...), events, func(e allocator.Event, r row) stackRow {
+			id, text := stacks.add(rec.SiteAt(next))
+			next++
+			return stackRow{pooledRow{timedRow{r, e.TimeUS}, int64(e.Pool)}, id, text}
+		})
+	} else if slices.ContainsFunc(events, func(e allocator.Event) bool { return e.Pool != 0 }) {
 		err = write(parquet.NewGenericWriter[pooledRow](w, options...), events, func(e allocator.Event, r row) pooledRow {
 			return pooledRow{timedRow{r, e.TimeUS}, int64(e.Pool)}
 		})

@@ -17,7 +17,7 @@ import (
 // LZ4: the library gives back zeros for some of those (parquet-go issue 608), and
 // never ends on a broken one, for which it doubles its buffer until memory ends.
 // The columns were weighed before.
-func withoutLZ4(file *parquet.File, columns columnSet, r io.ReaderAt) (*parquet.File, error) {
+func withoutLZ4(file *parquet.File, columns []int, r io.ReaderAt) (*parquet.File, error) {
 	packed := func(c format.ColumnChunk) bool { return c.MetaData.Codec == format.Lz4Raw }
 	if !slices.ContainsFunc(file.Metadata().RowGroups, func(g format.RowGroup) bool { return slices.ContainsFunc(g.Columns, packed) }) {
 		return file, nil
@@ -28,7 +28,7 @@ func withoutLZ4(file *parquet.File, columns columnSet, r io.ReaderAt) (*parquet.
 	for i := range footer.RowGroups {
 		group := &footer.RowGroups[i]
 		group.Columns = slices.Clone(group.Columns)
-		for _, k := range columns.indexes() {
+		for _, k := range columns {
 			if err := unpackChunk(out, &group.Columns[k].MetaData, r); err != nil {
 				return nil, fmt.Errorf("row group %d, column %d: %w", i, k, err)
 			}

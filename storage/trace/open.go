@@ -28,7 +28,8 @@ type Recording struct {
 	// pools included.
 	Segments []snapshot.Segment
 
-	sites []*snapshot.Site // of the events behind Missing.Before
+	sites   []*snapshot.Site // of the events behind Missing.Before
+	earlier []*snapshot.Site // of those before
 }
 
 // DeviceUse is what a snapshot has of one device.
@@ -97,11 +98,17 @@ func open(f io.ReaderAt, size int64, device int) (*Recording, error) {
 		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
 	}
 	missing.Start = missing.Start || meta.Truncated || beganLate(events)
-	return &Recording{Events: events, Meta: meta, Missing: missing}, nil
+	sites, err := decodeSites(f, size)
+	if err != nil {
+		return nil, err
+	}
+	r := &Recording{Events: events, Meta: meta, Missing: missing}
+	r.SetSites(sites)
+	return r, nil
 }
 
 // Encode writes the recording as a trace file, from which Open reads the same, but
-// for devices, segments and stacks.
+// for devices and segments.
 func (r *Recording) Encode(w io.Writer) error {
 	meta := r.Meta
 	if r.Missing != (Missing{}) {
@@ -115,7 +122,7 @@ func (r *Recording) Encode(w io.Writer) error {
 		}
 		meta.Extra[keyMissing] = string(text)
 	}
-	return Encode(w, r.Events, meta)
+	return encode(w, r, meta)
 }
 
 // A snapshot packs to a tenth of its length. What unpacks to far more than that is
@@ -183,15 +190,15 @@ func ofSnapshot(in io.Reader, device int) (*Recording, error) {
 		missing.Kept = n
 	}
 	way := snapshot.Whole(start)
-	missing.Before = len(way)
+	missing.Before, r.earlier = len(way), sitesOfBlocks(way, start)
 	r.Events = append(way, d.Events...)
 	return r, nil
 }
 
-// Snapshot is the recording as PyTorch writes it, without stacks. What was put in
+// Snapshot is the recording as PyTorch writes it. What was put in
 // front of a history that began late is left out again.
 func (r *Recording) Snapshot() (*snapshot.Snapshot, error) {
-	d := snapshot.Device{Index: max(r.Device, 0), Events: r.Events[r.Missing.Before:], Segments: r.Segments}
+	d := snapshot.Device{Index: max(r.Device, 0), Events: r.Events[r.Missing.Before:], Segments: r.Segments, Sites: r.sites}
 	if d.Segments == nil {
 		var err error
 		if d.Segments, err = snapshot.End(r.Events); err != nil {

@@ -15,8 +15,8 @@ import (
 const maxPage = 8 * MaxEvents
 
 // maxPageHeader is the longest page header that is read, in bytes. Real ones
-// take about a hundred, and hold two values of the column at most.
-const maxPageHeader = 4 << 10
+// take about a hundred, and hold up to four values of the column, which may be stacks.
+const maxPageHeader = 20 << 10
 
 // The columns of a file may take eventBytes an event when they are unpacked, and
 // looseBytes beside that. An action spelled out takes 18 bytes, each of four numbers
@@ -32,6 +32,8 @@ const maxPages = 5 * MaxEvents / 256
 
 // weight is what has been weighed of a file.
 type weight struct {
+	columns  []int
+	spare    int64 // bytes that they may take beyond the usual
 	unpacked int64 // bytes of pages
 	pages    int
 }
@@ -41,7 +43,7 @@ type weight struct {
 func (w *weight) add(unpacked, events int64) error {
 	w.pages++
 	w.unpacked += unpacked
-	switch most := eventBytes*events + looseBytes; {
+	switch most := eventBytes*events + looseBytes + w.spare; {
 	case w.unpacked > most:
 		return fmt.Errorf("pages of %d bytes unpacked, the most for %d events is %d", w.unpacked, events, most)
 	case w.pages > maxPages:
@@ -54,16 +56,15 @@ func (w *weight) add(unpacked, events int64) error {
 // inside the file and claim no more than the file may hold. The library
 // allocates what a page header claims (up to 2 GiB a page) before it looks at
 // the bytes; running out of memory cannot be recovered from.
-func weigh(file *parquet.File, columns columnSet, r io.ReaderAt, size int64) error {
+func weigh(file *parquet.File, sum weight, r io.ReaderAt, size int64) error {
 	var rows int64
-	var sum weight
 	for i := range file.Metadata().RowGroups {
 		group := &file.Metadata().RowGroups[i]
 		if group.NumRows < 0 || group.NumRows > MaxEvents-rows {
 			return fmt.Errorf("row group %d claims %d events", i, group.NumRows)
 		}
 		rows += group.NumRows
-		for _, column := range columns.indexes() {
+		for _, column := range sum.columns {
 			if column >= len(group.Columns) {
 				return fmt.Errorf("row group %d has %d columns", i, len(group.Columns))
 			}

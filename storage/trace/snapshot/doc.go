@@ -4,7 +4,7 @@
 //
 // A pickle is a program, and this reader runs none. It knows the few opcodes that
 // such a file has, all of which only put data together, and refuses every other. It reads as a stream and keeps an event in 40
-// bytes: stacks of the program are passed over.
+// bytes: each distinct Python stack is kept once.
 //
 // A snapshot holds two things: the history, in which each device's allocator says
 // what it did, and the segments, in which it says what it holds at the end. Where

@@ -82,7 +82,7 @@ type machine struct {
 	memo        []uint32 // kind in the upper 4 bits, then a word or an index
 	texts       []string // by index, those of the memo
 	words       map[string]word
-	stacks      stackTable
+	stacks      *StackTable
 	events      int
 	found       int // blocks, segments and events
 }

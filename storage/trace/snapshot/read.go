@@ -38,7 +38,7 @@ type Device struct {
 	Index    int
 	Events   []allocator.Event
 	Segments []Segment
-	// Sites are where each event allocated, nil for one without a line of Python.
+	// Sites are where each event asked for memory, nil for one without a line of Python.
 	// They end with the last that is not nil.
 	Sites []*Site
 }
@@ -73,6 +73,7 @@ type Block struct {
 	Size      int64
 	Requested int64 // of a free block it means nothing
 	State     State
+	Site      *Site // where it was allocated, if the snapshot says
 }
 
 // Private is whether the segment belongs to a private pool.
@@ -106,7 +107,7 @@ var ErrNoHistory = errors.New("it says what was held when it was written, and no
 // Read takes a snapshot apart. It runs nothing of it, does not panic, and takes
 // memory in proportion to what it has read. Errors say what is wrong with it.
 func Read(r io.Reader) (*Snapshot, error) {
-	m := &machine{in: newInput(r, MaxSize), words: wordList(), stacks: newStackTable()}
+	m := &machine{in: newInput(r, MaxSize), words: wordList(), stacks: NewStackTable()}
 	top, err := m.run()
 	if err != nil {
 		return nil, fmt.Errorf("not a memory snapshot of PyTorch: %w", err)

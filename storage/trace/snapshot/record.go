@@ -36,7 +36,7 @@ type collection struct {
 	blocks   []Block
 	sites    []*Site  // see Device
 	lists    []Device // only their histories
-	site     siteKey  // of a list of frames
+	site     uint32   // of a list of frames
 	memo     uint32   // see resolve
 	others   int      // things that are none of these
 }
@@ -74,6 +74,10 @@ func (m *machine) fill(all bool) error {
 		if key.word < 32 {
 			r.has |= 1 << key.word
 		}
+	}
+	if r.holds(wordFile) { // at once: a recursive stack refers to a frame before its list is complete
+		r.frameID = m.stacks.frame(r.frame)
+		m.resolve(r.memo, frameRef, r.frameID)
 	}
 	m.drop(at)
 	return nil
@@ -227,7 +231,7 @@ func (m *machine) gather(all bool) error {
 			c.lists = append(c.lists, Device{Events: m.collections[v.n].events, Sites: m.collections[v.n].sites})
 			c.others += m.collections[v.n].others
 		case frameRef:
-			c.site = m.stacks.outward(c.site, uint32(v.n))
+			m.stacks.push(uint32(v.n))
 			c.others++
 		case dict:
 			if err := m.add(c, &m.records[v.n]); err != nil {
@@ -237,6 +241,7 @@ func (m *machine) gather(all bool) error {
 			c.others++
 		}
 	}
+	m.endFrames(c)
 	m.drop(at)
 	return nil
 }
@@ -260,15 +265,13 @@ func (m *machine) add(c *collection, r *record) error {
 		if r.holds(wordFree) {
 			e.Addr = r.free
 		}
-		if r.site != 0 && e.Action == allocator.Alloc {
+		if r.site != 0 && (e.Action == allocator.Alloc || e.Action == allocator.OOM) {
 			c.sites = append(c.sites, make([]*Site, len(c.events)-len(c.sites))...)
 			c.sites = append(c.sites, m.stacks.sites[r.site])
 		}
 		c.events = append(c.events, e)
 	case r.holds(wordFile):
-		id := m.stacks.frame(r.frame)
-		m.resolve(r.memo, frameRef, id)
-		c.site = m.stacks.outward(c.site, id)
+		m.stacks.push(r.frameID)
 		c.others++
 	case r.holds(wordTotal):
 		s := r.segment
@@ -278,7 +281,7 @@ func (m *machine) add(c *collection, r *record) error {
 		}
 		c.segments = append(c.segments, s)
 	case r.holds(wordState):
-		b := Block{Addr: r.segment.Addr, Size: r.event.Size, Requested: r.requested, State: Free}
+		b := Block{Addr: r.segment.Addr, Size: r.event.Size, Requested: r.requested, State: Free, Site: m.stacks.sites[r.site]}
 		switch r.state {
 		case wordActive:
 			b.State = Used

@@ -2,98 +2,107 @@ package snapshot
 
 import (
 	"cmp"
-	"strings"
+	"encoding/binary"
 )
 
-// Frame is a line of Python.
-type Frame struct {
-	File     string
-	Line     int64
-	Function string
-}
+// Limits of a table of stacks. Allocations beyond maxSites, or beyond that many
+// frames, have no site. Once half of the sites or all of maxStackFrames are used,
+// a new stack keeps only its lines At and From.
+const (
+	maxSites       = 1 << 17
+	maxStackFrames = 1 << 21
+)
 
-// Site is what is kept of the stack of an allocation. Equal sites of one snapshot
-// are one pointer.
-type Site struct {
-	// At is the innermost line outside PyTorch itself.
-	At Frame
-	// From is the innermost line outside all installed packages: the user's own.
-	// It is zero where the stack has none.
-	From Frame
-}
-
-// maxSites is how many frames, and how many sites, are told apart. Allocations
-// beyond that have no site.
-const maxSites = 1 << 16
-
-// siteKey is a site by the numbers of its frames.
-type siteKey struct{ at, from uint32 }
-
-// stackTable numbers the frames and sites of a snapshot, from 1 on; 0 is none.
-type stackTable struct {
-	frames   []Frame
-	own      []bool // of each frame: whether it is outside all installed packages
+// StackTable keeps each frame and each stack once.
+type StackTable struct {
+	frames   []*frameInfo // numbered from 1; 0 is none
 	frameIDs map[Frame]uint32
-	sites    []*Site
-	siteIDs  map[siteKey]uint32
+	sites    []*Site           // likewise
+	siteIDs  map[string]uint32 // by the numbers of their frames
+	pending  []byte            // the numbers of the frames pushed so far
+	kept     int               // frames in all stacks
 	// convolution is whether any stack goes through one.
 	convolution bool
 }
 
 // stackPart is what a dict says of stacks.
 type stackPart struct {
-	frame Frame  // where it is one
-	site  uint32 // of an event
-	memo  uint32 // see resolve
+	frame   Frame // where it is one
+	frameID uint32
+	site    uint32 // of an event or a block
+	memo    uint32 // see resolve
 }
 
-func newStackTable() stackTable {
-	return stackTable{frames: []Frame{{}}, own: []bool{false}, frameIDs: map[Frame]uint32{}, sites: []*Site{nil}, siteIDs: map[siteKey]uint32{}}
+// NewStackTable returns an empty table.
+func NewStackTable() *StackTable {
+	return &StackTable{frames: []*frameInfo{nil}, frameIDs: map[Frame]uint32{}, sites: []*Site{nil}, siteIDs: map[string]uint32{}}
 }
 
-// isPython is whether a file of a stack is Python's, a notebook's cell included.
-func isPython(file string) bool {
-	return strings.HasSuffix(file, ".py") || strings.HasPrefix(file, "<ipython-input-")
+// Add returns the site of a stack, innermost frame first; nil if it has no line of Python.
+func (t *StackTable) Add(frames []Frame) *Site {
+	for _, f := range frames {
+		t.push(t.frame(f))
+	}
+	id := t.endStack()
+	return t.sites[id]
 }
 
-// frame is the number of a frame; those of C++ and of PyTorch have none.
-func (t *stackTable) frame(f Frame) uint32 {
+// frame is the number of a frame; those of C++ have none.
+func (t *StackTable) frame(f Frame) uint32 {
 	if !isPython(f.File) {
 		return 0
-	}
-	f.File = strings.ReplaceAll(f.File, `\`, "/")
-	_, inPackage, installed := strings.Cut(f.File, "-packages/")
-	if strings.HasPrefix(inPackage, "torch/") {
-		return 0
-	}
-	if installed {
-		f.File = inPackage
 	}
 	id, known := t.frameIDs[f]
 	if !known && len(t.frames) < maxSites {
 		id = uint32(len(t.frames))
-		t.frames, t.own, t.frameIDs[f] = append(t.frames, f), append(t.own, !installed && !strings.Contains(f.File, "/lib/python")), id
+		t.frames, t.frameIDs[f] = append(t.frames, describeFrame(f)), id
 	}
 	return id
 }
 
-// outward is a site after one more frame of its stack, which begins innermost.
-func (t *stackTable) outward(k siteKey, frame uint32) siteKey {
-	k.at = cmp.Or(k.at, frame)
-	if t.own[frame] {
-		k.from = cmp.Or(k.from, frame)
+func (t *StackTable) push(frame uint32) {
+	if frame != 0 {
+		t.pending = binary.LittleEndian.AppendUint32(t.pending, frame)
 	}
-	return k
 }
 
-// site is the number of a site.
-func (t *stackTable) site(k siteKey) uint32 {
-	id, known := t.siteIDs[k]
-	if !known && k.at != 0 && len(t.sites) < maxSites {
-		id = uint32(len(t.sites))
-		t.sites, t.siteIDs[k] = append(t.sites, &Site{At: t.frames[k.at], From: t.frames[k.from]}), id
+// endStack returns the number of the stack that was pushed. A known one costs one lookup.
+func (t *StackTable) endStack() uint32 {
+	key := t.pending
+	if len(key) == 0 {
+		return 0
 	}
+	t.pending = key[:0]
+	id, known := t.siteIDs[string(key)]
+	if !known && (len(t.sites) >= maxSites/2 || t.kept+len(key)/4 > maxStackFrames) {
+		key = t.shortenStack(key)
+		id, known = t.siteIDs[string(key)]
+	}
+	if known || len(key) == 0 || len(t.sites) == maxSites {
+		return id
+	}
+	frames := make([]*frameInfo, len(key)/4)
+	for i := range frames {
+		frames[i] = t.frames[binary.LittleEndian.Uint32(key[4*i:])]
+	}
+	id = uint32(len(t.sites))
+	t.sites, t.siteIDs[string(key)], t.kept = append(t.sites, newSite(frames)), id, t.kept+len(frames)
 	return id
+}
+
+// shortenStack reduces a key, in place, to the frames At and From.
+func (t *StackTable) shortenStack(key []byte) []byte {
+	short := key[:0]
+	for ; len(key) > 0; key = key[4:] {
+		f := t.frames[binary.LittleEndian.Uint32(key)]
+		if f.user {
+			return append(short, key[:4]...)
+		}
+		if !f.torch && len(short) == 0 {
+			short = append(short, key[:4]...)
+		}
+	}
+	return short
 }
 
 // setStack notes what a key of a frame, or the frames of an event, say.
@@ -107,10 +116,18 @@ func (m *machine) setStack(r *record, key word, v *value) {
 		r.frame.Line = v.n
 	case v.kind == list:
 		c := &m.collections[v.n]
-		r.site = m.stacks.site(c.site)
+		r.site = c.site
 		m.resolve(c.memo, siteRef, r.site)
 	case v.kind == siteRef:
 		r.site = uint32(v.n)
+	}
+}
+
+// endFrames gives a list the stack that was pushed. Picklers add 1,000 frames at a
+// time; of a deeper stack, the first part that has a line of the user's is kept.
+func (m *machine) endFrames(c *collection) {
+	if id := m.stacks.endStack(); id != 0 && (c.site == 0 || m.stacks.sites[c.site].From.File == "") {
+		c.site = id
 	}
 }
 

@@ -19,9 +19,9 @@ import (
 const batch = 1000
 
 // Write writes a snapshot that PyTorch's own viewer opens: its page as well as
-// torch.cuda._memory_viz. There are no stacks in it.
+// torch.cuda._memory_viz.
 func Write(w io.Writer, s *Snapshot) error {
-	p := &pickler{w: bufio.NewWriterSize(w, inputBuffer), memo: map[string]uint32{}}
+	p := &pickler{w: bufio.NewWriterSize(w, inputBuffer), memo: map[any]uint32{}}
 	p.bytes(opProto, 4)
 	histories := 0
 	for i := range s.Devices {
@@ -42,8 +42,8 @@ func Write(w io.Writer, s *Snapshot) error {
 	p.list(histories, func(i int) {
 		p.bytes(opList)
 		if at := slices.IndexFunc(s.Devices, func(d Device) bool { return d.Index == i }); at >= 0 {
-			events := s.Devices[at].Events
-			p.list(len(events), func(k int) { p.event(&events[k]) })
+			d := &s.Devices[at]
+			p.list(len(d.Events), func(k int) { p.event(d, k) })
 		}
 	})
 	p.text(words[wordSettings])
@@ -59,7 +59,7 @@ func Write(w io.Writer, s *Snapshot) error {
 // pickler writes values; the first error stays.
 type pickler struct {
 	w    *bufio.Writer
-	memo map[string]uint32 // texts that were written, by their number
+	memo map[any]uint32 // texts and frames that were written, by their number
 	err  error
 }
 
@@ -82,20 +82,52 @@ func (p *pickler) list(n int, add func(int)) {
 	}
 }
 
+// recall refers to a value that was written before, and reports whether it was.
+func (p *pickler) recall(key any) bool {
+	at, ok := p.memo[key]
+	if ok && at < 256 {
+		p.bytes(opGet, byte(at))
+	} else if ok {
+		p.bytes(binary.LittleEndian.AppendUint32([]byte{opLongGet}, at)...)
+	}
+	return ok
+}
+
+func (p *pickler) remember(key any) {
+	p.bytes(opMemoize)
+	p.memo[key] = uint32(len(p.memo))
+}
+
 // text writes a text, or where it stands already.
 func (p *pickler) text(s string) {
-	if at, ok := p.memo[s]; ok {
-		if at < 256 {
-			p.bytes(opGet, byte(at))
-		} else {
-			p.bytes(append([]byte{opLongGet}, binary.LittleEndian.AppendUint32(nil, at)...)...)
-		}
+	if p.recall(s) {
 		return
 	}
 	p.bytes(append([]byte{opText}, binary.LittleEndian.AppendUint32(nil, uint32(len(s)))...)...)
 	p.bytes([]byte(s)...)
-	p.bytes(opMemoize)
-	p.memo[s] = uint32(len(p.memo))
+	p.remember(s)
+}
+
+// frames writes the key "frames" and a stack. Each event gets a list of its own, as in
+// PyTorch's files, since readers may change it.
+func (p *pickler) frames(site *Site) {
+	p.text(words[wordFrames])
+	p.bytes(opList)
+	frames := site.Frames()
+	p.list(len(frames), func(i int) {
+		f := frames[i]
+		if p.recall(f) {
+			return
+		}
+		p.bytes(opDict)
+		p.remember(f)
+		p.bytes(opMark)
+		for _, text := range []string{words[wordFunction], f.Function, words[wordFile], f.File} {
+			p.text(text)
+		}
+		p.named(wordLine, f.Line)
+		p.bytes(opSetItems)
+	})
 }
 
 func (p *pickler) number(n int64) {
@@ -129,7 +161,8 @@ func (p *pickler) pool(key word, id allocator.PoolID) {
 	p.bytes(opTuple2)
 }
 
-func (p *pickler) event(e *allocator.Event) {
+func (p *pickler) event(d *Device, i int) {
+	e := &d.Events[i]
 	p.bytes(opDict, opMark)
 	p.text(words[wordAction])
 	p.text(e.Action.String())
@@ -143,6 +176,11 @@ func (p *pickler) event(e *allocator.Event) {
 	p.named(wordTime, e.TimeUS)
 	if e.Pool != 0 {
 		p.pool(wordEventPool, e.Pool)
+	}
+	if i < len(d.Sites) && d.Sites[i] != nil {
+		p.frames(d.Sites[i])
+	} else if len(d.Sites) > 0 {
+		p.frames(nil)
 	}
 	p.bytes(opSetItems)
 }
@@ -194,8 +232,8 @@ func (p *pickler) block(b *Block) {
 	p.named(wordRequested, b.Requested)
 	p.text(words[wordState])
 	p.text(words[map[State]word{Free: wordInactive, Used: wordActive, Pending: wordPending}[b.State]])
-	p.text("frames")
-	p.bytes(opList, opSetItems)
+	p.frames(b.Site)
+	p.bytes(opSetItems)
 }
 
 // settings writes settings as the types that they had: the variable is text, and

@@ -8,11 +8,10 @@ import (
 	"testing"
 )
 
-// TestWriteRead: a real snapshot comes back whole, but for its stacks.
+// TestWriteRead: a real snapshot comes back whole.
 func TestWriteRead(t *testing.T) {
 	for _, name := range []string{"gpt2-256-late", "gnn-100-expandable", "graphed-128", "gpt2-256-oom3000"} {
 		s := real(t, name)
-		s.Devices[0].Sites = nil // stacks are not written
 		var file bytes.Buffer
 		if err := Write(&file, s); err != nil {
 			t.Fatal(err)
@@ -34,6 +33,7 @@ func TestEnd(t *testing.T) {
 		}
 		for i, s := range d.Segments {
 			for k := range s.Blocks {
+				s.Blocks[k].Site = nil // events alone have no stacks
 				if s.Blocks[k].State == Free {
 					s.Blocks[k].Requested = 0 // what an earlier one asked for
 				}
