@@ -8,98 +8,137 @@ import (
 )
 
 // Advise says in one to three sentences what a reading means and what to do
-// next, with the numbers that the text held; one more where the text says in
-// which part of the program it happened.
+// next, with the numbers that the text held.
 func Advise(r Reading) string {
-	if r.Where == AtLoading {
-		return join(advise(r), "It happened while the model was loading, where a second copy of weights or a cast may peak above all that follows: "+
-			"size the quota by that peak, or load to the host (memory-mapped), cast there and move the result.")
-	}
-	return advise(r)
-}
-
-func advise(r Reading) string {
 	if r.says != "" {
 		return r.advice()
+	}
+	if orZero(r.Tried) > largestCard && strings.HasPrefix(r.Kind, KindOOM) {
+		return "One request for " + pretty(*r.Tried) + " is more than any card has, so no GPU or allocator setting will help. " +
+			"Check the shapes at the failing line: the usual causes are unintended broadcasting, attention over a very long input, or a corrupt size."
 	}
 	switch r.Kind {
 	case KindOOM, KindTruncated, KindAtCap, KindOtherTenant, KindFreeExceedsTried, KindUnaccounted, KindHostSpill, KindAsyncBackend:
 		return adviseRefusal(r)
 	case KindNoSize:
-		return "The device ran out of memory outside PyTorch's caching allocator (context, kernels, a library's own buffers), so the text has no sizes. " +
-			"Leave 1 to 2 GiB between the allocator's cap and the card, and run once more in a fresh process before believing it."
+		if r.Where == "" {
+			return "The GPU ran out of memory, and the message has no sizes; if the script caught the error, have it print the original. " + suggestRemedy(r)
+		}
+		return "The GPU ran out of memory outside PyTorch's allocator (CUDA context, kernels or a library's buffers), so the message has no sizes. " +
+			"Check nvidia-smi for other processes, keep PyTorch's cap 1 to 2 GiB below the card's memory, and retry in a fresh process."
 	case KindNCCL:
-		return join("NCCL could not get device memory"+sized(r)+"; its buffers lie outside PyTorch's caching allocator.",
-			"Lower the allocator's cap so that it leaves room for them, or use fewer channels (NCCL_MAX_NCHANNELS) and smaller buffers (NCCL_BUFFSIZE).")
+		return join("NCCL could not allocate GPU memory"+sized(r)+"; its buffers are outside PyTorch's allocator.",
+			"Lower PyTorch's cap to leave room for them, or use fewer channels (NCCL_MAX_NCHANNELS) and smaller buffers (NCCL_BUFFSIZE).")
 	case KindXLA:
-		return join("XLA could not get device memory"+sized(r)+".",
-			"By default JAX takes three quarters of the card at start: check XLA_PYTHON_CLIENT_MEM_FRACTION and who else is on the card, then make the input smaller.")
+		return join("XLA could not allocate GPU memory"+sized(r)+".",
+			"By default JAX takes 75 % of the card at startup: check XLA_PYTHON_CLIENT_MEM_FRACTION and other processes on the card, then use a smaller input.")
 	case KindTF:
-		return join("TensorFlow's (or ONNX Runtime's) own allocator could not get memory"+sized(r)+".",
-			"Check who else holds the card and whether memory growth is limited, then make the batch smaller.")
+		return join("TensorFlow or ONNX Runtime could not allocate GPU memory"+sized(r)+".",
+			"Check for other processes on the card and for a configured memory limit, then use a smaller batch.")
 	case KindMaybe:
 		if r.Where == AtFirstUse {
-			return "A library could not start: at its first call it takes a context, kernels and a workspace outside PyTorch's cache, so this is most likely an out-of-memory, and a second try may pass. " +
-				"Make one short warm-up run before the real ones, leave it 1 GiB beside the allocator's cap, and count it in the quota."
+			return "A CUDA library failed at its first call, when it needs memory outside PyTorch's allocator; the GPU was probably full, and a second try may pass. " +
+				"Start the job with a short warm-up run, and reserve 1 GiB more than PyTorch's cap."
 		}
-		return "This error may hide an out-of-memory, and may also come from bad indices, a bad installation or unsupported hardware. " +
-			"Run the same once in a fresh process with more free memory, or with a shorter input: if that passes, it was memory. " +
-			"On MIG slices with the NVML assertion, try expandable_segments:False."
+		return "This error can mean out of memory, but also bad indices, a broken installation or unsupported hardware. " +
+			"Retry in a fresh process with more free memory or a smaller input: if that passes, it was memory. " +
+			"For the NVML assertion on MIG, try expandable_segments:False."
 	case KindHostOOM:
-		return join("The host's memory ran out, not the GPU's"+sized(r)+".",
-			"Give the process or its cgroup more memory, or load fewer copies; it says nothing about the GPU's boundary.")
+		return join("The host ran out of RAM"+sized(r)+"; this is not about GPU memory.", "Give the job more RAM, or load less data at once.")
 	case KindHostOOMKill:
-		return "Something ended the process by SIGKILL, most likely the kernel or the workload manager because the host's memory ran out. " +
-			"Look at the cgroup's oom_kill counter and at dmesg to be sure, as a time limit or an operator gives the same exit code; then ask for more host memory."
+		return "The process was killed with SIGKILL, most likely because the host ran out of RAM. " +
+			"A time limit or an operator gives the same exit code, so confirm with dmesg or the cgroup's oom_kill counter, then request more RAM."
 	case KindBogus:
-		return "The size asked for is no real size: a length fell below zero or memory was corrupted. More memory will not help; look for the shape that the failing line computes."
+		return "The requested size is invalid: a length was negative or memory was corrupted. More memory will not help; check the shapes at the failing line."
 	case KindEnvFault:
 		if r.Where == InOldBuild {
-			return "This build of the library has no code for this card, whose generation is newer; it is not memory. Install a build for it (an RTX 50 card needs PyTorch built for CUDA 12.8 or later). " +
-				"Then measure anew: contexts, kernels and workspaces differ between cards and builds, so no quota carries over."
+			return "This is not a memory problem: the installed library has no code for this card. Install a build that supports it (an RTX 50 card needs PyTorch built for CUDA 12.8 or later). " +
+				"Then measure again, because memory use differs between cards and builds."
 		}
-		return "This is the machine, its driver or a setting, not memory. Take the card out of service until nvidia-smi and dmesg are clean, " +
-			"check that driver and library versions fit, and that every allocator option is spelled as this version of PyTorch knows it."
+		return "This is a problem with the machine, its driver or a setting, not with memory. Check nvidia-smi and dmesg for errors, " +
+			"that the driver supports the installed libraries, and that this PyTorch version knows every allocator option."
+	case KindUnrecognised:
+		return "An error mentions memory, but doctor does not recognise the message. " +
+			"Check nvidia-smi to see whether the GPU is full, and dmesg or the scheduler's accounting for the host's RAM."
 	}
-	if r.Kind == KindUnrecognised {
-		return "An error here speaks of memory in words that are not known here, so it is not told whose memory was refused. " +
-			"Read the line itself; nvidia-smi shows whether the card was full, and dmesg or the workload manager whether the host was."
+	return "Nothing in this text matches a known out-of-memory error. Read the first error in the log; " +
+		"if the process ended without one, check dmesg or the scheduler's accounting."
+}
+
+// largestCard is several times the memory of any GPU.
+const largestCard = 1024 * proto.GiB
+
+// NextCommand returns the command that finds out what would fit, or "" where a
+// measurement of the job would not help.
+func NextCommand(r Reading) string {
+	switch {
+	case r.Where == InESMFold:
+		return "fleetctl plan PROTEINS.fasta --gpu NAME"
+	case r.says != "":
+		return ""
 	}
-	return "Nothing in this text says that memory was refused, in any of the wordings that are known here. Read the first error of the log; " +
-		"where the process just ended, the kernel's log (dmesg) or the workload manager may know more."
+	switch r.Kind {
+	case KindOOM, KindAtCap, KindTruncated, KindNoSize, KindHostSpill:
+		if r.Where == InTraining && orZero(r.Tried) <= largestCard {
+			return VaryCommand
+		}
+		return MeasureCommand
+	case KindFreeExceedsTried, KindOtherTenant, KindUnaccounted:
+		return MeasureCommand
+	}
+	return ""
+}
+
+// Commands that NextCommand returns.
+const (
+	MeasureCommand = "fleetctl measure -- python SCRIPT.py"
+	VaryCommand    = "fleetctl measure --vary batch=2,4,6 -- python SCRIPT.py --batch-size {batch}"
+)
+
+// suggestRemedy is one sentence on how the job can need less.
+func suggestRemedy(r Reading) string {
+	switch r.Where {
+	case AtLoading:
+		return "It failed while the model was loading, so a smaller batch will not help: load the weights on the CPU (memory-mapped), convert them to 16 bits there and then move them, or reserve enough for that peak."
+	case InOptimizer:
+		return "It failed in the optimizer, whose memory does not depend on the batch: try fused=True or foreach=False, an 8-bit optimizer, fewer trained parameters (LoRA) or sharding (FSDP)."
+	case InTraining:
+		return "To train in less memory, use a smaller batch with gradient accumulation, gradient checkpointing, or mixed precision (torch.autocast)."
+	case InESMFold:
+		return "Fold one sequence at a time and in chunks: set_chunk_size(64) on model.trunk, or esm-fold --chunk-size 64."
+	}
+	return "Use a smaller batch or a shorter input; for training also try gradient checkpointing or mixed precision, for inference torch.no_grad()."
 }
 
 // adviseRefusal is for the kinds that come from PyTorch's allocators.
 func adviseRefusal(r Reading) string {
 	switch r.Kind {
 	case KindAtCap:
-		cap := "a cap"
+		text := "The process reached its cap"
 		if r.Allowed != nil {
-			cap += " of " + pretty(*r.Allowed)
+			text += " of " + pretty(*r.Allowed)
 		}
-		text := "Refused by " + cap + " on this process, not by the card"
 		if r.Free != nil {
-			text += ", which had " + pretty(*r.Free) + " free"
+			text += " while the card had " + pretty(*r.Free) + " free"
 		}
-		return join(text+"."+held(r), "Raise the cap (the memory fraction, or the quota of the slice) or make the run smaller"+reuse(r)+".")
+		return join(text+": raise the cap (the memory fraction) if you can"+reuse(r)+"."+held(r), suggestRemedy(r))
 	case KindOtherTenant:
-		return join("Other processes hold the card: "+full(r)+".",
-			"Move to a free card or wait; a boundary measured here would be theirs, not yours.",
-			"Jobs that share a card each need their peak reserved memory and a context (about 0.5 to 1 GiB), not the size of their weights, under a quota that is enforced.")
+		return join("Other processes are using the card: "+full(r)+".", "Move to a free card, or wait.",
+			"Jobs that share a card each need an enforced cap, and room for their peak reserved memory and a CUDA context (0.5 to 1 GiB), not just for their weights.")
 	case KindFreeExceedsTried:
 		return adviseUnexplained(r)
 	case KindUnaccounted:
-		return join("Most of the card is held by nobody that the text names: "+full(r)+"."+held(r),
-			"Look with nvidia-smi for other processes (a container does not show those outside it) and for a dead one that still holds memory, then run again; jobs that share a card each need their peak reserved memory and a context.")
+		return join("Most of the card is used by something that the message does not list: "+full(r)+"."+held(r),
+			"Run nvidia-smi on the host (a container hides other processes) and look for other jobs, or a crashed one that still holds memory.")
 	case KindHostSpill:
-		return "More was allocated than the card has, so this driver moves GPU memory to the host (Windows or WSL). " +
-			"Turn that off (CUDA - Sysmem Fallback Policy) or measure on Linux: no limit seen here is the card's."
+		return join("More was allocated than the card has, because the driver on Windows and WSL spills GPU memory to the host.",
+			"To see the card's real limit, turn off CUDA - Sysmem Fallback Policy or run on Linux.", suggestRemedy(r))
 	case KindTruncated:
-		return join("The sentence was cut short (PyTorch 2.3 prints a zero byte for GPU 0): "+full(r)+".",
-			"It is an out-of-memory all the same: take the card's total and free memory from nvidia-smi at that time, and keep the raw log.")
+		return join("The GPU ran out of memory, and the message is cut off (PyTorch 2.3 does this for GPU 0): "+full(r)+".",
+			"Check nvidia-smi for other processes on the card.", suggestRemedy(r))
 	case KindAsyncBackend:
-		return join("The driver's pool (backend:cudaMallocAsync) refused: "+full(r)+"."+held(r),
-			"Check who else holds the card, set a limit with the memory fraction, or go back to the native backend, whose boundary can be predicted.")
+		return join("The cudaMallocAsync backend ran out of memory: "+full(r)+"."+held(r),
+			"Check for other processes on the card, or switch to the native backend, which fleetctl can measure.")
 	}
 	return adviseFull(r)
 }
@@ -107,17 +146,17 @@ func adviseRefusal(r Reading) string {
 // adviseUnexplained is for a refusal by a card that had room. Most often a quota
 // that the text cannot know of stands below the card's size.
 func adviseUnexplained(r Reading) string {
-	numbers := full(r) + ", and the text names no cap"
+	numbers := full(r)
 	if both := sum(r.Reserved, r.Free); both != nil && r.Total != nil && *both > *r.Total+2*rounding {
-		numbers += "; what PyTorch holds and what is free even add up to " + pretty(*both) + ", more than the card"
+		numbers += " (reserved and free memory even add up to " + pretty(*both) + ", more than the card)"
 	}
-	quota := "Most likely a quota below the card's size refused it"
+	quota := "Most likely the job hit a quota below the card's size"
 	if wanted := sum(known(r.Reserved, r.Allocated), r.Tried); wanted != nil {
-		quota += ", as this process held " + pretty(*known(r.Reserved, r.Allocated)) + " and would have come to " + pretty(*wanted)
+		quota += " while growing from " + pretty(*known(r.Reserved, r.Allocated)) + " to " + pretty(*wanted)
 	}
-	return join("Refused although the card had room: "+numbers+", so the numbers do not explain it, and the card is not too small.",
-		quota+": look at the scheduler's or container's limit, a vGPU, MIG or MPS share and a memory fraction (PyTorch 2.3 does not print it), and raise it to the run's peak reserved memory plus a context (about 0.5 to 1 GiB).",
-		"If there is none, look for a neighbour that held memory for a moment, and for a platform (WSL, MIG, vGPU, Jetson) where expandable_segments does not work: run once more alone, without that setting.")
+	return join("The request failed although the card had room: "+numbers+".",
+		quota+": check the scheduler's or container's limit, a vGPU, MIG or MPS share, and the memory fraction (PyTorch 2.3 does not print it).",
+		"If there is none, retry with no other process on the card and without expandable_segments, which can fail on WSL, MIG, vGPU and Jetson.")
 }
 
 // rounding is the most by which a size printed as GiB is off.
@@ -128,13 +167,12 @@ func adviseFull(r Reading) string {
 	switch {
 	case r.Tried != nil && r.Total != nil && *r.Tried > *r.Total:
 		return join("This one request is larger than the card: "+full(r)+".",
-			"No setting helps: look at what computes it, and use a smaller chunk or batch, a shorter input or a larger card.")
+			"No allocator setting helps: check the shapes at the failing line, and use a smaller chunk or batch, a shorter input or a larger card.")
 	case scattered(r):
-		return join("The card is full: "+full(r)+", yet "+pretty(*unusedPart(r))+" of PyTorch's lie reserved but unused, in pieces that are too small"+together(r)+".",
-			"Try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone (never together with max_split_size_mb).")
+		return join("The card is full: "+full(r)+", but "+pretty(*unusedPart(r))+" is reserved but unused because of fragmentation"+together(r)+".",
+			"First try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone (never together with max_split_size_mb).", suggestRemedy(r))
 	}
-	return join("The card is full: "+full(r)+"."+held(r),
-		"Use a larger card, a smaller chunk or batch, or a shorter input.")
+	return join("The card is full: "+full(r)+"."+held(r), suggestRemedy(r))
 }
 
 // scattered reports whether what PyTorch holds unused, with what is free beside it,
@@ -156,7 +194,7 @@ func reuse(r Reading) string {
 	if !scattered(r) {
 		return ""
 	}
-	return "; " + pretty(*unusedPart(r)) + " lie reserved but unused, which PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone may put to use"
+	return "; " + pretty(*unusedPart(r)) + " is reserved but unused, which PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone may recover"
 }
 
 // together says that it takes the free memory as well.
@@ -164,7 +202,7 @@ func together(r Reading) string {
 	if *unusedPart(r) >= *r.Tried {
 		return ""
 	}
-	return "; with the free memory they would have been enough"
+	return "; together with the free memory that would have been enough"
 }
 
 func join(sentences ...string) string { return strings.Join(sentences, " ") }
@@ -173,7 +211,7 @@ func join(sentences ...string) string { return strings.Join(sentences, " ") }
 func full(r Reading) string {
 	parts := []string{"no sizes are known"}
 	if r.Tried != nil {
-		parts[0] = pretty(*r.Tried) + " was asked for"
+		parts[0] = pretty(*r.Tried) + " was requested"
 	}
 	switch {
 	case r.Free != nil && r.Total != nil:
@@ -195,15 +233,15 @@ func sized(r Reading) string {
 	if r.Tried == nil {
 		return ""
 	}
-	return " (" + pretty(*r.Tried) + " was asked for)"
+	return " (" + pretty(*r.Tried) + " was requested)"
 }
 
 func held(r Reading) string {
 	switch {
 	case r.Reserved != nil && r.Allocated != nil:
-		text := fmt.Sprintf(" PyTorch holds %s, of which tensors use %s", pretty(*r.Reserved), pretty(*r.Allocated))
+		text := fmt.Sprintf(" PyTorch reserved %s, of which tensors use %s", pretty(*r.Reserved), pretty(*r.Allocated))
 		if r.Own != nil && *r.Own > *r.Reserved+maxContext {
-			text += fmt.Sprintf("; %s more of this process lie outside PyTorch's cache (context, other libraries)", pretty(*r.Own-*r.Reserved))
+			text += fmt.Sprintf("; the process uses another %s outside PyTorch's allocator (CUDA context, other libraries)", pretty(*r.Own-*r.Reserved))
 		}
 		return text + "."
 	case r.Allocated != nil:

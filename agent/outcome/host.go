@@ -20,11 +20,11 @@ var hostWordings = []wording{
 			`unabletommap(?P<tried>#)fromfile.{0,400}cannotallocatememory`, `(?:host|cpu)_bfc\)ranoutofmemorytryingtoallocate(?P<tried>#)`)},
 	{words: []string{"fatalerror:runtime:outofmemory", "javascriptheapoutofmemory", "data.cerror:outofmemory", "objectstorefullerror:", "byallocatorcpu", "byallocatormklcpu"}, kind: KindHostOOM},
 	{words: []string{"memoryspecificationcannotbesatisfied", "memoryrequiredbytaskisnotavailable"}, kind: KindHostOOM,
-		says: "Slurm did not start this: it asks for more host memory than the nodes, or its own job, have. Lower --mem or --mem-per-cpu, which do not count the GPU's memory; sinfo -o '%P %m' lists what the nodes have."},
+		says: "Slurm did not start this job or step: it requests more RAM than is available to it. Lower --mem or --mem-per-cpu, which do not include GPU memory; sinfo -o '%P %m' lists each partition's RAM."},
 	{words: []string{"requiresmoresystemmemory"}, kind: KindHostOOM, sizes: sizes(`systemmemory\((?P<tried>#)\)thanisavailable\((?P<free>#)\)`),
 		says: "The host has too little memory for the part of the model that does not go to the GPU{}. Free some, use a smaller model or context, or put more layers on the GPU."},
 	{words: []string{"failedtoallocatecpubuffer", "failedtoallocatecuda_hostbuffer"}, kind: KindHostOOM, sizes: sizes(`bufferofsize(?P<tried>#)`),
-		says: "The host's memory did not hold this buffer{}, the GPU was not asked. Put more layers on the GPU, or use a smaller model or context."},
+		says: "This buffer did not fit in the host's RAM{}; this is not about GPU memory. Put more layers on the GPU, or use a smaller model or context."},
 	{words: []string{"exceededlimit"}, kind: KindHostOOMKill, needed: true, sizes: sizes(`mem(?P<tried>#)exceededlimit(?P<allowed>#)`), says: manager},
 	{words: []string{"memusagehardlimit("}, kind: KindHostOOMKill, unit: "mb", sizes: sizes(`hardlimit\((?P<tried>#)>(?P<allowed>#)\)`), says: manager},
 	{words: []string{"exceededmemorylimit("}, kind: KindHostOOMKill, unit: "kb", sizes: sizes(`memorylimit\((?P<tried>#)>(?P<allowed>#)\)`), says: manager},
@@ -35,14 +35,14 @@ var hostWordings = []wording{
 	{words: []string{",out_of_memory"}, kind: KindHostOOMKill, needed: true, sizes: sizes(`runtime[0-9:-]+,out_of_memory`), says: manager},
 	{words: []string{"oom_killevent", "oom-killevent"}, kind: KindHostOOMKill, says: manager},
 	{words: []string{"reason:oomkilled", `"reason":"oomkilled"`, `"oomkilled":true`}, kind: KindHostOOMKill,
-		says: "The kernel ended the container for the host's memory, not the GPU's. Raise resources.limits.memory (Docker: --memory); what lies in /dev/shm counts against it too."},
+		says: "The container was killed for exceeding its RAM limit; this is not about GPU memory. Raise resources.limits.memory (Docker: --memory); files in /dev/shm count too."},
 	{words: []string{"afterusingallavailableram", "notebooktriedtoallocatemorememory"}, kind: KindHostOOMKill,
 		says: "The notebook was restarted because the host's memory ran out, not the GPU's. Choose a runtime with more RAM, or load less at once."},
 	{words: []string{":outofmemory"}, kind: KindHostOOMKill, needed: true, sizes: sizes(`tasks?[0-9,-]+:outofmemory`), says: manager},
 }
 
 const (
-	pinned = "The host refused pinned memory{}, which the driver must be able to lock; the GPU's is not to blame. Check the limit on locked memory (ulimit -l) and the cgroup's; WSL pins only part of the host's memory. Without pin_memory=True it is not needed."
+	pinned = "The host could not allocate pinned (page-locked) RAM{}; this is not about GPU memory. Check ulimit -l and the cgroup's limit; WSL can pin only part of its RAM. Or set pin_memory=False."
 	// manager is for a job that its workload manager ended.
-	manager = "The workload manager ended the job for the host's memory{}, not the GPU's. Ask for more of it (Slurm --mem, LSF -M or rusage[mem=], PBS -l mem=, Kubernetes resources.requests.memory), or load fewer copies; it says nothing about the GPU's boundary."
+	manager = "The workload manager killed the job for using too much host RAM{}; this is not about GPU memory. Request more (Slurm --mem, LSF -M or rusage[mem=], PBS -l mem=, Kubernetes resources.requests.memory), or load less data at once."
 )

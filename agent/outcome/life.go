@@ -16,6 +16,10 @@ type life struct {
 	// says that it helps itself, and steps the last three that show progress.
 	ended, handled int
 	steps          [3]int
+	// finished is the last line that says that the job is done, failed the last that
+	// tells of an error; warnings are the lines of that level.
+	finished, failed int
+	warnings         []int
 	past
 }
 
@@ -41,10 +45,11 @@ var (
 // The words without which an expression matches nothing: to look for them first is
 // ten times faster.
 var (
-	handleWords = []string{"try", "fall", "skipping", "continuing", "reduc", "halving", "recovered"}
-	endWords    = []string{"traceback", "abort", "dumped", "killed", "exit", "terminat", "giving", "shutting", "error loading", "failed to", "cancelled"}
-	closeWords  = []string{"exception ignored in", "error in atexit", "emergency checkpoint", "checkpoint on exception", "before exit"}
-	stepWords   = []string{"epoch", "step", "iter", "batch", "%|", "it/s", "s/it", "server", "service", "listening", "initializing"}
+	refusalWords = []string{"of memory", "nough memory", "alloc", "OOM", "hared memory", "KV cache", "offloaded", "rematerialization"}
+	handleWords  = []string{"try", "fall", "skipping", "continuing", "reduc", "halving", "recovered"}
+	endWords     = []string{"traceback", "abort", "dumped", "killed", "exit", "terminat", "giving", "shutting", "error loading", "failed to", "cancelled"}
+	closeWords   = []string{"exception ignored in", "error in atexit", "emergency checkpoint", "checkpoint on exception", "before exit"}
+	stepWords    = []string{"epoch", "step", "iter", "batch", "%|", "it/s", "s/it", "server", "service", "listening", "initializing"}
 )
 
 func hasAny(text string, words []string) bool {
@@ -56,14 +61,19 @@ const maxSign = 400
 
 func (l *life) see(line string, number int) {
 	line = line[:min(len(line), maxSign)]
-	if l.told = l.told || strings.Contains(line, "of memory") || strings.Contains(line, "nough memory") || strings.Contains(line, "alloc") || strings.Contains(line, "OOM"); !l.told {
+	warning := isWarning(line)
+	if l.told = l.told || warning || hasAny(line, refusalWords); !l.told {
 		return
 	}
 	low := strings.ToLower(line)
+	l.seeLevel(low, number, warning)
+	if saysFinished(low) {
+		l.finished = number
+	}
 	switch {
 	case hasAny(low, closeWords):
 		l.closing, l.lastStep = number, l.steps[2]
-	case hasAny(low, endWords) && ends.MatchString(low):
+	case l.finished != number && hasAny(low, endWords) && ends.MatchString(low):
 		l.ended = number
 	case hasAny(low, handleWords) && handles.MatchString(low):
 		l.handled = number
@@ -76,7 +86,7 @@ func (l *life) see(line string, number int) {
 }
 
 // wentOn is the line that shows that the run lived through a refusal in another
-// line, 0 where none does. It takes a word of the program's own and a step, or
+// line, 0 where none does. It takes a word of the program's own and a step or its finish, or
 // three steps, and no end after them.
 func (l *life) wentOn(refusal int) int {
 	from := max(refusal, l.ended)
@@ -85,6 +95,9 @@ func (l *life) wentOn(refusal int) int {
 	}
 	if l.steps[0] > from {
 		return l.steps[0]
+	}
+	if l.handled >= from && l.finished > max(l.handled, l.failed) {
+		return l.finished
 	}
 	return 0
 }

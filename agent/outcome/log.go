@@ -35,6 +35,8 @@ type Log struct {
 	// EndedLater is the line of an end that names no refusal, after the run had lived
 	// through this one; 0 for none.
 	EndedLater int
+	// Warning is the line of a warning about memory in a log without a failure; 0 for none.
+	Warning int
 	// Size is how many bytes were read, Odd how many of them no log has.
 	Size, Odd int64
 }
@@ -94,6 +96,10 @@ func (s *logScan) finish() {
 		s.endedLater()
 		s.log.WentOn = s.around.life.wentOn(s.log.Line)
 	}
+	if r := &s.log.Reading; r.Where == InESMFold && r.says != "" && s.around.skipped.total() > 0 {
+		*r, s.log.WentOn = s.around.skipped.reading(), 0 // counted in the whole log; the advice says that it went on
+	}
+	s.dismissWarning()
 }
 
 // endedByHost lets the host's refusal count where the run had lived through the GPU's.
@@ -168,6 +174,9 @@ type around struct {
 	complaint int
 	// latest is the line of the last sentence, whether it counts or not.
 	latest int
+	// harmless is the first line that isHarmless.
+	harmless int
+	skipped  skippedProteins
 }
 
 // lineStart is where a line begins; by is the process that wrote it, see speaker.
@@ -180,10 +189,16 @@ func (s *logScan) add(piece string, continued bool) {
 	s.log.Size += int64(len(piece))
 	s.log.Odd += odd(piece)
 	if !continued {
+		piece = strings.ReplaceAll(piece, "\x00", "") // every second byte of UTF-16
+		if s.around.harmless == 0 && isHarmless(piece) {
+			s.around.harmless = s.line
+		}
+		if strings.Contains(piece, "Failed (CUDA") {
+			s.around.skipped.count(fold(piece).compact)
+		}
 		if s.rank == 0 && s.around.complaint == 0 && complains(piece) {
 			s.around.complaint = s.line
 		}
-		piece = strings.ReplaceAll(piece, "\x00", "") // every second byte of UTF-16
 		s.starts = append(s.starts, lineStart{len(s.text.compact), s.line, speaker(piece), s.around.life.past})
 		s.around.life.see(piece, s.line)
 	}

@@ -88,4 +88,12 @@ const (
 	AtFirstUse Where = "first use"
 	// InOldBuild: the library was built before this card's generation.
 	InOldBuild Where = "old build"
+	// InTraining: the traceback goes through a backward pass or a training loop.
+	InTraining Where = "training"
+	// InOptimizer: the traceback ends in an optimizer's step.
+	InOptimizer Where = "optimizer"
+	// InESMFold: the job folds proteins with ESMFold.
+	InESMFold Where = "esmfold"
+	// InDriver: the error is the driver's, not that of PyTorch's allocator.
+	InDriver Where = "driver"
 )

@@ -37,6 +37,7 @@ var (
 	sAllowed   = regexp.MustCompile(`(?:` + sizeText + `allowed|maxallowed:` + sizeText + `)`)
 	sOwn       = regexp.MustCompile(`thisprocesshas` + sizeText + `memoryinuse`)
 	sProcess   = regexp.MustCompile(`process[0-9]+has` + sizeText + `memoryinuse`)
+	sOther     = regexp.MustCompile(`otherallocations:` + sizeText)
 	sMPS       = regexp.MustCompile(`mpsbackendoutofmemory\([^)]{0,200}\)\.?$`)
 )
 
@@ -69,7 +70,7 @@ func findSentence(f folded) (sentence, bool) {
 func (s sentence) reading() Reading {
 	s.Kind = s.kind()
 	if s.Kind == KindEnvFault {
-		s.says = "Intel GPUs give out no single block of 4 GiB or more unless they are told to, however much is free{}. Set UR_L0_ENABLE_RELAXED_ALLOCATION_LIMITS=1, or make the largest tensor smaller."
+		s.says = "By default, Intel GPUs allow no single block of 4 GiB or more, however much memory is free{}. Set UR_L0_ENABLE_RELAXED_ALLOCATION_LIMITS=1, or make the largest tensor smaller."
 	}
 	return s.Reading
 }
@@ -152,6 +153,10 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 	s.Allocated, _ = find(sAllocated, text)
 	s.Allowed, _ = find(sAllowed, text)
 	s.Own, _ = find(sOwn, text)
+	if other, _ := find(sOther, text); other != nil && s.Allocated != nil && !s.bogus {
+		s.says = "PyTorch reached its memory limit on this Mac{}. Tensors use " + pretty(*s.Allocated) + ", and Metal's other allocations for this process, such as cached graphs, use " +
+			pretty(*other) + ". Use a smaller batch; if the other allocations grow, call torch.mps.empty_cache() between steps and pad inputs to a few fixed shapes."
+	}
 	if s.Reserved, _ = find(sReserved, text); s.Reserved == nil {
 		unused, _ := find(sUnused, text)
 		s.Reserved = sum(s.Allocated, unused)

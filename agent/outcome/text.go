@@ -113,12 +113,16 @@ func (f *folding) add(text string, continued bool) {
 	text = strings.ReplaceAll(text, "\x00", "")
 	text = escapes.Replace(ansiEscape.ReplaceAllString(text, ""))
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
+		if isHarmless(line) {
+			continued = false
+			continue
+		}
 		if !continued {
 			line = trimPrefixes(line)
 			f.lines = append(f.lines, line)
 		}
 		continued = false
-		for _, r := range line {
+		for _, r := range normalizeSizes(line) {
 			if printed(r) {
 				f.compact = utf8.AppendRune(f.compact, unicode.ToLower(r))
 			}

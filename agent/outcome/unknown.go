@@ -45,6 +45,9 @@ var (
 // order and by any of its names. It takes the line as it was written: "OOM" and
 // "RAM" are words only where the spaces are still there.
 func complains(line string) bool {
+	if isHarmless(line) {
+		return false
+	}
 	line = strings.ReplaceAll(line[:min(len(line), 2*maxSign)], "\x00", "")
 	low := strings.ToLower(line)
 	if hasAny(low, lackWords) {

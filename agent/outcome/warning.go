@@ -12,7 +12,7 @@ func readWarning(f folded) (Reading, bool) {
 var warnings = []wording{
 	{words: []string{"failedwithoomondevice"}, kind: KindOOM, needed: true,
 		sizes: sizes(`whiletryingto(?:allocate|map)(?P<tried>#)\(free:(?P<free>[0-9]+),total:(?P<total>[0-9]+)\)`),
-		says:  "The driver refused PyTorch a block{}. This is a warning: PyTorch empties its cache and tries again, and no OutOfMemoryError follows in this text. The run is at the card's limit, so a slightly larger input may fail."},
+		says:  "PyTorch warned that an allocation failed{}. It emptied its cache and retried, and no OutOfMemoryError follows in this log. The run is at the card's limit, so a slightly larger input may fail."},
 	{words: []string{"byrematerialization;onlyreducedto"}, kind: KindXLA,
 		sizes: sizes(`memoryusebelow[0-9.]+[a-z]+\((?P<allowed>#)\)`, `onlyreducedto(?P<tried>#)`),
 		says:  "XLA warns that the compiled program needs more than its share of the card{}. If the run fails, use a shorter input or a larger card, or let it spill to the host (TF_FORCE_UNIFIED_MEMORY=true and a memory fraction above 1)."},
@@ -21,7 +21,7 @@ var warnings = []wording{
 	{words: []string{"notenoughkvcachespace"}, kind: KindNoSize,
 		says: "vLLM's KV cache was full, so it preempted requests; the server goes on, more slowly. If this is frequent, lower max_num_seqs or raise gpu_memory_utilization."},
 	{words: []string{"becausetheywereoffloadedtothe"}, kind: KindNoSize,
-		says: "accelerate left a part of the model on the host or the disk, as it does when the GPU's free memory is too small; the run goes on, much more slowly. Free the card, quantise the weights or use a larger card."},
+		says: "accelerate left a part of the model on the host or the disk, as it does when the GPU's free memory is too small; the run goes on, much more slowly. Free the card, quantize the weights or use a larger card."},
 	{words: []string{"allocatorcacheflushessincelaststep"}, kind: KindNoSize,
 		says: "DeepSpeed warns that the card was full and PyTorch had to empty its cache; the run goes on, more slowly. If this is frequent, lower the batch or try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True."},
 	// A program falls back to memory that is not pinned, and a pod that waited may start later.

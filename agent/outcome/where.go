@@ -24,8 +24,19 @@ var (
 func whereSentence(before string) Where {
 	before = before[max(0, len(before)-maxTraceback):]
 	_, frames, ok := cutLast(before, "traceback(mostrecentcalllast)")
-	if ok && loading.MatchString(frames) {
+	if !ok {
+		return ""
+	}
+	_, innermost, _ := cutLast(frames, `file"`)
+	switch {
+	case loading.MatchString(frames):
 		return AtLoading
+	case hasAny(innermost, []string{"/optim/", `\optim\`, "optimizer.step(", "opt.step("}):
+		return InOptimizer
+	case hasAny(frames, []string{"backward(", "training_step", "train_step", "trainer.train(", "trainer.fit(", "train_one_epoch"}):
+		return InTraining
+	case hasAny(frames, []string{"esmfold.py"}):
+		return InESMFold
 	}
 	return ""
 }
@@ -37,6 +48,8 @@ func whereKind(kind string, f folded) Where {
 		return InOldBuild
 	case (kind == KindMaybe || kind == KindNoSize) && f.has(starting...):
 		return AtFirstUse
+	case kind == KindNoSize && (f.has(noSizeWords...) || deviceError.MatchString(f.compact)):
+		return InDriver
 	}
 	return ""
 }

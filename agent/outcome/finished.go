@@ -1,0 +1,74 @@
+package outcome
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// harmlessWords mark a notice that its library has dealt with: cuDNN, under TensorFlow,
+// JAX or PyTorch, picks another algorithm. Such a line is not read, so that it hides no
+// real error.
+var harmlessWords = []string{"indicates that this is not a failure", "Warning: Plan failed with"}
+
+func isHarmless(line string) bool { return hasAny(line, harmlessWords) }
+
+var (
+	// warningLevel also matches TensorFlow's report of a request that it repeats with less.
+	warningLevel = regexp.MustCompile(`(?i:warn(?:ing)?\b)|(?:^|[\[ ])W(?:[0-9]{3,4})?[ \]]|cuda_(?:driver|executor)\.cc.*failed to alloc`)
+	finishes     = regexp.MustCompile(`\b(?:done|finished|completed?|succeeded|success(?:fully)?|(?:exit|exited with) (?:code|status):? 0)\b|100%\|`)
+	finishWords  = []string{"done", "finished", "complete", "succe", "exit", "100%|"}
+	// notFinished keeps "finished with errors" and "cleanup done" from counting.
+	notFinished = regexp.MustCompile(`error|fail|\bnot\b|\b(?:code|status):? -?[1-9]|clean|\bloading|download|abort|destroy`)
+	lostWork    = regexp.MustCompile(`skip(?:ping|ped)? (?:\w+ )?(?:batch|sample|input|sequence|step|file)|could not predict|giving up`)
+)
+
+func isWarning(line string) bool {
+	line = line[:min(len(line), maxSign)]
+	return hasAny(line, []string{"W", "warn", "failed to alloc"}) && warningLevel.MatchString(ansiEscape.ReplaceAllString(line, ""))
+}
+
+// saysFinished takes a line in lower case.
+func saysFinished(low string) bool {
+	return hasAny(low, finishWords) && finishes.MatchString(low) && !notFinished.MatchString(low)
+}
+
+// epilogue is how many lines a job or its scheduler prints after the job says that it is done.
+const epilogue = 30
+
+// dismissWarning reports no failure where the log has only warnings, and the job finished after them.
+func (s *logScan) dismissWarning() {
+	r, life := s.log.Reading, s.around.life
+	if r.Kind == KindNotOOM && s.around.harmless > 0 {
+		s.log.Warning = s.around.harmless
+		s.log.Reading.says = "A library could not use its first choice of algorithm or workspace and fell back to another, which may be slower."
+		return
+	}
+	_, warned := slices.BinarySearch(life.warnings, s.log.Line)
+	onlyWarnings := r.warning && life.failed <= s.log.Line || warned && life.failed == 0
+	finished := life.finished > max(s.log.Line, s.around.latest) && life.ended < s.log.Line && s.line-life.finished <= epilogue
+	if !onlyWarnings || !finished || r.Kind == KindHostOOMKill {
+		return
+	}
+	says := "The job may have run more slowly, and a larger input may fail."
+	if r.warning {
+		says = r.advice()
+	} else if r.Kind == KindEnvFault {
+		says = "It concerns the driver or a setting: check that the job used the GPU as you intended."
+	}
+	s.log = Log{Reading: Reading{Kind: KindNotOOM, says: says}, Warning: s.log.Line, WentOn: life.finished, Size: s.log.Size, Odd: s.log.Odd}
+}
+
+// maxWarnings bounds the line numbers that are kept of warnings.
+const maxWarnings = 1 << 18
+
+// seeLevel notes whether a line is a warning, or tells of an error or of lost work.
+func (l *life) seeLevel(low string, number int, warning bool) {
+	if warning && len(l.warnings) < maxWarnings {
+		l.warnings = append(l.warnings, number)
+	}
+	if !warning && hasAny(low, []string{"out of memory", "error:", "exhausted"}) ||
+		(strings.Contains(low, "skip") || warning) && lostWork.MatchString(low) {
+		l.failed = number
+	}
+}
