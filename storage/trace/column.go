@@ -217,7 +217,7 @@ func (c intColumn) widen(v parquet.Value) (int64, error) {
 	case v.Kind() == parquet.Double:
 		f := v.Double()
 		if f != math.Trunc(f) || math.Abs(f) > 1<<53 {
-			return 0, fmt.Errorf("%g is no whole number that a float holds exactly: cast the column to integers", f)
+			return 0, fmt.Errorf("%g is not an exact integer: cast the column to integers", f)
 		}
 		return int64(f), nil
 	case c.unsigned:

@@ -112,7 +112,7 @@ func (e *shortened) Unwrap() error { return e.whole }
 func openParquet(r io.ReaderAt, size int64) (*parquet.File, error) {
 	const magic = "PAR1"
 	if size > MaxFileSize {
-		return nil, fmt.Errorf("%d bytes, the most is %d", size, MaxFileSize)
+		return nil, fmt.Errorf("%d bytes, the limit is %d", size, MaxFileSize)
 	}
 	if size < 12 {
 		return nil, fmt.Errorf("%d bytes are too few for a parquet file", size)
@@ -135,7 +135,7 @@ func openParquet(r io.ReaderAt, size int64) (*parquet.File, error) {
 	case footer > size-12:
 		return nil, fmt.Errorf("the footer claims %d of the file's %d bytes", footer, size)
 	case footer > maxFooter:
-		return nil, fmt.Errorf("the footer has %d bytes, the most is %d", footer, maxFooter)
+		return nil, fmt.Errorf("the footer has %d bytes, the limit is %d", footer, maxFooter)
 	}
 	file, err := parquet.OpenFile(r, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true),
 		parquet.ReadBufferSize(64<<10))
@@ -143,7 +143,7 @@ func openParquet(r io.ReaderAt, size int64) (*parquet.File, error) {
 		return nil, err
 	}
 	if n := file.NumRows(); n < 0 || n > MaxEvents {
-		return nil, fmt.Errorf("the file claims %d events, the most is %d", n, MaxEvents)
+		return nil, fmt.Errorf("the file claims %d events, the limit is %d", n, MaxEvents)
 	}
 	return file, nil
 }

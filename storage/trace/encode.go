@@ -51,7 +51,7 @@ func Encode(w io.Writer, events []allocator.Event, meta Meta) error {
 func encode(w io.Writer, rec *Recording, meta Meta) error {
 	events := rec.Events
 	if len(events) > MaxEvents {
-		return fmt.Errorf("encode trace: %d events, the most is %d", len(events), MaxEvents)
+		return fmt.Errorf("encode trace: %d events, the limit is %d", len(events), MaxEvents)
 	}
 	kv, err := meta.keyValues()
 	if err != nil {

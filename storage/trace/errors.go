@@ -16,7 +16,7 @@ var (
 	ErrRefused = errors.New("trace store cannot be used")
 	// ErrNoLink is returned by Link when others cannot fetch from the store by
 	// themselves. The message says why.
-	ErrNoLink = errors.New("the trace store has no address for others")
+	ErrNoLink = errors.New("the trace store cannot be reached from other machines")
 	// ErrClockSkew is returned when this machine's clock is too far from the
 	// store's. The message shows both times.
 	ErrClockSkew = errors.New("clock differs from the trace store's")

@@ -100,7 +100,7 @@ func TestPagesAreWeighed(t *testing.T) {
 		rows[i] = row{Action: strings.Repeat("a", 4096) + strconv.Itoa(i)}
 	}
 	file := written(t, rows)
-	if _, _, err := decode(file); len(file) > 1<<18 || !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "the most for 2000 events is") {
+	if _, _, err := decode(file); len(file) > 1<<18 || !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "the limit for 2000 events is") {
 		t.Errorf("%d bytes: %v", len(file), err)
 	}
 	var sum weight

@@ -202,7 +202,7 @@ func count(key, text string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {
-		return 0, fmt.Errorf("metadata key %s: %.40q is not a number of 0 or more", key, text)
+		return 0, fmt.Errorf("metadata key %s: %.40q must be a non-negative integer", key, text)
 	}
 	return n, nil
 }

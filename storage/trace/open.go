@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
@@ -38,6 +39,7 @@ type DeviceUse struct {
 	Events   int
 	Reserved proto.Bytes // at the end
 	Held     proto.Bytes // of that, by tensors
+	Refused  bool        // whether it ran out of memory
 }
 
 // MostUsed asks Open for the device that holds most.
@@ -83,11 +85,11 @@ func open(f io.ReaderAt, size int64, device int) (*Recording, error) {
 		}
 		in := bufio.NewReader(unpacked)
 		if first, err := in.Peek(1); err != nil || first[0] != 0x80 {
-			return nil, fmt.Errorf("%w: only a memory snapshot is read from gzip: unpack it first", ErrFormat)
+			return nil, fmt.Errorf("%w: only PyTorch snapshots can be read from gzip: unpack it first", ErrFormat)
 		}
 		return ofSnapshot(&bounded{in, looseGzip + mostGzip*size}, device)
 	case string(head[:]) == "PK\x03\x04":
-		return nil, fmt.Errorf("%w: a zip archive, as torch.save writes them: write the snapshot with torch.cuda.memory._dump_snapshot(\"run.pickle\")", ErrFormat)
+		return nil, fmt.Errorf("%w: this is a zip archive, probably from torch.save: write the snapshot with torch.cuda.memory._dump_snapshot(\"run.pickle\")", ErrFormat)
 	}
 	events, meta, err := Decode(f, size)
 	if err != nil {
@@ -142,7 +144,7 @@ type bounded struct {
 func (b *bounded) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
 	if b.left -= int64(n); b.left < 0 {
-		return 0, errors.New("it unpacks to more than any snapshot of its length")
+		return 0, errors.New("it expands to over 100 times its size: unpack it first")
 	}
 	return n, err
 }
@@ -157,7 +159,8 @@ func ofSnapshot(in io.Reader, device int) (*Recording, error) {
 	var d *snapshot.Device
 	for i := range s.Devices {
 		this := &s.Devices[i]
-		r.Devices = append(r.Devices, DeviceUse{this.Index, len(this.Events), proto.Bytes(this.Reserved()), proto.Bytes(this.Held())})
+		failed := slices.ContainsFunc(this.Events, func(e allocator.Event) bool { return refused(&e) })
+		r.Devices = append(r.Devices, DeviceUse{this.Index, len(this.Events), proto.Bytes(this.Reserved()), proto.Bytes(this.Held()), failed})
 		switch {
 		case device != MostUsed && this.Index == device:
 			d = this

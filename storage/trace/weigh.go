@@ -45,7 +45,7 @@ func (w *weight) add(unpacked, events int64) error {
 	w.unpacked += unpacked
 	switch most := eventBytes*events + looseBytes + w.spare; {
 	case w.unpacked > most:
-		return fmt.Errorf("pages of %d bytes unpacked, the most for %d events is %d", w.unpacked, events, most)
+		return fmt.Errorf("pages of %d bytes unpacked, the limit for %d events is %d", w.unpacked, events, most)
 	case w.pages > maxPages:
 		return fmt.Errorf("more than %d pages", maxPages)
 	}

@@ -239,7 +239,7 @@ func classify(err error) error {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EFBIG):
 		return fmt.Errorf("%w: %w", trace.ErrFull, err)
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS), errors.Is(err, syscall.ENOTDIR):
-		return fmt.Errorf("%w: the option that names the folder must name one that we may write: %w", trace.ErrRefused, err)
+		return fmt.Errorf("%w: the folder option must name one that we may write: %w", trace.ErrRefused, err)
 	}
 	return err
 }

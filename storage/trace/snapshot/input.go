@@ -51,7 +51,7 @@ func (in *input) fill(n int) error {
 			return nil
 		}
 		if errors.Is(err, io.EOF) {
-			return fmt.Errorf("it ends after %d bytes, in the middle: it was cut short, or its writer died", in.read+int64(in.end))
+			return fmt.Errorf("the file is cut short after %d bytes: the copy is incomplete, or the job was killed while writing it", in.read+int64(in.end))
 		}
 		if err != nil {
 			return fmt.Errorf("read it: %w", err)

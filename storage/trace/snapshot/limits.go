@@ -17,7 +17,7 @@ const (
 	maxEmpty = 8 << 20
 )
 
-var errLong = errors.New("it is longer than any snapshot that is read")
+var errLong = errors.New("it is larger than the limit of 4 GiB")
 
 // The fewest bytes of a file, on average, for an entry of the memo, an event or a block, and
 // a segment. Snapshots take more: each has several keys. So memory follows a file's length.
@@ -27,7 +27,7 @@ const (
 	segmentBytes = 64
 )
 
-var errCrowded = errors.New("it packs more things into its bytes than any snapshot")
+var errCrowded = errors.New("it has too many objects for its size")
 
 // crowded is whether what was read so far is too short for n things of so many bytes.
 func (m *machine) crowded(n int, each int64) bool {

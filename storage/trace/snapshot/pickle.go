@@ -91,7 +91,7 @@ type machine struct {
 func (m *machine) run() (value, error) {
 	first, err := m.in.take(2)
 	if err != nil || first[0] != opProto || first[1] < 2 || first[1] > 5 {
-		return value{}, errors.New("it does not begin as one")
+		return value{}, errors.New("it is not a pickle of protocol 2 to 5")
 	}
 	for {
 		b, err := m.in.take(1)
@@ -101,7 +101,7 @@ func (m *machine) run() (value, error) {
 		op := b[0]
 		if op == opStop {
 			if len(m.stack) != 1 || len(m.marks) > 0 {
-				return value{}, errors.New("it ends before its parts are put together")
+				return value{}, errors.New("the pickle is incomplete")
 			}
 			return m.stack[0], nil
 		}
@@ -109,10 +109,10 @@ func (m *machine) run() (value, error) {
 			return value{}, fmt.Errorf("at byte %d: %w", m.in.pos()-1, err)
 		}
 		if len(m.stack) > maxStack || len(m.marks) > maxMarks {
-			return value{}, fmt.Errorf("at byte %d it is nested deeper than any snapshot", m.in.pos())
+			return value{}, fmt.Errorf("at byte %d it is nested too deeply", m.in.pos())
 		}
 		if m.found == 0 && m.in.pos() > maxEmpty {
-			return value{}, fmt.Errorf("its first %d bytes have nothing of an allocator", maxEmpty)
+			return value{}, fmt.Errorf("its first %d bytes contain no allocator data", maxEmpty)
 		}
 	}
 }
@@ -250,7 +250,7 @@ func (m *machine) marked() (int, bool) {
 	return at, true
 }
 
-var errShort = errors.New("it takes more than it has put down")
+var errShort = errors.New("the pickle is malformed: stack underflow")
 
 func (m *machine) tuple(op byte) error {
 	at, ok := 0, false
@@ -303,7 +303,7 @@ func (m *machine) remember(op byte) error {
 		return err
 	}
 	if n == 0 || at != uint64(len(m.memo)) || at >= maxMemo {
-		return errors.New("it keeps things in another order than picklers do")
+		return errors.New("the pickle's memo is out of order")
 	}
 	entry := uint32(0)
 	switch v := m.stack[n-1]; {
@@ -340,7 +340,7 @@ func (m *machine) recall(op byte) error {
 		return err
 	}
 	if at >= uint64(len(m.memo)) {
-		return errors.New("it refers to something that it has not kept")
+		return errors.New("the pickle refers to an unknown object")
 	}
 	entry := m.memo[at]
 	v := value{kind: kind(entry >> 28)}

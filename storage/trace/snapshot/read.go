@@ -83,7 +83,7 @@ func (s *Segment) Private() bool { return s.Pool != 0 }
 // say where they lie, only how long they are.
 func (s *Segment) check() error {
 	if s.Size <= 0 || s.Size >= 1<<57 || s.Addr >= 1<<57 {
-		return errors.New("it lies outside any address space")
+		return errors.New("its address or size is invalid")
 	}
 	at := s.Addr
 	for i := range s.Blocks {
@@ -92,7 +92,7 @@ func (s *Segment) check() error {
 			b.Addr = at
 		}
 		if b.Addr != at || b.Size <= 0 || b.Size > s.Size {
-			return fmt.Errorf("block %d does not lie behind the one before it", i)
+			return fmt.Errorf("block %d does not follow the previous block", i)
 		}
 		if at += uint64(b.Size); at > s.Addr+uint64(s.Size) {
 			return fmt.Errorf("block %d lies beyond its end", i)
@@ -102,7 +102,7 @@ func (s *Segment) check() error {
 }
 
 // ErrNoHistory is returned by Read for a snapshot without any event.
-var ErrNoHistory = errors.New("it says what was held when it was written, and not how that came to be: the history was never switched on")
+var ErrNoHistory = errors.New("the memory history was never switched on")
 
 // Read takes a snapshot apart. It runs nothing of it, does not panic, and takes
 // memory in proportion to what it has read. Errors say what is wrong with it.
@@ -122,13 +122,13 @@ func Read(r io.Reader) (*Snapshot, error) {
 		segments = &m.collections[top.n]
 	}
 	if traces == nil && (segments == nil || len(segments.segments) == 0) {
-		return nil, errors.New("a pickle, but no memory snapshot of PyTorch: it has no device_traces")
+		return nil, errors.New("this pickle is not a PyTorch memory snapshot: it has no device_traces")
 	}
 	if m.events == 0 || traces == nil {
-		return nil, fmt.Errorf("a memory snapshot of PyTorch without events (device_traces is empty): %w", ErrNoHistory)
+		return nil, fmt.Errorf("the snapshot has no events (device_traces is empty): %w", ErrNoHistory)
 	}
 	if traces.others > 0 {
-		return nil, fmt.Errorf("a memory snapshot of PyTorch of which %d events cannot be told: they name no action", traces.others)
+		return nil, fmt.Errorf("%d events of the snapshot have no action", traces.others)
 	}
 	s.Devices = devices(traces, segments)
 	return s, nil

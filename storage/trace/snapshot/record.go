@@ -60,7 +60,7 @@ func (m *machine) fill(all bool) error {
 	for i := at; i < len(m.stack); i += 2 {
 		key, v := &m.stack[i], &m.stack[i+1]
 		if key.kind != text {
-			return errors.New("a name is not a text")
+			return errors.New("a dict key is not a string")
 		}
 		if key.word == otherWord || key.word == wordConf {
 			if err := m.keep(r, key, v); err != nil {
@@ -140,7 +140,7 @@ func (m *machine) set(r *record, key word, v *value) error {
 			return nil
 		}
 		if v.kind != text || v.word < wordFirstAction {
-			return fmt.Errorf("%.40q is none that this build knows", v.text)
+			return fmt.Errorf("%.40q is unknown to this version", v.text)
 		}
 		r.event.Action = allocator.Alloc + allocator.Action(v.word-wordFirstAction)
 		return nil
@@ -167,7 +167,7 @@ func (m *machine) set(r *record, key word, v *value) error {
 		return nil
 	case wordBlocks, wordSegments, wordTraces:
 		if v.kind != list {
-			return errors.New("not a list of its own")
+			return errors.New("not a list")
 		}
 		c := m.collections[v.n]
 		switch key {
@@ -256,7 +256,7 @@ func (m *machine) add(c *collection, r *record) error {
 	switch {
 	case r.holds(wordAction):
 		if m.events++; m.events > MaxEvents {
-			return fmt.Errorf("it has more than %d events, the most that is read", MaxEvents)
+			return fmt.Errorf("it has more than %d events: record fewer steps", MaxEvents)
 		}
 		e := r.event
 		if e.Size < 0 {

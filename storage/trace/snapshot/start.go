@@ -108,7 +108,7 @@ func newContent() content {
 	return content{segments: map[uint64]Segment{}, blocks: map[uint64]Block{}}
 }
 
-var errContradicts = errors.New("what the snapshot holds at its end does not follow from its history")
+var errContradicts = errors.New("the snapshot's segments do not match its history")
 
 // placed is whether an event is of a place that there can be.
 func placed(e *allocator.Event) bool {
