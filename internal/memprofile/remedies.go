@@ -1,0 +1,43 @@
+package memprofile
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Remedies returns up to three things to try, chosen by what holds the memory. The
+// zero Profile gives the usual ones for training.
+func (p Profile) Remedies() []string {
+	usual := []string{"a smaller batch, with gradient accumulation", "gradient checkpointing", "mixed precision (torch.autocast)"}
+	var remedies []string
+	for i, k := range p.Kinds {
+		if i > 0 && k.Bytes < p.Bytes/6 {
+			break
+		}
+		switch k.Kind {
+		case Activations, BackwardTemporaries, Other:
+			if p.trains {
+				remedies = append(remedies, usual...)
+			} else { // inference, or training that never reached its backward pass
+				remedies = append(remedies, "a smaller batch or input", "for training, gradient checkpointing or mixed precision",
+					"for inference, torch.no_grad() and moving results to the CPU")
+			}
+		case OptimizerTemporaries:
+			remedies = append(remedies, "fused=True or foreach=False in the optimizer")
+		case OptimizerState:
+			remedies = append(remedies, "an 8-bit optimizer, or sharding over GPUs (FSDP)")
+		case Gradients:
+			remedies = append(remedies, "training fewer parameters (LoRA, frozen layers)")
+		case Weights:
+			remedies = append(remedies, "16-bit or quantized weights, converted before they are moved to the GPU")
+		}
+	}
+	if p.Refused != nil && p.Refused.Bytes > max(p.Bytes, 256*proto.MiB) {
+		remedies = slices.Insert(remedies, 0, "computing the refused tensor in smaller pieces")
+	}
+	if len(remedies) == 0 {
+		return usual
+	}
+	return remedies[:min(3, len(remedies))]
+}
