@@ -9,7 +9,7 @@ import (
 
 // ErrManyPaths is returned by Cases where quotas take so many ways through the
 // allocator that no map of them is made. Under still answers for each.
-var ErrManyPaths = errors.New("too many ways through the allocator for a map of all quotas")
+var ErrManyPaths = errors.New("too many different outcomes to precompute every cap")
 
 // The limits of a map: what a page can hold, and what a coordinator can spare.
 const (

@@ -36,7 +36,7 @@ func Open(events []allocator.Event, recorded allocator.Settings, total int64, st
 		return nil, fmt.Errorf("check the run: %w", err)
 	}
 	if check.Mismatches > 0 {
-		return nil, fmt.Errorf("%w: %d of %d allocations lie elsewhere than they were recorded; %s", ErrUnfaithful, check.Mismatches, check.Allocs, check.First)
+		return nil, fmt.Errorf("%w: %d of %d allocations got another address in the replay; %s", ErrUnfaithful, check.Mismatches, check.Allocs, check.First)
 	}
 	r := &Run{program: program, recorded: recorded, total: total}
 	program.Replay(recorded, allocator.ReplayOptions{DeviceTotal: total, Stop: stop, Observe: func(e allocator.Event) {
@@ -69,7 +69,18 @@ type Course struct {
 	// tried again, Ended is the op after which the run ended.
 	Flushes []int
 	Ended   int
+	// Levels has Reserved exactly, as its changes. It is nil if there are more than a
+	// picture can hold for each quota.
+	Levels []Level
 }
+
+// Level is an amount that holds from an op on.
+type Level struct {
+	Op    int
+	Bytes int64
+}
+
+const maxLevels = 2 * Stretches
 
 // Under replays the run once. A quota of 0 is none.
 func (r *Run) Under(set allocator.Settings, quota int64, stop func() bool) Course {
@@ -90,6 +101,9 @@ func (r *Run) Under(set allocator.Settings, quota int64, stop func() bool) Cours
 			}
 			at := min(c.Ended*Stretches/max(1, r.ops), Stretches-1)
 			if isOp(e) {
+				if n := len(c.Levels); n == 0 || n <= maxLevels && c.Levels[n-1].Bytes != reserved {
+					c.Levels = append(c.Levels, Level{c.Ended, reserved})
+				}
 				c.Ended++
 			}
 			for len(c.Reserved) <= at {
@@ -97,5 +111,8 @@ func (r *Run) Under(set allocator.Settings, quota int64, stop func() bool) Cours
 			}
 			c.Allocated[at], c.Reserved[at] = max(c.Allocated[at], allocated), max(c.Reserved[at], reserved)
 		}})
+	if len(c.Levels) > maxLevels {
+		c.Levels = nil
+	}
 	return c
 }

@@ -75,7 +75,8 @@ func (f *File) Write(w io.Writer, stop func() bool) error {
 			return err
 		}
 		if p.N = n; !p.Whole { // nobody is there to be asked
-			d.Menu[n].Name += " (as far as the largest quota)"
+			d.Menu[n].Name += " (one cap only)"
+			p.Low, p.High, p.Why = p.Quota, p.Quota, "This file shows only one cap. To try others, run fleetctl trace show without --output."
 		}
 		d.Pictures = append(d.Pictures, p)
 	}
@@ -95,6 +96,11 @@ func (f *File) Write(w io.Writer, stop func() bool) error {
 	if err != nil {
 		return fmt.Errorf("read the page's script: %w", err)
 	}
+	chart, err := files.ReadFile("assets/run.js")
+	if err != nil {
+		return fmt.Errorf("read the chart's script: %w", err)
+	}
+	script = append(script, chart...)
 	_, err = fmt.Fprintf(w, `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1"><meta name="color-scheme" content="light dark">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'sha256-%s'; script-src 'sha256-%s'">

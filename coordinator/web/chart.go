@@ -75,26 +75,3 @@ func (p *outline) to(x, y float64) {
 	p.begun = true
 	p.text.WriteString(number1(x) + " " + number1(y))
 }
-
-// steps is the path of values that hold for one column each, clipped to the scale.
-func steps(values []int64, width, left float64, y scale) string {
-	var p outline
-	last := math.NaN()
-	for i, v := range values {
-		at := round(min(max(y.at(float64(v)), min(y.start, y.end)), max(y.start, y.end)))
-		if at == last {
-			continue
-		}
-		x := left + float64(i)*width
-		if !math.IsNaN(last) {
-			p.text.WriteString("H" + number1(x) + "V" + number1(at))
-		} else {
-			p.to(x, at)
-		}
-		last = at
-	}
-	if len(values) > 0 {
-		p.text.WriteString("H" + number1(left+float64(len(values))*width))
-	}
-	return p.text.String()
-}

@@ -2,7 +2,10 @@ package web
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/memprofile"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -41,14 +44,26 @@ func holdersOf(r *run) []held {
 	return out
 }
 
-// largestSites are the lines that hold most, and the sum of the others.
-func largestSites(all []trace.SiteUse) (largest []trace.SiteUse, others trace.SiteUse) {
-	largest = all[:min(len(all), shownHolders)]
-	for _, use := range all[len(largest):] {
-		others.Blocks, others.Bytes = others.Blocks+use.Blocks, others.Bytes+use.Bytes
-	}
-	return largest, others
+// runLines is what the view shows of a run's Python stacks.
+type runLines struct {
+	memprofile.Profile // with the largest lines and calls only
+	Others             proto.Bytes
+	Curve              runCurve
+	requests           memprofile.Requests
 }
+
+func newRunLines(rec *trace.Recording, replayed []allocator.Event, ops int) runLines {
+	l := runLines{Profile: memprofile.Top(rec), requests: memprofile.NewRequests(rec, replayed)}
+	l.Curve, l.Others = newCurve(replayed, ops, l.requests), l.Bytes
+	l.Lines = slices.Clone(l.Lines[:min(len(l.Lines), shownHolders)])
+	for i, line := range l.Lines {
+		l.Lines[i].Calls, l.Others = slices.Clone(line.Calls[:min(len(line.Calls), shownHolders)]), l.Others-line.Bytes
+	}
+	return l
+}
+
+// Size formats an amount as `trace top` does.
+func (runLines) Size(b proto.Bytes) string { return memprofile.Size(b) }
 
 // sizeText is the size of a block, which may be small.
 func sizeText(size int64) string {

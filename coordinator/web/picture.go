@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/allocator/timeline"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/memprofile"
 	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -44,7 +45,8 @@ type slider struct {
 // drawing is what there is to see.
 type drawing struct {
 	Ticks     []tick
-	Allocated string
+	Allocated runCurve
+	PeakOp    int
 	QuotaY    float64 // in percent, as places of ticks
 	Strip     []stripe
 	Cases     []drawn
@@ -61,16 +63,33 @@ type drawn struct {
 	From, To int64
 	Shown    bool
 	Reserved string
-	Flushes  []float64
-	// End is where the run dies, in the picture; Reached how far it came.
-	Dies    bool
-	End     float64
+	Flushes  []int
+	// End is the op at which the run ends; Reached how far it came.
+	End     int
 	Reached string
 	Retries int
 	Peak    proto.Bytes
-	Tried   proto.Bytes
-	Doubt   string // why the job's outcome may be another
+	failedRequest
+	Doubt string // why the job's outcome may be another
 }
+
+// failedRequest is the request that ran out of memory, if one did.
+type failedRequest struct {
+	Dies   bool
+	Tried  proto.Bytes
+	Origin *memprofile.Origin // nil without stacks
+}
+
+// Outcome is Kind for a reader.
+func (d drawn) Outcome() string {
+	return map[string]string{recording.Undetermined: "Undetermined", "dies": "Runs out of memory", "flushes": "Fits", "lives": "Fits"}[d.Kind()]
+}
+
+// Height is that of the picture, in MiB.
+func (s slider) Height() int64 { return s.Top - s.Bottom }
+
+// Mark is the height of a retry's mark.
+func (s slider) Mark() float64 { return round(float64(s.Height()) / 30) }
 
 // Kind is the outcome in one word.
 func (d drawn) Kind() string {
@@ -87,7 +106,7 @@ func (d drawn) Kind() string {
 
 // Width tells kinds apart where colours do not: the worse, the wider.
 func (s stripe) Width() int {
-	return map[string]int{"lives": 10, "flushes": 20, "dies": 30}[s.Kind]
+	return map[string]int{recording.Undetermined: 15, "lives": 10, "flushes": 20, "dies": 30}[s.Kind]
 }
 
 // pictureOf draws a run under a setting. quota is in MiB; 0 is the boundary.
@@ -108,7 +127,10 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 	case errors.Is(err, allocator.ErrStopped):
 		return picture{}, err
 	default:
-		p.Why = "each quota is replayed as you ask for it: " + err.Error()
+		p.Why = "This run has too many different outcomes to precompute, so each cap is replayed when you choose it."
+		if !errors.Is(err, timeline.ErrManyPaths) {
+			p.Why = "Each cap is replayed when you choose it, because precomputing failed: " + err.Error()
+		}
 		p.Low, p.High = mebi(uncapped.PeakAllocated*9/10), mebi(uncapped.PeakReserved*103/100)
 	}
 	if conf == run.Conf() {
@@ -126,29 +148,29 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 	if !p.Whole {
 		cases = []timeline.Case{{From: p.Quota << 20, To: (p.Quota + 2) << 20, Course: run.course.Under(set, p.Quota<<20, stop)}}
 	}
-	p.draw(run.course, asked, uncapped, cases)
+	p.draw(run, asked, uncapped, cases)
 	return p, nil
 }
 
 // errSetting is returned for a setting that torch would refuse too.
-var errSetting = errors.New("this is no setting of PyTorch's allocator")
+var errSetting = errors.New("invalid allocator setting")
 
 // mebi is an amount in MiB, to the grid of 2.
 func mebi(b int64) int64 { return b >> 21 << 1 }
 
-func (p *picture) draw(run *timeline.Run, asked *recording.Run, uncapped timeline.Course, cases []timeline.Case) {
+func (p *picture) draw(run *run, asked *recording.Run, uncapped timeline.Course, cases []timeline.Case) {
 	top := max(p.High<<20, uncapped.PeakReserved)
 	p.Bottom = bottomOf(uncapped.Allocated, p.Low, top>>20)
 	y := scale{float64(p.Bottom << 20), float64(top), side, 0}
-	column := side / timeline.Stretches
+	ops := max(1, run.course.Ops())
 	p.Top = top >> 20
 	p.Ticks = scale{y.from, y.to, 100, 0}.byteTicks(6)
-	p.Allocated = steps(uncapped.Allocated, column, 0, y)
+	p.Allocated, p.PeakOp = run.Lines.Curve, run.Peak.Op
 	p.QuotaY = round(y.at(float64(p.Quota<<20)) / 10)
 	for _, c := range cases {
-		d := drawn{From: mebi(c.From), To: p.High, Dies: c.OOM, Retries: c.Retries, Peak: proto.Bytes(c.PeakReserved), Tried: proto.Bytes(c.Tried),
-			Reserved: steps(c.Reserved, column, 0, y), End: round(float64(c.Ended) / float64(run.Ops()) * side),
-			Reached: fmt.Sprintf("%.1f %%", 100*float64(c.Ended)/float64(run.Ops()))}
+		d := drawn{From: mebi(c.From), To: p.High, Retries: c.Retries, Peak: proto.Bytes(c.PeakReserved),
+			Reserved: reservedPath(c.Course, ops), End: c.Ended, failedRequest: failedRequest{c.OOM, proto.Bytes(c.Tried), run.Lines.requests.At(c.OOMAt)},
+			Reached: fmt.Sprintf("%.1f %%", 100*float64(c.Ended)/float64(ops))}
 		if c.To < math.MaxInt64 {
 			d.To = min(mebi(c.To)-2, p.High)
 		}
@@ -156,10 +178,10 @@ func (p *picture) draw(run *timeline.Run, asked *recording.Run, uncapped timelin
 			continue
 		}
 		d.Doubt = asked.Doubt(proto.Bytes(d.To<<20), c.OOM)
-		last := -1.0
+		last := -ops
 		for _, op := range c.Flushes {
-			if x := round(float64(op) / float64(run.Ops()) * side); x-last >= 1 {
-				d.Flushes, last = append(d.Flushes, x), x
+			if op-last > ops/side {
+				d.Flushes, last = append(d.Flushes, op), op
 			}
 		}
 		d.Shown = d.From <= p.Quota && p.Quota <= d.To

@@ -31,16 +31,15 @@ const (
 
 // run is a recording that is open, of the fleet or of somebody's file.
 type run struct {
-	Digest     proto.Digest
-	File       string // its name, of an uploaded one
-	Meta       trace.Meta
-	Events     int
-	Result     recording.Result // under the recorded settings
-	Peak       timeline.Peak
-	Sites      []trace.SiteUse // the largest at the peak, where stacks were recorded
-	OtherSites trace.SiteUse
-	course     *timeline.Run
-	source     *recording.Run
+	Digest proto.Digest
+	File   string // its name, of an uploaded one
+	Meta   trace.Meta
+	Events int
+	Result recording.Result // under the recorded settings
+	Peak   timeline.Peak
+	Lines  runLines
+	course *timeline.Run
+	source *recording.Run
 
 	maps cache.Cache[string, timeline.Map] // by setting
 }
@@ -81,12 +80,11 @@ func openRun(path string, stop func() bool) (*run, error) {
 	if r.Result, err = r.source.Analyze(stop); err != nil {
 		return nil, err
 	}
-	r.Sites, r.OtherSites = largestSites(rec.SitesAtPeak())
 	set := r.source.AllocatorSettings()
 	if r.course, err = timeline.Open(r.source.Events(), set, int64(r.Meta.DeviceTotal), stop); err != nil {
 		return nil, err
 	}
-	r.Peak = r.course.Peak(set, stop)
+	r.Peak, r.Lines = r.course.Peak(set, stop), newRunLines(rec, r.source.Events(), r.course.Ops())
 	return r, nil
 }
 

@@ -54,7 +54,7 @@ func TestOwnFile(t *testing.T) {
 	if !strings.Contains(shown.body, "1748 MiB") || !strings.Contains(shown.body, "&lt;b&gt;mine.gz") || strings.Contains(shown.body, "<b>mine") {
 		t.Errorf("its page is %d without its boundary or its name", shown.status)
 	}
-	if !strings.Contains(shown.body, "<code>torch_geometric/nn/conv/gatv2_conv.py:") {
+	if !strings.Contains(shown.body, "<wbr>gatv2_conv.py") {
 		t.Error("its page names no line that holds memory at the peak")
 	}
 	n.shows(sent.header.Get("Location")+"/savings", "<html", "Set <code>PYTORCH_CUDA_ALLOC_CONF=")

@@ -191,7 +191,7 @@ func testQuotaLine(b *browser, n *node, w *quotatest.World) {
 	for quota := int64(10662); quota > 10646; quota -= 2 {
 		r := program.Replay(allocator.Settings{}, allocator.ReplayOptions{Limit: allocator.Limit{Cap: quota << 20}})
 		said := b.text(`document.querySelector(".said .case:not([hidden])").innerText`)
-		if strings.HasPrefix(said, "Dies") != r.OOM || !strings.Contains(said, strconv.Itoa(r.Retries)) {
+		if strings.HasPrefix(said, "Runs out of memory") != r.OOM || !strings.Contains(said, strconv.Itoa(r.Retries)) {
 			b.Errorf("under %d MiB the page says %q, a replay %+v", quota, said, r)
 		}
 		b.do(chromedp.KeyEvent(kb.ArrowLeft))
@@ -210,7 +210,7 @@ func TestRunAsAFile(t *testing.T) {
 	path := "file://" + writeRun(t, snapshotFile)
 	b := newBrowser(t, path)
 	b.do(chromedp.Navigate(path), chromedp.Focus("#quota0"), chromedp.KeyEvent(kb.End))
-	if said := b.text(`document.querySelector(".said .case:not([hidden])").innerText`); !strings.HasPrefix(said, "Lives") {
+	if said := b.text(`document.querySelector(".said .case:not([hidden])").innerText`); !strings.HasPrefix(said, "Fits") {
 		t.Errorf("the largest quota: %q", said)
 	}
 	b.do(chromedp.SetValue("#conf", "expandable_segments:True"))

@@ -120,7 +120,7 @@ function course(section) {
   const cases = [...section.querySelectorAll('.case')].map(e => ({ e, from: +e.dataset.from, to: +e.dataset.to }));
   const ask = latest(async url => {
     const fresh = parsed(await text(url)).querySelector('section.run');
-    for (const part of ['.said', '.plot > svg']) section.querySelector(part).replaceWith(fresh.querySelector(part));
+    for (const part of ['.said', '.cases']) section.querySelector(part).replaceWith(fresh.querySelector(part));
   });
   function move(quota) {
     slider.value = quota;
