@@ -169,8 +169,8 @@ func adviseFull(r Reading) string {
 		return join("This one request is larger than the card: "+full(r)+".",
 			"No allocator setting helps: check the shapes at the failing line, and use a smaller chunk or batch, a shorter input or a larger card.")
 	case scattered(r):
-		return join("The card is full: "+full(r)+", but "+pretty(*unusedPart(r))+" is reserved but unused because of fragmentation"+together(r)+".",
-			"First try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone (never together with max_split_size_mb).", suggestRemedy(r))
+		return join("The card is full: "+full(r)+", and "+pretty(*unusedPart(r))+" is reserved but unused because of fragmentation"+together(r)+".",
+			"Try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone (never together with max_split_size_mb) before you change the job.", suggestRemedy(r))
 	}
 	return join("The card is full: "+full(r)+"."+held(r), suggestRemedy(r))
 }

@@ -62,7 +62,7 @@ const maxSign = 400
 func (l *life) see(line string, number int) {
 	line = line[:min(len(line), maxSign)]
 	warning := isWarning(line)
-	if l.told = l.told || warning || hasAny(line, refusalWords); !l.told {
+	if l.told = l.told || hasAny(line, refusalWords); !l.told && !warning && len(l.warnings) == 0 {
 		return
 	}
 	low := strings.ToLower(line)
@@ -75,6 +75,7 @@ func (l *life) see(line string, number int) {
 		l.closing, l.lastStep = number, l.steps[2]
 	case l.finished != number && hasAny(low, endWords) && ends.MatchString(low):
 		l.ended = number
+	case !l.told:
 	case hasAny(low, handleWords) && handles.MatchString(low):
 		l.handled = number
 	case hasAny(low, stepWords) && steps.MatchString(low):

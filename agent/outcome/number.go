@@ -31,7 +31,7 @@ func normalizeSizes(line string) string {
 }
 
 // hasLocalNumber is a quick test for a comma or apostrophe between digits, or a point
-// that may separate thousands.
+// that may separate thousands, in a number that may be a size.
 func hasLocalNumber(line string) bool {
 	for i := 1; i+1 < len(line); i++ {
 		if line[i-1]-'0' > 9 {
@@ -40,7 +40,11 @@ func hasLocalNumber(line string) bool {
 		c, rest := line[i], line[i+1:]
 		if (c == ',' || c == '\'') && rest[0]-'0' <= 9 || strings.HasPrefix(line[i:], "’") ||
 			c == '.' && len(rest) > 4 && (rest[3] == '.' || strings.HasPrefix(rest[3:], " bytes")) {
-			return true
+			after := strings.TrimLeft(line[i:], "0123456789.,'’ \u00a0\u202f")
+			if after == "" || strings.IndexByte("bBkKmMgGtT/)", after[0]) >= 0 {
+				return true
+			}
+			i = len(line) - len(after)
 		}
 	}
 	return false

@@ -5,6 +5,9 @@ package outcome
 // evidence of how a run of the fleet ended.
 func readWarning(f folded) (Reading, bool) {
 	r, ok := readWording(f, warnings)
+	if !ok {
+		r, ok = readSummary(f)
+	}
 	r.warning = ok
 	return r, ok
 }

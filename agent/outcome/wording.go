@@ -44,8 +44,20 @@ func readWording(f folded, all []wording) (Reading, bool) {
 	return Reading{}, false
 }
 
-func readDeviceWording(f folded) (Reading, bool) { return readWording(f, deviceWordings) }
-func readHostWording(f folded) (Reading, bool)   { return readWording(f, hostWordings) }
+// fittingLength is the context that vLLM says its cache has room for.
+var fittingLength = regexp.MustCompile(`(?:estimatedmaximummodellengthis|canbestoredinkvcache\()([0-9]{1,9})[.)]`)
+
+func readDeviceWording(f folded) (Reading, bool) {
+	r, ok := readWording(f, deviceWordings)
+	if option := "max_model_len"; strings.Contains(r.says, option) {
+		if m := fittingLength.FindStringSubmatch(f.compact); m != nil {
+			r.says = strings.Replace(r.says, option, option+" to "+m[1], 1)
+		}
+	}
+	return r, ok
+}
+
+func readHostWording(f folded) (Reading, bool) { return readWording(f, hostWordings) }
 
 func (w wording) read(text, words string) (Reading, bool) {
 	for at, n := 0, 0; n < maxWordings; n++ {

@@ -1,0 +1,27 @@
+package outcome
+
+import "regexp"
+
+// The table of torch.cuda.memory_summary(); its first column is the current use.
+var (
+	summaryOOMs      = regexp.MustCompile(`cudaooms:([1-9][0-9]{0,9})`)
+	summaryAllocated = regexp.MustCompile(`allocatedmemory\|` + looseSize)
+	summaryReserved  = regexp.MustCompile(`gpureservedmemory\|` + looseSize)
+)
+
+// readSummary reads the first table that counts an out-of-memory. That proves no
+// failure: the count includes errors that cuDNN or the script handled.
+func readSummary(f folded) (Reading, bool) {
+	m := summaryOOMs.FindStringSubmatchIndex(f.compact)
+	if m == nil {
+		return Reading{}, false
+	}
+	r := Reading{Kind: KindMaybe, says: "PyTorch's memory summary counts out-of-memory errors (" + f.compact[m[2]:m[3]] + "), including any that were caught. "}
+	r.Allocated, _ = find(summaryAllocated, f.compact[m[1]:])
+	r.Reserved, _ = find(summaryReserved, f.compact[m[1]:])
+	if unused := orZero(unusedPart(r)); unused > orZero(r.Reserved)/4 {
+		r.says += pretty(unused) + " is reserved but unused, which may be fragmentation: try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True. "
+	}
+	r.says += "For the failed request, run doctor on the error message itself."
+	return r, true
+}
