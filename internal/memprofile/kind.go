@@ -138,7 +138,9 @@ func (a *analysis) classifyBlocks(blocks []block) {
 		case loading:
 			b.kind = Weights
 		case forward:
-			b.kind = Activations
+			if b.kind = Activations; a.isWorkspace(*b) {
+				b.kind = Other
+			}
 		case gradientBuckets:
 			b.kind = Gradients
 		case optimizerSetup, optimizerUpdate, optimizerStep:
@@ -158,6 +160,28 @@ func (a *analysis) classifyBlocks(blocks []block) {
 
 // workspaceSizes are the defaults of cuBLAS and cuBLASLt, which keep one for each thread.
 var workspaceSizes = []int64{1 << 20, 8<<20 + 128<<10, 32 << 20}
+
+// isWorkspace reports whether a block of a forward pass has a workspace's size, is never
+// freed, and is the only one of that size that its stack asks for.
+func (a *analysis) isWorkspace(b block) bool {
+	if b.freed < len(a.rec.Events) || !slices.Contains(workspaceSizes, b.size) {
+		return false
+	}
+	if a.requests == nil {
+		a.requests = map[sizedSite]int{}
+		for i, e := range a.rec.Events {
+			if e.Action == allocator.Alloc && slices.Contains(workspaceSizes, e.Size) {
+				a.requests[sizedSite{a.rec.SiteAt(i), e.Size}]++
+			}
+		}
+	}
+	return a.requests[sizedSite{a.rec.SiteAt(b.allocated), b.size}] == 1
+}
+
+type sizedSite struct {
+	site *snapshot.Site
+	size int64
+}
 
 // classifyBackward takes a block for a gradient if it has a weight's size and lasts to
 // the end of its backward pass, or if it outlasts the pass and is no workspace.

@@ -33,11 +33,11 @@ func (p Profile) Remedies() []string {
 			remedies = append(remedies, "16-bit or quantized weights, converted before they are moved to the GPU")
 		}
 	}
+	if len(remedies) == 0 {
+		remedies = usual
+	}
 	if p.Refused != nil && p.Refused.Bytes > max(p.Bytes, 256*proto.MiB) {
 		remedies = slices.Insert(remedies, 0, "computing the refused tensor in smaller pieces")
-	}
-	if len(remedies) == 0 {
-		return usual
 	}
 	return remedies[:min(3, len(remedies))]
 }

@@ -73,6 +73,7 @@ type analysis struct {
 	recordedStacks bool // whether events have them, and not only blocks from before
 	phases         map[*snapshot.Site]phase
 	recomputed     map[*snapshot.Site]bool
+	requests       map[sizedSite]int // see isWorkspace
 }
 
 func newAnalysis(r *trace.Recording) *analysis {
