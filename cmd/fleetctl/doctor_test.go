@@ -100,10 +100,10 @@ func TestDoctorOnLogs(t *testing.T) {
 	if code != 0 || !strings.Contains(stdout, `"tried_bytes": 268435456`) {
 		t.Errorf("exit %d, %s", code, stdout)
 	}
-	if !strings.Contains(stderr, "2 refusals") || !strings.Contains(stderr, "line 3002") || !strings.Contains(stderr, "first is in line 1, when 128 MiB") {
+	if !strings.Contains(stderr, "2 out-of-memory errors") || !strings.Contains(stderr, "line 3002") || !strings.Contains(stderr, "first is in line 1, when 128 MiB") {
 		t.Errorf("stderr %q", stderr)
 	}
-	if stdout, stderr, code := doctor(t, pad); code != 0 || stderr != "" || !strings.HasPrefix(stdout, "kind  not_oom (nothing here says that memory was refused)\n") {
+	if stdout, stderr, code := doctor(t, pad); code != 0 || stderr != "" || !strings.HasPrefix(stdout, "kind  not_oom (no out-of-memory error found)\n") {
 		t.Errorf("exit %d, %s%s", code, stdout, stderr)
 	}
 }
@@ -116,7 +116,7 @@ func TestDoctorRefuses(t *testing.T) {
 	}
 	for name, c := range map[string]struct{ text, says string }{
 		"empty":   {"", "is empty: give the text"},
-		"garbage": {string(garbage), "is no text"},
+		"garbage": {string(garbage), "is not text"},
 	} {
 		if stdout, stderr, code := doctor(t, c.text, "--json"); code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, c.says) {
 			t.Errorf("%s: exit %d, %q, %q", name, code, stdout, stderr)

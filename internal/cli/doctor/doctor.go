@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/agent/outcome"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/memprofile"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -30,39 +32,67 @@ type DoctorDocument struct {
 	// WentOn is the line that shows that the run lived through it; absent where
 	// none does.
 	WentOn int `json:"went_on_line,omitempty"`
+	// Refused and Lines come from a recording with Python stacks.
+	Refused *memprofile.Line  `json:"refused,omitempty"`
+	Lines   []memprofile.Line `json:"lines,omitempty"`
+}
+
+// diagnosis is the document and what the screen lays out separately.
+type diagnosis struct {
+	DoctorDocument
+	line int // of the log
+	rows [][2]string
+	next []string // commands
 }
 
 func (a *app) doctorCommand() *cobra.Command {
-	return &cobra.Command{Use: "doctor FILE|-", Short: "Say what an out-of-memory text means and what to do", Args: cobra.ExactArgs(1),
-		Long: `Doctor reads the text of an error, or a whole log of any size (also .gz), and says
-what was refused, by whom, and what to do next. It needs no fleet and no GPU.
-
-Of several refusals the last counts, as a program may live through the others; of
-those of several processes at once, or that one traceback chains, the first does.
-One that follows while the program cleans up is the aftermath, and does not count.
-Where the log goes on after it, that is said. A text without any is a result too:
-kind not_oom, or not_recognised where an error speaks of memory in unknown words.`,
-		Example: "  fleetctl doctor train.log\n  kubectl logs job/fold | fleetctl doctor -",
-		RunE: func(_ *cobra.Command, args []string) error {
-			log, err := a.readLog(args[0])
+	return &cobra.Command{Use: "doctor FILE|-", Short: "Explain an out-of-memory error from a log or snapshot, and what to do", Args: cobra.ExactArgs(1),
+		Long: `Doctor reads an error message, a log of any size, a PyTorch memory snapshot or a
+trace. It says which memory ran out, why, and what to try next. Logs and snapshots
+may be gzipped. It needs no fleet and no GPU. See also: fleetctl help logs.`,
+		Example: "  fleetctl doctor train.log\n  fleetctl doctor snapshot.pickle\n  kubectl logs job/fold | fleetctl doctor -",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			d, err := a.diagnoseLog(args[0])
+			if errors.Is(err, errRecording) {
+				d, err = diagnoseRecording(cmd.Context(), args[0])
+			}
 			if err != nil {
 				return err
 			}
-			a.severalRefusals(log)
-			r := log.Reading
-			d := DoctorDocument{Kind: r.Kind, Tried: r.Tried, Total: r.Total, Free: r.Free, Allocated: r.Allocated, Reserved: r.Reserved,
-				Allowed: r.Allowed, Advice: outcome.Advise(r), WentOn: log.WentOn}
-			if d.WentOn > 0 {
-				d.Advice = fmt.Sprintf("The run went on after this, as line %d shows, so look first whether its result is whole. ", d.WentOn) + d.Advice
+			if !a.JSON {
+				return d.write(a.Out)
 			}
-			if log.EndedLater > 0 {
-				d.Advice = fmt.Sprintf("The run lived through this and ended later, so look first at line %d. ", log.EndedLater) + d.Advice
+			if len(d.next) > 0 {
+				d.Advice += " Next: " + strings.Join(d.next, ", then ")
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, d)
-			}
-			return d.write(a.Out, log.Line)
+			return cli.WriteJSON(a.Out, d.DoctorDocument)
 		}}
+}
+
+func (a *app) diagnoseLog(path string) (diagnosis, error) {
+	log, err := a.readLog(path)
+	if err != nil {
+		return diagnosis{}, err
+	}
+	a.severalRefusals(log)
+	r := log.Reading
+	d := diagnosis{line: log.Line, DoctorDocument: DoctorDocument{Kind: r.Kind, Tried: r.Tried, Total: r.Total, Free: r.Free,
+		Allocated: r.Allocated, Reserved: r.Reserved, Allowed: r.Allowed, WentOn: log.WentOn}}
+	switch {
+	case log.Warning > 0 && log.WentOn > 0:
+		d.Advice = fmt.Sprintf("Line %d is only a warning: the job went on and finished (line %d). ", log.Warning, log.WentOn)
+	case log.Warning > 0:
+		d.Advice = fmt.Sprintf("Line %d is only a warning, and this log has no out-of-memory error. ", log.Warning)
+	case log.EndedLater > 0:
+		d.Advice = fmt.Sprintf("The job went on after this error and failed later, so look at line %d first. ", log.EndedLater)
+	case log.WentOn > 0:
+		d.Advice = fmt.Sprintf("The job went on after this (line %d), so first check that its results are complete. ", log.WentOn)
+	}
+	d.Advice += outcome.Advise(r)
+	if next := outcome.NextCommand(r); next != "" {
+		d.next = []string{next}
+	}
+	return d, nil
 }
 
 // readLog reads a file, or stdin for "-". What holds no text at all is wrong
@@ -76,6 +106,8 @@ func (a *app) readLog(path string) (outcome.Log, error) {
 	log, err := readPackedLog(in)
 	var bad *os.PathError // a directory, for one
 	switch {
+	case errors.Is(err, errRecording):
+		return log, err
 	case errors.As(err, &bad):
 		return log, exitcode.WrongInput(err)
 	case err != nil:
@@ -83,7 +115,7 @@ func (a *app) readLog(path string) (outcome.Log, error) {
 	case log.Size == 0:
 		return log, exitcode.Usagef("%s is empty: give the text of the error, or the log that holds it", name)
 	case log.Reading.Kind == outcome.KindNotOOM && log.Binary():
-		return log, exitcode.Usagef("%s is no text (is it compressed?): give the log itself, for example with zstdcat FILE | fleetctl doctor -", name)
+		return log, exitcode.Usagef("%s is not text, a snapshot or a trace; if it is compressed, unpack it, for example with zstdcat FILE | fleetctl doctor -", name)
 	}
 	return log, nil
 }
@@ -91,41 +123,48 @@ func (a *app) readLog(path string) (outcome.Log, error) {
 // readPackedLog reads a log that gzip may have packed, as rotation leaves it.
 func readPackedLog(in io.Reader) (outcome.Log, error) {
 	buffered := bufio.NewReader(in)
-	if head, _ := buffered.Peek(3); string(head) != "\x1f\x8b\x08" { // an error comes again when it is read
-		return outcome.ReadLog(buffered)
+	if head, _ := buffered.Peek(3); string(head) == "\x1f\x8b\x08" { // an error comes again when it is read
+		unpacked, err := gzip.NewReader(buffered)
+		if err != nil {
+			return outcome.Log{}, fmt.Errorf("unpack the log: %w", err)
+		}
+		buffered = bufio.NewReader(unpacked)
 	}
-	unpacked, err := gzip.NewReader(buffered)
-	if err != nil {
-		return outcome.Log{}, fmt.Errorf("unpack the log: %w", err)
+	if head, _ := buffered.Peek(1024); isRecording(string(head)) {
+		return outcome.Log{}, errRecording
 	}
-	return outcome.ReadLog(unpacked)
+	return outcome.ReadLog(buffered)
 }
 
 // severalRefusals says which of several refusals is told.
 func (a *app) severalRefusals(log outcome.Log) {
 	if log.LivedThrough > 0 {
-		fmt.Fprintf(a.Err, "the run lived through a refusal in line %d; this is about the later one in line %d\n", log.LivedThrough, log.Line)
+		fmt.Fprintf(a.Err, "the job recovered from the error in line %d; explaining the later one in line %d\n", log.LivedThrough, log.Line)
 		return
 	}
 	if log.Refusals < 2 {
 		return
 	}
 	if log.Processes > 1 && log.Line == log.FirstLine {
-		fmt.Fprintf(a.Err, "%d refusals in this log, by %d processes or GPUs at once; this is about the first, in line %d\n", log.Refusals, log.Processes, log.Line)
+		fmt.Fprintf(a.Err, "%d out-of-memory errors in this log, by %d processes or GPUs at once; explaining the first, in line %d\n", log.Refusals, log.Processes, log.Line)
 		return
 	}
 	first := "in line " + fmt.Sprint(log.FirstLine)
 	if log.First.Tried != nil {
-		first += ", when " + log.First.Tried.String() + " was asked for"
+		first += ", when " + log.First.Tried.String() + " was requested"
 	}
-	fmt.Fprintf(a.Err, "%d refusals in this log; this is about the one in line %d; the first is %s (%s)\n", log.Refusals, log.Line, first, log.First.Kind)
+	fmt.Fprintf(a.Err, "%d out-of-memory errors in this log; explaining the one in line %d; the first is %s (%s)\n", log.Refusals, log.Line, first, log.First.Kind)
 }
 
 // write shows the document to a person: what is known, then the advice.
-func (d DoctorDocument) write(w io.Writer, line int) error {
-	t := cli.NewTable(w, "kind", d.Kind+" ("+doctorKind(d.Kind)+")")
-	if line > 1 {
-		t.Row("line", fmt.Sprint(line))
+func (d diagnosis) write(w io.Writer) error {
+	meaning := doctorKind(d.Kind)
+	if d.Kind == outcome.KindOOM && d.Tried != nil && d.Total != nil && *d.Tried > *d.Total {
+		meaning = "one request is larger than the card"
+	}
+	t := cli.NewTable(w, "kind", d.Kind+" ("+meaning+")")
+	if d.line > 1 {
+		t.Row("line", fmt.Sprint(d.line))
 	}
 	free := "free on the card"
 	if d.Kind == outcome.KindHostOOM {
@@ -142,10 +181,17 @@ func (d DoctorDocument) write(w io.Writer, line int) error {
 			t.Row(row.name, sizeInText(*row.bytes))
 		}
 	}
+	for _, row := range d.rows {
+		t.Field(row[0], row[1])
+	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\n%s\n", cli.Wrap(d.Advice, 100))
+	text := cli.Wrap(d.Advice, 100)
+	if len(d.next) > 0 {
+		text += "\n\nNext: " + strings.Join(d.next, "\n      ")
+	}
+	_, err := fmt.Fprintf(w, "\n%s\n", text)
 	return err
 }
 
@@ -160,16 +206,16 @@ func sizeInText(b proto.Bytes) string {
 // doctorKind is a kind in words.
 func doctorKind(kind string) string {
 	words := map[string]string{
-		outcome.KindOOM: "the card is full", outcome.KindAtCap: "refused by a cap, not by the card",
-		outcome.KindOtherTenant: "other processes hold the card", outcome.KindFreeExceedsTried: "refused although the card had room",
-		outcome.KindUnaccounted: "somebody unnamed holds the card", outcome.KindHostSpill: "GPU memory spills to the host",
-		outcome.KindTruncated: "out of memory, sentence cut short", outcome.KindNoSize: "out of memory, no sizes",
-		outcome.KindAsyncBackend: "the driver's own pool refused", outcome.KindNCCL: "NCCL could not get memory",
+		outcome.KindOOM: "the card is full", outcome.KindAtCap: "the process reached its cap",
+		outcome.KindOtherTenant: "other processes are using the card", outcome.KindFreeExceedsTried: "refused although the card had room",
+		outcome.KindUnaccounted: "an unlisted process is using the card", outcome.KindHostSpill: "GPU memory spills to the host",
+		outcome.KindTruncated: "out of memory, message cut off", outcome.KindNoSize: "out of GPU memory, sizes not reported",
+		outcome.KindAsyncBackend: "out of memory under cudaMallocAsync", outcome.KindNCCL: "NCCL could not get memory",
 		outcome.KindXLA: "XLA could not get memory", outcome.KindTF: "TensorFlow could not get memory",
-		outcome.KindMaybe: "may hide an out-of-memory", outcome.KindHostOOM: "the host's memory, not the GPU's",
-		outcome.KindHostOOMKill: "killed for the host's memory", outcome.KindBogus: "the size asked for is no size",
-		outcome.KindEnvFault: "the machine, its driver or a setting", outcome.KindNotOOM: "nothing here says that memory was refused",
-		outcome.KindUnrecognised: "an error speaks of memory in unknown words",
+		outcome.KindMaybe: "possibly out of memory", outcome.KindHostOOM: "out of host RAM, not GPU memory",
+		outcome.KindHostOOMKill: "killed for using too much host RAM", outcome.KindBogus: "the requested size is invalid",
+		outcome.KindEnvFault: "a problem with the machine, its driver or a setting", outcome.KindNotOOM: "no out-of-memory error found",
+		outcome.KindUnrecognised: "an unknown error that mentions memory",
 	}
 	return words[kind]
 }

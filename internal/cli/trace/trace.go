@@ -16,7 +16,8 @@ import (
 func (a *app) traceCommand() *cobra.Command {
 	c := &cobra.Command{Use: "trace", Short: "Recorded allocator traces: list, fetch, replay"}
 	a.ServerFlag(c)
-	c.AddCommand(a.traceListCommand(), a.traceGetCommand(), a.traceReplayCommand(), a.traceBoundaryCommand(), a.traceWhatIfCommand(), a.traceConvertCommand(), a.traceShowCommand(), a.traceGCCommand())
+	c.AddCommand(a.traceListCommand(), a.traceGetCommand(), a.traceReplayCommand(), a.traceBoundaryCommand(), a.traceWhatIfCommand(),
+		a.traceTopCommand(), a.traceDiffCommand(), a.traceConvertCommand(), a.traceShowCommand(), a.traceGCCommand())
 	return c
 }
 

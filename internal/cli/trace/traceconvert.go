@@ -1,16 +1,18 @@
 package trace
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
-	"github.com/oomfleet/oomfleet/internal/recording"
+	"github.com/oomfleet/oomfleet/internal/memprofile"
 	"github.com/oomfleet/oomfleet/storage/trace"
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
@@ -19,24 +21,22 @@ func (a *app) traceConvertCommand() *cobra.Command {
 	var f replayFlags
 	var cell cli.CellFlags
 	var out string
-	c := &cobra.Command{Use: "convert TRACE", Short: "Write a recording as Parquet, or as a snapshot for PyTorch's viewer", Args: cobra.ExactArgs(1),
-		Long: `Convert writes a recording in the form that the name of the new file says:
-Parquet for .parquet, a memory snapshot of PyTorch for .pickle. The snapshot opens
-on https://docs.pytorch.org/memory_viz and with python -m torch.cuda._memory_viz.
-Stacks of the program are not carried over.`,
-		Example: "  fleetctl trace convert run.pickle -o run.parquet\n  fleetctl trace convert L384_B1.parquet -o L384_B1.pickle",
+	c := &cobra.Command{Use: "convert TRACE", Short: "Convert a recording to Parquet, a PyTorch snapshot or a pprof profile", Args: cobra.ExactArgs(1),
+		Long: `Convert writes a recording, with its Python stacks, in the format that -o ends in:
+
+  .parquet          a trace file, much smaller than a snapshot
+  .pickle           a snapshot for https://docs.pytorch.org/memory_viz
+  .pprof or .pb.gz  a heap profile for go tool pprof: inuse_space is what trace top
+                    shows (-tags lists its kinds), alloc_space all allocations`,
+		Example: "  fleetctl trace convert run.pickle -o run.parquet\n  fleetctl trace convert run.parquet -o run.pprof",
 		RunE: func(_ *cobra.Command, args []string) error {
 			write, err := writerFor(out)
 			if err != nil {
 				return err
 			}
-			device, err := deviceOf(f.device)
+			rec, err := a.readDevice(args[0], f.device)
 			if err != nil {
 				return err
-			}
-			rec, err := recording.Read(args[0], device)
-			if err != nil {
-				return exitcode.WrongInput(err)
 			}
 			if err := cell.Set(args[0], &rec.Meta); err != nil {
 				return err
@@ -49,16 +49,35 @@ Stacks of the program are not carried over.`,
 				return cli.WriteJSON(a.Out, map[string]any{"file": out, "events": events})
 			}
 			fmt.Fprintf(a.Out, "%s: %d events\n", out, events)
+			if isPprof(out) {
+				fmt.Fprintf(a.Out, "for a flame graph: go tool pprof -http=localhost:8080 %s\n", cli.Quoted(out))
+			}
 			return nil
 		}}
-	c.Flags().StringVarP(&out, "output", "o", "", "file to write: .parquet or .pickle (required)")
+	c.Flags().StringVarP(&out, "output", "o", "", "file to write: .parquet, .pickle or .pprof (required)")
 	f.addDevice(c)
 	cell.Add(c)
 	return c
 }
 
+func isPprof(path string) bool {
+	name := strings.TrimSuffix(strings.ToLower(path), ".gz")
+	return slices.Contains([]string{".pprof", ".prof", ".pb"}, filepath.Ext(name))
+}
+
+func writePprof(r *trace.Recording, w io.Writer) error {
+	err := memprofile.WritePprof(r, w)
+	if errors.Is(err, memprofile.ErrNoStacks) {
+		return exitcode.Usagef("%w: %s", err, stacksAdvice)
+	}
+	return err
+}
+
 // writerFor tells the form by the name of the file that is to be written.
 func writerFor(path string) (func(*trace.Recording, io.Writer) error, error) {
+	if isPprof(path) {
+		return writePprof, nil
+	}
 	switch strings.ToLower(filepath.Ext(path)) {
 	case ".parquet":
 		return (*trace.Recording).Encode, nil
@@ -71,5 +90,5 @@ func writerFor(path string) (func(*trace.Recording, io.Writer) error, error) {
 			return snapshot.Write(w, s)
 		}, nil
 	}
-	return nil, exitcode.Usagef("name the file to write with -o, ending in .parquet or .pickle")
+	return nil, exitcode.Usagef("name the file to write with -o, ending in .parquet, .pickle or .pprof")
 }

@@ -1,0 +1,109 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/agent/outcome"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/memprofile"
+	"github.com/oomfleet/oomfleet/internal/recording"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// errRecording is returned in place of a log for a snapshot or a trace file.
+var errRecording = errors.New("the input is a recording")
+
+func isRecording(head string) bool {
+	viewerPage := strings.Contains(head, "<script") && strings.Contains(head, "const local_files")
+	return viewerPage || strings.HasPrefix(head, "PAR1\x15") || len(head) > 1 && head[0] == 0x80 && head[1] >= 2 && head[1] <= 5
+}
+
+// readFailedDevice prefers a device that ran out of memory to the one that holds most.
+func readFailedDevice(path string) (*trace.Recording, error) {
+	if path == "-" {
+		return nil, exitcode.Usagef("a snapshot or trace cannot be read from stdin: run fleetctl doctor FILE")
+	}
+	rec, err := recording.Read(path, trace.MostUsed)
+	if err != nil {
+		return nil, err
+	}
+	if event, _ := memprofile.LastRefusal(rec); event < 0 {
+		for _, d := range rec.Devices {
+			if d.Refused {
+				return recording.Read(path, d.Index)
+			}
+		}
+	}
+	return rec, nil
+}
+
+// diagnoseRecording explains the last out-of-memory in a snapshot or trace, or else its peak.
+func diagnoseRecording(ctx context.Context, path string) (diagnosis, error) {
+	rec, err := readFailedDevice(path)
+	if err != nil {
+		return diagnosis{}, exitcode.WrongInput(err)
+	}
+	var d diagnosis
+	file := cli.Quoted(path)
+	if len(rec.Devices) > 1 {
+		file += fmt.Sprint(" --device ", rec.Device)
+	}
+	event, ended := memprofile.LastRefusal(rec)
+	if event < 0 {
+		p := memprofile.Top(rec)
+		d.addProfile(p)
+		d.Kind, d.next = outcome.KindNotOOM, []string{"fleetctl trace boundary " + file}
+		d.Advice = "This recording has no out-of-memory error; tensors held " + memprofile.Size(p.Bytes) + " at the peak. If the job failed, run doctor on its log."
+		return d, nil
+	}
+	p := memprofile.AtRefusal(rec, event)
+	r := outcome.ReadRefusal(rec.Events[:event+1])
+	d.Kind, d.Tried, d.Free, d.Reserved, d.Allocated = r.Kind, r.Tried, r.Free, r.Reserved, &p.Bytes
+	if rec.Meta.DeviceTotal > 0 {
+		d.Total = &rec.Meta.DeviceTotal
+	}
+	d.addProfile(p)
+	if !ended {
+		d.Advice = "The job went on after this error, so first check that its results are complete. "
+	}
+	if d.Kind == outcome.KindAtCap {
+		d.Advice += "The card had room, so raise the job's cap if you can. "
+	}
+	d.Advice += "To need less memory, try " + strings.Join(p.Remedies(), "; ") + "." + suggestSetting(ctx, rec)
+	if d.next = []string{outcome.MeasureCommand}; p.HasStacks {
+		d.next = []string{"fleetctl trace top " + file, outcome.VaryCommand}
+	}
+	return d, ctx.Err()
+}
+
+func (d *diagnosis) addProfile(p memprofile.Profile) {
+	if !p.HasStacks {
+		return
+	}
+	if d.Lines, d.Refused = p.Largest(3), p.Refused; p.Refused != nil {
+		d.rows = append(d.rows, [2]string{"failed", p.Refused.Origin().String()})
+	}
+	name := "largest"
+	for _, line := range d.Lines {
+		d.rows, name = append(d.rows, [2]string{name, line.String()}), " "
+	}
+}
+
+// suggestSetting names an allocator setting that would have served the request. A
+// recording that cannot be replayed still gets the rest of the diagnosis.
+func suggestSetting(ctx context.Context, rec *trace.Recording) string {
+	stop := func() bool { return ctx.Err() != nil }
+	run, err := recording.New(rec, stop)
+	if err != nil {
+		return ""
+	}
+	result, err := run.Analyze(stop)
+	if err != nil || result.Exact() || len(result.Bounds.Passes) == 0 {
+		return ""
+	}
+	return " " + result.Bounds.DescribeSettings() + "."
+}
