@@ -32,7 +32,7 @@ func TestConvertKeepsAnswers(t *testing.T) {
 		}
 	}
 	for _, to := range []string{"", "run", "run.json"} {
-		if _, stderr, code := fleetctl(t, "trace", "convert", traceFile(128, 0), "-o", to); code != exitcode.Usage || !strings.Contains(stderr, ".parquet or .pickle") {
+		if _, stderr, code := fleetctl(t, "trace", "convert", traceFile(128, 0), "-o", to); code != exitcode.Usage || !strings.Contains(stderr, ".parquet, .pickle or .pprof") {
 			t.Errorf("%q: exit %d, %s", to, code, stderr)
 		}
 	}

@@ -37,6 +37,8 @@ var dependencies = []dependency{
 		use: "HTTP API with OpenAPI 3.1 and validation from Go structs", instead: "net/http alone: no OpenAPI; connect: no plain REST paths"},
 	{module: "github.com/ebitengine/purego", product: []string{"agent/gpu"}, licence: "Apache-2.0", mb: "0.2",
 		use: "NVML without cgo; a missing library is an error", instead: "go-nvml: needs cgo, and a call after a failed start kills the process"},
+	{module: "github.com/google/pprof", product: []string{"internal/memprofile"}, licence: "Apache-2.0", mb: "not measured",
+		use: "writes heap profiles for go tool pprof", instead: "a flame graph viewer of our own"},
 	{module: "github.com/google/renameio/v2", product: []string{"internal/atomicfile"}, licence: "Apache-2.0", mb: "0",
 		use: "replaces files atomically", instead: "by hand: easy to forget the sync or the cleanup"},
 	{module: "github.com/hashicorp/go-hclog", product: []string{"storage/raftnode"}, licence: "MIT", mb: "with raft",

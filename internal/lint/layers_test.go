@@ -68,6 +68,8 @@ var places = map[string]place{
 	"coordinator/quota":        {layer: decisions},
 	"coordinator/rollout/diff": {layer: decisions},
 
+	"internal/memprofile": {layer: decisions},
+
 	"internal/recording": {layer: decisions, also: []string{"coordinator/quota"}, why: "a recording's cap has the margins of every other answer"},
 
 	"coordinator/dispatch": {layer: service},

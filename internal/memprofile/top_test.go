@@ -29,15 +29,15 @@ func open(t *testing.T, name string) *trace.Recording {
 func TestTopNamesTheUsersLine(t *testing.T) {
 	for name, want := range map[string]string{
 		"testdata/leak":                "leak.py:7",
-		snapshots + "gnn-100":          "/home/user/job/people.py:92", // not PyTorch Geometric's generated files
-		snapshots + "gpt2-256-oom3000": "/home/user/job/people.py:189",
+		snapshots + "gnn-100":          "people.py:92", // not PyTorch Geometric's generated files
+		snapshots + "gpt2-256-oom3000": "people.py:189",
 	} {
 		p := Top(open(t, name))
 		var sum proto.Bytes
 		for _, line := range p.Lines {
 			sum += line.Bytes
 		}
-		if p.Lines[0].Place() != want || sum != p.Bytes || (p.Refused != nil) != strings.Contains(name, "oom") {
+		if p.Lines[0].Base().Place() != want || sum != p.Bytes || (p.Refused != nil) != strings.Contains(name, "oom") {
 			t.Errorf("%s: %v of %v, refused %v", name, p.Lines, p.Bytes, p.Refused)
 		}
 	}

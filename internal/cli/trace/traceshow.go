@@ -19,14 +19,12 @@ import (
 
 func (a *app) traceShowCommand() *cobra.Command {
 	var out, listen string
-	c := &cobra.Command{Use: "show TRACE", Short: "Show a recorded run in the browser, under every quota", Args: cobra.ExactArgs(1),
-		Long: `Show opens the view of a run that the fleet's page has, for a trace or a memory
-snapshot of PyTorch on this machine: what it held, and what any quota and
-setting would have done to it. No fleet is needed.
+	c := &cobra.Command{Use: "show TRACE", Short: "Explore a recording in the browser, under any cap", Args: cobra.ExactArgs(1),
+		Long: `Show draws a trace or PyTorch snapshot in your browser. Drag the cap to see whether
+the job fits, and at which line it fails. No fleet is needed.
 
-It serves the view on this machine alone until Ctrl-C. With --output it writes
-one HTML file instead, to look at offline or to send on: it holds the answers
-for every quota.`,
+It serves the page on this machine until Ctrl-C. With --output it writes one HTML
+file instead, which works offline.`,
 		Example: "  fleetctl trace show L512_B1_c64.parquet\n  fleetctl trace show snapshot.pickle --output run.html",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			file, err := web.OpenFile(args[0], a.Logger(), endsWith(cmd.Context()))
@@ -43,10 +41,15 @@ for every quota.`,
 			if err != nil {
 				return fmt.Errorf("serve the view: %w: choose another address with --listen", err)
 			}
-			fmt.Fprintf(a.Err, "open http://%s/ in a browser; end it with Ctrl-C\n", listener.Addr())
+			fmt.Fprintf(a.Err, "open http://%s/ in a browser; press Ctrl-C to stop\n", listener.Addr())
+			if a.JSON {
+				if err := cli.WriteJSON(a.Out, map[string]string{"url": fmt.Sprintf("http://%s/", listener.Addr())}); err != nil {
+					return errors.Join(err, listener.Close())
+				}
+			}
 			return node.ServeHTTP(cmd.Context(), listener, file)
 		}}
-	c.Flags().StringVarP(&out, "output", "o", "", "write one HTML file, and serve nothing")
+	c.Flags().StringVarP(&out, "output", "o", "", "write one HTML file instead of serving the page")
 	c.Flags().StringVar(&listen, "listen", "127.0.0.1:0", "address to serve on")
 	return c
 }
@@ -56,6 +59,9 @@ func (a *app) writeRun(ctx context.Context, file *web.File, out string) error {
 	if err := cli.ReplaceFile(out, func(w io.Writer) error { return file.Write(w, endsWith(ctx)) }); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.Err, "%s: open it in a browser, or send it on\n", out)
+	if a.JSON {
+		return cli.WriteJSON(a.Out, map[string]string{"file": out})
+	}
+	fmt.Fprintf(a.Err, "wrote %s: open it in a browser\n", out)
 	return nil
 }
