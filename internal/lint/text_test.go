@@ -66,6 +66,7 @@ func (t *tree) documents() map[string]string {
 // TestDocumentLinks: a link to a file of ours leads to a file, and nothing
 // points to a line, which moves.
 func TestDocumentLinks(t *testing.T) {
+	transcript := regexp.MustCompile("(?s)```console\n.*?```") // tests run these, so their line numbers stay true
 	docs := load(t).documents()
 	for file, text := range docs {
 		for _, m := range mdLink.FindAllStringSubmatch(text, -1) {
@@ -77,7 +78,7 @@ func TestDocumentLinks(t *testing.T) {
 				t.Errorf("%s links to %s, which is not there", file, m[1])
 			}
 		}
-		if at := lineNumber.FindString(text); at != "" {
+		if at := lineNumber.FindString(transcript.ReplaceAllString(text, "")); at != "" {
 			t.Errorf("%s points to line %s; name the symbol", file, at)
 		}
 	}
