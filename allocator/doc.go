@@ -44,6 +44,9 @@
 // under the other layouts would be quicker and miss fail bands. TestSweepWithinTenReplays and
 // TestManyCellsWithinTheirReplays count the work; make bench takes the time.
 //
+// A job whose steps all differ in size has hundreds of paths that share little. Search
+// bounds the work on such a recording, and says which quotas it left out.
+//
 // Compiling a trace costs more than replaying it, so keep the Program. Three things were tried
 // and gained nothing: finer bins of free blocks (most steps pass blocks of equal size), keeping
 // more or fewer states in a sweep, and merging states inside loops under max_split_size_mb.

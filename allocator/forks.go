@@ -13,6 +13,7 @@ type forks struct {
 	checkpoints []*replay
 	spare       []*replay // memory of dropped checkpoints
 	decided     bool      // by addresses, on some path
+	raised      int64     // requests above the floor that set a new high; each starts a path
 	meter       *meter
 }
 
@@ -36,8 +37,8 @@ func (s *forks) options(limit int64) ReplayOptions {
 	return o
 }
 
-// replay runs under a limit that is lower than those before, leaving
-// checkpoints.
+// replay runs under a limit, leaving checkpoints. With garbage collection the limit
+// must be lower than those before.
 func (s *forks) replay(limit int64) ReplayResult {
 	s.resume(limit)
 	s.run.a.sweep.want = s.checkpoint
@@ -79,6 +80,7 @@ func (s *forks) checkpoint() {
 	if !raises {
 		return
 	}
+	s.raised++
 	c := s.slot(g, at)
 	if c == nil {
 		return
@@ -119,7 +121,7 @@ func (s *forks) slot(g *gate, at int) *replay {
 	return c
 }
 
-// resume puts the current replay under a lower limit, at the last checkpoint up
+// resume puts the current replay under another limit, at the last checkpoint up
 // to which its path is the one just replayed.
 func (s *forks) resume(limit int64) {
 	idle := int64(unlimited)
@@ -129,7 +131,7 @@ func (s *forks) resume(limit int64) {
 	n := len(s.checkpoints)
 	for ; n > 0; n-- {
 		c := s.checkpoints[n-1]
-		if c.a.gate.passed <= limit && c.a.gate.idle <= idle {
+		if g := &c.a.gate; g.passed <= limit && g.idle <= idle && (g.refused == 0 || limit < g.refused) {
 			break
 		}
 		s.spare = append(s.spare, c)

@@ -9,6 +9,7 @@ type gate struct {
 	device  int64 // of bytes that the driver can give
 	collect int64 // reserved bytes up to which nothing is collected
 	passed  int64 // largest value that cap or device let through
+	refused int64 // smallest value that they refused; 0 if none
 	idle    int64 // largest value that collect let through
 }
 
@@ -36,6 +37,9 @@ func collectAbove(threshold float64, limit int64) int64 {
 // admit is whether a limit lets v through.
 func (g *gate) admit(v, limit int64) bool {
 	if v > limit {
+		if g.refused == 0 || v < g.refused {
+			g.refused = v
+		}
 		return false
 	}
 	g.passed = max(g.passed, v)

@@ -1,6 +1,7 @@
 package allocator
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -63,7 +64,7 @@ func (m *pool) keep(bytes int) {
 	if m.meter == nil {
 		return
 	}
-	if m.meter.kept += int64(bytes); m.meter.kept > statesBytes && m.meter.err == nil {
+	if m.meter.kept += int64(bytes); m.meter.kept > cmp.Or(m.meter.mostKept, statesBytes) && m.meter.err == nil {
 		m.meter.err = errManyStates
 	}
 }

@@ -51,44 +51,58 @@ func (p *Program) Sweep(o SweepOptions) (SweepResult, error) {
 	if o.MaxReplays <= 0 {
 		o.MaxReplays = maxReplays
 	}
-	m := &meter{most: cmp.Or(o.MaxWork, maxWork), stop: o.Stop}
+	b, start, err := p.prepareSweep(&o, &meter{most: cmp.Or(o.MaxWork, maxWork), stop: o.Stop})
+	if b == nil {
+		return start, err
+	}
+	result, err := b.run()
+	if err != nil {
+		return SweepResult{}, err
+	}
+	result.Uncapped = start.Uncapped
+	return result, nil
+}
+
+// prepareSweep runs the self-check and the replay without a limit, and returns their
+// results. It returns no sweeps if either fails.
+func (p *Program) prepareSweep(o *SweepOptions, m *meter) (*sweeps, SweepResult, error) {
 	check, run := p.selfCheck(o.Recorded, m)
 	if m.over() {
-		return SweepResult{}, m.gaveUp("to check the recording")
+		return nil, SweepResult{}, m.gaveUp("to check the recording")
 	}
 	if check.Mismatches > 0 {
-		return SweepResult{SelfCheckMismatches: check.Mismatches}, nil
+		return nil, SweepResult{SelfCheckMismatches: check.Mismatches}, nil
 	}
 	if p.oomAt >= 0 {
-		return SweepResult{}, fmt.Errorf("the recording ends in an out-of-memory at event %d: record without a quota", p.oomAt)
+		return nil, SweepResult{}, fmt.Errorf("the recording ends in an out-of-memory at event %d: record without a quota", p.oomAt)
 	}
 	if o.Settings.ZeroFraction {
-		return SweepResult{}, ErrUncapped
+		return nil, SweepResult{}, ErrUncapped
 	}
 	if run == nil || o.Settings != o.Recorded || o.Settings.Expandable {
 		old := run
 		run = p.start(o.Settings, ReplayOptions{DeviceTotal: o.DeviceTotal, meter: m})
 		run.run(len(p.ops))
 		if m.over() {
-			return SweepResult{}, m.gaveUp("to replay the recording")
+			return nil, SweepResult{}, m.gaveUp("to replay the recording")
 		}
 		if old != nil {
 			run.steps += old.steps
 		}
 	}
-	b := sweeps{p: p, o: &o, lowest: p.lowest(&o), steps: run.steps, meter: m}
-	if p.divisible(&o.Settings) {
-		b.pools = newPools(p, &o.Settings, m)
+	return &sweeps{p: p, o: o, lowest: p.lowest(o), steps: run.steps, meter: m}, SweepResult{Uncapped: run.result()}, nil
+}
+
+// run maps every quota, pool by pool where the program allows it.
+func (b *sweeps) run() (SweepResult, error) {
+	if b.p.divisible(&b.o.Settings) {
+		b.pools = newPools(b.p, &b.o.Settings, b.meter)
 	}
 	result, err := b.all()
 	if errors.Is(err, errManyStates) { // without them it takes longer, and little memory
-		result, err = b.fewerStates()
+		return b.fewerStates()
 	}
-	if err != nil {
-		return SweepResult{}, err
-	}
-	result.Uncapped = run.result()
-	return result, nil
+	return result, err
 }
 
 // sweeps are the sweeps of one program under all layouts.

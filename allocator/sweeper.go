@@ -76,11 +76,7 @@ func (s *sweeper) walk() error {
 	top := s.lowest(noQuota)
 	s.result.NoRetry = top
 	quota := top - s.o.Step
-	highest := s.o.DeviceTotal
-	if c := s.o.Ceiling; c > 0 && (highest == 0 || c < highest) {
-		highest = c
-	}
-	if highest = highest / s.o.Step * s.o.Step; highest > 0 && highest < top {
+	if highest := s.ceiling(); highest > 0 && highest < top {
 		quota = highest
 		s.last = highest + s.o.Step
 	} else {
@@ -104,6 +100,15 @@ func (s *sweeper) walk() error {
 	s.finish(top)
 	s.differs = s.differs || s.against != nil && s.result.NoRetry != s.against.NoRetry
 	return nil
+}
+
+// ceiling returns the largest quota to look at, or 0 if there is no limit.
+func (s *sweeper) ceiling() int64 {
+	highest := s.o.DeviceTotal
+	if c := s.o.Ceiling; c > 0 && (highest == 0 || c < highest) {
+		highest = c
+	}
+	return highest / s.o.Step * s.o.Step
 }
 
 func (s *sweeper) replay(limit int64) ReplayResult {

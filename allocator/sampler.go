@@ -1,0 +1,160 @@
+package allocator
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// sampler maps the quotas in order of importance, until its budget is spent.
+//
+// Each replay proves the outcome of a whole interval of quotas (see gate). The sampler
+// first bisects to the edge above the highest failure that it knows. Fail bands are
+// most likely close to that edge, and so is the recommended cap. So every second replay
+// fills the lowest gap within 2 % above it, and the others fill all gaps evenly on a
+// logarithmic scale of their distance from it.
+type sampler struct {
+	*sweeper
+	forks  *forks
+	budget Budget
+
+	leastPaths int64 // a full sweep needs at least this many replays
+	replayOps  int64 // ops executed by the replay without a quota
+
+	top     int64      // quotas from here on refuse nothing
+	highest int64      // largest quota to look at
+	failing int64      // highest quota that is known to fail
+	known   []Interval // in the order of their replay
+	gaps    []Band     // quotas with an unknown outcome, ascending
+}
+
+// newSampler replays the program without a quota.
+func newSampler(b *sweeps, budget Budget) (*sampler, error) {
+	f := &forks{p: b.p, o: b.o, layout: LayoutDriver, floor: b.lowest, meter: b.meter}
+	s := &sampler{sweeper: newSweeper(b.o, b.lowest, f), forks: f, budget: budget}
+	s.meter = b.meter
+	first := s.replay(noQuota)
+	if s.meter.over() {
+		return nil, s.meter.gaveUp("to replay the recording")
+	}
+	if first.OOM {
+		return nil, ErrUncapped
+	}
+	s.top, s.highest = s.lowest(noQuota), s.ceiling()
+	s.leastPaths, s.replayOps = 1+f.raised, int64(max(f.steps(), 1))
+	if s.highest == 0 || s.highest >= s.top {
+		s.highest = s.top - s.o.Step
+		s.known = []Interval{{From: s.top, To: math.MaxInt64, Pass: true, PeakReserved: first.PeakReserved}}
+	}
+	bottom := upTo(s.floor, s.o.Step)
+	if s.failing = bottom - s.o.Step; bottom <= s.highest {
+		s.gaps = []Band{{From: bottom, To: s.highest}}
+	}
+	return s, nil
+}
+
+func (s *sampler) run() (SearchResult, error) {
+	for len(s.gaps) > 0 && !s.meter.over() {
+		gap, atEdge := s.nextGap()
+		if !atEdge && s.result.Replays >= s.budget.Replays && s.meter.work >= opSteps*s.budget.Ops {
+			break
+		}
+		s.fill(gap)
+	}
+	s.summarize()
+	s.result.LayoutSensitive = s.forks.tied() && !s.result.AboveDevice && s.edgeDependsOnLayout()
+	if s.meter.over() {
+		return SearchResult{}, s.meter.gaveUp("to search the quotas")
+	}
+	return SearchResult{SweepResult: s.result, Skipped: s.gaps}, nil
+}
+
+// nearEdge is the distance from the edge within which all quotas count about the same.
+func (s *sampler) nearEdge() float64 { return float64(s.o.Step) + float64(s.floor)/50 }
+
+// distance is a quota's position on the sampler's logarithmic scale.
+func (s *sampler) distance(quota int64) float64 {
+	return math.Log(math.Abs(float64(quota-s.failing)) + s.nearEdge())
+}
+
+// nextGap returns the gap to fill next, and whether it lies directly above the highest
+// failure.
+func (s *sampler) nextGap() (index int, atEdge bool) {
+	widest := -1.0
+	for i, g := range s.gaps {
+		if g.From == s.failing+s.o.Step {
+			return i, true
+		}
+		if s.result.Replays%2 == 0 && g.From > s.failing && float64(g.From-s.failing) < s.nearEdge() {
+			return i, false
+		}
+		width := math.Abs(s.distance(g.To+s.o.Step) - s.distance(g.From))
+		switch {
+		case g.To < s.failing: // it can only change the lowest pass
+			width /= 8
+		case g.From > s.failing+s.failing/2:
+			width /= 4
+		}
+		if width > widest {
+			index, widest = i, width
+		}
+	}
+	return index, false
+}
+
+// fill replays a quota in the middle of a gap, and takes its interval out of the gap.
+func (s *sampler) fill(index int) {
+	g, step := s.gaps[index], s.o.Step
+	quota := (g.From + g.To) / 2
+	switch {
+	case len(s.known) == 0: // the largest quota decides AboveDevice
+		quota = g.To
+	case g.From > s.failing:
+		quota = s.failing + int64(math.Exp((s.distance(g.From)+s.distance(g.To))/2)-s.nearEdge())
+	}
+	quota = min(max(quota/step*step, g.From), g.To)
+
+	collects := s.o.Settings.GCThreshold > 0 // the gate notes no upper limit of such a path
+	if collects {
+		s.forks.checkpoints = nil
+	}
+	r := s.replay(max(quota-s.overhead(), 1))
+	v := Interval{From: max(s.lowest(quota), g.From), To: quota + step, Pass: !r.OOM, Retries: r.Retries, PeakReserved: r.PeakReserved}
+	if !collects {
+		v.To = min(max(v.To, s.quotaUp(s.forks.run.a.gate.refused)), g.To+step)
+	}
+	s.known = append(s.known, v)
+	if r.OOM {
+		s.failing = max(s.failing, v.To-step)
+	}
+	rest := []Band{{From: g.From, To: v.From - step}, {From: v.To, To: g.To}}
+	s.gaps = slices.Replace(s.gaps, index, index+1, slices.DeleteFunc(rest, func(b Band) bool { return b.From > b.To })...)
+}
+
+// summarize derives the edges from the known intervals.
+func (s *sampler) summarize() {
+	slices.SortFunc(s.known, func(a, b Interval) int { return cmp.Compare(b.From, a.From) })
+	s.result.NoRetry = s.top
+	for i, v := range s.known {
+		if i > 0 && v.To != s.last {
+			s.retried = true // a quota in the gap may retry
+		}
+		s.last = v.To
+		s.note(v.From, ReplayResult{OOM: !v.Pass, Retries: v.Retries, PeakReserved: v.PeakReserved})
+	}
+	s.finish(s.top)
+	s.result.Steps = s.forks.steps()
+}
+
+// edgeDependsOnLayout reports whether other addresses change the outcome at the
+// boundary or one step below it.
+func (s *sampler) edgeDependsOnLayout() bool {
+	for _, layout := range []Layout{LayoutDescending, LayoutReuse, LayoutAscending} {
+		other := forks{p: s.forks.p, o: s.o, layout: layout, floor: s.forks.floor, decided: true, meter: s.meter}
+		limit := s.result.Boundary - s.overhead()
+		if other.replay(limit).OOM || limit-s.o.Step >= max(other.floor, 1) && !other.replay(limit-s.o.Step).OOM {
+			return true
+		}
+	}
+	return false
+}
