@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"testing"
+	"time"
 
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -57,4 +58,28 @@ func TestAuditRemoves(t *testing.T) {
 		t.Errorf("waiting %v, %v", waiting, err)
 	}
 	f.counted(map[string]float64{"oomfleet_audit_removed_total": 1})
+}
+
+// Fault: a report stays in the queue and is never delivered. Then: lost tasks are published again
+// after a few audits.
+func TestAuditOutlastsAStuckReport(t *testing.T) {
+	f := newFleet(t)
+	c, task := issueOne(t, f)
+	d, err := f.queue.Next(f.ctx, task.Pool())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := f.honest(f.ctx, d, "a"); err != nil {
+		t.Fatal(err)
+	}
+	term := c.begin(nil)
+	now := time.Now()
+	c.dispatch.Now = func() time.Time { return now }
+	for range 20 {
+		now = now.Add(5 * time.Second)
+		if err := term.dispatch.Audit(f.ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.counted(map[string]float64{"oomfleet_audit_republished_total": 1})
 }

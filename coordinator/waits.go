@@ -116,7 +116,7 @@ func (t Trouble) Wait() proto.Wait {
 	switch t.Part {
 	case PartQueue:
 		w.Message = "the queue (NATS) takes nothing more, neither tasks nor results"
-		w.Advice = "look at the disk and the log of the NATS server; make room, and start it again, as it may go on refusing what agents report until then. Nothing is lost"
+		w.Advice = "look at the disk and the log of the NATS server, and free some space. The built-in server then recovers by itself; restart any other. Nothing is lost"
 		if t.Silent {
 			w.Reason, w.Message = proto.WaitAgentsUnknown, "which agents there are is not known: the queue (NATS) does not answer the coordinators"
 			w.Advice = "start it, or look at queue in the coordinators' configuration. Sweeps wait until then, and nothing is lost"

@@ -15,8 +15,8 @@ import (
 // queue takes with its default limit of 1 MiB.
 const maxStopped = 10_000
 
-// agents are what the leader's last audit saw of the agents. It is for metrics
-// and windowOf alone: an agent that is not announced any more is not among them.
+// agents are what the leader's last audit saw of the agents.
+// An agent that is not announced any more is not among them.
 type agents struct {
 	mu        sync.Mutex // guards all below
 	announced []proto.AgentInfo
@@ -62,6 +62,9 @@ func (a *agents) list() []proto.AgentInfo {
 	defer a.mu.Unlock()
 	return a.announced
 }
+
+// Online returns the agents that the last audit saw.
+func (d *Dispatcher) Online() []proto.AgentInfo { return d.agents.list() }
 
 // auditAgents looks at what the agents announce, and tells those that run a task
 // which is not open any more to end it: one that did not hear it when the task

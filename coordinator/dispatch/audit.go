@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -20,6 +21,11 @@ func (t *Term) Audit(ctx context.Context) error {
 	t.auditAgents(ctx)
 	return nil
 }
+
+// reportGrace is how long a missing task is assumed to have a report on its way.
+// The wait must end: a busy fleet always has some report pending, and a full disk can
+// leave one that is never delivered. Running a task twice only costs time.
+const reportGrace = 30 * time.Second
 
 // auditTasks compares the registry, which is the record, with the queue, which is a
 // cache of it: an open task that the queue does not hold is published again
@@ -58,10 +64,18 @@ func (t *Term) auditTasks(ctx context.Context) error {
 		t.metrics.removed.Add(float64(len(stale[pool])))
 		t.Log.Info("closed tasks removed from the queue", "tasks", len(stale[pool]))
 	}
-	if len(lost) == 0 { // nothing waits to be published but what is held back
-		t.Queue.Probe(ctx, len(waiting) > 0)
+	inWork := len(waiting)+len(lost) > 0
+	if pending > 0 {
+		lost = slices.DeleteFunc(lost, func(task proto.Task) bool {
+			open := t.windows.open[task.ID]
+			if open.missingSince.IsZero() {
+				open.missingSince = asked
+			}
+			return asked.Sub(open.missingSince).Abs() < reportGrace
+		})
 	}
-	if pending > 0 || len(lost) == 0 {
+	if len(lost) == 0 {
+		t.Queue.Probe(ctx, inWork)
 		return nil
 	}
 	now := t.windows.admit(view, lost)

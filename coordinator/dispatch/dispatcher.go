@@ -38,7 +38,7 @@ type Queue interface {
 	Agents(ctx context.Context) ([]proto.AgentInfo, error)
 	Tell(ctx context.Context, pool proto.Pool, c proto.Control) error
 	// Probe finds out whether the queue takes anything, while nothing is published;
-	// waiting is whether there are tasks in it.
+	// waiting is whether any task depends on it.
 	Probe(ctx context.Context, waiting bool)
 }
 

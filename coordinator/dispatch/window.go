@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -42,6 +43,8 @@ type openTask struct {
 	*proto.Task
 	window *window
 	state  taskState
+	// missingSince is when an audit first missed it in the queue while reports were pending.
+	missingSince time.Time
 }
 
 type taskState int
@@ -72,6 +75,7 @@ func (w *windows) move(t *openTask, to taskState) {
 	case taskOut:
 		w.due[t.ID] = t
 		win.out++
+		t.missingSince = time.Time{}
 	case taskHeld:
 		delete(w.due, t.ID)
 		win.line = append(win.line, t)

@@ -44,6 +44,9 @@ func (c queueClient) call(do func()) error {
 
 func (c queueClient) Publish(_ context.Context, tasks []proto.Task) (int, error) {
 	node := c.node
+	if node.queue.full {
+		return 0, queue.ErrNoRoom
+	}
 	if err := c.call(func() {
 		if node.leader != node {
 			node.note("node %d publishes %d tasks and does not lead any more", node.id, len(tasks))
@@ -78,7 +81,7 @@ func (c queueClient) Remove(_ context.Context, _ proto.Pool, ids []proto.TaskID)
 }
 
 func (c queueClient) ReportsPending(context.Context) (n int, err error) {
-	err = c.call(func() { n = len(c.node.queue.reports) })
+	err = c.call(func() { n = len(c.node.queue.reports) + c.node.queue.stranded })
 	return n, err
 }
 

@@ -25,8 +25,8 @@
 //
 // Agents crash and pause, in a run and between two steps of a delivery; runs are killed, hang, run out of
 // memory elsewhere; neighbours take memory; cards are lost, drivers change; agents are
-// drained. The queue delivers twice, out of order, loses acks, does not answer, and comes back
-// empty. The trace store and the log are slow or gone. Leaders change, and calls of the old
+// drained. The queue delivers twice, out of order, loses acks, does not answer, fills its disk, and
+// comes back empty. The trace store and the log are slow or gone. Leaders change, and calls of the old
 // one arrive up to 20 s late; coordinators die and come back from snapshots; answers are
 // lost; clocks jump by up to an hour. Backups take the registry's place while everything goes
 // on; garbage is collected; results arrive that nobody's run gave. One cell in four deviates from

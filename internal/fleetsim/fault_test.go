@@ -24,6 +24,7 @@ const (
 	FaultAck       Fault = "ack"       // an ack is lost, or comes late
 	FaultQueue     Fault = "queue"     // the queue does not answer for a while
 	FaultStream    Fault = "stream"    // the queue comes back empty: tasks or reports are lost
+	FaultDisk      Fault = "disk"      // the queue's disk is full for a while, and a report is stranded there for good
 	FaultStore     Fault = "store"     // the trace store does not answer for a while
 	FaultSlow      Fault = "slow"      // the trace store and the log take long
 	FaultLeader    Fault = "leader"    // another node leads, and the old one does not know yet
@@ -40,7 +41,7 @@ const (
 // Faults lists all.
 func Faults() []Fault {
 	return []Fault{FaultCrash, FaultPause, FaultNeighbour, FaultRun, FaultGPU, FaultStack, FaultDouble, FaultOrder, FaultAck, FaultQueue,
-		FaultStream, FaultStore, FaultSlow, FaultLeader, FaultNode, FaultUncertain, FaultClock, FaultSnapshot, FaultForeign, FaultDrain, FaultRestore, FaultKeep}
+		FaultStream, FaultStore, FaultSlow, FaultLeader, FaultNode, FaultUncertain, FaultClock, FaultSnapshot, FaultForeign, FaultDrain, FaultRestore, FaultKeep, FaultDisk}
 }
 
 // ParseFaults reads a list, comma separated: "all", "none", or names.

@@ -163,6 +163,7 @@ func (s *sim) plague() {
 	at(FaultStream, 60*time.Second, func() {
 		s.queue.lose(s.dice.chance("lose", 70), s.dice.chance("lose", 50))
 	})
+	at(FaultDisk, 90*time.Second, func() { s.queue.fillDisk(s.dice.between("disk full", time.Second, 90*time.Second)) })
 	at(FaultStore, 60*time.Second, func() {
 		s.store.down = true
 		s.after(s.dice.between("store down", time.Second, 60*time.Second), func() { s.store.down = false })

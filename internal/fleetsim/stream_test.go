@@ -28,6 +28,9 @@ type stream struct {
 	// stored are the reports that came in, so that one which is sent twice is kept once.
 	stored map[string]bool
 	down   bool
+	// full: reads work and writes fail. stranded reports are counted and never delivered.
+	full     bool
+	stranded int
 	// takers are the intakes that wait for a report: the leader's, and those of
 	// leaders that do not know yet.
 	takers []func()
@@ -146,7 +149,7 @@ func (q *stream) ack(m *message) bool {
 
 // report stores a result; it reports whether the queue answered.
 func (q *stream) report(r proto.Result) bool {
-	if q.down {
+	if q.down || q.full {
 		return false
 	}
 	// The content is part of it: another run of the same task is another report.
@@ -195,6 +198,15 @@ func (q *stream) lose(tasks, reports bool) {
 		q.check.books.LostReports += len(q.reports)
 		q.reports, q.stored = nil, make(map[string]bool)
 	}
+}
+
+// fillDisk refuses writes for a while, and strands the reports that are stored.
+func (q *stream) fillDisk(lasts time.Duration) {
+	q.note("the queue's disk is full for %s", lasts)
+	q.full = true
+	q.stranded += max(1, len(q.reports))
+	q.lose(false, true)
+	q.after(lasts, func() { q.full = false })
 }
 
 func pick(yes bool, n int) int {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // logger turns the server's lines into slog records and its first fatal line
@@ -13,6 +15,8 @@ type logger struct {
 	out   *slog.Logger
 	once  sync.Once
 	fatal chan struct{} // closed at the first fatal line
+	// writeFailed is set once a stream could not write its file.
+	writeFailed atomic.Bool
 
 	mu  sync.Mutex
 	why string // guarded by mu
@@ -44,7 +48,12 @@ func (l *logger) Noticef(format string, v ...any) { l.line(slog.LevelDebug, form
 func (l *logger) Warnf(format string, v ...any) { l.line(slog.LevelWarn, format, v) }
 
 // Errorf is mostly about clients that went away.
-func (l *logger) Errorf(format string, v ...any) { l.line(slog.LevelWarn, format, v) }
+func (l *logger) Errorf(format string, v ...any) {
+	if strings.Contains(strings.ToLower(format), "critical write error") {
+		l.writeFailed.Store(true)
+	}
+	l.line(slog.LevelWarn, format, v)
+}
 
 // Debugf is dropped unless the caller's logger is at debug.
 func (l *logger) Debugf(format string, v ...any) { l.line(slog.LevelDebug, format, v) }

@@ -80,7 +80,7 @@ func (c Config) Validate() error {
 // Run starts the server and blocks until ctx ends; then it stops the server,
 // waits for it and returns nil. Every other end is an error: the address is in
 // use, the folder cannot be written or belongs to another running server, the
-// server stopped by itself.
+// server stopped by itself. After a full disk it restarts the server once there is room.
 func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return fmt.Errorf("nats server: %w", err)
@@ -94,10 +94,19 @@ func Run(ctx context.Context, cfg Config) error {
 		return fmt.Errorf("nats server: %w", err)
 	}
 	defer unlock()
+	for {
+		if err := serve(ctx, &cfg, dir); !errors.Is(err, errRestart) {
+			return err
+		}
+	}
+}
 
+// serve runs the server once. It changes cfg so that the next run takes the same port
+// and is not announced again.
+func serve(ctx context.Context, cfg *Config, dir string) error {
 	log := newLogger(cfg.Log)
-	opts := options(cfg, dir)
-	if err := secure(cfg, opts); err != nil {
+	opts := options(*cfg, dir)
+	if err := secure(*cfg, opts); err != nil {
 		return fmt.Errorf("nats server: %w", err)
 	}
 	srv, err := server.NewServer(opts)
@@ -124,16 +133,8 @@ func Run(ctx context.Context, cfg Config) error {
 	if cfg.Ready != nil {
 		cfg.Ready(srv.ClientURL())
 	}
-	ended := make(chan struct{})
-	go func() { defer close(ended); srv.WaitForShutdown() }()
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-log.fatal:
-		return fmt.Errorf("nats server: %s", log.reason())
-	case <-ended:
-		return errors.New("nats server: stopped by itself")
-	}
+	cfg.Addr, cfg.Ready = srv.Addr().String(), nil
+	return supervise(ctx, srv, log, dir)
 }
 
 func options(cfg Config, dir string) *server.Options {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 )
 
@@ -93,6 +94,18 @@ func (q *Queue) Room(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return s.Purge(ctx, jetstream.WithPurgeSubject(subject))
+		if err := s.Purge(ctx, jetstream.WithPurgeSubject(subject)); err != nil || !q.wasFull.Load() {
+			return err
+		}
+		// A stream whose write has failed refuses all others until the server restarts.
+		if err := q.publish(ctx, &nats.Msg{Subject: canaryReport}); err != nil {
+			return err
+		}
+		err = q.Retire(ctx, "canary")
+		q.wasFull.Store(err != nil)
+		return err
 	}, subject)
 }
+
+// canaryReport is the subject of a test message among the reports. NextReport drops it.
+const canaryReport = resultPrefix + "canary"

@@ -53,7 +53,7 @@ func (q *Queue) Unserved() error {
 }
 
 // unwanted forgets the failures of pools in which no task lies any more.
-func (q *Queue) unwanted(pools map[proto.Pool]bool) {
+func (q *Queue) unwanted(pools map[proto.Pool]uint64) {
 	wanted := map[string]bool{}
 	for pool := range pools {
 		wanted[q.poolSource(pool).durable] = true
@@ -73,7 +73,7 @@ type stall struct {
 // repairConsumers looks after the consumers of the pools in which tasks lie: it makes those
 // that are missing, and makes anew those that will never deliver. Without it,
 // agents without the right to do so would wait for ever.
-func (q *Queue) repairConsumers(ctx context.Context, s jetstream.Stream, pools map[proto.Pool]bool) error {
+func (q *Queue) repairConsumers(ctx context.Context, s jetstream.Stream, pools map[proto.Pool]uint64) error {
 	q.unwanted(pools)
 	list := s.ListConsumers(ctx)
 	there := map[string]*jetstream.ConsumerInfo{}
@@ -94,6 +94,9 @@ func (q *Queue) repairConsumers(ctx context.Context, s jetstream.Stream, pools m
 		}
 		if info := there[src.durable]; info != nil {
 			why := q.damage(info, now.State.LastSeq)
+			if q.hasStranded(info, pools[pool]) {
+				why = "it has skipped stored tasks"
+			}
 			if why == "" {
 				continue
 			}

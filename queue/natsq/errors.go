@@ -18,6 +18,7 @@ import (
 // does not name. Source: nats-server, server/errors.json.
 const (
 	codeAccountFull     jetstream.ErrorCode = 10002 // resource limits exceeded for account
+	codeUnavailable     jetstream.ErrorCode = 10008 // JetStream system temporarily unavailable
 	codeServerFull      jetstream.ErrorCode = 10023 // insufficient resources
 	codeStorageFull     jetstream.ErrorCode = 10047 // insufficient storage resources available
 	codeStoreFailed     jetstream.ErrorCode = 10077 // among others: maximum messages exceeded
@@ -112,6 +113,17 @@ func Answered(err error) bool {
 	var no refused
 	var api *jetstream.APIError
 	return errors.As(err, &no) || errors.As(err, &api)
+}
+
+// Unavailable reports whether an error means that the server is down, starting or full,
+// as opposed to misconfigured.
+func Unavailable(err error) bool {
+	var api *jetstream.APIError
+	if errors.As(err, &api) && (api.ErrorCode == codeStoreFailed || api.ErrorCode == codeUnavailable) {
+		return true
+	}
+	return errors.Is(err, ErrNoAnswer) || errors.Is(err, queue.ErrNoRoom) || errors.Is(err, queue.ErrFull) ||
+		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrTimeout)
 }
 
 // isPermanent reports that waiting for the server cannot help.

@@ -3,8 +3,11 @@ package natsq_test
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -29,7 +32,7 @@ func (c *child) room(bytes uint64) {
 //
 // Fault: room on the NATS server's disk. Then: what it cannot store is refused with words that say
 // so, whether it answers or not; the status screens and oomfleet_part_refuses show it; nothing
-// else of the leader's work waits. Results go in again once NATS was started again.
+// else of the leader's work waits. Results go in again once NATS has restarted.
 func TestServerDiskFull(t *testing.T) {
 	t.Parallel() // the server does not answer for ackLimit
 	srv := startChild(t)
@@ -58,16 +61,64 @@ func TestServerDiskFull(t *testing.T) {
 	if !errors.Is(err, queue.ErrNoRoom) || !strings.Contains(err.Error(), srv.url) {
 		t.Errorf("result: %v", err)
 	}
-	srv.room(unix.RLIM_INFINITY)
+	srv.room(1 << 20) // enough for these messages, too little for the server to restart itself
 	if n, err := q.Publish(ctx, tasks); n != len(tasks) || err != nil {
 		t.Errorf("with room again: %d, %v", n, err)
 	}
-	if waiting, err := q.Waiting(ctx); len(waiting) != len(tasks) || err != nil || q.Room(ctx) != nil {
+	if waiting, err := q.Waiting(ctx); len(waiting) != len(tasks) || err != nil {
 		t.Errorf("%d tasks wait, %v", len(waiting), err)
 	}
-	srv.kill()
-	srv.start()
+	if err := q.Room(ctx); err == nil {
+		t.Error("results are still refused, and Room does not say so")
+	}
+	srv.room(unix.RLIM_INFINITY)
 	if err := again(ctx, func(ctx context.Context) error { return q.Report(ctx, result) }); err != nil {
 		t.Errorf("with room again, and started again: %v", err)
+	}
+	if err := q.Room(ctx); err != nil {
+		t.Errorf("room after the restart: %v", err)
+	}
+}
+
+// Fault: a full disk lets NATS record an acknowledgement but not remove the message. Then: the
+// audit finds the message and has it delivered again.
+func TestStrandedReport(t *testing.T) {
+	t.Parallel()
+	srv := startChild(t)
+	q := open(t, natsq.Config{URL: srv.url, ReportLease: time.Second})
+	ctx := within(t, patience)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(q.Report(ctx, queuetest.NewResult(queuetest.NewTask("1", 1, 7), "gpu-1")))
+	stream := filepath.Join(srv.dir, "jetstream", "$G", "streams", natsq.ResultsStream)
+	before := t.TempDir()
+	must(os.CopyFS(before, os.DirFS(filepath.Join(stream, "msgs"))))
+	report, err := q.NextReport(ctx)
+	must(err)
+	must(report.Ack(ctx))
+	must(srv.in.Close()) // a clean stop, which writes the consumer's state
+	must(srv.cmd.Wait())
+	must(os.RemoveAll(filepath.Join(stream, "msgs")))
+	must(os.CopyFS(filepath.Join(stream, "msgs"), os.DirFS(before)))
+	srv.start()
+	delivered := make(chan error, 1)
+	go func() {
+		_, err := q.NextReport(ctx)
+		delivered <- err
+	}()
+	for audit := time.Tick(200 * time.Millisecond); ; {
+		select {
+		case err := <-delivered:
+			must(err)
+			return
+		case <-audit:
+			if n, err := q.ReportsPending(ctx); n == 0 && err == nil {
+				t.Fatal("no report was stranded")
+			}
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -43,13 +44,17 @@ type Queue struct {
 	nc  *nats.Conn
 	js  jetstream.JetStream
 
+	// wasFull is set when a write found no room, until Room has tried every stream.
+	wasFull atomic.Bool
+
 	// mu guards all below.
 	mu     sync.Mutex
 	closed bool
 	waits  map[*wait]bool
 	pulls  map[string]pullConsumer
 	// stalls are what the last audit saw of each consumer; see repairConsumers.
-	stalls map[string]stall
+	stalls   map[string]stall
+	stranded map[string]strandedSince
 	// unserved are the consumers that could not be made, and why.
 	unserved map[string]error
 }
@@ -68,15 +73,37 @@ type wait struct {
 // that names the URL. From then on the connection heals itself for ever; Close
 // ends it.
 func Open(ctx context.Context, cfg Config) (*Queue, error) {
+	q, err := connect(ctx, cfg, false)
+	if err != nil || cfg.Agent {
+		return q, err
+	}
+	if err := q.ensure(ctx); err != nil {
+		q.nc.Close()
+		return nil, fmt.Errorf("open queue at %s: %w", cfg.shownURL(), err)
+	}
+	return q, nil
+}
+
+// OpenInBackground is Open for a server that may be down. Calls fail with ErrNoAnswer
+// until it is up. Repeat Prepare until that succeeds.
+func OpenInBackground(ctx context.Context, cfg Config) (*Queue, error) {
+	return connect(ctx, cfg, true)
+}
+
+// Prepare creates and checks the streams, as Open does.
+func (q *Queue) Prepare(ctx context.Context) error { return q.call(ctx, "prepare the queue", q.ensure) }
+
+func connect(ctx context.Context, cfg Config, inBackground bool) (*Queue, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("open queue: %w", err)
 	}
-	q := &Queue{cfg: cfg.withDefaults(), waits: map[*wait]bool{}, pulls: map[string]pullConsumer{}, stalls: map[string]stall{}, unserved: map[string]error{}}
+	q := &Queue{cfg: cfg.withDefaults(), waits: map[*wait]bool{}, pulls: map[string]pullConsumer{},
+		stalls: map[string]stall{}, stranded: map[string]strandedSince{}, unserved: map[string]error{}}
 	opts, err := q.options(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("open queue: %w", err)
 	}
-	nc, err := nats.Connect(cfg.URL, opts...)
+	nc, err := nats.Connect(cfg.URL, append(opts, nats.RetryOnFailedConnect(inBackground))...)
 	switch {
 	case errors.Is(err, nats.ErrAuthorization):
 		return nil, fmt.Errorf("queue at %s %w: %w", cfg.shownURL(), ErrCredentials, err)
@@ -87,9 +114,6 @@ func Open(ctx context.Context, cfg Config) (*Queue, error) {
 	}
 	q.nc = nc
 	q.js, err = jetstream.New(nc, jetstream.WithDefaultTimeout(requestLimit))
-	if err == nil && !q.cfg.Agent {
-		err = q.ensure(ctx)
-	}
 	if err != nil {
 		nc.Close()
 		return nil, fmt.Errorf("open queue at %s: %w", cfg.shownURL(), err)
@@ -183,11 +207,17 @@ type work struct {
 // within runs one operation under a scope and a limit, and names the operation
 // and the reason that a caller can act on in its error.
 func (q *Queue) within(ctx context.Context, w work, do func(context.Context) error) error {
+	if q.nc.MaxPayload() == 0 && !q.nc.IsClosed() { // never connected yet
+		return fmt.Errorf("%s: queue at %s %w", w.op, q.cfg.shownURL(), ErrNoAnswer)
+	}
 	scoped, end := q.scope(ctx, false, w.subjects...)
 	defer end()
 	limited, cancel := context.WithTimeout(scoped, w.limit)
 	defer cancel()
 	if err := do(limited); err != nil {
+		if errors.Is(err, queue.ErrNoRoom) {
+			q.wasFull.Store(true)
+		}
 		return fmt.Errorf("%s: %w", w.op, q.explain(scoped, err))
 	}
 	return nil

@@ -68,11 +68,19 @@ func (q *Queue) resultSource() source {
 
 // NextReport implements queue.Queue.
 func (q *Queue) NextReport(ctx context.Context) (queue.Report, error) {
-	msg, _, err := q.pull(ctx, q.resultSource())
-	if err != nil {
-		return nil, fmt.Errorf("next report: %w", err)
+	for {
+		msg, _, err := q.pull(ctx, q.resultSource())
+		if err != nil {
+			return nil, fmt.Errorf("next report: %w", err)
+		}
+		r := &report{q: q, msg: msg}
+		if msg.Subject() != canaryReport {
+			return r, nil
+		}
+		if err := r.Ack(ctx); err != nil {
+			return nil, err
+		}
 	}
-	return &report{q: q, msg: msg}, nil
 }
 
 // report implements queue.Report.

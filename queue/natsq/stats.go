@@ -55,15 +55,17 @@ func (q *Queue) Stats(ctx context.Context) (st Stats, err error) {
 	return st, err
 }
 
-// ReportsPending implements queue.Queue.
+// ReportsPending implements queue.Queue. Like Waiting, it also repairs the consumer.
 func (q *Queue) ReportsPending(ctx context.Context) (n int, err error) {
 	err = q.call(ctx, "count reports", func(ctx context.Context) error {
 		s, err := q.stream(ctx, ResultsStream)
 		if err != nil {
 			return err
 		}
-		n = int(s.CachedInfo().State.Msgs)
-		return nil
+		if n = int(s.CachedInfo().State.Msgs); n == 0 {
+			return nil
+		}
+		return q.redeliverStrandedReports(ctx, s)
 	})
 	return n, err
 }
