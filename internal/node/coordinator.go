@@ -17,7 +17,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/builtin"
 	"github.com/oomfleet/oomfleet/internal/config"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
-	"github.com/oomfleet/oomfleet/queue/natsq"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 )
 
@@ -38,7 +37,8 @@ func LoadCoordinator(file, id string) (*config.Fleet, config.Coordinator, error)
 func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me config.Coordinator, ready func()) (err error) {
 	log := a.Log.With("component", "coordinator", "id", me.ID)
 	reg := NewMetrics()
-	store, err := OpenTraces(ctx, fleet.Traces, "")
+	backends := newBackends(me, log)
+	store, err := backends.openTraces(ctx, fleet.Traces)
 	if err != nil {
 		return err
 	}
@@ -48,14 +48,11 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	}
 	queueing := QueueConfig(fleet.Queue, "coordinator-"+me.ID)
 	queueing.Log = log
-	q, err := natsq.Open(ctx, queueing)
+	q, err := backends.openQueue(ctx, queueing)
 	if err != nil {
-		return QueueRefused(err)
+		return err
 	}
 	defer q.Close()
-	if err := q.Canary(ctx); err != nil {
-		return fmt.Errorf("%w: the server must take JetStream work with atomic batches (nats-server 2.12 or later) from queue's user in the configuration", err)
-	}
 	if err := reg.Register(newFullness(ctx, q.Stats)); err != nil {
 		return fmt.Errorf("register metrics of the queue: %w", err)
 	}
@@ -94,6 +91,7 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	return runAll(ctx,
 		func(ctx context.Context) error { return logCluster(ctx, node, a.Events.With("id", me.ID)) },
 		service.Run,
+		backends.checkWhenUp,
 		func(ctx context.Context) error { return ServeHTTP(ctx, guards.wrap(listener), handler) },
 		local.run,
 		local.syncMembers,
