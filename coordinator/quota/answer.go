@@ -34,6 +34,8 @@ type Recommendation struct {
 	Asked
 	Amounts
 	Grounds
+	// Drivers is set where several were asked about. Driver is then that of the evidence.
+	Drivers []DriverQuota `json:"drivers,omitempty"`
 	// Stream is set where many inputs were asked about. SeqLen is then the longest,
 	// and Survive a quota under which all replayed orders pass.
 	Stream *Stream `json:"stream,omitempty"`

@@ -42,6 +42,8 @@ type Adviser struct {
 	// Stop, when set, is asked between replays; true ends the work, and what is
 	// answered then is of no use.
 	Stop func() bool
+	// Agents, when set, lists the online agents; see AllDrivers.
+	Agents func() []proto.AgentInfo
 }
 
 // Recommend answers with the best evidence that there is. Every error is a
@@ -66,6 +68,9 @@ func (a Adviser) draft(s scope, q Question) *draft {
 
 // at walks the ladder for one length and batch of a scope.
 func (a Adviser) at(s scope, q Question) (Recommendation, error) {
+	if s.drivers != nil {
+		return a.answerForDrivers(s, q, a.at)
+	}
 	d := a.draft(s, q)
 	for _, rung := range []func() bool{d.fromProbes, d.fromPrediction, d.fromRecording, d.fromProgram, d.fromOtherKind} {
 		if rung() {

@@ -26,6 +26,8 @@ type scope struct {
 	inWork bool
 	// sets are the coefficients of exactly the question's environment.
 	sets []*fittedSet
+	// drivers is set for a question about several drivers.
+	drivers *driverScopes
 }
 
 // index locks the index at the adviser's view; the caller unlocks it.
@@ -74,6 +76,9 @@ func (a *Adviser) withOrigin(q Question) Question {
 
 // scopeOf is what a question rests on. Every error is a *Refusal.
 func (a *Adviser) scopeOf(q Question) (scope, error) {
+	if q.namesSeveralDrivers() {
+		return a.scopeOfDrivers(q)
+	}
 	s, err := a.narrowed(q)
 	if err != nil {
 		return s, err
@@ -209,7 +214,7 @@ func oneOf(left []*known, q Question) (scope, error) {
 		variants[proto.EnvString(k.group.Workload.Params)] = true
 	}
 	if len(stacks) > 1 {
-		return scope{}, refusef(Ambiguous, "several stacks are known (%s): name one with gpu and driver", strings.ReplaceAll(sortedKeys(stacks), ", ", "; "))
+		return scope{}, refusef(Ambiguous, "several stacks are known (%s): name one with gpu and driver; the driver \"all\" gives a quota that is safe under each", strings.ReplaceAll(sortedKeys(stacks), ", ", "; "))
 	}
 	if len(left) > 1 {
 		return scope{}, refusef(Ambiguous, "several variants of workload %s are known (%s): name one with param", q.Workload,

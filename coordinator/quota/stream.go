@@ -55,6 +55,9 @@ func (a Adviser) ForStream(q Question, lengths Lengths, order Order) (Recommenda
 	if err != nil {
 		return Recommendation{}, err
 	}
+	if s.drivers != nil {
+		return a.answerForDrivers(s, q, func(_ scope, q Question) (Recommendation, error) { return a.ForStream(q, lengths, order) })
+	}
 	d := a.draft(s, q)
 	d.outside = s.outside(nil) // it loads the kernels of all its lengths
 	d.Stream = &Stream{Shortest: lengths[0], Longest: q.SeqLen, Lengths: len(lengths), Order: order}

@@ -1,0 +1,129 @@
+package quota
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// maxPairs is how many cells of one subject are compared between two drivers, largest first.
+const maxPairs = 256
+
+// driverChange is how much more the same cells need under another driver. A saving counts
+// as no change, because it may not hold for other cells.
+type driverChange struct {
+	pairs int
+	// outside is the largest growth outside the allocator, inside that within it.
+	outside, inside proto.Bytes
+	// largest is the most that a compared cell needed, insideAtLargest that cell's growth.
+	largest, insideAtLargest proto.Bytes
+}
+
+// carryOver estimates an answer under another driver.
+func (a Adviser) carryOver(r Recommendation, from scope, driver string) Recommendation {
+	c := a.measureChange(r.Origin, from.subject, driver)
+	var weights proto.Bytes
+	if run := from.cells.summary().weights; run != nil {
+		weights = *run.Meters.Weights
+	}
+	inside, outside := c.insideAt(r.Survive, weights).RoundUp(r.Step), c.outside.RoundUp(r.Step)
+	more := inside
+	if r.QuotaKind != proto.QuotaAllocator {
+		more += outside
+	}
+	if more > 0 {
+		r.Quota, r.Margin, r.Article = r.Quota+more, r.Margin+more, []Rule{}
+		r.MarginWhy += fmt.Sprintf("; %s: the change measured under driver %s", more, driver)
+		if r.NoRetry != nil {
+			r.NoRetry = new(*r.NoRetry + more)
+		}
+	}
+	if r.AllocatorCap > 0 {
+		r.AllocatorCap += inside
+	}
+	if r.Card > 0 {
+		r.Card, r.Outside = r.Card+inside+outside, r.Outside+outside
+	}
+	r.Drivers = []DriverQuota{{Driver: driver, Quota: r.Quota, Card: r.Card, CarriedFrom: from.subject.Driver, Change: inside + outside, Unmeasured: c.pairs == 0}}
+	return r
+}
+
+// insideAt is the growth to expect of a job with that boundary. Beyond the largest
+// compared cell it is taken to grow with the activations.
+func (c driverChange) insideAt(boundary, weights proto.Bytes) proto.Bytes {
+	if boundary <= c.largest || c.largest == 0 {
+		return c.inside
+	}
+	if weights >= c.largest {
+		weights = 0
+	}
+	return max(c.inside, proto.Bytes(float64(c.insideAtLargest)*float64(boundary-weights)/float64(c.largest-weights)))
+}
+
+// measureChange compares the workload's cells that have run under both drivers or, without
+// any, those of other workloads on that GPU.
+func (a Adviser) measureChange(origin proto.Origin, of Subject, driver string) driverChange {
+	var own, others driverChange
+	x := a.index()
+	defer x.mu.Unlock()
+	for run, stacks := range x.subjects {
+		for stack, after := range stacks {
+			if run.origin != origin || stack.gpu != of.GPU || stack.driver != driver {
+				continue
+			}
+			stack.driver = of.Driver
+			if before := stacks[stack]; before != nil && run.name == of.Workload {
+				own.compareCells(before.cells.seal(), after.cells.seal())
+			} else if before != nil {
+				others.compareCells(before.cells.seal(), after.cells.seal())
+			}
+		}
+	}
+	others.largest = 0 // another workload's sizes say nothing of this one's
+	return cmp.Or(own, others)
+}
+
+func (c *driverChange) compareCells(before, after *cells) {
+	seen := 0
+	for r := range after.in(selection{Domain: before.summary().domain, backward: true}) {
+		here := slices.Collect(before.in(selection{Domain: proto.Domain{SeqLen: only(r.Cell.SeqLen), Batch: only(r.Cell.Batch)}}))
+		for _, old := range here {
+			if old.Cell.QuotaKind == r.Cell.QuotaKind && old.Cell.Step == r.Cell.Step && maps.Equal(old.Cell.Env, r.Cell.Env) {
+				c.comparePair(old, r)
+			}
+		}
+		if seen++; seen == maxPairs {
+			break
+		}
+	}
+	// The context hardly depends on sizes, so recordings of different cells show it too.
+	if was, is := before.summary().outside, after.summary().outside; was.recordings > 0 && is.recordings > 0 {
+		c.pairs++
+		c.outside = max(c.outside, is.most-was.most)
+	}
+}
+
+func (c *driverChange) comparePair(before, after *registry.Record) {
+	var outside proto.Bytes
+	if was, is := outsideOf(before.Recording()), outsideOf(after.Recording()); was.recordings > 0 && is.recordings > 0 {
+		outside = is.most - was.most
+		c.outside = max(c.outside, outside)
+	}
+	was, is := boundaryOf(before), boundaryOf(after)
+	if was == 0 || is == 0 {
+		return
+	}
+	inside := is - was
+	if after.Cell.QuotaKind != proto.QuotaAllocator {
+		inside -= outside
+	}
+	c.pairs++
+	c.inside = max(c.inside, inside)
+	if was > c.largest || was == c.largest && inside > c.insideAtLargest {
+		c.largest, c.insideAtLargest = was, inside
+	}
+}

@@ -1,0 +1,77 @@
+package quota_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/test/quotatest"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+func TestQuotaForSeveralDrivers(t *testing.T) {
+	const older, newer = quotatest.Driver, quotatest.Synthetic
+	w := quotatest.New(t, "../../agent/sim/traces")
+	var online []string
+	a := quota.Adviser{View: w.View(), Library: w.Library(), Agents: func() (agents []proto.AgentInfo) {
+		for _, driver := range online {
+			agents = append(agents, proto.AgentInfo{Origin: proto.OriginSimulated, Stack: proto.Stack{GPU: quotatest.GPU, Driver: driver}})
+		}
+		return agents
+	}}
+	question := func(driver string, length, chunk int) quota.Question {
+		return quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: driver, ChunkSize: chunk}, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator}
+	}
+	must := func(r quota.Recommendation, err error) quota.Recommendation {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r
+	}
+	for _, c := range []struct {
+		name, asked   string
+		online        []string
+		length, chunk int
+		more          proto.Bytes
+		summary       string
+	}{
+		{"both cover it", "all", []string{older, newer}, 384, 0, quotatest.Offset, older + ", " + newer},
+		{"only the old one does", "all", []string{older, newer}, 512, 64, quotatest.Offset, "(carried over from " + older + ", +40 MiB)"},
+		{"all nodes have moved", "all", []string{newer}, 700, 0, quotatest.Offset, "+40 MiB)"},
+		{"rolled back", "all", []string{older}, 384, 0, 0, older},
+		{"no agent is online", "all", nil, 512, 64, quotatest.Offset, "+40 MiB)"},
+		{"a list", older + ", " + newer, []string{older}, 384, 0, quotatest.Offset, newer},
+		{"not swept yet", "all", []string{older, "600.1"}, 512, 64, 0, "NOT MEASURED yet, carried over from " + older + ")"},
+	} {
+		online = c.online
+		old, got := must(a.Recommend(question(older, c.length, c.chunk))), must(a.Recommend(question(c.asked, c.length, c.chunk)))
+		if got.AllocatorCap != old.AllocatorCap || got.Card != old.Card+c.more || !strings.HasSuffix(got.DriverSummary(), c.summary) {
+			t.Errorf("%s: %+v for %s, and %+v under the old driver", c.name, got.Needs, got.DriverSummary(), old.Needs)
+		}
+	}
+	online = []string{older, newer}
+	if _, err := a.Recommend(question(newer, 512, 64)); err == nil {
+		t.Error("an answer was carried over for a question that names one driver")
+	}
+	stream := func(driver string) proto.Bytes {
+		return must(a.ForStream(question(driver, 0, 0), quota.Lengths{200}, quota.AnyOrder)).Card
+	}
+	if all, old := stream("all"), stream(older); all != old+quotatest.Offset {
+		t.Errorf("many inputs: %s, and %s under the old driver", all, old)
+	}
+
+	// Growth inside the allocator, seen at length 448, is scaled up for length 700.
+	for driver, boundary := range map[string]proto.Bytes{older: 12000 * proto.MiB, newer: 12100 * proto.MiB} {
+		cell := quotatest.Cell(448, 1, 0)
+		cell.Driver = driver
+		w.Add(proto.MatrixID(strings.ReplaceAll(driver, ".", "-")), cell)
+		w.Settle(cell, registry.Settlement{State: proto.CellBisected, Boundary: proto.Boundary{Boundary: boundary}})
+	}
+	a.View = w.View()
+	more := must(a.Recommend(question("all", 700, 0))).AllocatorCap - must(a.Recommend(question(older, 700, 0))).AllocatorCap
+	if more < 300*proto.MiB || more > 400*proto.MiB {
+		t.Errorf("the cap grew by %s", more)
+	}
+}
