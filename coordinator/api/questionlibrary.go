@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
@@ -25,47 +26,52 @@ func programsOf(sweeps Sweeps) *predict.Programs {
 	return &predict.Programs{}
 }
 
-// library reads stored programs and recordings for one question. Its first read
-// waits for a slot, which release gives back.
-func (d *adviser) library(ctx context.Context) (library quota.Library, release func()) {
-	held := false
-	wait := func() error {
-		if !held {
-			select {
-			case d.slots <- struct{}{}:
-				held = true
-			case <-ctx.Done():
-			}
+// readWithin bounds one read from S3, so that a silent store gives an error soon.
+const readWithin = 15 * time.Second
+
+// library reads stored programs and recordings for one question. A store that is down
+// ends the question: other evidence would give a worse answer that looks final.
+func (d *adviser) library(ctx context.Context, abort context.CancelCauseFunc, takeSlot func()) quota.Library {
+	read := func(do func(context.Context) error) error {
+		if !d.streams { // which read their program even if the answer is cached
+			takeSlot()
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		limited, cancel := context.WithTimeout(ctx, readWithin)
+		defer cancel()
+		err := do(limited)
+		if lasting := describeLastingError(err); lasting != nil || err == nil {
+			return lasting
+		}
+		if ctx.Err() == nil {
+			d.Log.Warn("a question needs the trace store, which cannot be read", "error", err)
+			abort(unavailable("this answer needs the trace store (S3), which cannot be read: try another coordinator, or again later"))
 		}
 		return ctx.Err()
 	}
-	library.Answers = &d.programs.Answers
-	library.Family = func(digest proto.Digest) (*allocator.Family, error) {
-		if err := wait(); err != nil {
-			return nil, err
-		}
-		f, err := d.programs.Family(ctx, d.Traces, digest)
-		return f, outward(err)
-	}
-	library.Recording = func(digest proto.Digest) (*allocator.Program, error) {
-		if err := wait(); err != nil {
-			return nil, err
-		}
-		p, err := d.programs.Recording(ctx, d.Traces, digest)
-		return p, outward(err)
-	}
-	return library, func() {
-		if held {
-			<-d.slots
-		}
-	}
+	return quota.Library{Answers: &d.programs.Answers,
+		Family: func(digest proto.Digest) (f *allocator.Family, err error) {
+			err = read(func(ctx context.Context) (err error) {
+				f, err = d.programs.Family(ctx, d.Traces, digest)
+				return err
+			})
+			return f, err
+		},
+		Recording: func(digest proto.Digest) (p *allocator.Program, err error) {
+			err = read(func(ctx context.Context) (err error) {
+				p, err = d.programs.Recording(ctx, d.Traces, digest)
+				return err
+			})
+			return p, err
+		}}
 }
 
-// outward is what an answer may say of a failed read: no address and no key.
-func outward(err error) error {
+// describeLastingError words a failed read that another try would not cure, without
+// address or key. It is nil for any other.
+func describeLastingError(err error) error {
 	switch {
-	case err == nil:
-		return nil
 	case errors.Is(err, trace.ErrNotFound):
 		return errors.New("the trace store does not have it")
 	case errors.Is(err, trace.ErrCorrupt), errors.Is(err, trace.ErrFormat):
@@ -75,5 +81,5 @@ func outward(err error) error {
 	case errors.Is(err, predict.ErrUnreadable):
 		return errors.New("it is of a form that this build does not read")
 	}
-	return errors.New("the trace store does not answer")
+	return nil
 }

@@ -2,15 +2,10 @@ package api
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
-	"runtime"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -18,16 +13,12 @@ import (
 // Recommendation is a quota with its evidence.
 type Recommendation = quota.Recommendation
 
-// questionWithin bounds the replays of one question. A recommendation takes one
-// sweep, a search about twenty; a second of settings that split much each.
-const questionWithin = time.Minute
-
 // SubjectQuery is what every question for a quota has. It is exported for huma,
 // which reads embedded parameters of exported types alone. Driver and GPU may be
 // left out where only one is known.
 type SubjectQuery struct {
 	GPU       string   `query:"gpu"`
-	Driver    string   `query:"driver"`
+	Driver    string   `query:"driver" doc:"a version; all, or versions between commas, for a quota that is safe under each"`
 	Workload  string   `query:"workload" default:"esmfold"`
 	Params    []string `query:"param,explode" doc:"KEY=VALUE of the workload, may be repeated; needed where several variants are known"`
 	ChunkSize int      `query:"chunk_size" minimum:"0" default:"0"`
@@ -67,38 +58,6 @@ func (q *PointQuery) question() (quota.Question, error) {
 	return out, err
 }
 
-// adviser answers questions for quotas.
-type adviser struct {
-	*server
-	programs *predict.Programs
-	// slots bounds the questions that replay at once: a coordinator has other
-	// work to do. A question that needs no replay takes none, and waits for nobody.
-	slots chan struct{}
-}
-
-// answered runs one question on this node's view.
-func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T, error)) (*body[T], error) {
-	ctx, cancel := context.WithTimeout(ctx, questionWithin)
-	defer cancel()
-	tooLong := problem(http.StatusServiceUnavailable, CodeUnavailable, "the question takes more replays than fit into a minute: ask for single lengths and batches, or try again when the coordinator has less to do")
-	library, release := d.library(ctx)
-	defer release()
-	view, at := d.look()
-	_, own := d.Registry.(carried)
-	answer, err := ask(quota.Adviser{View: view, At: quota.Stamp(at), Library: library, Index: &d.subjects, Now: time.Now(), Carried: own,
-		Stop: func() bool { return ctx.Err() != nil }})
-	var refused *quota.Refusal
-	switch {
-	case ctx.Err() != nil:
-		return nil, tooLong
-	case errors.As(err, &refused):
-		return nil, problem(statusOf(refused.Code), string(refused.Code), refused.Why)
-	case err != nil:
-		return nil, d.problemOf(fmt.Errorf("answer a question: %w", err))
-	}
-	return &body[T]{answer}, nil
-}
-
 // statusOf is the status of a refusal: the question's own fault, or nothing to
 // answer it from.
 func statusOf(code quota.Code) int {
@@ -114,7 +73,7 @@ func statusOf(code quota.Code) int {
 }
 
 func (s *server) registerQuota(h huma.API) {
-	d := &adviser{server: s, programs: programsOf(s.Sweeps), slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+	d := newAdviser(s)
 	huma.Register(h, huma.Operation{OperationID: "quota", Method: http.MethodGet, Path: "/v1/quota", Summary: "A quota for one workload, with its evidence"},
 		func(ctx context.Context, in *PointQuery) (*body[Recommendation], error) {
 			q, err := in.question()

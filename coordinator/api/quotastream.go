@@ -18,9 +18,7 @@ type streamQuery struct {
 }
 
 func (d *adviser) registerStream(h huma.API) {
-	// A stream takes seconds: with slots of its own, no other question waits for it.
-	own := *d
-	own.slots = make(chan struct{}, max(1, cap(d.slots)/2))
+	own := d.forStreams()
 	huma.Register(h, huma.Operation{OperationID: "stream-quota", Method: http.MethodGet, Path: "/v1/quota/stream/{lengths}", Summary: "A quota for many inputs in one process"},
 		func(ctx context.Context, in *streamQuery) (*body[Recommendation], error) {
 			q, err := in.question()
@@ -32,7 +30,7 @@ func (d *adviser) registerStream(h huma.API) {
 			if err != nil {
 				return nil, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
 			}
-			return answered(ctx, &own, func(a quota.Adviser) (Recommendation, error) {
+			return answered(ctx, own, func(a quota.Adviser) (Recommendation, error) {
 				return a.ForStream(q, lengths, quota.Order(in.Order))
 			})
 		})

@@ -57,6 +57,9 @@ func (w *response) WriteHeader(status int) {
 	if w.written && !w.begun {
 		w.Header().Set(headerIndex, strconv.FormatUint(w.server.Registry.View().AppliedIndex, 10))
 	}
+	if status == http.StatusServiceUnavailable && w.Header().Get("Retry-After") == "" {
+		w.Header().Set("Retry-After", "5")
+	}
 	w.begun = true
 	w.ResponseWriter.WriteHeader(status)
 }

@@ -87,11 +87,12 @@ type Deps struct {
 // server holds what the operations share.
 type server struct {
 	Deps
-	proxy    *http.Client
-	feed     feed
-	tally    registry.Tally
-	subjects quota.Index
-	denied   denials
+	proxy     *http.Client
+	feed      feed
+	tally     registry.Tally
+	subjects  quota.Index
+	denied    denials
+	agentList recent[[]proto.AgentInfo]
 }
 
 // New returns the handler of the whole API. It starts nothing.

@@ -24,7 +24,6 @@ const (
 // waits says what running sweeps wait for.
 type waits struct {
 	*server
-	agents   recent[[]proto.AgentInfo]
 	troubles recent[[]coordinator.Trouble]
 }
 
@@ -46,16 +45,31 @@ func (w *waits) of(ctx context.Context, state, authorization string, forAgents f
 		out = append(out, proto.Wait{Reason: proto.WaitNoLeader, Message: "no coordinator leads, so nothing is settled",
 			Advice: "fleetctl cluster status says which do not answer"})
 	}
-	agents, err := w.agents.get(func() ([]proto.AgentInfo, error) {
-		limited, cancel := context.WithTimeout(ctx, fleetTimeout)
-		defer cancel()
-		return w.Agents.Agents(limited)
-	})
+	agents, err := w.recentAgents(ctx)
 	if err != nil {
 		return append(out, proto.Wait{Reason: proto.WaitAgentsUnknown, Message: "which agents there are is not known: the queue (NATS) does not answer the coordinators",
 			Advice: "start it, or look at queue in the coordinators' configuration"})
 	}
 	return append(out, forAgents(agents)...)
+}
+
+// recentAgents lists the agents as they were at most a few seconds ago.
+func (s *server) recentAgents(ctx context.Context) ([]proto.AgentInfo, error) {
+	return s.agentList.get(func() ([]proto.AgentInfo, error) {
+		// Other requests share the answer, so it does not end with this one.
+		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), fleetTimeout)
+		defer cancel()
+		return s.Agents.Agents(limited)
+	})
+}
+
+// onlineAgents is recentAgents, and empty while NATS is down.
+func (s *server) onlineAgents(ctx context.Context) []proto.AgentInfo {
+	agents, err := s.recentAgents(ctx)
+	if err != nil {
+		return nil
+	}
+	return agents
 }
 
 // known is what the leader cannot use; none where nobody says.

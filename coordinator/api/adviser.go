@@ -1,0 +1,113 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator/predict"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const (
+	// questionWithin bounds the replays of one question to a fleet.
+	questionWithin = time.Minute
+	// maxReplays is how many questions replay at once, however many cores there are,
+	// because each takes memory. Half as many may be about many inputs.
+	maxReplays = 4
+
+	tooLongMessage = "the question takes more replays than fit into a minute: ask for single lengths and batches, or try again when the coordinator has less to do"
+	busyMessage    = "this coordinator is busy with other questions: try another one, or again in a few seconds"
+)
+
+// adviser answers questions for quotas.
+type adviser struct {
+	*server
+	programs *predict.Programs
+	// slots bounds the questions that replay at once, and slotWait how long one waits
+	// before it is refused. An answer from the registry or a cache takes no slot.
+	slots    chan struct{}
+	slotWait time.Duration
+	streams  bool
+}
+
+func newAdviser(s *server) *adviser {
+	slots := min(max(1, runtime.GOMAXPROCS(0)/2), maxReplays)
+	return &adviser{server: s, programs: programsOf(s.Sweeps), slots: make(chan struct{}, slots), slotWait: 20 * time.Second}
+}
+
+// forStreams returns an adviser with slots of its own: a question about many inputs takes
+// seconds, and no other should wait for it.
+func (d *adviser) forStreams() *adviser {
+	return &adviser{server: d.server, programs: d.programs, slots: make(chan struct{}, max(1, cap(d.slots)/2)), slotWait: 4 * time.Second, streams: true}
+}
+
+func unavailable(message string) *Problem {
+	return problem(http.StatusServiceUnavailable, CodeUnavailable, message)
+}
+
+// IsBusy reports whether a coordinator refused a question because others were running.
+func IsBusy(err error) bool { return hasMessage(err, busyMessage) }
+
+// TookTooLong reports whether a coordinator gave a question up after its time limit.
+func TookTooLong(err error) bool { return hasMessage(err, tooLongMessage) }
+
+func hasMessage(err error, message string) bool {
+	var p *Problem
+	return errors.As(err, &p) && p.Message == message
+}
+
+// answered runs one question on this node's view.
+func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T, error)) (*body[T], error) {
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	_, builtin := d.Registry.(carried)
+	// A command that answers from built-in data has no fleet to protect.
+	limited := !builtin || ctx.Value(http.ServerContextKey) != nil
+	if limited {
+		defer time.AfterFunc(questionWithin, func() { abort(unavailable(tooLongMessage)) }).Stop()
+	}
+	held := false
+	takeSlot := sync.OnceFunc(func() {
+		if !limited {
+			return
+		}
+		select {
+		case d.slots <- struct{}{}:
+			held = true
+		case <-time.After(d.slotWait):
+			abort(unavailable(busyMessage))
+		case <-ctx.Done():
+		}
+	})
+	defer func() {
+		if held {
+			<-d.slots
+		}
+	}()
+	view, at := d.look()
+	answer, err := ask(quota.Adviser{View: view, At: quota.Stamp(at), Library: d.library(ctx, abort, takeSlot), Index: &d.subjects, Now: time.Now(), Carried: builtin,
+		Agents: func() []proto.AgentInfo { return d.onlineAgents(ctx) },
+		Stop: func() bool { // every replay asks this, and nothing else does
+			takeSlot()
+			return ctx.Err() != nil
+		}})
+	var refused *quota.Refusal
+	var aborted *Problem
+	switch {
+	case errors.As(context.Cause(ctx), &aborted):
+		return nil, aborted
+	case ctx.Err() != nil:
+		return nil, unavailable("the question was cancelled before it was answered")
+	case errors.As(err, &refused):
+		return nil, problem(statusOf(refused.Code), string(refused.Code), refused.Why)
+	case err != nil:
+		return nil, d.problemOf(fmt.Errorf("answer a question: %w", err))
+	}
+	return &body[T]{answer}, nil
+}
