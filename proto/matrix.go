@@ -39,6 +39,16 @@ type OpenCells struct {
 	Since time.Time `json:"since"`
 }
 
+// RunProgress is how far a sweep is in runs. Cells are a poor measure: all of them
+// advance side by side, and most settle near the end.
+type RunProgress struct {
+	Done int `json:"done"`
+	// Left is an estimate. It grows when a prediction turns out wrong.
+	Left int `json:"left"`
+	// SecondsLeft is an estimate too; 0 until some runs are done.
+	SecondsLeft float64 `json:"seconds_left,omitempty"`
+}
+
 // Report is the status document of a sweep: what `fleetctl dev --submit --json`
 // and `matrix status --json` print, and what the API answers.
 type Report struct {
@@ -56,6 +66,8 @@ type Report struct {
 	// running one from going on; the coordinator that answers fills them in.
 	Submitted time.Time `json:"submitted,omitzero"`
 	Waits     []Wait    `json:"waits,omitempty"`
+	// Runs is absent unless the sweep is running.
+	Runs RunProgress `json:"runs,omitzero"`
 	// AppliedIndex is the log position that this answer was read at, Role the
 	// answering node's ("leader" or "follower").
 	AppliedIndex uint64 `json:"applied_index"`

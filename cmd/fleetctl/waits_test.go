@@ -6,10 +6,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // TestStatusIsOneRequest: the report has all that a status shows.
@@ -18,7 +18,7 @@ func TestStatusIsOneRequest(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		asked.Add(1)
 		report := aSweep()
-		report.Submitted = time.Now().Add(-2 * time.Hour)
+		report.Runs = proto.RunProgress{Done: 8, Left: 4, SecondsLeft: 3600}
 		w.Header().Set("Content-Type", "application/json")
 		if err := cli.WriteJSON(w, report); err != nil {
 			t.Error(err)
@@ -26,7 +26,7 @@ func TestStatusIsOneRequest(t *testing.T) {
 	}))
 	defer server.Close()
 	stdout, stderr, code := fleetctl(t, "matrix", "status", "nightly-2794c5ed", "--server", server.URL)
-	if code != exitcode.OK || stderr != "" || asked.Load() != 1 || !strings.Contains(stdout, "2 cells an hour, about 60 min left") {
+	if code != exitcode.OK || stderr != "" || asked.Load() != 1 || !strings.Contains(stdout, "8 of about 12 runs done, about 60 min left") {
 		t.Errorf("exit %d after %d requests: %s%s", code, asked.Load(), stdout, stderr)
 	}
 }

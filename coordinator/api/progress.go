@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -16,6 +17,8 @@ import (
 // waiting, since it costs the same for a sweep of any size.
 type SweepProgress struct {
 	registry.Summary
+	// Runs is how far it is in runs; absent unless it is running.
+	Runs proto.RunProgress `json:"runs,omitzero"`
 	// Waits are what keeps a running sweep from going on.
 	Waits []proto.Wait `json:"waits,omitempty"`
 	Position
@@ -33,6 +36,9 @@ func (s *server) registerProgress(h huma.API, waits *waits) {
 				return nil, s.problemOf(coordinator.ErrUnknownSweep)
 			}
 			out := SweepProgress{Summary: s.tally.Summary(view, sweep), Position: at}
+			if out.State == registry.SweepRunning {
+				out.Runs = s.tally.Runs(view, sweep, time.Now())
+			}
 			out.Waits = waits.of(ctx, out.State, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
 				return coordinator.Unserved(sweep.Origin, s.tally.InWork(view, sweep), agents)
 			})

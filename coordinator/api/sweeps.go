@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -89,6 +90,9 @@ func (s *server) registerSweeps(h huma.API) {
 			}
 			report.Role, report.Submitted = at.Role, view.Sweeps[report.Matrix.ID].Submitted
 			quota.Adviser{View: view, Index: &s.subjects}.Remark(report.Cells)
+			if report.State == registry.SweepRunning {
+				report.Runs = s.tally.Runs(view, view.Sweeps[report.Matrix.ID], time.Now())
+			}
 			report.Waits = waits.of(ctx, report.State, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
 				return coordinator.WaitsForAgents(report, agents)
 			})

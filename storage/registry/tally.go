@@ -22,6 +22,7 @@ type Tally struct {
 type sweepTally struct {
 	sweep  *Sweep
 	counts proto.Counts
+	runs   runTally
 	// inWork are the cells that have not settled, or are to be recorded again, by GPU
 	// and driver; never 0.
 	inWork map[[2]string]int
@@ -94,6 +95,7 @@ func (t *Tally) countLocked(r *Record, by int) {
 
 // count adds a record (1) or takes it out (-1).
 func (s *sweepTally) count(r *Record, by int) {
+	s.runs.count(s.sweep, r, by)
 	state := r.State()
 	if s.sweep.Cancelled && r.Settled == nil {
 		state = proto.CellCancelled

@@ -8,28 +8,16 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// leastElapsed is how long a sweep must have been looked at before a rate is
-// told: a moment's is worth nothing.
-const leastElapsed = 5 * time.Second
-
-// sinceSubmission is the average pace of a running sweep since it was submitted;
-// empty where nothing can be said, and where no end is in sight.
-func sinceSubmission(r proto.Report) string {
-	if r.State != "running" || r.Submitted.IsZero() || len(r.Waits) > 0 {
+// describePace says how many runs are done and how long the rest will take. It is empty
+// while nothing can be said, and while the sweep waits for something.
+func describePace(r proto.Report) string {
+	runs := r.Runs
+	if runs.Done == 0 || runs.Left == 0 || len(r.Waits) > 0 {
 		return ""
 	}
-	return paceText(r.Counts.Settled(), r.Counts.Total-r.Counts.Settled(), time.Since(r.Submitted))
-}
-
-// paceText is a rate and the time that the rest takes at it.
-func paceText(settled, left int, elapsed time.Duration) string {
-	if settled < 1 || left < 1 || elapsed < leastElapsed {
-		return ""
+	text := fmt.Sprintf("%d of about %d runs done", runs.Done, runs.Done+runs.Left)
+	if runs.SecondsLeft > 0 {
+		text += fmt.Sprintf(", about %s left", cli.Roughly(time.Duration(runs.SecondsLeft*float64(time.Second))))
 	}
-	rate := float64(settled) / elapsed.Minutes()
-	text := fmt.Sprintf("%.0f cells a minute", rate)
-	if rate < 3 {
-		text = fmt.Sprintf("%.0f cells an hour", 60*rate)
-	}
-	return fmt.Sprintf("%s, about %s left", text, cli.Roughly(time.Duration(float64(left)/rate*float64(time.Minute))))
+	return text
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/vbauerster/mpb/v8"
@@ -27,8 +28,8 @@ type progress struct {
 	watch    bool
 	settledBar
 	settled int
-	first   int       // cells that were settled at the first look
-	moved   time.Time // when their number changed last
+	runs    int
+	moved   time.Time // when either number changed last
 	began   time.Time
 	warned  []string     // to what is no screen, each once
 	waits   []proto.Wait // as the fleet said last
@@ -38,8 +39,10 @@ type progress struct {
 
 // settledBar is the bar on a terminal; nil until it is shown.
 type settledBar struct {
-	bars *mpb.Progress
-	bar  *mpb.Bar
+	bars    *mpb.Progress
+	bar     *mpb.Bar
+	label   atomic.Value // a string, which the bar reads on its own goroutine
+	printed time.Time    // without a terminal: when the last line was
 }
 
 func newProgress(w io.Writer) *progress {
@@ -59,42 +62,43 @@ func newProgress(w io.Writer) *progress {
 
 func (p *progress) show(r proto.Report) {
 	settled := r.Counts.Settled()
-	if p.settled < 0 {
-		p.first = settled
-	}
-	if settled != p.settled {
-		p.moved = time.Now()
+	settledMore, ranMore := settled != p.settled, r.Runs.Done != p.runs
+	if settledMore || ranMore {
+		p.settled, p.runs, p.moved = settled, r.Runs.Done, time.Now()
 	}
 	if p.watch && p.terminal {
-		p.settled = settled
 		p.screen(r)
 		return
 	}
-	if settled == p.settled {
-		return
-	}
-	p.settled = settled
 	if !p.terminal {
+		if !settledMore && (!ranMore || time.Since(p.printed) < quietFor) {
+			return
+		}
+		p.printed = time.Now()
 		line := fmt.Sprintf("%s: %d of %d cells settled, %d failed (%.0f s)", r.Matrix.ID, settled, r.Counts.Total, r.Counts.Failed, time.Since(p.began).Seconds())
-		if pace := p.pace(r); pace != "" {
+		if pace := describePace(r); pace != "" {
 			line += "; " + pace
 		}
 		fmt.Fprintln(p.w, line)
 		return
 	}
+	p.label.Store(fmt.Sprintf("%d of %d cells settled  %s", settled, r.Counts.Total, describePace(r)))
 	if p.bar == nil {
-		p.bars = mpb.New(mpb.WithOutput(p.w), mpb.WithWidth(48))
-		p.bar = p.bars.AddBar(int64(r.Counts.Total), mpb.PrependDecorators(decor.Name("cells settled "), decor.CountersNoUnit("%d/%d")),
-			mpb.AppendDecorators(decor.Elapsed(decor.ET_STYLE_GO)))
+		p.bars = mpb.New(mpb.WithOutput(p.w), mpb.WithWidth(24))
+		p.bar = p.bars.AddBar(barSteps, mpb.AppendDecorators(decor.Any(func(decor.Statistics) string { return p.label.Load().(string) })))
 	}
-	p.bar.SetCurrent(int64(settled))
+	done, all := settled, r.Counts.Total
+	if r.Runs.Left > 0 {
+		done, all = r.Runs.Done, r.Runs.Done+r.Runs.Left
+	}
+	p.bar.SetCurrent(int64(barSteps * done / max(1, all)))
 }
 
-// pace is that of the time since the first look, empty once all is settled.
-func (p *progress) pace(r proto.Report) string {
-	settled := r.Counts.Settled()
-	return paceText(settled-p.first, r.Counts.Total-settled, time.Since(p.began))
-}
+const (
+	barSteps = 1000
+	// quietFor is the least time between two lines of a log when no cell has settled.
+	quietFor = 15 * time.Second
+)
 
 // mostOnScreen is how many of the cells in work a screen lists.
 const mostOnScreen = 15
@@ -125,7 +129,7 @@ func (p *progress) screen(r proto.Report) {
 	if p.size != nil {
 		columns, rows = p.size()
 	}
-	pace := p.pace(r)
+	pace := describePace(r)
 	if len(p.waits) > 0 {
 		pace = "" // it promises an end that is not in sight
 	}
@@ -140,7 +144,7 @@ func (p *progress) screen(r proto.Report) {
 		head = append(head, cli.Wrapped(w.Message+cli.Remedy(w)))
 	}
 	if still := time.Since(p.moved); still > stillLimit && len(p.waits) == 0 {
-		head = append(head, fmt.Sprintf("no cell has settled for %s; fleetctl agents list shows what runs", cli.Roughly(still)))
+		head = append(head, fmt.Sprintf("no run has finished for %s; fleetctl agents list shows what runs", cli.Roughly(still)))
 	}
 	for _, line := range head {
 		lines = append(lines, fitted(line, columns)...)

@@ -29,7 +29,7 @@ func (a *app) writeReport(r proto.Report) error {
 	if a.JSON {
 		return cli.WriteJSON(a.Out, r)
 	}
-	fmt.Fprintln(a.Out, strings.Join(reportHead(r, sinceSubmission(r)), "\n"))
+	fmt.Fprintln(a.Out, strings.Join(reportHead(r, describePace(r)), "\n"))
 	if text := rolloutText(r); text != "" {
 		fmt.Fprintf(a.Out, "%s\n", text)
 	}
