@@ -4,11 +4,16 @@
 #
 # A boundary holds for the PyTorch that it was measured with, so build on the image
 # that your jobs run in: --build-arg BASE=your-image --build-arg PACKAGES=
-ARG BASE=python:3.12-slim
+#
+# The default is built for CUDA 12.8, so it runs an RTX 5090 from driver 570 on. A plain
+# `pip install torch` brings CUDA 13, which needs driver 580. For a V100 take cuda12.6.
+ARG BASE=pytorch/pytorch:2.11.0-cuda12.8-cudnn9-runtime
 FROM ${BASE}
 USER root
-ARG PACKAGES="torch==2.11.0 transformers==5.17.0"
-RUN [ -z "$PACKAGES" ] || python3 -m pip install --no-cache-dir $PACKAGES
+ARG PACKAGES="transformers==5.17.0"
+# torch.compile needs a C compiler and Python's headers.
+RUN [ -z "$PACKAGES" ] || { apt-get update && apt-get install -y --no-install-recommends g++ python3-dev \
+ && rm -rf /var/lib/apt/lists/* && PIP_BREAK_SYSTEM_PACKAGES=1 python3 -m pip install --no-cache-dir $PACKAGES; }
 COPY root/usr/bin/fleetctl /usr/bin/fleetctl
 # PyTorch looks its user's name up.
 RUN useradd --non-unique --uid 65532 --create-home --home-dir /var/lib/oomfleet oomfleet
