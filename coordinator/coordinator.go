@@ -203,7 +203,7 @@ func (c *Coordinator) makeParts(deps Deps) (err error) {
 	if err != nil {
 		return err
 	}
-	c.rollout, err = rollout.New(rollout.Deps{Registry: c.registry, Agents: c.queue, Panics: c.panics, Log: c.log, Metrics: deps.Metrics, Now: c.now})
+	c.rollout, err = rollout.New(rollout.Deps{Registry: c.registry, Agents: c.queue, Online: c.dispatch.Online, Panics: c.panics, Log: c.log, Metrics: deps.Metrics, Now: c.now})
 	return err
 }
 

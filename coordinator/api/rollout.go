@@ -38,7 +38,7 @@ type SweepComparison struct {
 // compareSweepsQuery names two sweeps and how they are judged.
 type compareSweepsQuery struct {
 	After        string  `query:"after" required:"true" doc:"the sweep that is asked about"`
-	Before       string  `query:"before" doc:"the sweep that it is compared with; left out, the one before of the same cells on the next older driver"`
+	Before       string  `query:"before" doc:"the sweep that it is compared with; left out, that of the same cells on the older driver that most agents have"`
 	BeforeDriver string  `query:"before_driver" doc:"needed where the sweep has several drivers"`
 	AfterDriver  string  `query:"after_driver" doc:"needed where the sweep has several drivers"`
 	Margin       int64   `query:"margin_bytes" minimum:"1" default:"16777216" doc:"the difference that does not matter"`
@@ -48,9 +48,9 @@ type compareSweepsQuery struct {
 
 func (s *server) registerRollout(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "compare-sweeps", Method: http.MethodGet, Path: "/v1/compare", Summary: "Compare two sweeps, cell by cell and term by term"},
-		func(_ context.Context, q *compareSweepsQuery) (*body[SweepComparison], error) {
+		func(ctx context.Context, q *compareSweepsQuery) (*body[SweepComparison], error) {
 			view, at := s.look()
-			doc, err := compareSweeps(view, *q)
+			doc, err := compareSweeps(view, *q, func() []proto.AgentInfo { return s.onlineAgents(ctx) })
 			switch {
 			case errors.Is(err, diff.ErrInput):
 				return nil, problem(http.StatusUnprocessableEntity, CodeBadRequest, err.Error())
@@ -77,13 +77,13 @@ func (s *server) registerRollout(h huma.API) {
 		})
 }
 
-func compareSweeps(v registry.View, q compareSweepsQuery) (diff.Document, error) {
+func compareSweeps(v registry.View, q compareSweepsQuery, agents func() []proto.AgentInfo) (diff.Document, error) {
 	after := v.Sweeps[proto.MatrixID(q.After)]
 	if after == nil {
 		return diff.Document{}, fmt.Errorf("compare %q: %w", q.After, coordinator.ErrUnknownSweep)
 	}
 	if q.Before == "" {
-		before, driver, newer := rollout.BaseOf(v, after)
+		before, driver, newer := rollout.BaseInService(v, after, agents())
 		if newer {
 			return diff.Document{}, fmt.Errorf("%w: what has settled before %s is of newer drivers, and a driver is held against an older one; name the sweep to compare it with", diff.ErrInput, q.After)
 		}

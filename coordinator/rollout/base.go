@@ -2,6 +2,8 @@ package rollout
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,6 +35,7 @@ func cellsOf(v registry.View, s *registry.Sweep) map[hardware]map[proto.CellID]b
 // some hundred sweeps with one another took them again and again, for seconds.
 // The zero value is ready. It is not safe for concurrent use.
 type bases struct {
+	agents   map[proto.Pool]int
 	restored uint64 // View.Restored: behind another one the same id may be another sweep
 	known    map[proto.MatrixID]map[hardware]map[proto.CellID]bool
 }
@@ -60,7 +63,22 @@ func (b *bases) cells(v registry.View, s *registry.Sweep) map[hardware]map[proto
 // roll it out over a newer one. Where its card's other drivers are all newer there
 // is nothing to compare with, and newer says so.
 func BaseOf(v registry.View, s *registry.Sweep) (base *registry.Sweep, driver string, newer bool) {
-	return new(bases).of(v, s)
+	return BaseInService(v, s, nil)
+}
+
+// BaseInService is BaseOf, but among older drivers it prefers the one that most agents
+// still have: that is the change which most nodes face.
+func BaseInService(v registry.View, s *registry.Sweep, agents []proto.AgentInfo) (base *registry.Sweep, driver string, newer bool) {
+	var b bases
+	b.countAgents(agents)
+	return b.of(v, s)
+}
+
+func (b *bases) countAgents(agents []proto.AgentInfo) {
+	b.agents = map[proto.Pool]int{}
+	for _, a := range agents {
+		b.agents[a.Stack.Pool(a.Origin)]++
+	}
 }
 
 // of is BaseOf.
@@ -83,7 +101,7 @@ func (b *bases) of(v registry.View, s *registry.Sweep) (base *registry.Sweep, dr
 			case h.gpu == on.gpu && byVersion(h, on) > 0:
 				newer = true
 			default:
-				if c := (candidate{t, h, h.gpu == on.gpu, t.Name == s.Name}); best.sweep == nil || c.compare(best) > 0 {
+				if c := (candidate{t, h, h.gpu == on.gpu, t.Name == s.Name, b.agents[proto.PoolOf(s.Origin, h.gpu, h.driver)], judgedAgainst(s, h)}); best.sweep == nil || c.compare(best) > 0 {
 					best = c
 				}
 			}
@@ -100,6 +118,9 @@ type candidate struct {
 	sweep             *registry.Sweep
 	on                hardware
 	sameGPU, sameName bool
+	agents            int
+	// judged is 1 for the base of the verdict, which stays the base once all nodes have moved.
+	judged int
 }
 
 // compare is above 0 for the better one; never 0 for two that differ.
@@ -113,8 +134,31 @@ func (c candidate) compare(o candidate) int {
 		}
 		return r
 	}
-	return cmp.Or(cmp.Compare(rank(c), rank(o)), versions(c.on.driver, o.on.driver),
+	return cmp.Or(cmp.Compare(rank(c), rank(o)), cmp.Compare(c.agents, o.agents), cmp.Compare(c.judged, o.judged), versions(c.on.driver, o.on.driver),
 		cmp.Compare(c.sweep.Index, o.sweep.Index), strings.Compare(c.on.gpu, o.on.gpu), strings.Compare(c.on.driver, o.on.driver))
+}
+
+func judgedAgainst(s *registry.Sweep, h hardware) int {
+	if s.Rollout != nil && s.Rollout.Verdict != nil && s.Rollout.Verdict.From.Driver == h.driver {
+		return 1
+	}
+	return 0
+}
+
+// DriversToCompare picks two drivers of one sweep: its newest, and of the others the one
+// that most agents have. ok is false unless it has several.
+func DriversToCompare(r proto.Report, agents []proto.AgentInfo) (before, after string, ok bool) {
+	var b bases
+	b.countAgents(agents)
+	count := map[string]int{}
+	for _, c := range r.Cells {
+		count[c.Driver] = b.agents[proto.PoolOf(c.Origin, c.GPU, c.Driver)]
+	}
+	drivers := slices.SortedFunc(maps.Keys(count), func(x, y string) int { return versions(y, x) })
+	if len(drivers) < 2 {
+		return "", "", false
+	}
+	return slices.MaxFunc(drivers[1:], func(x, y string) int { return count[x] - count[y] }), drivers[0], true
 }
 
 func overlap(a, b map[proto.CellID]bool) bool {

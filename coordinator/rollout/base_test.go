@@ -7,11 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/internal/test/coordinatortest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // TestByVersion: a driver is newer by its numbers.
@@ -44,17 +45,19 @@ func TestBaseOf(t *testing.T) {
 		want   string
 		driver string
 		newer  bool
+		online string
 	}{
-		"nothing":                     {},
-		"the one before":              {before: []swept{{"a", gpu, "580.9"}}, want: "a", driver: "580.9"},
-		"the next older of several":   {before: []swept{{"a", gpu, "580.9"}, {"b", gpu, "570.1"}, {"c", gpu, "590.1"}}, want: "a", driver: "580.9"},
-		"of one driver the newest":    {before: []swept{{"a", gpu, "580.9"}, {"b", gpu, "580.9"}}, want: "b", driver: "580.9"},
-		"an old driver, swept late":   {before: []swept{{"a", gpu, "580.11"}, {"b", gpu, "590.1"}}, newer: true},
-		"newer here, older elsewhere": {before: []swept{{"a", gpu, "590.1"}, {"b", "NVIDIA A100", "570.1"}}, newer: true},
-		"another card alone":          {before: []swept{{"b", "NVIDIA A100", "590.1"}}, want: "b", driver: "590.1"},
-		"the same card first":         {before: []swept{{"a", gpu, "570.1"}, {"b", "NVIDIA A100", "580.9"}}, want: "a", driver: "570.1"},
-		"the same stack is no other":  {before: []swept{{"a", gpu, "580.10"}}},
-		"two drivers in one sweep":    {before: []swept{{"a", gpu, "570.1 580.9 590.1"}}, want: "a", driver: "580.9"},
+		"nothing":                       {},
+		"the one that most nodes leave": {before: []swept{{"a", gpu, "570.1"}, {"b", gpu, "580.9"}}, online: "570.1 570.1 580.9 580.10", want: "a", driver: "570.1"},
+		"the one before":                {before: []swept{{"a", gpu, "580.9"}}, want: "a", driver: "580.9"},
+		"the next older of several":     {before: []swept{{"a", gpu, "580.9"}, {"b", gpu, "570.1"}, {"c", gpu, "590.1"}}, want: "a", driver: "580.9"},
+		"of one driver the newest":      {before: []swept{{"a", gpu, "580.9"}, {"b", gpu, "580.9"}}, want: "b", driver: "580.9"},
+		"an old driver, swept late":     {before: []swept{{"a", gpu, "580.11"}, {"b", gpu, "590.1"}}, newer: true},
+		"newer here, older elsewhere":   {before: []swept{{"a", gpu, "590.1"}, {"b", "NVIDIA A100", "570.1"}}, newer: true},
+		"another card alone":            {before: []swept{{"b", "NVIDIA A100", "590.1"}}, want: "b", driver: "590.1"},
+		"the same card first":           {before: []swept{{"a", gpu, "570.1"}, {"b", "NVIDIA A100", "580.9"}}, want: "a", driver: "570.1"},
+		"the same stack is no other":    {before: []swept{{"a", gpu, "580.10"}}},
+		"two drivers in one sweep":      {before: []swept{{"a", gpu, "570.1 580.9 590.1"}}, want: "a", driver: "580.9"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := registry.New()
@@ -82,7 +85,11 @@ func TestBaseOf(t *testing.T) {
 				}
 			}
 			v := m.View()
-			base, driver, newer := BaseOf(v, v.Sweeps["z"])
+			var agents []proto.AgentInfo
+			for driver := range strings.FieldsSeq(c.online) {
+				agents = append(agents, proto.AgentInfo{Origin: proto.OriginMeasured, Stack: proto.Stack{GPU: gpu, Driver: driver}})
+			}
+			base, driver, newer := BaseInService(v, v.Sweeps["z"], agents)
 			got := ""
 			if base != nil {
 				got = string(base.ID)

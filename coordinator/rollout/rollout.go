@@ -33,14 +33,16 @@ type Agents interface {
 	Agents(ctx context.Context) ([]proto.AgentInfo, error)
 }
 
-// Deps are what Rollouts work with; all but Metrics are required.
+// Deps are what Rollouts work with; all but Metrics and Online are required.
 type Deps struct {
 	Registry Registry
 	Agents   Agents
-	Panics   *recovery.Catcher
-	Log      *slog.Logger
-	Metrics  prometheus.Registerer
-	Now      func() time.Time
+	// Online returns the agents that the last audit saw.
+	Online  func() []proto.AgentInfo
+	Panics  *recovery.Catcher
+	Log     *slog.Logger
+	Metrics prometheus.Registerer
+	Now     func() time.Time
 }
 
 // Rollouts start and judge sweeps of new stacks.

@@ -14,7 +14,7 @@ import (
 )
 
 // Judge compares every sweep that has settled on one stack with that of the
-// same cells on the one before (BaseOf), and keeps the verdict with the sweep. A
+// same cells on the one before (BaseInService), and keeps the verdict with the sweep. A
 // sweep that only repeats cells is about the sweep that it was made for: that
 // one is compared again.
 func (t *Term) Judge(ctx context.Context) error {
@@ -24,6 +24,9 @@ func (t *Term) Judge(ctx context.Context) error {
 	})
 	if slices.Equal(settled, t.judged) {
 		return nil
+	}
+	if t.Online != nil {
+		t.bases.countAgents(t.Online())
 	}
 	for _, s := range settled {
 		if s.Rollout != nil && s.Rollout.Verdict != nil || t.incomparable[s.ID] {

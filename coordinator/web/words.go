@@ -26,6 +26,7 @@ func words() template.FuncMap {
 		"term": termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
 		"sum":       func(a, b float64) float64 { return a + b },
 		"signedInt": func(b int64) string { return diff.Signed(proto.Bytes(b)) },
+		"reword":    diff.Reword,
 		"minus":     func(b proto.Bytes) proto.Bytes { return -b },
 	}
 }

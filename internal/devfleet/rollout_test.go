@@ -166,7 +166,7 @@ func rolloutDiff(t *testing.T, w *world, first, renamed, heavier proto.MatrixID)
 		{string(renamed), string(renamed)},
 		{string(renamed), string(heavier), "--margin", "-1MiB"},
 		{string(renamed), string(heavier), "--driver", "1.2"},
-		{string(renamed)},
+		{string(first)},
 	} {
 		if s := w.cli(append([]string{"matrix", "diff"}, args...)...); s.code != 2 || s.out != "" {
 			t.Errorf("%v: exit code %d, %s", args, s.code, s.out)

@@ -91,7 +91,7 @@ func (c *checker) judges(cmd *registry.SetVerdict, p *proposal) {
 		about = p.seen.Sweeps[t.Trigger.Of]
 		c.repeats(p.seen, p.seen.Sweeps[cmd.ID])
 	}
-	doc, why := c.verdictOf(p.seen, about)
+	doc, why := c.verdictOf(p.seen, about, cmd.Verdict.From.Driver)
 	want := doc.Short()
 	if why != "" || want != cmd.Verdict {
 		c.fail("verdict", fmt.Sprintf("%s is said to be %+v; %s%+v", cmd.ID, cmd.Verdict, why, want))
@@ -124,8 +124,8 @@ func (c *checker) repeats(v registry.View, s *registry.Sweep) {
 
 // verdictOf is the verdict that the truths of a sweep's cells come to, with as many
 // recordings as counted.
-func (c *checker) verdictOf(v registry.View, s *registry.Sweep) (diff.Document, string) {
-	base, driver := c.baseOf(v, s)
+func (c *checker) verdictOf(v registry.View, s *registry.Sweep, from string) (diff.Document, string) {
+	base, driver := c.baseOf(v, s, from)
 	if base == nil {
 		return diff.Document{}, "there is nothing to compare it with; "
 	}
@@ -155,8 +155,9 @@ func (c *checker) served(v registry.View, cells []proto.CellID) bool {
 }
 
 // baseOf is the sweep before s of the same cells on the next older driver, and that
-// driver: of one name before another, then the newer one.
-func (c *checker) baseOf(v registry.View, s *registry.Sweep) (base *registry.Sweep, driver string) {
+// driver: of one name before another, then the newer one. Which older driver most agents
+// had depends on the moment, so from may name it.
+func (c *checker) baseOf(v registry.View, s *registry.Sweep, from string) (base *registry.Sweep, driver string) {
 	own, drivers := c.pointsOf(v, s)
 	if len(drivers) != 1 {
 		return nil, ""
@@ -176,7 +177,7 @@ func (c *checker) baseOf(v registry.View, s *registry.Sweep) (base *registry.Swe
 		for d := range on {
 			shared := slices.ContainsFunc(slices.Collect(maps.Keys(points)), func(p placed) bool { return p.driver == d && own[placed{drivers.any(), p.cell}] })
 			r := rank{t.Name == s.Name, d, t.Index}
-			if !shared || d >= drivers.any() {
+			if !shared || d >= drivers.any() || from != "" && d != from {
 				continue
 			}
 			if base == nil || r.name && !best.name || r.name == best.name && (r.driver > best.driver || r.driver == best.driver && r.index > best.index) {

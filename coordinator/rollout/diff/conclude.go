@@ -147,3 +147,9 @@ func (d Document) RepeatCells() (cells []proto.CellID, most int) {
 	slices.Sort(cells)
 	return slices.Compact(cells), most
 }
+
+// Reword returns a verdict or summary as people read it. Documents say "need more", which
+// sounds like more memory.
+func Reword(verdict any) string {
+	return strings.Replace(fmt.Sprint(verdict), string(proto.VerdictNeedMore), "inconclusive", 1)
+}

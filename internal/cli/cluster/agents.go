@@ -13,7 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -24,8 +26,8 @@ const AgentsLimit = 10 * time.Second
 func (a *app) agentsCommand() *cobra.Command {
 	c := &cobra.Command{Use: "agents", Short: "Agents of the fleet"}
 	a.ServerFlag(c)
-	list := &cobra.Command{Use: "list", Short: "List the agents that are announced now", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+	list := &cobra.Command{Use: "list [HOST]", Short: "List the online agents, by host", Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
 			if err != nil {
 				return err
@@ -42,11 +44,16 @@ func (a *app) agentsCommand() *cobra.Command {
 			if err := cli.TellTroubles(ctx, a.Err, client); err != nil {
 				return err
 			}
+			if len(args) > 0 {
+				if answer.Agents, err = selectAgents(answer.Agents, args[0]); err != nil {
+					return err
+				}
+			}
 			if a.JSON {
 				return cli.WriteJSON(a.Out, answer)
 			}
 			if len(answer.Agents) == 0 {
-				fmt.Fprintln(a.Out, "no agent is announced; start one with `fleetctl agent --config FILE`")
+				fmt.Fprintln(a.Out, "no agent is online; start one with `fleetctl agent --config FILE`")
 				return nil
 			}
 			return agentTable(a.Out, answer.Agents)
@@ -70,13 +77,19 @@ func agentTable(w io.Writer, agents []proto.AgentInfo) error {
 		counts = append(counts, fmt.Sprintf("%d %s", states[state], state))
 	}
 	fmt.Fprintf(w, "%s: %s\n", cli.Counted(len(agents), "agent"), strings.Join(counts, ", "))
+	for _, g := range api.GroupAgents(agents) {
+		if g.Driver != "" {
+			resting = append(resting, fmt.Sprintf("driver %s on %s (%s): %s on %s", g.Driver, g.GPU, g.Origin, cli.Counted(len(g.Agents), "agent"), cli.Counted(g.Hosts, "host")))
+		}
+	}
 	for _, text := range resting {
 		if err := cli.WriteNote(w, "", text); err != nil {
 			return err
 		}
 	}
 	fmt.Fprintln(w)
-	t := cli.NewTable(w, "AGENT", "ORIGIN", "GPU", "DRIVER", "TORCH", "MEMORY", "STATE", "SEEN", "TASK")
+	t := cli.NewTable(w, "AGENT", "HOST", "GPU", "DRIVER", "TORCH", "MEMORY", "STATE", "SEEN", "TASK")
+	agents = slices.SortedStableFunc(slices.Values(agents), func(a, b proto.AgentInfo) int { return cmp.Compare(a.Host, b.Host) })
 	for _, g := range agents {
 		seen := ""
 		if g.SeenUnixMS > 0 {
@@ -86,7 +99,7 @@ func agentTable(w io.Writer, agents []proto.AgentInfo) error {
 		if len(task) > shortTask {
 			task = task[:shortTask]
 		}
-		t.Row(string(g.ID), string(g.Origin), g.Stack.GPU, g.Stack.Driver, g.Stack.Torch, fmt.Sprintf("%.0f GiB", cli.InGiB(int64(g.Card.Total))), string(g.State), seen, task)
+		t.Row(string(g.ID), g.Host, g.Stack.GPU, g.Stack.Driver, g.Stack.Torch, fmt.Sprintf("%.0f GiB", cli.InGiB(int64(g.Card.Total))), string(g.State), seen, task)
 	}
 	return t.Flush()
 }
@@ -94,3 +107,24 @@ func agentTable(w io.Writer, agents []proto.AgentInfo) error {
 // shortTask is how much of a task's id a line has room for: as a prefix of what
 // the logs say, it is enough to find it there.
 const shortTask = 10
+
+// selectAgents returns the agent with that id, or all agents of that host. The host's
+// domain may be left out where that is unambiguous.
+func selectAgents(all []proto.AgentInfo, name string) ([]proto.AgentInfo, error) {
+	for _, matches := range []func(proto.AgentInfo) bool{
+		func(g proto.AgentInfo) bool { return string(g.ID) == name },
+		func(g proto.AgentInfo) bool { return g.Host != "" && strings.EqualFold(g.Host, name) },
+		func(g proto.AgentInfo) bool {
+			return strings.HasPrefix(strings.ToLower(g.Host), strings.ToLower(name)+".")
+		},
+	} {
+		found := slices.DeleteFunc(slices.Clone(all), func(g proto.AgentInfo) bool { return !matches(g) })
+		if i := slices.IndexFunc(found, func(g proto.AgentInfo) bool { return g.Host != found[0].Host }); i >= 0 {
+			return nil, exitcode.Usagef("%q could be %q or %q: give the full host name", name, found[0].Host, found[i].Host)
+		}
+		if len(found) > 0 {
+			return found, nil
+		}
+	}
+	return nil, exitcode.Usagef("no such agent or host is online: %q; fleetctl agents list shows them", name)
+}

@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,8 +27,9 @@ type drainedDocument struct {
 
 func (a *app) agentsDrainCommand() *cobra.Command {
 	var within time.Duration
-	c := &cobra.Command{Use: "drain AGENT", Short: "Let an agent finish its run, take no more, and end", Args: cobra.ExactArgs(1),
-		Long: `Drain tells an agent to take no more work. What it runs may go on for --within; then
+	c := &cobra.Command{Use: "drain AGENT|HOST", Short: "Let an agent, or all agents of a host, finish their runs and exit", Args: cobra.ExactArgs(1),
+		Long: `Drain tells an agent, or every agent of a host, to take no more work.
+What it runs may go on for --within; then
 it is ended, and its task goes to others. The command returns when the agent is gone.
 Its process ends with exit code 0: a service manager should start it again only on
 failure.`,
@@ -38,23 +41,49 @@ failure.`,
 			if err != nil {
 				return err
 			}
-			began := time.Now()
-			doc := drainedDocument{Agent: proto.AgentID(args[0])}
-			if err := a.drain(cmd.Context(), client, &doc, within); err != nil {
-				return err
-			}
-			doc.Seconds = time.Since(began).Seconds()
-			if a.JSON {
-				return cli.WriteJSON(a.Out, doc)
-			}
-			fmt.Fprintf(a.Out, "agent %s is gone after %s\n", doc.Agent, time.Since(began).Round(time.Second))
-			if doc.Restarted {
-				fmt.Fprintln(a.Err, "something started it again at once; let its service manager restart it on failure only")
-			}
-			return nil
+			return a.drainAll(cmd.Context(), client, args[0], within)
 		}}
 	c.Flags().DurationVar(&within, "within", 10*time.Minute, "for how long its run may go on")
 	return c
+}
+
+// drainAll drains the agents that a name selects, all at once.
+func (a *app) drainAll(ctx context.Context, client *api.Client, name string, within time.Duration) error {
+	list, err := cli.UntilLeader(ctx, client.Agents)
+	if err != nil {
+		return a.Explain(err)
+	}
+	agents, err := selectAgents(list.Agents, name)
+	if err != nil {
+		return err
+	}
+	began, docs, errs := time.Now(), make([]drainedDocument, len(agents)), make([]error, len(agents))
+	var wg sync.WaitGroup
+	for i, agent := range agents {
+		if docs[i].Agent = agent.ID; agent.Task != "" {
+			fmt.Fprintf(a.Err, "agent %s runs %s\n", agent.ID, agent.Task)
+		}
+		wg.Go(func() {
+			errs[i] = a.drain(ctx, client, &docs[i], within)
+			docs[i].Seconds = time.Since(began).Seconds()
+		})
+	}
+	wg.Wait()
+	switch err := errors.Join(errs...); {
+	case err != nil:
+		return err
+	case a.JSON && string(agents[0].ID) == name:
+		return cli.WriteJSON(a.Out, docs[0])
+	case a.JSON:
+		return cli.WriteJSON(a.Out, map[string]any{"host": agents[0].Host, "agents": docs})
+	}
+	for _, doc := range docs {
+		fmt.Fprintf(a.Out, "agent %s is gone after %s\n", doc.Agent, time.Duration(doc.Seconds)*time.Second)
+		if doc.Restarted {
+			fmt.Fprintln(a.Err, "something started it again at once; let its service manager restart it on failure only")
+		}
+	}
+	return nil
 }
 
 // drainGrace is how long an agent may take to go once its time is up.
@@ -70,9 +99,7 @@ func (a *app) drain(ctx context.Context, client *api.Client, doc *drainedDocumen
 		return a.Explain(err)
 	}
 	first := told.Agent
-	if doc.Task = first.Task; doc.Task != "" {
-		fmt.Fprintf(a.Err, "agent %s runs %s\n", doc.Agent, doc.Task)
-	}
+	doc.Task = first.Task
 	until := time.Now().Add(within + drainGrace)
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -94,7 +121,11 @@ func (a *app) drain(ctx context.Context, client *api.Client, doc *drainedDocumen
 		case now.State != proto.AgentDraining:
 			// It did not hear it: its queue may have been away. The rest of the time counts.
 			left := max(int(time.Until(until.Add(-drainGrace)).Seconds()), 1)
-			if _, err := client.Drain(ctx, doc.Agent, api.Drain{WithinSeconds: left}); err != nil {
+			_, err := client.Drain(ctx, doc.Agent, api.Drain{WithinSeconds: left})
+			if p := (*api.Problem)(nil); errors.As(err, &p) && p.Code == api.CodeNotFound {
+				return nil // it has gone meanwhile
+			}
+			if err != nil {
 				return a.Explain(err)
 			}
 		}

@@ -7,10 +7,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
@@ -25,6 +28,8 @@ type diffSide struct {
 // diffSides reads what the arguments name.
 func (a *app) diffSides(ctx context.Context, args []string, f diffFlags) (sides [2]diffSide, err error) {
 	switch {
+	case len(args) == 1 && len(f.drivers)+len(f.torches) == 0:
+		return a.rolloutSides(ctx, args[0])
 	case len(args) == 1 && len(f.drivers) < 2 && len(f.torches) < 2:
 		return sides, exitcode.Usagef("one sweep is compared with itself under two drivers: --driver X --driver Y; or name two sweeps")
 	case len(args) == 2 && args[0] == "-" && args[1] == "-":
@@ -47,6 +52,40 @@ func (a *app) diffSides(ctx context.Context, args []string, f diffFlags) (sides 
 		}
 	}
 	return sides, nil
+}
+
+// rolloutSides compares a sweep with the driver that most nodes are leaving.
+func (a *app) rolloutSides(ctx context.Context, name string) (sides [2]diffSide, err error) {
+	after, err := a.diffSide(ctx, name)
+	if err != nil {
+		return sides, err
+	}
+	sides = [2]diffSide{after, after}
+	if r := after.Report.Rollout; r != nil && r.Verdict != nil && r.Verdict.Base == after.Report.Matrix.ID { // a new torch
+		sides[0].Torch, sides[1].Torch = r.Verdict.From.Torch, r.Verdict.To.Torch
+		return sides, nil
+	}
+	var agents []proto.AgentInfo
+	if after.client != nil {
+		limited, cancel := context.WithTimeout(ctx, 3*time.Second)
+		defer cancel()
+		if list, err := after.client.Agents(limited); err == nil { // else the next older driver is the base
+			agents = list.Agents
+		}
+	}
+	var several bool
+	if sides[0].Driver, sides[1].Driver, several = rollout.DriversToCompare(after.Report, agents); several {
+		return sides, nil
+	}
+	if after.client == nil {
+		return sides, exitcode.Usagef("%s has one driver only: name two sweeps, the older first", name)
+	}
+	found, err := after.client.CompareSweeps(ctx, url.Values{"after": {after.Name}})
+	if err == nil {
+		sides[0].Name, sides[0].Driver = string(found.Before.Sweep.ID), found.Before.Driver
+		sides[0].Report, err = after.client.Sweep(ctx, found.Before.Sweep.ID)
+	}
+	return sides, a.Explain(err)
 }
 
 // diffSide reads a file, or asks the fleet for a sweep.

@@ -20,7 +20,7 @@ func (a *app) diffJSON(d diff.Document) error { return cli.WriteJSON(a.Out, d) }
 // jobs, then what it rests on.
 func (a *app) diffTable(d diff.Document) error {
 	w := a.Out
-	fmt.Fprintln(w, d.Summary)
+	fmt.Fprintln(w, diff.Reword(d.Summary))
 	for _, text := range append(slices.Clone(d.Jobs.Sentences), headline(d)) {
 		if err := cli.WriteNote(w, "", text); err != nil {
 			return err
@@ -82,7 +82,7 @@ func withoutEnvironment(name string, envs []string) string {
 // diffMarkdown is the comparison for a page or a pull request.
 func (a *app) diffMarkdown(d diff.Document) error {
 	w := a.Out
-	fmt.Fprintf(w, "## %s\n\n%s\n", markdownCell(d.Summary), markdownCell(headline(d)))
+	fmt.Fprintf(w, "## %s\n\n%s\n", markdownCell(diff.Reword(d.Summary)), markdownCell(headline(d)))
 	if rows := termRows(d); len(rows) > 0 {
 		fmt.Fprintln(w)
 		markdownTable(w, termHeader(), rows)
@@ -178,7 +178,7 @@ func headline(d diff.Document) string {
 	if d.Before.GPU != d.After.GPU {
 		gpu = d.Before.GPU + " -> " + d.After.GPU
 	}
-	return fmt.Sprintf("%s -> %s, %s, %s, %s quotas: %s same, %d changed, %d need more (margin %v, confidence %v)", side(d.Before), side(d.After), gpu,
+	return fmt.Sprintf("%s -> %s, %s, %s, %s quotas: %s same, %d changed, %d inconclusive (margin %v, confidence %v)", side(d.Before), side(d.After), gpu,
 		d.Basis.Origin, d.Basis.QuotaKind, cli.Counted(d.Counts.Same, "cell"), d.Counts.Changed, d.Counts.NeedMore, d.Basis.Margin, d.Basis.Confidence)
 }
 
@@ -194,7 +194,7 @@ func termRows(d diff.Document) [][]string {
 			if t.SeqLen > 0 {
 				term += fmt.Sprintf(" at L%d B%d", t.SeqLen, t.Batch)
 			}
-			rows = append(rows, []string{strings.Join(strings.Fields(name), " "), term, string(t.Verdict), diff.Signed(proto.Bytes(t.Diff)), interval(t.Change), chance(t.P)})
+			rows = append(rows, []string{strings.Join(strings.Fields(name), " "), term, diff.Reword(t.Verdict), diff.Signed(proto.Bytes(t.Diff)), interval(t.Change), chance(t.P)})
 		}
 	}
 	return rows
@@ -224,7 +224,7 @@ func cellHeader() []string {
 
 // cellRow is a cell's verdict and what each measure came to.
 func cellRow(c diff.Cell) []string {
-	row := []string{c.Name(), string(c.Verdict)}
+	row := []string{c.Name(), diff.Reword(c.Verdict)}
 	for _, name := range measureNames() {
 		text := ""
 		for _, m := range c.Measures {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -32,7 +33,7 @@ func verdictText(r *proto.Rollout) string {
 	if r == nil || r.Verdict == nil {
 		return ""
 	}
-	return r.Verdict.Summary
+	return diff.Reword(r.Verdict.Summary)
 }
 
 // rolloutText is what a sweep has to do with a new stack, a line each.
@@ -61,7 +62,7 @@ func rolloutText(report proto.Report) string {
 		}
 	}
 	if v := r.Verdict; v != nil {
-		say("verdict: %s (%s same, %d changed, %d need more, against %s under %s)", v.Summary, cli.Counted(v.Same, "cell"), v.Changed, v.NeedMore, v.Base, fromText(v))
+		say("verdict: %s (%s same, %d changed, %d inconclusive, against %s under %s)", diff.Reword(v.Summary), cli.Counted(v.Same, "cell"), v.Changed, v.NeedMore, v.Base, fromText(v))
 		say("the whole comparison: fleetctl matrix diff %s%s", diffArguments(v, report), marginFlag(v.Margin))
 	}
 	return strings.Join(lines, "\n")
