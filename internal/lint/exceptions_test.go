@@ -44,6 +44,7 @@ var exceptions = []exception{
 	{ruleFields, "proto AgentInfo", "a document: all that an agent announces, flat"},
 	{ruleFields, "proto CellReport", "a document: its fields are fixed, flat"},
 	{ruleFields, "proto Evidence", "a document: all that was seen of one run, flat"},
+	{ruleFields, "proto Report", "a document: the status of a sweep, flat"},
 	{ruleFields, "proto Result", "a document: identity, evidence and judgement of one run"},
 	{ruleFields, "storage/registry Run", "a document: what the registry keeps of a result"},
 	{ruleFields, "storage/raftnode Config", "two fields are deprecated, and stay for the first release's callers"},
