@@ -4,15 +4,25 @@ package atomicfile
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/google/renameio/v2"
 )
 
-// Write replaces path with what write produces. On an error the old file stays.
+// Write replaces path with what write produces. On an error the old file stays. A
+// device or pipe, such as /dev/stdout, is written to and never replaced.
 func Write(path string, mode fs.FileMode, write func(io.Writer) error) error {
+	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || path == os.Stdout.Name()) {
+		file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
+		if err != nil {
+			return err
+		}
+		return errors.Join(write(file), file.Close())
+	}
 	return WriteVia(filepath.Dir(path), path, mode, write)
 }
 

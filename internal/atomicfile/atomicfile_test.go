@@ -2,11 +2,28 @@ package atomicfile
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"testing"
 )
+
+func TestPipeIsWrittenTo(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	err = Write(fmt.Sprint("/dev/fd/", w.Fd()), 0o600, func(w io.Writer) error {
+		_, err := io.WriteString(w, "new")
+		return err
+	})
+	w.Close()
+	if text, _ := io.ReadAll(r); err != nil || string(text) != "new" {
+		t.Errorf("got %q, %v", text, err)
+	}
+}
 
 func TestFailedWriteKeepsTheOldFile(t *testing.T) {
 	dir := t.TempDir()
