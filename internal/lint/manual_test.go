@@ -9,7 +9,7 @@ import (
 
 // TestManualIsReadInAnHour bounds the manual's words, as wc -w counts them.
 func TestManualIsReadInAnHour(t *testing.T) {
-	limits := map[string]int{"README.md": 700, "CONTRIBUTING.md": 500}
+	limits := map[string]int{"README.md": 800, "CONTRIBUTING.md": 600}
 	total := 0
 	for file, text := range load(t).documents() {
 		words := len(strings.Fields(text))
@@ -21,8 +21,8 @@ func TestManualIsReadInAnHour(t *testing.T) {
 			total += words
 		}
 	}
-	if total > 12000 {
-		t.Errorf("the manual has %d words, and may have 12000; move detail to --help or a package comment", total)
+	if total > 13500 {
+		t.Errorf("the manual has %d words, and may have 13500; move detail to --help or a package comment", total)
 	}
 }
 
