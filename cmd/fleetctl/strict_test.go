@@ -113,7 +113,7 @@ func TestKeysAreNeverReplaced(t *testing.T) {
 // TestFlagErrors are sentences of this program.
 func TestFlagErrors(t *testing.T) {
 	for line, says := range map[string]string{
-		"quota max-batch --seq-len 1e3":                  `--seq-len "1e3" is not a number as it is wanted here`,
+		"quota max-batch --seq-len 1e3":                  `--seq-len "1e3" must be an integer`,
 		"quota max-batch --seq-len 99999999999999999999": `--seq-len "99999999999999999999" is out of range`,
 		"quota recommend":                                "fleetctl quota recommend wants --seq-len; see fleetctl quota recommend --help",
 		"matrix diff a b --card 24":                      "--card is 24 bytes, less than any run takes",

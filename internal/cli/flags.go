@@ -20,6 +20,8 @@ func flagNames(flags *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name = "quota"; flags.Name() == "run" { // which sets no other kind of quota
 			name = "cap"
 		}
+	case "out":
+		name = "output"
 	case "cap-kind", "quota-kind":
 		name = "kind"
 	}

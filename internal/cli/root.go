@@ -60,6 +60,7 @@ func (p Program) Serves(args []string) bool {
 	return len(words) > 1 && slices.Contains([]string{"dev", "coordinator", "agent", "queue", "internal", "measure", "webhook"}, words[1])
 }
 
+// Execute runs one command line, prints its error and returns the exit code.
 func (p Program) Execute(ctx context.Context, args []string, s Streams) int {
 	out := &CheckedWriter{W: s.Out}
 	s.Out = out
@@ -85,18 +86,13 @@ func (p Program) Execute(ctx context.Context, args []string, s Streams) int {
 	return exitcode.Failed
 }
 
+// NewRoot builds the tree of commands.
 func (p Program) NewRoot(s Streams) *cobra.Command {
 	a := &App{Streams: s, Version: cmp.Or(p.Version, moduleVersion())}
 	root := &cobra.Command{
 		Use:   "fleetctl",
 		Short: "How much GPU memory a workload really needs",
-		Long: `fleetctl finds, for each cell of a test matrix, the smallest memory quota under
-which the workload really runs, and serves the boundaries and fitted
-coefficients to schedulers.
-
-Exit codes: 0 done (an out-of-memory is a result, not a failure), 1 it failed,
-2 wrong usage or input, 3 done but some cells failed or a comparison found a
-change.`,
+		Long: overview,
 		SilenceUsage: true, SilenceErrors: true,
 	}
 	root.SetIn(s.In)
@@ -108,13 +104,14 @@ change.`,
 		}
 		return exitcode.Usagef("%s%s; see %s --help", flagError(err), nearestFlag(c, err), c.CommandPath())
 	})
-	root.PersistentFlags().BoolVar(&a.JSON, "json", false, "write exactly one JSON document to stdout")
-	root.PersistentFlags().BoolVarP(&a.verbose, "verbose", "v", false, "log what happens to stderr")
+	root.PersistentFlags().BoolVar(&a.JSON, "json", false, "print the result as one JSON document")
+	root.PersistentFlags().BoolVarP(&a.verbose, "verbose", "v", false, "log details to stderr")
 	for _, group := range p.Groups {
 		root.AddCommand(group(a)...)
 	}
 	root.AddCommand(a.versionCommand())
 	root.AddCommand(helpTopics()...)
+	groupByTask(root)
 	root.SetGlobalNormalizationFunc(flagNames)
 	each(root, decimals)
 	strict(root)

@@ -49,7 +49,7 @@ func nearestFlag(c *cobra.Command, err error) string {
 }
 
 var (
-	badNumber = regexp.MustCompile(`(?s)^invalid argument (".*") for "(?:-\w, )?(--[a-z0-9-]+)" flag: strconv\.\w+: parsing .*: (.*)$`)
+	badNumber = regexp.MustCompile(`(?s)^invalid argument (".*") for "(?:-\w, )?(--[a-z0-9-]+)" flag: strconv\.(\w+): parsing .*: (.*)$`)
 	flagWord  = regexp.MustCompile(`"([a-z0-9-]+)"`)
 )
 
@@ -60,10 +60,14 @@ func flagError(err error) string {
 	switch {
 	case m == nil:
 		return err.Error()
-	case m[3] == "value out of range":
+	case m[4] == "value out of range":
 		return m[2] + " " + m[1] + " is out of range"
+	case m[3] == "ParseFloat":
+		return m[2] + " " + m[1] + " must be a number, such as 0.5"
+	case m[3] == "ParseBool":
+		return m[2] + " " + m[1] + " must be true or false"
 	}
-	return m[2] + " " + m[1] + " is not a number as it is wanted here, in plain digits"
+	return m[2] + " " + m[1] + " must be an integer"
 }
 
 // missingFlags is cobra's error, which has no type, for flags that a command

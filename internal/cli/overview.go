@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+)
+
+const overview = `fleetctl tells you how much GPU memory a PyTorch job needs, and what fits on a GPU.
+
+Start here:
+  fleetctl measure -- python train.py            measure your own script
+  fleetctl doctor job.log                        explain an out-of-memory error
+  fleetctl plan proteins.fasta --gpu "RTX 5090"  plan an ESMFold job
+  fleetctl matrix diff NAME                      see what a new driver changed
+
+Exit codes: 0 done (even if the answer is "out of memory"), 1 failed, 2 wrong
+usage or input, 3 done, but something failed, changed or does not fit.`
+
+// groupByTask sorts the commands in the help by what users want to do.
+func groupByTask(root *cobra.Command) {
+	for _, group := range []struct {
+		title    string
+		commands []string
+	}{
+		{"Find out what fits, and run it:", []string{"plan", "quota", "run"}},
+		{"Measure a job, or fix an out-of-memory error:", []string{"doctor", "fit", "measure", "program", "trace"}},
+		{"Run sweeps and check a driver rollout:", []string{"agents", "coefficients", "dev", "matrix"}},
+		{"Connect a scheduler:", []string{"slurm", "webhook"}},
+		{"Set up and operate a fleet:", []string{"agent", "cluster", "config", "coordinator", "queue", "secure", "store", "token"}},
+	} {
+		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
+		for _, c := range root.Commands() {
+			if slices.Contains(group.commands, c.Name()) {
+				c.GroupID = group.title
+			}
+		}
+	}
+}
