@@ -3,7 +3,6 @@ package outcome
 import (
 	"regexp"
 	"slices"
-	"strings"
 )
 
 // harmlessWords mark a notice that its library has dealt with: cuDNN, under TensorFlow,
@@ -16,8 +15,8 @@ func isHarmless(line string) bool { return hasAny(line, harmlessWords) }
 var (
 	// warningLevel also matches TensorFlow's report of a request that it repeats with less.
 	warningLevel = regexp.MustCompile(`(?i:warn(?:ing)?\b)|(?:^|[\[ ])W(?:[0-9]{3,4})?[ \]]|cuda_(?:driver|executor)\.cc.*failed to alloc`)
-	finishes     = regexp.MustCompile(`\b(?:done|finished|completed?|succeeded|success(?:fully)?|(?:exit|exited with) (?:code|status):? 0)\b|100%\|`)
-	finishWords  = []string{"done", "finished", "complete", "succe", "exit", "100%|"}
+	finishes     = regexp.MustCompile(`\b(?:done|finished|prompt executed|completed?|succeeded|success(?:fully)?|(?:exit|exited with) (?:code|status):? 0)\b|100%\|`)
+	finishWords  = []string{"done", "executed", "finished", "complete", "succe", "exit", "100%|"}
 	// notFinished keeps "finished with errors" and "cleanup done" from counting.
 	notFinished = regexp.MustCompile(`error|fail|\bnot\b|\b(?:code|status):? -?[1-9]|clean|\bloading|download|abort|destroy`)
 	lostWork    = regexp.MustCompile(`skip(?:ping|ped)? (?:\w+ )?(?:batch|sample|input|sequence|step|file)|could not predict|giving up`)
@@ -47,7 +46,14 @@ func (s *logScan) dismissWarning() {
 	_, warned := slices.BinarySearch(life.warnings, s.log.Line)
 	onlyWarnings := r.warning && life.failed <= s.log.Line || warned && life.failed == 0
 	finished := life.finished > max(s.log.Line, s.around.latest) && life.ended < s.log.Line && s.line-life.finished <= epilogue
+	if (warned || r.warning) && s.rank != rankSentence && s.log.Line < life.steps[0] && life.steps[2] < life.ended && life.mentioned < life.steps[2] {
+		s.log.EndedLater = life.ended
+	}
 	if !onlyWarnings || !finished || r.Kind == KindHostOOMKill {
+		return
+	}
+	if s.rank == rankSentence || r.Kind == KindNoSize && !r.warning { // a script that logs a caught error as a warning may have lost an input
+		s.log.WentOn = life.finished
 		return
 	}
 	says := "The job may have run more slowly, and a larger input may fail."
@@ -67,8 +73,11 @@ func (l *life) seeLevel(low string, number int, warning bool) {
 	if warning && len(l.warnings) < maxWarnings {
 		l.warnings = append(l.warnings, number)
 	}
+	if hasAny(low, []string{"memory", "oom", "exhausted"}) {
+		l.mentioned = number
+	}
 	if !warning && hasAny(low, []string{"out of memory", "error:", "exhausted"}) ||
-		(strings.Contains(low, "skip") || warning) && lostWork.MatchString(low) {
+		hasAny(low, []string{"skip", "could not", "giving up"}) && lostWork.MatchString(low) {
 		l.failed = number
 	}
 }

@@ -17,9 +17,9 @@ type life struct {
 	ended, handled int
 	steps          [3]int
 	// finished is the last line that says that the job is done, failed the last that
-	// tells of an error; warnings are the lines of that level.
-	finished, failed int
-	warnings         []int
+	// tells of an error, mentioned the last about memory; warnings are the lines of that level.
+	finished, failed, mentioned int
+	warnings                    []int
 	past
 }
 

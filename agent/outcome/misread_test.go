@@ -48,10 +48,27 @@ func TestWarningsOfAJobThatFinished(t *testing.T) {
 				t.Errorf("%q, then %q: %+v", warning, end, l)
 			}
 		}
-		for _, end := range []string{tracebackHead + sentenceOf(2), sentenceOf(2), "Killed", "WARNING: ran out of memory, skipping batch"} {
+		for _, end := range []string{tracebackHead + sentenceOf(2), sentenceOf(2), "Killed", "Could not predict x. Not Enough GPU memory? RESOURCE_EXHAUSTED: Out of memory", "WARNING: ran out of memory, skipping batch"} {
 			if l := logOf(t, warning+"\n"+end+"\nDone\n"); l.Reading.Kind == KindNotOOM {
 				t.Errorf("%q hides %q", warning, end)
 			}
+		}
+	}
+}
+
+func TestWarningsThatMayHaveCostWork(t *testing.T) {
+	const tf = "W bfc_allocator.cc:479] Allocator (GPU_0_bfc) ran out of memory trying to allocate 9.0GiB\n"
+	for _, c := range []struct {
+		text, kind    string
+		wentOn, ended int
+	}{
+		{"WARNING: item 7: " + sentenceOf(2) + "\nDone\n", KindOOM, 2, 0},
+		{"WARNING: CUDA out of memory on item 7\nDone\n", KindNoSize, 2, 0},
+		{tf + "Could not predict x.\nDone\n", KindTF, 0, 0},
+		{tf + "step 1\nstep 2\nstep 3\n" + tracebackHead + "KeyError: 'x'\n", KindTF, 0, 5},
+	} {
+		if l := logOf(t, c.text); l.Reading.Kind != c.kind || l.WentOn != c.wentOn || l.EndedLater != c.ended {
+			t.Errorf("%q: %+v", c.text, l)
 		}
 	}
 }
