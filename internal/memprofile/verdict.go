@@ -4,8 +4,9 @@ import "github.com/oomfleet/oomfleet/proto"
 
 // Need is what a recording proves of its boundary. AtLeast equals AtMost if it is exact.
 type Need struct {
-	AtLeast proto.Bytes  `json:"at_least_bytes"`
-	AtMost  *proto.Bytes `json:"at_most_bytes"` // nil if unknown, as after an out-of-memory
+	AtLeast     proto.Bytes  `json:"at_least_bytes"`
+	AtMost      *proto.Bytes `json:"at_most_bytes"` // nil if unknown
+	OutOfMemory bool         `json:"out_of_memory"`
 }
 
 // Exact reports whether the boundary is known.
@@ -32,7 +33,7 @@ func CompareNeeds(before, after Need, margin proto.Bytes) Verdict {
 		v.Regression = true
 	case after.AtMost != nil && *after.AtMost-before.AtLeast <= margin:
 	default:
-		v.Inconclusive, v.Regression = true, v.Change > margin || after.AtMost == nil && before.AtMost != nil
+		v.Inconclusive, v.Regression = true, v.Change > margin || after.OutOfMemory && !before.OutOfMemory
 	}
 	return v
 }

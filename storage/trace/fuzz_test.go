@@ -66,7 +66,11 @@ func FuzzDecode(f *testing.F) {
 	f.Add(written(f, []narrowRow{{"alloc", 1, 2, 3}}))
 	f.Add(written(f, []row{{"alloc", 1, 2, 3}, {"oom", 4, 5, 6}}, parquet.Compression(&parquet.Uncompressed)))
 	f.Add(written(f, []row{{"alloc", 1, 2, 3}}, parquet.DataPageVersion(1), parquet.KeyValueMetadata("seq_len", "2")))
+	f.Add(written(f, []stackRow{{StackID: 1, Stack: `[{"filename":"a.py"}]`}, {StackID: 1}}))
 	f.Fuzz(func(t *testing.T, file []byte) {
+		if _, err := decodeSites(bytes.NewReader(file), int64(len(file))); err != nil && !errors.Is(err, ErrFormat) {
+			t.Fatal(err)
+		}
 		events, meta, err := decode(file)
 		if err != nil {
 			if !errors.Is(err, ErrFormat) || events != nil {

@@ -110,7 +110,7 @@ func (a *app) readSide(ctx context.Context, path, device string) (diffSide, erro
 	s.AtLeast, s.AtMost, s.notes = result.Least(), new(result.Least()), result.Notes
 	s.setup = [3]string{cmp.Or(run.Conf(), "default"), run.Meta.Stack.GPU, run.Meta.Stack.Torch}
 	if b := result.Bounds; b != nil {
-		s.AtMost, s.notes = b.AtMost, append(s.notes, b.Reason)
+		s.AtMost, s.OutOfMemory, s.notes = b.AtMost, b.Refused != nil, append(s.notes, b.Reason)
 	}
 	if !s.summary.HasStacks {
 		s.notes = append(s.notes, "no Python stacks, so lines cannot be compared; record with fleetctl measure")

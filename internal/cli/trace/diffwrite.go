@@ -20,7 +20,7 @@ func formatChange(b proto.Bytes) string {
 func (d *diffDocument) describeOutcome() string {
 	text := "no change"
 	switch {
-	case d.Regression && d.After.AtMost == nil && d.Before.AtMost != nil:
+	case d.Regression && d.After.OutOfMemory && !d.Before.OutOfMemory:
 		return "the second run ran out of memory"
 	case d.Change > d.Margin:
 		text = fmt.Sprintf("needs %s more, above the margin of %s", memprofile.Size(d.Change), memprofile.Size(d.Margin))
