@@ -73,7 +73,13 @@ func beganLate(events []allocator.Event) bool {
 			if len(segments) == lateSegments {
 				return false
 			}
-			segments = slices.Insert(segments, find(e.Addr), place{e.Addr, e.Addr + uint64(e.Size)})
+			// The driver reuses released addresses, so ranges are merged to keep them sorted.
+			merged, from := place{e.Addr, e.Addr + uint64(e.Size)}, find(e.Addr)
+			to := from
+			for ; to < len(segments) && segments[to].from < merged.to; to++ {
+				merged = place{min(merged.from, segments[to].from), max(merged.to, segments[to].to)}
+			}
+			segments = slices.Replace(segments, from, to, merged)
 		case allocator.Alloc:
 			if i := find(e.Addr); i == len(segments) || e.Addr < segments[i].from {
 				return true

@@ -88,6 +88,8 @@ func open(f io.ReaderAt, size int64, device int) (*Recording, error) {
 			return nil, fmt.Errorf("%w: only PyTorch snapshots can be read from gzip: unpack it first", ErrFormat)
 		}
 		return ofSnapshot(&bounded{in, looseGzip + mostGzip*size}, device)
+	case isHTML(head[:]):
+		return openHTML(whole, device)
 	case string(head[:]) == "PK\x03\x04":
 		return nil, fmt.Errorf("%w: this is a zip archive, probably from torch.save: write the snapshot with torch.cuda.memory._dump_snapshot(\"run.pickle\")", ErrFormat)
 	}
@@ -189,7 +191,7 @@ func ofSnapshot(in io.Reader, device int) (*Recording, error) {
 	for i := range start {
 		missing.HeldBefore += proto.Bytes(start[i].Size)
 	}
-	if n := len(d.Events); n%1000 == 0 || n&(n-1) == 0 { // people choose such numbers, runs do not
+	if n := len(d.Events); n%1000 == 0 || n >= 64 && n&(n-1) == 0 { // people choose such numbers, runs do not
 		missing.Kept = n
 	}
 	way := snapshot.Whole(start)

@@ -156,6 +156,7 @@ func devices(traces, segments *collection) []Device {
 	}
 	out := make([]Device, 0, len(found))
 	for _, i := range slices.Sorted(maps.Keys(found)) {
+		found[i].restoreSkippedFrees()
 		markPools(found[i].Events, found[i].Segments)
 		out = append(out, *found[i])
 	}

@@ -32,6 +32,7 @@ func (r *record) holds(w word) bool { return r.has&(1<<w) != 0 }
 // collection is what a list has come to.
 type collection struct {
 	events   []allocator.Event
+	numbers  [2]int64 // the last two
 	segments []Segment
 	blocks   []Block
 	sites    []*Site  // see Device
@@ -151,6 +152,9 @@ func (m *machine) set(r *record, key word, v *value) error {
 		r.state = v.word
 		return nil
 	case wordPool, wordEventPool:
+		if v.kind == list {
+			v = m.listAsPair(v)
+		}
 		if v.kind != pair {
 			return errors.New("not a pair of numbers")
 		}
@@ -209,6 +213,19 @@ func (m *machine) set(r *record, key word, v *value) error {
 	return nil
 }
 
+// listAsPair reads a pool id that is a list, as in a snapshot that went through JSON.
+func (m *machine) listAsPair(v *value) *value {
+	c := &m.collections[v.n]
+	if c.others != 2 {
+		return v
+	}
+	a, b := c.numbers[0], c.numbers[1]
+	if (a == 0 || b == 0) && uint64(a|b) < 1<<27 { // as remember keeps a tuple
+		m.resolve(c.memo, pair, uint32((a|b)<<1|min(b, 1)))
+	}
+	return &value{kind: pair, n: a, m: b}
+}
+
 // gather adds the values on top of the stack, or only the last one, to the list
 // below them.
 func (m *machine) gather(all bool) error {
@@ -224,6 +241,9 @@ func (m *machine) gather(all bool) error {
 	c := &m.collections[m.stack[at-1].n]
 	for _, v := range m.stack[at:] {
 		switch v.kind {
+		case number:
+			c.numbers = [2]int64{c.numbers[1], v.n}
+			c.others++
 		case list:
 			if len(c.lists) == maxDevices {
 				return fmt.Errorf("it has more than %d devices", maxDevices)
