@@ -42,15 +42,12 @@ func TestCommandsAndPageAgree(t *testing.T) {
 				t.Errorf("the page does not say %q %s alone", label[exact], least)
 			}
 			var compared struct{ Settings []recording.Comparison }
-			stdout, stderr, code := fleetctl(t, "trace", "what-if", file, "--json")
-			if code != 0 && !exact && strings.Contains(page, "does not tell what other settings") {
-				return
-			}
+			stdout, stderr, _ = fleetctl(t, "trace", "what-if", file, "--json")
 			if err := json.Unmarshal([]byte(stdout), &compared); err != nil {
 				t.Fatal(err, stderr)
 			}
 			best, advised := compared.Settings[0], ""
-			if own := best.Boundary.Boundary.Boundary + proto.Bytes(best.Saves); (best.Bound == "") != exact || own != least {
+			if own := best.Boundary.Boundary.Boundary + proto.Bytes(best.Saves); (best.Bound == "") != exact || own != least && best.Bound != recording.Estimate {
 				t.Errorf("what-if starts from %s %q, boundary says %s", own, best.Bound, least)
 			}
 			if m := regexp.MustCompile(`Set <code>PYTORCH_CUDA_ALLOC_CONF=([^<]*)`).FindStringSubmatch(page); m != nil {

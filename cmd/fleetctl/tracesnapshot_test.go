@@ -104,7 +104,7 @@ func TestGapsAreTold(t *testing.T) {
 		{"replay --cap 3356MiB " + ring, exitcode.OK, "outcome            ok"},
 		{"replay --cap 3000MiB " + ring, exitcode.OK, "outcome            undetermined"},
 		{"replay --cap 2000MiB " + ring, exitcode.OK, "outcome            oom"},
-		{"what-if " + ring, exitcode.Usage, "does not tell what other settings would do"},
+		{"what-if " + ring, exitcode.OK, "ESTIMATE"},
 		{"boundary " + graph, exitcode.OK, "private pools"},
 		{"replay --cap 1534MiB " + graph, exitcode.OK, "outcome            ok"},
 		{"replay --cap 1400MiB " + graph, exitcode.OK, "outcome            oom"},

@@ -11,6 +11,14 @@ type Advice struct {
 	Cap proto.Bytes `json:"allocator_cap_bytes,omitempty"`
 	// Covered is Cap before the margins of quota.ForRecorded.
 	Covered proto.Boundary `json:"-"`
+	// Warnings explain the fields below. Print them with the cap.
+	Warnings []string `json:"warnings,omitempty"`
+	Growth   *Growth  `json:"growth,omitempty"`
+	Spread   *Spread  `json:"spread,omitempty"`
+	// ColdCompile says that torch.compile compiled in this run, so later runs differ.
+	ColdCompile bool `json:"cold_compile,omitempty"`
+	// SizedFromCard says that the job seems to take a share of whatever GPU it gets.
+	SizedFromCard bool `json:"sized_from_card,omitempty"`
 }
 
 func (r *Run) advise(res *Result, stop func() bool) (Advice, error) {
@@ -29,11 +37,37 @@ func (r *Run) advise(res *Result, stop func() bool) (Advice, error) {
 		a.Covered = res.Boundary.Boundary
 	case res.Bounds.AtMost != nil:
 		a.Covered = proto.Boundary{Boundary: *res.Bounds.AtMost}
-	default:
-		return a, nil
 	}
-	a.Cap = addMargin(a.Covered)
+	if len(r.events) > 0 {
+		r.addWarnings(&a, res.Least(), stop)
+	}
+	if a.Covered.Boundary > 0 {
+		a.Cap = addMargin(a.Covered)
+	}
 	return a, checkStop(stop)
+}
+
+// addWarnings looks for the ways in which the next run can differ from this one.
+func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
+	h := newHistory(r.events, r.gaps.Before)
+	loops := h.findLoops()
+	if a.Growth = h.findGrowth(loops, r.gaps.refused != nil); a.Growth != nil {
+		if room := r.Meta.DeviceTotal; room > 0 {
+			outside, _ := r.Meta.OutsideAllocator()
+			a.Growth.FullAtStep = int64(a.Growth.Steps) + int64(max(0, room-outside-boundary)/a.Growth.BytesPerStep)
+		}
+		a.Warnings = append(a.Warnings, a.Growth.String())
+	}
+	if l, varies := h.findVaryingLoop(loops); varies && a.Covered.Boundary > 0 {
+		r.coverOtherOrders(a, h.newShuffler(l), stop)
+		a.Warnings = append(a.Warnings, a.Spread.String())
+	}
+	if a.ColdCompile = *r.hints.ColdCompile; a.ColdCompile {
+		a.Warnings = append(a.Warnings, coldCompileWarning)
+	}
+	if warning := r.describeCardSizing(h); warning != "" {
+		a.SizedFromCard, a.Warnings = true, append(a.Warnings, warning)
+	}
 }
 
 func addMargin(b proto.Boundary) proto.Bytes {

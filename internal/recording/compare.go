@@ -21,6 +21,12 @@ func Settings() []string {
 	}
 }
 
+// The values of Comparison.Bound.
+const (
+	AtLeast  = "at_least"
+	Estimate = "estimate"
+)
+
 // Comparison is the boundary under one setting.
 type Comparison struct {
 	Setting string `json:"setting"`
@@ -31,7 +37,7 @@ type Comparison struct {
 	// MappedUpTo, if set, is the largest quota that was searched.
 	MappedUpTo int64  `json:"mapped_up_to_bytes,omitempty"`
 	Warning    string `json:"warning,omitempty"`
-	// Bound is "at_least" if the job may need more than the boundary.
+	// Bound is AtLeast or Estimate if the boundary is not exact.
 	Bound string `json:"bound,omitempty"`
 	// Error says why this setting has no boundary.
 	Error string `json:"error,omitempty"`
@@ -39,10 +45,19 @@ type Comparison struct {
 
 // Prefix returns the words to print before the boundary, if it is not exact.
 func (c *Comparison) Prefix() string {
-	if c.Bound != "" {
-		return "at least "
+	return map[string]string{AtLeast: "at least ", Estimate: "about "}[c.Bound]
+}
+
+// DescribeBest names the best setting of a comparison and what it saves.
+func DescribeBest(rows []Comparison) string {
+	if len(rows) == 0 || rows[0].Saves <= 0 {
+		return "no other allocator setting lowers the boundary"
 	}
-	return ""
+	best, name := rows[0], "the default setting"
+	if best.Setting != "" {
+		name = allocator.EnvConf + "=" + best.Setting
+	}
+	return fmt.Sprintf("%s saves %s (boundary %s%s)", name, proto.Bytes(best.Saves), best.Prefix(), best.Boundary.Boundary.Boundary)
 }
 
 // CompareOptions are the optional parts of a comparison.
@@ -58,9 +73,18 @@ func (r *Run) Compare(o CompareOptions) ([]Comparison, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.gaps.mismatches > 0 || r.peakedBeforeStart(base.Boundary.Boundary.Boundary) {
+	switch g := &r.gaps; {
+	case g.idle && g.refused == nil, g.mismatches > 0 && g.Before == 0:
 		why := r.boundsFromSums()
 		return nil, unusablef("the recording does not tell what other settings would do: %s; %s", why.Reason, why.RecordNext)
+	case g.mismatches > 0 || r.peakedBeforeStart(base.Boundary.Boundary.Boundary):
+		if r, err = r.estimateWhole(o.Stop); err != nil {
+			return nil, err
+		}
+		r.gaps.estimated = true
+		if base.Boundary, _, err = r.Sweep(o.Stop); err != nil {
+			return nil, err
+		}
 	}
 	var rows []Comparison
 	confs := append(Settings(), o.Extra...)
@@ -87,8 +111,10 @@ func fillsAnyCap(s allocator.Settings) bool { return s.Expandable && s.MaxSplit 
 
 func (r *Run) compareWith(conf string, base proto.Boundary, stop func() bool) Comparison {
 	row, o := Comparison{Setting: conf}, allocator.SweepOptions{Stop: stop}
-	if r.gaps.refused != nil {
-		row.Bound = "at_least"
+	if r.gaps.estimated {
+		row.Bound = Estimate
+	} else if r.gaps.refused != nil {
+		row.Bound = AtLeast
 	}
 	if fillsAnyCap(r.wanted) {
 		o.Ceiling = int64(base.NoRetry)

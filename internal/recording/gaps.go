@@ -17,12 +17,25 @@ type gaps struct {
 	mismatches int      // of the self-check; with any, only the sums in use are trusted
 	pools      bool     // the run has private pools
 	lostPools  bool     // it may have had some that the file does not name
+	idle       bool     // the history has no allocation or free
+	estimated  bool     // the events stand in for a history that began late
+	capped     bool     // its settings have a per_process_memory_fraction
+	ooms       int
+	peak       int64 // of reserved bytes, as recorded
 	notes      []string
 }
 
 func findGaps(rec *trace.Recording) gaps {
 	g := gaps{Missing: rec.Missing, use: trace.UseOf(rec.Events, rec.Missing)}
-	for _, e := range rec.Events {
+	g.idle = true
+	var reserved int64
+	for i, e := range rec.Events {
+		reserved += reservedChange(e)
+		g.peak = max(g.peak, reserved)
+		g.idle = g.idle && (i < g.Before || e.Action != allocator.Alloc && e.Action != allocator.FreeRequested)
+		if e.Action == allocator.OOM {
+			g.ooms++
+		}
 		g.pools = g.pools || e.Pool != 0
 		g.lostPools = g.lostPools || e.Stream != 0 && e.Pool == 0 && reservedChange(e) < 0
 	}
@@ -69,6 +82,9 @@ func (r *Run) RequireWhole() error {
 }
 
 func (g *gaps) describeStart() string {
+	if g.idle {
+		return fmt.Sprintf("the history has no allocation, so the file only shows that PyTorch held %s at one moment", g.HeldBefore)
+	}
 	if g.Kept > 0 {
 		return fmt.Sprintf("the file keeps only the last %d events, and PyTorch held %s before them", g.Kept, g.HeldBefore)
 	}
@@ -80,7 +96,7 @@ func (g *gaps) nextStep() string {
 	switch {
 	case g.refused != nil:
 		return "record a run that finishes (without the cap, on a larger GPU or with a smaller batch): `fleetctl measure -- COMMAND`"
-	case g.Kept > 0:
+	case g.Kept > 0 && !g.idle:
 		return recordAdvice + ", without max_entries"
 	}
 	return recordAdvice

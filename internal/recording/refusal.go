@@ -58,7 +58,8 @@ func (r *Run) serveRefused() error {
 		f.From, f.To = f.Reserved+f.Free, f.Reserved+f.Free
 	}
 	r.events, r.gaps.refused, r.gaps.use = served, f, trace.UseOf(served, r.gaps.Missing)
-	return nil
+	r.program, err = allocator.Compile(served)
+	return err
 }
 
 // String says what was refused, and by what.

@@ -49,6 +49,11 @@ func (r *Run) Replay(quota proto.Bytes, stop func() bool) (Outcome, error) {
 	if o.Note = r.Doubt(quota, res.OOM); o.Note != "" {
 		o.Outcome = Undetermined
 	}
+	if other := *r; r.likeliest != nil {
+		if other.program = r.likeliest; other.replayUnder(r.limit(quota), stop).OOM != res.OOM {
+			o.Outcome, o.Note = Undetermined, "it depends on whether the job called empty_cache() or the allocator retried, which the file does not say; "+recordAdvice
+		}
+	}
 	if r.kind != proto.QuotaAllocator && quota > 0 {
 		o.MarginBytes = int64(edgeMargin)
 		for near := quota - edgeMargin; near <= quota+edgeMargin && o.Outcome != Undetermined; near += proto.DefaultStep {
@@ -66,6 +71,8 @@ func (r *Run) Doubt(quota proto.Bytes, oom bool) string {
 	switch g, room := &r.gaps, quota-r.overhead; {
 	case quota > 0 && room < g.HeldBefore && room >= g.use.Held:
 		return g.describeStart() + ", which is more than the quota, so the earlier part may not fit; " + g.nextStep()
+	case g.idle && g.refused == nil && !oom:
+		return g.describeStart() + "; " + g.nextStep()
 	case g.refused != nil && !oom:
 		return fmt.Sprintf("the request for %s that failed in the recorded run fits, but the rest of the job may need more; %s", g.refused.Asked, g.nextStep())
 	}

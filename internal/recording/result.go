@@ -121,20 +121,20 @@ func (r *Run) BoundsFor(boundary proto.Bytes) *Bounds {
 // peakedBeforeStart reports whether a replayed boundary only reflects the memory that
 // was reserved before the history began.
 func (r *Run) peakedBeforeStart(boundary proto.Bytes) bool {
-	if g := &r.gaps; g.Before > 0 && g.use.Reserved <= g.HeldBefore {
-		return true // whatever other settings make of the reconstructed start
-	}
-	return r.gaps.Before > 0 && boundary <= roundUp(r.gaps.HeldBefore+r.overhead)
+	g := &r.gaps
+	return g.Before > 0 && (g.use.Reserved <= g.HeldBefore || boundary <= roundUp(g.HeldBefore+r.overhead))
 }
 
 // boundsFromSums bounds the boundary by the recorded peaks, without replay.
 func (r *Run) boundsFromSums() *Bounds {
 	g := &r.gaps
 	b := &Bounds{AtLeast: roundUp(g.use.Held) + r.overhead, RecordNext: g.nextStep(), Refused: g.refused}
-	if g.refused == nil && r.wanted == r.recorded {
+	if g.refused == nil && !g.idle && r.wanted == r.recorded {
 		b.AtMost = new(roundUp(g.use.Reserved) + r.overhead)
 	}
 	switch {
+	case g.idle:
+		b.Reason = g.describeStart()
 	case g.mismatches == 0:
 		b.Reason = g.describeStart() + "; it never reserved more, so the minimum is unknown"
 	case g.Before > 0:
@@ -153,18 +153,30 @@ func (r *Run) Sweep(stop func() bool) (Boundary, allocator.ReplayResult, error) 
 }
 
 func (r *Run) sweep(o allocator.SweepOptions) (Boundary, allocator.ReplayResult, error) {
+	b, uncapped, err := r.sweepProgram(r.program, o)
+	if err != nil || r.likeliest == nil || r.wanted == r.recorded {
+		return b, uncapped, err
+	}
+	// Under other settings the other reading can be the safe one.
+	if other, itsUncapped, err := r.sweepProgram(r.likeliest, o); err != nil || other.Boundary.Boundary > b.Boundary.Boundary {
+		return other, itsUncapped, err
+	}
+	return b, uncapped, nil
+}
+
+func (r *Run) sweepProgram(program *allocator.Program, o allocator.SweepOptions) (Boundary, allocator.ReplayResult, error) {
 	o.Settings, o.Recorded, o.Overhead, o.DeviceTotal = r.wanted, r.recorded, int64(r.overhead), int64(r.Meta.DeviceTotal)
 	if r.kind != proto.QuotaAllocator {
 		o.Kind = allocator.SweepDevice
 	}
-	s, err := r.program.Sweep(o)
+	s, err := program.Sweep(o)
 	if err == nil && s.AboveDevice && o.Ceiling > 0 { // the boundary is above the ceiling
 		o.Ceiling = 0
-		s, err = r.program.Sweep(o)
+		s, err = program.Sweep(o)
 	}
 	if err == nil && s.AboveDevice { // and above the recorded GPU's memory
 		o.DeviceTotal = 0
-		s, err = r.program.Sweep(o)
+		s, err = program.Sweep(o)
 	}
 	return Boundary{Boundary: replay.Boundary(s), Replays: s.Replays, Layout: s.LayoutSensitive, SelfCheck: s.SelfCheckMismatches}, s.Uncapped, err
 }

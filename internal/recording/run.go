@@ -10,6 +10,7 @@ package recording
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
@@ -50,6 +51,9 @@ type Run struct {
 	recorded allocator.Settings
 	outside  *proto.Bytes // memory outside the allocator; nil if unknown
 	gaps     gaps
+	hints    Hints
+	// likeliest is another reading of the recording, if program is only the safest.
+	likeliest *allocator.Program
 	question
 }
 
@@ -101,22 +105,50 @@ func New(rec *trace.Recording, stop func() bool) (*Run, error) {
 	if err != nil {
 		return nil, unusablef("it was recorded under settings that cannot be replayed: %w", err)
 	}
-	r := &Run{Meta: rec.Meta, events: rec.Events, recorded: settings, gaps: findGaps(rec), question: question{kind: proto.QuotaAllocator, wanted: settings}}
+	r := &Run{Meta: rec.Meta, events: rec.Events, gaps: findGaps(rec), hints: readHints(rec.Meta)}
+	r.gaps.capped, settings.Fraction = settings.Fraction > 0 && settings.Fraction < 1, 0
+	r.recorded, r.question = settings, question{kind: proto.QuotaAllocator, wanted: settings}
 	if outside, known := rec.Meta.OutsideAllocator(); known {
 		r.outside = &outside
 	}
-	if err := r.serveRefused(); err != nil {
-		return nil, &UnusableError{err}
+	if r.hints.ColdCompile == nil {
+		r.hints.ColdCompile = new(showsAutotuning(rec.Events))
 	}
-	var report allocator.SelfCheckReport
-	if r.program, report, err = selfCheck(r.events, settings, stop); err != nil {
+	if r.hints.HandledOOMs && r.gaps.ooms > 0 {
+		r.events = slices.DeleteFunc(slices.Clone(r.events), func(e allocator.Event) bool { return e.Action == allocator.OOM })
+		r.gaps.notes = append(r.gaps.notes, "cuDNN was refused a workspace and used a smaller one: with more memory the job takes more")
+	}
+	if err := r.compile(stop); err != nil {
 		return nil, err
 	}
-	g := &r.gaps
-	if g.mismatches = report.Mismatches; g.mismatches > 0 && !g.pools && !g.lostPools && g.Before == 0 {
-		return nil, mismatchError(report)
-	}
 	return r, nil
+}
+
+// compile checks the events, and takes out what only the recorded limit caused.
+func (r *Run) compile(stop func() bool) error {
+	program, report, err := selfCheck(r.events, r.recorded, stop)
+	if err != nil {
+		return err
+	}
+	g := &r.gaps
+	if r.program, g.mismatches = program, report.Mismatches; g.mismatches > 0 {
+		if err := r.inferSettings(stop); err != nil {
+			return err
+		}
+	}
+	if err := r.serveRefused(); err != nil {
+		return &UnusableError{err}
+	}
+	releases := findReleases(r.events, r.recorded)
+	// A partial release is replayed as a whole one, so only what precedes it can be checked.
+	forced := slices.IndexFunc(releases, func(rel release) bool { return rel.demand > 0 })
+	switch {
+	case g.mismatches == 0, forced >= 0 && releasesPartly(r.recorded) && Check(r.events[:releases[forced].from], r.recorded, stop) == nil:
+		return r.removeRetries(releases, stop)
+	case g.pools || g.lostPools || g.Before > 0:
+		return nil
+	}
+	return mismatchError(report)
 }
 
 // FromProgram wraps what a memory model predicts. outside is the process's memory

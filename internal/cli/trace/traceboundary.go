@@ -87,6 +87,12 @@ func (j *judged) write(w io.Writer) error {
 	if res.Exact() && res.Layout {
 		t.Row("note", "depends on the addresses that the driver hands out")
 	}
+	if res.Cap > 0 {
+		t.Row("cap", cli.MiB(res.Cap)+" (recommended limit for PyTorch's allocator)")
+	}
+	for _, warning := range res.Warnings {
+		t.Field("warning", warning)
+	}
 	for _, note := range res.Notes {
 		t.Field("note", note)
 	}

@@ -38,7 +38,7 @@ func (a *app) traceWhatIfCommand() *cobra.Command {
 			}
 			boundary := "BOUNDARY"
 			if rows[0].Bound != "" {
-				boundary = "AT LEAST"
+				boundary = strings.ToUpper(strings.ReplaceAll(rows[0].Bound, "_", " "))
 			}
 			t := cli.NewTable(a.Out, "SETTING", boundary, "SAVES", "NO-RETRY", "FAIL BANDS", "RESERVED")
 			for _, r := range rows {

@@ -1,0 +1,151 @@
+package recording
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const snapshots = "../../storage/trace/snapshot/testdata/"
+
+func TestSteadyJobsKeepTheirSmallMargin(t *testing.T) {
+	for path, boundary := range map[string]proto.Bytes{
+		"testdata/dcgan.parquet": 1148, "testdata/compile-warm.parquet": 4410, "testdata/graphed.parquet": 1704, "testdata/nanogpt-ddp.parquet": 5520,
+		snapshots + "gnn-100.pickle.gz": 1748, snapshots + "gpt2-256.pickle.gz": 3356, "../../agent/sim/traces/L384_B1.parquet": 11014,
+	} {
+		res := analyze(t, read(t, path))
+		if margin := res.Cap/proto.MiB - boundary; res.Least() != boundary*proto.MiB || margin <= 0 || margin > boundary/100+26 || len(res.Warnings) > 0 {
+			t.Errorf("%s: boundary %s, cap %s, %q", path, res.Least(), res.Cap, res.Warnings)
+		}
+	}
+}
+
+func TestRealJobsThatDifferFromRunToRun(t *testing.T) {
+	// Six orders of this job needed 7228 to 8004 MiB on an H200.
+	if res := analyze(t, read(t, "testdata/shuffled-s2.parquet")); res.Cap < 8004*proto.MiB || res.Cap > 9600*proto.MiB || res.Spread.Setting != expandable || res.Growth != nil {
+		t.Errorf("shuffled: %+v", res.Advice)
+	}
+	leak := read(t, "testdata/leak.pickle.gz")
+	leak.Meta.DeviceTotal = (1778 + 1600) * proto.MiB
+	if g := analyze(t, leak).Growth; g == nil || g.BytesPerStep != 16*proto.MiB || g.FullAtStep < 197 || g.FullAtStep > 200 {
+		t.Errorf("leak: %#v", g)
+	}
+	if g := analyze(t, read(t, snapshots+"gpt2-256-oom3000.pickle.gz")).Growth; g != nil {
+		t.Errorf("a forward pass that crashed is no leak: %s", g)
+	}
+	if !analyze(t, read(t, "testdata/compile-cold.parquet")).ColdCompile {
+		t.Error("the cold compile was not recognised")
+	}
+	pool := read(t, "testdata/pool.pickle")
+	for total, want := range map[proto.Bytes]bool{150109880320: true, 80 * proto.GiB: false} {
+		if pool.Meta.DeviceTotal = total; analyze(t, pool).SizedFromCard != want {
+			t.Errorf("on a GPU of %s: sized from it is not %t", total, want)
+		}
+	}
+}
+
+// network invents jobs of several shapes, with one step for each length.
+type network struct {
+	inference, recurrent, emptiesCache bool
+	leak                               proto.Bytes
+}
+
+func (n network) run(lengths []int) *job {
+	j := &job{}
+	for range 12 {
+		j.alloc(36 * proto.MiB)
+	}
+	output := j.alloc(512)
+	for step, length := range lengths {
+		unit, layers := proto.Bytes(length)<<14, 6
+		if n.recurrent {
+			layers = length / 40
+		}
+		var saved []uint64
+		for range layers {
+			scores, wide := j.alloc(unit*proto.Bytes(length)/100), j.alloc(4*unit)
+			j.free(scores)
+			narrow := j.alloc(unit)
+			if n.inference {
+				j.free(wide)
+				j.free(narrow)
+			} else {
+				saved = append(saved, wide, narrow)
+			}
+		}
+		previous, logits := output, j.alloc(30*unit)
+		output = j.alloc(2 * unit)
+		j.free(previous)
+		j.free(logits)
+		for _, block := range slices.Backward(saved) {
+			gradient := j.alloc(3 * unit)
+			j.free(block)
+			j.free(gradient)
+		}
+		for i := 0; step == 0 && !n.inference && i < 24; i++ {
+			j.alloc(36 * proto.MiB)
+		}
+		if n.leak > 0 {
+			j.alloc(n.leak)
+		}
+		if n.emptiesCache {
+			j.emptyCache()
+		}
+	}
+	return j
+}
+
+func shuffledLengths(seed uint64, steps, epochs int) (all []int) {
+	random := rand.New(rand.NewPCG(seed, 1))
+	for range epochs {
+		for _, i := range random.Perm(steps) {
+			all = append(all, 100+900*i/steps)
+		}
+	}
+	return all
+}
+
+func TestCapCoversUnseenOrders(t *testing.T) {
+	for name, c := range map[string]struct {
+		network
+		steps, epochs int
+	}{
+		"training": {network{}, 30, 1}, "short": {network{}, 6, 1}, "epochs": {network{}, 20, 4}, "long": {network{}, 80, 1},
+		"inference": {network{inference: true}, 30, 1}, "recurrent": {network{recurrent: true}, 30, 1},
+		"empty_cache": {network{emptiesCache: true}, 30, 1}, "leaking": {network{leak: 12 * proto.MiB}, 30, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			failed := 0
+			for recorded := range uint64(4) {
+				rec, _ := c.run(shuffledLengths(recorded, c.steps, c.epochs)).record(t, "", allocator.Limit{})
+				res := analyze(t, rec)
+				if res.Spread == nil || (res.Growth != nil) != (c.leak > 0) || res.Cap > 2*res.Least() {
+					t.Errorf("seed %d: boundary %s, %+v", recorded, res.Least(), res.Advice)
+				}
+				for seed := range uint64(25) {
+					if _, run := c.run(shuffledLengths(100+25*recorded+seed, c.steps, c.epochs)).record(t, "", allocator.Limit{Cap: int64(res.Cap)}); run.OOM {
+						failed++
+					}
+				}
+			}
+			if failed > 0 {
+				t.Errorf("%d of 100 other orders ran out of memory", failed)
+			}
+		})
+	}
+}
+
+func TestGrowthOfSteadySteps(t *testing.T) {
+	for _, n := range []network{{}, {inference: true}, {leak: 512}, {leak: 3 * proto.MiB}, {inference: true, leak: 40 * proto.MiB}} {
+		for _, lengths := range [][]int{slices.Repeat([]int{500}, 6), slices.Repeat([]int{500}, 200), slices.Repeat([]int{500, 500, 500, 200}, 8)} {
+			rec, _ := n.run(lengths).record(t, "", allocator.Limit{})
+			res := analyze(t, rec)
+			if g := res.Growth; res.Spread != nil || (g != nil) != (n.leak > 512) || g != nil && g.BytesPerStep != n.leak {
+				t.Errorf("%+v, %d steps: %q", n, len(lengths), res.Warnings)
+			}
+		}
+	}
+}

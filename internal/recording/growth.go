@@ -1,0 +1,112 @@
+package recording
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Growth describes a job that keeps more memory after every step.
+type Growth struct {
+	BytesPerStep proto.Bytes `json:"bytes_per_step"`
+	// Steps is about how many were recorded.
+	Steps int `json:"steps"`
+	// FullAtStep is about when the recorded GPU is full; 0 if its size is unknown.
+	FullAtStep int64 `json:"full_at_step,omitempty"`
+}
+
+const (
+	minGrowingSteps = 4
+	// minGrowth in all ignores a list of losses, which costs 512 bytes a step.
+	minGrowth = 2 * proto.MiB
+)
+
+// findGrowth returns the growth of a loop that still grows when it ends, or nil.
+func (h *history) findGrowth(loops []loop, crashed bool) *Growth {
+	var found *Growth
+	for _, l := range loops {
+		if l.steps() < minGrowingSteps || h.looksLikeLayers(l, loops, crashed) {
+			continue
+		}
+		if rate, everyStep := h.growthRate(l); rate > 0 && (found == nil || everyStep) {
+			found = &Growth{BytesPerStep: rate, Steps: l.steps() + 1 + int((patternOps-1)/l.period)}
+		}
+	}
+	return found
+}
+
+// looksLikeLayers reports whether a loop may be a forward pass, which grows without leaking.
+// Other work interrupts or follows one, unless the job crashed in it.
+func (h *history) looksLikeLayers(l loop, loops []loop, crashed bool) bool {
+	const maxLayers = 256
+	if 5*int(l.period)*l.steps() < 3*l.span() || 2*h.countAllocations(l.last(), int32(len(h.ops))) > h.countAllocations(l.cuts[0], l.last()) {
+		return true
+	}
+	hasLayers := slices.ContainsFunc(loops, func(inner loop) bool { return inner.steps() >= 3*l.steps() && inner.period > patternOps })
+	return crashed && !hasLayers && l.steps() <= maxLayers && h.countKept(l.cuts[0], l.last()) >= 2*l.steps()
+}
+
+func (h *history) countAllocations(from, to int32) (n int) {
+	for i := from; i < to; i++ {
+		if h.allocates(i) {
+			n++
+		}
+	}
+	return n
+}
+
+// countKept returns the number of allocations minus the number of frees.
+func (h *history) countKept(from, to int32) int { return 2*h.countAllocations(from, to) - int(to-from) }
+
+// growthRate returns the bytes that a step adds, and whether nearly every step adds some.
+func (h *history) growthRate(l loop) (rate proto.Bytes, everyStep bool) {
+	// Blocks that outlive the loop show a leak however much the steps vary. The bytes in
+	// use also show one tensor that is replaced by ever larger ones.
+	kept, added := make([]int64, l.steps()), make([]int64, l.steps())
+	for i := range kept {
+		added[i] = h.ops[l.cuts[i+1]].live - h.ops[l.cuts[i]].live
+		for op := l.cuts[i]; op < l.cuts[i+1]; op++ {
+			if p := h.ops[op].partner; p == never || p >= l.last() {
+				kept[i] += h.size(op)
+			}
+		}
+	}
+	// The last step's results are still in use, and the first step creates optimizer state.
+	if kept = kept[:len(kept)-1]; len(kept) > 3 {
+		kept = kept[1:]
+	}
+	if rate, everyStep = steadyRate(kept); rate > 0 && h.countKept(l.cuts[1], l.last()) > 0 {
+		return rate, everyStep
+	}
+	if len(added) > 2*minGrowingSteps && slices.Min(added[1:]) > 0 {
+		return steadyRate(added[1:])
+	}
+	return 0, false
+}
+
+// steadyRate returns the mean of the amounts, or 0 unless each third has its share.
+func steadyRate(amounts []int64) (rate proto.Bytes, everyStep bool) {
+	var thirds [3]int64
+	var total, positive int64
+	for i, amount := range amounts {
+		thirds[3*i/len(amounts)] += amount
+		total, positive = total+amount, positive+min(1, amount)
+	}
+	if proto.Bytes(total) < minGrowth || 8*slices.Min(thirds[:]) < total {
+		return 0, false
+	}
+	return proto.Bytes(total / int64(len(amounts))), 4*positive >= 3*int64(len(amounts))
+}
+
+// String says how fast memory grows and what follows from it.
+func (g *Growth) String() string {
+	full := fmt.Sprintf("100 more steps take %s more", 100*g.BytesPerStep)
+	if steps := 10 * proto.GiB / g.BytesPerStep; steps > 1 {
+		full = fmt.Sprintf("every 10 GiB of free GPU memory is full after %d more", int64(steps))
+	}
+	if g.FullAtStep > 0 {
+		full = fmt.Sprintf("this GPU is full at about step %d", g.FullAtStep)
+	}
+	return fmt.Sprintf("memory grows by %s with each step. The cap covers only the recorded steps (about %d); %s. `fleetctl trace top` shows which line keeps the memory", g.BytesPerStep, g.Steps, full)
+}

@@ -1,0 +1,39 @@
+package recording
+
+import (
+	"encoding/json"
+	"maps"
+
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+const keyHints = "fleet.trace.hints"
+
+// Hints are facts that the recorder knows and the events do not show. Nil is unknown.
+type Hints struct {
+	// Retries is PyTorch's num_alloc_retries.
+	Retries *int `json:"num_alloc_retries,omitempty"`
+	// ColdCompile is whether torch.compile missed its cache.
+	ColdCompile *bool `json:"cold_compile,omitempty"`
+	// ReadCardMemory is whether the job asked how much memory the GPU has.
+	ReadCardMemory *bool `json:"read_card_memory,omitempty"`
+	// HandledOOMs says that no out-of-memory error reached Python: cuDNN handled them.
+	HandledOOMs bool `json:"handled_ooms,omitempty"`
+}
+
+// SetHints stores hints in a trace's metadata.
+func SetHints(meta *trace.Meta, h Hints) {
+	text, _ := json.Marshal(h) // numbers and booleans always encode
+	extra := map[string]string{}
+	maps.Copy(extra, meta.Extra)
+	extra[keyHints] = string(text)
+	meta.Extra = extra
+}
+
+func readHints(meta trace.Meta) Hints {
+	var h Hints
+	if json.Unmarshal([]byte(meta.Extra[keyHints]), &h) != nil {
+		return Hints{}
+	}
+	return h
+}

@@ -1,0 +1,147 @@
+package recording
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Spread describes a job whose steps differ in size. Fragmentation, and so the
+// boundary, then depends on their order.
+type Spread struct {
+	Steps int `json:"steps"`
+	// Orders is how many random orders were simulated.
+	Orders int `json:"orders"`
+	// Setting, if any, removes most of the spread; SettingCap estimates the cap with it.
+	Setting    string      `json:"setting,omitempty"`
+	SettingCap proto.Bytes `json:"setting_cap_estimate_bytes,omitempty"`
+}
+
+// String says what the cap covers and how to need less.
+func (s *Spread) String() string {
+	text := fmt.Sprintf("the job's steps differ in size, so its boundary depends on their order. The cap covers %d simulated orders, but no larger step than was recorded", s.Orders)
+	if s.Setting != "" {
+		text += fmt.Sprintf(". %s=%s removes most of the spread (cap about %s)", allocator.EnvConf, s.Setting, s.SettingCap)
+	}
+	return text
+}
+
+const (
+	// enoughSteps in a varying loop make the loops inside it irrelevant.
+	enoughSteps = 8
+	// passesInARow random orders must fit in a cap, unless shuffleWork operations
+	// have been simulated first.
+	passesInARow = 200
+	shuffleWork  = 8 << 20
+	minOrders    = 8
+)
+
+// findVaryingLoop returns the loop whose steps differ in size without a fixed cycle.
+func (h *history) findVaryingLoop(loops []loop) (found loop, ok bool) {
+	var steady []loop
+	for _, l := range loops {
+		if slices.ContainsFunc(steady, l.within) {
+			continue
+		}
+		rises, prints := h.describeSteps(l)
+		if repeats(prints) {
+			steady = append(steady, l)
+			continue
+		}
+		if len(rises) < 3 || !h.freesItsBlocks(l) || 100*(slices.Max(rises)-slices.Min(rises)) < h.peak(l.cuts[0], l.last()) {
+			continue
+		}
+		if found, ok = l, true; l.steps() >= enoughSteps {
+			break
+		}
+	}
+	return found, ok
+}
+
+// describeSteps returns how far each step rises above its start, and a hash of its
+// large temporary blocks. It leaves out steps that other work interrupted.
+func (h *history) describeSteps(l loop) (rises []int64, prints []uint64) {
+	for i := range l.steps() {
+		from, to := l.cuts[i], l.cuts[i+1]
+		if l.regular && !similar(to-from, l.period) {
+			continue
+		}
+		var hash uint64
+		for op := from; op < to; op++ {
+			if freed := h.ops[op].partner; op < freed && freed < to && h.size(op) > smallRequest {
+				hash = hash*1099511628211 + uint64(h.size(op)>>9)
+			}
+		}
+		rises, prints = append(rises, h.peak(from, to)-h.ops[from].live), append(prints, hash)
+	}
+	return rises, prints
+}
+
+// freesItsBlocks reports whether most steps free as many blocks as they allocate. The
+// layers of a network do not, and cannot change places.
+func (h *history) freesItsBlocks(l loop) bool {
+	balanced := 0
+	for i := range l.steps() {
+		if kept := h.countKept(l.cuts[i], l.cuts[i+1]); max(kept, -kept) <= 1+int(l.period)/100 {
+			balanced++
+		}
+	}
+	return 3*balanced >= 2*l.steps()
+}
+
+// repeats reports whether the steps follow a fixed cycle, apart from warm-up and a few
+// recurring exceptions such as an epoch's last batch.
+func repeats(prints []uint64) bool {
+	if len(prints) > 2 {
+		prints = prints[1:]
+	}
+	for cycle := 1; cycle <= min(len(prints)/2, 256); cycle++ {
+		changes, kinds := 0, map[uint64]bool{}
+		allowed := (len(prints) - cycle) / 4
+		for i := cycle; i < len(prints) && changes <= allowed; i++ {
+			if prints[i] != prints[i-cycle] {
+				changes++
+				kinds[prints[i]] = true
+			}
+		}
+		if changes <= allowed && len(kinds) <= 4 {
+			return true
+		}
+	}
+	return false
+}
+
+// findCap raises a cap until many random orders in a row fit in it. Rarer orders are
+// worse still, so it adds a quarter of the fragmentation that the order was seen to cause.
+func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func() bool) (limit proto.Bytes, orders int) {
+	random := rand.New(rand.NewPCG(1, 2))
+	limit, s.work = from, 0
+	for passes := 0; passes < passesInARow && (s.work < shuffleWork || orders < minOrders) && checkStop(stop) == nil; orders++ {
+		order := s.drawOrder(random)
+		passes++
+		for raise := limit / 200; !s.fits(order, set, int64(limit)) && checkStop(stop) == nil; raise += raise / 2 {
+			limit, passes = roundUp(limit+raise+1), 0
+		}
+	}
+	allowance := max(0, limit-proto.Bytes(s.peak)) / 4
+	if len(s.steps) < enoughSteps { // few orders exist, so they show less of the spread
+		allowance *= 2
+	}
+	return roundUp(limit + allowance), orders
+}
+
+// coverOtherOrders raises a.Covered to what other orders of a loop's steps need.
+func (r *Run) coverOtherOrders(a *Advice, s *shuffler, stop func() bool) {
+	a.Spread = &Spread{Steps: len(s.steps)}
+	a.Covered.Boundary, a.Spread.Orders = s.findCap(r.wanted, a.Covered.Boundary, stop)
+	a.Covered.NoRetry = max(a.Covered.NoRetry, a.Covered.Boundary)
+	if r.wanted.Expandable || allocator.TorchBefore(r.Meta.Stack.Torch, 2, 1) {
+		return
+	}
+	if limit, _ := s.findCap(allocator.Settings{Expandable: true}, roundUp(proto.Bytes(s.peak)), stop); limit < a.Covered.Boundary {
+		a.Spread.Setting, a.Spread.SettingCap = expandable, addMargin(proto.Boundary{Boundary: limit})
+	}
+}
