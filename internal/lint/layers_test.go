@@ -231,14 +231,15 @@ var impure = []string{"net", "net/http", "os", "os/exec", "math/rand", "math/ran
 
 // impureAllowed are the exceptions, with what for.
 var impureAllowed = map[string]string{
-	"internal/secret log/slog":       "it says how a logger shows a secret: not at all",
-	"coordinator/recovery log/slog":  "it logs the stack of a panic",
-	"internal/secret os":             "it reads a secret's file, and who else may",
-	"internal/secret syscall":        "it asks who owns that file",
-	"coordinator/quota math/rand/v2": "orders of a stream are drawn from a fixed seed",
-	"queue context":                  "it declares what adapters do, and they block",
-	"storage/trace context":          "its drivers do I/O",
-	"storage/trace os":               "a trace is opened from a spooled file, for Parquet needs to seek",
+	"internal/secret log/slog":        "it says how a logger shows a secret: not at all",
+	"coordinator/recovery log/slog":   "it logs the stack of a panic",
+	"internal/secret os":              "it reads a secret's file, and who else may",
+	"internal/secret syscall":         "it asks who owns that file",
+	"coordinator/quota math/rand/v2":  "orders of a stream are drawn from a fixed seed",
+	"internal/recording math/rand/v2": "orders of steps are drawn from a fixed seed",
+	"queue context":                   "it declares what adapters do, and they block",
+	"storage/trace context":           "its drivers do I/O",
+	"storage/trace os":                "a trace is opened from a spooled file, for Parquet needs to seek",
 }
 
 func TestPurePackages(t *testing.T) {

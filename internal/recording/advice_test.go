@@ -14,7 +14,7 @@ const snapshots = "../../storage/trace/snapshot/testdata/"
 func TestSteadyJobsKeepTheirSmallMargin(t *testing.T) {
 	for path, boundary := range map[string]proto.Bytes{
 		"testdata/dcgan.parquet": 1148, "testdata/compile-warm.parquet": 4410, "testdata/graphed.parquet": 1704, "testdata/nanogpt-ddp.parquet": 5520,
-		snapshots + "gnn-100.pickle.gz": 1748, snapshots + "gpt2-256.pickle.gz": 3356, "../../agent/sim/traces/L384_B1.parquet": 11014,
+		snapshots + "diffusion-64.pickle.gz": 152, snapshots + "gpt2-256.pickle.gz": 3356, "../../agent/sim/traces/L384_B1.parquet": 11014,
 	} {
 		res := analyze(t, read(t, path))
 		if margin := res.Cap/proto.MiB - boundary; res.Least() != boundary*proto.MiB || margin <= 0 || margin > boundary/100+26 || len(res.Warnings) > 0 {
@@ -27,6 +27,9 @@ func TestRealJobsThatDifferFromRunToRun(t *testing.T) {
 	// Six orders of this job needed 7228 to 8004 MiB on an H200.
 	if res := analyze(t, read(t, "testdata/shuffled-s2.parquet")); res.Cap < 8004*proto.MiB || res.Cap > 9600*proto.MiB || res.Spread.Setting != expandable || res.Growth != nil {
 		t.Errorf("shuffled: %+v", res.Advice)
+	}
+	if analyze(t, read(t, snapshots+"gnn-100.pickle.gz")).Spread == nil {
+		t.Error("four graphs of random sizes were taken for steady steps")
 	}
 	leak := read(t, "testdata/leak.pickle.gz")
 	leak.Meta.DeviceTotal = (1778 + 1600) * proto.MiB

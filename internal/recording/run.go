@@ -23,7 +23,10 @@ import (
 // that use gradient checkpointing.
 const RecordLine = `torch.cuda.memory._record_memory_history(context="alloc", stacks="python")`
 
-const recordAdvice = "to record the whole run, use `fleetctl measure -- COMMAND`, or put " + RecordLine + " right after `import torch`"
+// dumpLine writes the snapshot when the script ends, even by an out-of-memory error.
+const dumpLine = `import atexit; atexit.register(torch.cuda.memory._dump_snapshot, "run.pickle")`
+
+const recordAdvice = "to record the whole run, use `fleetctl measure -- COMMAND`, or put `" + RecordLine + "; " + dumpLine + "` right after `import torch`"
 
 // UnusableError says that a recording cannot answer the question, and why.
 type UnusableError struct{ Err error }
