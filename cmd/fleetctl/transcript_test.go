@@ -181,7 +181,7 @@ func (sh *shell) run(t *testing.T, s step) string {
 		}
 		sh.files[into] = path
 	}
-	text := all.String()
+	text := regexp.MustCompile(`(?m)^working: .*\n`).ReplaceAllString(all.String(), "") // only a slow machine shows progress
 	for name, path := range sh.files {
 		text = strings.ReplaceAll(text, path, name)
 	}

@@ -117,7 +117,10 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 	}
 	p, set := picture{Conf: conf, slider: slider{Quota: quota}}, asked.AllocatorSettings()
 	uncapped := run.course.Under(set, 0, stop)
-	m, err := run.mapped(conf, set, stop)
+	m, err := timeline.Map{}, timeline.ErrManyPaths
+	if run.Result.BandsKnown {
+		m, err = run.mapped(conf, set, stop)
+	}
 	var cases []timeline.Case
 	switch {
 	case err == nil:

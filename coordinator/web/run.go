@@ -138,7 +138,7 @@ type saving struct {
 
 // savingsOf compares the settings of the menu, lowest boundary first.
 func savingsOf(found *run, stop func() bool) ([]saving, error) {
-	rows, err := found.source.Compare(recording.CompareOptions{Stop: stop})
+	rows, err := found.source.Compare(recording.CompareOptions{Base: &found.Result, Stop: stop})
 	switch {
 	case errors.Is(err, allocator.ErrStopped):
 		return []saving{{Name: "all settings", Unknown: "the comparison takes too long here: run fleetctl trace what-if"}}, nil

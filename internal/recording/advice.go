@@ -44,6 +44,10 @@ func (r *Run) advise(res *Result, stop func() bool) (Advice, error) {
 	if a.Covered.Boundary > 0 {
 		a.Cap = addMargin(a.Covered)
 	}
+	for res.SampledAbove > 0 && a.Cap > 0 && r.replayUnder(r.limit(a.Cap), stop).OOM { // a fail band that the search skipped
+		a.Covered.Boundary = a.Cap
+		a.Cap = addMargin(a.Covered)
+	}
 	return a, checkStop(stop)
 }
 

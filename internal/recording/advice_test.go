@@ -15,6 +15,7 @@ func TestSteadyJobsKeepTheirSmallMargin(t *testing.T) {
 	for path, boundary := range map[string]proto.Bytes{
 		"testdata/dcgan.parquet": 1148, "testdata/compile-warm.parquet": 4410, "testdata/graphed.parquet": 1704, "testdata/nanogpt-ddp.parquet": 5520,
 		snapshots + "diffusion-64.pickle.gz": 152, snapshots + "gpt2-256.pickle.gz": 3356, "../../agent/sim/traces/L384_B1.parquet": 11014,
+		"../../storage/trace/testdata/llama_L512_B2.parquet": 4352,
 	} {
 		res := analyze(t, read(t, path))
 		if margin := res.Cap/proto.MiB - boundary; res.Least() != boundary*proto.MiB || margin <= 0 || margin > boundary/100+26 || len(res.Warnings) > 0 {

@@ -45,15 +45,19 @@ type Comparison struct {
 
 // Prefix returns the words to print before the boundary, if it is not exact.
 func (c *Comparison) Prefix() string {
+	if c.Bound == "" && c.SampledAbove > 0 {
+		return "about "
+	}
 	return map[string]string{AtLeast: "at least ", Estimate: "about "}[c.Bound]
 }
 
 // DescribeBest names the best setting of a comparison and what it saves.
 func DescribeBest(rows []Comparison) string {
-	if len(rows) == 0 || rows[0].Saves <= 0 {
+	i := slices.IndexFunc(rows, func(c Comparison) bool { return c.Saves > 0 })
+	if i < 0 {
 		return "no other allocator setting lowers the boundary"
 	}
-	best, name := rows[0], "the default setting"
+	best, name := rows[i], "the default setting"
 	if best.Setting != "" {
 		name = allocator.EnvConf + "=" + best.Setting
 	}
@@ -63,68 +67,105 @@ func DescribeBest(rows []Comparison) string {
 // CompareOptions are the optional parts of a comparison.
 type CompareOptions struct {
 	Extra    []string // settings to compare beside Settings
+	Base     *Result  // the run's own result, if the caller has it
 	Stop     func() bool
 	Progress func(done, total int)
 }
 
-// Compare finds the boundary under each setting, lowest first.
+// Compare finds the boundary under each setting, lowest first. Each gets a short search,
+// and only the best a longer one. A setting whose search fails comes last, with its Error.
 func (r *Run) Compare(o CompareOptions) ([]Comparison, error) {
-	base, err := r.FindBoundary(o.Stop)
+	r, base, err := r.findBaseline(o)
 	if err != nil {
 		return nil, err
 	}
-	switch g := &r.gaps; {
-	case g.idle && g.refused == nil, g.mismatches > 0 && g.Before == 0:
-		why := r.boundsFromSums()
-		return nil, unusablef("the recording does not tell what other settings would do: %s; %s", why.Reason, why.RecordNext)
-	case g.mismatches > 0 || r.peakedBeforeStart(base.Boundary.Boundary.Boundary):
-		if r, err = r.estimateWhole(o.Stop); err != nil {
-			return nil, err
-		}
-		r.gaps.estimated = true
-		if base.Boundary, _, err = r.Sweep(o.Stop); err != nil {
-			return nil, err
-		}
-	}
 	var rows []Comparison
+	runs, best := map[string]*Run{}, base.Boundary.Boundary
 	confs := append(Settings(), o.Extra...)
 	for i, conf := range confs {
-		if slices.Contains(confs[:i], conf) {
+		if runs[conf] != nil {
 			continue
 		}
 		other, err := r.WithConf(conf)
-		if err != nil {
+		if err = cmp.Or(err, checkStop(o.Stop)); err != nil {
 			return nil, err
 		}
-		rows = append(rows, other.compareWith(conf, base.Boundary.Boundary, o.Stop))
+		budget := rowBudget()
+		if other.program.LowerBound(other.completeOptions(allocator.SweepOptions{})) > int64(best) { // it cannot win
+			budget = allocator.Budget{Ops: budget.Ops / 4}
+		}
+		row := other.compareWith(conf, base, budget, o.Stop)
+		runs[conf], rows, best = other, append(rows, row), min(best, row.rank())
 		if o.Progress != nil {
 			o.Progress(i+1, len(confs))
 		}
 	}
-	rank := func(c Comparison) proto.Bytes { return cmp.Or(c.Boundary.Boundary.Boundary, math.MaxInt64) }
-	slices.SortStableFunc(rows, func(x, y Comparison) int { return cmp.Compare(rank(x), rank(y)) })
-	return rows, checkStop(o.Stop)
+	for { // a longer search can only raise a boundary
+		slices.SortStableFunc(rows, func(x, y Comparison) int { return cmp.Compare(x.rank(), y.rank()) })
+		conf := rows[0].Setting
+		if rows[0].SampledAbove == 0 || runs[conf] == nil {
+			return rows, checkStop(o.Stop)
+		}
+		if row := runs[conf].compareWith(conf, base, mainBudget(), o.Stop); row.Error == "" {
+			rows[0] = row
+		}
+		delete(runs, conf)
+	}
+}
+
+func (c *Comparison) rank() proto.Bytes { return cmp.Or(c.Boundary.Boundary.Boundary, math.MaxInt64) }
+
+// findBaseline returns the run to compare settings on, and its boundary as recorded.
+func (r *Run) findBaseline(o CompareOptions) (*Run, Boundary, error) {
+	if r.wanted != r.recorded {
+		own := *r
+		own.wanted, r, o.Base = r.recorded, &own, nil
+	}
+	if o.Base == nil {
+		own, err := r.FindBoundary(o.Stop)
+		if err != nil {
+			return nil, Boundary{}, err
+		}
+		o.Base = &own
+	}
+	base := o.Base.Boundary
+	switch g := &r.gaps; {
+	case g.idle && g.refused == nil, g.mismatches > 0 && g.Before == 0:
+		why := r.boundsFromSums()
+		return nil, base, unusablef("the recording does not tell what other settings would do: %s; %s", why.Reason, why.RecordNext)
+	case g.mismatches == 0 && !r.peakedBeforeStart(base.Boundary.Boundary):
+		return r, base, nil
+	}
+	estimate, err := r.estimateWhole(o.Stop)
+	if err != nil {
+		return nil, base, err
+	}
+	estimate.gaps.estimated = true
+	base, _, err = estimate.Sweep(o.Stop)
+	return estimate, base, err
 }
 
 // fillsAnyCap reports whether reserved memory grows to whatever cap there is.
 func fillsAnyCap(s allocator.Settings) bool { return s.Expandable && s.MaxSplit > 0 }
 
-func (r *Run) compareWith(conf string, base proto.Boundary, stop func() bool) Comparison {
+func (r *Run) compareWith(conf string, base Boundary, budget allocator.Budget, stop func() bool) Comparison {
 	row, o := Comparison{Setting: conf}, allocator.SweepOptions{Stop: stop}
 	if r.gaps.estimated {
 		row.Bound = Estimate
 	} else if r.gaps.refused != nil {
 		row.Bound = AtLeast
 	}
-	if fillsAnyCap(r.wanted) {
+	if fillsAnyCap(r.wanted) && r.wanted != r.recorded {
 		o.Ceiling = int64(base.NoRetry)
 	}
-	b, uncapped, err := r.sweep(o)
-	if err != nil {
-		row.Error = err.Error()
+	b, uncapped, err := base, allocator.ReplayResult{}, error(nil)
+	if r.wanted == r.recorded {
+		uncapped = r.replayUnder(allocator.Limit{}, stop)
+	} else if b, uncapped, err = r.search(o, budget); err != nil {
+		row.Error = "not compared: " + err.Error()
 		return row
 	}
-	row.Boundary, row.PeakReserved, row.Saves = b, uncapped.PeakReserved, int64(base.Boundary-b.Boundary.Boundary)
+	row.Boundary, row.PeakReserved, row.Saves = b, uncapped.PeakReserved, int64(base.Boundary.Boundary-b.Boundary.Boundary)
 	var warnings []string
 	switch {
 	case fillsAnyCap(r.wanted):

@@ -37,14 +37,40 @@ func (h *history) findGrowth(loops []loop, crashed bool) *Growth {
 }
 
 // looksLikeLayers reports whether a loop may be a forward pass, which grows without leaking.
-// Other work interrupts or follows one, unless the job crashed in it.
+// Other work interrupts or follows one, unless it is all that the job does or the job crashed in it.
 func (h *history) looksLikeLayers(l loop, loops []loop, crashed bool) bool {
 	const maxLayers = 256
 	if 5*int(l.period)*l.steps() < 3*l.span() || 2*h.countAllocations(l.last(), int32(len(h.ops))) > h.countAllocations(l.cuts[0], l.last()) {
 		return true
 	}
 	hasLayers := slices.ContainsFunc(loops, func(inner loop) bool { return inner.steps() >= 3*l.steps() && inner.period > patternOps })
-	return crashed && !hasLayers && l.steps() <= maxLayers && h.countKept(l.cuts[0], l.last()) >= 2*l.steps()
+	if hasLayers || l.steps() > maxLayers {
+		return false
+	}
+	return crashed && h.countKept(l.cuts[0], l.last()) >= 2*l.steps() || h.hasWeightsPerStep(l)
+}
+
+// hasWeightsPerStep reports whether several sizes of block exist once or more for each
+// step before the loop begins, as the weights of layers do.
+func (h *history) hasWeightsPerStep(l loop) bool {
+	counts := map[int64]int{}
+	for op := range l.cuts[0] {
+		if p := h.ops[op].partner; (p == never || p >= l.last()) && h.size(op) > smallRequest {
+			counts[h.size(op)]++
+		}
+	}
+	for layers := l.steps(); layers <= l.steps()+2; layers++ {
+		sizes := 0
+		for _, n := range counts {
+			if n%layers == 0 {
+				sizes++
+			}
+		}
+		if sizes >= 2 {
+			return true
+		}
+	}
+	return false
 }
 
 func (h *history) countAllocations(from, to int32) (n int) {

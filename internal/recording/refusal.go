@@ -91,7 +91,7 @@ func (r *Run) findPassing(stop func() bool) ([]Passing, error) {
 		if err != nil || other.wanted == r.wanted || fillsAnyCap(other.wanted) || other.replayUnder(limit, stop).OOM {
 			continue
 		}
-		if b, _, err := other.Sweep(stop); err == nil {
+		if b, _, err := other.search(allocator.SweepOptions{Stop: stop}, rowBudget()); err == nil {
 			out = append(out, Passing{conf, b.Boundary.Boundary})
 		}
 	}

@@ -5,17 +5,8 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/replay"
 	"github.com/oomfleet/oomfleet/proto"
 )
-
-// Boundary is the outcome of the replayed events over all quotas.
-type Boundary struct {
-	proto.Boundary
-	Replays   int  `json:"replays"`
-	Layout    bool `json:"layout_sensitive"`
-	SelfCheck int  `json:"selfcheck_mismatches"`
-}
 
 // Result is what a recording proves: the job's boundary, or Bounds on it.
 type Result struct {
@@ -97,6 +88,9 @@ func (r *Run) FindBoundary(stop func() bool) (Result, error) {
 	if res.Boundary, _, err = r.Sweep(stop); err != nil {
 		return res, err
 	}
+	if note := res.describeSampling(); note != "" {
+		res.Notes = append(res.Notes, note)
+	}
 	if res.Bounds = r.BoundsFor(res.Least()); res.Exact() && g.Before > 0 {
 		res.Notes = append(res.Notes, fmt.Sprintf("%s; this assumes that the earlier part needed no more than %s", g.describeStart(), res.Least()))
 	}
@@ -144,39 +138,4 @@ func (r *Run) boundsFromSums() *Bounds {
 		b.RecordNext = "write the snapshot while the graphs are alive, or let a fleet find the boundary with test runs"
 	}
 	return b
-}
-
-// Sweep maps the events over all quotas, whatever the recording lacks. It also
-// returns the replay without a quota.
-func (r *Run) Sweep(stop func() bool) (Boundary, allocator.ReplayResult, error) {
-	return r.sweep(allocator.SweepOptions{Stop: stop})
-}
-
-func (r *Run) sweep(o allocator.SweepOptions) (Boundary, allocator.ReplayResult, error) {
-	b, uncapped, err := r.sweepProgram(r.program, o)
-	if err != nil || r.likeliest == nil || r.wanted == r.recorded {
-		return b, uncapped, err
-	}
-	// Under other settings the other reading can be the safe one.
-	if other, itsUncapped, err := r.sweepProgram(r.likeliest, o); err != nil || other.Boundary.Boundary > b.Boundary.Boundary {
-		return other, itsUncapped, err
-	}
-	return b, uncapped, nil
-}
-
-func (r *Run) sweepProgram(program *allocator.Program, o allocator.SweepOptions) (Boundary, allocator.ReplayResult, error) {
-	o.Settings, o.Recorded, o.Overhead, o.DeviceTotal = r.wanted, r.recorded, int64(r.overhead), int64(r.Meta.DeviceTotal)
-	if r.kind != proto.QuotaAllocator {
-		o.Kind = allocator.SweepDevice
-	}
-	s, err := program.Sweep(o)
-	if err == nil && s.AboveDevice && o.Ceiling > 0 { // the boundary is above the ceiling
-		o.Ceiling = 0
-		s, err = program.Sweep(o)
-	}
-	if err == nil && s.AboveDevice { // and above the recorded GPU's memory
-		o.DeviceTotal = 0
-		s, err = program.Sweep(o)
-	}
-	return Boundary{Boundary: replay.Boundary(s), Replays: s.Replays, Layout: s.LayoutSensitive, SelfCheck: s.SelfCheckMismatches}, s.Uncapped, err
 }

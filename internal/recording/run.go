@@ -56,7 +56,8 @@ type Run struct {
 	gaps     gaps
 	hints    Hints
 	// likeliest is another reading of the recording, if program is only the safest.
-	likeliest *allocator.Program
+	likeliest  *allocator.Program
+	exhaustive bool
 	question
 }
 
@@ -157,7 +158,7 @@ func (r *Run) compile(stop func() bool) error {
 // FromProgram wraps what a memory model predicts. outside is the process's memory
 // outside the allocator, 0 if unknown.
 func FromProgram(p *allocator.Program, meta trace.Meta, outside proto.Bytes) *Run {
-	r := &Run{Meta: meta, program: p, question: question{kind: proto.QuotaAllocator}}
+	r := &Run{Meta: meta, program: p, exhaustive: true, question: question{kind: proto.QuotaAllocator}}
 	if outside > 0 {
 		r.outside = &outside
 	}

@@ -119,10 +119,17 @@ func repeats(prints []uint64) bool {
 func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func() bool) (limit proto.Bytes, orders int) {
 	random := rand.New(rand.NewPCG(1, 2))
 	limit, s.work = from, 0
-	for passes := 0; passes < passesInARow && (s.work < shuffleWork || orders < minOrders) && checkStop(stop) == nil; orders++ {
+	work := shuffleWork
+	if len(s.steps) > maxSampled { // the recorded boundary covers many orders already
+		work /= 4
+	}
+	if set.Expandable { // slower to simulate, and less dependent on the order
+		work /= 4
+	}
+	for passes := 0; passes < passesInARow && (s.work < work || orders < minOrders) && checkStop(stop) == nil; orders++ {
 		order := s.drawOrder(random)
 		passes++
-		for raise := limit / 200; !s.fits(order, set, int64(limit)) && checkStop(stop) == nil; raise += raise / 2 {
+		for raise := limit / 200; limit < 1<<58 && !s.fits(order, set, int64(limit)) && checkStop(stop) == nil; raise += raise / 2 {
 			limit, passes = roundUp(limit+raise+1), 0
 		}
 	}

@@ -19,7 +19,12 @@ import (
 // replayFlags are the flags of the commands that read a recording.
 type replayFlags struct {
 	cli.ReplayFlags
-	device string
+	device     string
+	exhaustive bool
+}
+
+func (f *replayFlags) addExhaustive(c *cobra.Command) {
+	c.Flags().BoolVar(&f.exhaustive, "exhaustive", false, "search every quota, even if that takes minutes")
 }
 
 // addDevice gives a command that reads a trace the flag for snapshots of several.
@@ -61,6 +66,9 @@ func (f *replayFlags) open(ctx context.Context, path string) (*recording.Run, er
 	if err != nil {
 		return nil, err
 	}
+	if f.exhaustive {
+		r = r.Exhaustive()
+	}
 	return f.Apply(r)
 }
 
@@ -71,11 +79,11 @@ func defaultReplayFlags() replayFlags {
 func (a *app) traceReplayCommand() *cobra.Command {
 	var f replayFlags
 	var amount string
-	c := &cobra.Command{Use: "replay TRACE", Short: "Say what a recorded run does under another quota or setting", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{Use: "replay TRACE", Short: "Check whether a recorded run fits under a quota or setting", Args: cobra.ExactArgs(1),
 		Long: `Replay runs a recorded trace through the model of PyTorch's caching allocator.
 
 Only the allocator's own variables can be replayed; any other may change the
-program and is refused. Under a device or process quota the bytes outside the
+job and is refused. Under a device or process quota the bytes outside the
 allocator are taken from the recording, and within 16 MiB of the edge the
 outcome is "undetermined".`,
 		Example: "  fleetctl trace replay L384_B1.parquet --quota 11014MiB --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True",

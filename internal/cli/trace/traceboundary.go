@@ -15,20 +15,24 @@ import (
 
 func (a *app) traceBoundaryCommand() *cobra.Command {
 	var f replayFlags
-	c := &cobra.Command{Use: "boundary TRACE...", Short: "Map a recorded run's outcome over all quotas", Args: cobra.MinimumNArgs(1),
-		Long: `Boundary says which quotas a recorded run needs. TRACE is a trace file or a memory
-snapshot of PyTorch (torch.cuda.memory._dump_snapshot). Where the recording lacks a
-part of the run, the answer is what the boundary lies between, and why. Of several
-recordings, those of a job's ranks for example, the one that needs most comes first.`,
+	c := &cobra.Command{Use: "boundary TRACE...", Short: "Find how much GPU memory a recorded run needs", Args: cobra.MinimumNArgs(1),
+		Long: `Find the boundary of a recorded run (the smallest quota from which on it fits) and the
+cap to set for later runs. TRACE is a trace file, a PyTorch memory snapshot, or an HTML
+page of memory_viz. An incomplete recording gets bounds instead. With several
+recordings, such as a job's ranks, the one that needs most comes first.`,
 		Example: "  fleetctl trace boundary L512_B1_c64.parquet\n  fleetctl trace boundary rank*.pickle",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			answers := make([]judged, len(args))
+			progress, stop := cli.ShowProgress(a.Err, "")
+			defer stop()
 			for i, path := range args {
+				progress("analyzing " + path)
 				var err error
 				if answers[i], err = judge(cmd.Context(), path, f); err != nil {
 					return err
 				}
 			}
+			stop()
 			switch {
 			case len(args) > 1:
 				return a.writeRanks(answers)
@@ -39,6 +43,7 @@ recordings, those of a job's ranks for example, the one that needs most comes fi
 		}}
 	f.Add(c)
 	f.addDevice(c)
+	f.addExhaustive(c)
 	return c
 }
 
@@ -85,7 +90,7 @@ func (j *judged) write(w io.Writer) error {
 		t.Row("replays", fmt.Sprint(res.Replays))
 	}
 	if res.Exact() && res.Layout {
-		t.Row("note", "depends on the addresses that the driver hands out")
+		t.Row("note", "the boundary can move by a few MiB with the addresses that the driver assigns")
 	}
 	if res.Cap > 0 {
 		t.Row("cap", cli.MiB(res.Cap)+" (recommended limit for PyTorch's allocator)")
@@ -112,22 +117,22 @@ func (a *app) writeRanks(answers []judged) error {
 }
 
 func writeRanks(w io.Writer, answers []judged) error {
-	t := cli.NewTable(w, "TRACE", "BOUNDARY", "NO-RETRY", "FAIL BANDS")
+	t := cli.NewTable(w, "TRACE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "CAP")
 	partial := false
 	for _, j := range answers {
+		partial = partial || !j.result.Exact() || !j.result.BandsKnown || len(j.result.Warnings) > 0
 		if b := j.result.Bounds; b != nil {
-			partial = true
 			text := "at least " + cli.MiB(b.AtLeast)
 			if b.AtMost != nil {
 				text += ", at most " + cli.MiB(*b.AtMost)
 			}
-			t.Row(j.Trace, text, "", "unknown")
+			t.Row(j.Trace, text, "", "unknown", cli.MiB(j.result.Cap))
 			continue
 		}
-		t.Row(j.Trace, cli.MiB(j.result.Least()), cli.MiB(j.result.NoRetry), cli.ShortBands(j.result.Boundary.Boundary))
+		t.Row(j.Trace, cli.MiB(j.result.Least()), cli.MiB(j.result.NoRetry), cli.ShortBands(j.result.Boundary.Boundary), cli.MiB(j.result.Cap))
 	}
 	if err := t.Flush(); err != nil || !partial {
 		return err
 	}
-	return cli.WriteNote(w, "", "note: name a recording alone to see why its boundary is not known")
+	return cli.WriteNote(w, "", "note: some of these answers have caveats; name one recording alone to see them")
 }

@@ -2,6 +2,7 @@ package trace
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -25,41 +26,81 @@ func (a *app) traceWhatIfCommand() *cobra.Command {
 					return err
 				}
 			}
-			run, err := f.open(cmd.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			rows, err := run.Compare(recording.CompareOptions{Extra: extra, Stop: endsWith(cmd.Context())})
-			if err != nil {
-				return err
-			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, map[string]any{"settings": rows})
-			}
-			boundary := "BOUNDARY"
-			if rows[0].Bound != "" {
-				boundary = strings.ToUpper(strings.ReplaceAll(rows[0].Bound, "_", " "))
-			}
-			t := cli.NewTable(a.Out, "SETTING", boundary, "SAVES", "NO-RETRY", "FAIL BANDS", "RESERVED")
-			for _, r := range rows {
-				saves := cli.MiB(proto.Bytes(r.Saves))
-				if r.Saves < 0 {
-					saves = "-" + cli.MiB(proto.Bytes(-r.Saves))
-				}
-				t.Row(cmp.Or(r.Setting, "(default)"), cli.MiB(r.Boundary.Boundary.Boundary), saves, cli.MiB(r.NoRetry), cli.ShortBands(r.Boundary.Boundary), cli.MiB(proto.Bytes(r.PeakReserved)))
-			}
-			if err := t.Flush(); err != nil {
-				return err
-			}
-			return writeWarnings(a.Out, rows)
+			return a.compareSettings(cmd.Context(), args[0], f, extra)
 		}}
 	f.addDevice(c)
+	f.addExhaustive(c)
 	c.Flags().StringArrayVar(&extra, "setting", nil, "another value of PYTORCH_CUDA_ALLOC_CONF to compare; may be repeated")
 	return c
 }
 
-// writeWarnings says under the table which settings have which drawback.
-func writeWarnings(w io.Writer, rows []recording.Comparison) error {
+// compareSettings prints the run's own boundary at once, then the comparison.
+func (a *app) compareSettings(ctx context.Context, path string, f replayFlags, extra []string) error {
+	_, stop := cli.ShowProgress(a.Err, "analyzing "+path)
+	defer stop()
+	run, err := f.open(ctx, path)
+	if err != nil {
+		return err
+	}
+	own, err := run.FindBoundary(endsWith(ctx))
+	if err != nil {
+		return err
+	}
+	stop()
+	if !a.JSON && own.Exact() {
+		fmt.Fprintf(a.Out, "boundary as recorded: %s\n\n", cli.MiB(own.Least()))
+	}
+	progress, stop := cli.ShowProgress(a.Err, "comparing settings")
+	rows, err := run.Compare(recording.CompareOptions{Extra: extra, Base: &own, Stop: endsWith(ctx), Progress: func(done, total int) {
+		progress(fmt.Sprintf("compared %d of %d settings", done, total))
+	}})
+	stop()
+	switch {
+	case err != nil:
+		return err
+	case a.JSON:
+		return cli.WriteJSON(a.Out, map[string]any{"settings": rows})
+	}
+	return writeComparisons(a.Out, rows, own.Bounds)
+}
+
+func writeComparisons(w io.Writer, rows []recording.Comparison, bounds *recording.Bounds) error {
+	heading, notes := "BOUNDARY", groupWarnings(rows)
+	switch rows[0].Bound {
+	case recording.AtLeast:
+		heading, notes = "AT LEAST", append(notes, bounds.Reason)
+	case recording.Estimate:
+		heading, notes = "ESTIMATE", append(notes, "these are estimates for the recorded part only, and the whole job may need more: "+bounds.Reason)
+	}
+	t, sampled := cli.NewTable(w, "SETTING", heading, "SAVES", "NO-RETRY", "FAIL BANDS", "RESERVED"), false
+	for _, r := range rows {
+		boundary := cli.MiB(r.Boundary.Boundary.Boundary)
+		if r.SampledAbove > 0 {
+			boundary, sampled = boundary+" *", true
+		}
+		t.Row(cmp.Or(r.Setting, "(default)"), boundary, cli.MiB(proto.Bytes(r.Saves)), cli.MiB(r.NoRetry), cli.ShortBands(r.Boundary.Boundary), cli.MiB(proto.Bytes(r.PeakReserved)))
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	if sampled {
+		notes = append(notes, "* not searched in full: a larger quota may still fail (--exhaustive searches all)")
+	}
+	fmt.Fprintln(w)
+	for _, note := range notes {
+		if err := cli.WriteNote(w, "", "note: "+note); err != nil {
+			return err
+		}
+	}
+	if bounds != nil {
+		return cli.WriteNote(w, "", "next: "+bounds.RecordNext)
+	}
+	_, err := fmt.Fprintf(w, "next: `fleetctl trace boundary TRACE --env %s=%s` gives the cap to set\n", allocator.EnvConf, rows[0].Setting)
+	return err
+}
+
+// groupWarnings returns each warning once, with the settings that it applies to.
+func groupWarnings(rows []recording.Comparison) []string {
 	var order []string
 	settings := map[string][]string{}
 	for _, r := range rows {
@@ -71,13 +112,8 @@ func writeWarnings(w io.Writer, rows []recording.Comparison) error {
 		}
 		settings[r.Warning] = append(settings[r.Warning], r.Setting)
 	}
-	if len(order) > 0 {
-		fmt.Fprintln(w)
+	for i, warning := range order {
+		order[i] = strings.Join(settings[warning], ", ") + ": " + warning
 	}
-	for _, warning := range order {
-		if err := cli.WriteNote(w, "", "note: "+strings.Join(settings[warning], " and ")+": "+warning); err != nil {
-			return err
-		}
-	}
-	return nil
+	return order
 }

@@ -1,0 +1,35 @@
+package recording
+
+import (
+	"testing"
+
+	"github.com/oomfleet/oomfleet/allocator"
+)
+
+func TestShortSearchesAreMarkedAndFindTheSameBest(t *testing.T) {
+	rec, _ := network{}.run(shuffledLengths(1, 60, 1)).record(t, "", allocator.Limit{})
+	r, err := New(rec, nil)
+	check(t, err)
+	full, err := r.Exhaustive().Compare(CompareOptions{})
+	check(t, err)
+	const refusesAll = "per_process_memory_fraction:0"
+	rows, err := r.Compare(CompareOptions{Extra: []string{refusesAll}})
+	check(t, err)
+	if last := rows[len(full)]; last.Setting != refusesAll || last.Error == "" || rows[0].Setting != full[0].Setting {
+		t.Fatalf("best %q, want %q; last %+v", rows[0].Setting, full[0].Setting, last)
+	}
+	sampled := 0
+	for _, row := range rows {
+		if row.SampledAbove > 0 {
+			sampled++
+		}
+		for _, want := range full {
+			if want.Setting == row.Setting && (row.rank() > want.rank() || row.rank() < want.rank() && row.Prefix() == "") {
+				t.Errorf("%q: %s%s, want %s", row.Setting, row.Prefix(), row.rank(), want.rank())
+			}
+		}
+	}
+	if sampled == 0 {
+		t.Error("the job is too short: nothing was sampled")
+	}
+}
