@@ -25,8 +25,16 @@ type Series struct {
 	family       *Family
 	batch, chunk int
 	passes       map[passKey]*pass
-	ops          int             // of all passes
-	sizes        map[int][]int64 // by length
+	ops          int // of all passes
+	sizes        map[cell][]int64
+	others       map[*Family]*Series
+}
+
+// SeriesInput is one forward pass of a series.
+type SeriesInput struct {
+	SeqLen, Batch int
+	// Family, if set, is another family of the same model that covers this input.
+	Family *Family
 }
 
 // SeriesOptions say how a series is replayed.
@@ -42,6 +50,11 @@ type SeriesOptions struct {
 	// KeepLast holds the results of each input until those of the next are there, as
 	// `out = model(x)` in a loop does. Without it they are freed before the next.
 	KeepLast bool
+	// Keep holds the results of so many earlier inputs.
+	Keep int
+	// EmptyCache calls torch.cuda.empty_cache() after each input, once the results that
+	// are not kept have been freed.
+	EmptyCache bool
 	// Stop, when set, is asked before each input; true ends the replay.
 	Stop func() bool
 }
@@ -57,31 +70,48 @@ type SeriesResult struct {
 
 // Series is the replay of inputs of any lengths at one batch and chunk size.
 func (f *Family) Series(batch, chunk int) *Series {
-	return &Series{family: f, batch: batch, chunk: chunk, passes: map[passKey]*pass{}, sizes: map[int][]int64{}}
+	return &Series{family: f, batch: batch, chunk: chunk, passes: map[passKey]*pass{}, sizes: map[cell][]int64{}, others: map[*Family]*Series{}}
 }
 
 // Replay works through the lengths in their order. It fails with ErrOutOfDomain,
 // ErrNoSeries, ErrUncapped and ErrStopped.
 func (s *Series) Replay(lengths []int, o SeriesOptions) (SeriesResult, error) {
-	if len(lengths) == 0 {
+	inputs := make([]SeriesInput, len(lengths))
+	for i, length := range lengths {
+		inputs[i] = SeriesInput{SeqLen: length, Batch: s.batch}
+	}
+	return s.ReplayInputs(inputs, o)
+}
+
+// seriesOf returns the series that keeps the passes of a family; nil is its own.
+func (s *Series) seriesOf(f *Family) *Series {
+	if f == nil || f == s.family {
+		return s
+	}
+	if s.others[f] == nil {
+		s.others[f] = f.Series(s.batch, s.chunk)
+	}
+	return s.others[f]
+}
+
+// ReplayInputs is Replay for inputs whose batch sizes differ.
+func (s *Series) ReplayInputs(inputs []SeriesInput, o SeriesOptions) (SeriesResult, error) {
+	if len(inputs) == 0 {
 		return SeriesResult{}, fmt.Errorf("%w: a series of no lengths", ErrOutOfDomain)
 	}
 	if o.Settings.ZeroFraction {
 		return SeriesResult{}, ErrUncapped
 	}
 	var r *replay
-	var results []int32 // blocks
-	drop := func() {
-		for _, id := range results {
-			r.a.free(id)
-		}
-		results = results[:0]
+	var results [][]int32 // the blocks of each input that is kept, oldest first
+	if o.KeepLast {
+		o.Keep = max(o.Keep, 1)
 	}
-	for i, length := range lengths {
+	for i, in := range inputs {
 		if o.Stop != nil && o.Stop() {
 			return SeriesResult{}, ErrStopped
 		}
-		p, err := s.pass(length, i == 0)
+		p, err := s.seriesOf(in.Family).pass(cell{in.SeqLen, in.Batch, s.chunk}, i == 0)
 		if err != nil {
 			return SeriesResult{}, err
 		}
@@ -101,12 +131,18 @@ func (s *Series) Replay(lengths []int, o SeriesOptions) (SeriesResult, error) {
 		if r.oomAt >= 0 {
 			break
 		}
-		drop()
-		for _, slot := range p.results {
-			results = append(results, r.live[slot])
+		blocks := make([]int32, len(p.results))
+		for k, slot := range p.results {
+			blocks[k] = r.live[slot]
 		}
-		if !o.KeepLast {
-			drop()
+		if results = append(results, blocks); len(results) > o.Keep {
+			for _, id := range results[0] {
+				r.a.free(id)
+			}
+			results = results[1:]
+		}
+		if o.EmptyCache {
+			r.a.flush()
 		}
 	}
 	return SeriesResult{ReplayResult: r.result(), Limit: o.Limit, Asked: r.a.gate.passed}, nil
@@ -131,30 +167,29 @@ type pass struct {
 type varying struct{ op, size int32 }
 
 type passKey struct {
-	chunks int
-	first  bool
+	chunks, batch int
+	first         bool
 }
 
 // maxPassOps bounds the passes that a Series keeps, at some 30 bytes an op.
 const maxPassOps = 4 << 20
 
-// pass is the pass of a length, good until the next is asked for.
-func (s *Series) pass(length int, first bool) (*pass, error) {
-	c := cell{length, s.batch, s.chunk}
+// pass is the pass of an input, good until the next is asked for.
+func (s *Series) pass(c cell, first bool) (*pass, error) {
 	of, err := s.family.piece(c)
 	if err != nil {
 		return nil, err
 	}
-	if s.sizes[length] == nil {
+	if s.sizes[c] == nil {
 		sizes := make([]int64, len(of.sizes))
 		for i := range sizes {
 			if sizes[i], err = of.sizes[i].at(c); err != nil {
 				return nil, fmt.Errorf("%w: at %v %w", ErrOutOfDomain, c, err)
 			}
 		}
-		s.sizes[length] = sizes
+		s.sizes[c] = sizes
 	}
-	key, sizes := passKey{c.chunks(), first}, s.sizes[length]
+	key, sizes := passKey{c.chunks(), c.batch, first}, s.sizes[c]
 	p := s.passes[key]
 	if p == nil {
 		if p, err = of.pass(c, first); err != nil {
