@@ -86,6 +86,9 @@ func (f *Family) Domains() []Domain {
 
 // Domain is the domain that holds a cell; ErrOutOfDomain says why none does.
 func (f *Family) Domain(seqLen, batch, chunk int) (Domain, error) {
+	if f.generate != nil {
+		return f.generate.domain(cell{seqLen, batch, chunk})
+	}
 	p, err := f.piece(cell{seqLen, batch, chunk})
 	if err != nil {
 		return Domain{}, err

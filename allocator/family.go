@@ -33,7 +33,10 @@ type Recording struct {
 // It is a set of pieces, one for each chunk size, and where a batch of one does
 // other operations than larger batches, one for each of the two. It is
 // immutable and safe for concurrent use.
-type Family struct{ pieces []*piece }
+type Family struct {
+	pieces   []*piece
+	generate Generator // in place of pieces; see GenerateFamily
+}
 
 // BuildFamily finds the programs behind a workload's recordings. It refuses
 // (ErrSequencesDiffer, ErrTooFewTraces, ErrNotPolynomial) rather than leave out
@@ -134,6 +137,9 @@ func testedPiece(examples []specimen) (*piece, error) {
 // no recorded addresses, so its SelfCheck has nothing to compare. ErrOutOfDomain
 // says where the recordings end.
 func (f *Family) At(seqLen, batch, chunk int) (*Program, error) {
+	if f.generate != nil {
+		return f.generate.program(cell{seqLen, batch, chunk})
+	}
 	p, err := f.piece(cell{seqLen, batch, chunk})
 	if err != nil {
 		return nil, err

@@ -168,6 +168,7 @@ type varying struct{ op, size int32 }
 
 type passKey struct {
 	chunks, batch int
+	outline       string // in their place, for a generated family
 	first         bool
 }
 
@@ -176,6 +177,9 @@ const maxPassOps = 4 << 20
 
 // pass is the pass of an input, good until the next is asked for.
 func (s *Series) pass(c cell, first bool) (*pass, error) {
+	if s.family.generate != nil {
+		return s.generatePass(c, first)
+	}
 	of, err := s.family.piece(c)
 	if err != nil {
 		return nil, err
@@ -189,10 +193,13 @@ func (s *Series) pass(c cell, first bool) (*pass, error) {
 		}
 		s.sizes[c] = sizes
 	}
-	key, sizes := passKey{c.chunks(), c.batch, first}, s.sizes[c]
-	p := s.passes[key]
-	if p == nil {
-		if p, err = of.pass(c, first); err != nil {
+	return s.sizePass(passKey{chunks: c.chunks(), batch: c.batch, first: first}, s.sizes[c], func() (*pass, error) { return of.pass(c, first) })
+}
+
+// sizePass writes an input's sizes into the pass of its key, which it builds if need be.
+func (s *Series) sizePass(key passKey, sizes []int64, build func() (*pass, error)) (p *pass, err error) {
+	if p = s.passes[key]; p == nil {
+		if p, err = build(); err != nil {
 			return nil, err
 		}
 		if s.ops+len(p.ops) <= maxPassOps {
@@ -205,28 +212,30 @@ func (s *Series) pass(c cell, first bool) (*pass, error) {
 	return p, nil
 }
 
-// pass cuts the program of a cell: it never frees the results, and unless it is
-// the first it neither loads nor allocates workspaces.
 func (p *piece) pass(c cell, first bool) (*pass, error) {
 	whole, err := p.extend(c)
 	if err != nil {
 		return nil, err
 	}
-	varies, loaded, last := p.varies(c), -1, 0
+	varies := p.varies(c)
 	for i, k := range unroll(p.sites, len(p.steps), c.chunks()-p.base.chunks()) {
-		if whole.ops[i].kind != opAlloc {
-			continue
-		}
-		if last = i; varies[p.sizeOf[k]] {
-			// Its number stands for the size, so that stretches hold for every length.
+		if whole.ops[i].kind == opAlloc && varies[p.sizeOf[k]] {
 			whole.ops[i].size = ^int64(p.sizeOf[k])
-			if loaded < 0 {
-				loaded = i
-			}
 		}
 	}
+	return cutPass(whole, first)
+}
+
+// cutPass cuts a program so that it never frees the results and, unless it is the first,
+// neither loads nor allocates workspaces. A size that depends on the length is given as
+// the complement of its number, so that stretches hold for every length.
+func cutPass(whole *Program, first bool) (*pass, error) {
+	loaded, last := slices.IndexFunc(whole.ops, func(o op) bool { return o.size < 0 }), len(whole.ops)-1
 	if loaded < 0 {
 		return nil, ErrNoSeries
+	}
+	for whole.ops[last].kind != opAlloc {
+		last--
 	}
 	out := &pass{Program: Program{oomAt: -1, synthetic: true, streams: whole.streams, segments: whole.segments, slots: whole.slots}}
 	ends := freedAt(whole)
