@@ -309,7 +309,9 @@ type gated struct{ Registry }
 
 // Propose commits a command; see Registry.
 func (g gated) Propose(ctx context.Context, cmd registry.Command) (reply registry.Reply, err error) {
-	if cmd.Version, err = registry.Gate(cmd, g.View().Members); err != nil {
+	members := g.View().Members
+	cmd = cmd.TrimFor(members)
+	if cmd.Version, err = registry.Gate(cmd, members); err != nil {
 		return registry.Reply{}, err
 	}
 	return g.Registry.Propose(ctx, cmd)

@@ -127,6 +127,8 @@ type CellReport struct {
 	PeakAllocated  Bytes             `json:"peak_allocated_bytes"`
 	PeakReserved   Bytes             `json:"peak_reserved_bytes"`
 	ProcessPeak    Bytes             `json:"process_peak_bytes"`
+	// ForwardSeconds is the forward time of the cell's own recording.
+	ForwardSeconds float64 `json:"forward_seconds,omitempty"`
 	// PredictedFrom is what the prediction was read off; empty without one.
 	PredictedFrom          PredictedFrom `json:"predicted_from,omitempty"`
 	Program                Digest        `json:"program,omitempty"`

@@ -32,6 +32,9 @@ type Meters struct {
 	// NumAllocRetries and NumOOMs are the allocator's counters.
 	NumAllocRetries *int64 `json:"num_alloc_retries,omitempty"`
 	NumOOMs         *int64 `json:"num_ooms,omitempty"`
+	// ForwardSeconds is the time from the start of the forward pass to its end, without
+	// start-up, loading or the reference run; 0 for a workload that marks no such phase.
+	ForwardSeconds float64 `json:"forward_seconds,omitempty"`
 	// Missing says for a meter name why it could not be read.
 	Missing map[string]string `json:"missing,omitempty"`
 }

@@ -30,6 +30,7 @@ func mergeMeters(into *proto.Meters, from runner.Meters) {
 	}
 	into.NumAllocRetries = cmp.Or(from.NumAllocRetries, into.NumAllocRetries)
 	into.NumOOMs = cmp.Or(from.NumOOMs, into.NumOOMs)
+	into.ForwardSeconds = cmp.Or(from.ForwardSeconds, into.ForwardSeconds)
 	if len(from.Missing) > 0 {
 		into.Missing = maps.Clone(from.Missing)
 	}

@@ -18,6 +18,9 @@ import (
 const tinyRunner = `import runner
 runner.STEMS["esmfold_v1"] = {"hidden_size": 32, "num_hidden_layers": 1, "num_attention_heads": 2, "intermediate_size": 32}
 runner.TRUNK.update(num_blocks=1, sequence_state_dim=64, pairwise_state_dim=32, structure_module={"num_blocks": 1})
+runner.ESMFOLD2.update(folding_trunk_num_hidden_layers=1, pairwise_hidden_size=32, pair_transition_intermediate_size=32,
+    esmc_config={"hidden_size": 64, "num_hidden_layers": 1, "num_attention_heads": 2, "intermediate_size": 32},
+    structure_head={"inference_num_steps": 2, "diffusion_module": {"num_hidden_layers": 1, "hidden_size": 64}})
 runner.main()`
 
 // realJob is both a script and a module of workload functions. Each needs 60 MiB.
@@ -51,9 +54,11 @@ func TestRunnerAndRecorderOnRealTorch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	var params map[string]string
 	try := func(name string, kind proto.QuotaKind, mib proto.Bytes, want proto.Outcome) probe.Observation {
 		t.Helper()
 		task := taskOf(name)
+		task.Cell.Workload.Params = params
 		task.Cell.SeqLen, task.Cell.QuotaKind, task.TimeoutSeconds = 8, kind, 300
 		if text, ok := on.Commands[name]; ok {
 			task.Cell.Workload.Params = map[string]string{proto.ParamCommand: text}
@@ -70,6 +75,14 @@ func TestRunnerAndRecorderOnRealTorch(t *testing.T) {
 	if e := try("esmfold", proto.QuotaAllocator, 0, proto.OutcomePass).Evidence; !strings.HasPrefix(e.Message, "agrees") || e.Dtypes["esm"] != "bfloat16" {
 		t.Errorf("ESMFold did not fold twice alike in its types: %+v", e)
 	}
+	if e := try("esmfold2", proto.QuotaAllocator, 0, proto.OutcomePass).Evidence; e.Dtypes["esmc"] != "bfloat16" || e.Meters.ForwardSeconds <= 0 || e.Meters.ForwardSeconds >= e.Seconds {
+		t.Errorf("ESMFold2 has the wrong type, or no forward time within its run: %+v", e)
+	}
+	params = map[string]string{"stem": "float16", "convert": "gpu", "recycles": "0"}
+	if e := try("esmfold", proto.QuotaAllocator, 0, proto.OutcomePass).Evidence; e.Dtypes["esm"] != "float16" {
+		t.Errorf("the language model was not halved: %+v", e)
+	}
+	params = nil
 	if free := try("job:plain", proto.QuotaDevice, 1000, proto.OutcomePass).Evidence.Meters.DeviceFreeBefore; *free != 1000*proto.MiB {
 		t.Errorf("the ballast left %v", *free)
 	}

@@ -55,6 +55,7 @@ type Meters struct {
 	DeviceTotal      *int64            `json:"device_total_bytes,omitempty"`
 	NumAllocRetries  *int64            `json:"num_alloc_retries,omitempty"`
 	NumOOMs          *int64            `json:"num_ooms,omitempty"`
+	ForwardSeconds   float64           `json:"forward_seconds,omitempty"`
 	Missing          map[string]string `json:"missing,omitempty"`
 }
 
@@ -89,7 +90,7 @@ type Started struct {
 	PID int `json:"pid"`
 }
 
-// PhaseCompare begins when a workload that has a reference run was measured: what the
+// PhaseCompare begins when a workload was measured and will run again: what the
 // process holds from then on is not the workload's.
 const PhaseCompare = "compare"
 

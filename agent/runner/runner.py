@@ -7,6 +7,7 @@ protocol). Nothing is ever pickled.
 """
 
 import base64
+import contextlib
 import ctypes
 import gc
 import importlib
@@ -34,6 +35,8 @@ PROTOCOL = 1
 EVENTS_FD = int(os.environ.get("OOMFLEET_EVENTS_FD", "3"))
 ROWS_PER_EVENT = 20_000
 MAX_TRACE_ENTRIES = 8_000_000
+# The first forward pass of a process also loads kernels, for a second or more. A pass shorter than this is timed again.
+REPEAT_BELOW_SECONDS = 20
 # Other actions, like the "annotate" of torch 2.14, move no memory and are left out of a trace.
 ACTION_LETTERS = {
     "alloc": "a", "free_requested": "r", "free_completed": "f", "segment_alloc": "s", "segment_free": "x",
@@ -117,6 +120,10 @@ def load_esmfold(torch, params, device):
     from transformers import EsmForProteinFolding
 
     stem, trunk = getattr(torch, params.get("stem", "bfloat16")), getattr(torch, params.get("trunk", "float32"))
+    if params.get("convert") == "gpu":  # as Hugging Face's notebook does it
+        model = load_esmfold(torch, {**params, "stem": "float32", "convert": "cpu"}, device)
+        model.esm.to(stem)
+        return model
     weights = params.get("weights", "random")
     if weights == "random":
         with torch.device("meta"):
@@ -136,13 +143,19 @@ def load_esmfold(torch, params, device):
     return model.eval()
 
 
-def run_esmfold(run, torch):
-    params = run.params
-    model = run.keep = load_esmfold(torch, params, run.device)
+def note_loaded(run: "Run", model: Any) -> None:
+    """Ends the load phase of a built-in workload."""
+    run.keep = model
     run.weights = sum(t.numel() * t.element_size() for t in [*model.parameters(), *model.buffers()])
     run.dtypes = {name: str(next(module.parameters()).dtype).removeprefix("torch.")
                   for name, module in model.named_children() if next(module.parameters(), None) is not None}
     run.phase("load")
+
+
+def run_esmfold(run, torch):
+    params = run.params
+    model = load_esmfold(torch, params, run.device)
+    note_loaded(run, model)
     model.trunk.set_chunk_size(run.chunk_size or None)
     aatype = torch.randint(0, 20, (run.batch, run.seq_len), device=run.device, dtype=torch.int64)
 
@@ -161,8 +174,48 @@ def run_esmfold(run, torch):
         run.reference = in_smaller_chunks
         if params.get("weights", "random") == "random" and not any("TF32" in name for name in os.environ):
             run.tolerance = 1e-3  # small random weights damp rounding, and faults too
+    run.repeat = fold
     run.phase("forward")
     return fold()
+
+
+# --- ESMFold2 -----------------------------------------------------------------------------------------------
+
+# Where the published checkpoint's configuration differs from the defaults of transformers. `fleetctl help matrix-file` names the sources.
+ESMFOLD2: dict[str, Any] = {
+    "folding_trunk_num_hidden_layers": 48, "msa_encoder": {"head_dim": 16}, "confidence_head": {"distogram_bins": 39},
+    "structure_head": {"inference_num_steps": 14, "inference_exponent": 7.0},
+}
+
+
+def load_esmfold2(torch: Any, params: dict[str, str], device: str, chunk_size: int) -> Any:
+    try:
+        from transformers import EsmFold2Config, EsmFold2Model
+    except ImportError as error:
+        raise ImportError("the agent's transformers has no ESMFold2: install version 5.17 or later") from error
+
+    dtype, weights = getattr(torch, params.get("dtype", "bfloat16")), params.get("weights", "random")
+    if weights != "random":
+        return EsmFold2Model.from_pretrained(weights, local_files_only=True, dtype=dtype, chunk_size=chunk_size or None).to(device).eval()
+    with torch.device("meta"):
+        model = EsmFold2Model._from_config(EsmFold2Config(**ESMFOLD2, chunk_size=chunk_size or None), dtype=dtype)
+    for name, tensor in [*model.named_parameters(), *model.named_buffers()]:
+        if any(part in name for part in model._keep_in_fp32_modules_strict):  # as from_pretrained does
+            tensor.data = tensor.data.float()
+    model = model.to_empty(device=device)
+    for tensor in [*model.parameters(), *model.buffers()]:
+        tensor.normal_(0, 0.02)
+    return model.eval()
+
+
+def run_esmfold2(run: "Run", torch: Any) -> Any:
+    """Folds one protein. The batch is the number of structures that are sampled for it."""
+    model = load_esmfold2(torch, run.params, run.device, run.chunk_size)
+    note_loaded(run, model)
+    protein = "".join(itertools.islice(itertools.cycle(run.params.get("residues", "W")), run.seq_len))
+    run.repeat = lambda: model.infer_protein(protein, num_loops=int(run.params.get("recycles", "3")), num_diffusion_samples=run.batch)
+    run.phase("forward")
+    return run.repeat()
 
 
 # --- the agent's own look at its card ------------------------------------------------------------------------
@@ -196,17 +249,22 @@ class Run:
         self.quota = request.get("quota_bytes") or 0
         self.now, self._torch, self._card, self._before = "start", torch, card, used_before
         self._meters, self._peak = {}, 0
+        self.forward_began, self.repeat = None, None  # repeat does the forward pass once more
 
     def phase(self, name):
         """Marks that a phase is over ("load": the weights are on the card) or begins ("forward")."""
         self._torch.cuda.synchronize()
         self.now = name
         self.read_meters()
+        if name == "start":  # a cap is a fraction of this, and NVML's total is larger
+            self._meters["device_total_bytes"] = self._torch.cuda.get_device_properties(0).total_memory
         if name == "load":
             stats = self._torch.cuda.memory_stats()
             self._meters["loaded_allocated_bytes"] = stats.get("allocated_bytes.all.current", 0)
             self._meters["loaded_reserved_bytes"] = stats.get("reserved_bytes.all.current", 0)
         emit("phase", id=self.id, phase=name, meters=self._meters)
+        if name == "forward" and self.forward_began is None:
+            self.forward_began = time.monotonic()
 
     def read_meters(self):
         """The allocator's counters, and what the card holds more than before this process began."""
@@ -323,10 +381,10 @@ def compare(run: Run, torch: Any, got: dict[Any, list]) -> str:
 def workload_of(name):
     """ESMFold without gradients; a workload of the user's own as any script of theirs would run, so that it may train. A matrix
     cannot name check, which has no colon."""
-    if name == "esmfold":
+    if name in ("esmfold", "esmfold2"):
         def fold(run, torch):
             with torch.no_grad():
-                return run_esmfold(run, torch)
+                return (run_esmfold if name == "esmfold" else run_esmfold2)(run, torch)
 
         return fold
     if name == "check":
@@ -405,10 +463,13 @@ def guarded_run(request, run, torch, began):
     torch.cuda.synchronize()
     if raised.count(torch.cuda.memory_stats().get("num_ooms", 0)):
         raise CaughtOutOfMemory
-    run.now = "done"
+    run.now, ended = "done", time.monotonic()
     meters = run.read_meters()
+    if run.forward_began is not None:
+        meters["forward_seconds"] = round(ended - run.forward_began, 3)
     seconds = time.monotonic() - began
-    if run.reference:
+    time_again = run.repeat and not run.quota and meters["forward_seconds"] < REPEAT_BELOW_SECONDS
+    if run.reference or time_again:
         run.now = "compare"
         emit("phase", id=run.id, phase=run.now, meters=meters)
     snapshot = take_snapshot(torch)
@@ -416,13 +477,29 @@ def guarded_run(request, run, torch, began):
     # Only now may the check itself allocate: peaks and trace are taken.
     finite = all(bool(torch.isfinite(t.detach().cpu()).all()) for t in tensors_of(output) if t.is_floating_point())
     compared = ""
-    if run.reference and finite:
-        output = host_copies(output)  # which leaves its place on the card to the reference
-        compared = compare(run, torch, output)
+    if run.now == "compare" and finite:
+        output = host_copies(output) if run.reference else None  # which frees its memory for the next pass
+        if time_again:
+            meters["forward_seconds"] = time_second_pass(run, torch) or meters["forward_seconds"]
+        if run.reference:
+            compared = compare(run, torch, output)
         seconds = time.monotonic() - began
     emit("done", id=run.id, compared=compared, meters=meters, output_finite=finite, dtypes=run.dtypes, seconds=seconds,
          settings=settings_of(snapshot), trace_truncated=truncated)
     return 0
+
+
+def time_second_pass(run: Run, torch: Any) -> "float | None":
+    """The seconds of a forward pass whose kernels are loaded already; None if it runs out of memory."""
+    torch.cuda.empty_cache()
+    began = time.monotonic()
+    try:
+        with torch.no_grad():
+            run.repeat()
+        torch.cuda.synchronize()
+    except torch.cuda.OutOfMemoryError:
+        return None
+    return round(time.monotonic() - began, 3)
 
 
 def take_snapshot(torch):
@@ -561,6 +638,8 @@ class Parent:
             transformers_version = transformers.__version__
         except ImportError:
             transformers_version = ""  # a user's own workload may do without
+        with contextlib.suppress(ImportError):  # older versions of transformers lack it
+            from transformers import EsmFold2Model  # noqa: F401
         if torch.cuda.is_initialized():
             raise RuntimeError("importing torch or transformers made a CUDA context; children could not be forked")
         kinds = ["allocator", "device"] + (["process"] if self.mps.present() else [])

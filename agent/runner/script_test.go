@@ -161,7 +161,8 @@ def ones(rows, columns, device, dtype):
     return Ones(rows, columns)
 def zeros(n, device): assert n == 0 and device == "cuda:0"
 def isfinite(product): return Namespace(all=lambda: True)
-cuda = Namespace(is_available=lambda: True, is_initialized=lambda: True, init=lambda: None, synchronize=lambda: None,
+cuda = Namespace(get_device_properties=lambda _: Namespace(total_memory=1 << 34),
+                 is_available=lambda: True, is_initialized=lambda: True, init=lambda: None, synchronize=lambda: None,
                  memory_stats=lambda: {"allocated_bytes.all.peak": 7}, get_allocator_backend=lambda: "native",
                  memory=Namespace(_snapshot=lambda: {}))
 `,

@@ -45,6 +45,8 @@ var exceptions = []exception{
 	{ruleFields, "proto CellReport", "a document: its fields are fixed, flat"},
 	{ruleFields, "proto Evidence", "a document: all that was seen of one run, flat"},
 	{ruleFields, "proto Report", "a document: the status of a sweep, flat"},
+	{ruleFields, "proto Meters", "a document: every measurement of one run, flat"},
+	{ruleFields, "agent/runner Meters", "it mirrors proto.Meters"},
 	{ruleFields, "proto Result", "a document: identity, evidence and judgement of one run"},
 	{ruleFields, "storage/registry Run", "a document: what the registry keeps of a result"},
 	{ruleFields, "storage/raftnode Config", "two fields are deprecated, and stay for the first release's callers"},

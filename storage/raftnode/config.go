@@ -172,7 +172,7 @@ func (c Config) joins() bool {
 	return own != nil && own.Join
 }
 
-func (c Config) applies() int { return cmp.Or(c.forTests.build, registry.CommandVersion) }
+func (c Config) applies() int { return cmp.Or(c.forTests.build, registry.NewestCommandVersion()) }
 
 func (c Config) lookEvery() time.Duration {
 	return cmp.Or(c.forTests.lookEvery, c.Keep.Every, 4*c.heartbeat())

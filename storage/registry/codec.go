@@ -11,8 +11,8 @@ import (
 // Validate reports whether c can be applied by this build: a known version and
 // exactly one command. What a command asks for is judged by Apply.
 func (c Command) Validate() error {
-	if c.Version < 1 || c.Version > CommandVersion {
-		return fmt.Errorf("command version %d, this build applies 1 to %d: upgrade it", c.Version, CommandVersion)
+	if c.Version < 1 || c.Version > NewestCommandVersion() {
+		return fmt.Errorf("command version %d, this build applies 1 to %d: upgrade it", c.Version, NewestCommandVersion())
 	}
 	set := 0
 	for _, present := range []bool{c.AddSweep != nil, c.CancelSweep != nil, c.Issue != nil, c.TakeResult != nil,

@@ -21,9 +21,15 @@ type Command struct {
 	SetVerdict      *SetVerdict      `json:"set_verdict,omitempty"`
 }
 
-// CommandVersion is the newest command version this build applies. Needs says what
-// raises it.
+// CommandVersion is the command version that every build applies.
 const CommandVersion = 1
+
+// NewestCommandVersion returns the newest command version that this build applies. Needs
+// says what raises it.
+func NewestCommandVersion() int { return forwardTimeVersion }
+
+// forwardTimeVersion is the version of commands and snapshots in which runs have a forward time.
+const forwardTimeVersion = 2
 
 // AddSweep adds a submission and the records of cells not known yet. The same
 // id again changes nothing; the same id with other cells is refused.

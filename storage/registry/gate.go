@@ -14,8 +14,23 @@ var ErrOldMember = errors.New("a coordinator of the cluster is of an older build
 // Needs is the lowest command version in which c can be written. Everything up
 // to the first release is version 1. Whoever adds an order, a field that changes
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
-// raises CommandVersion after a release, and says here what needs it.
-func (c Command) Needs() int { return 1 }
+// raises NewestCommandVersion after a release, and says here what needs it.
+func (c Command) Needs() int {
+	if c.TakeResult != nil && c.TakeResult.Result.Evidence.Meters.ForwardSeconds != 0 {
+		return forwardTimeVersion
+	}
+	return CommandVersion
+}
+
+// TrimFor returns the command without the optional parts that one of these members could
+// not read, so that sweeps go on during an upgrade.
+func (c Command) TrimFor(members map[string]Member) Command {
+	if _, err := Gate(c, members); err != nil && c.TakeResult != nil {
+		c.TakeResult = new(*c.TakeResult)
+		c.TakeResult.Result.Evidence.Meters.ForwardSeconds = 0
+	}
+	return c
+}
 
 // Gate is the version under which a command goes into the log of these members:
 // the lowest that it can be written in, so that every build which can read it

@@ -52,9 +52,9 @@ func (m *Machine) Apply(index uint64, at time.Time, cmd Command) Reply {
 	if index <= m.appliedIndex {
 		panic(fmt.Sprintf("registry: entry %d comes after entry %d", index, m.appliedIndex))
 	}
-	if cmd.Version < 1 || cmd.Version > CommandVersion {
+	if cmd.Version < 1 || cmd.Version > NewestCommandVersion() {
 		panic(fmt.Sprintf("registry: entry %d has command version %d and this build applies 1 to %d: "+
-			"upgrade this node and start it again, nothing is lost", index, cmd.Version, CommandVersion))
+			"upgrade this node and start it again, nothing is lost", index, cmd.Version, NewestCommandVersion()))
 	}
 	m.appliedIndex = index
 	if at = at.UTC().Round(0); at.After(m.appliedTime) {

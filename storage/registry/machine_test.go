@@ -364,9 +364,11 @@ func TestAddSweepRefuses(t *testing.T) {
 
 func TestApplyPanicsWhenStateCannotBeTrusted(t *testing.T) {
 	for name, apply := range map[string]func(*Machine){
-		"unknown version": func(m *Machine) { m.Apply(2, start, Command{Version: CommandVersion + 1, CancelSweep: &CancelSweep{}}) },
-		"no version":      func(m *Machine) { m.Apply(2, start, Command{CancelSweep: &CancelSweep{}}) },
-		"index again":     func(m *Machine) { m.Apply(1, start, Command{Version: CommandVersion}) },
+		"unknown version": func(m *Machine) {
+			m.Apply(2, start, Command{Version: NewestCommandVersion() + 1, CancelSweep: &CancelSweep{}})
+		},
+		"no version":  func(m *Machine) { m.Apply(2, start, Command{CancelSweep: &CancelSweep{}}) },
+		"index again": func(m *Machine) { m.Apply(1, start, Command{Version: CommandVersion}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := New()

@@ -130,7 +130,7 @@ func (r *Record) Report() proto.CellReport {
 		row.PeakAllocated = known(recording.Meters.PeakAllocated)
 		row.PeakReserved = known(recording.Meters.PeakReserved)
 		row.ProcessPeak = known(recording.Meters.ProcessPeak)
-		row.Trace = recording.Trace
+		row.Trace, row.ForwardSeconds = recording.Trace, recording.Meters.ForwardSeconds
 	}
 	return row
 }

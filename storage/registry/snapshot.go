@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// SnapshotVersion is the version of the snapshot form that this build writes
-// and the only one that it reads.
+// SnapshotVersion is the version of the snapshot form that every build reads. A later one
+// is written only for a state that needs it.
 const SnapshotVersion = 1
 
 const snapshotFormat = "oomfleet-registry"
@@ -99,8 +99,20 @@ func (v View) Hashes() (hash, content string) {
 	return hex.EncodeToString(all.sum.Sum(nil)), hex.EncodeToString(backup.sum.Sum(nil))
 }
 
+// snapshotVersion returns the lowest version that the view can be written in.
+func (v View) snapshotVersion() int {
+	for _, r := range v.Records.All() {
+		for i := range r.Runs {
+			if r.Runs[i].Meters.ForwardSeconds != 0 {
+				return forwardTimeVersion
+			}
+		}
+	}
+	return SnapshotVersion
+}
+
 func (v View) header() snapshotHeader {
-	return snapshotHeader{Format: snapshotFormat, Version: SnapshotVersion, AppliedIndex: v.AppliedIndex, AppliedTime: v.AppliedTime, Late: v.Late,
+	return snapshotHeader{Format: snapshotFormat, Version: v.snapshotVersion(), AppliedIndex: v.AppliedIndex, AppliedTime: v.AppliedTime, Late: v.Late,
 		Restored: v.Restored}
 }
 
@@ -251,9 +263,9 @@ func (m *Machine) readHeader(text []byte) error {
 	if err := json.NewDecoder(bytes.NewReader(text)).Decode(&known); err != nil || known.Format != snapshotFormat {
 		return damaged(1, "it does not begin as a registry snapshot")
 	}
-	if known.Version != SnapshotVersion {
-		return fmt.Errorf("%w: version %d, this build reads %d; to recover, start the build that wrote it or a newer one",
-			ErrSnapshotVersion, known.Version, SnapshotVersion)
+	if known.Version < SnapshotVersion || known.Version > forwardTimeVersion {
+		return fmt.Errorf("%w: version %d, this build reads up to %d; to recover, start the build that wrote it or a newer one",
+			ErrSnapshotVersion, known.Version, forwardTimeVersion)
 	}
 	var header snapshotHeader
 	if err := decodeStrict(text, &header); err != nil {

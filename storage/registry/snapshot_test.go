@@ -84,7 +84,7 @@ func TestRestoreRefuses(t *testing.T) {
 		"goes on":            {good + "x", ErrSnapshotDamaged, "goes on"},
 		"an unknown field":   {lines[0] + `{"sweeps":{}}` + "\n" + good, ErrSnapshotDamaged, "unknown field"},
 		"an empty line":      {lines[0] + "{}\n" + good, ErrSnapshotDamaged, "nothing that this build knows"},
-		"a newer version":    {strings.Replace(good, `"version":1`, `"version":2,"more":true`, 1), ErrSnapshotVersion, "start the build that wrote it"},
+		"a newer version":    {strings.Replace(good, `"version":1`, `"version":3,"more":true`, 1), ErrSnapshotVersion, "start the build that wrote it"},
 		"something other":    {"PK\x03\x04\n", ErrSnapshotDamaged, "does not begin"},
 		"a foreign header":   {`{"format":"other","version":1}` + "\n", ErrSnapshotDamaged, "does not begin"},
 		"a header's unknown": {strings.Replace(good, `"version":1`, `"version":1,"more":true`, 1), ErrSnapshotDamaged, "unknown field"},

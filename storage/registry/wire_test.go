@@ -50,8 +50,8 @@ func TestWireCommands(t *testing.T) {
 			continue
 		}
 		var c registry.Command
-		c.Version = 1
 		reflect.ValueOf(&c).Elem().Field(i).Set(all.Field(i))
+		c.Version = c.Needs()
 		text, err := registry.EncodeCommand(c)
 		if err != nil {
 			t.Fatal(err)

@@ -134,9 +134,12 @@ func cellTable(w io.Writer, r proto.Report) error {
 		}
 		return append(out, rest...)
 	}
-	t := cli.NewTable(w, row("CELL", "ENV", "DRIVER", "STATE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "RESERVED", "PROBES", "GPU S")...)
+	t := cli.NewTable(w, row("CELL", "ENV", "DRIVER", "STATE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "RESERVED", "PROBES", "GPU S", "FORWARD S")...)
 	for _, c := range r.Cells {
-		env, failBands := "", ""
+		env, failBands, forward := "", "", ""
+		if c.ForwardSeconds > 0 {
+			forward = fmt.Sprintf("%.2f", c.ForwardSeconds)
+		}
 		if i := slices.Index(envs, proto.EnvString(c.Env)); i >= 0 {
 			env = fmt.Sprint(i + 1)
 		}
@@ -144,7 +147,7 @@ func cellTable(w io.Writer, r proto.Report) error {
 			failBands = cli.ShortBands(c.Boundary)
 		}
 		t.Row(row(cli.CellPlace(c), env, c.Driver, string(c.State), cli.MiB(c.Boundary.Boundary), cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved),
-			fmt.Sprint(c.Probes), fmt.Sprintf("%.1f", c.GPUSeconds))...)
+			fmt.Sprint(c.Probes), fmt.Sprintf("%.1f", c.GPUSeconds), forward)...)
 	}
 	return t.Flush()
 }
