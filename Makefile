@@ -26,7 +26,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= GOGC=400 GOMEMLIMIT=1536MiB go build -trimpath -gcflags=all=-dwarf=false
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help build store dist test test-long check linters race fuzz bench bench-fleet test-gpu demo gpu gpu-margin lint sim chaos clean
+.PHONY: help build store dist test test-long check linters race fuzz bench bench-fleet test-gpu demo builtin-record builtin-models gpu gpu-margin lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -88,6 +88,14 @@ demo: build ## a whole fleet on this machine, one matrix, its boundaries, and at
 
 gpu-margin: build ## run plain scripts and streams on this machine's GPU at their default quotas; fails on any out-of-memory
 	$(PYTHON) docs/measured/h200-esmfold/margin.py --fleetctl bin/fleetctl
+
+builtin-record: ## record and time the built-in workloads on this machine's GPU (an H200), and rebuild their models
+	rm -rf bin/builtin-runs
+	PYTHONPATH=agent/runner $(PYTHON) -B internal/workloads/generate/record.py bin/builtin-runs
+	python3 -B internal/workloads/generate/derive.py bin/builtin-runs
+
+builtin-models: ## rebuild the built-in memory and time models from the committed recordings; needs no GPU
+	python3 -B internal/workloads/generate/derive.py
 
 gpu: build ## measure on this machine's GPU into GPU_FILE; PYTHON needs torch and transformers
 	@$(PYTHON) -c 'import torch; raise SystemExit(not torch.cuda.is_available())' \

@@ -43,7 +43,8 @@ var places = map[string]place{
 	"internal/plaintext": {layer: words},
 	"internal/secret":    {layer: words},
 
-	"matrix":             {layer: domain},
+	"matrix":             {layer: domain, also: []string{"internal/workloads"}, why: "the built-in workloads have one set of defaults"},
+	"internal/workloads": {layer: domain},
 	"allocator/timeline": {layer: domain},
 	"fit/lengthfile":     {layer: domain, also: []string{"fit/runtable"}, why: "spreadsheets have one reader"},
 	"fit/runtable":       {layer: domain},

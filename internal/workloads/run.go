@@ -1,0 +1,102 @@
+package workloads
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/allocator"
+)
+
+// PyTorch's cuBLAS workspace on Hopper GPUs such as the H200, and on most others.
+const hopperWorkspace, otherWorkspace = 32 << 20, 8320 << 10
+
+// run is one load and forward pass: the templates of its code path, and its dimensions.
+type run struct {
+	name          string
+	load, forward *template
+	shape
+	smallWorkspace bool
+}
+
+func (m *Model) describeRun(seqLen, batch, chunk int) run {
+	rows := seqLen // that are divided into chunks
+	if m.Workload == ESMFold {
+		rows *= batch
+	}
+	full := max(1, min(cmp.Or(chunk, rows), rows))
+	s := shape{length: seqLen, batch: batch, atoms: countAtoms(m.residues, seqLen), rows: [2]int{full, (rows-1)%full + 1},
+		turns: turns{passes: m.passes, blocks: m.blocks, chunks: (rows + full - 1) / full}}
+	name, templates := m.forwardName(s, chunk), openArchive().templates
+	return run{name: name, load: templates[m.loadName()](), forward: templates[name](), shape: s, smallWorkspace: m.smallWorkspace}
+}
+
+func (m *Model) namePrefix() string {
+	if m.float32 {
+		return m.Workload + "/32bit"
+	}
+	return m.Workload + "/16bit"
+}
+
+func (m *Model) loadName() string {
+	if m.Params["convert"] == "gpu" {
+		return m.namePrefix() + "-load-converted"
+	}
+	return m.namePrefix() + "-load"
+}
+
+// forwardName chooses the code path. PyTorch leaves out copies where a dimension is 1, so
+// a batch of one and a last chunk of one row have templates of their own.
+func (m *Model) forwardName(s shape, chunk int) string {
+	name := m.namePrefix()
+	switch {
+	case s.batch == 1:
+		name += "-single"
+	case m.padded:
+		name += "-padded"
+	default:
+		name += "-batch"
+	}
+	switch {
+	case chunk == 0, m.Workload == ESMFold2 && s.chunks == 1:
+		return name
+	case m.Workload == ESMFold && s.chunks > 1 && s.rows[1] == 1:
+		return name + "-chunks-one-left"
+	}
+	return name + "-chunks"
+}
+
+func (r *run) countOps() int { return r.load.countOps(r.turns) + r.forward.countOps(r.turns) }
+
+// shorten leaves out later passes and blocks of a run that has more than maxOps operations.
+// They ask for the same tensors as the earlier ones.
+func (r *run) shorten() {
+	for r.countOps() > maxOps {
+		switch {
+		case r.passes > 4:
+			r.passes--
+		case r.blocks > 3:
+			r.blocks /= 2
+		case r.passes > 2:
+			r.passes--
+		default:
+			return
+		}
+	}
+}
+
+func (r run) outline() allocator.Outline {
+	o := allocator.Outline{Key: fmt.Sprint(r.name, r.turns), Ops: r.countOps(), Segments: r.load.Segments}
+	r.load.appendSizes(&o, &r.shape)
+	loadSizes := len(o.Sizes)
+	r.forward.appendSizes(&o, &r.shape)
+	for i := loadSizes; r.smallWorkspace && i < len(o.Sizes); i++ {
+		if o.Sizes[i] == hopperWorkspace && !o.Varies[i] {
+			o.Sizes[i] = otherWorkspace
+		}
+	}
+	o.Write = func(w allocator.OpWriter) {
+		r.load.write(w, r.turns, 0)
+		r.forward.write(w, r.turns, int32(loadSizes))
+	}
+	return o
+}

@@ -1,0 +1,37 @@
+package workloads
+
+import "github.com/oomfleet/oomfleet/proto"
+
+// defaultPasses is how often ESMFold runs its trunk when num_recycles is not given.
+const defaultPasses = 4
+
+// WithDefaultRecycles returns the model of a script that does not set num_recycles.
+func (m Model) WithDefaultRecycles() *Model {
+	m.passes = defaultPasses
+	return &m
+}
+
+// WithPadding returns the model of ESMFold on batches of unequal proteins, for
+// which the language model needs an attention mask.
+func (m Model) WithPadding() *Model {
+	m.padded = m.Workload == ESMFold
+	return &m
+}
+
+// WithSmallWorkspace returns the model of a GPU on which PyTorch gives cuBLAS a smaller
+// workspace than on the H200. Every later tensor may then land elsewhere.
+func (m Model) WithSmallWorkspace() *Model {
+	m.smallWorkspace = true
+	return &m
+}
+
+// ResidueMargin bounds how much more ESMFold2 needs for any protein than for as many
+// tryptophans. Those have the most atoms, but other sizes fragment the cache differently,
+// by up to about one pair tensor. TestResidueMarginCoversOtherProteins checks the bound.
+func (m *Model) ResidueMargin(seqLen, batch int) proto.Bytes {
+	if m.Workload != ESMFold2 {
+		return 0
+	}
+	pairs := proto.Bytes(seqLen) * proto.Bytes(seqLen)
+	return (64*proto.MiB + pairs*proto.Bytes(1024+256*batch)).RoundUp(proto.DefaultStep)
+}
