@@ -51,9 +51,9 @@ type File struct {
 
 // FileWorkload is the program that every cell runs.
 type FileWorkload struct {
-	// Either esmfold, or module:function for a program of your own.
+	// One of esmfold, esmfold2, or module:function for a program of your own.
 	Name string `json:"name,omitempty"`
-	// For esmfold: model, weights, stem, trunk, recycles. For a program of your own: any names with plain values, passed on as text.
+	// For esmfold: model, weights, stem, convert, trunk, recycles. For esmfold2: weights, dtype, recycles, residues. For a program of your own: any names with plain values, passed on as text.
 	Params map[string]string `json:"params,omitempty"`
 	// Instead of name and params: one of the commands in the agents' configuration, by its name.
 	Command string `json:"command,omitempty"`
@@ -71,6 +71,20 @@ type FileESMFold struct {
 	Trunk string `json:"trunk,omitempty"`
 	// How often the trunk runs again (num_recycles); default 1.
 	Recycles Recycles `json:"recycles,omitempty"`
+	// Where the language model is converted from float32: cpu (default), or gpu as in Hugging Face's notebook.
+	Convert string `json:"convert,omitempty"`
+}
+
+// FileESMFold2 is the parameters of the workload esmfold2. Its batch is num_diffusion_samples.
+type FileESMFold2 struct {
+	// Either random (default) or the absolute path of a checkpoint on the agents.
+	Weights string `json:"weights,omitempty"`
+	// The model's data type; default bfloat16.
+	Dtype string `json:"dtype,omitempty"`
+	// How often the trunk runs again (num_loops); default 3.
+	Recycles Recycles `json:"recycles,omitempty"`
+	// One-letter codes that are repeated to make the protein; default W, which has the most atoms.
+	Residues string `json:"residues,omitempty"`
 }
 
 // FileTarget is the hardware that the sweep is for.

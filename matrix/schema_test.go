@@ -108,6 +108,7 @@ func generate(t *testing.T) []byte {
 	root.Title = "OOMFleet matrix"
 	params := reflector.Reflect(FileESMFold{}).Definitions["FileESMFold"]
 	root.Definitions["FileESMFold"] = params
+	root.Definitions["FileESMFold2"] = reflector.Reflect(FileESMFold2{}).Definitions["FileESMFold2"]
 	set := func(definition, key string, to *object) {
 		property, ok := root.Definitions[definition].Properties.Get(key)
 		if !ok {
@@ -122,7 +123,7 @@ func generate(t *testing.T) []byte {
 	}
 	set("File", "apiVersion", &object{Const: APIVersion})
 	set("File", "name", &object{Type: "string", Pattern: sweepName.String()})
-	set("FileWorkload", "name", &object{OneOf: []*object{{Const: ESMFold}, {Type: "string", Pattern: ownProgram.String()}}})
+	set("FileWorkload", "name", &object{OneOf: []*object{{Const: ESMFold}, {Const: ESMFold2}, {Type: "string", Pattern: ownProgram.String()}}})
 	set("FileWorkload", "command", &object{Type: "string", Pattern: proto.CommandNamePattern})
 	root.Definitions["FileWorkload"].OneOf = []*object{{Required: []string{"name"}}, {Required: []string{"command"}}}
 	root.Definitions["FileWorkload"].DependentRequired = map[string][]string{"params": {"name"}}
@@ -130,15 +131,20 @@ func generate(t *testing.T) []byte {
 	set("FileESMFold", "weights", &object{Type: "string", Pattern: `^(random|/.*)$`})
 	set("FileESMFold", "stem", enum(stemTypes()...))
 	set("FileESMFold", "trunk", enum(trunkTypes()...))
+	set("FileESMFold", "convert", enum(convertPlaces()...))
+	set("FileESMFold2", "weights", &object{Type: "string", Pattern: `^(random|/.*)$`})
+	set("FileESMFold2", "dtype", enum(esmfold2Types()...))
+	set("FileESMFold2", "residues", &object{Type: "string", Pattern: residueCodes.String()})
 	set("FileQuota", "kind", enum(kinds...))
 	set("FileSearch", "strategy", enum(string(proto.StrategyPredict), string(proto.StrategyBisect)))
 	set("FileRollout", "on", enum(string(proto.TriggerNewStack)))
 	set("FileSearch", "certify", &object{Type: "string", Pattern: `^(edges|all|none|sample +[0-9]{1,3} ?%)$`})
-	isESMFold := &object{Properties: jsonschema.NewProperties()}
-	isESMFold.Properties.Set("name", &object{Const: ESMFold})
-	typed := &object{Properties: jsonschema.NewProperties()}
-	typed.Properties.Set("params", &object{Ref: "#/$defs/FileESMFold"})
-	root.Definitions["FileWorkload"].If, root.Definitions["FileWorkload"].Then = isESMFold, typed
+	for _, builtIn := range [][2]string{{ESMFold, "FileESMFold"}, {ESMFold2, "FileESMFold2"}} {
+		named, typed := &object{Properties: jsonschema.NewProperties()}, &object{Properties: jsonschema.NewProperties()}
+		named.Properties.Set("name", &object{Const: builtIn[0]})
+		typed.Properties.Set("params", &object{Ref: "#/$defs/" + builtIn[1]})
+		root.Definitions["FileWorkload"].AllOf = append(root.Definitions["FileWorkload"].AllOf, &object{If: named, Then: typed})
+	}
 	text, err := json.MarshalIndent(root, "", "  ")
 	if err != nil {
 		t.Fatal(err)

@@ -9,17 +9,24 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/oomfleet/oomfleet/internal/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// ESMFold is the name of the built-in workload.
-const ESMFold = "esmfold"
+// The names of the built-in workloads.
+const (
+	ESMFold  = workloads.ESMFold
+	ESMFold2 = workloads.ESMFold2
+)
 
-// esmfoldModels, stemTypes and trunkTypes are the values of the ESMFold
-// parameters; the defaults stand first.
+// The values of the built-in workloads' parameters; the defaults stand first.
 func esmfoldModels() []string { return []string{"esmfold_v1", "esmfold_8b"} }
 func stemTypes() []string     { return []string{"bfloat16", "float16", "float32"} }
 func trunkTypes() []string    { return []string{"float32", "bfloat16", "float16"} }
+func convertPlaces() []string { return []string{"cpu", "gpu"} }
+func esmfold2Types() []string { return []string{"bfloat16", "float32"} }
+
+var residueCodes = regexp.MustCompile(`^[ACDEFGHIKLMNPQRSTVWY]+$`)
 
 // ownProgram is the form module:function, with dots in either.
 var ownProgram = regexp.MustCompile(`^[A-Za-z_]\w*(\.[A-Za-z_]\w*)*:[A-Za-z_]\w*(\.[A-Za-z_]\w*)*$`)
@@ -44,7 +51,7 @@ func (r *reader) workload(n *yaml.Node, l *layout) proto.Workload {
 	}
 	at := s.value("name")
 	if at == nil {
-		r.fail(s.node, "workload.name is missing: write esmfold, or module:function for a program of your own; or name a command of the agents in workload.command")
+		r.fail(s.node, "workload.name is missing: write esmfold, esmfold2, or module:function for a program of your own; or name a command of the agents in workload.command")
 		return proto.Workload{}
 	}
 	name, ok := r.word(at, "workload.name")
@@ -52,33 +59,43 @@ func (r *reader) workload(n *yaml.Node, l *layout) proto.Workload {
 	case !ok:
 		return proto.Workload{}
 	case name == ESMFold:
-		return proto.Workload{Name: name, Params: r.esmfold(s.value("params"))}
+		return proto.Workload{Name: name, Params: r.builtInParams(s.value("params"), name, reflect.TypeFor[FileESMFold]())}
+	case name == ESMFold2:
+		return proto.Workload{Name: name, Params: r.builtInParams(s.value("params"), name, reflect.TypeFor[FileESMFold2]())}
 	case ownProgram.MatchString(name):
 		return proto.Workload{Name: name, Params: r.freeParams(s.value("params"))}
 	}
-	r.fail(follow(at), "workload.name: %q is neither esmfold nor module:function%s", name, suggestion(name, []string{ESMFold}))
+	r.fail(follow(at), "workload.name: %q is neither esmfold, esmfold2 nor module:function%s", name, suggestion(name, []string{ESMFold, ESMFold2}))
 	return proto.Workload{}
 }
 
-func (r *reader) esmfold(n *yaml.Node) map[string]string {
-	params := map[string]string{
-		"model": esmfoldModels()[0], "weights": "random", "stem": stemTypes()[0], "trunk": trunkTypes()[0], "recycles": "1",
-	}
+// builtInParams reads the parameters of a built-in workload, which are the fields of keys.
+func (r *reader) builtInParams(n *yaml.Node, workload string, keys reflect.Type) map[string]string {
+	params := workloads.Defaults(workload)
 	if n == nil {
 		return params
 	}
-	s, ok := r.section(n, "workload.params", reflect.TypeFor[FileESMFold]())
+	s, ok := r.section(n, "workload.params", keys)
 	if !ok {
 		return params
 	}
 	for _, p := range []struct {
 		key string
 		set []string
-	}{{"model", esmfoldModels()}, {"stem", stemTypes()}, {"trunk", trunkTypes()}} {
+	}{{"model", esmfoldModels()}, {"stem", stemTypes()}, {"trunk", trunkTypes()}, {"convert", convertPlaces()}, {"dtype", esmfold2Types()}} {
 		if at := s.value(p.key); at != nil {
 			if text, ok := r.choice(at, s.name(p.key), p.set); ok {
 				params[p.key] = text
 			}
+		}
+	}
+	if params["convert"] == "cpu" || params["stem"] == "float32" {
+		delete(params, "convert") // so these cells have the ids that they have without it
+	}
+	if at := s.value("residues"); at != nil {
+		text, ok := r.word(at, s.name("residues"))
+		if params["residues"] = text; ok && (!residueCodes.MatchString(text) || len(text) > maxParamText) {
+			r.fail(follow(at), "workload.params.residues must be up to %d one-letter codes of the 20 amino acids, in capitals", maxParamText)
 		}
 	}
 	if at := s.value("recycles"); at != nil {

@@ -106,24 +106,24 @@ func (d Deviations) random(req runner.Request, what string) *rand.Rand {
 const extraAddr = uint64(1) << 62
 
 // withExtra adds the block of DeviateExtra right after the weights.
-func withExtra(events []allocator.Event, size proto.Bytes) []allocator.Event {
+func withExtra(events []allocator.Event, loaded int, size proto.Bytes) []allocator.Event {
 	out := make([]allocator.Event, 0, len(events)+1)
-	out = append(out, events[:loadEvents]...)
+	out = append(out, events[:loaded]...)
 	out = append(out, allocator.Event{Action: allocator.Alloc, Addr: extraAddr, Size: int64(size)})
-	return append(out, events[loadEvents:]...)
+	return append(out, events[loaded:]...)
 }
 
 // thrifty are the events of a forward pass in smaller pieces: every block of at
 // least half the largest size asks for by less, at most for half of itself less.
-func thrifty(events []allocator.Event, by proto.Bytes) []allocator.Event {
+func thrifty(events []allocator.Event, loaded int, by proto.Bytes) []allocator.Event {
 	largest := int64(0)
-	for _, e := range events[loadEvents:] {
+	for _, e := range events[loaded:] {
 		if e.Action == allocator.Alloc {
 			largest = max(largest, e.Size)
 		}
 	}
 	out := slices.Clone(events)
-	for i := loadEvents; i < len(out); i++ {
+	for i := loaded; i < len(out); i++ {
 		switch e := &out[i]; e.Action {
 		case allocator.Alloc, allocator.FreeRequested, allocator.FreeCompleted:
 			if e.Size >= largest/2 {
@@ -148,8 +148,8 @@ func (w *world) program() (player, error) {
 	if err != nil || !w.adapts {
 		return player{program: program}, err
 	}
-	then, err := allocator.Compile(thrifty(w.events, w.deviation.Bytes))
-	return player{program: program, caught: &allocator.Caught{From: loadEvents, Then: then}}, err
+	then, err := allocator.Compile(thrifty(w.events, w.loaded, w.deviation.Bytes))
+	return player{program: program, caught: &allocator.Caught{From: w.loaded, Then: then}}, err
 }
 
 func (p player) replay(s allocator.Settings, o allocator.ReplayOptions) allocator.CaughtResult {
@@ -162,10 +162,10 @@ func (p player) replay(s allocator.Settings, o allocator.ReplayOptions) allocato
 // reordered delays one large free in eight of the forward pass past the next
 // allocation. The recorded addresses serve as names, so a free whose address
 // that allocation takes over stays where it is.
-func reordered(events []allocator.Event, r *rand.Rand) []allocator.Event {
+func reordered(events []allocator.Event, loaded int, r *rand.Rand) []allocator.Event {
 	const large = 1 << 20
 	out := append([]allocator.Event(nil), events...)
-	for i := loadEvents; i+2 < len(out); i++ {
+	for i := loaded; i+2 < len(out); i++ {
 		free, done, next := out[i], out[i+1], out[i+2]
 		if free.Action != allocator.FreeRequested || free.Size < large ||
 			done.Action != allocator.FreeCompleted || done.Addr != free.Addr ||

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"strconv"
 	"strings"
@@ -30,9 +31,10 @@ func (r *run) play(w world) (ok bool, err error) {
 		return false, r.refused(w, result, m)
 	}
 	finite := true
+	m.ForwardSeconds = math.Round(1000*w.model.Seconds(r.Request.SeqLen, r.Request.Batch, r.Request.ChunkSize)) / 1000
 	return true, runner.WriteEvent(r.out, &runner.Done{
 		RunID: r.id, Meters: m, OutputFinite: &finite, Settings: effective(w),
-		Dtypes:  map[string]string{"esm": "bfloat16", "trunk": "float32"},
+		Dtypes:  listDtypes(w.model),
 		Seconds: r.seconds(w, result),
 	})
 }
@@ -78,10 +80,10 @@ func (r *run) phases(w world, result allocator.CaughtResult, m runner.Meters) er
 	if err := runner.WriteEvent(r.out, start); err != nil {
 		return err
 	}
-	if !loaded(result) {
+	if !w.hasLoaded(result) {
 		return nil
 	}
-	load, err := allocator.Replay(w.events[:loadEvents], w.settings, w.limit)
+	load, err := allocator.Replay(w.events[:w.loaded], w.settings, w.limit)
 	if err != nil {
 		return fmt.Errorf("recording's load: %w", err)
 	}
@@ -108,12 +110,14 @@ func (w *world) reached(result allocator.CaughtResult) float64 {
 	return done
 }
 
-// loaded is whether a run got past loading its weights.
-func loaded(result allocator.CaughtResult) bool { return !result.OOM || result.OOMAt >= loadEvents }
+// hasLoaded is whether a run got past loading its weights.
+func (w *world) hasLoaded(result allocator.CaughtResult) bool {
+	return !result.OOM || result.OOMAt >= w.loaded
+}
 
 func (r *run) refused(w world, result allocator.CaughtResult, m runner.Meters) error {
 	phase := "start"
-	if loaded(result) {
+	if w.hasLoaded(result) {
 		phase = "forward"
 	}
 	process := w.outsideNow + proto.Bytes(result.Reserved)

@@ -27,6 +27,8 @@ type recording struct {
 	meta   trace.Meta
 	// outside is what the process held beside the allocator at its peak.
 	outside proto.Bytes
+	// loaded is how many events belong to loading the weights.
+	loaded int
 }
 
 func traceName(seqLen, batch, chunk int) string {

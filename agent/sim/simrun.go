@@ -2,6 +2,7 @@ package sim
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -59,6 +61,7 @@ type run struct {
 type world struct {
 	recording
 	environment
+	model     *workloads.Model
 	deviation Deviation
 	// adapts: the run catches a refusal.
 	adapts bool
@@ -119,20 +122,18 @@ func (r *run) prepare() (w world, rejected *rejection, err error) {
 
 // worldOf is all that the runs of a request's cell have in common.
 func worldOf(cfg Config, req runner.Request) (w world, rejected *rejection, err error) {
-	if rejected := supported(req); rejected != nil {
+	if w.model, rejected = openModel(req); rejected != nil {
 		return w, rejected, nil
 	}
 	if w.environment, rejected = understand(req); rejected != nil {
 		return w, rejected, nil
 	}
-	var found bool
-	w.recording, found, err = runOf(req.SeqLen, req.Batch, req.ChunkSize)
+	w.recording, err = findRun(w.model, req)
+	if errors.Is(err, allocator.ErrOutOfDomain) {
+		return w, unsupported("a simulated agent cannot run this cell, which is %v", err), nil
+	}
 	if err != nil {
 		return w, nil, err
-	}
-	if !found {
-		return w, unsupported("no recording of L%d B%d chunk %d: simulated agents answer for %s, and for %s; other cells need a real GPU",
-			req.SeqLen, req.Batch, req.ChunkSize, strings.Join(Programs(), "; "), strings.Join(Recorded(), ", ")), nil
 	}
 	w.context = w.meta.Context + cfg.ContextOffset + w.effect.context
 	w.outsideNow = w.outside + cfg.ContextOffset + w.effect.outside
@@ -147,9 +148,9 @@ func (w *world) deviate(d Deviations, req runner.Request, variant int) {
 	case w.deviation.Kind == DeviateAdaptive:
 		w.adapts = req.QuotaBytes > 0
 	case w.deviation.Kind == DeviateOrder:
-		w.events = reordered(w.events, d.random(req, fmt.Sprintf("variant %d", variant)))
+		w.events = reordered(w.events, w.loaded, d.random(req, fmt.Sprintf("variant %d", variant)))
 	case w.deviation.Kind == DeviateExtra && req.QuotaBytes > 0:
-		w.events = withExtra(w.events, w.deviation.Bytes)
+		w.events = withExtra(w.events, w.loaded, w.deviation.Bytes)
 	}
 }
 
@@ -161,20 +162,6 @@ func (r *run) name() string {
 		return r.Request.ID[:i]
 	}
 	return r.Request.ID
-}
-
-// supported refuses programs that were not recorded.
-func supported(req runner.Request) *rejection {
-	if req.Workload.Name != "esmfold" {
-		return unsupported("workload %s was not recorded: simulated agents know esmfold only", req.Workload.Name)
-	}
-	known := map[string]string{"model": "esmfold_v1", "weights": "random", "stem": "bfloat16", "trunk": "float32", "recycles": "1"}
-	for name, value := range req.Workload.Params {
-		if known[name] != value {
-			return unsupported("esmfold with %s=%s was not recorded: simulated agents know model=esmfold_v1 weights=random stem=bfloat16 trunk=float32 recycles=1", name, value)
-		}
-	}
-	return nil
 }
 
 // limitOf is the limit on the allocator's reserved bytes under a quota.

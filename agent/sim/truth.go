@@ -113,7 +113,7 @@ func (w *world) walk(req runner.Request, step proto.Bytes) (way, error) {
 	// by up to 20 MiB under max_split_size_mb.
 	least := liveBytes(w.events)
 	if plays.caught != nil {
-		least = min(least, liveBytes(thrifty(w.events, w.deviation.Bytes)))
+		least = min(least, liveBytes(thrifty(w.events, w.loaded, w.deviation.Bytes)))
 	}
 	found := way{floor: (proto.Bytes(least) + overhead - expandablePage).RoundDown(step)}
 	found.pass = make([]bool, (top-found.floor)/step+1)

@@ -177,7 +177,7 @@ func TestRunsOfOrderDrawEveryVariant(t *testing.T) {
 
 func TestTruthRefusesWhatIsNotSimulated(t *testing.T) {
 	for name, change := range map[string]func(*runner.Request){
-		"length":     func(r *runner.Request) { r.SeqLen = 32 },
+		"length":     func(r *runner.Request) { r.SeqLen = 9000 },
 		"variable":   func(r *runner.Request) { r.Env = map[string]string{"SOME_VARIABLE": "1"} },
 		"quota kind": func(r *runner.Request) { r.QuotaKind = "rumour" },
 	} {
