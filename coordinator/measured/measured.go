@@ -1,6 +1,6 @@
 // Package measured owns what the program knows before there is a fleet: boundaries
-// of ESMFold that real probes found on one NVIDIA H200, and the allocation programs
-// of its recordings. It builds a view of a registry from them, so that the same
+// of ESMFold that real probes found on one NVIDIA H200.
+// It builds a view of a registry from them, so that the same
 // questions are answered in the same way. It measures nothing and mixes with no
 // fleet's numbers: a fleet's registry is never filled from here.
 //
@@ -29,8 +29,9 @@ type document struct {
 	Coefficients []proto.Coefficients `json:"coefficients"`
 }
 
-// Open gives the view of what was measured. Programs is the text of the family of
-// allocation programs that hold for the same card; the view names it by its digest.
+// Open gives the view of what was measured. Programs may be nil, since a quota.Adviser
+// with Carried set has memory models of its own. Else it is the text of a family that
+// holds for the same card, which the view names by its digest.
 func Open(programs []byte) (registry.View, error) {
 	view := registry.View{
 		Coefficients: map[registry.GroupKey]*registry.CoefficientSet{}, Programs: map[registry.FamilyKey]*registry.Program{}}
@@ -39,14 +40,14 @@ func Open(programs []byte) (registry.View, error) {
 		return view, fmt.Errorf("read what was measured: %w", err)
 	}
 	var family allocator.Family
-	if err := json.Unmarshal(programs, &family); err != nil {
+	if err := json.Unmarshal(programs, &family); err != nil && programs != nil {
 		return view, fmt.Errorf("read the allocation programs: %w", err)
 	}
 	digest := trace.DigestOf(programs)
 	for _, c := range d.Cells {
 		r := recordOf(c, d.CardTotal)
 		view.Records = view.Records.With(r)
-		if key := registry.FamilyOf(c.Origin, r.Cell); c.Batch == 1 && view.Programs[key] == nil {
+		if key := registry.FamilyOf(c.Origin, r.Cell); programs != nil && c.Batch == 1 && view.Programs[key] == nil {
 			view.Programs[key] = programOf(key, digest, family.Domains(), c.ChunkSize)
 		}
 	}

@@ -34,6 +34,7 @@ type Recommendation struct {
 	Asked
 	Amounts
 	Grounds
+	Timing
 	// Drivers is set where several were asked about. Driver is then that of the evidence.
 	Drivers []DriverQuota `json:"drivers,omitempty"`
 	// Stream is set where many inputs were asked about. SeqLen is then the longest,
@@ -92,6 +93,8 @@ type Grounds struct {
 	Domain *proto.Domain `json:"domain,omitempty"`
 	// Extrapolated marks an answer from outside the domain.
 	Extrapolated bool `json:"extrapolated"`
+	// UpperBound marks an answer that rests on no exact replay or run of the job.
+	UpperBound bool `json:"upper_bound,omitempty"`
 	// Risk is the probability of an out-of-memory that a fit's bound leaves;
 	// absent for every other basis, which is no statement about probability.
 	Risk *float64 `json:"risk,omitempty"`

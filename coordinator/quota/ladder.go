@@ -72,11 +72,13 @@ func (a Adviser) at(s scope, q Question) (Recommendation, error) {
 		return a.answerForDrivers(s, q, a.at)
 	}
 	d := a.draft(s, q)
-	for _, rung := range []func() bool{d.fromProbes, d.fromPrediction, d.fromRecording, d.fromProgram, d.fromOtherKind} {
+	d.Timing = d.findTiming()
+	for _, rung := range []func() bool{d.fromProbes, d.fromPrediction, d.fromRecording, d.fromBuiltIn, d.fromProgram, d.fromOtherKind} {
 		if rung() {
 			return d.done()
 		}
 	}
+	d.UpperBound = true
 	neighbour := d.neighbour()
 	bound, err := d.fitted()
 	switch {
@@ -86,6 +88,8 @@ func (a Adviser) at(s scope, q Question) (Recommendation, error) {
 		d.fromNeighbour(neighbour)
 	case err == nil:
 		d.take(bound)
+	case s.model != nil:
+		return Recommendation{}, d.refuseBuiltIn()
 	default:
 		return Recommendation{}, err
 	}

@@ -66,6 +66,7 @@ func (d *draft) margins() {
 		d.MarginWhy, d.Quota = "none: the bound holds the risk already", d.Survive
 		return
 	}
+	d.coverVariants()
 	if wider, of := d.widest(); wider > d.Survive {
 		d.widen(wider-d.Survive, fmt.Sprintf("the widest of %d recordings of this cell needs %s", of, wider))
 	}

@@ -337,7 +337,7 @@ func TestWrongQuestions(t *testing.T) {
 		{func(q *quota.Question) { q.Kind = "soft" }, quota.BadQuestion, "quota_kind"},
 		{func(q *quota.Question) { q.Origin = "dreamt" }, quota.BadQuestion, "origin"},
 		{func(q *quota.Question) { q.Workload = "other" }, quota.NotCovered, "workloads covered: esmfold"},
-		{func(q *quota.Question) { q.Params = map[string]string{"model": "x"} }, quota.NotCovered, "workloads covered"},
+		{func(q *quota.Question) { q.Params = map[string]string{"model": "x"} }, quota.NotCovered, "values of model covered: esmfold_v1"},
 		{func(q *quota.Question) { q.GPU = "Voodoo" }, quota.NotCovered, "GPUs covered: NVIDIA H200"},
 		{func(q *quota.Question) { q.Env = map[string]string{"CUBLAS_WORKSPACE_CONFIG": ":4096:8"} }, quota.NotCovered, "with CUBLAS_WORKSPACE_CONFIG=:4096:8"},
 		{func(q *quota.Question) { q.SeqLen = 90_000 }, quota.OutsideDomain, "outside what was fitted"},

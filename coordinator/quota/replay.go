@@ -52,11 +52,32 @@ func (d *draft) fromRecording() bool {
 	return false
 }
 
+// program returns the memory model for a batch size; nil if there is none.
+func (d *draft) program(batch int) *registry.Program {
+	if m := d.scope.model; m != nil {
+		return &registry.Program{Digest: m.Digest(), Tested: "built in"}
+	}
+	if d.Library.Family == nil {
+		return nil
+	}
+	cell := d.scope.cell(d.q, d.Step)
+	cell.Batch = batch
+	return d.View.Programs[registry.FamilyOf(d.q.Origin, cell)]
+}
+
+// family reads a memory model that program returned.
+func (d *draft) family(p *registry.Program) (*allocator.Family, error) {
+	if m := d.scope.model; m != nil {
+		return m.Family(), nil
+	}
+	return d.Library.Family(p.Digest)
+}
+
 // fromProgram replays what a run of this length and batch would do.
 func (d *draft) fromProgram() bool {
 	cell := d.scope.cell(d.q, d.Step)
-	p := d.View.Programs[registry.FamilyOf(d.q.Origin, cell)]
-	if d.Library.Family == nil || p == nil {
+	p := d.program(cell.Batch)
+	if p == nil {
 		return false
 	}
 	if p.Stale != "" {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -28,6 +29,8 @@ type scope struct {
 	sets []*fittedSet
 	// drivers is set for a question about several drivers.
 	drivers *driverScopes
+	// model is the built-in memory model; nil where a fleet answers.
+	model *workloads.Model
 }
 
 // index locks the index at the adviser's view; the caller unlocks it.
@@ -79,7 +82,11 @@ func (a *Adviser) scopeOf(q Question) (scope, error) {
 	if q.namesSeveralDrivers() {
 		return a.scopeOfDrivers(q)
 	}
-	s, err := a.narrowed(q)
+	find := a.narrowed
+	if a.Carried && q.Origin == proto.OriginMeasured {
+		find = a.builtInScope
+	}
+	s, err := find(q)
 	if err != nil {
 		return s, err
 	}
@@ -102,7 +109,7 @@ func (a *Adviser) narrowed(q Question) (scope, error) {
 			return waiting, nil
 		}
 	}
-	if asked := strings.TrimSpace(q.GPU + " " + q.Driver); err != nil && a.Carried && asked != "" {
+	if asked := q.describeStack(); err != nil && a.Carried && asked != "" {
 		otherCard := q.GPU != "" && len(ofGPU(all, q.GPU)) == 0
 		q.GPU, q.Driver = "", ""
 		if near, none := x.narrowLocked(all, q); none == nil {
@@ -113,13 +120,16 @@ func (a *Adviser) narrowed(q Question) (scope, error) {
 	return s, err
 }
 
+// describeStack names the GPU and driver that a question asks about; empty for neither.
+func (q Question) describeStack() string { return strings.TrimSpace(q.GPU + " " + q.Driver) }
+
 // findLocked is the one subject that answers a question, without a look at other
 // workloads, chunk sizes and environments; nil where narrowLocked must say more.
 func (x *Index) findLocked(q Question) *known {
 	var left []*known
 	exact := q.GPU != "" && x.gpus[nameKey{q.Origin, q.GPU}] > 0
 	for stack, k := range x.subjects[runKey{nameKey{q.Origin, q.Workload}, q.ChunkSize, keyOf(proto.Cell{Env: q.Env}.ProgramEnv())}] {
-		if (q.Driver == "" || q.Driver == stack.driver) && (!exact || q.GPU == stack.gpu) && k.answers() && within(q.Params, k.group.Workload.Params) {
+		if (q.Driver == "" || q.Driver == stack.driver) && (!exact || q.GPU == stack.gpu) && k.answers() && hasParams(k.group.Workload, q.Params) {
 			left = append(left, k)
 		}
 	}
@@ -154,12 +164,14 @@ func (x *Index) narrowLocked(all []*known, q Question) (scope, error) {
 	if len(all) == 0 {
 		return scope{}, refusef(NotCovered, "no %s sweep has run: submit a matrix first%s", q.Origin, x.elsewhereLocked(q))
 	}
-	left := slices.DeleteFunc(slices.Clone(all), func(k *known) bool {
-		return k.group.Workload.Name != q.Workload || !within(q.Params, k.group.Workload.Params)
-	})
+	left := slices.DeleteFunc(slices.Clone(all), func(k *known) bool { return k.group.Workload.Name != q.Workload })
 	if len(left) == 0 {
 		return scope{}, refusef(NotCovered, "no %s sweep covers workload %s; workloads covered: %s%s", q.Origin,
-			proto.Workload{Name: q.Workload, Params: q.Params}, namesOf(all, func(k *known) string { return k.group.Workload.Name }), x.elsewhereLocked(q))
+			q.Workload, namesOf(all, func(k *known) string { return k.group.Workload.Name }), x.elsewhereLocked(q))
+	}
+	left, err := withParams(left, q)
+	if err != nil {
+		return scope{}, err
 	}
 	if q.Driver != "" {
 		of := slices.DeleteFunc(slices.Clone(left), func(k *known) bool { return k.group.Driver != q.Driver })
@@ -216,7 +228,7 @@ func oneOf(left []*known, q Question) (scope, error) {
 	if len(stacks) > 1 {
 		return scope{}, refusef(Ambiguous, "several stacks are known (%s): name one with gpu and driver; the driver \"all\" gives a quota that is safe under each", strings.ReplaceAll(sortedKeys(stacks), ", ", "; "))
 	}
-	if len(left) > 1 {
+	if left = preferDefaults(left, q); len(left) > 1 {
 		return scope{}, refusef(Ambiguous, "several variants of workload %s are known (%s): name one with param", q.Workload,
 			strings.ReplaceAll(sortedKeys(variants), ", ", "; "))
 	}

@@ -285,6 +285,9 @@ func (f *finder) stretches() [][2]int {
 
 // covered finds the spans.
 func (f *finder) covered() [][2]int {
+	if f.scope.model != nil {
+		return [][2]int{f.builtInSpan()}
+	}
 	var out [][2]int
 	add := func(own, other proto.Range, fixed int) {
 		if fixed >= other[0] && fixed <= other[1] && own[0] <= own[1] {

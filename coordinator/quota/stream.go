@@ -61,9 +61,9 @@ func (a Adviser) ForStream(q Question, lengths Lengths, order Order) (Recommenda
 	d := a.draft(s, q)
 	d.outside = s.outside(nil) // it loads the kernels of all its lengths
 	d.Stream = &Stream{Shortest: lengths[0], Longest: q.SeqLen, Lengths: len(lengths), Order: order}
-	p := a.View.Programs[registry.FamilyOf(q.Origin, s.cell(q, d.Step))]
+	p := d.program(q.Batch)
 	switch {
-	case !p.Usable() || a.Library.Family == nil:
+	case !p.Usable():
 		return Recommendation{}, refusef(NotCovered, "a stream is replayed from an allocation program, and %s has none at batch %d: sweep four or more lengths on a fleet, or record the whole job with fleetctl measure", q.Workload, q.Batch)
 	case !d.replays():
 		return Recommendation{}, refusef(NotCovered, "a stream cannot be replayed under these settings and this kind of quota: record the whole job with fleetctl measure")
@@ -76,7 +76,7 @@ func (a Adviser) ForStream(q Question, lengths Lengths, order Order) (Recommenda
 
 // fromStream reads the amounts off replays of the family's program.
 func (d *draft) fromStream(p *registry.Program, lengths Lengths) error {
-	family, err := d.Library.Family(p.Digest)
+	family, err := d.family(p)
 	if err != nil {
 		return refusef(NotCovered, "the allocation program could not be read: %v", err)
 	}

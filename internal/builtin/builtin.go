@@ -7,7 +7,6 @@ import (
 	"context"
 	"io"
 
-	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/measured"
@@ -15,32 +14,29 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
-// ChunkSize is the chunk size of which the program carries numbers, beside none.
+// ChunkSize is the chunk size to suggest: smaller chunks save no more memory.
 const ChunkSize = 64
 
-// Client asks what the program carries.
+// Client returns a client that answers from the built-in data.
 func Client() (*api.Client, error) {
-	view, err := measured.Open(sim.ProgramText())
+	view, err := measured.Open(nil)
 	if err != nil {
 		return nil, err
 	}
-	return api.NewCarriedClient(view, carriedPrograms{})
+	return api.NewCarriedClient(view, noTraces{})
 }
 
-// carriedPrograms is a trace store that holds the program's own allocation programs.
-type carriedPrograms struct{}
+// noTraces is an empty trace store: the built-in memory models are not stored ones.
+type noTraces struct{}
 
-func (carriedPrograms) GetProgram(_ context.Context, digest proto.Digest) ([]byte, error) {
-	if text := sim.ProgramText(); trace.DigestOf(text) == digest {
-		return text, nil
-	}
+func (noTraces) GetProgram(context.Context, proto.Digest) ([]byte, error) {
 	return nil, trace.ErrNotFound
 }
 
-func (carriedPrograms) Open(context.Context, proto.Digest) (io.ReadCloser, proto.Bytes, error) {
+func (noTraces) Open(context.Context, proto.Digest) (io.ReadCloser, proto.Bytes, error) {
 	return io.NopCloser(&bytes.Reader{}), 0, trace.ErrNotFound
 }
 
-func (carriedPrograms) GetTrace(context.Context, proto.Digest) ([]allocator.Event, trace.Meta, error) {
+func (noTraces) GetTrace(context.Context, proto.Digest) ([]allocator.Event, trace.Meta, error) {
 	return nil, trace.Meta{}, trace.ErrNotFound
 }

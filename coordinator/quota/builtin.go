@@ -1,0 +1,165 @@
+package quota
+
+import (
+	"fmt"
+	"sort"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// builtInScope returns the scope of a question that no fleet answers: the workload's memory
+// model, and the view's cells if it has any with these parameters and this chunk size.
+func (a *Adviser) builtInScope(q Question) (scope, error) {
+	model, err := workloads.Open(q.Workload, q.Params)
+	if err != nil {
+		return scope{}, refusef(NotCovered, "%v", err)
+	}
+	if env := (proto.Cell{Env: q.Env}).ProgramEnv(); len(env) > 0 {
+		return scope{}, refusef(NotCovered, "the built-in data does not cover %s, only the allocator's own settings: leave it out, or measure your job with fleetctl measure", proto.EnvString(env))
+	}
+	q.Params = model.Params
+	s, err := a.narrowed(q)
+	if err != nil {
+		s, err = a.scopeWithoutCells(q, model)
+	}
+	s.model = model
+	return s, err
+}
+
+// scopeWithoutCells returns a scope whose only record, of length 0, describes the model's
+// process. It ran on the same GPU and torch as the view's cells.
+func (a *Adviser) scopeWithoutCells(q Question, model *workloads.Model) (scope, error) {
+	s, err := a.narrowed(Question{Subject: Subject{Workload: workloads.ESMFold, GPU: q.GPU, Env: q.Env}, Origin: q.Origin})
+	if err != nil || s.cells.summary().outside.newest == nil {
+		return scope{}, refusef(NotCovered, "the built-in data has no recording of %s", q.Workload)
+	}
+	run, weights := *s.cells.summary().outside.newest, model.Weights()
+	run.Meters = proto.Meters{Context: run.Meters.Context, Weights: &weights, PeakReserved: &weights, ProcessPeak: new(weights + model.Outside())}
+	s.cells = (*cells)(nil).with(entryOf(&registry.Record{Runs: []registry.Run{run}})).seal()
+	s.boundaries, s.sets = nil, nil
+	s.subject.Workload, s.subject.Params, s.subject.ChunkSize, s.subject.Driver = q.Workload, model.Params, q.ChunkSize, workloads.Driver
+	if q.Driver != "" && (q.Driver != workloads.Driver || s.otherCard) {
+		s.borrowed = q.describeStack()
+	}
+	return s, nil
+}
+
+// fromBuiltIn replays what the built-in memory model says that this run allocates.
+func (d *draft) fromBuiltIn() bool {
+	m := d.scope.model
+	if m == nil || !d.replays() {
+		return false
+	}
+	if _, err := m.Family().Domain(d.SeqLen, d.Batch, d.ChunkSize); err != nil {
+		return d.boundWithoutReplay()
+	}
+	said, err := d.replayModel(m)
+	if err != nil || !d.replayed(said, true) {
+		return false
+	}
+	d.citeModel("built in, and replayed now with these settings")
+	if doubt := m.Doubt(d.SeqLen, d.Batch, d.ChunkSize); doubt != "" {
+		d.UpperBound = true
+		d.widen((d.Survive / 25).RoundUp(d.Step), "4 %, because "+doubt)
+		d.note("an upper bound: %s", doubt)
+	}
+	return true
+}
+
+// boundWithoutReplay answers for a run that is too large to replay. No boundary that was
+// replayed lies more than half above the peak of the run's tensors.
+func (d *draft) boundWithoutReplay() bool {
+	peak := d.scope.model.PeakAllocated(d.SeqLen, d.Batch, d.ChunkSize)
+	if peak >= mostBytes {
+		return false
+	}
+	if d.Survive = peak + peak/2; d.q.limitsProcess() {
+		d.Survive += d.outside.most
+	}
+	d.UpperBound = true
+	d.citeModel("built in; the peak of its tensors, plus half for fragmentation")
+	d.note("an upper bound: the run is too large to replay, and its tensors alone take %s", peak.RoundDown(proto.MiB))
+	return true
+}
+
+func (d *draft) citeModel(detail string) {
+	d.Basis, d.Torch = BasisProgram, d.scope.torch()
+	d.Evidence = append([]Evidence{{What: "program", Program: d.scope.model.Digest(), Bytes: d.Survive, Detail: detail}}, d.Evidence...)
+}
+
+func (d *draft) replayModel(m *workloads.Model) (proto.Prediction, error) {
+	source := replay.Source{Digest: m.Digest(), SeqLen: d.SeqLen, Batch: d.Batch, ChunkSize: d.ChunkSize}
+	return d.replay(source, allocator.Settings{}, func() (*allocator.Program, error) { return m.Family().At(d.SeqLen, d.Batch, d.ChunkSize) })
+}
+
+// refuseBuiltIn says why the built-in model has no answer.
+func (d *draft) refuseBuiltIn() error {
+	if d.scope.model.PeakAllocated(d.SeqLen, d.Batch, d.ChunkSize) >= mostBytes {
+		return refusef(OutsideDomain, "length %d at batch %d needs thousands of times the memory of any GPU: split the protein into domains, or use a smaller batch", d.SeqLen, d.Batch)
+	}
+	return refusef(NotCovered, "the allocator settings %s cannot be replayed for this run: leave them out, or measure your job with fleetctl measure", proto.EnvString(d.Env))
+}
+
+// coverVariants widens the margin for what a question about a built-in workload leaves open.
+func (d *draft) coverVariants() {
+	if d.Workload == workloads.ESMFold2 {
+		d.coverResidues()
+	}
+	// With chunks or batches, a small change can open a fail band a whole pair tensor above
+	// the boundary. Otherwise it moves the boundary by less than the usual margin.
+	m := d.scope.model
+	if m == nil || m.Workload != workloads.ESMFold || d.ChunkSize == 0 && d.Batch == 1 || d.expandable() || !d.replays() {
+		return
+	}
+	covered := d.Survive
+	cover := func(variant *workloads.Model, what string) {
+		if p, err := d.replayModel(variant); err == nil && p.Boundary.Boundary > covered+layoutMargin {
+			d.widen(p.Boundary.Boundary-covered, fmt.Sprintf("%s needs %s", what, p.Boundary.Boundary))
+			covered = p.Boundary.Boundary
+		}
+	}
+	if d.q.Params["recycles"] == "" {
+		m = m.WithDefaultRecycles()
+	}
+	if d.Batch > 1 {
+		m = m.WithPadding()
+	}
+	if m != d.scope.model {
+		cover(m, "a call of infer() on real proteins")
+	}
+	if d.scope.otherCard {
+		cover(m.WithSmallWorkspace(), "a GPU with a smaller cuBLAS workspace")
+	}
+}
+
+// coverResidues makes an answer for ESMFold2 hold for every protein of its length, unless
+// the question names the residues.
+func (d *draft) coverResidues() {
+	m, err := workloads.Open(d.Workload, d.Params)
+	if err != nil || d.q.Params["residues"] != "" {
+		return
+	}
+	d.UpperBound = true
+	d.widen(m.ResidueMargin(d.SeqLen, d.Batch), "the need depends on the protein's residues")
+	d.note("an upper bound for any single chain of this length, without an alignment. The batch is num_diffusion_samples, which the published checkpoint sets to 32")
+	if d.scope.model != nil {
+		d.note("ESMFold2 was measured with random weights, in the sizes that public copies of its configuration give; the checkpoint itself was not tried")
+	}
+}
+
+// builtInSpan is the range of the axis to search: up to the first value whose tensors alone
+// exceed the quota.
+func (f *finder) builtInSpan() [2]int {
+	limit := maxSeqLen
+	if f.axis == "batch" {
+		limit = maxBatch
+	}
+	return [2]int{1, 1 + sort.Search(limit-1, func(i int) bool {
+		q := f.question(i + 1)
+		return f.scope.model.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize) > f.quota
+	})}
+}
