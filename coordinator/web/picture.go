@@ -31,6 +31,7 @@ type picture struct {
 	Whole bool
 	Why   string
 	Edges proto.Boundary
+	Cap   proto.Bytes // recommended; known for the recorded setting only
 	// Bounds replace Edges where the recording does not show the boundary.
 	Bounds *recording.Bounds
 }
@@ -137,6 +138,7 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 		p.Low, p.High = mebi(uncapped.PeakAllocated*9/10), mebi(uncapped.PeakReserved*103/100)
 	}
 	if conf == run.Conf() {
+		p.Cap = run.Result.Cap
 		p.Edges, p.Bounds = run.Result.Boundary.Boundary, run.Result.Bounds
 	} else if p.Whole {
 		p.Bounds = asked.BoundsFor(p.Edges.Boundary)

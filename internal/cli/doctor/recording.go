@@ -52,13 +52,17 @@ func diagnoseRecording(ctx context.Context, path string) (diagnosis, error) {
 	if len(rec.Devices) > 1 {
 		file += fmt.Sprint(" --device ", rec.Device)
 	}
+	result := analyzeIfPossible(ctx, rec)
+	if result.Growth != nil {
+		d.Advice = "Memory grows by " + memprofile.Size(result.Growth.BytesPerStep) + " with every step: look for tensors that are kept, and use .item() or .detach().cpu() on them. "
+	}
 	event, ended := memprofile.LastRefusal(rec)
-	if event < 0 {
+	if handled := result.Exact() && result.Least() > 0; event < 0 || handled {
 		p := memprofile.Top(rec)
 		d.addProfile(p)
 		d.Kind, d.next = outcome.KindNotOOM, []string{"fleetctl trace boundary " + file}
-		d.Advice = "This recording has no out-of-memory error; tensors held " + memprofile.Size(p.Bytes) + " at the peak. If the job failed, run doctor on its log."
-		return d, nil
+		d.Advice += "This recording has no out-of-memory error; tensors held " + memprofile.Size(p.Bytes) + " at the peak. If the job failed, run doctor on its log."
+		return d, ctx.Err()
 	}
 	p := memprofile.AtRefusal(rec, event)
 	r := outcome.ReadRefusal(rec.Events[:event+1])
@@ -68,12 +72,15 @@ func diagnoseRecording(ctx context.Context, path string) (diagnosis, error) {
 	}
 	d.addProfile(p)
 	if !ended {
-		d.Advice = "The job went on after this error, so first check that its results are complete. "
+		d.Advice += "The job went on after this error, so first check that its results are complete. "
 	}
 	if d.Kind == outcome.KindAtCap {
 		d.Advice += "The card had room, so raise the job's cap if you can. "
 	}
-	d.Advice += "To need less memory, try " + strings.Join(p.Remedies(), "; ") + "." + suggestSetting(ctx, rec)
+	d.Advice += "To need less memory, try " + strings.Join(p.Remedies(), "; ") + "."
+	if b := result.Bounds; b != nil && len(b.Passes) > 0 {
+		d.Advice += " " + b.DescribeSettings() + "."
+	}
 	if d.next = []string{outcome.MeasureCommand}; p.HasStacks {
 		d.next = []string{"fleetctl trace top " + file, outcome.VaryCommand}
 	}
@@ -93,17 +100,14 @@ func (d *diagnosis) addProfile(p memprofile.Profile) {
 	}
 }
 
-// suggestSetting names an allocator setting that would have served the request. A
-// recording that cannot be replayed still gets the rest of the diagnosis.
-func suggestSetting(ctx context.Context, rec *trace.Recording) string {
+// analyzeIfPossible returns the zero Result for a recording that cannot be replayed,
+// which still gets the rest of the diagnosis.
+func analyzeIfPossible(ctx context.Context, rec *trace.Recording) recording.Result {
 	stop := func() bool { return ctx.Err() != nil }
-	run, err := recording.New(rec, stop)
-	if err != nil {
-		return ""
+	if run, err := recording.New(rec, stop); err == nil {
+		if result, err := run.Analyze(stop); err == nil {
+			return result
+		}
 	}
-	result, err := run.Analyze(stop)
-	if err != nil || result.Exact() || len(result.Bounds.Passes) == 0 {
-		return ""
-	}
-	return " " + result.Bounds.DescribeSettings() + "."
+	return recording.Result{}
 }

@@ -83,7 +83,7 @@ func (a *app) runTop(path string, o topOptions) error {
 		fmt.Fprintln(a.Err, "the recording lacks the start of the run, which may have had a higher peak")
 	}
 	if event, ended := memprofile.LastRefusal(rec); event >= 0 && !ended {
-		fmt.Fprintln(a.Err, "the job continued after an out-of-memory error; `fleetctl doctor` shows that moment")
+		fmt.Fprintln(a.Err, "the job continued after a refused request, so this shows the peak")
 	}
 	if a.JSON {
 		return cli.WriteJSON(a.Out, p)
