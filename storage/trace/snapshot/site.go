@@ -82,7 +82,8 @@ var (
 		`/torchinductor_`, `/c[a-z0-9]{51}\.py$`, `_compiled_cache/`, // compilers' output
 		`_(?:propagate|edge_updater)_[a-z0-9_]{8}\.py$`, `_pyg/tmp`, `/pyg/message_passing/`, // PyTorch Geometric's templates
 		`/transformers_modules/`, `/torch/hub/`, // downloaded models
-		`/(?:debugpy|pydev)/`, `(?:^|/)(?:sitecustomize|_?oomfleet[a-z_]*)\.py$`, // debuggers and our recorder
+		`/(?:debugpy|pydev)/`, `(?:^|/)(?:sitecustomize|_?oomfleet[a-z_]*)\.py$`, // debuggers and our hooks
+		`/(?:fleetctl|oomfleet)-.*/recorder\.py$`,
 	}, "|"))
 )
 

@@ -9,6 +9,7 @@ func TestWhichFramesAreTheUsers(t *testing.T) {
 		"/usr/lib/python3.12/contextlib.py": false, `C:\env\Lib\site-packages\timm\x.py`: false, "/src/pytorch/torch/nn/functional.py": false,
 		"/tmp/torch_geometric.nn.conv.gat_conv_GATConv_propagate_5luyejkv.py": false, "/tmp/torchinductor_u/ab/cab.py": false,
 		"<eval_with_key>.3": false, "<string>": false, "Module.cpp": false, "/x/sitecustomize.py": false,
+		"/tmp/fleetctl-measure-1/recorder.py": false, "/job/recorder.py": true,
 	} {
 		site := NewStackTable().Add([]Frame{{file, 1, "forward"}, {"main.py", 2, "<module>"}})
 		if got := site.From.Line == 1; got != user {
