@@ -119,3 +119,17 @@ func TestProcessesWithoutASize(t *testing.T) {
 		t.Errorf("%+v, %v", s, err)
 	}
 }
+
+func TestADesktopIsAmongTheProcesses(t *testing.T) {
+	compute, graphics := healthy(), healthy()
+	compute.processes = []processInfo{{pid: 1, used: 100}}
+	graphics.processes = []processInfo{{pid: 1, used: 100}, {pid: 2, used: 600}}
+	for answer, want := range map[status]int{statusOK: 2, statusNotSupported: 1} {
+		graphics.list = answer
+		card := compute.card()
+		card.lib.graphicsProc = graphics.card().lib.computeProc
+		if sample, err := card.Sample(); err != nil || len(sample.Processes) != want || sample.Processes[want-1].PID != want {
+			t.Errorf("status %d: %+v, %v", answer, sample, err)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package gpu
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -180,10 +181,21 @@ func (c *Card) Sample() (probe.Sample, error) {
 		return probe.Sample{}, err
 	}
 	out := probe.Sample{Total: proto.Bytes(m.total), Free: proto.Bytes(m.free), Used: proto.Bytes(m.used)}
-	infos := make([]processInfo, 64)
+	var err error
+	if out.Processes, err = c.addProcesses(nil, c.lib.computeProc); err == nil && c.lib.graphicsProc != nil {
+		// A desktop is only in the second list. Cards without graphics may refuse it.
+		out.Processes, _ = c.addProcesses(out.Processes, c.lib.graphicsProc)
+	}
+	return out, err
+}
+
+// addProcesses appends one of NVML's lists. A process that both computes and draws is in
+// both lists, and is added once.
+func (c *Card) addProcesses(out []probe.Process, list func(uintptr, *uint32, *processInfo) status) ([]probe.Process, error) {
+	earlier, infos := out, make([]processInfo, 64)
 	for {
 		n := uint32(len(infos))
-		s := c.lib.computeProc(c.handle, &n, &infos[0])
+		s := list(c.handle, &n, &infos[0])
 		if s == statusInsufficientSize {
 			infos = make([]processInfo, int(n)+16)
 			continue
@@ -197,7 +209,9 @@ func (c *Card) Sample() (probe.Sample, error) {
 				used := proto.Bytes(p.used)
 				seen.Used = &used
 			}
-			out.Processes = append(out.Processes, seen)
+			if !slices.ContainsFunc(earlier, func(o probe.Process) bool { return o.PID == seen.PID }) {
+				out = append(out, seen)
+			}
 		}
 		return out, nil
 	}

@@ -41,5 +41,8 @@ func load() (*nvml, error) {
 		}
 		purego.RegisterFunc(b.to, at)
 	}
+	if at, err := purego.Dlsym(handle, "nvmlDeviceGetGraphicsRunningProcesses_v3"); err == nil {
+		purego.RegisterFunc(&n.graphicsProc, at)
+	}
 	return n, nil
 }

@@ -66,4 +66,6 @@ type nvml struct {
 	driver      func(*byte, uint32) status
 	memory      func(uintptr, *memoryInfo) status
 	computeProc func(uintptr, *uint32, *processInfo) status
+	// graphicsProc is nil where the library lacks it.
+	graphicsProc func(uintptr, *uint32, *processInfo) status
 }
