@@ -7,6 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -17,16 +18,18 @@ type Recommendation = quota.Recommendation
 // which reads embedded parameters of exported types alone. Driver and GPU may be
 // left out where only one is known.
 type SubjectQuery struct {
-	GPU       string   `query:"gpu"`
-	Driver    string   `query:"driver" doc:"a version; all, or versions between commas, for a quota that is safe under each"`
-	Workload  string   `query:"workload" default:"esmfold"`
-	Params    []string `query:"param,explode" doc:"KEY=VALUE of the workload, may be repeated; needed where several variants are known"`
-	ChunkSize int      `query:"chunk_size" minimum:"0" default:"0"`
-	Env       []string `query:"env,explode" doc:"KEY=VALUE, may be repeated"`
-	Kind      string   `query:"quota_kind" enum:"allocator,process,device" default:"allocator"`
-	Origin    string   `query:"origin" enum:"measured,simulated,imported" doc:"default: measured where there is any measured number of the workload, else simulated, else imported"`
-	Risk      float64  `query:"risk" minimum:"0.0001" maximum:"0.5" default:"0.01" doc:"how probable an out-of-memory may be where the answer is a fit's bound"`
-	Margin    int64    `query:"margin_bytes" minimum:"-1" default:"-1" doc:"what to ask for above the boundary; -1 is 1 % and what the evidence leaves open, 0 the bare boundary"`
+	GPU        string   `query:"gpu"`
+	Driver     string   `query:"driver" doc:"a version; all, or versions between commas, for a quota that is safe under each"`
+	Workload   string   `query:"workload" default:"esmfold"`
+	Params     []string `query:"param,explode" doc:"KEY=VALUE of the workload, may be repeated; needed where several variants are known"`
+	ChunkSize  int      `query:"chunk_size" minimum:"0" default:"0"`
+	Env        []string `query:"env,explode" doc:"KEY=VALUE, may be repeated"`
+	Kind       string   `query:"quota_kind" enum:"allocator,process,device" default:"allocator"`
+	Origin     string   `query:"origin" enum:"measured,simulated,imported" doc:"default: measured where there is any measured number of the workload, else simulated, else imported"`
+	Risk       float64  `query:"risk" minimum:"0.0001" maximum:"0.5" default:"0.01" doc:"how probable an out-of-memory may be where the answer is a fit's bound"`
+	Margin     int64    `query:"margin_bytes" minimum:"-1" default:"-1" doc:"what to ask for above the boundary; -1 is 1 % and what the evidence leaves open, 0 the bare boundary"`
+	CardMemory string   `query:"card_memory" doc:"the job's card, where gpu does not name it: a name, or 32GB for a card sold as 32 GB; GiB, MiB and bytes are exact"`
+	Advice     bool     `query:"advice" doc:"add remedies and the other ways of loading the model; takes longer"`
 }
 
 // PointQuery is a question for one length and batch.
@@ -45,6 +48,15 @@ func (q *SubjectQuery) question() (quota.Question, error) {
 		out.Margin = &margin
 	}
 	var err error
+	if out.Advise = q.Advice; q.CardMemory != "" {
+		card, err := cards.Resolve(q.GPU, q.CardMemory)
+		if err != nil {
+			return out, problem(http.StatusBadRequest, CodeBadRequest, "card_memory: "+err.Error())
+		}
+		if out.CardMemory = card.Usable; card.Source != "" {
+			out.CardName = card.Name
+		}
+	}
 	if out.Env, err = pairs("env", q.Env); err != nil {
 		return out, err
 	}
@@ -81,7 +93,7 @@ func (s *server) registerQuota(h huma.API) {
 				return nil, err
 			}
 			return answered(ctx, d, func(a quota.Adviser) (Recommendation, error) {
-				return a.Recommend(q)
+				return a.Answer(quota.Job{Question: q})
 			})
 		})
 	d.registerBackward(h)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 )
@@ -16,11 +17,22 @@ func (c *Client) Quota(ctx context.Context, question url.Values) (Recommendation
 // StreamQuota asks for the quota of many inputs in one process, with lengths like
 // "60..384" or "120,200,384"; see streamQuery.
 func (c *Client) StreamQuota(ctx context.Context, lengths string, question url.Values) (Recommendation, error) {
-	parsed, err := quota.ParseLengths(lengths) // so that nothing but numbers goes into the path
+	return askForLengths[Recommendation](ctx, c, "stream/"+lengths, question)
+}
+
+// StreamReplicas is Replicas for jobs with many inputs; see streamQuery.
+func (c *Client) StreamReplicas(ctx context.Context, lengths string, question url.Values) (Replicas, error) {
+	return askForLengths[Replicas](ctx, c, "replicas/"+lengths, question)
+}
+
+// askForLengths asks at a path below /v1/quota that ends with lengths.
+func askForLengths[T any](ctx context.Context, c *Client, path string, question url.Values) (none T, _ error) {
+	route, lengths, _ := strings.Cut(path, "/")
+	parsed, counts, err := quota.ParseCounts(lengths) // so that nothing but numbers goes into the path
 	if err != nil {
-		return Recommendation{}, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
+		return none, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
 	}
-	return ask[Recommendation](ctx, c, http.MethodGet, "/v1/quota/stream/"+parsed.String()+"?"+question.Encode(), nil)
+	return ask[T](ctx, c, http.MethodGet, "/v1/quota/"+route+"/"+parsed.WithCounts(counts)+"?"+question.Encode(), nil)
 }
 
 // MaxSeqLen asks for the largest length that fits a quota; see lengthQuery.

@@ -26,21 +26,21 @@ type (
 // lengthQuery asks for the largest length.
 type lengthQuery struct {
 	SubjectQuery
-	Quota int64 `query:"quota_bytes" required:"true" minimum:"1"`
+	Quota int64 `query:"quota_bytes" minimum:"1" doc:"default: the whole card that gpu or card_memory names, CUDA context included"`
 	Batch int   `query:"batch" minimum:"1" default:"1"`
 }
 
 // batchQuery asks for the largest batch.
 type batchQuery struct {
 	SubjectQuery
-	Quota  int64 `query:"quota_bytes" required:"true" minimum:"1"`
+	Quota  int64 `query:"quota_bytes" minimum:"1" doc:"default: the whole card that gpu or card_memory names, CUDA context included"`
 	SeqLen int   `query:"seq_len" required:"true" minimum:"1"`
 }
 
 // replicaQuery asks how many runs a card holds.
 type replicaQuery struct {
 	PointQuery
-	Card int64 `query:"card_memory_bytes" minimum:"0" default:"0" doc:"0 takes the card that the evidence comes from"`
+	Card int64 `query:"card_memory_bytes" minimum:"0" default:"0" doc:"exact; 0 takes the card that gpu or card_memory names, else the measured one"`
 }
 
 // compareQuery asks for two answers.
@@ -58,7 +58,7 @@ func (d *adviser) registerBackward(h huma.API) {
 			}
 			q.Batch = in.Batch
 			return answered(ctx, d, func(a quota.Adviser) (Largest, error) {
-				return a.MaxSeqLen(q, proto.Bytes(in.Quota))
+				return a.FindLargest(q, proto.Bytes(in.Quota))
 			})
 		})
 	huma.Register(h, huma.Operation{OperationID: "max-batch", Method: http.MethodGet, Path: "/v1/quota/max-batch", Summary: "The largest batch that fits a quota"},
@@ -69,7 +69,7 @@ func (d *adviser) registerBackward(h huma.API) {
 			}
 			q.SeqLen = in.SeqLen
 			return answered(ctx, d, func(a quota.Adviser) (Largest, error) {
-				return a.MaxBatch(q, proto.Bytes(in.Quota))
+				return a.FindLargest(q, proto.Bytes(in.Quota))
 			})
 		})
 	huma.Register(h, huma.Operation{OperationID: "replicas", Method: http.MethodGet, Path: "/v1/quota/replicas", Summary: "How many runs one card holds at once"},

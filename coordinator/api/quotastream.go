@@ -12,26 +12,47 @@ import (
 // streamQuery asks for a job that works through many inputs in one process.
 type streamQuery struct {
 	SubjectQuery
-	Lengths string `path:"lengths" doc:"lengths and ranges between commas, like 60..384 or 128,200,384; each may come any number of times"`
-	Batch   int    `query:"batch" minimum:"1" default:"1"`
-	Order   string `query:"order" enum:"any,longest-first" default:"any" doc:"longest-first if the job sorts its inputs so"`
+	Lengths     string `path:"lengths" doc:"lengths and ranges between commas, like 60..384 or 128,200,384; each may come any number of times, unless counts are given, like 128x3,384x1"`
+	Batch       int    `query:"batch" minimum:"1" default:"1"`
+	Order       string `query:"order" enum:"any,longest-first,shortest-first" default:"any" doc:"how the job sorts its inputs"`
+	MaxTokens   int    `query:"max_tokens_per_batch" doc:"pack the inputs into batches of so many residues, shortest first, as esm-fold does"`
+	KeepResults int    `query:"keep_results" doc:"how many earlier results stay on the GPU; by default the last one, or none with empty_cache"`
+	EmptyCache  bool   `query:"empty_cache" doc:"the job drops its result and calls torch.cuda.empty_cache() after each input"`
+}
+
+// job reads the parameters; what is wrong with them is a *Problem.
+func (l *streamQuery) job() (quota.Job, error) {
+	q, err := l.question()
+	if err != nil {
+		return quota.Job{}, err
+	}
+	q.Batch = l.Batch
+	lengths, counts, err := quota.ParseCounts(l.Lengths)
+	if err != nil {
+		return quota.Job{}, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
+	}
+	return quota.Job{Question: q, Lengths: lengths,
+		Loop: quota.Loop{Order: quota.Order(l.Order), MaxTokens: l.MaxTokens, KeepResults: l.KeepResults, EmptyCache: l.EmptyCache, Counts: counts}}, nil
 }
 
 func (d *adviser) registerStream(h huma.API) {
 	own := d.forStreams()
 	huma.Register(h, huma.Operation{OperationID: "stream-quota", Method: http.MethodGet, Path: "/v1/quota/stream/{lengths}", Summary: "A quota for many inputs in one process"},
 		func(ctx context.Context, in *streamQuery) (*body[Recommendation], error) {
-			q, err := in.question()
+			job, err := in.job()
 			if err != nil {
 				return nil, err
 			}
-			q.Batch = in.Batch
-			lengths, err := quota.ParseLengths(in.Lengths)
-			if err != nil {
-				return nil, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
-			}
 			return answered(ctx, own, func(a quota.Adviser) (Recommendation, error) {
-				return a.ForStream(q, lengths, quota.Order(in.Order))
+				return a.Answer(job)
 			})
+		})
+	huma.Register(h, huma.Operation{OperationID: "stream-replicas", Method: http.MethodGet, Path: "/v1/quota/replicas/{lengths}", Summary: "How many jobs with many inputs one card holds at once"},
+		func(ctx context.Context, in *streamQuery) (*body[Replicas], error) {
+			job, err := in.job()
+			if err != nil {
+				return nil, err
+			}
+			return answered(ctx, own, func(a quota.Adviser) (Replicas, error) { return a.CountReplicas(job) })
 		})
 }

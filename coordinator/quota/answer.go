@@ -40,6 +40,7 @@ type Recommendation struct {
 	// Stream is set where many inputs were asked about. SeqLen is then the longest,
 	// and Survive a quota under which all replayed orders pass.
 	Stream *Stream `json:"stream,omitempty"`
+	Advice Advice  `json:"advice,omitzero"`
 	// Article is what the rules of thumb would have asked for.
 	Article []Rule `json:"article"`
 	// Notes are what a reader should know before trusting the numbers.
@@ -75,10 +76,12 @@ type Amounts struct {
 	// Predicted is the fit's expectation below its bound.
 	Predicted proto.Bytes `json:"predicted_bytes,omitempty"`
 	// Outside is what such a process holds on the card beside the allocator's
-	// memory (the most that was measured), CardTotal the card that evidence
-	// comes from, as torch counts it; 0 where it is not known.
+	// memory (the most that was measured), CardTotal the usable memory of the job's
+	// card; 0 where it is not known. CardName names that card. It is empty for a built-in
+	// answer about no card in particular, whose CardTotal is that of the measured one.
 	Outside   proto.Bytes `json:"outside_allocator_bytes,omitempty"`
 	CardTotal proto.Bytes `json:"card_total_bytes,omitempty"`
+	CardName  string      `json:"card_name,omitempty"`
 	Step      proto.Bytes `json:"step_bytes"`
 }
 

@@ -26,7 +26,7 @@ func (d *draft) rules() []Rule {
 	}
 	if weights := d.weights(); weights > 0 {
 		asks := weights + (proto.Bytes(d.SeqLen)*8*proto.GiB+255)/256 + 8*proto.GiB
-		out = append(out, d.rule(ruleWeights, asks, fmt.Sprintf("weights %s; it knows no batch", weights)))
+		out = append(out, d.rule(ruleWeights, asks, fmt.Sprintf("weights %s; ignores batch size", weights)))
 	} else {
 		d.note("what the rule %q asks for is not known: no weights were measured", ruleWeights)
 	}

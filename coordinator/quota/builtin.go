@@ -131,7 +131,7 @@ func (d *draft) coverVariants() {
 	if m != d.scope.model {
 		cover(m, "a call of infer() on real proteins")
 	}
-	if d.scope.otherCard {
+	if d.findTarget().borrowed {
 		cover(m.WithSmallWorkspace(), "a GPU with a smaller cuBLAS workspace")
 	}
 }

@@ -18,5 +18,5 @@
 //
 // Start reading at Question, then Adviser.Recommend, then ladder.go; search.go and
 // replicas.go ask the same ladder backwards, stream.go answers for many inputs in one
-// process, and index.go finds what a question rests on.
+// process, advice.go finds remedies, and index.go finds what a question rests on.
 package quota

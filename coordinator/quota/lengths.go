@@ -2,6 +2,7 @@ package quota
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -76,3 +77,36 @@ func (l Lengths) String() string {
 }
 
 func (l Lengths) longest() int { return l[len(l)-1] }
+
+// ParseCounts is ParseLengths, and also reads how often each length occurs: 120x3,256x1
+// is four inputs. The counts are nil if the text has none. The error is a *Refusal.
+func ParseCounts(text string) (Lengths, map[int]int, error) {
+	if !strings.Contains(text, "x") {
+		lengths, err := ParseLengths(text)
+		return lengths, nil, err
+	}
+	counts := map[int]int{}
+	for part := range strings.SplitSeq(text, ",") {
+		length, count, _ := strings.Cut(strings.TrimSpace(part), "x")
+		n, errLength := strconv.Atoi(length)
+		times, errCount := strconv.ParseInt(cmp.Or(count, "1"), 10, 32)
+		if cmp.Or(errLength, errCount) != nil || times < 1 {
+			return nil, nil, refusef(BadQuestion, "%.40q is not a length with its count, like 256x8", part)
+		}
+		counts[n] += int(times)
+	}
+	lengths, err := LengthsOf(slices.Collect(maps.Keys(counts)))
+	return lengths, counts, err
+}
+
+// WithCounts returns the text that ParseCounts reads.
+func (l Lengths) WithCounts(counts map[int]int) string {
+	if counts == nil {
+		return l.String()
+	}
+	parts := make([]string, len(l))
+	for i, length := range l {
+		parts[i] = strconv.Itoa(length) + "x" + strconv.Itoa(counts[length])
+	}
+	return strings.Join(parts, ",")
+}

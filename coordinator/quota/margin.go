@@ -29,9 +29,9 @@ const (
 func (d *draft) addMargin(program, layout bool) {
 	switch {
 	case program:
-		d.widen(layoutMargin, "a program knows no driver addresses, which decide between equal blocks")
+		d.widen(layoutMargin, "the address layout is unknown")
 	case layout:
-		d.widen(layoutMargin, "the edge depends on the addresses that the driver hands out")
+		d.widen(layoutMargin, "the boundary depends on the address layout")
 	}
 }
 
@@ -49,7 +49,7 @@ func (d *draft) widen(by proto.Bytes, why string) {
 // that differs from the recorded run. It is chosen, not measured. On a card, recordings
 // of different builds of the runner differed by 4 MiB at most (docs/measured). In
 // replay a second input of some length can fail in spite of it, so that such a
-// job is a stream (TestOneInputsQuotaHoldsNoStream). make gpu-margin measures it.
+// job is a stream (TestOneInputsQuotaHoldsNoStream). make gpu-check measures it.
 const scriptShare = 100
 
 // margins settles what to ask for above the boundary, and why.
@@ -57,13 +57,15 @@ func (d *draft) margins() {
 	if d.q.Margin != nil {
 		d.Margin, d.MarginWhy = *d.q.Margin, "as asked"
 		if d.Margin == 0 {
-			d.MarginWhy = "none, as asked: the boundary is exact for the recorded program, and another script may need some MiB more"
+			d.MarginWhy = "none, as asked: the boundary is exact for the recorded run, and another script may need some MiB more"
 		}
 		d.Quota = (d.Survive + d.Margin).RoundUp(d.Step)
 		return
 	}
 	if d.Basis == BasisCoefficients {
-		d.MarginWhy, d.Quota = "none: the bound holds the risk already", d.Survive
+		d.MarginWhy, d.Quota = "none: the upper bound already includes the risk", d.Survive
+		d.addBorrowedMargin()
+		d.Quota += d.Margin
 		return
 	}
 	d.coverVariants()
@@ -71,14 +73,25 @@ func (d *draft) margins() {
 		d.widen(wider-d.Survive, fmt.Sprintf("the widest of %d recordings of this cell needs %s", of, wider))
 	}
 	if d.q.limitsProcess() {
-		d.widen(outsideMargin, "what a process holds outside the allocator moves by some MiB from run to run")
+		d.widen(outsideMargin, "memory outside PyTorch varies from run to run")
 	}
 	own := d.Survive
 	if d.q.limitsProcess() {
 		own = max(0, own-d.outside.most).RoundDown(d.Step) // the context is the same for every script
 	}
 	d.widen((own / scriptShare).RoundUp(d.Step), "1 %, an allowance for a script that differs a little from the recorded run")
+	d.addBorrowedMargin()
 	d.Quota = d.clear((d.Survive + d.Margin).RoundUp(d.Step))
+}
+
+func (d *draft) addBorrowedMargin() {
+	process := d.Survive
+	if !d.q.limitsProcess() {
+		process += d.outside.most
+	}
+	if d.findTarget().borrowed {
+		d.widen(BorrowedMargin(process), "2.8 %, because it was measured on another GPU model")
+	}
 }
 
 // widest is the largest boundary that any recording of this very cell gives, and
@@ -162,15 +175,16 @@ func (d *draft) told() (Recommendation, error) {
 		d.Outside = d.outside.most
 	}
 	if set, i := d.coefficients(); set != nil && d.Basis != BasisCoefficients && d.Stream == nil && !inside(set.Models[i].Domain, d.q) {
-		d.note("%s; what answers is the %s, not the fit", d.outsideOf(set.Models[i].Domain), d.Basis)
+		d.note("%s; the answer rests on other evidence (%s)", d.outsideOf(set.Models[i].Domain), d.Basis)
 	}
 	if d.Needs = d.needs(); d.Card == 0 {
-		d.note("what the run takes of the card is not known: no recording says what such a process holds beside the allocator's memory")
+		d.note("the reserve is not known: no recording shows how much memory the process uses outside PyTorch")
 	}
 	if r, err := d.scope.reading(); err == nil {
 		d.Notes = append(d.Notes, r.Notes...)
 	}
-	d.CardTotal = d.scope.cardTotal()
+	card := d.findTarget()
+	d.CardTotal, d.CardName, d.Advice.Loading = card.usable, card.name, loadingOf(d.Asked)
 	if d.OverCard() {
 		d.note("this is more than the card has (%s): the run does not fit on it", d.CardTotal)
 	}
@@ -181,13 +195,16 @@ func (d *draft) told() (Recommendation, error) {
 		d.note("simulated: replayed from recordings of real runs, not measured on a card of this fleet")
 	}
 	if d.Recommendation.Carried = d.Adviser.Carried; d.Adviser.Carried {
-		d.note("no fleet was asked: the evidence was measured on one %s, driver %s, torch %s, and comes with the program", d.GPU, d.Driver, d.scope.torch())
+		d.note("no fleet was asked: these are built-in measurements of one %s, driver %s, torch %s", d.GPU, d.Driver, d.scope.torch())
 	}
-	if d.BorrowedFor = d.scope.borrowed; d.BorrowedFor != "" {
-		d.note("BORROWED: nobody ran this on %s; another card chooses other kernels and has a context of another size, so measure it there before you rely on it", d.BorrowedFor)
+	if d.BorrowedFor = d.scope.borrowed; card.borrowed {
+		d.BorrowedFor = cmp.Or(d.BorrowedFor, card.name)
+	}
+	if d.BorrowedFor != "" {
+		d.note("BORROWED: not measured on %s, where kernels and the CUDA context may differ; fleetctl measure checks it there", d.BorrowedFor)
 	}
 	if d.NoRetry == nil {
-		d.note("the no-retry quota is unknown: at this quota the allocator may flush and try again, which is slower")
+		d.note("the no-retry quota is unknown: at this quota there may be allocator retries, which cost time")
 	}
 	if d.Stamp = d.At; d.Stream == nil { // the rules of thumb are for one input
 		d.Article = d.rules()

@@ -31,5 +31,5 @@ func (d *draft) needs() Needs {
 	return Needs{Card: d.Quota}
 }
 
-// OverCard is whether the run needs more than the card that the evidence comes from has.
+// OverCard is whether the run needs more than its card has.
 func (r Recommendation) OverCard() bool { return r.CardTotal > 0 && max(r.Quota, r.Card) > r.CardTotal }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"errors"
+	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -17,6 +19,9 @@ const (
 	// memory are the last few inputs before a long one, so many short orders find more
 	// than a few long ones in the same time.
 	drawnOrders, mostDrawn = 64, 8
+	// mostLargest is how many of the largest inputs are replayed in a row: a shorter
+	// input can need more than the longest.
+	mostLargest = 8
 	// mostSorted is how many lengths are replayed one by one for the quota without
 	// flushes; of more it is not known.
 	mostSorted = 1024
@@ -26,48 +31,114 @@ const (
 	maxStreamAnswers = 3 << 10
 )
 
-// trial is one order of inputs, and whether the job holds its last results.
+// trial is one order of inputs, and how many earlier results the job holds.
 type trial struct {
-	lengths  []int
-	keepLast bool
+	inputs []allocator.SeriesInput
+	keep   int
 }
 
-// ordersOf draws orders, the same for the same lengths on every machine. Each has the
-// longest input, and more of the long ones than chance would give.
-func ordersOf(lengths Lengths, order Order) []trial {
-	random := rand.New(rand.NewPCG(1, 1))
-	longest, n := lengths.longest(), len(lengths)
-	out := []trial{{[]int{longest, longest, longest, longest}, true}}
-	for i := range drawnOrders - 1 {
-		t := trial{make([]int, 1+random.IntN(mostDrawn-1)), i%4 > 0}
-		for k := range t.lengths {
-			t.lengths[k] = lengths[n-1-random.IntN(1+random.IntN(n))]
-			if random.IntN(4) == 0 {
-				t.lengths[k] = lengths[random.IntN(n)]
+// bySize orders inputs by their largest tensor, which grows with the cube of the length,
+// or with its square in chunks.
+func bySize(chunk int) func(a, b allocator.SeriesInput) int {
+	size := func(in allocator.SeriesInput) float64 {
+		return float64(in.Batch) * math.Pow(float64(in.SeqLen), float64(3-min(chunk, 1)))
+	}
+	return func(a, b allocator.SeriesInput) int { return cmp.Compare(size(a), size(b)) }
+}
+
+// sortInputs returns the inputs shortest first or, if the job promises it, longest first.
+func sortInputs(inputs []allocator.SeriesInput, order Order) []allocator.SeriesInput {
+	out := slices.SortedStableFunc(slices.Values(inputs), func(a, b allocator.SeriesInput) int { return a.SeqLen - b.SeqLen })
+	if order == LongestFirst {
+		slices.Reverse(out)
+	}
+	return out
+}
+
+// drawOrders returns orders to replay, the same for the same inputs on every machine. Each
+// has the largest input, and more of the large ones than chance would give.
+func (t *trials) drawOrders() []trial {
+	ranked, n := slices.SortedStableFunc(slices.Values(t.all), bySize(t.chunk)), len(t.all)
+	out := []trial{{sortInputs(ranked[max(0, n-mostLargest-t.keep):], t.order), t.keep}}
+	if !t.style.Counted {
+		out = append(out, trial{slices.Repeat(ranked[n-1:], t.keep+3), t.keep})
+	}
+	if t.style.MaxTokens > 0 && t.style.Counted && t.isQuickToReplay() {
+		out = append(out, trial{t.all, 0}, trial{t.all, t.keep}) // the very job
+	}
+	random, most := rand.New(rand.NewPCG(1, 1)), mostDrawn+max(0, t.keep-1)
+	orders := max(4, drawnOrders*mostDrawn/most)
+	if t.keep == 0 { // nothing is left of an input but the workspaces of the first
+		most, orders = 2, drawnOrders/4
+	}
+	for i := range orders - 1 {
+		picks := make([]int, max(1, t.keep)+random.IntN(most-max(1, t.keep)))
+		for k := range picks {
+			if picks[k] = n - 1 - random.IntN(1+random.IntN(n)); random.IntN(4) == 0 {
+				picks[k] = random.IntN(n)
 			}
 		}
-		if t.lengths = append(t.lengths, longest); order == LongestFirst || i%3 > 0 {
-			slices.Sort(t.lengths)
+		picks = append(picks, n-1)
+		next := trial{keep: t.keep}
+		for k, pick := range picks {
+			if !t.style.Counted || !slices.Contains(picks[k+1:], pick) {
+				next.inputs = append(next.inputs, ranked[pick])
+			}
 		}
-		if order == LongestFirst {
-			slices.Reverse(t.lengths)
+		if i%4 == 0 && t.keep == 1 {
+			next.keep = 0 // a job that drops its results strands other blocks
 		}
-		if !slices.ContainsFunc(out, func(o trial) bool { return o.keepLast == t.keepLast && slices.Equal(o.lengths, t.lengths) }) {
-			out = append(out, t)
+		if t.order != AnyOrder || i%3 > 0 {
+			next.inputs = sortInputs(next.inputs, t.order)
+		}
+		if !slices.ContainsFunc(out, func(o trial) bool { return o.keep == next.keep && slices.Equal(o.inputs, next.inputs) }) {
+			out = append(out, next)
 		}
 	}
 	return out
 }
 
+// isQuickToReplay reports whether all inputs can be replayed one by one.
+func (t *trials) isQuickToReplay() bool {
+	chunks := len(t.all)
+	for _, in := range t.all {
+		if t.chunk > 0 {
+			chunks += in.SeqLen * in.Batch / t.chunk
+		}
+	}
+	return len(t.all) <= mostSorted && (chunks <= 2*mostSorted || t.settings.NoRetry)
+}
+
 // streamKey is all that the outcome of trials depends on.
 type streamKey struct {
-	program        proto.Digest
-	lengths        [sha256.Size]byte
+	inputs         [sha256.Size]byte // with their memory models
 	order          Order
-	batch, chunk   int
+	style          LoopStyle
+	chunk, keep    int
 	settings       allocator.Settings
 	kind           allocator.LimitKind
 	overhead, from proto.Bytes
+}
+
+// newTrials prepares the replays of the draft's inputs.
+func (d *draft) newTrials(inputs []allocator.SeriesInput) *trials {
+	var text []byte
+	for _, e := range d.Evidence {
+		text = append(text, e.Program...)
+	}
+	for _, in := range inputs {
+		text = fmt.Appendf(text, " %dx%d", in.Batch, in.SeqLen)
+	}
+	key := streamKey{inputs: sha256.Sum256(text), order: d.Stream.Order, style: d.Stream.LoopStyle, chunk: d.ChunkSize, keep: d.Stream.KeepResults}
+	if !key.style.EmptyCache {
+		key.keep = max(1, key.keep)
+	}
+	if key.settings, _ = d.settings(); d.q.limitsProcess() {
+		key.kind, key.overhead = allocator.SweepDevice, d.outside.most
+	}
+	t := &trials{streamKey: key, series: inputs[0].Family.Series(d.Batch, d.ChunkSize), all: inputs, stop: d.Stop, kept: &d.Index.streams}
+	t.orders = t.drawOrders()
+	return t
 }
 
 // held is a quota under which all orders pass, and what they do there together.
@@ -81,7 +152,7 @@ type held struct {
 type trials struct {
 	streamKey
 	series *allocator.Series
-	all    Lengths
+	all    []allocator.SeriesInput
 	orders []trial
 	stop   func() bool
 	kept   *cache.Cache[streamKey, held]
@@ -100,7 +171,7 @@ func (t *trials) hold(from proto.Bytes) held {
 		h = t.unlimited()
 	case t.settings.NoRetry: // such a job fails where another flushes
 		if h = t.hold(0); h.quota == 0 {
-			t.err = cmp.Or(t.err, errors.New("it may not flush, and has too many lengths"))
+			t.err = cmp.Or(t.err, errors.New("its settings forbid allocator retries, and it has too many lengths"))
 		}
 		h, t.from = t.raised(max(from, h.quota)), from
 	default:
@@ -120,10 +191,14 @@ func (t *trials) raised(quota proto.Bytes) held {
 		order, limit := t.orders[i%len(t.orders)], max(1, h.quota-t.overhead)
 		r := t.replay(order, limit)
 		if proto.Bytes(r.Limit) == limit {
-			i, passed, h.inputs, h.flushes = i+1, passed+1, h.inputs+len(order.lengths), h.flushes+r.Retries
+			i, passed, h.inputs, h.flushes = i+1, passed+1, h.inputs+len(order.inputs), h.flushes+r.Retries
 			continue
 		}
-		h, passed = held{quota: proto.Bytes(r.Limit) + t.overhead}, 0
+		next := proto.Bytes(r.Limit)
+		if t.keep == 0 { // a few MiB may avoid the allocator retry that stranded so much
+			next = min(next, limit+16*proto.MiB<<min(raises, 20))
+		}
+		h, passed = held{quota: next + t.overhead}, 0
 		if raises++; raises > mostRaises {
 			t.err = allocator.ErrTooManyReplays
 		}
@@ -135,14 +210,10 @@ func (t *trials) raised(quota proto.Bytes) held {
 // Among them is that of
 // all lengths sorted: shortest first, nearly each gets segments of its own.
 func (t *trials) unlimited() held {
-	if len(t.all) > mostSorted {
+	if !t.isQuickToReplay() {
 		return held{}
 	}
-	sorted := slices.Clone(t.all)
-	if t.order == LongestFirst {
-		slices.Reverse(sorted)
-	}
-	peak := t.replay(trial{sorted, true}, mostBytes).Asked
+	peak := t.replay(trial{sortInputs(t.all, t.order), t.keep}, mostBytes).Asked
 	for _, order := range t.orders {
 		peak = max(peak, t.replay(order, mostBytes).Asked)
 	}
@@ -151,8 +222,8 @@ func (t *trials) unlimited() held {
 
 func (t *trials) replay(order trial, limit proto.Bytes) (r allocator.SeriesResult) {
 	if t.err == nil {
-		r, t.err = t.series.Replay(order.lengths, allocator.SeriesOptions{Settings: t.settings, Kind: t.kind, Limit: int64(limit),
-			Raise: int64(proto.DefaultStep), KeepLast: order.keepLast, Stop: t.stop})
+		r, t.err = t.series.ReplayInputs(order.inputs, allocator.SeriesOptions{Settings: t.settings, Kind: t.kind, Limit: int64(limit),
+			Raise: int64(proto.DefaultStep), Keep: order.keep, EmptyCache: t.style.EmptyCache, Stop: t.stop})
 	}
 	return r
 }

@@ -3,6 +3,7 @@ package quota
 import (
 	"cmp"
 
+	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -98,7 +99,7 @@ func (d *draft) fromOtherKind() bool {
 		d.Translation.Outside = 0
 	case !d.q.limitsProcess():
 		by = -d.outside.least
-		d.widen(outsideMargin, "what a process holds outside the allocator moves by some MiB from run to run")
+		d.widen(outsideMargin, "memory outside PyTorch varies from run to run")
 	}
 	d.Survive += by
 	if d.NoRetry != nil {
@@ -114,7 +115,7 @@ func (d *draft) fromOtherKind() bool {
 	if d.expandable() {
 		d.widen(expandableMargin, "expandable segments may reserve beyond an allocator quota")
 	}
-	d.note("translated from the %s quota of the same cell, with what was measured outside the allocator; no probe of kind %s has held it", best.Cell.QuotaKind, d.q.Kind)
+	d.note("translated from the %s quota of the same cell, with what was measured outside the allocator; not verified under a %s quota", best.Cell.QuotaKind, d.q.Kind)
 	return true
 }
 
@@ -122,16 +123,24 @@ func (d *draft) fromOtherKind() bool {
 // holds it, torch's does not. On an H200 it is 615 MiB.
 const MostDriverReserve = proto.GiB
 
-// cardTotal is the memory of the newest run's card as torch counts it, since a cap is a
-// fraction of that. Agents report NVML's total; torch's is what the idle card has free,
-// and the total that CUDA tells under a device quota.
+// cardTotal returns the card's memory as torch counts it, since a cap is a fraction of
+// that. Older agents reported only NVML's larger total. For their runs it is what the idle
+// card had free or, if a desktop was using the card, the least that such a card has.
 func (s scope) cardTotal() proto.Bytes {
 	sum := s.cells.summary()
 	if sum.card == nil || s.otherCard {
 		return 0
 	}
-	if total := sum.card.Card.Total; sum.usable == 0 || sum.usable > total || sum.usable < total-MostDriverReserve {
+	total := sum.card.Card.Total
+	switch card, known := cards.Lookup(s.subject.GPU); {
+	case sum.torchTotal > 0:
+		return sum.torchTotal
+	case sum.usable == 0 || sum.usable > total:
 		return total
+	case sum.usable >= total-MostDriverReserve:
+		return sum.usable
+	case known:
+		return min(total, card.Usable)
 	}
-	return sum.usable
+	return total - MostDriverReserve
 }

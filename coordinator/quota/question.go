@@ -52,6 +52,12 @@ type Question struct {
 	Margin *proto.Bytes
 	// Extrapolate answers outside the fitted domain too, and marks it.
 	Extrapolate bool
+	// CardMemory is the usable memory of the job's card, where GPU does not say it.
+	// CardName is set if that stands for a kind of card, like "32 GB card".
+	CardMemory proto.Bytes
+	CardName   string
+	// Advise makes Answer, FindLargest and CountReplicas add alternatives, which takes replays.
+	Advise bool
 }
 
 // Code is what kind of refusal it is, for machines.

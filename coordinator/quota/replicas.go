@@ -32,16 +32,20 @@ func (a Adviser) ReplicasOn(q Question, card proto.Bytes) (Replicas, error) {
 	if card < 0 {
 		return Replicas{}, refusef(BadQuestion, "card_memory_bytes is %d, and must not be negative", int64(card))
 	}
-	q = a.withOrigin(q)
-	r, err := a.Recommend(q)
+	q.CardMemory = cmp.Or(card, q.CardMemory)
+	return a.CountReplicas(Job{Question: q})
+}
+
+// CountReplicas is ReplicasOn for any job, on the card of its question.
+func (a Adviser) CountReplicas(j Job) (Replicas, error) {
+	j.Question = a.withOrigin(j.Question)
+	r, err := a.Answer(j)
 	if err != nil {
 		return Replicas{}, err
 	}
-	out := Replicas{Card: card, At: r, Stamp: a.At}
+	out := Replicas{Card: r.CardTotal, At: r, Stamp: a.At}
 	if out.Card == 0 {
-		if out.Card = r.CardTotal; out.Card == 0 {
-			return Replicas{}, refusef(BadQuestion, "the card's memory is not known from any run: give card_memory_bytes")
-		}
+		return Replicas{}, refuseUnknownCard(j.GPU)
 	}
 	if r.Card == 0 {
 		return Replicas{}, refusef(NotCovered, "no recording says what a process holds outside the allocator, and each replica pays it: record one")
@@ -51,19 +55,21 @@ func (a Adviser) ReplicasOn(q Question, card proto.Bytes) (Replicas, error) {
 	if out.Each <= 0 || inner <= 0 {
 		return Replicas{}, refusef(NotCovered, "what one run takes comes to %d bytes, which divides no card: record the cell again", int64(out.Each))
 	}
-	s, err := a.scopeOf(q)
+	s, err := a.scopeOf(j.Question)
 	if err != nil {
 		return Replicas{}, err
 	}
-	out.Taken = s.taken()
-	if run := s.cells.summary().free; card == 0 && run != nil {
-		out.Card = *run.Meters.DeviceTotal // the total that Taken is a part of
+	if run := s.cells.summary().free; run != nil && r.BorrowedFor == "" {
+		if out.Card == s.cardTotal() {
+			out.Card = *run.Meters.DeviceTotal // the total that Taken is a part of
+		}
+		out.Taken = s.taken()
 	}
 	room := max(0, out.Card-out.Taken)
 	out.Replicas, out.WithoutContext = int(room/out.Each), int(room/inner)
 	out.Left = room - proto.Bytes(out.Replicas)*out.Each
 	if out.Replicas == 0 {
-		return Replicas{}, refusef(NothingFits, "no run fits: one takes %s, and the card has %s for it", out.Each, room)
+		return Replicas{}, refusef(NothingFits, "no run fits: one takes %s, and the card has %s for it%s", out.Each, room, r.Advice.Hint())
 	}
 	return out, nil
 }

@@ -68,7 +68,7 @@ func TestStream(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s := r.Stream; r.Basis != quota.BasisStream || s.Alone != 9214*proto.MiB || s.StandIns != 36 || s.Flushes == 0 || r.Survive <= s.Alone ||
-		r.Quota != r.Survive+r.Margin || r.AllocatorCap != r.Quota || r.Card <= r.Quota || r.BandsKnown || !has(r.Notes, "no stream was run on a card") {
+		r.Quota != r.Survive+r.Margin || r.AllocatorCap != r.Quota || r.Card <= r.Quota || r.BandsKnown || !has(r.Notes, "not run on a GPU") {
 		t.Errorf("%+v, %+v", r, s)
 	}
 	if failed := failingNights(t, family, r, r.Quota, 5); failed > 0 {

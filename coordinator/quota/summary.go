@@ -14,8 +14,10 @@ type summary struct {
 	// least is the smallest settled boundary; 0 for none.
 	least proto.Bytes
 	// usable is the most of its card that any run could have had.
-	usable  proto.Bytes
-	outside outside
+	usable proto.Bytes
+	// torchTotal is the lowest total that torch reported, where it differs from NVML's.
+	torchTotal proto.Bytes
+	outside    outside
 	// The newest run that names its card's total, and its torch; the newest recording
 	// that measured its weights, and what its card had free. nil for none.
 	card, torch, weights, free *registry.Run
@@ -40,7 +42,7 @@ func summaryOf(r *registry.Record) summary {
 			s.usable = max(s.usable, *free)
 		}
 		if total := run.Meters.DeviceTotal; total != nil && *total < run.Card.Total {
-			s.usable = max(s.usable, *total)
+			s.torchTotal = lowest(s.torchTotal, *total)
 		}
 		if run.Stack.Torch != "" {
 			s.torch = newer(s.torch, run)
@@ -69,9 +71,12 @@ func (s summary) and(o summary) summary {
 	around := func(a, b proto.Range) proto.Range { return proto.Range{min(a[0], b[0]), max(a[1], b[1])} }
 	return summary{count: s.count + o.count, usable: max(s.usable, o.usable),
 		domain: proto.Domain{SeqLen: around(s.domain.SeqLen, o.domain.SeqLen), Batch: around(s.domain.Batch, o.domain.Batch)},
-		least:  min(cmp.Or(s.least, o.least), cmp.Or(o.least, s.least)), outside: s.outside.and(o.outside),
+		least:  lowest(s.least, o.least), torchTotal: lowest(s.torchTotal, o.torchTotal), outside: s.outside.and(o.outside),
 		card: newer(s.card, o.card), torch: newer(s.torch, o.torch), weights: newer(s.weights, o.weights), free: newer(s.free, o.free)}
 }
+
+// lowest returns the smaller amount, where 0 is none.
+func lowest(a, b proto.Bytes) proto.Bytes { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // newer is the run with the later log position, or the second; either may be nil.
 func newer(a, b *registry.Run) *registry.Run {

@@ -1,6 +1,7 @@
 package cards
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -57,13 +58,15 @@ func ofSize(size proto.Bytes) Card {
 }
 
 // ParseMemory reads a card's memory. A whole number of GB is the size that a card is sold
-// as; everything else is exact. An empty text is the zero Card.
+// as, and its name will do too; everything else is exact. An empty text is the zero Card.
 func ParseMemory(text string) (Card, error) {
 	if text == "" {
 		return Card{}, nil
 	}
 	amount, err := proto.ParseAmount(text)
-	switch {
+	switch named, known := Lookup(text); {
+	case err != nil && known:
+		return named, nil
 	case err != nil:
 		return Card{}, err
 	case amount.Bytes < proto.MiB:
@@ -83,15 +86,32 @@ func Resolve(gpu, memory string) (Card, error) {
 	}
 	named, known := Lookup(gpu)
 	switch {
-	case known && (memory == "" || sized.GB == named.GB):
+	case known && (memory == "" || sized == ofSize(proto.Bytes(named.GB)*proto.GiB)):
 		return named, nil
 	case memory != "":
-		sized.Name = gpu
+		sized.Name = cmp.Or(sized.Name, gpu)
 		return sized, nil
 	}
+	return Card{}, fmt.Errorf("the memory of GPU %.60q is not known: give --card-memory (like 16GB), or name one of %s", gpu, Names())
+}
+
+// Names lists the known cards for a message.
+func Names() string {
 	var names []string
 	for _, c := range All() {
 		names = append(names, c.Name)
 	}
-	return Card{}, fmt.Errorf("the memory of GPU %.60q is not known: give --card-memory (like 16GB), or name one of %s", gpu, strings.Join(names, ", "))
+	return strings.Join(names, ", ")
+}
+
+// Warning is set for an exact amount that looks like the size on a card's box, or like
+// nvidia-smi's total: both are more than a process can use.
+func (c Card) Warning() string {
+	size := c.Usable.RoundUp(proto.GiB)
+	for _, known := range Common() {
+		if c.Source == "" && size == proto.Bytes(known.GB)*proto.GiB && c.Usable%proto.MiB == 0 && size-c.Usable <= size/150 {
+			return fmt.Sprintf("%s is taken as exact, but a card sold as %d GB has less: for such a card write %dGB", c.Usable, known.GB, known.GB)
+		}
+	}
+	return ""
 }

@@ -1,0 +1,238 @@
+package quota
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Advice is what an answer assumes and, where it was asked for, what else the user could do.
+type Advice struct {
+	Loading *Loading `json:"loading,omitempty"`
+	// OtherLoadings are the same job with its model loaded in the other ways.
+	OtherLoadings []Alternative `json:"other_loadings,omitempty"`
+	// Remedies, cheapest first, make a job fit that does not, or save over 10 %. If
+	// nothing makes it fit, the one that comes closest is listed.
+	Remedies []Alternative `json:"remedies,omitempty"`
+}
+
+// Alternative is the answer for a changed job.
+type Alternative struct {
+	Change string `json:"change"`
+	// Python is the change to the script, Flags that to the question.
+	Python string `json:"python,omitempty"`
+	Flags  string `json:"flags"`
+	Needs
+	// Estimated marks amounts that are derived from the job's longest input alone.
+	Estimated bool `json:"estimated,omitempty"`
+	// TooLarge is whether it needs more than the card has.
+	TooLarge bool `json:"too_large,omitempty"`
+	// Value is the largest length or batch that fits then, where that was asked.
+	Value int `json:"value,omitempty"`
+	// TimeRatio is the estimated time with the change over that without; 0 is unknown.
+	TimeRatio float64 `json:"time_ratio,omitempty"`
+}
+
+// Describe says what the change leads to, like "9876 MiB with chunks of 128, about 2 % slower".
+func (alt Alternative) Describe() string {
+	if alt.Needs == (Needs{}) {
+		return "nothing fits with " + alt.Change
+	}
+	text := fmt.Sprintf("%d MiB", max(alt.Card, alt.AllocatorCap)/proto.MiB)
+	if alt.Value > 0 {
+		text = fmt.Sprint(alt.Value)
+	}
+	if alt.Estimated {
+		text = "about " + text
+	}
+	if alt.TooLarge {
+		text += " (does not fit)"
+	}
+	switch text += " with " + alt.Change; {
+	case alt.TimeRatio >= 1.005:
+		text += fmt.Sprintf(", about %.0f %% slower", 100*(alt.TimeRatio-1))
+	case alt.TimeRatio > 0:
+		text += ", about as fast"
+	}
+	return text
+}
+
+// Hint returns the first remedy as the end of a refusal; empty if there is none.
+func (a Advice) Hint() string {
+	if len(a.Remedies) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; it needs %s (%s)", a.Remedies[0].Describe(), a.Remedies[0].Flags)
+}
+
+// Answer is Recommend or ForLoop, with alternatives if the question asks for them.
+func (a Adviser) Answer(j Job) (Recommendation, error) {
+	r, err := a.recommendJob(j)
+	if err == nil && j.Advise {
+		j.Origin = r.Origin
+		r.Advice.OtherLoadings, r.Advice.Remedies = a.compareLoadings(j, r), a.findRemedies(j, r)
+	}
+	return r, err
+}
+
+func (a Adviser) recommendJob(j Job) (Recommendation, error) {
+	if j.Lengths == nil {
+		return a.Recommend(j.Question)
+	}
+	return a.ForLoop(j.Question, j.Lengths, j.Loop)
+}
+
+// recommendLongest answers for the longest input alone, which is quick, and the least
+// that the job needs.
+func (a Adviser) recommendLongest(j Job) (Recommendation, error) {
+	if j.Lengths != nil {
+		j.SeqLen = j.Lengths.longest()
+	}
+	return a.Recommend(j.Question)
+}
+
+// total is the reserve, or the quota where that is not known.
+func (r Recommendation) total() proto.Bytes { return max(r.Card, r.Quota) }
+
+// listOtherLoadings returns the changes to the other ways of loading.
+func listOtherLoadings(asked Asked) (out []change) {
+	for i, mode := range loadModes() {
+		if own := loadModeOf(asked); own >= 0 && i != own {
+			out = append(out, loadAs(mode, asked))
+		}
+	}
+	return out
+}
+
+// compareLoadings returns what the other ways of loading need. Many inputs are not replayed
+// again for this: the difference for the longest is added.
+func (a Adviser) compareLoadings(j Job, r Recommendation) (out []Alternative) {
+	for _, c := range listOtherLoadings(r.Asked) {
+		own, errOwn := a.recommendLongest(j)
+		other, err := a.recommendLongest(j.with(c))
+		if errOwn != nil || err != nil {
+			continue
+		}
+		if j.Lengths != nil && loadModeOf(r.Asked) == 0 && other.total() < own.total() {
+			other = own // what one length saves by chance, many do not
+		}
+		alt := describeChanges([]change{c})
+		alt.Needs = Needs{Card: r.Card + other.Card - own.Card, AllocatorCap: r.AllocatorCap + other.AllocatorCap - own.AllocatorCap}
+		alt.Estimated, alt.TooLarge = j.Lengths != nil, r.CardTotal > 0 && alt.Card > r.CardTotal
+		out = append(out, alt)
+	}
+	return out
+}
+
+// mostRemedies keeps an answer short, and quick: each remedy is a question of its own.
+const mostRemedies = 2
+
+// findRemedies returns the cheapest changes that make a job fit or, if it fits, save over 10 %.
+func (a Adviser) findRemedies(j Job, r Recommendation) (out []Alternative) {
+	goal := r.total() / 10 * 9
+	if r.OverCard() {
+		goal = r.CardTotal
+	}
+	candidates, combined := listRemedies(j, r.Asked)
+	singles := len(candidates)
+	if r.OverCard() {
+		candidates = append(candidates, combined...)
+	}
+	var closest []change
+	least, chunked := r.total(), false
+	for i, changes := range candidates {
+		changed := j.with(changes...)
+		if len(out) == mostRemedies || len(out) > 0 && (i >= singles || j.Lengths != nil && changed.ChunkSize > 0) || chunked && changed.ChunkSize != j.ChunkSize {
+			continue // many inputs in chunks take seconds to replay
+		}
+		alone, err := a.recommendLongest(changed)
+		if err != nil {
+			continue
+		}
+		if alone.total() <= least {
+			closest, least = changes, alone.total()
+		}
+		if alone.total() > goal {
+			continue
+		}
+		if other, err := a.recommendJob(changed); err == nil && other.total() <= goal {
+			out, chunked = append(out, newRemedy(j, changes, other)), chunked || changed.ChunkSize != j.ChunkSize
+		}
+	}
+	if len(out) == 0 && r.OverCard() && closest != nil {
+		ask := a.recommendJob
+		if least > goal {
+			ask = a.recommendLongest
+		}
+		if other, err := ask(j.with(closest...)); err == nil && other.total() < r.total() {
+			out = append(out, newRemedy(j, closest, other))
+		}
+	}
+	slices.SortStableFunc(out, func(x, y Alternative) int { return cmp.Compare(max(1, x.TimeRatio), max(1, y.TimeRatio)) })
+	return out
+}
+
+func newRemedy(j Job, changes []change, r Recommendation) Alternative {
+	alt := describeChanges(changes)
+	alt.Needs, alt.TooLarge, alt.Estimated = r.Needs, r.OverCard(), j.Lengths != nil && r.Stream == nil
+	alt.TimeRatio = estimateTimeRatio(j, j.with(changes...))
+	return alt
+}
+
+// FindLargest is MaxSeqLen or, for a question without a batch size, MaxBatch, with
+// alternatives if the question asks for them. A limit of 0 is the question's card.
+func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err error) {
+	search := a.MaxSeqLen
+	if q.Batch == 0 {
+		search = a.MaxBatch
+	}
+	if limit == 0 {
+		if !q.limitsProcess() {
+			q.Kind = proto.QuotaDevice // a card holds the CUDA context too
+		}
+		if limit, err = a.UsableMemory(q); err != nil {
+			return out, err
+		}
+	}
+	out, err = search(q, limit)
+	refusal, _ := errors.AsType[*Refusal](err)
+	if !q.Advise || err != nil && (refusal == nil || refusal.Code != NothingFits) {
+		return out, err
+	}
+	j, asked := Job{Question: a.withOrigin(q)}, out.At.Asked
+	if err != nil {
+		asked = Asked{Subject: q.Subject, Origin: j.Origin}
+	}
+	try := func(changes ...change) (Alternative, error) {
+		other, err := search(j.with(changes...).Question, limit)
+		at := j
+		at.SeqLen, at.Batch = other.At.SeqLen, other.At.Batch
+		alt := newRemedy(at, changes, other.At)
+		alt.Value = other.Value
+		return alt, err
+	}
+	single, combined := listRemedies(j, asked)
+	for _, changes := range append(single, combined...) {
+		if alt, err := try(changes...); err == nil && alt.Value*10 > out.Value*11 {
+			out.At.Advice.Remedies = []Alternative{alt}
+			break
+		}
+	}
+	if err != nil {
+		for _, alt := range out.At.Advice.Remedies {
+			err = refusef(NothingFits, "%s; the largest that fits is %s (%s)", refusal.Why, alt.Describe(), alt.Flags)
+		}
+		return Largest{}, err
+	}
+	for _, c := range listOtherLoadings(asked) {
+		alt, err := try(c)
+		refusal, _ := errors.AsType[*Refusal](err)
+		if alt.TimeRatio, alt.TooLarge = 0, refusal != nil && refusal.Code == NothingFits; err == nil || alt.TooLarge {
+			out.At.Advice.OtherLoadings = append(out.At.Advice.OtherLoadings, alt)
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,82 @@
+package quota
+
+import (
+	"cmp"
+
+	"github.com/oomfleet/oomfleet/internal/cards"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// BorrowedMargin returns what to add when a process that takes so much was measured on
+// another GPU model. Replays of H200 recordings fell up to 2.7 % short of peaks published
+// for an RTX 5090 (docs/measured), which 2.8 % on top makes up for.
+func BorrowedMargin(process proto.Bytes) proto.Bytes {
+	return (process / 1000 * 28).RoundUp(proto.DefaultStep)
+}
+
+// target is the card that a job will run on.
+type target struct {
+	// name is empty where nobody named a card: built-in answers come from one that the
+	// user need not have.
+	name string
+	// usable is 0 where it is not known.
+	usable proto.Bytes
+	// borrowed is whether the evidence is of another GPU model.
+	borrowed bool
+}
+
+// findTarget returns the card that the question names, else the fleet's. An exact amount
+// asked of a fleet is what its own card has left.
+func (d *draft) findTarget() target {
+	q := d.q
+	t := target{usable: q.CardMemory, borrowed: d.scope.otherCard}
+	if t.borrowed {
+		card, _ := cards.Lookup(q.GPU)
+		return target{cmp.Or(card.Name, q.GPU), cmp.Or(q.CardMemory, card.Usable), true}
+	}
+	own := d.scope.cardTotal()
+	if q.CardName != "" || q.CardMemory > 0 && q.GPU == "" && d.Adviser.Carried {
+		measured, _ := cards.Lookup(d.GPU)
+		size := cmp.Or(own, measured.Usable)
+		t.name, t.borrowed = cmp.Or(q.CardName, "your card"), q.CardMemory < size/10*9 || q.CardMemory > size/10*11
+		if asked, isModel := cards.Lookup(q.CardName); isModel {
+			t.borrowed = asked != measured
+		}
+	} else if q.GPU != "" || !d.Adviser.Carried {
+		t.name = d.GPU
+	}
+	if t.usable == 0 || !t.borrowed && own > 0 && t.usable > own && t.usable <= own+MostDriverReserve {
+		t.usable = own // nvidia-smi's total is corrected too
+	}
+	if t.usable == 0 { // imported runs name no total
+		card, _ := cards.Lookup(d.GPU)
+		t.usable = card.Usable
+	}
+	return t
+}
+
+// UsableMemory returns the memory of the card that a question names, or of the fleet's
+// card. The error is a *Refusal.
+func (a Adviser) UsableMemory(q Question) (proto.Bytes, error) {
+	q.SeqLen, q.Batch = 1, 1
+	q, s, err := a.resolve(q)
+	if err != nil {
+		return 0, err
+	}
+	if t := a.draft(s, q).findTarget(); t.usable > 0 && (t.name != "" || q.CardMemory > 0) {
+		return t.usable, nil
+	}
+	return 0, refuseUnknownCard(q.GPU)
+}
+
+func refuseUnknownCard(gpu string) error {
+	if gpu == "" {
+		return refusef(BadQuestion, "no card is named: give gpu or card_memory")
+	}
+	return refusef(BadQuestion, "the memory of GPU %.60q is not known: give card_memory (like 16GB), or name one of %s", gpu, cards.Names())
+}
+
+// DescribeCard names the card that the job is held against, with its usable memory.
+func (r Recommendation) DescribeCard() string {
+	return cards.Card{Name: cmp.Or(r.CardName, r.GPU), Usable: r.CardTotal}.String()
+}

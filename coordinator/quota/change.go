@@ -1,0 +1,117 @@
+package quota
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/allocator"
+)
+
+// Job is a question with its inputs.
+type Job struct {
+	Question
+	// Lengths is nil for one input in a process of its own.
+	Lengths Lengths
+	Loop    Loop
+}
+
+// change is one thing that a user can do differently.
+type change struct {
+	name, python, flags string
+	apply               func(*Job)
+}
+
+// with returns a changed copy of the job.
+func (j Job) with(changes ...change) Job {
+	env, params := map[string]string{}, map[string]string{}
+	maps.Copy(env, j.Env)
+	maps.Copy(params, j.Params)
+	j.Env, j.Params = env, params
+	for _, c := range changes {
+		c.apply(&j)
+	}
+	return j
+}
+
+func loadAs(m loadMode, now Asked) change {
+	flags := "--param stem=" + m.stem
+	if m.convert == "gpu" || now.Params["convert"] == "gpu" {
+		flags += " --param convert=" + m.convert
+	}
+	return change{m.name, m.Python, flags, func(j *Job) { j.Params["stem"], j.Params["convert"] = m.stem, m.convert }}
+}
+
+func useChunks(workload string, size int) change {
+	return change{fmt.Sprintf("chunks of %d", size), setChunkSize(workload, size), fmt.Sprintf("--chunk-size %d", size), func(j *Job) { j.ChunkSize = size }}
+}
+
+func emptyCache() change {
+	return change{"an emptied cache", "after each input: del output; torch.cuda.empty_cache()", "--empty-cache", func(j *Job) { j.Loop.EmptyCache, j.Loop.KeepResults = true, 0 }}
+}
+
+// expandSegments returns false if the job sets the option itself, or has settings under
+// both names of the variable.
+func expandSegments(j Job) (change, bool) {
+	name := allocator.EnvConf
+	_, hasOld := j.Env[name]
+	_, hasNew := j.Env[allocator.EnvConfNew]
+	if hasNew {
+		name = allocator.EnvConfNew
+	}
+	value := strings.TrimLeft(strings.TrimRight(strings.ReplaceAll(j.Env[name], " ", ""), ",")+",expandable_segments:True", ",")
+	return change{"expandable segments", "", "--env " + name + "=" + value, func(j *Job) { j.Env[name] = value }},
+		!(hasOld && hasNew) && !strings.Contains(j.Env[name], "expandable_segments")
+}
+
+// listRemedies returns what to try, cheapest in time first: single changes, then several
+// together. Each list of changes is one remedy.
+func listRemedies(j Job, asked Asked) (single, combined [][]change) {
+	var free, chunks, last []change
+	if loadModeOf(asked) > 0 {
+		free = append(free, loadAs(loadModes()[0], asked))
+	}
+	switch {
+	case j.Loop.MaxTokens > 0: // esm-fold has flags, and no place for a line of Python
+		last = append(last, change{"one input at a time", "", "--max-tokens-per-batch 0 --order shortest-first", func(j *Job) { j.Loop.MaxTokens, j.Loop.Order = 0, ShortestFirst }})
+	case j.Lengths != nil && (!j.Loop.EmptyCache || j.Loop.KeepResults > 0):
+		free = append(free, emptyCache())
+	}
+	for _, size := range []int{128, 64} {
+		if j.ChunkSize == 0 || j.ChunkSize > size {
+			chunks = append(chunks, useChunks(j.Workload, size))
+		}
+	}
+	if j.Batch > 1 {
+		last = append(last, change{"batch 1", "", "--batch 1", func(j *Job) { j.Batch = 1 }})
+	}
+	var expand []change
+	if c, ok := expandSegments(j); ok {
+		expand = append(expand, c)
+	}
+	for _, c := range slices.Concat(free, expand, chunks, last) {
+		// A loop in chunks needs less, and is replayed much faster, if it empties its cache too.
+		if changed := j.with(c); changed.ChunkSize != j.ChunkSize && j.with(free...).Loop.EmptyCache != j.Loop.EmptyCache {
+			single = append(single, []change{c, emptyCache()})
+		} else {
+			single = append(single, []change{c})
+		}
+	}
+	smallest := chunks[max(0, len(chunks)-1):]
+	combined = [][]change{free, slices.Concat(chunks[:min(1, len(chunks))], free), slices.Concat(smallest, free),
+		slices.Concat(smallest, free, expand), slices.Concat(smallest, free, expand, last)}
+	combined = slices.DeleteFunc(combined, func(c []change) bool { return len(c) < 2 })
+	return single, slices.CompactFunc(combined, func(a, b []change) bool { return describeChanges(a) == describeChanges(b) })
+}
+
+// describeChanges returns an Alternative without numbers.
+func describeChanges(changes []change) Alternative {
+	var names, python, flags []string
+	for _, c := range changes {
+		if names, flags = append(names, c.name), append(flags, c.flags); c.python != "" {
+			python = append(python, c.python)
+		}
+	}
+	return Alternative{Change: strings.Join(names, " and "), Python: strings.Join(python, "; "), Flags: strings.Join(flags, " ")}
+}
