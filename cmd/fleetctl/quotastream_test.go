@@ -14,11 +14,11 @@ func TestQuotaOfAStream(t *testing.T) {
 	}
 	byFile, errs, code := fleetctl(t, "quota", "recommend", "--lengths=night.fasta", "--order=longest-first")
 	byList, _, _ := fleetctl(t, "quota", "recommend", "--seq-len=100,256", "--order=longest-first")
-	if code != 0 || byFile != byList || !strings.Contains(byFile, "a stream of lengths 100 to 256, longest first") || !strings.Contains(byFile, "9214 MiB would do") {
+	if code != 0 || byFile != byList || !strings.Contains(byFile, "lengths 100 to 256 in one process, longest first") || !strings.Contains(byFile, "only the last result") {
 		t.Errorf("%d %s\n%s\n%s", code, errs, byFile, byList)
 	}
 	for args, want := range map[string]string{"--seq-len=night.fasta": "--lengths", "--seq-len=384..60": "write 60..384", "--lengths=none.fasta": "none.fasta",
-		"--seq-len=64 --order=any": "many inputs", "--seq-len=1..9 --order=up": "longest-first", "--seq-len=9 --lengths=-": "exclude", "--seq-len=100..5000": "2560",
+		"--seq-len=64 --order=any": "many inputs", "--seq-len=1..9 --order=up": "longest-first", "--seq-len=9 --lengths=-": "exclude", "--seq-len=100..5000": "more memory than any GPU",
 		"--seq-len=1,024": "1024"} {
 		if out, errs, code := fleetctl(t, strings.Fields("quota recommend "+args)...); code != 2 || out != "" || !strings.Contains(errs, want) {
 			t.Errorf("%s: %d %s%s", args, code, out, errs)

@@ -23,11 +23,18 @@ const Home = "127.0.0.1:7400"
 // named and none runs here, what the program carries answers. A fleet that is named
 // and cannot be reached stays an error.
 func (a *App) QuotaClient(ctx context.Context) (*api.Client, error) {
-	named := cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER"))
-	if named != noServer && (named != "" || !nobodyAt(ctx, Home)) {
+	if !a.UsesBuiltIn(ctx) {
 		return a.Client()
 	}
 	return builtin.Client()
+}
+
+// NamesServer reports whether a flag or the environment says whom to ask.
+func (a *App) NamesServer() bool { return a.Server != "" || os.Getenv("OOMFLEET_SERVER") != "" }
+
+// UsesBuiltIn reports whether QuotaClient asks the built-in measurements.
+func (a *App) UsesBuiltIn(ctx context.Context) bool {
+	return cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER")) == noServer || !a.NamesServer() && nobodyAt(ctx, Home)
 }
 
 // nobodyAt is whether an address of this machine refuses connections.

@@ -11,16 +11,26 @@ import (
 )
 
 // describeAnswer returns the comments that every format begins with.
-func describeAnswer(r quota.Recommendation) []string {
-	if r.Card == 0 || r.AllocatorCap == 0 {
-		return []string{Summary(r)}
+func describeAnswer(r quota.Recommendation) (out []string) {
+	if r.Card > 0 && r.AllocatorCap > 0 {
+		out = append(out, fmt.Sprintf("reserve %s of GPU memory; holds only while a limit is set (PyTorch's cap is %s)", mib(r.Card), mib(r.AllocatorCap)))
 	}
-	return []string{fmt.Sprintf("reserve %s of the card; the cap of PyTorch's allocator that belongs to it is %s", mib(r.Card), mib(r.AllocatorCap)), Summary(r)}
+	out = append(out, Summary(r))
+	if l := r.Advice.Loading; l != nil {
+		out = append(out, "assumes "+l.Description+": "+l.Python)
+	}
+	if r.Stream != nil {
+		out = append(out, "assumes that "+r.Stream.Assumption())
+	}
+	return out
 }
 
 // Summary is the answer in a line, for a comment.
 func Summary(r quota.Recommendation) string {
 	text := fmt.Sprintf("%s quota %s for %s (%s, %s, index %d)", r.QuotaKind, mib(r.Quota), DescribeJob(r), r.Basis, r.Origin, r.AppliedIndex)
+	if drivers := r.DriverSummary(); drivers != r.Driver {
+		text += " for drivers " + drivers
+	}
 	if r.Extrapolated {
 		text += " EXTRAPOLATED"
 	}
@@ -33,8 +43,10 @@ func Summary(r quota.Recommendation) string {
 // DescribeJob says which job an answer is for.
 func DescribeJob(r quota.Recommendation) string {
 	text := fmt.Sprintf("%s, length %d, batch %d", r.Workload, r.SeqLen, r.Batch)
-	if r.Stream != nil {
-		text = fmt.Sprintf("%s, %s, batch %d", r.Workload, describeStream(r.Stream), r.Batch)
+	if s := r.Stream; s != nil && s.MaxTokens > 0 {
+		text = fmt.Sprintf("%s, %s, %d tokens per batch", r.Workload, s.Describe(), s.MaxTokens)
+	} else if s != nil {
+		text = fmt.Sprintf("%s, %s, batch %d", r.Workload, s.Describe(), r.Batch)
 	}
 	if r.ChunkSize > 0 {
 		text += fmt.Sprintf(", chunk %d", r.ChunkSize)
@@ -43,17 +55,6 @@ func DescribeJob(r quota.Recommendation) string {
 		text += " with " + env
 	}
 	return text
-}
-
-// describeStream is the inputs of a stream in words.
-func describeStream(s *quota.Stream) string {
-	switch {
-	case s.Lengths == 1:
-		return fmt.Sprintf("a stream of length %d", s.Longest)
-	case s.Order == quota.LongestFirst:
-		return fmt.Sprintf("a stream of lengths %d to %d, longest first", s.Shortest, s.Longest)
-	}
-	return fmt.Sprintf("a stream of lengths %d to %d in any order", s.Shortest, s.Longest)
 }
 
 // OneLine shows what cannot be printed as an escape: a comment ends with its line,

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,89 +16,123 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// chooseCard returns the card that fractions and shards are of.
+// chooseCard returns the card that fractions and shards are of; the zero Card if neither
+// the user nor a fleet names one. A share of the measured card is another amount on any other.
 func chooseCard(r quota.Recommendation, given cards.Card) cards.Card {
-	if given.Usable > 0 || r.BorrowedFor != "" { // a share of the lender's total would be another amount on this card
+	switch {
+	case given.Usable > 0:
 		return given
+	case r.CardName == "" && (r.Carried || r.BorrowedFor != ""):
+		return cards.Card{}
 	}
-	return cards.Card{Name: r.GPU, Usable: r.CardTotal}
+	return cards.Card{Name: cmp.Or(r.CardName, r.GPU), Usable: r.CardTotal, Source: "the answer"}
 }
 
-// setLimit adds the variables that enforce the quota.
-func (b *builder) setLimit() error {
-	vars, notes, err := limitVars(b.r, b.o)
+// setLimit adds the question's own variables, and those that enforce the quota.
+func (b *builder) setLimit() (err error) {
+	vars := map[string]string{}
+	maps.Copy(vars, b.r.Env)
+	switch {
+	case b.r.QuotaKind == proto.QuotaDevice:
+		return errors.New("no variable sets a device quota, which is what the card has left: ask with --kind allocator or process")
+	case b.r.QuotaKind == proto.QuotaProcess:
+		vars["CUDA_MPS_PINNED_DEVICE_MEM_LIMIT"] = fmt.Sprintf("0=%dM", wholeMiBUp(b.r.Quota))
+		b.addNote("the MPS control daemon enforces this for its clients; without the daemon it does nothing")
+	case b.o.Card.Usable == 0 && b.r.Carried && b.r.CardName == "":
+		b.addNote("NO CAP IS SET: PyTorch takes it as a fraction of one card, so name yours with --gpu or --card-memory,")
+		b.addNote("or start the job with: %s", runWithCap(b.r.Quota))
+	default:
+		err = b.setFraction(vars)
+	}
 	b.setVars(vars)
-	b.VarNotes = append(b.VarNotes, notes...)
 	return err
 }
 
-// limitVars returns the environment that the answer holds under: the question's own,
-// and what sets the quota. notes are comments on them.
-func limitVars(r quota.Recommendation, o Options) (vars map[string]string, notes []string, err error) {
-	vars = maps.Clone(r.Env)
-	if vars == nil {
-		vars = map[string]string{}
-	}
-	switch r.QuotaKind {
-	case proto.QuotaProcess:
-		vars["CUDA_MPS_PINNED_DEVICE_MEM_LIMIT"] = fmt.Sprintf("0=%dM", wholeMiBUp(r.Quota))
-		return vars, []string{"the MPS control daemon enforces this for its clients; without the daemon it does nothing"}, nil
-	case proto.QuotaDevice:
-		return nil, nil, errors.New("no variable sets a device quota, which is what the card has left: ask with --kind allocator or process")
-	}
-	total, notes := torchTotal(r, o.Card.Usable)
-	share, err := Fraction(r.Quota, total)
-	if err != nil {
-		return nil, nil, err
-	}
-	if r.Torch = cmp.Or(o.Torch, r.Torch); quota.BeforeTorch210(r.Torch) {
-		if _, dead := vars[allocator.EnvConfNew]; dead {
-			delete(vars, allocator.EnvConfNew)
-			notes = append(notes, fmt.Sprintf("torch %s does not read %s, which is left out: the answer holds without it", r.Torch, allocator.EnvConfNew))
-		}
-		vars["OOMFLEET_MEMORY_FRACTION"] = share
-		return vars, append(notes, fmt.Sprintf("torch %s has no variable for it; call in the job, before the first tensor:", r.Torch),
-			`torch.cuda.set_per_process_memory_fraction(float(os.environ["OOMFLEET_MEMORY_FRACTION"]), 0)`), nil
-	}
-	name := allocator.EnvConf
-	if _, given := vars[allocator.EnvConfNew]; given && vars[allocator.EnvConf] == "" {
-		name = allocator.EnvConfNew
-	}
-	if strings.Contains(vars[name], "per_process_memory_fraction") {
-		return nil, nil, fmt.Errorf("%s sets a memory fraction already, and a limit that is set twice is a mistake: leave it out of --env", name)
-	}
-	parts := []string{"per_process_memory_fraction:" + share}
-	if given := strings.TrimRight(vars[name], ", \t"); given != "" { // torch takes a comma at the end, and no empty item
-		parts = []string{given, parts[0]}
-	}
-	vars[name] = strings.Join(parts, ",")
-	if _, both := vars[allocator.EnvConfNew]; both {
-		vars[allocator.EnvConfNew] = vars[name] // versions of torch disagree on which one wins
-	}
-	return vars, append(notes, "the key per_process_memory_fraction is known to torch from 2.10 on; an older one refuses it"), nil
+func (b *builder) addNote(format string, args ...any) {
+	b.VarNotes = append(b.VarNotes, fmt.Sprintf(format, args...))
 }
 
-// torchTotal returns the total that a fraction is of. People know nvidia-smi's,
-// which is larger than torch's and gives a cap that is too low. Of the measured card the
-// right one is known; of another, whole MiB tell that it is not from torch.
-func torchTotal(r quota.Recommendation, total proto.Bytes) (_ proto.Bytes, notes []string) {
-	switch more := total - r.CardTotal; {
-	case total == 0 || more == 0:
-	case r.CardTotal > 0 && r.BorrowedFor == "" && more > 0 && more <= quota.MostDriverReserve:
-		notes = []string{fmt.Sprintf("the fraction is of the %s that torch counts of this card, not of the given %s", mib(r.CardTotal), mib(total))}
-		total = r.CardTotal
-	case total%proto.MiB == 0:
-		notes = []string{fmt.Sprintf("WARNING: if %s is from nvidia-smi or a data sheet, this cap is too low, since torch counts less of a card;", mib(total)),
-			"give --card-memory the bytes of torch.cuda.get_device_properties(0).total_memory"}
+// setFraction puts the cap into the variable that the job's torch reads.
+func (b *builder) setFraction(vars map[string]string) error {
+	card := b.correctTotal()
+	share, err := Fraction(b.r.Quota, card.Usable)
+	if err != nil {
+		return err
 	}
-	return total, notes
+	if torch := cmp.Or(b.o.Torch, b.r.Torch); quota.BeforeTorch210(torch) {
+		if settings, unread := vars[allocator.EnvConfNew]; unread {
+			if delete(vars, allocator.EnvConfNew); !quota.BeforeTorch210(b.r.Torch) { // the answer counts on them
+				vars[allocator.EnvConf] = cmp.Or(vars[allocator.EnvConf], settings)
+			}
+			b.addNote("torch %s does not read %s, which is left out", torch, allocator.EnvConfNew)
+		}
+		vars["OOMFLEET_MEMORY_FRACTION"] = share
+		b.addNote("torch %s has no variable for the cap: use %s", torch, runWithCap(b.r.Quota))
+		b.addNote("or, on %s only, call this before the first tensor:", card)
+		b.addNote(`torch.cuda.set_per_process_memory_fraction(float(os.environ["OOMFLEET_MEMORY_FRACTION"]), 0)`)
+		return nil
+	}
+	name, older := allocator.EnvConf, "stops with an error"
+	_, hasNew := vars[allocator.EnvConfNew]
+	// A built-in answer says nothing of the job's torch, and an old one ignores the new name.
+	if vars[name] == "" && (hasNew || b.r.Carried && b.o.Torch == "" && b.Format == Env) {
+		delete(vars, name)
+		name, older, b.Unset = allocator.EnvConfNew, "ignores it", name
+	}
+	if strings.Contains(vars[name], "per_process_memory_fraction") {
+		return fmt.Errorf("%s has a memory fraction already, so the cap would be set twice: leave it out of --env", name)
+	}
+	// Torch takes a comma at the end, but no empty item.
+	vars[name] = strings.TrimLeft(strings.TrimRight(vars[name], ", \t")+",per_process_memory_fraction:"+share, ",")
+	if hasNew {
+		vars[allocator.EnvConfNew] = vars[name] // versions of torch disagree on which one wins
+	}
+	b.addNote("the fraction is for %s only, and torch before 2.10 %s;", card, older)
+	b.addNote("with any card and torch, use instead: %s", runWithCap(b.r.Quota))
+	return nil
+}
+
+// correctTotal returns the card with the total that a fraction is of. People know
+// nvidia-smi's, which is larger than torch's and would give too low a cap.
+func (b *builder) correctTotal() cards.Card {
+	card := b.o.Card
+	total := b.r.CardTotal
+	if b.r.BorrowedFor != "" {
+		named, _ := cards.Lookup(card.Name)
+		if total = named.Usable; card.Warning() == "" {
+			return card
+		}
+	}
+	if more := card.Usable - total; total > 0 && more > 0 && more <= quota.MostDriverReserve {
+		card.Usable = total
+	} else if card.Warning() != "" {
+		b.addNote("WARNING: %s, or this cap is too low", card.Warning())
+	}
+	return card
+}
+
+func runWithCap(limit proto.Bytes) string {
+	return fmt.Sprintf("fleetctl run --cap %dMiB -- python job.py", wholeMiBUp(limit))
+}
+
+// RunCommand returns the command that starts a job with the answer's cap and variables;
+// empty if it has no cap or does not fit.
+func RunCommand(r quota.Recommendation) string {
+	if r.AllocatorCap == 0 || r.OverCard() {
+		return ""
+	}
+	var words []string
+	for _, name := range slices.Sorted(maps.Keys(r.Env)) {
+		words = append(words, QuoteShell(name)+"="+QuoteShell(r.Env[name]))
+	}
+	return strings.Join(append(words, runWithCap(r.AllocatorCap)), " ")
 }
 
 // Fraction returns the share of the card whose bytes, cut off as torch does, are at
 // least the quota: the smallest such double, in digits that read back to it.
 func Fraction(quota, total proto.Bytes) (string, error) {
 	if total == 0 {
-		return "", errors.New("the card's total is not known from any run, and a fraction is of it: give --card-memory")
+		return "", errors.New("the card's memory is needed to compute the fraction: give --card-memory")
 	}
 	x := float64(quota) / float64(total)
 	for proto.Bytes(x*float64(total)) < quota {

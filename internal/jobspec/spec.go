@@ -60,6 +60,8 @@ type Spec struct {
 	// Comments describe the answer, VarNotes what must be known of Vars.
 	Comments, VarNotes []string
 	Vars               []Pair
+	// Unset is a variable that would hide one of Vars from torch.
+	Unset string
 	// Gres is Slurm's generic resource, like "shard:12".
 	Gres string
 	// Bytes is the quota.
@@ -78,11 +80,11 @@ type builder struct {
 // if the format cannot carry the answer's kind of quota.
 func New(r quota.Recommendation, o Options) (Spec, error) {
 	if r.Quota <= 0 {
-		return Spec{}, fmt.Errorf("the answer is a quota of %d bytes, which is none", int64(r.Quota))
+		return Spec{}, fmt.Errorf("the coordinator answered with an invalid quota of %d bytes", int64(r.Quota))
 	}
 	o.Card = chooseCard(r, o.Card)
 	if needs := max(r.Quota, r.Card); o.Card.Usable > 0 && needs > o.Card.Usable {
-		return Spec{}, fmt.Errorf("the run needs %s, and the card has %s: it does not fit", mib(needs), mib(o.Card.Usable))
+		return Spec{}, fmt.Errorf("the run needs %s, and the card has %s: it does not fit%s", mib(needs), mib(o.Card.Usable), r.Advice.Hint())
 	}
 	b := &builder{r: r, o: o, Spec: Spec{Format: o.Format, Bytes: int64(r.Quota), Comments: describeAnswer(r), Pod: newPod(r, o)}}
 	fill := map[string]func() error{Slurm: b.fillSlurm, Kubernetes: b.fillKubernetes, HAMi: b.fillHAMi, MPS: b.fillMPS,

@@ -26,7 +26,7 @@ var fuzzed = map[string][]string{
 	"reports of recorded programs":                                        {"agent/recorder FuzzParseReport"},
 	"texts and logs of errors, whole and in pieces":                       {"internal/cli/doctor FuzzLog", "agent/outcome FuzzRead", "agent/outcome FuzzReadLog"},
 	"/proc and control groups":                                            {"agent/child FuzzProc"},
-	"FASTA files and lists of lengths":                                    {"internal/cli/quota FuzzLengths"},
+	"FASTA files and lists of lengths":                                    {"internal/cli/quotaflags FuzzLengths"},
 	"files of the outbox":                                                 {"agent FuzzOutbox"},
 	"matrix files and overrides (YAML)":                                   {"matrix FuzzExpand"},
 	"the configuration (YAML)":                                            {"internal/config FuzzParse"},

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/internal/jobspec"
@@ -36,10 +36,11 @@ const formsHelp = `
   mps         the NVIDIA device plugin's even split of a card, and a pod with MPS's limit
   dmem, ecs   a cgroup's dmem.max; a task definition for Amazon ECS (both untried)
 
-Every form carries --env, as the quota holds only under it. The cap is the smallest
-fraction of the card that torch turns into at least the quota: give --card-memory for
-another card than the measured one. Before torch 2.10 the job has to set the cap
-itself, and the form shows the call. Set one limit, not two.`
+Every format sets --env too, as the quota holds only under it. PyTorch takes its cap
+as a fraction of one card, so a fraction is printed only when the card is known, and
+needs torch 2.10 (see --torch). "fleetctl run --cap" works with any card and torch.`
+
+var torchVersion = regexp.MustCompile(`^\d+\.\d+`)
 
 // formFlags say in which form an answer is wanted, and what a scheduler's form
 // needs to know beside it.
@@ -52,8 +53,8 @@ func (f *formFlags) add(c *cobra.Command) {
 	c.Long += formsHelp
 	fl := c.Flags()
 	fl.StringVar(&f.Format, "format", formatTable, strings.Join(formats(), ", "))
-	cli.AmountFlag(c, &f.cardMemory, "card-memory", "total memory of the card that the job will run on, as torch reports it (default: the card that the evidence is of)")
-	fl.IntVar(&f.Shards, "shards-per-gpu", 0, "with --format slurm: ask for shards, of which gres.conf gives a GPU so many")
+	fl.StringVar(&f.Torch, "torch", "", "with --format: the job's version of PyTorch, like 2.6")
+	fl.IntVar(&f.Shards, "shards-per-gpu", 0, "with --format slurm: ask for shards; the number that gres.conf gives each GPU")
 }
 
 // check settles the format and the kind that it implies.
@@ -73,8 +74,12 @@ func (f *formFlags) check(q *quotaflags.Question, asJSON bool) error {
 	if jobspec.LimitsProcess(f.Format) {
 		q.Kind = cmp.Or(q.Kind, string(proto.QuotaProcess))
 	}
+	if f.Torch != "" && !torchVersion.MatchString(f.Torch) {
+		return exitcode.Usagef("--torch is %q, and must be a version like 2.6", f.Torch)
+	}
 	var err error
-	f.Card.Usable, err = cli.ParseAmountFlag("--card-memory", f.cardMemory)
+	q.CardMemory = cmp.Or(q.CardMemory, f.cardMemory)
+	f.Card, err = q.Card()
 	return err
 }
 

@@ -24,6 +24,7 @@ import (
 // Subject says what runs, and where.
 type Subject struct {
 	GPU, Driver string
+	CardMemory  string
 	Workload    string
 	Env, Params []string
 }
@@ -46,18 +47,18 @@ func (f *Question) Add(c *cobra.Command, length, batch bool) {
 		c.MarkFlagRequired("seq-len")
 	}
 	if batch {
-		fl.IntVar(&f.Batch, "batch", 1, "sequences at once")
+		fl.IntVar(&f.Batch, "batch", 1, "batch size")
 	}
 	fl.IntVar(&f.ChunkSize, "chunk-size", 0, "trunk chunk size, 0 for none")
-	fl.StringVar(&f.GPU, "gpu", "", "GPU model (needed when several are known)")
-	fl.StringVar(&f.Driver, "driver", "", "driver version (needed when several are known)")
+	fl.StringVar(&f.GPU, "gpu", "", `GPU model, like "RTX 5090"`)
+	fl.StringVar(&f.Driver, "driver", "", "driver version, or all for the worst case (needed when the fleet has several)")
 	fl.StringVar(&f.Workload, "workload", "esmfold", "workload")
-	fl.StringArrayVar(&f.Params, "param", nil, "KEY=VALUE of the workload, like stem=bfloat16, may be repeated")
+	fl.StringArrayVar(&f.Params, "param", nil, "KEY=VALUE of the workload, like stem=float32, may be repeated")
 	cli.KindFlag(c, &f.Kind, "", "kind of quota: allocator, process or device (default allocator)")
 	fl.StringVar(&f.Origin, "origin", "", "measured, simulated or imported (default: measured where there are such numbers)")
 	fl.StringArrayVar(&f.Env, "env", nil, "KEY=VALUE of the job's environment, may be repeated")
-	fl.StringVar(&f.Margin, "margin", "", "what to ask for above the boundary, like 64MiB; 0 gives the bare boundary (default: 1 %, and what the evidence leaves open)")
-	fl.Float64Var(&f.Risk, "risk", 0.01, "how probable an out-of-memory may be, where the answer is a fit's bound")
+	fl.StringVar(&f.Margin, "margin", "", "memory to add to the boundary, like 64MiB or 0 (default: 1 %, and more for an estimate)")
+	fl.Float64Var(&f.Risk, "risk", 0.01, "accepted probability of running out of memory, for answers from a fitted curve")
 }
 
 // Check refuses what is wrong in itself, before anybody is asked.
@@ -80,6 +81,9 @@ func (f *Question) Check(length, batch bool) error {
 	if _, err := proto.ParseOrigin(f.Origin); err != nil && f.Origin != "" {
 		return exitcode.Usagef("--origin: %w", err)
 	}
+	if _, err := f.Card(); err != nil {
+		return err
+	}
 	if _, err := f.marginBytes(); err != nil {
 		return err
 	}
@@ -101,7 +105,7 @@ func (f *Question) marginBytes() (proto.Bytes, error) {
 // Values is the question as the API takes it.
 func (f *Question) Values() url.Values {
 	q := url.Values{}
-	for name, value := range map[string]string{"gpu": f.GPU, "driver": f.Driver, "workload": f.Workload, "origin": f.Origin,
+	for name, value := range map[string]string{"gpu": f.GPU, "driver": f.Driver, "workload": f.Workload, "card_memory": f.CardMemory, "origin": f.Origin,
 		"quota_kind": cmp.Or(f.Kind, string(proto.QuotaAllocator)), "risk": strconv.FormatFloat(f.Risk, 'g', -1, 64)} {
 		if value != "" {
 			q.Set(name, value)
@@ -137,7 +141,8 @@ func Explain(a *cli.App, err error) error {
 		// The API speaks of parameters; here they are flags.
 		return exitcode.Usagef("%s", strings.NewReplacer(": ask with origin ", ": --origin ", "or ask to extrapolate", "or --extrapolate",
 			"name one with gpu and driver", "name one with --gpu and --driver", "name one with param", "name one with --param",
-			"give card_memory_bytes", "give --card-memory", "with takes FIELD=VALUE", "--with takes FIELD=VALUE").Replace(p.Message))
+			"give card_memory_bytes", "give --card-memory", "give card_memory", "give --card-memory",
+			"keep_results", "--keep-results", "max_tokens_per_batch", "--max-tokens-per-batch", "with takes FIELD=VALUE", "--with takes FIELD=VALUE").Replace(p.Message))
 	}
 	return a.Explain(err)
 }

@@ -1,4 +1,4 @@
-package quota
+package quotaflags
 
 import (
 	"bytes"
@@ -20,15 +20,15 @@ func TestScanLengths(t *testing.T) {
 		">a 12\r\nMKV\r\nla*\r\n\r\n>empty\n>b\nM-K": "2,5", "\ufeff>a\rMK\rV\r": "3", packed.String(): "3", "\xff\xfe6\x004\x00\n\x00": "64",
 		">a\n" + strings.Repeat("A", 70000): "70000", "# night\nlength\n128\n64\n128\n": "64,128", "id,seq_len\nP1,77\n": "77", "1\t250\t4\t60\t61\n": "250",
 	} {
-		if got, err := scanLengths(strings.NewReader(text), io.Discard); err != nil || got.String() != want {
+		if got, err := new(Content).scan(strings.NewReader(text), io.Discard); err != nil || got.String() != want {
 			t.Errorf("%.40q: %s, %v", text, got, err)
 		}
 	}
 	for text, want := range map[string]string{
-		"": "no length", ">a\n": "no length", "64\nMKV\n": "line 2", "1,024\n": "line 1", "900 100\n": "line 1", "-3": "between 1", ">a\nMK:VL": "linker",
-		">a\nM(K": "no residue", packed.String()[:packed.Len()-4]: "unexpected EOF",
+		"": "no length", ">a\n": "no length", "64\nMKV\n": "line 2", "1,024\n": "line 1", "900 100\n": "line 1", "-3": "between 1",
+		">a\nM(K": "not a residue", packed.String()[:packed.Len()-4]: "unexpected EOF",
 	} {
-		if got, err := scanLengths(strings.NewReader(text), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+		if got, err := new(Content).scan(strings.NewReader(text), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %s, %v", text, got, err)
 		}
 	}
@@ -40,7 +40,7 @@ func FuzzLengths(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		lengths, err := scanLengths(strings.NewReader(text), io.Discard)
+		lengths, err := new(Content).scan(strings.NewReader(text), io.Discard)
 		if err != nil {
 			lengths, _ = quota.ParseLengths(text)
 		}

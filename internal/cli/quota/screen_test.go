@@ -15,8 +15,8 @@ func TestTablesSayWhatDoesNotFit(t *testing.T) {
 	var both api.QuotaComparison
 	both.B.Quota, both.B.CardTotal = 2*proto.GiB, proto.GiB
 	var out strings.Builder
-	err := errors.Join(writeRecommendation(&out, both.B, 0), writeComparison(&out, both))
-	if err != nil || strings.Count(out.String(), "NO: the card has 1024 MiB") != 2 {
+	err := errors.Join(newScreen(&out, &request{}, both.B).writeRecommendation(), writeComparison(&out, both, false))
+	if err != nil || strings.Count(out.String(), "a card with 1024 MiB usable") != 2 {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+)
+
+// askQuota returns all that a quota command prints from the built-in measurements.
+func askQuota(t *testing.T, args string) string {
+	t.Helper()
+	t.Setenv("OOMFLEET_SERVER", "none")
+	t.Setenv("CUDA_VISIBLE_DEVICES", "")
+	out, errs, _ := fleetctl(t, strings.Fields("quota "+args)...)
+	return out + errs
+}
+
+func TestQuotaAdvice(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, lengths := range map[string][]int{"one": {300}, "equal": {256, 256, 256, 256, 256}, "giant": {150, 9000, 300}} {
+		var text string
+		for i, n := range lengths {
+			text += fmt.Sprintf(">gene_%d\n%s\n", i+1, strings.Repeat("A", n))
+		}
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for args, want := range map[string]string{
+		"recommend --seq-len 384":                                                 `only while the cap is set.*model.esm.half\(\); model.cuda\(\).*14\d{3} MiB with halving.*17\d{3} MiB with float32.*run --cap 11126MiB`,
+		"recommend --seq-len 384 --format env":                                    `^(#[^\n]*\n)+$`,
+		"recommend --seq-len 384 --format env --gpu 5090":                         `RTX 5090 \(32060 MiB.*\nexport PYTORCH_ALLOC_CONF=per_process_memory_fraction:0.357`,
+		"recommend --seq-len 384 --format env --gpu 5090 --card-memory 32607MiB":  `fraction:0.357`,
+		"recommend --seq-len 384 --format env --card-memory 32GB --torch 2.6":     `\nexport OOMFLEET_MEMORY_FRACTION=0.357\d+\n$`,
+		"recommend --seq-len 384 --format slurm --shards-per-gpu 32":              `^fleetctl: .*--card-memory`,
+		"recommend --seq-len 384 --format slurm --shards-per-gpu 32 --gpu 5090":   `shard:13\n`,
+		"recommend --seq-len 600 --format env --gpu T4":                           `does not fit.*--chunk-size 128`,
+		"recommend --lengths one":                                                 `length 300, batch 1`,
+		"recommend --lengths equal --max-tokens-per-batch 1024 --json --margin 0": `"alone_bytes": 12\d{9}\b`,
+		"recommend --lengths giant --card-memory 12GB":                            `1 of 3 .*gene_2 \(9000\).*fleetctl plan giant --card-memory 12GB`,
+		"recommend --lengths equal --max-tokens-per-batch 9 --batch 2":            `^fleetctl: --max-tokens-per-batch`,
+		"recommend --seq-len 9 --keep-results all":                                `--lengths FILE`,
+		"max-seq-len --gpu 5090 --json":                                           `"value": 83\d,\s+"given_bytes": 33617346560`,
+		"max-seq-len --card-memory 32GB --json":                                   `"value": 83\d,\s+"given_bytes": 33617346560`,
+		"max-seq-len --card-memory 12GB --param stem=float32":                     `with 16 bits`,
+		"max-seq-len --gpu Voodoo":                                                `--card-memory.*RTX 5090`,
+		"replicas --gpu 5090 --seq-len 480,500 --json":                            `"replicas": 1,`,
+		"replicas --gpu 5090 --seq-len 480,500 --empty-cache --json":              `"replicas": 2,`,
+	} {
+		if got := askQuota(t, args); !regexp.MustCompile("(?s)"+want).MatchString(got) || !strings.Contains(args, "--json") && strings.Count(got, "\n") > 14 {
+			t.Errorf("%s: want %s in about twelve lines, got\n%s", args, want, got)
+		}
+	}
+}
+
+func TestQuotaRemediesHoldWhenFollowed(t *testing.T) {
+	for _, job := range []string{"--seq-len 600", "--seq-len 300 --param stem=float32", "--seq-len 600 --param stem=float32", "--seq-len 440,480", "--seq-len 400 --batch 8"} {
+		ask := func(flags string) (r api.Recommendation) {
+			job := job
+			if strings.Contains(flags, "stem=") {
+				job = strings.TrimSuffix(job, "--param stem=float32")
+			}
+			if text := askQuota(t, "recommend --json --gpu T4 "+job+" "+flags); json.Unmarshal([]byte(text), &r) != nil {
+				t.Fatalf("%s %s: %s", job, flags, text)
+			}
+			return r
+		}
+		first := ask("")
+		if !first.OverCard() || len(first.Advice.Remedies) == 0 {
+			t.Errorf("%s: %+v, %+v", job, first.Needs, first.Advice)
+		}
+		for _, remedy := range first.Advice.Remedies {
+			if then := ask(remedy.Flags); then.OverCard() || then.Needs != remedy.Needs || remedy.TimeRatio == 0 {
+				t.Errorf("%s: %+v leads to %+v", job, remedy, then.Needs)
+			}
+		}
+	}
+}

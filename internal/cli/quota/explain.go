@@ -1,0 +1,146 @@
+package quota
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// writeExplanation shows all that an answer rests on.
+func writeExplanation(w io.Writer, r api.Recommendation) error {
+	fmt.Fprintln(w)
+	t := cli.NewTable(w)
+	t.Field("margin", r.MarginWhy)
+	if r.Predicted > 0 {
+		t.Row("estimate", cli.MiB(r.Predicted))
+	}
+	if r.NoRetry != nil {
+		t.Field("no-retry", cli.MiB(*r.NoRetry)+" (no allocator retries from here up)")
+	}
+	if s := r.Stream; s != nil {
+		t.Field("alone", cli.MiB(s.Alone)+" is the boundary of the largest input by itself")
+		t.Field("retries", fmt.Sprintf("%d in %d replayed inputs; each costs time", s.Flushes, s.Inputs))
+	} else {
+		t.Field("fail bands", cli.Bands(proto.Boundary{FailBands: r.FailBands, BandsKnown: r.BandsKnown}))
+	}
+	t.Field("parameters", proto.EnvString(r.Params))
+	t.Field("evidence", fmt.Sprintf("basis %s, torch %s", r.Basis, cli.NameOr(r.Torch)))
+	for _, e := range r.Evidence {
+		t.Field(" ", evidenceText(e))
+		if text := referenceText(e); text != "" {
+			t.Row(" ", text)
+		}
+	}
+	if d := r.Domain; d != nil {
+		t.Row("covers", fmt.Sprintf("lengths %d to %d, batches %d to %d", d.SeqLen[0], d.SeqLen[1], d.Batch[0], d.Batch[1]))
+	}
+	if r.Risk != nil {
+		t.Row("risk", fmt.Sprintf("%g: the probability that one run needs more", *r.Risk))
+	}
+	if x := r.Translation; x != nil {
+		t.Field("converted", translationText(*x))
+	}
+	if err := t.Flush(); err != nil {
+		return fmt.Errorf("write the answer: %w", err)
+	}
+	if len(r.Article) > 0 {
+		fmt.Fprintln(w)
+		t = cli.NewTable(w, "RULE OF THUMB", "ASKS FOR", "AGAINST THE QUOTA", "FROM")
+		for _, rule := range r.Article {
+			t.Row(rule.Rule, gib(rule.Asks), againstText(rule), rule.Basis)
+		}
+		if err := t.Flush(); err != nil {
+			return fmt.Errorf("write the answer: %w", err)
+		}
+	}
+	for i, note := range r.Notes {
+		if i == 0 {
+			fmt.Fprintln(w)
+		}
+		if err := cli.WriteNote(w, "", "note: "+note); err != nil {
+			return fmt.Errorf("write the answer: %w", err)
+		}
+	}
+	return nil
+}
+
+func evidenceText(e quota.Evidence) string {
+	text := e.What
+	if e.Cell != "" {
+		text += " " + e.Cell
+	}
+	if e.State != "" {
+		text += ", " + string(e.State)
+	}
+	if e.Bytes > 0 {
+		text += ", " + cli.MiB(e.Bytes)
+	}
+	if e.Passes+e.Fails > 0 {
+		text += fmt.Sprintf(", test runs: %d fitted there, %d ran out of memory one step below", e.Passes, e.Fails)
+	}
+	if e.Detail != "" {
+		text += ", " + e.Detail
+	}
+	return text
+}
+
+// referenceText is where a piece of evidence is found, and how old it is.
+func referenceText(e quota.Evidence) string {
+	var parts []string
+	if len(e.Trace) >= 12 {
+		parts = append(parts, "trace "+string(e.Trace[:12]))
+	}
+	if len(e.Program) >= 12 {
+		parts = append(parts, "memory model "+string(e.Program[:12]))
+	}
+	if e.Index > 0 {
+		parts = append(parts, fmt.Sprintf("index %d", e.Index))
+	}
+	if e.AgeSeconds > 0 {
+		parts = append(parts, ago(e.AgeSeconds))
+	}
+	return strings.Join(parts, ", ")
+}
+
+func translationText(x quota.Translation) string {
+	if x.Outside == 0 {
+		return fmt.Sprintf("%s and %s quotas both count the whole process", x.From, x.To)
+	}
+	text := fmt.Sprintf("%s to %s: %s outside the allocator", x.From, x.To, cli.MiB(x.Outside))
+	if x.Context > 0 {
+		text += fmt.Sprintf(" (context %s, modules and libraries %s)", cli.MiB(x.Context), cli.MiB(x.Modules))
+	}
+	return text + fmt.Sprintf(", measured in %d recordings", x.Recordings)
+}
+
+func againstText(rule quota.Rule) string {
+	switch {
+	case rule.Verdict == quota.Fails:
+		return gib(-rule.Waste) + " short: runs out of memory"
+	case rule.Waste < 0:
+		return gib(-rule.Waste) + " short: may run out of memory"
+	}
+	return gib(rule.Waste) + " wasted"
+}
+
+// ago is an age in the unit that suits it.
+func ago(seconds float64) string {
+	for _, u := range []struct {
+		from, unit float64
+		name       string
+	}{{2 * 86400, 86400, "days"}, {2 * 3600, 3600, "hours"}, {120, 60, "minutes"}} {
+		if seconds >= u.from {
+			return fmt.Sprintf("%.0f %s ago", math.Floor(seconds/u.unit), u.name)
+		}
+	}
+	return fmt.Sprintf("%.0f seconds ago", seconds)
+}
+
+// gib shows an amount in GiB, as such rules do.
+func gib(b proto.Bytes) string { return fmt.Sprintf("%.2f GiB", float64(b)/float64(proto.GiB)) }

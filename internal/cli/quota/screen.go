@@ -1,0 +1,200 @@
+package quota
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/cards"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/jobspec"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// screen writes an answer in about twelve lines: the result, its assumptions, the next step.
+type screen struct {
+	*cli.Table
+	w       io.Writer
+	q       *request
+	r       api.Recommendation
+	tooLong string
+}
+
+func newScreen(w io.Writer, q *request, r api.Recommendation) *screen {
+	if card, _ := q.Card(); card.Usable > 0 && r.CardName == "" { // an older coordinator
+		r.CardName, r.CardTotal = "your card", card.Usable
+	}
+	return &screen{Table: cli.NewTable(w), w: w, q: q, r: r}
+}
+
+func (s *screen) writeRecommendation() error {
+	job := jobspec.DescribeJob(s.r)
+	if s.r.ForwardSeconds > 0 && !s.r.OverCard() {
+		job += fmt.Sprintf("; about %.1f s on %s", s.r.ForwardSeconds, s.r.TimedOn)
+		if recycles := s.r.Params["recycles"]; recycles != "" {
+			job += " with recycles=" + recycles
+		}
+	}
+	s.Field("job", job)
+	s.addAmounts()
+	s.Field("fits", describeFit(s.r))
+	if s.tooLong != "" {
+		s.Field("too long", s.tooLong)
+	}
+	label := "to save"
+	if s.r.OverCard() {
+		label = "remedy"
+	}
+	if s.tooLong == "" || s.hasFittingRemedy() {
+		s.addRemedies(label)
+	}
+	return s.finish()
+}
+
+func (s *screen) hasFittingRemedy() bool {
+	return slices.ContainsFunc(s.r.Advice.Remedies, func(r quota.Alternative) bool { return !r.TooLarge })
+}
+
+// addAmounts adds the numbers that a job is given. An older coordinator names only the quota.
+func (s *screen) addAmounts() {
+	r := s.r
+	switch {
+	case r.Card > 0 && r.AllocatorCap > 0:
+		s.Row("reserve", cli.MiB(r.Card)+" of GPU memory for the whole process; holds only while the cap is set")
+	case r.Card > 0:
+		s.Row("reserve", cli.MiB(r.Card)+" of GPU memory for the whole process")
+	case r.AllocatorCap == 0:
+		s.Row("quota", fmt.Sprintf("%s (%s)", cli.MiB(r.Quota), r.QuotaKind))
+	}
+	if r.AllocatorCap > 0 && r.UpperBound {
+		s.Row("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator: an upper bound")
+	} else if r.AllocatorCap > 0 {
+		s.Row("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, margin included")
+	}
+	what := "the smallest cap"
+	if r.QuotaKind != proto.QuotaAllocator {
+		what = "the smallest reserve"
+	}
+	s.Field("boundary", fmt.Sprintf("%s, %s; %s", cli.MiB(r.Survive), what, describeBasis(r)))
+}
+
+func describeFit(r api.Recommendation) string {
+	switch {
+	case r.OverCard():
+		return "NO: it is too large for " + r.DescribeCard()
+	case r.Card == 0:
+		return "unknown: the memory outside PyTorch was not measured"
+	case r.CardTotal > 0 && (r.CardName != "" || !r.Carried):
+		return "yes: " + r.DescribeCard() + "; assumes an empty GPU"
+	case r.BorrowedFor != "" && r.CardTotal == 0:
+		return "unknown: give --card-memory for " + cli.OneLine(r.BorrowedFor)
+	}
+	sizes, _, _ := strings.Cut(cards.DescribeFit(r.Card+quota.BorrowedMargin(r.Card)), ", not of")
+	return sizes + "; name yours with --gpu, as other cards need a larger margin"
+}
+
+// lineWidth is the room beside a label.
+const lineWidth = 108
+
+// addRemedies adds a row for each remedy. Flags and code are never wrapped.
+func (s *screen) addRemedies(label string) {
+	for _, remedy := range s.r.Advice.Remedies {
+		line := remedy.Describe()
+		for _, part := range []string{"(" + remedy.Flags + ")", remedy.Python} {
+			if len(line)+len(part) >= lineWidth {
+				s.Row(label, line)
+				label, line = " ", " "
+			}
+			line += " " + part
+		}
+		if strings.TrimSpace(line) != "" {
+			s.Row(label, strings.TrimRight(line, " "))
+		}
+		label = " "
+	}
+}
+
+func (s *screen) addAssumptions() {
+	r, inputs := s.r, "one input per process (for many: quota recommend --lengths FILE, or --seq-len FROM..TO)"
+	if r.Stream != nil {
+		if inputs = r.Stream.Assumption(); r.Stream.LoopStyle == (quota.LoopStyle{}) && r.Workload == "esmfold" {
+			inputs += "; for esm-fold's batches add --max-tokens-per-batch 1024"
+		}
+	}
+	s.Field("assumes", inputs)
+	if l := r.Advice.Loading; l != nil {
+		s.Row(" ", l.Description+": "+l.Python)
+	}
+	label := "otherwise"
+	for _, other := range r.Advice.OtherLoadings {
+		if !slices.ContainsFunc(r.Advice.Remedies, func(remedy quota.Alternative) bool { return remedy.Flags == other.Flags }) {
+			s.Field(label, fmt.Sprintf("%s (%s)", other.Describe(), other.Flags))
+			label = " "
+		}
+	}
+	if card, _ := s.q.Card(); card.Warning() != "" {
+		s.Field("note", card.Warning())
+	}
+}
+
+// describeSource says where the numbers were measured.
+func describeSource(r api.Recommendation) string {
+	text := fmt.Sprintf("%s on %s, driver %s", r.Origin, cli.NameOr(r.GPU), cli.NameOr(r.DriverSummary()))
+	if r.Carried {
+		text = "built-in, " + text
+	}
+	if r.BorrowedFor != "" {
+		text += "; an estimate for " + cli.OneLine(r.BorrowedFor)
+	}
+	return text
+}
+
+// finish adds the rows that every answer ends with, and writes the screen.
+func (s *screen) finish() error {
+	s.addAssumptions()
+	source := describeSource(s.r)
+	if !s.q.explain {
+		source += " (details: --explain)"
+	}
+	s.Field("source", source)
+	switch command := jobspec.RunCommand(s.r); {
+	case command != "":
+		s.Row("run", command)
+	case s.r.OverCard() && s.q.suggestPlan() != "":
+		s.Row("next", s.q.suggestPlan())
+	case s.r.OverCard() && s.hasFittingRemedy():
+		s.Row("next", "ask again with the flags of a remedy to get its cap")
+	case s.r.OverCard():
+		s.Row("next", "use a larger card or shorter inputs: quota max-seq-len says how long")
+	}
+	if err := s.Flush(); err != nil || !s.q.explain {
+		return err
+	}
+	return writeExplanation(s.w, s.r)
+}
+
+func describeBasis(r api.Recommendation) string {
+	switch {
+	case r.Stream != nil:
+		return fmt.Sprintf("from replays of %s", cli.Counted(r.Stream.Orders, "input order"))
+	case r.Extrapolated:
+		return "EXTRAPOLATED beyond the measured runs"
+	case r.Basis == quota.BasisBoundary && r.BandsKnown && r.Origin == proto.OriginSimulated:
+		return "verified by simulated runs"
+	case r.Basis == quota.BasisBoundary && !r.BandsKnown:
+		return "found by test runs, but a larger one may fail again"
+	}
+	return cmp.Or(map[quota.Basis]string{
+		quota.BasisBoundary:     "verified by real runs",
+		quota.BasisPrediction:   "predicted by replay, not verified yet",
+		quota.BasisRecording:    "from a replay of this run's recording",
+		quota.BasisProgram:      "predicted from recordings of other lengths",
+		quota.BasisTranslated:   "converted from another kind of quota",
+		quota.BasisNeighbour:    "an upper bound, taken from a larger run",
+		quota.BasisCoefficients: "an upper bound from a fitted curve",
+	}[r.Basis], string(r.Basis)) // of a newer coordinator
+}

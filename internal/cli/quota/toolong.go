@@ -1,0 +1,78 @@
+package quota
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/cards"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// describeTooLong names the inputs of a file that do not fit so much memory even alone;
+// with 0 it is the memory of the question's card. It is empty if there are none.
+func (a *app) describeTooLong(ctx context.Context, q *request, memory proto.Bytes) string {
+	file := &q.inputs.Content
+	if file.Total < 2 {
+		return ""
+	}
+	values := q.encode(true)
+	values.Del("seq_len")
+	if values.Set("quota_kind", string(proto.QuotaDevice)); memory > 0 {
+		values.Set("quota_bytes", fmt.Sprint(int64(memory)))
+	}
+	longest, err := quotaflags.Ask(ctx, a.App, values, (*api.Client).MaxSeqLen)
+	n := file.CountLonger(longest.Value)
+	if err != nil || n == 0 {
+		return ""
+	}
+	limit := "that fits"
+	if longest.LimitedBy == "domain" {
+		limit = "that is covered"
+	}
+	text := fmt.Sprintf("%d of %d inputs above length %d, the largest %s: %s", n, file.Total, longest.Value, limit, file.NameLonger(longest.Value))
+	for _, remedy := range longest.At.Advice.Remedies {
+		text += fmt.Sprintf("; with %s, %d of them fit (up to length %d)", remedy.Change, n-file.CountLonger(remedy.Value), remedy.Value)
+	}
+	return text
+}
+
+// suggestPlan returns the command that splits the request's file; empty without a file.
+func (q *request) suggestPlan() string {
+	if q.inputs.Content.Total < 2 || !strings.HasPrefix(q.Workload, "esmfold") {
+		return ""
+	}
+	words := []string{"fleetctl", "plan", cli.Quoted(q.inputs.File)}
+	if q.GPU != "" || q.CardMemory == "" {
+		words = append(words, "--gpu", cli.Quoted(cmp.Or(q.GPU, "NAME")))
+	}
+	if q.CardMemory != "" {
+		words = append(words, "--card-memory", cli.Quoted(q.CardMemory))
+	}
+	if q.Workload != "esmfold" {
+		words = append(words, "--workload", cli.Quoted(q.Workload))
+	}
+	return "to split the file into groups that fit: " + strings.Join(words, " ")
+}
+
+// explainRefusal is quotaflags.Explain, and names the inputs that are in the way.
+func (a *app) explainRefusal(ctx context.Context, q *request, err error) error {
+	if p, ok := errors.AsType[*api.Problem](err); ok && (p.Code == string(quota.OutsideDomain) || p.Code == string(quota.NothingFits)) {
+		memory := proto.Bytes(0)
+		if q.GPU == "" && q.CardMemory == "" {
+			all := cards.All()
+			memory = all[len(all)-1].Usable
+		}
+		if tooLong := a.describeTooLong(ctx, q, memory); tooLong != "" {
+			return exitcode.Usagef("%s", strings.TrimSpace("too long: "+tooLong+"\n"+q.suggestPlan()))
+		}
+	}
+	return quotaflags.Explain(a.App, err)
+}

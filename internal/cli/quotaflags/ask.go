@@ -1,0 +1,96 @@
+package quotaflags
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/agent/gpu"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/builtin"
+	"github.com/oomfleet/oomfleet/internal/cards"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+)
+
+// Call is a question to the API, like (*api.Client).Quota.
+type Call[T any] func(*api.Client, context.Context, url.Values) (T, error)
+
+// Ask asks the fleet, or the built-in measurements where there is none. They also answer
+// what a fleet has not swept if nobody named that fleet, as with a demo on this machine.
+// Pass the error to Explain.
+func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (answer T, _ error) {
+	client, err := a.QuotaClient(ctx)
+	if err != nil {
+		return answer, err
+	}
+	answer, err = call(client, ctx, q)
+	p, refused := errors.AsType[*api.Problem](err)
+	switch {
+	case !refused:
+	case p.Code == api.CodeNotFound:
+		err = errors.New("this coordinator is too old for this question: upgrade it, or ask with --server none")
+	case strings.HasPrefix(p.Message, "unknown query parameter"): // an older coordinator
+		q = maps.Clone(q)
+		q.Del("advice")
+		q.Del("card_memory")
+		return call(client, ctx, q)
+	case (p.Code == string(quota.NotCovered) || p.Code == string(quota.OutsideDomain)) && !q.Has("origin") && !a.UsesBuiltIn(ctx):
+		if client, errOpen := builtin.Client(); errOpen == nil {
+			other, errOther := call(client, ctx, q)
+			if errOther == nil && !a.NamesServer() {
+				fmt.Fprintln(a.Err, "The fleet on this machine has not swept this, so the built-in measurements answer.")
+				return other, nil
+			}
+			if errOther == nil {
+				p.Message += "; --server none answers from the built-in measurements"
+			}
+		}
+	}
+	return answer, err
+}
+
+// UseLocalCard names this machine's first visible GPU and its driver, unless the question
+// names a card. It reports whether it did.
+func (f *Question) UseLocalCard() bool {
+	visible, restricted := os.LookupEnv("CUDA_VISIBLE_DEVICES")
+	if f.GPU != "" || f.CardMemory != "" || restricted && visible == "" {
+		return false
+	}
+	first, _, _ := strings.Cut(visible, ",")
+	card, id, err := gpu.Open(strings.TrimSpace(first))
+	if err != nil {
+		return false
+	}
+	card.Close()
+	f.GPU, f.Driver = id.GPU, cmp.Or(f.Driver, id.Driver)
+	if known, ok := cards.Lookup(id.GPU); !ok || known.Usable > id.Total {
+		f.CardMemory = fmt.Sprint(int64(id.Total - quota.MostDriverReserve)) // no more than torch's total
+	}
+	return true
+}
+
+// Card returns the card that --card-memory describes; the zero Card without the flag.
+func (f *Question) Card() (cards.Card, error) {
+	if f.CardMemory == "" {
+		return cards.Card{}, nil
+	}
+	card, err := cards.Resolve(f.GPU, f.CardMemory)
+	if err != nil {
+		return card, exitcode.Usagef("--card-memory %w", err)
+	}
+	return card, nil
+}
+
+// AddCardMemory adds --card-memory.
+func (f *Question) AddCardMemory(c *cobra.Command) {
+	c.Flags().StringVar(&f.CardMemory, "card-memory", "", "the card's memory, if --gpu does not say it: 32GB is a card sold as 32 GB; GiB and MiB are exact")
+}
