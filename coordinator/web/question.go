@@ -1,13 +1,17 @@
 package web
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -16,19 +20,22 @@ type asked struct {
 	Subject subject
 	SeqLen  int
 	Batch   int
-	// Card is the memory of a card in GiB, Driver the other one to compare with.
-	Card   int
+	// Card is the name or size of a card, Driver the other one to compare with.
+	Card   string
 	Driver string
 }
 
-// usualCard is where the slider for cards begins, in GiB.
-const usualCard = 24
+// usualCard is asked about until another is chosen.
+const usualCard = "RTX 5090"
 
 // askedIn reads the form; what is missing gets a value that makes sense for the
 // subject.
 func askedIn(q url.Values, s subject, drivers []string) asked {
 	a := asked{Subject: s, SeqLen: number(q.Get("seq_len"), s.Lengths[1]), Batch: number(q.Get("batch"), max(1, s.Batches[0])),
-		Card: number(q.Get("card"), usualCard), Driver: q.Get("other")}
+		Card: cmp.Or(q.Get("card"), usualCard), Driver: q.Get("other")}
+	if number(a.Card, 0) > 0 {
+		a.Card += "GB"
+	}
 	for _, d := range drivers {
 		if a.Driver == "" && d != s.Query.Get("driver") {
 			a.Driver = d
@@ -72,8 +79,14 @@ func (a asked) MaxLength() int { return max(a.SeqLen, 2*a.Subject.Lengths[1]) }
 // MaxBatch is that for batches.
 func (a asked) MaxBatch() int { return max(a.Batch, a.Subject.Batches[1], 8) }
 
-// MaxCard is that for cards, in GiB.
-func (a asked) MaxCard() int { return max(a.Card, 192) }
+// Cards returns the menu of cards, with the asked one.
+func (a asked) Cards() []cards.Card {
+	all := cards.All()
+	if a.Card != "" && !slices.ContainsFunc(all, func(c cards.Card) bool { return c.Name == a.Card }) {
+		all = append(all, cards.Card{Name: a.Card})
+	}
+	return all
+}
 
 // point is the question for one run.
 func (a asked) point() url.Values {
@@ -91,35 +104,36 @@ type answered struct {
 	asked
 	Need    *api.Recommendation
 	Largest *api.Largest
-	// Carried is what the program's own measurements say where the fleet's end before
-	// the card is full. It is shown apart, with the card that it comes from.
-	Carried *api.Largest
 	Both    *api.QuotaComparison
 	// Refused is why there is no answer, in the API's words.
 	Refused string
 }
 
-// answers are the questions by name; each asks the API once.
+// answers are the questions by name.
 func (s *site) answers() map[string]func(*http.Request, *api.Client, asked) (answered, error) {
-	return map[string]func(*http.Request, *api.Client, asked) (answered, error){"need": need, "fits": s.fits, "update": update}
+	return map[string]func(*http.Request, *api.Client, asked) (answered, error){"need": s.need, "fits": s.fits, "update": update}
 }
 
-func need(r *http.Request, client *api.Client, a asked) (answered, error) {
-	answer, err := client.Quota(r.Context(), a.point())
+func (s *site) need(r *http.Request, client *api.Client, a asked) (answered, error) {
+	q := a.point()
+	q.Set("advice", "true")
+	answer, err := askWithFallback(s, client, q, func(c *api.Client, q url.Values) (api.Recommendation, error) { return c.Quota(r.Context(), q) })
 	return answered{asked: a, Need: &answer}, err
 }
 
 func (s *site) fits(r *http.Request, client *api.Client, a asked) (answered, error) {
 	q := a.point()
 	q.Del("seq_len")
-	q.Set("quota_bytes", strconv.FormatInt(int64(proto.Bytes(a.Card)*proto.GiB), 10))
-	q.Set("quota_kind", string(proto.QuotaDevice))
-	answer, err := client.MaxSeqLen(r.Context(), q)
-	out := answered{asked: a, Largest: &answer}
-	if err == nil && out.AtLeast() {
-		out.Carried = s.carriedLongest(r, q, answer.Value)
+	q.Set("card_memory", a.Card)
+	q.Set("advice", "true")
+	ask := func(c *api.Client, q url.Values) (api.Largest, error) { return c.MaxSeqLen(r.Context(), q) }
+	answer, err := askWithFallback(s, client, q, ask)
+	if err == nil && answer.LimitedBy == "domain" {
+		if longer, err := askBuiltIn(s, q, ask); err == nil && longer.Value > answer.Value {
+			answer = longer
+		}
 	}
-	return out, err
+	return answered{asked: a, Largest: &answer}, err
 }
 
 // Longest is the question for the longest run that fits.
@@ -132,22 +146,33 @@ func (a answered) Longest() asked {
 // not where the card does.
 func (a answered) AtLeast() bool { return a.Largest.LimitedBy == "domain" }
 
-// carriedLongest is nil unless the program's measurements know a longer run of the
-// same workload that fits.
-func (s *site) carriedLongest(r *http.Request, q url.Values, known int) *api.Largest {
+// askWithFallback asks the fleet, and the built-in measurements where the fleet has not
+// swept enough. The templates mark such an answer.
+func askWithFallback[T any](s *site, client *api.Client, q url.Values, ask func(*api.Client, url.Values) (T, error)) (T, error) {
+	answer, err := ask(client, q)
+	if p, ok := errors.AsType[*api.Problem](err); ok && (p.Code == string(quota.OutsideDomain) || p.Code == string(quota.NotCovered)) {
+		if builtIn, err := askBuiltIn(s, q, ask); err == nil {
+			return builtIn, nil
+		}
+	}
+	return answer, err
+}
+
+func askBuiltIn[T any](s *site, q url.Values, ask func(*api.Client, url.Values) (T, error)) (none T, _ error) {
+	if q.Get("origin") == string(proto.OriginImported) {
+		return none, errors.New("imported runs are of a script that is not built in")
+	}
 	client, err := s.carried()
 	if err != nil {
-		s.log.Error("the program's measurements cannot be read", "error", err)
-		return nil
+		s.log.Error("the built-in measurements cannot be read", "error", err)
+		return none, err
 	}
-	for _, ofTheFleet := range []string{"gpu", "driver", "origin"} {
-		q.Del(ofTheFleet)
+	q = maps.Clone(q)
+	q.Del("origin")
+	if q.Has("card_memory") {
+		q.Del("gpu")
 	}
-	answer, err := client.MaxSeqLen(r.Context(), q)
-	if err != nil || answer.Value <= known {
-		return nil
-	}
-	return &answer
+	return ask(client, q)
 }
 
 func update(r *http.Request, client *api.Client, a asked) (answered, error) {

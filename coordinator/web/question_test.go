@@ -40,14 +40,14 @@ func TestLongestKnownIsNotToldAsLongestThatFits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, err := client.MaxSeqLen(t.Context(), url.Values{"quota_bytes": {"16GiB"}, "quota_kind": {"device"}})
+	want, err := client.MaxSeqLen(t.Context(), url.Values{"card_memory": {"16GB"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := fits(quotatest.Driver + "-synthetic"); !strings.Contains(got, "at least 384 residues") || !strings.Contains(got, fmt.Sprintf(`data-carried="%d"`, want.Value)) {
+	if got := fits(quotatest.Driver + "-synthetic"); strings.Count(got, " residues") != 1 || !strings.Contains(got, "built-in") || !strings.Contains(got, fmt.Sprintf(`data-value="%d"`, want.Value)) {
 		t.Errorf("a driver without a program, where %d were measured to fit:\n%s", want.Value, got)
 	}
-	if got := fits(quotatest.Driver); !strings.Contains(got, "One more needs") || strings.Contains(got, "at least") || strings.Contains(got, "data-carried") {
+	if got := fits(quotatest.Driver); !strings.Contains(got, "The next length needs") || strings.Contains(got, "at least") || strings.Contains(got, "built-in") {
 		t.Errorf("a driver whose program fills the card:\n%s", got)
 	}
 }
@@ -80,7 +80,7 @@ func TestQuestionsWithoutAnAnswer(t *testing.T) {
 	n.sweep("one", cell(128))
 	n.settle(cell(128), proto.GiB)
 	n.shows("/saves", "Cap for PyTorch", "expandable_segments", `class="refused"`)
-	n.shows("/stream?answer", "sweep four or more lengths")
+	n.shows("/stream?answer&lengths=100,120&empty_cache=true", "built-in measurements", "empty_cache()", "fleetctl run --cap")
 	n.shows("/stream?answer&lengths=%3Cb%3E", `class="refused"`, "&lt;b&gt;")
 	n.shows("/?subject=workload%3Dother", "does not know the workload")
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"net/url"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -13,6 +14,7 @@ import (
 type streamData struct {
 	answered
 	Lengths, Order string
+	quota.LoopStyle
 	// Later is the address of this view with its answer, where it has none yet.
 	Later string
 }
@@ -23,8 +25,12 @@ func (s *site) stream(r *http.Request, client *api.Client) (any, error) {
 		return nil, err
 	}
 	form := r.URL.Query()
+	if form.Get("card") == "" {
+		a.Card = "" // the fleet's own
+	}
 	d := streamData{answered: answered{asked: a}, Lengths: cmp.Or(form.Get("lengths"), fmt.Sprintf("1..%d", a.SeqLen)),
-		Order: cmp.Or(form.Get("order"), string(quota.AnyOrder))}
+		Order:     cmp.Or(form.Get("order"), string(quota.AnyOrder)),
+		LoopStyle: quota.LoopStyle{MaxTokens: number(form.Get("max_tokens_per_batch"), 0), KeepResults: number(form.Get("keep_results"), 0), EmptyCache: form.Get("empty_cache") == "true"}}
 	switch {
 	case a.Subject.Query == nil:
 		d.Refused = nothingKnown
@@ -35,7 +41,16 @@ func (s *site) stream(r *http.Request, client *api.Client) (any, error) {
 		q := a.point()
 		q.Del("seq_len")
 		q.Set("order", d.Order)
-		answer, err := client.StreamQuota(r.Context(), d.Lengths, q)
+		q.Set("max_tokens_per_batch", fmt.Sprint(d.MaxTokens))
+		q.Set("keep_results", fmt.Sprint(d.KeepResults))
+		q.Set("empty_cache", fmt.Sprint(d.EmptyCache))
+		q.Set("advice", "true")
+		if d.Card != "" {
+			q.Set("card_memory", d.Card)
+		}
+		answer, err := askWithFallback(s, client, q, func(c *api.Client, q url.Values) (api.Recommendation, error) {
+			return c.StreamQuota(r.Context(), d.Lengths, q)
+		})
 		d.Need = &answer
 		if d.Refused, err = refusal(err); err != nil {
 			return nil, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -24,10 +25,11 @@ func words() template.FuncMap {
 		"mib":       func(b proto.Bytes) string { return fmt.Sprintf("%.0f MiB", float64(b)/float64(proto.MiB)) },
 		"termValue": termValue, "stateName": stateName,
 		"term": termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
-		"sum":       func(a, b float64) float64 { return a + b },
-		"signedInt": func(b int64) string { return diff.Signed(proto.Bytes(b)) },
-		"reword":    diff.Reword,
-		"minus":     func(b proto.Bytes) proto.Bytes { return -b },
+		"sum":        func(a, b float64) float64 { return a + b },
+		"signedInt":  func(b int64) string { return diff.Signed(proto.Bytes(b)) },
+		"runCommand": jobspec.RunCommand,
+		"minus":      func(b proto.Bytes) proto.Bytes { return -b },
+		"reword":     diff.Reword,
 	}
 }
 
@@ -35,15 +37,15 @@ func words() template.FuncMap {
 func basisText(b quota.Basis) string {
 	switch b {
 	case quota.BasisBoundary:
-		return "Probes found the boundary of exactly this run."
+		return "The boundary was verified by test runs."
 	case quota.BasisPrediction:
-		return "Predicted by a replay of this run; no probe has checked it yet."
+		return "Predicted by a replay of this run; not verified yet."
 	case quota.BasisRecording:
 		return "A recording of this length was replayed just now."
 	case quota.BasisProgram:
 		return "Predicted from recordings of other lengths."
 	case quota.BasisTranslated:
-		return "The same run was probed under another kind of quota."
+		return "The same run was tested under another kind of quota."
 	case quota.BasisNeighbour:
 		return "This is what a larger run needs: an upper bound."
 	case quota.BasisCoefficients:

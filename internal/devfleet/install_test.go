@@ -48,7 +48,7 @@ func TestInstallPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	gone(t, program)
-	for _, want := range []string{"not started; can run here", "18 of 18", "role=queue", "role=store version=", "role=coordinator", "role=agent", "leader elected", "members of the cluster"} {
+	for _, want := range []string{"not started; can run here", "20 of 20", "role=queue", "role=store version=", "role=coordinator", "role=agent", "leader elected", "members of the cluster"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("nothing says %q", want)
 		}

@@ -26,7 +26,7 @@ import (
 // The matrix of these tests, with how many cells it has.
 const (
 	smallMatrix = "../../deploy/examples/esmfold-small.yaml"
-	smallCells  = 18
+	smallCells  = 20
 )
 
 // witness makes the test cache know that these tests depend on all of the tree,
