@@ -26,7 +26,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= GOGC=400 GOMEMLIMIT=1536MiB go build -trimpath -gcflags=all=-dwarf=false
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help build store dist test test-long check linters race fuzz bench bench-fleet test-gpu demo builtin-record builtin-models gpu gpu-margin lint sim chaos clean
+.PHONY: help build store dist test test-long check linters race fuzz bench bench-fleet test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -86,8 +86,10 @@ bench-fleet: build ## processor time of a cell, and quotas a second; also CELLS=
 demo: build ## a whole fleet on this machine, one matrix, its boundaries, and at a terminal its page; leaves only bin/ behind
 	bin/fleetctl dev --submit deploy/examples/esmfold-small.yaml $$([ -t 0 ] && [ -t 2 ] && echo --stay)
 
-gpu-margin: build ## run plain scripts and streams on this machine's GPU at their default quotas; fails on any out-of-memory
-	$(PYTHON) docs/measured/h200-esmfold/margin.py --fleetctl bin/fleetctl
+gpu-check: build ## run jobs on the GPU exactly as fleetctl advises; fails on any out-of-memory; also ONLY=regex
+	$(PYTHON) internal/gpucheck/check.py --fleetctl bin/fleetctl --only '$(ONLY)'
+
+gpu-margin: gpu-check ## the earlier name of gpu-check
 
 builtin-record: ## record and time the built-in workloads on this machine's GPU (an H200), and rebuild their models
 	rm -rf bin/builtin-runs
