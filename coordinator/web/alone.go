@@ -39,7 +39,7 @@ func OpenFile(path string, log *slog.Logger, stop func() bool) (*File, error) {
 		return nil, err
 	}
 	r.File = filepath.Base(path)
-	s := &site{log: log, views: views, cache: newRunCache()}
+	s := &site{log: log, views: views, cache: newRunCache(0)}
 	s.cache.add(r)
 	return &File{s, r}, nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -81,7 +82,7 @@ var errNoRun = errors.New("this run is not here: a file of your own stays open o
 // not tell of runs.
 func (s *site) open(r *http.Request, client *api.Client) (*run, error) {
 	digest := proto.Digest(r.PathValue("digest"))
-	if found, ok := s.cache.runs.Get(digest); ok {
+	if found, ok := s.cache.runs.Load().Get(digest); ok {
 		if s.api == nil { // somebody's own file, on their machine
 			return found, nil
 		}
@@ -111,19 +112,17 @@ func (s *site) run(r *http.Request, client *api.Client) (any, error) {
 }
 
 func (s *site) runData(r *http.Request, found *run) (runData, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), replayWithin)
-	defer cancel()
-	release, err := s.cache.acquire(ctx)
-	if err != nil {
-		return runData{}, err
-	}
-	defer release()
 	conf := found.Conf()
 	if q := r.URL.Query(); q.Has("conf") {
 		conf = q.Get("conf")
 	}
 	quota, _ := strconv.ParseInt(r.URL.Query().Get("quota"), 10, 40) // what is no number is none
-	p, err := pictureOf(found, conf, max(0, quota), func() bool { return ctx.Err() != nil })
+	var p picture
+	_, mapped := found.maps.Get(conf)
+	err := s.cache.replay(r.Context(), found.Events > smallEvents && !mapped, found, func(ctx context.Context) (err error) {
+		p, err = pictureOf(found, conf, max(0, quota), func() bool { return ctx.Err() != nil })
+		return cmp.Or(err, ctx.Err())
+	})
 	return runData{Run: found, Menu: menuOf(found.Conf(), conf), Picture: p}, err
 }
 
@@ -167,14 +166,17 @@ func (s *site) savings(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), replayWithin)
-	defer cancel()
-	release, err := s.cache.acquire(ctx)
-	if err != nil {
-		return nil, err
+	if known := found.savings.Load(); known != nil {
+		d.Savings = *known
+		return d, nil
 	}
-	defer release()
-	d.Savings, err = savingsOf(found, func() bool { return ctx.Err() != nil })
+	// A dozen searches are much work even for a small run.
+	err = s.cache.replay(r.Context(), true, found, func(ctx context.Context) (err error) {
+		if d.Savings, err = savingsOf(found, func() bool { return ctx.Err() != nil }); err == nil && ctx.Err() == nil {
+			found.savings.Store(new(d.Savings))
+		}
+		return err
+	})
 	return d, err
 }
 
@@ -200,6 +202,16 @@ func (s *site) upload(w http.ResponseWriter, r *http.Request) {
 		s.refuse(w, r, err)
 		return
 	}
+	if r.ContentLength > maxUpload {
+		s.refuseFile(w, r, &http.MaxBytesError{Limit: maxUpload})
+		return
+	}
+	leave, err := s.cache.uploads.enter(r.Context(), r.ContentLength < 0 || r.ContentLength > smallFile)
+	if err != nil {
+		s.refuse(w, r, err)
+		return
+	}
+	defer leave()
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(uploadWithin)) // a recorder has none
 	r.Body = http.MaxBytesReader(w, r.Body, maxUpload)
 	form, err := r.MultipartReader()
@@ -230,7 +242,14 @@ func (s *site) refuseFile(w http.ResponseWriter, r *http.Request, err error) {
 	status, message := http.StatusUnprocessableEntity, err.Error()
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)):
-		status, message = http.StatusRequestEntityTooLarge, fmt.Sprintf("the file is larger than the %d MiB that a coordinator takes: fleetctl trace show FILE opens it on your machine", maxUpload>>20)
+		status, message = http.StatusRequestEntityTooLarge, fmt.Sprintf("the file, unpacked, is larger than the %d MiB that a coordinator takes: fleetctl trace show FILE opens it on your machine", maxUpload>>20)
+	case errors.Is(err, errBusy), errors.Is(err, errTooLarge), errors.Is(err, context.DeadlineExceeded):
+		s.refuse(w, r, err)
+		return
+	case errors.As(err, new(*fs.PathError)):
+		s.log.Error("an upload cannot be written to the temporary folder", "error", err)
+		s.refuse(w, r, errors.New("the coordinator cannot store the file, probably because its disk has no space left: try again later, or run fleetctl trace show FILE on your machine"))
+		return
 	case errors.Is(err, trace.ErrFormat):
 		message = "choose a memory snapshot of PyTorch (.pickle) or a trace of the fleet (.parquet); this file is " + strings.TrimPrefix(message, "read trace the file: ")
 	}

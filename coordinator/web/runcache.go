@@ -1,13 +1,15 @@
 package web
 
 import (
+	"compress/gzip"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
-	"runtime"
+	"sync/atomic"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/allocator/timeline"
@@ -18,10 +20,11 @@ import (
 )
 
 const (
-	// cachedEvents is how many events the runs that are kept open have together.
-	cachedEvents = 4 << 20
-	// maxUpload is the longest file that a coordinator takes; fleetctl trace show
-	// opens larger ones.
+	// cachedEvents is how many events the runs that are kept open have together, and
+	// so the most that a coordinator opens.
+	cachedEvents = 3 << 20
+	// maxUpload is the longest file that a coordinator takes, after decompression;
+	// fleetctl trace show opens larger ones.
 	maxUpload = 128 << 20
 	// cachedRuns is how many runs are kept open at most.
 	cachedRuns = 256
@@ -41,7 +44,8 @@ type run struct {
 	course *timeline.Run
 	source *recording.Run
 
-	maps cache.Cache[string, timeline.Map] // by setting
+	maps    cache.Cache[string, timeline.Map] // by setting
+	savings atomic.Pointer[[]saving]
 }
 
 // Conf is the setting that the run was recorded under.
@@ -90,29 +94,29 @@ func openRun(path string, stop func() bool) (*run, error) {
 
 // runCache keeps the runs that were opened last.
 type runCache struct {
-	// slots bounds the replays that the page makes at once: a coordinator has other
-	// work to do.
-	slots chan struct{}
-	runs  cache.Cache[proto.Digest, *run]
+	runs             atomic.Pointer[cache.Cache[proto.Digest, *run]]
+	uploads, replays lanes
+	// memory is the page's share of the heap, or 0 for no limits at all. otherHeap is what
+	// the rest of the process held when the page was last idle.
+	memory    int64
+	otherHeap atomic.Int64
 }
 
-func newRunCache() *runCache {
-	return &runCache{slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
+func newRunCache(memory int64) *runCache {
+	s := &runCache{uploads: newLanes(8, 2), replays: newLanes(1, 1), memory: memory}
+	s.closeAllBut(nil)
+	return s
 }
 
-// acquire waits for a slot to replay in.
-func (s *runCache) acquire(ctx context.Context) (release func(), err error) {
-	select {
-	case s.slots <- struct{}{}:
-		return func() { <-s.slots }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
+func (s *runCache) closeAllBut(keep *run) {
+	if s.runs.Store(new(cache.Cache[proto.Digest, *run])); keep != nil {
+		s.add(keep)
 	}
 }
 
 // add keeps a run. One that exceeds the limit alone replaces all others.
 func (s *runCache) add(r *run) {
-	s.runs.Put(r.Digest, r, min(r.Events, cachedEvents), cache.Limit{Values: cachedRuns, Weight: cachedEvents})
+	s.runs.Load().Put(r.Digest, r, min(r.Events, cachedEvents), cache.Limit{Values: cachedRuns, Weight: cachedEvents})
 }
 
 // digestOf is the name of a recording, as of a trace of the fleet.
@@ -137,16 +141,49 @@ func (s *runCache) take(ctx context.Context, from io.Reader, name string) (*run,
 	if err != nil {
 		return nil, err
 	}
-	release, err := s.acquire(ctx)
+	if r, open := s.runs.Load().Get(digest); open {
+		return r, nil
+	}
+	large, err := weighFile(file)
 	if err != nil {
 		return nil, err
 	}
-	defer release()
-	r, err := openRun(file.Name(), func() bool { return ctx.Err() != nil })
+	var r *run
+	err = s.replay(ctx, large, nil, func(ctx context.Context) (err error) {
+		// The readers take no context, and stop at the end of their file.
+		defer context.AfterFunc(ctx, func() { _ = file.Truncate(0) })()
+		if r, err = openRun(file.Name(), func() bool { return ctx.Err() != nil }); err != nil {
+			return &unreadableError{file.Name(), err}
+		}
+		if r.Events > cachedEvents {
+			return errTooLarge
+		}
+		return ctx.Err()
+	})
 	if err != nil {
-		return nil, &unreadableError{file.Name(), err}
+		return nil, err
 	}
 	r.File, r.Digest = name, digest
 	s.add(r)
 	return r, nil
+}
+
+// weighFile tells a large recording from a small one by what it unpacks to, and refuses one
+// that is too large. What is wrong with a file's form is left to its reader.
+func weighFile(file *os.File) (large bool, err error) {
+	size, err := file.Seek(0, io.SeekEnd)
+	if err != nil {
+		return false, err
+	}
+	_, events, _ := trace.DecodeMeta(file, size)
+	if unpacked, err := gzip.NewReader(io.NewSectionReader(file, 0, size)); err == nil {
+		size, _ = io.CopyN(io.Discard, unpacked, maxUpload+1)
+	}
+	if size > maxUpload {
+		return false, &http.MaxBytesError{Limit: maxUpload}
+	}
+	if events > cachedEvents {
+		return false, errTooLarge
+	}
+	return size > smallFile || events > smallEvents, nil
 }

@@ -41,7 +41,7 @@ func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Lo
 	if err != nil {
 		return nil, err
 	}
-	s := &site{api: handler, log: log, views: views, cache: newRunCache(), carried: sync.OnceValues(carried)}
+	s := &site{api: handler, log: log, views: views, cache: newRunCache(pageMemory), carried: sync.OnceValues(carried)}
 	pages := http.NewServeMux()
 	pages.HandleFunc("GET /assets/{name}", serveAsset)
 	pages.HandleFunc("GET /sign-in", s.signInForm)
@@ -123,6 +123,8 @@ func (s *site) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	switch p := (*api.Problem)(nil); {
 	case errors.As(err, &p):
 		status, message = p.GetStatus(), p.Message
+	case errors.Is(err, errTooLarge), errors.As(err, new(*http.MaxBytesError)):
+		status, message = http.StatusRequestEntityTooLarge, errTooLarge.Error()
 	case errors.Is(err, errSetting):
 		status = http.StatusBadRequest
 	case errors.Is(err, errNoCell), errors.Is(err, errNoRun), errors.Is(err, errNoSubject):
@@ -131,6 +133,9 @@ func (s *site) refuse(w http.ResponseWriter, r *http.Request, err error) {
 		status = http.StatusUnprocessableEntity
 	case errors.Is(err, allocator.ErrStopped), errors.Is(err, context.DeadlineExceeded):
 		message = "this takes more replays than a coordinator has time for: fleetctl trace show opens the run on your machine"
+	}
+	if status == http.StatusServiceUnavailable {
+		w.Header().Set("Retry-After", "5")
 	}
 	if status == http.StatusUnauthorized {
 		http.Redirect(w, r, signInPath(r), http.StatusSeeOther)
