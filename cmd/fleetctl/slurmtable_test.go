@@ -31,3 +31,13 @@ func TestSlurmTable(t *testing.T) {
 		}
 	}
 }
+
+func TestSlurmTableUnderTwoDrivers(t *testing.T) {
+	serveWorld(t, traceDir)
+	file := filepath.Join(t.TempDir(), "esmfold.tsv")
+	out, errs, code := fleetctl(t, "slurm", "table", "--out", file, "--from=385", "--to=386", "--shards-per-gpu=140", "--origin=simulated")
+	table, _ := os.ReadFile(file)
+	if code != exitcode.OK || !strings.Contains(out, "+40 MiB") || strings.Count(string(table), "carried over from") != 3 || !strings.Contains(string(table), "\n385..386\tshard:") {
+		t.Errorf("exit code %d: %s%s%s", code, out, errs, table)
+	}
+}

@@ -51,6 +51,9 @@ func (r Recommendation) DriverSummary() string {
 	return cmp.Or(strings.Join(names, ", "), r.Driver)
 }
 
+// MixesDrivers reports whether the answer is for other drivers than that of its evidence.
+func (r Recommendation) MixesDrivers() bool { return r.DriverSummary() != r.Driver }
+
 // driverScopes is what a question about several drivers rests on.
 type driverScopes struct {
 	asked []string
@@ -240,7 +243,7 @@ func combine(answers []Recommendation) Recommendation {
 	if beside > 0 { // a job may fill the largest cap under the driver with the largest context
 		out.Card = max(out.Card, out.AllocatorCap+beside)
 	}
-	if len(out.Drivers) > 1 || out.Drivers[0].CarriedFrom != "" {
+	if out.MixesDrivers() {
 		out.Notes = append([]string{"for the drivers " + out.DriverSummary()}, out.Notes...)
 	}
 	return out

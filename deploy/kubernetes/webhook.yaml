@@ -25,7 +25,7 @@ spec:
           image: oomfleet-coordinator
           args:
             - webhook
-            - --format=kubernetes # or hami, or mps
+            - --format=kubernetes # or hami, kai, or mps with --mps-replicas
             - --listen=:8443
             - --cert-file=/run/oomfleet/webhook.pem
             - --key-file=/run/oomfleet/webhook.key
@@ -53,13 +53,14 @@ spec:
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
-metadata: {name: oomfleet}
+# Webhooks run in the order of these names. If HAMi's came first, it would give each pod a whole GPU.
+metadata: {name: 00-oomfleet}
 webhooks:
   - name: quota.oomfleet.svc
     admissionReviewVersions: [v1]
     sideEffects: None
     failurePolicy: Ignore # without the webhook, pods start as they were written
-    timeoutSeconds: 5
+    timeoutSeconds: 17 # a range of lengths may take 15
     clientConfig:
       service: {namespace: oomfleet, name: webhook, path: /mutate}
       caBundle: "" # kustomization.yaml fills it in

@@ -16,6 +16,8 @@ type Pod struct {
 	Container   string
 	// GPUs is how many cards the job gets, GPUMem how many MiB of each where they are counted.
 	GPUs, GPUMem int64
+	// Reserve is how many MiB of a card the job takes; 0 where that is not known.
+	Reserve int64
 	// Replicas is how many parts MPS divides a card into, Part the size of each.
 	Replicas int64
 	Part     string
@@ -31,12 +33,15 @@ func (p Pod) Limits() []Pair {
 }
 
 func newPod(r quota.Recommendation, o Options) Pod {
-	p := Pod{Container: containerName(r.Workload), GPUs: int64(max(1, o.GPUs))}
+	p := Pod{Container: containerName(r.Workload), GPUs: int64(max(1, o.GPUs)), Reserve: wholeMiBUp(r.Card)}
 	if r.Card > 0 && r.AllocatorCap > 0 {
 		p.Annotations = []Pair{{"card-bytes", fmt.Sprint(int64(r.Card))}, {"allocator-cap-bytes", fmt.Sprint(int64(r.AllocatorCap))}}
 	}
 	p.Annotations = append(p.Annotations, []Pair{{"quota-kind", string(r.QuotaKind)}, {"quota-bytes", fmt.Sprint(int64(r.Quota))}, {"basis", string(r.Basis)},
 		{"origin", string(r.Origin)}, {"run", DescribeJob(r)}, {"gpu", r.GPU}, {"driver", r.Driver}, {"applied-index", fmt.Sprint(r.AppliedIndex)}}...)
+	if r.MixesDrivers() {
+		p.Annotations = append(p.Annotations, Pair{"drivers", r.DriverSummary()})
+	}
 	if r.BorrowedFor != "" {
 		p.Annotations = append(p.Annotations, Pair{"borrowed-for", r.BorrowedFor})
 	}

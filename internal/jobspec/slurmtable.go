@@ -3,7 +3,6 @@ package jobspec
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -11,46 +10,82 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 )
 
-// SlurmTable is the file that Slurm's job_submit plugin reads, in lines with tabs. The
-// first has the format's name and version, the time at which it expires, the lengths, and
-// the allocator settings that were asked. Each other has a length, its GRES or "-", a
-// sentence, and NAME=VALUE for each variable.
-type SlurmTable struct {
-	// Answered counts the lengths with a quota; FirstRefusal is why the first other has none.
-	Answered     int
-	FirstRefusal error
-	text         strings.Builder
+// SlurmHeader is the first line of a SlurmTable.
+type SlurmHeader struct {
+	From, To int
+	Expires  time.Time
+	Env      map[string]string
+	// HookDir is where compute nodes find recorder.CapHook.
+	HookDir string
 }
 
-// NewSlurmTable begins a table of the lengths from..to.
-func NewSlurmTable(from, to int, expires time.Time, env map[string]string) *SlurmTable {
-	t := &SlurmTable{}
-	t.addLine("oomfleet-slurm-table/1", fmt.Sprint(expires.Unix()), fmt.Sprintf("%d to %d", from, to), cmp.Or(env[allocator.EnvConf], env[allocator.EnvConfNew]))
+// SlurmTable is the file that Slurm's job_submit plugin reads, in lines with tabs. The
+// first has the format's name and version, the time at which it expires, the lengths, the
+// allocator settings that were asked, and the hook's folder. Each other has a length or a
+// range, its GRES or "-", a sentence, and NAME=VALUE for each variable.
+type SlurmTable struct {
+	// FirstRefusal is why the first row without a quota has none.
+	FirstRefusal error
+	// Drivers are those that the quotas are for, each marked if any row was carried over.
+	Drivers map[string]quota.DriverQuota
+	builtin bool
+	text    strings.Builder
+}
+
+// builtinMark ends the sentence of a row that no fleet has answered.
+const builtinMark = "; from built-in data"
+
+// NewSlurmTable begins a table.
+func NewSlurmTable(h SlurmHeader) *SlurmTable {
+	t := &SlurmTable{Drivers: map[string]quota.DriverQuota{}}
+	t.addLine("oomfleet-slurm-table/1", fmt.Sprint(h.Expires.Unix()), fmt.Sprintf("%d to %d", h.From, h.To), cmp.Or(h.Env[allocator.EnvConf], h.Env[allocator.EnvConfNew]), h.HookDir)
 	return t
 }
 
-// AddAnswer adds the row of an answer's length.
-func (t *SlurmTable) AddAnswer(r quota.Recommendation, o Options) {
-	s, err := New(r, o)
-	if err != nil {
-		t.AddRefusal(r.SeqLen, err)
-		return
+// Ranges returns the table's ranges, narrowest first. Each begins at the shortest length,
+// since a quota for many inputs also holds for some of them.
+func (h SlurmHeader) Ranges(step int) (ranges []string) {
+	for last := h.From; step > 0 && last < h.To; {
+		last += min(step-last%step, h.To-last)
+		ranges = append(ranges, fmt.Sprintf("%d..%d", h.From, last))
 	}
-	row := []string{strconv.Itoa(r.SeqLen), s.Gres, Summary(r)}
-	for _, v := range s.Vars {
-		row = append(row, v.Name+"="+v.Value)
-		if v.Name == "OOMFLEET_MEMORY_FRACTION" {
-			row[2] += "; pass $OOMFLEET_MEMORY_FRACTION to torch.cuda.set_per_process_memory_fraction"
-		}
-	}
-	t.Answered++
-	t.addLine(row...)
+	return ranges
 }
 
-// AddRefusal adds the row of a length that has no quota.
-func (t *SlurmTable) AddRefusal(length int, why error) {
+// AddAnswer adds the row of a length or range, and reports whether it has a quota.
+func (t *SlurmTable) AddAnswer(lengths string, r quota.Recommendation, o Options) bool {
+	s, err := Enforce(r, o, true)
+	if err != nil {
+		t.AddRefusal(lengths, err)
+		return false
+	}
+	row := []string{lengths, s.Gres, Summary(r)}
+	if t.builtin = r.Carried; t.builtin {
+		row[2] += builtinMark
+	}
+	for _, v := range s.Vars {
+		row = append(row, v.Name+"="+v.Value)
+	}
+	for _, d := range r.Drivers {
+		if t.Drivers[d.Driver].CarriedFrom == "" {
+			t.Drivers[d.Driver] = d
+		}
+	}
+	t.addLine(row...)
+	return true
+}
+
+// AddRefusal adds the row of a length or range that has no quota.
+func (t *SlurmTable) AddRefusal(lengths string, why error) {
 	t.FirstRefusal = cmp.Or(t.FirstRefusal, why)
-	t.addLine(strconv.Itoa(length), "-", why.Error())
+	t.addLine(lengths, "-", why.Error())
+}
+
+// ReplacesFleetTable reports whether this table is of built-in data and the old one is known
+// to be a fleet's. A table without a hook's folder does not tell.
+func (t *SlurmTable) ReplacesFleetTable(old string) bool {
+	header, _, _ := strings.Cut(old, "\n")
+	return t.builtin && strings.Count(header, "\t") >= 4 && !strings.Contains(old, builtinMark)
 }
 
 // String returns the file's content.

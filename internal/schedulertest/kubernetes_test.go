@@ -131,6 +131,8 @@ func testKubernetes(t *testing.T, m *machine) {
 	for _, format := range []string{"kubernetes", "hami", "mps"} {
 		t.Run("a pod gets the form "+format, func(t *testing.T) { podGetsForm(t, m, format) })
 	}
+	t.Run("HAMi shares the card", func(t *testing.T) { hamiShares(t, m) })
+	t.Run("KAI shares the card, under any torch", func(t *testing.T) { kaiShares(t, m) })
 	t.Run("a renewed certificate is read", func(t *testing.T) {
 		startPod(t, m, "deployment/webhook", "renewed", "--origin=simulated")
 		m.await(t, "oomfleet/quota-bytes", create("pod.yaml")...)
@@ -161,7 +163,7 @@ func testKubernetes(t *testing.T, m *machine) {
 }
 
 func podGetsForm(t *testing.T, m *machine, format string) {
-	startPod(t, m, "deployment/webhook", "webhook-"+format, "--format="+format, "--origin=simulated", "--timeout=25s")
+	startPod(t, m, "deployment/webhook", "webhook-"+format, "--format="+format, "--origin=simulated", "--timeout=25s", "--torch=2.11")
 	for file, flag := range map[string]string{"pod.yaml": "", "settings.yaml": "--env=" + expandable} {
 		got := podIn(t, m.await(t, "oomfleet/quota-bytes", create(file)...))
 		want := podIn(t, m.await(t, "", strings.Fields("fleetctl quota recommend --seq-len=384 --format="+format+" "+flag)...))

@@ -34,7 +34,8 @@ MessageTimeout=60
 KillWait=1
 ProctrackType=proctrack/linuxproc
 SelectType=select/cons_tres
-SelectTypeParameters=CR_CPU
+SelectTypeParameters=CR_CPU_Memory
+DefMemPerCPU=100
 SchedulerParameters=batch_sched_delay=0,sched_interval=1
 SlurmdParameters=config_overrides
 GresTypes=gpu,shard,scratch
@@ -42,12 +43,14 @@ JobSubmitPlugins=lua
 NodeName=node NodeHostname=$host NodeAddr=$address CPUs=16 RealMemory=65536 Gres=gpu:h200:1,shard:h200:140,scratch:9
 PartitionName=other Nodes=node
 PartitionName=gpu Nodes=node Default=YES
+Include $dir/partitions.conf
 `
 
 const (
-	oneGPU     = "--gres=gpu:1"
-	asks       = "--comment=oomfleet:esmfold:384"
-	expandable = "PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True"
+	oneGPU      = "--gres=gpu:1"
+	releasedCap = "PYTORCH_CUDA_ALLOC_CONF=per_process_memory_fraction:0.08"
+	asks        = "--comment=oomfleet:esmfold:384"
+	expandable  = "PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True"
 )
 
 func startSlurm(t *testing.T, m *machine) {
@@ -63,6 +66,7 @@ func startSlurm(t *testing.T, m *machine) {
 	values := map[string]string{"host": host, "address": address.String(), "ctld": m.port(t), "slurmd": m.port(t), "user": me.Username, "dir": m.dir}
 	m.write(t, "slurm.conf", os.Expand(slurmConf, func(name string) string { return values[name] }), 0o644)
 	m.write(t, "gres.conf", "Name=gpu Type=h200 File=/dev/null\nName=shard Type=h200 Count=140 File=/dev/null\nName=scratch Count=9 Flags=CountOnly\n", 0o644)
+	m.write(t, "partitions.conf", "PartitionName=DEFAULT defcpupergpu=4 # for those below\nPartitionName=pergpu Nodes=node \\\n DefMemPerGPU=8192\n", 0o644)
 	m.write(t, "munge.key", rand.Text()+rand.Text(), 0o600)
 	m.install(t, "slurm", "/etc/slurm", m.dir)
 	m.env = append(m.env, "SLURM_CONF="+m.at("slurm.conf"))
@@ -112,20 +116,23 @@ func testSlurm(t *testing.T, m *machine) {
 	if !t.Run("an agent comes through Slurm", func(t *testing.T) { agentAsJob(t, m) }) {
 		return
 	}
-	for file, flags := range map[string]string{"esmfold": "", "h200/esmfold": "", "old": "--valid=1ns", "whole": "--shards-per-gpu=0", "expandable": "--env=" + expandable} {
+	for file, flags := range map[string]string{"esmfold": "", "h200/esmfold": "", "old": "--valid=1ns", "new": "--torch=2.11", "whole": "--shards-per-gpu=0", "expandable": "--env=" + expandable} {
 		m.run(t, strings.Fields("fleetctl slurm table --origin=simulated --from=384 --to=384 --shards-per-gpu=140 --out=oomfleet/gpu/"+file+".tsv "+flags)...)
 	}
 	m.run(t, strings.Fields("fleetctl slurm table --server=none --from=383 --to=385 --card-memory=24GiB --shards-per-gpu=140 --out=oomfleet/gpu/carried.tsv")...)
+	m.write(t, "oomfleet/pergpu/esmfold.tsv", m.read("oomfleet/gpu/esmfold.tsv"), 0o644)
+	m.write(t, "oomfleet/gpu/released.tsv", "oomfleet-slurm-table/1\t99999999999\t384 to 384\t\n384\tshard:12\tquota\t"+releasedCap+"\n", 0o644)
 	head, _, _ := strings.Cut(m.read("oomfleet/gpu/esmfold.tsv"), "\n")
 	m.write(t, "oomfleet/gpu/large.tsv", head+"\n384\t-\t100 %s: it does not fit\n", 0o644)
 	m.write(t, "oomfleet/gpu/empty.tsv", "", 0o644)
 	form := m.run(t, strings.Fields("fleetctl quota recommend --seq-len=384 --format=slurm --shards-per-gpu=140")...)
-	_, limit, _ := strings.Cut(form, "\nexport ")
-	contains(t, form, "--gres=shard:12\n", "\nexport PYTORCH_CUDA_ALLOC_CONF=per_process_memory_fraction:")
+	contains(t, form, "--gres=shard:12\n")
+	limit := fmt.Sprint("OOMFLEET_CAP_BYTES=", 11126<<20)
 
 	// From here on, whoever asks the fleet hangs.
 	check(t, coordinator.Signal(syscall.SIGSTOP))
 	t.Run("jobs share a card, each with its cap", func(t *testing.T) { jobsShare(t, m, limit) })
+	t.Run("jobs keep their CPUs, memory and steps", func(t *testing.T) { jobsAreUnharmed(t, m) })
 	t.Run("a share or a sentence", func(t *testing.T) { shareOrSentence(t, m) })
 }
 
@@ -149,16 +156,19 @@ func jobsShare(t *testing.T, m *machine, limit string) {
 	m.write(t, "none.env", "PATH="+m.path+"\x00SLURM_EXPORT_ENV=NONE\x00", 0o644)
 	want := map[string]string{}
 	for _, c := range []struct{ flag, script, says string }{
-		{"--export=ALL", "env", limit},
+		{"--comment=oomfleet:released:384", "env", releasedCap},
+		{"--comment=oomfleet:new:384", "env", "PYTORCH_CUDA_ALLOC_CONF=per_process_memory_fraction:0.07"},
+		{"--export=ALL", "env", "PYTORCH_ALLOC_CONF=per_process_memory_fraction:0.07"},
+		{"--export=ALL,PYTHONPATH=/mine", "srun env", "PYTHONPATH=" + m.at("oomfleet/gpu/python") + ":/mine\n"},
 		{"--export=ALL", "srun env", limit},
 		// What --export=PATH and NONE leave for srun, without their login shell.
 		{"--export-file=path.env", "srun env", limit},
 		{"--export-file=none.env", "srun /usr/bin/env", limit},
-		{"--comment=oomfleet:expandable:384 --export=ALL," + expandable, "srun env", expandable + ",per_process_memory_fraction:0.07"},
+		{"--comment=oomfleet:expandable:384 --export=ALL," + expandable, "srun env", expandable + "\n"},
 		{"--gres=gpu:h200:1", "env", "CUDA_VISIBLE_DEVICES=0\n"},
 		{"--export=ALL", "sbatch --hold --gres=gpu:1 --comment=oomfleet:carried:385 --wrap=true", "length 385"},
 	} {
-		script := "--wrap=export SLURM_CONF=" + m.at("slurm.conf") + "; " + c.script + " | grep -E '^(PYTORCH|CUDA)'; true"
+		script := "--wrap=export SLURM_CONF=" + m.at("slurm.conf") + "; " + c.script + " | grep -E '^(PYT|CUDA|OOMFLEET_CAP)'; true"
 		id, _ := sbatch(t, m, append([]string{oneGPU, asks, script}, strings.Fields(c.flag)...)...)
 		want[id] = c.says
 	}
@@ -168,6 +178,39 @@ func jobsShare(t *testing.T, m *machine, limit string) {
 	contains(t, m.run(t, "scontrol", "show", "job", holder), "JobState=RUNNING")
 	m.run(t, "scancel", holder)
 	contains(t, m.run(t, "salloc", oneGPU, asks, "true"), "job unchanged", "sbatch only")
+}
+
+// jobsAreUnharmed runs each job without the comment and with it.
+func jobsAreUnharmed(t *testing.T, m *machine) {
+	resources := regexp.MustCompile(`(?m)^ *(Alloc)?TRES=cpu=\d+,mem=\w+`)
+	for _, c := range []struct{ flags, step, told string }{
+		{oneGPU, "srun", "shard:12"},
+		{oneGPU + " --mem=1G --cpus-per-task=6", "srun", "shard:12"},
+		{oneGPU + " --mem-per-cpu=300 --ntasks=1", "srun", "shard:12"},
+		{oneGPU + " --cpus-per-task=2", "srun", "shard:12"},
+		{oneGPU + " --nodes=1 --ntasks-per-node=1", "srun", "shard:12"},
+		{oneGPU + " --mincpus=6", "srun", "use --cpus-per-task"},
+		{oneGPU + " --exclusive", "srun", "--exclusive"},
+		{oneGPU, "srun --gres=gpu:1", "srun and --gres"},
+		{oneGPU, "srun -G1", "srun and -G"},
+		{oneGPU + " --ntasks-per-gpu=1", "", "need a whole GPU"},
+		{"--gpus-per-node=1", "srun", "SLURM_GPUS_PER_NODE"},
+		{oneGPU, "PYTORCH_CUDA_ALLOC_CONF=max_split_size_mb:64", "does not hold"},
+	} {
+		var got []string
+		for _, comment := range []string{"--comment=none", asks} {
+			id, told := sbatch(t, m, append(strings.Fields(c.flags), "--partition=pergpu", comment, "--wrap="+c.step+" printenv SLURM_CPUS_ON_NODE")...)
+			got = append(got, completed(t, m, id)+resources.FindString(m.run(t, "scontrol", "show", "job", id)))
+			if comment == asks {
+				contains(t, told, c.told)
+			}
+		}
+		if got[0] != got[1] || !strings.Contains(got[0], "mem=") {
+			t.Errorf("%+v: %q without the plugin, %q with it", c, got[0], got[1])
+		}
+	}
+	_, told := sbatch(t, m, "--hold", "--wrap=true", oneGPU, "--comment=oomfleet:carried:384..385")
+	contains(t, told, "--gres=shard:", "383 to 385")
 }
 
 func shareOrSentence(t *testing.T, m *machine) {
@@ -191,6 +234,9 @@ func shareOrSentence(t *testing.T, m *machine) {
 		{"--partition=gpu,other", "gpu:1", "name one partition"},
 		{"--gres=shard:3", "shard:3", "ask for one GPU"},
 		{"--cpus-per-gpu=2", "gpu:1", "need a whole GPU"},
+		{"--comment=oomfleet:esmfold:100..384", "gpu:1", "no range that holds 100..384"},
+		{"--comment=oomfleet:esmfold:384..100", "gpu:1", "oomfleet:NAME:LENGTH"},
+		{"--gpu-freq=high", "gpu:1", "need a whole GPU"},
 		{"--ntasks=2", "gpu:1", "several tasks"},
 	} {
 		id, told := sbatch(t, m, append([]string{"--hold", "--wrap=true", oneGPU, asks}, strings.Fields(c.flags)...)...)

@@ -23,7 +23,7 @@ func annotate(key, value string) operation {
 	return operation{"add", "/metadata/annotations/" + escape(key), value}
 }
 
-// merge returns the patch that gives a container, which has limits, all that a Spec holds.
+// merge returns the patch that gives a container all that a Spec holds.
 func (p pod) merge(at int, spec jobspec.Spec) []operation {
 	var patch []operation
 	if _, copied := p.Metadata.Annotations[skipped]; copied {
@@ -33,8 +33,8 @@ func (p pod) merge(at int, spec jobspec.Spec) []operation {
 		patch = append(patch, annotate(prefix+a.Name, a.Value))
 	}
 	have, path := p.Spec.Containers[at], fmt.Sprintf("/spec/containers/%d", at)
-	for _, limit := range spec.Limits() {
-		patch = append(patch, operation{"add", path + "/resources/limits/" + escape(limit.Name), limit.Value})
+	if spec.GPUMem > 0 {
+		patch = append(patch, operation{"add", path + "/resources/limits/" + escape("nvidia.com/gpumem"), fmt.Sprint(spec.GPUMem)})
 	}
 	var env []variable
 	for _, v := range spec.Vars {

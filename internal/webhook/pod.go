@@ -8,19 +8,28 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 )
 
 const (
 	prefix  = "oomfleet/"
 	skipped = prefix + "skipped"
 	gpus    = "nvidia.com/gpu"
+	// sharedGPUs is the name under which the device plugin may offer shared cards.
+	sharedGPUs = "nvidia.com/gpu.shared"
 )
 
 // Question is what a pod asks. What it leaves out is zero.
 type Question struct {
 	Workload, GPU, Driver, CardMemory string
-	SeqLen, Batch, ChunkSize          int
+	// Lengths is one length, or lengths and ranges of many inputs in one process.
+	Lengths          string
+	Batch, ChunkSize int
+	// Format is one of jobspec's. Hook is whether the cap can be set through PYTHONPATH.
+	Format, Torch string
+	Hook          bool
 	// Params are the workload's and Env the container's allocator settings, as KEY=VALUE.
 	Params, Env []string
 }
@@ -31,13 +40,21 @@ type pod struct {
 		Name, GenerateName string
 		Annotations        map[string]string
 	}
-	Spec struct{ Containers []container }
+	Spec struct {
+		SchedulerName              string
+		Containers, InitContainers []container
+		Volumes                    []struct{ Name string }
+	}
 }
 
 type container struct {
-	Name      string
-	Env       []variable
-	Resources struct{ Limits map[string]string }
+	Name         string
+	Env          []variable
+	VolumeMounts []struct{ MountPath string }
+	Resources    struct {
+		Limits, Requests map[string]string
+		Claims           []any
+	}
 }
 
 type variable struct {
@@ -57,9 +74,12 @@ func (p pod) asks() bool { return p.annotation("workload") != "" || p.annotation
 // itself: only then does it also run when nothing is filled in.
 func (p pod) gpuContainer() (int, error) {
 	name := p.annotation("container")
+	if p.hasKAIShare() {
+		return p.kaiContainer()
+	}
 	var found []int
 	for i, c := range p.Spec.Containers {
-		if n := c.Resources.Limits[gpus]; c.Name == name || name == "" && n != "" && n != "0" {
+		if c.Name == name || name == "" && c.gpuLimit() != "" {
 			found = append(found, i)
 		}
 	}
@@ -68,10 +88,22 @@ func (p pod) gpuContainer() (int, error) {
 		return 0, errors.New("several containers have a GPU: name one in the annotation oomfleet/container")
 	case len(found) == 0 && name != "":
 		return 0, fmt.Errorf("oomfleet/container is %q, and the pod has no such container", name)
-	case len(found) == 0 || p.Spec.Containers[found[0]].Resources.Limits[gpus] != "1":
+	case len(found) == 0 && slices.ContainsFunc(p.Spec.Containers, func(c container) bool { return len(c.Resources.Claims) > 0 }):
+		return 0, errors.New("resource claims (DRA) are not supported: start the job with fleetctl run to cap it")
+	case len(found) == 0 || p.Spec.Containers[found[0]].gpuLimit() != "1":
 		return 0, errors.New("a quota is for one GPU: give the container the limit nvidia.com/gpu: 1")
 	}
 	return found[0], nil
+}
+
+// gpuLimit is how many GPUs the container asks for; empty for none.
+func (c container) gpuLimit() string {
+	for _, name := range []string{gpus, sharedGPUs} {
+		if n := c.Resources.Limits[name]; n != "" && n != "0" {
+			return n
+		}
+	}
+	return ""
 }
 
 func (p pod) question(at int) (q Question, err error) {
@@ -79,11 +111,15 @@ func (p pod) question(at int) (q Question, err error) {
 	if q.Workload == "" || p.annotation("seq-len") == "" {
 		return q, errors.New("give both annotations, oomfleet/workload and oomfleet/seq-len")
 	}
+	q.Lengths, q.Torch = p.annotation("seq-len"), p.annotation("torch")
+	if _, err := quota.ParseLengths(q.Lengths); err != nil {
+		return q, fmt.Errorf("oomfleet/seq-len: %w", err)
+	}
 	for _, n := range []struct {
 		name  string
 		to    *int
 		least int
-	}{{"seq-len", &q.SeqLen, 1}, {"batch", &q.Batch, 1}, {"chunk-size", &q.ChunkSize, 0}} {
+	}{{"batch", &q.Batch, 1}, {"chunk-size", &q.ChunkSize, 0}} {
 		if text := p.annotation(n.name); text != "" {
 			if *n.to, err = strconv.Atoi(text); err != nil || *n.to < n.least {
 				return q, fmt.Errorf("%s%s is %q, and must be a whole number of at least %d", prefix, n.name, text, n.least)
@@ -105,8 +141,8 @@ func (p pod) question(at int) (q Question, err error) {
 // misspelt refuses an annotation of ours that nobody reads or writes. If it were passed
 // over, oomfleet/batch-size: "8" would get the quota of one sequence.
 func (p pod) misspelt() error {
-	read := []string{"workload", "seq-len", "batch", "chunk-size", "params", "container", "gpu", "driver", "card-memory"}
-	written := []string{"skipped", "card-bytes", "allocator-cap-bytes", "quota-kind", "quota-bytes", "basis", "origin", "run", "applied-index", "borrowed-for"}
+	read := []string{"workload", "seq-len", "batch", "chunk-size", "params", "container", "gpu", "driver", "card-memory", "torch"}
+	written := []string{"skipped", "card-bytes", "allocator-cap-bytes", "quota-kind", "quota-bytes", "basis", "origin", "run", "applied-index", "borrowed-for", "drivers", "warning", hookAnnotation}
 	for _, key := range slices.Sorted(maps.Keys(p.Metadata.Annotations)) {
 		if name, ours := strings.CutPrefix(key, prefix); ours && !slices.Contains(read, name) && !slices.Contains(written, name) {
 			return fmt.Errorf("the annotation %s is not known; there are %s", key, strings.Join(read, ", "))
@@ -127,7 +163,7 @@ func (c container) settings() (env []string, err error) {
 	for _, v := range c.Env {
 		last[v.Name] = v
 	}
-	for _, name := range []string{"CUDA_MPS_PINNED_DEVICE_MEM_LIMIT", "OOMFLEET_MEMORY_FRACTION"} {
+	for _, name := range []string{"CUDA_MPS_PINNED_DEVICE_MEM_LIMIT", "OOMFLEET_MEMORY_FRACTION", recorder.EnvCap} {
 		if _, set := last[name]; set {
 			return nil, fmt.Errorf("the container has its own limit in %s", name)
 		}

@@ -12,7 +12,6 @@ package webhook
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -26,12 +25,16 @@ import (
 // maxReview is above the 3 MiB that an API server takes for an object.
 const maxReview = 4 << 20
 
-// Handler answers AdmissionReviews. Every field is required.
+// Handler answers AdmissionReviews. Torch and MPSReplicas are optional.
 type Handler struct {
 	// Answer answers a question. It returns when ctx ends. The pod's author reads its error.
 	Answer func(ctx context.Context, q Question) (jobspec.Spec, error)
-	// Timeout is how long a pod waits for Answer.
+	// Timeout is how long a pod waits for Answer; see also rangeFactor.
 	Timeout time.Duration
+	// Format is KAI or one of jobspec's, Torch that of pods which declare none.
+	Format, Torch string
+	// MPSReplicas is into how many parts the device plugin divides a card.
+	MPSReplicas int64
 	// Count is told of each pod that asks: "filled" or "skipped".
 	Count func(result string)
 	Log   *slog.Logger
@@ -61,7 +64,7 @@ type response struct {
 // ServeHTTP answers one review.
 func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// An error says that this connection has no deadlines, as in a test.
-	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(h.Timeout + 10*time.Second))
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(rangeFactor*h.Timeout + 10*time.Second))
 	var in review
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxReview)).Decode(&in); err != nil || in.Request == nil {
 		http.Error(w, "the body is not an AdmissionReview with a request", http.StatusBadRequest)
@@ -84,7 +87,7 @@ func (h Handler) admit(ctx context.Context, r *request) (patch []operation, warn
 	if r.Operation != "CREATE" || r.Kind.Group != "" || r.Kind.Kind != "Pod" || json.Unmarshal(r.Object, &p) != nil || !p.asks() {
 		return nil, nil
 	}
-	patch, err := h.fill(ctx, p)
+	patch, warning, err := h.fill(ctx, p)
 	if err != nil {
 		why := sentence(err)
 		h.Count("skipped")
@@ -93,28 +96,10 @@ func (h Handler) admit(ctx context.Context, r *request) (patch []operation, warn
 		return []operation{annotate(skipped, why)}, []string{"oomfleet set no GPU memory: " + why}
 	}
 	h.Count("filled")
+	if warning != "" {
+		return append(patch, annotate(prefix+"warning", warning)), []string{"oomfleet: " + warning}
+	}
 	return patch, nil
-}
-
-func (h Handler) fill(ctx context.Context, p pod) ([]operation, error) {
-	at, err := p.gpuContainer()
-	if err != nil {
-		return nil, err
-	}
-	q, err := p.question(at)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, h.Timeout)
-	defer cancel()
-	spec, err := h.Answer(ctx, q)
-	if err != nil {
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return nil, fmt.Errorf("the fleet did not answer within %s", h.Timeout)
-		}
-		return nil, err
-	}
-	return p.merge(at, spec), nil
 }
 
 // sentence is an error as one short line: a warning travels in an HTTP header, and

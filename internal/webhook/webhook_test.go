@@ -33,7 +33,7 @@ func withEnv(env string) string { return `{"name": "a", "env": [` + env + `], ` 
 func post(t *testing.T, body string) (out response, asked Question) {
 	t.Helper()
 	w := httptest.NewRecorder()
-	Handler{Timeout: time.Hour, Count: func(string) {}, Log: slog.New(slog.DiscardHandler), Answer: func(_ context.Context, q Question) (jobspec.Spec, error) {
+	Handler{Format: jobspec.Kubernetes, Timeout: time.Hour, Count: func(string) {}, Log: slog.New(slog.DiscardHandler), Answer: func(_ context.Context, q Question) (jobspec.Spec, error) {
 		if asked = q; q.Workload != "esmfold" {
 			return jobspec.Spec{}, errors.New("not\r\nknown " + strings.Repeat("x", 5000))
 		}
@@ -51,7 +51,7 @@ func post(t *testing.T, body string) (out response, asked Question) {
 func TestQuestion(t *testing.T) {
 	_, got := post(t, reviewOf(asking+`, "oomfleet/batch": " 2", "oomfleet/chunk-size": "64", "oomfleet/params": "a=1, b=2,", "oomfleet/gpu": "L4"`,
 		withEnv(`{"name": "PASSWORD", "value": "p"}, {"name": "PYTORCH_ALLOC_CONF", "value": "early"}, {"name": "PYTORCH_ALLOC_CONF", "value": "late"}`)))
-	want := Question{Workload: "esmfold", GPU: "L4", SeqLen: 384, Batch: 2, ChunkSize: 64, Params: []string{"a=1", "b=2"}, Env: []string{"PYTORCH_ALLOC_CONF=late"}}
+	want := Question{Workload: "esmfold", GPU: "L4", Lengths: "384", Format: jobspec.Kubernetes, Batch: 2, ChunkSize: 64, Params: []string{"a=1", "b=2"}, Env: []string{"PYTORCH_ALLOC_CONF=late"}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v", got)
 	}

@@ -1,17 +1,22 @@
 package quota
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/cli"
@@ -20,35 +25,44 @@ import (
 	"github.com/oomfleet/oomfleet/internal/jobspec"
 )
 
-const slurmTableHelp = `Write the file from which Slurm's job_submit plugin (deploy/slurm/oomfleet.lua)
-answers, so that slurmctld never waits for the fleet. It has a row for every length
-with what "quota recommend --format slurm" prints, or with the reason why there is
-no answer. Lengths are not rounded up, as a shorter run may need more.
-
-A job with --comment=oomfleet:NAME:LENGTH is answered from
+const slurmTableHelp = `Write the file from which Slurm's job_submit plugin answers. It has a row for every
+length, since a shorter input may need more, and one for every --range-step. A job with
+--comment=oomfleet:NAME:LENGTH or oomfleet:NAME:FROM..TO is answered from
 
   /etc/slurm/oomfleet/PARTITION/NAME.tsv        for --gres=gpu:1
   /etc/slurm/oomfleet/PARTITION/TYPE/NAME.tsv   for --gres=gpu:TYPE:1
 
 A table is for one card model, so a partition with several gets only the second
 kind. NAME is yours to choose: write a table for each batch, chunk size or allocator
-setting that people use. The file is replaced whole or not at all. Run this from
-cron, and after a driver rollout.`
+setting that people use. On any error the old table stays.
+
+The plugin puts --hook-dir on the job's PYTHONPATH. The file there caps any PyTorch. A
+job that does not find it runs uncapped if its PyTorch is older than 2.10, or if the
+table has allocator settings and --torch does not say 2.10 or later.
+
+A job stays unchanged, and sbatch says why, if it
+  - has several tasks, GPUs or partitions, or comes from srun or salloc;
+  - uses an option or variable that counts GPUs (--gpus-per-node, --mem-per-gpu,
+    srun --gres, $SLURM_JOB_GPUS), or --exclusive;
+  - has other allocator settings than the table.
+The plugin reads the batch script and slurm.conf. It cannot see srun options in files
+that the script calls, defaults changed by scontrol, or a QOS that requires gres/gpu.`
 
 // maxTableRows bounds what slurmctld reads for a job.
 const maxTableRows = 10_000
 
 // slurmTable says which table to write.
 type slurmTable struct {
-	question quotaflags.Question
-	form     formFlags
-	from, to int
-	valid    time.Duration
-	out      string
+	pluginFlags
+	rangeStep int
+	hookDir   string
+	from, to  int
+	valid     time.Duration
+	out       string
 }
 
 func (a *app) slurmCommand() *cobra.Command {
-	f := slurmTable{form: formFlags{Options: jobspec.Options{Format: jobspec.Slurm}}}
+	f := slurmTable{pluginFlags: pluginFlags{options: jobspec.Options{Format: jobspec.Slurm}}}
 	c := &cobra.Command{Use: "table", Short: "Write the quotas that the job_submit plugin reads", Args: cobra.NoArgs, Long: slurmTableHelp,
 		Example: "  fleetctl slurm table --workload esmfold --shards-per-gpu 140 --out /etc/slurm/oomfleet/gpu/esmfold.tsv",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -63,8 +77,10 @@ func (a *app) slurmCommand() *cobra.Command {
 	fl.IntVar(&f.to, "to", 1024, "longest length")
 	fl.DurationVar(&f.valid, "valid", 7*24*time.Hour, "for how long the plugin uses the table")
 	fl.StringVarP(&f.out, "out", "o", "", "file to write (required)")
-	fl.IntVar(&f.form.Shards, "shards-per-gpu", 0, "how many shards gres.conf gives a GPU (default: jobs keep their whole GPU)")
-	cli.AmountFlag(c, &f.form.cardMemory, "card-memory", "total memory of the card, as torch reports it (default: the card that the evidence is of)")
+	fl.IntVar(&f.options.Shards, "shards-per-gpu", 0, "how many shards gres.conf gives each GPU (default: jobs keep their whole GPU)")
+	fl.IntVar(&f.rangeStep, "range-step", 128, "a job's range of lengths is rounded up to a multiple of this; 0 writes no ranges")
+	fl.StringVar(&f.hookDir, "hook-dir", "", "folder for the Python file that sets the cap, at the same path on all nodes (default: python beside the table)")
+	f.add(c)
 	c.MarkFlagRequired("out")
 	group := &cobra.Command{Use: "slurm", Short: "Let Slurm give jobs their share of a GPU"}
 	a.ServerFlag(group)
@@ -76,12 +92,16 @@ func (f *slurmTable) check() error {
 	switch {
 	case f.from < 1 || f.to < f.from || f.to-f.from >= maxTableRows:
 		return exitcode.Usagef("--from %d --to %d: lengths begin at 1, and a table holds between 1 and %d of them", f.from, f.to, maxTableRows)
+	case f.rangeStep != 0 && f.rangeStep < 16:
+		return exitcode.Usagef("--range-step is %d, and must be at least 16 (0 for no ranges)", f.rangeStep)
+	case f.options.Shards < 0 || f.options.Shards > jobspec.MaxShards:
+		return exitcode.Usagef("--shards-per-gpu is %d, and must be between 1 and %d (0 for none)", f.options.Shards, jobspec.MaxShards)
 	case f.valid <= 0:
 		return exitcode.Usagef("--valid is %s, and must be more than 0", f.valid)
 	case filepath.Ext(f.out) != ".tsv":
 		return exitcode.Usagef("--out is %q, and the plugin reads files that end in .tsv", f.out)
 	}
-	return errors.Join(f.question.Check(false, true), f.form.check(&f.question, false))
+	return errors.Join(f.question.Check(false, true), f.resolve())
 }
 
 func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
@@ -89,47 +109,89 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(f.out), 0o755); err != nil {
-		return exitcode.Usagef("--out: %w", err)
+	header, err := f.header()
+	if err != nil {
+		return err
 	}
-	text, answered, err := f.text(ctx, client)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(f.out), 0o755), os.MkdirAll(header.HookDir, 0o755)); err != nil {
+		return exitcode.Usagef("--out or --hook-dir: %w", err)
+	}
+	table, ranges := jobspec.NewSlurmTable(header), 0
+	answered, err := f.addLengths(ctx, client, table)
+	if err == nil {
+		ranges, err = f.addRanges(ctx, client, table, header.Ranges(f.rangeStep))
+	}
 	if err != nil {
 		return quotaflags.Explain(a.App, err)
 	}
-	if err := cli.ReplaceFile(f.out, func(w io.Writer) error { _, err := io.WriteString(w, text); return err }); err != nil {
-		return err
+	if old, _ := os.ReadFile(f.out); table.ReplacesFleetTable(string(old)) && cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER")) == "" {
+		return fmt.Errorf("no coordinator answers on this machine, so %s stays as it is: name one with --server, or give --server none for built-in data", f.out)
+	}
+	for _, file := range [][2]string{{filepath.Join(header.HookDir, "sitecustomize.py"), recorder.CapHook()}, {f.out, table.String()}} {
+		if err := cli.ReplaceFile(file[0], func(w io.Writer) error { _, err := io.WriteString(w, file[1]); return err }); err != nil {
+			return err
+		}
+	}
+	drivers := slices.Sorted(maps.Keys(table.Drivers))
+	for _, name := range drivers {
+		if table.Drivers[name].Unmeasured {
+			fmt.Fprintf(a.Err, "warning: nothing has run under driver %s yet; write the table again once fleetctl matrix list shows its verdict\n", jobspec.OneLine(name))
+		}
 	}
 	if a.JSON {
-		return cli.WriteJSON(a.Out, map[string]any{"file": f.out, "from": f.from, "to": f.to, "answered": answered})
+		return cli.WriteJSON(a.Out, map[string]any{"file": f.out, "from": f.from, "to": f.to, "answered": answered, "ranges": ranges, "hook_dir": header.HookDir})
 	}
-	_, err = fmt.Fprintf(a.Out, "%s: quotas for %d of the lengths %d to %d\n", f.out, answered, f.from, f.to)
+	fmt.Fprintf(a.Out, "%s: quotas for %d of the lengths %d to %d, and for %s\n", f.out, answered, f.from, f.to, cli.Counted(ranges, "range"))
+	for _, name := range drivers {
+		fmt.Fprintln(a.Out, "for driver", jobspec.OneLine(table.Drivers[name].String()))
+	}
+	_, err = fmt.Fprintf(a.Out, "the compute nodes need %s too\n", header.HookDir)
 	return err
 }
 
-// text asks for every length, and returns the table.
-func (f slurmTable) text(ctx context.Context, client *api.Client) (text string, answered int, err error) {
-	env := map[string]string{}
-	if err := cli.ParsePairs("--env", f.question.Env, env); err != nil {
-		return "", 0, err
+func (f slurmTable) header() (h jobspec.SlurmHeader, err error) {
+	h = jobspec.SlurmHeader{From: f.from, To: f.to, Expires: time.Now().Add(f.valid), Env: map[string]string{}}
+	if h.HookDir, err = filepath.Abs(cmp.Or(f.hookDir, filepath.Join(filepath.Dir(f.out), "python"))); err != nil {
+		return h, err
 	}
-	table := jobspec.NewSlurmTable(f.from, f.to, time.Now().Add(f.valid), env)
+	if strings.Contains(h.HookDir, ":") || jobspec.OneLine(h.HookDir) != h.HookDir {
+		return h, exitcode.Usagef("%q cannot be part of PYTHONPATH: give another --hook-dir", h.HookDir)
+	}
+	if old, err := os.ReadFile(filepath.Join(h.HookDir, "sitecustomize.py")); err == nil && !strings.Contains(string(old), recorder.EnvCap) {
+		return h, exitcode.Usagef("%s has a sitecustomize.py of its own: give another --hook-dir", h.HookDir)
+	}
+	return h, cli.ParsePairs("--env", f.question.Env, h.Env)
+}
+
+func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *jobspec.SlurmTable) (answered int, err error) {
 	for i := range f.to - f.from + 1 {
-		f.question.SeqLen = f.from + i
-		r, err := client.Quota(ctx, f.question.Values())
-		if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == string(quota.OutsideDomain) {
-			table.AddRefusal(f.question.SeqLen, err)
-			continue
+		length := strconv.Itoa(f.from + i)
+		switch r, err := f.ask(ctx, client, length); {
+		case isRefusal(err, quota.OutsideDomain):
+			table.AddRefusal(length, err)
+		case err != nil:
+			return 0, err // of the fleet or of the question, not of this length
+		case table.AddAnswer(length, r, f.options):
+			answered++
 		}
-		if err != nil {
-			return "", 0, err // of the fleet or of the question, not of this length
-		}
-		if err := jobspec.CheckEnforceable(r, f.question.Origin); err != nil {
-			return "", 0, exitcode.WrongInput(err)
-		}
-		table.AddAnswer(r, f.form.Options)
 	}
-	if table.Answered == 0 {
-		return "", 0, exitcode.Usagef("no length from %d to %d has a quota: %s", f.from, f.to, strings.TrimSuffix(table.FirstRefusal.Error(), ", or ask to extrapolate"))
+	if answered == 0 {
+		return 0, exitcode.Usagef("no length from %d to %d has a quota: %s", f.from, f.to, strings.TrimSuffix(table.FirstRefusal.Error(), ", or ask to extrapolate"))
 	}
-	return table.String(), table.Answered, nil
+	return answered, nil
+}
+
+// addRanges ends at the first range without a quota, since each holds those before it.
+func (f slurmTable) addRanges(ctx context.Context, client *api.Client, table *jobspec.SlurmTable, ranges []string) (answered int, err error) {
+	for i, lengths := range ranges {
+		r, err := f.ask(ctx, client, lengths)
+		if isRefusal(err, quota.OutsideDomain, quota.NotCovered, quota.BadQuestion) || api.TookTooLong(err) {
+			table.AddRefusal(ranges[len(ranges)-1], err)
+			return i, nil
+		}
+		if err != nil || !table.AddAnswer(lengths, r, f.options) {
+			return i, err
+		}
+	}
+	return len(ranges), nil
 }

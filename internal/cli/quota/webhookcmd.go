@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -17,27 +18,40 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/certs"
-	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/internal/node"
 	"github.com/oomfleet/oomfleet/internal/webhook"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
-const webhookHelp = `Run the mutating admission webhook for Kubernetes. It merges what "quota recommend
---format" prints into each new pod that asks by these annotations:
+const webhookHelp = `Run the mutating admission webhook for Kubernetes. A new pod asks by annotations:
 
-  oomfleet/workload, oomfleet/seq-len    required
+  oomfleet/workload, oomfleet/seq-len    required; 60..384 for many inputs in one process
   oomfleet/batch, oomfleet/chunk-size    default 1, and no chunks
   oomfleet/params                        KEY=VALUE,KEY=VALUE
   oomfleet/container                     needed when several have a GPU
-  oomfleet/gpu, /driver, /card-memory    in place of the flags
+  oomfleet/gpu, /driver, /card-memory, /torch    in place of the flags
 
-The container must have the limit nvidia.com/gpu: 1 and no GPU memory limit of its
-own. Allocator settings in its env are part of the question. Those in its image or
-in envFrom cannot be seen: repeat them in env. The webhook chooses no node, so
-where cards differ a pod selects its card and names it in oomfleet/gpu.
+The container needs the limit nvidia.com/gpu: 1 or nvidia.com/gpu.shared: 1, and gets
+
+  kubernetes  PyTorch's cap
+  hami        nvidia.com/gpumem
+  mps         MPS's limit, if a replica is large enough (--mps-replicas)
+  kai         PyTorch's cap, and KAI's annotation gpu-memory in place of its whole GPU
+
+A pod with its own gpu-memory or gpu-fraction keeps that and gets the cap. Resource
+claims (DRA) are not supported.
+
+By default the cap is a fraction of the card, which PyTorch before 2.10 ignores. If the
+container's env has PYTHONPATH (empty, or the image's value), the webhook adds a file
+there that sets the cap in bytes under any PyTorch. Pods under KAI's resource isolator
+need that, since they see only their part of the card.
+
+Allocator settings in env are part of the question. Those in the image or in envFrom
+cannot be seen: repeat them in env. The webhook chooses no node, so where cards differ
+a pod selects its card and names it in oomfleet/gpu.
 
 No pod is denied. Without an answer its spec stays as it is, and a warning and the
 annotation oomfleet/skipped say why.
@@ -47,41 +61,43 @@ reads a renewed certificate without a restart. Whoever reaches it can read quota
 
 // webhookFlags are how the webhook runs, and what it asks where a pod does not say.
 type webhookFlags struct {
-	question quotaflags.Question
-	form     formFlags
-	listen   string
-	files    certs.Files
-	timeout  time.Duration
+	pluginFlags
+	handler webhook.Handler
+	listen  string
+	files   certs.Files
 }
 
 func (a *app) webhookCommand() *cobra.Command {
-	f := webhookFlags{question: quotaflags.Question{Risk: 0.01}}
+	f := webhookFlags{pluginFlags: pluginFlags{question: quotaflags.Question{Risk: 0.01}}}
 	c := &cobra.Command{Use: "webhook", Short: "Fill in the GPU memory of Kubernetes pods", Args: cobra.NoArgs, Long: webhookHelp,
 		Example: "  fleetctl webhook --format hami --listen :8443 --cert-file tls.crt --key-file tls.key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !slices.Contains([]string{jobspec.Kubernetes, jobspec.HAMi, jobspec.MPS}, f.form.Format) {
-				return exitcode.Usagef("--format is %q, and must be kubernetes, hami or mps", f.form.Format)
+			switch h := f.handler; {
+			case !slices.Contains([]string{jobspec.Kubernetes, jobspec.HAMi, jobspec.MPS, webhook.KAI}, h.Format):
+				return exitcode.Usagef("--format is %q, and must be kubernetes, hami, mps or kai", h.Format)
+			case h.Timeout <= 0:
+				return exitcode.Usagef("--timeout is %s, and must be more than 0", h.Timeout)
+			case h.MPSReplicas < 0:
+				return exitcode.Usagef("--mps-replicas is %d, and must not be negative", h.MPSReplicas)
 			}
-			if f.timeout <= 0 {
-				return exitcode.Usagef("--timeout is %s, and must be more than 0", f.timeout)
-			}
-			if err := errors.Join(f.question.Check(false, false), f.form.check(&f.question, false)); err != nil {
+			if err := errors.Join(f.question.Check(false, false), f.resolve()); err != nil {
 				return err
 			}
 			return a.runWebhook(cmd.Context(), f)
 		}}
 	a.ServerFlag(c)
 	fl := c.Flags()
-	fl.StringVar(&f.form.Format, "format", jobspec.Kubernetes, "kubernetes, hami or mps")
+	fl.StringVar(&f.handler.Format, "format", jobspec.Kubernetes, "kubernetes, hami, mps or kai")
+	fl.Int64Var(&f.handler.MPSReplicas, "mps-replicas", 0, "replicas in the configuration of NVIDIA's device plugin")
 	fl.StringVar(&f.listen, "listen", "127.0.0.1:8443", "host:port to serve at")
 	fl.StringVar(&f.files.Cert, "cert-file", "", "PEM file of the webhook's certificate (required)")
 	fl.StringVar(&f.files.Key, "key-file", "", "PEM file of its key (required)")
-	fl.DurationVar(&f.timeout, "timeout", 3*time.Second, "how long a pod waits for the fleet; keep it below the webhook's timeoutSeconds")
+	fl.DurationVar(&f.handler.Timeout, "timeout", 3*time.Second, "how long a pod waits for the fleet, five times as long for a range; keep that below the webhook's timeoutSeconds")
 	fl.StringVar(&f.question.GPU, "gpu", "", "GPU model (needed when several are known)")
 	fl.StringVar(&f.question.Driver, "driver", "", "driver version (needed when several are known)")
 	fl.StringVar(&f.question.Origin, "origin", "", "measured, imported or simulated; simulated numbers limit no pod unless named here")
 	fl.StringVar(&f.question.Margin, "margin", "", "what to ask for above the boundary, like 64MiB (default: as quota recommend)")
-	cli.AmountFlag(c, &f.form.cardMemory, "card-memory", "total memory of the card, as torch reports it (default: the card that the evidence is of)")
+	f.add(c)
 	c.MarkFlagRequired("cert-file")
 	c.MarkFlagRequired("key-file")
 	return c
@@ -100,37 +116,39 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 	reg.MustRegister(pods)
 	mux := http.NewServeMux()
 	mux.Handle("/", node.MetricsHandler(promhttp.HandlerFor(reg, promhttp.HandlerOpts{})))
-	mux.Handle("POST /mutate", webhook.Handler{Timeout: f.timeout, Log: log,
-		Count:  func(result string) { pods.WithLabelValues(result).Inc() },
-		Answer: func(ctx context.Context, q webhook.Question) (jobspec.Spec, error) { return f.answer(ctx, client, q) }})
+	h := f.handler
+	h.Log, h.Torch = log, f.options.Torch
+	h.Count = func(result string) { pods.WithLabelValues(result).Inc() }
+	h.Answer = func(ctx context.Context, q webhook.Question) (jobspec.Spec, error) { return f.answer(ctx, client, q) }
+	mux.Handle("POST /mutate", h)
 	listener, err := net.Listen("tcp", f.listen)
 	if err != nil {
 		return fmt.Errorf("listen for the API server: %w: name another address with --listen", err)
 	}
-	log.Info("webhook started", "version", a.Version, "address", listener.Addr().String(), "format", f.form.Format)
+	log.Info("webhook started", "version", a.Version, "address", listener.Addr().String(), "format", h.Format)
 	// API servers keep their connections, so the files are read for each new one.
 	current := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return f.files.Server() }}
 	return node.ServeHTTP(ctx, tls.NewListener(listener, current), mux)
 }
 
-// answer is what quota recommend prints for a pod's question.
+// answer asks a pod's question. It changes only its own copy of the flags.
 func (f webhookFlags) answer(ctx context.Context, client *api.Client, pod webhook.Question) (jobspec.Spec, error) {
-	q, form := f.question, f.form
+	q := &f.question
+	if pod.CardMemory != "" || cmp.Or(pod.GPU, q.GPU) != q.GPU { // the flag's total is of the flag's card
+		f.cardMemory = pod.CardMemory
+	}
 	q.Workload, q.Params, q.Env = pod.Workload, pod.Params, pod.Env
-	q.SeqLen, q.Batch, q.ChunkSize = pod.SeqLen, cmp.Or(pod.Batch, 1), pod.ChunkSize
+	q.Batch, q.ChunkSize = cmp.Or(pod.Batch, 1), pod.ChunkSize
 	q.GPU, q.Driver = cmp.Or(pod.GPU, q.GPU), cmp.Or(pod.Driver, q.Driver)
-	if pod.CardMemory != "" || q.GPU != f.question.GPU { // the flag's total is of the flag's card
-		var err error
-		if form.Card.Usable, err = cli.ParseAmountFlag("oomfleet/card-memory", pod.CardMemory); err != nil {
-			return jobspec.Spec{}, err
-		}
+	if f.options.Format, f.options.Torch = pod.Format, pod.Torch; jobspec.LimitsProcess(pod.Format) {
+		q.Kind = string(proto.QuotaProcess)
 	}
-	r, err := client.Quota(ctx, q.Values())
-	if err == nil {
-		err = jobspec.CheckEnforceable(r, q.Origin)
+	if err := f.resolve(); err != nil {
+		return jobspec.Spec{}, errors.New(strings.Replace(err.Error(), "--", "oomfleet/", 1))
 	}
+	r, err := f.ask(ctx, client, pod.Lengths)
 	if err != nil {
 		return jobspec.Spec{}, err
 	}
-	return jobspec.New(r, form.Options)
+	return jobspec.Enforce(r, f.options, pod.Hook)
 }

@@ -1,0 +1,74 @@
+package quota
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/cards"
+	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
+	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/jobspec"
+)
+
+// pluginFlags are what the Slurm table and the webhook have in common.
+type pluginFlags struct {
+	question   quotaflags.Question
+	options    jobspec.Options
+	cardMemory string
+}
+
+// add adds the flags, to a command that has those of the question.
+func (f *pluginFlags) add(c *cobra.Command) {
+	fl := c.Flags()
+	fl.Lookup("driver").Usage = "driver version, or several between commas (default: all drivers of the online agents)"
+	fl.StringVar(&f.options.Torch, "torch", "", "oldest PyTorch that jobs use, like 2.10 (default: any)")
+	fl.StringVar(&f.cardMemory, "card-memory", "", "memory of the card: as sold (32GB) or exact (32100MiB) (default: that of the GPU model)")
+}
+
+func (f *pluginFlags) resolve() (err error) {
+	if f.options.Card, err = cards.ParseMemory(f.cardMemory); err != nil {
+		return exitcode.Usagef("--card-memory: %w", err)
+	}
+	if err := jobspec.CheckTorch(f.options.Torch); err != nil {
+		return exitcode.Usagef("--torch: %w", err)
+	}
+	return nil
+}
+
+// ask returns the quota of one length or of a range, by default under all drivers in service.
+func (f *pluginFlags) ask(ctx context.Context, client *api.Client, lengths string) (api.Recommendation, error) {
+	once := func(driver string) (api.Recommendation, error) {
+		q := f.question
+		q.Driver = driver
+		values := q.Values()
+		if strings.ContainsAny(lengths, ".,") {
+			return client.StreamQuota(ctx, lengths, values)
+		}
+		values.Set("seq_len", lengths)
+		return client.Quota(ctx, values)
+	}
+	driver := cmp.Or(f.question.Driver, quota.AllDrivers)
+	r, err := once(driver)
+	for tries := 0; api.IsBusy(err) && tries < 15; tries++ { // each has waited some seconds there
+		r, err = once(driver)
+	}
+	if isRefusal(err, quota.UnknownDriver) && driver == quota.AllDrivers { // an older coordinator
+		r, err = once("")
+	}
+	if err != nil {
+		return r, err
+	}
+	return r, exitcode.WrongInput(jobspec.CheckEnforceable(r, f.question.Origin))
+}
+
+func isRefusal(err error, codes ...quota.Code) bool {
+	p, ok := errors.AsType[*api.Problem](err)
+	return ok && slices.Contains(codes, quota.Code(p.Code))
+}

@@ -1,0 +1,50 @@
+package jobspec
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestEnforceStartsUnderEveryTorch(t *testing.T) {
+	const older, newer, settings = allocator.EnvConf, allocator.EnvConfNew, "expandable_segments:True"
+	const fraction, bytes = "per_process_memory_fraction:0.25", "OOMFLEET_CAP_BYTES=1073741824"
+	for _, c := range []struct {
+		torch, settingsIn string
+		hook              bool
+		want              string // empty for ErrNeedsHook
+	}{
+		{"", "", false, newer + "=" + fraction},
+		{"", "", true, bytes + " " + newer + "=" + fraction},
+		{"", newer, false, newer + "=" + settings + "," + fraction},
+		{"", newer, true, bytes + " " + newer + "=" + settings + " " + older + "=" + settings},
+		{"", older, true, bytes + " " + older + "=" + settings},
+		{"", older, false, ""},
+		{"1.12.1", "", true, bytes},
+		{"2.9", "", false, ""},
+		{"2.10", older, false, older + "=" + settings + "," + fraction},
+	} {
+		var r quota.Recommendation
+		r.QuotaKind, r.Quota, r.CardTotal, r.Torch, r.GPU = proto.QuotaAllocator, proto.GiB, 4*proto.GiB, "2.11.0", "card"
+		if c.settingsIn != "" {
+			r.Env = map[string]string{c.settingsIn: settings}
+		}
+		s, err := Enforce(r, Options{Format: Kubernetes, Torch: c.torch}, c.hook)
+		var got []string
+		env := map[string]string{}
+		for _, v := range s.Vars {
+			got, env[v.Name] = append(got, v.Name+"="+v.Value), v.Value
+		}
+		if strings.Join(got, " ") != c.want || errors.Is(err, ErrNeedsHook) != (c.want == "") {
+			t.Errorf("%+v: %q, %v", c, got, err)
+		}
+		if _, err := allocator.ReadEnv(proto.Cell{Env: env}.AllocatorEnv(), cmp.Or(c.torch, "2.6")); err != nil {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
