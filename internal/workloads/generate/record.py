@@ -7,7 +7,7 @@ Each run is one JSON line. Its "use" says what it is for:
   time      the GPU did nothing else; derive.py fits the time model to it
 
 In "ops" a positive number allocates so many bytes, and -n frees the n-th latest allocation. All weights are loaded, but most
-runs execute only the first few of the trunk's 48 identical blocks. agent/runner must be on PYTHONPATH.
+runs execute only the first few of the trunk's 48 identical blocks. It needs Python 3.11, and agent/runner on PYTHONPATH.
 """
 
 import gc
@@ -17,7 +17,6 @@ import multiprocessing
 import random
 import sys
 import time
-import traceback
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -67,7 +66,7 @@ class Recorder:
 
     def mark_range(self, *args: int) -> Iterable[int]:
         """Stands in for range() in the models' modules, to see their loops over passes and chunks."""
-        caller, turns = sys._getframe(1).f_code.co_qualname, range(*args)
+        caller, turns = sys._getframe(1).f_code.co_qualname, range(*args)  # type: ignore[attr-defined]
         if caller in ("EsmFoldingTrunk.forward", "EsmFold2Model._run_trunk_loops"):
             return self.mark_turns("passes", turns)
         if caller == "chunk_layer" or len(args) == 3 and turns.step == self.run.chunk:
@@ -164,10 +163,7 @@ def record_runs(path: Path, workload: str, params: dict[str, str], runs: Iterabl
         subject = {"workload": workload, "params": params}
         print(json.dumps(subject | {"use": "load"} | recorder.load), file=out, flush=True)
         for run in runs:
-            try:
-                print(json.dumps(subject | recorder.measure(run)), file=out, flush=True)
-            except Exception:  # derive.py says if a run that it needs is missing
-                print(subject, run, traceback.format_exc(limit=-2), file=sys.stderr)
+            print(json.dumps(subject | recorder.measure(run)), file=out, flush=True)
             torch.cuda.empty_cache()
 
 
@@ -230,7 +226,10 @@ def main(folder: Path) -> None:
     for process in processes:
         process.join()
     for workload, params, runs in list_timings():
-        start(workload, params, runs).join()
+        processes.append(start(workload, params, runs))
+        processes[-1].join()
+    if any(process.exitcode for process in processes):
+        sys.exit("some runs failed; see above")
 
 
 if __name__ == "__main__":

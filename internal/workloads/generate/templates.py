@@ -1,5 +1,7 @@
 """Turns recordings of one code path at several sizes into a template that holds for every size. template.go describes the format."""
 
+from __future__ import annotations
+
 import functools
 import itertools
 import math

@@ -1,0 +1,38 @@
+package quota
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+func TestAFleetWithSeveralWaysOfLoading(t *testing.T) {
+	type params = map[string]string
+	var a Adviser
+	for i, swept := range []params{{"stem": "float16"}, {"stem": "float16", "convert": "gpu"}, {"stem": "float32"}} {
+		cell := proto.Cell{Workload: proto.Workload{Name: workloads.ESMFold, Params: workloads.Defaults(workloads.ESMFold)},
+			GPU: "NVIDIA L4", Driver: "580.1", SeqLen: 64, Batch: 1, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
+		maps.Copy(cell.Workload.Params, swept)
+		a.View.Records = a.View.Records.With(&registry.Record{Key: registry.Key{Origin: proto.OriginMeasured, Cell: cell.ID()}, Cell: cell,
+			Runs:    []registry.Run{{Kind: proto.TaskRecord, Outcome: proto.OutcomePass, Meters: proto.Meters{ForwardSeconds: float64(i + 1)}}},
+			Settled: &registry.Settlement{State: proto.CellCertified, Boundary: proto.Boundary{Boundary: proto.Bytes(i+1) * proto.GiB}}})
+	}
+	ask := func(p params) (Recommendation, error) {
+		return a.Recommend(Question{Subject: Subject{Workload: workloads.ESMFold, Params: p}, SeqLen: 64, Batch: 1, Kind: proto.QuotaAllocator})
+	}
+	for i, spellings := range [][]params{{nil, {"stem": "float16"}, {"convert": "cpu"}}, {{"convert": "gpu"}}, {{"stem": "float32"}, {"stem": "float32", "convert": "gpu"}}} {
+		for _, p := range spellings {
+			if r, err := ask(p); err != nil || r.Survive != proto.Bytes(i+1)*proto.GiB || r.Timing != (Timing{float64(i + 1), "NVIDIA L4", false}) {
+				t.Errorf("%v: %v, %+v, %v; want variant %d", p, r.Survive, r.Timing, err, i+1)
+			}
+		}
+	}
+	if _, err := ask(params{"stem": "float32", "recycles": "4"}); !strings.Contains(fmt.Sprint(err), "values of recycles covered: 1") {
+		t.Errorf("the refusal does not name recycles: %v", err)
+	}
+}
