@@ -74,7 +74,7 @@ func (c Config) Validate() error {
 		errs = append(errs, errors.New("an agent needs a work folder of its own: name one with --work-dir"))
 	}
 	if c.Presence < 0 || c.Pause < 0 || c.LongestPause < 0 || c.LookAgain < 0 || c.IdleTimeout < 0 {
-		errs = append(errs, errors.New("an agent's times cannot be negative"))
+		errs = append(errs, errors.New("an agent's timeouts cannot be negative"))
 	}
 	return errors.Join(errs...)
 }

@@ -61,7 +61,7 @@ func (a *Agent) listen(ctx context.Context, id proto.AgentID, pool proto.Pool) (
 			}
 			// Work goes on: a cancelled run then ends by itself, and its result
 			// is counted as late.
-			a.log.Warn("coordinators cannot be heard, trying again", "error", err)
+			a.log.Warn("cannot receive messages from the coordinators, trying again", "error", err)
 			wait(ctx, a.cfg.LongestPause)
 		}
 	}()
@@ -77,7 +77,7 @@ const drainLimit = 10 * time.Minute
 
 func (a *Agent) heard(id proto.AgentID, c proto.Control) {
 	if task, stopped := a.running.stop(c); stopped {
-		a.log.Info("run is ended, its task was cancelled", "task", task)
+		a.log.Info("stopping the run, its task was cancelled", "task", task)
 	}
 	if c.Drains(id) {
 		within := time.Duration(c.DrainSeconds) * time.Second
@@ -128,7 +128,7 @@ func (a *Agent) awaitDrain(ctx context.Context, takeNoMore, end context.CancelFu
 		case <-ctx.Done():
 			return
 		case <-late:
-			a.log.Warn("the time to drain is up, what runs is handed back")
+			a.log.Warn("drain timed out, the running task is handed back to the queue")
 			end()
 			return
 		case <-a.drain.wake:

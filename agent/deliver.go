@@ -86,7 +86,7 @@ func trimmed(r proto.Result) proto.Result {
 	const most = 4096 // bytes of one text
 	e := &r.Evidence
 	e.Traceback, e.Settings, e.Dtypes, e.Meters.Missing = "", nil, nil, nil
-	e.StderrTail = "(left out, with traceback, settings and dtypes: the result was larger than the queue takes)"
+	e.StderrTail = "(left out, with traceback, settings and dtypes: the result was larger than NATS allows)"
 	for _, text := range []*string{&e.Exception, &e.Message, &e.Fault, &r.Why} {
 		if len(*text) > most {
 			*text = strings.ToValidUTF8((*text)[:most], "") + " (cut)"
@@ -103,7 +103,7 @@ func (a *Agent) deliverLeftovers(ctx context.Context) error {
 	for _, name := range a.outbox.clean(a.log) {
 		p, err := a.outbox.read(name)
 		if err != nil {
-			a.log.Error("leftover result cannot be read, it is put aside", "name", name, "error", err)
+			a.log.Error("skipping an unreadable result from before the restart", "name", name, "error", err)
 			a.outbox.putAside(name)
 			continue
 		}

@@ -84,7 +84,7 @@ func (a *Agent) loop(ctx, idle context.Context, seen probe.Description) error {
 func (a *Agent) describe(ctx context.Context) (probe.Description, error) {
 	d, err := a.deps.Prober.Describe(ctx)
 	if err == nil && d.Card.UUID == "" {
-		err = errors.New("the prober names no card, and an agent is known by its card's UUID: look at the runner's hello")
+		err = errors.New("the GPU's UUID is unknown, and an agent needs it as its id: check that nvidia-smi -L lists the GPU")
 	}
 	return d, err
 }

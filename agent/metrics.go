@@ -34,7 +34,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		faults: prometheus.NewCounter(prometheus.CounterOpts{Name: "oomfleet_agent_faults_total",
 			Help: "Times the agent put itself into quarantine."}),
 		leaseFailures: prometheus.NewCounter(prometheus.CounterOpts{Name: "oomfleet_agent_lease_failures_total",
-			Help: "Lease renewals that the queue did not take."}),
+			Help: "Lease renewals that failed."}),
 		deliveryFailures: prometheus.NewCounter(prometheus.CounterOpts{Name: "oomfleet_agent_delivery_failures_total",
 			Help: "Attempts to deliver a finished run that failed."}),
 		cancelled: prometheus.NewCounter(prometheus.CounterOpts{Name: "oomfleet_agent_runs_cancelled_total",

@@ -190,7 +190,7 @@ func (o *outbox) read(name string) (entry, error) {
 	case r.Protocol != proto.Version:
 		return entry{}, fmt.Errorf("result of protocol %d, this build speaks %d", r.Protocol, proto.Version)
 	case r.Agent == "" || nameOf(r) != name:
-		return entry{}, errors.New("result does not say whose it is")
+		return entry{}, errors.New("result does not name its task and agent")
 	}
 	if l.Trace {
 		if p.events, p.meta, err = trace.ReadFile(o.path(name, traceSuffix)); err != nil {

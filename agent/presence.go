@@ -97,6 +97,6 @@ func (a *Agent) retire(ctx context.Context, id proto.AgentID) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handBackTimeout)
 	defer cancel()
 	if err := a.deps.Queue.Retire(ctx, id); err != nil {
-		a.log.Warn("announcement stays until it expires", "agent", id, "error", err)
+		a.log.Warn("cannot sign off, the agent stays listed until its entry expires", "agent", id, "error", err)
 	}
 }

@@ -110,7 +110,7 @@ func TestNoCardAtStart(t *testing.T) {
 			t.Errorf("Run: %v", err)
 		}
 		f.card.describing, f.card.says.Card.UUID = nil, ""
-		if err := f.agent(f.deps()).Run(f.Context()); err == nil || !strings.Contains(err.Error(), "names no card") {
+		if err := f.agent(f.deps()).Run(f.Context()); err == nil || !strings.Contains(err.Error(), "UUID is unknown") {
 			t.Errorf("Run: %v", err)
 		}
 		if agents, _ := f.queue.Agents(f.Context()); len(agents) != 0 {

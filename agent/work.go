@@ -37,7 +37,7 @@ func (a *Agent) work(ctx context.Context, d queue.Delivery, on probe.Description
 	if err != nil {
 		a.log.Error("task dropped", "error", err)
 		if err := d.Drop(ctx, err.Error()); err != nil {
-			a.log.Warn("bad task will come again", "error", err)
+			a.log.Warn("cannot discard an invalid task, it will be redelivered", "error", err)
 		}
 		return nil
 	}
@@ -86,7 +86,7 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 			a.metrics.cancelled.Inc()
 			return ending{delivered: true}
 		}
-		log.Info("run ended with the agent, task handed back")
+		log.Info("agent is stopping, task handed back to the queue")
 		return ending{}
 	}
 	if len(seen.Events) > 0 && task.Keeps(p.Result.Outcome, p.Result.Evidence.Meters) {
@@ -129,13 +129,13 @@ func (a *Agent) settle(ctx context.Context, d queue.Delivery, this run, end endi
 	defer cancel()
 	if !end.delivered {
 		if err := d.Retry(ctx, end.delay); err != nil {
-			a.log.Warn("task comes back when its lease ends", "task", this.task, "error", err)
+			a.log.Warn("cannot return the task, it will be redelivered when its lease ends", "task", this.task, "error", err)
 		}
 		return
 	}
 	if err := d.Ack(ctx); err != nil {
 		a.reported[this] = true
-		a.log.Warn("ack failed, the task will come again", "task", this.task, "error", err)
+		a.log.Warn("ack failed, the task will be redelivered", "task", this.task, "error", err)
 	}
 }
 

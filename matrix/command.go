@@ -16,10 +16,10 @@ import (
 // resolveCommand has asked the agents.
 func (r *reader) command(s section, at *yaml.Node) proto.Workload {
 	if other := cmp.Or(s.value("name"), s.value("params")); other != nil {
-		r.fail(follow(other), "workload.command stands alone, without name and params: a command's arguments are in the agents' configuration")
+		r.fail(follow(other), "workload.command cannot be combined with name or params: a command's arguments are in the agents' configuration")
 	}
 	if follow(at).Kind == yaml.SequenceNode || strings.Contains(follow(at).Value, " ") {
-		r.fail(follow(at), "workload.command is a name, like fold: the program and its arguments stand under commands in the agents' configuration")
+		r.fail(follow(at), "workload.command is a name, like fold: the program and its arguments belong under commands in the agents' configuration")
 		return proto.Workload{}
 	}
 	name, ok := r.word(at, "workload.command")
@@ -65,7 +65,7 @@ func (r *reader) resolveCommand(spec *Spec, agents []proto.AgentInfo) {
 // commandAdvice says how to come by a command that is missing.
 func commandAdvice(name string, agents []proto.AgentInfo) string {
 	if len(agents) > 0 && agents[0].Origin == proto.OriginSimulated {
-		return "simulated agents run no commands, it takes a GPU"
+		return "simulated agents run no commands; use an agent with a real GPU"
 	}
 	known := map[string]string{}
 	for _, a := range agents {

@@ -53,8 +53,8 @@ func TestCommandRefused(t *testing.T) {
 		{"{command: fold}", []proto.AgentInfo{one, agentWith("b", "580.1", "")}, "b has none; a has fold {seq_len}"},
 		{"{command: fold}", []proto.AgentInfo{agentWith("a", "580.1", "fold")}, "has no {seq_len}"},
 		{"{command: [python, fold.py]}", nil, "is a name"},
-		{"{command: /bin/true}", nil, "no name of a command"},
-		{"{command: fold, params: {command: other}}", []proto.AgentInfo{one}, "stands alone"},
+		{"{command: /bin/true}", nil, "not a valid command name"},
+		{"{command: fold, params: {command: other}}", []proto.AgentInfo{one}, "cannot be combined"},
 		{"{name: fold, params: {command: other}}", []proto.AgentInfo{one}, "neither esmfold"},
 	} {
 		if _, err := Expand(commandMatrix(c.workload), Options{Agents: c.agents}); err == nil || !strings.Contains(err.Error(), c.want) {

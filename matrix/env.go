@@ -41,7 +41,7 @@ func (r *reader) environment(n *yaml.Node, path string) (environment, bool) {
 		r.fail(n, "%s has a list as an item; an item is a mapping of variables, {} for the default settings", path)
 	}
 	if len(pairs) > maxVariables {
-		r.fail(n, "%s: %d variables in one item; at most %d are set", path, len(pairs), maxVariables)
+		r.fail(n, "%s: %d variables in one item; at most %d are allowed", path, len(pairs), maxVariables)
 		return environment{}, false
 	}
 	vars := map[string]string{}
@@ -214,7 +214,7 @@ var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 func (r *reader) variable(p pair, path string) {
 	name := path + "." + p.name
 	if !variableName.MatchString(p.name) {
-		r.fail(p.key, "%s: %q is no name for a variable; names have letters, digits and _ and do not begin with a digit", path, p.name)
+		r.fail(p.key, "%s: %q is not a valid variable name; names have letters, digits and _ and do not begin with a digit", path, p.name)
 		return
 	}
 	if reason := owner(p.name); reason != "" {
@@ -227,7 +227,7 @@ func (r *reader) variable(p pair, path string) {
 	case strings.ContainsFunc(p.text, func(c rune) bool { return isControl(c) && c != '\t' }):
 		r.fail(p.value, "%s has a NUL or another control character in its value", name)
 	case len(p.text) > maxEnvValue:
-		r.fail(p.value, "%s has %d bytes in its value; at most %d are set", name, len(p.text), maxEnvValue)
+		r.fail(p.value, "%s has %d bytes in its value; at most %d are allowed", name, len(p.text), maxEnvValue)
 	case p.name == allocator.EnvConf || p.name == allocator.EnvConfNew:
 		r.allocatorSettings(p, name)
 	case p.name == workspaceConf && !workspaceForm.MatchString(p.text):

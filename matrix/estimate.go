@@ -55,5 +55,5 @@ func (e *Expansion) Estimate() Estimate {
 
 // String is the estimate for people.
 func (e Estimate) String() string {
-	return fmt.Sprintf("%d cells: up to %d recordings and about %d probes", e.Cells, e.Recordings, e.Probes)
+	return fmt.Sprintf("%d cells: up to %d recordings and about %d test runs", e.Cells, e.Recordings, e.Probes)
 }

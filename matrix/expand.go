@@ -51,7 +51,7 @@ func Expand(source []byte, options Options) (*Expansion, error) {
 // leave keeps `installed` as it is, and says what that means.
 func (r *reader) leave(spec *Spec) {
 	if spec.commandAt != nil {
-		r.notice(spec.commandAt, "the text of a command is part of its cells, and only a fleet knows it")
+		r.notice(spec.commandAt, "cell ids depend on the command line in the agents' configuration, which only a fleet knows")
 	}
 	if spec.saysInstalled() {
 		r.notice(spec.axes.at, "installed stands for the GPU and the drivers of the registered agents, which only a fleet knows; each driver gets cells of its own")
@@ -79,7 +79,7 @@ func (r *reader) resolve(spec *Spec, stacks []proto.Stack) {
 	case spec.GPU == Installed:
 		spec.GPU = models[0]
 	case spec.GPU != "" && len(models) > 0 && !slices.Contains(models, spec.GPU):
-		r.notice(at, "no registered agent has the GPU %s (there is %s); its cells wait until one comes%s",
+		r.notice(at, "no registered agent has the GPU %s (there is %s); its cells wait until one comes online%s",
 			spec.GPU, strings.Join(models, ", "), suggestion(spec.GPU, models))
 	}
 	drivers := distinctTexts(stacks, func(s proto.Stack) (string, bool) { return s.Driver, s.GPU == spec.GPU })
@@ -112,7 +112,7 @@ func (r *reader) drivers(name, gpu string, sel *selection, installed []string) {
 			}
 		default:
 			if len(installed) > 0 && !slices.Contains(installed, e.value) {
-				r.notice(e.at, "no registered agent has driver %s on the GPU %s (there is %s); its cells wait until one comes",
+				r.notice(e.at, "no registered agent has driver %s on the GPU %s (there is %s); its cells wait until one comes online",
 					e.value, gpu, strings.Join(installed, ", "))
 			}
 			resolved = append(resolved, e)
@@ -184,7 +184,7 @@ func (r *reader) combine(spec *Spec) []proto.Cell {
 			}
 		})
 		if doubled > 0 {
-			r.notice(rule.at, "this rule names %d of its %d cells for the second time; they count once", doubled, size)
+			r.notice(rule.at, "%d of this rule's %d cells are already in the matrix; they run once", doubled, size)
 		}
 	}
 	slices.SortFunc(cells, proto.Cell.Compare)

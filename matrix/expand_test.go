@@ -169,7 +169,7 @@ func TestLongLine(t *testing.T) {
 
 func TestTooLarge(t *testing.T) {
 	_, err := Expand([]byte("#"+strings.Repeat(" ", MaxSource)), Options{})
-	if err == nil || !strings.Contains(err.Error(), "at most 262144 are read") {
+	if err == nil || !strings.Contains(err.Error(), "262144 bytes, which is the limit") {
 		t.Errorf("%v", err)
 	}
 }

@@ -53,7 +53,7 @@ func distinct[T any](r *reader, name string, entries []entry[T]) []entry[T] {
 	kept := entries[:0:0]
 	for _, e := range entries {
 		if first, ok := seen[keyOf(e.value)]; ok {
-			r.notice(e.at, "%s: this value is there already%s and counts once", name, onLine(first))
+			r.notice(e.at, "%s: this value is listed twice%s and counts once", name, onLine(first))
 			continue
 		}
 		seen[keyOf(e.value)] = e.at

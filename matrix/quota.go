@@ -40,7 +40,7 @@ func (r *reader) quota(n *yaml.Node, spec *Spec) {
 	least, leastOK := r.bound(s, "min", spec.Step, stepHolds)
 	most, mostOK := r.bound(s, "max", spec.Step, stepHolds)
 	if at := s.value("max"); at != nil && mostOK && most == 0 {
-		r.fail(follow(at), "quota.max is 0, so no quota is left; remove the key for the card's memory")
+		r.fail(follow(at), "quota.max is 0, so nothing could run; remove the key to allow the whole card")
 	} else if at != nil && leastOK && mostOK && least >= most {
 		r.fail(follow(at), "quota.max %v is not above quota.min %v", most, least)
 	}
@@ -70,7 +70,7 @@ func (r *reader) step(at *yaml.Node) (proto.Bytes, bool) {
 	}
 	if step <= 0 || step%proto.DefaultStep != 0 {
 		near := max(proto.DefaultStep, nearestMultiple(step, proto.DefaultStep))
-		r.fail(at, "quota.step: %q is not a positive multiple of %v, the driver's page; the nearest is %v", at.Value, proto.DefaultStep, near)
+		r.fail(at, "quota.step: %q is not a positive multiple of %v, the driver's page size; the nearest is %v", at.Value, proto.DefaultStep, near)
 		return 0, false
 	}
 	return step, true
@@ -90,7 +90,7 @@ func (r *reader) bound(s section, key string, step proto.Bytes, judge bool) (pro
 	if key == "min" {
 		inside = value.RoundUp(step)
 	}
-	r.notice(at, "%s: %q is not a multiple of the step, %v; %v is taken", s.name(key), at.Value, step, inside)
+	r.notice(at, "%s: %q is not a multiple of the step, %v; it is rounded to %v", s.name(key), at.Value, step, inside)
 	return inside, true
 }
 
@@ -132,7 +132,7 @@ func (r *reader) search(n *yaml.Node, search *proto.Search) {
 	}
 	r.certify(at, text, search)
 	if search.Strategy == proto.StrategyBisect && search.Certify != proto.CertifyEdges {
-		r.fail(at, "search.certify: a bisection finds its edge with real probes, so %q cannot be asked of it; remove the key", text)
+		r.fail(at, "search.certify: strategy bisect always verifies the boundary by real runs, so %q does not apply; remove the key", text)
 	}
 }
 

@@ -122,7 +122,7 @@ func howToList(text string) string {
 		return fmt.Sprintf("; write %s for one number, or the list [%s]", whole, strings.Join(strings.FieldsFunc(text, func(c rune) bool { return c == ',' || c == ' ' }), ", "))
 	}
 	if stepped.MatchString(text) {
-		return "; a range goes up, in steps of 1 or more, to no more than the largest value"
+		return "; a range must go up, in steps of 1 or more, and stay within the axis's limit"
 	}
 	return ""
 }

@@ -116,20 +116,20 @@ func (r *reader) mapping(n *yaml.Node, path string) bool {
 
 func (r *reader) unknown(n *yaml.Node, name, key string, known []string) {
 	if key == "<<" {
-		r.fail(n, "%s: merge keys are not read here; write the keys out", name)
+		r.fail(n, "%s: YAML merge keys are not supported; write the keys out", name)
 		return
 	}
 	if word, ok := Nearest(key, known); ok {
 		r.fail(n, `unknown key %q; did you mean %q?`, name, word)
 		return
 	}
-	r.fail(n, "unknown key %q; known here: %s", name, strings.Join(known, ", "))
+	r.fail(n, "unknown key %q; valid keys: %s", name, strings.Join(known, ", "))
 }
 
 func (r *reader) key(n *yaml.Node) (string, bool) {
 	n = follow(n)
 	if n.Kind != yaml.ScalarNode {
-		r.fail(n, "a key is a plain word, this one is %s", kindOf(n))
+		r.fail(n, "a key must be a plain word, but this one is %s", kindOf(n))
 		return "", false
 	}
 	return n.Value, true

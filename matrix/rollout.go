@@ -39,7 +39,7 @@ func (r *reader) rollout(n *yaml.Node, spec *Spec) {
 	}
 	policy := &proto.RolloutPolicy{MaxPerDay: DefaultMaxPerDay, Margin: DefaultMargin, Confidence: DefaultConfidence}
 	if at := s.value("on"); at == nil {
-		r.fail(s.node, "rollout.on is missing: new-stack sweeps again whenever an agent announces a new GPU or driver")
+		r.fail(s.node, "rollout.on is missing: write new-stack to sweep again whenever an agent reports a new GPU or driver")
 	} else {
 		r.choice(at, "rollout.on", []string{string(proto.TriggerNewStack)})
 	}
@@ -48,7 +48,7 @@ func (r *reader) rollout(n *yaml.Node, spec *Spec) {
 	}
 	if at := s.value("margin"); at != nil {
 		if margin, ok := r.amount(follow(at), "rollout.margin"); ok && margin == 0 {
-			r.fail(follow(at), "rollout.margin is 0, so every difference would matter and none could be called the same; the step, %v, is a small one", spec.Step)
+			r.fail(follow(at), "rollout.margin is 0, so no two drivers could ever count as the same; try %v or more", spec.Step)
 		} else {
 			policy.Margin = margin
 		}
@@ -62,7 +62,7 @@ func (r *reader) rollout(n *yaml.Node, spec *Spec) {
 	if spec.awaitsStacks() {
 		spec.Rollout = policy
 	} else if at := r.fixedAt(spec); at != nil {
-		r.fail(at, "rollout waits for new stacks, but axes.driver names fixed versions; write installed among them")
+		r.fail(at, "rollout.on waits for new drivers, but axes.driver names only fixed versions; add installed to it")
 	}
 }
 

@@ -28,7 +28,7 @@ func (r *reader) rules(s section, key string) []selection {
 		r.fail(n, "%s is %s; it needs a list of rules, each a mapping of axes", key, kindOf(n))
 		return nil
 	case len(n.Content) > maxRules:
-		r.fail(n, "%s has %d rules; at most %d are read", key, len(n.Content), maxRules)
+		r.fail(n, "%s has %d rules; at most %d are allowed", key, len(n.Content), maxRules)
 		return nil
 	}
 	var rules []selection

@@ -65,7 +65,7 @@ func (r *reader) overrideValue(path, text, set string) (*yaml.Node, string) {
 		return r.overrideEnv(text, set), ""
 	case strings.HasPrefix(path, "env.") || strings.HasPrefix(path, "axes.env."):
 		name := path[strings.LastIndexByte(path, '.')+1:]
-		return nil, fmt.Sprintf("%s cannot be set by itself; an environment is set whole: axes.env=%s=%s", path, name, text)
+		return nil, fmt.Sprintf("%s cannot be set by itself; set all variables at once: axes.env=%s=%s", path, name, text)
 	case isAxis && slices.Contains(keysOf(reflect.TypeFor[FileAxes]()), axis):
 		list := r.made(yaml.SequenceNode, "", set)
 		if text != "" {
@@ -84,9 +84,9 @@ func (r *reader) overrideValue(path, text, set string) (*yaml.Node, string) {
 	}
 	known := append(settable(), "workload.params.NAME", "exclude", "include")
 	if word, ok := Nearest(path, known); ok {
-		return nil, fmt.Sprintf("there is nothing called %q to set; did you mean %q?", path, word)
+		return nil, fmt.Sprintf("there is no key %q to set; did you mean %q?", path, word)
 	}
-	return nil, fmt.Sprintf("there is nothing called %q to set; known here: %s", path, strings.Join(known, ", "))
+	return nil, fmt.Sprintf("there is no key %q to set; valid keys: %s", path, strings.Join(known, ", "))
 }
 
 // overrideEnv makes a list of one environment. Commas belong to the value, the

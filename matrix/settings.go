@@ -29,9 +29,9 @@ func (r *reader) allocatorSettings(p pair, name string) {
 		case !ok && strings.Contains(option, "="):
 			r.fail(p.value, "%s: %q has an = where torch wants a colon: %s", name, item, strings.Replace(option, "=", ":", 1))
 		case !ok:
-			r.fail(p.value, "%s: %q is no option with a value; options look like expandable_segments:True", name, item)
+			r.fail(p.value, "%s: %q is not of the form option:value; options look like expandable_segments:True", name, item)
 		case option == "per_process_memory_fraction":
-			r.fail(p.value, "%s: %s would set a second limit beside the quota, which is the fleet's to set", name, option)
+			r.fail(p.value, "%s: %s cannot be used, because the sweep sets the cap itself", name, option)
 		case !slices.Contains(allocator.Keys(), option):
 			r.notice(p.value, "%s: the option %q is not known here and is passed on as it is%s", name, option, suggestion(option, allocator.Keys()))
 		default:
@@ -80,7 +80,7 @@ func (r *reader) poorSettings(p pair, name string, values map[string]string) {
 		r.notice(p.value, "%s: expandable_segments together with max_split_size_mb can make reserved memory grow to the whole quota", name)
 	}
 	if values["backend"] == "cudaMallocAsync" {
-		r.notice(p.value, "%s: cudaMallocAsync has no trace to predict from; its cells are bisected", name)
+		r.notice(p.value, "%s: cudaMallocAsync cannot be recorded, so its cells are bisected with real runs", name)
 	}
 	if values["max_split_size_mb"] == "20" {
 		r.notice(p.value, "%s: older versions of torch want more than 20 for max_split_size_mb", name)

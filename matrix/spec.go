@@ -147,9 +147,9 @@ func (r *reader) header(s section, spec *Spec) {
 	kept := plainName.Replace(strings.ToLower(strings.TrimSpace(text)))
 	switch {
 	case ok && !sweepName.MatchString(kept):
-		r.fail(follow(at), "name: %q is not up to 63 lower-case letters, digits and inner hyphens", text)
+		r.fail(follow(at), "name: %q must be up to 63 lower-case letters, digits and inner hyphens", text)
 	case ok && kept != text:
-		r.notice(follow(at), "name: the sweep is called %s, as its name is part of addresses", kept)
+		r.notice(follow(at), "name: the sweep is called %s, because its name is used in URLs", kept)
 	}
 	spec.Name = kept
 }
@@ -176,7 +176,7 @@ func (r *reader) target(n *yaml.Node, spec *Spec) {
 		return
 	}
 	if len(text) > maxGPUName || strings.ContainsFunc(text, func(c rune) bool { return !unicode.IsPrint(c) }) || text != strings.TrimSpace(text) {
-		r.fail(at, "target.gpu: %q is no product name as NVML prints it, for example NVIDIA H200", text)
+		r.fail(at, "target.gpu: %q is not a GPU name as nvidia-smi prints it, for example NVIDIA H200", text)
 		return
 	}
 	spec.GPU, spec.gpuAt = text, at

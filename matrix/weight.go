@@ -18,7 +18,7 @@ func (r *reader) weigh(spec *Spec, cells int) {
 		}
 	}
 	if total := (each + variables) * cells; total > maxText {
-		r.fail(spec.axes.at, "the parameters and variables of %d cells come to %d MiB, with %d KiB for each; at most %d MiB are kept: put long ones into a file of the agents, or split the sweep",
+		r.fail(spec.axes.at, "the parameters and variables of %d cells come to %d MiB, with %d KiB for each; the limit is %d MiB: put long values into a file on the agents, or split the sweep",
 			cells, total>>20, (each+variables+1023)>>10, maxText>>20)
 	}
 }

@@ -38,14 +38,14 @@ func TestBombs(t *testing.T) {
 		fmt.Fprintf(&laughs, "  - &a%d {seq_len: [*a%d, *a%d, *a%d]}\n", i+1, i, i, i)
 	}
 	for name, c := range map[string]struct{ source, says string }{
-		"parameters times cells": {file("{name: 'a:b', params: {"+params.String()+"}}", "batch: [1, 2], seq_len: "+list(5000, "%d"), ""), "MiB are kept"},
-		"variables times cells":  {file(esmfold, "batch: [1, 2], seq_len: "+list(5000, "%d")+", env: [{A: "+strings.Repeat("y", 4000)+", B: "+strings.Repeat("y", 4000)+"}]", ""), "MiB are kept"},
+		"parameters times cells": {file("{name: 'a:b', params: {"+params.String()+"}}", "batch: [1, 2], seq_len: "+list(5000, "%d"), ""), "the limit is"},
+		"variables times cells":  {file(esmfold, "batch: [1, 2], seq_len: "+list(5000, "%d")+", env: [{A: "+strings.Repeat("y", 4000)+", B: "+strings.Repeat("y", 4000)+"}]", ""), "the limit is"},
 		"laughs":                 {file(esmfold, "batch: [1], seq_len: &a0 [1, 2]", "include:\n"+laughs.String()), "is a list"},
 		"itself":                 {file(esmfold, "batch: [1], seq_len: &s [1, *s]", ""), "is a list"},
 		"deep":                   {file(esmfold, "batch: [1], seq_len: "+strings.Repeat("[", 90_000)+strings.Repeat("]", 90_000), ""), "not YAML"},
 		"wide":                   {file(esmfold, "batch: [1, 2, 3, 4], seq_len: "+list(20_000, "%d"), ""), "cells"},
 		"rules":                  {file(esmfold, "batch: [1, 2], seq_len: "+list(3000, "%d"), "exclude:\n  - &r {seq_len: "+list(3000, "%d")+"}\n"+strings.Repeat("  - *r\n", 20_000)), "rules; at most"},
-		"large":                  {file(esmfold, "batch: [1], seq_len: [1]", strings.Repeat("# x\n", matrix.MaxSource)), "bytes; at most"},
+		"large":                  {file(esmfold, "batch: [1], seq_len: [1]", strings.Repeat("# x\n", matrix.MaxSource)), "which is the limit"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			begin := time.Now()

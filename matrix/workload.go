@@ -117,7 +117,7 @@ func (r *reader) weights(at *yaml.Node, text string) string {
 	switch {
 	case text == "random":
 	case !path.IsAbs(text):
-		r.fail(at, "workload.params.weights: %q is neither random nor an absolute path; agents have no working directory of yours", text)
+		r.fail(at, "workload.params.weights: %q is neither random nor an absolute path; give the checkpoint's full path on the agents", text)
 	case strings.ContainsFunc(text, isControl):
 		r.fail(at, "workload.params.weights: a control character in the path")
 	}
@@ -138,7 +138,7 @@ func (r *reader) freeParams(n *yaml.Node) map[string]string {
 		return nil
 	}
 	if len(n.Content)/2 > maxParams {
-		r.fail(n, "workload.params has %d keys; at most %d are passed on", len(n.Content)/2, maxParams)
+		r.fail(n, "workload.params has %d keys; at most %d are allowed", len(n.Content)/2, maxParams)
 		return nil
 	}
 	params := map[string]string{}
@@ -153,9 +153,9 @@ func (r *reader) freeParams(n *yaml.Node) map[string]string {
 		case twice:
 			r.fail(n.Content[i], "workload.params.%s is set twice", key)
 		case key == "" || strings.ContainsFunc(key, isControl):
-			r.fail(n.Content[i], "workload.params: %q is no name for a parameter", key)
+			r.fail(n.Content[i], "workload.params: %q is not a valid parameter name", key)
 		case strings.ContainsRune(text, 0) || len(text) > maxParamText:
-			r.fail(n.Content[i+1], "workload.params.%s: a value has no NUL and at most %d bytes", key, maxParamText)
+			r.fail(n.Content[i+1], "workload.params.%s: a value must have no NUL character and at most %d bytes", key, maxParamText)
 		case ok:
 			params[key] = text
 		}

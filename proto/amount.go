@@ -75,7 +75,7 @@ func ParseAmount(text string) (Amount, error) {
 		case 1: // bytes have no decimals
 			digits = whole
 		case KiB, MiB: // no card has a thousand GiB, so those are decimals
-			return Amount{}, fmt.Errorf("%.80q can be %s or %s: write the one that is meant", text, spelled(whole, unit), spelled(digits+"0", unit))
+			return Amount{}, fmt.Errorf("%.80q can be %s or %s: write the one that you mean", text, spelled(whole, unit), spelled(digits+"0", unit))
 		}
 	}
 	value, ok := new(big.Rat).SetString(digits)

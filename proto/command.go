@@ -43,7 +43,7 @@ func CheckCommandName(name string) error {
 	case name == "esmfold" || name == "check":
 		return fmt.Errorf("%s is a built-in workload: give the command another name", name)
 	case !commandName.MatchString(name):
-		return fmt.Errorf("%.80q is no name of a command: use up to 63 letters, digits, dots, - and _", name)
+		return fmt.Errorf("%.80q is not a valid command name: use up to 63 letters, digits, dots, - and _", name)
 	}
 	return nil
 }
@@ -70,7 +70,7 @@ func (c Command) Validate() error {
 	for _, word := range c.For(Cell{}) {
 		for _, left := range placeholder.FindAllString(word, -1) {
 			if left[0] != '$' { // ${NAME} is the program's own
-				return fmt.Errorf("%s stands for nothing: there are {seq_len}, {batch} and {chunk_size}", left)
+				return fmt.Errorf("%s is not a placeholder: use {seq_len}, {batch} and {chunk_size}", left)
 			}
 		}
 	}

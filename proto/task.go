@@ -105,7 +105,7 @@ func (t Task) Validate() error {
 		}
 	case TaskProbe:
 		if t.Quota <= 0 {
-			errs = append(errs, fmt.Errorf("a probe needs a quota, got %d bytes", int64(t.Quota)))
+			errs = append(errs, fmt.Errorf("a test run needs a quota, got %d bytes", int64(t.Quota)))
 		}
 	default:
 		errs = append(errs, fmt.Errorf("unknown kind %.80q", t.Kind))

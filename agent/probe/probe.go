@@ -98,5 +98,5 @@ type Process struct {
 // Silent is the error of a driver that hangs: what was asked of it for so long
 // has no answer.
 func Silent(within time.Duration) error {
-	return fmt.Errorf("the driver has not answered for %v: look at dmesg, and whether nvidia-smi answers; a card that hangs wants a reset or its machine a restart", within)
+	return fmt.Errorf("the driver has not answered for %v: look at dmesg and try nvidia-smi; if the GPU hangs, reset it or restart the machine", within)
 }

@@ -401,7 +401,7 @@ def own_workload(name):
     if folder is None:  # the runner was started by hand
         return getattr(importlib.import_module(module), function)
     top = module.partition(".")[0]
-    outside = ModuleNotFoundError(f"the agent's --python-path {folder or '(none)'} has no module {top}: a workload of your own lies there", name=top)
+    outside = ModuleNotFoundError(f"the agent's --python-path {folder or '(none)'} has no module {top}: put your workload's module in that folder", name=top)
     if not folder or importlib.machinery.PathFinder.find_spec(top, [folder]) is None:
         raise outside
     found = importlib.import_module(module)
@@ -410,7 +410,7 @@ def own_workload(name):
         raise outside
     own = getattr(found, function)
     if not os.path.realpath(getattr(getattr(own, "__code__", None), "co_filename", "/")).startswith(inside):
-        raise AttributeError(f"{name} is no function that is written in the agent's --python-path")
+        raise AttributeError(f"{name} is not a function defined in the agent's --python-path")
     return own
 
 
@@ -765,7 +765,7 @@ class Parent:
                 self.kill()
             if request["op"] == "run":
                 if self.run_id is not None:
-                    emit("fault", id=request["id"], message="the runner was asked for a second run while one is on")
+                    emit("fault", id=request["id"], message="the runner was asked for a second run while one is in progress")
                     continue
                 self.start(request)
         return True

@@ -155,7 +155,7 @@ func (s Server) run(ctx context.Context, req runner.Request, requests <-chan rec
 			case r.request.Op == runner.OpKill && r.request.ID == req.ID:
 				kill()
 			case r.request.Op == runner.OpRun:
-				err = runner.WriteEvent(out, &runner.Fault{ID: r.request.ID, Message: "the runner was asked for a second run while one is on"})
+				err = runner.WriteEvent(out, &runner.Fault{ID: r.request.ID, Message: "the runner was asked for a second run while one is in progress"})
 			}
 		}
 	}

@@ -327,7 +327,7 @@ func TestWhatWasNotRecordedIsUnsupported(t *testing.T) {
 		"two caps": {func(r *runner.Request) {
 			r.QuotaBytes = 12 << 30
 			r.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "per_process_memory_fraction:0.05"}
-		}, "a cap of its own", true},
+		}, "conflicts with the cap", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			req := request(256, 1, 0)

@@ -179,7 +179,7 @@ func (w *world) limitOf(req runner.Request, quota proto.Bytes) (allocator.Limit,
 	case kind == proto.QuotaAllocator:
 		if limit.Cap != 0 && limit.Cap != int64(quota) || w.settings.ZeroFraction {
 			return limit, &rejection{exception: "ValueError", bad: true,
-				message: "per_process_memory_fraction sets a cap of its own beside the quota: drop it from the environment"}
+				message: "per_process_memory_fraction conflicts with the cap that the sweep sets: remove it from the environment"}
 		}
 		limit.Cap = int64(quota)
 	case quota < w.context:

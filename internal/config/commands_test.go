@@ -24,7 +24,7 @@ commands:
 		`fold: [python, "a\nb"]`:         "line break",
 		"fold: []":                       "names no program",
 		"esmfold: [python]":              "built-in workload",
-		`"a:b": [python]`:                "no name of a command",
+		`"a:b": [python]`:                "not a valid command name",
 		"fold: [python]\n  fold: [perl]": "twice",
 		"- python":                       "a name for each command",
 	} {
