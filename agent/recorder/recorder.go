@@ -7,7 +7,7 @@
 // program, and afterwards each PID.json of the answers' folder is a Report.
 //
 // A program cannot undo its recording: its calls of _record_memory_history do nothing
-// (its own snapshots have no stacks), peaks that it resets are remembered, and a
+// (its own snapshots follow the Order), peaks that it resets are remembered, and a
 // fraction that it sets cannot lift the quota. It needs Python 3.9 and torch 2.1.
 //
 // Start reading at Order, then Report and recorder.py.
@@ -49,6 +49,8 @@ type Order struct {
 	UntilUnix int64
 	// NoSnapshot asks for reports alone.
 	NoSnapshot bool
+	// Stacks adds the Python stack of each allocation to the snapshot.
+	Stacks bool
 }
 
 // The variables that an Order travels in.
@@ -58,13 +60,14 @@ const (
 	envDevices = "OOMFLEET_RECORD_DEVICES"
 	envUntil   = "OOMFLEET_RECORD_UNTIL"
 	envTrace   = "OOMFLEET_RECORD_TRACE"
+	envStacks  = "OOMFLEET_RECORD_STACKS"
 	pythonPath = "PYTHONPATH"
 )
 
 // Environ is an environment with the order in it, for the program and all that it
 // starts.
 func (o Order) Environ(environ []string) []string {
-	env := append(withHook(environ, o.Hook, envAnswers, envQuota, envDevices, envUntil, envTrace), envAnswers+"="+o.Answers)
+	env := append(withHook(environ, o.Hook, envAnswers, envQuota, envDevices, envUntil, envTrace, envStacks), envAnswers+"="+o.Answers)
 	if o.Quota > 0 {
 		env = append(env, envQuota+"="+strconv.FormatInt(o.Quota, 10))
 	}
@@ -76,6 +79,9 @@ func (o Order) Environ(environ []string) []string {
 	}
 	if o.NoSnapshot {
 		env = append(env, envTrace+"=0")
+	}
+	if o.Stacks {
+		env = append(env, envStacks+"=1")
 	}
 	return env
 }
@@ -108,6 +114,7 @@ type Report struct {
 	State   State  `json:"state"`
 	Versions
 	Allocator
+	Activity
 	// Problem is why there is no recording, or no whole one; empty for none.
 	Problem string `json:"problem"`
 	// Exception and Message are of the error that ended the program.
@@ -118,6 +125,17 @@ type Report struct {
 	// Snapshot is the file beside the report; empty for none.
 	Snapshot string   `json:"snapshot"`
 	Devices  []Device `json:"devices"`
+}
+
+// Activity is what a process did that its allocator's history does not show.
+type Activity struct {
+	// Started and Ended bound its use of CUDA, in Unix seconds; 0 if not known.
+	Started float64 `json:"started"`
+	Ended   float64 `json:"ended"`
+	// ColdCompile is whether torch.compile missed its cache, ReadCardMemory whether
+	// code outside torch asked for the GPU's memory; nil if not known.
+	ColdCompile    *bool `json:"cold_compile"`
+	ReadCardMemory *bool `json:"read_card_memory"`
 }
 
 // Allocator is how the process's allocator was set, and how much of its history is kept.
@@ -156,7 +174,7 @@ type Device struct {
 	// RaisedOOMs is how many of the OOMs reached Python code; libraries such as
 	// cuDNN handled the others. It is nil where the recorder did not count them.
 	RaisedOOMs *int64 `json:"raised_ooms"`
-	// Outside is what the process held beside the allocator's memory; nil where
+	// Outside is the most that the process held beside the allocator's memory; nil where
 	// the driver does not tell.
 	Outside *int64 `json:"outside_allocator_bytes"`
 	// ByDifference says that Outside comes from the whole card's use, before and

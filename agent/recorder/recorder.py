@@ -11,7 +11,9 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import ctypes
 import functools
+import itertools
 import json
 import os
 import pickle
@@ -19,6 +21,7 @@ import signal
 import sys
 import threading
 import time
+import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -28,6 +31,7 @@ from oomfleet_gpu import Card, RaisedOOMs, driver_version, list_cards, read_coun
 # the snapshot is written. Where a run has more events, PyTorch keeps the newest.
 MAX_EVENTS = 2_000_000
 LOOK_SECONDS = 0.25
+SAMPLE_SECONDS = 0.05
 # A cap does not count the last pages of expandable segments.
 CAP_SLACK = 40 << 20
 
@@ -39,6 +43,107 @@ def around(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
         setattr(owner, name, functools.wraps(inner)(lambda *args, **more: wrapper(inner, *args, **more)))
 
 
+def loaded_driver() -> Any:
+    """Returns libcuda if this process has loaded it."""
+    try:
+        return ctypes.CDLL("libcuda.so.1", mode=os.RTLD_NOLOAD)
+    except OSError:
+        return None
+
+
+class OutsideMeter:
+    """Finds the most that this process holds of each GPU outside PyTorch's allocator: context, kernels, other libraries."""
+
+    def __init__(self, cuda: Any) -> None:
+        self.cuda = cuda
+        self.uuids: dict[int, str] = {}
+        # By UUID: what the whole GPU used when torch started CUDA, and the most that this process had held until then.
+        self.used_before: dict[str, int | None] = {}
+        self.early: dict[str, int] = {}
+        # By device and by whether it is the whole GPU's difference: the peak, and the reading that was last accounted for.
+        self.peaks: dict[tuple[int, bool], int] = {}
+        self.last: dict[int, tuple[int, bool]] = {}
+        # A child that was forked in the middle of a call would inherit the locks of NVIDIA's libraries.
+        self.calling = threading.RLock()
+        os.register_at_fork(before=self.calling.acquire, after_in_parent=self.calling.release, after_in_child=self.calling.release)
+
+    @functools.cached_property
+    def cards(self) -> dict[str, Card]:
+        """Opened by the process that uses CUDA, not by one that it was forked from."""
+        return list_cards()
+
+    def sample_early(self) -> None:
+        """Watches until torch starts CUDA, for a first stage that uses another library."""
+        with contextlib.suppress(Exception):  # later samples meet the same fault, and report it
+            while not self.cuda.is_initialized():
+                time.sleep(SAMPLE_SECONDS)
+                with self.calling:
+                    driver = loaded_driver()
+                    if driver and not self.used_before and driver.cuDeviceGetCount(ctypes.byref(ctypes.c_int())) == 0:
+                        self.early = {name: max(card.own() or 0, self.early.get(name, 0)) for name, card in self.cards.items()}
+
+    def begin(self) -> None:
+        with self.calling:
+            self.used_before = {name: card.used() for name, card in self.cards.items()}
+
+    def find_uuid(self, i: int) -> str:
+        """Older versions of torch do not tell a device's UUID. Then the driver does, or else CUDA_VISIBLE_DEVICES."""
+        found, driver = getattr(self.cuda.get_device_properties(i), "uuid", None), loaded_driver()
+        if len(self.cards) == 1:
+            return next(iter(self.cards))
+        device, raw = ctypes.c_int(), ctypes.create_string_buffer(16)
+        if not found and driver and driver.cuDeviceGet(ctypes.byref(device), i) == 0 and driver.cuDeviceGetUuid(raw, device) == 0:
+            found = uuid.UUID(bytes=raw.raw)
+        if found:
+            return f"GPU-{found}"
+        visible = os.environ.get("CUDA_VISIBLE_DEVICES", "").replace(",", " ").split()
+        entry = visible[i] if i < len(visible) else str(i)
+        return next((name for at, name in enumerate(self.cards) if entry == str(at) or name.startswith(entry)), "")
+
+    def read(self, i: int) -> tuple[int, bool] | None:
+        """Returns what the process holds of a device, and whether that had to be taken from the whole GPU's use."""
+        if i not in self.uuids:
+            self.uuids[i] = self.find_uuid(i)
+        card, before = self.cards.get(self.uuids[i]), self.used_before.get(self.uuids[i])
+        with self.calling:
+            if card and (own := card.own()) is not None:
+                return own, False
+            if card and before is not None and (used := card.used()) is not None:
+                return used - before, True
+        return None
+
+    def read_allocator(self, i: int) -> list[int]:
+        stats = self.cuda.memory_stats(i)
+        return [stats.get(key, 0) for key in ("reserved_bytes.all.current", "reserved_bytes.all.allocated", "num_alloc_retries")]
+
+    def sample(self, i: int) -> None:
+        """A reading counts only if the allocator neither took nor returned memory around it."""
+        if self.read(i) == self.last.get(i):  # the usual case, which holds the interpreter's lock least
+            return
+        before, reading, after = self.read_allocator(i), self.read(i), self.read_allocator(i)
+        if reading and before == after:
+            held, by_difference = self.last[i] = reading
+            self.peaks[i, by_difference] = max(held - after[0], self.peaks.get((i, by_difference), 0))
+
+    def describe(self, i: int, peak_allocated: int) -> dict[str, Any]:
+        """Returns a device's part of the report. An early stage could use the room that the allocator took later."""
+        self.last.pop(i, None)
+        self.sample(i)
+        for by_difference in (False, True):
+            if (i, by_difference) in self.peaks:
+                peak = max(self.peaks[i, by_difference], self.early.get(self.uuids[i], 0) - peak_allocated)
+                return {"uuid": self.uuids[i], "outside_allocator_bytes": peak, "outside_by_difference": by_difference}
+        return {"uuid": self.uuids[i]}
+
+
+def compiled_cold() -> bool | None:
+    """Returns whether torch.compile missed its cache; None if it compiled without one."""
+    counters = getattr(sys.modules.get("torch._dynamo.utils"), "counters", {}).get("inductor", {})
+    if counters.get("fxgraph_cache_miss"):
+        return True
+    return None if counters and not counters.get("fxgraph_cache_hit") else False
+
+
 class Recorder:
     """What is recorded of one process. A fork before CUDA's first call begins one of its own."""
 
@@ -47,9 +152,9 @@ class Recorder:
         self.traced = os.environ.get("OOMFLEET_RECORD_TRACE") != "0"
         self.history = torch.cuda.memory._record_memory_history
         self.pid, self.convolutions = 0, False
-        self.report: dict[str, Any] = {}
+        self.report: dict[str, Any] = {"read_card_memory": False}
         self.raised = RaisedOOMs(torch)
-        self.used_before: dict[str, int | None] = {}
+        self.outside = OutsideMeter(torch.cuda)
         # By device: the most that its counters have shown, and the same when the beginning of a long run was written.
         self.most: dict[int, dict[str, int]] = {}
         self.most_at_beginning: dict[int, dict[str, int]] | None = None
@@ -65,16 +170,24 @@ class Recorder:
         if self.traced:  # switching the history off would clear it, and a smaller buffer lose its beginning
             around(self.torch.cuda.memory, "_record_memory_history", lambda *_, **__: None)
         around(self.torch.nn.modules.conv._ConvNd, "__init__", self.convolution)
+        around(self.torch.cuda, "mem_get_info", self.read_card_memory)
+        around(self.torch.cuda.memory, "mem_get_info", self.read_card_memory)
+        around(getattr(self.torch, "accelerator", None), "get_memory_info", self.read_card_memory)
+        with contextlib.suppress(AttributeError, TypeError):
+            total = core._CudaDeviceProperties.total_memory
+            core._CudaDeviceProperties.total_memory = property(lambda of: self.read_card_memory(total.__get__, of))
         self.torch.cuda._lazy_call(self.start)
+        threading.Thread(target=self.outside.sample_early, daemon=True).start()
 
-    @functools.cached_property
-    def cards(self) -> dict[str, Card]:
-        """Opened by the process that uses CUDA, not by one that it was forked from."""
-        return list_cards()
+    def read_card_memory(self, inner: Callable[..., Any], /, *args: Any, **more: Any) -> Any:
+        """Notes that the job may size itself from the GPU."""
+        if sys._getframe(2).f_globals.get("__name__", "").partition(".")[0] not in ("torch", "sitecustomize", __name__):
+            self.report["read_card_memory"] = True
+        return inner(*args, **more)
 
     def initialise(self, inner: Callable[[], None]) -> None:
         with self.guarded():
-            self.used_before = {uuid: card.used() for uuid, card in self.cards.items()}
+            self.outside.begin()
         inner()
 
     def convolution(self, build: Callable[..., None], /, *args: Any, **more: Any) -> None:
@@ -109,6 +222,7 @@ class Recorder:
         self.pid = os.getpid()
         self.report.update(
             pid=self.pid, program=" ".join(getattr(sys, "orig_argv", sys.argv)[:64])[:4096], rank=os.environ.get("RANK", ""), state="recording",
+            started=time.time(),
             python=sys.version.split()[0], torch=str(self.torch.__version__), cuda=str(self.torch.version.cuda or ""),
             env={name: os.environ[name] for name in ("PYTORCH_CUDA_ALLOC_CONF", "PYTORCH_ALLOC_CONF") if name in os.environ},
         )  # fmt: skip
@@ -122,8 +236,10 @@ class Recorder:
         self.listen()
 
     def record(self) -> None:
+        # Stacks of frees too, which are PyTorch's default, crash jobs that use gradient checkpointing.
+        context = "alloc" if os.environ.get("OOMFLEET_RECORD_STACKS") else None
         try:
-            self.history(enabled="all", context=None, stacks="python", max_entries=MAX_EVENTS)
+            self.history(enabled="all", context=context, stacks="python", max_entries=MAX_EVENTS)
         except TypeError:  # before torch 2.1
             self.history(True, record_context=False, trace_alloc_max_entries=MAX_EVENTS)
 
@@ -140,6 +256,18 @@ class Recorder:
         if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
             signal.signal(signal.SIGTERM, self.terminated)
         threading.Thread(target=self.follow, args=(float(os.environ.get("OOMFLEET_RECORD_UNTIL") or "inf"),), daemon=True).start()
+        if self.report.get("backend") == "native":  # another one calls CUDA for its counters
+            threading.Thread(target=self.sample_outside, daemon=True).start()
+
+    def sample_outside(self) -> None:
+        """Samples the devices in turn."""
+        for turn in itertools.count():
+            time.sleep(SAMPLE_SECONDS)
+            with self.lock, self.guarded():
+                if self.report["state"] != "recording":
+                    return
+                if self.torch.cuda.is_initialized():
+                    self.outside.sample(turn % self.torch.cuda.device_count())
 
     def follow(self, until: float) -> None:
         """Writes the beginning of a long run before PyTorch forgets it, and everything when the time is up."""
@@ -194,7 +322,7 @@ class Recorder:
         error = getattr(sys, "last_value", None)  # what ended the program, if anything did
         if error is not None:
             self.report["exception"], self.report["message"] = type(error).__name__, str(error)[:16000]
-        self.report["convolutions"] = self.convolutions
+        self.report.update(convolutions=self.convolutions, cold_compile=compiled_cold(), ended=time.time())
         self.count_all()
         self.report["devices"] = [self.device(i) for i in sorted(self.most)]
         if any(most["peak_allocated_bytes"] > self.cap + CAP_SLACK for most in self.most.values()):
@@ -216,20 +344,9 @@ class Recorder:
 
     def device(self, i: int) -> dict[str, Any]:
         """The allocator's counters, and what the process held beside its memory: context, modules, libraries."""
-        stats, properties = self.torch.cuda.memory_stats(i), self.torch.cuda.get_device_properties(i)
-        uuid = f"GPU-{getattr(properties, 'uuid', '')}"
-        if uuid not in self.cards and len(self.cards) == 1:
-            uuid = next(iter(self.cards))
-        found = {"index": i, "gpu": properties.name, "uuid": uuid, "total_bytes": properties.total_memory, **self.most[i]}
-        found["raised_ooms"] = self.raised.count(found["num_ooms"])
-        if uuid not in self.cards:
-            return found
-        own, used, before = self.cards[uuid].own(), self.cards[uuid].used(), self.used_before.get(uuid)
-        if own is None and used is not None and before is not None:
-            own, found["outside_by_difference"] = used - before, True
-        if own is not None:
-            found["outside_allocator_bytes"] = max(0, own - stats.get("reserved_bytes.all.current", 0))
-        return found
+        properties, most = self.torch.cuda.get_device_properties(i), self.most[i]
+        return {"index": i, "gpu": properties.name, "total_bytes": properties.total_memory, **most,
+                "raised_ooms": self.raised.count(most["num_ooms"]), **self.outside.describe(i, most["peak_allocated_bytes"])}  # fmt: skip
 
     def write(self) -> None:
         path = os.path.join(self.folder, f"{self.pid}.json")

@@ -40,6 +40,7 @@ type exception struct {
 
 // exceptions are all of them. A line that excuses nothing fails.
 var exceptions = []exception{
+	{ruleFields, "agent/recorder Report", "a document: all that a recorded process says"},
 	{ruleFields, "internal/devfleet Config", "options without state, each set by its name"},
 	{ruleFields, "proto AgentInfo", "a document: all that an agent announces, flat"},
 	{ruleFields, "proto CellReport", "a document: its fields are fixed, flat"},

@@ -4,6 +4,7 @@ import contextlib
 import os
 import sys
 import time
+import traceback
 import uuid
 from types import SimpleNamespace
 
@@ -24,7 +25,7 @@ class Card:
 
     def __init__(self, index):
         self.index, self.cap, self.next = index, TOTAL, (index + 1) << 40
-        self.segments, self.trace, self.recording = [], [], False
+        self.segments, self.trace, self.recording, self.context = [], [], False, None
         self.held = self.reserved = self.peak_held = self.peak_reserved = self.retries = self.ooms = self.taken = 0
 
     def note(self, action, addr, size, **more):
@@ -55,7 +56,8 @@ class Card:
         self.taken += 1
         self.held += block.size
         self.peak_held = max(self.peak_held, self.held)
-        self.note("alloc", block.addr, size)
+        stack = traceback.walk_stack(sys._getframe(2)) if self.context else []
+        self.note("alloc", block.addr, size, frames=[{"filename": f.f_code.co_filename, "line": line, "name": f.f_code.co_name} for f, line in stack])
         return block
 
     def cached(self, size):
@@ -125,7 +127,8 @@ def device_count():
 
 
 def get_device_properties(i):
-    return SimpleNamespace(name="Stand-in GPU", total_memory=TOTAL, uuid=uuid.UUID(int=i))
+    newer = {} if os.environ.get("STAND_IN_TORCH") == "2.3.1" else {"uuid": uuid.UUID(int=i)}
+    return SimpleNamespace(name="Stand-in GPU", total_memory=TOTAL, **newer)
 
 
 def is_initialized():
@@ -187,7 +190,7 @@ def memory_stats(i):
 def _record_memory_history(enabled="all", context="all", stacks="all", max_entries=sys.maxsize):
     assert get_allocator_backend() == "native"
     for c in cards:
-        c.recording = enabled and max_entries
+        c.recording, c.context = enabled and max_entries, context
         if not enabled:
             c.trace.clear()
 
