@@ -30,6 +30,7 @@ func namedTests() map[string][3]string {
 		"fleetctl secure certificate": {".", "TestSecureSetsUpAQueue", `"secure", "certificate", "--dir"`},
 		"fleetctl secure nkey":        {".", "TestSecureSetsUpAQueue", `"secure", "nkey", "--role", "agent", "--gpu"`},
 		"fleetctl token new":          {".", "TestTokenIsShownOnce", `"token", "new", "--role"`},
+		"fleetctl run":                {".", "TestRunUnderACap", `"run", "--cap"`},
 		"fleetctl measure":            {".", "TestMeasure", `"measure"`},
 		"go test ./allocator":         {"../../allocator", "TestDriverSpace", "func "},
 	}

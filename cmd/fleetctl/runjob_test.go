@@ -32,10 +32,24 @@ func TestRunUnderACap(t *testing.T) {
 	}
 }
 
+// TestRunAsksForItsCap: the cap is quota recommend's, under the settings that the job inherits.
+func TestRunAsksForItsCap(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	const question = "--server none --gpu 5090 --seq-len 384 "
+	_, answer, _ := runWithScript(t, "", strings.Fields("quota recommend "+question+"--json --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True")...)
+	t.Setenv("PYTORCH_CUDA_ALLOC_CONF", "expandable_segments:True")
+	code, out, errs := runWithScript(t, "", strings.Fields("run "+question+"printenv OOMFLEET_CAP_BYTES")...)
+	if code != 0 || !strings.Contains(answer, `"allocator_cap_bytes": `+strings.TrimSpace(out)+",") || !strings.Contains(errs, "assumes") {
+		t.Errorf("exit %d, cap %s%s\n%s", code, out, errs, answer)
+	}
+}
+
 func TestRunRefuses(t *testing.T) {
 	for args, want := range map[string]string{
 		"-- true": "give --cap", "--cap 11126 true": "MiB or GiB", "--cap 1GiB nosuch": "no program nosuch",
-		"--quota 1GiB python3 -X dev -uI train.py": "remove Python's option -I",
+		"--cap 1GiB --seq-len 384 true": "not both", "--cap 1GiB --batch 2 true": "--batch has no effect",
+		"--server none --gpu T4 --seq-len 768 true": "was not started",
+		"--quota 1GiB python3 -X dev -uI train.py":  "remove Python's option -I",
 	} {
 		t.Run(args, func(t *testing.T) {
 			if code, _, errs := runWithScript(t, "", strings.Fields("run "+args)...); code != 2 || !strings.Contains(errs, want) {

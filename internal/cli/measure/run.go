@@ -1,17 +1,28 @@
 package measure
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/internal/measure"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 type runFlags struct {
-	cap string
+	cap      string
+	question quotaflags.Question
+	inputs   quotaflags.Inputs
 }
 
 func (a *app) runCommand() *cobra.Command {
@@ -19,21 +30,80 @@ func (a *app) runCommand() *cobra.Command {
 	c := &cobra.Command{Use: "run [flags] -- COMMAND [ARGUMENT]...", Short: "Run a PyTorch job under a GPU memory cap", Args: cobra.MinimumNArgs(1),
 		Long: `Run starts a command with PyTorch's allocator capped at the same number of bytes on any
 GPU. The cap holds for each Python process and GPU; the script may lower it, but not
-raise it. Output, exit code and signals are the command's own.`,
-		Example: "  fleetctl run --cap 11126MiB -- python job.py",
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.runJob(cmd.Context(), &f, args) }}
+raise it. Output, exit code and signals are the command's own.
+
+With --seq-len or --lengths instead of --cap, it asks what fleetctl quota recommend
+would, for this machine's GPU and driver, and refuses a job that does not fit.`,
+		Example: "  fleetctl run --cap 11126MiB -- python job.py\n  fleetctl run --seq-len 384 -- python fold.py",
+		RunE:    func(cmd *cobra.Command, args []string) error { return a.runJob(cmd, &f, args) }}
 	c.Flags().SetInterspersed(false) // what follows the command is the command's
 	cli.AmountFlag(c, &f.cap, "cap", "cap for PyTorch's allocator, like 11126MiB")
+	f.inputs.Add(c)
+	f.question.Add(c, false, true)
+	f.question.AddCardMemory(c)
+	c.Flags().Lookup("kind").Hidden = true
+	c.Flags().Lookup("gpu").Usage = "GPU model (default: this machine's)"
+	c.Flags().Lookup("driver").Usage = "driver version (default: this machine's)"
+	a.ServerFlag(c)
 	return c
 }
 
-func (a *app) runJob(_ context.Context, f *runFlags, command []string) error {
+func (a *app) runJob(c *cobra.Command, f *runFlags, command []string) error {
 	limit, err := cli.ParseAmountFlag("--cap", f.cap)
+	questionFlags := []string{"batch", "chunk-size", "param", "margin", "workload", "order", "max-tokens-per-batch", "keep-results", "empty-cache"}
+	switch unused := slices.IndexFunc(questionFlags, c.Flags().Changed); {
+	case err != nil:
+	case (limit > 0) == f.inputs.Given():
+		err = exitcode.Usagef("give --cap AMOUNT, or the job's input with --seq-len or --lengths, but not both")
+	case limit > 0 && unused >= 0:
+		err = exitcode.Usagef("--%s has no effect beside --cap: it goes with --seq-len or --lengths", questionFlags[unused])
+	case f.question.Kind != "" && f.question.Kind != string(proto.QuotaAllocator):
+		err = exitcode.Usagef("--kind must be allocator: run sets no other limit")
+	case limit > 0:
+		err = f.question.Check(false, false)
+	default:
+		limit, err = a.askCap(c.Context(), f)
+	}
 	if err != nil {
 		return err
 	}
-	if limit == 0 {
-		return exitcode.Usagef("give --cap AMOUNT")
+	job := a.newJob(command)
+	job.Env = f.question.Env
+	return withExitCode(measure.RunCapped(job, limit))
+}
+
+// askCap asks for the cap of the job as it will run here, and says what that assumes.
+func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
+	q := &f.question
+	for _, name := range []string{allocator.EnvConf, allocator.EnvConfNew} { // the job inherits them
+		if value := os.Getenv(name); value != "" && !slices.ContainsFunc(q.Env, func(pair string) bool { return strings.HasPrefix(pair, name+"=") }) {
+			q.Env = append(q.Env, name+"="+value)
+		}
 	}
-	return withExitCode(measure.RunCapped(a.newJob(command), limit))
+	if err := f.inputs.Read(a.App, q); err != nil {
+		return 0, err
+	}
+	if err := q.Check(true, true); err != nil {
+		return 0, err
+	}
+	if !q.UseLocalCard() && q.GPU == "" && q.CardMemory == "" {
+		fmt.Fprintln(a.Err, "fleetctl: no GPU was found here, so the cap is for the GPU that was measured; --gpu names another")
+	}
+	r, err := quotaflags.Ask(ctx, a.App, q.Values(), f.inputs.Ask)
+	if err != nil {
+		return 0, quotaflags.Explain(a.App, err)
+	}
+	if err := jobspec.CheckEnforceable(r, q.Origin); err != nil {
+		return 0, exitcode.Usagef("%w; --server none uses the built-in measurements", err)
+	}
+	card := cmp.Or(r.CardName, r.GPU)
+	if r.OverCard() {
+		return 0, exitcode.Usagef("the job was not started: it needs %s, and %s has %s. fleetctl quota recommend, with the same flags, says how to make it fit",
+			cli.MiB(max(r.Card, r.Quota)), card, cli.MiB(r.CardTotal))
+	}
+	fmt.Fprintf(a.Err, "fleetctl: cap %s on %s for %s\n", cli.MiB(r.Quota), card, jobspec.DescribeJob(r))
+	if l := r.Advice.Loading; l != nil {
+		fmt.Fprintf(a.Err, "fleetctl: assumes %s: %s\n", l.Description, l.Python)
+	}
+	return r.Quota, ctx.Err()
 }
