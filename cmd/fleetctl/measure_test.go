@@ -56,24 +56,21 @@ func TestMeasure(t *testing.T) {
 	errs = regexp.MustCompile(`\d+ s, exit`).ReplaceAllString(errs, "N s, exit")
 	const want = `fleetctl: running the job under a cap of 564 MiB
 fleetctl: running the job under a cap of 562 MiB
+fleetctl: running the job under a cap of 570 MiB
 
 train.py on Stand-in GPU, driver unknown: N s, exit code 0
 
 reserve    unknown: the driver does not report how much GPU memory the process uses
 cap        570 MiB for PyTorch's allocator, margin included
 boundary   564 MiB: the recorded run fits under this cap and any larger one
-certified  yes: the job passed under 564 MiB and ran out of memory under 562 MiB
+certified  yes: real runs passed under 570 MiB and 564 MiB, and ran out of memory under 562 MiB
+top lines  300 MiB at train.py:2
+           264 MiB at train.py:4
 recording  train.memory.parquet
-settings   no allocator setting that was compared needs less
-
-Shell
-  # the key per_process_memory_fraction is known to torch from 2.10 on; an older one refuses it
-  export PYTORCH_CUDA_ALLOC_CONF=per_process_memory_fraction:0.023193359375
-
-Slurm
-  #SBATCH --gres=gpu:1
+next       fleetctl run --cap 570MiB -- python3 train.py --any argument
+settings   no other allocator setting lowers the boundary
 `
-	if !strings.HasPrefix(errs, want) || !strings.Contains(errs, "nvidia.com/gpu: 1") {
+	if errs != want {
 		t.Errorf("got\n%s", errs)
 	}
 	rec, err := trace.Open("train.memory.parquet", 0)
@@ -91,7 +88,7 @@ func TestMeasureEnds(t *testing.T) {
 		errs   []string // what is on the screen
 	}{
 		"by an out-of-memory": {"import torch\na = torch.hold(20000)\nb = torch.hold(9000)", nil, 1,
-			[]string{"OutOfMemoryError: CUDA out of memory", "boundary   at least 29000 MiB", "refused", "exit code 1"}},
+			[]string{"OutOfMemoryError: CUDA out of memory", "boundary   at least 29000 MiB", "refused", "remedies", "measure --vary batch=", "exit code 1"}},
 		"by another error": {steps + "raise KeyError('x')", nil, 1, []string{"KeyError: 'x'", "exit code 1", "at least 564 MiB", "the job failed (KeyError"}},
 		"by Ctrl-C":        {"import os, signal, time\n" + steps + "os.kill(os.getpid(), signal.SIGINT); time.sleep(60)", nil, 130, []string{"KeyboardInterrupt", "exit code 130", "boundary   564 MiB"}},
 		"by SIGTERM":       {"import os, signal, time\n" + steps + "os.kill(os.getpid(), signal.SIGTERM); time.sleep(60)", nil, 143, []string{"exit code 143", "boundary   564 MiB"}},
@@ -100,6 +97,9 @@ func TestMeasureEnds(t *testing.T) {
 			[]string{"stopped after", "boundary   564 MiB", "what it would need later is not known"}},
 		"by being killed":   {"import os\n" + steps + "os.kill(os.getpid(), 9)", nil, 137, []string{"nothing was measured: process", "left no recording"}},
 		"without a history": {"import os\nos.environ['PYTORCH_CUDA_ALLOC_CONF'] = 'backend:cudaMallocAsync'\n" + steps, nil, 1, []string{"cudaMallocAsync, keeps no history"}},
+		"over its budget":   {steps, []string{"--budget", "568MiB"}, 3, []string{"2 MiB over the budget"}},
+		"within its budget": {steps, []string{"--budget", "570MiB"}, 0, []string{"570 MiB of 570 MiB used"}},
+		"with less work":    {steps + "try: torch.hold(30000)\nexcept RuntimeError: pass", []string{"--budget", "1GiB"}, 1, []string{"budget cannot be checked"}},
 		"without a GPU":     {"import torch", nil, 1, []string{"imported torch and never used a GPU"}},
 		"without torch":     {"print(1)", nil, 1, []string{"no Python process of this command imported torch"}},
 	} {
@@ -114,6 +114,13 @@ func TestMeasureEnds(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestMeasureFormat(t *testing.T) {
+	code, out, errs := measureScript(t, steps, "--format", "slurm", "--no-stacks")
+	if code != 0 || !strings.HasPrefix(out, "#SBATCH --gres=gpu:1") || !strings.Contains(out, "fraction:0.023193359375") || strings.Contains(errs, "top lines") {
+		t.Errorf("exit %d\n%s%s", code, out, errs)
 	}
 }
 
@@ -140,7 +147,7 @@ torch.cuda.memory._record_memory_history(max_entries=4)
 `+steps+`torch.cuda.memory._record_memory_history(enabled=None)
 del weights; torch.cuda.cards[0].flush(); torch.cuda.reset_peak_memory_stats()
 `, "--certify")
-	if code != 0 || !strings.Contains(errs, "yes: the job passed under 564 MiB") || !strings.Contains(errs, "sets PYTORCH_CUDA_ALLOC_CONF itself") {
+	if code != 0 || !strings.Contains(errs, "yes: real runs passed under 570 MiB and 564 MiB") || !strings.Contains(errs, "sets PYTORCH_CUDA_ALLOC_CONF itself") {
 		t.Errorf("exit %d\n%s", code, errs)
 	}
 }

@@ -8,9 +8,11 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/atomicfile"
+	"github.com/oomfleet/oomfleet/internal/memprofile"
 	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -34,11 +36,15 @@ type Need struct {
 	Answer any    `json:"answer"`
 	// Quota explains Needs; nil if no cap is known to be enough.
 	Quota *quota.Recommendation `json:"quota,omitempty"`
+	// Lines are the three that hold most at the peak, or at the refused request.
+	Lines []memprofile.Line `json:"lines,omitempty"`
 
-	Run    *recording.Run   `json:"-"`
-	Result recording.Result `json:"-"`
+	Profile memprofile.Profile `json:"-"`
+	Run     *recording.Run     `json:"-"`
+	Result  recording.Result   `json:"-"`
 
 	recorded quota.Recorded
+	activity recorder.Activity
 }
 
 // file is a recording that is yet to be saved.
@@ -69,6 +75,10 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 		outside := proto.Bytes(*d.Outside)
 		meta.ProcessPeak, n.recorded.Outside = meta.PeakReserved+outside, &outside
 	}
+	recording.SetHints(meta, recording.Hints{Retries: new(int(d.Retries)), ColdCompile: r.ColdCompile, ReadCardMemory: r.ReadCardMemory,
+		HandledOOMs: d.OOMs > 0 && child.Failure(r) == ""})
+	n.activity, n.Profile = r.Activity, memprofile.Top(rec)
+	n.Lines = n.Profile.Largest(3)
 	m.unsaved = append(m.unsaved, file{n.Trace, rec}) // kept even if it cannot be analysed
 	stop := func() bool { return ctx.Err() != nil }
 	if n.Run, err = recording.New(rec, stop); err != nil {

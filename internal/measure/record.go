@@ -25,6 +25,8 @@ import (
 type Options struct {
 	// Output is the file for the recording; empty is NAME.memory.parquet.
 	Output string
+	// NoStacks leaves out the Python stacks of allocations.
+	NoStacks bool
 }
 
 // Measurement is what a job needs. It is the document of `measure --json`.
@@ -39,9 +41,15 @@ type Measurement struct {
 	// Settings compares allocator settings for the first of them, best first.
 	Settings  []recording.Comparison `json:"settings,omitempty"`
 	Certified *Certificate           `json:"certified,omitempty"`
+	Budget    *Budget                `json:"budget,omitempty"`
 	// Notes say what the recording lacks.
 	Notes []string `json:"notes,omitempty"`
 
+	source
+}
+
+// source is what a measurement is made from.
+type source struct {
 	job     Job
 	options Options
 	unsaved []file
@@ -55,14 +63,14 @@ func Record(ctx context.Context, j Job, o Options) (*Measurement, error) {
 	if err := checkInput(j, o); err != nil {
 		return nil, err
 	}
-	r, err := j.watch(recorder.Order{})
+	r, err := j.watch(recorder.Order{Stacks: !o.NoStacks})
 	defer os.RemoveAll(r.folder)
 	if err != nil {
 		return nil, err
 	}
 	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	m := &Measurement{job: j, options: o}
+	m := &Measurement{source: source{job: j, options: o}}
 	err = m.analyze(ctx, r)
 	return m, errors.Join(err, m.save())
 }

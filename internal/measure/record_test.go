@@ -19,7 +19,7 @@ func TestRealFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := &Measurement{job: Job{Command: []string{"python3"}}}
+		m := &Measurement{source: source{job: Job{Command: []string{"python3"}}}}
 		if err := m.analyze(t.Context(), run{folder: folder, reports: reports}); err != nil {
 			t.Fatal(err)
 		}

@@ -154,6 +154,8 @@ type Trial struct {
 	Seconds float64     `json:"seconds"`
 	// Said is the error of a run that Failed.
 	Said string `json:"said,omitempty"`
+
+	refused proto.Bytes // the request that ran out of memory, if the error names it
 }
 
 // Try runs a job with its output hidden and each process's allocator capped. A run that
@@ -173,6 +175,9 @@ func (j Job) try(ctx context.Context, order recorder.Order, timeout time.Duratio
 	}
 	result, text := j.judge(r)
 	t.Outcome, t.Seconds = result, r.Seconds
+	if tried := outcome.Read(text).Tried; tried != nil {
+		t.refused = *tried
+	}
 	used := slices.ContainsFunc(r.reports, func(r recorder.Report) bool { return len(r.Devices) > 0 })
 	switch {
 	case result == Failed:

@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -16,39 +18,42 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/internal/measure"
 	"github.com/oomfleet/oomfleet/internal/recording"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
-// measureFlags are how a program is measured.
 type measureFlags struct {
-	certify    bool
-	length     time.Duration
-	output     string
-	card       cards.Card
-	cardMemory string
+	certify, noStacks bool
+	length            time.Duration
+	output, format    string
+	budget, gpu       string
+	card              cards.Card
+	cardMemory        string
 }
 
 func (a *app) measureCommand() *cobra.Command {
 	var f measureFlags
-	c := &cobra.Command{Use: "measure [flags] -- PROGRAM [ARGUMENT]...", Short: "Run any PyTorch program and say how much GPU memory it needs", Args: cobra.MinimumNArgs(1),
-		Long: `Measure runs a program on this machine's GPU and records what it asks of PyTorch's
-allocator. The program is not changed: its output, exit code and signals are its own.
-Then it says on stderr what the program takes of a card, the cap for the allocator
-that belongs to it, which cards are large enough, and the lines for Slurm, Kubernetes
-and the shell. The recording stays, for trace boundary, what-if and replay.
+	c := &cobra.Command{Use: "measure [flags] -- COMMAND [ARGUMENT]...", Short: "Run a PyTorch job and say how much GPU memory it needs", Args: cobra.MinimumNArgs(1),
+		Long: `Measure runs an unchanged job on this machine's GPU and records its allocations. Then it
+prints how much GPU memory to reserve, the cap for PyTorch's allocator, which cards are
+large enough and which lines hold the memory. The recording is kept for fleetctl trace.
 
-Workers, several GPUs and torchrun are recorded too. A program that never ends is
-ended by Ctrl-C or by --for. With --certify it runs twice more, under the quota and
-one step below; with --json the document has stdout, and the program writes to stderr.`,
+Output, exit code and signals are the job's own, and the answer goes to stderr. With
+--json or --format, stdout has only that, and the job writes to stderr.`,
 		Example: "  fleetctl measure -- python train.py --batch-size 8\n  fleetctl measure --for 5m -- python serve.py\n  fleetctl measure --certify -- torchrun --nproc-per-node 2 train.py",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.measure(cmd.Context(), f, args) }}
 	fl := c.Flags()
-	fl.SetInterspersed(false) // what stands behind the program is the program's
-	fl.BoolVar(&f.certify, "certify", false, "run it twice more: under the quota, and one step below")
-	fl.DurationVar(&f.length, "for", 0, "end the program after this time, like 5m")
-	fl.StringVarP(&f.output, "output", "o", "", "file for the recording (default: PROGRAM.memory.parquet in this folder)")
-	cli.AmountFlag(c, &f.cardMemory, "card-memory", "total memory of the card that the lines are for, as torch reports it (default: this machine's)")
+	fl.SetInterspersed(false) // what follows the command is the command's
+	fl.BoolVar(&f.certify, "certify", false, "verify the answer by real runs, usually three; exit 1 if no cap passes")
+	fl.BoolVar(&f.noStacks, "no-stacks", false, "record no Python stacks: a little faster, but no lines can be named")
+	fl.DurationVar(&f.length, "for", 0, "stop the job after this time, like 5m")
+	fl.StringVarP(&f.output, "output", "o", "", "file for the recording (default: SCRIPT.memory.parquet in this folder)")
+	fl.StringVar(&f.format, "format", "", "also print the lines that set the cap: env, slurm or kubernetes")
+	cli.AmountFlag(c, &f.budget, "budget", "exit 3 if the job's reserve is more than this, like 24GiB")
+	fl.StringVar(&f.gpu, "gpu", "", "answer for this card, like \"RTX 5090\" (default: the one that the job runs on)")
+	fl.StringVar(&f.cardMemory, "card-memory", "", "that card's memory: 32GB is a card sold as 32 GB; GiB and MiB are exact")
 	return c
 }
 
@@ -74,28 +79,60 @@ func withExitCode(exit measure.Exit, err error) error {
 	return &exitcode.Error{Code: exit.Code, Err: cmp.Or(err, errors.New(""))}
 }
 
-func (a *app) measure(ctx context.Context, f measureFlags, command []string) (err error) {
-	if f.card.Usable, err = cli.ParseAmountFlag("--card-memory", f.cardMemory); err != nil {
+// check refuses wrong flags before the job runs. It sets the card and returns the budget.
+func (f *measureFlags) check(json bool) (budget proto.Bytes, err error) {
+	if f.card, err = cards.Resolve(f.gpu, f.cardMemory); err != nil {
+		return 0, exitcode.Usagef("--gpu, --card-memory: %w", err)
+	}
+	if !slices.Contains([]string{"", jobspec.Env, jobspec.Slurm, jobspec.Kubernetes}, f.format) {
+		return 0, exitcode.Usagef("--format is %q, and must be env, slurm or kubernetes", f.format)
+	}
+	if json && f.format != "" {
+		return 0, exitcode.Usagef("give --json or --format, not both")
+	}
+	return cli.ParseAmountFlag("--budget", f.budget)
+}
+
+func (a *app) measure(ctx context.Context, f measureFlags, command []string) error {
+	budget, err := f.check(a.JSON)
+	if err != nil {
 		return err
 	}
 	job := a.newJob(command)
-	if job.Limit = f.length; a.JSON {
+	if job.Limit = f.length; a.JSON || f.format != "" {
 		job.Stdout = a.Err
 	}
-	m, err := measure.Record(ctx, job, measure.Options{Output: f.output})
+	m, err := measure.Record(ctx, job, measure.Options{Output: f.output, NoStacks: f.noStacks})
 	if m == nil {
 		return err
+	}
+	if err != nil {
+		return withExitCode(m.Exit, err)
 	}
 	// A Ctrl-C so far was for the job; the next one is for what follows.
 	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err == nil && f.certify {
+	if f.certify {
 		err = m.Certify(ctx)
 	}
-	if err == nil {
-		err = a.report(ctx, f, screen{m, a.Err, job, &m.Needs[0]})
+	if budget > 0 {
+		m.CheckBudget(budget)
 	}
-	return withExitCode(m.Exit, err)
+	printErr := a.report(ctx, f, screen{m, a.Err, job, &m.Needs[0], f.card})
+	return withExitCode(m.Exit, cmp.Or(err, f.checkResult(m), printErr))
+}
+
+// checkResult returns the error of a --certify or --budget that was not met.
+func (f *measureFlags) checkResult(m *measure.Measurement) error {
+	switch b := m.Budget; {
+	case f.certify && m.Certified.PassedCap == 0:
+		return errors.New("no cap was verified")
+	case f.budget != "" && (b == nil || m.Interrupted):
+		return errors.New("the budget cannot be checked: the job's whole need is not known")
+	case b != nil && b.Exceeded:
+		return &exitcode.Error{Code: exitcode.Partial, Err: fmt.Errorf("the job needs %s, which is %s over the budget of %s", cli.MiB(b.Reserve), cli.MiB(b.Reserve-b.Limit), cli.MiB(b.Limit))}
+	}
+	return nil
 }
 
 // report prints the answer, and only then waits for the comparison of settings.
@@ -105,7 +142,13 @@ func (a *app) report(ctx context.Context, f measureFlags, s screen) error {
 			return err
 		}
 	}
-	err := s.CompareSettings(recording.CompareOptions{Stop: func() bool { return ctx.Err() != nil }})
+	began, announce := time.Now(), sync.OnceFunc(func() { s.job.Progress("comparing allocator settings; Ctrl-C skips this") })
+	err := s.CompareSettings(recording.CompareOptions{Stop: func() bool {
+		if time.Since(began) > 2*time.Second {
+			announce()
+		}
+		return ctx.Err() != nil
+	}})
 	if err != nil && !recording.IsUnusable(err) {
 		s.writeField("settings", "not compared: "+err.Error())
 	}
@@ -113,8 +156,8 @@ func (a *app) report(ctx context.Context, f measureFlags, s screen) error {
 		return cli.WriteJSON(a.Out, s.Measurement)
 	}
 	s.writeField("settings", s.describeSettings())
-	if s.HasCap() {
-		s.writeSpecs(f.card)
+	if f.format != "" {
+		return s.writeSpec(a.Out, f.format)
 	}
 	return nil
 }

@@ -2,11 +2,13 @@ package measure
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/jobspec"
@@ -21,6 +23,7 @@ type screen struct {
 	w     io.Writer
 	job   measure.Job
 	first *measure.Need
+	card  cards.Card // that the answer is for; zero is the measured one
 }
 
 // writeLine writes a value beside its label, unbroken so that it can be pasted.
@@ -48,12 +51,27 @@ func (s screen) writeResult() error {
 	s.writeField("boundary", s.describeBoundary())
 	if b := s.first.Result.Bounds; b != nil && b.Refused != nil {
 		s.writeField("refused", b.Refused.String())
+		if line := s.first.Profile.Refused; line != nil && s.first.Profile.HasStacks {
+			s.writeField("failed at", line.Place())
+		}
 	}
 	s.writeField("certified", s.describeCertificate())
+	if b := s.Budget; b != nil && !b.Exceeded {
+		s.writeField("budget", fmt.Sprintf("%s of %s used", cli.MiB(b.Reserve), cli.MiB(b.Limit)))
+	}
+	label := "top lines"
+	for _, line := range s.first.Lines {
+		s.writeLine(label, cli.OneLine(line.String()))
+		label = ""
+	}
 	s.writeLine("recording", s.first.Trace)
+	for _, warning := range s.first.Result.Warnings {
+		s.writeField("warning", warning)
+	}
 	for _, note := range slices.Concat(s.first.Result.Notes, s.Notes) {
 		s.writeField("note", note)
 	}
+	s.writeNextStep()
 	return nil
 }
 
@@ -87,13 +105,32 @@ func (s screen) writeProcesses() error {
 }
 
 func (s screen) writeAmounts() {
-	if reserve, known := s.Reserve(); known {
-		s.writeField("reserve", cli.MiB(reserve)+" of GPU memory, CUDA context and libraries included, while the cap is set")
-		s.writeField("fits", cards.DescribeFit(reserve))
+	r := s.Recommend(s.card)
+	if r.Card > 0 {
+		s.writeField("reserve", cli.MiB(r.Card)+" of GPU memory, CUDA context and libraries included, while the cap is set")
 	} else {
 		s.writeField("reserve", "unknown: the driver does not report how much GPU memory the process uses")
 	}
-	s.writeField("cap", cli.MiB(s.first.AllocatorCap)+" for PyTorch's allocator, margin included")
+	s.writeField("fits", s.describeFit(r))
+	s.writeField("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, margin included")
+}
+
+func (s screen) describeFit(r quota.Recommendation) string {
+	switch {
+	case s.first.Result.SizedFromCard:
+		return "this GPU; on others it is unknown (see the warning)"
+	case r.OverCard():
+		return "NO, not with the margin: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"
+	case r.Card == 0:
+		return ""
+	case r.BorrowedFor != "":
+		return r.BorrowedFor + "; an estimate, with a margin because the job ran on another GPU"
+	}
+	elsewhere := r.Card + quota.BorrowedMargin(r.Card)
+	if own, _ := cards.Lookup(r.GPU); r.Card <= own.Usable {
+		elsewhere = min(elsewhere, own.Usable)
+	}
+	return cards.DescribeFit(elsewhere)
 }
 
 func (s screen) describeBoundary() string {
@@ -114,7 +151,10 @@ func (s screen) describeCertificate() string {
 	case c == nil:
 		return ""
 	case c.Holds:
-		return fmt.Sprintf("yes: the job %s and %s", c.Runs[0], c.Runs[1])
+		boundary := s.first.Result.Least()
+		return fmt.Sprintf("yes: real runs passed under %s and %s, and ran out of memory under %s", cli.MiB(c.PassedCap), cli.MiB(boundary), cli.MiB(boundary-proto.DefaultStep))
+	case c.PassedCap > 0:
+		return fmt.Sprintf("the cap only: a real run passed under %s, but %s", cli.MiB(c.PassedCap), c.Why)
 	default:
 		return "no: " + c.Why
 	}
@@ -124,31 +164,24 @@ func (s screen) describeSettings() string {
 	if b := s.first.Result.Bounds; b != nil && b.Refused != nil {
 		return b.DescribeSettings()
 	}
-	if len(s.Settings) == 0 {
+	if len(s.Settings) == 0 || !s.HasCap() {
 		return ""
 	}
-	if i := slices.IndexFunc(s.Settings, func(c recording.Comparison) bool { return c.Saves > 0 && c.Warning == "" }); i >= 0 {
-		return fmt.Sprintf("PYTORCH_CUDA_ALLOC_CONF=%s would save %s", cmp.Or(s.Settings[i].Setting, "''"), cli.MiB(proto.Bytes(s.Settings[i].Saves)))
-	}
-	return "no allocator setting that was compared needs less"
+	return recording.DescribeBest(s.Settings)
 }
 
-// formatSpec returns the lines that apply the answer in a shell or scheduler.
-func (s screen) formatSpec(format string, card cards.Card) (string, error) {
-	spec, err := jobspec.New(*s.first.Quota, jobspec.Options{Format: format, Card: card, GPUs: s.CountGPUs()})
+// writeSpec writes the lines that apply the answer in a shell or scheduler.
+func (s screen) writeSpec(w io.Writer, format string) error {
+	if !s.HasCap() || s.needsWarmRun() {
+		return errors.New("--format has no lines to print: no cap is known to be enough")
+	}
+	spec, err := jobspec.New(s.Recommend(s.card), jobspec.Options{Format: format, Card: s.card, GPUs: s.CountGPUs()})
 	if err != nil {
-		return "", err
+		return err
 	}
-	return spec.Brief().Text()
-}
-
-func (s screen) writeSpecs(card cards.Card) {
-	for _, f := range [][2]string{{"Shell", jobspec.Env}, {"Slurm", jobspec.Slurm}, {"Kubernetes", jobspec.Kubernetes}} {
-		text, err := s.formatSpec(f[1], card)
-		if err != nil {
-			s.writeField("note", "no lines for a scheduler: "+err.Error())
-			return
-		}
-		fmt.Fprintf(s.w, "\n%s\n  %s\n", f[0], strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n  "))
+	text, err := spec.Brief().Text()
+	if err == nil {
+		_, err = io.WriteString(w, text)
 	}
+	return err
 }

@@ -1,0 +1,76 @@
+package measure
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/jobspec"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// needsWarmRun reports whether the only run so far filled torch.compile's cache, which
+// makes the next one differ.
+func (s screen) needsWarmRun() bool { return s.first.Result.ColdCompile && s.Certified == nil }
+
+// writeNextStep ends the answer with a command to paste.
+func (s screen) writeNextStep() {
+	switch b := s.first.Result.Bounds; {
+	case s.Outcome.LackedMemory() || s.HasCap() && s.Recommend(s.card).OverCard():
+		s.writeField("remedies", strings.Join(s.first.Profile.Remedies(), "; "))
+		s.writeLine("next", suggestVary(s.job.Command))
+		s.writeLine("", quoteCommand("fleetctl", "trace", "top", s.first.Trace))
+	case !s.HasCap() && b != nil:
+		s.writeField("next", b.RecordNext)
+	case !s.HasCap() && s.Error != "":
+		s.writeField("next", "fix the job's error, then measure it again")
+	case !s.HasCap():
+		s.writeField("next", "make the job repeatable (same input and seed, nothing left from an earlier run), then measure it again")
+	case s.needsWarmRun():
+		s.writeLine("next", "fleetctl measure -- "+quoteCommand(s.job.Command...))
+	default:
+		r, line := s.Recommend(s.card), ""
+		for _, name := range slices.Sorted(maps.Keys(r.Env)) {
+			line += name + "=" + jobspec.QuoteShell(r.Env[name]) + " "
+		}
+		s.writeLine("next", fmt.Sprintf("%sfleetctl run --cap %dMiB -- %s", line, r.AllocatorCap/proto.MiB, quoteCommand(s.job.Command...)))
+	}
+}
+
+func quoteCommand(words ...string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = jobspec.QuoteShell(word)
+	}
+	return strings.Join(quoted, " ")
+}
+
+// batchOption matches the names that scripts give their batch size.
+var batchOption = regexp.MustCompile(`(?i)^(-b|--?bs|--batch|[\w.-]*batch[_-]?size)$`)
+
+// suggestVary returns the command that finds the largest batch size that fits.
+func suggestVary(command []string) string {
+	for i, word := range command {
+		name, value, joined := strings.Cut(word, "=")
+		at, placeholder := i, name+"={batch}"
+		if !joined && i+1 < len(command) {
+			at, placeholder, value = i+1, "{batch}", command[i+1]
+		}
+		size, err := strconv.Atoi(value)
+		if err != nil || !batchOption.MatchString(name) || strings.Contains(name, "val") || strings.Contains(name, "test") {
+			continue
+		}
+		words := slices.Clone(command)
+		switch words[at] = placeholder; {
+		case size > 8:
+			return "fleetctl measure --vary batch=2,4,6 -- " + quoteCommand(words...)
+		case size > 3:
+			return "fleetctl measure --vary batch=1,2,3 -- " + quoteCommand(words...)
+		}
+		return "apply a remedy and measure again: the batch size is already small"
+	}
+	return "fleetctl measure --vary batch=2,4,6 -- " + quoteCommand(command...) + "  # put {batch} where the batch size goes"
+}
