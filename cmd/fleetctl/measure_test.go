@@ -54,6 +54,7 @@ func TestMeasure(t *testing.T) {
 		t.Errorf("exit %d, the program wrote %q", code, out)
 	}
 	errs = regexp.MustCompile(`\d+ s, exit`).ReplaceAllString(errs, "N s, exit")
+	errs = regexp.MustCompile(`(working:|fleetctl: analyzing).*\n`).ReplaceAllString(errs, "") // on a slow machine
 	const want = `fleetctl: running the job under a cap of 564 MiB
 fleetctl: running the job under a cap of 562 MiB
 fleetctl: running the job under a cap of 570 MiB

@@ -33,7 +33,7 @@ type Job struct {
 	Stdout, Stderr io.Writer
 	// Limit is the time after which the job is stopped; 0 is none.
 	Limit time.Duration
-	// Progress, if set, is told before each run whose output is hidden.
+	// Progress, if set, is told of each run whose output is hidden, and of a slow analysis.
 	Progress func(string)
 }
 
@@ -84,6 +84,17 @@ func (j Job) environ() []string {
 func (j Job) reportProgress(text string) {
 	if j.Progress != nil {
 		j.Progress(text)
+	}
+}
+
+// reportIfSlow reports progress after two seconds, unless stop is called before.
+func (j Job) reportIfSlow(text string) (stop func()) {
+	done := make(chan struct{})
+	timer := time.AfterFunc(2*time.Second, func() { j.reportProgress(text); close(done) })
+	return func() {
+		if !timer.Stop() {
+			<-done
+		}
 	}
 }
 

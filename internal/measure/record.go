@@ -71,6 +71,8 @@ func Record(ctx context.Context, j Job, o Options) (*Measurement, error) {
 	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	m := &Measurement{source: source{job: j, options: o}}
+	stopNotice := j.reportIfSlow("analyzing the recording")
+	defer stopNotice()
 	err = m.analyze(ctx, r)
 	return m, errors.Join(err, m.save())
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
@@ -142,13 +141,9 @@ func (a *app) report(ctx context.Context, f measureFlags, s screen) error {
 			return err
 		}
 	}
-	began, announce := time.Now(), sync.OnceFunc(func() { s.job.Progress("comparing allocator settings; Ctrl-C skips this") })
-	err := s.CompareSettings(recording.CompareOptions{Stop: func() bool {
-		if time.Since(began) > 2*time.Second {
-			announce()
-		}
-		return ctx.Err() != nil
-	}})
+	_, stop := cli.ShowProgress(a.Err, "comparing allocator settings (Ctrl-C skips this)")
+	err := s.CompareSettings(recording.CompareOptions{Base: &s.first.Result, Stop: func() bool { return ctx.Err() != nil }})
+	stop()
 	if err != nil && !recording.IsUnusable(err) {
 		s.writeField("settings", "not compared: "+err.Error())
 	}

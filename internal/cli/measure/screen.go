@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/internal/measure"
+	"github.com/oomfleet/oomfleet/internal/memprofile"
 	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -52,7 +54,7 @@ func (s screen) writeResult() error {
 	if b := s.first.Result.Bounds; b != nil && b.Refused != nil {
 		s.writeField("refused", b.Refused.String())
 		if line := s.first.Profile.Refused; line != nil && s.first.Profile.HasStacks {
-			s.writeField("failed at", line.Place())
+			s.writeField("failed at", cli.OneLine(shortenPath(*line).Place()))
 		}
 	}
 	s.writeField("certified", s.describeCertificate())
@@ -61,7 +63,7 @@ func (s screen) writeResult() error {
 	}
 	label := "top lines"
 	for _, line := range s.first.Lines {
-		s.writeLine(label, cli.OneLine(line.String()))
+		s.writeLine(label, cli.OneLine(shortenPath(line).String()))
 		label = ""
 	}
 	s.writeLine("recording", s.first.Trace)
@@ -73,6 +75,14 @@ func (s screen) writeResult() error {
 	}
 	s.writeNextStep()
 	return nil
+}
+
+// shortenPath makes a file below the current folder relative to it.
+func shortenPath(line memprofile.Line) memprofile.Line {
+	if here, err := os.Getwd(); err == nil {
+		line.File = strings.TrimPrefix(line.File, here+"/")
+	}
+	return line
 }
 
 func (s screen) describeEnd() string {
