@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"sync/atomic"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -56,7 +57,10 @@ func (r *run) Caveats() (out []string) {
 	if b := r.Result.Bounds; b != nil {
 		out = append(out, "The boundary is not known: "+b.Reason+".", "Next: "+b.RecordNext+".")
 	}
-	for _, note := range r.Result.Notes {
+	if r.Result.Spread != nil {
+		out = append(out, "Recommended cap under the recorded settings: "+r.Result.Cap.String()+".")
+	}
+	for _, note := range slices.Concat(r.Result.Warnings, r.Result.Notes) {
 		out = append(out, "Note: "+note+".")
 	}
 	return out

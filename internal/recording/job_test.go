@@ -9,7 +9,10 @@ import (
 )
 
 // job builds the requests of an invented job.
-type job struct{ events []allocator.Event }
+type job struct {
+	events       []allocator.Event
+	emptiesCache bool
+}
 
 func (j *job) alloc(size proto.Bytes) uint64 {
 	addr := uint64(len(j.events) + 1)
@@ -22,6 +25,7 @@ func (j *job) free(addr uint64) {
 }
 
 func (j *job) emptyCache() {
+	j.emptiesCache = true
 	j.events = append(j.events, allocator.Event{Action: allocator.SegmentFree})
 }
 

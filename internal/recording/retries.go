@@ -6,6 +6,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // PyTorch releases cached segments when the job calls empty_cache(), and when a request
@@ -26,6 +27,22 @@ const (
 	// readingEvents bounds the events of all readings that are tried for one recording.
 	readingEvents = 1 << 16
 )
+
+// CorrectForFullCard takes the allocator's retries out of one of the fleet's uncapped
+// recordings, if the run came near the end of the GPU's memory. Any other events,
+// including those that cannot be replayed, are returned as they are.
+func CorrectForFullCard(events []allocator.Event, meta trace.Meta, stop func() bool) []allocator.Event {
+	set, err := meta.AllocatorSettings()
+	nearEnd := func(rel release) bool { return rel.demand > int64(meta.DeviceTotal)/4*3 }
+	if err != nil || meta.DeviceTotal == 0 || !slices.ContainsFunc(findReleases(events, set), nearEnd) {
+		return events
+	}
+	r, err := New(&trace.Recording{Events: events, Meta: meta}, stop)
+	if err != nil || r.RequireWhole() != nil {
+		return events
+	}
+	return r.events
+}
 
 func findReleases(events []allocator.Event, set allocator.Settings) []release {
 	var out []release

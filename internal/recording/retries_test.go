@@ -17,6 +17,9 @@ func randomJob(random *rand.Rand) *job {
 	j := &job{}
 	var live []uint64
 	for range 20 + random.IntN(60) {
+		if random.IntN(60) == 0 {
+			j.emptyCache()
+		}
 		if len(live) > random.IntN(10) {
 			i := random.IntN(len(live))
 			j.free(live[i])
@@ -35,6 +38,7 @@ func TestALimitNeverLowersTheBoundary(t *testing.T) {
 		j := randomJob(random)
 		conf := []string{"", "", "", expandable, "max_split_size_mb:128", "roundup_power2_divisions:4"}[seed%6]
 		rec, _ := j.record(t, conf, allocator.Limit{})
+		SetHints(&rec.Meta, Hints{Retries: new(0)})
 		want := analyze(t, rec)
 		room := int64(want.LowestPass) + random.Int64N(int64(want.NoRetry-want.LowestPass)/2+1)
 		rec, res := j.record(t, conf, []allocator.Limit{{Cap: room}, {Device: room}}[random.IntN(2)])
@@ -49,7 +53,7 @@ func TestALimitNeverLowersTheBoundary(t *testing.T) {
 			naiveTooLow++
 		}
 		SetHints(&rec.Meta, Hints{Retries: &res.Retries})
-		if got := analyze(t, rec); conf == "" && got.Least() != want.Least() {
+		if got := analyze(t, rec); conf == "" && !j.emptiesCache && got.Least() != want.Least() || got.Least() < want.Least() {
 			t.Errorf("seed %d: boundary %s with PyTorch's retry count, want %s", seed, got.Least(), want.Least())
 		}
 	}
@@ -66,6 +70,16 @@ func TestAmbiguousRelease(t *testing.T) {
 	SetHints(&rec.Meta, Hints{Retries: new(0)})
 	if res := analyze(t, rec); res.Least() != 20000*proto.MiB || len(res.Notes) > 0 {
 		t.Errorf("without retries: %s, %q", res.Least(), res.Notes)
+	}
+}
+
+func TestFleetRecordingOfAFullCard(t *testing.T) {
+	rec := read(t, "testdata/full-card.pickle")
+	for total, want := range map[proto.Bytes]int64{24 * proto.GiB: 28000, 80 * proto.GiB: 20000} {
+		rec.Meta.DeviceTotal = total
+		if got, err := allocator.Sweep(CorrectForFullCard(rec.Events, rec.Meta, nil), allocator.SweepOptions{}); got.Boundary != want<<20 {
+			t.Errorf("on %s: %d MiB, %v", total, got.Boundary>>20, err)
+		}
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // The budgets of a search. Jobs with steady steps stay well within them.
-func mainBudget() allocator.Budget { return allocator.Budget{Ops: 20 << 20, Replays: 32} }
+func mainBudget() allocator.Budget { return allocator.Budget{Ops: 14 << 20, Replays: 28} }
 func rowBudget() allocator.Budget  { return allocator.Budget{Ops: 3 << 20, Replays: 12} }
 
 // Boundary is the outcome of the replayed events over all quotas. BandsKnown is false

@@ -35,7 +35,7 @@ func TestSnapshotsAsPeopleHaveThem(t *testing.T) {
 		rec.Meta.Settings = nil
 		return rec
 	}
-	split, _ := (&job{read(t, snapshots+"gnn-100.pickle.gz").Events}).record(t, "max_split_size_mb:64", allocator.Limit{})
+	split, _ := (&job{events: read(t, snapshots+"gnn-100.pickle.gz").Events}).record(t, "max_split_size_mb:64", allocator.Limit{})
 	for name, c := range map[string]struct {
 		rec  *trace.Recording
 		want proto.Bytes
