@@ -38,6 +38,8 @@ type Domain struct {
 	// Tested is that of full chunks, for a Domain of Family.Domain that of the
 	// cell.
 	Tested Tested
+	// Estimated is whether some allocations are approximated; see FitFamily.
+	Estimated bool
 
 	partialTested Tested // where the last chunk is not full
 	recorded      []cell
@@ -61,17 +63,25 @@ func (d *Domain) holds(c cell) error {
 // String says the domain in words.
 func (d Domain) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "lengths %d to %d, batch %d", d.SeqLenFrom, d.SeqLenTo, d.BatchFrom)
+	switch {
+	case d.SeqLenFrom < d.SeqLenTo:
+		fmt.Fprintf(&b, "lengths %d to %d, ", d.SeqLenFrom, d.SeqLenTo)
+	case d.SeqLenFrom > 1:
+		fmt.Fprintf(&b, "length %d, ", d.SeqLenFrom)
+	}
+	fmt.Fprintf(&b, "batch %d", d.BatchFrom)
 	if d.BatchTo > d.BatchFrom {
 		fmt.Fprintf(&b, " to %d", d.BatchTo)
 	}
 	if d.Chunk > 0 {
-		fmt.Fprintf(&b, ", chunk %d", d.Chunk)
+		fmt.Fprintf(&b, ", chunks of %d", d.Chunk)
 		if !d.Partial {
-			fmt.Fprintf(&b, ", lengths times batch a multiple of %d", d.Chunk)
+			b.WriteString(", recorded with full chunks only")
 		}
 	}
-	fmt.Fprintf(&b, " (%s)", d.Tested)
+	if d.Estimated {
+		b.WriteString(" (estimated)")
+	}
 	return b.String()
 }
 

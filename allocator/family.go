@@ -15,7 +15,7 @@ var (
 	ErrTooFewTraces = errors.New("too few recordings")
 	// ErrNotPolynomial is returned when a size follows no polynomial of degree
 	// 3 (2 with chunks) in the length and affine in the batch.
-	ErrNotPolynomial = errors.New("the size follows no polynomial in length and batch")
+	ErrNotPolynomial = errors.New("allocation sizes do not follow the length or batch size")
 	// ErrOutOfDomain is returned for a cell that the recordings say nothing of.
 	ErrOutOfDomain = errors.New("outside the domain of the recorded programs")
 )
@@ -42,6 +42,23 @@ type Family struct {
 // (ErrSequencesDiffer, ErrTooFewTraces, ErrNotPolynomial) rather than leave out
 // a recording or guess a size.
 func BuildFamily(recordings []Recording) (*Family, error) {
+	groups, err := groupByChunk(recordings)
+	if err != nil {
+		return nil, err
+	}
+	f := &Family{}
+	for _, group := range groups {
+		pieces, err := newPieces(group)
+		if err != nil {
+			return nil, err
+		}
+		f.pieces = append(f.pieces, pieces...)
+	}
+	return f, nil
+}
+
+// groupByChunk compiles the recordings and groups them by ascending chunk size.
+func groupByChunk(recordings []Recording) ([][]specimen, error) {
 	if len(recordings) == 0 {
 		return nil, fmt.Errorf("%w: none", ErrTooFewTraces)
 	}
@@ -66,15 +83,11 @@ func BuildFamily(recordings []Recording) (*Family, error) {
 		byChunk[c.chunk] = append(byChunk[c.chunk], specimen{c, steps, sizes, p.streams, p.places()})
 	}
 	slices.Sort(chunks)
-	f := &Family{}
+	var groups [][]specimen
 	for _, chunk := range chunks {
-		pieces, err := newPieces(byChunk[chunk])
-		if err != nil {
-			return nil, err
-		}
-		f.pieces = append(f.pieces, pieces...)
+		groups = append(groups, byChunk[chunk])
 	}
-	return f, nil
+	return groups, nil
 }
 
 // newPieces makes one piece of all recordings of a chunk size, or two where a

@@ -37,10 +37,7 @@ type familyDoc struct {
 // pieceDoc is one piece. Steps are packed: for each one a varint of kind and
 // argument, behind an allocation the index of its size; deflated.
 type pieceDoc struct {
-	Chunk    int      `json:"chunk_size"`
-	SeqLen   [2]int   `json:"seq_len"`
-	Batch    [2]int   `json:"batch"`
-	Partial  bool     `json:"partial_chunks"`
+	rangeDoc
 	Tested   []Tested `json:"tested"` // of full and of partial chunks
 	Recorded [][2]int `json:"recorded"`
 	lanesDoc
@@ -50,6 +47,15 @@ type pieceDoc struct {
 	Steps []byte    `json:"steps"`
 	// Segments are addresses and sizes of those of the largest recording.
 	Segments [][2]uint64 `json:"segments,omitempty"`
+}
+
+// rangeDoc is the part of a Domain that says what a piece covers, and how well.
+type rangeDoc struct {
+	Chunk     int    `json:"chunk_size"`
+	SeqLen    [2]int `json:"seq_len"`
+	Batch     [2]int `json:"batch"`
+	Partial   bool   `json:"partial_chunks"`
+	Estimated bool   `json:"estimated,omitempty"`
 }
 
 // lanesDoc has the stream of each lane and, where any is private, the pool of each.
@@ -88,8 +94,9 @@ func (d lanesDoc) lanes() ([]lane, error) {
 
 // sizeDoc is one polynomial: exact coefficients by monomial ("1", "L", "BL2").
 type sizeDoc struct {
-	Terms  map[string]string `json:"terms"`
-	PerRow bool              `json:"per_row,omitempty"`
+	Terms     map[string]string `json:"terms"`
+	PerRow    bool              `json:"per_row,omitempty"`
+	Uncertain bool              `json:"uncertain,omitempty"`
 }
 
 func (m monomial) String() string {
@@ -116,8 +123,9 @@ func (f *Family) MarshalJSON() ([]byte, error) {
 		}
 		d := &p.domain
 		out := pieceDoc{
-			Chunk: d.Chunk, SeqLen: [2]int{d.SeqLenFrom, d.SeqLenTo}, Batch: [2]int{d.BatchFrom, d.BatchTo},
-			Partial: d.Partial, Tested: []Tested{d.Tested, d.partialTested}, lanesDoc: docOfLanes(p.streams), Steps: steps,
+			rangeDoc: rangeDoc{Chunk: d.Chunk, SeqLen: [2]int{d.SeqLenFrom, d.SeqLenTo}, Batch: [2]int{d.BatchFrom, d.BatchTo},
+				Partial: d.Partial, Estimated: d.Estimated},
+			Tested: []Tested{d.Tested, d.partialTested}, lanesDoc: docOfLanes(p.streams), Steps: steps,
 		}
 		if out.Pools != nil {
 			doc.Version = pooledVersion
@@ -139,7 +147,7 @@ func (f *Family) MarshalJSON() ([]byte, error) {
 			for _, t := range size.terms {
 				terms[t.monomial.String()] = t.coef.RatString()
 			}
-			out.Sizes = append(out.Sizes, sizeDoc{terms, size.perRow})
+			out.Sizes = append(out.Sizes, sizeDoc{terms, size.perRow, size.uncertain})
 		}
 		doc.Pieces = append(doc.Pieces, out)
 	}
@@ -197,7 +205,7 @@ func (d *pieceDoc) piece(room *int) (*piece, error) {
 	}
 	p := &piece{streams: lanes, domain: Domain{
 		Chunk: d.Chunk, SeqLenFrom: d.SeqLen[0], SeqLenTo: d.SeqLen[1],
-		BatchFrom: d.Batch[0], BatchTo: d.Batch[1], Partial: d.Partial,
+		BatchFrom: d.Batch[0], BatchTo: d.Batch[1], Partial: d.Partial, Estimated: d.Estimated,
 	}}
 	for _, c := range d.Recorded {
 		p.domain.recorded = append(p.domain.recorded, cell{c[0], c[1], d.Chunk})
@@ -273,8 +281,8 @@ func (p *piece) unpack(packed []byte, room *int) error {
 }
 
 func (s *sizeDoc) polynomial() (polynomial, error) {
-	out := polynomial{perRow: s.PerRow}
-	for _, m := range basis(3, true) {
+	out := polynomial{perRow: s.PerRow, uncertain: s.Uncertain}
+	for _, m := range append(basis(3, true), monomial{0, 2}) {
 		text, ok := s.Terms[m.String()]
 		if !ok {
 			continue

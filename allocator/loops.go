@@ -1,6 +1,9 @@
 package allocator
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // site is a place where a program of more chunks does more turns of a loop: the
 // body is the length steps before at.
@@ -15,28 +18,67 @@ type site struct {
 // turn before, and then both leave the loop.
 func findSites(short, long []step, turns int) ([]site, error) {
 	var out []site
+	err := walkLoopEnds(short, long, turns, func(i, _, length int) error {
+		at, ok := middle(short, i, length)
+		if !ok || len(out) > 0 && at < out[len(out)-1].at {
+			return fmt.Errorf("%w: the shortest run has too few chunks to show the loop at operation %d; record longer runs", ErrTooFewTraces, i)
+		}
+		out = append(out, site{at, length})
+		return nil
+	})
+	return out, err
+}
+
+// walkLoopEnds calls visit wherever the short run leaves a loop, at its step i,
+// while the long run does further turns of this length from its step j on.
+func walkLoopEnds(short, long []step, turns int, visit func(i, j, length int) error) error {
 	m := &meter{most: siteWork}
 	for i, j := 0, 0; ; {
 		n := agree(short[i:], long[j:])
 		m.spend(n)
 		i, j = i+n, j+n
 		if i == len(short) && j == len(long) {
-			return out, nil
+			return nil
 		}
 		length := turnLength(m, short[i:], long, seam{j, turns})
 		if m.over() {
-			return nil, fmt.Errorf("%w: at operation %d, to find what the longer run repeats there: %w", ErrSequencesDiffer, i, m.err)
+			return fmt.Errorf("%w: looking for a loop at operation %d: %w", ErrSequencesDiffer, i, m.err)
 		}
 		if length == 0 {
-			return nil, fmt.Errorf("%w: at operation %d, and the longer run does not repeat a loop there", ErrSequencesDiffer, i)
+			return fmt.Errorf("%w: the difference at operation %d is not a loop over chunks; check the chunk size", ErrSequencesDiffer, i)
 		}
-		at, ok := middle(short, i, length)
-		if !ok || len(out) > 0 && at < out[len(out)-1].at {
-			return nil, fmt.Errorf("%w: at operation %d the shortest run turns too few times in a loop to tell its body: record more chunks", ErrTooFewTraces, i)
+		if err := visit(i, j, length); err != nil {
+			return err
 		}
-		out = append(out, site{at, length})
 		j += turns * length
 	}
+}
+
+// findAddedTurns is findSites with the sites in the long run: each ends the turns
+// that the short run lacks. It works when the short run has no ordinary turn
+// between a first that allocates the result and a last that has fewer rows.
+func findAddedTurns(short, long specimen) ([]site, error) {
+	turns := long.chunks() - short.chunks()
+	if turns == 0 {
+		return nil, fmt.Errorf("%w: all runs have %d chunks; record a longer one", ErrTooFewTraces, long.chunks())
+	}
+	var out []site
+	floor := 0
+	err := walkLoopEnds(short.steps, long.steps, turns, func(_, j, length int) error {
+		// Move back by one turn, so that the last turn stays last.
+		from := max(j-length, floor)
+		// The steps after the loop may begin like a turn: move on until the sizes repeat too.
+		for k := from; k >= max(floor, length, from-length) && long.steps[k] == long.steps[k+length]; k-- {
+			if end := k + turns*length; slices.Equal(long.sizes[k:end], long.sizes[k-length:end-length]) {
+				from = k
+				break
+			}
+		}
+		floor = from + turns*length
+		out = append(out, site{floor, length})
+		return nil
+	})
+	return out, err
 }
 
 // siteWork bounds findSites, in steps: some seconds.
@@ -96,14 +138,15 @@ func middle(short []step, i, length int) (int, bool) {
 }
 
 // unroll lists, for a program of turns more chunks than the base, the base step
-// that each of its steps is.
+// that each of its steps is. Negative turns leave out those before each site.
 func unroll(sites []site, steps, turns int) []int32 {
 	out := make([]int32, 0, steps)
 	next := 0
 	for _, s := range sites {
-		for ; next < s.at; next++ {
+		for ; next < s.at+min(turns, 0)*s.length; next++ {
 			out = append(out, int32(next))
 		}
+		next = s.at
 		for range turns {
 			for k := s.at - s.length; k < s.at; k++ {
 				out = append(out, int32(k))

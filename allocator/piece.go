@@ -11,7 +11,10 @@ import (
 type cell struct{ seqLen, batch, chunk int }
 
 func (c cell) String() string {
-	s := fmt.Sprintf("L=%d B=%d", c.seqLen, c.batch)
+	s := fmt.Sprintf("batch %d", c.batch)
+	if c.seqLen != 1 { // 1 stands for a job without a length
+		s = fmt.Sprintf("length %d %s", c.seqLen, s)
+	}
 	if c.chunk > 0 {
 		s += fmt.Sprintf(" chunk %d", c.chunk)
 	}
@@ -169,8 +172,8 @@ func (p *piece) fit(pts points) error {
 	return nil
 }
 
-// extend gives the program of a cell.
-func (p *piece) extend(c cell) (*Program, error) {
+// sizesAt evaluates every size formula.
+func (p *piece) sizesAt(c cell) ([]int64, error) {
 	sizes := make([]int64, len(p.sizes))
 	for i := range p.sizes {
 		n, err := p.sizes[i].at(c)
@@ -179,9 +182,23 @@ func (p *piece) extend(c cell) (*Program, error) {
 		}
 		sizes[i] = n
 	}
+	return sizes, nil
+}
+
+// extend gives the program of a cell.
+func (p *piece) extend(c cell) (*Program, error) {
+	sizes, err := p.sizesAt(c)
+	if err != nil {
+		return nil, err
+	}
+	return p.assemble(c, sizes)
+}
+
+// assemble gives the program of a cell with these values for the size formulas.
+func (p *piece) assemble(c cell, sizes []int64) (*Program, error) {
 	turns := c.chunks() - p.base.chunks()
-	if turns < 0 {
-		return nil, fmt.Errorf("%w: %v has fewer chunks than %v", ErrOutOfDomain, c, p.base)
+	if turns < -len(p.steps) || turns < 0 && !slices.ContainsFunc(p.domain.recorded, func(r cell) bool { return r.chunks() <= c.chunks() }) {
+		return nil, fmt.Errorf("%w: %v has fewer chunks than any recording", ErrOutOfDomain, c)
 	}
 	total := len(p.steps)
 	for _, s := range p.sites {

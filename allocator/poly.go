@@ -32,10 +32,12 @@ type term struct {
 type polynomial struct {
 	terms  []term
 	perRow bool
+	// uncertain is whether runs of other sizes may depart from it; see Family.Scenarios.
+	uncertain bool
 }
 
 // at is the size at a length and batch, of which the last chunk holds rows of
-// chunk. A value that is no whole number of bytes is an error.
+// chunk. A fraction of a byte is rounded up.
 func (p *polynomial) at(c cell) (int64, error) {
 	sum := new(big.Rat)
 	for _, t := range p.terms {
@@ -44,7 +46,11 @@ func (p *polynomial) at(c cell) (int64, error) {
 	if p.perRow {
 		sum.Mul(sum, big.NewRat(int64(c.lastRows()), int64(c.chunk)))
 	}
-	if !sum.IsInt() || sum.Sign() <= 0 || !sum.Num().IsInt64() || sum.Num().Int64() >= 1<<60 {
+	if !sum.IsInt() && sum.Sign() > 0 {
+		whole := new(big.Int).Quo(sum.Num(), sum.Denom())
+		sum.SetInt(whole.Add(whole, big.NewInt(1)))
+	}
+	if sum.Sign() <= 0 || !sum.Num().IsInt64() || sum.Num().Int64() >= 1<<60 {
 		return 0, fmt.Errorf("a size would be %s bytes", sum.RatString())
 	}
 	return sum.Num().Int64(), nil

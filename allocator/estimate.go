@@ -1,0 +1,234 @@
+package allocator
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+)
+
+// batchReach is how many times the largest recorded batch a model of the batch
+// alone covers. Unlike the length, the batch enters almost every size linearly.
+const batchReach = 4096
+
+// estimator builds a piece from recordings that need not agree in every
+// allocation. The piece does what the largest recording did, since larger runs are
+// likeliest to choose the same kernels. The others show how each size grows.
+type estimator struct {
+	*piece
+	template  specimen
+	tensors   []allocation // of the template
+	overlays  []overlay    // smallest run first; the last is the template's own
+	monomials []monomial
+	fits      []sizeFit // parallel to piece.sizes
+}
+
+// sizeFit is the evidence for one formula of a piece.
+type sizeFit struct {
+	samples
+	role    blockRole
+	quality fitQuality
+}
+
+type blockRole uint8
+
+const (
+	roleWorkspace blockRole = iota
+	roleTensor
+)
+
+func compareWork(a, b specimen) int {
+	return cmp.Or(cmp.Compare(a.seqLen*a.batch, b.seqLen*b.batch), cmp.Compare(a.seqLen, b.seqLen))
+}
+
+// estimatePiece builds a piece from recordings of one chunk size, sorted by
+// compareWork. Runs of too few chunks to show the loops stay outside its domain.
+func estimatePiece(runs []specimen) (*piece, error) {
+	p, err := estimateFromAll(runs)
+	if err != nil && len(runs) > 2 && runs[0].chunk > 0 && runs[0].chunks() < 3 {
+		return estimatePiece(runs[1:])
+	}
+	return p, err
+}
+
+func estimateFromAll(runs []specimen) (*piece, error) {
+	var cells []cell
+	for _, r := range runs {
+		if !slices.ContainsFunc(r.sizes, func(size int64) bool { return size > 0 }) {
+			return nil, fmt.Errorf("%w: the run at %v allocates nothing", ErrSequencesDiffer, r.cell)
+		}
+		cells = append(cells, r.cell)
+	}
+	monomials, err := chooseMonomials(cells)
+	if err != nil {
+		return nil, err
+	}
+	t := runs[len(runs)-1]
+	e := &estimator{piece: &piece{base: t.cell, steps: t.steps, streams: t.streams, places: t.places}, template: t, monomials: monomials}
+	if t.chunk > 0 {
+		if e.sites, err = findAddedTurns(runs[0], t); err != nil {
+			return nil, fmt.Errorf("%v and %v: %w", runs[0].cell, t.cell, err)
+		}
+	}
+	if e.tensors, err = listTensors(t.steps, t.sizes); err != nil {
+		return nil, err
+	}
+	for _, r := range runs {
+		o, err := e.layOver(t, r, monomials)
+		if err != nil {
+			return nil, err
+		}
+		e.overlays = append(e.overlays, o)
+	}
+	if err := e.fitSizes(); err != nil {
+		return nil, err
+	}
+	e.guessSizes()
+	e.setDomain(cells)
+	if err := cmp.Or(e.checkGrowth(), e.checkTensorCount(), e.checkPeaks()); err != nil {
+		return nil, err
+	}
+	e.dropRepeats()
+	return e.piece, nil
+}
+
+// chooseMonomials lists the terms that a size may have, given what varies among the cells.
+func chooseMonomials(cells []cell) ([]monomial, error) {
+	first, last := cells[0], cells[len(cells)-1]
+	lengths := slices.ContainsFunc(cells, func(c cell) bool { return c.seqLen != first.seqLen })
+	batches := slices.ContainsFunc(cells, func(c cell) bool { return c.batch != first.batch })
+	logRatio := func(a, b int) float64 { return math.Log(float64(a) / float64(b)) }
+	independent := slices.ContainsFunc(cells, func(c cell) bool {
+		return math.Abs(logRatio(c.seqLen, first.seqLen)*logRatio(last.batch, first.batch)-logRatio(c.batch, first.batch)*logRatio(last.seqLen, first.seqLen)) > 0.01
+	})
+	switch {
+	case !lengths && !batches:
+		return nil, fmt.Errorf("%w: only %v was recorded; record at least two batch sizes or lengths, better three", ErrTooFewTraces, first)
+	case !lengths:
+		return []monomial{{0, 0}, {0, 1}, {0, 2}}, nil // the square: contrastive losses compare all pairs
+	case batches && !independent:
+		return nil, fmt.Errorf("%w: length and batch change together; add a run that changes only one of them", ErrTooFewTraces)
+	}
+	return basis(3, batches), nil
+}
+
+// maxFormulas bounds the different sizes of one piece, and with them the time to fit.
+const maxFormulas = 1 << 16
+
+// fitSizes gives every allocation a formula. Those with the same sizes share one.
+func (e *estimator) fitSizes() error {
+	roles := make([]blockRole, len(e.steps))
+	for _, t := range e.tensors {
+		roles[t.from] = roleTensor
+	}
+	e.sizeOf = make([]int32, len(e.steps))
+	known := map[string]int32{}
+	var key []byte
+	for k, s := range e.steps {
+		if s.kind != opAlloc {
+			continue
+		}
+		key = append(key[:0], byte(roles[k]))
+		for _, o := range e.overlays {
+			key = binary.AppendVarint(key, o.sizes[k])
+		}
+		index, ok := known[string(key)]
+		if !ok {
+			index = int32(len(e.fits))
+			known[string(key)] = index
+			e.fits = append(e.fits, sizeFit{samples: e.collectSamples(k), role: roles[k]})
+		}
+		if index == maxFormulas {
+			return fmt.Errorf("%w: the runs have more than %d different sizes; record fewer steps, with inputs of one shape", ErrNotPolynomial, maxFormulas)
+		}
+		e.sizeOf[k] = index
+	}
+	e.sizes = make([]polynomial, len(e.fits))
+	for i := range e.fits {
+		e.sizes[i], e.fits[i].quality = e.fits[i].fitFormula(e.monomials)
+	}
+	return nil
+}
+
+func (e *estimator) collectSamples(step int) (s samples) {
+	for _, o := range e.overlays {
+		if o.sizes[step] > 0 {
+			s.cells, s.sizes = append(s.cells, o.cell), append(s.sizes, o.sizes[step])
+		}
+	}
+	return s
+}
+
+// guessSizes gives formulas to the allocations that have none. Each is assumed to
+// grow like the growing tensor nearest in size, which errs upwards for buffers
+// that are in truth constant or bounded.
+func (e *estimator) guessSizes() {
+	growth := map[int64]monomial{} // by size in the template
+	for i, f := range e.fits {
+		size, m := f.sizes[len(f.sizes)-1], e.sizes[i].leading()
+		if f.quality != fitGuessed && f.role == roleTensor && m.degree() >= growth[size].degree() {
+			growth[size] = m
+		}
+	}
+	growing := slices.DeleteFunc(slices.Sorted(maps.Keys(growth)), func(size int64) bool { return growth[size].degree() == 0 })
+	for i, f := range e.fits {
+		if f.quality != fitGuessed {
+			continue
+		}
+		size, m := f.sizes[len(f.sizes)-1], findLinear(e.monomials)
+		if at, _ := slices.BinarySearch(growing, size); len(growing) > 0 && m.l > 0 {
+			m.l = max(m.l, growth[growing[min(at, len(growing)-1)]].l)
+		}
+		twin, hasTwin := growth[size]
+		switch {
+		case f.role == roleWorkspace:
+			e.sizes[i] = f.extendLine(m)
+		case hasTwin && (twin.degree() > 0 || len(f.sizes) == 1):
+			e.sizes[i] = f.scaleLast(twin)
+		default:
+			e.sizes[i] = f.scaleLast(m)
+		}
+	}
+}
+
+func (e *estimator) setDomain(cells []cell) {
+	d := (&fitter{partial: slices.ContainsFunc(cells, cell.partial)}).domain(cells)
+	d.Tested, d.partialTested = Untested, Untested
+	d.Estimated = slices.ContainsFunc(e.overlays, func(o overlay) bool { return !o.identical }) ||
+		slices.ContainsFunc(e.fits, func(f sizeFit) bool { return f.quality != fitExact })
+	if findLinear(e.monomials).l == 0 {
+		// Far beyond the recordings other kernels run, however well these agree.
+		d.SeqLenFrom, d.SeqLenTo, d.BatchTo, d.Estimated = e.base.seqLen, e.base.seqLen, batchReach*e.base.batch, true
+		if d.Chunk == 0 {
+			d.BatchFrom = 1
+		}
+	}
+	for i, f := range e.fits {
+		e.sizes[i].uncertain = f.quality == fitGuessed || f.role == roleWorkspace
+	}
+	e.domain = d
+}
+
+// shortRun is the number of steps up to which a model keeps all of a run.
+const shortRun = 30_000
+
+// dropRepeats shortens a long run to three times the part in which new sizes or
+// new peaks appear. The training steps after that would only slow every prediction.
+func (e *estimator) dropRepeats() {
+	if len(e.sites) > 0 {
+		return
+	}
+	lastNew, peak := int32(0), int64(0)
+	for i, live := range sumLive(e.tensors, func(i int) int64 { return e.tensors[i].size }) {
+		if live > peak+smallSize {
+			lastNew, peak = e.tensors[i].from, live
+		}
+	}
+	// Formulas are numbered in the order of their first use.
+	keep := max(shortRun, 3*int(lastNew), 3*slices.Index(e.sizeOf, int32(len(e.sizes)-1)))
+	if e.domain.Estimated && keep < len(e.steps) {
+		e.steps, e.sizeOf = e.steps[:keep], e.sizeOf[:keep]
+	}
+}

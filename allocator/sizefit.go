@@ -1,0 +1,165 @@
+package allocator
+
+import (
+	"math"
+	"math/big"
+	"slices"
+)
+
+// fitQuality says how well a formula describes an allocation's recorded sizes.
+type fitQuality uint8
+
+const (
+	fitExact   fitQuality = iota
+	fitClose              // within closeEnough, and never below a recorded size
+	fitGuessed            // the sizes follow no formula, or were seen in one run only
+)
+
+// closeEnough is how far sizes may scatter around a formula: tensors are padded,
+// and a protein's atoms are only roughly proportional to its residues.
+const closeEnough = 1.06
+
+// samples are the sizes of one allocation in the runs that have it, smallest run first.
+type samples struct {
+	cells []cell
+	sizes []int64
+}
+
+func (m monomial) value(c cell) float64 {
+	return math.Pow(float64(c.seqLen), float64(m.l)) * math.Pow(float64(c.batch), float64(m.b))
+}
+
+func (m monomial) degree() int { return m.l + m.b }
+
+// leading returns the monomial that grows fastest.
+func (p *polynomial) leading() (top monomial) {
+	for _, t := range p.terms {
+		if t.degree() >= top.degree() {
+			top = t.monomial
+		}
+	}
+	return top
+}
+
+// values returns the sizes; with perRow, as they would be if every last chunk were full.
+func (s samples) values(perRow bool) []*big.Rat {
+	out := make([]*big.Rat, len(s.sizes))
+	for i, c := range s.cells {
+		if out[i] = big.NewRat(s.sizes[i], 1); perRow {
+			out[i].Mul(out[i], big.NewRat(int64(c.chunk), int64(c.lastRows())))
+		}
+	}
+	return out
+}
+
+// rowModes lists the values of polynomial.perRow that the samples can tell apart.
+func (s samples) rowModes() []bool {
+	if slices.ContainsFunc(s.cells, cell.partial) {
+		return []bool{false, true}
+	}
+	return []bool{false}
+}
+
+// fitFormula finds a formula that at least one sample confirms. With fitGuessed there is none.
+func (s samples) fitFormula(monomials []monomial) (polynomial, fitQuality) {
+	if len(s.cells) < 2 {
+		return polynomial{}, fitGuessed
+	}
+	single, scatter := s.fitMonomial(monomials)
+	if scatter < 1+1e-13 {
+		return single, fitExact
+	}
+	for terms := 2; terms <= min(len(s.cells), 4); terms++ {
+		if p, ok := s.fitTerms(monomials, terms, single.leading(), scatter <= closeEnough); ok {
+			return p, fitExact
+		}
+	}
+	switch {
+	case scatter > closeEnough:
+		return polynomial{}, fitGuessed
+	case single.leading().degree() == 0 && slices.IsSorted(s.sizes): // a large constant and a part that grows
+		return s.extendLine(findLinear(monomials)), fitClose
+	}
+	return single, fitClose
+}
+
+// fitMonomial returns the multiple of one monomial that covers all samples most
+// closely, and the ratio by which they scatter. Of equals it takes the steepest.
+func (s samples) fitMonomial(monomials []monomial) (best polynomial, scatter float64) {
+	scatter = math.Inf(1)
+	for _, perRow := range s.rowModes() {
+		y, ratios := s.values(perRow), make([]float64, len(s.cells))
+		for _, m := range monomials {
+			for i, c := range s.cells {
+				size, _ := y[i].Float64()
+				ratios[i] = size / m.value(c)
+			}
+			top := slices.Index(ratios, slices.Max(ratios))
+			if spread := ratios[top] / slices.Min(ratios); spread < scatter || spread == scatter && perRow == best.perRow {
+				coef := new(big.Rat).Quo(y[top], m.at(s.cells[top].seqLen, s.cells[top].batch))
+				best, scatter = polynomial{terms: []term{{m, coef}}, perRow: perRow}, spread
+			}
+		}
+	}
+	return best, scatter
+}
+
+// fitTerms finds a growing polynomial of n terms through all samples. Any n terms
+// pass through n samples, so that counts only for a shape such as (L+2)²: the
+// sizes are near a multiple of the leading term, and all coefficients are whole.
+func (s samples) fitTerms(monomials []monomial, n int, nearest monomial, near bool) (found polynomial, ok bool) {
+	confirmed := n < len(s.cells)
+	if !confirmed && (!near || nearest.degree() != n-1) {
+		return found, false
+	}
+	for _, perRow := range s.rowModes() {
+		y := s.values(perRow)
+		subsets(monomials, n, func(pick []monomial) {
+			if ok {
+				return
+			}
+			found = polynomial{terms: solve(pick, s.cells, y), perRow: perRow}
+			ok = len(found.terms) == n && found.terms[n-1].coef.Sign() > 0 &&
+				(confirmed || found.leading() == nearest && found.hasWholeCoefficients())
+		})
+	}
+	return found, ok
+}
+
+func (p *polynomial) hasWholeCoefficients() bool {
+	return !slices.ContainsFunc(p.terms, func(t term) bool { return !t.coef.IsInt() })
+}
+
+// findLinear returns the product of the variables.
+func findLinear(monomials []monomial) (linear monomial) {
+	for _, m := range monomials {
+		linear = monomial{max(linear.l, min(m.l, 1)), max(linear.b, min(m.b, 1))}
+	}
+	return linear
+}
+
+// scaleLast returns the multiple of m that passes through the last sample.
+func (s samples) scaleLast(m monomial) polynomial {
+	last := len(s.cells) - 1
+	coef := big.NewRat(s.sizes[last], 1)
+	return polynomial{terms: []term{{m, coef.Quo(coef, m.at(s.cells[last].seqLen, s.cells[last].batch))}}}
+}
+
+// extendLine returns a + b·m through the last sample. The slope is the steepest
+// between two neighbouring samples, but at most that of scaleLast.
+func (s samples) extendLine(m monomial) polynomial {
+	last, slope := len(s.cells)-1, 0.0
+	for i := range last {
+		if run := m.value(s.cells[i+1]) - m.value(s.cells[i]); run > 0 {
+			slope = max(slope, math.Ceil(float64(s.sizes[i+1]-s.sizes[i])/run))
+		}
+	}
+	rest := float64(s.sizes[last]) - slope*m.value(s.cells[last])
+	switch {
+	case last == 0 || rest <= 0:
+		return s.scaleLast(m)
+	case slope == 0:
+		return s.scaleLast(monomial{})
+	}
+	return polynomial{terms: []term{{monomial{}, big.NewRat(int64(rest), 1)}, {m, big.NewRat(int64(slope), 1)}}}
+}
