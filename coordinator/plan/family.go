@@ -56,6 +56,21 @@ type census struct {
 	// the recorded.
 	lengths, batches, recordedLengths multiset[int]
 	stacks                            multiset[[2]string]
+	// estimated is whether the workload's model may be an estimate.
+	estimated bool
+}
+
+// mayEstimate reports whether a workload cannot be expected to have an exact model:
+// a user's command, or ESMFold2, whose atoms only roughly follow the length.
+func mayEstimate(w proto.Workload) bool {
+	_, isCommand := w.Command()
+	return isCommand || w.Name == "esmfold2"
+}
+
+// variesBatch reports whether batches take the place of lengths in the design:
+// a training script is usually swept over batches at one or two lengths.
+func (c *census) variesBatch() bool {
+	return c.estimated && len(c.lengths) < fewestLengths && len(c.batches) >= fewestLengths
 }
 
 func newFamily(key registry.FamilyKey, chunkSize int, program *registry.Program) *family {
@@ -65,6 +80,7 @@ func newFamily(key registry.FamilyKey, chunkSize int, program *registry.Program)
 
 // join puts a cell into its point.
 func (f *family) join(m *memo, c proto.Cell) {
+	f.estimated = mayEstimate(c.Workload)
 	at := [2]int{c.SeqLen, c.Batch}
 	if f.points[at] == nil {
 		f.points[at] = &point{family: f, cell: new(c)}
@@ -140,7 +156,7 @@ func (f *family) choose() {
 	switch {
 	case !f.rule.trusted || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore):
 		f.rule.everyOpen = true
-	case p == nil && (recorded+open <= designLengths || len(f.lengths) < fewestLengths):
+	case p == nil && (recorded+open <= designLengths || len(f.lengths) < fewestLengths && !f.variesBatch()):
 		f.rule.everyOpen = true // a program would save nothing, or there can be none
 	case p == nil:
 		f.picked = f.design()
@@ -150,9 +166,9 @@ func (f *family) choose() {
 		f.picked = []*point{f.uncovered.first()}
 	}
 	wanted := uncovered > 0 && !f.rule.everyOpen && !f.rule.everyUncovered && len(f.picked) == 0
-	asked := open == 0 && f.rule.trusted && len(f.recordedLengths) >= designLengths && unbuilt(p, digestsOf(inputs))
+	asked := open == 0 && f.rule.trusted && (len(f.recordedLengths) >= designLengths || f.variesBatch()) && unbuilt(p, digestsOf(inputs))
 	if wanted || asked {
-		f.build = &Build{Family: f.key, ChunkSize: f.chunkSize, Inputs: inputs}
+		f.build = &Build{Family: f.key, ChunkSize: f.chunkSize, Inputs: inputs, Estimate: f.estimated}
 		f.rule.building = true
 	}
 }
@@ -186,7 +202,11 @@ func (c *census) design() (record []*point) {
 		}
 	}
 	fill(lengths, min(designLengths, len(c.lengths)), func(c *proto.Cell) int { return c.SeqLen })
-	fill(batches, min(2, len(c.batches)), func(c *proto.Cell) int { return c.Batch })
+	wanted := 2
+	if c.variesBatch() {
+		wanted = designLengths
+	}
+	fill(batches, min(wanted, len(c.batches)), func(c *proto.Cell) int { return c.Batch })
 	return record
 }
 

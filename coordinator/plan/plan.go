@@ -79,6 +79,8 @@ type Build struct {
 	Family    registry.FamilyKey
 	ChunkSize int
 	Inputs    []Input
+	// Estimate allows a model that is not exact; see allocator.FitFamily.
+	Estimate bool
 }
 
 // Input is one recording that a program is made from; Env are the allocator's

@@ -76,9 +76,9 @@ func (f *wholeFamily) arrange() {
 		record = uncovered[:1]
 	}
 	wanted := len(open) > 0 && len(record) == 0 && (p == nil || len(uncovered) > 0)
-	asked := len(open) == 0 && trusted && unbuilt(p, digestsOf(inputs)) && lengthsOf(recorded) >= designLengths
+	asked := len(open) == 0 && trusted && unbuilt(p, digestsOf(inputs)) && (lengthsOf(recorded) >= designLengths || variesBatch(recorded))
 	if wanted || asked {
-		f.build = &Build{Family: f.key, ChunkSize: points[0].cell.ChunkSize, Inputs: inputs}
+		f.build = &Build{Family: f.key, ChunkSize: points[0].cell.ChunkSize, Inputs: inputs, Estimate: mayEstimate(f.members[0].record.Cell.Workload)}
 	}
 	for _, pt := range points {
 		f.assign(pt, slices.Contains(record, pt), trusted, lastTotal(recorded))
@@ -118,7 +118,7 @@ func (f *wholeFamily) points() []*point {
 
 func design(recorded, open []*point) []*point {
 	all := slices.Concat(recorded, open)
-	if len(all) <= designLengths || lengthsOf(all) < fewestLengths {
+	if len(all) <= designLengths || lengthsOf(all) < fewestLengths && !variesBatch(all) {
 		return open
 	}
 	batches := make(map[int]bool)
@@ -137,7 +137,7 @@ func design(recorded, open []*point) []*point {
 		}
 	}
 	for _, pt := range all {
-		if len(batches) > 1 && len(seenBatches) == 1 && !seenBatches[pt.cell.Batch] {
+		if (len(batches) > 1 && len(seenBatches) == 1 || variesBatch(all) && len(seenBatches) < designLengths) && !seenBatches[pt.cell.Batch] {
 			pick(pt)
 		}
 	}
@@ -167,6 +167,14 @@ func (f *wholeFamily) assign(pt *point, record, trusted bool, total proto.Bytes)
 		next.checkSoon = f.build != nil
 		m.place = next
 	}
+}
+
+func variesBatch(points []*point) bool {
+	batches := make(map[int]bool)
+	for _, pt := range points {
+		batches[pt.cell.Batch] = true
+	}
+	return len(batches) >= fewestLengths && lengthsOf(points) < fewestLengths && mayEstimate(points[0].cell.Workload)
 }
 
 // lengthsOf counts the lengths among the points.

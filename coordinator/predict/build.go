@@ -83,7 +83,7 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 		}
 		recordings = append(recordings, allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Chunk: b.ChunkSize, Events: events})
 	}
-	family, more, err := derive(ctx, recordings)
+	family, more, err := fitModel(ctx, b, recordings)
 	if ctx.Err() != nil {
 		return set, ctx.Err()
 	}

@@ -29,8 +29,11 @@ func (pr *Predictor) compare(ctx context.Context, r plan.Replay, events []alloca
 		return nil, false, nil // outside its domain
 	}
 	why := difference(said, events)
+	if d, _ := family.Domain(r.Cell.SeqLen, r.Cell.Batch, r.Cell.ChunkSize); d.Estimated && why != "" {
+		why = findShortfall(ctx, family, r, events)
+	}
 	if why == "" {
-		return nil, false, nil
+		return nil, false, ctx.Err()
 	}
 	if r.Missed && slices.Equal(allocated(said), allocated(events)) {
 		return nil, true, nil

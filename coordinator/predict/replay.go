@@ -142,9 +142,9 @@ func (pr *Predictor) predictByProgram(ctx context.Context, r plan.Replay) (proto
 	case err != nil:
 		return proto.Prediction{}, fmt.Errorf("read program %s: %w", r.Program, err)
 	}
-	program, err := family.At(r.Cell.SeqLen, r.Cell.Batch, r.Cell.ChunkSize)
+	program, err := programFor(ctx, family, r.Cell)
 	if err != nil {
-		return proto.Prediction{Refused: err.Error()}, nil
+		return proto.Prediction{Refused: err.Error()}, ctx.Err()
 	}
 	p, err := sweep(ctx, program, allocator.Settings{}, r)
 	if err == nil && modelled {
