@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	programcmd "github.com/oomfleet/oomfleet/internal/cli/program"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -55,7 +55,7 @@ func TestProgramsPredictLongerRuns(t *testing.T) {
 			t.Fatalf("build: exit %d: %s", code, stderr)
 		}
 		for _, l := range c.to {
-			var got programcmd.PredictionDocument
+			var got memorymodel.Prediction
 			document(t, &got, "program", "predict", file, "--seq-len", fmt.Sprint(l), "--chunk-size", fmt.Sprint(c.chunk))
 			var own recording.Boundary
 			document(t, &own, "trace", "boundary", traceFile(l, c.chunk))
@@ -84,25 +84,25 @@ func TestProgramRefusesWhatItCannotKnow(t *testing.T) {
 	if _, stderr, code := fleetctl(t, build...); code != 0 {
 		t.Fatal(stderr)
 	}
-	other := "../../allocator/testdata/other/"
+	other, scaling := "../../allocator/testdata/other/", "../../allocator/testdata/scaling/"
 	for name, c := range map[string]struct {
 		args []string
 		says string
 	}{
-		"below the domain":    {[]string{"program", "predict", file, "--seq-len", "32"}, "not within"},
-		"another chunk size":  {[]string{"program", "predict", file, "--seq-len", "320", "--chunk-size", "64"}, "chunk sizes"},
-		"another batch":       {[]string{"program", "predict", file, "--seq-len", "320", "--batch", "2"}, "batch"},
-		"negative batch":      {[]string{"program", "predict", file, "--seq-len", "320", "--batch", "-1"}, "at least 1"},
-		"no length":           {[]string{"program", "predict", file}, "seq-len"},
-		"not a program":       {[]string{"program", "predict", traceFile(128, 0), "--seq-len", "320"}, "not a program"},
-		"too few":             {[]string{"program", "build", traceFile(128, 0), "-o", file + "x"}, "too few"},
-		"no output":           {[]string{"program", "build", traceFile(128, 0)}, "-o"},
-		"another variable":    {[]string{"program", "predict", file, "--seq-len", "320", "--env", "X=1"}, "X is not a variable"},
-		"different sequences": {[]string{"program", "build", other + "resnet_train_L224_B16.parquet", other + "resnet_train_L224_B8.parquet", "-o", file + "x"}, "different things"},
-		"two workloads":       {[]string{"program", "build", traceFile(128, 0), other + "llama_L256_B1.parquet", "-o", file + "x"}, "llama_L256_B1.parquet\n    ("},
-		"endless file":        {[]string{"program", "predict", "/dev/zero", "--seq-len", "320"}, "larger than 16 MiB"},
-		"one odd file":        {append(slices.Clone(build), strings.Replace(traceFile(256, 0), "B1", "B2", 1)), "build from them:\n  L128_B1.parquet L192_B1.parquet L256_B1.parquet L320_B1.parquet"},
-		"what is missing":     {append(slices.Clone(build), traceFile(512, 64)), "no program, leave them out or record what they lack:\n  L512_B1_c64.parquet\n"},
+		"below the domain":   {[]string{"program", "predict", file, "--seq-len", "32"}, "not within"},
+		"another chunk size": {[]string{"program", "predict", file, "--seq-len", "320", "--chunk-size", "64"}, "chunk sizes"},
+		"another batch":      {[]string{"program", "predict", file, "--seq-len", "320", "--batch", "2"}, "batch"},
+		"negative batch":     {[]string{"program", "predict", file, "--seq-len", "320", "--batch", "-1"}, "at least 1"},
+		"no length":          {[]string{"program", "predict", file}, "seq-len"},
+		"not a program":      {[]string{"program", "predict", traceFile(128, 0), "--seq-len", "320"}, "not a memory model"},
+		"too few":            {[]string{"program", "build", traceFile(128, 0), "-o", file + "x"}, "too few"},
+		"no output":          {[]string{"program", "build", traceFile(128, 0)}, "-o"},
+		"another variable":   {[]string{"program", "predict", file, "--seq-len", "320", "--env", "X=1"}, "X is not a variable"},
+		"wrong batch sizes":  {[]string{"program", "build", scaling + "gpt2-2.parquet", scaling + "gpt2-4.parquet", scaling + "gpt2-6.parquet", "--batch", "6,2,4", "-o", file + "x"}, "do not follow"},
+		"two workloads":      {[]string{"program", "build", traceFile(128, 0), other + "llama_L256_B1.parquet", "-o", file + "x"}, "llama_L256_B1.parquet\n    ("},
+		"endless file":       {[]string{"program", "predict", "/dev/zero", "--seq-len", "320"}, "larger than 16 MiB"},
+		"one odd file":       {append(slices.Clone(build), strings.Replace(traceFile(256, 0), "B1", "B2", 1)), "build from them:\n  L128_B1.parquet L192_B1.parquet L256_B1.parquet L320_B1.parquet"},
+		"what is missing":    {append(slices.Clone(build), traceFile(512, 64)), "leave these out, or record more like them:\n  L512_B1_c64.parquet\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			stdout, stderr, code := fleetctl(t, c.args...)

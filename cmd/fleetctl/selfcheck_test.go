@@ -76,11 +76,11 @@ func TestProgramFromStdin(t *testing.T) {
 		says string
 	}{
 		"a program":         {string(whole), exitcode.OK, ""},
-		"without programs":  {`{"version": 1}`, exitcode.Usage, "it holds no programs"},
-		"a newer version":   {`{"version": 2}`, exitcode.Usage, "of program version 2, and this build reads version 1"},
-		"another document":  {`{"cells": []}`, exitcode.Usage, "is not a program file"},
-		"nothing":           {"", exitcode.Usage, "is not a program file"},
-		"a matrix, in YAML": {"apiVersion: oomfleet/v1\n", exitcode.Usage, "is not a program file"},
+		"without programs":  {`{"version": 1}`, exitcode.Usage, "incomplete memory model"},
+		"a newer version":   {`{"version": 2}`, exitcode.Usage, "format version 2, and this fleetctl reads version 1"},
+		"another document":  {`{"cells": []}`, exitcode.Usage, "is not a memory model"},
+		"nothing":           {"", exitcode.Usage, "is not a memory model"},
+		"a matrix, in YAML": {"apiVersion: oomfleet/v1\n", exitcode.Usage, "is not a memory model"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out, errs bytes.Buffer

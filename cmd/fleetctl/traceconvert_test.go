@@ -54,7 +54,7 @@ func TestProgramFromSnapshots(t *testing.T) {
 		build = append(build, to)
 	}
 	for lengths, says := range map[string]string{
-		"": "does not say its sequence length", "--seq-len=128,192": "there are 4 recordings", "--seq-len=128,192,256,0": "at least 1", "--seq-len=128,192,256,320": "",
+		"": "does not say its length", "--seq-len=128,192": "there are 4 recordings", "--seq-len=128,192,256,0": "at least 1", "--seq-len=128,192,256,320": "",
 	} {
 		args := build
 		if lengths != "" {

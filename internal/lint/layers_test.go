@@ -91,6 +91,9 @@ var places = map[string]place{
 	"internal/webhook":  {layer: adapter},
 	"agent/sim":         {layer: adapter},
 
+	"internal/memorymodel": {layer: decisions, also: []string{"coordinator/quota", "internal/recording"}, why: "a prediction is replayed and given margins like a recording"},
+	"internal/vary":        {layer: wiring},
+
 	"internal/natsserver": {layer: server},
 	"internal/s3server":   {layer: server},
 

@@ -11,7 +11,7 @@ import (
 func FuzzProgram(f *testing.F) {
 	seeds := []string{`{"version":1,"programs":{"version":1,"pieces":[{"seq_len":[1,1],"batch":[1,1],"tested":["untested","untested"],"recorded":[[1,1]],"streams":[0],"sizes":[{"terms":{"BL":"512"}}],"steps":"YmAABAAA//8="}]}}`}
 	clitest.FuzzReader(f, seeds, func(t *testing.T, text []byte) error {
-		p, err := (&app{clitest.App(bytes.NewReader(text))}).readProgram("-")
+		p, err := (&app{clitest.App(bytes.NewReader(text))}).readModel("-")
 		if err != nil {
 			return exitcode.WrongInput(err)
 		}

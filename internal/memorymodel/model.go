@@ -1,0 +1,126 @@
+// Package memorymodel builds, stores and queries memory models: what a job
+// allocates at any length and batch size, learned from a few recordings. Package
+// allocator does the fitting; this one adds what is known of the process and the
+// margins. It runs no job and prints nothing.
+//
+// Start reading at Build, then Model.Predict.
+package memorymodel
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// NoLength is the length of a job that has none, or whose length never changes.
+const NoLength = 1
+
+// MaxValue is the largest length or batch size that is recorded or predicted.
+const MaxValue = 1 << 24
+
+const (
+	version = 1
+	// maxFileSize is far above any model: that of ESMFold takes 9 kB.
+	maxFileSize = 16 << 20
+)
+
+// Model is the file that `program build` writes.
+type Model struct {
+	Version  int            `json:"version"`
+	Workload proto.Workload `json:"workload"`
+	Stack    proto.Stack    `json:"stack"`
+	Origin   proto.Origin   `json:"origin,omitempty"`
+	// Outside is the most that a recorded process held outside the allocator, 0 if
+	// unknown. Total is the GPU's memory.
+	Outside proto.Bytes       `json:"outside_allocator_bytes,omitempty"`
+	Total   proto.Bytes       `json:"device_total_bytes,omitempty"`
+	Family  *allocator.Family `json:"programs"`
+	LeftOut []LeftOut         `json:"left_out,omitempty"`
+}
+
+// Size is what a job's memory depends on. Chunk 0 is no chunking.
+type Size struct {
+	SeqLen int `json:"seq_len"`
+	Batch  int `json:"batch"`
+	Chunk  int `json:"chunk_size"`
+}
+
+// String names the size without the parts that a job does not have.
+func (s Size) String() string {
+	text := fmt.Sprintf("length %d", s.SeqLen)
+	switch {
+	case s.SeqLen == NoLength:
+		text = fmt.Sprintf("batch %d", s.Batch)
+	case s.Batch > 1:
+		text += fmt.Sprintf(", batch %d", s.Batch)
+	}
+	if s.Chunk > 0 {
+		text += fmt.Sprintf(" in chunks of %d", s.Chunk)
+	}
+	return text
+}
+
+// LeftOut compares the boundary of one recording with what the others predict for it.
+type LeftOut struct {
+	Size
+	Predicted proto.Bytes `json:"predicted_bytes"`
+	Recorded  proto.Bytes `json:"recorded_bytes"`
+	// Error is relative, and positive where the prediction was too high.
+	Error float64 `json:"relative_error"`
+}
+
+// String gives the error and both boundaries.
+func (l LeftOut) String() string {
+	return fmt.Sprintf("%+.1f %% on %s, left out as a test (predicted %d MiB, recorded %d MiB)", 100*l.Error, l.Size, l.Predicted/proto.MiB, l.Recorded/proto.MiB)
+}
+
+// DescribeErrors returns a line for each recording that was left out, or why there is none.
+func DescribeErrors(tests []LeftOut) []string {
+	if len(tests) == 0 {
+		return []string{"not measured: record one more size, so that a run can be left out as a test"}
+	}
+	var lines []string
+	for _, l := range tests {
+		lines = append(lines, l.String())
+	}
+	return lines
+}
+
+// DescribeRanges lists the sizes that the model covers.
+func (m *Model) DescribeRanges() []string {
+	lines := []string{}
+	for _, d := range m.Family.Domains() {
+		lines = append(lines, d.String())
+	}
+	return lines
+}
+
+// Write writes the model as one line of JSON.
+func (m *Model) Write(w io.Writer) error { return json.NewEncoder(w).Encode(m) }
+
+// Read reads what Write wrote. name is for the errors.
+func Read(in io.Reader, name string) (*Model, error) {
+	text, err := io.ReadAll(io.LimitReader(in, maxFileSize+1))
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	if len(text) > maxFileSize {
+		return nil, fmt.Errorf("%s is not a memory model: it is larger than %s", name, proto.Bytes(maxFileSize))
+	}
+	m := &Model{}
+	if err := json.Unmarshal(text, m); err != nil {
+		return nil, fmt.Errorf("%s is not a memory model from `fleetctl program build`: %w", name, err)
+	}
+	switch {
+	case m.Version == 0:
+		return nil, fmt.Errorf("%s is not a memory model: it has no version; `fleetctl program build` writes one", name)
+	case m.Version != version:
+		return nil, fmt.Errorf("%s has format version %d, and this fleetctl reads version %d: build it again from the recordings", name, m.Version, version)
+	case m.Family == nil:
+		return nil, fmt.Errorf("%s is an incomplete memory model: build it again from the recordings", name)
+	}
+	return m, nil
+}
