@@ -26,7 +26,7 @@ func align(have, want []request) (j, extra int, err error) {
 			k++
 		}
 		if k > astray || j >= len(want) {
-			return 0, 0, fmt.Errorf("%w: at allocation %d it asks for %d bytes and goes another way", ErrSplice, i, have[i].size)
+			return 0, 0, fmt.Errorf("%w: it differs from allocation %d on (%d bytes)", ErrSplice, i, have[i].size)
 		}
 		k = min(k, len(have)-i)
 		i, extra = i+k, extra+k

@@ -53,9 +53,9 @@ func (d *Domain) holds(c cell) error {
 	case d.Chunk == 0:
 		return nil
 	case c.partial() && !d.Partial:
-		return fmt.Errorf("the last chunk holds %d of %d rows, and every recording has full chunks: record one that has not", c.lastRows(), c.chunk)
+		return fmt.Errorf("the last chunk has %d of %d rows, but all recordings have full chunks: record a length that is not a multiple of the chunk size", c.lastRows(), c.chunk)
 	case c.lastRows() < shortestChunk && c.chunk >= shortestChunk:
-		return fmt.Errorf("the last chunk holds a single row, for which programs take a shorter path")
+		return fmt.Errorf("the last chunk has a single row, for which PyTorch runs different operations")
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (f *Family) Domain(seqLen, batch, chunk int) (Domain, error) {
 // piece finds the piece of a cell.
 func (f *Family) piece(c cell) (*piece, error) {
 	if c.seqLen < 1 || c.batch < 1 || c.chunk < 0 {
-		return nil, fmt.Errorf("%w: %v is no cell", ErrOutOfDomain, c)
+		return nil, fmt.Errorf("%w: %v is not a valid size", ErrOutOfDomain, c)
 	}
 	var batches, chunks []string
 	for _, p := range f.pieces {
@@ -133,7 +133,7 @@ func (f *Family) piece(c cell) (*piece, error) {
 		}
 	}
 	if len(batches) > 0 {
-		return nil, fmt.Errorf("%w: %v: recorded are batches of %s", ErrOutOfDomain, c, strings.Join(batches, ", "))
+		return nil, fmt.Errorf("%w: %v: the recordings cover batches of %s", ErrOutOfDomain, c, strings.Join(batches, ", "))
 	}
-	return nil, fmt.Errorf("%w: %v: recorded are chunk sizes %s", ErrOutOfDomain, c, strings.Join(chunks, ", "))
+	return nil, fmt.Errorf("%w: %v: the recordings cover chunk sizes %s", ErrOutOfDomain, c, strings.Join(chunks, ", "))
 }

@@ -187,7 +187,7 @@ func noteHidden(segments []recorded, most int64) error {
 		}
 	}
 	if err := d.meter.why(); err != nil {
-		return fmt.Errorf("%w: to follow where its %d segments lie", err, len(segments))
+		return fmt.Errorf("%w: cannot track the addresses of its %d segments", err, len(segments))
 	}
 	return nil
 }

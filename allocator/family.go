@@ -17,7 +17,7 @@ var (
 	// 3 (2 with chunks) in the length and affine in the batch.
 	ErrNotPolynomial = errors.New("allocation sizes do not follow the length or batch size")
 	// ErrOutOfDomain is returned for a cell that the recordings say nothing of.
-	ErrOutOfDomain = errors.New("outside the domain of the recorded programs")
+	ErrOutOfDomain = errors.New("outside the range of the memory model")
 )
 
 // Recording is a trace of one cell, recorded without a limit. Chunk 0 is no
@@ -67,14 +67,14 @@ func groupByChunk(recordings []Recording) ([][]specimen, error) {
 	for _, r := range recordings {
 		c := cell{r.SeqLen, r.Batch, r.Chunk}
 		if c.seqLen < 1 || c.batch < 1 || c.chunk < 0 {
-			return nil, fmt.Errorf("%v is no cell", c)
+			return nil, fmt.Errorf("%v is not a valid size", c)
 		}
 		p, err := Compile(r.Events)
 		if err != nil {
 			return nil, fmt.Errorf("recording %v: %w", c, err)
 		}
 		if p.oomAt >= 0 {
-			return nil, fmt.Errorf("recording %v ends in an out-of-memory: record without a quota", c)
+			return nil, fmt.Errorf("the run at %v ran out of memory: record it without a cap, or at a smaller size", c)
 		}
 		steps, sizes := shapeOf(p)
 		if byChunk[c.chunk] == nil {
@@ -131,11 +131,11 @@ func testedPiece(examples []specimen) (*piece, error) {
 		}
 		program, err := rest.extend(out.cell)
 		if err != nil {
-			return nil, fmt.Errorf("%w: left out, %v is predicted wrong: %w", ErrNotPolynomial, out.cell, err)
+			return nil, fmt.Errorf("%w: the other recordings do not predict the one at %v: %w", ErrNotPolynomial, out.cell, err)
 		}
 		steps, sizes := shapeOf(program)
 		if !slices.Equal(steps, out.steps) || !slices.Equal(sizes, out.sizes) {
-			return nil, fmt.Errorf("%w: left out, %v is predicted wrong", ErrNotPolynomial, out.cell)
+			return nil, fmt.Errorf("%w: the other recordings do not predict the one at %v", ErrNotPolynomial, out.cell)
 		}
 		if out.partial() {
 			p.domain.partialTested = LeftOneOut

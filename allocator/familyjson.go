@@ -179,17 +179,17 @@ func (p *piece) pack() ([]byte, error) {
 func (f *Family) UnmarshalJSON(text []byte) error {
 	var doc familyDoc
 	if err := json.Unmarshal(text, &doc); err != nil {
-		return fmt.Errorf("read allocation programs: %.300w", err)
+		return fmt.Errorf("read memory model: %.300w", err)
 	}
 	if doc.Version != familyVersion && doc.Version != pooledVersion {
-		return fmt.Errorf("read allocation programs: version %d, this build reads versions %d and %d", doc.Version, familyVersion, pooledVersion)
+		return fmt.Errorf("read memory model: version %d, this build reads versions %d and %d", doc.Version, familyVersion, pooledVersion)
 	}
 	var pieces []*piece
 	room := maxStepFile
 	for i, d := range doc.Pieces {
 		p, err := d.piece(&room)
 		if err != nil {
-			return fmt.Errorf("read allocation programs: piece %d: %w", i, err)
+			return fmt.Errorf("read memory model: piece %d: %w", i, err)
 		}
 		pieces = append(pieces, p)
 	}
@@ -215,7 +215,7 @@ func (d *pieceDoc) piece(room *int) (*piece, error) {
 	}
 	p.base, p.domain.Tested, p.domain.partialTested = p.domain.recorded[d.Base], d.Tested[0], d.Tested[1]
 	if p.base.seqLen < 1 || p.base.batch < 1 {
-		return nil, fmt.Errorf("%v is no cell", p.base)
+		return nil, fmt.Errorf("%v is not a valid size", p.base)
 	}
 	for _, s := range d.Sizes {
 		size, err := s.polynomial()
@@ -223,7 +223,7 @@ func (d *pieceDoc) piece(room *int) (*piece, error) {
 			return nil, err
 		}
 		if size.perRow && d.Chunk == 0 {
-			return nil, fmt.Errorf("a size by rows without chunks")
+			return nil, fmt.Errorf("a size depends on chunk rows, but the model has no chunks")
 		}
 		p.sizes = append(p.sizes, size)
 	}
@@ -233,7 +233,7 @@ func (d *pieceDoc) piece(room *int) (*piece, error) {
 	last := 0
 	for _, l := range d.Loops {
 		if l[0] < last || l[0] > len(p.steps) || l[1] < 1 || l[1] > l[0] {
-			return nil, fmt.Errorf("a loop of %d steps before step %d", l[1], l[0])
+			return nil, fmt.Errorf("the loop of %d steps before step %d is invalid", l[1], l[0])
 		}
 		last = l[0]
 		p.sites = append(p.sites, site{l[0], l[1]})
@@ -258,7 +258,7 @@ func (p *piece) unpack(packed []byte, room *int) error {
 		return fmt.Errorf("unpack steps: %w", err)
 	}
 	if *room -= len(raw); *room < 0 {
-		return fmt.Errorf("the steps take more than %d bytes, which no program does", maxStepFile)
+		return fmt.Errorf("the operations take more than the limit of %d bytes", maxStepFile)
 	}
 	for len(raw) > 0 {
 		v, n := binary.Uvarint(raw)
@@ -292,12 +292,12 @@ func (s *sizeDoc) polynomial() (polynomial, error) {
 			_, valid = coef.SetString(text)
 		}
 		if !valid {
-			return out, fmt.Errorf("%.80q is no coefficient", text)
+			return out, fmt.Errorf("%.80q is not a valid coefficient", text)
 		}
 		out.terms = append(out.terms, term{m, coef})
 	}
 	if len(out.terms) != len(s.Terms) {
-		return out, errors.New("a size has a term of an unknown monomial")
+		return out, errors.New("a size formula has an unknown term")
 	}
 	return out, nil
 }

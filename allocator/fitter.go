@@ -24,7 +24,7 @@ func newFitter(cells []cell) (*fitter, error) {
 		}
 	}
 	if len(lengths) < 3 {
-		return nil, fmt.Errorf("%w: %v; record at least three lengths, %d of one batch determine every size", ErrTooFewTraces, cells, degree+1)
+		return nil, fmt.Errorf("%w: %v; record at least three lengths; %d at one batch size are always enough", ErrTooFewTraces, cells, degree+1)
 	}
 	f.basis = basis(degree, len(batches) > 1)
 	return f, nil
@@ -56,11 +56,11 @@ func (f *fitter) fit(y []int64) (polynomial, error) {
 	case len(found) == 1:
 		return polynomial{terms: found[0], perRow: perRow}, nil
 	case len(found) > 1:
-		return polynomial{}, fmt.Errorf("%w: %d polynomials pass through it; record another length or batch", ErrTooFewTraces, len(found))
+		return polynomial{}, fmt.Errorf("%w: %d formulas fit these sizes equally well; record another length or batch", ErrTooFewTraces, len(found))
 	case len(f.cells) >= len(f.basis):
 		return polynomial{}, ErrNotPolynomial
 	}
-	return polynomial{}, fmt.Errorf("%w: no polynomial with a recording to spare passes through it; %d recordings determine every size, here are %d", ErrTooFewTraces, len(f.basis), len(f.cells))
+	return polynomial{}, fmt.Errorf("%w: no formula for these sizes can be confirmed; %d recordings are needed, and there are %d", ErrTooFewTraces, len(f.basis), len(f.cells))
 }
 
 // domain is how far a fit through these cells reaches.

@@ -30,7 +30,7 @@ var (
 type UnsupportedEnvError struct{ Name string }
 
 func (e *UnsupportedEnvError) Error() string {
-	return fmt.Sprintf("%s is not a variable of the allocator: it can change the program, so a recording made without it says nothing; only %s and %s can be replayed", e.Name, EnvConf, EnvConfNew)
+	return fmt.Sprintf("%s is not a variable of the allocator: it can change what the job allocates, so record the job with it set; only %s and %s can be replayed", e.Name, EnvConf, EnvConfNew)
 }
 
 // SettingsFromEnv reads the settings of an environment that holds nothing but
@@ -206,7 +206,7 @@ func (s *parsed) setKey(key string, t *tokens) error {
 		case "cudaMallocAsync":
 			return ErrBackend
 		}
-		return fmt.Errorf("backend is native or cudaMallocAsync, not %.80q", value)
+		return fmt.Errorf("backend must be native or cudaMallocAsync, not %.80q", value)
 	case "release_lock_on_cudamalloc", "graph_capture_record_stream_reuse", "pinned_use_cuda_host_register",
 		"pinned_use_background_threads", "pinned_free_catch_all":
 		return setBool(key, value, new(bool))
@@ -216,11 +216,11 @@ func (s *parsed) setKey(key string, t *tokens) error {
 		return checkPinned(key, value)
 	case "expandable_segments_reserve": // address space, not memory
 		if f, err := strconv.ParseFloat(strings.TrimSuffix(value, "G"), 64); err != nil || !(f > 0) {
-			return fmt.Errorf("%s is a share of the card like 0.5 or a size like 40G, not %.80q", key, value)
+			return fmt.Errorf("%s must be a fraction of the GPU's memory like 0.5 or a size like 40G, not %.80q", key, value)
 		}
 		return nil
 	}
-	return fmt.Errorf("unknown key %.80q; known are %s", key, strings.Join(Keys(), ", "))
+	return fmt.Errorf("unknown key %.80q; valid keys: %s", key, strings.Join(Keys(), ", "))
 }
 
 // checkPinned refuses the numbers for pinned host memory that torch refuses.
@@ -230,7 +230,7 @@ func checkPinned(key, value string) error {
 	case err != nil:
 		return err
 	case key == "pinned_num_register_threads" && (n < 1 || n > 128 || n&(n-1) != 0):
-		return fmt.Errorf("%s is a power of two from 1 to 128, not %d", key, n)
+		return fmt.Errorf("%s must be a power of two from 1 to 128, not %d", key, n)
 	case key == "pinned_reserve_segment_size_mb" && n == 0:
 		return fmt.Errorf("%s must be more than 0", key)
 	}
@@ -244,7 +244,7 @@ func setBool(key, value string, to *bool) error {
 	case "False":
 		*to = false
 	default:
-		return fmt.Errorf("%.80s is True or False, written so, not %.80q", key, value)
+		return fmt.Errorf("%.80s must be True or False (capitalized), not %.80q", key, value)
 	}
 	return nil
 }
@@ -310,13 +310,13 @@ func (s *Settings) setShare(key, value string) error {
 	}
 	if key == "garbage_collection_threshold" {
 		if f <= 0 || f >= 1 {
-			return fmt.Errorf("garbage_collection_threshold lies between 0 and 1, both excluded, not %.80s", value)
+			return fmt.Errorf("garbage_collection_threshold must be between 0 and 1, both excluded, not %.80s", value)
 		}
 		s.GCThreshold = f
 		return nil
 	}
 	if f < 0 || f > 1 {
-		return fmt.Errorf("per_process_memory_fraction lies between 0 and 1, not %.80s", value)
+		return fmt.Errorf("per_process_memory_fraction must be between 0 and 1, not %.80s", value)
 	}
 	s.Fraction, s.ZeroFraction = f, f == 0
 	return nil

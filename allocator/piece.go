@@ -111,12 +111,12 @@ func (p *piece) observe(examples []specimen) (points, error) {
 				return points{}, fmt.Errorf("%w: %v and %v, at operation %d", ErrSequencesDiffer, p.base, e.cell, i)
 			}
 			if seen[k] != 0 && seen[k] != e.sizes[i] {
-				return points{}, fmt.Errorf("%w: %v allocates %d and %d bytes in two turns of one loop, at operation %d", ErrSequencesDiffer, e.cell, seen[k], e.sizes[i], i)
+				return points{}, fmt.Errorf("%w: %v allocates %d and %d bytes in two iterations of one loop, at operation %d", ErrSequencesDiffer, e.cell, seen[k], e.sizes[i], i)
 			}
 			seen[k] = e.sizes[i]
 		}
 		if len(order) != len(e.steps) {
-			return points{}, fmt.Errorf("%w: %v goes on where %v ends, at operation %d", ErrSequencesDiffer, e.cell, p.base, len(order))
+			return points{}, fmt.Errorf("%w: %v continues after %v ends, at operation %d", ErrSequencesDiffer, e.cell, p.base, len(order))
 		}
 		if at := slices.Index(out.cells, e.cell); at >= 0 {
 			if k := agree64(out.sizes[at], seen); k < len(seen) {
@@ -222,10 +222,10 @@ func (p *piece) assemble(c cell, sizes []int64) (*Program, error) {
 			return nil, errBroken
 		}
 		if b.moved > mostMoved {
-			return nil, fmt.Errorf("%w: %v, as it frees its blocks in the order in which they came", ErrTooMuchWork, c)
+			return nil, fmt.Errorf("%w: %v frees too many blocks oldest first", ErrTooMuchWork, c)
 		}
 	}
 	return b.program(), nil
 }
 
-var errBroken = errors.New("the program frees a block that it never allocated")
+var errBroken = errors.New("the memory model is damaged: it frees a block that it never allocated")

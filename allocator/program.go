@@ -90,7 +90,7 @@ func Compile(events []Event) (*Program, error) {
 
 func compile(events []Event) (*compiler, error) {
 	if len(events) > 1<<30 {
-		return nil, fmt.Errorf("the trace has %d events, more than a replay takes (2^30)", len(events))
+		return nil, fmt.Errorf("the trace has %d events, more than the limit of 2^30", len(events))
 	}
 	c := &compiler{p: &Program{oomAt: -1}, live: map[uint64]int32{}, deferred: map[uint64]int32{}, streams: map[lane]int32{}}
 	for i := 0; i < len(events); i++ {
@@ -171,10 +171,10 @@ func (c *compiler) step(events []Event, i int) (skip int, err error) {
 		}
 	case SegmentAlloc, SegmentMap:
 		if e.Size <= 0 {
-			return 0, fmt.Errorf("a segment of no size")
+			return 0, fmt.Errorf("the segment has no size")
 		}
 		if e.Addr >= addressEnd || e.Size >= addressEnd {
-			return 0, fmt.Errorf("a segment that lies outside any address space")
+			return 0, fmt.Errorf("the segment lies outside any address space")
 		}
 		if c.lying.n >= maxSegments {
 			return 0, fmt.Errorf("more than %d segments at once", maxSegments)
@@ -225,7 +225,7 @@ func (c *compiler) release(e Event, i int) {
 
 func (c *compiler) alloc(e Event, i int) error {
 	if e.Size <= 0 || e.Size >= 1<<60 {
-		return fmt.Errorf("the size is not one that the allocator serves")
+		return fmt.Errorf("the allocation size is out of range")
 	}
 	if _, ok := c.live[e.Addr]; ok {
 		return fmt.Errorf("the address is in use already: events are missing or out of order")

@@ -8,7 +8,7 @@ import (
 
 // ErrSplice is returned when a refused run cannot be placed in the program that
 // it is said to be a run of: what it would have done next is not known.
-var ErrSplice = errors.New("the refused run is no beginning of the program")
+var ErrSplice = errors.New("the run that ran out of memory does not match the start of the predicted run")
 
 // CappedRun is what the trace of a run under a quota says of its program.
 type CappedRun struct {
@@ -156,7 +156,7 @@ func allocations(p *Program) []request {
 // requests cannot be laid over those of the whole.
 func Splice(c CappedRun, whole *Program, set Settings) (*Program, Change, error) {
 	if !c.Refused {
-		return nil, Change{}, fmt.Errorf("%w: it was not refused", ErrSplice)
+		return nil, Change{}, fmt.Errorf("%w: it did not run out of memory", ErrSplice)
 	}
 	j, extra, err := align(allocations(c.Program), allocations(whole))
 	if err != nil {
@@ -182,15 +182,15 @@ func (c CappedRun) spliceAt(whole *Program, set *Settings, j, extra int) (*Progr
 	prefix := c.Program
 	cut := whole.nthAlloc(j)
 	if cut == len(whole.ops) {
-		return nil, Change{}, fmt.Errorf("%w: the program ends before the refusal", ErrSplice)
+		return nil, Change{}, fmt.Errorf("%w: the predicted run ends before the failed allocation", ErrSplice)
 	}
 	if set.round(whole.ops[cut].size) != c.Wanted {
-		return nil, Change{}, fmt.Errorf("%w: it was refused %d bytes, the program asks for %d there", ErrSplice, c.Wanted, whole.ops[cut].size)
+		return nil, Change{}, fmt.Errorf("%w: it failed to allocate %d bytes where %d were predicted", ErrSplice, c.Wanted, whole.ops[cut].size)
 	}
 	have, pendingHave := prefix.liveAt(len(prefix.ops))
 	want, pendingWant := whole.liveAt(cut)
 	if pendingHave+pendingWant > 0 {
-		return nil, Change{}, fmt.Errorf("%w: frees are outstanding where it was refused", ErrSplice)
+		return nil, Change{}, fmt.Errorf("%w: frees were still pending when it failed", ErrSplice)
 	}
 	reordered := extra == 0 && !sameSteps(prefix, whole, cut)
 	return prefix.join(whole, joint{cut: cut, have: have, want: want, change: Change{Extra: extra, Reordered: reordered}})
@@ -300,7 +300,7 @@ func pairUp(have, want []*op, slot []int32) ([]*op, error) {
 		key := request{w.size, w.strm}
 		found := alike[key]
 		if len(found) == 0 {
-			return nil, fmt.Errorf("%w: it does not hold the block of %d bytes that the program holds there", ErrSplice, w.size)
+			return nil, fmt.Errorf("%w: it lacks a predicted block of %d bytes", ErrSplice, w.size)
 		}
 		slot[w.slot] = have[found[0]].slot
 		have[found[0]], alike[key] = nil, found[1:]

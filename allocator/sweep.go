@@ -18,7 +18,7 @@ const maxWork = 1 << 36
 var (
 	// ErrUncapped is returned by a sweep whose replay without a limit is
 	// refused: the settings themselves forbid every allocation.
-	ErrUncapped = errors.New("the program runs out of memory without any quota")
+	ErrUncapped = errors.New("the job runs out of memory even without a cap")
 	// ErrStopped is returned by a sweep that SweepOptions.Stop ended.
 	ErrStopped = errors.New("the sweep was stopped")
 	// ErrTooManyReplays is returned by a sweep that would take more replays

@@ -176,7 +176,7 @@ func Compare(before, after Side, opts CompareOptions) (Comparison, error) {
 
 func (s Side) validate() error {
 	if len(s.Points)+len(s.Boundaries) == 0 {
-		return fmt.Errorf("%w: a side has neither points nor boundaries", ErrNothingToCompare)
+		return fmt.Errorf("%w: one side has neither runs nor boundaries", ErrNothingToCompare)
 	}
 	for _, p := range s.Points {
 		if err := p.validate(); err != nil {

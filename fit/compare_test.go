@@ -313,7 +313,7 @@ func TestCompareFewCells(t *testing.T) {
 			a.Points[i].Context = 0
 		}
 		c := compared(t, a, b, CompareOptions{})
-		if !strings.HasPrefix(c.Moved, "context +") || !strings.Contains(strings.Join(c.Notes, "\n"), "modules") {
+		if !strings.HasPrefix(c.Moved, "context +") || !strings.Contains(strings.Join(c.Notes, "\n"), "loaded kernels") {
 			t.Fatalf("%s: %q", c, c.Notes)
 		}
 	})

@@ -31,7 +31,7 @@ func notCovariance(names []string, cov [][]float64) string {
 			allowed := math.Sqrt(cov[i][i]) * math.Sqrt(cov[j][j])
 			switch up, low := cov[j][i], cov[i][j]; {
 			case math.Abs(up-low) > asymmetry*allowed:
-				return fmt.Sprintf("the covariance of %s and %s is %v in row %d and %v in row %d of it, and it is one number", names[j], names[i], up, j+1, low, i+1)
+				return fmt.Sprintf("the covariance of %s and %s is %v in row %d and %v in row %d, but they must be equal", names[j], names[i], up, j+1, low, i+1)
 			case math.Abs(low) > (1+asymmetry)*allowed:
 				return fmt.Sprintf("the covariance of %s and %s is %v, and their variances allow %v at the most", names[j], names[i], low, allowed)
 			case allowed > 0:

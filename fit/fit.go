@@ -25,7 +25,7 @@ func Fit(points []Point, opts Options) ([]Model, error) {
 			return nil, err
 		}
 		if p.Chunk != points[0].Chunk {
-			return nil, fmt.Errorf("%w: chunk sizes %d and %d are of two groups", ErrBadPoint, points[0].Chunk, p.Chunk)
+			return nil, fmt.Errorf("%w: chunk sizes %d and %d must be fitted separately", ErrBadPoint, points[0].Chunk, p.Chunk)
 		}
 	}
 	g := newGroup(sorted(points), confidence)

@@ -55,15 +55,15 @@ func (p Point) validate() error {
 		return fmt.Errorf("%w: seq_len %d and batch %d must be at least 1", ErrBadPoint, p.SeqLen, p.Batch)
 	}
 	if p.Chunk < 0 {
-		return fmt.Errorf("%w: L%d B%d has chunk size %d", ErrBadPoint, p.SeqLen, p.Batch, p.Chunk)
+		return fmt.Errorf("%w: length %d batch %d has chunk size %d", ErrBadPoint, p.SeqLen, p.Batch, p.Chunk)
 	}
 	for _, v := range []int64{p.Allocated, p.Reserved, p.Process, p.Weights, p.Context, p.LoadedReserved, p.Rounding} {
 		if v < 0 {
-			return fmt.Errorf("%w: L%d B%d has a negative amount (%d)", ErrBadPoint, p.SeqLen, p.Batch, v)
+			return fmt.Errorf("%w: length %d batch %d has a negative amount (%d)", ErrBadPoint, p.SeqLen, p.Batch, v)
 		}
 	}
 	if p.Allocated > p.Reserved && p.Reserved > 0 && p.Allocated-p.Reserved > 2*p.Rounding {
-		return fmt.Errorf("%w: L%d B%d has %d bytes allocated and only %d reserved", ErrBadPoint, p.SeqLen, p.Batch, p.Allocated, p.Reserved)
+		return fmt.Errorf("%w: length %d batch %d has %d bytes allocated and only %d reserved", ErrBadPoint, p.SeqLen, p.Batch, p.Allocated, p.Reserved)
 	}
 	return nil
 }

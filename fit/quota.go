@@ -57,10 +57,10 @@ func (m Model) QuotaFor(seqLen, batch int, risk float64) (Quota, error) {
 		least, most := m.witnessed(seqLen, batch)
 		q.Bytes = whole(math.Ceil(max(least, min(value+up, most))))
 	} else if confidence, err := (Options{Confidence: m.Confidence}).confidence(); err != nil || risk < (1-confidence)/2 {
-		return Quota{}, fmt.Errorf("%w: the terms alone do not tell how likely %v is; fit the runs again", ErrNoRisk, risk)
+		return Quota{}, fmt.Errorf("%w: these coefficients lack the error estimates needed for a risk of %v; fit the runs again", ErrNoRisk, risk)
 	}
 	if !p.InDomain {
-		return q, fmt.Errorf("%w: length %d at batch %d; lengths %d to %d and batches %d to %d were", ErrOutside,
+		return q, fmt.Errorf("%w: length %d at batch %d; lengths %d to %d and batches %d to %d were measured", ErrOutside,
 			seqLen, batch, m.Domain.SeqLen[0], m.Domain.SeqLen[1], m.Domain.Batch[0], m.Domain.Batch[1])
 	}
 	return q, nil

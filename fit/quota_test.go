@@ -63,7 +63,7 @@ func TestQuotaQuestions(t *testing.T) {
 		{"length 0", m, 0, 1, 0.05, ErrBadPoint},
 		{"batch below 0", m, 384, -1, 0.05, ErrBadPoint},
 		{"longer than measured", m, 1024, 1, 0.05, ErrOutside},
-		{"terms alone", stripped, 384, 1, 0.05, nil},
+		{"lack the error estimates", stripped, 384, 1, 0.05, nil},
 		{"terms alone, asked for more", stripped, 384, 1, 0.01, ErrNoRisk},
 	} {
 		t.Run(c.name, func(t *testing.T) {

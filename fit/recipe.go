@@ -100,7 +100,7 @@ func (g *group) whole(t Target) recipe {
 	if g.weights == 0 {
 		r := direct(t, "weights")
 		if t != Allocated {
-			r.notes = []string{string(t) + " was fitted alone: its constant (weights) holds slack, context and all else that is fixed"}
+			r.notes = []string{string(t) + " was fitted alone: its constant (weights) includes cached memory, the CUDA context and all other fixed memory"}
 		}
 		return r
 	}
@@ -113,7 +113,7 @@ func (g *group) whole(t Target) recipe {
 	r.fixed = []Term{metered("weights", []int64{weights})}
 	r.least = 2
 	if t != Allocated {
-		r.notes = []string{string(t) + " was fitted alone: its constant (" + r.names[0] + ") holds every fixed part beyond the weights, and its cubic extrapolates less well than one on top of allocated"}
+		r.notes = []string{string(t) + " was fitted alone: its constant (" + r.names[0] + ") includes all fixed memory beyond the weights; add allocated peaks for better predictions of long inputs"}
 	}
 	return r
 }

@@ -30,14 +30,14 @@ func (m Model) Validate() error {
 	}
 	for name, r := range map[string][2]int{"lengths": m.Domain.SeqLen, "batches": m.Domain.Batch} {
 		if r[0] < 1 || r[1] < r[0] || r[1] > maxAxis {
-			return bad("its domain has %s %d to %d, and they are within 1 to %d", name, r[0], r[1], maxAxis)
+			return bad("its domain has %s %d to %d, but must be within 1 to %d", name, r[0], r[1], maxAxis)
 		}
 	}
 	if m.Confidence != 0 && !(m.Confidence >= 0.5 && m.Confidence <= 0.999) {
 		return bad("confidence %v is not between 0.5 and 0.999", m.Confidence)
 	}
 	if !amounts(m.ResidualMaxRel, m.RunToRun, m.OutsideRel) {
-		return bad("an error of it is negative or no number")
+		return bad("an error estimate is negative or not a number")
 	}
 	if len(m.Terms) == 0 {
 		return bad("it has no terms")
@@ -47,7 +47,7 @@ func (m Model) Validate() error {
 	}
 	for _, w := range m.Measured {
 		if w.SeqLen < 1 || w.SeqLen > maxAxis || w.Batch < 1 || w.Batch > maxAxis || w.Lo < 0 || w.Hi < w.Lo || w.Hi > Saturated {
-			return bad("it remembers a peak of %d to %d bytes at length %d and batch %d", w.Lo, w.Hi, w.SeqLen, w.Batch)
+			return bad("it has an invalid peak of %d to %d bytes at length %d and batch %d", w.Lo, w.Hi, w.SeqLen, w.Batch)
 		}
 	}
 	for i, c := range m.Components {
@@ -70,9 +70,9 @@ func badTerms(terms []Term) string {
 		case !slices.Contains(termNames(), t.Name):
 			return fmt.Sprintf("a term %.80q is not known", t.Name)
 		case seen[t.Name]:
-			return fmt.Sprintf("the term %s is there twice", t.Name)
+			return fmt.Sprintf("the term %s appears twice", t.Name)
 		case !amounts(t.Lo, t.Value, t.Hi) || t.Lo > t.Value || t.Value > t.Hi:
-			return fmt.Sprintf("the term %s is %v, within %v to %v, and it takes 0 <= lo <= value <= hi", t.Name, t.Value, t.Lo, t.Hi)
+			return fmt.Sprintf("the term %s is %v, within %v to %v, but must satisfy 0 <= lo <= value <= hi", t.Name, t.Value, t.Lo, t.Hi)
 		}
 		seen[t.Name] = true
 	}
@@ -94,7 +94,7 @@ func (c Component) wrong() string {
 	}
 	for _, w := range c.Noise {
 		if !amounts(w.Rel, w.Bytes, w.Unseen) || w.DOF < 1 || w.DOF > maxDOF {
-			return "its noise is negative, no number, or of no degree of freedom"
+			return "its noise is negative, not a number, or has no degrees of freedom"
 		}
 	}
 	return ""
@@ -109,20 +109,20 @@ func (s Set) wrong() string {
 		case !slices.Contains(termNames(), name):
 			return fmt.Sprintf("a term %.80q is not known", name)
 		case slices.Contains(s.Names[:i], name):
-			return fmt.Sprintf("the term %s is there twice", name)
+			return fmt.Sprintf("the term %s appears twice", name)
 		case len(s.Cov[i]) != len(s.Names):
 			return fmt.Sprintf("row %d of its covariance has %d columns, and there are %d names", i+1, len(s.Cov[i]), len(s.Names))
 		case !amounts(s.Values[i], s.Cov[i][i]):
-			return fmt.Sprintf("the value or variance of %s is negative or no number", name)
+			return fmt.Sprintf("the value or variance of %s is negative or not a number", name)
 		case slices.ContainsFunc(s.Cov[i], func(v float64) bool { return math.IsNaN(v) || math.IsInf(v, 0) }):
-			return fmt.Sprintf("row %d of its covariance holds what is no number", i+1)
+			return fmt.Sprintf("row %d of its covariance has a value that is not a number", i+1)
 		}
 	}
 	if why := notCovariance(s.Names, s.Cov); why != "" {
 		return why
 	}
 	if !amounts(s.Sigma, s.Floor) || s.DOF < 0 || s.DOF > maxDOF {
-		return "its error or degrees of freedom are negative, or no number"
+		return "its error or degrees of freedom are negative, or not a number"
 	}
 	return ""
 }

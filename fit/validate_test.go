@@ -58,7 +58,7 @@ func TestValidateRefuses(t *testing.T) {
 		"empty domain":    {func(m *Model) { m.Domain.SeqLen = [2]int{9, 1} }, "lengths 9 to 1"},
 		"huge domain":     {func(m *Model) { m.Domain.Batch[1] = math.MaxInt }, "batches"},
 		"confidence":      {func(m *Model) { m.Confidence = 1.5 }, "confidence"},
-		"error":           {func(m *Model) { m.ResidualMaxRel = math.NaN() }, "negative or no number"},
+		"error":           {func(m *Model) { m.ResidualMaxRel = math.NaN() }, "negative or not a number"},
 		"no sets":         {func(m *Model) { m.Components[0].Sets = nil }, "no sets"},
 		"fewer values":    {func(m *Model) { m.Components[0].Sets[0].Values = []float64{1} }, "2 names, 1 values"},
 		"short cov":       {func(m *Model) { m.Components[0].Sets[0].Cov = m.Components[0].Sets[0].Cov[:1] }, "1 rows"},

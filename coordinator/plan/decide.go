@@ -127,10 +127,10 @@ func unpredictable(rec *registry.Record, run *registry.Run) string {
 		return unusable(*rec.Prediction)
 	}
 	if run.Trace == nil {
-		return "the recording has no trace"
+		return "the recording run saved no trace file"
 	}
 	if _, metered := overheadOf(run.Meters); !metered && rec.Cell.QuotaKind != proto.QuotaAllocator {
-		return fmt.Sprintf("the recording's process peak was not metered, and a %s quota counts it", rec.Cell.QuotaKind)
+		return fmt.Sprintf("the peak GPU memory of the process was not measured, and a %s quota depends on it", rec.Cell.QuotaKind)
 	}
 	return ""
 }

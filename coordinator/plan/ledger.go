@@ -129,9 +129,9 @@ func (l ledger) exhausted() (reason string, ok bool) {
 			return fmt.Sprintf("no run of this cell can succeed; %s: %s", a, t.last), true
 		case l.verdict(a) != unknown:
 		case t.repeats >= maxRepeats:
-			return fmt.Sprintf("gave up after %d runs that taught nothing; %s: %s", t.repeats, a, t.last), true
+			return fmt.Sprintf("gave up after %d runs that neither passed nor ran out of memory; %s: %s", t.repeats, a, t.last), true
 		case t.elsewhere >= maxElsewhere:
-			return fmt.Sprintf("gave up after %d runs disturbed from outside; %s: %s", t.elsewhere, a, t.last), true
+			return fmt.Sprintf("gave up after %d runs that were disturbed by other processes or a faulty agent; %s: %s", t.elsewhere, a, t.last), true
 		}
 	}
 	return "", false

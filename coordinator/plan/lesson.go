@@ -145,7 +145,7 @@ func elsewhere(rec *registry.Record, l ledger, c claim) miss {
 	if rec.Prediction.Lesson != nil || c.says != fails || c.quota != rec.Prediction.Boundary.Boundary-gridOf(rec.Cell) || peak == 0 || l.verdict(a) != fails {
 		return miss{}
 	}
-	m := miss{at: a, seen: fails, why: fmt.Sprintf("replay said boundary %s, and that a run at %s is refused with a peak of %s; it was refused with another", rec.Prediction.Boundary.Boundary, c.quota, peak)}
+	m := miss{at: a, seen: fails, why: fmt.Sprintf("predicted boundary %s; the test run at %s ran out of memory as expected, but not at the predicted peak of %s", rec.Prediction.Boundary.Boundary, c.quota, peak)}
 	if refusedAt(rec, c.quota, peak) || learn(rec, m) == nil {
 		return miss{}
 	}
@@ -237,7 +237,7 @@ func (l ledger) holds(b proto.Boundary) bool {
 	return true
 }
 
-const differ = "runs of this cell differ in the order of their frees, so the boundary is one of a range"
+const differ = "the job frees memory in a different order each time, so the boundary varies from run to run"
 
 // taught says what a lesson came from, for people.
 func taught(p proto.Prediction) string {
@@ -248,17 +248,17 @@ func taught(p proto.Prediction) string {
 	case t == nil:
 		return ""
 	}
-	came := "was refused"
+	came := "ran out of memory"
 	if t.Passed {
 		came = "passed"
 	}
-	said := fmt.Sprintf("replay said boundary %s; the run at %s %s", t.Said.Boundary, t.Quota, came)
+	said := fmt.Sprintf("predicted boundary %s; the test run at %s %s", t.Said.Boundary, t.Quota, came)
 	showed := map[proto.LessonKind]string{
-		proto.LessonCaught:    "caught a refusal and went on without what it was refused",
-		proto.LessonWorkspace: "took smaller workspaces where they were refused, as convolutions do",
+		proto.LessonCaught:    "caught an out-of-memory error and continued with less",
+		proto.LessonWorkspace: "fell back to smaller workspaces, as convolutions do",
 		proto.LessonOrder:     "freed the same blocks in another order; " + differ,
-		proto.LessonExtra:     "asked for other blocks than were predicted",
-		proto.LessonSame:      "asked for the same blocks, which lay elsewhere",
+		proto.LessonExtra:     "made allocations that were not predicted",
+		proto.LessonSame:      "made the predicted allocations, at different addresses",
 	}[t.Kind]
 	if showed == "" {
 		return said

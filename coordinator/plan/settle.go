@@ -30,7 +30,7 @@ func certified(rec *registry.Record, l ledger, lim limits) registry.Settlement {
 	if caught(rec) {
 		s.State = proto.CellAdaptive
 		if s.Reason == "" {
-			s.Reason = "passes after a refusal, which the workload catches"
+			s.Reason = "the job catches an out-of-memory error and then passes"
 		}
 	}
 	if varies(rec) {
@@ -40,7 +40,7 @@ func certified(rec *registry.Record, l ledger, lim limits) registry.Settlement {
 		s.Boundary = proto.Boundary{Boundary: p.Boundary.Boundary, FailBands: []proto.Band{}}
 	}
 	if p.Boundary.Boundary <= lim.min {
-		s.Reason = sentences(fmt.Sprintf("the boundary is the smallest quota of the range, %s; the fail below it was not probed", lim.min), s.Reason)
+		s.Reason = sentences(fmt.Sprintf("the boundary is the smallest quota of the range, %s; no smaller quota was tested", lim.min), s.Reason)
 	}
 	return s
 }
@@ -83,20 +83,20 @@ func noPass(lim limits, why string) string {
 }
 
 func tooSmallCard(last string) string {
-	return "needs more memory than the card has: the uncapped recording ran out (" + last + ")"
+	return "needs more memory than the card has: it ran out of memory without a cap (" + last + ")"
 }
 
 func outOfRange(b proto.Bytes, lim limits) string {
-	return fmt.Sprintf("replay puts the boundary at %s, outside the range from %s to %s", b, lim.min, lim.max)
+	return fmt.Sprintf("the predicted boundary is %s, outside the range from %s to %s", b, lim.min, lim.max)
 }
 
 // contradicted says what was predicted and what was seen.
 func (c claim) contradicted(b proto.Bytes, seen string) string {
 	said := "a pass"
 	if c.says == fails {
-		said = "a fail"
+		said = "out of memory"
 	}
-	return fmt.Sprintf("replay said boundary %s and %s at %s; seen there: %s", b, said, c.quota, seen)
+	return fmt.Sprintf("predicted boundary %s and %s at %s; the test run gave: %s", b, said, c.quota, seen)
 }
 
 func sentences(first, second string) string {

@@ -59,9 +59,9 @@ func modelled(c proto.Cell) bool {
 func unusable(p proto.Prediction) string {
 	switch {
 	case p.Refused != "":
-		return "replay refused to predict: " + p.Refused
+		return "no prediction: " + p.Refused
 	case p.Boundary.Boundary <= 0:
-		return "replay names no passing quota"
+		return "no quota is predicted to pass"
 	}
 	return ""
 }

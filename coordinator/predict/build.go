@@ -47,14 +47,14 @@ func (pr *Predictor) Build(ctx context.Context, b plan.Build) error {
 		return err
 	case err != nil:
 		pr.metrics.builds.WithLabelValues(buildFailed).Inc()
-		return fmt.Errorf("build the program of %s: %w", b.Family.Family, err)
+		return fmt.Errorf("build the memory model of %s: %w", b.Family.Family, err)
 	case set.NeedMore:
 		result = buildNeedMore
 	case set.Refused != "":
 		result = buildRefused
 	}
 	pr.metrics.builds.WithLabelValues(result).Inc()
-	pr.Log.Info("recordings were read for their program", "family", b.Family.Family, "origin", b.Family.Origin, "recordings", len(b.Inputs),
+	pr.Log.Info("memory model build finished", "family", b.Family.Family, "origin", b.Family.Origin, "recordings", len(b.Inputs),
 		"result", result, "why", set.Refused, "tested", set.Tested)
 	return nil
 }
@@ -93,7 +93,7 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 	}
 	text, err := json.Marshal(family)
 	if err != nil {
-		return set, fmt.Errorf("encode the program: %w", err)
+		return set, fmt.Errorf("encode the memory model: %w", err)
 	}
 	set.Tested = string(allocator.LeftOneOut)
 	for _, piece := range family.Domains() {

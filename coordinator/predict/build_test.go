@@ -170,7 +170,7 @@ func TestPredictByProgram(t *testing.T) {
 	if n := reads() - before; n != 1 {
 		t.Errorf("the program was read %d times", n)
 	}
-	if p, err := predict(d, 1000, digest); err != nil || !strings.Contains(p.Refused, "domain") {
+	if p, err := predict(d, 1000, digest); err != nil || !strings.Contains(p.Refused, "outside the range") {
 		t.Errorf("outside: %+v, %v", p, err)
 	}
 	if p, err := predict(d, 98, "gone"); err != nil || !strings.Contains(p.Refused, "cannot be read") {
@@ -243,8 +243,8 @@ func TestDifference(t *testing.T) {
 		{"same", blocks(10, 20), ""},
 		{"elsewhere", moved, ""},
 		{"size", blocks(10, 30), "request 2"},
-		{"order", late, "request 1 it allocates 20971520 bytes, the program says that it frees block 0"},
-		{"shorter", blocks(10), "makes 2 requests, the program says 4"},
+		{"order", late, "request 1 it allocates 20971520 bytes, but the model predicts that it frees block 0"},
+		{"shorter", blocks(10), "makes 2 requests, but the model predicts 4"},
 		{"longer", blocks(10, 20, 30), "makes 6 requests"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -22,7 +22,7 @@ func (pr *Predictor) compare(ctx context.Context, r plan.Replay, events []alloca
 	case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, ErrUnreadable):
 		return nil, false, nil
 	case err != nil:
-		return nil, false, fmt.Errorf("read program %s: %w", r.Check, err)
+		return nil, false, fmt.Errorf("read memory model %s: %w", r.Check, err)
 	}
 	said, err := family.Trace(r.Cell.SeqLen, r.Cell.Batch, r.Cell.ChunkSize)
 	if err != nil {
@@ -43,16 +43,16 @@ func (pr *Predictor) compare(ctx context.Context, r plan.Replay, events []alloca
 	if p == nil || p.Digest != r.Check || p.Stale != "" {
 		return nil, false, nil
 	}
-	stale := fmt.Sprintf("the recording of %s is another program: %s", r.Cell, why)
+	stale := fmt.Sprintf("the recording of %s contradicts the memory model: %s", r.Cell, why)
 	return &registry.SetProgram{Family: key, Inputs: p.Inputs, Program: p.Digest, Domains: p.Domains, Tested: p.Tested, Stale: stale}, false, nil
 }
 
 // raise commits a doubt.
 func (pr *Predictor) raise(ctx context.Context, doubt *registry.SetProgram) error {
 	if _, err := pr.Registry.Propose(ctx, registry.Command{SetProgram: doubt}); err != nil {
-		return fmt.Errorf("doubt program %s: %w", doubt.Program, err)
+		return fmt.Errorf("mark memory model %s as stale: %w", doubt.Program, err)
 	}
-	pr.Log.Warn("program is stale, its cells are recorded", "family", doubt.Family.Family, "origin", doubt.Family.Origin, "why", doubt.Stale)
+	pr.Log.Warn("memory model is stale, so its cells will be recorded", "family", doubt.Family.Family, "origin", doubt.Family.Origin, "why", doubt.Stale)
 	return nil
 }
 
@@ -69,11 +69,11 @@ func difference(said, seen []allocator.Event) string {
 	a, b := requests(said), requests(seen)
 	for i := range min(len(a), len(b)) {
 		if a[i] != b[i] {
-			return fmt.Sprintf("at request %d it %s, the program says that it %s", i, b[i], a[i])
+			return fmt.Sprintf("at request %d it %s, but the model predicts that it %s", i, b[i], a[i])
 		}
 	}
 	if len(a) != len(b) {
-		return fmt.Sprintf("it makes %d requests, the program says %d", len(b), len(a))
+		return fmt.Sprintf("it makes %d requests, but the model predicts %d", len(b), len(a))
 	}
 	return ""
 }

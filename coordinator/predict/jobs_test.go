@@ -28,7 +28,7 @@ func TestTermLeavesItsJobs(t *testing.T) {
 		term.replays.start(registry.Key{Cell: "a"}, hang, ignore)
 		term.builds.start(registry.FamilyKey{Family: "a"}, hang, ignore)
 		began := time.Now() // the bubble's
-		if term.End(); time.Since(began) != endTimeout || !strings.Contains(b.log.String(), "cannot be broken off") {
+		if term.End(); time.Since(began) != endTimeout || !strings.Contains(b.log.String(), "still being read") {
 			t.Errorf("ended after %v: %s", time.Since(began), b.log.String())
 		}
 		next := p.Begin(nil)

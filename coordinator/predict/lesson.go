@@ -42,7 +42,7 @@ func (pr *Predictor) taught(ctx context.Context, r plan.Replay) (proto.Predictio
 		return proto.Prediction{Lesson: lesson, Refused: why}, err
 	}
 	if run.Refused == l.Passed {
-		return proto.Prediction{Lesson: lesson, Refused: "the probe's trace does not end as the probe did"}, nil
+		return proto.Prediction{Lesson: lesson, Refused: "the recording of the test run does not match its outcome"}, nil
 	}
 	seen, err := pr.shown(ctx, r, run)
 	lesson.Kind = seen.kind
@@ -128,7 +128,7 @@ func (pr *Predictor) shown(ctx context.Context, r plan.Replay, run allocator.Cap
 		case run.Caught:
 			kind = proto.LessonCaught
 		case kind == proto.LessonOrder && run.Refused && !other.own:
-			return showing{kind: kind, why: "a refused run shows the beginning of its order only: record the cell"}, nil
+			return showing{kind: kind, why: "the test run freed memory in another order and ran out of memory; a complete recording is needed"}, nil
 		}
 		return showing{program: p, kind: kind, own: other.own}, nil
 	}
@@ -229,9 +229,9 @@ func (pr *Predictor) source(ctx context.Context, r plan.Replay) (p *allocator.Pr
 		family, err := pr.programs.Family(ctx, pr.Traces, r.Lesson.Program)
 		switch {
 		case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, ErrUnreadable):
-			return nil, fmt.Sprintf("the program cannot be read: %v", err), nil
+			return nil, fmt.Sprintf("the memory model cannot be read: %v", err), nil
 		case err != nil:
-			return nil, "", fmt.Errorf("read program %s: %w", r.Lesson.Program, err)
+			return nil, "", fmt.Errorf("read memory model %s: %w", r.Lesson.Program, err)
 		}
 		if p, err = family.At(r.Cell.SeqLen, r.Cell.Batch, r.Cell.ChunkSize); err != nil {
 			return nil, err.Error(), nil

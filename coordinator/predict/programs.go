@@ -28,7 +28,7 @@ const (
 var (
 	// ErrUnreadable is returned for what is stored in a form that this build does not
 	// read.
-	ErrUnreadable = errors.New("unreadable program")
+	ErrUnreadable = errors.New("unreadable memory model")
 	// ErrTruncated is returned for a recording whose start was lost.
 	ErrTruncated = errors.New("the start of the recording was lost")
 )

@@ -138,9 +138,9 @@ func (pr *Predictor) predictByProgram(ctx context.Context, r plan.Replay) (proto
 	family, err := pr.programs.Family(ctx, pr.Traces, r.Program)
 	switch {
 	case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, ErrUnreadable):
-		return proto.Prediction{Refused: fmt.Sprintf("the program cannot be read: %v", err)}, nil
+		return proto.Prediction{Refused: fmt.Sprintf("the memory model cannot be read: %v", err)}, nil
 	case err != nil:
-		return proto.Prediction{}, fmt.Errorf("read program %s: %w", r.Program, err)
+		return proto.Prediction{}, fmt.Errorf("read memory model %s: %w", r.Program, err)
 	}
 	program, err := programFor(ctx, family, r.Cell)
 	if err != nil {
@@ -171,7 +171,7 @@ func sweep(ctx context.Context, program *allocator.Program, recorded allocator.S
 // aboutReplay names what a replay reads.
 func aboutReplay(r plan.Replay) string {
 	if r.Program != "" {
-		return fmt.Sprintf("program %s at length %d, batch %d", r.Program, r.Cell.SeqLen, r.Cell.Batch)
+		return fmt.Sprintf("memory model %s at length %d, batch %d", r.Program, r.Cell.SeqLen, r.Cell.Batch)
 	}
 	return "trace " + string(r.Trace.Digest)
 }

@@ -116,7 +116,7 @@ func (t *Term) End() {
 		select {
 		case <-ended:
 		case <-late.C:
-			t.Log.Info("a recording is still being read, which cannot be broken off; nobody waits for it")
+			t.Log.Info("stopping without waiting for a recording that is still being read")
 			return
 		}
 	}

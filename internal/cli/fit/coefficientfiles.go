@@ -24,12 +24,12 @@ func (a *app) exportCommand() *cobra.Command {
 	var read reading
 	var format, file string
 	c := &cobra.Command{Use: "export", Short: "Write coefficients to a file, as JSON or CSV", Args: cobra.NoArgs,
-		Long: `Export writes the newest coefficients. The JSON form is the document of
-coefficients get and of fit runs: fit predict reads it, and coefficients import
-takes it into another fleet. The CSV form has one line a term, for spreadsheets.`,
+		Long: `Export writes the newest coefficients. "fit predict" reads the JSON form, and
+"coefficients import" loads it into another fleet. The CSV form has one line for
+each term, for spreadsheets.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if format != "json" && format != "csv" {
-				return exitcode.Usagef("--format is json or csv, not %q", format)
+				return exitcode.Usagef("--format must be json or csv, not %q", format)
 			}
 			if a.JSON && format == "csv" {
 				return exitcode.Usagef("--json and --format csv exclude each other")
@@ -103,11 +103,10 @@ func inCell(text string) string {
 func (a *app) importCommand() *cobra.Command {
 	var labels importLabels
 	c := &cobra.Command{Use: "import FILE|-", Short: "Import a table of runs, or coefficients of another fleet", Args: cobra.ExactArgs(1),
-		Long: `Import fits a table of runs (in any form that fit runs takes) and commits
-the coefficients to the registry, or commits a document of coefficients as
-export and fit runs write it. They are marked "imported" and never mix with the
-fleet's own results; ask for them with --origin imported. Contradictions in the
-table are reported, and stored as notes.`,
+		Long: `Import stores coefficients in the fleet. It takes a table of runs, which it fits as
+"fit runs" does, or the JSON of "coefficients export" or "fit runs". Imported
+coefficients never mix with measured or simulated ones: ask for them with
+--origin imported. Warnings about the table are printed and stored with them.`,
 		Example: "  fleetctl coefficients import my_runs.csv --gpu 'NVIDIA GeForce RTX 5090' --driver 575.57.08",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			models, err := a.readImport(args[0], labels)
@@ -129,7 +128,7 @@ table are reported, and stored as notes.`,
 				return cli.WriteJSON(a.Out, reply)
 			}
 			for _, g := range reply.Groups {
-				word := "the same as before"
+				word := "unchanged"
 				if g.Changed {
 					word = "imported"
 				}

@@ -12,7 +12,7 @@ import (
 )
 
 func (a *app) coefficientsCommand() *cobra.Command {
-	c := &cobra.Command{Use: "coefficients", Short: "Fitted coefficients"}
+	c := &cobra.Command{Use: "coefficients", Short: "Show, export and import the fleet's fitted memory formulas"}
 	a.ServerFlag(c)
 	var read reading
 	get := &cobra.Command{Use: "get", Short: "Print the fitted coefficients, from any coordinator", Args: cobra.NoArgs,
