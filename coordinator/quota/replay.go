@@ -93,7 +93,8 @@ func (d *draft) fromProgram() bool {
 		if err != nil {
 			return nil, err
 		}
-		return family.At(cell.SeqLen, cell.Batch, cell.ChunkSize)
+		settings, _ := d.settings()
+		return family.AtWorst(cell.SeqLen, cell.Batch, cell.ChunkSize, allocator.SweepOptions{Settings: settings})
 	})
 	if err != nil && !errors.Is(err, allocator.ErrOutOfDomain) {
 		d.note("the allocation program could not be read: %v", err)
