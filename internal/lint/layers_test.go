@@ -235,6 +235,7 @@ var impure = []string{"net", "net/http", "os", "os/exec", "math/rand", "math/ran
 
 // impureAllowed are the exceptions, with what for.
 var impureAllowed = map[string]string{
+	"internal/atomicfile os":          "it writes files for packages of every layer",
 	"internal/secret log/slog":        "it says how a logger shows a secret: not at all",
 	"coordinator/recovery log/slog":   "it logs the stack of a panic",
 	"internal/secret os":              "it reads a secret's file, and who else may",

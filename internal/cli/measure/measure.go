@@ -30,6 +30,7 @@ type measureFlags struct {
 	budget, gpu       string
 	card              cards.Card
 	cardMemory        string
+	vary              varyFlags
 }
 
 func (a *app) measureCommand() *cobra.Command {
@@ -53,6 +54,7 @@ Output, exit code and signals are the job's own, and the answer goes to stderr. 
 	cli.AmountFlag(c, &f.budget, "budget", "exit 3 if the job's reserve is more than this, like 24GiB")
 	fl.StringVar(&f.gpu, "gpu", "", "answer for this card, like \"RTX 5090\" (default: the one that the job runs on)")
 	fl.StringVar(&f.cardMemory, "card-memory", "", "that card's memory: 32GB is a card sold as 32 GB; GiB and MiB are exact")
+	f.vary.add(c)
 	return c
 }
 
@@ -101,7 +103,11 @@ func (a *app) measure(ctx context.Context, f measureFlags, command []string) err
 	if job.Limit = f.length; a.JSON || f.format != "" {
 		job.Stdout = a.Err
 	}
-	m, err := measure.Record(ctx, job, measure.Options{Output: f.output, NoStacks: f.noStacks})
+	options := measure.Options{Output: f.output, NoStacks: f.noStacks}
+	if f.vary.used() {
+		return a.measureVarying(ctx, f, job, options)
+	}
+	m, err := measure.Record(ctx, job, options)
 	if m == nil {
 		return err
 	}
