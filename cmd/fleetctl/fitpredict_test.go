@@ -100,8 +100,8 @@ func TestPredictRefusesDocuments(t *testing.T) {
 		return text
 	}
 	for name, c := range map[string]struct{ text, says string }{
-		"no JSON":         {"seq_len,batch", "no document with coefficients"},
-		"empty":           {"", "no document with coefficients"},
+		"no JSON":         {"seq_len,batch", "not coefficients JSON"},
+		"empty":           {"", "not coefficients JSON"},
 		"none":            {`{"coefficients":[]}`, "holds no coefficients"},
 		"other document":  {`{"cells":[]}`, "holds no coefficients"},
 		"unknown term":    {edit(`"name": "weights"`, `"name": "ballast"`), `disagree with their model`},
@@ -111,7 +111,7 @@ func TestPredictRefusesDocuments(t *testing.T) {
 		"unknown target":  {edit(`"target": "allocated"`, `"target": "used"`), "used"},
 		"one twice":       {edit(`"target": "reserved"`, `"target": "allocated"`), "allocated coefficients"},
 		"terms without":   {`{"coefficients":[{"target":"reserved","terms":[]}]}`, "no terms"},
-		"number for text": {`{"coefficients":[{"target":5}]}`, "no document with coefficients"},
+		"number for text": {`{"coefficients":[{"target":5}]}`, "not coefficients JSON"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			stdout, stderr, code := fleetctl(t, "fit", "predict", writeFile(t, "c.json", c.text), "--seq-len", "300", "--json")
