@@ -21,6 +21,7 @@ import (
 	fitcmd "github.com/oomfleet/oomfleet/internal/cli/fit"
 	matrixcmd "github.com/oomfleet/oomfleet/internal/cli/matrix"
 	measurecmd "github.com/oomfleet/oomfleet/internal/cli/measure"
+	plancmd "github.com/oomfleet/oomfleet/internal/cli/plan"
 	programcmd "github.com/oomfleet/oomfleet/internal/cli/program"
 	quotacmd "github.com/oomfleet/oomfleet/internal/cli/quota"
 	servecmd "github.com/oomfleet/oomfleet/internal/cli/serve"
@@ -38,6 +39,7 @@ func program() cli.Program {
 		fitcmd.Commands,
 		matrixcmd.Commands,
 		measurecmd.Commands,
+		plancmd.Commands,
 		programcmd.Commands,
 		quotacmd.Commands,
 		servecmd.Commands,

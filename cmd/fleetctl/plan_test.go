@@ -1,0 +1,37 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/foldplan"
+)
+
+func TestPlan(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("OOMFLEET_SERVER", "none")
+	fasta := writeFile(t, "in.fasta", ">a\nMKV\n>giant\x1b\n"+strings.Repeat("M", 2000))
+	out, errs, code := fleetctl(t, "plan", fasta, "--gpu", "RTX 5090", "-o", "my plan")
+	for _, want := range []string{"1 of 2 proteins", "(length 2000) needs a card of 40 GB", "estimated for an NVIDIA H200", "float16", "sh 'my plan/run.sh'"} {
+		if code != 3 || !strings.Contains(out, want) || strings.Contains(out, "\x1b") {
+			t.Errorf("no %q, exit code %d:\n%s%s", want, code, out, errs)
+		}
+	}
+	if _, err := os.Stat("my plan/run.sh"); err != nil {
+		t.Error(err)
+	}
+	lengths := writeFile(t, "lengths.txt", "100\n")
+	var p foldplan.Plan
+	out, errs, code = fleetctl(t, "plan", lengths, "--card-memory=24GB", "--param=stem=float32", "--json")
+	if err := json.Unmarshal([]byte(out), &p); err != nil || code != 0 || p.Unfit == nil || p.Reserve() < 14<<30 || p.Params["recycles"] != "3" {
+		t.Errorf("%d %v\n%s%s", code, err, out, errs)
+	}
+	for flags, want := range map[string]string{"": "--gpu", "--gpu=Voodoo": "RTX 5090", "--gpu=T4 --cards=0": "between 1", "--gpu=T4 -o .": "not empty",
+		"--gpu=T4 -o new": "need sequences", "--gpu=T4 --param=trunk=float16": "stem and recycles", "--gpu=T4 --param=recycles=1;id": "recycles", "--gpu=T4 --param=stem=$x": "stem"} {
+		if out, errs, code := fleetctl(t, append([]string{"plan", lengths}, strings.Fields(flags)...)...); code != 2 || out != "" || !strings.Contains(errs, want) {
+			t.Errorf("%s: %d %s%s", flags, code, out, errs)
+		}
+	}
+}

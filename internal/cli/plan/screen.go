@@ -1,0 +1,84 @@
+package plan
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/foldplan"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// shownUnfit is how many proteins that do not fit are named without --explain.
+const shownUnfit = 5
+
+func (o *options) print(p *foldplan.Plan) error {
+	if o.JSON {
+		return cli.WriteJSON(o.Out, p)
+	}
+	t := cli.NewTable(o.Out)
+	t.Field("fits", fmt.Sprintf("%d of %s on %s", p.Planned(), cli.Counted(p.Total(), "protein"), cli.OneLine(p.Card().String())))
+	if p.Planned() > 0 {
+		var methods []string
+		for _, m := range p.Methods() {
+			if m.Kind != "unfit" {
+				methods = append(methods, fmt.Sprintf("%d %s (up to length %d)", len(m.Lengths), m.Text, m.Lengths[len(m.Lengths)-1]))
+			}
+		}
+		t.Field("time", fmt.Sprintf("about %s on %s (%s)", foldplan.FormatSeconds(p.Seconds), cli.Counted(p.Cards, "card"), p.DescribeTime()))
+		t.Field("folded", strings.Join(methods, ", "))
+		t.Field("reserve", fmt.Sprintf("up to %d MiB of each card, which must be free", p.Reserve()/proto.MiB))
+	}
+	t.Field("assumes", p.DescribeModel()+" (see --param)")
+	label := "too large"
+	for i, u := range p.Unfit {
+		if i == shownUnfit && !o.explain {
+			t.Field(label, fmt.Sprintf("and %d more, down to length %d; --explain lists them all", len(p.Unfit)-i, p.Unfit[len(p.Unfit)-1].SeqLen))
+			break
+		}
+		t.Field(label, fmt.Sprintf("%.60s (length %d) %s", cli.OneLine(u.Name), u.SeqLen, u.DescribeCard()))
+		label = " "
+	}
+	for _, note := range p.Notes {
+		t.Field("note", note)
+	}
+	o.addNextStep(t, p)
+	if err := t.Flush(); err != nil || !o.explain || p.Planned() == 0 {
+		return err
+	}
+	return o.printGroups(p)
+}
+
+func (o *options) addNextStep(t *cli.Table, p *foldplan.Plan) {
+	if len(p.Unfit) > 0 && p.Params["stem"] == "float32" {
+		t.Field("note", "--param stem=float16 saves about 5 GiB")
+	}
+	script := func(name string) string {
+		path := filepath.Join(o.folder, name)
+		if path[0] == '-' {
+			path = "./" + path
+		}
+		return cli.Quoted(path)
+	}
+	switch {
+	case p.Planned() == 0:
+		t.Row("next", "plan for a larger card with --gpu; no folder was written")
+	case o.folder == "":
+		t.Row("next", "add -o FOLDER to write the scripts")
+	default:
+		t.Row("next", "sh "+script("run.sh"))
+		t.Row("on Slurm", "sbatch "+script("slurm.sh"))
+	}
+}
+
+func (o *options) printGroups(p *foldplan.Plan) error {
+	fmt.Fprintf(o.Out, "\nMemory: %s.\nAll groups use %s.\n", p.DescribeSource(), proto.EnvString(p.Groups[0].Env))
+	t := cli.NewTable(o.Out, "CARD", "PROTEINS", "LENGTHS", "BATCH", "CHUNK", "CAP", "RESERVE", "TIME")
+	for _, g := range p.Groups {
+		t.Row(strconv.Itoa(g.Card), strconv.Itoa(len(g.Names)), cli.Span(g.SeqLen), strconv.Itoa(g.Batch), strconv.Itoa(g.Chunk),
+			g.Cap.String(), g.Reserve.String(), foldplan.FormatSeconds(g.Seconds))
+	}
+	return t.Flush()
+}
