@@ -62,6 +62,7 @@ func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Lo
 	pages.HandleFunc("POST /runs", s.upload)
 	pages.HandleFunc("GET /runs/{digest}", s.page("run", s.run))
 	pages.HandleFunc("GET /runs/{digest}/savings", s.page("run", s.savings))
+	s.addPlanPages(pages)
 	guarded := http.NewCrossOriginProtection().Handler(headed(log, pages))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, pattern := pages.Handler(r); pattern == "" {
