@@ -11,7 +11,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/internal/jobspec"
@@ -19,9 +18,8 @@ import (
 
 // pluginFlags are what the Slurm table and the webhook have in common.
 type pluginFlags struct {
-	question   quotaflags.Question
-	options    jobspec.Options
-	cardMemory string
+	question quotaflags.Question
+	options  jobspec.Options
 }
 
 // add adds the flags, to a command that has those of the question.
@@ -29,12 +27,12 @@ func (f *pluginFlags) add(c *cobra.Command) {
 	fl := c.Flags()
 	fl.Lookup("driver").Usage = "driver version, or several between commas (default: all drivers of the online agents)"
 	fl.StringVar(&f.options.Torch, "torch", "", "oldest PyTorch that jobs use, like 2.10 (default: any)")
-	fl.StringVar(&f.cardMemory, "card-memory", "", "memory of the card: as sold (32GB) or exact (32100MiB) (default: that of the GPU model)")
+	f.question.AddCardMemory(c)
 }
 
 func (f *pluginFlags) resolve() (err error) {
-	if f.options.Card, err = cards.ParseMemory(f.cardMemory); err != nil {
-		return exitcode.Usagef("--card-memory: %w", err)
+	if f.options.Card, err = f.question.Card(); err != nil {
+		return err
 	}
 	if err := jobspec.CheckTorch(f.options.Torch); err != nil {
 		return exitcode.Usagef("--torch: %w", err)
@@ -57,6 +55,10 @@ func (f *pluginFlags) ask(ctx context.Context, client *api.Client, lengths strin
 	driver := cmp.Or(f.question.Driver, quota.AllDrivers)
 	r, err := once(driver)
 	for tries := 0; api.IsBusy(err) && tries < 15; tries++ { // each has waited some seconds there
+		r, err = once(driver)
+	}
+	if p, ok := errors.AsType[*api.Problem](err); ok && strings.HasPrefix(p.Message, "unknown query parameter") { // an older coordinator
+		f.question.CardMemory = ""
 		r, err = once(driver)
 	}
 	if isRefusal(err, quota.UnknownDriver) && driver == quota.AllDrivers { // an older coordinator

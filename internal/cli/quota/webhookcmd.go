@@ -135,7 +135,7 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 func (f webhookFlags) answer(ctx context.Context, client *api.Client, pod webhook.Question) (jobspec.Spec, error) {
 	q := &f.question
 	if pod.CardMemory != "" || cmp.Or(pod.GPU, q.GPU) != q.GPU { // the flag's total is of the flag's card
-		f.cardMemory = pod.CardMemory
+		q.CardMemory = pod.CardMemory
 	}
 	q.Workload, q.Params, q.Env = pod.Workload, pod.Params, pod.Env
 	q.Batch, q.ChunkSize = cmp.Or(pod.Batch, 1), pod.ChunkSize
