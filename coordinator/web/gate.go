@@ -14,7 +14,7 @@ const (
 	// the rest of a coordinator it stays within the 1 GiB that the manifests request.
 	pageMemory = 576 << 20
 	// bytesPerEvent is about what an open run keeps.
-	bytesPerEvent = 100
+	bytesPerEvent = 64
 	// Runs up to these sizes have a lane of their own, so they never wait for a large one.
 	smallEvents = 200_000
 	smallFile   = 8 << 20
@@ -61,7 +61,11 @@ func (s *runCache) replay(ctx context.Context, large bool, inUse *run, work func
 	}
 	defer leave()
 	ctx, abort := context.WithCancelCause(ctx)
-	defer time.AfterFunc(replayWithin, func() { abort(context.DeadlineExceeded) }).Stop()
+	within := replayWithin
+	if inUse == nil { // reading and analysing a file is several replays
+		within *= 3
+	}
+	defer time.AfterFunc(within, func() { abort(context.DeadlineExceeded) }).Stop()
 	if len(s.replays.small)+len(s.replays.large) == 1 {
 		_, events := s.runs.Load().Size()
 		s.otherHeap.Store(max(0, readMetric("/gc/heap/live:bytes")-int64(events)*bytesPerEvent))

@@ -28,3 +28,4 @@ coordinators: # the pods of the StatefulSet
     raft: coordinator-2.coordinator.oomfleet.svc.cluster.local:7300
     api: https://coordinator-2.coordinator.oomfleet.svc.cluster.local:7400
     data_dir: /var/lib/oomfleet/registry
+cluster: {heartbeat: 1s} # a pod on a busy node can stall for longer than the default
