@@ -150,10 +150,10 @@ func (d *driverSpace) chunkAt(addr uint64) int {
 // give takes a segment back.
 func (d *driverSpace) give(s span) {
 	d.charge()
-	i := d.chunkAt(s.addr)
-	if i < 0 && d.meter.over() {
+	if d.meter.over() {
 		return // what was stopped did not learn of all segments, and ends anyway
 	}
+	i := d.chunkAt(s.addr)
 	d.chunks[i].live--
 	k := d.chunks[i]
 	d.holes = file(d.holes, s, k)
