@@ -148,7 +148,7 @@ func FuzzFamily(f *testing.F) {
 	small := &piece{base: cell{64, 1, 0}, streams: []lane{{}}, steps: []step{{opAlloc, 0}, {opFree, 0}}, sizeOf: []int32{0, 0}}
 	small.sizes = []polynomial{{terms: []term{{monomial{1, 1}, big.NewRat(512, 1)}}}}
 	small.domain = Domain{SeqLenFrom: 64, SeqLenTo: 256, BatchFrom: 1, BatchTo: 1, Tested: Untested, recorded: []cell{small.base}}
-	text, err := json.Marshal(&Family{[]*piece{small}})
+	text, err := json.Marshal(&Family{pieces: []*piece{small}})
 	if err != nil {
 		f.Fatal(err)
 	}

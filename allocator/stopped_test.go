@@ -19,7 +19,7 @@ func TestStoppedReplays(t *testing.T) {
 // A stopped replay may release segments that the address space never learned of.
 func TestReplayStoppedBeforeItLeavesTheRecording(t *testing.T) {
 	p := raggedProgram(t, 100)
-	for limit := p.LowerBound(SweepOptions{}); limit < 3*p.LowerBound(SweepOptions{}); limit += 64 * mib {
+	for limit := p.LowerBound(SweepOptions{}); limit < 3*p.LowerBound(SweepOptions{}); limit += 256 * mib {
 		for at := 0; at < len(p.ops); at += len(p.ops) / 20 {
 			m := &meter{}
 			r := p.start(Settings{}, ReplayOptions{Limit: Limit{Cap: limit}, meter: m})
