@@ -81,11 +81,11 @@ func lessonOf(r plan.Replay) *proto.Lesson {
 
 // capped reads the trace of a probe. why says for good why it is of no use.
 func (pr *Predictor) capped(ctx context.Context, digest proto.Digest) (run allocator.CappedRun, why string, err error) {
-	events, why, err := pr.recording(ctx, digest)
+	rec, why, err := pr.readTrace(ctx, digest)
 	if err != nil || why != "" {
 		return run, why, err
 	}
-	if run, err = allocator.ReadCapped(events); err != nil {
+	if run, err = allocator.ReadCapped(rec.Events); err != nil {
 		return run, err.Error(), nil
 	}
 	return run, "", nil

@@ -80,6 +80,10 @@ func (p *Programs) Recording(ctx context.Context, from TraceReader, digest proto
 		if meta.Truncated {
 			return nil, 0, ErrTruncated
 		}
+		events, err = recording.CorrectForFullCard(events, meta, func() bool { return ctx.Err() != nil })
+		if err != nil {
+			return nil, 0, err
+		}
 		program, err := recording.Compile(events)
 		if err != nil {
 			return nil, 0, fmt.Errorf("%w %s: %w", ErrUnreadable, digest, err)

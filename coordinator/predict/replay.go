@@ -113,8 +113,18 @@ func (pr *Predictor) predictByRecording(ctx context.Context, r plan.Replay, even
 	return p, err
 }
 
-// recording reads a trace. why says for good why it is of no use.
+// recording reads the trace of an uncapped run. why says for good why it is of no use.
 func (pr *Predictor) recording(ctx context.Context, digest proto.Digest) (events []allocator.Event, why string, err error) {
+	rec, why, err := pr.readTrace(ctx, digest)
+	if err != nil || why != "" {
+		return nil, why, err
+	}
+	events, err = recording.CorrectForFullCard(rec.Events, rec.Meta, func() bool { return ctx.Err() != nil })
+	return events, "", err
+}
+
+// readTrace returns a trace as it was recorded, or why it is unusable.
+func (pr *Predictor) readTrace(ctx context.Context, digest proto.Digest) (rec *trace.Recording, why string, err error) {
 	events, meta, err := pr.Traces.GetTrace(ctx, digest)
 	switch {
 	case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, trace.ErrFormat):
@@ -124,7 +134,7 @@ func (pr *Predictor) recording(ctx context.Context, digest proto.Digest) (events
 	case meta.Truncated:
 		return nil, "the start of the recording was lost", nil
 	}
-	return events, "", nil
+	return &trace.Recording{Events: events, Meta: meta}, "", nil
 }
 
 // predictByProgram sweeps the program that a recording of the cell would show. What

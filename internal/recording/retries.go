@@ -30,18 +30,18 @@ const (
 
 // CorrectForFullCard takes the allocator's retries out of one of the fleet's uncapped
 // recordings, if the run came near the end of the GPU's memory. Any other events,
-// including those that cannot be replayed, are returned as they are.
-func CorrectForFullCard(events []allocator.Event, meta trace.Meta, stop func() bool) []allocator.Event {
+// including those that cannot be replayed, are returned as they are. It fails only when stopped.
+func CorrectForFullCard(events []allocator.Event, meta trace.Meta, stop func() bool) ([]allocator.Event, error) {
 	set, err := meta.AllocatorSettings()
 	nearEnd := func(rel release) bool { return rel.demand > int64(meta.DeviceTotal)/4*3 }
 	if err != nil || meta.DeviceTotal == 0 || !slices.ContainsFunc(findReleases(events, set), nearEnd) {
-		return events
+		return events, nil
 	}
 	r, err := New(&trace.Recording{Events: events, Meta: meta}, stop)
 	if err != nil || r.RequireWhole() != nil {
-		return events
+		return events, checkStop(stop)
 	}
-	return r.events
+	return r.events, nil
 }
 
 func findReleases(events []allocator.Event, set allocator.Settings) []release {

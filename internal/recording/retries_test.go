@@ -77,7 +77,9 @@ func TestFleetRecordingOfAFullCard(t *testing.T) {
 	rec := read(t, "testdata/full-card.pickle")
 	for total, want := range map[proto.Bytes]int64{24 * proto.GiB: 28000, 80 * proto.GiB: 20000} {
 		rec.Meta.DeviceTotal = total
-		if got, err := allocator.Sweep(CorrectForFullCard(rec.Events, rec.Meta, nil), allocator.SweepOptions{}); got.Boundary != want<<20 {
+		events, err := CorrectForFullCard(rec.Events, rec.Meta, nil)
+		check(t, err)
+		if got, err := allocator.Sweep(events, allocator.SweepOptions{}); got.Boundary != want<<20 {
 			t.Errorf("on %s: %d MiB, %v", total, got.Boundary>>20, err)
 		}
 	}
