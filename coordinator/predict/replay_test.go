@@ -46,7 +46,7 @@ func TestPredict(t *testing.T) {
 			change: func(r *plan.Replay) { r.Cell.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "foo:1"} }},
 		{name: "recorded under settings not modelled", refused: "not modelled",
 			change: func(r *plan.Replay) { r.Recorded = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "foo:1"} }},
-		{name: "settings that the recording was not made under", refused: "landed elsewhere",
+		{name: "settings that the recording was not made under", refused: "got other addresses",
 			change: func(r *plan.Replay) { r.Recorded = expandable }},
 		{name: "what if: other settings than the recording's", boundary: 64 * proto.MiB, reserved: 80 * proto.MiB, // four pages of 20 MiB
 			change: func(r *plan.Replay) { r.Cell.Env = expandable }},

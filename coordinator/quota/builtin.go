@@ -70,18 +70,18 @@ func (d *draft) fromBuiltIn() bool {
 	return true
 }
 
-// boundWithoutReplay answers for a run that is too large to replay. No boundary that was
-// replayed lies more than half above the peak of the run's tensors.
+// boundWithoutReplay answers for a run that is too large to replay. Replayed boundaries of
+// the largest runs lie up to a quarter above the peak of their tensors.
 func (d *draft) boundWithoutReplay() bool {
 	peak := d.scope.model.PeakAllocated(d.SeqLen, d.Batch, d.ChunkSize)
 	if peak >= mostBytes {
 		return false
 	}
-	if d.Survive = peak + peak/2; d.q.limitsProcess() {
+	if d.Survive = peak + peak/3; d.q.limitsProcess() {
 		d.Survive += d.outside.most
 	}
 	d.UpperBound = true
-	d.citeModel("built in; the peak of its tensors, plus half for fragmentation")
+	d.citeModel("built in; the peak of its tensors, plus a third for fragmentation")
 	d.note("an upper bound: the run is too large to replay, and its tensors alone take %s", peak.RoundDown(proto.MiB))
 	return true
 }

@@ -32,7 +32,7 @@ func (d *draft) fromNeighbour(r *registry.Record) {
 	if !probed(r) {
 		d.addMargin(r.Prediction != nil && r.Prediction.Program != "", r.Settled.Boundary.LayoutSensitive)
 	}
-	d.note("an upper bound: what length %d at batch %d needs, taken to hold for every shorter and smaller run of the same program", r.Cell.SeqLen, r.Cell.Batch)
+	d.note("an upper bound: this is what a larger run needs (length %d at batch %d)", r.Cell.SeqLen, r.Cell.Batch)
 }
 
 // bound is an answer of the fit.
@@ -55,10 +55,10 @@ func (d *draft) take(b bound) {
 		Detail: fmt.Sprintf("%s peak fitted to %d recordings, lengths %d to %d, batches %d to %d; worst residual %.2f %%", c.Target, c.Points,
 			c.Domain.SeqLen[0], c.Domain.SeqLen[1], c.Domain.Batch[0], c.Domain.Batch[1], 100*c.ResidualMaxRel)})
 	if room := b.Survive - d.Predicted; !b.Extrapolated && room > d.Predicted/10 {
-		d.note("the bound is %s above what the fit expects, as its runs leave that much open, and it can jump just past a measured length; a run at this length and batch narrows it", room.RoundDown(proto.MiB))
+		d.note("the upper bound is %s above what the fit expects, because few runs are near this size; measure this length and batch to narrow it", room.RoundDown(proto.MiB))
 	}
 	if b.Extrapolated {
-		d.note("EXTRAPOLATED: %s; the terms need not hold there, and the risk is not known", d.outsideOf(c.Domain))
+		d.note("EXTRAPOLATED: %s; the formula may be wrong there, and the risk is not known", d.outsideOf(c.Domain))
 		d.Risk = nil
 	}
 }
@@ -72,7 +72,7 @@ const mostBytes = 1 << 50
 func (d *draft) fitted() (bound, error) {
 	set, i := d.coefficients()
 	if set == nil && len(d.scope.sets) > 0 && d.q.limitsProcess() && d.q.Origin == proto.OriginImported {
-		return bound{}, refusef(NotCovered, "the imported runs say what PyTorch held, not what the whole process took of the card: import process peaks too, or ask for an allocator quota and leave room for the CUDA context")
+		return bound{}, refusef(NotCovered, "the imported runs show only PyTorch's memory, not that of the whole process: import process peaks too, or ask for an allocator quota and leave room for the CUDA context")
 	}
 	if set == nil {
 		return bound{}, d.nothing("")
@@ -88,9 +88,9 @@ func (d *draft) fitted() (bound, error) {
 	case outside && !d.q.Extrapolate:
 		return bound{}, d.nothing(d.outsideOf(document.Domain))
 	case err != nil && !outside:
-		return bound{}, refusef(BadQuestion, "the coefficients do not answer: %v", err)
+		return bound{}, refusef(BadQuestion, "the fitted formula cannot be used: %v", err)
 	case q.Bytes >= mostBytes:
-		return bound{}, refusef(OutsideDomain, "at length %d and batch %d the fit comes to more than any card has (%s), which is no answer", d.q.SeqLen, d.q.Batch, proto.Bytes(mostBytes))
+		return bound{}, refusef(OutsideDomain, "at length %d and batch %d the estimate is more than any card has (over %s)", d.q.SeqLen, d.q.Batch, proto.Bytes(mostBytes))
 	}
 	return bound{Quota: q, Survive: proto.Bytes(q.Bytes).RoundUp(d.Step), Extrapolated: outside, set: set, document: document}, nil
 }
@@ -138,7 +138,7 @@ func (d *draft) outsideOf(domain proto.Domain) string {
 func (d *draft) nothing(why string) error {
 	code, cure := OutsideDomain, "add it to the matrix, or ask to extrapolate"
 	if why == "" {
-		code, why, cure = NotCovered, "this cell has no boundary and its group no coefficients yet", d.scope.remedy(d.q.Origin)+d.elsewhere(d.q)
+		code, why, cure = NotCovered, "this length and batch have not been measured, and there are too few other runs for an estimate", d.scope.remedy(d.q.Origin)+d.elsewhere(d.q)
 	}
 	var cells []string
 	for r := range d.scope.boundaries.in(selection{Domain: proto.Domain{SeqLen: from(0), Batch: from(0)}, backward: true}) {
@@ -151,14 +151,14 @@ func (d *draft) nothing(why string) error {
 		if n := d.scope.boundaries.summary().count - len(cells); n > 0 {
 			more = fmt.Sprintf(" and %d more", n)
 		}
-		why += "; settled cells, none at least as large: " + strings.Join(cells, ", ") + more
+		why += "; measured so far, none at least as large: " + strings.Join(cells, ", ") + more
 	}
 	if p := d.View.Programs[registry.FamilyOf(d.q.Origin, d.scope.cell(d.q, d.Step))]; p.Usable() {
 		var spans []string
 		for _, piece := range p.Domains {
 			spans = append(spans, fmt.Sprintf("lengths %d to %d, batches %d to %d", piece.SeqLen[0], piece.SeqLen[1], piece.Batch[0], piece.Batch[1]))
 		}
-		why += "; its program holds for " + strings.Join(spans, " and ")
+		why += "; its memory model covers " + strings.Join(spans, " and ")
 	}
 	if len(d.Notes) > 0 {
 		why += " (" + strings.Join(d.Notes, "; ") + ")"

@@ -153,12 +153,12 @@ func (d *draft) fromProbes() bool {
 	d.of(r, BasisBoundary)
 	switch r.Settled.State {
 	case proto.CellBisected:
-		d.note("bisected: one edge is known, so larger quotas may fail again in a band (bands_known is false)")
+		d.note("bisected: only a few quotas were tried, so some larger ones may still run out of memory (bands_known is false)")
 		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && d.q.Kind == proto.QuotaAllocator {
-			d.note("from %s, its reserved peak without a quota, on nothing is refused in a run like that one", *run.Meters.PeakReserved)
+			d.note("a cap of %s or more is safe: that is its reserved peak without a quota", *run.Meters.PeakReserved)
 		}
 	case proto.CellAdaptive:
-		d.note("adaptive: this workload catches a refusal and goes another way, so a run near the quota may be slower than one with room")
+		d.note("adaptive: this workload falls back to using less memory when an allocation fails, so it may be slower near the quota")
 	}
 	return true
 }
@@ -174,7 +174,7 @@ func (d *draft) fromPrediction() bool {
 	d.of(r, BasisPrediction)
 	e := &d.Evidence[len(d.Evidence)-1]
 	e.What, e.Trace, e.Program, e.Bytes = "prediction", p.Trace, p.Program, p.Boundary.Boundary
-	e.Detail = "read off a " + string(r.PredictedFrom()) + "; no probe has held it"
+	e.Detail = "predicted from a " + string(r.PredictedFrom()) + "; not verified by real runs yet"
 	d.addMargin(p.Program != "", p.LayoutSensitive)
 	d.peak, d.peakBasis = p.PeakReserved, "predicted reserved peak"
 	return true

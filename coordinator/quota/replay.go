@@ -45,7 +45,7 @@ func (d *draft) fromRecording() bool {
 		if d.replayed(said, false) {
 			d.Basis, d.Torch = BasisRecording, run.Stack.Torch
 			d.Evidence = append([]Evidence{{What: "recording", Cell: r.Cell.String(), ID: r.Key.Cell, State: r.State(), Trace: run.Trace.Digest, Bytes: d.Survive,
-				Index: run.Index, AgeSeconds: d.age(run.AppliedTime), Detail: "replayed now under the asked settings and kind of quota"}}, d.Evidence...)
+				Index: run.Index, AgeSeconds: d.age(run.AppliedTime), Detail: "replayed with these settings"}}, d.Evidence...)
 			return true
 		}
 	}
@@ -68,7 +68,7 @@ func (d *draft) program(batch int) *registry.Program {
 // family reads a memory model that program returned.
 func (d *draft) family(p *registry.Program) (*allocator.Family, error) {
 	if m := d.scope.model; m != nil {
-		return m.Family(), nil
+		return m.WithPadding().Family(), nil // a batch of real proteins has unequal lengths
 	}
 	return d.Library.Family(p.Digest)
 }
@@ -81,7 +81,7 @@ func (d *draft) fromProgram() bool {
 		return false
 	}
 	if p.Stale != "" {
-		d.note("the allocation program is stale (%s) and was not asked", p.Stale)
+		d.note("the memory model is stale (%s) and was not used", p.Stale)
 		return false
 	}
 	if !p.Covers(cell) || !d.replays() {
@@ -97,14 +97,14 @@ func (d *draft) fromProgram() bool {
 		return family.AtWorst(cell.SeqLen, cell.Batch, cell.ChunkSize, allocator.SweepOptions{Settings: settings})
 	})
 	if err != nil && !errors.Is(err, allocator.ErrOutOfDomain) {
-		d.note("the allocation program could not be read: %v", err)
+		d.note("the memory model could not be read: %v", err)
 	}
 	if err != nil || !d.replayed(said, true) {
 		return false
 	}
 	d.Basis = BasisProgram
 	d.Evidence = append([]Evidence{{What: "program", Program: p.Digest, Bytes: d.Survive, Index: p.Index, AgeSeconds: d.age(p.Set),
-		Detail: fmt.Sprintf("made of %s (%s), replayed now under the asked settings and kind of quota", recordings(len(p.Inputs)), p.Tested)}}, d.Evidence...)
+		Detail: fmt.Sprintf("built from %s (%s), replayed with these settings", recordings(len(p.Inputs)), p.Tested)}}, d.Evidence...)
 	d.Torch = d.scope.torch()
 	for _, piece := range p.Domains {
 		if piece.Holds(cell) {
@@ -128,7 +128,7 @@ func (d *draft) replays() bool {
 		return false
 	}
 	if d.q.limitsProcess() && d.outside.recordings == 0 {
-		d.note("no recording says what a process holds outside the allocator, which a %s quota counts", d.q.Kind)
+		d.note("no recording shows how much memory the process uses outside PyTorch, which a %s quota counts", d.q.Kind)
 		return false
 	}
 	return true
@@ -164,7 +164,7 @@ func (d *draft) replayRecording(digest proto.Digest, recorded allocator.Settings
 // that says nothing.
 func (d *draft) replayed(p proto.Prediction, program bool) bool {
 	if p.Refused != "" {
-		d.note("a replay gave nothing: %s", p.Refused)
+		d.note("the replay failed: %s", p.Refused)
 		return false
 	}
 	switch certified := d.certifiedWhole(); certified {

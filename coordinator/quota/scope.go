@@ -226,7 +226,7 @@ func oneOf(left []*known, q Question) (scope, error) {
 		variants[proto.EnvString(k.group.Workload.Params)] = true
 	}
 	if len(stacks) > 1 {
-		return scope{}, refusef(Ambiguous, "several stacks are known (%s): name one with gpu and driver; the driver \"all\" gives a quota that is safe under each", strings.ReplaceAll(sortedKeys(stacks), ", ", "; "))
+		return scope{}, refusef(Ambiguous, "several GPUs or drivers are known (%s): name one with gpu and driver; the driver \"all\" gives a quota that is safe under each", strings.ReplaceAll(sortedKeys(stacks), ", ", "; "))
 	}
 	if left = preferDefaults(left, q); len(left) > 1 {
 		return scope{}, refusef(Ambiguous, "several variants of workload %s are known (%s): name one with param", q.Workload,
@@ -247,7 +247,7 @@ func (s scope) remedy(origin proto.Origin) string {
 	case origin == proto.OriginImported:
 		return "import runs of several lengths with these settings"
 	case s.inWork:
-		return "wait until the sweep has settled, or add lengths to the matrix"
+		return "wait until the sweep has finished, or add lengths to the matrix"
 	}
 	return "no sweep is working on it: submit a matrix that has it, or see in matrix status why its cells failed"
 }
@@ -263,7 +263,7 @@ func namesOf(all []*known, name func(*known) string) string {
 		}
 	}
 	if len(set) == 0 {
-		return "none, as no cell has settled yet"
+		return "none, as no cell has finished yet"
 	}
 	return sortedKeys(set)
 }

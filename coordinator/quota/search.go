@@ -77,7 +77,7 @@ func (a Adviser) largest(q Question, look search) (Largest, error) {
 		return Largest{}, refusef(BadQuestion, "the quota is %d bytes, and must be more than 0", int64(quota))
 	}
 	if q.Extrapolate {
-		return Largest{}, refusef(BadQuestion, "the largest %s is looked for where evidence is; extrapolate answers a single length and batch alone", axis)
+		return Largest{}, refusef(BadQuestion, "the search for the largest %s cannot extrapolate; ask for a single length and batch instead", axis)
 	}
 	q, s, err := a.resolve(q)
 	if err != nil {
@@ -87,7 +87,7 @@ func (a Adviser) largest(q Question, look search) (Largest, error) {
 	f.spans = f.covered()
 	spans := f.stretches()
 	if len(spans) == 0 {
-		return Largest{}, refusef(NotCovered, "nothing is known of this combination yet, at any %s; %s%s", axis, s.remedy(q.Origin), a.elsewhere(q))
+		return Largest{}, refusef(NotCovered, "these settings have not been measured yet, at any %s; %s%s", axis, s.remedy(q.Origin), a.elsewhere(q))
 	}
 	var smallest *Recommendation
 	for i := len(spans) - 1; i >= 0; i-- {
@@ -110,9 +110,9 @@ func (a Adviser) largest(q Question, look search) (Largest, error) {
 		if errors.As(err, &refused) {
 			return Largest{}, refused
 		}
-		return Largest{}, refusef(NotCovered, "nothing is known of this combination: add it to the matrix")
+		return Largest{}, refusef(NotCovered, "these settings have not been measured: add them to the matrix")
 	}
-	return Largest{}, refusef(NothingFits, "no %s fits %s: the smallest that is known (length %d at batch %d) needs %s", axis, quota,
+	return Largest{}, refusef(NothingFits, "no %s fits %s: even length %d at batch %d needs %s", axis, quota,
 		smallest.SeqLen, smallest.Batch, smallest.Quota)
 }
 
@@ -251,7 +251,7 @@ func (f *finder) answer(n int) Largest {
 	}
 	if further := f.next(after); out.Next == nil && (further == after || further == nothingMore) {
 		out.LimitedBy = "domain"
-		out.At.Notes = append(out.At.Notes, fmt.Sprintf("nothing is known beyond %s %d: the quota may hold more", f.axis, n))
+		out.At.Notes = append(out.At.Notes, fmt.Sprintf("nothing was measured beyond %s %d, so larger ones may fit too", f.axis, n))
 	}
 	for _, r := range f.known {
 		if r != nil {

@@ -65,7 +65,7 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 		return proto.Prediction{Refused: err.Error()}, nil
 	}
 	if n := result.SelfCheckMismatches; n > 0 {
-		return proto.Prediction{Refused: fmt.Sprintf("the recording holds what the model does not know: %d events landed elsewhere", n)}, nil
+		return proto.Prediction{Refused: fmt.Sprintf("the replay does not match the recording: %d allocations got other addresses", n)}, nil
 	}
 	p := proto.Prediction{Boundary: Boundary(result),
 		PeakAllocated: proto.Bytes(result.Uncapped.PeakAllocated), PeakReserved: proto.Bytes(result.Uncapped.PeakReserved)}
