@@ -124,7 +124,7 @@ func (b *sweeps) all() (SweepResult, error) {
 	}
 	b.steps += first.engine.steps()
 	result := first.result
-	if first.engine.tied() {
+	if first.engine.tied() && !b.o.OneLayout {
 		// the likeliest to differ come first (see Cost in the package comment)
 		for _, layout := range []Layout{LayoutDescending, LayoutReuse, LayoutAscending} {
 			other := b.sweeper(layout)

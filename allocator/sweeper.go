@@ -45,7 +45,7 @@ const noQuota = int64(1) << 62
 // lowest bytes (see Program.lowest).
 func newSweeper(o *SweepOptions, lowest int64, e engine) *sweeper {
 	s := &sweeper{o: o, engine: e, edges: edges{last: math.MaxInt64}}
-	s.floor = max(lowest+s.overhead(), o.Step)
+	s.floor = max(lowest+s.overhead(), o.Step, o.Floor)
 	if o.Down > 0 {
 		s.floor = max(min(s.floor, o.Down), o.Step)
 	}

@@ -159,6 +159,10 @@ type SweepOptions struct {
 	// Down, if not 0, is a quota down to which Map goes on where the program alone
 	// holds more than there is: it says how far such runs come. The edges need none.
 	Down int64
+	// Floor, if not 0, is a quota below which none is looked at. A Boundary above it is exact.
+	Floor int64
+	// OneLayout saves the sweeps under other layouts, so LayoutSensitive is not known.
+	OneLayout bool
 	// MaxReplays bounds the replays, for each layout; 0 is 20,000.
 	MaxReplays int
 	// MaxWork bounds what is done in all, in steps of a nanosecond or a few; 0 is

@@ -57,7 +57,7 @@ func (d *draft) fromBuiltIn() bool {
 	if _, err := m.Family().Domain(d.SeqLen, d.Batch, d.ChunkSize); err != nil {
 		return d.boundWithoutReplay()
 	}
-	said, err := d.replayModel(m)
+	said, err := d.replayModel(m, 0)
 	if err != nil || !d.replayed(said, true) {
 		return false
 	}
@@ -91,9 +91,11 @@ func (d *draft) citeModel(detail string) {
 	d.Evidence = append([]Evidence{{What: "program", Program: d.scope.model.Digest(), Bytes: d.Survive, Detail: detail}}, d.Evidence...)
 }
 
-func (d *draft) replayModel(m *workloads.Model) (proto.Prediction, error) {
+// replayModel sweeps the quotas from floor up.
+func (d *draft) replayModel(m *workloads.Model, floor proto.Bytes) (proto.Prediction, error) {
 	source := replay.Source{Digest: m.Digest(), SeqLen: d.SeqLen, Batch: d.Batch, ChunkSize: d.ChunkSize}
-	return d.replay(source, allocator.Settings{}, func() (*allocator.Program, error) { return m.Family().At(d.SeqLen, d.Batch, d.ChunkSize) })
+	q := replay.Question{Shortcuts: replay.Shortcuts{EdgesOnly: true, Floor: floor}}
+	return d.replay(source, q, func() (*allocator.Program, error) { return m.Family().At(d.SeqLen, d.Batch, d.ChunkSize) })
 }
 
 // refuseBuiltIn says why the built-in model has no answer.
@@ -117,7 +119,7 @@ func (d *draft) coverVariants() {
 	}
 	covered := d.Survive
 	cover := func(variant *workloads.Model, what string) {
-		if p, err := d.replayModel(variant); err == nil && p.Boundary.Boundary > covered+layoutMargin {
+		if p, err := d.replayModel(variant, covered+layoutMargin); err == nil && p.Boundary.Boundary > covered+layoutMargin {
 			d.widen(p.Boundary.Boundary-covered, fmt.Sprintf("%s needs %s", what, p.Boundary.Boundary))
 			covered = p.Boundary.Boundary
 		}
@@ -159,7 +161,24 @@ func (f *finder) builtInSpan() [2]int {
 		limit = maxBatch
 	}
 	return [2]int{1, 1 + sort.Search(limit-1, func(i int) bool {
-		q := f.question(i + 1)
-		return f.scope.model.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize) > f.quota
+		return f.peakAllocated(i+1) > f.quota
 	})}
+}
+
+func (f *finder) peakAllocated(n int) proto.Bytes {
+	q := f.question(n)
+	return f.scope.model.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize)
+}
+
+// maxGuesses is how many values a search guesses before it goes on by halving.
+const maxGuesses = 8
+
+// guess returns the value between lo and hi to try after last. With a built-in model it is
+// the largest that would fit if quota and tensors kept the ratio that they had there.
+func (f *finder) guess(lo, hi, last int) int {
+	if f.scope.model == nil || f.known[last] == nil || len(f.known) > maxGuesses {
+		return lo + (hi-lo)/2
+	}
+	peak := float64(f.peakAllocated(last)) * float64(f.quota) / float64(f.known[last].Quota)
+	return lo + max(1, sort.Search(hi-lo-1, func(i int) bool { return float64(f.peakAllocated(lo+1+i)) > peak }))
 }

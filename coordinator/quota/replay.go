@@ -88,7 +88,7 @@ func (d *draft) fromProgram() bool {
 		return false
 	}
 	source := replay.Source{Digest: p.Digest, SeqLen: cell.SeqLen, Batch: cell.Batch, ChunkSize: cell.ChunkSize}
-	said, err := d.replay(source, allocator.Settings{}, func() (*allocator.Program, error) {
+	said, err := d.replay(source, replay.Question{}, func() (*allocator.Program, error) {
 		family, err := d.Library.Family(p.Digest)
 		if err != nil {
 			return nil, err
@@ -136,9 +136,9 @@ func (d *draft) replays() bool {
 
 // replay holds a program against every quota of the question's kind and settings,
 // unless the answer was kept. It fails as read does, or with allocator.ErrStopped.
-func (d *draft) replay(of replay.Source, recorded allocator.Settings, read func() (*allocator.Program, error)) (proto.Prediction, error) {
+func (d *draft) replay(of replay.Source, q replay.Question, read func() (*allocator.Program, error)) (proto.Prediction, error) {
 	settings, _ := d.settings()
-	q := replay.Question{Cell: proto.Cell{QuotaKind: d.q.Kind}, Settings: &settings, Recorded: recorded, Overhead: d.outside.most, Step: d.Step}
+	q.Cell.QuotaKind, q.Settings, q.Overhead, q.Step = d.q.Kind, &settings, d.outside.most, d.Step
 	key, keep := q.Key(of)
 	if keep = keep && d.Library.Answers != nil; keep {
 		if p, ok := d.Library.Answers.Known(key); ok {
@@ -157,7 +157,7 @@ func (d *draft) replay(of replay.Source, recorded allocator.Settings, read func(
 }
 
 func (d *draft) replayRecording(digest proto.Digest, recorded allocator.Settings) (proto.Prediction, error) {
-	return d.replay(replay.Source{Digest: digest}, recorded, func() (*allocator.Program, error) { return d.Library.Recording(digest) })
+	return d.replay(replay.Source{Digest: digest}, replay.Question{Recorded: recorded}, func() (*allocator.Program, error) { return d.Library.Recording(digest) })
 }
 
 // replayed reads the answer off a replay, of a program or a recording; false where

@@ -195,15 +195,19 @@ func (f *finder) up(n, end int) (int, *Recommendation) {
 // answer goes below any that does not fit.
 func (f *finder) bisect(lo, end int) int {
 	first, hi := lo, end+1 // from hi on nothing fits, or nothing is known
-	for hi-lo > 1 {
-		mid := lo + (hi-lo)/2
+	for mid := lo; hi-lo > 1; {
+		mid = f.guess(lo, hi, mid)
 		if at, r := f.up(mid, hi-1); r != nil && r.Quota <= f.quota {
 			lo = at
 		} else {
 			hi = mid
 		}
 	}
-	for n := lo - 1; n >= max(first, lo-downTo) && f.next(n) == n; n-- {
+	below := downTo
+	if r, _ := f.scope.reading(); f.scope.model != nil && r.Settings.Expandable {
+		below = 0 // the need follows the tensors to within the margin, and each sweep is costly
+	}
+	for n := lo - 1; n >= max(first, lo-below) && f.next(n) == n; n-- {
 		if r := f.ask(n); r != nil && r.Quota > f.quota {
 			lo = n - 1
 		}

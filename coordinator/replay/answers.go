@@ -24,13 +24,14 @@ type Key struct {
 	// Whole: the quota counts the whole process, with Overhead beside the allocator.
 	Whole          bool
 	Overhead, Step proto.Bytes
+	Shortcuts
 }
 
 // Key is the key of the question, asked of a source; false where the model does not
 // know the cell's settings.
 func (q Question) Key(of Source) (Key, bool) {
 	settings, err := q.settings()
-	k := Key{Source: of, Settings: settings, Recorded: q.Recorded, Step: q.Step}
+	k := Key{Source: of, Settings: settings, Recorded: q.Recorded, Step: q.Step, Shortcuts: q.Shortcuts}
 	if q.Cell.QuotaKind != proto.QuotaAllocator {
 		k.Whole, k.Overhead = true, q.Overhead
 	}

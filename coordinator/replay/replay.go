@@ -24,6 +24,15 @@ type Question struct {
 	// Overhead is what a device or process quota pays beside the allocator, Step
 	// the grid of quotas.
 	Overhead, Step proto.Bytes
+	Shortcuts
+}
+
+// Shortcuts leave out work whose result the caller does not need.
+type Shortcuts struct {
+	// EdgesOnly leaves LayoutSensitive and RefusedPeak unknown.
+	EdgesOnly bool
+	// Floor, if not 0, is a quota below which none is looked at.
+	Floor proto.Bytes
 }
 
 func (q Question) settings() (allocator.Settings, error) {
@@ -53,7 +62,7 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	if err != nil {
 		return proto.Prediction{Refused: Unmodelled(err)}, nil
 	}
-	o := allocator.SweepOptions{Settings: settings, Recorded: q.Recorded, Step: int64(q.Step), Stop: stop}
+	o := allocator.SweepOptions{Settings: settings, Recorded: q.Recorded, Step: int64(q.Step), OneLayout: q.EdgesOnly, Floor: int64(q.Floor), Stop: stop}
 	if q.Cell.QuotaKind != proto.QuotaAllocator {
 		o.Kind, o.Overhead = allocator.SweepDevice, int64(q.Overhead)
 	}
@@ -69,7 +78,7 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	}
 	p := proto.Prediction{Boundary: Boundary(result),
 		PeakAllocated: proto.Bytes(result.Uncapped.PeakAllocated), PeakReserved: proto.Bytes(result.Uncapped.PeakReserved)}
-	if o.Kind != allocator.SweepDevice { // under others a run's own limit is not exactly known
+	if o.Kind != allocator.SweepDevice && !q.EdgesOnly { // under others a run's own limit is not exactly known
 		refused := program.Replay(settings, allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(p.Boundary.Boundary - q.Step)}, Stop: stop})
 		switch {
 		case refused.Stopped:
