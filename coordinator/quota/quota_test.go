@@ -149,7 +149,7 @@ func TestLadder(t *testing.T) {
 	}
 	// Beyond the fit nothing answers, unless it is told to extrapolate.
 	_, err = a.Recommend(question(500, 1))
-	wantRefusal(t, err, quota.OutsideDomain, "length 500 at batch 1 is outside what was fitted (lengths 128 to 384, batches 1 to 1); measured so far, none at least as large: L384 B1, L256 B2; its program holds for ")
+	wantRefusal(t, err, quota.OutsideDomain, "length 500 at batch 1 is outside what was fitted (lengths 128 to 384, batches 1 to 1); measured so far, none at least as large: L384 B1, L256 B2; its memory model covers ")
 	far, err := a.Recommend(question(500, 1, func(q *quota.Question) { q.Extrapolate = true }))
 	if err != nil || !far.Extrapolated || far.Risk != nil || !has(far.Notes, "EXTRAPOLATED") {
 		t.Errorf("%+v, %v", far, err)
@@ -160,7 +160,7 @@ func TestLadder(t *testing.T) {
 	w.Settle(beyond, registry.Settlement{State: proto.CellBisected, Boundary: proto.Boundary{Boundary: 20 * proto.GiB, FailBands: []proto.Band{}}})
 	a.View = w.View()
 	r, err := a.Recommend(question(640, 1, bare))
-	if err != nil || !has(r.Notes, "length 640 at batch 1 is outside what was fitted (lengths 128 to 384, batches 1 to 1); what answers is the boundary") || r.Basis != quota.BasisBoundary || r.BandsKnown || r.NoRetry != nil || r.Quota != 20*proto.GiB || !has(r.Notes, "only a few quotas were tried") {
+	if err != nil || !has(r.Notes, "length 640 at batch 1 is outside what was fitted (lengths 128 to 384, batches 1 to 1); the answer rests on other evidence (boundary)") || r.Basis != quota.BasisBoundary || r.BandsKnown || r.NoRetry != nil || r.Quota != 20*proto.GiB || !has(r.Notes, "only a few quotas were tried") {
 		t.Errorf("%+v, %v", r, err)
 	}
 	r, err = a.Recommend(question(500, 1, bare))
@@ -174,7 +174,7 @@ func TestLadder(t *testing.T) {
 	// Without replay, another kind's boundary is translated.
 	r, err = a.Recommend(question(384, 1, process))
 	if err != nil || r.Basis != quota.BasisTranslated || r.Translation == nil || r.Translation.From != proto.QuotaAllocator ||
-		r.Survive < 11690*proto.MiB || r.Survive > 11714*proto.MiB || !strings.Contains(r.MarginWhy, "16 MiB: what a process holds outside") {
+		r.Survive < 11690*proto.MiB || r.Survive > 11714*proto.MiB || !strings.Contains(r.MarginWhy, "16 MiB: memory outside PyTorch") {
 		t.Errorf("%+v, %v", r, err)
 	}
 	if !replay(t, w, question(384, 1, process), r.Quota) {
