@@ -43,7 +43,7 @@ func (p *Prober) runCommand(ctx context.Context, task proto.Task) (probe.Observa
 	command, known := p.cfg.Commands[name]
 	if text, _ := task.Cell.Workload.Command(); !known || command.Words.String() != text {
 		return probe.Observation{Evidence: proto.Evidence{Exception: proto.ExceptionOtherCommand, Phase: "start",
-			Message: fmt.Sprintf("this agent's command %s is missing or not the cell's: give all agents the same configuration, and submit the matrix again", name)}}, nil
+			Message: fmt.Sprintf("this agent's command %s is missing or differs from the sweep's: give all agents the same configuration, and submit the matrix again", name)}}, nil
 	}
 	folder := filepath.Join(p.cfg.WorkDir, "recording")
 	order, err := newOrder(folder, task)
@@ -89,7 +89,7 @@ func takeRecording(seen *probe.Observation, order recorder.Order) error {
 	users := slices.DeleteFunc(slices.Clone(reports), func(r recorder.Report) bool { return len(r.Devices) == 0 })
 	switch {
 	case len(users) > 1:
-		e.Exception, e.Message = "Unsupported", fmt.Sprintf("%d processes of the command hold GPU memory, and a cell is about one: use fleetctl measure", len(users))
+		e.Exception, e.Message = "Unsupported", fmt.Sprintf("%d processes of the command hold GPU memory, but a sweep can measure only one: use fleetctl measure", len(users))
 		return nil
 	case !well && (lacking >= 0 || len(users) == 0):
 		return nil // its stderr tells

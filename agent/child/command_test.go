@@ -95,7 +95,7 @@ func TestCommands(t *testing.T) {
 	try("on-the-host", 2, proto.OutcomeCrash, "without using GPU memory")
 	try("two", 0, proto.OutcomeUnsupported, "2 processes")
 	try("unknown", 0, proto.OutcomeWrongStack, "missing")
-	try("fold", 0, proto.OutcomeWrongStack, "not the cell's", func(c proto.Cell) { c.Workload.Params[proto.ParamCommand] = "true" })
+	try("fold", 0, proto.OutcomeWrongStack, "differs from", func(c proto.Cell) { c.Workload.Params[proto.ParamCommand] = "true" })
 	try("wrapped", 0, proto.OutcomeBadCell, "SHELLOPTS", func(c proto.Cell) { c.Env["SHELLOPTS"] = "xtrace" })
 	try("missing", 0, proto.OutcomeCrash, "no-such-program")
 }

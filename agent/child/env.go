@@ -79,9 +79,9 @@ func refuseEnv(env map[string]string) string {
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		switch {
 		case name == "" || strings.ContainsAny(name, "=\x00") || strings.Contains(env[name], "\x00"):
-			return fmt.Sprintf("%q is no variable that a process can have", name)
+			return fmt.Sprintf("%q is not a valid environment variable", name)
 		case agentsOwn(name):
-			return fmt.Sprintf("%s is the agent's own, a cell may not set it", name)
+			return fmt.Sprintf("%s is reserved for the agent: a matrix may not set it", name)
 		}
 	}
 	return ""

@@ -153,7 +153,7 @@ func (p *Prober) start(ctx context.Context) error {
 	}
 	switch {
 	case errors.Is(err, errTimeout):
-		return fmt.Errorf("runner %s said nothing for %v, last words: %s: run it by hand to see what it waits for",
+		return fmt.Errorf("runner %s said nothing for %v, last output: %s: run it by hand to see what it waits for",
 			p.commandLine(), p.cfg.Timing.Hello, orNothing(lastLine(printable(t.stderr.bytes()))))
 	case errors.Is(err, io.EOF):
 		return p.startFailure(t)

@@ -167,7 +167,7 @@ func TestTroubleIsAFaultAndTheNextRunIsWell(t *testing.T) {
 	for name, want := range map[string]string{
 		"garbage":      "broke the protocol",
 		"wrong-run":    `event for run "another"`,
-		"die":          "ended in the middle of a run: it ended with status 5, last words: MemoryError: out of luck",
+		"die":          "ended in the middle of a run: it ended with status 5, last output: MemoryError: out of luck",
 		"never-starts": "started no process within 1s",
 		"quota-fault":  "another process holds memory",
 	} {

@@ -210,7 +210,7 @@ func (t *tree) exitReason() string {
 	if last == "" {
 		return how + ", without a word"
 	}
-	return fmt.Sprintf("%s, last words: %s", how, last)
+	return fmt.Sprintf("%s, last output: %s", how, last)
 }
 
 // exitOf describes how a guard ended, and whether it was itself killed.

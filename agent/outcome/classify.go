@@ -38,9 +38,9 @@ func Classify(run Run) (proto.Outcome, string) {
 	case e.Fault != "":
 		return proto.OutcomeAgentFault, e.Fault
 	case run.Stack.GPU != run.Task.Cell.GPU:
-		return proto.OutcomeWrongStack, fmt.Sprintf("the cell wants GPU %q, the run was on %q", run.Task.Cell.GPU, run.Stack.GPU)
+		return proto.OutcomeWrongStack, fmt.Sprintf("the cell is for GPU %q, the run was on %q", run.Task.Cell.GPU, run.Stack.GPU)
 	case run.Stack.Driver != run.Task.Cell.Driver:
-		return proto.OutcomeWrongStack, fmt.Sprintf("the cell wants driver %q, the run was on %q", run.Task.Cell.Driver, run.Stack.Driver)
+		return proto.OutcomeWrongStack, fmt.Sprintf("the cell is for driver %q, the run was on %q", run.Task.Cell.Driver, run.Stack.Driver)
 	case e.Exception == proto.ExceptionOtherCommand:
 		return proto.OutcomeWrongStack, excerpt(e.Message)
 	case run.BadCell:
@@ -52,7 +52,7 @@ func Classify(run Run) (proto.Outcome, string) {
 	case e.Exception == "WrongOutput":
 		return proto.OutcomeWrongOutput, sentenceOr(e.Message, "the output is wrong")
 	case e.TimedOut:
-		return proto.OutcomeHang, fmt.Sprintf("the run made no end within %d s, in phase %s", run.Task.TimeoutSeconds, sentenceOr(e.Phase, "start"))
+		return proto.OutcomeHang, fmt.Sprintf("the run did not end within %d s, in phase %s", run.Task.TimeoutSeconds, sentenceOr(e.Phase, "start"))
 	}
 	if why := run.ineffective(); why != "" {
 		return proto.OutcomeUnsupported, why
@@ -88,10 +88,10 @@ func (run Run) classifyEnded() (proto.Outcome, string) {
 		output += " that " + excerpt(e.Message)
 	}
 	if e.NeighbourMoved > neighbourMargin && run.neighbourMatters() {
-		return proto.OutcomeCrowded, fmt.Sprintf("the run passed, but other processes moved %s of the card's memory meanwhile", pretty(e.NeighbourMoved))
+		return proto.OutcomeCrowded, fmt.Sprintf("the run passed, but other processes took or freed %s of the card's memory meanwhile", pretty(e.NeighbourMoved))
 	}
 	if retries := e.Meters.NumAllocRetries; retries != nil && *retries > 0 {
-		return proto.OutcomePassRetried, fmt.Sprintf("ended with %s; the allocator flushed and tried again %d times", output, *retries)
+		return proto.OutcomePassRetried, fmt.Sprintf("ended with %s; the allocator retried %d times", output, *retries)
 	}
 	return proto.OutcomePass, "ended with " + output
 }
@@ -119,7 +119,7 @@ func (run Run) overdrawn() string {
 	case kind == proto.QuotaDevice:
 		return fmt.Sprintf("the run held %s where %s were free; %s", pretty(held), pretty(run.Task.Quota), spills)
 	case kind == proto.QuotaProcess:
-		return fmt.Sprintf("the run held %s under a process quota of %s: look why MPS limits nothing on this agent", pretty(held), pretty(run.Task.Quota))
+		return fmt.Sprintf("the run held %s under a process quota of %s: check why MPS limits nothing on this agent", pretty(held), pretty(run.Task.Quota))
 	}
 	return ""
 }
@@ -142,20 +142,20 @@ func (run Run) classifyFailed() (proto.Outcome, string) {
 	case r.Kind == KindEnvFault:
 		return run.classifyFault(raw)
 	case r.Kind == KindBogus:
-		return proto.OutcomeCrash, "the size asked for is no size, which is an error of the program: " + text
+		return proto.OutcomeCrash, "the request is no size that a tensor can have, which is a bug in the job: " + text
 	case r.Kind != KindNotOOM && e.NeighbourMoved > neighbourMargin:
-		return proto.OutcomeCrowded, fmt.Sprintf("refused while other processes moved %s of the card's memory", pretty(e.NeighbourMoved))
+		return proto.OutcomeCrowded, fmt.Sprintf("ran out of memory while other processes took or freed %s of the card's memory", pretty(e.NeighbourMoved))
 	case r.Kind != KindNotOOM:
 		return run.classifyRefusal(r, text)
 	case e.Exception != "" || e.Message != "":
-		return proto.OutcomeCrash, fmt.Sprintf("an error that is no out-of-memory, in phase %s: %s", sentenceOr(e.Phase, "start"), run.error())
+		return proto.OutcomeCrash, fmt.Sprintf("an error other than out-of-memory, in phase %s: %s", sentenceOr(e.Phase, "start"), run.error())
 	case e.Signal != "":
 		return proto.OutcomeCrash, fmt.Sprintf("ended by signal %s in phase %s, and the host's kernel counted no out-of-memory kill", e.Signal, sentenceOr(e.Phase, "start"))
 	case e.ExitCode != nil && run.isCommand() && strings.TrimSpace(e.StderrTail) != "":
 		words := strings.TrimSpace(e.StderrTail)
-		return proto.OutcomeCrash, fmt.Sprintf("ended with exit code %d, last words: %s", *e.ExitCode, excerpt(words[strings.LastIndexByte(words, '\n')+1:]))
+		return proto.OutcomeCrash, fmt.Sprintf("ended with exit code %d, last output: %s", *e.ExitCode, excerpt(words[strings.LastIndexByte(words, '\n')+1:]))
 	case e.ExitCode != nil:
-		return proto.OutcomeCrash, fmt.Sprintf("ended with exit code %d in phase %s and said nothing", *e.ExitCode, sentenceOr(e.Phase, "start"))
+		return proto.OutcomeCrash, fmt.Sprintf("ended with exit code %d in phase %s without a message", *e.ExitCode, sentenceOr(e.Phase, "start"))
 	}
 	return proto.OutcomeCrash, "ended without a result, an error or an exit code"
 }
