@@ -120,6 +120,10 @@ func (m *Measurement) verifyCap(ctx context.Context) error {
 		}
 		if t.Outcome == Passed {
 			c.PassedCap = t.Quota
+			if n := &m.Needs[0]; len(m.Needs) == 1 && n.recorded.Outside != nil { // under a cap, libraries may load other kernels
+				n.recorded.Outside = new(max(*n.recorded.Outside, t.outside))
+				n.recommend()
+			}
 			return nil
 		}
 		c.Holds, c.Why = false, "the job "+t.String()

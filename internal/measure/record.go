@@ -53,6 +53,7 @@ type source struct {
 	job     Job
 	options Options
 	unsaved []file
+	partial bool // a process used a GPU and is not among the Needs
 }
 
 // Record runs a job once, saves its recordings and says what each process needs. Once the
@@ -122,6 +123,7 @@ func (m *Measurement) analyze(ctx context.Context, r run) error {
 	if len(m.Needs) == 0 {
 		return errors.New("nothing was measured: " + m.explainNothing(r))
 	}
+	m.partial = len(m.Needs) < countDevices(r.reports)
 	rank := func(n Need) proto.Bytes { return cmp.Or(n.AllocatorCap, math.MaxInt64) }
 	slices.SortStableFunc(m.Needs, func(x, y Need) int {
 		return cmp.Or(cmp.Compare(rank(y), rank(x)), cmp.Compare(y.Result.Least(), x.Result.Least()))

@@ -10,9 +10,9 @@ import (
 )
 
 // HasCap reports whether the first need's cap may be recommended. That of a job that
-// failed covers only its start.
+// failed covers only its start, and a process without a recording may need any amount.
 func (m *Measurement) HasCap() bool {
-	return m.Needs[0].Quota != nil && (m.Outcome == Passed || m.Outcome == Failed && m.Stopped())
+	return m.Needs[0].Quota != nil && !m.partial && (m.Outcome == Passed || m.Outcome == Failed && m.Stopped())
 }
 
 func (m *Measurement) groupByGPU() map[string][]Need {

@@ -50,3 +50,18 @@ func TestOtherCards(t *testing.T) {
 		t.Errorf("here %+v, on another card %+v", here.Needs, other.Needs)
 	}
 }
+
+func TestReserveCoversTheRunUnderTheCap(t *testing.T) {
+	m := recordScript(t, "a = torch.hold(300); nvidia.outside = run and 100 << 20")
+	err := m.Certify(t.Context())
+	if got, _ := m.Reserve(); err != nil || got != 1020*proto.MiB {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
+func TestUnrecordedProcessMeetsNoBudget(t *testing.T) {
+	m := recordScript(t, "if os.fork(): os.wait(); os.environ['PYTORCH_CUDA_ALLOC_CONF'] = 'backend:cudaMallocAsync'\ntorch.hold(300)")
+	if m.CheckBudget(proto.GiB); m.HasCap() || m.Budget != nil {
+		t.Errorf("%+v, %q", m.Budget, m.Notes)
+	}
+}

@@ -156,6 +156,7 @@ type Trial struct {
 	Said string `json:"said,omitempty"`
 
 	refused proto.Bytes // the request that ran out of memory, if the error names it
+	outside proto.Bytes // the most that a process held outside the allocator
 }
 
 // Try runs a job with its output hidden and each process's allocator capped. A run that
@@ -178,11 +179,17 @@ func (j Job) try(ctx context.Context, order recorder.Order, timeout time.Duratio
 	if tried := outcome.Read(text).Tried; tried != nil {
 		t.refused = *tried
 	}
-	used := slices.ContainsFunc(r.reports, func(r recorder.Report) bool { return len(r.Devices) > 0 })
+	for _, report := range r.reports {
+		for _, d := range report.Devices {
+			if d.Outside != nil && !d.ByDifference {
+				t.outside = max(t.outside, proto.Bytes(*d.Outside))
+			}
+		}
+	}
 	switch {
 	case result == Failed:
 		t.Said = shorten(text)
-	case result == Passed && !used:
+	case result == Passed && countDevices(r.reports) == 0:
 		t.Outcome, t.Said = Failed, "it used no GPU memory this time"
 	case slices.ContainsFunc(r.reports, func(r recorder.Report) bool { return r.Quota != order.Quota || r.Problem != "" }):
 		t.Outcome, t.Said = Failed, "the cap could not be set"

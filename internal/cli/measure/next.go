@@ -25,8 +25,8 @@ func (s screen) writeNextStep() {
 		s.writeLine("", quoteCommand("fleetctl", "trace", "top", s.first.Trace))
 	case !s.HasCap() && b != nil:
 		s.writeField("next", b.RecordNext)
-	case !s.HasCap() && s.Error != "":
-		s.writeField("next", "fix the job's error, then measure it again")
+	case !s.HasCap() && (s.Certified == nil || len(s.Certified.Runs) == 0):
+		s.writeField("next", "fix the cause named in the note, then measure the job again")
 	case !s.HasCap():
 		s.writeField("next", "make the job repeatable (same input and seed, nothing left from an earlier run), then measure it again")
 	case s.needsWarmRun():
