@@ -11,7 +11,7 @@ import (
 )
 
 // ErrUnknownAgent is returned for an id that no announced agent has.
-var ErrUnknownAgent = errors.New("no such agent is announced")
+var ErrUnknownAgent = errors.New("no such agent is online")
 
 // Drain tells an agent to take no more work and to end; what it runs may go on
 // for that long, which is at least a second. The answer is what it announced

@@ -111,19 +111,19 @@ func refuseImport(c proto.Coefficients) string {
 	}
 	switch {
 	case c.Origin != proto.OriginImported:
-		return fmt.Sprintf("their origin is %.80q, and what comes from elsewhere is imported", c.Origin)
+		return fmt.Sprintf("their origin must be imported, not %.80q", c.Origin)
 	case c.Group.Workload.Name == "":
 		return "they name no workload"
 	case controls(c.Group) != "":
-		return fmt.Sprintf("their group has a control character in %s, and names are of one line", controls(c.Group))
+		return fmt.Sprintf("their group has a control character in %s", controls(c.Group))
 	case !slices.Contains(targets, c.Target):
 		return fmt.Sprintf("target %.80q is not one of allocated, reserved, process", c.Target)
 	case len(c.Terms) == 0:
 		return "they have no terms"
 	case c.Domain.SeqLen[0] < 1 || c.Domain.SeqLen[1] < c.Domain.SeqLen[0] || c.Domain.Batch[0] < 1 || c.Domain.Batch[1] < c.Domain.Batch[0]:
-		return "their domain is empty"
+		return "their range of lengths or batch sizes is empty"
 	case len(c.Model) == 0 || string(c.Model) == "null":
-		return "they have no model, without which nothing can be predicted: import what fit runs or coefficients export --format json wrote"
+		return "they have no model field: import the output of fit runs or coefficients export --format json"
 	}
 	if _, err := quota.ModelOf(c); err != nil {
 		return "they " + err.Error()

@@ -33,7 +33,7 @@ func (c *Coordinator) Repeat(ctx context.Context, r RepeatRequest) (SubmitReply,
 	case of == nil:
 		return SubmitReply{}, fmt.Errorf("repeat cells of %q: %w", r.Of, ErrUnknownSweep)
 	case r.Repeats < 1 || r.Repeats > matrix.MaxRepeats:
-		return SubmitReply{}, &RefusedError{Why: fmt.Sprintf("a cell is repeated 1 to %d times, not %d", matrix.MaxRepeats, r.Repeats)}
+		return SubmitReply{}, &RefusedError{Why: fmt.Sprintf("a cell can be repeated 1 to %d times, not %d", matrix.MaxRepeats, r.Repeats)}
 	}
 	if made := view.Requested(r.Request); made != nil {
 		if t := rollout.Trigger(made); t == nil || t.Kind != proto.TriggerRepeat || t.Of != r.Of || t.Repeats != r.Repeats || made.Origin != of.Origin || !sameCells(made.Cells, r.Cells) {

@@ -35,7 +35,7 @@ func (c *Coordinator) add(ctx context.Context, sweep registry.AddSweep, own bool
 // made answers a request that has made its sweep already.
 func (c *Coordinator) made(s *registry.Sweep) (SubmitReply, error) {
 	v := c.registry.View()
-	c.log.Info("request came again", "sweep", s.ID)
+	c.log.Info("duplicate request, returning the existing sweep", "sweep", s.ID)
 	reply := SubmitReply{Matrix: proto.MatrixRef{Name: s.Name, ID: s.ID}, Index: v.AppliedIndex}
 	for _, id := range s.Cells {
 		if v.Records.Get(registry.Key{Origin: s.Origin, Cell: id}).Settled != nil {
@@ -48,5 +48,5 @@ func (c *Coordinator) made(s *registry.Sweep) (SubmitReply, error) {
 }
 
 func otherRequest(made *registry.Sweep) error {
-	return &RefusedError{Why: fmt.Sprintf("request %s has made sweep %s, of something else: use a key for one request only", made.Request, made.ID)}
+	return &RefusedError{Why: fmt.Sprintf("idempotency key %s was already used for a different sweep, %s: use a key for one request only", made.Request, made.ID)}
 }

@@ -40,7 +40,7 @@ func (r Retention) validate() error {
 		return fmt.Errorf("objects must be kept for %s at least, not %s", LeastKeep, r.Keep)
 	}
 	if r.Every < 0 {
-		return errors.New("the interval of collections cannot be negative")
+		return errors.New("the garbage collection interval cannot be negative")
 	}
 	return nil
 }
@@ -118,11 +118,11 @@ func (c *Coordinator) retain(ctx context.Context) error {
 		var refused *RefusedError
 		switch {
 		case err == nil:
-			c.log.Info("garbage of the trace store removed", "removed", got.Removed, "freed_bytes", int64(got.Freed), "found", got.Found, "objects", got.Objects)
+			c.log.Info("removed unused objects from the trace store", "removed", got.Removed, "freed_bytes", int64(got.Freed), "found", got.Found, "objects", got.Objects)
 		case errors.As(err, &refused):
-			c.log.Warn("garbage of the trace store was left", "why", refused.Why)
+			c.log.Warn("skipped garbage collection of the trace store", "why", refused.Why)
 		case ctx.Err() == nil:
-			c.log.Warn("garbage of the trace store could not be removed, the next time tries again", "error", err)
+			c.log.Warn("garbage collection of the trace store failed, will retry", "error", err)
 		}
 	}
 	return nil
@@ -161,11 +161,11 @@ func (c *Coordinator) collect(ctx context.Context, r CollectRequest) (Collection
 	case c.retention.garbage == nil:
 		return Collection{}, &RefusedError{Why: "this coordinator cannot list its trace store"}
 	case r.Keep < LeastKeep:
-		return Collection{}, &RefusedError{Why: fmt.Sprintf("objects are kept for %s at least", LeastKeep)}
+		return Collection{}, &RefusedError{Why: fmt.Sprintf("objects must be kept for %s at least", LeastKeep)}
 	case !leading:
 		return Collection{}, &registry.NotLeaderError{}
 	case last.IsZero():
-		return Collection{}, &RefusedError{Why: "results wait to be taken, and may refer to what looks like garbage; try again when they are in"}
+		return Collection{}, &RefusedError{Why: "results are still queued and may refer to objects that look unused; try again later"}
 	}
 	now := c.now()
 	got := Collection{DryRun: r.DryRun, Before: now.Add(-r.Keep), Garbage: []trace.StoredObject{}}
@@ -217,11 +217,11 @@ func (c *Coordinator) brake(got Collection, v registry.View, r CollectRequest, n
 	case r.Force || got.Found == 0:
 		return ""
 	case v.Empty():
-		return "the registry is empty, so everything in the trace store looks like garbage; restore its backup first"
+		return "the fleet's database is empty, so every object in the trace store looks unused; restore its backup first"
 	case restored && age < r.Keep:
-		return fmt.Sprintf("the registry was restored from a backup; what it does not know is kept for another %s", (r.Keep - age).Round(time.Minute))
+		return fmt.Sprintf("the fleet's database was restored from a backup, so objects that it does not list are kept for another %s", (r.Keep - age).Round(time.Minute))
 	case got.Found > few && got.Found > got.Referred:
-		return fmt.Sprintf("%d of %d objects would go, more than the registry knows (%d): is the trace store another fleet's too? look with --dry-run, and use --force if it is not",
+		return fmt.Sprintf("%d of %d objects would be deleted, more than this fleet uses (%d): does another fleet share the trace store? check with --dry-run, and use --force if not",
 			got.Found, got.Objects, got.Referred)
 	}
 	return ""

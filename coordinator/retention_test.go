@@ -155,7 +155,7 @@ func TestCollectRefuses(t *testing.T) {
 		with  CollectRequest
 		says  string
 	}{
-		"reports wait":           {func(_ *fleet, _ *store, c *Coordinator) { c.begin(nil) }, week, "results wait"},
+		"reports wait":           {func(_ *fleet, _ *store, c *Coordinator) { c.begin(nil) }, week, "results are still queued"},
 		"kept too short":         {func(*fleet, *store, *Coordinator) {}, CollectRequest{Keep: 23 * time.Hour}, "24h0m0s at least"},
 		"a follower":             {func(f *fleet, _ *store, _ *Coordinator) { f.registry.Lead(false) }, week, "not the leader"},
 		"the listing breaks off": {func(_ *fleet, s *store, _ *Coordinator) { s.fail = errors.New("dropped") }, week, "dropped"},
@@ -166,7 +166,7 @@ func TestCollectRefuses(t *testing.T) {
 		}, week, "another fleet"},
 		"an empty registry": {func(f *fleet, _ *store, _ *Coordinator) {
 			f.registry.Wipe()
-		}, week, "registry is empty"},
+		}, week, "database is empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, s, c := withGarbage(t)

@@ -24,7 +24,7 @@ type RefusedError struct {
 }
 
 // Error is the registry's sentence.
-func (e *RefusedError) Error() string { return "the registry refuses: " + e.Why }
+func (e *RefusedError) Error() string { return "request refused: " + e.Why }
 
 // ErrAgentsUnknown is returned when a matrix names what is installed, and the queue
 // does not say which agents there are.
@@ -66,7 +66,7 @@ type SubmitReply struct {
 // RefusedError, and as Registry.Propose does; only the leader can do it.
 func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply, error) {
 	if r.Origin != proto.OriginMeasured && r.Origin != proto.OriginSimulated {
-		return SubmitReply{}, &RefusedError{Why: fmt.Sprintf("a sweep is measured or simulated, not %q", r.Origin)}
+		return SubmitReply{}, &RefusedError{Why: fmt.Sprintf("a sweep's origin must be measured or simulated, not %q", r.Origin)}
 	}
 	if made := c.registry.View().Requested(r.Request); made != nil {
 		if made.Origin != r.Origin || made.Source != r.Source || !slices.Equal(made.Set, r.Set) {
@@ -143,7 +143,7 @@ func (c *Coordinator) Cancel(ctx context.Context, id proto.MatrixID) (closed int
 	}
 	for _, pool := range slices.Sorted(maps.Keys(pools)) {
 		if err := c.queue.Remove(ctx, pool, pools[pool]); err != nil {
-			c.log.Warn("tasks of a cancelled sweep are still in the queue, the audit will remove them", "sweep", id, "error", err)
+			c.log.Warn("cannot remove a cancelled sweep's tasks from NATS, will retry", "sweep", id, "error", err)
 		}
 		// After they are out of the queue, or an agent would get the next one.
 		c.dispatch.Stop(ctx, pool, pools[pool], reply.Index)

@@ -89,7 +89,7 @@ func (t *Term) run(ctx context.Context, cfg Config) error {
 			return failed
 		}
 		if failed != nil && ctx.Err() == nil {
-			t.log.Warn("step ended early, it will be made again", "error", failed)
+			t.log.Warn("scheduling step failed, will retry", "error", failed)
 			pause(ctx, cfg.Pause, nil)
 			continue
 		}
@@ -189,7 +189,7 @@ func (t *Term) carryOut(ctx context.Context, view registry.View) error {
 // it can be looked at and cancelled. It is tried again, less and less often;
 // meanwhile there is nothing to do.
 func (t *Term) plan(view registry.View) (actions plan.Agenda, err error) {
-	err = t.panics.Do(recovery.Plan, "a backup of the registry", func() error {
+	err = t.panics.Do(recovery.Plan, "a backup (fleetctl cluster backup)", func() error {
 		actions = t.planner.Plan(view)
 		return nil
 	})

@@ -35,7 +35,7 @@ func allParts() []Part { return []Part{PartQueue, PartTraces, PartPrograms} }
 // term, and when nothing waits for that part any more. The audit always waits for the
 // queue's answer, so a silent queue is a trouble of an idle fleet too.
 type Trouble struct {
-	Part Part `json:"part" doc:"queue, traces (reading the store) or programs (writing to it)"`
+	Part Part `json:"part" doc:"queue (NATS), traces (reading the trace store) or programs (writing memory models to it)"`
 	// Since is when it failed first, Last when it did so again, by the leader's
 	// clock.
 	Since time.Time `json:"since"`
@@ -43,7 +43,7 @@ type Trouble struct {
 	// Message is what it said last.
 	Message string `json:"message"`
 	// Silent is whether the queue gave no answer, rather than a refusal.
-	Silent bool `json:"silent,omitempty" doc:"the queue gave no answer, rather than a refusal"`
+	Silent bool `json:"silent,omitempty" doc:"true if NATS did not respond, false if it returned an error"`
 }
 
 // troubleLimit bounds what a part may say of itself.

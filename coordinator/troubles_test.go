@@ -198,7 +198,7 @@ func TestSilentQueueOfAnIdleFleet(t *testing.T) {
 	f.queue = &looked{&unlisted{f.queue, func() error { return r.next(queue.ErrNoAnswer) }}, audited}
 	c, stop := f.start()
 	r.await(f.ctx, t)
-	if got := c.Troubles(); len(got) != 1 || got[0].Part != PartQueue || !strings.HasPrefix(got[0].Wait().Advice, "start it") {
+	if got := c.Troubles(); len(got) != 1 || got[0].Part != PartQueue || !strings.HasPrefix(got[0].Wait().Advice, "start NATS") {
 		t.Errorf("%+v", got)
 	}
 	r.on.Store(false)

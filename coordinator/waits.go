@@ -51,7 +51,7 @@ func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.Agen
 		if working[pool] {
 			continue
 		}
-		why := "none is announced"
+		why := "no agent is online"
 		w.Reason = proto.WaitNoAgent
 		if announced[pool] {
 			w.Reason, why = proto.WaitNoWorkingAgent, strings.Join(reasons[pool], ", ")
@@ -62,7 +62,7 @@ func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.Agen
 		if w.Cells == 1 {
 			verb = "cell waits"
 		}
-		w.Message = fmt.Sprintf("%d %s for an agent of %s, driver %s, %s: %s", w.Cells, verb, w.GPU, w.Driver, origin, why)
+		w.Message = fmt.Sprintf("%d %s for an agent with %s, driver %s, %s: %s", w.Cells, verb, w.GPU, w.Driver, origin, why)
 		out = append(out, w)
 	}
 	return out
@@ -75,9 +75,9 @@ func startAgent(origin proto.Origin, driver string, simulated bool) string {
 	case origin == proto.OriginSimulated:
 		return "start one: fleetctl agent --sim --sim-driver " + driver + " --config FILE"
 	case simulated:
-		return "agents of this stack are announced, and simulated: matrix submit --origin simulated asks them"
+		return "only simulated agents have this GPU and driver: use them with matrix submit --origin simulated"
 	}
-	return "start one on such a card: fleetctl agent --config FILE"
+	return "start one on a node with that GPU: fleetctl agent --config FILE"
 }
 
 // unsettled counts the cells of a report that are in work, by stack.
@@ -112,21 +112,21 @@ func unsettled(r proto.Report) []proto.Wait {
 // Wait is the trouble as a sweep's report has it, with what it costs and what to do.
 func (t Trouble) Wait() proto.Wait {
 	w := proto.Wait{Reason: proto.WaitRefused, Detail: t.Message, Since: t.Since,
-		Message: "the leader cannot use a part of the fleet (" + string(t.Part) + ")", Advice: "the leader's log says more"}
+		Message: "the leader cannot use a service that it needs (" + string(t.Part) + ")", Advice: "see the leader's log"}
 	switch t.Part {
 	case PartQueue:
-		w.Message = "the queue (NATS) takes nothing more, neither tasks nor results"
-		w.Advice = "look at the disk and the log of the NATS server, and free some space. The built-in server then recovers by itself; restart any other. Nothing is lost"
+		w.Message = "NATS cannot store tasks or results"
+		w.Advice = "check the disk and the log of the NATS server, and free some space. The built-in server then recovers by itself; restart any other. Nothing is lost"
 		if t.Silent {
-			w.Reason, w.Message = proto.WaitAgentsUnknown, "which agents there are is not known: the queue (NATS) does not answer the coordinators"
-			w.Advice = "start it, or look at queue in the coordinators' configuration. Sweeps wait until then, and nothing is lost"
+			w.Reason, w.Message = proto.WaitAgentsUnknown, "cannot list the agents: NATS does not answer the coordinators"
+			w.Advice = "start NATS, or check queue.url and the credentials in the coordinators' configuration. Sweeps wait until then, and nothing is lost"
 		}
 	case PartTraces:
-		w.Message = "the leader cannot read the trace store, so nothing is predicted"
-		w.Advice = "look whether it runs, and at the coordinators' keys for it. Nothing is lost"
+		w.Message = "the leader cannot read the trace store, so it cannot compute boundaries"
+		w.Advice = "check that it is running and accepts the coordinators' keys. Nothing is lost"
 	case PartPrograms:
-		w.Message = "the trace store takes no programs from the leader, so more cells are recorded than need be"
-		w.Advice = "look at its disk and its limits, and at the coordinators' keys for it. Nothing is lost"
+		w.Message = "the leader cannot write to the trace store, so sweeps need more GPU runs than usual"
+		w.Advice = "check its disk space, its limits and the coordinators' keys. Nothing is lost"
 	}
 	return w
 }

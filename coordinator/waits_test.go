@@ -42,9 +42,9 @@ func TestWaitsHaveABeginning(t *testing.T) {
 	}
 	r := proto.Report{State: "running", Origin: proto.OriginMeasured, Cells: []proto.CellReport{cell(proto.CellRunning), cell(proto.CellPending)},
 		Open: []proto.OpenCells{{GPU: "NVIDIA H200", Driver: "580.2", Cells: 1, Since: since}}}
-	const start = "start one on such a card: fleetctl agent --config FILE"
+	const start = "start one on a node with that GPU: fleetctl agent --config FILE"
 	if got := WaitsForAgents(r, nil); len(got) != 1 || !got[0].Since.Equal(since) || got[0].Advice != start ||
-		got[0].Message != "2 cells wait for an agent of NVIDIA H200, driver 580.2, measured: none is announced" {
+		got[0].Message != "2 cells wait for an agent with NVIDIA H200, driver 580.2, measured: no agent is online" {
 		t.Errorf("%+v", got)
 	}
 	r.Cells = []proto.CellReport{cell(proto.CellCertified), cell(proto.CellCertified)}
@@ -58,7 +58,7 @@ func TestWaitsHaveABeginning(t *testing.T) {
 	idle := there
 	idle.State, idle.Reason = proto.AgentQuarantined, "the card is lost"
 	if got := WaitsForAgents(r, []proto.AgentInfo{idle}); len(got) != 1 || got[0].Reason != proto.WaitNoWorkingAgent || got[0].Advice != "" ||
-		got[0].Message != "1 cell waits for an agent of NVIDIA H200, driver 580.2, measured: gpu-1 is quarantined (the card is lost)" {
+		got[0].Message != "1 cell waits for an agent with NVIDIA H200, driver 580.2, measured: gpu-1 is quarantined (the card is lost)" {
 		t.Errorf("quarantined: %+v", got)
 	}
 	if got := WaitsForAgents(r, []proto.AgentInfo{idle, there}); len(got) != 0 {

@@ -22,21 +22,21 @@ import (
 var (
 	// ErrTooLarge is returned when a task or result exceeds the queue's
 	// message limit. It is permanent: retrying can never work.
-	ErrTooLarge = errors.New("message is larger than the queue takes")
+	ErrTooLarge = errors.New("message is too large for NATS")
 	// ErrFull is returned when the queue holds as many tasks, or results, as it
 	// may; those that are in stay, the rest can be published later.
 	ErrFull = errors.New("queue is full")
 	// ErrNoRoom is returned when the queue takes nothing more although it holds
 	// less than it may: its server's disk is full, or a limit of its account is
 	// reached. The same can be sent again later.
-	ErrNoRoom = errors.New("the queue takes nothing more (its disk or its limit is full?)")
+	ErrNoRoom = errors.New("NATS cannot store messages (check its disk space and storage limits)")
 	// ErrNoAnswer is returned, after the server's name, when it gave no answer in time.
 	ErrNoAnswer = errors.New("does not answer")
 	// ErrClosed is returned by calls after Close.
 	ErrClosed = errors.New("queue is closed")
 	// ErrForeign is returned by Report.Result for a result whose sender is not
 	// the agent, or not of the stack, that it speaks for.
-	ErrForeign = errors.New("result speaks for another agent or stack than its sender's")
+	ErrForeign = errors.New("the result names a different agent, GPU or driver than its sender")
 )
 
 // Delivery is one task in an agent's hands. Its lease runs out unless Extend is

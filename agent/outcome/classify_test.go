@@ -118,7 +118,7 @@ var classifyCases = []struct {
 	{"card full of the run and a neighbour", probe("allocator", func(r *Run) { r.Task.Quota = 141 * proto.GiB }, oom(alone), shared), proto.OutcomeOOMDevice, ""},
 	{"card full of the run, but for a neighbour", probe("allocator", func(r *Run) { r.Task.Quota = 141 * proto.GiB }, oom(strings.ReplaceAll(alone, "2.00 GiB", "1.50 GiB")), shared), proto.OutcomeCrowded, ""},
 	{"recording larger than the card beside a neighbour", probe("allocator", recording, oom(alone), shared), proto.OutcomeOOMDevice, ""},
-	{"room on the card and under the cap", probe("allocator", func(r *Run) { r.Task.Quota = 50 * proto.GiB }, oom(roomy)), proto.OutcomeOOMOutside, "do not explain"},
+	{"room on the card and under the cap", probe("allocator", func(r *Run) { r.Task.Quota = 50 * proto.GiB }, oom(roomy)), proto.OutcomeOOMOutside, "sizes should fit"},
 	{"2.12 rejection", probe("allocator", oom("CUDA out of memory. Allocation was preemptively rejected because it would exceed per_process_memory_fraction limit. Requested size: 1.50 GiB")), proto.OutcomeOOMQuota, ""},
 	{"async backend", probe("allocator", oom("Allocation on device 0 would exceed allowed memory. (out of memory)\nCurrently allocated     : 10.00 GiB\nRequested               : 1.00 GiB\nDevice limit            : 139.80 GiB\nFree (according to CUDA): 128.00 GiB\nPyTorch limit (set by user-supplied memory fraction)\n                        : 10.75 GiB")), proto.OutcomeOOMQuota, ""},
 
@@ -126,10 +126,10 @@ var classifyCases = []struct {
 	{"refused beside the ballast", probe("device", oom(byBallast)), proto.OutcomeOOMDevice, "device quota 10.75 GiB"},
 	{"refused beside the ballast and a neighbour", probe("device", oom(byBallast), moved), proto.OutcomeCrowded, ""},
 	{"room beside the ballast", probe("device", oom(roomy)), proto.OutcomeOOMOutside, ""},
-	{"a cap under a device quota", probe("device", oom(atCap)), proto.OutcomeAgentFault, "set none"},
+	{"a cap under a device quota", probe("device", oom(atCap)), proto.OutcomeAgentFault, "did not set"},
 	{"refused at the process's limit", probe("process", oom(roomy)), proto.OutcomeOOMDevice, "process quota"},
 	{"refused before the process's limit", probe("process", func(r *Run) { r.Task.Quota = 50 * proto.GiB }, oom(byBallast)), proto.OutcomeCrowded, ""},
-	{"recording too large for the card", probe("allocator", recording, oom(alone)), proto.OutcomeOOMDevice, "whole card"},
+	{"recording too large for the card", probe("allocator", recording, oom(alone)), proto.OutcomeOOMDevice, "whole GPU"},
 	{"recording on a shared card", probe("allocator", recording, oom(byBallast)), proto.OutcomeCrowded, ""},
 	{"recording under a cap", probe("allocator", recording, oom(atCap)), proto.OutcomeAgentFault, ""},
 	{"memory moved to the host", probe("device", oom("CUDA out of memory. Tried to allocate 30.00 GiB. GPU 0 has a total capacty of 15.99 GiB of which 0 bytes is free. Of the allocated memory 30.00 GiB is allocated by PyTorch, and 0 bytes is reserved by PyTorch but unallocated.")), proto.OutcomeAgentFault, "to the host"},
@@ -146,7 +146,7 @@ var classifyCases = []struct {
 
 	// Outside the caching allocator.
 	{"no sizes", probe("device", failed("AcceleratorError", "CUDA error: out of memory")), proto.OutcomeOOMOutside, "confirmed"},
-	{"cublas", probe("device", failed("RuntimeError", "CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate(handle)`")), proto.OutcomeOOMOutside, "may hide"},
+	{"cublas", probe("device", failed("RuntimeError", "CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate(handle)`")), proto.OutcomeOOMOutside, "may be caused by"},
 	{"cublas beside a neighbour", probe("device", failed("RuntimeError", "CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate(handle)`"), moved), proto.OutcomeCrowded, ""},
 	{"an error that a refusal led to", probe("allocator", failed("RuntimeError", "fold failed"), seen(func(e *proto.Evidence) {
 		e.Traceback = "torch.OutOfMemoryError: " + atCap + "\n\nRuntimeError: fold failed"

@@ -17,7 +17,7 @@ func (run Run) classifyRefusal(r Reading, text string) (proto.Outcome, string) {
 	case KindNoSize, KindNCCL, KindXLA, KindTF:
 		return proto.OutcomeOOMOutside, "out of memory outside the caching allocator, to be confirmed: " + text
 	case KindMaybe:
-		return proto.OutcomeOOMOutside, "an error that may hide an out-of-memory, to be confirmed: " + text
+		return proto.OutcomeOOMOutside, "this error may be caused by running out of memory, to be confirmed: " + text
 	case KindHostSpill:
 		return proto.OutcomeAgentFault, "more was allocated than the card has; " + spills
 	}
@@ -28,7 +28,7 @@ func (run Run) classifyRefusal(r Reading, text string) (proto.Outcome, string) {
 		if run.isCommand() {
 			return proto.OutcomeBadCell, why + "; the command sets a cap of its own"
 		}
-		return proto.OutcomeAgentFault, why + "; look for what else sets a cap on this agent"
+		return proto.OutcomeAgentFault, why + "; check what else limits PyTorch's memory on this agent"
 	}
 	switch {
 	case run.Task.Quota == 0:
@@ -44,7 +44,7 @@ func (run Run) classifyRefusal(r Reading, text string) (proto.Outcome, string) {
 // classifyCaught judges a command that went on after a refusal. That is no pass: scripts
 // skip the input that was too large and end with 0, and nobody sees their output.
 func (run Run) classifyCaught() (proto.Outcome, string) {
-	const why = "the command caught an out-of-memory, and may have left work undone"
+	const why = "the command caught an out-of-memory error, and may have skipped work"
 	e, quota := run.Evidence, run.Task.Quota
 	free := e.Meters.DeviceFreeBefore
 	cardRefuses := quota == 0 || run.Task.Cell.QuotaKind != proto.QuotaDevice && free != nil && *free < quota+maxContext
@@ -63,13 +63,13 @@ func (run Run) foreignCap(r Reading) string {
 	case r.Kind != KindAtCap:
 		return ""
 	case run.Task.Quota == 0 || run.Task.Cell.QuotaKind != proto.QuotaAllocator:
-		return "refused by a cap on the process where the fleet set none: " + run.numbers(r)
+		return "out of memory under a cap that the fleet did not set: " + run.numbers(r)
 	case r.Allowed == nil:
 		return ""
 	}
 	// The text has two decimals of a GiB; anything near is ours.
 	if difference := *r.Allowed - run.Task.Quota; difference > slack || difference < -slack {
-		return fmt.Sprintf("refused by a cap of %s where the quota was %s", pretty(*r.Allowed), pretty(run.Task.Quota))
+		return fmt.Sprintf("out of memory under a cap of %s, but the quota was %s", pretty(*r.Allowed), pretty(run.Task.Quota))
 	}
 	return ""
 }
@@ -77,26 +77,26 @@ func (run Run) foreignCap(r Reading) string {
 // uncapped judges a run without a quota: only the card itself can refuse.
 func (run Run) uncapped(r Reading) (proto.Outcome, string) {
 	if r.Kind == KindOtherTenant || run.shared(r) {
-		return proto.OutcomeCrowded, "refused on a card that other processes share: " + run.numbers(r)
+		return proto.OutcomeCrowded, "out of memory on a GPU that other processes share: " + run.numbers(r)
 	}
 	if r.Kind == KindFreeExceedsTried || r.Kind == KindUnaccounted {
 		return unexplained(run, r)
 	}
-	return proto.OutcomeOOMDevice, "the whole card was not enough: " + run.numbers(r)
+	return proto.OutcomeOOMDevice, "out of memory with the whole GPU available: " + run.numbers(r)
 }
 
 // underAllocatorQuota judges a refusal under PyTorch's own cap. Old versions do
 // not print the cap, so its arithmetic is done where the text does not tell.
 func (run Run) underAllocatorQuota(r Reading) (proto.Outcome, string) {
 	atQuota := func() (proto.Outcome, string) {
-		return proto.OutcomeOOMQuota, "refused by the quota: " + run.numbers(r)
+		return proto.OutcomeOOMQuota, "out of memory at the quota: " + run.numbers(r)
 	}
 	cardHadRoom := r.Free == nil || r.Tried == nil || *r.Free >= *r.Tried
 	switch {
 	case r.Kind == KindAtCap:
 		return atQuota()
 	case r.Kind == KindOtherTenant:
-		return proto.OutcomeCrowded, "the card was full of other processes before the quota was reached: " + run.numbers(r)
+		return proto.OutcomeCrowded, "other processes filled the GPU before the quota was reached: " + run.numbers(r)
 	case cardHadRoom && !run.wellUnder(r, slack):
 		return atQuota()
 	case r.Kind == KindFreeExceedsTried:
@@ -115,9 +115,9 @@ func (run Run) underProcessQuota(r Reading) (proto.Outcome, string) {
 	shared := r.Kind == KindOtherTenant || run.shared(r)
 	full := r.Free != nil && r.Tried != nil && *r.Free < *r.Tried
 	if shared && full && run.wellUnder(r, maxContext) {
-		return proto.OutcomeCrowded, "the card was full of other processes before the quota was reached: " + run.numbers(r)
+		return proto.OutcomeCrowded, "other processes filled the GPU before the quota was reached: " + run.numbers(r)
 	}
-	return proto.OutcomeOOMDevice, "the driver refused at the quota: " + run.numbers(r)
+	return proto.OutcomeOOMDevice, "the driver reported out of memory at the quota: " + run.numbers(r)
 }
 
 // underDeviceQuota judges a refusal on a card of which a ballast left so much
@@ -126,11 +126,11 @@ func (run Run) underDeviceQuota(r Reading) (proto.Outcome, string) {
 	if r.Kind == KindFreeExceedsTried {
 		return unexplained(run, r)
 	}
-	return proto.OutcomeOOMDevice, "the driver refused at the quota: " + run.numbers(r)
+	return proto.OutcomeOOMDevice, "the driver reported out of memory at the quota: " + run.numbers(r)
 }
 
 func unexplained(run Run, r Reading) (proto.Outcome, string) {
-	return proto.OutcomeOOMOutside, "the numbers do not explain the refusal, to be confirmed: " + run.numbers(r)
+	return proto.OutcomeOOMOutside, "out of memory although the reported sizes should fit, to be confirmed: " + run.numbers(r)
 }
 
 // shared reports whether other processes held memory that may have made the
@@ -158,7 +158,7 @@ func (run Run) numbers(r Reading) string {
 			parts = append(parts, label+" "+pretty(*size))
 		}
 	}
-	add("asked for", r.Tried)
+	add("tried to allocate", r.Tried)
 	add("held", known(r.Reserved, r.Allocated))
 	add("allowed", r.Allowed)
 	add("free on the card", r.Free)
@@ -166,7 +166,7 @@ func (run Run) numbers(r Reading) string {
 		add(string(run.Task.Cell.QuotaKind)+" quota", &run.Task.Quota)
 	}
 	if len(parts) == 0 {
-		return "the text has no sizes"
+		return "the error message gives no sizes"
 	}
 	return strings.Join(parts, ", ")
 }

@@ -33,7 +33,7 @@ func TestDifferingStatesAreAnAlarm(t *testing.T) {
 			defer server.Close()
 			var out, errs bytes.Buffer
 			code := program().Run(t.Context(), append([]string{"cluster", "status", "--server", server.URL}, c.args...), cli.Streams{In: strings.NewReader(""), Out: &out, Err: &errs})
-			if code != c.code || strings.Contains(errs.String(), "different states at the same entry") != c.alarm || out.Len() == 0 {
+			if code != c.code || strings.Contains(errs.String(), "different states at the same raft index") != c.alarm || out.Len() == 0 {
 				t.Errorf("exit code %d, want %d: %s%s", code, c.code, out.String(), errs.String())
 			}
 		})

@@ -52,7 +52,7 @@ func TestConfigCheckAdvises(t *testing.T) {
 	for want, spoil := range map[string]func(*config.Queue){
 		"refuses these credentials.*queue.nkey_file": func(q *config.Queue) { q.NKeyFile = other.Queue.NKeyFile },
 		"not trusted here.*queue.ca_file":            func(q *config.Queue) { q.CAFile = other.Queue.CAFile },
-		"no seed.*look at queue in":                  func(q *config.Queue) { q.NKeyFile = q.CAFile },
+		"no seed.*check the queue section":           func(q *config.Queue) { q.NKeyFile = q.CAFile },
 	} {
 		fleet, file := *good, filepath.Join(dir, "spoilt.yaml")
 		spoil(&fleet.Queue)

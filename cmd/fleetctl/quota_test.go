@@ -92,7 +92,7 @@ func TestWrongQuotaQuestions(t *testing.T) {
 		{[]string{"recommend", sim, d}, "seq-len"},
 		{[]string{"recommend", "--seq-len=384", "--risk=2", sim, d}, "--risk is 2"},
 		{[]string{"recommend", "--seq-len=384", "--kind=soft", sim, d}, "--kind"},
-		{[]string{"recommend", "--seq-len=384", "--env=X", sim, d}, "--env takes KEY=VALUE"},
+		{[]string{"recommend", "--seq-len=384", "--env=X", sim, d}, "--env must be KEY=VALUE"},
 		{[]string{"recommend", "--seq-len=384", "--format=xml", sim, d}, "must be one of table, json"},
 		{[]string{"recommend", "--seq-len=384", "--format=hami", "--kind=allocator", sim, d}, "--kind process or device"},
 		{[]string{"recommend", "--seq-len=384", "--format=slurm", "--json", sim, d}, "exclude each other"},

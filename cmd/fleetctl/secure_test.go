@@ -117,16 +117,16 @@ func TestSecureRefuses(t *testing.T) {
 		says string
 	}{
 		"authority twice":        {[]string{"secure", "authority", "--dir", dir}, exitcode.Usage, "exists"},
-		"agent of every stack":   {[]string{"secure", "nkey", "--role", "agent", "--out", "x"}, exitcode.Usage, "name --gpu and --driver"},
-		"coordinator of one":     {[]string{"secure", "nkey", "--role", "coordinator", "--gpu", "x", "--out", "x"}, exitcode.Usage, "every stack"},
+		"agent of every stack":   {[]string{"secure", "nkey", "--role", "agent", "--out", "x"}, exitcode.Usage, "requires --gpu and --driver"},
+		"coordinator of one":     {[]string{"secure", "nkey", "--role", "coordinator", "--gpu", "x", "--out", "x"}, exitcode.Usage, "apply only to --role agent"},
 		"another role":           {[]string{"secure", "nkey", "--role", "root", "--out", "x"}, exitcode.Usage, "coordinator or agent"},
 		"no seed in the file":    {[]string{"secure", "nkey", "--role", "coordinator", "--out", taken}, exitcode.Usage, "no seed"},
 		"certificate outside":    {[]string{"secure", "certificate", "--dir", dir, "--name", "../x", "--host", "h"}, exitcode.Usage, "without a folder"},
 		"certificate for nobody": {[]string{"secure", "certificate", "--dir", dir, "--name", "x"}, exitcode.Usage, "host"},
 		"no authority":           {[]string{"secure", "certificate", "--dir", filepath.Join(dir, "none"), "--name", "x", "--host", "h"}, exitcode.Usage, "authority"},
 		"token of no role":       {[]string{"token", "new", "--role", "root", "--name", "x"}, exitcode.Usage, `"read", "write" or "admin"`},
-		"token of yesterday":     {[]string{"token", "new", "--role", "read", "--name", "x", "--expires", "-1h"}, exitcode.Usage, "over already"},
-		"token over a file":      {[]string{"token", "new", "--role", "read", "--name", "x", "--out", taken}, exitcode.Usage, "there already"},
+		"token of yesterday":     {[]string{"token", "new", "--role", "read", "--name", "x", "--expires", "-1h"}, exitcode.Usage, "must not be negative"},
+		"token over a file":      {[]string{"token", "new", "--role", "read", "--name", "x", "--out", taken}, exitcode.Usage, "already exists"},
 		"token for a bad name":   {[]string{"token", "new", "--role", "read", "--name", "a b"}, exitcode.Usage, "letters"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -116,8 +116,8 @@ func TestFlagErrors(t *testing.T) {
 		"quota max-batch --seq-len 1e3":                  `--seq-len "1e3" must be an integer`,
 		"quota max-batch --seq-len 99999999999999999999": `--seq-len "99999999999999999999" is out of range`,
 		"quota recommend":                                "fleetctl quota recommend wants --seq-len; see fleetctl quota recommend --help",
-		"matrix diff a b --card 24":                      "--card is 24 bytes, less than any run takes",
-		"registry backup":                                "fleetctl registry backup wants --output; see",
+		"matrix diff a b --card 24":                      `--card-memory "24" is 24 bytes, less than any card has`,
+		"registry backup":                                "fleetctl registry backup requires --output; see",
 		"matrix list --server":                           "flag needs an argument: --server; see fleetctl matrix list --help",
 		"token new --role read --name a --expires 1":     `missing unit in duration "1"`,
 	} {
@@ -139,14 +139,14 @@ func TestUnreached(t *testing.T) {
 	defer plain.Close()
 	for address, says := range map[string]string{
 		secure.URL: "--ca or OOMFLEET_CA",
-		strings.Replace(secure.URL, "https", "http", 1): "is asked with https://",
-		strings.Replace(plain.URL, "http", "https", 1):  "it speaks plain http",
+		strings.Replace(secure.URL, "https", "http", 1): "uses TLS, write https://",
+		strings.Replace(plain.URL, "http", "https", 1):  "it does not use TLS",
 	} {
 		if _, stderr, code := fleetctl(t, "matrix", "list", "--server", address); code != exitcode.Failed || !strings.Contains(stderr, says) {
 			t.Errorf("%s: exit %d, %s", address, code, stderr)
 		}
 	}
-	if err := cli.AgentsUnknown(fmt.Errorf("ask: %w", context.DeadlineExceeded), clustercmd.AgentsLimit); !strings.Contains(err.Error(), "within 10 s; does the queue (NATS)") {
+	if err := cli.AgentsUnknown(fmt.Errorf("ask: %w", context.DeadlineExceeded), clustercmd.AgentsLimit); !strings.Contains(err.Error(), "within 10 s; check that the coordinators can reach NATS") {
 		t.Errorf("%v", err)
 	}
 	a := &cli.App{Server: "https://host-a"}
@@ -183,12 +183,12 @@ func TestInstalledWhere(t *testing.T) {
 		says string
 	}{
 		submit:                         {exitcode.Usage, "every agent is simulated"},
-		submit + " --origin measured":  {exitcode.Usage, "no agent that is announced is measured; all are simulated: --origin simulated asks them"},
+		submit + " --origin measured":  {exitcode.Usage, "no online agent is measured; all are simulated: pass --origin simulated to use them"},
 		submit + " --origin simulated": {exitcode.Usage, "no registered agent has the GPU"},
 		"matrix expand " + file:        {0, "which only a fleet knows"},
 	} {
 		_, stderr, code := fleetctl(t, strings.Fields(line)...)
-		if code != want.code || !strings.Contains(stderr, want.says) || strings.Contains(line, "measured") != strings.Contains(stderr, "asks them") {
+		if code != want.code || !strings.Contains(stderr, want.says) || strings.Contains(line, "measured") != strings.Contains(stderr, "to use them") {
 			t.Errorf("%s: exit %d, %s", line, code, stderr)
 		}
 	}

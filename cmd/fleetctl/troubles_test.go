@@ -28,10 +28,10 @@ func TestTroublesAreSaid(t *testing.T) {
 		agents   bool // whether agents are asked for all the same
 	}{
 		"queue": {trouble(coordinator.PartQueue, "publish tasks: batch is incomplete"),
-			[]string{"the queue (NATS) takes nothing more, neither tasks nor results, for 3 min now: publish tasks: batch is incomplete; ", "make room, and start it again"}, false},
+			[]string{"NATS cannot store tasks or results, for 3 min now: publish tasks: batch is incomplete; ", "make room, and start it again"}, false},
 		"store": {trouble(coordinator.PartTraces, "connection refused") + "," + trouble(coordinator.PartPrograms, "store is full"),
-			[]string{"cannot read the trace store, so nothing is predicted, for 3 min now: connection refused; ", "takes no programs from the leader", "store is full"}, true},
-		"new":  {trouble("printer", "out of paper"), []string{"cannot use a part of the fleet (printer), for 3 min now: out of paper"}, true},
+			[]string{"cannot read the trace store, so it cannot compute boundaries, for 3 min now: connection refused; ", "cannot write to the trace store", "store is full"}, true},
+		"new":  {trouble("printer", "out of paper"), []string{"cannot use a service that it needs (printer), for 3 min now: out of paper"}, true},
 		"none": {"", nil, true},
 	} {
 		t.Run(name, func(t *testing.T) {

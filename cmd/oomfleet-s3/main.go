@@ -34,10 +34,10 @@ func main() {
 	cfg := s3server.Config{AccessKey: os.Getenv("OOMFLEET_S3_ACCESS_KEY"), SecretKey: os.Getenv("OOMFLEET_S3_SECRET_KEY")}
 	flag.StringVar(&cfg.Dir, "dir", "", "data folder (required)")
 	flag.StringVar(&cfg.Addr, "addr", "", "host:port (default: a free port of 127.0.0.1)")
-	flag.StringVar(&cfg.Region, "region", "", "region that clients must name (default us-east-1)")
+	flag.StringVar(&cfg.Region, "region", "", "S3 region (default us-east-1)")
 	flag.StringVar(&cfg.CertFile, "cert", "", "PEM file of the certificate, for TLS")
-	flag.StringVar(&cfg.KeyFile, "key", "", "PEM file of its key")
-	child := flag.Bool("child", false, "print the address alone, and end when stdin does")
+	flag.StringVar(&cfg.KeyFile, "key", "", "PEM file of the certificate's private key")
+	child := flag.Bool("child", false, "print only the address, and exit when stdin closes")
 	tell := flag.Bool("version", false, "print the version of this build")
 	flag.Parse()
 	if *tell {

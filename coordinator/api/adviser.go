@@ -21,8 +21,8 @@ const (
 	// because each takes memory. Half as many may be about many inputs.
 	maxReplays = 4
 
-	tooLongMessage = "the question takes more replays than fit into a minute: ask for single lengths and batches, or try again when the coordinator has less to do"
-	busyMessage    = "this coordinator is busy with other questions: try another one, or again in a few seconds"
+	tooLongMessage = "the answer takes more than a minute to compute: ask for single lengths and batches, or try again when the machine is less busy"
+	busyMessage    = "this coordinator is busy with other requests: try another one, or retry in a few seconds"
 )
 
 // adviser answers questions for quotas.
@@ -103,7 +103,7 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 	case errors.As(context.Cause(ctx), &aborted):
 		return nil, aborted
 	case ctx.Err() != nil:
-		return nil, unavailable("the question was cancelled before it was answered")
+		return nil, unavailable("the request was cancelled before it was answered")
 	case errors.As(err, &refused):
 		return nil, problem(statusOf(refused.Code), string(refused.Code), refused.Why)
 	case err != nil:

@@ -58,7 +58,7 @@ func pairs(parameter string, texts []string) (map[string]string, error) {
 	for _, text := range texts {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "" {
-			return nil, problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf("%s takes KEY=VALUE, not %q", parameter, text))
+			return nil, problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf("%s must be KEY=VALUE, not %q", parameter, text))
 		}
 		out[name] = value
 	}

@@ -108,8 +108,8 @@ func TestProblems(t *testing.T) {
 		{"GET", "/v1/quota", "", 422, api.CodeBadRequest, "query.seq_len"},
 		{"GET", "/v1/quota?seq_len=abc", "", 422, api.CodeBadRequest, "query.seq_len"},
 		{"GET", "/v1/quota?seq_len=0", "", 422, api.CodeBadRequest, "query.seq_len"},
-		{"GET", "/v1/quota?seq_len=1&env=NOVALUE", "", 400, api.CodeBadRequest, `env takes KEY=VALUE, not "NOVALUE"`},
-		{"GET", "/v1/quota?seq_len=1&param=%3Dx", "", 400, api.CodeBadRequest, `param takes KEY=VALUE, not "=x"`},
+		{"GET", "/v1/quota?seq_len=1&env=NOVALUE", "", 400, api.CodeBadRequest, `env must be KEY=VALUE, not "NOVALUE"`},
+		{"GET", "/v1/quota?seq_len=1&param=%3Dx", "", 400, api.CodeBadRequest, `param must be KEY=VALUE, not "=x"`},
 		{"GET", "/v1/quota?seq_len=1&quota_kind=soft", "", 422, api.CodeBadRequest, "query.quota_kind"},
 		{"GET", "/v1/coefficients?origin=guessed", "", 422, api.CodeBadRequest, "query.origin"},
 		{"POST", "/v1/sweeps", "no JSON", 400, api.CodeBadRequest, ""},
@@ -166,7 +166,7 @@ func TestInternalsStayInside(t *testing.T) {
 	defer server.Close()
 	for path, part := range map[string]string{"/v1/agents": "the queue (NATS)", "/v1/traces/" + strings.Repeat("a", 64): "the trace store"} {
 		got := c.request("GET", server.URL+path, "")
-		got.wantProblem(t, 503, api.CodeUnavailable, part+" cannot be reached")
+		got.wantProblem(t, 503, api.CodeUnavailable, part+" is unavailable")
 		got.wantProblem(t, 503, api.CodeUnavailable, "the coordinator's log")
 		if strings.Contains(got.body, "secret") || strings.Contains(got.body, "AKIA") {
 			t.Errorf("%s: %s", path, got.body)
@@ -506,7 +506,7 @@ func TestSubmitNamesTheQueue(t *testing.T) {
 	client := c.client(c.serve("n1", nil))
 	c.queue.Close()
 	_, err := client.Submit(t.Context(), api.Submission{Source: source("[64]", "[installed]"), Origin: proto.OriginSimulated})
-	if err == nil || !strings.Contains(err.Error(), "the queue (NATS) cannot be reached") {
+	if err == nil || !strings.Contains(err.Error(), "the queue (NATS) is unavailable") {
 		t.Error(err)
 	}
 }

@@ -30,7 +30,7 @@ func ParseRole(name string) (Role, error) {
 	case RoleRead, RoleWrite, RoleAdmin:
 		return r, nil
 	}
-	return "", errors.New(`a role is "read", "write" or "admin"`)
+	return "", errors.New(`the role must be "read", "write" or "admin"`)
 }
 
 // may reports whether r includes other.
@@ -77,7 +77,7 @@ func roleFor(method, path string) Role {
 // on the loopback interface may want none, so none is an alternative.
 func describeTokens(config *huma.Config) {
 	config.Components.SecuritySchemes = map[string]*huma.SecurityScheme{"token": {Type: "http", Scheme: "bearer",
-		Description: "made by fleetctl token new; read asks, write submits and cancels, admin changes the cluster and takes backups"}}
+		Description: "Create one with fleetctl token new. Roles: read can query, write can also submit and cancel, admin can also change the cluster and take backups."}}
 	config.Security = []map[string][]string{{"token": {}}, {}}
 }
 
@@ -98,11 +98,11 @@ func (s *server) authenticate(w http.ResponseWriter, r *http.Request) bool {
 	}
 	switch {
 	case !ok:
-		p = problem(http.StatusUnauthorized, CodeNoToken, "this coordinator wants a token: set $OOMFLEET_TOKEN_FILE, or send Authorization: Bearer")
+		p = problem(http.StatusUnauthorized, CodeNoToken, "this coordinator requires a token: set $OOMFLEET_TOKEN_FILE, or send Authorization: Bearer")
 	case errors.Is(err, ErrStaleToken):
 		p = problem(http.StatusUnauthorized, CodeStaleToken, "this token has expired; make a new one with fleetctl token new")
 	case err != nil:
-		p = problem(http.StatusUnauthorized, CodeBadToken, "this token is unknown here; it may have been taken back")
+		p = problem(http.StatusUnauthorized, CodeBadToken, "this token is unknown; it may have been revoked")
 	case !holder.Role.may(need):
 		p = problem(http.StatusForbidden, CodeForbidden, "a token with the role "+string(holder.Role)+" may not do this; it needs the role "+string(need))
 	default:

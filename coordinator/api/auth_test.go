@@ -239,7 +239,7 @@ func TestTokenFileChanges(t *testing.T) {
 			t.Errorf("a broken file let a stranger in: %v", err)
 		}
 	}
-	if n := strings.Count(log.String(), "token file cannot be read"); n != 1 {
+	if n := strings.Count(log.String(), "cannot read the token file"); n != 1 {
 		t.Errorf("told %d times:\n%s", n, log.String())
 	}
 	k.store(t, "# nobody\n")
@@ -365,7 +365,7 @@ func TestTokenStaysOffPlainNetworks(t *testing.T) {
 	follower := c.guarded("n2", k, &syncBuffer{}, httptest.NewServer, api.Access{})
 	c.apply(registry.Command{SetMember: &registry.SetMember{Member: registry.Member{ID: "n1", API: "http://host-a.example:7400", CommandVersion: registry.CommandVersion}}})
 	header := http.Header{"Authorization": {"Bearer " + k.write.Reveal()}, "Content-Type": {"application/json"}}
-	c.ask("POST", follower.URL+"/v1/sweeps", "{}", header).wantProblem(t, 503, api.CodeUnavailable, "plain text")
+	c.ask("POST", follower.URL+"/v1/sweeps", "{}", header).wantProblem(t, 503, api.CodeUnavailable, "does not use TLS")
 }
 
 // TestRedirectsAreNotFollowed: a coordinator's address that now redirects

@@ -26,7 +26,7 @@ type Access struct {
 }
 
 // errPlain refuses to show a token to a network.
-var errPlain = errors.New("its address is plain http:// and leaves this machine, so the token would be readable on the way: use https://, or --insecure if the network is yours alone")
+var errPlain = errors.New("the token would be sent over the network unencrypted: use https://, or --insecure on a trusted private network")
 
 // With returns a client that asks the same coordinators with this access. It
 // fails when one of them could only be shown the token in plain text.

@@ -49,7 +49,7 @@ var holderName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 // line that goes into the coordinators' token file.
 func NewToken(name string, role Role, expires time.Time) (secret.Text, Holder, error) {
 	if !holderName.MatchString(name) {
-		return secret.Text{}, Holder{}, fmt.Errorf("a token's name has letters, digits, dots, _ and -, at most 64: %q", name)
+		return secret.Text{}, Holder{}, fmt.Errorf("a token's name must be 1 to 64 letters, digits, dots, _ or -: %q", name)
 	}
 	if _, err := ParseRole(string(role)); err != nil {
 		return secret.Text{}, Holder{}, err
@@ -133,7 +133,7 @@ func (t *Tokens) current() []Holder {
 	}
 	if err := t.readLocked(); err != nil && t.seen != (stamp{}) {
 		t.seen = stamp{} // asked again each time, told once
-		t.log.Error("token file cannot be read, the tokens before the change hold", "error", err)
+		t.log.Error("cannot read the token file; still using the previous tokens", "error", err)
 	}
 	return t.holders
 }
@@ -144,7 +144,7 @@ func (t *Tokens) readLocked() error {
 		return fmt.Errorf("read the token file: %w", err)
 	}
 	if info.Mode().Perm()&0o022 != 0 {
-		return fmt.Errorf("read the token file: %s can be written by others than its owner: chmod 600 %s", t.path, t.path)
+		return fmt.Errorf("read the token file: %s is writable by other users: chmod 600 %s", t.path, t.path)
 	}
 	text, err := os.ReadFile(t.path)
 	if err != nil {
@@ -179,25 +179,25 @@ func parseHolders(text string) ([]Holder, error) {
 
 func parseHolder(fields []string) (Holder, error) {
 	if len(fields) != 4 {
-		return Holder{}, errors.New("a line has role, name, end and hash, as fleetctl token new prints it")
+		return Holder{}, errors.New("each line must have a role, name, expiry and hash, as printed by fleetctl token new")
 	}
 	role, err := ParseRole(fields[0])
 	if err != nil {
 		return Holder{}, err
 	}
 	if !holderName.MatchString(fields[1]) {
-		return Holder{}, errors.New("the name has other characters than letters, digits, dots, _ and -")
+		return Holder{}, errors.New("the name may contain only letters, digits, dots, _ and -")
 	}
 	h := Holder{Name: fields[1], Role: role}
 	if fields[2] != never {
 		if h.Expires, err = time.Parse(time.RFC3339, fields[2]); err != nil {
-			return Holder{}, errors.New(`the end is neither a time like 2027-01-31T00:00:00Z nor "never"`)
+			return Holder{}, errors.New(`the expiry must be a time like 2027-01-31T00:00:00Z, or "never"`)
 		}
 	}
 	sum, ok := strings.CutPrefix(fields[3], "sha256:")
 	raw, err := hex.DecodeString(sum)
 	if !ok || err != nil || len(raw) != sha256.Size {
-		return Holder{}, errors.New("the hash is not sha256: and 64 hexadecimal digits; a token itself has no place here")
+		return Holder{}, errors.New("the hash must be sha256: and 64 hexadecimal digits; do not put the token itself in this file")
 	}
 	copy(h.Hash[:], raw)
 	return h, nil

@@ -33,10 +33,10 @@ const (
 
 func (s *server) registerBackup(h huma.API, mux *http.ServeMux) {
 	mux.HandleFunc("GET "+backupPath, s.backup)
-	document(h, plain{"backup", backupPath, "The whole registry as one file", backupType, nil})
+	document(h, plain{"backup", backupPath, "Download a backup of the fleet's database", backupType, nil})
 	schema := h.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[registry.Restored](), true, "Restored")
-	h.OpenAPI().AddOperation(&huma.Operation{OperationID: "restore", Method: http.MethodPost, Path: restorePath, Summary: "Replace the registry by a backup",
-		Parameters:  []*huma.Param{{Name: "force", In: "query", Schema: &huma.Schema{Type: huma.TypeBoolean}, Description: "replace a registry that is not empty"}},
+	h.OpenAPI().AddOperation(&huma.Operation{OperationID: "restore", Method: http.MethodPost, Path: restorePath, Summary: "Restore the fleet's database from a backup",
+		Parameters:  []*huma.Param{{Name: "force", In: "query", Schema: &huma.Schema{Type: huma.TypeBoolean}, Description: "overwrite a database that is not empty"}},
 		RequestBody: &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{backupType: {}}},
 		Responses:   map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{"application/json": {Schema: schema}}}}})
 	mux.HandleFunc("POST "+restorePath, s.restore)
@@ -51,7 +51,7 @@ func (s *server) backup(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(headerIndex, strconv.FormatUint(at.AppliedIndex, 10))
 	packed := gzip.NewWriter(w)
 	if err := errors.Join(view.WriteBackup(packed), packed.Close()); err != nil {
-		s.Log.Warn("backup broke off", "error", err)
+		s.Log.Warn("backup was interrupted", "error", err)
 	}
 }
 
@@ -59,7 +59,7 @@ func (s *server) backup(w http.ResponseWriter, r *http.Request) {
 func (s *server) restore(w http.ResponseWriter, r *http.Request) {
 	force, err := strconv.ParseBool(r.URL.Query().Get("force"))
 	if err != nil && r.URL.Query().Get("force") != "" {
-		writeProblem(w, problem(http.StatusUnprocessableEntity, CodeBadRequest, "force is true or false"))
+		writeProblem(w, problem(http.StatusUnprocessableEntity, CodeBadRequest, "force must be true or false"))
 		return
 	}
 	unpacked, err := gzip.NewReader(r.Body)
@@ -74,14 +74,14 @@ func (s *server) restore(w http.ResponseWriter, r *http.Request) {
 	done, err := s.Registry.Restore(ctx, limited, force)
 	switch {
 	case errors.Is(err, registry.ErrNotEmpty):
-		writeProblem(w, problem(http.StatusConflict, CodeNotEmpty, "the registry holds sweeps or coefficients already, which a restore would replace: "+
-			"restore into a new cluster, or say that all of it may go with --force"))
+		writeProblem(w, problem(http.StatusConflict, CodeNotEmpty, "the fleet's database already holds sweeps or coefficients: "+
+			"restore into a new cluster, or overwrite them with --force"))
 	case errors.Is(err, registry.ErrSnapshotDamaged), errors.Is(err, registry.ErrSnapshotVersion), broken(err):
 		writeProblem(w, badBackup(err))
 	case err != nil:
 		writeProblem(w, s.problemOf(err).(*Problem))
 	default:
-		s.Log.Warn("registry was replaced by a backup", "index", done.Index, "backup_index", done.BackupIndex, "cells", done.Cells, "force", force)
+		s.Log.Warn("database was restored from a backup", "index", done.Index, "backup_index", done.BackupIndex, "cells", done.Cells, "force", force)
 		w.Header().Set("Content-Type", "application/json")
 		json.NewEncoder(w).Encode(done)
 	}
@@ -101,5 +101,5 @@ func badBackup(err error) *Problem {
 	case errors.Is(err, registry.ErrSnapshotVersion):
 		return problem(http.StatusUnprocessableEntity, CodeBadBackup, "the backup was written by another version: restore it with the build that wrote it or a newer one; nothing was changed")
 	}
-	return problem(http.StatusUnprocessableEntity, CodeBadBackup, "the file is no whole backup: it is cut, altered or of another kind; nothing was changed")
+	return problem(http.StatusUnprocessableEntity, CodeBadBackup, "the file is truncated, modified or not a backup; nothing was changed")
 }

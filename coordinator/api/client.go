@@ -157,7 +157,7 @@ func exchange[T any](ctx context.Context, c *Client, r request, in any) (out T, 
 	}
 	defer answer.Body.Close()
 	if err := json.NewDecoder(answer.Body).Decode(&out); err != nil {
-		return out, fmt.Errorf("the answer of %s is not the document that was asked for: %.300w", answer.Request.URL.Host, err)
+		return out, fmt.Errorf("the response from %s is not the expected JSON: %.300w", answer.Request.URL.Host, err)
 	}
 	return out, nil
 }

@@ -157,7 +157,7 @@ func (c *Client) send(parent context.Context, base string, r request) (*http.Res
 		case parent.Err() != nil:
 			return nil, fmt.Errorf("ask the coordinator at %s: %w", base, parent.Err())
 		case silent:
-			return nil, &unreachedError{base, "it takes connections and says nothing; is it stopped, or something else?", errSilent, true}
+			return nil, &unreachedError{base, "it accepts connections but does not respond; is it hung, or is another program on that port?", errSilent, true}
 		}
 		return nil, &unreachedError{base, fmt.Sprintf("is it running? (%v)", errors.Unwrap(err)), err, !refused(err)}
 	}
@@ -170,7 +170,7 @@ func (c *Client) send(parent context.Context, base string, r request) (*http.Res
 	return nil, refusal(answer, base)
 }
 
-var errSilent = errors.New("the server is silent")
+var errSilent = errors.New("the server does not respond")
 
 // healthy asks a server for the least that there is.
 func (c *Client) healthy(ctx context.Context, base string) bool {
@@ -208,8 +208,8 @@ func refusal(answer *http.Response, base string) error {
 	}
 	// Not one of ours: something stands in between, or in its place.
 	if answer.StatusCode >= http.StatusInternalServerError {
-		p.Code, p.Message = CodeUnavailable, fmt.Sprintf("what answers at %s says %s, and not as a coordinator does", base, answer.Status)
+		p.Code, p.Message = CodeUnavailable, fmt.Sprintf("the server at %s returned %s, and does not look like a coordinator", base, answer.Status)
 		return p
 	}
-	return &unreachedError{base, fmt.Sprintf("what answers there says %s, and its answer is not the document that was asked for; is the address right?", answer.Status), nil, false}
+	return &unreachedError{base, fmt.Sprintf("the server returned %s, and its response is not the expected JSON; is the address right?", answer.Status), nil, false}
 }

@@ -42,8 +42,8 @@ type NewMember struct {
 	ID string `json:"id" doc:"the coordinator's id, as in its configuration"`
 	// RaftAddr is host:port for the other coordinators, API the base URL for
 	// everybody else.
-	RaftAddr string `json:"raft_addr" doc:"host:port for the other coordinators"`
-	API      string `json:"api" doc:"base URL for everybody else"`
+	RaftAddr string `json:"raft_addr" doc:"raft address, as host:port"`
+	API      string `json:"api" doc:"base URL of the coordinator's API"`
 }
 
 // ClusterMember is one coordinator as it says itself.
@@ -111,7 +111,7 @@ type memberName struct {
 }
 
 func (s *server) registerCluster(h huma.API) {
-	huma.Register(h, huma.Operation{OperationID: "cluster", Method: http.MethodGet, Path: clusterPath, Summary: "How the coordinators stand, each by its own word"},
+	huma.Register(h, huma.Operation{OperationID: "cluster", Method: http.MethodGet, Path: clusterPath, Summary: "Status of every coordinator"},
 		func(ctx context.Context, in *struct {
 			Authorization string `header:"Authorization" hidden:"true"`
 		}) (*body[ClusterStatus], error) {
@@ -123,11 +123,11 @@ func (s *server) registerCluster(h huma.API) {
 			s.addVersions(ctx, members, in.Authorization)
 			return &body[ClusterStatus]{clusterStatus(s.ID, s.Registry.LeaderID(), members)}, nil
 		})
-	huma.Register(h, huma.Operation{OperationID: "join", Method: http.MethodPost, Path: clusterPath + "/join", Summary: "Add a coordinator, or say where one is now"},
+	huma.Register(h, huma.Operation{OperationID: "join", Method: http.MethodPost, Path: clusterPath + "/join", Summary: "Add a coordinator, or change its address"},
 		func(ctx context.Context, in *struct{ Body NewMember }) (*body[NewMember], error) {
 			return s.changeCluster(ctx, in.Body, func(ctx context.Context, c Cluster) error { return c.AddMember(ctx, in.Body) })
 		})
-	huma.Register(h, huma.Operation{OperationID: "remove", Method: http.MethodPost, Path: clusterPath + "/remove", Summary: "Take a coordinator out of the cluster"},
+	huma.Register(h, huma.Operation{OperationID: "remove", Method: http.MethodPost, Path: clusterPath + "/remove", Summary: "Remove a coordinator from the cluster"},
 		func(ctx context.Context, in *struct{ Body memberName }) (*body[NewMember], error) {
 			return s.changeCluster(ctx, NewMember{ID: in.Body.ID}, func(ctx context.Context, c Cluster) error { return c.RemoveMember(ctx, in.Body.ID) })
 		})

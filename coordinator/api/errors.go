@@ -57,7 +57,7 @@ func problem(status int, code, message string) *Problem {
 
 // uncertain is the answer to a write whose fate nobody knows.
 func uncertain() *Problem {
-	return problem(http.StatusServiceUnavailable, CodeUncertain, "the leader was lost on the way, so this may or may not have been done; the same request again is harmless, and a new one that is to be a sweep of its own is not: look at matrix list first")
+	return problem(http.StatusServiceUnavailable, CodeUncertain, "the leader was lost during the request, so it may or may not have been done; repeating the same request is safe, but check matrix list before you start a new sweep")
 }
 
 // problemOf turns an error of the packages below into an answer; what is not
@@ -79,17 +79,17 @@ func (s *server) problemOf(err error) error {
 	case errors.Is(err, registry.ErrNotLeader), errors.Is(err, registry.ErrClosed):
 		return noLeader()
 	case errors.Is(err, registry.ErrOldMember):
-		return problem(http.StatusConflict, CodeRefused, "a coordinator of the cluster is of an older build and could not apply this: upgrade it, or remove it if it is gone for good")
+		return problem(http.StatusConflict, CodeRefused, "a coordinator in the cluster runs an older build that does not support this: upgrade it, or remove it if it is permanently down")
 	case errors.Is(err, registry.ErrTooLarge):
 		return problem(http.StatusRequestEntityTooLarge, CodeRefused, "the matrix has too many cells for one submission; split it")
 	case errors.Is(err, trace.ErrNoLink):
-		return problem(http.StatusConflict, CodeRefused, "the trace store has no address that clients could use (it is a folder, or listens on its own machine only): "+
-			"fetch the trace through a coordinator, or name traces.public_url in the coordinators' configuration")
+		return problem(http.StatusConflict, CodeRefused, "the trace store cannot give download links (it is a folder, or listens only on loopback): "+
+			"fetch the trace through a coordinator, or set traces.public_url in the coordinators' configuration")
 	case errors.Is(err, trace.ErrNotFound):
 		return problem(http.StatusNotFound, CodeNotFound, "the trace store has no such trace")
 	}
 	s.Log.Error("request failed", "error", err)
-	return problem(http.StatusServiceUnavailable, CodeUnavailable, "a part of the fleet cannot be reached; the coordinator's log says which")
+	return problem(http.StatusServiceUnavailable, CodeUnavailable, "a service that the coordinator needs is unavailable; the coordinator's log says which")
 }
 
 // problemAt is problemOf for a request that needs one part of the fleet besides
@@ -97,7 +97,7 @@ func (s *server) problemOf(err error) error {
 func (s *server) problemAt(part string, err error) *Problem {
 	p := s.problemOf(err).(*Problem)
 	if p.Code == CodeUnavailable {
-		p.Message = part + " cannot be reached or used: is it running, and are its address and keys right? the coordinator's log says more"
+		p.Message = part + " is unavailable: check that it is running and that its address and keys are right; the coordinator's log has details"
 	}
 	return p
 }

@@ -80,8 +80,8 @@ func (s *server) pass(w http.ResponseWriter, r *http.Request, base string) {
 	}
 	if token, ok := bearer(r.Header); ok {
 		if !s.Peers.Insecure && !private(out.URL) {
-			s.Log.Error("request was not passed on, the leader's address is plain http", "leader", base)
-			writeProblem(w, problem(http.StatusServiceUnavailable, CodeUnavailable, "the leader can only be reached in plain text, so this coordinator does not pass the token on; ask the leader itself"))
+			s.Log.Error("request was not forwarded, the leader's address is plain http", "leader", base)
+			writeProblem(w, problem(http.StatusServiceUnavailable, CodeUnavailable, "the leader does not use TLS, so this coordinator will not forward your token; send the request to the leader"))
 			return
 		}
 		setToken(out, token)
@@ -114,7 +114,7 @@ func (s *server) pass(w http.ResponseWriter, r *http.Request, base string) {
 	}
 	w.WriteHeader(answer.StatusCode)
 	if _, err := io.Copy(w, answer.Body); err != nil {
-		s.Log.Warn("the leader's answer broke off", "leader", base, "error", err)
+		s.Log.Warn("the leader's response was interrupted", "leader", base, "error", err)
 		panic(http.ErrAbortHandler) // or it would end here as if it were whole
 	}
 }
@@ -130,9 +130,9 @@ func badBody(err error, most int64) *Problem {
 	case errors.As(err, &large):
 		return problem(http.StatusRequestEntityTooLarge, CodeBadRequest, fmt.Sprintf("the request is larger than %d MiB", most>>20))
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return problem(http.StatusRequestTimeout, CodeBadRequest, "the request took too long to come; send it again on a faster line, or split it")
+		return problem(http.StatusRequestTimeout, CodeBadRequest, "timed out reading the request; retry on a faster connection, or split it")
 	}
-	return problem(http.StatusBadRequest, CodeBadRequest, "the request broke off before its end")
+	return problem(http.StatusBadRequest, CodeBadRequest, "the request body is incomplete")
 }
 
 // refused reports whether a request was not sent at all.

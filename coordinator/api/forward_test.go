@@ -248,7 +248,7 @@ func TestClientErrors(t *testing.T) {
 	if _, err := client.Sweeps(t.Context()); !errors.As(err, &p) || p.Code != api.CodeUnavailable || !strings.Contains(p.Message, "502") {
 		t.Errorf("a gateway: %v", err)
 	}
-	if _, err := client.Status(t.Context()); err == nil || !strings.Contains(err.Error(), "not the document") {
+	if _, err := client.Status(t.Context()); err == nil || !strings.Contains(err.Error(), "not the expected JSON") {
 		t.Errorf("a page: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -294,8 +294,8 @@ func TestForwardSaysWhyABodyWasNotRead(t *testing.T) {
 		status int
 		says   string
 	}{
-		"slow":      {iotest.ErrReader(os.ErrDeadlineExceeded), http.StatusRequestTimeout, "took too long"},
-		"cut off":   {iotest.ErrReader(io.ErrUnexpectedEOF), http.StatusBadRequest, "broke off"},
+		"slow":      {iotest.ErrReader(os.ErrDeadlineExceeded), http.StatusRequestTimeout, "timed out"},
+		"cut off":   {iotest.ErrReader(io.ErrUnexpectedEOF), http.StatusBadRequest, "is incomplete"},
 		"too large": {strings.NewReader(strings.Repeat("x", 5<<20)), http.StatusRequestEntityTooLarge, "larger than 4 MiB"},
 	} {
 		t.Run(name, func(t *testing.T) {

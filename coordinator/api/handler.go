@@ -59,5 +59,5 @@ func (s *server) recoverPanic(w *response, r *http.Request) {
 	if w.begun {
 		panic(http.ErrAbortHandler)
 	}
-	writeProblem(w, problem(http.StatusInternalServerError, CodeInternal, "the coordinator made a mistake with this request; its log says which, please report it"))
+	writeProblem(w, problem(http.StatusInternalServerError, CodeInternal, "internal error; please report it with the coordinator's log"))
 }

@@ -87,7 +87,7 @@ type cellQuery struct {
 // programQuery filters programs.
 type programQuery struct {
 	Origin string `query:"origin" enum:"measured,simulated"`
-	Digest string `query:"digest" doc:"only the family that has or had this program"`
+	Digest string `query:"digest" doc:"only the workload that uses or used the memory model with this digest"`
 }
 
 func (s *server) registerHistory(h huma.API) {
@@ -96,12 +96,12 @@ func (s *server) registerHistory(h huma.API) {
 			view, at := s.look()
 			return &body[CoefficientHistory]{CoefficientHistory{q.of(view), at}}, nil
 		})
-	huma.Register(h, huma.Operation{OperationID: "boundaries", Method: http.MethodGet, Path: "/v1/boundaries", Summary: "Boundaries of settled cells"},
+	huma.Register(h, huma.Operation{OperationID: "boundaries", Method: http.MethodGet, Path: "/v1/boundaries", Summary: "Boundaries (minimum memory quotas) of finished cells"},
 		func(_ context.Context, q *boundaryQuery) (*body[BoundaryList], error) {
 			view, at := s.look()
 			return &body[BoundaryList]{BoundaryList{q.of(view), at}}, nil
 		})
-	huma.Register(h, huma.Operation{OperationID: "boundary-history", Method: http.MethodGet, Path: "/v1/boundaries/{cell}/history", Summary: "What a cell was settled as, by revision"},
+	huma.Register(h, huma.Operation{OperationID: "boundary-history", Method: http.MethodGet, Path: "/v1/boundaries/{cell}/history", Summary: "History of a cell's boundary"},
 		func(_ context.Context, q *cellQuery) (*body[BoundaryHistory], error) {
 			view, at := s.look()
 			key := registry.Key{Origin: proto.Origin(q.Origin), Cell: proto.CellID(q.Cell)}
@@ -110,7 +110,7 @@ func (s *server) registerHistory(h huma.API) {
 			}
 			return &body[BoundaryHistory]{BoundaryHistory{key.Cell, key.Origin, settlements(view, key, q.Revision), at}}, nil
 		})
-	huma.Register(h, huma.Operation{OperationID: "programs", Method: http.MethodGet, Path: "/v1/programs", Summary: "Programs by family, with those before them"},
+	huma.Register(h, huma.Operation{OperationID: "programs", Method: http.MethodGet, Path: "/v1/programs", Summary: "Memory models and their earlier versions"},
 		func(_ context.Context, q *programQuery) (*body[ProgramList], error) {
 			view, at := s.look()
 			out := ProgramList{Programs: []registry.Program{}, Position: at}

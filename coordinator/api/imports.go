@@ -20,7 +20,7 @@ func (s *server) registerImport(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "import", Method: http.MethodPost, Path: "/v1/coefficients", Summary: "Import coefficients that were made elsewhere", MaxBodyBytes: maxBody},
 		func(ctx context.Context, in *struct{ Body Import }) (*body[coordinator.ImportReply], error) {
 			if s.Imports == nil {
-				return nil, problem(http.StatusServiceUnavailable, CodeUnavailable, "this coordinator takes no imports")
+				return nil, problem(http.StatusServiceUnavailable, CodeUnavailable, "this coordinator does not support imports")
 			}
 			reply, err := s.Imports.Import(ctx, in.Body.Coefficients)
 			if err != nil {

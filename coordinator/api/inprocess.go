@@ -43,7 +43,7 @@ func (d direct) RoundTrip(r *http.Request) (*http.Response, error) {
 			gone()
 			var err error
 			if p := recover(); p != nil {
-				err = fmt.Errorf("the answer broke off: %v", p)
+				err = fmt.Errorf("the response was interrupted: %v", p)
 			}
 			answer.WriteHeader(http.StatusOK)
 			pipe.CloseWithError(err) // nil is the end of the answer

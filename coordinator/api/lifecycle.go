@@ -28,7 +28,7 @@ type Keeper interface {
 // Drain is the body of a drain.
 type Drain struct {
 	// WithinSeconds is for how long the agent's run may go on.
-	WithinSeconds int `json:"within_seconds" minimum:"1" maximum:"86400" doc:"for how long the agent's run may go on"`
+	WithinSeconds int `json:"within_seconds" minimum:"1" maximum:"86400" doc:"how long to wait for the agent's current run before stopping it"`
 }
 
 // Drained is the answer: the agent as it announced itself when it was told.
@@ -39,16 +39,16 @@ type Drained struct {
 // Collect is the body of a collection.
 type Collect struct {
 	// KeepSeconds is how old an object must be that the registry does not refer to.
-	KeepSeconds int  `json:"keep_seconds" minimum:"86400" doc:"how old an object must be that nothing refers to; a day at least"`
-	DryRun      bool `json:"dry_run,omitempty" doc:"remove nothing"`
-	Force       bool `json:"force,omitempty" doc:"remove even if most of the store would go"`
+	KeepSeconds int  `json:"keep_seconds" minimum:"86400" doc:"minimum age of the unused objects to delete; at least one day"`
+	DryRun      bool `json:"dry_run,omitempty" doc:"only list what would be deleted"`
+	Force       bool `json:"force,omitempty" doc:"proceed even if most objects would be deleted"`
 }
 
 func (s *server) registerLifecycle(h huma.API) {
 	refusal := func() error {
-		return problem(http.StatusConflict, CodeRefused, "this coordinator cannot do that")
+		return problem(http.StatusConflict, CodeRefused, "this coordinator does not support this operation")
 	}
-	huma.Register(h, huma.Operation{OperationID: "drain", Method: http.MethodPost, Path: "/v1/agents/{id}/drain", Summary: "Tell an agent to take no more work and to end"},
+	huma.Register(h, huma.Operation{OperationID: "drain", Method: http.MethodPost, Path: "/v1/agents/{id}/drain", Summary: "Drain an agent: it finishes its run and exits"},
 		func(ctx context.Context, in *struct {
 			ID   string `path:"id"`
 			Body Drain
@@ -59,7 +59,7 @@ func (s *server) registerLifecycle(h huma.API) {
 			}
 			agent, err := keeper.Drain(ctx, proto.AgentID(in.ID), min(time.Duration(in.Body.WithinSeconds)*time.Second, longestDrain))
 			if errors.Is(err, coordinator.ErrUnknownAgent) {
-				return nil, problem(http.StatusNotFound, CodeNotFound, "no such agent is announced; agents list shows them")
+				return nil, problem(http.StatusNotFound, CodeNotFound, "no such agent is online; agents list shows them")
 			}
 			if err != nil {
 				return nil, s.problemAt(partQueue, err)
@@ -69,7 +69,7 @@ func (s *server) registerLifecycle(h huma.API) {
 			}
 			return &body[Drained]{Drained{agent}}, nil
 		})
-	huma.Register(h, huma.Operation{OperationID: "collect", Method: http.MethodPost, Path: collectPath, Summary: "Remove stored objects that nothing refers to, or list them"},
+	huma.Register(h, huma.Operation{OperationID: "collect", Method: http.MethodPost, Path: collectPath, Summary: "Delete or list unused objects in the trace store"},
 		func(ctx context.Context, in *struct{ Body Collect }) (*body[coordinator.Collection], error) {
 			keeper, ok := s.Sweeps.(Keeper)
 			if !ok {

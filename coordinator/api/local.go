@@ -51,7 +51,7 @@ func (w *answer) Write(p []byte) (int, error) { return w.body.Write(p) }
 // carried is a registry that never changes.
 type carried struct{ view registry.View }
 
-var errCarried = errors.New("no fleet was asked: name one with --server or OOMFLEET_SERVER")
+var errCarried = errors.New("this needs a fleet: set its address with --server or OOMFLEET_SERVER")
 
 func (c carried) View() registry.View                               { return c.view }
 func (carried) LeaderID() string                                    { return "" }

@@ -13,11 +13,11 @@ func unknown(w http.ResponseWriter, r *http.Request, mux http.Handler) bool {
 	mux.ServeHTTP(&said, r)
 	switch said.status {
 	case http.StatusNotFound:
-		writeProblem(w, problem(said.status, CodeNotFound, "there is no such path here; /openapi.json lists those that there are"))
+		writeProblem(w, problem(said.status, CodeNotFound, "no such path; /openapi.json lists all paths"))
 	case http.StatusMethodNotAllowed:
 		allow := said.header.Get("Allow")
 		w.Header().Set("Allow", allow)
-		writeProblem(w, problem(said.status, CodeMethodNotAllowed, fmt.Sprintf("this path takes %s, and not %s", allow, r.Method)))
+		writeProblem(w, problem(said.status, CodeMethodNotAllowed, fmt.Sprintf("this path allows %s, not %s", allow, r.Method)))
 	default:
 		return false
 	}

@@ -25,7 +25,7 @@ type SweepProgress struct {
 }
 
 func (s *server) registerProgress(h huma.API, waits *waits) {
-	huma.Register(h, huma.Operation{OperationID: "progress", Method: http.MethodGet, Path: progressPath, Summary: "How far a sweep is, without its cells"},
+	huma.Register(h, huma.Operation{OperationID: "progress", Method: http.MethodGet, Path: progressPath, Summary: "Progress of a sweep, without per-cell results"},
 		func(ctx context.Context, in *struct {
 			ID            string `path:"id"`
 			Authorization string `header:"Authorization" hidden:"true"`

@@ -77,9 +77,9 @@ func describeLastingError(err error) error {
 	case errors.Is(err, trace.ErrCorrupt), errors.Is(err, trace.ErrFormat):
 		return errors.New("it is damaged in the trace store")
 	case errors.Is(err, predict.ErrTruncated):
-		return errors.New("its start was lost")
+		return errors.New("the start of the recording is missing")
 	case errors.Is(err, predict.ErrUnreadable):
-		return errors.New("it is of a form that this build does not read")
+		return errors.New("this build cannot read its format")
 	}
 	return nil
 }

@@ -85,11 +85,11 @@ func queriesOf(h huma.API) queries {
 			if op.Method == http.MethodGet && ofRegistry(op.OperationID, path) {
 				op.Parameters = append(op.Parameters,
 					&huma.Param{Name: paramConsistent, In: "query", Schema: &huma.Schema{Type: huma.TypeBoolean},
-						Description: "answer with everything that was acknowledged before; the leader does, after a majority confirmed it"},
+						Description: "linearizable read: the leader answers, including every acknowledged write"},
 					&huma.Param{Name: paramMaxAge, In: "query", Schema: &huma.Schema{Type: huma.TypeString},
-						Description: "refuse rather than answer from a replica that may be further behind, like 5s or 500ms"},
+						Description: "fail if this replica's data may be older than this, like 5s or 500ms"},
 					&huma.Param{Name: headerAtLeast, In: "header", Schema: &huma.Schema{Type: huma.TypeInteger, Minimum: ptr(0.0)},
-						Description: "answer from this log position on: what " + headerIndex + " of a write said, so that one reads what one wrote"})
+						Description: "minimum raft index to answer from; pass the " + headerIndex + " header of a write to read your own write"})
 				documentHeaders(op, headerIndex, headerAge, headerRole)
 			}
 			if op.Method != http.MethodGet {
@@ -208,7 +208,7 @@ func (s *server) fresh(w http.ResponseWriter, r *http.Request, given url.Values)
 			return true
 		}
 		writeProblem(w, problem(http.StatusServiceUnavailable, CodeTooOld, fmt.Sprintf(
-			"this replica may be %s behind, and %s is the most that was asked for; ask another coordinator, or with consistent=true",
+			"this replica may be %s behind, more than the max_age of %s; ask another coordinator, or use consistent=true",
 			age.Round(time.Millisecond), limit)))
 	}
 	return false
@@ -220,7 +220,7 @@ func freshness(given url.Values) (consistent bool, limit time.Duration, p *Probl
 	if text := given.Get(paramConsistent); text != "" {
 		var err error
 		if consistent, err = strconv.ParseBool(text); err != nil {
-			return false, limit, problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("consistent is true or false, not %q", text))
+			return false, limit, problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("consistent must be true or false, not %q", text))
 		}
 	}
 	text := given.Get(paramMaxAge)
@@ -233,15 +233,15 @@ func freshness(given url.Values) (consistent bool, limit time.Duration, p *Probl
 	}
 	switch {
 	case err != nil || limit < 0:
-		return consistent, limit, problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("max_age is a time like 5s or 500ms, or a number of seconds, not %q", text))
+		return consistent, limit, problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("max_age must be a duration like 5s or 500ms, or a number of seconds, not %q", text))
 	case consistent:
-		return consistent, limit, problem(http.StatusUnprocessableEntity, CodeBadRequest, "consistent and max_age exclude each other: a consistent answer has no age")
+		return consistent, limit, problem(http.StatusUnprocessableEntity, CodeBadRequest, "consistent and max_age cannot be used together")
 	}
 	return consistent, limit, nil
 }
 
 func noLeader() *Problem {
-	return problem(http.StatusServiceUnavailable, CodeNoLeader, "the coordinators are choosing a leader; try again in a second")
+	return problem(http.StatusServiceUnavailable, CodeNoLeader, "the coordinators are electing a leader; try again in a second")
 }
 
 // readyz says whether this node should be asked at all.

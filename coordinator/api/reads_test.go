@@ -33,10 +33,10 @@ func TestUnknownParametersAreNamed(t *testing.T) {
 		"/v1/coefficients/history?version=2":             `"version"; known here: consistent, driver, gpu, max_age, origin, quota_kind, revision, workload`,
 		"/v1/traces/" + strings.Repeat("0", 64) + "?x=1": `"x"; known here: none`,
 		"/v1/sweeps?%zz":                                 "cannot be read",
-		"/v1/sweeps?consistent=maybe":                    `consistent is true or false, not "maybe"`,
-		"/v1/sweeps?max_age=soon":                        "max_age is a time like 5s",
-		"/v1/sweeps?max_age=-5s":                         "max_age is a time like 5s",
-		"/v1/sweeps?max_age=5s&consistent=1":             "exclude each other",
+		"/v1/sweeps?consistent=maybe":                    `consistent must be true or false, not "maybe"`,
+		"/v1/sweeps?max_age=soon":                        "max_age must be a duration like 5s",
+		"/v1/sweeps?max_age=-5s":                         "max_age must be a duration like 5s",
+		"/v1/sweeps?max_age=5s&consistent=1":             "cannot be used together",
 	} {
 		c.request("GET", server.URL+path, "").wantProblem(t, 422, api.CodeBadRequest, words)
 	}
@@ -70,11 +70,11 @@ func TestConsistentReads(t *testing.T) {
 		}
 	}
 	c.believe("n2", "")
-	c.request("GET", follower.URL+"/v1/sweeps?consistent=true", "").wantProblem(t, 503, api.CodeNoLeader, "choosing a leader")
+	c.request("GET", follower.URL+"/v1/sweeps?consistent=true", "").wantProblem(t, 503, api.CodeNoLeader, "electing a leader")
 	// A node that was deposed and does not know it must not answer.
 	c.believe("n2", "n2")
-	c.request("GET", follower.URL+"/v1/sweeps?consistent=true", "").wantProblem(t, 503, api.CodeNoLeader, "choosing a leader")
-	c.request("GET", follower.URL+"/v1/sweeps?max_age=1h", "").wantProblem(t, 503, api.CodeNoLeader, "choosing a leader")
+	c.request("GET", follower.URL+"/v1/sweeps?consistent=true", "").wantProblem(t, 503, api.CodeNoLeader, "electing a leader")
+	c.request("GET", follower.URL+"/v1/sweeps?max_age=1h", "").wantProblem(t, 503, api.CodeNoLeader, "electing a leader")
 }
 
 func TestBoundedReads(t *testing.T) {
@@ -88,7 +88,7 @@ func TestBoundedReads(t *testing.T) {
 	if got := c.request("GET", follower.URL+"/v1/sweeps?max_age=2s", ""); json.Unmarshal([]byte(got.body), &at) != nil || got.status != 200 || at.AgeSeconds != 1.5 {
 		t.Errorf("%+v", got)
 	}
-	c.request("GET", follower.URL+"/v1/sweeps?max_age=1s", "").wantProblem(t, 503, api.CodeTooOld, "may be 1.5s behind, and 1s is the most")
+	c.request("GET", follower.URL+"/v1/sweeps?max_age=1s", "").wantProblem(t, 503, api.CodeTooOld, "may be 1.5s behind, more than the max_age of 1s")
 	answer, err := http.Get(follower.URL + "/v1/coefficients")
 	if err != nil {
 		t.Fatal(err)
@@ -130,7 +130,7 @@ func TestCatchingUp(t *testing.T) {
 	if got := c.request("GET", server.URL+"/readyz", ""); got.status != 503 || got.body != "no leader is known\n" {
 		t.Errorf("%+v", got)
 	}
-	if got := c.request("GET", server.URL+"/v1/sweeps/none", ""); got.status != 503 || !strings.Contains(got.body, "no coordinator leads") || strings.Contains(got.body, "catching up") {
+	if got := c.request("GET", server.URL+"/v1/sweeps/none", ""); got.status != 503 || !strings.Contains(got.body, "the cluster has no leader") || strings.Contains(got.body, "catching up") {
 		t.Errorf("without a leader: %+v", got)
 	}
 }
@@ -286,7 +286,7 @@ func TestClientPassesOver(t *testing.T) {
 		if _, err = alone.Sweeps(t.Context()); err == nil || !strings.Contains(err.Error(), foreign) {
 			t.Errorf("%s alone: %v", name, err)
 		}
-		if name == "silent" && !strings.Contains(err.Error(), "takes connections and says nothing") {
+		if name == "silent" && !strings.Contains(err.Error(), "accepts connections but does not respond") {
 			t.Errorf("%s alone: %v", name, err)
 		}
 	}

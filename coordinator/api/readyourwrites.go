@@ -35,12 +35,12 @@ func (s *server) knows(w http.ResponseWriter, r *http.Request, pattern string) b
 	if text := r.Header.Get(headerAtLeast); text != "" {
 		index, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			writeProblem(w, problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("%s is a log position, not %q", headerAtLeast, text)))
+			writeProblem(w, problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("%s must be a raft index, not %q", headerAtLeast, text)))
 			return false
 		}
 		if at := s.reach(r.Context(), index); at < index {
 			writeProblem(w, problem(http.StatusServiceUnavailable, CodeTooOld, fmt.Sprintf(
-				"this replica stands at log position %d and %d was asked for; ask another coordinator", at, index)))
+				"this replica is at raft index %d, behind the requested %d; ask another coordinator", at, index)))
 			return false
 		}
 	}
@@ -80,9 +80,9 @@ func (s *server) reach(ctx context.Context, index uint64) uint64 {
 // documentHeaders names an operation's answer headers in the OpenAPI document.
 func documentHeaders(op *huma.Operation, names ...string) {
 	about := map[string]*huma.Param{
-		headerIndex: {Description: "the log position that the answer holds at", Schema: &huma.Schema{Type: huma.TypeInteger}},
-		headerAge:   {Description: "how old the answer may be at most, in seconds; 0 on the leader", Schema: &huma.Schema{Type: huma.TypeNumber}},
-		headerRole: {Description: "who answered", Schema: &huma.Schema{Type: huma.TypeString,
+		headerIndex: {Description: "raft index of the data in this response", Schema: &huma.Schema{Type: huma.TypeInteger}},
+		headerAge:   {Description: "maximum age of the data, in seconds; 0 on the leader", Schema: &huma.Schema{Type: huma.TypeNumber}},
+		headerRole: {Description: "raft role of the coordinator that answered", Schema: &huma.Schema{Type: huma.TypeString,
 			Enum: []any{roleLeader, roleFollower, roleCatchingUp}}},
 	}
 	answer := op.Responses["200"]

@@ -126,14 +126,14 @@ func TestWriterPassesLaggardsOver(t *testing.T) {
 		slow.released = make(chan struct{}) // one of this bubble
 		begin := time.Now()
 		w := ask(index)
-		answer{w.Code, w.Header().Get("Content-Type"), w.Body.String()}.wantProblem(t, 503, api.CodeTooOld, "stands at log position 1 and "+index+" was asked for")
+		answer{w.Code, w.Header().Get("Content-Type"), w.Body.String()}.wantProblem(t, 503, api.CodeTooOld, "is at raft index 1, behind the requested "+index+"; ask another")
 		if took := time.Since(begin); took != 2*time.Second {
 			t.Errorf("it took %s", took)
 		}
 	})
 	slow.released = make(chan struct{})
 	w := ask("soon")
-	answer{w.Code, w.Header().Get("Content-Type"), w.Body.String()}.wantProblem(t, 422, api.CodeBadRequest, `log position, not "soon"`)
+	answer{w.Code, w.Header().Get("Content-Type"), w.Body.String()}.wantProblem(t, 422, api.CodeBadRequest, `raft index, not "soon"`)
 
 	follower := httptest.NewServer(handler)
 	t.Cleanup(follower.Close)

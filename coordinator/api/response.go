@@ -89,9 +89,9 @@ func (w *response) Write(text []byte) (written int, err error) {
 // notYet is the answer of a node that has not applied its log. Without a leader
 // nobody tells it what it lacks, and to wait is no advice.
 func (s *server) notYet() *Problem {
-	why := "this coordinator is catching up with its log and knows no such thing yet; try again in a second, or ask another one"
+	why := "not found yet: this coordinator is catching up with the raft log; try again in a second, or ask another one"
 	if s.Registry.LeaderID() == "" {
-		why = "no coordinator leads, and without a leader this one does not know how far its log goes, so whether there is such a thing; fleetctl cluster status says which coordinators do not answer"
+		why = "not found, but the cluster has no leader, so this coordinator may be out of date; fleetctl cluster status shows which coordinators are unreachable"
 	}
 	return problem(http.StatusServiceUnavailable, CodeUnavailable, why)
 }

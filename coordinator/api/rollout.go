@@ -37,17 +37,17 @@ type SweepComparison struct {
 
 // compareSweepsQuery names two sweeps and how they are judged.
 type compareSweepsQuery struct {
-	After        string  `query:"after" required:"true" doc:"the sweep that is asked about"`
-	Before       string  `query:"before" doc:"the sweep that it is compared with; left out, that of the same cells on the older driver that most agents have"`
-	BeforeDriver string  `query:"before_driver" doc:"needed where the sweep has several drivers"`
-	AfterDriver  string  `query:"after_driver" doc:"needed where the sweep has several drivers"`
-	Margin       int64   `query:"margin_bytes" minimum:"1" default:"16777216" doc:"the difference that does not matter"`
-	Confidence   float64 `query:"confidence" minimum:"0.5" maximum:"0.999" default:"0.95" doc:"the rate at which the verdicts should hold"`
-	Card         int64   `query:"card_bytes" minimum:"0" doc:"the memory of the card that jobs run on; 0 asks about none"`
+	After        string  `query:"after" required:"true" doc:"id of the newer sweep"`
+	Before       string  `query:"before" doc:"id of the baseline sweep; by default, the same cells on the older driver that most agents have"`
+	BeforeDriver string  `query:"before_driver" doc:"driver version; required if the sweep has several"`
+	AfterDriver  string  `query:"after_driver" doc:"driver version; required if the sweep has several"`
+	Margin       int64   `query:"margin_bytes" minimum:"1" default:"16777216" doc:"largest difference in memory that counts as the same"`
+	Confidence   float64 `query:"confidence" minimum:"0.5" maximum:"0.999" default:"0.95" doc:"statistical confidence level"`
+	Card         int64   `query:"card_bytes" minimum:"0" doc:"also list the jobs that no longer fit a GPU with this much memory; 0 to skip"`
 }
 
 func (s *server) registerRollout(h huma.API) {
-	huma.Register(h, huma.Operation{OperationID: "compare-sweeps", Method: http.MethodGet, Path: "/v1/compare", Summary: "Compare two sweeps, cell by cell and term by term"},
+	huma.Register(h, huma.Operation{OperationID: "compare-sweeps", Method: http.MethodGet, Path: "/v1/compare", Summary: "Compare the memory use of two sweeps"},
 		func(ctx context.Context, q *compareSweepsQuery) (*body[SweepComparison], error) {
 			view, at := s.look()
 			doc, err := compareSweeps(view, *q, func() []proto.AgentInfo { return s.onlineAgents(ctx) })
@@ -59,10 +59,10 @@ func (s *server) registerRollout(h huma.API) {
 			}
 			return &body[SweepComparison]{SweepComparison{doc, at}}, nil
 		})
-	huma.Register(h, huma.Operation{OperationID: "repeat", Method: http.MethodPost, Path: "/v1/sweeps/{id}/repeat", Summary: "Record settled cells again"},
+	huma.Register(h, huma.Operation{OperationID: "repeat", Method: http.MethodPost, Path: "/v1/sweeps/{id}/repeat", Summary: "Record finished cells again"},
 		func(ctx context.Context, in *struct {
 			ID   string `path:"id"`
-			Key  string `header:"Idempotency-Key" maxLength:"64" pattern:"^[A-Za-z0-9_-]+$" doc:"made up by the client for this one request; the same again counts once"`
+			Key  string `header:"Idempotency-Key" maxLength:"64" pattern:"^[A-Za-z0-9_-]+$" doc:"unique key chosen by the client; retries with the same key take effect once"`
 			Body Repetition
 		}) (*body[coordinator.SubmitReply], error) {
 			again, ok := s.Sweeps.(Repeater)
@@ -85,10 +85,10 @@ func compareSweeps(v registry.View, q compareSweepsQuery, agents func() []proto.
 	if q.Before == "" {
 		before, driver, newer := rollout.BaseInService(v, after, agents())
 		if newer {
-			return diff.Document{}, fmt.Errorf("%w: what has settled before %s is of newer drivers, and a driver is held against an older one; name the sweep to compare it with", diff.ErrInput, q.After)
+			return diff.Document{}, fmt.Errorf("%w: all sweeps that finished before %s used newer drivers; name the sweep to compare it with", diff.ErrInput, q.After)
 		}
 		if before == nil {
-			return diff.Document{}, fmt.Errorf("%w: nothing that has settled before %s has its cells on another stack; name the sweep to compare it with", diff.ErrInput, q.After)
+			return diff.Document{}, fmt.Errorf("%w: no sweep that finished before %s ran the same cells with another driver or torch version; name the sweep to compare it with", diff.ErrInput, q.After)
 		}
 		q.Before, q.BeforeDriver = string(before.ID), driver
 	}

@@ -125,9 +125,9 @@ func New(deps Deps) (http.Handler, error) {
 	s.registerCluster(h)
 	s.registerLifecycle(h)
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok\n") })
-	document(h, plain{"health", "/healthz", "Whether this process answers", "text/plain", nil})
+	document(h, plain{"health", "/healthz", "Liveness check", "text/plain", nil})
 	mux.HandleFunc("GET /readyz", s.readyz)
-	document(h, plain{"ready", "/readyz", "Whether this process has caught up and should be asked", "text/plain", nil})
+	document(h, plain{"ready", "/readyz", "Readiness check: this coordinator has caught up with the raft log", "text/plain", nil})
 	if deps.Metrics != nil {
 		mux.Handle("GET /metrics", deps.Metrics)
 		document(h, plain{"metrics", "/metrics", "Metrics for Prometheus", "text/plain", nil})

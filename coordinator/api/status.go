@@ -28,7 +28,7 @@ type Status struct {
 	Members []registry.Member `json:"members"`
 	// Troubles are the parts of the fleet that this coordinator cannot use; only a
 	// leader has any.
-	Troubles []coordinator.Trouble `json:"troubles,omitempty" doc:"parts of the fleet that the leader cannot use, so that sweeps stand still; the leader alone knows"`
+	Troubles []coordinator.Trouble `json:"troubles,omitempty" doc:"unavailable services that are blocking sweeps; reported only by the leader"`
 }
 
 // Troubled knows what a leader cannot use. Sweeps that have this method are asked.
@@ -50,9 +50,9 @@ type Hasher interface {
 }
 
 func (s *server) registerStatus(h huma.API) {
-	huma.Register(h, huma.Operation{OperationID: "status", Method: http.MethodGet, Path: "/v1/status", Summary: "This coordinator and its cluster"},
+	huma.Register(h, huma.Operation{OperationID: "status", Method: http.MethodGet, Path: "/v1/status", Summary: "Status of this coordinator and its cluster"},
 		func(ctx context.Context, in *struct {
-			Hashes bool `query:"hashes" default:"true" doc:"false leaves out the hashes, which take long for a large state"`
+			Hashes bool `query:"hashes" default:"true" doc:"include the state hashes, which are slow to compute for a large database"`
 		}) (*body[Status], error) {
 			view, at := s.look()
 			out := Status{ID: s.ID, Position: at, Leader: s.Registry.LeaderID(), Version: s.Version,
@@ -71,7 +71,7 @@ func (s *server) registerStatus(h huma.API) {
 			slices.SortFunc(out.Members, func(a, b registry.Member) int { return strings.Compare(a.ID, b.ID) })
 			return &body[Status]{out}, nil
 		})
-	huma.Register(h, huma.Operation{OperationID: "agents", Method: http.MethodGet, Path: "/v1/agents", Summary: "Agents announced now"},
+	huma.Register(h, huma.Operation{OperationID: "agents", Method: http.MethodGet, Path: "/v1/agents", Summary: "List the online agents"},
 		func(ctx context.Context, _ *struct{}) (*body[AgentList], error) {
 			agents, err := s.Agents.Agents(ctx)
 			if err != nil {

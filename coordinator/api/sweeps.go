@@ -59,7 +59,7 @@ func (s *server) registerSweeps(h huma.API) {
 	s.registerRollout(h)
 	huma.Register(h, huma.Operation{OperationID: "submit", Method: http.MethodPost, Path: "/v1/sweeps", Summary: "Submit a matrix", MaxBodyBytes: maxBody},
 		func(ctx context.Context, in *struct {
-			Key  string `header:"Idempotency-Key" maxLength:"64" pattern:"^[A-Za-z0-9_-]+$" doc:"made up by the client for this one request; the same again counts once"`
+			Key  string `header:"Idempotency-Key" maxLength:"64" pattern:"^[A-Za-z0-9_-]+$" doc:"unique key chosen by the client; retries with the same key take effect once"`
 			Body Submission
 		}) (*body[coordinator.SubmitReply], error) {
 			reply, err := s.Sweeps.Submit(ctx, coordinator.SubmitRequest{Source: in.Body.Source, Set: in.Body.Set, Origin: in.Body.Origin, Again: in.Body.Again, Request: in.Key})
@@ -78,7 +78,7 @@ func (s *server) registerSweeps(h huma.API) {
 		})
 	waits := &waits{server: s}
 	s.registerProgress(h, waits)
-	huma.Register(h, huma.Operation{OperationID: "sweep", Method: http.MethodGet, Path: sweepPath, Summary: "Where a sweep stands"},
+	huma.Register(h, huma.Operation{OperationID: "sweep", Method: http.MethodGet, Path: sweepPath, Summary: "Status and results of a sweep"},
 		func(ctx context.Context, in *struct {
 			ID            string `path:"id"`
 			Authorization string `header:"Authorization" hidden:"true"`

@@ -55,9 +55,9 @@ const linkFor = 15 * time.Minute
 
 // TraceURL is an address from which one trace file can be fetched.
 type TraceURL struct {
-	Digest proto.Digest `json:"digest" doc:"what the SHA-256 of the file has to be; whoever fetches it checks"`
+	Digest proto.Digest `json:"digest" doc:"SHA-256 of the file; verify it after downloading"`
 	// URL is good for everybody who has it: a secret until Expires.
-	URL     string      `json:"url" doc:"good for everybody who has it, without a token: keep it out of logs"`
+	URL     string      `json:"url" doc:"presigned URL that works without a token: keep it out of logs"`
 	Expires time.Time   `json:"expires"`
 	Size    proto.Bytes `json:"size_bytes"`
 }
@@ -93,9 +93,9 @@ func (s *server) registerTraces(h huma.API, mux *http.ServeMux) {
 			return &body[TraceList]{TraceList{tracesOf(view, proto.MatrixID(in.Sweep)), at}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "trace-url", Method: http.MethodGet, Path: "/v1/traces/{digest}/url",
-		Summary: "An address of the store from which one trace file can be fetched for a while"},
+		Summary: "Get a temporary S3 download link for a trace file"},
 		func(ctx context.Context, in *struct {
-			Digest string `path:"digest" pattern:"^[0-9a-f]{64}$" doc:"the trace's name"`
+			Digest string `path:"digest" pattern:"^[0-9a-f]{64}$" doc:"SHA-256 of the trace file"`
 		}) (*linkAnswer, error) {
 			link, err := s.link(ctx, proto.Digest(in.Digest))
 			if err != nil {
@@ -104,7 +104,7 @@ func (s *server) registerTraces(h huma.API, mux *http.ServeMux) {
 			return &linkAnswer{Cache: "no-store", Body: link}, nil
 		})
 	mux.HandleFunc("GET /v1/traces/{digest}", s.download)
-	document(h, plain{"trace", "/v1/traces/{digest}", "One trace file, as it is stored", parquetType, []string{"digest"}})
+	document(h, plain{"trace", "/v1/traces/{digest}", "Download a trace file", parquetType, []string{"digest"}})
 }
 
 // tracesOf lists the traces that the registry's runs name, by cell, origin and
@@ -136,7 +136,7 @@ func tracesOf(view registry.View, sweep proto.MatrixID) []TraceEntry {
 func (s *server) download(w http.ResponseWriter, r *http.Request) {
 	digest := proto.Digest(r.PathValue("digest"))
 	if !trace.ValidDigest(digest) {
-		writeProblem(w, problem(http.StatusBadRequest, CodeBadRequest, "a trace is named by 64 lower-case hexadecimal digits"))
+		writeProblem(w, problem(http.StatusBadRequest, CodeBadRequest, "a trace digest must be 64 lower-case hexadecimal digits"))
 		return
 	}
 	content, size, err := s.Traces.Open(r.Context(), digest)
@@ -148,6 +148,6 @@ func (s *server) download(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", parquetType)
 	w.Header().Set("Content-Length", strconv.FormatInt(int64(size), 10))
 	if _, err := io.Copy(w, content); err != nil {
-		s.Log.Warn("trace download broke off", "trace", digest, "error", err)
+		s.Log.Warn("trace download was interrupted", "trace", digest, "error", err)
 	}
 }

@@ -42,13 +42,13 @@ func (w *waits) of(ctx context.Context, state, authorization string, forAgents f
 		return out // agents cannot be announced there either
 	}
 	if w.Registry.LeaderID() == "" {
-		out = append(out, proto.Wait{Reason: proto.WaitNoLeader, Message: "no coordinator leads, so nothing is settled",
-			Advice: "fleetctl cluster status says which do not answer"})
+		out = append(out, proto.Wait{Reason: proto.WaitNoLeader, Message: "the cluster has no leader, so sweeps are paused",
+			Advice: "fleetctl cluster status shows which coordinators are unreachable"})
 	}
 	agents, err := w.recentAgents(ctx)
 	if err != nil {
-		return append(out, proto.Wait{Reason: proto.WaitAgentsUnknown, Message: "which agents there are is not known: the queue (NATS) does not answer the coordinators",
-			Advice: "start it, or look at queue in the coordinators' configuration"})
+		return append(out, proto.Wait{Reason: proto.WaitAgentsUnknown, Message: "cannot list the agents: NATS does not answer the coordinators",
+			Advice: "start NATS, or check queue.url and the credentials in the coordinators' configuration"})
 	}
 	return append(out, forAgents(agents)...)
 }

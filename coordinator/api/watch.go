@@ -77,11 +77,11 @@ const (
 func (s *server) registerWatch(h huma.API, mux *http.ServeMux) {
 	s.Watch = s.Watch.withDefaults()
 	mux.HandleFunc("GET /v1/watch", s.watch)
-	document(h, plain{"watch", "/v1/watch", "Changes as they are applied here, as server-sent events", "text/event-stream", nil})
+	document(h, plain{"watch", "/v1/watch", "Watch changes as server-sent events", "text/event-stream", nil})
 	op := h.OpenAPI().Paths["/v1/watch"].Get
 	for name, about := range map[string]string{
-		"since": "the log position from which on changes are wanted, 0 for all that is there; a Last-Event-ID header counts over it; neither begins now",
-		"kinds": "which kinds, separated by commas: coefficients, boundaries, sweeps, programs; all by default",
+		"since": "raft index to resume from, or 0 for everything; a Last-Event-ID header overrides it; by default only new changes are sent",
+		"kinds": "comma-separated kinds of event: coefficients, boundaries, sweeps, programs; all by default",
 	} {
 		op.Parameters = append(op.Parameters, &huma.Param{Name: name, In: "query", Schema: &huma.Schema{Type: huma.TypeString}, Description: about})
 	}
@@ -91,7 +91,7 @@ func (s *server) registerWatch(h huma.API, mux *http.ServeMux) {
 func (s *server) watch(w http.ResponseWriter, r *http.Request) {
 	since, kinds, p := watched(r)
 	if p == nil && !s.feed.enter(s.Watch.Most) {
-		p = problem(http.StatusServiceUnavailable, CodeTooMany, fmt.Sprintf("%d watch this coordinator already: watch another one", s.Watch.Most))
+		p = problem(http.StatusServiceUnavailable, CodeTooMany, fmt.Sprintf("this coordinator has reached its limit of %d watchers: watch another one", s.Watch.Most))
 	}
 	if p != nil {
 		writeProblem(w, p)
@@ -121,7 +121,7 @@ func watched(r *http.Request) (since *uint64, kinds []registry.ChangeKind, p *Pr
 	if text != "" {
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
-			return nil, nil, problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("%s is a log position, not %q", from, text))
+			return nil, nil, problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("%s must be a raft index, not %q", from, text))
 		}
 		since = &n
 	}
@@ -156,7 +156,7 @@ func (s *server) follow(ctx context.Context, to *stream, since uint64, kinds []r
 		view := s.Registry.View()
 		changed := s.Registry.Changed(view.AppliedIndex)
 		if view.Restored > since && since > 0 {
-			if err := to.send(Event{Kind: EventReset, Index: view.Restored, Message: "a backup was restored: forget what you know, all that is there follows"}); err != nil {
+			if err := to.send(Event{Kind: EventReset, Index: view.Restored, Message: "a backup was restored: discard cached state; the full state follows"}); err != nil {
 				return err
 			}
 			since, sent = 0, registry.Records{}
@@ -168,7 +168,7 @@ func (s *server) follow(ctx context.Context, to *stream, since uint64, kinds []r
 		for waiting := true; waiting; {
 			select {
 			case <-ctx.Done():
-				return to.send(Event{Kind: EventEnd, Index: since, Message: "this coordinator stops; go on at another one with this id as Last-Event-ID", ID: since})
+				return to.send(Event{Kind: EventEnd, Index: since, Message: "this coordinator is shutting down; reconnect to another one with this id as Last-Event-ID", ID: since})
 			case <-beat.C:
 				if err := to.write(": alive\n\n"); err != nil {
 					return err
@@ -243,7 +243,7 @@ func (t *stream) write(text string) error {
 	if time.Since(begin) <= t.limits.Patience {
 		return nil
 	}
-	last, err := json.Marshal(Event{Kind: EventDropped, Message: "you are too slow; come back with the last id that you saw as Last-Event-ID"})
+	last, err := json.Marshal(Event{Kind: EventDropped, Message: "the client reads too slowly; reconnect with the last id received as Last-Event-ID"})
 	if err != nil {
 		return fmt.Errorf("encode an event: %w", err)
 	}

@@ -105,7 +105,7 @@ func TestWatch(t *testing.T) {
 	if rest := collect(t, c.client(leader), api.WatchOptions{Since: &from, Kinds: []string{"boundaries"}}, 1); rest[0].Boundary.SeqLen == boundaries[0].Boundary.SeqLen {
 		t.Error("what was seen comes again")
 	}
-	for query, words := range map[string]string{"kinds=boundary": "kinds are", "since=now": "since is a log position"} {
+	for query, words := range map[string]string{"kinds=boundary": "kinds are", "since=now": "since must be a raft index"} {
 		c.request("GET", leader.URL+"/v1/watch?"+query, "").wantProblem(t, 422, api.CodeBadRequest, words)
 	}
 }

@@ -73,12 +73,12 @@ func (d *Dispatcher) Online() []proto.AgentInfo { return d.agents.list() }
 func (t *Term) auditAgents(ctx context.Context) {
 	agents, err := t.Queue.Agents(ctx)
 	if err != nil {
-		t.Log.Warn("agents cannot be listed, the next audit asks again", "error", err)
+		t.Log.Warn("cannot list the agents, will retry", "error", err)
 		return
 	}
 	now := t.Now()
 	for _, a := range t.agents.set(agents, now) {
-		t.Log.Warn("an agent's clock differs from this coordinator's, and the trace store will refuse it from 15 minutes on: check NTP on both machines; nothing is ordered by it",
+		t.Log.Warn("an agent's clock differs from this coordinator's, and S3 rejects requests at 15 minutes of skew: check NTP on both machines",
 			"agent", a.ID, "host", a.Host, "its_time", time.UnixMilli(a.SeenUnixMS).UTC(), "time_here", now.UTC())
 	}
 	view := t.Registry.View() // after the agents: what one of them runs was committed before
@@ -111,7 +111,7 @@ func unwanted(v registry.View, agents []proto.AgentInfo) map[proto.Pool][]proto.
 func (d *Dispatcher) Stop(ctx context.Context, pool proto.Pool, ids []proto.TaskID, seen uint64) {
 	for some := range slices.Chunk(ids, maxStopped) {
 		if err := d.Queue.Tell(ctx, pool, proto.Control{Stop: some, Seen: proto.Fence(seen)}); err != nil {
-			d.Log.Warn("agents could not be told that tasks are cancelled, the next audit tells them", "tasks", len(ids), "error", err)
+			d.Log.Warn("cannot notify agents of cancelled tasks, will retry", "tasks", len(ids), "error", err)
 			return
 		}
 	}

@@ -55,7 +55,7 @@ func (t *Term) auditTasks(ctx context.Context) error {
 	stale, strangers := compare(view, waiting, t.windows.open)
 	if strangers != t.strangers { // once, not at every audit
 		t.strangers = strangers
-		t.Log.Warn("queue holds tasks of cells that the registry never knew", "tasks", strangers)
+		t.Log.Warn("NATS holds tasks for cells that this fleet does not know", "tasks", strangers)
 	}
 	for _, pool := range slices.Sorted(maps.Keys(stale)) {
 		if err := t.Queue.Remove(ctx, pool, stale[pool]); err != nil {
@@ -79,7 +79,7 @@ func (t *Term) auditTasks(ctx context.Context) error {
 		return nil
 	}
 	now := t.windows.admit(view, lost)
-	t.Log.Warn("open tasks were not in the queue, they are published again", "tasks", len(now), "held", len(lost)-len(now))
+	t.Log.Warn("unfinished tasks were missing from NATS, publishing them again", "tasks", len(now), "held", len(lost)-len(now))
 	t.metrics.republished.Add(float64(len(now)))
 	return t.publish(ctx, now)
 }

@@ -29,7 +29,7 @@ func (t *Term) Issue(ctx context.Context, seen uint64, requests []registry.Issue
 			return fmt.Errorf("issue tasks: %w", err)
 		}
 		if reply.Refused != "" {
-			return fmt.Errorf("issue tasks: the registry refuses: %s", reply.Refused)
+			return fmt.Errorf("issue tasks: request refused: %s", reply.Refused)
 		}
 		for _, task := range reply.Issued {
 			t.metrics.issued.WithLabelValues(string(task.Kind)).Inc()
@@ -64,7 +64,7 @@ func (t *Term) publish(ctx context.Context, tasks []proto.Task) error {
 		switch {
 		case err == nil:
 		case errors.Is(err, queue.ErrFull), errors.Is(err, queue.ErrNoRoom):
-			t.Log.Warn("queue is full, tasks wait for the audit", "tasks", len(tasks), "error", err)
+			t.Log.Warn("queue is full, tasks will be published later", "tasks", len(tasks), "error", err)
 			return nil
 		case errors.Is(err, queue.ErrTooLarge):
 			if err := t.publishSingly(ctx, tasks[:n]); err != nil {

@@ -107,7 +107,7 @@ func (t *Term) StartSweeps(ctx context.Context) error {
 	}
 	agents, err := t.Agents.Agents(ctx)
 	if err != nil { // the audit has said so; orders wait for the next audit, and nothing else waits for them
-		t.Log.Debug("agents that standing orders wait for cannot be listed", "error", err)
+		t.Log.Debug("cannot list the agents to look for new drivers", "error", err)
 		return nil
 	}
 	var seen strings.Builder
@@ -155,7 +155,7 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 	case err != nil:
 		if t.once("refused" + text) {
 			t.metrics.sweeps.WithLabelValues(sweepRefused).Inc()
-			log.Error("standing order cannot be swept on a new stack", "error", err)
+			log.Error("cannot start the automatic sweep for a new driver or torch version", "error", err)
 		}
 		return true, nil
 	case add == nil:
@@ -164,7 +164,7 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 	if most := order.Rollout.Policy.MaxPerDay; startedToday(view, order, t.Now()) >= most {
 		if t.once("held" + text) {
 			t.metrics.sweeps.WithLabelValues(sweepHeld).Inc()
-			log.Warn("new stack waits, the standing order has started its sweeps of the day", "max_per_day", most)
+			log.Warn("automatic sweep postponed: the rollout policy has reached its daily limit", "max_per_day", most)
 		}
 		return false, nil
 	}
@@ -173,16 +173,16 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 		err, reply.Refused = nil, "it has too many cells for one submission"
 	}
 	if err != nil {
-		return false, fmt.Errorf("submit %s for a new stack: %w", add.ID, err)
+		return false, fmt.Errorf("submit %s for a new driver or torch version: %w", add.ID, err)
 	}
 	if reply.Refused != "" {
 		if t.once("refused" + text) {
 			t.metrics.sweeps.WithLabelValues(sweepRefused).Inc()
-			log.Error("standing order cannot be swept on a new stack", "error", reply.Refused)
+			log.Error("cannot start the automatic sweep for a new driver or torch version", "error", reply.Refused)
 		}
 		return true, nil
 	}
 	t.metrics.sweeps.WithLabelValues(sweepQueued).Inc()
-	log.Info("new stack, its sweep starts by itself", "sweep", add.ID, "cells", len(add.Cells), "new", reply.New, "known", reply.Known, "settled", reply.Settled)
+	log.Info("new driver or torch version, starting a sweep automatically", "sweep", add.ID, "cells", len(add.Cells), "new", reply.New, "known", reply.Known, "settled", reply.Settled)
 	return true, nil
 }

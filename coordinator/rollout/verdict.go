@@ -63,7 +63,7 @@ func (t *Term) compareSweep(ctx context.Context, v registry.View, s *registry.Sw
 	}
 	if !ok {
 		if _, _, newer := t.bases.of(v, about); newer && t.once("older driver"+string(about.ID)) {
-			t.Log.Info("sweep is of an older driver than all others of its card, there is no rollout to judge: compare with matrix diff", "sweep", about.ID)
+			t.Log.Info("sweep was not compared automatically, because no sweep on this GPU has an older driver: compare with matrix diff", "sweep", about.ID)
 		}
 		return nil
 	}
@@ -77,7 +77,7 @@ func (t *Term) compareSweep(ctx context.Context, v registry.View, s *registry.Sw
 	for _, id := range slices.Compact([]proto.MatrixID{about.ID, s.ID}) {
 		reply, err := t.Registry.Propose(ctx, registry.Command{SetVerdict: &registry.SetVerdict{ID: id, Verdict: verdict}})
 		if err != nil {
-			return fmt.Errorf("keep the verdict on %s: %w", id, err)
+			return fmt.Errorf("save the verdict on %s: %w", id, err)
 		}
 		if !reply.Accepted || id != about.ID {
 			continue
@@ -110,19 +110,19 @@ func (t *Term) repeatUndecided(ctx context.Context, v registry.View, s *registry
 		return rec == nil || !served[proto.PoolOf(s.Origin, rec.Cell.GPU, rec.Cell.Driver)]
 	})
 	if len(cells) == 0 {
-		t.Log.Warn("undecided cells cannot be repeated, no agent is there for them", "sweep", s.ID)
+		t.Log.Warn("inconclusive cells cannot be repeated: no agent with their GPU and driver is online", "sweep", s.ID)
 		return nil
 	}
 	add, err := Repeat(v, s, cells, min(policy.Repeats, most))
 	if err != nil {
-		return fmt.Errorf("repeat the undecided cells of %s: %w", s.ID, err)
+		return fmt.Errorf("repeat the inconclusive cells of %s: %w", s.ID, err)
 	}
 	add.ID = s.ID + "-repeat"
 	reply, err := t.Registry.Propose(ctx, registry.Command{AddSweep: add})
 	if err != nil {
-		return fmt.Errorf("repeat the undecided cells of %s: %w", s.ID, err)
+		return fmt.Errorf("repeat the inconclusive cells of %s: %w", s.ID, err)
 	}
-	t.Log.Info("undecided cells are recorded again", "sweep", add.ID, "of", s.ID, "cells", len(add.Cells), "repeats", add.Rollout.Trigger.Repeats, "refused", reply.Refused)
+	t.Log.Info("inconclusive cells are recorded again", "sweep", add.ID, "of", s.ID, "cells", len(add.Cells), "repeats", add.Rollout.Trigger.Repeats, "refused", reply.Refused)
 	return nil
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // errNoCell is returned for a cell that nothing is known of.
-var errNoCell = errors.New("there is no such cell here; a sweep's page shows its cells, also those that are not settled")
+var errNoCell = errors.New("there is no such cell; a sweep's page lists all its cells, including unfinished ones")
 
 // cellData is what the view of a cell shows.
 type cellData struct {
@@ -79,19 +79,19 @@ func stateText(s proto.CellState) string {
 	case proto.CellRunning:
 		return "A run of it is queued or under way."
 	case proto.CellRecorded:
-		return "It was recorded; its boundary is being looked for."
+		return "The run is recorded, and its boundary is being computed."
 	case proto.CellPredicted:
-		return "Replay named the boundary; no probe was asked for, or none has come back."
+		return "The boundary is computed from a recording, and not verified by real runs."
 	case proto.CellCertified:
-		return "Probes passed at the boundary and failed one step below."
+		return "Test runs fitted at the boundary and ran out of memory one step below."
 	case proto.CellBisected:
-		return "Probes alone found one edge; whether larger quotas fail again is not known."
+		return "Found by bisection with test runs. A larger quota may still run out of memory."
 	case proto.CellAdaptive:
-		return "The workload passes below what replay says: it goes another way when memory is short."
+		return "The job fits in less than predicted, because it switches algorithm when memory is short."
 	case proto.CellFailed:
 		return "Once the cause is gone, submit the matrix with --again to retry this cell."
 	case proto.CellCancelled:
-		return "Every sweep that wanted it was cancelled."
+		return "Every sweep that included this cell was cancelled."
 	}
 	return string(s)
 }

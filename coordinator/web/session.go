@@ -65,7 +65,7 @@ func (s *site) signIn(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	next, token := here(r.PostForm.Get("next")), strings.TrimSpace(r.PostForm.Get("token"))
-	form := signInData{Next: next, Message: "paste a token: fleetctl token new makes one"}
+	form := signInData{Next: next, Message: "paste a token: create one with fleetctl token new"}
 	if token == "" || len(token) > longestToken || strings.ContainsAny(token, " ;,\"\\\r\n\t") {
 		s.render(w, r, shown{"sign-in", http.StatusUnauthorized, form})
 		return

@@ -141,7 +141,7 @@ func subjectName(c proto.CellReport) string {
 }
 
 // errNoSubject keeps a shared address from being answered for another workload.
-var errNoSubject = errors.New("this fleet does not know the workload that the address names: choose one under Questions")
+var errNoSubject = errors.New("this fleet does not know the workload in this URL: choose one under Questions")
 
 // chosen is the subject that an address names, or the first if it names none.
 func chosen(all []subject, key string) (subject, error) {

@@ -16,21 +16,21 @@ tests:
         alertname: OOMFleetNoLeader
         exp_alerts:
           - exp_labels: {severity: page}
-            exp_annotations: {summary: 'No coordinator leads, so nothing is settled', do: fleetctl cluster status says which do not answer}
+            exp_annotations: {summary: 'The cluster has no leader, so sweeps are paused', do: fleetctl cluster status shows which coordinators are unreachable}
       - eval_time: 15m
         alertname: OOMFleetPartRefuses
         exp_alerts:
           - exp_labels: {severity: page, part: queue}
-            exp_annotations: {summary: 'The leader cannot use queue, and sweeps wait for it', do: the page's start and fleetctl matrix status say why}
+            exp_annotations: {summary: 'The leader cannot use queue, and sweeps wait for it', do: run fleetctl cluster status to see the error}
       - {eval_time: 65m, alertname: OOMFleetRolloutChanged, exp_alerts: []}
       - eval_time: 75m
         alertname: OOMFleetRolloutChanged
         exp_alerts:
           - exp_labels: {severity: ticket, origin: measured}
-            exp_annotations: {summary: A new stack needs another amount of memory than the one before, do: 'the page''s start has the verdict, and which jobs no longer fit'}
+            exp_annotations: {summary: A new driver or torch version changed GPU memory use, do: 'run fleetctl matrix diff NAME to see by how much, and which jobs no longer fit'}
       - {eval_time: 60m, alertname: OOMFleetStandsStill, exp_alerts: []}
       - eval_time: 100m
         alertname: OOMFleetStandsStill
         exp_alerts:
           - exp_labels: {severity: ticket}
-            exp_annotations: {summary: 'Runs are asked for, and no result has come for an hour', do: 'the sweep''s page says what it waits for, an agent of its driver most likely'}
+            exp_annotations: {summary: 'Tasks are waiting, but none has finished for an hour', do: 'fleetctl matrix status NAME says why; usually no agent with that driver is online'}

@@ -39,7 +39,7 @@ type Authority struct {
 func NewAuthority(name string, valid time.Duration) (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("make the authority's key: %w", err)
+		return nil, fmt.Errorf("generate the certificate authority's key: %w", err)
 	}
 	template, err := newTemplate(name, valid)
 	if err != nil {
@@ -49,7 +49,7 @@ func NewAuthority(name string, valid time.Duration) (*Authority, error) {
 	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("make the authority: %w", err)
+		return nil, fmt.Errorf("create the certificate authority: %w", err)
 	}
 	return newAuthority(der, key)
 }
@@ -57,7 +57,7 @@ func NewAuthority(name string, valid time.Duration) (*Authority, error) {
 func newAuthority(der []byte, key *ecdsa.PrivateKey) (*Authority, error) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("read the authority: %w", err)
+		return nil, fmt.Errorf("read the certificate authority: %w", err)
 	}
 	return &Authority{cert, key, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})}, nil
 }
@@ -66,28 +66,28 @@ func newAuthority(der []byte, key *ecdsa.PrivateKey) (*Authority, error) {
 // owner may read: whoever has it signs members of the fleet.
 func ReadAuthority(certFile, keyFile string) (*Authority, error) {
 	if err := secret.Private(keyFile); err != nil {
-		return nil, fmt.Errorf("read the authority's key: %w", err)
+		return nil, fmt.Errorf("read the certificate authority's key: %w", err)
 	}
 	certText, err := os.ReadFile(certFile)
 	if err != nil {
-		return nil, fmt.Errorf("read the authority: %w", err)
+		return nil, fmt.Errorf("read the certificate authority: %w", err)
 	}
 	keyText, err := os.ReadFile(keyFile)
 	if err != nil {
-		return nil, fmt.Errorf("read the authority's key: %w", err)
+		return nil, fmt.Errorf("read the certificate authority's key: %w", err)
 	}
 	certBlock, _ := pem.Decode(certText)
 	keyBlock, _ := pem.Decode(keyText)
 	if certBlock == nil || keyBlock == nil {
-		return nil, fmt.Errorf("read the authority: %s and %s are not both in PEM form", certFile, keyFile)
+		return nil, fmt.Errorf("read the certificate authority: %s and %s are not both in PEM form", certFile, keyFile)
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(keyBlock.Bytes)
 	if err != nil {
-		return nil, errors.New("read the authority's key: it is no PKCS #8 key")
+		return nil, errors.New("read the certificate authority's key: not a PKCS #8 key")
 	}
 	key, ok := parsed.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, fmt.Errorf("read the authority's key: it is a %T, not an ECDSA key", parsed)
+		return nil, fmt.Errorf("read the certificate authority's key: it is a %T, not an ECDSA key", parsed)
 	}
 	return newAuthority(certBlock.Bytes, key)
 }
@@ -148,11 +148,11 @@ func (a *Authority) issue(to files, hosts []string, valid time.Duration, usages 
 
 func newTemplate(name string, valid time.Duration) (*x509.Certificate, error) {
 	if valid <= 0 {
-		return nil, fmt.Errorf("make a certificate: a validity of %s is none", valid)
+		return nil, fmt.Errorf("create a certificate: the validity period must be positive, not %s", valid)
 	}
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
 	if err != nil {
-		return nil, fmt.Errorf("draw a serial number: %w", err)
+		return nil, fmt.Errorf("generate a serial number: %w", err)
 	}
 	now := time.Now()
 	return &x509.Certificate{SerialNumber: serial, Subject: pkix.Name{CommonName: name},

@@ -49,7 +49,7 @@ func (f Files) Client() (*tls.Config, error) {
 // as a server and as a client in one.
 func (f Files) Mutual() (*tls.Config, error) {
 	if f.CA == "" {
-		return nil, errors.New("mutual TLS needs the authority of the others: name its ca_file")
+		return nil, errors.New("mutual TLS needs a certificate authority: set ca_file")
 	}
 	cfg, err := f.Server()
 	if err != nil {
@@ -78,7 +78,7 @@ func (f Files) pair() (tls.Certificate, error) {
 func (f Files) Pool() (*x509.CertPool, error) {
 	text, err := os.ReadFile(f.CA)
 	if err != nil {
-		return nil, fmt.Errorf("read the authority: %w", err)
+		return nil, fmt.Errorf("read the certificate authority: %w", err)
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {

@@ -53,7 +53,7 @@ func (a *App) Explain(err error) error {
 		return exitcode.WrongInput(err)
 	}
 	if p.Code == api.CodeNoLeader {
-		return fmt.Errorf("%w; fleetctl cluster status says which are silent", err)
+		return fmt.Errorf("%w; fleetctl cluster status shows which coordinators are unreachable", err)
 	}
 	return fmt.Errorf("%w", err)
 }
@@ -69,17 +69,17 @@ func (a *App) unreached(err error) string {
 	case err == nil:
 		return ""
 	case errors.As(err, &authority):
-		return "it is running, and its certificate is of an authority that is not trusted here: name the fleet's with --ca or OOMFLEET_CA"
+		return "its certificate is signed by an unknown certificate authority: pass the fleet's ca.pem with --ca or OOMFLEET_CA"
 	case errors.As(err, &host):
-		return "it is running: ask it by a name of its certificate, or make one for this name with fleetctl secure certificate --host"
+		return "its certificate is not valid for this host name: use a name that the certificate lists, or issue a new one with fleetctl secure certificate --host"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return "it is running: renew its certificate, or set this machine's clock"
+		return "its certificate is expired or not yet valid: renew its certificate, or correct this machine's clock"
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return "it speaks plain http: write http:// in --server or OOMFLEET_SERVER"
+		return "it does not use TLS: write http:// in --server or OOMFLEET_SERVER"
 	case strings.Contains(named, "http://") && strings.Contains(err.Error(), "400 Bad Request"):
-		return "a coordinator with TLS is asked with https:// in --server or OOMFLEET_SERVER"
+		return "if the coordinator uses TLS, write https:// in --server or OOMFLEET_SERVER"
 	case errors.Is(err, syscall.ECONNREFUSED) && named == "":
-		return "that is the address where none is named: name your fleet's with --server or OOMFLEET_SERVER, or start one with fleetctl dev"
+		return "that is the default address: set your fleet's with --server or OOMFLEET_SERVER, or start a fleet with fleetctl dev"
 	}
 	return ""
 }
@@ -108,10 +108,10 @@ func UntilLeader[T any](ctx context.Context, ask func(context.Context) (T, error
 
 // ServerFlag adds --server to a command that talks to a fleet.
 func (a *App) ServerFlag(c *cobra.Command) {
-	c.PersistentFlags().StringVar(&a.Server, "server", "", "coordinators' API, URLs with commas (default $OOMFLEET_SERVER, then http://127.0.0.1:7400)")
+	c.PersistentFlags().StringVar(&a.Server, "server", "", "comma-separated coordinator URLs (default $OOMFLEET_SERVER, then http://127.0.0.1:7400)")
 	c.PersistentFlags().StringVar(&a.tokenFile, "token-file", "", "file with the API token (default $OOMFLEET_TOKEN_FILE; or the token in $OOMFLEET_TOKEN)")
-	c.PersistentFlags().StringVar(&a.ca, "ca", "", "PEM file of the authority to trust, for https (default $OOMFLEET_CA)")
-	c.PersistentFlags().BoolVar(&a.insecure, "insecure", false, "send the token over plain http beyond this machine")
+	c.PersistentFlags().StringVar(&a.ca, "ca", "", "PEM file of the certificate authority to trust for https (default $OOMFLEET_CA)")
+	c.PersistentFlags().BoolVar(&a.insecure, "insecure", false, "allow sending the token to other machines without TLS")
 }
 
 // The environment variables of a client's access. A token has no flag: command
@@ -132,7 +132,7 @@ func (a *App) access() (api.Access, error) {
 	if path != "" {
 		var err error
 		if access.Token, err = secret.ReadFile(path); err != nil {
-			return access, fmt.Errorf("the token: %w", err)
+			return access, fmt.Errorf("load the API token: %w", err)
 		}
 	}
 	ca := a.ca
@@ -144,7 +144,7 @@ func (a *App) access() (api.Access, error) {
 	}
 	var err error
 	if access.TLS, err = (certs.Files{CA: ca}).Client(); err != nil {
-		return access, fmt.Errorf("whom to trust (--ca): %w", err)
+		return access, fmt.Errorf("load the certificate authority (--ca): %w", err)
 	}
 	return access, nil
 }

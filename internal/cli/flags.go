@@ -22,6 +22,10 @@ func flagNames(flags *pflag.FlagSet, name string) pflag.NormalizedName {
 		}
 	case "out":
 		name = "output"
+	case "card":
+		if flags.Name() == "diff" { // elsewhere it selects a GPU
+			name = "card-memory"
+		}
 	case "cap-kind", "quota-kind":
 		name = "kind"
 	}
@@ -106,7 +110,7 @@ func ParseAmountFlag(flag, text string) (proto.Bytes, error) {
 	case b <= 0:
 		return 0, exitcode.Usagef("%s is %d bytes, and must be more than 0", flag, int64(b))
 	case b < proto.MiB:
-		return 0, exitcode.Usagef("%s is %d bytes, less than any run takes: amounts are bytes, or a number with MiB or GiB", flag, int64(b))
+		return 0, exitcode.Usagef("%s is %d bytes, too small for any job: add a unit such as MiB or GiB", flag, int64(b))
 	}
 	return b, nil
 }
@@ -115,10 +119,10 @@ func ParsePairs(flag string, texts []string, into map[string]string) error {
 	for _, text := range texts {
 		name, value, ok := strings.Cut(text, "=")
 		if !ok || name == "" {
-			return fmt.Errorf("%s takes KEY=VALUE, not %q", flag, text)
+			return fmt.Errorf("%s must be KEY=VALUE, not %q", flag, text)
 		}
 		if old, twice := into[name]; twice && old != value {
-			return fmt.Errorf("%s names %s twice with different values", flag, name)
+			return fmt.Errorf("%s sets %s twice with different values", flag, name)
 		}
 		into[name] = value
 	}

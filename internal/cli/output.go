@@ -42,7 +42,7 @@ func WriteJSON(w io.Writer, v any) error {
 	e.SetIndent("", "  ")
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
-		return fmt.Errorf("write the document: %w", err)
+		return fmt.Errorf("write the JSON output: %w", err)
 	}
 	return nil
 }

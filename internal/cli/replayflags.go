@@ -20,7 +20,7 @@ type ReplayFlags struct {
 // Add declares the flags.
 func (f *ReplayFlags) Add(c *cobra.Command) {
 	KindFlag(c, &f.Kind, "allocator", "what the quota limits: allocator, device or process")
-	c.Flags().StringArrayVar(&f.Env, "env", nil, "KEY=VALUE, an allocator variable to replay under; may be repeated")
+	c.Flags().StringArrayVar(&f.Env, "env", nil, "allocator environment variable to assume, as KEY=VALUE; may be repeated")
 }
 
 // Apply returns the run under the flags.
@@ -62,9 +62,9 @@ type CellFlags struct {
 // Add declares the flags.
 func (f *CellFlags) Add(c *cobra.Command) {
 	fl := c.Flags()
-	fl.IntVar(&f.SeqLen, "seq-len", 0, "the run's sequence length, where the recording does not say")
-	fl.IntVar(&f.Batch, "batch", 1, "sequences at once, with --seq-len")
-	fl.IntVar(&f.Chunk, "chunk-size", 0, "trunk chunk size, with --seq-len; 0 for none")
+	fl.IntVar(&f.SeqLen, "seq-len", 0, "sequence length of the run, if the recording lacks it")
+	fl.IntVar(&f.Batch, "batch", 1, "batch size of the run, with --seq-len")
+	fl.IntVar(&f.Chunk, "chunk-size", 0, "ESMFold chunk size of the run, with --seq-len; 0 for none")
 }
 
 // Set fills in what the recording does not say, and refuses to contradict it.
@@ -73,9 +73,9 @@ func (f *CellFlags) Set(path string, meta *trace.Meta) error {
 	case f.SeqLen == 0:
 		return nil
 	case f.SeqLen < 1 || f.Batch < 1 || f.Chunk < 0:
-		return exitcode.Usagef("--seq-len and --batch are at least 1, --chunk-size at least 0")
+		return exitcode.Usagef("--seq-len and --batch must be at least 1, --chunk-size at least 0")
 	case cell.SeqLen != 0 && (cell.SeqLen != f.SeqLen || cell.Batch != f.Batch || cell.ChunkSize != f.Chunk):
-		return exitcode.Usagef("%s is of %s, and not of what --seq-len, --batch and --chunk-size say", path, cell)
+		return exitcode.Usagef("%s was recorded with %s, which does not match --seq-len, --batch and --chunk-size", path, cell)
 	default:
 		cell.SeqLen, cell.Batch, cell.ChunkSize = f.SeqLen, f.Batch, f.Chunk
 	}

@@ -113,9 +113,9 @@ func TellTroubles(ctx context.Context, w io.Writer, client *api.Client) error {
 // AgentsUnknown is why a list of agents was not had within a limit. Nobody but
 // the queue has it, which each coordinator in turn waits for.
 func AgentsUnknown(err error, limit time.Duration) error {
-	const what = "which agents there are is not known: "
+	const what = "cannot list the agents: "
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%sno answer within %.0f s; does the queue (NATS) answer the coordinators?", what, limit.Seconds())
+		return fmt.Errorf("%sno answer within %.0f s; check that the coordinators can reach NATS", what, limit.Seconds())
 	}
 	return fmt.Errorf("%s%w", what, err)
 }

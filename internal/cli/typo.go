@@ -81,7 +81,7 @@ func missingFlags(c *cobra.Command, err error) (error, bool) {
 	for _, m := range flagWord.FindAllStringSubmatch(names, -1) {
 		flags = append(flags, "--"+m[1])
 	}
-	return exitcode.Usagef("%s wants %s; see %s --help", c.CommandPath(), strings.Join(flags, " and "), c.CommandPath()), true
+	return exitcode.Usagef("%s requires %s; see %s --help", c.CommandPath(), strings.Join(flags, " and "), c.CommandPath()), true
 }
 
 // noSuchSweep names the sweep that a misspelt id or name may have been meant for.
@@ -117,5 +117,5 @@ func (a *App) NotCancelled(ctx context.Context, client *api.Client, name string,
 	if len(ids) == 0 {
 		return noSuchSweep(name, list.Sweeps)
 	}
-	return exitcode.Usagef("%q is the name of a matrix; name the sweep to cancel by its id:\n%s", name, strings.Join(ids, "\n"))
+	return exitcode.Usagef("%q is the name of a matrix; to cancel one of its sweeps, give the sweep's id:\n%s", name, strings.Join(ids, "\n"))
 }

@@ -31,7 +31,7 @@ func (a *App) versionCommand() *cobra.Command {
 	var notices bool
 	c := &cobra.Command{Use: "version", Short: "Print the version of this build", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return a.printVersion(notices) }}
-	c.Flags().BoolVar(&notices, "notices", false, "also print the licences of the libraries in it")
+	c.Flags().BoolVar(&notices, "notices", false, "also print the licences of the bundled libraries")
 	return c
 }
 

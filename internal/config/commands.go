@@ -16,7 +16,7 @@ type Commands map[string]proto.Command
 // UnmarshalYAML takes each argument as it is written: 1e-4, null and no stay text.
 func (c *Commands) UnmarshalYAML(n *yaml.Node) error {
 	if n.Kind != yaml.MappingNode {
-		return errors.New(`commands has a name for each command, like fold: [python, fold.py, --length, "{seq_len}"]`)
+		return errors.New(`commands must map names to commands, like fold: [python, fold.py, --length, "{seq_len}"]`)
 	}
 	*c = Commands{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -35,7 +35,7 @@ func (c *Commands) UnmarshalYAML(n *yaml.Node) error {
 // Add checks a command and adds it.
 func (c Commands) Add(name string, words proto.Command) error {
 	if c[name] != nil {
-		return errors.New("the name stands twice")
+		return errors.New("duplicate name")
 	}
 	if err := proto.CheckCommandName(name); err != nil {
 		return err
@@ -52,14 +52,14 @@ func wordsOf(list *yaml.Node) (words proto.Command, err error) {
 		list = list.Alias
 	}
 	if list.Kind != yaml.SequenceNode {
-		return nil, errors.New(`no shell splits a command: write a list, like [python, fold.py, --length, "{seq_len}"]`)
+		return nil, errors.New(`commands do not run in a shell: write a list, like [python, fold.py, --length, "{seq_len}"]`)
 	}
 	for i, word := range list.Content {
 		if word.Alias != nil {
 			word = word.Alias
 		}
 		if word.Kind != yaml.ScalarNode {
-			return nil, fmt.Errorf(`item %d is no text for YAML: put it in quotes, like "{seq_len}"`, i+1)
+			return nil, fmt.Errorf(`item %d is not a YAML string: put it in quotes, like "{seq_len}"`, i+1)
 		}
 		words = append(words, word.Value)
 	}

@@ -17,16 +17,16 @@ commands:
 		t.Fatalf("%+v, %v", f, err)
 	}
 	for text, want := range map[string]string{
-		"fold: python fold.py":           "commands.fold: no shell splits",
+		"fold: python fold.py":           "commands.fold: commands do not run in a shell",
 		"fold: [python fold.py]":         "put commas between",
-		"fold: [python, {seq_len}]":      "item 2 is no text",
-		`fold: [python, "{length}"]`:     "{length} stands for nothing",
+		"fold: [python, {seq_len}]":      "item 2 is not a YAML string",
+		`fold: [python, "{length}"]`:     "{length} is not a placeholder",
 		`fold: [python, "a\nb"]`:         "line break",
 		"fold: []":                       "names no program",
 		"esmfold: [python]":              "built-in workload",
 		`"a:b": [python]`:                "not a valid command name",
-		"fold: [python]\n  fold: [perl]": "twice",
-		"- python":                       "a name for each command",
+		"fold: [python]\n  fold: [perl]": "duplicate name",
+		"- python":                       "must map names to commands",
 	} {
 		if _, err := Parse([]byte(head + text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)

@@ -189,7 +189,7 @@ func Parse(source []byte) (*Fleet, error) {
 	for err == nil { // an empty document, as after a last ---, is none
 		var next yaml.Node
 		if err = d.Decode(&next); err == nil && !empty(&next) {
-			return nil, fmt.Errorf("line %d: a second document begins here, which would be passed over: one file is the whole configuration, so join the two", next.Line)
+			return nil, fmt.Errorf("line %d: a second document begins here; the configuration must be one YAML document, so merge them", next.Line)
 		}
 	}
 	if !errors.Is(err, io.EOF) {
@@ -225,7 +225,7 @@ func (f *Fleet) Validate() error {
 		bad("queue.url is missing: write nats://host:4222")
 	}
 	if l := f.Queue.Lease; l != 0 && l < time.Second {
-		bad("queue.lease %s is shorter than 1s, which a busy network takes to renew it", l)
+		bad("queue.lease %s must be at least 1s, to allow for network delays", l)
 	}
 	switch t := f.Traces; {
 	case t.URL != "" && t.Dir != "":
@@ -233,31 +233,31 @@ func (f *Fleet) Validate() error {
 	case t.URL == "" && t.Dir == "":
 		bad("traces has neither url (an S3 service) nor dir (a shared folder)")
 	case t.PublicURL != "" && t.URL == "":
-		bad("traces.public_url is of an S3 service, and a folder has none")
+		bad("traces.public_url applies only to S3 (traces.url), not to traces.dir")
 	case t.URL == "" && (t.Role || t.PathStyle || t.Checksum != ""):
-		bad("traces.role, traces.path_style and traces.checksum are of an S3 service, and a folder has none")
+		bad("traces.role, traces.path_style and traces.checksum apply only to S3 (traces.url), not to traces.dir")
 	case t.KeysFile != "" && (t.URL == "" || t.Role):
-		bad("traces.keys_file goes with neither traces.dir nor traces.role: keep one")
+		bad("traces.keys_file cannot be used with traces.dir or traces.role: keep one")
 	case t.Checksum != "" && t.Checksum != "crc32c" && t.Checksum != "md5":
-		bad("traces.checksum is crc32c or md5, not %q", t.Checksum)
+		bad("traces.checksum must be crc32c or md5, not %q", t.Checksum)
 	case t.URL != "" && t.Bucket == "":
 		bad("traces.bucket is missing")
 	case t.Keep != 0 && t.Keep < 24*time.Hour:
-		bad("traces.keep %s is shorter than 24h, which an agent that waits for its queue may need", t.Keep)
+		bad("traces.keep %s must be at least 24h, so that uploads outlast a NATS outage", t.Keep)
 	case t.Dir != "" && !filepath.IsAbs(t.Dir):
 		bad("traces.dir %q must be an absolute path", t.Dir)
 	}
 	if n := f.forming(); n == 0 || n%2 == 0 {
-		bad("%d coordinators: name one or three (with two, losing either stops the fleet)", n)
+		bad("%d coordinators: configure one or three (with two, losing either stops the fleet)", n)
 	}
 	if h := f.Cluster.Heartbeat; h != 0 && h < 50*time.Millisecond {
-		bad("cluster.heartbeat %s is shorter than 50ms, which a busy machine takes to answer", h)
+		bad("cluster.heartbeat %s must be at least 50ms, to allow for busy machines", h)
 	}
 	if d := f.Cluster.RemoveDeadAfter; d > 0 && d < time.Minute {
-		bad("cluster.remove_dead_after %s is shorter than 1m: a restart takes longer", d)
+		bad("cluster.remove_dead_after %s must be at least 1m, to allow for restarts", d)
 	}
 	if f.Queue.Replicas < 0 || f.Queue.Replicas > 5 {
-		bad("queue.replicas %d: NATS keeps 1 to 5", f.Queue.Replicas)
+		bad("queue.replicas %d must be 1 to 5", f.Queue.Replicas)
 	}
 	seen := map[string]bool{}
 	for i, c := range f.Coordinators {
@@ -265,7 +265,7 @@ func (f *Fleet) Validate() error {
 			bad("coordinators[%d].id %q: use lower-case letters, digits, - and _", i, c.ID)
 		}
 		if seen[c.ID] {
-			bad("coordinators[%d].id %q stands twice", i, c.ID)
+			bad("coordinators[%d].id %q is listed twice", i, c.ID)
 		}
 		seen[c.ID] = true
 		if _, _, err := net.SplitHostPort(c.Raft); err != nil {
@@ -287,7 +287,7 @@ func (f *Fleet) Validate() error {
 			bad("simulated[%d].context_offset: %w", i, err)
 		}
 		if offset != 0 && !strings.HasSuffix(d.Driver, "-synthetic") {
-			bad("simulated[%d]: only a driver whose name ends in -synthetic may have a context_offset, %q was recorded as it is", i, d.Driver)
+			bad("simulated[%d]: context_offset requires a driver name that ends in -synthetic, not %q", i, d.Driver)
 		}
 	}
 	return errors.Join(append(errs, f.guards()...)...)

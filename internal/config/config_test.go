@@ -42,7 +42,7 @@ func TestValidateNamesTheField(t *testing.T) {
 		"no bucket":        {func(f *Fleet) { f.Traces = Traces{URL: "http://s3:9000"} }, "bucket"},
 		"relative dir":     {func(f *Fleet) { f.Traces.Dir = "traces" }, "absolute"},
 		"two members":      {func(f *Fleet) { f.Coordinators = append(f.Coordinators, f.Coordinators[0]) }, "one or three"},
-		"same id":          {func(f *Fleet) { f.Coordinators = append(f.Coordinators, f.Coordinators[0]) }, "stands twice"},
+		"same id":          {func(f *Fleet) { f.Coordinators = append(f.Coordinators, f.Coordinators[0]) }, "is listed twice"},
 		"raft address":     {func(f *Fleet) { f.Coordinators[0].Raft = "localhost" }, "host:port"},
 		"api without port": {func(f *Fleet) { f.Coordinators[0].API = "http://x" }, "URL with a port"},
 		"no data":          {func(f *Fleet) { f.Coordinators[0].DataDir = "" }, "data_dir"},
@@ -98,12 +98,12 @@ func TestCoordinatorByID(t *testing.T) {
 func TestReadable(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "the file is empty; fleetctl config init writes one",
-		"foo: 1\nqueue: {bar: 2, lease: x}\ncoordinators:\n  - {id: a, zzz: 1}\n": "line 1: there is no key \"foo\" here\nline 2: there is no key \"bar\" here\n" +
-			"line 2: \"x\" does not fit here; a time is a number with a unit, like 30s or 5m\nline 4: there is no key \"zzz\" here",
-		"queue: [1]\n":         "line 1: a list does not fit here; it takes keys with values",
-		"coordinators: 5\n":    "line 1: \"5\" does not fit here; it takes a list",
-		"apiVersion: {a: b}\n": "line 1: a mapping does not fit here; it takes a single value",
-		"insecure: maybe\n":    "line 1: \"maybe\" does not fit here; it takes true or false",
+		"foo: 1\nqueue: {bar: 2, lease: x}\ncoordinators:\n  - {id: a, zzz: 1}\n": "line 1: unknown key \"foo\"\nline 2: unknown key \"bar\"\n" +
+			"line 2: \"x\" is not valid here; expected a duration, like 30s or 5m\nline 4: unknown key \"zzz\"",
+		"queue: [1]\n":         "line 1: a list is not valid here; expected keys with values",
+		"coordinators: 5\n":    "line 1: \"5\" is not valid here; expected a list",
+		"apiVersion: {a: b}\n": "line 1: a mapping is not valid here; expected a single value",
+		"insecure: maybe\n":    "line 1: \"maybe\" is not valid here; expected true or false",
 		"a: [\n":               "line 2: did not find expected node content",
 	} {
 		if _, err := Parse([]byte(text)); err == nil || err.Error() != want {

@@ -13,7 +13,7 @@ import (
 func (t Traces) Keys() (access string, key secret.Text, err error) {
 	access, key = os.Getenv(EnvAccessKey), secret.Of(os.Getenv(EnvSecretKey))
 	if (access == "") != key.Empty() {
-		return "", secret.Text{}, fmt.Errorf("the trace store's keys are not whole: $%s and $%s go together", EnvAccessKey, EnvSecretKey)
+		return "", secret.Text{}, fmt.Errorf("incomplete S3 keys: $%s and $%s must be set together", EnvAccessKey, EnvSecretKey)
 	}
 	if access != "" || t.KeysFile == "" {
 		return access, key, nil

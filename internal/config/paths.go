@@ -23,11 +23,11 @@ func (f *Fleet) atHome() error {
 		case first == "~" || first == "$HOME" || first == "${HOME}":
 			home, err := os.UserHomeDir()
 			if err != nil {
-				return fmt.Errorf("%q: this user has no home folder (%w); write the whole path", *path, err)
+				return fmt.Errorf("%q: this user has no home folder (%w); use an absolute path", *path, err)
 			}
 			*path = filepath.Join(home, rest)
 		case strings.HasPrefix(first, "~") || strings.HasPrefix(first, "$"):
-			return fmt.Errorf("%q: write the whole path; of what a shell puts in, only ~ and $HOME are known here", *path)
+			return fmt.Errorf("%q: use an absolute path; only ~ and $HOME are expanded", *path)
 		}
 	}
 	return nil

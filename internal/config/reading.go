@@ -16,16 +16,16 @@ func readable(err error) error {
 	text := err.Error()
 	for _, w := range []struct{ found, said string }{
 		{`^yaml: (construct errors: )?`, ``},
-		{`found character that cannot start any token`, `a character that begins no value, such as a tab: YAML indents with spaces`},
-		{`field (\S+) not found in type config\.\w+`, `there is no key "$1" here`},
-		{`cannot construct !!seq into (\S+)`, `a list does not fit here, $1`},
-		{`cannot construct !!map into (\S+)`, `a mapping does not fit here, $1`},
-		{"cannot construct !!\\w+ `([^`]*)` into (\\S+)", `"$1" does not fit here, $2`},
-		{`, time\.Duration\b`, `; a time is a number with a unit, like 30s or 5m`},
-		{`, bool\b`, `; it takes true or false`},
-		{`, \[\]\S+?(;|$)`, `; it takes a list$1`},
-		{`, (string|int)\b`, `; it takes a single value`},
-		{`, config\.\w+`, `; it takes keys with values`},
+		{`found character that cannot start any token`, `invalid character, such as a tab: YAML indents with spaces`},
+		{`field (\S+) not found in type config\.\w+`, `unknown key "$1"`},
+		{`cannot construct !!seq into (\S+)`, `a list is not valid here, $1`},
+		{`cannot construct !!map into (\S+)`, `a mapping is not valid here, $1`},
+		{"cannot construct !!\\w+ `([^`]*)` into (\\S+)", `"$1" is not valid here, $2`},
+		{`, time\.Duration\b`, `; expected a duration, like 30s or 5m`},
+		{`, bool\b`, `; expected true or false`},
+		{`, \[\]\S+?(;|$)`, `; expected a list$1`},
+		{`, (string|int)\b`, `; expected a single value`},
+		{`, config\.\w+`, `; expected keys with values`},
 	} {
 		text = regexp.MustCompile(w.found).ReplaceAllString(text, w.said)
 	}

@@ -58,28 +58,28 @@ func (f *Fleet) guards() []error {
 		TLSFiles
 	}{{"queue", f.Queue.TLSFiles}, {"api", f.API.TLSFiles}, {"raft", f.Raft}} {
 		if (files.CertFile == "") != (files.KeyFile == "") {
-			bad("%s.cert_file and %s.key_file go together", files.name, files.name)
+			bad("%s.cert_file and %s.key_file must be set together", files.name, files.name)
 		}
 	}
 	if f.Raft != (TLSFiles{}) && (f.Raft.CAFile == "" || f.Raft.CertFile == "") {
-		bad("raft needs ca_file, cert_file and key_file: its members show one another who they are")
+		bad("raft needs ca_file, cert_file and key_file for mutual TLS")
 	}
 	if f.Queue.NKeyFile != "" && f.Queue.CredsFile != "" {
 		bad("queue has both nkey_file and creds_file: keep one")
 	}
 	for i, c := range f.Coordinators {
 		if strings.HasPrefix(c.API, "https://") && f.API.CertFile == "" {
-			bad("coordinators[%d].api is https: name api.cert_file and api.key_file", i)
+			bad("coordinators[%d].api is https: set api.cert_file and api.key_file", i)
 		}
 		if strings.HasPrefix(c.API, "http://") && f.API.CertFile != "" {
-			bad("coordinators[%d].api is http and there is an api.cert_file: write https", i)
+			bad("coordinators[%d].api is http but api.cert_file is set: write https", i)
 		}
 	}
 	return errs
 }
 
 // ErrExposed is returned for a fleet that others on its network could join.
-var ErrExposed = errors.New("the fleet leaves this machine without protection")
+var ErrExposed = errors.New("the configuration exposes the fleet to the network without TLS or authentication")
 
 // Exposed reports, all at once, where the fleet leaves this machine and anybody
 // on the way could read or write; nil when it does not, or when the file says
@@ -99,12 +99,12 @@ func (f *Fleet) Exposed() error {
 			bad("the API of coordinator %s is plain http: write https, with api.cert_file and api.key_file", c.ID)
 		}
 		if f.API.TokensFile == "" {
-			bad("the API of coordinator %s lets everybody write: name api.tokens_file", c.ID)
+			bad("the API of coordinator %s has no authentication: set api.tokens_file", c.ID)
 		}
 	}
 	for _, c := range f.Coordinators {
 		if !loopback(c.Raft) && f.Raft.CertFile == "" {
-			bad("raft of coordinator %s takes anybody's word: name raft.ca_file, raft.cert_file and raft.key_file", c.ID)
+			bad("raft of coordinator %s has no authentication: set raft.ca_file, raft.cert_file and raft.key_file", c.ID)
 		}
 	}
 	errs = append(errs, f.Queue.exposed()...)
@@ -112,12 +112,12 @@ func (f *Fleet) Exposed() error {
 		bad("the trace store is plain http: write https")
 	}
 	if u, err := url.Parse(f.Traces.PublicURL); err == nil && f.Traces.PublicURL != "" && u.Scheme != "https" && !loopback(u.Host) {
-		bad("traces.public_url is plain http, and whoever sees an address of a trace can fetch it: write https")
+		bad("traces.public_url is plain http, so download links could be intercepted: write https")
 	}
 	if len(errs) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w (docs/operate.md sets it up; insecure: true in the configuration is for a network that is yours alone):\n%w", ErrExposed, errors.Join(errs...))
+	return fmt.Errorf("%w (see docs/operate.md; on a trusted private network you can set insecure: true in the configuration):\n%w", ErrExposed, errors.Join(errs...))
 }
 
 func (q Queue) exposed() []error {
@@ -128,10 +128,10 @@ func (q Queue) exposed() []error {
 			continue
 		}
 		if u.Scheme != "tls" && u.Scheme != "wss" && q.CAFile == "" {
-			errs = append(errs, fmt.Errorf("the queue at %s is plain: write tls:// and name queue.ca_file", u.Host))
+			errs = append(errs, fmt.Errorf("NATS at %s does not use TLS: write tls:// and set queue.ca_file", u.Host))
 		}
 		if q.SeedFile() == "" && q.CredsFile == "" && q.CertFile == "" && u.User == nil {
-			errs = append(errs, fmt.Errorf("the queue at %s does not learn who asks: name queue.nkey_file or queue.creds_file", u.Host))
+			errs = append(errs, fmt.Errorf("NATS at %s has no authentication: set queue.nkey_file or queue.creds_file", u.Host))
 		}
 	}
 	return errs

@@ -57,7 +57,7 @@ func TestHome(t *testing.T) {
 	if err != nil || f.Coordinators[0].DataDir != filepath.Join(home, "fleet", "a") || f.Traces.Dir != filepath.Join(home, "traces") {
 		t.Errorf("%+v, %v", f, err)
 	}
-	if _, err := Parse([]byte(strings.ReplaceAll(typedFleet, "/srv/a", "~ann/a"))); err == nil || !strings.Contains(err.Error(), "whole path") {
+	if _, err := Parse([]byte(strings.ReplaceAll(typedFleet, "/srv/a", "~ann/a"))); err == nil || !strings.Contains(err.Error(), "absolute path") {
 		t.Errorf("%v", err)
 	}
 }

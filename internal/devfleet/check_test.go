@@ -32,7 +32,7 @@ func TestConfigCheck(t *testing.T) {
 		}
 	}
 	check("", 0, "ok +queue +takes", "ok +coordinator a +not started; can run here")
-	check("--agent --json", 0, `"lets this user in"`)
+	check("--agent --json", 0, `"accepts these credentials"`)
 	check("--id z", 2, `no coordinator "z"`)
 	me := &fleet.Coordinators[0]
 	if _, err := os.Stat(me.DataDir); err == nil {
@@ -45,7 +45,7 @@ func TestConfigCheck(t *testing.T) {
 	defer taken.Close()
 	fleet.Queue.URL, fleet.Traces.Dir = "nats://"+me.Raft, file
 	me.Raft, me.DataDir = taken.Addr().String(), file
-	check("", 1, "FAILED +queue .*correct queue.url", "FAILED +traces .*traces.dir", "FAILED +coordinator a .*data_dir.*another program has that port", "3 of 5 checks failed")
+	check("", 1, "FAILED +queue .*correct queue.url", "FAILED +traces .*traces.dir", "FAILED +coordinator a .*data_dir.*another program uses that port", "3 of 5 checks failed")
 	fleet.API.TokensFile = file + ".none"
 	check("", 1, `FAILED +keys .*\.none`)
 }

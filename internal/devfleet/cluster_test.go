@@ -134,7 +134,7 @@ func TestClusterCommands(t *testing.T) {
 		}
 		return len(s.Members) == 3 && s.Answering == 3 && !s.Alarm
 	})
-	if text := w.cli("cluster", "status").out; !strings.Contains(text, "3 of 3 voters answer, 1 more may be lost") {
+	if text := w.cli("cluster", "status").out; !strings.Contains(text, "3 of 3 voters answer, 1 more can fail without losing quorum") {
 		t.Errorf("status says\n%s", text)
 	}
 	if why := differ(undisturbedReport(t), report); why != "" {
@@ -212,7 +212,7 @@ func TestLeaderStops(t *testing.T) {
 		t.Fatal(err)
 	}
 	await(t, "it has ended and is back", func() bool { return w.Starts("coordinator-"+leader) > starts })
-	if text := w.logs()["coordinator-"+leader]; strings.Contains(text, "leadership was not handed over") {
+	if text := w.logs()["coordinator-"+leader]; strings.Contains(text, "leadership transfer failed") {
 		t.Errorf("the leader did not hand over:\n%s", text)
 	}
 	await(t, "there is a leader again", func() bool { _, err := w.writer().write(t.Context()); return err == nil })

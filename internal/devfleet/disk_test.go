@@ -66,7 +66,7 @@ func TestCoordinatorDiskFull(t *testing.T) {
 	if n := w.Starts("coordinator-a"); n != 2 {
 		t.Errorf("the coordinator was started %d times", n)
 	}
-	if text := w.logs()["coordinator-a"]; !strings.Contains(text, "free disk space there and start again, nothing is lost") {
+	if text := w.logs()["coordinator-a"]; !strings.Contains(text, "free disk space there and restart, nothing is lost") {
 		t.Error("the coordinator does not say what to do")
 	}
 	w.judge(report)
@@ -88,7 +88,7 @@ func TestCoordinatorCannotWriteItsTerm(t *testing.T) {
 	if code := c.wait(t); code != 1 {
 		t.Errorf("exit code %d", code)
 	}
-	sentence(t, c.errors(), "free disk space there and start again, nothing is lost")
+	sentence(t, c.errors(), "free disk space there and restart, nothing is lost")
 	begin(t, program, args...).ready(t)
 }
 

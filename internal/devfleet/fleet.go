@@ -71,13 +71,13 @@ type Config struct {
 func (c Config) Validate() error {
 	var errs []error
 	if c.Agent != AgentSim && c.Agent != AgentGPU {
-		errs = append(errs, fmt.Errorf("agents are sim or gpu, not %q", c.Agent))
+		errs = append(errs, fmt.Errorf("--agent must be sim or gpu, not %q", c.Agent))
 	}
 	if c.Agents < 0 || c.Agents > 64 {
 		errs = append(errs, fmt.Errorf("%d agents: 1 to 64 can be started on one machine", c.Agents))
 	}
 	if c.Coordinators != 0 && c.Coordinators != 1 && c.Coordinators != 3 {
-		errs = append(errs, fmt.Errorf("%d coordinators: one or three", c.Coordinators))
+		errs = append(errs, fmt.Errorf("%d coordinators: use one or three", c.Coordinators))
 	}
 	return errors.Join(errs...)
 }
@@ -115,7 +115,7 @@ func New(cfg Config) (*Fleet, error) {
 		err = os.MkdirAll(f.dir, 0o700)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("make the fleet's data folder: %w: name one that can be written with --data-dir or $TMPDIR", err)
+		return nil, fmt.Errorf("create the fleet's data folder: %w: choose a writable one with --data-dir or $TMPDIR", err)
 	}
 	if err := os.MkdirAll(filepath.Join(f.dir, "logs"), 0o700); err != nil {
 		return nil, fmt.Errorf("make the log folder: %w", err)
@@ -256,7 +256,7 @@ func (f *Fleet) placeCoordinators() error {
 func (f *Fleet) makeKeys() error {
 	raw := make([]byte, 24)
 	if _, err := rand.Read(raw); err != nil {
-		return fmt.Errorf("draw keys: %w", err)
+		return fmt.Errorf("generate keys: %w", err)
 	}
 	f.keys = []string{config.EnvAccessKey + "=dev" + hex.EncodeToString(raw[:6]), config.EnvSecretKey + "=" + hex.EncodeToString(raw[6:])}
 	return nil

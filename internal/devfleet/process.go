@@ -51,7 +51,7 @@ type process struct {
 }
 
 // errDown is returned when a start was held back by Fleet.Down.
-var errDown = errors.New("it is kept down")
+var errDown = errors.New("the process was stopped on purpose")
 
 func newProcess(binary, logs string, s spec) *process {
 	return &process{spec: s, binary: binary, logs: logs, ready: make(chan struct{})}
@@ -118,12 +118,12 @@ func (p *process) once(ctx context.Context) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a Ctrl-C is for the parent
 	lifeline, err := cmd.StdinPipe()
 	if err != nil {
-		return fmt.Errorf("make its lifeline: %w", err)
+		return fmt.Errorf("create its stdin pipe: %w", err)
 	}
 	defer lifeline.Close()
 	out, err := cmd.StdoutPipe()
 	if err != nil {
-		return fmt.Errorf("make its output: %w", err)
+		return fmt.Errorf("create its stdout pipe: %w", err)
 	}
 	gone, err := p.start(ctx, cmd)
 	if err != nil {
@@ -173,7 +173,7 @@ func (p *process) await(ctx context.Context, cmd *exec.Cmd, ended <-chan error) 
 		select {
 		case err := <-ended:
 			if err == nil {
-				err = errors.New("it ended by itself")
+				err = errors.New("it exited unexpectedly")
 			}
 			return err
 		case <-ready:

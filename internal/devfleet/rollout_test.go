@@ -93,12 +93,12 @@ func TestRollout(t *testing.T) {
 		}
 	})
 	sub("list and status", func(t *testing.T, w *world) {
-		if s := w.cli("matrix", "list"); s.code != 0 || strings.Count(s.out, "standing order") != 1 || strings.Count(s.out, "new driver 5") != 2 ||
+		if s := w.cli("matrix", "list"); s.code != 0 || strings.Count(s.out, "rollout policy") != 1 || strings.Count(s.out, "new driver 5") != 2 ||
 			!strings.Contains(s.out, "changed: context +40 MiB") {
 			t.Errorf("exit code %d\n%s%s", s.code, s.out, s.errors)
 		}
 		s := w.cli("matrix", "status", string(heavier))
-		for _, want := range []string{"started by itself: agent ", "announced driver " + heavierDriver, "verdict: changed: context +40 MiB (1 cell same, 4 changed", "fleetctl matrix diff " + string(renamed)} {
+		for _, want := range []string{"started automatically: agent ", "reported driver " + heavierDriver, "verdict: changed: context +40 MiB (1 cell same, 4 changed", "fleetctl matrix diff " + string(renamed)} {
 			if s.code != 0 || !strings.Contains(s.out, want) {
 				t.Errorf("exit code %d, no %q in\n%s", s.code, want, s.out)
 			}
@@ -110,7 +110,7 @@ func TestRollout(t *testing.T) {
 			t.Error("the coordinator does not serve the metrics of rollouts")
 		}
 		log := w.logs()["coordinator-a"]
-		for _, want := range []string{"new stack, its sweep starts by itself", "sweep compared with the one before", `summary="changed: context +40 MiB"`} {
+		for _, want := range []string{"starting a sweep automatically", "sweep compared with the one before", `summary="changed: context +40 MiB"`} {
 			if !strings.Contains(log, want) {
 				t.Errorf("the log does not say %q", want)
 			}

@@ -62,7 +62,7 @@ func (f *Fleet) makeGuards() error {
 		users = append(users, natsq.AgentUser(public, grant))
 	}
 	if err := os.WriteFile(f.keyFile("users.conf"), []byte(natsq.Authorization(users)), 0o600); err != nil {
-		return fmt.Errorf("write the queue's users: %w", err)
+		return fmt.Errorf("write the NATS users: %w", err)
 	}
 	if !f.cfg.Secure {
 		return nil
@@ -118,7 +118,7 @@ func (f *Fleet) makeToken() error {
 		return fmt.Errorf("write the token: %w", err)
 	}
 	if err := os.WriteFile(f.keyFile("tokens"), []byte(holder.Line()+"\n"), 0o600); err != nil {
-		return fmt.Errorf("write the token's line: %w", err)
+		return fmt.Errorf("write the token file: %w", err)
 	}
 	return nil
 }

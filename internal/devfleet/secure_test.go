@@ -237,13 +237,13 @@ func TestWrongPartiesAtAFleet(t *testing.T) {
 	}{
 		"reader reads":         {[]string{server, ca, "OOMFLEET_TOKEN_FILE=" + reader}, []string{"matrix", "list"}, 0, ""},
 		"reader writes":        {[]string{server, ca, "OOMFLEET_TOKEN_FILE=" + reader}, []string{"matrix", "submit", smallMatrix, "--origin", "simulated"}, 2, "needs the role write"},
-		"no token":             {[]string{server, ca}, []string{"matrix", "list"}, 2, "wants a token"},
+		"no token":             {[]string{server, ca}, []string{"matrix", "list"}, 2, "requires a token"},
 		"stale token":          {[]string{server, ca, "OOMFLEET_TOKEN_FILE=" + stale}, []string{"matrix", "list"}, 2, "has expired"},
-		"made-up token":        {[]string{server, ca, "OOMFLEET_TOKEN=oomfleet_x"}, []string{"matrix", "list"}, 2, "unknown here"},
+		"made-up token":        {[]string{server, ca, "OOMFLEET_TOKEN=oomfleet_x"}, []string{"matrix", "list"}, 2, "token is unknown"},
 		"file all may read":    {[]string{server, ca, "OOMFLEET_TOKEN_FILE=" + open}, []string{"matrix", "list"}, 2, "chmod 600"},
 		"unknown authority":    {[]string{server, "OOMFLEET_TOKEN_FILE=" + reader}, []string{"matrix", "list"}, 1, "certificate"},
 		"plain http":           {[]string{"OOMFLEET_SERVER=" + strings.Replace(w.API(), "https", "http", 1)}, []string{"matrix", "list"}, 1, ""},
-		"token to the network": {[]string{"OOMFLEET_SERVER=http://host-a.example:7400", "OOMFLEET_TOKEN_FILE=" + reader}, []string{"matrix", "list"}, 2, "plain http"},
+		"token to the network": {[]string{"OOMFLEET_SERVER=http://host-a.example:7400", "OOMFLEET_TOKEN_FILE=" + reader}, []string{"matrix", "list"}, 2, "unencrypted"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := commands(c.env, c.args...)

@@ -126,7 +126,7 @@ func TestThiefOverwritesNothing(t *testing.T) {
 	}
 	keptOut := func() (n int) {
 		for _, text := range w.logs() {
-			n += strings.Count(text, "kept out")
+			n += strings.Count(text, "rejected a result")
 		}
 		return n
 	}

@@ -65,14 +65,14 @@ func (c Config) Validate() error {
 		errs = append(errs, fmt.Errorf("max payload %d is negative", c.MaxPayload))
 	}
 	if (c.CertFile == "") != (c.KeyFile == "") {
-		errs = append(errs, errors.New("cert file and key file go together"))
+		errs = append(errs, errors.New("cert file and key file must be set together"))
 	}
 	host, _, err := splitAddr(c.Addr)
 	if err != nil {
 		errs = append(errs, err)
 	}
 	if ip := net.ParseIP(host); err == nil && host != "localhost" && (ip == nil || !ip.IsLoopback()) && (c.UsersFile == "" || c.CertFile == "") {
-		errs = append(errs, fmt.Errorf("address %q leaves this machine: name users, a certificate and its key", c.Addr))
+		errs = append(errs, fmt.Errorf("address %q is reachable from other machines, so it requires users, a TLS certificate and its key", c.Addr))
 	}
 	return errors.Join(errs...)
 }

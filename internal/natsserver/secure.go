@@ -27,7 +27,7 @@ func secure(cfg Config, opts *server.Options) error {
 		return fmt.Errorf("read the users: %w", err)
 	}
 	if len(named.Nkeys)+len(named.Users) == 0 {
-		return errors.New("read the users: the file's authorization block names none, and everybody would be let in")
+		return errors.New("read the users: the authorization block has no users, so anyone could connect")
 	}
 	opts.Nkeys, opts.Users = named.Nkeys, named.Users
 	return nil

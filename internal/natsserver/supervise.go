@@ -27,7 +27,7 @@ func supervise(ctx context.Context, srv *server.Server, log *logger, dir string)
 		case <-log.fatal:
 			return fmt.Errorf("nats server: %s", log.reason())
 		case <-ended:
-			return errors.New("nats server: stopped by itself")
+			return errors.New("nats server: stopped unexpectedly")
 		case <-tick.C:
 			if (log.writeFailed.Load() || !srv.JetStreamEnabled()) && hasRoom(dir) {
 				log.out.Warn("restarting after a failed write, the disk has room again")

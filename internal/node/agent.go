@@ -54,7 +54,7 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 		f.WorkDir = filepath.Join(cache, "oomfleet", "agent-"+strings.ReplaceAll(f.Card, "/", "-"))
 	}
 	if err := os.MkdirAll(f.WorkDir, 0o700); err != nil {
-		return fmt.Errorf("make the agent's work folder: %w: name one that can be written with --work-dir", err)
+		return fmt.Errorf("create the agent's work folder: %w: choose a writable one with --work-dir", err)
 	}
 	cfg, closeCard, err := proberConfig(fleet, f)
 	if err != nil {
@@ -100,7 +100,7 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 			defer context.AfterFunc(ctx, func() {
 				select {
 				case <-service.Ready():
-					service.Drain("its process was asked to end", f.Drain)
+					service.Drain("its process received a stop signal", f.Drain)
 				default: // it has nothing to finish
 					end()
 				}
@@ -130,7 +130,7 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 func proberConfig(fleet *config.Fleet, f AgentOptions) (child.Config, func(), error) {
 	self, err := os.Executable()
 	if err != nil {
-		return child.Config{}, nil, fmt.Errorf("find this program's own file: %w", err)
+		return child.Config{}, nil, fmt.Errorf("find the fleetctl executable: %w", err)
 	}
 	cfg := child.Config{Guard: []string{self, "internal", "guard"}, Environ: os.Environ()}
 	if f.Sim {

@@ -12,7 +12,7 @@ import (
 )
 
 // CommandUsage is the help of --command, which `dev` hands on to its agents.
-const CommandUsage = "a command for matrices, split at spaces: 'fold=python fold.py {seq_len}'; may be repeated"
+const CommandUsage = "a command that matrix files may run, split at spaces: 'fold=python fold.py {seq_len}'; may be repeated"
 
 // ParseCommands reads the values of --command.
 func ParseCommands(values []string) (config.Commands, error) {
@@ -20,7 +20,7 @@ func ParseCommands(values []string) (config.Commands, error) {
 	for _, value := range values {
 		name, line, ok := strings.Cut(value, "=")
 		if !ok || strings.ContainsAny(line, `"'`) {
-			return nil, exitcode.Usagef("--command is NAME=PROGRAM ARGUMENT..., without inner quotes, like 'fold=python fold.py {seq_len}'")
+			return nil, exitcode.Usagef("--command must be NAME=PROGRAM ARGUMENT..., without inner quotes, like 'fold=python fold.py {seq_len}'")
 		}
 		if err := commands.Add(name, strings.Fields(line)); err != nil {
 			return nil, exitcode.Usagef("--command %s: %w", name, err)

@@ -55,7 +55,7 @@ func (b *backends) openTraces(ctx context.Context, t config.Traces) (*trace.Stor
 	if err != nil {
 		return nil, failure
 	}
-	b.log.Warn("starting without the trace store, answers that need it fail until it is back", "error", failure)
+	b.log.Warn("starting without the trace store; requests that need it fail until it is back", "error", failure)
 	store = trace.NewStore(driver).WithClock(time.Now)
 	b.postponed = append(b.postponed, func(ctx context.Context) error {
 		if err := driver.EnsureBucket(ctx); err != nil {
@@ -74,12 +74,12 @@ func (b *backends) openQueue(ctx context.Context, cfg natsq.Config) (*natsq.Queu
 		failure = QueueRefused(failure)
 	} else if failure = q.Canary(limited); failure != nil {
 		q.Close()
-		failure = fmt.Errorf("%w: the server must take JetStream work with atomic batches (nats-server 2.12 or later) from queue's user in the configuration", failure)
+		failure = fmt.Errorf("%w: the configured NATS user must be able to publish atomic batches to JetStream (nats-server 2.12 or later)", failure)
 	}
 	if failure == nil || !b.hasRegistry || !natsq.Unavailable(failure) {
 		return q, failure
 	}
-	b.log.Warn("starting without the queue, sweeps wait until it is back", "error", failure)
+	b.log.Warn("starting without NATS; sweeps wait until it is back", "error", failure)
 	q, err := natsq.OpenInBackground(ctx, cfg)
 	b.postponed = append(b.postponed, func(ctx context.Context) error {
 		if err := q.Prepare(ctx); err != nil {
@@ -102,7 +102,7 @@ func (b *backends) checkWhenUp(ctx context.Context) error {
 		b.postponed = slices.DeleteFunc(b.postponed, func(check func(context.Context) error) bool {
 			err := check(ctx)
 			if err != nil && ctx.Err() == nil {
-				b.log.Warn("a service still cannot be used", "error", err)
+				b.log.Warn("NATS or the trace store is still unavailable", "error", err)
 			}
 			return err == nil
 		})

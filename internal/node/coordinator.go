@@ -62,7 +62,7 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	}
 	node, err := raftnode.Open(nodeCfg)
 	if err != nil {
-		return fmt.Errorf("open the registry of coordinator %s (its raft and data_dir are in the configuration): %w", me.ID, err)
+		return fmt.Errorf("open the database of coordinator %s (check raft and data_dir in the configuration): %w", me.ID, err)
 	}
 	defer func() { err = errors.Join(err, node.Close()) }()
 	local := newReplica(node, fleet)
@@ -85,7 +85,7 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	}
 	listener, err := net.Listen("tcp", address.Host)
 	if err != nil {
-		return fmt.Errorf("listen for the API: %w: end what uses the address, or change api of coordinator %s in the configuration", err, me.ID)
+		return fmt.Errorf("listen for the API: %w: stop the program that uses the address, or change api of coordinator %s in the configuration", err, me.ID)
 	}
 	a.LogStart("coordinator", "id", me.ID, "api", me.API, "raft", me.Raft, "data_dir", me.DataDir)
 	return runAll(ctx,

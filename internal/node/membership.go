@@ -35,7 +35,7 @@ func role(m raftnode.Member) string {
 // registry, for it to be found once it leads.
 func (r *replica) AddMember(ctx context.Context, m api.NewMember) error {
 	if m.API == "" {
-		return &api.ClusterRefusal{Why: "name the API's base URL too, for the others to pass requests on"}
+		return &api.ClusterRefusal{Why: "the coordinator's API URL is required, so that the others can forward requests to it"}
 	}
 	if err := r.Add(ctx, raftnode.Server{ID: m.ID, RaftAddr: m.RaftAddr}); err != nil {
 		return clusterError(err)

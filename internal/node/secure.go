@@ -25,18 +25,18 @@ func QueueConfig(q config.Queue, name string) natsq.Config {
 
 // QueueRefused says what to do about a queue that cannot be opened.
 func QueueRefused(err error) error {
-	what := "look at queue in the configuration"
+	what := "check the queue section of the configuration"
 	switch {
 	case errors.Is(err, natsq.ErrNoAnswer):
 		what = "start it, or correct queue.url in the configuration"
 	case errors.Is(err, natsq.ErrCredentials):
-		what = "queue.nkey_file or queue.creds_file must name a user that the server has (fleetctl help services)"
+		what = "queue.nkey_file or queue.creds_file must belong to a user of this NATS server (fleetctl help services)"
 	case errors.Is(err, natsq.ErrUntrusted):
-		what = "queue.ca_file must name its authority, and queue.url a host that it is valid for"
+		what = "set queue.ca_file to its certificate authority, and use a host in queue.url that the certificate lists"
 	case natsq.Answered(err):
-		what = "fleetctl help services says what its server and account must allow"
+		what = "fleetctl help services lists the required NATS server and account settings"
 	}
-	return fmt.Errorf("open the queue: %w: %s", err, what)
+	return fmt.Errorf("connect to NATS: %w: %s", err, what)
 }
 
 // APIGuards are the parts of a coordinator's API that keep strangers out.

@@ -40,7 +40,7 @@ func traceDriver(ctx context.Context, t config.Traces, agent bool) (trace.Driver
 	if t.Dir != "" {
 		driver, err := dir.New(t.Dir)
 		if err != nil {
-			return nil, fmt.Errorf("open the trace store: %w: look at traces.dir in the configuration", err)
+			return nil, fmt.Errorf("open the trace store: %w: check traces.dir in the configuration", err)
 		}
 		return driver, nil
 	}
@@ -54,7 +54,7 @@ func traceDriver(ctx context.Context, t config.Traces, agent bool) (trace.Driver
 	}
 	switch {
 	case errors.Is(err, s3x.ErrNoKeys):
-		return nil, exitcode.Usagef("the trace store's keys are missing: set $%s and $%s, or give them as to AWS's own tools; traces.role: true in the configuration takes those of this machine's role: %w",
+		return nil, exitcode.Usagef("the trace store's keys are missing: set $%s and $%s, use the standard AWS credentials, or set traces.role: true to use this machine's IAM role: %w",
 			config.EnvAccessKey, config.EnvSecretKey, err)
 	case agent && errors.Is(err, trace.ErrRefused) && driver != nil:
 		return driver, nil // it may not make buckets; whether it may do its own part, its canary says
@@ -66,16 +66,16 @@ func traceDriver(ctx context.Context, t config.Traces, agent bool) (trace.Driver
 
 // storeAdvice says what to do about an S3 service that cannot be opened.
 func storeAdvice(t config.Traces, err error) string {
-	const look = "look at traces in the configuration"
+	const look = "check the traces section of the configuration"
 	switch {
 	case !errors.Is(err, trace.ErrRefused) && !errors.Is(err, trace.ErrClockSkew):
-		return "see that it runs, or " + look
+		return "make sure that it is running, or " + look
 	case os.Getenv(config.EnvAccessKey) != "":
 		return fmt.Sprintf("%s; the keys are from $%s and $%s", look, config.EnvAccessKey, config.EnvSecretKey)
 	case t.KeysFile != "":
 		return look + "; the keys are from " + t.KeysFile
 	}
-	return look + "; the keys are those of AWS's tools (fleetctl help services)"
+	return look + "; the keys are from the standard AWS credentials (fleetctl help services)"
 }
 
 // OpenTraces opens the trace store of a configuration and tries it. agent, if
@@ -93,7 +93,7 @@ func OpenTraces(ctx context.Context, t config.Traces, agent string) (*trace.Stor
 		err = store.Canary(ctx)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("try the trace store: %w", err)
+		return nil, fmt.Errorf("test the trace store: %w", err)
 	}
 	return store, nil
 }

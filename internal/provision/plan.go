@@ -56,17 +56,17 @@ func (p Plan) Validate() error {
 	var errs []error
 	for i, host := range p.Hosts {
 		if ip := net.ParseIP(host); ip == nil && !hostName.MatchString(host) || ip.IsUnspecified() {
-			errs = append(errs, fmt.Errorf("host %q: write the name or address by which others reach it, without a port, like host-a.example", host))
+			errs = append(errs, fmt.Errorf("host %q must be a reachable host name or IP address without a port, like host-a.example", host))
 		}
 		if slices.Contains(p.Hosts[:i], host) {
-			errs = append(errs, fmt.Errorf("host %q stands twice: each coordinator needs a machine of its own", host))
+			errs = append(errs, fmt.Errorf("host %q is listed twice: each coordinator needs a machine of its own", host))
 		}
 	}
 	if len(p.Hosts) > 7 {
 		errs = append(errs, fmt.Errorf("%d hosts: name only the coordinators' machines, usually three; agents need no entry", len(p.Hosts)))
 	}
 	if p.Queue != "" && !strings.Contains(p.Queue, "://") {
-		errs = append(errs, fmt.Errorf("the queue %q is not a URL like tls://nats.example:4222", p.Queue))
+		errs = append(errs, fmt.Errorf("the NATS address %q is not a URL like tls://nats.example:4222", p.Queue))
 	}
 	if p.Traces != "" && !filepath.IsAbs(p.Traces) && !strings.HasPrefix(p.Traces, "https://") && !strings.HasPrefix(p.Traces, "http://") {
 		errs = append(errs, fmt.Errorf("the trace store %q is neither a URL like https://s3.example nor the absolute path of a folder", p.Traces))

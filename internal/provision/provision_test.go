@@ -50,13 +50,13 @@ func TestEachMachineGetsItsOwn(t *testing.T) {
 
 func TestBadPlansWriteNothing(t *testing.T) {
 	for says, p := range map[string]provision.Plan{
-		"name one or three": {Hosts: []string{"a", "b"}},
-		"stands twice":      {Hosts: []string{"a", "b", "a"}},
-		"without a port":    {Hosts: []string{"a:7400"}},
-		"others reach it":   {Hosts: []string{"0.0.0.0"}},
-		"is not a URL":      {Queue: "nats.example"},
-		"is plain":          {Queue: "nats://nats.example:4222"},
-		"neither a URL":     {Traces: "s3://bucket"},
+		"configure one or three": {Hosts: []string{"a", "b"}},
+		"is listed twice":        {Hosts: []string{"a", "b", "a"}},
+		"without a port":         {Hosts: []string{"a:7400"}},
+		"reachable host name":    {Hosts: []string{"0.0.0.0"}},
+		"is not a URL":           {Queue: "nats.example"},
+		"does not use TLS":       {Queue: "nats://nats.example:4222"},
+		"neither a URL":          {Traces: "s3://bucket"},
 	} {
 		p.Dir, p.Bucket = filepath.Join(t.TempDir(), "new"), "oomfleet"
 		if err := p.Write(); err == nil || !strings.Contains(err.Error(), says) {

@@ -81,7 +81,7 @@ func Run(ctx context.Context, config Config) error {
 		return nil
 	}
 	if err == nil {
-		err = errors.New("it ended by itself")
+		err = errors.New("it exited unexpectedly")
 	}
 	return fmt.Errorf("run s3 server in %s: %w", dir, err)
 }

@@ -87,14 +87,14 @@ func ReadFile(path string) (Text, error) {
 }
 
 // ErrReadable is returned for a secret's file that others may read or write.
-var ErrReadable = errors.New("others than its owner may read or write it")
+var ErrReadable = errors.New("other users can read or write it")
 
 // Private reports an error when others than its owner may read or write a file
 // that holds a secret, and when it cannot be looked at.
 func Private(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
-		return fmt.Errorf("look at the secret: %w", err)
+		return fmt.Errorf("check the secret file: %w", err)
 	}
 	return private(path, info)
 }

@@ -47,7 +47,7 @@ func TestAccountLimits(t *testing.T) {
 		t.Error(err)
 	}
 	_, err := natsq.Open(ctx, natsq.Config{URL: configured(t, "jetstream {}"+account("max_bytes_required: true"))})
-	if err == nil || !natsq.Answered(err) || !strings.Contains(err.Error(), "take max_bytes_required off") {
+	if err == nil || !natsq.Answered(err) || !strings.Contains(err.Error(), "remove max_bytes_required from") {
 		t.Errorf("an account that requires max_bytes: %v", err)
 	}
 }

@@ -28,7 +28,7 @@ const canaryPrefix = taskPrefix + "canary."
 // agent may do, its own subjects say.
 func (q *Queue) Canary(ctx context.Context) error {
 	subject := q.canarySubject()
-	return q.call(ctx, "try the queue", func(ctx context.Context) error {
+	return q.call(ctx, "test NATS", func(ctx context.Context) error {
 		s, err := q.stream(ctx, TasksStream)
 		if err != nil {
 			return explainServer(err)
@@ -50,7 +50,7 @@ func (q *Queue) Canary(ctx context.Context) error {
 		}
 		back, err := s.GetLastMsgForSubject(ctx, subject)
 		if err == nil && !bytes.Equal(back.Data, content) {
-			err = errors.New("it is not what was published")
+			err = errors.New("the test message came back changed")
 		}
 		if err != nil {
 			return errors.Join(fmt.Errorf("read back: %w", err), remove())
@@ -67,7 +67,7 @@ func (q *Queue) tryConsumer(ctx context.Context, s jetstream.Stream, subject str
 		AckPolicy: jetstream.AckExplicitPolicy, AckWait: q.cfg.Lease, MaxDeliver: -1, MaxAckPending: int(s.CachedInfo().Config.MaxMsgs),
 		InactiveThreshold: time.Minute, // should it not be removed
 	}); err != nil {
-		return fmt.Errorf("make a consumer, without which agents get no tasks: %w", err)
+		return fmt.Errorf("create a NATS consumer, which agents need to get tasks: %w", err)
 	}
 	if err := s.DeleteConsumer(ctx, name); err != nil && !errors.Is(err, jetstream.ErrConsumerNotFound) {
 		return fmt.Errorf("remove the consumer %s: %w", name, err)
@@ -85,7 +85,7 @@ func (q *Queue) canarySubject() string {
 // full goes on answering all that only reads.
 func (q *Queue) Room(ctx context.Context) error {
 	subject := q.canarySubject()
-	return q.call(ctx, "look for room in the queue", func(ctx context.Context) error {
+	return q.call(ctx, "check that NATS can store messages", func(ctx context.Context) error {
 		err := q.batch(ctx, []entry{{subject: subject, fence: "0", data: []byte("oomfleet canary")}})
 		if err != nil && !isTaken(err) { // one that an earlier call could not remove
 			return err

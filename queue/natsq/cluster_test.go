@@ -184,7 +184,7 @@ func TestCanary(t *testing.T) {
 	if _, err := js.UpdateStream(t.Context(), sealed); err != nil {
 		t.Fatal(err)
 	}
-	if err := q.Canary(t.Context()); err == nil || !strings.Contains(err.Error(), "try the queue: publish") {
+	if err := q.Canary(t.Context()); err == nil || !strings.Contains(err.Error(), "test NATS: publish") {
 		t.Errorf("without batches: %v", err)
 	}
 }

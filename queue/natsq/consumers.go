@@ -35,7 +35,7 @@ func (q *Queue) ensurePool(ctx context.Context, src source) {
 		return
 	}
 	if q.unserved[src.durable] == nil {
-		q.cfg.Log.Error("agents of a stack get no tasks, their consumer cannot be made", "consumer", src.durable, "error", err)
+		q.cfg.Log.Error("cannot create a NATS consumer, so agents with this GPU and driver get no tasks", "consumer", src.durable, "error", err)
 	}
 	q.unserved[src.durable] = err
 }
@@ -47,7 +47,7 @@ func (q *Queue) Unserved() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, durable := range slices.Sorted(maps.Keys(q.unserved)) {
-		return fmt.Errorf("tasks wait in the queue and agents get none of them, since the server refuses a consumer: %w", q.unserved[durable])
+		return fmt.Errorf("agents cannot get their queued tasks, because NATS refuses a consumer: %w", q.unserved[durable])
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (q *Queue) repairConsumers(ctx context.Context, s jetstream.Stream, pools m
 			if why == "" {
 				continue
 			}
-			q.cfg.Log.Warn("consumer will not deliver, making it anew", "consumer", src.durable, "why", why)
+			q.cfg.Log.Warn("NATS consumer is stuck, recreating it", "consumer", src.durable, "why", why)
 			if err := q.reset(ctx, s, src.durable); err != nil {
 				return err
 			}
@@ -130,5 +130,5 @@ func (q *Queue) damage(info *jetstream.ConsumerInfo, last uint64) string {
 		return ""
 	}
 	delete(q.stalls, info.Name)
-	return "agents and tasks wait, and none is delivered"
+	return "it delivers no tasks although agents are waiting"
 }

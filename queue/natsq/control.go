@@ -15,7 +15,7 @@ import (
 // Tell implements queue.Queue.
 func (q *Queue) Tell(ctx context.Context, pool proto.Pool, c proto.Control) error {
 	subject := controlPrefix + string(pool)
-	return q.call(ctx, "tell agents", func(ctx context.Context) error {
+	return q.call(ctx, "send a control message to agents", func(ctx context.Context) error {
 		if err := checkToken("pool", string(pool)); err != nil {
 			return err
 		}
@@ -23,7 +23,7 @@ func (q *Queue) Tell(ctx context.Context, pool proto.Pool, c proto.Control) erro
 		if err != nil {
 			return err
 		}
-		if err := q.checkSize("what agents are told", len(data)); err != nil {
+		if err := q.checkSize("the control message", len(data)); err != nil {
 			return err
 		}
 		if err := q.nc.Publish(subject, data); err != nil {
@@ -60,7 +60,7 @@ func (q *Queue) Listen(ctx context.Context, pool proto.Pool, heard func(proto.Co
 		}
 		var c proto.Control
 		if err := json.Unmarshal(msg.Data, &c); err != nil {
-			q.cfg.Log.Warn("what a coordinator said cannot be read", "error", err)
+			q.cfg.Log.Warn("cannot decode a coordinator's control message", "error", err)
 			continue
 		}
 		heard(c)

@@ -53,7 +53,7 @@ func TestServerDiskFull(t *testing.T) {
 		t.Errorf("room: %v", err)
 	}
 	n, err := q.Publish(ctx, tasks[2:])
-	if n != 0 || !errors.Is(err, queue.ErrNoRoom) || !strings.Contains(err.Error(), "takes nothing more (its disk or its limit is full?): ") {
+	if n != 0 || !errors.Is(err, queue.ErrNoRoom) || !strings.Contains(err.Error(), "cannot store messages (check its disk space and storage limits): ") {
 		t.Errorf("tasks: %d, %v", n, err)
 	}
 	result := queuetest.NewResult(tasks[0], "gpu-1")

@@ -27,10 +27,10 @@ type Identity struct {
 func (i Identity) problems() []error {
 	var errs []error
 	if (i.CertFile == "") != (i.KeyFile == "") {
-		errs = append(errs, errors.New("cert file and key file go together"))
+		errs = append(errs, errors.New("cert file and key file must be set together"))
 	}
 	if i.NKeyFile != "" && i.CredsFile != "" {
-		errs = append(errs, errors.New("an nkey file and a creds file are two identities: keep one"))
+		errs = append(errs, errors.New("an nkey file and a creds file cannot be used together: keep one"))
 	}
 	return errs
 }

@@ -104,7 +104,7 @@ func TestOldServer(t *testing.T) {
 		said <- all.String()
 	}()
 	_, err = natsq.Open(within(t, patience), natsq.Config{URL: "nats://" + l.Addr().String()})
-	if err == nil || !strings.Contains(err.Error(), "nats-server 2.11.10, and this needs 2.12") || !natsq.Answered(err) {
+	if err == nil || !strings.Contains(err.Error(), "nats-server 2.11.10, but 2.12 or later is required") || !natsq.Answered(err) {
 		t.Errorf("%v", err)
 	}
 	if all := <-said; strings.Contains(all, "$JS.API.STREAM.CREATE") {
@@ -126,7 +126,7 @@ func TestUnserved(t *testing.T) {
 	if _, err := s.CreateConsumer(ctx, jetstream.ConsumerConfig{Durable: "somebody", FilterSubject: "oomfleet.task.>", AckPolicy: jetstream.AckExplicitPolicy}); err != nil {
 		t.Fatal(err)
 	}
-	if err := q.Canary(ctx); err == nil || !strings.Contains(err.Error(), "make a consumer, without which agents get no tasks") {
+	if err := q.Canary(ctx); err == nil || !strings.Contains(err.Error(), "create a NATS consumer, which agents need to get tasks") {
 		t.Errorf("the canary says %v", err)
 	}
 	if err := q.Unserved(); err != nil {
@@ -135,7 +135,7 @@ func TestUnserved(t *testing.T) {
 	if _, err := q.Publish(ctx, queuetest.Tasks("1", 2)); err != nil {
 		t.Fatal(err)
 	}
-	if err := q.Unserved(); err == nil || !strings.Contains(err.Error(), "agents get none of them") {
+	if err := q.Unserved(); err == nil || !strings.Contains(err.Error(), "agents cannot get their queued tasks") {
 		t.Errorf("%v", err)
 	}
 	if err := s.DeleteConsumer(ctx, "somebody"); err != nil {

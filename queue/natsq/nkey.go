@@ -28,7 +28,7 @@ func nkeyText() *base32.Encoding { return base32.StdEncoding.WithPadding(base32.
 func NewNKey() (seed secret.Text, public string, err error) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return secret.Text{}, "", fmt.Errorf("draw an nkey: %w", err)
+		return secret.Text{}, "", fmt.Errorf("generate an nkey: %w", err)
 	}
 	// The seed's kind ("user") is spread over the first two bytes.
 	raw := append([]byte{prefixSeed | prefixUser>>5, prefixUser & 31 << 3}, key.Seed()...)
@@ -55,7 +55,7 @@ func decodeSeed(seed secret.Text) ([]byte, error) {
 	const size = 2 + ed25519.SeedSize + 2
 	if err != nil || len(raw) != size || raw[0] != prefixSeed|prefixUser>>5 || raw[1] != prefixUser&31<<3 ||
 		checksum(raw[:size-2]) != binary.LittleEndian.Uint16(raw[size-2:]) {
-		return nil, errors.New("it holds no seed of a user's nkey: one begins with SU and has 58 characters")
+		return nil, errors.New("it holds no seed for a NATS user (58 characters, starting with SU)")
 	}
 	return raw[2 : size-2], nil
 }

@@ -115,10 +115,10 @@ func (q *Queue) refuse(err error) {
 	subject, _, _ := strings.Cut(rest, `"`)
 	if strings.HasPrefix(subject, controlPrefix) && q.cfg.Agent {
 		// A credential of before agents listened: it works all the same.
-		q.cfg.Log.Warn("this credential may not hear coordinators: cancelled runs go on to their end, and draining needs a signal", "subject", subject)
+		q.cfg.Log.Warn("these NATS credentials cannot receive control messages: cancelled runs will not stop early, and draining needs SIGTERM", "subject", subject)
 		return
 	}
-	cause := refused{fmt.Errorf("this credential may not use %s at the queue: use the one of this agent's card and driver, or give it the permission (fleetctl secure nkey prints it)", subject)}
+	cause := refused{fmt.Errorf("these NATS credentials may not use %s: use those for this agent's GPU and driver, or add the permission (fleetctl secure nkey prints it)", subject)}
 	listening := strings.Contains(err.Error(), "Subscription")
 	q.mu.Lock()
 	defer q.mu.Unlock()

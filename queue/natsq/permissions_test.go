@@ -205,7 +205,7 @@ func TestAgentOfAnotherStackIsRefused(t *testing.T) {
 		"announce":          func() error { return agent.Announce(ctx, proto.AgentInfo{ID: "gpu-2"}, time.Minute) },
 		"retire":            func() error { return agent.Retire(ctx, "gpu-2") },
 	} {
-		if err := do(); err == nil || !strings.Contains(err.Error(), "this credential may not") {
+		if err := do(); err == nil || !strings.Contains(err.Error(), "these NATS credentials may not") {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

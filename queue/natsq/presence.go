@@ -38,7 +38,7 @@ func (q *Queue) ensurePresence(ctx context.Context) error {
 		return fmt.Errorf("bucket %s: %w", PresenceBucket, err)
 	}
 	if have.History() != 1 || have.LimitMarkerTTL() == 0 {
-		return refused{fmt.Errorf("bucket %s has history %d and marker time %s, want 1 and %s: announcements would not end in time (remove it, and it is made anew)",
+		return refused{fmt.Errorf("NATS bucket %s has history %d and marker TTL %s, want 1 and %s: stopped agents would look online (delete the bucket, and it is recreated)",
 			PresenceBucket, have.History(), have.LimitMarkerTTL(), markerTTL)}
 	}
 	return nil
@@ -70,16 +70,16 @@ const presencePrefix = "$KV." + PresenceBucket + "."
 func (q *Queue) Announce(ctx context.Context, a proto.AgentInfo, ttl time.Duration) error {
 	data, err := json.Marshal(a)
 	if err != nil {
-		return fmt.Errorf("announce agent %s: %w", a.ID, err)
+		return fmt.Errorf("send the heartbeat of agent %s: %w", a.ID, err)
 	}
 	ttl = (ttl + time.Second - 1).Truncate(time.Second)
-	return q.tellPresence(ctx, "announce agent "+string(a.ID), a.ID, &nats.Msg{Data: data}, max(ttl, time.Second))
+	return q.tellPresence(ctx, "send the heartbeat of agent "+string(a.ID), a.ID, &nats.Msg{Data: data}, max(ttl, time.Second))
 }
 
 // Retire implements queue.Queue.
 func (q *Queue) Retire(ctx context.Context, id proto.AgentID) error {
 	purge := &nats.Msg{Header: nats.Header{"KV-Operation": {"PURGE"}, jetstream.MsgRollup: {jetstream.MsgRollupSubject}}}
-	return q.tellPresence(ctx, "retire agent "+string(id), id, purge, markerTTL)
+	return q.tellPresence(ctx, "deregister agent "+string(id), id, purge, markerTTL)
 }
 
 // tellPresence writes one entry under an agent's key, which is gone after ttl.
@@ -123,7 +123,7 @@ func (q *Queue) Agents(ctx context.Context) (agents []proto.AgentInfo, err error
 					err = fmt.Errorf("it names another agent, %q", a.ID)
 				}
 				if err != nil {
-					q.cfg.Log.Warn("announcement cannot be read", "agent", entry.Key(), "error", err)
+					q.cfg.Log.Warn("cannot decode an agent's heartbeat", "agent", entry.Key(), "error", err)
 					continue
 				}
 				agents = append(agents, a)

@@ -37,7 +37,7 @@ func TestConfigValidate(t *testing.T) {
 	if err == nil {
 		t.Fatal("no error")
 	}
-	for _, want := range []string{"no queue URL", "go together", "lease 1ms is shorter than 100ms", "negative"} {
+	for _, want := range []string{"no queue URL", "must be set together", "lease 1ms is shorter than 100ms", "negative"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q does not say %q", err, want)
 		}
@@ -130,7 +130,7 @@ func TestRefusesBucket(t *testing.T) {
 		q.Close()
 		t.Fatal("Open: no error")
 	}
-	if !strings.Contains(err.Error(), "history 5 and marker time 0s") {
+	if !strings.Contains(err.Error(), "history 5 and marker TTL 0s") {
 		t.Errorf("error %q does not say what is wrong", err)
 	}
 }

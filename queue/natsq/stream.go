@@ -70,7 +70,7 @@ type refused struct{ error }
 // ensure makes what is missing on the server and checks what is there.
 func (q *Queue) ensure(ctx context.Context) error {
 	if v := q.nc.ConnectedServerVersion(); oldServer.MatchString(v) { // which would make the stream, without batches
-		return refused{fmt.Errorf("the server is nats-server %s, and this needs 2.12 or later: nothing was made there", v)}
+		return refused{fmt.Errorf("the server is nats-server %s, but 2.12 or later is required; nothing was created on it", v)}
 	}
 	for _, want := range []jetstream.StreamConfig{q.tasksConfig(), q.resultsConfig()} {
 		if err := q.ensureStream(ctx, want); err != nil {
@@ -99,7 +99,7 @@ func (q *Queue) ensureStream(ctx context.Context, want jetstream.StreamConfig) e
 	better := have
 	better.AllowAtomicPublish = have.AllowAtomicPublish || want.AllowAtomicPublish // an older server made the stream without
 	if checkStream(better, want) != nil {
-		return refused{fmt.Errorf("stream %s has settings that can lose work (back it up, remove it, and it is made anew): %w", want.Name, checkStream(have, want))}
+		return refused{fmt.Errorf("NATS stream %s has settings that can lose work (back it up and delete it, and it is recreated): %w", want.Name, checkStream(have, want))}
 	}
 	if q.cfg.MaxTasks != 0 {
 		better.MaxMsgs = want.MaxMsgs
@@ -122,7 +122,7 @@ var oldServer = regexp.MustCompile(`^v?(0|1|2\.\d|2\.1[01])\.`)
 func (q *Queue) stream(ctx context.Context, name string) (jetstream.Stream, error) {
 	s, err := q.js.Stream(ctx, name)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		q.cfg.Log.Warn("stream is gone, making it anew", "stream", name)
+		q.cfg.Log.Warn("NATS stream is missing, recreating it", "stream", name)
 		if err := q.ensure(ctx); err != nil {
 			return nil, err
 		}
@@ -139,19 +139,19 @@ func checkStream(have, want jetstream.StreamConfig) error {
 		errs = append(errs, fmt.Errorf("%s is %v, want %v: %s", what, have, want, why))
 	}
 	if have.Retention != want.Retention {
-		differ("retention", have.Retention, want.Retention, "an acked message must go")
+		differ("retention", have.Retention, want.Retention, "acknowledged messages must be deleted")
 	}
 	if have.Discard != want.Discard {
-		differ("discard policy", have.Discard, want.Discard, "a full queue would drop the oldest work in silence")
+		differ("discard policy", have.Discard, want.Discard, "a full stream would silently drop the oldest tasks")
 	}
 	if have.Storage != want.Storage {
 		differ("storage", have.Storage, want.Storage, "a restart would lose everything")
 	}
 	if have.MaxMsgs <= 0 {
-		differ("max messages", have.MaxMsgs, "a limit", "a full disk is no way to refuse")
+		differ("max messages", have.MaxMsgs, "a limit", "without one the disk can fill up")
 	}
 	if have.MaxBytes > 0 || have.MaxMsgsPerSubject > 0 || have.MaxAge > 0 {
-		differ("limits", "more than one kind", "max messages only", "combined limits have acknowledged without storing")
+		differ("limits", "more than one kind", "max messages only", "with combined limits NATS can acknowledge a message without storing it")
 	}
 	if have.PersistMode != want.PersistMode {
 		differ("persist mode", have.PersistMode, want.PersistMode, "publishes would be acknowledged before they are stored")
@@ -161,7 +161,7 @@ func checkStream(have, want jetstream.StreamConfig) error {
 	}
 	for _, s := range want.Subjects {
 		if !slices.Contains(have.Subjects, s) {
-			differ("subjects", have.Subjects, s, "publishes would go nowhere")
+			differ("subjects", have.Subjects, s, "published messages would not be stored")
 		}
 	}
 	return errors.Join(errs...)
@@ -173,7 +173,7 @@ func explainServer(err error) error {
 	case errors.Is(err, jetstream.ErrJetStreamNotEnabled), errors.Is(err, jetstream.ErrJetStreamNotEnabledForAccount):
 		return fmt.Errorf("start the server with JetStream (-js): %w", err)
 	case errors.Is(err, &jetstream.APIError{ErrorCode: codeMaxBytesRequired}):
-		return fmt.Errorf("take max_bytes_required off the account, and bound it with max_file: a stream with limits on both messages and bytes can lose tasks: %w", err)
+		return fmt.Errorf("remove max_bytes_required from the NATS account, and limit it with max_file: a stream with limits on both messages and bytes can lose tasks: %w", err)
 	case errors.Is(err, nats.ErrNoResponders):
 		return fmt.Errorf("the server has no JetStream (start it with -js): %w", err)
 	}

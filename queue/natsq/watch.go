@@ -43,7 +43,7 @@ func (w *watch) empty(ctx context.Context, cons pullConsumer, err error) error {
 	if missing := errors.Is(err, jetstream.ErrConsumerNotFound) || errors.Is(err, jetstream.ErrStreamNotFound); missing && w.q.cfg.Agent {
 		w.failures.Longest = noConsumerPause
 		if first {
-			log.Info("no coordinator has published a task for this stack yet")
+			log.Info("no coordinator has published a task for this GPU and driver yet")
 		}
 	} else if first {
 		log.Warn("queue pull failed, trying again")
@@ -86,7 +86,7 @@ func (w *watch) inspect(ctx context.Context, cons pullConsumer) error {
 	}
 	log := w.q.cfg.Log.With("consumer", w.src.durable)
 	if last := s.CachedInfo().State.LastSeq; ahead(info, last) {
-		log.Warn("consumer is ahead of its stream, making it anew", "delivered", info.Delivered.Stream,
+		log.Warn("consumer is ahead of its stream, recreating it", "delivered", info.Delivered.Stream,
 			"ack_floor", info.AckFloor.Stream, "last", last)
 		return w.reset(ctx, s)
 	}
@@ -100,7 +100,7 @@ func (w *watch) inspect(ctx context.Context, cons pullConsumer) error {
 		return nil
 	}
 	w.strikes = 0
-	log.Warn("consumer is silent, making it anew")
+	log.Warn("NATS consumer does not respond, recreating it")
 	return w.reset(ctx, s)
 }
 
@@ -136,8 +136,8 @@ func (w *watch) probe(ctx context.Context) {
 	if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, nats.ErrTimeout) {
 		return
 	}
-	w.q.cfg.Log.Warn("queue connection is silent, connecting again")
+	w.q.cfg.Log.Warn("NATS does not respond, reconnecting")
 	if err := w.q.nc.ForceReconnect(); err != nil {
-		w.q.cfg.Log.Warn("queue reconnect", "error", err)
+		w.q.cfg.Log.Warn("cannot reconnect to NATS", "error", err)
 	}
 }

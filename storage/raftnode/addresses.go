@@ -42,7 +42,7 @@ func openAddresses(dir string) (*addresses, error) {
 		err = json.Unmarshal(text, &a.noted)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read known addresses: %w: remove %s, then those of the configuration count", err, a.path)
+		return nil, fmt.Errorf("read saved raft addresses: %w: remove %s to use those in the configuration", err, a.path)
 	}
 	return a, nil
 }
@@ -69,10 +69,10 @@ func (a *addresses) note(file []Server, log []raft.Server) error {
 	}
 	text, err := json.Marshal(next)
 	if err != nil {
-		return fmt.Errorf("note addresses: %w", err)
+		return fmt.Errorf("save raft addresses: %w", err)
 	}
 	if err := atomicfile.WriteFile(a.path, append(text, '\n'), 0o640); err != nil {
-		return fmt.Errorf("note addresses: %w", err)
+		return fmt.Errorf("save raft addresses: %w", err)
 	}
 	return nil
 }

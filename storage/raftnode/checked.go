@@ -16,7 +16,7 @@ import (
 )
 
 // errRotten is returned for an entry that is not as it was written.
-var errRotten = errors.New("it is not as it was written")
+var errRotten = errors.New("checksum mismatch")
 
 // checkedLog is the log with a checksum in each entry. The log underneath has
 // checksums only for what it writes again after a crash, so that a byte that has
@@ -81,7 +81,7 @@ func (s *store) checkEntries(newest *raft.SnapshotMeta) error {
 		last = max(last, newest.Index)
 	}
 	if reached := s.reached(); reached > last {
-		return fmt.Errorf("it ends at entry %d, and entry %d was committed here (with %s removed it starts without the entries between, which are lost)",
+		return fmt.Errorf("the raft log ends at entry %d, but entry %d was committed (remove %s to start anyway and lose the entries between)",
 			last, reached, s.reachedFile())
 	}
 	return nil
@@ -118,10 +118,10 @@ func (n *Node) noteReached() {
 	if err != nil {
 		n.group.reached.Store(0)
 	}
-	switch news := n.group.unwritten.note("how far its log has come", err); {
+	switch news := n.group.unwritten.note("the raft commit index", err); {
 	case news && err != nil:
-		n.logger.Warn("how far the log has come was not noted: is the disk full? the node ends when its log needs more room", "error", err)
+		n.logger.Warn("cannot save the raft commit index; free disk space, or this coordinator will exit when its log needs to grow", "error", err)
 	case news:
-		n.logger.Info("how far the log has come was noted again")
+		n.logger.Info("the raft commit index can be saved again")
 	}
 }

@@ -68,7 +68,7 @@ func TestCutLogIsRefused(t *testing.T) {
 	propose(t, n, setMember("8002"))
 	closeNode(t, n)
 	damageLog(t, dir, func(text []byte) []byte { return text[:bytes.Index(text, []byte("host-a:8002"))-64] })
-	refused(t, dir, "was committed here")
+	refused(t, dir, "was committed (remove")
 	// What it says of going on all the same.
 	if err := os.Remove(filepath.Join(dir, "reached")); err != nil {
 		t.Fatal(err)

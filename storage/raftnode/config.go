@@ -121,15 +121,15 @@ func (c Config) Validate() error {
 	ids, addrs := map[string]bool{}, map[string]bool{}
 	for _, s := range c.Servers {
 		if s.ID == "" || ids[s.ID] {
-			errs = append(errs, fmt.Errorf("raft: server id %q is empty or there twice", s.ID))
+			errs = append(errs, fmt.Errorf("raft: server id %q is empty or listed twice", s.ID))
 		}
 		if _, _, err := net.SplitHostPort(s.RaftAddr); err != nil || addrs[s.RaftAddr] {
-			errs = append(errs, fmt.Errorf("raft: address %q of server %q is not host:port or there twice", s.RaftAddr, s.ID))
+			errs = append(errs, fmt.Errorf("raft: address %q of server %q is not host:port or is listed twice", s.RaftAddr, s.ID))
 		}
 		ids[s.ID], addrs[s.RaftAddr] = true, true
 	}
 	if len(c.Servers) > 0 && !ids[c.ID] {
-		errs = append(errs, fmt.Errorf("raft: servers do not list this node, %q; the list is the same on every node", c.ID))
+		errs = append(errs, fmt.Errorf("raft: servers do not list this node, %q; the list must be the same on every node", c.ID))
 	}
 	return errors.Join(errs...)
 }

@@ -227,7 +227,7 @@ func TestFolderWithAPartMissingIsRefused(t *testing.T) {
 		if err := os.RemoveAll(filepath.Join(dir, "log")); err != nil {
 			t.Fatal(err)
 		}
-		refused(t, dir, "the log that belongs to them is gone")
+		refused(t, dir, "their raft log is missing")
 	})
 	t.Run("the content of the log", func(t *testing.T) {
 		t.Parallel()

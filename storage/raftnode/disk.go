@@ -33,7 +33,7 @@ func newDisk(s *store) *disk {
 
 // breaks ends the node, because it cannot write.
 func (d *disk) breaks(err error) {
-	d.end(fmt.Errorf("the registry cannot be written in %s: free disk space there and start again, nothing is lost: %w", d.dir, err))
+	d.end(fmt.Errorf("cannot write the database in %s: free disk space there and restart, nothing is lost: %w", d.dir, err))
 }
 
 func (d *disk) end(why error) {
@@ -73,7 +73,7 @@ func (d *disk) StoreLogs(entries []*raft.Log) error {
 func (d *disk) GetLog(index uint64, out *raft.Log) error {
 	err := d.checkedLog.GetLog(index, out)
 	if errors.Is(err, errRotten) && d.running.Load() {
-		d.unreadable(fmt.Errorf("%s is damaged: %w; start it again, and it says what to do", d.dir, err))
+		d.unreadable(fmt.Errorf("%s is damaged: %w; restart the coordinator for recovery instructions", d.dir, err))
 	}
 	return err
 }

@@ -29,7 +29,7 @@ func TestTermThatCannotBeWritten(t *testing.T) {
 	// It becomes a candidate, in a new term.
 	l.raft.LeadershipTransferToServer(raft.ServerID(bad.cfg.ID), raft.ServerAddress(bad.Addr()))
 	err := bad.Wait(patient(t))
-	if err == nil || !strings.Contains(err.Error(), "free disk space there and start again, nothing is lost") {
+	if err == nil || !strings.Contains(err.Error(), "free disk space there and restart, nothing is lost") {
 		t.Fatalf("the node does not say that it cannot go on: %v", err)
 	}
 	bad.Close() // its store was closed above, which it may say
@@ -113,7 +113,7 @@ func TestUnwrittenIsSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	propose(t, l, sweep("b", 1))
-	until(t, "how far its log has come cannot be noted", func() bool { return strings.Contains(trouble(), "how far its log has come: ") })
+	until(t, "how far its log has come cannot be noted", func() bool { return strings.Contains(trouble(), "the raft commit index: ") })
 	caughtUp(t, bad, l) // it goes on all the same
 	if bad.store.reached() == 0 {
 		t.Error("what was noted before is gone")

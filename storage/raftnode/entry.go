@@ -53,7 +53,7 @@ func (p *packer) pack(cmd registry.Command) ([]byte, error) {
 		return nil, err
 	}
 	if len(data) > maxCommand {
-		return nil, fmt.Errorf("%w: %d bytes, and %d are the most", registry.ErrTooLarge, len(data), maxCommand)
+		return nil, fmt.Errorf("%w: %d bytes, the limit is %d", registry.ErrTooLarge, len(data), maxCommand)
 	}
 	entry := []byte{entryPlain}
 	if len(data) > packAbove {
@@ -62,7 +62,7 @@ func (p *packer) pack(cmd registry.Command) ([]byte, error) {
 		entry = append(entry, data...)
 	}
 	if len(entry) > MaxEntry {
-		return nil, fmt.Errorf("%w: %d bytes, packed to %d, and %d are the most", registry.ErrTooLarge, len(data), len(entry), MaxEntry)
+		return nil, fmt.Errorf("%w: %d bytes, %d compressed, the limit is %d", registry.ErrTooLarge, len(data), len(entry), MaxEntry)
 	}
 	return entry, nil
 }
@@ -80,7 +80,7 @@ func (p *packer) unpack(entry []byte) (registry.Command, error) {
 			return registry.Command{}, fmt.Errorf("unpack: %w", err)
 		}
 	default:
-		return registry.Command{}, fmt.Errorf("it is packed in a way that this build does not know (%d)", entry[0])
+		return registry.Command{}, fmt.Errorf("unknown compression format (%d)", entry[0])
 	}
 	return registry.DecodeCommand(data)
 }

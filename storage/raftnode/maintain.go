@@ -132,7 +132,7 @@ func (m *maintainer) warnOfTwoVoters(servers []raft.Server) {
 		}
 	}
 	if voters == 2 && m.voters != 2 {
-		m.logger.Warn("the cluster has two voters: the loss of either stops it, which is worse than one alone; add a third (cluster join)")
+		m.logger.Warn("the cluster has two voters and stops if either fails; add a third with fleetctl cluster join")
 	}
 	m.voters = voters
 }
@@ -190,7 +190,7 @@ func (m *maintainer) promote(servers []raft.Server, id raft.ServerID) {
 			continue
 		}
 		if err := m.raft.AddVoter(id, s.Address, 0, ioTimeout).Error(); err != nil {
-			m.logger.Warn("member was not given a vote", "member", id, "error", err)
+			m.logger.Warn("cannot promote member to voter", "member", id, "error", err)
 			return
 		}
 		m.logger.Info("member has caught up and votes now", "member", id)
@@ -226,10 +226,10 @@ func (m *maintainer) removable(servers []raft.Server) raft.ServerID {
 
 func (m *maintainer) removeDead(id raft.ServerID) {
 	if err := m.raft.RemoveServer(id, 0, ioTimeout).Error(); err != nil {
-		m.logger.Warn("dead member was not removed", "member", id, "error", err)
+		m.logger.Warn("cannot remove dead member", "member", id, "error", err)
 		return
 	}
-	m.logger.Warn("dead member was removed; add it again once it is back, with an empty folder", "member", id)
+	m.logger.Warn("dead member was removed; to add it again, empty its data_dir and run fleetctl cluster join", "member", id)
 	m.group.count(func(c *GroupStats) { c.Removed++ })
 }
 
@@ -246,7 +246,7 @@ func (m *maintainer) compare(ctx context.Context) {
 		case StateDiffers:
 			compared++
 			differing++
-			m.logger.Error("this member's state differs from the leader's at the same entry: stop it, keep a copy of its folder, empty it and start it again",
+			m.logger.Error("this member's state differs from the leader's at the same raft index: stop it, keep a copy of its data_dir, empty it and restart it",
 				"member", member.ID, "index", member.AppliedIndex, "hash", member.Hash)
 		}
 	}

@@ -21,7 +21,7 @@ var (
 	ErrNotMember = errors.New("the cluster has no such member")
 	// ErrQuorum is returned when what was asked would leave a cluster without a
 	// majority that answers.
-	ErrQuorum = errors.New("the cluster would be left without a majority that answers")
+	ErrQuorum = errors.New("the cluster would lose quorum")
 )
 
 // MemberState is how a member's state compares with that of the node that was
@@ -134,7 +134,7 @@ func (n *Node) Add(ctx context.Context, s Server) error {
 		return fmt.Errorf("add %s: %w", s.ID, err)
 	}
 	if _, _, err := net.SplitHostPort(s.RaftAddr); err != nil || s.ID == "" {
-		return fmt.Errorf("%w: name its id, and its raft address as host:port", ErrNotFit)
+		return fmt.Errorf("%w: an id and a raft address (host:port) are required", ErrNotFit)
 	}
 	id, addr := raft.ServerID(s.ID), raft.ServerAddress(s.RaftAddr)
 	var known *raft.Server
@@ -168,9 +168,9 @@ func (n *Node) fits(ctx context.Context, s Server, member bool) error {
 	theirs, err := n.askStatus(ctx, raft.ServerAddress(s.RaftAddr), 0)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w: nobody answers at %s, start it first (with join: true in its configuration): %w", ErrNotFit, s.RaftAddr, err)
+		return fmt.Errorf("%w: no coordinator answers at %s, start it first (with join: true in its configuration): %w", ErrNotFit, s.RaftAddr, err)
 	case theirs.ID != s.ID:
-		return fmt.Errorf("%w: at %s is %q, not %q", ErrNotFit, s.RaftAddr, theirs.ID, s.ID)
+		return fmt.Errorf("%w: the coordinator at %s is %q, not %q", ErrNotFit, s.RaftAddr, theirs.ID, s.ID)
 	case theirs.Formed && !member:
 		return fmt.Errorf("%w: %q has formed or joined a cluster before: stop it, empty its data_dir and start it with join: true", ErrNotFit, s.ID)
 	}
@@ -212,7 +212,7 @@ func (n *Node) Remove(ctx context.Context, id string) error {
 		if err := n.Transfer(ctx); err != nil {
 			return fmt.Errorf("remove %s: %w", id, err)
 		}
-		return fmt.Errorf("remove %s: it has led until now: %w", id, &registry.NotLeaderError{Leader: n.LeaderID()})
+		return fmt.Errorf("remove %s: it has just given up leadership, try again: %w", id, &registry.NotLeaderError{Leader: n.LeaderID()})
 	}
 	err := n.call(ctx, func() raft.Future { return n.raft.RemoveServer(raft.ServerID(id), future.Index(), enqueueWait(ctx)) })
 	if err != nil {

@@ -397,7 +397,7 @@ func TestRecover(t *testing.T) {
 	stranger := cfg
 	stranger.ID, stranger.Servers = "n9", nil
 	stranger.DataDir = done.Copy
-	if _, err := Recover(stranger); err == nil || !strings.Contains(err.Error(), "no member") {
+	if _, err := Recover(stranger); err == nil || !strings.Contains(err.Error(), "not a member") {
 		t.Errorf("a stranger: %v", err)
 	}
 }

@@ -129,7 +129,7 @@ func (n *Node) bootstrap(config *raft.Config, transport raft.Transport, cluster 
 			return fmt.Errorf("form the cluster: %w", err)
 		}
 		if len(cluster.Servers) == 2 {
-			n.logger.Warn("a cluster of two stops when either of them does; use one or three")
+			n.logger.Warn("a cluster of two stops if either coordinator fails; use one or three")
 		}
 		return nil
 	}
@@ -179,7 +179,7 @@ func (n *Node) compareServers() error {
 		missing = missing || !listed[s.ID]
 	}
 	if len(n.cfg.Servers) > 0 && len(stored) > 0 && (missing || len(stored) < forming) {
-		n.logger.Warn("the configured servers are not those of the cluster; the cluster's count", "configured", len(n.cfg.Servers), "cluster", len(stored))
+		n.logger.Warn("the coordinators in the configuration differ from the cluster's members; using the cluster's members", "configured", len(n.cfg.Servers), "cluster", len(stored))
 	}
 	if err := n.group.addresses.note(n.cfg.Servers, stored); err != nil {
 		return err
@@ -246,7 +246,7 @@ func (n *Node) shutdown() error {
 	n.noteReached()
 	if servers, err := n.servers(); err == nil && n.raft.State() == raft.Leader && len(servers) > 1 && !n.disk.isBroken() {
 		if err := n.raft.LeadershipTransfer().Error(); err != nil {
-			n.logger.Info("leadership was not handed over; the others will elect", "error", err)
+			n.logger.Info("leadership transfer failed; the other members will elect a leader", "error", err)
 		}
 	}
 	done := n.raft.Shutdown()

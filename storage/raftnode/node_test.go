@@ -235,7 +235,7 @@ func TestMetrics(t *testing.T) {
 func TestConfigValidate(t *testing.T) {
 	t.Parallel()
 	err := Config{Heartbeat: time.Millisecond, Servers: []Server{{ID: "a", RaftAddr: "x:1"}, {ID: "a", RaftAddr: "no port"}}}.Validate()
-	for _, want := range []string{"ID is missing", "DataDir is missing", "below 50ms", "there twice", "no port", "do not list this node"} {
+	for _, want := range []string{"ID is missing", "DataDir is missing", "below 50ms", "listed twice", "no port", "do not list this node"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in %v", want, err)
 		}

@@ -23,6 +23,6 @@ func (n *Node) paceSnapshots(records int) {
 	}
 	cfg.SnapshotThreshold, cfg.TrailingLogs = every, max(trailing, 2*every)
 	if err := n.raft.ReloadConfig(cfg); err != nil {
-		n.logger.Warn("snapshots are taken as often as before", "error", err)
+		n.logger.Warn("cannot change how often raft snapshots are taken", "error", err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 // ErrStranger is returned when a peer on the raft port shows a certificate of the
 // right authority that is no member's.
-var ErrStranger = errors.New("the certificate is no member's")
+var ErrStranger = errors.New("the certificate does not name a coordinator's host")
 
 // serverTLS is cfg for accepted connections: beyond the authority it holds the
 // peer to the members' hosts. The same authority signs the queue's certificate,
@@ -34,7 +34,7 @@ func serverTLS(cfg *tls.Config, hosts func() []string) *tls.Config {
 
 func ofMember(peer tls.ConnectionState, hosts []string) error {
 	if len(peer.PeerCertificates) == 0 {
-		return fmt.Errorf("%w: there is none", ErrStranger)
+		return fmt.Errorf("%w: no client certificate was sent", ErrStranger)
 	}
 	cert := peer.PeerCertificates[0]
 	for _, host := range hosts {

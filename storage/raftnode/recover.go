@@ -56,10 +56,10 @@ func Recover(cfg Config) (out Recovered, err error) {
 		member = member || m.ID == self.ID
 	}
 	if !member {
-		return out, fmt.Errorf("recover: %s is no member of the cluster that its folder %s tells of (%v)", cfg.ID, cfg.DataDir, out.Was)
+		return out, fmt.Errorf("recover: %s is not a member of the cluster stored in %s (%v)", cfg.ID, cfg.DataDir, out.Was)
 	}
 	if err := os.CopyFS(out.Copy, os.DirFS(cfg.DataDir)); err != nil {
-		return out, fmt.Errorf("recover: copy the folder first: %w", err)
+		return out, fmt.Errorf("recover: back up the data folder: %w", err)
 	}
 	if s, err = openStore(cfg.DataDir, logger); err != nil {
 		return out, err

@@ -126,16 +126,16 @@ func mismatch(newest *raft.SnapshotMeta, first, term uint64) string {
 	case newest == nil && first > 1:
 		return fmt.Sprintf("the log begins at entry %d, and there is no snapshot of what came before", first)
 	case newest == nil && first == 0 && term > 1:
-		return "the log is empty, and this node has taken part in elections"
+		return "the raft log is empty, although this node has taken part in elections"
 	case newest == nil:
 		return ""
 	case first > newest.Index+1:
 		return fmt.Sprintf("the log begins at entry %d, and the newest snapshot ends at %d", first, newest.Index)
 	case term == 0:
-		return "there are snapshots, and the log that belongs to them is gone"
+		return "there are snapshots, but their raft log is missing"
 	case first == 0 && len(newest.Configuration.Servers) == 1:
 		// Elsewhere a leader may have sent the snapshot, which empties the log.
-		return "the log is empty, and this node alone has its entries"
+		return "the raft log is empty, and no other coordinator has a copy"
 	}
 	return ""
 }
@@ -160,7 +160,7 @@ func (s *store) checkMeta() error {
 			return s.damaged(file, err)
 		}
 		if meta.Version < raft.SnapshotVersionMin || meta.Version > raft.SnapshotVersionMax {
-			return s.damaged(file, fmt.Errorf("its version %d is not one that this build reads", meta.Version))
+			return s.damaged(file, fmt.Errorf("this build cannot read snapshot version %d", meta.Version))
 		}
 	}
 	return nil
@@ -176,15 +176,15 @@ const termKey = "CurrentTerm"
 
 // damaged names the file and says how to recover.
 func (s *store) damaged(file string, why error) error {
-	return fmt.Errorf("%s is damaged or does not fit the rest: %w\n"+
+	return fmt.Errorf("%s is damaged or inconsistent with the other files: %w\n"+
 		"Nothing was changed. To recover:\n"+
 		"  1. keep a copy of %s\n"+
-		"  2. if the other coordinators have a leader: empty %s and start again, the leader sends its state\n"+
-		"  3. if others are whole, and too few for a leader: make the one with the longest log a cluster of its own, with\n"+
-		"     fleetctl cluster recover, and add this one to it with an empty folder and join: true\n"+
-		"  4. if not, and a snapshot is what is damaged: move its folder out of %s and start again; the node goes on from\n"+
-		"     the snapshot before it and the log behind that, and refuses if the two do not meet\n"+
-		"  5. else empty %s, start again, and give it a backup with fleetctl cluster restore FILE", file, why, s.dir, s.dir, s.snapshotDir(), s.dir)
+		"  2. if the other coordinators have a leader: empty %s and restart; the leader sends its state\n"+
+		"  3. if others are intact but have no quorum: run fleetctl cluster recover on the one with the longest log,\n"+
+		"     then add this one with an empty data_dir and join: true\n"+
+		"  4. otherwise, if a snapshot is damaged: move its folder out of %s and restart; the node uses the previous\n"+
+		"     snapshot and the log, and refuses to start if entries are missing\n"+
+		"  5. otherwise empty %s, restart, and load a backup with fleetctl cluster restore FILE", file, why, s.dir, s.dir, s.snapshotDir(), s.dir)
 }
 
 // snapshots shows raft the newest snapshot only. A start must fail when that

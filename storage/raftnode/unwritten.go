@@ -44,5 +44,5 @@ func (u *unwritten) trouble(dir string) string {
 		texts = append(texts, fmt.Sprintf("%s: %v", what, err))
 	}
 	slices.Sort(texts)
-	return fmt.Sprintf("%s cannot be written: free disk space there; it ends once its log needs more room, with nothing lost (%s)", dir, strings.Join(texts, "; "))
+	return fmt.Sprintf("%s cannot be written: free disk space there, or the coordinator will exit when its log needs to grow; nothing is lost (%s)", dir, strings.Join(texts, "; "))
 }

@@ -17,7 +17,7 @@ func (m *Machine) setProgramLocked(cmd *SetProgram) Reply {
 	before := m.programs.m[cmd.Family]
 	switch {
 	case cmd.Stale != "" && (before == nil || before.Digest != cmd.Program):
-		return Reply{Refused: "the doubted program is not its family's newest"}
+		return Reply{Refused: "the memory model to mark as stale has already been replaced"}
 	case before == nil:
 	case cmd.Stale != "" && before.Stale != "":
 		return Reply{}
@@ -42,21 +42,21 @@ func (m *Machine) setProgramLocked(cmd *SetProgram) Reply {
 
 func refuseProgram(cmd *SetProgram) string {
 	if origin := cmd.Family.Origin; origin != proto.OriginMeasured && origin != proto.OriginSimulated {
-		return "a program is made from measured or simulated recordings, not from " + string(origin) + " ones"
+		return "a memory model is made from measured or simulated recordings, not from " + string(origin) + " ones"
 	}
 	switch {
 	case cmd.Family.Family == "":
-		return "a program needs its family"
+		return "a memory model must name its workload family"
 	case len(cmd.Inputs) == 0:
-		return "a program is made from at least one recording"
+		return "a memory model needs at least one recording"
 	case (cmd.Program == "") == (cmd.Refused == ""):
-		return "a program is either there or refused"
+		return "exactly one of a memory model and a reason for its failure is required"
 	case cmd.NeedMore && cmd.Refused == "":
-		return "a program that is there needs no more recordings"
+		return "a finished memory model cannot ask for more recordings"
 	case cmd.Stale != "" && cmd.Program == "":
-		return "what is not there cannot be stale"
+		return "a memory model that does not exist cannot be marked as stale"
 	case cmd.Program != "" && len(cmd.Domains) == 0:
-		return "a program needs a domain"
+		return "a memory model needs a range of lengths and batch sizes"
 	}
 	return ""
 }

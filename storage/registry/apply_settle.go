@@ -16,7 +16,7 @@ func (m *Machine) setPredictionLocked(cmd *SetPrediction) Reply {
 	case record.Settled != nil:
 		return Reply{Refused: fmt.Sprintf("cell %s has settled", cmd.Key.Cell)}
 	case (cmd.Prediction.Trace == "") == (cmd.Prediction.Program == ""):
-		return Reply{Refused: fmt.Sprintf("the prediction for cell %s names no trace, and no program in place of it", cmd.Key.Cell)}
+		return Reply{Refused: fmt.Sprintf("the prediction for cell %s must name either a recording or a memory model", cmd.Key.Cell)}
 	case record.Prediction != nil && record.Prediction.Trace == cmd.Prediction.Trace && record.Prediction.Program == cmd.Prediction.Program:
 		return Reply{}
 	}
@@ -36,9 +36,9 @@ func (m *Machine) settleLocked(cmd *Settle) Reply {
 	case len(record.Open) > 0:
 		return Reply{Refused: fmt.Sprintf("cell %s has %d open tasks", cmd.Key.Cell, len(record.Open))}
 	case len(record.Runs) != cmd.Runs:
-		return Reply{Refused: fmt.Sprintf("cell %s has %d runs, the plan saw %d", cmd.Key.Cell, len(record.Runs), cmd.Runs)}
+		return Reply{Refused: fmt.Sprintf("cell %s has %d runs, but had %d when this step was planned", cmd.Key.Cell, len(record.Runs), cmd.Runs)}
 	case cmd.Seen != 0 && record.LastIndex > cmd.Seen:
-		return Reply{Refused: fmt.Sprintf("cell %s changed at entry %d, the plan saw %d", cmd.Key.Cell, record.LastIndex, cmd.Seen)}
+		return Reply{Refused: fmt.Sprintf("cell %s changed at raft index %d, after this step was planned at %d", cmd.Key.Cell, record.LastIndex, cmd.Seen)}
 	case !slices.Contains(settledStates(), cmd.Settlement.State):
 		return Reply{Refused: fmt.Sprintf("cell %s cannot settle as %q", cmd.Key.Cell, cmd.Settlement.State)}
 	}
@@ -101,13 +101,13 @@ func refuseCoefficients(cmd *SetCoefficients) string {
 	}
 	for _, model := range cmd.Models {
 		if key := groupKey(model.Origin, model.QuotaKind, model.Group); key != cmd.Key {
-			return fmt.Sprintf("a model of %s %s %s is not of the set's group", key.Origin, key.QuotaKind, key.Group)
+			return fmt.Sprintf("the model for %s %s %s belongs to a different group of coefficients", key.Origin, key.QuotaKind, key.Group)
 		}
 	}
 	prefix := originPrefix(cmd.Key.Origin)
 	for _, task := range cmd.Evidence {
 		if !strings.HasPrefix(string(task), prefix) {
-			return fmt.Sprintf("task %s is no evidence for %s coefficients", task, cmd.Key.Origin)
+			return fmt.Sprintf("the result of task %s cannot be used for %s coefficients", task, cmd.Key.Origin)
 		}
 	}
 	return ""

@@ -49,9 +49,9 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 func refuseSweep(cmd *AddSweep) string {
 	switch {
 	case cmd.ID == "" || strings.Trim(string(cmd.ID), "abcdefghijklmnopqrstuvwxyz0123456789-") != "":
-		return fmt.Sprintf("sweep id %q is not of [a-z0-9-]", cmd.ID)
+		return fmt.Sprintf("sweep id %q may contain only [a-z0-9-]", cmd.ID)
 	case cmd.Origin != proto.OriginMeasured && cmd.Origin != proto.OriginSimulated:
-		return fmt.Sprintf("a sweep is measured or simulated, not %q: nothing else can be run", cmd.Origin)
+		return fmt.Sprintf("a sweep's origin must be measured or simulated, not %q", cmd.Origin)
 	case len(cmd.Cells) == 0:
 		return "a sweep needs at least one cell"
 	}
@@ -164,7 +164,7 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 			m.endOrderLocked(known)
 			return Reply{Accepted: true}
 		}
-		return Reply{Refused: fmt.Sprintf("sweep %s has settled: there is nothing to cancel, and its results stay", cmd.ID)}
+		return Reply{Refused: fmt.Sprintf("sweep %s has already finished: there is nothing to cancel, and its results stay", cmd.ID)}
 	}
 	sweep := *known
 	sweep.Cancelled, sweep.CancelledIndex = true, m.appliedIndex

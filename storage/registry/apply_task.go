@@ -37,9 +37,9 @@ func (m *Machine) issueLocked(cmd *Issue) Reply {
 func refuseRequest(r IssueRequest) string {
 	switch {
 	case r.Repeat && r.Kind != proto.TaskRecord:
-		return fmt.Sprintf("request for cell %s: only a recording is repeated", r.Key.Cell)
+		return fmt.Sprintf("request for cell %s: only a recording can be repeated", r.Key.Cell)
 	case r.Expect != "" && (r.Kind != proto.TaskProbe || r.Expect != proto.ExpectPass && r.Expect != proto.ExpectFail):
-		return fmt.Sprintf("request for cell %s: a %s that is expected to %q", r.Key.Cell, r.Kind, string(r.Expect))
+		return fmt.Sprintf("request for cell %s: a %s task cannot have the expected result %q", r.Key.Cell, r.Kind, string(r.Expect))
 	case r.TimeoutSeconds <= 0:
 		return fmt.Sprintf("request for cell %s has no timeout", r.Key.Cell)
 	case r.Kind == proto.TaskRecord && r.Quota == 0, r.Kind == proto.TaskProbe && r.Quota > 0:

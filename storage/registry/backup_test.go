@@ -121,7 +121,7 @@ func TestSettledSweepIsNotCancelled(t *testing.T) {
 	for id := range l.View().Sweeps {
 		before := l.View().Content()
 		reply := l.apply(Command{CancelSweep: &CancelSweep{ID: id}})
-		if reply.Accepted || !strings.Contains(reply.Refused, "has settled") || l.View().Content() != before {
+		if reply.Accepted || !strings.Contains(reply.Refused, "has already finished") || l.View().Content() != before {
 			t.Errorf("%s: %+v", id, reply)
 		}
 	}
@@ -138,11 +138,11 @@ func TestWholeBackups(t *testing.T) {
 		"nothing":        {func(*View, *Sweep, *Record) {}, ""},
 		"no record":      {func(v *View, _ *Sweep, _ *Record) { v.Records = Records{} }, "without a record"},
 		"no sweep":       {func(v *View, s *Sweep, _ *Record) { delete(v.Sweeps, s.ID) }, "that is not there"},
-		"imported sweep": {func(_ *View, s *Sweep, _ *Record) { s.Origin = proto.OriginImported }, "nothing else can be run"},
+		"imported sweep": {func(_ *View, s *Sweep, _ *Record) { s.Origin = proto.OriginImported }, "must be measured or simulated"},
 		"outcome":        {func(_ *View, _ *Sweep, r *Record) { r.Runs[0].Outcome = "luck" }, `outcome "luck"`},
-		"state":          {func(_ *View, _ *Sweep, r *Record) { r.Settled.State = "done" }, `settled as "done"`},
-		"position":       {func(v *View, _ *Sweep, _ *Record) { v.AppliedIndex = 1 << 63 }, "entries long"},
-		"history":        {func(v *View, _ *Sweep, _ *Record) { v.History[GroupKey{Group: "g"}] = []*CoefficientSet{{}} }, "followed them"},
+		"state":          {func(_ *View, _ *Sweep, r *Record) { r.Settled.State = "done" }, `final state "done"`},
+		"position":       {func(v *View, _ *Sweep, _ *Record) { v.AppliedIndex = 1 << 63 }, "is out of range"},
+		"history":        {func(v *View, _ *Sweep, _ *Record) { v.History[GroupKey{Group: "g"}] = []*CoefficientSet{{}} }, "no current revision"},
 		"coefficients":   {func(v *View, _ *Sweep, _ *Record) { v.Coefficients[GroupKey{Group: "g"}] = &CoefficientSet{} }, "no model"},
 	} {
 		t.Run(name, func(t *testing.T) {

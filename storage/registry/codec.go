@@ -12,7 +12,7 @@ import (
 // exactly one command. What a command asks for is judged by Apply.
 func (c Command) Validate() error {
 	if c.Version < 1 || c.Version > NewestCommandVersion() {
-		return fmt.Errorf("command version %d, this build applies 1 to %d: upgrade it", c.Version, NewestCommandVersion())
+		return fmt.Errorf("command version %d, this build supports 1 to %d: upgrade it", c.Version, NewestCommandVersion())
 	}
 	set := 0
 	for _, present := range []bool{c.AddSweep != nil, c.CancelSweep != nil, c.Issue != nil, c.TakeResult != nil,
@@ -22,7 +22,7 @@ func (c Command) Validate() error {
 		}
 	}
 	if set != 1 {
-		return fmt.Errorf("a command holds exactly one order, this one holds %d", set)
+		return fmt.Errorf("a raft command must hold exactly one operation, not %d", set)
 	}
 	return nil
 }

@@ -14,14 +14,14 @@ var (
 	ErrUncertain = errors.New("the command may or may not have been committed")
 	// ErrTooLarge is returned when a command is larger than the log takes. It
 	// is permanent: proposing it again can never work.
-	ErrTooLarge = errors.New("the command is larger than the log takes")
+	ErrTooLarge = errors.New("the command is too large for the raft log")
 	// ErrClosed is returned by calls after the node was closed.
-	ErrClosed = errors.New("the registry's node is closed")
+	ErrClosed = errors.New("the coordinator's database is closed")
 	// ErrSnapshotDamaged is returned when a snapshot is cut or altered.
 	ErrSnapshotDamaged = errors.New("the snapshot is damaged")
 	// ErrNotEmpty is returned when a backup would replace what is there, and
 	// nobody said that it may.
-	ErrNotEmpty = errors.New("the registry is not empty")
+	ErrNotEmpty = errors.New("the fleet's database is not empty")
 	// ErrSnapshotVersion is returned when a newer build wrote a snapshot.
 	ErrSnapshotVersion = errors.New("the snapshot was written by another version")
 )

@@ -9,7 +9,7 @@ import (
 
 // ErrOldMember is returned by Gate for a command that a coordinator of the
 // cluster could not apply. Nothing was proposed; the same goes once it is upgraded.
-var ErrOldMember = errors.New("a coordinator of the cluster is of an older build")
+var ErrOldMember = errors.New("a coordinator in the cluster runs an older build")
 
 // Needs is the lowest command version in which c can be written. Everything up
 // to the first release is version 1. Whoever adds an order, a field that changes
@@ -43,7 +43,7 @@ func gate(needs int, members map[string]Member) (version int, err error) {
 	for _, id := range slices.Sorted(maps.Keys(members)) {
 		// One that has announced none is of the first build that had members.
 		if has := max(members[id].CommandVersion, 1); has < needs {
-			return 0, fmt.Errorf("%w: this needs command version %d and %s applies up to %d; upgrade it, or remove it if it is gone for good", ErrOldMember, needs, id, has)
+			return 0, fmt.Errorf("%w: this needs command version %d and %s supports up to %d; upgrade it, or remove it if it is gone for good", ErrOldMember, needs, id, has)
 		}
 	}
 	return needs, nil

@@ -16,8 +16,8 @@ func TestGate(t *testing.T) {
 	}{
 		"first version, all builds":    {1, map[string]Member{"a": current, "b": old, "c": silent}, ""},
 		"second version, all upgraded": {2, map[string]Member{"a": current}, ""},
-		"second version, one old":      {2, map[string]Member{"a": current, "b": old}, "b applies up to 1"},
-		"second version, one silent":   {2, map[string]Member{"a": current, "c": silent}, "c applies up to 1"},
+		"second version, one old":      {2, map[string]Member{"a": current, "b": old}, "b supports up to 1"},
+		"second version, one silent":   {2, map[string]Member{"a": current, "c": silent}, "c supports up to 1"},
 		"nobody has announced":         {1, nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -100,15 +100,15 @@ func TestProgramOfTheSameRecordingsIsSetOnce(t *testing.T) {
 
 func TestProgramRefused(t *testing.T) {
 	for name, change := range map[string]func(*SetProgram){
-		"not from imported":  func(c *SetProgram) { c.Family.Origin = proto.OriginImported },
-		"needs its family":   func(c *SetProgram) { c.Family.Family = "" },
-		"one recording":      func(c *SetProgram) { c.Inputs = nil },
-		"there or refused":   func(c *SetProgram) { c.Refused = "they differ" },
-		"either there":       func(c *SetProgram) { c.Program = "" },
-		"no more recordings": func(c *SetProgram) { c.NeedMore = true },
-		"cannot be stale":    func(c *SetProgram) { c.Program, c.Refused, c.Stale = "", "they differ", "x" },
-		"a domain":           func(c *SetProgram) { c.Domains = nil },
-		"newest":             func(c *SetProgram) { c.Stale = "there is none" },
+		"not from imported":              func(c *SetProgram) { c.Family.Origin = proto.OriginImported },
+		"must name its workload family":  func(c *SetProgram) { c.Family.Family = "" },
+		"one recording":                  func(c *SetProgram) { c.Inputs = nil },
+		"exactly one of":                 func(c *SetProgram) { c.Refused = "they differ" },
+		"a reason for its failure":       func(c *SetProgram) { c.Program = "" },
+		"cannot ask for more recordings": func(c *SetProgram) { c.NeedMore = true },
+		"cannot be marked as stale":      func(c *SetProgram) { c.Program, c.Refused, c.Stale = "", "they differ", "x" },
+		"a range of lengths":             func(c *SetProgram) { c.Domains = nil },
+		"already been replaced":          func(c *SetProgram) { c.Stale = "there is none" },
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLog(t)

@@ -33,7 +33,7 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 		record := v.Records.Get(Key{Origin: sweep.Origin, Cell: cell})
 		row := record.Report()
 		if sweep.Cancelled && record.Settled == nil {
-			row.State, row.Reason = proto.CellCancelled, "this sweep was cancelled; the cell goes on for another one"
+			row.State, row.Reason = proto.CellCancelled, "this sweep was cancelled; the cell keeps running for another sweep"
 		}
 		count(&report.Counts, row.State, record.Settled != nil, 1)
 		report.Cells = append(report.Cells, row)

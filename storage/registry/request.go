@@ -48,7 +48,7 @@ func (m *Machine) againLocked(cmd *AddSweep, ids []proto.CellID) (Reply, bool) {
 		return Reply{}, false
 	}
 	if made.Origin != cmd.Origin || !slices.Equal(made.Cells, ids) {
-		return Reply{Refused: fmt.Sprintf("request %s has made sweep %s, which has other cells: use a key for one request only", cmd.Request, made.ID)}, true
+		return Reply{Refused: fmt.Sprintf("idempotency key %s was already used for sweep %s, which has other cells: use a key for one request only", cmd.Request, made.ID)}, true
 	}
 	reply := m.countCellsLocked(made.Origin, made.Cells, nil)
 	reply.Sweep = made.ID
@@ -60,7 +60,7 @@ func (m *Machine) againLocked(cmd *AddSweep, ids []proto.CellID) (Reply, bool) {
 func refuseRequestKey(request string) string {
 	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 	if len(request) > RequestLimit || strings.Trim(request, letters) != "" {
-		return fmt.Sprintf("a request key has at most %d of the letters [A-Za-z0-9_-]", RequestLimit)
+		return fmt.Sprintf("an idempotency key may have at most %d characters, from [A-Za-z0-9_-]", RequestLimit)
 	}
 	return ""
 }

@@ -42,11 +42,11 @@ func TestRequestsDiffer(t *testing.T) {
 	if r := l.apply(sweep("s-3", 32)); !r.Accepted || r.Sweep != "s-3" {
 		t.Errorf("without a key: %+v", r)
 	}
-	if r := l.apply(requestedSweep("s-4", "key-1", 64)); r.Accepted || !strings.Contains(r.Refused, "has made sweep s") {
+	if r := l.apply(requestedSweep("s-4", "key-1", 64)); r.Accepted || !strings.Contains(r.Refused, "already used for sweep s") {
 		t.Errorf("the same key for other cells: %+v", r)
 	}
 	for _, key := range []string{"two words", "a/b", strings.Repeat("x", RequestLimit+1)} {
-		if r := l.apply(requestedSweep("s-5", key, 32)); r.Accepted || !strings.Contains(r.Refused, "request key") {
+		if r := l.apply(requestedSweep("s-5", key, 32)); r.Accepted || !strings.Contains(r.Refused, "an idempotency key may have") {
 			t.Errorf("key %q: %+v", key, r)
 		}
 	}

@@ -23,7 +23,7 @@ func (m *Machine) setVerdictLocked(cmd *SetVerdict) Reply {
 	switch cmd.Verdict.Verdict {
 	case proto.VerdictSame, proto.VerdictChanged, proto.VerdictNeedMore:
 	default:
-		return Reply{Refused: fmt.Sprintf("a comparison says same, changed or need more, not %q", cmd.Verdict.Verdict)}
+		return Reply{Refused: fmt.Sprintf("a verdict must be \"same\", \"changed\" or \"need more\", not %q", cmd.Verdict.Verdict)}
 	}
 	var rollout proto.Rollout
 	if known.Rollout != nil {

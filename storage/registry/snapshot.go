@@ -220,7 +220,7 @@ func readSnapshot(r io.Reader) (*Machine, error) {
 	for number := 1; ; number++ {
 		text, err := in.ReadBytes('\n')
 		if err == io.EOF {
-			return nil, damaged(number, "it ends without its end line")
+			return nil, damaged(number, "it is truncated")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read line %d: %w", number, err)
@@ -239,7 +239,7 @@ func readSnapshot(r io.Reader) (*Machine, error) {
 		if line.End == nil {
 			sum.Write(text)
 			if !next.readLine(line) {
-				return nil, damaged(number, "it holds nothing that this build knows")
+				return nil, damaged(number, "unknown record type")
 			}
 			continue
 		}
@@ -247,7 +247,7 @@ func readSnapshot(r io.Reader) (*Machine, error) {
 			return nil, damaged(number, "its checksum does not match")
 		}
 		if _, err := in.ReadByte(); err != io.EOF {
-			return nil, damaged(number+1, "it goes on after its end line")
+			return nil, damaged(number+1, "unexpected data after the last record")
 		}
 		return next, nil
 	}
@@ -261,7 +261,7 @@ func (m *Machine) readHeader(text []byte) error {
 		Version int    `json:"version"`
 	}
 	if err := json.NewDecoder(bytes.NewReader(text)).Decode(&known); err != nil || known.Format != snapshotFormat {
-		return damaged(1, "it does not begin as a registry snapshot")
+		return damaged(1, "the snapshot header is missing")
 	}
 	if known.Version < SnapshotVersion || known.Version > forwardTimeVersion {
 		return fmt.Errorf("%w: version %d, this build reads up to %d; to recover, start the build that wrote it or a newer one",

@@ -76,18 +76,18 @@ func TestRestoreRefuses(t *testing.T) {
 		want error
 		says string
 	}{
-		"empty file":         {"", ErrSnapshotDamaged, "recover"},
-		"cut in half":        {good[:len(good)/2], ErrSnapshotDamaged, "snapshot before it"},
-		"cut after a line":   {strings.Join(lines[:3], ""), ErrSnapshotDamaged, "end line"},
-		"a line missing":     {lines[0] + strings.Join(lines[2:], ""), ErrSnapshotDamaged, "checksum"},
-		"one letter other":   {strings.Replace(good, `"name":"s"`, `"name":"t"`, 1), ErrSnapshotDamaged, "checksum"},
-		"goes on":            {good + "x", ErrSnapshotDamaged, "goes on"},
-		"an unknown field":   {lines[0] + `{"sweeps":{}}` + "\n" + good, ErrSnapshotDamaged, "unknown field"},
-		"an empty line":      {lines[0] + "{}\n" + good, ErrSnapshotDamaged, "nothing that this build knows"},
-		"a newer version":    {strings.Replace(good, `"version":1`, `"version":3,"more":true`, 1), ErrSnapshotVersion, "start the build that wrote it"},
-		"something other":    {"PK\x03\x04\n", ErrSnapshotDamaged, "does not begin"},
-		"a foreign header":   {`{"format":"other","version":1}` + "\n", ErrSnapshotDamaged, "does not begin"},
-		"a header's unknown": {strings.Replace(good, `"version":1`, `"version":1,"more":true`, 1), ErrSnapshotDamaged, "unknown field"},
+		"empty file":            {"", ErrSnapshotDamaged, "recover"},
+		"cut in half":           {good[:len(good)/2], ErrSnapshotDamaged, "snapshot before it"},
+		"cut after a line":      {strings.Join(lines[:3], ""), ErrSnapshotDamaged, "is truncated"},
+		"a line missing":        {lines[0] + strings.Join(lines[2:], ""), ErrSnapshotDamaged, "checksum"},
+		"one letter other":      {strings.Replace(good, `"name":"s"`, `"name":"t"`, 1), ErrSnapshotDamaged, "checksum"},
+		"after the last record": {good + "x", ErrSnapshotDamaged, "after the last record"},
+		"an unknown field":      {lines[0] + `{"sweeps":{}}` + "\n" + good, ErrSnapshotDamaged, "unknown field"},
+		"an empty line":         {lines[0] + "{}\n" + good, ErrSnapshotDamaged, "unknown record type"},
+		"a newer version":       {strings.Replace(good, `"version":1`, `"version":3,"more":true`, 1), ErrSnapshotVersion, "start the build that wrote it"},
+		"something other":       {"PK\x03\x04\n", ErrSnapshotDamaged, "header is missing"},
+		"a foreign header":      {`{"format":"other","version":1}` + "\n", ErrSnapshotDamaged, "header is missing"},
+		"a header's unknown":    {strings.Replace(good, `"version":1`, `"version":1,"more":true`, 1), ErrSnapshotDamaged, "unknown field"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := fullLog(t)

@@ -21,7 +21,7 @@ func (v View) Whole() error {
 // broken says what does not hold together, empty for nothing.
 func (v View) broken() string {
 	if v.AppliedIndex > 1<<62 { // the log goes on behind it
-		return fmt.Sprintf("no log is %d entries long", v.AppliedIndex)
+		return fmt.Sprintf("raft index %d is out of range", v.AppliedIndex)
 	}
 	for id, sweep := range v.Sweeps {
 		if why := refuseSweep(&AddSweep{ID: id, Origin: sweep.Origin, Cells: make([]proto.Cell, len(sweep.Cells))}); why != "" {
@@ -35,7 +35,7 @@ func (v View) broken() string {
 	}
 	for key, record := range v.Records.All() {
 		if key.Origin != proto.OriginMeasured && key.Origin != proto.OriginSimulated {
-			return fmt.Sprintf("the record of cell %.80q is of origin %.80q", key.Cell, key.Origin)
+			return fmt.Sprintf("the record of cell %.80q has the invalid origin %.80q", key.Cell, key.Origin)
 		}
 		for _, id := range record.Sweeps {
 			if v.Sweeps[id] == nil {
@@ -43,17 +43,17 @@ func (v View) broken() string {
 			}
 		}
 		if s := record.Settled; s != nil && s.State != proto.CellCancelled && !slices.Contains(settledStates(), s.State) {
-			return fmt.Sprintf("the record of cell %.80q has settled as %.80q", key.Cell, s.State)
+			return fmt.Sprintf("the record of cell %.80q has the invalid final state %.80q", key.Cell, s.State)
 		}
 		for _, run := range record.Runs {
 			if !run.Outcome.Known() {
-				return fmt.Sprintf("a run of cell %.80q has the outcome %.80q", key.Cell, run.Outcome)
+				return fmt.Sprintf("a run of cell %.80q has the unknown outcome %.80q", key.Cell, run.Outcome)
 			}
 		}
 	}
 	for key := range v.History {
 		if v.Coefficients[key] == nil {
-			return fmt.Sprintf("earlier coefficients of %.80q have none that followed them", key.Group)
+			return fmt.Sprintf("coefficients of %.80q have a history but no current revision", key.Group)
 		}
 	}
 	for key, set := range v.Coefficients {

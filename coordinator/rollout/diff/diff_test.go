@@ -52,7 +52,7 @@ func TestContextThatGrew(t *testing.T) {
 	if d.Verdict != proto.VerdictChanged || d.Summary != "changed: context +40 MiB" || d.Counts != (Counts{Changed: 4}) {
 		t.Errorf("%s, %+v", d.Summary, d.Counts)
 	}
-	if len(d.Jobs.QuotaTooSmall) != 0 || !strings.Contains(strings.Join(d.Jobs.Sentences, " "), "+40 MiB more") {
+	if len(d.Jobs.QuotaTooSmall) != 0 || !strings.Contains(strings.Join(d.Jobs.Sentences, " "), "changes by up to +40 MiB") {
 		t.Errorf("%q", d.Jobs.Sentences)
 	}
 	short := d.Short()
@@ -118,7 +118,7 @@ func TestUnrecordedCells(t *testing.T) {
 		"within the margin":      {kind: proto.QuotaAllocator, moved: 16 * mib, want: proto.VerdictSame},
 		"beyond it":              {kind: proto.QuotaAllocator, moved: 18 * mib, want: proto.VerdictChanged},
 		"below it":               {kind: proto.QuotaAllocator, moved: -18 * mib, want: proto.VerdictChanged},
-		"not determined":         {kind: proto.QuotaDevice, moved: 18 * mib, want: proto.VerdictNeedMore, says: "not determined"},
+		"only accurate to":       {kind: proto.QuotaDevice, moved: 18 * mib, want: proto.VerdictNeedMore, says: "only accurate to"},
 		"same, and how closely":  {kind: proto.QuotaProcess, moved: 2 * mib, want: proto.VerdictSame, says: "same to within 34 MiB"},
 		"too narrow a margin":    {kind: proto.QuotaDevice, margin: 8 * mib, want: proto.VerdictNeedMore, says: "the margin is 8 MiB"},
 		"narrow, and exact":      {kind: proto.QuotaAllocator, margin: 8 * mib, moved: 8 * mib, want: proto.VerdictSame},
@@ -244,13 +244,13 @@ func TestRefusals(t *testing.T) {
 		change func(a, b *Side, o *Options)
 		says   string
 	}{
-		"two origins":     {func(_, b *Side, _ *Options) { each(b, func(c *proto.CellReport) { c.Origin = proto.OriginSimulated }) }, "two origins are never compared"},
-		"origins mixed":   {func(_, b *Side, _ *Options) { b.Report.Cells[1].Origin = proto.OriginSimulated }, "which never mix"},
+		"two origins":     {func(_, b *Side, _ *Options) { each(b, func(c *proto.CellReport) { c.Origin = proto.OriginSimulated }) }, "must have the same origin"},
+		"origins mixed":   {func(_, b *Side, _ *Options) { b.Report.Cells[1].Origin = proto.OriginSimulated }, "mixes measured and simulated results"},
 		"two kinds":       {func(_, b *Side, _ *Options) { each(b, func(c *proto.CellReport) { c.QuotaKind = proto.QuotaDevice }) }, "they limit different things"},
-		"kinds mixed":     {func(_, b *Side, _ *Options) { b.Report.Cells[1].QuotaKind = proto.QuotaDevice }, "the kinds never mix"},
+		"kinds mixed":     {func(_, b *Side, _ *Options) { b.Report.Cells[1].QuotaKind = proto.QuotaDevice }, "mixes boundaries of"},
 		"two steps":       {func(_, b *Side, _ *Options) { each(b, func(c *proto.CellReport) { c.Step = 4 * mib }) }, "in steps of"},
-		"steps mixed":     {func(_, b *Side, _ *Options) { b.Report.Cells[1].Step = 4 * mib }, "on steps of"},
-		"running":         {func(_, b *Side, _ *Options) { b.Report.State = "running" }, "not settled yet"},
+		"steps mixed":     {func(_, b *Side, _ *Options) { b.Report.Cells[1].Step = 4 * mib }, "mixes quota steps of"},
+		"running":         {func(_, b *Side, _ *Options) { b.Report.State = "running" }, "has not finished yet"},
 		"a cell in work":  {func(_, b *Side, _ *Options) { b.Report.State, b.Report.Cells[1].State = "", proto.CellRecorded }, "L192 B1 is recorded"},
 		"no cells":        {func(_, b *Side, _ *Options) { b.Report.Cells = nil }, "has no cells"},
 		"none in common":  {func(_, b *Side, _ *Options) { each(b, func(c *proto.CellReport) { c.Batch = 2 }) }, "no cell in common"},

@@ -111,16 +111,16 @@ func onGrid(p pair, basis Basis) (fit.Change, string) {
 		return c, ""
 	case size <= basis.Margin && basis.Margin < edgeNoise:
 		c.Verdict = fit.NeedMore
-		return c, fmt.Sprintf("boundaries of %s quotas are not determined to less than %v, and the margin is %v", basis.QuotaKind, edgeNoise, basis.Margin)
+		return c, fmt.Sprintf("boundaries of %s quotas are only accurate to %v, and the margin is %v", basis.QuotaKind, edgeNoise, basis.Margin)
 	case size <= basis.Margin:
-		return c, fmt.Sprintf("the boundaries are the same to within %v: those of %s quotas are not determined to less than %v",
+		return c, fmt.Sprintf("the boundaries are the same to within %v: those of %s quotas are only accurate to %v",
 			basis.Margin+basis.Step+edgeNoise, basis.QuotaKind, edgeNoise)
 	case !p.edgesKnown():
 		c.Verdict = fit.NeedMore
-		return c, "a boundary was found by bisection, which sees one of several edges; the two edges may be different ones"
+		return c, "a boundary was found by bisection, which can miss larger quotas that also run out of memory, so the difference may not be real"
 	case basis.QuotaKind != proto.QuotaAllocator && size <= basis.Margin+edgeNoise:
 		c.Verdict = fit.NeedMore
-		return c, fmt.Sprintf("boundaries of %s quotas are not determined to less than %v", basis.QuotaKind, edgeNoise)
+		return c, fmt.Sprintf("boundaries of %s quotas are only accurate to %v", basis.QuotaKind, edgeNoise)
 	}
 	c.Verdict, c.P = fit.Changed, 0
 	return c, ""

@@ -98,23 +98,23 @@ func jobs(cells []Cell, basis Basis, card proto.Bytes) Jobs {
 	say := func(format string, args ...any) { j.Sentences = append(j.Sentences, fmt.Sprintf(format, args...)) }
 	switch {
 	case asked == 0:
-		say("No cell has a boundary on both sides, so nothing can be said of quotas.")
+		say("No cell has a boundary in both sweeps, so quotas cannot be compared.")
 	case worst == nil:
 		say("Every cell (%d) still fits the smallest %s quota that sufficed before.", asked, basis.QuotaKind)
 	default:
-		say("%d of %s no longer fit the smallest %s quota that sufficed before; the most by %s, which needs %v: %v.", len(j.QuotaTooSmall),
+		say("%d of %s no longer fit the smallest %s quota that sufficed before; %s grew most, by %v to %v.", len(j.QuotaTooSmall),
 			plural(asked, "cell"), basis.QuotaKind, worst.Name(), Signed(worst.grown()), worst.boundaryAfter())
 	}
 	if heavier != nil {
 		more := heavier.Job.NeedAfter - heavier.Job.NeedBefore
 		switch {
 		case more > basis.Margin:
-			say("On the card a job takes up to %s more (%s: %v, before %v); n jobs side by side take n times that.",
+			say("GPU memory per job changes by up to %s (%s: %v, before %v); multiply by the number of jobs that share a GPU.",
 				Signed(more), heavier.Name(), heavier.Job.NeedAfter, heavier.Job.NeedBefore)
 		case more > 0:
-			say("On the card no job takes more than %s more, which is within the margin.", Signed(more))
+			say("GPU memory per job changes by at most %s, which is within the margin.", Signed(more))
 		default:
-			say("On the card no job takes more than before.")
+			say("No job needs more GPU memory than before.")
 		}
 	}
 	if card > 0 && sized > 0 {

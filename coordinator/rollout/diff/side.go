@@ -67,7 +67,7 @@ func check(s Side) (side, error) {
 	out := side{Side: s, cells: map[key]proto.CellReport{}}
 	if s.Report.State == "running" {
 		c := s.Report.Counts
-		return out, refuse("%s is not settled yet (%d of %d cells); wait for it with: fleetctl matrix status %s --wait", s.Name, c.Settled(), c.Total, s.Name)
+		return out, refuse("%s has not finished yet (%d of %d cells); wait for it with: fleetctl matrix status %s --wait", s.Name, c.Settled(), c.Total, s.Name)
 	}
 	stacks := map[[2]string]bool{}
 	var chosen []proto.CellReport
@@ -112,15 +112,15 @@ func (s *side) take(c proto.CellReport) error {
 	k := keyOf(c)
 	switch _, twice := s.cells[k]; {
 	case c.Origin != s.origin:
-		return refuse("%s holds %s and %s numbers, which never mix", s.Name, s.origin, c.Origin)
+		return refuse("%s mixes %s and %s results", s.Name, s.origin, c.Origin)
 	case c.QuotaKind != s.kind:
-		return refuse("%s holds boundaries of %s and %s quotas; the kinds never mix", s.Name, s.kind, c.QuotaKind)
+		return refuse("%s mixes boundaries of %s and %s quotas", s.Name, s.kind, c.QuotaKind)
 	case step != s.step:
-		return refuse("%s holds boundaries on steps of %v and %v", s.Name, s.step, step)
+		return refuse("%s mixes quota steps of %v and %v", s.Name, s.step, step)
 	case twice:
 		return refuse("%s holds %s twice", s.Name, nameOf(c))
 	case !settled(c.State):
-		return refuse("%s is not settled yet: %s is %s", s.Name, nameOf(c), c.State)
+		return refuse("%s has not finished yet: %s is %s", s.Name, nameOf(c), c.State)
 	}
 	if s.Torch != "" {
 		c.Recordings = slices.DeleteFunc(slices.Clone(c.Recordings), func(r proto.Recording) bool { return r.Torch != s.Torch })
@@ -150,11 +150,11 @@ func settled(state proto.CellState) bool {
 func together(before, after side) error {
 	switch {
 	case before.origin != after.origin:
-		return refuse("%s is %s and %s is %s: numbers of two origins are never compared", before.Name, before.origin, after.Name, after.origin)
+		return refuse("%s is %s and %s is %s: both must have the same origin", before.Name, before.origin, after.Name, after.origin)
 	case before.kind != after.kind:
 		return refuse("%s has boundaries of %s quotas and %s of %s quotas: they limit different things", before.Name, before.kind, after.Name, after.kind)
 	case (before.Torch == "") != (after.Torch == ""):
-		return refuse("name the torch of both sides, or of none")
+		return refuse("give a torch version for both sides, or for neither")
 	case before.step != after.step:
 		return refuse("%s was searched in steps of %v and %s in steps of %v; submit one of them again with the other's quota.step", before.Name, before.step, after.Name, after.step)
 	}

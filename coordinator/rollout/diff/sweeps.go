@@ -30,7 +30,7 @@ const mostConfident = 0.999
 // group. It fails with ErrInput alone.
 func Sweeps(before, after Side, o Options) (Document, error) {
 	if o.Margin < 0 || o.Card < 0 {
-		return Document{}, refuse("margin and card cannot be negative")
+		return Document{}, refuse("the margin and the card's memory cannot be negative")
 	}
 	if o.Confidence != 0 && !(o.Confidence >= 0.5 && o.Confidence <= mostConfident) {
 		return Document{}, refuse("confidence %v is not between 0.5 and %v", o.Confidence, mostConfident)
@@ -130,7 +130,7 @@ func shared(confidence float64, groups [][]pair, basis *Basis) float64 {
 	basis.Correction += fmt.Sprintf("; Bonferroni, over %d groups", judged)
 	each := 1 - (1-confidence)/float64(judged)
 	if each > mostConfident {
-		basis.Notes = append(basis.Notes, fmt.Sprintf("%d groups were judged at a confidence of %v each, the highest there is: the whole is a little less sure than asked for", judged, mostConfident))
+		basis.Notes = append(basis.Notes, fmt.Sprintf("%d groups were each tested at the maximum confidence of %v, so the overall confidence is slightly lower than requested", judged, mostConfident))
 		return mostConfident
 	}
 	return each

@@ -24,7 +24,7 @@ import (
 const AgentsLimit = 10 * time.Second
 
 func (a *app) agentsCommand() *cobra.Command {
-	c := &cobra.Command{Use: "agents", Short: "Agents of the fleet"}
+	c := &cobra.Command{Use: "agents", Short: "List and drain the agents on GPU nodes"}
 	a.ServerFlag(c)
 	list := &cobra.Command{Use: "list [HOST]", Short: "List the online agents, by host", Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -69,7 +69,7 @@ func agentTable(w io.Writer, agents []proto.AgentInfo) error {
 	for _, g := range agents {
 		states[g.State]++
 		if g.State != proto.AgentIdle && g.State != proto.AgentBusy {
-			resting = append(resting, fmt.Sprintf("%s on %s is %s: %s", g.ID, cmp.Or(g.Host, "an unknown host"), g.State, cmp.Or(g.Reason, "it does not say why")))
+			resting = append(resting, fmt.Sprintf("%s on %s is %s: %s", g.ID, cmp.Or(g.Host, "an unknown host"), g.State, cmp.Or(g.Reason, "no reason given")))
 		}
 	}
 	var counts []string

@@ -28,11 +28,10 @@ type drainedDocument struct {
 func (a *app) agentsDrainCommand() *cobra.Command {
 	var within time.Duration
 	c := &cobra.Command{Use: "drain AGENT|HOST", Short: "Let an agent, or all agents of a host, finish their runs and exit", Args: cobra.ExactArgs(1),
-		Long: `Drain tells an agent, or every agent of a host, to take no more work.
-What it runs may go on for --within; then
-it is ended, and its task goes to others. The command returns when the agent is gone.
-Its process ends with exit code 0: a service manager should start it again only on
-failure.`,
+		Long: `Drain tells an agent, or every agent of a host, to take no more work. A run that does
+not finish in time (--within) is stopped, and its task goes to another agent. The
+command returns when the agent has exited. The agent exits with code 0, so configure
+its service to restart only on failure.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if within < time.Second || within > 24*time.Hour {
 				return exitcode.Usagef("--within %s is not between 1s and 24h", within)
@@ -43,7 +42,7 @@ failure.`,
 			}
 			return a.drainAll(cmd.Context(), client, args[0], within)
 		}}
-	c.Flags().DurationVar(&within, "within", 10*time.Minute, "for how long its run may go on")
+	c.Flags().DurationVar(&within, "within", 10*time.Minute, "how long to wait for the current run before stopping it")
 	return c
 }
 
@@ -61,7 +60,7 @@ func (a *app) drainAll(ctx context.Context, client *api.Client, name string, wit
 	var wg sync.WaitGroup
 	for i, agent := range agents {
 		if docs[i].Agent = agent.ID; agent.Task != "" {
-			fmt.Fprintf(a.Err, "agent %s runs %s\n", agent.ID, agent.Task)
+			fmt.Fprintf(a.Err, "agent %s is running task %s\n", agent.ID, agent.Task)
 		}
 		wg.Go(func() {
 			errs[i] = a.drain(ctx, client, &docs[i], within)
@@ -80,7 +79,7 @@ func (a *app) drainAll(ctx context.Context, client *api.Client, name string, wit
 	for _, doc := range docs {
 		fmt.Fprintf(a.Out, "agent %s is gone after %s\n", doc.Agent, time.Duration(doc.Seconds)*time.Second)
 		if doc.Restarted {
-			fmt.Fprintln(a.Err, "something started it again at once; let its service manager restart it on failure only")
+			fmt.Fprintln(a.Err, "the agent was restarted at once; configure its service to restart on failure only")
 		}
 	}
 	return nil
@@ -117,7 +116,7 @@ func (a *app) drain(ctx context.Context, client *api.Client, doc *drainedDocumen
 			doc.Restarted = true
 			return nil
 		case time.Now().After(until):
-			return fmt.Errorf("agent %s is still announced after %s: end its process with SIGTERM", doc.Agent, within+drainGrace)
+			return fmt.Errorf("agent %s is still online after %s: stop its process with SIGTERM", doc.Agent, within+drainGrace)
 		case now.State != proto.AgentDraining:
 			// It did not hear it: its queue may have been away. The rest of the time counts.
 			left := max(int(time.Until(until.Add(-drainGrace)).Seconds()), 1)

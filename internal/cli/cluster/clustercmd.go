@@ -19,18 +19,18 @@ import (
 )
 
 func (a *app) clusterCommand() *cobra.Command {
-	c := &cobra.Command{Use: "cluster", Short: "The coordinators themselves: how they stand, who belongs to them"}
+	c := &cobra.Command{Use: "cluster", Short: "Manage the coordinators: status, membership, backup and restore"}
 	a.ServerFlag(c)
 	c.AddCommand(a.clusterStatusCommand(), a.clusterJoinCommand(), a.clusterRemoveCommand(), a.clusterRecoverCommand(), a.backupCommand(), a.restoreCommand())
 	return c
 }
 
 func (a *app) clusterStatusCommand() *cobra.Command {
-	return &cobra.Command{Use: "status", Short: "Show each coordinator's role, position and state", Args: cobra.NoArgs,
-		Long: `Status asks one coordinator, which asks all others on their raft port. LAG is how
-many entries a member is behind the furthest one, AGE how old its state may be,
-HASH the beginning of the hash of its state. Two members with other hashes at the same
-INDEX are an alarm: the command then exits with 1, and says what to do.`,
+	return &cobra.Command{Use: "status", Short: "Show each coordinator's role, raft index and health", Args: cobra.NoArgs,
+		Long: `Status asks one coordinator, which asks the others on their raft port. LAG is the
+number of log entries that a member is behind, AGE how stale its state may be, and
+HASH the start of its state's hash. If two members have different hashes at the same
+INDEX, the command says what to do and exits with 1.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -49,8 +49,8 @@ INDEX are an alarm: the command then exits with 1, and says what to do.`,
 				err = cli.TellTroubles(cmd.Context(), a.Err, client)
 			}
 			if err == nil && status.Alarm {
-				err = errors.New("coordinators have different states at the same entry: stop the one that stands alone, keep a copy of its data_dir, " +
-					"empty it and start it again; the leader sends its state (docs/operate.md)")
+				err = errors.New("coordinators have different states at the same raft index: stop the one that differs, " +
+					"keep a copy of its data_dir, empty it and restart it; it then copies the leader's state (docs/operate.md)")
 			}
 			return err
 		}}
@@ -62,7 +62,7 @@ func writeCluster(w io.Writer, s api.ClusterStatus) error {
 	for _, m := range s.Members {
 		vote := map[bool]string{true: "yes", false: "not yet"}[m.Voter]
 		if m.Role == "" {
-			fmt.Fprintf(t, "%s\tsilent\t%s\t-\t-\t-\t-\t-\t%s\t%s\t-\n", m.ID, vote, m.RaftAddr, m.API)
+			fmt.Fprintf(t, "%s\tunreachable\t%s\t-\t-\t-\t-\t-\t%s\t%s\t-\n", m.ID, vote, m.RaftAddr, m.API)
 			continue
 		}
 		age := time.Duration(m.Age * float64(time.Second)).Round(time.Millisecond)
@@ -73,7 +73,7 @@ func writeCluster(w io.Writer, s api.ClusterStatus) error {
 	}
 	for _, m := range s.Members {
 		if m.Role == "" && m.Why != "" {
-			fmt.Fprintf(w, "%s is silent: %s\n", m.ID, m.Why)
+			fmt.Fprintf(w, "%s is unreachable: %s\n", m.ID, m.Why)
 		}
 		if m.Trouble != "" {
 			fmt.Fprintf(w, "%s needs help: %s\n", m.ID, m.Trouble)
@@ -88,11 +88,11 @@ func writeCluster(w io.Writer, s api.ClusterStatus) error {
 func leadText(s api.ClusterStatus) string {
 	for _, m := range s.Members {
 		if m.ID == s.Leader && m.Role == "" {
-			return s.Leader + " led, and is silent"
+			return s.Leader + " was the leader and is unreachable"
 		}
 	}
 	if s.Leader == "" {
-		return "nobody leads"
+		return "no leader"
 	}
 	return s.Leader + " leads"
 }
@@ -100,20 +100,20 @@ func leadText(s api.ClusterStatus) string {
 // answerText is what the silent ones cost.
 func answerText(s api.ClusterStatus) string {
 	if short := s.Voters/2 + 1 - s.Answering; short > 0 {
-		return fmt.Sprintf("%d of %s answer, which is no majority: nothing new is taken, reads go on, agents keep what they find. "+
-			"Start %d more; if the disks are lost for good, see fleetctl cluster recover --help", s.Answering, cli.Counted(s.Voters, "voter"), short)
+		return fmt.Sprintf("%d of %s answer, so there is no quorum: writes are refused, reads still work, "+
+			"and agents keep their results. Start %d more; if their disks are permanently lost, see fleetctl cluster recover --help", s.Answering, cli.Counted(s.Voters, "voter"), short)
 	}
-	return fmt.Sprintf("%d of %s answer, %d more may be lost", s.Answering, cli.Counted(s.Voters, "voter"), s.MayLose)
+	return fmt.Sprintf("%d of %s answer, %d more can fail without losing quorum", s.Answering, cli.Counted(s.Voters, "voter"), s.MayLose)
 }
 
 func (a *app) clusterJoinCommand() *cobra.Command {
 	var m api.NewMember
 	var file string
-	c := &cobra.Command{Use: "join ID", Short: "Add a coordinator, or say where one is now", Args: cobra.ExactArgs(1),
-		Long: `Join adds a coordinator that runs already, with join: true in its configuration
-and an empty data_dir. It must answer under its id. It has no vote until it has caught
-up, so one that is dead costs nothing. For a member that has moved, join tells the
-others its new addresses. Its addresses come from --config, or from --raft and --api.`,
+	c := &cobra.Command{Use: "join ID", Short: "Add a coordinator, or change its address", Args: cobra.ExactArgs(1),
+		Long: `Join adds a coordinator to the cluster. Start it first, with join: true in its
+configuration and an empty data_dir. It does not vote until it has caught up, so a
+failed join cannot cost the quorum. For an existing member, join updates its
+addresses. They come from --config, or from --raft and --api.`,
 		Example: "  fleetctl cluster join d --config fleet.yaml\n  fleetctl cluster join b --raft 10.0.0.9:7300 --api https://10.0.0.9:7400",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.ID = args[0]
@@ -125,7 +125,7 @@ others its new addresses. Its addresses come from --config, or from --raft and -
 				m.RaftAddr, m.API = at.Raft, at.API
 			}
 			if m.RaftAddr == "" || m.API == "" {
-				return exitcode.Usagef("where is coordinator %s? name --config, or --raft and --api", m.ID)
+				return exitcode.Usagef("the addresses of coordinator %s are missing: pass --config, or --raft and --api", m.ID)
 			}
 			client, err := a.Client()
 			if err != nil {
@@ -142,7 +142,7 @@ others its new addresses. Its addresses come from --config, or from --raft and -
 			return err
 		}}
 	c.Flags().StringVar(&file, "config", "", "the fleet's configuration file, which has the addresses")
-	c.Flags().StringVar(&m.RaftAddr, "raft", "", "host:port for the other coordinators")
+	c.Flags().StringVar(&m.RaftAddr, "raft", "", "its raft address, as host:port")
 	c.Flags().StringVar(&m.API, "api", "", "base URL of its API")
 	c.MarkFlagsMutuallyExclusive("config", "raft")
 	c.MarkFlagsMutuallyExclusive("config", "api")
@@ -150,10 +150,10 @@ others its new addresses. Its addresses come from --config, or from --raft and -
 }
 
 func (a *app) clusterRemoveCommand() *cobra.Command {
-	return &cobra.Command{Use: "remove ID", Short: "Take a coordinator out of the cluster", Args: cobra.ExactArgs(1),
-		Long: `Remove takes a coordinator out of the cluster, dead or alive; the leader hands over
-first. It refuses what would leave a cluster without a majority that answers. Stop
-the coordinator afterwards, and empty its data_dir before it is added again.`,
+	return &cobra.Command{Use: "remove ID", Short: "Remove a coordinator from the cluster", Args: cobra.ExactArgs(1),
+		Long: `Remove takes a coordinator out of the cluster, whether it is running or not. A leader
+transfers leadership first. The command refuses if the cluster would lose quorum. Stop
+the coordinator afterwards, and empty its data_dir before you add it again.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -166,7 +166,7 @@ the coordinator afterwards, and empty its data_dir before it is added again.`,
 			if a.JSON {
 				return cli.WriteJSON(a.Out, done)
 			}
-			_, err = fmt.Fprintf(a.Out, "%s is no member any more; stop it now\n", done.ID)
+			_, err = fmt.Fprintf(a.Out, "%s was removed from the cluster; stop it now\n", done.ID)
 			return err
 		}}
 }
@@ -174,20 +174,20 @@ the coordinator afterwards, and empty its data_dir before it is added again.`,
 func (a *app) clusterRecoverCommand() *cobra.Command {
 	var file, id string
 	var sure bool
-	c := &cobra.Command{Use: "recover --config FILE --id ID --yes", Short: "Make one coordinator that is left a cluster of its own", Args: cobra.NoArgs,
-		Long: `Recover is for when the majority of the coordinators is lost for good. Run it on the
-machine of the one with the longest log, while that is stopped: it copies data_dir,
-then makes this coordinator the only member. All that was ever acknowledged and
-reached it stays. Start it, empty the data_dir of the others, write join: true into
-their configuration, start them, and add each with cluster join. The others must
-not come back with what they hold.`,
+	c := &cobra.Command{Use: "recover --config FILE --id ID --yes", Short: "Rebuild the cluster from one coordinator after losing quorum", Args: cobra.NoArgs,
+		Long: `Use recover when most coordinators are permanently lost. Stop the remaining one with
+the longest raft log and run this on its machine. It backs up data_dir, then makes
+this coordinator the only member. Every acknowledged write that reached it is kept.
+
+Then start it. For each other coordinator: empty its data_dir, set join: true in its
+configuration, start it and run cluster join. Never start one with its old data.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fleet, me, err := node.LoadCoordinator(file, id)
 			if err != nil {
 				return err
 			}
 			if !sure {
-				return exitcode.Usagef("this makes %s forget all other coordinators, who must never come back with what they hold: say --yes", me.ID)
+				return exitcode.Usagef("this makes %s the only coordinator, and the others must never start with their old data again: confirm with --yes", me.ID)
 			}
 			cfg, err := node.RaftConfig(fleet, me, a.Logger(), nil)
 			if err != nil {
@@ -200,14 +200,15 @@ not come back with what they hold.`,
 			if a.JSON {
 				return cli.WriteJSON(a.Out, done)
 			}
-			_, err = fmt.Fprintf(a.Out, "%s is a cluster of its own now, with all up to entry %d; before it was one of %v\ncopy of before: %s\n"+
+			_, err = fmt.Fprintf(a.Out, "%s is now the only member, with the raft log up to entry %d; the members were %v\n"+
+				"backup of its data_dir: %s\n"+
 				"next: start it; then empty the others' data_dir, start them with join: true, and add each with fleetctl cluster join\n",
 				done.ID, done.LastIndex, done.Was, done.Copy)
 			return err
 		}}
 	c.Flags().StringVar(&file, "config", "", "the fleet's configuration file (required)")
-	c.Flags().StringVar(&id, "id", "", "which coordinator of the file this is (required)")
-	c.Flags().BoolVar(&sure, "yes", false, "the others are lost, and will not come back with what they hold")
+	c.Flags().StringVar(&id, "id", "", "this coordinator's id in the configuration (required)")
+	c.Flags().BoolVar(&sure, "yes", false, "confirm that the other coordinators will never start with their old data")
 	c.MarkFlagRequired("config")
 	c.MarkFlagRequired("id")
 	return c

@@ -16,7 +16,7 @@ import (
 )
 
 func (a *app) registryCommand() *cobra.Command {
-	c := &cobra.Command{Use: "registry", Short: "Back up and restore all that the coordinators know"}
+	c := &cobra.Command{Use: "registry", Short: "Aliases of cluster backup and cluster restore", Hidden: true}
 	a.ServerFlag(c)
 	c.AddCommand(a.backupCommand(), a.restoreCommand())
 	return c
@@ -25,11 +25,11 @@ func (a *app) registryCommand() *cobra.Command {
 func (a *app) backupCommand() *cobra.Command {
 	var file string
 	var stale bool
-	c := &cobra.Command{Use: "backup -o FILE", Short: "Write the registry to one file", Args: cobra.NoArgs,
-		Long: `Backup writes sweeps, cells with their runs and boundaries, coefficients with
-their history and programs to one file, as of now. The file has a version and a
-checksum, and is read back before the command ends. Traces are not in it: they
-are in the trace store under the digests that the registry names.`,
+	c := &cobra.Command{Use: "backup -o FILE", Short: "Back up the fleet's database to one file", Args: cobra.NoArgs,
+		Long: `Backup writes the coordinators' database to one file: sweeps, runs, boundaries,
+coefficients with their history, and the list of memory models. The file has a version
+and a checksum, and is verified before the command ends. Back up the trace store (S3
+or a folder) separately: its files are not included.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -59,8 +59,8 @@ are in the trace store under the digests that the registry names.`,
 				cli.Counted(len(view.Coefficients), "group"), view.AppliedIndex, text.Len())
 			return err
 		}}
-	c.Flags().StringVarP(&file, "output", "o", "", "the file, - for stdout (required)")
-	c.Flags().BoolVar(&stale, "any-replica", false, "take what the answering coordinator has, also when there is no leader")
+	c.Flags().StringVarP(&file, "output", "o", "", "file to write, - for stdout (required)")
+	c.Flags().BoolVar(&stale, "any-replica", false, "back up any coordinator's copy, which may be stale; works without a leader")
 	c.MarkFlagRequired("output")
 	return c
 }
@@ -93,7 +93,7 @@ func backedUp(v registry.View, size int) backupSummary {
 func readBackup(file []byte) (registry.View, error) {
 	unpacked, err := gzip.NewReader(bytes.NewReader(file))
 	if err != nil {
-		return registry.View{}, errors.New("this is no backup of a registry")
+		return registry.View{}, errors.New("not a file written by fleetctl cluster backup")
 	}
 	view, err := registry.ReadBackup(unpacked)
 	if err == nil {
@@ -103,18 +103,17 @@ func readBackup(file []byte) (registry.View, error) {
 	case errors.Is(err, registry.ErrSnapshotVersion):
 		return view, errors.New("the backup was written by a newer version: use the build that wrote it or a newer one")
 	case err != nil:
-		return view, errors.New("the backup is damaged: it is cut or altered; take another one")
+		return view, errors.New("the backup is damaged (truncated or modified); use another one")
 	}
 	return view, nil
 }
 
 func (a *app) restoreCommand() *cobra.Command {
 	var force bool
-	c := &cobra.Command{Use: "restore FILE|-", Short: "Restore the registry of a new cluster from a backup", Args: cobra.ExactArgs(1),
-		Long: `Restore puts a backup into the registry, on all coordinators alike. It refuses a
-registry that holds anything, unless --force says that all of it may go, and a
-file that is damaged or was written by a newer version. Tasks that were open go on;
-the members of the cluster stay.`,
+	c := &cobra.Command{Use: "restore FILE|-", Short: "Restore the fleet's database from a backup", Args: cobra.ExactArgs(1),
+		Long: `Restore loads a backup on all coordinators. The database must be empty, unless you
+pass --force. A file that is damaged or was written by a newer version is refused.
+Unfinished tasks resume, and cluster membership does not change.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var file []byte
 			var err error
@@ -139,15 +138,15 @@ the members of the cluster stay.`,
 				return a.Explain(err)
 			}
 			if done.Content != view.Content() {
-				return fmt.Errorf("what was restored has the hash %s, the backup %s: the coordinators are of another version", done.Content, view.Content())
+				return fmt.Errorf("the restored database has hash %s, but the backup has %s: the coordinators run a different version", done.Content, view.Content())
 			}
 			if a.JSON {
 				return cli.WriteJSON(a.Out, done)
 			}
-			_, err = fmt.Fprintf(a.Out, "restored %s in %s, %s of coefficients and %s; all of it holds at entry %d\n", cli.Counted(done.Cells, "cell"),
-				cli.Counted(done.Sweeps, "sweep"), cli.Counted(done.Coefficients, "group"), cli.Counted(done.Programs, "program"), done.Index)
+			_, err = fmt.Fprintf(a.Out, "restored %s in %s, %s of coefficients and %s, at raft index %d\n", cli.Counted(done.Cells, "cell"),
+				cli.Counted(done.Sweeps, "sweep"), cli.Counted(done.Coefficients, "group"), cli.Counted(done.Programs, "memory model"), done.Index)
 			return err
 		}}
-	c.Flags().BoolVar(&force, "force", false, "replace a registry that is not empty")
+	c.Flags().BoolVar(&force, "force", false, "overwrite a database that is not empty")
 	return c
 }

@@ -21,9 +21,9 @@ func TestClusterInWords(t *testing.T) {
 		return out
 	}
 	for says, s := range map[string]api.ClusterStatus{
-		"\na leads; 3 of 3 voters answer, 1 more may be lost\n":                               {Leader: "a", Voters: 3, Answering: 3, MayLose: 1, Members: members("leader", "follower", "follower")},
-		"a is silent: connection refused\na led, and is silent; 2 of 3 voters answer, 0 more": {Leader: "a", Voters: 3, Answering: 2, Members: members("", "follower", "follower")},
-		"nobody leads; 1 of 3 voters answer, which is no majority":                            {Voters: 3, Answering: 1, Members: members("", "", "candidate")},
+		"\na leads; 3 of 3 voters answer, 1 more can fail without losing quorum\n":                                {Leader: "a", Voters: 3, Answering: 3, MayLose: 1, Members: members("leader", "follower", "follower")},
+		"a is unreachable: connection refused\na was the leader and is unreachable; 2 of 3 voters answer, 0 more": {Leader: "a", Voters: 3, Answering: 2, Members: members("", "follower", "follower")},
+		"no leader; 1 of 3 voters answer, so there is no quorum":                                                  {Voters: 3, Answering: 1, Members: members("", "", "candidate")},
 		"Start 1 more": {Voters: 3, Answering: 1, Members: members("", "", "candidate")},
 	} {
 		if s.Leader == "a" && s.MayLose > 0 {

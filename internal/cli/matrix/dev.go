@@ -25,13 +25,14 @@ func (a *app) devCommand() *cobra.Command {
 	var set, commands []string
 	var stay bool
 	c := &cobra.Command{Use: "dev", Short: "Run a whole fleet on this machine", Args: cobra.NoArgs,
-		Long: `Run the queue, a coordinator and agents on this machine, each a
-process of its own, with temporary data. The API is at 127.0.0.1:7400, where the
-other commands look for it, unless that port is taken; all else has random ports.
-Simulated agents (the default) replay recorded runs of the real ESMFold and need no GPU; everything
-they report is marked simulated. With --submit the fleet ends when the matrix is
-settled, unless --stay keeps it for the page that it serves.`,
-		Example: "  fleetctl dev --submit deploy/examples/esmfold-small.yaml\n  fleetctl dev --agent gpu --submit deploy/examples/esmfold-gpu.yaml --json",
+		Long: `Run NATS, a coordinator and agents as separate processes on this machine, with
+temporary data. The API listens on 127.0.0.1:7400, the other commands' default, unless
+that port is taken.
+
+Simulated agents (the default) replay recordings of ESMFold and need no GPU; their
+results are marked simulated. With --submit the fleet exits when the sweep finishes.
+Add --stay to keep it and its web page running.`,
+		Example: "  fleetctl matrix example | fleetctl dev --submit -\n  fleetctl matrix example esmfold-gpu | fleetctl dev --agent gpu --submit - --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg.Agent = devfleet.AgentKind(agent)
 			if _, err := node.ParseCommands(commands); err != nil {
@@ -63,13 +64,13 @@ settled, unless --stay keeps it for the page that it serves.`,
 			return a.runDev(cmd.Context(), cfg, submission{source, set, stay})
 		}}
 	f := c.Flags()
-	f.StringVar(&submit, "submit", "", "matrix file to run; the fleet ends when it is settled")
-	f.BoolVar(&stay, "stay", false, "with --submit: keep the fleet and its page until Ctrl-C")
+	f.StringVar(&submit, "submit", "", "matrix file to run; the fleet exits when the sweep finishes")
+	f.BoolVar(&stay, "stay", false, "with --submit: keep the fleet and its web page running until Ctrl-C")
 	f.StringArrayVar(&set, "set", nil, "override a key of the matrix, like axes.seq_len=128,256; may be repeated")
-	f.StringVar(&agent, "agent", "sim", "sim: simulated GPUs of two drivers; gpu: this machine's GPU")
+	f.StringVar(&agent, "agent", "sim", "sim: simulated GPUs with two driver versions; gpu: this machine's GPU")
 	f.IntVar(&cfg.Agents, "agents", 0, "number of agents (default 2 simulated, or 1 on the first GPU; more GPU agents take one card each)")
-	f.IntVar(&cfg.Coordinators, "coordinators", 1, "1, or 3 as a raft cluster")
-	f.BoolVar(&cfg.Secure, "secure", false, "guard the API by tokens, and everything by TLS")
+	f.IntVar(&cfg.Coordinators, "coordinators", 1, "number of coordinators: 1 or 3")
+	f.BoolVar(&cfg.Secure, "secure", false, "require API tokens, and use TLS everywhere")
 	f.StringVar(&cfg.DataDir, "data-dir", "", "keep all data here (default: temporary, removed at the end)")
 	f.StringVar(&python, "python", "python3", "interpreter with torch and transformers, for --agent gpu")
 	f.StringArrayVar(&commands, "command", nil, node.CommandUsage)
@@ -88,7 +89,7 @@ type submission struct {
 func (a *app) runDev(ctx context.Context, cfg devfleet.Config, what submission) error {
 	var err error
 	if cfg.Binary, err = os.Executable(); err != nil {
-		return fmt.Errorf("find this program's own file: %w", err)
+		return fmt.Errorf("find the fleetctl executable: %w", err)
 	}
 	fleet, err := devfleet.New(cfg)
 	if err != nil {
@@ -176,12 +177,12 @@ func (a *app) submitAndFollow(ctx context.Context, fleet *devfleet.Fleet, agent 
 		}
 	}
 	if len(unserved) > 0 {
-		return fmt.Errorf("%s; this fleet's agents are of other stacks, so the sweep would never end: change target.gpu and axes.driver, or write installed",
+		return fmt.Errorf("%s; this fleet's agents have a different GPU or driver, so the sweep would never end: change target.gpu and axes.driver, or set them to installed",
 			strings.Join(unserved, "; "))
 	}
 	err = a.follow(ctx, client, reply.Matrix.ID, false)
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("stopped before %s was settled: %w; its fleet ends here too, and with --data-dir the same command goes on another time", reply.Matrix.ID, context.Cause(ctx))
+		return fmt.Errorf("stopped before %s finished: %w; the fleet stops too (with --data-dir, running the same command again resumes the sweep)", reply.Matrix.ID, context.Cause(ctx))
 	}
 	return err
 }

@@ -31,7 +31,7 @@ func (a *app) diffSides(ctx context.Context, args []string, f diffFlags) (sides 
 	case len(args) == 1 && len(f.drivers)+len(f.torches) == 0:
 		return a.rolloutSides(ctx, args[0])
 	case len(args) == 1 && len(f.drivers) < 2 && len(f.torches) < 2:
-		return sides, exitcode.Usagef("one sweep is compared with itself under two drivers: --driver X --driver Y; or name two sweeps")
+		return sides, exitcode.Usagef("name two sweeps, or compare two drivers of one sweep with --driver X --driver Y")
 	case len(args) == 2 && args[0] == "-" && args[1] == "-":
 		return sides, exitcode.Usagef("only one side can be stdin")
 	}
@@ -121,24 +121,24 @@ const maxReport = 512 << 20
 
 // readReport reads the status document of a sweep from a file.
 func (a *app) readReport(path string) (r proto.Report, err error) {
-	in, path, err := a.Input(path, "the sweep's document")
+	in, path, err := a.Input(path, "the sweep JSON")
 	if err != nil {
 		return r, err
 	}
 	defer in.Close()
 	text, err := io.ReadAll(io.LimitReader(in, maxReport))
 	if err != nil {
-		return r, exitcode.WrongInput(fmt.Errorf("read the sweep's document: %w", err))
+		return r, exitcode.WrongInput(fmt.Errorf("read the sweep JSON: %w", err))
 	}
 	if err := json.NewDecoder(bytes.NewReader(text)).Decode(&r); err != nil {
-		return r, exitcode.Usagef("%s is no document of a sweep: %w; give what dev --submit or matrix status print with --json", path, err)
+		return r, exitcode.Usagef("%s is not sweep JSON: %w; use the output of dev --submit or matrix status with --json", path, err)
 	}
 	if len(r.Cells) == 0 {
-		return r, exitcode.Usagef("%s holds no cells; give what dev --submit or matrix status print with --json", path)
+		return r, exitcode.Usagef("%s holds no cells; use the output of dev --submit or matrix status with --json", path)
 	}
 	for _, c := range r.Cells {
 		if c.SeqLen < 1 || c.Batch < 1 || c.Boundary.Boundary < 0 || c.Driver == "" {
-			return r, exitcode.Usagef("%s: cell %q is no cell of a sweep: it needs seq_len and batch of 1 or more, a driver, and no amount below 0", path, c.ID)
+			return r, exitcode.Usagef("%s: cell %q is invalid: it needs seq_len and batch of 1 or more, a driver, and no negative amount", path, c.ID)
 		}
 		if _, err := proto.ParseOrigin(string(c.Origin)); err != nil {
 			return r, exitcode.Usagef("%s: cell %q: %w", path, c.ID, err)

@@ -253,7 +253,7 @@ func remarks(d diff.Document) []string {
 		out = append(out, fmt.Sprintf("%s needs %s more on each side: %s", r.Cell, cli.Counted(r.More, "recording"), power(r, r.More)))
 	}
 	for _, u := range d.Unpaired {
-		out = append(out, fmt.Sprintf("%s is there %s only, and counts for nothing", u.Cell, u.Only))
+		out = append(out, fmt.Sprintf("%s was run %s only, and is not compared", u.Cell, u.Only))
 	}
 	for _, g := range d.Groups {
 		for _, n := range g.Notes {
@@ -263,5 +263,5 @@ func remarks(d diff.Document) []string {
 	for _, n := range d.Basis.Notes {
 		out = append(out, "note: "+n)
 	}
-	return append(out, "corrected for many comparisons: "+d.Basis.Correction)
+	return append(out, "correction for multiple comparisons: "+d.Basis.Correction)
 }

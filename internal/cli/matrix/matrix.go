@@ -22,7 +22,7 @@ import (
 )
 
 func (a *app) matrixCommand() *cobra.Command {
-	c := &cobra.Command{Use: "matrix", Short: "Matrix files and their sweeps"}
+	c := &cobra.Command{Use: "matrix", Short: "Run and compare sweeps over lengths, batch sizes and drivers"}
 	a.ServerFlag(c)
 	c.AddCommand(a.matrixExpandCommand(), a.matrixSubmitCommand(), a.matrixStatusCommand(), a.matrixListCommand(), a.matrixCancelCommand(), a.matrixSchemaCommand(), a.matrixDiffCommand(), a.matrixExampleCommand())
 	return c
@@ -89,7 +89,7 @@ func expandedID(c proto.Cell) proto.CellID {
 
 func (a *app) matrixExpandCommand() *cobra.Command {
 	var set []string
-	c := &cobra.Command{Use: "expand FILE", Short: "Show the cells of a matrix file, without a fleet", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{Use: "expand FILE", Short: "List the cells (combinations of settings) of a matrix file, without a fleet", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			source, err := a.readMatrix(args[0])
 			if err != nil {
@@ -135,8 +135,8 @@ func (a *app) matrixSubmitCommand() *cobra.Command {
 	var origin string
 	var again, wait bool
 	c := &cobra.Command{Use: "submit FILE", Short: "Submit a matrix to the fleet", Args: cobra.ExactArgs(1),
-		Long: `Submit sends a matrix file to the coordinators. Submitting the same file twice
-is harmless: the sweep is the same, and what is settled stays settled.`,
+		Long: `Submit sends a matrix file to the coordinators, which start a sweep. Submitting the
+same file twice is safe: you get the same sweep, and finished cells do not run again.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -151,11 +151,11 @@ is harmless: the sweep is the same, and what is settled stays settled.`,
 			}
 			o, err := proto.ParseOrigin(cmp.Or(origin, string(proto.OriginMeasured)))
 			if err != nil || o == proto.OriginImported {
-				return exitcode.Usagef("--origin is measured or simulated, not %q", origin)
+				return exitcode.Usagef("--origin must be measured or simulated, not %q", origin)
 			}
 			if origin == "" && onlySimulated(cmd.Context(), client) {
 				o = proto.OriginSimulated
-				fmt.Fprintln(a.Err, "note: every agent is simulated, and so will the numbers be")
+				fmt.Fprintln(a.Err, "note: every agent is simulated, so the results will be simulated too")
 			}
 			s := api.Submission{Source: string(source), Set: set, Origin: o, Again: again, Request: rand.Text()}
 			reply, err := cli.UntilLeader(cmd.Context(), func(ctx context.Context) (coordinator.SubmitReply, error) { return client.Submit(ctx, s) })
@@ -181,24 +181,24 @@ is harmless: the sweep is the same, and what is settled stays settled.`,
 		}}
 	f := c.Flags()
 	f.StringArrayVar(&set, "set", nil, "override a key, like axes.seq_len=128,256; may be repeated")
-	f.StringVar(&origin, "origin", "", "which agents run it: measured or simulated (default: simulated where all are, else measured)")
-	f.BoolVar(&again, "again", false, "run cells that failed before once more, as a sweep of its own")
-	f.BoolVar(&wait, "wait", false, "wait until the sweep is settled, then print its status")
+	f.StringVar(&origin, "origin", "", "measured (real GPUs) or simulated (default: measured, unless all agents are simulated)")
+	f.BoolVar(&again, "again", false, "retry failed cells, in a new sweep")
+	f.BoolVar(&wait, "wait", false, "wait until the sweep finishes, then print its status")
 	return c
 }
 
 func (a *app) submitted(w io.Writer, r coordinator.SubmitReply) {
 	a.notices(r.Notices)
-	fmt.Fprintf(w, "%s: %s new, %d in work, %d settled already\n", r.Matrix.ID, cli.Counted(r.New, "cell"), r.Known, r.Settled)
+	fmt.Fprintf(w, "%s: %s new, %d in progress, %d settled already\n", r.Matrix.ID, cli.Counted(r.New, "cell"), r.Known, r.Settled)
 }
 
 func (a *app) matrixStatusCommand() *cobra.Command {
 	var wait, watch bool
-	c := &cobra.Command{Use: "status SWEEP", Short: "Show where a sweep stands, cell by cell", Args: cobra.ExactArgs(1),
-		Long: `Status shows how far a sweep is, what it waits for, why cells failed, and then
-each cell. SWEEP is the id of a sweep, or the name of a matrix: its newest sweep
-is meant. A running sweep's pace is the average since it was submitted; with
---wait and --watch it is that of the time since then.`,
+	c := &cobra.Command{Use: "status SWEEP", Short: "Show a sweep's progress and results", Args: cobra.ExactArgs(1),
+		Long: `Status shows a sweep's progress, what it is waiting for, why cells failed, and each
+cell's result. SWEEP is a sweep id, or a matrix name (meaning its newest sweep).
+The time left is estimated from the average speed since submission, or, with --wait
+and --watch, since this command started.`,
 		Example: "  fleetctl matrix status nightly\n  fleetctl matrix status nightly-2794c5ed --watch",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
@@ -221,8 +221,8 @@ is meant. A running sweep's pace is the average since it was submitted; with
 			}
 			return a.printReport(report)
 		}}
-	c.Flags().BoolVar(&wait, "wait", false, "wait until the sweep is settled")
-	c.Flags().BoolVar(&watch, "watch", false, "show a screen that is kept up to date until the sweep is settled")
+	c.Flags().BoolVar(&wait, "wait", false, "wait until the sweep finishes")
+	c.Flags().BoolVar(&watch, "watch", false, "show live progress until the sweep finishes")
 	return c
 }
 
@@ -286,10 +286,10 @@ func (a *app) matrixListCommand() *cobra.Command {
 }
 
 func (a *app) matrixCancelCommand() *cobra.Command {
-	return &cobra.Command{Use: "cancel SWEEP", Short: "Cancel a sweep; cells that another sweep wants go on", Args: cobra.ExactArgs(1),
-		Long: `Cancel stops a sweep. A standing order (rollout in the matrix file) ends with it,
-also when its own cells have settled long ago: no new stack starts a sweep any
-more, and all results stay.`,
+	return &cobra.Command{Use: "cancel SWEEP", Short: "Cancel a sweep; cells shared with another sweep keep running", Args: cobra.ExactArgs(1),
+		Long: `Cancel stops a sweep and keeps its results. It also ends the sweep's rollout policy
+(rollout in the matrix file), even if the sweep finished long ago: new drivers then
+no longer start sweeps.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -302,7 +302,7 @@ more, and all results stay.`,
 			if a.JSON {
 				return cli.WriteJSON(a.Out, answer)
 			}
-			fmt.Fprintf(a.Out, "%s cancelled; %d tasks taken back\n", answer.ID, answer.Closed)
+			fmt.Fprintf(a.Out, "%s cancelled; %d tasks withdrawn\n", answer.ID, answer.Closed)
 			return nil
 		}}
 }

@@ -14,7 +14,7 @@ import (
 func (a *app) matrixExampleCommand() *cobra.Command {
 	names := strings.Join(deploy.Examples(), ", ")
 	return &cobra.Command{Use: "example [NAME]", Short: "Print a matrix file to start from", Args: cobra.MaximumNArgs(1), ValidArgs: deploy.Examples(),
-		Long:    "Print a matrix file to start from. The default, esmfold-small, needs no GPU.\nThere are: " + names + ".",
+		Long:    "Print a matrix file to start from. The default, esmfold-small, needs no GPU.\nAvailable: " + names + ".",
 		Example: "  fleetctl matrix example | fleetctl dev --submit -\n  fleetctl matrix example nightly > nightly.yaml",
 		RunE: func(_ *cobra.Command, args []string) error {
 			name := "esmfold-small"
@@ -23,7 +23,7 @@ func (a *app) matrixExampleCommand() *cobra.Command {
 			}
 			source, ok := deploy.Example(name)
 			if !ok {
-				return exitcode.Usagef("there is no example %q; there are %s", name, names)
+				return exitcode.Usagef("there is no example %q; choose from %s", name, names)
 			}
 			if a.JSON {
 				return cli.WriteJSON(a.Out, map[string]string{"name": name, "source": source})

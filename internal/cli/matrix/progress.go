@@ -154,7 +154,7 @@ func (p *progress) screen(r proto.Report) {
 		room = max(0, min(room, rows-2-len(lines)))
 	}
 	if len(open) > room {
-		open = append(open[:room:room], fmt.Sprintf("  and %d more in work", len(open)-room))
+		open = append(open[:room:room], fmt.Sprintf("  and %d more in progress", len(open)-room))
 	}
 	for _, line := range open {
 		if columns > 0 && len([]rune(line)) > columns { // a line each, whatever it takes
@@ -301,7 +301,7 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 		}
 		select {
 		case <-ctx.Done():
-			return proto.Report{}, fmt.Errorf("stopped waiting for %s: %w; as long as its fleet runs, the sweep goes on", id, context.Cause(ctx))
+			return proto.Report{}, fmt.Errorf("stopped waiting for %s: %w; the sweep goes on in the fleet", id, context.Cause(ctx))
 		case <-tick.C:
 		}
 	}

@@ -22,9 +22,9 @@ func triggerText(r *proto.Rollout) string {
 	case r.Trigger != nil:
 		return "repeat of " + string(r.Trigger.Of)
 	case r.Policy != nil && r.Ended:
-		return "standing order, ended"
+		return "rollout policy, ended"
 	case r.Policy != nil:
-		return "standing order"
+		return "rollout policy"
 	}
 	return ""
 }
@@ -46,17 +46,17 @@ func rolloutText(report proto.Report) string {
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	if p := r.Policy; p != nil {
 		if r.Ended || report.State == "cancelled" {
-			say("standing order: ended")
+			say("rollout policy: ended")
 		} else {
-			say("standing order: new stacks are swept by themselves, at most %d a day, and compared (margin %v, confidence %v)", p.MaxPerDay, p.Margin, p.Confidence)
+			say("rollout policy: new driver or torch versions are swept automatically, at most %d a day, and compared (margin %v, confidence %v)", p.MaxPerDay, p.Margin, p.Confidence)
 		}
 	}
 	if t := r.Trigger; t != nil {
 		switch {
 		case t.Kind == proto.TriggerNewStack && t.Stack != nil && t.Repeats > 0:
-			say("started by itself: agent %s announced torch %s under driver %s, for the standing order of %s; its cells are recorded again", t.Agent, t.Stack.Torch, t.Stack.Driver, t.Of)
+			say("started automatically: agent %s reported torch %s under driver %s, for the rollout policy of %s; its cells are recorded again", t.Agent, t.Stack.Torch, t.Stack.Driver, t.Of)
 		case t.Kind == proto.TriggerNewStack && t.Stack != nil:
-			say("started by itself: agent %s announced driver %s on the %s, for the standing order of %s", t.Agent, t.Stack.Driver, t.Stack.GPU, t.Of)
+			say("started automatically: agent %s reported driver %s on the %s, for the rollout policy of %s", t.Agent, t.Stack.Driver, t.Stack.GPU, t.Of)
 		default:
 			say("records cells of %s again, %d times each", t.Of, t.Repeats)
 		}

@@ -99,7 +99,7 @@ func TestPace(t *testing.T) {
 func TestWatch(t *testing.T) {
 	var out bytes.Buffer
 	p := &progress{w: &out, settled: -1, terminal: true, watch: true, began: time.Now().Add(-time.Minute)}
-	p.warn([]proto.Wait{{Message: "2 cells wait for an agent of NVIDIA H200, driver 580.2"}})
+	p.warn([]proto.Wait{{Message: "2 cells wait for an agent with NVIDIA H200, driver 580.2"}})
 	if out.Len() > 0 {
 		t.Errorf("%q was written beside the screen", out.String())
 	}
@@ -171,7 +171,7 @@ func TestWatchInASmallTerminal(t *testing.T) {
 	for _, size := range [][2]int{{40, 24}, {40, 6}, {1, 3}, {200, 50}, {0, 0}} {
 		var out bytes.Buffer
 		p := &progress{w: &out, settled: -1, terminal: true, watch: true, began: time.Now(), size: func() (int, int) { return size[0], size[1] }}
-		p.warn([]proto.Wait{{Message: "2 cells wait for an agent of NVIDIA H200, driver 580.2", Advice: "start one on such a card"}})
+		p.warn([]proto.Wait{{Message: "2 cells wait for an agent with NVIDIA H200, driver 580.2", Advice: "start one on a node with that GPU"}})
 		p.show(r)
 		text := strings.NewReplacer("\x1b[H", "", "\x1b[K", "", "\x1b[J", "").Replace(out.String())
 		lines := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
@@ -183,7 +183,7 @@ func TestWatchInASmallTerminal(t *testing.T) {
 				t.Errorf("%v: %d columns: %q", size, n, line)
 			}
 		}
-		if size[1] == 24 && (!strings.Contains(text, "more in work") || !strings.Contains(strings.Join(strings.Fields(text), " "), "start one on such a card")) {
+		if size[1] == 24 && (!strings.Contains(text, "more in progress") || !strings.Contains(strings.Join(strings.Fields(text), " "), "start one on a node with that GPU")) {
 			t.Errorf("%v lacks what matters:\n%s", size, text)
 		}
 		if size[0] == 200 && !strings.Contains(text, "L1000 B1 env 1") {

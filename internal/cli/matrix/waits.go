@@ -28,7 +28,7 @@ func otherOrigin(ctx context.Context, client *api.Client, origin proto.Origin, e
 		}
 	}
 	other := list.Agents[0].Origin
-	return exitcode.Usagef("%w\nno agent that is announced is %s; all are %s: --origin %s asks them", err, origin, other, other)
+	return exitcode.Usagef("%w\nno online agent is %s; all are %s: pass --origin %s to use them", err, origin, other, other)
 }
 
 // onlySimulated is whether agents are announced and none of them measures: a sweep

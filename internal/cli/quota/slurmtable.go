@@ -64,7 +64,7 @@ type slurmTable struct {
 func (a *app) slurmCommand() *cobra.Command {
 	f := slurmTable{pluginFlags: pluginFlags{options: jobspec.Options{Format: jobspec.Slurm}}}
 	c := &cobra.Command{Use: "table", Short: "Write the quotas that the job_submit plugin reads", Args: cobra.NoArgs, Long: slurmTableHelp,
-		Example: "  fleetctl slurm table --workload esmfold --shards-per-gpu 140 --out /etc/slurm/oomfleet/gpu/esmfold.tsv",
+		Example: "  fleetctl slurm table --workload esmfold --shards-per-gpu 140 --output /etc/slurm/oomfleet/gpu/esmfold.tsv",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.check(); err != nil {
 				return err
@@ -76,12 +76,12 @@ func (a *app) slurmCommand() *cobra.Command {
 	fl.IntVar(&f.from, "from", 1, "shortest length")
 	fl.IntVar(&f.to, "to", 1024, "longest length")
 	fl.DurationVar(&f.valid, "valid", 7*24*time.Hour, "for how long the plugin uses the table")
-	fl.StringVarP(&f.out, "out", "o", "", "file to write (required)")
+	fl.StringVarP(&f.out, "output", "o", "", "file to write (required)")
 	fl.IntVar(&f.options.Shards, "shards-per-gpu", 0, "how many shards gres.conf gives each GPU (default: jobs keep their whole GPU)")
 	fl.IntVar(&f.rangeStep, "range-step", 128, "a job's range of lengths is rounded up to a multiple of this; 0 writes no ranges")
 	fl.StringVar(&f.hookDir, "hook-dir", "", "folder for the Python file that sets the cap, at the same path on all nodes (default: python beside the table)")
 	f.add(c)
-	c.MarkFlagRequired("out")
+	c.MarkFlagRequired("output")
 	group := &cobra.Command{Use: "slurm", Short: "Let Slurm give jobs their share of a GPU"}
 	a.ServerFlag(group)
 	group.AddCommand(c)
@@ -99,7 +99,7 @@ func (f *slurmTable) check() error {
 	case f.valid <= 0:
 		return exitcode.Usagef("--valid is %s, and must be more than 0", f.valid)
 	case filepath.Ext(f.out) != ".tsv":
-		return exitcode.Usagef("--out is %q, and the plugin reads files that end in .tsv", f.out)
+		return exitcode.Usagef("--output is %q, and the plugin reads files that end in .tsv", f.out)
 	}
 	return errors.Join(f.question.Check(false, true), f.resolve())
 }
@@ -114,7 +114,7 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 		return err
 	}
 	if err := errors.Join(os.MkdirAll(filepath.Dir(f.out), 0o755), os.MkdirAll(header.HookDir, 0o755)); err != nil {
-		return exitcode.Usagef("--out or --hook-dir: %w", err)
+		return exitcode.Usagef("--output or --hook-dir: %w", err)
 	}
 	table, ranges := jobspec.NewSlurmTable(header), 0
 	answered, err := f.addLengths(ctx, client, table)

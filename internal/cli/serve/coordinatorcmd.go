@@ -11,8 +11,8 @@ func (a *app) coordinatorCommand() *cobra.Command {
 	var file, id string
 	var child bool
 	c := &cobra.Command{Use: "coordinator", Short: "Run a coordinator", Args: cobra.NoArgs,
-		Long: `Run one coordinator of the fleet that a configuration file describes. With three
-in the file, start one of each --id; any one of them may be lost.`,
+		Long: `Run one of the coordinators in the configuration file. If it lists three, start one
+for each --id; the fleet then keeps working when any one fails.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fleet, me, err := node.LoadCoordinator(file, id)
 			if err != nil {
@@ -32,7 +32,7 @@ in the file, start one of each --id; any one of them may be lost.`,
 			})
 		}}
 	c.Flags().StringVar(&file, "config", "", "the fleet's configuration file (required)")
-	c.Flags().StringVar(&id, "id", "", "which coordinator of the file this is (needed with more than one)")
+	c.Flags().StringVar(&id, "id", "", "this coordinator's id in the configuration (required if there are several)")
 	c.Flags().BoolVar(&child, "child", false, "")
 	c.Flags().MarkHidden("child")
 	c.MarkFlagRequired("config")

@@ -29,14 +29,14 @@ const s3Program = "oomfleet-s3"
 func execS3(args, env []string) error {
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program's own file: %w", err)
+		return fmt.Errorf("find the fleetctl executable: %w", err)
 	}
 	path, err := exec.LookPath(filepath.Join(filepath.Dir(self), s3Program))
 	if err != nil {
 		path, err = exec.LookPath(s3Program)
 	}
 	if err != nil {
-		return fmt.Errorf("the S3 server %s is neither beside fleetctl nor on the PATH: the package has it, and `make store` builds it", s3Program)
+		return fmt.Errorf("the S3 server %s is neither beside fleetctl nor on the PATH: install the oomfleet package, or build it with `make store`", s3Program)
 	}
 	return fmt.Errorf("start %s: %w", path, syscall.Exec(path, append([]string{path}, args...), env))
 }
@@ -46,10 +46,10 @@ type serverFlags struct{ config, dir, listen, cert, key string }
 
 func (f *serverFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.config, "config", config.DefaultFile, "the fleet's configuration file")
-	c.Flags().StringVar(&f.dir, "data-dir", "", "folder for its data (required)")
-	c.Flags().StringVar(&f.listen, "listen", "", "host:port (default: that of its url in the configuration)")
-	c.Flags().StringVar(&f.cert, "cert", "", "PEM file of its certificate (default: api.cert_file)")
-	c.Flags().StringVar(&f.key, "key", "", "PEM file of that certificate's key (default: api.key_file)")
+	c.Flags().StringVar(&f.dir, "data-dir", "", "data folder (required)")
+	c.Flags().StringVar(&f.listen, "listen", "", "host:port to listen on (default: from the URL in the configuration)")
+	c.Flags().StringVar(&f.cert, "cert", "", "PEM file of the TLS certificate (default: api.cert_file)")
+	c.Flags().StringVar(&f.key, "key", "", "PEM file of the TLS private key (default: api.key_file)")
 	c.MarkFlagRequired("data-dir")
 }
 
@@ -58,7 +58,7 @@ func (f *serverFlags) complete(fleet *config.Fleet, key, address string, secure 
 	if f.listen == "" {
 		u, err := url.Parse(address)
 		if err != nil || u.Port() == "" || strings.Contains(address, ",") {
-			return exitcode.Usagef("%s of the configuration is not one URL with a port: correct it, or name host:port with --listen", key)
+			return exitcode.Usagef("%s in the configuration is not one URL with a port: correct it, or pass host:port with --listen", key)
 		}
 		f.listen = u.Host
 	}
@@ -67,7 +67,7 @@ func (f *serverFlags) complete(fleet *config.Fleet, key, address string, secure 
 	}
 	f.cert, f.key = cmp.Or(f.cert, fleet.API.CertFile), cmp.Or(f.key, fleet.API.KeyFile)
 	if _, err := (certs.Files{Cert: f.cert, Key: f.key}).Server(); err != nil {
-		return exitcode.Usagef("%s asks for TLS: %w; name the files with --cert and --key", key, err)
+		return exitcode.Usagef("%s requires TLS: %w; pass --cert and --key", key, err)
 	}
 	return nil
 }
@@ -76,9 +76,9 @@ func (a *app) queueCommand() *cobra.Command {
 	var f serverFlags
 	var users string
 	c := &cobra.Command{Use: "queue", Short: "Run a NATS server, for a fleet that has none", Args: cobra.NoArgs,
-		Long: `Run one nats-server with JetStream at queue.url of the configuration. While it is
-down, sweeps wait and quotas are still answered. It reads its users at the start.
-For a queue that outlives a machine, run a NATS cluster and name its URLs.`,
+		Long: `Run one nats-server with JetStream at the configuration's queue.url. While it is down,
+sweeps wait, but quota requests are still answered. Restart it after changing its
+users. For high availability, run a NATS cluster and list its URLs in queue.url.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fleet, err := cli.ReadProtected(f.config)
 			if err != nil {
@@ -102,10 +102,10 @@ For a queue that outlives a machine, run a NATS cluster and name its URLs.`,
 func (a *app) storeCommand() *cobra.Command {
 	var f serverFlags
 	c := &cobra.Command{Use: "store", Short: "Run an S3 server, for a fleet that has none", Args: cobra.NoArgs,
-		Long: `Run an S3 server (the program oomfleet-s3, which is versitygw over a folder) at
-traces.url of the configuration. It has one pair of keys, which agents share with
-coordinators, and a power cut can lose the newest traces. Boundaries are kept by the
-coordinators, not here. Prefer an S3 service where you have one.`,
+		Long: `Run an S3 server (oomfleet-s3, which is versitygw serving a folder) at the
+configuration's traces.url. Agents and coordinators share its one key pair, and a
+power cut can lose the newest recordings. Results are safe: the coordinators store
+them. Prefer your own S3 service if you have one.`,
 		RunE: func(*cobra.Command, []string) error {
 			fleet, err := cli.ReadProtected(f.config)
 			if err != nil {
@@ -123,7 +123,7 @@ coordinators, not here. Prefer an S3 service where you have one.`,
 				return exitcode.WrongInput(err)
 			}
 			if access == "" {
-				return exitcode.Usagef("the store has no keys: name traces.keys_file, or set $%s and $%s", config.EnvAccessKey, config.EnvSecretKey)
+				return exitcode.Usagef("the S3 server has no keys: set traces.keys_file, or $%s and $%s", config.EnvAccessKey, config.EnvSecretKey)
 			}
 			env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "OOMFLEET_S3_") })
 			return execS3([]string{"--dir", f.dir, "--addr", f.listen, "--region", t.Region, "--cert", f.cert, "--key", f.key},

@@ -20,7 +20,7 @@ func (a *app) simRunnerCommand() *cobra.Command {
 		}
 		self, err := os.Executable()
 		if err != nil {
-			return fmt.Errorf("find this program's own file: %w", err)
+			return fmt.Errorf("find the fleetctl executable: %w", err)
 		}
 		server := sim.Server{Config: cfg, Run: []string{self, "internal", "simrun"}}
 		return server.Serve(cmd.Context(), a.In, os.NewFile(3, "events"))

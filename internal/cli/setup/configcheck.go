@@ -35,15 +35,15 @@ func (a *app) configCheckCommand() *cobra.Command {
 	var file, id string
 	var agent bool
 	var limit time.Duration
-	c := &cobra.Command{Use: "check", Short: "Say what would keep a coordinator or an agent from working on this machine", Args: cobra.NoArgs,
-		Long: `Try the configuration from this machine, as the user who will run the service:
-the file, the queue, the trace store, and on a coordinator's machine also tokens,
-certificates, the data folder and the way to each peer. A peer that is not started
-yet is no fault. A machine that has no coordinator's address is checked as an agent's.
+	c := &cobra.Command{Use: "check", Short: "Check that a coordinator or an agent can run on this machine", Args: cobra.NoArgs,
+		Long: `Check tests the configuration file, NATS and the trace store from this machine. Run it
+as the service's user. On a coordinator's machine it also tests tokens, certificates,
+the data folder and the connection to each peer; a peer that is not started yet is not
+an error. Any other machine is checked for an agent.
 
-Like a start, it makes missing streams and the bucket, and sends a test message and
-a test object. It is safe beside a running fleet. Exit code 1: something failed;
-2: the file itself is wrong.`,
+It creates missing NATS streams and the bucket, and sends a test message and a test
+object. It is safe while the fleet runs. Exit code 1: a check failed; 2: the file is
+invalid.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fleet, err := cli.ReadProtected(file)
 			if err != nil {
@@ -52,7 +52,7 @@ a test object. It is safe beside a running fleet. Exit code 1: something failed;
 			var own []config.Coordinator
 			switch {
 			case agent && id != "":
-				return exitcode.Usagef("--agent and --id exclude each other")
+				return exitcode.Usagef("--agent and --id cannot be used together")
 			case id != "":
 				me, err := fleet.Coordinator(id)
 				if err != nil {
@@ -67,8 +67,8 @@ a test object. It is safe beside a running fleet. Exit code 1: something failed;
 			return a.runPreflights(ctx, append(servicePreflights(fleet, own), a.coordinatorPreflights(fleet, own)...))
 		}}
 	c.Flags().StringVar(&file, "config", config.DefaultFile, "the fleet's configuration file")
-	c.Flags().StringVar(&id, "id", "", "check for this coordinator (default: those whose address this machine has)")
-	c.Flags().BoolVar(&agent, "agent", false, "check for an agent")
+	c.Flags().StringVar(&id, "id", "", "coordinator to check (default: those with an address of this machine)")
+	c.Flags().BoolVar(&agent, "agent", false, "check only what an agent needs")
 	c.Flags().DurationVar(&limit, "timeout", 20*time.Second, "how long to wait for answers")
 	return c
 }
@@ -93,9 +93,9 @@ func servicePreflights(fleet *config.Fleet, own []config.Coordinator) []prefligh
 			}
 			defer q.Close()
 			if agent {
-				return "lets this user in", nil
+				return "accepts these credentials", nil
 			}
-			return "takes streams, batches and consumers", q.Canary(ctx)
+			return "streams, batches and consumers work", q.Canary(ctx)
 		}},
 		{"traces", func(ctx context.Context) (string, error) {
 			if agent {

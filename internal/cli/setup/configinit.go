@@ -25,13 +25,13 @@ func (a *app) configCommand() *cobra.Command {
 func (a *app) configInitCommand() *cobra.Command {
 	plan := provision.Plan{Simulated: []config.SimulatedDriver{{Driver: devfleet.RecordedDriver}, {Driver: devfleet.SyntheticDriver, ContextOffset: devfleet.SyntheticOffset}}}
 	c := &cobra.Command{Use: "init FOLDER", Short: "Write the configuration and the keys of a new fleet", Args: cobra.ExactArgs(1),
-		Long: `Write all that a new fleet needs into a new folder: fleet.yaml, an authority,
-certificates for a year, users of the queue, keys of the store and an admin token.
-With --hosts there is a folder for /etc/oomfleet of each coordinator's machine and
-one for all GPU machines. Without it, three coordinators run on this machine.
+		Long: `Init writes everything a new fleet needs into a new folder: fleet.yaml, a certificate
+authority, one-year certificates, NATS credentials, S3 keys and an admin token.
+With --hosts you get a folder to copy to /etc/oomfleet for each coordinator, and one
+for all GPU nodes. Without it, three coordinators run on this machine.
 
-All agents share one user of the queue, which may report for any card. Where GPU
-machines do not trust one another, give each its own with fleetctl secure nkey.
+All agents share one NATS user, which may report results for any GPU. If GPU nodes
+should not trust one another, give each its own with fleetctl secure nkey.
 docs/install.md explains every key of fleet.yaml.`,
 		Example: "  fleetctl config init trial\n  fleetctl config init fleet --hosts host-a,host-b,host-c --traces https://s3.example",
 		RunE: func(_ *cobra.Command, args []string) (err error) {
@@ -51,7 +51,7 @@ docs/install.md explains every key of fleet.yaml.`,
 			return a.tellProvisioned(plan)
 		}}
 	f := c.Flags()
-	f.StringSliceVar(&plan.Hosts, "hosts", nil, "the coordinators' machines, one, three or five, with commas (default: all on this machine)")
+	f.StringSliceVar(&plan.Hosts, "hosts", nil, "one, three or five comma-separated coordinator hosts (default: all on this machine)")
 	f.StringVar(&plan.Queue, "queue", "", "URL of your NATS server (default: fleetctl queue on the first host)")
 	f.StringVar(&plan.Traces, "traces", "", "URL of your S3 service, or a folder that all machines share (default: fleetctl store on the first host)")
 	f.StringVar(&plan.Bucket, "bucket", "oomfleet", "the S3 bucket")
@@ -84,14 +84,14 @@ func (a *app) tellProvisioned(plan provision.Plan) error {
 			fmt.Fprintf(t, "%s/\tcopy to /etc/oomfleet on %s\n", m.Folder, m.Host)
 		}
 	}
-	fmt.Fprintf(t, "%s/\tkeep to yourself: the authority's key and the admin token\n", plan.Admin(""))
+	fmt.Fprintf(t, "%s/\tkeep private: the certificate authority's key and the admin token\n", plan.Admin(""))
 	fmt.Fprintf(t, "%s\tsource it in a shell to use the fleet\n\n", plan.Admin("env"))
 	if plan.Queue != "" {
-		fmt.Fprintf(t, "Add the users of %s to your NATS server; if its authority is private, name queue.ca_file.\n", filepath.Join(machines[0].Folder, provision.UsersFile))
+		fmt.Fprintf(t, "Add the users in %s to your NATS server. If it uses a private certificate authority, set queue.ca_file.\n", filepath.Join(machines[0].Folder, provision.UsersFile))
 	}
 	if plan.Traces != "" && !filepath.IsAbs(plan.Traces) {
 		fmt.Fprintln(t, "Give each machine keys for your S3 service: fleetctl help services.")
 	}
-	fmt.Fprintf(t, "The certificates expire on %s. Start the queue and the store, then run fleetctl config check.\n", time.Now().Add(provision.Validity).Format(time.DateOnly))
+	fmt.Fprintf(t, "The certificates expire on %s. Start NATS and S3, then run fleetctl config check.\n", time.Now().Add(provision.Validity).Format(time.DateOnly))
 	return t.Flush()
 }

@@ -29,7 +29,9 @@ func (a *app) coordinatorPreflights(fleet *config.Fleet, own []config.Coordinato
 	guards, errAPI := a.Process().GuardAPI(fleet)
 	mutual, errRaft := node.RaftTLS(fleet)
 	unreadable := errors.Join(errAPI, errRaft)
-	all := []preflight{{"keys", func(context.Context) (string, error) { return "all that the file names can be read", unreadable }}}
+	all := []preflight{{"keys", func(context.Context) (string, error) {
+		return "all key, certificate and token files are readable", unreadable
+	}}}
 	if unreadable != nil {
 		return all
 	}
@@ -46,7 +48,7 @@ func (a *app) coordinatorPreflights(fleet *config.Fleet, own []config.Coordinato
 			raftUp, errRaft := portAnswers(ctx, c.Raft, mutual)
 			apiUp, errAPI := portAnswers(ctx, api.Host, guards.Peers.TLS)
 			if errRaft == nil && errAPI == nil && raftUp != apiUp {
-				errAPI = fmt.Errorf("only one of %s and %s answers: another program has that port, or a firewall refuses the other", c.Raft, api.Host)
+				errAPI = fmt.Errorf("only one of %s and %s answers: another program uses that port, or a firewall blocks the other", c.Raft, api.Host)
 			}
 			return map[bool]string{true: "listens", false: "not started"}[raftUp] + fit, errors.Join(err, errRaft, errAPI)
 		}})
@@ -92,7 +94,7 @@ func listenIP(address string) (host string, ip net.IP, err error) {
 	}
 	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
-		return "", nil, fmt.Errorf("%s is no address of this machine: %w", host, err)
+		return "", nil, fmt.Errorf("%s is not an address of this machine: %w", host, err)
 	}
 	return host, l.Addr().(*net.TCPAddr).IP, l.Close()
 }
@@ -109,12 +111,12 @@ func canRunHere(fleet *config.Fleet, me config.Coordinator, api string) (string,
 			return "", err
 		}
 		if ip.IsLoopback() && host != "localhost" && net.ParseIP(host) == nil { // as Debian writes a machine's own name
-			return "", fmt.Errorf("%s is %s on this machine, where no other can reach it: correct /etc/hosts", host, ip)
+			return "", fmt.Errorf("%s resolves to %s here, which other machines cannot reach: correct /etc/hosts", host, ip)
 		}
 		if port.files.CertFile != "" {
 			end, err := node.CertFiles(port.files).Verify(host)
 			if err != nil {
-				return "", fmt.Errorf("%w: fleetctl secure certificate signs a new one", err)
+				return "", fmt.Errorf("%w: issue a new one with fleetctl secure certificate", err)
 			}
 			ends = append(ends, end)
 		}
@@ -125,7 +127,7 @@ func canRunHere(fleet *config.Fleet, me config.Coordinator, api string) (string,
 	if len(ends) == 0 {
 		return "; can run here", nil
 	}
-	return "; can run here, certified until " + slices.MinFunc(ends, time.Time.Compare).Format(time.DateOnly), nil
+	return "; can run here, certificate valid until " + slices.MinFunc(ends, time.Time.Compare).Format(time.DateOnly), nil
 }
 
 // folderWritable fails unless a folder can be written or made. It makes nothing: a
@@ -155,10 +157,10 @@ func portAnswers(ctx context.Context, address string, secure *tls.Config) (bool,
 		return false, nil
 	}
 	if errors.As(err, new(tls.RecordHeaderError)) {
-		return false, fmt.Errorf("a program without TLS has %s, perhaps fleetctl dev: end it, or change the port in the configuration", address)
+		return false, fmt.Errorf("a program without TLS listens on %s, perhaps fleetctl dev: stop it, or change the port in the configuration", address)
 	}
 	if err != nil {
-		return false, fmt.Errorf("reach %s: %w: look at its name, the firewall and who listens there", address, err)
+		return false, fmt.Errorf("connect to %s: %w: check DNS, the firewall and which program listens there", address, err)
 	}
 	conn.Close()
 	return true, nil

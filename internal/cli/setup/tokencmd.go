@@ -15,7 +15,7 @@ import (
 )
 
 func (a *app) tokenCommand() *cobra.Command {
-	c := &cobra.Command{Use: "token", Short: "Make tokens for the coordinators' API"}
+	c := &cobra.Command{Use: "token", Short: "Create API tokens"}
 	c.AddCommand(a.tokenNewCommand())
 	return c
 }
@@ -28,19 +28,18 @@ type newToken struct {
 
 func (a *app) tokenNewCommand() *cobra.Command {
 	var f newToken
-	c := &cobra.Command{Use: "new", Short: "Make a token", Args: cobra.NoArgs,
-		Long: `Make a token. It is shown once, or written to a file with --out; the
-coordinators keep its hash alone. The hash's line goes into the file that
-api.tokens_file of the configuration names, on every coordinator: a running one
-reads it at the next request. Removing the line takes the token back.`,
-		Example: "  fleetctl token new --role read --name scheduler --expires 2160h --out scheduler.token --add /etc/oomfleet/tokens",
+	c := &cobra.Command{Use: "new", Short: "Create an API token", Args: cobra.NoArgs,
+		Long: `Create an API token. It is shown once, or written to a file with --output.
+Coordinators store only its hash: add the hash line to api.tokens_file on every
+coordinator. No restart is needed. To revoke the token, remove the line.`,
+		Example: "  fleetctl token new --role read --name scheduler --expires 2160h --output scheduler.token --add /etc/oomfleet/tokens",
 		RunE:    func(*cobra.Command, []string) error { return a.makeToken(f) }}
 	fl := c.Flags()
 	fl.StringVar(&f.role, "role", "", "read, write or admin (required)")
-	fl.StringVar(&f.name, "name", "", "who will hold it; shown in logs (required)")
-	fl.DurationVar(&f.expires, "expires", 0, "how long it is good for, like 2160h (default: for ever)")
-	fl.StringVar(&f.file, "out", "", "write the token to this new file, for its owner alone, and do not show it")
-	fl.StringVar(&f.add, "add", "", "append the hash's line to this token file")
+	fl.StringVar(&f.name, "name", "", "name of the token's owner, shown in logs (required)")
+	fl.DurationVar(&f.expires, "expires", 0, "validity period, like 2160h (default: never expires)")
+	fl.StringVar(&f.file, "output", "", "write the token to this new file (mode 600) instead of showing it")
+	fl.StringVar(&f.add, "add", "", "append the token's hash line to this file (api.tokens_file)")
 	c.MarkFlagRequired("role")
 	c.MarkFlagRequired("name")
 	return c
@@ -53,7 +52,7 @@ func (a *app) makeToken(f newToken) error {
 	}
 	var end time.Time
 	if f.expires < 0 {
-		return exitcode.Usagef("--expires %s is over already", f.expires)
+		return exitcode.Usagef("--expires %s must not be negative", f.expires)
 	}
 	if f.expires > 0 {
 		end = time.Now().Add(f.expires)
@@ -92,7 +91,7 @@ func (a *app) makeToken(f newToken) error {
 func writePrivate(path, text string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return exitcode.Usagef("%s is there already: name another file, or remove it", path)
+		return exitcode.Usagef("%s already exists: choose another file, or remove it", path)
 	}
 	if err != nil {
 		return fmt.Errorf("write the secret: %w", err)
@@ -107,11 +106,11 @@ func writePrivate(path, text string) error {
 func appendLine(path, line string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
-		return fmt.Errorf("add the token's line: %w", err)
+		return fmt.Errorf("append to the token file: %w", err)
 	}
 	_, err = fmt.Fprintln(f, line)
 	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("add the token's line: %w", err)
+		return fmt.Errorf("append to the token file: %w", err)
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func (d *Driver) Put(ctx context.Context, key string, body io.ReadSeeker, info t
 		err = d.write(path, body, info.Size)
 	}
 	if errors.Is(err, fs.ErrNotExist) { // nothing that was asked for is missing
-		err = fmt.Errorf("%w: folder %s has gone: %w", trace.ErrRefused, d.root, err)
+		err = fmt.Errorf("%w: folder %s no longer exists: %w", trace.ErrRefused, d.root, err)
 		return fmt.Errorf("put %s: %w", key, err)
 	}
 	if err != nil {
@@ -110,7 +110,7 @@ func (d *Driver) write(path string, body io.Reader, size proto.Bytes) error {
 			return err
 		}
 		if n != int64(size) {
-			return fmt.Errorf("the body is not the %d bytes that were announced", int64(size))
+			return fmt.Errorf("the body does not have the expected %d bytes", int64(size))
 		}
 		return os.MkdirAll(filepath.Dir(path), 0o755)
 	})
@@ -239,7 +239,7 @@ func classify(err error) error {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EFBIG):
 		return fmt.Errorf("%w: %w", trace.ErrFull, err)
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS), errors.Is(err, syscall.ENOTDIR):
-		return fmt.Errorf("%w: the folder option must name one that we may write: %w", trace.ErrRefused, err)
+		return fmt.Errorf("%w: the trace folder must be writable by this user: %w", trace.ErrRefused, err)
 	}
 	return err
 }

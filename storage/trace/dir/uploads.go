@@ -40,7 +40,7 @@ func (d *Driver) Unfinished(ctx context.Context) iter.Seq2[trace.Upload, error] 
 // Abort implements trace.Uploads.
 func (d *Driver) Abort(_ context.Context, u trace.Upload) error {
 	if u.ID == "" || u.ID != filepath.Base(u.ID) {
-		return fmt.Errorf("abort write: %q is not the name of one", u.ID)
+		return fmt.Errorf("abort write: %q is not a valid upload id", u.ID)
 	}
 	if err := os.Remove(d.path(tempDir, u.ID)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("abort write: %w", classify(err))

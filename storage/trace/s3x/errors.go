@@ -27,19 +27,19 @@ func (d *Driver) classify(err error) error {
 	case minio.NoSuchBucket:
 		return refused(fmt.Sprintf("option bucket: %s does not exist", d.config.Bucket), err)
 	case "BucketAlreadyExists", "InvalidBucketName":
-		return refused(fmt.Sprintf("option bucket: %s cannot be ours", d.config.Bucket), err)
+		return refused(fmt.Sprintf("option bucket: the name %s is invalid or belongs to another account", d.config.Bucket), err)
 	case "ExpiredToken", "InvalidToken", "InvalidClientTokenId", "InvalidTokenId", "TokenRefreshRequired":
-		return refused("the session token that belongs to the keys is not taken: it has ended, or is not theirs", err)
+		return refused("the S3 session token has expired or does not belong to these keys", err)
 	case "InvalidAccessKeyId", "XAdminUserNotFound": // the second is versitygw's
 		return refused("option access key: the store does not know "+d.config.who(), err)
 	case "SignatureDoesNotMatch":
 		return refused("option secret key: it does not belong to access key "+d.config.who(), err)
 	case minio.AccessDenied, "AllAccessDisabled", "AccountProblem":
-		return refused(fmt.Sprintf("option access key: %s may not do this in bucket %s", d.config.who(), d.config.Bucket), err)
+		return refused(fmt.Sprintf("option access key: %s is denied access to bucket %s", d.config.who(), d.config.Bucket), err)
 	case "AuthorizationHeaderMalformed", "PermanentRedirect", "IllegalLocationConstraintException", minio.InvalidRegion:
-		return refused("option region: the bucket is in another"+hint(answer.Region), err)
+		return refused("option region: the bucket is in a different region"+hint(answer.Region), err)
 	case "NotImplemented", "InvalidDigest", "XAmzContentSHA256Mismatch":
-		return refused("option checksum: the store does not take this kind of transfer, try "+ChecksumMD5, err)
+		return refused("option checksum: the S3 service does not support this checksum, try "+ChecksumMD5, err)
 	case "RequestTimeTooSkewed":
 		return d.skewed(err)
 	case "InsufficientStorage", "QuotaExceeded", "XMinioStorageFull", "XMinioAdminBucketQuotaExceeded", "StorageFull":
@@ -66,7 +66,7 @@ func classifyConnection(err error) error {
 	var record tls.RecordHeaderError
 	switch {
 	case errors.As(err, &unknown):
-		return refused("option ca file: the store's certificate is signed by an authority that is not trusted here", err)
+		return refused("option ca file: the store's certificate is signed by an unknown certificate authority", err)
 	case errors.As(err, &host), errors.As(err, &invalid):
 		return refused("option url: the store's certificate is not valid for this address", err)
 	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
@@ -82,12 +82,12 @@ func refused(what string, err error) error {
 // skewed asks the store what time it is. Without an answer that is said.
 func (d *Driver) skewed(err error) error {
 	here := time.Now().UTC().Format(time.RFC3339)
-	there := "not told"
+	there := "unknown"
 	if response, errGet := (&http.Client{Transport: d.transport, Timeout: 5 * time.Second}).Get(d.config.URL); errGet == nil {
 		response.Body.Close()
 		if date, errDate := http.ParseTime(response.Header.Get("Date")); errDate == nil {
 			there = date.UTC().Format(time.RFC3339)
 		}
 	}
-	return fmt.Errorf("%w: here %s, there %s; check NTP on this machine: %w", trace.ErrClockSkew, here, there, err)
+	return fmt.Errorf("%w: local time %s, S3 server time %s; check NTP on this machine: %w", trace.ErrClockSkew, here, there, err)
 }

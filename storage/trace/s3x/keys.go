@@ -54,7 +54,7 @@ type sources struct {
 var ErrNoKeys = errors.New("there are no keys for the trace store")
 
 // errNone is a source's answer that has none.
-var errNone = errors.New("none there")
+var errNone = errors.New("not found")
 
 // RetrieveWithCredContext implements credentials.Provider.
 func (s *sources) RetrieveWithCredContext(with *credentials.CredContext) (credentials.Value, error) {

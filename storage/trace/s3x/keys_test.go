@@ -74,7 +74,7 @@ func TestKeysOfAWS(t *testing.T) {
 		"another profile": {file: profile("fleet"), env: map[string]string{"AWS_PROFILE": "fleet"}, from: s3x.KeysFromAWS},
 		"a role":          {from: s3x.KeysFromRole, role: true},
 		"before a role":   {file: profile("default"), from: s3x.KeysFromRole},
-		"nowhere":         {from: s3x.KeysFromAWS, want: "the AWS variables: none there"},
+		"nowhere":         {from: s3x.KeysFromAWS, want: "the AWS variables: not found"},
 		"wrong ones":      {env: map[string]string{"AWS_ACCESS_KEY_ID": access, "AWS_SECRET_ACCESS_KEY": "no"}, from: s3x.KeysFromAWS, want: "does not belong to access key"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -25,7 +25,7 @@ func (d *Driver) Link(ctx context.Context, key string, within time.Duration) (se
 	if public.PublicURL != "" {
 		public.URL = public.PublicURL
 	} else if u, err := public.endpoint(); err != nil || loopback(u) {
-		return secret.Text{}, fmt.Errorf("link: %w: it listens on its own machine only", trace.ErrNoLink)
+		return secret.Text{}, fmt.Errorf("create a download link: %w: the S3 server listens only on loopback", trace.ErrNoLink)
 	}
 	if public.Region == "" { // else the client would ask the public address for it
 		region, err := d.core.GetBucketLocation(ctx, d.config.Bucket)

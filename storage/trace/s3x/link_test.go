@@ -122,7 +122,7 @@ func TestLinkIsForOthers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := here.Link(t.Context(), ref.Digest, time.Minute); !errors.Is(err, trace.ErrNoLink) || !strings.Contains(err.Error(), "its own machine") {
+	if _, _, err := here.Link(t.Context(), ref.Digest, time.Minute); !errors.Is(err, trace.ErrNoLink) || !strings.Contains(err.Error(), "only on loopback") {
 		t.Errorf("loopback: %v", err)
 	}
 	c.PublicURL = "https://traces.example:8443"

@@ -115,7 +115,7 @@ func (d *Driver) Put(ctx context.Context, key string, body io.ReadSeeker, info t
 		return fmt.Errorf("put %s: %w", key, d.classify(err))
 	}
 	if stored.Size != int64(info.Size) {
-		return fmt.Errorf("put %s: %w: %d of %d bytes were taken", key, trace.ErrCorrupt, stored.Size, int64(info.Size))
+		return fmt.Errorf("put %s: %w: %d of %d bytes were stored", key, trace.ErrCorrupt, stored.Size, int64(info.Size))
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func checkPut(key string, body io.Seeker, size proto.Bytes) error {
 		return err
 	}
 	if end-start != int64(size) {
-		return fmt.Errorf("the body has %d bytes, %d were announced", end-start, int64(size))
+		return fmt.Errorf("the body has %d bytes, expected %d", end-start, int64(size))
 	}
 	_, err = body.Seek(start, io.SeekStart)
 	return err
