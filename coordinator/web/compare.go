@@ -26,6 +26,8 @@ type compareData struct {
 	Found   *api.SweepComparison
 	Moved   []diff.Cell // changed, or not told yet
 	Groups  []movedGroup
+	// ScaleMin and ScaleMax are the bytes at the two ends of every interval plot.
+	ScaleMin, ScaleMax int64
 }
 
 // movedGroup is one setting's terms with their intervals drawn.
@@ -139,6 +141,8 @@ func (d *compareData) show(found api.SweepComparison) {
 			widest = max(widest, math.Abs(float64(t.Diff))*1.3)
 		}
 	}
+	d.ScaleMax = int64(math.Ceil(widest/float64(proto.MiB))) * int64(proto.MiB)
+	d.ScaleMin, widest = -d.ScaleMax, float64(d.ScaleMax)
 	at := func(b float64) float64 { return round(50 + 50*min(max(b/widest, -1), 1)) }
 	for _, g := range found.Groups {
 		m := movedGroup{Group: g}
