@@ -45,7 +45,7 @@ type File struct {
 	Quota   FileQuota  `json:"quota,omitzero"`
 	Search  FileSearch `json:"search,omitzero"`
 	Limits  FileLimits `json:"limits,omitzero"`
-	// A standing order for stacks to come. Without it a matrix is swept once.
+	// Sweep again automatically on each new driver or GPU. Without it a matrix is swept once.
 	Rollout FileRollout `json:"rollout,omitzero"`
 }
 
