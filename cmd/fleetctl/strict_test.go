@@ -115,7 +115,7 @@ func TestFlagErrors(t *testing.T) {
 	for line, says := range map[string]string{
 		"quota max-batch --seq-len 1e3":                  `--seq-len "1e3" must be an integer`,
 		"quota max-batch --seq-len 99999999999999999999": `--seq-len "99999999999999999999" is out of range`,
-		"quota recommend":                                "fleetctl quota recommend wants --seq-len; see fleetctl quota recommend --help",
+		"quota recommend":                                "name the input with --seq-len 384, or many with",
 		"matrix diff a b --card 24":                      `--card-memory "24" is 24 bytes, less than any card has`,
 		"registry backup":                                "fleetctl registry backup requires --output; see",
 		"matrix list --server":                           "flag needs an argument: --server; see fleetctl matrix list --help",

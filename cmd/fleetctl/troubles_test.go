@@ -28,7 +28,7 @@ func TestTroublesAreSaid(t *testing.T) {
 		agents   bool // whether agents are asked for all the same
 	}{
 		"queue": {trouble(coordinator.PartQueue, "publish tasks: batch is incomplete"),
-			[]string{"NATS cannot store tasks or results, for 3 min now: publish tasks: batch is incomplete; ", "make room, and start it again"}, false},
+			[]string{"NATS cannot store tasks or results, for 3 min now: publish tasks: batch is incomplete; ", "free some space. The built-in server then recovers by itself"}, false},
 		"store": {trouble(coordinator.PartTraces, "connection refused") + "," + trouble(coordinator.PartPrograms, "store is full"),
 			[]string{"cannot read the trace store, so it cannot compute boundaries, for 3 min now: connection refused; ", "cannot write to the trace store", "store is full"}, true},
 		"new":  {trouble("printer", "out of paper"), []string{"cannot use a service that it needs (printer), for 3 min now: out of paper"}, true},

@@ -134,7 +134,7 @@ func cellTable(w io.Writer, r proto.Report) error {
 		}
 		return append(out, rest...)
 	}
-	t := cli.NewTable(w, row("CELL", "ENV", "DRIVER", "STATE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "RESERVED", "PROBES", "GPU S", "FORWARD S")...)
+	t := cli.NewTable(w, row("CELL", "ENV", "DRIVER", "STATE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "RESERVED", "TESTS", "FORWARD S")...)
 	for _, c := range r.Cells {
 		env, failBands, forward := "", "", ""
 		if c.ForwardSeconds > 0 {
@@ -147,7 +147,7 @@ func cellTable(w io.Writer, r proto.Report) error {
 			failBands = cli.ShortBands(c.Boundary)
 		}
 		t.Row(row(cli.CellPlace(c), env, c.Driver, string(c.State), cli.MiB(c.Boundary.Boundary), cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved),
-			fmt.Sprint(c.Probes), fmt.Sprintf("%.1f", c.GPUSeconds), forward)...)
+			fmt.Sprint(c.Probes), forward)...)
 	}
 	return t.Flush()
 }
