@@ -26,7 +26,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= GOGC=400 GOMEMLIMIT=1536MiB go build -trimpath -gcflags=all=-dwarf=false
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help build store dist test test-long check linters race fuzz bench bench-fleet bench-plan test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
+.PHONY: help build store dist test test-long check linters race fuzz bench bench-fleet bench-plan bench-trace test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -75,14 +75,15 @@ bench: ## every benchmark, with allocations
 
 bench-fleet: build ## processor time of a cell, and quotas a second; also CELLS=esmfold,1000 WINDOW=3m BESIDE=commit or program
 bench-plan: build ## fleetctl plan against quota recommend --lengths of BESIDE=commit or program
-bench-fleet bench-plan:
+bench-trace: build ## trace what-if and trace boundary against those of BESIDE=commit or program
+bench-fleet bench-plan bench-trace:
 	@other='$(abspath $(BESIDE))'; \
 	if [ -n "$$other" ] && [ ! -f "$$other" ]; then \
 		commit=$$(git rev-parse -q --verify '$(BESIDE)^{commit}') || { echo 'BESIDE is a commit or a program, not $(BESIDE)' >&2; exit 2; }; \
 		source=$$(mktemp -d); trap 'rm -rf "$$source"' EXIT; other=$$source/fleetctl; \
 		git archive "$$commit" | tar -x -C "$$source"; (cd "$$source" && $(GOBUILD) -o "$$other" ./cmd/fleetctl); \
 	fi; \
-	go test -vet=off -tags long -run '^$$' -bench $(if $(filter bench-plan,$@),Plan,Fleet) -benchtime 1x -timeout 0 ./internal/fleetbench \
+	go test -vet=off -tags long -run '^$$' -bench '(?i)$(@:bench-%=%)' -benchtime 1x -timeout 0 ./internal/fleetbench \
 		-args -fleetctl "$$PWD/bin/fleetctl" -beside "$$other" $(if $(CELLS),-cells $(CELLS)) $(if $(WINDOW),-window $(WINDOW))
 
 demo: build ## a whole fleet on this machine, one matrix, its boundaries, and at a terminal its page; leaves only bin/ behind
