@@ -28,7 +28,7 @@ func TestEveryLengthFitsItsCap(t *testing.T) {
 	checkReplay(t, planOf(fastaOf(lengths...), o), o)
 }
 
-// reference folds a protein alone with transformers' own code, and with fold.py in three ways.
+// reference folds a protein alone with transformers' own code, and with fold.py in several ways.
 const reference = `import sys
 sys.path.insert(0, sys.argv[1])
 import fold, torch
@@ -40,7 +40,10 @@ fold.fold(model, {"alone": sys.argv[3]}, 0)
 fold.fold(model, {"chunked": sys.argv[3]}, 4)
 assert len(skipped) == 2 + 6 and all(skipped), "transformers passes its mask differently now"
 fold.fold(model, {"padded": sys.argv[3], "longer": "W" * 30}, 0)
-assert len(skipped) == 2 + 6, "a padded batch lost its mask"`
+assert len(skipped) == 2 + 6, "a padded batch lost its mask"
+failed = []
+fold.fold_or_retry(model, {"unknown": "XXX", "retried": sys.argv[3]}, 0, failed)
+assert failed == ["unknown"]`
 
 func alphaCarbons(pdb string) (residues []string, x []float64) {
 	for line := range strings.Lines(pdb) {
@@ -98,7 +101,7 @@ func TestFolderFoldsAndResumes(t *testing.T) {
 		}
 	}
 	_, want := alphaCarbons(string(must(command(python, "-c", reference, folder, checkpoint, peptide).Output())))
-	for name, tolerance := range map[string]float64{"alone": 0, "chunked": 0.002, "padded": 0.002, "a": 0.002} {
+	for name, tolerance := range map[string]float64{"alone": 0, "chunked": 0.002, "padded": 0.002, "retried": 0.002, "a": 0.002} {
 		if _, got := alphaCarbons(read(name)); len(got) != len(peptide) || !slices.EqualFunc(got, want, func(a, b float64) bool { return math.Abs(a-b) <= tolerance }) {
 			t.Errorf("%s: %v\ntransformers: %v", name, got, want)
 		}

@@ -134,4 +134,4 @@ func maxTokens(g Group) int {
 }
 
 // slurmMinutes returns a time limit that allows for loading and for a slower card, up to a day.
-func slurmMinutes(seconds float64) int { return min(24*60, 30+int(4*seconds/60)) }
+func slurmMinutes(seconds float64) int { return min(24*60, 30+int(10*seconds/60)) }

@@ -36,7 +36,7 @@ func (p *Plan) DescribeTime() string {
 	if timed, _ := cards.Lookup(p.TimedOn); timed.Name == p.GPU {
 		return "estimated forward time, without loading the model"
 	}
-	return "forward time estimated for an " + p.TimedOn + "; your card may be slower"
+	return "forward time estimated for an " + p.TimedOn + "; other cards can be several times slower"
 }
 
 // DescribeModel says how the model is run.

@@ -113,7 +113,8 @@ def fold_or_retry(model: Any, batch: dict[str, str], chunk: int, failed: list[st
     if len(batch) == 1 and chunk == 32:
         failed.extend(batch)
         return 0.0
-    print("trying again, one at a time in chunks of 32", file=sys.stderr, flush=True)
+    set_cap(PLAN["card_memory_bytes"] - max(group["card_bytes"] - group["allocator_cap_bytes"] for group in PLAN["groups"]), model.device.type)
+    print("trying again with the whole card, one at a time in chunks of 32", file=sys.stderr, flush=True)
     return sum(fold_or_retry(model, {name: sequence}, 32, failed) for name, sequence in batch.items())
 
 
