@@ -95,6 +95,11 @@ func (d *draft) citeModel(detail string) {
 func (d *draft) replayModel(m *workloads.Model, floor proto.Bytes) (proto.Prediction, error) {
 	source := replay.Source{Digest: m.Digest(), SeqLen: d.SeqLen, Batch: d.Batch, ChunkSize: d.ChunkSize}
 	q := replay.Question{Shortcuts: replay.Shortcuts{EdgesOnly: true, Floor: floor}}
+	if set, _ := d.settings(); set.Expandable && set.MaxSplit > 0 {
+		// Reserved memory then grows to any quota, so each of thousands takes a replay of its own.
+		q.Ceiling = m.PeakAllocated(d.SeqLen, d.Batch, d.ChunkSize)/10*11 + d.outside.most
+		d.note("with expandable_segments and max_split_size_mb together, the job takes all the memory that its cap allows; quotas above %s were not replayed", q.Ceiling.RoundDown(d.Step))
+	}
 	return d.replay(source, q, func() (*allocator.Program, error) { return m.Family().At(d.SeqLen, d.Batch, d.ChunkSize) })
 }
 

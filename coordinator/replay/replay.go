@@ -31,8 +31,8 @@ type Question struct {
 type Shortcuts struct {
 	// EdgesOnly leaves LayoutSensitive and RefusedPeak unknown.
 	EdgesOnly bool
-	// Floor, if not 0, is a quota below which none is looked at.
-	Floor proto.Bytes
+	// Floor and Ceiling, if not 0, are the lowest and highest quota to look at.
+	Floor, Ceiling proto.Bytes
 }
 
 func (q Question) settings() (allocator.Settings, error) {
@@ -62,7 +62,7 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	if err != nil {
 		return proto.Prediction{Refused: Unmodelled(err)}, nil
 	}
-	o := allocator.SweepOptions{Settings: settings, Recorded: q.Recorded, Step: int64(q.Step), OneLayout: q.EdgesOnly, Floor: int64(q.Floor), Stop: stop}
+	o := allocator.SweepOptions{Settings: settings, Recorded: q.Recorded, Step: int64(q.Step), OneLayout: q.EdgesOnly, Floor: int64(q.Floor), Ceiling: int64(q.Ceiling), Stop: stop}
 	if q.Cell.QuotaKind != proto.QuotaAllocator {
 		o.Kind, o.Overhead = allocator.SweepDevice, int64(q.Overhead)
 	}
@@ -78,6 +78,7 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	}
 	p := proto.Prediction{Boundary: Boundary(result),
 		PeakAllocated: proto.Bytes(result.Uncapped.PeakAllocated), PeakReserved: proto.Bytes(result.Uncapped.PeakReserved)}
+	p.BandsKnown = q.Ceiling == 0
 	if o.Kind != allocator.SweepDevice && !q.EdgesOnly { // under others a run's own limit is not exactly known
 		refused := program.Replay(settings, allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(p.Boundary.Boundary - q.Step)}, Stop: stop})
 		switch {

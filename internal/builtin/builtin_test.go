@@ -93,6 +93,15 @@ func TestESMFold2CoversEveryProtein(t *testing.T) {
 	}
 }
 
+// With these two settings the job reserves 142 GB of an H200 if it may, where 10.6 GB are enough.
+func TestSettingsThatTakeAnyQuota(t *testing.T) {
+	q := question(384, 1, 0, "stem=float16")
+	q.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True,max_split_size_mb:128"}
+	if r, err := newAdviser(t).Recommend(q); err != nil || r.BandsKnown || r.Survive < 10514*proto.MiB || r.Survive > 11*proto.GiB {
+		t.Errorf("%+v, %v", r.Amounts, err)
+	}
+}
+
 func TestRefusalsNameWhatIsNotCovered(t *testing.T) {
 	workspace := question(256, 1, 0)
 	workspace.Env = map[string]string{"CUBLAS_WORKSPACE_CONFIG": ":16:8"}
