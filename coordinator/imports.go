@@ -121,7 +121,7 @@ func refuseImport(c proto.Coefficients) string {
 	case len(c.Terms) == 0:
 		return "they have no terms"
 	case c.Domain.SeqLen[0] < 1 || c.Domain.SeqLen[1] < c.Domain.SeqLen[0] || c.Domain.Batch[0] < 1 || c.Domain.Batch[1] < c.Domain.Batch[0]:
-		return "their range of lengths or batch sizes is empty"
+		return "their domain (the range of lengths and batch sizes) is empty"
 	case len(c.Model) == 0 || string(c.Model) == "null":
 		return "they have no model field: import the output of fit runs or coefficients export --format json"
 	}

@@ -11,7 +11,9 @@ import (
 func TestIntervalsAreDrawnOnTheLabelledScale(t *testing.T) {
 	var found api.SweepComparison
 	found.Basis.Margin = 16 << 20
-	found.Groups = []diff.Group{{Terms: []fit.TermChange{{Term: "context", Diff: 46 << 20, Lo: 30 << 20, Hi: 60 << 20}}}}
+	term := fit.TermChange{Term: "context"}
+	term.Diff, term.Lo, term.Hi = 46<<20, 30<<20, 60<<20
+	found.Groups = []diff.Group{{Terms: []fit.TermChange{term}}}
 	var d compareData
 	d.show(found)
 	if bar := d.Groups[0].Terms[0]; d.ScaleMin != -60<<20 || d.ScaleMax != 60<<20 || bar.From != 75 || bar.Width != 25 {
