@@ -2,10 +2,10 @@ package quota
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -26,7 +26,8 @@ type Alternative struct {
 	Python string `json:"python,omitempty"`
 	Flags  string `json:"flags"`
 	Needs
-	// Estimated marks amounts that are derived from the job's longest input alone.
+	// Estimated marks amounts that are derived from the job's longest input alone, and a
+	// Value that fits but may be a little below the largest.
 	Estimated bool `json:"estimated,omitempty"`
 	// TooLarge is whether it needs more than the card has.
 	TooLarge bool `json:"too_large,omitempty"`
@@ -110,6 +111,9 @@ func listOtherLoadings(asked Asked) (out []change) {
 // compareLoadings returns what the other ways of loading need. Many inputs are not replayed
 // again for this: the difference for the longest is added.
 func (a Adviser) compareLoadings(j Job, r Recommendation) (out []Alternative) {
+	if j.Lengths != nil && r.OverCard() && loadModeOf(r.Asked) == 0 {
+		return nil // they need more still
+	}
 	for _, c := range listOtherLoadings(r.Asked) {
 		own, errOwn := a.recommendLongest(j)
 		other, err := a.recommendLongest(j.with(c))
@@ -148,6 +152,9 @@ func (a Adviser) findRemedies(j Job, r Recommendation) (out []Alternative) {
 		if len(out) == mostRemedies || len(out) > 0 && (i >= singles || j.Lengths != nil && changed.ChunkSize > 0) || chunked && changed.ChunkSize != j.ChunkSize {
 			continue // many inputs in chunks take seconds to replay
 		}
+		if i < len(candidates)-1 && a.tensorsExceed(changed, goal) {
+			continue
+		}
 		alone, err := a.recommendLongest(changed)
 		if err != nil {
 			continue
@@ -175,64 +182,18 @@ func (a Adviser) findRemedies(j Job, r Recommendation) (out []Alternative) {
 	return out
 }
 
+// tensorsExceed reports, without a replay, whether a built-in job is sure to need more than limit.
+func (a Adviser) tensorsExceed(j Job, limit proto.Bytes) bool {
+	if j.Lengths != nil {
+		j.SeqLen = j.Lengths.longest()
+	}
+	model, err := workloads.Open(j.Workload, j.Params)
+	return err == nil && a.Carried && model.PeakAllocated(j.SeqLen, j.Batch, j.ChunkSize)+model.Outside() > limit
+}
+
 func newRemedy(j Job, changes []change, r Recommendation) Alternative {
 	alt := describeChanges(changes)
 	alt.Needs, alt.TooLarge, alt.Estimated = r.Needs, r.OverCard(), j.Lengths != nil && r.Stream == nil
 	alt.TimeRatio = estimateTimeRatio(j, j.with(changes...))
 	return alt
-}
-
-// FindLargest is MaxSeqLen or, for a question without a batch size, MaxBatch, with
-// alternatives if the question asks for them. A limit of 0 is the question's card.
-func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err error) {
-	search := a.MaxSeqLen
-	if q.Batch == 0 {
-		search = a.MaxBatch
-	}
-	if limit == 0 {
-		if !q.limitsProcess() {
-			q.Kind = proto.QuotaDevice // a card holds the CUDA context too
-		}
-		if limit, err = a.UsableMemory(q); err != nil {
-			return out, err
-		}
-	}
-	out, err = search(q, limit)
-	refusal, _ := errors.AsType[*Refusal](err)
-	if !q.Advise || err != nil && (refusal == nil || refusal.Code != NothingFits) {
-		return out, err
-	}
-	j, asked := Job{Question: a.withOrigin(q)}, out.At.Asked
-	if err != nil {
-		asked = Asked{Subject: q.Subject, Origin: j.Origin}
-	}
-	try := func(changes ...change) (Alternative, error) {
-		other, err := search(j.with(changes...).Question, limit)
-		at := j
-		at.SeqLen, at.Batch = other.At.SeqLen, other.At.Batch
-		alt := newRemedy(at, changes, other.At)
-		alt.Value = other.Value
-		return alt, err
-	}
-	single, combined := listRemedies(j, asked)
-	for _, changes := range append(single, combined...) {
-		if alt, err := try(changes...); err == nil && alt.Value*10 > out.Value*11 {
-			out.At.Advice.Remedies = []Alternative{alt}
-			break
-		}
-	}
-	if err != nil {
-		for _, alt := range out.At.Advice.Remedies {
-			err = refusef(NothingFits, "%s; the largest that fits is %s (%s)", refusal.Why, alt.Describe(), alt.Flags)
-		}
-		return Largest{}, err
-	}
-	for _, c := range listOtherLoadings(asked) {
-		alt, err := try(c)
-		refusal, _ := errors.AsType[*Refusal](err)
-		if alt.TimeRatio, alt.TooLarge = 0, refusal != nil && refusal.Code == NothingFits; err == nil || alt.TooLarge {
-			out.At.Advice.OtherLoadings = append(out.At.Advice.OtherLoadings, alt)
-		}
-	}
-	return out, nil
 }

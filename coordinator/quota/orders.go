@@ -22,6 +22,8 @@ const (
 	// mostLargest is how many of the largest inputs are replayed in a row: a shorter
 	// input can need more than the longest.
 	mostLargest = 8
+	// quickChunks is the most chunks of an input at which all orders are drawn.
+	quickChunks = 8
 	// mostSorted is how many lengths are replayed one by one for the quota without
 	// flushes; of more it is not known.
 	mostSorted = 1024
@@ -59,6 +61,9 @@ func sortInputs(inputs []allocator.SeriesInput, order Order) []allocator.SeriesI
 // has the largest input, and more of the large ones than chance would give.
 func (t *trials) drawOrders() []trial {
 	ranked, n := slices.SortedStableFunc(slices.Values(t.all), bySize(t.chunk)), len(t.all)
+	if t.draws == 0 {
+		return []trial{{sortInputs(ranked[max(0, n-1-t.keep):], t.order), t.keep}}
+	}
 	out := []trial{{sortInputs(ranked[max(0, n-mostLargest-t.keep):], t.order), t.keep}}
 	if !t.style.Counted {
 		out = append(out, trial{slices.Repeat(ranked[n-1:], t.keep+3), t.keep})
@@ -67,9 +72,9 @@ func (t *trials) drawOrders() []trial {
 		out = append(out, trial{t.all, 0}, trial{t.all, t.keep}) // the very job
 	}
 	random, most := rand.New(rand.NewPCG(1, 1)), mostDrawn+max(0, t.keep-1)
-	orders := max(4, drawnOrders*mostDrawn/most)
+	orders := max(4, t.draws*mostDrawn/most)
 	if t.keep == 0 { // nothing is left of an input but the workspaces of the first
-		most, orders = 2, drawnOrders/4
+		most, orders = 2, max(4, t.draws/4)
 	}
 	for i := range orders - 1 {
 		picks := make([]int, max(1, t.keep)+random.IntN(most-max(1, t.keep)))
@@ -111,17 +116,17 @@ func (t *trials) isQuickToReplay() bool {
 
 // streamKey is all that the outcome of trials depends on.
 type streamKey struct {
-	inputs         [sha256.Size]byte // with their memory models
-	order          Order
-	style          LoopStyle
-	chunk, keep    int
-	settings       allocator.Settings
-	kind           allocator.LimitKind
-	overhead, from proto.Bytes
+	inputs             [sha256.Size]byte // with their memory models
+	order              Order
+	style              LoopStyle
+	chunk, keep, draws int
+	settings           allocator.Settings
+	kind               allocator.LimitKind
+	overhead, from     proto.Bytes
 }
 
-// newTrials prepares the replays of the draft's inputs.
-func (d *draft) newTrials(inputs []allocator.SeriesInput) *trials {
+// newTrials prepares the replays of the draft's inputs, given the answer for the largest alone.
+func (d *draft) newTrials(inputs []allocator.SeriesInput, alone Recommendation) *trials {
 	var text []byte
 	for _, e := range d.Evidence {
 		text = append(text, e.Program...)
@@ -130,6 +135,12 @@ func (d *draft) newTrials(inputs []allocator.SeriesInput) *trials {
 		text = fmt.Appendf(text, " %dx%d", in.Batch, in.SeqLen)
 	}
 	key := streamKey{inputs: sha256.Sum256(text), order: d.Stream.Order, style: d.Stream.LoopStyle, chunk: d.ChunkSize, keep: d.Stream.KeepResults}
+	switch key.draws = drawnOrders; {
+	case alone.OverCard(): // no order will fit
+		key.draws = 0
+	case d.ChunkSize > 0: // a replay takes longer with every chunk
+		key.draws = min(drawnOrders, max(drawnOrders/4, drawnOrders*quickChunks*d.ChunkSize/(alone.SeqLen*alone.Batch)))
+	}
 	if !key.style.EmptyCache {
 		key.keep = max(1, key.keep)
 	}

@@ -75,9 +75,9 @@ func (s *screen) addAmounts() {
 	} else if r.AllocatorCap > 0 {
 		s.Row("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, margin included")
 	}
-	what := "the smallest cap"
+	what := "the minimum for PyTorch"
 	if r.QuotaKind != proto.QuotaAllocator {
-		what = "the smallest reserve"
+		what = "the minimum for the whole process"
 	}
 	s.Field("boundary", fmt.Sprintf("%s, %s; %s", cli.MiB(r.Survive), what, describeBasis(r)))
 }
@@ -103,8 +103,11 @@ const lineWidth = 108
 // addRemedies adds a row for each remedy. Flags and code are never wrapped.
 func (s *screen) addRemedies(label string) {
 	for _, remedy := range s.r.Advice.Remedies {
-		line := remedy.Describe()
-		for _, part := range []string{"(" + remedy.Flags + ")", remedy.Python} {
+		line, flags := remedy.Describe(), "("+remedy.Flags+")"
+		if remedy.Python != "" {
+			flags += ":"
+		}
+		for _, part := range []string{flags, remedy.Python} {
 			if len(line)+len(part) >= lineWidth {
 				s.Row(label, line)
 				label, line = " ", " "

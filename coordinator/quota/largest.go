@@ -1,0 +1,102 @@
+package quota
+
+import (
+	"errors"
+	"sort"
+
+	"github.com/oomfleet/oomfleet/internal/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// FindLargest is MaxSeqLen or, for a question without a batch size, MaxBatch, with
+// alternatives if the question asks for them. A limit of 0 is the question's card.
+func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err error) {
+	if limit == 0 {
+		if !q.limitsProcess() {
+			q.Kind = proto.QuotaDevice // a card holds the CUDA context too
+		}
+		if limit, err = a.UsableMemory(q); err != nil {
+			return out, err
+		}
+	}
+	if out, err = a.searchLargest(q, limit); !q.Advise || err != nil && !nothingFits(err) {
+		return out, err
+	}
+	j, asked, advice := Job{Question: a.withOrigin(q)}, out.At.Asked, &out.At.Advice
+	if err != nil {
+		asked = Asked{Subject: q.Subject, Origin: j.Origin}
+	}
+	try := func(least int, changes ...change) (Alternative, error) {
+		other, err := a.approachLargest(j.with(changes...).Question, limit, least)
+		at := j
+		at.SeqLen, at.Batch = other.At.SeqLen, other.At.Batch
+		alt := newRemedy(at, changes, other.At)
+		alt.Value, alt.Estimated = other.Value, a.Carried
+		return alt, err
+	}
+	single, combined := listRemedies(j, asked)
+	for _, changes := range append(single, combined...) {
+		least := out.Value*11/10 + 1
+		if alt, err := try(least, changes...); err == nil && alt.Value >= least {
+			advice.Remedies = []Alternative{alt}
+			break
+		}
+	}
+	if err != nil {
+		for _, alt := range advice.Remedies {
+			err = refusef(NothingFits, "%v; the largest that fits is %s (%s)", err, alt.Describe(), alt.Flags)
+		}
+		return Largest{}, err
+	}
+	for _, c := range listOtherLoadings(asked) {
+		alt, err := try(1, c)
+		if alt.TimeRatio, alt.TooLarge = 0, nothingFits(err); err == nil || alt.TooLarge {
+			advice.OtherLoadings = append(advice.OtherLoadings, alt)
+		}
+	}
+	return out, nil
+}
+
+func nothingFits(err error) bool {
+	refusal, ok := errors.AsType[*Refusal](err)
+	return ok && refusal.Code == NothingFits
+}
+
+func (a Adviser) searchLargest(q Question, limit proto.Bytes) (Largest, error) {
+	if q.Batch == 0 {
+		return a.MaxBatch(q, limit)
+	}
+	return a.MaxSeqLen(q, limit)
+}
+
+// approachLargest returns a value that fits and is close to the largest, in three or four
+// questions where a search takes fifteen. It comes from above, by the peak of a built-in
+// model's tensors, and gives up below least. A fleet is searched as usual.
+func (a Adviser) approachLargest(q Question, limit proto.Bytes, least int) (Largest, error) {
+	model, err := workloads.Open(q.Workload, q.Params)
+	if err != nil || !a.Carried {
+		return a.searchLargest(q, limit)
+	}
+	axis := &q.SeqLen
+	if q.Batch == 0 {
+		axis = &q.Batch
+	}
+	peak := func(n int) float64 {
+		*axis = n
+		return float64(model.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize))
+	}
+	for n, room := maxBatch, float64(limit); ; {
+		if n = sort.Search(n*199/200, func(i int) bool { return peak(i+1) > room }); n < least {
+			return Largest{}, refusef(NothingFits, "nothing fits %s", limit)
+		}
+		room = peak(n)
+		r, err := a.Recommend(q)
+		if err != nil || r.Quota <= limit {
+			return Largest{Value: n, At: r}, err
+		}
+		room = max(peak(least), room*float64(limit)/float64(r.Quota))
+		if peak(n) <= room && n > least { // loading sets the peak, so it tells nothing
+			n = max(least+1, n*3/4)
+		}
+	}
+}
