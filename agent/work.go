@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -177,5 +178,5 @@ func metaOf(task proto.Task, on probe.Description, e proto.Evidence) trace.Meta 
 	m := e.Meters
 	return trace.Meta{Cell: task.Cell, Stack: on.Stack, Origin: on.Origin(), Settings: e.Settings, PeakAllocated: value(m.PeakAllocated),
 		PeakReserved: value(m.PeakReserved), ProcessPeak: value(m.ProcessPeak), Context: value(m.Context), Weights: value(m.Weights),
-		DeviceTotal: on.Card.Total, Truncated: e.TraceTruncated}
+		DeviceTotal: cmp.Or(value(m.DeviceTotal), on.Card.Total), Truncated: e.TraceTruncated}
 }

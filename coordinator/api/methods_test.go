@@ -101,6 +101,13 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 			}
 			return errors.Join(errors.New("it was not refused"), err)
 		},
+		"StreamReplicas": func(ctx context.Context) error { // this fleet has no program of batch 3
+			_, err := client.StreamReplicas(ctx, "32..64", q("batch=3"))
+			if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == "not_covered" {
+				return nil
+			}
+			return errors.Join(errors.New("it was not refused"), err)
+		},
 		"Replicas": func(ctx context.Context) error {
 			return only(client.Replicas(ctx, q("seq_len=64&card_memory_bytes=85899345920")))
 		},

@@ -57,7 +57,7 @@ func TestBackwardQuestions(t *testing.T) {
 		{"max-seq-len?quota_bytes=2097152", "no seq_len fits 2 MiB", 422, quota.NothingFits},
 		{"max-seq-len?quota_bytes=2097152&driver=1.2", "drivers covered: 550.1, 580.1, 590.1", 404, quota.UnknownDriver},
 		{"max-batch?seq_len=300&quota_bytes=99999999999", "have not been measured", 404, quota.NotCovered},
-		{"replicas?seq_len=64", "give card_memory_bytes", 400, quota.BadQuestion},
+		{"replicas?seq_len=64&card_memory=32", "add a unit", 400, quota.BadQuestion},
 		{"compare?seq_len=64&with=batch%3Dmany", "with batch takes a whole number", 400, quota.BadQuestion},
 		{"compare?seq_len=64&with=quota_kind%3Ddevice", "with takes FIELD=VALUE", 400, quota.BadQuestion},
 		{"compare?seq_len=64", "query.with", 422, quota.BadQuestion},

@@ -197,8 +197,8 @@ func (d *draft) told() (Recommendation, error) {
 	if d.Recommendation.Carried = d.Adviser.Carried; d.Adviser.Carried {
 		d.note("no fleet was asked: these are built-in measurements of one %s, driver %s, torch %s", d.GPU, d.Driver, d.scope.torch())
 	}
-	if d.BorrowedFor = d.scope.borrowed; card.borrowed {
-		d.BorrowedFor = cmp.Or(d.BorrowedFor, card.name)
+	if d.BorrowedFor = d.scope.borrowed; card.borrowed && !d.scope.otherCard {
+		d.BorrowedFor = strings.TrimSpace(card.name + " " + d.BorrowedFor)
 	}
 	if d.BorrowedFor != "" {
 		d.note("BORROWED: not measured on %s, where kernels and the CUDA context may differ; fleetctl measure checks it there", d.BorrowedFor)

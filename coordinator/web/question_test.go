@@ -70,6 +70,7 @@ func TestSettingsAreComparedAtAnyLength(t *testing.T) {
 	}
 	n.shows("/?seq_len=401", `href="/saves?batch=1&amp;seq_len=401`)
 	n.shows("/saves?seq_len=512", "chunk 64", want.B.Quota.String(), "Saves", (-want.Difference).String(), "as you asked", want.A.Quota.String())
+	n.shows("/saves?seq_len=2000", "built-in measurements", "does not fit")
 	n.shows("/saves?seq_len=60000", "expandable_segments", `class="refused"`)
 }
 
@@ -80,7 +81,7 @@ func TestQuestionsWithoutAnAnswer(t *testing.T) {
 	n.sweep("one", cell(128))
 	n.settle(cell(128), proto.GiB)
 	n.shows("/saves", "Cap for PyTorch", "expandable_segments", `class="refused"`)
-	n.shows("/stream?answer&lengths=100,120&empty_cache=true", "built-in measurements", "empty_cache()", "fleetctl run --cap")
+	n.shows("/stream?answer&lengths=100,120&empty_cache=true", "built-in measurements", "fleetctl run --cap", "empty_cache()")
 	n.shows("/stream?answer&lengths=%3Cb%3E", `class="refused"`, "&lt;b&gt;")
 	n.shows("/?subject=workload%3Dother", "does not know the workload")
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -18,8 +19,9 @@ const mostVariants = 16
 // variantsData is one run under other chunk sizes and environments.
 type variantsData struct {
 	asked
-	Rows []variant // the smallest need first, those without an answer last
-	More int
+	Rows    []variant // the smallest need first, those without an answer last
+	More    int
+	BuiltIn bool
 }
 
 // variant is the run under one chunk size and environment.
@@ -65,7 +67,9 @@ func (s *site) variants(r *http.Request, client *api.Client) (any, error) {
 	others := variantsOf(a.Subject, all)
 	d.More = max(0, len(others)-mostVariants)
 	kind := cmp.Or(a.Subject.Kind, proto.QuotaDevice)
-	if first, err := client.Quota(r.Context(), a.point()); err == nil && first.Card == 0 {
+	ask := func(c *api.Client, q url.Values) (api.Recommendation, error) { return c.Quota(r.Context(), q) }
+	first, err := askWithFallback(s, client, a.point(), ask)
+	if d.BuiltIn = first.Carried; err == nil && first.Card == 0 {
 		kind = first.QuotaKind // nothing says what the whole process holds
 	}
 	var own proto.Bytes
@@ -74,7 +78,11 @@ func (s *site) variants(r *http.Request, client *api.Client) (any, error) {
 		other.Kind = kind
 		q := asked{Subject: other, SeqLen: a.SeqLen, Batch: a.Batch}.point()
 		row := variant{Name: variantName(other), Own: n == 0}
-		row.Need, err = client.Quota(r.Context(), q)
+		if d.BuiltIn { // all rows or none, since they are subtracted
+			row.Need, err = askBuiltIn(s, q, ask)
+		} else {
+			row.Need, err = ask(client, q)
+		}
 		if row.Refused, err = refusal(err); err != nil {
 			return nil, err
 		}

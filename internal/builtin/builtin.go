@@ -14,9 +14,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
-// ChunkSize is the chunk size to suggest: smaller chunks save no more memory.
-const ChunkSize = 64
-
 // Client returns a client that answers from the built-in data.
 func Client() (*api.Client, error) {
 	view, err := measured.Open(nil)
