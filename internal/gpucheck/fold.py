@@ -20,7 +20,7 @@ runner = importlib.import_module("runner")
 def load_model(line: str, name: str) -> Any:
     """Runs the line that fleetctl prints. The model starts without storage, so cuda() allocates as usual but copies nothing."""
     with torch.device("meta"):
-        model = EsmForProteinFolding(runner.esmfold_config(name))
+        model = EsmForProteinFolding(runner.esmfold_config(name)).float()  # as the published checkpoint loads
     model.cuda = lambda: model.to_empty(device="cuda")
     exec(line, {"model": model, "torch": torch, "from_pretrained": lambda *_: model})  # noqa: S102
     for parameter in model.parameters():

@@ -31,6 +31,8 @@ def fold(ctx: Context, name: str, question: str, script_args: str, launcher: str
         result.details = json.loads(done.stdout.splitlines()[-1])
         if not cap <= result.details["cap_in_force_mib"] <= cap * 1.07:  # on a card that we have not measured, a launcher adds a margin
             result.outcome, result.details["output"] = "error", f"the cap in force was {result.details['cap_in_force_mib']} MiB"
+        elif result.details["peak_reserved_mib"] < 0.85 * need:
+            result.outcome, result.details["output"] = "error", "it used far less than its need, so it is not the job that was asked about"
     return result
 
 
