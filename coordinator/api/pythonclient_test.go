@@ -175,6 +175,7 @@ func pyReads(digest proto.Digest) []struct {
 			"/v1/quota?seq_len=64&driver=580.1&env=EMPTY%3D&env=PYTORCH_CUDA_ALLOC_CONF%3Dmax_split_size_mb%3A64%2Cexpandable_segments%3ATrue"},
 		{pyCall{"quota", with("seq_len", 64, "workload", "esm", "param", with("model", "b"))}, "/v1/quota?seq_len=64&workload=esm&param=model%3Db"},
 		{pyCall{"max_seq_len", with("quota_bytes", 8<<30)}, "/v1/quota/max-seq-len?quota_bytes=8589934592"},
+		{pyCall{"max_seq_len", with("card_memory", "32GB", "advice", true)}, "/v1/quota/max-seq-len?card_memory=32GB&advice=true"},
 		{pyCall{"max_batch", with("seq_len", 64, "quota_bytes", 209715200)}, "/v1/quota/max-batch?seq_len=64&quota_bytes=209715200"},
 		{pyCall{"replicas", with("seq_len", 64, "card_memory_bytes", 80<<30)}, "/v1/quota/replicas?seq_len=64&card_memory_bytes=85899345920"},
 		{pyCall{"compare_quotas", with("seq_len", 64, "chunk_size", 32, "driver", "550.1", "other", with("driver", "590.1", "env", with()))},

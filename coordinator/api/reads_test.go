@@ -25,7 +25,7 @@ func TestUnknownParametersAreNamed(t *testing.T) {
 	for path, words := range map[string]string{
 		"/v1/coefficients?drvier=580.1":                  `unknown query parameter "drvier"; known here: consistent, driver, gpu, max_age, origin, quota_kind, workload`,
 		"/v1/sweeps?limit=3":                             `"limit"; known here: consistent, max_age`,
-		"/v1/quota?seq_len=1&seqlen=2&bach=1":            `"bach", "seqlen"; known here: batch,`,
+		"/v1/quota?seq_len=1&seqlen=2&bach=1":            `"bach", "seqlen"; known here: advice, batch,`,
 		"/v1/agents?origin=measured":                     `"origin"; known here: none`,
 		"/v1/status?verbose=1":                           `"verbose"`,
 		"/v1/watch?form=3":                               `"form"; known here: kinds, since`,

@@ -26,8 +26,8 @@ type Alternative struct {
 	Python string `json:"python,omitempty"`
 	Flags  string `json:"flags"`
 	Needs
-	// Estimated marks amounts that are derived from the job's longest input alone, and a
-	// Value that fits but may be a little below the largest.
+	// Estimated marks amounts that are derived from the job's longest input alone or from
+	// built-in data, and a Value that fits but may be a little below the largest.
 	Estimated bool `json:"estimated,omitempty"`
 	// TooLarge is whether it needs more than the card has.
 	TooLarge bool `json:"too_large,omitempty"`
@@ -115,20 +115,42 @@ func (a Adviser) compareLoadings(j Job, r Recommendation) (out []Alternative) {
 		return nil // they need more still
 	}
 	for _, c := range listOtherLoadings(r.Asked) {
-		own, errOwn := a.recommendLongest(j)
-		other, err := a.recommendLongest(j.with(c))
-		if errOwn != nil || err != nil {
+		more, exact, ok := a.diffLoading(j, r, c)
+		if !ok {
 			continue
 		}
-		if j.Lengths != nil && loadModeOf(r.Asked) == 0 && other.total() < own.total() {
-			other = own // what one length saves by chance, many do not
+		if j.Lengths != nil && loadModeOf(r.Asked) == 0 && more.AllocatorCap < 0 {
+			more = Needs{} // what one length saves by chance, many do not
 		}
 		alt := describeChanges([]change{c})
-		alt.Needs = Needs{Card: r.Card + other.Card - own.Card, AllocatorCap: r.AllocatorCap + other.AllocatorCap - own.AllocatorCap}
-		alt.Estimated, alt.TooLarge = j.Lengths != nil, r.CardTotal > 0 && alt.Card > r.CardTotal
+		alt.Needs = Needs{Card: r.Card + more.Card, AllocatorCap: r.AllocatorCap + more.AllocatorCap}
+		alt.Estimated, alt.TooLarge = j.Lengths != nil || !exact, r.CardTotal > 0 && alt.Card > r.CardTotal
 		out = append(out, alt)
 	}
 	return out
+}
+
+// diffLoading returns how much more the job's longest input needs when it is loaded in
+// another way. If a fleet has not swept that way, the built-in models estimate it.
+func (a Adviser) diffLoading(j Job, r Recommendation, c change) (more Needs, exact, ok bool) {
+	own, errOwn := a.recommendLongest(j)
+	if other, err := a.recommendLongest(j.with(c)); errOwn == nil && err == nil {
+		return Needs{other.Card - own.Card, other.AllocatorCap - own.AllocatorCap}, true, true
+	}
+	j.SeqLen, j.Params = r.SeqLen, r.Params
+	var boundaries [2]proto.Bytes
+	for i, params := range []map[string]string{j.Params, j.with(c).Params} {
+		model, err := workloads.Open(j.Workload, params)
+		if err != nil || r.Card == 0 || r.AllocatorCap == 0 {
+			return Needs{}, false, false
+		}
+		p, err := a.draft(scope{subject: r.Subject}, j.Question).replayModel(model, 0)
+		if boundaries[i] = p.Boundary.Boundary; err != nil || boundaries[i] == 0 {
+			return Needs{}, false, false
+		}
+	}
+	diff := (boundaries[1] - boundaries[0]) / proto.MiB * (scriptShare + 1) / scriptShare * proto.MiB
+	return Needs{diff, diff}, false, true
 }
 
 // mostRemedies keeps an answer short, and quick: each remedy is a question of its own.

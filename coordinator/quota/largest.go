@@ -54,6 +54,10 @@ func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err er
 			advice.OtherLoadings = append(advice.OtherLoadings, alt)
 		}
 	}
+	if advice.OtherLoadings == nil { // the fleet has swept neither: say what this input would need
+		j.SeqLen, j.Batch = out.At.SeqLen, out.At.Batch
+		advice.OtherLoadings = a.compareLoadings(j, out.At)
+	}
 	return out, nil
 }
 

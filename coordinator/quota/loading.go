@@ -49,7 +49,7 @@ func loadingOf(a Asked) *Loading {
 		if a.ChunkSize > 0 {
 			chunk = fmt.Sprint(a.ChunkSize)
 		}
-		return &Loading{fmt.Sprintf("%s and num_diffusion_samples=%d", dtype, a.Batch), fmt.Sprintf("from_pretrained(..., dtype=torch.%s, chunk_size=%s).cuda()", dtype, chunk)}
+		return &Loading{fmt.Sprintf("%s and num_diffusion_samples=%d (the batch size; the checkpoint has 32)", dtype, a.Batch), fmt.Sprintf("from_pretrained(..., dtype=torch.%s, chunk_size=%s).cuda()", dtype, chunk)}
 	}
 	mode := loadModeOf(a)
 	if mode < 0 {
