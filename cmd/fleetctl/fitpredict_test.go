@@ -38,7 +38,7 @@ func TestPredictAsksWhichGroup(t *testing.T) {
 		{[]string{"--chunk-size", "32"}, "no group matches the flags; the document has\n"},
 		{[]string{"--env", "X"}, "KEY=VALUE"},
 		{[]string{"--env", "A=1", "--env", "A=2"}, "twice"},
-		{[]string{"--chunk-size", "64", "--batch", "2"}, "length 300 at batch 2 is outside what was fitted (lengths 128 to 768, batches 1 to 1); --extrapolate"},
+		{[]string{"--chunk-size", "64", "--batch", "2"}, "length 300 at batch 2 is outside what was fitted (lengths 128 to 768, batches 1 to 1); add --extrapolate"},
 		{[]string{"--batch", "0"}, "at least 1"},
 	} {
 		if stdout, stderr, code := fleetctl(t, append([]string{"fit", "predict", file, "--seq-len", "300"}, c.args...)...); code != exitcode.Usage || stdout != "" || !strings.Contains(stderr, c.says) {

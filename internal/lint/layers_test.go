@@ -69,6 +69,8 @@ var places = map[string]place{
 	"coordinator/quota":        {layer: decisions},
 	"coordinator/rollout/diff": {layer: decisions},
 
+	"internal/foldplan": {layer: decisions, also: []string{"coordinator/measured", "coordinator/quota"}, why: "a plan is made of built-in quota answers"},
+
 	"internal/memprofile": {layer: decisions},
 
 	"internal/recording": {layer: decisions, also: []string{"coordinator/quota"}, why: "a recording's cap has the margins of every other answer"},
