@@ -48,8 +48,8 @@ type Config struct {
 	// API is the "host:port" of the first coordinator's API where it is free; else,
 	// and where this is empty, a free port is taken.
 	API string
-	// Lease is config.Queue.Lease.
-	Lease time.Duration
+	// Lease is config.Queue.Lease, Heartbeat config.Cluster.Heartbeat.
+	Lease, Heartbeat time.Duration
 	// Secure guards the API by tokens and everything by TLS, as if the fleet
 	// left this machine. The queue has users in any case.
 	Secure bool
@@ -233,6 +233,7 @@ func (f *Fleet) startTraces(ctx context.Context, s *stage) (config.Traces, error
 // that were asked for. They are free now;
 // a port that is taken in between makes the coordinator say so.
 func (f *Fleet) placeCoordinators() error {
+	f.conf.Cluster.Heartbeat = f.cfg.Heartbeat
 	for i := range f.cfg.Coordinators {
 		raft, err := freePort()
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -61,10 +62,11 @@ func uploadRequest(server string, file []byte, mark int) (*http.Request, error) 
 }
 
 // Fault: eight large uploads and 24 questions about many inputs reach the leader during a sweep.
-// Then: each is answered or told to come again, and the leader stays within its memory request.
+// Then: each is answered or told to come again, and the leader stays, within its memory request.
 func TestHeavyReaders(t *testing.T) {
-	file := raggedSnapshot(t, 1000)
-	w := start(t, Config{Coordinators: 3, Agents: 1})
+	file := raggedSnapshot(t, 2000)
+	// The heartbeat is that of config init.
+	w := start(t, Config{Coordinators: 3, Agents: 1, Heartbeat: time.Second})
 	w.finish(w.submitLengths(RecordedDriver, "128,192,256,320,384"))
 	leader, err := w.conf.Coordinator(strings.TrimPrefix(w.leader(), "coordinator-"))
 	if err != nil {
@@ -103,9 +105,17 @@ func TestHeavyReaders(t *testing.T) {
 	}
 	_, peak, _ := strings.Cut(readText(t, fmt.Sprintf("/proc/%d/status", pid)), "VmHWM:")
 	var kib int
-	if _, err := fmt.Sscan(peak, &kib); err != nil || kib > 1<<20 && !underRace() || !slices.Contains(statuses, http.StatusSeeOther) {
-		t.Errorf("the peak is over 1 GiB, or no upload was taken (%v)", err)
+	_, err = fmt.Sscan(peak, &kib)
+	elections := metric(t, leader.API, "oomfleet_raft_term") - term
+	t.Logf("peak %d MiB, %v elections, uploads %v, questions %v", kib>>10, elections, statuses[:8], statuses[8:])
+	if err != nil || (kib > 1<<20 || elections > 0) && !underRace() {
+		t.Errorf("want at most 1 GiB and no election (%v)", err)
 	}
-	// Elections also depend on what else the machine does, so they are reported only.
-	t.Logf("peak %d MiB, %v elections, uploads %v, questions %v", kib>>10, metric(t, leader.API, "oomfleet_raft_term")-term, statuses[:8], statuses[8:])
+	r, err := uploadRequest(leader.API, raggedSnapshot(t, 5), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if answer, err := transport.RoundTrip(r); err != nil || answer.Body.Close() != nil || answer.StatusCode != http.StatusSeeOther {
+		t.Errorf("an upload afterwards: %v, %v", answer, err)
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/oomfleet/oomfleet/internal/config"
 )
@@ -91,6 +92,7 @@ func (p Plan) Fleet() *config.Fleet {
 	own := config.TLSFiles{CAFile: in("ca.pem"), CertFile: in("host.pem"), KeyFile: in("host.key")}
 	f := &config.Fleet{APIVersion: config.APIVersion, Simulated: p.Simulated, Raft: own, API: config.API{TLSFiles: own, TokensFile: in("tokens")},
 		Queue: config.Queue{URL: p.Queue, Identity: config.Identity{NKeyFile: in("queue.nk")}}}
+	f.Cluster.Heartbeat = time.Second // a busy machine stalls for longer than the default
 	if p.Queue == "" {
 		f.Queue.URL, f.Queue.CAFile = "tls://"+at(hosts[0], queuePort), own.CAFile
 	}

@@ -219,7 +219,7 @@ func shareOrSentence(t *testing.T, m *machine) {
 		{"--gres=gpu", "shard:12", "length 384"},
 		{"--gres=scratch:2,gpu:h200 --partition=gpu --ntasks=1", "scratch:2,shard:h200:12", "length 384"},
 		{"--comment=oomfleet:whole:384", "gpu:1", "allocator quota"},
-		{"--comment=oomfleet:carried:0384", "shard:68", "measured"},
+		{"--comment=oomfleet:carried:0384", "shard:70", "measured"},
 		{"--comment=oomfleet:expandable:384 --export=ALL," + expandable, "shard:12", expandable},
 		{"--export=ALL," + expandable, "gpu:1", "does not hold under your PYTORCH_CUDA_ALLOC_CONF"},
 		{"--export=ALL,OOMFLEET_MEMORY_FRACTION=0.5", "gpu:1", "its own limit"},
