@@ -39,8 +39,16 @@ const (
 	roleTensor
 )
 
+// compareWork orders runs by size. Of repeated runs, the one that allocates most comes first.
 func compareWork(a, b specimen) int {
-	return cmp.Or(cmp.Compare(a.seqLen*a.batch, b.seqLen*b.batch), cmp.Compare(a.seqLen, b.seqLen))
+	return cmp.Or(cmp.Compare(a.seqLen*a.batch, b.seqLen*b.batch), cmp.Compare(a.seqLen, b.seqLen), cmp.Compare(b.sumBytes(), a.sumBytes()))
+}
+
+func (s *specimen) sumBytes() (sum float64) {
+	for _, size := range s.sizes {
+		sum += float64(size)
+	}
+	return sum
 }
 
 // estimatePiece builds a piece from recordings of one chunk size, sorted by

@@ -115,8 +115,9 @@ func (p *piece) testHoldout(runs []specimen, stop func() bool) (*Holdout, error)
 		if err != nil {
 			continue
 		}
-		predicted, err := program.Sweep(SweepOptions{Stop: stop})
-		recorded, recordedErr := out.rebuild().Sweep(SweepOptions{Stop: stop})
+		budget := Budget{Ops: 4 << 20, Replays: 32}
+		predicted, err := program.Search(SweepOptions{Stop: stop}, budget)
+		recorded, recordedErr := out.rebuild().Search(SweepOptions{Stop: stop}, budget)
 		if err := errors.Join(err, recordedErr); errors.Is(err, ErrStopped) {
 			return nil, ErrStopped
 		} else if err != nil {

@@ -82,14 +82,8 @@ func TestFitRunsOfFewChunks(t *testing.T) {
 		t.Errorf("ESMFold at 768: %d MiB, %v", got, f.Domains())
 	}
 	f, _ = mustFit(t, readScaling(t, "esmfold2", 64, 128, 192, 256))
-	for program, err := range f.Scenarios(400, 1, 64) {
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := program.Sweep(SweepOptions{}); err != nil || got.Boundary < 14946*mib || got.Boundary > 14960*mib {
-			t.Errorf("ESMFold2 at 400: %d MiB, %v", got.Boundary/mib, err)
-		}
-		break
+	if _, got, err := f.FindWorst(400, 1, 64, SweepOptions{}); err != nil || got < 14946*mib || got > 14960*mib {
+		t.Errorf("ESMFold2 at 400: %d MiB, %v", got/mib, err)
 	}
 }
 

@@ -52,6 +52,15 @@ func (f *Family) Scenarios(seqLen, batch, chunk int) iter.Seq2[*Program, error] 
 	}
 }
 
+// Likeliest returns the first of Scenarios.
+func (f *Family) Likeliest(seqLen, batch, chunk int) (program *Program, err error) {
+	f.Scenarios(seqLen, batch, chunk)(func(first *Program, failure error) bool {
+		program, err = first, failure
+		return false
+	})
+	return program, err
+}
+
 // varySizes returns the sizes of scenario n. In the first the uncertain sizes are
 // as predicted, in the second as recorded; in the rest half of them lie in between.
 func (p *piece) varySizes(likely, recorded []int64, n int) []int64 {
@@ -81,19 +90,24 @@ func (f *Family) AtWorst(seqLen, batch, chunk int, o SweepOptions) (*Program, er
 	if d, err := f.Domain(seqLen, batch, chunk); err != nil || !d.Estimated {
 		return f.At(seqLen, batch, chunk)
 	}
-	var worst *Program
-	highest := int64(-1)
+	program, _, err := f.FindWorst(seqLen, batch, chunk, o)
+	return program, err
+}
+
+// FindWorst returns the scenario with the highest boundary, and that boundary.
+// Quotas are sampled where an exact sweep is slow: a second for each scenario of a deep network.
+func (f *Family) FindWorst(seqLen, batch, chunk int, o SweepOptions) (worst *Program, boundary int64, err error) {
 	for program, err := range f.Scenarios(seqLen, batch, chunk) {
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
-		result, err := program.Sweep(o)
+		result, err := program.Search(o, Budget{Ops: 1 << 20, Replays: 12})
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
-		if result.Boundary > highest {
-			worst, highest = program, result.Boundary
+		if worst == nil || result.Boundary > boundary {
+			worst, boundary = program, result.Boundary
 		}
 	}
-	return worst, nil
+	return worst, boundary, nil
 }

@@ -17,7 +17,7 @@ func flagNames(flags *pflag.FlagSet, name string) pflag.NormalizedName {
 	name = strings.ReplaceAll(name, "_", "-")
 	switch name {
 	case "cap", "quota":
-		if name = "quota"; flags.Name() == "run" { // which sets no other kind of quota
+		if name = "quota"; flags.Name() == "run" || flags.Name() == "measure" { // which set no other kind of quota
 			name = "cap"
 		}
 	case "out":

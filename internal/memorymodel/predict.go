@@ -2,7 +2,6 @@ package memorymodel
 
 import (
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 
@@ -34,22 +33,6 @@ type Question struct {
 	Size
 	Kind proto.QuotaKind
 	Env  []string
-}
-
-// Scenarios yields the runs that a job of this size may turn out to be, the
-// likeliest first. It goes beyond the model's range; see allocator.Family.Scenarios.
-func (m *Model) Scenarios(q Question) iter.Seq2[*recording.Run, error] {
-	return func(yield func(*recording.Run, error) bool) {
-		for program, err := range m.Family.Scenarios(q.SeqLen, q.Batch, q.Chunk) {
-			var run *recording.Run
-			if err == nil {
-				run, err = recording.FromProgram(program, trace.Meta{Stack: m.Stack, DeviceTotal: m.Total}, m.Outside).With(q.Kind, q.Env)
-			}
-			if !yield(run, err) {
-				return
-			}
-		}
-	}
 }
 
 // Recommend adds the usual margins to a predicted boundary of the allocator's cap.
@@ -91,24 +74,38 @@ func (m *Model) Predict(q Question, extrapolate bool, stop func() bool) (Predict
 	default:
 		return p, fmt.Errorf("%w; the model covers %s", err, strings.Join(m.DescribeRanges(), "; "))
 	}
-	for run, err := range m.Scenarios(q) {
-		if err != nil {
-			return p, err
-		}
-		b, uncapped, err := run.Sweep(stop)
-		if err != nil {
-			return p, err
-		}
-		if p.Highest == 0 {
-			p.Boundary, p.PeakReserved, p.PeakAllocated = b, uncapped.PeakReserved, uncapped.PeakAllocated
-			p.Notes = append(p.Notes, run.Notes()...)
-		}
-		p.Highest = max(p.Highest, b.Boundary.Boundary)
+	if err := m.replay(q, &p, stop); err != nil {
+		return p, err
 	}
 	if q.Kind == proto.QuotaAllocator {
 		p.Needs = m.Recommend(p.Highest)
 	}
 	return p, nil
+}
+
+// replay fills in the boundaries and peaks.
+func (m *Model) replay(q Question, p *Prediction, stop func() bool) error {
+	program, err := m.Family.Likeliest(q.SeqLen, q.Batch, q.Chunk)
+	if err != nil {
+		return err
+	}
+	run, err := recording.FromProgram(program, trace.Meta{Stack: m.Stack, DeviceTotal: m.Total}, m.Outside).With(q.Kind, q.Env)
+	if err != nil {
+		return err
+	}
+	b, uncapped, err := run.Sweep(stop)
+	p.Boundary, p.Highest, p.PeakReserved, p.PeakAllocated = b, b.Boundary.Boundary, uncapped.PeakReserved, uncapped.PeakAllocated
+	p.Notes = append(p.Notes, run.Notes()...)
+	if err != nil || !p.Estimated {
+		return err
+	}
+	o := allocator.SweepOptions{Settings: run.AllocatorSettings(), Stop: stop}
+	if q.Kind != proto.QuotaAllocator {
+		o.Kind, o.Overhead = allocator.SweepDevice, int64(m.Outside)
+	}
+	_, highest, err := m.Family.FindWorst(q.SeqLen, q.Batch, q.Chunk, o)
+	p.Highest = max(p.Highest, proto.Bytes(highest))
+	return err
 }
 
 func (s Size) isWithin(d allocator.Domain) bool {

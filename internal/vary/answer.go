@@ -50,7 +50,7 @@ type Answer struct {
 	quota.Needs
 	// Possible is the largest value that fits with luck and without a margin.
 	Possible int `json:"largest_possible"`
-	// Setting is the best value of PYTORCH_CUDA_ALLOC_CONF; nil if the job has it already.
+	// Setting is the best value of PYTORCH_CUDA_ALLOC_CONF; nil if none allows a larger value.
 	Setting   *string               `json:"best_setting,omitempty"`
 	Cards     []Fit                 `json:"cards"`
 	Predicted []Predicted           `json:"predicted,omitempty"`
@@ -64,36 +64,31 @@ type Answer struct {
 func (s *Study) Answer(ctx context.Context, q Question) (*Answer, error) {
 	s.reportProgress("predicting larger runs")
 	a := &Answer{Variable: s.Name, Fit: s.chooseTarget(q), Runs: s.runs, LeftOut: s.Model().LeftOut, Notes: slices.Clone(s.notes)}
-	conf, _ := s.readSettings()
-	current := s.newPredictor(ctx, conf)
+	current := s.newPredictor(ctx)
 	if err := a.findRange(current); err != nil {
 		return nil, err
 	}
-	setting, err := current.findBestSetting(a.Largest + 1)
+	best, largest, err := current.findBestSetting(a.limit, a.Largest)
 	if err != nil {
 		return nil, err
 	}
-	best := s.newPredictor(ctx, setting)
-	if a.WithSetting = a.Largest; setting != conf {
-		a.Setting = &setting
-		if a.WithSetting, err = best.findSafe(a.limit); err != nil {
-			return nil, err
-		}
+	if a.WithSetting = largest; best.conf != current.conf {
+		a.Setting = &best.conf
 	}
 	if a.Cards, err = fitCommonCards(current, best); err != nil {
 		return nil, err
 	}
 	for _, value := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(q.Predict, s.Values[len(s.passed):])))) {
-		plain, err := current.estimate(value, true)
-		tuned, tunedErr := best.estimate(value, true)
+		plain, err := current.recommendCap(value)
+		tuned, tunedErr := best.recommendCap(value)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		if cmp.Or(err, tunedErr) != nil || plain.cap >= tooLarge {
+		if cmp.Or(err, tunedErr) != nil {
 			a.Notes = append(a.Notes, fmt.Sprintf("%s %d is too large to predict", s.Noun(), value))
 			continue
 		}
-		a.Predicted = append(a.Predicted, Predicted{value, s.needsOf(plain.cap), s.needsOf(tuned.cap)})
+		a.Predicted = append(a.Predicted, Predicted{value, s.needsOf(plain), s.needsOf(tuned)})
 	}
 	return a, nil
 }
@@ -115,8 +110,11 @@ func (a *Answer) findRange(p predictor) (err error) {
 	if a.Possible, err = p.findPossible(a.limit, a.Largest); err != nil {
 		return err
 	}
-	e, err := p.estimate(max(a.Largest, 1), true)
-	a.Needs = p.needsOf(e.cap)
+	needed, err := p.recommendCap(max(a.Largest, 1))
+	if a.Largest > 0 {
+		needed = min(needed, a.limit) // fail bands far above the GPU's memory do not matter
+	}
+	a.Needs = p.needsOf(needed)
 	return err
 }
 
@@ -126,12 +124,12 @@ func (p predictor) checkFailedRun() error {
 		return nil
 	}
 	failed := p.runs[len(p.runs)-1].Value
-	e, err := p.estimate(failed, true)
-	if err == nil && e.cap <= p.chooseTarget(Question{}).limit {
+	needed, err := p.recommendCap(failed)
+	if err == nil && needed <= p.chooseTarget(Question{}).limit {
 		return exitcode.Usagef("%s %d ran out of memory, although the smaller runs predict only %d MiB for it. Check that nothing else uses or limits the GPU; "+
-			"or leave that value out and add --certify", p.Noun(), failed, p.needsOf(e.cap).Card/proto.MiB)
+			"or leave that value out and add --certify", p.Noun(), failed, p.needsOf(needed).Card/proto.MiB)
 	}
-	return err
+	return nil
 }
 
 func (s *Study) chooseTarget(q Question) Fit {

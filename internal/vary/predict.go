@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"strings"
 
@@ -15,110 +14,144 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// tooLarge is the need of a value whose sizes overflow.
-const tooLarge proto.Bytes = 1 << 56
-
-// estimate is what the scenarios of one value need.
-type estimate struct {
-	// cap is the recommended cap, which covers them all.
-	cap proto.Bytes
-	// least is the smallest cap under which the luckiest one passes.
-	least proto.Bytes
-}
-
 // predictor replays a study's models under one value of PYTORCH_CUDA_ALLOC_CONF.
 type predictor struct {
 	*Study
-	conf string
-	stop func() bool
+	conf     string
+	settings allocator.Settings
+	stop     func() bool
 }
 
-func (s *Study) newPredictor(ctx context.Context, conf string) predictor {
-	return predictor{s, conf, func() bool { return ctx.Err() != nil }}
+// newPredictor assumes the settings that the job ran under.
+func (s *Study) newPredictor(ctx context.Context) predictor {
+	conf, _ := s.readSettings()
+	return predictor{s, conf, s.passed[len(s.passed)-1].Needs[0].Run.AllocatorSettings(), func() bool { return ctx.Err() != nil }}
 }
 
-func (p predictor) ask(of process, value int) memorymodel.Question {
-	q := memorymodel.Question{Size: p.sizeAt(value), Kind: proto.QuotaAllocator, Env: []string{allocator.EnvConf + "=" + p.conf}}
-	q.Chunk = of.chunk
-	return q
-}
-
-// estimate replays the likeliest scenario of each process, or all of them.
-func (p predictor) estimate(value int, all bool) (estimate, error) {
-	e := estimate{p.leastCap, p.leastCap}
-	for _, of := range p.processes {
-		least := proto.Bytes(math.MaxInt64)
-		for run, err := range of.model.Scenarios(p.ask(of, value)) {
-			switch outside := errors.Is(err, allocator.ErrOutOfDomain); {
-			case outside && value < p.largestRecorded(): // a longer run is an upper bound
-				next, _ := slices.BinarySearch(p.Values, value+1)
-				return p.estimate(p.Values[next], all)
-			case outside:
-				return estimate{tooLarge, tooLarge}, nil
-			case err != nil:
-				return e, err
-			}
-			b, _, err := run.Sweep(p.stop)
-			if err != nil {
-				return e, err
-			}
-			e.cap = max(e.cap, of.model.Recommend(proto.Bytes(of.headroom*float64(b.Boundary.Boundary))).AllocatorCap)
-			least = min(least, b.LowestPass)
-			if !all || run.AllocatorSettings().Expandable { // hardly fragments, so the largest workspaces are the worst
-				break
-			}
+// sizeFor returns the size to replay for a value. Where the model does not reach
+// down so far, the next recorded size is an upper bound.
+func (p predictor) sizeFor(of process, value int) memorymodel.Size {
+	size := p.sizeAt(value)
+	if size.Chunk = of.chunk; value < p.largestRecorded() {
+		if _, err := of.model.Family.Likeliest(size.SeqLen, size.Batch, size.Chunk); err != nil {
+			next, _ := slices.BinarySearch(p.Values, value+1)
+			return p.sizeFor(of, p.Values[next])
 		}
-		if of.headroom > 1 { // one lucky run would say nothing about the next
-			least = e.cap
-		}
-		e.least = max(e.least, least)
 	}
-	return e, nil
+	return size
+}
+
+// recommendCap returns the cap that covers every scenario of a value, margin included.
+func (p predictor) recommendCap(value int) (proto.Bytes, error) {
+	limit := p.leastCap
+	for _, of := range p.processes {
+		s := p.sizeFor(of, value)
+		_, boundary, err := of.model.Family.FindWorst(s.SeqLen, s.Batch, s.Chunk, allocator.SweepOptions{Settings: p.settings, Stop: p.stop})
+		if err != nil {
+			return 0, err
+		}
+		limit = max(limit, of.addMargin(proto.Bytes(boundary)))
+	}
+	return limit, nil
+}
+
+// certainty says which scenarios must pass for a value to fit.
+type certainty int
+
+const (
+	likeliest certainty = iota
+	everyScenario
+	anyScenario // and without a margin
+)
+
+// fits replays a value under a cap, and under a few caps around it: those below
+// are the margin, and those above find fail bands that a larger GPU would meet.
+func (p predictor) fits(of process, value int, limit proto.Bytes, c certainty) (bool, error) {
+	caps := []proto.Bytes{of.removeMargin(limit), limit, limit + limit/66, limit + limit/33}
+	if c == anyScenario {
+		caps = caps[1:2]
+	}
+	s := p.sizeFor(of, value)
+	for program, err := range of.model.Family.Scenarios(s.SeqLen, s.Batch, s.Chunk) {
+		switch {
+		case p.stop():
+			return false, allocator.ErrStopped
+		case errors.Is(err, allocator.ErrOutOfDomain): // its sizes overflow
+			return false, nil
+		case err != nil:
+			return false, err
+		}
+		if passed := p.passesUnder(program, caps); c == likeliest || passed == (c == anyScenario) {
+			return passed, nil
+		}
+	}
+	return c == everyScenario, nil
+}
+
+// passesUnder takes ascending caps. A run without allocator retries passes under any larger one.
+func (p predictor) passesUnder(program *allocator.Program, caps []proto.Bytes) bool {
+	for _, limit := range caps {
+		r := program.Replay(p.settings, allocator.ReplayOptions{Limit: allocator.Limit{Cap: max(1, int64(limit))}})
+		if r.OOM || r.Retries == 0 {
+			return !r.OOM
+		}
+	}
+	return true
+}
+
+func (p predictor) allFit(value int, limit proto.Bytes, c certainty) (bool, error) {
+	for _, of := range p.processes {
+		if ok, err := p.fits(of, value, limit, c); !ok {
+			return false, err
+		}
+	}
+	return limit >= p.leastCap, nil
+}
+
+// search returns the largest value at which all processes fit under the cap.
+func (p predictor) search(limit proto.Bytes, c certainty, start int) (int, error) {
+	return findLargest(func(value int) (bool, error) { return p.allFit(value, limit, c) }, start)
 }
 
 // findSafe returns the largest value that fits under the cap in every scenario.
 func (p predictor) findSafe(limit proto.Bytes) (int, error) {
-	capOf := func(all bool) needFunc {
-		return func(value int) (proto.Bytes, error) {
-			e, err := p.estimate(value, all)
-			return e.cap, err
-		}
+	likely, err := p.search(limit, likeliest, p.largestRecorded())
+	if err != nil || p.settings.Expandable { // these hardly fragment, so smaller workspaces do no harm
+		return likely, err
 	}
-	likely, err := findLargest(capOf(false), limit, p.largestRecorded())
-	if err != nil {
-		return 0, err
-	}
-	return stepDown(capOf(true), limit, likely)
+	return p.search(limit, everyScenario, likely)
 }
 
 // findPossible returns the largest value that fits in some scenario, without a margin.
 func (p predictor) findPossible(limit proto.Bytes, safe int) (int, error) {
-	return findLargest(func(value int) (proto.Bytes, error) {
-		e, err := p.estimate(value, true)
-		return e.least, err
-	}, limit, safe)
+	if slices.ContainsFunc(p.processes, func(of process) bool { return of.headroom > 1 }) {
+		return safe, nil // one lucky run would say nothing about the next
+	}
+	return p.search(limit, anyScenario, safe)
 }
 
-// findBestSetting returns the setting with the lowest cap at this value. Within
-// half a percent the earlier of recording.Settings wins, and the current one first.
-func (p predictor) findBestSetting(value int) (string, error) {
-	current, err := p.estimate(value, true)
-	if err != nil {
-		return "", err
-	}
-	best, toBeat := p.conf, current.cap-current.cap/200
+// findBestSetting returns the predictor of the setting that allows the largest
+// value under the cap, and that value. A setting must gain more than 1 % over
+// the current one and those before it in recording.Settings.
+func (p predictor) findBestSetting(limit proto.Bytes, largest int) (predictor, int, error) {
+	best := p
 	for _, p.conf = range recording.Settings() {
-		if s, _ := allocator.ParseSettings(p.conf); s.Expandable && s.MaxSplit > 0 {
-			continue // fills any card, and takes thousands of replays
+		var err error
+		if p.settings, err = allocator.ParseSettings(p.conf); err != nil || p.settings.Expandable && p.settings.MaxSplit > 0 {
+			continue // that pair fills any card
 		}
-		if e, err := p.estimate(value, false); err != nil || e.cap >= toBeat {
-			continue // a setting that cannot be replayed is not recommended
+		if ok, err := p.allFit(largest+largest/100+1, limit, everyScenario); !ok && err == nil {
+			continue
 		}
-		if e, err := p.estimate(value, true); err == nil && e.cap < toBeat {
-			best, toBeat = p.conf, e.cap-e.cap/200
+		value, err := p.findSafe(limit)
+		if err != nil {
+			return best, 0, err
+		}
+		if value > largest+largest/100 {
+			best, largest = p, value
 		}
 	}
-	return best, nil
+	return best, largest, nil
 }
 
 // readSettings returns the allocator settings that the job ran under, and apart

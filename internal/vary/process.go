@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
@@ -28,6 +29,17 @@ type process struct {
 	headroom float64
 	// recorded are its boundaries in the recordings.
 	recorded []proto.Bytes
+}
+
+// addMargin returns the cap to recommend for a boundary.
+func (p process) addMargin(boundary proto.Bytes) proto.Bytes {
+	return p.model.Recommend(proto.Bytes(p.headroom * float64(boundary))).AllocatorCap
+}
+
+// removeMargin returns the largest boundary for which this cap is enough.
+func (p process) removeMargin(limit proto.Bytes) proto.Bytes {
+	steps := sort.Search(int(limit/proto.DefaultStep), func(n int) bool { return p.addMargin(proto.Bytes(n+1)*proto.DefaultStep) > limit })
+	return proto.Bytes(steps) * proto.DefaultStep
 }
 
 // modelProcesses builds a model for each process. Ranks that behave alike share one.

@@ -1,25 +1,18 @@
 package vary
 
 import (
-	"math"
 	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
-
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 func TestFindLargest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		floor, factor := rapid.Float64Range(1, 1e10).Draw(t, "floor"), rapid.Float64Range(1, 1e9).Draw(t, "factor")
-		power, limit := rapid.IntRange(0, 3).Draw(t, "power"), proto.Bytes(rapid.Int64Range(0, 1<<37).Draw(t, "limit"))
-		need := func(value int) proto.Bytes {
-			return proto.Bytes(min(max(floor, factor*math.Pow(float64(value), float64(power))), 1e18)).RoundUp(proto.DefaultStep)
-		}
+		truth, start := rapid.IntRange(0, 2*MaxValue).Draw(t, "truth"), rapid.IntRange(0, MaxValue).Draw(t, "start")
 		calls := 0
-		got, _ := findLargest(func(value int) (proto.Bytes, error) { calls++; return need(value), nil }, limit, 6)
-		if got > 0 && need(got) > limit || got < MaxValue && need(got+1) <= limit || calls > 70 {
+		got, _ := findLargest(func(value int) (bool, error) { calls++; return value <= truth, nil }, start)
+		if got != min(truth, MaxValue) || calls > 40 {
 			t.Fatalf("found %d in %d calls", got, calls)
 		}
 	})

@@ -42,7 +42,7 @@ large enough and which lines hold the memory. The recording is kept for fleetctl
 
 Output, exit code and signals are the job's own, and the answer goes to stderr. With
 --json or --format, stdout has only that, and the job writes to stderr.`,
-		Example: "  fleetctl measure -- python train.py --batch-size 8\n  fleetctl measure --for 5m -- python serve.py\n  fleetctl measure --certify -- torchrun --nproc-per-node 2 train.py",
+		Example: "  fleetctl measure -- python train.py --batch-size 8\n  fleetctl measure --vary batch=2,4,6 -- python train.py --batch-size {batch}\n  fleetctl measure --for 5m -- python serve.py\n  fleetctl measure --certify -- torchrun --nproc-per-node 2 train.py",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.measure(cmd.Context(), f, args) }}
 	fl := c.Flags()
 	fl.SetInterspersed(false) // what follows the command is the command's

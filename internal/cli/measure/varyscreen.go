@@ -43,7 +43,7 @@ func (s varyScreen) write(w io.Writer, recordedOn string) error {
 	case s.Setting != nil:
 		t.Field("best setting", fmt.Sprintf("%s=%s, but it allows no larger %s here", allocator.EnvConf, *s.Setting, noun))
 	case len(s.Cards) > 0:
-		t.Field("best setting", "the current one: no other allocator setting saves memory")
+		t.Field("best setting", "the current one: no other allocator setting allows a clearly larger "+noun)
 	}
 	for _, p := range s.Predicted {
 		t.Field(fmt.Sprintf("%s %d", noun, p.Value), describePredicted(p))
