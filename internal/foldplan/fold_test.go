@@ -38,9 +38,9 @@ print(model.infer_pdb(sys.argv[3]))
 fold.skip_padding_mask = lambda *args: skipped.append(skip(*args)) or skipped[-1]
 fold.fold(model, {"alone": sys.argv[3]}, 0)
 fold.fold(model, {"chunked": sys.argv[3]}, 4)
-assert len(skipped) == 2 + 6 and all(skipped), "transformers passes its mask differently now"
+assert len(skipped) == 4 * (2 + 6) and all(skipped), "transformers passes its mask differently now"  # 4 passes of 2 attentions, whole and in 3 chunks
 fold.fold(model, {"padded": sys.argv[3], "longer": "W" * 30}, 0)
-assert len(skipped) == 2 + 6, "a padded batch lost its mask"
+assert len(skipped) == 4 * (2 + 6), "a padded batch lost its mask"
 failed = []
 fold.fold_or_retry(model, {"unknown": "XXX", "retried": sys.argv[3]}, 0, failed)
 assert failed == ["unknown"]`
