@@ -83,7 +83,7 @@ func TestCommands(t *testing.T) {
 	if seen := try("fold", 0, proto.OutcomePass, ""); len(seen.Events) != 6 || *seen.Evidence.Meters.PeakReserved != 364*proto.MiB || seen.Evidence.Seconds <= 0 {
 		t.Errorf("the recording: %+v", seen)
 	}
-	try("fold", 362, proto.OutcomeOOMQuota, "asked for 64")
+	try("fold", 362, proto.OutcomeOOMQuota, "tried to allocate 64")
 	try("skips", 362, proto.OutcomeOOMQuota, "caught")
 	try("convolves", 364, proto.OutcomePassRetried, "")
 	try("wrapped", 362, proto.OutcomeOOMQuota, "")
