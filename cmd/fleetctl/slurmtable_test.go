@@ -23,6 +23,9 @@ func TestSlurmTable(t *testing.T) {
 	if !strings.Contains(string(table), "\n384\tshard:12\t") || !strings.Contains(string(table), "\n385\t-\tlength 385 at batch 1 is outside") {
 		t.Errorf("%s", table)
 	}
+	if strings.Contains(string(table), "extrapolate") {
+		t.Errorf("a job cannot ask to extrapolate: %s", table)
+	}
 	for flag, want := range map[string]string{"--origin=": "only simulated numbers", "--card-memory=8GiB": "does not fit", "--from=385": "no length from 385",
 		"--driver=1": "drivers covered", "--to=1": "lengths begin at 1", "--to=99999": "a table holds", "--valid=0": "--valid", "--out=" + file + "x": "end in .tsv"} {
 		_, errs, code := fleetctl(t, append(base, flag)...)

@@ -13,7 +13,7 @@ import (
 
 // AllDrivers in the place of a driver asks for the quota that is safe under every driver
 // in service: those of the online agents with that GPU or, without any, all that were
-// swept. Versions between commas ask for exactly those.
+// swept. Versions between commas ask for exactly those, and may be listed together with it.
 const AllDrivers = "all"
 
 // maxDrivers bounds the work of one question.
@@ -70,7 +70,11 @@ func (q Question) namesSeveralDrivers() bool {
 func (a *Adviser) scopeOfDrivers(q Question) (scope, error) {
 	named := q.Driver
 	if q.Driver = ""; a.Carried {
-		return a.scopeOf(q)
+		s, err := a.scopeOf(q)
+		if named != AllDrivers { // the built-in data has one driver
+			s.borrowed = strings.TrimSpace(s.borrowed + " " + named)
+		}
+		return s, err
 	}
 	swept, err := a.sweptScopes(q)
 	if err != nil {
@@ -87,8 +91,9 @@ func (a *Adviser) scopeOfDrivers(q Question) (scope, error) {
 	if len(asked) == 0 || len(asked) > maxDrivers {
 		return scope{}, refusef(BadQuestion, "driver must be a version, up to %d versions between commas, or %s", maxDrivers, AllDrivers)
 	}
-	if named == AllDrivers {
-		asked = a.driversInService(q.Origin, s.subject.GPU)
+	if slices.Contains(asked, AllDrivers) {
+		asked = slices.DeleteFunc(asked, func(driver string) bool { return driver == AllDrivers })
+		asked = append(asked, a.driversInService(q.Origin, s.subject.GPU)...)
 	}
 	s.drivers = &driverScopes{asked: slices.Compact(slices.Sorted(slices.Values(asked))), swept: swept}
 	return s, nil
@@ -165,7 +170,8 @@ func (a Adviser) answerForDrivers(all scope, q Question, ask func(scope, Questio
 			known[q.Driver] = nil
 			if r, err := ask(s, q); err == nil {
 				known[q.Driver] = &r
-			} else if refusal == nil || q.Driver == all.subject.Driver {
+			} else if refusal == nil || isNotCovered(refusal) && !isNotCovered(err) ||
+				q.Driver == all.subject.Driver && isNotCovered(refusal) == isNotCovered(err) {
 				refusal = err
 			}
 		}
@@ -180,6 +186,13 @@ func (a Adviser) answerForDrivers(all scope, q Question, ask func(scope, Questio
 		answers = append(answers, *r)
 	}
 	return combine(answers), nil
+}
+
+// isNotCovered reports whether a driver has too few runs to say where its answers end, as
+// during its first sweep. Another driver's refusal says more.
+func isNotCovered(err error) bool {
+	refused, ok := errors.AsType[*Refusal](err)
+	return ok && refused.Code == NotCovered
 }
 
 // answerForDriver returns a driver's own answer. Where that is missing or only a loose

@@ -1,6 +1,7 @@
 package quota_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -43,6 +44,7 @@ func TestQuotaForSeveralDrivers(t *testing.T) {
 		{"rolled back", "all", []string{older}, 384, 0, 0, older},
 		{"no agent is online", "all", nil, 512, 64, quotatest.Offset, "+40 MiB)"},
 		{"a list", older + ", " + newer, []string{older}, 384, 0, quotatest.Offset, newer},
+		{"all, and one without an agent", "all," + newer, []string{older}, 384, 0, quotatest.Offset, older + ", " + newer},
 		{"not swept yet", "all", []string{older, "600.1"}, 512, 64, 0, "NOT MEASURED yet, carried over from " + older + ")"},
 	} {
 		online = c.online
@@ -73,5 +75,19 @@ func TestQuotaForSeveralDrivers(t *testing.T) {
 	more := must(a.Recommend(question("all", 700, 0))).AllocatorCap - must(a.Recommend(question(older, 700, 0))).AllocatorCap
 	if more < 300*proto.MiB || more > 400*proto.MiB {
 		t.Errorf("the cap grew by %s", more)
+	}
+}
+
+// The Slurm table skips a length that is outside the domain, and fails on other refusals.
+func TestUnfinishedSweepKeepsTheRefusal(t *testing.T) {
+	w := quotatest.New(t, "../../agent/sim/traces")
+	cell := quotatest.Cell(384, 3, 0)
+	cell.Driver = "600.1"
+	w.Add("new", cell)
+	w.Settle(cell, registry.Settlement{State: proto.CellBisected, Boundary: proto.Boundary{Boundary: 20 * proto.GiB}})
+	a := quota.Adviser{View: w.View(), Library: w.Library()}
+	_, err := a.Recommend(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: 500, Batch: 4, Kind: proto.QuotaAllocator})
+	if refused, ok := errors.AsType[*quota.Refusal](err); !ok || refused.Code != quota.OutsideDomain {
+		t.Error(err)
 	}
 }

@@ -25,7 +25,7 @@ type pluginFlags struct {
 // add adds the flags, to a command that has those of the question.
 func (f *pluginFlags) add(c *cobra.Command) {
 	fl := c.Flags()
-	fl.Lookup("driver").Usage = "driver version, or several between commas (default: all drivers of the online agents)"
+	fl.Lookup("driver").Usage = "driver version, or several between commas (default: all, the drivers of the online agents; all,590.44 adds one)"
 	fl.StringVar(&f.options.Torch, "torch", "", "oldest PyTorch that jobs use, like 2.10 (default: any)")
 	f.question.AddCardMemory(c)
 }
@@ -63,6 +63,9 @@ func (f *pluginFlags) ask(ctx context.Context, client *api.Client, lengths strin
 	}
 	if isRefusal(err, quota.UnknownDriver) && driver == quota.AllDrivers { // an older coordinator
 		r, err = once("")
+	}
+	if p, ok := errors.AsType[*api.Problem](err); ok { // a job cannot ask for that
+		p.Message = strings.TrimSuffix(p.Message, ", or ask to extrapolate")
 	}
 	if err != nil {
 		return r, err

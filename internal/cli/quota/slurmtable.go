@@ -145,6 +145,9 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 	for _, name := range drivers {
 		fmt.Fprintln(a.Out, "for driver", jobspec.OneLine(table.Drivers[name].String()))
 	}
+	if f.question.Driver == "" && len(drivers) > 0 {
+		fmt.Fprintln(a.Out, "if a node without an online agent has another driver, add it: --driver all,VERSION")
+	}
 	_, err = fmt.Fprintf(a.Out, "the compute nodes need %s too\n", header.HookDir)
 	return err
 }
@@ -176,7 +179,7 @@ func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *j
 		}
 	}
 	if answered == 0 {
-		return 0, exitcode.Usagef("no length from %d to %d has a quota: %s", f.from, f.to, strings.TrimSuffix(table.FirstRefusal.Error(), ", or ask to extrapolate"))
+		return 0, exitcode.Usagef("no length from %d to %d has a quota: %s", f.from, f.to, table.FirstRefusal)
 	}
 	return answered, nil
 }

@@ -107,8 +107,8 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 	if _, err := f.files.Server(); err != nil {
 		return exitcode.WrongInput(err)
 	}
-	client, err := a.QuotaClient(ctx)
-	if err != nil {
+	source := quotaSource{usesBuiltIn: a.UsesBuiltIn, openFleet: a.Client}
+	if _, err := source.client(ctx); err != nil {
 		return err
 	}
 	log, reg := a.Logger().With("component", "webhook"), node.NewMetrics()
@@ -119,13 +119,19 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 	h := f.handler
 	h.Log, h.Torch = log, f.options.Torch
 	h.Count = func(result string) { pods.WithLabelValues(result).Inc() }
-	h.Answer = func(ctx context.Context, q webhook.Question) (jobspec.Spec, error) { return f.answer(ctx, client, q) }
+	h.Answer = func(ctx context.Context, q webhook.Question) (jobspec.Spec, error) {
+		client, err := source.client(ctx)
+		if err != nil {
+			return jobspec.Spec{}, err
+		}
+		return f.answer(ctx, client, q)
+	}
 	mux.Handle("POST /mutate", h)
 	listener, err := net.Listen("tcp", f.listen)
 	if err != nil {
 		return fmt.Errorf("listen for the API server: %w: name another address with --listen", err)
 	}
-	log.Info("webhook started", "version", a.Version, "address", listener.Addr().String(), "format", h.Format)
+	a.EventLog().Info("webhook started", "version", a.Version, "address", listener.Addr().String(), "format", h.Format)
 	// API servers keep their connections, so the files are read for each new one.
 	current := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return f.files.Server() }}
 	return node.ServeHTTP(ctx, tls.NewListener(listener, current), mux)

@@ -32,6 +32,9 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (an
 	if err != nil {
 		return answer, err
 	}
+	if q.Get("driver") == quota.AllDrivers && !a.NamesServer() && a.UsesBuiltIn(ctx) {
+		fmt.Fprintln(a.Err, "warning: no coordinator answers on this machine, so this covers only the built-in driver; name your fleet with --server")
+	}
 	answer, err = call(client, ctx, q)
 	p, refused := errors.AsType[*api.Problem](err)
 	switch {
@@ -46,16 +49,28 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (an
 	case (p.Code == string(quota.NotCovered) || p.Code == string(quota.OutsideDomain)) && !q.Has("origin") && !a.UsesBuiltIn(ctx):
 		if client, errOpen := builtin.Client(); errOpen == nil {
 			other, errOther := call(client, ctx, q)
-			if errOther == nil && !a.NamesServer() {
+			if errOther == nil && !a.NamesServer() && !asksForFleetDrivers(q, p) {
 				fmt.Fprintln(a.Err, "The fleet on this machine has not swept this, so the built-in measurements answer.")
 				return other, nil
 			}
 			if errOther == nil {
 				p.Message += "; --server none answers from the built-in measurements"
+				if q.Get("driver") != "" {
+					p.Message += ", without what your drivers add"
+				}
 			}
 		}
 	}
 	return answer, err
+}
+
+// asksForFleetDrivers reports whether a refused question is about drivers of the fleet,
+// which may need more than the built-in one. One driver together with a GPU may instead be
+// this machine's card, of which the fleet knows nothing.
+func asksForFleetDrivers(q url.Values, refusal *api.Problem) bool {
+	driver := q.Get("driver")
+	return driver == quota.AllDrivers || strings.Contains(driver, ",") ||
+		driver != "" && (q.Get("gpu") == "" || refusal.Code == string(quota.OutsideDomain))
 }
 
 // UseLocalCard names this machine's first visible GPU and its driver, unless the question

@@ -1,0 +1,28 @@
+package quotaflags
+
+import (
+	"net/url"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+)
+
+func TestBuiltInDataDoesNotAnswerForFleetDrivers(t *testing.T) {
+	for _, c := range []struct {
+		gpu, driver string
+		code        quota.Code
+		want        bool
+	}{
+		{"", "", quota.OutsideDomain, false},
+		{"T4", "590.1", quota.NotCovered, false},
+		{"H200", "590.1", quota.OutsideDomain, true},
+		{"", "590.1", quota.NotCovered, true},
+		{"H200", "all", quota.NotCovered, true},
+		{"H200", "580.1,590.1", quota.NotCovered, true},
+	} {
+		if asksForFleetDrivers(url.Values{"gpu": {c.gpu}, "driver": {c.driver}}, &api.Problem{Code: string(c.code)}) != c.want {
+			t.Errorf("%+v", c)
+		}
+	}
+}
