@@ -65,7 +65,7 @@ func newGroup(points []Point, confidence float64) *group {
 	}
 	g.weights = weights[len(weights)/2]
 	if weights[0] != weights[len(weights)-1] {
-		g.note("weights differ between points (%d to %d bytes): do these runs use the same model?", weights[0], weights[len(weights)-1])
+		g.note("the size of the weights differs between runs (%d to %d bytes): do these runs use the same model?", weights[0], weights[len(weights)-1])
 	}
 	g.checkWeights()
 	return g
@@ -110,7 +110,7 @@ func (g *group) checkWeights() {
 		asked = true
 		constant := c.terms([]string{"weights"}, (1+surely)/2)
 		if len(constant) == 1 && constant[0].Hi < float64(g.weights) {
-			g.dropWeights("the %s peaks have a constant of %s (%s to %s)", t, inUnits(constant[0].Value), inUnits(constant[0].Lo), inUnits(constant[0].Hi))
+			g.dropWeights("the part of peak %s memory that does not grow with the input is only %s (%s to %s)", t, inUnits(constant[0].Value), inUnits(constant[0].Lo), inUnits(constant[0].Hi))
 			return
 		}
 	}

@@ -151,7 +151,7 @@ func (t *Trace) check() error {
 }
 
 func tooManyRows(n int) error {
-	return fmt.Errorf("%d rows in one event, at most %d are allowed", n, MaxTraceRows)
+	return fmt.Errorf("the runner sent %d trace rows in one message, at most %d are allowed", n, MaxTraceRows)
 }
 
 // Done says that the workload came to its end.
@@ -195,7 +195,7 @@ type Exited struct {
 
 func (e *Exited) check() error {
 	if (e.Code == nil) == (e.Signal == "") {
-		return errors.New("exactly one of code and signal is needed")
+		return errors.New("a process that ended must have either an exit code or a signal")
 	}
 	return e.RunID.check()
 }

@@ -67,7 +67,7 @@ func (s *server) registerRollout(h huma.API) {
 		}) (*body[coordinator.SubmitReply], error) {
 			again, ok := s.Sweeps.(Repeater)
 			if !ok {
-				return nil, problem(http.StatusServiceUnavailable, CodeUnavailable, "this coordinator cannot record cells again")
+				return nil, problem(http.StatusServiceUnavailable, CodeUnavailable, "this coordinator does not support repeating a sweep's runs (matrix diff --repeat)")
 			}
 			reply, err := again.Repeat(ctx, coordinator.RepeatRequest{Of: proto.MatrixID(in.ID), Cells: in.Body.Cells, Repeats: in.Body.Repeats, Request: in.Key})
 			if err != nil {

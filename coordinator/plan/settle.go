@@ -40,17 +40,17 @@ func certified(rec *registry.Record, l ledger, lim limits) registry.Settlement {
 		s.Boundary = proto.Boundary{Boundary: p.Boundary.Boundary, FailBands: []proto.Band{}}
 	}
 	if p.Boundary.Boundary <= lim.min {
-		s.Reason = sentences(fmt.Sprintf("the boundary is the smallest quota of the range, %s; no smaller quota was tested", lim.min), s.Reason)
+		s.Reason = sentences(fmt.Sprintf("the boundary is the smallest quota that the matrix allows, %s; no smaller quota was tested", lim.min), s.Reason)
 	}
 	return s
 }
 
 // rangeSeen says what probes saw of a boundary that is one of a range.
 func (l ledger) rangeSeen(b proto.Bytes) string {
-	seen := fmt.Sprintf("%d runs pass at it", twice)
+	seen := fmt.Sprintf("%d test runs fit at the boundary", twice)
 	for _, q := range slices.Backward(l.points().fails) {
 		if q < b {
-			return fmt.Sprintf("%s, one fails at %s", seen, q)
+			return fmt.Sprintf("%s, and one ran out of memory at %s", seen, q)
 		}
 	}
 	return seen
@@ -61,7 +61,7 @@ func (l ledger) rangeSeen(b proto.Bytes) string {
 func bisected(f finding, lim limits, why string) registry.Settlement {
 	reason := why
 	if f.atMin {
-		reason = sentences(fmt.Sprintf("passes at the smallest quota of the range, %s; the boundary may be lower", lim.min), why)
+		reason = sentences(fmt.Sprintf("passes at the smallest quota that the matrix allows, %s; the boundary may be lower", lim.min), why)
 	}
 	return registry.Settlement{
 		State: proto.CellBisected, Reason: reason,

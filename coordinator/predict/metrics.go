@@ -26,15 +26,15 @@ type metrics struct {
 
 func newMetrics() *metrics {
 	return &metrics{
-		replays: metric.Counters("replays_total", "Recordings and memory models replayed by this node, by result.", "result",
+		replays: metric.Counters("replays_total", "Recordings and memory models replayed by this coordinator, by result.", "result",
 			replayPredicted, replayRefused, replayFailed),
 		replaySeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Namespace: metric.Namespace, Name: "replay_seconds", Help: "Time to read and replay one recording or memory model.",
 			Buckets: []float64{0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300}, NativeHistogramBucketFactor: 1.1,
 		}),
-		builds: metric.Counters("builds_total", "Memory model builds on this node, by result.", "result",
+		builds: metric.Counters("builds_total", "Memory model builds on this coordinator, by result.", "result",
 			buildMade, buildNeedMore, buildRefused, buildFailed),
-		fits: metric.Counters("fits_total", "Groups fitted by this node, by result.", "result", fitCommitted, fitRefused),
+		fits: metric.Counters("fits_total", "Memory formulas that this coordinator fitted to measured peaks, by result.", "result", fitCommitted, fitRefused),
 	}
 }
 

@@ -51,7 +51,7 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 	s.Row("replicas", fmt.Sprint(r.Replicas))
 	card := fmt.Sprintf("%s; %d MiB are left over", s.r.DescribeCard(), r.Left/proto.MiB)
 	if r.Taken > 0 {
-		card += fmt.Sprintf(", and %d MiB were in use before", r.Taken/proto.MiB)
+		card += fmt.Sprintf(", and %d MiB of the GPU were in use before any job started", r.Taken/proto.MiB)
 	}
 	s.Field("on", card)
 	s.Field("each", jobspec.DescribeJob(r.At))
