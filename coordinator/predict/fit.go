@@ -73,7 +73,7 @@ func coefficients(records []*registry.Record) ([]proto.Coefficients, error) {
 	for _, m := range models {
 		text, err := json.Marshal(m)
 		if err != nil {
-			return nil, fmt.Errorf("encode the model of %s: %w", m.Target, err)
+			return nil, fmt.Errorf("encode the fitted formula for %s memory: %w", m.Target, err)
 		}
 		c := proto.Coefficients{
 			Group: records[0].Group(), QuotaKind: records[0].Cell.QuotaKind, Origin: records[0].Key.Origin, Target: string(m.Target),
