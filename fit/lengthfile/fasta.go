@@ -2,6 +2,7 @@ package lengthfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -34,6 +35,7 @@ func SequenceLength(sequence string) int {
 type sequence struct {
 	residues    []byte
 	gaps, lower int
+	beforeStop  int // residues before the first stop sign that follows one
 }
 
 // add appends a line. Gaps, stop signs and position numbers are dropped.
@@ -48,12 +50,17 @@ func (s *sequence) add(line string) error {
 		case r == ':' || r == '/':
 			if n := len(s.residues); n > 0 && s.residues[n-1] != ':' {
 				s.residues = append(s.residues, ':')
+				if s.beforeStop == n { // it ended a chain
+					s.beforeStop = 0
+				}
 			}
 		case r == '-':
 			s.gaps++
+		case r == '*':
+			s.beforeStop = cmp.Or(s.beforeStop, len(s.residues))
 		case r == '>':
 			return errors.New("a record begins in the middle of the line: put a line break before the >")
-		case !strings.ContainsRune("*. \t\n0123456789", r):
+		case !strings.ContainsRune(". \t\n0123456789", r):
 			return fmt.Errorf("%q is not a residue: use one-letter amino acid codes", r)
 		}
 	}
@@ -147,6 +154,9 @@ func (s *scan) endRecord() error {
 	if f.record.Sequence = f.sequence.text(); f.record.Sequence == "" {
 		s.note(fmt.Sprintf("nothing from line %d, a record without residues", f.record.Line))
 		return nil
+	}
+	if n := f.sequence.beforeStop; n > 0 && n < len(f.record.Sequence) {
+		s.note(fmt.Sprintf("past a stop sign (*) inside the record on line %d, joining both sides", f.record.Line))
 	}
 	f.alignment.add(&f.sequence)
 	f.record.Length = SequenceLength(f.record.Sequence)

@@ -103,6 +103,7 @@ func TestReadRefuses(t *testing.T) {
 		{"id,length\na,90\nb,\n", "line 3"},
 		{"id,length\nfull_length,?\nb,90\n", "line"},
 		{"length\n90\n#N/A\n", "line 3"},
+		{"id,sequence\na,MKV\nb,NA\n", "must be a sequence"},
 		{"length\n2.000\n", "whole number"},
 		{"length\n90.5\n", "whole number"},
 		{"qlen,slen\n90,1200\n", "both"},
@@ -130,6 +131,14 @@ func TestEach(t *testing.T) {
 		var got []Record
 		if _, err := Each(strings.NewReader(text), func(r Record) error { got = append(got, r); return nil }); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%q: %v, %v", text, got, err)
+		}
+	}
+}
+
+func TestStopSignInsideAProteinIsNoted(t *testing.T) {
+	for sequence, noted := range map[string]bool{"MK*VL*": true, "MK*\nVL": true, "MK*:V*L": true, "MKVL**": false, "MK*:VL*": false} {
+		if got, err := Read(strings.NewReader(">a\n" + sequence + "\n>b\nMKVLA")); err != nil || strings.Contains(got.Taken, "stop sign") != noted {
+			t.Errorf("%q: %+v, %v", sequence, got, err)
 		}
 	}
 }

@@ -131,6 +131,11 @@ func isValue(cell string) bool {
 	return !slices.Contains([]string{"", "aa", "residues", "tokens", "da", "kda"}, strings.ToLower(strings.Trim(cell, "[]()-")))
 }
 
+// isMissing reports whether a cell is how R, Python or SQL write a missing value.
+func isMissing(cell string) bool {
+	return strings.EqualFold(cell, "n/a") || slices.Contains([]string{"NA", "NaN", "nan", "None", "NULL", "null"}, cell)
+}
+
 func (t *header) readRecord(cells []string) (r Record, err error) {
 	for len(cells) > len(t.names) && cells[len(cells)-1] == "" {
 		cells = cells[:len(cells)-1]
@@ -143,7 +148,7 @@ func (t *header) readRecord(cells []string) (r Record, err error) {
 	}
 	if t.sequenceAt >= 0 && !strings.ContainsAny(cells[t.sequenceAt], "0123456789") { // else a name, like P69905
 		var s sequence
-		if err = s.add(cells[t.sequenceAt]); err == nil && !strings.EqualFold(cells[t.sequenceAt], "n/a") {
+		if err = s.add(cells[t.sequenceAt]); err == nil && !isMissing(cells[t.sequenceAt]) {
 			r.Sequence = s.text()
 			r.Length = SequenceLength(r.Sequence)
 		}
