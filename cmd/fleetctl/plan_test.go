@@ -28,10 +28,23 @@ func TestPlan(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &p); err != nil || code != 0 || p.Unfit == nil || p.Reserve() < 14<<30 || p.Params["recycles"] != "3" {
 		t.Errorf("%d %v\n%s%s", code, err, out, errs)
 	}
+	if out, _, _ := fleetctl(t, "plan", lengths, "--gpu=5090", "--cards=2", "--card-memory=64GB"); !strings.Contains(out, "more than one RTX 5090") || !strings.Contains(out, "give the sequences") {
+		t.Errorf("bare lengths on the sum of two cards:\n%s", out)
+	}
 	for flags, want := range map[string]string{"": "--gpu", "--gpu=Voodoo": "RTX 5090", "--gpu=T4 --cards=0": "between 1", "--gpu=T4 -o .": "not empty",
+		"--gpu=T4 --gpu=5090": "least memory", "--gpu=T4,5090": "least memory",
 		"--gpu=T4 -o new": "need sequences", "--gpu=T4 --param=trunk=float16": "stem and recycles", "--gpu=T4 --param=recycles=1;id": "recycles", "--gpu=T4 --param=stem=$x": "stem"} {
 		if out, errs, code := fleetctl(t, append([]string{"plan", lengths}, strings.Fields(flags)...)...); code != 2 || out != "" || !strings.Contains(errs, want) {
 			t.Errorf("%s: %d %s%s", flags, code, out, errs)
+		}
+	}
+}
+
+func TestSmallCardIsToldWhatElseToDo(t *testing.T) {
+	for line, want := range map[string]string{"max-seq-len --gpu=3060": "fleetctl plan FILE", "max-seq-len --gpu=4060": "cards of 12 GB",
+		"max-batch --gpu=3060 --seq-len=800": "cards of 16 GB (T4) and more with --chunk-size 64"} {
+		if out, errs, _ := fleetctl(t, strings.Fields("quota --server=none "+line)...); !strings.Contains(out+errs, want) {
+			t.Errorf("%s: no %q in\n%s%s", line, want, out, errs)
 		}
 	}
 }

@@ -3,7 +3,9 @@ package quota
 import (
 	"errors"
 	"sort"
+	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -46,6 +48,9 @@ func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err er
 		for _, alt := range advice.Remedies {
 			err = refusef(NothingFits, "%v; the largest that fits is %s (%s)", err, alt.Describe(), alt.Flags)
 		}
+		if advice.Remedies == nil {
+			err = refusef(NothingFits, "%v%s", err, a.suggestCard(j, asked))
+		}
 		return Largest{}, err
 	}
 	for _, c := range listOtherLoadings(asked) {
@@ -59,6 +64,29 @@ func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err er
 		advice.OtherLoadings = a.compareLoadings(j, out.At)
 	}
 	return out, nil
+}
+
+// suggestCard ends a refusal that no remedy helps with: it names the cards that hold the
+// smallest run. It is empty for a fleet, which may not have measured the remedies.
+func (a Adviser) suggestCard(j Job, asked Asked) string {
+	if !a.Carried {
+		return ""
+	}
+	j.SeqLen, j.Batch = max(1, j.SeqLen), max(1, j.Batch)
+	with := ""
+	if _, combined := listRemedies(j, asked); j.SeqLen > 1 && len(combined) > 0 {
+		all := combined[len(combined)-1]
+		j, with = j.with(all...), " with "+describeChanges(all).Flags
+	}
+	r, err := a.Recommend(j.Question)
+	if err != nil {
+		return ""
+	}
+	if r.BorrowedFor == "" {
+		r.Card += BorrowedMargin(r.Card)
+	}
+	sizes, _, _ := strings.Cut(cards.DescribeFit(r.Card), ", not of")
+	return "; no setting saves enough: it fits " + sizes + with
 }
 
 func nothingFits(err error) bool {

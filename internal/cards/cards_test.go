@@ -29,3 +29,14 @@ func TestTableIsSortedAndFound(t *testing.T) {
 		last = c
 	}
 }
+
+func TestWarnOfMemory(t *testing.T) {
+	for given, warns := range map[[2]string]bool{
+		{"5090", "32607MiB"}: true, {"", "32607MiB"}: true, {"T4", "15360MiB"}: true, {"5090", "64GB"}: true, {"A100", "81920MiB"}: true,
+		{}: false, {"5090"}: false, {"5090", "32GB"}: false, {"5090", "32109MiB"}: false, {"5090", "30GiB"}: false, {"A100", "80GB"}: false, {"RTX 9999", "64GB"}: false,
+	} {
+		if got := WarnOfMemory(given[0], given[1]); (got != "") != warns {
+			t.Errorf("%q: %q", given, got)
+		}
+	}
+}

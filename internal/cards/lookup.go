@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -114,4 +115,18 @@ func (c Card) Warning() string {
 		}
 	}
 	return ""
+}
+
+// WarnOfMemory returns a warning if the memory given to Resolve is probably more than the
+// card has, such as nvidia-smi's total or the sum of several cards.
+func WarnOfMemory(gpu, memory string) string {
+	given, _ := Resolve(gpu, memory) // the caller reports the error
+	named, known := Lookup(gpu)
+	if larger, _ := Lookup(fmt.Sprintf("%s %dGB", gpu, given.Usable.RoundUp(proto.GiB)/proto.GiB)); slices.Contains(All(), larger) {
+		named = larger
+	}
+	if known && given.Warning() == "" && given.Usable > named.Usable+named.Usable/66 { // torch's total varies by less between machines
+		return fmt.Sprintf("--card-memory is more than one %s is known to have, so the job may run out of memory: leave it out, or give what is free on one card", named)
+	}
+	return given.Warning()
 }

@@ -12,6 +12,9 @@ import (
 // Total returns the number of proteins in the file.
 func (p *Plan) Total() int { return len(p.input.proteins) }
 
+// HasSequences reports whether the file gives every protein's sequence, which the folder needs.
+func (p *Plan) HasSequences() bool { return p.input.bareLine == 0 }
+
 // Planned returns the number of proteins that fit.
 func (p *Plan) Planned() (n int) {
 	for _, g := range p.Groups {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -41,7 +42,7 @@ The exit code is 3 if some proteins do not fit. The others are still planned.`,
 		Example: `  fleetctl plan proteins.fasta --gpu "RTX 5090" --cards 2 -o plan`,
 		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args[0]) }}
 	f := c.Flags()
-	f.StringVar(&o.gpu, "gpu", "", `GPU model, like "RTX 5090" or T4`)
+	f.Func("gpu", "GPU `model`, like \"RTX 5090\" or T4; of different cards, name the smallest", o.setGPU)
 	f.StringVar(&o.memory, "card-memory", "", "memory of each GPU: 32GB is a card sold as 32 GB; GiB and MiB are exact")
 	f.IntVar(&o.cards, "cards", 1, "number of GPUs")
 	f.StringVarP(&o.folder, "output", "o", "", "write the scripts to this new `folder`")
@@ -49,6 +50,15 @@ The exit code is 3 if some proteins do not fit. The others are still planned.`,
 	f.BoolVar(&o.explain, "explain", false, "also list each group's settings and every protein that does not fit")
 	app.ServerFlag(c)
 	return []*cobra.Command{c}
+}
+
+// setGPU refuses a second model. If the last one counted, a smaller card could run out of memory.
+func (o *options) setGPU(name string) error {
+	if o.gpu != "" && o.gpu != name || strings.Contains(name, ",") {
+		return errors.New("a plan is for one GPU model: name the card with the least memory, and count all cards with --cards")
+	}
+	o.gpu = name
+	return nil
 }
 
 func (o *options) run(ctx context.Context, path string) error {
@@ -77,6 +87,9 @@ func (o *options) run(ctx context.Context, path string) error {
 	plan, err := foldplan.New(input, settings)
 	if err != nil {
 		return o.Explain(err)
+	}
+	if warning := cards.WarnOfMemory(o.gpu, o.memory); warning != "" {
+		plan.Notes = append(plan.Notes, warning)
 	}
 	if o.folder != "" && plan.Planned() > 0 {
 		if err := writeFolder(o.folder, plan); err != nil {

@@ -29,7 +29,7 @@ func (o *options) print(p *foldplan.Plan) error {
 		}
 		t.Field("time", fmt.Sprintf("about %s on %s (%s)", foldplan.FormatSeconds(p.Seconds), cli.Counted(p.Cards, "card"), p.DescribeTime()))
 		t.Field("folded", strings.Join(methods, ", "))
-		t.Field("reserve", fmt.Sprintf("up to %d MiB of each card, which must be free", p.Reserve()/proto.MiB))
+		t.Field("reserve", fmt.Sprintf("up to %d MiB of each card, which must be free; if less is free, give that with --card-memory", p.Reserve()/proto.MiB))
 	}
 	t.Field("assumes", p.DescribeModel()+" (see --param)")
 	label := "too large"
@@ -65,6 +65,8 @@ func (o *options) addNextStep(t *cli.Table, p *foldplan.Plan) {
 	switch {
 	case p.Planned() == 0:
 		t.Row("next", "plan for a larger card with --gpu; no folder was written")
+	case !p.HasSequences():
+		t.Row("next", "to write the scripts, give the sequences as a FASTA file and add -o FOLDER")
 	case o.folder == "":
 		t.Row("next", "add -o FOLDER to write the scripts")
 	default:

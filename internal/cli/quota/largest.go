@@ -77,5 +77,8 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 		s.Row("too large", fmt.Sprintf("length %d at batch %d needs %s", r.Next.SeqLen, r.Next.Batch, cli.MiB(r.Next.Quota)))
 	}
 	s.addRemedies("for more")
+	if !ofBatch && limit == 0 && r.At.Workload == "esmfold" && len(q.Env) == 0 && len(r.At.Advice.Remedies) > 0 && q.ChunkSize == 0 {
+		s.Row(" ", "fleetctl plan FILE combines such savings, and folds the longest proteins that the card can hold")
+	}
 	return s.finish()
 }

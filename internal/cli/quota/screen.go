@@ -139,8 +139,8 @@ func (s *screen) addAssumptions() {
 			label = " "
 		}
 	}
-	if card, _ := s.q.Card(); card.Warning() != "" {
-		s.Field("note", card.Warning())
+	if warning := cards.WarnOfMemory(s.q.GPU, s.q.CardMemory); warning != "" {
+		s.Field("note", warning)
 	}
 }
 

@@ -29,3 +29,15 @@ func TestShardsAreBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestSuggestedPlanIsForTheSameJob(t *testing.T) {
+	var q request
+	q.inputs.File, q.inputs.Content.Total = "in.fasta", 2
+	q.Workload, q.GPU, q.Params = "esmfold", "T4", []string{"stem=float32", "convert=cpu", "recycles=8"}
+	if got := q.suggestPlan(); !strings.HasSuffix(got, "plan in.fasta --gpu T4 --param stem=float32 --param recycles=8") {
+		t.Error(got)
+	}
+	if q.Workload = "esmfold2"; q.suggestPlan() != "" {
+		t.Error(q.suggestPlan())
+	}
+}

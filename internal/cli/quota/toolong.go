@@ -44,9 +44,10 @@ func (a *app) describeTooLong(ctx context.Context, q *request, memory proto.Byte
 	return text
 }
 
-// suggestPlan returns the command that splits the request's file; empty without a file.
+// suggestPlan returns the command that splits the request's file; empty without a file,
+// and for a workload that cannot be planned.
 func (q *request) suggestPlan() string {
-	if q.inputs.Content.Total < 2 || !strings.HasPrefix(q.Workload, "esmfold") {
+	if q.inputs.Content.Total < 2 || q.Workload != "esmfold" {
 		return ""
 	}
 	words := []string{"fleetctl", "plan", cli.Quoted(q.inputs.File)}
@@ -56,8 +57,10 @@ func (q *request) suggestPlan() string {
 	if q.CardMemory != "" {
 		words = append(words, "--card-memory", cli.Quoted(q.CardMemory))
 	}
-	if q.Workload != "esmfold" {
-		words = append(words, "--workload", cli.Quoted(q.Workload))
+	for _, param := range q.Params {
+		if strings.HasPrefix(param, "stem=") || strings.HasPrefix(param, "recycles=") { // a plan takes no others
+			words = append(words, "--param", cli.Quoted(param))
+		}
 	}
 	return "to split the file into groups that fit: " + strings.Join(words, " ")
 }
