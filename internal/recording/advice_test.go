@@ -55,6 +55,7 @@ func TestRealJobsThatDifferFromRunToRun(t *testing.T) {
 type network struct {
 	inference, recurrent, emptiesCache bool
 	leak                               proto.Bytes
+	accumulates                        int // steps for each update; 0 is a job without gradients of its weights
 }
 
 func (n network) run(lengths []int) *job {
@@ -63,6 +64,7 @@ func (n network) run(lengths []int) *job {
 		j.alloc(36 * proto.MiB)
 	}
 	output := j.alloc(512)
+	var gradients []uint64
 	for step, length := range lengths {
 		unit, layers := proto.Bytes(length)<<14, 6
 		if n.recurrent {
@@ -88,9 +90,17 @@ func (n network) run(lengths []int) *job {
 			gradient := j.alloc(3 * unit)
 			j.free(block)
 			j.free(gradient)
+			if n.accumulates > 0 && step%n.accumulates == 0 {
+				gradients = append(gradients, j.alloc(36*proto.MiB))
+			} else if n.accumulates > 0 {
+				j.free(j.alloc(36 * proto.MiB))
+			}
 		}
-		for i := 0; step == 0 && !n.inference && i < 24; i++ {
+		for i := 0; step == max(0, n.accumulates-1) && !n.inference && i < 24; i++ {
 			j.alloc(36 * proto.MiB)
+		}
+		for ; len(gradients) > 0 && (step+1)%n.accumulates == 0; gradients = gradients[1:] {
+			j.free(gradients[0])
 		}
 		if n.leak > 0 {
 			j.alloc(n.leak)
@@ -119,6 +129,7 @@ func TestCapCoversUnseenOrders(t *testing.T) {
 	}{
 		"training": {network{}, 30, 1}, "short": {network{}, 6, 1}, "epochs": {network{}, 20, 4}, "long": {network{}, 80, 1},
 		"inference": {network{inference: true}, 30, 1}, "recurrent": {network{recurrent: true}, 30, 1},
+		"accumulation": {network{accumulates: 4}, 16, 1}, "accumulation and leak": {network{accumulates: 3, leak: 12 * proto.MiB}, 12, 1},
 		"empty_cache": {network{emptiesCache: true}, 30, 1}, "leaking": {network{leak: 12 * proto.MiB}, 30, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -150,6 +161,31 @@ func TestGrowthOfSteadySteps(t *testing.T) {
 			if g := res.Growth; res.Spread != nil || (g != nil) != (n.leak > 512) || g != nil && g.BytesPerStep != n.leak {
 				t.Errorf("%+v, %d steps: %q", n, len(lengths), res.Warnings)
 			}
+		}
+	}
+}
+
+// Six steps and six blocks of each size look like six layers, but for the gradients.
+func TestShortTrainingRunIsNoForwardPass(t *testing.T) {
+	for _, gradients := range []int{0, 2} {
+		j := &job{}
+		for range 6 {
+			j.alloc(36 * proto.MiB)
+			j.alloc(12 * proto.MiB)
+		}
+		for range 6 {
+			blocks := []uint64{j.alloc(50 * proto.MiB), j.alloc(70 * proto.MiB), j.alloc(90 * proto.MiB), j.alloc(512)}
+			for range gradients {
+				blocks = append(blocks, j.alloc(36*proto.MiB), j.alloc(12*proto.MiB))
+			}
+			j.alloc(20 * proto.MiB)
+			for _, block := range slices.Backward(blocks) {
+				j.free(block)
+			}
+		}
+		rec, _ := j.record(t, "", allocator.Limit{})
+		if g := analyze(t, rec).Growth; (g != nil) != (gradients > 0) {
+			t.Errorf("%d gradients of each size: growth %v", gradients, g)
 		}
 	}
 }

@@ -51,7 +51,8 @@ func (h *history) looksLikeLayers(l loop, loops []loop, crashed bool) bool {
 }
 
 // hasWeightsPerStep reports whether several sizes of block exist once or more for each
-// step before the loop begins, as the weights of layers do.
+// step before the loop begins, as the weights of layers do. A step that allocates as many
+// again, as gradients, is a training step and no layer.
 func (h *history) hasWeightsPerStep(l loop) bool {
 	counts := map[int64]int{}
 	for op := range l.cuts[0] {
@@ -59,14 +60,20 @@ func (h *history) hasWeightsPerStep(l loop) bool {
 			counts[h.size(op)]++
 		}
 	}
+	again := map[int64]int{}
+	for op := l.cuts[1]; op < l.cuts[2]; op++ {
+		if h.allocates(op) {
+			again[h.size(op)]++
+		}
+	}
 	for layers := l.steps(); layers <= l.steps()+2; layers++ {
-		sizes := 0
-		for _, n := range counts {
+		sizes, trained := 0, true
+		for size, n := range counts {
 			if n%layers == 0 {
-				sizes++
+				sizes, trained = sizes+1, trained && 3*again[size] >= n // Adam keeps two more of each
 			}
 		}
-		if sizes >= 2 {
+		if sizes >= 2 && !trained {
 			return true
 		}
 	}
@@ -102,13 +109,28 @@ func (h *history) growthRate(l loop) (rate proto.Bytes, everyStep bool) {
 	if kept = kept[:len(kept)-1]; len(kept) > 3 {
 		kept = kept[1:]
 	}
-	if rate, everyStep = steadyRate(kept); rate > 0 && h.countKept(l.cuts[1], l.last()) > 0 {
+	if rate, everyStep = steadyRate(withoutSpikes(kept)); rate > 0 && h.countKept(l.cuts[1], l.last()) > 0 {
 		return rate, everyStep
 	}
 	if len(added) > 2*minGrowingSteps && slices.Min(added[1:]) > 0 {
 		return steadyRate(added[1:])
 	}
 	return 0, false
+}
+
+// withoutSpikes lowers up to two amounts that are far above all others. Under gradient
+// accumulation, optimizer state and the last gradients appear in the middle of the loop.
+func withoutSpikes(amounts []int64) []int64 {
+	if len(amounts) < 6 {
+		return amounts
+	}
+	third := slices.Sorted(slices.Values(amounts))[len(amounts)-3]
+	for i, amount := range amounts {
+		if amount > 2*third {
+			amounts[i] = third
+		}
+	}
+	return amounts
 }
 
 // steadyRate returns the mean of the amounts, or 0 unless each third has its share.

@@ -43,6 +43,8 @@ type shuffler struct {
 	peak    int64 // the most bytes in use in the recording
 	small   int64 // room for short-lived blocks of the small pool, which are not simulated
 	work    int
+	// accumulates says that gradients last for a few steps. They keep their time too.
+	accumulates bool
 }
 
 // extendCuts adds the first and last step, which lack a pattern at their outer end.
@@ -65,6 +67,10 @@ func (h *history) newShuffler(l loop) *shuffler {
 	n := len(cuts) - 1
 	s := &shuffler{steps: make([]actions, n), peak: h.peak(int32(h.first), int32(len(h.ops))), sampled: h.sampleSteps(cuts)}
 	timeOf := h.newClock(cuts, l.period)
+	imbalance := make([]int, n+1)
+	for step := range n {
+		imbalance[step] = h.imbalance(loop{cuts: cuts, period: l.period}, step)
+	}
 	add := func(step int, from, to int32) {
 		var small int64
 		for op := from; op < to; op++ {
@@ -82,6 +88,9 @@ func (h *history) newShuffler(l loop) *shuffler {
 				}
 			case step < 0 && lastStep < 0:
 			case step < 0 || lastStep-step > maxLifetime || lastStep == n && step < n-1:
+				s.fixed.addBlock(block, freed)
+			case lastStep > step && imbalance[step] > 0 && imbalance[lastStep] != 0:
+				s.accumulates = s.accumulates || imbalance[lastStep] < 0
 				s.fixed.addBlock(block, freed)
 			case size <= smallRequest:
 				small += size

@@ -1,6 +1,7 @@
 package recording
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -51,7 +52,9 @@ func (h *history) findVaryingLoop(loops []loop) (found loop, ok bool) {
 			steady = append(steady, l)
 			continue
 		}
-		if len(rises) < 3 || !h.freesItsBlocks(l) || 100*(slices.Max(rises)-slices.Min(rises)) < h.peak(l.cuts[0], l.last()) {
+		// The first and last step have no cuts, so a job of four steps shows two.
+		twins := len(rises) == 2 && l.span() == 2*int(l.period) && 3*l.span() > len(h.ops)-h.first
+		if len(rises) < 3 && !twins || !h.freesItsBlocks(l) || 100*(slices.Max(rises)-slices.Min(rises)) < h.peak(l.cuts[0], l.last()) {
 			continue
 		}
 		if found, ok = l, true; l.steps() >= enoughSteps {
@@ -81,15 +84,24 @@ func (h *history) describeSteps(l loop) (rises []int64, prints []uint64) {
 }
 
 // freesItsBlocks reports whether most steps free as many blocks as they allocate. The
-// layers of a network do not, and cannot change places.
+// layers of a network do not, and cannot change places. Under gradient accumulation a
+// step may keep or free the gradients, but unlike a layer's, its neighbours do not.
 func (h *history) freesItsBlocks(l loop) bool {
 	balanced := 0
 	for i := range l.steps() {
-		if kept := h.countKept(l.cuts[i], l.cuts[i+1]); max(kept, -kept) <= 1+int(l.period)/100 {
+		if own := h.imbalance(l, i); own == 0 || l.regular && own != h.imbalance(l, i-1) && own != h.imbalance(l, i+1) {
 			balanced++
 		}
 	}
 	return 3*balanced >= 2*l.steps()
+}
+
+// imbalance returns 1 if a step keeps many blocks, -1 if it frees many older ones, else 0.
+func (h *history) imbalance(l loop, step int) int {
+	if step < 0 || step >= l.steps() {
+		return 0
+	}
+	return cmp.Compare(h.countKept(l.cuts[step], l.cuts[step+1])/(2+int(l.period)/100), 0)
 }
 
 // repeats reports whether the steps follow a fixed cycle, apart from warm-up and a few
@@ -134,7 +146,8 @@ func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func()
 		}
 	}
 	allowance := max(0, limit-proto.Bytes(s.peak)) / 4
-	if len(s.steps) < enoughSteps { // few orders exist, so they show less of the spread
+	// Few steps have few orders, and accumulating steps are moved only approximately.
+	if len(s.steps) < enoughSteps || s.accumulates {
 		allowance *= 2
 	}
 	return roundUp(limit + allowance), orders
