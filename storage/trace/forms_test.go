@@ -73,7 +73,8 @@ func TestOpen(t *testing.T) {
 		return open(strings.NewReader(file), int64(len(file)), MostUsed)
 	}
 	for name, c := range map[string][2]string{
-		"text":          {"once upon a time", "not a parquet file"},
+		"text":          {"once upon a time", "`fleetctl doctor` reads logs"},
+		"empty":         {"", "the file is empty"},
 		"torch.save":    {"PK\x03\x04............", "_dump_snapshot"},
 		"half a gzip":   {"\x1f\x8b\x08\x00", "EOF"},
 		"other pickles": {"\x80\x04K\x07.", "no device_traces"},

@@ -76,6 +76,8 @@ func open(f io.ReaderAt, size int64, device int) (*Recording, error) {
 	f.ReadAt(head[:], 0) // what is missing is no form at all
 	whole := io.NewSectionReader(f, 0, size)
 	switch {
+	case size == 0:
+		return nil, fmt.Errorf("%w: the file is empty", ErrFormat)
 	case head[0] == 0x80:
 		return ofSnapshot(whole, device)
 	case head[0] == 0x1f && head[1] == 0x8b:
@@ -92,6 +94,8 @@ func open(f io.ReaderAt, size int64, device int) (*Recording, error) {
 		return openHTML(whole, device)
 	case string(head[:]) == "PK\x03\x04":
 		return nil, fmt.Errorf("%w: this is a zip archive, probably from torch.save: write the snapshot with torch.cuda.memory._dump_snapshot(\"run.pickle\")", ErrFormat)
+	case string(head[:]) != "PAR1":
+		return nil, fmt.Errorf("%w: not a parquet file or a PyTorch memory snapshot; `fleetctl measure` records one, and `fleetctl doctor` reads logs", ErrFormat)
 	}
 	events, meta, err := Decode(f, size)
 	if err != nil {

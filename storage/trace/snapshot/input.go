@@ -51,10 +51,10 @@ func (in *input) fill(n int) error {
 			return nil
 		}
 		if errors.Is(err, io.EOF) {
-			return fmt.Errorf("the file is cut short after %d bytes: the copy is incomplete, or the job was killed while writing it", in.read+int64(in.end))
+			return fmt.Errorf("%w after %d bytes: the copy is incomplete, or the job was killed while writing it", errCutShort, in.read+int64(in.end))
 		}
 		if err != nil {
-			return fmt.Errorf("read it: %w", err)
+			return fmt.Errorf("the file cannot be read to its end: %w", err)
 		}
 	}
 	return nil

@@ -105,11 +105,13 @@ func (m *machine) run() (value, error) {
 			}
 			return m.stack[0], nil
 		}
-		if err := m.step(op); err != nil {
-			return value{}, fmt.Errorf("at byte %d: %w", m.in.pos()-1, err)
+		if err := m.step(op); errors.Is(err, errCutShort) || errors.Is(err, errObjects) {
+			return value{}, err
+		} else if err != nil {
+			return value{}, fmt.Errorf("%w (at byte %d)", err, m.in.pos()-1)
 		}
 		if len(m.stack) > maxStack || len(m.marks) > maxMarks {
-			return value{}, fmt.Errorf("at byte %d it is nested too deeply", m.in.pos())
+			return value{}, fmt.Errorf("its data is nested too deeply for a snapshot (at byte %d)", m.in.pos())
 		}
 		if m.found == 0 && m.in.pos() > maxEmpty {
 			return value{}, fmt.Errorf("its first %d bytes contain no allocator data", maxEmpty)
@@ -149,9 +151,9 @@ func (m *machine) step(op byte) error {
 		return m.recall(op)
 	default:
 		if name := running[op]; name != "" {
-			return fmt.Errorf("it asks for code to be run (%s), which no snapshot does; nothing of it was run", name)
+			return fmt.Errorf("%w (%s; no code was run), so it is not a memory snapshot; %s", errObjects, name, dumpAdvice)
 		}
-		return fmt.Errorf("it has opcode %#02x, which no snapshot has", op)
+		return fmt.Errorf("the file is damaged or not a memory snapshot: unexpected pickle instruction %#02x", op)
 	}
 	return nil
 }
@@ -250,7 +252,11 @@ func (m *machine) marked() (int, bool) {
 	return at, true
 }
 
-var errShort = errors.New("the pickle is malformed: stack underflow")
+var (
+	errShort    = errors.New("the file is damaged: a value is missing")
+	errCutShort = errors.New("the file is cut short")
+	errObjects  = errors.New("this pickle contains Python objects")
+)
 
 func (m *machine) tuple(op byte) error {
 	at, ok := 0, false
@@ -303,7 +309,7 @@ func (m *machine) remember(op byte) error {
 		return err
 	}
 	if n == 0 || at != uint64(len(m.memo)) || at >= maxMemo {
-		return errors.New("the pickle's memo is out of order")
+		return errors.New("the file is damaged: its objects are out of order")
 	}
 	entry := uint32(0)
 	switch v := m.stack[n-1]; {
@@ -340,7 +346,7 @@ func (m *machine) recall(op byte) error {
 		return err
 	}
 	if at >= uint64(len(m.memo)) {
-		return errors.New("the pickle refers to an unknown object")
+		return errors.New("the file is damaged: it refers to an unknown object")
 	}
 	entry := m.memo[at]
 	v := value{kind: kind(entry >> 28)}

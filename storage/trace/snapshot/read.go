@@ -104,13 +104,15 @@ func (s *Segment) check() error {
 // ErrNoHistory is returned by Read for a snapshot without any event.
 var ErrNoHistory = errors.New("the memory history was never switched on")
 
+const dumpAdvice = `write one with torch.cuda.memory._dump_snapshot("run.pickle")`
+
 // Read takes a snapshot apart. It runs nothing of it, does not panic, and takes
 // memory in proportion to what it has read. Errors say what is wrong with it.
 func Read(r io.Reader) (*Snapshot, error) {
 	m := &machine{in: newInput(r, MaxSize), words: wordList(), stacks: NewStackTable()}
 	top, err := m.run()
 	if err != nil {
-		return nil, fmt.Errorf("not a memory snapshot of PyTorch: %w", err)
+		return nil, err
 	}
 	s := &Snapshot{Convolutions: m.stacks.convolution}
 	var traces, segments *collection
@@ -122,7 +124,7 @@ func Read(r io.Reader) (*Snapshot, error) {
 		segments = &m.collections[top.n]
 	}
 	if traces == nil && (segments == nil || len(segments.segments) == 0) {
-		return nil, errors.New("this pickle is not a PyTorch memory snapshot: it has no device_traces")
+		return nil, errors.New("this pickle is not a PyTorch memory snapshot: it has no device_traces; " + dumpAdvice)
 	}
 	if m.events == 0 || traces == nil {
 		return nil, fmt.Errorf("the snapshot has no events (device_traces is empty): %w", ErrNoHistory)
