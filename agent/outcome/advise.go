@@ -118,6 +118,9 @@ func adviseRefusal(r Reading) string {
 		if r.Allowed != nil {
 			text += " of " + pretty(*r.Allowed)
 		}
+		if r.Free != nil && *r.Free < orZero(r.Tried) {
+			return join(text+", but a higher one will not help, because the card had only "+pretty(*r.Free)+" free"+reuse(r)+"."+held(r), suggestRemedy(r))
+		}
 		if r.Free != nil {
 			text += " while the card had " + pretty(*r.Free) + " free"
 		}
