@@ -3,7 +3,6 @@ package trace
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"slices"
 
@@ -56,13 +55,20 @@ type judged struct {
 	question string
 }
 
+// limitNames says what each kind of quota limits.
+var limitNames = map[string]string{
+	"allocator": "a cap on PyTorch's allocator",
+	"process":   "a limit on the whole process",
+	"device":    "the GPU's free memory",
+}
+
 func judge(ctx context.Context, path string, f replayFlags) (judged, error) {
 	r, err := f.open(ctx, path)
 	if err != nil {
 		return judged{}, err
 	}
 	res, err := r.Analyze(endsWith(ctx))
-	return judged{Trace: path, Answer: res.Document(), result: res, question: f.Describe(f.Kind+" quotas", r.Meta)}, err
+	return judged{Trace: path, Answer: res.Document(), result: res, question: f.Describe(limitNames[f.Kind], r.Meta)}, err
 }
 
 func (j *judged) write(w io.Writer) error {
@@ -85,10 +91,7 @@ func (j *judged) write(w io.Writer) error {
 	if res.ByDefault > 0 {
 		t.Row("by default", cli.MiB(res.ByDefault)+", under the allocator's default settings")
 	}
-	t.Row("of", j.question)
-	if res.Exact() {
-		t.Row("replays", fmt.Sprint(res.Replays))
-	}
+	t.Field("applies to", j.question)
 	if res.Exact() && res.Layout {
 		t.Row("note", "the boundary can move by a few MiB with the addresses that the driver assigns")
 	}

@@ -61,10 +61,14 @@ func (a *app) compareSettings(ctx context.Context, path string, f replayFlags, e
 	case a.JSON:
 		return cli.WriteJSON(a.Out, map[string]any{"settings": rows})
 	}
-	return writeComparisons(a.Out, rows, own.Bounds)
+	file := cli.Quoted(path)
+	if f.device != "" {
+		file += " --device " + cli.Quoted(f.device)
+	}
+	return writeComparisons(a.Out, file, rows, own.Bounds)
 }
 
-func writeComparisons(w io.Writer, rows []recording.Comparison, bounds *recording.Bounds) error {
+func writeComparisons(w io.Writer, file string, rows []recording.Comparison, bounds *recording.Bounds) error {
 	heading, notes := "BOUNDARY", groupWarnings(rows)
 	switch rows[0].Bound {
 	case recording.AtLeast:
@@ -95,7 +99,7 @@ func writeComparisons(w io.Writer, rows []recording.Comparison, bounds *recordin
 	if bounds != nil {
 		return cli.WriteNote(w, "", "next: "+bounds.RecordNext)
 	}
-	_, err := fmt.Fprintf(w, "next: `fleetctl trace boundary TRACE --env %s=%s` gives the cap to set\n", allocator.EnvConf, rows[0].Setting)
+	_, err := fmt.Fprintf(w, "next: `fleetctl trace boundary %s --env %s=%s` gives the cap to set\n", file, allocator.EnvConf, rows[0].Setting)
 	return err
 }
 
