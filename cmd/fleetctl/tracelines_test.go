@@ -40,7 +40,7 @@ func TestFromARecordingToItsLines(t *testing.T) {
 		{"trace diff SAME SAME --format csv", 2, "--format"},
 		{"trace show LEAK -o HTML --json", 0, `^\{\s+"file": `},
 		{"doctor OOM", 0, `(?s)oom_at_cap.*failed +at \S+people.py:189.*checkpointing.*fleetctl trace top`},
-		{"doctor LEAK", 0, `(?s)leak.py:7.*grows by 16 MiB with every step`},
+		{"doctor LEAK", 0, `(?s)leak.py:7.*grows by 16 MiB with each step`},
 		{"doctor PARQUET --json", 0, `(?s)"not_oom".*"line": 13`},
 	} {
 		args := strings.Fields(c.command)

@@ -75,8 +75,9 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 		outside := proto.Bytes(*d.Outside)
 		meta.ProcessPeak, n.recorded.Outside = meta.PeakReserved+outside, &outside
 	}
-	recording.SetHints(meta, recording.Hints{Retries: new(int(d.Retries)), ColdCompile: r.ColdCompile, ReadCardMemory: r.ReadCardMemory,
-		HandledOOMs: d.OOMs > 0 && child.Failure(r) == ""})
+	hints := recording.Hints{Retries: new(int(d.Retries)), ColdCompile: r.ColdCompile, ReadCardMemory: r.ReadCardMemory,
+		HandledOOMs: d.OOMs > 0 && child.Failure(r) == ""}
+	recording.SetHints(meta, hints)
 	n.activity, n.Profile = r.Activity, memprofile.Top(rec)
 	n.Lines = n.Profile.Largest(3)
 	m.unsaved = append(m.unsaved, file{n.Trace, rec}) // kept even if it cannot be analysed
@@ -84,6 +85,10 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	if n.Run, err = recording.New(rec, stop); err != nil {
 		return err
 	}
+	// The measurement has its Outcome; the file must tell later readers by itself.
+	hints.Stopped = m.Stopped()
+	hints.Failed = m.Outcome.LackedMemory() || m.Outcome != Passed && !hints.Stopped
+	recording.SetHints(meta, hints)
 	if n.Result, err = n.Run.Analyze(stop); err != nil {
 		return err
 	}

@@ -130,7 +130,7 @@ func (m *Measurement) analyze(ctx context.Context, r run) error {
 	})
 	switch {
 	case m.Stopped():
-		m.addNotes("the job was stopped early, so what it would need later is not known")
+		m.addNotes(recording.StoppedNote)
 	case m.Outcome == Failed:
 		m.addNotes("the job failed (" + m.Error + "), so what it would need later is not known")
 	}

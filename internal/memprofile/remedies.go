@@ -41,3 +41,15 @@ func (p Profile) Remedies() []string {
 	}
 	return remedies[:min(3, len(remedies))]
 }
+
+// BatchMatters reports whether a smaller batch can help. It cannot if the job ran out of
+// memory while loading or in the optimizer, and held little but the model.
+func (p Profile) BatchMatters() bool {
+	var varying proto.Bytes
+	for _, k := range p.Kinds {
+		if k.Kind == Activations || k.Kind == BackwardTemporaries || k.Kind == Other {
+			varying += k.Bytes
+		}
+	}
+	return p.refusedIn != loading && p.refusedIn < optimizerSetup || varying > p.Bytes/20
+}

@@ -24,7 +24,8 @@ type Profile struct {
 	Kinds []KindBytes `json:"kinds"`
 	Lines []Line      `json:"lines"`
 
-	trains bool // whether the recording has a backward pass or an optimizer
+	refusedIn phase
+	trains    bool // whether the recording has a backward pass or an optimizer
 }
 
 // KindBytes is the memory of one kind.
@@ -110,7 +111,7 @@ func findMoment(r *trace.Recording) (end int, refused bool) {
 func AtRefusal(r *trace.Recording, event int) Profile {
 	a := newAnalysis(r)
 	p := a.profile(event)
-	p.Refused = a.describeRequest(event)
+	p.Refused, p.refusedIn = a.describeRequest(event), a.phaseAt(event)
 	return p
 }
 

@@ -7,6 +7,7 @@ type Need struct {
 	AtLeast     proto.Bytes  `json:"at_least_bytes"`
 	AtMost      *proto.Bytes `json:"at_most_bytes"` // nil if unknown
 	OutOfMemory bool         `json:"out_of_memory"`
+	Failed      bool         `json:"job_failed,omitempty"` // with another error
 }
 
 // Exact reports whether the boundary is known.
@@ -25,7 +26,7 @@ type Verdict struct {
 }
 
 // CompareNeeds decides whether a CI job should fail. Where the bounds do not settle it,
-// the estimate does, and it fails if only the second run ran out of memory.
+// the estimate does, and it fails if the second run failed, or it alone ran out of memory.
 func CompareNeeds(before, after Need, margin proto.Bytes) Verdict {
 	v := Verdict{Change: after.AtLeast - before.AtLeast, Exact: before.Exact() && after.Exact(), Margin: margin}
 	switch {
@@ -33,7 +34,7 @@ func CompareNeeds(before, after Need, margin proto.Bytes) Verdict {
 		v.Regression = true
 	case after.AtMost != nil && *after.AtMost-before.AtLeast <= margin:
 	default:
-		v.Inconclusive, v.Regression = true, v.Change > margin || after.OutOfMemory && !before.OutOfMemory
+		v.Inconclusive, v.Regression = true, v.Change > margin || after.Failed || after.OutOfMemory && !before.OutOfMemory
 	}
 	return v
 }

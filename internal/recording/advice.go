@@ -55,7 +55,7 @@ func (r *Run) advise(res *Result, stop func() bool) (Advice, error) {
 func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 	h := newHistory(r.events, r.gaps.Before)
 	loops := h.findLoops()
-	if a.Growth = h.findGrowth(loops, r.gaps.refused != nil); a.Growth != nil {
+	if a.Growth = r.locateGrowth(h, loops); a.Growth != nil {
 		if room := r.Meta.DeviceTotal; room > 0 {
 			outside, _ := r.Meta.OutsideAllocator()
 			a.Growth.FullAtStep = int64(a.Growth.Steps) + int64(max(0, room-outside-boundary)/a.Growth.BytesPerStep)
@@ -65,6 +65,9 @@ func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 	if l, varies := h.findVaryingLoop(loops); varies && a.Covered.Boundary > 0 {
 		r.coverOtherOrders(a, h.newShuffler(l), stop)
 		a.Warnings = append(a.Warnings, a.Spread.String())
+	}
+	if a.Covered.Boundary > 0 && r.endsAtFirstUpdate() {
+		a.Warnings = append(a.Warnings, firstUpdateWarning)
 	}
 	if a.ColdCompile = *r.hints.ColdCompile; a.ColdCompile {
 		a.Warnings = append(a.Warnings, coldCompileWarning)

@@ -34,7 +34,7 @@ func TestRealJobsThatDifferFromRunToRun(t *testing.T) {
 	}
 	leak := read(t, "testdata/leak.pickle.gz")
 	leak.Meta.DeviceTotal = (1778 + 1600) * proto.MiB
-	if g := analyze(t, leak).Growth; g == nil || g.BytesPerStep != 16*proto.MiB || g.FullAtStep < 197 || g.FullAtStep > 200 {
+	if g := analyze(t, leak).Growth; g == nil || g.BytesPerStep != 16*proto.MiB || g.FullAtStep < 197 || g.FullAtStep > 200 || g.Line != "leak.py:7" {
 		t.Errorf("leak: %#v", g)
 	}
 	if g := analyze(t, read(t, snapshots+"gpt2-256-oom3000.pickle.gz")).Growth; g != nil {
@@ -187,5 +187,19 @@ func TestShortTrainingRunIsNoForwardPass(t *testing.T) {
 		if g := analyze(t, rec).Growth; (g != nil) != (gradients > 0) {
 			t.Errorf("%d gradients of each size: growth %v", gradients, g)
 		}
+	}
+}
+
+func TestOneOptimizerStepIsNotEnough(t *testing.T) {
+	rec := read(t, "../memprofile/testdata/train-same.pickle.gz")
+	whole, end := analyze(t, rec), 0
+	for i, e := range rec.Events {
+		if e.Action == allocator.Alloc && slices.ContainsFunc(rec.SiteAt(i).Frames(), createsOptimizerState) {
+			end = i + 1
+		}
+	}
+	rec.Events = rec.Events[:end]
+	if first := analyze(t, rec); len(whole.Warnings) > 0 || !slices.Contains(first.Warnings, firstUpdateWarning) {
+		t.Errorf("whole run: %q; first step: %q", whole.Warnings, first.Warnings)
 	}
 }

@@ -140,7 +140,7 @@ func (r *Run) findBaseline(o CompareOptions) (*Run, Boundary, error) {
 	if err != nil {
 		return nil, base, err
 	}
-	estimate.gaps.estimated = true
+	estimate.estimated = true
 	base, _, err = estimate.Sweep(o.Stop)
 	return estimate, base, err
 }
@@ -150,9 +150,9 @@ func fillsAnyCap(s allocator.Settings) bool { return s.Expandable && s.MaxSplit 
 
 func (r *Run) compareWith(conf string, base Boundary, budget allocator.Budget, stop func() bool) Comparison {
 	row, o := Comparison{Setting: conf}, allocator.SweepOptions{Stop: stop}
-	if r.gaps.estimated {
+	if r.estimated {
 		row.Bound = Estimate
-	} else if r.gaps.refused != nil {
+	} else if r.gaps.refused != nil || r.gaps.failed {
 		row.Bound = AtLeast
 	}
 	if fillsAnyCap(r.wanted) && r.wanted != r.recorded {

@@ -14,16 +14,18 @@ type gaps struct {
 	trace.Missing
 	use        trace.Use
 	refused    *Refusal // the first out-of-memory error; replay ends there
+	failed     bool     // the job ended with another error
 	mismatches int      // of the self-check; with any, only the sums in use are trusted
 	pools      bool     // the run has private pools
 	lostPools  bool     // it may have had some that the file does not name
 	idle       bool     // the history has no allocation or free
-	estimated  bool     // the events stand in for a history that began late
 	capped     bool     // its settings have a per_process_memory_fraction
 	ooms       int
 	peak       int64 // of reserved bytes, as recorded
 	notes      []string
 }
+
+const failedReason = "the recorded job failed, so the rest of it may need more"
 
 func findGaps(rec *trace.Recording) gaps {
 	g := gaps{Missing: rec.Missing, use: trace.UseOf(rec.Events, rec.Missing)}
@@ -73,6 +75,8 @@ func (r *Run) RequireWhole() error {
 	switch g := &r.gaps; {
 	case g.refused != nil:
 		return unusablef("the recording ends in an out-of-memory error; %s", g.nextStep())
+	case g.failed:
+		return unusablef("%s; %s", failedReason, g.nextStep())
 	case g.Before > 0:
 		return unusablef("the recording is not of a whole run: %s; %s", g.describeStart(), g.nextStep())
 	case g.mismatches > 0:
@@ -96,6 +100,8 @@ func (g *gaps) nextStep() string {
 	switch {
 	case g.refused != nil:
 		return "record a run that finishes (without the cap, on a larger GPU or with a smaller batch): `fleetctl measure -- COMMAND`"
+	case g.failed:
+		return "fix the job's error, then record it again: `fleetctl measure -- COMMAND`"
 	case g.Kept > 0 && !g.idle:
 		return recordAdvice + ", without max_entries"
 	}

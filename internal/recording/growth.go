@@ -14,6 +14,11 @@ type Growth struct {
 	Steps int `json:"steps"`
 	// FullAtStep is about when the recorded GPU is full; 0 if its size is unknown.
 	FullAtStep int64 `json:"full_at_step,omitempty"`
+	// Line allocated most of what is kept, as FILE:NUMBER; empty without Python stacks.
+	Line string `json:"line,omitempty"`
+
+	loop    loop
+	crashed bool // the job ran out of memory
 }
 
 const (
@@ -30,7 +35,7 @@ func (h *history) findGrowth(loops []loop, crashed bool) *Growth {
 			continue
 		}
 		if rate, everyStep := h.growthRate(l); rate > 0 && (found == nil || everyStep) {
-			found = &Growth{BytesPerStep: rate, Steps: l.steps() + 1 + int((patternOps-1)/l.period)}
+			found = &Growth{BytesPerStep: rate, Steps: l.steps() + 1 + int((patternOps-1)/l.period), loop: l}
 		}
 	}
 	return found
@@ -156,5 +161,39 @@ func (g *Growth) String() string {
 	if g.FullAtStep > 0 {
 		full = fmt.Sprintf("this GPU is full at about step %d", g.FullAtStep)
 	}
-	return fmt.Sprintf("memory grows by %s with each step. The cap covers only the recorded steps (about %d); %s. `fleetctl trace top` shows which line keeps the memory", g.BytesPerStep, g.Steps, full)
+	if g.crashed {
+		return fmt.Sprintf("%s. It ran out after about %d steps", g.DescribeCause(), g.Steps)
+	}
+	return fmt.Sprintf("%s. The cap covers only the recorded steps (about %d); %s", g.DescribeCause(), g.Steps, full)
+}
+
+// DescribeCause says how fast memory grows and, if it is known, from which line.
+func (g *Growth) DescribeCause() string {
+	text := fmt.Sprintf("memory grows by %s with each step", g.BytesPerStep)
+	if g.Line != "" {
+		text += ": the job keeps tensors from " + g.Line
+	}
+	return text
+}
+
+// LeakRemedy is what to do about Growth.
+const LeakRemedy = "use .item() or .detach().cpu() on tensors that the job keeps after a step"
+
+// Dominates reports whether there is growth, and it makes up a tenth or more of the memory in use.
+func (g *Growth) Dominates(used proto.Bytes) bool {
+	return g != nil && g.BytesPerStep*proto.Bytes(g.Steps) >= used/10
+}
+
+// FindGrowth returns the Growth of Analyze, except FullAtStep, without a replay; nil for none.
+func (r *Run) FindGrowth() *Growth {
+	h := newHistory(r.events, r.gaps.Before)
+	return r.locateGrowth(h, h.findLoops())
+}
+
+func (r *Run) locateGrowth(h *history, loops []loop) *Growth {
+	g := h.findGrowth(loops, r.gaps.refused != nil || r.gaps.failed)
+	if g != nil {
+		g.crashed, g.Line = r.gaps.refused != nil, r.findKeepingLine(h, g.loop)
+	}
+	return g
 }

@@ -19,6 +19,9 @@ type Hints struct {
 	ReadCardMemory *bool `json:"read_card_memory,omitempty"`
 	// HandledOOMs says that no out-of-memory error reached Python: cuDNN handled them.
 	HandledOOMs bool `json:"handled_ooms,omitempty"`
+	// Failed says that the job ended with an error, Stopped that it was told to end early.
+	Failed  bool `json:"failed,omitempty"`
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 // SetHints stores hints in a trace's metadata.

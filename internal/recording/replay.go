@@ -73,6 +73,8 @@ func (r *Run) Doubt(quota proto.Bytes, oom bool) string {
 		return g.describeStart() + ", which is more than the quota, so the earlier part may not fit; " + g.nextStep()
 	case g.idle && g.refused == nil && !oom:
 		return g.describeStart() + "; " + g.nextStep()
+	case g.failed && !oom:
+		return failedReason + "; " + g.nextStep()
 	case g.refused != nil && !oom:
 		return fmt.Sprintf("the request for %s that failed in the recorded run fits, but the rest of the job may need more; %s", g.refused.Asked, g.nextStep())
 	}

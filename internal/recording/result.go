@@ -26,6 +26,8 @@ type Bounds struct {
 	Reason     string       `json:"reason"`
 	RecordNext string       `json:"record_next"`
 	Refused    *Refusal     `json:"refused,omitempty"`
+	// Failed says that the job ended with an error other than a refused request.
+	Failed bool `json:"job_failed,omitempty"`
 	// Passes are the settings that may have served the refused request, best first.
 	Passes []Passing `json:"settings_that_pass,omitempty"`
 }
@@ -100,7 +102,7 @@ func (r *Run) FindBoundary(stop func() bool) (Result, error) {
 // BoundsFor returns what a replayed boundary proves about the job; nil if it is exact.
 func (r *Run) BoundsFor(boundary proto.Bytes) *Bounds {
 	b, early := r.boundsFromSums(), r.peakedBeforeStart(boundary)
-	if b.Refused == nil && !early {
+	if b.Refused == nil && !b.Failed && !early {
 		return nil
 	}
 	if b.Refused != nil {
@@ -122,11 +124,13 @@ func (r *Run) peakedBeforeStart(boundary proto.Bytes) bool {
 // boundsFromSums bounds the boundary by the recorded peaks, without replay.
 func (r *Run) boundsFromSums() *Bounds {
 	g := &r.gaps
-	b := &Bounds{AtLeast: roundUp(g.use.Held) + r.overhead, RecordNext: g.nextStep(), Refused: g.refused}
-	if g.refused == nil && !g.idle && r.wanted == r.recorded {
+	b := &Bounds{AtLeast: roundUp(g.use.Held) + r.overhead, RecordNext: g.nextStep(), Refused: g.refused, Failed: g.failed}
+	if g.refused == nil && !g.failed && !g.idle && r.wanted == r.recorded {
 		b.AtMost = new(roundUp(g.use.Reserved) + r.overhead)
 	}
 	switch {
+	case g.failed:
+		b.Reason = failedReason
 	case g.idle:
 		b.Reason = g.describeStart()
 	case g.mismatches == 0:

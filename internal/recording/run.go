@@ -28,6 +28,9 @@ const dumpLine = `import atexit; atexit.register(torch.cuda.memory._dump_snapsho
 
 const recordAdvice = "to record the whole run, use `fleetctl measure -- COMMAND`, or put `" + RecordLine + "; " + dumpLine + "` right after `import torch`"
 
+// StoppedNote is the caveat of a job that was interrupted or had a time limit.
+const StoppedNote = "the job was stopped early, so what it would need later is not known"
+
 // UnusableError says that a recording cannot answer the question, and why.
 type UnusableError struct{ Err error }
 
@@ -55,9 +58,11 @@ type Run struct {
 	outside  *proto.Bytes // memory outside the allocator; nil if unknown
 	gaps     gaps
 	hints    Hints
+	stacks   *trace.Recording // the recording as read; nil if it has no Python stacks
 	// likeliest is another reading of the recording, if program is only the safest.
 	likeliest  *allocator.Program
 	exhaustive bool
+	estimated  bool // the events stand in for a history that began late
 	question
 }
 
@@ -122,8 +127,15 @@ func New(rec *trace.Recording, stop func() bool) (*Run, error) {
 		r.events = slices.DeleteFunc(slices.Clone(r.events), func(e allocator.Event) bool { return e.Action == allocator.OOM })
 		r.gaps.notes = append(r.gaps.notes, "cuDNN was refused a workspace and used a smaller one: with more memory the job takes more")
 	}
+	if r.hints.Stopped {
+		r.gaps.notes = append(r.gaps.notes, StoppedNote)
+	}
 	if err := r.compile(stop); err != nil {
 		return nil, err
+	}
+	r.gaps.failed = r.hints.Failed && r.gaps.refused == nil
+	if rec.HasStacks() {
+		r.stacks = rec
 	}
 	return r, nil
 }

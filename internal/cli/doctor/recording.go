@@ -54,10 +54,10 @@ func diagnoseRecording(ctx context.Context, path string) (diagnosis, error) {
 	}
 	result := analyzeIfPossible(ctx, rec)
 	if result.Growth != nil {
-		d.Advice = "Memory grows by " + memprofile.Size(result.Growth.BytesPerStep) + " with every step: look for tensors that are kept, and use .item() or .detach().cpu() on them. "
+		d.Advice = "GPU " + result.Growth.DescribeCause() + ". To stop that, " + recording.LeakRemedy + ". "
 	}
 	event, ended := memprofile.LastRefusal(rec)
-	if handled := result.Exact() && result.Least() > 0; event < 0 || handled {
+	if handled := (result.Exact() || result.Bounds.Failed) && result.Least() > 0; event < 0 || handled {
 		p := memprofile.Top(rec)
 		d.addProfile(p)
 		d.Kind, d.next = outcome.KindNotOOM, []string{"fleetctl trace boundary " + file}
@@ -74,6 +74,11 @@ func diagnoseRecording(ctx context.Context, path string) (diagnosis, error) {
 	if !ended {
 		d.Advice += "The job went on after this error, so first check that its results are complete. "
 	}
+	if p.HasStacks && result.Growth.Dominates(p.Bytes) {
+		d.Advice += "A smaller batch only delays the error."
+		d.next = []string{"fleetctl trace top " + file}
+		return d, ctx.Err()
+	}
 	if d.Kind == outcome.KindAtCap {
 		d.Advice += "The card had room, so raise the job's cap if you can. "
 	}
@@ -82,7 +87,10 @@ func diagnoseRecording(ctx context.Context, path string) (diagnosis, error) {
 		d.Advice += " " + b.DescribeSettings() + "."
 	}
 	if d.next = []string{outcome.MeasureCommand}; p.HasStacks {
-		d.next = []string{"fleetctl trace top " + file, outcome.VaryCommand}
+		d.next = []string{"fleetctl trace top " + file}
+		if p.BatchMatters() {
+			d.next = append(d.next, outcome.VaryCommand)
+		}
 	}
 	return d, ctx.Err()
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/jobspec"
+	"github.com/oomfleet/oomfleet/internal/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -19,6 +20,12 @@ func (s screen) needsWarmRun() bool { return s.first.Result.ColdCompile && s.Cer
 // writeNextStep ends the answer with a command to paste.
 func (s screen) writeNextStep() {
 	switch b := s.first.Result.Bounds; {
+	case s.Outcome.LackedMemory() && s.first.Result.Growth.Dominates(s.first.Profile.Bytes):
+		s.writeField("remedies", recording.LeakRemedy+"; a smaller batch only delays the error")
+		s.writeLine("next", quoteCommand("fleetctl", "trace", "top", s.first.Trace))
+	case s.Outcome.LackedMemory() && !s.first.Profile.BatchMatters():
+		s.writeField("remedies", strings.Join(s.first.Profile.Remedies(), "; "))
+		s.writeField("next", "apply a remedy and measure again: little of this memory depends on the batch size")
 	case s.Outcome.LackedMemory() || s.HasCap() && s.Recommend(s.card).OverCard():
 		s.writeField("remedies", strings.Join(s.first.Profile.Remedies(), "; "))
 		s.writeLine("next", suggestVary(s.job.Command))

@@ -51,7 +51,7 @@ another checkout folder do not count as changes.
 
 It exits with 3 if AFTER needs more than BEFORE plus --margin. If a recording is
 incomplete, the lower bounds are compared and the result is marked; it also exits
-with 3 if only AFTER ran out of memory.`,
+with 3 if AFTER's job failed, or only AFTER ran out of memory.`,
 		Example: "  fleetctl trace diff main.parquet branch.parquet\n  fleetctl trace diff main.parquet branch.parquet --margin 100MiB --format markdown",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.runDiff(cmd.Context(), args, o) }}
 	cli.AmountFlag(c, &o.margin, "margin", "increase of the boundary that is still accepted")
@@ -111,6 +111,10 @@ func (a *app) readSide(ctx context.Context, path, device string) (diffSide, erro
 	s.setup = [3]string{cmp.Or(run.Conf(), "default"), run.Meta.Stack.GPU, run.Meta.Stack.Torch}
 	if b := result.Bounds; b != nil {
 		s.AtMost, s.OutOfMemory, s.notes = b.AtMost, b.Refused != nil, append(s.notes, b.Reason)
+		s.Failed = b.Failed
+	}
+	if growth := run.FindGrowth(); growth != nil {
+		s.notes = append(s.notes, growth.DescribeCause())
 	}
 	if !s.summary.HasStacks {
 		s.notes = append(s.notes, "no Python stacks, so lines cannot be compared; record with fleetctl measure")

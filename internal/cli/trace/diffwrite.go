@@ -22,6 +22,8 @@ func (d *diffDocument) describeOutcome() string {
 	switch {
 	case d.Regression && d.After.OutOfMemory && !d.Before.OutOfMemory:
 		return "the second run ran out of memory"
+	case d.After.Failed:
+		return "the second run failed"
 	case d.Change > d.Margin:
 		text = fmt.Sprintf("needs %s more, above the margin of %s", memprofile.Size(d.Change), memprofile.Size(d.Margin))
 	case d.Change > 0:
@@ -60,6 +62,7 @@ func (d *diffDocument) rows(limit int, quote func(string) string) (rows [][]stri
 			name += fmt.Sprintf(" (was line %d)", c.Was.Line)
 		case c.Was != nil:
 			name += " (was " + quote(c.Was.Place()) + ")"
+		case c.Status == "removed" && d.After.AtMost == nil, c.Status == "added" && d.Before.AtMost == nil: // that run may have ended before the line
 		case c.Status != "changed" && c.Label == "":
 			name += " (" + c.Status + ")"
 		}
