@@ -42,7 +42,7 @@ assert len(skipped) == 4 * (2 + 6) and all(skipped), "transformers passes its ma
 fold.fold(model, {"padded": sys.argv[3], "longer": "W" * 30}, 0)
 assert len(skipped) == 4 * (2 + 6), "a padded batch lost its mask"
 failed = []
-fold.fold_or_retry(model, {"unknown": "XXX", "retried": sys.argv[3]}, 0, failed)
+fold.fold_or_retry(model, {"unknown": "X" * 3, "retried": sys.argv[3]}, 0, failed)
 assert failed == ["unknown"]`
 
 func alphaCarbons(pdb string) (residues []string, x []float64) {
