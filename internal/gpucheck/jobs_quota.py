@@ -18,13 +18,13 @@ def find(pattern: str, screen: str) -> str:
 
 
 def fold(ctx: Context, name: str, question: str, script_args: str, launcher: str = "") -> Result:
-    """Asks, then runs fold.py with the line of Python on the screen, and behind the screen's command unless a launcher is given."""
+    """Asks, then runs user_fold.py with the line of Python on the screen, and behind the screen's command unless a launcher is given."""
     screen = ctx.ask("quota", *shlex.split(question))
     cap, need = int(find(r"^cap +(\d+) MiB", screen)), int(find(r"^boundary +(\d+) MiB", screen))
     if "the minimum for the whole process" in screen:
         need -= int(find(r"^reserve +(\d+) MiB", screen)) - cap
     launcher = launcher or find(r"^run +(.*) python job\.py$", screen)
-    script = shlex.join(["python", str(HERE / "fold.py"), "--load", find(r"no gradients: (.*)$", screen)])
+    script = shlex.join(["python", str(HERE / "user_fold.py"), "--load", find(r"no gradients: (.*)$", screen)])
     done = ctx.shell(f"{launcher} {script} {script_args}")
     result = Result.of(name, done, cap, need)
     if result.outcome == "fits":
