@@ -90,9 +90,9 @@ func (p Program) Execute(ctx context.Context, args []string, s Streams) int {
 func (p Program) NewRoot(s Streams) *cobra.Command {
 	a := &App{Streams: s, Version: cmp.Or(p.Version, moduleVersion())}
 	root := &cobra.Command{
-		Use:   "fleetctl",
-		Short: "How much GPU memory a workload really needs",
-		Long: overview,
+		Use:          "fleetctl",
+		Short:        "How much GPU memory a workload really needs",
+		Long:         overview,
 		SilenceUsage: true, SilenceErrors: true,
 	}
 	root.SetIn(s.In)
