@@ -35,7 +35,7 @@ func TestInterruptedQuestion(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var out, errs bytes.Buffer
-	code := program().Execute(ctx, []string{"quota", "recommend", "--seq-len", "60..2000", "--server", "none"}, cli.Streams{Out: &out, Err: &errs})
+	code := program().Execute(ctx, []string{"quota", "recommend", "--seq-len", "1600..2000", "--server", "none"}, cli.Streams{Out: &out, Err: &errs})
 	if code != exitcode.Failed || errs.String() != "fleetctl: interrupted\n" {
 		t.Errorf("exit %d, %q", code, errs.String())
 	}

@@ -36,7 +36,7 @@ type TermPair struct {
 // meet. Every error is a *Refusal.
 func (a Adviser) Compare(one, other Question) (SideBySide, error) {
 	if one.Kind != other.Kind {
-		return SideBySide{}, refusef(BadQuestion, "a %s quota and a %s quota cannot be compared: ask both with the same quota_kind", one.Kind, other.Kind)
+		return SideBySide{}, refusef(BadQuestion, "%s and %s quotas cannot be compared: ask both with the same quota_kind", one.Kind, other.Kind)
 	}
 	one = a.withOrigin(one)
 	if other.Origin == "" {

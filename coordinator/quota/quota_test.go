@@ -311,7 +311,7 @@ func TestCompare(t *testing.T) {
 		t.Errorf("moved %v", moved)
 	}
 	_, err = a.Compare(question(384, 1), question(384, 1, process))
-	wantRefusal(t, err, quota.BadQuestion, "are no two of a kind")
+	wantRefusal(t, err, quota.BadQuestion, "allocator and process quotas cannot be compared")
 }
 
 // TestWrongQuestions: a code and a sentence for each.

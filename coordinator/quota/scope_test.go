@@ -5,6 +5,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -41,7 +42,8 @@ func TestNewestTextOfACommandAnswers(t *testing.T) {
 // has free says nothing of its total.
 func TestCardTotalIsTorchs(t *testing.T) {
 	total := 143771 * proto.MiB
-	for free, want := range map[proto.Bytes]proto.Bytes{143156 * proto.MiB: 143156 * proto.MiB, 100 * proto.GiB: total} {
+	listed, _ := cards.Lookup("H200")
+	for free, want := range map[proto.Bytes]proto.Bytes{143156 * proto.MiB: 143156 * proto.MiB, 100 * proto.GiB: listed.Usable} {
 		record := certified(quotatest.Cell(100, 1, 0), proto.GiB, 1)
 		run := &record.Runs[0]
 		run.Card.Total, run.Meters.DeviceTotal, run.Meters.DeviceFreeBefore = total, &total, &free
@@ -81,9 +83,9 @@ func TestBorrowedAnswerLendsNoMemory(t *testing.T) {
 	a, _ := carried(t)
 	a.Carried = true
 	q := question(384, 1, anyOrigin)
-	q.GPU = "A100"
+	q.GPU = "Unlisted 9000"
 	_, err := a.ReplicasOn(q, 0)
-	wantRefusal(t, err, quota.BadQuestion, "give card_memory_bytes")
+	wantRefusal(t, err, quota.BadQuestion, "give card_memory")
 	q.GPU, q.Driver = "H200", "999.1"
 	if r, err := a.ReplicasOn(q, 0); err != nil || r.Replicas != 12 || r.At.BorrowedFor == "" {
 		t.Errorf("the same card under another driver holds %d: %v", r.Replicas, err)

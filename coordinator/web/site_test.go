@@ -45,7 +45,7 @@ func TestSignIn(t *testing.T) {
 		t.Errorf("a stranger gets %d to %q, want %q", turned.status, turned.header.Get("Location"), want)
 	}
 	form := func(token, next string) string { return url.Values{"token": {token}, "next": {next}}.Encode() }
-	if got := n.ask("POST", "/sign-in", form("wrong", "/"), nil); got.status != http.StatusUnauthorized || got.header.Get("Set-Cookie") != "" || !strings.Contains(got.body, "this token is unknown here") {
+	if got := n.ask("POST", "/sign-in", form("wrong", "/"), nil); got.status != http.StatusUnauthorized || got.header.Get("Set-Cookie") != "" || !strings.Contains(got.body, "this token is unknown") {
 		t.Errorf("a wrong token gets %d %q", got.status, got.body)
 	}
 	good := form(n.token.Reveal(), "/?a=b")

@@ -31,7 +31,7 @@ func TestConfigCheck(t *testing.T) {
 			}
 		}
 	}
-	check("", 0, "ok +queue +takes", "ok +coordinator a +not started; can run here")
+	check("", 0, "ok +queue +streams, batches and consumers work", "ok +coordinator a +not started; can run here")
 	check("--agent --json", 0, `"accepts these credentials"`)
 	check("--id z", 2, `no coordinator "z"`)
 	me := &fleet.Coordinators[0]

@@ -197,7 +197,7 @@ func metricsAreServed(t *testing.T, w *world) {
 // up, and what was not cancelled is left alone.
 func cancelMidway(t *testing.T, w *world) {
 	w.gate.close()
-	lengths := []string{"--set", "axes.seq_len=192,320", "--set", "axes.batch=1", "--set", "include=[]", "--set", "exclude=[]"}
+	lengths := []string{"--set", "axes.seq_len=160,320", "--set", "axes.batch=1", "--set", "include=[]", "--set", "exclude=[]"}
 	reply := ask[coordinator.SubmitReply](w, append([]string{"matrix", "submit", smallMatrix, "--origin", "simulated"}, lengths...)...)
 	if reply.New != 4 {
 		t.Fatalf("the matrix has %d new cells", reply.New)

@@ -257,7 +257,7 @@ func TestLeaderKilled(t *testing.T) {
 		t.Fatal("no remaining replica is a follower")
 	}
 	// A follower passes writes on.
-	other := "axes.seq_len=192,320"
+	other := "axes.seq_len=160,320"
 	for _, n := range []int{2, 0} { // new at first, known then
 		s := w.cli("matrix", "submit", smallMatrix, "--origin", "simulated", "--set", other, "--set", "include=[]", "--set", "exclude=[]", "--set", "axes.batch=1",
 			"--set", "axes.driver="+RecordedDriver, "--server", follower, "--json")
