@@ -202,7 +202,7 @@ func TestPoolsThatTheFileDoesNotName(t *testing.T) {
 		t.Fatal(err)
 	}
 	stdout, stderr, code := fleetctl(t, "trace", "boundary", path)
-	if code != exitcode.OK || !strings.Contains(stdout, "at most   1534 MiB") || !strings.Contains(stdout, "while the graphs are alive") {
+	if code != exitcode.OK || !strings.Contains(stdout, "at most     1534 MiB") || !strings.Contains(stdout, "while the graphs are alive") {
 		t.Errorf("exit %d\n%s%s", code, stdout, stderr)
 	}
 }

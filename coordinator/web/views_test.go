@@ -91,7 +91,7 @@ func testAnswers(b *browser, n *node) {
 		b.Errorf("the shared address shows %s, the API says %d", got, want.Card)
 	}
 	question.Del("seq_len")
-	question.Set("quota_bytes", strconv.FormatInt(int64(24*proto.GiB), 10))
+	question.Set("card_memory", "RTX 5090")
 	question.Set("quota_kind", "device")
 	largest, err := client.MaxSeqLen(b.Context(), question)
 	if err != nil {
@@ -102,7 +102,7 @@ func testAnswers(b *browser, n *node) {
 	}
 	b.text(`document.querySelector("[data-typed=seq_len]").select()`)
 	b.do(chromedp.Focus("[data-typed=seq_len]"), chromedp.KeyEvent("9001"))
-	b.until("a typed length beyond the slider's end", `location.search.includes("seq_len=9001") && !!document.querySelector("#need .refused")`)
+	b.until("a typed length beyond the slider's end", `location.search.includes("seq_len=9001") && document.querySelector("#need").innerText.includes("This does not fit")`)
 	b.noErrors("asking")
 }
 
@@ -113,7 +113,7 @@ func testStream(b *browser, n *node) {
 		b.Fatal(err)
 	}
 	b.do(chromedp.Navigate(n.server.URL + "/?seq_len=130"))
-	if said := b.text(`document.querySelector("#need").innerText`); !strings.Contains(said, "one input in a process of its own") {
+	if said := b.text(`document.querySelector("#need").innerText`); !strings.Contains(said, "one input per process") {
 		b.Errorf("the answer does not say what it is for: %s", said)
 	}
 	b.do(chromedp.Focus(`#need a[href^="/stream"]`), chromedp.KeyEvent(kb.Enter))
@@ -140,7 +140,7 @@ func testCompareByKeyboard(b *browser, n *node) {
 	b.until("the comparison", `document.querySelector("h1").innerText === "changed: context +40 MiB"`)
 	reach("L384 B1")
 	b.do(chromedp.KeyEvent(kb.Enter))
-	b.until("the cell", `document.querySelector("h1").innerText.includes("L384 B1")`)
+	b.until("the cell", `document.querySelector("h1").innerText.includes("length 384, batch 1")`)
 	b.noErrors("comparing")
 }
 

@@ -224,7 +224,7 @@ func TestAnswers(t *testing.T) {
 			if !errors.Is(err, tc.want) || !strings.Contains(err.Error(), tc.text) || !strings.Contains(err.Error(), tc.code) {
 				t.Errorf("%v", err)
 			}
-			if tc.want == trace.ErrClockSkew && !strings.Contains(err.Error(), "there 2031-03-04T05:06:07Z") {
+			if tc.want == trace.ErrClockSkew && !strings.Contains(err.Error(), "S3 server time 2031-03-04T05:06:07Z") {
 				t.Errorf("it does not show the store's time: %v", err)
 			}
 		})
