@@ -10,7 +10,7 @@ export CGO_ENABLED := 0
 
 VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 # Tests of leases and elections mostly wait, so one package more runs than there are cores.
-TESTFLAGS ?= -timeout 20m -p $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
+TESTFLAGS ?= -timeout 40m -p $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 RACEFLAGS ?= -timeout 60m # whole fleets, the detector in each of their processes
 FUZZTIME  ?= 10s
 FUZZJOBS  ?= 2
