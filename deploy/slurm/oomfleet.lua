@@ -265,6 +265,16 @@ local function check_settings(env, commands, settings)
 end
 
 -- hook is the folder of the Python file that sets a cap in bytes under any torch.
+-- Returns the row with only the variables that are marked for use with the import hook.
+-- The others are for older plugins, and an older table has no marked ones.
+local function select_variables(row)
+	local selected = { row[1], row[2] }
+	for i = 3, #row do
+		selected[#selected + 1] = row[i]:match("^OOMFLEET_HOOK_(.+)$")
+	end
+	return #selected > 2 and selected or row
+end
+
 local function set_variables(env, row, hook)
 	for i = 3, #row do
 		local variable, value = row[i]:match("^([^=]+)=(.*)$")
@@ -302,7 +312,7 @@ local function apply(job, partitions, folder, conf)
 	for field, value in pairs(fields) do
 		job[field] = value
 	end
-	set_variables(job.environment, row, given(head[5], ""))
+	set_variables(job.environment, select_variables(row), given(head[5], ""))
 	gpu.items[gpu.at] = gpu.prefix .. gres
 	job.tres_per_node = table.concat(gpu.items, ",")
 	return "--gres=" .. gres .. ", " .. row[2]

@@ -32,6 +32,10 @@ type SlurmTable struct {
 	text    strings.Builder
 }
 
+// hookPrefix marks the variables for a plugin that loads the import hook: it sets only
+// these, without the prefix. An older plugin caps the job with the unmarked ones.
+const hookPrefix = "OOMFLEET_HOOK_"
+
 // builtinMark ends the sentence of a row that no fleet has answered.
 const builtinMark = "; from built-in data"
 
@@ -54,8 +58,9 @@ func (h SlurmHeader) Ranges(step int) (ranges []string) {
 
 // AddAnswer adds the row of a length or range, and reports whether it has a quota.
 func (t *SlurmTable) AddAnswer(lengths string, r quota.Recommendation, o Options) bool {
-	s, err := Enforce(r, o, true)
-	if err != nil {
+	s, err := New(r, o)
+	withHook, errHook := Enforce(r, o, true)
+	if err := cmp.Or(errHook, err); err != nil {
 		t.AddRefusal(lengths, err)
 		return false
 	}
@@ -65,6 +70,9 @@ func (t *SlurmTable) AddAnswer(lengths string, r quota.Recommendation, o Options
 	}
 	for _, v := range s.Vars {
 		row = append(row, v.Name+"="+v.Value)
+	}
+	for _, v := range withHook.Vars {
+		row = append(row, hookPrefix+v.Name+"="+v.Value)
 	}
 	for _, d := range r.Drivers {
 		if t.Drivers[d.Driver].CarriedFrom == "" {
