@@ -9,7 +9,7 @@ import (
 
 // TestManualIsReadInAnHour bounds the manual's words, as wc -w counts them.
 func TestManualIsReadInAnHour(t *testing.T) {
-	limits := map[string]int{"README.md": 800, "CONTRIBUTING.md": 600}
+	limits := map[string]int{"README.md": 700, "CONTRIBUTING.md": 600}
 	total := 0
 	for file, text := range load(t).documents() {
 		words := len(strings.Fields(text))
