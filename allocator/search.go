@@ -54,8 +54,12 @@ func (p *Program) Search(o SweepOptions, budget Budget) (SearchResult, error) {
 	if allowed := max(budget.Ops, int64(budget.Replays)*s.replayOps); s.leastPaths*s.replayOps <= allowed {
 		exact := *b
 		exact.meter = &meter{most: 2 * opSteps * allowed, mostKept: searchStatesBytes, stop: o.Stop}
-		full, err := exact.run()
-		if !errors.Is(err, ErrTooMuchWork) && !errors.Is(err, ErrTooManyReplays) {
+		switch full, err := exact.runByPools(); {
+		case errors.Is(err, errManyStates):
+			// Without shared states a sweep is no faster than the sampler, whose work
+			// is not lost if the budget runs out. So the sampler gets what is left.
+			s.budget.Ops = max(budget.Ops, 2*allowed-exact.meter.work/opSteps)
+		case !errors.Is(err, ErrTooMuchWork) && !errors.Is(err, ErrTooManyReplays):
 			full.Uncapped = result.Uncapped
 			return SearchResult{SweepResult: full}, err
 		}

@@ -20,10 +20,10 @@ var (
 	// refused: the settings themselves forbid every allocation.
 	ErrUncapped = errors.New("the job runs out of memory even without a cap")
 	// ErrStopped is returned by a sweep that SweepOptions.Stop ended.
-	ErrStopped = errors.New("the sweep was stopped")
+	ErrStopped = errors.New("the quota search was stopped")
 	// ErrTooManyReplays is returned by a sweep that would take more replays
 	// than SweepOptions.MaxReplays. No partial map is given.
-	ErrTooManyReplays = errors.New("the sweep takes too many replays")
+	ErrTooManyReplays = errors.New("the quota search takes too many replays")
 )
 
 // Sweep maps the outcome of a trace over all quotas. It is Compile followed by
@@ -74,7 +74,7 @@ func (p *Program) prepareSweep(o *SweepOptions, m *meter) (*sweeps, SweepResult,
 		return nil, SweepResult{SelfCheckMismatches: check.Mismatches}, nil
 	}
 	if p.oomAt >= 0 {
-		return nil, SweepResult{}, fmt.Errorf("the recording ends in an out-of-memory at event %d: record without a quota", p.oomAt)
+		return nil, SweepResult{}, fmt.Errorf("the recording ends in an out-of-memory error at event %d: record without a quota", p.oomAt)
 	}
 	if o.Settings.ZeroFraction {
 		return nil, SweepResult{}, ErrUncapped
@@ -95,14 +95,19 @@ func (p *Program) prepareSweep(o *SweepOptions, m *meter) (*sweeps, SweepResult,
 
 // run maps every quota, pool by pool where the program allows it.
 func (b *sweeps) run() (SweepResult, error) {
-	if b.p.divisible(&b.o.Settings) {
-		b.pools = newPools(b.p, &b.o.Settings, b.meter)
-	}
-	result, err := b.all()
+	result, err := b.runByPools()
 	if errors.Is(err, errManyStates) { // without them it takes longer, and little memory
 		return b.fewerStates()
 	}
 	return result, err
+}
+
+// runByPools is run, but fails with errManyStates if the pools take too much memory.
+func (b *sweeps) runByPools() (SweepResult, error) {
+	if b.p.divisible(&b.o.Settings) {
+		b.pools = newPools(b.p, &b.o.Settings, b.meter)
+	}
+	return b.all()
 }
 
 // sweeps are the sweeps of one program under all layouts.

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,13 +28,18 @@ func BenchmarkTrace(b *testing.B) {
 	const shuffled = "testdata/shuffled-s3.parquet"
 	compareTraceRuns(b, "what-if, 40 shuffled steps", runTrace(b, *fleetctl, "what-if", shuffled), runTrace(b, *beside, "what-if", shuffled))
 
-	ragged := writeRaggedSnapshot(b, 1000)
-	short := runTrace(b, *fleetctl, "boundary", ragged)
-	compareTraceRuns(b, "boundary, 1000 generated steps", short, runTrace(b, *beside, "boundary", ragged))
+	// The order of the steps decides how many quotas take a replay of their own:
+	// 288 with seed 1, 22 with seed 2 and 89 with seed 3.
+	var short []traceRun
+	for seed := 1; seed <= 3; seed++ {
+		ragged := writeRaggedSnapshot(b, drawLengths(b, seed, 1000))
+		short = append(short, runTrace(b, *fleetctl, "boundary", ragged))
+		compareTraceRuns(b, fmt.Sprint("boundary, 1000 generated steps, seed ", seed), short[seed-1], runTrace(b, *beside, "boundary", ragged))
+	}
 
-	long := runTrace(b, *fleetctl, "boundary", writeRaggedSnapshot(b, 10_000))
-	fmt.Printf("boundary, 10000 generated steps: %.2f processor-seconds (%.1f times 1000 steps), %d MiB\n",
-		long.cpuSeconds, long.cpuSeconds/short.cpuSeconds, long.peakMiB)
+	long := runTrace(b, *fleetctl, "boundary", writeRaggedSnapshot(b, drawLengths(b, 1, 10_000)))
+	fmt.Printf("boundary, 10000 generated steps, seed 1: %.2f processor-seconds (%.1f times 1000 steps), %d MiB\n",
+		long.cpuSeconds, long.cpuSeconds/short[0].cpuSeconds, long.peakMiB)
 }
 
 type traceRun struct {
@@ -80,9 +84,19 @@ func runTrace(b *testing.B, program, command, file string) traceRun {
 	return traceRun{(state.UserTime() + state.SystemTime()).Seconds(), state.SysUsage().(*syscall.Rusage).Maxrss >> 10, answer}
 }
 
+// drawLengths uses Python's generator, so that a PyTorch script with the same seed has the same batches.
+func drawLengths(b *testing.B, seed, steps int) (lengths []int64) {
+	script := fmt.Sprintf("import random; random.seed(%d); print([random.randint(64, 1024) for _ in range(%d)])", seed, steps)
+	out, err := exec.CommandContext(b.Context(), "python3", "-c", script).Output()
+	if err := errors.Join(err, json.Unmarshal(out, &lengths)); err != nil {
+		b.Fatal(err)
+	}
+	return lengths
+}
+
 // raggedRequests returns the allocations and frees of an invented training run with
 // dynamic padding. Addresses only tell the tensors apart.
-func raggedRequests(steps int) (events []allocator.Event) {
+func raggedRequests(lengths []int64) (events []allocator.Event) {
 	add := func(tensor int, size int64, actions ...allocator.Action) {
 		for _, action := range actions {
 			events = append(events, allocator.Event{Action: action, Addr: uint64(tensor), Size: size})
@@ -92,9 +106,7 @@ func raggedRequests(steps int) (events []allocator.Event) {
 	for w := range 200 {
 		add(weights+w, 16<<20, allocator.Alloc)
 	}
-	random := rand.New(rand.NewPCG(2, 2))
-	for range steps {
-		length := 64 + random.Int64N(961)
+	for _, length := range lengths {
 		widths := slices.Repeat([]int64{4, 2048, 6144, 32 * length, 2048, 8192}, 20)
 		for i, width := range widths {
 			add(i, 8*length*width, allocator.Alloc)
@@ -108,8 +120,8 @@ func raggedRequests(steps int) (events []allocator.Event) {
 	return events
 }
 
-func writeRaggedSnapshot(b *testing.B, steps int) string {
-	program, err := allocator.Compile(raggedRequests(steps))
+func writeRaggedSnapshot(b *testing.B, lengths []int64) string {
+	program, err := allocator.Compile(raggedRequests(lengths))
 	if err != nil {
 		b.Fatal(err)
 	}
