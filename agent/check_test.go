@@ -45,7 +45,7 @@ func TestBrokenCardCostsOneAttempt(t *testing.T) {
 		f.lies(2)
 		f.noReport()
 		says := f.says()
-		if want := "the card fails its check: AcceleratorError: CUDA error: uncorrectable ECC error encountered"; says.State != proto.AgentQuarantined || says.Reason != want || says.Task != "" {
+		if want := "the GPU failed its health check: AcceleratorError: CUDA error: uncorrectable ECC error encountered"; says.State != proto.AgentQuarantined || says.Reason != want || says.Task != "" {
 			t.Errorf("says %+v", says)
 		}
 		var pauses []time.Duration

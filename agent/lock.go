@@ -26,7 +26,7 @@ func lockFolder(dir string) (*os.File, error) {
 		return lock, nil
 	case errors.Is(err, syscall.EWOULDBLOCK):
 		lock.Close() //nolint:errcheck // nothing was written
-		return nil, fmt.Errorf("work folder %s %w: end that one, or give this one a card and a --work-dir of its own", dir, errInUse)
+		return nil, fmt.Errorf("work folder %s %w: stop that one, or give this one a card and a --work-dir of its own", dir, errInUse)
 	default:
 		lock.Close() //nolint:errcheck // nothing was written
 		return nil, fmt.Errorf("lock %s: %w", path, err)

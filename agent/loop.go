@@ -139,10 +139,10 @@ func (a *Agent) clear(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return nil
 	case err != nil:
-		return fmt.Errorf("the card fails its check: %w", err)
+		return fmt.Errorf("the GPU failed its health check: %w", err)
 	}
 	a.suspect = false
-	a.log.Info("the card passes its check")
+	a.log.Info("the GPU passed its health check")
 	return nil
 }
 

@@ -32,7 +32,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		peak: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "oomfleet_agent_peak_reserved_bytes",
 			Help: "Peak reserved bytes of recordings.", Buckets: prometheus.ExponentialBuckets(1<<30, 2, 9)}),
 		faults: prometheus.NewCounter(prometheus.CounterOpts{Name: "oomfleet_agent_faults_total",
-			Help: "Times the agent put itself into quarantine."}),
+			Help: "Times the agent stopped taking tasks because its GPU seemed faulty (quarantine)."}),
 		leaseFailures: prometheus.NewCounter(prometheus.CounterOpts{Name: "oomfleet_agent_lease_failures_total",
 			Help: "Lease renewals that failed."}),
 		deliveryFailures: prometheus.NewCounter(prometheus.CounterOpts{Name: "oomfleet_agent_delivery_failures_total",

@@ -188,7 +188,7 @@ func (o *outbox) read(name string) (entry, error) {
 	p := entry{Result: l.Result}
 	switch r := l.Result; {
 	case r.Protocol != proto.Version:
-		return entry{}, fmt.Errorf("result of protocol %d, this build speaks %d", r.Protocol, proto.Version)
+		return entry{}, fmt.Errorf("the saved result has protocol version %d, but this build uses %d", r.Protocol, proto.Version)
 	case r.Agent == "" || nameOf(r) != name:
 		return entry{}, errors.New("result does not name its task and agent")
 	}

@@ -55,7 +55,7 @@ func (d *Domain) holds(c cell) error {
 	case c.partial() && !d.Partial:
 		return fmt.Errorf("the last chunk has %d of %d rows, but all recordings have full chunks: record a length that is not a multiple of the chunk size", c.lastRows(), c.chunk)
 	case c.lastRows() < shortestChunk && c.chunk >= shortestChunk:
-		return fmt.Errorf("the last chunk has a single row, for which PyTorch runs different operations")
+		return fmt.Errorf("length times batch size leaves a single row in the last chunk; PyTorch runs different operations for that, which were not recorded")
 	}
 	return nil
 }

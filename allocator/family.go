@@ -9,7 +9,7 @@ import (
 var (
 	// ErrSequencesDiffer is returned when recordings of one workload do not do
 	// the same operations, so that none of them says what another length does.
-	ErrSequencesDiffer = errors.New("the recordings do different things")
+	ErrSequencesDiffer = errors.New("the recordings do not run the same sequence of operations")
 	// ErrTooFewTraces is returned when the recordings agree but do not
 	// determine every size; the text says what to record.
 	ErrTooFewTraces = errors.New("too few recordings")
@@ -17,7 +17,7 @@ var (
 	// 3 (2 with chunks) in the length and affine in the batch.
 	ErrNotPolynomial = errors.New("allocation sizes do not follow the length or batch size")
 	// ErrOutOfDomain is returned for a cell that the recordings say nothing of.
-	ErrOutOfDomain = errors.New("outside the range of the memory model")
+	ErrOutOfDomain = errors.New("the memory model cannot predict this length, batch or chunk size")
 )
 
 // Recording is a trace of one cell, recorded without a limit. Chunk 0 is no

@@ -211,7 +211,7 @@ func (d *pieceDoc) piece(room *int) (*piece, error) {
 		p.domain.recorded = append(p.domain.recorded, cell{c[0], c[1], d.Chunk})
 	}
 	if d.Base < 0 || d.Base >= len(d.Recorded) || len(d.Tested) != 2 || d.Chunk < 0 {
-		return nil, fmt.Errorf("the base, the tests or the chunk size are missing")
+		return nil, fmt.Errorf("a required field is missing (base, tests or chunk size)")
 	}
 	p.base, p.domain.Tested, p.domain.partialTested = p.domain.recorded[d.Base], d.Tested[0], d.Tested[1]
 	if p.base.seqLen < 1 || p.base.batch < 1 {

@@ -8,7 +8,7 @@ import (
 
 // ErrTooMuchWork is returned where a trace, though it is well formed, takes more
 // work than any recording of a real program was seen to come near.
-var ErrTooMuchWork = errors.New("the trace takes too much work")
+var ErrTooMuchWork = errors.New("the trace is too complex to analyze")
 
 // meter counts the work of one sweep, replay or comparison, and ends it. A step
 // is about a nanosecond or a few: an op, a block or a range that is gone over,

@@ -54,7 +54,7 @@ func (k *kept) bytes() int {
 }
 
 // errManyStates ends the work of pools whose states take too much memory.
-var errManyStates = errors.New("the pools have too many large states to keep")
+var errManyStates = errors.New("the quota search reached its limit on host memory")
 
 // statesBytes bounds what the states and nodes of both pools take.
 const statesBytes = 1 << 30

@@ -180,7 +180,7 @@ func (c *compiler) step(events []Event, i int) (skip int, err error) {
 			return 0, fmt.Errorf("more than %d segments at once", maxSegments)
 		}
 		if e.Action == SegmentAlloc && !c.lying.place(span{e.Addr, e.Size}) {
-			return 0, fmt.Errorf("a segment on top of another")
+			return 0, fmt.Errorf("the segment overlaps another")
 		}
 		c.p.segments = append(c.p.segments, recorded{span: span{e.Addr, e.Size}, given: c.given})
 		c.p.ranges = c.p.ranges || e.Action == SegmentMap

@@ -8,7 +8,7 @@ import (
 
 // ErrNoSeries is returned for a program in which no size grows with the length:
 // nothing tells its loading from its work.
-var ErrNoSeries = errors.New("no allocation of the program depends on the length")
+var ErrNoSeries = errors.New("none of the job's allocations depends on the sequence length")
 
 // Series replays a process that loads its model once and then works through inputs
 // of several lengths. A recording shows one input, so its parts are told apart by
@@ -97,7 +97,7 @@ func (s *Series) seriesOf(f *Family) *Series {
 // ReplayInputs is Replay for inputs whose batch sizes differ.
 func (s *Series) ReplayInputs(inputs []SeriesInput, o SeriesOptions) (SeriesResult, error) {
 	if len(inputs) == 0 {
-		return SeriesResult{}, fmt.Errorf("%w: a series of no lengths", ErrOutOfDomain)
+		return SeriesResult{}, fmt.Errorf("%w: the list of lengths is empty", ErrOutOfDomain)
 	}
 	if o.Settings.ZeroFraction {
 		return SeriesResult{}, ErrUncapped

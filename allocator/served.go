@@ -6,7 +6,7 @@ import (
 )
 
 // ErrNotRefused is returned by Served for a recording in which nothing was refused.
-var ErrNotRefused = errors.New("the recording has no out-of-memory")
+var ErrNotRefused = errors.New("the recording has no out-of-memory error")
 
 // Served returns a recording up to its first out-of-memory, as if there had been
 // room: without what was given back to the driver for it, and with the request

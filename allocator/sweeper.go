@@ -68,7 +68,7 @@ func (s *sweeper) overhead() int64 {
 func (s *sweeper) walk() error {
 	first := s.replay(noQuota)
 	if s.meter.over() {
-		return s.meter.gaveUp("to map quotas, from the first")
+		return s.meter.gaveUp("to start the quota search")
 	}
 	if first.OOM {
 		return ErrUncapped
@@ -91,7 +91,7 @@ func (s *sweeper) walk() error {
 		}
 		r := s.replay(max(quota-s.overhead(), 1))
 		if s.meter.over() {
-			return s.meter.gaveUp(fmt.Sprintf("to map quotas down from %d bytes", quota))
+			return s.meter.gaveUp(fmt.Sprintf("to search the quotas below %d bytes", quota))
 		}
 		low := s.lowest(quota)
 		s.note(low, r)

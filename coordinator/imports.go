@@ -44,7 +44,7 @@ func (c *Coordinator) Import(ctx context.Context, models []proto.Coefficients) (
 		}
 		key := registry.KeyOf(m)
 		if slices.ContainsFunc(sets[key], func(o proto.Coefficients) bool { return o.Target == m.Target }) {
-			return ImportReply{}, &RefusedError{Why: fmt.Sprintf("coefficients %d of %d: their group has the target %s twice", i+1, len(models), m.Target)}
+			return ImportReply{}, &RefusedError{Why: fmt.Sprintf("coefficients %d of %d: the same group has two formulas for %s memory", i+1, len(models), m.Target)}
 		}
 		sets[key] = append(sets[key], m)
 	}

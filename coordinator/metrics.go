@@ -30,13 +30,13 @@ type metrics struct {
 func newMetrics(reg Registry, trouble *troubles) *metrics {
 	return &metrics{
 		results:        metric.Counters("results_total", "Results accepted by this node as the leader, by outcome.", "outcome", texts(proto.Outcomes())...),
-		late:           metric.Counter("results_late_total", "Results that matched no open task: doubled, cancelled, or under an old fence."),
-		unreadable:     metric.Counter("reports_dropped_total", "Reports that could not be decoded or were larger than the registry takes."),
-		foreign:        metric.Counter("results_foreign_total", "Results whose sender may not speak for that agent, or is of another stack than the task."),
-		collections:    metric.Counters("collections_total", "Looks for garbage in the trace store by this node as the leader, by what came of it.", "result", collectDone, collectDry, collectRefused, collectFailed),
+		late:           metric.Counter("results_late_total", "Results that were ignored because their task was already finished, cancelled or reissued."),
+		unreadable:     metric.Counter("reports_dropped_total", "Results that were dropped because they could not be decoded or were too large."),
+		foreign:        metric.Counter("results_foreign_total", "Results that were rejected because they named another agent, or came from another GPU or driver than the task's."),
+		collections:    metric.Counters("collections_total", "Garbage collection runs on the trace store, by result.", "result", collectDone, collectDry, collectRefused, collectFailed),
 		removedObjects: metric.Counters("collected_objects_total", "Objects that this node removed from the trace store, by kind.", "kind", texts(trace.ObjectKinds())...),
 		removedBytes:   metric.Counter("collected_bytes_total", "Bytes that this node removed from the trace store."),
-		examined:       metric.Counter("plan_examined_total", "Cells, and lengths and batches of their families, that this node's planner looked at."),
+		examined:       metric.Counter("plan_examined_total", "Cells that this coordinator examined to decide what to run next."),
 		replica:        newReplica(reg), troubles: trouble,
 	}
 }

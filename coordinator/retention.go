@@ -175,7 +175,7 @@ func (c *Coordinator) collect(ctx context.Context, r CollectRequest) (Collection
 	var all []trace.StoredObject
 	for o, err := range c.retention.garbage.Objects(ctx) {
 		if err != nil {
-			return Collection{}, fmt.Errorf("look for garbage: %w", err)
+			return Collection{}, fmt.Errorf("look for unused objects: %w", err)
 		}
 		all = append(all, o)
 	}

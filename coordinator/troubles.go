@@ -60,7 +60,7 @@ type troubles struct {
 
 func newTroubles(now func() time.Time) *troubles {
 	return &troubles{now: now, at: map[Part]Trouble{}, desc: prometheus.NewDesc("oomfleet_part_refuses",
-		"1 while this node as the leader cannot use a part of the fleet that work waits for, by part; the status says why.", []string{"part"}, nil)}
+		"1 while sweeps wait because the leader cannot use a service, by part; fleetctl matrix status says why.", []string{"part"}, nil)}
 }
 
 // note takes what came of asking a part for something. What ended with ctx says

@@ -50,7 +50,7 @@ func (g *group) assess(m *Model) {
 		m.Notes = append(slices.Clone(m.Notes), fmt.Sprintf("only batch %d was fitted: predictions for other batch sizes are untested", m.Domain.Batch[0]))
 	}
 	if text := m.Misses(); text != "" {
-		m.Notes = append(slices.Clone(m.Notes), text+"; another operation may set the peak there")
+		m.Notes = append(slices.Clone(m.Notes), text+"; a different operation may cause the peak at that size")
 	}
 	m.Measured = measuredOf(g.points, m.Target)
 }

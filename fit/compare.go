@@ -155,7 +155,7 @@ func Compare(before, after Side, opts CompareOptions) (Comparison, error) {
 		return Comparison{}, err
 	}
 	if opts.Margin < 0 {
-		return Comparison{}, fmt.Errorf("%w: a margin of %d bytes", ErrBadPoint, opts.Margin)
+		return Comparison{}, fmt.Errorf("%w: the margin of %d bytes is invalid", ErrBadPoint, opts.Margin)
 	}
 	for _, s := range []Side{before, after} {
 		if err := s.validate(); err != nil {
@@ -188,7 +188,7 @@ func (s Side) validate() error {
 			return fmt.Errorf("%w: boundary %+v", ErrBadPoint, b)
 		}
 		if b.Limits != s.Boundaries[0].Limits {
-			return fmt.Errorf("%w: boundaries of two kinds of quota", ErrBadPoint)
+			return fmt.Errorf("%w: the two sides use different kinds of quota", ErrBadPoint)
 		}
 	}
 	return nil

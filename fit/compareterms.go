@@ -113,7 +113,7 @@ func (c *comparer) terms() {
 		c.average("modules", c.samples(modulesOf))
 		return
 	}
-	c.note("context was not measured on both sides: the term includes the context and loaded kernels")
+	c.note("the CUDA context was not measured separately in both sweeps, so the context term includes loaded kernels")
 	c.average("context", outside)
 }
 
@@ -122,7 +122,7 @@ func (c *comparer) base() Target {
 	for _, t := range []Target{Allocated, Reserved, Process} {
 		if has(c.samples(direct(t, "").read)) {
 			if t != Allocated {
-				c.note("allocated was not measured on both sides: the terms of %s include tensor memory as well", t)
+				c.note("allocated memory was not measured in both sweeps, so the changes in %s memory include tensor memory as well", t)
 			}
 			return t
 		}
@@ -184,7 +184,7 @@ func (c *comparer) activations(base Target, weighed bool) {
 	}
 	chosen, settled := explain(cells, n, c.confidence)
 	if !settled && chosen.dof > 0 && n.dof > 0 {
-		c.note("the change of %s does not follow length and batch smoothly: compare it cell by cell", base)
+		c.note("the change in %s memory does not follow length and batch smoothly: compare it cell by cell", base)
 		n = noise{variance: chosen.rss / float64(chosen.dof), dof: float64(chosen.dof), resolution: n.resolution}
 	}
 	for _, name := range growing {

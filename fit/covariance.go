@@ -31,9 +31,9 @@ func notCovariance(names []string, cov [][]float64) string {
 			allowed := math.Sqrt(cov[i][i]) * math.Sqrt(cov[j][j])
 			switch up, low := cov[j][i], cov[i][j]; {
 			case math.Abs(up-low) > asymmetry*allowed:
-				return fmt.Sprintf("the covariance of %s and %s is %v in row %d and %v in row %d, but they must be equal", names[j], names[i], up, j+1, low, i+1)
+				return fmt.Sprintf("the covariance matrix is not symmetric: the entry for %s and %s is %v in row %d and %v in row %d", names[j], names[i], up, j+1, low, i+1)
 			case math.Abs(low) > (1+asymmetry)*allowed:
-				return fmt.Sprintf("the covariance of %s and %s is %v, and their variances allow %v at the most", names[j], names[i], low, allowed)
+				return fmt.Sprintf("the covariance matrix is invalid: the entry for %s and %s is %v, and their variances allow %v at the most", names[j], names[i], low, allowed)
 			case allowed > 0:
 				scaled.SetSym(i, j, (up/2+low/2)/allowed)
 			}
@@ -55,5 +55,5 @@ func notCovariance(names []string, cov [][]float64) string {
 			guilty = append(guilty, name)
 		}
 	}
-	return fmt.Sprintf("its covariance gives a sum of %s a negative variance", strings.Join(guilty, ", "))
+	return fmt.Sprintf("the covariance matrix is invalid: it gives a sum of %s a negative variance", strings.Join(guilty, ", "))
 }

@@ -117,7 +117,7 @@ func (g *group) checkWeights() {
 }
 
 func (g *group) dropWeights(format string, args ...any) {
-	g.note("weights conflict: %s are stated, but %s; the weights were fitted instead",
+	g.note("weights conflict: %s are stated, but %s; their size was estimated from the peaks instead",
 		inUnits(float64(g.weights)), fmt.Sprintf(format, args...))
 	g.weights = 0
 }

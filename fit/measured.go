@@ -82,6 +82,6 @@ func (m Model) Misses() string {
 	if m.ResidualMaxRel <= misfit || m.Worst.SeqLen == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the terms miss a measured %s peak by %.1f %%: %s at L%d B%d, where the formula gives %s", m.Target, 100*m.ResidualMaxRel,
+	return fmt.Sprintf("the fitted formula misses a measured %s peak by %.1f %%: %s at L%d B%d, where it gives %s", m.Target, 100*m.ResidualMaxRel,
 		inUnits(float64(m.Worst.Measured)), m.Worst.SeqLen, m.Worst.Batch, inUnits(float64(m.Worst.Predicted)))
 }

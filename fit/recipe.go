@@ -64,7 +64,7 @@ func (g *group) direct(t Target) recipe {
 		return r
 	}
 	if !g.tellsChunks() {
-		r.notes = append(r.notes, fmt.Sprintf("with chunks of %d and fewer than two batches of two lengths each, the chunks' memory cannot be separated, and is included in BL and BL2", g.points[0].Chunk))
+		r.notes = append(r.notes, fmt.Sprintf("too few runs with chunks of %d to estimate the chunks' memory separately, so the terms for length (BL) and length squared (BL2) include it; measure two lengths at each of two batch sizes", g.points[0].Chunk))
 		return r
 	}
 	r.names = append(r.names, "CL", "CL2")
@@ -100,7 +100,7 @@ func (g *group) whole(t Target) recipe {
 	if g.weights == 0 {
 		r := direct(t, "weights")
 		if t != Allocated {
-			r.notes = []string{string(t) + " was fitted alone: its constant (weights) includes cached memory, the CUDA context and all other fixed memory"}
+			r.notes = []string{string(t) + " memory was fitted alone, so the term for weights also includes cached memory, the CUDA context and all other fixed memory"}
 		}
 		return r
 	}
@@ -113,7 +113,7 @@ func (g *group) whole(t Target) recipe {
 	r.fixed = []Term{metered("weights", []int64{weights})}
 	r.least = 2
 	if t != Allocated {
-		r.notes = []string{string(t) + " was fitted alone: its constant (" + r.names[0] + ") includes all fixed memory beyond the weights; add allocated peaks for better predictions of long inputs"}
+		r.notes = []string{string(t) + " memory was fitted alone, so the constant term (" + r.names[0] + ") includes all fixed memory beyond the weights; add allocated peaks for better predictions of long inputs"}
 	}
 	return r
 }
@@ -125,7 +125,7 @@ func slack() recipe {
 		target: Reserved, on: Allocated, least: 2, loaded: true,
 		read:  difference(Allocated, Reserved),
 		names: []string{"slack", "BL", "BL2"},
-		notes: []string{"the BL and BL2 terms of reserved include the allocator's unused cache; those of allocated do not"},
+		notes: []string{"in the formula for reserved memory, the terms for length (BL) and length squared (BL2) include the allocator's unused cache"},
 	}
 }
 
@@ -139,7 +139,7 @@ func (g *group) outside() recipe {
 	}
 	if len(g.context) == 0 {
 		r.names = []string{"context"}
-		r.notes = []string{"context was not measured: the context term includes loaded kernels (modules)"}
+		r.notes = []string{"the CUDA context was not measured separately, so the context term includes loaded kernels (modules)"}
 		return r
 	}
 	// Each point's own context is subtracted; the fixed term is their middle.

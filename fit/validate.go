@@ -8,7 +8,7 @@ import (
 )
 
 // ErrBadModel is returned for a model that nothing can be asked of.
-var ErrBadModel = errors.New("the model cannot be used")
+var ErrBadModel = errors.New("the fitted formula is invalid")
 
 // maxAxis is a length or batch, and maxDOF a number of runs, that no fit comes
 // near to.
@@ -30,7 +30,7 @@ func (m Model) Validate() error {
 	}
 	for name, r := range map[string][2]int{"lengths": m.Domain.SeqLen, "batches": m.Domain.Batch} {
 		if r[0] < 1 || r[1] < r[0] || r[1] > maxAxis {
-			return bad("its domain has %s %d to %d, but must be within 1 to %d", name, r[0], r[1], maxAxis)
+			return bad("it covers %s %d to %d, but the range must be within 1 to %d", name, r[0], r[1], maxAxis)
 		}
 	}
 	if m.Confidence != 0 && !(m.Confidence >= 0.5 && m.Confidence <= 0.999) {
@@ -68,7 +68,7 @@ func badTerms(terms []Term) string {
 	for _, t := range terms {
 		switch {
 		case !slices.Contains(termNames(), t.Name):
-			return fmt.Sprintf("a term %.80q is not known", t.Name)
+			return fmt.Sprintf("it has the unknown term %.80q", t.Name)
 		case seen[t.Name]:
 			return fmt.Sprintf("the term %s appears twice", t.Name)
 		case !amounts(t.Lo, t.Value, t.Hi) || t.Lo > t.Value || t.Value > t.Hi:
@@ -94,7 +94,7 @@ func (c Component) wrong() string {
 	}
 	for _, w := range c.Noise {
 		if !amounts(w.Rel, w.Bytes, w.Unseen) || w.DOF < 1 || w.DOF > maxDOF {
-			return "its noise is negative, not a number, or has no degrees of freedom"
+			return "its estimate of measurement noise is negative, not a number, or has no degrees of freedom"
 		}
 	}
 	return ""
@@ -102,12 +102,12 @@ func (c Component) wrong() string {
 
 func (s Set) wrong() string {
 	if len(s.Values) != len(s.Names) || len(s.Cov) != len(s.Names) {
-		return fmt.Sprintf("it has %d names, %d values and %d rows of covariance", len(s.Names), len(s.Values), len(s.Cov))
+		return fmt.Sprintf("it has %d names, %d values and %d rows of covariance, but these counts must be equal", len(s.Names), len(s.Values), len(s.Cov))
 	}
 	for i, name := range s.Names {
 		switch {
 		case !slices.Contains(termNames(), name):
-			return fmt.Sprintf("a term %.80q is not known", name)
+			return fmt.Sprintf("it has the unknown term %.80q", name)
 		case slices.Contains(s.Names[:i], name):
 			return fmt.Sprintf("the term %s appears twice", name)
 		case len(s.Cov[i]) != len(s.Names):

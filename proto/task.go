@@ -90,10 +90,10 @@ func (t Task) Keeps(o Outcome, m Meters) bool {
 func (t Task) Validate() error {
 	var errs []error
 	if t.Protocol != Version {
-		errs = append(errs, fmt.Errorf("protocol %d, this build speaks %d", t.Protocol, Version))
+		errs = append(errs, fmt.Errorf("the task has protocol version %d, but this build uses %d", t.Protocol, Version))
 	}
 	if t.ID == "" || t.Fence == 0 {
-		errs = append(errs, errors.New("no id or no fence"))
+		errs = append(errs, errors.New("the task has no id or no fencing token"))
 	}
 	if t.CellID != t.Cell.ID() {
 		errs = append(errs, fmt.Errorf("cell id %.80s does not match the cell", t.CellID))

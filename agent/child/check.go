@@ -21,7 +21,7 @@ func (p *Prober) Check(ctx context.Context) error {
 		return err
 	}
 	if why := failing(seen.Evidence); why != "" {
-		return fmt.Errorf("%s; look at nvidia-smi -q and dmesg, and reset the card or take it out", why)
+		return fmt.Errorf("%s; check nvidia-smi -q and dmesg, and reset the card or take it out of service", why)
 	}
 	return nil
 }
@@ -36,7 +36,7 @@ func failing(e proto.Evidence) string {
 	}
 	switch {
 	case e.TimedOut:
-		return "it comes to no end, in phase " + phase
+		return "the test computation timed out in phase " + phase
 	case e.Exception != "" || e.Message != "":
 		text, _, _ := strings.Cut(strings.TrimPrefix(e.Exception+": "+e.Message, ": "), "\n")
 		if text = printable([]byte(text)); len(text) > most {
@@ -46,9 +46,9 @@ func failing(e proto.Evidence) string {
 	case e.OutputFinite != nil && *e.OutputFinite:
 		return ""
 	case e.OutputFinite != nil:
-		return "its numbers are not finite"
+		return "the test computation returned NaN or infinity"
 	case e.Signal != "":
-		return fmt.Sprintf("it ends by signal %s, in phase %s", e.Signal, phase)
+		return fmt.Sprintf("the test computation was killed by signal %s in phase %s", e.Signal, phase)
 	}
-	return "it ends without a word, in phase " + phase
+	return "the test computation exited without a message in phase " + phase
 }

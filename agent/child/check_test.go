@@ -11,15 +11,15 @@ import (
 // TestCheck: one sentence says why a card fails, and the next run is well where
 // the runner is.
 func TestCheck(t *testing.T) {
-	const advice = "; look at nvidia-smi -q and dmesg, and reset the card or take it out"
+	const advice = "; check nvidia-smi -q and dmesg, and reset the card or take it out of service"
 	for how, want := range map[string]string{
 		"hello":          "",
 		"check-pass":     "",
 		"check-ecc":      "AcceleratorError: CUDA error: uncorrectable ECC error encountered" + advice,
-		"check-infinite": "its numbers are not finite" + advice,
+		"check-infinite": "the test computation returned NaN or infinity" + advice,
 		"check-crash":    "it ends by signal killed, in phase load" + advice,
-		"check-mute":     "it ends without a word, in phase load" + advice,
-		"check-hang":     "it comes to no end, in phase ", // how far it came in a second is the machine's
+		"check-mute":     "the test computation exited without a message in phase load" + advice,
+		"check-hang":     "the test computation timed out in phase ", // how far it came in a second is the machine's
 		"check-die":      "ended in the middle of a run",
 		"check-garbage":  "broke the protocol",
 	} {

@@ -67,7 +67,7 @@ func steersCommand(name string) bool {
 func refuseCommandEnv(env map[string]string) string {
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		if steersCommand(name) {
-			return name + " changes what a command runs, a cell may not set it: put it into the command"
+			return name + " changes what a command runs, so a matrix may not set it: put it into the command"
 		}
 	}
 	return ""

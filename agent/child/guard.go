@@ -92,7 +92,7 @@ func (g *guard) start(command []string) error {
 	// Started by hand, descriptors 3 and 4 may be the Go runtime's own.
 	var stat unix.Stat_t
 	if err := unix.Fstat(lifelineFD, &stat); err != nil || stat.Mode&unix.S_IFMT != unix.S_IFIFO {
-		return errors.New("descriptor 4 is no pipe: a guard is started by an agent only")
+		return errors.New("file descriptor 4 is not a pipe: this internal command is started by an agent only")
 	}
 	unix.CloseOnExec(lifelineFD)
 	path, err := exec.LookPath(command[0])

@@ -196,7 +196,7 @@ func (s *sampler) finish(e *proto.Evidence) {
 		select {
 		case seen = <-s.result:
 		case <-timer.C:
-			seen.err = errors.New("the meter does not answer")
+			seen.err = errors.New("reading GPU memory use from the driver timed out")
 		}
 	}
 	if s.before != nil {
@@ -224,6 +224,6 @@ func (s *sampler) finish(e *proto.Evidence) {
 		missing("neighbours", err.Error())
 	}
 	if e.Meters.ProcessPeak == nil && s.started {
-		missing("process_peak_bytes", "the driver shows no memory of the run's process, and the runner knows none")
+		missing("process_peak_bytes", "neither the driver nor the job reported how much GPU memory the process used")
 	}
 }

@@ -46,7 +46,7 @@ func orphans(t *tree, began uint64) ([]process, error) {
 			continue
 		}
 		if began == 0 {
-			return nil, errors.New("the run's start is not known")
+			return nil, errors.New("the start time of the job's process is not known")
 		}
 		ofOlder := false
 		for at := p; at.pid != 0 && at.pid != t.hello.PID; at = byPID[at.parent] {

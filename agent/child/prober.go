@@ -108,7 +108,7 @@ func (p *Prober) ensure(ctx context.Context) error {
 		p.stuck = nil
 	}
 	if p.tree != nil && !p.tree.idle() {
-		p.cfg.Log.Warn("runner ended or spoke between runs: starting another")
+		p.cfg.Log.Warn("the runner exited or sent unexpected output while idle, restarting it")
 		if err := p.kill(); err != nil {
 			return err
 		}
@@ -119,7 +119,7 @@ func (p *Prober) ensure(ctx context.Context) error {
 			return fmt.Errorf("read the card: %w", err)
 		}
 		if p.tree != nil && id != p.identity {
-			p.cfg.Log.Info("card or driver changed: starting the runner anew", "was", p.identity, "is", id)
+			p.cfg.Log.Info("the GPU or driver changed, restarting the runner", "was", p.identity, "is", id)
 			if err := p.kill(); err != nil {
 				return err
 			}
@@ -153,7 +153,7 @@ func (p *Prober) start(ctx context.Context) error {
 	}
 	switch {
 	case errors.Is(err, errTimeout):
-		return fmt.Errorf("runner %s said nothing for %v, last output: %s: run it by hand to see what it waits for",
+		return fmt.Errorf("runner %s printed nothing for %v, last output: %s: run it by hand to see what it waits for",
 			p.commandLine(), p.cfg.Timing.Hello, orNothing(lastLine(printable(t.stderr.bytes()))))
 	case errors.Is(err, io.EOF):
 		return p.startFailure(t)
@@ -170,16 +170,16 @@ func (p *Prober) checkHello(event runner.Event) error {
 		case e.Protocol != runner.Protocol:
 			return fmt.Errorf("runner %s speaks protocol %d and this agent %d: use the runner that came with this build", p.commandLine(), e.Protocol, runner.Protocol)
 		case e.Simulated && (e.GPU == "" || e.Driver == "" || e.UUID == "" || e.TotalBytes <= 0):
-			return &violation{errors.New("a simulated runner's hello needs gpu, driver, uuid and total_bytes")}
+			return &violation{errors.New("a simulated runner's startup message needs gpu, driver, uuid and total_bytes")}
 		case !e.Simulated && p.cfg.Meter == nil:
-			return errors.New("a runner of a real GPU needs a meter: start the agent with the gpu prober")
+			return errors.New("this runner uses a real GPU, but the agent cannot read GPU memory use: start the agent without --sim")
 		}
 		p.tree.hello = e
 		return nil
 	case *runner.Fault:
 		return errors.New(e.Message)
 	default:
-		return &violation{fmt.Errorf("first event is %T, not a hello", event)}
+		return &violation{fmt.Errorf("first event is %T, not the startup message", event)}
 	}
 }
 
@@ -189,7 +189,7 @@ func (p *Prober) startFailure(t *tree) error {
 		return fmt.Errorf("runner %s could not be started (%s): install it or name another interpreter with --python",
 			p.cfg.Command[0], strings.TrimPrefix(lastLine(printable(t.stderr.bytes())), "guard: "))
 	}
-	return fmt.Errorf("runner %s ended before it said hello: %s: run it by hand to see more", p.commandLine(), t.exitReason())
+	return fmt.Errorf("runner %s exited during startup: %s: run it by hand to see more", p.commandLine(), t.exitReason())
 }
 
 // kill ends the present runner. After an error its tree is stuck.

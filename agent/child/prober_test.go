@@ -44,7 +44,7 @@ func TestBrokenRunnersAreFaults(t *testing.T) {
 		command []string
 		want    []string
 	}{
-		"exits at once":     {how: "exit", want: []string{"ended before it said hello", "status 3", "ImportError: libfoo.so", "by hand"}},
+		"exits at once":     {how: "exit", want: []string{"exited during startup", "status 3", "ImportError: libfoo.so", "by hand"}},
 		"says nothing":      {how: "silent", want: []string{"said nothing for 1s"}},
 		"talks garbage":     {how: "garbage", want: []string{"broke the protocol", `\x7fELF`}},
 		"says why itself":   {how: "fault", want: []string{"python cannot import torch: install it there"}},

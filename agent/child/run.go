@@ -113,7 +113,7 @@ func (p *Prober) explainFailure(r *run, cause error) error {
 }
 
 // errOverdue is returned when a run was killed for its time and did not end.
-var errOverdue = errors.New("run does not end after kill")
+var errOverdue = errors.New("the job is still running after SIGKILL")
 
 // run is the state of one run.
 type run struct {
@@ -239,7 +239,7 @@ func (r *run) take(event runner.Event) (over bool, err error) {
 	case *runner.Exited:
 		return true, r.exit(e)
 	case *runner.Hello:
-		return true, &violation{errors.New("a second hello")}
+		return true, &violation{errors.New("it sent its startup message twice")}
 	}
 	return false, nil
 }

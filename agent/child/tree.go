@@ -191,7 +191,7 @@ func (t *tree) next(ctx context.Context, timeout <-chan time.Time) (runner.Event
 }
 
 // errTimeout is what next returns when its time is up.
-var errTimeout = errors.New("no event in time")
+var errTimeout = errors.New("timed out waiting for the runner")
 
 // violation is a breach of the protocol by the runner.
 type violation struct{ err error }
@@ -208,7 +208,7 @@ func (t *tree) exitReason() string {
 		last = lastLine(printable(t.stdout.bytes()))
 	}
 	if last == "" {
-		return how + ", without a word"
+		return how + ", with no output"
 	}
 	return fmt.Sprintf("%s, last output: %s", how, last)
 }
@@ -218,7 +218,7 @@ func exitOf(state *os.ProcessState) (how string, killed bool) {
 	status, ok := state.Sys().(syscall.WaitStatus)
 	switch {
 	case ok && status.Signaled():
-		return "its guard was " + status.Signal().String(), true
+		return "its supervisor process was " + status.Signal().String(), true
 	case state.ExitCode() > exitSignal:
 		return "it was ended by signal: " + syscall.Signal(state.ExitCode()-exitSignal).String(), false
 	default:

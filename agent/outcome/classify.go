@@ -81,9 +81,9 @@ func (run Run) classifyEnded() (proto.Outcome, string) {
 	output := "finite output"
 	switch {
 	case e.OutputFinite == nil:
-		output = "output that nobody judged"
+		output = "output that was not checked"
 	case !*e.OutputFinite:
-		return proto.OutcomeWrongOutput, "the run ended, but its output is not finite; parameters: " + sentenceOr(proto.EnvString(e.Dtypes), "types unknown")
+		return proto.OutcomeWrongOutput, "the run finished, but its output is not finite (NaN or infinity); parameters: " + sentenceOr(proto.EnvString(e.Dtypes), "types unknown")
 	case e.Message != "":
 		output += " that " + excerpt(e.Message)
 	}
@@ -114,12 +114,12 @@ func (run Run) overdrawn() string {
 	held, total := max(orZero(m.PeakReserved), orZero(m.PeakAllocated)), orZero(m.DeviceTotal)
 	switch {
 	case total > 0 && held > total:
-		return fmt.Sprintf("the run held %s on a card of %s; %s", pretty(held), pretty(total), spills)
+		return fmt.Sprintf("the run used %s on a card that has only %s; %s", pretty(held), pretty(total), spills)
 	case run.Task.Quota == 0 || held <= run.Task.Quota+run.Evidence.NeighbourMoved:
 	case kind == proto.QuotaDevice:
-		return fmt.Sprintf("the run held %s where %s were free; %s", pretty(held), pretty(run.Task.Quota), spills)
+		return fmt.Sprintf("the run used %s although only %s were free; %s", pretty(held), pretty(run.Task.Quota), spills)
 	case kind == proto.QuotaProcess:
-		return fmt.Sprintf("the run held %s under a process quota of %s: check why MPS limits nothing on this agent", pretty(held), pretty(run.Task.Quota))
+		return fmt.Sprintf("the run used %s under a process quota of %s: check why MPS does not enforce its limit on this agent", pretty(held), pretty(run.Task.Quota))
 	}
 	return ""
 }
@@ -134,7 +134,7 @@ func (run Run) classifyFailed() (proto.Outcome, string) {
 	text := telling(raw)
 	switch {
 	case e.HostOOMKills > 0:
-		return proto.OutcomeHostMemory, fmt.Sprintf("the host's kernel killed %d processes of the agent's group for their memory", e.HostOOMKills)
+		return proto.OutcomeHostMemory, fmt.Sprintf("the kernel killed %d processes in the agent's cgroup because the host's memory ran out", e.HostOOMKills)
 	case e.Exception == proto.ExceptionCaughtOOM:
 		return run.classifyCaught()
 	case r.Kind == KindHostOOM || r.Kind == KindHostOOMKill:
@@ -142,7 +142,7 @@ func (run Run) classifyFailed() (proto.Outcome, string) {
 	case r.Kind == KindEnvFault:
 		return run.classifyFault(raw)
 	case r.Kind == KindBogus:
-		return proto.OutcomeCrash, "the request is no size that a tensor can have, which is a bug in the job: " + text
+		return proto.OutcomeCrash, "the job requested an impossible tensor size, which is a bug in the job: " + text
 	case r.Kind != KindNotOOM && e.NeighbourMoved > neighbourMargin:
 		return proto.OutcomeCrowded, fmt.Sprintf("ran out of memory while other processes took or freed %s of the card's memory", pretty(e.NeighbourMoved))
 	case r.Kind != KindNotOOM:

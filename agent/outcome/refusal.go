@@ -15,9 +15,9 @@ func (run Run) classifyRefusal(r Reading, text string) (proto.Outcome, string) {
 	}
 	switch r.Kind {
 	case KindNoSize, KindNCCL, KindXLA, KindTF:
-		return proto.OutcomeOOMOutside, "out of memory outside the caching allocator, to be confirmed: " + text
+		return proto.OutcomeOOMOutside, "out of memory outside the caching allocator (another run will check this): " + text
 	case KindMaybe:
-		return proto.OutcomeOOMOutside, "this error may be caused by running out of memory, to be confirmed: " + text
+		return proto.OutcomeOOMOutside, "this error may be caused by running out of memory (another run will check this): " + text
 	case KindHostSpill:
 		return proto.OutcomeAgentFault, "more was allocated than the card has; " + spills
 	}
@@ -130,7 +130,7 @@ func (run Run) underDeviceQuota(r Reading) (proto.Outcome, string) {
 }
 
 func unexplained(run Run, r Reading) (proto.Outcome, string) {
-	return proto.OutcomeOOMOutside, "out of memory although the reported sizes should fit, to be confirmed: " + run.numbers(r)
+	return proto.OutcomeOOMOutside, "out of memory although the reported sizes should fit (another run will check this): " + run.numbers(r)
 }
 
 // shared reports whether other processes held memory that may have made the

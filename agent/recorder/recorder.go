@@ -189,7 +189,7 @@ func ParseReport(text []byte) (Report, error) {
 		return r, fmt.Errorf("read the report of a recorded process: %.300w", err)
 	}
 	if r.PID <= 0 || strings.ContainsAny(r.Snapshot, "/\x00") {
-		return r, errors.New("read the report of a recorded process: it names no process, or a file elsewhere")
+		return r, errors.New("read the report of a recorded process: it has no process id, or names a file outside its folder")
 	}
 	return r, nil
 }

@@ -105,8 +105,8 @@ func ParseFlags(args []string) (Config, error) {
 	var c Config
 	flags := flag.NewFlagSet("simrunner", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
-	flags.StringVar(&c.Driver, "driver", "", "driver to present; another than the recorded one ends in "+SyntheticSuffix)
-	flags.Func("context-offset", "bytes that a synthetic driver's context takes more", func(text string) (err error) {
+	flags.StringVar(&c.Driver, "driver", "", "driver version to simulate; any but the recorded one must end in "+SyntheticSuffix)
+	flags.Func("context-offset", "extra bytes that the CUDA context takes under a synthetic driver", func(text string) (err error) {
 		digits, negative := strings.CutPrefix(text, "-")
 		c.ContextOffset, err = proto.ParseBytes(digits)
 		if negative {

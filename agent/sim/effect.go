@@ -72,7 +72,7 @@ func understand(req runner.Request) (environment, *rejection) {
 		known := effects()
 		i := slices.IndexFunc(known, func(k effect) bool { return k.name == name && k.value == value && (k.everywhere || plain) })
 		if i < 0 {
-			return e, unsupported("the effect of %s=%s was not recorded for %s: a simulated agent runs the allocator's own variables, and %s",
+			return e, unsupported("the effect of %s=%s was not recorded for %s: a simulated agent supports only the allocator's own variables, and %s",
 				name, value, strings.ReplaceAll(traceName(req.SeqLen, req.Batch, req.ChunkSize), "_", " "), knownEffects())
 		}
 		e.effect.context += known[i].context

@@ -73,7 +73,7 @@ func load(seqLen, batch, chunk int) (r recording, found bool, err error) {
 	}
 	outside, known := r.meta.OutsideAllocator()
 	if !known || len(r.events) <= loadEvents {
-		return recording{}, true, fmt.Errorf("recording %s is not whole: %d events, process peak %v", name, len(r.events), r.meta.ProcessPeak)
+		return recording{}, true, fmt.Errorf("recording %s is incomplete: %d events, process peak %v", name, len(r.events), r.meta.ProcessPeak)
 	}
 	r.outside = outside
 	return r, true, nil

@@ -132,7 +132,7 @@ func (w *world) walk(req runner.Request, step proto.Bytes) (way, error) {
 		}
 	}
 	if !found.pass[len(found.pass)-1] {
-		return way{}, fmt.Errorf("fails under %v, which is what it reserves without a quota", top)
+		return way{}, fmt.Errorf("runs out of memory under %v, although it reserves no more than that without a quota", top)
 	}
 	return found, nil
 }

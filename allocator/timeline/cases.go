@@ -44,7 +44,7 @@ func (r *Run) Cases(set allocator.Settings, stop func() bool) (Map, error) {
 	case errors.Is(err, allocator.ErrTooManyReplays), errors.Is(err, allocator.ErrTooMuchWork):
 		return Map{}, fmt.Errorf("%w: %w", ErrManyPaths, err)
 	case err != nil:
-		return Map{}, fmt.Errorf("map the run over all quotas: %w", err)
+		return Map{}, fmt.Errorf("replay the run under all quotas: %w", err)
 	}
 	for _, v := range m.Map {
 		m.Cases = append(m.Cases, Case{From: v.From, To: v.To, Course: r.Under(set, v.From, stop)})
@@ -59,7 +59,7 @@ func (r *Run) Cases(set allocator.Settings, stop func() bool) (Map, error) {
 func (r *Run) Edges(set allocator.Settings, stop func() bool) (allocator.SweepResult, error) {
 	m, err := r.program.Sweep(allocator.SweepOptions{Settings: set, Recorded: r.recorded, DeviceTotal: r.total, MaxWork: mostEffort, Stop: stop})
 	if err != nil {
-		return m, fmt.Errorf("find the edges: %w", err)
+		return m, fmt.Errorf("find the boundary: %w", err)
 	}
 	return m, nil
 }

@@ -59,10 +59,10 @@ func (t *Term) auditTasks(ctx context.Context) error {
 	}
 	for _, pool := range slices.Sorted(maps.Keys(stale)) {
 		if err := t.Queue.Remove(ctx, pool, stale[pool]); err != nil {
-			return fmt.Errorf("remove closed tasks: %w", err)
+			return fmt.Errorf("remove finished and cancelled tasks: %w", err)
 		}
 		t.metrics.removed.Add(float64(len(stale[pool])))
-		t.Log.Info("closed tasks removed from the queue", "tasks", len(stale[pool]))
+		t.Log.Info("finished and cancelled tasks removed from the queue", "tasks", len(stale[pool]))
 	}
 	inWork := len(waiting)+len(lost) > 0
 	if pending > 0 {

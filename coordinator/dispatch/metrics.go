@@ -18,11 +18,11 @@ func newMetrics(agents func() []proto.AgentInfo) *metrics {
 	return &metrics{
 		issued: metric.Counters("tasks_issued_total", "Tasks issued by this node as the leader, by kind.", "kind",
 			string(proto.TaskRecord), string(proto.TaskProbe)),
-		republished: metric.Counter("audit_republished_total", "Open tasks that were not in the queue and that the audit published again."),
-		removed:     metric.Counter("audit_removed_total", "Closed tasks that the audit took out of the queue."),
-		stopped:     metric.Counter("tasks_stopped_total", "Tasks that agents were told not to run any more, as they were cancelled."),
+		republished: metric.Counter("audit_republished_total", "Unfinished tasks that were missing from the queue and were published again."),
+		removed:     metric.Counter("audit_removed_total", "Finished or cancelled tasks that were still in the queue and were removed."),
+		stopped:     metric.Counter("tasks_stopped_total", "Cancelled tasks that agents were told to stop."),
 		held: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: metric.Namespace, Name: "tasks_held",
-			Help: "Open tasks that this node as the leader keeps out of the queue until more of their pool's are done."}),
+			Help: "Tasks that the leader holds back until the queue for their GPU and driver has room."}),
 		announced: newAnnounced(agents),
 	}
 }
@@ -40,9 +40,9 @@ type announced struct {
 
 func newAnnounced(agents func() []proto.AgentInfo) *announced {
 	return &announced{agents,
-		prometheus.NewDesc("oomfleet_agent_info", "1 for each agent that is announced, by its card, stack and state; on the leader.",
+		prometheus.NewDesc("oomfleet_agent_info", "1 for each online agent, by GPU, software versions and state; reported by the leader.",
 			[]string{"agent", "origin", "gpu", "driver", "state"}, nil),
-		prometheus.NewDesc("oomfleet_agents", "Agents that are announced, by origin and state; on the leader.", []string{"origin", "state"}, nil)}
+		prometheus.NewDesc("oomfleet_agents", "Online agents, by origin and state; reported by the leader.", []string{"origin", "state"}, nil)}
 }
 
 // Describe implements prometheus.Collector.

@@ -37,11 +37,11 @@ func Open(programs []byte) (registry.View, error) {
 		Coefficients: map[registry.GroupKey]*registry.CoefficientSet{}, Programs: map[registry.FamilyKey]*registry.Program{}}
 	var d document
 	if err := json.Unmarshal(documents, &d); err != nil {
-		return view, fmt.Errorf("read what was measured: %w", err)
+		return view, fmt.Errorf("read the built-in measurements: %w", err)
 	}
 	var family allocator.Family
 	if err := json.Unmarshal(programs, &family); err != nil && programs != nil {
-		return view, fmt.Errorf("read the allocation programs: %w", err)
+		return view, fmt.Errorf("read the built-in memory models: %w", err)
 	}
 	digest := trace.DigestOf(programs)
 	for _, c := range d.Cells {
@@ -54,7 +54,7 @@ func Open(programs []byte) (registry.View, error) {
 	for _, c := range d.Coefficients {
 		group, err := json.Marshal(c.Group)
 		if err != nil {
-			return view, fmt.Errorf("read what was measured: %w", err)
+			return view, fmt.Errorf("read the built-in measurements: %w", err)
 		}
 		key := registry.GroupKey{Origin: c.Origin, QuotaKind: c.QuotaKind, Group: string(group)}
 		if view.Coefficients[key] == nil {

@@ -145,7 +145,7 @@ func elsewhere(rec *registry.Record, l ledger, c claim) miss {
 	if rec.Prediction.Lesson != nil || c.says != fails || c.quota != rec.Prediction.Boundary.Boundary-gridOf(rec.Cell) || peak == 0 || l.verdict(a) != fails {
 		return miss{}
 	}
-	m := miss{at: a, seen: fails, why: fmt.Sprintf("predicted boundary %s; the test run at %s ran out of memory as expected, but not at the predicted peak of %s", rec.Prediction.Boundary.Boundary, c.quota, peak)}
+	m := miss{at: a, seen: fails, why: fmt.Sprintf("predicted boundary %s; the test run at %s ran out of memory as expected, but its peak memory differed from the predicted %s", rec.Prediction.Boundary.Boundary, c.quota, peak)}
 	if refusedAt(rec, c.quota, peak) || learn(rec, m) == nil {
 		return miss{}
 	}

@@ -96,7 +96,7 @@ func (c claim) contradicted(b proto.Bytes, seen string) string {
 	if c.says == fails {
 		said = "out of memory"
 	}
-	return fmt.Sprintf("predicted boundary %s and %s at %s; the test run gave: %s", b, said, c.quota, seen)
+	return fmt.Sprintf("the prediction was wrong: predicted boundary %s and %s at %s; the test run gave: %s", b, said, c.quota, seen)
 }
 
 func sentences(first, second string) string {

@@ -61,7 +61,7 @@ func unusable(p proto.Prediction) string {
 	case p.Refused != "":
 		return "no prediction: " + p.Refused
 	case p.Boundary.Boundary <= 0:
-		return "no quota is predicted to pass"
+		return "the job is predicted to run out of memory under every quota"
 	}
 	return ""
 }

@@ -25,7 +25,7 @@ func (pr *Predictor) Fit(ctx context.Context, f plan.Fit) error {
 	})
 	if err != nil {
 		pr.metrics.fits.WithLabelValues(fitRefused).Inc()
-		pr.Log.Info("group has no coefficients", "group", key.Group, "quota_kind", key.QuotaKind, "origin", key.Origin,
+		pr.Log.Info("no memory formula could be fitted for this group of cells", "group", key.Group, "quota_kind", key.QuotaKind, "origin", key.Origin,
 			"recordings", len(records), "why", err)
 		return nil
 	}

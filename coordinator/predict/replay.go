@@ -39,7 +39,7 @@ func (pr *Predictor) Replay(ctx context.Context, r plan.Replay) error {
 		var reply registry.Reply
 		reply, err = pr.Registry.Propose(ctx, registry.Command{SetPrediction: &registry.SetPrediction{Key: r.Key, Prediction: prediction}})
 		if err == nil && reply.Refused != "" {
-			pr.Log.Debug("prediction came too late", "cell", r.Key.Cell, "why", reply.Refused)
+			pr.Log.Debug("discarded a prediction: the cell changed while it was computed", "cell", r.Key.Cell, "why", reply.Refused)
 		}
 	}
 	switch {
@@ -49,7 +49,7 @@ func (pr *Predictor) Replay(ctx context.Context, r plan.Replay) error {
 		pr.metrics.replays.WithLabelValues(replayFailed).Inc()
 	case prediction.Refused != "":
 		pr.metrics.replays.WithLabelValues(replayRefused).Inc()
-		pr.Log.Info("replay refused to predict", "cell", r.Key.Cell, "program", r.Program, "why", prediction.Refused)
+		pr.Log.Info("cannot predict the boundary from this recording", "cell", r.Key.Cell, "program", r.Program, "why", prediction.Refused)
 	default:
 		pr.metrics.replays.WithLabelValues(replayPredicted).Inc()
 		pr.Log.Debug("boundary predicted", "cell", r.Key.Cell, "program", r.Program, "boundary", int64(prediction.Boundary.Boundary))

@@ -84,7 +84,7 @@ func (t *Term) note(ctx context.Context, err error, job string) {
 	if t.failures++; t.failures == 1 {
 		level = slog.LevelWarn
 	}
-	t.Log.Log(ctx, level, "job failed, it will be tried again", "job", job, "error", err)
+	t.Log.Log(ctx, level, "background computation failed, will retry", "job", job, "error", err)
 }
 
 // Done gives a function for each job that has ended; whoever receives it calls it.

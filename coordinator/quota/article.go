@@ -22,13 +22,13 @@ func (d *draft) rules() []Rule {
 		// 11/10, rounded up: no float decides a byte.
 		out = append(out, d.rule(ruleReserved, peak+(peak+9)/10, fmt.Sprintf("%s %s", basis, peak)))
 	} else {
-		d.note("what the rule %q asks for is not known: no reserved peak", ruleReserved)
+		d.note("the rule of thumb %q cannot be compared: the peak of reserved memory is not known", ruleReserved)
 	}
 	if weights := d.weights(); weights > 0 {
 		asks := weights + (proto.Bytes(d.SeqLen)*8*proto.GiB+255)/256 + 8*proto.GiB
 		out = append(out, d.rule(ruleWeights, asks, fmt.Sprintf("weights %s; ignores batch size", weights)))
 	} else {
-		d.note("what the rule %q asks for is not known: no weights were measured", ruleWeights)
+		d.note("the rule of thumb %q cannot be compared: the size of the weights was not measured", ruleWeights)
 	}
 	return out
 }

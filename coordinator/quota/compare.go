@@ -43,7 +43,7 @@ func (a Adviser) Compare(one, other Question) (SideBySide, error) {
 		other.Origin = one.Origin
 	}
 	if one.Origin != other.Origin {
-		return SideBySide{}, refusef(BadQuestion, "what is %s and what is %s are never subtracted from each other: ask both with the same origin, or ask twice", one.Origin, other.Origin)
+		return SideBySide{}, refusef(BadQuestion, "%s and %s numbers cannot be compared: ask for both with the same origin", one.Origin, other.Origin)
 	}
 	out := SideBySide{Stamp: a.At}
 	var err error

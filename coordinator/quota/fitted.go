@@ -55,10 +55,10 @@ func (d *draft) take(b bound) {
 		Detail: fmt.Sprintf("%s peak fitted to %d recordings, lengths %d to %d, batches %d to %d; worst residual %.2f %%", c.Target, c.Points,
 			c.Domain.SeqLen[0], c.Domain.SeqLen[1], c.Domain.Batch[0], c.Domain.Batch[1], 100*c.ResidualMaxRel)})
 	if room := b.Survive - d.Predicted; !b.Extrapolated && room > d.Predicted/10 {
-		d.note("the upper bound is %s above what the fit expects, because few runs are near this size; measure this length and batch to narrow it", room.RoundDown(proto.MiB))
+		d.note("the upper bound is %s above the best estimate, because few runs are near this size; measure this length and batch to narrow it", room.RoundDown(proto.MiB))
 	}
 	if b.Extrapolated {
-		d.note("EXTRAPOLATED: %s; the formula may be wrong there, and the risk is not known", d.outsideOf(c.Domain))
+		d.note("EXTRAPOLATED: %s; the formula may be wrong there, and the risk of running out of memory is not known", d.outsideOf(c.Domain))
 		d.Risk = nil
 	}
 }

@@ -29,9 +29,9 @@ const (
 func (d *draft) addMargin(program, layout bool) {
 	switch {
 	case program:
-		d.widen(layoutMargin, "the address layout is unknown")
+		d.widen(layoutMargin, "the addresses that the driver will assign are unknown")
 	case layout:
-		d.widen(layoutMargin, "the boundary depends on the address layout")
+		d.widen(layoutMargin, "the boundary depends on the addresses that the driver assigns")
 	}
 }
 
@@ -70,7 +70,7 @@ func (d *draft) margins() {
 	}
 	d.coverVariants()
 	if wider, of := d.widest(); wider > d.Survive {
-		d.widen(wider-d.Survive, fmt.Sprintf("the widest of %d recordings of this cell needs %s", of, wider))
+		d.widen(wider-d.Survive, fmt.Sprintf("the largest of %d recordings of this cell needs %s", of, wider))
 	}
 	if d.q.limitsProcess() {
 		d.widen(outsideMargin, "memory outside PyTorch varies from run to run")
@@ -169,13 +169,13 @@ func (d *draft) done() (Recommendation, error) {
 // told adds to the amounts what a reader must know of them. The error is a *Refusal.
 func (d *draft) told() (Recommendation, error) {
 	if d.Survive <= 0 || d.Quota <= 0 {
-		return Recommendation{}, refusef(NotCovered, "what the %s says comes to %d bytes, which no run can have: its evidence is wrong, record the cell again", d.Basis, int64(d.Quota))
+		return Recommendation{}, refusef(NotCovered, "the stored %s gives an impossible quota of %d bytes: record the cell again", d.Basis, int64(d.Quota))
 	}
 	if d.outside.recordings > 0 {
 		d.Outside = d.outside.most
 	}
 	if set, i := d.coefficients(); set != nil && d.Basis != BasisCoefficients && d.Stream == nil && !inside(set.Models[i].Domain, d.q) {
-		d.note("%s; the answer rests on other evidence (%s)", d.outsideOf(set.Models[i].Domain), d.Basis)
+		d.note("%s; the answer uses other data instead (%s)", d.outsideOf(set.Models[i].Domain), d.Basis)
 	}
 	if d.Needs = d.needs(); d.Card == 0 {
 		d.note("the reserve is not known: no recording shows how much memory the process uses outside PyTorch")

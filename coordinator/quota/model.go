@@ -32,7 +32,7 @@ func ModelOf(c proto.Coefficients) (fit.Model, error) {
 		m = own
 	}
 	if err := m.Validate(); err != nil {
-		return m, fmt.Errorf("cannot be asked: %w", err)
+		return m, fmt.Errorf("cannot be used for a prediction: %w", err)
 	}
 	return m, nil
 }

@@ -70,7 +70,7 @@ func (o outside) translation(from, to proto.QuotaKind) *Translation {
 func (d *draft) measured() {
 	o := d.outside
 	d.Evidence = append(d.Evidence, Evidence{What: "overhead", Bytes: o.most, Index: o.newest.Index, AgeSeconds: d.age(o.newest.AppliedTime),
-		Detail: "process peak less reserved peak, the most of any recording here"})
+		Detail: "process peak minus reserved peak; the largest among the recordings"})
 }
 
 // fromOtherKind is the same cell's boundary under another kind of quota.
@@ -115,7 +115,7 @@ func (d *draft) fromOtherKind() bool {
 	if d.expandable() {
 		d.widen(expandableMargin, "expandable segments may reserve beyond an allocator quota")
 	}
-	d.note("translated from the %s quota of the same cell, with what was measured outside the allocator; not verified under a %s quota", best.Cell.QuotaKind, d.q.Kind)
+	d.note("converted from the %s quota of the same cell, using the measured memory outside the allocator; not verified under a %s quota", best.Cell.QuotaKind, d.q.Kind)
 	return true
 }
 

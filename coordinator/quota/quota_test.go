@@ -160,7 +160,7 @@ func TestLadder(t *testing.T) {
 	w.Settle(beyond, registry.Settlement{State: proto.CellBisected, Boundary: proto.Boundary{Boundary: 20 * proto.GiB, FailBands: []proto.Band{}}})
 	a.View = w.View()
 	r, err := a.Recommend(question(640, 1, bare))
-	if err != nil || !has(r.Notes, "length 640 at batch 1 is outside what was fitted (lengths 128 to 384, batches 1 to 1); the answer rests on other evidence (boundary)") || r.Basis != quota.BasisBoundary || r.BandsKnown || r.NoRetry != nil || r.Quota != 20*proto.GiB || !has(r.Notes, "only a few quotas were tried") {
+	if err != nil || !has(r.Notes, "length 640 at batch 1 is outside what was fitted (lengths 128 to 384, batches 1 to 1); the answer uses other data instead (boundary)") || r.Basis != quota.BasisBoundary || r.BandsKnown || r.NoRetry != nil || r.Quota != 20*proto.GiB || !has(r.Notes, "only a few quotas were tried") {
 		t.Errorf("%+v, %v", r, err)
 	}
 	r, err = a.Recommend(question(500, 1, bare))

@@ -48,12 +48,12 @@ func (a Adviser) CountReplicas(j Job) (Replicas, error) {
 		return Replicas{}, refuseUnknownCard(j.GPU)
 	}
 	if r.Card == 0 {
-		return Replicas{}, refusef(NotCovered, "no recording says what a process holds outside the allocator, and each replica pays it: record one")
+		return Replicas{}, refusef(NotCovered, "replicas cannot be counted, because the memory that each process uses outside the allocator is not known: sweep this workload first")
 	}
 	out.Each = r.Card
 	inner := cmp.Or(r.AllocatorCap, r.Quota)
 	if out.Each <= 0 || inner <= 0 {
-		return Replicas{}, refusef(NotCovered, "what one run takes comes to %d bytes, which divides no card: record the cell again", int64(out.Each))
+		return Replicas{}, refusef(NotCovered, "the stored size of one run is invalid (%d bytes): record the cell again", int64(out.Each))
 	}
 	s, err := a.scopeOf(j.Question)
 	if err != nil {

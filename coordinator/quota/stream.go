@@ -122,11 +122,11 @@ func (d *draft) fromStream(inputs []allocator.SeriesInput) error {
 	d.Survive = t.hold(alone.Survive).quota
 	d.margins()
 	if more := ((d.Survive - alone.Survive) / 2).RoundUp(d.Step); d.q.Margin == nil && more > 0 {
-		d.widen(more, "for orders that were not replayed, half of what the job needs above its largest input")
+		d.widen(more, "an allowance for input orders that were not replayed (half of what the job needs beyond its largest input)")
 		d.Quota += more
 	}
 	if alone.Quota > d.Quota {
-		d.widen(alone.Quota-d.Quota, "the largest input gets this much by itself")
+		d.widen(alone.Quota-d.Quota, "to reach the cap recommended for the largest input alone")
 		d.Quota = alone.Quota
 	}
 	held := t.hold(d.Quota)

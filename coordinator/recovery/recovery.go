@@ -72,7 +72,7 @@ const (
 
 // New registers the count of panics; a nil registry takes none.
 func New(log *slog.Logger, metrics prometheus.Registerer) (*Catcher, error) {
-	c := &Catcher{log: log, panics: metric.Counters("job_panics_total", "Pieces of the leader's work that panicked and were given up: a mistake of the program, worth a report.", "job",
+	c := &Catcher{log: log, panics: metric.Counters("job_panics_total", "Background tasks of the leader that panicked and were abandoned. Any is a bug: please report it.", "job",
 		string(Replay), string(Build), string(Fit), string(Compare), string(Rollout), string(Plan), string(Report))}
 	return c, metric.Register(metrics, c.panics)
 }
@@ -97,7 +97,7 @@ func (c *Catcher) Do(work Work, about string, do func() error) (err error) {
 		if c.firstFromHere() {
 			args = append(args, "stack", string(debug.Stack()))
 		}
-		c.log.Error("a piece of the leader's work panicked, it is given up: please report this", args...)
+		c.log.Error("a background task of the leader panicked and was abandoned: please report this", args...)
 		message := strings.Join(strings.Fields(fmt.Sprint(p)), " ")
 		if len(message) > maxMessage {
 			message = strings.ToValidUTF8(message[:maxMessage], "") + "..."

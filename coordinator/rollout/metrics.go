@@ -25,11 +25,11 @@ type metrics struct {
 
 func newMetrics(reg Registry) *metrics {
 	return &metrics{
-		sweeps: metric.Counters("rollouts_total", "Stacks that a standing order had not covered, by what this node did as the leader.", "result",
+		sweeps: metric.Counters("rollouts_total", "New driver or torch versions that a rollout policy found, by what happened to their sweep.", "result",
 			sweepQueued, sweepHeld, sweepRefused),
-		comparisons: metric.Counters("comparisons_total", "Sweeps compared with the one that they replace by this node as the leader, by verdict.", "verdict",
+		comparisons: metric.Counters("comparisons_total", "Automatic comparisons of a sweep with the previous driver's, by verdict.", "verdict",
 			verdictLabels()...),
-		verdicts: &verdicts{reg, prometheus.NewDesc("oomfleet_sweeps_compared", "Sweeps that were compared with the one that they replace, by origin and verdict.", []string{"origin", "verdict"}, nil)},
+		verdicts: &verdicts{reg, prometheus.NewDesc("oomfleet_sweeps_compared", "Stored comparisons of a sweep with the previous driver's, by origin and verdict.", []string{"origin", "verdict"}, nil)},
 	}
 }
 

@@ -160,7 +160,7 @@ func askWithFallback[T any](s *site, client *api.Client, q url.Values, ask func(
 
 func askBuiltIn[T any](s *site, q url.Values, ask func(*api.Client, url.Values) (T, error)) (none T, _ error) {
 	if q.Get("origin") == string(proto.OriginImported) {
-		return none, errors.New("imported runs are of a script that is not built in")
+		return none, errors.New("the imported runs are from your own script, which has no built-in data")
 	}
 	client, err := s.carried()
 	if err != nil {
@@ -177,7 +177,7 @@ func askBuiltIn[T any](s *site, q url.Values, ask func(*api.Client, url.Values) 
 
 func update(r *http.Request, client *api.Client, a asked) (answered, error) {
 	if a.Driver == "" {
-		return answered{asked: a, Refused: "This workload is known under one driver only. Submit its matrix again under the new one."}, nil
+		return answered{asked: a, Refused: "This workload was measured under one driver only. Submit its matrix again under the new one."}, nil
 	}
 	q := a.point()
 	q.Set("quota_kind", string(proto.QuotaDevice))
@@ -200,7 +200,7 @@ func (s *site) answer(r *http.Request, client *api.Client, name string, a asked)
 }
 
 // nothingKnown is the answer of an empty fleet.
-const nothingKnown = "no sweep has settled yet, so nothing is known"
+const nothingKnown = "no sweep has results yet"
 
 // refusal is the API's reason for having no answer; any other error stays one.
 func refusal(err error) (string, error) {

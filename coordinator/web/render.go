@@ -66,7 +66,7 @@ func (s *site) render(w http.ResponseWriter, r *http.Request, v shown) {
 	var page bytes.Buffer
 	if err := s.views[v.name].Execute(&page, frame{View: v.name, SignedIn: err == nil, Alone: s.api == nil, Data: v.data}); err != nil {
 		s.log.Error("a view could not be rendered", "view", v.name, "error", err)
-		http.Error(w, "the coordinator made a mistake with this page; its log says which, please report it", http.StatusInternalServerError)
+		http.Error(w, "internal error on this page; please report it with the coordinator's log", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
@@ -79,7 +79,7 @@ func (s *site) renderPart(w http.ResponseWriter, view, part string, data any) {
 	var text bytes.Buffer
 	if err := s.views[view].ExecuteTemplate(&text, part, data); err != nil {
 		s.log.Error("a part of a view could not be rendered", "view", view, "part", part, "error", err)
-		http.Error(w, "the coordinator made a mistake with this answer; its log says which, please report it", http.StatusInternalServerError)
+		http.Error(w, "internal error in this answer; please report it with the coordinator's log", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")

@@ -76,7 +76,7 @@ type runData struct {
 }
 
 // errNoRun is returned for a run that is neither open nor stored.
-var errNoRun = errors.New("this run is not here: a file of your own stays open only for a while, so open it again")
+var errNoRun = errors.New("this run is no longer open: an uploaded file is kept only for a while, so open it again")
 
 // open is a run of the cache, or of the fleet. Nobody sees one whom the API would
 // not tell of runs.
@@ -222,7 +222,7 @@ func (s *site) upload(w http.ResponseWriter, r *http.Request) {
 	for {
 		part, err := form.NextPart()
 		if err != nil {
-			s.render(w, r, shown{"problem", http.StatusBadRequest, "no file came: choose a trace, or a memory snapshot of PyTorch"})
+			s.render(w, r, shown{"problem", http.StatusBadRequest, "no file was uploaded: choose a trace, or a PyTorch memory snapshot"})
 			return
 		}
 		if part.FormName() != "file" || part.FileName() == "" {

@@ -91,7 +91,7 @@ func headed(log *slog.Logger, next http.Handler) http.Handler {
 				panic(p)
 			default:
 				log.Error("a view panicked", "path", r.URL.Path, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
-				http.Error(w, "the coordinator made a mistake with this page; its log says which, please report it", http.StatusInternalServerError)
+				http.Error(w, "internal error on this page; please report it with the coordinator's log", http.StatusInternalServerError)
 			}
 		}()
 		next.ServeHTTP(w, r)
@@ -133,7 +133,7 @@ func (s *site) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	case errors.As(err, new(*unreadableError)):
 		status = http.StatusUnprocessableEntity
 	case errors.Is(err, allocator.ErrStopped), errors.Is(err, context.DeadlineExceeded):
-		message = "this takes more replays than a coordinator has time for: fleetctl trace show opens the run on your machine"
+		message = "this takes too long on a coordinator: fleetctl trace show opens the run on your machine"
 	}
 	if status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", "5")

@@ -114,7 +114,7 @@ func fleetNow(r *http.Request, client *api.Client, running []registry.Summary) f
 	}
 	agents, err := client.Agents(r.Context())
 	if err != nil {
-		add(proto.Wait{Message: "which agents there are is not known: " + err.Error()})
+		add(proto.Wait{Message: "cannot list the agents: " + err.Error()})
 	}
 	f.Agents = agents.Agents
 	for _, a := range f.Agents {

@@ -110,7 +110,7 @@ func belowReserved(rows []Row) (notes []string) {
 		m := slices.MaxFunc(runs, func(a, b *Row) int { return cmp.Compare(a.Point.Reserved, b.Point.Reserved) })
 		for _, r := range runs {
 			if p, q := r.Point, m.Point; p.Process > 0 && p.Process+p.Rounding+q.Rounding+int64(proto.MiB) < q.Reserved && len(notes) < maxExamples {
-				notes = append(notes, fmt.Sprintf("L%d B%d: the process (line %d, %.2f GiB) is below what it reserved (line %d, %.2f GiB): sampling, as with nvidia-smi, can miss peaks",
+				notes = append(notes, fmt.Sprintf("L%d B%d: the process peak (line %d, %.2f GiB) is below what PyTorch reserved (line %d, %.2f GiB): sampling, as with nvidia-smi, can miss peaks",
 					p.SeqLen, p.Batch, r.Line, inGiB(p.Process), m.Line, inGiB(q.Reserved)))
 			}
 		}
@@ -137,7 +137,7 @@ func outOfCard(rows []Row, models []fit.Model) []string {
 		expected := m.Predict(at[0], at[1])
 		places = append(places, fmt.Sprintf("L%d B%d (%.1f GiB %s expected)", at[0], at[1], inGiB(expected.Value), m.Target))
 		if m.Domain.Contains(at[0], at[1]) && odd == "" {
-			odd = fmt.Sprintf("; L%d B%d is no larger than runs that fitted: another process used the card, or it was a smaller card", at[0], at[1])
+			odd = fmt.Sprintf("; L%d B%d is no larger than runs that passed: another process used the card, or it was a smaller card", at[0], at[1])
 		}
 	}
 	if len(places) == 0 {

@@ -24,7 +24,7 @@ import (
 //
 // Fault: the card answers the driver's questions and breaks every run. Then: one attempt is lost:
 // after a run that ended as an agent fault the agent takes no task until its card passes a check,
-// a small run of its own; until then it is in quarantine with the card fails its check: ..., looks
+// a small run of its own; until then it is in quarantine with the GPU failed its health check: ..., looks
 // again less and less often, and goes on by itself. A fault behind a passed check counts for the
 // cell. A start makes no check.
 func TestBrokenCard(t *testing.T) {
@@ -57,7 +57,7 @@ func TestBrokenCard(t *testing.T) {
 		}
 	}
 	// looks waits until the agent has seen n times more that its card is broken.
-	const failed = "the card fails its check: AcceleratorError: CUDA error: uncorrectable ECC error encountered"
+	const failed = "the GPU failed its health check: AcceleratorError: CUDA error: uncorrectable ECC error encountered"
 	looks := func(n int) {
 		t.Helper()
 		n += strings.Count(log.String(), failed)

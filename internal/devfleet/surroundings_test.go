@@ -174,8 +174,8 @@ func TestWrongKeys(t *testing.T) {
 		env    []string
 		advice string
 	}{
-		"wrong secret": {[]string{access, secret + "x"}, "option secret key"},
-		"unknown key":  {[]string{access + "x", secret}, "option access key"},
+		"wrong secret": {[]string{access, secret + "x"}, "the S3 secret key"},
+		"unknown key":  {[]string{access + "x", secret}, "the S3 access key"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := command(t, w.program, c.env, "agent", "--config", w.ConfigFile(), "--sim", "--sim-card", "7", "--work-dir", t.TempDir())

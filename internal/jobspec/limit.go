@@ -34,7 +34,7 @@ func (b *builder) setLimit() (err error) {
 	maps.Copy(vars, b.r.Env)
 	switch {
 	case b.r.QuotaKind == proto.QuotaDevice:
-		return errors.New("no variable sets a device quota, which is what the card has left: ask with --kind allocator or process")
+		return errors.New("a device quota is the GPU's free memory, which no variable can set: ask with --kind allocator or process")
 	case b.r.QuotaKind == proto.QuotaProcess:
 		vars["CUDA_MPS_PINNED_DEVICE_MEM_LIMIT"] = fmt.Sprintf("0=%dM", wholeMiBUp(b.r.Quota))
 		b.addNote("the MPS control daemon enforces this for its clients; without the daemon it does nothing")
@@ -139,7 +139,7 @@ func Fraction(quota, total proto.Bytes) (string, error) {
 		x = math.Nextafter(x, 2)
 	}
 	if x >= 1 {
-		return "", errors.New("the quota is the whole card, which is no limit: leave the fraction out")
+		return "", errors.New("the quota is the whole card, so the job needs no memory fraction: run it without one")
 	}
 	return strconv.FormatFloat(x, 'f', -1, 64), nil
 }

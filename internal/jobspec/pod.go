@@ -76,11 +76,11 @@ func (b *builder) fillKubernetes() error {
 // fillHAMi writes HAMi's form: it limits what a container holds on the card.
 func (b *builder) fillHAMi() error {
 	if b.r.QuotaKind == proto.QuotaAllocator {
-		return errors.New("HAMi limits all that a container holds on the card, CUDA context included, which an allocator quota does not count: ask with --kind process or device")
+		return errors.New("HAMi's limit includes the CUDA context, which an allocator quota does not count: ask with --kind process or device")
 	}
 	b.setVars(b.r.Env)
 	b.GPUMem = wholeMiBUp(b.r.Quota)
-	b.Comments = append(b.Comments, "gpumem is in MiB, one virtual GPU of it")
+	b.Comments = append(b.Comments, "requests one virtual GPU; gpumem is its memory in MiB")
 	return nil
 }
 
@@ -92,25 +92,25 @@ const minReplicas, maxReplicas = 2, 48
 // card's memory evenly, and the pod that takes one part.
 func (b *builder) fillMPS() error {
 	if b.r.QuotaKind != proto.QuotaProcess {
-		return fmt.Errorf("MPS limits a process, which is not what %s counts: ask with --kind process", quotaOf(b.r.QuotaKind))
+		return fmt.Errorf("MPS limits the memory of a whole process, so %s cannot be used: ask with --kind process", quotaOf(b.r.QuotaKind))
 	}
 	if b.o.Card.Usable == 0 {
-		return errors.New("the card's total is not known from any run, and MPS divides it: give --card-memory")
+		return errors.New("the card's total memory is needed to compute MPS shares: give --card-memory")
 	}
 	if b.Replicas = min(int64(b.o.Card.Usable/b.r.Quota), maxReplicas); b.Replicas < minReplicas {
-		return fmt.Errorf("the run needs %s, more than half of the card's %s, and the plugin shares a card among at least two: give it a whole card, with --format kubernetes", b.r.Quota, b.o.Card.Usable)
+		return fmt.Errorf("the run needs %s, more than half of the card's %s, so MPS cannot share the card: give it a whole card, with --format kubernetes", b.r.Quota, b.o.Card.Usable)
 	}
 	b.Part = mib((b.o.Card.Usable / proto.Bytes(b.Replicas)).RoundDown(proto.MiB))
 	return b.setLimit()
 }
 
 // untried marks the forms of systems that no run of ours has seen.
-const untried = "UNTRIED: written from the maker's documentation, and run on no such system"
+const untried = "UNTRIED: written from the vendor's documentation, and never tested on such a system"
 
 // fillDmem writes the limit of a cgroup, which MPS v3 enforces for all device memory.
 func (b *builder) fillDmem() error {
 	if b.r.QuotaKind == proto.QuotaAllocator {
-		return errors.New("dmem.max limits all that a cgroup holds on the card, CUDA context included, which an allocator quota does not count: ask with --kind process or device")
+		return errors.New("the cgroup's dmem.max includes the CUDA context, which an allocator quota does not count: ask with --kind process or device")
 	}
 	b.setVars(b.r.Env)
 	b.Comments = append(b.Comments, untried, "MPS v3 enforces this: driver 615 and CUDA 13.4 or newer, Linux 6.14 or newer with cgroup v2, no MIG; run it as root before the job starts")
@@ -121,7 +121,7 @@ func (b *builder) fillDmem() error {
 // has no comments, so a label says what is to be known.
 func (b *builder) fillECS() error {
 	if b.r.QuotaKind != proto.QuotaProcess {
-		return fmt.Errorf("ECS shares a card by MPS, which limits a process, and that is not what %s counts: ask with --kind process", quotaOf(b.r.QuotaKind))
+		return fmt.Errorf("ECS uses MPS, which limits the memory of a whole process, so %s cannot be used: ask with --kind process", quotaOf(b.r.QuotaKind))
 	}
 	b.setVars(b.r.Env)
 	b.GPUMem = wholeMiBUp(b.r.Quota)

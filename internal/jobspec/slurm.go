@@ -20,25 +20,25 @@ func (b *builder) fillSlurm() error {
 			return err
 		}
 		if b.o.Card.Usable == 0 {
-			return errors.New("the card's total is not known from any run: give --card-memory")
+			return errors.New("the card's total memory is not known: give --card-memory")
 		}
-		b.Comments = append(b.Comments, fmt.Sprintf("%s of the card's %s, context and modules included; Slurm counts shards and limits nothing", mib(bytes), mib(b.o.Card.Usable)))
+		b.Comments = append(b.Comments, fmt.Sprintf("%s of the card's %s, CUDA context included; Slurm counts shards but does not enforce them", mib(bytes), mib(b.o.Card.Usable)))
 		b.Gres = fmt.Sprintf("shard:%d", countParts(bytes, b.o.Card.Usable, b.o.Shards))
 	case b.r.QuotaKind == proto.QuotaProcess:
 		if b.o.Card.Usable == 0 {
-			return errors.New("the card's total is not known from any run: give --card-memory")
+			return errors.New("the card's total memory is not known: give --card-memory")
 		}
-		b.Comments = append(b.Comments, "of 100 that gres.conf gives a GPU; Slurm turns it into a share of threads, not of memory")
+		b.Comments = append(b.Comments, "assumes 100 MPS units per GPU in gres.conf; Slurm limits the job's share of threads, not its memory")
 		b.Gres = fmt.Sprintf("mps:%d", countParts(b.r.Quota, b.o.Card.Usable, 100))
 	default:
 		b.Gres = fmt.Sprintf("gpu:%d", b.GPUs)
 	}
 	if b.r.QuotaKind == proto.QuotaDevice {
-		b.VarNotes = []string{"nothing in Slurm limits memory on the card (--mem-per-gpu is host memory): a device quota needs a slice or card of its own"}
+		b.VarNotes = []string{"Slurm cannot limit GPU memory (--mem-per-gpu is host memory): a device quota needs a MIG slice or a whole card"}
 		b.setVars(b.r.Env)
 		return nil
 	}
-	b.VarNotes = []string{"--mem-per-gpu is host memory and limits nothing on the card; this does:"}
+	b.VarNotes = []string{"--mem-per-gpu limits only host memory; to limit GPU memory:"}
 	return b.setLimit()
 }
 
@@ -52,7 +52,7 @@ func reserveOf(r quota.Recommendation) (proto.Bytes, error) {
 		return r.Quota, nil
 	}
 	if r.Outside == 0 {
-		return 0, errors.New("no recording says what a process holds outside the allocator, so its share of the card is not known: record one, or leave shards out")
+		return 0, errors.New("shards cannot be counted, because the memory that the process uses outside the allocator is not known: sweep this workload, or leave out --shards-per-gpu")
 	}
 	return r.Quota + r.Outside + 16*proto.MiB, nil
 }

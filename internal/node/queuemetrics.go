@@ -36,14 +36,14 @@ func newFullness(ctx context.Context, stats func(context.Context) (natsq.Stats, 
 		defer cancel()
 		return stats(ctx)
 	}
-	return fullness{ask, desc("answers", "1 if the queue's server answered this coordinator just now, 0 if not."), []queueGauge{
+	return fullness{ask, desc("answers", "1 if this coordinator can reach NATS, otherwise 0."), []queueGauge{
 		{desc("tasks", "Tasks in the queue, delivered or not."), func(s natsq.Stats) int64 { return s.Tasks }},
-		{desc("tasks_max", "Tasks that the queue takes; more wait in the registry."), func(s natsq.Stats) int64 { return s.MaxTasks }},
+		{desc("tasks_max", "Maximum number of tasks in the queue; further ones wait on the coordinators."), func(s natsq.Stats) int64 { return s.MaxTasks }},
 		{desc("tasks_unacked", "Tasks in the queue that an agent has, or that wait for a retry."), func(s natsq.Stats) int64 { return s.AckPending }},
-		{desc("pool_unacked_max", "Tasks of one pool that may be unacked; at that many its agents get none. The smallest of all pools, 0 without one."),
+		{desc("pool_unacked_max", "Limit on unacknowledged tasks for one GPU model and driver, at which its agents get no more. The lowest such limit, or 0."),
 			func(s natsq.Stats) int64 { return s.MaxAckPending }},
-		{desc("reports", "Results that no leader has taken in for good."), func(s natsq.Stats) int64 { return s.Reports }},
-		{desc("reports_unacked", "Results that are in the leader's hands."), func(s natsq.Stats) int64 { return s.ReportsPending }},
+		{desc("reports", "Results in the queue that are not yet committed."), func(s natsq.Stats) int64 { return s.Reports }},
+		{desc("reports_unacked", "Results that the leader has received but not yet acknowledged."), func(s natsq.Stats) int64 { return s.ReportsPending }},
 	}}
 }
 

@@ -113,5 +113,5 @@ func (b *Bounds) DescribeSettings() string {
 	if best.From <= low {
 		return fmt.Sprintf("%s=%s would have let this request pass under the same limit", allocator.EnvConf, best.Setting)
 	}
-	return fmt.Sprintf("%s=%s lets this request pass from %s on; %s", allocator.EnvConf, best.Setting, best.From, limit)
+	return fmt.Sprintf("%s=%s lets this request pass under a cap of %s or more; %s", allocator.EnvConf, best.Setting, best.From, limit)
 }

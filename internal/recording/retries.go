@@ -199,7 +199,7 @@ func (r *Run) removeRetries(releases []release, stop func() bool) error {
 	switch {
 	case lowest < highest:
 		r.gaps.notes = append(r.gaps.notes, fmt.Sprintf("PyTorch released its cache during the run, and the file does not say whether the job called empty_cache() or the allocator retried "+
-			"on a full GPU. This is the safe reading; the lowest gives %s. `fleetctl measure` can tell them apart", lowest))
+			"on a full GPU. This answer assumes the worse case; the better one gives %s. `fleetctl measure` can tell them apart", lowest))
 	case len(readings) == 1 && len(readings[0]) > 0:
 		r.gaps.notes = append(r.gaps.notes, fmt.Sprintf("memory was short during the recording (allocator retries: %d); the answer is corrected for that", len(readings[0])))
 	}

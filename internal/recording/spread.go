@@ -25,7 +25,7 @@ type Spread struct {
 func (s *Spread) String() string {
 	text := fmt.Sprintf("the job's steps differ in size, so its boundary depends on their order. The cap covers %d simulated orders, but no larger step than was recorded", s.Orders)
 	if s.Setting != "" {
-		text += fmt.Sprintf(". %s=%s removes most of the spread (cap about %s)", allocator.EnvConf, s.Setting, s.SettingCap)
+		text += fmt.Sprintf(". With %s=%s the order hardly matters (cap about %s)", allocator.EnvConf, s.Setting, s.SettingCap)
 	}
 	return text
 }

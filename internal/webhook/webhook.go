@@ -78,7 +78,7 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	if err := json.NewEncoder(w).Encode(review{APIVersion: "admission.k8s.io/v1", Kind: "AdmissionReview", Response: out}); err != nil {
-		h.Log.Warn("review not delivered", "error", err)
+		h.Log.Warn("cannot send the admission response to the API server", "error", err)
 	}
 }
 

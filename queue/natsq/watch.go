@@ -76,7 +76,7 @@ func (w *watch) inspect(ctx context.Context, cons pullConsumer) error {
 	}
 	if w.q.cfg.Agent {
 		if info.NumPending > 0 && !info.Paused {
-			w.q.cfg.Log.Warn("messages wait and none is delivered, pulling again", "consumer", w.src.durable, "pending", info.NumPending)
+			w.q.cfg.Log.Warn("NATS has queued messages but delivers none, pulling again", "consumer", w.src.durable, "pending", info.NumPending)
 		}
 		return nil
 	}
@@ -95,7 +95,7 @@ func (w *watch) inspect(ctx context.Context, cons pullConsumer) error {
 		return nil
 	}
 	w.strikes++
-	log.Warn("messages wait and none is delivered, pulling again", "pending", info.NumPending, "strike", w.strikes)
+	log.Warn("NATS has queued messages but delivers none, pulling again", "pending", info.NumPending, "strike", w.strikes)
 	if w.strikes < strikesBeforeReset {
 		return nil
 	}

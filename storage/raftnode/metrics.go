@@ -40,7 +40,7 @@ func newMetrics(n *Node) (*metrics, error) {
 	gauge("snapshot_index", "Last entry in a snapshot.", func(s Stats) float64 { return float64(s.SnapshotIndex) })
 	gauge("log_bytes", "Size of the log on disk.", func(s Stats) float64 { return float64(s.LogBytes) })
 	gauge("snapshot_bytes", "Size of the snapshots on disk.", func(s Stats) float64 { return float64(s.SnapshotBytes) })
-	gauge("unwritable", "1 while this node goes on without what it could not write beside its log, most likely on a full disk; cluster status says what.",
+	gauge("unwritable", "1 while this coordinator cannot write snapshots or other files, usually because the disk is full; cluster status has details.",
 		func(s Stats) float64 {
 			if s.Trouble != "" {
 				return 1
@@ -49,10 +49,10 @@ func newMetrics(n *Node) (*metrics, error) {
 		})
 	gauge("members", "Members of the cluster.", func(s Stats) float64 { return float64(len(s.Servers)) })
 	gauge("members_silent", "Members that do not answer this leader, or this node where it knows no leader; 0 on followers.", func(s Stats) float64 { return float64(s.Group.Silent) })
-	gauge("states_differing", "Members whose state differs from this leader's at the same entry: an alarm above 0.",
+	gauge("states_differing", "Members whose database differs from the leader's at the same raft index. Alert above 0.",
 		func(s Stats) float64 { return float64(s.Group.Differing) })
-	counter("states_compared", "States that this node has compared with its own while it led.", func(s Stats) float64 { return float64(s.Group.Compared) })
-	counter("members_promoted", "Members that this node has given a vote.", func(s Stats) float64 { return float64(s.Group.Promoted) })
+	counter("states_compared", "Checks of other members' databases that this node made as the leader.", func(s Stats) float64 { return float64(s.Group.Compared) })
+	counter("members_promoted", "Members that this node promoted to voter.", func(s Stats) float64 { return float64(s.Group.Promoted) })
 	counter("members_removed", "Dead members that this node has removed.", func(s Stats) float64 { return float64(s.Group.Removed) })
 	m.proposals = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "oomfleet_raft_propose_seconds",

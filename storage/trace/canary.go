@@ -22,17 +22,17 @@ func (s *Store) Canary(ctx context.Context) error {
 	key := canaryPrefix + hex.EncodeToString(random[:]) + ".txt"
 	want := Info{Size: proto.Bytes(len(content)), SHA256: DigestOf(content)}
 	if err := s.driver.Put(ctx, key, bytes.NewReader(content), want); err != nil {
-		return fmt.Errorf("trace store canary: put: %w", err)
+		return fmt.Errorf("write a test object: %w", err)
 	}
 	_, err := s.verify(ctx, key, want)
 	if err != nil {
-		err = fmt.Errorf("trace store canary: read back: %w", err)
+		err = fmt.Errorf("read back the test object: %w", err)
 	}
 	if err == nil {
 		err = s.listed(ctx, key)
 	}
 	if errDelete := s.driver.Delete(ctx, key); errDelete != nil {
-		err = errors.Join(err, fmt.Errorf("trace store canary: delete: %w", errDelete))
+		err = errors.Join(err, fmt.Errorf("delete the test object: %w", errDelete))
 	}
 	return err
 }
@@ -40,13 +40,13 @@ func (s *Store) Canary(ctx context.Context) error {
 func (s *Store) listed(ctx context.Context, key string) error {
 	for object, err := range s.driver.List(ctx, canaryPrefix) {
 		if err != nil {
-			return fmt.Errorf("trace store canary: list: %w", err)
+			return fmt.Errorf("list the objects: %w", err)
 		}
 		if object.Key == key {
 			return nil
 		}
 	}
-	return errors.New("trace store canary: list: the new object is missing")
+	return errors.New("the test object was written, but the store does not list it")
 }
 
 // CanaryPut is Canary for those who may put and read objects and nothing else:
@@ -56,7 +56,7 @@ func (s *Store) CanaryPut(ctx context.Context, who string) error {
 	content := []byte("oomfleet canary of " + who + "\n")
 	digest := DigestOf(content)
 	if err := s.put(ctx, canaryPrefix+string(digest)+".txt", digest, content); err != nil {
-		return fmt.Errorf("trace store canary: put and read back: %w", err)
+		return fmt.Errorf("write and read back a test object: %w", err)
 	}
 	return nil
 }

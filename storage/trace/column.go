@@ -139,7 +139,7 @@ func readActions(chunk parquet.ColumnChunk, n int64) ([]allocator.Action, error)
 			return errNull
 		}
 		if int64(len(actions))+page.NumValues() > n {
-			return fmt.Errorf("more than the %d values that the row group claims", n)
+			return fmt.Errorf("the column has more than the %d values that its row group declares", n)
 		}
 		dictionary := page.Dictionary()
 		if dictionary == nil {
@@ -163,14 +163,14 @@ func readActions(chunk parquet.ColumnChunk, n int64) ([]allocator.Action, error)
 		data := page.Data()
 		for _, i := range data.Int32() {
 			if i < 0 || int(i) >= len(table) {
-				return fmt.Errorf("event %d: dictionary entry %d of %d", len(actions), i, len(table))
+				return fmt.Errorf("event %d refers to dictionary entry %d, but there are only %d", len(actions), i, len(table))
 			}
 			actions = append(actions, table[i])
 		}
 		return nil
 	})
 	if err == nil && int64(len(actions)) != n {
-		err = fmt.Errorf("%d values, the row group claims %d", len(actions), n)
+		err = fmt.Errorf("the column has %d values, but its row group declares %d", len(actions), n)
 	}
 	return actions, err
 }

@@ -18,7 +18,7 @@ const RefreshAfter = time.Hour
 
 // ErrChanged is returned by Remove for an object that was written since it was
 // listed.
-var ErrChanged = errors.New("the object was written meanwhile")
+var ErrChanged = errors.New("the object was rewritten in the meantime, so it is kept")
 
 // ObjectKind says what a stored object is.
 type ObjectKind string
@@ -104,7 +104,7 @@ func (s *Store) unfinished(ctx context.Context, yield func(StoredObject, error) 
 	}
 	for u, err := range driver.Unfinished(ctx) {
 		if err != nil {
-			yield(StoredObject{}, fmt.Errorf("list uploads that did not end: %w", err))
+			yield(StoredObject{}, fmt.Errorf("list unfinished uploads: %w", err))
 			return
 		}
 		if !yield(StoredObject{Kind: KindUpload, Key: u.Key, Size: u.Size, Modified: u.Begun, upload: u}, nil) {
@@ -122,10 +122,10 @@ func (s *Store) Remove(ctx context.Context, o StoredObject) error {
 	if o.Kind == KindUpload {
 		driver, ok := s.driver.(Uploads)
 		if !ok {
-			return fmt.Errorf("end upload of %s: %w", o.Key, ErrNotFound)
+			return fmt.Errorf("abort the upload of %s: %w", o.Key, ErrNotFound)
 		}
 		if err := driver.Abort(ctx, o.upload); err != nil {
-			return fmt.Errorf("end upload of %s: %w", o.Key, err)
+			return fmt.Errorf("abort the upload of %s: %w", o.Key, err)
 		}
 		return nil
 	}

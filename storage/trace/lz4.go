@@ -106,7 +106,7 @@ func unpackPage(header *format.PageHeader, page []byte) ([]byte, error) {
 		packed := !v2.IsCompressed.Valid || v2.IsCompressed.V
 		v2.IsCompressed.V, v2.IsCompressed.Valid = false, true
 		if levels < 0 || levels > len(page) {
-			return nil, fmt.Errorf("a page whose levels take %d of its %d bytes", levels, len(page))
+			return nil, fmt.Errorf("a Parquet page is damaged: its levels take %d of its %d bytes", levels, len(page))
 		}
 		if !packed || levels == len(page) {
 			return page, nil
@@ -118,12 +118,12 @@ func unpackPage(header *format.PageHeader, page []byte) ([]byte, error) {
 		return page[:levels], nil
 	}
 	if whole < levels {
-		return nil, fmt.Errorf("a page of %d bytes with levels of %d", whole, levels)
+		return nil, fmt.Errorf("a Parquet page of %d bytes is damaged: it declares %d bytes of levels", whole, levels)
 	}
 	out := make([]byte, whole)
 	copy(out, page[:levels])
 	if n, err := lz4.UncompressBlock(page[levels:], out[levels:]); err != nil || n != whole-levels {
-		return nil, fmt.Errorf("a page of %d bytes that does not unpack to %d", len(page), whole)
+		return nil, fmt.Errorf("a Parquet page of %d bytes is damaged: it does not decompress to %d", len(page), whole)
 	}
 	header.CompressedPageSize = header.UncompressedPageSize
 	return out, nil

@@ -42,7 +42,7 @@ func missingOf(meta Meta, events int) (Missing, error) {
 		return m, fmt.Errorf("metadata key %s: %.300w", keyMissing, err)
 	}
 	if m.Before < 0 || m.Before > events {
-		return m, fmt.Errorf("it claims that %d of its %d events were never recorded", m.Before, events)
+		return m, fmt.Errorf("its metadata is invalid: it marks %d of its %d events as reconstructed", m.Before, events)
 	}
 	return m, nil
 }

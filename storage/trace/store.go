@@ -52,7 +52,7 @@ func (s *Store) PutTrace(ctx context.Context, events []allocator.Event, meta Met
 func (s *Store) PutEvidence(ctx context.Context, result proto.Result) (proto.Digest, error) {
 	text, err := json.Marshal(result)
 	if err != nil {
-		return "", fmt.Errorf("store evidence of task %s: %w", result.Task, err)
+		return "", fmt.Errorf("store the run details of task %s: %w", result.Task, err)
 	}
 	digest := DigestOf(text)
 	if err := s.put(ctx, evidenceKey(digest), digest, text); err != nil {

@@ -45,7 +45,7 @@ func (w *weight) add(unpacked, events int64) error {
 	w.unpacked += unpacked
 	switch most := eventBytes*events + looseBytes + w.spare; {
 	case w.unpacked > most:
-		return fmt.Errorf("pages of %d bytes unpacked, the limit for %d events is %d", w.unpacked, events, most)
+		return fmt.Errorf("its Parquet pages decompress to %d bytes, but the limit for %d events is %d", w.unpacked, events, most)
 	case w.pages > maxPages:
 		return fmt.Errorf("more than %d pages", maxPages)
 	}
@@ -61,7 +61,7 @@ func weigh(file *parquet.File, sum weight, r io.ReaderAt, size int64) error {
 	for i := range file.Metadata().RowGroups {
 		group := &file.Metadata().RowGroups[i]
 		if group.NumRows < 0 || group.NumRows > MaxEvents-rows {
-			return fmt.Errorf("row group %d claims %d events", i, group.NumRows)
+			return fmt.Errorf("row group %d declares an invalid number of events (%d)", i, group.NumRows)
 		}
 		rows += group.NumRows
 		for _, column := range sum.columns {
@@ -74,7 +74,7 @@ func weigh(file *parquet.File, sum weight, r io.ReaderAt, size int64) error {
 		}
 	}
 	if rows != file.NumRows() {
-		return fmt.Errorf("the file claims %d events, its row groups %d", file.NumRows(), rows)
+		return fmt.Errorf("the file claims %d events, but its row groups hold %d", file.NumRows(), rows)
 	}
 	return nil
 }
@@ -112,7 +112,7 @@ func weighChunk(chunk *format.ColumnMetaData, against ledger, r io.ReaderAt, siz
 		at += int64(reader.BytesRead())
 		stored, unpacked := int64(header.CompressedPageSize), int64(header.UncompressedPageSize)
 		if stored < 0 || stored > base+total-at || unpacked < 0 || unpacked > maxPage {
-			return fmt.Errorf("a page claims %d bytes, %d unpacked", stored, unpacked)
+			return fmt.Errorf("a Parquet page declares an invalid size: %d bytes, %d decompressed", stored, unpacked)
 		}
 		at += stored
 		if err := against.sum.add(unpacked, against.events); err != nil {
@@ -127,11 +127,11 @@ func weighChunk(chunk *format.ColumnMetaData, against ledger, r io.ReaderAt, siz
 			return errors.New("its dictionary is too large")
 		}
 		if values < 0 || values > rows {
-			return fmt.Errorf("its pages claim %d values, the row group %d", values, rows)
+			return fmt.Errorf("its Parquet pages declare %d values, but the row group declares %d", values, rows)
 		}
 	}
 	if values != rows {
-		return fmt.Errorf("its pages claim %d values, the row group %d", values, rows)
+		return fmt.Errorf("its Parquet pages declare %d values, but the row group declares %d", values, rows)
 	}
 	return nil
 }

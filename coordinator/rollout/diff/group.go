@@ -111,7 +111,7 @@ func onGrid(p pair, basis Basis) (fit.Change, string) {
 		return c, ""
 	case size <= basis.Margin && basis.Margin < edgeNoise:
 		c.Verdict = fit.NeedMore
-		return c, fmt.Sprintf("boundaries of %s quotas are only accurate to %v, and the margin is %v", basis.QuotaKind, edgeNoise, basis.Margin)
+		return c, fmt.Sprintf("boundaries of %s quotas are only accurate to %v, too coarse to detect a change of %v (the margin)", basis.QuotaKind, edgeNoise, basis.Margin)
 	case size <= basis.Margin:
 		return c, fmt.Sprintf("the boundaries are the same to within %v: those of %s quotas are only accurate to %v",
 			basis.Margin+basis.Step+edgeNoise, basis.QuotaKind, edgeNoise)

@@ -109,7 +109,7 @@ func jobs(cells []Cell, basis Basis, card proto.Bytes) Jobs {
 		more := heavier.Job.NeedAfter - heavier.Job.NeedBefore
 		switch {
 		case more > basis.Margin:
-			say("GPU memory per job changes by up to %s (%s: %v, before %v); multiply by the number of jobs that share a GPU.",
+			say("GPU memory per job changes by up to %s (%s needs at least %v with its CUDA context, before %v); multiply by the number of jobs that share a GPU.",
 				Signed(more), heavier.Name(), heavier.Job.NeedAfter, heavier.Job.NeedBefore)
 		case more > 0:
 			say("GPU memory per job changes by at most %s, which is within the margin.", Signed(more))
@@ -121,7 +121,7 @@ func jobs(cells []Cell, basis Basis, card proto.Bytes) Jobs {
 		if n := len(j.CardTooSmall); n > 0 {
 			say("A card of %v no longer holds %s that it held before: %s.", card, plural(n, "cell"), strings.Join(j.CardTooSmall, ", "))
 		} else if held == 0 {
-			say("A card of %v held none of %s before.", card, plural(sized, "cell"))
+			say("A card of %v was already too small for all %s.", card, plural(sized, "cell"))
 		} else {
 			say("A card of %v still holds every cell that it held before (%d of %d).", card, held, sized)
 		}

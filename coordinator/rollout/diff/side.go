@@ -116,7 +116,7 @@ func (s *side) take(c proto.CellReport) error {
 	case c.QuotaKind != s.kind:
 		return refuse("%s mixes boundaries of %s and %s quotas", s.Name, s.kind, c.QuotaKind)
 	case step != s.step:
-		return refuse("%s mixes quota steps of %v and %v", s.Name, s.step, step)
+		return refuse("%s mixes boundaries that were searched in steps of %v and %v (quota.step)", s.Name, s.step, step)
 	case twice:
 		return refuse("%s holds %s twice", s.Name, nameOf(c))
 	case !settled(c.State):

@@ -130,7 +130,7 @@ func shared(confidence float64, groups [][]pair, basis *Basis) float64 {
 	basis.Correction += fmt.Sprintf("; Bonferroni, over %d groups", judged)
 	each := 1 - (1-confidence)/float64(judged)
 	if each > mostConfident {
-		basis.Notes = append(basis.Notes, fmt.Sprintf("%d groups were each tested at the maximum confidence of %v, so the overall confidence is slightly lower than requested", judged, mostConfident))
+		basis.Notes = append(basis.Notes, fmt.Sprintf("%d groups of cells were compared, each at the highest supported confidence of %v, so the chance of a wrong verdict is slightly higher than requested", judged, mostConfident))
 		return mostConfident
 	}
 	return each

@@ -97,12 +97,12 @@ func (a *app) warnOfMisses(group []proto.Coefficients) error {
 		if c.ResidualMaxRel < far {
 			continue
 		}
-		text := fmt.Sprintf("the terms miss a measured %s peak by %.1f %%", c.Target, 100*c.ResidualMaxRel)
+		text := fmt.Sprintf("the fitted formula misses a measured %s peak by %.1f %%", c.Target, 100*c.ResidualMaxRel)
 		if m, err := quota.ModelOf(c); err == nil && m.Misses() != "" {
 			text = m.Misses()
 		}
 		if err := cli.WriteNote(a.Err, "", "warning: "+text+"; predictions between the measured lengths are unreliable"); err != nil {
-			return fmt.Errorf("say what the fit misses: %w", err)
+			return fmt.Errorf("print a warning: %w", err)
 		}
 	}
 	return nil

@@ -25,16 +25,16 @@ type groupChoice struct {
 
 func (g *groupChoice) add(c *cobra.Command) {
 	f := c.Flags()
-	f.IntVar(&g.chunk, "chunk-size", 0, "the group with this trunk chunk size, 0 for none")
-	f.StringArrayVar(&g.env, "env", nil, "KEY=VALUE of the group's environment, may be repeated; none for the empty one")
-	f.StringArrayVar(&g.params, "param", nil, "KEY=VALUE of the group's workload, like stem=bfloat16; may be repeated")
-	f.StringVar(&g.workload, "workload", "", "the group of this workload")
-	f.StringVar(&g.gpu, "gpu", "", "the group of this GPU model")
-	f.StringVar(&g.driver, "driver", "", "the group of this driver")
-	f.StringVar(&g.cuda, "cuda", "", "the group of this CUDA version")
-	f.StringVar(&g.torch, "torch", "", "the group of this PyTorch version")
-	cli.KindFlag(c, &g.kind, "", "the group of this quota kind")
-	f.StringVar(&g.from, "origin", "", "the group of this origin")
+	f.IntVar(&g.chunk, "chunk-size", 0, "choose the coefficients for this chunk size, 0 for none")
+	f.StringArrayVar(&g.env, "env", nil, "choose the coefficients for this environment variable, as KEY=VALUE or none; may be repeated")
+	f.StringArrayVar(&g.params, "param", nil, "choose the coefficients for this workload parameter, like stem=bfloat16; may be repeated")
+	f.StringVar(&g.workload, "workload", "", "choose the coefficients for this workload")
+	f.StringVar(&g.gpu, "gpu", "", "choose the coefficients for this GPU model")
+	f.StringVar(&g.driver, "driver", "", "choose the coefficients for this driver")
+	f.StringVar(&g.cuda, "cuda", "", "choose the coefficients for this CUDA version")
+	f.StringVar(&g.torch, "torch", "", "choose the coefficients for this PyTorch version")
+	cli.KindFlag(c, &g.kind, "", "choose the coefficients for this quota kind")
+	f.StringVar(&g.from, "origin", "", "choose measured, simulated or imported coefficients")
 }
 
 // pick returns the coefficients of the one group that the flags leave.

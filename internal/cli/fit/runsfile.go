@@ -86,7 +86,7 @@ func (a *app) groupRuns(data []byte, name string, labels importLabels) ([]runtab
 	}
 	for _, text := range table.Taken {
 		if err := cli.WriteNote(a.Err, "", text); err != nil {
-			return nil, fmt.Errorf("say what was read: %w", err)
+			return nil, fmt.Errorf("print a note: %w", err)
 		}
 	}
 	return table.SplitGroups(), nil

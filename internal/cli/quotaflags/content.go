@@ -41,7 +41,7 @@ func (c *Content) scan(in io.Reader, notes io.Writer) (quota.Lengths, error) {
 	}
 	if file.Taken != "" {
 		if err := cli.WriteNote(notes, "", "taken: "+file.Taken); err != nil {
-			return nil, fmt.Errorf("say what was read: %w", err)
+			return nil, fmt.Errorf("print a note: %w", err)
 		}
 	}
 	return quota.LengthsOf(slices.Collect(maps.Keys(c.Counts)))

@@ -34,7 +34,7 @@ func (a *app) fetchTrace(ctx context.Context, digest proto.Digest, out string) (
 			return fmt.Errorf("fetch trace %s: %w", digest, err)
 		}
 		if got := proto.Digest(hex.EncodeToString(hash.Sum(nil))); got != digest {
-			return fmt.Errorf("the content that came back has digest %s, not %s: the store is damaged or the download was cut", got, digest)
+			return fmt.Errorf("the download has digest %s, not %s: the stored file is damaged or the download was interrupted", got, digest)
 		}
 		return nil
 	})

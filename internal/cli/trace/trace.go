@@ -93,7 +93,7 @@ not on their own machine.`,
 			return nil
 		}}
 	c.Flags().StringVarP(&out, "output", "o", "", "file to write (default DIGEST.parquet)")
-	c.Flags().BoolVar(&link, "url", false, "print an address of the store to fetch the file from, good for 15 minutes")
+	c.Flags().BoolVar(&link, "url", false, "print a download URL that is valid for 15 minutes")
 	return c
 }
 
@@ -113,7 +113,7 @@ func (a *app) traceURL(ctx context.Context, digest proto.Digest) error {
 	if a.JSON {
 		return cli.WriteJSON(a.Out, link)
 	}
-	fmt.Fprintf(a.Err, "good until %s, for everybody who has it\n", link.Expires.Local().Format("2006-01-02 15:04:05"))
+	fmt.Fprintf(a.Err, "valid until %s, for anyone who has the URL\n", link.Expires.Local().Format("2006-01-02 15:04:05"))
 	fmt.Fprintln(a.Out, link.URL)
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 func (a *app) traceGCCommand() *cobra.Command {
 	var r api.Collect
 	var keep time.Duration
-	c := &cobra.Command{Use: "gc", Short: "Remove stored objects that the registry does not refer to", Args: cobra.NoArgs,
+	c := &cobra.Command{Use: "gc", Short: "Delete unused files from the trace store", Args: cobra.NoArgs,
 		Long: `Gc asks the leader to look through the trace store. What no record, prediction or
 program of the registry refers to and is older than --keep is removed: traces of
 results that never came or are kept no longer, superseded programs, abandoned uploads.
@@ -25,7 +25,7 @@ does the same by itself every six hours.`,
 		Example: "  fleetctl trace gc --dry-run\n  fleetctl trace gc --keep 336h",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if keep < 24*time.Hour {
-				return exitcode.Usagef("--keep %s is shorter than 24h, which an agent that waits for its queue may need", keep)
+				return exitcode.Usagef("--keep %s must be at least 24h, so that uploads outlast a NATS outage", keep)
 			}
 			client, err := a.Client()
 			if err != nil {
@@ -52,11 +52,11 @@ does the same by itself every six hours.`,
 			if r.DryRun {
 				did = "nothing removed"
 			}
-			fmt.Fprintf(a.Out, "%d objects, %s: %d referred to, %d too young, %d garbage; %s\n", got.Objects, got.Size, got.Referred, got.Young, got.Found, did)
+			fmt.Fprintf(a.Out, "%d objects, %s: %d in use, %d too recent to delete, %d unused; %s\n", got.Objects, got.Size, got.Referred, got.Young, got.Found, did)
 			return nil
 		}}
-	c.Flags().DurationVar(&keep, "keep", 7*24*time.Hour, "how old an object must be that nothing refers to")
-	c.Flags().BoolVar(&r.DryRun, "dry-run", false, "list what would go, and remove nothing")
-	c.Flags().BoolVar(&r.Force, "force", false, "remove even if most of the store would go")
+	c.Flags().DurationVar(&keep, "keep", 7*24*time.Hour, "delete only unused objects that are older than this")
+	c.Flags().BoolVar(&r.DryRun, "dry-run", false, "list what would be deleted, and delete nothing")
+	c.Flags().BoolVar(&r.Force, "force", false, "proceed even if most of the store would be deleted")
 	return c
 }

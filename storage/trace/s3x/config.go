@@ -71,19 +71,19 @@ func (c Config) Validate() error {
 		}
 	}
 	if err := s3utils.CheckValidBucketNameStrict(c.Bucket); err != nil {
-		errs = append(errs, fmt.Errorf("option bucket: %q: %w", c.Bucket, err))
+		errs = append(errs, fmt.Errorf("the S3 bucket name %q is invalid: %w", c.Bucket, err))
 	}
 	switch c.KeysFrom {
 	case "":
 		if c.AccessKey == "" {
-			errs = append(errs, errors.New("option access key: it is empty"))
+			errs = append(errs, errors.New("the S3 access key is empty"))
 		}
 		if c.SecretKey == "" {
-			errs = append(errs, errors.New("option secret key: it is empty"))
+			errs = append(errs, errors.New("the S3 secret key is empty"))
 		}
 	case KeysFromAWS, KeysFromRole:
 	default:
-		errs = append(errs, fmt.Errorf("option keys from: %q is not one of %s, %s", c.KeysFrom, KeysFromAWS, KeysFromRole))
+		errs = append(errs, fmt.Errorf("the source of the S3 keys is %q, and must be %s or %s", c.KeysFrom, KeysFromAWS, KeysFromRole))
 	}
 	if _, err := c.authorities(); err != nil {
 		errs = append(errs, err)
@@ -91,7 +91,7 @@ func (c Config) Validate() error {
 	switch c.Checksum {
 	case "", ChecksumCRC32C, ChecksumMD5:
 	default:
-		errs = append(errs, fmt.Errorf("option checksum: %q is not one of %s, %s", c.Checksum, ChecksumCRC32C, ChecksumMD5))
+		errs = append(errs, fmt.Errorf("the S3 checksum is %q, and must be %s or %s", c.Checksum, ChecksumCRC32C, ChecksumMD5))
 	}
 	return errors.Join(errs...)
 }
@@ -105,19 +105,19 @@ func endpointOf(option, text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("option %s: it cannot be parsed", option)
+		return nil, fmt.Errorf("the S3 %s cannot be parsed", option)
 	case u.User != nil:
-		return nil, fmt.Errorf("option %s: it must not hold a user or password, use the access key and secret key", option)
+		return nil, fmt.Errorf("the S3 %s must not contain a user or password: use the access key and secret key", option)
 	case u.Scheme != "http" && u.Scheme != "https":
-		return nil, fmt.Errorf("option %s: %q must begin with http:// or https://", option, text)
+		return nil, fmt.Errorf("the S3 %s %q must begin with http:// or https://", option, text)
 	case u.Hostname() == "":
-		return nil, fmt.Errorf("option %s: %q has no host", option, text)
+		return nil, fmt.Errorf("the S3 %s %q has no host", option, text)
 	case u.Path != "" && u.Path != "/", u.RawQuery != "", u.Fragment != "":
-		return nil, fmt.Errorf("option %s: %q must end after the host and port; the bucket has its own option", option, text)
+		return nil, fmt.Errorf("the S3 %s %q must end after the host and port; the bucket has its own option", option, text)
 	}
 	if port := u.Port(); port != "" {
 		if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
-			return nil, fmt.Errorf("option %s: port %s is not between 1 and 65535", option, port)
+			return nil, fmt.Errorf("the S3 %s has port %s, which is not between 1 and 65535", option, port)
 		}
 	}
 	return u, nil
@@ -130,14 +130,14 @@ func (c Config) authorities() (*x509.CertPool, error) {
 	}
 	pem, err := os.ReadFile(c.CAFile)
 	if err != nil {
-		return nil, fmt.Errorf("option ca file: %w", err)
+		return nil, fmt.Errorf("read the S3 ca file: %w", err)
 	}
 	pool, err := x509.SystemCertPool()
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
 	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("option ca file: %s holds no certificate in PEM form", c.CAFile)
+		return nil, fmt.Errorf("the S3 ca file %s holds no certificate in PEM form", c.CAFile)
 	}
 	return pool, nil
 }
@@ -187,7 +187,7 @@ func (c Config) client(keys *credentials.Credentials) (*minio.Core, *http.Transp
 		MaxRetries:      maxTries,
 	})
 	if err != nil {
-		return nil, nil, fmt.Errorf("option url: %w", err)
+		return nil, nil, fmt.Errorf("the S3 url is invalid: %w", err)
 	}
 	return core, transport, nil
 }

@@ -31,24 +31,24 @@ func TestConfigValidate(t *testing.T) {
 		"trailing slash":    {func(c *s3x.Config) { c.URL += "/" }, ""},
 		"ipv6":              {func(c *s3x.Config) { c.URL = "http://[::1]:9000" }, ""},
 		"md5":               {func(c *s3x.Config) { c.Checksum = "md5" }, ""},
-		"empty url":         {func(c *s3x.Config) { c.URL = "" }, "option url"},
-		"no scheme":         {func(c *s3x.Config) { c.URL = "s3.example:9000" }, "option url"},
-		"other scheme":      {func(c *s3x.Config) { c.URL = "s3://bucket" }, "option url"},
-		"path":              {func(c *s3x.Config) { c.URL += "/traces" }, "option url"},
-		"query":             {func(c *s3x.Config) { c.URL += "?a=b" }, "option url"},
-		"no host":           {func(c *s3x.Config) { c.URL = "http://:9000" }, "option url"},
-		"port out of range": {func(c *s3x.Config) { c.URL = "http://s3:99999" }, "option url"},
-		"password in url":   {func(c *s3x.Config) { c.URL = "http://user:hush-hush@s3" }, "option url"},
-		"unreadable url":    {func(c *s3x.Config) { c.URL = "http://hush-hush%zz" }, "option url"},
+		"empty url":         {func(c *s3x.Config) { c.URL = "" }, "the S3 url"},
+		"no scheme":         {func(c *s3x.Config) { c.URL = "s3.example:9000" }, "the S3 url"},
+		"other scheme":      {func(c *s3x.Config) { c.URL = "s3://bucket" }, "the S3 url"},
+		"path":              {func(c *s3x.Config) { c.URL += "/traces" }, "the S3 url"},
+		"query":             {func(c *s3x.Config) { c.URL += "?a=b" }, "the S3 url"},
+		"no host":           {func(c *s3x.Config) { c.URL = "http://:9000" }, "the S3 url"},
+		"port out of range": {func(c *s3x.Config) { c.URL = "http://s3:99999" }, "the S3 url"},
+		"password in url":   {func(c *s3x.Config) { c.URL = "http://user:hush-hush@s3" }, "the S3 url"},
+		"unreadable url":    {func(c *s3x.Config) { c.URL = "http://hush-hush%zz" }, "the S3 url"},
 		"public url":        {func(c *s3x.Config) { c.PublicURL = "https://traces.example" }, ""},
-		"bad public url":    {func(c *s3x.Config) { c.PublicURL = "https://user:hush-hush@s3" }, "option public url"},
-		"no bucket":         {func(c *s3x.Config) { c.Bucket = "" }, "option bucket"},
-		"bad bucket":        {func(c *s3x.Config) { c.Bucket = "Not_Valid" }, "option bucket"},
-		"no access key":     {func(c *s3x.Config) { c.AccessKey = "" }, "option access key"},
-		"no secret key":     {func(c *s3x.Config) { c.SecretKey = "" }, "option secret key"},
-		"no ca file":        {func(c *s3x.Config) { c.CAFile = junk + ".gone" }, "option ca file"},
-		"ca file is junk":   {func(c *s3x.Config) { c.CAFile = junk }, "option ca file"},
-		"checksum":          {func(c *s3x.Config) { c.Checksum = "sha1" }, "option checksum"},
+		"bad public url":    {func(c *s3x.Config) { c.PublicURL = "https://user:hush-hush@s3" }, "the S3 public url"},
+		"no bucket":         {func(c *s3x.Config) { c.Bucket = "" }, "the S3 bucket"},
+		"bad bucket":        {func(c *s3x.Config) { c.Bucket = "Not_Valid" }, "the S3 bucket"},
+		"no access key":     {func(c *s3x.Config) { c.AccessKey = "" }, "the S3 access key"},
+		"no secret key":     {func(c *s3x.Config) { c.SecretKey = "" }, "the S3 secret key"},
+		"no ca file":        {func(c *s3x.Config) { c.CAFile = junk + ".gone" }, "the S3 ca file"},
+		"ca file is junk":   {func(c *s3x.Config) { c.CAFile = junk }, "the S3 ca file"},
+		"checksum":          {func(c *s3x.Config) { c.Checksum = "sha1" }, "the S3 checksum"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := valid()
@@ -65,7 +65,7 @@ func TestConfigValidate(t *testing.T) {
 			}
 		})
 	}
-	if err := (s3x.Config{}).Validate(); err == nil || strings.Count(err.Error(), "option ") < 4 {
+	if err := (s3x.Config{}).Validate(); err == nil || strings.Count(err.Error(), "the S3 ") < 4 {
 		t.Errorf("not all problems at once: %v", err)
 	}
 }

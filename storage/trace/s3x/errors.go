@@ -25,21 +25,21 @@ func (d *Driver) classify(err error) error {
 	case minio.NoSuchKey:
 		return fmt.Errorf("%w: %w", trace.ErrNotFound, err)
 	case minio.NoSuchBucket:
-		return refused(fmt.Sprintf("option bucket: %s does not exist", d.config.Bucket), err)
+		return refused(fmt.Sprintf("the S3 bucket %s does not exist", d.config.Bucket), err)
 	case "BucketAlreadyExists", "InvalidBucketName":
-		return refused(fmt.Sprintf("option bucket: the name %s is invalid or belongs to another account", d.config.Bucket), err)
+		return refused(fmt.Sprintf("the S3 bucket name %s is invalid or belongs to another account", d.config.Bucket), err)
 	case "ExpiredToken", "InvalidToken", "InvalidClientTokenId", "InvalidTokenId", "TokenRefreshRequired":
 		return refused("the S3 session token has expired or does not belong to these keys", err)
 	case "InvalidAccessKeyId", "XAdminUserNotFound": // the second is versitygw's
-		return refused("option access key: the store does not know "+d.config.who(), err)
+		return refused("the S3 access key is unknown to the server: "+d.config.who(), err)
 	case "SignatureDoesNotMatch":
-		return refused("option secret key: it does not belong to access key "+d.config.who(), err)
+		return refused("the S3 secret key does not belong to access key "+d.config.who(), err)
 	case minio.AccessDenied, "AllAccessDisabled", "AccountProblem":
-		return refused(fmt.Sprintf("option access key: %s is denied access to bucket %s", d.config.who(), d.config.Bucket), err)
+		return refused(fmt.Sprintf("the S3 access key %s is denied access to bucket %s", d.config.who(), d.config.Bucket), err)
 	case "AuthorizationHeaderMalformed", "PermanentRedirect", "IllegalLocationConstraintException", minio.InvalidRegion:
-		return refused("option region: the bucket is in a different region"+hint(answer.Region), err)
+		return refused("the S3 region is wrong for this bucket"+hint(answer.Region), err)
 	case "NotImplemented", "InvalidDigest", "XAmzContentSHA256Mismatch":
-		return refused("option checksum: the S3 service does not support this checksum, try "+ChecksumMD5, err)
+		return refused("the S3 checksum type is not supported by this service: try "+ChecksumMD5, err)
 	case "RequestTimeTooSkewed":
 		return d.skewed(err)
 	case "InsufficientStorage", "QuotaExceeded", "XMinioStorageFull", "XMinioAdminBucketQuotaExceeded", "StorageFull":
@@ -66,11 +66,11 @@ func classifyConnection(err error) error {
 	var record tls.RecordHeaderError
 	switch {
 	case errors.As(err, &unknown):
-		return refused("option ca file: the store's certificate is signed by an unknown certificate authority", err)
+		return refused("the server's certificate is signed by an unknown certificate authority: set the S3 ca file", err)
 	case errors.As(err, &host), errors.As(err, &invalid):
-		return refused("option url: the store's certificate is not valid for this address", err)
+		return refused("the S3 url does not match the server's certificate", err)
 	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
-		return refused("option url: the store speaks http, not https", err)
+		return refused("the S3 url begins with https, but the server uses http", err)
 	}
 	return err
 }

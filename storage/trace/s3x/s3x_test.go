@@ -104,7 +104,7 @@ func TestOptions(t *testing.T) {
 		t.Cleanup(front.Close)
 		c := config(server, "tls")
 		c.URL = front.URL
-		if _, err := s3x.Open(t.Context(), c); !errors.Is(err, trace.ErrRefused) || !strings.Contains(err.Error(), "option ca file") {
+		if _, err := s3x.Open(t.Context(), c); !errors.Is(err, trace.ErrRefused) || !strings.Contains(err.Error(), "the S3 ca file") {
 			t.Errorf("an unknown authority: %v", err)
 		}
 		c.CAFile = filepath.Join(t.TempDir(), "ca.pem")
@@ -125,10 +125,10 @@ func TestRefused(t *testing.T) {
 		break_ func(*s3x.Config)
 		option string
 	}{
-		"wrong secret key": {func(c *s3x.Config) { c.SecretKey = "wrong-" + c.SecretKey }, "option secret key"},
-		"wrong access key": {func(c *s3x.Config) { c.AccessKey = "nobody" }, "option access key"},
-		"wrong region":     {func(c *s3x.Config) { c.Region = "eu-nowhere-9" }, "option region"},
-		"https to http":    {func(c *s3x.Config) { c.URL = "https://" + server.Addr }, "option url"},
+		"wrong secret key": {func(c *s3x.Config) { c.SecretKey = "wrong-" + c.SecretKey }, "the S3 secret key"},
+		"wrong access key": {func(c *s3x.Config) { c.AccessKey = "nobody" }, "the S3 access key"},
+		"wrong region":     {func(c *s3x.Config) { c.Region = "eu-nowhere-9" }, "the S3 region"},
+		"https to http":    {func(c *s3x.Config) { c.URL = "https://" + server.Addr }, "the S3 url"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := config(server, "traces")
@@ -157,7 +157,7 @@ func TestRefused(t *testing.T) {
 		}
 		defer d.Close()
 		err = trace.NewStore(d).Canary(t.Context())
-		if !errors.Is(err, trace.ErrRefused) || !strings.Contains(err.Error(), "option bucket") {
+		if !errors.Is(err, trace.ErrRefused) || !strings.Contains(err.Error(), "the S3 bucket") {
 			t.Error(err)
 		}
 	})
@@ -213,10 +213,10 @@ func TestAnswers(t *testing.T) {
 		{http.StatusForbidden, "QuotaExceeded", trace.ErrFull, ""},
 		{http.StatusInsufficientStorage, "XMinioStorageFull", trace.ErrFull, ""},
 		{http.StatusInsufficientStorage, "SomethingNew", trace.ErrFull, ""},
-		{http.StatusNotImplemented, "NotImplemented", trace.ErrRefused, "option checksum"},
-		{http.StatusForbidden, "AccessDenied", trace.ErrRefused, "option access key"},
-		{http.StatusMovedPermanently, "PermanentRedirect", trace.ErrRefused, "option region"},
-		{http.StatusNotFound, "NoSuchBucket", trace.ErrRefused, "option bucket"},
+		{http.StatusNotImplemented, "NotImplemented", trace.ErrRefused, "the S3 checksum"},
+		{http.StatusForbidden, "AccessDenied", trace.ErrRefused, "the S3 access key"},
+		{http.StatusMovedPermanently, "PermanentRedirect", trace.ErrRefused, "the S3 region"},
+		{http.StatusNotFound, "NoSuchBucket", trace.ErrRefused, "the S3 bucket"},
 	} {
 		t.Run(tc.code, func(t *testing.T) {
 			events, meta := tracetest.Sample(1)

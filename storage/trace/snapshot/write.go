@@ -28,7 +28,7 @@ func Write(w io.Writer, s *Snapshot) error {
 		histories = max(histories, s.Devices[i].Index+1)
 	}
 	if histories > maxDevices {
-		return fmt.Errorf("write snapshot: device %d, the last is %d", histories-1, maxDevices-1)
+		return fmt.Errorf("write snapshot: device number %d is above the limit of %d", histories-1, maxDevices-1)
 	}
 	p.bytes(opDict, opMark)
 	p.text(words[wordSegments])
