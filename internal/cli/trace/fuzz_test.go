@@ -11,15 +11,15 @@ import (
 )
 
 func FuzzFlags(f *testing.F) {
-	seeds := []string{"11012MiB\nPYTORCH_CUDA_ALLOC_CONF=max_split_size_mb:128", "0.5 GiB\nA=b\nA=c", "1152921504606846976"}
+	seeds := []string{"11012MiB\nPYTORCH_CUDA_ALLOC_CONF=max_split_size_mb:128", "0.5 GiB\nA=b\nA=c", "1152921504606846976", ",7G"}
 	clitest.FuzzReader(f, seeds, func(t *testing.T, text []byte) error {
 		cap, env, _ := strings.Cut(string(text), "\n")
 		amount, err := cli.ParseAmountFlag("--quota", cap)
 		if err != nil {
 			return err
 		}
-		if back, err := proto.ParseBytes(strings.TrimSuffix(cap, "0")); amount > 0 && err == nil && back > amount {
-			t.Errorf("%q is %d, and without its last zero %d", cap, amount, back)
+		if exact, _ := proto.ParseBytes(cap); amount > exact || exact-amount >= proto.DefaultStep {
+			t.Errorf("%q is %d bytes, but the flag reads %d: it may only round down, by less than a step", cap, exact, amount)
 		}
 		return recording.CheckEnv(strings.Split(env, "\n"))
 	})
