@@ -24,6 +24,9 @@ type Largest struct {
 	// does not fit; absent where the evidence ends.
 	At   Recommendation  `json:"at"`
 	Next *Recommendation `json:"next,omitempty"`
+	// CoversUpTo is set where a shorter input can need more than Value does. At then
+	// holds for Value and for lengths up to this one, but not for those between.
+	CoversUpTo *int `json:"covers_up_to,omitempty"`
 	// Asked is how many lengths or batches were looked at.
 	Asked int `json:"asked"`
 	Stamp
@@ -249,6 +252,7 @@ func (f *finder) mostBoundary() proto.Bytes {
 
 func (f *finder) answer(n int) Largest {
 	out := Largest{Axis: f.axis, Value: n, Quota: f.quota, LimitedBy: "quota", At: *f.ask(n), Stamp: f.Adviser.At}
+	out.CoversUpTo = f.findCovered(n)
 	after := n + 1
 	for ; out.Next == nil && after <= n+1+mostGap && f.next(after) == after; after++ {
 		out.Next = f.ask(after)

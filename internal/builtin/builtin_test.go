@@ -111,3 +111,25 @@ func TestRefusalsNameWhatIsNotCovered(t *testing.T) {
 		}
 	}
 }
+
+func TestLongestInChunksNamesTheLengthsThatNeedMore(t *testing.T) {
+	a := newAdviser(t)
+	onCard := func(seqLen, chunk int) quota.Question {
+		q := question(seqLen, 1, chunk)
+		q.GPU = "RTX 5090"
+		return q
+	}
+	longest, err := a.FindLargest(onCard(0, 64), 0)
+	if err != nil || longest.CoversUpTo == nil {
+		t.Fatalf("%+v, %v", longest, err)
+	}
+	for _, length := range []int{1509, 1563, 1590} { // each has a fail band two pair tensors above its neighbours' boundary
+		r, err := a.Recommend(onCard(length, 64))
+		if err != nil || (r.Card <= longest.At.Card) != (length <= *longest.CoversUpTo) {
+			t.Errorf("length %d needs %s (%v); %s covers up to %d", length, r.Card, err, longest.At.Card, *longest.CoversUpTo)
+		}
+	}
+	if whole, err := a.FindLargest(onCard(0, 0), 0); err != nil || whole.CoversUpTo != nil {
+		t.Errorf("without chunks: %v, %v", whole.CoversUpTo, err)
+	}
+}
