@@ -76,11 +76,11 @@ func TestSettingsAreComparedAtAnyLength(t *testing.T) {
 
 func TestQuestionsWithoutAnAnswer(t *testing.T) {
 	n := newNode(t, false)
-	n.shows("/stream", "nothing is known")
-	n.shows("/saves", "No sweep has settled")
+	n.shows("/stream", "no sweep has results")
+	n.shows("/saves", "No sweep has results")
 	n.sweep("one", cell(128))
 	n.settle(cell(128), proto.GiB)
-	n.shows("/saves", "Cap for PyTorch", "expandable_segments", `class="refused"`)
+	n.shows("/saves", "Cap for PyTorch", "expandable_segments", "Its figures come from")
 	n.shows("/stream?answer&lengths=100,120&empty_cache=true", "built-in measurements", "fleetctl run --cap", "empty_cache()")
 	n.shows("/stream?answer&lengths=%3Cb%3E", `class="refused"`, "&lt;b&gt;")
 	n.shows("/?subject=workload%3Dother", "does not know the workload")

@@ -78,10 +78,10 @@ func (s *site) variants(r *http.Request, client *api.Client) (any, error) {
 		other.Kind = kind
 		q := asked{Subject: other, SeqLen: a.SeqLen, Batch: a.Batch}.point()
 		row := variant{Name: variantName(other), Own: n == 0}
-		if d.BuiltIn { // all rows or none, since they are subtracted
+		if d.BuiltIn {
 			row.Need, err = askBuiltIn(s, q, ask)
 		} else {
-			row.Need, err = ask(client, q)
+			row.Need, err = askWithFallback(s, client, q, ask)
 		}
 		if row.Refused, err = refusal(err); err != nil {
 			return nil, err
@@ -92,6 +92,12 @@ func (s *site) variants(r *http.Request, client *api.Client) (any, error) {
 			continue
 		case row.Own:
 			own = row.Need.Quota
+		case row.Need.Carried && !d.BuiltIn: // subtract only answers from the same source
+			same := a.point()
+			same.Set("quota_kind", string(kind))
+			if builtIn, err := askBuiltIn(s, same, ask); err == nil {
+				row.Saves = builtIn.Quota - row.Need.Quota
+			}
 		case own > 0:
 			row.Saves = own - row.Need.Quota
 		}
