@@ -95,7 +95,7 @@ var classifyCases = []struct {
 	// Runs that ended.
 	{"pass", probe("allocator", ended(true, 0)), proto.OutcomePass, "finite"},
 	{"pass after retries", probe("allocator", ended(true, 3)), proto.OutcomePassRetried, "3 times"},
-	{"output not judged", probe("allocator", seen(func(e *proto.Evidence) { e.Phase = "done" })), proto.OutcomePass, "nobody judged"},
+	{"output not judged", probe("allocator", seen(func(e *proto.Evidence) { e.Phase = "done" })), proto.OutcomePass, "was not checked"},
 	{"not finite", probe("allocator", ended(false, 0)), proto.OutcomeWrongOutput, "not finite"},
 	{"neighbour beside an allocator's pass", probe("allocator", ended(true, 0), moved), proto.OutcomePass, ""},
 	{"neighbour beside a device's pass", probe("device", ended(true, 0), moved), proto.OutcomeCrowded, "16.00 MiB"},
@@ -133,7 +133,7 @@ var classifyCases = []struct {
 	{"recording on a shared card", probe("allocator", recording, oom(byBallast)), proto.OutcomeCrowded, ""},
 	{"recording under a cap", probe("allocator", recording, oom(atCap)), proto.OutcomeAgentFault, ""},
 	{"memory moved to the host", probe("device", oom("CUDA out of memory. Tried to allocate 30.00 GiB. GPU 0 has a total capacty of 15.99 GiB of which 0 bytes is free. Of the allocated memory 30.00 GiB is allocated by PyTorch, and 0 bytes is reserved by PyTorch but unallocated.")), proto.OutcomeAgentFault, "to the host"},
-	{"a pass with more than the card", probe("allocator", recording, ended(true, 0), holds(30, 16)), proto.OutcomeAgentFault, "30.00 GiB on a card of 16.00 GiB"},
+	{"a pass with more than the card", probe("allocator", recording, ended(true, 0), holds(30, 16)), proto.OutcomeAgentFault, "30.00 GiB on a card that has only 16.00 GiB"},
 	{"a refusal with more than the card", probe("allocator", oom(atCap), holds(10, 8)), proto.OutcomeAgentFault, "to the host"},
 	{"a pass with more than the ballast left", probe("device", ended(true, 0), holds(12, 16)), proto.OutcomeAgentFault, "to the host"},
 	{"a pass with more than MPS allows", probe("process", ended(true, 0), holds(12, 16)), proto.OutcomeAgentFault, "MPS"},
@@ -145,7 +145,7 @@ var classifyCases = []struct {
 	{"a command caught a shared card's refusal", probe("allocator", recording, failed(proto.ExceptionCaughtOOM, ""), shared), proto.OutcomeCrowded, ""},
 
 	// Outside the caching allocator.
-	{"no sizes", probe("device", failed("AcceleratorError", "CUDA error: out of memory")), proto.OutcomeOOMOutside, "confirmed"},
+	{"no sizes", probe("device", failed("AcceleratorError", "CUDA error: out of memory")), proto.OutcomeOOMOutside, "another run will check"},
 	{"cublas", probe("device", failed("RuntimeError", "CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate(handle)`")), proto.OutcomeOOMOutside, "may be caused by"},
 	{"cublas beside a neighbour", probe("device", failed("RuntimeError", "CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate(handle)`"), moved), proto.OutcomeCrowded, ""},
 	{"an error that a refusal led to", probe("allocator", failed("RuntimeError", "fold failed"), seen(func(e *proto.Evidence) {
@@ -163,7 +163,7 @@ var classifyCases = []struct {
 
 	// Errors and crashes.
 	{"half", probe("allocator", failed("RuntimeError", `"LayerNormKernelImpl" not implemented for 'Half'`)), proto.OutcomeCrash, "LayerNorm"},
-	{"size below zero", probe("allocator", oom("CUDA out of memory. Tried to allocate more than 1EB memory")), proto.OutcomeCrash, "no size"},
+	{"size below zero", probe("allocator", oom("CUDA out of memory. Tried to allocate more than 1EB memory")), proto.OutcomeCrash, "impossible tensor size"},
 	{"illegal access", probe("allocator", failed("RuntimeError", "CUDA error: an illegal memory access was encountered"), moved), proto.OutcomeCrash, ""},
 	{"segmentation fault", probe("allocator", seen(func(e *proto.Evidence) { e.Signal = "segmentation fault" })), proto.OutcomeCrash, "segmentation"},
 	{"exit code alone", probe("allocator", seen(func(e *proto.Evidence) { three := 3; e.ExitCode = &three })), proto.OutcomeCrash, "code 3"},

@@ -43,7 +43,7 @@ func TestWarningsOfAJobThatFinished(t *testing.T) {
 		"UserWarning: expandable_segments not supported on this platform",
 		"WARNING: not enough memory for the fast path",
 	} {
-		for _, end := range []string{"Done", "Training completed.", "Process finished with exit code 0"} {
+		for _, end := range []string{"Done", "Training completed.", "Process finished with exit code 0", "Saved model to out.pt", "Training time 0:41:07", "final test accuracy: 0.91"} {
 			if l := logOf(t, "start\n"+warning+"\nmodel 1 took 80 s\n"+end+"\n"); l.Reading.Kind != KindNotOOM || l.Warning != 2 {
 				t.Errorf("%q, then %q: %+v", warning, end, l)
 			}

@@ -162,6 +162,9 @@ func (d diagnosis) write(w io.Writer) error {
 	if d.Kind == outcome.KindOOM && d.Tried != nil && d.Total != nil && *d.Tried > *d.Total {
 		meaning = "one request is larger than the card"
 	}
+	if d.WentOn > 0 && d.Kind != outcome.KindNotOOM {
+		meaning += ", but the job went on"
+	}
 	t := cli.NewTable(w, "kind", d.Kind+" ("+meaning+")")
 	if d.line > 1 {
 		t.Row("line", fmt.Sprint(d.line))
