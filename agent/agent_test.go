@@ -231,7 +231,7 @@ func TestTaskDropped(t *testing.T) {
 		f.mu.Lock()
 		drops := strings.Join(slices.DeleteFunc(slices.Clone(f.trail), func(op string) bool { return !strings.HasPrefix(op, "drop") }), "\n")
 		f.mu.Unlock()
-		if !strings.Contains(drops, "protocol 2, this build speaks 1") || !strings.Contains(drops, "not JSON") {
+		if !strings.Contains(drops, "protocol version 2, but this build uses 1") || !strings.Contains(drops, "not JSON") {
 			t.Errorf("dropped for:\n%s", drops)
 		}
 		if ran := f.ran(); len(ran) != 1 {

@@ -60,7 +60,7 @@ func TestChunkedOnOneBatchSaysSo(t *testing.T) {
 	if want := square.Value + 64*cube.Value; math.Abs(both.Value-want) > 0.01*want {
 		t.Errorf("BL2 in chunks is %.0f, expected %.0f", both.Value, want)
 	}
-	if !strings.Contains(strings.Join(chunked.Notes, "\n"), "cannot be separated") {
+	if !strings.Contains(strings.Join(chunked.Notes, "\n"), "too few runs with chunks") {
 		t.Errorf("notes %q", chunked.Notes)
 	}
 }

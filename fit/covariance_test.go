@@ -18,7 +18,7 @@ func TestNotCovariance(t *testing.T) {
 		"singular":            {[][]float64{{1, 1}, {1, 1}}, ""},
 		"rounded":             {[][]float64{{1e12, 1e6 + 1e-3}, {1e6, 1}}, ""},
 		"lopsided":            {[][]float64{{1e12, 5e5}, {4e5, 1}}, "weights and BL is 500000 in row 1 and 400000 in row 2"},
-		"of opposite signs":   {[][]float64{{1, 0.5}, {-0.5, 1}}, "must be equal"},
+		"of opposite signs":   {[][]float64{{1, 0.5}, {-0.5, 1}}, "not symmetric"},
 		"beyond its variance": {[][]float64{{1, 3}, {3, 4}}, "weights and BL is 3, and their variances allow 2 at the most"},
 		"without a variance":  {[][]float64{{1, 0.1}, {0.1, 0}}, "allow 0 at the most"},
 		"huge":                {[][]float64{{1e300, 1e300}, {1e300, 1e300}}, ""},

@@ -50,7 +50,7 @@ func TestValidateRefuses(t *testing.T) {
 	}{
 		"target":          {func(m *Model) { m.Target = "cached" }, "not one of"},
 		"no terms":        {func(m *Model) { m.Terms = nil }, "no terms"},
-		"unknown term":    {func(m *Model) { m.Terms[0].Name = "ballast" }, `"ballast" is not known`},
+		"unknown term":    {func(m *Model) { m.Terms[0].Name = "ballast" }, `unknown term "ballast"`},
 		"term twice":      {func(m *Model) { m.Terms = append(m.Terms, m.Terms[0]) }, "twice"},
 		"negative term":   {func(m *Model) { m.Terms[0].Value, m.Terms[0].Lo = -5, -6 }, "0 <= lo"},
 		"infinite term":   {func(m *Model) { m.Terms[0].Hi = math.Inf(1) }, "0 <= lo"},
@@ -64,10 +64,10 @@ func TestValidateRefuses(t *testing.T) {
 		"short cov":       {func(m *Model) { m.Components[0].Sets[0].Cov = m.Components[0].Sets[0].Cov[:1] }, "1 rows"},
 		"ragged cov":      {func(m *Model) { m.Components[0].Sets[0].Cov[1] = []float64{1} }, "row 2"},
 		"negative var":    {func(m *Model) { m.Components[0].Sets[0].Cov[0][0] = -1 }, "variance of weights"},
-		"set's term":      {func(m *Model) { m.Components[0].Sets[0].Names[1] = "L" }, `"L" is not known`},
+		"set's term":      {func(m *Model) { m.Components[0].Sets[0].Names[1] = "L" }, `unknown term "L"`},
 		"set's freedom":   {func(m *Model) { m.Components[0].Sets[0].DOF = -1 }, "degrees of freedom"},
 		"noise's freedom": {func(m *Model) { m.Components[0].Noise[0].DOF = 0 }, "noise"},
-		"fixed term":      {func(m *Model) { m.Components[0].Fixed[0].Name = "" }, "not known"},
+		"fixed term":      {func(m *Model) { m.Components[0].Fixed[0].Name = "" }, "unknown term"},
 	} {
 		m := good()
 		c.edit(&m)

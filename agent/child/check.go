@@ -48,7 +48,7 @@ func failing(e proto.Evidence) string {
 	case e.OutputFinite != nil:
 		return "the test computation returned NaN or infinity"
 	case e.Signal != "":
-		return fmt.Sprintf("the test computation was killed by signal %s in phase %s", e.Signal, phase)
+		return fmt.Sprintf("the test computation ended with the signal \"%s\" in phase %s", e.Signal, phase)
 	}
 	return "the test computation exited without a message in phase " + phase
 }

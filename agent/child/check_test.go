@@ -17,7 +17,7 @@ func TestCheck(t *testing.T) {
 		"check-pass":     "",
 		"check-ecc":      "AcceleratorError: CUDA error: uncorrectable ECC error encountered" + advice,
 		"check-infinite": "the test computation returned NaN or infinity" + advice,
-		"check-crash":    "it ends by signal killed, in phase load" + advice,
+		"check-crash":    "the test computation ended with the signal \"killed\" in phase load" + advice,
 		"check-mute":     "the test computation exited without a message in phase load" + advice,
 		"check-hang":     "the test computation timed out in phase ", // how far it came in a second is the machine's
 		"check-die":      "ended in the middle of a run",

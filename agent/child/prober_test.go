@@ -45,11 +45,11 @@ func TestBrokenRunnersAreFaults(t *testing.T) {
 		want    []string
 	}{
 		"exits at once":     {how: "exit", want: []string{"exited during startup", "status 3", "ImportError: libfoo.so", "by hand"}},
-		"says nothing":      {how: "silent", want: []string{"said nothing for 1s"}},
+		"says nothing":      {how: "silent", want: []string{"printed nothing for 1s"}},
 		"talks garbage":     {how: "garbage", want: []string{"broke the protocol", `\x7fELF`}},
 		"says why itself":   {how: "fault", want: []string{"python cannot import torch: install it there"}},
 		"another protocol":  {how: "protocol", want: []string{"speaks protocol 99"}},
-		"no meter":          {how: "real", want: []string{"needs a meter"}},
+		"no meter":          {how: "real", want: []string{"cannot read GPU memory use"}},
 		"missing command":   {command: []string{"/no/such/python3"}, want: []string{"/no/such/python3 could not be started", "--python"}},
 		"command not in $P": {command: []string{"python99"}, want: []string{"python99", "not found", "--python"}},
 	} {
@@ -265,7 +265,7 @@ func TestNothingSurvivesTheEndOfARun(t *testing.T) {
 			switch {
 			case c.cancel && !errors.Is(got.err, stop):
 				t.Errorf("error %v, want the cause of the cancellation", got.err)
-			case killGuard && (got.err == nil || !strings.Contains(got.err.Error(), "its guard was killed")):
+			case killGuard && (got.err == nil || !strings.Contains(got.err.Error(), "its supervisor process was killed")):
 				t.Errorf("error %v", got.err)
 			case task.TimeoutSeconds == 1 && (got.err != nil || !got.o.Evidence.TimedOut || got.o.Evidence.Signal != "killed"):
 				t.Errorf("evidence %+v, error %v", got.o.Evidence, got.err)

@@ -76,7 +76,7 @@ func simulated(t *testing.T, cfg sim.Config) *child.Prober {
 // TestPlantedFaultsFailTheCheck: what breaks every run of a card breaks its check.
 func TestPlantedFaultsFailTheCheck(t *testing.T) {
 	for fault, want := range map[sim.Fault]string{
-		sim.FaultBroken: "AcceleratorError: CUDA error: uncorrectable ECC error encountered; look at", sim.FaultCrash: "it ends by signal segmentation fault",
+		sim.FaultBroken: "AcceleratorError: CUDA error: uncorrectable ECC error encountered; check nvidia-smi", sim.FaultCrash: "the test computation ended with the signal \"segmentation fault",
 		sim.FaultDie: "ended in the middle of a run", sim.FaultGarbage: "broke the protocol",
 	} {
 		t.Run(string(fault), func(t *testing.T) {

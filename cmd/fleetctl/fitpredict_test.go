@@ -105,7 +105,7 @@ func TestPredictRefusesDocuments(t *testing.T) {
 		"none":            {`{"coefficients":[]}`, "holds no coefficients"},
 		"other document":  {`{"cells":[]}`, "holds no coefficients"},
 		"unknown term":    {edit(`"name": "weights"`, `"name": "ballast"`), `disagree with their model`},
-		"unknown alone":   {`{"coefficients":[{"target":"reserved","terms":[{"name":"ballast"}],"domain":{"seq_len":[1,9],"batch":[1,1]}}]}`, `a term "ballast"`},
+		"unknown alone":   {`{"coefficients":[{"target":"reserved","terms":[{"name":"ballast"}],"domain":{"seq_len":[1,9],"batch":[1,1]}}]}`, `unknown term "ballast"`},
 		"edited term":     {edit(`"lo": `, `"lo": 1`), "disagree with their model"},
 		"damaged model":   {edit(`"cov": [`, `"cov": [[1],`), "rows of covariance"},
 		"unknown target":  {edit(`"target": "allocated"`, `"target": "used"`), "used"},

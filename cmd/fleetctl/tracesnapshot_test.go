@@ -94,7 +94,7 @@ func TestGapsAreTold(t *testing.T) {
 		code int
 		says string
 	}{
-		{"boundary " + oom, exitcode.OK, "expandable_segments:True lets this request pass under a cap of 3002 MiB on"},
+		{"boundary " + oom, exitcode.OK, "expandable_segments:True lets this request pass under a cap of 3002 MiB or more"},
 		{"replay --cap 3000MiB " + oom, exitcode.OK, "outcome            oom"},
 		{"replay --cap 3001MiB --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True " + oom, exitcode.OK, "outcome            oom"},
 		{"replay --cap 3002MiB --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True " + oom, exitcode.OK, "outcome            undetermined"},

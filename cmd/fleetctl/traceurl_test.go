@@ -41,7 +41,7 @@ func TestTraceGetURL(t *testing.T) {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
 	t.Setenv("OOMFLEET_SERVER", server.URL)
-	if code, out, errs := get("--url"); code != 0 || out != "https://s3.example/"+digest+"?sig=x\n" || !strings.HasPrefix(errs, "good until ") {
+	if code, out, errs := get("--url"); code != 0 || out != "https://s3.example/"+digest+"?sig=x\n" || !strings.HasPrefix(errs, "valid until ") {
 		t.Errorf("%d %q %q", code, out, errs)
 	}
 	if code, out, _ := get("--url", "--json"); code != 0 || !strings.Contains(out, `"expires":`) || !strings.Contains(out, `"size_bytes": 7`) {

@@ -208,7 +208,7 @@ func TestImportsAreHeldApart(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := client.Import(t.Context(), []proto.Coefficients{imported(1), imported(2)}); err == nil || !strings.Contains(err.Error(), "twice") {
+	if _, err := client.Import(t.Context(), []proto.Coefficients{imported(1), imported(2)}); err == nil || !strings.Contains(err.Error(), "two formulas") {
 		t.Errorf("one target twice: %v", err)
 	}
 	if n := len(c.machine.View().Coefficients); n != 0 {

@@ -170,7 +170,7 @@ func TestPredictByProgram(t *testing.T) {
 	if n := reads() - before; n != 1 {
 		t.Errorf("the program was read %d times", n)
 	}
-	if p, err := predict(d, 1000, digest); err != nil || !strings.Contains(p.Refused, "outside the range") {
+	if p, err := predict(d, 1000, digest); err != nil || !strings.Contains(p.Refused, "cannot predict this length") {
 		t.Errorf("outside: %+v, %v", p, err)
 	}
 	if p, err := predict(d, 98, "gone"); err != nil || !strings.Contains(p.Refused, "cannot be read") {

@@ -169,7 +169,7 @@ func (d *draft) done() (Recommendation, error) {
 // told adds to the amounts what a reader must know of them. The error is a *Refusal.
 func (d *draft) told() (Recommendation, error) {
 	if d.Survive <= 0 || d.Quota <= 0 {
-		return Recommendation{}, refusef(NotCovered, "the stored %s gives an impossible quota of %d bytes: record the cell again", d.Basis, int64(d.Quota))
+		return Recommendation{}, refusef(NotCovered, "the stored data (%s) gives an impossible quota of %d bytes: record the cell again", d.Basis, int64(d.Quota))
 	}
 	if d.outside.recordings > 0 {
 		d.Outside = d.outside.most

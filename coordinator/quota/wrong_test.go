@@ -39,7 +39,7 @@ func TestStoredModelsThatCannotAnswer(t *testing.T) {
 		"no freedom":          {1, model(`{"sets":[{"names":["BL3"],"values":[1],"cov":[[1]],"dof":-3}]}`), "degrees of freedom"},
 		"of another document": {2, model(`{"sets":[{"names":["BL3"],"values":[1],"cov":[[1]],"dof":3}]}`), "disagree with their model"},
 		"negative":            {-5, "", "0 <= lo"},
-		"nothing":             {0, "", "comes to 0 bytes"},
+		"nothing":             {0, "", "impossible quota of 0 bytes"},
 		"beyond any card":     {1e9, "", "more than any card has"},
 	} {
 		a, q := stored(c.value, c.model)

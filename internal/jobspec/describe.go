@@ -1,6 +1,7 @@
 package jobspec
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -27,17 +28,39 @@ func describeAnswer(r quota.Recommendation) (out []string) {
 
 // Summary is the answer in a line, for a comment.
 func Summary(r quota.Recommendation) string {
-	text := fmt.Sprintf("%s quota %s for %s (%s, %s, index %d)", r.QuotaKind, mib(r.Quota), DescribeJob(r), r.Basis, r.Origin, r.AppliedIndex)
+	text := fmt.Sprintf("%s quota %s for %s (%s data; %s)", r.QuotaKind, mib(r.Quota), DescribeJob(r), r.Origin, DescribeBasis(r))
 	if drivers := r.DriverSummary(); drivers != r.Driver {
 		text += " for drivers " + drivers
-	}
-	if r.Extrapolated {
-		text += " EXTRAPOLATED"
 	}
 	if r.BorrowedFor != "" {
 		text += " BORROWED from " + r.GPU
 	}
 	return text
+}
+
+// DescribeBasis says how an answer's boundary was found.
+func DescribeBasis(r quota.Recommendation) string {
+	switch {
+	case r.Stream != nil && r.Stream.Orders == 1:
+		return "from a replay of 1 input order"
+	case r.Stream != nil:
+		return fmt.Sprintf("from replays of %d input orders", r.Stream.Orders)
+	case r.Extrapolated:
+		return "EXTRAPOLATED beyond the measured runs"
+	case r.Basis == quota.BasisBoundary && r.BandsKnown && r.Origin == proto.OriginSimulated:
+		return "verified by simulated runs"
+	case r.Basis == quota.BasisBoundary && !r.BandsKnown:
+		return "found by test runs, but a larger one may fail again"
+	}
+	return cmp.Or(map[quota.Basis]string{
+		quota.BasisBoundary:     "verified by real runs",
+		quota.BasisPrediction:   "predicted by replay, not verified yet",
+		quota.BasisRecording:    "from a replay of this run's recording",
+		quota.BasisProgram:      "predicted from recordings of other lengths",
+		quota.BasisTranslated:   "converted from another kind of quota",
+		quota.BasisNeighbour:    "an upper bound, taken from a larger run",
+		quota.BasisCoefficients: "an upper bound from a fitted curve",
+	}[r.Basis], string(r.Basis)) // of a newer coordinator
 }
 
 // DescribeJob says which job an answer is for.

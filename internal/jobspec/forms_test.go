@@ -48,7 +48,7 @@ func TestFormsOfNoQuota(t *testing.T) {
 			}
 		}
 	}
-	if _, err := form(t, MPS, recommendation(), Options{}); err == nil || !strings.Contains(err.Error(), "what an allocator quota counts") {
+	if _, err := form(t, MPS, recommendation(), Options{}); err == nil || !strings.Contains(err.Error(), "an allocator quota cannot be used") {
 		t.Errorf("%v", err)
 	}
 }

@@ -158,7 +158,7 @@ func TestFormsRefuse(t *testing.T) {
 		{HAMi, recommendation(), Options{}, "--kind process or device"},
 		{MPS, recommendation(), Options{}, "--kind process"},
 		{MPS, recommendation(kind(proto.QuotaProcess), unknownCard), Options{}, "--card-memory"},
-		{Env, recommendation(kind(proto.QuotaDevice)), Options{}, "no variable sets a device quota"},
+		{Env, recommendation(kind(proto.QuotaDevice)), Options{}, "which no variable can set"},
 		{Env, recommendation(unknownCard), Options{}, "--card-memory"},
 		{Env, recommendation(), Options{Card: cards.Card{Usable: 10 * proto.GiB}}, "it does not fit"},
 		{Env, recommendation(func(r *answer) {
@@ -182,7 +182,7 @@ func TestShellForms(t *testing.T) {
 	}{
 		{"allocator", Slurm, recommendation(), Options{}, []string{"#SBATCH --gres=gpu:1", "export PYTORCH_CUDA_ALLOC_CONF=per_process_memory_fraction:0.0769"}},
 		{"process", Slurm, recommendation(process), Options{}, []string{"#SBATCH --gres=mps:9", "export CUDA_MPS_PINNED_DEVICE_MEM_LIMIT=0=11720M"}},
-		{"device", Slurm, recommendation(func(r *answer) { r.QuotaKind = proto.QuotaDevice }), Options{}, []string{"#SBATCH --gres=gpu:1", "nothing in Slurm limits memory"}},
+		{"device", Slurm, recommendation(func(r *answer) { r.QuotaKind = proto.QuotaDevice }), Options{}, []string{"#SBATCH --gres=gpu:1", "Slurm cannot limit GPU memory"}},
 		{"shards", Slurm, recommendation(), Options{Shards: 100}, []string{"#SBATCH --gres=shard:9", "per_process_memory_fraction:"}},
 		{"older torch", Env, recommendation(func(r *answer) { r.Torch = "2.6.0" }), Options{}, []string{"export OOMFLEET_MEMORY_FRACTION=0.0769", "set_per_process_memory_fraction"}},
 		{"the new name", Env, recommendation(func(r *answer) {

@@ -64,7 +64,7 @@ func TestALimitNeverLowersTheBoundary(t *testing.T) {
 
 func TestAmbiguousRelease(t *testing.T) {
 	rec := read(t, "testdata/full-card.pickle")
-	if res := analyze(t, rec); res.Least() != 28000*proto.MiB || !strings.Contains(strings.Join(res.Notes, ""), "safe reading") {
+	if res := analyze(t, rec); res.Least() != 28000*proto.MiB || !strings.Contains(strings.Join(res.Notes, ""), "assumes the worse case") {
 		t.Errorf("%s, %q", res.Least(), res.Notes)
 	}
 	SetHints(&rec.Meta, Hints{Retries: new(0)})

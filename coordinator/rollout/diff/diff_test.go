@@ -120,7 +120,7 @@ func TestUnrecordedCells(t *testing.T) {
 		"below it":               {kind: proto.QuotaAllocator, moved: -18 * mib, want: proto.VerdictChanged},
 		"only accurate to":       {kind: proto.QuotaDevice, moved: 18 * mib, want: proto.VerdictNeedMore, says: "only accurate to"},
 		"same, and how closely":  {kind: proto.QuotaProcess, moved: 2 * mib, want: proto.VerdictSame, says: "same to within 34 MiB"},
-		"too narrow a margin":    {kind: proto.QuotaDevice, margin: 8 * mib, want: proto.VerdictNeedMore, says: "the margin is 8 MiB"},
+		"too narrow a margin":    {kind: proto.QuotaDevice, margin: 8 * mib, want: proto.VerdictNeedMore, says: "a change of 8 MiB"},
 		"narrow, and exact":      {kind: proto.QuotaAllocator, margin: 8 * mib, moved: 8 * mib, want: proto.VerdictSame},
 		"beyond doubt":           {kind: proto.QuotaDevice, moved: 34 * mib, want: proto.VerdictChanged},
 		"one edge of several":    {kind: proto.QuotaAllocator, moved: 40 * mib, change: func(c *proto.CellReport) { c.BandsKnown = false }, want: proto.VerdictNeedMore, says: "by bisection"},
@@ -163,7 +163,7 @@ func TestJobs(t *testing.T) {
 	if !slices.Equal(d.Jobs.QuotaTooSmall, []string{"L128 B1"}) || !slices.Equal(d.Jobs.CardTooSmall, []string{"L128 B1"}) || d.Counts.Changed+d.Counts.NeedMore != 2 {
 		t.Errorf("%+v, %+v", d.Jobs, d.Counts)
 	}
-	for card, says := range map[proto.Bytes]string{mib: "A card of 1 MiB held none of 4 cells before.", 1 << 50: "still holds every cell that it held before (4 of 4)."} {
+	for card, says := range map[proto.Bytes]string{mib: "A card of 1 MiB was already too small for all 4 cells.", 1 << 50: "still holds every cell that it held before (4 of 4)."} {
 		if said := compared(t, a, b, Options{Card: card}).Jobs.Sentences; !strings.Contains(said[len(said)-1], says) {
 			t.Errorf("%v: %q", card, said)
 		}
@@ -249,7 +249,7 @@ func TestRefusals(t *testing.T) {
 		"two kinds":       {func(_, b *Side, _ *Options) { each(b, func(c *proto.CellReport) { c.QuotaKind = proto.QuotaDevice }) }, "they limit different things"},
 		"kinds mixed":     {func(_, b *Side, _ *Options) { b.Report.Cells[1].QuotaKind = proto.QuotaDevice }, "mixes boundaries of"},
 		"two steps":       {func(_, b *Side, _ *Options) { each(b, func(c *proto.CellReport) { c.Step = 4 * mib }) }, "in steps of"},
-		"steps mixed":     {func(_, b *Side, _ *Options) { b.Report.Cells[1].Step = 4 * mib }, "mixes quota steps of"},
+		"steps mixed":     {func(_, b *Side, _ *Options) { b.Report.Cells[1].Step = 4 * mib }, "mixes boundaries that were searched in steps of"},
 		"running":         {func(_, b *Side, _ *Options) { b.Report.State = "running" }, "has not finished yet"},
 		"a cell in work":  {func(_, b *Side, _ *Options) { b.Report.State, b.Report.Cells[1].State = "", proto.CellRecorded }, "L192 B1 is recorded"},
 		"no cells":        {func(_, b *Side, _ *Options) { b.Report.Cells = nil }, "has no cells"},

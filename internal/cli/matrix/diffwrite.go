@@ -52,13 +52,17 @@ func (a *app) diffTable(d diff.Document) error {
 		return err
 	}
 	fmt.Fprintln(w)
-	for _, text := range remarks(d) {
+	for _, text := range append(remarks(d), diffLegend) {
 		if err := cli.WriteNote(w, "", text); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+const diffLegend = "L is the length and B the batch size. ALLOCATED, RESERVED and PROCESS are peaks without a cap, with the change in brackets. " +
+	"BL, BL2 and BL3 are the activations that grow with length, its square and its cube; slack is reserved but unused; " +
+	"context and modules are the CUDA context and its loaded kernels."
 
 // diffEnvironments are those of the cells that set something, in their order.
 func diffEnvironments(d diff.Document) []string {

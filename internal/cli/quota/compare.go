@@ -74,7 +74,7 @@ func writeComparison(w io.Writer, r api.QuotaComparison, explain bool) error {
 		t.Row("outside PyTorch", cli.MiB(r.A.Outside), cli.MiB(r.B.Outside), moved(r.Outside))
 	}
 	if explain || r.A.Basis != r.B.Basis {
-		t.Row("evidence", describeBasis(r.A), describeBasis(r.B), " ")
+		t.Row("evidence", jobspec.DescribeBasis(r.A), jobspec.DescribeBasis(r.B), " ")
 	}
 	for _, term := range r.Terms {
 		if !explain || term.A == 0 && term.B == 0 {

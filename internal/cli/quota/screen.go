@@ -1,7 +1,6 @@
 package quota
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -79,7 +78,7 @@ func (s *screen) addAmounts() {
 	if r.QuotaKind != proto.QuotaAllocator {
 		what = "the minimum for the whole process"
 	}
-	s.Field("boundary", fmt.Sprintf("%s, %s; %s", cli.MiB(r.Survive), what, describeBasis(r)))
+	s.Field("boundary", fmt.Sprintf("%s, %s; %s", cli.MiB(r.Survive), what, jobspec.DescribeBasis(r)))
 }
 
 func describeFit(r api.Recommendation) string {
@@ -178,26 +177,4 @@ func (s *screen) finish() error {
 		return err
 	}
 	return writeExplanation(s.w, s.r)
-}
-
-func describeBasis(r api.Recommendation) string {
-	switch {
-	case r.Stream != nil:
-		return fmt.Sprintf("from replays of %s", cli.Counted(r.Stream.Orders, "input order"))
-	case r.Extrapolated:
-		return "EXTRAPOLATED beyond the measured runs"
-	case r.Basis == quota.BasisBoundary && r.BandsKnown && r.Origin == proto.OriginSimulated:
-		return "verified by simulated runs"
-	case r.Basis == quota.BasisBoundary && !r.BandsKnown:
-		return "found by test runs, but a larger one may fail again"
-	}
-	return cmp.Or(map[quota.Basis]string{
-		quota.BasisBoundary:     "verified by real runs",
-		quota.BasisPrediction:   "predicted by replay, not verified yet",
-		quota.BasisRecording:    "from a replay of this run's recording",
-		quota.BasisProgram:      "predicted from recordings of other lengths",
-		quota.BasisTranslated:   "converted from another kind of quota",
-		quota.BasisNeighbour:    "an upper bound, taken from a larger run",
-		quota.BasisCoefficients: "an upper bound from a fitted curve",
-	}[r.Basis], string(r.Basis)) // of a newer coordinator
 }
