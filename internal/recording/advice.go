@@ -63,7 +63,7 @@ func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 		a.Warnings = append(a.Warnings, a.Growth.String())
 	}
 	if l, varies := h.findVaryingLoop(loops); varies && a.Covered.Boundary > 0 {
-		r.coverOtherOrders(a, h.newShuffler(l), stop)
+		r.coverOtherOrders(a, h.newShuffler(l), boundary, stop)
 		a.Warnings = append(a.Warnings, a.Spread.String())
 	}
 	if a.Covered.Boundary > 0 && r.endsAtFirstUpdate() {

@@ -2,6 +2,7 @@ package recording
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
@@ -48,6 +49,8 @@ func (r *Run) Replay(quota proto.Bytes, stop func() bool) (Outcome, error) {
 	}
 	if o.Note = r.Doubt(quota, res.OOM); o.Note != "" {
 		o.Outcome = Undetermined
+	} else if g.Before > 0 && !res.OOM {
+		o.Notes = append(slices.Clone(o.Notes), g.describeStart()+"; the earlier part may have needed more")
 	}
 	if other := *r; r.likeliest != nil {
 		if other.program = r.likeliest; other.replayUnder(r.limit(quota), stop).OOM != res.OOM {

@@ -134,7 +134,7 @@ func (r *Run) boundsFromSums() *Bounds {
 	case g.idle:
 		b.Reason = g.describeStart()
 	case g.mismatches == 0:
-		b.Reason = g.describeStart() + "; it never reserved more, so the minimum is unknown"
+		b.Reason = g.describeStart() + "; the recorded part needs no more than that, so the minimum is unknown"
 	case g.Before > 0:
 		b.Reason = g.describeStart() + ", and that state cannot be reconstructed exactly"
 	default:

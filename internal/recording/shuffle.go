@@ -76,7 +76,7 @@ func (h *history) newShuffler(l loop) *shuffler {
 		for op := from; op < to; op++ {
 			e, size := h.events[h.ops[op].event], h.size(op)
 			_, born := timeOf(op)
-			if step >= 0 && h.followsEmptyCache(op) {
+			if step >= 0 && h.emptiesCache(max(0, op-1), op) {
 				s.steps[step].list = append(s.steps[step].list, action{at: born - float64(step), size: emptyCache})
 			}
 			lastStep, freed := timeOf(h.ops[op].partner)
@@ -148,8 +148,9 @@ func (h *history) sampleSteps(cuts []int32) []int {
 	return sampled
 }
 
-func (h *history) followsEmptyCache(op int32) bool {
-	return op > 0 && slices.ContainsFunc(h.events[h.ops[op-1].event:h.ops[op].event], func(e allocator.Event) bool { return reservedChange(e) < 0 })
+// emptiesCache reports whether memory goes back to the driver between two operations.
+func (h *history) emptiesCache(from, to int32) bool {
+	return slices.ContainsFunc(h.events[h.ops[from].event:h.ops[to].event], func(e allocator.Event) bool { return reservedChange(e) < 0 })
 }
 
 func (a *actions) addBlock(block action, freed float64) {

@@ -47,14 +47,18 @@ func (h *history) findVaryingLoop(loops []loop) (found loop, ok bool) {
 		if slices.ContainsFunc(steady, l.within) {
 			continue
 		}
-		rises, prints := h.describeSteps(l)
-		if repeats(prints) {
-			steady = append(steady, l)
-			continue
+		sizes := h.describeSteps(l)
+		rises := sizes.rises
+		noticeable := h.peak(l.cuts[0], l.last()) / 100
+		if cycle := findCycle(sizes.prints); cycle > 0 {
+			// A job with CUDA graphs captures its few shapes in a fixed order.
+			if steady = append(steady, l); !sizes.hasStraySteps(cycle, noticeable) || h.hasPrivatePools() {
+				continue
+			}
 		}
 		// The first and last step have no cuts, so a job of four steps shows two.
 		twins := len(rises) == 2 && l.span() == 2*int(l.period) && 3*l.span() > len(h.ops)-h.first
-		if len(rises) < 3 && !twins || !h.freesItsBlocks(l) || 100*(slices.Max(rises)-slices.Min(rises)) < h.peak(l.cuts[0], l.last()) {
+		if len(rises) < 3 && !twins || !h.freesItsBlocks(l) || slices.Max(rises)-slices.Min(rises) < noticeable {
 			continue
 		}
 		if found, ok = l, true; l.steps() >= enoughSteps {
@@ -64,9 +68,8 @@ func (h *history) findVaryingLoop(loops []loop) (found loop, ok bool) {
 	return found, ok
 }
 
-// describeSteps returns how far each step rises above its start, and a hash of its
-// large temporary blocks. It leaves out steps that other work interrupted.
-func (h *history) describeSteps(l loop) (rises []int64, prints []uint64) {
+// describeSteps leaves out steps that other work interrupted.
+func (h *history) describeSteps(l loop) (s stepSizes) {
 	for i := range l.steps() {
 		from, to := l.cuts[i], l.cuts[i+1]
 		if l.regular && !similar(to-from, l.period) {
@@ -78,9 +81,14 @@ func (h *history) describeSteps(l loop) (rises []int64, prints []uint64) {
 				hash = hash*1099511628211 + uint64(h.size(op)>>9)
 			}
 		}
-		rises, prints = append(rises, h.peak(from, to)-h.ops[from].live), append(prints, hash)
+		s.rises, s.prints = append(s.rises, h.peak(from, to)-h.ops[from].live), append(s.prints, hash)
+		s.flushes = append(s.flushes, h.emptiesCache(from, to))
 	}
-	return rises, prints
+	return s
+}
+
+func (h *history) hasPrivatePools() bool {
+	return slices.ContainsFunc(h.events, func(e allocator.Event) bool { return e.Pool != 0 })
 }
 
 // freesItsBlocks reports whether most steps free as many blocks as they allocate. The
@@ -102,28 +110,6 @@ func (h *history) imbalance(l loop, step int) int {
 		return 0
 	}
 	return cmp.Compare(h.countKept(l.cuts[step], l.cuts[step+1])/(2+int(l.period)/100), 0)
-}
-
-// repeats reports whether the steps follow a fixed cycle, apart from warm-up and a few
-// recurring exceptions such as an epoch's last batch.
-func repeats(prints []uint64) bool {
-	if len(prints) > 2 {
-		prints = prints[1:]
-	}
-	for cycle := 1; cycle <= min(len(prints)/2, 256); cycle++ {
-		changes, kinds := 0, map[uint64]bool{}
-		allowed := (len(prints) - cycle) / 4
-		for i := cycle; i < len(prints) && changes <= allowed; i++ {
-			if prints[i] != prints[i-cycle] {
-				changes++
-				kinds[prints[i]] = true
-			}
-		}
-		if changes <= allowed && len(kinds) <= 4 {
-			return true
-		}
-	}
-	return false
 }
 
 // findCap raises a cap until many random orders in a row fit in it. Rarer orders are
@@ -154,9 +140,11 @@ func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func()
 }
 
 // coverOtherOrders raises a.Covered to what other orders of a loop's steps need.
-func (r *Run) coverOtherOrders(a *Advice, s *shuffler, stop func() bool) {
+func (r *Run) coverOtherOrders(a *Advice, s *shuffler, least proto.Bytes, stop func() bool) {
 	a.Spread = &Spread{Steps: len(s.steps)}
-	a.Covered.Boundary, a.Spread.Orders = s.findCap(r.wanted, a.Covered.Boundary, stop)
+	// Covered may be a loose upper bound, whose slack would count as fragmentation.
+	needed, orders := s.findCap(r.wanted, least, stop)
+	a.Covered.Boundary, a.Spread.Orders = max(a.Covered.Boundary, needed), orders
 	a.Covered.NoRetry = max(a.Covered.NoRetry, a.Covered.Boundary)
 	if r.wanted.Expandable || allocator.TorchBefore(r.Meta.Stack.Torch, 2, 1) {
 		return
