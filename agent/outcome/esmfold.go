@@ -11,6 +11,9 @@ const esmFoldWords = "failed(cudaoutofmemory)"
 
 var esmFoldFailure = regexp.MustCompile(`failed\(cudaoutofmemory\)(?:topredictbatchofsize([0-9]{1,6})|onsequence.*?oflength([0-9]{1,7})(?:\.|$))`)
 
+// shortProtein is the length below which activations take less than 300 MiB.
+const shortProtein = 128
+
 // skippedProteins counts the sequences that esm-fold left out.
 type skippedProteins struct {
 	inBatches, alone int
@@ -39,7 +42,9 @@ func (s skippedProteins) reading() Reading {
 	if s.inBatches > 0 {
 		says += fmt.Sprintf(" %d failed in batches: lower --max-tokens-per-batch (0 folds one sequence at a time).", s.inBatches)
 	}
-	if s.alone > 0 {
+	if s.alone > 0 && s.shortest < shortProtein {
+		says += fmt.Sprintf(" Single sequences failed from length %d, which needs little more than the weights (8 GiB), so chunks will not help: check nvidia-smi for other processes, or use a larger card.", s.shortest)
+	} else if s.alone > 0 {
 		says += fmt.Sprintf(" Single sequences failed from length %d: rerun them with --chunk-size 64, and if that fails too, use a larger card or split them into shorter domains.", s.shortest)
 	}
 	return Reading{Kind: KindNoSize, Where: InESMFold, says: says}

@@ -47,8 +47,15 @@ func (s *logScan) dismissWarning() {
 	_, warned := slices.BinarySearch(life.warnings, s.log.Line)
 	onlyWarnings := r.warning && life.failed <= s.log.Line || warned && life.failed == 0
 	finished := life.finished > max(s.log.Line, s.around.latest) && life.ended < s.log.Line && s.line-life.finished <= epilogue
-	if (warned || r.warning) && s.rank != rankSentence && s.log.Line < life.steps[0] && life.steps[2] < life.ended && life.mentioned < life.steps[2] {
+	progress := life.steps[0]
+	if r.warning { // it is known not to end a job, so one step is proof enough
+		progress = life.steps[2]
+	}
+	if (warned || r.warning) && s.rank != rankSentence && s.log.Line < progress && life.steps[2] < life.ended && life.mentioned < life.steps[2] {
 		s.log.EndedLater = life.ended
+	}
+	if _, again := slices.BinarySearch(life.warnings, s.around.latest); warned && !again && s.log.Line < life.ended && s.log.Line < s.around.latest {
+		s.log.Line = s.around.latest // the same error again, and this time it ended the job
 	}
 	if !onlyWarnings || !finished || r.Kind == KindHostOOMKill {
 		return

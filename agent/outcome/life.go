@@ -37,7 +37,7 @@ type past struct {
 func (p past) cleansUpAfter(refusal int) bool { return p.lastStep <= refusal && refusal < p.closing }
 
 var (
-	handles = regexp.MustCompile(`\b(?:re-?try(?:ing)?|try(?:ing)? again|falling back|fall back to|skipping|continuing|reduc(?:ed|ing) (?:the )?batch|halving|recovered)\b`)
+	handles = regexp.MustCompile(`\b(?:re-?try(?:ing)?|try(?:ing)? again|falling back|fall back to|skipping|continuing|reduc(?:ed|ing) (?:the )?batch|halving|recovered|using batch.size)\b`)
 	ends    = regexp.MustCompile(`traceback \(most|\b(?:aborted|core dumped|killed|exited|exit code|terminat(?:e|ed|ing)|giving up|shutting down|error loading|failed to (?:load|start)|cancelled at)\b`)
 	steps   = regexp.MustCompile(`\b(?:epoch|step|iter(?:ation)?|batch)\b\W{0,3}[0-9]|[0-9]%\|.*\||\b(?:it/s|s/it)\b|\b(?:server|service) (?:is )?(?:listening|started|ready)|listening on\b|\binitializing\b`)
 )
@@ -46,7 +46,7 @@ var (
 // ten times faster.
 var (
 	refusalWords = []string{"of memory", "nough memory", "alloc", "OOM", "hared memory", "KV cache", "offloaded", "rematerialization"}
-	handleWords  = []string{"try", "fall", "skipping", "continuing", "reduc", "halving", "recovered"}
+	handleWords  = []string{"try", "fall", "skipping", "continuing", "reduc", "halving", "recovered", "using batch"}
 	endWords     = []string{"traceback", "abort", "dumped", "killed", "exit", "terminat", "giving", "shutting", "error loading", "failed to", "cancelled"}
 	closeWords   = []string{"exception ignored in", "error in atexit", "emergency checkpoint", "checkpoint on exception", "before exit"}
 	stepWords    = []string{"epoch", "step", "iter", "batch", "%|", "it/s", "s/it", "server", "service", "listening", "initializing"}

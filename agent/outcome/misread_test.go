@@ -58,10 +58,17 @@ func TestWarningsOfAJobThatFinished(t *testing.T) {
 
 func TestWarningsThatMayHaveCostWork(t *testing.T) {
 	const tf = "W bfc_allocator.cc:479] Allocator (GPU_0_bfc) ran out of memory trying to allocate 9.0GiB\n"
+	const retry = "[W CUDACachingAllocator.cpp:3933] memory allocation failed with OOM on device 0 while trying to allocate 2048 bytes (free: 1024, total: 8192).\n"
+	if l := logOf(t, "WARNING: "+sentenceOf(2)+"\nDone\n"+tracebackHead+sentenceOf(2)); l.Line < 4 || l.WentOn != 0 {
+		t.Errorf("the warning hides the same error in a traceback: %+v", l)
+	}
 	for _, c := range []struct {
 		text, kind    string
 		wentOn, ended int
 	}{
+		{retry + "step 20\n" + tracebackHead + "KeyError: 'x'\n", KindOOM, 0, 3},
+		{retry + "Epoch 1 finished\njob.sh: line 12: 4411 Killed python train.py\n", KindOOM, 0, 3},
+		{sentenceOf(2) + "\nAutoBatch: Using batch-size 12\n100 epochs completed\n", KindOOM, 3, 0},
 		{"WARNING: item 7: " + sentenceOf(2) + "\nDone\n", KindOOM, 2, 0},
 		{"WARNING: CUDA out of memory on item 7\nDone\n", KindNoSize, 2, 0},
 		{tf + "Could not predict x.\nDone\n", KindTF, 0, 0},

@@ -40,9 +40,10 @@ type DoctorDocument struct {
 // diagnosis is the document and what the screen lays out separately.
 type diagnosis struct {
 	DoctorDocument
-	line int // of the log
-	rows [][2]string
-	next []string // commands
+	line    int // of the log
+	endedAt int // the line of a later failure with another cause
+	rows    [][2]string
+	next    []string // commands
 }
 
 func (a *app) doctorCommand() *cobra.Command {
@@ -76,7 +77,7 @@ func (a *app) diagnoseLog(path string) (diagnosis, error) {
 	}
 	a.severalRefusals(log)
 	r := log.Reading
-	d := diagnosis{line: log.Line, DoctorDocument: DoctorDocument{Kind: r.Kind, Tried: r.Tried, Total: r.Total, Free: r.Free,
+	d := diagnosis{line: log.Line, endedAt: log.EndedLater, DoctorDocument: DoctorDocument{Kind: r.Kind, Tried: r.Tried, Total: r.Total, Free: r.Free,
 		Allocated: r.Allocated, Reserved: r.Reserved, Allowed: r.Allowed, WentOn: log.WentOn}}
 	switch {
 	case log.Warning > 0 && log.WentOn > 0:
@@ -162,7 +163,9 @@ func (d diagnosis) write(w io.Writer) error {
 	if d.Kind == outcome.KindOOM && d.Tried != nil && d.Total != nil && *d.Tried > *d.Total {
 		meaning = "one request is larger than the card"
 	}
-	if d.WentOn > 0 && d.Kind != outcome.KindNotOOM {
+	if d.endedAt > 0 {
+		meaning += fmt.Sprintf(", but the job went on and failed in line %d", d.endedAt)
+	} else if d.WentOn > 0 && d.Kind != outcome.KindNotOOM {
 		meaning += ", but the job went on"
 	}
 	t := cli.NewTable(w, "kind", d.Kind+" ("+meaning+")")
