@@ -132,7 +132,7 @@ func (s *sizer) sizeGroup(g *Group, longest need) (cap, reserve proto.Bytes) {
 	return cap, cap + longest.outside
 }
 
-// listUnfit finds the smallest common card for each of the proteins, which come longest first.
+// listUnfit finds the smallest known card for each of the proteins, which come longest first.
 func (s *sizer) listUnfit(proteins []*protein) (unfit []Unfit, err error) {
 	unfit = make([]Unfit, len(proteins))
 	var lengths []int
@@ -142,7 +142,7 @@ func (s *sizer) listUnfit(proteins []*protein) (unfit []Unfit, err error) {
 	}
 	lengths = slices.Compact(lengths)
 	left := len(unfit)
-	for _, card := range cards.Common() {
+	for _, card := range cards.All() {
 		if card.Usable <= s.Card.Usable {
 			continue
 		}

@@ -96,10 +96,10 @@ func TestPlanHoldsEachProteinOnceAndBalancesTheCards(t *testing.T) {
 }
 
 func TestNamedCardIsTheSmallestThatHoldsTheProtein(t *testing.T) {
-	for _, u := range planOf(fastaOf(300, 800, 1100), optionsFor("RTX 4060", 1)).Unfit {
-		common := cards.Common()
-		at := slices.IndexFunc(common, func(c cards.Card) bool { return c.Name == u.SmallestGPU })
-		for fits, card := range common[at-1 : at+1] {
+	for _, u := range planOf(fastaOf(300, 800, 1100, 1400), optionsFor("RTX 4060", 1)).Unfit {
+		known := cards.All()
+		at := slices.IndexFunc(known, func(c cards.Card) bool { return c.Name == u.SmallestGPU })
+		for fits, card := range known[at-1 : at+1] {
 			if p := planOf(fastaOf(u.SeqLen), optionsFor(card.Name, 4)); p.Planned() != fits || p.Cards != fits {
 				t.Errorf("%+v: %d planned on %d x %s", u, p.Planned(), p.Cards, card)
 			}

@@ -65,7 +65,13 @@ func (u Unfit) DescribeCard() string {
 	if u.SmallestGPU == "" {
 		return "fits no known card; split it into domains"
 	}
-	return fmt.Sprintf("needs a card of %d GB (%s)", u.SmallestGB, u.SmallestGPU)
+	name := u.SmallestGPU
+	for _, least := range cards.Common() {
+		if least.GB == u.SmallestGB && least.Name != u.SmallestGPU {
+			name += "; the " + least.Name + " has too little"
+		}
+	}
+	return fmt.Sprintf("needs a card of %d GB (%s)", u.SmallestGB, name)
 }
 
 // FormatSeconds rounds a duration for people.
