@@ -37,12 +37,12 @@ func TestDiffFormats(t *testing.T) {
 		args []string
 		code int
 	}{
-		"changed.txt":  {[]string{before, after}, exitcode.Partial},
+		"changed.txt":  {[]string{before, after, "--explain"}, exitcode.Partial},
 		"changed.json": {[]string{before, after, "--format", "json"}, exitcode.Partial},
 		"changed.md":   {[]string{before, after, "--format", "markdown"}, exitcode.Partial},
 		"changed.csv":  {[]string{before, after, "--format", "csv"}, exitcode.Partial},
 		"card.txt":     {[]string{before, after, "--card", "10633MiB"}, exitcode.Partial},
-		"margin.txt":   {[]string{before, after, "--margin", "64MiB", "--confidence", "0.99"}, exitcode.OK},
+		"margin.txt":   {[]string{before, after, "--margin", "64MiB", "--confidence", "0.99", "--format", "table"}, exitcode.OK},
 		"needmore.txt": {[]string{rolloutFile("contract.json"), before}, exitcode.OK},
 	} {
 		t.Run(name, func(t *testing.T) {

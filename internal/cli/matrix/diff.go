@@ -27,6 +27,7 @@ type diffFlags struct {
 	format       string
 	repeat       int
 	strict       bool
+	explain      bool
 }
 
 // autoRepeat stands for as many repeats as the comparison asks for.
@@ -64,6 +65,9 @@ Exit code 0: same or inconclusive; 3: changed (with --strict, also inconclusive)
 			if write == nil {
 				return exitcode.Usagef("--format must be table, json, markdown or csv, not %q", f.format)
 			}
+			if f.format == "table" && !f.explain && !cmd.Flags().Changed("format") {
+				write = a.writeDiffSummary
+			}
 			sides, err := a.diffSides(cmd.Context(), args, f)
 			if err != nil {
 				return err
@@ -90,6 +94,7 @@ Exit code 0: same or inconclusive; 3: changed (with --strict, also inconclusive)
 	fl.Float64Var(&f.confidence, "confidence", 0.95, "statistical confidence level, 0.5 to 0.999")
 	fl.StringVar(&f.card, "card-memory", "", "also list the jobs that no longer fit a GPU of this size, like 32GB")
 	fl.StringVar(&f.format, "format", "table", "table, json, markdown or csv")
+	fl.BoolVar(&f.explain, "explain", false, "list every cell and every part of the memory, as any --format does")
 	fl.BoolVar(&f.strict, "strict", false, "also exit with 3 if the result is inconclusive")
 	fl.IntVar(&f.repeat, "repeat", 0, "record inconclusive cells again: --repeat=N times, or without N as often as needed")
 	fl.Lookup("repeat").NoOptDefVal = fmt.Sprint(autoRepeat)

@@ -20,11 +20,8 @@ func (a *app) diffJSON(d diff.Document) error { return cli.WriteJSON(a.Out, d) }
 // jobs, then what it rests on.
 func (a *app) diffTable(d diff.Document) error {
 	w := a.Out
-	fmt.Fprintln(w, diff.Reword(d.Summary))
-	for _, text := range append(slices.Clone(d.Jobs.Sentences), headline(d)) {
-		if err := cli.WriteNote(w, "", text); err != nil {
-			return err
-		}
+	if err := a.writeVerdict(d); err != nil {
+		return err
 	}
 	envs := diffEnvironments(d)
 	for i, env := range envs {
@@ -58,6 +55,33 @@ func (a *app) diffTable(d diff.Document) error {
 		}
 	}
 	return nil
+}
+
+// writeVerdict writes the result, what it means for jobs, what was compared, and then notes.
+func (a *app) writeVerdict(d diff.Document, notes ...string) error {
+	fmt.Fprintln(a.Out, diff.Reword(d.Summary))
+	for _, text := range slices.Concat(d.Jobs.Sentences, []string{headline(d)}, notes) {
+		if err := cli.WriteNote(a.Out, "", text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeDiffSummary writes the verdict with the first remarks and the next step, but no tables.
+func (a *app) writeDiffSummary(d diff.Document) error {
+	const maxRemarks = 3
+	notes := listCaveats(d)
+	if more := len(notes) - maxRemarks; more > 0 {
+		notes = append(notes[:maxRemarks], "and "+cli.Counted(more, "more note"))
+	}
+	next := "next: --explain lists every cell"
+	if d.Verdict == proto.VerdictChanged {
+		next += "; fleetctl quota recommend --driver all gives a quota that is safe under every driver in service"
+	} else if len(d.Repeat) > 0 {
+		next += "; in a fleet, --repeat records the inconclusive ones again"
+	}
+	return a.writeVerdict(d, append(notes, next)...)
 }
 
 const diffLegend = "L is the length and B the batch size. ALLOCATED, RESERVED and PROCESS are peaks without a cap, with the change in brackets. " +
@@ -247,6 +271,11 @@ func cellRow(c diff.Cell) []string {
 
 // remarks are what else a reader should know, a sentence each.
 func remarks(d diff.Document) []string {
+	return append(listCaveats(d), "correction for multiple comparisons: "+d.Basis.Correction)
+}
+
+// listCaveats says what could not be compared or decided.
+func listCaveats(d diff.Document) []string {
 	var out []string
 	for _, c := range d.Cells {
 		if c.Reason != "" {
@@ -257,7 +286,7 @@ func remarks(d diff.Document) []string {
 		out = append(out, fmt.Sprintf("%s needs %s more on each side: %s", r.Cell, cli.Counted(r.More, "recording"), power(r, r.More)))
 	}
 	for _, u := range d.Unpaired {
-		out = append(out, fmt.Sprintf("%s was run %s only, and is not compared", u.Cell, u.Only))
+		out = append(out, fmt.Sprintf("%s is only in the sweep %s the change, and is not compared", u.Cell, u.Only))
 	}
 	for _, g := range d.Groups {
 		for _, n := range g.Notes {
@@ -267,5 +296,5 @@ func remarks(d diff.Document) []string {
 	for _, n := range d.Basis.Notes {
 		out = append(out, "note: "+n)
 	}
-	return append(out, "correction for multiple comparisons: "+d.Basis.Correction)
+	return out
 }

@@ -63,7 +63,7 @@ func rolloutText(report proto.Report) string {
 	}
 	if v := r.Verdict; v != nil {
 		say("verdict: %s (%s same, %d changed, %d inconclusive, against %s under %s)", diff.Reword(v.Summary), cli.Counted(v.Same, "cell"), v.Changed, v.NeedMore, v.Base, fromText(v))
-		say("the whole comparison: fleetctl matrix diff %s%s", diffArguments(v, report), marginFlag(v.Margin))
+		say("what it means for jobs: fleetctl matrix diff %s%s", diffArguments(v, report), marginFlag(v.Margin))
 	}
 	return strings.Join(lines, "\n")
 }
