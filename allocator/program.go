@@ -96,7 +96,7 @@ func compile(events []Event) (*compiler, error) {
 	for i := 0; i < len(events); i++ {
 		skip, err := c.step(events, i)
 		if err != nil {
-			return nil, fmt.Errorf("event %d (%s of %#x, %d bytes): %w", i, events[i].Action, events[i].Addr, events[i].Size, err)
+			return nil, fmt.Errorf("event %d is invalid (%s of %#x, %d bytes): %w", i, events[i].Action, events[i].Addr, events[i].Size, err)
 		}
 		if c.p.oomAt >= 0 {
 			break

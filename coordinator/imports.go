@@ -119,7 +119,7 @@ func refuseImport(c proto.Coefficients) string {
 	case !slices.Contains(targets, c.Target):
 		return fmt.Sprintf("target %.80q is not one of allocated, reserved, process", c.Target)
 	case len(c.Terms) == 0:
-		return "they have no terms"
+		return "they are empty (no terms): create them again with fleetctl fit runs"
 	case c.Domain.SeqLen[0] < 1 || c.Domain.SeqLen[1] < c.Domain.SeqLen[0] || c.Domain.Batch[0] < 1 || c.Domain.Batch[1] < c.Domain.Batch[0]:
 		return "their domain (the range of lengths and batch sizes) is empty"
 	case len(c.Model) == 0 || string(c.Model) == "null":

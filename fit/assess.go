@@ -47,7 +47,7 @@ func (g *group) assess(m *Model) {
 		}
 	}
 	if m.Domain.Batch[0] == m.Domain.Batch[1] && m.Target == Allocated {
-		m.Notes = append(slices.Clone(m.Notes), fmt.Sprintf("only batch %d was fitted: predictions for other batch sizes are untested", m.Domain.Batch[0]))
+		m.Notes = append(slices.Clone(m.Notes), fmt.Sprintf("the formula is based on batch %d only: predictions for other batch sizes are untested", m.Domain.Batch[0]))
 	}
 	if text := m.Misses(); text != "" {
 		m.Notes = append(slices.Clone(m.Notes), text+"; a different operation may cause the peak at that size")

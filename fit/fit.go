@@ -25,7 +25,7 @@ func Fit(points []Point, opts Options) ([]Model, error) {
 			return nil, err
 		}
 		if p.Chunk != points[0].Chunk {
-			return nil, fmt.Errorf("%w: chunk sizes %d and %d must be fitted separately", ErrBadPoint, points[0].Chunk, p.Chunk)
+			return nil, fmt.Errorf("%w: chunk sizes %d and %d each need their own formula", ErrBadPoint, points[0].Chunk, p.Chunk)
 		}
 	}
 	g := newGroup(sorted(points), confidence)
@@ -164,7 +164,7 @@ func (g *group) build(r recipe, below []Model) (Model, bool) {
 	c, obs := g.component(r)
 	if len(c.Sets) == 0 {
 		if len(obs) > 0 {
-			g.note("%s: not fitted, measured at %d combination(s) of seq_len and batch only", r.target, len(obs))
+			g.note("%s: no formula, as it was measured at %d combination(s) of seq_len and batch only", r.target, len(obs))
 		}
 		return Model{}, false
 	}

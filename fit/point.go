@@ -9,10 +9,10 @@ import (
 
 // ErrTooFewPoints is returned when no target was measured at enough different
 // combinations of length and batch; the text says how many are needed.
-var ErrTooFewPoints = errors.New("too few points")
+var ErrTooFewPoints = errors.New("too few runs")
 
 // ErrBadPoint is returned when a point or an option contradicts itself.
-var ErrBadPoint = errors.New("bad point")
+var ErrBadPoint = errors.New("invalid input")
 
 // Point is one uncapped run that passed. All amounts are bytes; 0 means that
 // the amount is not known.

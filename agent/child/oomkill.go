@@ -53,7 +53,7 @@ func oomKillsUnder(proc, root string) (int64, error) {
 			}
 		}
 	}
-	return 0, fmt.Errorf("no oom_kill counter in %s", strings.Join(candidates, ", "))
+	return 0, fmt.Errorf("cannot tell whether the host ran out of RAM: no oom_kill counter in %s", strings.Join(candidates, ", "))
 }
 
 func oomKillField(text []byte) (int64, bool) {

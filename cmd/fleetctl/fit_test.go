@@ -248,8 +248,8 @@ func TestFitRunsRefuses(t *testing.T) {
 			`line 1: seq_len is "1.5", and must be a whole number; peak_reserved_bytes is -3`,
 			"line 4: not valid JSON", "line 5: expected a JSON object", "line 6: seq_len is given twice", "line 7: there is more on this line",
 			"line 8: seq_len is missing", `env is "{\"A\":2}"`, "peak_reserved_bytes is 18, too little for a GPU run", `cap_kind is "foo"`}},
-		"too few":     {header + "128,1,8\n256,1,9\n", []string{"nothing can be fitted", "(2 runs)", "3 combinations of length and batch"}},
-		"only capped": {`{"seq_len":1,"batch":1,"cap_kind":"allocator","cap_bytes":5,"peak_reserved_bytes":null}`, []string{"nothing can be fitted", "1 under a quota"}},
+		"too few":     {header + "128,1,8\n256,1,9\n", []string{"too few usable runs", "(2 runs)", "3 combinations of length and batch"}},
+		"only capped": {`{"seq_len":1,"batch":1,"cap_kind":"allocator","cap_bytes":5,"peak_reserved_bytes":null}`, []string{"too few usable runs", "1 under a quota"}},
 		"garbage":     {"\x00\x01\"\xff\n\"", []string{"line 1"}},
 	} {
 		t.Run(name, func(t *testing.T) {

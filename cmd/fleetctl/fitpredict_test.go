@@ -35,7 +35,7 @@ func TestPredictAsksWhichGroup(t *testing.T) {
 		args []string
 		says string
 	}{
-		{[]string{"--chunk-size", "32"}, "no group matches the flags; the document has\n"},
+		{[]string{"--chunk-size", "32"}, "no group matches the flags; the file has\n"},
 		{[]string{"--env", "X"}, "KEY=VALUE"},
 		{[]string{"--env", "A=1", "--env", "A=2"}, "twice"},
 		{[]string{"--chunk-size", "64", "--batch", "2"}, "length 300 at batch 2 is outside what was fitted (lengths 128 to 768, batches 1 to 1); add --extrapolate"},

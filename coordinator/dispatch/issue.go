@@ -29,7 +29,7 @@ func (t *Term) Issue(ctx context.Context, seen uint64, requests []registry.Issue
 			return fmt.Errorf("issue tasks: %w", err)
 		}
 		if reply.Refused != "" {
-			return fmt.Errorf("issue tasks: request refused: %s", reply.Refused)
+			return fmt.Errorf("internal error, please report it: the fleet's database rejected new tasks: %s", reply.Refused)
 		}
 		for _, task := range reply.Issued {
 			t.metrics.issued.WithLabelValues(string(task.Kind)).Inc()

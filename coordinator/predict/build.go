@@ -38,7 +38,7 @@ func (pr *Predictor) Build(ctx context.Context, b plan.Build) error {
 		var reply registry.Reply
 		reply, err = pr.Registry.Propose(ctx, registry.Command{SetProgram: &set})
 		if err == nil && reply.Refused != "" {
-			err = errors.New(reply.Refused)
+			err = errors.New("internal error, please report it: the fleet's database rejected the model: " + reply.Refused)
 		}
 	}
 	result := buildMade

@@ -35,7 +35,7 @@ func (pr *Predictor) Fit(ctx context.Context, f plan.Fit) error {
 	}
 	reply, err := pr.Registry.Propose(ctx, registry.Command{SetCoefficients: &set})
 	if err == nil && reply.Refused != "" {
-		err = errors.New(reply.Refused)
+		err = errors.New("the fleet's database rejected them: " + reply.Refused)
 	}
 	if err != nil {
 		if ctx.Err() == nil {

@@ -12,14 +12,14 @@ import (
 
 // ModelOf is the fit's own document if coefficients have one, which knows tighter
 // intervals, else a model of the terms alone. Either can be asked. The error is
-// the end of a sentence that begins with the coefficients ("have no terms").
+// the end of a sentence that begins with the coefficients ("are empty (no terms), so nothing can be predicted: create them again with fleetctl fit runs").
 func ModelOf(c proto.Coefficients) (fit.Model, error) {
 	m := fit.Model{Target: fit.Target(c.Target), ResidualMaxRel: c.ResidualMaxRel, Domain: fit.Domain{SeqLen: c.Domain.SeqLen, Batch: c.Domain.Batch}}
 	for _, t := range c.Terms {
 		m.Terms = append(m.Terms, fit.Term(t))
 	}
 	if len(m.Terms) == 0 {
-		return m, errors.New("have no terms")
+		return m, errors.New("are empty (no terms), so nothing can be predicted: create them again with fleetctl fit runs")
 	}
 	if len(c.Model) > 0 && string(c.Model) != "null" {
 		var own fit.Model

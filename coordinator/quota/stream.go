@@ -40,7 +40,7 @@ func (a Adviser) ForLoop(q Question, lengths Lengths, loop Loop) (Recommendation
 		return Recommendation{}, err
 	}
 	if !d.replays() {
-		return Recommendation{}, refusef(NotCovered, "many inputs cannot be replayed under these settings and this kind of quota: record the whole job with fleetctl measure")
+		return Recommendation{}, refusef(NotCovered, "a job with several inputs cannot be predicted with these environment variables and this kind of quota: record the whole job with fleetctl measure")
 	}
 	if err := d.fromStream(inputs); err != nil {
 		return Recommendation{}, err
@@ -56,7 +56,7 @@ func (d *draft) attachFamilies(inputs []allocator.SeriesInput) error {
 		if families[in.Batch > 1] == nil {
 			p := d.program(in.Batch)
 			if !p.Usable() {
-				return refusef(NotCovered, "many inputs are replayed from a memory model, and %s has none at batch %d: sweep four or more lengths, or record the whole job with fleetctl measure", d.Workload, in.Batch)
+				return refusef(NotCovered, "predicting a job with several inputs needs a memory model, and %s has none at batch %d: sweep four or more lengths, or record the whole job with fleetctl measure", d.Workload, in.Batch)
 			}
 			family, err := d.family(p)
 			if err != nil {

@@ -133,7 +133,7 @@ func (s *site) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	case errors.As(err, new(*unreadableError)):
 		status = http.StatusUnprocessableEntity
 	case errors.Is(err, allocator.ErrStopped), errors.Is(err, context.DeadlineExceeded):
-		message = "this takes too long on a coordinator: fleetctl trace show opens the run on your machine"
+		message = "this takes too long on a coordinator: download the trace, and open it with fleetctl trace show FILE"
 	}
 	if status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", "5")

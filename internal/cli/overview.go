@@ -14,8 +14,8 @@ Start here:
   fleetctl plan proteins.fasta --gpu "RTX 5090"  plan an ESMFold job
   fleetctl matrix diff NAME                      see what a new driver changed
 
-Exit codes: 0 done (even if the answer is "out of memory"), 1 failed, 2 wrong
-usage or input, 3 done, but something failed, changed or does not fit.`
+Exit codes: 0 done (even if the answer is "does not fit"), 1 failed, 2 wrong input
+or no answer, 3 done, but something failed, changed, is over budget or was left out.`
 
 // groupByTask sorts the commands in the help by what users want to do.
 func groupByTask(root *cobra.Command) {

@@ -57,7 +57,7 @@ func DescribeBasis(r quota.Recommendation) string {
 		quota.BasisPrediction:   "predicted by replay, not verified yet",
 		quota.BasisRecording:    "from a replay of this run's recording",
 		quota.BasisProgram:      "predicted from recordings of other lengths",
-		quota.BasisTranslated:   "converted from another kind of quota",
+		quota.BasisTranslated:   "derived from test runs with another --kind of quota, and not tested with this one",
 		quota.BasisNeighbour:    "an upper bound, taken from a larger run",
 		quota.BasisCoefficients: "an upper bound from a fitted curve",
 	}[r.Basis], string(r.Basis)) // of a newer coordinator

@@ -148,7 +148,7 @@ func testKubernetes(t *testing.T, m *machine) {
 			t.Log(podIn(t, out).Metadata.Annotations)
 		}
 		webhook := startPod(t, m, "deployment/webhook", "webhook", "--timeout=500ms")
-		unchanged("Warning: oomfleet set no GPU memory: the fleet has only simulated numbers")
+		unchanged("Warning: oomfleet left this pod's GPU memory unchanged: the fleet has only simulated numbers")
 		for _, c := range coordinators {
 			check(t, c.Signal(syscall.SIGSTOP))
 		}

@@ -83,7 +83,7 @@ func (h Handler) checkSharing(p pod, c container, q Question, spec jobspec.Spec)
 	case q.Format == jobspec.MPS && h.MPSReplicas > spec.Replicas:
 		return "", fmt.Errorf("the job needs %d MiB, more than one of %d MPS replicas has: use a node with at most %d", spec.Reserve, h.MPSReplicas, spec.Replicas)
 	case q.Format == jobspec.MPS && h.MPSReplicas == 0:
-		return fmt.Sprintf("the job fits only on a node with at most %d MPS replicas; the webhook checks that if it has --mps-replicas", spec.Replicas), nil
+		return fmt.Sprintf("the job fits only on a node with at most %d MPS replicas; start the webhook with --mps-replicas to have this checked", spec.Replicas), nil
 	case own > 0 && own < spec.Reserve:
 		return fmt.Sprintf("gpu-memory is %d, and the job needs %d: raise it, or jobs on that GPU may run out of memory", own, spec.Reserve), nil
 	case q.Format == jobspec.Kubernetes && !q.surelyCapped() && limits[gpus] != "1":

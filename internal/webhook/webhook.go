@@ -93,7 +93,7 @@ func (h Handler) admit(ctx context.Context, r *request) (patch []operation, warn
 		h.Count("skipped")
 		h.Log.Warn("pod left unchanged", "namespace", r.Namespace, "pod", p.Metadata.GenerateName+p.Metadata.Name, "error", why)
 		// Nobody sees a warning when a Job makes the pod, hence the annotation.
-		return []operation{annotate(skipped, why)}, []string{"oomfleet set no GPU memory: " + why}
+		return []operation{annotate(skipped, why)}, []string{"oomfleet left this pod's GPU memory unchanged: " + why}
 	}
 	h.Count("filled")
 	if warning != "" {

@@ -66,7 +66,7 @@ func Recover(cfg Config) (out Recovered, err error) {
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	if err := s.log.SetUint64([]byte(termKey), state.term+1); err != nil {
-		return out, fmt.Errorf("recover: write the term: %w", err)
+		return out, fmt.Errorf("recover: write the raft term: %w", err)
 	}
 	entry := &raft.Log{Index: state.last + 1, Term: state.term + 1, Type: raft.LogConfiguration,
 		Data: raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})}

@@ -29,7 +29,7 @@ func (a *app) coefficientsCommand() *cobra.Command {
 				return cli.WriteJSON(a.Out, answer)
 			}
 			if len(answer.Coefficients) == 0 {
-				fmt.Fprintln(a.Out, "no coefficients yet: a group is fitted when all of its cells have finished")
+				fmt.Fprintln(a.Out, "no coefficients yet: they are computed when all cells with the same settings have finished")
 				return nil
 			}
 			return coefficientTable(a.Out, answer.Coefficients)

@@ -144,7 +144,7 @@ func predict(group []proto.Coefficients, f predictFlags) (ForecastDocument, erro
 			return d, fmt.Errorf("target %q is not one of allocated, reserved, process", c.Target)
 		}
 		if *at != nil {
-			return d, fmt.Errorf("the document has two sets of %s coefficients for one group", c.Target)
+			return d, fmt.Errorf("the file has two sets of %s coefficients for one group", c.Target)
 		}
 		p := m.Predict(f.seqLen, f.batch)
 		*at = &Forecast{p.Value, p.Lo, p.Hi}

@@ -21,7 +21,7 @@ import (
 )
 
 func (a *app) fitCommand() *cobra.Command {
-	c := &cobra.Command{Use: "fit", Short: "Fit measured peaks and predict from them, without a fleet"}
+	c := &cobra.Command{Use: "fit", Short: "Derive a memory formula from measured peaks, without a fleet"}
 	c.AddCommand(a.fitRunsCommand(), a.fitPredictCommand())
 	return c
 }
@@ -128,7 +128,7 @@ func (a *app) fitRuns(name string, groups []runtable.RunGroup) ([]groupFit, erro
 	}
 	tooFew = append(tooFew, pools...)
 	if len(all) == 0 {
-		return nil, exitcode.Usagef("%s: nothing can be fitted\n%s", name, strings.Join(append([]string{whatIsLeftOut(leftOut)}, tooFew...), "\n"))
+		return nil, exitcode.Usagef("%s: too few usable runs to derive a memory formula\n%s", name, strings.Join(append([]string{whatIsLeftOut(leftOut)}, tooFew...), "\n"))
 	}
 	fmt.Fprintf(a.Err, "%d of %s fitted; %s\n", fitted, cli.Counted(runs, "run"), whatIsLeftOut(leftOut))
 	for _, text := range tooFew {

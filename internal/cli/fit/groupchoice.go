@@ -69,7 +69,7 @@ func (g *groupChoice) pick(all []proto.Coefficients) ([]proto.Coefficients, erro
 	}
 	switch len(groups) {
 	case 0:
-		return nil, errors.New("no group matches the flags; the document has" + listGroups(every))
+		return nil, errors.New("no group matches the flags; the file has" + listGroups(every))
 	case 1:
 		for _, group := range groups {
 			return group, nil

@@ -97,7 +97,7 @@ func (a *app) writePrediction(p memorymodel.Prediction, question string) error {
 	case p.Estimated:
 		t.Field("note", "an estimate: assumes the same operations as in the largest recording")
 	case p.Layout:
-		t.Field("note", "the boundary can move by a few MiB with the addresses that the driver assigns")
+		t.Field("note", "the boundary can move with the addresses that the driver assigns, usually by a few MiB")
 	}
 	for _, note := range p.Notes {
 		t.Field("note", note)

@@ -76,7 +76,7 @@ func (s *screen) addAmounts() {
 	}
 	what := "the minimum for PyTorch"
 	if r.QuotaKind != proto.QuotaAllocator {
-		what = "the minimum for the whole process"
+		what = "the minimum including the CUDA context"
 	}
 	s.Field("boundary", fmt.Sprintf("%s, %s; %s", cli.MiB(r.Survive), what, jobspec.DescribeBasis(r)))
 }

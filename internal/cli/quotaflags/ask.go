@@ -54,7 +54,9 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (an
 				return other, nil
 			}
 			if errOther == nil {
-				p.Message += "; --server none answers from the built-in measurements"
+				if !strings.Contains(p.Message, "--server none") {
+					p.Message += "; --server none answers from the built-in measurements"
+				}
 				if q.Get("driver") != "" {
 					p.Message += ", without what your drivers add"
 				}

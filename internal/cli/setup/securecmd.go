@@ -51,7 +51,7 @@ replace the entry.`,
 	fl.StringVar(&f.role, "role", "", "coordinator or agent (required)")
 	fl.StringVar(&f.out, "output", "", "file for the secret seed; an existing seed is reused (required)")
 	fl.StringVar(&f.gpu, "gpu", "", "the agent's GPU model, like 'NVIDIA H200'")
-	fl.StringArrayVar(&f.drivers, "driver", nil, "a driver that the agent may run under; may be repeated")
+	fl.StringArrayVar(&f.drivers, "driver", nil, "NVIDIA driver version that the agent may run under; may be repeated")
 	fl.StringVar(&f.card, "card", "", "restrict the agent to the GPU with this UUID (default: any GPU of that model)")
 	fl.BoolVar(&f.simulated, "simulated", false, "create credentials for a simulated agent")
 	c.MarkFlagRequired("role")

@@ -35,7 +35,7 @@ and lifetimes. What cannot be identified, such as inputs, counts as "other".`,
 		Example: "  fleetctl trace top train.memory.parquet\n  fleetctl trace top snapshot.pickle --limit 1 --stacks",
 		RunE:    func(_ *cobra.Command, args []string) error { return a.runTop(args[0], o) }}
 	addLimitFlag(c, &o.limit, 5)
-	c.Flags().BoolVar(&o.stacks, "stacks", false, "print every library frame, with its whole Python stack")
+	c.Flags().BoolVar(&o.stacks, "stacks", false, "under each of your lines, list all library calls with their whole Python stacks")
 	o.addDevice(c)
 	return c
 }

@@ -93,7 +93,7 @@ func (j *judged) write(w io.Writer) error {
 	}
 	t.Field("applies to", j.question)
 	if res.Exact() && res.Layout {
-		t.Row("note", "the boundary can move by a few MiB with the addresses that the driver assigns")
+		t.Row("note", "the boundary can move with the addresses that the driver assigns, usually by a few MiB")
 	}
 	if res.Cap > 0 && (res.ColdCompile || res.Growth != nil) {
 		t.Row("cap", cli.MiB(res.Cap)+" (enough for this run only: see the warning)")

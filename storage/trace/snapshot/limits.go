@@ -27,7 +27,7 @@ const (
 	segmentBytes = 64
 )
 
-var errCrowded = errors.New("it has too many objects for its size")
+var errCrowded = errors.New("the pickle is damaged or not a memory snapshot: it has too many objects for its size")
 
 // crowded is whether what was read so far is too short for n things of so many bytes.
 func (m *machine) crowded(n int, each int64) bool {
