@@ -156,7 +156,7 @@ func TestFewPoints(t *testing.T) {
 		a.Process, b.Process, b.Reserved, a.Reserved = 0, 0, 0, 0
 		c := Point{SeqLen: 512, Batch: 1, Allocated: 12e9, Process: 15e9, Weights: 8e9}
 		models := mustFit(t, []Point{a, b, c})
-		if len(models) != 1 || !strings.Contains(strings.Join(models[0].Notes, "\n"), "process: not fitted") {
+		if len(models) != 1 || !strings.Contains(strings.Join(models[0].Notes, "\n"), "process: no formula") {
 			t.Fatalf("%+v", models)
 		}
 	})

@@ -26,7 +26,7 @@ func (d *draft) rules() []Rule {
 	}
 	if weights := d.weights(); weights > 0 {
 		asks := weights + (proto.Bytes(d.SeqLen)*8*proto.GiB+255)/256 + 8*proto.GiB
-		out = append(out, d.rule(ruleWeights, asks, fmt.Sprintf("weights %s; ignores batch size", weights)))
+		out = append(out, d.rule(ruleWeights, asks, fmt.Sprintf("weights %s; in GiB, L is the length; ignores batch size", weights)))
 	} else {
 		d.note("the rule of thumb %q cannot be compared: the size of the weights was not measured", ruleWeights)
 	}

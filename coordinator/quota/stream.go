@@ -145,7 +145,7 @@ func (d *draft) fromStream(inputs []allocator.SeriesInput) error {
 	d.Stream.Alone, d.Stream.Orders, d.Stream.Inputs, d.Stream.Flushes = alone.Survive, len(t.orders), held.inputs, held.flushes
 	d.Basis, d.Torch, d.UpperBound = BasisStream, d.scope.torch(), d.UpperBound || alone.UpperBound
 	if t.draws == 0 {
-		d.note("the largest input alone is too large for the card, so only one order was replayed: others may need more")
+		d.note("the largest input alone is too large for the card, so only one order was replayed: other orders may need more")
 	}
 	d.note("replayed from recordings of single inputs: this job was not run on a GPU")
 	return nil

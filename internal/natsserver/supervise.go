@@ -11,7 +11,7 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-var errRestart = errors.New("the server has to be restarted")
+var errRestart = errors.New("the NATS server has to be restarted")
 
 // supervise waits for the server's end. After one failed write a stream refuses every
 // message until a restart, so it returns errRestart once the disk takes writes again.

@@ -86,7 +86,7 @@ func (r *Run) describeCardSizing(h *history) string {
 		}
 	}
 	if held := int64(r.gaps.use.Held); asked && (25*pool >= total && 2*pool >= held || 4*held >= 3*total) {
-		return fmt.Sprintf("the job may size itself from the GPU: it asked for the GPU's memory and took %s of %s", roundUp(r.gaps.use.Held), proto.Bytes(total)) + consequence
+		return fmt.Sprintf("the job may size itself from the GPU: it queried the GPU's memory size and took %s of %s", roundUp(r.gaps.use.Held), proto.Bytes(total)) + consequence
 	}
 	return ""
 }

@@ -143,7 +143,7 @@ addresses. They come from --config, or from --raft and --api.`,
 		}}
 	c.Flags().StringVar(&file, "config", "", "the fleet's configuration file, which has the addresses")
 	c.Flags().StringVar(&m.RaftAddr, "raft", "", "its raft address, as host:port")
-	c.Flags().StringVar(&m.API, "api", "", "base URL of its API")
+	c.Flags().StringVar(&m.API, "api", "", "base URL of the joining coordinator's API")
 	c.MarkFlagsMutuallyExclusive("config", "raft")
 	c.MarkFlagsMutuallyExclusive("config", "api")
 	return c
