@@ -19,7 +19,7 @@ var (
 		`\b(?:sav(?:ed|ing) (?:the )?(?:final|model|results?)|(?:model|results?) saved|final (?:\w+ )?(?:loss|accuracy)|train_runtime|(?:total|training) time)\b`)
 	finishWords = []string{"done", "executed", "finished", "complete", "succe", "exit", "100%|", "sav", "final", "time"}
 	// notFinished keeps "finished with errors" and "cleanup done" from counting.
-	notFinished = regexp.MustCompile(`error|fail|\bnot\b|\b(?:code|status):? -?[1-9]|clean|\bloading|download|abort|destroy`)
+	notFinished = regexp.MustCompile(`error|fail|\bnot\b|\b(?:code|status):? -?[1-9]|clean|\bloading|download|abort|destroy|killed|cancel`)
 	lostWork    = regexp.MustCompile(`skip(?:ping|ped)? (?:\w+ )?(?:batch|sample|input|sequence|step|file)|could not predict|giving up`)
 )
 
@@ -57,7 +57,7 @@ func (s *logScan) dismissWarning() {
 	if _, again := slices.BinarySearch(life.warnings, s.around.latest); warned && !again && s.log.Line < life.ended && s.log.Line < s.around.latest {
 		s.log.Line = s.around.latest // the same error again, and this time it ended the job
 	}
-	if !onlyWarnings || !finished || r.Kind == KindHostOOMKill {
+	if !onlyWarnings || !finished || r.Kind == KindHostOOMKill || r.Kind == KindNCCL { // NCCL logs its errors as WARN
 		return
 	}
 	if s.rank == rankSentence || r.Kind == KindNoSize && !r.warning { // a script that logs a caught error as a warning may have lost an input

@@ -188,18 +188,22 @@ func BenchmarkReadLog(b *testing.B) {
 }
 
 // FuzzReadLog: whatever the bytes, there is an answer, and of a text that fits
-// into one window with at most one refusal it is Read's.
+// into one window with at most one refusal it is Read's, unless later lines show
+// that the job survived that.
 func FuzzReadLog(f *testing.F) {
 	for _, s := range samples(f) {
 		f.Add(s.Text)
 	}
 	f.Add(tracebackHead + sentenceOf(5) + handling + tracebackHead + sentenceOf(6))
+	f.Add("WARNING: not enough memory for the fast path\ndone")
+	f.Add(sentenceOf(5) + "\nstep 1\nstep 2\nstep 3\nDefaultCPUAllocator: can't allocate memory: you tried to allocate 8000 bytes.\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		l := readLog(t, text)
 		if l.Reading.Kind == "" || l.Odd > l.Size {
 			t.Errorf("%+v", l)
 		}
-		if got, want := show(l.Reading), show(Read(text)); len(text) < logPiece && l.Refusals < 2 && got != want {
+		survived := l.LivedThrough > 0 || l.Warning > 0 && l.WentOn > l.Warning
+		if got, want := show(l.Reading), show(Read(text)); len(text) < logPiece && l.Refusals < 2 && !survived && got != want {
 			t.Errorf("%q: %s, Read says %s", text, got, want)
 		}
 		again, err := ReadLog(iotest.HalfReader(strings.NewReader(text)))

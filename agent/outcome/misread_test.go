@@ -66,6 +66,8 @@ func TestWarningsThatMayHaveCostWork(t *testing.T) {
 		text, kind    string
 		wentOn, ended int
 	}{
+		{"include/alloc.h:178 NCCL WARN Cuda failure 'out of memory'\ndone\n", KindNCCL, 0, 0},
+		{retry + "step 20\njob killed, total time 3 s\n", KindOOM, 0, 3},
 		{retry + "step 20\n" + tracebackHead + "KeyError: 'x'\n", KindOOM, 0, 3},
 		{retry + "Epoch 1 finished\njob.sh: line 12: 4411 Killed python train.py\n", KindOOM, 0, 3},
 		{sentenceOf(2) + "\nAutoBatch: Using batch-size 12\n100 epochs completed\n", KindOOM, 3, 0},
