@@ -108,3 +108,12 @@ func TestAdviceSuitsTheJob(t *testing.T) {
 		}
 	}
 }
+
+func TestChunksAreNotAdvisedForAShortProtein(t *testing.T) {
+	for length, chunks := range map[string]bool{"60": false, "900": true} {
+		advice := Advise(logOf(t, "Failed (CUDA out of memory) on sequence p of length "+length+".\n").Reading)
+		if strings.Contains(advice, "--chunk-size") != chunks || strings.Contains(advice, "nvidia-smi") == chunks {
+			t.Errorf("length %s: %s", length, advice)
+		}
+	}
+}

@@ -43,7 +43,8 @@ func TestDiffFormats(t *testing.T) {
 		"changed.csv":  {[]string{before, after, "--format", "csv"}, exitcode.Partial},
 		"card.txt":     {[]string{before, after, "--card", "10633MiB"}, exitcode.Partial},
 		"margin.txt":   {[]string{before, after, "--margin", "64MiB", "--confidence", "0.99", "--format", "table"}, exitcode.OK},
-		"needmore.txt": {[]string{rolloutFile("contract.json"), before}, exitcode.OK},
+		"needmore.txt": {[]string{rolloutFile("contract.json"), before, "--explain"}, exitcode.OK},
+		"summary.txt":  {[]string{rolloutFile("contract.json"), before}, exitcode.OK},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code, out, errs := diffed(t, "", c.args...)

@@ -7,8 +7,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// findCovered returns Largest.CoversUpTo for the longest length; nil if all shorter ones
-// need less.
+// findCovered returns Largest.CoversUpTo for the longest length; nil unless the job is
+// ESMFold in chunks without expandable segments.
 //
 // With chunks, scattered lengths of ESMFold have a fail band up to two pair tensors above
 // their usual boundary. Finding them would take a sweep of every length, so this returns the

@@ -77,7 +77,7 @@ func (a *app) writeDiffSummary(d diff.Document) error {
 	}
 	next := "next: --explain lists every cell"
 	if d.Verdict == proto.VerdictChanged {
-		next += "; fleetctl quota recommend --driver all gives a quota that is safe under every driver in service"
+		next += "; fleetctl quota recommend --seq-len LENGTH --driver all gives a quota that is safe under every driver in service"
 	} else if len(d.Repeat) > 0 {
 		next += "; in a fleet, --repeat records the inconclusive ones again"
 	}

@@ -63,7 +63,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	}
 	s := newScreen(a.Out, q, r.At)
 	if r.Next == nil {
-		s.Row("largest "+axis, fmt.Sprintf("%d, the largest that was measured; %s are left, so a larger one may fit", r.Value, r.Quota-r.At.Quota))
+		s.Row("largest "+axis, fmt.Sprintf("%d, the largest that the data covers; %s are left, so a larger one may fit", r.Value, r.Quota-r.At.Quota))
 	} else {
 		s.Row("largest "+axis, fmt.Sprint(r.Value))
 	}
