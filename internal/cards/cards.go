@@ -36,6 +36,8 @@ func (c Card) String() string {
 const (
 	logs       = "public out-of-memory messages; the card is inferred from the size"
 	properties = "public prints of torch.cuda.get_device_properties"
+	banners    = "public logs that print the card's name and its total, as torch or CUDA reports it"
+	reports    = "public reports of users, which do not say how they measured it"
 )
 
 // All returns the known cards by size. The first of each size has the least usable
@@ -45,16 +47,32 @@ func All() []Card {
 		return Card{name, gb, proto.Bytes(gib * float64(proto.GiB)).RoundDown(proto.DefaultStep), source}
 	}
 	return []Card{
+		card("RTX 3070", 8, 7.57, banners),
 		card("RTX 4060", 8, 7.60, logs),
+		card("RTX 3080", 10, 9.64, reports),
+		card("RTX 2080 Ti", 11, 10.57, banners),
+		card("GTX 1080 Ti", 11, 10.90, banners),
+		card("RTX 5070", 12, 11.49, banners),
+		card("RTX 4070", 12, 11.56, reports),
+		card("RTX 4070 SUPER", 12, 11.58, reports),
+		card("RTX 4070 Ti", 12, 11.60, reports),
 		card("RTX 3060", 12, 11.61, logs),
+		card("RTX 3080 Ti", 12, 11.63, banners),
 		card("T4", 16, 14.56, logs),
+		card("RTX 5070 Ti", 16, 15.43, banners),
+		card("RTX 5060 Ti 16GB", 16, 15.45, banners),
+		card("RTX 5080", 16, 15.46, banners),
 		card("RTX 4080", 16, 15.56, logs),
+		card("RTX 4080 SUPER", 16, 15.56, banners),
+		card("RTX 4070 Ti SUPER", 16, 15.56, reports),
+		card("RTX 4060 Ti 16GB", 16, 15.57, banners),
 		card("V100", 16, 15.75, properties),
 		card("L4", 24, 21.95, logs),
 		card("A10G", 24, 21.95, logs),
 		card("RTX 3090", 24, 23.52, logs),
 		card("RTX 4090", 24, 23.52, "Comfy-Org/ComfyUI#7063, zai-org/CogVideo#36, "+logs),
 		card("RTX A5000", 24, 23.54, properties),
+		card("RTX 3090 Ti", 24, 23.54, banners),
 		card("RTX 5090", 32, 31.31, "Wan-Video/Wan2.1#465, Comfy-Org/ComfyUI#11186, "+logs),
 		card("A100", 40, 39.38, properties),
 		card("L40S", 48, 44.34, logs),
@@ -68,8 +86,12 @@ func All() []Card {
 	}
 }
 
-// Common returns the card with the least usable memory of each size, smallest first.
+// Common returns the card with the least usable memory of each usual size, smallest first.
 func Common() []Card {
+	return slices.DeleteFunc(leastOfEachSize(), func(c Card) bool { return c.GB == 10 || c.GB == 11 })
+}
+
+func leastOfEachSize() []Card {
 	return slices.CompactFunc(All(), func(a, b Card) bool { return a.GB == b.GB })
 }
 

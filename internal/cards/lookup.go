@@ -13,7 +13,7 @@ import (
 
 var (
 	// decoration is what a name may have or lack without being another card.
-	decoration = regexp.MustCompile(`nvidia|geforce|tesla|rtx|generation|blackwell|(server|workstation).edition|sxm\d?|pcie|hbm\de?|[\s_-]`)
+	decoration = regexp.MustCompile(`nvidia|geforce|tesla|[rg]tx|generation|blackwell|(server|workstation).edition|sxm\d?|pcie|hbm\de?|[\s_-]`)
 	sizeInName = regexp.MustCompile(`[\s_-](\d{1,3}) ?gb?\b`)
 )
 
@@ -27,13 +27,13 @@ func splitName(name string) (model string, gb int) {
 }
 
 // Lookup finds a card by its short name or by the name that the driver reports. A model
-// sold in two sizes is the smaller one unless the name says otherwise. Laptop, Ti and MIG
-// variants have other amounts of memory and are not found.
+// sold in two sizes is never taken for the larger one unless the name says so. Laptop and
+// MIG variants have other amounts of memory and are not found.
 func Lookup(name string) (Card, bool) {
 	model, gb := splitName(name)
 	var other Card
 	for _, c := range All() {
-		if known, _ := splitName(c.Name); known != model {
+		if known, stated := splitName(c.Name); known != model || gb == 0 && stated > 0 {
 			continue
 		}
 		if gb == 0 || gb == c.GB {
@@ -50,7 +50,7 @@ func Lookup(name string) (Card, bool) {
 func ofSize(size proto.Bytes) Card {
 	out := Card{Name: fmt.Sprintf("%.4g GB card", float64(size)/float64(proto.GiB)), GB: int(size / proto.GiB),
 		Usable: (size / 100 * 91).RoundDown(proto.DefaultStep), Source: "estimate: 91 % of the size"}
-	for _, c := range Common() {
+	for _, c := range leastOfEachSize() {
 		if proto.Bytes(c.GB)*proto.GiB == size {
 			out.Usable, out.Source = c.Usable, c.Name+": "+c.Source
 		}
@@ -86,6 +86,9 @@ func Resolve(gpu, memory string) (Card, error) {
 		return sized, err
 	}
 	named, known := Lookup(gpu)
+	if variant, _ := Lookup(fmt.Sprintf("%s %dGB", gpu, sized.GB)); sized.GB > 0 && slices.Contains(All(), variant) {
+		named, known = variant, true
+	}
 	switch {
 	case known && (memory == "" || sized == ofSize(proto.Bytes(named.GB)*proto.GiB)):
 		return named, nil

@@ -68,7 +68,7 @@ func (u Unfit) DescribeCard() string {
 	name := u.SmallestGPU
 	for _, least := range cards.Common() {
 		if least.GB == u.SmallestGB && least.Name != u.SmallestGPU {
-			name += "; the " + least.Name + " has too little"
+			name += "; some other cards of that size have too little"
 		}
 	}
 	return fmt.Sprintf("needs a card of %d GB (%s)", u.SmallestGB, name)

@@ -19,6 +19,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Call is a question to the API, like (*api.Client).Quota.
@@ -89,7 +90,7 @@ func (f *Question) UseLocalCard() bool {
 	}
 	card.Close()
 	f.GPU, f.Driver = id.GPU, cmp.Or(f.Driver, id.Driver)
-	if known, ok := cards.Lookup(id.GPU); !ok || known.Usable > id.Total {
+	if known, ok := cards.Lookup(id.GPU); !ok || known.Usable > id.Total || proto.Bytes(known.GB+1)*proto.GiB < id.Total { // some models come in two sizes
 		f.CardMemory = fmt.Sprint(int64(id.Total - quota.MostDriverReserve)) // no more than torch's total
 	}
 	return true
