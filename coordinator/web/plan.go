@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
@@ -54,7 +55,7 @@ type planView struct {
 }
 
 func newPlanView() *planView {
-	return &planView{GPUs: cards.All(), Form: url.Values{"gpu": {"RTX 5090"}, "cards": {"1"}, "stem": {"float16"}, "recycles": {"3"}}}
+	return &planView{GPUs: cards.All(), Form: url.Values{"gpu": {"RTX 5090"}, "memory": {""}, "cards": {"1"}, "stem": {"float16"}, "recycles": {"3"}}}
 }
 
 func (s *site) addPlanPages(pages *http.ServeMux) {
@@ -127,8 +128,9 @@ func (p *planPage) makePlan(r *http.Request, v *planView, o foldplan.Options) er
 	if err != nil {
 		return err
 	}
-	if o.Card, err = cards.Resolve(v.Form.Get("gpu"), ""); err != nil {
-		return err
+	gpu, memory := v.Form.Get("gpu"), strings.TrimSpace(v.Form.Get("memory"))
+	if o.Card, err = cards.Resolve(gpu, memory); err != nil {
+		return fmt.Errorf("check the GPU and its free memory: %w", err)
 	}
 	if o.Cards, err = strconv.Atoi(v.Form.Get("cards")); err != nil {
 		return errors.New("the number of cards must be an integer")
@@ -141,6 +143,9 @@ func (p *planPage) makePlan(r *http.Request, v *planView, o foldplan.Options) er
 	plan, err := foldplan.New(input, o)
 	if err != nil {
 		return err
+	}
+	if warning := cards.WarnOfMemory(gpu, memory); warning != "" {
+		plan.Notes = append(plan.Notes, strings.Replace(warning, "--card-memory", "the free memory", 1))
 	}
 	v.Plan, v.Time, v.Chart, v.Unfit = plan, foldplan.FormatSeconds(plan.Seconds), chartLengths(plan.Methods()), plan.Unfit[:min(len(plan.Unfit), shownUnfit)]
 	if plan.Planned() == 0 {

@@ -49,3 +49,14 @@ func TestPlanPage(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanPageTakesFreeMemory(t *testing.T) {
+	n := newNode(t, true)
+	for memory, want := range map[string]string{"": "2 of 2", "10GiB": "1 of 2", "20GiB": "the free memory is more than", "much": "check the GPU and its free memory"} {
+		field := "\r\n--cut\r\nContent-Disposition: form-data; name=\"memory\"\r\n\r\n" + memory
+		page := n.sendFASTA(">a\nMKV\n>b\n"+strings.Repeat("M", 490)+field, http.Header{"Authorization": {"Bearer " + n.token.Reveal()}})
+		if !strings.Contains(page.body, want) {
+			t.Errorf("%q: no %q in %s", memory, want, page.body)
+		}
+	}
+}
