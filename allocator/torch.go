@@ -26,6 +26,7 @@ type newKey struct {
 
 func newKeys() map[string]newKey {
 	return map[string]newKey{
+		"expandable_segments":                  {1, true},
 		"per_process_memory_fraction":          {10, true},
 		"large_segment_size_mb":                {10, true},
 		keyThrow:                               {12, true},

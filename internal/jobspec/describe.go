@@ -41,6 +41,8 @@ func Summary(r quota.Recommendation) string {
 // DescribeBasis says how an answer's boundary was found.
 func DescribeBasis(r quota.Recommendation) string {
 	switch {
+	case r.Stream != nil && r.Stream.Orders == 1 && r.OverCard():
+		return "from 1 input order only, so a larger card may need more"
 	case r.Stream != nil && r.Stream.Orders == 1:
 		return "from a replay of 1 input order"
 	case r.Stream != nil:

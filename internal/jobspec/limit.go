@@ -40,7 +40,7 @@ func (b *builder) setLimit() (err error) {
 		b.addNote("the MPS control daemon enforces this for its clients; without the daemon it does nothing")
 	case b.o.Card.Usable == 0 && b.r.Carried && b.r.CardName == "":
 		b.addNote("NO CAP IS SET: PyTorch takes it as a fraction of one card, so name yours with --gpu or --card-memory,")
-		b.addNote("or start the job with: %s", runWithCap(b.r.Quota))
+		b.addNote("or start the job with: %s", runWithCap(b.r, b.r.Quota))
 	default:
 		err = b.setFraction(vars)
 	}
@@ -67,7 +67,7 @@ func (b *builder) setFraction(vars map[string]string) error {
 			b.addNote("torch %s does not read %s, which is left out", torch, allocator.EnvConfNew)
 		}
 		vars["OOMFLEET_MEMORY_FRACTION"] = share
-		b.addNote("torch %s has no variable for the cap: use %s", torch, runWithCap(b.r.Quota))
+		b.addNote("torch %s has no variable for the cap: use %s", torch, runWithCap(b.r, b.r.Quota))
 		b.addNote("or, on %s only, call this before the first tensor:", card)
 		b.addNote(`torch.cuda.set_per_process_memory_fraction(float(os.environ["OOMFLEET_MEMORY_FRACTION"]), 0)`)
 		return nil
@@ -75,7 +75,7 @@ func (b *builder) setFraction(vars map[string]string) error {
 	name, older := allocator.EnvConf, "stops with an error"
 	_, hasNew := vars[allocator.EnvConfNew]
 	// A built-in answer says nothing of the job's torch, and an old one ignores the new name.
-	if vars[name] == "" && (hasNew || b.r.Carried && b.o.Torch == "" && b.Format == Env) {
+	if vars[name] == "" && (hasNew || b.r.Carried && b.o.Torch == "") {
 		delete(vars, name)
 		name, older, b.Unset = allocator.EnvConfNew, "ignores it", name
 	}
@@ -88,7 +88,7 @@ func (b *builder) setFraction(vars map[string]string) error {
 		vars[allocator.EnvConfNew] = vars[name] // versions of torch disagree on which one wins
 	}
 	b.addNote("the fraction is for %s only, and torch before 2.10 %s;", card, older)
-	b.addNote("with any card and torch, use instead: %s", runWithCap(b.r.Quota))
+	b.addNote("with any card and torch, use instead: %s", runWithCap(b.r, b.r.Quota))
 	return nil
 }
 
@@ -99,6 +99,10 @@ func (b *builder) correctTotal() cards.Card {
 	total := b.r.CardTotal
 	if b.r.BorrowedFor != "" {
 		named, _ := cards.Lookup(card.Name)
+		if card.Usable < named.Usable { // a MIG slice, or what a desktop leaves free: the higher cap is the safe one
+			b.addNote("WARNING: the fraction takes %s as the GPU's total; on a whole %s it sets a higher cap than the reserve allows for", mib(card.Usable), named.Name)
+			return card
+		}
 		if total = named.Usable; card.Warning() == "" {
 			return card
 		}
@@ -111,8 +115,29 @@ func (b *builder) correctTotal() cards.Card {
 	return card
 }
 
-func runWithCap(limit proto.Bytes) string {
-	return fmt.Sprintf("fleetctl run --cap %dMiB -- python job.py", wholeMiBUp(limit))
+// envForAnyTorch returns the answer's variables, with the allocator settings that it counts
+// on under the name that every version of torch reads.
+func envForAnyTorch(r quota.Recommendation) map[string]string {
+	env := maps.Clone(r.Env)
+	if settings, ok := env[allocator.EnvConfNew]; ok {
+		if delete(env, allocator.EnvConfNew); !quota.BeforeTorch210(r.Torch) {
+			if _, hidden := env[allocator.EnvConf]; !hidden {
+				env[allocator.EnvConf] = settings
+			}
+		}
+	}
+	return env
+}
+
+// runWithCap returns the command that starts the answer's job under a cap. The cap holds
+// only with the answer's variables.
+func runWithCap(r quota.Recommendation, limit proto.Bytes) string {
+	var text strings.Builder
+	env := envForAnyTorch(r)
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		fmt.Fprintf(&text, "%s=%s ", QuoteShell(name), QuoteShell(env[name]))
+	}
+	return fmt.Sprintf("%sfleetctl run --cap %dMiB -- python job.py", text.String(), wholeMiBUp(limit))
 }
 
 // RunCommand returns the command that starts a job with the answer's cap and variables;
@@ -121,11 +146,7 @@ func RunCommand(r quota.Recommendation) string {
 	if r.AllocatorCap == 0 || r.OverCard() {
 		return ""
 	}
-	var words []string
-	for _, name := range slices.Sorted(maps.Keys(r.Env)) {
-		words = append(words, QuoteShell(name)+"="+QuoteShell(r.Env[name]))
-	}
-	return strings.Join(append(words, runWithCap(r.AllocatorCap)), " ")
+	return runWithCap(r, r.AllocatorCap)
 }
 
 // Fraction returns the share of the card whose bytes, cut off as torch does, are at

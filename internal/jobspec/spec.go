@@ -14,6 +14,7 @@ import (
 	"strings"
 	"text/template"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/proto"
@@ -82,6 +83,9 @@ func New(r quota.Recommendation, o Options) (Spec, error) {
 	if r.Quota <= 0 {
 		return Spec{}, fmt.Errorf("the coordinator answered with an invalid quota of %d bytes", int64(r.Quota))
 	}
+	if err := checkSettings(r, o.Torch); err != nil {
+		return Spec{}, err
+	}
 	o.Card = chooseCard(r, o.Card)
 	if needs := max(r.Quota, r.Card); o.Card.Usable > 0 && needs > o.Card.Usable {
 		return Spec{}, fmt.Errorf("the run needs %s, and the card has %s: it does not fit%s", mib(needs), mib(o.Card.Usable), r.Advice.Hint())
@@ -94,6 +98,16 @@ func New(r quota.Recommendation, o Options) (Spec, error) {
 	}
 	err := fill()
 	return b.Spec, err
+}
+
+// checkSettings refuses allocator settings that are newer than the job's version of torch.
+func checkSettings(r quota.Recommendation, torch string) error {
+	env := proto.Cell{Env: envForAnyTorch(r)}.AllocatorEnv()
+	_, errAny := allocator.ReadEnv(env, "") // settings that cannot be replayed may still have been measured
+	if _, err := allocator.ReadEnv(env, torch); err != nil && errAny == nil {
+		return err
+	}
+	return nil
 }
 
 // CheckEnforceable refuses to limit other people's jobs by a simulation that was not asked for.
