@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 
@@ -25,6 +24,12 @@ func RunCapped(j Job, limit proto.Bytes) (Exit, error) {
 	}
 	if err := j.checkPythonOptions(); err != nil {
 		return Exit{}, err
+	}
+	if cause := findLostHook(program, j.Command); cause != "" {
+		fmt.Fprintf(j.Stderr, "fleetctl: warning: the job may run without its cap, because %s\n", cause)
+	}
+	if outer, _ := proto.ParseBytes(os.Getenv(recorder.EnvCap)); outer > 0 && outer < limit {
+		fmt.Fprintf(j.Stderr, "fleetctl: warning: this raises the cap of %s that the job was started under\n", outer)
 	}
 	hook, err := installHook()
 	if err != nil {
@@ -64,15 +69,4 @@ func hasHook(folder string) bool {
 		}
 	}
 	return true
-}
-
-// ignoresHook matches a command line of Python with an option that skips PYTHONPATH or
-// sitecustomize.
-var ignoresHook = regexp.MustCompile(`^python[\d.]* (?:-[bBdiOPqsuv]+ |-[WX] ?\S+ )*-[bBdiOPqsuv]*([EIS])`)
-
-func (j Job) checkPythonOptions() error {
-	if m := ignoresHook.FindStringSubmatch(filepath.Base(j.Command[0]) + " " + strings.Join(j.Command[1:], " ")); m != nil {
-		return exitcode.Usagef("remove Python's option -%s: it would skip the file on PYTHONPATH that sets the cap", m[1])
-	}
-	return nil
 }
