@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -49,6 +51,7 @@ func TestRunRefuses(t *testing.T) {
 		"-- true": "give --cap", "--cap 11126 true": "MiB or GiB", "--cap 1GiB nosuch": "no program nosuch",
 		"--cap 1GiB --seq-len 384 true": "not both", "--cap 1GiB --batch 2 true": "--batch has no effect",
 		"--server none --gpu T4 --seq-len 768 true": "was not started",
+		"--server none --gpu T4 --seq-len 600 true": "MiB with chunks of 128",
 		"--quota 1GiB python3 -X dev -uI train.py":  "remove Python's option -I",
 	} {
 		t.Run(args, func(t *testing.T) {
@@ -56,5 +59,29 @@ func TestRunRefuses(t *testing.T) {
 				t.Errorf("exit %d: %s", code, errs)
 			}
 		})
+	}
+}
+
+func TestRunWarnsWhenTheCapIsLost(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	script := filepath.Join(t.TempDir(), "job")
+	const job = `-c 'import sys; print(any(type(f).__name__ == "Lookout" for f in sys.meta_path))'`
+	for start, lost := range map[string]bool{
+		"python3 -u": false, "PYTHONPATH=.:$PYTHONPATH python3": false, "export PYTHONPATH=${PYTHONPATH}:.\npython3": false,
+		"python3 -I": true, "export PYTHONPATH=$PWD\npython3": true, "env -u PYTHONPATH python3": true,
+	} {
+		if err := os.WriteFile(script, []byte("#!/bin/sh\n# PYTHONPATH=old\n"+start+" "+job), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		for _, command := range [][]string{{script}, {"sh", "-e", script}, {"sh", "-c", start + " " + job}} {
+			out, errs, code := fleetctl(t, append([]string{"run", "--cap", "1GiB"}, command...)...)
+			if code != 0 || (out == "False\n") != lost || strings.Contains(errs, "without its cap") != lost {
+				t.Errorf("%q in %q: exit %d\n%s%s", start, command, code, out, errs)
+			}
+		}
+	}
+	t.Setenv("OOMFLEET_CAP_BYTES", "536870912")
+	if _, errs, _ := fleetctl(t, "run", "--cap", "1GiB", "true"); !strings.Contains(errs, "raises the cap of 512 MiB") {
+		t.Error(errs)
 	}
 }

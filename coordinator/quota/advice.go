@@ -61,19 +61,24 @@ func (alt Alternative) Describe() string {
 	return text
 }
 
+// HasFittingRemedy reports whether the job fits its card with one of the remedies.
+func (a Advice) HasFittingRemedy() bool {
+	return slices.ContainsFunc(a.Remedies, func(alt Alternative) bool { return !alt.TooLarge })
+}
+
 // Hint returns the first remedy as the end of a refusal; empty if there is none.
 func (a Advice) Hint() string {
 	if len(a.Remedies) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; it needs %s (%s)", a.Remedies[0].Describe(), a.Remedies[0].Flags)
+	return fmt.Sprintf("; it would need %s (%s)", a.Remedies[0].Describe(), a.Remedies[0].Flags)
 }
 
 // Answer is Recommend or ForLoop, with alternatives if the question asks for them.
 func (a Adviser) Answer(j Job) (Recommendation, error) {
 	r, err := a.recommendJob(j)
 	if err == nil && j.Advise {
-		j.Origin = r.Origin
+		j.Origin, a.forAlternative = r.Origin, true
 		r.Advice.OtherLoadings, r.Advice.Remedies = a.compareLoadings(j, r), a.findRemedies(j, r)
 	}
 	return r, err
@@ -99,22 +104,31 @@ func (a Adviser) recommendLongest(j Job) (Recommendation, error) {
 func (r Recommendation) total() proto.Bytes { return max(r.Card, r.Quota) }
 
 // listOtherLoadings returns the changes to the other ways of loading.
-func listOtherLoadings(asked Asked) (out []change) {
+func (a Adviser) listOtherLoadings(j Job, asked Asked) (out []change) {
 	for i, mode := range loadModes() {
 		if own := loadModeOf(asked); own >= 0 && i != own {
-			out = append(out, loadAs(mode, asked))
+			out = append(out, a.switchLoading(j, mode, asked))
 		}
 	}
 	return out
 }
 
-// compareLoadings returns what the other ways of loading need. Many inputs are not replayed
-// again for this: the difference for the longest is added.
+// compareLoadings returns what the other ways of loading need. Between 16 bits and float32
+// only the weights differ, so for many inputs the difference for the longest is added.
+// Halving on the GPU leaves free blocks that the inputs use, so that takes a replay.
 func (a Adviser) compareLoadings(j Job, r Recommendation) (out []Alternative) {
 	if j.Lengths != nil && r.OverCard() && loadModeOf(r.Asked) == 0 {
 		return nil // they need more still
 	}
-	for _, c := range listOtherLoadings(r.Asked) {
+	for _, c := range a.listOtherLoadings(j, r.Asked) {
+		alt, changed := describeChanges([]change{c}), j.with(c)
+		if j.Lengths != nil && (r.Params["convert"] == "gpu" || changed.Params["convert"] == "gpu") {
+			if other, err := a.recommendJob(changed); err == nil {
+				alt.Needs, alt.TooLarge = other.Needs, other.OverCard()
+				out = append(out, alt)
+				continue
+			}
+		}
 		more, exact, ok := a.diffLoading(j, r, c)
 		if !ok {
 			continue
@@ -122,7 +136,6 @@ func (a Adviser) compareLoadings(j Job, r Recommendation) (out []Alternative) {
 		if j.Lengths != nil && loadModeOf(r.Asked) == 0 && more.AllocatorCap < 0 {
 			more = Needs{} // what one length saves by chance, many do not
 		}
-		alt := describeChanges([]change{c})
 		alt.Needs = Needs{Card: r.Card + more.Card, AllocatorCap: r.AllocatorCap + more.AllocatorCap}
 		alt.Estimated, alt.TooLarge = j.Lengths != nil || !exact, r.CardTotal > 0 && alt.Card > r.CardTotal
 		out = append(out, alt)
@@ -162,7 +175,7 @@ func (a Adviser) findRemedies(j Job, r Recommendation) (out []Alternative) {
 	if r.OverCard() {
 		goal = r.CardTotal
 	}
-	candidates, combined := listRemedies(j, r.Asked)
+	candidates, combined := a.listRemedies(j, r.Asked)
 	singles := len(candidates)
 	if r.OverCard() {
 		candidates = append(candidates, combined...)

@@ -116,10 +116,13 @@ func (d *draft) coverVariants() {
 	if d.Workload == workloads.ESMFold2 {
 		d.coverResidues()
 	}
-	// With chunks or batches, a small change can open a fail band a whole pair tensor above
-	// the boundary. Otherwise it moves the boundary by less than the usual margin.
 	m := d.scope.model
-	if m == nil || m.Workload != workloads.ESMFold || d.ChunkSize == 0 && d.Batch == 1 || d.expandable() || !d.replays() {
+	if m == nil || m.Workload != workloads.ESMFold || d.expandable() || !d.replays() {
+		return
+	}
+	// With chunks, batches or the free blocks that halving on the GPU leaves, a small change
+	// can open a fail band far above the boundary. Otherwise the usual margin covers it.
+	if d.ChunkSize == 0 && d.Batch == 1 && m.Params["convert"] != "gpu" {
 		return
 	}
 	covered := d.Survive

@@ -2,6 +2,7 @@ package quota
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/proto"
@@ -74,6 +75,16 @@ func refuseUnknownCard(gpu string) error {
 		return refusef(BadQuestion, "no card is named: give gpu or card_memory")
 	}
 	return refusef(BadQuestion, "the memory of GPU %.60q is not known: give card_memory (like 16GB), or name one of %s", gpu, cards.Names())
+}
+
+// DescribeFittingCards names the smallest size of card that holds the job, of any model.
+func (r Recommendation) DescribeFittingCards() string {
+	reserve := r.total()
+	if r.BorrowedFor == "" {
+		reserve += BorrowedMargin(reserve)
+	}
+	sizes, _, _ := strings.Cut(cards.DescribeFit(reserve), ", not of")
+	return sizes
 }
 
 // DescribeCard names the card that the job is held against, with its usable memory.

@@ -29,10 +29,31 @@ func (j Job) with(changes ...change) Job {
 	maps.Copy(env, j.Env)
 	maps.Copy(params, j.Params)
 	j.Env, j.Params = env, params
+	counted := j.Loop.MaxTokens > 0 || j.Loop.KeepResults > 1
 	for _, c := range changes {
 		c.apply(&j)
 	}
+	if j.Loop.MaxTokens == 0 && j.Loop.KeepResults <= 1 && counted {
+		j.Loop.Counts = nil // as when the changed job is asked about with its file
+	}
 	return j
+}
+
+// switchLoading returns the change to another way of loading. A fleet may have swept its
+// 16-bit model as bfloat16 only, which takes the same memory as float16.
+func (a Adviser) switchLoading(j Job, m loadMode, now Asked) change {
+	if m.stem == "float16" && !a.Carried {
+		other := m
+		other.stem = "bfloat16"
+		swept := func(m loadMode) bool {
+			_, err := a.scopeOf(j.with(loadAs(m, now)).Question)
+			return err == nil
+		}
+		if !swept(m) && swept(other) {
+			m = other
+		}
+	}
+	return loadAs(m, now)
 }
 
 func loadAs(m loadMode, now Asked) change {
@@ -47,8 +68,12 @@ func useChunks(workload string, size int) change {
 	return change{fmt.Sprintf("chunks of %d", size), setChunkSize(workload, size), fmt.Sprintf("--chunk-size %d", size), func(j *Job) { j.ChunkSize = size }}
 }
 
-func emptyCache() change {
-	return change{"an emptied cache", "after each input: del output; torch.cuda.empty_cache()", "--empty-cache", func(j *Job) { j.Loop.EmptyCache, j.Loop.KeepResults = true, 0 }}
+func emptyCache(now Loop) change {
+	apply := func(j *Job) { j.Loop.EmptyCache, j.Loop.KeepResults = true, 0 }
+	if now.KeepResults > 0 {
+		return change{"results kept on the CPU", "after each input, before you store it: output = {k: v.cpu() for k, v in output.items()}; torch.cuda.empty_cache()", "--keep-results 0 --empty-cache", apply}
+	}
+	return change{"an emptied cache", "after each input: del output; torch.cuda.empty_cache()", "--empty-cache", apply}
 }
 
 // expandSegments returns false if the job sets the option itself, or has settings under
@@ -67,16 +92,17 @@ func expandSegments(j Job) (change, bool) {
 
 // listRemedies returns what to try, cheapest in time first: single changes, then several
 // together. Each list of changes is one remedy.
-func listRemedies(j Job, asked Asked) (single, combined [][]change) {
+func (a Adviser) listRemedies(j Job, asked Asked) (single, combined [][]change) {
 	var free, chunks, last []change
 	if loadModeOf(asked) > 0 {
-		free = append(free, loadAs(loadModes()[0], asked))
+		free = append(free, a.switchLoading(j, loadModes()[0], asked))
 	}
-	switch {
-	case j.Loop.MaxTokens > 0: // esm-fold has flags, and no place for a line of Python
+	if j.Loop.MaxTokens > 0 {
 		last = append(last, change{"one input at a time", "", "--max-tokens-per-batch 0 --order shortest-first", func(j *Job) { j.Loop.MaxTokens, j.Loop.Order = 0, ShortestFirst }})
-	case j.Lengths != nil && (!j.Loop.EmptyCache || j.Loop.KeepResults > 0):
-		free = append(free, emptyCache())
+	}
+	// esm-fold has flags and no place for a line of Python, but it keeps no results either.
+	if j.Lengths != nil && (j.Loop.KeepResults > 0 || !j.Loop.EmptyCache && j.Loop.MaxTokens == 0) {
+		free = append(free, emptyCache(j.Loop))
 	}
 	for _, size := range []int{128, 64} {
 		if j.ChunkSize == 0 || j.ChunkSize > size {
@@ -93,7 +119,7 @@ func listRemedies(j Job, asked Asked) (single, combined [][]change) {
 	for _, c := range slices.Concat(free, expand, chunks, last) {
 		// A loop in chunks needs less, and is replayed much faster, if it empties its cache too.
 		if changed := j.with(c); changed.ChunkSize != j.ChunkSize && j.with(free...).Loop.EmptyCache != j.Loop.EmptyCache {
-			single = append(single, []change{c, emptyCache()})
+			single = append(single, []change{c, emptyCache(j.Loop)})
 		} else {
 			single = append(single, []change{c})
 		}

@@ -44,6 +44,9 @@ type Adviser struct {
 	Stop func() bool
 	// Agents, when set, lists the online agents; see AllDrivers.
 	Agents func() []proto.AgentInfo
+
+	// forAlternative is set while alternatives are answered, which need only the amounts.
+	forAlternative bool
 }
 
 // Recommend answers with the best evidence that there is. Every error is a

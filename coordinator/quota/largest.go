@@ -3,9 +3,7 @@ package quota
 import (
 	"errors"
 	"sort"
-	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -36,7 +34,7 @@ func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err er
 		alt.Value, alt.Estimated = other.Value, a.Carried
 		return alt, err
 	}
-	single, combined := listRemedies(j, asked)
+	single, combined := a.listRemedies(j, asked)
 	for _, changes := range append(single, combined...) {
 		least := out.Value*11/10 + 1
 		if alt, err := try(least, changes...); err == nil && alt.Value >= least {
@@ -45,15 +43,19 @@ func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err er
 		}
 	}
 	if err != nil {
+		axis := "length"
+		if q.Batch == 0 {
+			axis = "batch"
+		}
 		for _, alt := range advice.Remedies {
-			err = refusef(NothingFits, "%v; the largest that fits is %s (%s)", err, alt.Describe(), alt.Flags)
+			err = refusef(NothingFits, "%v; the largest %s that fits is %s (%s)", err, axis, alt.Describe(), alt.Flags)
 		}
 		if advice.Remedies == nil {
 			err = refusef(NothingFits, "%v%s", err, a.suggestCard(j, asked))
 		}
 		return Largest{}, err
 	}
-	for _, c := range listOtherLoadings(asked) {
+	for _, c := range a.listOtherLoadings(j, asked) {
 		alt, err := try(1, c)
 		if alt.TimeRatio, alt.TooLarge = 0, nothingFits(err); err == nil || alt.TooLarge {
 			advice.OtherLoadings = append(advice.OtherLoadings, alt)
@@ -67,14 +69,14 @@ func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err er
 }
 
 // suggestCard ends a refusal that no remedy helps with: it names the cards that hold the
-// smallest run. It is empty for a fleet, which may not have measured the remedies.
+// smallest run. It is empty for a fleet, whose search has named them.
 func (a Adviser) suggestCard(j Job, asked Asked) string {
 	if !a.Carried {
 		return ""
 	}
 	j.SeqLen, j.Batch = max(1, j.SeqLen), max(1, j.Batch)
 	with := ""
-	if _, combined := listRemedies(j, asked); j.SeqLen > 1 && len(combined) > 0 {
+	if _, combined := a.listRemedies(j, asked); j.SeqLen > 1 && len(combined) > 0 {
 		all := combined[len(combined)-1]
 		j, with = j.with(all...), " with "+describeChanges(all).Flags
 	}
@@ -82,11 +84,7 @@ func (a Adviser) suggestCard(j Job, asked Asked) string {
 	if err != nil {
 		return ""
 	}
-	if r.BorrowedFor == "" {
-		r.Card += BorrowedMargin(r.Card)
-	}
-	sizes, _, _ := strings.Cut(cards.DescribeFit(r.Card), ", not of")
-	return "; no setting saves enough: it fits " + sizes + with
+	return "; no setting saves enough: it fits " + r.DescribeFittingCards() + with
 }
 
 func nothingFits(err error) bool {
@@ -117,18 +115,40 @@ func (a Adviser) approachLargest(q Question, limit proto.Bytes, least int) (Larg
 		*axis = n
 		return float64(model.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize))
 	}
-	for n, room := maxBatch, float64(limit); ; {
+	ask := func(n int) (Recommendation, error) {
+		*axis = n
+		return a.Recommend(q)
+	}
+	for n, room, tooLarge := maxBatch, float64(limit), 0; ; {
 		if n = sort.Search(n*199/200, func(i int) bool { return peak(i+1) > room }); n < least {
 			return Largest{}, refusef(NothingFits, "nothing fits %s", limit)
 		}
 		room = peak(n)
-		r, err := a.Recommend(q)
-		if err != nil || r.Quota <= limit {
-			return Largest{Value: n, At: r}, err
+		switch r, err := ask(n); {
+		case err != nil:
+			return Largest{}, err
+		case r.Quota > limit:
+			room, tooLarge = max(peak(least), room*float64(limit)/float64(r.Quota)), n
+		case model.Params["convert"] == "gpu" && q.ChunkSize == 0: // its need does not follow its tensors
+			return narrowLargest(Largest{Value: n, At: r, Quota: limit}, tooLarge, ask), nil
+		default:
+			return Largest{Value: n, At: r}, nil
 		}
-		room = max(peak(least), room*float64(limit)/float64(r.Quota))
 		if peak(n) <= room && n > least { // loading sets the peak, so it tells nothing
 			n = max(least+1, n*3/4)
 		}
 	}
+}
+
+// narrowLargest bisects between a value that fits and one that is too large, to within 3 %.
+func narrowLargest(fits Largest, tooLarge int, ask func(int) (Recommendation, error)) Largest {
+	for tooLarge-fits.Value > max(1, fits.Value*3/100) {
+		middle := (fits.Value + tooLarge) / 2
+		if r, err := ask(middle); err == nil && r.Quota <= fits.Quota {
+			fits.Value, fits.At = middle, r
+		} else {
+			tooLarge = middle
+		}
+	}
+	return fits
 }

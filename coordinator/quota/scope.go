@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -184,8 +185,12 @@ func (x *Index) narrowLocked(all []*known, q Question) (scope, error) {
 	if q.GPU != "" {
 		of := ofGPU(left, q.GPU)
 		if len(of) == 0 {
+			hint := x.elsewhereLocked(q)
+			if card, ok := cards.Lookup(q.GPU); ok {
+				hint += fmt.Sprintf("; for an estimate, name one of those and give card_memory %q", card.Name)
+			}
 			return scope{}, refusef(NotCovered, "no %s sweep covers GPU %q; GPUs covered: %s%s", q.Origin, q.GPU,
-				namesOf(left, func(k *known) string { return k.group.GPU }), x.elsewhereLocked(q))
+				namesOf(left, func(k *known) string { return k.group.GPU }), hint)
 		}
 		left = of
 	}

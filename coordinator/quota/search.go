@@ -115,8 +115,12 @@ func (a Adviser) largest(q Question, look search) (Largest, error) {
 		}
 		return Largest{}, refusef(NotCovered, "these settings have not been measured: add them to the matrix")
 	}
-	return Largest{}, refusef(NothingFits, "no %s fits %s: even length %d at batch %d needs %s", axis, quota,
-		smallest.SeqLen, smallest.Batch, smallest.Quota)
+	larger := ""
+	if q.Advise && !a.Carried && q.limitsProcess() {
+		larger = ", which fits " + smallest.DescribeFittingCards()
+	}
+	return Largest{}, refusef(NothingFits, "no %s fits %s: even length %d at batch %d needs %s%s", axis, quota,
+		smallest.SeqLen, smallest.Batch, smallest.Quota, larger)
 }
 
 func (f *finder) question(n int) Question {

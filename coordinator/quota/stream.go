@@ -134,7 +134,7 @@ func (d *draft) fromStream(inputs []allocator.SeriesInput) error {
 		d.widen(held.quota-d.Quota, fmt.Sprintf("one order runs out of memory at %s", d.Quota))
 		d.Quota = held.quota
 	}
-	if !d.q.Advise || len(inputs) <= drawnOrders { // this replays every length, which takes longer than all the rest
+	if !d.forAlternative && (!d.q.Advise || len(inputs) <= drawnOrders) { // this replays every length, which takes longer than all the rest
 		if noRetry := t.hold(0).quota; noRetry > 0 {
 			d.NoRetry = new(max(noRetry, d.Survive))
 		}

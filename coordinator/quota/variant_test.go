@@ -12,9 +12,15 @@ import (
 )
 
 func TestAFleetWithSeveralWaysOfLoading(t *testing.T) {
+	for _, half := range []string{"float16", "bfloat16"} {
+		t.Run(half, func(t *testing.T) { testWaysOfLoading(t, half) })
+	}
+}
+
+func testWaysOfLoading(t *testing.T, half string) {
 	type params = map[string]string
 	var a Adviser
-	for i, swept := range []params{{"stem": "float16"}, {"stem": "float16", "convert": "gpu"}, {"stem": "float32"}} {
+	for i, swept := range []params{{"stem": half}, {"stem": half, "convert": "gpu"}, {"stem": "float32"}} {
 		cell := proto.Cell{Workload: proto.Workload{Name: workloads.ESMFold, Params: workloads.Defaults(workloads.ESMFold)},
 			GPU: "NVIDIA L4", Driver: "580.1", SeqLen: 64, Batch: 1, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
 		maps.Copy(cell.Workload.Params, swept)
@@ -25,12 +31,16 @@ func TestAFleetWithSeveralWaysOfLoading(t *testing.T) {
 	ask := func(p params) (Recommendation, error) {
 		return a.Recommend(Question{Subject: Subject{Workload: workloads.ESMFold, Params: p}, SeqLen: 64, Batch: 1, Kind: proto.QuotaAllocator})
 	}
-	for i, spellings := range [][]params{{nil, {"stem": "float16"}, {"convert": "cpu"}}, {{"convert": "gpu"}}, {{"stem": "float32"}, {"stem": "float32", "convert": "gpu"}}} {
+	for i, spellings := range [][]params{{nil, {"stem": half}, {"convert": "cpu"}}, {{"convert": "gpu"}}, {{"stem": "float32"}, {"stem": "float32", "convert": "gpu"}}} {
 		for _, p := range spellings {
 			if r, err := ask(p); err != nil || r.Survive != proto.Bytes(i+1)*proto.GiB || r.Timing != (Timing{float64(i + 1), "NVIDIA L4", false}) {
 				t.Errorf("%v: %v, %+v, %v; want variant %d", p, r.Survive, r.Timing, err, i+1)
 			}
 		}
+	}
+	r, err := a.Answer(Job{Question: Question{Subject: Subject{Workload: workloads.ESMFold, Params: params{"stem": "float32"}}, SeqLen: 64, Batch: 1, Kind: proto.QuotaAllocator, Advise: true}})
+	if err != nil || len(r.Advice.Remedies) == 0 || r.Advice.Remedies[0].Flags != "--param stem="+half {
+		t.Errorf("remedies for float32: %+v, %v", r.Advice.Remedies, err)
 	}
 	if _, err := ask(params{"stem": "float32", "recycles": "4"}); !strings.Contains(fmt.Sprint(err), "values of recycles covered: 1") {
 		t.Errorf("the refusal does not name recycles: %v", err)

@@ -122,7 +122,7 @@ func ParsePairs(flag string, texts []string, into map[string]string) error {
 			return fmt.Errorf("%s must be KEY=VALUE, not %q", flag, text)
 		}
 		if old, twice := into[name]; twice && old != value {
-			return fmt.Errorf("%s sets %s twice with different values", flag, name)
+			return fmt.Errorf("%s sets %s twice with different values: keep only one", flag, name)
 		}
 		into[name] = value
 	}

@@ -32,6 +32,9 @@ func (a *app) runCommand() *cobra.Command {
 GPU. The cap holds for each Python process and GPU; the script may lower it, but not
 raise it. Output, exit code and signals are the command's own.
 
+The cap needs Python 3.7 and torch 1.12 or later, and arrives through PYTHONPATH: a
+script may add to that variable, but must not replace it or use Python's -I, -E or -S.
+
 With --seq-len or --lengths instead of --cap, it asks what fleetctl quota recommend
 would, for this machine's GPU and driver, and refuses a job that does not fit.`,
 		Example: "  fleetctl run --cap 11126MiB -- python job.py\n  fleetctl run --seq-len 384 -- python fold.py",
@@ -98,8 +101,12 @@ func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 	}
 	card := cmp.Or(r.CardName, r.GPU)
 	if r.OverCard() {
-		return 0, exitcode.Usagef("the job was not started: it needs %s, and %s has %s. fleetctl quota recommend, with the same flags, says how to make it fit",
-			cli.MiB(max(r.Card, r.Quota)), card, cli.MiB(r.CardTotal))
+		values := q.Values()
+		values.Set("advice", "true")
+		advised, _ := quotaflags.Ask(ctx, a.App, values, f.inputs.Ask) // without it, the refusal names no remedy
+		q.AddBuiltInRemedy(ctx, &f.inputs, &advised)
+		return 0, exitcode.Usagef("the job was not started: it needs %s, and %s has %s%s. fleetctl quota recommend, with the same flags, says what to change in the script",
+			cli.MiB(max(r.Card, r.Quota)), card, cli.MiB(r.CardTotal), advised.Advice.Hint())
 	}
 	fmt.Fprintf(a.Err, "fleetctl: cap %s on %s for %s\n", cli.MiB(r.Quota), card, jobspec.DescribeJob(r))
 	if l := r.Advice.Loading; l != nil {

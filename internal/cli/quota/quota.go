@@ -27,9 +27,11 @@ type request struct {
 	quotaflags.Question
 	inputs  quotaflags.Inputs
 	explain bool
+	command *cobra.Command
 }
 
 func (q *request) addFlags(c *cobra.Command, length, batch bool) {
+	q.command = c
 	q.Add(c, length, batch)
 	q.AddCardMemory(c)
 	c.Flags().BoolVar(&q.explain, "explain", false, "add the evidence, the margin's reasons and notes; with --json, add remedies")
@@ -60,7 +62,7 @@ func (a *app) prepare(ctx context.Context, q *request, runsHere bool) error {
 	if err := q.Check(true, true); err != nil {
 		return err
 	}
-	if n := len(q.inputs.Lengths); n > 500 || n > 50 && q.ChunkSize > 0 {
+	if n := len(q.inputs.Lengths); n > 500 || n > 50 && q.ChunkSize > 0 || n > 10 && q.inputs.File != "" && !a.JSON {
 		fmt.Fprintf(a.Err, "Replaying %d different lengths; this can take some seconds.\n", n)
 	}
 	return nil
@@ -103,6 +105,9 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 	})
 	if err != nil {
 		return a.explainRefusal(ctx, q, err)
+	}
+	if form.Format == formatTable || form.Format != formatJSON && r.OverCard() {
+		q.AddBuiltInRemedy(ctx, &q.inputs, &r)
 	}
 	switch form.Format {
 	case formatJSON:

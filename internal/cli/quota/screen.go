@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/cards"
@@ -48,14 +49,10 @@ func (s *screen) writeRecommendation() error {
 	if s.r.OverCard() {
 		label = "remedy"
 	}
-	if s.tooLong == "" || s.hasFittingRemedy() {
+	if s.tooLong == "" || s.r.Advice.HasFittingRemedy() {
 		s.addRemedies(label)
 	}
 	return s.finish()
-}
-
-func (s *screen) hasFittingRemedy() bool {
-	return slices.ContainsFunc(s.r.Advice.Remedies, func(r quota.Alternative) bool { return !r.TooLarge })
 }
 
 // addAmounts adds the numbers that a job is given. An older coordinator names only the quota.
@@ -92,8 +89,7 @@ func describeFit(r api.Recommendation) string {
 	case r.BorrowedFor != "" && r.CardTotal == 0:
 		return "unknown: give --card-memory for " + cli.OneLine(r.BorrowedFor)
 	}
-	sizes, _, _ := strings.Cut(cards.DescribeFit(r.Card+quota.BorrowedMargin(r.Card)), ", not of")
-	return sizes + "; name yours with --gpu, as other cards need a larger margin"
+	return r.DescribeFittingCards() + "; name yours with --gpu, as other cards need a larger margin"
 }
 
 // lineWidth is the room beside a label.
@@ -131,6 +127,9 @@ func (s *screen) addAssumptions() {
 	if l := r.Advice.Loading; l != nil {
 		s.Row(" ", l.Description+": "+l.Python)
 	}
+	if settings, _ := allocator.SettingsFromEnv(proto.Cell{Env: r.Env}.AllocatorEnv()); settings.Expandable && r.Carried {
+		s.Row(" ", "torch 2.1 or later, for expandable segments")
+	}
 	label := "otherwise"
 	for _, other := range r.Advice.OtherLoadings {
 		if !slices.ContainsFunc(r.Advice.Remedies, func(remedy quota.Alternative) bool { return remedy.Flags == other.Flags }) {
@@ -139,7 +138,7 @@ func (s *screen) addAssumptions() {
 		}
 	}
 	if warning := cards.WarnOfMemory(s.q.GPU, s.q.CardMemory); warning != "" {
-		s.Field("note", warning)
+		s.Field("warning", warning)
 	}
 }
 
@@ -168,10 +167,10 @@ func (s *screen) finish() error {
 		s.Row("run", command)
 	case s.r.OverCard() && s.q.suggestPlan() != "":
 		s.Row("next", s.q.suggestPlan())
-	case s.r.OverCard() && s.hasFittingRemedy():
-		s.Row("next", "ask again with the flags of a remedy to get its cap")
+	case s.r.OverCard() && s.r.Advice.HasFittingRemedy():
+		s.Row("next", "for the remedy's cap: "+s.q.commandWith(s.r.Advice.Remedies[0].Flags))
 	case s.r.OverCard():
-		s.Row("next", "use a larger card or shorter inputs: quota max-seq-len says how long")
+		s.Field("next", "as it is, the job fits "+s.r.DescribeFittingCards()+"; quota max-seq-len says whether a shorter input fits this card")
 	}
 	if err := s.Flush(); err != nil || !s.q.explain {
 		return err

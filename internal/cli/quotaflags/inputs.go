@@ -90,6 +90,8 @@ func (in *Inputs) readKeep() (err error) {
 	switch {
 	case in.keep == "all" && in.File == "":
 		return exitcode.Usagef("--keep-results all needs the number of inputs: give --lengths FILE, or a number")
+	case in.keep == "all" && in.Content.Total-1 > quota.MaxKeptResults:
+		return exitcode.Usagef("--keep-results all covers up to %d inputs, and the file has %d: move each result off the GPU with .cpu(), and leave the flag out", quota.MaxKeptResults+1, in.Content.Total)
 	case in.keep == "all":
 		in.Loop.KeepResults = in.Content.Total - 1
 	case in.keep != "":

@@ -1,0 +1,36 @@
+package quota
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+)
+
+// commandWith returns the user's command with the flags of a remedy in place of those that
+// they override.
+func (q *request) commandWith(flags string) string {
+	words, added := []string{q.command.CommandPath()}, strings.Fields(flags)
+	q.command.Flags().Visit(func(f *pflag.Flag) {
+		name := "--" + f.Name
+		switch pairs, isList := f.Value.(pflag.SliceValue); {
+		case isList:
+			for _, pair := range pairs.GetSlice() {
+				if key, _, _ := strings.Cut(pair, "="); !strings.Contains(flags, name+" "+key+"=") {
+					words = append(words, name, cli.Quoted(pair))
+				}
+			}
+		case slices.Contains(added, name):
+		case f.Value.Type() != "bool":
+			words = append(words, name, cli.Quoted(f.Value.String()))
+		case f.Value.String() == "true":
+			words = append(words, name)
+		}
+	})
+	for _, word := range added {
+		words = append(words, cli.Quoted(word))
+	}
+	return strings.Join(words, " ")
+}
