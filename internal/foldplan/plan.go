@@ -14,6 +14,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/proto"
@@ -115,8 +116,29 @@ func New(in *Input, o Options) (*Plan, error) {
 		g.Cap, g.Reserve = s.sizeGroup(g, needs[g.Settings])
 		p.FleetChecked = p.FleetChecked || needs[g.Settings].fleetChecked
 	}
-	p.Unfit, err = s.listUnfit(sorted[:len(sorted)-p.Planned()])
-	return p, err
+	if p.Unfit, err = s.listUnfit(sorted[:len(sorted)-p.Planned()]); err != nil {
+		return p, err
+	}
+	return p, p.suggestFloat16(o)
+}
+
+// suggestFloat16 adds a note if more proteins would fit with a 16-bit language model.
+func (p *Plan) suggestFloat16(o Options) error {
+	if len(p.Unfit) == 0 || p.Params["stem"] != "float32" {
+		return nil
+	}
+	o.Params = map[string]string{"stem": "float16", "recycles": p.Params["recycles"]}
+	s, err := newSizer(o)
+	tooLarge := sort.Search(len(p.Unfit), func(i int) (fits bool) {
+		if err == nil {
+			fits, err = s.fitsAlone(p.Unfit[i].SeqLen, o.Card)
+		}
+		return fits
+	})
+	if tooLarge < len(p.Unfit) {
+		p.Notes = append(p.Notes, fmt.Sprintf("with the language model in float16 (the default), %d of %d fit this card", p.Total()-tooLarge, p.Total()))
+	}
+	return err
 }
 
 // addGroups gathers batches, which come longest first, by card and settings.

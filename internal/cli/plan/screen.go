@@ -52,9 +52,6 @@ func (o *options) print(p *foldplan.Plan) error {
 }
 
 func (o *options) addNextStep(t *cli.Table, p *foldplan.Plan) {
-	if len(p.Unfit) > 0 && p.Params["stem"] == "float32" {
-		t.Field("note", "--param stem=float16 saves about 5 GiB")
-	}
 	script := func(name string) string {
 		path := filepath.Join(o.folder, name)
 		if path[0] == '-' {
@@ -63,6 +60,8 @@ func (o *options) addNextStep(t *cli.Table, p *foldplan.Plan) {
 		return cli.Quoted(path)
 	}
 	switch {
+	case p.Planned() == 0 && p.Params["stem"] == "float32":
+		t.Row("next", "plan without --param stem=float32, or for a larger card with --gpu; no folder was written")
 	case p.Planned() == 0:
 		t.Row("next", "plan for a larger card with --gpu; no folder was written")
 	case !p.HasSequences():
