@@ -63,13 +63,13 @@ func TestSimulatedNumbersAreMarked(t *testing.T) {
 
 func TestSettingsAreComparedAtAnyLength(t *testing.T) {
 	n, _ := newFleet(t)
-	q := url.Values{"driver": {quotatest.Driver}, "origin": {"simulated"}, "seq_len": {"512"}, "quota_kind": {"device"}, "with": {"chunk_size=64"}}
+	q := url.Values{"driver": {quotatest.Driver}, "origin": {"simulated"}, "seq_len": {"512"}, "with": {"chunk_size=64"}}
 	want, err := n.client().CompareQuotas(t.Context(), q)
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.shows("/?seq_len=401", `href="/saves?batch=1&amp;seq_len=401`)
-	n.shows("/saves?seq_len=512", "chunk 64", want.B.Quota.String(), "Saves", (-want.Difference).String(), "as you asked", want.A.Quota.String())
+	n.shows("/saves?seq_len=512", "chunk 64", want.B.Card.String(), "Saves", (want.A.Card - want.B.Card).String(), "as you asked", want.A.Card.String())
 	n.shows("/saves?seq_len=2000", "built-in measurements", "does not fit")
 	n.shows("/saves?seq_len=60000", "expandable_segments", `class="refused"`)
 }

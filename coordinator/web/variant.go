@@ -32,6 +32,10 @@ type variant struct {
 	Saves         proto.Bytes
 }
 
+// Reserve returns the amount that the start page shows: the reserve, or the quota where
+// that is not known.
+func (v variant) Reserve() proto.Bytes { return cmp.Or(v.Need.Card, v.Need.Quota) }
+
 // variantsOf is the subject itself, then the same with expandable segments, which
 // replay answers without a sweep, then all that differ from it by settings alone.
 func variantsOf(own subject, all []subject) []subject {
@@ -66,16 +70,13 @@ func (s *site) variants(r *http.Request, client *api.Client) (any, error) {
 	}
 	others := variantsOf(a.Subject, all)
 	d.More = max(0, len(others)-mostVariants)
-	kind := cmp.Or(a.Subject.Kind, proto.QuotaDevice)
 	ask := func(c *api.Client, q url.Values) (api.Recommendation, error) { return c.Quota(r.Context(), q) }
-	first, err := askWithFallback(s, client, a.point(), ask)
-	if d.BuiltIn = first.Carried; err == nil && first.Card == 0 {
-		kind = first.QuotaKind // nothing says what the whole process holds
-	}
+	first, _ := askWithFallback(s, client, a.point(), ask) // its row reports an error
+	d.BuiltIn = first.Carried
 	var own proto.Bytes
 	var refused []variant
 	for n, other := range others[:len(others)-d.More] {
-		other.Kind = kind
+		other.Kind = a.Subject.Kind
 		q := asked{Subject: other, SeqLen: a.SeqLen, Batch: a.Batch}.point()
 		row := variant{Name: variantName(other), Own: n == 0}
 		if d.BuiltIn {
@@ -91,19 +92,17 @@ func (s *site) variants(r *http.Request, client *api.Client) (any, error) {
 			refused = append(refused, row)
 			continue
 		case row.Own:
-			own = row.Need.Quota
+			own = row.Reserve()
 		case row.Need.Carried && !d.BuiltIn: // subtract only answers from the same source
-			same := a.point()
-			same.Set("quota_kind", string(kind))
-			if builtIn, err := askBuiltIn(s, same, ask); err == nil {
-				row.Saves = builtIn.Quota - row.Need.Quota
+			if builtIn, err := askBuiltIn(s, a.point(), ask); err == nil {
+				row.Saves = builtIn.Card - row.Reserve()
 			}
 		case own > 0:
-			row.Saves = own - row.Need.Quota
+			row.Saves = own - row.Reserve()
 		}
 		d.Rows = append(d.Rows, row)
 	}
-	slices.SortStableFunc(d.Rows, func(a, b variant) int { return cmp.Compare(a.Need.Quota, b.Need.Quota) })
+	slices.SortStableFunc(d.Rows, func(a, b variant) int { return cmp.Compare(a.Reserve(), b.Reserve()) })
 	d.Rows = append(d.Rows, refused...)
 	return d, nil
 }
