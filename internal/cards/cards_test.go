@@ -1,6 +1,7 @@
 package cards
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -39,5 +40,8 @@ func TestWarnOfMemory(t *testing.T) {
 		if got := WarnOfMemory(given[0], given[1]); (got != "") != warns {
 			t.Errorf("%q: %q", given, got)
 		}
+	}
+	if got := WarnOfMemory("L4", "40GiB"); !strings.Contains(got, "more than one L4") {
+		t.Error(got)
 	}
 }

@@ -128,7 +128,8 @@ func WarnOfMemory(gpu, memory string) string {
 	if larger, _ := Lookup(fmt.Sprintf("%s %dGB", gpu, given.Usable.RoundUp(proto.GiB)/proto.GiB)); slices.Contains(All(), larger) {
 		named = larger
 	}
-	if known && given.Warning() == "" && given.Usable > named.Usable+named.Usable/66 { // torch's total varies by less between machines
+	ownSize := given.Warning() != "" && given.Usable <= proto.Bytes(named.GB)*proto.GiB // which Warning explains better
+	if known && !ownSize && given.Usable > named.Usable+named.Usable/66 {               // torch's total varies by less between machines
 		return fmt.Sprintf("--card-memory is more than one %s is known to have, so the job may run out of memory: leave it out, or give what is free on one card", named)
 	}
 	return given.Warning()
