@@ -34,31 +34,34 @@ func TestQuotaAdvice(t *testing.T) {
 	}
 	const expandable = " --env PYTORCH_ALLOC_CONF=expandable_segments:True"
 	for args, want := range map[string]string{
-		"recommend --seq-len 384":                                                 `only while the cap is set.*model.esm.half\(\); model.cuda\(\).*14\d{3} MiB with halving.*17\d{3} MiB with float32.*run --cap 11126MiB`,
-		"recommend --seq-len 384 --format env":                                    `^(#[^\n]*\n)+$`,
-		"recommend --seq-len 384 --format env --gpu 5090":                         `RTX 5090 \(32060 MiB.*\nexport PYTORCH_ALLOC_CONF=per_process_memory_fraction:0.357`,
-		"recommend --seq-len 384 --format env --gpu 5090 --card-memory 32607MiB":  `fraction:0.357`,
-		"recommend --seq-len 384 --format env --card-memory 32GB --torch 2.6":     `\nexport OOMFLEET_MEMORY_FRACTION=0.357\d+\n$`,
-		"recommend --seq-len 384 --format slurm --shards-per-gpu 32":              `^fleetctl: .*--card-memory`,
-		"recommend --seq-len 384 --format slurm --shards-per-gpu 32 --gpu 5090":   `shard:13\n`,
-		"recommend --seq-len 600 --format env --gpu T4":                           `does not fit.*--chunk-size 128`,
-		"recommend --lengths one":                                                 `length 300, batch 1`,
-		"recommend --lengths equal --max-tokens-per-batch 1024 --json --margin 0": `"alone_bytes": 12\d{9}\b`,
-		"recommend --lengths giant --card-memory 12GB":                            `1 of 3 .*gene_2 \(9000\).*fleetctl plan giant --card-memory 12GB`,
-		"recommend --lengths equal --max-tokens-per-batch 9 --batch 2":            `^fleetctl: --max-tokens-per-batch`,
-		"recommend --seq-len 9 --keep-results all":                                `--lengths FILE`,
-		"max-seq-len --gpu 5090 --json":                                           `"value": 83\d,\s+"given_bytes": 33617346560`,
-		"max-seq-len --card-memory 32GB --json":                                   `"value": 83\d,\s+"given_bytes": 33617346560`,
-		"max-seq-len --card-memory 12GB --param stem=float32":                     `with 16 bits`,
-		"max-seq-len --gpu T4":                                                    `about (49\d|50[0-7]) with halving`,
-		"recommend --seq-len 100 --gpu 4060":                                      `fits cards of 12 GB`,
-		"recommend --seq-len 384 --format slurm --gpu 5090":                       `\nexport PYTORCH_ALLOC_CONF=per_process`,
-		"recommend --seq-len 300 --format env --gpu 4090 --card-memory 20GiB":     `WARNING: .* whole RTX 4090`,
-		"recommend --seq-len 300 --format env --gpu T4" + expandable:              `instead: PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True fleetctl run`,
-		"recommend --seq-len 300 --format env --torch 1.13" + expandable:          `^fleetctl: .*needs torch 2.1 or later`,
-		"max-seq-len --gpu Voodoo":                                                `--card-memory.*RTX 5090`,
-		"replicas --gpu 5090 --seq-len 480,500 --json":                            `"replicas": 1,`,
-		"replicas --gpu 5090 --seq-len 480,500 --empty-cache --json":              `"replicas": 2,`,
+		"recommend --seq-len 384":                                                                                  `only while the cap is set.*model.esm.half\(\); model.cuda\(\).*14\d{3} MiB with halving.*17\d{3} MiB with float32.*run --cap 11126MiB`,
+		"recommend --seq-len 384 --format env":                                                                     `^(#[^\n]*\n)+$`,
+		"recommend --seq-len 384 --format env --gpu 5090":                                                          `RTX 5090 \(32060 MiB.*\nexport PYTORCH_ALLOC_CONF=per_process_memory_fraction:0.357`,
+		"recommend --seq-len 384 --format env --gpu 5090 --card-memory 32607MiB":                                   `fraction:0.357`,
+		"recommend --seq-len 384 --format env --card-memory 32GB --torch 2.6":                                      `\nexport OOMFLEET_MEMORY_FRACTION=0.357\d+\n$`,
+		"recommend --seq-len 384 --format slurm --shards-per-gpu 32":                                               `^fleetctl: .*--card-memory`,
+		"recommend --seq-len 384 --format slurm --shards-per-gpu 32 --gpu 5090":                                    `shard:13\n`,
+		"recommend --seq-len 600 --format env --gpu T4":                                                            `does not fit.*--chunk-size 128`,
+		"recommend --lengths one":                                                                                  `length 300, batch 1`,
+		"recommend --lengths equal --max-tokens-per-batch 1024 --json --margin 0":                                  `"alone_bytes": 12\d{9}\b`,
+		"recommend --lengths giant --card-memory 12GB":                                                             `1 of 3 .*gene_2 \(9000\).*fleetctl plan giant --card-memory 12GB`,
+		"recommend --lengths equal --max-tokens-per-batch 9 --batch 2":                                             `^fleetctl: --max-tokens-per-batch`,
+		"recommend --seq-len 9 --keep-results all":                                                                 `--lengths FILE`,
+		"max-seq-len --gpu 5090 --json":                                                                            `"value": 83\d,\s+"given_bytes": 33617346560`,
+		"max-seq-len --card-memory 32GB --json":                                                                    `"value": 83\d,\s+"given_bytes": 33617346560`,
+		"max-seq-len --card-memory 12GB --param stem=float32":                                                      `with 16 bits`,
+		"max-seq-len --gpu T4":                                                                                     `about (49\d|50[0-7]) with halving`,
+		"recommend --seq-len 100 --gpu 4060":                                                                       `fits cards of 12 GB`,
+		"recommend --seq-len 384 --format slurm --gpu 5090":                                                        `\nexport PYTORCH_ALLOC_CONF=per_process`,
+		"recommend --seq-len 300 --format env --gpu 4090 --card-memory 20GiB":                                      `WARNING: .* whole RTX 4090`,
+		"recommend --seq-len 300 --format env --gpu T4" + expandable:                                               `instead: PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True fleetctl run`,
+		"recommend --seq-len 300 --format env --torch 1.13" + expandable:                                           `^fleetctl: .*needs torch 2.1 or later`,
+		"recommend --seq-len 400 --batch 8 --gpu 5080":                                                             `MiB with batch 2,`,
+		"recommend --seq-len 2600 --gpu 5090":                                                                      `with the remedy, the job fits cards of 80 GB`,
+		"recommend --lengths equal --max-tokens-per-batch 1024 --card-memory 9900MiB --chunk-size 64" + expandable: `one input at a time, about \d+ % slower`,
+		"max-seq-len --gpu Voodoo":                                                                                 `--card-memory.*RTX 5090`,
+		"replicas --gpu 5090 --seq-len 480,500 --json":                                                             `"replicas": 1,`,
+		"replicas --gpu 5090 --seq-len 480,500 --empty-cache --json":                                               `"replicas": 2,`,
 	} {
 		if got := askQuota(t, args); !regexp.MustCompile("(?s)"+want).MatchString(got) || !strings.Contains(args, "--json") && strings.Count(got, "\n") > 14 {
 			t.Errorf("%s: want %s in about twelve lines, got\n%s", args, want, got)
@@ -116,6 +119,9 @@ func TestQuotaHalvedOnTheGPU(t *testing.T) {
 	if r := ask("--seq-len 574" + halved); r.AllocatorCap < 18324*proto.MiB {
 		t.Errorf("length 574 gets a cap of %s", r.AllocatorCap)
 	}
+	if r := ask("--seq-len 460..500 --chunk-size 128 --empty-cache --gpu T4" + halved); r.OverCard() {
+		t.Errorf("short proteins need no more than loading does, but get %s", r.Card)
+	}
 	const loop = "--seq-len 300,419 --order shortest-first "
 	others := ask(loop + "--explain" + halved).Advice.OtherLoadings
 	if len(others) != 2 {
@@ -142,4 +148,27 @@ func TestQuotaOfAFleetNamesRemediesThatItHasNotSwept(t *testing.T) {
 			t.Errorf("%s: want %s, got\n%s%s", args, want, out, errs)
 		}
 	}
+}
+
+// In chunks of 64, length 1612 needs more than 1621.
+func TestQuotaOfALoopCoversEachInput(t *testing.T) {
+	capOf := func(flags string) proto.Bytes {
+		var r api.Recommendation
+		if text := askQuota(t, "recommend --json --gpu A100 --chunk-size 64 --seq-len "+flags); json.Unmarshal([]byte(text), &r) != nil {
+			t.Fatal(text)
+		}
+		return r.AllocatorCap
+	}
+	alone := capOf("1612")
+	for _, lengths := range []string{"1612,1621", "1580..1621"} {
+		if loop := capOf(lengths + " --empty-cache"); loop < alone || loop > alone*103/100 {
+			t.Errorf("%s gets %s, and 1612 alone %s", lengths, loop, alone)
+		}
+	}
+}
+
+func TestPlanCountsWhatFloat16WouldFit(t *testing.T) {
+	fasta := ">a\nMKV\n>b\n" + strings.Repeat("M", 300) + "\n>c\n" + strings.Repeat("M", 1500)
+	checkAnswer(t, "plan - --server none --gpu 5070 --param stem=float32", fasta, 3, "float16 (the default), 2 of 3 fit", "add -o")
+	checkAnswer(t, "plan - --server none --gpu 5070", fasta, 3, "2 of 3 proteins", "(the default)")
 }

@@ -202,6 +202,9 @@ func (a Adviser) findRemedies(j Job, r Recommendation) (out []Alternative) {
 		}
 		if other, err := a.recommendJob(changed); err == nil && other.total() <= goal {
 			out, chunked = append(out, newRemedy(j, changes, other)), chunked || changed.ChunkSize != j.ChunkSize
+			if changed.Batch != j.Batch || changed.Loop.MaxTokens != j.Loop.MaxTokens {
+				break // smaller batches would only be slower
+			}
 		}
 	}
 	if len(out) == 0 && r.OverCard() && closest != nil {

@@ -90,6 +90,17 @@ func expandSegments(j Job) (change, bool) {
 		!(hasOld && hasNew) && !strings.Contains(j.Env[name], "expandable_segments")
 }
 
+// halveBatches returns smaller batches, the largest first, but not single inputs.
+func halveBatches(j Job) (out []change) {
+	for batch := j.Batch / 2; batch > 1; batch /= 2 {
+		out = append(out, change{fmt.Sprintf("batch %d", batch), "", fmt.Sprintf("--batch %d", batch), func(j *Job) { j.Batch = batch }})
+	}
+	for tokens := j.Loop.MaxTokens / 2; tokens >= 512 && len(out) < 2; tokens /= 2 { // each takes seconds to replay
+		out = append(out, change{fmt.Sprintf("%d tokens per batch", tokens), "", fmt.Sprintf("--max-tokens-per-batch %d", tokens), func(j *Job) { j.Loop.MaxTokens = tokens }})
+	}
+	return out
+}
+
 // listRemedies returns what to try, cheapest in time first: single changes, then several
 // together. Each list of changes is one remedy.
 func (a Adviser) listRemedies(j Job, asked Asked) (single, combined [][]change) {
@@ -116,7 +127,7 @@ func (a Adviser) listRemedies(j Job, asked Asked) (single, combined [][]change) 
 	if c, ok := expandSegments(j); ok {
 		expand = append(expand, c)
 	}
-	for _, c := range slices.Concat(free, expand, chunks, last) {
+	for _, c := range slices.Concat(free, expand, chunks, halveBatches(j), last) {
 		// A loop in chunks needs less, and is replayed much faster, if it empties its cache too.
 		if changed := j.with(c); changed.ChunkSize != j.ChunkSize && j.with(free...).Loop.EmptyCache != j.Loop.EmptyCache {
 			single = append(single, []change{c, emptyCache(j.Loop)})

@@ -1,30 +1,81 @@
 package quota
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"sort"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// findCovered returns Largest.CoversUpTo for the longest length; nil unless the job is
-// ESMFold in chunks without expandable segments.
+// mostSweptAlone is how many smaller inputs of a loop get a sweep of their own.
+const mostSweptAlone = 4
+
+// boundExcess returns a function for the most that a smaller input may need above the
+// answered one; nil unless the job is ESMFold in chunks without expandable segments.
 //
 // With chunks, scattered lengths of ESMFold have a fail band up to two pair tensors above
-// their usual boundary. Finding them would take a sweep of every length, so this returns the
-// longest length whose tensors leave that much room.
-func (f *finder) findCovered(longest int) *int {
-	if r, _ := f.scope.reading(); f.axis != "seq_len" || f.q.ChunkSize == 0 || f.q.Workload != workloads.ESMFold || r.Settings.Expandable {
+// their usual boundary. That bound was observed in replays. Finding those lengths would
+// take a sweep of each.
+func (s scope) boundExcess(largest Recommendation) func(length, batch int) proto.Bytes {
+	if r, _ := s.reading(); largest.ChunkSize == 0 || largest.Workload != workloads.ESMFold || r.Settings.Expandable {
 		return nil
 	}
-	model, err := workloads.Open(f.q.Workload, f.ask(longest).Params)
+	params := map[string]string{}
+	maps.Copy(params, largest.Params)
+	delete(params, "convert") // the peak of the forward pass counts, not that of loading
+	model, err := workloads.Open(largest.Workload, params)
 	if err != nil {
 		return nil
 	}
 	const pairBytes = 128 * 4 // channels of float32
-	room := model.PeakAllocated(longest, f.q.Batch, f.q.ChunkSize)
-	return new(sort.Search(longest, func(i int) bool {
-		length := i + 1
-		return model.PeakAllocated(length, f.q.Batch, f.q.ChunkSize)+2*pairBytes*proto.Bytes(f.q.Batch*length*length) > room
-	}))
+	room := model.PeakAllocated(largest.SeqLen, largest.Batch, largest.ChunkSize)
+	if loaded, err := workloads.Open(largest.Workload, largest.Params); err == nil {
+		// Halving on the GPU may leave room: a forward pass needs up to a quarter more than its tensors.
+		room = max(room, loaded.PeakAllocated(1, 1, 0)/5*4)
+	}
+	return func(length, batch int) proto.Bytes {
+		return model.PeakAllocated(length, batch, largest.ChunkSize) + 2*pairBytes*proto.Bytes(batch*length*length) - room
+	}
+}
+
+// findCovered returns Largest.CoversUpTo for the longest length.
+func (f *finder) findCovered(longest int) *int {
+	excess := f.scope.boundExcess(*f.ask(longest))
+	if f.axis != "seq_len" || excess == nil {
+		return nil
+	}
+	return new(sort.Search(longest, func(i int) bool { return excess(i+1, f.q.Batch) > 0 }))
+}
+
+// coverSmallerInputs raises a loop's quota to what any of its inputs would get alone, given
+// the answer for the largest.
+func (d *draft) coverSmallerInputs(inputs []allocator.SeriesInput, largest Recommendation) {
+	excess := d.scope.boundExcess(largest)
+	if excess == nil || d.q.Margin != nil || largest.OverCard() {
+		return
+	}
+	ranked := slices.Compact(slices.SortedStableFunc(slices.Values(inputs), bySize(d.ChunkSize)))
+	ranked = slices.DeleteFunc(ranked, func(in allocator.SeriesInput) bool { return in.SeqLen == largest.SeqLen && in.Batch == largest.Batch })
+	slices.Reverse(ranked)
+	bound := func(i int) proto.Bytes {
+		return (largest.Quota + excess(ranked[i].SeqLen, ranked[i].Batch)).RoundUp(d.Step)
+	}
+	tooMany := len(ranked) > mostSweptAlone && bound(mostSweptAlone) > d.Quota
+	for i := 0; i < len(ranked) && bound(i) > d.Quota; i++ {
+		need, why := bound(i), "with chunks, a slightly shorter input can need more than the longest; expandable segments avoid that"
+		if q := d.q; !tooMany {
+			q.SeqLen, q.Batch = ranked[i].SeqLen, ranked[i].Batch
+			if alone, err := d.at(d.scope, q); err == nil {
+				need, why = alone.Quota, fmt.Sprintf("to reach the cap recommended for length %d alone", q.SeqLen)
+			}
+		}
+		if need > d.Quota {
+			d.widen(need-d.Quota, why)
+			d.Quota = need
+		}
+	}
 }

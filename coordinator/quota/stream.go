@@ -129,6 +129,7 @@ func (d *draft) fromStream(inputs []allocator.SeriesInput) error {
 		d.widen(alone.Quota-d.Quota, "to reach the cap recommended for the largest input alone")
 		d.Quota = alone.Quota
 	}
+	d.coverSmallerInputs(inputs, alone)
 	held := t.hold(d.Quota)
 	if held.quota > d.Quota {
 		d.widen(held.quota-d.Quota, fmt.Sprintf("one order runs out of memory at %s", d.Quota))

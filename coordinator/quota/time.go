@@ -13,6 +13,7 @@ const expandableTimeRatio = 1.08
 // estimateTimeRatio returns how much longer a changed job takes for the same inputs, by
 // the built-in times; 0 for a workload that has none.
 func estimateTimeRatio(before, after Job) float64 {
+	after.Loop.Counts = before.Loop.Counts
 	was, now := before.estimateSeconds(), after.estimateSeconds()
 	if was == 0 {
 		return 0

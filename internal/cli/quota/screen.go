@@ -73,7 +73,7 @@ func (s *screen) addAmounts() {
 	}
 	what := "the minimum for PyTorch"
 	if r.QuotaKind != proto.QuotaAllocator {
-		what = "the minimum including the CUDA context"
+		what = "the minimum reserve, with the CUDA context"
 	}
 	s.Field("boundary", fmt.Sprintf("%s, %s; %s", cli.MiB(r.Survive), what, jobspec.DescribeBasis(r)))
 }
@@ -154,6 +154,16 @@ func describeSource(r api.Recommendation) string {
 	return text
 }
 
+// suggestLargerCard is for a job that no remedy fits on its card.
+func (s *screen) suggestLargerCard() string {
+	if len(s.r.Advice.Remedies) == 0 {
+		return "the job fits " + s.r.DescribeFittingCards()
+	}
+	changed := api.Recommendation{Needs: s.r.Advice.Remedies[0].Needs}
+	changed.BorrowedFor = s.r.BorrowedFor
+	return "with the remedy, the job fits " + changed.DescribeFittingCards()
+}
+
 // finish adds the rows that every answer ends with, and writes the screen.
 func (s *screen) finish() error {
 	s.addAssumptions()
@@ -170,7 +180,7 @@ func (s *screen) finish() error {
 	case s.r.OverCard() && s.r.Advice.HasFittingRemedy():
 		s.Row("next", "for the remedy's cap: "+s.q.commandWith(s.r.Advice.Remedies[0].Flags))
 	case s.r.OverCard():
-		s.Field("next", "as it is, the job fits "+s.r.DescribeFittingCards()+"; quota max-seq-len says whether a shorter input fits this card")
+		s.Field("next", s.suggestLargerCard()+"; quota max-seq-len says whether a shorter input fits this card")
 	}
 	if err := s.Flush(); err != nil || !s.q.explain {
 		return err

@@ -39,7 +39,7 @@ func (a *app) describeTooLong(ctx context.Context, q *request, memory proto.Byte
 	}
 	text := fmt.Sprintf("%d of %d inputs above length %d, the largest %s: %s", n, file.Total, longest.Value, limit, file.NameLonger(longest.Value))
 	for _, remedy := range longest.At.Advice.Remedies {
-		text += fmt.Sprintf("; with %s, %d of them fit (up to about length %d)", remedy.Change, n-file.CountLonger(remedy.Value), remedy.Value)
+		text += fmt.Sprintf("; with %s, %d of them fit, each alone (up to about length %d)", remedy.Change, n-file.CountLonger(remedy.Value), remedy.Value)
 	}
 	return text
 }
