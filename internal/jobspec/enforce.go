@@ -36,7 +36,7 @@ func CheckTorch(version string) error {
 func Enforce(r quota.Recommendation, o Options, hook bool) (Spec, error) {
 	torch := o.Torch
 	o.Torch = "2.10"
-	s, err := New(r, o)
+	s, err := build(r, o)
 	if err != nil || r.QuotaKind != proto.QuotaAllocator {
 		return s, err
 	}

@@ -80,11 +80,15 @@ type builder struct {
 // New returns the specification of a job. It fails if the job does not fit the card, or
 // if the format cannot carry the answer's kind of quota.
 func New(r quota.Recommendation, o Options) (Spec, error) {
-	if r.Quota <= 0 {
-		return Spec{}, fmt.Errorf("the coordinator answered with an invalid quota of %d bytes", int64(r.Quota))
-	}
 	if err := checkSettings(r, o.Torch); err != nil {
 		return Spec{}, err
+	}
+	return build(r, o)
+}
+
+func build(r quota.Recommendation, o Options) (Spec, error) {
+	if r.Quota <= 0 {
+		return Spec{}, fmt.Errorf("the coordinator answered with an invalid quota of %d bytes", int64(r.Quota))
 	}
 	o.Card = chooseCard(r, o.Card)
 	if needs := max(r.Quota, r.Card); o.Card.Usable > 0 && needs > o.Card.Usable {
