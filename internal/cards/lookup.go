@@ -26,8 +26,8 @@ func splitName(name string) (model string, gb int) {
 	return decoration.ReplaceAllString(sizeInName.ReplaceAllString(name, ""), ""), gb
 }
 
-// Lookup finds a card by its short name or by the name that the driver reports. A model
-// sold in two sizes is never taken for the larger one unless the name says so. Laptop and
+// Lookup finds a card by its short name or by the name that the driver reports. A card
+// that is listed with its size, like "A100 80GB", is found only with that size. Laptop and
 // MIG variants have other amounts of memory and are not found.
 func Lookup(name string) (Card, bool) {
 	model, gb := splitName(name)
