@@ -20,8 +20,8 @@ func checkAnswer(t *testing.T, line, stdin string, code int, has, lacks string) 
 
 func TestRecordingOfAFailedJobIsALowerBound(t *testing.T) {
 	measureScript(t, "import sys, torch\na = torch.hold(300)\nsys.argv[1]\nb = torch.hold(5000)", "-o", "whole.parquet")
-	checkAnswer(t, "measure -o failed.parquet -- python3 train.py", "", 1, "at least 300 MiB", "304")
-	checkAnswer(t, "trace boundary failed.parquet", "", 0, "at least 300 MiB", "304")
+	checkAnswer(t, "measure -o failed.parquet -- python3 train.py", "", 1, "at least 300 MiB", "304 MiB")
+	checkAnswer(t, "trace boundary failed.parquet", "", 0, "at least 300 MiB", "304 MiB")
 	checkAnswer(t, "trace what-if failed.parquet", "", 0, "AT LEAST", "cap to set")
 	checkAnswer(t, "trace what-if whole.parquet", "", 0, "trace boundary whole.parquet --env", "AT LEAST")
 	checkAnswer(t, "trace replay failed.parquet --cap 1GiB --json", "", 0, "undetermined", `"ok"`)
