@@ -69,6 +69,7 @@ func All() []Card {
 		card("V100", 16, 15.75, properties),
 		card("L4", 24, 21.95, logs),
 		card("A10G", 24, 21.95, logs),
+		card("A10", 24, 21.95, "zai-org/CogVLM#236 (21.99 GiB), lowered to the A10G's total"),
 		card("RTX 3090", 24, 23.52, logs),
 		card("RTX 4090", 24, 23.52, "Comfy-Org/ComfyUI#7063, zai-org/CogVideo#36, "+logs),
 		card("RTX A5000", 24, 23.54, properties),
@@ -81,14 +82,16 @@ func All() []Card {
 		card("RTX 6000 Ada", 48, 47.26, logs),
 		card("H100", 80, 79.11, logs),
 		card("A100 80GB", 80, 79.11, logs),
+		card("H100 NVL", 94, 93.00, "ali-vilab/VACE#56"),
 		card("RTX PRO 6000", 96, 94.97, properties),
 		card("H200", 141, 139.80, "measured"),
+		card("B200", 180, 178.34, logs),
 	}
 }
 
 // Common returns the card with the least usable memory of each usual size, smallest first.
 func Common() []Card {
-	return slices.DeleteFunc(leastOfEachSize(), func(c Card) bool { return c.GB == 10 || c.GB == 11 })
+	return slices.DeleteFunc(leastOfEachSize(), func(c Card) bool { return slices.Contains([]int{10, 11, 94, 180}, c.GB) })
 }
 
 func leastOfEachSize() []Card {

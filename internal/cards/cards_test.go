@@ -14,6 +14,7 @@ func TestResolve(t *testing.T) {
 		{"NVIDIA GeForce RTX 5090 Laptop GPU"}: 0, {"RTX 3060 Ti"}: 0, {"NVIDIA A100 80GB PCIe MIG 1g.10gb"}: 0, {"L40"}: 0, {"NVIDIA"}: 0,
 		{"", "32GB"}: 32060, {"", "32 g"}: 32060, {"", "32GiB"}: 32768, {"", "32768MB"}: 32768, {"", "24GB"}: 22476, {"", "20GB"}: 18636, {"", "23.5GB"}: 24064,
 		{"4060 Ti"}: 0, {"4060 Ti", "16GB"}: 15942, {"4060 Ti 8GB"}: 7750, {"1080ti"}: 11160, {"NVIDIA GeForce RTX 4070 Ti SUPER"}: 15932, {"", "10GB"}: 9870,
+		{"NVIDIA A10"}: 22476, {"NVIDIA H100 NVL"}: 95232, {"NVIDIA B200"}: 182620,
 		{"", "32"}: 0, {"", "much"}: 0, {"RTX 4090", "24GB"}: 24084, {"RTX 4090", "20GiB"}: 20480, {"RTX 9999", "16GB"}: 14908,
 	} {
 		if c, err := Resolve(given[0], given[1]); c.Usable != mib*proto.MiB || (err != nil) != (mib == 0) {
