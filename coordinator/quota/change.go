@@ -76,6 +76,8 @@ func emptyCache(now Loop) change {
 	return change{"an emptied cache", "after each input: del output; torch.cuda.empty_cache()", "--empty-cache", apply}
 }
 
+const expandableSegments = "expandable segments"
+
 // expandSegments returns false if the job sets the option itself, or has settings under
 // both names of the variable.
 func expandSegments(j Job) (change, bool) {
@@ -86,7 +88,7 @@ func expandSegments(j Job) (change, bool) {
 		name = allocator.EnvConfNew
 	}
 	value := strings.TrimLeft(strings.TrimRight(strings.ReplaceAll(j.Env[name], " ", ""), ",")+",expandable_segments:True", ",")
-	return change{"expandable segments", "", "--env " + name + "=" + value, func(j *Job) { j.Env[name] = value }},
+	return change{expandableSegments, "", "--env " + name + "=" + value, func(j *Job) { j.Env[name] = value }},
 		!(hasOld && hasNew) && !strings.Contains(j.Env[name], "expandable_segments")
 }
 

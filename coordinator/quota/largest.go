@@ -35,13 +35,7 @@ func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err er
 		return alt, err
 	}
 	single, combined := a.listRemedies(j, asked)
-	for _, changes := range append(single, combined...) {
-		least := out.Value*11/10 + 1
-		if alt, err := try(least, changes...); err == nil && alt.Value >= least {
-			advice.Remedies = []Alternative{alt}
-			break
-		}
-	}
+	advice.Remedies = chooseRemedy(append(single, combined...), out.Value*11/10+1, try)
 	if err != nil {
 		axis := "length"
 		if q.Batch == 0 {
@@ -66,6 +60,25 @@ func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err er
 		advice.OtherLoadings = a.compareLoadings(j, out.At)
 	}
 	return out, nil
+}
+
+// chooseRemedy returns the first remedy that reaches the value least, if there is one.
+// Whether expandable segments or chunks cost more time depends on the length, so the
+// candidate after expandable segments is taken if it reaches further and is no slower.
+func chooseRemedy(candidates [][]change, least int, try func(int, ...change) (Alternative, error)) []Alternative {
+	for i, changes := range candidates {
+		alt, err := try(least, changes...)
+		if err != nil || alt.Value < least {
+			continue
+		}
+		if alt.Change == expandableSegments && i+1 < len(candidates) {
+			if next, err := try(alt.Value+1, candidates[i+1]...); err == nil && next.Value > alt.Value && next.TimeRatio <= alt.TimeRatio {
+				alt = next
+			}
+		}
+		return []Alternative{alt}
+	}
+	return nil
 }
 
 // suggestCard ends a refusal that no remedy helps with: it names the cards that hold the
