@@ -2,6 +2,7 @@ package quota
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/cards"
@@ -85,6 +86,21 @@ func (r Recommendation) DescribeFittingCards() string {
 	}
 	sizes, _, _ := strings.Cut(cards.DescribeFit(reserve), ", not of")
 	return sizes
+}
+
+// IsLowerBound reports whether the job may need more than the answer says. A loop whose
+// largest input is too large for the card is replayed in one order only.
+func (r Recommendation) IsLowerBound() bool {
+	return r.Stream != nil && r.Stream.Orders == 1 && r.OverCard()
+}
+
+// DescribeNeed says how much of a card the job takes, like "at least 29494 MiB".
+func (r Recommendation) DescribeNeed() string {
+	text := fmt.Sprintf("%d MiB", r.total().RoundUp(proto.MiB)/proto.MiB)
+	if r.IsLowerBound() {
+		return "at least " + text
+	}
+	return text
 }
 
 // DescribeCard names the card that the job is held against, with its usable memory.

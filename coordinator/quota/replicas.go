@@ -69,7 +69,7 @@ func (a Adviser) CountReplicas(j Job) (Replicas, error) {
 	out.Replicas, out.WithoutContext = int(room/out.Each), int(room/inner)
 	out.Left = room - proto.Bytes(out.Replicas)*out.Each
 	if out.Replicas == 0 {
-		return Replicas{}, refusef(NothingFits, "no run fits: one takes %s, and the card has %s for it%s", out.Each, room, r.Advice.Hint())
+		return Replicas{}, refusef(NothingFits, "no run fits: one takes %s, and the card has %s for it%s", r.DescribeNeed(), room, r.Advice.Hint())
 	}
 	return out, nil
 }

@@ -16,7 +16,11 @@ func describeAnswer(r quota.Recommendation) (out []string) {
 	if r.Card > 0 && r.AllocatorCap > 0 {
 		out = append(out, fmt.Sprintf("reserve %s of GPU memory; holds only while a limit is set (PyTorch's cap is %s)", mib(r.Card), mib(r.AllocatorCap)))
 	}
-	out = append(out, Summary(r))
+	return append(append(out, Summary(r)), ListAssumptions(r)...)
+}
+
+// ListAssumptions says what the job's script must do for the answer to hold.
+func ListAssumptions(r quota.Recommendation) (out []string) {
 	if l := r.Advice.Loading; l != nil {
 		out = append(out, "assumes "+l.Description+": "+l.Python)
 	}
@@ -41,8 +45,8 @@ func Summary(r quota.Recommendation) string {
 // DescribeBasis says how an answer's boundary was found.
 func DescribeBasis(r quota.Recommendation) string {
 	switch {
-	case r.Stream != nil && r.Stream.Orders == 1 && r.OverCard():
-		return "from 1 input order only, so a larger card may need more"
+	case r.IsLowerBound():
+		return "from 1 input order, and others can need much more"
 	case r.Stream != nil && r.Stream.Orders == 1:
 		return "from a replay of 1 input order"
 	case r.Stream != nil:

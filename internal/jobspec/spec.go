@@ -91,8 +91,8 @@ func build(r quota.Recommendation, o Options) (Spec, error) {
 		return Spec{}, fmt.Errorf("the coordinator answered with an invalid quota of %d bytes", int64(r.Quota))
 	}
 	o.Card = chooseCard(r, o.Card)
-	if needs := max(r.Quota, r.Card); o.Card.Usable > 0 && needs > o.Card.Usable {
-		return Spec{}, fmt.Errorf("the run needs %s, and the card has %s: it does not fit%s", mib(needs), mib(o.Card.Usable), r.Advice.Hint())
+	if o.Card.Usable > 0 && max(r.Quota, r.Card) > o.Card.Usable {
+		return Spec{}, fmt.Errorf("the run needs %s, and the card has %s: it does not fit%s", r.DescribeNeed(), mib(o.Card.Usable), r.Advice.Hint())
 	}
 	b := &builder{r: r, o: o, Spec: Spec{Format: o.Format, Bytes: int64(r.Quota), Comments: describeAnswer(r), Pod: newPod(r, o)}}
 	fill := map[string]func() error{Slurm: b.fillSlurm, Kubernetes: b.fillKubernetes, HAMi: b.fillHAMi, MPS: b.fillMPS,

@@ -36,7 +36,8 @@ The cap needs Python 3.7 and torch 1.12 or later, and arrives through PYTHONPATH
 script may add to that variable, but must not replace it or use Python's -I, -E or -S.
 
 With --seq-len or --lengths instead of --cap, it asks what fleetctl quota recommend
-would, for this machine's GPU and driver, and refuses a job that does not fit.`,
+would, for this machine's GPU and driver, and refuses a job that does not fit. Flags like
+--chunk-size and --empty-cache describe the script; they do not change it.`,
 		Example: "  fleetctl run --cap 11126MiB -- python job.py\n  fleetctl run --seq-len 384 -- python fold.py",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.runJob(cmd, &f, args) }}
 	c.Flags().SetInterspersed(false) // what follows the command is the command's
@@ -106,11 +107,14 @@ func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 		advised, _ := quotaflags.Ask(ctx, a.App, values, f.inputs.Ask) // without it, the refusal names no remedy
 		q.AddBuiltInRemedy(ctx, &f.inputs, &advised)
 		return 0, exitcode.Usagef("the job was not started: it needs %s, and %s has %s%s. fleetctl quota recommend, with the same flags, says what to change in the script",
-			cli.MiB(max(r.Card, r.Quota)), card, cli.MiB(r.CardTotal), advised.Advice.Hint())
+			r.DescribeNeed(), card, cli.MiB(r.CardTotal), advised.Advice.Hint())
 	}
 	fmt.Fprintf(a.Err, "fleetctl: cap %s on %s for %s\n", cli.MiB(r.Quota), card, jobspec.DescribeJob(r))
-	if l := r.Advice.Loading; l != nil {
-		fmt.Fprintf(a.Err, "fleetctl: assumes %s: %s\n", l.Description, l.Python)
+	for _, assumption := range jobspec.ListAssumptions(r) {
+		fmt.Fprintln(a.Err, "fleetctl:", assumption)
+	}
+	if warning := q.WarnOfMemory(r); warning != "" {
+		fmt.Fprintln(a.Err, "fleetctl: warning:", warning)
 	}
 	return r.Quota, ctx.Err()
 }

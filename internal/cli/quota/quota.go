@@ -115,9 +115,15 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 	case formatTable:
 		s := newScreen(a.Out, q, r)
 		if s.r.OverCard() {
-			s.tooLong = a.describeTooLong(ctx, q, s.r.CardTotal)
+			s.tooLong = a.describeTooLong(ctx, q, s.r.CardTotal, !r.Advice.HasFittingRemedy())
 		}
 		return s.writeRecommendation()
 	}
-	return exitcode.WrongInput(form.write(a.Out, r))
+	if warning := q.WarnOfMemory(r); warning != "" {
+		fmt.Fprintln(a.Err, "warning:", warning)
+	}
+	if err = form.write(a.Out, r); err != nil && r.OverCard() {
+		err = q.addTooLong(err, a.describeTooLong(ctx, q, r.CardTotal, false))
+	}
+	return exitcode.WrongInput(err)
 }

@@ -3,13 +3,13 @@ package quota
 import (
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
@@ -59,6 +59,8 @@ func (s *screen) writeRecommendation() error {
 func (s *screen) addAmounts() {
 	r := s.r
 	switch {
+	case r.Card > 0 && r.IsLowerBound():
+		s.Row("reserve", r.DescribeNeed()+" of GPU memory; for the full amount, ask about a larger card")
 	case r.Card > 0 && r.AllocatorCap > 0:
 		s.Row("reserve", cli.MiB(r.Card)+" of GPU memory for the whole process; holds only while the cap is set")
 	case r.Card > 0:
@@ -66,9 +68,11 @@ func (s *screen) addAmounts() {
 	case r.AllocatorCap == 0:
 		s.Row("quota", fmt.Sprintf("%s (%s)", cli.MiB(r.Quota), r.QuotaKind))
 	}
-	if r.AllocatorCap > 0 && r.UpperBound {
+	switch {
+	case r.AllocatorCap == 0 || r.IsLowerBound():
+	case r.UpperBound:
 		s.Row("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator: an upper bound")
-	} else if r.AllocatorCap > 0 {
+	default:
 		s.Row("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, margin included")
 	}
 	what := "the minimum for PyTorch"
@@ -137,7 +141,7 @@ func (s *screen) addAssumptions() {
 			label = " "
 		}
 	}
-	if warning := cards.WarnOfMemory(s.q.GPU, s.q.CardMemory); warning != "" {
+	if warning := s.q.WarnOfMemory(r); warning != "" {
 		s.Field("warning", warning)
 	}
 }
@@ -164,6 +168,22 @@ func (s *screen) suggestLargerCard() string {
 	return "with the remedy, the job fits " + changed.DescribeFittingCards()
 }
 
+// addRunCommand adds the command that starts the job. The job would inherit this shell's
+// allocator settings, so the command unsets those that the cap was not computed for.
+func (s *screen) addRunCommand(command string) {
+	var unset string
+	for _, name := range []string{allocator.EnvConf, allocator.EnvConfNew} {
+		if value := os.Getenv(name); value != "" && value != s.r.Env[name] {
+			s.Field("note", "the cap is not for this shell's "+name+"; to keep that setting, pass it with --env")
+			unset += "-u " + name + " "
+		}
+	}
+	if unset != "" {
+		command = "env " + unset + command
+	}
+	s.Row("run", command)
+}
+
 // finish adds the rows that every answer ends with, and writes the screen.
 func (s *screen) finish() error {
 	s.addAssumptions()
@@ -174,11 +194,14 @@ func (s *screen) finish() error {
 	s.Field("source", source)
 	switch command := jobspec.RunCommand(s.r); {
 	case command != "":
-		s.Row("run", command)
-	case s.r.OverCard() && s.q.suggestPlan() != "":
-		s.Row("next", s.q.suggestPlan())
+		s.addRunCommand(command)
 	case s.r.OverCard() && s.r.Advice.HasFittingRemedy():
 		s.Row("next", "for the remedy's cap: "+s.q.commandWith(s.r.Advice.Remedies[0].Flags))
+		if plan := s.q.suggestPlan(); plan != "" {
+			s.Row(" ", "or, "+plan)
+		}
+	case s.r.OverCard() && s.q.suggestPlan() != "":
+		s.Row("next", s.q.suggestPlan())
 	case s.r.OverCard():
 		s.Field("next", s.suggestLargerCard()+"; quota max-seq-len says whether a shorter input fits this card")
 	}

@@ -18,12 +18,12 @@ import (
 
 // describeTooLong names the inputs of a file that do not fit so much memory even alone;
 // with 0 it is the memory of the question's card. It is empty if there are none.
-func (a *app) describeTooLong(ctx context.Context, q *request, memory proto.Bytes) string {
+func (a *app) describeTooLong(ctx context.Context, q *request, memory proto.Bytes, withRemedy bool) string {
 	file := &q.inputs.Content
 	if file.Total < 2 {
 		return ""
 	}
-	values := q.encode(true)
+	values := q.encode(withRemedy)
 	values.Del("seq_len")
 	if values.Set("quota_kind", string(proto.QuotaDevice)); memory > 0 {
 		values.Set("quota_bytes", fmt.Sprint(int64(memory)))
@@ -39,9 +39,19 @@ func (a *app) describeTooLong(ctx context.Context, q *request, memory proto.Byte
 	}
 	text := fmt.Sprintf("%d of %d inputs above length %d, the largest %s: %s", n, file.Total, longest.Value, limit, file.NameLonger(longest.Value))
 	for _, remedy := range longest.At.Advice.Remedies {
-		text += fmt.Sprintf("; with %s, %d of them fit, each alone (up to about length %d)", remedy.Change, n-file.CountLonger(remedy.Value), remedy.Value)
+		if left := file.CountLonger(remedy.Value); left < n {
+			text += fmt.Sprintf("; with %s (%s) the limit is about %d, which leaves out %d", remedy.Change, remedy.Flags, remedy.Value, left)
+		}
 	}
 	return text
+}
+
+// addTooLong adds the inputs that are in the way to an error, and how to fold the others.
+func (q *request) addTooLong(err error, tooLong string) error {
+	if tooLong == "" {
+		return err
+	}
+	return fmt.Errorf("%w\ntoo long: %s", err, strings.TrimSpace(tooLong+"\n"+q.suggestPlan()))
 }
 
 // suggestPlan returns the command that splits the request's file; empty without a file,
@@ -73,7 +83,10 @@ func (a *app) explainRefusal(ctx context.Context, q *request, err error) error {
 			all := cards.All()
 			memory = all[len(all)-1].Usable
 		}
-		if tooLong := a.describeTooLong(ctx, q, memory); tooLong != "" {
+		if p.Code == string(quota.NothingFits) { // its message has a remedy
+			return q.addTooLong(quotaflags.Explain(a.App, err), a.describeTooLong(ctx, q, memory, false))
+		}
+		if tooLong := a.describeTooLong(ctx, q, memory, true); tooLong != "" {
 			return exitcode.Usagef("%s", strings.TrimSpace("too long: "+tooLong+"\n"+q.suggestPlan()))
 		}
 	}

@@ -51,7 +51,7 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (an
 		if client, errOpen := builtin.Client(); errOpen == nil {
 			other, errOther := call(client, ctx, q)
 			if errOther == nil && !a.NamesServer() && !asksForFleetDrivers(q, p) {
-				fmt.Fprintln(a.Err, "The fleet on this machine has not swept this, so the built-in measurements answer.")
+				fmt.Fprintln(a.Err, "The fleet on this machine has not swept this, so the built-in measurements answer, without what your drivers add.")
 				return other, nil
 			}
 			if errOther == nil {
@@ -89,7 +89,7 @@ func (f *Question) UseLocalCard() bool {
 		return false
 	}
 	card.Close()
-	f.GPU, f.Driver = id.GPU, cmp.Or(f.Driver, id.Driver)
+	f.GPU, f.Driver, f.localCard = id.GPU, cmp.Or(f.Driver, id.Driver), true
 	if known, ok := cards.Lookup(id.GPU); !ok || known.Usable > id.Total || proto.Bytes(known.GB+1)*proto.GiB < id.Total { // some models come in two sizes
 		f.CardMemory = fmt.Sprint(int64(id.Total - quota.MostDriverReserve)) // no more than torch's total
 	}
@@ -106,6 +106,15 @@ func (f *Question) Card() (cards.Card, error) {
 		return card, exitcode.Usagef("--card-memory %w", err)
 	}
 	return card, nil
+}
+
+// WarnOfMemory returns a warning if the answer counts on a --card-memory that is probably
+// more than the card has.
+func (f *Question) WarnOfMemory(r api.Recommendation) string {
+	if given, _ := f.Card(); f.localCard || r.CardTotal < given.Usable { // a fleet corrects the total of its own card
+		return ""
+	}
+	return cards.WarnOfMemory(f.GPU, f.CardMemory)
 }
 
 // AddCardMemory adds --card-memory.

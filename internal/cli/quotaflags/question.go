@@ -37,6 +37,7 @@ type Question struct {
 	Risk                     float64
 	Margin                   string
 	Extrapolate              bool
+	localCard                bool // the card is this machine's, not from flags
 }
 
 // Add adds the flags of the subject, and of length and batch where they are asked.

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/allocator"
+)
+
+// At length 700, this setting needs 2.4 GiB more than the cap for the default settings.
+func TestRunLineUnsetsSettingsThatItsCapDoesNotCover(t *testing.T) {
+	const job, setting = "recommend --seq-len 700 --gpu 5090", "roundup_power2_divisions:2"
+	for _, name := range []string{allocator.EnvConf, allocator.EnvConfNew} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv(name, setting)
+			for args, want := range map[string]string{
+				job:                                    "env -u " + name + " fleetctl run",
+				"max-batch --seq-len 700 --gpu 5090":   "env -u " + name + " fleetctl run",
+				job + " --env " + name + "=" + setting: allocator.EnvConf + "=" + setting + " fleetctl run",
+			} {
+				if got := askQuota(t, args); !regexp.MustCompile(`\nrun +` + want).MatchString(got) {
+					t.Errorf("%s: want %s, got\n%s", args, want, got)
+				}
+			}
+		})
+	}
+}
+
+func TestFileThatDoesNotFitGetsALowerBoundAndAWayForward(t *testing.T) {
+	t.Chdir(t.TempDir())
+	fasta := ">short\n" + strings.Repeat("A", 200) + "\n>long\n" + strings.Repeat("A", 600)
+	if err := os.WriteFile("in.fa", []byte(fasta), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	want := regexp.MustCompile(`(?s)at least \d+ MiB.*--chunk-size 128.*fleetctl plan in.fa --gpu T4`)
+	for _, command := range []string{"recommend", "recommend --format slurm", "replicas"} {
+		if got := askQuota(t, command+" --lengths in.fa --gpu T4"); !want.MatchString(got) || !strings.Contains(got, "long (600)") {
+			t.Errorf("%s:\n%s", command, got)
+		}
+	}
+	checkAnswer(t, "run --lengths in.fa --gpu T4 -- true", "", 2, "it needs at least", "assumes")
+
+	first := askQuota(t, "recommend --lengths in.fa --gpu T4 --param stem=float32")
+	next := regexp.MustCompile(`\nnext .*: fleetctl quota (.*)`).FindStringSubmatch(first)
+	if next == nil || !regexp.MustCompile(`fits +yes`).MatchString(askQuota(t, next[1])) {
+		t.Errorf("no next command that fits in\n%s", first)
+	}
+}
+
+func TestRunSaysWhatTheLoopMustDo(t *testing.T) {
+	checkAnswer(t, "run --server none --gpu 5090 --seq-len 100,200 --empty-cache -- true", "", 0, "torch.cuda.empty_cache() is called", "warning")
+}
+
+func TestTooMuchCardMemoryWarnsWhereTheCapIsSet(t *testing.T) {
+	const job = " --server none --seq-len 840 --gpu 5090 --card-memory 32GiB"
+	checkAnswer(t, "run"+job+" -- true", "", 0, "write 32GB", "does not fit")
+	checkAnswer(t, "quota recommend --format env"+job, "", 0, "write 32GB", "does not fit")
+}
+
+func TestLargestLengthPrefersChunksThatReachFurtherAndAreFaster(t *testing.T) {
+	checkAnswer(t, "quota max-seq-len --server none --gpu 4090 --param convert=gpu", "", 0, "with chunks of 128", "expandable")
+}
