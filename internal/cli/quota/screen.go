@@ -60,7 +60,7 @@ func (s *screen) addAmounts() {
 	r := s.r
 	switch {
 	case r.Card > 0 && r.IsLowerBound():
-		s.Row("reserve", r.DescribeNeed()+" of GPU memory; for the full amount, ask about a larger card")
+		s.Row("reserve", r.DescribeNeed()+" of GPU memory; --gpu with a card that holds this gives the full amount")
 	case r.Card > 0 && r.AllocatorCap > 0:
 		s.Row("reserve", cli.MiB(r.Card)+" of GPU memory for the whole process; holds only while the cap is set")
 	case r.Card > 0:
