@@ -126,7 +126,10 @@ func Read(r io.Reader) (*Snapshot, error) {
 	if traces == nil && (segments == nil || len(segments.segments) == 0) {
 		return nil, errors.New("this pickle is not a PyTorch memory snapshot: it has no device_traces; " + dumpAdvice)
 	}
-	if m.events == 0 || traces == nil {
+	if traces != nil && len(traces.events) > 0 {
+		return nil, errors.New("the snapshot is damaged: device_traces must hold one list of events for each device; " + dumpAdvice)
+	}
+	if traces == nil || !slices.ContainsFunc(traces.lists, func(d Device) bool { return len(d.Events) > 0 }) {
 		return nil, fmt.Errorf("the snapshot has no events (device_traces is empty): %w", ErrNoHistory)
 	}
 	if traces.others > 0 {

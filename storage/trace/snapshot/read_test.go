@@ -145,6 +145,8 @@ func hostile() map[string][2]string {
 	return map[string][2]string{
 		"a memo bomb behind an event": {pickle(event, "K\x01K\x00\x86", many("\x94", 8<<20)), "too many objects"},
 		"events of seven bytes":       {pickle(event, many("}h\x00h\x01sa", 1<<20)), "too many objects"},
+		"events without a device":     {pickle("}\x8c\x0ddevice_traces", event, "s."), "one list of events for each device"},
+		"events under another key":    {pickle("}\x8c\x0ddevice_traces]]as\x8c\x05other", event, "s."), "never switched on"},
 		"events among segments":       {pickle(event, "}\x8c\x0atotal_sizeK\x01sa."), "never switched on"},
 		"settings within settings":    {pickle(many("}\x8c\x04keys", 20000), "K\x01", many("s", 20000), "."), "no device_traces"},
 		"a global":                    {pickle("cposix\nsystem\n(X\x04\x00\x00\x00trueetR."), "(GLOBAL; no code was run)"},
