@@ -21,17 +21,18 @@ func (f *fleet) told() <-chan proto.Control {
 	q := f.queue.(*memq.Queue).Client()
 	pool := stack.Pool(proto.OriginMeasured)
 	f.t.Cleanup(f.listener(q, pool, heard))
-	for {
-		if err := q.Tell(f.ctx, pool, proto.Control{Seen: 1}); err != nil {
-			f.t.Fatal(err)
-		}
+	// Probes arrive in order, so once the newest is heard, none can reach the test.
+	for sent := proto.Fence(0); ; {
 		select {
-		case <-heard:
-			for len(heard) > 0 {
-				<-heard
+		case probe := <-heard:
+			if probe.Seen == sent {
+				return heard
 			}
-			return heard
-		case <-time.After(time.Millisecond):
+		case <-time.After(time.Duration(sent) * time.Millisecond):
+			sent++
+			if err := q.Tell(f.ctx, pool, proto.Control{Seen: sent}); err != nil {
+				f.t.Fatal(err)
+			}
 		}
 	}
 }
