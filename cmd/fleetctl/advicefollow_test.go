@@ -15,6 +15,7 @@ func TestRunLineUnsetsSettingsThatItsCapDoesNotCover(t *testing.T) {
 	for _, name := range []string{allocator.EnvConf, allocator.EnvConfNew} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(name, setting)
+			checkAnswer(t, "quota "+job+" --server none --format env --torch 2.6", "", 0, "not for this shell's "+name, "does not fit")
 			for args, want := range map[string]string{
 				job:                                    "env -u " + name + " fleetctl run",
 				"max-batch --seq-len 700 --gpu 5090":   "env -u " + name + " fleetctl run",

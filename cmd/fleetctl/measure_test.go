@@ -129,7 +129,7 @@ func TestMeasureFormat(t *testing.T) {
 func TestMeasureWrappedJob(t *testing.T) {
 	_, _, errs := runWithScript(t, "import torch\na = torch.hold(300)\nraise KeyError('label')\nb = torch.hold(5000)",
 		"measure", "--certify", "--", "sh", "-c", "python3 train.py 2>/dev/null; echo finished")
-	if !strings.Contains(errs, "KeyError: 'label'") || !strings.Contains(errs, "at least 300 MiB") || strings.Contains(errs, "304 MiB") || strings.Contains(errs, "passed") {
+	if !strings.Contains(errs, "KeyError: 'label'") || !strings.Contains(errs, "at least 300 MiB") || strings.Contains(withoutTempDirs(errs), "304") || strings.Contains(errs, "passed") {
 		t.Error(errs)
 	}
 }

@@ -1,11 +1,17 @@
 package main
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
 )
+
+// withoutTempDirs removes the paths of t.TempDir, whose random digits can look like an amount.
+func withoutTempDirs(text string) string {
+	return regexp.MustCompile(`/\S*Test\w+/\d{3}`).ReplaceAllString(text, "")
+}
 
 // checkAnswer runs a command line and checks its exit code, and that its output has one text and lacks another.
 func checkAnswer(t *testing.T, line, stdin string, code int, has, lacks string) {
@@ -13,15 +19,15 @@ func checkAnswer(t *testing.T, line, stdin string, code int, has, lacks string) 
 	var out, errs strings.Builder
 	got := program().Run(t.Context(), strings.Fields(line), cli.Streams{In: strings.NewReader(stdin), Out: &out, Err: &errs})
 	text := strings.Join(strings.Fields(out.String()+errs.String()), " ")
-	if got != code || !strings.Contains(text, has) || strings.Contains(text, lacks) {
+	if got != code || !strings.Contains(text, has) || strings.Contains(withoutTempDirs(text), lacks) {
 		t.Errorf("%s: exit %d, want %d with %q and without %q:\n%s", line, got, code, has, lacks, text)
 	}
 }
 
 func TestRecordingOfAFailedJobIsALowerBound(t *testing.T) {
 	measureScript(t, "import sys, torch\na = torch.hold(300)\nsys.argv[1]\nb = torch.hold(5000)", "-o", "whole.parquet")
-	checkAnswer(t, "measure -o failed.parquet -- python3 train.py", "", 1, "at least 300 MiB", "304 MiB")
-	checkAnswer(t, "trace boundary failed.parquet", "", 0, "at least 300 MiB", "304 MiB")
+	checkAnswer(t, "measure -o failed.parquet -- python3 train.py", "", 1, "at least 300 MiB", "304")
+	checkAnswer(t, "trace boundary failed.parquet", "", 0, "at least 300 MiB", "304")
 	checkAnswer(t, "trace what-if failed.parquet", "", 0, "AT LEAST", "cap to set")
 	checkAnswer(t, "trace what-if whole.parquet", "", 0, "trace boundary whole.parquet --env", "AT LEAST")
 	checkAnswer(t, "trace replay failed.parquet --cap 1GiB --json", "", 0, "undetermined", `"ok"`)

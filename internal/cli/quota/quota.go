@@ -122,6 +122,11 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 	if warning := q.WarnOfMemory(r); warning != "" {
 		fmt.Fprintln(a.Err, "warning:", warning)
 	}
+	if form.Format == jobspec.Env || form.Format == jobspec.Slurm { // such jobs inherit the shell's variables
+		for _, name := range listUncoveredSettings(r) {
+			fmt.Fprintf(a.Err, "warning: the cap is not for this shell's %s: unset it before you use these lines, or pass it with --env\n", name)
+		}
+	}
 	if err = form.write(a.Out, r); err != nil && r.OverCard() {
 		err = q.addTooLong(err, a.describeTooLong(ctx, q, r.CardTotal, false))
 	}

@@ -168,15 +168,21 @@ func (s *screen) suggestLargerCard() string {
 	return "with the remedy, the job fits " + changed.DescribeFittingCards()
 }
 
+// listUncoveredSettings names this shell's allocator variables that differ from the answer's.
+func listUncoveredSettings(r api.Recommendation) []string {
+	return slices.DeleteFunc([]string{allocator.EnvConf, allocator.EnvConfNew}, func(name string) bool {
+		value := os.Getenv(name)
+		return value == "" || value == r.Env[name]
+	})
+}
+
 // addRunCommand adds the command that starts the job. The job would inherit this shell's
 // allocator settings, so the command unsets those that the cap was not computed for.
 func (s *screen) addRunCommand(command string) {
 	var unset string
-	for _, name := range []string{allocator.EnvConf, allocator.EnvConfNew} {
-		if value := os.Getenv(name); value != "" && value != s.r.Env[name] {
-			s.Field("note", "the cap is not for this shell's "+name+"; to keep that setting, pass it with --env")
-			unset += "-u " + name + " "
-		}
+	for _, name := range listUncoveredSettings(s.r) {
+		s.Field("note", "the cap is not for this shell's "+name+"; to keep that setting, pass it with --env")
+		unset += "-u " + name + " "
 	}
 	if unset != "" {
 		command = "env " + unset + command

@@ -40,7 +40,7 @@ func (a *app) describeTooLong(ctx context.Context, q *request, memory proto.Byte
 	text := fmt.Sprintf("%d of %d inputs above length %d, the largest %s: %s", n, file.Total, longest.Value, limit, file.NameLonger(longest.Value))
 	for _, remedy := range longest.At.Advice.Remedies {
 		if left := file.CountLonger(remedy.Value); left < n {
-			text += fmt.Sprintf("; with %s (%s) the limit is about %d, which leaves out %d", remedy.Change, remedy.Flags, remedy.Value, left)
+			text += fmt.Sprintf("; with %s (%s) the limit for one input alone is about %d, which leaves out %d", remedy.Change, remedy.Flags, remedy.Value, left)
 		}
 	}
 	return text
