@@ -89,8 +89,8 @@ bench-fleet bench-plan bench-trace:
 demo: build ## a whole fleet on this machine, one matrix, its boundaries, and at a terminal its page; leaves only bin/ behind
 	bin/fleetctl dev --submit deploy/examples/esmfold-small.yaml $$([ -t 0 ] && [ -t 2 ] && echo --stay)
 
-gpu-check: build ## run jobs on the GPU exactly as fleetctl advises; fails on any out-of-memory; also ONLY=regex
-	$(PYTHON) internal/gpucheck/check.py --fleetctl bin/fleetctl --only '$(ONLY)'
+gpu-check: build ## run jobs on the GPU exactly as fleetctl advises; fails on any out-of-memory; also ONLY=regex RESULTS=file
+	$(PYTHON) internal/gpucheck/check.py --fleetctl bin/fleetctl --only '$(ONLY)' $(if $(RESULTS),--out '$(RESULTS)')
 
 gpu-margin: gpu-check ## the earlier name of gpu-check
 

@@ -8,6 +8,7 @@ import shlex
 from harness import HERE, MIB, Context, Job, Result
 
 PROTEINS = [90, 150, 210, 240, 260, 300, 320, 340, 400, 480, 500]
+HALVED, FLOAT32 = "--param stem=float16 --param convert=gpu", "--param stem=float32"
 
 
 def find(pattern: str, screen: str) -> str:
@@ -67,11 +68,15 @@ def jobs(ctx: Context) -> list[Job]:
         loop("five results kept", 13000, [200, 256, 120, 250, 180, 256], "--keep-results 5"),
         loop("plain loop", 14000, [64, 300, 200, 384]),
         job("16 bits, 3 recycles, fleetctl run --seq-len", 12500, "--seq-len 384", "384 --recycles 3", "fleetctl run --seq-len 384 --"),
-        job("halved on the GPU", 15000, "--seq-len 384 --param stem=float16 --param convert=gpu", "384"),
-        job("float32", 18000, "--seq-len 384 --param stem=float32", "384"),
+        job("halved on the GPU", 15000, f"--seq-len 384 {HALVED}", "384"),
+        job("halved on the GPU, just below a jump of the need", 17000, f"--seq-len 574 {HALVED}", "574"),
+        loop("halved on the GPU, loop", 17000, [310, 120, 430, 275], settings=HALVED),
+        job("float32", 18000, f"--seq-len 384 {FLOAT32}", "384"),
+        loop("float32, loop", 21000, [310, 120, 430, 275], settings=FLOAT32),
         job("--format env", 10500, "--seq-len 256", "256", 'eval "$(fleetctl quota recommend --seq-len 256 --format env)";'),
         loop("chunks and expandable segments", 11500, [200, 385], settings="--chunk-size 64 --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True"),
         Job("control", control, 11000),
         longest("longest for an RTX 5090"),
+        longest("longest for an RTX 5090, float32", FLOAT32),
         longest("longest for an RTX 5090, chunks of 128", "--chunk-size 128"),
     ]
