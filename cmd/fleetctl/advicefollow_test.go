@@ -63,3 +63,16 @@ func TestTooMuchCardMemoryWarnsWhereTheCapIsSet(t *testing.T) {
 func TestLargestLengthPrefersChunksThatReachFurtherAndAreFaster(t *testing.T) {
 	checkAnswer(t, "quota max-seq-len --server none --gpu 4090 --param convert=gpu", "", 0, "with chunks of 128", "expandable")
 }
+
+// fair-esm pins torch 1.12, which does not start with expandable segments.
+func TestRemediesSuitTheJobsTorch(t *testing.T) {
+	const job = "quota recommend --server none --gpu 3080 --seq-len 220"
+	checkAnswer(t, job+" --torch 2.1", "", 0, "with expandable segments", "torch 2.1 or later")
+	checkAnswer(t, job+" --torch 1.12", "", 0, "--torch 1.12 --chunk-size 128", "expandable")
+	checkAnswer(t, job+" --torch 1.12 --format env", "", 2, "--chunk-size 128", "expandable")
+	checkAnswer(t, "quota max-seq-len --server none --gpu 3080 --torch 1.12", "", 0, "with chunks", "expandable")
+	for _, name := range []string{allocator.EnvConf, allocator.EnvConfNew} {
+		checkAnswer(t, job+" --torch 1.12 --env "+name+"=expandable_segments:True", "", 2, "needs torch 2.1 or later", "fleetctl run")
+	}
+	checkAnswer(t, job+" --torch latest", "", 2, "not a version of torch", "reserve")
+}

@@ -30,6 +30,7 @@ type SubjectQuery struct {
 	Margin     int64    `query:"margin_bytes" minimum:"-1" default:"-1" doc:"what to ask for above the boundary; -1 is 1 % and what the evidence leaves open, 0 the bare boundary"`
 	CardMemory string   `query:"card_memory" doc:"the job's card, where gpu does not name it: a name, or 32GB for a card sold as 32 GB; GiB, MiB and bytes are exact"`
 	Advice     bool     `query:"advice" doc:"add remedies and the other ways of loading the model; takes longer"`
+	Torch      string   `query:"torch" pattern:"^\\d+\\.\\d+" doc:"the job's version of PyTorch, like 1.12; remedies that it lacks are left out"`
 }
 
 // PointQuery is a question for one length and batch.
@@ -42,7 +43,7 @@ type PointQuery struct {
 
 // question reads the parameters; what is wrong with them is a *Problem.
 func (q *SubjectQuery) question() (quota.Question, error) {
-	out := quota.Question{Kind: proto.QuotaKind(q.Kind), Origin: proto.Origin(q.Origin), Risk: q.Risk,
+	out := quota.Question{Kind: proto.QuotaKind(q.Kind), Origin: proto.Origin(q.Origin), Risk: q.Risk, Torch: q.Torch,
 		Subject: quota.Subject{Workload: q.Workload, GPU: q.GPU, Driver: q.Driver, ChunkSize: q.ChunkSize}}
 	if margin := proto.Bytes(q.Margin); margin >= 0 {
 		out.Margin = &margin

@@ -78,8 +78,8 @@ func emptyCache(now Loop) change {
 
 const expandableSegments = "expandable segments"
 
-// expandSegments returns false if the job sets the option itself, or has settings under
-// both names of the variable.
+// expandSegments returns false if the job's torch lacks the option, if the job sets it
+// itself, or if it has settings under both names of the variable.
 func expandSegments(j Job) (change, bool) {
 	name := allocator.EnvConf
 	_, hasOld := j.Env[name]
@@ -89,7 +89,7 @@ func expandSegments(j Job) (change, bool) {
 	}
 	value := strings.TrimLeft(strings.TrimRight(strings.ReplaceAll(j.Env[name], " ", ""), ",")+",expandable_segments:True", ",")
 	return change{expandableSegments, "", "--env " + name + "=" + value, func(j *Job) { j.Env[name] = value }},
-		!(hasOld && hasNew) && !strings.Contains(j.Env[name], "expandable_segments")
+		!allocator.TorchBefore(j.Torch, 2, 1) && !(hasOld && hasNew) && !strings.Contains(j.Env[name], "expandable_segments")
 }
 
 // halveBatches returns smaller batches, the largest first, but not single inputs.

@@ -58,6 +58,8 @@ type Question struct {
 	CardName   string
 	// Advise makes Answer, FindLargest and CountReplicas add alternatives, which takes replays.
 	Advise bool
+	// Torch is the job's version of PyTorch, if it is known. Remedies that it lacks are left out.
+	Torch string
 }
 
 // Code is what kind of refusal it is, for machines.

@@ -6,6 +6,7 @@
 package jobspec
 
 import (
+	"cmp"
 	"embed"
 	"encoding/json"
 	"fmt"
@@ -80,7 +81,7 @@ type builder struct {
 // New returns the specification of a job. It fails if the job does not fit the card, or
 // if the format cannot carry the answer's kind of quota.
 func New(r quota.Recommendation, o Options) (Spec, error) {
-	if err := checkSettings(r, o.Torch); err != nil {
+	if err := CheckSettings(envForAnyTorch(r), o.Torch); err != nil {
 		return Spec{}, err
 	}
 	return build(r, o)
@@ -104,9 +105,10 @@ func build(r quota.Recommendation, o Options) (Spec, error) {
 	return b.Spec, err
 }
 
-// checkSettings refuses allocator settings that are newer than the job's version of torch.
-func checkSettings(r quota.Recommendation, torch string) error {
-	env := proto.Cell{Env: envForAnyTorch(r)}.AllocatorEnv()
+// CheckSettings refuses allocator settings that are newer than the job's version of torch,
+// under either name of the variable.
+func CheckSettings(vars map[string]string, torch string) error {
+	env := map[string]string{allocator.EnvConf: cmp.Or(vars[allocator.EnvConf], vars[allocator.EnvConfNew])}
 	_, errAny := allocator.ReadEnv(env, "") // settings that cannot be replayed may still have been measured
 	if _, err := allocator.ReadEnv(env, torch); err != nil && errAny == nil {
 		return err

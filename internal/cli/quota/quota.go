@@ -34,6 +34,7 @@ func (q *request) addFlags(c *cobra.Command, length, batch bool) {
 	q.command = c
 	q.Add(c, length, batch)
 	q.AddCardMemory(c)
+	c.Flags().StringVar(&q.Torch, "torch", "", "the job's version of PyTorch, like 2.6; remedies and --format then suit that version")
 	c.Flags().BoolVar(&q.explain, "explain", false, "add the evidence, the margin's reasons and notes; with --json, add remedies")
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -40,20 +39,16 @@ Every format sets --env too, as the quota holds only under it. PyTorch takes its
 as a fraction of one card, so a fraction is printed only when the card is known, and
 needs torch 2.10 (see --torch). "fleetctl run --cap" works with any card and torch.`
 
-var torchVersion = regexp.MustCompile(`^\d+\.\d+`)
-
 // formFlags say in which form an answer is wanted, and what a scheduler's form
 // needs to know beside it.
 type formFlags struct {
 	jobspec.Options
-	cardMemory string
 }
 
 func (f *formFlags) add(c *cobra.Command) {
 	c.Long += formsHelp
 	fl := c.Flags()
 	fl.StringVar(&f.Format, "format", formatTable, strings.Join(formats(), ", "))
-	fl.StringVar(&f.Torch, "torch", "", "with --format: the job's version of PyTorch, like 2.6")
 	fl.IntVar(&f.Shards, "shards-per-gpu", 0, "with --format slurm: ask for shards; the number that gres.conf gives each GPU")
 }
 
@@ -74,11 +69,8 @@ func (f *formFlags) check(q *quotaflags.Question, asJSON bool) error {
 	if jobspec.LimitsProcess(f.Format) {
 		q.Kind = cmp.Or(q.Kind, string(proto.QuotaProcess))
 	}
-	if f.Torch != "" && !torchVersion.MatchString(f.Torch) {
-		return exitcode.Usagef("--torch is %q, and must be a version like 2.6", f.Torch)
-	}
 	var err error
-	q.CardMemory = cmp.Or(q.CardMemory, f.cardMemory)
+	f.Torch = q.Torch
 	f.Card, err = q.Card()
 	return err
 }

@@ -131,7 +131,7 @@ func (s *screen) addAssumptions() {
 	if l := r.Advice.Loading; l != nil {
 		s.Row(" ", l.Description+": "+l.Python)
 	}
-	if settings, _ := allocator.SettingsFromEnv(proto.Cell{Env: r.Env}.AllocatorEnv()); settings.Expandable && r.Carried {
+	if settings, _ := allocator.SettingsFromEnv(proto.Cell{Env: r.Env}.AllocatorEnv()); settings.Expandable && r.Carried && s.q.Torch == "" {
 		s.Row(" ", "torch 2.1 or later, for expandable segments")
 	}
 	label := "otherwise"

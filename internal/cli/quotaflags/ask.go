@@ -46,6 +46,7 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (an
 		q = maps.Clone(q)
 		q.Del("advice")
 		q.Del("card_memory")
+		q.Del("torch")
 		return call(client, ctx, q)
 	case (p.Code == string(quota.NotCovered) || p.Code == string(quota.OutsideDomain)) && !q.Has("origin") && !a.UsesBuiltIn(ctx):
 		if client, errOpen := builtin.Client(); errOpen == nil {

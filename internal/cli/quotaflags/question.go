@@ -18,6 +18,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -35,7 +36,7 @@ type Question struct {
 	SeqLen, Batch, ChunkSize int
 	Kind, Origin             string
 	Risk                     float64
-	Margin                   string
+	Margin, Torch            string
 	Extrapolate              bool
 	localCard                bool // the card is this machine's, not from flags
 }
@@ -88,7 +89,14 @@ func (f *Question) Check(length, batch bool) error {
 	if _, err := f.marginBytes(); err != nil {
 		return err
 	}
-	return errors.Join(exitcode.WrongInput(cli.ParsePairs("--env", f.Env, map[string]string{})), exitcode.WrongInput(cli.ParsePairs("--param", f.Params, map[string]string{})))
+	if err := jobspec.CheckTorch(f.Torch); err != nil {
+		return exitcode.Usagef("--torch: %w", err)
+	}
+	env := map[string]string{}
+	if err := errors.Join(cli.ParsePairs("--env", f.Env, env), cli.ParsePairs("--param", f.Params, map[string]string{})); err != nil {
+		return exitcode.WrongInput(err)
+	}
+	return exitcode.WrongInput(jobspec.CheckSettings(env, f.Torch))
 }
 
 // marginBytes is the asked margin; -1 where none is asked.
@@ -106,7 +114,7 @@ func (f *Question) marginBytes() (proto.Bytes, error) {
 // Values is the question as the API takes it.
 func (f *Question) Values() url.Values {
 	q := url.Values{}
-	for name, value := range map[string]string{"gpu": f.GPU, "driver": f.Driver, "workload": f.Workload, "card_memory": f.CardMemory, "origin": f.Origin,
+	for name, value := range map[string]string{"gpu": f.GPU, "driver": f.Driver, "workload": f.Workload, "card_memory": f.CardMemory, "origin": f.Origin, "torch": f.Torch,
 		"quota_kind": cmp.Or(f.Kind, string(proto.QuotaAllocator)), "risk": strconv.FormatFloat(f.Risk, 'g', -1, 64)} {
 		if value != "" {
 			q.Set(name, value)
