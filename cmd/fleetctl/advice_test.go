@@ -54,7 +54,7 @@ func TestQuotaAdvice(t *testing.T) {
 		"recommend --seq-len 100 --gpu 4060":                                                                       `fits cards of 12 GB`,
 		"recommend --seq-len 384 --format slurm --gpu 5090":                                                        `\nexport PYTORCH_ALLOC_CONF=per_process`,
 		"recommend --seq-len 300 --format env --gpu 4090 --card-memory 20GiB":                                      `WARNING: .* whole RTX 4090`,
-		"recommend --seq-len 300 --format env --gpu T4" + expandable:                                               `instead: PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True fleetctl run`,
+		"recommend --seq-len 300 --format env --gpu T4" + expandable:                                               `instead: fleetctl run --cap \d+MiB --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True --`,
 		"recommend --seq-len 300 --format env --torch 1.13" + expandable:                                           `^fleetctl: .*needs torch 2.1 or later`,
 		"recommend --seq-len 400 --batch 8 --gpu 5080":                                                             `MiB with batch 2,`,
 		"recommend --seq-len 2600 --gpu 5090":                                                                      `with the remedy, the job fits cards of 80 GB`,

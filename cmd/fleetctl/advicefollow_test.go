@@ -19,7 +19,7 @@ func TestRunLineUnsetsSettingsThatItsCapDoesNotCover(t *testing.T) {
 			for args, want := range map[string]string{
 				job:                                    "env -u " + name + " fleetctl run",
 				"max-batch --seq-len 700 --gpu 5090":   "env -u " + name + " fleetctl run",
-				job + " --env " + name + "=" + setting: allocator.EnvConf + "=" + setting + " fleetctl run",
+				job + " --env " + name + "=" + setting: `fleetctl run --cap \d+MiB --env ` + allocator.EnvConf + "=" + setting,
 			} {
 				if got := askQuota(t, args); !regexp.MustCompile(`\nrun +` + want).MatchString(got) {
 					t.Errorf("%s: want %s, got\n%s", args, want, got)

@@ -85,3 +85,28 @@ func TestRunWarnsWhenTheCapIsLost(t *testing.T) {
 		t.Error(errs)
 	}
 }
+
+func TestRunWarnsOfInheritedAllocatorSettings(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	const rounding = "roundup_power2_divisions:4"
+	for _, c := range []struct {
+		name, value, flags string
+		warns              bool
+	}{
+		{"PYTORCH_CUDA_ALLOC_CONF", rounding, "", true},
+		{"PYTORCH_ALLOC_CONF", rounding, "", true},
+		{"PYTORCH_ALLOC_CONF", rounding, "--env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True", true},
+		{"PYTORCH_CUDA_ALLOC_CONF", "backend:cudaMallocAsync", "", true},
+		{"PYTORCH_CUDA_ALLOC_CONF", rounding, "--env PYTORCH_CUDA_ALLOC_CONF=" + rounding, false},
+		{"PYTORCH_ALLOC_CONF", rounding, "--env PYTORCH_CUDA_ALLOC_CONF=" + rounding, false},
+		{"PYTORCH_ALLOC_CONF", "per_process_memory_fraction:0.5", "", false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Setenv(c.name, c.value)
+			out, errs, code := fleetctl(t, strings.Fields("run --cap 1GiB "+c.flags+" -- printenv "+c.name)...)
+			if code != 0 || out != c.value+"\n" || strings.Contains(errs, "inherits "+c.name) != c.warns {
+				t.Errorf("%+v: exit %d\n%s%s", c, code, out, errs)
+			}
+		})
+	}
+}

@@ -132,12 +132,21 @@ func envForAnyTorch(r quota.Recommendation) map[string]string {
 // runWithCap returns the command that starts the answer's job under a cap. The cap holds
 // only with the answer's variables.
 func runWithCap(r quota.Recommendation, limit proto.Bytes) string {
-	var text strings.Builder
-	env := envForAnyTorch(r)
+	return FormatRun(limit, envForAnyTorch(r), "python", "job.py")
+}
+
+// FormatRun returns the shell line that starts a command under a cap, with the variables
+// that the cap was computed for.
+func FormatRun(limit proto.Bytes, env map[string]string, command ...string) string {
+	words := []string{"fleetctl", "run", "--cap", fmt.Sprintf("%dMiB", wholeMiBUp(limit))}
 	for _, name := range slices.Sorted(maps.Keys(env)) {
-		fmt.Fprintf(&text, "%s=%s ", QuoteShell(name), QuoteShell(env[name]))
+		words = append(words, "--env", name+"="+env[name])
 	}
-	return fmt.Sprintf("%sfleetctl run --cap %dMiB -- python job.py", text.String(), wholeMiBUp(limit))
+	words = slices.Concat(words, []string{"--"}, command)
+	for i, word := range words {
+		words[i] = QuoteShell(word)
+	}
+	return strings.Join(words, " ")
 }
 
 // RunCommand returns the command that starts a job with the answer's cap and variables;

@@ -1,8 +1,6 @@
 package measure
 
 import (
-	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -10,7 +8,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/jobspec"
 	"github.com/oomfleet/oomfleet/internal/recording"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 // needsWarmRun reports whether the only run so far filled torch.compile's cache, which
@@ -39,11 +36,8 @@ func (s screen) writeNextStep() {
 	case s.needsWarmRun():
 		s.writeLine("next", "fleetctl measure -- "+quoteCommand(s.job.Command...))
 	default:
-		r, line := s.Recommend(s.card), ""
-		for _, name := range slices.Sorted(maps.Keys(r.Env)) {
-			line += name + "=" + jobspec.QuoteShell(r.Env[name]) + " "
-		}
-		s.writeLine("next", fmt.Sprintf("%sfleetctl run --cap %dMiB -- %s", line, r.AllocatorCap/proto.MiB, quoteCommand(s.job.Command...)))
+		r := s.Recommend(s.card)
+		s.writeLine("next", jobspec.FormatRun(r.AllocatorCap, r.Env, s.job.Command...))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -64,7 +65,9 @@ func (a *app) runJob(c *cobra.Command, f *runFlags, command []string) error {
 	case f.question.Kind != "" && f.question.Kind != string(proto.QuotaAllocator):
 		err = exitcode.Usagef("--kind must be allocator: run sets no other limit")
 	case limit > 0:
-		err = f.question.Check(false, false)
+		if err = f.question.Check(false, false); err == nil {
+			a.warnOfInheritedSettings(f.question.Env)
+		}
 	default:
 		limit, err = a.askCap(c.Context(), f)
 	}
@@ -76,13 +79,39 @@ func (a *app) runJob(c *cobra.Command, f *runFlags, command []string) error {
 	return withExitCode(measure.RunCapped(job, limit))
 }
 
+// findInheritedSettings returns this shell's allocator variables, except those that the
+// given KEY=VALUE pairs replace.
+func findInheritedSettings(given []string) map[string]string {
+	inherited := map[string]string{}
+	for _, name := range []string{allocator.EnvConf, allocator.EnvConfNew} {
+		if value := os.Getenv(name); value != "" && !slices.ContainsFunc(given, func(pair string) bool { return strings.HasPrefix(pair, name+"=") }) {
+			inherited[name] = value
+		}
+	}
+	return inherited
+}
+
+// warnOfInheritedSettings warns of settings that change how much memory the job needs. A
+// cap is often computed in another shell than the one that starts the job.
+func (a *app) warnOfInheritedSettings(given []string) {
+	inherited := findInheritedSettings(given)
+	for _, name := range slices.Sorted(maps.Keys(inherited)) {
+		if slices.Contains(given, allocator.EnvConf+"="+inherited[name]) { // printed lines use this name for both
+			continue
+		}
+		settings, err := allocator.SettingsFromEnv(map[string]string{name: inherited[name]})
+		if settings.Fraction = 0; err != nil || settings != (allocator.Settings{}) {
+			fmt.Fprintf(a.Err, "fleetctl: warning: the job inherits %s=%s, which changes how much memory it needs: unset it, or pass it with --env if the cap was computed with it\n",
+				name, cli.OneLine(inherited[name]))
+		}
+	}
+}
+
 // askCap asks for the cap of the job as it will run here, and says what that assumes.
 func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 	q := &f.question
-	for _, name := range []string{allocator.EnvConf, allocator.EnvConfNew} { // the job inherits them
-		if value := os.Getenv(name); value != "" && !slices.ContainsFunc(q.Env, func(pair string) bool { return strings.HasPrefix(pair, name+"=") }) {
-			q.Env = append(q.Env, name+"="+value)
-		}
+	for name, value := range findInheritedSettings(q.Env) {
+		q.Env = append(q.Env, name+"="+value)
 	}
 	if err := f.inputs.Read(a.App, q); err != nil {
 		return 0, err

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -14,7 +13,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/measure"
 	"github.com/oomfleet/oomfleet/internal/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/vary"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 // varyScreen is the answer of measure --vary, as a screen or as JSON.
@@ -125,16 +123,7 @@ func (s varyScreen) suggestNext() string {
 	if s.Largest == 0 {
 		return "fleetctl trace top " + jobspec.QuoteShell(s.Runs[0].Trace)
 	}
-	line := fmt.Sprintf("fleetctl run --cap %dMiB --", s.AllocatorCap/proto.MiB)
-	for _, name := range []string{allocator.EnvConf, "PYTORCH_ALLOC_CONF"} {
-		if value := os.Getenv(name); value != "" {
-			line = name + "=" + jobspec.QuoteShell(value) + " " + line
-		}
-	}
-	for _, word := range s.variable.Fill(s.job.Command, s.Largest) {
-		line += " " + jobspec.QuoteShell(word)
-	}
-	return line
+	return jobspec.FormatRun(s.AllocatorCap, findInheritedSettings(nil), s.variable.Fill(s.job.Command, s.Largest)...)
 }
 
 func (s varyScreen) writeCards(w io.Writer) error {
