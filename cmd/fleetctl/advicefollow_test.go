@@ -76,3 +76,10 @@ func TestRemediesSuitTheJobsTorch(t *testing.T) {
 	}
 	checkAnswer(t, job+" --torch latest", "", 2, "not a version of torch", "reserve")
 }
+
+// Pasted below a line that ends in .cuda(), the same Python needs 3 GiB more.
+func TestHalvingIsSaidToComeBeforeTheGPU(t *testing.T) {
+	const job = "quota recommend --server none --gpu 4080 --seq-len 320"
+	checkAnswer(t, job, "", 0, "(halved before .cuda())", "in place of")
+	checkAnswer(t, job+" --param stem=float32", "", 0, "in place of your .cuda(): model.esm.half(); model.cuda()", "halved before")
+}

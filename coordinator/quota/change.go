@@ -108,7 +108,9 @@ func halveBatches(j Job) (out []change) {
 func (a Adviser) listRemedies(j Job, asked Asked) (single, combined [][]change) {
 	var free, chunks, last []change
 	if loadModeOf(asked) > 0 {
-		free = append(free, a.switchLoading(j, loadModes()[0], asked))
+		halve := a.switchLoading(j, loadModes()[0], asked)
+		halve.python = "in place of your .cuda(): " + halve.python // below it, the model would be halved on the GPU
+		free = append(free, halve)
 	}
 	if j.Loop.MaxTokens > 0 {
 		last = append(last, change{"one input at a time", "", "--max-tokens-per-batch 0 --order shortest-first", func(j *Job) { j.Loop.MaxTokens, j.Loop.Order = 0, ShortestFirst }})

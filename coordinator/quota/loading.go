@@ -23,7 +23,7 @@ type loadMode struct {
 // loadModes returns them, the smallest first.
 func loadModes() []loadMode {
 	return []loadMode{
-		{Loading{"a 16-bit language model", "model.esm.half(); model.cuda()"}, "16 bits", "float16", "cpu"},
+		{Loading{"a 16-bit language model (halved before .cuda())", "model.esm.half(); model.cuda()"}, "16 bits", "float16", "cpu"},
 		{Loading{"a language model halved on the GPU", "model.cuda(); model.esm.half()"}, "halving on the GPU", "float16", "gpu"},
 		{Loading{"a float32 language model", "from_pretrained(...).cuda()"}, "float32", "float32", "cpu"},
 	}
