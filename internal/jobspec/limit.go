@@ -40,7 +40,7 @@ func (b *builder) setLimit() (err error) {
 		b.addNote("the MPS control daemon enforces this for its clients; without the daemon it does nothing")
 	case b.o.Card.Usable == 0 && b.r.Carried && b.r.CardName == "":
 		b.addNote("NO CAP IS SET: PyTorch takes it as a fraction of one card, so name yours with --gpu or --card-memory,")
-		b.addNote("or start the job with: %s", runWithCap(b.r, b.r.Quota))
+		b.addNote("or, on %s (other cards need a larger cap), start the job with: %s", b.r.GPU, runWithCap(b.r, b.r.Quota))
 	default:
 		err = b.setFraction(vars)
 	}
@@ -88,7 +88,7 @@ func (b *builder) setFraction(vars map[string]string) error {
 		vars[allocator.EnvConfNew] = vars[name] // versions of torch disagree on which one wins
 	}
 	b.addNote("the fraction is for %s only, and torch before 2.10 %s;", card, older)
-	b.addNote("with any card and torch, use instead: %s", runWithCap(b.r, b.r.Quota))
+	b.addNote("with any torch, use instead: %s", runWithCap(b.r, b.r.Quota))
 	return nil
 }
 
