@@ -41,7 +41,7 @@ func TestPlan(t *testing.T) {
 }
 
 func TestSmallCardIsToldWhatElseToDo(t *testing.T) {
-	for line, want := range map[string]string{"max-seq-len --gpu=3060": "fleetctl plan FILE", "max-seq-len --gpu=4060": "cards of 12 GB",
+	for line, want := range map[string]string{"max-seq-len --gpu=3060": "fleetctl plan FILE", "max-seq-len --gpu=4060": "cards of 10 GB",
 		"max-batch --gpu=3060 --seq-len=800": "cards of 16 GB (T4) and more with --chunk-size 64"} {
 		if out, errs, _ := fleetctl(t, strings.Fields("quota --server=none "+line)...); !strings.Contains(out+errs, want) {
 			t.Errorf("%s: no %q in\n%s%s", line, want, out, errs)

@@ -98,12 +98,15 @@ func leastOfEachSize() []Card {
 	return slices.CompactFunc(All(), func(a, b Card) bool { return a.GB == b.GB })
 }
 
-// DescribeFit says which sizes of card hold a reserve.
+// DescribeFit names the smallest size of card that holds a reserve, and the usual sizes
+// that do not.
 func DescribeFit(reserve proto.Bytes) string {
 	var small []string
-	for _, c := range Common() {
+	for _, c := range leastOfEachSize() {
 		if c.Usable < reserve {
-			small = append(small, fmt.Sprintf("%d GB", c.GB))
+			if slices.Contains(Common(), c) {
+				small = append(small, fmt.Sprintf("%d GB", c.GB))
+			}
 			continue
 		}
 		text := fmt.Sprintf("cards of %d GB (%s) and more", c.GB, c.Name)
@@ -112,5 +115,5 @@ func DescribeFit(reserve proto.Bytes) string {
 		}
 		return text
 	}
-	return "none of the usual cards"
+	return "none of the known cards"
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/jobspec"
+	"github.com/oomfleet/oomfleet/internal/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -168,6 +169,12 @@ func (s *screen) suggestLargerCard() string {
 	return "with the remedy, the job fits " + changed.DescribeFittingCards()
 }
 
+// mayFitShorter is false if the model's weights alone are too large for the card.
+func (s *screen) mayFitShorter() bool {
+	model, err := workloads.Open(s.r.Workload, nil) // the defaults load the least
+	return err != nil || !s.r.Carried || model.Weights()+model.Outside() < s.r.CardTotal
+}
+
 // listUncoveredSettings names this shell's allocator variables that differ from the answer's.
 func listUncoveredSettings(r api.Recommendation) []string {
 	return slices.DeleteFunc([]string{allocator.EnvConf, allocator.EnvConfNew}, func(name string) bool {
@@ -208,8 +215,10 @@ func (s *screen) finish() error {
 		}
 	case s.r.OverCard() && s.q.suggestPlan() != "":
 		s.Row("next", s.q.suggestPlan())
-	case s.r.OverCard():
+	case s.r.OverCard() && s.mayFitShorter():
 		s.Field("next", s.suggestLargerCard()+"; quota max-seq-len says whether a shorter input fits this card")
+	case s.r.OverCard():
+		s.Field("next", s.suggestLargerCard()+"; on this card, not even the model's weights fit")
 	}
 	if err := s.Flush(); err != nil || !s.q.explain {
 		return err
