@@ -83,3 +83,24 @@ func TestHalvingIsSaidToComeBeforeTheGPU(t *testing.T) {
 	checkAnswer(t, job, "", 0, "(halved before .cuda())", "in place of")
 	checkAnswer(t, job+" --param stem=float32", "", 0, "in place of your .cuda(): model.esm.half(); model.cuda()", "halved before")
 }
+
+// Without an emptied cache, a loop over 37 proteins of 210 residues at a time needs 7 GiB more.
+func TestLargestBatchSaysHowToLoop(t *testing.T) {
+	for _, job := range []string{"--gpu 5090 --seq-len 210", "--gpu 4090 --seq-len 333"} {
+		first := askQuota(t, "max-batch "+job)
+		found := regexp.MustCompile(`(?s)largest batch +(\d+).*one batch per process.*in a loop +use a cap of (\d+ MiB), .*empty_cache`).FindStringSubmatch(first)
+		if found == nil {
+			t.Fatal(first)
+		}
+		if then := askQuota(t, "recommend --empty-cache "+job+" --batch "+found[1]); !regexp.MustCompile(`(?s)\ncap +` + found[2] + `.*fits +yes`).MatchString(then) {
+			t.Errorf("%s\nleads to\n%s", first, then)
+		}
+	}
+	// One batch of 7 just fits this amount, but a loop needs a little more.
+	checkAnswer(t, "quota max-batch --server none --gpu 4090 --seq-len 333 --quota 22300MiB", "", 0, "in a loop this batch size does not fit", "use a cap")
+}
+
+func TestRunNamesTheBuiltInDataForADriverThatTheFleetLacks(t *testing.T) {
+	serveWorld(t, "../../agent/sim/traces")
+	checkAnswer(t, "run --gpu 5090 --seq-len 455 --driver 575.57.08 -- true", "", 2, "--server none", "assumes")
+}

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/builtin"
 	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
@@ -64,6 +66,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	if a.JSON {
 		return cli.WriteJSON(a.Out, r)
 	}
+	q.AddBuiltInLargest(ctx, values, call, &r)
 	s := newScreen(a.Out, q, r.At)
 	if r.Next == nil {
 		s.Row("largest "+axis, fmt.Sprintf("%d, the largest that the data covers; %s are left, so a larger one may fit", r.Value, r.Quota-r.At.Quota))
@@ -82,9 +85,36 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	if r.Next != nil && q.explain {
 		s.Row("too large", fmt.Sprintf("length %d at batch %d needs %s", r.Next.SeqLen, r.Next.Batch, cli.MiB(r.Next.Quota)))
 	}
-	s.addRemedies("for more")
+	s.addRemedies("for more", quota.Alternative.Describe)
+	if ofBatch {
+		s.loopCap = a.describeLoopCap(ctx, q, r)
+	}
 	if !ofBatch && limit == 0 && r.At.Workload == "esmfold" && len(q.Env) == 0 && len(r.At.Advice.Remedies) > 0 && q.ChunkSize == 0 {
 		s.Row(" ", "fleetctl plan FILE combines such savings, and folds the longest proteins that the card can hold")
 	}
 	return s.finish()
+}
+
+// describeLoopCap says how to run many batches of the largest size in one process, which
+// is what most people want that size for. It is empty if the data cannot tell.
+func (a *app) describeLoopCap(ctx context.Context, q *request, largest api.Largest) string {
+	open := func() (*api.Client, error) { return a.QuotaClient(ctx) }
+	if largest.At.Carried {
+		open = builtin.Client
+	}
+	client, err := open()
+	if err != nil {
+		return ""
+	}
+	batches := quotaflags.Inputs{Lengths: quota.Lengths{largest.At.SeqLen}, Loop: quota.Loop{EmptyCache: true}}
+	values := q.Values()
+	values.Set("batch", fmt.Sprint(largest.Value))
+	switch loop, err := batches.Ask(client, ctx, values); {
+	case err != nil || loop.AllocatorCap == 0:
+		return ""
+	case loop.Quota > largest.Quota:
+		return "this batch size does not fit; check a smaller one with quota recommend --empty-cache"
+	default:
+		return fmt.Sprintf("use a cap of %s, and after each batch: del output; torch.cuda.empty_cache()", cli.MiB(loop.AllocatorCap))
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/internal/jobspec"
@@ -47,6 +48,7 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 	if a.JSON {
 		return cli.WriteJSON(a.Out, r)
 	}
+	q.AddBuiltInRemedy(ctx, &q.inputs, &r.At)
 	s := newScreen(a.Out, q, r.At)
 	s.Row("replicas", fmt.Sprint(r.Replicas))
 	card := fmt.Sprintf("%s; %d MiB are left over", s.r.DescribeCard(), r.Left/proto.MiB)
@@ -56,6 +58,11 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 	s.Field("on", card)
 	s.Field("each", jobspec.DescribeJob(r.At))
 	s.addAmounts()
-	s.addRemedies("to save")
+	s.addRemedies("to save", func(remedy quota.Alternative) string {
+		if more := int((r.Card - r.Taken) / max(1, remedy.Card)); remedy.Card > 0 && more > r.Replicas {
+			return fmt.Sprintf("%d replicas of %s", more, remedy.Describe())
+		}
+		return describeSaving(remedy)
+	})
 	return s.finish()
 }

@@ -23,6 +23,8 @@ type screen struct {
 	q       *request
 	r       api.Recommendation
 	tooLong string
+	// loopCap says what a loop over the answer's batches needs.
+	loopCap string
 }
 
 func newScreen(w io.Writer, q *request, r api.Recommendation) *screen {
@@ -46,12 +48,11 @@ func (s *screen) writeRecommendation() error {
 	if s.tooLong != "" {
 		s.Field("too long", s.tooLong)
 	}
-	label := "to save"
-	if s.r.OverCard() {
-		label = "remedy"
-	}
-	if s.tooLong == "" || s.r.Advice.HasFittingRemedy() {
-		s.addRemedies(label)
+	switch {
+	case !s.r.OverCard():
+		s.addRemedies("to save", describeSaving)
+	case s.tooLong == "" || s.r.Advice.HasFittingRemedy():
+		s.addRemedies("remedy", quota.Alternative.Describe)
 	}
 	return s.finish()
 }
@@ -100,10 +101,13 @@ func describeFit(r api.Recommendation) string {
 // lineWidth is the room beside a label.
 const lineWidth = 108
 
+// describeSaving makes clear that a remedy's amount is the new reserve, not what it saves.
+func describeSaving(remedy quota.Alternative) string { return "reserve only " + remedy.Describe() }
+
 // addRemedies adds a row for each remedy. Flags and code are never wrapped.
-func (s *screen) addRemedies(label string) {
+func (s *screen) addRemedies(label string, describe func(quota.Alternative) string) {
 	for _, remedy := range s.r.Advice.Remedies {
-		line, flags := remedy.Describe(), "("+remedy.Flags+")"
+		line, flags := describe(remedy), "("+remedy.Flags+")"
 		if remedy.Python != "" {
 			flags += ":"
 		}
@@ -123,6 +127,9 @@ func (s *screen) addRemedies(label string) {
 
 func (s *screen) addAssumptions() {
 	r, inputs := s.r, "one input per process (for many: quota recommend --lengths FILE, or --seq-len FROM..TO)"
+	if r.Batch > 1 && r.Workload != workloads.ESMFold2 { // whose batch is the samples of one input
+		inputs = fmt.Sprintf("one batch per process (for many: quota recommend --lengths FILE --batch %d)", r.Batch)
+	}
 	if r.Stream != nil {
 		if inputs = r.Stream.Assumption(); r.Stream.LoopStyle == (quota.LoopStyle{}) && r.Workload == "esmfold" {
 			inputs += "; for esm-fold's batches add --max-tokens-per-batch 1024"
@@ -134,6 +141,9 @@ func (s *screen) addAssumptions() {
 	}
 	if settings, _ := allocator.SettingsFromEnv(proto.Cell{Env: r.Env}.AllocatorEnv()); settings.Expandable && r.Carried && s.q.Torch == "" {
 		s.Row(" ", "torch 2.1 or later, for expandable segments")
+	}
+	if s.loopCap != "" {
+		s.Field("in a loop", s.loopCap)
 	}
 	label := "otherwise"
 	for _, other := range r.Advice.OtherLoadings {

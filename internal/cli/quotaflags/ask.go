@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -48,7 +49,7 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (an
 		q.Del("card_memory")
 		q.Del("torch")
 		return call(client, ctx, q)
-	case (p.Code == string(quota.NotCovered) || p.Code == string(quota.OutsideDomain)) && !q.Has("origin") && !a.UsesBuiltIn(ctx):
+	case slices.Contains([]quota.Code{quota.NotCovered, quota.OutsideDomain, quota.UnknownDriver}, quota.Code(p.Code)) && !q.Has("origin") && !a.UsesBuiltIn(ctx):
 		if client, errOpen := builtin.Client(); errOpen == nil {
 			other, errOther := call(client, ctx, q)
 			if errOther == nil && !a.NamesServer() && !asksForFleetDrivers(q, p) {
@@ -74,7 +75,7 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (an
 func asksForFleetDrivers(q url.Values, refusal *api.Problem) bool {
 	driver := q.Get("driver")
 	return driver == quota.AllDrivers || strings.Contains(driver, ",") ||
-		driver != "" && (q.Get("gpu") == "" || refusal.Code == string(quota.OutsideDomain))
+		driver != "" && (q.Get("gpu") == "" || refusal.Code != string(quota.NotCovered))
 }
 
 // UseLocalCard names this machine's first visible GPU and its driver, unless the question

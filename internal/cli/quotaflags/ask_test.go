@@ -17,6 +17,7 @@ func TestBuiltInDataDoesNotAnswerForFleetDrivers(t *testing.T) {
 		{"", "", quota.OutsideDomain, false},
 		{"T4", "590.1", quota.NotCovered, false},
 		{"H200", "590.1", quota.OutsideDomain, true},
+		{"H200", "590.1", quota.UnknownDriver, true},
 		{"", "590.1", quota.NotCovered, true},
 		{"H200", "all", quota.NotCovered, true},
 		{"H200", "580.1,590.1", quota.NotCovered, true},
