@@ -154,7 +154,9 @@ func (d *draft) newTrials(inputs []allocator.SeriesInput, alone Recommendation) 
 
 // held is a quota under which all orders pass, and what they do there together.
 type held struct {
-	quota           proto.Bytes
+	quota proto.Bytes
+	// results is what kept results add to the peak of allocated memory, which no order exceeds.
+	results         proto.Bytes
 	inputs, flushes int
 }
 
@@ -188,10 +190,21 @@ func (t *trials) hold(from proto.Bytes) held {
 	default:
 		h = t.raised(from)
 	}
+	h.results = t.measureResults()
 	if t.err == nil {
 		t.kept.Put(t.streamKey, h, 0, cache.Limit{Values: maxStreamAnswers})
 	}
 	return h
+}
+
+// measureResults returns what the results before the last one add to the peak of
+// allocated memory, with the largest inputs in a row.
+func (t *trials) measureResults() proto.Bytes {
+	if t.keep <= 1 {
+		return 0
+	}
+	all := t.replay(t.orders[0], mostBytes)
+	return proto.Bytes(all.PeakAllocated - t.replay(trial{t.orders[0].inputs, 1}, mostBytes).PeakAllocated)
 }
 
 // raised goes round the orders until all have passed in a row. A higher quota moves

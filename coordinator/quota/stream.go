@@ -119,10 +119,11 @@ func (d *draft) fromStream(inputs []allocator.SeriesInput) error {
 		return err
 	}
 	t := d.newTrials(inputs, alone)
-	d.Survive = t.hold(alone.Survive).quota
+	least := t.hold(alone.Survive)
+	d.Survive = least.quota
 	d.margins()
-	if more := ((d.Survive - alone.Survive) / 2).RoundUp(d.Step); d.q.Margin == nil && more > 0 {
-		d.widen(more, "an allowance for input orders that were not replayed (half of what the job needs beyond its largest input)")
+	if more := ((d.Survive - alone.Survive - least.results) / 2).RoundUp(d.Step); d.q.Margin == nil && more > 0 {
+		d.widen(more, "an allowance for input orders that were not replayed (half of what fragmentation adds to the largest input's need)")
 		d.Quota += more
 	}
 	if alone.Quota > d.Quota {
