@@ -29,8 +29,13 @@ type SubjectQuery struct {
 	Risk       float64  `query:"risk" minimum:"0.0001" maximum:"0.5" default:"0.01" doc:"how probable an out-of-memory may be where the answer is a fit's bound"`
 	Margin     int64    `query:"margin_bytes" minimum:"-1" default:"-1" doc:"what to ask for above the boundary; -1 is 1 % and what the evidence leaves open, 0 the bare boundary"`
 	CardMemory string   `query:"card_memory" doc:"the job's card, where gpu does not name it: a name, or 32GB for a card sold as 32 GB; GiB, MiB and bytes are exact"`
-	Advice     bool     `query:"advice" doc:"add remedies and the other ways of loading the model; takes longer"`
-	Torch      string   `query:"torch" pattern:"^\\d+\\.\\d+" doc:"the job's version of PyTorch, like 1.12; remedies that it lacks are left out"`
+	AdviceQuery
+}
+
+// AdviceQuery asks for alternatives to a job. It is exported for huma too.
+type AdviceQuery struct {
+	Advice bool   `query:"advice" doc:"add remedies and the other ways of loading the model; takes longer"`
+	Torch  string `query:"torch" pattern:"^\\d+\\.\\d+" doc:"the job's version of PyTorch, like 1.12; remedies that it lacks are left out"`
 }
 
 // PointQuery is a question for one length and batch.
