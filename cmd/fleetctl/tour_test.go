@@ -24,13 +24,20 @@ func TestTour(t *testing.T) {
 	(&shell{files: map[string]string{}, dir: t.TempDir()}).play(t, blocks)
 }
 
-// startDemo returns the address of the demo's fleet once its matrix has settled.
-func startDemo(t *testing.T) string {
+// buildFleetctl must be called in the repository's root.
+func buildFleetctl(t *testing.T) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "fleetctl")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "./cmd/fleetctl").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	return binary
+}
+
+// startDemo returns the address of the demo's fleet once its matrix has settled.
+func startDemo(t *testing.T) string {
+	t.Helper()
+	binary := buildFleetctl(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	demo := exec.CommandContext(ctx, binary, "dev", "--submit", "deploy/examples/esmfold-small.yaml", "--stay")
