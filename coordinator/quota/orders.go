@@ -123,6 +123,7 @@ type streamKey struct {
 	settings           allocator.Settings
 	kind               allocator.LimitKind
 	overhead, from     proto.Bytes
+	scripts            scripts
 }
 
 // newTrials prepares the replays of the draft's inputs, given the answer for the largest alone.

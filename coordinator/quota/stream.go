@@ -131,8 +131,12 @@ func (d *draft) fromStream(inputs []allocator.SeriesInput) error {
 		d.Quota = alone.Quota
 	}
 	d.coverSmallerInputs(inputs, alone)
+	d.addNearBatches(t)
 	held := t.hold(d.Quota)
 	if held.quota > d.Quota {
+		if d.q.Margin == nil { // not at the very edge of that order
+			held = t.hold((held.quota + held.quota/scriptShare).RoundUp(d.Step))
+		}
 		d.widen(held.quota-d.Quota, fmt.Sprintf("one order runs out of memory at %s", d.Quota))
 		d.Quota = held.quota
 	}

@@ -23,18 +23,23 @@ type wholeJob struct {
 	lengths  []int
 }
 
-func (j wholeJob) ask(t *testing.T) quota.Recommendation {
+func builtIn(t *testing.T) quota.Adviser {
 	t.Helper()
 	view, err := measured.Open(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return quota.Adviser{View: view, Carried: true, Index: &quota.Index{}}
+}
+
+func (j wholeJob) ask(t *testing.T) quota.Recommendation {
+	t.Helper()
 	j.question.Workload, j.question.Batch, j.question.Kind = workloads.ESMFold, 1, proto.QuotaAllocator
 	j.loop.Counts = map[int]int{}
 	for _, length := range j.lengths {
 		j.loop.Counts[length]++
 	}
-	r, err := quota.Adviser{View: view, Carried: true, Index: &quota.Index{}}.ForLoop(j.question, slices.Sorted(maps.Keys(j.loop.Counts)), j.loop)
+	r, err := builtIn(t).ForLoop(j.question, slices.Sorted(maps.Keys(j.loop.Counts)), j.loop)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,5 +128,33 @@ func TestKeptResultsGetNoMarginForOtherOrders(t *testing.T) {
 	r := j.ask(t)
 	if r.AllocatorCap > r.Survive*104/100 || j.replay(t, r.AllocatorCap, 0).OOM {
 		t.Errorf("a cap of %s for a boundary of %s", r.AllocatorCap, r.Survive)
+	}
+}
+
+// In each job, the named batch needs more than the cap of the full batch of the longest length.
+func TestLoopsCoverSmallerBatchesThatNeedMore(t *testing.T) {
+	unhalved := map[string]string{"stem": "float32"}
+	for _, c := range []struct {
+		lengths      string
+		batch, chunk int
+		params       map[string]string
+		worst        allocator.SeriesInput
+	}{
+		{"170", 41, 0, nil, allocator.SeriesInput{SeqLen: 170, Batch: 40}},
+		{"133..157", 43, 0, unhalved, allocator.SeriesInput{SeqLen: 149, Batch: 43}},
+		{"320,326..333", 21, 64, nil, allocator.SeriesInput{SeqLen: 320, Batch: 21}},
+	} {
+		lengths, _ := quota.ParseLengths(c.lengths)
+		q := quota.Question{Subject: quota.Subject{Workload: workloads.ESMFold, Params: c.params, ChunkSize: c.chunk}, Batch: c.batch, Kind: proto.QuotaAllocator}
+		r, err := builtIn(t).ForLoop(q, lengths, quota.Loop{EmptyCache: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		model, _ := workloads.Open(workloads.ESMFold, c.params)
+		series := model.WithDefaultRecycles().WithPadding().Family().Series(c.batch, c.chunk)
+		got, err := series.ReplayInputs([]allocator.SeriesInput{{SeqLen: r.SeqLen, Batch: c.batch}, c.worst}, allocator.SeriesOptions{Limit: int64(r.AllocatorCap), EmptyCache: true})
+		if err != nil || got.OOM || r.AllocatorCap > r.Stream.Alone*115/100 {
+			t.Errorf("%+v: a cap of %s, out of memory: %t, %v", c, r.AllocatorCap, got.OOM, err)
+		}
 	}
 }

@@ -1,0 +1,88 @@
+package quota
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/workloads"
+)
+
+// With an emptied cache, a loop's cap lies close to what its largest batch needs alone. But
+// a batch that is a little shorter or smaller can fragment the cache so badly that it needs
+// a sixth more. The sampled orders would miss most of those, so each is replayed.
+
+const (
+	// mostBatchWork bounds those replays, counted in batches and their chunks.
+	mostBatchWork = 4096
+	// batchesPerTrial is small because the first batch of a process decides which
+	// segment the cuBLAS workspace keeps.
+	batchesPerTrial = 3
+)
+
+// listNearBatches returns the batches that may need more than the largest, the largest
+// first: the loop's own and, as the last batch of a job is seldom full, smaller ones of
+// its longest length.
+func listNearBatches(inputs []allocator.SeriesInput, chunk int, partial bool) []allocator.SeriesInput {
+	largest, near := slices.MaxFunc(inputs, bySize(chunk)), slices.Clone(inputs)
+	pairs := func(in allocator.SeriesInput) int { return in.Batch * in.SeqLen * in.SeqLen }
+	for last := largest; partial && last.Batch > 2 && len(near) < len(inputs)+mostBatchWork; {
+		last.Batch--
+		if _, err := last.Family.Domain(last.SeqLen, last.Batch, chunk); err == nil {
+			near = append(near, last)
+		}
+	}
+	near = slices.DeleteFunc(near, func(in allocator.SeriesInput) bool { return pairs(in) < pairs(largest)*7/10 })
+	slices.SortStableFunc(near, bySize(chunk))
+	slices.Reverse(near)
+	return slices.Compact(near)
+}
+
+// listScriptFamilies returns the memory models of the scripts that a built-in answer must
+// cover. For a fleet it returns one nil, which stands for each input's own model.
+func (d *draft) listScriptFamilies() []*allocator.Family {
+	m := d.scope.model
+	if m == nil || m.Workload != workloads.ESMFold {
+		return []*allocator.Family{nil}
+	}
+	if m = m.WithPadding(); d.q.Params["recycles"] == "" {
+		m = m.WithDefaultRecycles()
+	}
+	if d.findTarget().borrowed {
+		return []*allocator.Family{m.Family(), m.WithSmallWorkspace().Family()}
+	}
+	return []*allocator.Family{m.Family()}
+}
+
+// addNearBatches adds trials for a loop over batches that empties its cache.
+func (d *draft) addNearBatches(t *trials) {
+	if t.keep > 0 || t.draws == 0 || t.settings.Expandable || !slices.ContainsFunc(t.all, func(in allocator.SeriesInput) bool { return in.Batch > 1 }) {
+		return
+	}
+	near, families := listNearBatches(t.all, t.chunk, t.style.MaxTokens == 0), d.listScriptFamilies()
+	work := 0
+	for batches := range slices.Chunk(near, batchesPerTrial) {
+		for _, family := range families {
+			next := trial{inputs: slices.Clone(batches)}
+			for i, in := range next.inputs {
+				if work++; t.chunk > 0 {
+					work += in.SeqLen * in.Batch / t.chunk
+				}
+				if family != nil {
+					next.inputs[i].Family = family
+				}
+			}
+			t.orders = append(t.orders, next)
+		}
+		if work > mostBatchWork {
+			d.note("only the largest of the job's batches were replayed one by one: a smaller one may need more, unless you use expandable segments")
+			break
+		}
+	}
+	t.scripts = scripts{len(families), d.q.Params["recycles"] == ""}
+}
+
+// scripts tells apart the trials that addNearBatches adds for the same inputs.
+type scripts struct {
+	families        int
+	defaultRecycles bool
+}
