@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/measured"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/proto"
@@ -34,17 +35,23 @@ type adviser struct {
 	slots    chan struct{}
 	slotWait time.Duration
 	streams  bool
+	builtIn  func() (quota.Adviser, error)
 }
 
 func newAdviser(s *server) *adviser {
 	slots := min(max(1, runtime.GOMAXPROCS(0)/2), maxReplays)
-	return &adviser{server: s, programs: programsOf(s.Sweeps), slots: make(chan struct{}, slots), slotWait: 20 * time.Second}
+	return &adviser{server: s, programs: programsOf(s.Sweeps), slots: make(chan struct{}, slots), slotWait: 20 * time.Second, builtIn: sync.OnceValues(openBuiltIn)}
+}
+
+func openBuiltIn() (quota.Adviser, error) {
+	view, err := measured.Open(nil)
+	return quota.Adviser{View: view, Carried: true, Index: &quota.Index{}}, err
 }
 
 // forStreams returns an adviser with slots of its own: a question about many inputs takes
 // seconds, and no other should wait for it.
 func (d *adviser) forStreams() *adviser {
-	return &adviser{server: d.server, programs: d.programs, slots: make(chan struct{}, max(1, cap(d.slots)/2)), slotWait: 4 * time.Second, streams: true}
+	return &adviser{server: d.server, programs: d.programs, slots: make(chan struct{}, max(1, cap(d.slots)/2)), slotWait: 4 * time.Second, streams: true, builtIn: d.builtIn}
 }
 
 func unavailable(message string) *Problem {
@@ -92,7 +99,8 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 	}()
 	view, at := d.look()
 	answer, err := ask(quota.Adviser{View: view, At: quota.Stamp(at), Library: d.library(ctx, abort, takeSlot), Index: &d.subjects, Now: time.Now(), Carried: builtin,
-		Agents: func() []proto.AgentInfo { return d.onlineAgents(ctx) },
+		BuiltIn: d.builtIn,
+		Agents:  func() []proto.AgentInfo { return d.onlineAgents(ctx) },
 		Stop: func() bool { // every replay asks this, and nothing else does
 			takeSlot()
 			return ctx.Err() != nil

@@ -78,8 +78,10 @@ func (a Advice) Hint() string {
 func (a Adviser) Answer(j Job) (Recommendation, error) {
 	r, err := a.recommendJob(j)
 	if err == nil && j.Advise {
-		j.Origin, a.forAlternative = r.Origin, true
-		r.Advice.OtherLoadings, r.Advice.Remedies = a.compareLoadings(j, r), a.findRemedies(j, r)
+		own := j
+		own.Origin, a.forAlternative = r.Origin, true
+		r.Advice.OtherLoadings, r.Advice.Remedies = a.compareLoadings(own, r), a.findRemedies(own, r)
+		a.borrowRemedy(j, &r)
 	}
 	return r, err
 }

@@ -44,6 +44,8 @@ type Adviser struct {
 	Stop func() bool
 	// Agents, when set, lists the online agents; see AllDrivers.
 	Agents func() []proto.AgentInfo
+	// BuiltIn, when set, returns the adviser of the built-in data, whose remedies a fleet borrows.
+	BuiltIn func() (Adviser, error)
 
 	// forAlternative is set while alternatives are answered, which need only the amounts.
 	forAlternative bool

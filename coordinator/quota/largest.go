@@ -26,23 +26,18 @@ func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err er
 	if err != nil {
 		asked = Asked{Subject: q.Subject, Origin: j.Origin}
 	}
-	try := func(least int, changes ...change) (Alternative, error) {
-		other, err := a.approachLargest(j.with(changes...).Question, limit, least)
-		at := j
-		at.SeqLen, at.Batch = other.At.SeqLen, other.At.Batch
-		alt := newRemedy(at, changes, other.At)
-		alt.Value, alt.Estimated = other.Value, a.Carried
-		return alt, err
-	}
+	try := a.tryChanges(j, limit)
 	single, combined := a.listRemedies(j, asked)
-	advice.Remedies = chooseRemedy(append(single, combined...), out.Value*11/10+1, try)
+	if advice.Remedies = chooseRemedy(append(single, combined...), out.leastGain(), try); advice.Remedies == nil {
+		advice.Remedies = a.borrowLarger(q, asked, limit, out)
+	}
 	if err != nil {
 		axis := "length"
 		if q.Batch == 0 {
 			axis = "batch"
 		}
 		for _, alt := range advice.Remedies {
-			err = refusef(NothingFits, "%v; the largest %s that fits is %s (%s)", err, axis, alt.Describe(), alt.Flags)
+			err = refusef(NothingFits, "%v; with a change, the largest %s is %s (%s)", err, axis, alt.Describe(), alt.Flags)
 		}
 		if advice.Remedies == nil {
 			err = refusef(NothingFits, "%v%s", err, a.suggestCard(j, asked))
@@ -60,6 +55,22 @@ func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err er
 		advice.OtherLoadings = a.compareLoadings(j, out.At)
 	}
 	return out, nil
+}
+
+// leastGain is the smallest value that is worth a remedy: over 10 % more.
+func (l Largest) leastGain() int { return l.Value*11/10 + 1 }
+
+// tryChanges returns a function for the largest value that fits a limit after some changes
+// to a job. That function may give up below the value least.
+func (a Adviser) tryChanges(j Job, limit proto.Bytes) func(least int, changes ...change) (Alternative, error) {
+	return func(least int, changes ...change) (Alternative, error) {
+		other, err := a.approachLargest(j.with(changes...).Question, limit, least)
+		at := j
+		at.SeqLen, at.Batch = other.At.SeqLen, other.At.Batch
+		alt := newRemedy(at, changes, other.At)
+		alt.Value, alt.Estimated = other.Value, a.Carried
+		return alt, err
+	}
 }
 
 // chooseRemedy returns the first remedy that reaches the value least, if there is one.

@@ -38,7 +38,6 @@ func (a Adviser) ReplicasOn(q Question, card proto.Bytes) (Replicas, error) {
 
 // CountReplicas is ReplicasOn for any job, on the card of its question.
 func (a Adviser) CountReplicas(j Job) (Replicas, error) {
-	j.Question = a.withOrigin(j.Question)
 	r, err := a.Answer(j)
 	if err != nil {
 		return Replicas{}, err
@@ -55,7 +54,7 @@ func (a Adviser) CountReplicas(j Job) (Replicas, error) {
 	if out.Each <= 0 || inner <= 0 {
 		return Replicas{}, refusef(NotCovered, "the stored size of one run is invalid (%d bytes): record the cell again", int64(out.Each))
 	}
-	s, err := a.scopeOf(j.Question)
+	s, err := a.scopeOf(a.withOrigin(j.Question))
 	if err != nil {
 		return Replicas{}, err
 	}

@@ -47,7 +47,8 @@ func TestLongestKnownIsNotToldAsLongestThatFits(t *testing.T) {
 	if got := fits(quotatest.Driver + "-synthetic"); strings.Count(got, " residues") != 1 || !strings.Contains(got, "built-in") || !strings.Contains(got, fmt.Sprintf(`data-value="%d"`, want.Value)) {
 		t.Errorf("a driver without a program, where %d were measured to fit:\n%s", want.Value, got)
 	}
-	if got := fits(quotatest.Driver); !strings.Contains(got, "The next length needs") || strings.Contains(got, "at least") || strings.Contains(got, "built-in") {
+	if got := fits(quotatest.Driver); !strings.Contains(got, "The next length needs") || strings.Contains(got, "at least") || strings.Contains(got, "built-in measurements") ||
+		!strings.Contains(got, "chunks of 128 (from the built-in data)") {
 		t.Errorf("a driver whose program fills the card:\n%s", got)
 	}
 }

@@ -134,7 +134,6 @@ func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 		values := q.Values()
 		values.Set("advice", "true")
 		advised, _ := quotaflags.Ask(ctx, a.App, values, f.inputs.Ask) // without it, the refusal names no remedy
-		q.AddBuiltInRemedy(ctx, &f.inputs, &advised)
 		return 0, exitcode.Usagef("the job was not started: it needs %s, and %s has %s%s. fleetctl quota recommend, with the same flags, says what to change in the script",
 			r.DescribeNeed(), card, cli.MiB(r.CardTotal), advised.Advice.Hint())
 	}

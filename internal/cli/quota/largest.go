@@ -66,7 +66,6 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	if a.JSON {
 		return cli.WriteJSON(a.Out, r)
 	}
-	q.AddBuiltInLargest(ctx, values, call, &r)
 	s := newScreen(a.Out, q, r.At)
 	if r.Next == nil {
 		s.Row("largest "+axis, fmt.Sprintf("%d, the largest that the data covers; %s are left, so a larger one may fit", r.Value, r.Quota-r.At.Quota))

@@ -107,9 +107,6 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 	if err != nil {
 		return a.explainRefusal(ctx, q, err)
 	}
-	if form.Format == formatTable || form.Format != formatJSON && r.OverCard() {
-		q.AddBuiltInRemedy(ctx, &q.inputs, &r)
-	}
 	switch form.Format {
 	case formatJSON:
 		return cli.WriteJSON(a.Out, r)

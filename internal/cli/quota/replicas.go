@@ -48,7 +48,6 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 	if a.JSON {
 		return cli.WriteJSON(a.Out, r)
 	}
-	q.AddBuiltInRemedy(ctx, &q.inputs, &r.At)
 	s := newScreen(a.Out, q, r.At)
 	s.Row("replicas", fmt.Sprint(r.Replicas))
 	card := fmt.Sprintf("%s; %d MiB are left over", s.r.DescribeCard(), r.Left/proto.MiB)
