@@ -134,6 +134,9 @@ func (q Question) settings() error {
 	if err := refuseSettings(err); err != nil {
 		return err
 	}
+	if err := CheckSettings(env, q.Torch); err != nil {
+		return refusef(BadQuestion, "%v", err)
+	}
 	for name, conf := range env {
 		if strings.Contains(strings.Join(strings.Fields(conf), ""), "per_process_memory_fraction") {
 			return refusef(BadQuestion, "env: %s sets per_process_memory_fraction, which is what the quota sets: leave it out", name)

@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -11,6 +12,17 @@ import (
 // that reads PYTORCH_ALLOC_CONF and has a key for a memory fraction.
 func BeforeTorch210(version string) bool {
 	return allocator.TorchBefore(version, 2, 10)
+}
+
+// CheckSettings refuses allocator settings that are newer than the job's version of torch,
+// under either name of the variable.
+func CheckSettings(vars map[string]string, torch string) error {
+	env := map[string]string{allocator.EnvConf: cmp.Or(vars[allocator.EnvConf], vars[allocator.EnvConfNew])}
+	_, errAny := allocator.ReadEnv(env, "") // settings that cannot be replayed may still have been measured
+	if _, err := allocator.ReadEnv(env, torch); err != nil && errAny == nil {
+		return err
+	}
+	return nil
 }
 
 // torch is the version of the scope's newest run; empty where none names one.

@@ -34,10 +34,13 @@ func CheckTorch(version string) error {
 // older versions ignore. With hook, recorder.CapHook will be on the job's PYTHONPATH and
 // caps every version.
 func Enforce(r quota.Recommendation, o Options, hook bool) (Spec, error) {
+	if r.QuotaKind != proto.QuotaAllocator {
+		return build(r, o)
+	}
 	torch := o.Torch
 	o.Torch = "2.10"
 	s, err := build(r, o)
-	if err != nil || r.QuotaKind != proto.QuotaAllocator {
+	if err != nil {
 		return s, err
 	}
 	vars := map[string]string{}

@@ -3,6 +3,7 @@ package jobspec
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -56,6 +57,24 @@ func TestEnforceTakesSettingsOfALaterTorch(t *testing.T) {
 	for _, torch := range []string{"", "2.12"} {
 		if _, err := Enforce(r, Options{Format: Slurm, Torch: torch}, true); err != nil {
 			t.Errorf("torch %q: %v", torch, err)
+		}
+	}
+}
+
+// The quota counts on the setting, and torch before 2.10 does not read the new name.
+func TestOldTorchGetsItsSettingsInEveryFormat(t *testing.T) {
+	const settings = "expandable_segments:True"
+	for format, kind := range map[string]proto.QuotaKind{HAMi: proto.QuotaProcess, MPS: proto.QuotaProcess, Dmem: proto.QuotaProcess,
+		ECS: proto.QuotaProcess, Slurm: proto.QuotaDevice, Env: proto.QuotaProcess} {
+		var r quota.Recommendation
+		r.QuotaKind, r.Quota, r.CardTotal, r.Torch, r.GPU = kind, proto.GiB, 4*proto.GiB, "2.11.0", "card"
+		r.Env = map[string]string{allocator.EnvConfNew: settings}
+		for torch, name := range map[string]string{"2.6": allocator.EnvConf, "2.10": allocator.EnvConfNew} {
+			printed, errPrinted := New(r, Options{Format: format, Torch: torch})
+			enforced, errEnforced := Enforce(r, Options{Format: format, Torch: torch}, false)
+			if err := errors.Join(errPrinted, errEnforced); err != nil || !slices.Contains(printed.Vars, Pair{name, settings}) || !slices.Equal(printed.Vars, enforced.Vars) {
+				t.Errorf("%s for torch %s: %v and %v, %v", format, torch, printed.Vars, enforced.Vars, err)
+			}
 		}
 	}
 }

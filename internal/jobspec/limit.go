@@ -36,9 +36,11 @@ func (b *builder) setLimit() (err error) {
 	case b.r.QuotaKind == proto.QuotaDevice:
 		return errors.New("a device quota is the GPU's free memory, which no variable can set: ask with --kind allocator or process")
 	case b.r.QuotaKind == proto.QuotaProcess:
+		vars = b.envForJob()
 		vars["CUDA_MPS_PINNED_DEVICE_MEM_LIMIT"] = fmt.Sprintf("0=%dM", wholeMiBUp(b.r.Quota))
 		b.addNote("the MPS control daemon enforces this for its clients; without the daemon it does nothing")
 	case b.o.Card.Usable == 0 && b.r.Carried && b.r.CardName == "":
+		vars = b.envForJob()
 		b.addNote("NO CAP IS SET: PyTorch takes it as a fraction of one card, so name yours with --gpu or --card-memory,")
 		b.addNote("or, on %s (other cards need a larger cap), start the job with: %s", b.r.GPU, runWithCap(b.r, b.r.Quota))
 	default:
@@ -127,6 +129,16 @@ func envForAnyTorch(r quota.Recommendation) map[string]string {
 		}
 	}
 	return env
+}
+
+// envForJob returns a copy of the answer's variables, under names that the job's torch reads.
+func (b *builder) envForJob() map[string]string {
+	vars, env := map[string]string{}, b.r.Env
+	if quota.BeforeTorch210(b.o.Torch) {
+		env = envForAnyTorch(b.r)
+	}
+	maps.Copy(vars, env)
+	return vars
 }
 
 // runWithCap returns the command that starts the answer's job under a cap. The cap holds

@@ -6,7 +6,6 @@
 package jobspec
 
 import (
-	"cmp"
 	"embed"
 	"encoding/json"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/proto"
@@ -81,7 +79,7 @@ type builder struct {
 // New returns the specification of a job. It fails if the job does not fit the card, or
 // if the format cannot carry the answer's kind of quota.
 func New(r quota.Recommendation, o Options) (Spec, error) {
-	if err := CheckSettings(envForAnyTorch(r), o.Torch); err != nil {
+	if err := quota.CheckSettings(envForAnyTorch(r), o.Torch); err != nil {
 		return Spec{}, err
 	}
 	return build(r, o)
@@ -103,17 +101,6 @@ func build(r quota.Recommendation, o Options) (Spec, error) {
 	}
 	err := fill()
 	return b.Spec, err
-}
-
-// CheckSettings refuses allocator settings that are newer than the job's version of torch,
-// under either name of the variable.
-func CheckSettings(vars map[string]string, torch string) error {
-	env := map[string]string{allocator.EnvConf: cmp.Or(vars[allocator.EnvConf], vars[allocator.EnvConfNew])}
-	_, errAny := allocator.ReadEnv(env, "") // settings that cannot be replayed may still have been measured
-	if _, err := allocator.ReadEnv(env, torch); err != nil && errAny == nil {
-		return err
-	}
-	return nil
 }
 
 // CheckEnforceable refuses to limit other people's jobs by a simulation that was not asked for.

@@ -201,6 +201,9 @@ func (s *screen) addRunCommand(command string) {
 		s.Field("note", "the cap is not for this shell's "+name+"; to keep that setting, pass it with --env")
 		unset += "-u " + name + " "
 	}
+	if allocator.TorchBefore(s.q.Torch, 1, 12) {
+		s.Field("warning", "fleetctl run needs torch 1.12 or later")
+	}
 	if unset != "" {
 		command = "env " + unset + command
 	}

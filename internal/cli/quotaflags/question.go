@@ -92,11 +92,7 @@ func (f *Question) Check(length, batch bool) error {
 	if err := jobspec.CheckTorch(f.Torch); err != nil {
 		return exitcode.Usagef("--torch: %w", err)
 	}
-	env := map[string]string{}
-	if err := errors.Join(cli.ParsePairs("--env", f.Env, env), cli.ParsePairs("--param", f.Params, map[string]string{})); err != nil {
-		return exitcode.WrongInput(err)
-	}
-	return exitcode.WrongInput(jobspec.CheckSettings(env, f.Torch))
+	return errors.Join(exitcode.WrongInput(cli.ParsePairs("--env", f.Env, map[string]string{})), exitcode.WrongInput(cli.ParsePairs("--param", f.Params, map[string]string{})))
 }
 
 // marginBytes is the asked margin; -1 where none is asked.
