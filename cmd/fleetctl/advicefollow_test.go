@@ -87,19 +87,22 @@ func TestHalvingIsSaidToComeBeforeTheGPU(t *testing.T) {
 }
 
 // Without an emptied cache, a loop over 37 proteins of 210 residues at a time needs 7 GiB more.
+// At length 170, a last batch of 40 needs more than the 41 that fit an RTX 4090.
 func TestLargestBatchSaysHowToLoop(t *testing.T) {
-	for _, job := range []string{"--gpu 5090 --seq-len 210", "--gpu 4090 --seq-len 333"} {
+	printed := regexp.MustCompile(`(?s)one batch per process.*in a loop +for lengths up to (\d+), use batch (\d+) and a cap of (\d+ MiB); .*empty_cache`)
+	for job, batch := range map[string]string{"--gpu 5090 --seq-len 210": "37", "--gpu 4090 --seq-len 170": "36"} {
 		first := askQuota(t, "max-batch "+job)
-		found := regexp.MustCompile(`(?s)largest batch +(\d+).*one batch per process.*in a loop +use a cap of (\d+ MiB), .*empty_cache`).FindStringSubmatch(first)
-		if found == nil {
-			t.Fatal(first)
+		found := printed.FindStringSubmatch(first)
+		if found == nil || found[2] != batch {
+			t.Fatalf("want a loop at batch %s in\n%s", batch, first)
 		}
-		if then := askQuota(t, "recommend --empty-cache "+job+" --batch "+found[1]); !regexp.MustCompile(`(?s)\ncap +` + found[2] + `.*fits +yes`).MatchString(then) {
+		then := askQuota(t, "recommend --empty-cache "+job+" --seq-len 1.."+found[1]+" --batch "+found[2])
+		if !regexp.MustCompile(`(?s)\ncap +` + found[3] + `.*fits +yes`).MatchString(then) {
 			t.Errorf("%s\nleads to\n%s", first, then)
 		}
 	}
-	// One batch of 7 just fits this amount, but a loop needs a little more.
-	checkAnswer(t, "quota max-batch --server none --gpu 4090 --seq-len 333 --quota 22300MiB", "", 0, "in a loop this batch size does not fit", "use a cap")
+	checkAnswer(t, "quota max-batch --server none --quota 11GiB --seq-len 300 --chunk-size 128", "", 0,
+		"check with: fleetctl quota recommend --chunk-size 128 --server none --seq-len 1..300 --batch 2 --empty-cache", "use batch")
 }
 
 func TestRunNamesTheBuiltInDataForADriverThatTheFleetLacks(t *testing.T) {

@@ -49,6 +49,7 @@ func TestRunAsksForItsCap(t *testing.T) {
 func TestRunRefuses(t *testing.T) {
 	for args, want := range map[string]string{
 		"-- true": "give --cap", "--cap 11126 true": "MiB or GiB", "--cap 1GiB nosuch": "no program nosuch",
+		"--cap 1GiB -- SEED=1 true":     "write env before it",
 		"--cap 1GiB --seq-len 384 true": "not both", "--cap 1GiB --batch 2 true": "--batch has no effect",
 		"--server none --gpu T4 --seq-len 768 true": "was not started",
 		"--server none --gpu T4 --seq-len 600 true": "MiB with chunks of 128",

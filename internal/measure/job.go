@@ -70,6 +70,9 @@ func (j Job) Name() string {
 
 func (j Job) findProgram() (string, error) {
 	path, err := exec.LookPath(j.Command[0])
+	if err != nil && strings.Contains(j.Command[0], "=") {
+		return "", exitcode.Usagef("%s is a variable, not a program: write env before it", j.Command[0])
+	}
 	if err != nil {
 		return "", exitcode.Usagef("there is no program %s to run: %w", j.Command[0], errors.Unwrap(err))
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/builtin"
 	"github.com/oomfleet/oomfleet/internal/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
@@ -86,34 +85,10 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	}
 	s.addRemedies("for more", quota.Alternative.Describe)
 	if ofBatch {
-		s.loopCap = a.describeLoopCap(ctx, q, r)
+		s.loopCap = a.describeBatchLoop(ctx, q, r)
 	}
 	if !ofBatch && limit == 0 && r.At.Workload == "esmfold" && len(q.Env) == 0 && len(r.At.Advice.Remedies) > 0 && q.ChunkSize == 0 {
 		s.Row(" ", "fleetctl plan FILE combines such savings, and folds the longest proteins that the card can hold")
 	}
 	return s.finish()
-}
-
-// describeLoopCap says how to run many batches of the largest size in one process, which
-// is what most people want that size for. It is empty if the data cannot tell.
-func (a *app) describeLoopCap(ctx context.Context, q *request, largest api.Largest) string {
-	open := func() (*api.Client, error) { return a.QuotaClient(ctx) }
-	if largest.At.Carried {
-		open = builtin.Client
-	}
-	client, err := open()
-	if err != nil {
-		return ""
-	}
-	batches := quotaflags.Inputs{Lengths: quota.Lengths{largest.At.SeqLen}, Loop: quota.Loop{EmptyCache: true}}
-	values := q.Values()
-	values.Set("batch", fmt.Sprint(largest.Value))
-	switch loop, err := batches.Ask(client, ctx, values); {
-	case err != nil || loop.AllocatorCap == 0:
-		return ""
-	case loop.Quota > largest.Quota:
-		return "this batch size does not fit; check a smaller one with quota recommend --empty-cache"
-	default:
-		return fmt.Sprintf("use a cap of %s, and after each batch: del output; torch.cuda.empty_cache()", cli.MiB(loop.AllocatorCap))
-	}
 }

@@ -12,7 +12,12 @@ import (
 // commandWith returns the user's command with the flags of a remedy in place of those that
 // they override.
 func (q *request) commandWith(flags string) string {
-	words, added := []string{q.command.CommandPath()}, strings.Fields(flags)
+	return q.commandFor(q.command.CommandPath(), flags)
+}
+
+// commandFor is commandWith for another quota command, none of which takes a search's --quota.
+func (q *request) commandFor(command, flags string) string {
+	words, added := []string{command}, strings.Fields(flags)
 	q.command.Flags().Visit(func(f *pflag.Flag) {
 		name := "--" + f.Name
 		switch pairs, isList := f.Value.(pflag.SliceValue); {
@@ -22,7 +27,7 @@ func (q *request) commandWith(flags string) string {
 					words = append(words, name, cli.Quoted(pair))
 				}
 			}
-		case slices.Contains(added, name):
+		case slices.Contains(added, name), name == "--quota":
 		case f.Value.Type() != "bool":
 			words = append(words, name, cli.Quoted(f.Value.String()))
 		case f.Value.String() == "true":

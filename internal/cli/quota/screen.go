@@ -143,7 +143,7 @@ func (s *screen) addAssumptions() {
 		s.Row(" ", "torch 2.1 or later, for expandable segments")
 	}
 	if s.loopCap != "" {
-		s.Field("in a loop", s.loopCap)
+		s.Row("in a loop", s.loopCap)
 	}
 	label := "otherwise"
 	for _, other := range r.Advice.OtherLoadings {
