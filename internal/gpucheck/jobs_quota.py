@@ -64,6 +64,7 @@ def jobs(ctx: Context) -> list[Job]:
     return [
         loop("esm-fold's batches", 27000, PROTEINS, "--max-tokens-per-batch 1024"),
         loop("cache emptied", 15500, [90, 260, 400, 500], "--empty-cache"),
+        loop("a last batch that is smaller but needs more", 25000, [170] * 81, "--batch 41 --empty-cache"),
         loop("two results kept", 14000, [100, 150, 384], "--keep-results 2"),
         loop("five results kept", 13000, [200, 256, 120, 250, 180, 256], "--keep-results 5"),
         loop("plain loop", 14000, [64, 300, 200, 384]),

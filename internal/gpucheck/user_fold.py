@@ -29,9 +29,11 @@ def load_model(line: str, name: str) -> Any:
     return model.eval()
 
 
-def make_batches(lengths: list[int], max_tokens: int) -> list[list[int]]:
+def make_batches(lengths: list[int], size: int, max_tokens: int) -> list[list[int]]:
+    if not max_tokens:
+        return [lengths[i:i + size] for i in range(0, len(lengths), size)]
     batches: list[list[int]] = []
-    for length in sorted(lengths) if max_tokens else lengths:
+    for length in sorted(lengths):
         if not batches or sum(batches[-1]) + length > max_tokens:
             batches.append([])
         batches[-1].append(length)
@@ -44,6 +46,7 @@ def main() -> None:
     parser.add_argument("--load", required=True, help="Python that puts `model` on the GPU")
     parser.add_argument("--model", default="esmfold_v1")
     parser.add_argument("--recycles", type=int, default=1)
+    parser.add_argument("--batch", type=int, default=1)
     parser.add_argument("--max-tokens-per-batch", type=int, default=0)
     parser.add_argument("--keep-results", type=int, default=1)
     parser.add_argument("--empty-cache", action="store_true")
@@ -51,7 +54,7 @@ def main() -> None:
     model = load_model(args.load, args.model)
     model.trunk.config.max_recycles = args.recycles + 1  # infer() takes the number of passes from here
     kept: collections.deque[Any] = collections.deque(maxlen=0 if args.empty_cache or args.max_tokens_per_batch else args.keep_results)
-    for batch in make_batches(args.lengths, args.max_tokens_per_batch):
+    for batch in make_batches(args.lengths, args.batch, args.max_tokens_per_batch):
         kept.append(model.infer(["".join(random.choices("ACDEFGHIKLMNPQRSTVWY", k=n)) for n in batch]))
         torch.cuda.synchronize()
         if args.empty_cache:
