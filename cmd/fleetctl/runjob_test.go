@@ -111,3 +111,12 @@ func TestRunWarnsOfInheritedAllocatorSettings(t *testing.T) {
 		})
 	}
 }
+
+// The cap counts on the setting, and torch before 2.10 ignores PYTORCH_ALLOC_CONF.
+func TestRunPassesItsSettingsToEveryTorch(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("PYTORCH_ALLOC_CONF", "expandable_segments:True")
+	if out, errs, _ := fleetctl(t, strings.Fields("run --server none --gpu 4090 --seq-len 200 -- printenv PYTORCH_CUDA_ALLOC_CONF")...); out != "expandable_segments:True\n" {
+		t.Errorf("%s%s", out, errs)
+	}
+}

@@ -117,9 +117,9 @@ func (b *builder) correctTotal() cards.Card {
 	return card
 }
 
-// envForAnyTorch returns the answer's variables, with the allocator settings that it counts
+// EnvForAnyTorch returns the answer's variables, with the allocator settings that it counts
 // on under the name that every version of torch reads.
-func envForAnyTorch(r quota.Recommendation) map[string]string {
+func EnvForAnyTorch(r quota.Recommendation) map[string]string {
 	env := maps.Clone(r.Env)
 	if settings, ok := env[allocator.EnvConfNew]; ok {
 		if delete(env, allocator.EnvConfNew); !quota.BeforeTorch210(r.Torch) {
@@ -135,7 +135,7 @@ func envForAnyTorch(r quota.Recommendation) map[string]string {
 func (b *builder) envForJob() map[string]string {
 	vars, env := map[string]string{}, b.r.Env
 	if quota.BeforeTorch210(b.o.Torch) {
-		env = envForAnyTorch(b.r)
+		env = EnvForAnyTorch(b.r)
 	}
 	maps.Copy(vars, env)
 	return vars
@@ -144,7 +144,7 @@ func (b *builder) envForJob() map[string]string {
 // runWithCap returns the command that starts the answer's job under a cap. The cap holds
 // only with the answer's variables.
 func runWithCap(r quota.Recommendation, limit proto.Bytes) string {
-	return FormatRun(limit, envForAnyTorch(r), "python", "job.py")
+	return FormatRun(limit, EnvForAnyTorch(r), "python", "job.py")
 }
 
 // FormatRun returns the shell line that starts a command under a cap, with the variables

@@ -79,7 +79,7 @@ type builder struct {
 // New returns the specification of a job. It fails if the job does not fit the card, or
 // if the format cannot carry the answer's kind of quota.
 func New(r quota.Recommendation, o Options) (Spec, error) {
-	if err := quota.CheckSettings(envForAnyTorch(r), o.Torch); err != nil {
+	if err := quota.CheckSettings(EnvForAnyTorch(r), o.Torch); err != nil {
 		return Spec{}, err
 	}
 	return build(r, o)

@@ -107,7 +107,8 @@ func (a *app) warnOfInheritedSettings(given []string) {
 	}
 }
 
-// askCap asks for the cap of the job as it will run here, and says what that assumes.
+// askCap asks for the cap of the job as it will run here, and says what that assumes. It
+// adds the variables that the cap counts on to the question's.
 func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 	q := &f.question
 	for name, value := range findInheritedSettings(q.Env) {
@@ -136,6 +137,9 @@ func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 		advised, _ := quotaflags.Ask(ctx, a.App, values, f.inputs.Ask) // without it, the refusal names no remedy
 		return 0, exitcode.Usagef("the job was not started: it needs %s, and %s has %s%s. fleetctl quota recommend, with the same flags, says what to change in the script",
 			r.DescribeNeed(), card, cli.MiB(r.CardTotal), advised.Advice.Hint())
+	}
+	if settings, ok := jobspec.EnvForAnyTorch(r)[allocator.EnvConf]; ok { // torch before 2.10 reads no other name
+		q.Env = append(q.Env, allocator.EnvConf+"="+settings)
 	}
 	fmt.Fprintf(a.Err, "fleetctl: cap %s on %s for %s\n", cli.MiB(r.Quota), card, jobspec.DescribeJob(r))
 	for _, assumption := range jobspec.ListAssumptions(r) {
