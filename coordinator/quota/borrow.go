@@ -50,7 +50,7 @@ func listBuiltInFlags(q Question) string {
 	return "--server none"
 }
 
-// borrowRemedy gives a fleet's answer a remedy that fits, if it has none.
+// borrowRemedy gives a fleet's answer a better remedy, if it has none that fits.
 func (a Adviser) borrowRemedy(j Job, r *Recommendation) {
 	flags := listBuiltInFlags(j.Question)
 	other, j, ok := a.borrowFor(j, r.Asked)
@@ -68,8 +68,14 @@ func (a Adviser) borrowRemedy(j Job, r *Recommendation) {
 	loose := r.Basis == BasisNeighbour || r.Basis == BasisCoefficients
 	if loose && !own.OverCard() && (r.OverCard() || own.total() <= r.total()/10*9) {
 		r.Advice.Remedies = markBorrowed([]Alternative{newRemedy(j, []change{askBuiltIn()}, own)}, flags)
-	} else if advice := (Advice{Remedies: other.findRemedies(j, own)}); advice.HasFittingRemedy() {
-		r.Advice.Remedies = markBorrowed(advice.Remedies, flags)
+		return
+	}
+	closest := r.total()
+	for _, alt := range r.Advice.Remedies {
+		closest = min(closest, max(alt.Card, alt.AllocatorCap))
+	}
+	if remedies := other.findRemedies(j, own); len(remedies) > 0 && remedies[0].Card < closest {
+		r.Advice.Remedies = markBorrowed(remedies, flags)
 	}
 }
 

@@ -28,8 +28,10 @@ func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err er
 	}
 	try := a.tryChanges(j, limit)
 	single, combined := a.listRemedies(j, asked)
-	if advice.Remedies = chooseRemedy(append(single, combined...), out.leastGain(), try); advice.Remedies == nil {
-		advice.Remedies = a.borrowLarger(q, asked, limit, out)
+	if advice.Remedies = chooseRemedy(append(single, combined...), out.leastGain(), try); advice.Remedies == nil || out.LimitedBy == "domain" {
+		if borrowed := a.borrowLarger(q, asked, limit, out); borrowed != nil {
+			advice.Remedies = borrowed
+		}
 	}
 	if err != nil {
 		axis := "length"
