@@ -156,7 +156,7 @@ func (d *draft) newTrials(inputs []allocator.SeriesInput, alone Recommendation) 
 // held is a quota under which all orders pass, and what they do there together.
 type held struct {
 	quota proto.Bytes
-	// results is what kept results add to the peak of allocated memory, which no order exceeds.
+	// results is what kept results add to the peak of allocated memory.
 	results         proto.Bytes
 	inputs, flushes int
 }
