@@ -9,7 +9,7 @@ import (
 
 // With an emptied cache, a loop's cap lies close to what its largest batch needs alone. But
 // a batch that is a little shorter or smaller can fragment the cache so badly that it needs
-// a sixth more. The sampled orders would miss most of those, so each is replayed.
+// a tenth more. The sampled orders would miss most of those, so each is replayed.
 
 const (
 	// mostBatchWork bounds those replays, counted in batches and their chunks.
