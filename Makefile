@@ -83,24 +83,24 @@ bench-fleet bench-plan bench-trace:
 		source=$$(mktemp -d); trap 'rm -rf "$$source"' EXIT; other=$$source/fleetctl; \
 		git archive "$$commit" | tar -x -C "$$source"; (cd "$$source" && $(GOBUILD) -o "$$other" ./cmd/fleetctl); \
 	fi; \
-	go test -vet=off -tags long -run '^$$' -bench '(?i)$(@:bench-%=%)' -benchtime 1x -timeout 0 ./internal/fleetbench \
+	go test -vet=off -tags long -run '^$$' -bench '(?i)$(@:bench-%=%)' -benchtime 1x -timeout 0 ./internal/check/fleetbench \
 		-args -fleetctl "$$PWD/bin/fleetctl" -beside "$$other" $(if $(CELLS),-cells $(CELLS)) $(if $(WINDOW),-window $(WINDOW))
 
 demo: build ## a whole fleet on this machine, one matrix, its boundaries, and at a terminal its page; leaves only bin/ behind
 	bin/fleetctl dev --submit deploy/examples/esmfold-small.yaml $$([ -t 0 ] && [ -t 2 ] && echo --stay)
 
 gpu-check: build ## run jobs on the GPU exactly as fleetctl advises; fails on any out-of-memory; also ONLY=regex RESULTS=file
-	$(PYTHON) internal/gpucheck/check.py --fleetctl bin/fleetctl --only '$(ONLY)' $(if $(RESULTS),--out '$(RESULTS)')
+	$(PYTHON) internal/check/gpucheck/check.py --fleetctl bin/fleetctl --only '$(ONLY)' $(if $(RESULTS),--out '$(RESULTS)')
 
 gpu-margin: gpu-check ## the earlier name of gpu-check
 
 builtin-record: ## record and time the built-in workloads on this machine's GPU (an H200), and rebuild their models
 	rm -rf bin/builtin-runs
-	PYTHONPATH=agent/runner $(PYTHON) -B internal/workloads/generate/record.py bin/builtin-runs
-	python3 -B internal/workloads/generate/derive.py bin/builtin-runs
+	PYTHONPATH=agent/runner $(PYTHON) -B internal/advice/workloads/generate/record.py bin/builtin-runs
+	python3 -B internal/advice/workloads/generate/derive.py bin/builtin-runs
 
 builtin-models: ## rebuild the built-in memory and time models from the committed recordings; needs no GPU
-	python3 -B internal/workloads/generate/derive.py
+	python3 -B internal/advice/workloads/generate/derive.py
 
 gpu: build ## measure on this machine's GPU into GPU_FILE; PYTHON needs torch and transformers
 	@$(PYTHON) -c 'import torch; raise SystemExit(not torch.cuda.is_available())' \
@@ -111,16 +111,16 @@ gpu: build ## measure on this machine's GPU into GPU_FILE; PYTHON needs torch an
 	mv $(GPU_FILE).part $(GPU_FILE); echo "measured into $(GPU_FILE)"; \
 	if [ $$code -eq 3 ]; then echo "some cells failed; the file says which and why" >&2; fi
 
-sim: ## N (10000) simulated fleet histories from SEED (1) on; also FAULTS, CELLS, AGENTS (internal/fleetsim/doc.go)
-	@go test -count=1 -timeout 12h -run '^TestHistories$$' -v ./internal/fleetsim \
+sim: ## N (10000) simulated fleet histories from SEED (1) on; also FAULTS, CELLS, AGENTS (internal/check/fleetsim/doc.go)
+	@go test -count=1 -timeout 12h -run '^TestHistories$$' -v ./internal/check/fleetsim \
 		-args -seed $(SEED) -n $(N) -faults '$(or $(FAULTS),all)' -cells $(or $(CELLS),0) -agents $(or $(AGENTS),0)
 
 chaos: ## 200 cells while processes are killed, paused and cut off at random, and failover times; also SEED=n
-	@go test -tags long -count=1 -timeout 10m -v -run '^(TestChaos|TestFailover)$$' ./internal/devfleet \
+	@go test -tags long -count=1 -timeout 10m -v -run '^(TestChaos|TestFailover)$$' ./internal/fleet/devfleet \
 		-args -chaos $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) | grep -v '^=== '
 
 lint: ## the house rules alone, with what they counted
-	go test -v ./internal/lint
+	go test -v ./internal/check/lint
 
 linters: ## staticcheck, ruff and mypy, in the versions that .ci/linters installs; promtool
 	@.ci/linters

@@ -12,7 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 )
 
 var rewriteDiff = flag.Bool("rewrite-diff", false, "write the golden files of matrix diff instead of comparing with them")

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 )
 
 // TestCommandsInSentences: the commands, flags and help topics that the manual

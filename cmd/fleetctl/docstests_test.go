@@ -5,13 +5,13 @@ package main
 // stand in the file of that test. A run on a GPU is none of a test's: of it, the
 // matrix is checked, and docs/measured holds what came of it.
 func namedTests() map[string][3]string {
-	const fleet = "../../internal/devfleet"
+	const fleet = "../../internal/fleet/devfleet"
 	return map[string][3]string{ // folder, test, words
 		"make demo":                   {fleet, "TestDevSettlesTheSmallMatrix", `"dev", "--submit", smallMatrix`},
-		"make test":                   {"../../internal/lint", "TestMakeHelp", `texts["Makefile"]`},
+		"make test":                   {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
 		"fleetctl dev --agent gpu":    {"../../matrix", "TestExamplesHold", `"esmfold-gpu.yaml"`},
 		"fleetctl slurm table":        {".", "TestSlurmTable", `"slurm", "table"`},
-		"fleetctl quota recommend":    {"../../internal/schedulertest", "TestSchedulers", "testSlurm"},
+		"fleetctl quota recommend":    {"../../internal/check/schedulertest", "TestSchedulers", "testSlurm"},
 		"fleetctl matrix submit":      {fleet, "TestRollout", `"matrix", "submit", nightlyMatrix`},
 		"fleetctl config init":        {fleet, "TestInstallPage", "docs/install.md"},
 		"fleetctl matrix example":     {fleet, "TestInstallPage", "docs/install.md"},

@@ -15,7 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/outcome"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	doctorcmd "github.com/oomfleet/oomfleet/internal/cli/doctor"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 )
 
 const messagesFile = "../../agent/outcome/testdata/oom_messages.jsonl"

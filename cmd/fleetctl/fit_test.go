@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	fitcmd "github.com/oomfleet/oomfleet/internal/cli/fit"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	fitcmd "github.com/oomfleet/oomfleet/internal/cli/fit"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 )
 
 // TestFlagNames: a quota's kind and amount have one name everywhere, the older

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 )
 
 // TestInterrupt: Ctrl-C ends a command that waits for input for ever.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/deploy"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/matrix"
 )
 

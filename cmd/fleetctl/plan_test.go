@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/foldplan"
+	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
 )
 
 func TestPlan(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/exitcode"
-	"github.com/oomfleet/oomfleet/internal/memorymodel"
-	"github.com/oomfleet/oomfleet/internal/recording"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
+	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

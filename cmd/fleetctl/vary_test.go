@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/memorymodel"
-	"github.com/oomfleet/oomfleet/internal/vary"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
+	"github.com/oomfleet/oomfleet/internal/job/vary"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

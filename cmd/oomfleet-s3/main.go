@@ -16,7 +16,7 @@ import (
 	"runtime/debug"
 	"syscall"
 
-	"github.com/oomfleet/oomfleet/internal/s3server"
+	"github.com/oomfleet/oomfleet/internal/fleet/s3server"
 )
 
 // version is set at build time (-X main.version=...).

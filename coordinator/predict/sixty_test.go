@@ -123,7 +123,7 @@ const (
 
 // TestSixtySeeds plants many deviations in the sixty cells and holds each planting
 // to no wrong or missed boundary and a share of the seconds of bisection. What
-// internal/devfleet's TestSixtyCells does with one seed and whole fleets, it does
+// internal/fleet/devfleet's TestSixtyCells does with one seed and whole fleets, it does
 // with many and in this process; both come to the same seconds.
 func TestSixtySeeds(t *testing.T) {
 	t.Parallel()

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/workloads"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 )
 
 // With an emptied cache, a loop's cap lies close to what its largest batch needs alone. But

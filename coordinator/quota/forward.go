@@ -3,7 +3,7 @@ package quota
 import (
 	"math"
 
-	"github.com/oomfleet/oomfleet/internal/workloads"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"sort"
 
-	"github.com/oomfleet/oomfleet/internal/workloads"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -3,7 +3,7 @@ package quota
 import (
 	"maps"
 
-	"github.com/oomfleet/oomfleet/internal/workloads"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 )
 
 // expandableTimeRatio is what expandable segments cost a loop of eleven proteins at its

@@ -17,7 +17,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/oomfleet/oomfleet/internal/metric"
+	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 )
 
 // Work is a kind of the leader's work: the value of a label.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/allocator/timeline"
-	"github.com/oomfleet/oomfleet/internal/memprofile"
+	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 )
 
 // fineColumns is how many values the curve of allocated memory has at most, so that

@@ -16,9 +16,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
 	"github.com/oomfleet/oomfleet/internal/cache"
-	"github.com/oomfleet/oomfleet/internal/cards"
-	"github.com/oomfleet/oomfleet/internal/foldplan"
 	tablefile "github.com/oomfleet/oomfleet/internal/table"
 )
 

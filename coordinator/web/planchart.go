@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/foldplan"
+	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
 )
 
 // lengthChart is a histogram of lengths on a logarithmic axis, so that one giant

@@ -4,7 +4,7 @@ import (
 	"io"
 	"log/slog"
 
-	"github.com/oomfleet/oomfleet/internal/node"
+	"github.com/oomfleet/oomfleet/internal/fleet/node"
 )
 
 // Streams are where a command reads and writes; documents go to out, all else

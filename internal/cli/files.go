@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"github.com/oomfleet/oomfleet/internal/atomicfile"
-	"github.com/oomfleet/oomfleet/internal/config"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/config"
 )
 
 // ToFile writes to a file that is there only if all of it is, or to stdout.

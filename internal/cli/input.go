@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 )
 
 // Input opens a file that a command is given, or stdin for "-", and says how to

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/test/clitest"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

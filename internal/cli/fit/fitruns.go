@@ -16,7 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/fit/runtable"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

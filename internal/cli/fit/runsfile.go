@@ -14,7 +14,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/fit/runtable"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 )
 
 // importLabels name what a file of runs does not say of itself.

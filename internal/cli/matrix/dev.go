@@ -12,9 +12,9 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/devfleet"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
-	"github.com/oomfleet/oomfleet/internal/node"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/devfleet"
+	"github.com/oomfleet/oomfleet/internal/fleet/node"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 )

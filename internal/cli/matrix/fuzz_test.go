@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/test/clitest"
 	"github.com/oomfleet/oomfleet/proto"
 )

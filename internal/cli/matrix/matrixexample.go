@@ -8,7 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/deploy"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 )
 
 func (a *app) matrixExampleCommand() *cobra.Command {

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
-	"github.com/oomfleet/oomfleet/internal/measure"
-	"github.com/oomfleet/oomfleet/internal/vary"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/job/measure"
+	"github.com/oomfleet/oomfleet/internal/job/vary"
 )
 
 // varyFlags are the flags of measure that search for the largest batch size or length.

@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/jobspec"
-	"github.com/oomfleet/oomfleet/internal/measure"
-	"github.com/oomfleet/oomfleet/internal/memorymodel"
-	"github.com/oomfleet/oomfleet/internal/vary"
+	"github.com/oomfleet/oomfleet/internal/job/measure"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
+	"github.com/oomfleet/oomfleet/internal/job/vary"
 )
 
 // varyScreen is the answer of measure --vary, as a screen or as JSON.

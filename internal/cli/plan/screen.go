@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/foldplan"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -19,10 +19,10 @@ import (
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
-	"github.com/oomfleet/oomfleet/internal/jobspec"
 )
 
 const slurmTableHelp = `Write the file from which Slurm's job_submit plugin answers. It has a row for every

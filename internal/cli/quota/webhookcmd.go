@@ -17,12 +17,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/certs"
+	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
-	"github.com/oomfleet/oomfleet/internal/jobspec"
-	"github.com/oomfleet/oomfleet/internal/node"
-	"github.com/oomfleet/oomfleet/internal/webhook"
+	"github.com/oomfleet/oomfleet/internal/fleet/certs"
+	"github.com/oomfleet/oomfleet/internal/fleet/node"
+	"github.com/oomfleet/oomfleet/internal/fleet/webhook"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

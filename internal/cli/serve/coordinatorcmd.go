@@ -3,8 +3,8 @@ package serve
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/oomfleet/oomfleet/internal/exitcode"
-	"github.com/oomfleet/oomfleet/internal/node"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/node"
 )
 
 func (a *app) coordinatorCommand() *cobra.Command {

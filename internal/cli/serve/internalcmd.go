@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/agent/child"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
-	"github.com/oomfleet/oomfleet/internal/natsserver"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/natsserver"
 )
 
 // internalCommand holds the hidden subcommands: this binary executed again as a

@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/config"
-	"github.com/oomfleet/oomfleet/internal/devfleet"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
-	"github.com/oomfleet/oomfleet/internal/provision"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/fleet/devfleet"
+	"github.com/oomfleet/oomfleet/internal/fleet/provision"
 	"github.com/oomfleet/oomfleet/storage/trace/s3x"
 )
 

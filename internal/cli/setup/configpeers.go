@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/oomfleet/oomfleet/internal/config"
-	"github.com/oomfleet/oomfleet/internal/node"
+	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/fleet/node"
 )
 
 // coordinatorPreflights try what the coordinators of this machine need beside

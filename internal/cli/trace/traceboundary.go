@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/recording"
+	"github.com/oomfleet/oomfleet/internal/job/recording"
 )
 
 func (a *app) traceBoundaryCommand() *cobra.Command {

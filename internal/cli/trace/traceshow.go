@@ -12,8 +12,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/web"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/exitcode"
-	"github.com/oomfleet/oomfleet/internal/node"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/node"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 

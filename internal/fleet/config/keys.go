@@ -1,0 +1,30 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/fleet/secret"
+)
+
+// Keys are the fleet's own keys for the S3 service: those of the environment, else
+// those of KeysFile. Both are empty where neither has any.
+func (t Traces) Keys() (access string, key secret.Text, err error) {
+	access, key = os.Getenv(EnvAccessKey), secret.Of(os.Getenv(EnvSecretKey))
+	if (access == "") != key.Empty() {
+		return "", secret.Text{}, fmt.Errorf("incomplete S3 keys: $%s and $%s must be set together", EnvAccessKey, EnvSecretKey)
+	}
+	if access != "" || t.KeysFile == "" {
+		return access, key, nil
+	}
+	line, err := secret.ReadFile(t.KeysFile)
+	if err != nil {
+		return "", secret.Text{}, fmt.Errorf("traces.keys_file: %w", err)
+	}
+	access, rest, _ := strings.Cut(line.Reveal(), ":")
+	if access == "" || rest == "" || strings.ContainsAny(access+rest, "\r\n") {
+		return "", secret.Text{}, fmt.Errorf("traces.keys_file: %s must hold one line, ACCESS_KEY:SECRET_KEY", t.KeysFile)
+	}
+	return access, secret.Of(rest), nil
+}

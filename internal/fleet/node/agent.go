@@ -1,0 +1,167 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/oomfleet/oomfleet/agent"
+	"github.com/oomfleet/oomfleet/agent/child"
+	"github.com/oomfleet/oomfleet/agent/gpu"
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/queue/natsq"
+)
+
+// AgentOptions are how one agent runs.
+type AgentOptions struct {
+	Config, WorkDir, MetricsAddr string
+	GPUOptions
+	Sim       bool
+	SimDriver string
+	SimCard   int
+	SimArgs   []string
+	Child     bool
+	Ready     func(address string) // called when a Child can take work
+	AgentTimes
+}
+
+// AgentTimes say when an agent ends.
+type AgentTimes struct{ Drain, Idle time.Duration }
+
+// GPUOptions are those of an agent on a real card.
+type GPUOptions struct {
+	Python, PythonPath, Card string
+	Commands                 []string
+}
+
+// RunAgent runs prober, service and metrics until ctx ends.
+func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOptions) (err error) {
+	log := a.Log.With("component", "agent")
+	if f.WorkDir == "" {
+		cache, err := os.UserCacheDir()
+		if err != nil {
+			return fmt.Errorf("find a work folder: %w; name one with --work-dir", err)
+		}
+		f.WorkDir = filepath.Join(cache, "oomfleet", "agent-"+strings.ReplaceAll(f.Card, "/", "-"))
+	}
+	if err := os.MkdirAll(f.WorkDir, 0o700); err != nil {
+		return fmt.Errorf("create the agent's work folder: %w: choose a writable one with --work-dir", err)
+	}
+	cfg, closeCard, err := proberConfig(fleet, f)
+	if err != nil {
+		return err
+	}
+	defer closeCard()
+	cfg.Log = log
+	prober, err := child.New(cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, prober.Close()) }()
+	host, _ := os.Hostname() // shown only; an agent without a name is one all the same
+	store, err := OpenTraces(ctx, fleet.Traces, "agent "+host+" "+f.WorkDir)
+	if err != nil {
+		return err
+	}
+	queueing := QueueConfig(fleet.Queue, "agent")
+	queueing.Agent, queueing.Log = true, log
+	q, err := natsq.Open(ctx, queueing)
+	if err != nil {
+		return QueueRefused(err)
+	}
+	defer q.Close()
+	reg := NewMetrics()
+	service, err := agent.New(agent.Config{WorkDir: f.WorkDir, Host: host, PID: os.Getpid(), Version: a.Version, IdleTimeout: f.Idle},
+		agent.Deps{Queue: q, Prober: prober, Traces: store, Log: log, Metrics: reg})
+	if err != nil {
+		return err
+	}
+	listener, err := net.Listen("tcp", f.MetricsAddr)
+	if err != nil {
+		return fmt.Errorf("listen for /metrics: %w: name another address with --metrics-addr", err)
+	}
+	if f.Child {
+		f.Drain = 0 // its parent waits for it, or has died
+	}
+	// The parts outlive ctx: they end with the service, which ends drained.
+	return runAll(context.WithoutCancel(ctx),
+		func(parts context.Context) error {
+			parts, end := context.WithCancel(parts)
+			defer end()
+			defer context.AfterFunc(ctx, func() {
+				select {
+				case <-service.Ready():
+					service.Drain("its process received a stop signal", f.Drain)
+				default: // it has nothing to finish
+					end()
+				}
+			})()
+			return service.Run(parts)
+		},
+		func(ctx context.Context) error {
+			return ServeHTTP(ctx, listener, MetricsHandler(promhttp.HandlerFor(reg, promhttp.HandlerOpts{})))
+		},
+		func(ctx context.Context) error {
+			select {
+			case <-service.Ready():
+				a.LogStart("agent", "simulated", f.Sim, "metrics", listener.Addr().String(), "work_dir", f.WorkDir)
+				if f.Child {
+					f.Ready(listener.Addr().String())
+				}
+				<-ctx.Done()
+			case <-ctx.Done():
+			}
+			return nil
+		},
+	)
+}
+
+// proberConfig says which runner to start: this binary's simulated GPU, or
+// Python on a real card.
+func proberConfig(fleet *config.Fleet, f AgentOptions) (child.Config, func(), error) {
+	self, err := os.Executable()
+	if err != nil {
+		return child.Config{}, nil, fmt.Errorf("find the fleetctl executable: %w", err)
+	}
+	cfg := child.Config{Guard: []string{self, "internal", "guard"}, Environ: os.Environ()}
+	if f.Sim {
+		driver, err := fleet.SimulatedDriver(f.SimDriver)
+		if err != nil {
+			return cfg, nil, exitcode.WrongInput(err)
+		}
+		offset, err := driver.Offset()
+		if err != nil {
+			return cfg, nil, exitcode.WrongInput(err)
+		}
+		card := sim.Config{Driver: driver.Driver, ContextOffset: offset, Card: f.SimCard}
+		cfg.Command = append([]string{self, "internal", "simrunner"}, append(card.Flags(), f.SimArgs...)...)
+		return cfg, func() {}, nil
+	}
+	if cfg.Commands, err = agentCommands(fleet, f); err != nil {
+		return cfg, nil, err
+	}
+	card, id, err := gpu.Open(f.Card)
+	if err != nil {
+		return cfg, nil, err
+	}
+	if cfg.Command, err = child.PythonCommand(f.Python, f.WorkDir); err != nil {
+		card.Close()
+		return cfg, nil, err
+	}
+	cfg.Meter, cfg.WorkDir = card, f.WorkDir
+	// The runner sees this card alone, as device 0.
+	cfg.Extra = []string{"CUDA_VISIBLE_DEVICES=" + id.UUID, "OOMFLEET_CARD=" + id.UUID, "OOMFLEET_WORKLOADS=" + f.PythonPath}
+	if f.PythonPath != "" {
+		cfg.Extra = append(cfg.Extra, "PYTHONPATH="+f.PythonPath)
+	}
+	return cfg, card.Close, nil
+}

@@ -1,0 +1,55 @@
+package node
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/agent/child"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/config"
+)
+
+// CommandUsage is the help of --command, which `dev` hands on to its agents.
+const CommandUsage = "a command that matrix files may run, split at spaces: 'fold=python fold.py {seq_len}'; may be repeated"
+
+// ParseCommands reads the values of --command.
+func ParseCommands(values []string) (config.Commands, error) {
+	commands := config.Commands{}
+	for _, value := range values {
+		name, line, ok := strings.Cut(value, "=")
+		if !ok || strings.ContainsAny(line, `"'`) {
+			return nil, exitcode.Usagef("--command must be NAME=PROGRAM ARGUMENT..., without inner quotes, like 'fold=python fold.py {seq_len}'")
+		}
+		if err := commands.Add(name, strings.Fields(line)); err != nil {
+			return nil, exitcode.Usagef("--command %s: %w", name, err)
+		}
+	}
+	return commands, nil
+}
+
+// agentCommands are the commands of the configuration, which run in its folder, and
+// over them those of --command, which run in this one.
+func agentCommands(fleet *config.Fleet, f AgentOptions) (map[string]child.Command, error) {
+	flagged, err := ParseCommands(f.Commands)
+	if err != nil || len(flagged)+len(fleet.Commands) == 0 {
+		return nil, err
+	}
+	here, err := os.Getwd()
+	if err != nil {
+		return nil, fmt.Errorf("find the folder that commands run in: %w", err)
+	}
+	beside := filepath.Dir(f.Config)
+	if !filepath.IsAbs(beside) {
+		beside = filepath.Join(here, beside)
+	}
+	commands := map[string]child.Command{}
+	for name, words := range fleet.Commands {
+		commands[name] = child.Command{Words: words, Dir: beside}
+	}
+	for name, words := range flagged {
+		commands[name] = child.Command{Words: words, Dir: here}
+	}
+	return commands, nil
+}

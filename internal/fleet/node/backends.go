@@ -1,0 +1,112 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/backoff"
+	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/queue/natsq"
+	"github.com/oomfleet/oomfleet/storage/trace"
+	"github.com/oomfleet/oomfleet/storage/trace/s3x"
+)
+
+// startCheckWithin is how long a coordinator that has a registry to serve waits for NATS or S3.
+const startCheckWithin = 5 * time.Second
+
+// backends opens NATS and S3 for a coordinator. A service that is down or full is checked
+// later, in the background. Wrong keys or settings stop the start, and so does any failure
+// at a new fleet's first start, where a wrong address is likelier than an outage.
+type backends struct {
+	log         *slog.Logger
+	hasRegistry bool
+	postponed   []func(context.Context) error
+}
+
+func newBackends(me config.Coordinator, log *slog.Logger) *backends {
+	files, _ := os.ReadDir(me.DataDir) // raft reports what is wrong with the folder
+	return &backends{log: log, hasRegistry: me.Join || len(files) > 0}
+}
+
+func (b *backends) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	if b.hasRegistry {
+		return context.WithTimeout(ctx, startCheckWithin)
+	}
+	return context.WithCancel(ctx)
+}
+
+func (b *backends) openTraces(ctx context.Context, t config.Traces) (*trace.Store, error) {
+	limited, cancel := b.limit(ctx)
+	defer cancel()
+	store, failure := OpenTraces(limited, t, "")
+	if failure == nil || !b.hasRegistry || t.Dir != "" || errors.Is(failure, trace.ErrRefused) || errors.Is(failure, trace.ErrClockSkew) {
+		return store, failure
+	}
+	cfg, err := s3Config(t)
+	if err != nil {
+		return nil, err
+	}
+	driver, err := s3x.New(cfg)
+	if err != nil {
+		return nil, failure
+	}
+	b.log.Warn("starting without the trace store; requests that need it fail until it is back", "error", failure)
+	store = trace.NewStore(driver).WithClock(time.Now)
+	b.postponed = append(b.postponed, func(ctx context.Context) error {
+		if err := driver.EnsureBucket(ctx); err != nil {
+			return err
+		}
+		return store.Canary(ctx)
+	})
+	return store, nil
+}
+
+func (b *backends) openQueue(ctx context.Context, cfg natsq.Config) (*natsq.Queue, error) {
+	limited, cancel := b.limit(ctx)
+	defer cancel()
+	q, failure := natsq.Open(limited, cfg)
+	if failure != nil {
+		failure = QueueRefused(failure)
+	} else if failure = q.Canary(limited); failure != nil {
+		q.Close()
+		failure = fmt.Errorf("%w: the configured NATS user must be able to publish atomic batches to JetStream (nats-server 2.12 or later)", failure)
+	}
+	if failure == nil || !b.hasRegistry || !natsq.Unavailable(failure) {
+		return q, failure
+	}
+	b.log.Warn("starting without NATS; sweeps wait until it is back", "error", failure)
+	q, err := natsq.OpenInBackground(ctx, cfg)
+	b.postponed = append(b.postponed, func(ctx context.Context) error {
+		if err := q.Prepare(ctx); err != nil {
+			return err
+		}
+		return q.Canary(ctx)
+	})
+	return q, err
+}
+
+// checkWhenUp repeats the postponed checks until they pass, and returns when ctx ends.
+func (b *backends) checkWhenUp(ctx context.Context) error {
+	wait := backoff.Backoff{First: time.Second, Longest: 30 * time.Second}
+	for len(b.postponed) > 0 {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(wait.Next()):
+		}
+		b.postponed = slices.DeleteFunc(b.postponed, func(check func(context.Context) error) bool {
+			err := check(ctx)
+			if err != nil && ctx.Err() == nil {
+				b.log.Warn("NATS or the trace store is still unavailable", "error", err)
+			}
+			return err == nil
+		})
+	}
+	<-ctx.Done()
+	return nil
+}

@@ -1,0 +1,111 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/url"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/web"
+	"github.com/oomfleet/oomfleet/internal/advice/builtin"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/storage/raftnode"
+)
+
+// LoadCoordinator reads a fleet's configuration and finds one coordinator in it.
+func LoadCoordinator(file, id string) (*config.Fleet, config.Coordinator, error) {
+	fleet, err := config.Read(file)
+	if err != nil {
+		return nil, config.Coordinator{}, exitcode.WrongInput(err)
+	}
+	found, err := fleet.Coordinator(id)
+	if err != nil {
+		return nil, config.Coordinator{}, exitcode.WrongInput(fmt.Errorf("%s: %w", file, err))
+	}
+	return fleet, found, nil
+}
+
+// RunCoordinator runs raft node, service and API until ctx ends.
+func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me config.Coordinator, ready func()) (err error) {
+	log := a.Log.With("component", "coordinator", "id", me.ID)
+	reg := NewMetrics()
+	backends := newBackends(me, log)
+	store, err := backends.openTraces(ctx, fleet.Traces)
+	if err != nil {
+		return err
+	}
+	guards, err := a.GuardAPI(fleet)
+	if err != nil {
+		return err
+	}
+	queueing := QueueConfig(fleet.Queue, "coordinator-"+me.ID)
+	queueing.Log = log
+	q, err := backends.openQueue(ctx, queueing)
+	if err != nil {
+		return err
+	}
+	defer q.Close()
+	if err := reg.Register(newFullness(ctx, q.Stats)); err != nil {
+		return fmt.Errorf("register metrics of the queue: %w", err)
+	}
+	nodeCfg, err := RaftConfig(fleet, me, log, reg)
+	if err != nil {
+		return err
+	}
+	node, err := raftnode.Open(nodeCfg)
+	if err != nil {
+		return fmt.Errorf("open the database of coordinator %s (check raft and data_dir in the configuration): %w", me.ID, err)
+	}
+	defer func() { err = errors.Join(err, node.Close()) }()
+	local := newReplica(node, fleet)
+	service, err := coordinator.New(coordinator.Config{Retention: coordinator.Retention{Keep: fleet.Traces.Keep}},
+		coordinator.Deps{Registry: local, Queue: q, Traces: store, Garbage: store, Log: log, Metrics: reg})
+	if err != nil {
+		return err
+	}
+	handler, err := api.New(api.Deps{ID: me.ID, Version: a.Version, Sweeps: service, Registry: local, Traces: store, Agents: q, Imports: service,
+		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Tokens: guards.tokens, Peers: guards.Peers, Log: log})
+	if err != nil {
+		return err
+	}
+	if handler, err = web.New(handler, builtin.Client, log); err != nil {
+		return err
+	}
+	address, err := url.Parse(me.API)
+	if err != nil {
+		return fmt.Errorf("the API's address: %w", err)
+	}
+	listener, err := net.Listen("tcp", address.Host)
+	if err != nil {
+		return fmt.Errorf("listen for the API: %w: stop the program that uses the address, or change api of coordinator %s in the configuration", err, me.ID)
+	}
+	a.LogStart("coordinator", "id", me.ID, "api", me.API, "raft", me.Raft, "data_dir", me.DataDir)
+	return runAll(ctx,
+		func(ctx context.Context) error { return logCluster(ctx, node, a.Events.With("id", me.ID)) },
+		service.Run,
+		backends.checkWhenUp,
+		func(ctx context.Context) error { return ServeHTTP(ctx, guards.wrap(listener), handler) },
+		local.run,
+		local.syncMembers,
+		node.Wait,
+		func(ctx context.Context) error { return local.awaitLeader(ctx, ready) },
+	)
+}
+
+func RaftConfig(fleet *config.Fleet, me config.Coordinator, log *slog.Logger, reg prometheus.Registerer) (raftnode.Config, error) {
+	secure, err := RaftTLS(fleet)
+	cfg := raftnode.Config{ID: me.ID, RaftAddr: me.Raft, DataDir: me.DataDir, TLS: secure, Logger: log, Registerer: reg,
+		Heartbeat: fleet.Cluster.Heartbeat, RemoveDeadAfter: fleet.Cluster.RemoveDeadAfter}
+	for _, c := range fleet.Coordinators {
+		cfg.Servers = append(cfg.Servers, raftnode.Server{ID: c.ID, RaftAddr: c.Raft, Join: c.Join})
+	}
+	return cfg, err
+}

@@ -1,0 +1,99 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/storage/trace"
+	"github.com/oomfleet/oomfleet/storage/trace/dir"
+	"github.com/oomfleet/oomfleet/storage/trace/s3x"
+)
+
+// envRoleURL is where AWS's own tools ask for a role's keys, if not at the usual address.
+const envRoleURL = "AWS_EC2_METADATA_SERVICE_ENDPOINT"
+
+// s3Config is how a process of the fleet reaches the S3 service. The fleet's own
+// keys go before those of AWS, so that a machine may have both.
+func s3Config(t config.Traces) (s3x.Config, error) {
+	access, key, err := t.Keys()
+	c := s3x.Config{URL: t.URL, PublicURL: t.PublicURL, Bucket: t.Bucket, Region: t.Region, CAFile: t.CAFile, Checksum: t.Checksum, PathStyle: t.PathStyle,
+		AccessKey: access, SecretKey: key.Reveal()}
+	switch {
+	case err != nil:
+		return c, exitcode.WrongInput(err)
+	case access != "":
+	case t.Role:
+		c.KeysFrom, c.RoleURL = s3x.KeysFromRole, os.Getenv(envRoleURL)
+	default:
+		c.KeysFrom = s3x.KeysFromAWS
+	}
+	return c, nil
+}
+
+// traceDriver opens the store itself. An agent makes no bucket.
+func traceDriver(ctx context.Context, t config.Traces, agent bool) (trace.Driver, error) {
+	if t.Dir != "" {
+		driver, err := dir.New(t.Dir)
+		if err != nil {
+			return nil, fmt.Errorf("open the trace store: %w: check traces.dir in the configuration", err)
+		}
+		return driver, nil
+	}
+	cfg, err := s3Config(t)
+	if err != nil {
+		return nil, err
+	}
+	driver, err := s3x.New(cfg)
+	if err == nil {
+		err = driver.EnsureBucket(ctx)
+	}
+	switch {
+	case errors.Is(err, s3x.ErrNoKeys):
+		return nil, exitcode.Usagef("the trace store's keys are missing: set $%s and $%s, use the standard AWS credentials, or set traces.role: true to use this machine's IAM role: %w",
+			config.EnvAccessKey, config.EnvSecretKey, err)
+	case agent && errors.Is(err, trace.ErrRefused) && driver != nil:
+		return driver, nil // it may not make buckets; whether it may do its own part, its canary says
+	case err != nil:
+		return nil, fmt.Errorf("open the trace store: %w: %s", err, storeAdvice(t, err))
+	}
+	return driver, nil
+}
+
+// storeAdvice says what to do about an S3 service that cannot be opened.
+func storeAdvice(t config.Traces, err error) string {
+	const look = "check the traces section of the configuration"
+	switch {
+	case !errors.Is(err, trace.ErrRefused) && !errors.Is(err, trace.ErrClockSkew):
+		return "make sure that it is running, or " + look
+	case os.Getenv(config.EnvAccessKey) != "":
+		return fmt.Sprintf("%s; the keys are from $%s and $%s", look, config.EnvAccessKey, config.EnvSecretKey)
+	case t.KeysFile != "":
+		return look + "; the keys are from " + t.KeysFile
+	}
+	return look + "; the keys are from the standard AWS credentials (fleetctl help services)"
+}
+
+// OpenTraces opens the trace store of a configuration and tries it. agent, if
+// not empty, is the name of one: its keys may do no more than put and read
+// traces, so it lists and deletes nothing.
+func OpenTraces(ctx context.Context, t config.Traces, agent string) (*trace.Store, error) {
+	driver, err := traceDriver(ctx, t, agent != "")
+	if err != nil {
+		return nil, err
+	}
+	store := trace.NewStore(driver).WithClock(time.Now)
+	if agent != "" {
+		err = store.CanaryPut(ctx, agent)
+	} else {
+		err = store.Canary(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("test the trace store: %w", err)
+	}
+	return store, nil
+}

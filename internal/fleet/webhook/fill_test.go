@@ -1,0 +1,63 @@
+package webhook
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// quarterCard answers with 1000 MiB of a card of 4000.
+func quarterCard(_ context.Context, q Question) (jobspec.Spec, error) {
+	var r quota.Recommendation
+	r.QuotaKind, r.Quota, r.Card, r.CardTotal, r.GPU = proto.QuotaAllocator, 500*proto.MiB, 1000*proto.MiB, 4000*proto.MiB, "card"
+	if jobspec.LimitsProcess(q.Format) {
+		r.QuotaKind, r.Quota = proto.QuotaProcess, r.Card
+	}
+	return jobspec.Enforce(r, jobspec.Options{Format: q.Format, Torch: q.Torch}, q.Hook)
+}
+
+func TestWaysOfSharing(t *testing.T) {
+	const fraction, torch = `"PYTORCH_ALLOC_CONF","value":"per_process_memory_fraction:0.125"`, `, "oomfleet/torch": `
+	shared := strings.Replace(plain, "gpu", "gpu.shared", 1)
+	for _, c := range []struct {
+		format                             string
+		replicas                           int64
+		annotations, containers, want, not string
+	}{
+		{"kubernetes", 0, "", plain, fraction, "CUDA_ALLOC_CONF"},
+		{"kubernetes", 0, "", shared, fraction, "/limits"},
+		{"kubernetes", 0, "", shared, "would run uncapped", "skipped"},
+		{"kubernetes", 0, torch + `"2.6"`, plain, "add PYTHONPATH", "/spec"},
+		{"kubernetes", 0, torch + `"2.6"`, withEnv(`{"name": "PYTHONPATH", "value": "/app"}`), `"/oomfleet-cap:/app"`, "fraction:0"},
+		{"kubernetes", 0, "", withEnv(`{"name": "PYTHONPATH", "valueFrom": {}}`), fraction, "PYTHONPATH"},
+		{"kubernetes", 0, "", `{"name": "a", "resources": {"claims": [{}]}}`, "(DRA) are not supported", "/spec"},
+		{"hami", 0, `, "gpu-fraction": "0.5"`, `{"name": "a"}`, fraction, "/limits"},
+		{"hami", 0, "", shared, "HAMi shares only", "/spec"},
+		{"hami", 0, "", strings.Replace(plain, `"1"`, `"1", "nvidia.com/gpucores": "100"`, 1), "takes a whole GPU", "/spec"},
+		{"kai", 0, `, "gpu-memory": "900"`, `{"name": "a"}`, "the job needs 1000", "annotations/gpu-memory"},
+		{"kai", 0, torch + `"2.11"`, plain, `/gpu-memory","value":"1000"},{"op":"remove"`, "skipped"},
+		{"kai", 0, "", plain, "only with a cap", "/spec"},
+		{"kai", 0, torch + `"2.11"`, `{"name": "proxy"}, ` + plain, "first container", "/spec"},
+		{"mps", 4, "", shared, "0=1000M", "warning"},
+		{"mps", 5, "", plain, "more than one of 5 MPS replicas", "/spec"},
+		{"mps", 0, "", plain, "at most 4 MPS replicas", "skipped"},
+	} {
+		var in review
+		body := strings.Replace(reviewOf(asking+c.annotations, c.containers), `"spec": {`, `"spec": {"schedulerName": "kai-scheduler", `, 1)
+		if err := json.Unmarshal([]byte(body), &in); err != nil {
+			t.Fatal(err)
+		}
+		h := Handler{Format: c.format, MPSReplicas: c.replicas, Timeout: time.Hour, Answer: quarterCard, Count: func(string) {}, Log: slog.New(slog.DiscardHandler)}
+		patch, _ := h.admit(t.Context(), in.Request)
+		if text, _ := json.Marshal(patch); !strings.Contains(string(text), c.want) || strings.Contains(string(text), c.not) {
+			t.Errorf("%+v: %s", c, text)
+		}
+	}
+}

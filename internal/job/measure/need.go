@@ -1,0 +1,128 @@
+package measure
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/agent/child"
+	"github.com/oomfleet/oomfleet/agent/recorder"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/atomicfile"
+	"github.com/oomfleet/oomfleet/internal/job/memprofile"
+	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// Process names one process of a job and one GPU that it used.
+type Process struct {
+	PID     int    `json:"pid"`
+	Rank    string `json:"rank,omitempty"`
+	Command string `json:"command"`
+	Device  int    `json:"device"`
+	UUID    string `json:"uuid"`
+}
+
+// Need is what one process needs of one GPU.
+type Need struct {
+	quota.Needs
+	Process
+	// Trace is the file with the recording, Answer what `trace boundary` says of it.
+	Trace  string `json:"trace"`
+	Answer any    `json:"answer"`
+	// Quota explains Needs; nil if no cap is known to be enough.
+	Quota *quota.Recommendation `json:"quota,omitempty"`
+	// Lines are the three that hold most at the peak, or at the refused request.
+	Lines []memprofile.Line `json:"lines,omitempty"`
+
+	Profile memprofile.Profile `json:"-"`
+	Run     *recording.Run     `json:"-"`
+	Result  recording.Result   `json:"-"`
+
+	recorded quota.Recorded
+	activity recorder.Activity
+}
+
+// file is a recording that is yet to be saved.
+type file struct {
+	path string
+	*trace.Recording
+}
+
+// addNeed reads and analyses the recording of one process and GPU.
+func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d recorder.Device) error {
+	n := Need{Process: Process{PID: r.PID, Rank: r.Rank, Command: r.Program, Device: d.Index, UUID: d.UUID}, Trace: m.options.Output}
+	if countDevices(of.reports) > 1 {
+		n.Trace = fmt.Sprintf("%s-%d.parquet", strings.TrimSuffix(n.Trace, ".parquet"), len(m.unsaved)+1)
+	}
+	rec, err := trace.Open(filepath.Join(of.folder, r.Snapshot), d.Index)
+	if err != nil {
+		return err
+	}
+	rec.Missing.Convolutions = r.Convolutions
+	meta, name := &rec.Meta, m.job.Name()
+	meta.Cell.Workload.Name, meta.Cell.GPU, meta.Cell.Driver = name, d.GPU, r.Driver
+	meta.Stack = proto.Stack{GPU: d.GPU, Driver: r.Driver, CUDA: r.CUDA, Torch: r.Torch, Python: r.Python}
+	meta.Origin, meta.DeviceTotal = proto.OriginMeasured, proto.Bytes(d.Total)
+	meta.PeakAllocated, meta.PeakReserved = proto.Bytes(d.PeakAllocated), proto.Bytes(d.PeakReserved)
+	n.recorded = quota.Recorded{Subject: quota.Subject{Workload: name, GPU: d.GPU, Driver: r.Driver, Env: map[string]string{}}, Torch: r.Torch, CardTotal: meta.DeviceTotal}
+	maps.Copy(n.recorded.Env, r.Env)
+	if d.Outside != nil {
+		outside := proto.Bytes(*d.Outside)
+		meta.ProcessPeak, n.recorded.Outside = meta.PeakReserved+outside, &outside
+	}
+	hints := recording.Hints{Retries: new(int(d.Retries)), ColdCompile: r.ColdCompile, ReadCardMemory: r.ReadCardMemory,
+		HandledOOMs: d.OOMs > 0 && child.Failure(r) == ""}
+	recording.SetHints(meta, hints)
+	n.activity, n.Profile = r.Activity, memprofile.Top(rec)
+	n.Lines = n.Profile.Largest(3)
+	m.unsaved = append(m.unsaved, file{n.Trace, rec}) // kept even if it cannot be analysed
+	stop := func() bool { return ctx.Err() != nil }
+	if n.Run, err = recording.New(rec, stop); err != nil {
+		return err
+	}
+	// The measurement has its Outcome; the file must tell later readers by itself.
+	hints.Stopped = m.Stopped()
+	hints.Failed = m.Outcome.LackedMemory() || m.Outcome != Passed && !hints.Stopped
+	recording.SetHints(meta, hints)
+	if n.Result, err = n.Run.Analyze(stop); err != nil {
+		return err
+	}
+	n.recorded.Boundary = n.Result.Covered
+	n.recommend()
+	m.Needs = append(m.Needs, n)
+	m.addNotes(m.job.listCaveats(r, d)...)
+	return nil
+}
+
+func countDevices(reports []recorder.Report) (n int) {
+	for _, r := range reports {
+		n += len(r.Devices)
+	}
+	return n
+}
+
+// recommend sets cap and reserve from the boundary to cover, or clears them if that is 0.
+func (n *Need) recommend() {
+	n.Quota, n.Needs = nil, quota.Needs{}
+	if n.recorded.Boundary.Boundary > 0 {
+		n.Quota = new(quota.ForRecorded(n.recorded))
+		n.Needs = n.Quota.Needs
+	}
+	n.Result.Cap = n.AllocatorCap
+	n.Answer = new(n.Result).Document()
+}
+
+func (m *Measurement) save() (err error) {
+	for _, f := range m.unsaved {
+		if failed := atomicfile.Write(f.path, 0o644, f.Encode); failed != nil {
+			err = errors.Join(err, fmt.Errorf("write %s: %w", f.path, failed))
+		}
+	}
+	m.unsaved = nil
+	return err
+}

@@ -1,0 +1,85 @@
+package measure
+
+import (
+	"cmp"
+	"strconv"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// HasCap reports whether the first need's cap may be recommended. That of a job that
+// failed covers only its start, and a process without a recording may need any amount.
+func (m *Measurement) HasCap() bool {
+	return m.Needs[0].Quota != nil && !m.partial && (m.Outcome == Passed || m.Outcome == Failed && m.Stopped())
+}
+
+func (m *Measurement) groupByGPU() map[string][]Need {
+	groups := map[string][]Need{}
+	for _, n := range m.Needs {
+		gpu := cmp.Or(n.UUID, strconv.Itoa(n.Device))
+		groups[gpu] = append(groups[gpu], n)
+	}
+	return groups
+}
+
+// CountGPUs returns how many GPUs the job used.
+func (m *Measurement) CountGPUs() int { return len(m.groupByGPU()) }
+
+// Reserve returns the most that the job's processes take of one GPU at the same time,
+// when all run under the first one's cap. Where the memory outside the allocator is not
+// known, it is left out and known is false.
+func (m *Measurement) Reserve() (reserve proto.Bytes, known bool) {
+	known = true
+	for _, needs := range m.groupByGPU() {
+		for _, starting := range needs {
+			var sum proto.Bytes
+			for _, n := range needs {
+				if at := starting.activity.Started; n.activity.Started <= at && at <= max(n.activity.Started, n.activity.Ended) {
+					cached := min(m.Needs[0].AllocatorCap, n.Run.Meta.PeakReserved)
+					sum += max(n.AllocatorCap, cached) + max(0, n.Card-n.AllocatorCap)
+				}
+			}
+			reserve, known = max(reserve, sum), known && starting.Card > 0
+		}
+	}
+	return reserve, known
+}
+
+// Recommend returns cap and reserve of the whole job on a card; the zero Card is the one
+// that it ran on. Any other gets a margin. It requires HasCap.
+func (m *Measurement) Recommend(card cards.Card) quota.Recommendation {
+	r := *m.Needs[0].Quota
+	reserve, known := m.Reserve()
+	own, _ := cards.Lookup(r.GPU)
+	if card.Usable > 0 && card.Usable != r.CardTotal && card.Usable != own.Usable {
+		margin := quota.BorrowedMargin(max(r.Card, r.AllocatorCap))
+		r.Quota, r.AllocatorCap, r.Margin = r.Quota+margin, r.AllocatorCap+margin, r.Margin+margin
+		r.BorrowedFor, r.CardTotal = card.String(), card.Usable
+		reserve += quota.BorrowedMargin(reserve)
+	}
+	if r.Card = 0; known {
+		r.Card = reserve
+	}
+	return r
+}
+
+// Budget compares a job's reserve with what it may take of a GPU.
+type Budget struct {
+	Limit    proto.Bytes `json:"budget_bytes"`
+	Reserve  proto.Bytes `json:"reserve_bytes"`
+	Exceeded bool        `json:"exceeded"`
+}
+
+// CheckBudget fills in Budget, unless the job's need is not known.
+func (m *Measurement) CheckBudget(limit proto.Bytes) {
+	if !m.HasCap() {
+		return
+	}
+	reserve, known := m.Reserve()
+	m.Budget = &Budget{Limit: limit, Reserve: reserve, Exceeded: reserve > limit}
+	if !known {
+		m.addNotes("the budget was compared with the cap alone; the CUDA context adds some hundred MiB")
+	}
+}

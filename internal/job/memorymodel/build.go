@@ -1,0 +1,110 @@
+package memorymodel
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Input is one recording and the size that it was made at.
+type Input struct {
+	Name string
+	Size
+	Run *recording.Run
+}
+
+// Build fits a model to whole runs of one job. stop may be nil.
+func Build(inputs []Input, stop func() bool) (*Model, error) {
+	m := &Model{Version: version}
+	for _, in := range inputs {
+		if err := in.Run.RequireWhole(); err != nil {
+			return nil, fmt.Errorf("%s: %w", in.Name, err)
+		}
+		meta := in.Run.Meta
+		m.Workload, m.Stack, m.Origin, m.Total = meta.Cell.Workload, meta.Stack, meta.Origin, meta.DeviceTotal
+		if outside, known := meta.OutsideAllocator(); known {
+			m.Outside = max(m.Outside, outside)
+		}
+	}
+	if err := checkSameJob(inputs); err != nil {
+		return nil, err
+	}
+	family, holdouts, err := fitFamily(inputs, stop)
+	if err != nil {
+		return nil, fmt.Errorf("cannot build a memory model: %w%s", err, suggestSubsets(inputs, stop))
+	}
+	m.Family = family
+	for _, h := range holdouts {
+		m.LeftOut = append(m.LeftOut, LeftOut{Size{h.SeqLen, h.Batch, h.Chunk}, proto.Bytes(h.Predicted), proto.Bytes(h.Recorded), h.RelativeError()})
+	}
+	return m, nil
+}
+
+func fitFamily(inputs []Input, stop func() bool) (*allocator.Family, []allocator.Holdout, error) {
+	var recordings []allocator.Recording
+	for _, in := range inputs {
+		recordings = append(recordings, allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Chunk: in.Chunk, Events: in.Run.Events()})
+	}
+	return allocator.FitFamily(recordings, stop)
+}
+
+func groupInputs(inputs []Input, same func(a, b Input) bool) (groups [][]Input) {
+	for _, in := range inputs {
+		if at := slices.IndexFunc(groups, func(group []Input) bool { return same(group[0], in) }); at >= 0 {
+			groups[at] = append(groups[at], in)
+		} else {
+			groups = append(groups, []Input{in})
+		}
+	}
+	return groups
+}
+
+func listNames(inputs []Input) string {
+	var names []string
+	for _, in := range inputs {
+		names = append(names, in.Name)
+	}
+	return strings.Join(names, " ")
+}
+
+func checkSameJob(inputs []Input) error {
+	groups := groupInputs(inputs, func(a, b Input) bool {
+		x, y := a.Run.Meta, b.Run.Meta
+		return x.Cell.Workload.Equal(y.Cell.Workload) && x.Stack == y.Stack && x.Origin == y.Origin
+	})
+	if len(groups) < 2 {
+		return nil
+	}
+	var text strings.Builder
+	text.WriteString("the recordings differ in workload, GPU, driver or library versions; build a memory model from each group:")
+	for _, group := range groups {
+		meta := group[0].Run.Meta
+		fmt.Fprintf(&text, "\n  %s\n    (%s, driver %s, torch %s, %s)", listNames(group), meta.Cell.Workload, meta.Stack.Driver, meta.Stack.Torch, meta.Origin)
+	}
+	return errors.New(text.String())
+}
+
+// suggestSubsets names the recordings that give a model without the others, if any do.
+func suggestSubsets(inputs []Input, stop func() bool) string {
+	groups := groupInputs(inputs, func(a, b Input) bool { return a.Chunk == b.Chunk && (a.Batch > 1) == (b.Batch > 1) })
+	if len(groups) < 2 {
+		return ""
+	}
+	var good, bad string
+	for _, group := range groups {
+		if _, _, err := fitFamily(group, stop); err != nil {
+			bad += "\n  " + listNames(group)
+		} else {
+			good += "\n  " + listNames(group)
+		}
+	}
+	if good == "" || bad == "" {
+		return ""
+	}
+	return "\nleave these out, or record more like them:" + bad + "\nthese work, build from them:" + good
+}

@@ -1,0 +1,113 @@
+package memorymodel
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// Prediction is the document of `program predict`. Its boundary is the likeliest one.
+type Prediction struct {
+	recording.Boundary
+	// Needs cover Highest; they are set for allocator quotas only.
+	quota.Needs
+	// Highest is the highest boundary of any scenario.
+	Highest       proto.Bytes `json:"highest_boundary_bytes"`
+	PeakReserved  int64       `json:"peak_reserved_bytes"`
+	PeakAllocated int64       `json:"peak_allocated_bytes"`
+	InDomain      bool        `json:"in_domain"`
+	Estimated     bool        `json:"estimated"`
+	Tested        string      `json:"tested"`
+	LeftOut       []LeftOut   `json:"left_out,omitempty"`
+	Notes         []string    `json:"notes,omitempty"`
+}
+
+// Question is a size, with the quota kind and the KEY=VALUE allocator variables to assume.
+type Question struct {
+	Size
+	Kind proto.QuotaKind
+	Env  []string
+}
+
+// Recommend adds the usual margins to a predicted boundary of the allocator's cap.
+func (m *Model) Recommend(boundary proto.Bytes) quota.Needs {
+	r := quota.Recorded{Boundary: proto.Boundary{Boundary: boundary, LayoutSensitive: true}}
+	if m.Outside > 0 {
+		r.Outside = &m.Outside
+	}
+	return quota.ForRecorded(r).Needs
+}
+
+// FixedSize returns the length and batch that all recordings share; 0 for one that varies.
+func (m *Model) FixedSize() (fixed Size) {
+	for i, d := range m.Family.Domains() {
+		if i == 0 {
+			fixed = Size{SeqLen: d.SeqLenFrom, Batch: d.BatchFrom}
+		}
+		if d.SeqLenFrom != fixed.SeqLen || d.SeqLenTo != fixed.SeqLen {
+			fixed.SeqLen = 0
+		}
+		if d.BatchFrom != fixed.Batch || d.BatchTo != fixed.Batch {
+			fixed.Batch = 0
+		}
+	}
+	return fixed
+}
+
+// Predict answers for a size within the model's range, or with extrapolate beyond it.
+func (m *Model) Predict(q Question, extrapolate bool, stop func() bool) (Prediction, error) {
+	d, err := m.Family.Domain(q.SeqLen, q.Batch, q.Chunk)
+	p := Prediction{InDomain: err == nil, Estimated: d.Estimated || err != nil, Tested: string(allocator.Untested), LeftOut: m.LeftOut}
+	switch {
+	case err == nil:
+		p.Tested = string(d.Tested)
+	case slices.ContainsFunc(m.Family.Domains(), q.isWithin):
+		p.Notes = append(p.Notes, "no recording has a last chunk of this size; it is assumed to behave like the other chunks")
+	case extrapolate:
+		p.Notes = append(p.Notes, "this size is far from the recordings, where PyTorch may choose other kernels")
+	default:
+		return p, fmt.Errorf("%w; the model covers %s", err, strings.Join(m.DescribeRanges(), "; "))
+	}
+	if err := m.replay(q, &p, stop); err != nil {
+		return p, err
+	}
+	if q.Kind == proto.QuotaAllocator {
+		p.Needs = m.Recommend(p.Highest)
+	}
+	return p, nil
+}
+
+// replay fills in the boundaries and peaks.
+func (m *Model) replay(q Question, p *Prediction, stop func() bool) error {
+	program, err := m.Family.Likeliest(q.SeqLen, q.Batch, q.Chunk)
+	if err != nil {
+		return err
+	}
+	run, err := recording.FromProgram(program, trace.Meta{Stack: m.Stack, DeviceTotal: m.Total}, m.Outside).With(q.Kind, q.Env)
+	if err != nil {
+		return err
+	}
+	b, uncapped, err := run.Sweep(stop)
+	p.Boundary, p.Highest, p.PeakReserved, p.PeakAllocated = b, b.Boundary.Boundary, uncapped.PeakReserved, uncapped.PeakAllocated
+	p.Notes = append(p.Notes, run.Notes()...)
+	if err != nil || !p.Estimated {
+		return err
+	}
+	o := allocator.SweepOptions{Settings: run.AllocatorSettings(), Stop: stop}
+	if q.Kind != proto.QuotaAllocator {
+		o.Kind, o.Overhead = allocator.SweepDevice, int64(m.Outside)
+	}
+	_, highest, err := m.Family.FindWorst(q.SeqLen, q.Batch, q.Chunk, o)
+	p.Highest = max(p.Highest, proto.Bytes(highest))
+	return err
+}
+
+func (s Size) isWithin(d allocator.Domain) bool {
+	return s.Chunk == d.Chunk && d.SeqLenFrom <= s.SeqLen && s.SeqLen <= d.SeqLenTo && d.BatchFrom <= s.Batch && s.Batch <= d.BatchTo
+}

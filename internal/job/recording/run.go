@@ -1,0 +1,208 @@
+// Package recording decides what a recorded run proves: an exact boundary, bounds on
+// it, or nothing (UnusableError). It also owns the recommended cap and the list of
+// allocator settings to compare, so the command line, the page and the fleet agree.
+// It prints nothing and runs no job. Every stop function may be nil; once it returns
+// true, the work ends with allocator.ErrStopped.
+//
+// Start reading at New, then Run.Analyze.
+package recording
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
+	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
+)
+
+// RecordLine starts a recording. With its default arguments the call crashes jobs
+// that use gradient checkpointing.
+const RecordLine = `torch.cuda.memory._record_memory_history(context="alloc", stacks="python")`
+
+// dumpLine writes the snapshot when the script ends, even by an out-of-memory error.
+const dumpLine = `import atexit; atexit.register(torch.cuda.memory._dump_snapshot, "run.pickle")`
+
+const recordAdvice = "to record the whole run, use `fleetctl measure -- COMMAND`, or put `" + RecordLine + "; " + dumpLine + "` right after `import torch`"
+
+// StoppedNote is the caveat of a job that was interrupted or had a time limit.
+const StoppedNote = "the job was stopped early, so what it would need later is not known"
+
+// UnusableError says that a recording cannot answer the question, and why.
+type UnusableError struct{ Err error }
+
+// Error returns the reason.
+func (e *UnusableError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause, marked as wrong input.
+func (e *UnusableError) Unwrap() error { return exitcode.WrongInput(e.Err) }
+
+// IsUnusable reports whether err blames the recording or the question.
+func IsUnusable(err error) bool { return errors.As(err, new(*UnusableError)) }
+
+func unusablef(format string, args ...any) error {
+	return &UnusableError{fmt.Errorf(format, args...)}
+}
+
+// Run is a checked recording, with the quota kind and settings to replay it under.
+// It is immutable and safe for concurrent use.
+type Run struct {
+	Meta trace.Meta
+
+	events   []allocator.Event
+	program  *allocator.Program
+	recorded allocator.Settings
+	outside  *proto.Bytes // memory outside the allocator; nil if unknown
+	gaps     gaps
+	hints    Hints
+	stacks   *trace.Recording // the recording as read; nil if it has no Python stacks
+	// likeliest is another reading of the recording, if program is only the safest.
+	likeliest  *allocator.Program
+	exhaustive bool
+	estimated  bool // the events stand in for a history that began late
+	question
+}
+
+// Read reads one device of a trace or snapshot without checking it.
+func Read(path string, device int) (*trace.Recording, error) {
+	rec, err := trace.Open(path, device)
+	switch {
+	case errors.Is(err, snapshot.ErrNoHistory):
+		return nil, unusablef("%w; %s", err, recordAdvice)
+	case err != nil:
+		return nil, &UnusableError{err}
+	}
+	return rec, nil
+}
+
+// Open is Read followed by New. Its errors name the file.
+func Open(path string, device int, stop func() bool) (*Run, error) {
+	rec, err := Read(path, device)
+	if err != nil {
+		return nil, err
+	}
+	r, err := New(rec, stop)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return r, nil
+}
+
+// RequireStart refuses a recording that is empty or whose initial state is unknown.
+func RequireStart(rec *trace.Recording) error {
+	switch {
+	case len(rec.Events) == 0:
+		return unusablef("the recording has no events; %s", recordAdvice)
+	case rec.Meta.Truncated:
+		return unusablef("the start of the recording was lost, so it cannot be replayed; %s", recordAdvice)
+	case rec.Missing.Start:
+		return unusablef("the recording began after the model was loaded, or lost its start. Use the PyTorch snapshot that it was made from; %s", recordAdvice)
+	}
+	return nil
+}
+
+// New checks a recording against the allocator model. The result answers for
+// allocator caps under the recorded settings; see With.
+func New(rec *trace.Recording, stop func() bool) (*Run, error) {
+	if err := RequireStart(rec); err != nil {
+		return nil, err
+	}
+	settings, err := rec.Meta.AllocatorSettings()
+	if err != nil {
+		return nil, unusablef("it was recorded under settings that cannot be replayed: %w", err)
+	}
+	r := &Run{Meta: rec.Meta, events: rec.Events, gaps: findGaps(rec), hints: readHints(rec.Meta)}
+	r.gaps.capped, settings.Fraction = settings.Fraction > 0 && settings.Fraction < 1, 0
+	r.recorded, r.question = settings, question{kind: proto.QuotaAllocator, wanted: settings}
+	if outside, known := rec.Meta.OutsideAllocator(); known {
+		r.outside = &outside
+	}
+	if r.hints.ColdCompile == nil {
+		r.hints.ColdCompile = new(showsAutotuning(rec.Events))
+	}
+	if r.hints.HandledOOMs && r.gaps.ooms > 0 {
+		r.events = slices.DeleteFunc(slices.Clone(r.events), func(e allocator.Event) bool { return e.Action == allocator.OOM })
+		r.gaps.notes = append(r.gaps.notes, "cuDNN was refused a workspace and used a smaller one: with more memory the job takes more")
+	}
+	if r.hints.Stopped {
+		r.gaps.notes = append(r.gaps.notes, StoppedNote)
+	}
+	if err := r.compile(stop); err != nil {
+		return nil, err
+	}
+	r.gaps.failed = r.hints.Failed && r.gaps.refused == nil
+	if rec.HasStacks() {
+		r.stacks = rec
+	}
+	return r, nil
+}
+
+// compile checks the events, and takes out what only the recorded limit caused.
+func (r *Run) compile(stop func() bool) error {
+	program, report, err := selfCheck(r.events, r.recorded, stop)
+	if err != nil {
+		return err
+	}
+	g := &r.gaps
+	if r.program, g.mismatches = program, report.Mismatches; g.mismatches > 0 {
+		if err := r.inferSettings(stop); err != nil {
+			return err
+		}
+	}
+	if err := r.serveRefused(); err != nil {
+		return &UnusableError{err}
+	}
+	releases := findReleases(r.events, r.recorded)
+	// A partial release is replayed as a whole one, so only what precedes it can be checked.
+	forced := slices.IndexFunc(releases, func(rel release) bool { return rel.demand > 0 })
+	switch {
+	case g.mismatches == 0, forced >= 0 && releasesPartly(r.recorded) && Check(r.events[:releases[forced].from], r.recorded, stop) == nil:
+		return r.removeRetries(releases, stop)
+	case g.pools || g.lostPools || g.Before > 0:
+		return nil
+	}
+	return mismatchError(report)
+}
+
+// FromProgram wraps what a memory model predicts. outside is the process's memory
+// outside the allocator, 0 if unknown.
+func FromProgram(p *allocator.Program, meta trace.Meta, outside proto.Bytes) *Run {
+	r := &Run{Meta: meta, program: p, exhaustive: true, question: question{kind: proto.QuotaAllocator}}
+	if outside > 0 {
+		r.outside = &outside
+	}
+	return r
+}
+
+// Events returns the events that are replayed. Callers must not change them.
+func (r *Run) Events() []allocator.Event { return r.events }
+
+// Compile prepares one of the fleet's uncapped recordings for replay.
+func Compile(events []allocator.Event) (*allocator.Program, error) {
+	return allocator.Compile(events)
+}
+
+// Check fails unless the model reproduces every address of a recording.
+func Check(events []allocator.Event, recorded allocator.Settings, stop func() bool) error {
+	_, report, err := selfCheck(events, recorded, stop)
+	if err == nil && report.Mismatches > 0 {
+		return mismatchError(report)
+	}
+	return err
+}
+
+func selfCheck(events []allocator.Event, recorded allocator.Settings, stop func() bool) (*allocator.Program, allocator.SelfCheckReport, error) {
+	program, err := allocator.Compile(events)
+	if err != nil {
+		return nil, allocator.SelfCheckReport{}, &UnusableError{err}
+	}
+	report, err := program.SelfCheckUntil(recorded, stop)
+	return program, report, err
+}
+
+func mismatchError(report allocator.SelfCheckReport) error {
+	return unusablef("the recording fails its self-check (%d mismatches): PyTorch's allocator did something that is not modelled: %s", report.Mismatches, report.First)
+}

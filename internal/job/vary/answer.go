@@ -1,0 +1,180 @@
+package vary
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Question says which GPU the answer is for, and which further values to predict.
+type Question struct {
+	// Card is zero for this machine's GPU. Without a name it is that GPU with this much memory.
+	Card cards.Card
+	// Cap, if set, limits the allocator instead of the card.
+	Cap     proto.Bytes
+	Predict []int
+}
+
+// Fit is the largest value for one GPU; 0 if none fits.
+type Fit struct {
+	GPU         string      `json:"gpu"`
+	GB          int         `json:"gb,omitempty"`
+	Usable      proto.Bytes `json:"usable_bytes"`
+	Largest     int         `json:"largest"`
+	WithSetting int         `json:"largest_with_setting"`
+
+	limit proto.Bytes // the largest cap that the GPU allows
+}
+
+// Predicted is what a value needs that was not recorded.
+type Predicted struct {
+	Value int `json:"value"`
+	quota.Needs
+	WithSetting quota.Needs `json:"with_setting"`
+}
+
+// Answer is the document of `measure --vary --json`.
+type Answer struct {
+	Variable string `json:"variable"`
+	Fit
+	// Needs are those of Largest, or of the value 1 if none fits.
+	quota.Needs
+	// Possible is the largest value that fits with luck and without a margin.
+	Possible int `json:"largest_possible"`
+	// Setting is the best value of PYTORCH_CUDA_ALLOC_CONF; nil if none allows a larger value.
+	Setting   *string               `json:"best_setting,omitempty"`
+	Cards     []Fit                 `json:"cards"`
+	Predicted []Predicted           `json:"predicted,omitempty"`
+	Runs      []Run                 `json:"runs"`
+	LeftOut   []memorymodel.LeftOut `json:"left_out,omitempty"`
+	Certified *Certificate          `json:"certified,omitempty"`
+	Notes     []string              `json:"notes,omitempty"`
+}
+
+// Answer searches the models for the largest value on the asked GPU and on common ones.
+func (s *Study) Answer(ctx context.Context, q Question) (*Answer, error) {
+	s.reportProgress("predicting larger runs")
+	a := &Answer{Variable: s.Name, Fit: s.chooseTarget(q), Runs: s.runs, LeftOut: s.Model().LeftOut, Notes: slices.Clone(s.notes)}
+	current := s.newPredictor(ctx)
+	if err := a.findRange(current); err != nil {
+		return nil, err
+	}
+	best, largest, err := current.findBestSetting(a.limit, a.Largest)
+	if err != nil {
+		return nil, err
+	}
+	if a.WithSetting = largest; best.conf != current.conf {
+		a.Setting = &best.conf
+	}
+	if a.Cards, err = fitCommonCards(current, best); err != nil {
+		return nil, err
+	}
+	for _, value := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(q.Predict, s.Values[len(s.passed):])))) {
+		plain, err := current.recommendCap(value)
+		tuned, tunedErr := best.recommendCap(value)
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if cmp.Or(err, tunedErr) != nil {
+			a.Notes = append(a.Notes, fmt.Sprintf("%s %d is too large to predict", s.Noun(), value))
+			continue
+		}
+		a.Predicted = append(a.Predicted, Predicted{value, s.needsOf(plain), s.needsOf(tuned)})
+	}
+	return a, nil
+}
+
+// findRange sets Largest, Possible and Needs.
+func (a *Answer) findRange(p predictor) (err error) {
+	if err := p.checkFailedRun(); err != nil {
+		return err
+	}
+	if a.Largest, err = p.findSafe(a.limit); err != nil {
+		return err
+	}
+	if p.Name == SeqLen {
+		a.Notes = append(a.Notes, "only memory is considered: the model itself may have a maximum length")
+	}
+	if a.Largest == MaxValue {
+		a.Notes = append(a.Notes, fmt.Sprintf("values above %d were not searched", MaxValue))
+	}
+	if a.Possible, err = p.findPossible(a.limit, a.Largest); err != nil {
+		return err
+	}
+	needed, err := p.recommendCap(max(a.Largest, 1))
+	if a.Largest > 0 {
+		needed = min(needed, a.limit) // fail bands far above the GPU's memory do not matter
+	}
+	a.Needs = p.needsOf(needed)
+	return err
+}
+
+// checkFailedRun refuses a model by which a run should have fitted that did not.
+func (p predictor) checkFailedRun() error {
+	if len(p.runs) == len(p.passed) {
+		return nil
+	}
+	failed := p.runs[len(p.runs)-1].Value
+	needed, err := p.recommendCap(failed)
+	if err == nil && needed <= p.chooseTarget(Question{}).limit {
+		return exitcode.Usagef("%s %d ran out of memory, although the smaller runs predict only %d MiB for it. Check that nothing else uses or limits the GPU; "+
+			"or leave that value out and add --certify", p.Noun(), failed, p.needsOf(needed).Card/proto.MiB)
+	}
+	return nil
+}
+
+func (s *Study) chooseTarget(q Question) Fit {
+	m := s.Model()
+	if q.Card.Name != "" {
+		return s.describeCard(q.Card)
+	}
+	f := Fit{GPU: m.Stack.GPU, Usable: cmp.Or(q.Card.Usable, m.Total)}
+	f.limit = s.capFor(f.Usable)
+	if _, own := s.readSettings(); q.Cap == 0 && own < f.limit {
+		q.Cap = own
+	}
+	if q.Cap > 0 {
+		f.limit = q.Cap.RoundDown(proto.DefaultStep)
+		f.Usable = s.needsOf(f.limit).Card
+	}
+	return f
+}
+
+// describeCard leaves a margin on every model of GPU but the recorded one.
+func (s *Study) describeCard(c cards.Card) Fit {
+	usable := c.Usable
+	if recorded, _ := cards.Lookup(s.Model().Stack.GPU); recorded.Name != c.Name {
+		usable -= quota.BorrowedMargin(usable)
+	}
+	return Fit{GPU: c.Name, GB: c.GB, Usable: c.Usable, limit: s.capFor(usable)}
+}
+
+func fitCommonCards(current, best predictor) ([]Fit, error) {
+	common := cards.Common()
+	fits, errs := make([]Fit, len(common)), make([]error, len(common))
+	busy := make(chan struct{}, runtime.GOMAXPROCS(0))
+	var wg sync.WaitGroup
+	for i, c := range common {
+		busy <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-busy }()
+			f := current.describeCard(c)
+			f.Largest, errs[i] = current.findSafe(f.limit)
+			if f.WithSetting = f.Largest; errs[i] == nil && best.conf != current.conf {
+				f.WithSetting, errs[i] = best.findSafe(f.limit)
+			}
+			fits[i] = f
+		})
+	}
+	wg.Wait()
+	return fits, cmp.Or(errs...)
+}
