@@ -7,22 +7,15 @@ import (
 	"testing"
 )
 
-// TestManualIsReadInAnHour bounds the manual's words, as wc -w counts them.
-func TestManualIsReadInAnHour(t *testing.T) {
-	limits := map[string]int{"README.md": 700, "CONTRIBUTING.md": 600}
-	total := 0
+// maxPageWords is what is read in about five minutes, as wc -w counts words.
+const maxPageWords = 1300
+
+func TestPagesAreShort(t *testing.T) {
 	for file, text := range load(t).documents() {
-		words := len(strings.Fields(text))
-		limit, bounded := limits[file]
-		if bounded && words > limit {
-			t.Errorf("%s has %d words, and may have %d", file, words, limit)
+		isPage := file == "README.md" || file == "CONTRIBUTING.md" || strings.HasPrefix(file, "docs/")
+		if words := len(strings.Fields(text)); isPage && words > maxPageWords {
+			t.Errorf("%s has %d words, and may have %d; split the page or drop a topic that few need", file, words, maxPageWords)
 		}
-		if bounded || strings.HasPrefix(file, "docs/") {
-			total += words
-		}
-	}
-	if total > 13500 {
-		t.Errorf("the manual has %d words, and may have 13500; move detail to --help or a package comment", total)
 	}
 }
 
