@@ -12,15 +12,11 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// effect is what a variable outside the allocator was seen to do. The recorded
-// runs (testdata/esmfold_h200_runs.jsonl) show for each of these that the
-// allocator's numbers do not move.
+// effect is what a variable outside the allocator did in the recorded runs
+// (testdata/esmfold_h200_runs.jsonl). None of these variables changed the allocator's
+// numbers, and each applies at every length and batch size, for the reason given beside it.
 type effect struct {
 	name, value string
-	// everywhere is true where the effect does not depend on the shape (it was
-	// recorded at two lengths and was the same); otherwise it is known for
-	// L256 B1 without chunking only.
-	everywhere bool
 	// context and outside are what the context, and all bytes outside the
 	// allocator at the peak, take more.
 	context, outside proto.Bytes
@@ -29,12 +25,17 @@ type effect struct {
 
 func effects() []effect {
 	return []effect{
-		{name: "CUDA_MODULE_LOADING", value: "LAZY", everywhere: true}, // torch's own default
+		{name: "CUDA_MODULE_LOADING", value: "LAZY"}, // torch's own default
 		// Outside at L256 and L384: 1,863,122,944 bytes; context 1,319,960,576
 		// and 1,322,057,728, of which the smaller is taken.
-		{name: "CUDA_MODULE_LOADING", value: "EAGER", everywhere: true,
+		{name: "CUDA_MODULE_LOADING", value: "EAGER",
 			context: 1_319_960_576 - 648_871_936, outside: 1_863_122_944 - 722_272_256, seconds: 2.4},
+		// Recorded at L256. The variable only forbids TF32, which PyTorch does not
+		// use for matrix products by default.
 		{name: "NVIDIA_TF32_OVERRIDE", value: "0"},
+		// Recorded at L256. 32 MiB is PyTorch's default workspace on an H200, so the allocator
+		// sees the same requests. The saving is cuBLAS's own, and does not depend on the input:
+		// smaller workspaces saved the same 64 MiB at L256 (:0:0) and at L384 (:16:8).
 		{name: "CUBLAS_WORKSPACE_CONFIG", value: ":4096:8", outside: -32 * proto.MiB},
 	}
 }
@@ -62,7 +63,6 @@ func unsupported(format string, args ...any) *rejection {
 func understand(req runner.Request) (environment, *rejection) {
 	var e environment
 	conf := map[string]string{}
-	plain := req.SeqLen == 256 && req.Batch == 1 && req.ChunkSize == 0
 	for _, name := range slices.Sorted(maps.Keys(req.Env)) {
 		value := req.Env[name]
 		if name == allocator.EnvConf || name == allocator.EnvConfNew {
@@ -70,10 +70,10 @@ func understand(req runner.Request) (environment, *rejection) {
 			continue
 		}
 		known := effects()
-		i := slices.IndexFunc(known, func(k effect) bool { return k.name == name && k.value == value && (k.everywhere || plain) })
+		i := slices.IndexFunc(known, func(k effect) bool { return k.name == name && k.value == value })
 		if i < 0 {
-			return e, unsupported("the effect of %s=%s was not recorded for %s: a simulated agent supports only the allocator's own variables, and %s",
-				name, value, strings.ReplaceAll(traceName(req.SeqLen, req.Batch, req.ChunkSize), "_", " "), knownEffects())
+			return e, unsupported("the effect of %s=%s was not recorded: a simulated agent supports only the allocator's own variables, and %s",
+				name, value, knownEffects())
 		}
 		e.effect.context += known[i].context
 		e.effect.outside += known[i].outside
@@ -93,11 +93,7 @@ func understand(req runner.Request) (environment, *rejection) {
 func knownEffects() string {
 	var known []string
 	for _, k := range effects() {
-		where := " for L256 B1 only"
-		if k.everywhere {
-			where = ""
-		}
-		known = append(known, k.name+"="+k.value+where)
+		known = append(known, k.name+"="+k.value)
 	}
 	return strings.Join(known, ", ")
 }

@@ -312,11 +312,10 @@ func TestWhatWasNotRecordedIsUnsupported(t *testing.T) {
 		want   string
 		bad    bool
 	}{
-		"length":         {func(r *runner.Request) { r.SeqLen = 9000 }, "needs more memory than any GPU has", false},
-		"workload":       {func(r *runner.Request) { r.Workload.Name = "my:model" }, "workload my:model was not recorded", false},
-		"model":          {func(r *runner.Request) { r.Workload.Params["model"] = "esmfold_8b" }, `does not cover model="esmfold_8b"`, false},
-		"variable":       {func(r *runner.Request) { r.Env = map[string]string{"CUBLAS_WORKSPACE_CONFIG": ":16:8"} }, "effect of CUBLAS_WORKSPACE_CONFIG=:16:8 was not recorded", false},
-		"variable there": {func(r *runner.Request) { r.SeqLen, r.Env = 384, map[string]string{"NVIDIA_TF32_OVERRIDE": "0"} }, "was not recorded for L384 B1", false},
+		"length":   {func(r *runner.Request) { r.SeqLen = 9000 }, "needs more memory than any GPU has", false},
+		"workload": {func(r *runner.Request) { r.Workload.Name = "my:model" }, "workload my:model was not recorded", false},
+		"model":    {func(r *runner.Request) { r.Workload.Params["model"] = "esmfold_8b" }, `does not cover model="esmfold_8b"`, false},
+		"variable": {func(r *runner.Request) { r.Env = map[string]string{"CUBLAS_WORKSPACE_CONFIG": ":16:8"} }, "effect of CUBLAS_WORKSPACE_CONFIG=:16:8 was not recorded", false},
 		"backend": {func(r *runner.Request) {
 			r.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "backend:cudaMallocAsync"}
 		}, "cannot be replayed", false},
@@ -337,6 +336,31 @@ func TestWhatWasNotRecordedIsUnsupported(t *testing.T) {
 				t.Errorf("got %+v, want %q", got.failed, c.want)
 			}
 		})
+	}
+}
+
+// The workspace setting saves what it saved on the H200, and leaves the allocator's numbers as they are.
+func TestCommonSettingsRunAtEveryShape(t *testing.T) {
+	for _, shape := range [][3]int{{100, 1, 0}, {384, 1, 0}, {450, 3, 64}} {
+		for _, conf := range []string{"max_split_size_mb:128", "expandable_segments:True,max_split_size_mb:128"} {
+			req := request(shape[0], shape[1], shape[2])
+			req.QuotaBytes = 40 << 30
+			req.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": conf}
+			plain, err := Try(Config{}, req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			req.Env["CUBLAS_WORKSPACE_CONFIG"], req.Env["NVIDIA_TF32_OVERRIDE"] = ":4096:8", "0"
+			got, err := Try(Config{}, req)
+			if err != nil || !got.Passed {
+				t.Fatalf("%v with %s: passed %t, %v", shape, conf, got.Passed, err)
+			}
+			saved := *plain.Meters.ProcessPeak - *got.Meters.ProcessPeak
+			if saved != 32<<20 || *got.Meters.PeakReserved != *plain.Meters.PeakReserved {
+				t.Errorf("%v with %s: the process saves %d bytes and reserves %d, want 32 MiB and %d",
+					shape, conf, saved, *got.Meters.PeakReserved, *plain.Meters.PeakReserved)
+			}
+		}
 	}
 }
 
