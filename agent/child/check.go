@@ -20,6 +20,9 @@ func (p *Prober) Check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if p.cfg.Virtual && seen.Evidence.Phase == "done" && seen.Evidence.Exception == "" {
+		return nil // it has no numbers to check
+	}
 	if why := failing(seen.Evidence); why != "" {
 		return fmt.Errorf("%s; check nvidia-smi -q and dmesg, and reset the card or take it out of service", why)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/outcome"
 	"github.com/oomfleet/oomfleet/agent/probe"
+	"github.com/oomfleet/oomfleet/internal/test/torchtest"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -36,6 +37,27 @@ if how == "convolves": torch.convolve(100)
 if how == "breaks": raise KeyError("chain")
 if how == "exits": sys.exit("no such protein")
 `
+
+func TestAVirtualCardGivesSimulatedResultsWithoutTimings(t *testing.T) {
+	p := newTestProber(t, "", func(cfg *Config) {
+		cfg.Meter, cfg.Virtual, cfg.WorkDir, cfg.Extra = emptyCard{}, true, t.TempDir(), []string{"PYTHONPATH=" + torchtest.StandIn(t)}
+		cfg.Commands = map[string]Command{"idle": {proto.Command{"true"}, cfg.WorkDir}}
+		var err error
+		if cfg.Command, err = PythonCommand("python3", cfg.WorkDir); err != nil {
+			t.Fatal(err)
+		}
+	})
+	on, err := p.Describe(t.Context())
+	if err != nil || on.Origin() != proto.OriginSimulated {
+		t.Errorf("%+v, %v", on, err)
+	}
+	task := taskOf("idle")
+	task.Cell.Workload.Params = map[string]string{proto.ParamCommand: "true"}
+	seen, err := p.Run(t.Context(), task)
+	if err != nil || seen.Evidence.ExitCode == nil || seen.Evidence.Seconds != 0 {
+		t.Errorf("%+v, %v", seen.Evidence, err)
+	}
+}
 
 // TestCommands runs commands through the Python runner and the recorder. Torch is the
 // recorder's stand-in.

@@ -34,9 +34,12 @@ type Config struct {
 	Commands map[string]Command
 	WorkDir  string
 	// Meter reads the card; nil for a simulated runner, which brings its own.
-	Meter  Meter
-	Timing Timing
-	Log    *slog.Logger
+	Meter Meter
+	// Virtual says that Extra and Meter are those of a virtual GPU. Results are then
+	// simulated and have no timings, and the runner checks no values.
+	Virtual bool
+	Timing  Timing
+	Log     *slog.Logger
 }
 
 // Validate reports everything that is missing, at once.

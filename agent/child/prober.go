@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
@@ -43,6 +44,9 @@ func New(cfg Config) (*Prober, error) {
 	cfg.Timing = cfg.Timing.withDefaults()
 	if cfg.Meter != nil {
 		cfg.Meter = withTimeout(cfg.Meter, cfg.Timing.Meter)
+	}
+	if cfg.Virtual {
+		cfg.Extra = append(slices.Clip(cfg.Extra), runner.VirtualOption)
 	}
 	return &Prober{cfg: cfg, busy: make(chan struct{}, 1)}, nil
 }
@@ -86,7 +90,7 @@ func (p *Prober) describe() (probe.Description, error) {
 		Stack: proto.Stack{GPU: id.GPU, Driver: id.Driver, CUDA: hello.CUDA, Torch: hello.Torch,
 			Transformers: hello.Transformers, Python: hello.Python},
 		Card:      proto.Card{UUID: id.UUID, Total: id.Total},
-		Simulated: hello.Simulated,
+		Simulated: hello.Simulated || p.cfg.Virtual,
 		Commands:  p.cfg.commandTexts(),
 	}
 	for _, name := range hello.QuotaKinds {

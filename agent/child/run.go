@@ -77,6 +77,9 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	if err != nil {
 		return probe.Observation{}, err
 	}
+	if p.cfg.Virtual {
+		r.seen.Evidence.Seconds = 0 // the CPU's time says nothing about a GPU's
+	}
 	r.seen.Evidence.StderrTail = printable(r.tree.stderr.bytes())
 	return r.seen, nil
 }

@@ -64,6 +64,11 @@
 // allocator's cap. The measure is the sum of absolute differences over the reference's
 // absolute sum: rounding that tips a few values into another bin hardly moves it.
 //
+// # On a virtual GPU
+//
+// With VirtualOption in its environment the runner measures memory alone. It makes no
+// reference run and no timing pass, leaves output_finite null, and offers no process quota.
+//
 // Start reading at Request, then Event.
 package runner
 
@@ -71,6 +76,9 @@ import (
 	_ "embed"
 	"strings"
 )
+
+// VirtualOption is the environment entry that tells the Python runner that its GPU is virtual.
+const VirtualOption = "OOMFLEET_VIRTUAL_AGENT=1"
 
 //go:embed runner.py
 var script string

@@ -37,6 +37,8 @@ ROWS_PER_EVENT = 20_000
 MAX_TRACE_ENTRIES = 8_000_000
 # The first forward pass of a process also loads kernels, for a second or more. A pass shorter than this is timed again.
 REPEAT_BELOW_SECONDS = 20
+# A virtual GPU allocates as a real one does but launches no kernels, so there are no values to check and no time to take.
+VIRTUAL = os.environ.get("OOMFLEET_VIRTUAL_AGENT") == "1"
 # Other actions, like the "annotate" of torch 2.14, move no memory and are left out of a trace.
 ACTION_LETTERS = {
     "alloc": "a", "free_requested": "r", "free_completed": "f", "segment_alloc": "s", "segment_free": "x",
@@ -152,9 +154,23 @@ def note_loaded(run: "Run", model: Any) -> None:
     run.phase("load")
 
 
+def skip_values(torch: Any, module: Any) -> None:
+    """Keeps a virtual GPU from computing small tensors on the CPU inside a module that decides nothing by their values."""
+    forward = module.forward
+
+    def forward_without_values(*args: Any, **kwargs: Any) -> Any:
+        with torch._C.DisableTorchFunction():
+            return forward(*args, **kwargs)
+
+    module.forward = forward_without_values
+
+
 def run_esmfold(run, torch):
     params = run.params
     model = load_esmfold(torch, params, run.device)
+    if VIRTUAL:
+        for block in model.trunk.blocks:
+            skip_values(torch, block)
     note_loaded(run, model)
     model.trunk.set_chunk_size(run.chunk_size or None)
     aatype = torch.randint(0, 20, (run.batch, run.seq_len), device=run.device, dtype=torch.int64)
@@ -228,7 +244,7 @@ def run_check(run, torch):
     ones = torch.ones(CHECK_SIDE, CHECK_SIDE, device=run.device, dtype=torch.float32)
     run.phase("forward")
     product = ones @ ones
-    wrong = int((product != CHECK_SIDE).sum())
+    wrong = 0 if VIRTUAL else int((product != CHECK_SIDE).sum())
     if wrong:
         raise RuntimeError(f"{wrong} of {CHECK_SIDE * CHECK_SIDE} numbers came out wrong")
     return product
@@ -465,9 +481,11 @@ def guarded_run(request, run, torch, began):
         raise CaughtOutOfMemory
     run.now, ended = "done", time.monotonic()
     meters = run.read_meters()
-    if run.forward_began is not None:
+    if run.forward_began is not None and not VIRTUAL:
         meters["forward_seconds"] = round(ended - run.forward_began, 3)
     seconds = time.monotonic() - began
+    if VIRTUAL:
+        run.repeat = run.reference = None
     time_again = run.repeat and not run.quota and meters["forward_seconds"] < REPEAT_BELOW_SECONDS
     if run.reference or time_again:
         run.now = "compare"
@@ -475,7 +493,7 @@ def guarded_run(request, run, torch, began):
     snapshot = take_snapshot(torch)
     truncated = send_trace(torch, run.id, snapshot) if request.get("record") else False
     # Only now may the check itself allocate: peaks and trace are taken.
-    finite = all(bool(torch.isfinite(t.detach().cpu()).all()) for t in tensors_of(output) if t.is_floating_point())
+    finite = None if VIRTUAL else all(bool(torch.isfinite(t.detach().cpu()).all()) for t in tensors_of(output) if t.is_floating_point())
     compared = ""
     if run.now == "compare" and finite:
         output = host_copies(output) if run.reference else None  # which frees its memory for the next pass
@@ -597,7 +615,7 @@ class Mps:
 
     @staticmethod
     def present():
-        return shutil.which("nvidia-cuda-mps-control") is not None
+        return not VIRTUAL and shutil.which("nvidia-cuda-mps-control") is not None
 
     def env(self):
         if self.folder is None:

@@ -203,6 +203,41 @@ assert os.waitpid(pid, 0)[1] >> 8 == (0 if sys.argv[2] == "0" else 1)
 	}
 }
 
+// TestVirtualOption: a run on a virtual GPU makes one pass, and reports neither a time nor a
+// check of its output. Without the option, this workload's output is refused.
+func TestVirtualOption(t *testing.T) {
+	files := map[string]string{"ask.py": `import os, sys
+from unittest.mock import MagicMock
+os.environ.update([("OOMFLEET_EVENTS_FD", "1"), sys.argv[1].split("=")])
+import runner
+torch = MagicMock()
+torch.cuda.memory_stats.return_value = torch.cuda.memory._snapshot.return_value = {}
+torch.cuda.get_device_properties().total_memory = 1 << 34
+torch.cuda.get_allocator_backend.return_value = "native"
+torch.isfinite().all.return_value = False
+def workload(run, _):
+    run.repeat = run.reference = lambda: sys.exit("a second pass")
+    run.phase("forward")
+    run.forward_began -= 1
+    return MagicMock()
+runner.workload_of = lambda _: workload
+request = {"id": "a", "workload": {"name": "esmfold"}, "seq_len": 1, "batch": 1}
+runner.guarded_run(request, runner.Run(request, torch, runner.open_card(), None), torch, 0)
+`}
+	for _, option := range []string{VirtualOption, "UNRELATED=1"} {
+		out := python(t, files, option)
+		event, err := NewEvents(strings.NewReader(out[strings.LastIndex(out, "\n")+1:] + "\n")).Next()
+		done, ok := event.(*Done)
+		if !ok {
+			t.Fatalf("%s: %v: %s", option, err, out)
+		}
+		virtual := option == VirtualOption
+		if (done.OutputFinite == nil) != virtual || (done.Meters.ForwardSeconds == 0) != virtual || strings.Contains(out, `"phase":"compare"`) == virtual {
+			t.Errorf("%s: %s", option, out)
+		}
+	}
+}
+
 // python runs ask.py of these files beside the runner and returns what it
 // prints. PYTHON names the interpreter, python3 when it is not set.
 func python(t *testing.T, files map[string]string, args ...string) string {
