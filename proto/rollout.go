@@ -59,6 +59,9 @@ const (
 	VerdictSame     VerdictWord = "same"      // any difference is within the margin
 	VerdictChanged  VerdictWord = "changed"   // a difference is beyond doubt and beyond the margin
 	VerdictNeedMore VerdictWord = "need more" // the recordings do not tell
+	// VerdictNotCompared is said of a cell or group, never of a sweep: its boundary stayed,
+	// and no recording shows what the process holds outside the allocator.
+	VerdictNotCompared VerdictWord = "not compared"
 )
 
 // SweepVerdict is the short form of a comparison with the sweep that this one

@@ -17,6 +17,8 @@ func (d *Document) conclude() {
 			d.Counts.Same++
 		case proto.VerdictChanged:
 			d.Counts.Changed++
+		case proto.VerdictNotCompared:
+			d.Counts.NotCompared++
 		default:
 			d.Counts.NeedMore++
 		}
@@ -26,6 +28,9 @@ func (d *Document) conclude() {
 		verdicts = append(verdicts, g.Verdict)
 	}
 	d.Verdict = all(verdicts)
+	if d.Verdict == proto.VerdictNotCompared {
+		d.Verdict = proto.VerdictNeedMore
+	}
 	d.Summary = string(d.Verdict)
 	switch moved := d.moved(); {
 	case d.Verdict == proto.VerdictChanged && moved != "":
@@ -33,7 +38,13 @@ func (d *Document) conclude() {
 	case d.Verdict == proto.VerdictNeedMore && len(d.Repeat) > 0:
 		d.Summary += fmt.Sprintf(": %s to repeat", plural(len(d.Repeat), "cell"))
 	case d.Verdict == proto.VerdictNeedMore:
-		d.Summary += ": " + plural(d.Counts.NeedMore, "cell") + " without a verdict"
+		d.Summary += ": " + plural(d.Counts.NeedMore+d.Counts.NotCompared, "cell") + " without a verdict"
+	case d.Verdict == proto.VerdictSame && d.Counts.NotCompared > 0:
+		d.Summary += "; " + plural(d.Counts.NotCompared, "cell") + " not compared"
+	}
+	if d.Counts.NotCompared > 0 {
+		d.Basis.Notes = append(d.Basis.Notes, "a cell that is not compared kept its boundary, but has no recording on both sides "+
+			"that shows its CUDA context; expect that to move as it did in the recorded cells")
 	}
 }
 

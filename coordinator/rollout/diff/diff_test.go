@@ -114,17 +114,17 @@ func TestUnrecordedCells(t *testing.T) {
 		want   proto.VerdictWord
 		says   string
 	}{
-		"the same":               {kind: proto.QuotaAllocator, want: proto.VerdictSame},
-		"within the margin":      {kind: proto.QuotaAllocator, moved: 16 * mib, want: proto.VerdictSame},
+		"the same":               {kind: proto.QuotaAllocator, want: proto.VerdictNotCompared},
+		"within the margin":      {kind: proto.QuotaAllocator, moved: 16 * mib, want: proto.VerdictNotCompared},
 		"beyond it":              {kind: proto.QuotaAllocator, moved: 18 * mib, want: proto.VerdictChanged},
 		"below it":               {kind: proto.QuotaAllocator, moved: -18 * mib, want: proto.VerdictChanged},
 		"only accurate to":       {kind: proto.QuotaDevice, moved: 18 * mib, want: proto.VerdictNeedMore, says: "only accurate to"},
 		"same, and how closely":  {kind: proto.QuotaProcess, moved: 2 * mib, want: proto.VerdictSame, says: "same to within 34 MiB"},
 		"too narrow a margin":    {kind: proto.QuotaDevice, margin: 8 * mib, want: proto.VerdictNeedMore, says: "a change of 8 MiB"},
-		"narrow, and exact":      {kind: proto.QuotaAllocator, margin: 8 * mib, moved: 8 * mib, want: proto.VerdictSame},
+		"narrow, and exact":      {kind: proto.QuotaAllocator, margin: 8 * mib, moved: 8 * mib, want: proto.VerdictNotCompared},
 		"beyond doubt":           {kind: proto.QuotaDevice, moved: 34 * mib, want: proto.VerdictChanged},
 		"one edge of several":    {kind: proto.QuotaAllocator, moved: 40 * mib, change: func(c *proto.CellReport) { c.BandsKnown = false }, want: proto.VerdictNeedMore, says: "by bisection"},
-		"one edge, and the same": {kind: proto.QuotaAllocator, change: func(c *proto.CellReport) { c.BandsKnown = false }, want: proto.VerdictSame},
+		"one edge, and the same": {kind: proto.QuotaAllocator, change: func(c *proto.CellReport) { c.BandsKnown = false }, want: proto.VerdictNotCompared},
 		"failed on one side": {kind: proto.QuotaAllocator, change: func(c *proto.CellReport) {
 			c.Boundary, c.State, c.Reason = proto.Boundary{}, proto.CellFailed, "it crashed"
 		}, want: proto.VerdictNeedMore, says: "is failed (it crashed)"},
@@ -140,10 +140,32 @@ func TestUnrecordedCells(t *testing.T) {
 				c.change(&b.Cells[0])
 			}
 			d := compared(t, a, b, Options{Margin: c.margin})
-			if d.Verdict != c.want || d.Cells[0].Verdict != c.want || !strings.Contains(d.Cells[0].Reason, c.says) || len(d.Repeat) != 0 {
+			whole := c.want
+			if whole == proto.VerdictNotCompared {
+				whole = proto.VerdictNeedMore
+			}
+			if d.Verdict != whole || d.Cells[0].Verdict != c.want || !strings.Contains(d.Cells[0].Reason, c.says) || len(d.Repeat) != 0 {
 				t.Errorf("%s: %+v", d.Summary, d.Cells[0])
 			}
 		})
+	}
+}
+
+func TestACellWithoutRecordingsIsNeverTheSame(t *testing.T) {
+	for context, want := range map[proto.Bytes]struct {
+		summary string
+		counts  Counts
+	}{
+		648 * mib: {"changed: context +48 MiB", Counts{Changed: 4, NotCompared: 1}},
+		600 * mib: {"same; 1 cell not compared", Counts{Same: 4, NotCompared: 1}},
+	} {
+		a, b := sweep("a", "580", 600*mib, 128, 192, 256, 320, 512), sweep("b", "590", context, 128, 192, 256, 320, 512)
+		predicted := &b.Cells[4]
+		predicted.Recordings, predicted.PeakAllocated, predicted.PeakReserved, predicted.ProcessPeak = nil, 0, 0, 0
+		d := compared(t, a, b, Options{})
+		if d.Summary != want.summary || d.Counts != want.counts || d.Cells[4].Verdict != proto.VerdictNotCompared {
+			t.Errorf("context of %v: %s, %+v, and the last cell is %s", context, d.Summary, d.Counts, d.Cells[4].Verdict)
+		}
 	}
 }
 

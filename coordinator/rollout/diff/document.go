@@ -13,8 +13,8 @@ type Document struct {
 	After  Stack `json:"after"`
 	// Terms on which the comparison was made.
 	Basis Basis `json:"basis"`
-	// Verdict is changed if any group changed, same if all are the same, else
-	// need more. Summary is the verdict in one line.
+	// Verdict is changed if any group changed, same if all that were compared are the
+	// same, else need more. Summary is the verdict in one line.
 	Verdict proto.VerdictWord `json:"verdict"`
 	Summary string            `json:"summary"`
 	Counts  Counts            `json:"counts"`
@@ -60,6 +60,8 @@ type Counts struct {
 	Same     int `json:"same"`
 	Changed  int `json:"changed"`
 	NeedMore int `json:"need_more"`
+	// NotCompared have the same allocator boundary, and lack a recording on one side or both.
+	NotCompared int `json:"not_compared"`
 }
 
 // Group is what a group's recordings say, term by term.

@@ -79,6 +79,9 @@ func (d *Document) cell(p pair, said fit.Comparison) Cell {
 		}
 	}
 	c.Verdict = all(verdicts)
+	if c.Verdict == proto.VerdictSame && !p.recorded() && d.Basis.QuotaKind == proto.QuotaAllocator {
+		c.Verdict = proto.VerdictNotCompared // such a boundary does not count the CUDA context
+	}
 	return c
 }
 
@@ -134,13 +137,15 @@ func describe(c proto.CellReport) string {
 	return text
 }
 
-// all is the verdict on a whole: changed if a part changed, same if all are.
+// all is the verdict on a whole: changed if a part changed, same if all that were compared are.
 func all(parts []proto.VerdictWord) proto.VerdictWord {
 	switch {
 	case slices.Contains(parts, proto.VerdictChanged):
 		return proto.VerdictChanged
 	case len(parts) == 0 || slices.Contains(parts, proto.VerdictNeedMore):
 		return proto.VerdictNeedMore
+	case !slices.Contains(parts, proto.VerdictSame):
+		return proto.VerdictNotCompared
 	}
 	return proto.VerdictSame
 }

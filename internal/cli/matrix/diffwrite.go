@@ -206,8 +206,12 @@ func headline(d diff.Document) string {
 	if d.Before.GPU != d.After.GPU {
 		gpu = d.Before.GPU + " -> " + d.After.GPU
 	}
-	return fmt.Sprintf("%s -> %s, %s, %s, %s quotas: %s same, %d changed, %d inconclusive (margin %v, confidence %v)", side(d.Before), side(d.After), gpu,
-		d.Basis.Origin, d.Basis.QuotaKind, cli.Counted(d.Counts.Same, "cell"), d.Counts.Changed, d.Counts.NeedMore, d.Basis.Margin, d.Basis.Confidence)
+	counts := fmt.Sprintf("%s same, %d changed, %d inconclusive", cli.Counted(d.Counts.Same, "cell"), d.Counts.Changed, d.Counts.NeedMore)
+	if d.Counts.NotCompared > 0 {
+		counts += fmt.Sprintf(", %d not compared", d.Counts.NotCompared)
+	}
+	return fmt.Sprintf("%s -> %s, %s, %s, %s quotas: %s (margin %v, confidence %v)", side(d.Before), side(d.After), gpu,
+		d.Basis.Origin, d.Basis.QuotaKind, counts, d.Basis.Margin, d.Basis.Confidence)
 }
 
 func termHeader() []string { return []string{"GROUP", "TERM", "VERDICT", "CHANGE", "INTERVAL", "P"} }

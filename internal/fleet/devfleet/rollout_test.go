@@ -69,7 +69,7 @@ func TestRollout(t *testing.T) {
 	}
 	w.up("agent-1")
 	same, renamed := w.verdictOf(renamedDriver)
-	if same.Verdict != proto.VerdictSame || same.Summary != "same" || same.Base != first || same.Same != nightlyCells {
+	if same.Verdict != proto.VerdictSame || same.Summary != "same; 1 cell not compared" || same.Base != first || same.Same != nightlyCells-1 {
 		t.Errorf("an identical driver under another name: %+v", same)
 	}
 	w.up("agent-2")
@@ -98,7 +98,7 @@ func TestRollout(t *testing.T) {
 			t.Errorf("exit code %d\n%s%s", s.code, s.out, s.errors)
 		}
 		s := w.cli("matrix", "status", string(heavier))
-		for _, want := range []string{"started automatically: agent ", "reported driver " + heavierDriver, "verdict: changed: context +40 MiB (1 cell same, 4 changed", "fleetctl matrix diff " + string(renamed)} {
+		for _, want := range []string{"started automatically: agent ", "reported driver " + heavierDriver, "verdict: changed: context +40 MiB (0 cells same, 4 changed", "fleetctl matrix diff " + string(renamed)} {
 			if s.code != 0 || !strings.Contains(s.out, want) {
 				t.Errorf("exit code %d, no %q in\n%s", s.code, want, s.out)
 			}
@@ -134,7 +134,7 @@ func TestRollout(t *testing.T) {
 func rolloutDiff(t *testing.T, w *world, first, renamed, heavier proto.MatrixID) {
 	s := w.cli("matrix", "diff", string(renamed), string(heavier), "--json")
 	doc := decode[diff.Document](t, s.out)
-	if s.code != 3 || doc.Verdict != proto.VerdictChanged || doc.Summary != "changed: context +40 MiB" || doc.Counts != (diff.Counts{Same: 1, Changed: 4}) ||
+	if s.code != 3 || doc.Verdict != proto.VerdictChanged || doc.Summary != "changed: context +40 MiB" || doc.Counts != (diff.Counts{Changed: 4, NotCompared: 1}) ||
 		doc.Basis.Origin != proto.OriginSimulated || doc.After.Driver != heavierDriver || doc.After.Torch == "" {
 		t.Errorf("exit code %d, %s %+v %+v", s.code, doc.Summary, doc.Counts, doc.Basis)
 	}
@@ -145,10 +145,10 @@ func rolloutDiff(t *testing.T, w *world, first, renamed, heavier proto.MatrixID)
 			t.Errorf("%s: an allocator quota does not see the context, the card does: %+v %+v", c.Name(), c.Measures, c.Job)
 		}
 	}
-	if s := w.cli("matrix", "diff", string(first), string(renamed)); s.code != 0 || !strings.HasPrefix(s.out, "same\n") {
+	if s := w.cli("matrix", "diff", string(first), string(renamed)); s.code != 0 || !strings.HasPrefix(s.out, "same; 1 cell not compared\n") {
 		t.Errorf("exit code %d: %s%s", s.code, s.out, s.errors)
 	}
-	if s := w.cli("matrix", "diff", string(renamed), string(heavier), "--margin", "64MiB"); s.code != 0 || !strings.HasPrefix(s.out, "same\n") {
+	if s := w.cli("matrix", "diff", string(renamed), string(heavier), "--margin", "64MiB"); s.code != 0 || !strings.HasPrefix(s.out, "same; 1 cell not compared\n") {
 		t.Errorf("40 MiB where 64 do not matter: exit code %d: %s%s", s.code, s.out, s.errors)
 	}
 	// The API comes to the same.
