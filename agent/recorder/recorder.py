@@ -23,6 +23,7 @@ import threading
 import time
 import uuid
 from collections.abc import Callable, Iterator
+from types import FrameType
 from typing import Any
 
 from oomfleet_gpu import Card, RaisedOOMs, driver_version, list_cards, read_counters  # isort: skip
@@ -144,6 +145,35 @@ def compiled_cold() -> bool | None:
     return None if counters and not counters.get("fxgraph_cache_hit") else False
 
 
+def find_outermost_frame() -> FrameType | None:
+    """Returns the frame at which the main thread began."""
+    frame = sys._current_frames().get(threading.main_thread().ident or 0)
+    while frame and frame.f_back:
+        frame = frame.f_back
+    return frame
+
+
+def replace_default_action(number: int, handler: Callable[[int, object], None]) -> None:
+    """Runs handler wherever the signal's default action would, while the program still sees the default.
+
+    Frameworks such as Lightning call the handler that they find from their own, and then shut down in order.
+    """
+    core: Any = sys.modules["_signal"]  # the signal module looks its functions up here at each call
+    pid = os.getpid()
+
+    def hide(found: object) -> object:
+        return core.SIG_DFL if found is handler else found
+
+    def install(inner: Callable[[int, object], object], which: int, action: object) -> object:
+        is_default = which == number and action == core.SIG_DFL and os.getpid() == pid
+        return hide(inner(which, handler if is_default else action))
+
+    around(core, "signal", install)
+    around(core, "getsignal", lambda inner, which: hide(inner(which)))
+    if threading.current_thread() is threading.main_thread() and signal.getsignal(number) is signal.SIG_DFL:
+        signal.signal(number, signal.SIG_DFL)
+
+
 class Recorder:
     """What is recorded of one process. A fork before CUDA's first call begins one of its own."""
 
@@ -160,6 +190,8 @@ class Recorder:
         self.most_at_beginning: dict[int, dict[str, int]] | None = None
         # Reentrant: a signal may come while its own thread writes the snapshot.
         self.lock, self.writer, self.signal = threading.RLock(), 0, 0
+        self.outermost_frame: FrameType | None = None
+        self.set_signal = sys.modules["_signal"].signal  # as it is before replace_default_action
 
     def prepare(self) -> None:
         """Waits for CUDA, which is initialised at the program's first use of it, and keeps the program from undoing the recording."""
@@ -253,8 +285,8 @@ class Recorder:
             leave(status)
 
         os._exit = _exit  # type: ignore[assignment]
-        if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGTERM) is signal.SIG_DFL:
-            signal.signal(signal.SIGTERM, self.terminated)
+        self.outermost_frame = find_outermost_frame()
+        replace_default_action(signal.SIGTERM, self.terminated)
         threading.Thread(target=self.follow, args=(float(os.environ.get("OOMFLEET_RECORD_UNTIL") or "inf"),), daemon=True).start()
         if self.report.get("backend") == "native":  # another one calls CUDA for its counters
             threading.Thread(target=self.sample_outside, daemon=True).start()
@@ -295,9 +327,8 @@ class Recorder:
         self.finish("signal")
         self.die(number)
 
-    @staticmethod
-    def die(number: int) -> None:
-        signal.signal(number, signal.SIG_DFL)
+    def die(self, number: int) -> None:
+        self.set_signal(number, int(signal.SIG_DFL))
         os.kill(os.getpid(), number)
 
     def finish(self, how: str = "end") -> None:
@@ -319,8 +350,9 @@ class Recorder:
             self.die(self.signal)
 
     def collect(self) -> None:
-        error = getattr(sys, "last_value", None)  # what ended the program, if anything did
-        if error is not None:
+        # pytest and interactive shells also leave errors here. Only one that reached the outermost frame ended the program.
+        error, traceback = getattr(sys, "last_value", None), getattr(sys, "last_traceback", None)
+        if error is not None and traceback is not None and traceback.tb_frame is self.outermost_frame:
             self.report["exception"], self.report["message"] = type(error).__name__, str(error)[:16000]
         self.report.update(convolutions=self.convolutions, cold_compile=compiled_cold(), ended=time.time())
         self.count_all()
