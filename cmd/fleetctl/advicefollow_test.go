@@ -61,7 +61,7 @@ func TestTooMuchCardMemoryWarnsWhereTheCapIsSet(t *testing.T) {
 }
 
 func TestLargestLengthPrefersChunksThatReachFurtherAndAreFaster(t *testing.T) {
-	checkAnswer(t, "quota max-seq-len --server none --gpu 4090 --param convert=gpu", "", 0, "with chunks of 128", "expandable")
+	checkAnswer(t, "quota max-seq-len --server none --gpu 3090 --param convert=gpu", "", 0, "with chunks of 128", "expandable")
 }
 
 // fair-esm pins torch 1.12, which does not start with expandable segments.
@@ -87,10 +87,10 @@ func TestHalvingIsSaidToComeBeforeTheGPU(t *testing.T) {
 }
 
 // Without an emptied cache, a loop over 37 proteins of 210 residues at a time needs 7 GiB more.
-// At length 170, a last batch of 40 needs more than the 41 that fit an RTX 4090.
+// At length 170, a last batch of 40 needs more than the 41 that fit an RTX 3090.
 func TestLargestBatchSaysHowToLoop(t *testing.T) {
 	printed := regexp.MustCompile(`(?s)one batch per process.*in a loop +for lengths up to (\d+), use batch (\d+) and a cap of (\d+ MiB); .*empty_cache`)
-	for job, batch := range map[string]string{"--gpu 5090 --seq-len 210": "37", "--gpu 4090 --seq-len 170": "36"} {
+	for job, batch := range map[string]string{"--gpu 5090 --seq-len 210": "37", "--gpu 3090 --seq-len 170": "36"} {
 		first := askQuota(t, "max-batch "+job)
 		found := printed.FindStringSubmatch(first)
 		if found == nil || found[2] != batch {

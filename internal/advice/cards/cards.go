@@ -2,7 +2,7 @@
 // on each. That is less than the size on the box, and less than nvidia-smi's total: the
 // driver keeps some, and error correction more. It reads no hardware.
 //
-// Start reading at All, then Resolve.
+// Start reading at All, then Lookup and Resolve.
 package cards
 
 import (
@@ -30,6 +30,9 @@ func (c Card) String() string {
 	if c.Name == "" {
 		return fmt.Sprintf("a card with %d MiB usable", c.Usable/proto.MiB)
 	}
+	if c.assumesECC() {
+		return fmt.Sprintf("%s (%d MiB usable with ECC on)", c.Name, c.Usable/proto.MiB)
+	}
 	return fmt.Sprintf("%s (%d MiB usable)", c.Name, c.Usable/proto.MiB)
 }
 
@@ -38,10 +41,12 @@ const (
 	properties = "public prints of torch.cuda.get_device_properties"
 	banners    = "public logs that print the card's name and its total, as torch or CUDA reports it"
 	reports    = "public reports of users, which do not say how they measured it"
+	eccAt24    = "with ECC on, public prints of nvidia-smi show 23028 MiB, as for the A10G"
+	eccAt48    = "with ECC on, public prints of nvidia-smi show 46068 MiB, as for the A40"
 )
 
-// All returns the known cards by size. The first of each size has the least usable
-// memory. Totals vary between machines, so each is the lowest that was found.
+// All returns the cards whose totals were seen, by size. The first of each size has the
+// least usable memory. Totals vary between machines, so each is the lowest that was found.
 func All() []Card {
 	card := func(name string, gb int, gib float64, source string) Card {
 		return Card{name, gb, proto.Bytes(gib * float64(proto.GiB)).RoundDown(proto.DefaultStep), source}
@@ -70,21 +75,21 @@ func All() []Card {
 		card("L4", 24, 21.95, logs),
 		card("A10G", 24, 21.95, logs),
 		card("A10", 24, 21.95, "zai-org/CogVLM#236 (21.99 GiB), lowered to the A10G's total"),
+		card("RTX 4090", 24, 21.95, eccAt24),
+		card("RTX A5000", 24, 21.95, eccAt24),
+		card("RTX 3090 Ti", 24, 21.95, "lowered to the A10G's total, since ECC can be switched on"),
 		card("RTX 3090", 24, 23.52, logs),
-		card("RTX 4090", 24, 23.52, "Comfy-Org/ComfyUI#7063, zai-org/CogVideo#36, "+logs),
-		card("RTX A5000", 24, 23.54, properties),
-		card("RTX 3090 Ti", 24, 23.54, banners),
 		card("RTX 5090", 32, 31.31, "Wan-Video/Wan2.1#465, Comfy-Org/ComfyUI#11186, "+logs),
 		card("A100", 40, 39.38, properties),
 		card("L40S", 48, 44.34, logs),
 		card("A40", 48, 44.34, logs),
-		card("RTX A6000", 48, 47.26, logs),
-		card("RTX 6000 Ada", 48, 47.26, logs),
-		card("H100", 80, 79.11, logs),
-		card("A100 80GB", 80, 79.11, logs),
+		card("RTX A6000", 48, 44.34, eccAt48),
+		card("RTX 6000 Ada", 48, 44.34, eccAt48),
+		card("H100", 80, 79.10, logs),
+		card("A100 80GB", 80, 79.10, logs),
 		card("H100 NVL", 94, 93.00, "ali-vilab/VACE#56"),
 		card("RTX PRO 6000", 96, 94.97, properties),
-		card("H200", 141, 139.80, "measured"),
+		card("H200", 141, 139.72, logs),
 		card("B200", 180, 178.34, logs),
 	}
 }

@@ -10,12 +10,18 @@ import (
 func TestResolve(t *testing.T) {
 	for given, mib := range map[[2]string]proto.Bytes{ // 0: refused
 		{"RTX 5090"}: 32060, {"rtx5090"}: 32060, {"5090"}: 32060, {"NVIDIA GeForce RTX 5090"}: 32060, {"Tesla T4"}: 14908, {"A10G"}: 22476,
-		{"A100"}: 40324, {"NVIDIA A100-SXM4-80GB"}: 81008, {"NVIDIA H100 80GB HBM3"}: 81008, {"Tesla V100-SXM2-32GB"}: 32060,
-		{"NVIDIA GeForce RTX 5090 Laptop GPU"}: 0, {"RTX 3060 Ti"}: 0, {"NVIDIA A100 80GB PCIe MIG 1g.10gb"}: 0, {"L40"}: 0, {"NVIDIA"}: 0,
+		{"A100"}: 40324, {"NVIDIA A100-SXM4-80GB"}: 80998, {"NVIDIA H100 80GB HBM3"}: 80998, {"Tesla V100-SXM2-32GB"}: 32060,
+		{"NVIDIA"}: 0, {"RTX 9999"}: 0, {"2x RTX 4090 48GB"}: 0, {"", "two of 24GB"}: 0, {"RTX 9999 16GB"}: 14908, {"RTX 9999 (12 GB)"}: 11764,
+		// ECC may be on.
+		{"RTX A6000"}: 45404, {"NVIDIA RTX 6000 Ada Generation"}: 45404, {"4090"}: 22476, {"RTX 3090"}: 24084,
+		// Totals from nvidia-smi, and amounts that only look like them.
+		{"L40S", "46068MiB"}: 45404, {"", "46068MiB"}: 45404, {"", "23028 MiB"}: 22476, {"T4", "15360MiB"}: 14908, {"5090", "32607MiB"}: 32060,
+		{"A100", "81920MiB"}: 80998, {"", "143771MiB"}: 143072, {"4090", "24564MiB"}: 23846, {"RTX A6000", "49140MiB"}: 48114, {"RTX 9999", "46068MiB"}: 45404,
+		{"4060 Ti", "16380MiB"}: 15942, {"4090", "24084MiB"}: 24084, {"5090", "32109MiB"}: 32109, {"5090", "16384MiB"}: 16384,
 		{"", "32GB"}: 32060, {"", "32 g"}: 32060, {"", "32GiB"}: 32768, {"", "32768MB"}: 32768, {"", "24GB"}: 22476, {"", "20GB"}: 18636, {"", "23.5GB"}: 24064,
-		{"4060 Ti"}: 0, {"4060 Ti", "16GB"}: 15942, {"4060 Ti 8GB"}: 7750, {"1080ti"}: 11160, {"NVIDIA GeForce RTX 4070 Ti SUPER"}: 15932, {"", "10GB"}: 9870,
+		{"4060 Ti"}: 7678, {"4060 Ti", "16GB"}: 15942, {"4060 Ti 8GB"}: 7678, {"1080ti"}: 11160, {"NVIDIA GeForce RTX 4070 Ti SUPER"}: 15932, {"", "10GB"}: 9870,
 		{"NVIDIA A10"}: 22476, {"NVIDIA H100 NVL"}: 95232, {"NVIDIA B200"}: 182620,
-		{"", "32"}: 0, {"", "much"}: 0, {"RTX 4090", "24GB"}: 24084, {"RTX 4090", "20GiB"}: 20480, {"RTX 9999", "16GB"}: 14908,
+		{"", "32"}: 0, {"", "much"}: 0, {"RTX 3090", "24GB"}: 24084, {"RTX 4090", "20GiB"}: 20480, {"RTX 9999", "16GB"}: 14908,
 	} {
 		if c, err := Resolve(given[0], given[1]); c.Usable != mib*proto.MiB || (err != nil) != (mib == 0) {
 			t.Errorf("%q: %v, %v; want %d MiB", given, c, err, int64(mib))
@@ -36,6 +42,7 @@ func TestTableIsSortedAndFound(t *testing.T) {
 func TestWarnOfMemory(t *testing.T) {
 	for given, warns := range map[[2]string]bool{
 		{"5090", "32607MiB"}: true, {"", "32607MiB"}: true, {"T4", "15360MiB"}: true, {"5090", "64GB"}: true, {"A100", "81920MiB"}: true,
+		{"L40S", "46068MiB"}: true, {"", "15360MiB"}: true, {"RTX A6000"}: true, {"4090", "24084MiB"}: false, {"4090", "48GB"}: true,
 		{}: false, {"5090"}: false, {"5090", "32GB"}: false, {"5090", "32109MiB"}: false, {"5090", "30GiB"}: false, {"A100", "80GB"}: false, {"RTX 9999", "64GB"}: false,
 	} {
 		if got := WarnOfMemory(given[0], given[1]); (got != "") != warns {
@@ -44,5 +51,53 @@ func TestWarnOfMemory(t *testing.T) {
 	}
 	if got := WarnOfMemory("L4", "40GiB"); !strings.Contains(got, "more than one L4") {
 		t.Error(got)
+	}
+}
+
+// Each estimate is at most the total that torch reports, and wastes less than a sixth.
+func TestEstimates(t *testing.T) {
+	for name, gib := range map[string]float64{
+		"NVIDIA GeForce RTX 5090 Laptop GPU": 23.41, "NVIDIA GeForce RTX 3050 Ti Laptop GPU": 3.63, "RTX 4050 Mobile": 5.60, "NVIDIA GeForce RTX 3080 Laptop GPU": 7.57,
+		"NVIDIA A100 80GB PCIe MIG 1g.10gb": 9.5, "NVIDIA A100-SXM4-80GB MIG 3g.40gb": 39.25, "nvidia.com/mig-1g.5gb": 4.75, "NVIDIA GB200 MIG 1g.24gb+me": 20,
+		"NVIDIA B200 MIG 1g.23gb": 20.5, "2g.45gb": 44.25, "NVIDIA A100-SXM4-40GB MIG 1c.3g.20gb": 19.5, "NVIDIA A40-24Q": 22.5, "NVIDIA L40": 44.34,
+		"NVIDIA GH200 480GB": 94.5, "NVIDIA H200 NVL": 139.72, "Tesla P100-PCIE-16GB": 15.89, "NVIDIA RTX 4000 SFF Ada Generation": 18.3, "NVIDIA B300 SXM6 AC": 267.69,
+		"NVIDIA RTX PRO 6000 Blackwell Max-Q Workstation Edition": 94.97, "NVIDIA GeForce RTX 2070 with Max-Q Design": 7.6, "NVIDIA A800-SXM4-80GB": 79.1,
+	} {
+		total := proto.Bytes(gib * float64(proto.GiB))
+		if c, _ := Lookup(name); c.Usable > total || c.Usable < total/6*5 {
+			t.Errorf("%s: %v; it has %s", name, c, total)
+		}
+	}
+	for _, c := range listEstimated() {
+		if found, _ := Lookup(c.Name); found != c {
+			t.Errorf("%v is found as %v", c, found)
+		}
+	}
+}
+
+func TestWithTotal(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		total, want proto.Bytes
+	}{
+		{"NVIDIA GeForce RTX 4090", 23028, 22476}, {"NVIDIA GeForce RTX 4090", 24564, 23846}, {"NVIDIA GeForce RTX 4090", 49140, 48114},
+		{"NVIDIA GeForce RTX 4060 Ti", 16380, 15942}, {"NVIDIA H200", 143771, 143072}, {"Unheard of", 65536, 64306},
+	} {
+		if got := WithTotal(c.name, c.total*proto.MiB); got.Usable != c.want*proto.MiB {
+			t.Errorf("%v: %v", c, got)
+		}
+	}
+}
+
+func TestSameGPU(t *testing.T) {
+	for names, want := range map[[2]string]bool{
+		{"RTX 5090", "NVIDIA GeForce RTX 5090"}: true, {"h200", "NVIDIA H200"}: true, {"H100", "NVIDIA H100 PCIe"}: true, {"H100 SXM", "NVIDIA H100 80GB HBM3"}: true,
+		{"A100 80GB", "NVIDIA A100-SXM4-80GB"}: true, {"4060 Ti 16GB", "NVIDIA GeForce RTX 4060 Ti"}: true, {"RTX 9999", "NVIDIA RTX 9999"}: true,
+		{"RTX 5090", "NVIDIA GeForce RTX 5090 Laptop GPU"}: false, {"A100", "NVIDIA A100-SXM4-80GB"}: false, {"A10", "NVIDIA A10G"}: false, {"H200", "NVIDIA H200 NVL"}: false,
+		{"NVIDIA H100 PCIe", "NVIDIA H100 80GB HBM3"}: false, {"A100 40GB", "NVIDIA A100-SXM4-80GB MIG 3g.40gb"}: false, {"NVIDIA", "NVIDIA H200"}: false,
+	} {
+		if SameGPU(names[0], names[1]) != want {
+			t.Errorf("%q: want %v", names, want)
+		}
 	}
 }

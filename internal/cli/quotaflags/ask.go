@@ -79,10 +79,11 @@ func asksForFleetDrivers(q url.Values, refusal *api.Problem) bool {
 }
 
 // UseLocalCard names this machine's first visible GPU and its driver, unless the question
-// names a card. It reports whether it did.
+// names a card. It reports whether it did. A question that names this machine's model gets
+// this card's memory, which depends on ECC and, for some models, on the variant.
 func (f *Question) UseLocalCard() bool {
 	visible, restricted := os.LookupEnv("CUDA_VISIBLE_DEVICES")
-	if f.GPU != "" || f.CardMemory != "" || restricted && visible == "" {
+	if f.CardMemory != "" || restricted && visible == "" {
 		return false
 	}
 	first, _, _ := strings.Cut(visible, ",")
@@ -91,11 +92,22 @@ func (f *Question) UseLocalCard() bool {
 		return false
 	}
 	card.Close()
-	f.GPU, f.Driver, f.localCard = id.GPU, cmp.Or(f.Driver, id.Driver), true
-	if known, ok := cards.Lookup(id.GPU); !ok || known.Usable > id.Total || proto.Bytes(known.GB+1)*proto.GiB < id.Total { // some models come in two sizes
-		f.CardMemory = fmt.Sprint(int64(id.Total - quota.MostDriverReserve)) // no more than torch's total
+	return f.useCard(id.GPU, id.Driver, id.Total)
+}
+
+func (f *Question) useCard(name, driver string, total proto.Bytes) bool {
+	unnamed := f.GPU == ""
+	if unnamed {
+		f.GPU, f.Driver = name, cmp.Or(f.Driver, driver)
+	} else if !cards.SameGPU(f.GPU, name) {
+		return false
 	}
-	return true
+	f.localCard = true
+	listed, _ := cards.Lookup(f.GPU)
+	if local := cards.WithTotal(name, total); local.Usable != listed.Usable {
+		f.CardMemory = fmt.Sprint(int64(local.Usable))
+	}
+	return unnamed
 }
 
 // Card returns the card that --card-memory describes; the zero Card without the flag.
@@ -110,10 +122,11 @@ func (f *Question) Card() (cards.Card, error) {
 	return card, nil
 }
 
-// WarnOfMemory returns a warning if the answer counts on a --card-memory that is probably
-// more than the card has.
+// WarnOfMemory returns a warning if the answer counts on more or less memory than the card
+// may have.
 func (f *Question) WarnOfMemory(r api.Recommendation) string {
-	if given, _ := f.Card(); f.localCard || r.CardTotal < given.Usable { // a fleet corrects the total of its own card
+	given, _ := cards.Resolve(f.GPU, f.CardMemory)
+	if f.localCard || r.CardTotal < given.Usable || f.CardMemory == "" && r.CardTotal != given.Usable { // a fleet knows the total of its own card
 		return ""
 	}
 	return cards.WarnOfMemory(f.GPU, f.CardMemory)

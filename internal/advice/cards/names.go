@@ -1,0 +1,79 @@
+package cards
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+var (
+	// decoration is what a name may have or lack without being another card.
+	decoration = regexp.MustCompile(`nvidia|geforce|tesla|grid|[rg]tx|generation|blackwell|(server|workstation).edition|` +
+		`(with )?max-q( design)?|sff|gpu|sxm\d?|pcie|hbm\de?|[\s_()-]`)
+	formFactor = regexp.MustCompile(`sxm|pcie|hbm|max-q|sff|server|workstation`)
+	laptop     = regexp.MustCompile(`mobile|notebook`)
+	sizeInName = regexp.MustCompile(`[\s_(-](\d{1,3}) ?(?:gb|gib|g)\b`)
+	// migProfile is like "3g.40gb", alone or at the end of a name; "1c.3g.40gb" shares that memory.
+	migProfile = regexp.MustCompile(`(?:mig[\s_-]*)?(?:\dc\.)?\b(\d)g\.(\d{1,3})gb\S*`)
+	// vgpuProfile ends the name of a virtual machine's share of a card, like "A40-24Q".
+	vgpuProfile = regexp.MustCompile(`-(\d{1,3})[qc]$`)
+	// severalCards is a count before or after a model, like "2x 4090".
+	severalCards = regexp.MustCompile(`^\d+[x×*]|\d[x×*]\d+$`)
+)
+
+// gpuName is a GPU's name taken apart.
+type gpuName struct {
+	// model is in lower case, without decoration and spaces.
+	model string
+	// gb is the size that the name states, or 0.
+	gb int
+	// migSlices is the first number of a MIG profile, or 0.
+	migSlices int
+	isVGPU    bool
+}
+
+func parseName(text string) (n gpuName) {
+	text = laptop.ReplaceAllString(strings.ToLower(strings.TrimSpace(text)), "laptop")
+	if m := migProfile.FindStringSubmatch(text); m != nil {
+		n.migSlices, _ = strconv.Atoi(m[1])
+	}
+	n.isVGPU = vgpuProfile.MatchString(text)
+	for _, size := range []*regexp.Regexp{migProfile, vgpuProfile, sizeInName} {
+		if m := size.FindStringSubmatch(text); m != nil && n.gb == 0 {
+			n.gb, _ = strconv.Atoi(m[len(m)-1]) // three digits at most
+		}
+		text = size.ReplaceAllString(text, "")
+	}
+	n.model = decoration.ReplaceAllString(text, "")
+	if n.model == "gh200" && slices.Contains([]int{120, 240, 480}, n.gb) && n.migSlices == 0 {
+		n.gb = 96 // these names state the memory of the Grace processor
+	}
+	return n
+}
+
+// SameGPU reports whether a name that a user typed, like "RTX 5090", means the GPU that a
+// driver reports, like "NVIDIA GeForce RTX 5090". As with Lookup, "A100" is the card with
+// 40 GB. A form factor must match if it was typed: "H100 PCIe" is no "H100 80GB HBM3".
+func SameGPU(typed, reported string) bool {
+	if strings.EqualFold(typed, reported) {
+		return true
+	}
+	want, have := parseName(typed), parseName(reported)
+	if want.model == "" || want.model != have.model || want.migSlices != have.migSlices || want.isVGPU != have.isVGPU {
+		return false
+	}
+	reportedForms := formFactor.FindAllString(strings.ToLower(reported), -1)
+	if want.model == "h100" && slices.Contains(reportedForms, "hbm") {
+		reportedForms = append(reportedForms, "sxm") // the driver does not name it
+	}
+	for _, form := range formFactor.FindAllString(strings.ToLower(typed), -1) {
+		if len(reportedForms) > 0 && !slices.Contains(reportedForms, form) {
+			return false
+		}
+	}
+	if usual, known := findModel(want); known {
+		want.gb = usual.GB
+	}
+	return want.gb == 0 || have.gb == 0 || want.gb == have.gb
+}
