@@ -38,7 +38,7 @@ func findRun(m *workloads.Model, req runner.Request) (recording, error) {
 	if m.Workload == workloads.ESMFold2 {
 		r.outside = m.Outside()
 	}
-	if r.events, err = m.Family().Trace(req.SeqLen, req.Batch, req.ChunkSize); err != nil {
+	if r.events, err = m.WithEveryChunk().Family().Trace(req.SeqLen, req.Batch, req.ChunkSize); err != nil {
 		return recording{}, err
 	}
 	for ops := m.LoadOps(); ops > 0; r.loaded++ {

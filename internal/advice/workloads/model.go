@@ -35,6 +35,7 @@ type options struct {
 	residues       string
 	padded         bool
 	smallWorkspace bool
+	everyChunk     bool
 }
 
 // Open returns the model of a workload. Parameters that are left out get their defaults.
@@ -59,12 +60,13 @@ func (m *Model) Digest() proto.Digest {
 func (m *Model) Outside() proto.Bytes { return m.process.Outside }
 
 // Family returns the programs of all runs whose tensors are no larger than MaxTensor.
+// They leave out chunks that change nothing in the allocator; see WithEveryChunk.
 func (m *Model) Family() *allocator.Family {
 	return allocator.GenerateFamily(func(seqLen, batch, chunk int) (allocator.Outline, error) {
 		if seqLen < 1 || batch < 1 || chunk < 0 {
 			return allocator.Outline{}, fmt.Errorf("%w: length %d, batch %d, chunk size %d", allocator.ErrOutOfDomain, seqLen, batch, chunk)
 		}
-		r := m.describeRun(seqLen, batch, chunk)
+		r := m.describeReplay(seqLen, batch, chunk)
 		r.shorten()
 		o := r.outline()
 		switch {
@@ -79,7 +81,7 @@ func (m *Model) Family() *allocator.Family {
 
 // Doubt says why a run's program may differ from the real run; empty if it should not.
 func (m *Model) Doubt(seqLen, batch, chunk int) string {
-	r := m.describeRun(seqLen, batch, chunk)
+	r := m.describeReplay(seqLen, batch, chunk)
 	whole := r.turns
 	switch r.shorten(); {
 	case seqLen > m.process.Longest:

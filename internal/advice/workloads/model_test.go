@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -169,13 +170,38 @@ func TestEveryCodePathUnrolls(t *testing.T) {
 	}
 }
 
+func TestSkippedChunksChangeNoOutcome(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for i := range 12 {
+		m := mustOpen(t, ESMFold, []map[string]string{nil, {"stem": "float32"}, {"convert": "gpu"}}[i%3]).WithPadding()
+		chunk, batch := 4<<random.IntN(5), []int{1, 1, 2, 7}[i%4]
+		length := (12*chunk + random.IntN(16*chunk)) / batch
+		var maps [2][]allocator.Interval
+		var events [2]int
+		for k, model := range []*Model{m, m.WithEveryChunk()} {
+			program, err := model.Family().At(length, batch, chunk)
+			if err != nil {
+				t.Fatal(err)
+			}
+			sweep, err := program.Sweep(allocator.SweepOptions{OneLayout: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			maps[k], events[k] = sweep.Map, program.Events()
+		}
+		if !slices.Equal(maps[0], maps[1]) || events[0] >= events[1] {
+			t.Errorf("length %d, batch %d, chunk size %d: %v operations give %v", length, batch, chunk, events, maps)
+		}
+	}
+}
+
 func TestLargeRunsAreShortenedOrRefused(t *testing.T) {
 	m := mustOpen(t, ESMFold, map[string]string{"recycles": "64"})
-	if _, err := m.Family().Domain(2000, 1, 4); err != nil || m.Doubt(2000, 1, 4) == "" || mustOpen(t, ESMFold, nil).Doubt(2000, 1, 32) != "" {
-		t.Errorf("%v; doubts %q and %q", err, m.Doubt(2000, 1, 4), mustOpen(t, ESMFold, nil).Doubt(2000, 1, 32))
+	if _, err := m.Family().Domain(2000, 1, 4); err != nil || m.Doubt(2000, 1, 4) == "" || mustOpen(t, ESMFold, nil).Doubt(2000, 1, 4) != "" {
+		t.Errorf("%v; doubts %q and %q", err, m.Doubt(2000, 1, 4), mustOpen(t, ESMFold, nil).Doubt(2000, 1, 4))
 	}
 	for _, size := range [][3]int{{0, 1, 0}, {35000, 1, 64}, {1_000_000, 100_000, 1}, {2, 100_000, 1}} {
-		if _, err := m.Family().At(size[0], size[1], size[2]); !errors.Is(err, allocator.ErrOutOfDomain) || m.PeakAllocated(size[0], size[1], size[2]) < m.Weights() {
+		if _, err := m.WithEveryChunk().Family().At(size[0], size[1], size[2]); !errors.Is(err, allocator.ErrOutOfDomain) || m.PeakAllocated(size[0], size[1], size[2]) < m.Weights() {
 			t.Errorf("%v: %v", size, err)
 		}
 	}

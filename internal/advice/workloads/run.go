@@ -30,6 +30,22 @@ func (m *Model) describeRun(seqLen, batch, chunk int) run {
 	return run{name: name, load: templates[m.loadName()](), forward: templates[name](), shape: s, smallWorkspace: m.smallWorkspace}
 }
 
+// settledChunks is how many of ESMFold's chunks a replay needs. Four were enough in every
+// comparison with whole programs.
+const settledChunks = 6
+
+// describeReplay is describeRun without the chunks that a replay can skip. Each of ESMFold's
+// chunks frees what the one before it allocated, so after a few of them the same blocks
+// take turns, and the driver is not asked again. ESMFold2 keeps the result of every chunk.
+// TestSkippedChunksChangeNoOutcome compares the two kinds of program.
+func (m *Model) describeReplay(seqLen, batch, chunk int) run {
+	r := m.describeRun(seqLen, batch, chunk)
+	if m.Workload == ESMFold && !m.everyChunk && r.chunks > settledChunks {
+		r.chunks = settledChunks + (r.chunks-settledChunks)%2
+	}
+	return r
+}
+
 func (m *Model) namePrefix() string {
 	if m.float32 {
 		return m.Workload + "/32bit"

@@ -25,6 +25,13 @@ func (m Model) WithSmallWorkspace() *Model {
 	return &m
 }
 
+// WithEveryChunk returns the model whose programs have all the operations of a real run.
+// They need the same memory as the usual ones, but take longer to replay.
+func (m Model) WithEveryChunk() *Model {
+	m.everyChunk = true
+	return &m
+}
+
 // ResidueMargin bounds how much more ESMFold2 needs for any protein than for as many
 // tryptophans. Those have the most atoms, but other sizes fragment the cache differently,
 // by up to about one pair tensor. TestResidueMarginCoversOtherProteins checks the bound.
