@@ -9,7 +9,9 @@ import (
 
 // Advise says in one to three sentences what a reading means and what to do
 // next, with the numbers that the text held.
-func Advise(r Reading) string {
+func Advise(r Reading) string { return r.vendor.translate(adviseForNVIDIA(r)) }
+
+func adviseForNVIDIA(r Reading) string {
 	if r.says != "" {
 		return r.advice()
 	}
@@ -21,6 +23,10 @@ func Advise(r Reading) string {
 	case KindOOM, KindTruncated, KindAtCap, KindOtherTenant, KindFreeExceedsTried, KindUnaccounted, KindHostSpill, KindAsyncBackend:
 		return adviseRefusal(r)
 	case KindNoSize:
+		if r.Where == InAsyncBackend {
+			return "The GPU ran out of memory: \"Allocation on device\" is how PyTorch's cudaMallocAsync backend says so. " +
+				"For the sizes, run with the native backend (ComfyUI: --disable-cuda-malloc). " + suggestRemedy(r)
+		}
 		if r.Where == "" {
 			return "The GPU ran out of memory, and the message has no sizes; if the script caught the error, have it print the original. " + suggestRemedy(r)
 		}
@@ -36,13 +42,7 @@ func Advise(r Reading) string {
 		return join("TensorFlow or ONNX Runtime could not allocate GPU memory"+sized(r)+".",
 			"Check for other processes on the card and for a configured memory limit, then use a smaller batch.")
 	case KindMaybe:
-		if r.Where == AtFirstUse {
-			return "A CUDA library failed at its first call, when it needs memory outside PyTorch's allocator; the GPU was probably full, and a second try may pass. " +
-				"Start the job with a short warm-up run, and reserve 1 GiB more than PyTorch's cap."
-		}
-		return "This error can mean out of memory, but also bad indices, a broken installation or unsupported hardware. " +
-			"Retry in a fresh process with more free memory or a smaller input: if that passes, it was memory. " +
-			"For the NVML assertion on MIG, try expandable_segments:False."
+		return adviseUnclear(r)
 	case KindHostOOM:
 		return join("The host ran out of RAM"+sized(r)+"; this is not about GPU memory.", "Give the job more RAM, or load less data at once.")
 	case KindHostOOMKill:
@@ -52,7 +52,7 @@ func Advise(r Reading) string {
 		return "The requested size is invalid: a length was negative or memory was corrupted. More memory will not help; check the shapes at the failing line."
 	case KindEnvFault:
 		if r.Where == InOldBuild {
-			return "This is not a memory problem: the installed library has no code for this card. Install a build that supports it (an RTX 50 card needs PyTorch built for CUDA 12.8 or later). " +
+			return "This is not a memory problem: the installed library has no code for this card. Install a build that supports it" + newestCards + ". " +
 				"Then measure again, because memory use differs between cards and builds."
 		}
 		return "This is a problem with the machine, its driver or a setting, not with memory. Check nvidia-smi and dmesg for errors, " +
@@ -65,6 +65,21 @@ func Advise(r Reading) string {
 		"if the process ended without one, check dmesg or the scheduler's accounting."
 }
 
+// adviseUnclear is for an error that may hide an out-of-memory.
+func adviseUnclear(r Reading) string {
+	switch r.Where {
+	case AtFirstUse:
+		return "A CUDA library failed at its first call, when it needs memory outside PyTorch's allocator. " +
+			"If the card was nearly full, a second try may pass: start the job with a short warm-up run, and reserve 1 GiB more than PyTorch's cap. " +
+			"If most of it was free, this is no out-of-memory: check that the CUDA libraries match PyTorch's build and the driver."
+	case InCompiledCode:
+		return "Compiled code or a custom operator failed, and its error does not say why; a call that creates a tensor most often fails because the GPU is full. " +
+			"Look for the reason in the lines of stderr before it, or retry with a smaller input: if that passes, it was memory."
+	}
+	return "This error can mean out of memory, but also bad indices, a broken installation or unsupported hardware. " +
+		"Retry in a fresh process with more free memory or a smaller input: if that passes, it was memory." + onMIG
+}
+
 // largestCard is several times the memory of any GPU.
 const largestCard = 1024 * proto.GiB
 
@@ -74,7 +89,7 @@ func NextCommand(r Reading) string {
 	switch {
 	case r.Where == InESMFold:
 		return "fleetctl plan PROTEINS.fasta --gpu NAME"
-	case r.says != "":
+	case r.says != "" || r.vendor != nvidia:
 		return ""
 	}
 	switch r.Kind {
@@ -83,8 +98,12 @@ func NextCommand(r Reading) string {
 			return VaryCommand
 		}
 		return MeasureCommand
-	case KindFreeExceedsTried, KindOtherTenant, KindUnaccounted:
+	case KindFreeExceedsTried, KindOtherTenant, KindUnaccounted, KindAsyncBackend:
 		return MeasureCommand
+	case KindMaybe:
+		if r.Where == InCompiledCode {
+			return MeasureCommand
+		}
 	}
 	return ""
 }
@@ -131,8 +150,12 @@ func adviseRefusal(r Reading) string {
 	case KindFreeExceedsTried:
 		return adviseUnexplained(r)
 	case KindUnaccounted:
-		return join("Most of the card is used by something that the message does not list: "+full(r)+"."+held(r),
-			"Run nvidia-smi on the host (a container hides other processes) and look for other jobs, or a crashed one that still holds memory.")
+		const look = "Run nvidia-smi on the host (a container hides other processes) and look for other jobs, or a crashed one that still holds memory."
+		unlisted := "Most of the card is used by something that the message does not list: " + full(r) + "."
+		if r.vendor == amd {
+			return join(unlisted, look, integratedGPU)
+		}
+		return join(unlisted+held(r), look)
 	case KindHostSpill:
 		return join("More was allocated than the card has, because the driver on Windows and WSL spills GPU memory to the host.",
 			"To see the card's real limit, turn off CUDA - Sysmem Fallback Policy or run on Linux.", suggestRemedy(r))
@@ -158,8 +181,8 @@ func adviseUnexplained(r Reading) string {
 		quota += " while growing from " + pretty(*known(r.Reserved, r.Allocated)) + " to " + pretty(*wanted)
 	}
 	return join("The request failed although the card had room: "+numbers+".",
-		quota+": check the scheduler's or container's limit, a vGPU, MIG or MPS share, and the memory fraction (PyTorch 2.3 does not print it).",
-		"If there is none, retry with no other process on the card and without expandable_segments, which can fail on WSL, MIG, vGPU and Jetson.")
+		quota+": check the scheduler's or container's limit, "+nvidiaShares+", and the memory fraction (PyTorch 2.3 does not print it).",
+		"If there is none, retry with no other process on the card and without expandable_segments"+expandableFails+".")
 }
 
 // rounding is the most by which a size printed as GiB is off.

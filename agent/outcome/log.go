@@ -35,7 +35,8 @@ type Log struct {
 	// EndedLater is the line of an end that names no refusal, after the run had lived
 	// through this one; 0 for none.
 	EndedLater int
-	// Warning is the line of a warning about memory in a log without a failure; 0 for none.
+	// Warning is the line of a warning about memory in a log without a failure, or of
+	// the one that Reading comes from where the error in Line gives no reason; 0 for none.
 	Warning int
 	// Size is how many bytes were read, Odd how many of them no log has.
 	Size, Odd int64
@@ -91,6 +92,7 @@ func (s *logScan) finish() {
 	case s.rank > 0 && s.rank < rankSentence:
 		s.log.Line = s.lineOfWords()
 	}
+	s.explainUnclearError()
 	if r := s.log.Reading; r.refused() || r.warning {
 		s.endedByHost()
 		s.endedLater()
@@ -100,6 +102,7 @@ func (s *logScan) finish() {
 		*r, s.log.WentOn = s.around.skipped.reading(), 0 // counted in the whole log; the advice says that it went on
 	}
 	s.dismissWarning()
+	s.log.Reading.vendor = s.around.vendor
 }
 
 // endedByHost lets the host's refusal count where the run had lived through the GPU's.
@@ -177,6 +180,8 @@ type around struct {
 	// harmless is the first line that isHarmless.
 	harmless int
 	skipped  skippedProteins
+	clues    clues
+	vendor   vendor
 }
 
 // lineStart is where a line begins; by is the process that wrote it, see speaker.
@@ -201,6 +206,7 @@ func (s *logScan) add(piece string, continued bool) {
 		}
 		s.starts = append(s.starts, lineStart{len(s.text.compact), s.line, speaker(piece), s.around.life.past})
 		s.around.life.see(piece, s.line)
+		s.around.clues.see(piece, s.line, &s.around.life)
 	}
 	s.line += strings.Count(piece, "\n")
 	s.text.add(piece, continued)
@@ -212,6 +218,9 @@ func (s *logScan) add(piece string, continued bool) {
 // look reads the window, and lets go of all but its end unless it is the last.
 func (s *logScan) look(last bool) {
 	f := s.text.folded()
+	if s.around.vendor == nvidia {
+		s.around.vendor = findVendor(f)
+	}
 	end := len(f.compact)
 	if !last {
 		end -= maxSentence

@@ -14,6 +14,12 @@ import (
 // sizes, a broken machine, an error that may hide one, the host.
 func Read(text string) Reading {
 	f := fold(text)
+	r := readFolded(text, f)
+	r.vendor = findVendor(f)
+	return r
+}
+
+func readFolded(text string, f folded) Reading {
 	if s, ok := findSentence(f); ok {
 		return s.reading()
 	}
@@ -59,13 +65,13 @@ func wordsKind(f folded) (kind string, rank int) {
 	switch {
 	case f.has(killWords...), oomKilled(f):
 		return KindHostOOMKill, 11
-	case deviceOOM(f):
+	case deviceOOM(f), refusedByAsyncBackend(f), f.has("gotanoom,unloading"):
 		return KindNoSize, 10
 	case f.has(signalWords...) && !f.has(otherEnds...):
 		return KindHostOOMKill, 9
 	case f.has(badOptions...):
 		return KindEnvFault, 8
-	case f.has(maybeWords...) && !hardFault(f), f.has("internalassertfailedat") && maybeAssert.MatchString(f.compact):
+	case (f.has(maybeWords...) || failedInCompiledCode(f)) && !hardFault(f), f.has("internalassertfailedat") && maybeAssert.MatchString(f.compact):
 		return KindMaybe, 7
 	case hardFault(f):
 		return KindEnvFault, 6

@@ -70,6 +70,12 @@ type Reading struct {
 	says string
 	// warning is set for words that programs mostly live through.
 	warning bool
+	vendor  vendor
+}
+
+// IsUnclear reports whether the text leaves open if the program failed for lack of memory.
+func (r Reading) IsUnclear() bool {
+	return r.Kind == KindMaybe || r.Kind == KindUnrecognised || r.warning
 }
 
 // refused reports whether the text is evidence of anything: a refusal, a fault or
@@ -96,4 +102,8 @@ const (
 	InESMFold Where = "esmfold"
 	// InDriver: the error is the driver's, not that of PyTorch's allocator.
 	InDriver Where = "driver"
+	// InCompiledCode: AOTInductor or a custom operator failed, and dropped the reason.
+	InCompiledCode Where = "compiled code"
+	// InAsyncBackend: the cudaMallocAsync backend refused, and named no sizes.
+	InAsyncBackend Where = "async backend"
 )

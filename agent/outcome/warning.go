@@ -15,7 +15,7 @@ func readWarning(f folded) (Reading, bool) {
 var warnings = []wording{
 	{words: []string{"failedwithoomondevice"}, kind: KindOOM, needed: true,
 		sizes: sizes(`whiletryingto(?:allocate|map)(?P<tried>#)\(free:(?P<free>[0-9]+),total:(?P<total>[0-9]+)\)`),
-		says:  "PyTorch warned that an allocation failed{}. It emptied its cache and retried, and no OutOfMemoryError follows in this log. The run is at the card's limit, so a slightly larger input may fail."},
+		says:  "PyTorch warned that an allocation failed{}. It then empties its cache and retries, and this log has no OutOfMemoryError. If the retry succeeded, the run is at the card's limit, and a slightly larger input may fail."},
 	{words: []string{"byrematerialization;onlyreducedto"}, kind: KindXLA,
 		sizes: sizes(`memoryusebelow[0-9.]+[a-z]+\((?P<allowed>#)\)`, `onlyreducedto(?P<tried>#)`),
 		says:  "XLA warns that the compiled program needs more than its share of the card{}. If the run fails, use a shorter input or a larger card, or let it spill to the host (TF_FORCE_UNIFIED_MEMORY=true and a memory fraction above 1)."},

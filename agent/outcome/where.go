@@ -46,6 +46,12 @@ func whereKind(kind string, f folded) Where {
 	switch {
 	case kind == KindEnvFault && f.has(oldBuild...):
 		return InOldBuild
+	case kind == KindEnvFault && f.has("cudadrivererror:", "cudaerror:unknownerror"):
+		return InDriver
+	case kind == KindMaybe && failedInCompiledCode(f):
+		return InCompiledCode
+	case kind == KindNoSize && refusedByAsyncBackend(f):
+		return InAsyncBackend
 	case (kind == KindMaybe || kind == KindNoSize) && f.has(starting...):
 		return AtFirstUse
 	case kind == KindNoSize && (f.has(noSizeWords...) || deviceError.MatchString(f.compact)):

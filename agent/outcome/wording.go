@@ -183,6 +183,8 @@ var deviceWordings = []wording{
 	{words: []string{"requestedamountofgpumemory", "requestedamountofmemory(", "tacticdevicerequest:"}, kind: KindOOM, needed: true,
 		sizes: sizes(`requestedamountof(?:gpu)?memory\((?P<tried>#)\)`, `tacticdevicerequest:(?P<tried>#)available:(?P<free>#)`),
 		says:  "TensorRT skipped a tactic for lack of memory{}. This matters only if the build fails: then lower the workspace limit, or build on an empty card."},
+	{words: []string{"availablefreemem:"}, kind: KindNoSize, needed: true, sizes: sizes(`hsa_status_error_out_of_resources`),
+		says: "The ROCm runtime found no GPU memory for a kernel's scratch space, which lies outside PyTorch's allocator. Leave it more room with a lower memory fraction or a smaller batch."},
 	{words: []string{"devicememoryallocationofsize"}, kind: KindOOM, needed: true, sizes: sizes(`devicememoryallocationofsize(?P<tried>#)failed`),
 		says: "A GPU allocation failed{}. Put fewer layers on the GPU, or use a larger card."},
 }

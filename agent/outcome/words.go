@@ -72,12 +72,12 @@ var maybeWords = []string{
 	"cusolver_status_alloc_failed", "cusolver_status_not_initialized", "cusolver_status_internal_error", "cusolvererror:7", "failedtocreatecusolverdninstance",
 	"cusparse_status_alloc_failed", "cusparse_status_insufficient_resources", "cusparse_status_not_initialized",
 	"cusolverinternalerror", "cusolverallocationfailed", "dsttensorisnotinitialized", "gemmlaunchfailed", "curand_status_allocation_failed",
-	"cufft_alloc_failed", "cufft_internal_error",
+	"hsa_status_error_out_of_resources", "cufft_alloc_failed", "cufft_internal_error",
 	"nvml_success==rinternalassertfailed",
 }
 
 // maybeAssert is the allocator's own assertion, at whatever line.
-var maybeAssert = regexp.MustCompile(`internalassertfailedat.{0,200}(?:cuda|hip)cachingallocator`)
+var maybeAssert = regexp.MustCompile(`internalassertfailedat.{0,200}(?:(?:cuda|hip)cachingallocator|c10/cuda/driver_api)`)
 
 // noSizeWords are out-of-memory by their own name, without sizes.
 var noSizeWords = []string{

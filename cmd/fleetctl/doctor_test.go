@@ -86,7 +86,7 @@ func TestDoctorOnTheArticle(t *testing.T) {
 		t.Errorf("%s", stdout)
 	}
 	people, _, _ := doctor(t, article)
-	for _, part := range []string{"128.00 MiB", "14.95 GiB", "31.86 GiB", "although the card had room", "quota below the card's size"} {
+	for _, part := range []string{"128.00 MiB", "14.95 GiB", "31.86 GiB", "although the card had room", "quota below the card's size", "measure --no-gpu --gpu NAME -- COMMAND"} {
 		if !strings.Contains(strings.ReplaceAll(people, "\n", " "), part) {
 			t.Errorf("no %q in\n%s", part, people)
 		}
@@ -103,7 +103,7 @@ func TestDoctorOnLogs(t *testing.T) {
 	if !strings.Contains(stderr, "2 out-of-memory errors") || !strings.Contains(stderr, "line 3002") || !strings.Contains(stderr, "first is in line 1, when 128 MiB") {
 		t.Errorf("stderr %q", stderr)
 	}
-	if stdout, stderr, code := doctor(t, pad); code != 0 || stderr != "" || !strings.HasPrefix(stdout, "kind  not_oom (no out-of-memory error found)\n") {
+	if stdout, stderr, code := doctor(t, pad); code != 0 || stderr != "" || !strings.HasPrefix(stdout, "No out-of-memory error was found.\n") {
 		t.Errorf("exit %d, %s%s", code, stdout, stderr)
 	}
 }

@@ -28,3 +28,14 @@ func TestMeasureLeavesTheEndToTheJob(t *testing.T) {
 		})
 	}
 }
+
+func TestLibraryErrorIsAnOutOfMemoryOnlyOnAFullCard(t *testing.T) {
+	for held, want := range map[string]bool{"3000": false, "24000": true} {
+		t.Run(held, func(t *testing.T) {
+			_, _, errs := measureScript(t, "import torch\na = torch.hold("+held+")\nraise RuntimeError('cusolver error: CUSOLVER_STATUS_NOT_INITIALIZED')", "--no-stacks")
+			if strings.Contains(errs, "out of memory") != want {
+				t.Error(errs)
+			}
+		})
+	}
+}

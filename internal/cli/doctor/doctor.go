@@ -80,6 +80,8 @@ func (a *app) diagnoseLog(path string) (diagnosis, error) {
 	d := diagnosis{line: log.Line, endedAt: log.EndedLater, DoctorDocument: DoctorDocument{Kind: r.Kind, Tried: r.Tried, Total: r.Total, Free: r.Free,
 		Allocated: r.Allocated, Reserved: r.Reserved, Allowed: r.Allowed, WentOn: log.WentOn}}
 	switch {
+	case log.Warning > 0 && r.Kind != outcome.KindNotOOM:
+		d.Advice = fmt.Sprintf("The error in line %d does not say why it happened, but PyTorch failed to allocate memory just before (line %d). ", log.Line, log.Warning)
 	case log.Warning > 0 && log.WentOn > 0:
 		d.Advice = fmt.Sprintf("Line %d is only a warning: the job went on and finished (line %d). ", log.Warning, log.WentOn)
 	case log.Warning > 0:
@@ -90,10 +92,23 @@ func (a *app) diagnoseLog(path string) (diagnosis, error) {
 		d.Advice = fmt.Sprintf("The job went on after this (line %d), so first check that its results are complete. ", log.WentOn)
 	}
 	d.Advice += outcome.Advise(r)
-	if next := outcome.NextCommand(r); next != "" {
-		d.next = []string{next}
+	switch next := outcome.NextCommand(r); next {
+	case "":
+	case outcome.MeasureCommand:
+		d.suggestMeasuring()
+	case outcome.VaryCommand:
+		d.suggestMeasuring()
+		fallthrough
+	default:
+		d.next = append(d.next, next)
 	}
 	return d, nil
+}
+
+// suggestMeasuring names the command that finds the need of a job that does not fit.
+func (d *diagnosis) suggestMeasuring() {
+	d.Advice += " To learn what the job really needs, run it on a virtual GPU that never fills up."
+	d.next = append(d.next, "fleetctl measure --no-gpu --gpu NAME -- COMMAND")
 }
 
 // readLog reads a file, or stdin for "-". What holds no text at all is wrong
@@ -157,18 +172,24 @@ func (a *app) severalRefusals(log outcome.Log) {
 	fmt.Fprintf(a.Err, "%d out-of-memory errors in this log; explaining the one in line %d; the first is %s (%s)\n", log.Refusals, log.Line, first, log.First.Kind)
 }
 
-// write shows the document to a person: what is known, then the advice.
-func (d diagnosis) write(w io.Writer) error {
+// headline is the answer in one sentence.
+func (d diagnosis) headline() string {
 	meaning := doctorKind(d.Kind)
 	if d.Kind == outcome.KindOOM && d.Tried != nil && d.Total != nil && *d.Tried > *d.Total {
-		meaning = "one request is larger than the card"
+		meaning = "The GPU ran out of memory: one request is larger than the whole card"
 	}
 	if d.endedAt > 0 {
-		meaning += fmt.Sprintf(", but the job went on and failed in line %d", d.endedAt)
+		meaning += fmt.Sprintf(". The job went on, and failed in line %d", d.endedAt)
 	} else if d.WentOn > 0 && d.Kind != outcome.KindNotOOM {
-		meaning += ", but the job went on"
+		meaning += ". The job went on"
 	}
-	t := cli.NewTable(w, "kind", d.Kind+" ("+meaning+")")
+	return meaning + "."
+}
+
+// write shows the document to a person: the answer, what is known, then the advice.
+func (d diagnosis) write(w io.Writer) error {
+	fmt.Fprintf(w, "%s\n\n", d.headline())
+	t := cli.NewTable(w, "kind", d.Kind)
 	if d.line > 1 {
 		t.Row("line", fmt.Sprint(d.line))
 	}
@@ -209,19 +230,28 @@ func sizeInText(b proto.Bytes) string {
 	return fmt.Sprintf("%.2f MiB", float64(b)/float64(proto.MiB))
 }
 
-// doctorKind is a kind in words.
+// doctorKind is a kind as a sentence, without its full stop.
 func doctorKind(kind string) string {
 	words := map[string]string{
-		outcome.KindOOM: "the card is full", outcome.KindAtCap: "the process reached its cap",
-		outcome.KindOtherTenant: "other processes are using the card", outcome.KindFreeExceedsTried: "refused although the card had room",
-		outcome.KindUnaccounted: "an unlisted process is using the card", outcome.KindHostSpill: "GPU memory spills to the host",
-		outcome.KindTruncated: "out of memory, message cut off", outcome.KindNoSize: "out of GPU memory, sizes not reported",
-		outcome.KindAsyncBackend: "out of memory under cudaMallocAsync", outcome.KindNCCL: "NCCL could not get memory",
-		outcome.KindXLA: "XLA could not get memory", outcome.KindTF: "TensorFlow could not get memory",
-		outcome.KindMaybe: "possibly out of memory", outcome.KindHostOOM: "out of host RAM, not GPU memory",
-		outcome.KindHostOOMKill: "killed for using too much host RAM", outcome.KindBogus: "the requested size is invalid",
-		outcome.KindEnvFault: "a problem with the machine, its driver or a setting", outcome.KindNotOOM: "no out-of-memory error found",
-		outcome.KindUnrecognised: "an unknown error that mentions memory",
+		outcome.KindOOM:              "The GPU ran out of memory",
+		outcome.KindAtCap:            "The job reached its cap on GPU memory",
+		outcome.KindOtherTenant:      "The GPU ran out of memory because other processes are using it",
+		outcome.KindFreeExceedsTried: "The job was refused GPU memory although the card had room",
+		outcome.KindUnaccounted:      "The GPU ran out of memory, and most of it is not held by this job",
+		outcome.KindHostSpill:        "The GPU ran out of memory, after spilling into the host's RAM",
+		outcome.KindTruncated:        "The GPU ran out of memory",
+		outcome.KindNoSize:           "The GPU ran out of memory",
+		outcome.KindAsyncBackend:     "The GPU ran out of memory",
+		outcome.KindNCCL:             "NCCL could not get GPU memory",
+		outcome.KindXLA:              "XLA could not get GPU memory",
+		outcome.KindTF:               "TensorFlow or ONNX Runtime could not get GPU memory",
+		outcome.KindMaybe:            "The GPU may have run out of memory, but the error does not say so",
+		outcome.KindHostOOM:          "The host ran out of RAM; this is not about GPU memory",
+		outcome.KindHostOOMKill:      "The job was killed, most likely for using too much host RAM",
+		outcome.KindBogus:            "The job asked for an invalid amount of memory",
+		outcome.KindEnvFault:         "The problem is the machine, its driver or a setting",
+		outcome.KindNotOOM:           "No out-of-memory error was found",
+		outcome.KindUnrecognised:     "An unknown error mentions memory",
 	}
 	return words[kind]
 }

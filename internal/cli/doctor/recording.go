@@ -86,11 +86,12 @@ func diagnoseRecording(ctx context.Context, path string) (diagnosis, error) {
 	if b := result.Bounds; b != nil && len(b.Passes) > 0 {
 		d.Advice += " " + b.DescribeSettings() + "."
 	}
-	if d.next = []string{outcome.MeasureCommand}; p.HasStacks {
+	if p.HasStacks {
 		d.next = []string{"fleetctl trace top " + file}
-		if p.BatchMatters() {
-			d.next = append(d.next, outcome.VaryCommand)
-		}
+	}
+	d.suggestMeasuring()
+	if p.HasStacks && p.BatchMatters() {
+		d.next = append(d.next, outcome.VaryCommand)
 	}
 	return d, ctx.Err()
 }

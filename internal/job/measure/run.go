@@ -108,7 +108,7 @@ func (j Job) judge(r run) (Outcome, string) {
 	for _, report := range r.reports {
 		text := strings.TrimSuffix(report.Exception+": "+report.Message, ": ")
 		switch exception := child.Failure(report); {
-		case exception == "OutOfMemoryError" || exception != "" && isGPUOOM(text):
+		case exception == "OutOfMemoryError" || exception != "" && r.isGPUOOM(text):
 			return OutOfMemory, text
 		case exception == proto.ExceptionCaughtOOM:
 			caught, finished = true, finished && report.Exception == ""
@@ -120,7 +120,7 @@ func (j Job) judge(r run) (Outcome, string) {
 	switch {
 	case caught && finished:
 		return CaughtOOM, ""
-	case caught || !finished && failure == "" && isGPUOOM(r.output):
+	case caught || !finished && failure == "" && r.isGPUOOM(r.output):
 		return OutOfMemory, ""
 	case failure != "":
 		return Failed, failure
@@ -134,12 +134,28 @@ func (j Job) judge(r run) (Outcome, string) {
 	return Passed, ""
 }
 
-func isGPUOOM(text string) bool {
-	switch outcome.Read(text).Kind {
+// isGPUOOM reports whether an error of the run means that the GPU's memory ran out. One that
+// may mean so, like CUSOLVER_STATUS_NOT_INITIALIZED, counts only if a card was nearly full.
+func (r run) isGPUOOM(text string) bool {
+	reading := outcome.Read(text)
+	switch reading.Kind {
 	case outcome.KindNotOOM, outcome.KindHostOOM, outcome.KindHostOOMKill, outcome.KindEnvFault, outcome.KindBogus:
 		return false
 	}
-	return true
+	return !reading.IsUnclear() || slices.ContainsFunc(r.reports, func(report recorder.Report) bool {
+		return slices.ContainsFunc(report.Devices, isNearlyFull)
+	})
+}
+
+// libraryRoom is more than a CUDA library asks for outside PyTorch's allocator.
+const libraryRoom = 2 * proto.GiB
+
+func isNearlyFull(d recorder.Device) bool {
+	free := d.Total - d.PeakReserved
+	if d.Outside != nil {
+		free -= *d.Outside
+	}
+	return proto.Bytes(free) < libraryRoom
 }
 
 // shorten returns the start of an error's text as one line.
