@@ -70,3 +70,17 @@ func TestDiffOfInventedEdits(t *testing.T) {
 		}
 	}
 }
+
+func TestDiffOfUneditedCodeMovesNoLine(t *testing.T) {
+	before := invent("+1 32 a.py:20:f", "+2 64 a.py:24:f", "+3 128 a.py:31:f", "+4 40 a.py:45:f")
+	const resized = "changed a.py:31 128 MiB; changed a.py:24 64 MiB; changed a.py:20 32 MiB; changed a.py:45 -20 MiB"
+	for want, after := range map[string]*trace.Recording{
+		resized:                           invent("+1 64 a.py:20:f", "+2 128 a.py:24:f", "+3 256 a.py:31:f", "+4 20 a.py:45:f"),
+		resized + "; added a.py:27 8 MiB": invent("+1 64 a.py:20:f", "+2 128 a.py:24:f", "+5 8 a.py:27:f", "+3 256 a.py:31:f", "+4 20 a.py:45:f"),
+		"changed a.py:24 64 MiB; removed a.py:45 -40 MiB; changed a.py:20 32 MiB": invent("+1 64 a.py:20:f", "+2 128 a.py:24:f", "+3 128 a.py:31:f"),
+	} {
+		if got := describeDiff(before, after); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

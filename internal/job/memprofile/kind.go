@@ -16,6 +16,7 @@ type Kind string
 // The kinds. Other is whatever the recording does not explain, inputs for example.
 const (
 	Weights              Kind = "weights"
+	WeightCopies         Kind = "autocast's copies of weights"
 	Gradients            Kind = "gradients"
 	OptimizerState       Kind = "optimizer state"
 	Activations          Kind = "activations"
@@ -156,6 +157,7 @@ func (a *analysis) classifyBlocks(blocks []block) {
 			weights[b.size]++
 		}
 	}
+	a.markWeightCopies(blocks)
 }
 
 // workspaceSizes are the defaults of cuBLAS and cuBLASLt, which keep one for each thread.

@@ -4,11 +4,14 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // matcher pairs the lines of two recordings without their source.
 type matcher struct {
 	partner map[*fingerprint]*fingerprint // in both directions
+	settled map[*fingerprint]bool         // lines of unedited code, with a partner or without
 	budget  int                           // comparisons left; after that, only equal line numbers match
 }
 
@@ -19,7 +22,7 @@ const maxComparisons = 1 << 21
 // so that checkouts in different folders match. The last groups find renamed files,
 // renamed functions and moved lines, and take more evidence.
 func matchLines(before, after []*fingerprint) map[*fingerprint]*fingerprint {
-	m := matcher{map[*fingerprint]*fingerprint{}, maxComparisons}
+	m := matcher{map[*fingerprint]*fingerprint{}, map[*fingerprint]bool{}, maxComparisons}
 	for _, step := range []struct {
 		folders  int
 		function bool
@@ -29,7 +32,7 @@ func matchLines(before, after []*fingerprint) map[*fingerprint]*fingerprint {
 		groups := map[string][2][]*fingerprint{}
 		for side, lines := range [][]*fingerprint{before, after} {
 			for _, f := range lines {
-				if m.partner[f] != nil {
+				if m.partner[f] != nil || m.settled[f] {
 					continue
 				}
 				key := f.Label + "\n" + pathSuffix(f.File, step.folders) + "\n"
@@ -76,6 +79,13 @@ func overlap(x, y map[uint64]bool) float64 {
 // align pairs lines in order, as diff does. It maximizes squared similarity, so that one
 // good pair outweighs two poor ones.
 func (m *matcher) align(xs, ys []*fingerprint, least float64) {
+	if least == weakMatch && isUnedited(xs, ys) {
+		m.pairEqualLines(xs, ys)
+		for _, f := range slices.Concat(xs, ys) {
+			m.settled[f] = true
+		}
+		return
+	}
 	if least == weakMatch && onlyResized(xs, ys) {
 		for i, x := range xs {
 			m.partner[x], m.partner[ys[i]] = ys[i], x
@@ -109,6 +119,35 @@ func (m *matcher) align(xs, ys []*fingerprint, least float64) {
 			i, j = i+1, j+1
 		}
 	}
+}
+
+// shiftReach is how far behind a function's last common line another line suggests that
+// lines were inserted or deleted above it.
+const shiftReach = 3
+
+// isUnedited reports whether a function's lines kept their numbers, whatever they hold now:
+// most lines stand in both runs and make the same calls, and the function's end has not moved.
+// Other lines are branches that only one run took.
+func isUnedited(xs, ys []*fingerprint) bool {
+	byLine := map[int64]*fingerprint{}
+	for _, x := range xs {
+		byLine[x.Line] = x
+	}
+	var last int64
+	var before, after []proto.Bytes
+	for _, y := range ys {
+		x := byLine[y.Line]
+		if x == nil {
+			continue
+		}
+		if overlap(x.callees, y.callees) == 0 {
+			return false
+		}
+		last, before, after = max(last, y.Line), append(before, x.held), append(after, y.held)
+	}
+	endMoved := slices.ContainsFunc(slices.Concat(xs, ys), func(f *fingerprint) bool { return f.Line > last && f.Line <= last+shiftReach })
+	swapped := !slices.Equal(before, after) && slices.Equal(slices.Sorted(slices.Values(before)), slices.Sorted(slices.Values(after)))
+	return len(before) >= 2 && 4*len(before) >= 3*min(len(xs), len(ys)) && !endMoved && !swapped
 }
 
 // onlyResized reports whether the same calls stand at the same distances, and all hold

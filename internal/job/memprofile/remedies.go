@@ -9,7 +9,8 @@ import (
 // Remedies returns up to three things to try, chosen by what holds the memory. The
 // zero Profile gives the usual ones for training.
 func (p Profile) Remedies() []string {
-	usual := []string{"a smaller batch, with gradient accumulation", "gradient checkpointing", "mixed precision (torch.autocast)"}
+	const mixedPrecision = "mixed precision (torch.autocast)"
+	usual := []string{"a smaller batch, with gradient accumulation", "gradient checkpointing", mixedPrecision}
 	var remedies []string
 	for i, k := range p.Kinds {
 		if i > 0 && k.Bytes < p.Bytes/6 {
@@ -29,9 +30,14 @@ func (p Profile) Remedies() []string {
 			remedies = append(remedies, "an 8-bit optimizer, or sharding over GPUs (FSDP)")
 		case Gradients:
 			remedies = append(remedies, "training fewer parameters (LoRA, frozen layers)")
+		case WeightCopies:
+			remedies = append(remedies, "16-bit weights in place of autocast (for inference also cache_enabled=False)")
 		case Weights:
 			remedies = append(remedies, "16-bit or quantized weights, converted before they are moved to the GPU")
 		}
+	}
+	if slices.ContainsFunc(p.Kinds, func(k KindBytes) bool { return k.Kind == WeightCopies }) {
+		remedies = slices.DeleteFunc(remedies, func(r string) bool { return r == mixedPrecision })
 	}
 	if len(remedies) == 0 {
 		remedies = usual

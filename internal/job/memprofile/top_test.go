@@ -99,6 +99,9 @@ func TestKindsOfInventedJobs(t *testing.T) {
 		"weights 100 MiB, optimizer state 90 MiB, optimizer temporaries 80 MiB": {load, "+2 80" + sgd, "+3 90" + sgd, "-2", "+4 1 a.py:2:forward"},
 		"weights 100 MiB, activations 5 MiB":                                    {load, "+2 5 a.py:2:training_step torch/optim/adam.py:1:step"},
 		"weights 100 MiB, other 32 MiB, activations 5 MiB":                      {load, "+2 5 a.py:2:forward", "+3 32 a.py:2:forward"}, // cuBLAS's workspace
+		// Autocast copies a weight, and the same call allocates its result. An activation of that size comes alone.
+		"weights 100 MiB, autocast's copies of weights 50 MiB, activations 5 MiB": {load, "+2 50 a.py:2:forward", "+3 5 a.py:2:forward"},
+		"weights 100 MiB, activations 55 MiB":                                     {load, "+2 50 a.py:2:forward", "+3 5 a.py:3:forward"},
 		// Checkpointing does not end the backward pass.
 		"weights 100 MiB, backward temporaries 7 MiB, activations 5 MiB": {load, "+2 7", "+3 5 a.py:2:forward torch/utils/checkpoint.py:1:unpack_hook", "-3", "-2", "+4 1"},
 	} {

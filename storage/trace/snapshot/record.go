@@ -145,7 +145,7 @@ func (m *machine) set(r *record, key word, v *value) error {
 		}
 		r.event.Action = allocator.Alloc + allocator.Action(v.word-wordFirstAction)
 		return nil
-	case wordFrames, wordFile, wordLine, wordFunction:
+	case wordFrames, wordHistory, wordFile, wordLine, wordFunction:
 		m.setStack(r, key, v)
 		return nil
 	case wordState, wordType:
@@ -309,6 +309,9 @@ func (m *machine) add(c *collection, r *record) error {
 			b.State = Pending
 		}
 		c.blocks = append(c.blocks, b)
+	case r.holds(wordFrames) && c.others == 0: // before torch 2.1, the newest entry of a block's history
+		c.site = r.site
+		c.others++
 	default:
 		c.others++
 	}

@@ -28,6 +28,7 @@ const (
 	wordConf
 	wordDevice
 	wordFrames
+	wordHistory
 	wordFile
 	wordLine
 	wordFunction
@@ -47,6 +48,7 @@ var words = [...]string{
 	wordTraces: "device_traces", wordSettings: "allocator_settings", wordConf: "PYTORCH_CUDA_ALLOC_CONF", wordDevice: "device",
 	wordActive: "active_allocated", wordPending: "active_pending_free", wordInactive: "inactive", wordSmall: "small", wordLarge: "large",
 	wordEventPool: "pool_id", wordAnnotate: "annotate", wordFrames: "frames", wordFile: "filename", wordLine: "line", wordFunction: "name",
+	wordHistory:     "history",
 	wordFirstAction: "alloc", "free_requested", "free_completed", "segment_alloc", "segment_free", "segment_map", "segment_unmap", "oom", "snapshot",
 }
 

@@ -1,0 +1,49 @@
+package memprofile
+
+import "github.com/oomfleet/oomfleet/allocator"
+
+// markWeightCopies finds autocast's 16-bit copies of the weights among the activations.
+// Such a copy has half a weight's size, and its call goes on to allocate a result. An
+// activation may look the same by chance, so the copies must cover a good part of the weights.
+func (a *analysis) markWeightCopies(blocks []block) {
+	uncopied := map[int64]int{} // weights, by size
+	var weights, copied int64
+	var copies []*block
+	for i := range blocks {
+		switch b := &blocks[i]; {
+		case b.kind == Weights || b.kind == Other && b.allocated < a.rec.Missing.Before:
+			uncopied[b.size]++
+			weights += b.size
+		case b.kind == Activations && uncopied[2*b.size] > 0 && a.callAllocatesMore(b.allocated):
+			uncopied[2*b.size]--
+			copies, copied = append(copies, b), copied+2*b.size
+		}
+	}
+	if copied < weights/4 {
+		return
+	}
+	for _, b := range copies {
+		b.kind = WeightCopies
+	}
+}
+
+// mostCasts is how many tensors one call casts: its input, weight and bias.
+const mostCasts = 3
+
+// callAllocatesMore reports whether the same stack at once asks for another size.
+func (a *analysis) callAllocatesMore(event int) bool {
+	events, seen := a.rec.Events, 0
+	for i := event + 1; i < len(events) && seen < mostCasts; i++ {
+		if events[i].Action != allocator.Alloc && events[i].Action != allocator.OOM {
+			continue
+		}
+		if a.rec.SiteAt(i) != a.rec.SiteAt(event) {
+			return false
+		}
+		if events[i].Size != events[event].Size {
+			return true
+		}
+		seen++
+	}
+	return false
+}
