@@ -51,3 +51,12 @@ func TestEnvNeedsValidNames(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestErrorCellsAreNamed(t *testing.T) {
+	for cell, named := range map[string]bool{"#DIV/0!": true, "#N/A": true, "#VALUE!": true, "inf": true, "NaN": true, "": false, "-": false} {
+		got := mustRead(t, "seq_len,peak_allocated_mib,process_mib\n96,1000,1900\n128,"+cell+",2000\n", Options{})
+		if notes := strings.Join(got.Taken, "\n"); len(got.Rows) != 2 || strings.Contains(notes, cell+" in peak_allocated_mib on line 3") != named {
+			t.Errorf("%q: %s", cell, notes)
+		}
+	}
+}

@@ -86,6 +86,7 @@ func Read(data []byte, o Options) (Table, error) {
 	}
 	runs, bad := Table{JSON: g.JSON, Rows: make([]Row, 0, g.Len())}, g.Bad
 	mixed := mixture{first: map[[3]int]seenRun{}}
+	var failedCells errorCells
 	err = h.each(g, func(line int, cells []string, problem string) {
 		var row Row
 		if problem == "" {
@@ -97,6 +98,7 @@ func Read(data []byte, o Options) (Table, error) {
 		}
 		row.Line = line
 		mixed.see(h, row, cells)
+		failedCells.see(h, line, cells)
 		runs.Rows = append(runs.Rows, row)
 	})
 	if err != nil {
@@ -112,6 +114,7 @@ func Read(data []byte, o Options) (Table, error) {
 	if len(r.idle) > 0 {
 		runs.Taken = append(runs.Taken, "not used: "+listed(r.idle))
 	}
+	runs.Taken = append(runs.Taken, failedCells.notes()...)
 	runs.Taken = append(runs.Taken, h.noteCommentedRuns(g)...)
 	if runs.Taken = append(runs.Taken, g.Notes...); mixed.note != "" {
 		runs.Taken = append(runs.Taken, mixed.note)
