@@ -25,7 +25,7 @@ spec:
           image: oomfleet-coordinator
           args:
             - webhook
-            - --format=kubernetes # or hami, kai, or mps with --mps-replicas
+            - --format=kubernetes # or hami, kai (needs global.gpuSharing=true), or mps with --mps-replicas
             - --listen=:8443
             - --cert-file=/run/oomfleet/webhook.pem
             - --key-file=/run/oomfleet/webhook.key

@@ -41,6 +41,9 @@ The container needs the limit nvidia.com/gpu: 1 or nvidia.com/gpu.shared: 1, and
   mps         MPS's limit, if a replica is large enough (--mps-replicas)
   kai         PyTorch's cap, and KAI's annotation gpu-memory in place of its whole GPU
 
+KAI denies pods with gpu-memory unless it was installed with global.gpuSharing=true,
+which is not its default. Without that, use the format kubernetes.
+
 A pod with its own gpu-memory or gpu-fraction keeps that and gets the cap. Resource
 claims (DRA) are not supported.
 
@@ -53,8 +56,8 @@ Allocator settings in env are part of the question. Those in the image or in env
 cannot be seen: repeat them in env. The webhook chooses no node, so where cards differ
 a pod selects its card and names it in oomfleet/gpu.
 
-No pod is denied. Without an answer its spec stays as it is, and a warning and the
-annotation oomfleet/skipped say why.
+The webhook denies no pod. Without an answer its spec stays as it is, and a warning and
+the annotation oomfleet/skipped say why.
 
 It serves /mutate, /healthz and /metrics (oomfleet_webhook_pods_total) over TLS, and
 reads a renewed certificate without a restart. Whoever reaches it can read quotas.`
@@ -132,6 +135,9 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 		return fmt.Errorf("listen for the API server: %w: name another address with --listen", err)
 	}
 	a.EventLog().Info("webhook started", "version", a.Version, "address", listener.Addr().String(), "format", h.Format)
+	if h.Format == webhook.KAI {
+		log.Warn("KAI denies the patched pods unless it was installed with global.gpuSharing=true; without that, use --format kubernetes")
+	}
 	// API servers keep their connections, so the files are read for each new one.
 	current := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return f.files.Server() }}
 	return node.ServeHTTP(ctx, tls.NewListener(listener, current), mux)
