@@ -1,14 +1,20 @@
-# `make` lists what there is to do. Nothing here needs a network beyond the Go
-# module proxy, and only `race` needs a C compiler, only `gpu` a GPU.
+# `make` lists what there is to do. Building, `demo` and `test` need no network beyond
+# the Go module proxy. Only the targets with "gpu" or "record" in their name need a GPU.
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 
-# What is tested is what is shipped: no C compiler anywhere but under `race`.
+# Go's flags and the seed of the property tests are those of CI; .ci/env explains them.
+from_env = $(shell bash -c '. .ci/env 2>/dev/null; echo "$$$(1)"')
 export CGO_ENABLED := 0
+export GOFLAGS := $(call from_env,GOFLAGS)
+export RAPID_SEED ?= 1
+# Not exported: the demo and the benchmarks run fleetctl as users do.
+FASTGC := GOGC=$(call from_env,GOGC) GOMEMLIMIT=$(call from_env,GOMEMLIMIT)
 
-VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+# VERSION overrides the version in deploy/version.go.
+VERSION   ?=
 # Tests of leases and elections mostly wait, so one package more runs than there are cores.
 TESTFLAGS ?= -timeout 40m -p $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 RACEFLAGS ?= -timeout 60m # whole fleets, the detector in each of their processes
@@ -21,12 +27,10 @@ ARCH      ?= $(shell go env GOHOSTARCH)
 NFPM      ?= go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.43.0
 GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 
-# The programs are stripped, so the compiler need not make debug information; and
-# it collects its garbage less often while it has less than 1.5 GiB.
-GOBUILD ?= GOGC=400 GOMEMLIMIT=1536MiB go build -trimpath -gcflags=all=-dwarf=false
+GOBUILD ?= $(FASTGC) go build
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help build store dist test test-long check linters race fuzz bench bench-fleet bench-plan bench-trace test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
+.PHONY: help build store dist wheel test test-long nightly vulncheck check linters race fuzz bench bench-fleet bench-plan bench-trace test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -37,18 +41,29 @@ build: ## build bin/fleetctl, one static-as-can-be program with every role
 store: ## build bin/oomfleet-s3, the S3 server for a fleet that has none
 	$(GOBUILD) $(LINK) -o bin/oomfleet-s3 ./cmd/oomfleet-s3
 
-dist: build ## tarball, .deb, .rpm and the images' files in dist/; also ARCH=arm64
+dist: build ## wheel, tarball, .deb, .rpm and the images' files in dist/; also ARCH=arm64
 	rm -rf dist
 	GOARCH=$(ARCH) $(GOBUILD) $(LINK) -o dist/root/usr/bin/ ./cmd/...
 	GOARCH=$(ARCH) $(GOBUILD) $(LINK) -tags nonvml -o dist/image/usr/bin/ ./cmd/...
 	ARCH=$(ARCH) NFPM='$(NFPM)' deploy/package/pack
 
+wheel: build ## only the wheel, with both programs and the Python client, in dist/; also ARCH=arm64
+	GOARCH=$(ARCH) $(GOBUILD) $(LINK) -o dist/root/usr/bin/ ./cmd/...
+	python3 deploy/package/wheel.py dist/root/usr/bin dist "$$(deploy/package/version "$$(bin/fleetctl version | cut -d ' ' -f 2)")" $(ARCH)
+
+# The packages that mostly wait start first, so that the others run meanwhile.
 test: ## vet, and every test but the long ones, whole fleets included; no GPU, no Docker
-	go vet -tags long,gpu ./...
-	go test $(TESTFLAGS) ./...
+	$(FASTGC) go vet -tags long,nightly,gpu ./...
+	$(FASTGC) go test -vet=off $(TESTFLAGS) ./internal/fleet/devfleet ./queue/natsq ./...
 
 test-long: ## the long tests: fleets while their parts die, thousands of simulated histories, the page in Chromium, real torch
-	@.ci/long $(TESTFLAGS)
+	@.ci/long long $(TESTFLAGS)
+
+nightly: ## the random and the very slow checks: fuzzing, chaos, the race detector, old torch; also STAGES="fuzz race"
+	@.ci/nightly $(STAGES)
+
+vulncheck: ## look for known vulnerabilities with govulncheck; needs its database, or a copy as VULNDB=url
+	$(FASTGC) go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 $(if $(VULNDB),-db '$(VULNDB)') ./cmd/...
 
 test-gpu: ## the tests that need this machine's GPU; PYTHON needs torch and transformers
 	PYTHON='$(PYTHON)' go test -tags gpu -count=1 -p 1 -timeout 30m $$(grep -rl '^//go:build gpu' --include='*_test.go' . | xargs dirname | sort -u)
@@ -63,7 +78,7 @@ check: ## formatting, then `test`
 # no result comes from the cache.
 race: ## every test, and each process that tests start, under the race detector; needs a C compiler
 	@reports=$$(mktemp -d); trap 'rm -rf "$$reports"' EXIT; code=0; \
-	CGO_ENABLED=1 GORACE="log_path=$$reports/race" go test -race -tags long -count=1 $(RACEFLAGS) ./... || code=$$?; \
+	CGO_ENABLED=1 GORACE="log_path=$$reports/race" go test -race -vet=off -tags long,nightly -count=1 $(RACEFLAGS) ./... || code=$$?; \
 	for report in "$$reports"/race.*; do [ -e "$$report" ] || continue; code=1; cat "$$report"; done; \
 	exit $$code
 
@@ -116,13 +131,13 @@ sim: ## N (10000) simulated fleet histories from SEED (1) on; also FAULTS, CELLS
 		-args -seed $(SEED) -n $(N) -faults '$(or $(FAULTS),all)' -cells $(or $(CELLS),0) -agents $(or $(AGENTS),0)
 
 chaos: ## 200 cells while processes are killed, paused and cut off at random, and failover times; also SEED=n
-	@go test -tags long -count=1 -timeout 10m -v -run '^(TestChaos|TestFailover)$$' ./internal/fleet/devfleet \
+	@go test -tags long,nightly -count=1 -timeout 10m -v -run '^(TestChaos|TestFailover)$$' ./internal/fleet/devfleet \
 		-args -chaos $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) | grep -v '^=== '
 
 lint: ## the house rules alone, with what they counted
 	go test -v ./internal/check/lint
 
-linters: ## staticcheck, ruff and mypy, in the versions that .ci/linters installs; promtool
+linters: ## staticcheck, ruff, mypy, C warnings, clang-format and actionlint, in the versions that .ci/linters installs; promtool
 	@.ci/linters
 	@.ci/alerts
 

@@ -8,6 +8,7 @@ func namedTests() map[string][3]string {
 	const fleet = "../../internal/fleet/devfleet"
 	return map[string][3]string{ // folder, test, words
 		"make demo":                   {fleet, "TestDevSettlesTheSmallMatrix", `"dev", "--submit", smallMatrix`},
+		"fleetctl dev --submit":       {fleet, "TestDevSettlesTheSmallMatrix", `"dev", "--submit", smallMatrix`},
 		"make test":                   {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
 		"fleetctl dev --agent gpu":    {"../../matrix", "TestExamplesHold", `"esmfold-gpu.yaml"`},
 		"fleetctl slurm table":        {".", "TestSlurmTable", `"slurm", "table"`},
@@ -15,7 +16,7 @@ func namedTests() map[string][3]string {
 		"fleetctl matrix submit":      {fleet, "TestRollout", `"matrix", "submit", nightlyMatrix`},
 		"fleetctl config init":        {fleet, "TestInstallPage", "docs/install.md"},
 		"fleetctl matrix example":     {fleet, "TestInstallPage", "docs/install.md"},
-		"make chaos":                  {fleet, "TestChaos", `"chaos"`},
+		"make chaos":                  {fleet, "TestChaos", `*chaos`},
 		"make build":                  {".", "TestTour", `"./cmd/fleetctl"`},
 		"go install":                  {".", "TestTour", `"./cmd/fleetctl"`},
 		"fleetctl matrix status":      {fleet, "TestCommands", `"matrix", "status"`},

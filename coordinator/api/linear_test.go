@@ -32,7 +32,7 @@ import (
 )
 
 // linearSeed takes back the seed that a failed run printed.
-var linearSeed = flag.Uint64("linear.seed", 0, "seed of TestLinearizable; 0 draws one")
+var linearSeed = flag.Uint64("linear.seed", 1, "seed of TestLinearizable; 0 draws one")
 
 // The register that clients write and read: one group of imported coefficients,
 // whose value is a term.

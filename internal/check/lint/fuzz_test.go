@@ -11,8 +11,9 @@ import (
 )
 
 // fuzzed names, for bytes that come from outside, the targets that feed them to their
-// reader. CI gives every target some seconds; for longer, make fuzz FUZZ=FuzzExpand
-// FUZZTIME=5m. A find prints its input and how to run it again: keep a small one under
+// reader. CI runs their seed inputs, and the nightly run fuzzes them; for longer,
+// make fuzz FUZZ=FuzzExpand FUZZTIME=5m.
+// A find prints its input and how to run it again: keep a small one under
 // testdata/fuzz with the mend.
 var fuzzed = map[string][]string{
 	"trace files (Parquet), and what they say of their run": {"storage/trace FuzzDecode", "storage/trace FuzzMeta"},

@@ -1,4 +1,4 @@
-//go:build long
+//go:build nightly && long
 
 package devfleet
 
@@ -12,10 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-var (
-	seed  = flag.Uint64("seed", uint64(time.Now().UnixNano()), "seed of the random tests")
-	chaos = flag.Bool("chaos", false, "the large random test: 200 cells, 8 agents, every fault (make chaos)")
-)
+var seed = flag.Uint64("seed", uint64(time.Now().UnixNano()), "seed of the random tests")
 
 // trial is one size of the random test.
 type trial struct {

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -23,6 +24,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 )
+
+var chaos = flag.Bool("chaos", false, "the large random test: 200 cells, 8 agents, every fault (make chaos)")
 
 // oneCell is the smallest write through the API: a sweep of one cell of the small
 // matrix, which is known from the second time on.

@@ -64,6 +64,9 @@ func uploadRequest(server string, file []byte, mark int) (*http.Request, error) 
 // Fault: eight large uploads and 24 questions about many inputs reach the leader during a sweep.
 // Then: each is answered or told to come again, and the leader stays, within its memory request.
 func TestHeavyReaders(t *testing.T) {
+	// The leader's memory is measured, so it collects garbage as it does in service.
+	t.Setenv("GOGC", "100")
+	t.Setenv("GOMEMLIMIT", "off")
 	file := raggedSnapshot(t, 2000)
 	// The heartbeat is that of config init.
 	w := start(t, Config{Coordinators: 3, Agents: 1, Heartbeat: time.Second})
