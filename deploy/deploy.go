@@ -1,6 +1,6 @@
 // Package deploy owns the files of this folder that fleetctl carries: the example
-// matrices and the notices of the libraries that it is built from. The rest of the
-// folder is for `make dist` to pack.
+// matrices, the notices of the libraries that it is built from, and its version. The
+// rest of the folder is for `make dist` to pack.
 //
 // Start reading at Example.
 package deploy

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/deploy"
 )
 
 // TestPackageVersion: a package has the version of its programs, in a form that
@@ -37,6 +39,15 @@ func TestPackageVersion(t *testing.T) {
 	} {
 		if got := run(script, version); !regexp.MustCompile(`^` + want + `\n$`).Match(got) {
 			t.Errorf("%s becomes %s", version, got)
+		}
+	}
+}
+
+func TestVersionIsTheSameEverywhere(t *testing.T) {
+	for file, pattern := range map[string]string{"../CHANGELOG.md": `(?m)^## (\S+)`, "python/pyproject.toml": `(?m)^version = "(.*)"`} {
+		text, err := os.ReadFile(file)
+		if m := regexp.MustCompile(pattern).FindSubmatch(text); m == nil || string(m[1]) != deploy.Version {
+			t.Errorf("%s has %q, want version %s (%v)", file, m, deploy.Version, err)
 		}
 	}
 }

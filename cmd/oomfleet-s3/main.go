@@ -6,6 +6,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -13,22 +14,16 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"syscall"
 
+	"github.com/oomfleet/oomfleet/deploy"
 	"github.com/oomfleet/oomfleet/internal/fleet/s3server"
 )
 
 // version is set at build time (-X main.version=...).
 var version = ""
 
-// thisVersion is version, or else what the Go tool knows.
-func thisVersion() string {
-	if info, ok := debug.ReadBuildInfo(); ok && version == "" {
-		return info.Main.Version
-	}
-	return version
-}
+func thisVersion() string { return cmp.Or(version, deploy.Version) }
 
 func main() {
 	cfg := s3server.Config{AccessKey: os.Getenv("OOMFLEET_S3_ACCESS_KEY"), SecretKey: os.Getenv("OOMFLEET_S3_SECRET_KEY")}

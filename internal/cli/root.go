@@ -14,12 +14,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/deploy"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 )
 
 // Program is fleetctl: a version and groups of commands.
 type Program struct {
-	Version string // empty for the version of the Go module
+	Version string // empty for deploy.Version
 	Groups  []func(*App) []*cobra.Command
 }
 
@@ -88,7 +89,7 @@ func (p Program) Execute(ctx context.Context, args []string, s Streams) int {
 
 // NewRoot builds the tree of commands.
 func (p Program) NewRoot(s Streams) *cobra.Command {
-	a := &App{Streams: s, Version: cmp.Or(p.Version, moduleVersion())}
+	a := &App{Streams: s, Version: cmp.Or(p.Version, deploy.Version)}
 	root := &cobra.Command{
 		Use:          "fleetctl",
 		Short:        "How much GPU memory a workload really needs",

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"runtime"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
@@ -14,17 +13,11 @@ import (
 // build is what `fleetctl version --json` prints.
 type build struct {
 	Version  string `json:"version"`
+	Commit   string `json:"commit,omitempty"`
 	Protocol int    `json:"protocol"`
 	Go       string `json:"go"`
 	Platform string `json:"platform"`
 	Notices  string `json:"notices,omitempty"`
-}
-
-func moduleVersion() string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		return info.Main.Version
-	}
-	return "unknown"
 }
 
 func (a *App) versionCommand() *cobra.Command {
@@ -48,13 +41,18 @@ func (a *App) versionFlag(root *cobra.Command) {
 }
 
 func (a *App) printVersion(notices bool) error {
-	b := build{Version: a.Version, Protocol: proto.Version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	b := build{Version: a.Version, Commit: deploy.Commit(), Protocol: proto.Version,
+		Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	if notices {
 		b.Notices = deploy.Notices()
 	}
 	if a.JSON {
 		return WriteJSON(a.Out, b)
 	}
-	_, err := fmt.Fprintf(a.Out, "fleetctl %s (protocol %d, %s, %s)\n%s", b.Version, b.Protocol, b.Go, b.Platform, b.Notices)
+	details := fmt.Sprintf("protocol %d, %s, %s", b.Protocol, b.Go, b.Platform)
+	if b.Commit != "" {
+		details += ", commit " + b.Commit
+	}
+	_, err := fmt.Fprintf(a.Out, "fleetctl %s (%s)\n%s", b.Version, details, b.Notices)
 	return err
 }

@@ -1,0 +1,21 @@
+name: Set up
+description: Gives a golang container on Debian what the scripts in .ci need, and restores their caches.
+runs:
+  using: composite
+  steps:
+    - shell: bash
+      run: |
+        git config --global --add safe.directory "$GITHUB_WORKSPACE"
+        apt-get -q update
+        apt-get -qy install python3-venv zstd
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        init-shell: none
+    - uses: actions/cache@v5
+      with:
+        path: |
+          /go/pkg/mod
+          ~/.cache/go-build
+          ~/.cache/oomfleet-linters
+        key: ${{ github.job }}-${{ hashFiles('go.sum', '.ci/*') }}
+        restore-keys: ${{ github.job }}-
