@@ -17,6 +17,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 )
 
 // maxProteins bounds the memory of the command at a few GiB.
@@ -103,6 +104,10 @@ func (o *options) run(ctx context.Context, path string) error {
 }
 
 func (o *options) parseFlags() (settings foldplan.Options, err error) {
+	var local quotaflags.Question
+	local.GPU, local.CardMemory = o.gpu, o.memory
+	local.UseLocalCard()
+	o.gpu, o.memory = local.GPU, local.CardMemory
 	if o.gpu == "" && o.memory == "" {
 		return settings, errors.New(`name your GPU, as in --gpu "RTX 5090", or its size, as in --card-memory 32GB`)
 	}

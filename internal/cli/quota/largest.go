@@ -39,7 +39,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	switch {
 	case quotaFlag != "" && q.CardMemory != "":
 		return exitcode.Usagef("--quota and --card-memory exclude each other")
-	case quotaFlag == "" && q.GPU == "" && q.CardMemory == "" && !q.UseLocalCard():
+	case quotaFlag == "" && !q.UseLocalCard() && q.GPU == "" && q.CardMemory == "":
 		return exitcode.Usagef(`name the card with --gpu "RTX 5090" or --card-memory 32GB, or name the quota with --quota`)
 	case quotaFlag == "":
 		q.Kind = cmp.Or(q.Kind, string(proto.QuotaDevice))
