@@ -54,7 +54,7 @@ func TestWarnOfMemory(t *testing.T) {
 	}
 }
 
-// Each estimate is at most the total that torch reports, and wastes less than a sixth.
+// Each estimate is at most the expected total, and wastes less than a sixth. The totals are model-labelled.
 func TestEstimates(t *testing.T) {
 	for name, gib := range map[string]float64{
 		"NVIDIA GeForce RTX 5090 Laptop GPU": 23.41, "NVIDIA GeForce RTX 3050 Ti Laptop GPU": 3.63, "RTX 4050 Mobile": 5.60, "NVIDIA GeForce RTX 3080 Laptop GPU": 7.57,

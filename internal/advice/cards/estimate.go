@@ -43,7 +43,7 @@ func WithTotal(name string, total proto.Bytes) Card {
 	return card
 }
 
-// listEstimated returns the cards of which only the size is known, from NVIDIA's data sheets.
+// listEstimated returns the cards of which only the size that they are sold with is known.
 func listEstimated() (cards []Card) {
 	add := func(gb int, hasECC bool, names string) {
 		for name := range strings.SplitSeq(names, ", ") {
