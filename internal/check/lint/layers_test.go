@@ -59,6 +59,7 @@ var places = map[string]place{
 	"internal/atomicfile":     {layer: words},
 	"internal/table":          {layer: words, also: []string{"internal/plaintext"}, why: "text encodings have one decoder"},
 	"internal/advice/cards":   {layer: domain},
+	"internal/advice/sizing":  {layer: domain, also: []string{"internal/advice/cards"}, why: "it says which cards hold a job"},
 	"internal/advice/jobspec": {layer: decisions, also: []string{"coordinator/quota"}, why: "it formats that package's answers"},
 
 	"coordinator/recovery": {layer: domain},

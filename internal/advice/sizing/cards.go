@@ -1,0 +1,66 @@
+package sizing
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// IsOtherGPU reports whether a card is another model than the measured one. Two models are compared by name. A card
+// that is only given by its memory counts as the measured model if their sizes are within 10 % of each other.
+func IsOtherGPU(measured, card cards.Card) bool {
+	if card.Name == "" && card.Usable == 0 || card.Name != "" && strings.EqualFold(card.Name, measured.Name) {
+		return false
+	}
+	own, _ := cards.Lookup(measured.Name)
+	if card.Name != "" && !strings.HasSuffix(card.Name, " GB card") {
+		asked, known := cards.Lookup(card.Name)
+		return !known || asked != own
+	}
+	size := cmp.Or(measured.Usable, own.Usable)
+	return card.Usable < size/10*9 || card.Usable > size/10*11
+}
+
+// BorrowedMargin returns what a process of this size gets on another GPU model, if the two were not compared.
+func BorrowedMargin(process proto.Bytes) proto.Bytes {
+	return OtherGPU.ShareOf(process).RoundUp(proto.DefaultStep)
+}
+
+// findGPUMargin returns the margin that a process gets on a card, as a function of its size.
+func findGPUMargin(e Evidence, card cards.Card) func(process proto.Bytes) Margin {
+	if !IsOtherGPU(e.MeasuredOn, card) {
+		return func(proto.Bytes) Margin { return Margin{} }
+	}
+	if len(e.Compared) > 0 {
+		model, _ := cards.Lookup(card.Name)
+		if allowance, ok := e.Compared[model.Name]; ok {
+			return func(proto.Bytes) Margin { return allowance }
+		}
+	}
+	return func(process proto.Bytes) Margin { return Margin{Bytes: BorrowedMargin(process)} }
+}
+
+// FittingCards names the smallest size of card that holds a job, given the job's reserve on any card.
+func FittingCards(reserveOn func(cards.Card) proto.Bytes) string {
+	var needed proto.Bytes
+	for _, card := range slices.CompactFunc(cards.All(), func(a, b cards.Card) bool { return a.GB == b.GB }) {
+		if needed = max(card.Usable, reserveOn(card)); needed == card.Usable {
+			break
+		}
+	}
+	return cards.DescribeFit(needed)
+}
+
+// LargestBoundary is the inverse of Size: the largest boundary whose quota on a card is at most the given one.
+// evidenceAt returns the job's evidence if it had some boundary.
+func LargestBoundary(evidenceAt func(boundary proto.Bytes) Evidence, card cards.Card, quota proto.Bytes) proto.Bytes {
+	forGPU := findGPUMargin(evidenceAt(quota), card)
+	steps := sort.Search(int(quota/proto.DefaultStep), func(n int) bool {
+		return size(evidenceAt(proto.Bytes(n+1)*proto.DefaultStep), forGPU).Quota > quota
+	})
+	return proto.Bytes(steps) * proto.DefaultStep
+}

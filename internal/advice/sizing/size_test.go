@@ -1,0 +1,124 @@
+package sizing
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const mib = proto.MiB
+
+func findCard(t *testing.T, gpu, memory string) cards.Card {
+	t.Helper()
+	card, err := cards.Resolve(gpu, memory)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return card
+}
+
+// onH200 is a job with 700 MiB outside the allocator.
+func onH200(boundary proto.Bytes) Evidence {
+	return Evidence{Boundary: boundary, Outside: new(700 * mib), MeasuredOn: cards.Card{Name: "NVIDIA H200"}}
+}
+
+func TestSize(t *testing.T) {
+	plain, t4 := onH200(10000*mib), findCard(t, "T4", "")
+	with := func(change func(*Evidence)) Evidence {
+		e := plain
+		change(&e)
+		return e
+	}
+	for _, c := range []struct {
+		name         string
+		e            Evidence
+		card         cards.Card
+		cap, reserve proto.Bytes
+	}{
+		{"the measured GPU", plain, cards.Card{}, 10100, 10816},
+		{"another GPU", plain, t4, 10400, 11116},
+		{"a compared GPU", with(func(e *Evidence) { e.Compared = map[string]Margin{"T4": {Bytes: 40 * mib}} }), t4, 10140, 10856},
+		{"a GPU that was not compared", with(func(e *Evidence) { e.Compared = map[string]Margin{"L4": {}} }), t4, 10400, 11116},
+		{"an allowance gets no share", plain.Allow(DoubtfulModel, ""), cards.Card{}, 10500, 11216},
+		{"a covered need does", plain.Cover(StepOrders, 12000*mib, ""), cards.Card{}, 12120, 12836},
+		{"a lower need changes nothing", plain.Cover(StepOrders, 9000*mib, ""), cards.Card{}, 10100, 10816},
+		{"the whole process", with(func(e *Evidence) { e.Boundary, e.WholeProcess = 10700*mib, true }), t4, 10400, 11116},
+		{"a fitted bound", with(func(e *Evidence) { e.IncludesRisk = true }), t4, 10300, 11016},
+		{"a fail band", with(func(e *Evidence) { e.FailBands = []proto.Band{{From: 10102 * mib, To: 10120 * mib}} }), cards.Card{}, 10124, 10840},
+		{"no context known", with(func(e *Evidence) { e.Outside = nil }), cards.Card{}, 10100, 0},
+		{"an asked margin", with(func(e *Evidence) { e.Asked = new(199 * mib) }), t4, 10200, 10916},
+	} {
+		r := Size(c.e, c.card)
+		if r.Cap != c.cap*mib || r.Reserve != c.reserve*mib {
+			t.Errorf("%s: cap %s and reserve %s, want %d and %d MiB (%s)", c.name, r.Cap, r.Reserve, c.cap, c.reserve, r.Margins)
+		}
+		if c.e.Asked != nil && r.Replaced.Total(OtherGPU) != 300*mib {
+			t.Errorf("%s replaced %s", c.name, r.Replaced)
+		}
+	}
+}
+
+func TestBoundaryPlusMarginsIsTheQuota(t *testing.T) {
+	random, rules, all := rand.New(rand.NewPCG(34, 1)), Rules(), cards.All()
+	upTo := func(most proto.Bytes) proto.Bytes { return proto.Bytes(random.Int64N(int64(most))) }
+	for range 300 {
+		step := proto.DefaultStep << random.IntN(6)
+		e := onH200(step + upTo(100*proto.GiB).RoundUp(step))
+		e.Step, e.WholeProcess, e.IncludesRisk = step, random.IntN(2) == 0, random.IntN(5) == 0
+		from := (e.Boundary + e.Boundary/100).RoundUp(step)
+		e.FailBands = []proto.Band{{From: from, To: from + upTo(proto.GiB).RoundUp(step)}}
+		for range random.IntN(4) {
+			rule := rules[random.IntN(len(rules))].Rule
+			e = []Evidence{e.Allow(rule, ""), e.Add(rule, upTo(proto.GiB), ""), e.Cover(rule, upTo(2*e.Boundary), "")}[random.IntN(3)]
+		}
+		r := Size(e, all[random.IntN(len(all))])
+		if band := e.FailBands[0]; r.Quota >= band.From && r.Quota <= band.To {
+			t.Fatalf("%s lies in %v", r.Quota, band)
+		}
+		least := upTo(2 * e.Boundary).RoundUp(step)
+		r = r.RaiseTo(FailingOrder, least, "")
+		if (e.Boundary+r.Margins.Total()).RoundUp(step) != r.Quota || r.Quota < max(least, e.Need()) || r.Cap > 0 && r.Reserve < r.Cap+*e.Outside {
+			t.Fatalf("%+v", r)
+		}
+	}
+}
+
+func TestIsOtherGPU(t *testing.T) {
+	for _, c := range []struct {
+		measured, gpu, memory string
+		other                 bool
+	}{
+		{"NVIDIA H200", "", "", false},
+		{"NVIDIA H200", "H200", "", false},
+		{"NVIDIA H200", "H200", "8000MiB", false},
+		{"NVIDIA H200", "", "141GB", false},
+		{"NVIDIA H200", "", "80GB", true},
+		{"NVIDIA H200", "", "8000MiB", true},
+		{"NVIDIA H200", "Unheard 9000", "140GiB", true},
+		{"NVIDIA GeForce RTX 4090", "RTX 3090", "", true}, // the same usable memory
+		{"Unheard 9000", "Unheard 9000", "8000MiB", false},
+		{"Unheard 9000", "T4", "", true},
+	} {
+		if got := IsOtherGPU(cards.Card{Name: c.measured}, findCard(t, c.gpu, c.memory)); got != c.other {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+// TestCardsAgreeWithSize: the inverse and the list of cards change exactly where Size stops fitting.
+func TestCardsAgreeWithSize(t *testing.T) {
+	t4 := findCard(t, "T4", "")
+	largest := LargestBoundary(onH200, t4, t4.Usable-716*mib)
+	for boundary, fits := range map[proto.Bytes]bool{largest: true, largest + proto.DefaultStep: false} {
+		reserveOn := func(card cards.Card) proto.Bytes { return Size(onH200(boundary), card).Reserve }
+		if text := FittingCards(reserveOn); reserveOn(t4) <= t4.Usable != fits || strings.Contains(text, "(T4)") != fits {
+			t.Errorf("boundary %s takes %s of a T4, and fits %s", boundary, reserveOn(t4), text)
+		}
+	}
+	if text := FittingCards(func(cards.Card) proto.Bytes { return 500 * proto.GiB }); text != "none of the known cards" {
+		t.Error(text)
+	}
+}
