@@ -81,7 +81,7 @@ func stateText(s proto.CellState) string {
 	case proto.CellRecorded:
 		return "The run is recorded, and its boundary is being computed."
 	case proto.CellPredicted:
-		return "The boundary is computed from a recording, and not verified by real runs."
+		return "The boundary is computed from a recording, and not verified by test runs."
 	case proto.CellCertified:
 		return "Test runs fitted at the boundary and ran out of memory one step below."
 	case proto.CellBisected:

@@ -184,6 +184,7 @@ func (s *site) savings(r *http.Request, client *api.Client) (any, error) {
 type runsData struct {
 	Traces []api.TraceEntry
 	More   int
+	Filter string
 }
 
 // longList is how many rows a list has that grows with the fleet.
@@ -191,8 +192,17 @@ const longList = 500
 
 func (s *site) runs(r *http.Request, client *api.Client) (any, error) {
 	list, err := client.Traces(r.Context(), proto.MatrixID(r.URL.Query().Get("sweep")))
+	filter := r.URL.Query().Get("filter")
+	list.Traces = slices.DeleteFunc(list.Traces, func(t api.TraceEntry) bool { return !matchesFilter(t, filter) })
 	shown := list.Traces[:min(len(list.Traces), longList)]
-	return runsData{Traces: shown, More: len(list.Traces) - len(shown)}, err
+	return runsData{Traces: shown, More: len(list.Traces) - len(shown), Filter: filter}, err
+}
+
+// matchesFilter reports whether every word of the filter occurs in a run's row.
+func matchesFilter(t api.TraceEntry, filter string) bool {
+	c := t.Cell
+	row := strings.ToLower(fmt.Sprintf("%s L%d B%d chunk %d %s %s %s %s", c.Workload, c.SeqLen, c.Batch, c.ChunkSize, proto.EnvString(c.Env), c.Driver, t.Origin, t.Outcome))
+	return !slices.ContainsFunc(strings.Fields(strings.ToLower(filter)), func(word string) bool { return !strings.Contains(row, word) })
 }
 
 // upload opens somebody's own recording. It stays in this coordinator's memory for

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -38,8 +39,10 @@ type sweepData struct {
 type grid struct {
 	// Driver is set on the first grid of each.
 	Driver, Name string
-	Batches      []int
-	Rows         []gridRow
+	// Change says how the driver differs from the sweep's first one.
+	Change  string
+	Batches []int
+	Rows    []gridRow
 }
 
 type gridRow struct {
@@ -132,10 +135,56 @@ func sweepOf(report proto.Report) sweepData {
 		g := d.grid(cmp.Or(name[1], defaultSettings), groups[name])
 		if name[0] != driver {
 			driver, g.Driver = name[0], name[0]
+			if len(d.Grids) > 0 {
+				g.Change = describeChange(report.Cells, d.Grids[0].Driver, driver)
+			}
 		}
 		d.Grids = append(d.Grids, g)
 	}
 	return d
+}
+
+// describeChange compares the cells that two drivers share. The heatmap cannot show a change
+// outside the allocator, such as a larger CUDA context.
+func describeChange(cells []proto.CellReport, first, other string) string {
+	key := func(c proto.CellReport) string { return fmt.Sprintf("%d %d %s", c.SeqLen, c.Batch, gridName(c)) }
+	base := map[string]proto.CellReport{}
+	for _, c := range cells {
+		if c.Driver == first {
+			base[key(c)] = c
+		}
+	}
+	var boundaries, peaks []proto.Bytes
+	for _, c := range cells {
+		if c.Driver != other {
+			continue
+		}
+		b := base[key(c)]
+		if b.Boundary.Boundary > 0 && c.Boundary.Boundary > 0 {
+			boundaries = append(boundaries, c.Boundary.Boundary-b.Boundary.Boundary)
+		}
+		if b.ProcessPeak > 0 && c.ProcessPeak > 0 {
+			peaks = append(peaks, c.ProcessPeak-b.ProcessPeak)
+		}
+	}
+	if len(boundaries) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("against %s: boundaries %s, whole process %s", first, describeRange(boundaries), describeRange(peaks))
+}
+
+func describeRange(changes []proto.Bytes) string {
+	if len(changes) == 0 {
+		return "not compared"
+	}
+	least, most := slices.Min(changes), slices.Max(changes)
+	switch {
+	case least != most:
+		return diff.Signed(least) + " to " + diff.Signed(most)
+	case least == 0:
+		return "unchanged"
+	}
+	return diff.Signed(least)
 }
 
 // gridName is a cell's settings; the allocator's own go without their name.

@@ -79,3 +79,25 @@ func TestAnswerBeyondTheCardSaysSo(t *testing.T) {
 		n.shows(path+"?seq_len=4000", "This does not fit the NVIDIA H200")
 	}
 }
+
+func TestCancelledSweepIsNotFinished(t *testing.T) {
+	n := newNode(t, false)
+	n.sweep("stopped", cell(128), cell(256))
+	n.apply(registry.Command{CancelSweep: &registry.CancelSweep{ID: "s1"}})
+	n.shows("/", "cancelled", "0 of 2 cells")
+	n.shows("/sweeps", "cancelled", "0 of 2")
+	n.shows("/sweeps/s1", "Simulated", "0 of 2 cells", "verified by simulated runs")
+}
+
+func TestSweepSaysHowDriversDiffer(t *testing.T) {
+	n, before, after := newNode(t, false), cell(128), cell(128)
+	after.Driver = "590.1"
+	n.sweep("two", before, after)
+	n.settle(before, proto.GiB)
+	n.settle(after, proto.GiB+2*proto.MiB)
+	n.shows("/sweeps/s1", "against 580.1: boundaries &#43;2 MiB, whole process not compared")
+}
+
+func TestHealthSaysWhatItChecked(t *testing.T) {
+	newNode(t, false).shows("/fleet", "has no cluster", "Queue (NATS)", "working", "Trace store", "not checked")
+}

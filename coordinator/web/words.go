@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html/template"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -29,8 +30,16 @@ func words() template.FuncMap {
 		"signedInt":  func(b int64) string { return diff.Signed(proto.Bytes(b)) },
 		"runCommand": jobspec.RunCommand,
 		"minus":      func(b proto.Bytes) proto.Bytes { return -b },
+		"finished":   func(c proto.Counts) int { return c.Settled() - c.Cancelled },
+		"jobFlags":   dropServerFlags,
 		"reword":     diff.Reword,
 	}
+}
+
+// dropServerFlags removes the flags that only tell the command line where to ask.
+func dropServerFlags(flags string) string {
+	flags, _, _ = strings.Cut(flags, " --server none")
+	return flags
 }
 
 // basisText says what an answer rests on.
