@@ -78,9 +78,8 @@ func TestStatusNamesWhatIsDown(t *testing.T) {
 	}
 }
 
-// TestCancelTakesAnId: a name stands for the newest sweep where one reads, and is
-// too little to end one.
-func TestCancelTakesAnId(t *testing.T) {
+// A name is enough to cancel a sweep only if no other active sweep has it.
+func TestCancelByName(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/sweeps/{id}/cancel", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -89,10 +88,18 @@ func TestCancelTakesAnId(t *testing.T) {
 	})
 	mux.HandleFunc("GET /v1/sweeps", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprint(w, `{"sweeps":[{"matrix":{"name":"nightly","id":"nightly-2"},"origin":"measured","state":"running"},{"matrix":{"name":"nightly","id":"nightly-1"}}]}`)
+		fmt.Fprint(w, `{"sweeps":[{"matrix":{"name":"nightly","id":"nightly-2"},"origin":"measured","state":"running"},{"matrix":{"name":"nightly","id":"nightly-1"},"state":"running"},
+			{"matrix":{"name":"weekly","id":"weekly-2"},"state":"settled"},{"matrix":{"name":"weekly","id":"weekly-1"},"state":"running"}]}`)
+	})
+	mux.HandleFunc("POST /v1/sweeps/weekly-1/cancel", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"id":"weekly-1"}`)
 	})
 	server := httptest.NewServer(mux)
 	defer server.Close()
+	if stdout, stderr, code := fleetctl(t, "matrix", "cancel", "weekly", "--server", server.URL); code != 0 || !strings.Contains(stdout, "weekly-1 cancelled") {
+		t.Errorf("weekly: exit %d, %s%s", code, stdout, stderr)
+	}
 	for name, says := range map[string]string{"nightly": "give the sweep's id:\n  nightly-2 (measured, running)\n  nightly-1", "nigthly": "did you mean nightly"} {
 		if _, stderr, code := fleetctl(t, "matrix", "cancel", name, "--server", server.URL); code != exitcode.Usage || !strings.Contains(stderr, says) {
 			t.Errorf("%s: exit %d, %s", name, code, stderr)

@@ -7,8 +7,12 @@ import (
 )
 
 const overview = `fleetctl tells you how much GPU memory a PyTorch job needs, and what fits on a GPU.
+It runs sweeps on a fleet of GPU agents, and also works on a single machine.
 
 Start here:
+  fleetctl dev                                   start a fleet here, without a GPU
+  fleetctl matrix submit FILE                    sweep lengths, batches and drivers
+  fleetctl coefficients get                      get the fitted formulas
   fleetctl measure -- python train.py            measure your own script
   fleetctl doctor job.log                        explain an out-of-memory error
   fleetctl plan proteins.fasta --gpu "RTX 5090"  plan an ESMFold job
@@ -17,15 +21,26 @@ Start here:
 Exit codes: 0 done (even if the answer is "does not fit"), 1 failed, 2 wrong input
 or no answer, 3 done, but something failed, changed, is over budget or was left out.`
 
+// hideRareCommands leaves commands that few users need out of the help. They keep working,
+// and have their own --help.
+func hideRareCommands(root *cobra.Command) {
+	for _, path := range [][]string{{"program"}, {"quota", "compare"}} {
+		if c, rest, err := root.Find(path); err == nil && len(rest) == 0 {
+			c.Hidden = true
+		}
+	}
+}
+
 // groupByTask sorts the commands in the help by what users want to do.
 func groupByTask(root *cobra.Command) {
+	hideRareCommands(root)
 	for _, group := range []struct {
 		title    string
 		commands []string
 	}{
+		{"Run sweeps and check a driver rollout:", []string{"agents", "coefficients", "dev", "matrix"}},
 		{"Find out what fits, and run it:", []string{"plan", "quota", "run"}},
 		{"Measure a job, or fix an out-of-memory error:", []string{"doctor", "fit", "measure", "program", "trace"}},
-		{"Run sweeps and check a driver rollout:", []string{"agents", "coefficients", "dev", "matrix"}},
 		{"Connect a scheduler:", []string{"slurm", "webhook"}},
 		{"Set up and operate a fleet:", []string{"agent", "cluster", "config", "coordinator", "queue", "secure", "store", "token"}},
 	} {

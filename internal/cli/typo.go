@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/matrix"
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -97,25 +98,46 @@ func noSuchSweep(name string, sweeps []registry.Summary) error {
 	return exitcode.Usagef("%q is neither the id nor the name of a sweep; %s", name, hint)
 }
 
-// NotCancelled explains why. A name stands for the newest sweep wherever one reads;
-// what is cancelled is named by its id, and so the ids of a name are told.
-func (a *App) NotCancelled(ctx context.Context, client *api.Client, name string, err error) error {
-	var p *api.Problem
-	if !errors.As(err, &p) || p.Code != api.CodeNotFound {
-		return a.Explain(err)
+// CancelNamed cancels a sweep by its id, or by its matrix's name if only one sweep of that
+// name is running or has an active rollout policy.
+func (a *App) CancelNamed(ctx context.Context, client *api.Client, name string) (api.Cancelled, error) {
+	cancel := func(id proto.MatrixID) (api.Cancelled, error) {
+		return UntilLeader(ctx, func(ctx context.Context) (api.Cancelled, error) { return client.Cancel(ctx, id) })
 	}
-	list, listErr := client.Sweeps(ctx)
-	if listErr != nil {
-		return a.Explain(err)
+	answer, err := cancel(proto.MatrixID(name))
+	if err == nil {
+		return answer, nil
 	}
-	var ids []string
+	if p, ok := errors.AsType[*api.Problem](err); !ok || p.Code != api.CodeNotFound {
+		return answer, a.Explain(err)
+	}
+	list, err := client.Sweeps(ctx)
+	if err != nil {
+		return answer, a.Explain(err)
+	}
+	var lines []string
+	var active []proto.MatrixID
 	for _, s := range list.Sweeps {
-		if s.Matrix.Name == name {
-			ids = append(ids, fmt.Sprintf("  %s (%s, %s)", s.Matrix.ID, s.Origin, s.State))
+		if s.Matrix.Name != name {
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("  %s (%s, %s)", s.Matrix.ID, s.Origin, s.State))
+		hasPolicy := s.Rollout != nil && s.Rollout.Policy != nil && !s.Rollout.Ended && s.State != registry.SweepCancelled
+		if s.State == registry.SweepRunning || hasPolicy {
+			active = append(active, s.Matrix.ID)
 		}
 	}
-	if len(ids) == 0 {
-		return noSuchSweep(name, list.Sweeps)
+	switch {
+	case len(lines) == 0:
+		return answer, noSuchSweep(name, list.Sweeps)
+	case len(active) == 0:
+		return answer, exitcode.Usagef("no sweep of %q is running, so there is nothing to cancel", name)
+	case len(active) > 1:
+		return answer, exitcode.Usagef("several sweeps of %q are active; give the sweep's id:\n%s", name, strings.Join(lines, "\n"))
 	}
-	return exitcode.Usagef("%q is the name of a matrix; to cancel one of its sweeps, give the sweep's id:\n%s", name, strings.Join(ids, "\n"))
+	answer, err = cancel(active[0])
+	if err != nil {
+		return answer, a.Explain(err)
+	}
+	return answer, nil
 }

@@ -278,7 +278,7 @@ func (a *app) matrixListCommand() *cobra.Command {
 			}
 			t := cli.NewTable(a.Out, "SWEEP", "ORIGIN", "STATE", "CELLS", "SETTLED", "FAILED", "SUBMITTED", "TRIGGER", "VERDICT")
 			for _, s := range answer.Sweeps {
-				t.Row(string(s.Matrix.ID), string(s.Origin), s.State, fmt.Sprint(s.Counts.Total), fmt.Sprint(s.Counts.Settled()),
+				t.Row(string(s.Matrix.ID), string(s.Origin), s.State, fmt.Sprint(s.Counts.Total), fmt.Sprint(s.Counts.Settled()-s.Counts.Cancelled),
 					fmt.Sprint(s.Counts.Failed), s.Submitted.Local().Format("2006-01-02 15:04:05"), triggerText(s.Rollout), verdictText(s.Rollout))
 			}
 			return t.Flush()
@@ -289,15 +289,15 @@ func (a *app) matrixCancelCommand() *cobra.Command {
 	return &cobra.Command{Use: "cancel SWEEP", Short: "Cancel a sweep; cells shared with another sweep keep running", Args: cobra.ExactArgs(1),
 		Long: `Cancel stops a sweep and keeps its results. It also ends the sweep's rollout policy
 (rollout in the matrix file), even if the sweep finished long ago: new drivers then
-no longer start sweeps.`,
+no longer start sweeps. SWEEP is an id, or the name of a matrix that has one active sweep.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := a.Client()
 			if err != nil {
 				return err
 			}
-			answer, err := cli.UntilLeader(cmd.Context(), func(ctx context.Context) (api.Cancelled, error) { return client.Cancel(ctx, proto.MatrixID(args[0])) })
+			answer, err := a.CancelNamed(cmd.Context(), client, args[0])
 			if err != nil {
-				return a.NotCancelled(cmd.Context(), client, args[0], err)
+				return err
 			}
 			if a.JSON {
 				return cli.WriteJSON(a.Out, answer)

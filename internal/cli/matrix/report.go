@@ -48,7 +48,10 @@ func (a *app) writeReport(r proto.Report) error {
 // numbers these are, and why cells failed.
 func reportHead(r proto.Report, pace string) []string {
 	c := r.Counts
-	head := fmt.Sprintf("%s (%s): %s, %d of %d cells settled", r.Matrix.ID, r.Origin, r.State, c.Settled(), c.Total)
+	head := fmt.Sprintf("%s (%s): %s, %d of %d cells settled", r.Matrix.ID, r.Origin, r.State, c.Settled()-c.Cancelled, c.Total)
+	if c.Cancelled > 0 {
+		head += fmt.Sprintf(", %d cancelled", c.Cancelled)
+	}
 	if r.State == "running" && c.Total > 0 {
 		head += fmt.Sprintf(" (%d %%), %d queued or running, %d pending", 100*c.Settled()/c.Total, c.Running, c.Pending)
 	}
@@ -120,6 +123,18 @@ func environments(cells []proto.CellReport) (all []string) {
 	return all
 }
 
+// describeState returns a cell's state. The registry calls a cell running once its task is
+// queued; without an agent to take it, it is shown as waiting.
+func describeState(c proto.CellReport, waits []proto.Wait) string {
+	lacksAgent := func(w proto.Wait) bool {
+		return (w.Reason == proto.WaitNoAgent || w.Reason == proto.WaitNoWorkingAgent) && w.GPU == c.GPU && w.Driver == c.Driver
+	}
+	if c.State == proto.CellRunning && slices.ContainsFunc(waits, lacksAgent) {
+		return "waiting"
+	}
+	return string(c.State)
+}
+
 // cellTable shows each cell on a line; a column that says the same everywhere is
 // in the head instead.
 func cellTable(w io.Writer, r proto.Report) error {
@@ -146,7 +161,7 @@ func cellTable(w io.Writer, r proto.Report) error {
 		if c.Boundary.Boundary > 0 {
 			failBands = cli.ShortBands(c.Boundary)
 		}
-		t.Row(row(cli.CellPlace(c), env, c.Driver, string(c.State), cli.MiB(c.Boundary.Boundary), cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved),
+		t.Row(row(cli.CellPlace(c), env, c.Driver, describeState(c, r.Waits), cli.MiB(c.Boundary.Boundary), cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved),
 			fmt.Sprint(c.Probes), forward)...)
 	}
 	return t.Flush()

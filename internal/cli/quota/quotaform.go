@@ -33,7 +33,6 @@ const formsHelp = `
   kubernetes  a part of a pod, to merge into yours: a whole GPU and PyTorch's cap
   hami        the same with nvidia.com/gpumem, which counts the CUDA context too
   mps         the NVIDIA device plugin's even split of a card, and a pod with MPS's limit
-  dmem, ecs   a cgroup's dmem.max; a task definition for Amazon ECS (both untried)
 
 Every format sets --env too, as the quota holds only under it. PyTorch takes its cap
 as a fraction of one card, so a fraction is printed only when the card is known, and

@@ -6,8 +6,11 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"regexp"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -42,4 +45,36 @@ func (a *app) fetchTrace(ctx context.Context, digest proto.Digest, out string) (
 		return 0, err
 	}
 	return size, nil
+}
+
+var shortDigest = regexp.MustCompile(`^[0-9a-f]{8,63}$`)
+
+// completeDigest returns the digest of the one trace that starts with text. Text that is
+// not a short digest is returned as it is.
+func (a *app) completeDigest(ctx context.Context, text string) (proto.Digest, error) {
+	if !shortDigest.MatchString(text) {
+		return proto.Digest(text), nil
+	}
+	client, err := a.Client()
+	if err != nil {
+		return "", err
+	}
+	list, err := client.Traces(ctx, "")
+	if err != nil {
+		return "", a.Explain(err)
+	}
+	var found proto.Digest
+	for _, t := range list.Traces {
+		if !strings.HasPrefix(string(t.Ref.Digest), text) {
+			continue
+		}
+		if found != "" && found != t.Ref.Digest {
+			return "", exitcode.Usagef("several traces start with %s: give more digits; trace list shows them", text)
+		}
+		found = t.Ref.Digest
+	}
+	if found == "" {
+		return "", exitcode.Usagef("no trace of this fleet starts with %s; trace list shows them", text)
+	}
+	return found, nil
 }

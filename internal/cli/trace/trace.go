@@ -71,23 +71,27 @@ the trace store instead, from which whoever has it can fetch this one file for
 15 minutes, without a token: keep it out of logs and tickets, and compare what
 comes (sha256sum) with DIGEST. That needs a store that clients can reach:
 traces.public_url in the coordinators' configuration, or an S3 service that is
-not on their own machine.`,
+not on their own machine. The first 8 or more digits of DIGEST are enough.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			switch {
-			case link && out != "":
+			if link && out != "" {
 				return exitcode.Usagef("--url prints an address and --output writes a file: give one of them")
-			case link:
-				return a.traceURL(cmd.Context(), proto.Digest(args[0]))
+			}
+			digest, err := a.completeDigest(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			if link {
+				return a.traceURL(cmd.Context(), digest)
 			}
 			if out == "" {
 				out = args[0] + ".parquet"
 			}
-			size, err := a.fetchTrace(cmd.Context(), proto.Digest(args[0]), out)
+			size, err := a.fetchTrace(cmd.Context(), digest, out)
 			if err != nil {
 				return err
 			}
 			if a.JSON {
-				return cli.WriteJSON(a.Out, map[string]any{"digest": args[0], "size_bytes": size, "file": out})
+				return cli.WriteJSON(a.Out, map[string]any{"digest": digest, "size_bytes": size, "file": out})
 			}
 			fmt.Fprintf(a.Out, "%s: %s, content matches its digest\n", out, proto.Bytes(size))
 			return nil
