@@ -17,7 +17,7 @@ import (
 // server of `fleetctl dev`, as the guard of a runner or as a simulated GPU.
 func (a *app) internalCommand() *cobra.Command {
 	c := &cobra.Command{Use: "internal", Short: "Processes that fleetctl starts itself", Hidden: true}
-	c.AddCommand(a.natsCommand(), a.s3Command(), a.guardCommand(), a.simRunnerCommand(), a.simRunCommand(), a.ManCommand())
+	c.AddCommand(a.natsCommand(), a.s3Command(), a.guardCommand(), a.simRunnerCommand(), a.simRunCommand(), a.virtualCommand(), a.ManCommand())
 	return c
 }
 

@@ -26,6 +26,12 @@ func Python(tb testing.TB, args ...string) string {
 	return strings.TrimSpace(string(path))
 }
 
+// CUDAPython is Python with PyPI's CUDA build of the newest torch, for the virtual GPU.
+func CUDAPython(tb testing.TB) string {
+	tb.Helper()
+	return Python(tb, "cuda")
+}
+
 // Env returns the variables under which Python finds a GPU of 24 GiB with a context of
 // 600 MiB, and real torch accepts the device "cuda". The folders join PYTHONPATH.
 func Env(tb testing.TB, folders ...string) []string {

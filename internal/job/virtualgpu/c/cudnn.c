@@ -1,0 +1,219 @@
+// cuDNN chooses its workspaces in closed code. Those of convolutions and recurrent layers are guessed, and reported.
+#include "virtual.h"
+
+enum { MAX_DIMENSIONS = 8, CUDNN_NOT_SUPPORTED = 3000 };
+// What cuDNN added to the workspace of attention in recordings of an H200. Open code in PyTorch sizes the rest.
+enum { ATTENTION_WORKSPACE = 256 };
+
+// From cudnn_graph.h.
+enum { TYPE_INT64 = 3, TYPE_DESCRIPTOR = 15 };
+enum {
+  HEURISTIC_GRAPH = 201,
+  CONFIG_ENGINE = 300,
+  CONFIG_KNOBS = 302,
+  CONFIG_WORKSPACE = 303,
+  CONFIG_SHARED_MEMORY = 304,
+  PLAN_CONFIG = 401,
+  PLAN_WORKSPACE = 402,
+  FIRST_CONVOLUTION_OPERAND = 700,
+  LAST_CONVOLUTION_OPERAND = 717,
+  GRAPH_OPERATIONS = 801,
+  GRAPH_ENGINE_COUNT = 802,
+  TENSOR_TYPE = 901,
+  TENSOR_DIMENSIONS = 902,
+  TENSOR_STRIDES = 903,
+  ENGINE_GRAPH = 1300,
+  FIRST_ENGINE_LIST = 1302,
+  LAST_ENGINE_LIST = 1305,
+};
+
+// What an operation needs. It passes from the operation to its graph, engine and plan.
+typedef struct {
+  bool is_convolution, channels_first;
+  int64_t operand_bytes;
+} Need;
+
+// One type serves for all of cuDNN's descriptors.
+typedef struct {
+  int data_type, rank;
+  int64_t sizes[MAX_DIMENSIONS], strides[MAX_DIMENSIONS];
+  Need need;
+  int gates, inputs, hidden, layers, directions;  // of a recurrent layer
+} Descriptor;
+
+static size_t element_size(const Descriptor* d) {
+  enum { DOUBLE = 1, HALF = 2, BFLOAT16 = 9 };
+  return d->data_type == DOUBLE ? 8 : d->data_type == HALF || d->data_type == BFLOAT16 ? 2 : 4;
+}
+
+static int create(Descriptor** d) {
+  *d = calloc(1, sizeof(Descriptor));
+  return SUCCESS;
+}
+
+static int destroy(Descriptor* d) {
+  free(d);
+  return SUCCESS;
+}
+
+API int cudnnBackendCreateDescriptor(UNUSED int type, Descriptor** d) { return create(d); }
+API int cudnnBackendDestroyDescriptor(Descriptor* d) { return destroy(d); }
+API int cudnnCreateTensorDescriptor(Descriptor** d) { return create(d); }
+API int cudnnDestroyTensorDescriptor(Descriptor* d) { return destroy(d); }
+API int cudnnCreateFilterDescriptor(Descriptor** d) { return create(d); }
+API int cudnnDestroyFilterDescriptor(Descriptor* d) { return destroy(d); }
+API int cudnnCreateRNNDescriptor(Descriptor** d) { return create(d); }
+API int cudnnDestroyRNNDescriptor(Descriptor* d) { return destroy(d); }
+API int cudnnCreateRNNDataDescriptor(Descriptor** d) { return create(d); }
+API int cudnnDestroyRNNDataDescriptor(Descriptor* d) { return destroy(d); }
+
+API int cudnnGetStream(UNUSED Handle handle, Handle* stream) {
+  *stream = NULL;
+  return SUCCESS;
+}
+
+static void add_operand(Need* need, const Descriptor* tensor) {
+  if (tensor->rank == 0) return;  // the convolution's own settings
+  size_t bytes = element_size(tensor);
+  for (int i = 0; i < tensor->rank; i++) bytes *= tensor->sizes[i];
+  need->is_convolution = true;
+  need->channels_first |= tensor->rank > 2 && tensor->strides[1] != 1;
+  need->operand_bytes += bytes;
+}
+
+// Tensor cores want channels last, so a channels-first convolution is taken to copy its input, filter and output.
+static int64_t workspace_of(Need need) {
+  if (!need.is_convolution) return ATTENTION_WORKSPACE;
+  report("workspace", "cuDNN's convolutions");
+  return need.channels_first ? need.operand_bytes : 0;
+}
+
+API int cudnnBackendSetAttribute(Descriptor* d, int name, int type, int64_t count, const void* values) {
+  const Descriptor* other = type == TYPE_DESCRIPTOR && count > 0 ? *(Descriptor**)values : NULL;
+  if ((name == TENSOR_DIMENSIONS || name == TENSOR_STRIDES) && count > MAX_DIMENSIONS) return CUDNN_NOT_SUPPORTED;
+  if (name == TENSOR_TYPE) d->data_type = *(int*)values;
+  if (name == TENSOR_DIMENSIONS) d->rank = count;
+  if (name == TENSOR_DIMENSIONS) memcpy(d->sizes, values, count * sizeof(int64_t));
+  if (name == TENSOR_STRIDES) memcpy(d->strides, values, count * sizeof(int64_t));
+  if (!other) return SUCCESS;
+  if (name >= FIRST_CONVOLUTION_OPERAND && name <= LAST_CONVOLUTION_OPERAND) add_operand(&d->need, other);
+  if (name == GRAPH_OPERATIONS || name == HEURISTIC_GRAPH || name == ENGINE_GRAPH || name == CONFIG_ENGINE ||
+      name == PLAN_CONFIG) {
+    d->need = other->need;
+  }
+  return SUCCESS;
+}
+
+// Each graph has one engine, without knobs or notes.
+API int cudnnBackendGetAttribute(const Descriptor* d, int name, int type, int64_t room, int64_t* count, void* values) {
+  bool is_empty = name == CONFIG_KNOBS || (name >= FIRST_ENGINE_LIST && name <= LAST_ENGINE_LIST);
+  if (count) *count = is_empty ? 0 : 1;
+  if (is_empty || !values || room == 0) return SUCCESS;
+  if (type == TYPE_DESCRIPTOR && *(Descriptor**)values) (*(Descriptor**)values)->need = d->need;
+  if (type == TYPE_INT64) *(int64_t*)values = name == GRAPH_ENGINE_COUNT;
+  if (name == PLAN_WORKSPACE || name == CONFIG_WORKSPACE) *(int64_t*)values = workspace_of(d->need);
+  if (name == CONFIG_SHARED_MEMORY) *(int*)values = 0;
+  return SUCCESS;
+}
+
+static int guess_batch_norm(size_t* size) {
+  report("workspace", "cuDNN's batch normalization");
+  *size = 0;
+  return SUCCESS;
+}
+
+API int cudnnGetBatchNormalizationForwardTrainingExWorkspaceSize(UNUSED Handle handle, UNUSED int mode, UNUSED int ops,
+                                                                 UNUSED Handle x, UNUSED Handle z, UNUSED Handle y,
+                                                                 UNUSED Handle scale, UNUSED Handle activation,
+                                                                 size_t* size) {
+  return guess_batch_norm(size);
+}
+
+API int cudnnGetBatchNormalizationBackwardExWorkspaceSize(UNUSED Handle handle, UNUSED int mode, UNUSED int ops,
+                                                          UNUSED Handle x, UNUSED Handle y, UNUSED Handle dy,
+                                                          UNUSED Handle dz, UNUSED Handle dx, UNUSED Handle scale,
+                                                          UNUSED Handle activation, size_t* size) {
+  return guess_batch_norm(size);
+}
+
+API int cudnnGetBatchNormalizationTrainingExReserveSpaceSize(UNUSED Handle handle, UNUSED int mode, UNUSED int ops,
+                                                             UNUSED Handle activation, UNUSED Handle x, size_t* size) {
+  return guess_batch_norm(size);
+}
+
+// Recurrent layers. Their weights lie in one buffer: all matrices, then all biases.
+
+API int cudnnDropoutGetStatesSize(UNUSED Handle handle, size_t* size) {
+  *size = MIB;
+  return SUCCESS;
+}
+
+API int cudnnSetRNNDescriptor_v8(Descriptor* rnn, UNUSED int algorithm, int cell, UNUSED int bias, int bidirectional,
+                                 UNUSED int input_mode, int data_type, UNUSED int precision, UNUSED int math,
+                                 int inputs, int hidden, int projection, int layers) {
+  enum { LSTM = 2, GRU = 3 };
+  if (projection && projection != hidden) return refuse("an LSTM with proj_size", CUDNN_NOT_SUPPORTED);
+  *rnn = (Descriptor){.data_type = data_type, .inputs = inputs, .hidden = hidden, .layers = layers};
+  rnn->gates = cell == LSTM ? 4 : cell == GRU ? 3 : 1;
+  rnn->directions = bidirectional ? 2 : 1;
+  return SUCCESS;
+}
+
+API int cudnnSetRNNDataDescriptor(Descriptor* data, UNUSED int data_type, UNUSED int layout, int steps, int batch) {
+  *data = (Descriptor){.rank = 2, .sizes = {steps, batch}};
+  return SUCCESS;
+}
+
+// cuDNN counts each direction of a layer as a layer.
+static size_t inputs_of(const Descriptor* rnn, int layer) {
+  return layer < rnn->directions ? rnn->inputs : rnn->hidden * rnn->directions;
+}
+
+static size_t weights_before(const Descriptor* rnn, int layer) {
+  size_t count = 0;
+  for (int i = 0; i < layer; i++) count += (inputs_of(rnn, i) + rnn->hidden) * rnn->gates * rnn->hidden;
+  return count;
+}
+
+API int cudnnGetRNNWeightSpaceSize(UNUSED Handle handle, const Descriptor* rnn, size_t* size) {
+  size_t layers = rnn->layers * rnn->directions;
+  *size = element_size(rnn) * (weights_before(rnn, layers) + layers * 2 * rnn->gates * rnn->hidden);
+  return SUCCESS;
+}
+
+// A layer has one matrix and bias for each gate of its input, followed by one for each gate of its state.
+API int cudnnGetRNNWeightParams(UNUSED Handle handle, const Descriptor* rnn, int layer, UNUSED size_t size,
+                                char* weights, int index, Descriptor* matrix, char** matrix_at, Descriptor* bias,
+                                char** bias_at) {
+  size_t hidden = rnn->hidden, inputs = inputs_of(rnn, layer), gates = rnn->gates;
+  bool is_input = index < rnn->gates;
+  size_t before = hidden * (is_input ? index * inputs : gates * inputs + (index - gates) * hidden);
+  size_t matrices = weights_before(rnn, rnn->layers * rnn->directions);
+  Descriptor shape = {.data_type = rnn->data_type, .rank = 3, .sizes = {1, hidden, 1}};
+  if (bias) *bias = shape;
+  shape.sizes[2] = is_input ? inputs : hidden;
+  if (matrix) *matrix = shape;
+  if (matrix_at) *matrix_at = weights + element_size(rnn) * (weights_before(rnn, layer) + before);
+  if (bias_at) *bias_at = weights + element_size(rnn) * (matrices + (layer * 2 * gates + index) * hidden);
+  return SUCCESS;
+}
+
+API int cudnnGetTensorNdDescriptor(const Descriptor* d, int room, int* data_type, int* rank, int* sizes, int* strides) {
+  *data_type = d->data_type;
+  *rank = d->rank;
+  for (int i = 0; i < d->rank && i < room; i++) {
+    sizes[i] = d->sizes[i];
+    strides[i] = 1;
+  }
+  return SUCCESS;
+}
+
+// The workspace is taken to hold every gate of every step. For the backward pass, the states are kept too.
+API int cudnnGetRNNTempSpaceSizes(UNUSED Handle handle, const Descriptor* rnn, int training, const Descriptor* data,
+                                  size_t* workspace, size_t* kept) {
+  report("workspace", "cuDNN's recurrent layers");
+  size_t states = element_size(rnn) * data->sizes[0] * data->sizes[1] * rnn->hidden * rnn->layers * rnn->directions;
+  if (workspace) *workspace = states * rnn->gates;
+  if (kept) *kept = training ? states * (rnn->gates + 2) : 0;
+  return SUCCESS;
+}

@@ -1,0 +1,1 @@
+"""The Python side of the virtual GPU. Start reading at start.py."""

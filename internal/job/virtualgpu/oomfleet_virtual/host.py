@@ -1,0 +1,119 @@
+"""Computes small results on the processor, and remembers which tensors hold true values.
+
+The card's memory is ordinary memory here, so a CPU tensor can share the bytes of a CUDA tensor.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import warnings
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import torch
+from torch import Tensor
+from torch.multiprocessing.reductions import StorageWeakRef
+
+# The most elements that are computed. Masks and indices are cheap; large floats would be the job itself.
+MAX_INTEGERS = 1 << 22
+MAX_FLOATS = 1 << 16
+MAX_UNKNOWN_FLOATS = 1 << 13
+
+
+def storage_of(tensor: Tensor) -> int:
+    """Returns a number that a tensor shares with its views; 0 for a tensor without plain memory, like a DTensor."""
+    if type(tensor).__torch_dispatch__ is not Tensor.__torch_dispatch__:
+        return 0
+    try:
+        return int(torch._C._storage_address(tensor))
+    except RuntimeError:  # sparse, or wrapped by torch.func
+        return 0
+
+
+class Knowledge:
+    """A CUDA tensor is unknown until it is computed here. A CPU tensor is known unless it was made from an unknown one."""
+
+    def __init__(self) -> None:
+        # Weak references keep the numbers from being used again, but not the memory from being freed.
+        self.exceptions: dict[int, StorageWeakRef] = {}
+        self.clean_at = 1024
+        self.any_unknown_on_host = False
+
+    def is_known(self, tensor: Tensor) -> bool:
+        return (storage_of(tensor) in self.exceptions) == tensor.is_cuda or tensor.numel() == 0
+
+    def set(self, tensor: Tensor, known: bool) -> None:
+        storage = storage_of(tensor)
+        if known != tensor.is_cuda:
+            self.exceptions.pop(storage, None)
+        elif storage and storage not in self.exceptions:
+            self.exceptions[storage] = StorageWeakRef(tensor.untyped_storage())
+            self.any_unknown_on_host |= not known
+            if len(self.exceptions) > self.clean_at:
+                self.exceptions = {number: ref for number, ref in list(self.exceptions.items()) if not ref.expired()}
+                self.clean_at = 1024 + 2 * len(self.exceptions)
+
+
+def is_small(tensor: Tensor, known: bool = True) -> bool:
+    if not (tensor.is_floating_point() or tensor.is_complex()):
+        return bool(tensor.numel() <= MAX_INTEGERS)
+    return bool(tensor.numel() <= (MAX_FLOATS if known else MAX_UNKNOWN_FLOATS))
+
+
+def on_host(value: Any) -> Any:
+    """Returns an argument with its CUDA tensors and devices replaced by CPU ones."""
+    if isinstance(value, Tensor):
+        if not value.is_cuda:
+            return value.detach()
+        if value.numel() == 0:
+            return torch.empty(value.shape, dtype=value.dtype, device="cpu")
+        if not storage_of(value):
+            raise RuntimeError("the tensor has no plain memory")
+        span = 1 + sum((size - 1) * stride for size, stride in zip(value.shape, value.stride()))
+        memory = (ctypes.c_char * (span * value.element_size())).from_address(value.data_ptr())
+        return torch.frombuffer(memory, dtype=value.dtype).as_strided(value.shape, value.stride())
+    if type(value) in (list, tuple):
+        return type(value)(map(on_host, value))
+    if isinstance(value, slice):
+        return slice(*on_host((value.start, value.stop, value.step)))
+    return "cpu" if isinstance(value, torch.device) or isinstance(value, str) and value.startswith("cuda") else value
+
+
+def call_on_host(func: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+    kwargs = {name: "cpu" if name == "device" else on_host(value) for name, value in kwargs.items() if name != "generator"}
+    with torch.no_grad(), warnings.catch_warnings():
+        warnings.simplefilter("ignore")
+        return func(*on_host(args), **kwargs)
+
+
+def fill_placeholder(tensor: Tensor) -> None:
+    """Replaces a small tensor's leftover bytes: 0 is a valid index, and 1.0 is safe to divide by."""
+    if tensor.numel() <= MAX_UNKNOWN_FLOATS or not tensor.is_floating_point() and is_small(tensor):
+        with contextlib.suppress(RuntimeError, ValueError):
+            on_host(tensor).fill_(tensor.is_floating_point())
+
+
+def random_like(tensor: Tensor) -> Tensor:
+    """Returns scores without ties. They depend on the shape alone, so a checkpointed layer chooses the same twice."""
+    return torch.rand(tensor.shape, generator=torch.Generator().manual_seed(0), device="cpu")
+
+
+class CardRandomness:
+    """The random numbers of the card. They follow the script's CUDA seed, and leave those of the CPU alone."""
+
+    def __init__(self) -> None:
+        self.generator, self.seed = torch.Generator(), -1
+
+    @contextlib.contextmanager
+    def use(self) -> Iterator[None]:
+        seed, state = torch.cuda.initial_seed(), torch.get_rng_state()
+        if seed != self.seed:
+            self.seed = seed
+            self.generator.manual_seed(seed)
+        torch.set_rng_state(self.generator.get_state())
+        try:
+            yield
+        finally:
+            self.generator.set_state(torch.get_rng_state())
+            torch.set_rng_state(state)

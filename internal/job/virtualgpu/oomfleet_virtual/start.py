@@ -1,0 +1,40 @@
+"""What happens in a process around its import of torch."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+from pathlib import Path
+from typing import Any, NoReturn
+
+from . import build
+from .reports import report
+
+
+def stop(problem: str) -> NoReturn:
+    report("error", problem)
+    raise SystemExit(f"oomfleet: the virtual GPU cannot start: {problem}")
+
+
+def before_torch(torch_folder: str) -> ctypes.CDLL:
+    """Loads the stand-in. Libraries that are loaded later find its functions before NVIDIA's."""
+    try:
+        path = build.build_library(Path(torch_folder), Path(os.environ["OOMFLEET_VIRTUAL_CACHE"]))
+    except (build.BuildError, OSError) as error:
+        stop(str(error))
+    os.environ["TRITON_LIBCUDA_PATH"] = str(path.parent)
+    return ctypes.CDLL(str(path), mode=ctypes.RTLD_GLOBAL)
+
+
+def after_torch(torch: Any, library: ctypes.CDLL) -> None:
+    def check_layout() -> None:
+        card = torch.cuda._get_device_properties(0)
+        described = [int(word) for word in os.environ["OOMFLEET_VIRTUAL_CARD"].split()[:3]]
+        if [card.major, card.minor, card.multi_processor_count] != described:
+            stop(f"CUDA {torch.version.cuda} describes cards in a layout that this fleetctl does not know; upgrade fleetctl")
+
+    torch.cuda._lazy_call(check_layout)
+    if os.environ.get("OOMFLEET_VIRTUAL_VALUES") != "0":
+        from . import values
+
+        values.install(library)

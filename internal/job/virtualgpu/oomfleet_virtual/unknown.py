@@ -1,0 +1,72 @@
+"""Python numbers that stand for values that were not computed.
+
+Most scripts read their loss only to log it, which changes no allocation. So reading such a number is not reported.
+Deciding something by it is: comparing it, or using it as a size or an index.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import Any
+
+from .reports import find_line, report_value
+
+ARITHMETIC = ("add", "sub", "mul", "truediv", "floordiv", "mod", "pow")
+CALCULATIONS = (*ARITHMETIC, *(f"r{name}" for name in ARITHMETIC), "neg", "pos", "abs", "round", "floor", "ceil", "trunc")
+DECISIONS = ("lt", "le", "gt", "ge", "eq", "ne", "bool", "hash", "int")
+TEXTS = ("format", "repr")
+
+
+class UnknownFloat(float):
+    def __reduce__(self) -> tuple[Any, ...]:
+        return float, (float.__float__(self),)
+
+
+class UnknownInt(int):
+    """Built-in code like range() reads an integer unseen. So one that was not seen to be used is reported when it ends."""
+
+    line = ""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return int, (int.__int__(self),)
+
+    def __del__(self) -> None:
+        if self.line:
+            report_value(self.line)
+
+
+def mark(value: Any) -> Any:
+    """Returns a number, or nested lists of numbers, as unknown. A truth value has no other use than to decide."""
+    if isinstance(value, list):
+        return [mark(item) for item in value]
+    if isinstance(value, bool):
+        report_value()
+    elif isinstance(value, float):
+        return UnknownFloat(value if math.isfinite(value) else 1.0)
+    elif isinstance(value, int):
+        value = UnknownInt(value)
+        value.line = find_line()
+    return value
+
+
+def override(cls: type, name: str) -> Callable[..., Any]:
+    original = getattr(cls.__base__, f"__{name}__")
+
+    def method(self: Any, *others: Any) -> Any:
+        for number in (self, *others):
+            if isinstance(number, UnknownInt):
+                number.line = ""
+        if name in DECISIONS:
+            report_value()
+        if cls is UnknownInt and others and isinstance(others[0], float):  # float's own method would drop the mark
+            return getattr(UnknownFloat(self), f"__{name}__")(*others)
+        result = original(self, *others)
+        return mark(result) if name in CALCULATIONS else result
+
+    return method
+
+
+for number_type in (UnknownFloat, UnknownInt):
+    for method_name in (*CALCULATIONS, *DECISIONS, *TEXTS):
+        setattr(number_type, f"__{method_name}__", override(number_type, method_name))

@@ -1,0 +1,285 @@
+"""Watches every torch function, so that a script finds true masks, lengths and indices on a card that computes nothing.
+
+Each function first runs on the virtual GPU, which makes the real allocations. If its tensors are small, it then runs on
+the processor too. Every other result is unknown, and a line whose path or sizes depend on one is reported.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import functools
+import re
+import threading
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import Any
+
+import torch
+from torch import Tensor
+
+from . import host, unknown
+from .reports import report_value
+
+Function = Callable[..., Any]
+
+# Functions that neither read nor write values, or that must not run twice.
+IGNORED = re.compile(
+    r"__(get|set|len|hash|deepcopy|reduce_ex|setstate|iter|dlpack\w*)__|size|dim|stride|numel|element_size|is_(?!nonzero)\w+|data_ptr"
+    r"|view|permute|transpose|(un)?squeeze|expand|t|split|chunk|unbind|detach_?|(untyped_)?storage\w*|backward|grad|requires_grad_"
+    r"|record_stream|share_memory_|pin_memory|register_\w+|retain_grad|_set_grad_enabled|_assert\w*"
+)
+READS = {"item", "tolist", "numpy", "__array__", "__float__", "__int__", "__index__", "__bool__", "is_nonzero", "equal", "allclose", "__contains__"}
+# Functions whose result has a size that depends on values.
+MASKING = {"nonzero", "argwhere", "where", "masked_select", "masked_scatter", "masked_scatter_", "__getitem__", "__setitem__", "index_put", "index_put_"}
+COUNTING = {"unique", "unique_consecutive", "repeat_interleave", "bincount", "one_hot"}
+# Functions that choose positions. Unknown scores are taken to be random, which spreads tokens evenly over experts.
+CHOOSING = {"argmax", "argmin", "argsort", "sort", "topk", "multinomial", "max", "min"}
+# Unknown values are taken to be finite.
+FINITE = {"isnan": False, "isinf": False, "isneginf": False, "isposinf": False, "isfinite": True}
+IN_PLACE = re.compile(r"__setitem__|__i(add|sub|mul|truediv|div|floordiv|mod|pow|and|or|xor|[lr]shift)__|.*[^_]_")
+RANDOM = re.compile(r"rand|normal|uniform|bernoulli|dropout|multinomial|exponential|poisson|gumbel|attention")
+# Functions that do not read their first tensor's values.
+OVERWRITING = re.compile(r"zero_|fill_|copy_|(trunc_)?normal_|uniform_|random_|\w+_like|new_\w+")
+
+
+class Answer(ctypes.Structure):
+    """virtual_answer in memory.c."""
+
+    _fields_ = (("count", ctypes.c_int64), ("flag", ctypes.c_int64), ("reads", ctypes.c_int64))
+
+
+FROM_MEMORY = -1
+
+
+@dataclass(frozen=True)
+class Traits:
+    name: str
+    ignored: bool
+    in_place: bool
+    random: bool
+    overwrites: bool
+    computable: bool
+    # Its reads from the card are copies, or checks for an error that is taken not to occur.
+    copies: bool
+    checks: bool
+
+
+@functools.lru_cache(maxsize=4096)
+def describe(name: str, module: str) -> Traits:
+    name = name.partition(".")[0]  # an operator's overload
+    is_collective = module.startswith(("torch.distributed", "torch._ops.c10d", "torch._ops._c10d"))
+    return Traits(
+        name,
+        ignored=is_collective or bool(IGNORED.fullmatch(name)),
+        in_place=bool(IN_PLACE.fullmatch(name)),
+        random=bool(RANDOM.search(name)),
+        overwrites=bool(OVERWRITING.fullmatch(name)),
+        computable=not (name.startswith(("_foreach", "_fused", "_amp", "resize", "set_")) or "empty" in name or module.startswith("torch._ops")),
+        copies=name in ("to", "cpu", "copy_", "type", "type_as", "tensor", "as_tensor", "new_tensor"),
+        checks=bool(re.search("linalg|svd|det|inverse|cholesky|solve|qr|lu_", name)),
+    )
+
+
+def find_tensors(values: Iterable[Any], found: list[Tensor]) -> list[Tensor]:
+    for value in values:
+        if isinstance(value, Tensor):
+            found.append(value)
+        elif isinstance(value, (tuple, list)):
+            find_tensors(value, found)
+        elif isinstance(value, slice):
+            find_tensors((value.start, value.stop), found)
+        elif isinstance(value, unknown.UnknownInt):
+            report_value()
+    return found
+
+
+class Values(torch.overrides.TorchFunctionMode):
+    def __init__(self, answer: Answer) -> None:
+        super().__init__()
+        self.answer, self.knowledge, self.randomness = answer, host.Knowledge(), host.CardRandomness()
+
+    def __torch_function__(self, func: Function, types: Any, args: tuple[Any, ...] = (), kwargs: dict[str, Any] | None = None) -> Any:
+        kwargs = kwargs or {}
+        if is_compiling() or not torch.cuda._initialized and "device" not in kwargs and func not in MOVES:
+            return func(*args, **kwargs)
+        traits = describe(getattr(func, "__name__", ""), getattr(func, "__module__", None) or "")
+        if traits.ignored:
+            return func(*args, **kwargs)
+        if traits.name in ("__repr__", "__format__"):  # printing reads values, but decides nothing
+            return func(host.on_host(args[0]) if args[0].is_cuda and host.storage_of(args[0]) else args[0], *args[1:], **kwargs)
+        inputs = find_tensors(kwargs.values(), find_tensors(args, []))
+        if traits.name in READS:
+            return self.read(traits.name, func, args, kwargs)
+        result = self.run(traits, func, args, kwargs)
+        changed = args[:1] if traits.in_place or kwargs.get("inplace") else [kwargs["out"]] if kwargs.get("out") is not None else None
+        if traits.in_place and not args:  # torch.nn.init passes its tensor by name
+            changed = inputs[:1]
+        outputs = find_tensors(changed or [result], [])
+        if outputs and not changed and inputs:
+            first = host.storage_of(inputs[0])
+            outputs = [] if all(host.storage_of(output) == first for output in outputs) else outputs  # views
+        if outputs and outputs[0].is_cuda:
+            self.compute(traits, lambda values: host.call_on_host(func, values, kwargs), args, inputs, outputs, bool(changed))
+        elif outputs and (self.knowledge.any_unknown_on_host or any(tensor.is_cuda for tensor in inputs)):
+            self.follow_to_host(traits, inputs, outputs)
+        return result
+
+    def run(self, traits: Traits, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        """Runs a function on the virtual GPU, and supplies the numbers that it reads from the card."""
+        answer = self.answer
+        count = self.predict_size(traits.name, func, args, kwargs) if traits.name in MASKING or traits.name in COUNTING else None
+        reads, before = answer.reads, answer.count
+        answer.count = FROM_MEMORY if traits.copies else count or 0
+        answer.flag = not traits.checks
+        if count is None and traits.name not in ("__getitem__", "__setitem__") and self.has_known_sizes(args, kwargs):
+            answer.count = FROM_MEMORY
+        try:
+            result = func(*args, **kwargs)
+        finally:
+            answer.count = before
+        if count is None and answer.reads != reads and not traits.checks:
+            report_value()
+        node = count is not None and getattr(args[0] if traits.in_place else result, "grad_fn", None)
+        if node:  # the backward pass applies the same mask
+            node.register_prehook(lambda _: setattr(answer, "count", count))
+            node.register_hook(lambda *_: setattr(answer, "count", 0))
+        return result
+
+    def has_known_sizes(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bool:
+        """Returns whether a function that reads a value, like arange(lengths.max()), can only find a true one."""
+        scalars = [t for t in find_tensors((args, *kwargs.values()), []) if t.is_cuda and t.dim() == 0]
+        return bool(scalars) and all(map(self.knowledge.is_known, scalars))
+
+    def predict_size(self, name: str, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> int | None:
+        """Returns the number that sizes a function's result. An unknown mask selects everything, which is the safe side."""
+        tensors = [tensor for tensor in find_tensors((args, *kwargs.values()), []) if tensor.is_cuda]
+        if name in ("nonzero", "argwhere") or name == "where" and len(args) + len(kwargs) == 1 or name in COUNTING:
+            deciding = tensors[-1:]
+        else:
+            candidates = [] if name == "where" else find_tensors(args[1:2], [])
+            deciding = [t for t in candidates if t.is_cuda and (t.dtype in (torch.bool, torch.uint8) or t.dim() == 0)]
+        if not deciding or name == "repeat_interleave" and deciding[0].is_floating_point():
+            return None
+        tensor = deciding[0]
+        known, is_index = all(map(self.knowledge.is_known, deciding)), tensor.dim() == 0 and tensor.dtype is not torch.bool
+        # A scalar that is written through a mask, or a position that is only looked up, changes no size.
+        fills = name == "__setitem__" and not (isinstance(args[2], Tensor) and args[2].numel() > 1) and isinstance(args[1], Tensor)
+        if fills and not is_index or name == "one_hot" and (len(args) > 1 or kwargs):
+            return None
+        if not known and name != "masked_scatter":
+            report_value()
+        if not host.is_small(tensor) or not host.storage_of(tensor) or not (known or is_index or name in COUNTING):
+            return int(tensor.numel())
+        values = host.on_host(tensor)
+        if name in ("unique", "unique_consecutive"):
+            return len(find_tensors([host.call_on_host(func, args, kwargs)], [])[0])
+        if name in ("bincount", "one_hot"):
+            return FROM_MEMORY if values.numel() == 0 else max(0, int(values.max()))
+        return FROM_MEMORY if is_index and name not in COUNTING else int(values.sum() if name == "repeat_interleave" else values.count_nonzero())
+
+    def compute(self, traits: Traits, call: Function, args: tuple[Any, ...], inputs: list[Tensor], outputs: list[Tensor], in_place: bool) -> None:
+        """Fills the results on the card, and notes whether they are true."""
+        knowledge, first = self.knowledge, outputs[0]
+        done = known = False
+        if traits.computable and all(map(host.is_small, outputs)):
+            covers = not in_place or first.numel() * first.element_size() == first.untyped_storage().nbytes() if traits.overwrites else False
+            read = inputs[1:] if covers else inputs
+            known = all(map(knowledge.is_known, read))
+            with contextlib.suppress(Exception), self.randomness.use() if traits.random else contextlib.nullcontext():
+                result = None
+                if traits.name in FINITE and not known:
+                    result, known = torch.tensor(FINITE[traits.name], device="cpu"), True
+                elif traits.name in CHOOSING and not known and not outputs[-1].is_floating_point() and inputs[0].is_floating_point():
+                    result = call((host.random_like(inputs[0]), *args[1:])) if inputs[0].numel() <= 16 * host.MAX_INTEGERS else None
+                elif all(host.is_small(tensor, known) for tensor in (*read, *outputs)):
+                    result = host.on_host(args[0]) if traits.name in ("cuda", "to") else call(args)
+                    done = in_place
+                if result is not None and not in_place:
+                    for output, value in zip(outputs, find_tensors([result], [])):
+                        copy_rows(value, host.on_host(output))
+                    done = True
+        for output in outputs:
+            knowledge.set(output, done and known)
+            if not done and not in_place:
+                host.fill_placeholder(output)
+
+    def follow_to_host(self, traits: Traits, inputs: list[Tensor], outputs: list[Tensor]) -> None:
+        if not all(map(self.knowledge.is_known, inputs[1:] if traits.overwrites else inputs)):
+            for output in outputs:
+                self.knowledge.set(output, False)
+                if traits.copies and inputs[-1].is_cuda and output.is_floating_point() and output.element_size() > 1:
+                    with torch.no_grad():
+                        output.nan_to_num_(1.0, 1.0, 1.0)  # leftover bytes can read as NaN
+
+    def read(self, name: str, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        """Runs a function that turns a tensor into a Python value."""
+        inputs = find_tensors(args, [])
+        before, self.answer.count = self.answer.count, FROM_MEMORY
+        try:
+            result = func(*args, **kwargs)
+        finally:
+            self.answer.count = before
+        if name in ("equal", "allclose", "__contains__") and all(host.is_small(t) and host.storage_of(t) for t in inputs):
+            result = host.call_on_host(func, args, kwargs)
+        if all(map(self.knowledge.is_known, inputs)):
+            return result
+        if name == "item" or name == "tolist" and inputs[0].numel() <= host.MAX_UNKNOWN_FLOATS:
+            return unknown.mark(result)
+        # Python strips the mark from what __float__ returns, and NumPy cannot carry one. Such floats are taken for output.
+        if not (name in ("__float__", "tolist", "numpy", "__array__") and inputs[0].is_floating_point()):
+            report_value()
+        return result
+
+
+def copy_rows(value: Tensor, output: Tensor) -> None:
+    """Copies a result. After an unknown mask, the output has room for every element, and the rest of it repeats index 0."""
+    if value.dim() > 0 and value.shape[0] < output.shape[0] and value.shape[1:] == output.shape[1:]:
+        output = output.zero_()[: len(value)]
+    output.copy_(value)
+
+
+is_compiling: Callable[[], bool] = getattr(getattr(torch, "compiler", None), "is_compiling", None) or torch._utils.is_compiling
+# Functions that may be the first to use the card.
+MOVES = (Tensor.to, Tensor.cuda, Tensor.type)
+
+
+class Engine:
+    """Autograd's engine, with the mode active inside it: checkpointed layers run again during the backward pass."""
+
+    def __init__(self, engine: Any, mode: Values) -> None:
+        self.engine, self.mode = engine, mode
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.engine, name)
+
+    def run_backward(self, *args: Any, **kwargs: Any) -> Any:
+        answer = self.mode.answer
+        before, answer.count, answer.flag = answer.count, 0, True
+        try:
+            with self.mode:
+                return self.engine.run_backward(*args, **kwargs)
+        finally:
+            answer.count = before
+
+
+def install(library: ctypes.CDLL) -> None:
+    """Watches this thread from now on, the backward pass, and threads that start later."""
+    mode = Values(Answer.in_dll(library, "virtual_answer"))
+    torch.autograd.Variable._execution_engine = Engine(torch.autograd.Variable._execution_engine, mode)
+    run_thread = threading.Thread._bootstrap_inner  # type: ignore[attr-defined]
+
+    def run_watched_thread(thread: threading.Thread) -> None:
+        with mode:
+            run_thread(thread)
+
+    threading.Thread._bootstrap_inner = run_watched_thread  # type: ignore[attr-defined]
+    # The fused paths of nn.Transformer step aside for any mode, which would change the allocations.
+    is_overridden = torch.overrides.has_torch_function
+
+    def has_torch_function(values: Iterable[Any]) -> bool:
+        is_subclass = any(value is not None and type(value) not in (Tensor, torch.nn.Parameter) for value in values)
+        return is_overridden(values) and (is_subclass or torch._C._len_torch_function_stack() > 1)
+
+    torch.overrides.has_torch_function = has_torch_function
+    mode.__enter__()

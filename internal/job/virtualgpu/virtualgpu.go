@@ -1,0 +1,185 @@
+// Package virtualgpu lets the real CUDA build of PyTorch run on a machine without a GPU.
+//
+// A small C library stands in for NVIDIA's: it describes a card, hands out addresses and
+// launches nothing. Autograd, autocast, the choice of kernels and the caching allocator are
+// PyTorch's own, so the allocations are the real ones. The Python package computes small
+// tensors on the processor, so that masks and lengths are right. Whatever neither of them
+// knows is reported as a Guess.
+//
+// Both are embedded as source. The C is compiled on first use, so only those who use a
+// virtual GPU need a compiler. This package starts no job and isolates none.
+//
+// Start reading at Open, then oomfleet_virtual/start.py and c/virtual.h.
+package virtualgpu
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Driver is the version that a virtual GPU's driver reports.
+const Driver = "0.0.0-virtual"
+
+// MaxCards is the most cards that one virtual machine has, as in c/virtual.h.
+const MaxCards = 64
+
+// Options describe a virtual machine.
+type Options struct {
+	Card Card
+	// Count is the number of cards; 0 is one. A launcher like torchrun gets one for each
+	// of its local ranks, if that is more.
+	Count int
+	// Limited makes a card refuse memory when its processes together have filled it.
+	// Otherwise a job gets whatever it asks for.
+	Limited bool
+	// NoValues computes nothing on the processor, for programs that read no tensor.
+	NoValues bool
+	// Folder is an existing folder for what the machine's processes share. The caller removes it.
+	Folder string
+}
+
+// GPU is a virtual machine's cards.
+type GPU struct {
+	options Options
+	machine uint32 // random, so that two machines have different UUIDs
+	installation
+}
+
+// Open prepares a virtual machine. It holds nothing that must be closed.
+func Open(ctx context.Context, o Options) (*GPU, error) {
+	if o.Count < 0 || o.Count > MaxCards {
+		return nil, fmt.Errorf("a virtual machine has 1 to %d cards, not %d", MaxCards, o.Count)
+	}
+	o.Count = max(o.Count, 1)
+	var err error
+	if o.Folder, err = filepath.Abs(o.Folder); err != nil {
+		return nil, fmt.Errorf("prepare the virtual GPU: %w", err)
+	}
+	for _, name := range []string{"usage", "messages"} {
+		if err := os.MkdirAll(filepath.Join(o.Folder, name), 0o700); err != nil {
+			return nil, fmt.Errorf("prepare the virtual GPU: %w", err)
+		}
+	}
+	installed, err := install(ctx)
+	return &GPU{o, rand.Uint32(), installed}, err
+}
+
+// Cache returns the folder that holds the compiled libraries. A job must be able to write to it.
+func (g *GPU) Cache() string { return g.cache }
+
+// UUID returns the UUID of a card.
+func (g *GPU) UUID(device int) string {
+	return fmt.Sprintf("GPU-%08x-0000-0000-0000-%012x", g.machine, device)
+}
+
+// Environ returns an environment in which every Python that imports torch finds the virtual
+// cards, and no real one. It drops CUDA_VISIBLE_DEVICES, which names real cards.
+func (g *GPU) Environ(environ []string) []string {
+	o, c := g.options, g.options.Card
+	limited, values := 0, "1"
+	if o.Limited {
+		limited = 1
+	}
+	if o.NoValues {
+		values = "0"
+	}
+	set := map[string]string{
+		"OOMFLEET_VIRTUAL_CARD": fmt.Sprintf("%d %d %d %d %d %d %d %d %d %d %d %d %x %s", c.Major, c.Minor, c.Processors,
+			c.threads, c.blocks, c.shared, c.shared-c.reservedShared, c.L2, c.Total, c.Context, o.Count, limited, g.machine, c.Name),
+		"OOMFLEET_VIRTUAL_FOLDER": o.Folder, "OOMFLEET_VIRTUAL_CACHE": g.cache, "OOMFLEET_VIRTUAL_CC": g.compiler,
+		"OOMFLEET_VIRTUAL_VALUES": values,
+		"PYTHONPATH":              filepath.Join(g.cache, hookFolder),
+		"LD_LIBRARY_PATH":         filepath.Join(g.cache, nvmlFolder),
+		// Kernels that were tuned with false timings must not reach real runs.
+		"TORCHINDUCTOR_CACHE_DIR":   filepath.Join(g.cache, "inductor"),
+		"TRITON_CACHE_DIR":          filepath.Join(g.cache, "triton"),
+		"PYTORCH_KERNEL_CACHE_PATH": g.cache,
+	}
+	var env []string
+	for _, entry := range environ {
+		name, value, _ := strings.Cut(entry, "=")
+		switch _, replaced := set[name]; {
+		case (name == "PYTHONPATH" || name == "LD_LIBRARY_PATH") && value != "":
+			set[name] += ":" + value
+		case !replaced && name != "CUDA_VISIBLE_DEVICES":
+			env = append(env, entry)
+		}
+	}
+	for name, value := range set {
+		env = append(env, name+"="+value)
+	}
+	return env
+}
+
+// Processes returns what each living process holds of a card, its context included.
+func (g *GPU) Processes(device int) map[int]proto.Bytes {
+	held := map[int]proto.Bytes{}
+	folder := filepath.Join(g.options.Folder, "usage")
+	entries, _ := os.ReadDir(folder) // without the folder, nothing runs on the card
+	for _, entry := range entries {
+		var card, pid int
+		if _, err := fmt.Sscanf(entry.Name(), "%d-%d", &card, &pid); err != nil || card != device || syscall.Kill(pid, 0) != nil {
+			continue
+		}
+		if data, err := os.ReadFile(filepath.Join(folder, entry.Name())); err == nil && len(data) == 8 {
+			held[pid] = proto.Bytes(binary.NativeEndian.Uint64(data))
+		}
+	}
+	return held
+}
+
+// Kind says what sort of thing a virtual GPU did not know.
+type Kind string
+
+const (
+	// Value is a line whose path or sizes depended on a value that was not computed.
+	Value Kind = "value"
+	// Workspace is a library whose workspace was guessed.
+	Workspace Kind = "workspace"
+	// Outside is a library whose memory outside PyTorch's allocator was guessed.
+	Outside Kind = "outside"
+	// Unsupported is a call that was refused with an error.
+	Unsupported Kind = "unsupported"
+	// Error is why the virtual GPU could not start in a process.
+	Error Kind = "error"
+)
+
+// Guess is something that a virtual GPU did not know.
+type Guess struct {
+	Kind Kind `json:"kind"`
+	// What is FILE:LINE for a Value, and otherwise a library, a function or a sentence.
+	What string `json:"what"`
+}
+
+// Guesses returns what the machine's processes have reported so far, each once, in order.
+func (g *GPU) Guesses() ([]Guess, error) {
+	file, err := os.Open(filepath.Join(g.options.Folder, "guesses"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read what the virtual GPU guessed: %w", err)
+	}
+	defer file.Close()
+	var guesses []Guess
+	lines := bufio.NewScanner(file)
+	for lines.Scan() {
+		kind, what, _ := strings.Cut(lines.Text(), "\t")
+		if guess := (Guess{Kind(kind), what}); !slices.Contains(guesses, guess) {
+			guesses = append(guesses, guess)
+		}
+	}
+	return guesses, lines.Err()
+}
