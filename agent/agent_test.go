@@ -443,3 +443,23 @@ func TestCardIsReadOnceATask(t *testing.T) {
 		a.stop()
 	})
 }
+
+func TestATaskForAnotherTorchIsLeftForOtherAgents(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		other, own := f.task(1, proto.TaskProbe), f.task(2, proto.TaskProbe)
+		other.Cell.Torch, other.Cell.CUDA = "9.0.0", f.card.says.Stack.CUDA
+		own.Cell.Torch, own.Cell.CUDA = f.card.says.Stack.Torch, f.card.says.Stack.CUDA
+		other.CellID, own.CellID = other.Cell.ID(), own.Cell.ID()
+		a := f.start(f.deps())
+		f.publish(other, own)
+		if r := f.report(); r.Task != own.ID {
+			t.Errorf("it reported %s", r.Task)
+		}
+		f.pass(time.Minute)
+		f.lies(1)
+		if ran := f.ran(); !slices.Equal(ran, []proto.TaskID{own.ID}) {
+			t.Errorf("it ran %v", ran)
+		}
+		a.stop()
+	})
+}

@@ -18,6 +18,9 @@ import (
 // handBackTimeout bounds the calls that must still be made when the agent ends.
 const handBackTimeout = 5 * time.Second
 
+// otherTorchDelay is how long a task for another version of torch rests before the next agent sees it.
+const otherTorchDelay = time.Second
+
 // ending is what a delivery comes to. The zero value hands the task back at once.
 type ending struct {
 	// delivered says that the result is with the queue: the task is acked.
@@ -46,6 +49,10 @@ func (a *Agent) work(ctx context.Context, d queue.Delivery, on probe.Description
 	if a.reported[this] {
 		delete(a.reported, this)
 		a.settle(ctx, d, this, ending{delivered: true})
+		return nil
+	}
+	if !task.Cell.RunsOn(on.Stack) { // agents of all versions of torch share one queue
+		a.settle(ctx, d, this, ending{delay: otherTorchDelay})
 		return nil
 	}
 	a.idle.stop()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -198,9 +199,9 @@ func TestNewStackIsSweptAndJudged(t *testing.T) {
 	}
 }
 
-// TestNewTorchIsRecordedAndJudged: torch is no part of a cell, so the cells that
-// were recorded are recorded once more under it, and keep their boundaries.
-func TestNewTorchIsRecordedAndJudged(t *testing.T) {
+// TestNewTorchIsSweptAndJudged: the cells run again, boundaries included, and the results
+// of the old version stay.
+func TestNewTorchIsSweptAndJudged(t *testing.T) {
 	w := newTown(t)
 	leave := w.settleIn(driver, 0)
 	first := w.order(standing("[64, 66, 68, 72]", "{on: new-stack}"))
@@ -209,17 +210,53 @@ func TestNewTorchIsRecordedAndJudged(t *testing.T) {
 	w.settleWith(proto.Stack{GPU: gpu, Driver: driver, CUDA: "13.1", Torch: "2.12.0"}, 40*proto.MiB)
 	id := w.started(driver)
 	verdict := w.judged(id, proto.VerdictChanged)
-	if verdict.Summary != "changed: context +40 MiB" || verdict.From.Torch != "2.11.0" || verdict.To.Torch != "2.12.0" || verdict.Changed != 4 {
+	if verdict.Summary != "changed: context +40 MiB" || verdict.Base != first || verdict.From.Torch != "2.11.0" || verdict.To.Torch != "2.12.0" || verdict.Changed != 4 {
 		t.Errorf("%+v", verdict)
 	}
 	after := w.settled(id)
-	for i, c := range after.Cells {
-		if c.State != proto.CellCertified || c.Boundary.Boundary != before.Cells[i].Boundary.Boundary || len(c.Recordings) != 2 {
-			t.Errorf("%s at %v with %d recordings", c.State, c.Boundary.Boundary, len(c.Recordings))
+	for _, c := range after.Cells {
+		if c.State != proto.CellCertified || c.Probes < 2 || c.Torch != "2.12.0" || c.Stack.Torch != "2.12.0" {
+			t.Errorf("%s by %d test runs on %+v", c.State, c.Probes, c.Stack)
 		}
 	}
-	if n := len(w.registry.View().Sweeps); n != 2 {
-		t.Errorf("%d sweeps", n)
+	if !reflect.DeepEqual(w.settled(first).Cells, before.Cells) {
+		t.Error("the results of the old torch have changed")
+	}
+	if n := len(w.registry.View().Sweeps); n != 2 || !after.Rollout.Trigger.NewTorch {
+		t.Errorf("%d sweeps, the last started by %+v", n, after.Rollout.Trigger)
+	}
+}
+
+func TestAMatrixRunsAgainWhenSubmittedAfterATorchUpgrade(t *testing.T) {
+	w := newTown(t)
+	source := strings.TrimSuffix(standing("64", ""), "rollout: \n")
+	leave := w.settleIn(driver, 0)
+	first := w.order(source)
+	w.settled(first)
+	leave()
+	old := proto.AgentInfo{ID: "on-" + proto.AgentID(strings.ReplaceAll(driver, ".", "-")), Origin: proto.OriginMeasured,
+		Stack: proto.Stack{GPU: gpu, Driver: driver, CUDA: "13.0", Torch: "2.11.0"}}
+	upgraded := old
+	upgraded.Stack.Torch = "2.15.0"
+	w.announce(upgraded)
+	second := w.order(source)
+	if second == first || w.order(source) != second {
+		t.Fatalf("the sweep before the upgrade is %s, and the one after it %s", first, second)
+	}
+	var report proto.Report
+	w.wait("a task", func(v registry.View) bool {
+		report, _ = v.Report(second)
+		return len(report.Open) > 0
+	})
+	if waits := WaitsForAgents(report, []proto.AgentInfo{old}); len(waits) != 1 || !strings.Contains(waits[0].Message, "has torch 2.15.0") {
+		t.Errorf("with an agent of the old torch: %+v", waits)
+	}
+	if waits := WaitsForAgents(report, []proto.AgentInfo{old, upgraded}); len(waits) != 0 {
+		t.Errorf("with agents of both: %+v", waits)
+	}
+	w.announce(old)
+	if back := w.order(source); back != first {
+		t.Errorf("back on the old torch the sweep is %s, want %s", back, first)
 	}
 }
 

@@ -62,7 +62,8 @@ type SubmitReply struct {
 
 // Submit expands a matrix and commits it as a sweep. Submitting the same matrix
 // twice gives the same sweep and changes nothing, unless it was cancelled in
-// between; the same request is one sweep whatever happens. It fails with matrix.Problems when the file is wrong, with a
+// between or the agents' torch was upgraded; the same request is one sweep whatever
+// happens. It fails with matrix.Problems when the file is wrong, with a
 // RefusedError, and as Registry.Propose does; only the leader can do it.
 func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply, error) {
 	if r.Origin != proto.OriginMeasured && r.Origin != proto.OriginSimulated {
@@ -93,6 +94,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	if err != nil {
 		return SubmitReply{}, err
 	}
+	expansion.Cells = rollout.ForInstalledTorch(c.registry.View(), r.Origin, expansion.Cells, agents)
 	sweep := registry.AddSweep{
 		ID: rollout.SweepID(r.Origin, expansion), Name: expansion.Name, Origin: r.Origin, Request: r.Request,
 		Search: expansion.Search, Source: r.Source, Set: slices.Clone(r.Set), Cells: expansion.Cells,

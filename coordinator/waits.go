@@ -17,7 +17,7 @@ func WaitsForAgents(r proto.Report, agents []proto.AgentInfo) []proto.Wait {
 	if r.State != registry.SweepRunning {
 		return nil
 	}
-	return withoutAgents(r.Origin, unsettled(r), agents)
+	return append(withoutAgents(r.Origin, unsettled(r), agents), waitsForTorch(r, agents)...)
 }
 
 // Unserved is WaitsForAgents from counts alone, which do not tell since when.

@@ -143,4 +143,7 @@ type CellReport struct {
 	// Recordings are all uncapped runs that passed, in the order of the log:
 	// the peaks above are the first one's.
 	Recordings []Recording `json:"recordings,omitempty"`
+	// Torch and CUDA are those of Cell: set where it is run again after an upgrade.
+	Torch string `json:"torch,omitempty"`
+	CUDA  string `json:"cuda,omitempty"`
 }

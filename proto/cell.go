@@ -62,7 +62,14 @@ type Cell struct {
 	// QuotaKind and Step say what a boundary of this cell means.
 	QuotaKind QuotaKind `json:"quota_kind"`
 	Step      Bytes     `json:"step_bytes"`
+	// Torch and CUDA are set where a cell is run again after an upgrade of either, and
+	// only agents with these versions run it. The earlier result stays beside it.
+	Torch string `json:"torch,omitempty"`
+	CUDA  string `json:"cuda,omitempty"`
 }
+
+// RunsOn reports whether a stack has the torch and CUDA that the cell asks for, if any.
+func (c Cell) RunsOn(s Stack) bool { return c.Torch == "" || c.Torch == s.Torch && c.CUDA == s.CUDA }
 
 // ID is the hash of workload and parameters, GPU model, axes, quota kind, step
 // and protocol version. It depends on no map order.
@@ -89,6 +96,9 @@ func (c Cell) String() string {
 		fmt.Fprintf(&b, " c%d", c.ChunkSize)
 	}
 	fmt.Fprintf(&b, " %s", c.Driver)
+	if c.Torch != "" {
+		b.WriteString(" torch " + c.Torch)
+	}
 	if env := EnvString(c.Env); env != "" {
 		b.WriteString(" " + env)
 	}

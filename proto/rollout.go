@@ -50,6 +50,8 @@ type RolloutTrigger struct {
 	Agent AgentID `json:"agent,omitempty"`
 	// Repeats is how many recordings of each cell a repeat asks for.
 	Repeats int `json:"repeats,omitempty"`
+	// NewTorch says that the stack's torch or CUDA is new, and not its driver.
+	NewTorch bool `json:"new_torch,omitempty"`
 }
 
 // VerdictWord is what a comparison says; the set is closed.

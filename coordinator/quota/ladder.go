@@ -65,6 +65,7 @@ func (a Adviser) Recommend(q Question) (Recommendation, error) {
 func (a Adviser) draft(s scope, q Question) *draft {
 	d := &draft{Adviser: a, scope: s, q: q}
 	d.here = slices.Collect(s.cells.in(selection{Domain: proto.Domain{SeqLen: only(q.SeqLen), Batch: only(q.Batch)}}))
+	d.dropOtherTorches()
 	d.outside = s.outside(d.here)
 	d.QuotaKind, d.Origin, d.SeqLen, d.Batch, d.Subject = q.Kind, q.Origin, q.SeqLen, q.Batch, s.subject
 	d.Step, d.FailBands, d.Notes, d.Article = proto.DefaultStep, []proto.Band{}, []string{}, []Rule{}
@@ -125,11 +126,15 @@ func (d *draft) samePoint(r *registry.Record) bool {
 }
 
 // finest is the record of exactly this length, batch and environment under a
-// kind of quota that keep wants, on the finest grid if there are several.
+// kind of quota that keep wants: on the finest grid if there are several, and of
+// several versions of torch the one that needs most.
 func (d *draft) finest(kind proto.QuotaKind, keep func(*registry.Record) bool) *registry.Record {
 	var best *registry.Record
 	for _, r := range d.here {
-		if d.sameSettings(r) && r.Cell.QuotaKind == kind && keep(r) && (best == nil || r.Cell.Step < best.Cell.Step) {
+		if !d.sameSettings(r) || r.Cell.QuotaKind != kind || !keep(r) {
+			continue
+		}
+		if best == nil || r.Cell.Step < best.Cell.Step || r.Cell.Step == best.Cell.Step && boundaryOf(r) > boundaryOf(best) {
 			best = r
 		}
 	}
@@ -154,8 +159,14 @@ func (d *draft) fromProbes() bool {
 	if r == nil {
 		return false
 	}
+	tested := verifiedOn(r, d.q.Torch)
+	if !isTorch(tested, d.q.Torch) {
+		d.fromOtherTorch(r, tested)
+		return true
+	}
 	d.boundary(r.Settled.Boundary)
 	d.of(r, BasisBoundary)
+	d.Torch = tested
 	switch r.Settled.State {
 	case proto.CellBisected:
 		d.note("bisected: only a few quotas were tried, so some larger ones may still run out of memory (bands_known is false)")

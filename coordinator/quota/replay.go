@@ -62,7 +62,7 @@ func (d *draft) program(batch int) *registry.Program {
 	}
 	cell := d.scope.cell(d.q, d.Step)
 	cell.Batch = batch
-	return d.View.Programs[registry.FamilyOf(d.q.Origin, cell)]
+	return d.newestProgram(cell)
 }
 
 // family reads a memory model that program returned.

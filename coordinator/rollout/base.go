@@ -12,7 +12,7 @@ import (
 )
 
 // hardware is the part of a stack that is part of a cell.
-type hardware struct{ gpu, driver string }
+type hardware struct{ gpu, driver, torch, cuda string }
 
 // cellsOf are a sweep's cells by what they have in common with cells of another
 // stack, for each stack of the sweep.
@@ -20,11 +20,11 @@ func cellsOf(v registry.View, s *registry.Sweep) map[hardware]map[proto.CellID]b
 	out := make(map[hardware]map[proto.CellID]bool)
 	for _, id := range s.Cells {
 		c := v.Records.Get(registry.Key{Origin: s.Origin, Cell: id}).Cell
-		on := hardware{c.GPU, c.Driver}
+		on := hardware{c.GPU, c.Driver, c.Torch, c.CUDA}
 		if out[on] == nil {
 			out[on] = make(map[proto.CellID]bool)
 		}
-		c.GPU, c.Driver = "", ""
+		c.GPU, c.Driver, c.Torch, c.CUDA = "", "", "", ""
 		out[on][c.ID()] = true
 	}
 	return out
@@ -54,9 +54,9 @@ func (b *bases) cells(v registry.View, s *registry.Sweep) map[hardware]map[proto
 }
 
 // BaseOf is the sweep that s is compared with, and its driver: of those before it
-// that have settled with a cell in common on another stack, one of the same GPU
-// goes before another, one of the same name before another, then the newest
-// driver, then the newest sweep.
+// that have settled with a cell in common on another stack, one that differs in torch
+// alone goes first, one of the same GPU before another, one of the same name before
+// another, then the newest driver, then the newest sweep.
 //
 // A driver is held against an older one, whatever the order in which the two were
 // swept: who sweeps an old driver late (to go back to it, or to fill a gap) did not
@@ -101,7 +101,9 @@ func (b *bases) of(v registry.View, s *registry.Sweep) (base *registry.Sweep, dr
 			case h.gpu == on.gpu && byVersion(h, on) > 0:
 				newer = true
 			default:
-				if c := (candidate{t, h, h.gpu == on.gpu, t.Name == s.Name, b.agents[proto.PoolOf(s.Origin, h.gpu, h.driver)], judgedAgainst(s, h)}); best.sweep == nil || c.compare(best) > 0 {
+				c := candidate{sweep: t, on: h, sameGPU: h.gpu == on.gpu, sameName: t.Name == s.Name, judged: judgedAgainst(s, h),
+					agents: b.agents[proto.PoolOf(s.Origin, h.gpu, h.driver)], torchBefore: h.gpu == on.gpu && h.driver == on.driver}
+				if best.sweep == nil || c.compare(best) > 0 {
 					best = c
 				}
 			}
@@ -118,7 +120,9 @@ type candidate struct {
 	sweep             *registry.Sweep
 	on                hardware
 	sameGPU, sameName bool
-	agents            int
+	// torchBefore is whether it differs in torch or CUDA alone.
+	torchBefore bool
+	agents      int
 	// judged is 1 for the base of the verdict, which stays the base once all nodes have moved.
 	judged int
 }
@@ -126,6 +130,9 @@ type candidate struct {
 // compare is above 0 for the better one; never 0 for two that differ.
 func (c candidate) compare(o candidate) int {
 	rank := func(c candidate) (r int) {
+		if c.torchBefore {
+			r += 4
+		}
 		if c.sameGPU {
 			r += 2
 		}

@@ -169,6 +169,12 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 		return false, nil
 	}
 	reply, err := t.Registry.Propose(ctx, registry.Command{AddSweep: add})
+	if errors.Is(err, registry.ErrOldMember) {
+		if t.once("old member" + text) {
+			log.Warn("automatic sweep postponed until all coordinators are upgraded", "error", err)
+		}
+		return false, nil
+	}
 	if errors.Is(err, registry.ErrTooLarge) {
 		err, reply.Refused = nil, "it has too many cells for one submission"
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -102,7 +103,7 @@ func (x *expansions) of(order *registry.Sweep, n newStack, all []newStack) (*mat
 	}
 	e := &matrix.Expansion{}
 	spec, err := matrix.Parse([]byte(order.Source), options)
-	if err != nil || spec.GPU == matrix.Installed || spec.GPU == n.stack.GPU {
+	if err != nil || spec.GPU == matrix.Installed || cards.SameGPU(spec.GPU, n.stack.GPU) {
 		if e, err = matrix.Expand([]byte(order.Source), options); err != nil {
 			return nil, err
 		}
@@ -129,49 +130,25 @@ func (x *expansions) due(v registry.View, order *registry.Sweep, n newStack, all
 	if len(e.Cells) == 0 {
 		return nil, false, nil
 	}
-	if known(v, order.Origin, e.Cells) {
-		add, waits = dueAgain(v, order, n, e.Cells)
-		return add, waits, nil
+	if known(v, order.Origin, e.Cells) && inWork(v, order.Origin, e.Cells) {
+		return nil, true, nil
 	}
-	trigger := &proto.RolloutTrigger{Kind: proto.TriggerNewStack, Of: order.ID, Stack: &n.stack, Agent: n.agent}
+	cells, newTorch := tieToTorch(v, order.Origin, e.Cells, n.stack)
+	if known(v, order.Origin, cells) {
+		return nil, false, nil
+	}
+	trigger := &proto.RolloutTrigger{Kind: proto.TriggerNewStack, Of: order.ID, Stack: &n.stack, Agent: n.agent, NewTorch: newTorch}
 	add = &registry.AddSweep{Name: order.Name, Origin: order.Origin, Search: e.Search, Source: order.Source,
-		Set: append(slices.Clone(order.Set), "target.gpu="+n.stack.GPU, "axes.driver="+n.stack.Driver), Cells: e.Cells, Rollout: &proto.Rollout{Trigger: trigger}}
-	add.ID = SweepID(order.Origin, e)
+		Set: append(slices.Clone(order.Set), "target.gpu="+n.stack.GPU, "axes.driver="+n.stack.Driver), Cells: cells, Rollout: &proto.Rollout{Trigger: trigger}}
+	add.ID = SweepID(order.Origin, &matrix.Expansion{Name: e.Name, Search: e.Search, Cells: cells})
 	return add, false, nil
 }
 
-// dueAgain is the sweep for a torch or CUDA that is new under a GPU and driver
-// which the order has covered: these are no part of a cell, so the cells that
-// were recorded are recorded once more. It is nil when one of them was recorded
-// there already; waits is whether they have not settled yet.
-func dueAgain(v registry.View, order *registry.Sweep, n newStack, cells []proto.Cell) (add *registry.AddSweep, waits bool) {
-	if n.stack.Torch == "" {
-		return nil, false
-	}
-	add = &registry.AddSweep{Name: order.Name, Origin: order.Origin, Search: order.Search, Source: order.Source, Set: order.Set,
-		Rollout: &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: proto.TriggerNewStack, Of: order.ID, Stack: &n.stack, Agent: n.agent, Repeats: 1}}}
-	for _, c := range cells {
-		rec := v.Records.Get(registry.Key{Origin: order.Origin, Cell: c.ID()})
-		if rec.Settled == nil {
-			return nil, true
-		}
-		for i := range rec.Runs {
-			if on := rec.Runs[i].Stack; on.CUDA == n.stack.CUDA && on.Torch == n.stack.Torch {
-				return nil, false
-			}
-		}
-		if rec.Recording() != nil && rec.Settled.State != proto.CellFailed && rec.Settled.State != proto.CellCancelled {
-			add.Cells = append(add.Cells, c)
-		}
-	}
-	if len(add.Cells) == 0 {
-		return nil, false
-	}
-	id := SweepID(order.Origin, &matrix.Expansion{Name: order.Name + " " + n.stack.Torch + " " + n.stack.CUDA, Search: order.Search, Cells: add.Cells})
-	if add.ID = id; v.Sweeps[id] != nil {
-		return nil, false
-	}
-	return add, false
+// inWork reports whether a cell has not settled yet; all must be known.
+func inWork(v registry.View, origin proto.Origin, cells []proto.Cell) bool {
+	return slices.ContainsFunc(cells, func(c proto.Cell) bool {
+		return v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}).Settled == nil
+	})
 }
 
 // known reports whether every cell was asked for before.

@@ -149,7 +149,7 @@ func (b *bases) difference(v registry.View, s *registry.Sweep) (doc diff.Documen
 }
 
 // acrossTorch compares the recordings of a sweep's cells under a new torch with
-// those of the torch that recorded them last before.
+// those of the torch that recorded them last before. Only earlier releases start such sweeps.
 func acrossTorch(v registry.View, s *registry.Sweep, torch string) (doc diff.Document, ok bool, err error) {
 	var old string
 	var newest uint64

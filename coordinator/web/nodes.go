@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -26,7 +27,7 @@ func (s *site) nodes(r *http.Request, client *api.Client) (any, error) {
 			if sweep.Origin != group.Origin || sweep.Rollout == nil || sweep.Rollout.Verdict == nil || sweep.Rollout.Trigger != nil && sweep.Rollout.Trigger.Repeats > 0 {
 				continue
 			}
-			if to := sweep.Rollout.Verdict.To; to.GPU == group.GPU && to.Driver == group.Driver {
+			if to := sweep.Rollout.Verdict.To; to.GPU == group.GPU && to.Driver == group.Driver && !isTorchUpgrade(*sweep.Rollout.Verdict) {
 				nodes.Judged = &sweep
 				break
 			}
@@ -34,4 +35,8 @@ func (s *site) nodes(r *http.Request, client *api.Client) (any, error) {
 		out = append(out, nodes)
 	}
 	return out, err
+}
+
+func isTorchUpgrade(v proto.SweepVerdict) bool {
+	return v.From.GPU == v.To.GPU && v.From.Driver == v.To.Driver
 }

@@ -158,7 +158,7 @@ func TestDamagedBackupChangesNothing(t *testing.T) {
 	if _, err := n.Restore(patient(t), bytes.NewReader(file.Bytes()[:file.Len()-5]), true); !errors.Is(err, registry.ErrSnapshotDamaged) {
 		t.Errorf("cut: %v", err)
 	}
-	newer := bytes.Replace(file.Bytes(), []byte(`"version":1`), []byte(`"version":3`), 1)
+	newer := bytes.Replace(file.Bytes(), []byte(`"version":1`), []byte(`"version":99`), 1)
 	if _, err := n.Restore(patient(t), bytes.NewReader(newer), true); !errors.Is(err, registry.ErrSnapshotVersion) {
 		t.Errorf("newer: %v", err)
 	}

@@ -192,7 +192,7 @@ func TestSnapshotOfANewerBuildIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = packed.Write([]byte(`{"format":"oomfleet-registry","version":3}` + "\n"))
+	_, err = packed.Write([]byte(`{"format":"oomfleet-registry","version":99}` + "\n"))
 	if err := errors.Join(err, packed.Close(), sink.Close()); err != nil {
 		t.Fatal(err)
 	}

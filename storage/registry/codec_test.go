@@ -16,7 +16,7 @@ func TestDecodeCommandIsStrict(t *testing.T) {
 		"deep unknown":     {`{"v":1,"add_sweep":{"id":"a","cells":[{"gpus":1}]}}`, "unknown field"},
 		"two commands":     {`{"v":1,"cancel_sweep":{"id":"a"},"set_member":{"member":{}}}`, "exactly one"},
 		"none":             {`{"v":1}`, "exactly one"},
-		"newer version":    {`{"v":3,"cancel_sweep":{"id":"a"}}`, "version 3"},
+		"newer version":    {`{"v":99,"cancel_sweep":{"id":"a"}}`, "version 99"},
 		"no version":       {`{"cancel_sweep":{"id":"a"}}`, "version 0"},
 		"something behind": {`{"v":1,"cancel_sweep":{"id":"a"}} {}`, "more data"},
 		"cut":              {`{"v":1,"cancel_sweep":{"id":`, "EOF"},

@@ -26,7 +26,10 @@ const CommandVersion = 1
 
 // NewestCommandVersion returns the newest command version that this build applies. Needs
 // says what raises it.
-func NewestCommandVersion() int { return forwardTimeVersion }
+func NewestCommandVersion() int { return torchCellVersion }
+
+// torchCellVersion is the version of commands and snapshots in which cells may name a torch.
+const torchCellVersion = 3
 
 // forwardTimeVersion is the version of commands and snapshots in which runs have a forward time.
 const forwardTimeVersion = 2

@@ -40,7 +40,9 @@ func FamilyOf(origin proto.Origin, c proto.Cell) FamilyKey {
 		ChunkSize int               `json:"chunk_size"`
 		Env       map[string]string `json:"env"`
 		Batch     string            `json:"batch"`
-	}{c.Workload, c.GPU, c.Driver, c.ChunkSize, c.ProgramEnv(), class})}
+		Torch     string            `json:"torch,omitempty"`
+		CUDA      string            `json:"cuda,omitempty"`
+	}{c.Workload, c.GPU, c.Driver, c.ChunkSize, c.ProgramEnv(), class, c.Torch, c.CUDA})}
 }
 
 // Compare orders keys: origin, family.

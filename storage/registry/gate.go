@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // ErrOldMember is returned by Gate for a command that a coordinator of the
@@ -16,6 +18,9 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
+	if c.AddSweep != nil && slices.ContainsFunc(c.AddSweep.Cells, func(cell proto.Cell) bool { return cell.Torch != "" }) {
+		return torchCellVersion
+	}
 	if c.TakeResult != nil && c.TakeResult.Result.Evidence.Meters.ForwardSeconds != 0 {
 		return forwardTimeVersion
 	}

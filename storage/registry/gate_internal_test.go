@@ -36,7 +36,7 @@ func TestGate(t *testing.T) {
 // sentence; it neither guesses nor goes on without it.
 func TestOlderBuildStops(t *testing.T) {
 	for name, entry := range map[string]string{
-		"version":  `{"v":3,"set_member":{"member":{"id":"a","api":"http://a:1"}}}`,
+		"version":  `{"v":99,"set_member":{"member":{"id":"a","api":"http://a:1"}}}`,
 		"order":    `{"v":1,"forget_cell":{"id":"x"}}`,
 		"field":    `{"v":1,"cancel_sweep":{"id":"x","why":"new"}}`,
 		"trailing": `{"v":1,"cancel_sweep":{"id":"x"}}{}`,

@@ -21,9 +21,10 @@ func (r *Record) Recording() *Run {
 
 // Group is what the record's numbers may be fitted together with. The versions
 // of CUDA and torch come from its recording, from the first run that decided
-// anything where a prediction spared it the recording, and are empty until then.
+// anything where a prediction spared it the recording, and from its cell until then.
 func (r *Record) Group() proto.Group {
-	group := proto.Group{Workload: r.Cell.Workload, GPU: r.Cell.GPU, Driver: r.Cell.Driver, ChunkSize: r.Cell.ChunkSize, Env: r.Cell.Env}
+	group := proto.Group{Workload: r.Cell.Workload, GPU: r.Cell.GPU, Driver: r.Cell.Driver, ChunkSize: r.Cell.ChunkSize, Env: r.Cell.Env,
+		CUDA: r.Cell.CUDA, Torch: r.Cell.Torch}
 	if stack := r.stack(); stack != nil {
 		group.CUDA, group.Torch = stack.CUDA, stack.Torch
 	}

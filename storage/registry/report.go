@@ -105,7 +105,7 @@ func (r *Record) Report() proto.CellReport {
 		ID: r.Key.Cell, GPU: r.Cell.GPU, Driver: r.Cell.Driver, Workload: r.Cell.Workload,
 		SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, ChunkSize: r.Cell.ChunkSize, Env: r.Cell.Env,
 		QuotaKind: r.Cell.QuotaKind, Step: r.Cell.Step, Origin: r.Key.Origin, State: r.State(), LateResults: r.Late,
-		Recordings: r.recordings(),
+		Recordings: r.recordings(), Torch: r.Cell.Torch, CUDA: r.Cell.CUDA,
 	}
 	if row.Env == nil {
 		row.Env = map[string]string{}

@@ -101,14 +101,18 @@ func (v View) Hashes() (hash, content string) {
 
 // snapshotVersion returns the lowest version that the view can be written in.
 func (v View) snapshotVersion() int {
+	version := SnapshotVersion
 	for _, r := range v.Records.All() {
+		if r.Cell.Torch != "" {
+			return torchCellVersion
+		}
 		for i := range r.Runs {
 			if r.Runs[i].Meters.ForwardSeconds != 0 {
-				return forwardTimeVersion
+				version = forwardTimeVersion
 			}
 		}
 	}
-	return SnapshotVersion
+	return version
 }
 
 func (v View) header() snapshotHeader {
@@ -263,9 +267,9 @@ func (m *Machine) readHeader(text []byte) error {
 	if err := json.NewDecoder(bytes.NewReader(text)).Decode(&known); err != nil || known.Format != snapshotFormat {
 		return damaged(1, "the snapshot header is missing")
 	}
-	if known.Version < SnapshotVersion || known.Version > forwardTimeVersion {
+	if known.Version < SnapshotVersion || known.Version > NewestCommandVersion() {
 		return fmt.Errorf("%w: version %d, this build reads up to %d; to recover, start the build that wrote it or a newer one",
-			ErrSnapshotVersion, known.Version, forwardTimeVersion)
+			ErrSnapshotVersion, known.Version, NewestCommandVersion())
 	}
 	var header snapshotHeader
 	if err := decodeStrict(text, &header); err != nil {

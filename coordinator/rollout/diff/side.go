@@ -130,6 +130,9 @@ func (s *side) take(c proto.CellReport) error {
 		}
 	}
 	s.cells[k] = c
+	if c.Stack != nil && s.stack.Torch == "" {
+		s.stack.CUDA, s.stack.Torch = c.Stack.CUDA, c.Stack.Torch
+	}
 	for _, r := range c.Recordings {
 		s.stack.CUDA, s.stack.Torch = r.CUDA, r.Torch
 	}

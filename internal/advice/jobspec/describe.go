@@ -54,12 +54,12 @@ func DescribeBasis(r quota.Recommendation) string {
 	case r.Extrapolated:
 		return "EXTRAPOLATED beyond the measured runs"
 	case r.Basis == quota.BasisBoundary && r.BandsKnown && r.Origin == proto.OriginSimulated:
-		return "verified by simulated runs"
+		return "verified by simulated runs" + onTorch(r)
 	case r.Basis == quota.BasisBoundary && !r.BandsKnown:
 		return "found by test runs, but a larger one may fail again"
 	}
 	return cmp.Or(map[quota.Basis]string{
-		quota.BasisBoundary:     "verified by real runs",
+		quota.BasisBoundary:     "verified by real runs" + onTorch(r),
 		quota.BasisPrediction:   "predicted by replay, not verified yet",
 		quota.BasisRecording:    "from a replay of this run's recording",
 		quota.BasisProgram:      "predicted from recordings of other lengths",
@@ -67,6 +67,14 @@ func DescribeBasis(r quota.Recommendation) string {
 		quota.BasisNeighbour:    "an upper bound, taken from a larger run",
 		quota.BasisCoefficients: "an upper bound from a fitted curve",
 	}[r.Basis], string(r.Basis)) // of a newer coordinator
+}
+
+// onTorch names the release of PyTorch that an answer's runs used, if it is known.
+func onTorch(r quota.Recommendation) string {
+	if release, _, _ := strings.Cut(r.Torch, "+"); release != "" {
+		return " on torch " + release
+	}
+	return ""
 }
 
 // DescribeJob says which job an answer is for.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,6 +43,9 @@ func (a *app) diffSides(ctx context.Context, args []string, f diffFlags) (sides 
 	}
 	if len(args) == 1 {
 		sides[1] = sides[0]
+		if r := sides[0].Report.Rollout; r != nil && r.Verdict != nil && slices.Equal(f.torches, []string{r.Verdict.From.Torch, r.Verdict.To.Torch}) {
+			return a.rolloutSides(ctx, args[0]) // each version has a sweep of its own
+		}
 	}
 	for i := range sides {
 		if len(f.drivers) > 0 {

@@ -15,7 +15,7 @@ func triggerText(r *proto.Rollout) string {
 	switch {
 	case r == nil:
 		return ""
-	case r.Trigger != nil && r.Trigger.Kind == proto.TriggerNewStack && r.Trigger.Stack != nil && r.Trigger.Repeats > 0:
+	case r.Trigger != nil && r.Trigger.Kind == proto.TriggerNewStack && r.Trigger.Stack != nil && (r.Trigger.NewTorch || r.Trigger.Repeats > 0):
 		return "new torch " + r.Trigger.Stack.Torch
 	case r.Trigger != nil && r.Trigger.Kind == proto.TriggerNewStack && r.Trigger.Stack != nil:
 		return "new driver " + r.Trigger.Stack.Driver
@@ -53,8 +53,8 @@ func rolloutText(report proto.Report) string {
 	}
 	if t := r.Trigger; t != nil {
 		switch {
-		case t.Kind == proto.TriggerNewStack && t.Stack != nil && t.Repeats > 0:
-			say("started automatically: agent %s reported torch %s under driver %s, for the rollout policy of %s; its cells are recorded again", t.Agent, t.Stack.Torch, t.Stack.Driver, t.Of)
+		case t.Kind == proto.TriggerNewStack && t.Stack != nil && (t.NewTorch || t.Repeats > 0):
+			say("started automatically: agent %s reported torch %s under driver %s, for the rollout policy of %s; its cells run again", t.Agent, t.Stack.Torch, t.Stack.Driver, t.Of)
 		case t.Kind == proto.TriggerNewStack && t.Stack != nil:
 			say("started automatically: agent %s reported driver %s on the %s, for the rollout policy of %s", t.Agent, t.Stack.Driver, t.Stack.GPU, t.Of)
 		default:
@@ -70,10 +70,13 @@ func rolloutText(report proto.Report) string {
 
 // diffArguments are those of the command that makes the verdict's comparison.
 func diffArguments(v *proto.SweepVerdict, report proto.Report) string {
-	if v.From.Driver == v.To.Driver {
+	if v.Base == report.Matrix.ID {
 		return fmt.Sprintf("%s --torch %s --torch %s", v.Base, v.From.Torch, v.To.Torch)
 	}
 	drivers := fmt.Sprintf(" --driver %s --driver %s", v.From.Driver, v.To.Driver)
+	if v.From.Driver == v.To.Driver {
+		drivers = ""
+	}
 	after := report.Matrix.ID
 	if t := report.Rollout.Trigger; t != nil && t.Kind == proto.TriggerRepeat {
 		after = t.Of

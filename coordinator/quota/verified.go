@@ -1,0 +1,65 @@
+package quota
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// isTorch reports whether an installed version like 2.15.0+cu130 is the one that somebody
+// named, as 2.15, 2.15.0 or in full. Every version is, where none was named.
+func isTorch(installed, named string) bool {
+	return named == "" || installed == named || strings.HasPrefix(installed, named+".") || strings.HasPrefix(installed, named+"+")
+}
+
+// verifiedOn returns the torch of a test run that passed at a record's boundary, the named
+// one if there is such a run. Without any such run, it is that of the record's group.
+func verifiedOn(r *registry.Record, named string) string {
+	var found string
+	for i := range r.Runs {
+		run := &r.Runs[i]
+		if run.Kind == proto.TaskProbe && run.Quota == boundaryOf(r) && run.Outcome.Verdict() == proto.VerdictPass {
+			if found = run.Stack.Torch; isTorch(found, named) {
+				break
+			}
+		}
+	}
+	return cmp.Or(found, r.Group().Torch)
+}
+
+// dropOtherTorches leaves out the records of other versions of torch, if the question's
+// cell was verified on the version that it names.
+func (d *draft) dropOtherTorches() {
+	other := func(r *registry.Record) bool { return !isTorch(verifiedOn(r, d.q.Torch), d.q.Torch) }
+	if d.q.Torch != "" && d.finest(d.q.Kind, func(r *registry.Record) bool { return probed(r) && !other(r) }) != nil {
+		d.here = slices.DeleteFunc(d.here, other)
+	}
+}
+
+// fromOtherTorch answers for a version of torch on which a cell's boundary was not run: by
+// replay where it can, else by that boundary, as a prediction.
+func (d *draft) fromOtherTorch(r *registry.Record, tested string) {
+	d.note("NOT VERIFIED on torch %s: the test runs of this cell used torch %s", d.q.Torch, cmp.Or(tested, "of an unknown version"))
+	if d.fromRecording() || d.fromBuiltIn() || d.fromProgram() {
+		return
+	}
+	d.boundary(r.Settled.Boundary)
+	d.of(r, BasisPrediction)
+	d.addMargin(false, true)
+}
+
+// newestProgram returns the memory model of a cell's family. After a torch upgrade that is
+// the new version's, if it covers the cell and the question names no other version.
+func (d *draft) newestProgram(cell proto.Cell) *registry.Program {
+	if run := d.scope.cells.summary().torch; run != nil && isTorch(run.Stack.Torch, d.q.Torch) {
+		upgraded := cell
+		upgraded.Torch, upgraded.CUDA = run.Stack.Torch, run.Stack.CUDA
+		if p := d.View.Programs[registry.FamilyOf(d.q.Origin, upgraded)]; p.Covers(cell) {
+			return p
+		}
+	}
+	return d.View.Programs[registry.FamilyOf(d.q.Origin, cell)]
+}

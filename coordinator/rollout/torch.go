@@ -1,0 +1,64 @@
+package rollout
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// ForInstalledTorch returns the cells to run when a matrix is submitted. Where all agents
+// of a GPU and driver have moved to another torch or CUDA than its results come from, its
+// cells are tied to the new versions, so that they run again.
+func ForInstalledTorch(v registry.View, origin proto.Origin, cells []proto.Cell, agents []proto.AgentInfo) []proto.Cell {
+	stacks := newStacks(origin, agents)
+	perPool := map[proto.Pool]int{}
+	for _, n := range stacks {
+		perPool[n.stack.Pool(origin)]++
+	}
+	for _, n := range stacks {
+		if perPool[n.stack.Pool(origin)] == 1 {
+			cells, _ = tieToTorch(v, origin, cells, n.stack)
+		}
+	}
+	return cells
+}
+
+// tieToTorch returns a copy of cells in which those of a stack's GPU and driver name its
+// torch and CUDA, if one of them has a result from other versions or was tied to these
+// before. Otherwise it returns cells as they are, and false.
+func tieToTorch(v registry.View, origin proto.Origin, cells []proto.Cell, on proto.Stack) ([]proto.Cell, bool) {
+	tied, upgraded := slices.Clone(cells), false
+	for i, c := range cells {
+		if on.Torch == "" || c.GPU != on.GPU || c.Driver != on.Driver || !usesAgentsTorch(c.Workload) {
+			continue
+		}
+		tied[i].Torch, tied[i].CUDA = on.Torch, on.CUDA
+		upgraded = upgraded || ranOnOtherTorch(v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}), on) ||
+			v.Records.Get(registry.Key{Origin: origin, Cell: tied[i].ID()}) != nil
+	}
+	if !upgraded {
+		return cells, false
+	}
+	return tied, true
+}
+
+// ranOnOtherTorch reports whether a record has settled on runs of which one had another
+// torch or CUDA than a stack. The record may be nil.
+func ranOnOtherTorch(rec *registry.Record, on proto.Stack) bool {
+	return rec != nil && rec.Settled != nil && slices.ContainsFunc(rec.Runs, func(run registry.Run) bool {
+		verdict := run.Outcome.Verdict()
+		decided := verdict == proto.VerdictPass || verdict == proto.VerdictFail
+		return decided && run.Stack.Torch != "" && (run.Stack.Torch != on.Torch || run.Stack.CUDA != on.CUDA)
+	})
+}
+
+// usesAgentsTorch reports whether a workload runs in the agent's Python environment. A
+// command that names none of its programs may bring a torch of its own.
+func usesAgentsTorch(w proto.Workload) bool {
+	text, isCommand := w.Command()
+	return !isCommand || slices.ContainsFunc(strings.Fields(text), func(word string) bool {
+		return word == "python" || word == "python3" || word == "torchrun"
+	})
+}
