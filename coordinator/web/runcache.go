@@ -57,7 +57,9 @@ func (r *run) Caveats() (out []string) {
 	if b := r.Result.Bounds; b != nil {
 		out = append(out, "The boundary is not known: "+b.Reason+".", "Next: "+b.RecordNext+".")
 	}
-	if r.Result.Spread != nil {
+	if r.Result.Spread != nil && r.Result.CapCaveat() != "" {
+		out = append(out, "Cap under the recorded settings: "+r.Result.Cap.String()+", "+r.Result.CapCaveat()+".")
+	} else if r.Result.Spread != nil {
 		out = append(out, "Recommended cap under the recorded settings: "+r.Result.Cap.String()+".")
 	}
 	for _, note := range slices.Concat(r.Result.Warnings, r.Result.Notes) {

@@ -35,6 +35,10 @@ func (s screen) writeNextStep() {
 		s.writeField("next", "make the job repeatable (same input and seed, nothing left from an earlier run), then measure it again")
 	case s.needsWarmRun():
 		s.writeLine("next", "fleetctl measure -- "+quoteCommand(s.job.Command...))
+	case s.first.Result.MayMeetLargerStep():
+		r := s.Recommend(s.card)
+		s.writeField("next", recording.RecordLargestStep+". Only if this run had your largest batch:")
+		s.writeLine("", jobspec.FormatRun(r.AllocatorCap, r.Env, s.job.Command...))
 	default:
 		r := s.Recommend(s.card)
 		s.writeLine("next", jobspec.FormatRun(r.AllocatorCap, r.Env, s.job.Command...))

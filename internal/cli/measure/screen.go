@@ -122,7 +122,7 @@ func (s screen) writeAmounts() {
 		s.writeField("reserve", "unknown: the driver does not report how much GPU memory the process uses")
 	}
 	s.writeField("fits", s.describeFit(r))
-	s.writeField("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, margin included")
+	s.writeField("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, "+cmp.Or(s.first.Result.CapCaveat(), "margin included"))
 }
 
 func (s screen) describeFit(r quota.Recommendation) string {

@@ -95,10 +95,8 @@ func (j *judged) write(w io.Writer) error {
 	if res.Exact() && res.Layout {
 		t.Row("note", "the boundary can move with the addresses that the driver assigns, usually by a few MiB")
 	}
-	if res.Cap > 0 && (res.ColdCompile || res.Growth != nil) {
-		t.Row("cap", cli.MiB(res.Cap)+" (enough for this run only: see the warning)")
-	} else if res.Cap > 0 {
-		t.Row("cap", cli.MiB(res.Cap)+" (recommended limit for PyTorch's allocator)")
+	if res.Cap > 0 {
+		t.Row("cap", cli.MiB(res.Cap)+" ("+cmp.Or(res.CapCaveat(), "recommended limit for PyTorch's allocator")+")")
 	}
 	for _, warning := range res.Warnings {
 		t.Field("warning", warning)

@@ -21,6 +21,22 @@ type Advice struct {
 	SizedFromCard bool `json:"sized_from_card,omitempty"`
 }
 
+// CapCaveat says what the cap is limited to; empty if it is safe for later runs.
+func (a *Advice) CapCaveat() string {
+	switch {
+	case a.ColdCompile || a.Growth != nil:
+		return "enough for this run only: see the warning"
+	case a.MayMeetLargerStep():
+		return "not safe for larger batches than were recorded: see the warning"
+	case a.Spread != nil && a.Spread.Sorted:
+		return "enough for these inputs only: see the warning"
+	}
+	return ""
+}
+
+// MayMeetLargerStep reports whether a longer run probably has a step that the cap does not cover.
+func (a *Advice) MayMeetLargerStep() bool { return a.Spread != nil && a.Spread.LargerStepChance > 0 }
+
 func (r *Run) advise(res *Result, stop func() bool) (Advice, error) {
 	if r.kind != proto.QuotaAllocator { // a cap limits the allocator, whatever was asked
 		capped := *r
@@ -63,7 +79,12 @@ func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 		a.Warnings = append(a.Warnings, a.Growth.String())
 	}
 	if l, varies := h.findVaryingLoop(loops); varies && a.Covered.Boundary > 0 {
-		r.coverOtherOrders(a, h.newShuffler(l), boundary, stop)
+		if a.Spread = h.describeInputs(l); !a.Spread.Sorted {
+			r.coverOtherOrders(a, h.newShuffler(l), boundary, stop)
+		}
+		if a.Spread.LargerStepChance > 0 {
+			a.Warnings = append(a.Warnings, a.Spread.describeLargerStep())
+		}
 		a.Warnings = append(a.Warnings, a.Spread.String())
 	}
 	if a.Covered.Boundary > 0 && r.endsAtFirstUpdate() {

@@ -117,7 +117,7 @@ func (h *history) growthRate(l loop) (rate proto.Bytes, everyStep bool) {
 	if rate, everyStep = steadyRate(withoutSpikes(kept)); rate > 0 && h.countKept(l.cuts[1], l.last()) > 0 {
 		return rate, everyStep
 	}
-	if len(added) > 2*minGrowingSteps && slices.Min(added[1:]) > 0 {
+	if len(added) > 2*minGrowingSteps && slices.Min(added[1:]) > 0 && !h.followsInputs(l) {
 		return steadyRate(added[1:])
 	}
 	return 0, false

@@ -14,8 +14,13 @@ import (
 // boundary, then depends on their order.
 type Spread struct {
 	Steps int `json:"steps"`
-	// Orders is how many random orders were simulated.
-	Orders int `json:"orders"`
+	// Orders is how many random orders were simulated; none if the steps are Sorted by size.
+	Orders int  `json:"orders"`
+	Sorted bool `json:"sorted,omitempty"`
+	// LargerStepChance is the probability that a run of LongRun steps has a larger one than
+	// was recorded. Both are 0 if the recorded steps are sorted or often reach the same limit.
+	LargerStepChance float64 `json:"larger_step_probability,omitempty"`
+	LongRun          int     `json:"long_run_steps,omitempty"`
 	// Setting, if any, removes most of the spread; SettingCap estimates the cap with it.
 	Setting    string      `json:"setting,omitempty"`
 	SettingCap proto.Bytes `json:"setting_cap_estimate_bytes,omitempty"`
@@ -23,11 +28,22 @@ type Spread struct {
 
 // String says what the cap covers and how to need less.
 func (s *Spread) String() string {
+	if s.Sorted {
+		return "the job's steps are sorted by size, so the cap has no margin for other orders. It holds for the recorded inputs: measure again for others"
+	}
 	text := fmt.Sprintf("the job's steps differ in size, so its boundary depends on their order. The cap covers %d simulated orders, but no larger step than was recorded", s.Orders)
 	if s.Setting != "" {
 		text += fmt.Sprintf(". With %s=%s the order hardly matters (cap about %s)", allocator.EnvConf, s.Setting, s.SettingCap)
 	}
 	return text
+}
+
+// RecordLargestStep is what to do about Spread.LargerStepChance.
+const RecordLargestStep = "record the job again with five batches of its maximum size among the others"
+
+func (s *Spread) describeLargerStep() string {
+	return fmt.Sprintf("%d steps of varying size do not show the largest one. With random inputs, a run of %d steps has a larger one with a probability of %d %%, "+
+		"and may then run out of memory. Unless this run had your largest batch, %s", s.Steps, s.LongRun, int(100*s.LargerStepChance), RecordLargestStep)
 }
 
 const (
@@ -48,6 +64,9 @@ func (h *history) findVaryingLoop(loops []loop) (found loop, ok bool) {
 			continue
 		}
 		sizes := h.describeSteps(l)
+		if ok && sizes.areLayersOf(found) || l.steps() < enoughSteps && !h.repeatsItself(l) {
+			continue
+		}
 		rises := sizes.rises
 		noticeable := h.peak(l.cuts[0], l.last()) / 100
 		if cycle := findCycle(sizes.prints); cycle > 0 {
@@ -58,7 +77,12 @@ func (h *history) findVaryingLoop(loops []loop) (found loop, ok bool) {
 		}
 		// The first and last step have no cuts, so a job of four steps shows two.
 		twins := len(rises) == 2 && l.span() == 2*int(l.period) && 3*l.span() > len(h.ops)-h.first
-		if len(rises) < 3 && !twins || !h.freesItsBlocks(l) || slices.Max(rises)-slices.Min(rises) < noticeable {
+		if len(rises) < 3 && !twins || !h.freesItsBlocks(l) {
+			continue
+		}
+		// Where the optimizer sets every peak, only the sums show that the batches differ.
+		if _, sums := h.measureInputs(l.cuts); slices.Max(rises)-slices.Min(rises) < noticeable &&
+			(!l.regular || l.steps() < 4 || 2*countNearLargest(sums, 5) > len(sums) || slices.Max(sums)-slices.Min(sums) < 10*noticeable) {
 			continue
 		}
 		if found, ok = l, true; l.steps() >= enoughSteps {
@@ -141,7 +165,6 @@ func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func()
 
 // coverOtherOrders raises a.Covered to what other orders of a loop's steps need.
 func (r *Run) coverOtherOrders(a *Advice, s *shuffler, least proto.Bytes, stop func() bool) {
-	a.Spread = &Spread{Steps: len(s.steps)}
 	// Covered may be a loose upper bound, whose slack would count as fragmentation.
 	needed, orders := s.findCap(r.wanted, least, stop)
 	a.Covered.Boundary, a.Spread.Orders = max(a.Covered.Boundary, needed), orders

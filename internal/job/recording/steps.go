@@ -93,16 +93,22 @@ func (l loop) within(other loop) bool {
 
 func similar(a, b int32) bool { return 4*int(max(a, b)) <= 5*int(min(a, b)) }
 
+// extendPattern adds an operation to a pattern, and drops its oldest.
+func (h *history) extendPattern(pattern uint64, op int32) uint64 {
+	pattern <<= 64 / patternOps
+	if !h.allocates(op) {
+		pattern |= uint64(min(op-h.ops[op].partner, maxAge))
+	}
+	return pattern
+}
+
 // findPatterns returns, for each pattern, the operations in the middle of its occurrences.
 func (h *history) findPatterns() [][]int32 {
 	var found [][]int32
 	index := map[uint64]int{}
 	var pattern uint64
 	for i := int32(h.first); int(i) < len(h.ops); i++ {
-		pattern <<= 64 / patternOps
-		if !h.allocates(i) {
-			pattern |= uint64(min(i-h.ops[i].partner, maxAge))
-		}
+		pattern = h.extendPattern(pattern, i)
 		n, known := index[pattern]
 		if int(i) < h.first+patternOps-1 || !known && len(found) == maxPatterns {
 			continue
