@@ -15,6 +15,11 @@ var ErrManyPaths = errors.New("too many different outcomes to precompute every c
 const (
 	mostPaths  = 260
 	mostEffort = 1 << 33 // allocator.SweepOptions.MaxWork
+	// longRun is the most allocations and frees of a run that is swept in full. A sweep keeps
+	// the allocator's states, which take gigabytes if a long run's steps all differ in size.
+	longRun = 100_000
+	// longRunOps is how many operations may be replayed for the map of a longer run.
+	longRunOps = 3 << 20
 )
 
 // Case is the course that all quotas from From up to, not including, To take.
@@ -27,7 +32,7 @@ type Case struct {
 type Map struct {
 	allocator.SweepResult
 	// Cases are by falling quota, without a gap, down to a tenth below what the
-	// program alone holds.
+	// program alone holds; for a long run, to one step below it.
 	Cases []Case
 	Step  int64
 }
@@ -36,10 +41,8 @@ type Map struct {
 // errors of allocator.Program.Sweep.
 func (r *Run) Cases(set allocator.Settings, stop func() bool) (Map, error) {
 	m := Map{Step: 2 << 20}
-	least := r.program.Replay(set, allocator.ReplayOptions{DeviceTotal: r.total, Stop: stop}).PeakAllocated
 	var err error
-	m.SweepResult, err = r.program.Sweep(allocator.SweepOptions{Settings: set, Recorded: r.recorded, Step: m.Step, DeviceTotal: r.total, Down: least / 10 * 9,
-		MaxReplays: mostPaths, MaxWork: mostEffort, Stop: stop})
+	m.SweepResult, err = r.sweep(allocator.SweepOptions{Settings: set, Recorded: r.recorded, Step: m.Step, DeviceTotal: r.total, Stop: stop})
 	switch {
 	case errors.Is(err, allocator.ErrTooManyReplays), errors.Is(err, allocator.ErrTooMuchWork):
 		return Map{}, fmt.Errorf("%w: %w", ErrManyPaths, err)
@@ -53,6 +56,26 @@ func (r *Run) Cases(set allocator.Settings, stop func() bool) (Map, error) {
 		return Map{}, allocator.ErrStopped
 	}
 	return m, nil
+}
+
+// sweep finds the outcome of every quota, or gives up.
+func (r *Run) sweep(o allocator.SweepOptions) (allocator.SweepResult, error) {
+	if r.ops <= longRun {
+		least := r.program.Replay(o.Settings, allocator.ReplayOptions{DeviceTotal: r.total, Stop: o.Stop}).PeakAllocated
+		o.Down, o.MaxReplays, o.MaxWork = least/10*9, mostPaths, mostEffort
+		return r.program.Sweep(o)
+	}
+	found, err := r.program.Search(o, allocator.Budget{Ops: longRunOps})
+	switch {
+	case err != nil:
+		return found.SweepResult, err
+	case len(found.Skipped) > 0 || len(found.Map) == 0 || len(found.Map) > mostPaths:
+		return found.SweepResult, allocator.ErrTooManyReplays
+	}
+	if lowest := found.Map[len(found.Map)-1].From; lowest > o.Step { // the tensors alone do not fit below it
+		found.Map = append(found.Map, allocator.Interval{From: lowest - o.Step, To: lowest})
+	}
+	return found.SweepResult, nil
 }
 
 // Edges are what Cases has of the boundary, without the courses: some of the work.

@@ -27,6 +27,8 @@ It serves the page on this machine until Ctrl-C. With --output it writes one HTM
 file instead, which works offline.`,
 		Example: "  fleetctl trace show L512_B1_c64.parquet\n  fleetctl trace show snapshot.pickle --output run.html",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			progress, stop := cli.ShowProgress(a.Err, "analyzing "+args[0])
+			defer stop()
 			file, err := web.OpenFile(args[0], a.Logger(), endsWith(cmd.Context()))
 			if errors.Is(err, trace.ErrFormat) || errors.Is(err, os.ErrNotExist) {
 				return exitcode.WrongInput(err)
@@ -35,8 +37,10 @@ file instead, which works offline.`,
 				return exitcode.WrongInput(fmt.Errorf("%s: %w", args[0], err))
 			}
 			if out != "" {
-				return a.writeRun(cmd.Context(), file, out)
+				progress("replaying the run under each setting")
+				return a.writeRun(cmd.Context(), file, out, stop)
 			}
+			stop()
 			listener, err := net.Listen("tcp", listen)
 			if err != nil {
 				return fmt.Errorf("serve the view: %w: choose another address with --listen", err)
@@ -55,10 +59,11 @@ file instead, which works offline.`,
 }
 
 // writeRun writes the file whole, or leaves what was there.
-func (a *app) writeRun(ctx context.Context, file *web.File, out string) error {
+func (a *app) writeRun(ctx context.Context, file *web.File, out string, stopProgress func()) error {
 	if err := cli.ReplaceFile(out, func(w io.Writer) error { return file.Write(w, endsWith(ctx)) }); err != nil {
 		return err
 	}
+	stopProgress()
 	if a.JSON {
 		return cli.WriteJSON(a.Out, map[string]string{"file": out})
 	}
