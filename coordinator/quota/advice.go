@@ -76,6 +76,7 @@ func (a Advice) Hint() string {
 
 // Answer is Recommend or ForLoop, with alternatives if the question asks for them.
 func (a Adviser) Answer(j Job) (Recommendation, error) {
+	j.oneBatch = j.Lengths == nil && j.Batch > 1
 	r, err := a.recommendJob(j)
 	if err == nil && j.Advise {
 		own := j

@@ -17,16 +17,21 @@ const (
 	// batchesPerTrial is small because the first batch of a process decides which
 	// segment the cuBLAS workspace keeps.
 	batchesPerTrial = 3
+	// mostPartial is how many sizes of a last batch are all replayed. Of more, neighbours
+	// differ so little that only rounding tells them apart, so sampledPartial stand for them.
+	mostPartial, sampledPartial = 1024, 64
 )
 
 // listNearBatches returns the batches that may need more than the largest, the largest
 // first: the loop's own and, as the last batch of a job is seldom full, smaller ones of
 // its longest length.
-func listNearBatches(inputs []allocator.SeriesInput, chunk int, partial bool) []allocator.SeriesInput {
+func listNearBatches(inputs []allocator.SeriesInput, chunk int, partial bool) (batches []allocator.SeriesInput, sampled bool) {
 	largest, near := slices.MaxFunc(inputs, bySize(chunk)), slices.Clone(inputs)
 	pairs := func(in allocator.SeriesInput) int { return in.Batch * in.SeqLen * in.SeqLen }
-	for last := largest; partial && last.Batch > 2 && len(near) < len(inputs)+mostBatchWork; {
-		last.Batch--
+	sizes, sampled := listPartialSizes(largest.Batch)
+	for i := 0; partial && i < len(sizes); i++ {
+		last := largest
+		last.Batch = sizes[i]
 		if _, err := last.Family.Domain(last.SeqLen, last.Batch, chunk); err == nil {
 			near = append(near, last)
 		}
@@ -34,7 +39,23 @@ func listNearBatches(inputs []allocator.SeriesInput, chunk int, partial bool) []
 	near = slices.DeleteFunc(near, func(in allocator.SeriesInput) bool { return pairs(in) < pairs(largest)*7/10 })
 	slices.SortStableFunc(near, bySize(chunk))
 	slices.Reverse(near)
-	return slices.Compact(near)
+	return slices.Compact(near), partial && sampled
+}
+
+// listPartialSizes returns the sizes of a last batch to replay, down to 70 % of a full one.
+// A sample is densest near the full size, where the cap leaves the least room.
+func listPartialSizes(full int) (sizes []int, sampled bool) {
+	count := full - max(2, full*7/10)
+	if count <= mostPartial {
+		for i := range count {
+			sizes = append(sizes, full-1-i)
+		}
+		return sizes, false
+	}
+	for i := range sampledPartial {
+		sizes = append(sizes, full-1-i-(count-sampledPartial)*i*i*i/((sampledPartial-1)*(sampledPartial-1)*(sampledPartial-1)))
+	}
+	return sizes, true
 }
 
 // listScriptFamilies returns the memory models of the scripts that a built-in answer must
@@ -58,8 +79,11 @@ func (d *draft) addNearBatches(t *trials) {
 	if t.keep > 0 || t.draws == 0 || t.settings.Expandable || !slices.ContainsFunc(t.all, func(in allocator.SeriesInput) bool { return in.Batch > 1 }) {
 		return
 	}
-	near, families := listNearBatches(t.all, t.chunk, t.style.MaxTokens == 0), d.listScriptFamilies()
-	work := 0
+	near, sampled := listNearBatches(t.all, t.chunk, t.style.MaxTokens == 0)
+	if sampled {
+		d.note("%d sizes of a smaller last batch were replayed: another may need more, unless you use expandable segments", sampledPartial)
+	}
+	families, work := d.listScriptFamilies(), 0
 	for batches := range slices.Chunk(near, batchesPerTrial) {
 		for _, family := range families {
 			next := trial{inputs: slices.Clone(batches)}

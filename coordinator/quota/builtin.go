@@ -125,11 +125,10 @@ func (d *draft) coverVariants() {
 	if d.ChunkSize == 0 && d.Batch == 1 && m.Params["convert"] != "gpu" {
 		return
 	}
-	covered := d.Survive
-	cover := func(variant *workloads.Model, what string) {
-		if p, err := d.replayModel(variant, covered+layoutMargin); err == nil && p.Boundary.Boundary > covered+layoutMargin {
-			d.widen(p.Boundary.Boundary-covered, fmt.Sprintf("%s needs %s", what, p.Boundary.Boundary))
-			covered = p.Boundary.Boundary
+	var variants []variant
+	cover := func(model *workloads.Model, what string) {
+		if p, err := d.replayModel(model, d.Survive+layoutMargin); err == nil && p.Refused == "" {
+			variants = append(variants, variant{what, p.Boundary})
 		}
 	}
 	if d.q.Params["recycles"] == "" {
@@ -143,6 +142,17 @@ func (d *draft) coverVariants() {
 	}
 	if d.findTarget().borrowed {
 		cover(m.WithSmallWorkspace(), "a GPU with a smaller cuBLAS workspace")
+	}
+	room := proto.Bytes(mostBytes) // without a cap, the job may meet any larger limit
+	if d.q.oneBatch && !d.q.limitsProcess() && !d.UpperBound {
+		room = d.Survive/roomBelowBand + 4*layoutMargin
+	}
+	need, what, above := findSharedNeed(variants, d.Survive, room)
+	if need > d.Survive {
+		d.widen(need-d.Survive, fmt.Sprintf("%s needs %s", what, need))
+	}
+	if above != nil {
+		d.note("set exactly this cap, and only for this batch size: with real proteins, caps from %s to %s can run out of memory", above.From, above.To)
 	}
 }
 

@@ -60,6 +60,9 @@ type Question struct {
 	Advise bool
 	// Torch is the job's version of PyTorch, if it is known. Remedies that it lacks are left out.
 	Torch string
+
+	// oneBatch says that the cap is for this very batch, and stands for no smaller one.
+	oneBatch bool
 }
 
 // Code is what kind of refusal it is, for machines.
