@@ -45,6 +45,16 @@ type Domain struct {
 	recorded      []cell
 }
 
+// ShortestRecorded returns the smallest length that was recorded; 0 if none was.
+func (d Domain) ShortestRecorded() (length int) {
+	for _, c := range d.recorded {
+		if length == 0 || c.seqLen < length {
+			length = c.seqLen
+		}
+	}
+	return length
+}
+
 // holds says why a cell lies outside; nil inside.
 func (d *Domain) holds(c cell) error {
 	switch {

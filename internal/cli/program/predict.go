@@ -71,6 +71,9 @@ func (a *app) predict(ctx context.Context, o predictOptions, path string) error 
 	if err != nil {
 		return cmp.Or(ctx.Err(), exitcode.WrongInput(err))
 	}
+	if m.IsBelowRecordings(o.SeqLen) {
+		p.Notes = append(p.Notes, "this length is below all recorded ones: "+memorymodel.ShortInputRisk+". Record it to be sure")
+	}
 	if a.JSON {
 		return cli.WriteJSON(a.Out, p)
 	}

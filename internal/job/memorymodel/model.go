@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
@@ -87,6 +88,14 @@ func DescribeErrors(tests []LeftOut) []string {
 		lines = append(lines, l.String())
 	}
 	return lines
+}
+
+// ShortInputRisk is why the recordings say nothing certain of shorter inputs.
+const ShortInputRisk = "a job may run other code for short inputs, without chunks for example, and then need more"
+
+// IsBelowRecordings reports whether a length is shorter than all that were recorded.
+func (m *Model) IsBelowRecordings(length int) bool {
+	return !slices.ContainsFunc(m.Family.Domains(), func(d allocator.Domain) bool { return d.ShortestRecorded() <= length })
 }
 
 // DescribeRanges lists the sizes that the model covers.

@@ -40,6 +40,8 @@ type Predicted struct {
 	Value int `json:"value"`
 	quota.Needs
 	WithSetting quota.Needs `json:"with_setting"`
+	// BelowRecordings marks a length that is shorter than all recorded ones.
+	BelowRecordings bool `json:"below_recordings,omitempty"`
 }
 
 // Answer is the document of `measure --vary --json`.
@@ -50,6 +52,8 @@ type Answer struct {
 	quota.Needs
 	// Possible is the largest value that fits with luck and without a margin.
 	Possible int `json:"largest_possible"`
+	// CoversFrom is the shortest length that the cap of the largest length is expected to cover.
+	CoversFrom int `json:"covers_from,omitempty"`
 	// Setting is the best value of PYTORCH_CUDA_ALLOC_CONF; nil if none allows a larger value.
 	Setting   *string               `json:"best_setting,omitempty"`
 	Cards     []Fit                 `json:"cards"`
@@ -88,7 +92,10 @@ func (s *Study) Answer(ctx context.Context, q Question) (*Answer, error) {
 			a.Notes = append(a.Notes, fmt.Sprintf("%s %d is too large to predict", s.Noun(), value))
 			continue
 		}
-		a.Predicted = append(a.Predicted, Predicted{value, s.needsOf(plain), s.needsOf(tuned)})
+		below := s.Name == SeqLen && value < s.Values[0]
+		if a.Predicted = append(a.Predicted, Predicted{value, s.needsOf(plain), s.needsOf(tuned), below}); below {
+			a.Notes = append(a.Notes, describeBelowRecordings(value))
+		}
 	}
 	return a, nil
 }
@@ -111,11 +118,16 @@ func (a *Answer) findRange(p predictor) (err error) {
 		return err
 	}
 	needed, err := p.recommendCap(max(a.Largest, 1))
-	if a.Largest > 0 {
-		needed = min(needed, a.limit) // fail bands far above the GPU's memory do not matter
+	if err != nil {
+		return err
+	}
+	if a.Largest > 0 && needed > a.limit { // fail bands above the GPU's memory do not matter here
+		a.Notes = append(a.Notes, fmt.Sprintf("set exactly this cap: some larger ones can run out of memory, through fragmentation. "+
+			"Every cap from %s up is safe, which is what `program predict` prints", needed))
+		needed = a.limit
 	}
 	a.Needs = p.needsOf(needed)
-	return err
+	return a.checkShorterLengths(p)
 }
 
 // checkFailedRun refuses a model by which a run should have fitted that did not.
