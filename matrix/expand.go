@@ -78,9 +78,8 @@ func (r *reader) resolve(spec *Spec, stacks []proto.Stack) {
 		spec.GPU = ""
 	case spec.GPU == Installed:
 		spec.GPU = models[0]
-	case spec.GPU != "" && len(models) > 0 && !slices.Contains(models, spec.GPU):
-		r.notice(at, "no registered agent has the GPU %s (there is %s); its cells wait until one comes online%s",
-			spec.GPU, strings.Join(models, ", "), suggestion(spec.GPU, models))
+	case spec.GPU != "":
+		spec.GPU = r.matchGPU(at, spec.GPU, models)
 	}
 	drivers := distinctTexts(stacks, func(s proto.Stack) (string, bool) { return s.Driver, s.GPU == spec.GPU })
 	r.drivers("axes.driver", spec.GPU, &spec.axes, drivers)

@@ -43,7 +43,7 @@ var places = map[string]place{
 	"internal/plaintext":    {layer: words},
 	"internal/fleet/secret": {layer: words},
 
-	"matrix":                    {layer: domain, also: []string{"internal/advice/workloads"}, why: "the built-in workloads have one set of defaults"},
+	"matrix":                    {layer: domain, also: []string{"internal/advice/workloads", "internal/advice/cards"}, why: "the built-in workloads have one set of defaults, and cards one set of names"},
 	"internal/advice/workloads": {layer: domain},
 	"allocator/timeline":        {layer: domain},
 	"fit/lengthfile":            {layer: domain, also: []string{"fit/runtable"}, why: "spreadsheets have one reader"},
