@@ -15,8 +15,8 @@ const (
 	stepsAtLimit = 5
 )
 
-// repeatsItself reports whether most steps run the same code as the one before. In a job
-// with one input, a pattern may recur in phases that have little else in common.
+// repeatsItself reports whether a loop is real. In a job with one input, a pattern may recur
+// in phases that run different code on tensors of the same sizes.
 func (h *history) repeatsItself(l loop) bool {
 	var previous map[uint64]float64
 	alike := 0
@@ -34,7 +34,32 @@ func (h *history) repeatsItself(l loop) bool {
 			alike++
 		}
 	}
-	return 2*alike > l.steps()-1
+	return 2*alike > l.steps()-1 || h.bringsNewSizes(l)
+}
+
+// bringsNewSizes reports whether most steps after the first allocate a tenth of their bytes
+// in sizes that no earlier step had, as batches of other lengths do.
+func (h *history) bringsNewSizes(l loop) bool {
+	firstStep, fresh := map[int64]int{}, 0
+	for step := range l.steps() {
+		var all, unseen int64
+		for op := l.cuts[step]; op < l.cuts[step+1]; op++ {
+			size := h.size(op)
+			if !h.allocates(op) {
+				continue
+			}
+			if _, seen := firstStep[size]; !seen {
+				firstStep[size] = step
+			}
+			if all += size; firstStep[size] == step {
+				unseen += size
+			}
+		}
+		if step > 0 && 10*unseen >= all {
+			fresh++
+		}
+	}
+	return 2*fresh > l.steps()-1
 }
 
 // areLayersOf reports whether the steps of an inner loop come in runs of equal size, about
@@ -73,6 +98,18 @@ func countNearLargest(sizes []int64, percent int64) (n int) {
 	return n
 }
 
+// reachesLimit reports whether the largest sizes crowd together, as they do under a maximum
+// length. They are seldom all equal, because a step also holds results of the one before it.
+func reachesLimit(sizes []int64) bool {
+	if len(sizes) < stepsAtLimit {
+		return false
+	}
+	sorted := slices.Sorted(slices.Values(sizes))
+	top, percent := sorted[len(sorted)-stepsAtLimit:], (sorted[len(sorted)-1]-sorted[0])/100
+	closestThree := min(top[2]-top[0], top[3]-top[1], top[4]-top[2])
+	return top[4]-top[0] <= 8*percent && closestThree <= percent
+}
+
 // isSorted reports whether sizes rise or fall too steadily for chance. A few may be out of
 // place, because jobs often sort texts by characters and not by tokens.
 func isSorted(sizes []int64) bool {
@@ -105,8 +142,10 @@ func countRising(sizes []int64) int {
 func (h *history) describeInputs(l loop) *Spread {
 	peaks, sums := h.measureInputs(h.extendCuts(l))
 	s := &Spread{Steps: len(peaks), Sorted: isSorted(peaks) && (!l.regular || isSorted(sums))}
-	atLimit := countNearLargest(peaks, 1) >= stepsAtLimit && (!l.regular || countNearLargest(sums, 5) >= stepsAtLimit)
-	if !atLimit && !s.Sorted {
+	if !l.regular { // the sums also follow the length of a step
+		sums = peaks
+	}
+	if !reachesLimit(sums) && !s.Sorted {
 		// Of all steps, recorded or not, each is as likely to be the largest.
 		s.LongRun = max(1000, 10*s.Steps)
 		s.LargerStepChance = float64(s.LongRun) / float64(s.LongRun+s.Steps)

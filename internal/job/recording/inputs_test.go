@@ -31,6 +31,14 @@ func TestFewBatchesDoNotShowTheLargest(t *testing.T) {
 	}
 }
 
+// GPT-2 on a virtual GPU, with an update for every three of eight batches. Its steps run
+// different code, but they are no phases of one input.
+func TestAccumulatedBatchesAreSteps(t *testing.T) {
+	if res := analyze(t, read(t, "testdata/virtual-accumulation.parquet")); !res.MayMeetLargerStep() {
+		t.Errorf("cap %s, %q", res.Cap, res.Warnings)
+	}
+}
+
 func TestRandomSizesAreSeldomTakenForSorted(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for _, n := range []int{3, 4, 5, 6, 7, 8, 12, 100} {
