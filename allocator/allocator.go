@@ -21,6 +21,7 @@ type Stats struct {
 // rules are the settings in the form in which the hot path asks for them.
 type rules struct {
 	set      Settings
+	ties     TieRules // a single rule
 	maxSplit int64    // unlimited without one
 	minRest  [2]int64 // by pool: the least remainder that is split off
 	total    int64    // the card's, for the size of expandable ranges
@@ -53,6 +54,7 @@ type arena struct {
 	sets    []freeSet // of stream s: small pool 2s, large pool 2s+1
 	calls   [2]int32  // by pool, under garbage collection
 	born    int32     // driver segments and ranges so far
+	clock   uint32    // the age of the newest block
 	walked  int       // free blocks gone over, which the meter has not counted yet
 	scratch []int32   // blocks that a flush or a collection goes over
 }
@@ -74,11 +76,11 @@ type sweepHooks struct {
 
 // New returns an allocator that holds nothing. deviceTotal is the card's total
 // in bytes, which sizes the address space of expandable ranges; 0 is a card
-// whose ranges never fill up.
+// whose ranges never fill up. Of several tie rules it follows the first.
 func New(set Settings, limit Limit, deviceTotal int64) *Allocator {
 	a := &Allocator{arena: arena{blocks: make([]block, 1, 256)}, place: newPlacer(LayoutAscending, nil)}
 	a.rules = rules{
-		set: set, maxSplit: unlimited, total: deviceTotal, plain: set.MaxSplit == 0 && !set.Expandable,
+		set: set, ties: set.Ties.first(), maxSplit: unlimited, total: deviceTotal, plain: set.MaxSplit == 0 && !set.Expandable,
 		minRest: [2]int64{minBlock, smallSize + minBlock}, divided: set.Divisions != [16]int64{},
 	}
 	if a.total == 0 {
@@ -136,9 +138,11 @@ func (a *Allocator) malloc(n int64, stream int32) int32 {
 			rest := a.cut(id, size)
 			a.blocks[rest].state = free
 			a.file(rest)
+			a.renewAge(id)
 		}
 	case a.splits(id, size):
 		id = a.carve(id, size)
+		a.renewAge(id)
 	default:
 		a.unfile(id)
 	}
@@ -170,7 +174,7 @@ func (a *Allocator) find(set uint16, size int64) int32 {
 	if id == none {
 		return none
 	}
-	if a.sweep.tie != nil && a.blocks[id].after != none {
+	if a.sweep.tie != nil && a.blocks[id].after != none && a.ties == TiesByAddress {
 		a.noteTie(id)
 	}
 	if !a.plain {
@@ -272,13 +276,13 @@ func (a *Allocator) settle(id int32) int32 {
 			a.dropBlock(n)
 			n = behind.next
 		}
-		before.next = n
+		before.next, before.age = n, b.age
 		a.blocks[n].prev = p
 		a.dropBlock(id)
 		a.refile(p, size)
 		id = p
 	case behind.state == free:
-		behind.addr = b.addr
+		behind.addr, behind.age = b.addr, b.age
 		behind.prev = p
 		before.next = n
 		a.dropBlock(id)

@@ -27,8 +27,9 @@ type block struct {
 	next      int32
 	before    int32
 	after     int32
-	gcBase    int32 // the pool's calls when it was filed
-	segment   int32 // >= 0: index of its range; < 0: minus its segment's number
+	gcBase    int32  // the pool's calls when it was filed
+	segment   int32  // >= 0: index of its range; < 0: minus its segment's number
+	age       uint32 // orders free blocks of equal size; see TieRules
 	set       uint16
 	state     blockState
 }
@@ -71,7 +72,7 @@ func (a *Allocator) cut(id int32, size int64) int32 {
 	// Field by field: a copy of the whole waits for the stores that made b.
 	rest.addr, rest.size, rest.requested = b.addr+uint64(size), b.size-size, b.requested
 	rest.prev, rest.next = id, b.next
-	rest.gcBase, rest.segment, rest.set, rest.state = b.gcBase, b.segment, b.set, b.state
+	rest.gcBase, rest.segment, rest.age, rest.set, rest.state = b.gcBase, b.segment, b.age, b.set, b.state
 	a.blocks[b.next].prev = at
 	b.next, b.size = at, size
 	return at
@@ -84,7 +85,7 @@ func (a *Allocator) carve(id int32, size int64) int32 {
 	b, front := &a.blocks[id], &a.blocks[at]
 	front.addr, front.size = b.addr, size
 	front.prev, front.next = b.prev, id
-	front.segment, front.set = b.segment, b.set
+	front.segment, front.age, front.set = b.segment, b.age, b.set
 	a.blocks[b.prev].next = at
 	b.prev = at
 	b.addr += uint64(size)

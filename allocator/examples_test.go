@@ -214,7 +214,7 @@ func checkInvariants(t interface{ Errorf(string, ...any) }, a *Allocator) {
 				t.Errorf("set %d holds a wrong block %+v", si, b)
 			}
 			inSets[id] = true
-			if last.size > b.size || last.size == b.size && last.addr >= b.addr {
+			if !last.precedes(&b) {
 				t.Errorf("set %d is out of order at %+v", si, b)
 			}
 			last = b

@@ -92,7 +92,7 @@ func (a *Allocator) openRange(set uint16, size int64) int32 {
 		a.sweep.tie() // two ranges of one pool and stream: addresses say which goes first
 	}
 	a.ranges = append(a.ranges, r)
-	id := a.newBlock(block{addr: r.base, size: length, segment: int32(len(a.ranges) - 1), set: set, state: unmapped})
+	id := a.newBlock(block{addr: r.base, size: length, segment: int32(len(a.ranges) - 1), age: a.newAge(), set: set, state: unmapped})
 	a.listUnmapped(id)
 	return id
 }
@@ -107,7 +107,9 @@ func (a *Allocator) mapFront(id int32, want int64) int32 {
 	}
 	a.unlistUnmapped(id)
 	if bytes < a.blocks[id].size {
-		a.listUnmapped(a.cut(id, bytes))
+		rest := a.cut(id, bytes)
+		a.renewAge(rest)
+		a.listUnmapped(rest)
 	}
 	b := &a.blocks[id]
 	r := &a.ranges[b.segment]
@@ -132,13 +134,16 @@ func (a *Allocator) unmap(id int32) {
 		return
 	}
 	a.unfile(id)
-	if at+b.size > to {
-		a.file(a.cut(id, to-at))
-	}
 	if from > at {
 		rest := a.cut(id, from-at)
+		a.renewAge(id)
 		a.file(id)
 		id = rest
+	}
+	if at+b.size > to {
+		rest := a.cut(id, to-from)
+		a.renewAge(rest)
+		a.file(rest)
 	}
 	r.mapped -= to - from
 	a.unreserve(to - from)

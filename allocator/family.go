@@ -36,6 +36,17 @@ type Recording struct {
 type Family struct {
 	pieces   []*piece
 	generate Generator // in place of pieces; see GenerateFamily
+	ties     TieRules
+}
+
+// TieRules returns the rules that the family's recordings follow.
+func (f *Family) TieRules() TieRules { return f.ties }
+
+// WithTies returns the family for recordings that follow these rules.
+func (f *Family) WithTies(rules TieRules) *Family {
+	out := *f
+	out.ties = Settings{}.WithTies(rules).Ties
+	return &out
 }
 
 // BuildFamily finds the programs behind a workload's recordings. It refuses
@@ -168,6 +179,6 @@ func (f *Family) Trace(seqLen, batch, chunk int) ([]Event, error) {
 		return nil, err
 	}
 	events := make([]Event, 0, 2*len(p.ops))
-	p.Replay(Settings{}, ReplayOptions{Observe: func(e Event) { events = append(events, e) }})
+	p.Replay(Settings{Ties: f.ties}, ReplayOptions{Observe: func(e Event) { events = append(events, e) }})
 	return events, nil
 }

@@ -29,11 +29,16 @@ const maxHoldoutShortfall = 0.15
 // spare. Its errors are those of BuildFamily, and ErrStopped once stop, which may
 // be nil, returns true.
 func FitFamily(recordings []Recording, stop func() bool) (*Family, []Holdout, error) {
+	return FitFamilyWithTies(recordings, TiesByAddress, stop)
+}
+
+// FitFamilyWithTies is FitFamily for recordings that follow these tie rules.
+func FitFamilyWithTies(recordings []Recording, rules TieRules, stop func() bool) (*Family, []Holdout, error) {
 	groups, err := groupByChunk(recordings)
 	if err != nil {
 		return nil, nil, err
 	}
-	f := &Family{}
+	f := new(Family).WithTies(rules)
 	var holdouts []Holdout
 	for _, runs := range groups {
 		slices.SortStableFunc(runs, compareWork)
@@ -42,7 +47,7 @@ func FitFamily(recordings []Recording, stop func() bool) (*Family, []Holdout, er
 			return nil, nil, err
 		}
 		for _, p := range pieces {
-			h, err := p.testHoldout(runs, stop)
+			h, err := p.testHoldout(runs, SweepOptions{Settings: Settings{Ties: f.ties}, Stop: stop})
 			if err != nil {
 				return nil, nil, err
 			}
@@ -100,10 +105,10 @@ func (p *piece) isOverfitted() bool {
 
 // testHoldout predicts the largest recording that the others can do without.
 // It returns nil if there is none.
-func (p *piece) testHoldout(runs []specimen, stop func() bool) (*Holdout, error) {
+func (p *piece) testHoldout(runs []specimen, o SweepOptions) (*Holdout, error) {
 	runs = slices.DeleteFunc(selectTypical(runs), func(r specimen) bool { return !slices.Contains(p.domain.recorded, r.cell) })
 	for i := len(runs) - 1; i > 0 && len(runs) > 2; i-- {
-		if stop != nil && stop() {
+		if o.Stop != nil && o.Stop() {
 			return nil, ErrStopped
 		}
 		out := runs[i]
@@ -116,8 +121,8 @@ func (p *piece) testHoldout(runs []specimen, stop func() bool) (*Holdout, error)
 			continue
 		}
 		budget := Budget{Ops: 4 << 20, Replays: 32}
-		predicted, err := program.Search(SweepOptions{Stop: stop}, budget)
-		recorded, recordedErr := out.rebuild().Search(SweepOptions{Stop: stop}, budget)
+		predicted, err := program.Search(o, budget)
+		recorded, recordedErr := out.rebuild().Search(o, budget)
 		if err := errors.Join(err, recordedErr); errors.Is(err, ErrStopped) {
 			return nil, ErrStopped
 		} else if err != nil {

@@ -32,6 +32,7 @@ const (
 type familyDoc struct {
 	Version int        `json:"version"`
 	Pieces  []pieceDoc `json:"pieces"`
+	Ties    TieRules   `json:"tie_rules,omitempty"`
 }
 
 // pieceDoc is one piece. Steps are packed: for each one a varint of kind and
@@ -115,7 +116,7 @@ func (m monomial) String() string {
 // MarshalJSON writes the family in a form that UnmarshalJSON reads; the same
 // family gives the same bytes.
 func (f *Family) MarshalJSON() ([]byte, error) {
-	doc := familyDoc{Version: familyVersion}
+	doc := familyDoc{Version: familyVersion, Ties: f.ties}
 	for _, p := range f.pieces {
 		steps, err := p.pack()
 		if err != nil {
@@ -193,7 +194,9 @@ func (f *Family) UnmarshalJSON(text []byte) error {
 		}
 		pieces = append(pieces, p)
 	}
-	f.pieces = pieces
+	if f.pieces, f.ties = pieces, doc.Ties; doc.Ties&^AllTieRules != 0 { // a rule of a later build
+		f.ties = AllTieRules
+	}
 	return nil
 }
 

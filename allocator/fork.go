@@ -29,7 +29,7 @@ func (r *replay) bytes() int {
 
 func (a *Allocator) copyFrom(src *Allocator) {
 	a.rules, a.gate, a.stats = src.rules, src.gate, src.stats
-	a.vacancy, a.calls, a.born = src.vacancy, src.calls, src.born
+	a.vacancy, a.calls, a.born, a.clock = src.vacancy, src.calls, src.born, src.clock
 	a.blocks = append(a.blocks[:0], src.blocks...)
 	a.sets = append(a.sets[:0], src.sets...)
 	a.ranges = append(a.ranges[:0], src.ranges...)

@@ -24,7 +24,7 @@ func binOf(size int64) int {
 }
 
 // freeSet is the ordered set of the free blocks of one pool and stream: by
-// size, then by address, ascending (the allocator's own comparator, less its
+// size, age and address, ascending (the allocator's own comparator, less its
 // stream). Each bin is a list in that order, linked through the blocks, and a
 // bitmap tells the bins that are not empty: a block leaves the set in constant
 // time, and copying the set costs little, which the sweep lives on.
@@ -46,12 +46,11 @@ func (a *Allocator) file(id int32) {
 	b := &a.blocks[id]
 	s := &a.sets[b.set]
 	k := binOf(b.size)
-	size, addr := b.size, b.addr
 	before, after, far := none, s.head[k], 0
 	for after != none {
 		far++
 		n := &a.blocks[after]
-		if n.size > size || n.size == size && n.addr > addr {
+		if b.precedes(n) {
 			n.before = id
 			break
 		}
@@ -107,7 +106,10 @@ func (a *Allocator) refile(id int32, size int64) {
 
 // precedes is the order of a set.
 func (b *block) precedes(n *block) bool {
-	return b.size < n.size || b.size == n.size && b.addr < n.addr
+	if b.size != n.size {
+		return b.size < n.size
+	}
+	return b.age < n.age || b.age == n.age && b.addr < n.addr
 }
 
 // binFrom is the first bin at or above k that is not empty, -1 without one.

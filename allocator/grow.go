@@ -16,7 +16,7 @@ func (a *Allocator) grow(set uint16, size int64) int32 {
 	addr := a.place.take(want, want)
 	a.reserve(want)
 	a.emit(SegmentAlloc, addr, want, set)
-	return a.newBlock(block{addr: addr, size: want, segment: -a.born, set: set})
+	return a.newBlock(block{addr: addr, size: want, segment: -a.born, age: a.newAge(), set: set})
 }
 
 // reserve counts n bytes that the driver gave.

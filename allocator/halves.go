@@ -20,8 +20,11 @@ type half struct {
 // divisible is whether a program can be replayed pool by pool under the
 // settings: one stream, no free that waits for another stream, nothing that
 // makes a pool depend on the limit (garbage collection) or on addresses
-// themselves (expandable segments).
+// themselves (expandable segments), and no ages of single blocks.
 func (p *Program) divisible(set *Settings) bool {
+	if set.Ties == TiesByBlockAge {
+		return false
+	}
 	if set.Expandable || set.NoRetry || set.GCThreshold > 0 || len(p.streams) != 1 || p.streams[0].private() || p.slots > 1<<20 {
 		return false
 	}

@@ -140,7 +140,7 @@ type passing struct {
 
 func newPool(h *half, set Settings, size uint16, work *meter) *pool {
 	m := &pool{half: h, size: size, nodes: map[string]*node{}, meter: work}
-	m.run = h.start(set, ReplayOptions{Layout: LayoutAscending, meter: work})
+	m.run = h.start(set.WithTies(TiesByAddress), ReplayOptions{Layout: LayoutAscending, meter: work})
 	hooks := &m.run.a.sweep
 	hooks.asks, hooks.gives, hooks.gone = true, size == 0, m.gone
 	hooks.tie = func() {

@@ -52,6 +52,7 @@ func drawSettings(t *rapid.T) Settings {
 		Expandable:  rapid.IntRange(0, 3).Draw(t, "expandable") == 0,
 		MaxSplit:    rapid.SampledFrom([]int64{0, 0, 20 << 20, 32 << 20}).Draw(t, "max split"),
 		GCThreshold: rapid.SampledFrom([]float64{0, 0, 0.5, 0.8}).Draw(t, "gc"),
+		Ties:        rapid.SampledFrom([]TieRules{0, TiesBySegmentAge, TiesByBlockAge}).Draw(t, "ties"),
 	}
 	if rapid.IntRange(0, 3).Draw(t, "divide") == 0 {
 		s.Divisions = all(4)
@@ -157,7 +158,7 @@ func TestPoolsOnRandomPrograms(t *testing.T) {
 			t.Fatal(err)
 		}
 		set := drawSettings(t)
-		set.Expandable, set.GCThreshold = false, 0
+		set.Expandable, set.GCThreshold, set.Ties = false, 0, 0
 		if !p.divisible(&set) {
 			return
 		}
@@ -196,6 +197,9 @@ func TestSweepEqualsBruteForce(t *testing.T) {
 		if rapid.Bool().Draw(t, "device") {
 			o.Kind, o.Overhead = SweepDevice, int64(rapid.IntRange(0, 9).Draw(t, "overhead"))<<20
 		}
+		if rapid.Bool().Draw(t, "any torch") {
+			o.Settings.Ties = AllTieRules
+		}
 		if len(p.ops) == 0 || p.peakLive(&Settings{}) == 0 {
 			return
 		}
@@ -204,6 +208,9 @@ func TestSweepEqualsBruteForce(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := bruteForce(p, o)
+		if o.Settings.Ties == AllTieRules { // the other edges are those of the worst rule
+			want.LowestPass, want.FailBands, want.NoRetry = got.LowestPass, got.FailBands, got.NoRetry
+		}
 		if got.Boundary != want.Boundary || got.LowestPass != want.LowestPass || fmt.Sprint(got.FailBands) != fmt.Sprint(want.FailBands) || got.NoRetry != want.NoRetry {
 			t.Fatalf("%+v:\nsweep %+v\nbrute %+v", o, got, want)
 		}

@@ -1,6 +1,9 @@
 package allocator
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // longestCycle is the most turns of a stretch after which a replay looks for a
 // state it has seen.
@@ -20,19 +23,21 @@ func (r *replay) repeat(s *stretch) bool {
 	if !r.execute(s.start + turn*s.period) {
 		return false
 	}
-	n := len(s.carried)
-	states, seen := 1, r.places(s, nil) // at the begin of turns, oldest first
+	since := r.a.clock
+	seen := r.places(s, since, nil)
+	ends := []int{0, len(seen)} // of the states in seen, at the begin of turns, oldest first
 	for driver := r.driverCalls(); turn < s.turns; turn++ {
 		if !r.execute(s.start + (turn+1)*s.period) {
 			return false
 		}
 		if d := r.driverCalls(); d != driver {
-			driver, states, seen = d, 0, seen[:0]
+			driver, ends, seen = d, ends[:1], seen[:0]
 		}
-		states, seen = states+1, r.places(s, seen)
-		now := seen[len(seen)-n:]
-		for back := 1; back <= longestCycle && back < states; back++ {
-			if at := len(seen) - (back+1)*n; slices.Equal(seen[at:at+n], now) {
+		seen = r.places(s, since, seen)
+		ends = append(ends, len(seen))
+		last := len(ends) - 1
+		for back := 1; back <= longestCycle && back < last; back++ {
+			if slices.Equal(seen[ends[last-back-1]:ends[last-back]], seen[ends[last-1]:]) {
 				left := (s.turns - turn - 1) % back // turns to execute
 				if r.check != nil {
 					n := allocs(r.p.ops[s.start : s.start+s.period])
@@ -58,11 +63,29 @@ func allocs(ops []op) int {
 	return n
 }
 
-// places appends where the carried blocks of a stretch lie.
-func (r *replay) places(s *stretch, list []place) []place {
+// places appends where the carried blocks of a stretch lie. Where each block has its own
+// age, it adds the free and carried blocks that are newer than since, oldest first. The
+// other blocks cannot have changed their order.
+func (r *replay) places(s *stretch, since uint32, list []place) []place {
 	for _, slot := range s.carried {
 		b := &r.a.blocks[r.live[slot]]
 		list = append(list, place{b.addr, b.size})
+	}
+	a := r.a
+	if a.ties != TiesByBlockAge {
+		return list
+	}
+	ids := a.scratch[:0]
+	for i := range a.sets {
+		ids = a.all(&a.sets[i], ids)
+	}
+	for _, slot := range s.carried {
+		ids = append(ids, r.live[slot])
+	}
+	a.scratch = slices.DeleteFunc(ids, func(id int32) bool { return a.blocks[id].age <= since })
+	slices.SortFunc(a.scratch, func(x, y int32) int { return cmp.Compare(a.blocks[x].age, a.blocks[y].age) })
+	for _, id := range a.scratch {
+		list = append(list, place{addr: a.blocks[id].addr})
 	}
 	return list
 }

@@ -38,6 +38,13 @@ func Replay(events []Event, s Settings, l Limit) (ReplayResult, error) {
 // Replay executes the program under the given settings and limit and stops at
 // the first out-of-memory.
 func (p *Program) Replay(s Settings, o ReplayOptions) ReplayResult {
+	if variants := s.variants(); len(variants) > 1 && o.Limit != (Limit{}) {
+		quiet := o
+		quiet.Observe, quiet.Retried = nil, nil
+		if i := slices.IndexFunc(variants[1:], func(v Settings) bool { return p.Replay(v, quiet).OOM }); i >= 0 {
+			s = variants[1+i]
+		}
+	}
 	r := p.start(s, o)
 	r.run(len(p.ops))
 	return r.result()
@@ -192,7 +199,9 @@ func (c *checker) alloc(r *replay, o *op) {
 	want, got := r.p.addrs[c.next], r.a.blocks[r.live[o.slot]].addr
 	c.next++
 	c.report.Allocs++
-	if want != got {
+	if want != got && c.report.Mismatches > 0 {
+		c.report.Mismatches++ // only the first is described
+	} else if want != got {
 		c.miss(fmt.Sprintf("event %d: an allocation of %d bytes was recorded at %#x and replayed at %#x", o.event, o.size, want, got))
 	}
 }

@@ -42,6 +42,11 @@ const searchStatesBytes = 128 << 20
 // meet again; Search then replays the quotas that matter most (see sampler). It uses
 // the default grid, and ignores Down, MaxReplays and MaxWork.
 func (p *Program) Search(o SweepOptions, budget Budget) (SearchResult, error) {
+	return searchWorstRule(o, func(o SweepOptions) (SearchResult, error) { return p.search(o, budget) })
+}
+
+// search is Search under a single tie rule.
+func (p *Program) search(o SweepOptions, budget Budget) (SearchResult, error) {
 	o.Step, o.Down, o.MaxReplays = roundLarge, 0, maxReplays
 	b, result, err := p.prepareSweep(&o, &meter{most: maxWork, stop: o.Stop})
 	if b == nil {

@@ -96,6 +96,29 @@ func (s *Series) seriesOf(f *Family) *Series {
 
 // ReplayInputs is Replay for inputs whose batch sizes differ.
 func (s *Series) ReplayInputs(inputs []SeriesInput, o SeriesOptions) (SeriesResult, error) {
+	variants := o.Settings.variants()
+	var worst SeriesResult
+	// A limit that one rule raises must be tried again under the others.
+	for i, passed := 0, 0; passed < len(variants) && !worst.OOM; i++ {
+		o.Settings = variants[i%len(variants)]
+		r, err := s.replayUnderOneRule(inputs, o)
+		if err != nil {
+			return SeriesResult{}, err
+		}
+		if r.Limit > o.Limit {
+			o.Limit, passed = r.Limit, 0
+		}
+		if passed == 0 || r.OOM {
+			worst = r
+		}
+		worst.Asked, worst.PeakReserved = max(worst.Asked, r.Asked), max(worst.PeakReserved, r.PeakReserved)
+		worst.Retries = max(worst.Retries, r.Retries)
+		passed++
+	}
+	return worst, nil
+}
+
+func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (SeriesResult, error) {
 	if len(inputs) == 0 {
 		return SeriesResult{}, fmt.Errorf("%w: the list of lengths is empty", ErrOutOfDomain)
 	}

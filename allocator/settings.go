@@ -35,8 +35,10 @@ type Settings struct {
 	// every request is refused.
 	ZeroFraction bool
 	// NoRetry makes the first refusal final: nothing cached is given back for a
-	// request. It is the worst that throw_on_cudamalloc_oom can do; see ReadEnv.
+	// request. It is the worst that throw_on_cudamalloc_oom can do; see Reading.Throws.
 	NoRetry bool
+	// Ties is no setting of the user's: it follows from the version of torch (TieRulesOf).
+	Ties TieRules
 }
 
 // largeSegment is LargeSegment with its default.

@@ -95,3 +95,18 @@ func (s *spanSet) remove(run, at int) {
 		s.runs = slices.Delete(s.runs, run, run+1)
 	}
 }
+
+// FindOverlap returns the first event that allocates bytes which are in use, or -1. No
+// allocator does that, whatever its rules.
+func FindOverlap(events []Event) int {
+	var live spanSet
+	for i, e := range events {
+		switch {
+		case e.Action == Alloc && !live.place(span{e.Addr, e.Size}):
+			return i
+		case e.Action == FreeRequested:
+			live.take(e.Addr)
+		}
+	}
+	return -1
+}

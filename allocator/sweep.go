@@ -45,6 +45,15 @@ func Sweep(events []Event, o SweepOptions) (SweepResult, error) {
 // again under the other layouts, and LayoutSensitive says whether the edges
 // differ.
 func (p *Program) Sweep(o SweepOptions) (SweepResult, error) {
+	worst, err := searchWorstRule(o, func(o SweepOptions) (SearchResult, error) {
+		result, err := p.sweep(o)
+		return SearchResult{SweepResult: result}, err
+	})
+	return worst.SweepResult, err
+}
+
+// sweep is Sweep under a single tie rule.
+func (p *Program) sweep(o SweepOptions) (SweepResult, error) {
 	if o.Step <= 0 {
 		o.Step = roundLarge
 	}
@@ -79,7 +88,7 @@ func (p *Program) prepareSweep(o *SweepOptions, m *meter) (*sweeps, SweepResult,
 	if o.Settings.ZeroFraction {
 		return nil, SweepResult{}, ErrUncapped
 	}
-	if run == nil || o.Settings != o.Recorded || o.Settings.Expandable {
+	if run == nil || o.Settings != o.Recorded.WithTies(o.Recorded.Ties.first()) || o.Settings.Expandable {
 		old := run
 		run = p.start(o.Settings, ReplayOptions{DeviceTotal: o.DeviceTotal, meter: m})
 		run.run(len(p.ops))
@@ -123,13 +132,20 @@ type sweeps struct {
 // all sweeps under the driver's layout, and under the others as far as it takes
 // to know whether they differ.
 func (b *sweeps) all() (SweepResult, error) {
-	first := b.sweeper(LayoutDriver)
+	// Where segments go by age, addresses do not matter. Pools only know address order,
+	// which is the order of age if addresses ascend.
+	byAge := b.o.Settings.Ties.first() != TiesByAddress && !b.o.Settings.Expandable
+	layout := LayoutDriver
+	if byAge {
+		layout = LayoutAscending
+	}
+	first := b.sweeper(layout)
 	if err := first.walk(); err != nil {
 		return SweepResult{}, err
 	}
 	b.steps += first.engine.steps()
 	result := first.result
-	if first.engine.tied() && !b.o.OneLayout {
+	if first.engine.tied() && !b.o.OneLayout && !byAge {
 		// the likeliest to differ come first (see Cost in the package comment)
 		for _, layout := range []Layout{LayoutDescending, LayoutReuse, LayoutAscending} {
 			other := b.sweeper(layout)

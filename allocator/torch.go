@@ -27,8 +27,9 @@ type newKey struct {
 func newKeys() map[string]newKey {
 	return map[string]newKey{
 		"expandable_segments":                  {1, true},
+		"max_non_split_rounding_mb":            {6, true},
 		"per_process_memory_fraction":          {10, true},
-		"large_segment_size_mb":                {10, true},
+		"large_segment_size_mb":                {11, true},
 		keyThrow:                               {12, true},
 		"pinned_free_catch_all":                {12, false},
 		"pinned_max_round_threshold_mb":        {13, false},
@@ -49,6 +50,9 @@ type Reading struct {
 	// Ignored is whether this torch does not read the variable that is set, so
 	// that Settings are the defaults.
 	Ignored bool
+	// Throws is throw_on_cudamalloc_oom. Under a cap it changes nothing. Without one,
+	// torch does not retry a request that exceeds the GPU's memory: set Settings.NoRetry.
+	Throws bool
 	// Notes tell people where the settings do not do what they seem to say, or
 	// depend on a version that is not known.
 	Notes []string
@@ -56,8 +60,7 @@ type Reading struct {
 
 // ReadEnv reads the allocator's variables of a job as a version of torch does; an
 // empty version is any. It fails as SettingsFromEnv does, and for a key that would
-// change the quota and that this torch refuses. Unlike SettingsFromEnv it sets
-// NoRetry: a job gets its quota in the same variable.
+// change the quota and that this torch refuses. It leaves Settings.Ties to the caller.
 func ReadEnv(env map[string]string, torch string) (Reading, error) {
 	conf, err := confOf(env)
 	if err != nil {
@@ -83,8 +86,8 @@ func ReadEnv(env map[string]string, torch string) (Reading, error) {
 	}
 	r.checkDivisions(conf, torch)
 	if p.throws {
-		r.Settings.NoRetry = true
-		r.note("with %s torch may refuse a request over the limit without emptying its cache first: only quotas that need no retry are safe (untried on a GPU)", keyThrow)
+		r.Throws = true
+		r.note("with %s and no cap, torch fails on a full GPU without emptying its cache first; under a cap it retries as usual", keyThrow)
 	}
 	return r, nil
 }

@@ -95,7 +95,7 @@ func borrow(rec *registry.Record, l ledger, at place) step {
 	}
 	r := Replay{Key: rec.Key, Cell: rec.Cell, Trace: at.source.trace, Program: at.source.program, Step: gridOf(rec.Cell)}
 	if d := at.source.donor; d != nil {
-		r.Recorded = d.record.Cell.AllocatorEnv()
+		r.Recorded, r.Torch = d.record.Cell.AllocatorEnv(), d.record.Recording().Stack.Torch
 	}
 	return step{replay: &r}
 }
@@ -146,7 +146,7 @@ func replayOf(rec *registry.Record, run *registry.Run, check proto.Digest) *Repl
 	return &Replay{
 		Key: rec.Key, Cell: rec.Cell, Trace: *run.Trace, Recorded: rec.Cell.AllocatorEnv(), Check: check,
 		Overhead: overhead, Step: gridOf(rec.Cell), Varies: varies(rec), Against: against,
-		Missed: missed(rec),
+		Missed: missed(rec), Torch: run.Stack.Torch,
 	}
 }
 

@@ -50,6 +50,7 @@ func learn(rec *registry.Record, m miss) *Replay {
 		return nil
 	}
 	r := &Replay{Key: rec.Key, Cell: rec.Cell, Trace: *run.Trace, Recorded: rec.Cell.AllocatorEnv(), Step: gridOf(rec.Cell), Varies: varies(rec), Lesson: next}
+	r.Torch = run.Stack.Torch
 	if recording := rec.Recording(); recording != nil {
 		r.Overhead, _ = overheadOf(recording.Meters)
 		r.Lesson.Own = recording.Trace != nil && recording.Trace.Digest == next.Trace

@@ -53,6 +53,8 @@ type Replay struct {
 	Trace    proto.TraceRef
 	Recorded map[string]string
 	Program  proto.Digest
+	// Torch is the version that made Trace.
+	Torch string
 	// Check is a program that says what the recording should hold; empty for
 	// none. Where it does not, the program is stale.
 	Check proto.Digest

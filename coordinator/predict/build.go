@@ -62,17 +62,20 @@ func (pr *Predictor) Build(ctx context.Context, b plan.Build) error {
 // program reads the recordings and adds what they determine to set.
 func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.SetProgram) (registry.SetProgram, error) {
 	var recordings []allocator.Recording
+	var rules []allocator.TieRules
 	held := 0
 	for _, in := range b.Inputs {
-		events, why, err := pr.recording(ctx, in.Trace.Digest)
+		rec, why, err := pr.readUncapped(ctx, in.Trace.Digest)
 		if err != nil {
 			return set, err
 		}
-		if held += len(events); held > mostHeld {
-			why = fmt.Sprintf("the recordings up to this one hold more than %d events together", mostHeld)
-		}
+		var ties allocator.TieRules
 		if why == "" {
-			why = unknownTo(ctx, events, in.Env)
+			if held += len(rec.Events); held > mostHeld {
+				why = fmt.Sprintf("the recordings up to this one hold more than %d events together", mostHeld)
+			} else {
+				ties, why = checkRecording(ctx, rec, in.Env)
+			}
 		}
 		if ctx.Err() != nil {
 			return set, ctx.Err()
@@ -81,7 +84,8 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 			set.Refused = fmt.Sprintf("length %d at batch %d: %s", in.SeqLen, in.Batch, why)
 			return set, nil
 		}
-		recordings = append(recordings, allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Chunk: b.ChunkSize, Events: events})
+		recordings = append(recordings, allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Chunk: b.ChunkSize, Events: rec.Events})
+		rules = append(rules, ties)
 	}
 	family, more, err := fitModel(ctx, b, recordings)
 	if ctx.Err() != nil {
@@ -91,7 +95,7 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 		set.Refused, set.NeedMore = err.Error(), more
 		return set, nil
 	}
-	text, err := json.Marshal(family)
+	text, err := json.Marshal(family.WithTies(allocator.SharedTieRules(rules)))
 	if err != nil {
 		return set, fmt.Errorf("encode the memory model: %w", err)
 	}
@@ -112,17 +116,18 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 // those of two of the largest traces.
 const mostHeld = 2 * trace.MaxEvents
 
-// unknownTo says what the model does not know of a recording; empty for
-// nothing. A program that is made from it would be predicted wrong.
-func unknownTo(ctx context.Context, events []allocator.Event, env map[string]string) string {
+// checkRecording returns the tie rules that a recording follows, or says why the model
+// cannot reproduce it. A program that is made from it would then be predicted wrong.
+func checkRecording(ctx context.Context, rec *trace.Recording, env map[string]string) (ties allocator.TieRules, why string) {
 	settings, err := allocator.SettingsFromEnv(env)
 	if err != nil {
-		return replay.Unmodelled(err)
+		return 0, replay.Unmodelled(err)
 	}
-	if err := recording.Check(events, settings, func() bool { return ctx.Err() != nil }); err != nil {
-		return err.Error()
+	settings, err = recording.Check(rec.Events, settings.WithTies(allocator.TieRulesOf(rec.Meta.Stack.Torch)), func() bool { return ctx.Err() != nil })
+	if err != nil {
+		return 0, err.Error()
 	}
-	return ""
+	return settings.Ties, ""
 }
 
 const (

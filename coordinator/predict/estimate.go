@@ -32,7 +32,7 @@ func fitModel(ctx context.Context, b plan.Build, recordings []allocator.Recordin
 // the scenario that needs most under the cell's settings.
 func programFor(ctx context.Context, f *allocator.Family, c proto.Cell) (*allocator.Program, error) {
 	settings, _ := allocator.SettingsFromEnv(c.AllocatorEnv()) // the sweep that follows reports unknown settings
-	return f.AtWorst(c.SeqLen, c.Batch, c.ChunkSize, allocator.SweepOptions{Settings: settings, Stop: func() bool { return ctx.Err() != nil }})
+	return f.AtWorst(c.SeqLen, c.Batch, c.ChunkSize, allocator.SweepOptions{Settings: settings.WithTies(f.TieRules()), Stop: func() bool { return ctx.Err() != nil }})
 }
 
 // findShortfall says how an estimate falls short of a cell's recording, or "" if it
@@ -40,7 +40,7 @@ func programFor(ctx context.Context, f *allocator.Family, c proto.Cell) (*alloca
 func findShortfall(ctx context.Context, f *allocator.Family, r plan.Replay, events []allocator.Event) string {
 	settings, _ := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
 	recorded, _ := allocator.SettingsFromEnv(r.Recorded)
-	o := allocator.SweepOptions{Settings: settings, Recorded: recorded, Stop: func() bool { return ctx.Err() != nil }}
+	o := allocator.SweepOptions{Settings: settings.WithTies(f.TieRules()), Recorded: recorded.WithTies(f.TieRules()), Stop: func() bool { return ctx.Err() != nil }}
 	program, err := programFor(ctx, f, r.Cell)
 	if err != nil {
 		return ""

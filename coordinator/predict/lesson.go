@@ -50,7 +50,7 @@ func (pr *Predictor) taught(ctx context.Context, r plan.Replay) (proto.Predictio
 	if err != nil || seen.why != "" {
 		return proto.Prediction{Lesson: lesson, Refused: seen.why, Varies: varies}, err
 	}
-	p, err := sweep(ctx, seen.program, allocator.Settings{}, r)
+	p, err := sweep(ctx, seen.program, question(allocator.Settings{}, r))
 	p.Lesson, p.Varies = lesson, varies
 	if err != nil || p.Refused != "" {
 		return p, err
@@ -106,6 +106,7 @@ func (pr *Predictor) shown(ctx context.Context, r plan.Replay, run allocator.Cap
 	if err != nil {
 		return showing{why: replay.Unmodelled(err)}, nil
 	}
+	set = set.WithTies(allocator.TieRulesOf(r.Torch))
 	if p, err := pr.adaptive(ctx, r, run, set); p != nil || err != nil {
 		return showing{program: p, kind: proto.LessonWorkspace}, err
 	}
@@ -193,7 +194,7 @@ func (pr *Predictor) reordered(ctx context.Context, r plan.Replay, recording *al
 	if err != nil {
 		return false, nil // the sweep says so
 	}
-	_, change, err := against(run, recording, set)
+	_, change, err := against(run, recording, set.WithTies(allocator.TieRulesOf(r.Torch)))
 	return err == nil && change.Reordered, nil
 }
 

@@ -108,19 +108,27 @@ func (pr *Predictor) predictByRecording(ctx context.Context, r plan.Replay, even
 			return proto.Prediction{}, err
 		}
 	}
-	p, err := sweep(ctx, program, recorded, r)
+	p, err := sweep(ctx, program, question(recorded, r))
 	p.Varies, p.BandsKnown = varies, p.BandsKnown && !varies
 	return p, err
 }
 
 // recording reads the trace of an uncapped run. why says for good why it is of no use.
 func (pr *Predictor) recording(ctx context.Context, digest proto.Digest) (events []allocator.Event, why string, err error) {
-	rec, why, err := pr.readTrace(ctx, digest)
+	rec, why, err := pr.readUncapped(ctx, digest)
 	if err != nil || why != "" {
 		return nil, why, err
 	}
-	events, err = recording.CorrectForFullCard(rec.Events, rec.Meta, func() bool { return ctx.Err() != nil })
-	return events, "", err
+	return rec.Events, "", nil
+}
+
+// readUncapped is recording with the trace's metadata.
+func (pr *Predictor) readUncapped(ctx context.Context, digest proto.Digest) (rec *trace.Recording, why string, err error) {
+	if rec, why, err = pr.readTrace(ctx, digest); err != nil || why != "" {
+		return nil, why, err
+	}
+	rec.Events, err = recording.CorrectForFullCard(rec.Events, rec.Meta, func() bool { return ctx.Err() != nil })
+	return rec, "", err
 }
 
 // readTrace returns a trace as it was recorded, or why it is unusable.
@@ -141,10 +149,6 @@ func (pr *Predictor) readTrace(ctx context.Context, digest proto.Digest) (rec *t
 // was asked before, for another driver's cell or by a person, is not swept again.
 func (pr *Predictor) predictByProgram(ctx context.Context, r plan.Replay) (proto.Prediction, error) {
 	of := replay.Source{Digest: r.Program, SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, ChunkSize: r.Cell.ChunkSize}
-	key, modelled := question(allocator.Settings{}, r).Key(of)
-	if p, known := pr.programs.Answers.Known(key); modelled && known {
-		return p, nil
-	}
 	family, err := pr.programs.Family(ctx, pr.Traces, r.Program)
 	switch {
 	case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, ErrUnreadable):
@@ -152,11 +156,17 @@ func (pr *Predictor) predictByProgram(ctx context.Context, r plan.Replay) (proto
 	case err != nil:
 		return proto.Prediction{}, fmt.Errorf("read memory model %s: %w", r.Program, err)
 	}
+	q := question(allocator.Settings{}, r)
+	q.Ties = family.TieRules()
+	key, modelled := q.Key(of)
+	if p, known := pr.programs.Answers.Known(key); modelled && known {
+		return p, nil
+	}
 	program, err := programFor(ctx, family, r.Cell)
 	if err != nil {
 		return proto.Prediction{Refused: err.Error()}, ctx.Err()
 	}
-	p, err := sweep(ctx, program, allocator.Settings{}, r)
+	p, err := sweep(ctx, program, q)
 	if err == nil && modelled {
 		pr.programs.Answers.Keep(key, p)
 	}
@@ -166,12 +176,12 @@ func (pr *Predictor) predictByProgram(ctx context.Context, r plan.Replay) (proto
 // question is what a replay asks of a program that was recorded under these
 // settings.
 func question(recorded allocator.Settings, r plan.Replay) replay.Question {
-	return replay.Question{Cell: r.Cell, Recorded: recorded, Overhead: r.Overhead, Step: r.Step}
+	return replay.Question{Cell: r.Cell, Recorded: recorded, Ties: allocator.TieRulesOf(r.Torch), Overhead: r.Overhead, Step: r.Step}
 }
 
 // sweep is replay.Predict for a question of the plan; it ends with ctx.
-func sweep(ctx context.Context, program *allocator.Program, recorded allocator.Settings, r plan.Replay) (proto.Prediction, error) {
-	p, err := replay.Predict(program, question(recorded, r), func() bool { return ctx.Err() != nil })
+func sweep(ctx context.Context, program *allocator.Program, q replay.Question) (proto.Prediction, error) {
+	p, err := replay.Predict(program, q, func() bool { return ctx.Err() != nil })
 	if err != nil {
 		return p, fmt.Errorf("sweep: %w", context.Cause(ctx))
 	}

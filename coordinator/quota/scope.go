@@ -32,6 +32,7 @@ type scope struct {
 	drivers *driverScopes
 	// model is the built-in memory model; nil where a fleet answers.
 	model *workloads.Model
+	job   jobStack
 }
 
 // index locks the index at the adviser's view; the caller unlocks it.
@@ -81,7 +82,9 @@ func (a *Adviser) withOrigin(q Question) Question {
 // scopeOf is what a question rests on. Every error is a *Refusal.
 func (a *Adviser) scopeOf(q Question) (scope, error) {
 	if q.namesSeveralDrivers() {
-		return a.scopeOfDrivers(q)
+		s, err := a.scopeOfDrivers(q)
+		s.job = jobStackOf(q)
+		return s, err
 	}
 	find := a.narrowed
 	if a.Carried && q.Origin == proto.OriginMeasured {
@@ -91,6 +94,7 @@ func (a *Adviser) scopeOf(q Question) (scope, error) {
 	if err != nil {
 		return s, err
 	}
+	s.job = jobStackOf(q)
 	_, err = s.reading()
 	return s, refuseSettings(err)
 }

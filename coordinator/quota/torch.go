@@ -33,9 +33,32 @@ func (s scope) torch() string {
 	return ""
 }
 
-// reading is what the scope's version of torch makes of the question's variables.
+// jobStack is what a question says about the allocator that the job will run with.
+type jobStack struct {
+	torch    string // empty if unknown
+	uncapped bool   // the limit is on the process or the GPU, not on the allocator
+}
+
+func jobStackOf(q Question) jobStack { return jobStack{torch: q.Torch, uncapped: q.limitsProcess()} }
+
+// reading is what the job's version of torch makes of the question's variables. If the
+// question names none, a fleet assumes that of its runs, and a built-in answer holds for any.
 func (s scope) reading() (allocator.Reading, error) {
-	return allocator.ReadEnv(proto.Cell{Env: s.subject.Env}.AllocatorEnv(), s.torch())
+	env := proto.Cell{Env: s.subject.Env}.AllocatorEnv()
+	torch, anyTorch := cmp.Or(s.job.torch, s.torch()), s.job.torch == "" && s.model != nil
+	r, err := allocator.ReadEnv(env, torch)
+	switch {
+	case r.Ignored && !BeforeTorch210(s.torch()): // the printed lines use the name that the job's torch reads
+		r, err = allocator.ReadEnv(map[string]string{allocator.EnvConf: env[allocator.EnvConfNew]}, torch)
+	case err != nil && anyTorch:
+		r, err = allocator.ReadEnv(env, "")
+	}
+	if anyTorch {
+		torch = ""
+	}
+	r.Settings = r.Settings.WithTies(allocator.TieRulesOf(torch))
+	r.Settings.NoRetry = r.Throws && s.job.uncapped
+	return r, err
 }
 
 // refuseSettings is the refusal of settings with which torch does not start. Those that

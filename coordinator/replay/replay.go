@@ -21,6 +21,9 @@ type Question struct {
 	// Recorded are the settings that the program was recorded under; those of a
 	// program that was made from several recordings are the default.
 	Recorded allocator.Settings
+	// Ties are the tie rules that the cell's torch is expected to follow. A recording
+	// that shows other rules overrides them. They do not apply to Settings.
+	Ties allocator.TieRules
 	// Overhead is what a device or process quota pays beside the allocator, Step
 	// the grid of quotas.
 	Overhead, Step proto.Bytes
@@ -39,7 +42,8 @@ func (q Question) settings() (allocator.Settings, error) {
 	if q.Settings != nil {
 		return *q.Settings, nil
 	}
-	return allocator.SettingsFromEnv(q.Cell.AllocatorEnv())
+	settings, err := allocator.SettingsFromEnv(q.Cell.AllocatorEnv())
+	return settings.WithTies(q.Ties), err
 }
 
 // Boundary is what a sweep over quotas comes to.
@@ -62,7 +66,16 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	if err != nil {
 		return proto.Prediction{Refused: Unmodelled(err)}, nil
 	}
-	o := allocator.SweepOptions{Settings: settings, Recorded: q.Recorded, Step: int64(q.Step), OneLayout: q.EdgesOnly, Floor: int64(q.Floor), Ceiling: int64(q.Ceiling), Stop: stop}
+	recorded, _, err := program.MatchTieRules(q.Recorded.WithTies(settings.Ties), stop)
+	switch {
+	case stop():
+		return proto.Prediction{}, allocator.ErrStopped
+	case err != nil:
+		return proto.Prediction{Refused: err.Error()}, nil
+	case q.Settings == nil:
+		settings.Ties = recorded.Ties
+	}
+	o := allocator.SweepOptions{Settings: settings, Recorded: recorded, Step: int64(q.Step), OneLayout: q.EdgesOnly, Floor: int64(q.Floor), Ceiling: int64(q.Ceiling), Stop: stop}
 	if q.Cell.QuotaKind != proto.QuotaAllocator {
 		o.Kind, o.Overhead = allocator.SweepDevice, int64(q.Overhead)
 	}

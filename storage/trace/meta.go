@@ -45,13 +45,23 @@ func (m Meta) OutsideAllocator() (proto.Bytes, bool) {
 	return m.ProcessPeak - m.PeakReserved, true
 }
 
+// AllocatorConf is the value of PYTORCH_CUDA_ALLOC_CONF that the run was recorded under.
+// Old versions of torch do not report it; the cell's environment then says it.
+func (m Meta) AllocatorConf() string {
+	if conf, reported := m.Settings[allocator.EnvConf]; reported {
+		return conf
+	}
+	return m.Cell.Env[allocator.EnvConf]
+}
+
 // AllocatorSettings are the settings that the run was recorded under, as its
-// version of torch read them.
+// version of torch read them, with that version's tie rules.
 func (m Meta) AllocatorSettings() (allocator.Settings, error) {
-	conf := m.Settings[allocator.EnvConf]
+	conf, ties := m.AllocatorConf(), allocator.TieRulesOf(m.Stack.Torch)
 	read, err := allocator.ReadEnv(map[string]string{allocator.EnvConf: conf}, m.Stack.Torch)
 	if err != nil { // the run did start, whatever its version says: a nightly build, for example
-		return allocator.ParseSettings(conf)
+		settings, err := allocator.ParseSettings(conf)
+		return settings.WithTies(ties), err
 	}
 	// Versions disagree on ">". A snapshot names no version, but has the table that torch made.
 	var byMiB map[int64]int64
@@ -62,5 +72,5 @@ func (m Meta) AllocatorSettings() (allocator.Settings, error) {
 			}
 		}
 	}
-	return read.Settings, nil
+	return read.Settings.WithTies(ties), nil
 }

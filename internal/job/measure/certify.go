@@ -71,6 +71,8 @@ func (m *Measurement) verifyBoundary(ctx context.Context) error {
 	}
 	for retried := false; ; retried = true {
 		switch result := &m.Needs[0].Result; {
+		case m.Needs[0].Run.Unexplained() && result.Bounds.AtMost != nil:
+			return m.bisectBoundary(ctx)
 		case !result.Exact():
 			c.Why = "the recording does not show the exact boundary"
 			return nil

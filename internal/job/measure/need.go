@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/agent/recorder"
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/atomicfile"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
@@ -59,9 +60,17 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	if countDevices(of.reports) > 1 {
 		n.Trace = fmt.Sprintf("%s-%d.parquet", strings.TrimSuffix(n.Trace, ".parquet"), len(m.unsaved)+1)
 	}
-	rec, err := trace.Open(filepath.Join(of.folder, r.Snapshot), d.Index)
-	if err != nil {
-		return err
+	rec, unreadable := trace.Open(filepath.Join(of.folder, r.Snapshot), d.Index)
+	newerTorch := allocator.IsNewerTorch(r.Torch)
+	if unreadable != nil {
+		if !newerTorch {
+			return unreadable
+		}
+		rec, n.Trace = &trace.Recording{Meta: trace.Meta{Settings: map[string]string{}}}, ""
+		maps.Copy(rec.Meta.Settings, r.Settings)
+	}
+	if len(r.Settings) == 0 { // old versions of torch do not report their settings
+		rec.Meta.Settings[allocator.EnvConf] = r.Env[allocator.EnvConf]
 	}
 	rec.Missing.Convolutions = r.Convolutions
 	meta, name := &rec.Meta, m.job.Name()
@@ -80,9 +89,15 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	recording.SetHints(meta, hints)
 	n.activity, n.Profile = r.Activity, memprofile.Top(rec)
 	n.Lines = n.Profile.Largest(3)
-	m.unsaved = append(m.unsaved, file{n.Trace, rec}) // kept even if it cannot be analysed
 	stop := func() bool { return ctx.Err() != nil }
-	if n.Run, err = recording.New(rec, stop); err != nil {
+	err := unreadable
+	if err == nil {
+		m.unsaved = append(m.unsaved, file{n.Trace, rec}) // kept even if it cannot be analysed
+		n.Run, err = recording.New(rec, stop)
+	}
+	if newerTorch && (unreadable != nil || recording.IsUnusable(err)) {
+		n.Run = recording.FromPeaks(rec, err)
+	} else if err != nil {
 		return err
 	}
 	// The measurement has its Outcome; the file must tell later readers by itself.

@@ -47,10 +47,12 @@ func Build(inputs []Input, stop func() bool) (*Model, error) {
 
 func fitFamily(inputs []Input, stop func() bool) (*allocator.Family, []allocator.Holdout, error) {
 	var recordings []allocator.Recording
+	var ties []allocator.TieRules
 	for _, in := range inputs {
 		recordings = append(recordings, allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Chunk: in.Chunk, Events: in.Run.Events()})
+		ties = append(ties, in.Run.AllocatorSettings().Ties)
 	}
-	return allocator.FitFamily(recordings, stop)
+	return allocator.FitFamilyWithTies(recordings, allocator.SharedTieRules(ties), stop)
 }
 
 func groupInputs(inputs []Input, same func(a, b Input) bool) (groups [][]Input) {

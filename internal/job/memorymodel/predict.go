@@ -89,7 +89,8 @@ func (m *Model) replay(q Question, p *Prediction, stop func() bool) error {
 	if err != nil {
 		return err
 	}
-	run, err := recording.FromProgram(program, trace.Meta{Stack: m.Stack, DeviceTotal: m.Total}, m.Outside).With(q.Kind, q.Env)
+	run, err := recording.FromProgram(program, trace.Meta{Stack: m.Stack, DeviceTotal: m.Total}, m.Outside).
+		WithTies(m.Family.TieRules()).With(q.Kind, q.Env)
 	if err != nil {
 		return err
 	}

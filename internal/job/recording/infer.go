@@ -29,7 +29,7 @@ func (r *Run) inferSettings(stop func() bool) error {
 		if err != nil {
 			return err
 		}
-		report, err := r.program.SelfCheckUntil(set, stop)
+		set, report, err := r.program.MatchTieRules(set.WithTies(r.recorded.Ties), stop)
 		if err != nil {
 			return err
 		}

@@ -31,7 +31,11 @@ func (r *Run) With(kind proto.QuotaKind, env []string) (*Run, error) {
 		if err != nil {
 			return nil, err
 		}
-		out.wanted, out.notes = read.Settings, read.Notes
+		out.wanted, out.notes = read.Settings.WithTies(r.recorded.Ties), read.Notes
+		out.wanted.NoRetry = read.Throws && kind != proto.QuotaAllocator
+	} else if kind != proto.QuotaAllocator {
+		read, _ := allocator.ReadEnv(map[string]string{allocator.EnvConf: r.Conf()}, "") // New has checked it
+		out.wanted.NoRetry = read.Throws
 	}
 	return &out, nil
 }
@@ -45,7 +49,7 @@ func (r *Run) WithConf(conf string) (*Run, error) {
 }
 
 // Conf returns the value of PYTORCH_CUDA_ALLOC_CONF that the run was recorded under.
-func (r *Run) Conf() string { return r.Meta.Settings[allocator.EnvConf] }
+func (r *Run) Conf() string { return r.Meta.AllocatorConf() }
 
 // AllocatorSettings returns the settings that the run is replayed under.
 func (r *Run) AllocatorSettings() allocator.Settings { return r.wanted }

@@ -67,9 +67,9 @@ func (r *Run) Analyze(stop func() bool) (Result, error) {
 		if res.Bounds.Passes, err = r.findPassing(stop); err != nil {
 			return res, err
 		}
-	case res.Exact() && r.wanted == r.recorded && r.recorded != (allocator.Settings{}):
+	case res.Exact() && r.wanted == r.recorded && r.recorded != (allocator.Settings{Ties: r.recorded.Ties}):
 		plain := *r
-		plain.wanted = allocator.Settings{}
+		plain.wanted = allocator.Settings{Ties: r.recorded.Ties}
 		if b, _, err := plain.Sweep(stop); err == nil {
 			res.ByDefault = b.Boundary.Boundary
 		}
@@ -126,13 +126,17 @@ func (r *Run) boundsFromSums() *Bounds {
 	g := &r.gaps
 	b := &Bounds{AtLeast: roundUp(g.use.Held) + r.overhead, RecordNext: g.nextStep(), Refused: g.refused, Failed: g.failed}
 	if g.refused == nil && !g.failed && !g.idle && r.wanted == r.recorded {
-		b.AtMost = new(roundUp(g.use.Reserved) + r.overhead)
+		b.AtMost = new(r.safePeak() + r.overhead)
 	}
 	switch {
 	case g.failed:
 		b.Reason = failedReason
 	case g.idle:
 		b.Reason = g.describeStart()
+	case r.Unexplained() && g.refused != nil:
+		b.Reason = g.refused.reason()
+	case r.Unexplained():
+		b.Reason, b.RecordNext = g.unexplained, certifyAdvice
 	case g.mismatches == 0:
 		b.Reason = g.describeStart() + "; the recorded part needs no more than that, so the minimum is unknown"
 	case g.Before > 0:

@@ -142,10 +142,15 @@ func New(rec *trace.Recording, stop func() bool) (*Run, error) {
 
 // compile checks the events, and takes out what only the recorded limit caused.
 func (r *Run) compile(stop func() bool) error {
-	program, report, err := selfCheck(r.events, r.recorded, stop)
+	program, err := allocator.Compile(r.events)
+	if err != nil {
+		return &UnusableError{err}
+	}
+	matched, report, err := program.MatchTieRules(r.recorded, stop)
 	if err != nil {
 		return err
 	}
+	r.recorded, r.wanted = matched, matched
 	g := &r.gaps
 	if r.program, g.mismatches = program, report.Mismatches; g.mismatches > 0 {
 		if err := r.inferSettings(stop); err != nil {
@@ -158,13 +163,19 @@ func (r *Run) compile(stop func() bool) error {
 	releases := findReleases(r.events, r.recorded)
 	// A partial release is replayed as a whole one, so only what precedes it can be checked.
 	forced := slices.IndexFunc(releases, func(rel release) bool { return rel.demand > 0 })
+	if g.mismatches > 0 && forced >= 0 && releasesPartly(r.recorded) {
+		if matched, err := Check(r.events[:releases[forced].from], r.recorded, stop); err == nil {
+			r.recorded, r.wanted = matched, matched
+			return r.removeRetries(releases, stop)
+		}
+	}
 	switch {
-	case g.mismatches == 0, forced >= 0 && releasesPartly(r.recorded) && Check(r.events[:releases[forced].from], r.recorded, stop) == nil:
+	case g.mismatches == 0:
 		return r.removeRetries(releases, stop)
-	case g.pools || g.lostPools || g.Before > 0:
+	case g.Before > 0, (g.pools || g.lostPools) && !allocator.IsNewerTorch(r.Meta.Stack.Torch):
 		return nil
 	}
-	return mismatchError(report)
+	return r.acceptUnexplained(report)
 }
 
 // FromProgram wraps what a memory model predicts. outside is the process's memory
@@ -177,6 +188,14 @@ func FromProgram(p *allocator.Program, meta trace.Meta, outside proto.Bytes) *Ru
 	return r
 }
 
+// WithTies returns the run under other tie rules. Call it before With.
+func (r *Run) WithTies(rules allocator.TieRules) *Run {
+	out := *r
+	out.recorded = r.recorded.WithTies(rules)
+	out.wanted = out.recorded
+	return &out
+}
+
 // Events returns the events that are replayed. Callers must not change them.
 func (r *Run) Events() []allocator.Event { return r.events }
 
@@ -185,13 +204,18 @@ func Compile(events []allocator.Event) (*allocator.Program, error) {
 	return allocator.Compile(events)
 }
 
-// Check fails unless the model reproduces every address of a recording.
-func Check(events []allocator.Event, recorded allocator.Settings, stop func() bool) error {
-	_, report, err := selfCheck(events, recorded, stop)
-	if err == nil && report.Mismatches > 0 {
-		return mismatchError(report)
+// Check fails unless the model reproduces every address of a recording. It returns the
+// settings with the tie rules under which it does.
+func Check(events []allocator.Event, recorded allocator.Settings, stop func() bool) (allocator.Settings, error) {
+	program, err := allocator.Compile(events)
+	if err != nil {
+		return recorded, &UnusableError{err}
 	}
-	return err
+	matched, report, err := program.MatchTieRules(recorded, stop)
+	if err == nil && report.Mismatches > 0 {
+		err = mismatchError(report)
+	}
+	return matched, err
 }
 
 func selfCheck(events []allocator.Event, recorded allocator.Settings, stop func() bool) (*allocator.Program, allocator.SelfCheckReport, error) {

@@ -134,12 +134,13 @@ func (p predictor) findPossible(limit proto.Bytes, safe int) (int, error) {
 // value under the cap, and that value. A setting must gain more than 1 % over
 // the current one and those before it in recording.Settings.
 func (p predictor) findBestSetting(limit proto.Bytes, largest int) (predictor, int, error) {
-	best := p
+	best, ties := p, p.settings.Ties
 	for _, p.conf = range recording.Settings() {
 		var err error
 		if p.settings, err = allocator.ParseSettings(p.conf); err != nil || p.settings.Expandable && p.settings.MaxSplit > 0 {
 			continue // that pair fills any card
 		}
+		p.settings.Ties = ties
 		if ok, err := p.allFit(largest+largest/100+1, limit, everyScenario); !ok && err == nil {
 			continue
 		}
