@@ -21,7 +21,7 @@ import (
 
 func (a *app) devCommand() *cobra.Command {
 	var cfg devfleet.Config
-	var agent, submit, python, pythonPath string
+	var agent, submit, python, pythonPath, model string
 	var set, commands []string
 	var stay bool
 	c := &cobra.Command{Use: "dev", Short: "Run a whole fleet on this machine", Args: cobra.NoArgs,
@@ -31,14 +31,25 @@ that port is taken.
 
 Simulated agents (the default) replay recordings of ESMFold and need no GPU; their
 results are marked simulated. With --submit the fleet exits when the sweep finishes.
-Add --stay to keep it and its web page running.`,
+Add --stay to keep it and its web page running.
+
+Virtual agents (--agent virtual --gpu NAME) need no GPU either. They run the real jobs
+under real caps, with a C compiler and a CUDA build of torch, but compute nothing. Their
+results are marked simulated and have no timings; what a --command saves is rubbish.`,
 		Example: "  fleetctl matrix example | fleetctl dev --submit -\n  fleetctl matrix example esmfold-gpu | fleetctl dev --agent gpu --submit - --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg.Agent = devfleet.AgentKind(agent)
 			if _, err := node.ParseCommands(commands); err != nil {
 				return err
 			}
-			if cfg.Agent == devfleet.AgentGPU {
+			card, err := node.FindVirtualCard(model, "--agent virtual", cfg.Agent == devfleet.AgentVirtual)
+			if err != nil {
+				return err
+			}
+			if card.Name != "" {
+				cfg.AgentArgs = []string{"--gpu", card.Name}
+			}
+			if cfg.Agent != devfleet.AgentSim {
 				for _, command := range commands {
 					cfg.AgentArgs = append(cfg.AgentArgs, "--command", command)
 				}
@@ -53,7 +64,6 @@ Add --stay to keep it and its web page running.`,
 			}
 			var source []byte
 			if submit != "" {
-				var err error
 				if source, err = a.readMatrix(submit); err != nil {
 					return err
 				}
@@ -67,14 +77,15 @@ Add --stay to keep it and its web page running.`,
 	f.StringVar(&submit, "submit", "", "matrix file to run; the fleet exits when the sweep finishes")
 	f.BoolVar(&stay, "stay", false, "with --submit: keep the fleet and its web page running until Ctrl-C")
 	f.StringArrayVar(&set, "set", nil, "override a key of the matrix, like axes.seq_len=128,256; may be repeated")
-	f.StringVar(&agent, "agent", "sim", "sim: simulated GPUs with two driver versions; gpu: this machine's GPU")
+	f.StringVar(&agent, "agent", "sim", "sim: simulated GPUs with two driver versions; gpu: this machine's GPU; virtual: real jobs on a virtual --gpu")
+	f.StringVar(&model, "gpu", "", node.VirtualGPUUsage)
 	f.IntVar(&cfg.Agents, "agents", 0, "number of agents (default 2 simulated, or 1 on the first GPU; more GPU agents take one card each)")
 	f.IntVar(&cfg.Coordinators, "coordinators", 1, "number of coordinators: 1 or 3")
 	f.BoolVar(&cfg.Secure, "secure", false, "require API tokens, and use TLS everywhere")
 	f.StringVar(&cfg.DataDir, "data-dir", "", "keep all data here (default: temporary, removed at the end)")
-	f.StringVar(&python, "python", "python3", "interpreter with torch and transformers, for --agent gpu")
+	f.StringVar(&python, "python", "python3", "interpreter with torch and transformers, for --agent gpu or virtual")
 	f.StringArrayVar(&commands, "command", nil, node.CommandUsage)
-	f.StringVar(&pythonPath, "python-path", "", "folder with your own workload's module, for --agent gpu")
+	f.StringVar(&pythonPath, "python-path", "", "folder with your own workload's module, for --agent gpu or virtual")
 	return c
 }
 

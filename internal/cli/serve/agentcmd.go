@@ -12,6 +12,8 @@ import (
 
 func (a *app) agentCommand() *cobra.Command {
 	f := node.AgentOptions{Ready: a.ready}
+	var virtual bool
+	var model string
 	c := &cobra.Command{Use: "agent", Short: "Run an agent for one GPU", Args: cobra.NoArgs,
 		Long: `Run an agent. It uses one GPU (--card) and takes the tasks for that GPU model and
 driver. It needs a Python with torch, and with transformers for ESMFold.
@@ -21,9 +23,17 @@ file's folder; those given with --command run in the current folder. In both, "p
 means --python. Commands inherit few environment variables: to set more, start the
 command with env NAME=VALUE.
 
+With --virtual --gpu NAME it needs no GPU, but a C compiler and a CUDA build of torch.
+Jobs allocate as on that card and compute nothing. Results are marked simulated and have
+no timings. It runs only the commands of --command; what they save is rubbish.
+
 On SIGTERM or Ctrl-C the agent takes no more work and waits up to --drain-time for the
 current run. Then it stops the run, requeues the task and exits with 0.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			var err error
+			if f.Virtual, err = node.FindVirtualCard(model, "--virtual", virtual); err != nil {
+				return err
+			}
 			fleet, err := config.Read(f.Config)
 			if err != nil {
 				return exitcode.WrongInput(err)
@@ -45,6 +55,8 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 	fl.StringVar(&f.PythonPath, "python-path", "", "folder with your own workload's module")
 	fl.StringArrayVar(&f.Commands, "command", nil, node.CommandUsage)
 	fl.StringVar(&f.Card, "card", "", "which GPU: an index, or a UUID like GPU-... (default: the first)")
+	fl.BoolVar(&virtual, "virtual", false, "run the real jobs on a virtual GPU; all results are marked simulated")
+	fl.StringVar(&model, "gpu", "", node.VirtualGPUUsage)
 	fl.BoolVar(&f.Sim, "sim", false, "simulate the GPU; all results are marked simulated")
 	fl.StringVar(&f.SimDriver, "sim-driver", "", "driver to simulate, from the configuration's simulated list (default: the first)")
 	fl.IntVar(&f.SimCard, "sim-card", 0, "index of the simulated GPU")
@@ -55,5 +67,7 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 	fl.MarkHidden("child")
 	fl.MarkHidden("sim-arg")
 	c.MarkFlagRequired("config")
+	c.MarkFlagsMutuallyExclusive("virtual", "sim")
+	c.MarkFlagsMutuallyExclusive("virtual", "card")
 	return c
 }

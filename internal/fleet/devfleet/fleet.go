@@ -22,6 +22,8 @@ const (
 	AgentSim AgentKind = "sim"
 	// AgentGPU is this machine's GPUs, one agent a card.
 	AgentGPU AgentKind = "gpu"
+	// AgentVirtual is the real runner on a virtual GPU, which AgentArgs name with --gpu.
+	AgentVirtual AgentKind = "virtual"
 )
 
 // The drivers of simulated agents, and what the synthetic one adds to the
@@ -38,7 +40,7 @@ type Config struct {
 	Binary string
 	// DataDir keeps everything; empty is a temporary folder that is removed.
 	DataDir string
-	// Agent is sim or gpu, Agents how many; 0 is two simulated agents (one a
+	// Agent is their kind, Agents how many; 0 is two simulated agents (one a
 	// driver) or one GPU agent, on the first card. More GPU agents take the
 	// machine's cards in turn, and one that finds no card ends the fleet.
 	Agent  AgentKind
@@ -70,8 +72,8 @@ type Config struct {
 // Validate returns every problem at once.
 func (c Config) Validate() error {
 	var errs []error
-	if c.Agent != AgentSim && c.Agent != AgentGPU {
-		errs = append(errs, fmt.Errorf("--agent must be sim or gpu, not %q", c.Agent))
+	if c.Agent != AgentSim && c.Agent != AgentGPU && c.Agent != AgentVirtual {
+		errs = append(errs, fmt.Errorf("--agent must be sim, gpu or virtual, not %q", c.Agent))
 	}
 	if c.Agents < 0 || c.Agents > 64 {
 		errs = append(errs, fmt.Errorf("%d agents: 1 to 64 can be started on one machine", c.Agents))
@@ -105,7 +107,7 @@ func New(cfg Config) (*Fleet, error) {
 		f.cfg.Coordinators = 1
 	}
 	if f.cfg.Agents == 0 {
-		f.cfg.Agents = map[AgentKind]int{AgentSim: 2, AgentGPU: 1}[cfg.Agent]
+		f.cfg.Agents = map[AgentKind]int{AgentSim: 2, AgentGPU: 1, AgentVirtual: 1}[cfg.Agent]
 	}
 	var err error
 	if f.dir == "" {
@@ -288,6 +290,9 @@ func (f *Fleet) agentSpec(i int) spec {
 	}
 	if f.cfg.Agent == AgentGPU && f.cfg.Agents > 1 {
 		args = append(args, "--card", fmt.Sprint(i))
+	}
+	if f.cfg.Agent == AgentVirtual {
+		args = append(args, "--virtual")
 	}
 	args = append(args, f.cfg.AgentArgs...)
 	env := append(f.cfg.AgentEnv[:len(f.cfg.AgentEnv):len(f.cfg.AgentEnv)], f.keys...)

@@ -73,7 +73,7 @@ func TestBadSurroundings(t *testing.T) {
 		"no coordinator":          {args: []string{"matrix", "list", "--server", "http://127.0.0.1:1"}, code: 1, advice: "is it running?"},
 		"server is no URL":        {args: []string{"matrix", "list", "--server", "somewhere"}, code: 2, advice: "is not a URL like"},
 		"dev without them":        {args: []string{"dev", "--agent", "gpu", "--python", inFile}, code: 1, advice: missing},
-		"dev with another agent":  {args: []string{"dev", "--agent", "tpu"}, code: 2, advice: "--agent must be sim or gpu"},
+		"dev with another agent":  {args: []string{"dev", "--agent", "tpu"}, code: 2, advice: "--agent must be sim, gpu or virtual"},
 		"dev: no folder":          {args: []string{"dev", "--data-dir", inFile}, code: 1, advice: "--data-dir"},
 		"dev: no matrix file":     {args: []string{"dev", "--submit", inFile}, code: 2, advice: "name one that can be read"},
 		"submit: no matrix file":  {args: []string{"matrix", "submit", inFile}, code: 2, advice: "name one that can be read"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 )
 
@@ -37,10 +39,12 @@ type AgentOptions struct {
 // AgentTimes say when an agent ends.
 type AgentTimes struct{ Drain, Idle time.Duration }
 
-// GPUOptions are those of an agent on a real card.
+// GPUOptions are those of an agent on a real or a virtual card.
 type GPUOptions struct {
 	Python, PythonPath, Card string
 	Commands                 []string
+	// Virtual is the model of a virtual card; zero for a real one.
+	Virtual virtualgpu.Card
 }
 
 // RunAgent runs prober, service and metrics until ctx ends.
@@ -51,17 +55,16 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 		if err != nil {
 			return fmt.Errorf("find a work folder: %w; name one with --work-dir", err)
 		}
-		f.WorkDir = filepath.Join(cache, "oomfleet", "agent-"+strings.ReplaceAll(f.Card, "/", "-"))
+		f.WorkDir = filepath.Join(cache, "oomfleet", "agent-"+strings.NewReplacer("/", "-", " ", "-").Replace(f.Virtual.Name+f.Card))
 	}
 	if err := os.MkdirAll(f.WorkDir, 0o700); err != nil {
 		return fmt.Errorf("create the agent's work folder: %w: choose a writable one with --work-dir", err)
 	}
-	cfg, closeCard, err := proberConfig(fleet, f)
+	cfg, closeCard, err := proberConfig(ctx, fleet, f, log)
 	if err != nil {
 		return err
 	}
 	defer closeCard()
-	cfg.Log = log
 	prober, err := child.New(cfg)
 	if err != nil {
 		return err
@@ -113,7 +116,7 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 		func(ctx context.Context) error {
 			select {
 			case <-service.Ready():
-				a.LogStart("agent", "simulated", f.Sim, "metrics", listener.Addr().String(), "work_dir", f.WorkDir)
+				a.LogStart("agent", "simulated", f.Sim || cfg.Virtual, "metrics", listener.Addr().String(), "work_dir", f.WorkDir)
 				if f.Child {
 					f.Ready(listener.Addr().String())
 				}
@@ -126,13 +129,17 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 }
 
 // proberConfig says which runner to start: this binary's simulated GPU, or
-// Python on a real card.
-func proberConfig(fleet *config.Fleet, f AgentOptions) (child.Config, func(), error) {
+// Python on a real or a virtual card.
+func proberConfig(ctx context.Context, fleet *config.Fleet, f AgentOptions, log *slog.Logger) (child.Config, func(), error) {
 	self, err := os.Executable()
 	if err != nil {
 		return child.Config{}, nil, fmt.Errorf("find the fleetctl executable: %w", err)
 	}
-	cfg := child.Config{Guard: []string{self, "internal", "guard"}, Environ: os.Environ()}
+	cfg := child.Config{Guard: []string{self, "internal", "guard"}, Environ: os.Environ(), Log: log}
+	if f.Virtual.Name != "" {
+		remove, err := useVirtualGPU(ctx, &cfg, f)
+		return cfg, remove, err
+	}
 	if f.Sim {
 		driver, err := fleet.SimulatedDriver(f.SimDriver)
 		if err != nil {
