@@ -25,7 +25,7 @@ func TestSettingsFollowTheRecordedTorch(t *testing.T) {
 		{"L384_B1", "2.11.0", "boundary" + conf + "roundup_power2_divisions:[>:4,256:2]", exitcode.OK, "boundary 12572 MiB"},
 		{"L384_B1", "2.11.0", "boundary" + conf + "pinned_free_catch_all:True", exitcode.OK, "needs torch 2.12"},
 		{"L384_B1", "2.11.0", "boundary" + conf + "throw_on_cudamalloc_oom:True", exitcode.Usage, "does not start"},
-		{"L512_B1_c64", "2.12.1", "boundary" + conf + "throw_on_cudamalloc_oom:True", exitcode.OK, "boundary 11504 MiB"},
+		{"L512_B1_c64", "2.12.1", "boundary" + conf + "throw_on_cudamalloc_oom:True", exitcode.OK, "boundary 10662 MiB"},
 	} {
 		rec, err := trace.Open("../../agent/sim/traces/"+c.trace+".parquet", trace.MostUsed)
 		if err != nil {

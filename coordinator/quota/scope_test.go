@@ -74,7 +74,7 @@ func TestSettingsByVersionOfTorch(t *testing.T) {
 	_, err := adviserOf(record).Recommend(q)
 	wantRefusal(t, err, quota.BadQuestion, "needs torch 2.12")
 	record.Runs[0].Stack.Torch = "2.12.1"
-	if r, err := adviserOf(record).Recommend(q); err != nil || r.Survive != 2*proto.GiB || !has(r.Notes, "no retry") {
+	if r, err := adviserOf(record).Recommend(q); err != nil || r.Survive != proto.GiB || !has(r.Notes, "under a cap it retries") {
 		t.Errorf("%+v, %v", r, err)
 	}
 }

@@ -52,6 +52,7 @@ var exceptions = []exception{
 	{ruleFields, "agent/runner Meters", "it mirrors proto.Meters"},
 	{ruleFields, "proto Result", "a document: identity, evidence and judgement of one run"},
 	{ruleFields, "storage/registry Run", "a document: what the registry keeps of a result"},
+	{ruleFields, "coordinator/plan Replay", "an order to the predictor; its released fields cannot be regrouped"},
 	{ruleFields, "storage/raftnode Config", "two fields are deprecated, and stay for the first release's callers"},
 	{ruleImport, "agent/gpu/gpu_test.go unsafe", "it holds the layout of the NVML structs to the C ones"},
 	{ruleImport, "storage/trace/s3x/s3x_test.go log", "net/http takes no other logger for its server's errors"},

@@ -12,18 +12,23 @@ import (
 // gaps lists what a recording lacks.
 type gaps struct {
 	trace.Missing
-	use         trace.Use
-	refused     *Refusal // the first out-of-memory error; replay ends there
-	failed      bool     // the job ended with another error
-	mismatches  int      // of the self-check; with any, only the sums in use are trusted
-	unexplained string   // why there are mismatches, if the allocator's rules are the cause
-	pools       bool     // the run has private pools
-	lostPools   bool     // it may have had some that the file does not name
-	idle        bool     // the history has no allocation or free
-	capped      bool     // its settings have a per_process_memory_fraction
-	ooms        int
-	peak        int64 // of reserved bytes, as recorded
-	notes       []string
+	use     trace.Use
+	refused *Refusal // the first out-of-memory error; replay ends there
+	failed  bool     // the job ended with another error
+	checkResult
+	pools     bool // the run has private pools
+	lostPools bool // it may have had some that the file does not name
+	idle      bool // the history has no allocation or free
+	capped    bool // its settings have a per_process_memory_fraction
+	ooms      int
+	peak      int64 // of reserved bytes, as recorded
+	notes     []string
+}
+
+// checkResult is the outcome of the self-check.
+type checkResult struct {
+	mismatches  int    // with any, only the sums in use are trusted
+	unexplained string // why there are mismatches, if the allocator's rules are the cause
 }
 
 const failedReason = "the recorded job failed, so the rest of it may need more"
