@@ -54,7 +54,7 @@ func Cards() []Card {
 		major, minor := capability/10, capability%10
 		return Card{name, major, minor, processors, l2MiB * proto.MiB, known.Usable, measuredContext, limitsOf(major, minor)}
 	}
-	// The total is from deviceQuery in NVIDIA/nccl#1637, the context from docs/gpu-setup.md
+	// The total is from deviceQuery in NVIDIA/nccl#1637, the context from gpu-setup.md
 	// of danielLuo2/bioharbor.
 	rtx5090 := card("NVIDIA GeForce RTX 5090", 120, 170, 96)
 	rtx5090.Total, rtx5090.Context = 33680457728, 614*proto.MiB

@@ -130,7 +130,11 @@ func (g *GPU) Processes(device int) map[int]proto.Bytes {
 	entries, _ := os.ReadDir(folder) // without the folder, nothing runs on the card
 	for _, entry := range entries {
 		var card, pid int
-		if _, err := fmt.Sscanf(entry.Name(), "%d-%d", &card, &pid); err != nil || card != device || syscall.Kill(pid, 0) != nil {
+		if _, err := fmt.Sscanf(entry.Name(), "%d-%d", &card, &pid); err != nil || card != device {
+			continue
+		}
+		if syscall.Kill(pid, 0) != nil {
+			os.Remove(filepath.Join(folder, entry.Name())) //nolint:errcheck // the C library removes such files too
 			continue
 		}
 		if data, err := os.ReadFile(filepath.Join(folder, entry.Name())); err == nil && len(data) == 8 {

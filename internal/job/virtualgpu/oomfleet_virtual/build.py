@@ -45,7 +45,7 @@ DOES_NOTHING = re.compile(r"""
     | cublas(Set\w+|Destroy_v2|[A-Z](?!et[A-Z])[a-z]\w+) | cublasLt(Matmul|\w*(SetAttribute|Destroy))
     | cudnn(Set\w+|Destroy\w*|RestoreDropoutDescriptor|Backend(Finalize|Execute)|(BatchNormalization|RNN|SpatialTf|Pooling)\w+)
     | cusolverDn(?!\w+_bufferSize$)\w+ | cufft(Destroy|Set\w+|XtExec)
-    | ncclComm(Destroy|Finalize) | ncclRedOpDestroy
+    | ncclComm(Destroy|Finalize|Register|Deregister) | ncclRedOpDestroy
 """, re.VERBOSE)
 
 # Triton's kernels and PyTorch's allocator look for these in libcuda.so.1 itself.

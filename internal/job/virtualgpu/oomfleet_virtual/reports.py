@@ -20,7 +20,8 @@ def report(kind: str, what: str) -> None:
 def find_line() -> str:
     """Returns the innermost running line outside torch and this package.
 
-    It returns "" where PyTorch exchanges objects between ranks, since those bytes really travel.
+    It returns "" where PyTorch exchanges objects between ranks, since those bytes really travel, and where ESMFold
+    picks the best of a protein's scores, which changes no later allocation.
     """
     torch_folder = os.path.dirname(sys.modules["torch"].__file__ or "") + os.sep
     frame = sys._getframe(1)
@@ -28,6 +29,8 @@ def find_line() -> str:
         if frame.f_code.co_filename.endswith("/distributed_c10d.py"):
             return ""
         frame = frame.f_back
+    if frame.f_code.co_name == "compute_tm" and frame.f_code.co_filename.endswith("/openfold_utils/loss.py"):
+        return ""
     return f"{frame.f_code.co_filename}:{frame.f_lineno}"
 
 

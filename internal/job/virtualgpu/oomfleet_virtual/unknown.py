@@ -62,6 +62,8 @@ def override(cls: type, name: str) -> Callable[..., Any]:
         if cls is UnknownInt and others and isinstance(others[0], float):  # float's own method would drop the mark
             return getattr(UnknownFloat(self), f"__{name}__")(*others)
         result = original(self, *others)
+        if name == "radd" or name == "add" and isinstance(others[0], UnknownInt):  # a running total, like that of correct answers
+            return UnknownInt(result) if isinstance(result, int) else mark(result)
         return mark(result) if name in CALCULATIONS else result
 
     return method

@@ -30,8 +30,10 @@ IGNORED = re.compile(
     r"|record_stream|share_memory_|pin_memory|register_\w+|retain_grad|_set_grad_enabled|_assert\w*"
 )
 READS = {"item", "tolist", "numpy", "__array__", "__float__", "__int__", "__index__", "__bool__", "is_nonzero", "equal", "allclose", "__contains__"}
+PRINTS = {"__repr__", "__format__"}
+INDEXING = {"__getitem__", "__setitem__"}
 # Functions whose result has a size that depends on values.
-MASKING = {"nonzero", "argwhere", "where", "masked_select", "masked_scatter", "masked_scatter_", "__getitem__", "__setitem__", "index_put", "index_put_"}
+MASKING = {"nonzero", "argwhere", "where", "masked_select", "masked_scatter", "masked_scatter_", "index_put", "index_put_", *INDEXING}
 COUNTING = {"unique", "unique_consecutive", "repeat_interleave", "bincount", "one_hot"}
 # Functions that choose positions. Unknown scores are taken to be random, which spreads tokens evenly over experts.
 CHOOSING = {"argmax", "argmin", "argsort", "sort", "topk", "multinomial", "max", "min"}
@@ -63,21 +65,28 @@ class Traits:
     # Its reads from the card are copies, or checks for an error that is taken not to occur.
     copies: bool
     checks: bool
+    # It treats a large first tensor like any other: it neither reads it, nor chooses from it, nor ignores its values.
+    is_ordinary: bool
 
 
 @functools.lru_cache(maxsize=4096)
 def describe(name: str, module: str) -> Traits:
     name = name.partition(".")[0]  # an operator's overload
     is_collective = module.startswith(("torch.distributed", "torch._ops.c10d", "torch._ops._c10d"))
+    copies = name in ("to", "cpu", "copy_", "type", "type_as", "tensor", "as_tensor", "new_tensor")
+    checks = bool(re.search("linalg|svd|det|inverse|cholesky|solve|qr|lu_", name))
+    overwrites = bool(OVERWRITING.fullmatch(name))
+    is_special = any(name in names for names in (READS, PRINTS, MASKING - INDEXING, COUNTING, CHOOSING, FINITE))
     return Traits(
         name,
         ignored=is_collective or bool(IGNORED.fullmatch(name)),
         in_place=bool(IN_PLACE.fullmatch(name)),
         random=bool(RANDOM.search(name)),
-        overwrites=bool(OVERWRITING.fullmatch(name)),
+        overwrites=overwrites,
         computable=not (name.startswith(("_foreach", "_fused", "_amp", "resize", "set_")) or "empty" in name or module.startswith("torch._ops")),
-        copies=name in ("to", "cpu", "copy_", "type", "type_as", "tensor", "as_tensor", "new_tensor"),
-        checks=bool(re.search("linalg|svd|det|inverse|cholesky|solve|qr|lu_", name)),
+        copies=copies,
+        checks=checks,
+        is_ordinary=not (is_special or copies or checks or overwrites),
     )
 
 
@@ -94,6 +103,10 @@ def find_tensors(values: Iterable[Any], found: list[Tensor]) -> list[Tensor]:
     return found
 
 
+def is_large(tensor: Tensor) -> bool:
+    return bool(tensor.numel() > host.MAX_FLOATS and tensor.is_cuda and tensor.is_floating_point())
+
+
 class Values(torch.overrides.TorchFunctionMode):
     def __init__(self, answer: Answer) -> None:
         super().__init__()
@@ -101,14 +114,18 @@ class Values(torch.overrides.TorchFunctionMode):
 
     def __torch_function__(self, func: Function, types: Any, args: tuple[Any, ...] = (), kwargs: dict[str, Any] | None = None) -> Any:
         kwargs = kwargs or {}
-        if is_compiling() or not torch.cuda._initialized and "device" not in kwargs and func not in MOVES:
+        if is_compiling() or getattr(func, "__name__", "") == "__get__":
+            return func(*args, **kwargs)
+        if not torch.cuda._initialized and "device" not in kwargs and func not in MOVES:
             return func(*args, **kwargs)
         traits = describe(getattr(func, "__name__", ""), getattr(func, "__module__", None) or "")
         if traits.ignored:
             return func(*args, **kwargs)
-        if traits.name in ("__repr__", "__format__"):  # printing reads values, but decides nothing
+        if traits.name in PRINTS:  # printing reads values, but decides nothing
             return func(host.on_host(args[0]) if args[0].is_cuda and host.storage_of(args[0]) else args[0], *args[1:], **kwargs)
         inputs = find_tensors(kwargs.values(), find_tensors(args, []))
+        if traits.is_ordinary and inputs and is_large(inputs[0]) and all(t.dim() and t.dtype is not torch.bool for t in inputs):
+            return self.run_large(func, args, kwargs)
         if traits.name in READS:
             return self.read(traits.name, func, args, kwargs)
         result = self.run(traits, func, args, kwargs)
@@ -125,6 +142,23 @@ class Values(torch.overrides.TorchFunctionMode):
             self.follow_to_host(traits, inputs, outputs)
         return result
 
+    def run_large(self, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        """Runs a function of a tensor that is too large to be known. Most of a job's calls take this short way."""
+        answer = self.answer
+        reads, before = answer.reads, answer.count
+        answer.count, answer.flag = 0, True
+        try:
+            result = func(*args, **kwargs)
+        finally:
+            answer.count = before
+        if answer.reads != reads:
+            report_value()
+        for output in find_tensors([result], []):
+            if not is_large(output) and not output._is_view():
+                self.knowledge.set(output, False)
+                host.fill_placeholder(output)
+        return result
+
     def run(self, traits: Traits, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         """Runs a function on the virtual GPU, and supplies the numbers that it reads from the card."""
         answer = self.answer
@@ -132,7 +166,7 @@ class Values(torch.overrides.TorchFunctionMode):
         reads, before = answer.reads, answer.count
         answer.count = FROM_MEMORY if traits.copies else count or 0
         answer.flag = not traits.checks
-        if count is None and traits.name not in ("__getitem__", "__setitem__") and self.has_known_sizes(args, kwargs):
+        if count is None and traits.name not in INDEXING and self.has_known_sizes(args, kwargs):
             answer.count = FROM_MEMORY
         try:
             result = func(*args, **kwargs)

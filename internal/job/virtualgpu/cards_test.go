@@ -1,0 +1,30 @@
+package virtualgpu
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestEveryCardIsFoundByItsName(t *testing.T) {
+	for _, c := range Cards() {
+		if found, err := FindCard(c.Name); err != nil || found != c || c.Total < 7*proto.GiB {
+			t.Errorf("%s with %s: found %+v, %v", c.Name, c.Total, found, err)
+		}
+	}
+}
+
+func TestShortNames(t *testing.T) {
+	for short, want := range map[string]string{"rtx 5090": "NVIDIA GeForce RTX 5090", "H100": "NVIDIA H100 80GB HBM3",
+		"A100": "NVIDIA A100-SXM4-40GB", "A100 80GB": "NVIDIA A100-SXM4-80GB", "RTX 4090": "NVIDIA GeForce RTX 4090"} {
+		if c, err := FindCard(short); err != nil || c.Name != want {
+			t.Errorf("%s: found %q, %v", short, c.Name, err)
+		}
+	}
+	for _, name := range []string{"", "GTX 1080 Ti", "no card"} {
+		if c, err := FindCard(name); err == nil || !strings.Contains(err.Error(), "RTX 5090") {
+			t.Errorf("%q: found %q, %v", name, c.Name, err)
+		}
+	}
+}
