@@ -96,6 +96,7 @@ var places = map[string]place{
 
 	"internal/job/memorymodel": {layer: decisions, also: []string{"coordinator/quota", "internal/job/recording"}, why: "a prediction is replayed and given margins like a recording"},
 	"internal/job/vary":        {layer: wiring},
+	"internal/job/sandbox": {layer: adapter},
 	"internal/job/virtualgpu":  {layer: adapter},
 
 	"internal/fleet/natsserver": {layer: server},
