@@ -14,7 +14,7 @@ func TestPlan(t *testing.T) {
 	t.Setenv("OOMFLEET_SERVER", "none")
 	fasta := writeFile(t, "in.fasta", ">a\nMKV\n>giant\x1b\n"+strings.Repeat("M", 2000))
 	out, errs, code := fleetctl(t, "plan", fasta, "--gpu", "RTX 5090", "-o", "my plan")
-	for _, want := range []string{"1 of 2 proteins", "(length 2000) needs a card of 40 GB", "estimated for an NVIDIA H200", "float16", "sh 'my plan/run.sh'"} {
+	for _, want := range []string{"1 of 2 proteins", "(length 2000) needs a card of 40 GB", "H200", "float16", "sh 'my plan/run.sh'"} {
 		if code != 3 || !strings.Contains(out, want) || strings.Contains(out, "\x1b") {
 			t.Errorf("no %q, exit code %d:\n%s%s", want, code, out, errs)
 		}
@@ -36,6 +36,28 @@ func TestPlan(t *testing.T) {
 		"--gpu=T4 -o new": "need sequences", "--gpu=T4 --param=trunk=float16": "stem and recycles", "--gpu=T4 --param=recycles=1;id": "recycles", "--gpu=T4 --param=stem=$x": "stem"} {
 		if out, errs, code := fleetctl(t, append([]string{"plan", lengths}, strings.Fields(flags)...)...); code != 2 || out != "" || !strings.Contains(errs, want) {
 			t.Errorf("%s: %d %s%s", flags, code, out, errs)
+		}
+	}
+}
+
+func TestPlanReadsFilesAndFolders(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.Mkdir("seqs", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range map[string]string{"seqs/a.fa": ">x\nMKV\n", "seqs/b.FASTA": ">x\nMKW\n", "seqs/c.fa": ">gone\nSequence unavailable\n",
+		"seqs/._a.fa": "\x00", "seqs/notes.txt": "not proteins", "pairs.csv": "name,heavy,light\nab,EVQL,DIQM\n"} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	out, errs, code := fleetctl(t, "plan", "seqs", "pairs.csv", "./seqs/a.fa", "--gpu=T4", "--server=none", "-o", "plan")
+	if code != 0 || !strings.Contains(out, "3 of 3") || !strings.Contains(out, "gone (seqs/c.fa line 1)") || !strings.Contains(out, "notes.txt") {
+		t.Errorf("exit code %d:\n%s%s", code, out, errs)
+	}
+	for name, want := range map[string]string{"proteins.csv": "x,1,3,pdb/x_2.pdb,,seqs/b.FASTA\nab,2,33,pdb/ab.pdb,,pairs.csv\n", "skipped.csv": "\ngone,1,"} {
+		if got, err := os.ReadFile("plan/" + name); !strings.Contains(string(got), want) {
+			t.Errorf("%s: %s (%v)", name, got, err)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode"
 )
 
 // Linker is how many glycines ESMFold puts between two chains.
@@ -36,11 +37,16 @@ type sequence struct {
 	residues    []byte
 	gaps, lower int
 	beforeStop  int // residues before the first stop sign that follows one
+	// problem is why a line cannot be part of a protein.
+	problem string
 }
 
 // add appends a line. Gaps, stop signs and position numbers are dropped.
 func (s *sequence) add(line string) error {
-	for _, r := range line {
+	if s.problem == "" && (isWords(line) || len(s.residues) == 0 && isMissing(line)) {
+		s.problem = describeCell(line)
+	}
+	for i, r := range line {
 		switch {
 		case 'A' <= r && r <= 'Z':
 			s.residues = append(s.residues, byte(r))
@@ -56,12 +62,12 @@ func (s *sequence) add(line string) error {
 			}
 		case r == '-':
 			s.gaps++
-		case r == '*':
+		case r == '*', r == '.' && i > 0 && unicode.IsLetter(rune(line[i-1])): // gffread writes a stop as a dot
 			s.beforeStop = cmp.Or(s.beforeStop, len(s.residues))
 		case r == '>':
 			return errors.New("a record begins in the middle of the line: put a line break before the >")
 		case !strings.ContainsRune(". \t\n0123456789", r):
-			return fmt.Errorf("%q is not a residue: use one-letter amino acid codes", r)
+			return notProtein{fmt.Errorf("%q is not a residue: use one-letter amino acid codes", r), fmt.Sprintf("%q is not an amino acid", r)}
 		}
 	}
 	if len(s.residues) > maxResidues {
@@ -103,6 +109,7 @@ type fasta struct {
 	record    Record
 	sequence  sequence
 	alignment alignmentCheck
+	backbone  string // the name of the last record that was not a sample of ProteinMPNN
 }
 
 // beginFASTA takes what stands above the first record for a title, unless that would lose an input.
@@ -132,16 +139,17 @@ func (s *scan) readFASTALine(text string) error {
 	case text == "", text[0] == '#', text[0] == ';', strings.HasPrefix(text, "```"):
 		return nil
 	case text[0] != '>':
-		return s.fasta.sequence.add(strings.TrimRight(text, ",;"))
+		err := s.fasta.sequence.add(strings.TrimRight(text, ",;"))
+		if s.canSkip(err) {
+			s.fasta.sequence.problem = describeProblem(err)
+			return nil
+		}
+		return err
 	case strings.Contains(text, "|") && chainHeader.MatchString(text):
 		return fmt.Errorf(`%.40q is one chain of a complex, and the model folds all chains at once: join them with ":" in one record, or give the length of each whole complex on a line`, text)
 	}
 	err := s.endRecord()
-	name := strings.TrimSpace(text[1:])
-	if end := strings.IndexAny(name, " \t"); end >= 0 {
-		name = name[:end]
-	}
-	s.fasta.record = Record{Name: strings.Clone(name), Line: s.number}
+	s.fasta.record = Record{Name: s.fasta.readName(text[1:]), Line: s.number}
 	return err
 }
 
@@ -151,11 +159,18 @@ func (s *scan) endRecord() error {
 		return nil
 	}
 	defer func() { f.sequence = sequence{residues: f.sequence.residues[:0]} }()
-	if f.record.Sequence = f.sequence.text(); f.record.Sequence == "" {
+	f.record.Sequence = f.sequence.text()
+	if problem := f.sequence.findProblem(); s.skip != nil && problem != "" {
+		if f.sequence.hasInnerStop() { // the dots may be an alignment's
+			f.alignment.add(&f.sequence)
+		}
+		return s.skipRecord(f.record, problem)
+	}
+	if f.record.Sequence == "" {
 		s.note(fmt.Sprintf("nothing from line %d, a record without residues", f.record.Line))
 		return nil
 	}
-	if n := f.sequence.beforeStop; n > 0 && n < len(f.record.Sequence) {
+	if f.sequence.hasInnerStop() {
 		s.note(fmt.Sprintf("past a stop sign (*) inside the record on line %d, joining both sides", f.record.Line))
 	}
 	f.alignment.add(&f.sequence)

@@ -29,15 +29,20 @@ func (s *scan) readJSON(in io.Reader) error {
 	if h == nil {
 		return cmp.Or(err, errors.New(`each JSON object needs a field "length" or "sequence"`))
 	}
-	s.column = h.taken()
+	s.column, h.wantsProteins = h.taken(), s.skip != nil
 	for i := range grid.Len() {
 		s.number = grid.Line(i)
 		r, err := h.readRecord(grid.Cells(i, make([]string, 0, len(h.names)))[:len(h.names)])
-		if err != nil {
-			return s.at(err)
-		}
 		r.Line = s.number
-		if err := s.add(r); err != nil {
+		switch {
+		case s.canSkip(err):
+			err = s.skipRecord(r, describeProblem(err))
+		case err != nil:
+			err = s.at(err)
+		default:
+			err = s.addRow(h, r)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -54,7 +59,7 @@ func (schema) MatchHeader(g *table.Grid) (known int, ok bool) {
 
 func (schema) Column(name string) table.Column {
 	h, _ := matchHeader([]string{name})
-	return table.Column{Used: h != nil, IsLength: h != nil}
+	return table.Column{Used: h != nil || chainName.MatchString(name), IsLength: h != nil}
 }
 
 func (schema) IsUnit(string) bool { return false }

@@ -61,14 +61,19 @@ func Each(in io.Reader, visit func(Record) error) (File, error) {
 
 // scan collects inputs line by line.
 type scan struct {
-	visit  func(Record) error
-	seen   map[int]bool
-	held   []Record // the first input, while it may still turn out to be a title
-	column string   // which column was read
-	notes  []string
-	linked bool     // a sequence had several chains
-	number int      // of the line
-	top    []string // the beginnings of the first lines
+	visit func(Record) error
+	// skip receives the records that are not proteins. If it is nil, they are errors or notes.
+	skip    func(r Record, problem string) error
+	skipped bool
+	// sequenceColumn says which columns had the sequences, once a row had one.
+	sequenceColumn string
+	seen           map[int]bool
+	held           []Record // the first input, while it may still turn out to be a title
+	column         string   // which column was read
+	notes          []string
+	linked         bool     // a sequence had several chains
+	number         int      // of the line
+	top            []string // the beginnings of the first lines
 	// stray is what is wrong with the first lines, unless a header follows and makes
 	// them a title.
 	stray error
@@ -87,10 +92,13 @@ func (s *scan) read(in io.Reader) (File, error) {
 	if err := cmp.Or(s.release(), s.endRecord()); err != nil {
 		return File{}, err
 	}
-	if !s.hasRecords() {
+	if !s.hasRecords() && !s.skipped {
 		return File{}, errors.New("it has no lengths or sequences: give a FASTA file, or one length on each line")
 	}
 	file := File{Lengths: slices.Sorted(maps.Keys(s.seen)), Alignment: s.fasta != nil && s.fasta.alignment.isAlignment()}
+	if s.skip != nil {
+		s.column = cmp.Or(s.sequenceColumn, s.column)
+	}
 	if s.column != "" {
 		s.notes = slices.Insert(s.notes, 0, s.column)
 	}
@@ -215,13 +223,26 @@ func (s *scan) row(line string) error {
 	switch {
 	case errors.Is(err, errCommentedOut):
 		s.note(fmt.Sprintf("line %d as a comment", s.number))
+	case s.canSkip(err):
+		if found, err := s.header(line); found || err != nil {
+			return err
+		}
+		r.Line = s.number
+		return s.skipRecord(r, describeProblem(err))
 	case err != nil:
 		return s.title(line, err)
 	case ok:
-		r.Line = s.number
-		return s.add(r)
+		return s.addRow(s.table, r)
 	}
 	return nil
+}
+
+func (s *scan) addRow(h *header, r Record) error {
+	if r.Sequence != "" && s.sequenceColumn == "" {
+		s.sequenceColumn = h.describeSequences()
+	}
+	r.Line = s.number
+	return s.add(r)
 }
 
 // title takes a line without a length for the header, or for a line above it.
@@ -243,6 +264,7 @@ func (s *scan) header(line string) (found bool, err error) {
 	}
 	t, err := tableOf(line)
 	if t != nil {
+		t.wantsProteins = s.skip != nil
 		s.table, s.column = t, t.taken()
 	}
 	if t != nil || err != nil {

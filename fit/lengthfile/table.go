@@ -19,6 +19,10 @@ type header struct {
 	sequences bool
 	// nameAt and sequenceAt are further columns, -1 if absent.
 	nameAt, sequenceAt int
+	// chains are the columns that each hold one chain of a complex, if no column holds all of it.
+	chains []int
+	// wantsProteins makes an error of a sequence with a stop sign or of words in its place.
+	wantsProteins bool
 	// open are the lines of a row whose quoted cell has not ended yet.
 	open []string
 }
@@ -60,6 +64,14 @@ func tableOf(line string) (*header, error) {
 // matchHeader picks the column of lengths or sequences. It returns nil if there is none.
 func matchHeader(names []string) (*header, error) {
 	isL := func(name string) bool { return strings.EqualFold(name, "L") }
+	h := &header{names: names, nameAt: findNameColumn(names), sequenceAt: slices.IndexFunc(names, sequenceName.MatchString)}
+	if h.sequenceAt < 0 {
+		h.chains = findChainColumns(names)
+	}
+	if h.chains != nil && !slices.ContainsFunc(names, lengthName.MatchString) {
+		h.at, h.sequences = h.chains[0], true
+		return h, nil
+	}
 	for _, matches := range []func(string) bool{lengthName.MatchString, sequenceName.MatchString, isL, someLength.MatchString, runtable.IsLengthColumn} {
 		at := slices.IndexFunc(names, matches)
 		if at < 0 {
@@ -68,8 +80,8 @@ func matchHeader(names []string) (*header, error) {
 		if other := slices.IndexFunc(names[at+1:], matches); other >= 0 {
 			return nil, fmt.Errorf(`both %.40q and %.40q can be the lengths: call the right column "length", and rename the other`, names[at], names[at+1+other])
 		}
-		return &header{names: names, at: at, sequences: sequenceName.MatchString(names[at]),
-			nameAt: slices.IndexFunc(names, idName.MatchString), sequenceAt: slices.IndexFunc(names, sequenceName.MatchString)}, nil
+		h.at, h.sequences = at, sequenceName.MatchString(names[at])
+		return h, nil
 	}
 	return nil, nil
 }
@@ -77,7 +89,7 @@ func matchHeader(names []string) (*header, error) {
 func (t *header) taken() string {
 	switch {
 	case t.sequences:
-		return fmt.Sprintf("the lengths of the sequences in column %.40q", t.names[t.at])
+		return "the lengths of " + t.describeSequences()
 	case len(t.names) > 1:
 		return fmt.Sprintf("column %.40q as the lengths", t.names[t.at])
 	}
@@ -146,21 +158,34 @@ func (t *header) readRecord(cells []string) (r Record, err error) {
 	if t.nameAt >= 0 {
 		r.Name = strings.Clone(strings.TrimPrefix(cells[t.nameAt], ">"))
 	}
-	if t.sequenceAt >= 0 && !strings.ContainsAny(cells[t.sequenceAt], "0123456789") { // else a name, like P69905
+	text := t.joinSequence(cells)
+	if !strings.ContainsAny(text, "0123456789") { // else a name, like P69905
 		var s sequence
-		if err = s.add(cells[t.sequenceAt]); err == nil && !isMissing(cells[t.sequenceAt]) {
+		if err = s.add(text); err == nil && !isMissing(text) {
 			r.Sequence = s.text()
 			r.Length = SequenceLength(r.Sequence)
+		}
+		if problem := s.findProblem(); err == nil && t.wantsProteins && r.Length > 0 && problem != "" {
+			return r, notProtein{errors.New(problem), problem}
 		}
 	}
 	cell := cells[t.at]
 	if t.sequences {
 		if err == nil && r.Length == 0 {
 			err = fmt.Errorf(`%.40q is %.40q, and must be a sequence; name a column of lengths "length"`, t.names[t.at], cell)
+			if !isLength(cell) {
+				err = notProtein{err, describeCell(text)}
+			}
 		}
 		return r, err
 	}
 	n, ok := length(cell)
+	if !ok && t.wantsProteins && r.Sequence != "" {
+		return r, nil
+	}
+	if !ok && t.wantsProteins && (t.sequenceAt >= 0 || t.chains != nil) {
+		return r, notProtein{errors.New(describeCell(text)), describeCell(text)}
+	}
 	if !ok {
 		return r, fmt.Errorf("%.40q is %.40q, and must be a whole number like 1024", t.names[t.at], cell)
 	}

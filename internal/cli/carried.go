@@ -37,11 +37,11 @@ func (a *App) UsesBuiltIn(ctx context.Context) bool {
 	return cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER")) == noServer || !a.NamesServer() && nobodyAt(ctx, Home)
 }
 
-// nobodyAt is whether an address of this machine refuses connections.
+// nobodyAt is whether an address of this machine refuses connections, or loopback is down.
 func nobodyAt(ctx context.Context, address string) bool {
 	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address)
 	if err == nil {
 		conn.Close()
 	}
-	return errors.Is(err, syscall.ECONNREFUSED)
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ENETUNREACH)
 }

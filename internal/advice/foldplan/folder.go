@@ -50,6 +50,9 @@ func (p *Plan) Files() ([]File, error) {
 	if unfit != nil {
 		addFASTA("unfit.fasta", unfit)
 	}
+	if len(p.Skipped) > 0 {
+		files = append(files, File{"skipped.csv", 0o666, p.writeSkipped})
+	}
 	render := func(name string) func(io.Writer) error {
 		return func(w io.Writer) error { return templates.ExecuteTemplate(w, name, p) }
 	}
@@ -105,16 +108,25 @@ func (p *Plan) writeIndex(w io.Writer, stems []string) error {
 		unfit[u.protein] = u.DescribeCard()
 	}
 	out := csv.NewWriter(w)
-	_ = out.Write([]string{"name", "line", "length", "file", "problem"}) // out.Error reports it
+	_ = out.Write([]string{"name", "line", "length", "file", "problem", "source"}) // out.Error reports it
 	for i, one := range p.input.proteins {
 		file := ""
 		if unfit[one] == "" {
 			file = "pdb/" + stems[i] + ".pdb"
 		}
-		_ = out.Write([]string{spreadsheetText(one.name), strconv.Itoa(one.line), strconv.Itoa(one.length), file, unfit[one]}) // as above
+		_ = out.Write([]string{spreadsheetText(one.name), strconv.Itoa(one.line), strconv.Itoa(one.length), file, unfit[one],
+			spreadsheetText(p.input.sources[one.source])}) // as above
 	}
 	out.Flush()
 	return out.Error()
+}
+
+func (p *Plan) writeSkipped(w io.Writer) error {
+	rows := [][]string{{"name", "line", "problem", "source"}}
+	for _, s := range p.Skipped {
+		rows = append(rows, []string{spreadsheetText(s.Name), strconv.Itoa(s.Line), spreadsheetText(s.Why), spreadsheetText(s.Source)})
+	}
+	return csv.NewWriter(w).WriteAll(rows)
 }
 
 func (p *Plan) writeJSON(w io.Writer) error {

@@ -3,9 +3,11 @@ package foldplan
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -27,70 +29,127 @@ func (m *MemorySpool) ReadAt(p []byte, offset int64) (int, error) {
 	return bytes.NewReader(m.Bytes()).ReadAt(p, offset)
 }
 
-// Input is the proteins of a file.
+// Input is the proteins of one or more files.
 type Input struct {
 	proteins []*protein
-	spool    Spool
+	skipped  []Skipped
+	sources  []string // the names of the files
 	notes    []string
+	limit    int
+	spool    Spool
+	spooled  int64
 	// bareLine is the first line that gives a length without a sequence, or 0.
 	bareLine int
 }
 
 type protein struct {
 	name         string
+	source       int // index in Input.sources
 	number, line int
 	length       int
 	offset       int64 // of the sequence in the spool
 	size         int
 }
 
-// ReadInput reads at most limit proteins from any file that lengthfile reads.
-// The spool may be nil if no folder is to be written.
+// Skipped is a record that is not a protein.
+type Skipped struct {
+	Name   string `json:"name"`
+	Source string `json:"source,omitempty"`
+	Line   int    `json:"line"`
+	Why    string `json:"why"`
+}
+
+func (s Skipped) String() string {
+	return fmt.Sprintf("%.60s (%s): %s", s.Name, strings.TrimSpace(s.Source+" line "+strconv.Itoa(s.Line)), s.Why)
+}
+
+// maxNotes bounds the notes about how files were read, for a folder of many files.
+const maxNotes = 5
+
+// NewInput returns an empty Input for at most limit records. The spool may be nil if no folder is to be written.
+func NewInput(spool Spool, limit int) *Input { return &Input{spool: spool, limit: limit} }
+
+// ReadInput reads one file that has no name, and notes the first records that it skipped.
 func ReadInput(r io.Reader, spool Spool, limit int) (*Input, error) {
-	in, out := &Input{spool: spool}, bufio.NewWriterSize(io.Discard, 64<<10)
-	if spool != nil {
-		out.Reset(spool)
-	}
-	offset, nucleotides := int64(0), 0
-	file, err := lengthfile.Each(r, func(r lengthfile.Record) error {
-		switch {
-		case len(in.proteins) == limit:
-			return fmt.Errorf("there are more than %d proteins: split the file", limit)
-		case r.Sequence != "":
-			r.Length = lengthfile.SequenceLength(r.Sequence) // what is folded counts, not what a column says
-		case r.Length < 1:
-			return fmt.Errorf("the length on line %d is %d, and must be at least 1", r.Line, r.Length)
-		case in.bareLine == 0:
-			in.bareLine = r.Line
-		}
-		if r.Name == "" {
-			r.Name = "protein_" + strconv.Itoa(len(in.proteins)+1)
-		}
-		if looksLikeNucleotides(r.Sequence) {
-			nucleotides++
-		}
-		in.proteins = append(in.proteins, &protein{r.Name, len(in.proteins), r.Line, r.Length, offset, len(r.Sequence)})
-		offset += int64(len(r.Sequence))
-		_, err := out.WriteString(r.Sequence)
-		return err
-	})
-	if err != nil {
+	in := NewInput(spool, limit)
+	if err := in.Read("", r); err != nil {
 		return nil, err
 	}
+	for _, s := range in.skipped[:min(len(in.skipped), maxNotes)] {
+		in.notes = append(in.notes, "skipped "+s.String())
+	}
+	if more := len(in.skipped) - maxNotes; more > 0 {
+		in.notes = append(in.notes, fmt.Sprintf("skipped %d more records; the folder's skipped.csv lists them all", more))
+	}
+	return in, in.CheckProteins()
+}
+
+// Read adds the proteins of any file that lengthfile reads.
+func (in *Input) Read(source string, r io.Reader) error {
+	in.sources = append(in.sources, source)
+	out := bufio.NewWriterSize(io.Discard, 64<<10)
+	if in.spool != nil {
+		out.Reset(in.spool)
+	}
+	file, err := lengthfile.EachProtein(r, func(r lengthfile.Record, problem string) error { return in.add(r, problem, out) })
+	if err != nil {
+		return err
+	}
 	if file.Alignment {
-		return nil, lengthfile.ErrAlignment
+		return lengthfile.ErrAlignment
 	}
-	if file.Taken != "" {
-		in.notes = append(in.notes, "read "+file.Taken)
+	if note := "read " + file.Taken; file.Taken != "" && len(in.notes) < maxNotes && !slices.Contains(in.notes, note) {
+		in.notes = append(in.notes, note)
 	}
-	if nucleotides > 0 {
-		in.notes = append(in.notes, fmt.Sprintf("%d of the sequences may be DNA or RNA; ESMFold reads every letter as an amino acid, so translate them first", nucleotides))
+	return out.Flush()
+}
+
+func (in *Input) add(r lengthfile.Record, problem string, spool *bufio.Writer) error {
+	records, source := len(in.proteins)+len(in.skipped), len(in.sources)-1
+	if r.Name == "" {
+		r.Name = "protein_" + strconv.Itoa(records+1)
 	}
-	return in, out.Flush()
+	problem = cmp.Or(problem, findProblem(r.Sequence))
+	switch {
+	case records == in.limit:
+		return fmt.Errorf("there are more than %d proteins: split them into several plans", in.limit)
+	case problem != "":
+		in.skipped = append(in.skipped, Skipped{r.Name, in.sources[source], r.Line, problem})
+		return nil
+	case r.Sequence != "":
+		r.Length = lengthfile.SequenceLength(r.Sequence) // what is folded counts, not what a column says
+	case r.Length < 1:
+		return fmt.Errorf("the length on line %d is %d, and must be at least 1", r.Line, r.Length)
+	case in.bareLine == 0:
+		in.bareLine = r.Line
+	}
+	in.proteins = append(in.proteins, &protein{r.Name, source, len(in.proteins), r.Line, r.Length, in.spooled, len(r.Sequence)})
+	in.spooled += int64(len(r.Sequence))
+	_, err := spool.WriteString(r.Sequence)
+	return err
+}
+
+// findProblem returns why a sequence of letters is not a protein, or "".
+func findProblem(sequence string) string {
+	switch {
+	case looksLikeNucleotides(sequence):
+		return "it looks like DNA or RNA; translate it first"
+	case sequence != "" && strings.Trim(sequence, "BJOUXZ:") == "":
+		return "it has no standard amino acid"
+	}
+	return ""
+}
+
+// CheckProteins returns an error if every record was skipped.
+func (in *Input) CheckProteins() error {
+	if len(in.proteins) == 0 && len(in.skipped) > 0 {
+		return fmt.Errorf("no record is a protein; the first is %s", in.skipped[0])
+	}
+	return nil
 }
 
 func looksLikeNucleotides(s string) bool {
-	return len(s) >= 30 && strings.Trim(s, "ACGTUN") == "" && strings.Contains(s, "C") && strings.Contains(s, "G")
+	return len(s) >= 30 && strings.Trim(s, "ACGTUN:") == "" && strings.Contains(s, "C") && strings.Contains(s, "G")
 }
 
 // CheckSequences returns an error if no folder can be written from this input.

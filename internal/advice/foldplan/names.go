@@ -40,7 +40,7 @@ func fileStems(proteins []*protein) []string {
 // safeStem replaces what a shell or a file system would interpret.
 func safeStem(name string) string {
 	name = strings.Map(func(r rune) rune {
-		if unicode.IsLetter(r) || unicode.IsDigit(r) || r == '.' || r == '-' {
+		if unicode.IsLetter(r) || unicode.IsMark(r) || unicode.IsDigit(r) || r == '.' || r == '-' {
 			return r
 		}
 		return '_'

@@ -45,10 +45,11 @@ type Plan struct {
 	Cards      int               `json:"cards"` // those that have work
 	Params     map[string]string `json:"params"`
 	// FleetChecked is set if a fleet's measurements were available for some group.
-	FleetChecked bool     `json:"fleet_checked"`
-	Groups       []Group  `json:"groups"`
-	Unfit        []Unfit  `json:"unfit"`
-	Notes        []string `json:"notes"`
+	FleetChecked bool      `json:"fleet_checked"`
+	Groups       []Group   `json:"groups"`
+	Unfit        []Unfit   `json:"unfit"`
+	Skipped      []Skipped `json:"skipped,omitempty"`
+	Notes        []string  `json:"notes"`
 	input        *Input
 }
 
@@ -107,7 +108,7 @@ func New(in *Input, o Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{TimedOn: timedOn, GPU: o.Card.Name, CardMemory: o.Card.Usable, Cards: min(o.Cards, len(batches)),
+	p := &Plan{Skipped: in.skipped, TimedOn: timedOn, GPU: o.Card.Name, CardMemory: o.Card.Usable, Cards: min(o.Cards, len(batches)),
 		Params: s.model.Params, Groups: []Group{}, Notes: append([]string{}, in.notes...), input: in}
 	p.Seconds = assignCards(batches, p.Cards)
 	p.addGroups(batches)

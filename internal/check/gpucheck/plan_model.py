@@ -1,6 +1,7 @@
 """ESMFold with random weights for jobs_plan.py. Needs agent/runner on PYTHONPATH.
 
     plan_model.py checkpoint|tiny FOLDER    saves a checkpoint, without a GPU
+    plan_model.py published FOLDER          the same, as pytorch_model.bin like facebook/esmfold_v1
     plan_model.py baseline LENGTH...        folds one at a time in chunks of 64, and prints the seconds of each
 """
 from __future__ import annotations
@@ -13,7 +14,7 @@ import torch
 from transformers import EsmForProteinFolding
 
 
-def save_checkpoint(folder: str, tiny: bool) -> None:
+def save_checkpoint(folder: str, tiny: bool, pickled: bool = False) -> None:
     config = runner.esmfold_config("esmfold_v1")
     config.esmfold_config.fp16_esm = False  # as published
     if tiny:
@@ -30,7 +31,11 @@ def save_checkpoint(folder: str, tiny: bool) -> None:
     for i, parameter in enumerate(model.parameters()):
         parameter.copy_(noise[i:i + parameter.numel()].view_as(parameter))
     runner.fill_buffers(model, torch, "cpu")
-    model.save_pretrained(folder)
+    if pickled:
+        config.save_pretrained(folder)
+        torch.save(model.state_dict(), f"{folder}/pytorch_model.bin")
+    else:
+        model.save_pretrained(folder)
 
 
 def time_baseline(lengths: list[int]) -> None:
@@ -48,4 +53,4 @@ if __name__ == "__main__":
     if sys.argv[1] == "baseline":
         time_baseline([int(length) for length in sys.argv[2:]])
     else:
-        save_checkpoint(sys.argv[2], tiny=sys.argv[1] == "tiny")
+        save_checkpoint(sys.argv[2], tiny=sys.argv[1] == "tiny", pickled=sys.argv[1] == "published")

@@ -20,9 +20,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 )
 
-// maxProteins bounds the memory of the command at a few GiB.
-const maxProteins = 10_000_000
-
 type options struct {
 	*cli.App
 	gpu, memory, folder string
@@ -34,21 +31,27 @@ type options struct {
 // Commands returns the command plan.
 func Commands(app *cli.App) []*cobra.Command {
 	o := options{App: app}
-	c := &cobra.Command{Use: "plan FASTA|-", Short: "Turn a FASTA file into an ESMFold job that fits your GPUs", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{Use: "plan FILE|FOLDER|-...", Short: "Turn a FASTA file into an ESMFold job that fits your GPUs", Args: cobra.MinimumNArgs(1),
 		Long: `Plan chooses a batch size and a chunk size for each protein and spreads the work
 over your GPUs. It says how many proteins fit and how long they will take. With
 -o it writes a folder of scripts that fold them.
 
+It reads FASTA files, folders of them, and tables with a column "sequence" or a
+column for each chain. Records that are not proteins are named and skipped.
+
+The scripts write a PDB file for each protein, and scores.csv with each protein's
+mean pLDDT and pTM. "sh run.sh --pae" also writes the predicted aligned error.
+
 The exit code is 3 if some proteins do not fit. The others are still planned.`,
 		Example: `  fleetctl plan proteins.fasta --gpu "RTX 5090" --cards 2 -o plan`,
-		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args[0]) }}
+		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args) }}
 	f := c.Flags()
 	f.Func("gpu", "GPU `model`, like \"RTX 5090\" or T4; of different cards, name the smallest", o.setGPU)
 	f.StringVar(&o.memory, "card-memory", "", "memory of each GPU: 32GB is a card sold as 32 GB; GiB and MiB are exact")
 	f.IntVar(&o.cards, "cards", 1, "number of GPUs")
 	f.StringVarP(&o.folder, "output", "o", "", "write the scripts to this new `folder`")
 	f.StringArrayVar(&o.params, "param", nil, "stem=float16|bfloat16|float32 (the language model's precision) or recycles=N; repeatable (default stem=float16, recycles=3)")
-	f.BoolVar(&o.explain, "explain", false, "also list each group's settings and every protein that does not fit")
+	f.BoolVar(&o.explain, "explain", false, "also list each group's settings and every protein that is left out")
 	app.ServerFlag(c)
 	return []*cobra.Command{c}
 }
@@ -62,7 +65,7 @@ func (o *options) setGPU(name string) error {
 	return nil
 }
 
-func (o *options) run(ctx context.Context, path string) error {
+func (o *options) run(ctx context.Context, paths []string) error {
 	settings, err := o.parseFlags()
 	if err != nil {
 		return exitcode.WrongInput(err)
@@ -81,7 +84,7 @@ func (o *options) run(ctx context.Context, path string) error {
 		_ = os.Remove(file.Name()) // it stays readable while it is open, and a kill leaves nothing behind
 		spool = file
 	}
-	input, err := o.readInput(path, spool)
+	input, notes, err := o.readInput(paths, spool)
 	if err != nil {
 		return err
 	}
@@ -89,6 +92,7 @@ func (o *options) run(ctx context.Context, path string) error {
 	if err != nil {
 		return o.Explain(err)
 	}
+	plan.Notes = append(plan.Notes, notes...)
 	if warning := cards.WarnOfMemory(o.gpu, o.memory); warning != "" {
 		plan.Notes = append(plan.Notes, warning)
 	}
@@ -131,20 +135,4 @@ func (o *options) findFleet(ctx context.Context) (foldplan.Fleet, error) {
 	}
 	swept, err := client.Coefficients(ctx, url.Values{"workload": {"esmfold"}})
 	return foldplan.Fleet{Swept: swept.Coefficients, Quota: func(q url.Values) (quota.Recommendation, error) { return client.Quota(ctx, q) }}, err
-}
-
-func (o *options) readInput(path string, spool foldplan.Spool) (*foldplan.Input, error) {
-	in, name, err := o.Input(path, "the proteins")
-	if err != nil {
-		return nil, err
-	}
-	defer in.Close()
-	input, err := foldplan.ReadInput(in, spool, maxProteins)
-	if err == nil && spool != nil {
-		err = input.CheckSequences()
-	}
-	if err != nil {
-		return nil, exitcode.Usagef("%s: %w", name, err)
-	}
-	return input, nil
 }

@@ -6,12 +6,13 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// shownUnfit is how many proteins that do not fit are named without --explain.
+// shownUnfit is how many proteins that do not fit, or are skipped, are named without --explain.
 const shownUnfit = 5
 
 func (o *options) print(p *foldplan.Plan) error {
@@ -27,8 +28,8 @@ func (o *options) print(p *foldplan.Plan) error {
 				methods = append(methods, fmt.Sprintf("%d %s (up to length %d)", len(m.Lengths), m.Text, m.Lengths[len(m.Lengths)-1]))
 			}
 		}
-		t.Field("time", fmt.Sprintf("about %s on %s (%s)", foldplan.FormatSeconds(p.Seconds), cli.Counted(p.Cards, "card"), p.DescribeTime()))
-		t.Field("folded", strings.Join(methods, ", "))
+		t.Field("time", describeTime(p))
+		t.Field("method", strings.Join(methods, ", "))
 		t.Field("reserve", fmt.Sprintf("up to %d MiB of each card, which must be free; if less is free, give that with --card-memory", p.Reserve()/proto.MiB))
 	}
 	t.Field("assumes", p.DescribeModel()+" (see --param)")
@@ -41,6 +42,7 @@ func (o *options) print(p *foldplan.Plan) error {
 		t.Field(label, fmt.Sprintf("%.60s (length %d) %s", cli.OneLine(u.Name), u.SeqLen, u.DescribeCard()))
 		label = " "
 	}
+	o.addSkipped(t, p)
 	for _, note := range p.Notes {
 		t.Field("note", note)
 	}
@@ -49,6 +51,28 @@ func (o *options) print(p *foldplan.Plan) error {
 		return err
 	}
 	return o.printGroups(p)
+}
+
+// describeTime puts the GPU that was timed beside the number, where it is not the user's.
+func describeTime(p *foldplan.Plan) string {
+	seconds := foldplan.FormatSeconds(p.Seconds)
+	if timed, _ := cards.Lookup(p.TimedOn); timed.Name != p.GPU {
+		return fmt.Sprintf("not known for your card; %d x %s would take about %s, and other cards can be several times slower",
+			p.Cards, p.TimedOn, seconds)
+	}
+	return fmt.Sprintf("about %s on %s (%s)", seconds, cli.Counted(p.Cards, "card"), p.DescribeTime())
+}
+
+func (o *options) addSkipped(t *cli.Table, p *foldplan.Plan) {
+	label := "skipped"
+	for i, s := range p.Skipped {
+		if i == shownUnfit && !o.explain {
+			t.Field(label, fmt.Sprintf("and %d more; --explain lists them all", len(p.Skipped)-i))
+			break
+		}
+		t.Field(label, cli.OneLine(s.String()))
+		label = " "
+	}
 }
 
 func (o *options) addNextStep(t *cli.Table, p *foldplan.Plan) {
