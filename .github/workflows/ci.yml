@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 90
     container:
       image: golang:1.26-bookworm
-      options: --init
+      options: --init --privileged # bubblewrap makes namespaces
     steps:
       - uses: actions/checkout@v5
         with:

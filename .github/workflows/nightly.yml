@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 300
     container:
       image: golang:1.26-bookworm
-      options: --init
+      options: --init --privileged # bubblewrap makes namespaces
     steps:
       - uses: actions/checkout@v5
         with:
