@@ -19,8 +19,17 @@ func EachProtein(in io.Reader, visit func(r Record, problem string) error) (File
 	if err != nil {
 		return File{}, err
 	}
-	s := scan{seen: map[int]bool{}, skip: visit, visit: func(r Record) error { return visit(r, "") }}
+	s := scan{seen: map[int]bool{}, skipping: skipping{skip: visit}, visit: func(r Record) error { return visit(r, "") }}
 	return s.read(in)
+}
+
+// skipping is the part of a scan that only EachProtein uses.
+type skipping struct {
+	// skip receives the records that are not proteins. If it is nil, they are errors or notes.
+	skip    func(r Record, problem string) error
+	skipped bool
+	// sequenceColumn says which columns had the sequences, once a row had one.
+	sequenceColumn string
 }
 
 // notProtein is an error in one record's sequence, which leaves the other records readable.

@@ -62,18 +62,14 @@ func Each(in io.Reader, visit func(Record) error) (File, error) {
 // scan collects inputs line by line.
 type scan struct {
 	visit func(Record) error
-	// skip receives the records that are not proteins. If it is nil, they are errors or notes.
-	skip    func(r Record, problem string) error
-	skipped bool
-	// sequenceColumn says which columns had the sequences, once a row had one.
-	sequenceColumn string
-	seen           map[int]bool
-	held           []Record // the first input, while it may still turn out to be a title
-	column         string   // which column was read
-	notes          []string
-	linked         bool     // a sequence had several chains
-	number         int      // of the line
-	top            []string // the beginnings of the first lines
+	skipping
+	seen   map[int]bool
+	held   []Record // the first input, while it may still turn out to be a title
+	column string   // which column was read
+	notes  []string
+	linked bool     // a sequence had several chains
+	number int      // of the line
+	top    []string // the beginnings of the first lines
 	// stray is what is wrong with the first lines, unless a header follows and makes
 	// them a title.
 	stray error
