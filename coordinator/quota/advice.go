@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -75,7 +76,12 @@ func (a Advice) Hint() string {
 }
 
 // Answer is Recommend or ForLoop, with alternatives if the question asks for them.
-func (a Adviser) Answer(j Job) (Recommendation, error) {
+func (a Adviser) Answer(j Job) (Recommendation, error) { return remedyFinder{a}.answer(j) }
+
+// remedyFinder adds alternatives to an answer, by asking the adviser about changed jobs.
+type remedyFinder struct{ Adviser }
+
+func (a remedyFinder) answer(j Job) (Recommendation, error) {
 	j.oneBatch = j.Lengths == nil && j.Batch > 1
 	r, err := a.recommendJob(j)
 	if err == nil && j.Advise {
@@ -87,7 +93,7 @@ func (a Adviser) Answer(j Job) (Recommendation, error) {
 	return r, err
 }
 
-func (a Adviser) recommendJob(j Job) (Recommendation, error) {
+func (a remedyFinder) recommendJob(j Job) (Recommendation, error) {
 	if j.Lengths == nil {
 		return a.Recommend(j.Question)
 	}
@@ -96,7 +102,7 @@ func (a Adviser) recommendJob(j Job) (Recommendation, error) {
 
 // recommendLongest answers for the longest input alone, which is quick, and the least
 // that the job needs.
-func (a Adviser) recommendLongest(j Job) (Recommendation, error) {
+func (a remedyFinder) recommendLongest(j Job) (Recommendation, error) {
 	if j.Lengths != nil {
 		j.SeqLen = j.Lengths.longest()
 	}
@@ -107,7 +113,7 @@ func (a Adviser) recommendLongest(j Job) (Recommendation, error) {
 func (r Recommendation) total() proto.Bytes { return max(r.Card, r.Quota) }
 
 // listOtherLoadings returns the changes to the other ways of loading.
-func (a Adviser) listOtherLoadings(j Job, asked Asked) (out []change) {
+func (a remedyFinder) listOtherLoadings(j Job, asked Asked) (out []change) {
 	for i, mode := range loadModes() {
 		if own := loadModeOf(asked); own >= 0 && i != own {
 			out = append(out, a.switchLoading(j, mode, asked))
@@ -119,7 +125,7 @@ func (a Adviser) listOtherLoadings(j Job, asked Asked) (out []change) {
 // compareLoadings returns what the other ways of loading need. Between 16 bits and float32
 // only the weights differ, so for many inputs the difference for the longest is added.
 // Halving on the GPU leaves free blocks that the inputs use, so that takes a replay.
-func (a Adviser) compareLoadings(j Job, r Recommendation) (out []Alternative) {
+func (a remedyFinder) compareLoadings(j Job, r Recommendation) (out []Alternative) {
 	if j.Lengths != nil && r.OverCard() && loadModeOf(r.Asked) == 0 {
 		return nil // they need more still
 	}
@@ -148,7 +154,7 @@ func (a Adviser) compareLoadings(j Job, r Recommendation) (out []Alternative) {
 
 // diffLoading returns how much more the job's longest input needs when it is loaded in
 // another way. If a fleet has not swept that way, the built-in models estimate it.
-func (a Adviser) diffLoading(j Job, r Recommendation, c change) (more Needs, exact, ok bool) {
+func (a remedyFinder) diffLoading(j Job, r Recommendation, c change) (more Needs, exact, ok bool) {
 	own, errOwn := a.recommendLongest(j)
 	if other, err := a.recommendLongest(j.with(c)); errOwn == nil && err == nil {
 		return Needs{other.Card - own.Card, other.AllocatorCap - own.AllocatorCap}, true, true
@@ -165,7 +171,8 @@ func (a Adviser) diffLoading(j Job, r Recommendation, c change) (more Needs, exa
 			return Needs{}, false, false
 		}
 	}
-	diff := (boundaries[1] - boundaries[0]) / proto.MiB * (scriptShare + 1) / scriptShare * proto.MiB
+	diff := (boundaries[1] - boundaries[0]) / proto.MiB
+	diff = (diff + sizing.Script.ShareOf(diff)) * proto.MiB
 	return Needs{diff, diff}, false, true
 }
 
@@ -173,7 +180,7 @@ func (a Adviser) diffLoading(j Job, r Recommendation, c change) (more Needs, exa
 const mostRemedies = 2
 
 // findRemedies returns the cheapest changes that make a job fit or, if it fits, save over 10 %.
-func (a Adviser) findRemedies(j Job, r Recommendation) (out []Alternative) {
+func (a remedyFinder) findRemedies(j Job, r Recommendation) (out []Alternative) {
 	goal := r.total() / 10 * 9
 	if r.OverCard() {
 		goal = r.CardTotal
@@ -224,7 +231,7 @@ func (a Adviser) findRemedies(j Job, r Recommendation) (out []Alternative) {
 }
 
 // tensorsExceed reports, without a replay, whether a built-in job is sure to need more than limit.
-func (a Adviser) tensorsExceed(j Job, limit proto.Bytes) bool {
+func (a remedyFinder) tensorsExceed(j Job, limit proto.Bytes) bool {
 	if j.Lengths != nil {
 		j.SeqLen = j.Lengths.longest()
 	}

@@ -35,6 +35,8 @@ type Recommendation struct {
 	Amounts
 	Grounds
 	Timing
+	// Margins add up to Margin, which lies between Survive and Quota.
+	Margins []Margin `json:"margins"`
 	// Drivers is set where several were asked about. Driver is then that of the evidence.
 	Drivers []DriverQuota `json:"drivers,omitempty"`
 	// Stream is set where many inputs were asked about. SeqLen is then the longest,

@@ -14,11 +14,11 @@ const (
 	ruleWeights  = "weights + L/256 x 8 + 8"
 )
 
-// rules are what the rules of thumb would have asked for, in place of the quota.
+// compareRulesOfThumb are what the rules of thumb would have asked for, in place of the quota.
 // A rule whose input nobody measured is left out, with a note.
-func (d *draft) rules() []Rule {
+func compareRulesOfThumb(d *draft) []Rule {
 	out := []Rule{}
-	if peak, basis := d.reservedPeak(); peak > 0 {
+	if peak, basis := findReservedPeak(d); peak > 0 {
 		// 11/10, rounded up: no float decides a byte.
 		out = append(out, d.rule(ruleReserved, peak+(peak+9)/10, fmt.Sprintf("%s %s", basis, peak)))
 	} else {
@@ -33,25 +33,25 @@ func (d *draft) rules() []Rule {
 	return out
 }
 
-func (d *draft) rule(name string, asks proto.Bytes, basis string) Rule {
-	return Rule{Rule: name, Asks: asks, Basis: basis, Waste: asks - d.Quota, Verdict: d.verdict(asks)}
+func (r Recommendation) rule(name string, asks proto.Bytes, basis string) Rule {
+	return Rule{Rule: name, Asks: asks, Basis: basis, Waste: asks - r.Quota, Verdict: r.verdict(asks)}
 }
 
 // verdict is what the answer's evidence says of another quota.
-func (d *draft) verdict(quota proto.Bytes) Verdict {
-	bound := d.Basis == BasisCoefficients || d.Basis == BasisNeighbour
+func (r Recommendation) verdict(quota proto.Bytes) Verdict {
+	bound := r.Basis == BasisCoefficients || r.Basis == BasisNeighbour
 	switch {
-	case quota >= d.Survive+d.Margin && !d.Extrapolated && d.BandsKnown:
+	case quota >= r.Survive+r.Margin && !r.Extrapolated && r.BandsKnown:
 		return Passes
-	case quota < d.Survive-d.Margin && !bound && d.BandsKnown && len(d.FailBands) == 0:
+	case quota < r.Survive-r.Margin && !bound && r.BandsKnown && len(r.FailBands) == 0:
 		return Fails
 	}
 	return NotAssured
 }
 
-// reservedPeak is the reserved peak without a quota: measured in this very cell's
+// findReservedPeak is the reserved peak without a quota: measured in this very cell's
 // settings, else what replay or the fit expects.
-func (d *draft) reservedPeak() (proto.Bytes, string) {
+func findReservedPeak(d *draft) (proto.Bytes, string) {
 	for _, r := range d.here {
 		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && d.sameSettings(r) {
 			return *run.Meters.PeakReserved, "recorded reserved peak"
@@ -77,11 +77,11 @@ func (d *draft) reservedPeak() (proto.Bytes, string) {
 
 // weights are what parameters and buffers hold, as the newest recording says or
 // a fit's term.
-func (d *draft) weights() proto.Bytes {
-	if run := d.scope.cells.summary().weights; run != nil && *run.Meters.Weights > 0 {
+func (in *query) weights() proto.Bytes {
+	if run := in.scope.cells.summary().weights; run != nil && *run.Meters.Weights > 0 {
 		return *run.Meters.Weights
 	}
-	for _, set := range d.scope.sets {
+	for _, set := range in.scope.sets {
 		for _, c := range set.Models {
 			for _, t := range c.Terms {
 				if t.Name == "weights" && t.Value > 0 {

@@ -60,22 +60,22 @@ func listPartialSizes(full int) (sizes []int, sampled bool) {
 
 // listScriptFamilies returns the memory models of the scripts that a built-in answer must
 // cover. For a fleet it returns one nil, which stands for each input's own model.
-func (d *draft) listScriptFamilies() []*allocator.Family {
-	m := d.scope.model
+func (in *query) listScriptFamilies() []*allocator.Family {
+	m := in.scope.model
 	if m == nil || m.Workload != workloads.ESMFold {
 		return []*allocator.Family{nil}
 	}
-	if m = m.WithPadding(); d.q.Params["recycles"] == "" {
+	if m = m.WithPadding(); in.q.Params["recycles"] == "" {
 		m = m.WithDefaultRecycles()
 	}
-	if d.findTarget().borrowed {
+	if in.findTarget().borrowed {
 		return []*allocator.Family{m.Family(), m.WithSmallWorkspace().Family()}
 	}
 	return []*allocator.Family{m.Family()}
 }
 
 // addNearBatches adds trials for a loop over batches that empties its cache.
-func (d *draft) addNearBatches(t *trials) {
+func (d loopDraft) addNearBatches(t *trials) {
 	if t.keep > 0 || t.draws == 0 || t.settings.Expandable || !slices.ContainsFunc(t.all, func(in allocator.SeriesInput) bool { return in.Batch > 1 }) {
 		return
 	}

@@ -16,14 +16,14 @@ func askBuiltIn() change {
 
 // borrowFor returns the adviser of the built-in data and the job as it must be put to it.
 // It returns false if that data is not of the fleet's workload.
-func (a Adviser) borrowFor(j Job, asked Asked) (Adviser, Job, bool) {
+func (a remedyFinder) borrowFor(j Job, asked Asked) (remedyFinder, Job, bool) {
 	if a.BuiltIn == nil || a.Carried || loadingOf(asked) == nil || asked.Origin == proto.OriginImported {
 		return a, j, false
 	}
 	other, err := a.BuiltIn()
 	other.Stop, other.forAlternative = a.Stop, true
 	j.Origin = proto.OriginMeasured
-	return other, j, err == nil
+	return remedyFinder{other}, j, err == nil
 }
 
 // isSameJob reports whether a built-in answer assumes the model and loading of the fleet's.
@@ -51,7 +51,7 @@ func listBuiltInFlags(q Question) string {
 }
 
 // borrowRemedy gives a fleet's answer a better remedy, if it has none that fits.
-func (a Adviser) borrowRemedy(j Job, r *Recommendation) {
+func (a remedyFinder) borrowRemedy(j Job, r *Recommendation) {
 	flags := listBuiltInFlags(j.Question)
 	other, j, ok := a.borrowFor(j, r.Asked)
 	if slow := j.Lengths != nil && !r.OverCard(); !ok || slow || r.Advice.HasFittingRemedy() {
@@ -81,7 +81,7 @@ func (a Adviser) borrowRemedy(j Job, r *Recommendation) {
 
 // borrowLarger returns a remedy with which the built-in data goes well beyond the value
 // that the fleet found, if there is one.
-func (a Adviser) borrowLarger(q Question, asked Asked, limit proto.Bytes, found Largest) []Alternative {
+func (a remedyFinder) borrowLarger(q Question, asked Asked, limit proto.Bytes, found Largest) []Alternative {
 	other, j, ok := a.borrowFor(Job{Question: q}, asked)
 	if !ok {
 		return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -51,20 +52,21 @@ func (a *Adviser) scopeWithoutCells(q Question, model *workloads.Model) (scope, 
 // fromBuiltIn replays what the built-in memory model says that this run allocates.
 func (d *draft) fromBuiltIn() bool {
 	m := d.scope.model
-	if m == nil || !d.replays() {
+	if m == nil || !d.canReplay() {
 		return false
 	}
 	if _, err := m.Family().Domain(d.SeqLen, d.Batch, d.ChunkSize); err != nil {
 		return d.boundWithoutReplay()
 	}
 	said, err := d.replayModel(m, 0)
-	if err != nil || !d.replayed(said, true) {
+	if err != nil || !d.takeReplay(said, true) {
 		return false
 	}
 	d.citeModel("built in, and replayed now with these settings")
 	if doubt := m.Doubt(d.SeqLen, d.Batch, d.ChunkSize); doubt != "" {
 		d.UpperBound = true
-		d.widen((d.Survive / 25).RoundUp(d.Step), "4 %, because "+doubt)
+		d.allowances.Boundary = d.Survive
+		d.allowances = d.allowances.Allow(sizing.DoubtfulModel, doubt)
 		d.note("an upper bound: %s", doubt)
 	}
 	return true
@@ -77,7 +79,7 @@ func (d *draft) boundWithoutReplay() bool {
 	if peak >= mostBytes {
 		return false
 	}
-	if d.Survive = peak + peak/3; d.q.limitsProcess() {
+	if d.Survive = peak + sizing.NotReplayed.ShareOf(peak); d.q.limitsProcess() {
 		d.Survive += d.outside.most
 	}
 	d.UpperBound = true
@@ -100,11 +102,11 @@ func (d *draft) replayModel(m *workloads.Model, floor proto.Bytes) (proto.Predic
 		q.Ceiling = m.PeakAllocated(d.SeqLen, d.Batch, d.ChunkSize)/10*11 + d.outside.most
 		d.note("with expandable_segments and max_split_size_mb together, the job takes all the memory that its cap allows; quotas above %s were not replayed", q.Ceiling.RoundDown(d.Step))
 	}
-	return d.replay(source, q, func() (*allocator.Program, error) { return m.Family().At(d.SeqLen, d.Batch, d.ChunkSize) })
+	return d.newReplayer().replay(source, q, func() (*allocator.Program, error) { return m.Family().At(d.SeqLen, d.Batch, d.ChunkSize) })
 }
 
 // refuseBuiltIn says why the built-in model has no answer.
-func (d *draft) refuseBuiltIn() error {
+func refuseBuiltIn(d *draft) error {
 	if d.scope.model.PeakAllocated(d.SeqLen, d.Batch, d.ChunkSize) >= mostBytes {
 		return refusef(OutsideDomain, "length %d at batch %d needs thousands of times the memory of any GPU: split the protein into domains, or use a smaller batch", d.SeqLen, d.Batch)
 	}
@@ -112,12 +114,12 @@ func (d *draft) refuseBuiltIn() error {
 }
 
 // coverVariants widens the margin for what a question about a built-in workload leaves open.
-func (d *draft) coverVariants() {
+func coverVariants(d *draft) {
 	if d.Workload == workloads.ESMFold2 {
-		d.coverResidues()
+		coverResidues(d)
 	}
 	m := d.scope.model
-	if m == nil || m.Workload != workloads.ESMFold || d.expandable() || !d.replays() {
+	if m == nil || m.Workload != workloads.ESMFold || d.expandable() || !d.canReplay() {
 		return
 	}
 	// With chunks, batches or the free blocks that halving on the GPU leaves, a small change
@@ -126,9 +128,9 @@ func (d *draft) coverVariants() {
 		return
 	}
 	var variants []variant
-	cover := func(model *workloads.Model, what string) {
-		if p, err := d.replayModel(model, d.Survive+layoutMargin); err == nil && p.Refused == "" {
-			variants = append(variants, variant{what, p.Boundary})
+	cover := func(model *workloads.Model, rule sizing.Rule, what string) {
+		if p, err := d.replayModel(model, d.Survive+sizing.Addresses.Fixed()); err == nil && p.Refused == "" {
+			variants = append(variants, variant{cause{rule, what}, p.Boundary})
 		}
 	}
 	if d.q.Params["recycles"] == "" {
@@ -138,19 +140,17 @@ func (d *draft) coverVariants() {
 		m = m.WithPadding()
 	}
 	if m != d.scope.model {
-		cover(m, "a call of infer() on real proteins")
+		cover(m, sizing.RealProteins, "a call of infer() on real proteins")
 	}
 	if d.findTarget().borrowed {
-		cover(m.WithSmallWorkspace(), "a GPU with a smaller cuBLAS workspace")
+		cover(m.WithSmallWorkspace(), sizing.Workspaces, "a GPU with a smaller cuBLAS workspace")
 	}
 	room := proto.Bytes(mostBytes) // without a cap, the job may meet any larger limit
 	if d.q.oneBatch && !d.q.limitsProcess() && !d.UpperBound {
-		room = d.Survive/roomBelowBand + 4*layoutMargin
+		room = d.Survive/roomBelowBand + 4*sizing.Addresses.Fixed()
 	}
-	need, what, above := findSharedNeed(variants, d.Survive, room)
-	if need > d.Survive {
-		d.widen(need-d.Survive, fmt.Sprintf("%s needs %s", what, need))
-	}
+	need, by, above := findSharedNeed(variants, d.Survive, room)
+	d.allowances = d.allowances.Add(by.rule, need-d.Survive, fmt.Sprintf("%s needs %s", by.what, need))
 	if above != nil {
 		d.note("set exactly this cap, and only for this batch size: with real proteins, caps from %s to %s can run out of memory", above.From, above.To)
 	}
@@ -158,13 +158,13 @@ func (d *draft) coverVariants() {
 
 // coverResidues makes an answer for ESMFold2 hold for every protein of its length, unless
 // the question names the residues.
-func (d *draft) coverResidues() {
+func coverResidues(d *draft) {
 	m, err := workloads.Open(d.Workload, d.Params)
 	if err != nil || d.q.Params["residues"] != "" {
 		return
 	}
 	d.UpperBound = true
-	d.widen(m.ResidueMargin(d.SeqLen, d.Batch), "the need depends on the protein's residues")
+	d.allowances = d.allowances.Add(sizing.Residues, m.ResidueMargin(d.SeqLen, d.Batch), "")
 	d.note("an upper bound for any single chain of this length, without an alignment. The batch is num_diffusion_samples, which the published checkpoint sets to 32")
 	if d.scope.model != nil {
 		d.note("ESMFold2 was measured with random weights, in the sizes that public copies of its configuration give; the checkpoint itself was not tried")

@@ -6,15 +6,13 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // BorrowedMargin returns what to add when a process that takes so much was measured on
-// another GPU model. Replays of H200 recordings fell up to 2.7 % short of peaks published
-// for an RTX 5090 (docs/measured), which 2.8 % on top makes up for.
-func BorrowedMargin(process proto.Bytes) proto.Bytes {
-	return (process / 1000 * 28).RoundUp(proto.DefaultStep)
-}
+// another GPU model.
+func BorrowedMargin(process proto.Bytes) proto.Bytes { return sizing.BorrowedMargin(process) }
 
 // target is the card that a job will run on.
 type target struct {
@@ -25,33 +23,31 @@ type target struct {
 	usable proto.Bytes
 	// borrowed is whether the evidence is of another GPU model.
 	borrowed bool
+	// asked is the card as package sizing takes it; zero for the measured one.
+	asked cards.Card
 }
 
 // findTarget returns the card that the question names, else the fleet's. An exact amount
 // asked of a fleet is what its own card has left.
-func (d *draft) findTarget() target {
-	q := d.q
-	t := target{usable: q.CardMemory, borrowed: d.scope.otherCard}
+func (in *query) findTarget() target {
+	q := in.q
+	t := target{usable: q.CardMemory, borrowed: in.scope.otherCard}
 	if t.borrowed {
 		card, _ := cards.Lookup(q.GPU)
-		return target{cmp.Or(card.Name, q.GPU), cmp.Or(q.CardMemory, card.Usable), true}
+		return target{cmp.Or(card.Name, q.GPU), cmp.Or(q.CardMemory, card.Usable), true, cards.Card{Name: q.GPU}}
 	}
-	own := d.scope.cardTotal()
-	if q.CardName != "" || q.CardMemory > 0 && q.GPU == "" && d.Adviser.Carried {
-		measured, _ := cards.Lookup(d.GPU)
-		size := cmp.Or(own, measured.Usable)
-		t.name, t.borrowed = cmp.Or(q.CardName, "your card"), q.CardMemory < size/10*9 || q.CardMemory > size/10*11
-		if asked, isModel := cards.Lookup(q.CardName); isModel {
-			t.borrowed = asked != measured
-		}
-	} else if q.GPU != "" || !d.Adviser.Carried {
-		t.name = d.GPU
+	own := in.scope.cardTotal()
+	if q.CardName != "" || q.CardMemory > 0 && q.GPU == "" && in.Adviser.Carried {
+		t.name, t.asked = cmp.Or(q.CardName, "your card"), cards.Card{Name: q.CardName, Usable: q.CardMemory}
+		t.borrowed = sizing.IsOtherGPU(cards.Card{Name: in.scope.subject.GPU, Usable: own}, t.asked)
+	} else if q.GPU != "" || !in.Adviser.Carried {
+		t.name = in.scope.subject.GPU
 	}
 	if t.usable == 0 || !t.borrowed && own > 0 && t.usable > own && t.usable <= own+MostDriverReserve {
 		t.usable = own // nvidia-smi's total is corrected too
 	}
 	if t.usable == 0 { // imported runs name no total
-		card, _ := cards.Lookup(d.GPU)
+		card, _ := cards.Lookup(in.scope.subject.GPU)
 		t.usable = card.Usable
 	}
 	return t
@@ -80,11 +76,15 @@ func refuseUnknownCard(gpu string) error {
 
 // DescribeFittingCards names the smallest size of card that holds the job, of any model.
 func (r Recommendation) DescribeFittingCards() string {
-	reserve := r.total()
-	if r.BorrowedFor == "" {
-		reserve += BorrowedMargin(reserve)
-	}
-	sizes, _, _ := strings.Cut(cards.DescribeFit(reserve), ", not of")
+	e := r.sizingEvidence()
+	e.Boundary = cmp.Or(e.Boundary, r.total()) // a remedy has no boundary
+	included := sizing.Margins(r.Margins).Total(sizing.OtherGPU) > 0 || r.Margins == nil && r.BorrowedFor != ""
+	sizes, _, _ := strings.Cut(sizing.FittingCards(func(card cards.Card) proto.Bytes {
+		if included {
+			return r.total()
+		}
+		return r.total() + sizing.Size(e, card).Margins.Total(sizing.OtherGPU)
+	}), ", not of")
 	return sizes
 }
 

@@ -41,7 +41,7 @@ func (j Job) with(changes ...change) Job {
 
 // switchLoading returns the change to another way of loading. A fleet may have swept its
 // 16-bit model as bfloat16 only, which takes the same memory as float16.
-func (a Adviser) switchLoading(j Job, m loadMode, now Asked) change {
+func (a remedyFinder) switchLoading(j Job, m loadMode, now Asked) change {
 	if m.stem == "float16" && !a.Carried {
 		other := m
 		other.stem = "bfloat16"
@@ -105,7 +105,7 @@ func halveBatches(j Job) (out []change) {
 
 // listRemedies returns what to try, cheapest in time first: single changes, then several
 // together. Each list of changes is one remedy.
-func (a Adviser) listRemedies(j Job, asked Asked) (single, combined [][]change) {
+func (a remedyFinder) listRemedies(j Job, asked Asked) (single, combined [][]change) {
 	var free, chunks, last []change
 	if loadModeOf(asked) > 0 {
 		halve := a.switchLoading(j, loadModes()[0], asked)

@@ -16,6 +16,9 @@
 //     upper bound, unless the fit bounds it closer;
 //  3. the upper bound of the fitted coefficients at the asked risk.
 //
+// A question takes four steps: resolve finds what is known of its subject, findEvidence picks
+// the best of that, sizeDraft has package sizing add the margins, and finishAnswer adds notes.
+//
 // Start reading at Question, then Adviser.Recommend, then ladder.go; search.go and
 // replicas.go ask the same ladder backwards, stream.go answers for many inputs in one
 // process, advice.go finds remedies, and index.go finds what a question rests on.

@@ -2,10 +2,10 @@ package quota
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -24,7 +24,7 @@ type driverChange struct {
 }
 
 // carryOver estimates an answer under another driver.
-func (a Adviser) carryOver(r Recommendation, from scope, driver string) Recommendation {
+func (a driverAdviser) carryOver(r Recommendation, from scope, driver string) Recommendation {
 	c := a.measureChange(r.Origin, from.subject, driver)
 	var weights proto.Bytes
 	if run := from.cells.summary().weights; run != nil {
@@ -36,18 +36,15 @@ func (a Adviser) carryOver(r Recommendation, from scope, driver string) Recommen
 		more += outside
 	}
 	if more > 0 {
-		r.Quota, r.Margin, r.Article = r.Quota+more, r.Margin+more, []Rule{}
-		r.MarginWhy += fmt.Sprintf("; %s: the change measured under driver %s", more, driver)
-		if r.NoRetry != nil {
+		if r.Article = []Rule{}; r.NoRetry != nil {
 			r.NoRetry = new(*r.NoRetry + more)
 		}
 	}
-	if r.AllocatorCap > 0 {
-		r.AllocatorCap += inside
-	}
 	if r.Card > 0 {
-		r.Card, r.Outside = r.Card+inside+outside, r.Outside+outside
+		r.Outside += outside
 	}
+	margins := sizing.Margins(r.Margins).With(sizing.DriverChange, more, "the change measured under driver "+driver)
+	r.setSize(sizing.Sum(r.sizingEvidence(), margins))
 	r.Drivers = []DriverQuota{{Driver: driver, Quota: r.Quota, Card: r.Card, CarriedFrom: from.subject.Driver, Change: inside + outside, Unmeasured: c.pairs == 0}}
 	return r
 }
@@ -66,7 +63,7 @@ func (c driverChange) insideAt(boundary, weights proto.Bytes) proto.Bytes {
 
 // measureChange compares the workload's cells that have run under both drivers or, without
 // any, those of other workloads on that GPU.
-func (a Adviser) measureChange(origin proto.Origin, of Subject, driver string) driverChange {
+func (a driverAdviser) measureChange(origin proto.Origin, of Subject, driver string) driverChange {
 	var own, others driverChange
 	x := a.index()
 	defer x.mu.Unlock()

@@ -160,8 +160,11 @@ func (s scope) lastRun() uint64 {
 	return 0
 }
 
+// driverAdviser answers for several drivers at once.
+type driverAdviser struct{ Adviser }
+
 // answerForDrivers asks under each driver, and returns one answer that holds under all.
-func (a Adviser) answerForDrivers(all scope, q Question, ask func(scope, Question) (Recommendation, error)) (Recommendation, error) {
+func (a driverAdviser) answerForDrivers(all scope, q Question, ask func(scope, Question) (Recommendation, error)) (Recommendation, error) {
 	known := map[string]*Recommendation{} // nil for a refusal
 	var refusal error
 	answerOf := func(s scope) *Recommendation {
@@ -197,7 +200,7 @@ func isNotCovered(err error) bool {
 
 // answerForDriver returns a driver's own answer. Where that is missing or only a loose
 // upper bound, another driver's is carried over. It is nil if no driver has an answer.
-func (a Adviser) answerForDriver(driver string, swept []scope, answerOf func(scope) *Recommendation) (best *Recommendation) {
+func (a driverAdviser) answerForDriver(driver string, swept []scope, answerOf func(scope) *Recommendation) (best *Recommendation) {
 	if i := slices.IndexFunc(swept, func(s scope) bool { return s.subject.Driver == driver }); i >= 0 {
 		if own := answerOf(swept[i]); own != nil {
 			best = new(*own)

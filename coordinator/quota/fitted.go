@@ -13,11 +13,11 @@ import (
 
 // neighbour is the settled cell of the same settings and kind with the smallest
 // boundary among those that are at least as long and as large; nil for none.
-func (d *draft) neighbour() *registry.Record {
+func (in *query) neighbour() *registry.Record {
 	var best *registry.Record
 	most := proto.Bytes(mostBytes)
-	for r := range d.scope.boundaries.in(selection{Domain: proto.Domain{SeqLen: from(d.q.SeqLen), Batch: from(d.q.Batch)}, atMost: &most}) {
-		if !d.samePoint(r) {
+	for r := range in.scope.boundaries.in(selection{Domain: proto.Domain{SeqLen: from(in.q.SeqLen), Batch: from(in.q.Batch)}, atMost: &most}) {
+		if !in.samePoint(r) {
 			best, most = r, boundaryOf(r)-1
 		}
 	}
@@ -26,11 +26,11 @@ func (d *draft) neighbour() *registry.Record {
 
 // fromNeighbour answers with a larger run's quota.
 func (d *draft) fromNeighbour(r *registry.Record) {
-	d.boundary(r.Settled.Boundary)
-	d.of(r, BasisNeighbour)
+	d.setBoundary(r.Settled.Boundary)
+	d.citeRecord(r, BasisNeighbour)
 	d.NoRetry, d.CellID, d.CellState, d.FailBands = nil, "", "", []proto.Band{}
 	if !probed(r) {
-		d.addMargin(r.Prediction != nil && r.Prediction.Program != "", r.Settled.Boundary.LayoutSensitive)
+		d.allowForAddresses(r.Prediction != nil && r.Prediction.Program != "", r.Settled.Boundary.LayoutSensitive)
 	}
 	d.note("an upper bound: this is what a larger run needs (length %d at batch %d)", r.Cell.SeqLen, r.Cell.Batch)
 }
@@ -44,8 +44,8 @@ type bound struct {
 	document     proto.Coefficients
 }
 
-// take answers with the fit's bound.
-func (d *draft) take(b bound) {
+// fromFittedBound answers with the fit's bound.
+func (d *draft) fromFittedBound(b bound) {
 	c := b.document
 	d.Basis, d.Torch = BasisCoefficients, c.Group.Torch
 	d.Survive, d.Predicted, d.Extrapolated, d.BandsKnown = b.Survive, proto.Bytes(b.Expected), b.Extrapolated, true
@@ -67,26 +67,26 @@ func (d *draft) take(b bound) {
 // sums of it would overflow.
 const mostBytes = 1 << 50
 
-// fitted is the upper bound of the newest coefficients. The error is a *Refusal
+// findFittedBound is the upper bound of the newest coefficients. The error is a *Refusal
 // that names all there is instead.
-func (d *draft) fitted() (bound, error) {
+func findFittedBound(d *draft) (bound, error) {
 	set, i := d.coefficients()
 	if set == nil && len(d.scope.sets) > 0 && d.q.limitsProcess() && d.q.Origin == proto.OriginImported {
 		return bound{}, refusef(NotCovered, "the imported runs show only PyTorch's memory, not that of the whole process: import process peaks too, or ask for an allocator quota and leave room for the CUDA context")
 	}
 	if set == nil {
-		return bound{}, d.nothing("")
+		return bound{}, refuseUncovered(d, "")
 	}
 	document := set.Models[i]
 	model, err := set.decoded[i]()
 	if err != nil {
-		return bound{}, d.nothing(fmt.Sprintf("the stored coefficients %v; fit the group again", err))
+		return bound{}, refuseUncovered(d, fmt.Sprintf("the stored coefficients %v; fit the group again", err))
 	}
 	q, err := model.QuotaFor(d.q.SeqLen, d.q.Batch, d.q.risk())
 	outside := errors.Is(err, fit.ErrOutside)
 	switch {
 	case outside && !d.q.Extrapolate:
-		return bound{}, d.nothing(d.outsideOf(document.Domain))
+		return bound{}, refuseUncovered(d, d.outsideOf(document.Domain))
 	case err != nil && !outside:
 		return bound{}, refusef(BadQuestion, "the fitted formula cannot be used: %v", err)
 	case q.Bytes >= mostBytes:
@@ -98,14 +98,14 @@ func (d *draft) fitted() (bound, error) {
 // coefficients are the newest of the scope with the target of the question's
 // kind: those of the kind itself first, though fits are of runs without a quota
 // and the same for all.
-func (d *draft) coefficients() (set *fittedSet, model int) {
+func (in *query) coefficients() (set *fittedSet, model int) {
 	target := fit.Reserved
-	if d.q.limitsProcess() {
+	if in.q.limitsProcess() {
 		target = fit.Process
 	}
-	sets := slices.Clone(d.scope.sets)
+	sets := slices.Clone(in.scope.sets)
 	slices.SortStableFunc(sets, func(a, b *fittedSet) int {
-		if x, y := a.Key.QuotaKind == d.q.Kind, b.Key.QuotaKind == d.q.Kind; x != y {
+		if x, y := a.Key.QuotaKind == in.q.Kind, b.Key.QuotaKind == in.q.Kind; x != y {
 			if x {
 				return -1
 			}
@@ -128,14 +128,14 @@ func inside(domain proto.Domain, q Question) bool {
 	return q.SeqLen >= domain.SeqLen[0] && q.SeqLen <= domain.SeqLen[1] && q.Batch >= domain.Batch[0] && q.Batch <= domain.Batch[1]
 }
 
-func (d *draft) outsideOf(domain proto.Domain) string {
+func (in *query) outsideOf(domain proto.Domain) string {
 	return fmt.Sprintf("length %d at batch %d is outside what was fitted (lengths %d to %d, batches %d to %d)",
-		d.q.SeqLen, d.q.Batch, domain.SeqLen[0], domain.SeqLen[1], domain.Batch[0], domain.Batch[1])
+		in.q.SeqLen, in.q.Batch, domain.SeqLen[0], domain.SeqLen[1], domain.Batch[0], domain.Batch[1])
 }
 
-// nothing is the refusal at the end of the ladder: why the fit does not answer,
+// refuseUncovered is the refusal at the end of the ladder: why the fit does not answer,
 // and where evidence ends.
-func (d *draft) nothing(why string) error {
+func refuseUncovered(d *draft, why string) error {
 	code, cure := OutsideDomain, "add it to the matrix, or ask to extrapolate"
 	if why == "" {
 		code, why, cure = NotCovered, "this length and batch have not been measured, and there are too few other runs for an estimate", d.scope.remedy(d.q.Origin)+d.elsewhere(d.q)

@@ -18,15 +18,15 @@ type Timing struct {
 }
 
 // findTiming returns the time of the cell's own recording, or else the built-in estimate.
-func (d *draft) findTiming() Timing {
-	for _, r := range d.here {
-		if run := r.Recording(); run != nil && run.Meters.ForwardSeconds > 0 && d.sameSettings(r) {
-			return Timing{run.Meters.ForwardSeconds, d.GPU, d.Origin == proto.OriginSimulated}
+func (in *query) findTiming() Timing {
+	for _, r := range in.here {
+		if run := r.Recording(); run != nil && run.Meters.ForwardSeconds > 0 && in.sameSettings(r) {
+			return Timing{run.Meters.ForwardSeconds, in.scope.subject.GPU, in.q.Origin == proto.OriginSimulated}
 		}
 	}
-	m, err := workloads.Open(d.Workload, d.Params)
-	if err != nil || d.Origin == proto.OriginImported || m.Seconds(d.SeqLen, d.Batch, d.ChunkSize) == 0 {
+	m, err := workloads.Open(in.scope.subject.Workload, in.scope.subject.Params)
+	if err != nil || in.q.Origin == proto.OriginImported || m.Seconds(in.q.SeqLen, in.q.Batch, in.scope.subject.ChunkSize) == 0 {
 		return Timing{}
 	}
-	return Timing{math.Round(100*m.Seconds(d.SeqLen, d.Batch, d.ChunkSize)) / 100, workloads.GPU, true}
+	return Timing{math.Round(100*m.Seconds(in.q.SeqLen, in.q.Batch, in.scope.subject.ChunkSize)) / 100, workloads.GPU, true}
 }

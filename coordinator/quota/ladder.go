@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -63,7 +64,7 @@ func (a Adviser) Recommend(q Question) (Recommendation, error) {
 
 // draft begins the answer for one length and batch of a scope.
 func (a Adviser) draft(s scope, q Question) *draft {
-	d := &draft{Adviser: a, scope: s, q: q}
+	d := &draft{query: query{Adviser: a, scope: s, q: q}}
 	d.here = slices.Collect(s.cells.in(selection{Domain: proto.Domain{SeqLen: only(q.SeqLen), Batch: only(q.Batch)}}))
 	d.dropOtherTorches()
 	d.outside = s.outside(d.here)
@@ -72,66 +73,81 @@ func (a Adviser) draft(s scope, q Question) *draft {
 	return d
 }
 
-// at walks the ladder for one length and batch of a scope.
+// at answers for one length and batch of a scope: it finds the best evidence, sizes it, and adds notes.
 func (a Adviser) at(s scope, q Question) (Recommendation, error) {
 	if s.drivers != nil {
-		return a.answerForDrivers(s, q, a.at)
+		return driverAdviser{a}.answerForDrivers(s, q, a.at)
 	}
 	d := a.draft(s, q)
-	d.Timing = d.findTiming()
+	if err := findEvidence(d); err != nil {
+		return Recommendation{}, err
+	}
+	d.Survive, d.Timing = d.Survive.RoundUp(d.Step), d.findTiming()
+	return finishAnswer(d, sizeDraft(d))
+}
+
+// findEvidence fills a draft from the best evidence that there is. The error is a *Refusal.
+func findEvidence(d *draft) error {
 	for _, rung := range []func() bool{d.fromProbes, d.fromPrediction, d.fromRecording, d.fromBuiltIn, d.fromProgram, d.fromOtherKind} {
 		if rung() {
-			return d.done()
+			return nil
 		}
 	}
 	d.UpperBound = true
 	neighbour := d.neighbour()
-	bound, err := d.fitted()
+	bound, err := findFittedBound(d)
 	switch {
 	case err == nil && !bound.Extrapolated && (neighbour == nil || bound.Survive < neighbour.Settled.Boundary.Boundary):
-		d.take(bound)
+		d.fromFittedBound(bound)
 	case neighbour != nil:
 		d.fromNeighbour(neighbour)
 	case err == nil:
-		d.take(bound)
-	case s.model != nil:
-		return Recommendation{}, d.refuseBuiltIn()
+		d.fromFittedBound(bound)
+	case d.scope.model != nil:
+		return refuseBuiltIn(d)
 	default:
-		return Recommendation{}, err
+		return err
 	}
-	return d.done()
+	return nil
 }
 
-// draft is an answer in the making.
-type draft struct {
+// query is a resolved question with all that is known about its length and batch. It does not change once it is made.
+type query struct {
 	Adviser
-	Recommendation
 	scope   scope
 	q       Question
 	outside outside
 	// here are the records of exactly this length and batch.
 	here []*registry.Record
+}
+
+// draft holds the evidence that was found for a query. sizeDraft and finishAnswer make an answer of it.
+type draft struct {
+	query
+	Recommendation
 	// peak is the reserved peak without a quota, and where it is from.
 	peak      proto.Bytes
 	peakBasis string
+	// allowances are the margins that the evidence calls for.
+	allowances sizing.Evidence
 }
 
 // sameSettings is whether a record has exactly the question's environment.
-func (d *draft) sameSettings(r *registry.Record) bool {
-	return maps.Equal(r.Cell.Env, d.scope.subject.Env)
+func (in *query) sameSettings(r *registry.Record) bool {
+	return maps.Equal(r.Cell.Env, in.scope.subject.Env)
 }
 
-func (d *draft) samePoint(r *registry.Record) bool {
-	return r.Cell.SeqLen == d.q.SeqLen && r.Cell.Batch == d.q.Batch
+func (in *query) samePoint(r *registry.Record) bool {
+	return r.Cell.SeqLen == in.q.SeqLen && r.Cell.Batch == in.q.Batch
 }
 
 // finest is the record of exactly this length, batch and environment under a
 // kind of quota that keep wants: on the finest grid if there are several, and of
 // several versions of torch the one that needs most.
-func (d *draft) finest(kind proto.QuotaKind, keep func(*registry.Record) bool) *registry.Record {
+func (in *query) finest(kind proto.QuotaKind, keep func(*registry.Record) bool) *registry.Record {
 	var best *registry.Record
-	for _, r := range d.here {
-		if !d.sameSettings(r) || r.Cell.QuotaKind != kind || !keep(r) {
+	for _, r := range in.here {
+		if !in.sameSettings(r) || r.Cell.QuotaKind != kind || !keep(r) {
 			continue
 		}
 		if best == nil || r.Cell.Step < best.Cell.Step || r.Cell.Step == best.Cell.Step && boundaryOf(r) > boundaryOf(best) {
@@ -164,8 +180,8 @@ func (d *draft) fromProbes() bool {
 		d.fromOtherTorch(r, tested)
 		return true
 	}
-	d.boundary(r.Settled.Boundary)
-	d.of(r, BasisBoundary)
+	d.setBoundary(r.Settled.Boundary)
+	d.citeRecord(r, BasisBoundary)
 	d.Torch = tested
 	switch r.Settled.State {
 	case proto.CellBisected:
@@ -186,12 +202,12 @@ func (d *draft) fromPrediction() bool {
 		return false
 	}
 	p := predicted(r)
-	d.boundary(p.Boundary)
-	d.of(r, BasisPrediction)
+	d.setBoundary(p.Boundary)
+	d.citeRecord(r, BasisPrediction)
 	e := &d.Evidence[len(d.Evidence)-1]
 	e.What, e.Trace, e.Program, e.Bytes = "prediction", p.Trace, p.Program, p.Boundary.Boundary
 	e.Detail = "predicted from a " + string(r.PredictedFrom()) + "; not verified by real runs yet"
-	d.addMargin(p.Program != "", p.LayoutSensitive)
+	d.allowForAddresses(p.Program != "", p.LayoutSensitive)
 	d.peak, d.peakBasis = p.PeakReserved, "predicted reserved peak"
 	return true
 }
@@ -209,8 +225,8 @@ func predicted(r *registry.Record) proto.Prediction {
 	return proto.Prediction{}
 }
 
-// boundary takes over what is known of the quotas.
-func (d *draft) boundary(b proto.Boundary) {
+// setBoundary takes over what is known of the quotas.
+func (d *draft) setBoundary(b proto.Boundary) {
 	d.Survive, d.BandsKnown = b.Boundary, b.BandsKnown
 	if b.FailBands != nil {
 		d.FailBands = b.FailBands
@@ -221,8 +237,8 @@ func (d *draft) boundary(b proto.Boundary) {
 	}
 }
 
-// of names the record that an answer is of.
-func (d *draft) of(r *registry.Record, basis Basis) {
+// citeRecord names the record that an answer is of.
+func (d *draft) citeRecord(r *registry.Record, basis Basis) {
 	d.Basis, d.CellID, d.CellState = basis, r.Key.Cell, r.State()
 	if r.Cell.Step > 0 {
 		d.Step = r.Cell.Step
@@ -231,7 +247,7 @@ func (d *draft) of(r *registry.Record, basis Basis) {
 	d.Evidence = append(d.Evidence, d.evidenceOf(r))
 }
 
-func (d *draft) evidenceOf(r *registry.Record) Evidence {
+func (in *query) evidenceOf(r *registry.Record) Evidence {
 	e := Evidence{What: "cell", Cell: r.Cell.String(), ID: r.Key.Cell, State: r.State()}
 	if r.Settled != nil {
 		b := r.Settled.Boundary.Boundary
@@ -254,17 +270,17 @@ func (d *draft) evidenceOf(r *registry.Record) Evidence {
 		e.Trace = run.Trace.Digest
 	}
 	if n := len(r.Runs); n > 0 {
-		e.AgeSeconds = d.age(r.Runs[n-1].AppliedTime)
+		e.AgeSeconds = in.age(r.Runs[n-1].AppliedTime)
 	}
 	return e
 }
 
 // age is how long ago something was; 0 where a clock went back or is not known.
-func (d *draft) age(at time.Time) float64 {
-	if at.IsZero() || d.Now.IsZero() {
+func (in *query) age(at time.Time) float64 {
+	if at.IsZero() || in.Now.IsZero() {
 		return 0
 	}
-	return max(0, d.Now.Sub(at).Seconds())
+	return max(0, in.Now.Sub(at).Seconds())
 }
 
 func (d *draft) note(format string, args ...any) {

@@ -10,7 +10,11 @@ import (
 
 // FindLargest is MaxSeqLen or, for a question without a batch size, MaxBatch, with
 // alternatives if the question asks for them. A limit of 0 is the question's card.
-func (a Adviser) FindLargest(q Question, limit proto.Bytes) (out Largest, err error) {
+func (a Adviser) FindLargest(q Question, limit proto.Bytes) (Largest, error) {
+	return remedyFinder{a}.findLargest(q, limit)
+}
+
+func (a remedyFinder) findLargest(q Question, limit proto.Bytes) (out Largest, err error) {
 	if limit == 0 {
 		if !q.limitsProcess() {
 			q.Kind = proto.QuotaDevice // a card holds the CUDA context too
@@ -64,7 +68,7 @@ func (l Largest) leastGain() int { return l.Value*11/10 + 1 }
 
 // tryChanges returns a function for the largest value that fits a limit after some changes
 // to a job. That function may give up below the value least.
-func (a Adviser) tryChanges(j Job, limit proto.Bytes) func(least int, changes ...change) (Alternative, error) {
+func (a remedyFinder) tryChanges(j Job, limit proto.Bytes) func(least int, changes ...change) (Alternative, error) {
 	return func(least int, changes ...change) (Alternative, error) {
 		other, err := a.approachLargest(j.with(changes...).Question, limit, least)
 		at := j
@@ -96,7 +100,7 @@ func chooseRemedy(candidates [][]change, least int, try func(int, ...change) (Al
 
 // suggestCard ends a refusal that no remedy helps with: it names the cards that hold the
 // smallest run. It is empty for a fleet, whose search has named them.
-func (a Adviser) suggestCard(j Job, asked Asked) string {
+func (a remedyFinder) suggestCard(j Job, asked Asked) string {
 	if !a.Carried {
 		return ""
 	}
@@ -118,7 +122,7 @@ func nothingFits(err error) bool {
 	return ok && refusal.Code == NothingFits
 }
 
-func (a Adviser) searchLargest(q Question, limit proto.Bytes) (Largest, error) {
+func (a remedyFinder) searchLargest(q Question, limit proto.Bytes) (Largest, error) {
 	if q.Batch == 0 {
 		return a.MaxBatch(q, limit)
 	}
@@ -128,7 +132,7 @@ func (a Adviser) searchLargest(q Question, limit proto.Bytes) (Largest, error) {
 // approachLargest returns a value that fits and is close to the largest, in three or four
 // questions where a search takes fifteen. It comes from above, by the peak of a built-in
 // model's tensors, and gives up below least. A fleet is searched as usual.
-func (a Adviser) approachLargest(q Question, limit proto.Bytes, least int) (Largest, error) {
+func (a remedyFinder) approachLargest(q Question, limit proto.Bytes, least int) (Largest, error) {
 	model, err := workloads.Open(q.Workload, q.Params)
 	if err != nil || !a.Carried {
 		return a.searchLargest(q, limit)

@@ -17,19 +17,5 @@ type Needs struct {
 	AllocatorCap proto.Bytes `json:"allocator_cap_bytes,omitempty"`
 }
 
-// needs are both numbers of a quota, whatever kind it is of.
-func (d *draft) needs() Needs {
-	beside := d.outside.most + outsideMargin
-	switch {
-	case !d.q.limitsProcess() && d.outside.recordings > 0:
-		return Needs{Card: (d.Quota + beside).RoundUp(d.Step), AllocatorCap: d.Quota}
-	case !d.q.limitsProcess():
-		return Needs{AllocatorCap: d.Quota}
-	case d.outside.recordings > 0:
-		return Needs{Card: d.Quota, AllocatorCap: max(0, (d.Quota - beside).RoundDown(d.Step))}
-	}
-	return Needs{Card: d.Quota}
-}
-
 // OverCard is whether the run needs more than its card has.
 func (r Recommendation) OverCard() bool { return r.CardTotal > 0 && max(r.Quota, r.Card) > r.CardTotal }

@@ -127,7 +127,7 @@ type streamKey struct {
 }
 
 // newTrials prepares the replays of the draft's inputs, given the answer for the largest alone.
-func (d *draft) newTrials(inputs []allocator.SeriesInput, alone Recommendation) *trials {
+func (d loopDraft) newTrials(inputs []allocator.SeriesInput, alone Recommendation) *trials {
 	var text []byte
 	for _, e := range d.Evidence {
 		text = append(text, e.Program...)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -66,8 +67,8 @@ func (o outside) translation(from, to proto.QuotaKind) *Translation {
 	return t
 }
 
-// measured puts the overhead among the evidence of a draft that needed it.
-func (d *draft) measured() {
+// citeOverhead puts the overhead among the evidence of a draft that needed it.
+func (d *draft) citeOverhead() {
 	o := d.outside
 	d.Evidence = append(d.Evidence, Evidence{What: "overhead", Bytes: o.most, Index: o.newest.Index, AgeSeconds: d.age(o.newest.AppliedTime),
 		Detail: "process peak minus reserved peak; the largest among the recordings"})
@@ -88,10 +89,10 @@ func (d *draft) fromOtherKind() bool {
 	if best == nil {
 		return false
 	}
-	d.boundary(best.Settled.Boundary)
-	d.of(best, BasisTranslated)
+	d.setBoundary(best.Settled.Boundary)
+	d.citeRecord(best, BasisTranslated)
 	d.Translation = d.outside.translation(best.Cell.QuotaKind, d.q.Kind)
-	d.measured()
+	d.citeOverhead()
 	by := d.outside.most
 	switch {
 	case best.Cell.QuotaKind != proto.QuotaAllocator && d.q.limitsProcess():
@@ -99,7 +100,7 @@ func (d *draft) fromOtherKind() bool {
 		d.Translation.Outside = 0
 	case !d.q.limitsProcess():
 		by = -d.outside.least
-		d.widen(outsideMargin, "memory outside PyTorch varies from run to run")
+		d.allowances = d.allowances.Allow(sizing.OutsidePyTorch, "")
 	}
 	d.Survive += by
 	if d.NoRetry != nil {
@@ -113,7 +114,7 @@ func (d *draft) fromOtherKind() bool {
 		d.FailBands[i] = proto.Band{From: band.From + by, To: band.To + by}
 	}
 	if d.expandable() {
-		d.widen(expandableMargin, "expandable segments may reserve beyond an allocator quota")
+		d.allowances = d.allowances.Allow(sizing.ExpandablePages, "")
 	}
 	d.note("converted from the %s quota of the same cell, using the measured memory outside the allocator; not verified under a %s quota", best.Cell.QuotaKind, d.q.Kind)
 	return true

@@ -1,6 +1,8 @@
 package quota
 
 import (
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -21,20 +23,18 @@ type Recorded struct {
 // ForRecorded is what to ask for such a run, by the rules that hold for the cells of
 // a fleet: the same margins, and the same two numbers in front.
 func ForRecorded(r Recorded) Recommendation {
-	d := &draft{scope: scope{subject: r.Subject}, q: Question{Subject: r.Subject, Kind: proto.QuotaAllocator}}
+	d := &draft{}
 	d.Subject, d.QuotaKind, d.Origin, d.Torch, d.CardTotal = r.Subject, proto.QuotaAllocator, proto.OriginMeasured, r.Torch, r.CardTotal
 	d.Step, d.FailBands, d.Notes, d.Article, d.Evidence = proto.DefaultStep, []proto.Band{}, []string{}, []Rule{}, []Evidence{}
-	if r.Outside != nil {
-		d.outside = outside{most: *r.Outside, least: *r.Outside, recordings: 1}
+	d.setBoundary(r.Boundary)
+	d.Survive, d.Basis = d.Survive.RoundUp(d.Step), BasisRecording
+	if r.Probed {
+		d.Basis, r.Boundary.LayoutSensitive = BasisBoundary, false
+	}
+	e := sizing.FromReplay(r.Boundary)
+	if e.Outside = r.Outside; r.Outside != nil {
 		d.Outside = *r.Outside
 	}
-	d.boundary(r.Boundary)
-	d.Survive = d.Survive.RoundUp(d.Step)
-	if d.Basis = BasisBoundary; !r.Probed {
-		d.Basis = BasisRecording
-		d.addMargin(false, r.Boundary.LayoutSensitive)
-	}
-	d.margins()
-	d.Needs = d.needs()
+	d.setSize(sizing.Size(e, cards.Card{}))
 	return d.Recommendation
 }

@@ -10,15 +10,23 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
+// replayer replays recordings and memory models for a query, on a grid of quotas.
+type replayer struct {
+	*query
+	step proto.Bytes
+}
+
+func (d *draft) newReplayer() replayer { return replayer{&d.query, d.Step} }
+
 // settings are the question's allocator settings; false where the model does not
 // know them, which is then noted once.
-func (d *draft) settings() (allocator.Settings, bool) {
-	r, err := d.scope.reading()
+func (in *query) settings() (allocator.Settings, bool) {
+	r, err := in.scope.reading()
 	return r.Settings, err == nil
 }
 
-func (d *draft) expandable() bool {
-	set, ok := d.settings()
+func (in *query) expandable() bool {
+	set, ok := in.settings()
 	return ok && set.Expandable
 }
 
@@ -34,15 +42,15 @@ func (d *draft) fromRecording() bool {
 			continue
 		}
 		recorded, err := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
-		if err != nil || !d.replays() {
+		if err != nil || !d.canReplay() {
 			continue
 		}
-		said, err := d.replayRecording(run.Trace.Digest, recorded)
+		said, err := d.newReplayer().replayRecording(run.Trace.Digest, recorded)
 		if err != nil {
 			d.note("the recording of %s could not be read: %v", r.Cell, err)
 			continue
 		}
-		if d.replayed(said, false) {
+		if d.takeReplay(said, false) {
 			d.Basis, d.Torch = BasisRecording, run.Stack.Torch
 			d.Evidence = append([]Evidence{{What: "recording", Cell: r.Cell.String(), ID: r.Key.Cell, State: r.State(), Trace: run.Trace.Digest, Bytes: d.Survive,
 				Index: run.Index, AgeSeconds: d.age(run.AppliedTime), Detail: "replayed with these settings"}}, d.Evidence...)
@@ -53,30 +61,30 @@ func (d *draft) fromRecording() bool {
 }
 
 // program returns the memory model for a batch size; nil if there is none.
-func (d *draft) program(batch int) *registry.Program {
-	if m := d.scope.model; m != nil {
+func (in replayer) program(batch int) *registry.Program {
+	if m := in.scope.model; m != nil {
 		return &registry.Program{Digest: m.Digest(), Tested: "built in"}
 	}
-	if d.Library.Family == nil {
+	if in.Library.Family == nil {
 		return nil
 	}
-	cell := d.scope.cell(d.q, d.Step)
+	cell := in.scope.cell(in.q, in.step)
 	cell.Batch = batch
-	return d.newestProgram(cell)
+	return in.newestProgram(cell)
 }
 
 // family reads a memory model that program returned.
-func (d *draft) family(p *registry.Program) (*allocator.Family, error) {
-	if m := d.scope.model; m != nil {
+func (in *query) family(p *registry.Program) (*allocator.Family, error) {
+	if m := in.scope.model; m != nil {
 		return m.WithPadding().Family(), nil // a batch of real proteins has unequal lengths
 	}
-	return d.Library.Family(p.Digest)
+	return in.Library.Family(p.Digest)
 }
 
 // fromProgram replays what a run of this length and batch would do.
 func (d *draft) fromProgram() bool {
 	cell := d.scope.cell(d.q, d.Step)
-	p := d.program(cell.Batch)
+	p := d.newReplayer().program(cell.Batch)
 	if p == nil {
 		return false
 	}
@@ -84,11 +92,11 @@ func (d *draft) fromProgram() bool {
 		d.note("the memory model is stale (%s) and was not used", p.Stale)
 		return false
 	}
-	if !p.Covers(cell) || !d.replays() {
+	if !p.Covers(cell) || !d.canReplay() {
 		return false
 	}
 	source := replay.Source{Digest: p.Digest, SeqLen: cell.SeqLen, Batch: cell.Batch, ChunkSize: cell.ChunkSize}
-	said, err := d.replay(source, replay.Question{}, func() (*allocator.Program, error) {
+	said, err := d.newReplayer().replay(source, replay.Question{}, func() (*allocator.Program, error) {
 		family, err := d.Library.Family(p.Digest)
 		if err != nil {
 			return nil, err
@@ -99,7 +107,7 @@ func (d *draft) fromProgram() bool {
 	if err != nil && !errors.Is(err, allocator.ErrOutOfDomain) {
 		d.note("the memory model could not be read: %v", err)
 	}
-	if err != nil || !d.replayed(said, true) {
+	if err != nil || !d.takeReplay(said, true) {
 		return false
 	}
 	d.Basis = BasisProgram
@@ -122,8 +130,8 @@ func recordings(n int) string {
 	return fmt.Sprintf("%d recordings", n)
 }
 
-// replays is whether a replay can answer the question; the reason against is noted.
-func (d *draft) replays() bool {
+// canReplay is whether a replay can answer the question; the reason against is noted.
+func (d *draft) canReplay() bool {
 	if _, ok := d.settings(); !ok {
 		return false
 	}
@@ -136,12 +144,12 @@ func (d *draft) replays() bool {
 
 // replay holds a program against every quota of the question's kind and settings,
 // unless the answer was kept. It fails as read does, or with allocator.ErrStopped.
-func (d *draft) replay(of replay.Source, q replay.Question, read func() (*allocator.Program, error)) (proto.Prediction, error) {
-	settings, _ := d.settings()
-	q.Cell.QuotaKind, q.Settings, q.Overhead, q.Step = d.q.Kind, &settings, d.outside.most, d.Step
+func (in replayer) replay(of replay.Source, q replay.Question, read func() (*allocator.Program, error)) (proto.Prediction, error) {
+	settings, _ := in.settings()
+	q.Cell.QuotaKind, q.Settings, q.Overhead, q.Step = in.q.Kind, &settings, in.outside.most, in.step
 	key, keep := q.Key(of)
-	if keep = keep && d.Library.Answers != nil; keep {
-		if p, ok := d.Library.Answers.Known(key); ok {
+	if keep = keep && in.Library.Answers != nil; keep {
+		if p, ok := in.Library.Answers.Known(key); ok {
 			return p, nil
 		}
 	}
@@ -149,36 +157,36 @@ func (d *draft) replay(of replay.Source, q replay.Question, read func() (*alloca
 	if err != nil {
 		return proto.Prediction{}, err
 	}
-	p, err := replay.Predict(program, q, func() bool { return d.Stop != nil && d.Stop() })
+	p, err := replay.Predict(program, q, func() bool { return in.Stop != nil && in.Stop() })
 	if err == nil && keep {
-		d.Library.Answers.Keep(key, p)
+		in.Library.Answers.Keep(key, p)
 	}
 	return p, err
 }
 
-func (d *draft) replayRecording(digest proto.Digest, recorded allocator.Settings) (proto.Prediction, error) {
-	return d.replay(replay.Source{Digest: digest}, replay.Question{Recorded: recorded}, func() (*allocator.Program, error) { return d.Library.Recording(digest) })
+func (in replayer) replayRecording(digest proto.Digest, recorded allocator.Settings) (proto.Prediction, error) {
+	return in.replay(replay.Source{Digest: digest}, replay.Question{Recorded: recorded}, func() (*allocator.Program, error) { return in.Library.Recording(digest) })
 }
 
-// replayed reads the answer off a replay, of a program or a recording; false where
+// takeReplay reads the answer off a replay, of a program or a recording; false where
 // that says nothing.
-func (d *draft) replayed(p proto.Prediction, program bool) bool {
+func (d *draft) takeReplay(p proto.Prediction, program bool) bool {
 	if p.Refused != "" {
 		d.note("the replay failed: %s", p.Refused)
 		return false
 	}
-	switch certified := d.certifiedWhole(); certified {
+	switch certified := d.newReplayer().certifiedWhole(); certified {
 	case 0:
-		d.addMargin(program, p.LayoutSensitive)
+		d.allowForAddresses(program, p.LayoutSensitive)
 	case p.Boundary.Boundary: // probes have held this edge
 	default:
 		return false // they know better, and are translated
 	}
-	d.boundary(p.Boundary)
+	d.setBoundary(p.Boundary)
 	d.peak, d.peakBasis = p.PeakReserved, "replayed reserved peak"
 	if d.q.limitsProcess() {
 		d.Translation = d.outside.translation(proto.QuotaAllocator, d.q.Kind)
-		d.measured()
+		d.citeOverhead()
 	}
 	return true
 }
@@ -186,15 +194,15 @@ func (d *draft) replayed(p proto.Prediction, program bool) bool {
 // certifiedWhole is the boundary of the whole process that follows from the cell's
 // certified cap; 0 for none, and under settings with which a cap acts otherwise than a
 // full card. So a run takes as much of the card whichever kind of quota is asked for.
-func (d *draft) certifiedWhole() proto.Bytes {
-	if set, _ := d.settings(); !d.q.limitsProcess() || set.Expandable || set.GCThreshold > 0 {
+func (in replayer) certifiedWhole() proto.Bytes {
+	if set, _ := in.settings(); !in.q.limitsProcess() || set.Expandable || set.GCThreshold > 0 {
 		return 0
 	}
-	r := d.finest(proto.QuotaAllocator, func(r *registry.Record) bool {
-		return probed(r) && r.Settled.State == proto.CellCertified && r.Cell.Step == d.Step
+	r := in.finest(proto.QuotaAllocator, func(r *registry.Record) bool {
+		return probed(r) && r.Settled.State == proto.CellCertified && r.Cell.Step == in.step
 	})
 	if r == nil {
 		return 0
 	}
-	return (boundaryOf(r) + d.outside.most).RoundUp(d.Step)
+	return (boundaryOf(r) + in.outside.most).RoundUp(in.step)
 }

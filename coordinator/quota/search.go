@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -229,7 +231,7 @@ func (f *finder) bisect(lo, end int) int {
 // else n. What lies between may be predicted with a margin that the quota does
 // not hold, and is taken to need no more than the larger run did.
 func (f *finder) probed(n int) int {
-	larger, most := f.along(from(n+1)), f.mostBoundary()
+	larger, most := f.along(from(n+1)), sizing.LargestBoundary(f.plainEvidence, cards.Card{}, f.quota)+proto.DefaultStep
 	larger.atMost, larger.backward = &most, true
 	for r := range f.scope.boundaries.in(larger) {
 		if !probed(r) {
@@ -242,16 +244,9 @@ func (f *finder) probed(n int) int {
 	return n
 }
 
-// mostBoundary is a boundary above which none fits the quota with its margin.
-func (f *finder) mostBoundary() proto.Bytes {
-	if f.q.Margin != nil {
-		return f.quota - *f.q.Margin
-	}
-	own := f.quota
-	if f.q.limitsProcess() {
-		own = max(0, own-f.scope.cells.summary().outside.most)
-	}
-	return f.quota - own/(scriptShare+1) + proto.DefaultStep
+// plainEvidence returns the evidence of a boundary that gets the least margin of any.
+func (f *finder) plainEvidence(boundary proto.Bytes) sizing.Evidence {
+	return sizing.Evidence{Boundary: boundary, WholeProcess: f.q.limitsProcess(), Outside: new(f.scope.cells.summary().outside.most), Asked: f.q.Margin}
 }
 
 func (f *finder) answer(n int) Largest {

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -53,10 +54,10 @@ func (f *finder) findCovered(longest int) *int {
 
 // coverSmallerInputs raises a loop's quota to what any of its inputs would get alone, given
 // the answer for the largest.
-func (d *draft) coverSmallerInputs(inputs []allocator.SeriesInput, largest Recommendation) {
+func (d loopDraft) coverSmallerInputs(inputs []allocator.SeriesInput, largest Recommendation, size sizing.Result) sizing.Result {
 	excess := d.scope.boundExcess(largest)
 	if excess == nil || d.q.Margin != nil || largest.OverCard() {
-		return
+		return size
 	}
 	ranked := slices.Compact(slices.SortedStableFunc(slices.Values(inputs), bySize(d.ChunkSize)))
 	ranked = slices.DeleteFunc(ranked, func(in allocator.SeriesInput) bool { return in.SeqLen == largest.SeqLen && in.Batch == largest.Batch })
@@ -64,18 +65,16 @@ func (d *draft) coverSmallerInputs(inputs []allocator.SeriesInput, largest Recom
 	bound := func(i int) proto.Bytes {
 		return (largest.Quota + excess(ranked[i].SeqLen, ranked[i].Batch)).RoundUp(d.Step)
 	}
-	tooMany := len(ranked) > mostSweptAlone && bound(mostSweptAlone) > d.Quota
-	for i := 0; i < len(ranked) && bound(i) > d.Quota; i++ {
-		need, why := bound(i), "with chunks, a slightly shorter input can need more than the longest; expandable segments avoid that"
+	tooMany := len(ranked) > mostSweptAlone && bound(mostSweptAlone) > size.Quota
+	for i := 0; i < len(ranked) && bound(i) > size.Quota; i++ {
+		need, why := bound(i), ""
 		if q := d.q; !tooMany {
 			q.SeqLen, q.Batch = ranked[i].SeqLen, ranked[i].Batch
 			if alone, err := d.at(d.scope, q); err == nil {
 				need, why = alone.Quota, fmt.Sprintf("to reach the cap recommended for length %d alone", q.SeqLen)
 			}
 		}
-		if need > d.Quota {
-			d.widen(need-d.Quota, why)
-			d.Quota = need
-		}
+		size = size.RaiseTo(sizing.ShorterInputs, need, why)
 	}
+	return size
 }

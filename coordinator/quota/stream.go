@@ -6,7 +6,11 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 )
+
+// loopDraft is the draft of a job with many inputs.
+type loopDraft struct{ *draft }
 
 // ForStream is ForLoop for a plain loop in some order.
 func (a Adviser) ForStream(q Question, lengths Lengths, order Order) (Recommendation, error) {
@@ -29,9 +33,9 @@ func (a Adviser) ForLoop(q Question, lengths Lengths, loop Loop) (Recommendation
 		return Recommendation{}, err
 	}
 	if s.drivers != nil {
-		return a.answerForDrivers(s, q, func(_ scope, q Question) (Recommendation, error) { return a.ForLoop(q, lengths, loop) })
+		return driverAdviser{a}.answerForDrivers(s, q, func(_ scope, q Question) (Recommendation, error) { return a.ForLoop(q, lengths, loop) })
 	}
-	d := a.draft(s, q)
+	d := loopDraft{a.draft(s, q)}
 	d.outside = s.outside(nil) // it loads the kernels of all its lengths
 	d.Stream = &Stream{Shortest: lengths[0], Longest: q.SeqLen, Lengths: len(lengths), Order: loop.Order,
 		LoopStyle: LoopStyle{loop.MaxTokens, loop.KeepResults, loop.EmptyCache, loop.Counts != nil}}
@@ -39,22 +43,23 @@ func (a Adviser) ForLoop(q Question, lengths Lengths, loop Loop) (Recommendation
 	if err := d.attachFamilies(inputs); err != nil {
 		return Recommendation{}, err
 	}
-	if !d.replays() {
+	if !d.canReplay() {
 		return Recommendation{}, refusef(NotCovered, "a job with several inputs cannot be predicted with these environment variables and this kind of quota: record the whole job with fleetctl measure")
 	}
-	if err := d.fromStream(inputs); err != nil {
+	size, err := d.fromStream(inputs)
+	if err != nil {
 		return Recommendation{}, err
 	}
-	return d.told()
+	return finishAnswer(d.draft, size)
 }
 
 // attachFamilies gives each input its memory model, and puts the models among the evidence.
 // An input that its model does not cover is replaced by a larger one.
-func (d *draft) attachFamilies(inputs []allocator.SeriesInput) error {
+func (d loopDraft) attachFamilies(inputs []allocator.SeriesInput) error {
 	families := map[bool]*allocator.Family{} // batches have another than single inputs
 	for i, in := range inputs {
 		if families[in.Batch > 1] == nil {
-			p := d.program(in.Batch)
+			p := d.newReplayer().program(in.Batch)
 			if !p.Usable() {
 				return refusef(NotCovered, "predicting a job with several inputs needs a memory model, and %s has none at batch %d: sweep four or more lengths, or record the whole job with fleetctl measure", d.Workload, in.Batch)
 			}
@@ -108,7 +113,7 @@ func findStandIn(in allocator.SeriesInput, chunk int) (allocator.SeriesInput, er
 }
 
 // fromStream reads the amounts off replays of the inputs in many orders.
-func (d *draft) fromStream(inputs []allocator.SeriesInput) error {
+func (d loopDraft) fromStream(inputs []allocator.SeriesInput) (sizing.Result, error) {
 	if !d.Stream.Counted {
 		inputs = slices.Compact(inputs)
 	}
@@ -116,29 +121,24 @@ func (d *draft) fromStream(inputs []allocator.SeriesInput) error {
 	q.SeqLen, q.Batch = largest.SeqLen, largest.Batch
 	alone, err := d.at(d.scope, q)
 	if err != nil {
-		return err
+		return sizing.Result{}, err
 	}
 	t := d.newTrials(inputs, alone)
 	least := t.hold(alone.Survive)
 	d.Survive = least.quota
-	d.margins()
-	if more := ((d.Survive - alone.Survive - least.results) / 2).RoundUp(d.Step); d.q.Margin == nil && more > 0 {
-		d.widen(more, "an allowance for input orders that were not replayed (half of what fragmentation adds to the largest input's need)")
-		d.Quota += more
+	size := sizeDraft(d.draft)
+	if d.q.Margin == nil {
+		more := sizing.InputOrders.ShareOf(d.Survive - alone.Survive - least.results).RoundUp(d.Step)
+		size = size.RaiseTo(sizing.InputOrders, size.Quota+more, "")
 	}
-	if alone.Quota > d.Quota {
-		d.widen(alone.Quota-d.Quota, "to reach the cap recommended for the largest input alone")
-		d.Quota = alone.Quota
-	}
-	d.coverSmallerInputs(inputs, alone)
+	size = d.coverSmallerInputs(inputs, alone, size.RaiseTo(sizing.LargestInput, alone.Quota, ""))
 	d.addNearBatches(t)
-	held := t.hold(d.Quota)
-	if held.quota > d.Quota {
+	held := t.hold(size.Quota)
+	if held.quota > size.Quota {
 		if d.q.Margin == nil { // not at the very edge of that order
-			held = t.hold((held.quota + held.quota/scriptShare).RoundUp(d.Step))
+			held = t.hold((held.quota + sizing.Script.ShareOf(held.quota)).RoundUp(d.Step))
 		}
-		d.widen(held.quota-d.Quota, fmt.Sprintf("one order runs out of memory at %s", d.Quota))
-		d.Quota = held.quota
+		size = size.RaiseTo(sizing.FailingOrder, held.quota, fmt.Sprintf("one order runs out of memory at %s", size.Quota))
 	}
 	if !d.forAlternative && (!d.q.Advise || len(inputs) <= drawnOrders) { // this replays every length, which takes longer than all the rest
 		if noRetry := t.hold(0).quota; noRetry > 0 {
@@ -146,7 +146,7 @@ func (d *draft) fromStream(inputs []allocator.SeriesInput) error {
 		}
 	}
 	if t.err != nil {
-		return refusef(NotCovered, "these inputs cannot be replayed (%v): record the whole job with fleetctl measure", t.err)
+		return size, refusef(NotCovered, "these inputs cannot be replayed (%v): record the whole job with fleetctl measure", t.err)
 	}
 	d.Stream.Alone, d.Stream.Orders, d.Stream.Inputs, d.Stream.Flushes = alone.Survive, len(t.orders), held.inputs, held.flushes
 	d.Basis, d.Torch, d.UpperBound = BasisStream, d.scope.torch(), d.UpperBound || alone.UpperBound
@@ -154,5 +154,5 @@ func (d *draft) fromStream(inputs []allocator.SeriesInput) error {
 		d.note("the largest input alone is too large for the card, so only one order was replayed: other orders may need more")
 	}
 	d.note("replayed from recordings of single inputs: this job was not run on a GPU")
-	return nil
+	return size, nil
 }

@@ -32,10 +32,10 @@ func verifiedOn(r *registry.Record, named string) string {
 
 // dropOtherTorches leaves out the records of other versions of torch, if the question's
 // cell was verified on the version that it names.
-func (d *draft) dropOtherTorches() {
-	other := func(r *registry.Record) bool { return !isTorch(verifiedOn(r, d.q.Torch), d.q.Torch) }
-	if d.q.Torch != "" && d.finest(d.q.Kind, func(r *registry.Record) bool { return probed(r) && !other(r) }) != nil {
-		d.here = slices.DeleteFunc(d.here, other)
+func (in *query) dropOtherTorches() {
+	other := func(r *registry.Record) bool { return !isTorch(verifiedOn(r, in.q.Torch), in.q.Torch) }
+	if in.q.Torch != "" && in.finest(in.q.Kind, func(r *registry.Record) bool { return probed(r) && !other(r) }) != nil {
+		in.here = slices.DeleteFunc(in.here, other)
 	}
 }
 
@@ -46,20 +46,20 @@ func (d *draft) fromOtherTorch(r *registry.Record, tested string) {
 	if d.fromRecording() || d.fromBuiltIn() || d.fromProgram() {
 		return
 	}
-	d.boundary(r.Settled.Boundary)
-	d.of(r, BasisPrediction)
-	d.addMargin(false, true)
+	d.setBoundary(r.Settled.Boundary)
+	d.citeRecord(r, BasisPrediction)
+	d.allowForAddresses(false, true)
 }
 
 // newestProgram returns the memory model of a cell's family. After a torch upgrade that is
 // the new version's, if it covers the cell and the question names no other version.
-func (d *draft) newestProgram(cell proto.Cell) *registry.Program {
-	if run := d.scope.cells.summary().torch; run != nil && isTorch(run.Stack.Torch, d.q.Torch) {
+func (in *query) newestProgram(cell proto.Cell) *registry.Program {
+	if run := in.scope.cells.summary().torch; run != nil && isTorch(run.Stack.Torch, in.q.Torch) {
 		upgraded := cell
 		upgraded.Torch, upgraded.CUDA = run.Stack.Torch, run.Stack.CUDA
-		if p := d.View.Programs[registry.FamilyOf(d.q.Origin, upgraded)]; p.Covers(cell) {
+		if p := in.View.Programs[registry.FamilyOf(in.q.Origin, upgraded)]; p.Covers(cell) {
 			return p
 		}
 	}
-	return d.View.Programs[registry.FamilyOf(d.q.Origin, cell)]
+	return in.View.Programs[registry.FamilyOf(in.q.Origin, cell)]
 }

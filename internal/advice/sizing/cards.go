@@ -41,7 +41,8 @@ func findGPUMargin(e Evidence, card cards.Card) func(process proto.Bytes) Margin
 			return func(proto.Bytes) Margin { return allowance }
 		}
 	}
-	return func(process proto.Bytes) Margin { return Margin{Bytes: BorrowedMargin(process)} }
+	why := OtherGPU.describeShare("because ")
+	return func(process proto.Bytes) Margin { return Margin{OtherGPU, BorrowedMargin(process), why} }
 }
 
 // FittingCards names the smallest size of card that holds a job, given the job's reserve on any card.

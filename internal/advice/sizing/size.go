@@ -126,8 +126,6 @@ type Result struct {
 	// Quota is the boundary plus Margins, rounded up to the step: Cap, or Reserve for a whole process.
 	Quota   proto.Bytes `json:"-"`
 	Margins Margins     `json:"margins,omitempty"`
-	// Replaced are the margins that Evidence.Asked took the place of.
-	Replaced Margins `json:"-"`
 
 	evidence Evidence
 }
@@ -142,16 +140,24 @@ func size(e Evidence, forGPU func(process proto.Bytes) Margin) Result {
 		if e.WholeProcess {
 			margins = margins.With(OutsidePyTorch, OutsidePyTorch.Fixed(), "")
 		}
-		margins = margins.With(Script, Script.ShareOf(own).RoundUp(e.step()), "")
+		margins = margins.With(Script, Script.ShareOf(own).RoundUp(e.step()), Script.describeShare(""))
 	}
 	gpu := forGPU(process)
 	r := Sum(e, margins.With(OtherGPU, gpu.Bytes, gpu.Why)).leaveFailBands()
-	if e.Asked != nil {
-		usual := r.Margins
-		r = Sum(e, Margins{{Asked, *e.Asked, Asked.define().Reason}})
-		r.Replaced = usual
+	if e.Asked == nil {
+		return r
 	}
-	return r
+	why := Asked.define().Reason
+	if len(r.Margins) > 0 {
+		why += ", in place of the usual margins (" + r.Margins.String() + ")"
+	}
+	return Sum(e, Margins{{Asked, *e.Asked, why}})
+}
+
+// describeShare returns a rule's percentage and its reason, with a word between them.
+func (r Rule) describeShare(link string) string {
+	d := r.define()
+	return fmt.Sprintf("%.3g %%, %s%s", 100*float64(d.Share[0])/float64(d.Share[1]), link, d.Reason)
 }
 
 // Sum returns cap and reserve for exactly these margins. It is for changing an answer that Size gave earlier.
@@ -176,9 +182,7 @@ func Sum(e Evidence, margins Margins) Result {
 
 // RaiseTo returns the result with at least this quota, and the difference as one more margin.
 func (r Result) RaiseTo(rule Rule, quota proto.Bytes, why string) Result {
-	raised := Sum(r.evidence, r.Margins.With(rule, quota-r.Quota, why))
-	raised.Replaced = r.Replaced
-	return raised
+	return Sum(r.evidence, r.Margins.With(rule, quota-r.Quota, why))
 }
 
 // leaveFailBands raises a quota that lies in a fail band or next to one.

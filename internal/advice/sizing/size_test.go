@@ -55,8 +55,8 @@ func TestSize(t *testing.T) {
 		if r.Cap != c.cap*mib || r.Reserve != c.reserve*mib {
 			t.Errorf("%s: cap %s and reserve %s, want %d and %d MiB (%s)", c.name, r.Cap, r.Reserve, c.cap, c.reserve, r.Margins)
 		}
-		if c.e.Asked != nil && r.Replaced.Total(OtherGPU) != 300*mib {
-			t.Errorf("%s replaced %s", c.name, r.Replaced)
+		if c.e.Asked != nil && !strings.Contains(r.Margins[0].Why, "300 MiB: 2.8 %") {
+			t.Errorf("%s replaced %s", c.name, r.Margins)
 		}
 	}
 }
