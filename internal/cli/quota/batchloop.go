@@ -32,6 +32,8 @@ func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Lar
 		return ""
 	}
 	inputs, values := quotaflags.Inputs{Lengths: lengths, Loop: quota.Loop{EmptyCache: true}}, q.Values()
+	_, stop := cli.ShowProgress(a.Err, "replaying a loop over batches")
+	defer stop()
 	for batch, tries := largest.Value, 0; batch > 0 && tries < mostLoopTries; tries++ {
 		values.Set("batch", fmt.Sprint(batch))
 		loop, err := inputs.Ask(client, ctx, values)

@@ -55,9 +55,6 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	if ofBatch {
 		call, axis = (*api.Client).MaxBatch, "batch"
 	}
-	if q.ChunkSize > 0 && !a.JSON && a.UsesBuiltIn(ctx) {
-		fmt.Fprintln(a.Err, "Replaying runs in chunks; this can take some seconds.")
-	}
 	r, err := quotaflags.Ask(ctx, a.App, values, call)
 	if err != nil {
 		return quotaflags.Explain(a.App, err)

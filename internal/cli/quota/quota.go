@@ -60,13 +60,7 @@ func (a *app) prepare(ctx context.Context, q *request, runsHere bool) error {
 	if runsHere && a.UsesBuiltIn(ctx) {
 		q.UseLocalCard()
 	}
-	if err := q.Check(true, true); err != nil {
-		return err
-	}
-	if n := len(q.inputs.Lengths); n > 500 || n > 50 && q.ChunkSize > 0 || n > 10 && q.inputs.File != "" && !a.JSON {
-		fmt.Fprintf(a.Err, "Replaying %d different lengths; this can take some seconds.\n", n)
-	}
-	return nil
+	return q.Check(true, true)
 }
 
 func (a *app) quotaRecommendCommand() *cobra.Command {

@@ -37,7 +37,9 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (an
 	if q.Get("driver") == quota.AllDrivers && !a.NamesServer() && a.UsesBuiltIn(ctx) {
 		fmt.Fprintln(a.Err, "warning: no coordinator answers on this machine, so this covers only the built-in driver; name your fleet with --server")
 	}
+	_, stop := cli.ShowProgress(a.Err, "replaying the job's allocations")
 	answer, err = call(client, ctx, q)
+	stop()
 	p, refused := errors.AsType[*api.Problem](err)
 	switch {
 	case !refused:
