@@ -30,7 +30,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= $(FASTGC) go build
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help build store dist wheel test test-long nightly vulncheck check linters race fuzz bench bench-fleet bench-plan bench-trace test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
+.PHONY: help build store dist wheel test test-long nightly vulncheck check linters race fuzz bench bench-fleet bench-plan bench-trace bench-questions test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -91,7 +91,8 @@ bench: ## every benchmark, with allocations
 bench-fleet: build ## processor time of a cell, and quotas a second; also CELLS=esmfold,1000 WINDOW=3m BESIDE=commit or program
 bench-plan: build ## fleetctl plan against quota recommend --lengths of BESIDE=commit or program
 bench-trace: build ## trace what-if and trace boundary against those of BESIDE=commit or program
-bench-fleet bench-plan bench-trace:
+bench-questions: build ## the slowest quota questions and trace show against those of BESIDE=commit or program
+bench-fleet bench-plan bench-trace bench-questions:
 	@other='$(abspath $(BESIDE))'; \
 	if [ -n "$$other" ] && [ ! -f "$$other" ]; then \
 		commit=$$(git rev-parse -q --verify '$(BESIDE)^{commit}') || { echo 'BESIDE is a commit or a program, not $(BESIDE)' >&2; exit 2; }; \
