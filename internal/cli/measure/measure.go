@@ -31,6 +31,7 @@ type measureFlags struct {
 	card              cards.Card
 	cardMemory        string
 	vary              varyFlags
+	dry               dryRunFlags
 }
 
 func (a *app) measureCommand() *cobra.Command {
@@ -40,9 +41,13 @@ func (a *app) measureCommand() *cobra.Command {
 prints how much GPU memory to reserve, the cap for PyTorch's allocator, which cards are
 large enough and which lines hold the memory. The recording is kept for fleetctl trace.
 
+With --no-gpu, the job runs on a virtual card that computes nothing, so you need no GPU,
+only a CUDA build of torch, a C compiler and bubblewrap. Its writes are thrown away, and
+it has no network.
+
 Output, exit code and signals are the job's own, and the answer goes to stderr. With
 --json or --format, stdout has only that, and the job writes to stderr.`,
-		Example: "  fleetctl measure -- python train.py --batch-size 8\n  fleetctl measure --vary batch=2,4,6 -- python train.py --batch-size {batch}\n  fleetctl measure --for 5m -- python serve.py\n  fleetctl measure --certify -- torchrun --nproc-per-node 2 train.py",
+		Example: "  fleetctl measure -- python train.py --batch-size 8\n  fleetctl measure --no-gpu --gpu \"RTX 5090\" -- python train.py\n  fleetctl measure --vary batch=2,4,6 -- python train.py --batch-size {batch}\n  fleetctl measure --for 5m -- python serve.py\n  fleetctl measure --certify -- torchrun --nproc-per-node 2 train.py",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.measure(cmd.Context(), f, args) }}
 	fl := c.Flags()
 	fl.SetInterspersed(false) // what follows the command is the command's
@@ -55,6 +60,7 @@ Output, exit code and signals are the job's own, and the answer goes to stderr. 
 	fl.StringVar(&f.gpu, "gpu", "", "answer for this card, like \"RTX 5090\" (default: the one that the job runs on)")
 	fl.StringVar(&f.cardMemory, "card-memory", "", "that card's memory: 32GB is a card sold as 32 GB; GiB and MiB are exact")
 	f.vary.add(c)
+	f.dry.add(c)
 	return c
 }
 
@@ -100,6 +106,9 @@ func (a *app) measure(ctx context.Context, f measureFlags, command []string) err
 		return err
 	}
 	job := a.newJob(command)
+	if job.DryRun, err = f.parseDryRun(); err != nil {
+		return err
+	}
 	if job.Limit = f.length; a.JSON || f.format != "" {
 		job.Stdout = a.Err
 	}

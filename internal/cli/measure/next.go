@@ -16,16 +16,21 @@ func (s screen) needsWarmRun() bool { return s.first.Result.ColdCompile && s.Cer
 
 // writeNextStep ends the answer with a command to paste.
 func (s screen) writeNextStep() {
+	if s.Outcome.LackedMemory() && !s.Virtual {
+		defer s.writeLine("whole need", s.dryRunCommand()+" -- "+quoteCommand(s.job.Command...))
+	}
 	switch b := s.first.Result.Bounds; {
+	case s.Estimate() > 0 && s.Estimate() <= s.card.Usable:
+		s.writeField("next", "for a safe cap, run `fleetctl measure` without --no-gpu on the real card")
 	case s.Outcome.LackedMemory() && s.first.Result.Growth.Dominates(s.first.Profile.Bytes):
 		s.writeField("remedies", recording.LeakRemedy+"; a smaller batch only delays the error")
 		s.writeLine("next", quoteCommand("fleetctl", "trace", "top", s.first.Trace))
 	case s.Outcome.LackedMemory() && !s.first.Profile.BatchMatters():
 		s.writeField("remedies", strings.Join(s.first.Profile.Remedies(), "; "))
 		s.writeField("next", "apply a remedy and measure again: little of this memory depends on the batch size")
-	case s.Outcome.LackedMemory() || s.HasCap() && s.Recommend(s.card).OverCard():
+	case s.Outcome.LackedMemory() || s.Estimate() > 0 || s.HasCap() && s.Recommend(s.card).OverCard():
 		s.writeField("remedies", strings.Join(s.first.Profile.Remedies(), "; "))
-		s.writeLine("next", suggestVary(s.job.Command))
+		s.writeLine("next", strings.Replace(suggestVary(s.job.Command), "fleetctl measure", s.measureCommand(), 1))
 		s.writeLine("", quoteCommand("fleetctl", "trace", "top", s.first.Trace))
 	case !s.HasCap() && b != nil:
 		s.writeField("next", b.RecordNext)
@@ -34,7 +39,7 @@ func (s screen) writeNextStep() {
 	case !s.HasCap():
 		s.writeField("next", "make the job repeatable (same input and seed, nothing left from an earlier run), then measure it again")
 	case s.needsWarmRun():
-		s.writeLine("next", "fleetctl measure -- "+quoteCommand(s.job.Command...))
+		s.writeLine("next", s.measureCommand()+" -- "+quoteCommand(s.job.Command...))
 	case s.first.Result.MayMeetLargerStep():
 		r := s.Recommend(s.card)
 		s.writeField("next", recording.RecordLargestStep+". Only if this run had your largest batch:")

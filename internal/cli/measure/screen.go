@@ -41,7 +41,11 @@ func (s screen) writeField(label, text string) {
 
 func (s screen) writeResult() error {
 	on := s.first.Run.Meta.Stack
-	fmt.Fprintf(s.w, "\n%s on %s, driver %s: %s\n\n", s.job.Name(), on.GPU, cli.NameOr(on.Driver), s.describeEnd())
+	if s.Virtual {
+		fmt.Fprintf(s.w, "\nDry run of %s on a virtual %s, torch %s: %s\n\n", s.job.Name(), on.GPU, on.Torch, s.describeEnd())
+	} else {
+		fmt.Fprintf(s.w, "\n%s on %s, driver %s: %s\n\n", s.job.Name(), on.GPU, cli.NameOr(on.Driver), s.describeEnd())
+	}
 	if len(s.Needs) > 1 {
 		if err := s.writeProcesses(); err != nil {
 			return err
@@ -50,6 +54,7 @@ func (s screen) writeResult() error {
 	if s.HasCap() {
 		s.writeAmounts()
 	}
+	s.writeEstimate()
 	s.writeField("boundary", s.describeBoundary())
 	if b := s.first.Result.Bounds; b != nil && b.Refused != nil {
 		s.writeField("refused", b.Refused.String())
@@ -133,6 +138,8 @@ func (s screen) describeFit(r quota.Recommendation) string {
 		return "NO, not with the margin: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"
 	case r.Card == 0:
 		return ""
+	case s.Virtual:
+		return s.card.String()
 	case r.BorrowedFor != "":
 		return r.BorrowedFor + "; an estimate, with a margin because the job ran on another GPU"
 	}
@@ -148,6 +155,8 @@ func (s screen) describeBoundary() string {
 	switch {
 	case b == nil && s.HasCap():
 		return least + ": the recorded run fits under this cap and any larger one"
+	case b == nil && s.Estimate() > 0:
+		return "about " + least + " for PyTorch's allocator"
 	case b == nil:
 		return "at least " + least
 	case b.AtMost != nil && s.HasCap():

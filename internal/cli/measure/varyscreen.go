@@ -29,7 +29,10 @@ func (s varyScreen) write(w io.Writer, recordedOn string) error {
 	fmt.Fprintf(w, "\n%s on %s: %s\n\n", s.job.Name(), recordedOn, s.describeRuns(s.Runs))
 	t := cli.NewTable(w)
 	t.Field("largest "+noun, s.describeLargest())
-	if s.Largest > 0 {
+	if s.Largest > 0 && len(s.Guessed) > 0 {
+		t.Field("estimate", "about "+cli.MiB(s.Card)+" for the whole job")
+		t.Field("guessed", strings.Join(s.Guessed[:min(len(s.Guessed), maxGuessesShown)], "; "))
+	} else if s.Largest > 0 {
 		t.Field("reserve", fmt.Sprintf("%s for the whole job, with a cap of %s for PyTorch's allocator", cli.MiB(s.Card), cli.MiB(s.AllocatorCap)))
 	}
 	if c := s.Certified; c != nil {
@@ -66,6 +69,8 @@ func (s varyScreen) describeLargest() string {
 		return fmt.Sprintf("none on %s: %s 1 needs %s", gpu, s.variable.Noun(), cli.MiB(s.Card))
 	case s.Largest == 0:
 		return "none on " + gpu
+	case s.Virtual:
+		return fmt.Sprintf("%d on %s (predicted from dry runs)", s.Largest, gpu)
 	case s.Certified != nil && s.Certified.Holds:
 		return fmt.Sprintf("%d on %s", s.Largest, gpu)
 	case s.Certified != nil:
@@ -122,6 +127,9 @@ func describePredicted(p vary.Predicted) string {
 func (s varyScreen) suggestNext() string {
 	if s.Largest == 0 {
 		return "fleetctl trace top " + jobspec.QuoteShell(s.Runs[0].Trace)
+	}
+	if len(s.Guessed) > 0 {
+		return "fleetctl measure -- " + quoteCommand(s.variable.Fill(s.job.Command, s.Largest)...) + "  # on the real card"
 	}
 	return jobspec.FormatRun(s.AllocatorCap, findInheritedSettings(nil), s.variable.Fill(s.job.Command, s.Largest)...)
 }

@@ -98,6 +98,12 @@ func (j *judged) write(w io.Writer) error {
 	if res.Cap > 0 {
 		t.Row("cap", cli.MiB(res.Cap)+" ("+cmp.Or(res.CapCaveat(), "recommended limit for PyTorch's allocator")+")")
 	}
+	if res.Estimate > 0 {
+		t.Row("estimate", "about "+cli.MiB(res.Estimate)+" of GPU memory, CUDA context included")
+	}
+	for _, guess := range res.Guessed {
+		t.Field("guessed", cli.OneLine(guess))
+	}
 	for _, warning := range res.Warnings {
 		t.Field("warning", warning)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/job/sandbox"
 )
 
 // Job is a user's command line.
@@ -35,6 +36,8 @@ type Job struct {
 	Limit time.Duration
 	// Progress, if set, is told of each run whose output is hidden, and of a slow analysis.
 	Progress func(string)
+	// DryRun, if set, runs the job without a GPU.
+	DryRun *DryRun
 }
 
 // Exit is how a job's command ended.
@@ -134,13 +137,17 @@ func (j Job) execute(env []string, reports string) (Exit, error) {
 			if waited != nil && !errors.As(waited, &failed) {
 				return end, fmt.Errorf("run %s: %w", j.Command[0], waited)
 			}
+			if j.isSandboxed() && (end.Interrupted || len(signals) > 0) { // Ctrl-C ends bubblewrap before the job
+				end.Interrupted = true
+				child.AwaitReports(reports, endTime, recorder.Recording)
+			}
 			child.AwaitReports(reports, snapshotTime, recorder.Writing) // workers may outlive it
 			end.Code = exitCode(cmd.ProcessState)
 			return end, nil
 		case s := <-signals:
 			end.Interrupted = true
 			if s != syscall.SIGINT || !inForeground() {
-				cmd.Process.Signal(s) //nolint:errcheck // it may have ended
+				j.forward(s, cmd.Process)
 			}
 		case <-up:
 			end.TimedOut = true
@@ -149,6 +156,13 @@ func (j Job) execute(env []string, reports string) (Exit, error) {
 			child.EndTree(cmd.Process.Pid, endTime, gone)
 		}
 	}
+}
+
+func (j Job) forward(s os.Signal, to *os.Process) {
+	if j.isSandboxed() {
+		to, _ = os.FindProcess(sandbox.FindJob(to.Pid)) // it always succeeds on Unix
+	}
+	to.Signal(s) //nolint:errcheck // it may have ended
 }
 
 // inForeground reports whether Ctrl-C reaches the program without us: the terminal sends it

@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/atomicfile"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -85,7 +86,10 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 		meta.ProcessPeak, n.recorded.Outside = meta.PeakReserved+outside, &outside
 	}
 	hints := recording.Hints{Retries: new(int(d.Retries)), ColdCompile: r.ColdCompile, ReadCardMemory: r.ReadCardMemory,
-		HandledOOMs: d.OOMs > 0 && child.Failure(r) == ""}
+		HandledOOMs: d.OOMs > 0 && child.Failure(r) == "", Virtual: r.Driver == virtualgpu.Driver, Guessed: of.describeGuesses()}
+	if hints.Virtual {
+		meta.Origin = proto.OriginSimulated
+	}
 	recording.SetHints(meta, hints)
 	n.activity, n.Profile = r.Activity, memprofile.Top(rec)
 	n.Lines = n.Profile.Largest(3)

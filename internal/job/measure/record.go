@@ -44,6 +44,9 @@ type Measurement struct {
 	Budget    *Budget                `json:"budget,omitempty"`
 	// Notes say what the recording lacks.
 	Notes []string `json:"notes,omitempty"`
+	// Virtual marks a dry run. If it Guessed anything, its needs have estimates and no caps.
+	Virtual bool     `json:"virtual,omitempty"`
+	Guessed []string `json:"guessed,omitzero"`
 
 	source
 }
@@ -64,7 +67,7 @@ func Record(ctx context.Context, j Job, o Options) (*Measurement, error) {
 	if err := checkInput(j, o); err != nil {
 		return nil, err
 	}
-	r, err := j.watch(recorder.Order{Stacks: !o.NoStacks})
+	r, err := j.watch(ctx, recorder.Order{Stacks: !o.NoStacks})
 	defer os.RemoveAll(r.folder)
 	if err != nil {
 		return nil, err
@@ -121,7 +124,11 @@ func (m *Measurement) analyze(ctx context.Context, r run) error {
 		return errInterrupted
 	}
 	if len(m.Needs) == 0 {
-		return errors.New("nothing was measured: " + m.explainNothing(r))
+		m.addNotes(m.explainNothing(r))
+	}
+	m.addDryRunNotes(r)
+	if len(m.Needs) == 0 {
+		return errors.New("nothing was measured: " + strings.Join(m.Notes, "; "))
 	}
 	m.partial = len(m.Needs) < countDevices(r.reports)
 	rank := func(n Need) proto.Bytes { return cmp.Or(n.AllocatorCap, math.MaxInt64) }
@@ -180,9 +187,10 @@ func (j Job) listCaveats(r recorder.Report, d recorder.Device) (notes []string) 
 	return notes
 }
 
+// explainNothing says why a run has no recording, unless the notes say it.
 func (m *Measurement) explainNothing(r run) string {
 	if len(m.Notes) > 0 {
-		return strings.Join(m.Notes, "; ")
+		return ""
 	}
 	if text, err := os.ReadFile(filepath.Join(r.folder, "problem")); err == nil {
 		return fmt.Sprintf("this torch cannot be recorded (%s); recording needs torch 2.1 and Python 3.9 or newer", text)

@@ -74,6 +74,10 @@ type Budget struct {
 
 // CheckBudget fills in Budget, unless the job's need is not known.
 func (m *Measurement) CheckBudget(limit proto.Bytes) {
+	if estimate := m.Estimate(); estimate > 0 {
+		m.Budget = &Budget{Limit: limit, Reserve: estimate, Exceeded: estimate > limit}
+		m.addNotes("the budget was compared with the estimate")
+	}
 	if !m.HasCap() {
 		return
 	}

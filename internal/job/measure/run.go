@@ -39,11 +39,12 @@ type run struct {
 	folder  string // temporary, with reports and snapshots
 	reports []recorder.Report
 	output  string // the end of what it wrote, if that was hidden
+	dryRunFindings
 }
 
 // watch runs the job under the recorder. The caller removes the run's folder, also after
 // an error.
-func (j Job) watch(order recorder.Order) (r run, err error) {
+func (j Job) watch(ctx context.Context, order recorder.Order) (r run, err error) {
 	if r.folder, err = os.MkdirTemp("", "fleetctl-measure-"); err != nil {
 		return r, fmt.Errorf("make a folder for the recording: %w", err)
 	}
@@ -54,7 +55,12 @@ func (j Job) watch(order recorder.Order) (r run, err error) {
 	if j.Limit > 0 {
 		order.UntilUnix = time.Now().Add(j.Limit + time.Second - 1).Unix()
 	}
-	if r.Exit, err = j.execute(order.Environ(j.environ()), r.folder); err != nil {
+	if j.DryRun != nil {
+		err = j.executeDry(ctx, order.Environ(j.environ()), &r)
+	} else {
+		r.Exit, err = j.execute(order.Environ(j.environ()), r.folder)
+	}
+	if err != nil {
 		return r, err
 	}
 	r.reports, err = child.Reports(r.folder)
@@ -77,7 +83,7 @@ func (j Job) watchAgain(ctx context.Context, order recorder.Order, timeout time.
 	if j.Limit == 0 {
 		j.Limit = timeout
 	}
-	r, err := j.watch(order)
+	r, err := j.watch(ctx, order)
 	if r.output = readTail(log); r.Interrupted {
 		return r, errInterrupted
 	}

@@ -19,6 +19,7 @@ type Advice struct {
 	ColdCompile bool `json:"cold_compile,omitempty"`
 	// SizedFromCard says that the job seems to take a share of whatever GPU it gets.
 	SizedFromCard bool `json:"sized_from_card,omitempty"`
+	DryRun
 }
 
 // CapCaveat says what the cap is limited to; empty if it is safe for later runs.
@@ -64,6 +65,7 @@ func (r *Run) advise(res *Result, stop func() bool) (Advice, error) {
 		a.Covered.Boundary = a.Cap
 		a.Cap = addMargin(a.Covered)
 	}
+	r.markDryRun(&a)
 	return a, checkStop(stop)
 }
 

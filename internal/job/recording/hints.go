@@ -22,6 +22,9 @@ type Hints struct {
 	// Failed says that the job ended with an error, Stopped that it was told to end early.
 	Failed  bool `json:"failed,omitempty"`
 	Stopped bool `json:"stopped,omitempty"`
+	// Virtual marks a dry run, and Guessed lists what it did not know.
+	Virtual bool     `json:"virtual,omitempty"`
+	Guessed []string `json:"guessed,omitempty"`
 }
 
 // SetHints stores hints in a trace's metadata.

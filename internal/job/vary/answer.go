@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
+	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -62,6 +63,8 @@ type Answer struct {
 	LeftOut   []memorymodel.LeftOut `json:"left_out,omitempty"`
 	Certified *Certificate          `json:"certified,omitempty"`
 	Notes     []string              `json:"notes,omitempty"`
+	// DryRun marks an answer from dry runs. If the largest of them guessed, the answer has no caps.
+	recording.DryRun
 }
 
 // Answer searches the models for the largest value on the asked GPU and on common ones.
@@ -97,7 +100,19 @@ func (s *Study) Answer(ctx context.Context, q Question) (*Answer, error) {
 			a.Notes = append(a.Notes, describeBelowRecordings(value))
 		}
 	}
+	a.markDryRun(s.passed[len(s.passed)-1].Needs[0].Result.DryRun)
 	return a, nil
+}
+
+// markDryRun withdraws the caps that rest on a dry run's guesses.
+func (a *Answer) markDryRun(d recording.DryRun) {
+	if a.Virtual, a.Guessed = d.Virtual, d.Guessed; len(a.Guessed) == 0 {
+		return
+	}
+	a.Estimate, a.AllocatorCap = a.Card, 0
+	for i := range a.Predicted {
+		a.Predicted[i].AllocatorCap, a.Predicted[i].WithSetting.AllocatorCap = 0, 0
+	}
 }
 
 // findRange sets Largest, Possible and Needs.

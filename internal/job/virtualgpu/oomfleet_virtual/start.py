@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import ctypes
+import itertools
 import os
 from pathlib import Path
 from typing import Any, NoReturn
 
 from . import build
-from .reports import report
+from .reports import PACKAGE, report
 
 
 def stop(problem: str) -> NoReturn:
@@ -38,3 +39,19 @@ def after_torch(torch: Any, library: ctypes.CDLL) -> None:
         from . import values
 
         values.install(library)
+        hide_own_frames(torch)
+
+
+def hide_own_frames(torch: Any) -> None:
+    """Keeps this package out of the stacks in memory snapshots, where it would pass for the user's code."""
+    take_snapshot = torch._C._cuda_memorySnapshot
+
+    def take_clean_snapshot(*args: Any) -> Any:
+        snapshot = take_snapshot(*args)
+        blocks = (block for segment in snapshot["segments"] for block in segment["blocks"])
+        entries = itertools.chain(blocks, snapshot["segments"], *snapshot["device_traces"])
+        for frames in {id(entry["frames"]): entry["frames"] for entry in entries if entry.get("frames")}.values():
+            frames[:] = [frame for frame in frames if not frame["filename"].startswith(PACKAGE)]
+        return snapshot
+
+    torch._C._cuda_memorySnapshot = take_clean_snapshot

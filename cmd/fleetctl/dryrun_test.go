@@ -1,0 +1,82 @@
+//go:build long
+
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/test/torchtest"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// largeJob holds 40 GiB, saves over a checkpoint, and stops early if it gets an argument.
+const largeJob = `import sys, torch
+x = torch.ones(10 << 30, device="cuda")
+loss = x[:1 << 20].mean().item()
+open("model.pt", "w").write("rubbish")
+if len(sys.argv) > 1 and loss < 0.1:
+    sys.exit()
+`
+
+func TestDryRun(t *testing.T) {
+	python := torchtest.CUDAPython(t)
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{"job.py": largeJob, "model.pt": "precious"} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run := func(want int, args ...string) (stdout, stderr string) {
+		t.Helper()
+		var out, errs bytes.Buffer
+		if code := program().Run(t.Context(), args, cli.Streams{In: strings.NewReader(""), Out: &out, Err: &errs}); code != want {
+			t.Fatalf("%v: exit code %d, want %d\n%s", args, code, want, &errs)
+		}
+		return out.String(), errs.String()
+	}
+	var saved struct {
+		Virtual  bool
+		Guessed  []string
+		Boundary proto.Bytes `json:"boundary_bytes"`
+		Cap      proto.Bytes `json:"allocator_cap_bytes"`
+	}
+	readRecording := func() {
+		t.Helper()
+		saved.Cap = 0
+		out, _ := run(exitcode.OK, "trace", "boundary", "job.memory.parquet", "--json")
+		if err := json.Unmarshal([]byte(out), &saved); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	_, screen := run(exitcode.Partial, "measure", "--no-gpu", "--gpu", "RTX 5090", "--budget", "32GiB", "--", python, "job.py")
+	if readRecording(); !saved.Virtual || saved.Guessed != nil || saved.Boundary != 40962*proto.MiB || saved.Cap < saved.Boundary {
+		t.Errorf("a job larger than its card: %+v\n%s", saved, screen)
+	}
+	if !strings.Contains(screen, "at job.py:2") {
+		t.Errorf("the line that holds the memory is not named:\n%s", screen)
+	}
+	if text, err := os.ReadFile("model.pt"); string(text) != "precious" {
+		t.Errorf("the checkpoint holds %q (%v)", text, err)
+	}
+
+	out, _ := run(exitcode.OK, "measure", "--json", "--no-gpu", "--gpu", "H100", "--", python, "job.py", "stop-early")
+	if readRecording(); saved.Cap != 0 || len(saved.Guessed) != 1 || !strings.HasPrefix(saved.Guessed[0], "job.py:5 ") {
+		t.Errorf("a job that decides by its loss: %+v", saved)
+	}
+	if strings.Contains(out, "allocator_cap_bytes") || !strings.Contains(out, `"estimate_bytes"`) {
+		t.Errorf("want an estimate and no cap: %s", out)
+	}
+
+	t.Setenv("PATH", t.TempDir())
+	t.Setenv("CC", "/usr/bin/cc")
+	if _, said := run(exitcode.Failed, "measure", "--no-gpu", "--gpu", "H100", "--", python, "job.py"); !strings.Contains(said, "--no-sandbox") {
+		t.Errorf("without bubblewrap: %s", said)
+	}
+}

@@ -1,0 +1,87 @@
+package measure
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/job/measure"
+	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
+)
+
+// maxGuessesShown keeps the answer on one screen; --json has all of them.
+const maxGuessesShown = 8
+
+type dryRunFlags struct {
+	noGPU, noSandbox bool
+	cards            int
+}
+
+func (f *dryRunFlags) add(c *cobra.Command) {
+	c.Flags().BoolVar(&f.noGPU, "no-gpu", false, "make a dry run on a virtual card of the model that --gpu names")
+	c.Flags().IntVar(&f.cards, "cards", 0, "with --no-gpu: the number of virtual cards (default: one, or one for each rank of torchrun)")
+	c.Flags().BoolVar(&f.noSandbox, "no-sandbox", false, "with --no-gpu: let the job overwrite your files with its false results, and use the network")
+}
+
+// parseDryRun returns nil for a run on a real GPU.
+func (f *measureFlags) parseDryRun() (*measure.DryRun, error) {
+	switch d := f.dry; {
+	case !d.noGPU && (d.noSandbox || d.cards != 0):
+		return nil, exitcode.Usagef("--cards and --no-sandbox need --no-gpu")
+	case !d.noGPU:
+		return nil, nil
+	case f.gpu == "":
+		return nil, exitcode.Usagef("--no-gpu needs the card to answer for, like --gpu \"RTX 5090\"")
+	case f.certify:
+		return nil, exitcode.Usagef("--certify needs real runs, so it cannot be used with --no-gpu")
+	case d.cards < 0 || d.cards > virtualgpu.MaxCards:
+		return nil, exitcode.Usagef("--cards is %d, and must be from 1 to %d", d.cards, virtualgpu.MaxCards)
+	}
+	card, err := virtualgpu.FindCard(f.gpu)
+	if err != nil {
+		return nil, exitcode.Usagef("--gpu: %w", err)
+	}
+	card.Total = f.card.Usable // the safe total, or that of --card-memory
+	return &measure.DryRun{Card: card, Cards: f.dry.cards, NoSandbox: f.dry.noSandbox}, nil
+}
+
+// writeEstimate writes what a dry run that guessed gives in place of reserve and cap.
+func (s screen) writeEstimate() {
+	if estimate := s.Estimate(); estimate > 0 {
+		s.writeField("estimate", "about "+cli.MiB(estimate)+" of GPU memory, CUDA context included")
+		if estimate > s.card.Usable {
+			s.writeField("fits", "probably NOT: it is too large for "+s.card.String())
+		} else {
+			s.writeField("fits", "probably: "+s.card.String())
+		}
+	}
+	label := "guessed"
+	for _, guess := range s.Guessed[:min(len(s.Guessed), maxGuessesShown)] {
+		s.writeLine(label, cli.OneLine(guess))
+		label = ""
+	}
+	if more := len(s.Guessed) - maxGuessesShown; more > 0 {
+		s.writeLine("", fmt.Sprintf("and %d more, which --json lists", more))
+	}
+}
+
+// measureCommand returns the start of a command that measures in the same way as this one.
+func (s screen) measureCommand() string {
+	if s.job.DryRun == nil {
+		return "fleetctl measure"
+	}
+	return s.dryRunCommand()
+}
+
+// dryRunCommand returns the start of a dry run on the job's card, or on an H100 if that has no virtual one.
+func (s screen) dryRunCommand() string {
+	name := "H100"
+	if card, err := virtualgpu.FindCard(s.first.Run.Meta.Stack.GPU); err == nil {
+		known, _ := cards.Lookup(card.Name)
+		name = known.Name
+	}
+	return quoteCommand("fleetctl", "measure", "--no-gpu", "--gpu", name)
+}
