@@ -18,7 +18,9 @@ type Margin = sizing.Margin
 
 // allowForAddresses adds the margin of a boundary that no real run has checked.
 func (d *draft) allowForAddresses(program, layout bool) {
-	if program || layout {
+	if program {
+		d.allowances = d.allowances.Allow(sizing.Addresses, "the addresses that the driver will assign are unknown")
+	} else if layout {
 		d.allowances = d.allowances.Allow(sizing.Addresses, "")
 	}
 }

@@ -2,9 +2,12 @@ package cli
 
 import (
 	"embed"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 )
 
 //go:embed help/*.txt
@@ -19,5 +22,30 @@ func helpTopics() (topics []*cobra.Command) {
 		title, _, _ := strings.Cut(string(text), "\n")
 		topics = append(topics, &cobra.Command{Use: strings.TrimSuffix(file.Name(), ".txt"), Short: title, Long: string(text)})
 	}
-	return topics
+	return append(topics, &cobra.Command{Use: "margins", Short: marginsTitle, Long: describeMargins()})
+}
+
+const marginsTitle = "Every margin between a boundary and a cap"
+
+func describeMargins() string {
+	text := marginsTitle + `
+
+The boundary is the least that PyTorch's allocator needs. The cap is the boundary plus the
+margins below that apply, rounded up to 2 MiB. The reserve adds the memory outside PyTorch.
+JSON answers list their margins under these names. Each amount is measured or chosen.
+`
+	for _, d := range sizing.Rules() {
+		amount, origin := "worked out for each job", "chosen"
+		if d.Fixed > 0 {
+			amount = d.Fixed.String()
+		} else if d.Share[1] > 0 {
+			amount = fmt.Sprintf("%.3g %%", 100*float64(d.Share[0])/float64(d.Share[1]))
+		}
+		if d.Measured {
+			origin = "measured"
+		}
+		detail := Wrap("Why: "+d.Reason+". "+d.Detail, 86)
+		text += fmt.Sprintf("\n%s: %s, %s\n  %s\n", d.Rule, amount, origin, strings.ReplaceAll(strings.TrimSpace(detail), "\n", "\n  "))
+	}
+	return text
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/measured"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -20,9 +21,6 @@ const (
 	maxLength = 8192
 	// leastOutside is less than any answer adds to the tensors for the CUDA context and margins.
 	leastOutside = 900 * proto.MiB
-	// pageMargin is the least margin above the boundary of a group's longest batch. Other
-	// batches leave other 20 MiB pages partly used. TestEveryBatchFitsItsCap replays them.
-	pageMargin = 240 * proto.MiB
 )
 
 func allocatorEnv() map[string]string {
@@ -54,16 +52,24 @@ type need struct {
 	noRetry      proto.Bytes // a cap without allocator retries
 	outside      proto.Bytes // what the reserve adds to the cap
 	fleetChecked bool
+	// cap is boundary plus margins.
+	boundary proto.Bytes
+	margins  sizing.Margins
 }
 
 func (n need) reserve() proto.Bytes { return n.cap + n.outside }
 
 // cover raises the need to that of an answer.
 func (n *need) cover(r quota.Recommendation) {
-	n.cap = max(n.cap, r.AllocatorCap, r.Survive+pageMargin)
+	size := sizing.Sum(sizing.Evidence{Boundary: r.Survive}, r.Margins).
+		RaiseTo(sizing.LargestRecording, r.AllocatorCap, "to reach the cap that the fleet recommends").
+		RaiseTo(sizing.PlanPages, r.Survive+sizing.PlanPages.Fixed(), "")
+	if size.Cap > n.cap {
+		n.cap, n.boundary, n.margins = size.Cap, r.Survive, size.Margins
+	}
 	n.outside = max(n.outside, r.Card-r.AllocatorCap)
 	if r.NoRetry != nil {
-		n.noRetry = max(n.noRetry, *r.NoRetry+pageMargin)
+		n.noRetry = max(n.noRetry, *r.NoRetry+sizing.PlanPages.Fixed())
 	}
 }
 
@@ -125,11 +131,13 @@ func (s *sizer) findNeed(b shape, card cards.Card) (need, error) {
 
 // sizeGroup derives a group's amounts from the need of the longest batch with the same
 // settings. Where the card has room, the cap also avoids allocator retries, which are slow.
-func (s *sizer) sizeGroup(g *Group, longest need) (cap, reserve proto.Bytes) {
+func (s *sizer) sizeGroup(g *Group, longest need) {
 	smaller := max(0, longest.tensors-s.tensorBytes(shape{g.Settings, g.SeqLen[1]}))
 	room := max(0, longest.noRetry-longest.cap) * proto.Bytes(g.SeqLen[1]*g.SeqLen[1]) / proto.Bytes(longest.length*longest.length)
-	cap = min((longest.cap - smaller + room).RoundUp(proto.DefaultStep), (s.Card.Usable - longest.outside).RoundDown(proto.DefaultStep))
-	return cap, cap + longest.outside
+	limit := min((longest.cap - smaller + room).RoundUp(proto.DefaultStep), (s.Card.Usable - longest.outside).RoundDown(proto.DefaultStep))
+	g.Boundary = (longest.boundary - smaller).RoundUp(proto.DefaultStep)
+	size := sizing.Sum(sizing.Evidence{Boundary: g.Boundary}, longest.margins).RaiseTo(sizing.PlanRetries, limit, "")
+	g.Cap, g.Reserve, g.Margins = size.Cap, size.Cap+longest.outside, size.Margins
 }
 
 // listUnfit finds the smallest known card for each of the proteins, which come longest first.

@@ -17,6 +17,7 @@ import (
 	"sort"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -68,6 +69,8 @@ type Group struct {
 	Env      map[string]string `json:"env"`
 	Reserve  proto.Bytes       `json:"card_bytes"`
 	Cap      proto.Bytes       `json:"allocator_cap_bytes"`
+	Boundary proto.Bytes       `json:"boundary_bytes,omitempty"` // estimated from the longest batch with these settings
+	Margins  sizing.Margins    `json:"margins,omitempty"`
 	Seconds  float64           `json:"seconds"`
 	File     string            `json:"file"`
 	Names    []string          `json:"names"`
@@ -114,7 +117,7 @@ func New(in *Input, o Options) (*Plan, error) {
 	p.addGroups(batches)
 	for i := range p.Groups {
 		g := &p.Groups[i]
-		g.Cap, g.Reserve = s.sizeGroup(g, needs[g.Settings])
+		s.sizeGroup(g, needs[g.Settings])
 		p.FleetChecked = p.FleetChecked || needs[g.Settings].fleetChecked
 	}
 	if p.Unfit, err = s.listUnfit(sorted[:len(sorted)-p.Planned()]); err != nil {

@@ -22,8 +22,6 @@ def fold(ctx: Context, name: str, question: str, script_args: str, launcher: str
     """Asks, then runs user_fold.py with the line of Python on the screen, and behind the screen's command unless a launcher is given."""
     screen = ctx.ask("quota", *shlex.split(question))
     cap, need = int(find(r"^cap +(\d+) MiB", screen)), int(find(r"^boundary +(\d+) MiB", screen))
-    if "the minimum reserve, with the CUDA context" in screen:
-        need -= int(find(r"^reserve +(\d+) MiB", screen)) - cap
     launcher = launcher or find(r"^run +(.*) python job\.py$", screen)
     script = shlex.join(["python", str(HERE / "user_fold.py"), "--load", find(r"no gradients: (.*)$", screen)])
     done = ctx.shell(f"{launcher} {script} {script_args}")

@@ -16,7 +16,14 @@ import (
 func writeExplanation(w io.Writer, r api.Recommendation) error {
 	fmt.Fprintln(w)
 	t := cli.NewTable(w)
-	t.Field("margin", r.MarginWhy)
+	label := "margin"
+	for _, m := range r.Margins {
+		t.Field(label, fmt.Sprintf("%s: %s (%s)", m.Bytes, m.Why, m.Rule))
+		label = " "
+	}
+	if len(r.Margins) == 0 { // a fitted bound, or an older coordinator
+		t.Field(label, r.MarginWhy)
+	}
 	if r.Predicted > 0 {
 		t.Row("estimate", cli.MiB(r.Predicted))
 	}
@@ -24,7 +31,11 @@ func writeExplanation(w io.Writer, r api.Recommendation) error {
 		t.Field("no-retry", cli.MiB(*r.NoRetry)+" (no allocator retries from here up)")
 	}
 	if s := r.Stream; s != nil {
-		t.Field("alone", cli.MiB(s.Alone)+" is the boundary of the largest input by itself")
+		alone := s.Alone
+		if r.QuotaKind != proto.QuotaAllocator {
+			alone = max(0, alone-r.Outside).RoundDown(r.Step)
+		}
+		t.Field("alone", cli.MiB(alone)+" is the boundary of the largest input by itself")
 		t.Field("retries", fmt.Sprintf("%d in %d replayed inputs; each costs time", s.Flushes, s.Inputs))
 	} else {
 		t.Field("fail bands", cli.Bands(proto.Boundary{FailBands: r.FailBands, BandsKnown: r.BandsKnown}))

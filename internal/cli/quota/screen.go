@@ -42,9 +42,14 @@ func (s *screen) writeRecommendation() error {
 			job += " with recycles=" + recycles
 		}
 	}
+	if s.r.OverCard() {
+		s.Field("fits", describeFit(s.r))
+	}
 	s.Field("job", job)
 	s.addAmounts()
-	s.Field("fits", describeFit(s.r))
+	if !s.r.OverCard() {
+		s.Field("fits", describeFit(s.r))
+	}
 	if s.tooLong != "" {
 		s.Field("too long", s.tooLong)
 	}
@@ -77,11 +82,16 @@ func (s *screen) addAmounts() {
 	default:
 		s.Row("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, margin included")
 	}
-	what := "the minimum for PyTorch"
-	if r.QuotaKind != proto.QuotaAllocator {
-		what = "the minimum reserve, with the CUDA context"
+	label, least, what := "boundary", r.Survive, "the minimum for PyTorch"
+	if r.QuotaKind != proto.QuotaAllocator && r.Outside > 0 {
+		least = max(0, least-r.Outside).RoundDown(r.Step)
+	} else if r.QuotaKind != proto.QuotaAllocator {
+		label, what = "minimum", "for the whole process, with the CUDA context"
 	}
-	s.Field("boundary", fmt.Sprintf("%s, %s; %s", cli.MiB(r.Survive), what, jobspec.DescribeBasis(r)))
+	s.Field(label, fmt.Sprintf("%s, %s; %s", cli.MiB(least), what, jobspec.DescribeBasis(r)))
+	if s.q.Margin != "" && !s.q.explain {
+		s.Field("margin", r.MarginWhy)
+	}
 }
 
 func describeFit(r api.Recommendation) string {
