@@ -82,4 +82,19 @@ API int nvmlDeviceGetComputeRunningProcesses_v3(Handle handle, unsigned* count, 
 // PyTorch requires these to exist. A real card without NVLink gives the same answer.
 API int nvmlDeviceGetNvLinkRemoteDeviceType(void) { return NVML_NOT_SUPPORTED; }
 API int nvmlDeviceGetNvLinkRemotePciInfo_v2(void) { return NVML_NOT_SUPPORTED; }
-API int nvmlDeviceGetGpuFabricInfoV(void) { return NVML_NOT_SUPPORTED; }
+
+// The beginning of nvmlGpuFabricInfoV_t.
+typedef struct {
+  unsigned version;
+  unsigned char cluster[16];
+  int status;
+  unsigned clique;
+  unsigned char state;
+} FabricInfo;
+
+// With expandable segments, torch 2.13 requires this call to succeed. State 0 means no fabric.
+API int nvmlDeviceGetGpuFabricInfoV(Handle handle, FabricInfo* info) {
+  (void)handle;
+  info->state = 0;
+  return SUCCESS;
+}
