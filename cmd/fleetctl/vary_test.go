@@ -100,7 +100,7 @@ func TestVaryLeavesAModel(t *testing.T) {
 	}
 	var p memorymodel.Prediction
 	document(t, &p, "program", "predict", answer.Model, "--batch", "1000")
-	if p.Boundary.Boundary.Boundary != 500300*proto.MiB || p.AllocatorCap != answer.Predicted[0].AllocatorCap {
+	if p.Boundary.Boundary.Boundary != 500300*proto.MiB || p.Cap != answer.Predicted[0].AllocatorCap {
 		t.Errorf("predict says %+v, measure %+v", p, answer.Predicted)
 	}
 }

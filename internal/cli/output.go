@@ -106,13 +106,11 @@ func MiB(b proto.Bytes) string {
 	return strings.TrimSuffix(strings.TrimRight(text, "0"), ".") + " MiB"
 }
 
-// BoundaryTable begins the table of a mapped run.
-func BoundaryTable(w io.Writer, b proto.Boundary) *Table {
-	t := NewTable(w, "boundary", MiB(b.Boundary))
+// AddEdges adds what is known of the other quotas of a mapped run.
+func (t *Table) AddEdges(b proto.Boundary) {
 	t.Row("lowest pass", MiB(b.LowestPass))
 	t.Row("no-retry", MiB(b.NoRetry))
 	t.Row("fail bands", Bands(b))
-	return t
 }
 
 // Bands shows fail bands in MiB, both ends inside.

@@ -74,7 +74,7 @@ var places = map[string]place{
 
 	"internal/job/memprofile": {layer: decisions},
 
-	"internal/job/recording": {layer: decisions, also: []string{"coordinator/quota"}, why: "a recording's cap has the margins of every other answer"},
+	"internal/job/recording": {layer: decisions},
 
 	"coordinator/dispatch": {layer: service},
 	"coordinator/predict":  {layer: service},
@@ -94,9 +94,9 @@ var places = map[string]place{
 	"internal/fleet/webhook": {layer: adapter},
 	"agent/sim":              {layer: adapter},
 
-	"internal/job/memorymodel": {layer: decisions, also: []string{"coordinator/quota", "internal/job/recording"}, why: "a prediction is replayed and given margins like a recording"},
+	"internal/job/memorymodel": {layer: decisions, also: []string{"internal/job/recording"}, why: "a prediction is replayed like a recording"},
 	"internal/job/vary":        {layer: wiring},
-	"internal/job/sandbox": {layer: adapter},
+	"internal/job/sandbox":     {layer: adapter},
 	"internal/job/virtualgpu":  {layer: adapter},
 
 	"internal/fleet/natsserver": {layer: server},

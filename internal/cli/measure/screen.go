@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
@@ -121,12 +122,17 @@ func (s screen) writeProcesses() error {
 
 func (s screen) writeAmounts() {
 	r := s.Recommend(s.card)
+	if r.OverCard() {
+		s.writeField("fits", s.describeFit(r))
+	}
 	if r.Card > 0 {
 		s.writeField("reserve", cli.MiB(r.Card)+" of GPU memory, CUDA context and libraries included, while the cap is set")
 	} else {
 		s.writeField("reserve", "unknown: the driver does not report how much GPU memory the process uses")
 	}
-	s.writeField("fits", s.describeFit(r))
+	if !r.OverCard() {
+		s.writeField("fits", s.describeFit(r))
+	}
 	s.writeField("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, "+cmp.Or(s.first.Result.CapCaveat(), "margin included"))
 }
 
@@ -143,11 +149,7 @@ func (s screen) describeFit(r quota.Recommendation) string {
 	case r.BorrowedFor != "":
 		return r.BorrowedFor + "; an estimate, with a margin because the job ran on another GPU"
 	}
-	elsewhere := r.Card + quota.BorrowedMargin(r.Card)
-	if own, _ := cards.Lookup(r.GPU); r.Card <= own.Usable {
-		elsewhere = min(elsewhere, own.Usable)
-	}
-	return cards.DescribeFit(elsewhere)
+	return sizing.FittingCards(func(card cards.Card) proto.Bytes { return s.Recommend(card).Card })
 }
 
 func (s screen) describeBoundary() string {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
@@ -121,7 +120,7 @@ func describePredicted(p vary.Predicted) string {
 	if p.WithSetting.Card < p.Card {
 		text += " (" + cli.MiB(p.WithSetting.Card) + " with the best setting)"
 	}
-	return text + "; fits " + cards.DescribeFit(p.Card)
+	return text + "; fits " + p.Fits
 }
 
 func (s varyScreen) suggestNext() string {

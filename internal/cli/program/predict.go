@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
@@ -16,6 +16,7 @@ import (
 
 type predictOptions struct {
 	cli.ReplayFlags
+	cli.CardFlags
 	memorymodel.Size
 	extrapolate bool
 }
@@ -37,6 +38,7 @@ func (a *app) predictCommand() *cobra.Command {
 	fl.IntVar(&o.Chunk, "chunk-size", 0, "chunk size, 0 for none")
 	fl.BoolVar(&o.extrapolate, "extrapolate", false, "also answer outside the range that the model covers")
 	o.Add(c)
+	o.AddCardFlags(c)
 	return c
 }
 
@@ -54,6 +56,9 @@ func (a *app) predict(ctx context.Context, o predictOptions, path string) error 
 	kind, err := proto.ParseQuotaKind(o.Kind)
 	if err != nil {
 		return exitcode.WrongInput(err)
+	}
+	if err := o.Resolve(); err != nil {
+		return err
 	}
 	m, err := a.readModel(path)
 	if err != nil {
@@ -74,22 +79,25 @@ func (a *app) predict(ctx context.Context, o predictOptions, path string) error 
 	if m.IsBelowRecordings(o.SeqLen) {
 		p.Notes = append(p.Notes, "this length is below all recorded ones: "+memorymodel.ShortInputRisk+". Record it to be sure")
 	}
+	if p.Cap > 0 {
+		p.Result = sizing.Size(p.Evidence, o.Card)
+	}
 	if a.JSON {
 		return cli.WriteJSON(a.Out, p)
 	}
-	return a.writePrediction(p, o.Size.String()+", "+o.Describe(o.Kind+" quota", trace.Meta{Stack: m.Stack, Cell: proto.Cell{Workload: m.Workload}}))
+	return a.writePrediction(p, o, o.Size.String()+", "+o.Describe(o.Kind+" quota", trace.Meta{Stack: m.Stack, Cell: proto.Cell{Workload: m.Workload}}))
 }
 
-func (a *app) writePrediction(p memorymodel.Prediction, question string) error {
-	t := cli.BoundaryTable(a.Out, p.Boundary.Boundary)
+func (a *app) writePrediction(p memorymodel.Prediction, o predictOptions, question string) error {
+	t := cli.NewTable(a.Out)
+	t.AddMisfit(p.Result, o.Card)
+	t.AddBoundary(p.Boundary.Boundary.Boundary, o.Kind)
+	if p.Cap > 0 {
+		t.AddSize(p.Evidence, o.Card, "")
+	}
+	t.AddEdges(p.Boundary.Boundary)
 	t.Row("peak reserved", cli.MiB(proto.Bytes(p.PeakReserved)))
 	t.Row("peak allocated", cli.MiB(proto.Bytes(p.PeakAllocated)))
-	if p.AllocatorCap > 0 {
-		t.Row("cap", cli.MiB(p.AllocatorCap)+" for PyTorch's allocator, margin included")
-	}
-	if p.Card > 0 {
-		t.Field("reserve", cli.MiB(p.Card)+" for the whole process; fits "+cards.DescribeFit(p.Card))
-	}
 	t.Field("for", question)
 	for _, line := range memorymodel.DescribeErrors(p.LeftOut) {
 		t.Field("error", line)

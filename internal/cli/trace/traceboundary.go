@@ -8,12 +8,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 )
 
 func (a *app) traceBoundaryCommand() *cobra.Command {
 	var f replayFlags
+	var on cli.CardFlags
 	c := &cobra.Command{Use: "boundary TRACE...", Short: "Find how much GPU memory a recorded run needs", Args: cobra.MinimumNArgs(1),
 		Long: `Find the boundary of a recorded run (the smallest quota from which on it fits) and the
 cap to set for later runs. TRACE is a trace file, a PyTorch memory snapshot, or an HTML
@@ -21,13 +24,16 @@ page of memory_viz. An incomplete recording gets bounds instead. With several
 recordings, such as a job's ranks, the one that needs most comes first.`,
 		Example: "  fleetctl trace boundary L512_B1_c64.parquet\n  fleetctl trace boundary rank*.pickle",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := on.Resolve(); err != nil {
+				return err
+			}
 			answers := make([]judged, len(args))
 			progress, stop := cli.ShowProgress(a.Err, "")
 			defer stop()
 			for i, path := range args {
 				progress("analyzing " + path)
 				var err error
-				if answers[i], err = judge(cmd.Context(), path, f); err != nil {
+				if answers[i], err = judge(cmd.Context(), path, f, on.Card); err != nil {
 					return err
 				}
 			}
@@ -42,6 +48,7 @@ recordings, such as a job's ranks, the one that needs most comes first.`,
 		}}
 	f.Add(c)
 	f.addDevice(c)
+	on.AddCardFlags(c)
 	f.addExhaustive(c)
 	return c
 }
@@ -50,9 +57,10 @@ recordings, such as a job's ranks, the one that needs most comes first.`,
 type judged struct {
 	Trace string `json:"trace"`
 	// Answer is the document that the recording has alone.
-	Answer   any `json:"answer"`
-	result   recording.Result
-	question string
+	Answer         any `json:"answer"`
+	result         recording.Result
+	question, kind string
+	card           cards.Card
 }
 
 // limitNames says what each kind of quota limits.
@@ -62,22 +70,26 @@ var limitNames = map[string]string{
 	"device":    "the GPU's free memory",
 }
 
-func judge(ctx context.Context, path string, f replayFlags) (judged, error) {
+func judge(ctx context.Context, path string, f replayFlags, card cards.Card) (judged, error) {
 	r, err := f.open(ctx, path)
 	if err != nil {
 		return judged{}, err
 	}
 	res, err := r.Analyze(endsWith(ctx))
-	return judged{Trace: path, Answer: res.Document(), result: res, question: f.Describe(limitNames[f.Kind], r.Meta)}, err
+	if res.Cap > 0 {
+		res.Result = sizing.Size(res.Evidence, card)
+	}
+	return judged{kind: f.Kind, card: card, Trace: path, Answer: res.Document(), result: res, question: f.Describe(limitNames[f.Kind], r.Meta)}, err
 }
 
 func (j *judged) write(w io.Writer) error {
 	res, b := &j.result, j.result.Bounds
-	var t *cli.Table
+	t := cli.NewTable(w)
+	t.AddMisfit(res.Result, j.card)
 	if res.Exact() {
-		t = cli.BoundaryTable(w, res.Boundary.Boundary)
+		t.AddBoundary(res.Least(), j.kind)
 	} else {
-		t = cli.NewTable(w, "boundary", "not known from this recording")
+		t.Row("boundary", "not known from this recording")
 		t.Row("at least", cli.MiB(b.AtLeast))
 		if b.AtMost != nil {
 			t.Row("at most", cli.MiB(*b.AtMost))
@@ -88,15 +100,18 @@ func (j *judged) write(w io.Writer) error {
 		}
 		t.Field("why", b.Reason)
 	}
+	if res.Cap > 0 {
+		t.AddSize(res.Evidence, j.card, res.CapCaveat())
+	}
+	if res.Exact() {
+		t.AddEdges(res.Boundary.Boundary)
+	}
 	if res.ByDefault > 0 {
 		t.Row("by default", cli.MiB(res.ByDefault)+", under the allocator's default settings")
 	}
 	t.Field("applies to", j.question)
 	if res.Exact() && res.Layout {
 		t.Row("note", "the boundary can move with the addresses that the driver assigns, usually by a few MiB")
-	}
-	if res.Cap > 0 {
-		t.Row("cap", cli.MiB(res.Cap)+" ("+cmp.Or(res.CapCaveat(), "recommended limit for PyTorch's allocator")+")")
 	}
 	if res.Estimate > 0 {
 		t.Row("estimate", "about "+cli.MiB(res.Estimate)+" of GPU memory, CUDA context included")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/recorder"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -145,7 +146,7 @@ func (m *Measurement) verifyCap(ctx context.Context) error {
 // raiseAbove makes room for the request that a run was refused, and for at least 5 % more
 // after the first miss, 10 % after the second, and so on.
 func (n *Need) raiseAbove(t Trial, misses int) {
-	enough := min(t.Quota+max(t.refused, t.Quota/20<<misses), n.recorded.CardTotal)
+	enough := min(t.Quota+max(t.refused, sizing.FailedRun.ShareOf(t.Quota)<<misses), n.recorded.CardTotal)
 	n.recorded.Boundary, n.recorded.Probed = proto.Boundary{Boundary: max(enough, n.recorded.Boundary.Boundary)}, false
 	n.recommend()
 }

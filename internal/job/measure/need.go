@@ -12,6 +12,8 @@ import (
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/atomicfile"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
@@ -111,7 +113,10 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	if n.Result, err = n.Run.Analyze(stop); err != nil {
 		return err
 	}
-	n.recorded.Boundary = n.Result.Covered
+	n.recorded.Boundary = n.Result.Boundary.Boundary
+	if need := n.Result.Evidence.Need(); need != n.recorded.Boundary.Boundary {
+		n.recorded.Boundary = proto.Boundary{Boundary: need}
+	}
 	n.recommend()
 	m.Needs = append(m.Needs, n)
 	m.addNotes(m.job.listCaveats(r, d)...)
@@ -125,14 +130,32 @@ func countDevices(reports []recorder.Report) (n int) {
 	return n
 }
 
+// Evidence returns what the recording and the test runs show of the process's memory.
+func (n *Need) Evidence() sizing.Evidence {
+	e, toCover := n.Result.Evidence, n.recorded.Boundary.Boundary
+	if n.recorded.Probed || toCover < e.Need() { // test runs know better than the replay
+		e = sizing.Evidence{Boundary: toCover, MeasuredOn: e.MeasuredOn}
+	}
+	e.Outside = n.recorded.Outside
+	return e.Cover(sizing.FailedRun, toCover, "")
+}
+
+// recommendOn returns the answer for this process alone on a card.
+func (n *Need) recommendOn(card cards.Card) (quota.Recommendation, sizing.Result) {
+	r, e := quota.ForRecorded(n.recorded), n.Evidence()
+	size := sizing.Size(e, card)
+	r.Needs, r.Quota, r.Survive = quota.Needs{Card: size.Reserve, AllocatorCap: size.Cap}, size.Quota, e.Boundary
+	r.Margins, r.Margin, r.MarginWhy = size.Margins, size.Margins.Total(), size.Margins.String()
+	return r, size
+}
+
 // recommend sets cap and reserve from the boundary to cover, or clears them if that is 0.
 func (n *Need) recommend() {
-	n.Quota, n.Needs = nil, quota.Needs{}
+	n.Quota, n.Needs, n.Result.Result = nil, quota.Needs{}, sizing.Result{}
 	if n.recorded.Boundary.Boundary > 0 {
-		n.Quota = new(quota.ForRecorded(n.recorded))
-		n.Needs = n.Quota.Needs
+		r, size := n.recommendOn(cards.Card{})
+		n.Quota, n.Needs, n.Result.Result = &r, r.Needs, size
 	}
-	n.Result.Cap = n.AllocatorCap
 	n.Answer = new(n.Result).Document()
 }
 

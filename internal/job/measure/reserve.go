@@ -6,6 +6,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -30,7 +31,10 @@ func (m *Measurement) CountGPUs() int { return len(m.groupByGPU()) }
 // Reserve returns the most that the job's processes take of one GPU at the same time,
 // when all run under the first one's cap. Where the memory outside the allocator is not
 // known, it is left out and known is false.
-func (m *Measurement) Reserve() (reserve proto.Bytes, known bool) {
+func (m *Measurement) Reserve() (reserve proto.Bytes, known bool) { return m.reserveOn(cards.Card{}) }
+
+func (m *Measurement) reserveOn(card cards.Card) (reserve proto.Bytes, known bool) {
+	marginFor := func(n *Need) proto.Bytes { return sizing.Size(n.Evidence(), card).Margins.Total(sizing.OtherGPU) }
 	known = true
 	for _, needs := range m.groupByGPU() {
 		for _, starting := range needs {
@@ -38,7 +42,7 @@ func (m *Measurement) Reserve() (reserve proto.Bytes, known bool) {
 			for _, n := range needs {
 				if at := starting.activity.Started; n.activity.Started <= at && at <= max(n.activity.Started, n.activity.Ended) {
 					cached := min(m.Needs[0].AllocatorCap, n.Run.Meta.PeakReserved)
-					sum += max(n.AllocatorCap, cached) + max(0, n.Card-n.AllocatorCap)
+					sum += max(n.AllocatorCap, cached) + marginFor(&n) + max(0, n.Card-n.AllocatorCap)
 				}
 			}
 			reserve, known = max(reserve, sum), known && starting.Card > 0
@@ -50,14 +54,12 @@ func (m *Measurement) Reserve() (reserve proto.Bytes, known bool) {
 // Recommend returns cap and reserve of the whole job on a card; the zero Card is the one
 // that it ran on. Any other gets a margin. It requires HasCap.
 func (m *Measurement) Recommend(card cards.Card) quota.Recommendation {
-	r := *m.Needs[0].Quota
-	reserve, known := m.Reserve()
-	own, _ := cards.Lookup(r.GPU)
-	if card.Usable > 0 && card.Usable != r.CardTotal && card.Usable != own.Usable {
-		margin := quota.BorrowedMargin(max(r.Card, r.AllocatorCap))
-		r.Quota, r.AllocatorCap, r.Margin = r.Quota+margin, r.AllocatorCap+margin, r.Margin+margin
+	r, _ := m.Needs[0].recommendOn(card)
+	reserve, known := m.reserveOn(card)
+	if sizing.IsOtherGPU(m.Needs[0].Evidence().MeasuredOn, card) {
 		r.BorrowedFor, r.CardTotal = card.String(), card.Usable
-		reserve += quota.BorrowedMargin(reserve)
+	} else if card.Usable > 0 {
+		r.CardTotal = min(cmp.Or(r.CardTotal, card.Usable), card.Usable)
 	}
 	if r.Card = 0; known {
 		r.Card = reserve

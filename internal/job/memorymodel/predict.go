@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -15,8 +16,9 @@ import (
 // Prediction is the document of `program predict`. Its boundary is the likeliest one.
 type Prediction struct {
 	recording.Boundary
-	// Needs cover Highest; they are set for allocator quotas only.
-	quota.Needs
+	// Result covers Highest; it is set for allocator quotas only, as is the Evidence that it was sized from.
+	sizing.Result
+	Evidence sizing.Evidence `json:"-"`
 	// Highest is the highest boundary of any scenario.
 	Highest       proto.Bytes `json:"highest_boundary_bytes"`
 	PeakReserved  int64       `json:"peak_reserved_bytes"`
@@ -35,13 +37,13 @@ type Question struct {
 	Env  []string
 }
 
-// Recommend adds the usual margins to a predicted boundary of the allocator's cap.
-func (m *Model) Recommend(boundary proto.Bytes) quota.Needs {
-	r := quota.Recorded{Boundary: proto.Boundary{Boundary: boundary, LayoutSensitive: true}}
+// EvidenceAt returns what package sizing needs to know about a predicted boundary of the allocator.
+func (m *Model) EvidenceAt(boundary proto.Bytes) sizing.Evidence {
+	e := sizing.Evidence{Boundary: boundary, MeasuredOn: cards.Card{Name: m.Stack.GPU, Usable: m.Total}}
 	if m.Outside > 0 {
-		r.Outside = &m.Outside
+		e.Outside = &m.Outside
 	}
-	return quota.ForRecorded(r).Needs
+	return e.Allow(sizing.Addresses, "")
 }
 
 // FixedSize returns the length and batch that all recordings share; 0 for one that varies.
@@ -78,7 +80,8 @@ func (m *Model) Predict(q Question, extrapolate bool, stop func() bool) (Predict
 		return p, err
 	}
 	if q.Kind == proto.QuotaAllocator {
-		p.Needs = m.Recommend(p.Highest)
+		p.Evidence = m.EvidenceAt(p.Boundary.Boundary.Boundary).Cover(sizing.Workspaces, p.Highest, "")
+		p.Result = sizing.Size(p.Evidence, cards.Card{})
 	}
 	return p, nil
 }

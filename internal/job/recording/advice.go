@@ -1,16 +1,19 @@
 package recording
 
 import (
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Advice is what to set for future runs of the recorded job.
 type Advice struct {
-	// Cap is the recommended allocator cap; 0 if the recording shows none that is enough.
-	Cap proto.Bytes `json:"allocator_cap_bytes,omitempty"`
-	// Covered is Cap before the margins of quota.ForRecorded.
-	Covered proto.Boundary `json:"-"`
+	// Result has the recommended cap, which is 0 if the recording shows none that is enough.
+	sizing.Result
+	// Evidence is what Result was sized from.
+	Evidence sizing.Evidence `json:"-"`
+	// AllocatorBoundary is what the margins are added to, if the question was about another kind of quota.
+	AllocatorBoundary proto.Bytes `json:"allocator_boundary_bytes,omitempty"`
 	// Warnings explain the fields below. Print them with the cap.
 	Warnings []string `json:"warnings,omitempty"`
 	Growth   *Growth  `json:"growth,omitempty"`
@@ -46,24 +49,31 @@ func (r *Run) advise(res *Result, stop func() bool) (Advice, error) {
 		if err != nil {
 			return Advice{}, err
 		}
-		return capped.advise(&own, stop)
+		a, err := capped.advise(&own, stop)
+		a.AllocatorBoundary = own.Least()
+		return a, err
 	}
 	var a Advice
 	switch {
 	case res.Exact():
-		a.Covered = res.Boundary.Boundary
+		a.Evidence = sizing.FromReplay(res.Boundary.Boundary)
 	case res.Bounds.AtMost != nil:
-		a.Covered = proto.Boundary{Boundary: *res.Bounds.AtMost}
+		least := min(res.Bounds.AtLeast, *res.Bounds.AtMost)
+		a.Evidence = sizing.Evidence{Boundary: least}.Cover(sizing.PartialRecording, *res.Bounds.AtMost, "")
+	}
+	a.Evidence.MeasuredOn = cards.Card{Name: r.Meta.Stack.GPU, Usable: r.Meta.DeviceTotal}
+	if outside, known := r.Meta.OutsideAllocator(); known {
+		a.Evidence.Outside = &outside
 	}
 	if len(r.events) > 0 {
 		r.addWarnings(&a, res.Least(), stop)
 	}
-	if a.Covered.Boundary > 0 {
-		a.Cap = addMargin(a.Covered)
+	if a.Evidence.Need() > 0 {
+		a.Result = sizing.Size(a.Evidence, cards.Card{})
 	}
 	for res.SampledAbove > 0 && a.Cap > 0 && r.replayUnder(r.limit(a.Cap), stop).OOM { // a fail band that the search skipped
-		a.Covered.Boundary = a.Cap
-		a.Cap = addMargin(a.Covered)
+		a.Evidence = a.Evidence.Cover(sizing.FailBand, a.Cap, "")
+		a.Result = sizing.Size(a.Evidence, cards.Card{})
 	}
 	r.markDryRun(&a)
 	return a, checkStop(stop)
@@ -80,7 +90,7 @@ func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 		}
 		a.Warnings = append(a.Warnings, a.Growth.String())
 	}
-	if l, varies := h.findVaryingLoop(loops); varies && a.Covered.Boundary > 0 {
+	if l, varies := h.findVaryingLoop(loops); varies && a.Evidence.Need() > 0 {
 		if a.Spread = h.describeInputs(l); !a.Spread.Sorted {
 			r.coverOtherOrders(a, h.newShuffler(l), boundary, stop)
 		}
@@ -89,7 +99,7 @@ func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 		}
 		a.Warnings = append(a.Warnings, a.Spread.String())
 	}
-	if a.Covered.Boundary > 0 && r.endsAtFirstUpdate() {
+	if a.Evidence.Need() > 0 && r.endsAtFirstUpdate() {
 		a.Warnings = append(a.Warnings, firstUpdateWarning)
 	}
 	if a.ColdCompile = *r.hints.ColdCompile; a.ColdCompile {
@@ -98,8 +108,4 @@ func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 	if warning := r.describeCardSizing(h); warning != "" {
 		a.SizedFromCard, a.Warnings = true, append(a.Warnings, warning)
 	}
-}
-
-func addMargin(b proto.Boundary) proto.Bytes {
-	return quota.ForRecorded(quota.Recorded{Boundary: b}).AllocatorCap
 }

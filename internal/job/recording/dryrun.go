@@ -3,6 +3,7 @@ package recording
 import (
 	"fmt"
 
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -21,7 +22,7 @@ func (r *Run) markDryRun(a *Advice) {
 	switch {
 	case len(a.Guessed) > 0 && a.Cap > 0:
 		outside, _ := r.Meta.OutsideAllocator()
-		a.Estimate, a.Cap, a.Covered = roundUp(a.Cap+outside), 0, proto.Boundary{}
+		a.Estimate, a.Result, a.Evidence = roundUp(a.Cap+outside), sizing.Result{}, sizing.Evidence{}
 		a.Warnings = append(a.Warnings, fmt.Sprintf("this dry run on a virtual %s had to guess, so its amounts are estimates and no cap is known to be safe", r.Meta.Stack.GPU))
 	case a.Virtual:
 		a.Warnings = append(a.Warnings, fmt.Sprintf("this is a dry run on a virtual %s, whose CUDA context is taken from a table", r.Meta.Stack.GPU))

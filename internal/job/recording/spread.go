@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -155,7 +157,7 @@ func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func()
 			limit, passes = roundUp(limit+raise+1), 0
 		}
 	}
-	allowance := max(0, limit-proto.Bytes(s.peak)) / 4
+	allowance := sizing.StepOrders.ShareOf(max(0, limit-proto.Bytes(s.peak)))
 	// Few steps have few orders, and accumulating steps are moved only approximately.
 	if len(s.steps) < enoughSteps || s.accumulates {
 		allowance *= 2
@@ -163,16 +165,15 @@ func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func()
 	return roundUp(limit + allowance), orders
 }
 
-// coverOtherOrders raises a.Covered to what other orders of a loop's steps need.
+// coverOtherOrders raises a.Evidence to what other orders of a loop's steps need.
 func (r *Run) coverOtherOrders(a *Advice, s *shuffler, least proto.Bytes, stop func() bool) {
-	// Covered may be a loose upper bound, whose slack would count as fragmentation.
+	// The need may be a loose upper bound, whose slack would count as fragmentation.
 	needed, orders := s.findCap(r.wanted, least, stop)
-	a.Covered.Boundary, a.Spread.Orders = max(a.Covered.Boundary, needed), orders
-	a.Covered.NoRetry = max(a.Covered.NoRetry, a.Covered.Boundary)
+	a.Evidence, a.Spread.Orders = a.Evidence.Cover(sizing.StepOrders, needed, ""), orders
 	if r.wanted.Expandable || allocator.TorchBefore(r.Meta.Stack.Torch, 2, 1) {
 		return
 	}
-	if limit, _ := s.findCap(allocator.Settings{Expandable: true}, roundUp(proto.Bytes(s.peak)), stop); limit < a.Covered.Boundary {
-		a.Spread.Setting, a.Spread.SettingCap = expandable, addMargin(proto.Boundary{Boundary: limit})
+	if limit, _ := s.findCap(allocator.Settings{Expandable: true}, roundUp(proto.Bytes(s.peak)), stop); limit < a.Evidence.Need() {
+		a.Spread.Setting, a.Spread.SettingCap = expandable, sizing.Size(sizing.Evidence{Boundary: limit}, cards.Card{}).Cap
 	}
 }

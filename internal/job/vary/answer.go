@@ -18,7 +18,7 @@ import (
 
 // Question says which GPU the answer is for, and which further values to predict.
 type Question struct {
-	// Card is zero for this machine's GPU. Without a name it is that GPU with this much memory.
+	// Card is zero for this machine's GPU.
 	Card cards.Card
 	// Cap, if set, limits the allocator instead of the card.
 	Cap     proto.Bytes
@@ -34,27 +34,35 @@ type Fit struct {
 	WithSetting int         `json:"largest_with_setting"`
 
 	limit proto.Bytes // the largest cap that the GPU allows
+	card  cards.Card
 }
 
 // Predicted is what a value needs that was not recorded.
 type Predicted struct {
 	Value int `json:"value"`
-	quota.Needs
+	Breakdown
 	WithSetting quota.Needs `json:"with_setting"`
+	// Fits names the cards that hold it, in words.
+	Fits string `json:"-"`
 	// BelowRecordings marks a length that is shorter than all recorded ones.
 	BelowRecordings bool `json:"below_recordings,omitempty"`
+}
+
+// Reach says how far an answer extends above and below the largest value.
+type Reach struct {
+	// Possible is the largest value that fits with luck and without a margin.
+	Possible int `json:"largest_possible"`
+	// CoversFrom is the shortest length that the cap of the largest length is expected to cover.
+	CoversFrom int `json:"covers_from,omitempty"`
 }
 
 // Answer is the document of `measure --vary --json`.
 type Answer struct {
 	Variable string `json:"variable"`
 	Fit
-	// Needs are those of Largest, or of the value 1 if none fits.
-	quota.Needs
-	// Possible is the largest value that fits with luck and without a margin.
-	Possible int `json:"largest_possible"`
-	// CoversFrom is the shortest length that the cap of the largest length is expected to cover.
-	CoversFrom int `json:"covers_from,omitempty"`
+	// Breakdown is that of Largest, or of the value 1 if none fits.
+	Breakdown
+	Reach
 	// Setting is the best value of PYTORCH_CUDA_ALLOC_CONF; nil if none allows a larger value.
 	Setting   *string               `json:"best_setting,omitempty"`
 	Cards     []Fit                 `json:"cards"`
@@ -71,7 +79,11 @@ type Answer struct {
 func (s *Study) Answer(ctx context.Context, q Question) (*Answer, error) {
 	s.reportProgress("predicting larger runs")
 	a := &Answer{Variable: s.Name, Fit: s.chooseTarget(q), Runs: s.runs, LeftOut: s.Model().LeftOut, Notes: slices.Clone(s.notes)}
-	current := s.newPredictor(ctx)
+	recorded := s.newPredictor(ctx)
+	if err := recorded.checkFailedRun(); err != nil {
+		return nil, err
+	}
+	current := recorded.on(q.Card)
 	if err := a.findRange(current); err != nil {
 		return nil, err
 	}
@@ -82,7 +94,7 @@ func (s *Study) Answer(ctx context.Context, q Question) (*Answer, error) {
 	if a.WithSetting = largest; best.conf != current.conf {
 		a.Setting = &best.conf
 	}
-	if a.Cards, err = fitCommonCards(current, best); err != nil {
+	if a.Cards, err = fitCommonCards(recorded, best); err != nil {
 		return nil, err
 	}
 	for _, value := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(q.Predict, s.Values[len(s.passed):])))) {
@@ -96,7 +108,9 @@ func (s *Study) Answer(ctx context.Context, q Question) (*Answer, error) {
 			continue
 		}
 		below := s.Name == SeqLen && value < s.Values[0]
-		if a.Predicted = append(a.Predicted, Predicted{value, s.needsOf(plain), s.needsOf(tuned), below}); below {
+		p := Predicted{Value: value, Breakdown: current.breakDown(plain), WithSetting: current.needsOf(tuned),
+			Fits: s.listFittingCards(current.withoutGPUMargin(plain)), BelowRecordings: below}
+		if a.Predicted = append(a.Predicted, p); below {
 			a.Notes = append(a.Notes, describeBelowRecordings(value))
 		}
 	}
@@ -109,17 +123,14 @@ func (a *Answer) markDryRun(d recording.DryRun) {
 	if a.Virtual, a.Guessed = d.Virtual, d.Guessed; len(a.Guessed) == 0 {
 		return
 	}
-	a.Estimate, a.AllocatorCap = a.Card, 0
+	a.Estimate, a.AllocatorCap, a.Margins = a.Card, 0, nil
 	for i := range a.Predicted {
-		a.Predicted[i].AllocatorCap, a.Predicted[i].WithSetting.AllocatorCap = 0, 0
+		a.Predicted[i].AllocatorCap, a.Predicted[i].WithSetting.AllocatorCap, a.Predicted[i].Margins = 0, 0, nil
 	}
 }
 
 // findRange sets Largest, Possible and Needs.
 func (a *Answer) findRange(p predictor) (err error) {
-	if err := p.checkFailedRun(); err != nil {
-		return err
-	}
 	if a.Largest, err = p.findSafe(a.limit); err != nil {
 		return err
 	}
@@ -141,7 +152,7 @@ func (a *Answer) findRange(p predictor) (err error) {
 			"Every cap from %s up is safe, which is what `program predict` prints", needed))
 		needed = a.limit
 	}
-	a.Needs = p.needsOf(needed)
+	a.Breakdown = p.breakDown(needed)
 	return a.checkShorterLengths(p)
 }
 
@@ -164,8 +175,8 @@ func (s *Study) chooseTarget(q Question) Fit {
 	if q.Card.Name != "" {
 		return s.describeCard(q.Card)
 	}
-	f := Fit{GPU: m.Stack.GPU, Usable: cmp.Or(q.Card.Usable, m.Total)}
-	f.limit = s.capFor(f.Usable)
+	f := Fit{GPU: m.Stack.GPU, Usable: cmp.Or(q.Card.Usable, m.Total), card: q.Card}
+	f.limit = s.forCard(q.Card).capFor(f.Usable)
 	if _, own := s.readSettings(); q.Cap == 0 && own < f.limit {
 		q.Cap = own
 	}
@@ -176,17 +187,13 @@ func (s *Study) chooseTarget(q Question) Fit {
 	return f
 }
 
-// describeCard leaves a margin on every model of GPU but the recorded one.
 func (s *Study) describeCard(c cards.Card) Fit {
-	usable := c.Usable
-	if recorded, _ := cards.Lookup(s.Model().Stack.GPU); recorded.Name != c.Name {
-		usable -= quota.BorrowedMargin(usable)
-	}
-	return Fit{GPU: c.Name, GB: c.GB, Usable: c.Usable, limit: s.capFor(usable)}
+	return Fit{GPU: c.Name, GB: c.GB, Usable: c.Usable, limit: s.forCard(c).capFor(c.Usable), card: c}
 }
 
 func fitCommonCards(current, best predictor) ([]Fit, error) {
 	common := cards.Common()
+	best.Study = current.Study
 	fits, errs := make([]Fit, len(common)), make([]error, len(common))
 	busy := make(chan struct{}, runtime.GOMAXPROCS(0))
 	var wg sync.WaitGroup
@@ -195,9 +202,9 @@ func fitCommonCards(current, best predictor) ([]Fit, error) {
 		wg.Go(func() {
 			defer func() { <-busy }()
 			f := current.describeCard(c)
-			f.Largest, errs[i] = current.findSafe(f.limit)
+			f.Largest, errs[i] = current.on(c).findSafe(f.limit)
 			if f.WithSetting = f.Largest; errs[i] == nil && best.conf != current.conf {
-				f.WithSetting, errs[i] = best.findSafe(f.limit)
+				f.WithSetting, errs[i] = best.on(c).findSafe(f.limit)
 			}
 			fits[i] = f
 		})

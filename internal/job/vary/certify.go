@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -29,15 +30,17 @@ const precision = 50
 func (s *Study) Certify(ctx context.Context, a *Answer) error {
 	c := &Certificate{Predicted: a.Largest, Runs: []Run{}}
 	a.Certified = c
-	if a.limit > s.Model().Total {
+	s = s.forCard(a.card)
+	tried := s.withoutGPUMargin(a.limit)
+	if tried > s.Model().Total {
 		c.Why = fmt.Sprintf("this machine's GPU has only %d MiB", s.Model().Total/proto.MiB)
 		return nil
 	}
 	passed, err := searchByRuns(a.Largest, a.Possible, func(value int) (bool, error) {
-		run, err := s.try(ctx, value, a.limit)
+		run, err := s.try(ctx, value, tried)
 		if s.coldShare > 0 && err == nil && run.Outcome == measure.Passed { // once more, with the compile cache warm
 			cold := run.Seconds
-			run, err = s.try(ctx, value, a.limit)
+			run, err = s.try(ctx, value, tried)
 			run.Seconds += cold
 		}
 		c.Runs = append(c.Runs, run)
@@ -47,7 +50,7 @@ func (s *Study) Certify(ctx context.Context, a *Answer) error {
 		return err
 	}
 	if a.Largest, c.Holds = passed, passed > 0; c.Holds {
-		a.Needs = s.needsOf(a.limit)
+		a.Breakdown = Breakdown{s.needsOf(a.limit), tried, sizing.Margins{}.With(sizing.OtherGPU, a.limit-tried, "")}
 	} else {
 		c.Why = "no value passed"
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -50,7 +52,7 @@ func (p predictor) recommendCap(value int) (proto.Bytes, error) {
 		if err != nil {
 			return 0, err
 		}
-		limit = max(limit, of.addMargin(proto.Bytes(boundary)))
+		limit = max(limit, sizing.Size(of.evidenceAt(proto.Bytes(boundary)), p.card).Cap)
 	}
 	return limit, nil
 }
@@ -67,7 +69,8 @@ const (
 // fits replays a value under a cap, and under a few caps around it: those below
 // are the margin, and those above find fail bands that a larger GPU would meet.
 func (p predictor) fits(of process, value int, limit proto.Bytes, c certainty) (bool, error) {
-	caps := []proto.Bytes{of.removeMargin(limit), limit, limit + limit/66, limit + limit/33}
+	higher := sizing.HigherCaps.ShareOf(limit)
+	caps := []proto.Bytes{sizing.LargestBoundary(of.evidenceAt, p.card, limit), limit, limit + higher/2, limit + higher}
 	if c == anyScenario {
 		caps = caps[1:2]
 	}
@@ -127,7 +130,7 @@ func (p predictor) findPossible(limit proto.Bytes, safe int) (int, error) {
 	if slices.ContainsFunc(p.processes, func(of process) bool { return of.headroom > 1 }) {
 		return safe, nil // one lucky run would say nothing about the next
 	}
-	return p.search(limit, anyScenario, safe)
+	return p.search(p.withoutGPUMargin(limit), anyScenario, safe)
 }
 
 // findBestSetting returns the predictor of the setting that allows the largest
@@ -166,8 +169,8 @@ func (s *Study) readSettings() (conf string, ownCap proto.Bytes) {
 // overhead returns what a process takes of the GPU beyond its cap.
 func (s *Study) overhead() (most proto.Bytes) {
 	for _, p := range s.processes {
-		needs := p.model.Recommend(proto.GiB)
-		most = max(most, cmp.Or(needs.Card, needs.AllocatorCap+assumedContext)-needs.AllocatorCap)
+		size := sizing.Size(p.model.EvidenceAt(proto.GiB), cards.Card{})
+		most = max(most, cmp.Or(size.Reserve, size.Cap+sizing.AssumedContext.Fixed())-size.Cap)
 	}
 	return most
 }

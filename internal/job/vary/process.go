@@ -7,17 +7,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sort"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 )
-
-// assumedContext stands in for the CUDA context and libraries where the driver does not report them.
-const assumedContext = proto.GiB
 
 // process is the model of one of the job's processes on one GPU.
 type process struct {
@@ -31,15 +28,9 @@ type process struct {
 	recorded []proto.Bytes
 }
 
-// addMargin returns the cap to recommend for a boundary.
-func (p process) addMargin(boundary proto.Bytes) proto.Bytes {
-	return p.model.Recommend(proto.Bytes(p.headroom * float64(boundary))).AllocatorCap
-}
-
-// removeMargin returns the largest boundary for which this cap is enough.
-func (p process) removeMargin(limit proto.Bytes) proto.Bytes {
-	steps := sort.Search(int(limit/proto.DefaultStep), func(n int) bool { return p.addMargin(proto.Bytes(n+1)*proto.DefaultStep) > limit })
-	return proto.Bytes(steps) * proto.DefaultStep
+// evidenceAt returns the evidence of a predicted boundary.
+func (p process) evidenceAt(boundary proto.Bytes) sizing.Evidence {
+	return p.model.EvidenceAt(boundary).Cover(sizing.VaryingRuns, proto.Bytes(p.headroom*float64(boundary)), "")
 }
 
 // modelProcesses builds a model for each process. Ranks that behave alike share one.
@@ -56,7 +47,7 @@ func (s *Study) modelProcesses(ctx context.Context) error {
 		p := process{headroom: max(1, s.coldShare)}
 		for _, n := range needs {
 			p.recorded = append(p.recorded, n.Result.Least())
-			p.headroom = max(p.headroom, float64(n.Result.Covered.Boundary)/float64(max(1, n.Result.Least())))
+			p.headroom = max(p.headroom, float64(n.Result.Evidence.Need())/float64(max(1, n.Result.Least())))
 		}
 		if slices.ContainsFunc(s.processes, func(other process) bool { return slices.Equal(other.recorded, p.recorded) }) {
 			continue
@@ -70,7 +61,7 @@ func (s *Study) modelProcesses(ctx context.Context) error {
 		return exitcode.Usagef("no allocation changes with the %s; check that the job uses the value of {%s}", s.Noun(), s.Name)
 	}
 	if s.Model().Outside == 0 {
-		s.notes = append(s.notes, fmt.Sprintf("the driver does not report the size of the CUDA context; %d MiB is assumed", assumedContext/proto.MiB))
+		s.notes = append(s.notes, fmt.Sprintf("the driver does not report the size of the CUDA context; %d MiB is assumed", sizing.AssumedContext.Fixed()/proto.MiB))
 	}
 	return nil
 }
@@ -114,6 +105,8 @@ type gpuUse struct {
 	// growing counts those that grow with the variable; fixed is what the others take.
 	growing int
 	fixed   proto.Bytes
+	// constant is the evidence of those others.
+	constant []sizing.Evidence
 }
 
 // noteUse counts a process towards its GPU.
@@ -121,7 +114,8 @@ func (s *Study) noteUse(n measure.Need, constant bool) {
 	name := cmp.Or(n.UUID, fmt.Sprint(n.Device))
 	use := s.gpus[name]
 	if constant {
-		use.fixed += cmp.Or(n.Card, n.AllocatorCap+assumedContext)
+		use.fixed += cmp.Or(n.Card, n.AllocatorCap+sizing.AssumedContext.Fixed())
+		use.constant = append(use.constant, n.Evidence())
 		s.leastCap = max(s.leastCap, n.AllocatorCap)
 	} else if use.growing++; use.growing == 2 {
 		s.notes = append(s.notes, fmt.Sprintf("several processes share GPU %d: the cap is for each, and reserve for all together", n.Device))

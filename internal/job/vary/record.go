@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
@@ -38,6 +39,7 @@ type Study struct {
 	passed    []*measure.Measurement // parallel to the first of Values
 	processes []process              // the one that needs most first
 	gpus      map[string]gpuUse
+	card      cards.Card  // that the caps are for; zero is the recorded GPU
 	leastCap  proto.Bytes // needed by the processes that do not grow
 	// coldShare is the boundary of the last run that compiled, relative to its repeat; 0 if none did.
 	coldShare float64
