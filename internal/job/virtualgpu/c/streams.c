@@ -52,7 +52,7 @@ API int cudaStreamIsCapturing(Handle stream, int* status) {
   return SUCCESS;
 }
 
-API int cuStreamIsCapturing(Handle stream, int *status) { return cudaStreamIsCapturing(stream, status); }
+API int cuStreamIsCapturing(Handle stream, int* status) { return cudaStreamIsCapturing(stream, status); }
 
 API int cudaStreamGetCaptureInfo(Handle stream, int* status, uintptr_t* id, Handle* graph) {
   if (id) *id = (uintptr_t)capture;
