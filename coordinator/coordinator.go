@@ -309,7 +309,13 @@ type gated struct{ Registry }
 
 // Propose commits a command; see Registry.
 func (g gated) Propose(ctx context.Context, cmd registry.Command) (reply registry.Reply, err error) {
-	members := g.View().Members
+	view := g.View()
+	members := view.Members
+	// KeepAll needs a newer command version, so it is set only once it makes a difference.
+	if set := cmd.SetCoefficients; set != nil && len(view.History[set.Key]) >= registry.HistoryLimit {
+		cmd.SetCoefficients = new(*set)
+		cmd.SetCoefficients.KeepAll = true
+	}
 	cmd = cmd.TrimFor(members)
 	if cmd.Version, err = registry.Gate(cmd, members); err != nil {
 		return registry.Reply{}, err

@@ -34,12 +34,12 @@ func TestMatrixSettles(t *testing.T) {
 	f.check(f.settled(id))
 	r := f.fitted(id)
 	for _, set := range r.Coefficients {
-		if set.Origin != proto.OriginMeasured || set.Points != recorded || set.Group.Torch != "2.11.0" || len(set.Model) == 0 {
+		if set.Origin != proto.OriginMeasured || set.Points != recorded && !set.IsLimit() || set.Group.Torch != "2.11.0" || len(set.Model) == 0 {
 			t.Errorf("coefficients of %+v from %d points", set.Group, set.Points)
 		}
 	}
-	if len(r.Coefficients) != 3 {
-		t.Errorf("%d targets fitted, want allocated, reserved and process", len(r.Coefficients))
+	if len(r.Coefficients) < 5 || r.Coefficients[3].Target != proto.TargetCap {
+		t.Errorf("%d formulas, want allocated, reserved and process, then cap and reserve", len(r.Coefficients))
 	}
 	if r.Counts.Certified != 6 || r.Counts.Adaptive != 2 || r.Counts.Bisected != 2 {
 		t.Errorf("counts %+v", r.Counts)

@@ -43,7 +43,8 @@ func (c *Coordinator) Import(ctx context.Context, models []proto.Coefficients) (
 			return ImportReply{}, &RefusedError{Why: fmt.Sprintf("coefficients %d of %d: %s", i+1, len(models), why)}
 		}
 		key := registry.KeyOf(m)
-		if slices.ContainsFunc(sets[key], func(o proto.Coefficients) bool { return o.Target == m.Target }) {
+		m.Revision, m.Margins = 0, nil // of the other fleet's answer; the margins are in the model too
+		if slices.ContainsFunc(sets[key], func(o proto.Coefficients) bool { return conflicts(o, m) }) {
 			return ImportReply{}, &RefusedError{Why: fmt.Sprintf("coefficients %d of %d: the same group has two formulas for %s memory", i+1, len(models), m.Target)}
 		}
 		sets[key] = append(sets[key], m)
@@ -62,13 +63,21 @@ func (c *Coordinator) Import(ctx context.Context, models []proto.Coefficients) (
 		}
 		group := ImportedGroup{Group: sets[key][0].Group, QuotaKind: key.QuotaKind, Changed: reply.Accepted, Targets: []string{}}
 		for _, m := range sets[key] {
-			group.Targets = append(group.Targets, m.Target)
+			if !slices.Contains(group.Targets, m.Target) {
+				group.Targets = append(group.Targets, m.Target)
+			}
 		}
 		group.Revision = revisionAt(c.registry.View(), key, reply.Index)
 		out.Groups, out.Index = append(out.Groups, group), reply.Index
 	}
 	c.log.Info("coefficients imported", "groups", len(out.Groups), "index", out.Index)
 	return out, nil
+}
+
+// conflicts reports whether two formulas of a group answer the same question.
+func conflicts(a, b proto.Coefficients) bool {
+	meet := func(x, y proto.Range) bool { return x[0] <= y[1] && y[0] <= x[1] }
+	return a.Target == b.Target && (!a.IsLimit() || meet(a.Domain.SeqLen, b.Domain.SeqLen) && meet(a.Domain.Batch, b.Domain.Batch))
 }
 
 // revisionAt is the revision of a group's set as it stood at an index.
@@ -105,7 +114,7 @@ func controls(g proto.Group) string {
 
 // refuseImport says why coefficients could not be asked afterwards.
 func refuseImport(c proto.Coefficients) string {
-	targets := []string{string(fit.Allocated), string(fit.Reserved), string(fit.Process)}
+	targets := []string{string(fit.Allocated), string(fit.Reserved), string(fit.Process), proto.TargetCap, proto.TargetReserve}
 	if _, err := proto.ParseQuotaKind(string(c.QuotaKind)); err != nil {
 		return err.Error()
 	}
@@ -117,13 +126,20 @@ func refuseImport(c proto.Coefficients) string {
 	case controls(c.Group) != "":
 		return fmt.Sprintf("their group has a control character in %s", controls(c.Group))
 	case !slices.Contains(targets, c.Target):
-		return fmt.Sprintf("target %.80q is not one of allocated, reserved, process", c.Target)
+		return fmt.Sprintf("target %.80q is not one of allocated, reserved, process, cap, reserve", c.Target)
 	case len(c.Terms) == 0:
 		return "they are empty (no terms): create them again with fleetctl fit runs"
 	case c.Domain.SeqLen[0] < 1 || c.Domain.SeqLen[1] < c.Domain.SeqLen[0] || c.Domain.Batch[0] < 1 || c.Domain.Batch[1] < c.Domain.Batch[0]:
 		return "their domain (the range of lengths and batch sizes) is empty"
 	case len(c.Model) == 0 || string(c.Model) == "null":
 		return "they have no model field: import the output of fit runs or coefficients export --format json"
+	}
+	if c.IsLimit() { // its terms are checked like those of a peak
+		c.Target, c.Model = string(fit.Reserved), nil
+		c.Terms = slices.Clone(c.Terms)
+		if c.Terms[0].Name == fit.FixedTerm {
+			c.Terms[0].Name = "weights"
+		}
 	}
 	if _, err := quota.ModelOf(c); err != nil {
 		return "they " + err.Error()

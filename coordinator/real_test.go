@@ -139,7 +139,7 @@ func TestOnRealServers(t *testing.T) {
 	defer stop()
 	v := await(f.ctx, t, n.Node, func(v registry.View) bool {
 		r, _ := v.Report(reply.Matrix.ID)
-		return r.State == registry.SweepSettled && len(r.Coefficients) == 3
+		return r.State == registry.SweepSettled && len(r.Coefficients) >= 5
 	})
 	r, _ := v.Report(reply.Matrix.ID)
 	f.check(r)

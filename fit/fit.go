@@ -55,6 +55,10 @@ type group struct {
 	notes      []string // for every model
 }
 
+// sameWeights is the part of the weights, one in so many, by which runs of one model may differ.
+// Buffers such as rotary tables grow with the input: by 8 kB in ESMFold's 8 GB.
+const sameWeights = 1000
+
 func newGroup(points []Point, confidence float64) *group {
 	g := &group{points: points, confidence: confidence}
 	weights := known(points, func(p Point) int64 { return p.Weights })
@@ -64,7 +68,7 @@ func newGroup(points []Point, confidence float64) *group {
 		return g
 	}
 	g.weights = weights[len(weights)/2]
-	if weights[0] != weights[len(weights)-1] {
+	if weights[len(weights)-1]-weights[0] > g.weights/sameWeights {
 		g.note("the size of the weights differs between runs (%d to %d bytes): do these runs use the same model?", weights[0], weights[len(weights)-1])
 	}
 	g.checkWeights()

@@ -1,6 +1,9 @@
 package proto
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"math"
+)
 
 // Group is what a set of coefficients holds for: everything of a cell but its
 // sequence length and batch, with the stack that it was measured on. Numbers of
@@ -40,15 +43,42 @@ type Domain struct {
 	Batch  Range `json:"batch"`
 }
 
+// Contains reports whether a length and batch lie in the domain.
+func (d Domain) Contains(seqLen, batch int) bool {
+	return seqLen >= d.SeqLen[0] && seqLen <= d.SeqLen[1] && batch >= d.Batch[0] && batch <= d.Batch[1]
+}
+
+// The targets that are limits to give a job, margins included. The other three are peaks of runs without a limit.
+const (
+	TargetCap     = "cap"     // the limit for PyTorch's allocator
+	TargetReserve = "reserve" // what the whole process takes of the card under that cap
+)
+
+// Margin is what one rule adds to a boundary.
+type Margin struct {
+	Rule  string `json:"rule"`
+	Bytes Bytes  `json:"bytes"`
+	Why   string `json:"why"`
+}
+
+// LimitModel is the Model of a cap or reserve formula. Older builds store it without reading it.
+type LimitModel struct {
+	Margins []Margin `json:"margins"`
+	// Inputs is a digest of what the formula was made from. It tells when the formula is out of date.
+	Inputs string `json:"inputs"`
+}
+
 // Coefficients are the fitted terms of one target of one group.
 type Coefficients struct {
 	Group     Group     `json:"group"`
 	QuotaKind QuotaKind `json:"quota_kind"`
 	Origin    Origin    `json:"origin"`
-	// Target is the peak that the terms add up to: allocated, reserved or process.
+	// Target is what the terms add up to: allocated, reserved, process, cap or reserve.
+	// A group may have several items for each of the last two, with domains that do not overlap.
 	Target string `json:"target"`
 	Terms  []Term `json:"terms"`
 	// ResidualMaxRel is the largest |fitted - measured| / measured of the points.
+	// For cap and reserve it is the largest excess over a boundary.
 	ResidualMaxRel float64 `json:"residual_max_rel"`
 	Domain         Domain  `json:"domain"`
 	// Points is how many recordings went in, Notes what a reader should know.
@@ -57,4 +87,52 @@ type Coefficients struct {
 	// Model is the fit's own document, with what Predict needs beyond the
 	// terms (covariance, slack bounds); opaque here.
 	Model json.RawMessage `json:"model,omitempty"`
+	// Revision counts the group's fits from 1. Margins are those of a cap or reserve at the
+	// largest size of its domain. Both are filled in for answers, and are not stored.
+	Revision int      `json:"revision,omitempty"`
+	Margins  []Margin `json:"margins,omitempty"`
+}
+
+// IsLimit reports whether the target is cap or reserve.
+func (c Coefficients) IsLimit() bool { return c.Target == TargetCap || c.Target == TargetReserve }
+
+// LimitModel decodes the Model of a cap or reserve formula. It is empty for other targets, and if it cannot be read.
+func (c Coefficients) LimitModel() (m LimitModel) {
+	if !c.IsLimit() || json.Unmarshal(c.Model, &m) != nil {
+		return LimitModel{}
+	}
+	return m
+}
+
+// Bytes returns the sum of the terms, rounded up. It does not check the domain.
+func (c Coefficients) Bytes(seqLen, batch int) Bytes {
+	l, b := float64(seqLen), float64(batch)
+	variables := map[string]float64{"BL": b * l, "BL2": b * l * l, "BL3": b * l * l * l, "CL": l, "CL2": l * l}
+	sum := 0.0
+	for _, t := range c.Terms {
+		x, varies := variables[t.Name]
+		if !varies {
+			x = 1
+		}
+		sum += float64(t.Value * x) // the conversion forbids a fused multiply-add, so all machines agree
+	}
+	return Bytes(math.Ceil(min(sum, 1<<62)))
+}
+
+// Why a group lacks a formula.
+const (
+	MissingRunning     = "running"       // some of its cells have not finished
+	MissingFitting     = "fitting"       // the leader is computing it; ask again shortly
+	MissingUpgrade     = "upgrade"       // a coordinator runs an older build
+	MissingTooFewCells = "too_few_cells" // more cells must be swept
+)
+
+// MissingFormula says which formulas a group lacks or has only in an outdated revision, and why.
+type MissingFormula struct {
+	Group     Group     `json:"group"`
+	QuotaKind QuotaKind `json:"quota_kind"`
+	Origin    Origin    `json:"origin"`
+	Targets   []string  `json:"targets"`
+	Reason    string    `json:"reason"`
+	Message   string    `json:"message"`
 }

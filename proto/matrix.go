@@ -58,6 +58,8 @@ type Report struct {
 	Counts       Counts         `json:"counts"`
 	Cells        []CellReport   `json:"cells"`
 	Coefficients []Coefficients `json:"coefficients"`
+	// Missing lists the sweep's groups that lack a formula; the coordinator that answers fills it in.
+	Missing []MissingFormula `json:"missing,omitempty"`
 	// Rollout is nil for a sweep that has to do with no new stack.
 	Rollout *Rollout `json:"rollout,omitempty"`
 	// Open is what a running sweep has asked agents for, one entry a stack.

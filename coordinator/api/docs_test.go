@@ -148,6 +148,9 @@ func TestAnswersSayWhereTheyStand(t *testing.T) {
 				want = want[1:2]
 			case !strings.HasPrefix(path, "/v1/"), slices.Contains([]string{"agents", "cluster", "trace", "watch"}, op.OperationID):
 				want = nil
+			case op.OperationID == "coefficients":
+				reads++
+				want = append([]string{"ETag"}, want...)
 			case op.OperationID == "trace-url":
 				want = []string{"Cache-Control"}
 			default:

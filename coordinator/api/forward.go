@@ -70,6 +70,7 @@ func (s *server) pass(w http.ResponseWriter, r *http.Request, base string) {
 	}
 	out.Header.Set("Content-Type", r.Header.Get("Content-Type"))
 	out.Header.Set(hopHeader, s.ID)
+	out.Header["If-None-Match"] = r.Header["If-None-Match"]
 	// With a key net/http sends a request once more where a connection that it had
 	// kept ends without an answer; an empty list says that and sends no key.
 	switch key := r.Header.Get(headerKey); {
@@ -121,7 +122,7 @@ func (s *server) pass(w http.ResponseWriter, r *http.Request, base string) {
 
 // passedHeaders are those of a leader's answer, beside our own, that belong to what
 // it says: HTTP wants the last two of a 405 and a 401.
-func passedHeaders() []string { return []string{"Content-Type", "Allow", "Www-Authenticate"} }
+func passedHeaders() []string { return []string{"Content-Type", "Etag", "Allow", "Www-Authenticate"} }
 
 // badBody is the answer to a request whose body could not be read.
 func badBody(err error, most int64) *Problem {

@@ -66,7 +66,7 @@ type ProgramList struct {
 
 // historyQuery asks for earlier sets.
 type historyQuery struct {
-	CoefficientQuery
+	FormulaQuery
 	Revision int `query:"revision" minimum:"0" doc:"only this revision of each group; 0 is all"`
 }
 
@@ -93,8 +93,12 @@ type programQuery struct {
 func (s *server) registerHistory(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "coefficient-history", Method: http.MethodGet, Path: "/v1/coefficients/history", Summary: "Coefficients by revision"},
 		func(_ context.Context, q *historyQuery) (*body[CoefficientHistory], error) {
+			filter, err := q.parse()
+			if err != nil {
+				return nil, err
+			}
 			view, at := s.look()
-			return &body[CoefficientHistory]{CoefficientHistory{q.of(view), at}}, nil
+			return &body[CoefficientHistory]{CoefficientHistory{filter.history(view, q.Revision), at}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "boundaries", Method: http.MethodGet, Path: "/v1/boundaries", Summary: "Boundaries (minimum memory quotas) of finished cells"},
 		func(_ context.Context, q *boundaryQuery) (*body[BoundaryList], error) {
@@ -124,13 +128,18 @@ func (s *server) registerHistory(h huma.API) {
 		})
 }
 
-// of lists what the query selects, by group and revision.
-func (q historyQuery) of(view registry.View) []CoefficientRevision {
+// history lists what the filter selects, by group and revision. Revision 0 is all.
+func (f formulaFilter) history(view registry.View, revision int) []CoefficientRevision {
 	out := []CoefficientRevision{}
 	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
 		for _, set := range append(slices.Clip(view.History[key]), view.Coefficients[key]) {
-			if (q.Revision == 0 || q.Revision == set.Revision) && len(set.Models) > 0 && q.matches(key, set.Models[0]) {
-				out = append(out, revisionOf(set, set == view.Coefficients[key]))
+			if revision != 0 && revision != set.Revision {
+				continue
+			}
+			if items := f.items(set); len(items) > 0 {
+				entry := revisionOf(set, set == view.Coefficients[key])
+				entry.Coefficients = items
+				out = append(out, entry)
 			}
 		}
 	}
@@ -139,7 +148,7 @@ func (q historyQuery) of(view registry.View) []CoefficientRevision {
 
 func revisionOf(set *registry.CoefficientSet, newest bool) CoefficientRevision {
 	out := CoefficientRevision{Origin: set.Key.Origin, QuotaKind: set.Key.QuotaKind, Group: set.Models[0].Group, Revision: set.Revision, Newest: newest,
-		Index: set.Index, Fitted: set.Fitted, Evidence: set.Evidence, Coefficients: set.Models}
+		Index: set.Index, Fitted: set.Fitted, Evidence: set.Evidence, Coefficients: set.Items()}
 	if out.Evidence == nil {
 		out.Evidence = []proto.TaskID{}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/matrix"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // plain is a path that answers with something else than JSON, and so is served
@@ -50,6 +51,9 @@ func operationsOf(item *huma.PathItem) []*huma.Operation {
 func schemaName(t reflect.Type, hint string) string {
 	if t == reflect.TypeFor[matrix.Problem]() {
 		return "MatrixProblem"
+	}
+	if t == reflect.TypeFor[proto.Margin]() { // package sizing has one too
+		return "FormulaMargin"
 	}
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()

@@ -280,7 +280,7 @@ func TestPythonClient(t *testing.T) {
 	if _, answers = pyAsk(t, access, stream); answers[0].Refused == nil || !strings.Contains(answers[0].Refused.Message, "none at batch 3") {
 		t.Errorf("a stream: %+v", answers[0].Refused)
 	}
-	for _, w := range append(writes, stream, pyCall{Method: "cancel"}, link) {
+	for _, w := range append(writes, stream, pyCall{Method: "cancel"}, pyCall{Method: "formula"}, link) { // TestLightClients calls formula
 		called = append(called, w.Method)
 	}
 	slices.Sort(called)

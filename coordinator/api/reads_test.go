@@ -23,14 +23,14 @@ func TestUnknownParametersAreNamed(t *testing.T) {
 	c := newCluster(t)
 	server := c.serve("n1", nil)
 	for path, words := range map[string]string{
-		"/v1/coefficients?drvier=580.1":                  `unknown query parameter "drvier"; known here: consistent, driver, gpu, max_age, origin, quota_kind, workload`,
+		"/v1/coefficients?drvier=580.1":                  `unknown query parameter "drvier"; known here: as_of, batch, chunk_size, compact, consistent,`,
 		"/v1/sweeps?limit=3":                             `"limit"; known here: consistent, max_age`,
 		"/v1/quota?seq_len=1&seqlen=2&bach=1":            `"bach", "seqlen"; known here: advice, batch,`,
 		"/v1/agents?origin=measured":                     `"origin"; known here: none`,
 		"/v1/status?verbose=1":                           `"verbose"`,
 		"/v1/watch?form=3":                               `"form"; known here: kinds, since`,
 		"/v1/backup?force=true":                          `"force"; known here: consistent, max_age`,
-		"/v1/coefficients/history?version=2":             `"version"; known here: consistent, driver, gpu, max_age, origin, quota_kind, revision, workload`,
+		"/v1/coefficients/history?version=2":             `"version"; known here: batch, chunk_size, compact, consistent,`,
 		"/v1/traces/" + strings.Repeat("0", 64) + "?x=1": `"x"; known here: none`,
 		"/v1/sweeps?%zz":                                 "cannot be read",
 		"/v1/sweeps?consistent=maybe":                    `consistent must be true or false, not "maybe"`,

@@ -91,6 +91,7 @@ type server struct {
 	feed      feed
 	tally     registry.Tally
 	subjects  quota.Index
+	missing   missingFormulas
 	denied    denials
 	agentList recent[[]proto.AgentInfo]
 }
@@ -133,6 +134,7 @@ func New(deps Deps) (http.Handler, error) {
 		document(h, plain{"metrics", "/metrics", "Metrics for Prometheus", "text/plain", nil})
 	}
 	documentProblems(h)
+	describeFields(h)
 	return s.handler(s.check(mux, queriesOf(h))), nil
 }
 

@@ -89,6 +89,7 @@ func (s *server) registerSweeps(h huma.API) {
 				return nil, s.problemOf(coordinator.ErrUnknownSweep)
 			}
 			report.Role, report.Submitted = at.Role, view.Sweeps[report.Matrix.ID].Submitted
+			report.Missing = s.missing.ofSweep(view, report)
 			quota.Adviser{View: view, Index: &s.subjects}.Remark(report.Cells)
 			if report.State == registry.SweepRunning {
 				report.Runs = s.tally.Runs(view, view.Sweeps[report.Matrix.ID], time.Now())

@@ -2,126 +2,213 @@ package plan
 
 import (
 	"cmp"
-	"maps"
+	"crypto/sha256"
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// fits finds the groups of which every cell has settled and of which a
-// recording is not yet in the committed coefficients.
-type fits struct {
+const (
+	// fewestCells is how many different lengths or batches a formula needs.
+	fewestCells = 2
+	// mostRelated is how many recordings under other settings a fit looks at.
+	mostRelated = 12
+)
+
+// Groups sorts a registry's cells into the groups that are fitted together, and knows which of
+// them have outdated coefficients. Its work goes by what has changed. The zero value is ready.
+// One goroutine at a time may use it.
+type Groups struct {
+	records   registry.Records // of the last call of Missing
 	committed map[registry.GroupKey]*registry.CoefficientSet
+	programs  map[registry.FamilyKey]*registry.Program
 	cohorts   map[registry.GroupKey]*cohort // by registry.AwaitedGroupOf
-	changed   pending[*cohort]
-	due       ordered[*group]
+	// recorded has the recorded cells of cohorts that differ only in allocator settings and quota kind, oldest first.
+	recorded map[registry.FamilyKey]ordered[*registry.Record]
+	changed  pending[*cohort]
+	due      ordered[*group]
 }
 
 // cohort are the groups that differ in CUDA and torch alone. The group of a cell with
 // no recording is not known, so a cell in work holds back all of them.
 type cohort struct {
-	inWork int
-	groups map[[2]string]*group
+	example  *registry.Record
+	inWork   int
+	settled  map[registry.Key]*registry.Record
+	recorded ordered[*registry.Record]
+	// families are those of batch 1 and of larger batches; usable says which have a memory model.
+	families [2]registry.FamilyKey
+	usable   [2]bool
+	groups   []*group // none while cells are in work
 }
 
-// group are the settled cells with a recording that are fitted together.
+// group are the settled cells that are fitted together.
 type group struct {
-	key       registry.GroupKey
-	records   map[registry.Key]*registry.Record
+	fit       Fit
+	cohort    *cohort
 	committed *registry.CoefficientSet
-	// fresh is how many of the recordings are no evidence of committed.
-	fresh int
-	fit   Fit // while it is due
+	// bounded is how many different lengths and batches have a boundary.
+	bounded  int
+	outdated bool
 }
 
-func newFits() fits {
-	return fits{cohorts: make(map[registry.GroupKey]*cohort), due: newOrdered(func(a, b *group) int { return a.key.Compare(b.key) })}
+func (f *Groups) reset() {
+	*f = Groups{cohorts: make(map[registry.GroupKey]*cohort), recorded: make(map[registry.FamilyKey]ordered[*registry.Record]),
+		due: newOrdered(func(a, b *group) int { return a.fit.Key.Compare(b.fit.Key) })}
 }
 
-func (f *fits) cohortOf(rec *registry.Record) *cohort {
+func (f *Groups) cohortOf(rec *registry.Record) *cohort {
 	key := registry.AwaitedGroupOf(rec)
-	if f.cohorts[key] == nil {
-		f.cohorts[key] = &cohort{groups: make(map[[2]string]*group)}
+	if f.cohorts[key] != nil {
+		return f.cohorts[key]
 	}
-	return f.cohorts[key]
+	c := &cohort{example: rec, settled: make(map[registry.Key]*registry.Record)}
+	for i := range c.families {
+		cell := rec.Cell
+		cell.Batch, cell.CUDA, cell.Torch = i+1, "", ""
+		c.families[i] = registry.FamilyOf(rec.Key.Origin, cell)
+	}
+	if _, known := f.recorded[c.families[0]]; !known {
+		f.recorded[c.families[0]] = newOrdered(func(a, b *registry.Record) int {
+			return cmp.Or(cmp.Compare(a.Recording().Index, b.Recording().Index), a.Key.Compare(b.Key))
+		})
+	}
+	c.recorded, f.cohorts[key] = f.recorded[c.families[0]], c
+	return c
 }
 
-// count adds a record (1) or takes it out (-1).
-func (f *fits) count(c *cohort, rec *registry.Record, by int) {
-	f.changed.add(c)
+// see takes a record that has changed; before is nil for a new one.
+func (f *Groups) see(c *cohort, before, rec *registry.Record) {
+	if before != nil && before.Recording() != nil {
+		c.recorded.keep(before, false)
+	}
+	if rec.Recording() != nil {
+		c.recorded.keep(rec, true)
+	}
+	if before != nil && before.Settled == nil {
+		c.inWork--
+	}
 	if rec.Settled == nil {
-		c.inWork += by
-		return
+		c.inWork++
+		delete(c.settled, rec.Key)
+	} else {
+		c.settled[rec.Key] = rec
 	}
-	run := rec.Recording()
-	if run == nil {
-		return
-	}
-	stack := [2]string{run.Stack.CUDA, run.Stack.Torch}
-	g := c.groups[stack]
-	if g == nil {
-		key := registry.GroupOf(rec)
-		g = &group{key: key, records: make(map[registry.Key]*registry.Record), committed: f.committed[key]}
-		c.groups[stack] = g
-	}
-	if g.records[rec.Key] = rec; by < 0 {
-		delete(g.records, rec.Key)
-	}
-	if !g.fitted(rec) {
-		g.fresh += by
+	// A repeated recording changes no fit, and a sweep may bring thousands of them.
+	if before == nil || before.Settled != rec.Settled || (before.Recording() == nil) != (rec.Recording() == nil) {
+		f.changed.add(c)
 	}
 }
 
-// update takes the committed coefficients, and finds what is due by now.
-func (f *fits) update(committed map[registry.GroupKey]*registry.CoefficientSet) {
-	if !registry.Same(f.committed, committed) {
-		f.committed = committed
+// update takes the committed coefficients and memory models, and finds what is due by now.
+func (f *Groups) update(v registry.View) {
+	if !registry.Same(f.committed, v.Coefficients) || !registry.Same(f.programs, v.Programs) {
+		f.committed, f.programs = v.Coefficients, v.Programs
 		for _, c := range f.cohorts {
-			for _, g := range c.groups {
-				if set := committed[g.key]; set != g.committed {
-					g.commit(set)
-					f.changed.add(c)
-				}
+			refitted := func(g *group) bool { return g.committed != f.committed[g.fit.Key] }
+			if c.usable != f.usable(c) || slices.ContainsFunc(c.groups, refitted) {
+				f.changed.add(c)
 			}
 		}
 	}
 	for c := range f.changed.take() {
 		for _, g := range c.groups {
-			due := c.inWork == 0 && g.fresh > 0
-			if g.fit = (Fit{}); due {
-				g.fit = fitOf(g.key, slices.Collect(maps.Values(g.records)))
-			}
-			f.due.keep(g, due)
+			f.due.keep(g, false)
+		}
+		c.usable, c.groups = f.usable(c), nil
+		if c.inWork == 0 {
+			c.sortIntoGroups()
+		}
+		for _, g := range c.groups {
+			g.compareWith(f.committed[g.fit.Key])
+			f.due.keep(g, g.outdated)
 		}
 	}
 }
 
-func (g *group) commit(set *registry.CoefficientSet) {
-	g.committed, g.fresh = set, 0
-	for _, rec := range g.records {
-		if !g.fitted(rec) {
-			g.fresh++
+func (f *Groups) usable(c *cohort) [2]bool {
+	return [2]bool{f.programs[c.families[0]].Usable(), f.programs[c.families[1]].Usable()}
+}
+
+// sortIntoGroups leaves out cells that gave nothing. A cell that was predicted and never run has the
+// versions of the oldest recording that it can have been predicted from.
+func (c *cohort) sortIntoGroups() {
+	byVersions := map[[2]string]*group{}
+	for _, rec := range c.settled {
+		if rec.Recording() == nil && !HasBoundary(rec) {
+			continue
 		}
+		of := rec.Group()
+		if of.Torch == "" && len(rec.Runs) == 0 && c.recorded.len() > 0 {
+			oldest := c.recorded.first().Group()
+			of.CUDA, of.Torch = oldest.CUDA, oldest.Torch
+		}
+		versions := [2]string{of.CUDA, of.Torch}
+		if byVersions[versions] == nil {
+			key := registry.KeyOf(proto.Coefficients{Group: of, Origin: rec.Key.Origin, QuotaKind: rec.Cell.QuotaKind})
+			byVersions[versions] = &group{cohort: c, fit: Fit{Key: key, Group: of}}
+			c.groups = append(c.groups, byVersions[versions])
+		}
+		byVersions[versions].fit.Records = append(byVersions[versions].fit.Records, rec)
 	}
 }
 
-// fitted searches the committed evidence, which the registry keeps sorted.
-func (g *group) fitted(rec *registry.Record) bool {
-	if g.committed == nil {
+// HasBoundary reports whether a cell has a result from which a cap follows. A boundary of the
+// whole process needs a recording that shows the allocator's part.
+func HasBoundary(rec *registry.Record) bool {
+	if rec.Settled == nil || rec.Settled.Boundary.Boundary <= 0 {
 		return false
 	}
-	_, found := slices.BinarySearch(g.committed.Evidence, rec.Recording().Task)
+	run := rec.Recording()
+	return rec.Cell.QuotaKind == proto.QuotaAllocator || run != nil && run.Meters.ProcessPeak != nil && run.Meters.PeakReserved != nil
+}
+
+// compareWith describes the group's inputs, and finds whether the committed set was made from them.
+func (g *group) compareWith(set *registry.CoefficientSet) {
+	slices.SortFunc(g.fit.Records, func(a, b *registry.Record) int {
+		return cmp.Or(a.Cell.SeqLen-b.Cell.SeqLen, a.Cell.Batch-b.Cell.Batch, cmp.Compare(a.Key.Cell, b.Key.Cell))
+	})
+	var tasks []string
+	sizes, inputs := map[[2]int]bool{}, sha256.New()
+	fmt.Fprintln(inputs, g.cohort.usable)
+	for _, rec := range g.fit.Records {
+		if run := rec.Recording(); run != nil {
+			tasks = append(tasks, string(run.Task))
+			g.outdated = g.outdated || set == nil || !isEvidence(set, run.Task)
+		}
+		if HasBoundary(rec) {
+			sizes[[2]int{rec.Cell.SeqLen, rec.Cell.Batch}] = true
+			fmt.Fprintln(inputs, rec.Key.Cell, int64(rec.Settled.Boundary.Boundary))
+		}
+	}
+	g.committed, g.bounded, g.fit.Recordings = set, len(sizes), strings.Join(tasks, " ")
+	if g.bounded >= fewestCells {
+		g.fit.Inputs = fmt.Sprintf("%x", inputs.Sum(nil)[:16])
+		g.outdated = g.outdated || set == nil || set.Models[len(set.Models)-1].LimitModel().Inputs != g.fit.Inputs
+	}
+}
+
+// isEvidence searches the committed evidence, which the registry keeps sorted.
+func isEvidence(set *registry.CoefficientSet, task proto.TaskID) bool {
+	_, found := slices.BinarySearch(set.Evidence, task)
 	return found
 }
 
-func fitOf(key registry.GroupKey, records []*registry.Record) Fit {
-	slices.SortFunc(records, func(a, b *registry.Record) int {
-		return cmp.Or(a.Cell.SeqLen-b.Cell.SeqLen, a.Cell.Batch-b.Cell.Batch, cmp.Compare(a.Key.Cell, b.Key.Cell))
-	})
-	tasks := make([]string, len(records))
-	for i, rec := range records {
-		tasks[i] = string(rec.Recording().Task)
+// job returns the group's fit, with the newest recordings of its versions under any allocator settings.
+func (g *group) job() Fit {
+	job := g.fit
+	job.Records = make([]*registry.Record, len(g.fit.Records))
+	for i, rec := range g.fit.Records {
+		job.Records[i] = g.cohort.settled[rec.Key] // it may have got more runs
 	}
-	return Fit{Key: key, Records: records, Recordings: strings.Join(tasks, " ")}
+	g.cohort.recorded.tree.Reverse(func(rec *registry.Record) bool {
+		if of := rec.Group(); of.CUDA == job.Group.CUDA && of.Torch == job.Group.Torch {
+			job.Related = append(job.Related, rec)
+		}
+		return len(job.Related) < mostRelated
+	})
+	return job
 }

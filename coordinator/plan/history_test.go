@@ -219,7 +219,9 @@ func (h *history) show(out *bytes.Buffer) error {
 	for _, f := range a.Fit {
 		fmt.Fprintf(out, "fit %s %s, recordings:", f.Key.Origin, f.Key.QuotaKind)
 		for _, rec := range f.Records {
-			fmt.Fprintf(out, " L%d", rec.Cell.SeqLen)
+			if rec.Recording() != nil {
+				fmt.Fprintf(out, " L%d", rec.Cell.SeqLen)
+			}
 		}
 		fmt.Fprintln(out)
 	}
@@ -386,11 +388,12 @@ func (h *history) fitted() error {
 		return err
 	}
 	for _, f := range a.Fit {
-		key := f.Key
-		set := registry.SetCoefficients{Key: key}
+		set := registry.SetCoefficients{Key: f.Key, Models: []proto.Coefficients{{Group: f.Group, QuotaKind: f.Key.QuotaKind,
+			Origin: f.Key.Origin, Target: proto.TargetCap, Model: fmt.Appendf(nil, `{"inputs":%q}`, f.Inputs)}}}
 		for _, rec := range f.Records {
-			set.Evidence = append(set.Evidence, rec.Recording().Task)
-			set.Models = []proto.Coefficients{{Group: rec.Group(), QuotaKind: key.QuotaKind, Origin: key.Origin, Target: "reserved"}}
+			if run := rec.Recording(); run != nil {
+				set.Evidence = append(set.Evidence, run.Task)
+			}
 		}
 		h.apply(registry.Command{SetCoefficients: &set})
 	}

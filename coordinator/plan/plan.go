@@ -18,7 +18,7 @@ type Actions struct {
 	Build []Build
 	// Settle are cells whose search has ended.
 	Settle []registry.Settle
-	// Fit are groups of which all cells have settled and whose recordings are
+	// Fit are groups of which all cells have settled and whose results are
 	// not yet in the committed coefficients.
 	Fit []Fit
 }
@@ -95,12 +95,14 @@ type Input struct {
 
 // Fit asks for the coefficients of a group.
 type Fit struct {
-	Key registry.GroupKey
-	// Records are all of the group that have a recording, by length, batch and
-	// cell.
-	Records []*registry.Record
-	// Recordings names their recordings: a fit of the same comes to the same.
-	Recordings string
+	Key   registry.GroupKey
+	Group proto.Group
+	// Records are all of the group that have a recording or a boundary, by length,
+	// batch and cell. Related are some recorded cells under any allocator settings.
+	Records, Related []*registry.Record
+	// Recordings names the records' recordings. Inputs is a digest of their boundaries and of which
+	// memory models there are; it is empty if the boundaries are too few for a formula.
+	Recordings, Inputs string
 }
 
 // Next says what to do in this view. It looks at nothing else, and the same

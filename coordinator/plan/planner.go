@@ -25,7 +25,7 @@ type Planner struct {
 	// acting are the cells that want a run or their settlement.
 	acting, replaying ordered[*memo]
 	building          ordered[*family]
-	fits              fits
+	fits              Groups
 	repeats           repeats
 }
 
@@ -58,7 +58,7 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 		p.seeRecords(v.Records)
 	}
 	p.seePrograms(v.Programs)
-	p.fits.update(v.Coefficients)
+	p.fits.update(v)
 	p.repeats.update(v.Sweeps, p.cells)
 	for f := range p.unarranged.take() {
 		a.Examined += f.arrange(&p.undecided)
@@ -77,15 +77,22 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 	a.Issue = append(a.Issue, p.repeats.requests()...)
 	a.Predict = each(p.replaying, func(m *memo) Replay { return *m.step.replay })
 	a.Build = each(p.building, func(f *family) Build { return *f.build })
-	a.Fit = each(p.fits.due, func(g *group) Fit { return g.fit })
+	a.Fit = p.eachFit
 	a.NeedsTraces = p.replaying.len()+p.building.len() > 0
 	return a
+}
+
+// eachFit gives the fits that are due. One whose memory model is about to be built waits for it.
+func (p *Planner) eachFit(yield func(Fit) bool) {
+	building := func(key registry.FamilyKey) bool { return p.families[key] != nil && p.families[key].build != nil }
+	p.fits.due.all(func(g *group) bool { return slices.ContainsFunc(g.cohort.families[:], building) || yield(g.job()) })
 }
 
 func (p *Planner) reset() {
 	*p = Planner{cells: make(map[registry.Key]*memo), families: make(map[registry.FamilyKey]*family),
 		acting: newOrdered(byKey), replaying: newOrdered(byKey), building: newOrdered(func(a, b *family) int { return a.key.Compare(b.key) }),
-		fits: newFits(), repeats: repeats{wanted: newOrdered(byCell)}}
+		repeats: repeats{wanted: newOrdered(byCell)}}
+	p.fits.reset()
 }
 
 // seeRecords takes what has changed. It gives up, with false, where a record is gone:
@@ -98,11 +105,9 @@ func (p *Planner) seeRecords(records registry.Records) bool {
 		m := p.cells[rec.Key]
 		if before == nil {
 			m = p.join(rec)
-		} else {
-			p.fits.count(m.cohort, before, -1)
 		}
 		m.record = rec
-		p.fits.count(m.cohort, rec, 1)
+		p.fits.see(m.cohort, before, rec)
 		p.undecided.add(m)
 		if next := traitsOf(rec); before == nil || next != m.traits {
 			m.traits = next

@@ -205,27 +205,8 @@ func lastTotal(recorded []*point) proto.Bytes {
 	return 0
 }
 
-func allFits(v registry.View) (fits []Fit) {
-	waiting, fresh := make(map[registry.GroupKey]bool), make(map[registry.GroupKey]bool)
-	recorded := make(map[registry.GroupKey][]*registry.Record)
-	for _, rec := range v.Records.All() {
-		if rec.Settled == nil {
-			waiting[registry.AwaitedGroupOf(rec)] = true
-		} else if run := rec.Recording(); run != nil {
-			key := registry.GroupOf(rec)
-			recorded[key] = append(recorded[key], rec)
-			if set := v.Coefficients[key]; set == nil || !slices.Contains(set.Evidence, run.Task) {
-				fresh[key] = true
-			}
-		}
-	}
-	for _, key := range slices.SortedFunc(maps.Keys(fresh), registry.GroupKey.Compare) {
-		if !waiting[registry.AwaitedGroupOf(recorded[key][0])] {
-			fits = append(fits, fitOf(key, recorded[key]))
-		}
-	}
-	return fits
-}
+// allFits are those of a planner that has seen nothing before.
+func allFits(v registry.View) []Fit { return Next(v).Fit }
 
 func allRepeats(v registry.View) []registry.IssueRequest {
 	wanted := make(map[registry.Key]bool)

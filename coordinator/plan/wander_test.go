@@ -38,9 +38,12 @@ func (w *wanderer) step(plan Actions) {
 		w.apply(registry.Command{SetProgram: &set})
 	case len(plan.Fit) > 0 && w.oneIn(4):
 		f := plan.Fit[0]
-		set := registry.SetCoefficients{Key: f.Key, Models: []proto.Coefficients{{Origin: key.Origin, QuotaKind: f.Key.QuotaKind, Group: f.Records[0].Group()}}}
+		set := registry.SetCoefficients{Key: f.Key, Models: []proto.Coefficients{{Origin: key.Origin, QuotaKind: f.Key.QuotaKind, Group: f.Group,
+			Target: proto.TargetCap, Model: []byte(`{"inputs":"` + f.Inputs + `"}`)}}}
 		for _, r := range f.Records[w.dice.IntN(2):] {
-			set.Evidence = append(set.Evidence, r.Recording().Task)
+			if run := r.Recording(); run != nil {
+				set.Evidence = append(set.Evidence, run.Task)
+			}
 		}
 		w.apply(registry.Command{SetCoefficients: &set})
 	case w.oneIn(20):

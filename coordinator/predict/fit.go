@@ -19,11 +19,20 @@ import (
 func (pr *Predictor) Fit(ctx context.Context, f plan.Fit) error {
 	key, records := f.Key, f.Records
 	var models []proto.Coefficients
+	var unreachable error
 	err := pr.Panics.Do(recovery.Fit, aboutTraces(tracesBehind(records)), func() (err error) {
-		models, err = coefficients(records)
+		models, err = fitPeaks(f)
+		if f.Inputs != "" {
+			var limits []proto.Coefficients
+			limits, unreachable = pr.fitLimits(ctx, f)
+			models = append(models, limits...)
+		}
 		return err
 	})
-	if err != nil {
+	if unreachable != nil {
+		return fmt.Errorf("fit cap and reserve: %w", unreachable)
+	}
+	if len(models) == 0 || recovery.Reason(err) != "" {
 		pr.metrics.fits.WithLabelValues(fitRefused).Inc()
 		pr.Log.Info("no memory formula could be fitted for this group of cells", "group", key.Group, "quota_kind", key.QuotaKind, "origin", key.Origin,
 			"recordings", len(records), "why", err)
@@ -31,7 +40,9 @@ func (pr *Predictor) Fit(ctx context.Context, f plan.Fit) error {
 	}
 	set := registry.SetCoefficients{Key: key, Models: models}
 	for _, rec := range records {
-		set.Evidence = append(set.Evidence, rec.Recording().Task)
+		if run := rec.Recording(); run != nil {
+			set.Evidence = append(set.Evidence, run.Task)
+		}
 	}
 	reply, err := pr.Registry.Propose(ctx, registry.Command{SetCoefficients: &set})
 	if err == nil && reply.Refused != "" {
@@ -59,13 +70,30 @@ func tracesBehind(records []*registry.Record) (out []proto.Digest) {
 	return out
 }
 
-// coefficients fits the recordings of one group; they are never empty.
-func coefficients(records []*registry.Record) ([]proto.Coefficients, error) {
-	points := make([]fit.Point, 0, len(records))
-	for _, rec := range records {
-		points = append(points, pointOf(rec))
+// fitPeaks fits the peaks of a group's recordings. One recording serves all allocator settings,
+// so a group may have too few of its own. Then the peaks that replay gave are used too.
+func fitPeaks(f plan.Fit) ([]proto.Coefficients, error) {
+	var recorded, replayed []fit.Point
+	weights, outside := fixedMemory(f)
+	for _, rec := range f.Records {
+		if p := rec.Prediction; rec.Recording() != nil {
+			recorded = append(recorded, pointOf(rec))
+		} else if p != nil && p.PeakReserved > 0 {
+			point := fit.Point{SeqLen: rec.Cell.SeqLen, Batch: rec.Cell.Batch, Chunk: rec.Cell.ChunkSize,
+				Allocated: int64(p.PeakAllocated), Reserved: int64(p.PeakReserved), Weights: int64(weights)}
+			if outside > 0 {
+				point.Process, point.Context = int64(p.PeakReserved+outside), int64(outside)
+			}
+			replayed = append(replayed, point)
+		}
 	}
-	models, err := fit.Fit(points, fit.Options{})
+	models, err := fit.Fit(recorded, fit.Options{})
+	if errors.Is(err, fit.ErrTooFewPoints) && len(replayed) > 0 {
+		models, err = fit.Fit(append(recorded, replayed...), fit.Options{})
+		for i := range models {
+			models[i].Notes = append(models[i].Notes, fmt.Sprintf("the peaks of %d cells are replayed under these settings, not measured", len(replayed)))
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +104,7 @@ func coefficients(records []*registry.Record) ([]proto.Coefficients, error) {
 			return nil, fmt.Errorf("encode the fitted formula for %s memory: %w", m.Target, err)
 		}
 		c := proto.Coefficients{
-			Group: records[0].Group(), QuotaKind: records[0].Cell.QuotaKind, Origin: records[0].Key.Origin, Target: string(m.Target),
+			Group: f.Group, QuotaKind: f.Key.QuotaKind, Origin: f.Key.Origin, Target: string(m.Target),
 			ResidualMaxRel: m.ResidualMaxRel,
 			Domain:         proto.Domain{SeqLen: m.Domain.SeqLen, Batch: m.Domain.Batch},
 			Points:         m.Points, Notes: m.Notes, Model: text,

@@ -18,6 +18,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
+	"github.com/oomfleet/oomfleet/coordinator/replay"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -50,8 +51,10 @@ type Deps struct {
 type Predictor struct {
 	Deps
 	programs *Programs
-	metrics  *metrics
-	workers  int
+	// gridAnswers are the replays that formulas were checked with.
+	gridAnswers replay.Answers
+	metrics     *metrics
+	workers     int
 	// room is for the jobs that hold recordings in memory, of all terms together.
 	room chan struct{}
 }

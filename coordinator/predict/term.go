@@ -61,17 +61,23 @@ func (t *Term) Start(ctx context.Context, a plan.Agenda) {
 // startFit fits a group, unless the same recordings were tried before and gave
 // nothing.
 func (t *Term) startFit(ctx context.Context, f plan.Fit) {
-	if t.fitted[f.Key] == f.Recordings {
+	if t.fitted[f.Key] == f.Recordings+f.Inputs {
 		return
 	}
 	began := t.fits.start(f.Key, func() error { return t.Fit(ctx, f) }, func(err error) {
-		if err != nil {
+		if err != nil || f.Inputs != "" && t.committed(f) { // it is asked for again only if it is outdated again
 			delete(t.fitted, f.Key)
 		}
 	})
 	if began {
-		t.fitted[f.Key] = f.Recordings
+		t.fitted[f.Key] = f.Recordings + f.Inputs
 	}
+}
+
+// committed reports whether the registry has the formulas of this fit.
+func (t *Term) committed(f plan.Fit) bool {
+	set := t.Registry.View().Coefficients[f.Key]
+	return set != nil && set.Models[len(set.Models)-1].LimitModel().Inputs == f.Inputs
 }
 
 // note logs a replay or a build that failed: the first since the last audit as a

@@ -84,7 +84,10 @@ func (m *Machine) setCoefficientsLocked(cmd *SetCoefficients) Reply {
 		}
 		set.Revision = before.Revision + 1
 		earlier := append(slices.Clip(m.history.m[cmd.Key]), before)
-		m.history.put(cmd.Key, slices.Clone(earlier[max(0, len(earlier)-HistoryLimit):]))
+		if !cmd.KeepAll {
+			earlier = slices.Clone(earlier[max(0, len(earlier)-HistoryLimit):])
+		}
+		m.history.put(cmd.Key, earlier)
 	}
 	m.coefficients.put(cmd.Key, set)
 	return Reply{Accepted: true}

@@ -86,3 +86,24 @@ func TestPredictionOfATraceIsSetOnce(t *testing.T) {
 		t.Fatal("a prediction without a trace was kept")
 	}
 }
+
+func TestKeepAllKeepsEveryRevision(t *testing.T) {
+	l := recordedLog(t)
+	var c Command
+	for i := range HistoryLimit + 5 {
+		c = coefficients(l, float64(i+1), "m-a")
+		c.SetCoefficients.KeepAll = true
+		l.apply(c)
+	}
+	history := l.View().History[c.SetCoefficients.Key]
+	if first := history[0].Items()[0]; len(history) != HistoryLimit+4 || first.Revision != 1 || first.Terms[0].Value != 1 {
+		t.Fatalf("%d earlier revisions, the first is %+v", len(history), first)
+	}
+	old := map[string]Member{"old": {CommandVersion: forwardTimeVersion}}
+	if _, err := Gate(c, old); err == nil {
+		t.Error("a member that would drop revisions gets the command")
+	}
+	if version, err := Gate(coefficients(l, 1, "m-a"), old); version != CommandVersion || err != nil {
+		t.Errorf("a usual fit has version %d: %v", version, err)
+	}
+}

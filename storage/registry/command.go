@@ -31,6 +31,9 @@ func NewestCommandVersion() int { return torchCellVersion }
 // torchCellVersion is the version of commands and snapshots in which cells may name a torch.
 const torchCellVersion = 3
 
+// keepAllVersion is the version of commands in which a group can keep all revisions of its coefficients.
+const keepAllVersion = 3
+
 // forwardTimeVersion is the version of commands and snapshots in which runs have a forward time.
 const forwardTimeVersion = 2
 
@@ -135,6 +138,9 @@ type SetCoefficients struct {
 	Key      GroupKey             `json:"key"`
 	Models   []proto.Coefficients `json:"models"`
 	Evidence []proto.TaskID       `json:"evidence"`
+	// KeepAll keeps every earlier revision, so that a pinned one never goes away.
+	// Without it the oldest are dropped beyond HistoryLimit, as older builds do.
+	KeepAll bool `json:"keep_all,omitempty"`
 }
 
 // SetMember makes a coordinator's API address known to all; a member without one

@@ -18,6 +18,9 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
+	if set := c.SetCoefficients; set != nil && (set.KeepAll || slices.ContainsFunc(set.Models, hasAnswerFields)) {
+		return keepAllVersion
+	}
 	if c.AddSweep != nil && slices.ContainsFunc(c.AddSweep.Cells, func(cell proto.Cell) bool { return cell.Torch != "" }) {
 		return torchCellVersion
 	}
@@ -26,6 +29,8 @@ func (c Command) Needs() int {
 	}
 	return CommandVersion
 }
+
+func hasAnswerFields(c proto.Coefficients) bool { return c.Revision != 0 || len(c.Margins) > 0 }
 
 // TrimFor returns the command without the optional parts that one of these members could
 // not read, so that sweeps go on during an upgrade.

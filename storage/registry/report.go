@@ -25,7 +25,7 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 	}
 	report := proto.Report{
 		Matrix: proto.MatrixRef{Name: sweep.Name, ID: sweep.ID}, Origin: sweep.Origin,
-		Cells: make([]proto.CellReport, 0, len(sweep.Cells)), Coefficients: []proto.Coefficients{},
+		Cells:        make([]proto.CellReport, 0, len(sweep.Cells)),
 		AppliedIndex: v.AppliedIndex, Rollout: sweep.Rollout,
 	}
 	groups := make(map[GroupKey]bool)
@@ -42,12 +42,23 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 	if report.State = v.sweepState(sweep, report.Counts); report.State == SweepRunning {
 		report.Open = v.open(sweep)
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(groups), GroupKey.Compare) {
-		if set := v.Coefficients[key]; set != nil {
-			report.Coefficients = append(report.Coefficients, set.Models...)
+	report.Coefficients = v.coefficientsOf(groups)
+	return report, true
+}
+
+// coefficientsOf returns the newest formulas of these groups. A cell that was only predicted
+// has no version of torch, so its key stands for every version.
+func (v View) coefficientsOf(groups map[GroupKey]bool) []proto.Coefficients {
+	out := []proto.Coefficients{}
+	for _, key := range slices.SortedFunc(maps.Keys(v.Coefficients), GroupKey.Compare) {
+		set := v.Coefficients[key]
+		anyVersion := set.Models[0]
+		anyVersion.Group.CUDA, anyVersion.Group.Torch = "", ""
+		if groups[key] || groups[KeyOf(anyVersion)] {
+			out = append(out, set.Items()...)
 		}
 	}
-	return report, true
+	return out
 }
 
 // open are the cells of a sweep that have an open task, by stack. A task of a

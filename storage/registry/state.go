@@ -109,13 +109,23 @@ type GroupKey struct {
 // CoefficientSet is one committed fit of one group.
 type CoefficientSet struct {
 	Key    GroupKey             `json:"key"`
-	Models []proto.Coefficients `json:"models"` // one per target
+	Models []proto.Coefficients `json:"models"`
 	// Evidence are the tasks whose recordings went in, sorted.
 	Evidence []proto.TaskID `json:"evidence"`
 	// Revision counts commits of this key from 1; Index is the raft index.
 	Revision int       `json:"revision"`
 	Index    uint64    `json:"index"`
 	Fitted   time.Time `json:"fitted"`
+}
+
+// Items returns the set's formulas as answers show them, with their revision and margins.
+func (s *CoefficientSet) Items() []proto.Coefficients {
+	items := make([]proto.Coefficients, len(s.Models))
+	for i, c := range s.Models {
+		c.Revision, c.Margins = s.Revision, c.LimitModel().Margins
+		items[i] = c
+	}
+	return items
 }
 
 // Member is a coordinator of the cluster: its raft id and its API's base URL,
@@ -136,7 +146,7 @@ type View struct {
 	Sweeps       map[proto.MatrixID]*Sweep
 	Records      Records
 	// Coefficients are the newest set of each key; History the sets before
-	// it, oldest first, at most HistoryLimit.
+	// it, oldest first; see SetCoefficients.KeepAll.
 	Coefficients map[GroupKey]*CoefficientSet
 	History      map[GroupKey][]*CoefficientSet
 	// Settlements are those of before a cell was reopened, oldest first, at

@@ -7,32 +7,34 @@ type Rule string
 
 // The rules. Rules gives the amount and the reason of each.
 const (
-	Script           Rule = "script"
-	Addresses        Rule = "addresses"
-	OutsidePyTorch   Rule = "outside-pytorch"
-	OtherGPU         Rule = "other-gpu"
-	Asked            Rule = "asked"
-	FailBand         Rule = "fail-band"
-	LargestRecording Rule = "largest-recording"
-	ExpandablePages  Rule = "expandable-pages"
-	DriverChange     Rule = "driver-change"
-	DoubtfulModel    Rule = "doubtful-model"
-	NotReplayed      Rule = "not-replayed"
-	RealProteins     Rule = "real-proteins"
-	Residues         Rule = "residues"
-	Workspaces       Rule = "workspaces"
-	InputOrders      Rule = "input-orders"
-	LargestInput     Rule = "largest-input"
-	ShorterInputs    Rule = "shorter-inputs"
-	FailingOrder     Rule = "failing-order"
-	StepOrders       Rule = "step-orders"
-	PartialRecording Rule = "partial-recording"
-	FailedRun        Rule = "failed-run"
-	VaryingRuns      Rule = "varying-runs"
-	HigherCaps       Rule = "higher-caps"
-	AssumedContext   Rule = "assumed-context"
-	PlanPages        Rule = "plan-pages"
-	PlanRetries      Rule = "plan-retries"
+	Script            Rule = "script"
+	Addresses         Rule = "addresses"
+	OutsidePyTorch    Rule = "outside-pytorch"
+	OtherGPU          Rule = "other-gpu"
+	Asked             Rule = "asked"
+	FailBand          Rule = "fail-band"
+	LargestRecording  Rule = "largest-recording"
+	ExpandablePages   Rule = "expandable-pages"
+	DriverChange      Rule = "driver-change"
+	DoubtfulModel     Rule = "doubtful-model"
+	NotReplayed       Rule = "not-replayed"
+	RealProteins      Rule = "real-proteins"
+	Residues          Rule = "residues"
+	Workspaces        Rule = "workspaces"
+	InputOrders       Rule = "input-orders"
+	LargestInput      Rule = "largest-input"
+	ShorterInputs     Rule = "shorter-inputs"
+	FailingOrder      Rule = "failing-order"
+	StepOrders        Rule = "step-orders"
+	PartialRecording  Rule = "partial-recording"
+	FailedRun         Rule = "failed-run"
+	VaryingRuns       Rule = "varying-runs"
+	HigherCaps        Rule = "higher-caps"
+	AssumedContext    Rule = "assumed-context"
+	PlanPages         Rule = "plan-pages"
+	PlanRetries       Rule = "plan-retries"
+	BetweenReplays    Rule = "between-replays"
+	BetweenSweptCells Rule = "between-swept-cells"
 )
 
 // Definition is all that is known about a rule. A rule without a Fixed amount or a Share has its amount
@@ -110,6 +112,10 @@ func Rules() []Definition {
 			"For plan: the least margin of a group. The tests replay every batch of a plan under its cap."},
 		{PlanRetries, 0, found, "room to avoid allocator retries, which are slow", chosen,
 			"For plan: up to the cap from which there are no retries, as far as the card has room."},
+		{BetweenReplays, 0, share{3, 100}, "a size between those that were replayed may need more", measured,
+			"For formulas: up to this share with chunks and without expandable segments. Otherwise half of their scatter beyond 2.5 %."},
+		{BetweenSweptCells, 0, share{1, 20}, "no memory model covers the sizes between the swept cells", measured,
+			"For formulas: a share of the boundary. In replays of ESMFold, lengths between swept ones needed up to 4.5 % more than a curve through them."},
 	}
 }
 

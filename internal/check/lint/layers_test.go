@@ -112,6 +112,10 @@ var places = map[string]place{
 	"cmd/fleetctl":            {layer: wiring},
 	"cmd/oomfleet-s3":         {layer: wiring},
 
+	"formula": {layer: wiring},
+
+	"internal/advice/envelope": {layer: decisions},
+
 	"deploy":                   {layer: words},
 	"internal/fleet/provision": {layer: wiring},
 

@@ -59,6 +59,7 @@ each term, for spreadsheets.`,
 			return err
 		}}
 	read.add(c)
+	read.addRevision(c)
 	c.Flags().StringVar(&format, "format", "json", "json or csv")
 	c.Flags().StringVarP(&file, "output", "o", "-", "the file, - for stdout")
 	return c
@@ -74,7 +75,7 @@ type exported struct {
 func writeCoefficientCSV(w io.Writer, all []proto.Coefficients) error {
 	out := csv.NewWriter(w)
 	out.Write([]string{"origin", "workload", "params", "gpu", "driver", "cuda", "torch", "chunk_size", "env", "quota_kind", "target", "term",
-		"value", "unit", "lo", "hi", "residual_max_rel", "seq_len_from", "seq_len_to", "batch_from", "batch_to", "points"})
+		"value", "unit", "lo", "hi", "residual_max_rel", "seq_len_from", "seq_len_to", "batch_from", "batch_to", "points", "revision"})
 	number := func(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
 	for _, c := range all {
 		g := c.Group
@@ -82,7 +83,7 @@ func writeCoefficientCSV(w io.Writer, all []proto.Coefficients) error {
 			out.Write([]string{string(c.Origin), inCell(g.Workload.Name), inCell(proto.EnvString(g.Workload.Params)), inCell(g.GPU), inCell(g.Driver),
 				inCell(g.CUDA), inCell(g.Torch), strconv.Itoa(g.ChunkSize), inCell(proto.EnvString(g.Env)), string(c.QuotaKind), inCell(c.Target), inCell(t.Name), number(t.Value), inCell(t.Unit), number(t.Lo), number(t.Hi),
 				number(c.ResidualMaxRel), strconv.Itoa(c.Domain.SeqLen[0]), strconv.Itoa(c.Domain.SeqLen[1]), strconv.Itoa(c.Domain.Batch[0]),
-				strconv.Itoa(c.Domain.Batch[1]), strconv.Itoa(c.Points)})
+				strconv.Itoa(c.Domain.Batch[1]), strconv.Itoa(c.Points), strconv.Itoa(c.Revision)})
 		}
 	}
 	out.Flush()

@@ -28,6 +28,9 @@ func (a *app) coefficientsCommand() *cobra.Command {
 			if a.JSON {
 				return cli.WriteJSON(a.Out, answer)
 			}
+			for _, m := range answer.Missing {
+				fmt.Fprintf(a.Err, "%s: %s\n", printable(cli.GroupName(m.Group)), m.Message)
+			}
 			if len(answer.Coefficients) == 0 {
 				fmt.Fprintln(a.Out, "no coefficients yet: they are computed when all cells with the same settings have finished")
 				return nil
@@ -35,6 +38,7 @@ func (a *app) coefficientsCommand() *cobra.Command {
 			return coefficientTable(a.Out, answer.Coefficients)
 		}}
 	read.add(get)
+	read.addRevision(get)
 	c.AddCommand(get, a.coefficientHistoryCommand(), a.exportCommand(), a.importCommand(), a.watchCommand())
 	return c
 }
@@ -44,6 +48,9 @@ func (a *app) coefficientsCommand() *cobra.Command {
 func coefficientTable(w io.Writer, all []proto.Coefficients) error {
 	return cli.Groups(w, all, func(t *cli.Table, c proto.Coefficients) {
 		target, residual := "  "+c.Target, fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel)
+		if c.IsLimit() {
+			target += fmt.Sprintf(" L%s B%s", cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch))
+		}
 		for _, term := range c.Terms {
 			value, unit := termValue(term.Value, term.Unit)
 			lo, _ := termValue(term.Lo, term.Unit)

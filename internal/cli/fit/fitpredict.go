@@ -21,6 +21,10 @@ type ForecastDocument struct {
 	Reserved  *Forecast `json:"reserved"`
 	Process   *Forecast `json:"process"`
 	InDomain  bool      `json:"in_domain"`
+	// Cap and Reserve are given only inside the domain of their formulas.
+	Cap     proto.Bytes    `json:"allocator_cap_bytes,omitempty"`
+	Reserve proto.Bytes    `json:"card_bytes,omitempty"`
+	Margins []proto.Margin `json:"margins,omitempty"`
 }
 
 // Forecast is a peak in bytes and the interval in which a new run lies.
@@ -94,7 +98,7 @@ const far = 0.05
 // warnOfMisses says on stderr where a fit is far off its own points.
 func (a *app) warnOfMisses(group []proto.Coefficients) error {
 	for _, c := range group {
-		if c.ResidualMaxRel < far {
+		if c.ResidualMaxRel < far || c.IsLimit() {
 			continue
 		}
 		text := fmt.Sprintf("the fitted formula misses a measured %s peak by %.1f %%", c.Target, 100*c.ResidualMaxRel)
@@ -135,6 +139,10 @@ func (a *app) readCoefficients(path string) ([]proto.Coefficients, error) {
 func predict(group []proto.Coefficients, f predictFlags) (ForecastDocument, error) {
 	d := ForecastDocument{InDomain: true}
 	for _, c := range group {
+		if c.IsLimit() {
+			d.addLimit(c, f.seqLen, f.batch)
+			continue
+		}
 		m, err := quota.ModelOf(c)
 		if err != nil {
 			return d, fmt.Errorf("the %s coefficients %w", c.Target, err)
@@ -150,16 +158,36 @@ func predict(group []proto.Coefficients, f predictFlags) (ForecastDocument, erro
 		*at = &Forecast{p.Value, p.Lo, p.Hi}
 		d.InDomain = d.InDomain && p.InDomain
 	}
+	hasPeaks := d.Allocated != nil || d.Reserved != nil || d.Process != nil
+	switch hasLimit := d.Cap > 0 || d.Reserve > 0; {
+	case !hasPeaks && !hasLimit:
+		return d, fmt.Errorf("length %d at batch %d is outside the domains of cap and reserve, which are never extrapolated", f.seqLen, f.batch)
+	case hasLimit && !d.InDomain && !f.extrapolate: // the peaks are fitted to the recorded cells alone
+		d.Allocated, d.Reserved, d.Process, d.InDomain = nil, nil, nil, true
+	}
 	if !d.InDomain && !f.extrapolate {
 		return d, fmt.Errorf("%s; add --extrapolate for an estimate", outside(group, f))
 	}
 	return d, nil
 }
 
+func (d *ForecastDocument) addLimit(c proto.Coefficients, seqLen, batch int) {
+	switch {
+	case !c.Domain.Contains(seqLen, batch):
+	case c.Target == proto.TargetCap:
+		d.Cap, d.Margins = c.Bytes(seqLen, batch), c.Margins
+	default:
+		d.Reserve = c.Bytes(seqLen, batch)
+	}
+}
+
 // outside names the domain that a question leaves: the smallest of the targets'.
 func outside(group []proto.Coefficients, f predictFlags) string {
 	d := group[0].Domain
 	for _, c := range group[1:] {
+		if c.IsLimit() {
+			continue
+		}
 		d.SeqLen = proto.Range{max(d.SeqLen[0], c.Domain.SeqLen[0]), min(d.SeqLen[1], c.Domain.SeqLen[1])}
 		d.Batch = proto.Range{max(d.Batch[0], c.Domain.Batch[0]), min(d.Batch[1], c.Domain.Batch[1])}
 	}
@@ -168,6 +196,15 @@ func outside(group []proto.Coefficients, f predictFlags) string {
 }
 
 func (d ForecastDocument) write(w io.Writer) error {
+	if d.Reserve > 0 {
+		fmt.Fprintf(w, "reserve  %s\n", d.Reserve.RoundUp(proto.MiB))
+	}
+	if d.Cap > 0 {
+		fmt.Fprintf(w, "cap      %s\n", d.Cap.RoundUp(proto.MiB))
+	}
+	if d.Allocated == nil && d.Reserved == nil && d.Process == nil {
+		return nil
+	}
 	t := cli.NewTable(w, "PEAK", "EXPECTED", "INTERVAL")
 	for _, row := range []struct {
 		name string

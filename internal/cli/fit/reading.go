@@ -13,6 +13,8 @@ import (
 // the answer must be.
 type reading struct {
 	filter     map[string]*string
+	env        []string
+	compact    bool
 	consistent bool
 	maxAge     time.Duration
 }
@@ -23,11 +25,20 @@ func (r *reading) add(c *cobra.Command) {
 	for name, help := range map[string]string{
 		"gpu": "only this GPU model", "driver": "only this driver", "workload": "only this workload",
 		"origin": "only measured, simulated or imported", "quota_kind": "only this quota kind",
+		"torch": "only this PyTorch version", "chunk_size": "only this chunk size, 0 for none",
+		"target": "only cap, reserve, allocated, reserved or process",
 	} {
 		r.filter[name] = c.Flags().String(strings.ReplaceAll(name, "_", "-"), "", help)
 	}
+	c.Flags().StringArrayVar(&r.env, "env", nil, "only this environment, as KEY=VALUE for each variable, or none")
+	c.Flags().BoolVar(&r.compact, "compact", false, "leave the covariances out of the JSON")
 	c.Flags().BoolVar(&r.consistent, "consistent", false, "read from the leader, so that every acknowledged write is included")
 	c.Flags().DurationVar(&r.maxAge, "max-age", 0, "fail if the coordinator's data may be older than this, like 5s")
+}
+
+// addRevision gives a command the flag that pins a revision.
+func (r *reading) addRevision(c *cobra.Command) {
+	r.filter["revision"] = c.Flags().String("revision", "", "this revision of each group instead of the newest")
 }
 
 // query is the same for the API.
@@ -37,6 +48,12 @@ func (r *reading) query() url.Values {
 		if *value != "" {
 			query.Set(name, *value)
 		}
+	}
+	if len(r.env) > 0 {
+		query["env"] = r.env
+	}
+	if r.compact {
+		query.Set("compact", "true")
 	}
 	if r.consistent {
 		query.Set("consistent", strconv.FormatBool(true))

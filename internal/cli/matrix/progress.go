@@ -289,7 +289,8 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 			if settledSince.IsZero() {
 				settledSince = time.Now()
 			}
-			if time.Since(settledSince) > fitWait || covered(report) {
+			fitting := slices.ContainsFunc(report.Missing, func(m proto.MissingFormula) bool { return m.Reason == proto.MissingFitting })
+			if waited := time.Since(settledSince); waited > checkWait || !fitting && (waited > fitWait || covered(report)) {
 				return report, nil
 			}
 		case silentSince.IsZero():
@@ -310,6 +311,9 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 // fitWait is how long a settled sweep's coefficients are waited for; a group
 // with too few recordings never gets any.
 const fitWait = 3 * time.Second
+
+// checkWait is how long formulas are waited for while the coordinator says that it is checking them by replay.
+const checkWait = 10 * time.Minute
 
 // covered is whether every group of the sweep that can be fitted has its
 // coefficients: three lengths and batches give a fit beyond doubt.

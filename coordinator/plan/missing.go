@@ -1,0 +1,77 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Missing lists the groups of a view that lack a formula or wait for a newer one, in the order of their keys.
+func (f *Groups) Missing(v registry.View) (out []proto.MissingFormula) {
+	if f.cohorts == nil || !f.follow(v.Records) {
+		f.reset()
+		f.follow(v.Records)
+	}
+	f.update(v)
+	upgrading := false
+	for _, m := range v.Members {
+		upgrading = upgrading || m.CommandVersion > 0 && m.CommandVersion < registry.NewestCommandVersion()
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(f.cohorts), registry.GroupKey.Compare) {
+		c := f.cohorts[key]
+		groups := slices.SortedFunc(slices.Values(c.groups), func(a, b *group) int { return a.fit.Key.Compare(b.fit.Key) })
+		if len(groups) == 0 {
+			groups = []*group{{cohort: c, fit: Fit{Key: key, Group: c.example.Group()}}}
+			groups[0].fit.Group.CUDA, groups[0].fit.Group.Torch = "", ""
+		}
+		for _, g := range groups {
+			if m := g.describeMissing(upgrading); len(m.Targets) > 0 {
+				out = append(out, m)
+			}
+		}
+	}
+	return out
+}
+
+// follow takes what has changed. It returns false where a record is gone: a backup has replaced the registry.
+func (f *Groups) follow(records registry.Records) bool {
+	for before, rec := range records.Since(f.records) {
+		if rec == nil {
+			return false
+		}
+		f.see(f.cohortOf(rec), before, rec)
+	}
+	f.records = records
+	return true
+}
+
+func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
+	m := proto.MissingFormula{Group: g.fit.Group, QuotaKind: g.fit.Key.QuotaKind, Origin: g.fit.Key.Origin,
+		Targets: []string{"allocated", "reserved", "process", proto.TargetCap, proto.TargetReserve}}
+	awaited := g.outdated && g.bounded >= fewestCells
+	if g.committed != nil && !awaited {
+		m.Targets = slices.DeleteFunc(m.Targets, func(target string) bool {
+			return slices.ContainsFunc(g.committed.Models, func(c proto.Coefficients) bool { return c.Target == target })
+		})
+	}
+	switch {
+	case g.cohort.inWork > 0:
+		m.Reason, m.Message = proto.MissingRunning, "the formulas are fitted when all cells with these settings have finished"
+	case awaited && upgrading:
+		m.Reason, m.Message = proto.MissingUpgrade, "the formulas may have to wait until every coordinator is upgraded"
+	case awaited:
+		m.Reason, m.Message = proto.MissingFitting, "the formulas are being fitted and checked by replay"
+	case g.bounded < fewestCells:
+		m.Reason = proto.MissingTooFewCells
+		m.Message = fmt.Sprintf("a formula needs boundaries at %d or more lengths or batch sizes, and these settings have %d: sweep more lengths",
+			fewestCells, g.bounded)
+	default:
+		m.Reason = proto.MissingTooFewCells
+		m.Message = fmt.Sprintf("too few runs have measured the peaks for %s: sweep more lengths", strings.Join(m.Targets, ", "))
+	}
+	return m
+}

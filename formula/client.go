@@ -1,0 +1,194 @@
+package formula
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+)
+
+var (
+	// ErrNotFound is returned when no formula matches a query.
+	ErrNotFound = errors.New("no formula matches")
+	// ErrAmbiguous is returned when formulas of several groups match a query.
+	ErrAmbiguous = errors.New("several groups match")
+)
+
+const (
+	// serverTimeout is how long one coordinator may take before the next is asked.
+	serverTimeout = 10 * time.Second
+	maxAnswer     = 64 << 20
+)
+
+// Query selects one group's formula. Strings that are left empty match anything, unless noted.
+type Query struct {
+	// Target is Reserve if empty.
+	Target string
+	// GPU may be a short name, like "H200" or "RTX 5090".
+	Workload, GPU, Driver, Torch string
+	// Params must be among the workload's parameters.
+	Params map[string]string
+	// Env and ChunkSize must match exactly: nil is no variables, and 0 is no chunking.
+	Env       map[string]string
+	ChunkSize int
+	// QuotaKind is that of the sweep; "allocator" if empty.
+	QuotaKind string
+	// Origin or Driver must be set to get formulas from a virtual GPU.
+	Origin string
+	// Revision pins one of the group's revisions, and AsOf the whole fleet at an applied_index. 0 is the newest.
+	Revision int
+	AsOf     uint64
+}
+
+func (q Query) encode() string {
+	v := url.Values{"compact": {"true"}, "chunk_size": {strconv.Itoa(q.ChunkSize)},
+		"revision": {strconv.Itoa(q.Revision)}, "as_of": {strconv.FormatUint(q.AsOf, 10)}}
+	for name, value := range map[string]string{"target": cmp.Or(q.Target, Reserve), "quota_kind": cmp.Or(q.QuotaKind, "allocator"),
+		"workload": q.Workload, "gpu": q.GPU, "driver": q.Driver, "torch": q.Torch, "origin": q.Origin} {
+		if value != "" {
+			v.Set(name, value)
+		}
+	}
+	for name, pairs := range map[string]map[string]string{"env": q.Env, "param": q.Params} {
+		for key, value := range pairs {
+			v.Add(name, key+"="+value)
+		}
+	}
+	if len(q.Env) == 0 {
+		v.Set("env", "none")
+	}
+	return v.Encode()
+}
+
+// Client asks the coordinators of one fleet in turn. The zero value reads the same
+// environment variables as fleetctl. It is safe for concurrent use.
+type Client struct {
+	// Servers are base URLs, separated by commas. The default is $OOMFLEET_SERVER, or http://127.0.0.1:7400.
+	Servers string
+	// Token defaults to $OOMFLEET_TOKEN, or the content of $OOMFLEET_TOKEN_FILE.
+	// It is sent only over HTTPS or to this machine, unless Insecure is set.
+	Token    string
+	Insecure bool
+	// Transport defaults to one that trusts the authority in $OOMFLEET_CA, if that is set.
+	Transport http.RoundTripper
+}
+
+// answer holds the fields of a list of coefficients and those of a refusal.
+type answer struct {
+	Coefficients []struct {
+		Formula
+		Piece
+	}
+	Missing []struct{ Message string }
+	Message string
+}
+
+// Fetch returns the formula that a query selects. It passes over coordinators that are down, behind or
+// too old. It fails with ErrNotFound, with ErrAmbiguous, or with what each coordinator said.
+func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
+	c, err := c.withDefaults()
+	if err != nil {
+		return Formula{}, err
+	}
+	var failures []error
+	for server := range strings.SplitSeq(c.Servers, ",") {
+		server = strings.TrimRight(strings.TrimSpace(server), "/")
+		a, err := c.get(ctx, server+"/v1/coefficients?"+q.encode())
+		if err == nil {
+			var f Formula
+			if f, err = a.pick(q); !errors.Is(err, ErrNotFound) {
+				return f, err
+			}
+		}
+		failures = append(failures, fmt.Errorf("%s: %w", server, err))
+	}
+	return Formula{}, errors.Join(failures...)
+}
+
+func (c Client) withDefaults() (Client, error) {
+	c.Servers = cmp.Or(c.Servers, os.Getenv("OOMFLEET_SERVER"), "http://127.0.0.1:7400")
+	c.Token = cmp.Or(c.Token, os.Getenv("OOMFLEET_TOKEN"))
+	if path := os.Getenv("OOMFLEET_TOKEN_FILE"); c.Token == "" && path != "" {
+		token, err := os.ReadFile(path)
+		if err != nil {
+			return c, fmt.Errorf("read OOMFLEET_TOKEN_FILE: %w", err)
+		}
+		c.Token = strings.TrimSpace(string(token))
+	}
+	if path := os.Getenv("OOMFLEET_CA"); c.Transport == nil && path != "" {
+		pem, err := os.ReadFile(path)
+		if err != nil {
+			return c, fmt.Errorf("read OOMFLEET_CA: %w", err)
+		}
+		pool := x509.NewCertPool()
+		if !pool.AppendCertsFromPEM(pem) {
+			return c, fmt.Errorf("OOMFLEET_CA: %s holds no PEM certificate", path)
+		}
+		c.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: pool}, DisableKeepAlives: true}
+	}
+	return c, nil
+}
+
+func (c Client) get(ctx context.Context, address string) (a answer, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return a, err
+	}
+	if c.Token != "" {
+		host := request.URL.Hostname()
+		if !c.Insecure && request.URL.Scheme != "https" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+			return a, errors.New("the token would be sent unencrypted: use https://, or set Insecure on a trusted network")
+		}
+		request.Header.Set("Authorization", "Bearer "+c.Token)
+	}
+	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	response, err := (&http.Client{Transport: c.Transport, Timeout: serverTimeout, CheckRedirect: noRedirect}).Do(request)
+	if err != nil {
+		return a, err
+	}
+	defer response.Body.Close()
+	err = json.NewDecoder(io.LimitReader(response.Body, maxAnswer)).Decode(&a)
+	switch {
+	case err != nil:
+		return a, fmt.Errorf("the answer (%s) is not a coordinator's: %w", response.Status, err)
+	case response.StatusCode == http.StatusNotFound:
+		return a, fmt.Errorf("%w: %s", ErrNotFound, a.Message)
+	case response.StatusCode != http.StatusOK:
+		return a, fmt.Errorf("%s: %s", response.Status, a.Message)
+	}
+	return a, nil
+}
+
+// pick joins the pieces of the one group in an answer.
+func (a answer) pick(q Query) (f Formula, err error) {
+	for _, item := range a.Coefficients {
+		switch {
+		case q.Origin == "" && q.Driver == "" && strings.HasSuffix(item.Group.Driver, "virtual"):
+			continue
+		case f.Pieces == nil:
+			f = item.Formula
+		case f.Origin != item.Origin || !reflect.DeepEqual(f.Group, item.Group):
+			return Formula{}, fmt.Errorf("%w: name what differs between %s %+v and %s %+v", ErrAmbiguous, f.Origin, f.Group, item.Origin, item.Group)
+		}
+		f.Pieces = append(f.Pieces, item.Piece)
+	}
+	switch {
+	case f.Pieces != nil:
+		return f, nil
+	case len(a.Missing) > 0:
+		return f, fmt.Errorf("%w: %s", ErrNotFound, a.Missing[0].Message)
+	}
+	return f, fmt.Errorf("%w: fleetctl coefficients get lists the formulas that the fleet has", ErrNotFound)
+}

@@ -1,0 +1,93 @@
+// Package formula fetches a memory formula from an OOMFleet coordinator and evaluates it. It imports only
+// the standard library. Package coordinator/api is the client for all other routes.
+//
+// Start reading at Client.Fetch, then Formula.Bytes.
+package formula
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+)
+
+// The targets that a scheduler needs. The peaks "allocated", "reserved" and "process" have no margins.
+const (
+	// Reserve is the GPU memory to set aside for the whole process.
+	Reserve = "reserve"
+	// Cap is the limit to give PyTorch's allocator within that.
+	Cap = "cap"
+)
+
+// ErrOutsideDomain is returned for a length or batch size that a formula does not cover.
+var ErrOutsideDomain = errors.New("outside the formula's domain")
+
+// Group is the workload and the settings that a formula holds for.
+type Group struct {
+	Workload struct {
+		Name   string            `json:"name"`
+		Params map[string]string `json:"params,omitempty"`
+	} `json:"workload"`
+	GPU       string            `json:"gpu"`
+	Driver    string            `json:"driver"`
+	CUDA      string            `json:"cuda,omitempty"`
+	Torch     string            `json:"torch,omitempty"`
+	ChunkSize int               `json:"chunk_size"`
+	Env       map[string]string `json:"env"`
+}
+
+// Term is one summand. BL, BL2 and BL3 are multiplied by the batch size times that power of the length.
+// CL and CL2 occur only in peaks, and are multiplied by the length and its square. All others are bytes.
+type Term struct {
+	Name  string  `json:"name"`
+	Value float64 `json:"value"`
+}
+
+// Domain has the smallest and the largest length and batch size.
+type Domain struct {
+	SeqLen [2]int `json:"seq_len"`
+	Batch  [2]int `json:"batch"`
+}
+
+// Piece is a sum of terms and the domain in which it holds.
+type Piece struct {
+	Terms  []Term `json:"terms"`
+	Domain Domain `json:"domain"`
+}
+
+// Formula is one revision of one target of a group. It can be stored as JSON.
+type Formula struct {
+	Group Group `json:"group"`
+	// Origin is "measured", "simulated" or "imported".
+	Origin   string `json:"origin"`
+	Target   string `json:"target"`
+	Revision int    `json:"revision"`
+	// Pieces have domains that do not overlap.
+	Pieces []Piece `json:"pieces"`
+}
+
+// Bytes evaluates the formula, rounded up. It fails with ErrOutsideDomain, and never extrapolates.
+func (f Formula) Bytes(seqLen, batch int) (int64, error) {
+	var covered []string
+	for _, p := range f.Pieces {
+		d := p.Domain
+		if seqLen >= d.SeqLen[0] && seqLen <= d.SeqLen[1] && batch >= d.Batch[0] && batch <= d.Batch[1] {
+			return p.sum(float64(seqLen), float64(batch)), nil
+		}
+		covered = append(covered, fmt.Sprintf("lengths %d to %d at batches %d to %d", d.SeqLen[0], d.SeqLen[1], d.Batch[0], d.Batch[1]))
+	}
+	return 0, fmt.Errorf("length %d at batch %d is %w (%s); sweep that size", seqLen, batch, ErrOutsideDomain, strings.Join(covered, ", "))
+}
+
+func (p Piece) sum(l, b float64) int64 {
+	variables := map[string]float64{"BL": b * l, "BL2": b * l * l, "BL3": b * l * l * l, "CL": l, "CL2": l * l}
+	sum := 0.0
+	for _, t := range p.Terms {
+		x, varies := variables[t.Name]
+		if !varies {
+			x = 1
+		}
+		sum += float64(t.Value * x) // the conversion forbids a fused multiply-add, so all machines agree
+	}
+	return int64(math.Ceil(min(sum, 1<<62)))
+}
