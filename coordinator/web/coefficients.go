@@ -20,7 +20,10 @@ type coefficientsData struct {
 	Chosen *fitted
 	Batch  int
 	Curve  curve
-	Rules  []quota.Rule // at the longest fitted length
+	// Formulas are those of the chosen group; Missing is about all groups.
+	Formulas []formula
+	Missing  []proto.MissingFormula
+	Rules    []quota.Rule // at the longest fitted length
 }
 
 // fitted is a group with what its process holds.
@@ -70,7 +73,7 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := coefficientsData{Groups: fittedOf(list.Coefficients)}
+	d := coefficientsData{Groups: fittedOf(list.Coefficients), Missing: list.Missing}
 	if len(d.Groups) == 0 {
 		return d, nil
 	}
@@ -79,6 +82,10 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 		if d.Groups[i].Key == r.URL.Query().Get("group") {
 			d.Chosen = &d.Groups[i]
 		}
+	}
+	d.Formulas = listFormulas(r, list.Coefficients, d.Chosen.Key)
+	if d.Chosen.IsLimit() { // a group without recordings has no peaks to draw
+		return d, nil
 	}
 	d.Batch = number(r.URL.Query().Get("batch"), d.Chosen.Domain.Batch[0])
 	cells, err := client.Boundaries(r.Context(), url.Values{"origin": {string(d.Chosen.Origin)}, "driver": {d.Chosen.Group.Driver}, "batch": {strconv.Itoa(d.Batch)}})
@@ -107,7 +114,7 @@ func groupKey(c proto.Coefficients) string {
 func fittedOf(curves []proto.Coefficients) (groups []fitted) {
 	seen := map[string]bool{}
 	var names []subject
-	for _, target := range []fit.Target{fit.Process, fit.Reserved, fit.Allocated} {
+	for _, target := range []fit.Target{fit.Process, fit.Reserved, fit.Allocated, proto.TargetReserve, proto.TargetCap} {
 		for _, c := range curves {
 			if key := groupKey(c); c.Target == string(target) && !seen[key] {
 				seen[key] = true
