@@ -17,8 +17,6 @@ func namedTests() map[string][3]string {
 		"fleetctl config init":        {fleet, "TestInstallPage", "docs/install.md"},
 		"fleetctl matrix example":     {fleet, "TestInstallPage", "docs/install.md"},
 		"make chaos":                  {fleet, "TestChaos", `*chaos`},
-		"make build":                  {".", "TestTour", `"./cmd/fleetctl"`},
-		"go install":                  {".", "TestTour", `"./cmd/fleetctl"`},
 		"fleetctl matrix status":      {fleet, "TestCommands", `"matrix", "status"`},
 		"fleetctl matrix expand":      {fleet, "TestBrokenMatrix", `"matrix", "expand"`},
 		"fleetctl agents list":        {fleet, "TestCommands", `"agents", "list"`},
