@@ -72,6 +72,8 @@ func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.Agen
 // simulated ones of that stack.
 func startAgent(origin proto.Origin, driver string, simulated bool) string {
 	switch {
+	case strings.HasSuffix(driver, "virtual"):
+		return "start one with that GPU's name: fleetctl agent --virtual --gpu NAME --config FILE, and submit with --origin simulated"
 	case origin == proto.OriginSimulated:
 		return "start one: fleetctl agent --sim --sim-driver " + driver + " --config FILE"
 	case simulated:

@@ -64,6 +64,9 @@ func (r *reader) resolveCommand(spec *Spec, agents []proto.AgentInfo) {
 
 // commandAdvice says how to come by a command that is missing.
 func commandAdvice(name string, agents []proto.AgentInfo) string {
+	if len(agents) > 0 && strings.HasSuffix(agents[0].Stack.Driver, "virtual") {
+		return "give it to the virtual agents with --command; they run none from the configuration"
+	}
 	if len(agents) > 0 && agents[0].Origin == proto.OriginSimulated {
 		return "simulated agents run no commands; use an agent with a real GPU"
 	}

@@ -142,7 +142,9 @@ func finishAnswer(d *draft, size sizing.Result) (Recommendation, error) {
 	if d.Driver != "" && strings.HasSuffix(d.Driver, "-synthetic") {
 		d.note("driver %s is synthetic: it does not exist, and stands for a rollout in simulations", d.Driver)
 	}
-	if d.Origin == proto.OriginSimulated {
+	if strings.HasSuffix(d.Driver, "virtual") {
+		d.note("simulated: run on a virtual GPU, which assumes the size of the CUDA context; not measured on a real card")
+	} else if d.Origin == proto.OriginSimulated {
 		d.note("simulated: replayed from recordings of real runs, not measured on a card of this fleet")
 	}
 	if d.Recommendation.Carried = d.Adviser.Carried; d.Adviser.Carried {
