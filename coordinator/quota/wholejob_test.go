@@ -146,6 +146,7 @@ func TestLoopsCoverSmallerBatchesThatNeedMore(t *testing.T) {
 	} {
 		lengths, _ := quota.ParseLengths(c.lengths)
 		q := quota.Question{Subject: quota.Subject{Workload: workloads.ESMFold, Params: c.params, ChunkSize: c.chunk}, Batch: c.batch, Kind: proto.QuotaAllocator}
+		q.Torch = "2.11.0" // the replay below follows its tie rule; an answer for any torch can be higher
 		r, err := builtIn(t).ForLoop(q, lengths, quota.Loop{EmptyCache: true})
 		if err != nil {
 			t.Fatal(err)
