@@ -18,7 +18,7 @@ func askQuota(t *testing.T, args string) string {
 	t.Setenv("OOMFLEET_SERVER", "none")
 	t.Setenv("CUDA_VISIBLE_DEVICES", "")
 	out, errs, _ := fleetctl(t, strings.Fields("quota "+args)...)
-	return out + errs
+	return out + regexp.MustCompile(`(?m)^working: .*\n`).ReplaceAllString(errs, "") // only a slow machine shows progress
 }
 
 func TestQuotaAdvice(t *testing.T) {
