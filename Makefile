@@ -30,7 +30,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= $(FASTGC) go build
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help build store dist wheel test test-long nightly vulncheck check linters race fuzz bench bench-fleet bench-plan bench-trace bench-questions test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
+.PHONY: help allocators build store dist wheel test test-long nightly vulncheck check linters race fuzz bench bench-fleet bench-plan bench-trace bench-questions test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -107,6 +107,9 @@ demo: build ## a whole fleet on this machine, one matrix, its boundaries, and at
 
 gpu-check: build ## run jobs on the GPU exactly as fleetctl advises; fails on any out-of-memory; also ONLY=regex RESULTS=file
 	$(PYTHON) internal/check/gpucheck/check.py --fleetctl bin/fleetctl --only '$(ONLY)' $(if $(RESULTS),--out '$(RESULTS)')
+
+allocators: ## compare the allocator model with each release of torch, without a GPU, and store recordings; also RELEASES=2.15
+	PYTHON=$(PYTHON) .ci/allocators $(RELEASES)
 
 gpu-margin: gpu-check ## the earlier name of gpu-check
 

@@ -54,6 +54,7 @@ DRIVER = """
     cuLaunchKernelEx cuLaunchCooperativeKernel cuModuleLoad cuModuleLoadData cuModuleLoadDataEx cuModuleGetFunction cuModuleUnload
     cuMemMap cuMemSetAccess cuMemsetD32Async cuMemExportToShareableHandle cuMemImportFromShareableHandle cuLogsRegisterCallback
     cuLogsUnregisterCallback cuOccupancyMaxActiveClusters cuTensorMapEncodeTiled cuTensorMapEncodeIm2col
+    cuMulticastAddDevice cuMulticastBindMem cuMulticastCreate cuStreamWriteValue32
 """
 
 # cuSOLVER's queries for a workspace: the positions, from 0, of the matrix's size and of the answer.
