@@ -153,17 +153,17 @@ func TestDevDocumentIsTheContracts(t *testing.T) {
 		}
 	}
 	for target := range targets {
-		if !contains([]string{"allocated", "reserved", "process"}, target) {
+		if !contains([]string{"allocated", "reserved", "process", "cap", "reserve"}, target) {
 			t.Errorf("there is a target %q", target)
 		}
 	}
 	for name := range terms {
-		if !contains([]string{"weights", "context", "modules", "workspaces", "slack", "BL", "BL2", "BL3"}, name) {
+		if !contains([]string{"fixed", "weights", "context", "modules", "workspaces", "slack", "BL", "BL2", "BL3"}, name) {
 			t.Errorf("there is a term %q", name)
 		}
 	}
-	if len(targets) != 3 {
-		t.Errorf("targets are %v, want all three", targets)
+	if len(targets) != 5 {
+		t.Errorf("targets are %v, want all five", targets)
 	}
 }
 

@@ -1,4 +1,4 @@
-package matrix
+package cli
 
 import (
 	"strings"
@@ -16,7 +16,7 @@ func TestStatusEndsOnOneFormula(t *testing.T) {
 		r.Missing = append(r.Missing, proto.MissingFormula{Targets: []string{"allocated"}, Message: "sweep more lengths"})
 	}
 	var out strings.Builder
-	if err := writeFormulas(&out, r); err != nil {
+	if err := WriteSweepFormulas(&out, r); err != nil {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]int{"reserve ": 1, "process": 0, "c64": 0, "sweep more lengths": 1, "1 other group": 1} {
