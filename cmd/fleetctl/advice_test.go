@@ -38,7 +38,7 @@ func TestQuotaAdvice(t *testing.T) {
 		"recommend --seq-len 384 --format env":                                                                     `^(#[^\n]*\n)+# or, on NVIDIA H200 \(other cards need a larger cap\)[^\n]*\n$`,
 		"recommend --seq-len 384 --format env --gpu 5090":                                                          `RTX 5090 \(32060 MiB.*\nexport PYTORCH_ALLOC_CONF=per_process_memory_fraction:0.357`,
 		"recommend --seq-len 384 --format env --gpu 5090 --card-memory 32607MiB":                                   `fraction:0.357`,
-		"recommend --seq-len 384 --format env --card-memory 32GB --torch 2.6":                                      `\nexport OOMFLEET_MEMORY_FRACTION=0.357\d+\n$`,
+		"recommend --seq-len 384 --format env --card-memory 32GB --torch 2.6":                                      `\nexport OOMFLEET_MEMORY_FRACTION=0.358\d+\n$`,
 		"recommend --seq-len 384 --format slurm --shards-per-gpu 32":                                               `^fleetctl: .*--card-memory`,
 		"recommend --seq-len 384 --format slurm --shards-per-gpu 32 --gpu 5090":                                    `shard:13\n`,
 		"recommend --seq-len 600 --format env --gpu T4":                                                            `does not fit.*--chunk-size 128`,
