@@ -35,5 +35,11 @@ func namedTests() map[string][3]string {
 		"fleetctl run":                {".", "TestRunUnderACap", `"run", "--cap"`},
 		"fleetctl measure":            {".", "TestMeasure", `"measure"`},
 		"go test ./allocator":         {"../../allocator", "TestDriverSpace", "func "},
+
+		"fleetctl dev --agent virtual":                {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
+		"make allocators":                             {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
+		"curl 'http://127.0.0.1:7400/v1/coefficients": {".", "TestTour", `"console demo"`},
+		"go test ./coordinator/predict":               {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
+		"go test ./internal/advice/envelope":          {"../../internal/advice/envelope", "TestCapCoversEveryLengthOfESMFold", "func "},
 	}
 }
