@@ -98,7 +98,7 @@ func Rules() []Definition {
 			"The cap of each such input or, if there are many, up to two pair tensors."},
 		{FailingOrder, 0, found, "one order of the inputs runs out of memory under a lower cap", measured,
 			"All orders are replayed under the final cap, which is raised until they fit."},
-		{PartialRecording, 0, found, "the recording is incomplete, so the cap covers its upper bound", measured,
+		{PartialRecording, 0, found, "the recording cannot be replayed as a whole, so the cap covers its upper bound", measured,
 			"From the least that the job needs up to the most that it reserved."},
 		{FailedRun, 0, share{1, 20}, "a real run ran out of memory under a lower cap", chosen,
 			"For measure --certify: a share of that cap, doubled with each failure, or the refused request if that is larger."},

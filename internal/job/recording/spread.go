@@ -170,7 +170,7 @@ func (r *Run) coverOtherOrders(a *Advice, s *shuffler, least proto.Bytes, stop f
 	// The need may be a loose upper bound, whose slack would count as fragmentation.
 	needed, orders := s.findCap(r.wanted, least, stop)
 	a.Evidence, a.Spread.Orders = a.Evidence.Cover(sizing.StepOrders, needed, ""), orders
-	if r.wanted.Expandable || allocator.TorchBefore(r.Meta.Stack.Torch, 2, 1) {
+	if r.wanted.Expandable || r.Unexplained() || allocator.TorchBefore(r.Meta.Stack.Torch, 2, 1) {
 		return
 	}
 	if limit, _ := s.findCap(allocator.Settings{Expandable: true}, roundUp(proto.Bytes(s.peak)), stop); limit < a.Evidence.Need() {
