@@ -16,9 +16,9 @@ func ParseMemory(text string) (Card, error) {
 		return Card{}, nil
 	}
 	amount, err := proto.ParseAmount(text)
-	switch named, known := findModel(parseName(text)); {
+	switch _, known := findModel(parseName(text)); {
 	case err != nil && known:
-		named, _ = Lookup(text)
+		named, _ := Lookup(text)
 		return named, nil
 	case err != nil:
 		return Card{}, err
