@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -25,6 +26,10 @@ func TestConvertKeepsAnswers(t *testing.T) {
 			to := filepath.Join(dir, string(rune('a'+i))+form)
 			if stdout, stderr, code := fleetctl(t, "trace", "convert", from, "-o", to); code != exitcode.OK || !strings.Contains(stdout, " events") {
 				t.Fatalf("%s: exit %d, %s", from, code, stderr)
+			}
+			want := want
+			if form == ".pickle" { // a snapshot does not say what the process held outside the allocator
+				want = regexp.MustCompile(`(?m)^  "card_bytes": \d+,\n`).ReplaceAllString(want, "")
 			}
 			if got, stderr, _ := fleetctl(t, "trace", "boundary", to, "--json"); got != want {
 				t.Errorf("%s as %s says\n%s%s\nand not\n%s", from, form, got, stderr, want)

@@ -35,7 +35,14 @@ func hasAnswerFields(c proto.Coefficients) bool { return c.Revision != 0 || len(
 // TrimFor returns the command without the optional parts that one of these members could
 // not read, so that sweeps go on during an upgrade.
 func (c Command) TrimFor(members map[string]Member) Command {
-	if _, err := Gate(c, members); err != nil && c.TakeResult != nil {
+	if _, err := Gate(c, members); err == nil {
+		return c
+	}
+	if c.SetCoefficients != nil {
+		c.SetCoefficients = new(*c.SetCoefficients)
+		c.SetCoefficients.KeepAll = false
+	}
+	if c.TakeResult != nil {
 		c.TakeResult = new(*c.TakeResult)
 		c.TakeResult.Result.Evidence.Meters.ForwardSeconds = 0
 	}

@@ -65,7 +65,7 @@ func TestNoHoles(t *testing.T) {
 	}
 }
 
-// In these cells a fail band lies a GiB higher than in the run that a sweep records.
+// In these cells, on torch 2.11, a fail band lies a GiB higher than in the run that a sweep records.
 func TestCapCoversWhatTheQuestionLeavesOpen(t *testing.T) {
 	otherCard := question(1301, 1, 64, "stem=float32", "recycles=1")
 	otherCard.GPU = "RTX 5090"
@@ -76,6 +76,7 @@ func TestCapCoversWhatTheQuestionLeavesOpen(t *testing.T) {
 		m, _ := workloads.Open(c.q.Workload, c.q.Params)
 		program, _ := c.vary(*m).Family().At(c.q.SeqLen, 1, c.q.ChunkSize)
 		variant, _ := program.Sweep(allocator.SweepOptions{})
+		c.q.Torch = "2.11"
 		r, err := newAdviser(t).Recommend(c.q)
 		if need := proto.Bytes(variant.Boundary); err != nil || need < r.Survive+proto.GiB || r.AllocatorCap < need {
 			t.Errorf("length %d: boundary %v, cap %v, %v; the variant needs %v", c.q.SeqLen, r.Survive, r.AllocatorCap, err, need)
