@@ -123,7 +123,7 @@ func (c Coefficients) Bytes(seqLen, batch int) Bytes {
 const (
 	MissingRunning     = "running"       // some of its cells have not finished
 	MissingFitting     = "fitting"       // the leader is computing it; ask again shortly
-	MissingUpgrade     = "upgrade"       // a coordinator runs an older build
+	MissingUpgrade     = "upgrade"       // a coordinator runs an older build, or one made the sweep
 	MissingTooFewCells = "too_few_cells" // more cells must be swept
 )
 

@@ -152,11 +152,15 @@ func TestForwardKeepsKeys(t *testing.T) {
 func TestClientsOfOlderCoordinators(t *testing.T) {
 	var seen []map[string]json.RawMessage
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if r.URL.Path == "/v1/agents" { // Python asks, to choose the origin
+			io.WriteString(w, `{"agents":[]}`)
+			return
+		}
 		var body map[string]json.RawMessage
 		if err := json.NewDecoder(r.Body).Decode(&body); err != nil {
 			t.Error(err)
 		}
-		w.Header().Set("Content-Type", "application/json")
 		knows := []string{"source", "set", "origin", "again"}
 		if strings.HasSuffix(r.URL.Path, "/repeat") {
 			knows = []string{"cells", "repeats"}

@@ -53,6 +53,8 @@ type group struct {
 	// bounded is how many different lengths and batches have a boundary.
 	bounded  int
 	outdated bool
+	// inherited says that an older build swept the group. Its coefficients stay as they are until a new sweep asks for it.
+	inherited bool
 }
 
 func (f *Groups) reset() {
@@ -98,7 +100,7 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 		c.settled[rec.Key] = rec
 	}
 	// A repeated recording changes no fit, and a sweep may bring thousands of them.
-	if before == nil || before.Settled != rec.Settled || (before.Recording() == nil) != (rec.Recording() == nil) {
+	if before == nil || before.Settled != rec.Settled || (before.Recording() == nil) != (rec.Recording() == nil) || len(before.Sweeps) != len(rec.Sweeps) {
 		f.changed.add(c)
 	}
 }
@@ -108,7 +110,7 @@ func (f *Groups) update(v registry.View) {
 	if !registry.Same(f.committed, v.Coefficients) || !registry.Same(f.programs, v.Programs) {
 		f.committed, f.programs = v.Coefficients, v.Programs
 		for _, c := range f.cohorts {
-			refitted := func(g *group) bool { return g.committed != f.committed[g.fit.Key] }
+			refitted := func(g *group) bool { return g.inherited || g.committed != f.committed[g.fit.Key] }
 			if c.usable != f.usable(c) || slices.ContainsFunc(c.groups, refitted) {
 				f.changed.add(c)
 			}
@@ -123,7 +125,7 @@ func (f *Groups) update(v registry.View) {
 			c.sortIntoGroups()
 		}
 		for _, g := range c.groups {
-			g.compareWith(f.committed[g.fit.Key])
+			g.compareWith(v)
 			f.due.keep(g, g.outdated)
 		}
 	}
@@ -167,7 +169,8 @@ func HasBoundary(rec *registry.Record) bool {
 }
 
 // compareWith describes the group's inputs, and finds whether the committed set was made from them.
-func (g *group) compareWith(set *registry.CoefficientSet) {
+func (g *group) compareWith(v registry.View) {
+	set := v.Coefficients[g.fit.Key]
 	slices.SortFunc(g.fit.Records, func(a, b *registry.Record) int {
 		return cmp.Or(a.Cell.SeqLen-b.Cell.SeqLen, a.Cell.Batch-b.Cell.Batch, cmp.Compare(a.Key.Cell, b.Key.Cell))
 	})
@@ -187,8 +190,28 @@ func (g *group) compareWith(set *registry.CoefficientSet) {
 	g.committed, g.bounded, g.fit.Recordings = set, len(sizes), strings.Join(tasks, " ")
 	if g.bounded >= fewestCells {
 		g.fit.Inputs = fmt.Sprintf("%x", inputs.Sum(nil)[:16])
-		g.outdated = g.outdated || set == nil || set.Models[len(set.Models)-1].LimitModel().Inputs != g.fit.Inputs
+		g.inherited = !g.outdated && g.isInherited(v)
+		g.outdated = !g.inherited && (g.outdated || set == nil || limitInputsOf(set) != g.fit.Inputs)
 	}
+}
+
+// limitInputsOf returns what a set's cap and reserve were fitted to; "" if it has neither.
+func limitInputsOf(set *registry.CoefficientSet) string {
+	return set.Models[len(set.Models)-1].LimitModel().Inputs
+}
+
+// isInherited reports whether peaks alone were fitted after the group's last sweep was submitted, as
+// older builds did. They fitted nothing for a group without recordings, so the group that it borrows from tells.
+func (g *group) isInherited(v registry.View) bool {
+	set := g.committed
+	if set == nil && g.cohort.recorded.len() > 0 {
+		set = v.Coefficients[registry.GroupOf(g.cohort.recorded.first())]
+	}
+	if set == nil || limitInputsOf(set) != "" {
+		return false
+	}
+	isLater := func(id proto.MatrixID) bool { return v.Sweeps[id] != nil && v.Sweeps[id].Submission.Index > set.Index }
+	return !slices.ContainsFunc(g.fit.Records, func(rec *registry.Record) bool { return slices.ContainsFunc(rec.Sweeps, isLater) })
 }
 
 // isEvidence searches the committed evidence, which the registry keeps sorted.

@@ -61,6 +61,8 @@ func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
 	switch {
 	case g.cohort.inWork > 0:
 		m.Reason, m.Message = proto.MissingRunning, "the formulas are fitted when all cells with these settings have finished"
+	case g.inherited:
+		m.Reason, m.Message = proto.MissingUpgrade, "an older version swept these settings: submit the matrix again under a new name to fit the formulas"
 	case awaited && upgrading:
 		m.Reason, m.Message = proto.MissingUpgrade, "the formulas may have to wait until every coordinator is upgraded"
 	case awaited:
