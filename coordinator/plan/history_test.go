@@ -126,7 +126,7 @@ func (h *history) do(out *bytes.Buffer, words []string) error {
 	case "predict":
 		return h.predict(args)
 	case "fitted":
-		return h.fitted()
+		return h.fitted(len(args) > 0)
 	default:
 		return errors.New("no such command")
 	}
@@ -382,7 +382,8 @@ func (h *history) predict(args []string) error {
 	return nil
 }
 
-func (h *history) fitted() error {
+// fitted commits what is due. An older build fitted no cap.
+func (h *history) fitted(byOlderBuild bool) error {
 	a, err := h.next()
 	if err != nil {
 		return err
@@ -390,6 +391,9 @@ func (h *history) fitted() error {
 	for _, f := range a.Fit {
 		set := registry.SetCoefficients{Key: f.Key, Models: []proto.Coefficients{{Group: f.Group, QuotaKind: f.Key.QuotaKind,
 			Origin: f.Key.Origin, Target: proto.TargetCap, Model: fmt.Appendf(nil, `{"inputs":%q}`, f.Inputs)}}}
+		if byOlderBuild {
+			set.Models[0].Target, set.Models[0].Model = "reserved", []byte("{}")
+		}
 		for _, rec := range f.Records {
 			if run := rec.Recording(); run != nil {
 				set.Evidence = append(set.Evidence, run.Task)
