@@ -8,7 +8,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/secret"
+	"github.com/oomfleet/oomfleet/internal/secret"
 )
 
 // Role is what the bearer of a token may do; each role may all that the ones

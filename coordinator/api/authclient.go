@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/secret"
+	"github.com/oomfleet/oomfleet/internal/secret"
 )
 
 // Access is how a client shows who it is, and whom it trusts. The zero value

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/secret"
+	"github.com/oomfleet/oomfleet/internal/secret"
 )
 
 var (

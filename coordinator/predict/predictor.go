@@ -52,7 +52,7 @@ type Predictor struct {
 	Deps
 	programs *Programs
 	// gridAnswers are the replays that formulas were checked with.
-	gridAnswers replay.Answers
+	gridAnswers *replay.Answers
 	metrics     *metrics
 	workers     int
 	// room is for the jobs that hold recordings in memory, of all terms together.
@@ -62,7 +62,7 @@ type Predictor struct {
 // New returns a Predictor that replays as many recordings at once as there are
 // workers. It fails where its metrics are registered already.
 func New(workers int, deps Deps) (*Predictor, error) {
-	pr := &Predictor{Deps: deps, programs: &Programs{}, metrics: newMetrics(), workers: workers,
+	pr := &Predictor{Deps: deps, programs: &Programs{}, gridAnswers: &replay.Answers{}, metrics: newMetrics(), workers: workers,
 		room: make(chan struct{}, workers+1)} // and one that makes a program
 	return pr, pr.metrics.register(deps.Metrics)
 }

@@ -10,7 +10,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/secret"
+	"github.com/oomfleet/oomfleet/internal/secret"
 )
 
 // The text form of an nkey is base32 of a prefix, 32 bytes and a CRC-16. The

@@ -41,7 +41,7 @@ var places = map[string]place{
 	"internal/cli/exitcode": {layer: words},
 	"internal/fleet/metric": {layer: words},
 	"internal/plaintext":    {layer: words},
-	"internal/fleet/secret": {layer: words},
+	"internal/secret":       {layer: words},
 
 	"matrix":                    {layer: domain, also: []string{"internal/advice/workloads", "internal/advice/cards"}, why: "the built-in workloads have one set of defaults, and cards one set of names"},
 	"internal/advice/workloads": {layer: domain},
@@ -245,10 +245,10 @@ var impure = []string{"net", "net/http", "os", "os/exec", "math/rand", "math/ran
 // impureAllowed are the exceptions, with what for.
 var impureAllowed = map[string]string{
 	"internal/atomicfile os":              "it writes files for packages of every layer",
-	"internal/fleet/secret log/slog":      "it says how a logger shows a secret: not at all",
+	"internal/secret log/slog":            "it says how a logger shows a secret: not at all",
 	"coordinator/recovery log/slog":       "it logs the stack of a panic",
-	"internal/fleet/secret os":            "it reads a secret's file, and who else may",
-	"internal/fleet/secret syscall":       "it asks who owns that file",
+	"internal/secret os":                  "it reads a secret's file, and who else may",
+	"internal/secret syscall":             "it asks who owns that file",
 	"coordinator/quota math/rand/v2":      "orders of a stream are drawn from a fixed seed",
 	"internal/job/recording math/rand/v2": "orders of steps are drawn from a fixed seed",
 	"queue context":                       "it declares what adapters do, and they block",

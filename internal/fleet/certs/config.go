@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/secret"
+	"github.com/oomfleet/oomfleet/internal/secret"
 )
 
 // Files are one party's PEM files. CA is whom it trusts, Cert and Key who it is.

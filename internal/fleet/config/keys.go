@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/secret"
+	"github.com/oomfleet/oomfleet/internal/secret"
 )
 
 // Keys are the fleet's own keys for the S3 service: those of the environment, else

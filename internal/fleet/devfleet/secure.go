@@ -15,7 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/fleet/certs"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
-	"github.com/oomfleet/oomfleet/internal/fleet/secret"
+	"github.com/oomfleet/oomfleet/internal/secret"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 )

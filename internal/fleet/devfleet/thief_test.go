@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/secret"
+	"github.com/oomfleet/oomfleet/internal/secret"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 )

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/secret"
+	"github.com/oomfleet/oomfleet/internal/secret"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 

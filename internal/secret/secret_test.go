@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/secret"
+	"github.com/oomfleet/oomfleet/internal/secret"
 )
 
 func TestNothingShowsASecret(t *testing.T) {
