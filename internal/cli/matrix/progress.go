@@ -290,6 +290,9 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 				settledSince = time.Now()
 			}
 			fitting := slices.ContainsFunc(report.Missing, func(m proto.MissingFormula) bool { return m.Reason == proto.MissingFitting })
+			if fitting && time.Since(settledSince) > fitWait {
+				p.warn([]proto.Wait{{Message: "all cells have settled; the formulas are being checked by replay, which can take minutes"}})
+			}
 			if waited := time.Since(settledSince); waited > checkWait || !fitting && (waited > fitWait || covered(report)) {
 				return report, nil
 			}
