@@ -226,6 +226,9 @@ func (c *checker) truthOf(v registry.View, s *registry.Sweep) proto.Report {
 		t := c.town.truths[rec.Key]
 		m := t.metersOf(t.run(0, 0, nil))
 		for _, r := range rec.Runs {
+			if verdict := r.Outcome.Verdict(); verdict == proto.VerdictPass || verdict == proto.VerdictFail {
+				row.Stack = &proto.Stack{CUDA: cudaName, Torch: torchVer} // a test run names its torch too
+			}
 			if r.Kind != proto.TaskRecord || r.Outcome.Verdict() != proto.VerdictPass {
 				continue
 			}
