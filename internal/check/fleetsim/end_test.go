@@ -24,6 +24,12 @@ func (s *sim) checkEnd() {
 	for until := s.now + aftermath; s.check.first == nil && s.now < until && s.step(); {
 		continue
 	}
+	// A fit reads memory models from the trace store, so it waits while the store is down.
+	var groups plan.Groups
+	isFitting := func(m proto.MissingFormula) bool { return m.Reason == proto.MissingFitting }
+	for until := s.now + stragglers; s.check.first == nil && s.now < until && slices.ContainsFunc(groups.Missing(s.view()), isFitting) && s.step(); {
+		continue
+	}
 	if s.check.first != nil {
 		return
 	}
@@ -87,11 +93,17 @@ func (s *sim) drained() bool {
 func (s *sim) ending() ending { return maps.Collect(s.view().Records.All()) }
 
 // unfitted is a group of which the undisturbed history has coefficients and this one
-// has none, though all that was recorded there was recorded here.
+// has none, though it has every recording and every boundary that the other has.
 func (t *town) unfitted(alone, disturbed registry.View) *Violation {
 	for key := range alone.Coefficients {
 		fewer := slices.ContainsFunc(t.keys, func(k registry.Key) bool {
-			return registry.GroupOf(alone.Records.Get(k)) == key && alone.Records.Get(k).Recording() != nil && disturbed.Records.Get(k).Recording() == nil
+			there, here := alone.Records.Get(k), disturbed.Records.Get(k)
+			if there.Recording() != nil && here.Recording() == nil && registry.GroupOf(there) == key {
+				return true
+			}
+			awaited := alone.Coefficients[key].Models[0]
+			awaited.Group.CUDA, awaited.Group.Torch = "", ""
+			return plan.HasBoundary(there) && !plan.HasBoundary(here) && registry.AwaitedGroupOf(there) == registry.KeyOf(awaited)
 		})
 		if disturbed.Coefficients[key] != nil || fewer {
 			continue
