@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -69,7 +70,7 @@ func fleetctl(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	var out, errs bytes.Buffer
 	code = program().Run(t.Context(), args, cli.Streams{In: strings.NewReader(""), Out: &out, Err: &errs})
-	return out.String(), errs.String(), code
+	return out.String(), regexp.MustCompile(`(?m)^working: .*\n`).ReplaceAllString(errs.String(), ""), code // only a slow machine shows progress
 }
 
 // leftOut says why a row is not compared by trace replay; empty for the others.
