@@ -22,41 +22,23 @@ func page(t *testing.T, name string) (text string, blocks [][2]string) {
 	return string(source), blocks
 }
 
-// TestPageRuns expands every file on the page. A text block after a file is its
-// report: the problems, or the estimate and the cells.
+// TestPageRuns expands every file on the page.
 func TestPageRuns(t *testing.T) {
 	_, blocks := page(t, "matrix.md")
 	_, more := page(t, "rollouts.md")
 	blocks = append(blocks, more...)
-	files, reports := 0, 0
-	for i, block := range blocks {
+	files := 0
+	for _, block := range blocks {
 		if block[0] != "yaml" {
 			continue
 		}
 		files++
-		expansion, err := Expand([]byte(block[1]), Options{Installed: fleet()})
-		if i+1 == len(blocks) || blocks[i+1][0] != "text" {
-			if err != nil {
-				t.Errorf("%s\n%v", block[1], err)
-			}
-			continue
-		}
-		reports++
-		var got strings.Builder
-		if problems, ok := err.(Problems); ok {
-			got.WriteString(problems.String() + "\n")
-		} else {
-			got.WriteString(expansion.Estimate().String() + "\n")
-			for _, cell := range expansion.Cells {
-				got.WriteString(cell.String() + "\n")
-			}
-		}
-		if got.String() != blocks[i+1][1] {
-			t.Errorf("the page says\n%s\nbut it is\n%s", blocks[i+1][1], got.String())
+		if _, err := Expand([]byte(block[1]), Options{Installed: fleet()}); err != nil {
+			t.Errorf("%s\n%v", block[1], err)
 		}
 	}
-	if files < 2 || reports < 1 {
-		t.Errorf("%d files and %d reports on the page", files, reports)
+	if files < 2 {
+		t.Errorf("only %d files on the pages", files)
 	}
 }
 

@@ -56,3 +56,26 @@ func TestHelpTopics(t *testing.T) {
 		}
 	}
 }
+
+// TestMatrixPage checks that the page's example matrix expands to the cells that the page shows.
+func TestMatrixPage(t *testing.T) {
+	const page = "../../docs/matrix.md"
+	sh := &shell{files: map[string]string{"example.yaml": saveFirstMatrix(t, page)}, dir: t.TempDir()}
+	sh.play(t, blocksOf(t, page, "console matrix"))
+}
+
+// saveFirstMatrix writes the first YAML block of a page to a file, and returns its path.
+func saveFirstMatrix(t *testing.T, page string) string {
+	t.Helper()
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rest, _ := strings.Cut(string(text), "```yaml\n")
+	source, _, _ := strings.Cut(rest, "```")
+	path := filepath.Join(t.TempDir(), "matrix.yaml")
+	if err := os.WriteFile(path, []byte(source), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}

@@ -18,7 +18,6 @@ func namedTests() map[string][3]string {
 		"fleetctl matrix example":     {fleet, "TestInstallPage", "docs/install.md"},
 		"make chaos":                  {fleet, "TestChaos", `*chaos`},
 		"fleetctl matrix status":      {fleet, "TestCommands", `"matrix", "status"`},
-		"fleetctl matrix expand":      {fleet, "TestBrokenMatrix", `"matrix", "expand"`},
 		"fleetctl agents list":        {fleet, "TestCommands", `"agents", "list"`},
 		"fleetctl cluster join":       {fleet, "TestClusterCommands", `"cluster", "join"`},
 		"fleetctl cluster remove":     {fleet, "TestClusterCommands", `"cluster", "remove"`},

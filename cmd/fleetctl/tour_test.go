@@ -21,23 +21,7 @@ func TestTour(t *testing.T) {
 	server := startDemo(t)
 	t.Setenv("OOMFLEET_SERVER", server) // port 7400 may be somebody else's
 	blocks := blocksOf(t, "README.md", "console demo")
-	(&shell{files: map[string]string{"sweep.yaml": saveReadmeMatrix(t)}, dir: t.TempDir()}).play(t, blocks)
-}
-
-// saveReadmeMatrix writes the README's matrix to a file, and returns its path.
-func saveReadmeMatrix(t *testing.T) string {
-	t.Helper()
-	readme, err := os.ReadFile("README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(readme), "```yaml\n")
-	source, _, _ := strings.Cut(rest, "```")
-	path := filepath.Join(t.TempDir(), "sweep.yaml")
-	if err := os.WriteFile(path, []byte(source), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
+	(&shell{files: map[string]string{"sweep.yaml": saveFirstMatrix(t, "README.md")}, dir: t.TempDir()}).play(t, blocks)
 }
 
 // buildFleetctl must be called in the repository's root.
