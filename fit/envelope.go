@@ -8,6 +8,9 @@ const FixedTerm = "fixed"
 // envelopeRounds is how often the weights are adjusted. More rounds lower the largest excess by less than 0.1 %.
 const envelopeRounds = 40
 
+// envelopeTerms is how many terms an envelope has.
+const envelopeTerms = 4
+
 // Bound is an amount that an envelope must not fall below. All fields are at least 1.
 type Bound struct {
 	SeqLen, Batch int
@@ -21,10 +24,9 @@ type Bound struct {
 func Envelope(bounds []Bound) (terms []Term, excess float64) {
 	names := []string{FixedTerm, "BL", "BL2", "BL3"}
 	n := len(bounds)
-	a, weighted := make([][]float64, n), make([][]float64, n)
-	weights, roots := make([]float64, n), make([]float64, n)
+	a, weights := make([][]float64, n), make([]float64, n)
 	for i, b := range bounds {
-		a[i], weighted[i], weights[i] = row(names, b.SeqLen, b.Batch), make([]float64, len(names)), 1
+		a[i], weights[i] = row(names, b.SeqLen, b.Batch), 1
 		for j := range names {
 			a[i][j] /= float64(b.Bytes)
 		}
@@ -32,13 +34,7 @@ func Envelope(bounds []Bound) (terms []Term, excess float64) {
 	var best []float64
 	excess = math.Inf(1)
 	for range envelopeRounds {
-		for i := range a {
-			roots[i] = math.Sqrt(weights[i])
-			for j := range names {
-				weighted[i][j] = roots[i] * a[i][j]
-			}
-		}
-		x := nnls(weighted, roots)
+		x := solveWeighted(a, weights)
 		lowest, highest, total := math.Inf(1), 0.0, 0.0
 		for i := range a {
 			ratio := dot(a[i], x)
@@ -67,4 +63,59 @@ func Envelope(bounds []Bound) (terms []Term, excess float64) {
 		}
 	}
 	return terms, excess
+}
+
+// normalEquations has the right-hand side in its last column.
+type normalEquations [envelopeTerms][envelopeTerms + 1]float64
+
+// solveWeighted returns the x >= 0 for which the rows of a times x are nearest to 1, in weighted least
+// squares. It tries every subset of the terms, which for so few is much faster than nnls.
+func solveWeighted(a [][]float64, weights []float64) []float64 {
+	var eq normalEquations
+	for i, r := range a {
+		for j := range envelopeTerms {
+			weighted := weights[i] * r[j]
+			for k := j; k < envelopeTerms; k++ {
+				eq[j][k] += weighted * r[k]
+			}
+			eq[j][envelopeTerms] += weighted
+		}
+	}
+	var best [envelopeTerms]float64
+	bestGain := 0.0
+	for subset := 1; subset < 1<<envelopeTerms; subset++ {
+		if x, gain := eq.solve(subset); gain > bestGain*(1+1e-13) { // a term must gain more than rounding errors
+			best, bestGain = x, gain
+		}
+	}
+	return best[:]
+}
+
+// solve eliminates within the upper triangle, for the terms whose bits are set. gain is how much the
+// squared error falls, or 0 if the terms are dependent or one comes out negative.
+func (eq normalEquations) solve(subset int) (x [envelopeTerms]float64, gain float64) {
+	original := eq
+	for j := range envelopeTerms {
+		if subset>>j&1 == 0 {
+			continue
+		}
+		if eq[j][j] <= 1e-11*original[j][j] {
+			return x, 0
+		}
+		gain += eq[j][envelopeTerms] * eq[j][envelopeTerms] / eq[j][j]
+		for below := j + 1; below < envelopeTerms; below++ {
+			for k := below; k <= envelopeTerms; k++ {
+				eq[below][k] -= eq[j][below] / eq[j][j] * eq[j][k]
+			}
+		}
+	}
+	for j := envelopeTerms - 1; j >= 0; j-- {
+		if subset>>j&1 == 0 {
+			continue
+		}
+		if x[j] = (eq[j][envelopeTerms] - dot(eq[j][:envelopeTerms], x[:])) / eq[j][j]; x[j] <= 0 {
+			return x, 0
+		}
+	}
+	return x, gain
 }

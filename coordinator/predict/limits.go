@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -23,6 +24,12 @@ const (
 	// A model is used if it gives these cells' boundaries at most this much too low or too high.
 	// It may be higher because a bisection can end below a fail band.
 	mostTooLow, mostTooHigh = 0.005, 0.03
+	// replayBudget is how many cells of a group may be replayed beside its sample: about a minute for ESMFold.
+	// Under other than the default settings a replay costs more, so the budget is a part of it.
+	replayBudget = 4096
+	// sampledQuotas is how many quotas are tried for a cell under max_split_size_mb, where an exact search
+	// takes hundreds or thousands. For ESMFold that missed fail bands up to 1 % higher, which the margins cover.
+	sampledQuotas = 10
 )
 
 // memoryModel is a model with the cells that it may be asked for.
@@ -43,9 +50,13 @@ func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit) (items []proto.C
 	}
 	cell.Torch = f.Group.Torch // for its allocator's tie rules
 	models = slices.DeleteFunc(models, func(m memoryModel) bool { return !pr.agrees(ctx, m, cell, g.Swept) })
+	quotas := 0
+	if settings := settingsOf(cell); settings.MaxSplit > 0 && (settings.GCThreshold == 0 || settings.Expandable) {
+		quotas = sampledQuotas
+	}
 	g.Replay = func(seqLen, batch int) proto.Bytes {
 		for _, m := range models {
-			if boundary := pr.replayCell(ctx, m, cell, seqLen, batch); boundary > 0 {
+			if boundary := pr.replayCell(ctx, m, sized(cell, seqLen, batch), quotas); boundary > 0 {
 				return boundary
 			}
 		}
@@ -81,9 +92,36 @@ func describeGroup(f plan.Fit) (g envelope.Group) {
 	if g.Weights = weights; outside > 0 {
 		g.Outside = &outside
 	}
-	settings, err := allocator.SettingsFromEnv(f.Records[0].Cell.AllocatorEnv())
-	g.Spiky = f.Group.ChunkSize > 0 && (err != nil || !settings.Expandable)
+	g.Chunked = f.Group.ChunkSize > 0
+	g.Budget, g.SmoothUpTo = planReplays(f.Records[0].Cell)
 	return g
+}
+
+// planReplays returns envelope.Group's Budget and SmoothUpTo for a group's cell. Single lengths stand out where
+// large segments are split, which expandable segments and max_split_size_mb prevent.
+func planReplays(cell proto.Cell) (budget, smoothUpTo int) {
+	switch settings := settingsOf(cell); {
+	case settings.GCThreshold > 0: // single lengths have fail bands a quarter above their neighbours
+		return replayBudget / 4, 0
+	case settings.MaxSplit > 0:
+		return replayBudget / 4, math.MaxInt
+	case settings.Expandable:
+		return replayBudget / 2, math.MaxInt
+	case cell.Workload.Name == workloads.ESMFold && cell.ChunkSize == 0:
+		return replayBudget, 1
+	}
+	return replayBudget, 0
+}
+
+// settingsOf ignores settings that are not modelled: nothing is replayed under them.
+func settingsOf(cell proto.Cell) allocator.Settings {
+	settings, _ := allocator.SettingsFromEnv(cell.AllocatorEnv())
+	return settings
+}
+
+func sized(cell proto.Cell, seqLen, batch int) proto.Cell {
+	cell.SeqLen, cell.Batch = seqLen, batch
+	return cell
 }
 
 // fixedMemory returns the smallest weights and the most memory outside the allocator among a fit's recordings; 0 is not known.
@@ -134,13 +172,16 @@ func (pr *Predictor) findModels(ctx context.Context, origin proto.Origin, cell p
 // agrees reports whether a model predicts swept cells, and predicts them right.
 func (pr *Predictor) agrees(ctx context.Context, m memoryModel, cell proto.Cell, swept []envelope.Cell) bool {
 	swept = slices.DeleteFunc(slices.Clone(swept), func(c envelope.Cell) bool {
-		cell.SeqLen, cell.Batch = c.SeqLen, c.Batch
-		return !m.covers(cell)
+		return !m.covers(sized(cell, c.SeqLen, c.Batch))
 	})
+	quotas := 0
+	if settings := settingsOf(cell); settings.MaxSplit > 0 && settings.Expandable { // an exact search takes seconds
+		quotas = sampledQuotas
+	}
 	n, compared := min(len(swept), checkedCells), false
 	for i := range n {
 		c := swept[i*(len(swept)-1)/max(1, n-1)]
-		ratio := float64(pr.replayCell(ctx, m, cell, c.SeqLen, c.Batch)) / float64(c.Boundary)
+		ratio := float64(pr.replayCell(ctx, m, sized(cell, c.SeqLen, c.Batch), quotas)) / float64(c.Boundary)
 		if ratio != 0 && (ratio < 1-mostTooLow || ratio > 1+mostTooHigh) {
 			return false
 		}
@@ -149,16 +190,22 @@ func (pr *Predictor) agrees(ctx context.Context, m memoryModel, cell proto.Cell,
 	return compared
 }
 
-// replayCell returns a model's boundary for a cell, or 0 if it has none. Answers are kept, since other drivers ask the same.
-func (pr *Predictor) replayCell(ctx context.Context, m memoryModel, cell proto.Cell, seqLen, batch int) proto.Bytes {
-	cell.SeqLen, cell.Batch = seqLen, batch
-	q := replay.Question{Cell: cell, Ties: allocator.TieRulesOf(cell.Torch), Step: cell.Step, Shortcuts: replay.Shortcuts{EdgesOnly: true}}
-	key, modelled := q.Key(replay.Source{Digest: m.digest, SeqLen: seqLen, Batch: batch, ChunkSize: cell.ChunkSize})
+// replayCell returns a model's boundary for a cell, or 0 if it has none. It tries about so many quotas, or all for 0.
+// Answers are kept, since other drivers ask the same.
+func (pr *Predictor) replayCell(ctx context.Context, m memoryModel, cell proto.Cell, quotas int) proto.Bytes {
+	q := replay.Question{Cell: cell, Ties: allocator.TieRulesOf(cell.Torch), Step: cell.Step, Shortcuts: replay.Shortcuts{EdgesOnly: true, Replays: quotas}}
+	key, modelled := q.Key(replay.Source{Digest: m.digest, SeqLen: cell.SeqLen, Batch: cell.Batch, ChunkSize: cell.ChunkSize})
 	if !modelled || !m.covers(cell) || ctx.Err() != nil {
 		return 0
 	}
 	p, known := pr.gridAnswers.Known(key)
 	if !known {
+		select {
+		case pr.room <- struct{}{}:
+			defer func() { <-pr.room }()
+		case <-ctx.Done():
+			return 0
+		}
 		program, err := programFor(ctx, m.family, cell)
 		if err != nil {
 			return 0

@@ -2,7 +2,8 @@ package predict
 
 import (
 	"encoding/json"
-	"flag"
+	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -17,8 +18,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-var formulaCells = flag.Int("formula-cells", 10, "how many random cells of each group are compared with its cap formula")
-
 func capAt(items []proto.Coefficients, seqLen, batch int) (proto.Bytes, bool) {
 	for _, c := range items {
 		if c.Target == proto.TargetCap && c.Domain.Contains(seqLen, batch) {
@@ -28,17 +27,32 @@ func capAt(items []proto.Coefficients, seqLen, batch int) (proto.Bytes, bool) {
 	return 0, false
 }
 
-// One recording serves both environments, and no cell is probed: the second group has no run at all.
-func TestEveryEnvironmentGetsFormulas(t *testing.T) {
+// axes are those of a sweep of ESMFold. An empty setting leaves PYTORCH_CUDA_ALLOC_CONF unset.
+type axes struct {
+	lengths, batches, chunks []int
+	drivers, settings        []string
+}
+
+// sweepAndFit predicts all cells of a sweep, probes none, and fits its groups.
+func sweepAndFit(t *testing.T, a axes) registry.View {
 	m := newMemory()
 	f := &simFleet{t: t, memory: m, try: sim.Try, replica: coordinatortest.NewReplica()}
 	f.predict = newBench(t).with(f.replica, m)
-	workload := proto.Workload{Name: workloads.ESMFold, Params: workloads.Defaults(workloads.ESMFold)}
+	cell := proto.Cell{Workload: proto.Workload{Name: workloads.ESMFold, Params: workloads.Defaults(workloads.ESMFold)},
+		GPU: sim.GPU, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
 	var cells []proto.Cell
-	for _, env := range []map[string]string{{}, {"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True"}} {
-		for _, seqLen := range []int{128, 256, 384} {
-			cells = append(cells, proto.Cell{Workload: workload, GPU: sim.GPU, Driver: sim.Driver, SeqLen: seqLen, Batch: 1, Env: env,
-				QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep})
+	for _, setting := range a.settings {
+		if cell.Env = map[string]string{}; setting != "" {
+			cell.Env["PYTORCH_CUDA_ALLOC_CONF"] = setting
+		}
+		for _, cell.Driver = range a.drivers {
+			for _, cell.ChunkSize = range a.chunks {
+				for _, cell.Batch = range a.batches {
+					for _, cell.SeqLen = range a.lengths {
+						cells = append(cells, cell)
+					}
+				}
+			}
 		}
 	}
 	f.apply(registry.Command{AddSweep: &registry.AddSweep{ID: "s", Name: "s", Origin: proto.OriginSimulated, Cells: cells,
@@ -47,78 +61,118 @@ func TestEveryEnvironmentGetsFormulas(t *testing.T) {
 		f.round()
 	}
 	var groups plan.Groups
-	if missing := groups.Missing(f.replica.View()); len(missing) != 2 || missing[1].Reason != proto.MissingFitting {
+	count := len(a.settings) * len(a.drivers) * len(a.chunks)
+	if missing := groups.Missing(f.replica.View()); len(missing) != count || missing[count-1].Reason != proto.MissingFitting {
 		t.Errorf("before the fits: %+v", missing)
 	}
 	for _, job := range f.planner.Next(f.replica.View()).Fit {
+		before := f.predict.gridAnswers.Made()
 		if err := f.predict.Fit(t.Context(), job); err != nil {
 			t.Fatal(err)
 		}
+		t.Logf("%s: %d cells replayed", nameOf(job.Group), f.predict.gridAnswers.Made()-before)
 	}
 	view := f.replica.View()
-	report, _ := view.Report("s")
-	if missing := groups.Missing(view); len(missing) > 0 || len(report.Coefficients) != 10 || !f.planner.Next(view).Empty() {
-		t.Fatalf("%d formulas, and missing are %+v", len(report.Coefficients), missing)
+	if missing := groups.Missing(view); len(missing) > 0 || len(view.Coefficients) != count || !f.planner.Next(view).Empty() {
+		t.Fatalf("%d groups have formulas, and missing are %+v", len(view.Coefficients), missing)
 	}
-	builtin, _ := workloads.Open(workload.Name, nil)
+	return view
+}
+
+func nameOf(g proto.Group) string {
+	return fmt.Sprintf("%s, chunk %d, %q", g.Driver, g.ChunkSize, g.Env["PYTORCH_CUDA_ALLOC_CONF"])
+}
+
+// checkRandomCells compares each group's cap with exact replays of the built-in model, at n random cells.
+func checkRandomCells(t *testing.T, a axes, n int) {
+	view, judge := sweepAndFit(t, a), newBench(t).predictor()
+	builtin, _ := workloads.Open(workloads.ESMFold, nil)
 	truth := memoryModel{builtin.Digest(), builtin.Family(), func(proto.Cell) bool { return true }}
-	random := rand.New(rand.NewPCG(32, 1))
-	for _, set := range view.Coefficients {
-		cell, least, most := cells[0], 1.0, 0.0
-		cell.Env = set.Models[0].Group.Env
-		for range *formulaCells {
-			seqLen := 128 + random.IntN(257)
-			limit, _ := capAt(set.Models, seqLen, 1)
-			excess := float64(limit)/float64(f.predict.replayCell(t.Context(), truth, cell, seqLen, 1)) - 1
+	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
+		items := view.Coefficients[key].Models
+		g, random := items[0].Group, rand.New(rand.NewPCG(32, 1))
+		draw := func(of []int) int { return of[0] + random.IntN(of[len(of)-1]-of[0]+1) }
+		least, most, limit := 1.0, 0.0, 0.04
+		if g.ChunkSize > 0 {
+			limit = 0.10
+		}
+		for range n {
+			cell := proto.Cell{Torch: g.Torch, Env: g.Env, ChunkSize: g.ChunkSize, SeqLen: draw(a.lengths), Batch: draw(a.batches),
+				QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
+			bytes, _ := capAt(items, cell.SeqLen, cell.Batch)
+			excess := float64(bytes)/float64(judge.replayCell(t.Context(), truth, cell, 0)) - 1
 			least, most = min(least, excess), max(most, excess)
 		}
-		if t.Logf("%v: %.2f to %.2f %% above", cell.Env, 100*least, 100*most); least < 0 || most > 0.04 || set.Models[0].Group.Torch != sim.Torch {
-			t.Errorf("the cap of %+v is wrong", set.Models[0].Group)
+		caps := slices.DeleteFunc(slices.Clone(items), func(c proto.Coefficients) bool { return c.Target != proto.TargetCap })
+		t.Logf("%s: %d formulas, %.2f to %.2f %% above %d random cells", nameOf(g), len(caps), 100*least, 100*most, n)
+		if !(least >= 0 && most <= limit) || g.Torch != sim.Torch || items[len(items)-1].Target != proto.TargetReserve {
+			t.Errorf("the formulas of %+v are wrong", g)
 		}
 	}
 }
 
-// Each cell of a real sweep is left out in turn, and predicted from the others if it lies in their domain.
-func TestCapCoversRealCellsLeftOut(t *testing.T) {
-	text, err := os.ReadFile("../../docs/measured/h200-esmfold/esmfold-24.json")
+// One recording serves both environments, so the second group has no run at all. At batch 3,
+// length 320 needs 3 % less than its neighbours.
+func TestEveryEnvironmentGetsFormulas(t *testing.T) {
+	checkRandomCells(t, axes{lengths: []int{312, 318, 328}, batches: []int{3}, chunks: []int{0},
+		drivers: []string{sim.Driver}, settings: []string{"", "max_split_size_mb:128"}}, 16)
+}
+
+// checkLeftOut leaves out each cell of a real sweep's groups in turn, and compares it with the cap that the others give.
+func checkLeftOut(t *testing.T, pr *Predictor, file string, chunk int) {
+	text, err := os.ReadFile("../../docs/measured/" + file)
 	var report proto.Report
 	if err != nil || json.Unmarshal(text, &report) != nil {
 		t.Fatal("cannot read the sweep: ", err)
 	}
-	pr := newBench(t).predictor()
-	for chunk, limit := range map[int]float64{0: 0.04, 64: 0.10} {
-		var swept []envelope.Cell
-		for _, c := range report.Cells {
-			if c.ChunkSize == chunk && len(c.Env) == 0 && c.Batch == 1 {
-				swept = append(swept, envelope.Cell{SeqLen: c.SeqLen, Batch: 1, Boundary: c.Boundary.Boundary})
-			}
+	var swept []envelope.Cell
+	for _, c := range report.Cells {
+		if c.ChunkSize == chunk && len(c.Env) == 0 {
+			swept = append(swept, envelope.Cell{SeqLen: c.SeqLen, Batch: c.Batch, Boundary: c.Boundary.Boundary})
 		}
-		slices.SortFunc(swept, func(a, b envelope.Cell) int { return a.SeqLen - b.SeqLen })
-		cell := proto.Cell{Workload: report.Cells[0].Workload, ChunkSize: chunk, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
+	}
+	cell := proto.Cell{Workload: report.Cells[0].Workload, ChunkSize: chunk, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
+	g, limit, replays := envelope.Group{Chunked: chunk > 0}, map[bool]float64{false: 0.04, true: 0.10}[chunk > 0], []envelope.Replay{nil}
+	g.Budget, g.SmoothUpTo = planReplays(cell)
+	if cell.Workload.Name == workloads.ESMFold {
 		models, err := pr.findModels(t.Context(), proto.OriginMeasured, cell)
 		if err != nil || len(models) != 1 || !pr.agrees(t.Context(), models[0], cell, swept) {
 			t.Fatalf("the built-in model is not used: %v", err)
 		}
-		if other := []envelope.Cell{{SeqLen: swept[0].SeqLen, Batch: 1, Boundary: swept[0].Boundary + 200*proto.MiB}}; pr.agrees(t.Context(), models[0], cell, other) {
+		higher := swept[0]
+		if higher.Boundary += 200 * proto.MiB; pr.agrees(t.Context(), models[0], cell, []envelope.Cell{higher}) {
 			t.Error("a model that is 200 MiB too low is used")
 		}
-		for i := 1; i < len(swept)-1; i++ {
-			g := envelope.Group{Swept: slices.Delete(slices.Clone(swept), i, i+1), Spiky: chunk > 0, Weights: 7900 * proto.MiB}
-			excess := func() float64 {
-				var items []proto.Coefficients
-				for _, f := range envelope.Fit(g) {
-					items = append(items, f.Coefficients)
-				}
-				bytes, _ := capAt(items, swept[i].SeqLen, 1)
-				return float64(bytes)/float64(swept[i].Boundary) - 1
+		g.Weights = 7900 * proto.MiB
+		replays = append(replays, func(l, b int) proto.Bytes { return pr.replayCell(t.Context(), models[0], sized(cell, l, b), 0) })
+	}
+	for _, g.Replay = range replays {
+		var excesses []float64
+		for i, left := range swept {
+			g.Swept = slices.Delete(slices.Clone(swept), i, i+1)
+			if !slices.ContainsFunc(g.Swept, func(c envelope.Cell) bool { return c.Batch == left.Batch && c.SeqLen < left.SeqLen }) ||
+				!slices.ContainsFunc(g.Swept, func(c envelope.Cell) bool { return c.Batch == left.Batch && c.SeqLen > left.SeqLen }) {
+				continue
 			}
-			bare := excess()
-			g.Replay = func(seqLen, batch int) proto.Bytes { return pr.replayCell(t.Context(), models[0], cell, seqLen, batch) }
-			modelled := excess()
-			t.Logf("chunk %d, length %d: %.2f %% above with the model, %.2f %% without", chunk, swept[i].SeqLen, 100*modelled, 100*bare)
-			if bare < 0 || modelled < 0 || modelled > limit {
-				t.Error("that is out of bounds")
+			g.Swept = slices.DeleteFunc(g.Swept, func(c envelope.Cell) bool { return c.Batch != left.Batch })
+			var items []proto.Coefficients
+			for _, f := range envelope.Fit(g) {
+				items = append(items, f.Coefficients)
 			}
+			bytes, _ := capAt(items, left.SeqLen, left.Batch)
+			excesses = append(excesses, float64(bytes)/float64(left.Boundary)-1)
 		}
+		least, most := slices.Min(excesses), slices.Max(excesses)
+		t.Logf("%s, chunk %d, with a model %t: %d cells, %.1f to %.1f %% above", file, chunk, g.Replay != nil, len(excesses), 100*least, 100*most)
+		if least < 0 || g.Replay != nil && most > limit {
+			t.Error("that is out of bounds")
+		}
+	}
+}
+
+func TestCapCoversRealCellsLeftOut(t *testing.T) {
+	pr := newBench(t).predictor()
+	for _, file := range []string{"h200-esmfold/esmfold-24.json", "h200-others/train.json", "h200-others/write.json"} {
+		checkLeftOut(t, pr, file, 0)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -24,13 +25,17 @@ type Term struct {
 	failures int
 }
 
+// mostFits is how many groups are fitted at once. Their replays take turns in the
+// Predictor's room, so a slow group does not hold up the others.
+const mostFits = 8
+
 // Begin begins a term. spawn runs a job beside the caller; nil starts a goroutine.
 func (pr *Predictor) Begin(spawn func(work func())) *Term {
-	done := make(chan func(), pr.workers+2)
+	done := make(chan func(), pr.workers+1+mostFits)
 	t := &Term{Predictor: pr, done: done, fitted: make(map[registry.GroupKey]string),
 		replays: newJobs[registry.Key](pr.workers, pr.room, done),
 		builds:  newJobs[registry.FamilyKey](1, pr.room, done),
-		fits:    newJobs[registry.GroupKey](1, nil, done)}
+		fits:    newJobs[registry.GroupKey](mostFits, nil, done)}
 	t.replays.spawn, t.builds.spawn, t.fits.spawn = spawn, spawn, spawn
 	return t
 }
@@ -64,7 +69,10 @@ func (t *Term) startFit(ctx context.Context, f plan.Fit) {
 	if t.fitted[f.Key] == f.Recordings+f.Inputs {
 		return
 	}
-	began := t.fits.start(f.Key, func() error { return t.Fit(ctx, f) }, func(err error) {
+	// Groups that differ only in driver or card need the same replays, so they are fitted one after another.
+	alike := proto.Coefficients{Group: f.Group}
+	alike.Group.Driver, alike.Group.GPU = "", ""
+	began := t.fits.start(registry.KeyOf(alike), func() error { return t.Fit(ctx, f) }, func(err error) {
 		if err != nil || f.Inputs != "" && t.committed(f) { // it is asked for again only if it is outdated again
 			delete(t.fitted, f.Key)
 		}

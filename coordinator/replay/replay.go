@@ -36,6 +36,8 @@ type Shortcuts struct {
 	EdgesOnly bool
 	// Floor and Ceiling, if not 0, are the lowest and highest quota to look at.
 	Floor, Ceiling proto.Bytes
+	// Replays, if not 0, is about how many quotas are tried. Narrow fail bands may then be missed.
+	Replays int
 }
 
 func (q Question) settings() (allocator.Settings, error) {
@@ -79,7 +81,12 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	if q.Cell.QuotaKind != proto.QuotaAllocator {
 		o.Kind, o.Overhead = allocator.SweepDevice, int64(q.Overhead)
 	}
-	result, err := program.Sweep(o)
+	var result allocator.SearchResult
+	if q.Replays > 0 {
+		result, err = program.Search(o, allocator.Budget{Replays: q.Replays})
+	} else {
+		result.SweepResult, err = program.Sweep(o)
+	}
 	switch {
 	case stop():
 		return proto.Prediction{}, allocator.ErrStopped
@@ -89,9 +96,9 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	if n := result.SelfCheckMismatches; n > 0 {
 		return proto.Prediction{Refused: fmt.Sprintf("the replay does not match the recording: %d allocations got other addresses", n)}, nil
 	}
-	p := proto.Prediction{Boundary: Boundary(result),
+	p := proto.Prediction{Boundary: Boundary(result.SweepResult),
 		PeakAllocated: proto.Bytes(result.Uncapped.PeakAllocated), PeakReserved: proto.Bytes(result.Uncapped.PeakReserved)}
-	p.BandsKnown = q.Ceiling == 0
+	p.BandsKnown = q.Ceiling == 0 && len(result.Skipped) == 0
 	if o.Kind != allocator.SweepDevice && !q.EdgesOnly { // under others a run's own limit is not exactly known
 		refused := program.Replay(settings, allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(p.Boundary.Boundary - q.Step)}, Stop: stop})
 		switch {

@@ -10,6 +10,9 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// mostDomainsShown bounds the rows of the formula that a sweep's status ends on.
+const mostDomainsShown = 6
+
 // WriteSweepFormulas says which formulas are missing, and shows one of the others. All of them
 // would push the boundaries off the screen.
 func WriteSweepFormulas(w io.Writer, r proto.Report) error {
@@ -24,8 +27,11 @@ func WriteSweepFormulas(w io.Writer, r proto.Report) error {
 	}
 	shown := chooseFormula(r.Coefficients)
 	fmt.Fprintln(w)
-	if err := FormulaTable(w, shown); err != nil {
+	if err := FormulaTable(w, shown[:min(len(shown), mostDomainsShown)]); err != nil {
 		return err
+	}
+	if more := len(shown) - mostDomainsShown; more > 0 {
+		fmt.Fprintf(w, "... and %s\n", Counted(more, "more domain"))
 	}
 	_, err := fmt.Fprintln(w, "B is the batch size and L the length. For all formulas, add --json or run: fleetctl coefficients get")
 	return err

@@ -2,9 +2,10 @@
 // boundaries, with the margins of package sizing. It replays nothing itself; the caller passes a Replay.
 //
 // The swept cells mark out boxes of lengths and batches. A grid in each box is replayed or, without a
-// memory model, bounded from the swept cells. A box is split where one formula would waste too much.
+// memory model, bounded from the swept cells. Where single lengths may need much more or less than their
+// neighbours, every length is replayed. A box is split where one formula would waste too much.
 //
-// Start reading at Fit, then grid.go.
+// Start reading at Fit, then grid.go and lengths.go.
 package envelope
 
 import (
@@ -19,20 +20,18 @@ import (
 )
 
 const (
+	// A cap may lie this much above the boundary, without and with chunks. That is a little
+	// less than the 4 % and 10 % that the manual states, as tie rules move boundaries by some MiB.
+	mostExcess, mostExcessInChunks = 0.038, 0.095
 	// tightEnough is the excess of an envelope, before margins, up to which its box is not split.
 	tightEnough = 0.015
-	// usualScatter and spikyScatter are the excesses that fragmentation alone explains. Up to them a replayed
-	// range of lengths stays whole: a part could miss the few lengths that need more, and lie below them.
-	usualScatter, spikyScatter = 0.055, 0.08
-	// coveredScatter is the scatter up to which the usual margins covered all cells between the replayed ones.
-	coveredScatter = 0.025
+	// usualScatter is the excess that fragmentation alone explains. Up to it a sampled range of
+	// lengths stays whole: a part could miss the few lengths that need more, and lie below them.
+	usualScatter = 0.12
 	// splitGain is the most that the halves' average excess may be, as a part of the whole's, for a split to be made.
 	splitGain = 0.85
 	// fewestLengths is how many grid lengths each half keeps. With fewer, a formula would follow the noise.
 	fewestLengths = 8
-	// roughBand is how far above the lowest boundaries a formula may reach through its allowance for cells
-	// that were not replayed. An envelope that is already that high has seen the spikes.
-	roughBand = 0.085
 )
 
 // Cell is a length and batch with its boundary for the allocator.
@@ -49,8 +48,11 @@ type Group struct {
 	Swept []Cell
 	// Replay may be nil.
 	Replay Replay
-	// Spiky is set where single lengths need several percent more than their neighbours.
-	Spiky bool
+	// Budget is how many cells may be replayed in order to know every length of a batch.
+	Budget int
+	// SmoothUpTo is the largest batch at which neighbouring lengths are expected to need about the same.
+	SmoothUpTo int
+	Chunked    bool
 	// Weights is memory that every run holds, or 0.
 	Weights proto.Bytes
 	// Outside is what a process holds beside the allocator. Without it there are no formulas for the reserve.
@@ -73,15 +75,15 @@ func Fit(g Group) []Formula {
 			continue
 		}
 		noise := usualScatter
-		if whole.count(replayed) == 0 || whole.complete() {
+		if whole.count(replayed) == 0 {
 			noise = tightEnough
-		} else if g.Spiky {
-			noise = spikyScatter
 		}
-		for _, part := range whole.split(noise) {
-			limit, reserve := g.formulas(part)
-			if caps = append(caps, limit); g.Outside != nil {
-				reserves = append(reserves, reserve)
+		for _, sampled := range whole.split(noise) {
+			for _, part := range g.refine(sampled) {
+				limit, reserve := g.formulas(part)
+				if caps = append(caps, limit); g.Outside != nil {
+					reserves = append(reserves, reserve)
+				}
 			}
 		}
 	}
@@ -127,39 +129,46 @@ func (g grid) split(noise float64) []grid {
 	return append(halves[0].split(noise), halves[1].split(noise)...)
 }
 
-// size returns the cap and reserve of one point, with an allowance for the cells around it.
-func (g Group) size(p point, part grid, scatter float64) sizing.Result {
-	e := sizing.Evidence{Boundary: p.Boundary, Outside: g.Outside}
+// sizer returns the function from a boundary to its cap and reserve, with an allowance for the part's unknown cells.
+func (g Group) sizer(part grid) func(proto.Bytes) sizing.Result {
+	rule, share, spiky := sizing.BetweenReplays, 0.0, g.Chunked && part.domain.Batch[1] > g.SmoothUpTo
+	if part.count(estimated) > 0 {
+		rule = sizing.BetweenSweptCells
+	}
 	switch {
 	case part.complete():
-	case part.count(estimated) > 0:
-		e = e.Allow(sizing.BetweenSweptCells, "")
+		spiky = false
+	case rule == sizing.BetweenReplays && g.isSmooth(part):
+		share = part.excess() / 3
 	default:
-		need, share := float64(p.Boundary), max(0, scatter-coveredScatter)/2
-		allowance := proto.Bytes(share * need)
-		if g.Spiky {
-			allowance = min(sizing.BetweenReplays.ShareOf(p.Boundary), proto.Bytes(max(0, roughBand-scatter)*need))
+		share = float64(rule.ShareOf(proto.GiB)) / float64(proto.GiB)
+	}
+	anyReplayed := part.count(replayed) > 0
+	return func(boundary proto.Bytes) sizing.Result {
+		allowance := proto.Bytes(share * float64(boundary))
+		e := sizing.Evidence{Boundary: boundary, Outside: g.Outside}.Add(rule, allowance, "")
+		if spiky {
+			e = e.Add(sizing.ChunkSpikes, sizing.ChunkSpikes.ShareOf(boundary-g.Weights)-allowance, "")
 		}
-		e = e.Add(sizing.BetweenReplays, allowance, "")
+		if anyReplayed {
+			e = e.Allow(sizing.Addresses, "")
+		}
+		return sizing.Size(e, cards.Card{})
 	}
-	if part.count(replayed) > 0 {
-		e = e.Allow(sizing.Addresses, "")
-	}
-	return sizing.Size(e, cards.Card{})
 }
 
 // formulas fits the envelope of the points' caps. The reserve is the same formula and one more constant.
 func (g Group) formulas(part grid) (limit, reserve Formula) {
-	scatter := part.excess()
+	size := g.sizer(part)
 	largest := slices.MaxFunc(part.points, func(a, b point) int { return cmp.Compare(a.Boundary, b.Boundary) })
 	var bounds []fit.Bound
 	var beside proto.Bytes
 	for _, p := range part.points {
-		sized := g.size(p, part, scatter)
+		sized := size(p.Boundary)
 		bounds = append(bounds, fit.Bound{SeqLen: p.SeqLen, Batch: p.Batch, Bytes: int64(sized.Cap)})
 		beside = max(beside, sized.Reserve-sized.Cap)
 	}
-	for _, m := range g.size(largest, part, scatter).Margins {
+	for _, m := range size(largest.Boundary).Margins {
 		limit.Margins = append(limit.Margins, proto.Margin{Rule: string(m.Rule), Bytes: m.Bytes, Why: m.Why})
 	}
 	terms, _ := fit.Envelope(bounds)
@@ -182,6 +191,10 @@ func (g grid) describeCheck(excess float64) string {
 		return fmt.Sprintf("not checked by replay, as no memory model covers this domain: between the %d swept cells the cap "+
 			"assumes that memory grows smoothly; sweeping 5 or more lengths may give a model", g.count(swept))
 	}
-	return fmt.Sprintf("checked against %d swept and %d replayed cells: the cap is never below their boundaries, and at most %.1f %% above",
-		g.count(swept), g.count(replayed), 100*excess)
+	checked := "a sample of the domain"
+	if g.complete() {
+		checked = "every cell of the domain"
+	}
+	return fmt.Sprintf("checked against %s, %d swept and %d replayed: the cap is never below their boundaries, and at most %.1f %% above",
+		checked, g.count(swept), g.count(replayed), 100*excess)
 }

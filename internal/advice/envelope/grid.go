@@ -11,7 +11,7 @@ import (
 
 const (
 	// A grid has at most mostBatches batches, mostLengths lengths and mostCells cells. A replay
-	// of ESMFold takes 20 to 300 ms.
+	// of ESMFold takes 10 to 60 ms.
 	mostBatches = 16
 	mostLengths = 48
 	mostCells   = 192

@@ -35,6 +35,7 @@ const (
 	PlanRetries       Rule = "plan-retries"
 	BetweenReplays    Rule = "between-replays"
 	BetweenSweptCells Rule = "between-swept-cells"
+	ChunkSpikes       Rule = "chunk-spikes"
 )
 
 // Definition is all that is known about a rule. A rule without a Fixed amount or a Share has its amount
@@ -112,10 +113,12 @@ func Rules() []Definition {
 			"For plan: the least margin of a group. The tests replay every batch of a plan under its cap."},
 		{PlanRetries, 0, found, "room to avoid allocator retries, which are slow", chosen,
 			"For plan: up to the cap from which there are no retries, as far as the card has room."},
-		{BetweenReplays, 0, share{3, 100}, "a size between those that were replayed may need more", measured,
-			"For formulas: up to this share with chunks and without expandable segments. Otherwise half of their scatter beyond 2.5 %."},
+		{BetweenReplays, 0, share{1, 20}, "a size between those that were replayed may need more", measured,
+			"For formulas that were checked on a sample: a share of the boundary or, where the sample is smooth, a third of its scatter."},
 		{BetweenSweptCells, 0, share{1, 20}, "no memory model covers the sizes between the swept cells", measured,
 			"For formulas: a share of the boundary. In replays of ESMFold, lengths between swept ones needed up to 4.5 % more than a curve through them."},
+		{ChunkSpikes, 0, share{1, 4}, "with chunks, single lengths need much more than their neighbours", measured,
+			"For formulas that were not checked at every length: the two rules above are raised to this share of the memory beyond the weights."},
 	}
 }
 
