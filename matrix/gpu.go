@@ -16,6 +16,10 @@ func (r *reader) matchGPU(at *yaml.Node, name string, models []string) string {
 		return name
 	}
 	matches := slices.DeleteFunc(slices.Clone(models), func(model string) bool { return !cards.SameGPU(name, model) })
+	others := ""
+	if len(models) > 0 {
+		others = " (there is " + strings.Join(models, ", ") + ")"
+	}
 	switch {
 	case len(matches) == 1:
 		return matches[0]
@@ -24,12 +28,11 @@ func (r *reader) matchGPU(at *yaml.Node, name string, models []string) string {
 		return ""
 	case isShortName(name):
 		// No driver reports this name, so cells made with it would wait forever.
-		r.fail(at, "no registered agent has the GPU %s; start one, or give the full name that nvidia-smi prints, "+
-			"like NVIDIA GeForce RTX 5090, to let the cells wait for one", name)
+		r.fail(at, "no registered agent has the GPU %s%s; start one, or give the full name that nvidia-smi prints, "+
+			"like NVIDIA GeForce RTX 5090, to let the cells wait for one", name, others)
 		return ""
 	case len(models) > 0:
-		r.notice(at, "no registered agent has the GPU %s (there is %s); its cells wait until one comes online%s",
-			name, strings.Join(models, ", "), suggestion(name, models))
+		r.notice(at, "no registered agent has the GPU %s%s; its cells wait until one comes online%s", name, others, suggestion(name, models))
 	}
 	return name
 }
