@@ -93,6 +93,8 @@ func compile(events []Event) (*compiler, error) {
 		return nil, fmt.Errorf("the trace has %d events, more than the limit of 2^30", len(events))
 	}
 	c := &compiler{p: &Program{oomAt: -1}, live: map[uint64]int32{}, deferred: map[uint64]int32{}, streams: map[lane]int32{}}
+	// Most allocations have three events, which become two ops.
+	c.p.ops, c.p.addrs = make([]op, 0, len(events)/3*2+16), make([]uint64, 0, len(events)/3+16)
 	for i := 0; i < len(events); i++ {
 		skip, err := c.step(events, i)
 		if err != nil {

@@ -7,7 +7,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/parquet-go/parquet-go"
@@ -18,6 +20,19 @@ const traceDir = "../agent/sim/traces"
 // readTrace reads a recorded trace's columns; the product's codec is package
 // storage/trace, which stands above this one.
 func readTrace(t testing.TB, path string) []Event {
+	t.Helper()
+	events, known := decodedTraces.Load(path)
+	if !known {
+		events = decodeTrace(t, path)
+		decodedTraces.Store(path, events)
+	}
+	return slices.Clone(events.([]Event))
+}
+
+// decodedTraces holds the events of each file by its path, since many tests read the same files.
+var decodedTraces sync.Map
+
+func decodeTrace(t testing.TB, path string) []Event {
 	t.Helper()
 	f, err := os.Open(path)
 	if err != nil {
@@ -30,7 +45,7 @@ func readTrace(t testing.TB, path string) []Event {
 	for i, c := range r.Schema().Columns() {
 		column[c[0]] = i
 	}
-	var out []Event
+	out := make([]Event, 0, r.NumRows())
 	rows := make([]parquet.Row, 1024)
 	for {
 		n, err := r.ReadRows(rows)
