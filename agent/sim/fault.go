@@ -158,7 +158,7 @@ func grandchild() {
 
 // hold maps a little memory and touches it: a process that holds something.
 func hold() ([]byte, error) {
-	memory, err := syscall.Mmap(-1, 0, 8<<20, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON)
+	memory, err := syscall.Mmap(-1, 0, 1<<20, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON)
 	if err != nil {
 		return nil, fmt.Errorf("map memory: %w", err)
 	}
