@@ -341,7 +341,7 @@ func (s *logScan) lineOfWords() int {
 		if i+1 < len(s.windowStarts) {
 			end = s.windowStarts[i+1].at
 		}
-		if r, rank := readOthers(folded{s.window[start.at:end], nil}); rank > 0 && r.Kind == s.log.Reading.Kind {
+		if r, rank := readOthers(folded{compact: s.window[start.at:end]}); rank > 0 && r.Kind == s.log.Reading.Kind {
 			return start.line
 		}
 	}

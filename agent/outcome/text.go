@@ -18,6 +18,8 @@ type folded struct {
 	compact string
 	// lines are the lines without their prefixes, in their own case.
 	lines []string
+	// grams speeds up searches in compact; it may be nil.
+	grams *gramFilter
 }
 
 var (
@@ -103,7 +105,10 @@ type folding struct {
 	lines   []string
 }
 
-func (f *folding) folded() folded { return folded{string(f.compact), f.lines} }
+func (f *folding) folded() folded {
+	compact := string(f.compact)
+	return folded{compact, f.lines, newGramFilter(compact)}
+}
 
 // add folds more text. A continued text begins in the middle of a line, where
 // nothing is a prefix.
@@ -111,7 +116,12 @@ func (f *folding) add(text string, continued bool) {
 	// Bytes of zero first: they are a lost device index, or every second byte
 	// of a log in UTF-16.
 	text = strings.ReplaceAll(text, "\x00", "")
-	text = escapes.Replace(ansiEscape.ReplaceAllString(text, ""))
+	if strings.Contains(text, "\x1b") {
+		text = ansiEscape.ReplaceAllString(text, "")
+	}
+	if strings.Contains(text, `\`) {
+		text = escapes.Replace(text)
+	}
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
 		if isHarmless(line) {
 			continued = false
@@ -123,7 +133,12 @@ func (f *folding) add(text string, continued bool) {
 		}
 		continued = false
 		for _, r := range normalizeSizes(line) {
-			if printed(r) {
+			switch {
+			case r >= 'A' && r <= 'Z':
+				f.compact = append(f.compact, byte(r-'A'+'a'))
+			case r > ' ' && r <= '~':
+				f.compact = append(f.compact, byte(r))
+			case r >= utf8.RuneSelf && printed(r):
 				f.compact = utf8.AppendRune(f.compact, unicode.ToLower(r))
 			}
 		}
@@ -158,7 +173,7 @@ func printed(r rune) bool {
 // without white space.
 func (f folded) has(words ...string) bool {
 	for _, w := range words {
-		if strings.Contains(f.compact, w) {
+		if f.grams.mayContain(w) && strings.Contains(f.compact, w) {
 			return true
 		}
 	}

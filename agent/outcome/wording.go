@@ -36,6 +36,9 @@ const (
 func readWording(f folded, all []wording) (Reading, bool) {
 	for _, w := range all {
 		for _, words := range w.words {
+			if !f.grams.mayContain(words) {
+				continue
+			}
 			if r, ok := w.read(f.compact, words); ok {
 				return r, true
 			}
