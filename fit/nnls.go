@@ -54,13 +54,17 @@ func nnls(a [][]float64, b []float64) []float64 {
 // fastest, or -1 if it falls along none.
 func steepest(a [][]float64, b, x []float64, barred []bool) int {
 	best, bestJ := 1e-12*norm(b), -1
+	residuals := make([]float64, len(a))
+	for i, row := range a {
+		residuals[i] = b[i] - dot(row, x)
+	}
 	for j := range x {
 		if x[j] > 0 || barred[j] {
 			continue
 		}
 		w := 0.0
 		for i, row := range a {
-			w += row[j] * (b[i] - dot(row, x))
+			w += row[j] * residuals[i]
 		}
 		if w > best {
 			best, bestJ = w, j
@@ -137,8 +141,10 @@ func unitColumns(a [][]float64) (scaled [][]float64, norms []float64) {
 			norms[j] = math.Hypot(norms[j], v)
 		}
 	}
-	for _, row := range a {
-		r := make([]float64, len(row))
+	scaled = make([][]float64, 0, len(a))
+	values := make([]float64, len(a)*len(norms))
+	for i, row := range a {
+		r := values[i*len(row) : (i+1)*len(row)]
 		for j, v := range row {
 			if norms[j] > 0 {
 				r[j] = v / norms[j]

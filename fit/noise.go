@@ -59,14 +59,6 @@ func (e estimate) distribution() distuv.StudentsT {
 	return distuv.StudentsT{Mu: 0, Sigma: 1, Nu: min(e.dof, 1e6)}
 }
 
-// half is the half width of the difference's interval.
-func (e estimate) half(confidence float64) float64 {
-	if e.dof == 0 {
-		return math.Inf(1)
-	}
-	return e.distribution().Quantile((1+confidence)/2) * e.se
-}
-
 // p is the probability of such a difference, or a larger one, by noise alone.
 func (e estimate) p() float64 {
 	if e.dof == 0 {

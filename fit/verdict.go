@@ -37,9 +37,16 @@ func (c *comparer) judge() {
 		raw[i] = k.p()
 	}
 	c.out.Verdict = Same
+	quantiles := map[float64]float64{} // by degrees of freedom; they are costly, and most claims share them
 	for i, p := range holm(raw) {
 		k := c.claims[i]
-		half := k.half(c.confidence)
+		half := math.Inf(1) // of the confidence interval's width
+		if k.dof > 0 {
+			if _, known := quantiles[k.dof]; !known {
+				quantiles[k.dof] = k.distribution().Quantile((1 + c.confidence) / 2)
+			}
+			half = quantiles[k.dof] * k.se
+		}
 		ch := Change{Verdict: NeedMore, Diff: int64(math.Round(k.diff)), Lo: clip(math.Floor(k.diff - half)), Hi: clip(math.Ceil(k.diff + half)), P: p}
 		switch {
 		case k.diff-half >= -c.margin && k.diff+half <= c.margin:
