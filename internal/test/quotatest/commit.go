@@ -2,6 +2,7 @@ package quotatest
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
@@ -81,7 +82,7 @@ func (w *World) offset(c proto.Cell) proto.Bytes {
 // sweepOf is the map of a cell's recording over all quotas.
 func (w *World) sweepOf(c proto.Cell) allocator.SweepResult {
 	w.Helper()
-	result, err := w.Recorded(c.SeqLen, c.Batch, c.ChunkSize).Sweep(allocator.SweepOptions{})
+	result, err := w.load(c.SeqLen, c.Batch, c.ChunkSize).sweep()
 	if err != nil || result.SelfCheckMismatches > 0 {
 		w.Fatalf("sweep %s: %d mismatches, %v", c, result.SelfCheckMismatches, err)
 	}
@@ -132,22 +133,25 @@ func (w *World) program(cells []proto.Cell) {
 	set := registry.SetProgram{Family: registry.FamilyOf(proto.OriginSimulated, cells[0]), Tested: string(allocator.Untested)}
 	var recordings []allocator.Recording
 	for _, c := range cells {
-		events, _ := w.Events(c.SeqLen, c.Batch, c.ChunkSize)
+		events := w.load(c.SeqLen, c.Batch, c.ChunkSize).events
 		recordings = append(recordings, allocator.Recording{SeqLen: c.SeqLen, Batch: c.Batch, Chunk: c.ChunkSize, Events: events})
 		set.Inputs = append(set.Inputs, w.View().Records.Get(key(c)).Recording().Trace.Digest)
 	}
 	slices.Sort(set.Inputs)
-	family, err := allocator.BuildFamily(recordings)
+	model, err := models.Load(fmt.Sprint(set.Inputs), cacheLimit, func() (memoryModel, int, error) {
+		family, err := allocator.BuildFamily(recordings)
+		if err != nil {
+			return memoryModel{}, 0, err
+		}
+		text, err := json.Marshal(family)
+		return memoryModel{text, family.Domains()}, 0, err
+	})
 	if err != nil {
 		w.Fatal(err)
 	}
-	text, err := json.Marshal(family)
-	if err != nil {
-		w.Fatal(err)
-	}
-	set.Program = trace.DigestOf(text)
-	w.programs[set.Program] = text
-	for _, d := range family.Domains() {
+	set.Program = trace.DigestOf(model.text)
+	w.programs[set.Program] = model.text
+	for _, d := range model.domains {
 		set.Domains = append(set.Domains, registry.ProgramDomain{SeqLen: proto.Range{d.SeqLenFrom, d.SeqLenTo}, Batch: proto.Range{d.BatchFrom, d.BatchTo}, Partial: d.Partial})
 	}
 	w.Apply(registry.Command{SetProgram: &set})

@@ -13,8 +13,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -94,22 +94,14 @@ func (w *World) View() registry.View { return w.Machine.View() }
 // Events are the recording of a length and batch.
 func (w *World) Events(seqLen, batch, chunk int) ([]allocator.Event, trace.Meta) {
 	w.Helper()
-	events, meta, err := trace.ReadFile(w.file(seqLen, batch, chunk))
-	if err != nil {
-		w.Fatal(err)
-	}
-	return events, meta
+	r := w.load(seqLen, batch, chunk)
+	return slices.Clone(r.events), r.meta
 }
 
 // Recorded is a recording, compiled.
 func (w *World) Recorded(seqLen, batch, chunk int) *allocator.Program {
 	w.Helper()
-	events, _ := w.Events(seqLen, batch, chunk)
-	p, err := allocator.Compile(events)
-	if err != nil {
-		w.Fatal(err)
-	}
-	return p
+	return w.load(seqLen, batch, chunk).program
 }
 
 func (w *World) file(seqLen, batch, chunk int) string {
@@ -173,20 +165,7 @@ func (w *World) Library() quota.Library {
 // store keeps a trace file and what it compiles to.
 func (w *World) store(seqLen, batch, chunk int) (proto.TraceRef, trace.Meta) {
 	w.Helper()
-	text, err := os.ReadFile(w.file(seqLen, batch, chunk))
-	if err != nil {
-		w.Fatal(err)
-	}
-	digest := trace.DigestOf(text)
-	events, meta, err := trace.Decode(bytes.NewReader(text), int64(len(text)))
-	if err != nil {
-		w.Fatal(err)
-	}
-	if w.compiled[digest] == nil {
-		w.files[digest] = text
-		if w.compiled[digest], err = allocator.Compile(events); err != nil {
-			w.Fatal(err)
-		}
-	}
-	return proto.TraceRef{Digest: digest, Size: proto.Bytes(len(text)), Events: int64(len(events))}, meta
+	r := w.load(seqLen, batch, chunk)
+	w.files[r.digest], w.compiled[r.digest] = r.text, r.program
+	return proto.TraceRef{Digest: r.digest, Size: proto.Bytes(len(r.text)), Events: int64(len(r.events))}, r.meta
 }
