@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"sync"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
@@ -14,8 +15,13 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
-// Client returns a client that answers from the built-in data.
-func Client() (*api.Client, error) {
+// Client returns a client that answers from the built-in data. All callers in a process share
+// one, so that no replay is computed twice.
+func Client() (*api.Client, error) { return sharedClient() }
+
+var sharedClient = sync.OnceValues(newClient)
+
+func newClient() (*api.Client, error) {
 	view, err := measured.Open(nil)
 	if err != nil {
 		return nil, err
