@@ -51,15 +51,15 @@ wheel: build ## only the wheel, with both programs and the Python client, in dis
 	GOARCH=$(ARCH) $(GOBUILD) $(LINK) -o dist/root/usr/bin/ ./cmd/...
 	python3 deploy/package/wheel.py dist/root/usr/bin dist "$$(deploy/package/version "$$(bin/fleetctl version | cut -d ' ' -f 2)")" $(ARCH)
 
-# The packages that mostly wait start first, so that the others run meanwhile.
+# The packages that take longest start first, so that the others run meanwhile.
 test: ## vet, and every test but the long ones, whole fleets included; no GPU, no Docker
 	$(FASTGC) go vet -tags long,nightly,gpu ./...
-	$(FASTGC) go test -vet=off $(TESTFLAGS) ./internal/fleet/devfleet ./queue/natsq ./...
+	. .ci/env; go test -vet=off $(TESTFLAGS) ./cmd/fleetctl ./internal/fleet/devfleet ./queue/natsq ./...
 
-test-long: ## the long tests: fleets while their parts die, thousands of simulated histories, the page in Chromium, real torch
+test-long: ## the long tests: fleets while their parts die, the web UI in Chromium, real torch
 	@.ci/long long $(TESTFLAGS)
 
-nightly: ## the random and the very slow checks: fuzzing, chaos, the race detector, old torch; also STAGES="fuzz race"
+nightly: ## the random and the very slow checks: fuzzing, chaos, thousands of simulated fleets, the race detector, old torch; also STAGES="fuzz race"
 	@.ci/nightly $(STAGES)
 
 vulncheck: ## look for known vulnerabilities with govulncheck; needs its database, or a copy as VULNDB=url
