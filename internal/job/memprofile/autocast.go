@@ -1,6 +1,10 @@
 package memprofile
 
-import "github.com/oomfleet/oomfleet/allocator"
+import (
+	"regexp"
+
+	"github.com/oomfleet/oomfleet/allocator"
+)
 
 // markWeightCopies finds autocast's 16-bit copies of the weights among the activations.
 // Such a copy has half a weight's size, and its call goes on to allocate a result. An
@@ -14,7 +18,7 @@ func (a *analysis) markWeightCopies(blocks []block) {
 		case b.kind == Weights || b.kind == Other && b.allocated < a.rec.Missing.Before:
 			uncopied[b.size]++
 			weights += b.size
-		case b.kind == Activations && uncopied[2*b.size] > 0 && a.callAllocatesMore(b.allocated):
+		case b.kind == Activations && uncopied[2*b.size] > 0 && a.callAllocatesResult(b.allocated):
 			uncopied[2*b.size]--
 			copies, copied = append(copies, b), copied+2*b.size
 		}
@@ -30,17 +34,25 @@ func (a *analysis) markWeightCopies(blocks []block) {
 // mostCasts is how many tensors one call casts: its input, weight and bias.
 const mostCasts = 3
 
-// callAllocatesMore reports whether the same stack at once asks for another size.
-func (a *analysis) callAllocatesMore(event int) bool {
-	events, seen := a.rec.Events, 0
+// neverCasts matches torch's functions that cast no weight, and allocate a mask or statistics after their result.
+var neverCasts = regexp.MustCompile(`_norm$|^dropout|pool[123]d`)
+
+// callAllocatesResult reports whether the same stack at once asks for another size. A block
+// that is freed right away is a workspace, and does not count.
+func (a *analysis) callAllocatesResult(event int) bool {
+	events, site, seen := a.rec.Events, a.rec.SiteAt(event), 0
+	if frames := site.Frames(); len(frames) > 0 && neverCasts.MatchString(frames[0].Function) {
+		return false
+	}
 	for i := event + 1; i < len(events) && seen < mostCasts; i++ {
 		if events[i].Action != allocator.Alloc && events[i].Action != allocator.OOM {
 			continue
 		}
-		if a.rec.SiteAt(i) != a.rec.SiteAt(event) {
+		if a.rec.SiteAt(i) != site {
 			return false
 		}
-		if events[i].Size != events[event].Size {
+		isWorkspace := i+1 < len(events) && events[i+1].Action == allocator.FreeRequested && events[i+1].Addr == events[i].Addr
+		if events[i].Size != events[event].Size && !isWorkspace {
 			return true
 		}
 		seen++

@@ -102,6 +102,9 @@ func TestKindsOfInventedJobs(t *testing.T) {
 		// Autocast copies a weight, and the same call allocates its result. An activation of that size comes alone.
 		"weights 100 MiB, autocast's copies of weights 50 MiB, activations 5 MiB": {load, "+2 50 a.py:2:forward", "+3 5 a.py:2:forward"},
 		"weights 100 MiB, activations 55 MiB":                                     {load, "+2 50 a.py:2:forward", "+3 5 a.py:3:forward"},
+		// Neither a convolution's workspace nor a normalization's statistics are a result.
+		"weights 100 MiB, activations 60 MiB": {load, "+2 50 a.py:2:forward", "+3 5 a.py:2:forward", "-3", "+4 10 a.py:3:forward"},
+		"weights 100 MiB, activations 52 MiB": {load, "+2 50 torch/nn/functional.py:2:batch_norm", "+3 2 torch/nn/functional.py:2:batch_norm"},
 		// Checkpointing does not end the backward pass.
 		"weights 100 MiB, backward temporaries 7 MiB, activations 5 MiB": {load, "+2 7", "+3 5 a.py:2:forward torch/utils/checkpoint.py:1:unpack_hook", "-3", "-2", "+4 1"},
 	} {
