@@ -57,7 +57,7 @@ func listed(line string) (r Record, taken string, err error) {
 		taken = "the second column as the lengths, as no header names them"
 	}
 	if !ok {
-		return r, "", fmt.Errorf(`%.40q is not a length, a name with a length, or a FASTA header (">name"); a table needs a header with a column "length" or "sequence"`, line)
+		return r, "", fmt.Errorf(`%.40q is not a length, a name with a length, or a FASTA header (">name"); a table needs a header with a column "length" or "sequence", or one for each chain, like "chain_A" and "chain_B"`, line)
 	}
 	if len(cells) > 1 {
 		r.Name = cells[0]

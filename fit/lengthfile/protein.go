@@ -90,11 +90,16 @@ var (
 	mpnnSample = regexp.MustCompile(`^T=([0-9.]+), *sample=(\d+)`)
 	// LigandMPNN heads a design ">name, id=1, ...".
 	mpnnNamed = regexp.MustCompile(`^([^,=]+), *(?:id=(\d+)|score=|T=)`)
+	// ColabDesign, which runs ProteinMPNN after RFdiffusion, heads a design ">design:0 n:1|mpnn:1.4|...".
+	colabDesign = regexp.MustCompile(`^design:(\d+) n:(\d+)`)
 )
 
 // readName returns a record's name: the first word of its header, or for a design its backbone and number.
 func (f *fasta) readName(header string) string {
 	header = strings.TrimSpace(header)
+	if m := colabDesign.FindStringSubmatch(header); m != nil {
+		return nameColabDesign(m[1], m[2])
+	}
 	if strings.Contains(header, ",") {
 		if m := mpnnSample.FindStringSubmatch(header); m != nil {
 			return cmp.Or(f.backbone, "design") + "_T" + m[1] + "_sample" + m[2]
@@ -114,6 +119,17 @@ func (f *fasta) readName(header string) string {
 	return f.backbone
 }
 
+// nameColabDesign returns the name that ColabDesign gives a design's own PDB file.
+func nameColabDesign(design, n string) string { return "design" + design + "_n" + n }
+
+// readName returns a row's name. ColabDesign's table numbers the backbones in "design", and their sequences in "n".
+func (t *header) readName(cells []string) string {
+	if next := t.nameAt + 1; next < len(cells) && t.names[t.nameAt] == "design" && t.names[next] == "n" && isLength(cells[t.nameAt]) {
+		return nameColabDesign(cells[t.nameAt], cells[next])
+	}
+	return strings.Clone(strings.TrimPrefix(cells[t.nameAt], ">"))
+}
+
 const (
 	// chainWord names a chain by itself. chainRole does so only beside "sequence" or "chain".
 	chainWord    = `(?:(?:heavy|light)(?:[ _.-]*chain)?|v[hl]|[hl]c|chain[ _.-]*[a-z0-9]|(?:alpha|beta)[ _.-]*chain)`
@@ -124,8 +140,18 @@ const (
 var (
 	chainName = regexp.MustCompile(`(?i)^\W*(?:` + chainWord + `|` + chainRole + `(?:[ _.-]*` + sequenceWord + `)+|(?:` +
 		sequenceWord + `[ _.-]*)+` + chainRole + `)\W*$`)
+	// qualifier may stand anywhere in the name of a chain's column, as in "vh_protein_sequence".
+	qualifier = regexp.MustCompile(`(?i)[ _.-]*(?:protein|alignment|full|amino[ _]?acids?)`)
+	// An antibody has one chain of each kind, which a table may give in several forms.
+	antibodyChains = []*regexp.Regexp{regexp.MustCompile(`(?i)heavy|vh|hc`), regexp.MustCompile(`(?i)light|vl|lc`)}
+	aminoAcids     = regexp.MustCompile(`(?i)aa|protein|amino`)
+	// wholeSequence is a column of whole proteins under another name than "sequence".
+	wholeSequence = regexp.MustCompile(`(?i)^\W*(?:(?:full|binder|design(?:ed)?|generated|mutated|mutant|variant|vhh|nanobody)[ _.-]*` +
+		sequenceWord + `|` + sequenceWord + `[ _.-]*aa)\W*$`)
+	// someProtein is a cell that is too long for a word, and has a letter that DNA lacks.
+	someProtein = regexp.MustCompile(`^[A-Z]{15,}[EFILPQ][A-Z]{14,}$`)
 	// designName is a column of names where no column is called "name" or "id", like BindCraft's "Design".
-	designName = regexp.MustCompile(`(?i)^\W*(?:(?:design|binder|antibody|variant|clone|construct)(?:[ _.-]*(?:id|name))?|description|label|tag)\W*$`)
+	designName = regexp.MustCompile(`(?i)^\W*(?:(?:design|binder|antibody|variant|clone|construct|therapeutic|mutant|pdb)(?:[ _.-]*(?:id|name))?|description|label|tag)\W*$`)
 )
 
 // findNameColumn returns the column of names, or -1. All designs of a table may have the same target.
@@ -137,17 +163,30 @@ func findNameColumn(names []string) int {
 	return at
 }
 
-// findChainColumns returns nil unless at least two columns hold chains.
+// findChainColumns returns the columns of two or more chains, or else the first one
+// whose name says that it holds whole proteins, or nil.
 func findChainColumns(names []string) (chains []int) {
 	for i, name := range names {
-		if chainName.MatchString(name) {
+		if chainName.MatchString(strings.TrimLeft(qualifier.ReplaceAllString(name, ""), " _.-")) {
 			chains = append(chains, i)
 		}
 	}
-	if len(chains) < 2 {
-		return nil
+	for _, kind := range antibodyChains {
+		best := -1 // the first form, unless only a later one is said to be amino acids
+		for _, at := range chains {
+			if kind.MatchString(names[at]) && (best < 0 || aminoAcids.MatchString(names[at]) && !aminoAcids.MatchString(names[best])) {
+				best = at
+			}
+		}
+		chains = slices.DeleteFunc(chains, func(at int) bool { return at != best && kind.MatchString(names[at]) })
 	}
-	return chains
+	if len(chains) >= 2 {
+		return chains
+	}
+	if at := slices.IndexFunc(names, wholeSequence.MatchString); at >= 0 {
+		return []int{at}
+	}
+	return nil
 }
 
 // joinSequence returns a row's sequence as it is written, with ":" between the columns of chains.
@@ -168,9 +207,22 @@ func (t *header) describeSequences() string {
 	if t.sequenceAt >= 0 {
 		return fmt.Sprintf("the sequences in column %.40q", t.names[t.sequenceAt])
 	}
+	if len(t.chains) == 1 {
+		return fmt.Sprintf("the sequences in column %.40q", t.names[t.chains[0]])
+	}
 	var names []string
 	for _, at := range t.chains {
 		names = append(names, fmt.Sprintf("%.40q", t.names[at]))
 	}
 	return "the chains in the columns " + strings.Join(names, " and ")
+}
+
+// describeUnread names a further column that holds proteins, since the user may have meant it as a chain.
+func (t *header) describeUnread() string {
+	for at, cell := range t.firstRow {
+		if at != t.sequenceAt && !slices.Contains(t.chains, at) && someProtein.MatchString(cell) {
+			return fmt.Sprintf(`, but not those in %.40q (to fold columns together, call them "chain_A", "chain_B" and so on)`, t.names[at])
+		}
+	}
+	return ""
 }

@@ -235,7 +235,7 @@ func (s *scan) row(line string) error {
 
 func (s *scan) addRow(h *header, r Record) error {
 	if r.Sequence != "" && s.sequenceColumn == "" {
-		s.sequenceColumn = h.describeSequences()
+		s.sequenceColumn = h.describeSequences() + h.describeUnread()
 	}
 	r.Line = s.number
 	return s.add(r)

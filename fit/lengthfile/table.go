@@ -23,9 +23,13 @@ type header struct {
 	chains []int
 	// wantsProteins makes an error of a sequence with a stop sign or of words in its place.
 	wantsProteins bool
+	// firstRow is the first row with a sequence.
+	firstRow []string
 	// open are the lines of a row whose quoted cell has not ended yet.
 	open []string
 }
+
+var missingValues = []string{"n/a", "na", "n.a.", "n.d.", "nan", "<na>", "none", "null", "tbd", "unknown", "missing"}
 
 // mostOpen is how many lines one row may take.
 const mostOpen = 1000
@@ -143,9 +147,9 @@ func isValue(cell string) bool {
 	return !slices.Contains([]string{"", "aa", "residues", "tokens", "da", "kda"}, strings.ToLower(strings.Trim(cell, "[]()-")))
 }
 
-// isMissing reports whether a cell is how R, Python or SQL write a missing value.
+// isMissing reports whether a cell is how people, R, Python or SQL write a missing value.
 func isMissing(cell string) bool {
-	return strings.EqualFold(cell, "n/a") || slices.Contains([]string{"NA", "NaN", "nan", "None", "NULL", "null"}, cell)
+	return len(cell) <= len("unknown") && slices.Contains(missingValues, strings.ToLower(cell))
 }
 
 func (t *header) readRecord(cells []string) (r Record, err error) {
@@ -156,7 +160,7 @@ func (t *header) readRecord(cells []string) (r Record, err error) {
 		return r, fmt.Errorf("%d cells where the header has %d: give every row all columns, and quote a cell that holds the separator", len(cells), len(t.names))
 	}
 	if t.nameAt >= 0 {
-		r.Name = strings.Clone(strings.TrimPrefix(cells[t.nameAt], ">"))
+		r.Name = t.readName(cells)
 	}
 	text := t.joinSequence(cells)
 	if !strings.ContainsAny(text, "0123456789") { // else a name, like P69905
@@ -168,6 +172,9 @@ func (t *header) readRecord(cells []string) (r Record, err error) {
 		if problem := s.findProblem(); err == nil && t.wantsProteins && r.Length > 0 && problem != "" {
 			return r, notProtein{errors.New(problem), problem}
 		}
+	}
+	if t.firstRow == nil && r.Sequence != "" {
+		t.firstRow = cells
 	}
 	cell := cells[t.at]
 	if t.sequences {

@@ -1,11 +1,14 @@
 package plan
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 
+	"github.com/oomfleet/oomfleet/fit/lengthfile"
 	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 )
@@ -62,35 +65,60 @@ func (o *options) readFile(input *foldplan.Input, path string, needsSequences bo
 	return nil
 }
 
-// listFiles returns a folder's FASTA files, or its tables if it has none. Any other path is returned as it is.
+// listFiles returns a folder's FASTA files, or else its tables, or else the files of its folder
+// "seqs", which is where ProteinMPNN writes. Any other path is returned as it is.
 func listFiles(path string) (files []string, note string, err error) {
-	if info, err := os.Stat(path); path == "-" || err != nil || !info.IsDir() {
+	if path == "-" || !isFolder(path) {
 		return []string{path}, "", nil
 	}
 	entries, err := os.ReadDir(path)
 	if err != nil {
 		return nil, "", err
 	}
-	for _, kind := range []*regexp.Regexp{fastaFile, tableFile} {
+	entries = slices.DeleteFunc(entries, func(e os.DirEntry) bool { return e.Name()[0] == '.' })
+	isTableOfProteins := func(file string) bool { return tableFile.MatchString(file) && hasSequences(file) }
+	seqs := filepath.Join(path, "seqs")
+	isOtherTable := func(file string) bool { return tableFile.MatchString(file) && !isFolder(seqs) }
+	for _, isWanted := range []func(string) bool{fastaFile.MatchString, isTableOfProteins, isOtherTable} {
 		var others []string
 		for _, entry := range entries {
-			switch name := entry.Name(); {
-			case name[0] == '.':
-			case kind.MatchString(name) && !entry.IsDir():
-				files = append(files, filepath.Join(path, name))
-			default:
-				others = append(others, name)
+			if file := filepath.Join(path, entry.Name()); !entry.IsDir() && isWanted(file) {
+				files = append(files, file)
+			} else {
+				others = append(others, entry.Name())
 			}
 		}
+		if len(files) == 0 {
+			continue
+		}
 		if len(others) > 0 {
-			note = fmt.Sprintf("left out %d of the %d entries of %q, like %q; name them to read them too",
-				len(others), len(others)+len(files), path, others[0])
-		} else {
-			note = ""
+			example := others[max(0, slices.IndexFunc(others, tableFile.MatchString))]
+			note = fmt.Sprintf("left out %d of the %d entries of %q, like %q; name them to read them too", len(others), len(entries), path, example)
 		}
-		if len(files) > 0 {
-			return files, note, nil
-		}
+		return files, note, nil
+	}
+	if isFolder(seqs) {
+		return listFiles(seqs)
 	}
 	return nil, "", fmt.Errorf("the folder %s has no FASTA file (.fasta, .fa, .faa) or table (.csv, .tsv, .xlsx) directly in it: name the files", path)
+}
+
+func isFolder(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// hasSequences reports whether a table's first record has a sequence, or a cell that should be one.
+// A file that cannot be opened counts too, so that reading it reports the error.
+func hasSequences(path string) (has bool) {
+	file, err := os.Open(path)
+	if err != nil {
+		return true
+	}
+	defer file.Close()
+	_, _ = lengthfile.EachProtein(file, func(r lengthfile.Record, problem string) error { // an error means no sequences
+		has = r.Sequence != "" || problem != ""
+		return errors.New("one record is enough")
+	})
+	return has
 }
