@@ -73,7 +73,7 @@ def read_scores(file: str) -> list[str]:
 
 
 def append_scores(name: str) -> None:
-    with lock_scores(), SCORES.open("a", encoding="utf-8", newline="") as file:
+    with SCORES.open("a", encoding="utf-8", newline="") as file:
         csv.writer(file, lineterminator="\n").writerow(read_scores(f"pdb/{name}.pdb"))
 
 
@@ -200,8 +200,9 @@ def fold(model: Any, batch: dict[str, str], chunk: int, pae: bool = False) -> fl
         plddt = 100 * out["plddt"][i, keep][out["atom37_atom_exists"][i, keep] > 0].mean().item()  # over all atoms, as in esm-fold
         if pae:
             write_pae(name, out["predicted_aligned_error"][i, keep][:, keep])
-        write_whole(RESULTS / f"{name}.pdb", f"{REMARK} {plddt:.2f} {ptm[i]:.4f}\n{text}")
-        append_scores(name)
+        with lock_scores():  # around both, or another card's rebuild_scores could add the row in between
+            write_whole(RESULTS / f"{name}.pdb", f"{REMARK} {plddt:.2f} {ptm[i]:.4f}\n{text}")
+            append_scores(name)
     return seconds
 
 
