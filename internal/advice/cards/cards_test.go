@@ -18,6 +18,7 @@ func TestResolve(t *testing.T) {
 		{"L40S", "46068MiB"}: 45404, {"", "46068MiB"}: 45404, {"", "23028 MiB"}: 22476, {"T4", "15360MiB"}: 14908, {"5090", "32607MiB"}: 32060,
 		{"A100", "81920MiB"}: 80998, {"", "143771MiB"}: 143072, {"4090", "24564MiB"}: 23846, {"RTX A6000", "49140MiB"}: 48114, {"RTX 9999", "46068MiB"}: 45404,
 		{"4060 Ti", "16380MiB"}: 15942, {"4090", "24084MiB"}: 24084, {"5090", "32109MiB"}: 32109, {"5090", "16384MiB"}: 16384,
+		{"5090", "24564MiB"}: 24564, {"", "24500MiB"}: 24500, {"3090", "24576MiB"}: 24084, {"", "189471MiB"}: 187934, {"a100_3g.40gb"}: 38912, {"P100"}: 11724,
 		{"", "32GB"}: 32060, {"", "32 g"}: 32060, {"", "32GiB"}: 32768, {"", "32768MB"}: 32768, {"", "24GB"}: 22476, {"", "20GB"}: 18636, {"", "23.5GB"}: 24064,
 		{"4060 Ti"}: 7678, {"4060 Ti", "16GB"}: 15942, {"4060 Ti 8GB"}: 7678, {"1080ti"}: 11160, {"NVIDIA GeForce RTX 4070 Ti SUPER"}: 15932, {"", "10GB"}: 9870,
 		{"NVIDIA A10"}: 22476, {"NVIDIA H100 NVL"}: 95232, {"NVIDIA B200"}: 182620,
@@ -42,7 +43,7 @@ func TestTableIsSortedAndFound(t *testing.T) {
 func TestWarnOfMemory(t *testing.T) {
 	for given, warns := range map[[2]string]bool{
 		{"5090", "32607MiB"}: true, {"", "32607MiB"}: true, {"T4", "15360MiB"}: true, {"5090", "64GB"}: true, {"A100", "81920MiB"}: true,
-		{"L40S", "46068MiB"}: true, {"", "15360MiB"}: true, {"RTX A6000"}: true, {"4090", "24084MiB"}: false, {"4090", "48GB"}: true,
+		{"L40S", "46068MiB"}: true, {"", "15360MiB"}: true, {"RTX A6000"}: true, {"A30"}: true, {"3g.40gb"}: true, {"RTX 3060"}: true, {"RTX 3060 12GB"}: false, {"5090", "24564MiB"}: false, {"4090", "24084MiB"}: false, {"4090", "48GB"}: true,
 		{}: false, {"5090"}: false, {"5090", "32GB"}: false, {"5090", "32109MiB"}: false, {"5090", "30GiB"}: false, {"A100", "80GB"}: false, {"RTX 9999", "64GB"}: false,
 	} {
 		if got := WarnOfMemory(given[0], given[1]); (got != "") != warns {

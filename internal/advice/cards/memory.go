@@ -8,6 +8,9 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// roundAmount divides the amounts that people choose, like 24500MiB, and no total of a known card.
+const roundAmount = 100 * proto.MiB
+
 // ParseMemory reads a card's memory. A whole number of GB is the size that a card is sold
 // as, and its name will do too. A total that only nvidia-smi prints, like 46068MiB, loses
 // what the driver keeps. Everything else is exact. An empty text is the zero Card.
@@ -26,7 +29,7 @@ func ParseMemory(text string) (Card, error) {
 		return Card{}, fmt.Errorf("%.40q is %d bytes, less than any card has: add a unit, like 32GB or 32060MiB", text, int64(amount.Bytes))
 	case amount.Note != "" && strings.ContainsAny(text, "gG") && amount.Bytes%proto.GiB == 0:
 		return ofSize(amount.Bytes), nil
-	case amount.Bytes%proto.GiB != 0 && findSizeOfTotal(text) > 0:
+	case amount.Bytes%proto.GiB != 0 && amount.Bytes%roundAmount != 0 && findSizeOfTotal(text) > 0:
 		return WithTotal("", amount.Bytes), nil
 	}
 	return Card{Usable: amount.Quota(proto.DefaultStep)}, nil
@@ -39,7 +42,7 @@ func findSizeOfTotal(text string) int {
 	if err != nil || !strings.ContainsAny(text, "mM") {
 		return 0
 	}
-	for _, c := range append(leastOfEachSize(), Card{GB: 6}, Card{GB: 20}) {
+	for _, c := range append(leastOfEachSize(), Card{GB: 6}, Card{GB: 20}, Card{GB: 144}, Card{GB: 186}, Card{GB: 269}) {
 		size := proto.Bytes(c.GB) * proto.GiB
 		withECC := size / 16 * 15
 		// Boards with ECC lack 20 MiB at most, and 16 GB is the first size that has it.
@@ -70,9 +73,15 @@ func Resolve(gpu, memory string) (Card, error) {
 	case known && findSizeOfTotal(memory) == named.GB:
 		total, _ := proto.ParseAmount(memory) // ParseMemory has read it
 		return WithTotal(named.Name, total.Bytes), nil
+	case known && findSizeOfTotal(memory) > 0 && findSizeOfTotal(memory) < named.GB: // a part of this card, not another's total
+		part, _ := proto.ParseAmount(memory)
+		return Card{Name: gpu, Usable: part.Quota(proto.DefaultStep)}, nil
 	case memory != "":
 		sized.Name = cmp.Or(sized.Name, gpu)
 		return sized, nil
+	}
+	if severalCards.MatchString(parseName(gpu).model) {
+		return Card{}, fmt.Errorf("%.60q names several GPUs: name one of them, as a job has only one card's memory", gpu)
 	}
 	return Card{}, fmt.Errorf("the memory of GPU %.60q is not known: give --card-memory (like 16GB), or name one of %s", gpu, Names())
 }
@@ -102,7 +111,7 @@ func (c Card) Warning() string {
 
 // WarnOfMemory returns what a user should know of the card that Resolve returns: that the
 // memory is probably more than it has, such as the sum of several cards, that nvidia-smi's
-// total was lowered, or that ECC is assumed.
+// total was lowered, that ECC or a size is assumed, or that the amount is an estimate.
 func WarnOfMemory(gpu, memory string) string {
 	given, _ := Resolve(gpu, memory) // the caller reports the error
 	amount, _ := proto.ParseAmount(memory)
@@ -118,10 +127,16 @@ func WarnOfMemory(gpu, memory string) string {
 		return fmt.Sprintf("--card-memory is more than one %s is known to have, so the job may run out of memory: leave it out, or give what is free on one card", named)
 	case size > 0 && given.Source != "":
 		return fmt.Sprintf("%s is the total that nvidia-smi shows; the driver keeps a part, so this counts on %s", amount.Bytes, given.Usable)
+	case known && size > 0 && size < named.GB:
+		return ""
 	case size > 0 && given.Warning() == "":
 		return fmt.Sprintf("%s is taken as exact; if it is nvidia-smi's total, the card has less: name it with --gpu", given.Usable)
 	case memory == "" && given.assumesECC():
 		return fmt.Sprintf("this assumes that ECC is on, which takes a sixteenth of the memory; if nvidia-smi shows a total near %d MiB, give that total with --card-memory", given.GB*1024)
+	case memory == "" && given.isEstimate():
+		return fmt.Sprintf("the %d MiB usable on %s are a cautious estimate; for the exact amount, give what torch.cuda.mem_get_info() calls the total with --card-memory", given.Usable/proto.MiB, given.Name)
+	case memory == "" && parseName(gpu) == gpuName{model: "3060"}: // the driver gives both the same name
+		return `this assumes the RTX 3060 with 12 GB; for the one with 8 GB, give --gpu "RTX 3060 8GB"`
 	}
 	return given.Warning()
 }

@@ -35,6 +35,7 @@ type gpuName struct {
 
 func parseName(text string) (n gpuName) {
 	text = laptop.ReplaceAllString(strings.ToLower(strings.TrimSpace(text)), "laptop")
+	text = strings.ReplaceAll(text, "_", " ") // as in Slurm's "a100_3g.40gb"
 	if m := migProfile.FindStringSubmatch(text); m != nil {
 		n.migSlices, _ = strconv.Atoi(m[1])
 	}

@@ -58,7 +58,7 @@ Output, exit code and signals are the job's own, and the answer goes to stderr. 
 	fl.StringVar(&f.format, "format", "", "also print the lines that set the cap: env, slurm or kubernetes")
 	cli.AmountFlag(c, &f.budget, "budget", "exit 3 if the job's reserve is more than this, like 24GiB")
 	fl.StringVar(&f.gpu, "gpu", "", "answer for this card, like \"RTX 5090\" (default: the one that the job runs on)")
-	fl.StringVar(&f.cardMemory, "card-memory", "", "that card's memory: 32GB is a card sold as 32 GB; GiB and MiB are exact")
+	fl.StringVar(&f.cardMemory, "card-memory", "", "that card's memory: 32GB is a card sold as 32 GB; GiB and MiB are exact, unless they are nvidia-smi's total")
 	f.vary.add(c)
 	f.dry.add(c)
 	return c

@@ -47,7 +47,7 @@ The exit code is 3 if some proteins do not fit. The others are still planned.`,
 		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), args) }}
 	f := c.Flags()
 	f.Func("gpu", "GPU `model`, like \"RTX 5090\" or T4; of different cards, name the smallest", o.setGPU)
-	f.StringVar(&o.memory, "card-memory", "", "memory of each GPU: 32GB is a card sold as 32 GB; GiB and MiB are exact")
+	f.StringVar(&o.memory, "card-memory", "", "memory of each GPU: 32GB is a card sold as 32 GB; GiB and MiB are exact, unless they are nvidia-smi's total")
 	f.IntVar(&o.cards, "cards", 1, "number of GPUs")
 	f.StringVarP(&o.folder, "output", "o", "", "write the scripts to this new `folder`")
 	f.StringArrayVar(&o.params, "param", nil, "stem=float16|bfloat16|float32 (the language model's precision) or recycles=N; repeatable (default stem=float16, recycles=3)")

@@ -136,5 +136,5 @@ func (f *Question) WarnOfMemory(r api.Recommendation) string {
 
 // AddCardMemory adds --card-memory.
 func (f *Question) AddCardMemory(c *cobra.Command) {
-	c.Flags().StringVar(&f.CardMemory, "card-memory", "", "the card's memory, if --gpu does not say it: 32GB is a card sold as 32 GB; GiB and MiB are exact")
+	c.Flags().StringVar(&f.CardMemory, "card-memory", "", "the card's memory, if --gpu does not say it: 32GB is a card sold as 32 GB; GiB and MiB are exact, unless they are nvidia-smi's total")
 }
