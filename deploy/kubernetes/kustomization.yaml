@@ -4,6 +4,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: oomfleet # also in the host names of fleet.yaml, webhook.yaml and make-keys
 resources: [namespace.yaml, coordinator.yaml, agent.yaml, webhook.yaml]
+# components: [kai] # for the KAI scheduler
 images:
   - {name: oomfleet-coordinator, newName: registry.example/oomfleet-coordinator, newTag: latest}
   - {name: oomfleet-agent, newName: registry.example/oomfleet-agent, newTag: latest}

@@ -25,7 +25,7 @@ spec:
           image: oomfleet-coordinator
           args:
             - webhook
-            - --format=kubernetes # or hami, kai (needs global.gpuSharing=true), or mps with --mps-replicas
+            - --format=kubernetes # or hami, or mps with --mps-replicas; for KAI see kustomization.yaml
             - --listen=:8443
             - --cert-file=/run/oomfleet/webhook.pem
             - --key-file=/run/oomfleet/webhook.key

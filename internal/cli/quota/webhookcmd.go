@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -42,7 +43,8 @@ The container needs the limit nvidia.com/gpu: 1 or nvidia.com/gpu.shared: 1, and
   kai         PyTorch's cap, and KAI's annotation gpu-memory in place of its whole GPU
 
 KAI denies pods with gpu-memory unless it was installed with global.gpuSharing=true,
-which is not its default. Without that, use the format kubernetes.
+which is not its default. With --kai-account the webhook reads that setting from KAI's
+kai-config. If sharing is off or unknown, a pod gets the cap and keeps its whole GPU.
 
 A pod with its own gpu-memory or gpu-fraction keeps that and gets the cap. Resource
 claims (DRA) are not supported.
@@ -65,9 +67,10 @@ reads a renewed certificate without a restart. Whoever reaches it can read quota
 // webhookFlags are how the webhook runs, and what it asks where a pod does not say.
 type webhookFlags struct {
 	pluginFlags
-	handler webhook.Handler
-	listen  string
-	files   certs.Files
+	handler                   webhook.Handler
+	listen                    string
+	files                     certs.Files
+	kaiAccount, kubernetesAPI string
 }
 
 func (a *app) webhookCommand() *cobra.Command {
@@ -78,6 +81,8 @@ func (a *app) webhookCommand() *cobra.Command {
 			switch h := f.handler; {
 			case !slices.Contains([]string{jobspec.Kubernetes, jobspec.HAMi, jobspec.MPS, webhook.KAI}, h.Format):
 				return exitcode.Usagef("--format is %q, and must be kubernetes, hami, mps or kai", h.Format)
+			case f.kaiAccount != "" && (h.Format != webhook.KAI || !strings.HasPrefix(f.kubernetesAPI, "https://")):
+				return exitcode.Usagef("--kai-account needs --format kai, and an https URL in --kubernetes-api")
 			case h.Timeout <= 0:
 				return exitcode.Usagef("--timeout is %s, and must be more than 0", h.Timeout)
 			case h.MPSReplicas < 0:
@@ -92,6 +97,8 @@ func (a *app) webhookCommand() *cobra.Command {
 	fl := c.Flags()
 	fl.StringVar(&f.handler.Format, "format", jobspec.Kubernetes, "kubernetes, hami, mps or kai")
 	fl.Int64Var(&f.handler.MPSReplicas, "mps-replicas", 0, "replicas in the configuration of NVIDIA's device plugin")
+	fl.StringVar(&f.kaiAccount, "kai-account", "", "`folder` with token and ca.crt of a service account that may read KAI's configuration")
+	fl.StringVar(&f.kubernetesAPI, "kubernetes-api", "https://kubernetes.default.svc", "`URL` of the API server, for --kai-account")
 	fl.StringVar(&f.listen, "listen", "127.0.0.1:8443", "host:port to serve at")
 	fl.StringVar(&f.files.Cert, "cert-file", "", "PEM file of the webhook's certificate (required)")
 	fl.StringVar(&f.files.Key, "key-file", "", "PEM file of its key (required)")
@@ -109,6 +116,14 @@ func (a *app) webhookCommand() *cobra.Command {
 func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 	if _, err := f.files.Server(); err != nil {
 		return exitcode.WrongInput(err)
+	}
+	if f.kaiAccount != "" {
+		trusted, err := certs.Files{CA: filepath.Join(f.kaiAccount, "ca.crt")}.Client()
+		if err != nil {
+			return exitcode.Usagef("--kai-account: %w", err)
+		}
+		client := &http.Client{Transport: &http.Transport{TLSClientConfig: trusted}}
+		f.handler.KAI = &webhook.KAIConfig{Client: client, Server: f.kubernetesAPI, TokenFile: filepath.Join(f.kaiAccount, "token")}
 	}
 	source := quotaSource{usesBuiltIn: a.UsesBuiltIn, openFleet: a.Client}
 	if _, err := source.client(ctx); err != nil {
@@ -135,8 +150,8 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 		return fmt.Errorf("listen for the API server: %w: name another address with --listen", err)
 	}
 	a.EventLog().Info("webhook started", "version", a.Version, "address", listener.Addr().String(), "format", h.Format)
-	if h.Format == webhook.KAI {
-		log.Warn("KAI denies the patched pods unless it was installed with global.gpuSharing=true; without that, use --format kubernetes")
+	if h.Format == webhook.KAI && h.KAI == nil {
+		log.Warn("KAI denies the patched pods unless it was installed with global.gpuSharing=true; give --kai-account to have that checked")
 	}
 	// API servers keep their connections, so the files are read for each new one.
 	current := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return f.files.Server() }}

@@ -47,6 +47,9 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warning st
 		if patch, err = p.shareWithKAI(at, q, spec.Reserve); err != nil {
 			return nil, "", err
 		}
+		if err := h.KAI.checkSharing(ctx); err != nil {
+			patch, warning = nil, "this pod gets its cap, but keeps a whole GPU: "+sentence(err)
+		}
 	}
 	if q.Hook {
 		spec.Vars, patch = append(spec.Vars, pythonPath), append(patch, p.mountHook(at)...)

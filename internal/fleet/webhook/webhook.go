@@ -25,7 +25,7 @@ import (
 // maxReview is above the 3 MiB that an API server takes for an object.
 const maxReview = 4 << 20
 
-// Handler answers AdmissionReviews. Torch and MPSReplicas are optional.
+// Handler answers AdmissionReviews. Torch, MPSReplicas and KAI are optional.
 type Handler struct {
 	// Answer answers a question. It returns when ctx ends. The pod's author reads its error.
 	Answer func(ctx context.Context, q Question) (jobspec.Spec, error)
@@ -35,6 +35,8 @@ type Handler struct {
 	Format, Torch string
 	// MPSReplicas is into how many parts the device plugin divides a card.
 	MPSReplicas int64
+	// KAI is asked before a pod gives up its whole GPU. Without it, KAI is assumed to share GPUs.
+	KAI *KAIConfig
 	// Count is told of each pod that asks: "filled" or "skipped".
 	Count func(result string)
 	Log   *slog.Logger
