@@ -177,7 +177,7 @@ func adviseUnexplained(r Reading) string {
 		numbers += " (reserved and free memory even add up to " + pretty(*both) + ", more than the card)"
 	}
 	quota := "Most likely the job hit a quota below the card's size"
-	if wanted := sum(known(r.Reserved, r.Allocated), r.Tried); wanted != nil {
+	if wanted := sum(known(r.Reserved, r.Allocated), r.Tried); wanted != nil && *r.Tried > 2*rounding {
 		quota += " while growing from " + pretty(*known(r.Reserved, r.Allocated)) + " to " + pretty(*wanted)
 	}
 	return join("The request failed although the card had room: "+numbers+".",

@@ -16,7 +16,7 @@ const (
 func findVendor(f folded) vendor {
 	switch {
 	case f.has("hipoutofmemory", "hiperror", "pytorch_hip_alloc_conf", "hipcachingallocator", "hsa_status_error", "hipblas_status", "rocblas_status",
-		"miopenstatus", "nohipgpus", "+rocm", "rocmerror", "rocm0buffer"):
+		"miopenstatus", "nohipgpus", "+rocm", "rocmerror", "rocm0buffer", "error[hip]", "hipfailure", "hip_error", "miopenerror"):
 		return amd
 	case f.has("xpuoutofmemory"):
 		return intel
