@@ -1,8 +1,9 @@
-"""Prints the peak host memory of a plan's fold.py while it loads a checkpoint, without cached file pages.
+"""Runs a plan's fold.py, and prints its peak host memory with and without mapped files.
 
     plan_host_memory.py PLAN CHECKPOINT
 
-"plan_model.py published CHECKPOINT" writes a checkpoint of the published size and format. No GPU is needed.
+"plan_model.py published CHECKPOINT" writes a checkpoint of the published size and format.
+Without a GPU, start this below "fleetctl internal virtual --gpu NAME --no-values --".
 """
 import re
 import subprocess
@@ -10,21 +11,18 @@ import sys
 import time
 from pathlib import Path
 
-# The forward pass that ends load_model runs on the GPU, so it is left out here.
-LOAD = """import sys
-sys.path.insert(0, sys.argv[1])
-import fold
-fold.transformers.EsmForProteinFolding.forward = lambda *args, **kwargs: None
-model = fold.load_model(sys.argv[2], "cpu")
-print(f"loaded {sum(p.nbytes for p in model.parameters()) / 2**30:.2f} GiB of weights")
-"""
+
+def sum_gib(status: str, kinds: str) -> float:
+    return sum(map(int, re.findall(rf"Rss(?:{kinds}):\s*(\d+)", status))) / 2**20
+
 
 if __name__ == "__main__":
-    peak_kib = 0
-    with subprocess.Popen([sys.executable, "-c", LOAD, *sys.argv[1:]]) as child:
+    peak = peak_with_files = 0.0
+    with subprocess.Popen([sys.executable, f"{sys.argv[1]}/fold.py", "--model", sys.argv[2]]) as child:
         while child.poll() is None:
             status = Path(f"/proc/{child.pid}/status").read_text()
-            peak_kib = max(peak_kib, sum(map(int, re.findall(r"Rss(?:Anon|Shmem):\s*(\d+)", status))))
+            peak = max(peak, sum_gib(status, "Anon|Shmem"))
+            peak_with_files = max(peak_with_files, sum_gib(status, "Anon|Shmem|File"))
             time.sleep(0.02)
-    print(f"peak {peak_kib / 2**20:.2f} GiB")
+    print(f"peak {peak:.2f} GiB, or {peak_with_files:.2f} GiB with the pages of mapped files")
     sys.exit(child.returncode)
