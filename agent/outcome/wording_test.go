@@ -53,6 +53,11 @@ var wordingCases = []struct{ name, text, want, says string }{
 	{"unknown pool", "engine.cc:12 device memory pool exhausted", `{"Kind":"not_recognised"}`, "does not recognise"},
 	{"unknown plain", "worker 3 ran out of memory", `{"Kind":"not_recognised"}`, "does not recognise"},
 	{"a metric", "step 3, GPU memory 12.3 GiB, error rate 0.02", `{"Kind":"not_oom"}`, "Nothing in this text"},
+	{"MIOpen", "MIOpen Error: /src/hip/handlehip.cpp:70: Memory not available to allocate buffer: 655360000\nRuntimeError: miopenStatusUnknownError", `{"Kind":"oom","Tried":655360000}`, "MIOpen"},
+	{"DirectML", "RuntimeError: Could not allocate tensor with 1073741824 bytes. There is not enough GPU video memory available!", `{"Kind":"oom","Tried":1073741824}`, "DirectML"},
+	{"a paged optimizer", "Error out of memory at line 351 in file /src/bitsandbytes/csrc/pythonInterface.c", `{"Kind":"oom_no_size"}`, "not paged"},
+	{"Triton on AMD", "RuntimeError: Triton Error [HIP]:  Code: 2, Messsage: out of memory", `{"Kind":"oom_no_size"}`, "amd-smi"},
+	{"RCCL", "ncclUnhandledCudaError: Call to CUDA function failed.\nLast error:\nHIP failure 'out of memory'", `{"Kind":"oom_no_size"}`, "amd-smi"},
 	{"another fault", "RuntimeError: CUDA error: an illegal memory access was encountered", `{"Kind":"not_oom"}`, "Nothing in this text"},
 	{"advice", "To avoid running out of memory, use a smaller batch", `{"Kind":"not_oom"}`, "Nothing in this text"},
 }
