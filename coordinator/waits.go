@@ -52,11 +52,13 @@ func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.Agen
 			continue
 		}
 		why := "no agent is online"
-		w.Reason = proto.WaitNoAgent
+		if w.Reason = proto.WaitNoAgent; len(agents) > 0 {
+			why = "no such agent is online"
+		}
 		if announced[pool] {
 			w.Reason, why = proto.WaitNoWorkingAgent, strings.Join(reasons[pool], ", ")
 		} else {
-			w.Advice = startAgent(origin, w.Driver, announced[proto.PoolOf(proto.OriginSimulated, w.GPU, w.Driver)])
+			w.Advice = startAgent(origin, w, announced[proto.PoolOf(proto.OriginSimulated, w.GPU, w.Driver)])
 		}
 		verb := "cells wait"
 		if w.Cells == 1 {
@@ -70,12 +72,14 @@ func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.Agen
 
 // startAgent is what ends the wait for an agent; simulated is whether there are
 // simulated ones of that stack.
-func startAgent(origin proto.Origin, driver string, simulated bool) string {
+func startAgent(origin proto.Origin, w proto.Wait, simulated bool) string {
 	switch {
-	case strings.HasSuffix(driver, "virtual"):
+	case strings.HasSuffix(w.Driver, "virtual"):
 		return "start one with that GPU's name: fleetctl agent --virtual --gpu NAME --config FILE, and submit with --origin simulated"
+	case origin == proto.OriginSimulated && !strings.Contains(w.GPU, "H200"):
+		return "agents with --sim are H200s; start a virtual one (fleetctl agent --virtual --gpu NAME --config FILE), and submit with driver: installed"
 	case origin == proto.OriginSimulated:
-		return "start one: fleetctl agent --sim --sim-driver " + driver + " --config FILE"
+		return "start one: fleetctl agent --sim --sim-driver " + w.Driver + " --config FILE"
 	case simulated:
 		return "only simulated agents have this GPU and driver: use them with matrix submit --origin simulated"
 	}

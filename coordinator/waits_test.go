@@ -65,3 +65,13 @@ func TestWaitsHaveABeginning(t *testing.T) {
 		t.Errorf("%+v, though one works", got)
 	}
 }
+
+func TestWaitForAnotherCardThanTheAgentsHave(t *testing.T) {
+	r := proto.Report{State: "running", Origin: proto.OriginSimulated,
+		Cells: []proto.CellReport{{GPU: "NVIDIA GeForce RTX 5090", Driver: "580.2", State: proto.CellPending}}}
+	h200 := proto.AgentInfo{Origin: proto.OriginSimulated, State: proto.AgentIdle, Stack: proto.Stack{GPU: "NVIDIA H200", Driver: "580.2"}}
+	got := WaitsForAgents(r, []proto.AgentInfo{h200})
+	if len(got) != 1 || !strings.HasSuffix(got[0].Message, "no such agent is online") || !strings.Contains(got[0].Advice, "--virtual") {
+		t.Errorf("%+v", got)
+	}
+}

@@ -56,6 +56,10 @@ func TestSelectAndPinCoefficients(t *testing.T) {
 	if list, status, _ := get("", allTag); status != http.StatusOK || len(list.Missing) != 1 || list.Missing[0].Reason != proto.MissingRunning {
 		t.Errorf("a changed answer has status %d and lacks %+v", status, list.Missing)
 	}
+	c.apply(registry.Command{CancelSweep: &registry.CancelSweep{ID: "later"}})
+	if list, _, _ := get("", ""); len(list.Missing) > 0 {
+		t.Errorf("after the sweep is cancelled, %+v are missing", list.Missing)
+	}
 	for query, want := range map[string]int{"gpu=H200": 4, "gpu=T4": 0, "env=none": 2, "chunk_size=0": 4, "chunk_size=64": 0, "target=cap": 0,
 		"env=none&seq_len=50&batch=3": 1, "revision=1": 4, fmt.Sprint("as_of=", first): 2, pin: 2} {
 		if list, status, _ := get(query, ""); len(list.Coefficients) != want || status != http.StatusOK {

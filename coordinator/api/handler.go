@@ -52,8 +52,8 @@ func (s *server) recoverPanic(w *response, r *http.Request) {
 	if p == nil {
 		return
 	}
-	if p == http.ErrAbortHandler {
-		panic(p)
+	if p == http.ErrAbortHandler || w.broken { // huma panics where it cannot write an answer
+		panic(http.ErrAbortHandler)
 	}
 	s.Log.Error("request panicked", "method", r.Method, "path", r.URL.Path, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
 	if w.begun {

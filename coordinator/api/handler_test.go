@@ -55,4 +55,15 @@ func TestPanicsAreAnswered(t *testing.T) {
 	if _, panicked := ask("GET", "/metrics", ""); panicked != http.ErrAbortHandler {
 		t.Errorf("an answer that has begun ends with %v", panicked)
 	}
+	log.Reset()
+	defer func() {
+		if p := recover(); p != http.ErrAbortHandler || strings.Contains(log.String(), "panicked") {
+			t.Errorf("an answer to a client that has left ends with %v, and the log says %s", p, &log)
+		}
+	}()
+	handler.ServeHTTP(goneClient{httptest.NewRecorder()}, httptest.NewRequest("GET", "/v1/agents", nil))
 }
+
+type goneClient struct{ http.ResponseWriter }
+
+func (goneClient) Write([]byte) (int, error) { return 0, context.DeadlineExceeded }

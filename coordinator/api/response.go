@@ -29,6 +29,7 @@ type response struct {
 	written  bool
 	begun    bool
 	replaced bool // by a Problem; what the handler writes is dropped
+	broken   bool // a write has failed, as when the client has left
 }
 
 func newResponse(s *server, w http.ResponseWriter) *response {
@@ -79,6 +80,7 @@ func (w *response) Write(text []byte) (written int, err error) {
 		piece := text[:min(len(text), writePiece)]
 		n, err := w.ResponseWriter.Write(piece)
 		if written += n; err != nil {
+			w.broken = true
 			return written, err
 		}
 		text = text[len(piece):]

@@ -23,6 +23,9 @@ func (f *Groups) Missing(v registry.View) (out []proto.MissingFormula) {
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(f.cohorts), registry.GroupKey.Compare) {
 		c := f.cohorts[key]
+		if c.isCancelled() {
+			continue
+		}
 		groups := slices.SortedFunc(slices.Values(c.groups), func(a, b *group) int { return a.fit.Key.Compare(b.fit.Key) })
 		if len(groups) == 0 {
 			groups = []*group{{cohort: c, fit: Fit{Key: key, Group: c.example.Group()}}}
@@ -35,6 +38,16 @@ func (f *Groups) Missing(v registry.View) (out []proto.MissingFormula) {
 		}
 	}
 	return out
+}
+
+// isCancelled reports whether all cells were cancelled before they gave anything, so that nobody waits for a formula.
+func (c *cohort) isCancelled() bool {
+	for _, rec := range c.settled {
+		if rec.Settled.State != proto.CellCancelled {
+			return false
+		}
+	}
+	return c.inWork == 0 && len(c.groups) == 0
 }
 
 // follow takes what has changed. It returns false where a record is gone: a backup has replaced the registry.

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -198,11 +199,19 @@ func (s *site) runs(r *http.Request, client *api.Client) (any, error) {
 	return runsData{Traces: shown, More: len(list.Traces) - len(shown), Filter: filter}, err
 }
 
-// matchesFilter reports whether every word of the filter occurs in a run's row.
+// sizeInFilter is a length, batch or chunk size like "L384" or "chunk 64".
+var sizeInFilter = regexp.MustCompile(`\b(l|b|chunk )\d+\b`)
+
+// matchesFilter reports whether every word of the filter occurs in a run's row. Sizes must match in full: B1 is not B16.
 func matchesFilter(t api.TraceEntry, filter string) bool {
 	c := t.Cell
 	row := strings.ToLower(fmt.Sprintf("%s L%d B%d chunk %d %s %s %s %s", c.Workload, c.SeqLen, c.Batch, c.ChunkSize, proto.EnvString(c.Env), c.Driver, t.Origin, t.Outcome))
-	return !slices.ContainsFunc(strings.Fields(strings.ToLower(filter)), func(word string) bool { return !strings.Contains(row, word) })
+	filter = strings.ToLower(filter)
+	words := strings.Fields(sizeInFilter.ReplaceAllString(filter, ""))
+	for _, size := range sizeInFilter.FindAllString(filter, -1) {
+		words = append(words, " "+size+" ")
+	}
+	return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(row, word) })
 }
 
 // upload opens somebody's own recording. It stays in this coordinator's memory for

@@ -302,7 +302,7 @@ no longer start sweeps. SWEEP is an id, or the name of a matrix that has one act
 			if a.JSON {
 				return cli.WriteJSON(a.Out, answer)
 			}
-			fmt.Fprintf(a.Out, "%s cancelled; %d tasks withdrawn\n", answer.ID, answer.Closed)
+			fmt.Fprintf(a.Out, "%s cancelled; %s withdrawn\n", answer.ID, cli.Counted(answer.Closed, "task"))
 			return nil
 		}}
 }
