@@ -24,9 +24,9 @@ const (
 	// A model is used if it gives these cells' boundaries at most this much too low or too high.
 	// It may be higher because a bisection can end below a fail band.
 	mostTooLow, mostTooHigh = 0.005, 0.03
-	// replayBudget is how many cells of a group may be replayed beside its sample: about a minute for ESMFold.
+	// replayBudget is how many cells of a group may be replayed beside its sample: about two minutes for ESMFold.
 	// Under other than the default settings a replay costs more, so the budget is a part of it.
-	replayBudget = 4096
+	replayBudget = 8192
 	// sampledQuotas is how many quotas are tried for a cell under max_split_size_mb, where an exact search
 	// takes hundreds or thousands. For ESMFold that missed fail bands up to 1 % higher, which the margins cover.
 	sampledQuotas = 10
@@ -102,11 +102,11 @@ func describeGroup(f plan.Fit) (g envelope.Group) {
 func planReplays(cell proto.Cell) (budget, smoothUpTo int) {
 	switch settings := settingsOf(cell); {
 	case settings.GCThreshold > 0: // single lengths have fail bands a quarter above their neighbours
-		return replayBudget / 4, 0
+		return replayBudget / 8, 0
 	case settings.MaxSplit > 0:
-		return replayBudget / 4, math.MaxInt
+		return replayBudget / 8, math.MaxInt
 	case settings.Expandable:
-		return replayBudget / 2, math.MaxInt
+		return replayBudget / 4, math.MaxInt
 	case cell.Workload.Name == workloads.ESMFold && cell.ChunkSize == 0:
 		return replayBudget, 1
 	}
