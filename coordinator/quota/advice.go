@@ -166,7 +166,7 @@ func (a remedyFinder) diffLoading(j Job, r Recommendation, c change) (more Needs
 		if err != nil || r.Card == 0 || r.AllocatorCap == 0 {
 			return Needs{}, false, false
 		}
-		p, err := a.draft(scope{subject: r.Subject}, j.Question).replayModel(model, 0)
+		p, err := replayModel(a.newQuery(scope{subject: r.Subject}, j.Question), model, 0)
 		if boundaries[i] = p.Boundary.Boundary; err != nil || boundaries[i] == 0 {
 			return Needs{}, false, false
 		}

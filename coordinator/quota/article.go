@@ -14,23 +14,23 @@ const (
 	ruleWeights  = "weights + L/256 x 8 + 8"
 )
 
-// compareRulesOfThumb are what the rules of thumb would have asked for, in place of the quota.
+// compareRulesOfThumb returns what the rules of thumb would have asked for, in place of the quota.
 // A rule whose input nobody measured is left out, with a note.
-func compareRulesOfThumb(d *draft) []Rule {
-	out := []Rule{}
-	if peak, basis := findReservedPeak(d); peak > 0 {
+func compareRulesOfThumb(in *query, f finding, r Recommendation) (rules []Rule, notes []string) {
+	rules = []Rule{}
+	if peak, basis := findReservedPeak(in, f); peak > 0 {
 		// 11/10, rounded up: no float decides a byte.
-		out = append(out, d.rule(ruleReserved, peak+(peak+9)/10, fmt.Sprintf("%s %s", basis, peak)))
+		rules = append(rules, r.rule(ruleReserved, peak+(peak+9)/10, fmt.Sprintf("%s %s", basis, peak)))
 	} else {
-		d.note("the rule of thumb %q cannot be compared: the peak of reserved memory is not known", ruleReserved)
+		notes = append(notes, fmt.Sprintf("the rule of thumb %q cannot be compared: the peak of reserved memory is not known", ruleReserved))
 	}
-	if weights := d.weights(); weights > 0 {
-		asks := weights + (proto.Bytes(d.SeqLen)*8*proto.GiB+255)/256 + 8*proto.GiB
-		out = append(out, d.rule(ruleWeights, asks, fmt.Sprintf("weights %s; in GiB, L is the length; ignores batch size", weights)))
+	if weights := in.weights(); weights > 0 {
+		asks := weights + (proto.Bytes(r.SeqLen)*8*proto.GiB+255)/256 + 8*proto.GiB
+		rules = append(rules, r.rule(ruleWeights, asks, fmt.Sprintf("weights %s; in GiB, L is the length; ignores batch size", weights)))
 	} else {
-		d.note("the rule of thumb %q cannot be compared: the size of the weights was not measured", ruleWeights)
+		notes = append(notes, fmt.Sprintf("the rule of thumb %q cannot be compared: the size of the weights was not measured", ruleWeights))
 	}
-	return out
+	return rules, notes
 }
 
 func (r Recommendation) rule(name string, asks proto.Bytes, basis string) Rule {
@@ -51,24 +51,24 @@ func (r Recommendation) verdict(quota proto.Bytes) Verdict {
 
 // findReservedPeak is the reserved peak without a quota: measured in this very cell's
 // settings, else what replay or the fit expects.
-func findReservedPeak(d *draft) (proto.Bytes, string) {
-	for _, r := range d.here {
-		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && d.sameSettings(r) {
+func findReservedPeak(in *query, f finding) (proto.Bytes, string) {
+	for _, r := range in.here {
+		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && in.sameSettings(r) {
 			return *run.Meters.PeakReserved, "recorded reserved peak"
 		}
 	}
-	if d.peak > 0 {
-		return d.peak, d.peakBasis
+	if f.peak > 0 {
+		return f.peak, f.peakBasis
 	}
-	for _, r := range d.here {
-		if d.sameSettings(r) && r.Prediction != nil && r.Prediction.PeakReserved > 0 {
+	for _, r := range in.here {
+		if in.sameSettings(r) && r.Prediction != nil && r.Prediction.PeakReserved > 0 {
 			return r.Prediction.PeakReserved, "predicted reserved peak"
 		}
 	}
-	for _, set := range d.scope.sets {
+	for _, set := range in.scope.sets {
 		for i, c := range set.Models {
 			if model, err := set.decoded[i](); err == nil && c.Target == string(fit.Reserved) {
-				return proto.Bytes(model.Predict(d.SeqLen, d.Batch).Value), "fitted reserved peak"
+				return proto.Bytes(model.Predict(in.q.SeqLen, in.q.Batch).Value), "fitted reserved peak"
 			}
 		}
 	}

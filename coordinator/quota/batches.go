@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -74,16 +75,17 @@ func (in *query) listScriptFamilies() []*allocator.Family {
 	return []*allocator.Family{m.Family()}
 }
 
-// addNearBatches adds trials for a loop over batches that empties its cache.
-func (d loopDraft) addNearBatches(t *trials) {
+// addNearBatches adds trials for a loop over batches that empties its cache. It returns
+// notes on the batches that it left out.
+func (t *trials) addNearBatches(of *query) (leftOut []string) {
 	if t.keep > 0 || t.draws == 0 || t.settings.Expandable || !slices.ContainsFunc(t.all, func(in allocator.SeriesInput) bool { return in.Batch > 1 }) {
-		return
+		return nil
 	}
 	near, sampled := listNearBatches(t.all, t.chunk, t.style.MaxTokens == 0)
 	if sampled {
-		d.note("%d sizes of a smaller last batch were replayed: another may need more, unless you use expandable segments", sampledPartial)
+		leftOut = append(leftOut, fmt.Sprintf("%d sizes of a smaller last batch were replayed: another may need more, unless you use expandable segments", sampledPartial))
 	}
-	families, work := d.listScriptFamilies(), 0
+	families, work := of.listScriptFamilies(), 0
 	for batches := range slices.Chunk(near, batchesPerTrial) {
 		for _, family := range families {
 			next := trial{inputs: slices.Clone(batches)}
@@ -98,11 +100,12 @@ func (d loopDraft) addNearBatches(t *trials) {
 			t.orders = append(t.orders, next)
 		}
 		if work > mostBatchWork {
-			d.note("only the largest of the job's batches were replayed one by one: a smaller one may need more, unless you use expandable segments")
+			leftOut = append(leftOut, "only the largest of the job's batches were replayed one by one: a smaller one may need more, unless you use expandable segments")
 			break
 		}
 	}
-	t.scripts = scripts{len(families), d.q.Params["recycles"] == ""}
+	t.scripts = scripts{len(families), of.q.Params["recycles"] == ""}
+	return leftOut
 }
 
 // scripts tells apart the trials that addNearBatches adds for the same inputs.

@@ -49,126 +49,132 @@ func (a *Adviser) scopeWithoutCells(q Question, model *workloads.Model) (scope, 
 	return s, nil
 }
 
-// fromBuiltIn replays what the built-in memory model says that this run allocates.
-func (d *draft) fromBuiltIn() bool {
-	m := d.scope.model
-	if m == nil || !d.canReplay() {
-		return false
+// replayBuiltIn replays what the built-in memory model says that this run allocates.
+func replayBuiltIn(in *query) finding {
+	m, q := in.scope.model, in.q
+	if m == nil || !in.canReplay() {
+		return finding{}
 	}
-	if _, err := m.Family().Domain(d.SeqLen, d.Batch, d.ChunkSize); err != nil {
-		return d.boundWithoutReplay()
+	if _, err := m.Family().Domain(q.SeqLen, q.Batch, q.ChunkSize); err != nil {
+		return boundWithoutReplay(in)
 	}
-	said, err := d.replayModel(m, 0)
-	if err != nil || !d.takeReplay(said, true) {
-		return false
+	p, err := replayModel(in, m, 0)
+	if err != nil {
+		return finding{}
 	}
-	d.citeModel("built in, and replayed now with these settings")
-	if doubt := m.Doubt(d.SeqLen, d.Batch, d.ChunkSize); doubt != "" {
-		d.UpperBound = true
-		d.allowances.Boundary = d.Survive
-		d.allowances = d.allowances.Allow(sizing.DoubtfulModel, doubt)
-		d.note("an upper bound: %s", doubt)
+	f := useReplay(in, p, Evidence{What: string(BasisProgram), Program: m.Digest(), Detail: "built in, and replayed now with these settings"})
+	if ceiling := findCeiling(in, m); ceiling > 0 {
+		f = f.withNote("with expandable_segments and max_split_size_mb together, the job takes all the memory that its cap allows; quotas above %s were not replayed",
+			ceiling.RoundDown(proto.DefaultStep))
 	}
-	return true
+	if doubt := m.Doubt(q.SeqLen, q.Batch, q.ChunkSize); doubt != "" && f.found() {
+		f.UpperBound, f.allowances.Boundary = true, f.Survive
+		f.allowances = f.allowances.Allow(sizing.DoubtfulModel, doubt)
+		f = f.withNote("an upper bound: %s", doubt)
+	}
+	return f
 }
 
 // boundWithoutReplay answers for a run that is too large to replay. Replayed boundaries of
 // the largest runs lie up to a quarter above the peak of their tensors.
-func (d *draft) boundWithoutReplay() bool {
-	peak := d.scope.model.PeakAllocated(d.SeqLen, d.Batch, d.ChunkSize)
+func boundWithoutReplay(in *query) finding {
+	peak := in.scope.model.PeakAllocated(in.q.SeqLen, in.q.Batch, in.q.ChunkSize)
 	if peak >= mostBytes {
-		return false
+		return finding{}
 	}
-	if d.Survive = peak + sizing.NotReplayed.ShareOf(peak); d.q.limitsProcess() {
-		d.Survive += d.outside.most
+	f := newFinding(BasisProgram, proto.Boundary{Boundary: peak + sizing.NotReplayed.ShareOf(peak)})
+	if in.q.limitsProcess() {
+		f.Survive += in.outside.most
 	}
-	d.UpperBound = true
-	d.citeModel("built in; the peak of its tensors, plus a third for fragmentation")
-	d.note("an upper bound: the run is too large to replay, and its tensors alone take %s", peak.RoundDown(proto.MiB))
-	return true
+	f.UpperBound, f.Torch = true, in.scope.torch()
+	f.Evidence = []Evidence{{What: "program", Program: in.scope.model.Digest(), Bytes: f.Survive, Detail: "built in; the peak of its tensors, plus a third for fragmentation"}}
+	return f.withNote("an upper bound: the run is too large to replay, and its tensors alone take %s", peak.RoundDown(proto.MiB))
 }
 
-func (d *draft) citeModel(detail string) {
-	d.Basis, d.Torch = BasisProgram, d.scope.torch()
-	d.Evidence = append([]Evidence{{What: "program", Program: d.scope.model.Digest(), Bytes: d.Survive, Detail: detail}}, d.Evidence...)
+// findCeiling returns the highest quota to replay; 0 is no limit. With expandable segments and
+// max_split_size_mb, reserved memory grows to any quota, so each of thousands takes a replay.
+func findCeiling(in *query, m *workloads.Model) proto.Bytes {
+	if set, _ := in.settings(); set.Expandable && set.MaxSplit > 0 {
+		return m.PeakAllocated(in.q.SeqLen, in.q.Batch, in.q.ChunkSize)/10*11 + in.outside.most
+	}
+	return 0
 }
 
 // replayModel sweeps the quotas from floor up.
-func (d *draft) replayModel(m *workloads.Model, floor proto.Bytes) (proto.Prediction, error) {
-	source := replay.Source{Digest: m.Digest(), SeqLen: d.SeqLen, Batch: d.Batch, ChunkSize: d.ChunkSize}
-	q := replay.Question{Shortcuts: replay.Shortcuts{EdgesOnly: true, Floor: floor}}
-	if set, _ := d.settings(); set.Expandable && set.MaxSplit > 0 {
-		// Reserved memory then grows to any quota, so each of thousands takes a replay of its own.
-		q.Ceiling = m.PeakAllocated(d.SeqLen, d.Batch, d.ChunkSize)/10*11 + d.outside.most
-		d.note("with expandable_segments and max_split_size_mb together, the job takes all the memory that its cap allows; quotas above %s were not replayed", q.Ceiling.RoundDown(d.Step))
-	}
-	return d.newReplayer().replay(source, q, func() (*allocator.Program, error) { return m.Family().At(d.SeqLen, d.Batch, d.ChunkSize) })
+func replayModel(in *query, m *workloads.Model, floor proto.Bytes) (proto.Prediction, error) {
+	of := replay.Source{Digest: m.Digest(), SeqLen: in.q.SeqLen, Batch: in.q.Batch, ChunkSize: in.q.ChunkSize}
+	q := replay.Question{Shortcuts: replay.Shortcuts{EdgesOnly: true, Floor: floor, Ceiling: findCeiling(in, m)}}
+	return in.newReplayer().replay(of, q, func() (*allocator.Program, error) { return m.Family().At(of.SeqLen, of.Batch, of.ChunkSize) })
 }
 
 // refuseBuiltIn says why the built-in model has no answer.
-func refuseBuiltIn(d *draft) error {
-	if d.scope.model.PeakAllocated(d.SeqLen, d.Batch, d.ChunkSize) >= mostBytes {
-		return refusef(OutsideDomain, "length %d at batch %d needs thousands of times the memory of any GPU: split the protein into domains, or use a smaller batch", d.SeqLen, d.Batch)
+func refuseBuiltIn(in *query) error {
+	q := in.q
+	if in.scope.model.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize) >= mostBytes {
+		return refusef(OutsideDomain, "length %d at batch %d needs thousands of times the memory of any GPU: split the protein into domains, or use a smaller batch", q.SeqLen, q.Batch)
 	}
-	return refusef(NotCovered, "the allocator settings %s cannot be replayed for this run: leave them out, or measure your job with fleetctl measure", proto.EnvString(d.Env))
+	return refusef(NotCovered, "the allocator settings %s cannot be replayed for this run: leave them out, or measure your job with fleetctl measure", proto.EnvString(q.Env))
 }
 
-// coverVariants widens the margin for what a question about a built-in workload leaves open.
-func coverVariants(d *draft) {
-	if d.Workload == workloads.ESMFold2 {
-		coverResidues(d)
-	}
-	m := d.scope.model
-	if m == nil || m.Workload != workloads.ESMFold || d.expandable() || !d.canReplay() {
-		return
-	}
-	// With chunks, batches or the free blocks that halving on the GPU leaves, a small change
-	// can open a fail band far above the boundary. Otherwise the usual margin covers it.
-	if d.ChunkSize == 0 && d.Batch == 1 && m.Params["convert"] != "gpu" {
-		return
+// coverVariants adds margins for what a question about a built-in workload leaves open.
+func coverVariants(in *query, f finding) finding {
+	m, q := in.scope.model, in.q
+	switch {
+	case q.Margin != nil || f.Basis == BasisCoefficients:
+		return f
+	case q.Workload == workloads.ESMFold2:
+		return coverResidues(in, f)
+	case m == nil || in.rough || in.expandable() || !in.canReplay():
+		return f
+	case q.ChunkSize == 0 && q.Batch == 1 && m.Params["convert"] != "gpu":
+		// Only with chunks, batches or the free blocks that halving on the GPU leaves can a
+		// small change open a fail band far above the boundary. The usual margin covers the rest.
+		return f
 	}
 	var variants []variant
 	cover := func(model *workloads.Model, rule sizing.Rule, what string) {
-		if p, err := d.replayModel(model, d.Survive+sizing.Addresses.Fixed()); err == nil && p.Refused == "" {
+		if p, err := replayModel(in, model, f.Survive+sizing.Addresses.Fixed()); err == nil && p.Refused == "" {
 			variants = append(variants, variant{cause{rule, what}, p.Boundary})
 		}
 	}
-	if d.q.Params["recycles"] == "" {
+	if q.Params["recycles"] == "" {
 		m = m.WithDefaultRecycles()
 	}
-	if d.Batch > 1 {
+	if q.Batch > 1 {
 		m = m.WithPadding()
 	}
-	if m != d.scope.model {
+	if m != in.scope.model {
 		cover(m, sizing.RealProteins, "a call of infer() on real proteins")
 	}
-	if d.findTarget().borrowed {
+	if in.findTarget().borrowed {
 		cover(m.WithSmallWorkspace(), sizing.Workspaces, "a GPU with a smaller cuBLAS workspace")
 	}
 	room := proto.Bytes(mostBytes) // without a cap, the job may meet any larger limit
-	if d.q.oneBatch && !d.q.limitsProcess() && !d.UpperBound {
-		room = d.Survive/roomBelowBand + 4*sizing.Addresses.Fixed()
+	if q.oneBatch && !q.limitsProcess() && !f.UpperBound {
+		room = f.Survive/roomBelowBand + 4*sizing.Addresses.Fixed()
 	}
-	need, by, above := findSharedNeed(variants, d.Survive, room)
-	d.allowances = d.allowances.Add(by.rule, need-d.Survive, fmt.Sprintf("%s needs %s", by.what, need))
+	need, by, above := findSharedNeed(variants, f.Survive, room)
+	f.allowances = f.allowances.Add(by.rule, need-f.Survive, fmt.Sprintf("%s needs %s", by.what, need))
 	if above != nil {
-		d.note("set exactly this cap, and only for this batch size: with real proteins, caps from %s to %s can run out of memory", above.From, above.To)
+		f = f.withNote("set exactly this cap, and only for this batch size: with real proteins, caps from %s to %s can run out of memory", above.From, above.To)
 	}
+	return f
 }
 
 // coverResidues makes an answer for ESMFold2 hold for every protein of its length, unless
 // the question names the residues.
-func coverResidues(d *draft) {
-	m, err := workloads.Open(d.Workload, d.Params)
-	if err != nil || d.q.Params["residues"] != "" {
-		return
+func coverResidues(in *query, f finding) finding {
+	m, err := workloads.Open(in.q.Workload, in.scope.subject.Params)
+	if err != nil || in.q.Params["residues"] != "" {
+		return f
 	}
-	d.UpperBound = true
-	d.allowances = d.allowances.Add(sizing.Residues, m.ResidueMargin(d.SeqLen, d.Batch), "")
-	d.note("an upper bound for any single chain of this length, without an alignment. The batch is num_diffusion_samples, which the published checkpoint sets to 32")
-	if d.scope.model != nil {
-		d.note("ESMFold2 was measured with random weights, in the sizes that public copies of its configuration give; the checkpoint itself was not tried")
+	f.UpperBound = true
+	f.allowances = f.allowances.Add(sizing.Residues, m.ResidueMargin(in.q.SeqLen, in.q.Batch), "")
+	f = f.withNote("an upper bound for any single chain of this length, without an alignment. The batch is num_diffusion_samples, which the published checkpoint sets to 32")
+	if in.scope.model != nil {
+		f = f.withNote("ESMFold2 was measured with random weights, in the sizes that public copies of its configuration give; the checkpoint itself was not tried")
 	}
+	return f
 }
 
 // builtInSpan is the range of the axis to search: up to the first value whose tensors alone

@@ -61,7 +61,7 @@ func (a Adviser) UsableMemory(q Question) (proto.Bytes, error) {
 	if err != nil {
 		return 0, err
 	}
-	if t := a.draft(s, q).findTarget(); t.usable > 0 && (t.name != "" || q.CardMemory > 0) {
+	if t := a.newQuery(s, q).findTarget(); t.usable > 0 && (t.name != "" || q.CardMemory > 0) {
 		return t.usable, nil
 	}
 	return 0, refuseUnknownCard(q.GPU)

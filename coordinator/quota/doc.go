@@ -17,7 +17,8 @@
 //  3. the upper bound of the fitted coefficients at the asked risk.
 //
 // A question takes four steps: resolve finds what is known of its subject, findEvidence picks
-// the best of that, sizeDraft has package sizing add the margins, and finishAnswer adds notes.
+// the best of that, sizeFinding has package sizing add the margins, and buildAnswer adds notes.
+// Each returns a value and changes none of its inputs.
 //
 // Start reading at Question, then Adviser.Recommend, then ladder.go; search.go and
 // replicas.go ask the same ladder backwards, stream.go answers for many inputs in one

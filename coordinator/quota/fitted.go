@@ -24,15 +24,14 @@ func (in *query) neighbour() *registry.Record {
 	return best
 }
 
-// fromNeighbour answers with a larger run's quota.
-func (d *draft) fromNeighbour(r *registry.Record) {
-	d.setBoundary(r.Settled.Boundary)
-	d.citeRecord(r, BasisNeighbour)
-	d.NoRetry, d.CellID, d.CellState, d.FailBands = nil, "", "", []proto.Band{}
+// useNeighbour returns a larger run's boundary as an upper bound.
+func useNeighbour(in *query, r *registry.Record) finding {
+	f := citeRecord(in, r, BasisNeighbour, r.Settled.Boundary)
+	f.NoRetry, f.CellID, f.CellState, f.FailBands = nil, "", "", []proto.Band{}
 	if !probed(r) {
-		d.allowForAddresses(r.Prediction != nil && r.Prediction.Program != "", r.Settled.Boundary.LayoutSensitive)
+		f.allowances = allowForAddresses(r.Prediction != nil && r.Prediction.Program != "", r.Settled.Boundary.LayoutSensitive)
 	}
-	d.note("an upper bound: this is what a larger run needs (length %d at batch %d)", r.Cell.SeqLen, r.Cell.Batch)
+	return f.withNote("an upper bound: this is what a larger run needs (length %d at batch %d)", r.Cell.SeqLen, r.Cell.Batch)
 }
 
 // bound is an answer of the fit.
@@ -44,23 +43,23 @@ type bound struct {
 	document     proto.Coefficients
 }
 
-// fromFittedBound answers with the fit's bound.
-func (d *draft) fromFittedBound(b bound) {
+// useFittedBound returns the fit's bound in place of a boundary.
+func useFittedBound(in *query, b bound) finding {
 	c := b.document
-	d.Basis, d.Torch = BasisCoefficients, c.Group.Torch
-	d.Survive, d.Predicted, d.Extrapolated, d.BandsKnown = b.Survive, proto.Bytes(b.Expected), b.Extrapolated, true
-	risk := b.Risk
-	d.Risk, d.Domain = &risk, &proto.Domain{SeqLen: c.Domain.SeqLen, Batch: c.Domain.Batch}
-	d.Evidence = append(d.Evidence, Evidence{What: "coefficients", Bytes: d.Survive, Index: b.set.Index, AgeSeconds: d.age(b.set.Fitted),
+	f := newFinding(BasisCoefficients, proto.Boundary{Boundary: b.Survive, BandsKnown: true})
+	f.Torch, f.Predicted, f.Extrapolated = c.Group.Torch, proto.Bytes(b.Expected), b.Extrapolated
+	f.Domain = &proto.Domain{SeqLen: c.Domain.SeqLen, Batch: c.Domain.Batch}
+	f.Evidence = []Evidence{{What: "coefficients", Bytes: f.Survive, Index: b.set.Index, AgeSeconds: in.age(b.set.Fitted),
 		Detail: fmt.Sprintf("%s peak fitted to %d recordings, lengths %d to %d, batches %d to %d; worst residual %.2f %%", c.Target, c.Points,
-			c.Domain.SeqLen[0], c.Domain.SeqLen[1], c.Domain.Batch[0], c.Domain.Batch[1], 100*c.ResidualMaxRel)})
-	if room := b.Survive - d.Predicted; !b.Extrapolated && room > d.Predicted/10 {
-		d.note("the upper bound is %s above the best estimate, because few runs are near this size; measure this length and batch to narrow it", room.RoundDown(proto.MiB))
-	}
+			c.Domain.SeqLen[0], c.Domain.SeqLen[1], c.Domain.Batch[0], c.Domain.Batch[1], 100*c.ResidualMaxRel)}}
 	if b.Extrapolated {
-		d.note("EXTRAPOLATED: %s; the formula may be wrong there, and the risk of running out of memory is not known", d.outsideOf(c.Domain))
-		d.Risk = nil
+		return f.withNote("EXTRAPOLATED: %s; the formula may be wrong there, and the risk of running out of memory is not known", in.outsideOf(c.Domain))
 	}
+	f.Risk = &b.Risk
+	if room := b.Survive - f.Predicted; room > f.Predicted/10 {
+		f = f.withNote("the upper bound is %s above the best estimate, because few runs are near this size; measure this length and batch to narrow it", room.RoundDown(proto.MiB))
+	}
+	return f
 }
 
 // mostBytes is 1 PiB: a fit that says more is far from what it was made of, and
@@ -68,31 +67,31 @@ func (d *draft) fromFittedBound(b bound) {
 const mostBytes = 1 << 50
 
 // findFittedBound is the upper bound of the newest coefficients. The error is a *Refusal
-// that names all there is instead.
-func findFittedBound(d *draft) (bound, error) {
-	set, i := d.coefficients()
-	if set == nil && len(d.scope.sets) > 0 && d.q.limitsProcess() && d.q.Origin == proto.OriginImported {
+// that names all there is instead, and the notes of earlier steps.
+func findFittedBound(in *query, notes []string) (bound, error) {
+	set, i := in.coefficients()
+	if set == nil && len(in.scope.sets) > 0 && in.q.limitsProcess() && in.q.Origin == proto.OriginImported {
 		return bound{}, refusef(NotCovered, "the imported runs show only PyTorch's memory, not that of the whole process: import process peaks too, or ask for an allocator quota and leave room for the CUDA context")
 	}
 	if set == nil {
-		return bound{}, refuseUncovered(d, "")
+		return bound{}, refuseUncovered(in, notes, "")
 	}
 	document := set.Models[i]
 	model, err := set.decoded[i]()
 	if err != nil {
-		return bound{}, refuseUncovered(d, fmt.Sprintf("the stored coefficients %v; fit the group again", err))
+		return bound{}, refuseUncovered(in, notes, fmt.Sprintf("the stored coefficients %v; fit the group again", err))
 	}
-	q, err := model.QuotaFor(d.q.SeqLen, d.q.Batch, d.q.risk())
+	q, err := model.QuotaFor(in.q.SeqLen, in.q.Batch, in.q.risk())
 	outside := errors.Is(err, fit.ErrOutside)
 	switch {
-	case outside && !d.q.Extrapolate:
-		return bound{}, refuseUncovered(d, d.outsideOf(document.Domain))
+	case outside && !in.q.Extrapolate:
+		return bound{}, refuseUncovered(in, notes, in.outsideOf(document.Domain))
 	case err != nil && !outside:
 		return bound{}, refusef(BadQuestion, "the fitted formula cannot be used: %v", err)
 	case q.Bytes >= mostBytes:
-		return bound{}, refusef(OutsideDomain, "at length %d and batch %d the estimate is more than any card has (over %s)", d.q.SeqLen, d.q.Batch, proto.Bytes(mostBytes))
+		return bound{}, refusef(OutsideDomain, "at length %d and batch %d the estimate is more than any card has (over %s)", in.q.SeqLen, in.q.Batch, proto.Bytes(mostBytes))
 	}
-	return bound{Quota: q, Survive: proto.Bytes(q.Bytes).RoundUp(d.Step), Extrapolated: outside, set: set, document: document}, nil
+	return bound{Quota: q, Survive: proto.Bytes(q.Bytes).RoundUp(proto.DefaultStep), Extrapolated: outside, set: set, document: document}, nil
 }
 
 // coefficients are the newest of the scope with the target of the question's
@@ -135,33 +134,33 @@ func (in *query) outsideOf(domain proto.Domain) string {
 
 // refuseUncovered is the refusal at the end of the ladder: why the fit does not answer,
 // and where evidence ends.
-func refuseUncovered(d *draft, why string) error {
+func refuseUncovered(in *query, notes []string, why string) error {
 	code, cure := OutsideDomain, "add it to the matrix, or ask to extrapolate"
 	if why == "" {
-		code, why, cure = NotCovered, "this length and batch have not been measured, and there are too few other runs for an estimate", d.scope.remedy(d.q.Origin)+d.elsewhere(d.q)
+		code, why, cure = NotCovered, "this length and batch have not been measured, and there are too few other runs for an estimate", in.scope.remedy(in.q.Origin)+in.elsewhere(in.q)
 	}
 	var cells []string
-	for r := range d.scope.boundaries.in(selection{Domain: proto.Domain{SeqLen: from(0), Batch: from(0)}, backward: true}) {
+	for r := range in.scope.boundaries.in(selection{Domain: proto.Domain{SeqLen: from(0), Batch: from(0)}, backward: true}) {
 		if cells = slices.Insert(cells, 0, fmt.Sprintf("L%d B%d", r.Cell.SeqLen, r.Cell.Batch)); len(cells) == 3 {
 			break
 		}
 	}
 	if len(cells) > 0 {
 		more := ""
-		if n := d.scope.boundaries.summary().count - len(cells); n > 0 {
+		if n := in.scope.boundaries.summary().count - len(cells); n > 0 {
 			more = fmt.Sprintf(" and %d more", n)
 		}
 		why += "; measured so far, none at least as large: " + strings.Join(cells, ", ") + more
 	}
-	if p := d.View.Programs[registry.FamilyOf(d.q.Origin, d.scope.cell(d.q, d.Step))]; p.Usable() {
+	if p := in.View.Programs[registry.FamilyOf(in.q.Origin, in.scope.cell(in.q, proto.DefaultStep))]; p.Usable() {
 		var spans []string
 		for _, piece := range p.Domains {
 			spans = append(spans, fmt.Sprintf("lengths %d to %d, batches %d to %d", piece.SeqLen[0], piece.SeqLen[1], piece.Batch[0], piece.Batch[1]))
 		}
 		why += "; its memory model covers " + strings.Join(spans, " and ")
 	}
-	if len(d.Notes) > 0 {
-		why += " (" + strings.Join(d.Notes, "; ") + ")"
+	if len(notes) > 0 {
+		why += " (" + strings.Join(notes, "; ") + ")"
 	}
 	return refusef(code, "%s; %s", why, cure)
 }

@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,6 +51,8 @@ type Adviser struct {
 
 	// forAlternative is set while alternatives are answered, which need only the amounts.
 	forAlternative bool
+	// rough leaves out other scripts and other releases of torch. Such an answer is too low, and only guides a search.
+	rough bool
 }
 
 // Recommend answers with the best evidence that there is. Every error is a
@@ -62,15 +65,13 @@ func (a Adviser) Recommend(q Question) (Recommendation, error) {
 	return a.at(s, q)
 }
 
-// draft begins the answer for one length and batch of a scope.
-func (a Adviser) draft(s scope, q Question) *draft {
-	d := &draft{query: query{Adviser: a, scope: s, q: q}}
-	d.here = slices.Collect(s.cells.in(selection{Domain: proto.Domain{SeqLen: only(q.SeqLen), Batch: only(q.Batch)}}))
-	d.dropOtherTorches()
-	d.outside = s.outside(d.here)
-	d.QuotaKind, d.Origin, d.SeqLen, d.Batch, d.Subject = q.Kind, q.Origin, q.SeqLen, q.Batch, s.subject
-	d.Step, d.FailBands, d.Notes, d.Article = proto.DefaultStep, []proto.Band{}, []string{}, []Rule{}
-	return d
+// newQuery collects what a scope knows of the question's length and batch.
+func (a Adviser) newQuery(s scope, q Question) *query {
+	in := &query{Adviser: a, scope: s, q: q}
+	in.here = slices.Collect(s.cells.in(selection{Domain: proto.Domain{SeqLen: only(q.SeqLen), Batch: only(q.Batch)}}))
+	in.dropOtherTorches()
+	in.outside = s.outside(in.here)
+	return in
 }
 
 // at answers for one length and batch of a scope: it finds the best evidence, sizes it, and adds notes.
@@ -78,37 +79,47 @@ func (a Adviser) at(s scope, q Question) (Recommendation, error) {
 	if s.drivers != nil {
 		return driverAdviser{a}.answerForDrivers(s, q, a.at)
 	}
-	d := a.draft(s, q)
-	if err := findEvidence(d); err != nil {
+	in := a.newQuery(s, q)
+	f, err := findEvidence(in)
+	if err != nil {
 		return Recommendation{}, err
 	}
-	d.Survive, d.Timing = d.Survive.RoundUp(d.Step), d.findTiming()
-	return finishAnswer(d, sizeDraft(d))
+	f.Survive = f.Survive.RoundUp(f.Step)
+	f = coverVariants(in, f)
+	return buildAnswer(in, f, coverOtherTorches(in, f, sizeFinding(in, f)))
 }
 
-// findEvidence fills a draft from the best evidence that there is. The error is a *Refusal.
-func findEvidence(d *draft) error {
-	for _, rung := range []func() bool{d.fromProbes, d.fromPrediction, d.fromRecording, d.fromBuiltIn, d.fromProgram, d.fromOtherKind} {
-		if rung() {
-			return nil
-		}
+// findEvidence returns the best evidence that there is. The error is a *Refusal.
+func findEvidence(in *query) (finding, error) {
+	exact := findFirst(in, findProbed, findPrediction, replayRecorded, replayBuiltIn, replayProgram, translateOtherKind)
+	if exact.found() {
+		return exact, nil
 	}
-	d.UpperBound = true
-	neighbour := d.neighbour()
-	bound, err := findFittedBound(d)
+	neighbour := in.neighbour()
+	bound, err := findFittedBound(in, exact.notes)
+	var f finding
 	switch {
-	case err == nil && !bound.Extrapolated && (neighbour == nil || bound.Survive < neighbour.Settled.Boundary.Boundary):
-		d.fromFittedBound(bound)
+	case err == nil && (neighbour == nil || !bound.Extrapolated && bound.Survive < boundaryOf(neighbour)):
+		f = useFittedBound(in, bound)
 	case neighbour != nil:
-		d.fromNeighbour(neighbour)
-	case err == nil:
-		d.fromFittedBound(bound)
-	case d.scope.model != nil:
-		return refuseBuiltIn(d)
+		f = useNeighbour(in, neighbour)
+	case in.scope.model != nil:
+		return f, refuseBuiltIn(in)
 	default:
-		return err
+		return f, err
 	}
-	return nil
+	f.UpperBound, f.notes = true, slices.Concat(exact.notes, f.notes)
+	return f, nil
+}
+
+// findFirst returns what the first of these steps finds, with the notes of those before it.
+func findFirst(in *query, steps ...func(*query) finding) (f finding) {
+	for i := 0; i < len(steps) && !f.found(); i++ {
+		earlier := f.notes
+		f = steps[i](in)
+		f.notes = slices.Concat(earlier, f.notes)
+	}
+	return f
 }
 
 // query is a resolved question with all that is known about its length and batch. It does not change once it is made.
@@ -121,15 +132,36 @@ type query struct {
 	here []*registry.Record
 }
 
-// draft holds the evidence that was found for a query. sizeDraft and finishAnswer make an answer of it.
-type draft struct {
-	query
-	Recommendation
+// finding is a boundary with the evidence for it. A step that finds nothing returns
+// one without a Basis, whose notes may say why. Its methods return changed copies.
+type finding struct {
+	Amounts
+	Grounds
+	stream *Stream
+	notes  []string
 	// peak is the reserved peak without a quota, and where it is from.
 	peak      proto.Bytes
 	peakBasis string
 	// allowances are the margins that the evidence calls for.
 	allowances sizing.Evidence
+}
+
+// newFinding returns a boundary on the default grid.
+func newFinding(basis Basis, b proto.Boundary) finding {
+	f := finding{Grounds: Grounds{Basis: basis}}
+	f.Survive, f.BandsKnown, f.Step = b.Boundary, b.BandsKnown, proto.DefaultStep
+	f.FailBands = append([]proto.Band{}, b.FailBands...)
+	if b.NoRetry > 0 {
+		f.NoRetry = &b.NoRetry
+	}
+	return f
+}
+
+func (f finding) found() bool { return f.Basis != "" }
+
+func (f finding) withNote(format string, args ...any) finding {
+	f.notes = append(slices.Clip(f.notes), fmt.Sprintf(format, args...))
+	return f
 }
 
 // sameSettings is whether a record has exactly the question's environment.
@@ -169,47 +201,44 @@ func probed(r *registry.Record) bool {
 	return false
 }
 
-// fromProbes is the first rung.
-func (d *draft) fromProbes() bool {
-	r := d.finest(d.q.Kind, probed)
+// findProbed returns the boundary that real runs of this very cell found.
+func findProbed(in *query) finding {
+	r := in.finest(in.q.Kind, probed)
 	if r == nil {
-		return false
+		return finding{}
 	}
-	tested := verifiedOn(r, d.q.Torch)
-	if !isTorch(tested, d.q.Torch) {
-		d.fromOtherTorch(r, tested)
-		return true
+	tested := verifiedOn(r, in.q.Torch)
+	if !isTorch(tested, in.q.Torch) {
+		return predictForOtherTorch(in, r, tested)
 	}
-	d.setBoundary(r.Settled.Boundary)
-	d.citeRecord(r, BasisBoundary)
-	d.Torch = tested
+	f := citeRecord(in, r, BasisBoundary, r.Settled.Boundary)
+	f.Torch = tested
 	switch r.Settled.State {
 	case proto.CellBisected:
-		d.note("bisected: only a few quotas were tried, so some larger ones may still run out of memory (bands_known is false)")
-		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && d.q.Kind == proto.QuotaAllocator {
-			d.note("a cap of %s or more is safe: that is its reserved peak without a quota", *run.Meters.PeakReserved)
+		f = f.withNote("bisected: only a few quotas were tried, so some larger ones may still run out of memory (bands_known is false)")
+		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && in.q.Kind == proto.QuotaAllocator {
+			f = f.withNote("a cap of %s or more is safe: that is its reserved peak without a quota", *run.Meters.PeakReserved)
 		}
 	case proto.CellAdaptive:
-		d.note("adaptive: this workload falls back to using less memory when an allocation fails, so it may be slower near the quota")
+		f = f.withNote("adaptive: this workload falls back to using less memory when an allocation fails, so it may be slower near the quota")
 	}
-	return true
+	return f
 }
 
-// fromPrediction is what replay has said of this very cell.
-func (d *draft) fromPrediction() bool {
-	r := d.finest(d.q.Kind, func(r *registry.Record) bool { return predicted(r).Boundary.Boundary > 0 })
+// findPrediction returns the stored prediction of this very cell.
+func findPrediction(in *query) finding {
+	r := in.finest(in.q.Kind, func(r *registry.Record) bool { return predicted(r).Boundary.Boundary > 0 })
 	if r == nil {
-		return false
+		return finding{}
 	}
 	p := predicted(r)
-	d.setBoundary(p.Boundary)
-	d.citeRecord(r, BasisPrediction)
-	e := &d.Evidence[len(d.Evidence)-1]
+	f := citeRecord(in, r, BasisPrediction, p.Boundary)
+	e := &f.Evidence[0]
 	e.What, e.Trace, e.Program, e.Bytes = "prediction", p.Trace, p.Program, p.Boundary.Boundary
 	e.Detail = "predicted from a " + string(r.PredictedFrom()) + "; not verified by real runs yet"
-	d.allowForAddresses(p.Program != "", p.LayoutSensitive)
-	d.peak, d.peakBasis = p.PeakReserved, "predicted reserved peak"
-	return true
+	f.allowances = allowForAddresses(p.Program != "", p.LayoutSensitive)
+	f.peak, f.peakBasis = p.PeakReserved, "predicted reserved peak"
+	return f
 }
 
 // predicted is what replay has said of a record; a boundary of 0 for nothing. A
@@ -225,26 +254,12 @@ func predicted(r *registry.Record) proto.Prediction {
 	return proto.Prediction{}
 }
 
-// setBoundary takes over what is known of the quotas.
-func (d *draft) setBoundary(b proto.Boundary) {
-	d.Survive, d.BandsKnown = b.Boundary, b.BandsKnown
-	if b.FailBands != nil {
-		d.FailBands = b.FailBands
-	}
-	if b.NoRetry > 0 {
-		noRetry := b.NoRetry
-		d.NoRetry = &noRetry
-	}
-}
-
-// citeRecord names the record that an answer is of.
-func (d *draft) citeRecord(r *registry.Record, basis Basis) {
-	d.Basis, d.CellID, d.CellState = basis, r.Key.Cell, r.State()
-	if r.Cell.Step > 0 {
-		d.Step = r.Cell.Step
-	}
-	d.Torch = r.Group().Torch
-	d.Evidence = append(d.Evidence, d.evidenceOf(r))
+// citeRecord returns a boundary that rests on a record.
+func citeRecord(in *query, r *registry.Record, basis Basis, b proto.Boundary) finding {
+	f := newFinding(basis, b)
+	f.CellID, f.CellState, f.Torch = r.Key.Cell, r.State(), r.Group().Torch
+	f.Step, f.Evidence = cmp.Or(r.Cell.Step, f.Step), []Evidence{in.evidenceOf(r)}
+	return f
 }
 
 func (in *query) evidenceOf(r *registry.Record) Evidence {
@@ -281,8 +296,4 @@ func (in *query) age(at time.Time) float64 {
 		return 0
 	}
 	return max(0, in.Now.Sub(at).Seconds())
-}
-
-func (d *draft) note(format string, args ...any) {
-	d.Notes = append(d.Notes, fmt.Sprintf(format, args...))
 }

@@ -16,33 +16,32 @@ import (
 // Margin is what one rule adds to a boundary. `fleetctl help margins` lists the rules.
 type Margin = sizing.Margin
 
-// allowForAddresses adds the margin of a boundary that no real run has checked.
-func (d *draft) allowForAddresses(program, layout bool) {
+// allowForAddresses returns the margin of a boundary that no real run has checked.
+func allowForAddresses(program, layout bool) (e sizing.Evidence) {
 	if program {
-		d.allowances = d.allowances.Allow(sizing.Addresses, "the addresses that the driver will assign are unknown")
+		return e.Allow(sizing.Addresses, "the addresses that the driver will assign are unknown")
 	} else if layout {
-		d.allowances = d.allowances.Allow(sizing.Addresses, "")
+		return e.Allow(sizing.Addresses, "")
 	}
+	return e
 }
 
-// sizeDraft returns cap and reserve for the evidence of a draft, on the question's card.
-func sizeDraft(d *draft) sizing.Result {
-	if d.q.Margin == nil && d.Basis != BasisCoefficients {
-		coverVariants(d)
-		widest, of := d.newReplayer().widest()
-		why := fmt.Sprintf("the largest of %d recordings of this cell needs %s", of, widest)
-		d.allowances = d.allowances.Add(sizing.LargestRecording, widest-d.Survive, why)
+// sizeFinding returns cap and reserve on the question's card.
+func sizeFinding(in *query, f finding) sizing.Result {
+	e := f.allowances
+	if in.q.Margin == nil && f.Basis != BasisCoefficients {
+		widest, of := replayer{in, f.Step}.widest()
+		e = e.Add(sizing.LargestRecording, widest-f.Survive, fmt.Sprintf("the largest of %d recordings of this cell needs %s", of, widest))
 	}
-	e := d.allowances
-	e.Boundary, e.Step, e.WholeProcess, e.Asked = d.Survive, d.Step, d.q.limitsProcess(), d.q.Margin
-	e.MeasuredOn = cards.Card{Name: d.GPU, Usable: d.scope.cardTotal()}
-	if e.IncludesRisk = d.Basis == BasisCoefficients; !e.IncludesRisk {
-		e.FailBands = slices.Concat(d.FailBands, d.predictedBands())
+	e.Boundary, e.Step, e.WholeProcess, e.Asked = f.Survive, f.Step, in.q.limitsProcess(), in.q.Margin
+	e.MeasuredOn = cards.Card{Name: in.scope.subject.GPU, Usable: in.scope.cardTotal()}
+	if e.IncludesRisk = f.Basis == BasisCoefficients; !e.IncludesRisk {
+		e.FailBands = slices.Concat(f.FailBands, in.predictedBands())
 	}
-	if d.outside.recordings > 0 {
-		e.Outside = &d.outside.most
+	if in.outside.recordings > 0 {
+		e.Outside = &in.outside.most
 	}
-	return sizing.Size(e, d.findTarget().asked)
+	return sizing.Size(e, in.findTarget().asked)
 }
 
 // setSize copies the amounts that package sizing gave into an answer.
@@ -115,52 +114,60 @@ func (in *query) predictedBands() (bands []proto.Band) {
 	return bands
 }
 
-// finishAnswer returns the answer for a draft and its size, with what a reader must know of them.
-// The error is a *Refusal.
-func finishAnswer(d *draft, size sizing.Result) (Recommendation, error) {
-	d.setSize(size)
-	if d.Survive <= 0 || d.Quota <= 0 {
-		return Recommendation{}, refusef(NotCovered, "the stored data (%s) gives an impossible quota of %d bytes: record the cell again", d.Basis, int64(d.Quota))
+// buildAnswer returns the answer for a finding and its size. The error is a *Refusal.
+func buildAnswer(in *query, f finding, size sizing.Result) (Recommendation, error) {
+	if f.Survive <= 0 || size.Quota <= 0 {
+		return Recommendation{}, refusef(NotCovered, "the stored data (%s) gives an impossible quota of %d bytes: record the cell again", f.Basis, int64(size.Quota))
 	}
-	if d.outside.recordings > 0 {
-		d.Outside = d.outside.most
+	r := Recommendation{Amounts: f.Amounts, Grounds: f.Grounds, Stream: f.stream, Article: []Rule{}, Stamp: in.At}
+	r.Asked = Asked{in.scope.subject, in.q.SeqLen, in.q.Batch, in.q.Kind, in.q.Origin}
+	r.setSize(size)
+	card := in.findTarget()
+	r.Outside, r.CardTotal, r.CardName = in.outside.most, card.usable, card.name
+	r.Advice.Loading, r.Carried, r.BorrowedFor = loadingOf(r.Asked), in.Carried, in.scope.borrowed
+	if card.borrowed && !in.scope.otherCard {
+		r.BorrowedFor = strings.TrimSpace(card.name + " " + r.BorrowedFor)
 	}
-	if set, i := d.coefficients(); set != nil && d.Basis != BasisCoefficients && d.Stream == nil && !inside(set.Models[i].Domain, d.q) {
-		d.note("%s; the answer uses other data instead (%s)", d.outsideOf(set.Models[i].Domain), d.Basis)
+	var missing []string
+	if r.Stream == nil { // times and rules of thumb are for one input
+		r.Timing = in.findTiming()
+		r.Article, missing = compareRulesOfThumb(in, f, r)
 	}
-	if d.Card == 0 {
-		d.note("the reserve is not known: no recording shows how much memory the process uses outside PyTorch")
+	r.Notes = append([]string{}, slices.Concat(f.notes, listCaveats(in, r), missing)...)
+	return r, nil
+}
+
+// listCaveats returns what a reader must know of an answer, whatever its evidence is.
+func listCaveats(in *query, r Recommendation) (notes []string) {
+	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
+	if set, i := in.coefficients(); set != nil && r.Basis != BasisCoefficients && r.Stream == nil && !inside(set.Models[i].Domain, in.q) {
+		note("%s; the answer uses other data instead (%s)", in.outsideOf(set.Models[i].Domain), r.Basis)
 	}
-	if r, err := d.scope.reading(); err == nil {
-		d.Notes = append(d.Notes, r.Notes...)
+	if r.Card == 0 {
+		note("the reserve is not known: no recording shows how much memory the process uses outside PyTorch")
 	}
-	card := d.findTarget()
-	d.CardTotal, d.CardName, d.Advice.Loading = card.usable, card.name, loadingOf(d.Asked)
-	if d.OverCard() {
-		d.note("this is more than the card has (%s): the run does not fit on it", d.CardTotal)
+	if reading, err := in.scope.reading(); err == nil {
+		notes = append(notes, reading.Notes...)
 	}
-	if d.Driver != "" && strings.HasSuffix(d.Driver, "-synthetic") {
-		d.note("driver %s is synthetic: it does not exist, and stands for a rollout in simulations", d.Driver)
+	if r.OverCard() {
+		note("this is more than the card has (%s): the run does not fit on it", r.CardTotal)
 	}
-	if strings.HasSuffix(d.Driver, "virtual") {
-		d.note("simulated: run on a virtual GPU, which assumes the size of the CUDA context; not measured on a real card")
-	} else if d.Origin == proto.OriginSimulated {
-		d.note("simulated: replayed from recordings of real runs, not measured on a card of this fleet")
+	if strings.HasSuffix(r.Driver, "-synthetic") {
+		note("driver %s is synthetic: it does not exist, and stands for a rollout in simulations", r.Driver)
 	}
-	if d.Recommendation.Carried = d.Adviser.Carried; d.Adviser.Carried {
-		d.note("no fleet was asked: these are built-in measurements of one %s, driver %s, torch %s", d.GPU, d.Driver, d.scope.torch())
+	if strings.HasSuffix(r.Driver, "virtual") {
+		note("simulated: run on a virtual GPU, which assumes the size of the CUDA context; not measured on a real card")
+	} else if r.Origin == proto.OriginSimulated {
+		note("simulated: replayed from recordings of real runs, not measured on a card of this fleet")
 	}
-	if d.BorrowedFor = d.scope.borrowed; card.borrowed && !d.scope.otherCard {
-		d.BorrowedFor = strings.TrimSpace(card.name + " " + d.BorrowedFor)
+	if r.Carried {
+		note("no fleet was asked: these are built-in measurements of one %s, driver %s, torch %s", r.GPU, r.Driver, in.scope.torch())
 	}
-	if d.BorrowedFor != "" {
-		d.note("BORROWED: not measured on %s, where kernels and the CUDA context may differ; fleetctl measure checks it there", d.BorrowedFor)
+	if r.BorrowedFor != "" {
+		note("BORROWED: not measured on %s, where kernels and the CUDA context may differ; fleetctl measure checks it there", r.BorrowedFor)
 	}
-	if d.NoRetry == nil {
-		d.note("the no-retry quota is unknown: at this quota there may be allocator retries, which cost time")
+	if r.NoRetry == nil {
+		note("the no-retry quota is unknown: at this quota there may be allocator retries, which cost time")
 	}
-	if d.Stamp = d.At; d.Stream == nil { // the rules of thumb are for one input
-		d.Article = compareRulesOfThumb(d)
-	}
-	return d.Recommendation, nil
+	return notes
 }

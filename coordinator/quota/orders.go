@@ -126,29 +126,29 @@ type streamKey struct {
 	scripts            scripts
 }
 
-// newTrials prepares the replays of the draft's inputs, given the answer for the largest alone.
-func (d loopDraft) newTrials(inputs []allocator.SeriesInput, alone Recommendation) *trials {
+// newTrials prepares the replays of a loop's inputs, given the answer for the largest alone.
+func newTrials(in *query, f finding, inputs []allocator.SeriesInput, alone Recommendation) *trials {
 	var text []byte
-	for _, e := range d.Evidence {
+	for _, e := range f.Evidence {
 		text = append(text, e.Program...)
 	}
-	for _, in := range inputs {
-		text = fmt.Appendf(text, " %dx%d", in.Batch, in.SeqLen)
+	for _, input := range inputs {
+		text = fmt.Appendf(text, " %dx%d", input.Batch, input.SeqLen)
 	}
-	key := streamKey{inputs: sha256.Sum256(text), order: d.Stream.Order, style: d.Stream.LoopStyle, chunk: d.ChunkSize, keep: d.Stream.KeepResults}
+	key := streamKey{inputs: sha256.Sum256(text), order: f.stream.Order, style: f.stream.LoopStyle, chunk: in.q.ChunkSize, keep: f.stream.KeepResults}
 	switch key.draws = drawnOrders; {
 	case alone.OverCard(): // no order will fit
 		key.draws = 0
-	case d.ChunkSize > 0: // a replay takes longer with every chunk
-		key.draws = min(drawnOrders, max(drawnOrders/4, drawnOrders*quickChunks*d.ChunkSize/(alone.SeqLen*alone.Batch)))
+	case in.q.ChunkSize > 0: // a replay takes longer with every chunk
+		key.draws = min(drawnOrders, max(drawnOrders/4, drawnOrders*quickChunks*in.q.ChunkSize/(alone.SeqLen*alone.Batch)))
 	}
 	if !key.style.EmptyCache {
 		key.keep = max(1, key.keep)
 	}
-	if key.settings, _ = d.settings(); d.q.limitsProcess() {
-		key.kind, key.overhead = allocator.SweepDevice, d.outside.most
+	if key.settings, _ = in.settings(); in.q.limitsProcess() {
+		key.kind, key.overhead = allocator.SweepDevice, in.outside.most
 	}
-	t := &trials{streamKey: key, series: inputs[0].Family.Series(d.Batch, d.ChunkSize), all: inputs, stop: d.Stop, kept: &d.Index.streams}
+	t := &trials{streamKey: key, series: inputs[0].Family.Series(in.q.Batch, in.q.ChunkSize), all: inputs, stop: in.Stop, kept: &in.Index.streams}
 	t.orders = t.drawOrders()
 	return t
 }

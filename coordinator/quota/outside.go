@@ -67,57 +67,46 @@ func (o outside) translation(from, to proto.QuotaKind) *Translation {
 	return t
 }
 
-// citeOverhead puts the overhead among the evidence of a draft that needed it.
-func (d *draft) citeOverhead() {
-	o := d.outside
-	d.Evidence = append(d.Evidence, Evidence{What: "overhead", Bytes: o.most, Index: o.newest.Index, AgeSeconds: d.age(o.newest.AppliedTime),
-		Detail: "process peak minus reserved peak; the largest among the recordings"})
+// citeOverhead returns the memory outside the allocator as evidence.
+func citeOverhead(in *query) Evidence {
+	o := in.outside
+	return Evidence{What: "overhead", Bytes: o.most, Index: o.newest.Index, AgeSeconds: in.age(o.newest.AppliedTime),
+		Detail: "process peak minus reserved peak; the largest among the recordings"}
 }
 
-// fromOtherKind is the same cell's boundary under another kind of quota.
-func (d *draft) fromOtherKind() bool {
-	if d.outside.recordings == 0 {
-		return false
-	}
-	usable := func(r *registry.Record) bool { return r.Settled != nil && r.Settled.Boundary.Boundary > 0 }
+// translateOtherKind converts the same cell's boundary under another kind of quota.
+func translateOtherKind(in *query) finding {
+	usable := func(r *registry.Record) bool { return boundaryOf(r) > 0 }
 	var best *registry.Record
 	for _, kind := range proto.QuotaKinds() {
-		if r := d.finest(kind, usable); kind != d.q.Kind && r != nil && (best == nil || probed(r) && !probed(best)) {
+		if r := in.finest(kind, usable); kind != in.q.Kind && r != nil && (best == nil || probed(r) && !probed(best)) {
 			best = r
 		}
 	}
-	if best == nil {
-		return false
+	if best == nil || in.outside.recordings == 0 {
+		return finding{}
 	}
-	d.setBoundary(best.Settled.Boundary)
-	d.citeRecord(best, BasisTranslated)
-	d.Translation = d.outside.translation(best.Cell.QuotaKind, d.q.Kind)
-	d.citeOverhead()
-	by := d.outside.most
+	f := citeRecord(in, best, BasisTranslated, best.Settled.Boundary)
+	f.Translation, f.Evidence = in.outside.translation(best.Cell.QuotaKind, in.q.Kind), append(f.Evidence, citeOverhead(in))
+	by := in.outside.most
 	switch {
-	case best.Cell.QuotaKind != proto.QuotaAllocator && d.q.limitsProcess():
-		by = 0 // both count the whole process
-		d.Translation.Outside = 0
-	case !d.q.limitsProcess():
-		by = -d.outside.least
-		d.allowances = d.allowances.Allow(sizing.OutsidePyTorch, "")
+	case best.Cell.QuotaKind != proto.QuotaAllocator && in.q.limitsProcess():
+		by, f.Translation.Outside = 0, 0 // both count the whole process
+	case !in.q.limitsProcess():
+		by = -in.outside.least
+		f.allowances = f.allowances.Allow(sizing.OutsidePyTorch, "")
 	}
-	d.Survive += by
-	if d.NoRetry != nil {
-		moved := *d.NoRetry + by
-		d.NoRetry = &moved
+	f.Survive += by
+	if f.NoRetry != nil {
+		*f.NoRetry += by
 	}
-	for i, band := range d.FailBands {
-		if i == 0 {
-			d.FailBands = append([]proto.Band{}, d.FailBands...)
-		}
-		d.FailBands[i] = proto.Band{From: band.From + by, To: band.To + by}
+	for i, band := range f.FailBands {
+		f.FailBands[i] = proto.Band{From: band.From + by, To: band.To + by}
 	}
-	if d.expandable() {
-		d.allowances = d.allowances.Allow(sizing.ExpandablePages, "")
+	if in.expandable() {
+		f.allowances = f.allowances.Allow(sizing.ExpandablePages, "")
 	}
-	d.note("converted from the %s quota of the same cell, using the measured memory outside the allocator; not verified under a %s quota", best.Cell.QuotaKind, d.q.Kind)
-	return true
+	return f.withNote("converted from the %s quota of the same cell, using the measured memory outside the allocator; not verified under a %s quota", best.Cell.QuotaKind, in.q.Kind)
 }
 
 // MostDriverReserve bounds what a driver keeps of a card for itself: nvidia-smi's total

@@ -23,18 +23,18 @@ type Recorded struct {
 // ForRecorded is what to ask for such a run, by the rules that hold for the cells of
 // a fleet: the same margins, and the same two numbers in front.
 func ForRecorded(r Recorded) Recommendation {
-	d := &draft{}
-	d.Subject, d.QuotaKind, d.Origin, d.Torch, d.CardTotal = r.Subject, proto.QuotaAllocator, proto.OriginMeasured, r.Torch, r.CardTotal
-	d.Step, d.FailBands, d.Notes, d.Article, d.Evidence = proto.DefaultStep, []proto.Band{}, []string{}, []Rule{}, []Evidence{}
-	d.setBoundary(r.Boundary)
-	d.Survive, d.Basis = d.Survive.RoundUp(d.Step), BasisRecording
+	basis := BasisRecording
 	if r.Probed {
-		d.Basis, r.Boundary.LayoutSensitive = BasisBoundary, false
+		basis, r.Boundary.LayoutSensitive = BasisBoundary, false
 	}
+	f := newFinding(basis, r.Boundary)
+	f.Survive, f.Torch, f.CardTotal, f.Evidence = f.Survive.RoundUp(f.Step), r.Torch, r.CardTotal, []Evidence{}
 	e := sizing.FromReplay(r.Boundary)
 	if e.Outside = r.Outside; r.Outside != nil {
-		d.Outside = *r.Outside
+		f.Outside = *r.Outside
 	}
-	d.setSize(sizing.Size(e, cards.Card{}))
-	return d.Recommendation
+	out := Recommendation{Amounts: f.Amounts, Grounds: f.Grounds, Notes: []string{}, Article: []Rule{}}
+	out.Subject, out.QuotaKind, out.Origin = r.Subject, proto.QuotaAllocator, proto.OriginMeasured
+	out.setSize(sizing.Size(e, cards.Card{}))
+	return out
 }

@@ -16,12 +16,15 @@ type replayer struct {
 	step proto.Bytes
 }
 
-func (d *draft) newReplayer() replayer { return replayer{&d.query, d.Step} }
+func (in *query) newReplayer() replayer { return replayer{in, proto.DefaultStep} }
 
 // settings are the question's allocator settings; false where the model does not
-// know them, which is then noted once.
+// know them.
 func (in *query) settings() (allocator.Settings, bool) {
 	r, err := in.scope.reading()
+	if in.rough && r.Settings.Ties == allocator.AllTieRules {
+		r.Settings = r.Settings.WithTies(allocator.TiesByAddress)
+	}
 	return r.Settings, err == nil
 }
 
@@ -30,34 +33,31 @@ func (in *query) expandable() bool {
 	return ok && set.Expandable
 }
 
-// fromRecording replays a recording of this length and batch, made under any
+// replayRecorded replays a recording of this length and batch, made under any
 // quota kind and any allocator settings, under the asked ones.
-func (d *draft) fromRecording() bool {
-	if d.Library.Recording == nil {
-		return false
-	}
-	for _, r := range d.here {
-		run := r.Recording()
-		if run == nil || run.Trace == nil || run.Trace.Digest == "" {
-			continue
-		}
-		recorded, err := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
-		if err != nil || !d.canReplay() {
-			continue
-		}
-		said, err := d.newReplayer().replayRecording(run.Trace.Digest, recorded)
-		if err != nil {
-			d.note("the recording of %s could not be read: %v", r.Cell, err)
-			continue
-		}
-		if d.takeReplay(said, false) {
-			d.Basis, d.Torch = BasisRecording, run.Stack.Torch
-			d.Evidence = append([]Evidence{{What: "recording", Cell: r.Cell.String(), ID: r.Key.Cell, State: r.State(), Trace: run.Trace.Digest, Bytes: d.Survive,
-				Index: run.Index, AgeSeconds: d.age(run.AppliedTime), Detail: "replayed with these settings"}}, d.Evidence...)
-			return true
+func replayRecorded(in *query) finding {
+	var steps []func(*query) finding
+	for _, r := range in.here {
+		if run := r.Recording(); in.Library.Recording != nil && run != nil && run.Trace != nil && run.Trace.Digest != "" {
+			steps = append(steps, func(in *query) finding { return replayRun(in, r, run) })
 		}
 	}
-	return false
+	return findFirst(in, steps...)
+}
+
+func replayRun(in *query, r *registry.Record, run *registry.Run) finding {
+	recorded, err := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
+	if err != nil || !in.canReplay() {
+		return explainNoReplay(in)
+	}
+	p, err := in.newReplayer().replayRecording(run.Trace.Digest, recorded)
+	if err != nil {
+		return finding{}.withNote("the recording of %s could not be read: %v", r.Cell, err)
+	}
+	f := useReplay(in, p, Evidence{What: string(BasisRecording), Cell: r.Cell.String(), ID: r.Key.Cell, State: r.State(), Trace: run.Trace.Digest,
+		Index: run.Index, AgeSeconds: in.age(run.AppliedTime), Detail: "replayed with these settings"})
+	f.Torch = run.Stack.Torch
+	return f
 }
 
 // program returns the memory model for a batch size; nil if there is none.
@@ -81,45 +81,40 @@ func (in *query) family(p *registry.Program) (*allocator.Family, error) {
 	return in.Library.Family(p.Digest)
 }
 
-// fromProgram replays what a run of this length and batch would do.
-func (d *draft) fromProgram() bool {
-	cell := d.scope.cell(d.q, d.Step)
-	p := d.newReplayer().program(cell.Batch)
-	if p == nil {
-		return false
-	}
-	if p.Stale != "" {
-		d.note("the memory model is stale (%s) and was not used", p.Stale)
-		return false
-	}
-	if !p.Covers(cell) || !d.canReplay() {
-		return false
+// replayProgram replays what a fleet's memory model says that this run allocates.
+func replayProgram(in *query) finding {
+	cell := in.scope.cell(in.q, proto.DefaultStep)
+	p := in.newReplayer().program(cell.Batch)
+	switch {
+	case p != nil && p.Stale != "":
+		return finding{}.withNote("the memory model is stale (%s) and was not used", p.Stale)
+	case p == nil || !p.Covers(cell):
+		return finding{}
+	case !in.canReplay():
+		return explainNoReplay(in)
 	}
 	source := replay.Source{Digest: p.Digest, SeqLen: cell.SeqLen, Batch: cell.Batch, ChunkSize: cell.ChunkSize}
-	said, err := d.newReplayer().replay(source, replay.Question{}, func() (*allocator.Program, error) {
-		family, err := d.Library.Family(p.Digest)
+	said, err := in.newReplayer().replay(source, replay.Question{}, func() (*allocator.Program, error) {
+		family, err := in.Library.Family(p.Digest)
 		if err != nil {
 			return nil, err
 		}
-		settings, _ := d.settings()
+		settings, _ := in.settings()
 		return family.AtWorst(cell.SeqLen, cell.Batch, cell.ChunkSize, allocator.SweepOptions{Settings: settings})
 	})
-	if err != nil && !errors.Is(err, allocator.ErrOutOfDomain) {
-		d.note("the memory model could not be read: %v", err)
+	if errors.Is(err, allocator.ErrOutOfDomain) {
+		return finding{}
+	} else if err != nil {
+		return finding{}.withNote("the memory model could not be read: %v", err)
 	}
-	if err != nil || !d.takeReplay(said, true) {
-		return false
-	}
-	d.Basis = BasisProgram
-	d.Evidence = append([]Evidence{{What: "program", Program: p.Digest, Bytes: d.Survive, Index: p.Index, AgeSeconds: d.age(p.Set),
-		Detail: fmt.Sprintf("built from %s (%s), replayed with these settings", recordings(len(p.Inputs)), p.Tested)}}, d.Evidence...)
-	d.Torch = d.scope.torch()
+	f := useReplay(in, said, Evidence{What: string(BasisProgram), Program: p.Digest, Index: p.Index, AgeSeconds: in.age(p.Set),
+		Detail: fmt.Sprintf("built from %s (%s), replayed with these settings", recordings(len(p.Inputs)), p.Tested)})
 	for _, piece := range p.Domains {
 		if piece.Holds(cell) {
-			d.Domain = &proto.Domain{SeqLen: piece.SeqLen, Batch: piece.Batch}
+			f.Domain = &proto.Domain{SeqLen: piece.SeqLen, Batch: piece.Batch}
 		}
 	}
-	return true
+	return f
 }
 
 // recordings counts them, where the program says of which it was made.
@@ -130,16 +125,18 @@ func recordings(n int) string {
 	return fmt.Sprintf("%d recordings", n)
 }
 
-// canReplay is whether a replay can answer the question; the reason against is noted.
-func (d *draft) canReplay() bool {
-	if _, ok := d.settings(); !ok {
-		return false
+// canReplay reports whether a replay can answer the question.
+func (in *query) canReplay() bool {
+	_, known := in.settings()
+	return known && (!in.q.limitsProcess() || in.outside.recordings > 0)
+}
+
+// explainNoReplay returns an empty finding, with a note if the reason is a missing measurement.
+func explainNoReplay(in *query) finding {
+	if _, known := in.settings(); !known || in.canReplay() {
+		return finding{}
 	}
-	if d.q.limitsProcess() && d.outside.recordings == 0 {
-		d.note("no recording shows how much memory the process uses outside PyTorch, which a %s quota counts", d.q.Kind)
-		return false
-	}
-	return true
+	return finding{}.withNote("no recording shows how much memory the process uses outside PyTorch, which a %s quota counts", in.q.Kind)
 }
 
 // replay holds a program against every quota of the question's kind and settings,
@@ -168,27 +165,26 @@ func (in replayer) replayRecording(digest proto.Digest, recorded allocator.Setti
 	return in.replay(replay.Source{Digest: digest}, replay.Question{Recorded: recorded}, func() (*allocator.Program, error) { return in.Library.Recording(digest) })
 }
 
-// takeReplay reads the answer off a replay, of a program or a recording; false where
-// that says nothing.
-func (d *draft) takeReplay(p proto.Prediction, program bool) bool {
+// useReplay returns what the replay of a source found. The source's What is the basis.
+func useReplay(in *query, p proto.Prediction, source Evidence) finding {
 	if p.Refused != "" {
-		d.note("the replay failed: %s", p.Refused)
-		return false
+		return finding{}.withNote("the replay failed: %s", p.Refused)
 	}
-	switch certified := d.newReplayer().certifiedWhole(); certified {
+	f := newFinding(Basis(source.What), p.Boundary)
+	switch in.newReplayer().certifiedWhole() {
 	case 0:
-		d.allowForAddresses(program, p.LayoutSensitive)
+		f.allowances = allowForAddresses(f.Basis == BasisProgram, p.LayoutSensitive)
 	case p.Boundary.Boundary: // probes have held this edge
 	default:
-		return false // they know better, and are translated
+		return finding{} // they know better, and are translated
 	}
-	d.setBoundary(p.Boundary)
-	d.peak, d.peakBasis = p.PeakReserved, "replayed reserved peak"
-	if d.q.limitsProcess() {
-		d.Translation = d.outside.translation(proto.QuotaAllocator, d.q.Kind)
-		d.citeOverhead()
+	source.Bytes = f.Survive
+	f.Evidence, f.Torch = []Evidence{source}, in.scope.torch()
+	f.peak, f.peakBasis = p.PeakReserved, "replayed reserved peak"
+	if in.q.limitsProcess() {
+		f.Translation, f.Evidence = in.outside.translation(proto.QuotaAllocator, in.q.Kind), append(f.Evidence, citeOverhead(in))
 	}
-	return true
+	return f
 }
 
 // certifiedWhole is the boundary of the whole process that follows from the cell's

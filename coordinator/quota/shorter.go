@@ -54,23 +54,23 @@ func (f *finder) findCovered(longest int) *int {
 
 // coverSmallerInputs raises a loop's quota to what any of its inputs would get alone, given
 // the answer for the largest.
-func (d loopDraft) coverSmallerInputs(inputs []allocator.SeriesInput, largest Recommendation, size sizing.Result) sizing.Result {
-	excess := d.scope.boundExcess(largest)
-	if excess == nil || d.q.Margin != nil || largest.OverCard() {
+func coverSmallerInputs(in *query, inputs []allocator.SeriesInput, largest Recommendation, size sizing.Result) sizing.Result {
+	excess := in.scope.boundExcess(largest)
+	if excess == nil || in.q.Margin != nil || largest.OverCard() {
 		return size
 	}
-	ranked := slices.Compact(slices.SortedStableFunc(slices.Values(inputs), bySize(d.ChunkSize)))
-	ranked = slices.DeleteFunc(ranked, func(in allocator.SeriesInput) bool { return in.SeqLen == largest.SeqLen && in.Batch == largest.Batch })
+	ranked := slices.Compact(slices.SortedStableFunc(slices.Values(inputs), bySize(in.q.ChunkSize)))
+	ranked = slices.DeleteFunc(ranked, func(s allocator.SeriesInput) bool { return s.SeqLen == largest.SeqLen && s.Batch == largest.Batch })
 	slices.Reverse(ranked)
 	bound := func(i int) proto.Bytes {
-		return (largest.Quota + excess(ranked[i].SeqLen, ranked[i].Batch)).RoundUp(d.Step)
+		return (largest.Quota + excess(ranked[i].SeqLen, ranked[i].Batch)).RoundUp(proto.DefaultStep)
 	}
 	tooMany := len(ranked) > mostSweptAlone && bound(mostSweptAlone) > size.Quota
 	for i := 0; i < len(ranked) && bound(i) > size.Quota; i++ {
 		need, why := bound(i), ""
-		if q := d.q; !tooMany {
+		if q := in.q; !tooMany {
 			q.SeqLen, q.Batch = ranked[i].SeqLen, ranked[i].Batch
-			if alone, err := d.at(d.scope, q); err == nil {
+			if alone, err := in.at(in.scope, q); err == nil {
 				need, why = alone.Quota, fmt.Sprintf("to reach the cap recommended for length %d alone", q.SeqLen)
 			}
 		}

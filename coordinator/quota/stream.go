@@ -7,10 +7,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/proto"
 )
-
-// loopDraft is the draft of a job with many inputs.
-type loopDraft struct{ *draft }
 
 // ForStream is ForLoop for a plain loop in some order.
 func (a Adviser) ForStream(q Question, lengths Lengths, order Order) (Recommendation, error) {
@@ -35,56 +33,56 @@ func (a Adviser) ForLoop(q Question, lengths Lengths, loop Loop) (Recommendation
 	if s.drivers != nil {
 		return driverAdviser{a}.answerForDrivers(s, q, func(_ scope, q Question) (Recommendation, error) { return a.ForLoop(q, lengths, loop) })
 	}
-	d := loopDraft{a.draft(s, q)}
-	d.outside = s.outside(nil) // it loads the kernels of all its lengths
-	d.Stream = &Stream{Shortest: lengths[0], Longest: q.SeqLen, Lengths: len(lengths), Order: loop.Order,
-		LoopStyle: LoopStyle{loop.MaxTokens, loop.KeepResults, loop.EmptyCache, loop.Counts != nil}}
-	inputs := loop.listInputs(lengths, q.Batch)
-	if err := d.attachFamilies(inputs); err != nil {
-		return Recommendation{}, err
-	}
-	if !d.canReplay() {
-		return Recommendation{}, refusef(NotCovered, "a job with several inputs cannot be predicted with these environment variables and this kind of quota: record the whole job with fleetctl measure")
-	}
-	size, err := d.fromStream(inputs)
+	in := a.newQuery(s, q)
+	in.outside = s.outside(nil) // it loads the kernels of all its lengths
+	inputs, f, err := findLoopModels(in, loop.listInputs(lengths, q.Batch), Stream{Shortest: lengths[0], Longest: q.SeqLen, Lengths: len(lengths),
+		Order: loop.Order, LoopStyle: LoopStyle{loop.MaxTokens, loop.KeepResults, loop.EmptyCache, loop.Counts != nil}})
 	if err != nil {
 		return Recommendation{}, err
 	}
-	return finishAnswer(d.draft, size)
+	if !in.canReplay() {
+		return Recommendation{}, refusef(NotCovered, "a job with several inputs cannot be predicted with these environment variables and this kind of quota: record the whole job with fleetctl measure")
+	}
+	f, size, err := replayLoop(in, f, inputs)
+	if err != nil {
+		return Recommendation{}, err
+	}
+	return buildAnswer(in, f, size)
 }
 
-// attachFamilies gives each input its memory model, and puts the models among the evidence.
-// An input that its model does not cover is replaced by a larger one.
-func (d loopDraft) attachFamilies(inputs []allocator.SeriesInput) error {
+// findLoopModels returns the inputs with their memory models, and a finding that cites those but has
+// no boundary yet. An input that its model does not cover is replaced by a larger one.
+func findLoopModels(in *query, asked []allocator.SeriesInput, stream Stream) (inputs []allocator.SeriesInput, f finding, err error) {
+	f = newFinding(BasisStream, proto.Boundary{})
+	f.stream, f.Torch = &stream, in.scope.torch()
 	families := map[bool]*allocator.Family{} // batches have another than single inputs
-	for i, in := range inputs {
-		if families[in.Batch > 1] == nil {
-			p := d.newReplayer().program(in.Batch)
+	for _, input := range asked {
+		batched := input.Batch > 1
+		if families[batched] == nil {
+			p := in.newReplayer().program(input.Batch)
 			if !p.Usable() {
-				return refusef(NotCovered, "predicting a job with several inputs needs a memory model, and %s has none at batch %d: sweep four or more lengths, or record the whole job with fleetctl measure", d.Workload, in.Batch)
+				return nil, f, refusef(NotCovered, "predicting a job with several inputs needs a memory model, and %s has none at batch %d: sweep four or more lengths, or record the whole job with fleetctl measure", in.q.Workload, input.Batch)
 			}
-			family, err := d.family(p)
-			if err != nil {
-				return refusef(NotCovered, "the memory model could not be read: %v", err)
+			if families[batched], err = in.family(p); err != nil {
+				return nil, f, refusef(NotCovered, "the memory model could not be read: %v", err)
 			}
-			families[in.Batch > 1] = family
-			if len(d.Evidence) == 0 || d.Evidence[0].Program != p.Digest {
-				d.Evidence = append(d.Evidence, Evidence{What: "program", Program: p.Digest, Index: p.Index, AgeSeconds: d.age(p.Set), Detail: "a memory model built from " + recordings(len(p.Inputs))})
+			if len(f.Evidence) == 0 || f.Evidence[0].Program != p.Digest {
+				f.Evidence = append(f.Evidence, Evidence{What: "program", Program: p.Digest, Index: p.Index, AgeSeconds: in.age(p.Set), Detail: "a memory model built from " + recordings(len(p.Inputs))})
 			}
 		}
-		in.Family = families[in.Batch > 1]
-		covered, err := findStandIn(in, d.ChunkSize)
+		input.Family = families[batched]
+		covered, err := findStandIn(input, in.q.ChunkSize)
 		if err != nil {
-			return refusef(OutsideDomain, "an input is not covered (%s): leave such inputs out, try chunks, or sweep them", strings.TrimPrefix(err.Error(), allocator.ErrOutOfDomain.Error()+": "))
+			return nil, f, refusef(OutsideDomain, "an input is not covered (%s): leave such inputs out, try chunks, or sweep them", strings.TrimPrefix(err.Error(), allocator.ErrOutOfDomain.Error()+": "))
 		}
-		if inputs[i] = covered; covered != in {
-			d.Stream.StandIns++
+		if inputs = append(inputs, covered); covered != input {
+			stream.StandIns++
 		}
 	}
-	if d.Stream.StandIns > 0 {
-		d.note("the memory model does not cover %d of the inputs: each is replayed as the next larger one that it does cover", d.Stream.StandIns)
+	if stream.StandIns > 0 {
+		f = f.withNote("the memory model does not cover %d of the inputs: each is replayed as the next larger one that it does cover", stream.StandIns)
 	}
-	return nil
+	return inputs, f, nil
 }
 
 // findStandIn returns the input, or the next longer one that its family covers. A batch
@@ -112,47 +110,50 @@ func findStandIn(in allocator.SeriesInput, chunk int) (allocator.SeriesInput, er
 	return in, err
 }
 
-// fromStream reads the amounts off replays of the inputs in many orders.
-func (d loopDraft) fromStream(inputs []allocator.SeriesInput) (sizing.Result, error) {
-	if !d.Stream.Counted {
+// replayLoop replays the inputs in many orders. It returns the finding with its boundary, and
+// a size under which all orders pass.
+func replayLoop(in *query, f finding, inputs []allocator.SeriesInput) (finding, sizing.Result, error) {
+	stream := *f.stream
+	if !stream.Counted {
 		inputs = slices.Compact(inputs)
 	}
-	largest, q := slices.MaxFunc(inputs, bySize(d.ChunkSize)), d.q
+	largest, q := slices.MaxFunc(inputs, bySize(in.q.ChunkSize)), in.q
 	q.SeqLen, q.Batch = largest.SeqLen, largest.Batch
-	alone, err := d.at(d.scope, q)
+	alone, err := in.at(in.scope, q)
 	if err != nil {
-		return sizing.Result{}, err
+		return f, sizing.Result{}, err
 	}
-	t := d.newTrials(inputs, alone)
+	t := newTrials(in, f, inputs, alone)
 	least := t.hold(alone.Survive)
-	d.Survive = least.quota
-	size := sizeDraft(d.draft)
-	if d.q.Margin == nil {
-		more := sizing.InputOrders.ShareOf(d.Survive - alone.Survive - least.results).RoundUp(d.Step)
+	f.Survive = least.quota
+	f = coverVariants(in, f)
+	size := sizeFinding(in, f)
+	if q.Margin == nil {
+		more := sizing.InputOrders.ShareOf(f.Survive - alone.Survive - least.results).RoundUp(f.Step)
 		size = size.RaiseTo(sizing.InputOrders, size.Quota+more, "")
 	}
-	size = d.coverSmallerInputs(inputs, alone, size.RaiseTo(sizing.LargestInput, alone.Quota, ""))
-	d.addNearBatches(t)
+	size = coverSmallerInputs(in, inputs, alone, size.RaiseTo(sizing.LargestInput, alone.Quota, ""))
+	leftOut := t.addNearBatches(in)
 	held := t.hold(size.Quota)
 	if held.quota > size.Quota {
-		if d.q.Margin == nil { // not at the very edge of that order
-			held = t.hold((held.quota + sizing.Script.ShareOf(held.quota)).RoundUp(d.Step))
+		if q.Margin == nil { // not at the very edge of that order
+			held = t.hold((held.quota + sizing.Script.ShareOf(held.quota)).RoundUp(f.Step))
 		}
 		size = size.RaiseTo(sizing.FailingOrder, held.quota, fmt.Sprintf("one order runs out of memory at %s", size.Quota))
 	}
-	if !d.forAlternative && (!d.q.Advise || len(inputs) <= drawnOrders) { // this replays every length, which takes longer than all the rest
+	// The no-retry quota takes a replay of every input, which is slower than all the rest.
+	if !in.forAlternative && leftOut == nil && (!q.Advise || len(inputs) <= drawnOrders) {
 		if noRetry := t.hold(0).quota; noRetry > 0 {
-			d.NoRetry = new(max(noRetry, d.Survive))
+			f.NoRetry = new(max(noRetry, f.Survive))
 		}
 	}
 	if t.err != nil {
-		return size, refusef(NotCovered, "these inputs cannot be replayed (%v): record the whole job with fleetctl measure", t.err)
+		return f, size, refusef(NotCovered, "these inputs cannot be replayed (%v): record the whole job with fleetctl measure", t.err)
 	}
-	d.Stream.Alone, d.Stream.Orders, d.Stream.Inputs, d.Stream.Flushes = alone.Survive, len(t.orders), held.inputs, held.flushes
-	d.Basis, d.Torch, d.UpperBound = BasisStream, d.scope.torch(), d.UpperBound || alone.UpperBound
+	stream.Alone, stream.Orders, stream.Inputs, stream.Flushes = alone.Survive, len(t.orders), held.inputs, held.flushes
+	f.stream, f.UpperBound, f.notes = &stream, f.UpperBound || alone.UpperBound, slices.Concat(f.notes, leftOut)
 	if t.draws == 0 {
-		d.note("the largest input alone is too large for the card, so only one order was replayed: other orders may need more")
+		f = f.withNote("the largest input alone is too large for the card, so only one order was replayed: other orders may need more")
 	}
-	d.note("replayed from recordings of single inputs: this job was not run on a GPU")
-	return size, nil
+	return f.withNote("replayed from recordings of single inputs: this job was not run on a GPU"), size, nil
 }

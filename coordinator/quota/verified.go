@@ -2,9 +2,11 @@ package quota
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -39,16 +41,27 @@ func (in *query) dropOtherTorches() {
 	}
 }
 
-// fromOtherTorch answers for a version of torch on which a cell's boundary was not run: by
+// predictForOtherTorch answers for a version of torch on which a cell's boundary was not run: by
 // replay where it can, else by that boundary, as a prediction.
-func (d *draft) fromOtherTorch(r *registry.Record, tested string) {
-	d.note("NOT VERIFIED on torch %s: the test runs of this cell used torch %s", d.q.Torch, cmp.Or(tested, "of an unknown version"))
-	if d.fromRecording() || d.fromBuiltIn() || d.fromProgram() {
-		return
+func predictForOtherTorch(in *query, r *registry.Record, tested string) finding {
+	reuse := func(in *query) finding {
+		f := citeRecord(in, r, BasisPrediction, r.Settled.Boundary)
+		f.allowances = allowForAddresses(false, true)
+		return f
 	}
-	d.setBoundary(r.Settled.Boundary)
-	d.citeRecord(r, BasisPrediction)
-	d.allowForAddresses(false, true)
+	f := findFirst(in, replayRecorded, replayBuiltIn, replayProgram, reuse)
+	note := fmt.Sprintf("NOT VERIFIED on torch %s: the test runs of this cell used torch %s", in.q.Torch, cmp.Or(tested, "of an unknown version"))
+	f.notes = slices.Insert(f.notes, 0, note)
+	return f
+}
+
+// coverOtherTorches raises a built-in cell's quota to what any release of torch needs, unless
+// the question names one. The usual margins are larger than that, but an asked one may not be.
+func coverOtherTorches(in *query, f finding, size sizing.Result) sizing.Result {
+	if in.scope.model == nil || in.q.Torch != "" || in.q.Margin == nil || f.CellID == "" {
+		return size
+	}
+	return size.RaiseTo(sizing.Addresses /*OtherTorch*/, replayBuiltIn(in).Survive, "")
 }
 
 // newestProgram returns the memory model of a cell's family. After a torch upgrade that is
