@@ -70,7 +70,7 @@ func (g Generator) program(c cell) (*Program, error) {
 	}
 	p, err := o.writeProgram(o.Sizes)
 	if err == nil {
-		p.repeated = findStretches(p.ops)
+		p.repeated, p.divided = findStretches(p.ops), &division{}
 	}
 	return p, err
 }

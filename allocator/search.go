@@ -47,7 +47,7 @@ func (p *Program) Search(o SweepOptions, budget Budget) (SearchResult, error) {
 
 // search is Search under a single tie rule.
 func (p *Program) search(o SweepOptions, budget Budget) (SearchResult, error) {
-	o.Step, o.Down, o.MaxReplays = roundLarge, 0, maxReplays
+	o.Step, o.Down, o.MaxReplays, o.skipUncapped = roundLarge, 0, maxReplays, false
 	b, result, err := p.prepareSweep(&o, &meter{most: maxWork, stop: o.Stop})
 	if b == nil {
 		return SearchResult{SweepResult: result}, err

@@ -88,6 +88,9 @@ func (p *Program) prepareSweep(o *SweepOptions, m *meter) (*sweeps, SweepResult,
 	if o.Settings.ZeroFraction {
 		return nil, SweepResult{}, ErrUncapped
 	}
+	if run == nil && o.skipUncapped {
+		return &sweeps{p: p, o: o, lowest: p.lowest(o), meter: m}, SweepResult{}, nil
+	}
 	if run == nil || o.Settings != o.Recorded.WithTies(o.Recorded.Ties.first()) || o.Settings.Expandable {
 		old := run
 		run = p.start(o.Settings, ReplayOptions{DeviceTotal: o.DeviceTotal, meter: m})

@@ -27,6 +27,9 @@ type Alternative struct {
 	Python string `json:"python,omitempty"`
 	Flags  string `json:"flags"`
 	Needs
+	// Survive and Margins add up to the quota, as in a Recommendation. The pointer keeps the type comparable.
+	Survive proto.Bytes `json:"survive_bytes,omitempty"`
+	Margins *[]Margin   `json:"margins,omitempty"`
 	// Estimated marks amounts that are derived from the job's longest input alone or from
 	// built-in data, and a Value that fits but may be a little below the largest.
 	Estimated bool `json:"estimated,omitempty"`
@@ -36,6 +39,14 @@ type Alternative struct {
 	Value int `json:"value,omitempty"`
 	// TimeRatio is the estimated time with the change over that without; 0 is unknown.
 	TimeRatio float64 `json:"time_ratio,omitempty"`
+}
+
+func (alt Alternative) withAmountsOf(r Recommendation) Alternative {
+	alt.Needs, alt.Survive, alt.TooLarge = r.Needs, r.Survive, r.OverCard()
+	if r.Margins != nil {
+		alt.Margins = &r.Margins
+	}
+	return alt
 }
 
 // Describe says what the change leads to, like "9876 MiB with chunks of 128, about 2 % slower".
@@ -131,22 +142,23 @@ func (a remedyFinder) compareLoadings(j Job, r Recommendation) (out []Alternativ
 	}
 	for _, c := range a.listOtherLoadings(j, r.Asked) {
 		alt, changed := describeChanges([]change{c}), j.with(c)
-		if j.Lengths != nil && (r.Params["convert"] == "gpu" || changed.Params["convert"] == "gpu") {
+		if j.Lengths == nil || r.Params["convert"] == "gpu" || changed.Params["convert"] == "gpu" {
 			if other, err := a.recommendJob(changed); err == nil {
-				alt.Needs, alt.TooLarge = other.Needs, other.OverCard()
-				out = append(out, alt)
+				out = append(out, alt.withAmountsOf(other))
 				continue
 			}
 		}
-		more, exact, ok := a.diffLoading(j, r, c)
+		more, ok := a.diffLoading(j, r, c)
 		if !ok {
 			continue
 		}
 		if j.Lengths != nil && loadModeOf(r.Asked) == 0 && more.AllocatorCap < 0 {
 			more = Needs{} // what one length saves by chance, many do not
 		}
+		alt = alt.withAmountsOf(r)
 		alt.Needs = Needs{Card: r.Card + more.Card, AllocatorCap: r.AllocatorCap + more.AllocatorCap}
-		alt.Estimated, alt.TooLarge = j.Lengths != nil || !exact, r.CardTotal > 0 && alt.Card > r.CardTotal
+		alt.Survive += cmp.Or(more.AllocatorCap, more.Card)
+		alt.Estimated, alt.TooLarge = true, r.CardTotal > 0 && alt.Card > r.CardTotal
 		out = append(out, alt)
 	}
 	return out
@@ -154,26 +166,26 @@ func (a remedyFinder) compareLoadings(j Job, r Recommendation) (out []Alternativ
 
 // diffLoading returns how much more the job's longest input needs when it is loaded in
 // another way. If a fleet has not swept that way, the built-in models estimate it.
-func (a remedyFinder) diffLoading(j Job, r Recommendation, c change) (more Needs, exact, ok bool) {
+func (a remedyFinder) diffLoading(j Job, r Recommendation, c change) (more Needs, ok bool) {
 	own, errOwn := a.recommendLongest(j)
 	if other, err := a.recommendLongest(j.with(c)); errOwn == nil && err == nil {
-		return Needs{other.Card - own.Card, other.AllocatorCap - own.AllocatorCap}, true, true
+		return Needs{other.Card - own.Card, other.AllocatorCap - own.AllocatorCap}, true
 	}
 	j.SeqLen, j.Params = r.SeqLen, r.Params
 	var boundaries [2]proto.Bytes
 	for i, params := range []map[string]string{j.Params, j.with(c).Params} {
 		model, err := workloads.Open(j.Workload, params)
 		if err != nil || r.Card == 0 || r.AllocatorCap == 0 {
-			return Needs{}, false, false
+			return Needs{}, false
 		}
 		p, err := replayModel(a.newQuery(scope{subject: r.Subject}, j.Question), model, 0)
 		if boundaries[i] = p.Boundary.Boundary; err != nil || boundaries[i] == 0 {
-			return Needs{}, false, false
+			return Needs{}, false
 		}
 	}
 	diff := (boundaries[1] - boundaries[0]) / proto.MiB
 	diff = (diff + sizing.Script.ShareOf(diff)) * proto.MiB
-	return Needs{diff, diff}, false, true
+	return Needs{diff, diff}, true
 }
 
 // mostRemedies keeps an answer short, and quick: each remedy is a question of its own.
@@ -240,8 +252,8 @@ func (a remedyFinder) tensorsExceed(j Job, limit proto.Bytes) bool {
 }
 
 func newRemedy(j Job, changes []change, r Recommendation) Alternative {
-	alt := describeChanges(changes)
-	alt.Needs, alt.TooLarge, alt.Estimated = r.Needs, r.OverCard(), j.Lengths != nil && r.Stream == nil
+	alt := describeChanges(changes).withAmountsOf(r)
+	alt.Estimated = j.Lengths != nil && r.Stream == nil
 	alt.TimeRatio = estimateTimeRatio(j, j.with(changes...))
 	return alt
 }

@@ -69,7 +69,7 @@ func (in *query) listScriptFamilies() []*allocator.Family {
 	if m = m.WithPadding(); in.q.Params["recycles"] == "" {
 		m = m.WithDefaultRecycles()
 	}
-	if in.findTarget().borrowed {
+	if in.findTarget().mayHaveSmallWorkspace() {
 		return []*allocator.Family{m.Family(), m.WithSmallWorkspace().Family()}
 	}
 	return []*allocator.Family{m.Family()}

@@ -96,7 +96,7 @@ func (a remedyFinder) borrowLarger(q Question, asked Asked, limit proto.Bytes, f
 	if found.LimitedBy == "domain" { // the sweeps ended before the limit did
 		single = append([][]change{{askBuiltIn()}}, single...)
 	}
-	if remedies := chooseRemedy(append(single, combined...), found.leastGain(), other.tryChanges(j, limit)); remedies != nil {
+	if remedies := chooseRemedy(append(single, combined...), found.leastGain(), other.tryChanges(j, limit, Recommendation{})); remedies != nil {
 		return markBorrowed(remedies, listBuiltInFlags(q))
 	}
 	return nil

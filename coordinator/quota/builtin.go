@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"cmp"
 	"fmt"
 	"sort"
 
@@ -103,7 +104,7 @@ func findCeiling(in *query, m *workloads.Model) proto.Bytes {
 // replayModel sweeps the quotas from floor up.
 func replayModel(in *query, m *workloads.Model, floor proto.Bytes) (proto.Prediction, error) {
 	of := replay.Source{Digest: m.Digest(), SeqLen: in.q.SeqLen, Batch: in.q.Batch, ChunkSize: in.q.ChunkSize}
-	q := replay.Question{Shortcuts: replay.Shortcuts{EdgesOnly: true, Floor: floor, Ceiling: findCeiling(in, m)}}
+	q := replay.Question{Shortcuts: replay.Shortcuts{EdgesOnly: true, Floor: floor, Ceiling: cmp.Or(findCeiling(in, m), in.ceiling)}}
 	return in.newReplayer().replay(of, q, func() (*allocator.Program, error) { return m.Family().At(of.SeqLen, of.Batch, of.ChunkSize) })
 }
 
@@ -146,7 +147,7 @@ func coverVariants(in *query, f finding) finding {
 	if m != in.scope.model {
 		cover(m, sizing.RealProteins, "a call of infer() on real proteins")
 	}
-	if in.findTarget().borrowed {
+	if in.findTarget().mayHaveSmallWorkspace() {
 		cover(m.WithSmallWorkspace(), sizing.Workspaces, "a GPU with a smaller cuBLAS workspace")
 	}
 	room := proto.Bytes(mostBytes) // without a cap, the job may meet any larger limit
@@ -194,15 +195,32 @@ func (f *finder) peakAllocated(n int) proto.Bytes {
 	return f.scope.model.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize)
 }
 
+// passesUnder reports whether a run passes under the cap of a larger one, with every script that
+// such a cap must cover.
+func passesUnder(in *query, larger *Recommendation) bool {
+	set, known := in.settings()
+	if !known || larger == nil || larger.AllocatorCap == 0 || in.q.Workload != workloads.ESMFold {
+		return false
+	}
+	for _, family := range append(in.listScriptFamilies(), in.scope.model.Family()) {
+		p, err := family.At(in.q.SeqLen, in.q.Batch, in.q.ChunkSize)
+		if err != nil || p.Replay(set, allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(larger.AllocatorCap)}}).OOM {
+			return false
+		}
+	}
+	return true
+}
+
 // maxGuesses is how many values a search guesses before it goes on by halving.
 const maxGuesses = 8
 
 // guess returns the value between lo and hi to try after last. With a built-in model it is
 // the largest that would fit if quota and tensors kept the ratio that they had there.
 func (f *finder) guess(lo, hi, last int) int {
-	if f.scope.model == nil || f.known[last] == nil || len(f.known) > maxGuesses {
+	r := cmp.Or(f.known[last], f.roughly[last])
+	if f.scope.model == nil || r == nil || max(len(f.known), len(f.roughly)) > maxGuesses {
 		return lo + (hi-lo)/2
 	}
-	peak := float64(f.peakAllocated(last)) * float64(f.quota) / float64(f.known[last].Quota)
+	peak := float64(f.peakAllocated(last)) * float64(f.quota) / float64(r.Quota)
 	return lo + max(1, sort.Search(hi-lo-1, func(i int) bool { return float64(f.peakAllocated(lo+1+i)) > peak }))
 }

@@ -3,6 +3,7 @@ package quota
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
@@ -25,6 +26,13 @@ type target struct {
 	borrowed bool
 	// asked is the card as package sizing takes it; zero for the measured one.
 	asked cards.Card
+}
+
+// mayHaveSmallWorkspace reports whether PyTorch may give cuBLAS less than on the H200 of the
+// built-in data. All GPUs of its generation, Hopper, get the same.
+func (t target) mayHaveSmallWorkspace() bool {
+	model, _, _ := strings.Cut(t.name, " ")
+	return t.borrowed && !slices.Contains([]string{"H100", "H200", "H800", "H20", "GH200"}, model)
 }
 
 // findTarget returns the card that the question names, else the fleet's. An exact amount

@@ -51,8 +51,10 @@ type Adviser struct {
 
 	// forAlternative is set while alternatives are answered, which need only the amounts.
 	forAlternative bool
-	// rough leaves out other scripts and other releases of torch. Such an answer is too low, and only guides a search.
+	// rough leaves out the replays of other scripts. Such an answer may be too low, and only guides a search.
 	rough bool
+	// ceiling, if not 0, is the highest quota at which a built-in model is replayed.
+	ceiling proto.Bytes
 }
 
 // Recommend answers with the best evidence that there is. Every error is a

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"sort"
 
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -30,7 +32,7 @@ func (a remedyFinder) findLargest(q Question, limit proto.Bytes) (out Largest, e
 	if err != nil {
 		asked = Asked{Subject: q.Subject, Origin: j.Origin}
 	}
-	try := a.tryChanges(j, limit)
+	try := a.tryChanges(j, limit, out.At)
 	single, combined := a.listRemedies(j, asked)
 	if advice.Remedies = chooseRemedy(append(single, combined...), out.leastGain(), try); advice.Remedies == nil || out.LimitedBy == "domain" {
 		if borrowed := a.borrowLarger(q, asked, limit, out); borrowed != nil {
@@ -67,10 +69,15 @@ func (a remedyFinder) findLargest(q Question, limit proto.Bytes) (out Largest, e
 func (l Largest) leastGain() int { return l.Value*11/10 + 1 }
 
 // tryChanges returns a function for the largest value that fits a limit after some changes
-// to a job. That function may give up below the value least.
-func (a remedyFinder) tryChanges(j Job, limit proto.Bytes) func(least int, changes ...change) (Alternative, error) {
+// to a job. That function may give up below the value least. found, if set, is the answer
+// without changes: it shows how much of the limit no change can give to tensors.
+func (a remedyFinder) tryChanges(j Job, limit proto.Bytes, found Recommendation) func(least int, changes ...change) (Alternative, error) {
+	room := limit - sizing.Margins(found.Margins).Total(sizing.Script, sizing.OtherGPU)
+	if j.limitsProcess() {
+		room -= found.Outside
+	}
 	return func(least int, changes ...change) (Alternative, error) {
-		other, err := a.approachLargest(j.with(changes...).Question, limit, least)
+		other, err := a.approachLargest(j.with(changes...).Question, limit, room, least)
 		at := j
 		at.SeqLen, at.Batch = other.At.SeqLen, other.At.Batch
 		alt := newRemedy(at, changes, other.At)
@@ -132,7 +139,7 @@ func (a remedyFinder) searchLargest(q Question, limit proto.Bytes) (Largest, err
 // approachLargest returns a value that fits and is close to the largest, in three or four
 // questions where a search takes fifteen. It comes from above, by the peak of a built-in
 // model's tensors, and gives up below least. A fleet is searched as usual.
-func (a remedyFinder) approachLargest(q Question, limit proto.Bytes, least int) (Largest, error) {
+func (a remedyFinder) approachLargest(q Question, limit, mostTensors proto.Bytes, least int) (Largest, error) {
 	model, err := workloads.Open(q.Workload, q.Params)
 	if err != nil || !a.Carried {
 		return a.searchLargest(q, limit)
@@ -145,11 +152,20 @@ func (a remedyFinder) approachLargest(q Question, limit proto.Bytes, least int) 
 		*axis = n
 		return float64(model.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize))
 	}
+	if set, _ := allocator.SettingsFromEnv(q.Env); set.Expandable {
+		// Every page is a replay of its own, so leave out larger cards and start a little lower.
+		a.ceiling, mostTensors = limit, mostTensors/100*99
+	}
+	rough := a.Adviser
+	rough.rough = true
 	ask := func(n int) (Recommendation, error) {
 		*axis = n
+		if r, err := rough.Recommend(q); err == nil && r.Quota > limit {
+			return r, nil
+		}
 		return a.Recommend(q)
 	}
-	for n, room, tooLarge := maxBatch, float64(limit), 0; ; {
+	for n, room, tooLarge := maxBatch, float64(mostTensors), 0; ; {
 		if n = sort.Search(n*199/200, func(i int) bool { return peak(i+1) > room }); n < least {
 			return Largest{}, refusef(NothingFits, "nothing fits %s", limit)
 		}

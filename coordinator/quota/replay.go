@@ -22,9 +22,6 @@ func (in *query) newReplayer() replayer { return replayer{in, proto.DefaultStep}
 // know them.
 func (in *query) settings() (allocator.Settings, bool) {
 	r, err := in.scope.reading()
-	if in.rough && r.Settings.Ties == allocator.AllTieRules {
-		r.Settings = r.Settings.WithTies(allocator.TiesByAddress)
-	}
 	return r.Settings, err == nil
 }
 

@@ -41,6 +41,8 @@ const (
 	// mostGap is how far an answerable length is looked for: a program that
 	// knows full chunks alone answers every chunk-size-th.
 	mostGap = 256
+	// surelyFitsPercent is the share of the quota below which a search goes on upwards from a rough answer.
+	surelyFitsPercent = 85
 )
 
 // MaxSeqLen is the largest length that fits a quota at a batch: its
@@ -71,6 +73,8 @@ type finder struct {
 	q     Question
 	search
 	known map[int]*Recommendation // nil for refused
+	// roughly holds the rough answers of a search for a built-in batch size; see probe.
+	roughly map[int]*Recommendation
 	// spans are the ranges of the axis that a fit or a program covers, ascending and
 	// apart from each other. Between them single cells may answer.
 	spans [][2]int
@@ -89,6 +93,9 @@ func (a Adviser) largest(q Question, look search) (Largest, error) {
 		return Largest{}, err
 	}
 	f := &finder{Adviser: a, scope: s, q: q, search: look, known: map[int]*Recommendation{}}
+	if s.model != nil && axis == "batch" {
+		f.roughly = map[int]*Recommendation{}
+	}
 	f.spans = f.covered()
 	spans := f.stretches()
 	if len(spans) == 0 {
@@ -100,11 +107,12 @@ func (a Adviser) largest(q Question, look search) (Largest, error) {
 		if r == nil {
 			continue
 		}
-		smallest = r
-		if r.Quota > quota {
-			continue
+		if r.Quota <= quota {
+			lo = f.bisect(lo, spans[i][1])
 		}
-		return f.answer(f.bisect(lo, spans[i][1])), nil
+		if smallest = f.ask(lo); smallest != nil && smallest.Quota <= quota {
+			return f.answer(lo), nil
+		}
 	}
 	if n := f.probed(0); n > 0 {
 		return f.answer(n), nil
@@ -141,6 +149,25 @@ func (f *finder) ask(n int) *Recommendation {
 		f.known[n] = r
 	}
 	return r
+}
+
+// probe is ask, but takes a rough answer where that is too large already, or far too small to
+// matter. A full answer replays up to three scripts.
+func (f *finder) probe(n int) *Recommendation {
+	if _, asked := f.known[n]; asked || f.roughly == nil {
+		return f.ask(n)
+	}
+	if f.roughly[n] == nil {
+		a := f.Adviser
+		a.rough = true
+		if r, err := a.at(f.scope, f.question(n)); err == nil {
+			f.roughly[n] = &r
+		}
+	}
+	if r := f.roughly[n]; r != nil && (r.Quota > f.quota || r.Quota < f.quota/100*surelyFitsPercent) {
+		return r
+	}
+	return f.ask(n)
 }
 
 // gap is whether an answer is only a loose bound because its last chunk holds a single
@@ -191,7 +218,7 @@ func (f *finder) up(n, end int) (int, *Recommendation) {
 		if n = f.next(n); n > end {
 			break
 		}
-		if r := f.ask(n); r != nil {
+		if r := f.probe(n); r != nil {
 			return n, r
 		}
 		n++
@@ -217,6 +244,9 @@ func (f *finder) bisect(lo, end int) int {
 		below = 0 // the need follows the tensors to within the margin, and each sweep is costly
 	}
 	for n := lo - 1; n >= max(first, lo-below) && f.next(n) == n; n-- {
+		if f.roughly != nil && passesUnder(f.newQuery(f.scope, f.question(n)), f.ask(lo)) {
+			continue
+		}
 		if r := f.ask(n); r != nil && r.Quota > f.quota {
 			lo = n - 1
 		}

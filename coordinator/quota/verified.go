@@ -61,7 +61,7 @@ func coverOtherTorches(in *query, f finding, size sizing.Result) sizing.Result {
 	if in.scope.model == nil || in.q.Torch != "" || in.q.Margin == nil || f.CellID == "" {
 		return size
 	}
-	return size.RaiseTo(sizing.Addresses /*OtherTorch*/, replayBuiltIn(in).Survive, "")
+	return size.RaiseTo(sizing.OtherTorch, replayBuiltIn(in).Survive, "")
 }
 
 // newestProgram returns the memory model of a cell's family. After a torch upgrade that is

@@ -86,7 +86,7 @@ func drawJob(random *rand.Rand, n int) (j wholeJob) {
 	}
 	j.loop = []quota.Loop{{}, {EmptyCache: true}, {MaxTokens: 1024}, {Order: quota.ShortestFirst}, {KeepResults: 2 + random.IntN(8)}, {KeepResults: count - 1}}[n%6]
 	j.question.Params = pick(random, nil, map[string]string{"stem": "float32"}, map[string]string{"stem": "float16", "convert": "gpu"})
-	j.question.ChunkSize, j.question.GPU = pick(random, 0, 0, 128, 64), pick(random, "", "H100")
+	j.question.ChunkSize, j.question.GPU = pick(random, 0, 0, 128, 64), pick(random, "", "A100 80GB")
 	j.question.Env = pick(random, nil, nil, nil, map[string]string{allocator.EnvConf: "expandable_segments:True"})
 	return j
 }

@@ -11,6 +11,7 @@ const (
 	Addresses         Rule = "addresses"
 	OutsidePyTorch    Rule = "outside-pytorch"
 	OtherGPU          Rule = "other-gpu"
+	OtherTorch        Rule = "other-torch"
 	Asked             Rule = "asked"
 	FailBand          Rule = "fail-band"
 	LargestRecording  Rule = "largest-recording"
@@ -69,6 +70,8 @@ func Rules() []Definition {
 			"A share of the boundary and the CUDA context. Kernels and workspaces differ between cards. For ESMFold on an RTX 5090 it is cautious."},
 		{Asked, 0, found, "as asked", chosen,
 			"--margin takes the place of the usual margins. The answer lists those that it replaced."},
+		{OtherTorch, 0, found, "another release of torch needs more; name yours with --torch", measured,
+			"For built-in cells, which ran on one release: even with --margin 0, the cap covers replays of the others."},
 		{FailBand, 0, found, "the cap would lie in a fail band", measured,
 			"The cap is moved above a range of caps that are known to run out of memory."},
 		{LargestRecording, 0, found, "another recording of this job needs more", measured,

@@ -92,6 +92,12 @@ func (e Evidence) Cover(rule Rule, need proto.Bytes, why string) Evidence {
 // Need returns the boundary or, if it is larger, the most that Cover was given.
 func (e Evidence) Need() proto.Bytes { return e.Boundary.RoundUp(e.step()) + e.covered.Total() }
 
+// AtNeed returns the evidence with its need as the boundary. It gets the same cap, with fewer margins.
+func (e Evidence) AtNeed() Evidence {
+	e.Boundary, e.covered = e.Need(), nil
+	return e
+}
+
 // Allow adds a rule's own amount: a fixed one, or its share of the need.
 func (e Evidence) Allow(rule Rule, why string) Evidence {
 	return e.Add(rule, rule.Fixed()+rule.ShareOf(e.Need()).RoundUp(e.step()), why)

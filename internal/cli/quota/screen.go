@@ -165,6 +165,9 @@ func (s *screen) addAssumptions() {
 	if warning := s.q.WarnOfMemory(r); warning != "" {
 		s.Field("warning", warning)
 	}
+	if allocator.IsNewerTorch(s.q.Torch) && (r.Basis != quota.BasisBoundary || r.Carried) {
+		s.Field("warning", fmt.Sprintf("not verified on torch %s, which is newer than the releases that this build knows: check the cap with fleetctl measure --certify", s.q.Torch))
+	}
 }
 
 // describeSource says where the numbers were measured.

@@ -1,0 +1,65 @@
+package quota_test
+
+import (
+	"testing"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func askBuiltIn(t *testing.T, subject quota.Subject, length int, torch string) quota.Recommendation {
+	t.Helper()
+	r, err := builtIn(t).Recommend(quota.Question{Subject: subject, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator, Torch: torch})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// Each rule must cover the replay of its script by itself, without the help of other margins.
+func TestMarginsCoverOtherScripts(t *testing.T) {
+	model, _ := workloads.Open(workloads.ESMFold, nil)
+	model = model.WithDefaultRecycles()
+	for _, c := range []struct {
+		rule       sizing.Rule
+		script     *workloads.Model
+		length     int
+		gpu, torch string
+	}{
+		{sizing.RealProteins, model, 256, "", "2.15"},
+		{sizing.Workspaces, model.WithSmallWorkspace(), 554, "T4", "2.11"},
+	} {
+		r := askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold, GPU: c.gpu, ChunkSize: 64}, c.length, c.torch)
+		program, err := c.script.Family().At(c.length, 1, 64)
+		if err != nil {
+			t.Fatal(err)
+		}
+		swept, err := program.Sweep(allocator.SweepOptions{Settings: allocator.Settings{}.WithTies(allocator.TieRulesOf(c.torch)), OneLayout: true})
+		if covered := r.Survive + sizing.Margins(r.Margins).Total(c.rule); err != nil || proto.Bytes(swept.Boundary) > covered {
+			t.Errorf("%s covers %s, but its script needs %s (%v)", c.rule, covered, proto.Bytes(swept.Boundary), err)
+		}
+	}
+}
+
+func TestHopperGPUsGetNoMarginForASmallerWorkspace(t *testing.T) {
+	r := askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold, GPU: "H100", ChunkSize: 64}, 554, "2.11")
+	if margins := sizing.Margins(r.Margins); margins.Total(sizing.Workspaces) > 0 || r.BorrowedFor == "" {
+		t.Errorf("borrowed for %q, with margins %s", r.BorrowedFor, margins)
+	}
+}
+
+func TestUpperBoundsLeaveRoom(t *testing.T) {
+	folder, _ := workloads.Open(workloads.ESMFold2, nil)
+	r := askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold2}, 60, "2.11")
+	if got := sizing.Margins(r.Margins).Total(sizing.Residues); got != folder.ResidueMargin(60, 1) {
+		t.Errorf("any protein gets %s more than tryptophans", got)
+	}
+	model, _ := workloads.Open(workloads.ESMFold, nil)
+	r = askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold}, 5000, "2.11")
+	if tensors := model.PeakAllocated(5000, 1, 0); r.Survive < tensors/4*5 {
+		t.Errorf("a run that is too large to replay gets %s for %s of tensors", r.Survive, tensors)
+	}
+}
