@@ -18,22 +18,35 @@ type sizedAnswer struct {
 	Survive  proto.Bytes    `json:"survive_bytes"`
 	Cap      proto.Bytes    `json:"allocator_cap_bytes"`
 	Margins  sizing.Margins `json:"margins"`
-	Groups   []sizedAnswer  `json:"groups"`
 }
 
-// readSized reads an answer, and checks that its boundary and margins add up to its cap.
-func readSized(t *testing.T, document string) (a sizedAnswer) {
+// readSized returns the object at a path of a document, like "groups.0". It checks for every
+// object with a cap, however deep, that its boundary and margins add up to that cap.
+func readSized(t *testing.T, document, path string) (found sizedAnswer) {
 	t.Helper()
-	if err := json.Unmarshal([]byte(document), &a); err != nil {
-		t.Fatalf("%v: %s", err, document)
+	var visit func(text json.RawMessage, at string)
+	visit = func(text json.RawMessage, at string) {
+		var items []json.RawMessage
+		var fields map[string]json.RawMessage
+		var a sizedAnswer
+		_, _, _ = json.Unmarshal(text, &items), json.Unmarshal(text, &fields), json.Unmarshal(text, &a) // it is at most one of these
+		for i, item := range items {
+			visit(item, fmt.Sprint(at, ".", i))
+		}
+		for name, field := range fields {
+			visit(field, at+"."+name)
+		}
+		if a.Boundary += a.Survive; a.Cap > 0 && (a.Boundary+a.Margins.Total()).RoundUp(proto.DefaultStep) != a.Cap {
+			t.Errorf("%s: boundary %s and margins (%s) do not add up to the cap %s", at, a.Boundary, a.Margins, a.Cap)
+		}
+		if strings.TrimPrefix(at, ".") == path {
+			found = a
+		}
 	}
-	if len(a.Groups) > 0 {
-		a = a.Groups[0]
+	if visit([]byte(document), ""); found.Cap == 0 {
+		t.Fatalf("no cap at %q: %s", path, document)
 	}
-	if a.Boundary += a.Survive; a.Cap == 0 || (a.Boundary+a.Margins.Total()).RoundUp(proto.DefaultStep) != a.Cap {
-		t.Errorf("boundary %s and margins (%s) do not add up to the cap %s", a.Boundary, a.Margins, a.Cap)
-	}
-	return a
+	return found
 }
 
 func askText(t *testing.T, args string) string {
@@ -47,8 +60,10 @@ func askText(t *testing.T, args string) string {
 	return out
 }
 
+// TestCommandsGiveTheSameMargins asks all six commands about ESMFold at length 384 on a T4. For
+// measure, a script on the stand-in torch has that job's boundary, but no CUDA context.
 func TestCommandsGiveTheSameMargins(t *testing.T) {
-	const traces = "../../agent/sim/traces/"
+	const traces, boundary = "../../agent/sim/traces/", 11014 * proto.MiB
 	model, build := filepath.Join(t.TempDir(), "esmfold.program"), "program build"
 	for _, length := range []string{"128", "192", "256", "320", "384"} {
 		build += " " + traces + "L" + length + "_B1.parquet"
@@ -56,11 +71,32 @@ func TestCommandsGiveTheSameMargins(t *testing.T) {
 	if _, errs, code := fleetctl(t, strings.Fields(build+" -o "+model)...); code != 0 {
 		t.Fatal(errs)
 	}
-	want := readSized(t, askText(t, "quota recommend --json --seq-len 384 --gpu T4"))
-	for _, args := range []string{"trace boundary " + traces + "L384_B1.parquet", "program predict --seq-len 384 " + model} {
-		got := readSized(t, askText(t, args+" --json --gpu T4"))
-		if got.Boundary != want.Boundary || got.Margins.Total(sizing.Script, sizing.OtherGPU) != want.Margins.Total(sizing.Script, sizing.OtherGPU) {
-			t.Errorf("%s: %+v, but quota recommend says %+v", args, got, want)
+	answers := map[string]sizedAnswer{
+		"quota recommend": readSized(t, askText(t, "quota recommend --json --gpu T4 --seq-len 384"), ""),
+		"trace boundary":  readSized(t, askText(t, "trace boundary --json --gpu T4 "+traces+"L384_B1.parquet"), ""),
+		"program predict": readSized(t, askText(t, "program predict --json --gpu T4 --seq-len 384 "+model), ""),
+		"plan":            readSized(t, askText(t, "plan --json --gpu T4 "+writeProtein(t, 384)), "groups.0"),
+	}
+	const job = "a = torch.hold(1000 * n)\nb = torch.hold(2714)\n" // beside 300 MiB of weights
+	t.Run("vary", func(t *testing.T) {
+		_, out, _ := varyScript(t, job, "--json --gpu T4 --vary batch=2,4,6 --predict 8")
+		answers["measure --vary"] = readSized(t, out, "predicted.0")
+	})
+	t.Run("measure", func(t *testing.T) {
+		_, out, _ := measureScript(t, "import torch\nw = torch.hold(300)\nn = 8\n"+job, "--json", "--gpu", "T4")
+		answers["measure"] = readSized(t, out, "needs.0")
+	})
+	for command, a := range answers {
+		context := 689 * proto.MiB
+		if strings.HasPrefix(command, "measure") {
+			context = 0
+		}
+		if a.Boundary != boundary && command != "plan" { // which chooses its own settings
+			t.Errorf("%s: boundary %s", command, a.Boundary)
+		}
+		script, otherGPU := (a.Boundary / 100).RoundUp(proto.DefaultStep), ((a.Boundary + context) / 1000 * 28).RoundUp(proto.DefaultStep)
+		if a.Margins.Total(sizing.Script) != script || a.Margins.Total(sizing.OtherGPU) != otherGPU {
+			t.Errorf("%s: margins (%s), want %s for the script and %s for the GPU", command, a.Margins, script, otherGPU)
 		}
 	}
 	for _, args := range []string{"quota recommend --seq-len 505", "program predict --seq-len 505 " + model} {
@@ -71,30 +107,60 @@ func TestCommandsGiveTheSameMargins(t *testing.T) {
 	}
 }
 
-func TestMeasureAndVaryGiveTheSameMargins(t *testing.T) {
-	var varied sizedAnswer
+func writeProtein(t *testing.T, length int) string {
+	fasta := filepath.Join(t.TempDir(), "one.fasta")
+	if err := os.WriteFile(fasta, []byte(">one\n"+strings.Repeat("MKV", length/3)+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return fasta
+}
+
+// A few batches of varying size get a cap, but no output may present it as safe.
+func TestFewVaryingBatchesAreNotSafe(t *testing.T) {
+	const job = `for length in (31, 12, 45, 20, 38, 9, 27, 52, 16, 41):
+    held = [torch.hold(length * n * width) for width in (1, 3, 2, 1, 4, 2)]
+    del held
+`
 	t.Run("vary", func(t *testing.T) {
-		_, out, _ := varyScript(t, linearJob, "--json --gpu T4 --vary batch=2,4,6")
-		varied = readSized(t, out)
+		_, _, screen := varyScript(t, job, "--vary batch=2,4,6")
+		if !strings.Contains(screen, "warning not safe for longer inputs") || !strings.Contains(screen, "# only if") {
+			t.Error(screen)
+		}
 	})
-	// The largest batch is 26. A prediction also allows for the driver's addresses.
-	_, _, screen := measureScript(t, "import torch\nw = torch.hold(300)\nn = 26\n"+linearJob, "--gpu", "T4")
-	limit := varied.Cap - varied.Margins.Total(sizing.Addresses)
-	if want := fmt.Sprintf("--cap %dMiB", limit/proto.MiB); varied.Margins.Total(sizing.OtherGPU) == 0 || !strings.Contains(screen, want) {
-		t.Errorf("measure --vary says %+v, and measure %s", varied, screen)
+	const script = "import torch\nw = torch.hold(300)\nn = 2\n" + job
+	t.Run("format", func(t *testing.T) {
+		if _, out, screen := measureScript(t, script, "--format", "env"); !strings.Contains(out, "\n# NOT SAFE") {
+			t.Error(out, screen)
+		}
+	})
+	_, out, _ := measureScript(t, script, "--json")
+	whole, quota := readSized(t, out, "needs.0"), readSized(t, out, "needs.0.quota")
+	if orders := whole.Margins.Total(sizing.StepOrders); orders == 0 || quota.Survive != whole.Boundary+orders {
+		t.Errorf("survive_bytes must cover other orders: %+v, %+v", whole, quota)
+	}
+}
+
+func TestAnswersForOtherTorches(t *testing.T) {
+	const question = "quota recommend --seq-len 256 --batch 2 "
+	var most proto.Bytes
+	for _, torch := range []string{"2.11", "2.12", "2.15"} {
+		most = max(most, readSized(t, askText(t, question+"--json --margin 0 --torch "+torch), "").Cap)
+	}
+	if a := readSized(t, askText(t, question+"--json --margin 0"), ""); a.Cap != most || a.Margins.Total(sizing.OtherTorch) == 0 {
+		t.Errorf("without --torch: %+v; one release needs %s", a, most)
+	}
+	if screen := askText(t, question+"--torch 2.99"); !strings.Contains(screen, "not verified on torch 2.99") {
+		t.Error(screen)
 	}
 }
 
 func TestMarginsOfBuiltInAnswers(t *testing.T) {
-	fasta := filepath.Join(t.TempDir(), "one.fasta")
-	if err := os.WriteFile(fasta, []byte(">one\n"+strings.Repeat("MKV", 30)+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	plan := readSized(t, askText(t, "plan --json --gpu H200 "+fasta))
+	readSized(t, askText(t, "quota recommend --json --seq-len 600 --gpu T4"), "advice.remedies.0")
+	plan := readSized(t, askText(t, "plan --json --gpu H200 "+writeProtein(t, 90)), "groups.0")
 	if plan.Cap-plan.Boundary-plan.Margins.Total(sizing.PlanRetries) != 240*proto.MiB {
 		t.Errorf("plan: %+v", plan)
 	}
-	doubtful := readSized(t, askText(t, "quota recommend --json --seq-len 8 --chunk-size 1"))
+	doubtful := readSized(t, askText(t, "quota recommend --json --seq-len 8 --chunk-size 1"), "")
 	if doubtful.Margins.Total(sizing.DoubtfulModel) != (doubtful.Boundary / 25).RoundUp(proto.DefaultStep) {
 		t.Errorf("chunks of one row: %+v", doubtful)
 	}

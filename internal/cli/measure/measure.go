@@ -163,6 +163,7 @@ func (a *app) report(ctx context.Context, f measureFlags, s screen) error {
 		s.writeField("settings", "not compared: "+err.Error())
 	}
 	if a.JSON {
+		s.SizeFor(s.card)
 		return cli.WriteJSON(a.Out, s.Measurement)
 	}
 	s.writeField("settings", s.describeSettings())

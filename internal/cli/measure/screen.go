@@ -201,6 +201,9 @@ func (s screen) writeSpec(w io.Writer, format string) error {
 		return err
 	}
 	text, err := spec.Brief().Text()
+	if s.first.Result.MayMeetLargerStep() { // last, so that it hides nothing from a shell that joins the lines
+		text += "# NOT SAFE for larger batches than were recorded: " + recording.RecordLargestStep + "\n"
+	}
 	if err == nil {
 		_, err = io.WriteString(w, text)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
+	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/internal/job/vary"
 )
 
@@ -33,6 +34,9 @@ func (s varyScreen) write(w io.Writer, recordedOn string) error {
 		t.Field("guessed", strings.Join(s.Guessed[:min(len(s.Guessed), maxGuessesShown)], "; "))
 	} else if s.Largest > 0 {
 		t.Field("reserve", fmt.Sprintf("%s for the whole job, with a cap of %s for PyTorch's allocator", cli.MiB(s.Card), cli.MiB(s.AllocatorCap)))
+	}
+	if s.Largest > 0 && s.LargerStepChance > 0 {
+		t.Field("warning", "not safe for longer inputs than were recorded: "+recording.RecordLargestStep)
 	}
 	if c := s.Certified; c != nil {
 		t.Field("certified", s.describeCertificate(c))
@@ -130,7 +134,11 @@ func (s varyScreen) suggestNext() string {
 	if len(s.Guessed) > 0 {
 		return "fleetctl measure -- " + quoteCommand(s.variable.Fill(s.job.Command, s.Largest)...) + "  # on the real card"
 	}
-	return jobspec.FormatRun(s.AllocatorCap, findInheritedSettings(nil), s.variable.Fill(s.job.Command, s.Largest)...)
+	command := jobspec.FormatRun(s.AllocatorCap, findInheritedSettings(nil), s.variable.Fill(s.job.Command, s.Largest)...)
+	if s.LargerStepChance > 0 {
+		command += "  # only if the recorded runs had your longest input"
+	}
+	return command
 }
 
 func (s varyScreen) writeCards(w io.Writer) error {

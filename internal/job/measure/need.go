@@ -31,9 +31,16 @@ type Process struct {
 	UUID    string `json:"uuid"`
 }
 
+// Breakdown is a cap and its reserve, with the boundary and the margins that make up the cap.
+type Breakdown struct {
+	quota.Needs
+	Boundary proto.Bytes    `json:"boundary_bytes,omitempty"`
+	Margins  sizing.Margins `json:"margins,omitempty"`
+}
+
 // Need is what one process needs of one GPU.
 type Need struct {
-	quota.Needs
+	Breakdown
 	Process
 	// Trace is the file with the recording, Answer what `trace boundary` says of it.
 	Trace  string `json:"trace"`
@@ -140,21 +147,23 @@ func (n *Need) Evidence() sizing.Evidence {
 	return e.Cover(sizing.FailedRun, toCover, "")
 }
 
-// recommendOn returns the answer for this process alone on a card.
-func (n *Need) recommendOn(card cards.Card) (quota.Recommendation, sizing.Result) {
-	r, e := quota.ForRecorded(n.recorded), n.Evidence()
+// recommendOn returns the answer for this process alone on a card. Its Survive is what later
+// runs need without a margin, so it includes other orders of the job's steps.
+func (n *Need) recommendOn(card cards.Card) quota.Recommendation {
+	r, e := quota.ForRecorded(n.recorded), n.Evidence().AtNeed()
 	size := sizing.Size(e, card)
 	r.Needs, r.Quota, r.Survive = quota.Needs{Card: size.Reserve, AllocatorCap: size.Cap}, size.Quota, e.Boundary
 	r.Margins, r.Margin, r.MarginWhy = size.Margins, size.Margins.Total(), size.Margins.String()
-	return r, size
+	r.Origin = n.Run.Meta.Origin
+	return r
 }
 
 // recommend sets cap and reserve from the boundary to cover, or clears them if that is 0.
 func (n *Need) recommend() {
-	n.Quota, n.Needs, n.Result.Result = nil, quota.Needs{}, sizing.Result{}
+	n.Quota, n.Breakdown, n.Result.Result = nil, Breakdown{}, sizing.Result{}
 	if n.recorded.Boundary.Boundary > 0 {
-		r, size := n.recommendOn(cards.Card{})
-		n.Quota, n.Needs, n.Result.Result = &r, r.Needs, size
+		n.Quota, n.Result.Result = new(n.recommendOn(cards.Card{})), sizing.Size(n.Evidence(), cards.Card{})
+		n.Breakdown = Breakdown{n.Quota.Needs, n.Evidence().Boundary, n.Result.Margins}
 	}
 	n.Answer = new(n.Result).Document()
 }

@@ -54,7 +54,7 @@ func (m *Measurement) reserveOn(card cards.Card) (reserve proto.Bytes, known boo
 // Recommend returns cap and reserve of the whole job on a card; the zero Card is the one
 // that it ran on. Any other gets a margin. It requires HasCap.
 func (m *Measurement) Recommend(card cards.Card) quota.Recommendation {
-	r, _ := m.Needs[0].recommendOn(card)
+	r := m.Needs[0].recommendOn(card)
 	reserve, known := m.reserveOn(card)
 	if sizing.IsOtherGPU(m.Needs[0].Evidence().MeasuredOn, card) {
 		r.BorrowedFor, r.CardTotal = card.String(), card.Usable
@@ -65,6 +65,17 @@ func (m *Measurement) Recommend(card cards.Card) quota.Recommendation {
 		r.Card = reserve
 	}
 	return r
+}
+
+// SizeFor changes each process's cap and reserve to those for a card, as Recommend does for the whole job.
+// Call it last: the other methods expect the amounts for the GPU that the job ran on.
+func (m *Measurement) SizeFor(card cards.Card) {
+	for i := range m.Needs {
+		if n := &m.Needs[i]; n.Quota != nil {
+			n.Quota = new(n.recommendOn(card))
+			n.Needs, n.Margins = n.Quota.Needs, sizing.Size(n.Evidence(), card).Margins
+		}
+	}
 }
 
 // Budget compares a job's reserve with what it may take of a GPU.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/job/measure"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -40,8 +40,8 @@ type Fit struct {
 // Predicted is what a value needs that was not recorded.
 type Predicted struct {
 	Value int `json:"value"`
-	Breakdown
-	WithSetting quota.Needs `json:"with_setting"`
+	measure.Breakdown
+	WithSetting measure.Breakdown `json:"with_setting"`
 	// Fits names the cards that hold it, in words.
 	Fits string `json:"-"`
 	// BelowRecordings marks a length that is shorter than all recorded ones.
@@ -54,6 +54,9 @@ type Reach struct {
 	Possible int `json:"largest_possible"`
 	// CoversFrom is the shortest length that the cap of the largest length is expected to cover.
 	CoversFrom int `json:"covers_from,omitempty"`
+	// LargerStepChance is set if the recorded steps vary and do not show the largest. It is the
+	// probability that a long run has a larger one, which no cap of the answer covers.
+	LargerStepChance float64 `json:"larger_step_probability,omitempty"`
 }
 
 // Answer is the document of `measure --vary --json`.
@@ -61,7 +64,7 @@ type Answer struct {
 	Variable string `json:"variable"`
 	Fit
 	// Breakdown is that of Largest, or of the value 1 if none fits.
-	Breakdown
+	measure.Breakdown
 	Reach
 	// Setting is the best value of PYTORCH_CUDA_ALLOC_CONF; nil if none allows a larger value.
 	Setting   *string               `json:"best_setting,omitempty"`
@@ -79,6 +82,11 @@ type Answer struct {
 func (s *Study) Answer(ctx context.Context, q Question) (*Answer, error) {
 	s.reportProgress("predicting larger runs")
 	a := &Answer{Variable: s.Name, Fit: s.chooseTarget(q), Runs: s.runs, LeftOut: s.Model().LeftOut, Notes: slices.Clone(s.notes)}
+	for _, n := range s.passed[len(s.passed)-1].Needs {
+		if n.Result.MayMeetLargerStep() {
+			a.LargerStepChance = max(a.LargerStepChance, n.Result.Spread.LargerStepChance)
+		}
+	}
 	recorded := s.newPredictor(ctx)
 	if err := recorded.checkFailedRun(); err != nil {
 		return nil, err
@@ -108,7 +116,7 @@ func (s *Study) Answer(ctx context.Context, q Question) (*Answer, error) {
 			continue
 		}
 		below := s.Name == SeqLen && value < s.Values[0]
-		p := Predicted{Value: value, Breakdown: current.breakDown(plain), WithSetting: current.needsOf(tuned),
+		p := Predicted{Value: value, Breakdown: current.breakDown(plain), WithSetting: current.breakDown(tuned),
 			Fits: s.listFittingCards(current.withoutGPUMargin(plain)), BelowRecordings: below}
 		if a.Predicted = append(a.Predicted, p); below {
 			a.Notes = append(a.Notes, describeBelowRecordings(value))
@@ -125,7 +133,8 @@ func (a *Answer) markDryRun(d recording.DryRun) {
 	}
 	a.Estimate, a.AllocatorCap, a.Margins = a.Card, 0, nil
 	for i := range a.Predicted {
-		a.Predicted[i].AllocatorCap, a.Predicted[i].WithSetting.AllocatorCap, a.Predicted[i].Margins = 0, 0, nil
+		p := &a.Predicted[i]
+		p.AllocatorCap, p.Margins, p.WithSetting.AllocatorCap, p.WithSetting.Margins = 0, nil, 0, nil
 	}
 }
 

@@ -3,18 +3,11 @@ package vary
 import (
 	"maps"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/job/measure"
 	"github.com/oomfleet/oomfleet/proto"
 )
-
-// Breakdown is a cap and its reserve, with the boundary and the margins that make up the cap.
-type Breakdown struct {
-	quota.Needs
-	Boundary proto.Bytes    `json:"boundary_bytes,omitempty"`
-	Margins  sizing.Margins `json:"margins,omitempty"`
-}
 
 // forCard returns a copy of the study whose caps and reserves are for a card.
 func (s *Study) forCard(card cards.Card) *Study {
@@ -38,11 +31,12 @@ func (p predictor) on(card cards.Card) predictor {
 }
 
 // breakDown returns the largest boundary for which a cap is enough for every process, with its margins.
-func (s *Study) breakDown(limit proto.Bytes) (b Breakdown) {
+func (s *Study) breakDown(limit proto.Bytes) (b measure.Breakdown) {
 	for i, of := range s.processes {
 		if boundary := sizing.LargestBoundary(of.evidenceAt, s.card, limit); i == 0 || boundary < b.Boundary {
 			size := sizing.Size(of.evidenceAt(boundary), s.card)
-			b = Breakdown{s.needsOf(limit), boundary, size.RaiseTo(sizing.Script, limit, "the rest up to the cap that the card allows").Margins}
+			size = size.RaiseTo(sizing.Script, limit, "the rest up to the cap that the card allows")
+			b = measure.Breakdown{Needs: s.needsOf(limit), Boundary: boundary, Margins: size.Margins}
 		}
 	}
 	return b

@@ -50,7 +50,7 @@ func (s *Study) Certify(ctx context.Context, a *Answer) error {
 		return err
 	}
 	if a.Largest, c.Holds = passed, passed > 0; c.Holds {
-		a.Breakdown = Breakdown{s.needsOf(a.limit), tried, sizing.Margins{}.With(sizing.OtherGPU, a.limit-tried, "")}
+		a.Breakdown = measure.Breakdown{Needs: s.needsOf(a.limit), Boundary: tried, Margins: sizing.Margins{}.With(sizing.OtherGPU, a.limit-tried, "")}
 	} else {
 		c.Why = "no value passed"
 	}
