@@ -28,7 +28,7 @@ const (
 	// Under other than the default settings a replay costs more, so the budget is a part of it.
 	replayBudget = 8192
 	// sampledQuotas is how many quotas are tried for a cell under max_split_size_mb, where an exact search
-	// takes hundreds or thousands. For ESMFold that missed fail bands up to 1 % higher, which the margins cover.
+	// takes hundreds or thousands. For ESMFold that missed fail bands up to 1.1 % higher, which the margins cover.
 	sampledQuotas = 10
 )
 
@@ -50,13 +50,9 @@ func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit) (items []proto.C
 	}
 	cell.Torch = f.Group.Torch // for its allocator's tie rules
 	models = slices.DeleteFunc(models, func(m memoryModel) bool { return !pr.agrees(ctx, m, cell, g.Swept) })
-	quotas := 0
-	if settings := settingsOf(cell); settings.MaxSplit > 0 && (settings.GCThreshold == 0 || settings.Expandable) {
-		quotas = sampledQuotas
-	}
 	g.Replay = func(seqLen, batch int) proto.Bytes {
 		for _, m := range models {
-			if boundary := pr.replayCell(ctx, m, sized(cell, seqLen, batch), quotas); boundary > 0 {
+			if boundary := pr.replayCell(ctx, m, sized(cell, seqLen, batch), countQuotas(cell)); boundary > 0 {
 				return boundary
 			}
 		}
@@ -111,6 +107,15 @@ func planReplays(cell proto.Cell) (budget, smoothUpTo int) {
 		return replayBudget, 1
 	}
 	return replayBudget, 0
+}
+
+// countQuotas returns how many quotas replayCell tries for a cell. Garbage collection makes
+// fail bands far above the lowest pass, so there all are tried if that is affordable.
+func countQuotas(cell proto.Cell) int {
+	if settings := settingsOf(cell); settings.MaxSplit > 0 && (settings.GCThreshold == 0 || settings.Expandable) {
+		return sampledQuotas
+	}
+	return 0
 }
 
 // settingsOf ignores settings that are not modelled: nothing is replayed under them.
@@ -174,14 +179,14 @@ func (pr *Predictor) agrees(ctx context.Context, m memoryModel, cell proto.Cell,
 	swept = slices.DeleteFunc(slices.Clone(swept), func(c envelope.Cell) bool {
 		return !m.covers(sized(cell, c.SeqLen, c.Batch))
 	})
-	quotas := 0
-	if settings := settingsOf(cell); settings.MaxSplit > 0 && settings.Expandable { // an exact search takes seconds
-		quotas = sampledQuotas
-	}
 	n, compared := min(len(swept), checkedCells), false
 	for i := range n {
 		c := swept[i*(len(swept)-1)/max(1, n-1)]
-		ratio := float64(pr.replayCell(ctx, m, sized(cell, c.SeqLen, c.Batch), quotas)) / float64(c.Boundary)
+		at := sized(cell, c.SeqLen, c.Batch)
+		ratio := float64(pr.replayCell(ctx, m, at, countQuotas(cell))) / float64(c.Boundary)
+		if ratio < 1-mostTooLow { // a few quotas may have missed a fail band
+			ratio = float64(pr.replayCell(ctx, m, at, 0)) / float64(c.Boundary)
+		}
 		if ratio != 0 && (ratio < 1-mostTooLow || ratio > 1+mostTooHigh) {
 			return false
 		}

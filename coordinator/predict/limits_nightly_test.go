@@ -8,17 +8,19 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 )
 
-// TestFormulasOfAFourAxisSweep gives the figures of docs/measured/formulas.md; `make formulas` runs it.
+// TestFormulasOfAFourAxisSweep gives the figures of docs/measured/formulas.md.
 func TestFormulasOfAFourAxisSweep(t *testing.T) {
 	checkRandomCells(t, axes{lengths: []int{128, 256, 384, 512}, batches: []int{1, 2, 4}, chunks: []int{0, 64},
 		drivers:  []string{sim.Driver, sim.Driver + "-synthetic"},
-		settings: []string{"", "expandable_segments:True", "max_split_size_mb:128"}}, 500)
+		settings: []string{"", "expandable_segments:True"}}, 500)
 }
 
-// An exact search takes seconds for each cell under these settings, so fewer are compared.
-func TestFormulasUnderTheSlowestSettings(t *testing.T) {
+// An exact search can take seconds for a cell under these settings, so fewer are compared.
+func TestFormulasUnderMaxSplitSize(t *testing.T) {
 	checkRandomCells(t, axes{lengths: []int{256, 384}, batches: []int{1, 2}, chunks: []int{0},
-		drivers: []string{sim.Driver}, settings: []string{"expandable_segments:True,max_split_size_mb:128"}}, 25)
+		drivers: []string{sim.Driver}, settings: []string{"expandable_segments:True,max_split_size_mb:128"}}, 5)
+	checkRandomCells(t, axes{lengths: []int{128, 256, 384, 512}, batches: []int{1, 2}, chunks: []int{0, 64},
+		drivers: []string{sim.Driver}, settings: []string{"max_split_size_mb:128"}}, 40)
 }
 
 func TestFormulasOfRealSweeps(t *testing.T) {

@@ -176,3 +176,14 @@ func TestCapCoversRealCellsLeftOut(t *testing.T) {
 		checkLeftOut(t, pr, file, 0)
 	}
 }
+
+// Ten quotas miss this cell's fail band, and find 8,940 MiB.
+func TestModelAgreesAboveAFailBand(t *testing.T) {
+	builtin, _ := workloads.Open(workloads.ESMFold, nil)
+	model := memoryModel{builtin.Digest(), builtin.Family(), func(proto.Cell) bool { return true }}
+	cell := proto.Cell{Torch: sim.Torch, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep,
+		Env: map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True,max_split_size_mb:128"}}
+	if !newBench(t).predictor().agrees(t.Context(), model, cell, []envelope.Cell{{SeqLen: 256, Batch: 1, Boundary: 9036 * proto.MiB}}) {
+		t.Error("the model is not used")
+	}
+}
