@@ -12,7 +12,7 @@ import (
 
 func askBuiltIn(t *testing.T, subject quota.Subject, length int, torch string) quota.Recommendation {
 	t.Helper()
-	r, err := builtIn(t).Recommend(quota.Question{Subject: subject, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator, Torch: torch})
+	r, err := builtIn(t).Recommend(quota.Question{Subject: subject, SeqLen: length, Batch: 1, Kind: proto.QuotaProcess, Torch: torch})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,10 +37,33 @@ func TestMarginsCoverOtherScripts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		swept, err := program.Sweep(allocator.SweepOptions{Settings: allocator.Settings{}.WithTies(allocator.TieRulesOf(c.torch)), OneLayout: true})
+		swept, err := program.Sweep(allocator.SweepOptions{Settings: allocator.Settings{}.WithTies(allocator.TieRulesOf(c.torch)), OneLayout: true,
+			Kind: allocator.SweepDevice, Overhead: int64(r.Outside)})
 		if covered := r.Survive + sizing.Margins(r.Margins).Total(c.rule); err != nil || proto.Bytes(swept.Boundary) > covered {
 			t.Errorf("%s covers %s, but its script needs %s (%v)", c.rule, covered, proto.Bytes(swept.Boundary), err)
 		}
+	}
+}
+
+// Torch 2.15 is replayed, and needs less here than real runs on 2.11 did.
+func TestReplayedAnswerCoversRealRuns(t *testing.T) {
+	q := quota.Question{Subject: quota.Subject{Workload: workloads.ESMFold, ChunkSize: 64}, SeqLen: 384, Batch: 1, Kind: proto.QuotaAllocator}
+	measured, errMeasured := builtIn(t).Recommend(q)
+	q.Torch = "2.15"
+	r, err := builtIn(t).Recommend(q)
+	if err != nil || errMeasured != nil {
+		t.Fatal(err, errMeasured)
+	}
+	const worstPrediction = 22 * proto.MiB // on an H200
+	if margins := sizing.Margins(r.Margins); r.Survive+margins.Total(sizing.LargestRecording) < measured.Survive || margins.Total(sizing.Addresses) < worstPrediction {
+		t.Errorf("real runs needed %s; the boundary is %s, with %s", measured.Survive, r.Survive, margins)
+	}
+}
+
+func TestLoopsAllowForOrdersThatWereNotReplayed(t *testing.T) {
+	r := wholeJob{question: quota.Question{Torch: "2.11"}, lengths: []int{100, 150, 384}}.ask(t)
+	if stranded := r.Survive - r.Stream.Alone; stranded == 0 || sizing.Margins(r.Margins).Total(sizing.InputOrders) < stranded/2 {
+		t.Errorf("replayed orders need %s more than the longest input, and the margins are %s", stranded, r.MarginWhy)
 	}
 }
 

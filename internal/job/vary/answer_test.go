@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/job/measure"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -32,5 +33,12 @@ func TestAnswerBracketsTheRealLargestBatch(t *testing.T) {
 		if a.Largest > truth || a.Largest < truth*92/100 || a.Possible < truth {
 			t.Errorf("%s: the true largest batch is %d", script, truth)
 		}
+	}
+}
+
+func TestPredictionsGrowAsTheRecordedRunsDid(t *testing.T) {
+	p := process{model: &memorymodel.Model{}, headroom: 1.25}
+	if need := p.evidenceAt(8000 * proto.MiB).Need(); need != 10000*proto.MiB {
+		t.Errorf("runs that needed a quarter more than their boundary predict %s for 8000 MiB", need)
 	}
 }
