@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
@@ -138,7 +139,8 @@ func TestSeveralDevices(t *testing.T) {
 		devices = append(devices, snapshot.Device{Index: 2 * i, Events: rec.Events, Segments: rec.Segments})
 	}
 	var file bytes.Buffer
-	if err := snapshot.Write(&file, &snapshot.Snapshot{Devices: devices}); err != nil {
+	unused := snapshot.Device{Index: 3, Events: []allocator.Event{{Action: allocator.Snapshot}}}
+	if err := snapshot.Write(&file, &snapshot.Snapshot{Devices: append(devices, unused)}); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "two.pickle")
@@ -149,7 +151,7 @@ func TestSeveralDevices(t *testing.T) {
 		"": {"3356 MiB", "this is device 2; the file also has --device 0 (1750 MiB held)"}, "--device=0": {"1748 MiB", "--device 2 (3356 MiB held)"},
 	} {
 		stdout, stderr, code := fleetctl(t, append([]string{"trace", "boundary", path}, strings.Fields(args)...)...)
-		if code != exitcode.OK || !strings.HasPrefix(stdout, "boundary     "+says[0]) || !strings.Contains(stdout, says[1]) {
+		if code != exitcode.OK || !strings.HasPrefix(stdout, "boundary     "+says[0]) || !strings.Contains(stdout, says[1]) || strings.Contains(stdout, "--device 3") {
 			t.Errorf("%s: exit %d\n%s%s", args, code, stdout, stderr)
 		}
 	}

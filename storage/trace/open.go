@@ -166,7 +166,11 @@ func ofSnapshot(in io.Reader, device int) (*Recording, error) {
 	for i := range s.Devices {
 		this := &s.Devices[i]
 		failed := slices.ContainsFunc(this.Events, func(e allocator.Event) bool { return refused(&e) })
-		r.Devices = append(r.Devices, DeviceUse{this.Index, len(this.Events), proto.Bytes(this.Reserved()), proto.Bytes(this.Held()), failed})
+		events := len(this.Events)
+		if !slices.ContainsFunc(this.Events, func(e allocator.Event) bool { return e.Action != allocator.Snapshot }) {
+			events = 0 // taking a snapshot leaves an event on every visible device
+		}
+		r.Devices = append(r.Devices, DeviceUse{this.Index, events, proto.Bytes(this.Reserved()), proto.Bytes(this.Held()), failed})
 		switch {
 		case device != MostUsed && this.Index == device:
 			d = this

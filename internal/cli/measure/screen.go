@@ -140,6 +140,8 @@ func (s screen) describeFit(r quota.Recommendation) string {
 	switch {
 	case s.first.Result.SizedFromCard:
 		return "this GPU; on others it is unknown (see the warning)"
+	case r.OverCard() && r.Survive+r.Outside > r.CardTotal:
+		return "NO: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"
 	case r.OverCard():
 		return "NO, not with the margin: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"
 	case r.Card == 0:
