@@ -95,7 +95,13 @@ func (m *Measurement) addDryRunNotes(r run) {
 	if m.Virtual && m.Guessed == nil {
 		m.Guessed = []string{}
 	}
-	if !m.job.isSandboxed() || m.Outcome != Failed || m.Stopped() {
+	if m.Outcome != Failed || m.Stopped() {
+		return
+	}
+	if slices.ContainsFunc(r.guesses, func(g virtualgpu.Guess) bool { return g.Kind == virtualgpu.OwnRuntime }) {
+		m.addNotes("a library with its own copy of the CUDA runtime, such as CuPy or JAX, was refused by the virtual GPU: measure such a job on a real one")
+	}
+	if !m.job.isSandboxed() {
 		return
 	}
 	m.addNotes("a dry run has no network: if the job downloads a model or data, download them first (`hf download NAME`, or start the job once without fleetctl)")

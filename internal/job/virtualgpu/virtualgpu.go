@@ -156,6 +156,8 @@ const (
 	Outside Kind = "outside"
 	// Unsupported is a call that was refused with an error.
 	Unsupported Kind = "unsupported"
+	// OwnRuntime is a library that cannot use the card. Some only look for one, and then go on without.
+	OwnRuntime Kind = "runtime"
 	// Error is why the virtual GPU could not start in a process.
 	Error Kind = "error"
 )

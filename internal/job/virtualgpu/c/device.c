@@ -187,6 +187,7 @@ API int cudaGetDriverEntryPointByVersion(const char* name, void** function, UNUS
 
 // A library that has its own copy of the CUDA runtime needs these private tables. It gets an error, which it raises.
 API int cuGetExportTable(void** table) {
+  report("runtime", "a library with its own copy of the CUDA runtime");
   *table = NULL;
   return NOT_SUPPORTED;
 }
