@@ -30,7 +30,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= $(FASTGC) go build
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help allocators build store dist wheel test test-long nightly vulncheck check linters race fuzz bench bench-fleet bench-plan bench-trace bench-questions test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
+.PHONY: help allocators card-margins build store dist wheel test test-long nightly vulncheck check linters race fuzz bench bench-fleet bench-plan bench-trace bench-questions test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -110,6 +110,9 @@ gpu-check: build ## run jobs on the GPU exactly as fleetctl advises; fails on an
 
 allocators: ## compare the allocator model with each release of torch, without a GPU, and store recordings; also RELEASES=2.15
 	PYTHON=$(PYTHON) .ci/allocators $(RELEASES)
+
+card-margins: ## derive each card's margin for the built-in workloads from dry runs; PYTHONS are whole paths, each with a CUDA build of torch and transformers
+	go test -tags long -run '^$$' -bench . -benchtime 1x -timeout 0 ./internal/check/cardmargins -args $(or $(PYTHONS),$(PYTHON))
 
 gpu-margin: gpu-check ## the earlier name of gpu-check
 

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -41,7 +42,22 @@ func sizeFinding(in *query, f finding) sizing.Result {
 	if in.outside.recordings > 0 {
 		e.Outside = &in.outside.most
 	}
-	return sizing.Size(e, in.findTarget().asked)
+	card := in.findTarget().asked
+	if in.scope.model != nil {
+		e.Compared = findAllowance(in.q.Workload, card, f.Survive)
+	}
+	return sizing.Size(e, card)
+}
+
+// findAllowance returns the margin of a built-in workload on a card that it was compared with, or nil.
+func findAllowance(workload string, card cards.Card, boundary proto.Bytes) map[string]Margin {
+	model, _ := cards.Lookup(card.Name)
+	allowance, ok := workloads.Allowances()[model.Name]
+	if !ok {
+		return nil
+	}
+	bytes := (boundary/1000*proto.Bytes(allowance.PerMille[workload]) + allowance.Context).RoundUp(proto.DefaultStep)
+	return map[string]Margin{model.Name: {Rule: sizing.OtherGPU, Bytes: bytes, Why: "a virtual " + model.Name + " needed this much more than a virtual H200"}}
 }
 
 // setSize copies the amounts that package sizing gave into an answer.

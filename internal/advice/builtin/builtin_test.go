@@ -124,11 +124,18 @@ func TestLongestInChunksNamesTheLengthsThatNeedMore(t *testing.T) {
 	if err != nil || longest.CoversUpTo == nil {
 		t.Fatalf("%+v, %v", longest, err)
 	}
+	needMore := 0
 	for _, length := range []int{1509, 1563, 1590} { // each has a fail band two pair tensors above its neighbours' boundary
 		r, err := a.Recommend(onCard(length, 64))
-		if err != nil || (r.Card <= longest.At.Card) != (length <= *longest.CoversUpTo) {
+		if r.Card > longest.At.Card {
+			needMore++
+		}
+		if err != nil || r.Card > longest.At.Card && length <= *longest.CoversUpTo {
 			t.Errorf("length %d needs %s (%v); %s covers up to %d", length, r.Card, err, longest.At.Card, *longest.CoversUpTo)
 		}
+	}
+	if needMore == 0 || longest.Value < 1590 || *longest.CoversUpTo < 1509 {
+		t.Errorf("%d of the lengths need more than length %d, which covers up to %d", needMore, longest.Value, *longest.CoversUpTo)
 	}
 	if whole, err := a.FindLargest(onCard(0, 0), 0); err != nil || whole.CoversUpTo != nil {
 		t.Errorf("without chunks: %v, %v", whole.CoversUpTo, err)

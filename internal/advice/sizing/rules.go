@@ -67,7 +67,7 @@ func Rules() []Definition {
 		{OutsidePyTorch, 16 * mib, found, "memory outside PyTorch varies from run to run", measured,
 			"It is added to every reserve. On an H200, the need of a whole process differed from the prediction by up to 10 MiB."},
 		{OtherGPU, 0, share{28, 1000}, "it was measured on another GPU model", chosen,
-			"Kernels and workspaces differ between cards. The percentage is of the boundary plus the CUDA context."},
+			"Kernels and workspaces differ between cards. The percentage is of the boundary plus the CUDA context. A built-in workload on a card that has a virtual twin gets only what dry runs on that twin needed."},
 		{Asked, 0, found, "as asked", chosen,
 			"--margin takes the place of the usual margins. The answer lists those that it replaced."},
 		{OtherTorch, 0, found, "another release of torch needs more; name yours with --torch", measured,

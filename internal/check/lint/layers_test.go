@@ -126,6 +126,7 @@ var places = map[string]place{
 	"storage/trace/tracetest":     {layer: testing_, also: []string{"internal/test/tracetest"}, why: releasedPath},
 
 	"agent/probetest":               {layer: testing_},
+	"internal/check/cardmargins":    {layer: testing_},
 	"internal/check/fleetbench":     {layer: testing_},
 	"internal/check/fleetsim":       {layer: testing_},
 	"internal/check/schedulertest":  {layer: testing_},

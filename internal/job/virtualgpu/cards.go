@@ -39,9 +39,12 @@ func limitsOf(major, minor int) limits {
 	return limits{1536, 24, 100 * kib, kib}
 }
 
-// measuredContext is the context of an ESMFold process on an H200. A context grows with the
-// threads that a card runs at once, so this is cautious for nearly all others.
-const measuredContext = 688 * proto.MiB
+// assumeContext returns the context of an ESMFold process on an H200, which was measured. A context grows
+// with the threads that a card runs at once, so a card with more of them gets more in proportion.
+func assumeContext(threads int) proto.Bytes {
+	const measured, measuredThreads = 688, 132 * 2048
+	return proto.Bytes(max(measured, measured*threads/measuredThreads)) * proto.MiB
+}
 
 // Cards returns the cards that can be made virtual.
 //
@@ -52,7 +55,8 @@ func Cards() []Card {
 	card := func(name string, capability, processors int, l2MiB proto.Bytes) Card {
 		known, _ := cards.Lookup(name) // a test holds the names to that table
 		major, minor := capability/10, capability%10
-		return Card{name, major, minor, processors, l2MiB * proto.MiB, known.Usable, measuredContext, limitsOf(major, minor)}
+		limits := limitsOf(major, minor)
+		return Card{name, major, minor, processors, l2MiB * proto.MiB, known.Usable, assumeContext(processors * limits.threads), limits}
 	}
 	// The total is from deviceQuery in NVIDIA/nccl#1637, the context from gpu-setup.md
 	// of danielLuo2/bioharbor.
