@@ -35,10 +35,12 @@ INDEXING = {"__getitem__", "__setitem__"}
 # Functions whose result has a size that depends on values.
 MASKING = {"nonzero", "argwhere", "where", "masked_select", "masked_scatter", "masked_scatter_", "index_put", "index_put_", *INDEXING}
 COUNTING = {"unique", "unique_consecutive", "repeat_interleave", "bincount", "one_hot"}
+# Functions that drop some elements inside their own kernels. They are taken to keep all.
+FILTERING = {"isin", "coalesce", "to_sparse", "nms"}
 # Functions that choose positions. Unknown scores are taken to be random, which spreads tokens evenly over experts.
 CHOOSING = {"argmax", "argmin", "argsort", "sort", "topk", "multinomial", "max", "min"}
-# Unknown values are taken to be finite.
-FINITE = {"isnan": False, "isinf": False, "isneginf": False, "isposinf": False, "isfinite": True}
+# Unknown values are taken to be finite, and to pass the checks of torch.distributions.
+FINITE = {"isnan": False, "isinf": False, "isneginf": False, "isposinf": False, "isfinite": True, "_is_all_true": True}
 IN_PLACE = re.compile(r"__setitem__|__i(add|sub|mul|truediv|div|floordiv|mod|pow|and|or|xor|[lr]shift)__|.*[^_]_")
 RANDOM = re.compile(r"rand|normal|uniform|bernoulli|dropout|multinomial|exponential|poisson|gumbel|attention")
 # Functions that do not read their first tensor's values.
@@ -76,7 +78,7 @@ def describe(name: str, module: str) -> Traits:
     copies = name in ("to", "cpu", "copy_", "type", "type_as", "tensor", "as_tensor", "new_tensor")
     checks = bool(re.search("linalg|svd|det|inverse|cholesky|solve|qr|lu_", name))
     overwrites = bool(OVERWRITING.fullmatch(name))
-    is_special = any(name in names for names in (READS, PRINTS, MASKING - INDEXING, COUNTING, CHOOSING, FINITE))
+    is_special = any(name in names for names in (READS, PRINTS, MASKING - INDEXING, COUNTING, FILTERING, CHOOSING, FINITE))
     return Traits(
         name,
         ignored=is_collective or bool(IGNORED.fullmatch(name)),
@@ -123,6 +125,9 @@ class Values(torch.overrides.TorchFunctionMode):
             return func(*args, **kwargs)
         if traits.name in PRINTS:  # printing reads values, but decides nothing
             return func(host.on_host(args[0]) if args[0].is_cuda and host.storage_of(args[0]) else args[0], *args[1:], **kwargs)
+        if traits.name == "_nested_tensor_from_mask_left_aligned" and args[0].is_cuda:
+            report_value()
+            return False  # nn.TransformerEncoder then keeps its padding: a nested tensor's sizes would come from the card
         inputs = find_tensors(kwargs.values(), find_tensors(args, []))
         if traits.is_ordinary and inputs and is_large(inputs[0]) and all(t.dim() and t.dtype is not torch.bool for t in inputs):
             return self.run_large(func, args, kwargs)
@@ -163,6 +168,8 @@ class Values(torch.overrides.TorchFunctionMode):
         """Runs a function on the virtual GPU, and supplies the numbers that it reads from the card."""
         answer = self.answer
         count = self.predict_size(traits.name, func, args, kwargs) if traits.name in MASKING or traits.name in COUNTING else None
+        if traits.name in FILTERING:
+            count = count_candidates(traits.name, find_tensors((args, *kwargs.values()), [])[0])
         reads, before = answer.reads, answer.count
         answer.count = FROM_MEMORY if traits.copies else count or 0
         answer.flag = not traits.checks
@@ -239,6 +246,11 @@ class Values(torch.overrides.TorchFunctionMode):
                 host.fill_placeholder(output)
 
     def follow_to_host(self, traits: Traits, inputs: list[Tensor], outputs: list[Tensor]) -> None:
+        if traits.copies and inputs:  # a slice or a cast passes through a kernel on its way
+            source = inputs[-1] if traits.overwrites else inputs[0]
+            if source.is_cuda and host.is_small(source):
+                with contextlib.suppress(RuntimeError):
+                    outputs[0].data.copy_(host.on_host(source))
         if not all(map(self.knowledge.is_known, inputs[1:] if traits.overwrites else inputs)):
             for output in outputs:
                 self.knowledge.set(output, False)
@@ -254,7 +266,7 @@ class Values(torch.overrides.TorchFunctionMode):
             result = func(*args, **kwargs)
         finally:
             self.answer.count = before
-        if name in ("equal", "allclose", "__contains__") and all(host.is_small(t) and host.storage_of(t) for t in inputs):
+        if name in ("tolist", "numpy", "equal", "allclose", "__contains__") and all(host.is_small(t) and host.storage_of(t) for t in inputs):
             result = host.call_on_host(func, args, kwargs)
         if all(map(self.knowledge.is_known, inputs)):
             return result
@@ -264,6 +276,13 @@ class Values(torch.overrides.TorchFunctionMode):
         if not (name in ("__float__", "tolist", "numpy", "__array__") and inputs[0].is_floating_point()):
             report_value()
         return result
+
+
+def count_candidates(name: str, tensor: Tensor) -> int:
+    """Returns the most that a filtering function can keep. Only isin's result has the same size whatever it keeps."""
+    if name != "isin" and tensor.is_cuda:
+        report_value()
+    return int(tensor._nnz() if tensor.is_sparse else len(tensor) if name == "nms" else tensor.numel())
 
 
 def copy_rows(value: Tensor, output: Tensor) -> None:
