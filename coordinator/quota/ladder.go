@@ -73,6 +73,7 @@ func (a Adviser) newQuery(s scope, q Question) *query {
 	in.here = slices.Collect(s.cells.in(selection{Domain: proto.Domain{SeqLen: only(q.SeqLen), Batch: only(q.Batch)}}))
 	in.dropOtherTorches()
 	in.outside = s.outside(in.here)
+	in.outside.most += in.findExtraContext()
 	return in
 }
 

@@ -49,6 +49,15 @@ func sizeFinding(in *query, f finding) sizing.Result {
 	return sizing.Size(e, card)
 }
 
+// findExtraContext returns by how much the CUDA context on the question's card may exceed that of the built-in data.
+func (in *query) findExtraContext() proto.Bytes {
+	if in.scope.model == nil {
+		return 0
+	}
+	model, _ := cards.Lookup(in.findTarget().asked.Name)
+	return workloads.Allowances()[model.Name].Context
+}
+
 // findAllowance returns the margin of a built-in workload on a card that it was compared with, or nil.
 func findAllowance(workload string, card cards.Card, boundary proto.Bytes) map[string]Margin {
 	model, _ := cards.Lookup(card.Name)
@@ -56,7 +65,7 @@ func findAllowance(workload string, card cards.Card, boundary proto.Bytes) map[s
 	if !ok {
 		return nil
 	}
-	bytes := (boundary/1000*proto.Bytes(allowance.PerMille[workload]) + allowance.Context).RoundUp(proto.DefaultStep)
+	bytes := (boundary / 1000 * proto.Bytes(allowance.PerMille[workload])).RoundUp(proto.DefaultStep)
 	return map[string]Margin{model.Name: {Rule: sizing.OtherGPU, Bytes: bytes, Why: "a virtual " + model.Name + " needed this much more than a virtual H200"}}
 }
 

@@ -35,6 +35,7 @@ func (a Adviser) ForLoop(q Question, lengths Lengths, loop Loop) (Recommendation
 	}
 	in := a.newQuery(s, q)
 	in.outside = s.outside(nil) // it loads the kernels of all its lengths
+	in.outside.most += in.findExtraContext()
 	inputs, f, err := findLoopModels(in, loop.listInputs(lengths, q.Batch), Stream{Shortest: lengths[0], Longest: q.SeqLen, Lengths: len(lengths),
 		Order: loop.Order, LoopStyle: LoopStyle{loop.MaxTokens, loop.KeepResults, loop.EmptyCache, loop.Counts != nil}})
 	if err != nil {
