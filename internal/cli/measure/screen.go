@@ -138,10 +138,10 @@ func (s screen) writeAmounts() {
 
 func (s screen) describeFit(r quota.Recommendation) string {
 	switch {
+	case r.OverCard() && r.Survive+r.Outside > r.CardTotal && (s.Virtual || !s.first.Result.SizedFromCard):
+		return "NO: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"
 	case s.first.Result.SizedFromCard:
 		return "this GPU; on others it is unknown (see the warning)"
-	case r.OverCard() && r.Survive+r.Outside > r.CardTotal:
-		return "NO: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"
 	case r.OverCard():
 		return "NO, not with the margin: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"
 	case r.Card == 0:

@@ -70,11 +70,10 @@ func (j Job) isSandboxed() bool { return j.DryRun != nil && !j.DryRun.NoSandbox 
 
 // describeGuesses lists the guesses that may have changed the allocations, as phrases.
 func (f dryRunFindings) describeGuesses() (phrases []string) {
-	here, _ := os.Getwd() // without it, paths stay long
 	for _, g := range f.guesses {
 		switch g.Kind {
 		case virtualgpu.Value:
-			phrases = append(phrases, strings.TrimPrefix(g.What, here+"/")+" depends on a value that was not computed")
+			phrases = append(phrases, shortenPath(g.What)+" depends on a value that was not computed")
 		case virtualgpu.Workspace:
 			phrases = append(phrases, "the workspace of "+g.What)
 		case virtualgpu.Unsupported:
@@ -84,6 +83,13 @@ func (f dryRunFindings) describeGuesses() (phrases []string) {
 	return phrases
 }
 
+func shortenPath(path string) string {
+	if here, err := os.Getwd(); err == nil {
+		return strings.TrimPrefix(path, here+"/")
+	}
+	return path
+}
+
 // addDryRunNotes says what the reserve assumes, and what the sandbox may have to do with a failure.
 func (m *Measurement) addDryRunNotes(r run) {
 	m.Virtual, m.Guessed = r.virtual, r.describeGuesses()
@@ -91,6 +97,9 @@ func (m *Measurement) addDryRunNotes(r run) {
 		if g.Kind == virtualgpu.Outside {
 			m.addNotes("the reserve includes a cautious guess for " + g.What + "; the cap does not depend on it")
 		}
+	}
+	if i := slices.IndexFunc(r.guesses, func(g virtualgpu.Guess) bool { return g.Kind == virtualgpu.Output }); i >= 0 {
+		m.addNotes(shortenPath(r.guesses[i].What) + " passes values that were not computed out of PyTorch. If the job chooses sizes or steps by them, this answer is wrong")
 	}
 	if m.Virtual && m.Guessed == nil {
 		m.Guessed = []string{}

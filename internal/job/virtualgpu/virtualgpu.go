@@ -150,6 +150,8 @@ type Kind string
 const (
 	// Value is a line whose path or sizes depended on a value that was not computed.
 	Value Kind = "value"
+	// Output is a line that passed floats which were not computed to NumPy, where they are not followed.
+	Output Kind = "output"
 	// Workspace is a library whose workspace was guessed.
 	Workspace Kind = "workspace"
 	// Outside is a library whose memory outside PyTorch's allocator was guessed.
@@ -165,7 +167,7 @@ const (
 // Guess is something that a virtual GPU did not know.
 type Guess struct {
 	Kind Kind `json:"kind"`
-	// What is FILE:LINE for a Value, and otherwise a library, a function or a sentence.
+	// What is FILE:LINE for a Value or an Output, and otherwise a library, a function or a sentence.
 	What string `json:"what"`
 }
 

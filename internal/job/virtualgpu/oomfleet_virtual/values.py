@@ -19,7 +19,7 @@ import torch
 from torch import Tensor
 
 from . import host, unknown
-from .reports import report_value
+from .reports import find_line, report, report_value
 
 Function = Callable[..., Any]
 
@@ -275,6 +275,8 @@ class Values(torch.overrides.TorchFunctionMode):
         # Python strips the mark from what __float__ returns, and NumPy cannot carry one. Such floats are taken for output.
         if not (name in ("__float__", "tolist", "numpy", "__array__") and inputs[0].is_floating_point()):
             report_value()
+        elif name != "__float__":
+            report("output", find_line())
         return result
 
 
