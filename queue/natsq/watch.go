@@ -37,6 +37,9 @@ func (w *watch) empty(ctx context.Context, cons pullConsumer, err error) error {
 			return nil
 		}
 	}
+	if ctx.Err() != nil { // the caller's wait ended during the request, which says nothing about NATS
+		return context.Cause(ctx)
+	}
 	w.q.forget(w.src)
 	first, log := !w.failures.Failing(), w.q.cfg.Log.With("consumer", w.src.durable, "error", err)
 	w.failures.Longest = longestPause
@@ -130,10 +133,10 @@ func (q *Queue) reset(ctx context.Context, s jetstream.Stream, durable string) e
 // at the consumer without an answer, and
 // replaces one that swallows what it is given.
 func (w *watch) probe(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	limited, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	err := w.q.nc.FlushWithContext(ctx)
-	if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, nats.ErrTimeout) {
+	err := w.q.nc.FlushWithContext(limited)
+	if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, nats.ErrTimeout) {
 		return
 	}
 	w.q.cfg.Log.Warn("NATS does not respond, reconnecting")

@@ -1,7 +1,11 @@
 package natsq_test
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,5 +107,28 @@ func publishWhenQuiet(ctx context.Context, t *testing.T, q *natsq.Queue, task pr
 	}
 	if _, err := q.Publish(ctx, []proto.Task{task}); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// An idle agent's waits end at their deadline, often in the middle of a request. That says nothing about the connection.
+func TestWaitThatEndsIsNoFailure(t *testing.T) {
+	ctx := within(t, patience)
+	var warnings bytes.Buffer
+	log := slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	q := open(t, natsq.Config{URL: server(t, natsserver.Config{}), Log: log})
+	pool := queuetest.NewTask("1", 1, 7).Pool()
+	for i := range 100 {
+		short, cancel := context.WithTimeout(ctx, 2*time.Millisecond+time.Duration(i)*100*time.Microsecond)
+		_, err := q.Next(short, pool)
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("Next of an empty pool: %v", err)
+		}
+	}
+	if err := q.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if text := warnings.String(); strings.Contains(text, "pull failed") || strings.Contains(text, "does not respond") {
+		t.Errorf("an idle queue warns:\n%s", text)
 	}
 }
