@@ -2,6 +2,7 @@ package web
 
 import (
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -34,7 +35,7 @@ func listFormulas(r *http.Request, all []proto.Coefficients, key string) []formu
 	return slices.Concat(limits, peaks)
 }
 
-// formatSum writes the terms in bytes, with the constant ones added up.
+// formatSum writes the terms in bytes, with the constant ones added up. It rounds up, so that a cap copied from the page is never too low.
 func formatSum(terms []proto.Term) string {
 	variables := map[string]string{"BL": "B·L", "BL2": "B·L²", "BL3": "B·L³", "CL": "L", "CL2": "L²"}
 	constant, parts := 0.0, []string{""}
@@ -42,10 +43,10 @@ func formatSum(terms []proto.Term) string {
 		if variable, varies := variables[t.Name]; !varies {
 			constant += t.Value
 		} else if t.Value != 0 {
-			parts = append(parts, strconv.FormatFloat(t.Value, 'f', 3, 64)+"·"+variable)
+			parts = append(parts, strconv.FormatFloat(math.Ceil(t.Value*1000)/1000, 'f', 3, 64)+"·"+variable)
 		}
 	}
-	parts[0] = fmt.Sprintf("%.0f", constant)
+	parts[0] = fmt.Sprintf("%.0f", math.Ceil(constant))
 	return strings.Join(parts, " + ")
 }
 

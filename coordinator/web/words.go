@@ -43,9 +43,12 @@ func dropServerFlags(flags string) string {
 }
 
 // basisText says what an answer rests on.
-func basisText(b quota.Basis) string {
+func basisText(b quota.Basis, origin proto.Origin) string {
 	switch b {
 	case quota.BasisBoundary:
+		if origin == proto.OriginSimulated {
+			return "The boundary was verified by simulated runs."
+		}
 		return "The boundary was verified by test runs."
 	case quota.BasisPrediction:
 		return "Predicted by a replay of this run; not verified yet."
