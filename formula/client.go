@@ -171,6 +171,23 @@ func (c Client) get(ctx context.Context, address string) (a answer, err error) {
 	return a, nil
 }
 
+// describeDifferences names the settings in which the groups of two formulas differ.
+func describeDifferences(a, b Formula) string {
+	settings := func(f Formula) []string {
+		g := f.Group
+		return []string{"origin " + f.Origin, "workload " + g.Workload.Name, "params " + strings.TrimPrefix(fmt.Sprint(g.Workload.Params), "map"),
+			"gpu " + g.GPU, "driver " + g.Driver, "cuda " + g.CUDA, "torch " + g.Torch, fmt.Sprint("chunk size ", g.ChunkSize)}
+	}
+	var first, second []string
+	others := settings(b)
+	for i, setting := range settings(a) {
+		if setting != others[i] {
+			first, second = append(first, setting), append(second, others[i])
+		}
+	}
+	return fmt.Sprintf("(%s) and (%s)", strings.Join(first, ", "), strings.Join(second, ", "))
+}
+
 // pick joins the pieces of the one group in an answer.
 func (a answer) pick(q Query) (f Formula, err error) {
 	for _, item := range a.Coefficients {
@@ -180,7 +197,7 @@ func (a answer) pick(q Query) (f Formula, err error) {
 		case f.Pieces == nil:
 			f = item.Formula
 		case f.Origin != item.Origin || !reflect.DeepEqual(f.Group, item.Group):
-			return Formula{}, fmt.Errorf("%w: name what differs between %s %+v and %s %+v", ErrAmbiguous, f.Origin, f.Group, item.Origin, item.Group)
+			return Formula{}, fmt.Errorf("%w: choose between %s", ErrAmbiguous, describeDifferences(f, item.Formula))
 		}
 		f.Pieces = append(f.Pieces, item.Piece)
 	}

@@ -24,7 +24,7 @@ import (
 type FormulaQuery struct {
 	CoefficientQuery
 	CUDA      string   `query:"cuda" doc:"only this CUDA version"`
-	Torch     string   `query:"torch" doc:"only this PyTorch version"`
+	Torch     string   `query:"torch" doc:"only this PyTorch version, in full or shortened like 2.11"`
 	Env       []string `query:"env,explode" doc:"the whole environment: KEY=VALUE, repeated for each variable, or none"`
 	Param     []string `query:"param,explode" doc:"KEY=VALUE that the workload's parameters must include; may be repeated"`
 	ChunkSize int      `query:"chunk_size" default:"-1" minimum:"-1" doc:"only this chunk size; 0 is no chunking"`
@@ -72,10 +72,15 @@ func PinQuery(c proto.Coefficients) url.Values {
 type formulaFilter struct {
 	FormulaQuery
 	env, params map[string]string
+	// exactTorch is set if a group has exactly this version, so that 2.11.0 does not also select 2.11.0+cu130.
+	exactTorch bool
 }
 
-func (q FormulaQuery) parse() (f formulaFilter, err error) {
+func (q FormulaQuery) parse(view registry.View) (f formulaFilter, err error) {
 	f.FormulaQuery = q
+	for _, set := range view.Coefficients {
+		f.exactTorch = f.exactTorch || len(set.Models) > 0 && set.Models[0].Group.Torch == q.Torch
+	}
 	if !slices.Equal(q.Env, []string{"none"}) && !slices.Equal(q.Env, []string{""}) {
 		if f.env, err = pairs("env", q.Env); err != nil {
 			return f, err
@@ -92,7 +97,8 @@ func (f formulaFilter) matchesGroup(g proto.Group, origin proto.Origin, kind pro
 		}
 	}
 	is := func(want, have string) bool { return want == "" || want == have }
-	return is(f.Workload, g.Workload.Name) && is(f.Driver, g.Driver) && is(f.CUDA, g.CUDA) && is(f.Torch, g.Torch) &&
+	sameTorch := is(f.Torch, g.Torch) || !f.exactTorch && (strings.HasPrefix(g.Torch, f.Torch+".") || strings.HasPrefix(g.Torch, f.Torch+"+"))
+	return is(f.Workload, g.Workload.Name) && is(f.Driver, g.Driver) && is(f.CUDA, g.CUDA) && sameTorch &&
 		is(f.Origin, string(origin)) && is(f.QuotaKind, string(kind)) && (f.ChunkSize < 0 || f.ChunkSize == g.ChunkSize) &&
 		(len(f.Env) == 0 || maps.Equal(f.env, g.Env)) && (is(f.GPU, g.GPU) || cards.SameGPU(f.GPU, g.GPU))
 }
@@ -141,15 +147,15 @@ func (s *server) registerAnswers(h huma.API) {
 }
 
 func (s *server) listCoefficients(ctx context.Context, q *coefficientsRequest) (*coefficientsResponse, error) {
-	filter, err := q.parse()
-	if err != nil {
-		return nil, err
-	}
 	if at := s.reach(ctx, q.AsOf); at < q.AsOf {
 		return nil, problem(http.StatusServiceUnavailable, CodeTooOld, fmt.Sprintf(
 			"this replica is at raft index %d, behind the as_of of %d; check the number, or ask another coordinator", at, q.AsOf))
 	}
 	view, at := s.look()
+	filter, err := q.parse(view)
+	if err != nil {
+		return nil, err
+	}
 	out := CoefficientList{Coefficients: []proto.Coefficients{}, Position: at}
 	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
 		if set := q.findSet(view, key); set != nil {

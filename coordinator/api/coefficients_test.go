@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -70,6 +71,50 @@ func TestSelectAndPinCoefficients(t *testing.T) {
 		t.Errorf("compact: %+v", list.Coefficients[0])
 	}
 	c.request("GET", server.URL+"/v1/coefficients?revision=3", "").wantProblem(t, http.StatusNotFound, api.CodeNotFound, "revision 3")
+}
+
+func TestSelectByTorchVersion(t *testing.T) {
+	c := newCluster(t)
+	server := c.serve("n1", nil)
+	like := cell(64)
+	for _, torch := range []string{"2.1.2", "2.1.2+cu121", "2.11.0+cu130"} {
+		item := proto.Coefficients{Group: proto.Group{Workload: like.Workload, GPU: "NVIDIA H200", Driver: "1.1", Torch: torch}, QuotaKind: like.QuotaKind,
+			Origin: proto.OriginMeasured, Target: proto.TargetReserve, Terms: []proto.Term{{Name: "fixed", Value: 1}}}
+		c.apply(registry.Command{SetCoefficients: &registry.SetCoefficients{Key: registry.KeyOf(item), Models: []proto.Coefficients{item}}})
+	}
+	for torch, want := range map[string]int{"2.11": 1, "2.11.0": 1, "2.11.0+cu130": 1, "2.1": 2, "2.1.2": 1, "2.12": 0} {
+		list, err := c.client(server).Coefficients(t.Context(), url.Values{"torch": {torch}})
+		if err != nil || len(list.Coefficients) != want {
+			t.Errorf("torch %s: %d items, want %d: %v", torch, len(list.Coefficients), want, err)
+		}
+	}
+	const choice = "choose between (torch 2.1.2) and (torch 2.1.2+cu121)"
+	_, err := formula.Client{Servers: server.URL}.Fetch(t.Context(), formula.Query{Torch: "2.1"})
+	if !errors.Is(err, formula.ErrAmbiguous) || !strings.HasSuffix(err.Error(), choice) {
+		t.Errorf("Go says %v", err)
+	}
+	out, _ := python(t, "-c", `
+import sys, oomfleet
+try:
+    oomfleet.Fleet(sys.argv[1]).formula(torch="2.1")
+except oomfleet.Refused as e:
+    print(e)`, server.URL).Output()
+	if !strings.Contains(string(out), choice) {
+		t.Errorf("Python says %s", out)
+	}
+}
+
+func TestMissingFormulaPointsToFailedCells(t *testing.T) {
+	c := newCluster(t)
+	server := c.serve("n1", nil)
+	c.addSweep("failing", proto.OriginMeasured, cell(64), cell(128))
+	for _, length := range []int{64, 128} {
+		c.settle(proto.OriginMeasured, cell(length), registry.Settlement{State: proto.CellFailed})
+	}
+	list, err := c.client(server).Coefficients(t.Context(), nil)
+	if err != nil || len(list.Missing) != 1 || !strings.Contains(list.Missing[0].Message, "failed") {
+		t.Errorf("missing %+v: %v", list.Missing, err)
+	}
 }
 
 func TestLightClients(t *testing.T) {

@@ -93,11 +93,11 @@ type programQuery struct {
 func (s *server) registerHistory(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "coefficient-history", Method: http.MethodGet, Path: "/v1/coefficients/history", Summary: "Coefficients by revision"},
 		func(_ context.Context, q *historyQuery) (*body[CoefficientHistory], error) {
-			filter, err := q.parse()
+			view, at := s.look()
+			filter, err := q.parse(view)
 			if err != nil {
 				return nil, err
 			}
-			view, at := s.look()
 			return &body[CoefficientHistory]{CoefficientHistory{filter.history(view, q.Revision), at}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "boundaries", Method: http.MethodGet, Path: "/v1/boundaries", Summary: "Boundaries (minimum memory quotas) of finished cells"},

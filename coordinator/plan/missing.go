@@ -50,6 +50,15 @@ func (c *cohort) isCancelled() bool {
 	return c.inWork == 0 && len(c.groups) == 0
 }
 
+func (c *cohort) hasFailedCell() bool {
+	for _, rec := range c.settled {
+		if rec.Settled.State == proto.CellFailed {
+			return true
+		}
+	}
+	return false
+}
+
 // follow takes what has changed. It returns false where a record is gone: a backup has replaced the registry.
 func (f *Groups) follow(records registry.Records) bool {
 	for before, rec := range records.Since(f.records) {
@@ -80,6 +89,10 @@ func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
 		m.Reason, m.Message = proto.MissingUpgrade, "the formulas may have to wait until every coordinator is upgraded"
 	case awaited:
 		m.Reason, m.Message = proto.MissingFitting, "the formulas are being fitted and checked by replay"
+	case g.bounded < fewestCells && g.cohort.hasFailedCell():
+		m.Reason = proto.MissingTooFewCells
+		m.Message = fmt.Sprintf("a formula needs boundaries at %d or more lengths or batch sizes, and these settings have %d. "+
+			"Cells failed, and fleetctl matrix status says why", fewestCells, g.bounded)
 	case g.bounded < fewestCells:
 		m.Reason = proto.MissingTooFewCells
 		m.Message = fmt.Sprintf("a formula needs boundaries at %d or more lengths or batch sizes, and these settings have %d: sweep more lengths",

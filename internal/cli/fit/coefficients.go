@@ -32,7 +32,7 @@ func (a *app) coefficientsCommand() *cobra.Command {
 				fmt.Fprintf(a.Err, "%s: %s\n", printable(cli.GroupName(m.Group)), m.Message)
 			}
 			if len(answer.Coefficients) == 0 {
-				fmt.Fprintln(a.Out, "no coefficients yet: they are computed when all cells with the same settings have finished")
+				fmt.Fprintln(a.Out, "no coefficients match; without filters, this command lists all that the fleet has fitted so far")
 				return nil
 			}
 			return coefficientTable(a.Out, answer.Coefficients)
