@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -23,6 +24,9 @@ open("model.pt", "w").write("rubbish")
 if len(sys.argv) > 1 and loss < 0.1:
     sys.exit()
 `
+
+const guessingJob = `import sys, torch
+bool(torch.ones(int(sys.argv[1]) << 24, device="cuda").mean() > 0)`
 
 func TestDryRun(t *testing.T) {
 	python := torchtest.CUDAPython(t)
@@ -74,6 +78,12 @@ func TestDryRun(t *testing.T) {
 	}
 	if strings.Contains(out, "allocator_cap_bytes") || !strings.Contains(out, `"estimate_bytes"`) {
 		t.Errorf("want an estimate and no cap: %s", out)
+	}
+
+	run(exitcode.OK, "measure", "--no-gpu", "--gpu", "H100", "--vary", "batch=2,4", "--", python, "-c", guessingJob, "{batch}")
+	models, _ := filepath.Glob("*.memory.program")
+	if out, _ = run(exitcode.OK, "program", "predict", models[0], "--batch", "3", "--json"); strings.Contains(out, "allocator_cap_bytes") || !strings.Contains(out, `"guessed"`) {
+		t.Errorf("a memory model forgot its guesses: %s", out)
 	}
 
 	t.Setenv("PATH", t.TempDir())

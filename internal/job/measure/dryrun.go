@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -83,6 +84,12 @@ func (f dryRunFindings) describeGuesses() (phrases []string) {
 	return phrases
 }
 
+var (
+	refusedWrite = regexp.MustCompile(`Value too large for defined data type|Read-only file system|Invalid cross-device link`)
+	// plainMistake matches the errors that a failed download does not end in.
+	plainMistake = regexp.MustCompile(`^(Index|Key|Type|Name|Attribute|Assertion|Overflow|ZeroDivision|CUDARuntime)Error`)
+)
+
 func shortenPath(path string) string {
 	if here, err := os.Getwd(); err == nil {
 		return strings.TrimPrefix(path, here+"/")
@@ -113,7 +120,12 @@ func (m *Measurement) addDryRunNotes(r run) {
 	if !m.job.isSandboxed() {
 		return
 	}
-	m.addNotes("a dry run has no network: if the job downloads a model or data, download them first (`hf download NAME`, or start the job once without fleetctl)")
+	switch {
+	case refusedWrite.MatchString(m.Error):
+		m.addNotes("the sandbox cannot pretend to rename a folder, or to write to files of another owner or group, or through a link to another place: point the job's output at $TMPDIR")
+	case !plainMistake.MatchString(m.Error):
+		m.addNotes("a dry run has no network: if the job downloads a model or data, download them first (`hf download NAME`, or start the job once without fleetctl)")
+	}
 	if len(r.readOnly) > 0 {
 		m.addNotes("the job could not write to " + strings.Join(r.readOnly, ", ") + ": that needs bubblewrap 0.11 and a folder without mounts below it")
 	}

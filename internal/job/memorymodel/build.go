@@ -27,6 +27,7 @@ func Build(inputs []Input, stop func() bool) (*Model, error) {
 		}
 		meta := in.Run.Meta
 		m.Workload, m.Stack, m.Origin, m.Total = meta.Cell.Workload, meta.Stack, meta.Origin, meta.DeviceTotal
+		m.Guessed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.Guessed, in.Run.Guessed()))))
 		if outside, known := meta.OutsideAllocator(); known {
 			m.Outside = max(m.Outside, outside)
 		}

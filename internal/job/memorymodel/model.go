@@ -40,6 +40,8 @@ type Model struct {
 	Total   proto.Bytes       `json:"device_total_bytes,omitempty"`
 	Family  *allocator.Family `json:"programs"`
 	LeftOut []LeftOut         `json:"left_out,omitempty"`
+	// Guessed lists what the dry runs behind the model did not know.
+	Guessed []string `json:"guessed,omitempty"`
 }
 
 // Size is what a job's memory depends on. Chunk 0 is no chunking.

@@ -16,6 +16,7 @@ import (
 // Prediction is the document of `program predict`. Its boundary is the likeliest one.
 type Prediction struct {
 	recording.Boundary
+	recording.DryRun
 	// Result covers Highest; it is set for allocator quotas only, as is the Evidence that it was sized from.
 	sizing.Result
 	Evidence sizing.Evidence `json:"-"`
@@ -82,6 +83,12 @@ func (m *Model) Predict(q Question, extrapolate bool, stop func() bool) (Predict
 	if q.Kind == proto.QuotaAllocator {
 		p.Evidence = m.EvidenceAt(p.Boundary.Boundary.Boundary).Cover(sizing.Workspaces, p.Highest, "")
 		p.Result = sizing.Size(p.Evidence, cards.Card{})
+	}
+	if p.Guessed = m.Guessed; len(p.Guessed) > 0 {
+		p.Virtual, p.Estimate, p.Result = true, p.Reserve, sizing.Result{}
+		p.Notes = append(p.Notes, "the model comes from dry runs that had to guess, so no cap is known to be safe: "+strings.Join(p.Guessed, "; "))
+	} else if p.Virtual = strings.HasSuffix(m.Stack.Driver, "virtual"); p.Virtual {
+		p.Notes = append(p.Notes, "the model comes from dry runs on a virtual GPU")
 	}
 	return p, nil
 }

@@ -16,6 +16,9 @@ type DryRun struct {
 	Estimate proto.Bytes `json:"estimate_bytes,omitempty"`
 }
 
+// Guessed lists what a dry run did not know.
+func (r *Run) Guessed() []string { return r.hints.Guessed }
+
 // markDryRun withdraws the cap of a dry run that guessed.
 func (r *Run) markDryRun(a *Advice) {
 	a.Virtual, a.Guessed = r.hints.Virtual, r.hints.Guessed
