@@ -28,6 +28,8 @@ type Series struct {
 	ops          int // of all passes
 	sizes        map[cell][]int64
 	others       map[*Family]*Series
+	saved        map[seriesStyle]*savedState
+	savedBytes   int
 }
 
 // SeriesInput is one forward pass of a series.
@@ -70,7 +72,8 @@ type SeriesResult struct {
 
 // Series is the replay of inputs of any lengths at one batch and chunk size.
 func (f *Family) Series(batch, chunk int) *Series {
-	return &Series{family: f, batch: batch, chunk: chunk, passes: map[passKey]*pass{}, sizes: map[cell][]int64{}, others: map[*Family]*Series{}}
+	return &Series{family: f, batch: batch, chunk: chunk, passes: map[passKey]*pass{}, sizes: map[cell][]int64{}, others: map[*Family]*Series{},
+		saved: map[seriesStyle]*savedState{}}
 }
 
 // Replay works through the lengths in their order. It fails with ErrOutOfDomain,
@@ -130,7 +133,14 @@ func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (Seri
 	if o.KeepLast {
 		o.Keep = max(o.Keep, 1)
 	}
-	for i, in := range inputs {
+	saved, done := s.findSaved(inputs, o)
+	if done > 0 {
+		r, results = &replay{}, slices.Clone(saved.results)
+		r.copyFrom(saved.run)
+		r.a.setLimit(o.limit())
+	}
+	for i := done; i < len(inputs); i++ {
+		in := inputs[i]
 		if o.Stop != nil && o.Stop() {
 			return SeriesResult{}, ErrStopped
 		}
@@ -149,7 +159,7 @@ func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (Seri
 				o.Limit += max(0, r.a.stats.Reserved+r.a.tried-o.Limit+o.Raise-1) / o.Raise * o.Raise
 			}
 			r.a.setLimit(o.limit())
-			r.oomAt = -1
+			r.oomAt, saved = -1, nil // no single limit leads to this state
 		}
 		if r.oomAt >= 0 {
 			break
@@ -166,6 +176,9 @@ func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (Seri
 		}
 		if o.EmptyCache {
 			r.a.flush()
+		}
+		if saved != nil && i < maxSavedInputs {
+			saved = s.save(saved, in, r, results)
 		}
 	}
 	return SeriesResult{ReplayResult: r.result(), Limit: o.Limit, Asked: r.a.gate.passed}, nil

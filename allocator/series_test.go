@@ -2,6 +2,7 @@ package allocator
 
 import (
 	"errors"
+	"math/rand/v2"
 	"testing"
 )
 
@@ -105,5 +106,42 @@ func TestSeriesOfESMFold(t *testing.T) {
 		if err != nil || one.PeakReserved != want.PeakReserved || one.PeakAllocated != want.PeakAllocated || many.Allocated != one.Allocated {
 			t.Errorf("length %d: %+v, then %+v, %v; want %+v", l, one, many, err, want)
 		}
+	}
+}
+
+func TestSavedStatesChangeNoResult(t *testing.T) {
+	lengths := []int{100, 130, 170, 200, 250}
+	var recordings []Recording
+	for _, l := range lengths {
+		r, a := Recording{SeqLen: l, Batch: 1}, New(Settings{}, Limit{}, 0)
+		a.observe = func(e Event) { r.Events = append(r.Events, e) }
+		loopJob(a, []int{l}, true)
+		recordings = append(recordings, r)
+	}
+	f, err := BuildFamily(recordings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	used, random, resumed := f.Series(1, 0), rand.New(rand.NewPCG(3, 4)), 0
+	for range 600 {
+		inputs := make([]SeriesInput, 1+random.IntN(4))
+		for i := range inputs {
+			inputs[i] = SeriesInput{SeqLen: lengths[2+random.IntN(3)], Batch: 1}
+		}
+		o := SeriesOptions{Settings: Settings{Expandable: random.IntN(4) == 0}.WithTies(AllTieRules), Limit: int64(400+random.IntN(400)) << 20,
+			Raise: int64(random.IntN(2)) << 21, Keep: random.IntN(3), EmptyCache: random.IntN(4) == 0}
+		one := o
+		one.Settings = o.Settings.WithTies(TiesByAddress)
+		if _, done := used.findSaved(inputs, one); done > 0 {
+			resumed++
+		}
+		got, errGot := used.ReplayInputs(inputs, o)
+		want, errWant := f.Series(1, 0).ReplayInputs(inputs, o)
+		if got != want || errGot != nil || errWant != nil {
+			t.Fatalf("%v with %+v: %+v (%v), but from the start %+v (%v)", inputs, o, got, errGot, want, errWant)
+		}
+	}
+	if resumed < 200 {
+		t.Errorf("only %d replays were resumed", resumed)
 	}
 }
