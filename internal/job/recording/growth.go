@@ -117,10 +117,17 @@ func (h *history) growthRate(l loop) (rate proto.Bytes, everyStep bool) {
 	if rate, everyStep = steadyRate(withoutSpikes(kept)); rate > 0 && h.countKept(l.cuts[1], l.last()) > 0 {
 		return rate, everyStep
 	}
-	if len(added) > 2*minGrowingSteps && slices.Min(added[1:]) > 0 && !h.followsInputs(l) {
+	if len(added) > 2*minGrowingSteps && slices.Min(added[1:]) > 0 && h.replacesGrowth(l) && !h.followsInputs(l) {
 		return steadyRate(added[1:])
 	}
 	return 0, false
+}
+
+// replacesGrowth reports whether the last step allocates anew most of what the loop has added,
+// as it does for a tensor that is replaced. The layers of two training steps also add memory
+// one after another, first gradients and then optimizer state, but each only its own share.
+func (h *history) replacesGrowth(l loop) bool {
+	return 2*h.sumHandedOn(l.cuts[l.steps()-1], l.last()) >= h.ops[l.last()].live-h.ops[l.cuts[1]].live
 }
 
 // withoutSpikes lowers up to two amounts that are far above all others. Under gradient

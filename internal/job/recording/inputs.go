@@ -87,6 +87,16 @@ func (h *history) sumTemporaries(from, to int32) (sum int64) {
 	return sum
 }
 
+// sumHandedOn returns the bytes that are allocated between two operations and outlive the second.
+func (h *history) sumHandedOn(from, to int32) (sum int64) {
+	for op := from; op < to; op++ {
+		if freed := h.ops[op].partner; freed == never || freed >= to {
+			sum += h.size(op)
+		}
+	}
+	return sum
+}
+
 // countNearLargest returns how many sizes lie within some percent of the largest.
 func countNearLargest(sizes []int64, percent int64) (n int) {
 	largest := slices.Max(sizes)
@@ -157,12 +167,8 @@ func (h *history) describeInputs(l loop) *Spread {
 // than the step's own. They are then replaced for a longer input, like a table of positions.
 func (h *history) followsInputs(l loop) bool {
 	measure := func(step int) (handedOn, own float64) {
-		for op := l.cuts[step]; op < l.cuts[step+1]; op++ {
-			if freed := h.ops[op].partner; freed == never || freed >= l.cuts[step+1] {
-				handedOn += float64(h.size(op))
-			}
-		}
-		return max(1, handedOn), max(1, float64(h.sumTemporaries(l.cuts[step], l.cuts[step+1])))
+		from, to := l.cuts[step], l.cuts[step+1]
+		return max(1, float64(h.sumHandedOn(from, to))), max(1, float64(h.sumTemporaries(from, to)))
 	}
 	firstHandedOn, firstOwn := measure(1)
 	lastHandedOn, lastOwn := measure(l.steps() - 1)

@@ -84,3 +84,32 @@ func TestReplacedTensorLeaksOnlyIfItOutgrowsTheInputs(t *testing.T) {
 		}
 	}
 }
+
+// Two steps are too few for a loop, so the layers look like one. Optimizer state makes up for
+// the gradients that the first step frees, and memory rises from each layer to the next.
+func TestLayersOfTwoTrainingStepsAreNoLeak(t *testing.T) {
+	j := &job{}
+	for step := range 2 {
+		var gradients []uint64
+		for range 6 {
+			var blocks []uint64
+			for i := range proto.Bytes(20) {
+				blocks = append(blocks, j.alloc((2+i)*proto.MiB))
+			}
+			gradients = append(gradients, j.alloc(100*proto.MiB))
+			for _, block := range blocks {
+				j.free(block)
+			}
+		}
+		if step == 0 {
+			j.alloc(700 * proto.MiB)
+		}
+		for _, block := range gradients {
+			j.free(block)
+		}
+	}
+	rec, _ := j.record(t, "", allocator.Limit{})
+	if g := analyze(t, rec).Growth; g != nil {
+		t.Error(g)
+	}
+}
