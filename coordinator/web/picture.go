@@ -119,7 +119,7 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 	p, set := picture{Conf: conf, slider: slider{Quota: quota}}, asked.AllocatorSettings()
 	uncapped := run.course.Under(set, 0, stop)
 	m, err := timeline.Map{}, timeline.ErrManyPaths
-	if run.Result.BandsKnown {
+	if run.Result.BandsKnown && !run.isCostly() {
 		m, err = run.mapped(conf, set, stop)
 	}
 	var cases []timeline.Case
@@ -151,7 +151,10 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 	}
 	p.Quota = min(max(p.Quota/2*2, p.Low), p.High)
 	if !p.Whole {
-		cases = []timeline.Case{{From: p.Quota << 20, To: (p.Quota + 2) << 20, Course: run.course.Under(set, p.Quota<<20, stop)}}
+		cases = []timeline.Case{{From: p.Quota << 20, To: (p.Quota + 2) << 20, Course: uncapped}}
+		if p.Quota<<20 < uncapped.PeakReserved || set.Expandable || set.GCThreshold > 0 || set.ZeroFraction { // else the cap changes nothing
+			cases[0].Course = run.course.Under(set, p.Quota<<20, stop)
+		}
 	}
 	p.draw(run, asked, uncapped, cases)
 	return p, nil

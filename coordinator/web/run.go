@@ -132,13 +132,14 @@ type saving struct {
 	Conf, Name        string
 	Boundary, NoRetry proto.Bytes
 	Saves             proto.Bytes // against the recording's own
+	SavesNothing      bool        // and may need more, by an unknown amount
 	Own               bool
 	Prefix, Unknown   string // Prefix qualifies Boundary; Unknown says why there is none
 }
 
 // savingsOf compares the settings of the menu, lowest boundary first.
 func savingsOf(found *run, stop func() bool) ([]saving, error) {
-	rows, err := found.source.Compare(recording.CompareOptions{Base: &found.Result, Stop: stop})
+	rows, err := found.source.Compare(recording.CompareOptions{Base: &found.Result, Quick: found.isCostly(), Stop: stop})
 	switch {
 	case errors.Is(err, allocator.ErrStopped):
 		return []saving{{Name: "all settings", Unknown: "the comparison takes too long here: run fleetctl trace what-if"}}, nil
@@ -149,7 +150,7 @@ func savingsOf(found *run, stop func() bool) ([]saving, error) {
 	for _, c := range rows {
 		row := saving{Conf: c.Setting, Name: cmp.Or(c.Setting, defaultSettings), Boundary: c.Boundary.Boundary.Boundary, NoRetry: c.NoRetry,
 			Saves: proto.Bytes(c.Saves), Own: c.Setting == found.Conf(), Prefix: c.Prefix(), Unknown: c.Error}
-		if row.Own {
+		if row.SavesNothing = c.Bound == recording.AtLeast && found.Result.Exact(); row.Own {
 			row.Name += " (as recorded)"
 		}
 		out = append(out, row)

@@ -31,6 +31,8 @@ const (
 	cachedRuns = 256
 	// keptMaps is how many settings of one run are kept mapped.
 	keptMaps = 12
+	// costlyOps is the number of allocations and frees from which a replay takes some hundredths of a second.
+	costlyOps = 300_000
 )
 
 // run is a recording that is open, of the fleet or of somebody's file.
@@ -51,6 +53,12 @@ type run struct {
 
 // Conf is the setting that the run was recorded under.
 func (r *run) Conf() string { return r.source.Conf() }
+
+// isCostly reports whether the run is long and its steps vary. A replay can then skip no step,
+// and a search of all caps takes hundreds of replays for each setting.
+func (r *run) isCostly() bool {
+	return r.course.Ops() >= costlyOps && (r.Result.Spread != nil || !r.Result.BandsKnown)
+}
 
 // Caveats are sentences on what the recording does not show.
 func (r *run) Caveats() (out []string) {

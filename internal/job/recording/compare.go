@@ -66,8 +66,11 @@ func DescribeBest(rows []Comparison) string {
 
 // CompareOptions are the optional parts of a comparison.
 type CompareOptions struct {
-	Extra    []string // settings to compare beside Settings
-	Base     *Result  // the run's own result, if the caller has it
+	Extra []string // settings to compare beside Settings
+	Base  *Result  // the run's own result, if the caller has it
+	// Quick replaces each search by a few replays, for a long recording whose steps vary.
+	// Boundaries below the recorded one are then estimates, and the others lower bounds.
+	Quick    bool
 	Stop     func() bool
 	Progress func(done, total int)
 }
@@ -90,11 +93,15 @@ func (r *Run) Compare(o CompareOptions) ([]Comparison, error) {
 		if err = cmp.Or(err, checkStop(o.Stop)); err != nil {
 			return nil, err
 		}
-		budget := rowBudget()
-		if other.program.LowerBound(other.completeOptions(allocator.SweepOptions{})) > int64(best) { // it cannot win
-			budget = allocator.Budget{Ops: budget.Ops / 4}
+		var row Comparison
+		switch least := proto.Bytes(other.program.LowerBound(other.completeOptions(allocator.SweepOptions{}))); {
+		case o.Quick && other.wanted != other.recorded && other.canEstimate():
+			row = other.estimateWith(conf, least, base.Boundary.Boundary, o.Stop)
+		case least > best: // it cannot win
+			row = other.compareWith(conf, base, allocator.Budget{Ops: rowBudget().Ops / 4}, o.Stop)
+		default:
+			row = other.compareWith(conf, base, rowBudget(), o.Stop)
 		}
-		row := other.compareWith(conf, base, budget, o.Stop)
 		runs[conf], rows, best = other, append(rows, row), min(best, row.rank())
 		if o.Progress != nil {
 			o.Progress(i+1, len(confs))
@@ -103,7 +110,7 @@ func (r *Run) Compare(o CompareOptions) ([]Comparison, error) {
 	for { // a longer search can only raise a boundary
 		slices.SortStableFunc(rows, func(x, y Comparison) int { return cmp.Compare(x.rank(), y.rank()) })
 		conf := rows[0].Setting
-		if rows[0].SampledAbove == 0 || runs[conf] == nil {
+		if rows[0].SampledAbove == 0 || runs[conf] == nil || o.Quick {
 			return rows, checkStop(o.Stop)
 		}
 		if row := runs[conf].compareWith(conf, base, mainBudget(), o.Stop); row.Error == "" {
@@ -143,6 +150,32 @@ func (r *Run) findBaseline(o CompareOptions) (*Run, Boundary, error) {
 	estimate.estimated = true
 	base, _, err = estimate.Sweep(o.Stop)
 	return estimate, base, err
+}
+
+// canEstimate reports whether the recording is whole and has one reading, as estimateWith assumes.
+func (r *Run) canEstimate() bool {
+	return !r.estimated && r.likeliest == nil && r.gaps.refused == nil && !r.gaps.failed
+}
+
+// estimateWith asks first whether a setting saves anything against the boundary base. Only
+// then does it bisect, to within 1 % and a tenth of the saving. Every quota below least is known to fail.
+func (r *Run) estimateWith(conf string, least, base proto.Bytes, stop func() bool) Comparison {
+	row := Comparison{Setting: conf, Bound: AtLeast, PeakReserved: r.replayUnder(allocator.Limit{}, stop).PeakReserved}
+	fits := func(quota proto.Bytes) bool { return quota >= least && !r.replayUnder(r.limit(quota), stop).OOM }
+	boundary := max(least, base)
+	if lower := base - proto.DefaultStep; fits(lower) {
+		row.Bound, boundary = Estimate, lower
+		for boundary-least > min(boundary/100, (base-least)/10) {
+			if middle := ((least + boundary) / 2).RoundDown(proto.DefaultStep); fits(middle) {
+				boundary = middle
+			} else {
+				least = middle + proto.DefaultStep
+			}
+		}
+	}
+	row.Boundary.Boundary = proto.Boundary{Boundary: boundary, NoRetry: max(boundary, roundUp(proto.Bytes(row.PeakReserved)+r.overhead))}
+	row.Saves = int64(base - boundary)
+	return row
 }
 
 // fillsAnyCap reports whether reserved memory grows to whatever cap there is.

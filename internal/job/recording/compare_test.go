@@ -1,6 +1,7 @@
 package recording
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -31,5 +32,17 @@ func TestShortSearchesAreMarkedAndFindTheSameBest(t *testing.T) {
 	}
 	if sampled == 0 {
 		t.Error("the job is too short: nothing was sampled")
+	}
+
+	quick, err := r.Compare(CompareOptions{Quick: true})
+	check(t, err)
+	if got, want := quick[0].rank(), full[0].rank(); quick[0].Bound != Estimate || got < want*99/100 || got > want*102/100 {
+		t.Errorf("a quick comparison finds %s%s at best, want about %s", quick[0].Prefix(), got, want)
+	}
+	for _, row := range quick {
+		want := full[slices.IndexFunc(full, func(c Comparison) bool { return c.Setting == row.Setting })]
+		if row.Bound == AtLeast && (row.rank() > want.rank() || row.Saves > 0) || row.Bound == "" && row.Setting != "" {
+			t.Errorf("%q, quickly: %s%s, want %s", row.Setting, row.Prefix(), row.rank(), want.rank())
+		}
 	}
 }
