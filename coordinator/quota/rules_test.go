@@ -7,7 +7,9 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 func askBuiltIn(t *testing.T, subject quota.Subject, length int, torch string) quota.Recommendation {
@@ -84,5 +86,34 @@ func TestUpperBoundsLeaveRoom(t *testing.T) {
 	r = askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold}, 5000, "2.11")
 	if tensors := model.PeakAllocated(5000, 1, 0); r.Survive < tensors/4*5 {
 		t.Errorf("a run that is too large to replay gets %s for %s of tensors", r.Survive, tensors)
+	}
+}
+
+// A job with expandable segments can hold one page more than its cap, and a limit on the process counts that page.
+func TestConvertedBoundaryCoversTheLastPage(t *testing.T) {
+	const boundary, page = 11 * proto.GiB, 20 * proto.MiB
+	w, q := quotatest.New(t, traces), question(384, 1, process, expandable)
+	cell := quotatest.Cell(384, 1, 0)
+	cell.Env = q.Env
+	w.Add("expandable", cell)
+	w.Record(cell)
+	w.Settle(cell, registry.Settlement{State: proto.CellBisected, Boundary: proto.Boundary{Boundary: boundary, FailBands: []proto.Band{}}})
+	a := adviser(w)
+	a.Library = lost()
+	r, err := a.Recommend(q)
+	if err != nil || r.Basis != quota.BasisTranslated {
+		t.Fatalf("%+v, %v", r, err)
+	}
+	if covered := r.Quota - sizing.Margins(r.Margins).Total(sizing.Script, sizing.OutsidePyTorch, sizing.Addresses); covered < boundary+page+r.Outside {
+		t.Errorf("the quota is %s, with %s", r.Quota, r.MarginWhy)
+	}
+}
+
+func TestLoopGetsNoLowerCapThanItsLargestInput(t *testing.T) {
+	a, q := builtIn(t), quota.Question{Subject: quota.Subject{Workload: workloads.ESMFold}, SeqLen: 40, Batch: 1, Kind: proto.QuotaAllocator, Torch: "2.11"}
+	alone, errAlone := a.Recommend(q)
+	loop, err := a.ForLoop(q, quota.Lengths{40}, quota.Loop{EmptyCache: true})
+	if err != nil || errAlone != nil || loop.Quota < alone.Quota {
+		t.Errorf("one input gets %s (%v), and a loop over it %s (%v)", alone.Quota, errAlone, loop.Quota, err)
 	}
 }

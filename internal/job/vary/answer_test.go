@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
@@ -40,5 +41,39 @@ func TestPredictionsGrowAsTheRecordedRunsDid(t *testing.T) {
 	p := process{model: &memorymodel.Model{}, headroom: 1.25}
 	if need := p.evidenceAt(8000 * proto.MiB).Need(); need != 10000*proto.MiB {
 		t.Errorf("runs that needed a quarter more than their boundary predict %s for 8000 MiB", need)
+	}
+}
+
+// At length 10 this job fits in 1800 MiB, but not between 2040 and 2500 MiB. There its first
+// segment stays cached, and a small tensor then pins it.
+func TestValueBelowAFailBandDoesNotFit(t *testing.T) {
+	s := &Study{Variable: Variable{SeqLen, []int{2, 4, 6, 10}}, passed: make([]*measure.Measurement, 4)}
+	var recordings []allocator.Recording
+	for _, length := range s.Values {
+		var requests []allocator.Event
+		for _, mib := range []int64{100, -100, 104, 30, -104, 150} {
+			if mib > 0 {
+				requests = append(requests, allocator.Event{Action: allocator.Alloc, Addr: uint64(mib), Size: mib * int64(length) << 20})
+			} else {
+				requests = append(requests, allocator.Event{Action: allocator.FreeRequested, Addr: uint64(-mib)}, allocator.Event{Action: allocator.FreeCompleted, Addr: uint64(-mib)})
+			}
+		}
+		program, err := allocator.Compile(requests)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := allocator.Recording{SeqLen: length, Batch: 1}
+		program.Replay(allocator.Settings{}, allocator.ReplayOptions{Observe: func(e allocator.Event) { r.Events = append(r.Events, e) }})
+		recordings = append(recordings, r)
+	}
+	family, err := allocator.BuildFamily(recordings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, of := predictor{Study: s, stop: func() bool { return false }}, process{model: &memorymodel.Model{Family: family}, headroom: 1}
+	for limit, want := range map[proto.Bytes]bool{1950: true, 2030: false, 2600: true} {
+		if got, err := p.fits(of, 10, limit*proto.MiB, likeliest); got != want || err != nil {
+			t.Errorf("under %d MiB: fits %t (%v)", int64(limit), got, err)
+		}
 	}
 }

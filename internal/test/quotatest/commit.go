@@ -127,6 +127,9 @@ func (w *World) Settle(c proto.Cell, s registry.Settlement) {
 // Add adds cells that nothing is known of yet.
 func (w *World) Add(id proto.MatrixID, cells ...proto.Cell) { w.Helper(); w.sweep(id, cells...) }
 
+// Record commits a recording of a cell that was added. It is that of default settings.
+func (w *World) Record(c proto.Cell) { w.Helper(); w.record(c) }
+
 // program commits the program of some recorded cells.
 func (w *World) program(cells []proto.Cell) {
 	w.Helper()
