@@ -60,8 +60,8 @@ func askText(t *testing.T, args string) string {
 	return out
 }
 
-// TestCommandsGiveTheSameMargins asks all six commands about ESMFold at length 384 on a T4. For
-// measure, a script on the stand-in torch has that job's boundary, but no CUDA context.
+// TestCommandsGiveTheSameMargins asks all six commands about ESMFold at length 384 on a V100, which has no
+// virtual twin. For measure, a script on the stand-in torch has that job's boundary, but no CUDA context.
 func TestCommandsGiveTheSameMargins(t *testing.T) {
 	const traces, boundary = "../../agent/sim/traces/", 11014 * proto.MiB
 	model, build := filepath.Join(t.TempDir(), "esmfold.program"), "program build"
@@ -72,18 +72,18 @@ func TestCommandsGiveTheSameMargins(t *testing.T) {
 		t.Fatal(errs)
 	}
 	answers := map[string]sizedAnswer{
-		"quota recommend": readSized(t, askText(t, "quota recommend --json --gpu T4 --seq-len 384"), ""),
-		"trace boundary":  readSized(t, askText(t, "trace boundary --json --gpu T4 "+traces+"L384_B1.parquet"), ""),
-		"program predict": readSized(t, askText(t, "program predict --json --gpu T4 --seq-len 384 "+model), ""),
-		"plan":            readSized(t, askText(t, "plan --json --gpu T4 "+writeProtein(t, 384)), "groups.0"),
+		"quota recommend": readSized(t, askText(t, "quota recommend --json --gpu V100 --seq-len 384"), ""),
+		"trace boundary":  readSized(t, askText(t, "trace boundary --json --gpu V100 "+traces+"L384_B1.parquet"), ""),
+		"program predict": readSized(t, askText(t, "program predict --json --gpu V100 --seq-len 384 "+model), ""),
+		"plan":            readSized(t, askText(t, "plan --json --gpu V100 "+writeProtein(t, 384)), "groups.0"),
 	}
 	const job = "a = torch.hold(1000 * n)\nb = torch.hold(2714)\n" // beside 300 MiB of weights
 	t.Run("vary", func(t *testing.T) {
-		_, out, _ := varyScript(t, job, "--json --gpu T4 --vary batch=2,4,6 --predict 8")
+		_, out, _ := varyScript(t, job, "--json --gpu V100 --vary batch=2,4,6 --predict 8")
 		answers["measure --vary"] = readSized(t, out, "predicted.0")
 	})
 	t.Run("measure", func(t *testing.T) {
-		_, out, _ := measureScript(t, "import torch\nw = torch.hold(300)\nn = 8\n"+job, "--json", "--gpu", "T4")
+		_, out, _ := measureScript(t, "import torch\nw = torch.hold(300)\nn = 8\n"+job, "--json", "--gpu", "V100")
 		answers["measure"] = readSized(t, out, "needs.0")
 	})
 	for command, a := range answers {
@@ -100,9 +100,9 @@ func TestCommandsGiveTheSameMargins(t *testing.T) {
 		}
 	}
 	for _, args := range []string{"quota recommend --seq-len 505", "program predict --seq-len 505 " + model} {
-		first, _, _ := strings.Cut(askText(t, args+" --gpu T4"), "\n")
-		if listed := askText(t, args); !strings.Contains(first, "NO: it is too large for T4") || strings.Contains(listed, "(T4)") {
-			t.Errorf("%s begins with %q on a T4, and without a card says\n%s", args, first, listed)
+		first, _, _ := strings.Cut(askText(t, args+" --card-memory 16GB"), "\n")
+		if listed := askText(t, args); !strings.Contains(first, "NO: it is too large for") || strings.Contains(listed, "(T4)") {
+			t.Errorf("%s begins with %q on a card of 16 GB, and without a card says\n%s", args, first, listed)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func TestMarginsOfBuiltInAnswers(t *testing.T) {
 	if doubtful.Margins.Total(sizing.DoubtfulModel) != (doubtful.Boundary / 25).RoundUp(proto.DefaultStep) {
 		t.Errorf("chunks of one row: %+v", doubtful)
 	}
-	if screen := strings.Join(strings.Fields(askText(t, "quota recommend --seq-len 384 --gpu T4 --margin 200MiB")), " "); !strings.Contains(screen, "measured on another GPU") {
+	if screen := strings.Join(strings.Fields(askText(t, "quota recommend --seq-len 384 --gpu V100 --margin 200MiB")), " "); !strings.Contains(screen, "measured on another GPU") {
 		t.Errorf("--margin does not say what it replaced: %s", screen)
 	}
 }
