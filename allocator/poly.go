@@ -72,6 +72,9 @@ func basis(degree int, batches bool) []monomial {
 // solve finds the coefficients with which the monomials give y at every cell,
 // or nil: none fit, or the cells do not tell the monomials apart.
 func solve(monomials []monomial, cells []cell, y []*big.Rat) []term {
+	if !mayFit(monomials, cells, y) {
+		return nil
+	}
 	width := len(monomials)
 	rows := make([][]*big.Rat, len(cells))
 	for i, c := range cells {
@@ -111,6 +114,48 @@ func solve(monomials []monomial, cells []cell, y []*big.Rat) []term {
 		}
 	}
 	return out
+}
+
+// mayFit is a quick test that spares solve most of its work with fractions. If y is independent
+// of the monomials modulo a prime, it is independent of them in fractions too.
+func mayFit(monomials []monomial, cells []cell, y []*big.Rat) bool {
+	const prime = 1<<31 - 1
+	width := len(monomials) + 1
+	if len(cells) < width {
+		return true
+	}
+	rows, numbers := make([][]int64, len(cells)), make([]int64, width*len(cells))
+	for i, c := range cells {
+		if !y[i].Num().IsInt64() || !y[i].Denom().IsInt64() {
+			return true
+		}
+		rows[i] = numbers[i*width:][:0]
+		for _, m := range monomials {
+			v := y[i].Denom().Int64() % prime
+			for range m.l {
+				v = v * int64(c.seqLen%prime) % prime
+			}
+			for range m.b {
+				v = v * int64(c.batch%prime) % prime
+			}
+			rows[i] = append(rows[i], v)
+		}
+		rows[i] = append(rows[i], y[i].Num().Int64()%prime)
+	}
+	for col := range width {
+		at := slices.IndexFunc(rows, func(row []int64) bool { return row[col] != 0 })
+		if at < 0 {
+			return true
+		}
+		pivot := rows[at]
+		rows[at], rows = rows[0], rows[1:]
+		for _, row := range rows {
+			for j := col + 1; j < width; j++ {
+				row[j] = (row[j]*pivot[col] - pivot[j]*row[col]) % prime
+			}
+		}
+	}
+	return false
 }
 
 // subsets calls f with every choice of k of the monomials.

@@ -66,15 +66,38 @@ func allocs(ops []op) int {
 // places appends where the carried blocks of a stretch lie. Where each block has its own
 // age, it adds the free and carried blocks that are newer than since, oldest first. The
 // other blocks cannot have changed their order.
+//
+// Under that rule, segments of equal size take turns, so that the same addresses come back
+// only after many turns. But addresses decide nothing there, unless they are checked or
+// lie in an expandable range. So the newer blocks are described by their neighbours, and two
+// states are equal if whole segments have only swapped their roles.
 func (r *replay) places(s *stretch, since uint32, list []place) []place {
-	for _, slot := range s.carried {
-		b := &r.a.blocks[r.live[slot]]
-		list = append(list, place{b.addr, b.size})
-	}
 	a := r.a
-	if a.ties != TiesByBlockAge {
-		return list
+	var newer []int32
+	if a.ties == TiesByBlockAge {
+		newer = r.listNewerBlocks(s, since)
 	}
+	ranked := newer
+	if r.check != nil || a.set.Expandable {
+		ranked = nil
+	}
+	for _, slot := range s.carried {
+		list = append(list, a.identify(r.live[slot], ranked))
+	}
+	for _, id := range newer {
+		b := &a.blocks[id]
+		if ranked == nil {
+			list = append(list, place{addr: b.addr})
+		} else {
+			list = append(list, place{uint64(b.set), b.size}, a.identify(b.prev, ranked), a.identify(b.next, ranked))
+		}
+	}
+	return list
+}
+
+// listNewerBlocks returns the free and carried blocks that are newer than since, oldest first.
+func (r *replay) listNewerBlocks(s *stretch, since uint32) []int32 {
+	a := r.a
 	ids := a.scratch[:0]
 	for i := range a.sets {
 		ids = a.all(&a.sets[i], ids)
@@ -83,11 +106,22 @@ func (r *replay) places(s *stretch, since uint32, list []place) []place {
 		ids = append(ids, r.live[slot])
 	}
 	a.scratch = slices.DeleteFunc(ids, func(id int32) bool { return a.blocks[id].age <= since })
-	slices.SortFunc(a.scratch, func(x, y int32) int { return cmp.Compare(a.blocks[x].age, a.blocks[y].age) })
-	for _, id := range a.scratch {
-		list = append(list, place{addr: a.blocks[id].addr})
+	slices.SortFunc(a.scratch, a.compareAges)
+	return a.scratch
+}
+
+func (a *Allocator) compareAges(x, y int32) int { return cmp.Compare(a.blocks[x].age, a.blocks[y].age) }
+
+// identify names a block by its rank, as a negative size, if it is among ranked. Any other
+// block is named by where it lies.
+func (a *Allocator) identify(id int32, ranked []int32) place {
+	if id == none {
+		return place{}
 	}
-	return list
+	if rank, found := slices.BinarySearchFunc(ranked, id, a.compareAges); found && ranked[rank] == id {
+		return place{size: -1 - int64(rank)}
+	}
+	return place{a.blocks[id].addr, a.blocks[id].size}
 }
 
 // driverCalls grows with everything that changes what is mapped.

@@ -3,6 +3,7 @@ package allocator
 import (
 	"path/filepath"
 	"reflect"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -72,6 +73,54 @@ func drawLoop(t *rapid.T) []Event {
 	return events
 }
 
+// describeByAge returns a replay's whole state without addresses: every block with its
+// neighbours, oldest first, and the block of each slot.
+func describeByAge(r *replay) (state [][4]int64) {
+	var ids []int32
+	for id := range r.a.blocks {
+		if r.a.blocks[id].state != vacant {
+			ids = append(ids, int32(id))
+		}
+	}
+	slices.SortFunc(ids, r.a.compareAges)
+	rank := func(id int32) int64 { return int64(slices.Index(ids, id)) }
+	for _, id := range ids {
+		b := r.a.blocks[id]
+		state = append(state, [4]int64{b.size, int64(b.state), rank(b.prev), rank(b.next)})
+	}
+	for _, id := range r.live {
+		state = append(state, [4]int64{rank(id)})
+	}
+	return state
+}
+
+// Under torch 2.12 each of these segments serves one turn, so no address comes back in time.
+func TestSegmentsThatTakeTurnsAreACycle(t *testing.T) {
+	const segments, turns = 40, 2000
+	var events []Event
+	release := func(addr uint64) {
+		events = append(events, Event{Action: FreeRequested, Addr: addr}, Event{Action: FreeCompleted, Addr: addr})
+	}
+	for i := range uint64(segments) {
+		events = append(events, Event{Action: Alloc, Addr: (i + 1) << 30, Size: 64 << 20})
+	}
+	for i := range uint64(segments) {
+		release((i + 1) << 30)
+	}
+	for range turns {
+		events = append(events, Event{Action: Alloc, Addr: 1 << 30, Size: 32 << 20})
+		release(1 << 30)
+	}
+	p, err := Compile(events)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := p.start(Settings{Ties: TiesByBlockAge}, ReplayOptions{})
+	if r.run(len(p.ops)); r.steps > len(p.ops)/10 {
+		t.Errorf("%d of %d ops were executed", r.steps, len(p.ops))
+	}
+}
+
 // TestStretchesChangeNothing: leaving turns out gives the result and the state
 // that executing them gives.
 func TestStretchesChangeNothing(t *testing.T) {
@@ -96,9 +145,14 @@ func TestStretchesChangeNothing(t *testing.T) {
 				t.Fatalf("cap %d: with stretches %+v, without %+v", o.Limit.Cap, fast.result(), slow.result())
 			}
 			checkInvariants(t, fast.a)
+			// Where addresses decide nothing, whole segments may have swapped their roles.
+			addressesCount := set.Ties != TiesByBlockAge || set.Expandable
+			if !addressesCount && !reflect.DeepEqual(describeByAge(fast), describeByAge(slow)) {
+				t.Fatalf("with stretches %v, without %v", describeByAge(fast), describeByAge(slow))
+			}
 			for slot, id := range slow.live {
 				x, y := fast.a.blocks[fast.live[slot]], slow.a.blocks[id]
-				if y.state == used && (x.addr != y.addr || x.size != y.size || x.state != used) {
+				if y.state == used && (addressesCount && x.addr != y.addr || x.size != y.size || x.state != used) {
 					t.Fatalf("slot %d: %+v with stretches, %+v without", slot, x, y)
 				}
 			}
@@ -125,7 +179,7 @@ func TestStretchesOfRealTraces(t *testing.T) {
 		if length < len(p.ops)/3 {
 			t.Errorf("%s: %d of %d ops lie in stretches", path, length, len(p.ops))
 		}
-		for _, set := range []Settings{{}, {Expandable: true}, {MaxSplit: 128 << 20}, {GCThreshold: 0.8}} {
+		for _, set := range []Settings{{}, {Expandable: true}, {MaxSplit: 128 << 20}, {GCThreshold: 0.8}, {Ties: TiesByBlockAge}} {
 			top := p.Replay(set, ReplayOptions{}).PeakReserved
 			for k := range int64(4) {
 				o := ReplayOptions{Limit: Limit{Cap: top * (100 - 4*k) / 100}}

@@ -1,0 +1,33 @@
+package allocator
+
+import (
+	"math/big"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func TestQuickTestOfSolveRefusesNoPolynomialThatFits(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		monomials := rapid.SliceOfNDistinct(rapid.SampledFrom(basis(3, true)), 1, 4, rapid.ID).Draw(t, "monomials")
+		coefficients := rapid.SliceOfN(rapid.Int64Range(-1<<20, 1<<20), 4, 4).Draw(t, "coefficients")
+		divisor := rapid.Int64Range(1, 64).Draw(t, "divisor")
+		var cells []cell
+		var y []*big.Rat
+		for range rapid.IntRange(1, 8).Draw(t, "cells") {
+			c, sum := cell{seqLen: rapid.IntRange(1, 2000).Draw(t, "length"), batch: rapid.IntRange(1, 8).Draw(t, "batch")}, new(big.Rat)
+			for i, m := range monomials {
+				sum.Add(sum, new(big.Rat).Mul(big.NewRat(coefficients[i], divisor), m.at(c.seqLen, c.batch)))
+			}
+			cells, y = append(cells, c), append(y, sum)
+		}
+		if !mayFit(monomials, cells, y) {
+			t.Fatalf("%v at %v was refused", y, cells)
+		}
+	})
+	cells := []cell{{seqLen: 1, batch: 1}, {seqLen: 2, batch: 1}, {seqLen: 3, batch: 1}}
+	squares := []*big.Rat{big.NewRat(1, 1), big.NewRat(4, 1), big.NewRat(9, 1)}
+	if mayFit(basis(1, false), cells, squares) {
+		t.Error("a line may fit three squares")
+	}
+}
