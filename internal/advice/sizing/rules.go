@@ -125,8 +125,10 @@ func Rules() []Definition {
 	}
 }
 
+var definitions = Rules()
+
 func (r Rule) define() Definition {
-	for _, d := range Rules() {
+	for _, d := range definitions {
 		if d.Rule == r {
 			return d
 		}
