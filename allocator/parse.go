@@ -36,6 +36,9 @@ func (e *UnsupportedEnvError) Error() string {
 // SettingsFromEnv reads the settings of an environment that holds nothing but
 // the allocator's own variables.
 func SettingsFromEnv(env map[string]string) (Settings, error) {
+	if len(env) == 0 {
+		return Settings{}, nil
+	}
 	conf, err := confOf(env)
 	if err != nil {
 		return Settings{}, err

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
@@ -22,6 +23,11 @@ var programText []byte
 // ones are written. The caller must not change it.
 func ProgramText() []byte { return programText }
 
+var readPrograms = sync.OnceValues(func() (*allocator.Family, error) {
+	family := &allocator.Family{}
+	return family, json.Unmarshal(programText, family)
+})
+
 // outsideOfAny is what the process holds beside the allocator at its peak: the
 // same 688.8 MiB in every recording from length 192 on, whatever the shape.
 const outsideOfAny = proto.Bytes(722_272_256)
@@ -29,8 +35,8 @@ const outsideOfAny = proto.Bytes(722_272_256)
 // fromProgram is the run of a cell that was not recorded, off the programs of
 // the recordings; found is false outside their domain.
 func fromProgram(seqLen, batch, chunk int) (r recording, found bool, err error) {
-	var family allocator.Family
-	if err := json.Unmarshal(programText, &family); err != nil {
+	family, err := readPrograms()
+	if err != nil {
 		return recording{}, false, fmt.Errorf("read the embedded programs: %w", err)
 	}
 	r.events, err = family.Trace(seqLen, batch, chunk)
@@ -40,12 +46,12 @@ func fromProgram(seqLen, batch, chunk int) (r recording, found bool, err error) 
 	if err != nil {
 		return recording{}, true, fmt.Errorf("program of %s: %w", traceName(seqLen, batch, chunk), err)
 	}
-	like, _, err := load(640, 1, chunk)
+	like, err := loadMeta(640, 1, chunk)
 	if err != nil {
 		return recording{}, true, err
 	}
-	r.meta = trace.Meta{Cell: like.meta.Cell, Stack: like.meta.Stack, Settings: like.meta.Settings, Context: like.meta.Context,
-		Weights: like.meta.Weights, DeviceTotal: like.meta.DeviceTotal}
+	r.meta = trace.Meta{Cell: like.Cell, Stack: like.Stack, Settings: like.Settings, Context: like.Context,
+		Weights: like.Weights, DeviceTotal: like.DeviceTotal}
 	r.meta.Cell.SeqLen, r.meta.Cell.Batch = seqLen, batch
 	r.outside = outsideOfAny
 	return r, true, nil
@@ -54,8 +60,8 @@ func fromProgram(seqLen, batch, chunk int) (r recording, found bool, err error) 
 // Programs says for which cells beside the recorded ones a simulated agent has
 // a program, as "lengths 96 to 2560, batch 1".
 func Programs() []string {
-	var family allocator.Family
-	if err := json.Unmarshal(programText, &family); err != nil {
+	family, err := readPrograms()
+	if err != nil {
 		return nil // TestProgramsAreOfTheRecordings reads the same text
 	}
 	var out []string

@@ -78,3 +78,17 @@ func load(seqLen, batch, chunk int) (r recording, found bool, err error) {
 	r.outside = outside
 	return r, true, nil
 }
+
+// loadMeta reads a recording's metadata without its events. A cell that has no recording gets the zero value.
+func loadMeta(seqLen, batch, chunk int) (trace.Meta, error) {
+	name := "traces/" + traceName(seqLen, batch, chunk) + ".parquet"
+	file, err := traces.ReadFile(name)
+	if err != nil {
+		return trace.Meta{}, nil
+	}
+	meta, _, err := trace.DecodeMeta(bytes.NewReader(file), int64(len(file)))
+	if err != nil {
+		return trace.Meta{}, fmt.Errorf("read recording %s: %w", name, err)
+	}
+	return meta, nil
+}
