@@ -4,9 +4,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
 	"github.com/oomfleet/oomfleet/proto"
@@ -167,7 +169,8 @@ func TestBrokenMatrix(t *testing.T) {
 func TestWrongKeys(t *testing.T) {
 	t.Parallel()
 	w := start(t, Config{})
-	id := w.submit()
+	// The ten plain cells are enough for a sweep that is under way.
+	id := ask[coordinator.SubmitReply](w, "matrix", "submit", smallMatrix, "--origin", "simulated", "--set", "include=[]").Matrix.ID
 	w.midway(id)
 	access, secret := w.keys[0], w.keys[1]
 	for name, c := range map[string]struct {
@@ -190,7 +193,9 @@ func TestWrongKeys(t *testing.T) {
 			sentence(t, s.errors, c.advice)
 		})
 	}
-	w.judge(w.finish(id))
+	calm := undisturbedReport(t)
+	calm.Cells = slices.DeleteFunc(calm.Cells, func(c proto.CellReport) bool { return c.ChunkSize > 0 || len(c.Env) > 0 })
+	w.judgeAgainst(calm, w.finish(id))
 }
 
 // lonely is the configuration file of one coordinator with a queue and a trace
