@@ -30,7 +30,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= $(FASTGC) go build
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help allocators card-margins build store dist wheel test test-long nightly vulncheck check linters race fuzz bench bench-fleet bench-plan bench-trace bench-questions test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
+.PHONY: help allocators card-margins build store dist wheel test test-long nightly vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -72,21 +72,17 @@ check: ## formatting, then `test`
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "run gofmt -w on:" $$unformatted >&2; exit 1; fi
 	@$(MAKE) --no-print-directory test
 
-# Also what tests start: they start themselves again, or a program that they
-# build with the detector. Such processes write their reports beside each other,
-# whoever reads their output and however they end; a report fails the run. Hence
-# no result comes from the cache.
-race: ## every test, and each process that tests start, under the race detector; needs a C compiler
-	@reports=$$(mktemp -d); trap 'rm -rf "$$reports"' EXIT; code=0; \
-	CGO_ENABLED=1 GORACE="log_path=$$reports/race" go test -race -vet=off -tags long,nightly -count=1 $(RACEFLAGS) ./... || code=$$?; \
-	for report in "$$reports"/race.*; do [ -e "$$report" ] || continue; code=1; cat "$$report"; done; \
-	exit $$code
+race: ## the tests of concurrent code, and each process that they start, under the race detector; needs a C compiler
+	@.ci/race $(RACEFLAGS)
 
 fuzz: ## every fuzz target for FUZZTIME (10s), FUZZJOBS (2) at a time; also FUZZ=name
 	@.ci/fuzz $(FUZZTIME) $(FUZZJOBS) '$(or $(FUZZ),.)'
 
 bench: ## every benchmark, with allocations
 	go test -run '^$$' -bench . -benchmem ./...
+
+bench-test: ## processor time of `make test` against that of BESIDE=commit
+	@.ci/test-cost '$(BESIDE)'
 
 bench-fleet: build ## processor time of a cell, and quotas a second; also CELLS=esmfold,1000 WINDOW=3m BESIDE=commit or program
 bench-plan: build ## fleetctl plan against quota recommend --lengths of BESIDE=commit or program
