@@ -131,7 +131,7 @@ func (s *forks) resume(limit int64) {
 	n := len(s.checkpoints)
 	for ; n > 0; n-- {
 		c := s.checkpoints[n-1]
-		if g := &c.a.gate; g.passed <= limit && g.idle <= idle && (g.refused == 0 || limit < g.refused) {
+		if g := &c.a.gate; g.decidesAlike(limit) && g.idle <= idle {
 			break
 		}
 		s.spare = append(s.spare, c)

@@ -46,6 +46,11 @@ func (g *gate) admit(v, limit int64) bool {
 	return true
 }
 
+// decidesAlike reports whether another limit would have passed and refused the same values so far.
+func (g *gate) decidesAlike(limit int64) bool {
+	return g.passed <= limit && (g.refused == 0 || limit < g.refused)
+}
+
 // admitCap asks the cap only.
 func (g *gate) admitCap(v int64) bool { return g.cap == unlimited || g.admit(v, g.cap) }
 

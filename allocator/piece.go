@@ -1,10 +1,10 @@
 package allocator
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // cell is what a program depends on.
@@ -146,17 +146,18 @@ func (p *piece) fit(pts points) error {
 	}
 	p.sizeOf = make([]int32, len(p.steps))
 	known := map[string]int32{}
+	var key []byte
 	for k, s := range p.steps {
 		if s.kind != opAlloc {
 			continue
 		}
-		var key strings.Builder
+		key = key[:0]
 		y := make([]int64, len(pts.cells))
 		for i := range pts.cells {
 			y[i] = pts.sizes[i][k]
-			fmt.Fprint(&key, y[i], " ")
+			key = binary.AppendVarint(key, y[i])
 		}
-		at, ok := known[key.String()]
+		at, ok := known[string(key)]
 		if !ok {
 			size, err := f.fit(y)
 			if err != nil {
@@ -164,7 +165,7 @@ func (p *piece) fit(pts points) error {
 			}
 			at = int32(len(p.sizes))
 			p.sizes = append(p.sizes, size)
-			known[key.String()] = at
+			known[string(key)] = at
 		}
 		p.sizeOf[k] = at
 	}

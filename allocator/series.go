@@ -30,6 +30,7 @@ type Series struct {
 	others       map[*Family]*Series
 	saved        map[seriesStyle]*savedState
 	savedBytes   int
+	passed       map[seriesRun]seriesOutcome
 }
 
 // SeriesInput is one forward pass of a series.
@@ -73,7 +74,7 @@ type SeriesResult struct {
 // Series is the replay of inputs of any lengths at one batch and chunk size.
 func (f *Family) Series(batch, chunk int) *Series {
 	return &Series{family: f, batch: batch, chunk: chunk, passes: map[passKey]*pass{}, sizes: map[cell][]int64{}, others: map[*Family]*Series{},
-		saved: map[seriesStyle]*savedState{}}
+		saved: map[seriesStyle]*savedState{}, passed: map[seriesRun]seriesOutcome{}}
 }
 
 // Replay works through the lengths in their order. It fails with ErrOutOfDomain,
@@ -99,12 +100,15 @@ func (s *Series) seriesOf(f *Family) *Series {
 
 // ReplayInputs is Replay for inputs whose batch sizes differ.
 func (s *Series) ReplayInputs(inputs []SeriesInput, o SeriesOptions) (SeriesResult, error) {
+	if o.KeepLast {
+		o.Keep = max(o.Keep, 1)
+	}
 	variants := o.Settings.variants()
 	var worst SeriesResult
 	// A limit that one rule raises must be tried again under the others.
 	for i, passed := 0, 0; passed < len(variants) && !worst.OOM; i++ {
 		o.Settings = variants[i%len(variants)]
-		r, err := s.replayUnderOneRule(inputs, o)
+		r, err := s.recallOrReplay(inputs, o)
 		if err != nil {
 			return SeriesResult{}, err
 		}
@@ -121,18 +125,15 @@ func (s *Series) ReplayInputs(inputs []SeriesInput, o SeriesOptions) (SeriesResu
 	return worst, nil
 }
 
-func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (SeriesResult, error) {
+func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (seriesOutcome, error) {
 	if len(inputs) == 0 {
-		return SeriesResult{}, fmt.Errorf("%w: the list of lengths is empty", ErrOutOfDomain)
+		return seriesOutcome{}, fmt.Errorf("%w: the list of lengths is empty", ErrOutOfDomain)
 	}
 	if o.Settings.ZeroFraction {
-		return SeriesResult{}, ErrUncapped
+		return seriesOutcome{}, ErrUncapped
 	}
 	var r *replay
 	var results [][]int32 // the blocks of each input that is kept, oldest first
-	if o.KeepLast {
-		o.Keep = max(o.Keep, 1)
-	}
 	saved, done := s.findSaved(inputs, o)
 	if done > 0 {
 		r, results = &replay{}, slices.Clone(saved.results)
@@ -142,11 +143,11 @@ func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (Seri
 	for i := done; i < len(inputs); i++ {
 		in := inputs[i]
 		if o.Stop != nil && o.Stop() {
-			return SeriesResult{}, ErrStopped
+			return seriesOutcome{}, ErrStopped
 		}
 		p, err := s.seriesOf(in.Family).pass(cell{in.SeqLen, in.Batch, s.chunk}, i == 0)
 		if err != nil {
-			return SeriesResult{}, err
+			return seriesOutcome{}, err
 		}
 		if i == 0 {
 			r = p.start(o.Settings, ReplayOptions{Limit: o.limit(), Layout: o.Layout})
@@ -181,7 +182,7 @@ func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (Seri
 			saved = s.save(saved, in, r, results)
 		}
 	}
-	return SeriesResult{ReplayResult: r.result(), Limit: o.Limit, Asked: r.a.gate.passed}, nil
+	return seriesOutcome{SeriesResult{ReplayResult: r.result(), Limit: o.Limit, Asked: r.a.gate.passed}, r.a.gate}, nil
 }
 
 func (o *SeriesOptions) limit() Limit {

@@ -1,14 +1,19 @@
 package allocator
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // The orders that are replayed for one question often begin with the same inputs, and are
 // replayed again under each higher limit. So a Series saves the allocator's state after the
 // first inputs, and resumes from the latest state that the new limit would have reached too.
+// States are large, so there is room for few. Results are small, and it keeps many more of them.
 
 const (
 	maxSavedInputs = 10
 	maxSavedBytes  = 64 << 20
+	maxPassedRuns  = 1 << 14
 )
 
 // savedState is a replay after some inputs.
@@ -27,20 +32,61 @@ type seriesStyle struct {
 	emptyCache bool
 }
 
+func (o *SeriesOptions) style() seriesStyle {
+	return seriesStyle{o.Settings, o.Kind, o.Layout, o.Keep, o.EmptyCache}
+}
+
+// limitIsNoted reports whether the gate notes all that depends on the limit.
+func (o *SeriesOptions) limitIsNoted() bool { return o.Limit > 0 && o.Settings.GCThreshold == 0 }
+
+// seriesRun names a replay of some inputs, apart from its limit.
+type seriesRun struct {
+	style  seriesStyle
+	inputs string
+}
+
+// seriesOutcome is the result of a replay, with the gate that says for which limits it holds.
+type seriesOutcome struct {
+	SeriesResult
+	gate gate
+}
+
+// recallOrReplay is replayUnderOneRule, unless these inputs have passed under an equivalent limit.
+func (s *Series) recallOrReplay(inputs []SeriesInput, o SeriesOptions) (SeriesResult, error) {
+	if !o.limitIsNoted() || len(inputs) > maxSavedInputs {
+		run, err := s.replayUnderOneRule(inputs, o)
+		return run.SeriesResult, err
+	}
+	var text []byte
+	for _, in := range inputs {
+		text = fmt.Appendf(text, "%d %d %p,", in.SeqLen, in.Batch, in.Family) // s.others keeps the family alive
+	}
+	key := seriesRun{o.style(), string(text)}
+	if run, known := s.passed[key]; known && run.gate.decidesAlike(o.Limit) {
+		run.Limit = o.Limit
+		return run.SeriesResult, nil
+	}
+	run, err := s.replayUnderOneRule(inputs, o)
+	if err == nil && !run.OOM && run.Limit == o.Limit && len(s.passed) < maxPassedRuns {
+		s.passed[key] = run
+	}
+	return run.SeriesResult, err
+}
+
 // findSaved returns the latest saved state that holds under o.Limit, and how many of the inputs
 // lie behind it. It returns nil where the gate does not note all that depends on the limit.
 func (s *Series) findSaved(inputs []SeriesInput, o SeriesOptions) (latest *savedState, done int) {
-	if o.Limit <= 0 || o.Settings.GCThreshold > 0 {
+	if !o.limitIsNoted() {
 		return nil, 0
 	}
-	style := seriesStyle{o.Settings, o.Kind, o.Layout, o.Keep, o.EmptyCache}
+	style := o.style()
 	if s.saved[style] == nil {
 		s.saved[style] = &savedState{next: map[SeriesInput]*savedState{}}
 	}
 	latest = s.saved[style]
 	for i, state := 0, latest; i < len(inputs) && state.next[inputs[i]] != nil; i++ {
 		state = state.next[inputs[i]]
-		if g := &state.run.a.gate; g.passed <= o.Limit && (g.refused == 0 || o.Limit < g.refused) {
+		if state.run.a.gate.decidesAlike(o.Limit) {
 			latest, done = state, i+1
 		}
 	}
