@@ -2,14 +2,15 @@ package outcome
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 )
 
 // esm-fold catches PyTorch's error, logs one of these in its place and goes on.
 const esmFoldWords = "failed(cudaoutofmemory)"
 
-var esmFoldFailure = regexp.MustCompile(`failed\(cudaoutofmemory\)(?:topredictbatchofsize([0-9]{1,6})|onsequence.*?oflength([0-9]{1,7})(?:\.|$))`)
+var esmFoldFailure = lazyregexp.New(`failed\(cudaoutofmemory\)(?:topredictbatchofsize([0-9]{1,6})|onsequence.*?oflength([0-9]{1,7})(?:\.|$))`)
 
 // shortProtein is the length below which activations take less than 300 MiB.
 const shortProtein = 128

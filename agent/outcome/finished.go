@@ -1,8 +1,9 @@
 package outcome
 
 import (
-	"regexp"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 )
 
 // harmlessWords mark a notice that its library has dealt with: cuDNN, under TensorFlow,
@@ -14,13 +15,13 @@ func isHarmless(line string) bool { return hasAny(line, harmlessWords) }
 
 var (
 	// warningLevel also matches TensorFlow's report of a request that it repeats with less.
-	warningLevel = regexp.MustCompile(`(?i:warn(?:ing)?\b)|(?:^|[\[ ])W(?:[0-9]{3,4})?[ \]]|cuda_(?:driver|executor)\.cc.*failed to alloc`)
-	finishes     = regexp.MustCompile(`\b(?:done|finished|prompt executed|completed?|succeeded|success(?:fully)?|(?:exit|exited with) (?:code|status):? 0)\b|100%\||` +
+	warningLevel = lazyregexp.New(`(?i:warn(?:ing)?\b)|(?:^|[\[ ])W(?:[0-9]{3,4})?[ \]]|cuda_(?:driver|executor)\.cc.*failed to alloc`)
+	finishes     = lazyregexp.New(`\b(?:done|finished|prompt executed|completed?|succeeded|success(?:fully)?|(?:exit|exited with) (?:code|status):? 0)\b|100%\||` +
 		`\b(?:sav(?:ed|ing) (?:the )?(?:final|model|results?)|(?:model|results?) saved|final (?:\w+ )?(?:loss|accuracy)|train_runtime|(?:total|training) time)\b`)
 	finishWords = []string{"done", "executed", "finished", "complete", "succe", "exit", "100%|", "sav", "final", "time"}
 	// notFinished keeps "finished with errors" and "cleanup done" from counting.
-	notFinished = regexp.MustCompile(`error|fail|\bnot\b|\b(?:code|status):? -?[1-9]|clean|\bloading|download|abort|destroy|killed|cancel`)
-	lostWork    = regexp.MustCompile(`skip(?:ping|ped)? (?:\w+ )?(?:batch|sample|input|sequence|step|file)|could not predict|giving up`)
+	notFinished = lazyregexp.New(`error|fail|\bnot\b|\b(?:code|status):? -?[1-9]|clean|\bloading|download|abort|destroy|killed|cancel`)
+	lostWork    = lazyregexp.New(`skip(?:ping|ped)? (?:\w+ )?(?:batch|sample|input|sequence|step|file)|could not predict|giving up`)
 )
 
 func isWarning(line string) bool {

@@ -1,9 +1,9 @@
 package outcome
 
 import (
-	"regexp"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -12,11 +12,11 @@ import (
 // the lines around them that show whether memory was short.
 
 var (
-	failedCall = regexp.MustCompile(`(aoti_torch_[a-z0-9_]+|torch_call_dispatcher|torch_parallel_for|[a-z]_func_|aotinductor[a-z]+)\(.{0,600}?\)apicallfailed`)
+	failedCall = lazyregexp.New(`(aoti_torch_[a-z0-9_]+|torch_call_dispatcher|torch_parallel_for|[a-z]_func_|aotinductor[a-z]+)\(.{0,600}?\)apicallfailed`)
 	// allocatesNothing are the shims that only read or free a tensor.
-	allocatesNothing = regexp.MustCompile(`^aoti_torch_(?:get_|item_|check|delete_)`)
+	allocatesNothing = lazyregexp.New(`^aoti_torch_(?:get_|item_|check|delete_)`)
 	// asyncRefusal is all that newer versions of the cudaMallocAsync backend say.
-	asyncRefusal = regexp.MustCompile(`Allocation on device(?: [0-9]+)?[\s"'.,)]*(?:$|This error means)`)
+	asyncRefusal = lazyregexp.New(`Allocation on device(?: [0-9]+)?[\s"'.,)]*(?:$|This error means)`)
 )
 
 // failedInCompiledCode reports whether compiled code failed without giving a reason.
@@ -52,11 +52,11 @@ type allocatorWarning struct {
 }
 
 var (
-	errorLine = regexp.MustCompile(`\w(?:Error|Exception): |Exception during processing|what\(\):|Segmentation fault|KeyboardInterrupt`)
+	errorLine = lazyregexp.New(`\w(?:Error|Exception): |Exception during processing|what\(\):|Segmentation fault|KeyboardInterrupt`)
 	// unrelatedError is one that no allocation raises.
-	unrelatedError = regexp.MustCompile(`\b(?:Key|Value|Type|Index|Attribute|Name|Import|ModuleNotFound|FileNotFound|Permission|OS|ZeroDivision|Assertion)Error|KeyboardInterrupt`)
+	unrelatedError = lazyregexp.New(`\b(?:Key|Value|Type|Index|Attribute|Name|Import|ModuleNotFound|FileNotFound|Permission|OS|ZeroDivision|Assertion)Error|KeyboardInterrupt`)
 	// memoryUse is like "3012MiB / 143771MiB" or "3.1 of 140 GiB free", in lower case.
-	memoryUse = regexp.MustCompile(`(free\W+)?([0-9.]+) ?([mg]i?b)? ?(used |free )?(?:/|of|out of) ?([0-9.]+) ?([mg]i?b)( free)?`)
+	memoryUse = lazyregexp.New(`(free\W+)?([0-9.]+) ?([mg]i?b)? ?(used |free )?(?:/|of|out of) ?([0-9.]+) ?([mg]i?b)( free)?`)
 )
 
 // clues are the lines that tell whether an unclear error was an out-of-memory.

@@ -1,9 +1,10 @@
 package outcome
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 )
 
 // life watches a log for signs that a run went on after a refusal: that it says so,
@@ -37,9 +38,9 @@ type past struct {
 func (p past) cleansUpAfter(refusal int) bool { return p.lastStep <= refusal && refusal < p.closing }
 
 var (
-	handles = regexp.MustCompile(`\b(?:re-?try(?:ing)?|try(?:ing)? again|falling back|fall back to|skipping|continuing|reduc(?:ed|ing) (?:the )?batch|halving|recovered|using batch.size)\b`)
-	ends    = regexp.MustCompile(`traceback \(most|\b(?:aborted|core dumped|killed|exited|exit code|terminat(?:e|ed|ing)|giving up|shutting down|error loading|failed to (?:load|start)|cancelled at)\b`)
-	steps   = regexp.MustCompile(`\b(?:epoch|step|iter(?:ation)?|batch)\b\W{0,3}[0-9]|[0-9]%\|.*\||\b(?:it/s|s/it)\b|\b(?:server|service) (?:is )?(?:listening|started|ready)|listening on\b|\binitializing\b`)
+	handles = lazyregexp.New(`\b(?:re-?try(?:ing)?|try(?:ing)? again|falling back|fall back to|skipping|continuing|reduc(?:ed|ing) (?:the )?batch|halving|recovered|using batch.size)\b`)
+	ends    = lazyregexp.New(`traceback \(most|\b(?:aborted|core dumped|killed|exited|exit code|terminat(?:e|ed|ing)|giving up|shutting down|error loading|failed to (?:load|start)|cancelled at)\b`)
+	steps   = lazyregexp.New(`\b(?:epoch|step|iter(?:ation)?|batch)\b\W{0,3}[0-9]|[0-9]%\|.*\||\b(?:it/s|s/it)\b|\b(?:server|service) (?:is )?(?:listening|started|ready)|listening on\b|\binitializing\b`)
 )
 
 // The words without which an expression matches nothing: to look for them first is

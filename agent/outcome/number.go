@@ -1,14 +1,15 @@
 package outcome
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 )
 
 var (
 	// groupedNumber is a number with separators, and its unit if it has one.
-	groupedNumber = regexp.MustCompile(`([0-9]+(?:[.,'’][0-9]+)+)([\s\p{Zs}]*(?i:bytes|[kmgt]i?b?\b|b\b)|/|$)?`)
-	thousands     = regexp.MustCompile(`^[1-9][0-9]{0,2}(?:[.,'’][0-9]{3})+$`)
+	groupedNumber = lazyregexp.New(`([0-9]+(?:[.,'’][0-9]+)+)([\s\p{Zs}]*(?i:bytes|[kmgt]i?b?\b|b\b)|/|$)?`)
+	thousands     = lazyregexp.New(`^[1-9][0-9]{0,2}(?:[.,'’][0-9]{3})+$`)
 	separators    = strings.NewReplacer(".", "", ",", "", "'", "", "’", "")
 )
 

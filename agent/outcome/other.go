@@ -1,34 +1,35 @@
 package outcome
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 )
 
 // Other allocators, in compact text.
 var (
-	aAllocated = regexp.MustCompile(`currentlyallocated:` + sizeText)
-	aRequested = regexp.MustCompile(`requested:` + sizeText)
-	aLimit     = regexp.MustCompile(`devicelimit:` + sizeText)
-	aFree      = regexp.MustCompile(`free\(accordingtocuda\):` + sizeText)
-	aAllowed   = regexp.MustCompile(`pytorchlimit(?:\([^)]{0,80}\))?:` + sizeText)
+	aAllocated = lazyregexp.New(`currentlyallocated:` + sizeText)
+	aRequested = lazyregexp.New(`requested:` + sizeText)
+	aLimit     = lazyregexp.New(`devicelimit:` + sizeText)
+	aFree      = lazyregexp.New(`free\(accordingtocuda\):` + sizeText)
+	aAllowed   = lazyregexp.New(`pytorchlimit(?:\([^)]{0,80}\))?:` + sizeText)
 
-	rRequested = regexp.MustCompile(`requestedsize:` + sizeText)
+	rRequested = lazyregexp.New(`requestedsize:` + sizeText)
 
-	nTried   = regexp.MustCompile(`failedtocuda[a-z]{1,24}?([0-9]+)(bytes)`)
-	nFailure = regexp.MustCompile(`cudafailure[0-9]{0,4}'?outofmemory`)
+	nTried   = lazyregexp.New(`failedtocuda[a-z]{1,24}?([0-9]+)(bytes)`)
+	nFailure = lazyregexp.New(`cudafailure[0-9]{0,4}'?outofmemory`)
 
 	// Raw bytes in parentheses win over a rounded size before them.
-	rawBytes = regexp.MustCompile(`^\(?(?:roundedto)?([0-9]+)(bytes|b|\))`)
-	xTried   = regexp.MustCompile(`(?:outofmemory(?:whiletryingtoallocate|allocating|tryingtoallocate)|failedtoallocate(?:requestfor)?|attemptingto(?:allocate|reserve)|ranoutofmemorytryingtoallocate)` + looseSize)
-	xFree    = regexp.MustCompile(`thatwasnotpossible\.thereare` + looseSize + `free`)
-	tDevice  = regexp.MustCompile(`gpu_[0-9]+_bfc`)
-	tTried   = regexp.MustCompile(`(?:ranoutofmemorytryingtoallocate|failedtoalloc(?:ate)?|allocatememoryforrequestedbufferofsize)` + looseSize + `?`)
+	rawBytes = lazyregexp.New(`^\(?(?:roundedto)?([0-9]+)(bytes|b|\))`)
+	xTried   = lazyregexp.New(`(?:outofmemory(?:whiletryingtoallocate|allocating|tryingtoallocate)|failedtoallocate(?:requestfor)?|attemptingto(?:allocate|reserve)|ranoutofmemorytryingtoallocate)` + looseSize)
+	xFree    = lazyregexp.New(`thatwasnotpossible\.thereare` + looseSize + `free`)
+	tDevice  = lazyregexp.New(`gpu_[0-9]+_bfc`)
+	tTried   = lazyregexp.New(`(?:ranoutofmemorytryingtoallocate|failedtoalloc(?:ate)?|allocatememoryforrequestedbufferofsize)` + looseSize + `?`)
 
-	oTried     = regexp.MustCompile(`(?:outofmemoryallocating|cannotallocate)([0-9,]+(?:\.[0-9]+)?)(bytes|[kmgt]i?b)`)
-	oAllocated = regexp.MustCompile(`(?:allocatedsofar:([0-9,]+)(bytes)|` + sizeText + `memoryhasbeenallocated)`)
-	oAllowed   = regexp.MustCompile(`limitsetto:([0-9,]+)(bytes)`)
-	oFree      = regexp.MustCompile(`availablememoryisonly` + sizeText)
+	oTried     = lazyregexp.New(`(?:outofmemoryallocating|cannotallocate)([0-9,]+(?:\.[0-9]+)?)(bytes|[kmgt]i?b)`)
+	oAllocated = lazyregexp.New(`(?:allocatedsofar:([0-9,]+)(bytes)|` + sizeText + `memoryhasbeenallocated)`)
+	oAllowed   = lazyregexp.New(`limitsetto:([0-9,]+)(bytes)`)
+	oFree      = lazyregexp.New(`availablememoryisonly` + sizeText)
 )
 
 // readAsync reads the table of backend cudaMallocAsync. It keeps no account of

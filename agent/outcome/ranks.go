@@ -1,10 +1,11 @@
 package outcome
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 )
 
 // ranks are the processes of one job that were refused together. A process that is
@@ -51,8 +52,8 @@ func (r *ranks) together(said Reading, from lineStart) bool {
 }
 
 var (
-	rankName = regexp.MustCompile(`^(?:.{0,60}[^a-zA-Z])?[Rr]ank[ =:]?([0-9]{1,5})\b|^([0-9]{1,5}): |\bpid=([0-9]{1,7})[,)]`)
-	cardName = regexp.MustCompile(`^triedtoallocate[0-9.]+[a-z]+(?:\.|\()gpu([0-9]{1,3})`)
+	rankName = lazyregexp.New(`^(?:.{0,60}[^a-zA-Z])?[Rr]ank[ =:]?([0-9]{1,5})\b|^([0-9]{1,5}): |\bpid=([0-9]{1,7})[,)]`)
+	cardName = lazyregexp.New(`^triedtoallocate[0-9.]+[a-z]+(?:\.|\()gpu([0-9]{1,3})`)
 )
 
 // speaker is the process that a line of a refusal names, counted from 1; 0 for none.

@@ -1,9 +1,9 @@
 package outcome
 
 import (
-	"regexp"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -28,17 +28,17 @@ const maxSentence = 16 << 10
 
 // Compact text: no white space, lower case.
 var (
-	sTried     = regexp.MustCompile(`^triedtoallocate` + sizeText)
-	sTotal     = regexp.MustCompile(`(?:totalcapaci?tyof` + sizeText + `|` + sizeText + `totalcapaci?ty)`)
-	sFree      = regexp.MustCompile(sizeText + `(?:is)?free`)
-	sAllocated = regexp.MustCompile(`(?:oftheallocatedmemory` + sizeText + `|` + sizeText + `alreadyallocated|mpsallocated:` + sizeText + `)`)
-	sReserved  = regexp.MustCompile(sizeText + `reserved`)
-	sUnused    = regexp.MustCompile(sizeText + `(?:isreserved|cached)`)
-	sAllowed   = regexp.MustCompile(`(?:` + sizeText + `allowed|maxallowed:` + sizeText + `)`)
-	sOwn       = regexp.MustCompile(`thisprocesshas` + sizeText + `memoryinuse`)
-	sProcess   = regexp.MustCompile(`process[0-9]+has` + sizeText + `memoryinuse`)
-	sOther     = regexp.MustCompile(`otherallocations:` + sizeText)
-	sMPS       = regexp.MustCompile(`mpsbackendoutofmemory\([^)]{0,200}\)\.?$`)
+	sTried     = lazyregexp.New(`^triedtoallocate` + sizeText)
+	sTotal     = lazyregexp.New(`(?:totalcapaci?tyof` + sizeText + `|` + sizeText + `totalcapaci?ty)`)
+	sFree      = lazyregexp.New(sizeText + `(?:is)?free`)
+	sAllocated = lazyregexp.New(`(?:oftheallocatedmemory` + sizeText + `|` + sizeText + `alreadyallocated|mpsallocated:` + sizeText + `)`)
+	sReserved  = lazyregexp.New(sizeText + `reserved`)
+	sUnused    = lazyregexp.New(sizeText + `(?:isreserved|cached)`)
+	sAllowed   = lazyregexp.New(`(?:` + sizeText + `allowed|maxallowed:` + sizeText + `)`)
+	sOwn       = lazyregexp.New(`thisprocesshas` + sizeText + `memoryinuse`)
+	sProcess   = lazyregexp.New(`process[0-9]+has` + sizeText + `memoryinuse`)
+	sOther     = lazyregexp.New(`otherallocations:` + sizeText)
+	sMPS       = lazyregexp.New(`mpsbackendoutofmemory\([^)]{0,200}\)\.?$`)
 )
 
 // findSentence returns the text's sentence: the first that names the card's
@@ -171,7 +171,7 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 
 // find parses the first size that the expression matches; its groups come in
 // pairs of digits and unit, of which one pair matches.
-func find(re *regexp.Regexp, text string) (size *proto.Bytes, huge bool) {
+func find(re *lazyregexp.Regexp, text string) (size *proto.Bytes, huge bool) {
 	m := re.FindStringSubmatch(text)
 	for i := 1; i+1 < len(m); i += 2 {
 		if m[i] != "" {

@@ -1,12 +1,12 @@
 package outcome
 
-import "regexp"
+import "github.com/oomfleet/oomfleet/internal/lazyregexp"
 
 // The table of torch.cuda.memory_summary(); its first column is the current use.
 var (
-	summaryOOMs      = regexp.MustCompile(`cudaooms:([1-9][0-9]{0,9})`)
-	summaryAllocated = regexp.MustCompile(`allocatedmemory\|` + looseSize)
-	summaryReserved  = regexp.MustCompile(`gpureservedmemory\|` + looseSize)
+	summaryOOMs      = lazyregexp.New(`cudaooms:([1-9][0-9]{0,9})`)
+	summaryAllocated = lazyregexp.New(`allocatedmemory\|` + looseSize)
+	summaryReserved  = lazyregexp.New(`gpureservedmemory\|` + looseSize)
 )
 
 // readSummary reads the first table that counts an out-of-memory. That proves no

@@ -1,10 +1,11 @@
 package outcome
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 )
 
 // maxText is how much of a text is read, half from each end: an engineer may
@@ -23,7 +24,7 @@ type folded struct {
 }
 
 var (
-	ansiEscape = regexp.MustCompile(`\x1b\[[0-9;?]*[ -/]*[@-~]`)
+	ansiEscape = lazyregexp.New(`\x1b\[[0-9;?]*[ -/]*[@-~]`)
 	// escapes are the line breaks of a text that lies inside a JSON string.
 	escapes = strings.NewReplacer(`\r\n`, "\n", `\n`, "\n", `\r`, "\n", `\t`, "\t", `\"`, `"`)
 )
@@ -47,16 +48,16 @@ var (
 		`(?:TRACE|DEBUG|INFO|WARNING|WARN|ERROR|CRITICAL|FATAL)\b:?`,
 		`[Rr]ank ?[0-9]{1,5}:[ \t]`, namePrefix, `[A-Za-z0-9_.]{1,40} - `)
 	// wordStart is what wordPrefix needs near the beginning of a line.
-	wordStart = regexp.MustCompile(`^(?:[A-Z]{4,8}\b|[A-Z][a-z]{2} {1,2}[0-9]|[EWIF][0-9]{4} |[Rr]ank)`)
+	wordStart = lazyregexp.New(`^(?:[A-Z]{4,8}\b|[A-Z][a-z]{2} {1,2}[0-9]|[EWIF][0-9]{4} |[Rr]ank)`)
 )
 
-func prefixes(alternatives ...string) *regexp.Regexp {
-	return regexp.MustCompile(`^(?:` + strings.Join(alternatives, `|`) + `)`)
+func prefixes(alternatives ...string) *lazyregexp.Regexp {
+	return lazyregexp.New(`^(?:` + strings.Join(alternatives, `|`) + `)`)
 }
 
 // prefix is where the line's first prefix ends, 0 for none.
 func prefix(line string) int {
-	var re *regexp.Regexp
+	var re *lazyregexp.Regexp
 	switch c := line[0]; {
 	case c == '[':
 		re = boxPrefix

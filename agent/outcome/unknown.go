@@ -1,8 +1,9 @@
 package outcome
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 )
 
 // unknownRefusal reports whether an error speaks of memory in words that no other
@@ -30,15 +31,15 @@ func unknownRefusal(f folded) bool {
 
 var (
 	// wanting ends the text before "memory" where there was too little of it.
-	wanting = regexp.MustCompile(`(?:insufficient|notenough|nomore|lackof|exhausted|exceed(?:s|ed|ing)?|(?:failed|unable)to(?:re)?(?:allocate|alloc|reserve|map|obtain|get)|` +
+	wanting = lazyregexp.New(`(?:insufficient|notenough|nomore|lackof|exhausted|exceed(?:s|ed|ing)?|(?:failed|unable)to(?:re)?(?:allocate|alloc|reserve|map|obtain|get)|` +
 		`(?:cannot|can't|couldnot|couldn't)(?:allocate|alloc|reserve|map|obtain|get)|(?:allocation|alloc)failed|(?:error|fatal)[:\]][a-z0-9,'"()_-]{0,32})` +
 		`(?:the|any|more|of|for|free|available|enough|its|this|gpu|cuda|device|host|system|video|graphics|global|local|[0-9.]+(?:bytes|[kmgt]i?b))*$`)
 	// failing begins the text after "memory" where it was refused.
-	failing = regexp.MustCompile(`^(?:pool|limit|budget|quota|allocation|request|usage|is|was|has|been)*(?:exhausted|exceeded|exceeds|insufficient|failed|failure|error|full|refused|denied)`)
+	failing = lazyregexp.New(`^(?:pool|limit|budget|quota|allocation|request|usage|is|was|has|been)*(?:exhausted|exceeded|exceeds|insufficient|failed|failure|error|full|refused|denied)`)
 	// otherSense begins the text after "memory" where no amount of it is meant.
-	otherSense = regexp.MustCompile(`^(?:access|address|leak|format|layout|location|align|corrupt|mapped)`)
+	otherSense = lazyregexp.New(`^(?:access|address|leak|format|layout|location|align|corrupt|mapped)`)
 	// goesOn is a longer word or another sense of "out of memory".
-	goesOn = regexp.MustCompile(`^(?:budget|error)`)
+	goesOn = lazyregexp.New(`^(?:budget|error)`)
 )
 
 // complains reports whether one line tells of a failure and names memory, in any
@@ -67,10 +68,10 @@ var (
 	failureWords = []string{"error", "exception", "fatal", "fail", "cannot", "can't", "could not", "unable", "insufficient", "enough", "out of", "killed", "crash", "oom"}
 	memoryWords  = []string{"mem", "ram", "oom", "alloc", "hbm"}
 
-	failure = regexp.MustCompile(`(?:error|exception)[:\]]|^[^a-z]*error\b|returned error|\b(?:cuda|gpu|hit|got|due to) oom\b|\boom (?:at|on|in|during|when|while|detected|occurred)\b|` +
+	failure = lazyregexp.New(`(?:error|exception)[:\]]|^[^a-z]*error\b|returned error|\b(?:cuda|gpu|hit|got|due to) oom\b|\boom (?:at|on|in|during|when|while|detected|occurred)\b|` +
 		`\b(?:fatal|failed|failure|cannot|can't|could not|unable to|insufficient|not enough|out of v?ram|killed|crashed)\b`)
-	memoryName = regexp.MustCompile(`\b(?:memory|v?ram|hbm|oom|enomem|[a-z]*malloc|alloc(?:ate|ating|ation of) [0-9.]+ ?(?:bytes|[kmgt]i?b?))\b`)
+	memoryName = lazyregexp.New(`\b(?:memory|v?ram|hbm|oom|enomem|[a-z]*malloc|alloc(?:ate|ating|ation of) [0-9.]+ ?(?:bytes|[kmgt]i?b?))\b`)
 	// harmless is advice, a counter, a file, a flag, or memory in another sense than an amount.
-	harmless = regexp.MustCompile(`\b(?:if|may|might|avoid|prevent|except)\b.*|.*\?(?:\s|$)|\boom\W{1,3}(?:0|false)\b|\S*/\S*|--\S+|in-memory|(?:illegal|invalid) memory|` +
+	harmless = lazyregexp.New(`\b(?:if|may|might|avoid|prevent|except)\b.*|.*\?(?:\s|$)|\boom\W{1,3}(?:0|false)\b|\S*/\S*|--\S+|in-memory|(?:illegal|invalid) memory|` +
 		`memory[ -](?:access|address|leak|format|layout|location|align|corrupt|mapped|efficient)|memory\.[a-z]`)
 )

@@ -1,8 +1,9 @@
 package outcome
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 )
 
 // maxTraceback is how much compact text before an error its traceback may take.
@@ -11,7 +12,7 @@ const maxTraceback = 8 << 10
 var (
 	// loading are frames that only the loading of weights has, and the usual
 	// lines that move a whole model to the card.
-	loading = regexp.MustCompile(`load_state_dict|from_pretrained|_load_pretrained_model|load_checkpoint|load_model|torch\.load\(|safe_open\(|load_file\(|` +
+	loading = lazyregexp.New(`load_state_dict|from_pretrained|_load_pretrained_model|load_checkpoint|load_model|torch\.load\(|safe_open\(|load_file\(|` +
 		`model\.(?:to|cuda|half|float|bfloat16)\(`)
 	// starting are calls that a library makes once, when it is first used.
 	starting = []string{"cublascreate", "cudnncreate", "solverdncreate", "cusparsecreate", "hipblascreate", "cublasltcreate", "miopencreate"}

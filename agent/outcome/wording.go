@@ -1,9 +1,9 @@
 package outcome
 
 import (
-	"regexp"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -15,7 +15,7 @@ type wording struct {
 	// sizes find numbers by the names of their groups: tried, total, free,
 	// allowed; the most exact comes first. Where needed is set, the words alone say
 	// nothing.
-	sizes  []*regexp.Regexp
+	sizes  []*lazyregexp.Regexp
 	needed bool
 	// unit is that of numbers which are printed without one; empty is bytes.
 	unit string
@@ -48,7 +48,7 @@ func readWording(f folded, all []wording) (Reading, bool) {
 }
 
 // fittingLength is the context that vLLM says its cache has room for.
-var fittingLength = regexp.MustCompile(`(?:estimatedmaximummodellengthis|canbestoredinkvcache\()([0-9]{1,9})[.)]`)
+var fittingLength = lazyregexp.New(`(?:estimatedmaximummodellengthis|canbestoredinkvcache\()([0-9]{1,9})[.)]`)
 
 func readDeviceWording(f folded) (Reading, bool) {
 	r, ok := readWording(f, deviceWordings)
@@ -129,10 +129,10 @@ func (r Reading) settled() Reading {
 // amount is a size with or without its unit.
 const amount = `[0-9]+(?:\.[0-9]+)?(?:bytes|[kmgt]i?b)?`
 
-func sizes(texts ...string) []*regexp.Regexp {
-	all := make([]*regexp.Regexp, len(texts))
+func sizes(texts ...string) []*lazyregexp.Regexp {
+	all := make([]*lazyregexp.Regexp, len(texts))
 	for i, text := range texts {
-		all[i] = regexp.MustCompile(strings.ReplaceAll(text, "#", amount))
+		all[i] = lazyregexp.New(strings.ReplaceAll(text, "#", amount))
 	}
 	return all
 }

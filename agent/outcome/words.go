@@ -1,8 +1,9 @@
 package outcome
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 )
 
 // The words below are sought in compact text: lower case, no white space.
@@ -34,7 +35,7 @@ var hardFaults = []string{
 }
 
 // xid is a report of the driver's; some of its numbers are a program's own doing.
-var xid = regexp.MustCompile(`xid\([^)]{0,40}\):([0-9]+)`)
+var xid = lazyregexp.New(`xid\([^)]{0,40}\):([0-9]+)`)
 
 func xidFault(f folded) bool {
 	if !f.has("xid(") {
@@ -77,7 +78,7 @@ var maybeWords = []string{
 }
 
 // maybeAssert is the allocator's own assertion, at whatever line.
-var maybeAssert = regexp.MustCompile(`internalassertfailedat.{0,200}(?:(?:cuda|hip)cachingallocator|c10/cuda/driver_api)`)
+var maybeAssert = lazyregexp.New(`internalassertfailedat.{0,200}(?:(?:cuda|hip)cachingallocator|c10/cuda/driver_api)`)
 
 // noSizeWords are out-of-memory by their own name, without sizes.
 var noSizeWords = []string{
@@ -89,11 +90,11 @@ var noSizeWords = []string{
 var (
 	// deviceWord is what must stand shortly before "out of memory" for it to be
 	// the device's; deviceError may stand further off (a path between them).
-	deviceWord = regexp.MustCompile(`cuda|cu[a-z]{3,12}failed|hip(?:error|malloc|runtime|driver|[^a-z]|$)|triton|gpu|nvidia|accelerator|vulkan|opencl|mpsbackend|` +
+	deviceWord = lazyregexp.New(`cuda|cu[a-z]{3,12}failed|hip(?:error|malloc|runtime|driver|[^a-z]|$)|triton|gpu|nvidia|accelerator|vulkan|opencl|mpsbackend|` +
 		`device|(?:xpu|npu|mlu|gcu|musa|runtimeerror:|error:)$`)
-	deviceError = regexp.MustCompile(`cuda(?:runtime|driver|api)?(?:error|failure)|hiperror|tritonerror`)
+	deviceError = lazyregexp.New(`cuda(?:runtime|driver|api)?(?:error|failure)|hiperror|tritonerror`)
 	// hedge ends the text before a mention that is advice, not an event.
-	hedge = regexp.MustCompile(`(?:avoid|avoids|avoiding|prevent|prevents|preventing|against|reduce|might|may|could|can|would|cancause|incaseof|(?:^|[.,])if|ifyou(?:are|'re|run|get|see|hit|have|encounter|runinto|runoutof)|riskof|except|toresolve|tofix|fixes|solve)(?:the|a|an|any|possible|potential|cause|causes|result|in|be|run|running|leadto|throw|raise|hit)*(?:torch\.)?(?:cuda\.?|gpu|hip)?$`)
+	hedge = lazyregexp.New(`(?:avoid|avoids|avoiding|prevent|prevents|preventing|against|reduce|might|may|could|can|would|cancause|incaseof|(?:^|[.,])if|ifyou(?:are|'re|run|get|see|hit|have|encounter|runinto|runoutof)|riskof|except|toresolve|tofix|fixes|solve)(?:the|a|an|any|possible|potential|cause|causes|result|in|be|run|running|leadto|throw|raise|hit)*(?:torch\.)?(?:cuda\.?|gpu|hip)?$`)
 )
 
 // killWords say that the host's kernel or a workload manager ended a process
@@ -118,9 +119,9 @@ var signalWords = []string{
 var otherEnds = []string{"duetotimelimit", "duetopreemption", "term_runlimit", "jobkilled:walltime"}
 
 var (
-	killCode = regexp.MustCompile(`(?:exit|return|terminat)(?:ed|s)?(?:with)?(?:code|status|value)*["']?[:=("']*(?:137|247|-9)(?:[^0-9]|$)`)
+	killCode = lazyregexp.New(`(?:exit|return|terminat)(?:ed|s)?(?:with)?(?:code|status|value)*["']?[:=("']*(?:137|247|-9)(?:[^0-9]|$)`)
 	// killLine is the shell's own word for it: "Killed", "line 3: 77 Killed  python".
-	killLine = regexp.MustCompile(`^(?:(?:.*[:\s])?[0-9]+ +)?(?:\[[0-9]+\]\S* +)?Killed(?:: 9)?(?:\s{2,}.*)?$`)
+	killLine = lazyregexp.New(`^(?:(?:.*[:\s])?[0-9]+ +)?(?:\[[0-9]+\]\S* +)?Killed(?:: 9)?(?:\s{2,}.*)?$`)
 )
 
 // hostWords say that the host's memory was refused.
@@ -130,6 +131,6 @@ var hostWords = []string{
 }
 
 var (
-	hostTried   = regexp.MustCompile(`(?:youtriedtoallocate|failedtoalloc(?:ate)?|unabletoallocate)` + sizeText)
-	memoryError = regexp.MustCompile(`(?:^|[^a-z_.])memoryerror(?::|$)`)
+	hostTried   = lazyregexp.New(`(?:youtriedtoallocate|failedtoalloc(?:ate)?|unabletoallocate)` + sizeText)
+	memoryError = lazyregexp.New(`(?:^|[^a-z_.])memoryerror(?::|$)`)
 )

@@ -56,6 +56,7 @@ var exceptions = []exception{
 	{ruleFields, "storage/raftnode Config", "two fields are deprecated, and stay for the first release's callers"},
 	{ruleImport, "agent/gpu/gpu_test.go unsafe", "it holds the layout of the NVML structs to the C ones"},
 	{ruleImport, "storage/trace/s3x/s3x_test.go log", "net/http takes no other logger for its server's errors"},
+	{ruleImport, "internal/lazyregexp/lazyregexp.go testing", "a bad pattern must fail the tests, also one that no test uses"},
 	{ruleBackground, "internal/fleet/natsserver/logger.go", "nats-server's logger interface passes no context"},
 	{ruleBackground, "storage/raftnode/stream.go", "raft passes no context to Dial; this one ends with the stream"},
 	{ruleLog, "storage/raftnode/logger.go", "it hands on the raft library's own messages"},

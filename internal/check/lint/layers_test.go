@@ -38,6 +38,7 @@ var places = map[string]place{
 
 	"internal/backoff":      {layer: words},
 	"internal/cache":        {layer: words},
+	"internal/lazyregexp":   {layer: words},
 	"internal/cli/exitcode": {layer: words},
 	"internal/fleet/metric": {layer: words},
 	"internal/plaintext":    {layer: words},
