@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // completionWait is how long a shell that completes a word waits for a fleet.
@@ -19,7 +20,7 @@ func (a *App) completions(root *cobra.Command) {
 		each(root, func(c *cobra.Command) { completeFlag(c, name, values) })
 	}
 	each(root, func(c *cobra.Command) {
-		if f := c.LocalNonPersistentFlags().Lookup("format"); f != nil {
+		if f := findOwnFlag(c, "format"); f != nil {
 			completeFlag(c, "format", listed.Split(f.Usage, -1)) // its help is the list
 		}
 		switch c.CommandPath() {
@@ -44,8 +45,17 @@ func each(c *cobra.Command, do func(*cobra.Command)) {
 	}
 }
 
+// findOwnFlag returns a flag that only this command has, or nil. It looks among all flags
+// first, because cobra copies the command's own ones each time.
+func findOwnFlag(c *cobra.Command, name string) *pflag.Flag {
+	if c.Flags().Lookup(name) == nil {
+		return nil
+	}
+	return c.LocalNonPersistentFlags().Lookup(name)
+}
+
 func completeFlag(c *cobra.Command, name string, values []string) {
-	if c.LocalNonPersistentFlags().Lookup(name) == nil {
+	if findOwnFlag(c, name) == nil {
 		return
 	}
 	if err := c.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)); err != nil {

@@ -2,7 +2,6 @@ package workloads
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -139,7 +138,10 @@ func (t *template) write(w allocator.OpWriter, n turns, firstSize int32) {
 				blocks := live[word.index]
 				at := len(blocks) - 1 - int(word.newer)
 				w.Free(blocks[at])
-				live[word.index] = slices.Delete(blocks, at, at+1)
+				if word.newer > 0 {
+					copy(blocks[at:], blocks[at+1:])
+				}
+				live[word.index] = blocks[:len(blocks)-1]
 			default:
 				loop, last := t.Loops[word.index], int32(0)
 				if loop.Over == "chunks" {
