@@ -103,7 +103,7 @@ func (p Program) NewRoot(s Streams) *cobra.Command {
 		if words := c.Flags().Args(); c.HasSubCommands() && len(words) > 0 {
 			return unknownCommand(c, words[0]) // the flag is the misspelt command's, not the group's
 		}
-		return exitcode.Usagef("%s%s; see %s --help", flagError(err), nearestFlag(c, err), c.CommandPath())
+		return exitcode.Usagef("%s%s", flagError(err), endWithHelp(nearestFlag(c, err), c))
 	})
 	root.PersistentFlags().BoolVar(&a.JSON, "json", false, "print the result as one JSON document")
 	root.PersistentFlags().BoolVarP(&a.verbose, "verbose", "v", false, "log details to stderr")
@@ -127,7 +127,7 @@ func strict(c *cobra.Command) {
 	if check := c.Args; check != nil {
 		c.Args = func(cmd *cobra.Command, args []string) error {
 			if err := check(cmd, args); err != nil {
-				return exitcode.Usagef("%w; usage: %s", err, cmd.UseLine())
+				return wrongArguments(cmd, args, err)
 			}
 			return nil
 		}

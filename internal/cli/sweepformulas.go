@@ -33,7 +33,7 @@ func WriteSweepFormulas(w io.Writer, r proto.Report) error {
 	if more := len(shown) - mostDomainsShown; more > 0 {
 		fmt.Fprintf(w, "... and %s\n", Counted(more, "more domain"))
 	}
-	_, err := fmt.Fprintln(w, "B is the batch size and L the length. For all formulas, add --json or run: fleetctl coefficients get")
+	_, err := fmt.Fprintln(w, "B is the batch size and L the length. For all formulas, add --json, or ask a running fleet: fleetctl coefficients get")
 	return err
 }
 

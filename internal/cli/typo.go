@@ -22,11 +22,48 @@ func unknownCommand(group *cobra.Command, word string) error {
 	if group.SuggestionsMinimumDistance == 0 {
 		group.SuggestionsMinimumDistance = 2 // cobra's own default, which only its own check sets
 	}
+	near := findInSubgroups(group, word)
+	if len(near) == 0 {
+		near = group.SuggestionsFor(word)
+	}
 	hint := ""
-	if near := group.SuggestionsFor(word); len(near) > 0 {
+	if len(near) > 0 {
 		hint = "; did you mean " + strings.Join(near, " or ") + "?"
 	}
-	return exitcode.Usagef("unknown command %q for %q%s; see %s --help", word, group.CommandPath(), hint, group.CommandPath())
+	return exitcode.Usagef("unknown command %q for %q%s", word, group.CommandPath(), endWithHelp(hint, group))
+}
+
+// findInSubgroups returns the commands of this name one level further down, like "matrix submit".
+func findInSubgroups(group *cobra.Command, name string) (found []string) {
+	for _, sub := range group.Commands() {
+		for _, c := range sub.Commands() {
+			if c.Name() == name && sub.IsAvailableCommand() && c.IsAvailableCommand() {
+				found = append(found, sub.Name()+" "+name)
+			}
+		}
+	}
+	return found
+}
+
+// endWithHelp ends an error with a hint, which is empty or a question, and with where the help is.
+func endWithHelp(hint string, c *cobra.Command) string {
+	if hint == "" {
+		return "; see " + c.CommandPath() + " --help"
+	}
+	return hint + " (see " + c.CommandPath() + " --help)"
+}
+
+// wrongArguments explains why a command refused its arguments. Cobra calls any argument
+// of a command that takes none an unknown command.
+func wrongArguments(c *cobra.Command, args []string, err error) error {
+	if c.HasSubCommands() || !strings.HasPrefix(err.Error(), "unknown command") {
+		return exitcode.Usagef("%w; usage: %s", err, c.UseLine())
+	}
+	example := ""
+	if first, _, _ := strings.Cut(strings.TrimSpace(c.Example), "\n"); first != "" {
+		example = ", as in `" + first + "`"
+	}
+	return exitcode.Usagef("unexpected argument %q: %s takes only flags%s; usage: %s", args[0], c.CommandPath(), example, c.UseLine())
 }
 
 var flagName = regexp.MustCompile(`--([a-z0-9-]+)`)

@@ -39,6 +39,7 @@ func (a *app) coefficientsCommand() *cobra.Command {
 		}}
 	read.add(get)
 	read.addRevision(get)
+	read.addSize(get)
 	c.AddCommand(get, a.coefficientHistoryCommand(), a.exportCommand(), a.importCommand(), a.watchCommand())
 	return c
 }

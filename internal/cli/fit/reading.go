@@ -41,6 +41,12 @@ func (r *reading) addRevision(c *cobra.Command) {
 	r.filter["revision"] = c.Flags().String("revision", "", "this revision of each group instead of the newest")
 }
 
+// addSize gives a command the flags that select the formulas for one size of job.
+func (r *reading) addSize(c *cobra.Command) {
+	r.filter["seq_len"] = c.Flags().String("seq-len", "", "only formulas that cover this sequence length")
+	r.filter["batch"] = c.Flags().String("batch", "", "only formulas that cover this batch size")
+}
+
 // query is the same for the API.
 func (r *reading) query() url.Values {
 	query := url.Values{}

@@ -84,6 +84,7 @@ func TestCommands(t *testing.T) {
 			t.Errorf("agents are there for the drivers %v", drivers)
 		}
 	})
+	sub("formula for one size", formulaForOneSize)
 	sub("traces", tracesAreWhole)
 	sub("quota recommend", quotaRecommend)
 	sub("metrics", metricsAreServed)
@@ -233,4 +234,13 @@ func (w *world) simulatedRuns() int {
 		}
 	}
 	return runs
+}
+
+func formulaForOneSize(t *testing.T, w *world) {
+	for length, want := range map[string]int{"300": 1, "3000": 0} {
+		list := ask[api.CoefficientList](w, "coefficients", "get", "--target=cap", "--driver="+RecordedDriver, "--env=none", "--chunk-size=0", "--batch=1", "--seq-len="+length)
+		if len(list.Coefficients) != want {
+			t.Errorf("length %s has %d formulas, want %d", length, len(list.Coefficients), want)
+		}
+	}
 }
