@@ -5,18 +5,22 @@ import (
 	"math/bits"
 )
 
-// Sizes fall into bins: eight to an octave, from 512 bytes up.
+// Sizes fall into bins: eight to an octave, exact below 8 KiB.
 const (
 	binBits  = 3
-	binCount = 416 // of sizes below 2^60 bytes
+	binCount = 400 // of sizes below 2^60 bytes
 	binWords = (binCount + 63) / 64
 )
 
 // binOf is the bin of a size; it never falls as the size grows.
 func binOf(size int64) int {
+	u := uint64(size) / minBlock
+	if u < 2<<binBits {
+		return int(u)
+	}
 	// The exponent and the first bits of the fraction. bits.Len64 is slow on AMD's processors.
-	const fractionBits, bias, minBlockBits = 52, 1023, 9
-	return int(math.Float64bits(float64(max(size, minBlock)))>>(fractionBits-binBits)) - (bias+minBlockBits)<<binBits
+	const fractionBits, bias = 52, 1023
+	return int(math.Float64bits(float64(int64(u)))>>(fractionBits-binBits)) - (bias+binBits-1)<<binBits
 }
 
 // freeSet is the ordered set of the free blocks of one pool and stream: by

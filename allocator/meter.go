@@ -38,8 +38,8 @@ const (
 // What a state is made of, in bytes (TestSizes).
 const (
 	blockBytes   = 56
-	setBytes     = 1720
-	keptSize     = 1808
+	setBytes     = 1656
+	keptSize     = 1744
 	nodeBytes    = 112
 	edgeBytes    = 48
 	passingBytes = 24

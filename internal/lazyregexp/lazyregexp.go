@@ -1,5 +1,5 @@
 // Package lazyregexp has regular expressions that are compiled when they are first used.
-// A fleet starts fleetctl for every run, and compiling all of them took a fifth of its start.
+// A fleet starts fleetctl for every run, and most runs use none of them.
 package lazyregexp
 
 import (
@@ -37,9 +37,6 @@ func (r *Regexp) FindStringSubmatch(s string) []string { return r.compiled().Fin
 func (r *Regexp) FindStringSubmatchIndex(s string) []int {
 	return r.compiled().FindStringSubmatchIndex(s)
 }
-
-// FindAllString calls the method of regexp.Regexp.
-func (r *Regexp) FindAllString(s string, n int) []string { return r.compiled().FindAllString(s, n) }
 
 // FindAllStringSubmatch calls the method of regexp.Regexp.
 func (r *Regexp) FindAllStringSubmatch(s string, n int) [][]string {
