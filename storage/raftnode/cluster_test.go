@@ -3,6 +3,7 @@ package raftnode
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
 	"testing"
 
@@ -143,7 +144,8 @@ func TestEmptiedNodeGetsASnapshot(t *testing.T) {
 	l := leader(t, nodes...)
 	away := others(nodes, l)[0]
 	closeNode(t, away)
-	if err := os.RemoveAll(away.cfg.DataDir); err != nil {
+	port, err := net.Listen("tcp", away.cfg.Listener.Addr().String())
+	if err := errors.Join(err, os.RemoveAll(away.cfg.DataDir)); err != nil {
 		t.Fatal(err)
 	}
 	for _, id := range []string{"a", "b", "c", "d"} { // more than one segment of the log holds
@@ -163,12 +165,29 @@ func TestEmptiedNodeGetsASnapshot(t *testing.T) {
 			t.Fatalf("the log of %s still begins at %d, %v", n.cfg.ID, first, err)
 		}
 	}
+	refuseUntilSnapshot(t, port)
 	again := away.cfg
-	again.Listener = nil
+	again.Listener = port
 	back := open(t, again)
 	caughtUp(t, back, l)
 	newestSnapshot(t, back.cfg.DataDir) // it cannot have come otherwise
 	propose(t, leader(t, l, back, others(others(nodes, l), away)[0]), sweep("e", 1))
+}
+
+// refuseUntilSnapshot closes every connection to port until one brings a snapshot. Until
+// then, the leader may still send entries that it read before its log was shortened.
+func refuseUntilSnapshot(t *testing.T, port net.Listener) {
+	t.Helper()
+	const installSnapshot = 2 // the first byte of that request in hashicorp/raft
+	defer context.AfterFunc(patient(t), func() { _ = port.Close() })()
+	for first := make([]byte, 1); first[0] != installSnapshot; {
+		conn, err := port.Accept()
+		if err != nil {
+			t.Fatalf("the leader has not tried to send a snapshot: %v", err)
+		}
+		_, _ = conn.Read(first) // a connection that has ended leaves the byte as it was
+		_ = conn.Close()
+	}
 }
 
 func TestChangedWaitsForThePosition(t *testing.T) {
