@@ -115,7 +115,8 @@ func (a *Allocator) Malloc(n, stream int64) (int32, bool) {
 	return id, id != none
 }
 
-// malloc serves n bytes on a stream, by its index.
+// malloc serves n bytes on a stream, by its index. Replays spend most of their time here and
+// in settle. So the usual case of both, a cached block and an empty bin, calls no function.
 func (a *Allocator) malloc(n int64, stream int32) int32 {
 	size := (n + minBlock - 1) &^ (minBlock - 1)
 	if a.divided {
@@ -125,66 +126,71 @@ func (a *Allocator) malloc(n int64, stream int32) int32 {
 	if size > smallSize {
 		set++
 	}
-	id := a.find(set, size)
-	switch {
-	case id == none:
-		if id = a.acquire(set, size); id == none {
-			a.stats.OOMs++
-			a.tried = a.set.ask(size)
-			a.emit(OOM, 0, size, set)
-			return none
-		}
-		if a.splits(id, size) {
-			rest := a.cut(id, size)
-			a.blocks[rest].state = free
-			a.file(rest)
-			a.renewAge(id)
-		}
-	case a.splits(id, size):
-		id = a.carve(id, size)
-		a.renewAge(id)
-	default:
-		a.unfile(id)
+	s, blocks, bin := &a.sets[set], a.blocks, binOf(size)
+	id := s.head[bin]
+	for ; id != none && blocks[id].size < size; id = blocks[id].after {
+		a.walked++
+	}
+	if id == none {
+		id = s.firstFrom(bin + 1)
+	}
+	if !a.plain || a.ages || a.sweep.tie != nil {
+		id = a.reviewFit(id, set, size)
+	}
+	if id != none {
+		s.remove(blocks, &blocks[id])
+	} else if id = a.acquire(set, size); id == none {
+		a.stats.OOMs++
+		a.tried = a.set.ask(size)
+		a.emit(OOM, 0, size, set)
+		return none
 	}
 	b := &a.blocks[id]
-	b.state = used
-	b.requested = n
-	s := &a.stats
-	s.Allocated += b.size
-	s.Active += b.size
-	s.Requested += n
-	s.AllocatedPeak = max(s.AllocatedPeak, s.Allocated)
-	s.ActivePeak = max(s.ActivePeak, s.Active)
+	if left := b.size - size; left >= a.minRest[set&1] && (size < a.maxSplit || a.set.Expandable || set&1 == 0) {
+		restID := a.vacantSlot()
+		blocks = a.blocks
+		b = &blocks[id]
+		rest := &blocks[restID]
+		rest.addr, rest.size, rest.prev, rest.next = b.addr+uint64(size), left, id, b.next
+		rest.segment, rest.age, rest.set, rest.state, rest.gcBase = b.segment, b.age, set, free, a.calls[set&1]
+		blocks[b.next].prev = restID
+		b.next, b.size = restID, size
+		a.renewAge(id)
+		if bin = binOf(left); s.head[bin] == none {
+			s.startBin(bin, restID, rest)
+		} else {
+			a.file(restID)
+		}
+	}
+	b.state, b.requested = used, n
+	stats := &a.stats
+	stats.Allocated += b.size
+	stats.Active += b.size
+	stats.Requested += n
+	stats.AllocatedPeak = max(stats.AllocatedPeak, stats.Allocated)
+	stats.ActivePeak = max(stats.ActivePeak, stats.Active)
 	a.emit(Alloc, b.addr, n, set)
 	return id
 }
 
-// splits is whether a block that serves size bytes gives the rest back.
-func (a *Allocator) splits(id int32, size int64) bool {
-	b := &a.blocks[id]
-	return b.size-size >= a.minRest[b.set&1] && (size < a.maxSplit || a.set.Expandable || b.set&1 == 0)
-}
-
-// find is the best cached block, in its set; none where none will do.
-func (a *Allocator) find(set uint16, size int64) int32 {
+// reviewFit applies the rarer settings to the smallest cached block that is large enough.
+// It returns the block to take, or none.
+func (a *Allocator) reviewFit(id int32, set uint16, size int64) int32 {
 	if a.ages && !a.private(set) {
 		a.calls[set&1]++
 	}
-	id := a.atLeast(&a.sets[set], size)
 	if id == none {
 		return none
 	}
 	if a.sweep.tie != nil && a.blocks[id].after != none && a.ties == TiesByAddress {
 		a.noteTie(id)
 	}
-	if !a.plain {
-		if a.set.Expandable {
-			id = a.innermost(id)
-		}
-		have := a.blocks[id].size
-		if size < a.maxSplit && have >= a.maxSplit || size >= a.maxSplit && have >= size+a.set.maxNonSplit() {
-			return none
-		}
+	if a.set.Expandable {
+		id = a.innermost(id)
+	}
+	have := a.blocks[id].size
+	if size < a.maxSplit && have >= a.maxSplit || size >= a.maxSplit && have >= size+a.set.maxNonSplit() {
+		return none
 	}
 	return id
 }
@@ -239,8 +245,13 @@ func (a *Allocator) Free(id int32) {
 func (a *Allocator) free(id int32) {
 	b := &a.blocks[id]
 	a.stats.Allocated -= b.size
-	a.emit(FreeRequested, b.addr, b.requested, b.set)
-	a.complete(id)
+	a.stats.Active -= b.size
+	a.stats.Requested -= b.requested
+	if a.observe != nil {
+		a.tell(FreeRequested, b.addr, b.requested, b.set)
+		a.tell(FreeCompleted, b.addr, b.requested, b.set)
+	}
+	a.settle(id)
 }
 
 // suspend takes a block from the program without making it free.
@@ -260,45 +271,36 @@ func (a *Allocator) complete(id int32) {
 	a.settle(id)
 }
 
-// settle makes a mapped block, in no set, free: it becomes one with its free
-// neighbours. Where there are any the block is theirs then, so that what is in
-// its set already need not be put there again. Returned is the block that it is
-// part of; a whole segment may have left (see sweepHooks).
-func (a *Allocator) settle(id int32) int32 {
-	b := &a.blocks[id]
-	p, n := b.prev, b.next
-	switch before, behind := &a.blocks[p], &a.blocks[n]; {
-	case before.state == free:
-		size := before.size + b.size
-		if behind.state == free {
-			a.unfile(n)
-			size += behind.size
-			a.dropBlock(n)
-			n = behind.next
-		}
-		before.next, before.age = n, b.age
-		a.blocks[n].prev = p
-		a.dropBlock(id)
-		a.refile(p, size)
-		id = p
-	case behind.state == free:
-		behind.addr, behind.age = b.addr, b.age
-		behind.prev = p
-		before.next = n
-		a.dropBlock(id)
-		a.refile(n, behind.size+b.size)
-		id = n
-	default:
-		b.state = free
+// settle makes a mapped block, in no set, free, and merges its free neighbours into it.
+// If that gives a whole segment, it may leave the pool (see sweepHooks).
+func (a *Allocator) settle(id int32) {
+	blocks := a.blocks
+	b := &blocks[id]
+	s := &a.sets[b.set]
+	if before := &blocks[b.prev]; before.state == free {
+		s.remove(blocks, before)
+		before.state, before.after, a.vacancy = vacant, a.vacancy, b.prev
+		b.addr, b.size, b.prev = before.addr, b.size+before.size, before.prev
+		blocks[b.prev].next = id
+	}
+	if behind := &blocks[b.next]; behind.state == free {
+		s.remove(blocks, behind)
+		behind.state, behind.after, a.vacancy = vacant, a.vacancy, b.next
+		b.size, b.next = b.size+behind.size, behind.next
+		blocks[b.next].prev = id
+	}
+	b.state, b.gcBase = free, a.calls[b.set&1]
+	if bin := binOf(b.size); s.head[bin] == none {
+		s.startBin(bin, id, b)
+	} else {
 		a.file(id)
 	}
-	if a.sweep.asks && !a.blocks[id].split() {
+	if a.sweep.asks && !b.split() {
 		if a.sweep.loose = true; a.sweep.gives {
 			a.unfile(id)
 			a.part(id)
 		}
 	}
-	return id
 }
 
 // part takes a whole segment, in no set, out of the pool that this is.

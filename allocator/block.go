@@ -17,21 +17,25 @@ const (
 const none = int32(0)
 
 // block is a piece of a driver segment or of an expandable range. prev and next
-// are its neighbours by address within that segment, before and after those in
-// its free set.
+// are its neighbours by address within that segment.
 type block struct {
 	addr      uint64
 	size      int64
 	requested int64
 	prev      int32
 	next      int32
-	before    int32
-	after     int32
-	gcBase    int32  // the pool's calls when it was filed
-	segment   int32  // >= 0: index of its range; < 0: minus its segment's number
-	age       uint32 // orders free blocks of equal size; see TieRules
-	set       uint16
-	state     blockState
+	filing
+	gcBase  int32  // the pool's calls when it was filed
+	segment int32  // >= 0: index of its range; < 0: minus its segment's number
+	age     uint32 // orders free blocks of equal size; see TieRules
+	set     uint16
+	state   blockState
+}
+
+// filing is where a free block is in its set: its neighbours there, and their bin.
+type filing struct {
+	before, after int32
+	bin           uint16
 }
 
 // split is whether the block shares its segment with another.
@@ -75,21 +79,6 @@ func (a *Allocator) cut(id int32, size int64) int32 {
 	rest.gcBase, rest.segment, rest.age, rest.set, rest.state = b.gcBase, b.segment, b.age, b.set, b.state
 	a.blocks[b.next].prev = at
 	b.next, b.size = at, size
-	return at
-}
-
-// carve takes size bytes off the front of a block that is in its set, where it
-// stays with the rest, and returns them as a block of their own.
-func (a *Allocator) carve(id int32, size int64) int32 {
-	at := a.vacantSlot()
-	b, front := &a.blocks[id], &a.blocks[at]
-	front.addr, front.size = b.addr, size
-	front.prev, front.next = b.prev, id
-	front.segment, front.age, front.set = b.segment, b.age, b.set
-	a.blocks[b.prev].next = at
-	b.prev = at
-	b.addr += uint64(size)
-	a.refile(id, b.size-size)
 	return at
 }
 

@@ -119,7 +119,8 @@ func (a *Allocator) mapFront(id int32, want int64) int32 {
 	r.mapped += bytes
 	a.reserve(bytes)
 	a.emit(SegmentMap, b.addr, bytes, set)
-	return a.settle(id)
+	a.settle(id)
+	return id
 }
 
 // unmap gives the whole pages of a free block back; a part before or behind

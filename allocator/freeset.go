@@ -43,26 +43,33 @@ func (a *Allocator) goOn() bool {
 
 // file puts a free block into its set.
 func (a *Allocator) file(id int32) {
-	b := &a.blocks[id]
+	blocks := a.blocks
+	b := &blocks[id]
 	s := &a.sets[b.set]
-	k := binOf(b.size)
-	before, after, far := none, s.head[k], 0
+	k := uint(binOf(b.size))
+	before, after := none, s.head[k]
 	for after != none {
-		far++
-		n := &a.blocks[after]
+		a.walked++
+		n := &blocks[after]
 		if b.precedes(n) {
 			n.before = id
 			break
 		}
 		before, after = after, n.after
 	}
-	a.walked += far
-	b.before, b.after = before, after
+	b.before, b.after, b.bin = before, after, uint16(k)
 	b.gcBase = a.calls[b.set&1]
 	if before != none {
-		a.blocks[before].after = id
+		blocks[before].after = id
 		return
 	}
+	s.head[k] = id
+	s.full[k/64] |= 1 << (k % 64)
+}
+
+// startBin is file for a block whose bin k is empty. It leaves gcBase to the caller.
+func (s *freeSet) startBin(k int, id int32, b *block) {
+	b.before, b.after, b.bin = none, none, uint16(k)
 	s.head[k] = id
 	s.full[uint(k)/64] |= 1 << (uint(k) % 64)
 }
@@ -70,38 +77,18 @@ func (a *Allocator) file(id int32) {
 // unfile takes a free block out of its set.
 func (a *Allocator) unfile(id int32) {
 	b := &a.blocks[id]
-	if b.after != none {
-		a.blocks[b.after].before = b.before
-	}
-	if b.before != none {
-		a.blocks[b.before].after = b.after
-		return
-	}
-	s := &a.sets[b.set]
-	k := binOf(b.size)
-	s.head[k] = b.after
-	if b.after == none {
-		s.full[uint(k)/64] &^= 1 << (uint(k) % 64)
-	}
+	a.sets[b.set].remove(a.blocks, b)
 }
 
-// refile gives a block another size, and keeps it where it is in its set if that
-// is still its place: most blocks that shrink or grow stay in their bin, among
-// few others.
-func (a *Allocator) refile(id int32, size int64) {
-	b := &a.blocks[id]
-	if binOf(size) == binOf(b.size) {
-		b.size = size
-		if p, n := &a.blocks[b.before], &a.blocks[b.after]; (b.before == none || p.precedes(b)) && (b.after == none || b.precedes(n)) {
-			b.gcBase = a.calls[b.set&1]
-			return
-		}
-		a.unfile(id)
-	} else {
-		a.unfile(id)
-		b.size = size
+// remove is unfile in a form that the compiler inlines.
+func (s *freeSet) remove(blocks []block, b *block) {
+	before, after, k := b.before, b.after, b.bin
+	blocks[after].before = before
+	if before != none {
+		blocks[before].after = after
+	} else if s.head[k] = after; after == none {
+		s.full[k/64] &^= 1 << (k % 64)
 	}
-	a.file(id)
 }
 
 // precedes is the order of a set.
@@ -112,37 +99,15 @@ func (b *block) precedes(n *block) bool {
 	return b.age < n.age || b.age == n.age && b.addr < n.addr
 }
 
-// binFrom is the first bin at or above k that is not empty, -1 without one.
-func (s *freeSet) binFrom(k int) int {
-	if k >= binCount {
-		return -1
-	}
-	w := uint(k) / 64
-	m := s.full[w] &^ (1<<(uint(k)%64) - 1)
-	for m == 0 {
-		if w++; w == binWords {
-			return -1
+// firstFrom is the first block in bin k or above, or none.
+func (s *freeSet) firstFrom(k int) int32 {
+	below := uint64(1)<<(uint(k)%64) - 1
+	for w := uint(k) / 64; w < binWords; w, below = w+1, 0 {
+		if m := s.full[w] &^ below; m != 0 {
+			return s.head[w*64+uint(bits.TrailingZeros64(m))]
 		}
-		m = s.full[w]
 	}
-	return int(w*64) + bits.TrailingZeros64(m)
-}
-
-// atLeast is the first block of a set that has size bytes or more.
-func (a *Allocator) atLeast(s *freeSet, size int64) int32 {
-	k, far := binOf(size), 0
-	for id := s.head[k]; id != none; id = a.blocks[id].after {
-		if a.blocks[id].size >= size {
-			a.walked += far
-			return id
-		}
-		far++
-	}
-	a.walked += far
-	if k = s.binFrom(k + 1); k < 0 {
-		return none
-	}
-	return s.head[k]
+	return none
 }
 
 // following is the block behind id in its set.
@@ -151,19 +116,13 @@ func (a *Allocator) following(id int32) int32 {
 	if b.after != none {
 		return b.after
 	}
-	s := &a.sets[b.set]
-	if k := s.binFrom(binOf(b.size) + 1); k >= 0 {
-		return s.head[k]
-	}
-	return none
+	return a.sets[b.set].firstFrom(int(b.bin) + 1)
 }
 
 // all appends the blocks of a set to list, in order.
 func (a *Allocator) all(s *freeSet, list []int32) []int32 {
-	for k := s.binFrom(0); k >= 0; k = s.binFrom(k + 1) {
-		for id := s.head[k]; id != none; id = a.blocks[id].after {
-			list = append(list, id)
-		}
+	for id := s.firstFrom(0); id != none; id = a.following(id) {
+		list = append(list, id)
 	}
 	a.meter.spend(len(list))
 	return list

@@ -37,7 +37,7 @@ const (
 
 // What a state is made of, in bytes (TestSizes).
 const (
-	blockBytes   = 56
+	blockBytes   = 64
 	setBytes     = 1656
 	keptSize     = 1744
 	nodeBytes    = 112
