@@ -1,6 +1,10 @@
 package allocator
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
 
 // Generator describes a run of any size of a workload whose loops are known. It returns
 // an error that wraps ErrOutOfDomain for a run that it cannot describe.
@@ -18,6 +22,9 @@ type Outline struct {
 	Ops   int
 	// Segments are the addresses and sizes of the first segments of a real run.
 	Segments [][2]uint64
+	// Cache, if set, keeps the written operations for other runs of the same Key. Those must
+	// then have the same Segments, and differ only in the sizes that vary.
+	Cache *PassCache
 }
 
 // OpWriter takes the operations of an Outline.
@@ -48,9 +55,14 @@ func (w *programWriter) Free(slot int32) {
 	w.p.ops = append(w.p.ops, op{kind: opFree, slot: slot, event: int32(len(w.p.ops))})
 }
 
-// writeProgram writes the outline with these sizes. It does not look for stretches.
-func (o *Outline) writeProgram(sizes []int64) (*Program, error) {
-	w := &programWriter{sizes: sizes}
+// writeProgram writes the outline with the sizes of a pass. It does not look for stretches.
+func (o *Outline) writeProgram() (*Program, error) {
+	w := &programWriter{sizes: slices.Clone(o.Sizes)}
+	for i, varies := range o.Varies {
+		if varies {
+			w.sizes[i] = ^int64(i)
+		}
+	}
 	w.p = Program{oomAt: -1, synthetic: true, streams: []lane{{}}, ops: make([]op, 0, o.Ops)}
 	for _, s := range o.Segments {
 		w.p.segments = append(w.p.segments, recorded{span: span{s[0], int64(s[1])}})
@@ -68,11 +80,25 @@ func (g Generator) program(c cell) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := o.writeProgram(o.Sizes)
-	if err == nil {
-		p.repeated, p.divided = findStretches(p.ops), &division{}
+	shared, err := cmp.Or(o.Cache, &PassCache{}).load(passKey{outline: o.Key, whole: true}, func() (*pass, error) {
+		p, err := o.writeProgram()
+		if err != nil {
+			return nil, err
+		}
+		p.repeated = findStretches(p.ops)
+		return &pass{Program: *p}, nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	return p, err
+	p := shared.Program
+	p.ops, p.divided = slices.Clone(p.ops), &division{}
+	for i := range p.ops {
+		if size := p.ops[i].size; size < 0 {
+			p.ops[i].size = o.Sizes[^size]
+		}
+	}
+	return &p, nil
 }
 
 // domain returns a domain of the one cell.
@@ -82,22 +108,17 @@ func (g Generator) domain(c cell) (Domain, error) {
 }
 
 // generatePass is Series.pass for a generated family.
-func (s *Series) generatePass(c cell, first bool) (*pass, error) {
+func (s *Series) generatePass(c cell, first bool) (*pass, []int64, error) {
 	o, err := s.family.generate(c.seqLen, c.batch, c.chunk)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return s.sizePass(passKey{outline: o.Key, first: first}, o.Sizes, func() (*pass, error) {
-		marked := make([]int64, len(o.Sizes))
-		for i, size := range o.Sizes {
-			if marked[i] = size; o.Varies[i] {
-				marked[i] = ^int64(i)
-			}
-		}
-		whole, err := o.writeProgram(marked)
+	p, err := cmp.Or(o.Cache, &s.passes).load(passKey{outline: o.Key, first: first}, func() (*pass, error) {
+		whole, err := o.writeProgram()
 		if err != nil {
 			return nil, err
 		}
 		return cutPass(whole, first)
 	})
+	return p, o.Sizes, err
 }

@@ -229,12 +229,14 @@ func (c *compiler) alloc(e Event, i int) error {
 	if e.Size <= 0 || e.Size >= 1<<60 {
 		return fmt.Errorf("the allocation size is out of range")
 	}
-	if _, ok := c.live[e.Addr]; ok {
+	slot, before := c.slots.take(), len(c.live)
+	if c.live[e.Addr] = slot; len(c.live) == before {
 		return fmt.Errorf("the address is in use already: events are missing or out of order")
 	}
-	slot := c.slots.take()
-	c.live[e.Addr] = slot
-	st, ok := c.streams[e.lane()]
+	st, ok := int32(0), len(c.p.streams) > 0 && c.p.streams[0] == e.lane()
+	if !ok {
+		st, ok = c.streams[e.lane()]
+	}
 	if !ok {
 		if len(c.p.streams) == maxStreams {
 			return fmt.Errorf("more than %d streams and private pools", maxStreams)

@@ -55,6 +55,7 @@ type replay struct {
 	p       *Program
 	a       *Allocator
 	live    []int32 // by slot: its block
+	sizes   []int64 // of the input, where the program is a pass
 	flushes []int   // by slot, of a deferred free: see completeDeferred
 	at      int     // the op that runs next, or runs now
 	oomAt   int     // event of the refused allocation, -1 without one
@@ -122,7 +123,11 @@ func (r *replay) execute(end int) bool {
 		}
 		switch o := &ops[i]; o.kind {
 		case opAlloc, opHold:
-			id := a.malloc(o.size, o.strm)
+			size := o.size
+			if size < 0 {
+				size = r.sizes[^size]
+			}
+			id := a.malloc(size, o.strm)
 			if id == none {
 				r.oomAt = int(o.event)
 				r.steps += i - from

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/cache"
 )
 
 // ErrNoSeries is returned for a program in which no size grows with the length:
@@ -24,8 +26,7 @@ var ErrNoSeries = errors.New("none of the job's allocations depends on the seque
 type Series struct {
 	family       *Family
 	batch, chunk int
-	passes       map[passKey]*pass
-	ops          int // of all passes
+	passes       PassCache
 	sizes        map[cell][]int64
 	others       map[*Family]*Series
 	saved        map[seriesStyle]*savedState
@@ -73,7 +74,7 @@ type SeriesResult struct {
 
 // Series is the replay of inputs of any lengths at one batch and chunk size.
 func (f *Family) Series(batch, chunk int) *Series {
-	return &Series{family: f, batch: batch, chunk: chunk, passes: map[passKey]*pass{}, sizes: map[cell][]int64{}, others: map[*Family]*Series{},
+	return &Series{family: f, batch: batch, chunk: chunk, sizes: map[cell][]int64{}, others: map[*Family]*Series{},
 		saved: map[seriesStyle]*savedState{}, passed: map[seriesRun]seriesOutcome{}}
 }
 
@@ -145,14 +146,14 @@ func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (seri
 		if o.Stop != nil && o.Stop() {
 			return seriesOutcome{}, ErrStopped
 		}
-		p, err := s.seriesOf(in.Family).pass(cell{in.SeqLen, in.Batch, s.chunk}, i == 0)
+		p, sizes, err := s.seriesOf(in.Family).pass(cell{in.SeqLen, in.Batch, s.chunk}, i == 0)
 		if err != nil {
 			return seriesOutcome{}, err
 		}
 		if i == 0 {
 			r = p.start(o.Settings, ReplayOptions{Limit: o.limit(), Layout: o.Layout})
 		}
-		r.p, r.at, r.flushes = &p.Program, 0, nil
+		r.p, r.sizes, r.at, r.flushes = &p.Program, sizes, 0, nil
 		r.live = slices.Grow(r.live[:0], p.slots)[:p.slots]
 		for r.run(len(p.ops)); r.oomAt >= 0 && o.Raise > 0 && o.Limit > 0 && r.a.stats.OOMs < maxReplays; r.run(len(p.ops)) {
 			o.Limit += o.Raise
@@ -192,61 +193,53 @@ func (o *SeriesOptions) limit() Limit {
 	return Limit{Cap: o.Limit}
 }
 
-// pass is what one input of a series does. All lengths of as many chunks share it,
-// and write their own sizes into it.
+// pass is what one input of a series does. All lengths of as many chunks share it: where a
+// size depends on the length, the op has the complement of the size's number.
 type pass struct {
 	Program
-	varying []varying
 	results []int32 // slots
 }
-
-// varying is an allocation that depends on the length: its op, and its size's number.
-type varying struct{ op, size int32 }
 
 type passKey struct {
 	chunks, batch int
 	outline       string // in their place, for a generated family
 	first         bool
+	whole         bool // a whole run, and no part of a series
 }
 
-// maxPassOps bounds the passes that a Series keeps, at some 30 bytes an op.
+// PassCache keeps the operations that runs of different lengths share. The zero value is
+// ready and safe for concurrent use.
+type PassCache struct{ passes cache.Cache[passKey, *pass] }
+
+// maxPassOps bounds a PassCache, at 24 bytes an op.
 const maxPassOps = 4 << 20
 
-// pass is the pass of an input, good until the next is asked for.
-func (s *Series) pass(c cell, first bool) (*pass, error) {
+func (c *PassCache) load(key passKey, build func() (*pass, error)) (*pass, error) {
+	return c.passes.Load(key, cache.Limit{Values: maxPassOps / leastLength, Weight: maxPassOps}, func() (*pass, int, error) {
+		p, err := build()
+		if err != nil {
+			return nil, 0, err
+		}
+		return p, cap(p.ops), nil
+	})
+}
+
+// pass returns the pass of an input, and the input's sizes.
+func (s *Series) pass(c cell, first bool) (*pass, []int64, error) {
 	if s.family.generate != nil {
 		return s.generatePass(c, first)
 	}
 	of, err := s.family.piece(c)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if s.sizes[c] == nil {
-		sizes := make([]int64, len(of.sizes))
-		for i := range sizes {
-			if sizes[i], err = of.sizes[i].at(c); err != nil {
-				return nil, fmt.Errorf("%w: at %v %w", ErrOutOfDomain, c, err)
-			}
-		}
-		s.sizes[c] = sizes
-	}
-	return s.sizePass(passKey{chunks: c.chunks(), batch: c.batch, first: first}, s.sizes[c], func() (*pass, error) { return of.pass(c, first) })
-}
-
-// sizePass writes an input's sizes into the pass of its key, which it builds if need be.
-func (s *Series) sizePass(key passKey, sizes []int64, build func() (*pass, error)) (p *pass, err error) {
-	if p = s.passes[key]; p == nil {
-		if p, err = build(); err != nil {
-			return nil, err
-		}
-		if s.ops+len(p.ops) <= maxPassOps {
-			s.passes[key], s.ops = p, s.ops+len(p.ops)
+		if s.sizes[c], err = of.sizesAt(c); err != nil {
+			return nil, nil, err
 		}
 	}
-	for _, v := range p.varying {
-		p.ops[v.op].size = sizes[v.size]
-	}
-	return p, nil
+	p, err := s.passes.load(passKey{chunks: c.chunks(), batch: c.batch, first: first}, func() (*pass, error) { return of.pass(c, first) })
+	return p, s.sizes[c], err
 }
 
 func (p *piece) pass(c cell, first bool) (*pass, error) {
@@ -264,8 +257,7 @@ func (p *piece) pass(c cell, first bool) (*pass, error) {
 }
 
 // cutPass cuts a program so that it never frees the results and, unless it is the first,
-// neither loads nor allocates workspaces. A size that depends on the length is given as
-// the complement of its number, so that stretches hold for every length.
+// neither loads nor allocates workspaces.
 func cutPass(whole *Program, first bool) (*pass, error) {
 	loaded, last := slices.IndexFunc(whole.ops, func(o op) bool { return o.size < 0 }), len(whole.ops)-1
 	if loaded < 0 {
@@ -274,7 +266,7 @@ func cutPass(whole *Program, first bool) (*pass, error) {
 	for whole.ops[last].kind != opAlloc {
 		last--
 	}
-	out := &pass{Program: Program{oomAt: -1, synthetic: true, streams: whole.streams, segments: whole.segments, slots: whole.slots}}
+	out := &pass{Program: Program{oomAt: -1, synthetic: true, streams: whole.streams, segments: whole.segments, slots: whole.slots, ops: make([]op, 0, len(whole.ops))}}
 	ends := freedAt(whole)
 	keepFree, pending := make([]bool, whole.slots), make([]bool, whole.slots)
 	for i, o := range whole.ops {
@@ -285,9 +277,6 @@ func cutPass(whole *Program, first bool) (*pass, error) {
 			result := o.size < 0 && ends[i] > last
 			if keepFree[o.slot] = keep && !result; result {
 				out.results = append(out.results, o.slot)
-			}
-			if o.size < 0 {
-				out.varying = append(out.varying, varying{int32(len(out.ops)), int32(^o.size)})
 			}
 		case opFree, opFreeDeferred, opComplete:
 			keep = keepFree[o.slot]

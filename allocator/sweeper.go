@@ -148,7 +148,13 @@ func (p *Program) peakLive(set *Settings) int64 {
 	sizes := make([]int64, p.slots)
 	divided := set.Divisions != [16]int64{}
 	var live, peak int64
-	for i := range p.ops {
+	ahead := p.repeated
+	for i := 0; i < len(p.ops); i++ {
+		// From the second turn of a stretch on, each turn holds what the one before it held.
+		if len(ahead) > 0 && i == ahead[0].start+2*ahead[0].period {
+			i, ahead = ahead[0].end()-1, ahead[1:]
+			continue
+		}
 		switch o := &p.ops[i]; o.kind {
 		case opAlloc:
 			sizes[o.slot] = upTo(o.size, minBlock)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -27,6 +28,7 @@ type archive struct {
 	digest    [sha256.Size]byte
 	templates map[string]func() *template
 	processes map[string]*process // by workload
+	passes    *allocator.PassCache
 }
 
 // process is what was measured of a workload while it had the GPU to itself.
@@ -39,7 +41,8 @@ type process struct {
 var openArchive = sync.OnceValue(func() archive {
 	files, err := zip.NewReader(strings.NewReader(modelsZip), int64(len(modelsZip)))
 	mustSucceed(err)
-	a := archive{digest: sha256.Sum256([]byte(modelsZip)), templates: map[string]func() *template{}, processes: map[string]*process{}}
+	a := archive{digest: sha256.Sum256([]byte(modelsZip)), templates: map[string]func() *template{}, processes: map[string]*process{},
+		passes: &allocator.PassCache{}}
 	for _, file := range files.File {
 		name := strings.TrimSuffix(file.Name, ".json")
 		if workload, ok := strings.CutSuffix(name, "/process"); ok {

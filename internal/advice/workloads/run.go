@@ -13,6 +13,7 @@ const hopperWorkspace, otherWorkspace = 32 << 20, 8320 << 10
 // run is one load and forward pass: the templates of its code path, and its dimensions.
 type run struct {
 	name          string
+	loadName      string
 	load, forward *template
 	shape
 	smallWorkspace bool
@@ -27,7 +28,7 @@ func (m *Model) describeRun(seqLen, batch, chunk int) run {
 	s := shape{length: seqLen, batch: batch, atoms: countAtoms(m.residues, seqLen), rows: [2]int{full, (rows-1)%full + 1},
 		turns: turns{passes: m.passes, blocks: m.blocks, chunks: (rows + full - 1) / full}}
 	name, templates := m.forwardName(s, chunk), openArchive().templates
-	return run{name: name, load: templates[m.loadName()](), forward: templates[name](), shape: s, smallWorkspace: m.smallWorkspace}
+	return run{name: name, loadName: m.loadName(), load: templates[m.loadName()](), forward: templates[name](), shape: s, smallWorkspace: m.smallWorkspace}
 }
 
 // settledChunks is how many of ESMFold's chunks a replay needs. Four were enough in every
@@ -101,7 +102,9 @@ func (r *run) shorten() {
 }
 
 func (r run) outline() allocator.Outline {
-	o := allocator.Outline{Key: fmt.Sprint(r.name, r.turns), Ops: r.countOps(), Segments: r.load.Segments}
+	sizes := 2 * (len(r.load.Sizes) + len(r.forward.Sizes))
+	o := allocator.Outline{Key: fmt.Sprint(r.loadName, r.name, r.turns, r.smallWorkspace), Ops: r.countOps(), Segments: r.load.Segments,
+		Sizes: make([]int64, 0, sizes), Varies: make([]bool, 0, sizes), Cache: openArchive().passes}
 	r.load.appendSizes(&o, &r.shape)
 	loadSizes := len(o.Sizes)
 	r.forward.appendSizes(&o, &r.shape)

@@ -31,7 +31,7 @@ const releasedPath = "it keeps a released import path working"
 // places has every package of the tree. A new package gets its line here first.
 var places = map[string]place{
 	"proto":          {layer: words},
-	"allocator":      {layer: words},
+	"allocator":      {layer: words, also: []string{"internal/cache"}, why: "runs of different lengths share their operations"},
 	"fit":            {layer: words},
 	"agent/runner":   {layer: words},
 	"agent/recorder": {layer: words, also: []string{"agent/runner"}, why: "their Python shares one module"},
