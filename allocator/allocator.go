@@ -78,7 +78,7 @@ type sweepHooks struct {
 // in bytes, which sizes the address space of expandable ranges; 0 is a card
 // whose ranges never fill up. Of several tie rules it follows the first.
 func New(set Settings, limit Limit, deviceTotal int64) *Allocator {
-	a := &Allocator{arena: arena{blocks: make([]block, 1, 256)}, place: newPlacer(LayoutAscending, nil)}
+	a := &Allocator{arena: arena{blocks: make([]block, 1)}, place: newPlacer(LayoutAscending, nil)}
 	a.rules = rules{
 		set: set, ties: set.Ties.first(), maxSplit: unlimited, total: deviceTotal, plain: set.MaxSplit == 0 && !set.Expandable,
 		minRest: [2]int64{minBlock, smallSize + minBlock}, divided: set.Divisions != [16]int64{},

@@ -70,20 +70,33 @@ func (p *Program) divide(set *Settings) [3]*half {
 		// it do: what lives from turn to turn was allocated elsewhere.
 		at = s.take(at, t.start+t.period, freed)
 		start := [3]int{len(s.out[0].ops), len(s.out[1].ops), len(s.out[2].ops)}
-		at = s.take(at, t.start+2*t.period, freed)
+		s.take(at, t.start+2*t.period, freed)
 		for h, q := range s.out {
 			if period := len(q.ops) - start[h]; period > 0 {
 				turn := stretch{start: start[h], period: period, turns: t.turns - 1, carried: carried(q.ops[start[h]:])}
 				q.repeated = append(q.repeated, turn)
 			}
 		}
-		at = s.take(at, t.end(), freed)
+		for h, q := range s.out { // only the last turn may hold a block for good
+			q.ops = repeatTurn(q.ops, start[h], t.turns-3, t.period)
+		}
+		at = s.take(t.end()-t.period, t.end(), freed)
 	}
 	s.take(at, len(p.ops), freed)
 	for _, q := range s.out {
 		q.bound()
 	}
 	return s.out
+}
+
+// repeatTurn appends the ops from start on so many times more, each time period events later.
+func repeatTurn(ops []op, start, times, period int) []op {
+	length := len(ops) - start
+	for i := start; i < start+times*length; i++ {
+		ops = append(ops, ops[i])
+		ops[i+length].event += int32(period)
+	}
+	return ops
 }
 
 // freed is, by op, whether it is an allocation that the program frees.

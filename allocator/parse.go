@@ -73,25 +73,21 @@ type tokens struct {
 // scan splits at , : [ ] and drops white space everywhere, inside words too, as
 // torch does.
 func scan(conf string) *tokens {
-	t := &tokens{}
-	word := strings.Builder{}
-	flush := func() {
-		if word.Len() > 0 {
-			t.words = append(t.words, word.String())
-			word.Reset()
+	t := &tokens{words: make([]string, 0, 8)}
+	conf = strings.Map(func(r rune) rune {
+		if unicode.IsSpace(r) {
+			return -1
 		}
-	}
-	for _, r := range conf {
-		switch {
-		case unicode.IsSpace(r):
-		case strings.ContainsRune(",:[]", r):
-			flush()
-			t.words = append(t.words, string(r))
-		default:
-			word.WriteRune(r)
+		return r
+	}, conf)
+	for conf != "" {
+		end := strings.IndexAny(conf, ",:[]")
+		if end < 0 {
+			end = len(conf)
 		}
+		end = max(end, 1) // a separator is a word of its own
+		t.words, conf = append(t.words, conf[:end]), conf[end:]
 	}
-	flush()
 	return t
 }
 

@@ -70,12 +70,19 @@ func decodeTrace(t testing.TB, path string) []Event {
 
 func compileFile(t testing.TB, path string) *Program {
 	t.Helper()
+	if p, known := compiledTraces.Load(path); known {
+		return p.(*Program)
+	}
 	p, err := Compile(readTrace(t, path))
 	if err != nil {
 		t.Fatalf("%s: %v", path, err)
 	}
+	compiledTraces.Store(path, p)
 	return p
 }
+
+// compiledTraces holds the program of each file by its path. No test may change one.
+var compiledTraces sync.Map
 
 // TestSelfCheckOfEveryTrace: every allocation of every recorded trace lands at
 // its recorded place.
