@@ -144,7 +144,7 @@ type player struct {
 // program compiles the world's events. Without a quota nothing is caught: there
 // the card itself is full.
 func (w *world) program() (player, error) {
-	program, err := allocator.Compile(w.events)
+	program, err := w.compile()
 	if err != nil || !w.adapts {
 		return player{program: program}, err
 	}

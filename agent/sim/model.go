@@ -30,11 +30,11 @@ func findRun(m *workloads.Model, req runner.Request) (recording, error) {
 			return r, err
 		}
 	}
-	like, _, err := load(640, 1, 0)
+	like, err := loadMeta(640, 1, 0)
 	if err != nil {
 		return recording{}, err
 	}
-	r := recording{outside: outsideOfAny, meta: trace.Meta{Stack: like.meta.Stack, Settings: like.meta.Settings, Context: like.meta.Context, Weights: m.Weights()}}
+	r := recording{outside: outsideOfAny, meta: trace.Meta{Stack: like.Stack, Settings: like.Settings, Context: like.Context, Weights: m.Weights()}}
 	if m.Workload == workloads.ESMFold2 {
 		r.outside = m.Outside()
 	}

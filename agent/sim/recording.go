@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path"
 	"strings"
+	"sync"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
@@ -29,6 +30,8 @@ type recording struct {
 	outside proto.Bytes
 	// loaded is how many events belong to loading the weights.
 	loaded int
+	// compiled, if set, returns the program of events.
+	compiled func() (*allocator.Program, error)
 }
 
 func traceName(seqLen, batch, chunk int) string {
@@ -60,23 +63,48 @@ func runOf(seqLen, batch, chunk int) (r recording, found bool, err error) {
 	return fromProgram(seqLen, batch, chunk)
 }
 
-// load reads the recording of a cell; found is false when there is none.
+// recordings has the embedded recordings by name. Each is decoded when it is first used.
+var recordings = sync.OnceValue(func() map[string]func() (recording, error) {
+	all := map[string]func() (recording, error){}
+	for _, cell := range Recorded() {
+		name := strings.ReplaceAll(cell, " ", "_")
+		all[name] = sync.OnceValues(func() (recording, error) { return decode("traces/" + name + ".parquet") })
+	}
+	return all
+})
+
+// load returns the recording of a cell, which must not be changed; found is false when there is none.
 func load(seqLen, batch, chunk int) (r recording, found bool, err error) {
-	name := "traces/" + traceName(seqLen, batch, chunk) + ".parquet"
+	read, found := recordings()[traceName(seqLen, batch, chunk)]
+	if found {
+		r, err = read()
+	}
+	return r, found, err
+}
+
+func decode(name string) (recording, error) {
 	file, err := traces.ReadFile(name)
 	if err != nil {
-		return recording{}, false, nil
+		return recording{}, err
 	}
-	r.events, r.meta, err = trace.Decode(bytes.NewReader(file), int64(len(file)))
+	events, meta, err := trace.Decode(bytes.NewReader(file), int64(len(file)))
 	if err != nil {
-		return recording{}, true, fmt.Errorf("read recording %s: %w", name, err)
+		return recording{}, fmt.Errorf("read recording %s: %w", name, err)
 	}
-	outside, known := r.meta.OutsideAllocator()
-	if !known || len(r.events) <= loadEvents {
-		return recording{}, true, fmt.Errorf("recording %s is incomplete: %d events, process peak %v", name, len(r.events), r.meta.ProcessPeak)
+	outside, known := meta.OutsideAllocator()
+	if !known || len(events) <= loadEvents {
+		return recording{}, fmt.Errorf("recording %s is incomplete: %d events, process peak %v", name, len(events), meta.ProcessPeak)
 	}
-	r.outside = outside
-	return r, true, nil
+	compiled := sync.OnceValues(func() (*allocator.Program, error) { return allocator.Compile(events) })
+	return recording{events: events, meta: meta, outside: outside, compiled: compiled}, nil
+}
+
+// compile returns the program of the events.
+func (r *recording) compile() (*allocator.Program, error) {
+	if r.compiled != nil {
+		return r.compiled()
+	}
+	return allocator.Compile(r.events)
 }
 
 // loadMeta reads a recording's metadata without its events. A cell that has no recording gets the zero value.

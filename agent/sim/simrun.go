@@ -148,9 +148,9 @@ func (w *world) deviate(d Deviations, req runner.Request, variant int) {
 	case w.deviation.Kind == DeviateAdaptive:
 		w.adapts = req.QuotaBytes > 0
 	case w.deviation.Kind == DeviateOrder:
-		w.events = reordered(w.events, w.loaded, d.random(req, fmt.Sprintf("variant %d", variant)))
+		w.events, w.compiled = reordered(w.events, w.loaded, d.random(req, fmt.Sprintf("variant %d", variant))), nil
 	case w.deviation.Kind == DeviateExtra && req.QuotaBytes > 0:
-		w.events = withExtra(w.events, w.loaded, w.deviation.Bytes)
+		w.events, w.compiled = withExtra(w.events, w.loaded, w.deviation.Bytes), nil
 	}
 }
 
