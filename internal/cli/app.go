@@ -3,8 +3,6 @@ package cli
 import (
 	"io"
 	"log/slog"
-
-	"github.com/oomfleet/oomfleet/internal/fleet/node"
 )
 
 // Streams are where a command reads and writes; documents go to out, all else
@@ -37,8 +35,3 @@ func (a *App) Logger() *slog.Logger {
 
 // EventLog takes the few lines that a service writes without --verbose too.
 func (a *App) EventLog() *slog.Logger { return slog.New(slog.NewTextHandler(a.Err, nil)) }
-
-// Process returns what a coordinator or agent needs to know of this process.
-func (a *App) Process() *node.Process {
-	return &node.Process{Version: a.Version, Log: a.Logger(), Events: a.EventLog()}
-}

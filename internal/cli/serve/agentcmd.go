@@ -45,7 +45,7 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 			if f.Child {
 				ctx = untilParentEnds(ctx)
 			}
-			return a.Process().RunAgent(ctx, fleet, f)
+			return a.process().RunAgent(ctx, fleet, f)
 		}}
 	fl := c.Flags()
 	fl.StringVar(&f.Config, "config", "", "the fleet's configuration file (required)")

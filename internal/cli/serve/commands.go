@@ -7,9 +7,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/fleet/node"
 )
 
 type app struct{ *cli.App }
+
+// process returns what a coordinator or agent needs to know of this process.
+func (a *app) process() *node.Process {
+	return &node.Process{Version: a.Version, Log: a.Logger(), Events: a.EventLog()}
+}
 
 // Commands returns this package's top-level commands.
 func Commands(shared *cli.App) []*cobra.Command {

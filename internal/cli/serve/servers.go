@@ -92,7 +92,7 @@ users. For high availability, run a NATS cluster and list its URLs in queue.url.
 				users = filepath.Join(filepath.Dir(f.config), provision.UsersFile)
 			}
 			return natsserver.Run(cmd.Context(), natsserver.Config{Dir: f.dir, Addr: f.listen, UsersFile: users, CertFile: f.cert, KeyFile: f.key,
-				Log: a.Logger(), Ready: func(address string) { a.Process().LogStart("queue", "url", address, "data_dir", f.dir) }})
+				Log: a.Logger(), Ready: func(address string) { a.process().LogStart("queue", "url", address, "data_dir", f.dir) }})
 		}}
 	f.add(c)
 	c.Flags().StringVar(&users, "users", "", "file with nats-server's authorization block (default: users.conf beside the configuration)")

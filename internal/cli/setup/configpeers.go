@@ -26,7 +26,7 @@ func (a *app) coordinatorPreflights(fleet *config.Fleet, own []config.Coordinato
 	if len(own) == 0 {
 		return nil
 	}
-	guards, errAPI := a.Process().GuardAPI(fleet)
+	guards, errAPI := (&node.Process{Version: a.Version, Log: a.Logger(), Events: a.EventLog()}).GuardAPI(fleet)
 	mutual, errRaft := node.RaftTLS(fleet)
 	unreadable := errors.Join(errAPI, errRaft)
 	all := []preflight{{"keys", func(context.Context) (string, error) {
