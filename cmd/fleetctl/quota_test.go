@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -20,6 +21,11 @@ import (
 
 // alone is a coordinator's registry that never changes.
 type alone struct{ *quotatest.World }
+
+// replays is the cache of replays that all tests share. Its keys are digests of the content.
+var replays predict.Programs
+
+func (alone) Programs() *predict.Programs { return &replays }
 
 func (alone) LeaderID() string { return "a" }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/web"
 	"github.com/oomfleet/oomfleet/internal/secret"
 	"github.com/oomfleet/oomfleet/internal/test/memq"
@@ -57,6 +58,13 @@ type store interface {
 	coordinator.Traces
 }
 
+// sharingReplays lets all tests use one cache of replays. Its keys are digests of the content.
+type sharingReplays struct{ *coordinator.Coordinator }
+
+var replays predict.Programs
+
+func (sharingReplays) Programs() *predict.Programs { return &replays }
+
 func serve(t *testing.T, machine *registry.Machine, traces store, guarded bool) *node {
 	t.Helper()
 	q, err := memq.New(memq.Config{})
@@ -69,7 +77,7 @@ func serve(t *testing.T, machine *registry.Machine, traces store, guarded bool) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	deps.Sweeps, deps.Imports = service, service
+	deps.Sweeps, deps.Imports = sharingReplays{service}, service
 	if guarded {
 		token, holder, err := api.NewToken("reader", api.RoleRead, time.Time{})
 		file := filepath.Join(t.TempDir(), "tokens")
