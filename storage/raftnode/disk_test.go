@@ -33,13 +33,15 @@ func TestTermThatCannotBeWritten(t *testing.T) {
 		t.Fatalf("the node does not say that it cannot go on: %v", err)
 	}
 	bad.Close() // its store was closed above, which it may say
-	next := leader(t, good, l)
-	for _, err := next.Propose(patient(t), sweep("b", 1)); err != nil; _, err = next.Propose(patient(t), sweep("b", 1)) {
-		if !errors.Is(err, registry.ErrNotLeader) && !errors.Is(err, registry.ErrUncertain) {
+	var next *Node
+	until(t, "another leader commits", func() bool { // the handover was broken off, and may take another vote
+		next = leader(t, good, l)
+		_, err := next.Propose(patient(t), sweep("b", 1))
+		if err != nil && !errors.Is(err, registry.ErrNotLeader) && !errors.Is(err, registry.ErrUncertain) {
 			t.Fatal(err)
 		}
-		next = leader(t, good, l) // the handover was broken off, and may take another vote
-	}
+		return err == nil
+	})
 	again := bad.cfg
 	again.Listener = nil
 	caughtUp(t, open(t, again), next)

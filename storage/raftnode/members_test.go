@@ -33,7 +33,7 @@ func joiner(t *testing.T, id string, servers []Server) (*Node, Server) {
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	ctx := patient(t)
-	tick := time.NewTicker(5 * time.Millisecond)
+	tick := time.NewTicker(25 * time.Millisecond)
 	defer tick.Stop()
 	for !ok() {
 		select {
