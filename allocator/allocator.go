@@ -132,7 +132,7 @@ func (a *Allocator) malloc(n int64, stream int32) int32 {
 		a.walked++
 	}
 	if id == none {
-		id = s.firstFrom(bin + 1)
+		id = s.firstFrom(int(bin) + 1)
 	}
 	if !a.plain || a.ages || a.sweep.tie != nil {
 		id = a.reviewFit(id, set, size)

@@ -24,19 +24,17 @@ type block struct {
 	requested int64
 	prev      int32
 	next      int32
-	filing
+	links
 	gcBase  int32  // the pool's calls when it was filed
 	segment int32  // >= 0: index of its range; < 0: minus its segment's number
 	age     uint32 // orders free blocks of equal size; see TieRules
 	set     uint16
+	bin     uint8 // of its set, while it is free
 	state   blockState
 }
 
-// filing is where a free block is in its set: its neighbours there, and their bin.
-type filing struct {
-	before, after int32
-	bin           uint16
-}
+// links are the neighbours of a free block in its bin.
+type links struct{ before, after int32 }
 
 // split is whether the block shares its segment with another.
 func (b *block) split() bool { return b.prev != none || b.next != none }

@@ -210,7 +210,7 @@ func checkInvariants(t interface{ Errorf(string, ...any) }, a *Allocator) {
 		last := block{}
 		for _, id := range a.all(s, nil) {
 			b := a.blocks[id]
-			if inSets[id] || b.state != free || int(b.set) != si || int(b.bin) != binOf(b.size) {
+			if inSets[id] || b.state != free || int(b.set) != si || b.bin != binOf(b.size) {
 				t.Errorf("set %d holds a wrong block %+v", si, b)
 			}
 			inSets[id] = true

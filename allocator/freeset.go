@@ -5,22 +5,23 @@ import (
 	"math/bits"
 )
 
-// Sizes fall into bins: eight to an octave, exact below 8 KiB.
+// Sizes fall into bins: eight to an octave, exact below 8 KiB. The last bin also takes all
+// from 8 TiB on, so that a bin's number fits a byte.
 const (
 	binBits  = 3
-	binCount = 400 // of sizes below 2^60 bytes
-	binWords = (binCount + 63) / 64
+	binCount = 256
+	binWords = binCount / 64
 )
 
 // binOf is the bin of a size; it never falls as the size grows.
-func binOf(size int64) int {
+func binOf(size int64) uint8 {
 	u := uint64(size) / minBlock
 	if u < 2<<binBits {
-		return int(u)
+		return uint8(u)
 	}
 	// The exponent and the first bits of the fraction. bits.Len64 is slow on AMD's processors.
 	const fractionBits, bias = 52, 1023
-	return int(math.Float64bits(float64(int64(u)))>>(fractionBits-binBits)) - (bias+binBits-1)<<binBits
+	return uint8(min(math.Float64bits(float64(int64(u)))>>(fractionBits-binBits)-(bias+binBits-1)<<binBits, binCount-1))
 }
 
 // freeSet is the ordered set of the free blocks of one pool and stream: by
@@ -46,7 +47,7 @@ func (a *Allocator) file(id int32) {
 	blocks := a.blocks
 	b := &blocks[id]
 	s := &a.sets[b.set]
-	k := uint(binOf(b.size))
+	k := binOf(b.size)
 	before, after := none, s.head[k]
 	for after != none {
 		a.walked++
@@ -57,7 +58,7 @@ func (a *Allocator) file(id int32) {
 		}
 		before, after = after, n.after
 	}
-	b.before, b.after, b.bin = before, after, uint16(k)
+	b.before, b.after, b.bin = before, after, k
 	b.gcBase = a.calls[b.set&1]
 	if before != none {
 		blocks[before].after = id
@@ -68,10 +69,10 @@ func (a *Allocator) file(id int32) {
 }
 
 // startBin is file for a block whose bin k is empty. It leaves gcBase to the caller.
-func (s *freeSet) startBin(k int, id int32, b *block) {
-	b.before, b.after, b.bin = none, none, uint16(k)
+func (s *freeSet) startBin(k uint8, id int32, b *block) {
+	b.before, b.after, b.bin = none, none, k
 	s.head[k] = id
-	s.full[uint(k)/64] |= 1 << (uint(k) % 64)
+	s.full[k/64] |= 1 << (k % 64)
 }
 
 // unfile takes a free block out of its set.

@@ -37,9 +37,9 @@ const (
 
 // What a state is made of, in bytes (TestSizes).
 const (
-	blockBytes   = 64
-	setBytes     = 1656
-	keptSize     = 1744
+	blockBytes   = 56
+	setBytes     = 1056
+	keptSize     = 1144
 	nodeBytes    = 112
 	edgeBytes    = 48
 	passingBytes = 24
