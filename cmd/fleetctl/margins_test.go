@@ -115,19 +115,20 @@ func writeProtein(t *testing.T, length int) string {
 	return fasta
 }
 
-// A few batches of varying size get a cap, but no output may present it as safe.
-func TestFewVaryingBatchesAreNotSafe(t *testing.T) {
-	const job = `for length in (31, 12, 45, 20, 38, 9, 27, 52, 16, 41):
+const varyingBatches = `for length in (31, 12, 45, 20, 38, 9, 27, 52, 16, 41):
     held = [torch.hold(length * n * width) for width in (1, 3, 2, 1, 4, 2)]
     del held
 `
+
+// A few batches of varying size get a cap, but no output may present it as safe.
+func TestFewVaryingBatchesAreNotSafe(t *testing.T) {
 	t.Run("vary", func(t *testing.T) {
-		_, _, screen := varyScript(t, job, "--vary batch=2,4,6")
+		_, _, screen := varyScript(t, varyingBatches, "--vary batch=2,4,6")
 		if !strings.Contains(screen, "warning not safe for longer inputs") || !strings.Contains(screen, "# only if") {
 			t.Error(screen)
 		}
 	})
-	const script = "import torch\nw = torch.hold(300)\nn = 2\n" + job
+	const script = "import torch\nw = torch.hold(300)\nn = 2\n" + varyingBatches
 	t.Run("format", func(t *testing.T) {
 		if _, out, screen := measureScript(t, script, "--format", "env"); !strings.Contains(out, "\n# NOT SAFE") {
 			t.Error(out, screen)

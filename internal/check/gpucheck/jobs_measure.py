@@ -19,6 +19,15 @@ from harness import HERE, Context, Job, Result
 AT_ONCE = 3  # so that every job fits a card of 32 GB
 
 
+def read_screen(screen: str) -> tuple[str, int, int]:
+    """Returns the command that measure printed, its cap, and the boundary. The command may follow some lines of advice."""
+    line = re.search(r"(?m)^(?:next)? +(.*fleetctl run --cap (\d+)MiB .*)", screen)
+    boundary = re.search(r"(?m)^boundary +\D*(\d+)", screen)
+    if not line or not boundary:
+        raise RuntimeError(screen[-3000:])
+    return line[1], int(line[2]), int(boundary[1])
+
+
 def make_job(ctx: Context, name: str, arguments: str, mib: int, runs: int = 3) -> Job:
     """arguments follow `fleetctl measure`; mib is roughly what one run takes."""
     def start_in(seed: int) -> str:
@@ -28,13 +37,12 @@ def make_job(ctx: Context, name: str, arguments: str, mib: int, runs: int = 3) -
 
     def run() -> list[Result]:
         measured = ctx.shell(f"{start_in(2)}fleetctl measure {arguments}")
-        line = re.search(r"(?m)^next +(.*fleetctl run --cap (\d+)MiB .*)", measured.stderr)
-        boundary = re.search(r"(?m)^boundary +\D*(\d+)", measured.stderr)
-        if measured.returncode or not line or not boundary:
+        if measured.returncode:
             raise RuntimeError(measured.stderr[-3000:])
+        command, cap_mib, boundary_mib = read_screen(measured.stderr)
         with futures.ThreadPoolExecutor(AT_ONCE) as pool:
-            fresh = pool.map(ctx.shell, [start_in(11 + i) + line[1] for i in range(runs)])
-            results = [Result.of(f"{name}, run {i + 1}", process, int(line[2]), int(boundary[1])) for i, process in enumerate(fresh)]
+            fresh = pool.map(ctx.shell, [start_in(11 + i) + command for i in range(runs)])
+            results = [Result.of(f"{name}, run {i + 1}", process, cap_mib, boundary_mib) for i, process in enumerate(fresh)]
         results[0].details["answer"] = dict(re.findall(r"(?m)^(reserve|certified|warning|note) +(.*(?:\n {11}.*)*)", measured.stderr))
         return results
 
