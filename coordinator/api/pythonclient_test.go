@@ -405,6 +405,8 @@ func TestPythonAccess(t *testing.T) {
 		{"taken back", with("servers", plain.URL, "token", k.gone.Reveal()), sweeps, api.CodeBadToken, "token is unknown"},
 		{"role", with("servers", plain.URL, "token", read), pyCall{"cancel", with("id", "x")}, api.CodeForbidden, "needs the role write"},
 		{"no authority", with("servers", secure.URL, "token", read), sweeps, "unreached", "certificate verify failed"},
+		{"hint for the authority", with("servers", secure.URL), sweeps, "unreached", "OOMFLEET_CA"},
+		{"no CA file", with("servers", secure.URL, "ca_file", "/nowhere/ca.pem"), sweeps, "bad_access", "/nowhere/ca.pem"},
 		{"plain network", with("servers", "http://host.example:7400", "token", read), sweeps, "bad_access", "unencrypted"},
 		{"redirect", with("servers", redirect.URL, "token", read), sweeps, "unreached", "is not a coordinator"},
 		{"no token file", with("servers", plain.URL, "token_file", "/nowhere/token"), sweeps, "bad_access", "/nowhere/token"},
