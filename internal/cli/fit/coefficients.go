@@ -48,10 +48,8 @@ func (a *app) coefficientsCommand() *cobra.Command {
 // which is in the value's unit.
 func coefficientTable(w io.Writer, all []proto.Coefficients) error {
 	return cli.Groups(w, all, func(t *cli.Table, c proto.Coefficients) {
-		target, residual := "  "+c.Target, fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel)
-		if c.IsLimit() {
-			target += fmt.Sprintf(" L%s B%s", cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch))
-		}
+		target := fmt.Sprintf("  %s L%s B%s", c.Target, cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch))
+		residual := fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel)
 		for _, term := range c.Terms {
 			value, unit := termValue(term.Value, term.Unit)
 			lo, _ := termValue(term.Lo, term.Unit)
