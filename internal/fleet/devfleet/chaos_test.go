@@ -19,15 +19,16 @@ type trial struct {
 	matrix  string
 	cells   int
 	agents  int
+	faults  int           // at least
 	limit   time.Duration // of either sweep
 	between time.Duration // longest pause between two faults
 }
 
 func chosenTrial() trial {
 	if *chaos {
-		return trial{"testdata/chaos.yaml", 200, 8, 4 * time.Minute, 800 * time.Millisecond}
+		return trial{"testdata/chaos.yaml", 200, 8, 20, 4 * time.Minute, 800 * time.Millisecond}
 	}
-	return trial{smallMatrix, smallCells, 2, patience, 300 * time.Millisecond}
+	return trial{smallMatrix, smallCells, 2, 0, patience, 300 * time.Millisecond}
 }
 
 // TestChaos kills, pauses and cuts off processes at random while a sweep is
@@ -56,6 +57,12 @@ func TestChaos(t *testing.T) {
 		if time.Since(began) > c.limit {
 			t.Fatalf("the sweep has not settled after %s; the faults:\n%s", c.limit, n.list())
 		}
+		// A quick machine would finish before enough faults have come, so the last runs wait for them.
+		if len(n.faults) < c.faults && int(watch.cells.Load()) > c.cells*2/3 {
+			w.gate.close()
+		} else {
+			w.gate.open()
+		}
 		n.strike(watch, c.between)
 	}
 	n.calm()
@@ -68,7 +75,7 @@ func TestChaos(t *testing.T) {
 	if report.Counts.Total != c.cells {
 		t.Errorf("the sweep has %d cells, want %d", report.Counts.Total, c.cells)
 	}
-	if *chaos && len(n.faults) < c.cells/10 {
+	if len(n.faults) < c.faults {
 		t.Errorf("only %d faults", len(n.faults))
 	}
 	a := w.judgeAgainst(calm, report)

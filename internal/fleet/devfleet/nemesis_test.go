@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -240,6 +241,7 @@ func (n *nemesis) table() string {
 // writes to the registry all the time.
 type watch struct {
 	done   chan struct{} // closed when the sweep has settled
+	cells  atomic.Int64  // that have settled
 	stop   func()
 	mu     sync.Mutex // guards acked
 	acked  map[string][]acked
@@ -257,7 +259,11 @@ func (w *world) watch(id proto.MatrixID) *watch {
 	v.joined.Go(func() {
 		client := w.client()
 		for pause(ctx, 150*time.Millisecond) {
-			if r, err := client.Sweep(ctx, id); err == nil && r.State == "settled" {
+			r, err := client.Sweep(ctx, id)
+			if err != nil {
+				continue
+			}
+			if v.cells.Store(int64(r.Counts.Settled())); r.State == "settled" {
 				close(v.done)
 				return
 			}
