@@ -233,7 +233,7 @@ func (n *nemesis) table() string {
 		}
 		fmt.Fprintf(&out, "%s %5d | %9d | %8s | %9s | %16d |\n", key, r.faults, len(r.recoveries), median, longest, r.over)
 	}
-	out.WriteString("Pauses and partitions count from their beginning, so their own length is in the time.\n")
+	out.WriteString("Pauses and partitions count from their beginning, so their own length is in the time. So is any time for which runs waited for more faults.\n")
 	return out.String()
 }
 
