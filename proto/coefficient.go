@@ -66,6 +66,22 @@ type LimitModel struct {
 	Margins []Margin `json:"margins"`
 	// Inputs is a digest of what the formula was made from. It tells when the formula is out of date.
 	Inputs string `json:"inputs"`
+	// Checked is nil in formulas that a build before 0.5.0 stored.
+	Checked *Checked `json:"checked,omitempty"`
+	// Trusted lists the memory models that the formula was made from. Quotas replay the same models.
+	Trusted []Digest `json:"trusted,omitempty"`
+	// MissShare is the part of a boundary that is added to every answer because check runs kept missing.
+	MissShare float64 `json:"miss_share,omitempty"`
+}
+
+// Checked says how a formula was tested at sizes outside its matrix. A formula without runs is unchecked.
+type Checked struct {
+	// Runs counts the check runs: runs at sizes that the fit had not seen.
+	Runs int `json:"runs"`
+	// Misses counts the check runs that needed more than the fit said, before it was corrected.
+	Misses int `json:"misses"`
+	// Replays counts the sizes in the formula's domain that were checked by replaying a memory model.
+	Replays int `json:"replays"`
 }
 
 // Coefficients are the fitted terms of one target of one group.
@@ -88,9 +104,10 @@ type Coefficients struct {
 	// terms (covariance, slack bounds); opaque here.
 	Model json.RawMessage `json:"model,omitempty"`
 	// Revision counts the group's fits from 1. Margins are those of a cap or reserve at the
-	// largest size of its domain. Both are filled in for answers, and are not stored.
+	// largest size of its domain, and Checked says how it was tested. All three are filled in for answers, and are not stored.
 	Revision int      `json:"revision,omitempty"`
 	Margins  []Margin `json:"margins,omitempty"`
+	Checked  *Checked `json:"checked,omitempty"`
 }
 
 // IsLimit reports whether the target is cap or reserve.

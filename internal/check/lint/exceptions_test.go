@@ -46,6 +46,7 @@ var exceptions = []exception{
 	{ruleFields, "coordinator/quota Question", "options without state, each set by its name"},
 	{ruleFields, "proto AgentInfo", "a document: all that an agent announces, flat"},
 	{ruleFields, "proto CellReport", "a document: its fields are fixed, flat"},
+	{ruleFields, "proto Coefficients", "a document: one formula, flat"},
 	{ruleFields, "proto Evidence", "a document: all that was seen of one run, flat"},
 	{ruleFields, "proto Report", "a document: the status of a sweep, flat"},
 	{ruleFields, "proto Meters", "a document: every measurement of one run, flat"},
