@@ -66,6 +66,8 @@ var places = map[string]place{
 	"coordinator/recovery": {layer: domain},
 	"coordinator/replay":   {layer: domain},
 
+	"internal/advice/model": {layer: domain, also: []string{"coordinator/replay", "internal/advice/workloads"}, why: "it replays every memory model, the built-in ones too"},
+
 	"coordinator/plan":         {layer: decisions},
 	"coordinator/measured":     {layer: decisions},
 	"coordinator/quota":        {layer: decisions},
