@@ -37,6 +37,7 @@ const (
 	BetweenReplays    Rule = "between-replays"
 	BetweenSweptCells Rule = "between-swept-cells"
 	ChunkSpikes       Rule = "chunk-spikes"
+	MissedChecks      Rule = "missed-checks"
 )
 
 // Definition is all that is known about a rule. A rule without a Fixed amount or a Share has its amount
@@ -122,6 +123,8 @@ func Rules() []Definition {
 			"The formula gets this percentage of the boundary. In replays of ESMFold, lengths between swept ones needed up to 4.5 % more."},
 		{ChunkSpikes, 0, share{1, 4}, "with chunks, single lengths need much more than their neighbours", measured,
 			"If a formula was not checked at every length, the two margins above are raised to this percentage of the memory beyond the weights."},
+		{MissedChecks, 0, found, "check runs of this job kept needing more than was predicted", measured,
+			"Every size that was not run itself gets the percentage of the boundary by which those runs were missed."},
 	}
 }
 
