@@ -36,7 +36,7 @@ const (
 type Query struct {
 	// Target is Reserve if empty.
 	Target string
-	// GPU may be a short name, like "H200" or "RTX 5090".
+	// GPU may be a short name, like "H200" or "RTX 5090". The Driver "all" gives a formula that is safe under every driver in service.
 	Workload, GPU, Driver, Torch string
 	// Params must be among the workload's parameters.
 	Params map[string]string
@@ -204,6 +204,8 @@ func (a answer) pick(q Query) (f Formula, err error) {
 	switch {
 	case f.Pieces != nil:
 		return f, nil
+	case len(a.Coefficients) > 0:
+		return f, fmt.Errorf(`%w: the fleet has one only from a virtual GPU; set Origin to "simulated" to use it`, ErrNotFound)
 	case len(a.Missing) > 0:
 		return f, fmt.Errorf("%w: %s", ErrNotFound, a.Missing[0].Message)
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -49,10 +50,22 @@ type Domain struct {
 	Batch  [2]int `json:"batch"`
 }
 
+// Checked says how the fleet tested a piece at sizes that it was not fitted to.
+type Checked struct {
+	// Runs counts the check runs. A piece without any is unchecked.
+	Runs int `json:"runs"`
+	// Misses counts the check runs that needed more than the fit said, before it was corrected.
+	Misses int `json:"misses"`
+	// Replays counts the sizes that were checked by replaying a memory model.
+	Replays int `json:"replays"`
+}
+
 // Piece is a sum of terms and the domain in which it holds.
 type Piece struct {
-	Terms  []Term `json:"terms"`
-	Domain Domain `json:"domain"`
+	Terms   []Term   `json:"terms"`
+	Domain  Domain   `json:"domain"`
+	Checked Checked  `json:"checked"`
+	Notes   []string `json:"notes,omitempty"`
 }
 
 // Formula is one revision of one target of a group. It can be stored as JSON.
@@ -64,6 +77,11 @@ type Formula struct {
 	Revision int    `json:"revision"`
 	// Pieces have domains that do not overlap.
 	Pieces []Piece `json:"pieces"`
+}
+
+// IsChecked reports whether check runs have tested every piece. If not, a job between the swept sizes may need more.
+func (f Formula) IsChecked() bool {
+	return len(f.Pieces) > 0 && !slices.ContainsFunc(f.Pieces, func(p Piece) bool { return p.Checked.Runs == 0 })
 }
 
 // Bytes evaluates the formula, rounded up. It fails with ErrOutsideDomain, and never extrapolates.
