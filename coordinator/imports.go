@@ -43,7 +43,7 @@ func (c *Coordinator) Import(ctx context.Context, models []proto.Coefficients) (
 			return ImportReply{}, &RefusedError{Why: fmt.Sprintf("coefficients %d of %d: %s", i+1, len(models), why)}
 		}
 		key := registry.KeyOf(m)
-		m.Revision, m.Margins = 0, nil // of the other fleet's answer; the margins are in the model too
+		m.Revision, m.Margins, m.Checked = 0, nil, nil // of the other fleet's answer; margins and checks are in the model too
 		if slices.ContainsFunc(sets[key], func(o proto.Coefficients) bool { return conflicts(o, m) }) {
 			return ImportReply{}, &RefusedError{Why: fmt.Sprintf("coefficients %d of %d: the same group has two formulas for %s memory", i+1, len(models), m.Target)}
 		}

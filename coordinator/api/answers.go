@@ -11,7 +11,7 @@ import (
 // CoefficientList is the answer of the coefficients.
 type CoefficientList struct {
 	Coefficients []proto.Coefficients `json:"coefficients"`
-	// Missing lists the groups that lack a formula. A pinned answer has none.
+	// Missing lists the groups that lack a formula, and says why an answer is empty.
 	Missing []proto.MissingFormula `json:"missing,omitempty"`
 	Position
 }
@@ -19,8 +19,8 @@ type CoefficientList struct {
 // CoefficientQuery filters coefficients; an empty field matches all. It is
 // exported for huma, which reads embedded parameters of exported types alone.
 type CoefficientQuery struct {
-	GPU       string `query:"gpu" doc:"the card; for coefficients also a short name, like H200 or RTX 5090"`
-	Driver    string `query:"driver"`
+	GPU       string `query:"gpu" doc:"the card, also by a short name, like H200 or RTX 5090"`
+	Driver    string `query:"driver" doc:"a version; for coefficients also all, or versions between commas, for formulas that are safe under each"`
 	Workload  string `query:"workload"`
 	Origin    string `query:"origin" enum:"measured,simulated,imported"`
 	QuotaKind string `query:"quota_kind" enum:"allocator,process,device"`

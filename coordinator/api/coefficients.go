@@ -14,7 +14,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -27,7 +28,7 @@ type FormulaQuery struct {
 	Torch     string   `query:"torch" doc:"only this PyTorch version, in full or shortened like 2.11"`
 	Env       []string `query:"env,explode" doc:"the whole environment: KEY=VALUE, repeated for each variable, or none"`
 	Param     []string `query:"param,explode" doc:"KEY=VALUE that the workload's parameters must include; may be repeated"`
-	ChunkSize int      `query:"chunk_size" default:"-1" minimum:"-1" doc:"only this chunk size; 0 is no chunking"`
+	ChunkSize int      `query:"chunk_size" minimum:"0" doc:"only this chunk size; 0 is no chunking"`
 	Target    []string `query:"target,explode" enum:"allocated,reserved,process,cap,reserve" doc:"only this target; may be repeated"`
 	SeqLen    int      `query:"seq_len" minimum:"0" doc:"only formulas whose domain holds this length"`
 	Batch     int      `query:"batch" minimum:"0" doc:"only formulas whose domain holds this batch size"`
@@ -39,6 +40,18 @@ type coefficientsRequest struct {
 	Revision    int    `query:"revision" minimum:"0" doc:"this revision of each group instead of the newest"`
 	AsOf        uint64 `query:"as_of" doc:"the formulas as they were at this applied_index"`
 	IfNoneMatch string `header:"If-None-Match" doc:"the ETag of an earlier answer; the status is 304 if nothing has changed"`
+}
+
+// Resolve implements huma.Resolver. Several If-None-Match lines form one list, and huma reads only the first.
+func (q *coefficientsRequest) Resolve(ctx huma.Context) []error {
+	var tags []string
+	ctx.EachHeader(func(name, value string) {
+		if strings.EqualFold(name, "If-None-Match") {
+			tags = append(tags, value)
+		}
+	})
+	q.IfNoneMatch = strings.Join(tags, ", ")
+	return q.FormulaQuery.Resolve(ctx)
 }
 
 type coefficientsResponse struct {
@@ -68,62 +81,6 @@ func PinQuery(c proto.Coefficients) url.Values {
 	return q
 }
 
-// formulaFilter is a FormulaQuery with its pairs parsed.
-type formulaFilter struct {
-	FormulaQuery
-	env, params map[string]string
-	// exactTorch is set if a group has exactly this version, so that 2.11.0 does not also select 2.11.0+cu130.
-	exactTorch bool
-}
-
-func (q FormulaQuery) parse(view registry.View) (f formulaFilter, err error) {
-	f.FormulaQuery = q
-	for _, set := range view.Coefficients {
-		f.exactTorch = f.exactTorch || len(set.Models) > 0 && set.Models[0].Group.Torch == q.Torch
-	}
-	if !slices.Equal(q.Env, []string{"none"}) && !slices.Equal(q.Env, []string{""}) {
-		if f.env, err = pairs("env", q.Env); err != nil {
-			return f, err
-		}
-	}
-	f.params, err = pairs("param", q.Param)
-	return f, err
-}
-
-func (f formulaFilter) matchesGroup(g proto.Group, origin proto.Origin, kind proto.QuotaKind) bool {
-	for name, want := range f.params {
-		if have, ok := g.Workload.Params[name]; !ok || have != want {
-			return false
-		}
-	}
-	is := func(want, have string) bool { return want == "" || want == have }
-	sameTorch := is(f.Torch, g.Torch) || !f.exactTorch && (strings.HasPrefix(g.Torch, f.Torch+".") || strings.HasPrefix(g.Torch, f.Torch+"+"))
-	return is(f.Workload, g.Workload.Name) && is(f.Driver, g.Driver) && is(f.CUDA, g.CUDA) && sameTorch &&
-		is(f.Origin, string(origin)) && is(f.QuotaKind, string(kind)) && (f.ChunkSize < 0 || f.ChunkSize == g.ChunkSize) &&
-		(len(f.Env) == 0 || maps.Equal(f.env, g.Env)) && (is(f.GPU, g.GPU) || cards.SameGPU(f.GPU, g.GPU))
-}
-
-func (f formulaFilter) matchesTarget(target string) bool {
-	return len(f.Target) == 0 || slices.Contains(f.Target, target)
-}
-
-// items returns the selected formulas of a set.
-func (f formulaFilter) items(set *registry.CoefficientSet) (out []proto.Coefficients) {
-	if len(set.Models) == 0 || !f.matchesGroup(set.Models[0].Group, set.Key.Origin, set.Key.QuotaKind) {
-		return nil
-	}
-	within := func(n int, r proto.Range) bool { return n == 0 || n >= r[0] && n <= r[1] }
-	for _, c := range set.Items() {
-		if f.Compact {
-			c.Model = nil
-		}
-		if f.matchesTarget(c.Target) && within(f.SeqLen, c.Domain.SeqLen) && within(f.Batch, c.Domain.Batch) {
-			out = append(out, c)
-		}
-	}
-	return out
-}
-
 // findSet returns the group's revision that the request asks for, or nil.
 func (q *coefficientsRequest) findSet(view registry.View, key registry.GroupKey) *registry.CoefficientSet {
 	wanted := func(set *registry.CoefficientSet) bool {
@@ -140,38 +97,71 @@ func (q *coefficientsRequest) findSet(view registry.View, key registry.GroupKey)
 	return nil
 }
 
-func (s *server) registerAnswers(h huma.API) {
+func (d *adviser) registerCoefficients(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "coefficients", Method: http.MethodGet, Path: "/v1/coefficients",
 		Summary:   "Formulas for the cap, the reserve and the peaks",
-		Responses: map[string]*huma.Response{"304": {Description: "The formulas are those of the ETag in If-None-Match"}}}, s.listCoefficients)
+		Responses: map[string]*huma.Response{"304": {Description: "The formulas are those of the ETag in If-None-Match"}}}, d.listCoefficients)
 }
 
-func (s *server) listCoefficients(ctx context.Context, q *coefficientsRequest) (*coefficientsResponse, error) {
-	if at := s.reach(ctx, q.AsOf); at < q.AsOf {
+func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) (*coefficientsResponse, error) {
+	if at := d.reach(ctx, q.AsOf); at < q.AsOf {
 		return nil, problem(http.StatusServiceUnavailable, CodeTooOld, fmt.Sprintf(
 			"this replica is at raft index %d, behind the as_of of %d; check the number, or ask another coordinator", at, q.AsOf))
 	}
-	view, at := s.look()
+	view, at := d.look()
 	filter, err := q.parse(view)
 	if err != nil {
 		return nil, err
 	}
 	out := CoefficientList{Coefficients: []proto.Coefficients{}, Position: at}
-	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
-		if set := q.findSet(view, key); set != nil {
-			out.Coefficients = append(out.Coefficients, filter.items(set)...)
-		}
-	}
-	if q.Revision > 0 && len(out.Coefficients) == 0 {
-		return nil, problem(http.StatusNotFound, CodeNotFound, fmt.Sprintf(
-			"no formula of revision %d matches; /v1/coefficients/history lists the revisions", q.Revision))
-	}
 	if q.Revision == 0 && q.AsOf == 0 {
-		out.Missing = s.missing.list(view, func(m proto.MissingFormula) bool {
+		out.Missing = d.missing.list(view, func(m proto.MissingFormula) bool {
 			return filter.matchesGroup(m.Group, m.Origin, m.QuotaKind) && slices.ContainsFunc(m.Targets, filter.matchesTarget)
 		})
 	}
+	groups, sets := q.findSets(view, filter)
+	if q.Driver != "" && slices.ContainsFunc(sets, func(s formulaset.Set) bool { return s[0].Group.Driver != q.Driver }) {
+		if names := q.driverNames(); len(names) == 0 || len(names) > maxDrivers || q.Revision > 0 {
+			return nil, problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf("driver must be a version, up to %d versions between "+
+				"commas, or all; revision needs one full version, so pin several drivers with as_of", maxDrivers))
+		}
+		var estimated []proto.MissingFormula
+		sets, estimated = d.acrossDrivers(ctx, q.FormulaQuery, sets)
+		out.Missing = append(out.Missing, estimated...)
+	}
+	items := slices.Concat(sets...)
+	out.Coefficients = append(out.Coefficients, filter.selectItems(items)...)
+	if len(out.Coefficients) > 0 {
+		return withETag(out, q.IfNoneMatch)
+	}
+	if q.Revision > 0 {
+		return nil, problem(http.StatusNotFound, CodeNotFound, fmt.Sprintf(
+			"no formula of revision %d matches; /v1/coefficients/history lists the revisions", q.Revision))
+	}
+	reason, message := filter.explainNoGroup(groups)
+	if len(items) > 0 {
+		reason, message = filter.explainNoItem(items)
+	} else if len(sets) > 0 {
+		message = "only a cap or reserve can hold for several drivers, and these settings have none: name one driver in full"
+	}
+	if len(out.Missing) == 0 || reason == quota.OutsideDomain {
+		out.Missing = append(out.Missing, proto.MissingFormula{Group: proto.Group{Env: map[string]string{}},
+			Targets: append([]string{}, q.Target...), Reason: string(reason), Message: message})
+	}
 	return withETag(out, q.IfNoneMatch)
+}
+
+// findSets returns one formula of every group, and all formulas of the groups that the filter selects.
+func (q *coefficientsRequest) findSets(view registry.View, filter formulaFilter) (groups []proto.Coefficients, sets []formulaset.Set) {
+	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
+		if set := q.findSet(view, key); set != nil && len(set.Models) > 0 {
+			groups = append(groups, set.Models[0])
+			if filter.matchesSet(set) {
+				sets = append(sets, set.Items())
+			}
+		}
+	}
+	return groups, sets
 }
 
 // withETag tags an answer by its content without its position, so all coordinators give the same tag.

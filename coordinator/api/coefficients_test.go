@@ -23,7 +23,7 @@ func (c *cluster) commitReserve(fixed float64, env map[string]string) (index uin
 	for i, batches := range []proto.Range{{1, 1}, {2, 4}} {
 		items = append(items, proto.Coefficients{Group: group, QuotaKind: like.QuotaKind, Origin: proto.OriginMeasured, Target: proto.TargetReserve,
 			Terms:  []proto.Term{{Name: "fixed", Value: fixed}, {Name: "BL2", Value: 0.5 * float64(i+1)}},
-			Domain: proto.Domain{SeqLen: proto.Range{10, 100}, Batch: batches}, Model: []byte(`{"margins":[{"rule":"script","bytes":1}]}`)})
+			Domain: proto.Domain{SeqLen: proto.Range{10, 100}, Batch: batches}, Model: []byte(`{"margins":[{"rule":"script","bytes":1}],"checked":{"runs":3,"misses":1,"replays":7}}`)})
 	}
 	return c.apply(registry.Command{SetCoefficients: &registry.SetCoefficients{Key: registry.KeyOf(items[0]), Models: items}}).Index
 }
@@ -67,7 +67,8 @@ func TestSelectAndPinCoefficients(t *testing.T) {
 			t.Errorf("%s: status %d with %d items, want %d", query, status, len(list.Coefficients), want)
 		}
 	}
-	if list, _, _ := get("compact=true", ""); list.Coefficients[0].Model != nil || list.Coefficients[0].Revision != 2 || len(list.Coefficients[0].Margins) != 1 {
+	if list, _, _ := get("compact=true", ""); list.Coefficients[0].Model != nil || list.Coefficients[0].Revision != 2 || len(list.Coefficients[0].Margins) != 1 ||
+		*list.Coefficients[0].Checked != (proto.Checked{Runs: 3, Misses: 1, Replays: 7}) {
 		t.Errorf("compact: %+v", list.Coefficients[0])
 	}
 	c.request("GET", server.URL+"/v1/coefficients?revision=3", "").wantProblem(t, http.StatusNotFound, api.CodeNotFound, "revision 3")
@@ -131,7 +132,7 @@ func TestLightClients(t *testing.T) {
 	}
 	one, _ := f.Bytes(11, 1)
 	three, _ := f.Bytes(11, 3)
-	if _, err := f.Bytes(101, 1); one != 1061 || three != 1363 || !errors.Is(err, formula.ErrOutsideDomain) {
+	if _, err := f.Bytes(101, 1); !f.IsChecked() || one != 1061 || three != 1363 || !errors.Is(err, formula.ErrOutsideDomain) {
 		t.Errorf("%d and %d bytes, and outside: %v", one, three, err)
 	}
 	if _, err := client.Fetch(t.Context(), formula.Query{ChunkSize: 64}); !errors.Is(err, formula.ErrNotFound) {
@@ -142,13 +143,13 @@ import sys
 from oomfleet import Fleet, Refused
 fleet = Fleet(sys.argv[1])
 f = fleet.formula(gpu="H200", revision=1)
-print(f.bytes(11), f.bytes(11, 3), fleet.formula(env={"A": "b,c"}).bytes(11))
+print(f.is_checked, f.bytes(11), f.bytes(11, 3), fleet.formula(env={"A": "b,c"}).bytes(11))
 for wrong in (lambda: f.bytes(101), lambda: fleet.formula(chunk_size=64)):
     try:
         wrong()
     except Refused as e:
         print(e.code)`, client.Servers).Output()
-	if got := strings.Join(strings.Fields(string(out)), " "); err != nil || got != "1061 1363 5061 outside_domain not_found" {
+	if got := strings.Join(strings.Fields(string(out)), " "); err != nil || got != "True 1061 1363 5061 outside_domain not_found" {
 		t.Errorf("Python says %q: %v", got, err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -133,10 +134,10 @@ func (f formulaFilter) history(view registry.View, revision int) []CoefficientRe
 	out := []CoefficientRevision{}
 	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
 		for _, set := range append(slices.Clip(view.History[key]), view.Coefficients[key]) {
-			if revision != 0 && revision != set.Revision {
+			if revision != 0 && revision != set.Revision || !f.matchesSet(set) {
 				continue
 			}
-			if items := f.items(set); len(items) > 0 {
+			if items := f.selectItems(set.Items()); len(items) > 0 {
 				entry := revisionOf(set, set == view.Coefficients[key])
 				entry.Coefficients = items
 				out = append(out, entry)
@@ -161,7 +162,7 @@ func (q boundaryQuery) of(view registry.View) []BoundaryEntry {
 	for key, r := range view.Records.All() {
 		c := &r.Cell
 		if r.Settled != nil && (q.SeqLen == 0 || q.SeqLen == c.SeqLen) && (q.Batch == 0 || q.Batch == c.Batch) &&
-			(q.GPU == "" || q.GPU == c.GPU) && (q.Driver == "" || q.Driver == c.Driver) && (q.Workload == "" || q.Workload == c.Workload.Name) &&
+			(q.GPU == "" || cards.SameGPU(q.GPU, c.GPU)) && (q.Driver == "" || q.Driver == c.Driver) && (q.Workload == "" || q.Workload == c.Workload.Name) &&
 			(q.Origin == "" || q.Origin == string(key.Origin)) && (q.QuotaKind == "" || q.QuotaKind == string(c.QuotaKind)) {
 			out = append(out, boundaryOf(r))
 		}

@@ -30,7 +30,9 @@ func (c Command) Needs() int {
 	return CommandVersion
 }
 
-func hasAnswerFields(c proto.Coefficients) bool { return c.Revision != 0 || len(c.Margins) > 0 }
+func hasAnswerFields(c proto.Coefficients) bool {
+	return c.Revision != 0 || len(c.Margins) > 0 || c.Checked != nil
+}
 
 // TrimFor returns the command without the optional parts that one of these members could
 // not read, so that sweeps go on during an upgrade.

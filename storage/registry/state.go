@@ -118,11 +118,12 @@ type CoefficientSet struct {
 	Fitted   time.Time `json:"fitted"`
 }
 
-// Items returns the set's formulas as answers show them, with their revision and margins.
+// Items returns the set's formulas as answers show them, with their revision, margins and checks.
 func (s *CoefficientSet) Items() []proto.Coefficients {
 	items := make([]proto.Coefficients, len(s.Models))
 	for i, c := range s.Models {
-		c.Revision, c.Margins = s.Revision, c.LimitModel().Margins
+		model := c.LimitModel()
+		c.Revision, c.Margins, c.Checked = s.Revision, model.Margins, model.Checked
 		items[i] = c
 	}
 	return items

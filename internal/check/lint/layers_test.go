@@ -119,6 +119,8 @@ var places = map[string]place{
 
 	"internal/advice/envelope": {layer: decisions},
 
+	"internal/advice/formulaset": {layer: domain},
+
 	"deploy":                   {layer: words},
 	"internal/fleet/provision": {layer: wiring},
 

@@ -1,0 +1,143 @@
+// Package formulaset works with the fitted formulas of a group: it takes them apart for the terminal and the
+// web UI, and raises them so that they also hold under another driver. It fits nothing.
+//
+// Start reading at Split, then Raise.
+package formulaset
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// wasteful is the excess over a boundary from which a formula's notes are shown, since they say what to change.
+const wasteful = 0.10
+
+// Set is the formulas of one group, quota kind and origin. It is never empty.
+type Set []proto.Coefficients
+
+// Split returns one set for each group. Groups with default settings come first.
+func Split(all []proto.Coefficients) (sets []Set) {
+	index := map[string]int{}
+	for _, c := range all {
+		key := fmt.Sprintf("%#v %s %s", c.Group, c.QuotaKind, c.Origin)
+		if _, seen := index[key]; !seen {
+			index[key] = len(sets)
+			sets = append(sets, nil)
+		}
+		sets[index[key]] = append(sets[index[key]], c)
+	}
+	slices.SortStableFunc(sets, func(a, b Set) int {
+		x, y := a[0].Group, b[0].Group
+		return cmp.Or(len(x.Env)-len(y.Env), x.ChunkSize-y.ChunkSize, strings.Compare(x.Driver, y.Driver))
+	})
+	return sets
+}
+
+// Target returns the formulas for one target.
+func (s Set) Target(target string) []proto.Coefficients {
+	return slices.DeleteFunc(slices.Clone(s), func(c proto.Coefficients) bool { return c.Target != target })
+}
+
+// Breakdown is a group's reserve as CUDA context, fixed overhead, slack and activations. Amounts are
+// rounded up, so that a limit worked out from them is never too low.
+type Breakdown struct {
+	// Target is the reserve, or the cap if the set has no reserve. Context is then 0.
+	Target         string
+	Context, Fixed proto.Bytes
+	Rows           []Row
+	Notes          []string
+}
+
+// Row is the part of a breakdown that differs between domains.
+type Row struct {
+	proto.Coefficients
+	Slack proto.Bytes
+}
+
+// Breakdown takes the set's limits apart. It has no rows if the set holds only peaks.
+func (s Set) Breakdown() (b Breakdown) {
+	items := s.Target(proto.TargetReserve)
+	if len(items) == 0 {
+		items = s.Target(proto.TargetCap)
+	}
+	if len(items) == 0 {
+		return b
+	}
+	fixed, context := math.Inf(1), 0.0
+	for _, c := range items { // before version 0.5.0, each domain had a fixed term of its own
+		fixed, context = min(fixed, termValue(c, "fixed")), max(context, termValue(c, "context"))
+	}
+	b = Breakdown{Target: items[0].Target, Context: wholeMiB(context), Fixed: wholeMiB(fixed)}
+	for _, c := range items {
+		slack := float64(c.Bytes(0, 0)) - termValue(c, "context") - fixed
+		b.Rows = append(b.Rows, Row{c, wholeMiB(slack)})
+	}
+	if slices.ContainsFunc(items, func(c proto.Coefficients) bool { return !IsChecked(c) }) {
+		b.Notes = append(b.Notes, "UNCHECKED means that no run has tested the formula between the swept sizes, so a job may need more there")
+	}
+	if share := items[0].LimitModel().MissShare; share > 0 {
+		b.Notes = append(b.Notes, fmt.Sprintf("check runs kept needing more than predicted, so every limit of this job has a margin of %.1f %% more", 100*share))
+	}
+	worst := slices.MaxFunc(items, func(x, y proto.Coefficients) int { return cmp.Compare(x.ResidualMaxRel, y.ResidualMaxRel) })
+	if worst.ResidualMaxRel > wasteful {
+		b.Notes = append(b.Notes, worst.Notes...)
+	}
+	return b
+}
+
+func termValue(c proto.Coefficients, name string) (value float64) {
+	for _, t := range c.Terms {
+		if t.Name == name {
+			value += t.Value
+		}
+	}
+	return value
+}
+
+func wholeMiB(bytes float64) proto.Bytes { return proto.Bytes(math.Ceil(bytes)).RoundUp(proto.MiB) }
+
+// Symbol returns what a term is multiplied by, like B*L^2. It is empty for a constant.
+func Symbol(term string) string {
+	return map[string]string{"BL": "B*L", "BL2": "B*L^2", "BL3": "B*L^3", "CL": "L", "CL2": "L^2"}[term]
+}
+
+// Activations writes the terms that grow with the input, in MiB. Each is rounded up to four digits.
+func (r Row) Activations() string {
+	var parts []string
+	for _, t := range r.Terms {
+		if mib := t.Value / float64(proto.MiB); Symbol(t.Name) != "" && mib != 0 {
+			decimals := max(0, 3-int(math.Floor(math.Log10(math.Abs(mib)))))
+			scale := math.Pow10(decimals)
+			parts = append(parts, strconv.FormatFloat(math.Ceil(mib*scale)/scale, 'f', -1, 64)+"*"+Symbol(t.Name))
+		}
+	}
+	return cmp.Or(strings.Join(parts, " + "), "0")
+}
+
+// IsChecked reports whether the fleet has run sizes that the formula was not fitted to.
+func IsChecked(c proto.Coefficients) bool { return c.Checked != nil && c.Checked.Runs > 0 }
+
+// DescribeCheck says in a few words how a cap or reserve formula was tested.
+func DescribeCheck(c proto.Coefficients) string {
+	text := "UNCHECKED"
+	if IsChecked(c) {
+		text = fmt.Sprintf("%s, %d missed", counted(c.Checked.Runs, "run"), c.Checked.Misses)
+	}
+	if c.Checked != nil && c.Checked.Replays > 0 {
+		text += ", " + counted(c.Checked.Replays, "replay")
+	}
+	return text
+}
+
+func counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}

@@ -1,0 +1,105 @@
+package formulaset
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Raise returns a cap or reserve formula that is at least c, and at least each of the others, wherever their
+// domains overlap. The CUDA context becomes the largest of all, because a job may fill the largest cap under
+// the driver with the largest context. The result counts as checked only as far as every part was.
+// covered reports whether the others' domains, which must not overlap each other, fill that of c.
+func Raise(c proto.Coefficients, others []proto.Coefficients) (raised proto.Coefficients, covered bool) {
+	c.Terms = slices.Clone(c.Terms)
+	length, batch := c.Domain.SeqLen[1], c.Domain.Batch[1]
+	// Growing terms go first, so that a difference at the largest size does not cost the small ones as much.
+	if i := slices.IndexFunc(others, func(o proto.Coefficients) bool { return o.Domain.Contains(length, batch) }); i >= 0 {
+		if own, other := growth(c, length, batch), growth(others[i], length, batch); own > 0 {
+			corner := proto.Domain{SeqLen: proto.Range{length, length}, Batch: proto.Range{batch, batch}}
+			scaleGrowth(c.Terms, max(1, min(other, own+shortfall(c, others[i], corner))/own))
+		}
+	}
+	uncovered := Area(c.Domain)
+	for _, o := range others {
+		if shared := overlap(c.Domain, o.Domain); Area(shared) > 0 {
+			uncovered -= Area(shared)
+			c = Add(c, "context", termValue(o, "context")-termValue(c, "context"))
+			c = Add(c, "slack", shortfall(c, o, shared))
+			c.Checked, c.ResidualMaxRel = leastChecked(c.Checked, o.Checked), max(c.ResidualMaxRel, o.ResidualMaxRel)
+		}
+	}
+	return c, uncovered <= 0
+}
+
+// Add returns the formula with more bytes in a constant term. It ignores an amount below zero.
+func Add(c proto.Coefficients, name string, bytes float64) proto.Coefficients {
+	if bytes <= 0 {
+		return c
+	}
+	c.Terms = slices.Clone(c.Terms)
+	i := slices.IndexFunc(c.Terms, func(t proto.Term) bool { return t.Name == name })
+	if i < 0 {
+		i, c.Terms = len(c.Terms), append(c.Terms, proto.Term{Name: name, Unit: "bytes"})
+	}
+	t := &c.Terms[i]
+	t.Value += math.Ceil(bytes)
+	t.Lo, t.Hi = t.Value, t.Value
+	return c
+}
+
+// Area counts the sizes in a domain.
+func Area(d proto.Domain) float64 {
+	return float64(max(0, d.SeqLen[1]-d.SeqLen[0]+1)) * float64(max(0, d.Batch[1]-d.Batch[0]+1))
+}
+
+func overlap(a, b proto.Domain) proto.Domain {
+	return proto.Domain{SeqLen: proto.Range{max(a.SeqLen[0], b.SeqLen[0]), min(a.SeqLen[1], b.SeqLen[1])},
+		Batch: proto.Range{max(a.Batch[0], b.Batch[0]), min(a.Batch[1], b.Batch[1])}}
+}
+
+func growth(c proto.Coefficients, length, batch int) float64 {
+	return float64(c.Bytes(length, batch) - c.Bytes(0, 0))
+}
+
+func scaleGrowth(terms []proto.Term, factor float64) {
+	for i, t := range terms {
+		if Symbol(t.Name) != "" {
+			t.Value *= factor
+			terms[i].Value, terms[i].Lo, terms[i].Hi = t.Value, t.Value, t.Value
+		}
+	}
+}
+
+// shortfall returns the most by which c lies below another formula in a domain, without their CUDA contexts.
+// The difference is linear in the batch size and cubic in the length, so it peaks at an edge or where its slope is 0.
+func shortfall(c, other proto.Coefficients, d proto.Domain) (most float64) {
+	more := func(name string) float64 { return termValue(other, name) - termValue(c, name) }
+	square, linear, constant := 3*more("BL3"), 2*more("BL2"), more("BL")
+	q := -(linear + math.Copysign(math.Sqrt(linear*linear-4*square*constant), linear)) / 2
+	lengths := []int{d.SeqLen[0], d.SeqLen[1]}
+	for _, root := range []float64{q / square, constant / q} {
+		if root > float64(d.SeqLen[0]) && root < float64(d.SeqLen[1]) {
+			lengths = append(lengths, int(root), int(root)+1)
+		}
+	}
+	for _, length := range lengths {
+		for _, batch := range d.Batch {
+			most = max(most, float64(other.Bytes(length, batch)-c.Bytes(length, batch))-more("context"))
+		}
+	}
+	if most > 0 {
+		most++ // both sums were rounded
+	}
+	return most
+}
+
+func leastChecked(a, b *proto.Checked) *proto.Checked {
+	x, y := cmp.Or(a, &proto.Checked{}), cmp.Or(b, &proto.Checked{})
+	if x.Runs > y.Runs {
+		x, y = y, x
+	}
+	return &proto.Checked{Runs: x.Runs, Misses: x.Misses, Replays: min(x.Replays, y.Replays)}
+}
