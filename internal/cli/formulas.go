@@ -1,42 +1,72 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
 
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Groups calls do for each group's coefficients, under a line that names it.
-func Groups(w io.Writer, all []proto.Coefficients, do func(*Table, proto.Coefficients), header ...string) error {
-	name := func(c proto.Coefficients) string {
-		return fmt.Sprintf("%s (%s, %s quotas)", GroupName(c.Group), c.Origin, c.QuotaKind)
-	}
-	for start := 0; start < len(all); {
-		end := start
-		t := NewTable(w)
-		fmt.Fprintln(w, name(all[start]))
-		t.Row(header...)
-		for ; end < len(all) && name(all[end]) == name(all[start]); end++ {
-			do(t, all[end])
+// WriteFormulas shows each group's reserve as CUDA context, fixed overhead and activations, with how it was
+// checked. For a group without a cap or reserve, it calls writePeaks.
+func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer, formulaset.Set) error) error {
+	legend := "B is the batch size and L the length."
+	for _, set := range sets {
+		c, b := set[0], set.Breakdown()
+		fmt.Fprintln(w, Wrapped(OneLine(fmt.Sprintf("%s (%s, %s quotas), revision %d", GroupTitle(c.Group), c.Origin, c.QuotaKind, c.Revision))))
+		write := writePeaks
+		if len(b.Rows) > 0 {
+			write = func(w io.Writer, _ formulaset.Set) error { return writeBreakdown(w, b) }
+			legend = "B is the batch size and L the length. Slack covers fragmentation and margins. The cap is the reserve without the context."
 		}
-		if err := t.Flush(); err != nil {
+		if err := write(w, set); err != nil {
 			return err
 		}
-		if start = end; start < len(all) {
-			fmt.Fprintln(w)
-		}
+		fmt.Fprintln(w)
 	}
-	return nil
+	return WriteNote(w, "", legend)
 }
 
-// FormulaTable shows for each group one line a target: the sum of its terms. L is
-// the sequence length, B the batch.
-func FormulaTable(w io.Writer, all []proto.Coefficients) error {
-	return Groups(w, all, func(t *Table, c proto.Coefficients) {
-		t.Formula(c, 64, fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel), Span(c.Domain.SeqLen), Span(c.Domain.Batch))
-	}, "  TARGET", "WORST RESIDUAL", "LENGTHS", "BATCHES", "BYTES = SUM OF")
+func writeBreakdown(w io.Writer, b formulaset.Breakdown) error {
+	fmt.Fprintf(w, "  %s = ", b.Target)
+	if b.Target == proto.TargetReserve {
+		fmt.Fprintf(w, "%d MiB CUDA context + ", b.Context/proto.MiB)
+	}
+	fmt.Fprintf(w, "%d MiB fixed overhead + activations + slack\n", b.Fixed/proto.MiB)
+	t := NewTable(w, "  LENGTHS", "BATCHES", "ACTIVATIONS, MiB", "SLACK", "CHECKED BY")
+	for _, r := range b.Rows {
+		t.Row("  "+Span(r.Domain.SeqLen), Span(r.Domain.Batch), r.Activations(), fmt.Sprintf("%d MiB", r.Slack/proto.MiB),
+			formulaset.DescribeCheck(r.Coefficients))
+	}
+	err := t.Flush()
+	for _, note := range b.Notes {
+		err = cmp.Or(err, WriteNote(w, "  ", "note: "+OneLine(note)))
+	}
+	return err
+}
+
+// writePeakSums shows one line for each peak: the sum of its terms.
+func writePeakSums(w io.Writer, set formulaset.Set) error {
+	t := NewTable(w, "  PEAK", "LENGTHS", "BATCHES", "BYTES = SUM OF")
+	for _, c := range set {
+		t.Formula(c, 64, Span(c.Domain.SeqLen), Span(c.Domain.Batch))
+	}
+	return t.Flush()
+}
+
+// GroupTitle names a group with its GPU and driver.
+func GroupTitle(g proto.Group) string {
+	title := fmt.Sprintf("%s on %s, driver %s", g.Workload, NameOr(g.GPU), NameOr(g.Driver))
+	if g.ChunkSize > 0 {
+		title += fmt.Sprintf(", chunk size %d", g.ChunkSize)
+	}
+	if env := proto.EnvString(g.Env); env != "" {
+		title += ", " + env
+	}
+	return title
 }
 
 // Formula adds a target's line, and as many more as its terms need; width is how
@@ -74,8 +104,8 @@ func formulaLines(c proto.Coefficients, width int) []string {
 
 // formulaTerm is a constant in MiB with its name, or a factor and its variable.
 func formulaTerm(t proto.Term) string {
-	variable, ok := map[string]string{"BL": "B*L", "BL2": "B*L^2", "BL3": "B*L^3", "CL": "L", "CL2": "L^2"}[t.Name]
-	if !ok {
+	variable := formulaset.Symbol(t.Name)
+	if variable == "" {
 		return strconv.FormatFloat(t.Value/(1<<20), 'f', 1, 64) + " MiB " + t.Name
 	}
 	return strconv.FormatFloat(t.Value, 'g', 5, 64) + "*" + variable

@@ -1,20 +1,18 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// mostDomainsShown bounds the rows of the formula that a sweep's status ends on.
-const mostDomainsShown = 6
+// mostGroupsShown bounds the formulas that a sweep's status ends on, so that they do not push its cells off the screen.
+const mostGroupsShown = 6
 
-// WriteSweepFormulas says which formulas are missing, and shows one of the others. All of them
-// would push the boundaries off the screen.
+// WriteSweepFormulas says which formulas are missing, and shows the others, those for default settings first.
 func WriteSweepFormulas(w io.Writer, r proto.Report) error {
 	if len(r.Missing) > 0 && r.State != "running" {
 		fmt.Fprintln(w)
@@ -25,15 +23,12 @@ func WriteSweepFormulas(w io.Writer, r proto.Report) error {
 	if len(r.Coefficients) == 0 {
 		return nil
 	}
-	shown := chooseFormula(r.Coefficients)
+	sets := formulaset.Split(r.Coefficients)
 	fmt.Fprintln(w)
-	if err := FormulaTable(w, shown[:min(len(shown), mostDomainsShown)]); err != nil {
-		return err
+	err := WriteFormulas(w, sets[:min(len(sets), mostGroupsShown)], writePeakSums)
+	if more := len(sets) - mostGroupsShown; more > 0 {
+		fmt.Fprintf(w, "For the formulas of %s, add --json, or ask a running fleet: fleetctl coefficients get\n", Counted(more, "more group"))
 	}
-	if more := len(shown) - mostDomainsShown; more > 0 {
-		fmt.Fprintf(w, "... and %s\n", Counted(more, "more domain"))
-	}
-	_, err := fmt.Fprintln(w, "B is the batch size and L the length. For all formulas, add --json, or ask a running fleet: fleetctl coefficients get")
 	return err
 }
 
@@ -50,25 +45,11 @@ func describeMissing(missing []proto.MissingFormula) (lines []string) {
 			continue
 		}
 		delete(counts, key(m))
-		name := GroupName(m.Group)
+		name := GroupTitle(m.Group)
 		if n > 1 {
 			name += fmt.Sprintf(" (and %s)", Counted(n-1, "other group"))
 		}
 		lines = append(lines, name+" has no formula for "+key(m))
 	}
 	return lines
-}
-
-// chooseFormula returns the items of one group and target. It prefers the reserve, and default settings.
-func chooseFormula(all []proto.Coefficients) []proto.Coefficients {
-	rank := func(c proto.Coefficients) int {
-		return slices.Index([]string{"reserved", "process", proto.TargetCap, proto.TargetReserve}, c.Target)
-	}
-	best := slices.MinFunc(all, func(a, b proto.Coefficients) int {
-		return cmp.Or(rank(b)-rank(a), len(a.Group.Env)-len(b.Group.Env), a.Group.ChunkSize-b.Group.ChunkSize,
-			strings.Compare(a.Group.Driver, b.Group.Driver))
-	})
-	return slices.DeleteFunc(slices.Clone(all), func(c proto.Coefficients) bool {
-		return c.Target != best.Target || GroupName(c.Group) != GroupName(best.Group)
-	})
 }

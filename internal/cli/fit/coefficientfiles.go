@@ -1,6 +1,7 @@
 package fit
 
 import (
+	"cmp"
 	"context"
 	"encoding/csv"
 	"encoding/json"
@@ -42,6 +43,7 @@ each term, for spreadsheets.`,
 			if err != nil {
 				return a.Explain(err)
 			}
+			a.tellMissing(answer.Missing)
 			err = a.ToFile(file, func(w io.Writer) error {
 				if format == "csv" {
 					return writeCoefficientCSV(w, answer.Coefficients)
@@ -75,15 +77,17 @@ type exported struct {
 func writeCoefficientCSV(w io.Writer, all []proto.Coefficients) error {
 	out := csv.NewWriter(w)
 	out.Write([]string{"origin", "workload", "params", "gpu", "driver", "cuda", "torch", "chunk_size", "env", "quota_kind", "target", "term",
-		"value", "unit", "lo", "hi", "residual_max_rel", "seq_len_from", "seq_len_to", "batch_from", "batch_to", "points", "revision"})
+		"value", "unit", "lo", "hi", "residual_max_rel", "seq_len_from", "seq_len_to", "batch_from", "batch_to", "points", "revision",
+		"check_runs", "check_misses", "check_replays"})
 	number := func(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
 	for _, c := range all {
-		g := c.Group
+		g, checked := c.Group, cmp.Or(c.Checked, &proto.Checked{})
 		for _, t := range c.Terms {
 			out.Write([]string{string(c.Origin), inCell(g.Workload.Name), inCell(proto.EnvString(g.Workload.Params)), inCell(g.GPU), inCell(g.Driver),
 				inCell(g.CUDA), inCell(g.Torch), strconv.Itoa(g.ChunkSize), inCell(proto.EnvString(g.Env)), string(c.QuotaKind), inCell(c.Target), inCell(t.Name), number(t.Value), inCell(t.Unit), number(t.Lo), number(t.Hi),
 				number(c.ResidualMaxRel), strconv.Itoa(c.Domain.SeqLen[0]), strconv.Itoa(c.Domain.SeqLen[1]), strconv.Itoa(c.Domain.Batch[0]),
-				strconv.Itoa(c.Domain.Batch[1]), strconv.Itoa(c.Points), strconv.Itoa(c.Revision)})
+				strconv.Itoa(c.Domain.Batch[1]), strconv.Itoa(c.Points), strconv.Itoa(c.Revision),
+				strconv.Itoa(checked.Runs), strconv.Itoa(checked.Misses), strconv.Itoa(checked.Replays)})
 		}
 	}
 	out.Flush()
@@ -218,13 +222,13 @@ func (a *app) coefficientHistoryCommand() *cobra.Command {
 }
 
 func historyTable(w io.Writer, all []api.CoefficientRevision) error {
-	t := cli.NewTable(w, "GROUP", "ORIGIN", "REVISION", "INDEX", "FITTED", "EVIDENCE", "NEWEST")
+	t := cli.NewTable(w, "GROUP", "GPU", "ORIGIN", "REVISION", "INDEX", "FITTED", "EVIDENCE", "NEWEST")
 	for _, r := range all {
 		newest := ""
 		if r.Newest {
 			newest = "yes"
 		}
-		t.Row(cli.GroupName(r.Group), string(r.Origin), strconv.Itoa(r.Revision), strconv.FormatUint(r.Index, 10),
+		t.Row(cli.GroupName(r.Group), r.Group.GPU, string(r.Origin), strconv.Itoa(r.Revision), strconv.FormatUint(r.Index, 10),
 			r.Fitted.Local().Format("2006-01-02 15:04:05"), cli.Counted(len(r.Evidence), "run"), newest)
 	}
 	return t.Flush()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -16,6 +17,9 @@ func (a *app) coefficientsCommand() *cobra.Command {
 	a.ServerFlag(c)
 	var read reading
 	get := &cobra.Command{Use: "get", Short: "Print the fitted coefficients, from any coordinator", Args: cobra.NoArgs,
+		Long: `Get prints each group's reserve as CUDA context, fixed overhead, activations and slack,
+and how the fleet checked it. --target allocated, reserved or process prints that peak's
+terms instead. --driver all gives formulas that are safe under every driver in service.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -28,14 +32,12 @@ func (a *app) coefficientsCommand() *cobra.Command {
 			if a.JSON {
 				return cli.WriteJSON(a.Out, answer)
 			}
-			for _, m := range answer.Missing {
-				fmt.Fprintf(a.Err, "%s: %s\n", printable(cli.GroupName(m.Group)), m.Message)
-			}
+			a.tellMissing(answer.Missing)
 			if len(answer.Coefficients) == 0 {
-				fmt.Fprintln(a.Out, "no coefficients match; without filters, this command lists all that the fleet has fitted so far")
+				fmt.Fprintln(a.Out, "no coefficients match")
 				return nil
 			}
-			return coefficientTable(a.Out, answer.Coefficients)
+			return cli.WriteFormulas(a.Out, formulaset.Split(answer.Coefficients), writePeakTerms)
 		}}
 	read.add(get)
 	read.addRevision(get)
@@ -44,10 +46,20 @@ func (a *app) coefficientsCommand() *cobra.Command {
 	return c
 }
 
-// coefficientTable shows each term of each group and target with its interval,
-// which is in the value's unit.
-func coefficientTable(w io.Writer, all []proto.Coefficients) error {
-	return cli.Groups(w, all, func(t *cli.Table, c proto.Coefficients) {
+// tellMissing says which formulas an answer lacks, or why it is empty.
+func (a *app) tellMissing(missing []proto.MissingFormula) {
+	for _, m := range missing {
+		if m.Group.Workload.Name != "" {
+			m.Message = cli.GroupTitle(m.Group) + ": " + m.Message
+		}
+		fmt.Fprintln(a.Err, cli.Wrapped(printable(m.Message)))
+	}
+}
+
+// writePeakTerms shows each term of each peak with its interval, which is in the value's unit.
+func writePeakTerms(w io.Writer, set formulaset.Set) error {
+	t := cli.NewTable(w, "  TARGET", "WORST RESIDUAL", "TERM", "VALUE", "INTERVAL", "UNIT")
+	for _, c := range set {
 		target := fmt.Sprintf("  %s L%s B%s", c.Target, cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch))
 		residual := fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel)
 		for _, term := range c.Terms {
@@ -57,7 +69,8 @@ func coefficientTable(w io.Writer, all []proto.Coefficients) error {
 			t.Row(target, residual, term.Name, value, lo+" .. "+hi, unit)
 			target, residual = " ", " "
 		}
-	}, "  TARGET", "WORST RESIDUAL", "TERM", "VALUE", "INTERVAL", "UNIT")
+	}
+	return t.Flush()
 }
 
 // termValue shows a constant in MiB, and a factor in bytes per unit.

@@ -23,7 +23,7 @@ type reading struct {
 func (r *reading) add(c *cobra.Command) {
 	r.filter = map[string]*string{}
 	for name, help := range map[string]string{
-		"gpu": "only this GPU model", "driver": "only this driver", "workload": "only this workload",
+		"gpu": "only this GPU model", "driver": "only this driver; all is safe under each", "workload": "only this workload",
 		"origin": "only measured, simulated or imported", "quota_kind": "only this quota kind",
 		"torch": "only this PyTorch version", "chunk_size": "only this chunk size, 0 for none",
 		"target": "only cap, reserve, allocated, reserved or process",
