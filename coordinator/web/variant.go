@@ -72,7 +72,7 @@ func (s *site) variants(r *http.Request, client *api.Client) (any, error) {
 	d.More = max(0, len(others)-mostVariants)
 	ask := func(c *api.Client, q url.Values) (api.Recommendation, error) { return c.Quota(r.Context(), q) }
 	first, _ := askWithFallback(s, client, a.point(), ask) // its row reports an error
-	d.BuiltIn = first.Carried
+	d.BuiltIn = first.IsBuiltIn()
 	var own proto.Bytes
 	var refused []variant
 	for n, other := range others[:len(others)-d.More] {
@@ -93,7 +93,7 @@ func (s *site) variants(r *http.Request, client *api.Client) (any, error) {
 			continue
 		case row.Own:
 			own = row.Reserve()
-		case row.Need.Carried && !d.BuiltIn: // subtract only answers from the same source
+		case row.Need.IsBuiltIn() && !d.BuiltIn: // subtract only answers from the same source
 			if builtIn, err := askBuiltIn(s, a.point(), ask); err == nil {
 				row.Saves = builtIn.Card - row.Reserve()
 			}

@@ -42,7 +42,7 @@ func (f Fleet) ask(q quota.Question, card cards.Card) (answers []quota.Recommend
 		case errors.As(err, &refusal) && (refusal.GetStatus() == 404 || refusal.GetStatus() == 422): // not covered
 		case err != nil:
 			return nil, err
-		case !r.Carried && r.Basis != quota.BasisNeighbour && r.Basis != quota.BasisCoefficients:
+		case !r.IsBuiltIn() && r.Basis != quota.BasisNeighbour && r.Basis != quota.BasisCoefficients:
 			answers = append(answers, r)
 		}
 	}

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // describeAnswer returns the comments that every format begins with.
-func describeAnswer(r quota.Recommendation) (out []string) {
+func describeAnswer(r answer.Recommendation) (out []string) {
 	if r.Card > 0 && r.AllocatorCap > 0 {
 		out = append(out, fmt.Sprintf("reserve %s of GPU memory; holds only while a limit is set (PyTorch's cap is %s)", mib(r.Card), mib(r.AllocatorCap)))
 	}
@@ -20,7 +20,7 @@ func describeAnswer(r quota.Recommendation) (out []string) {
 }
 
 // ListAssumptions says what the job's script must do for the answer to hold.
-func ListAssumptions(r quota.Recommendation) (out []string) {
+func ListAssumptions(r answer.Recommendation) (out []string) {
 	if l := r.Advice.Loading; l != nil {
 		out = append(out, "assumes "+l.Description+": "+l.Python)
 	}
@@ -31,7 +31,7 @@ func ListAssumptions(r quota.Recommendation) (out []string) {
 }
 
 // Summary is the answer in a line, for a comment.
-func Summary(r quota.Recommendation) string {
+func Summary(r answer.Recommendation) string {
 	text := fmt.Sprintf("%s quota %s for %s (%s data; %s)", r.QuotaKind, mib(r.Quota), DescribeJob(r), r.Origin, DescribeBasis(r))
 	if drivers := r.DriverSummary(); drivers != r.Driver {
 		text += " for drivers " + drivers
@@ -43,7 +43,7 @@ func Summary(r quota.Recommendation) string {
 }
 
 // DescribeBasis says how an answer's boundary was found.
-func DescribeBasis(r quota.Recommendation) string {
+func DescribeBasis(r answer.Recommendation) string {
 	switch {
 	case r.IsLowerBound():
 		return "from 1 input order, and others can need much more"
@@ -53,24 +53,24 @@ func DescribeBasis(r quota.Recommendation) string {
 		return fmt.Sprintf("from replays of %d input orders", r.Stream.Orders)
 	case r.Extrapolated:
 		return "EXTRAPOLATED beyond the measured runs"
-	case r.Basis == quota.BasisBoundary && r.BandsKnown && r.Origin == proto.OriginSimulated:
+	case r.Basis == answer.BasisBoundary && r.BandsKnown && r.Origin == proto.OriginSimulated:
 		return "verified by simulated runs" + onTorch(r)
-	case r.Basis == quota.BasisBoundary && !r.BandsKnown:
+	case r.Basis == answer.BasisBoundary && !r.BandsKnown:
 		return "found by test runs, but a larger one may fail again"
 	}
-	return cmp.Or(map[quota.Basis]string{
-		quota.BasisBoundary:     "verified by real runs" + onTorch(r),
-		quota.BasisPrediction:   "predicted by replay, not verified yet",
-		quota.BasisRecording:    "from a replay of this run's recording",
-		quota.BasisProgram:      "predicted from recordings of other lengths",
-		quota.BasisTranslated:   "derived from test runs with another --kind of quota, and not tested with this one",
-		quota.BasisNeighbour:    "an upper bound, taken from a larger run",
-		quota.BasisCoefficients: "an upper bound from a fitted curve",
+	return cmp.Or(map[answer.Basis]string{
+		answer.BasisBoundary:     "verified by real runs" + onTorch(r),
+		answer.BasisPrediction:   "predicted by replay, not verified yet",
+		answer.BasisRecording:    "from a replay of this run's recording",
+		answer.BasisProgram:      "predicted from recordings of other lengths",
+		answer.BasisTranslated:   "derived from test runs with another --kind of quota, and not tested with this one",
+		answer.BasisNeighbour:    "an upper bound, taken from a larger run",
+		answer.BasisCoefficients: "an upper bound from a fitted curve",
 	}[r.Basis], string(r.Basis)) // of a newer coordinator
 }
 
 // onTorch names the release of PyTorch that an answer's runs used, if it is known.
-func onTorch(r quota.Recommendation) string {
+func onTorch(r answer.Recommendation) string {
 	if release, _, _ := strings.Cut(r.Torch, "+"); release != "" {
 		return " on torch " + release
 	}
@@ -78,7 +78,7 @@ func onTorch(r quota.Recommendation) string {
 }
 
 // DescribeJob says which job an answer is for.
-func DescribeJob(r quota.Recommendation) string {
+func DescribeJob(r answer.Recommendation) string {
 	text := fmt.Sprintf("%s, length %d, batch %d", r.Workload, r.SeqLen, r.Batch)
 	if s := r.Stream; s != nil && s.MaxTokens > 0 {
 		text = fmt.Sprintf("%s, %s, %d tokens per batch", r.Workload, s.Describe(), s.MaxTokens)

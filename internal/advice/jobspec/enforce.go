@@ -10,7 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -33,7 +33,7 @@ func CheckTorch(version string) error {
 // o.Torch declares a later one. Otherwise the fraction goes into PYTORCH_ALLOC_CONF, which
 // older versions ignore. With hook, recorder.CapHook will be on the job's PYTHONPATH and
 // caps every version.
-func Enforce(r quota.Recommendation, o Options, hook bool) (Spec, error) {
+func Enforce(r answer.Recommendation, o Options, hook bool) (Spec, error) {
 	if r.QuotaKind != proto.QuotaAllocator {
 		return build(r, o)
 	}
@@ -51,7 +51,7 @@ func Enforce(r quota.Recommendation, o Options, hook bool) (Spec, error) {
 	if fraction == "" && !hook {
 		return Spec{}, errors.New("the cap is a fraction of the card, and no card was named: give the webhook --gpu")
 	}
-	if torch == "" || quota.BeforeTorch210(torch) {
+	if torch == "" || answer.BeforeTorch210(torch) {
 		if vars, err = varsForAnyTorch(r, fraction, torch != "", hook); err != nil {
 			return Spec{}, err
 		}
@@ -64,10 +64,10 @@ func Enforce(r quota.Recommendation, o Options, hook bool) (Spec, error) {
 	return s, nil
 }
 
-func varsForAnyTorch(r quota.Recommendation, fraction string, knownOld, hook bool) (map[string]string, error) {
+func varsForAnyTorch(r answer.Recommendation, fraction string, knownOld, hook bool) (map[string]string, error) {
 	vars := map[string]string{}
 	maps.Copy(vars, r.Env)
-	if quota.BeforeTorch210(r.Torch) && fraction != "" { // measured without the new name
+	if answer.BeforeTorch210(r.Torch) && fraction != "" { // measured without the new name
 		delete(vars, allocator.EnvConfNew)
 		vars[manualFraction] = fraction
 	}

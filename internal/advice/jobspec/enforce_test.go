@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -30,7 +30,7 @@ func TestEnforceStartsUnderEveryTorch(t *testing.T) {
 		{"2.9", "", false, ""},
 		{"2.10", older, false, older + "=" + settings + "," + fraction},
 	} {
-		var r quota.Recommendation
+		var r answer.Recommendation
 		r.QuotaKind, r.Quota, r.CardTotal, r.Torch, r.GPU = proto.QuotaAllocator, proto.GiB, 4*proto.GiB, "2.11.0", "card"
 		if c.settingsIn != "" {
 			r.Env = map[string]string{c.settingsIn: settings}
@@ -66,7 +66,7 @@ func TestOldTorchGetsItsSettingsInEveryFormat(t *testing.T) {
 	const settings = "expandable_segments:True"
 	for format, kind := range map[string]proto.QuotaKind{HAMi: proto.QuotaProcess, MPS: proto.QuotaProcess, Dmem: proto.QuotaProcess,
 		ECS: proto.QuotaProcess, Slurm: proto.QuotaDevice, Env: proto.QuotaProcess} {
-		var r quota.Recommendation
+		var r answer.Recommendation
 		r.QuotaKind, r.Quota, r.CardTotal, r.Torch, r.GPU = kind, proto.GiB, 4*proto.GiB, "2.11.0", "card"
 		r.Env = map[string]string{allocator.EnvConfNew: settings}
 		for torch, name := range map[string]string{"2.6": allocator.EnvConf, "2.10": allocator.EnvConfNew} {

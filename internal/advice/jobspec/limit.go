@@ -11,18 +11,18 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // chooseCard returns the card that fractions and shards are of; the zero Card if neither
 // the user nor a fleet names one. A share of the measured card is another amount on any other.
-func chooseCard(r quota.Recommendation, given cards.Card) cards.Card {
+func chooseCard(r answer.Recommendation, given cards.Card) cards.Card {
 	switch {
 	case given.Usable > 0:
 		return given
-	case r.CardName == "" && (r.Carried || r.BorrowedFor != ""):
+	case r.CardName == "" && (r.IsBuiltIn() || r.BorrowedFor != ""):
 		return cards.Card{}
 	}
 	return cards.Card{Name: cmp.Or(r.CardName, r.GPU), Usable: r.CardTotal, Source: "the answer"}
@@ -39,7 +39,7 @@ func (b *builder) setLimit() (err error) {
 		vars = b.envForJob()
 		vars["CUDA_MPS_PINNED_DEVICE_MEM_LIMIT"] = fmt.Sprintf("0=%dM", wholeMiBUp(b.r.Quota))
 		b.addNote("the MPS control daemon enforces this for its clients; without the daemon it does nothing")
-	case b.o.Card.Usable == 0 && b.r.Carried && b.r.CardName == "":
+	case b.o.Card.Usable == 0 && b.r.IsBuiltIn() && b.r.CardName == "":
 		vars = b.envForJob()
 		b.addNote("NO CAP IS SET: PyTorch takes it as a fraction of one card, so name yours with --gpu or --card-memory,")
 		b.addNote("or, on %s (other cards need a larger cap), start the job with: %s", b.r.GPU, runWithCap(b.r, b.r.Quota))
@@ -61,9 +61,9 @@ func (b *builder) setFraction(vars map[string]string) error {
 	if err != nil {
 		return err
 	}
-	if torch := cmp.Or(b.o.Torch, b.r.Torch); quota.BeforeTorch210(torch) {
+	if torch := cmp.Or(b.o.Torch, b.r.Torch); answer.BeforeTorch210(torch) {
 		if settings, unread := vars[allocator.EnvConfNew]; unread {
-			if delete(vars, allocator.EnvConfNew); !quota.BeforeTorch210(b.r.Torch) { // the answer counts on them
+			if delete(vars, allocator.EnvConfNew); !answer.BeforeTorch210(b.r.Torch) { // the answer counts on them
 				vars[allocator.EnvConf] = cmp.Or(vars[allocator.EnvConf], settings)
 			}
 			b.addNote("torch %s does not read %s, which is left out", torch, allocator.EnvConfNew)
@@ -77,7 +77,7 @@ func (b *builder) setFraction(vars map[string]string) error {
 	name, older := allocator.EnvConf, "stops with an error"
 	_, hasNew := vars[allocator.EnvConfNew]
 	// A built-in answer says nothing of the job's torch, and an old one ignores the new name.
-	if vars[name] == "" && (hasNew || b.r.Carried && b.o.Torch == "") {
+	if vars[name] == "" && (hasNew || b.r.IsBuiltIn() && b.o.Torch == "") {
 		delete(vars, name)
 		name, older, b.Unset = allocator.EnvConfNew, "ignores it", name
 	}
@@ -109,7 +109,7 @@ func (b *builder) correctTotal() cards.Card {
 			return card
 		}
 	}
-	if more := card.Usable - total; total > 0 && more > 0 && more <= quota.MostDriverReserve {
+	if more := card.Usable - total; total > 0 && more > 0 && more <= answer.MostDriverReserve {
 		card.Usable = total
 	} else if card.Warning() != "" {
 		b.addNote("WARNING: %s, or this cap is too low", card.Warning())
@@ -119,10 +119,10 @@ func (b *builder) correctTotal() cards.Card {
 
 // EnvForAnyTorch returns the answer's variables, with the allocator settings that it counts
 // on under the name that every version of torch reads.
-func EnvForAnyTorch(r quota.Recommendation) map[string]string {
+func EnvForAnyTorch(r answer.Recommendation) map[string]string {
 	env := maps.Clone(r.Env)
 	if settings, ok := env[allocator.EnvConfNew]; ok {
-		if delete(env, allocator.EnvConfNew); !quota.BeforeTorch210(r.Torch) {
+		if delete(env, allocator.EnvConfNew); !answer.BeforeTorch210(r.Torch) {
 			if _, hidden := env[allocator.EnvConf]; !hidden {
 				env[allocator.EnvConf] = settings
 			}
@@ -134,7 +134,7 @@ func EnvForAnyTorch(r quota.Recommendation) map[string]string {
 // envForJob returns a copy of the answer's variables, under names that the job's torch reads.
 func (b *builder) envForJob() map[string]string {
 	vars, env := map[string]string{}, b.r.Env
-	if quota.BeforeTorch210(b.o.Torch) {
+	if answer.BeforeTorch210(b.o.Torch) {
 		env = EnvForAnyTorch(b.r)
 	}
 	maps.Copy(vars, env)
@@ -143,7 +143,7 @@ func (b *builder) envForJob() map[string]string {
 
 // runWithCap returns the command that starts the answer's job under a cap. The cap holds
 // only with the answer's variables.
-func runWithCap(r quota.Recommendation, limit proto.Bytes) string {
+func runWithCap(r answer.Recommendation, limit proto.Bytes) string {
 	return FormatRun(limit, EnvForAnyTorch(r), "python", "job.py")
 }
 
@@ -163,7 +163,7 @@ func FormatRun(limit proto.Bytes, env map[string]string, command ...string) stri
 
 // RunCommand returns the command that starts a job with the answer's cap and variables;
 // empty if it has no cap or does not fit.
-func RunCommand(r quota.Recommendation) string {
+func RunCommand(r answer.Recommendation) string {
 	if r.AllocatorCap == 0 || r.OverCard() {
 		return ""
 	}

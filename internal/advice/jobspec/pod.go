@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -32,7 +32,7 @@ func (p Pod) Limits() []Pair {
 	return limits
 }
 
-func newPod(r quota.Recommendation, o Options) Pod {
+func newPod(r answer.Recommendation, o Options) Pod {
 	p := Pod{Container: containerName(r.Workload), GPUs: int64(max(1, o.GPUs)), Reserve: wholeMiBUp(r.Card)}
 	if r.Card > 0 && r.AllocatorCap > 0 {
 		p.Annotations = []Pair{{"card-bytes", fmt.Sprint(int64(r.Card))}, {"allocator-cap-bytes", fmt.Sprint(int64(r.AllocatorCap))}}

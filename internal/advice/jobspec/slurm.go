@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -44,7 +44,7 @@ func (b *builder) fillSlurm() error {
 
 // reserveOf is what the run takes of the card: what a scheduler that counts memory
 // must count.
-func reserveOf(r quota.Recommendation) (proto.Bytes, error) {
+func reserveOf(r answer.Recommendation) (proto.Bytes, error) {
 	if r.Card > 0 {
 		return r.Card, nil
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 )
 
 // SlurmHeader is the first line of a SlurmTable.
@@ -27,7 +27,7 @@ type SlurmTable struct {
 	// FirstRefusal is why the first row without a quota has none.
 	FirstRefusal error
 	// Drivers are those that the quotas are for, each marked if any row was carried over.
-	Drivers map[string]quota.DriverQuota
+	Drivers map[string]answer.DriverQuota
 	builtin bool
 	text    strings.Builder
 }
@@ -41,7 +41,7 @@ const builtinMark = "; from built-in data"
 
 // NewSlurmTable begins a table.
 func NewSlurmTable(h SlurmHeader) *SlurmTable {
-	t := &SlurmTable{Drivers: map[string]quota.DriverQuota{}}
+	t := &SlurmTable{Drivers: map[string]answer.DriverQuota{}}
 	t.addLine("oomfleet-slurm-table/1", fmt.Sprint(h.Expires.Unix()), fmt.Sprintf("%d to %d", h.From, h.To), cmp.Or(h.Env[allocator.EnvConf], h.Env[allocator.EnvConfNew]), h.HookDir)
 	return t
 }
@@ -57,7 +57,7 @@ func (h SlurmHeader) Ranges(step int) (ranges []string) {
 }
 
 // AddAnswer adds the row of a length or range, and reports whether it has a quota.
-func (t *SlurmTable) AddAnswer(lengths string, r quota.Recommendation, o Options) bool {
+func (t *SlurmTable) AddAnswer(lengths string, r answer.Recommendation, o Options) bool {
 	s, err := New(r, o)
 	withHook, errHook := Enforce(r, o, true)
 	if err := cmp.Or(errHook, err); err != nil {
@@ -65,7 +65,7 @@ func (t *SlurmTable) AddAnswer(lengths string, r quota.Recommendation, o Options
 		return false
 	}
 	row := []string{lengths, s.Gres, Summary(r)}
-	if t.builtin = r.Carried; t.builtin {
+	if t.builtin = r.IsBuiltIn(); t.builtin {
 		row[2] += builtinMark
 	}
 	for _, v := range s.Vars {

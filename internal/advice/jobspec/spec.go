@@ -14,7 +14,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -72,20 +72,20 @@ type Spec struct {
 // builder fills in a Spec for one answer.
 type builder struct {
 	Spec
-	r quota.Recommendation
+	r answer.Recommendation
 	o Options
 }
 
 // New returns the specification of a job. It fails if the job does not fit the card, or
 // if the format cannot carry the answer's kind of quota.
-func New(r quota.Recommendation, o Options) (Spec, error) {
-	if err := quota.CheckSettings(EnvForAnyTorch(r), o.Torch); err != nil {
+func New(r answer.Recommendation, o Options) (Spec, error) {
+	if err := answer.CheckSettings(EnvForAnyTorch(r), o.Torch); err != nil {
 		return Spec{}, err
 	}
 	return build(r, o)
 }
 
-func build(r quota.Recommendation, o Options) (Spec, error) {
+func build(r answer.Recommendation, o Options) (Spec, error) {
 	if r.Quota <= 0 {
 		return Spec{}, fmt.Errorf("the coordinator answered with an invalid quota of %d bytes", int64(r.Quota))
 	}
@@ -104,7 +104,7 @@ func build(r quota.Recommendation, o Options) (Spec, error) {
 }
 
 // CheckEnforceable refuses to limit other people's jobs by a simulation that was not asked for.
-func CheckEnforceable(r quota.Recommendation, askedOrigin string) error {
+func CheckEnforceable(r answer.Recommendation, askedOrigin string) error {
 	if r.Origin == proto.OriginSimulated && askedOrigin == "" {
 		return fmt.Errorf("the fleet has only simulated numbers for %s, which limit jobs only with --origin simulated", r.Workload)
 	}

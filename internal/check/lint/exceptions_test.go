@@ -43,7 +43,6 @@ var exceptions = []exception{
 	{ruleFields, "agent/recorder Report", "a document: all that a recorded process says"},
 	{ruleFields, "internal/fleet/devfleet Config", "options without state, each set by its name"},
 	{ruleFields, "allocator SweepOptions", "options without state, each set by its name"},
-	{ruleFields, "coordinator/quota Question", "options without state, each set by its name"},
 	{ruleFields, "proto AgentInfo", "a document: all that an agent announces, flat"},
 	{ruleFields, "proto CellReport", "a document: its fields are fixed, flat"},
 	{ruleFields, "proto Coefficients", "a document: one formula, flat"},

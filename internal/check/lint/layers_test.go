@@ -61,7 +61,13 @@ var places = map[string]place{
 	"internal/table":          {layer: words, also: []string{"internal/plaintext"}, why: "text encodings have one decoder"},
 	"internal/advice/cards":   {layer: domain},
 	"internal/advice/sizing":  {layer: domain, also: []string{"internal/advice/cards"}, why: "it says which cards hold a job"},
-	"internal/advice/jobspec": {layer: decisions, also: []string{"coordinator/quota"}, why: "it formats that package's answers"},
+	"internal/advice/jobspec": {layer: decisions},
+
+	"internal/advice/answer":   {layer: domain, also: []string{"internal/advice/cards", "internal/advice/sizing"}, why: "an answer names its card and its margins"},
+	"internal/advice/esmfold":  {layer: decisions},
+	"internal/advice/evidence": {layer: decisions, also: []string{"internal/advice/esmfold"}, why: "ESMFold's caps cover more than the recorded script"},
+	"internal/advice/largest":  {layer: decisions, also: []string{"internal/advice/esmfold", "internal/advice/evidence"}, why: "a search asks about single sizes"},
+	"internal/advice/remedy":   {layer: decisions, also: []string{"internal/advice/esmfold", "internal/advice/evidence", "internal/advice/largest"}, why: "a remedy is the answer for a changed job"},
 
 	"coordinator/recovery": {layer: domain},
 	"coordinator/replay":   {layer: domain},
@@ -70,7 +76,7 @@ var places = map[string]place{
 
 	"coordinator/plan":         {layer: decisions},
 	"coordinator/measured":     {layer: decisions},
-	"coordinator/quota":        {layer: decisions},
+	"coordinator/quota":        {layer: decisions, also: []string{"internal/advice/evidence", "internal/advice/largest", "internal/advice/remedy"}, why: "it is the public face of these packages"},
 	"coordinator/rollout/diff": {layer: decisions},
 
 	"internal/advice/foldplan": {layer: decisions, also: []string{"coordinator/measured", "coordinator/quota"}, why: "a plan is made of built-in quota answers"},
@@ -250,16 +256,16 @@ var impure = []string{"net", "net/http", "os", "os/exec", "math/rand", "math/ran
 
 // impureAllowed are the exceptions, with what for.
 var impureAllowed = map[string]string{
-	"internal/atomicfile os":              "it writes files for packages of every layer",
-	"internal/secret log/slog":            "it says how a logger shows a secret: not at all",
-	"coordinator/recovery log/slog":       "it logs the stack of a panic",
-	"internal/secret os":                  "it reads a secret's file, and who else may",
-	"internal/secret syscall":             "it asks who owns that file",
-	"coordinator/quota math/rand/v2":      "orders of a stream are drawn from a fixed seed",
-	"internal/job/recording math/rand/v2": "orders of steps are drawn from a fixed seed",
-	"queue context":                       "it declares what adapters do, and they block",
-	"storage/trace context":               "its drivers do I/O",
-	"storage/trace os":                    "a trace is opened from a spooled file, for Parquet needs to seek",
+	"internal/atomicfile os":                "it writes files for packages of every layer",
+	"internal/secret log/slog":              "it says how a logger shows a secret: not at all",
+	"coordinator/recovery log/slog":         "it logs the stack of a panic",
+	"internal/secret os":                    "it reads a secret's file, and who else may",
+	"internal/secret syscall":               "it asks who owns that file",
+	"internal/advice/evidence math/rand/v2": "orders of a stream are drawn from a fixed seed",
+	"internal/job/recording math/rand/v2":   "orders of steps are drawn from a fixed seed",
+	"queue context":                         "it declares what adapters do, and they block",
+	"storage/trace context":                 "its drivers do I/O",
+	"storage/trace os":                      "a trace is opened from a spooled file, for Parquet needs to seek",
 }
 
 func TestPurePackages(t *testing.T) {

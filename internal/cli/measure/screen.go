@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
@@ -136,7 +136,7 @@ func (s screen) writeAmounts() {
 	s.writeField("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, "+cmp.Or(s.first.Result.CapCaveat(), "margin included"))
 }
 
-func (s screen) describeFit(r quota.Recommendation) string {
+func (s screen) describeFit(r answer.Recommendation) string {
 	switch {
 	case r.OverCard() && r.Survive+r.Outside > r.CardTotal && (s.Virtual || !s.first.Result.SizedFromCard):
 		return "NO: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"

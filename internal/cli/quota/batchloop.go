@@ -23,7 +23,7 @@ func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Lar
 		return askAgain
 	}
 	open := func() (*api.Client, error) { return a.QuotaClient(ctx) }
-	if largest.At.Carried {
+	if largest.At.IsBuiltIn() {
 		open = builtin.Client
 	}
 	client, errOpen := open()

@@ -100,7 +100,7 @@ func describeFit(r api.Recommendation) string {
 		return "NO: it is too large for " + r.DescribeCard()
 	case r.Card == 0:
 		return "unknown: the memory outside PyTorch was not measured"
-	case r.CardTotal > 0 && (r.CardName != "" || !r.Carried):
+	case r.CardTotal > 0 && (r.CardName != "" || !r.IsBuiltIn()):
 		return "yes: " + r.DescribeCard() + "; assumes an empty GPU"
 	case r.BorrowedFor != "" && r.CardTotal == 0:
 		return "unknown: give --card-memory for " + cli.OneLine(r.BorrowedFor)
@@ -149,7 +149,7 @@ func (s *screen) addAssumptions() {
 	if l := r.Advice.Loading; l != nil {
 		s.Row(" ", l.Description+": "+l.Python)
 	}
-	if settings, _ := allocator.SettingsFromEnv(proto.Cell{Env: r.Env}.AllocatorEnv()); settings.Expandable && r.Carried && s.q.Torch == "" {
+	if settings, _ := allocator.SettingsFromEnv(proto.Cell{Env: r.Env}.AllocatorEnv()); settings.Expandable && r.IsBuiltIn() && s.q.Torch == "" {
 		s.Row(" ", "torch 2.1 or later, for expandable segments")
 	}
 	if s.loopCap != "" {
@@ -165,7 +165,7 @@ func (s *screen) addAssumptions() {
 	if warning := s.q.WarnOfMemory(r); warning != "" {
 		s.Field("warning", warning)
 	}
-	if allocator.IsNewerTorch(s.q.Torch) && (r.Basis != quota.BasisBoundary || r.Carried) {
+	if allocator.IsNewerTorch(s.q.Torch) && (r.Basis != quota.BasisBoundary || r.IsBuiltIn()) {
 		s.Field("warning", fmt.Sprintf("not verified on torch %s, which is newer than the releases that this build knows: check the cap with fleetctl measure --certify", s.q.Torch))
 	}
 }
@@ -173,7 +173,7 @@ func (s *screen) addAssumptions() {
 // describeSource says where the numbers were measured.
 func describeSource(r api.Recommendation) string {
 	text := fmt.Sprintf("%s on %s, driver %s", r.Origin, cli.NameOr(r.GPU), cli.NameOr(r.DriverSummary()))
-	if r.Carried {
+	if r.IsBuiltIn() {
 		text = "built-in, " + text
 	}
 	if r.BorrowedFor != "" {
@@ -195,7 +195,7 @@ func (s *screen) suggestLargerCard() string {
 // mayFitShorter is false if the model's weights alone are too large for the card.
 func (s *screen) mayFitShorter() bool {
 	model, err := workloads.Open(s.r.Workload, nil) // the defaults load the least
-	return err != nil || !s.r.Carried || model.Weights()+model.Outside() < s.r.CardTotal
+	return err != nil || !s.r.IsBuiltIn() || model.Weights()+model.Outside() < s.r.CardTotal
 }
 
 // listUncoveredSettings names this shell's allocator variables that differ from the answer's.

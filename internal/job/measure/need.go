@@ -11,7 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/atomicfile"
@@ -33,7 +33,7 @@ type Process struct {
 
 // Breakdown is a cap and its reserve, with the boundary and the margins that make up the cap.
 type Breakdown struct {
-	quota.Needs
+	answer.Needs
 	Boundary proto.Bytes    `json:"boundary_bytes,omitempty"`
 	Margins  sizing.Margins `json:"margins,omitempty"`
 }
@@ -46,7 +46,7 @@ type Need struct {
 	Trace  string `json:"trace"`
 	Answer any    `json:"answer"`
 	// Quota explains Needs; nil if no cap is known to be enough.
-	Quota *quota.Recommendation `json:"quota,omitempty"`
+	Quota *answer.Recommendation `json:"quota,omitempty"`
 	// Lines are the three that hold most at the peak, or at the refused request.
 	Lines []memprofile.Line `json:"lines,omitempty"`
 
@@ -54,7 +54,7 @@ type Need struct {
 	Run     *recording.Run     `json:"-"`
 	Result  recording.Result   `json:"-"`
 
-	recorded quota.Recorded
+	recorded answer.Recorded
 	activity recorder.Activity
 }
 
@@ -88,7 +88,7 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	meta.Stack = proto.Stack{GPU: d.GPU, Driver: r.Driver, CUDA: r.CUDA, Torch: r.Torch, Python: r.Python}
 	meta.Origin, meta.DeviceTotal = proto.OriginMeasured, proto.Bytes(d.Total)
 	meta.PeakAllocated, meta.PeakReserved = proto.Bytes(d.PeakAllocated), proto.Bytes(d.PeakReserved)
-	n.recorded = quota.Recorded{Subject: quota.Subject{Workload: name, GPU: d.GPU, Driver: r.Driver, Env: map[string]string{}}, Torch: r.Torch, CardTotal: meta.DeviceTotal}
+	n.recorded = answer.Recorded{Subject: answer.Subject{Workload: name, GPU: d.GPU, Driver: r.Driver, Env: map[string]string{}}, Torch: r.Torch, CardTotal: meta.DeviceTotal}
 	maps.Copy(n.recorded.Env, r.Env)
 	if d.Outside != nil {
 		outside := proto.Bytes(*d.Outside)
@@ -149,10 +149,10 @@ func (n *Need) Evidence() sizing.Evidence {
 
 // recommendOn returns the answer for this process alone on a card. Its Survive is what later
 // runs need without a margin, so it includes other orders of the job's steps.
-func (n *Need) recommendOn(card cards.Card) quota.Recommendation {
-	r, e := quota.ForRecorded(n.recorded), n.Evidence().AtNeed()
+func (n *Need) recommendOn(card cards.Card) answer.Recommendation {
+	r, e := answer.ForRecorded(n.recorded), n.Evidence().AtNeed()
 	size := sizing.Size(e, card)
-	r.Needs, r.Quota, r.Survive = quota.Needs{Card: size.Reserve, AllocatorCap: size.Cap}, size.Quota, e.Boundary
+	r.Needs, r.Quota, r.Survive = answer.Needs{Card: size.Reserve, AllocatorCap: size.Cap}, size.Quota, e.Boundary
 	r.Margins, r.Margin, r.MarginWhy = size.Margins, size.Margins.Total(), size.Margins.String()
 	r.Origin = n.Run.Meta.Origin
 	return r

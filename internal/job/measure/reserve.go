@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -53,7 +53,7 @@ func (m *Measurement) reserveOn(card cards.Card) (reserve proto.Bytes, known boo
 
 // Recommend returns cap and reserve of the whole job on a card; the zero Card is the one
 // that it ran on. Any other gets a margin. It requires HasCap.
-func (m *Measurement) Recommend(card cards.Card) quota.Recommendation {
+func (m *Measurement) Recommend(card cards.Card) answer.Recommendation {
 	r := m.Needs[0].recommendOn(card)
 	reserve, known := m.reserveOn(card)
 	if sizing.IsOtherGPU(m.Needs[0].Evidence().MeasuredOn, card) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
@@ -190,8 +190,8 @@ func (s *Study) capFor(usable proto.Bytes) proto.Bytes {
 }
 
 // needsOf returns a cap with what the job then takes of its fullest GPU.
-func (s *Study) needsOf(limit proto.Bytes) quota.Needs {
-	needs := quota.Needs{AllocatorCap: limit}
+func (s *Study) needsOf(limit proto.Bytes) answer.Needs {
+	needs := answer.Needs{AllocatorCap: limit}
 	for _, use := range s.gpus {
 		needs.Card = max(needs.Card, (limit+s.overhead())*proto.Bytes(use.growing)+use.fixed)
 	}

@@ -1,0 +1,139 @@
+// Package quota answers "how much GPU memory does this job need?" from a fleet's registry or from the built-in
+// measurements. Each answer names its evidence and its margins. The package reads no clock and no file.
+//
+// It is the public face of the packages in internal/advice: evidence finds the boundary, sizing adds the margins,
+// largest searches for the largest size, remedy suggests changes, and answer defines the documents.
+//
+// Start reading at Adviser.Recommend.
+package quota
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/largest"
+	"github.com/oomfleet/oomfleet/internal/advice/remedy"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Library reads stored memory models and recordings. Without its functions, nothing stored is replayed.
+type Library evidence.Library
+
+// Index speeds up questions about large registries. The zero value is ready, and safe for concurrent use.
+type Index struct{ index evidence.Index }
+
+// Adviser answers questions from one view of a registry. It is safe for concurrent use if its Library is.
+// Every error from its methods is a *Refusal.
+type Adviser struct {
+	View    registry.View
+	Library Library
+	// Index is kept from one question to the next. Without it, each question reads the whole view.
+	Index *Index
+	// At says how fresh View is. Every answer includes it.
+	At Stamp
+	// Now is the current time, from which the age of each piece of evidence is computed.
+	Now time.Time
+	// Carried means that View holds the built-in measurements. They answer for any GPU and driver, with a warning.
+	Carried bool
+	// Stop, if set, is called during replays. Once it returns true they end, and the answer must be thrown away.
+	Stop func() bool
+	// Agents, if set, lists the online agents; see AllDrivers.
+	Agents func() []proto.AgentInfo
+	// BuiltIn, if set, returns an Adviser for the built-in measurements. It supplies remedies that the fleet has not measured.
+	BuiltIn func() (Adviser, error)
+}
+
+// finder chooses the source of the answers.
+func (a Adviser) finder() remedy.Finder {
+	data := evidence.Data{View: a.View, Library: evidence.Library(a.Library), Index: &cmp.Or(a.Index, &Index{}).index, At: a.At, Now: a.Now, Stop: a.Stop}
+	if a.Carried {
+		return remedy.Finder{Source: &evidence.BuiltIn{Data: data}}
+	}
+	f := remedy.Finder{Source: &evidence.Fleet{Data: data, Agents: a.Agents}}
+	if a.BuiltIn != nil {
+		f.Fallback = func() (evidence.Source, error) {
+			builtIn, err := a.BuiltIn()
+			builtIn.Stop = a.Stop
+			return builtIn.finder().Source, err
+		}
+	}
+	return f
+}
+
+// Recommend returns the quota for one run, from the best evidence that there is.
+func (a Adviser) Recommend(q Question) (Recommendation, error) {
+	return evidence.Recommend(a.finder().Source, q, evidence.Options{})
+}
+
+// ForLoop returns the quota for a process that loads its model once and works through inputs of these lengths.
+// It ignores the question's own length.
+func (a Adviser) ForLoop(q Question, lengths Lengths, loop Loop) (Recommendation, error) {
+	return evidence.RecommendLoop(a.finder().Source, Job{Question: q, Lengths: lengths, Loop: loop}, evidence.Options{})
+}
+
+// ForStream is ForLoop for a plain loop in some order.
+func (a Adviser) ForStream(q Question, lengths Lengths, order Order) (Recommendation, error) {
+	return a.ForLoop(q, lengths, Loop{Order: order})
+}
+
+// Answer is Recommend or ForLoop, with remedies if the question asks for advice.
+func (a Adviser) Answer(j Job) (Recommendation, error) { return a.finder().Answer(j) }
+
+// MaxSeqLen returns the largest length whose quota, margins included, is at most the given one.
+func (a Adviser) MaxSeqLen(q Question, quota proto.Bytes) (Largest, error) {
+	return largest.Find(a.finder().Source, q, evidence.SeqLen, quota)
+}
+
+// MaxBatch returns the largest batch size whose quota, margins included, is at most the given one.
+func (a Adviser) MaxBatch(q Question, quota proto.Bytes) (Largest, error) {
+	return largest.Find(a.finder().Source, q, evidence.Batch, quota)
+}
+
+// FindLargest is MaxSeqLen or, for a question without a batch size, MaxBatch. It adds remedies if the
+// question asks for advice. A limit of 0 means the question's card.
+func (a Adviser) FindLargest(q Question, limit proto.Bytes) (Largest, error) {
+	return a.finder().FindLargest(q, limit)
+}
+
+// UsableMemory returns the memory of the card that a question names, or of the fleet's card.
+func (a Adviser) UsableMemory(q Question) (proto.Bytes, error) {
+	return evidence.UsableMemory(a.finder().Source, q)
+}
+
+// ReplicasOn returns how many copies of a run fit on a card with this much memory. 0 means the question's card, or else
+// the measured one.
+func (a Adviser) ReplicasOn(q Question, card proto.Bytes) (Replicas, error) {
+	if card < 0 {
+		return Replicas{}, answer.Refusef(BadQuestion, "card_memory_bytes is %d, and must not be negative", int64(card))
+	}
+	q.CardMemory = cmp.Or(card, q.CardMemory)
+	return a.CountReplicas(Job{Question: q})
+}
+
+// CountReplicas is ReplicasOn for any job, on the card that its question names.
+func (a Adviser) CountReplicas(j Job) (Replicas, error) {
+	f := a.finder()
+	r, err := f.Answer(j)
+	if err != nil {
+		return Replicas{}, err
+	}
+	return evidence.CountReplicas(f.Source, j.Question, r)
+}
+
+// Compare answers two questions side by side. Both must have the same kind of quota and the same origin.
+func (a Adviser) Compare(one, other Question) (SideBySide, error) {
+	return evidence.Compare(a.finder().Source, one, other)
+}
+
+// Remark fills in the reason of each predicted cell that needs more memory than its card has or its matrix allows.
+func (a Adviser) Remark(cells []proto.CellReport) {
+	source := a.finder().Source
+	for i, c := range cells {
+		if r := a.View.Records.Get(registry.Key{Origin: c.Origin, Cell: c.ID}); r != nil && c.State == proto.CellPredicted && c.Reason == "" {
+			cells[i].Reason = evidence.ExplainExcess(source, r)
+		}
+	}
+}

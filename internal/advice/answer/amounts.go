@@ -1,0 +1,122 @@
+package answer
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// IsBuiltIn reports whether the answer comes from the built-in measurements, and not from a fleet.
+func (r Recommendation) IsBuiltIn() bool { return r.Carried }
+
+// Total returns the job's reserve, or its quota if the reserve is unknown.
+func (r Recommendation) Total() proto.Bytes { return max(r.Card, r.Quota) }
+
+// OverCard reports whether the job needs more memory than its card has.
+func (r Recommendation) OverCard() bool { return r.CardTotal > 0 && r.Total() > r.CardTotal }
+
+// IsLoose reports whether the answer is only an upper bound from other sizes, or has no reserve.
+func (r Recommendation) IsLoose() bool {
+	return r.Basis == BasisNeighbour || r.Basis == BasisCoefficients || r.Card == 0
+}
+
+// SetSize copies a cap, a reserve and their margins into the answer.
+func (r *Recommendation) SetSize(size sizing.Result) {
+	r.Needs, r.Quota = Needs{Card: size.Reserve, AllocatorCap: size.Cap}, size.Quota
+	r.Margins, r.Margin, r.MarginWhy = append([]Margin{}, size.Margins...), size.Margins.Total(), size.Margins.String()
+	if len(r.Margins) == 0 {
+		r.MarginWhy = "none: the upper bound already includes the risk"
+	}
+}
+
+// SizingEvidence returns the answer's boundary in the form that package sizing takes, so that margins can be added to
+// it.
+func (r Recommendation) SizingEvidence() sizing.Evidence {
+	e := sizing.Evidence{Boundary: r.Survive, Step: r.Step, WholeProcess: r.QuotaKind != proto.QuotaAllocator, MeasuredOn: cards.Card{Name: r.GPU}}
+	if r.Card > 0 && r.AllocatorCap > 0 {
+		e.Outside = &r.Outside
+	}
+	return e
+}
+
+// DescribeFittingCards names the smallest size of card that holds the job, of any model.
+func (r Recommendation) DescribeFittingCards() string {
+	e := r.SizingEvidence()
+	e.Boundary = cmp.Or(e.Boundary, r.Total()) // a remedy has no boundary
+	included := sizing.Margins(r.Margins).Total(sizing.OtherGPU) > 0 || r.Margins == nil && r.BorrowedFor != ""
+	sizes, _, _ := strings.Cut(sizing.FittingCards(func(card cards.Card) proto.Bytes {
+		if included {
+			return r.Total()
+		}
+		return r.Total() + sizing.Size(e, card).Margins.Total(sizing.OtherGPU)
+	}), ", not of")
+	return sizes
+}
+
+// IsLowerBound reports whether the job may need more than the answer says. A loop whose
+// largest input is too large for the card is replayed in one order only.
+func (r Recommendation) IsLowerBound() bool {
+	return r.Stream != nil && r.Stream.Orders == 1 && r.OverCard()
+}
+
+// DescribeNeed says how much of a card the job takes, like "at least 29494 MiB".
+func (r Recommendation) DescribeNeed() string {
+	text := fmt.Sprintf("%d MiB", r.Total().RoundUp(proto.MiB)/proto.MiB)
+	if r.IsLowerBound() {
+		return "at least " + text
+	}
+	return text
+}
+
+// DescribeCard names the card that the job is held against, with its usable memory.
+func (r Recommendation) DescribeCard() string {
+	return cards.Card{Name: cmp.Or(r.CardName, r.GPU), Usable: r.CardTotal}.String()
+}
+
+// Recorded describes a run that was recorded without a fleet, as by `fleetctl measure`.
+type Recorded struct {
+	Subject
+	Torch string
+	// Boundary is the run's boundary for allocator quotas, from a replay or from test runs.
+	Boundary proto.Boundary
+	// Probed is true if test runs found the boundary.
+	Probed bool
+	// Outside is the GPU memory that the process held outside PyTorch's allocator, or nil if unknown.
+	Outside   *proto.Bytes
+	CardTotal proto.Bytes
+}
+
+// ForRecorded returns the cap and reserve of a recorded run, with the same margins as a fleet's cell gets.
+func ForRecorded(r Recorded) Recommendation {
+	basis := BasisRecording
+	if r.Probed {
+		basis, r.Boundary.LayoutSensitive = BasisBoundary, false
+	}
+	f := AmountsOf(r.Boundary)
+	f.Survive, f.CardTotal = f.Survive.RoundUp(f.Step), r.CardTotal
+	e := sizing.FromReplay(r.Boundary)
+	if e.Outside = r.Outside; r.Outside != nil {
+		f.Outside = *r.Outside
+	}
+	out := Recommendation{Amounts: f, Grounds: Grounds{Basis: basis, Torch: r.Torch, Evidence: []Evidence{}}, Notes: []string{}, Article: []Rule{}}
+	out.Subject, out.QuotaKind, out.Origin = r.Subject, proto.QuotaAllocator, proto.OriginMeasured
+	out.SetSize(sizing.Size(e, cards.Card{}))
+	return out
+}
+
+// AmountsOf returns the amounts of an answer that has a boundary but no margins yet.
+func AmountsOf(b proto.Boundary) Amounts {
+	a := Amounts{Survive: b.Boundary, BandsKnown: b.BandsKnown, Step: proto.DefaultStep, FailBands: append([]proto.Band{}, b.FailBands...)}
+	if b.NoRetry > 0 {
+		a.NoRetry = &b.NoRetry
+	}
+	return a
+}
+
+// MostDriverReserve is the most GPU memory that a driver keeps for itself. nvidia-smi's total includes that memory, and
+// torch's total does not. On an H200 it is 615 MiB.
+const MostDriverReserve = proto.GiB

@@ -1,0 +1,80 @@
+// Package esmfold holds what answers must know about the built-in workloads ESMFold and ESMFold2, and about no other
+// job: the ways of loading them, the scripts that one cap must cover, and their run time. It replays nothing.
+//
+// Start reading at LoadModes, then ListScripts.
+package esmfold
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// LoadMode is one of the ways in which people load ESMFold.
+type LoadMode struct {
+	answer.Loading
+	// Name is a short description. Stem and Convert are the values of the workload parameters with those names.
+	Name, Stem, Convert string
+}
+
+// LoadModes returns the ways of loading ESMFold. The first needs the least memory, and is the default.
+func LoadModes() []LoadMode {
+	return []LoadMode{
+		{answer.Loading{Description: "a 16-bit language model (halved before .cuda())", Python: "model.esm.half(); model.cuda()"}, "16 bits", "float16", "cpu"},
+		{answer.Loading{Description: "a language model halved on the GPU", Python: "model.cuda(); model.esm.half()"}, "halving on the GPU", "float16", "gpu"},
+		{answer.Loading{Description: "a float32 language model", Python: "from_pretrained(...).cuda()"}, "float32", "float32", "cpu"},
+	}
+}
+
+// LoadModeOf returns the index in LoadModes of the way in which a job loads ESMFold, or -1 if that is unknown.
+func LoadModeOf(a answer.Asked) int {
+	switch {
+	case a.Workload != "esmfold" || a.Origin == proto.OriginImported && a.Params["stem"] == "":
+		return -1
+	case a.Params["stem"] == "float32":
+		return 2
+	case a.Params["convert"] == "gpu":
+		return 1
+	}
+	return 0
+}
+
+// LoadingOf returns how an answer assumes that the model is loaded. It is nil for a user's own job, which loads its
+// model itself.
+func LoadingOf(a answer.Asked) *answer.Loading {
+	if a.Workload == "esmfold2" && a.Origin != proto.OriginImported {
+		dtype, chunk := cmp.Or(a.Params["dtype"], "bfloat16"), "None"
+		if a.ChunkSize > 0 {
+			chunk = fmt.Sprint(a.ChunkSize)
+		}
+		return &answer.Loading{Description: fmt.Sprintf("%s and num_diffusion_samples=%d (the batch size; the checkpoint has 32)", dtype, a.Batch),
+			Python: fmt.Sprintf("from_pretrained(..., dtype=torch.%s, chunk_size=%s).cuda()", dtype, chunk)}
+	}
+	mode := LoadModeOf(a)
+	if mode < 0 {
+		return nil
+	}
+	l := LoadModes()[mode].Loading
+	if trunk := cmp.Or(a.Params["trunk"], "float32"); trunk != "float32" {
+		l.Description += ", the rest in " + trunk
+	}
+	l.Description += " and no gradients"
+	if a.ChunkSize > 0 {
+		l.Python += "; " + SetChunkSize(a.Workload, a.ChunkSize)
+	}
+	l.Python += "; torch.set_grad_enabled(False)"
+	return &l
+}
+
+// SetChunkSize returns the Python code that turns on chunking in a built-in workload. It is empty for other workloads.
+func SetChunkSize(workload string, chunk int) string {
+	switch workload {
+	case "esmfold":
+		return fmt.Sprintf("model.trunk.set_chunk_size(%d)", chunk)
+	case "esmfold2":
+		return fmt.Sprintf("from_pretrained(..., chunk_size=%d)", chunk)
+	}
+	return ""
+}

@@ -1,0 +1,208 @@
+package evidence
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// findUpperBound is the last way to a boundary. It takes the lower of a larger run's boundary and the upper bound of
+// the fitted curve. The notes say why the exact ways failed. The error is a *answer.Refusal.
+func findUpperBound(in *query, notes []string) (f finding, _ error) {
+	neighbour := in.neighbour()
+	bound, err := findFittedBound(in, notes)
+	switch {
+	case err == nil && (neighbour == nil || !bound.Extrapolated && bound.Survive < boundaryOf(neighbour)):
+		f = useFittedBound(in, bound)
+	case neighbour != nil:
+		f = useNeighbour(in, neighbour)
+	case in.scope.model != nil:
+		return f, refuseBuiltIn(in)
+	default:
+		return f, err
+	}
+	f.UpperBound, f.notes = true, slices.Concat(notes, f.notes)
+	return f, nil
+}
+
+// neighbour returns the finished cell with the lowest boundary among those with at least the question's length and batch
+// size, and the same settings. It returns nil if there is none.
+func (in *query) neighbour() *registry.Record {
+	var best *registry.Record
+	most := proto.Bytes(mostBytes)
+	for r := range in.scope.boundaries.in(selection{Domain: proto.Domain{SeqLen: from(in.q.SeqLen), Batch: from(in.q.Batch)}, atMost: &most}) {
+		if r.Cell.SeqLen != in.q.SeqLen || r.Cell.Batch != in.q.Batch {
+			best, most = r, boundaryOf(r)-1
+		}
+	}
+	return best
+}
+
+// useNeighbour returns a larger run's boundary as an upper bound.
+func useNeighbour(in *query, r *registry.Record) finding {
+	f := citeRecord(in, r, answer.BasisNeighbour, r.Settled.Boundary)
+	f.NoRetry, f.CellID, f.CellState, f.FailBands = nil, "", "", []proto.Band{}
+	if !isTested(r) {
+		f.allowances = allowForAddresses(r.Prediction != nil && r.Prediction.Program != "", r.Settled.Boundary.LayoutSensitive)
+	}
+	return f.withNote("an upper bound: this is what a larger run needs (length %d at batch %d)", r.Cell.SeqLen, r.Cell.Batch)
+}
+
+// bound is the upper bound of a fitted curve at one size, with the formula that it comes from.
+type bound struct {
+	fit.Quota
+	Survive      proto.Bytes
+	Extrapolated bool
+	set          *fittedSet
+	document     proto.Coefficients
+}
+
+// useFittedBound returns a finding that takes the upper bound of a fitted curve as the boundary.
+func useFittedBound(in *query, b bound) finding {
+	c := b.document
+	f := newFinding(answer.BasisCoefficients, proto.Boundary{Boundary: b.Survive, BandsKnown: true})
+	f.Torch, f.Predicted, f.Extrapolated = c.Group.Torch, proto.Bytes(b.Expected), b.Extrapolated
+	f.Domain = &proto.Domain{SeqLen: c.Domain.SeqLen, Batch: c.Domain.Batch}
+	f.Evidence = []answer.Evidence{{What: "coefficients", Bytes: f.Survive, Index: b.set.Index, AgeSeconds: in.age(b.set.Fitted),
+		Detail: fmt.Sprintf("%s peak fitted to %d recordings, lengths %d to %d, batches %d to %d; worst residual %.2f %%", c.Target, c.Points,
+			c.Domain.SeqLen[0], c.Domain.SeqLen[1], c.Domain.Batch[0], c.Domain.Batch[1], 100*c.ResidualMaxRel)}}
+	if b.Extrapolated {
+		return f.withNote("EXTRAPOLATED: %s; the formula may be wrong there, and the risk of running out of memory is not known", in.outsideOf(c.Domain))
+	}
+	f.Risk = &b.Risk
+	if room := b.Survive - f.Predicted; room > f.Predicted/10 {
+		f = f.withNote("the upper bound is %s above the best estimate, because few runs are near this size; measure this length and batch to narrow it", room.RoundDown(proto.MiB))
+	}
+	return f
+}
+
+// mostBytes, 1 PiB, is the largest amount that an answer may have. Larger estimates are meaningless, and their sums
+// could overflow.
+const mostBytes = 1 << 50
+
+// findFittedBound returns the upper bound of the newest curve that was fitted to the peaks of runs without a quota. Its
+// refusal lists the measured sizes, and includes the given notes.
+func findFittedBound(in *query, notes []string) (bound, error) {
+	set, i := in.coefficients()
+	if set == nil && len(in.scope.sets) > 0 && in.q.LimitsProcess() && in.q.Origin == proto.OriginImported {
+		return bound{}, answer.Refusef(answer.NotCovered, "the imported runs show only PyTorch's memory, not that of the whole process: import process peaks too, or ask for an allocator quota and leave room for the CUDA context")
+	}
+	if set == nil {
+		return bound{}, refuseUncovered(in, notes, "")
+	}
+	document := set.Models[i]
+	model, err := set.decoded[i]()
+	if err != nil {
+		return bound{}, refuseUncovered(in, notes, fmt.Sprintf("the stored coefficients %v; fit the group again", err))
+	}
+	q, err := model.QuotaFor(in.q.SeqLen, in.q.Batch, cmp.Or(in.q.Risk, answer.DefaultRisk))
+	outside := errors.Is(err, fit.ErrOutside)
+	switch {
+	case outside && !in.q.Extrapolate:
+		return bound{}, refuseUncovered(in, notes, in.outsideOf(document.Domain))
+	case err != nil && !outside:
+		return bound{}, answer.Refusef(answer.BadQuestion, "the fitted formula cannot be used: %v", err)
+	case q.Bytes >= mostBytes:
+		return bound{}, answer.Refusef(answer.OutsideDomain, "at length %d and batch %d the estimate is more than any card has (over %s)", in.q.SeqLen, in.q.Batch, proto.Bytes(mostBytes))
+	}
+	return bound{Quota: q, Survive: proto.Bytes(q.Bytes).RoundUp(proto.DefaultStep), Extrapolated: outside, set: set, document: document}, nil
+}
+
+// coefficients returns the newest fitted curve of the peak that the question's quota limits, as a set and an index into
+// its Models. It prefers a set from a sweep with the same kind of quota.
+func (in *query) coefficients() (set *fittedSet, model int) {
+	target := fit.Reserved
+	if in.q.LimitsProcess() {
+		target = fit.Process
+	}
+	sets := slices.Clone(in.scope.sets)
+	slices.SortStableFunc(sets, func(a, b *fittedSet) int {
+		if x, y := a.Key.QuotaKind == in.q.Kind, b.Key.QuotaKind == in.q.Kind; x != y {
+			if x {
+				return -1
+			}
+			return 1
+		}
+		return int(int64(b.Index) - int64(a.Index))
+	})
+	for _, set := range sets {
+		for i, c := range set.Models {
+			if c.Target == string(target) {
+				return set, i
+			}
+		}
+	}
+	return nil, 0
+}
+
+func (in *query) outsideOf(domain proto.Domain) string {
+	return fmt.Sprintf("length %d at batch %d is outside what was fitted (lengths %d to %d, batches %d to %d)",
+		in.q.SeqLen, in.q.Batch, domain.SeqLen[0], domain.SeqLen[1], domain.Batch[0], domain.Batch[1])
+}
+
+// refuseUncovered returns the error for a size that no evidence covers. It says why the fitted curve does not answer,
+// and which sizes were measured.
+func refuseUncovered(in *query, notes []string, why string) error {
+	code, cure := answer.OutsideDomain, "add it to the matrix, or ask to extrapolate"
+	if why == "" {
+		code, why, cure = answer.NotCovered, "this length and batch have not been measured, and there are too few other runs for an estimate", in.scope.suggestSweep(in.q.Origin)+in.elsewhere(in.q)
+	}
+	var cells []string
+	for r := range in.scope.boundaries.in(selection{Domain: proto.Domain{SeqLen: from(0), Batch: from(0)}, backward: true}) {
+		if cells = slices.Insert(cells, 0, fmt.Sprintf("L%d B%d", r.Cell.SeqLen, r.Cell.Batch)); len(cells) == 3 {
+			break
+		}
+	}
+	if len(cells) > 0 {
+		more := ""
+		if n := in.scope.boundaries.summary().count - len(cells); n > 0 {
+			more = fmt.Sprintf(" and %d more", n)
+		}
+		why += "; measured so far, none at least as large: " + strings.Join(cells, ", ") + more
+	}
+	if p := in.View.Programs[registry.FamilyOf(in.q.Origin, in.scope.cell(in.q))]; p.Usable() {
+		var spans []string
+		for _, piece := range p.Domains {
+			spans = append(spans, fmt.Sprintf("lengths %d to %d, batches %d to %d", piece.SeqLen[0], piece.SeqLen[1], piece.Batch[0], piece.Batch[1]))
+		}
+		why += "; its memory model covers " + strings.Join(spans, " and ")
+	}
+	if len(notes) > 0 {
+		why += " (" + strings.Join(notes, "; ") + ")"
+	}
+	return answer.Refusef(code, "%s; %s", why, cure)
+}
+
+// ModelOf decodes stored coefficients into a curve that can be evaluated. It uses the stored covariances if there are
+// any, which give tighter intervals. An error's text continues a sentence that starts with "the coefficients".
+func ModelOf(c proto.Coefficients) (fit.Model, error) {
+	m := fit.Model{Target: fit.Target(c.Target), ResidualMaxRel: c.ResidualMaxRel, Domain: fit.Domain{SeqLen: c.Domain.SeqLen, Batch: c.Domain.Batch}}
+	for _, t := range c.Terms {
+		m.Terms = append(m.Terms, fit.Term(t))
+	}
+	if len(m.Terms) == 0 {
+		return m, errors.New("are empty (no terms), so nothing can be predicted: create them again with fleetctl fit runs")
+	}
+	if len(c.Model) > 0 && string(c.Model) != "null" {
+		var own fit.Model
+		if err := json.Unmarshal(c.Model, &own); err != nil {
+			return m, fmt.Errorf("have a model that cannot be read (%.300w): remove it to predict from the terms", err)
+		}
+		if own.Target != m.Target || own.Domain != m.Domain || !slices.Equal(own.Terms, m.Terms) {
+			return m, errors.New("have terms, a target or a domain that disagree with their model, as after an edit by hand: remove the model to predict from the terms")
+		}
+		m = own
+	}
+	if err := m.Validate(); err != nil {
+		return m, fmt.Errorf("cannot be used for a prediction: %w", err)
+	}
+	return m, nil
+}

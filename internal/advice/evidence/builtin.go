@@ -1,0 +1,173 @@
+package evidence
+
+import (
+	"sort"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// BuiltIn answers from the memory models in package workloads, and from the H200 measurements in its view.
+// It answers for any GPU and driver, and marks an answer that was measured on others.
+type BuiltIn struct{ Data }
+
+// Model returns the memory model of the question's workload, or nil if that workload is not built in.
+func (*BuiltIn) Model(q answer.Question) *workloads.Model {
+	m, _ := workloads.Open(q.Workload, q.Params)
+	return m
+}
+
+func (b *BuiltIn) findScope(q answer.Question) (scope, error) {
+	if drivers := q.Driver; namesSeveralDrivers(q) {
+		q.Driver = ""
+		s, err := b.findScope(q)
+		if drivers != answer.AllDrivers { // the built-in data has only one driver
+			s.borrowed = strings.TrimSpace(s.borrowed + " " + drivers)
+		}
+		return s, err
+	}
+	if q.Origin != proto.OriginMeasured {
+		if _, err := b.selectScope(q); err != nil {
+			return scope{}, err
+		}
+	}
+	m, err := workloads.Open(q.Workload, q.Params)
+	if err != nil {
+		return scope{}, answer.Refusef(answer.NotCovered, "%v", err)
+	}
+	if env := (proto.Cell{Env: q.Env}).ProgramEnv(); len(env) > 0 {
+		return scope{}, answer.Refusef(answer.NotCovered, "the built-in data does not cover %s, only the allocator's own settings: leave it out, or measure your job with fleetctl measure", proto.EnvString(env))
+	}
+	q.Params = m.Params
+	s, err := b.selectOnAnyGPU(q)
+	if err != nil {
+		if s, err = b.describeModel(q, m); err != nil {
+			return s, err
+		}
+	}
+	s.model, s.onMeasuredGPU = m, q.GPU != ""
+	return s.forJob(b, q)
+}
+
+// selectOnAnyGPU returns the measured cells for a question. If the question names another GPU or driver, the scope says so.
+func (b *BuiltIn) selectOnAnyGPU(q answer.Question) (scope, error) {
+	s, err := b.selectScope(q)
+	if err == nil || describeStack(q) == "" {
+		return s, err
+	}
+	anywhere := q
+	anywhere.GPU, anywhere.Driver = "", ""
+	s, err = b.selectScope(anywhere)
+	s.borrowed, s.otherCard = describeStack(q), q.GPU != "" && len(ofGPU([]*known{{group: proto.Group{GPU: s.subject.GPU}}}, q.GPU)) == 0
+	return s, err
+}
+
+// describeStack names the GPU and driver of a question. It is empty if the question names neither.
+func describeStack(q answer.Question) string { return strings.TrimSpace(q.GPU + " " + q.Driver) }
+
+// describeModel returns the scope of a job that has a memory model but no measured cells. All memory models
+// were recorded on the same GPU and torch as ESMFold's measured cells, so those cells describe both.
+func (b *BuiltIn) describeModel(q answer.Question, m *workloads.Model) (scope, error) {
+	s, err := b.selectOnAnyGPU(answer.Question{Subject: answer.Subject{Workload: workloads.ESMFold, GPU: q.GPU, Env: q.Env}, Origin: q.Origin})
+	run := s.facts.outside.newest
+	if err != nil || run == nil {
+		return scope{}, answer.Refusef(answer.NotCovered, "the built-in data has no recording of %s", q.Workload)
+	}
+	o := outsideOf(run)
+	o.most, o.least = m.Outside(), m.Outside()
+	s.results, s.facts, s.weights = results{}, summary{card: run, torch: run, outside: o}, m.Weights()
+	s.subject.Workload, s.subject.Params, s.subject.ChunkSize, s.subject.Driver = q.Workload, m.Params, q.ChunkSize, workloads.Driver
+	if q.Driver != "" && (q.Driver != workloads.Driver || s.otherCard) {
+		s.borrowed = describeStack(q)
+	}
+	return s, nil
+}
+
+func (*BuiltIn) replayModel(in *query) finding {
+	m, q := in.scope.model, in.q
+	if !in.canReplay() {
+		return finding{}
+	}
+	if _, err := m.Family().Domain(q.SeqLen, q.Batch, q.ChunkSize); err != nil {
+		return boundWithoutReplay(in)
+	}
+	p, err := in.replayBuiltIn(m, 0)
+	if err != nil {
+		return finding{}
+	}
+	f := useReplay(in, p, answer.Evidence{What: string(answer.BasisProgram), Program: m.Digest(), Detail: "built in, and replayed now with these settings"})
+	if ceiling := findCeiling(in, m); ceiling > 0 {
+		f = f.withNote("with expandable_segments and max_split_size_mb together, the job takes all the memory that its cap allows; quotas above %s were not replayed",
+			ceiling.RoundDown(proto.DefaultStep))
+	}
+	if doubt := m.Doubt(q.SeqLen, q.Batch, q.ChunkSize); doubt != "" && f.found() {
+		f.UpperBound, f.allowances.Boundary = true, f.Survive
+		f.allowances = f.allowances.Allow(sizing.DoubtfulModel, doubt)
+		f = f.withNote("an upper bound: %s", doubt)
+	}
+	return f
+}
+
+// boundWithoutReplay estimates the boundary of a run that is too large to replay, from the peak of its tensors. The
+// largest replayed runs needed up to a quarter more than that peak.
+func boundWithoutReplay(in *query) finding {
+	peak := in.scope.model.PeakAllocated(in.q.SeqLen, in.q.Batch, in.q.ChunkSize)
+	if peak >= mostBytes {
+		return finding{}
+	}
+	f := newFinding(answer.BasisProgram, proto.Boundary{Boundary: peak + sizing.NotReplayed.ShareOf(peak)})
+	if in.q.LimitsProcess() {
+		f.Survive += in.outside.most
+	}
+	f.UpperBound, f.Torch = true, in.scope.torch()
+	f.Evidence = []answer.Evidence{{What: "program", Program: in.scope.model.Digest(), Bytes: f.Survive, Detail: "built in; the peak of its tensors, plus a third for fragmentation"}}
+	return f.withNote("an upper bound: the run is too large to replay, and its tensors alone take %s", peak.RoundDown(proto.MiB))
+}
+
+// findCeiling returns the highest quota worth replaying, or 0 for no limit. With both expandable segments and
+// max_split_size_mb, reserved memory grows to fill any quota, so every quota would take its own replay.
+func findCeiling(in *query, m *workloads.Model) proto.Bytes {
+	if set, _ := in.settings(); set.Expandable && set.MaxSplit > 0 {
+		return m.PeakAllocated(in.q.SeqLen, in.q.Batch, in.q.ChunkSize)/10*11 + in.outside.most
+	}
+	return 0
+}
+
+// refuseBuiltIn returns the error for a run that the built-in memory model cannot predict.
+func refuseBuiltIn(in *query) error {
+	q := in.q
+	if in.scope.model.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize) >= mostBytes {
+		return answer.Refusef(answer.OutsideDomain, "length %d at batch %d needs thousands of times the memory of any GPU: split the protein into domains, or use a smaller batch", q.SeqLen, q.Batch)
+	}
+	return answer.Refusef(answer.NotCovered, "the allocator settings %s cannot be replayed for this run: leave them out, or measure your job with fleetctl measure", proto.EnvString(q.Env))
+}
+
+func (*BuiltIn) findLoopModel(in *query, _ int) (*allocator.Family, answer.Evidence, error) {
+	m := in.scope.model
+	padded := m.WithPadding() // a batch of real proteins has unequal lengths
+	return padded.Family(), answer.Evidence{What: "program", Program: m.Digest(), Detail: "a memory model built from recordings"}, nil
+}
+
+// listSpans returns one range, which ends at the first size whose tensors alone exceed the quota.
+func (*BuiltIn) listSpans(l *Line, quota proto.Bytes) [][2]int {
+	limit := answer.MaxSeqLen
+	if l.Axis == Batch {
+		limit = answer.MaxBatch
+	}
+	return [][2]int{{1, 1 + sort.Search(limit-1, func(i int) bool { return l.Tensors(i+1) > quota })}}
+}
+
+// EstimateBoundary replays the built-in memory model of a question's workload, whichever source answers the question.
+// It returns 0 if the workload is not built in or the run cannot be replayed.
+func EstimateBoundary(source Source, q answer.Question) proto.Bytes {
+	m, err := workloads.Open(q.Workload, q.Params)
+	if err != nil {
+		return 0
+	}
+	p, _ := scope{source: source, subject: q.Subject}.newQuery(q, Options{}).replayBuiltIn(m, 0)
+	return p.Boundary.Boundary
+}

@@ -1,0 +1,162 @@
+package evidence
+
+import (
+	"cmp"
+	"hash/fnv"
+	"iter"
+	"math"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// cells is a sorted set of records, ordered by batch size and then by length. It is a treap in which each node
+// summarizes its subtree, which the ordered maps of libraries cannot do. nil is the empty set. A sealed tree never
+// changes, so it can be read without a lock; an update copies the sealed nodes on its path.
+type cells struct {
+	entry
+	left, right *cells
+	sum         summary
+	sealed      bool
+}
+
+// entry is a record together with its sort key and its priority in the treap.
+type entry struct {
+	record        *registry.Record
+	batch, seqLen int
+	env           string
+	priority      uint64
+}
+
+func entryOf(r *registry.Record) entry {
+	h := fnv.New64a()
+	h.Write([]byte(r.Key.Cell))
+	return entry{r, r.Cell.Batch, r.Cell.SeqLen, proto.EnvString(r.Cell.Env), h.Sum64()}
+}
+
+func (e entry) compare(o entry) int {
+	if c := cmp.Or(e.batch-o.batch, e.seqLen-o.seqLen); c != 0 {
+		return c
+	}
+	return cmp.Or(cmp.Compare(e.env, o.env), cmp.Compare(e.record.Cell.QuotaKind, o.record.Cell.QuotaKind), cmp.Compare(e.record.Key.Cell, o.record.Key.Cell))
+}
+
+// unsealed returns a node that may be changed: the node itself, or a copy if it is sealed.
+func (c *cells) unsealed() *cells {
+	if c.sealed {
+		return &cells{entry: c.entry, left: c.left, right: c.right}
+	}
+	return c
+}
+
+// with returns the tree with one more entry. The entry must not be in the tree yet.
+func (c *cells) with(e entry) *cells {
+	if c == nil {
+		return &cells{entry: e}
+	}
+	c = c.unsealed()
+	if e.compare(c.entry) < 0 {
+		if c.left = c.left.with(e); c.left.priority > c.priority {
+			top := c.left
+			c.left, top.right = top.right, c
+			return top
+		}
+	} else if c.right = c.right.with(e); c.right.priority > c.priority {
+		top := c.right
+		c.right, top.left = top.left, c
+		return top
+	}
+	return c
+}
+
+func (c *cells) without(e entry) *cells {
+	if c == nil {
+		return nil
+	}
+	order := e.compare(c.entry)
+	if order == 0 {
+		return joined(c.left, c.right)
+	}
+	if c = c.unsealed(); order < 0 {
+		c.left = c.left.without(e)
+	} else {
+		c.right = c.right.without(e)
+	}
+	return c
+}
+
+// joined merges two trees. All entries of left must sort before all entries of right.
+func joined(left, right *cells) *cells {
+	switch {
+	case left == nil || right == nil:
+		return cmp.Or(left, right)
+	case left.priority > right.priority:
+		left = left.unsealed()
+		left.right = joined(left.right, right)
+		return left
+	}
+	right = right.unsealed()
+	right.left = joined(left, right.left)
+	return right
+}
+
+// seal computes the summaries of the nodes that have changed, and marks them as read-only. A tree must be sealed before
+// it is searched.
+func (c *cells) seal() *cells {
+	if c != nil && !c.sealed {
+		c.sum, c.sealed = c.left.seal().summary().and(summaryOf(c.record)).and(c.right.seal().summary()), true
+	}
+	return c
+}
+
+func (c *cells) summary() summary {
+	if c == nil {
+		return summary{}
+	}
+	return c.sum
+}
+
+// selection picks records by length and batch.
+type selection struct {
+	proto.Domain
+	// atMost, if set, selects only finished records whose boundary is at most this amount. The caller may lower it while
+	// iterating.
+	atMost   *proto.Bytes
+	backward bool
+}
+
+// from returns the range of all integers from n upwards.
+func from(n int) proto.Range { return proto.Range{n, math.MaxInt} }
+
+func only(n int) proto.Range { return proto.Range{n, n} }
+
+// atSize selects the records with exactly this length and batch size.
+func atSize(seqLen, batch int) selection {
+	return selection{Domain: proto.Domain{SeqLen: only(seqLen), Batch: only(batch)}}
+}
+
+// meets reports whether the selection can include any record of a subtree, given the subtree's sizes and its lowest
+// boundary.
+func (s *selection) meets(d proto.Domain, least proto.Bytes) bool {
+	return d.SeqLen[0] <= s.SeqLen[1] && d.SeqLen[1] >= s.SeqLen[0] && d.Batch[0] <= s.Batch[1] && d.Batch[1] >= s.Batch[0] &&
+		(s.atMost == nil || least > 0 && least <= *s.atMost)
+}
+
+// in iterates over the selected records, sorted by batch size and then by length.
+func (c *cells) in(s selection) iter.Seq[*registry.Record] {
+	return func(yield func(*registry.Record) bool) { c.walk(&s, yield) }
+}
+
+// walk calls yield for each selected record in the subtree. It returns false once yield has returned false.
+func (c *cells) walk(s *selection, yield func(*registry.Record) bool) bool {
+	if c == nil || !s.meets(c.sum.domain, c.sum.least) {
+		return true
+	}
+	first, second := c.left, c.right
+	if s.backward {
+		first, second = second, first
+	}
+	return first.walk(s, yield) &&
+		(!s.meets(proto.Domain{SeqLen: only(c.seqLen), Batch: only(c.batch)}, boundaryOf(c.record)) || yield(c.record)) &&
+		second.walk(s, yield)
+}

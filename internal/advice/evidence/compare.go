@@ -1,0 +1,76 @@
+package evidence
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Compare answers two questions and subtracts the answers. Both must have the same kind of quota and the same origin.
+// Every error is a *answer.Refusal.
+func Compare(source Source, one, other answer.Question) (answer.SideBySide, error) {
+	if one.Kind != other.Kind {
+		return answer.SideBySide{}, answer.Refusef(answer.BadQuestion, "%s and %s quotas cannot be compared: ask both with the same quota_kind", one.Kind, other.Kind)
+	}
+	one = WithOrigin(source, one)
+	if other.Origin == "" {
+		other.Origin = one.Origin
+	}
+	if one.Origin != other.Origin {
+		return answer.SideBySide{}, answer.Refusef(answer.BadQuestion, "%s and %s numbers cannot be compared: ask for both with the same origin", one.Origin, other.Origin)
+	}
+	out := answer.SideBySide{Stamp: source.data().At}
+	var err error
+	if out.A, err = Recommend(source, one, Options{}); err != nil {
+		return answer.SideBySide{}, err
+	}
+	if out.B, err = Recommend(source, other, Options{}); err != nil {
+		return answer.SideBySide{}, err
+	}
+	out.Difference, out.Survive = out.B.Quota-out.A.Quota, out.B.Survive-out.A.Survive
+	if out.A.Outside > 0 && out.B.Outside > 0 {
+		out.Outside = out.B.Outside - out.A.Outside
+	}
+	out.Terms = []answer.TermPair{}
+	sides := [2]map[[2]string]sized{evaluateTerms(source, one), evaluateTerms(source, other)}
+	for _, target := range []string{"allocated", "reserved", "process"} {
+		for _, name := range []string{"weights", "context", "modules", "workspaces", "slack", "BL", "BL2", "BL3", "CL", "CL2"} {
+			x, inA := sides[0][[2]string{target, name}]
+			y, inB := sides[1][[2]string{target, name}]
+			if inA && inB {
+				out.Terms = append(out.Terms, answer.TermPair{Target: target, Name: name, A: x.value, B: y.value, Apart: x.hi < y.lo || y.hi < x.lo})
+			}
+		}
+	}
+	return out, nil
+}
+
+// sized is the value and confidence interval of one term of a formula, in bytes, at one length and batch size.
+type sized struct{ value, lo, hi proto.Bytes }
+
+// evaluateTerms returns the terms of the newest formulas for a question at its length and batch size, by target and
+// name.
+func evaluateTerms(source Source, q answer.Question) map[[2]string]sized {
+	s, err := source.findScope(q)
+	if err != nil || len(s.sets) == 0 {
+		return nil
+	}
+	newest := slices.MaxFunc(s.sets, func(a, b *fittedSet) int { return cmp.Compare(a.Index, b.Index) })
+	out := map[[2]string]sized{}
+	bytes := func(v float64) proto.Bytes { return proto.Bytes(min(v, fit.Saturated)) }
+	for i, c := range newest.Models {
+		if _, err := newest.decoded[i](); err != nil {
+			continue
+		}
+		for _, t := range c.Terms {
+			x := fit.Variable(t.Name, q.SeqLen, q.Batch)
+			if t.Value != 0 || t.Hi != 0 {
+				out[[2]string{c.Target, t.Name}] = sized{bytes(t.Value * x), bytes(t.Lo * x), bytes(t.Hi * x)}
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,125 @@
+package evidence
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// maxPairs is how many cells of a workload are compared between two drivers. The largest cells are compared first.
+const maxPairs = 256
+
+// driverChange is how much more the same cells need under another driver. A saving counts
+// as no change, because it may not hold for other cells.
+type driverChange struct {
+	pairs int
+	// outside is the largest growth of the memory outside the allocator, and inside is the largest growth of the
+	// allocator's boundary.
+	outside, inside proto.Bytes
+	// largest is the highest boundary among the compared cells, and insideAtLargest is how much that cell's boundary
+	// grew.
+	largest, insideAtLargest proto.Bytes
+}
+
+// estimateForDriver adapts an answer to another driver, by adding the growth that was measured between the two drivers.
+func estimateForDriver(r answer.Recommendation, from scope, driver string) answer.Recommendation {
+	c := from.source.data().measureChange(r.Origin, from.subject, driver)
+	inside, outside := c.insideAt(r.Survive, from.weights).RoundUp(r.Step), c.outside.RoundUp(r.Step)
+	more := inside
+	if r.QuotaKind != proto.QuotaAllocator {
+		more += outside
+	}
+	if more > 0 {
+		if r.Article = []answer.Rule{}; r.NoRetry != nil {
+			r.NoRetry = new(*r.NoRetry + more)
+		}
+	}
+	if r.Card > 0 {
+		r.Outside += outside
+	}
+	margins := sizing.Margins(r.Margins).With(sizing.DriverChange, more, "the change measured under driver "+driver)
+	r.SetSize(sizing.Sum(r.SizingEvidence(), margins))
+	r.Drivers = []answer.DriverQuota{{Driver: driver, Quota: r.Quota, Card: r.Card, CarriedFrom: from.subject.Driver, Change: inside + outside, Unmeasured: c.pairs == 0}}
+	return r
+}
+
+// insideAt returns by how much a job's boundary is expected to grow under the other driver. For a job larger than all
+// compared cells, the growth is scaled with the activations.
+func (c driverChange) insideAt(boundary, weights proto.Bytes) proto.Bytes {
+	if boundary <= c.largest || c.largest == 0 {
+		return c.inside
+	}
+	if weights >= c.largest {
+		weights = 0
+	}
+	return max(c.inside, proto.Bytes(float64(c.insideAtLargest)*float64(boundary-weights)/float64(c.largest-weights)))
+}
+
+// measureChange compares the workload's cells that have run under both drivers. If there are none, it compares the cells
+// of other workloads on the same GPU.
+func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver string) driverChange {
+	var own, others driverChange
+	x := d.lockIndex()
+	defer x.mu.Unlock()
+	for run, stacks := range x.subjects {
+		for stack, after := range stacks {
+			if run.origin != origin || stack.gpu != of.GPU || stack.driver != driver {
+				continue
+			}
+			stack.driver = of.Driver
+			if before := stacks[stack]; before != nil && run.name == of.Workload {
+				own.compareCells(before.cells.seal(), after.cells.seal())
+			} else if before != nil {
+				others.compareCells(before.cells.seal(), after.cells.seal())
+			}
+		}
+	}
+	others.largest = 0 // the growth of another workload is not scaled to this workload's size
+	return cmp.Or(own, others)
+}
+
+func (c *driverChange) compareCells(before, after *cells) {
+	seen := 0
+	for r := range after.in(selection{Domain: before.summary().domain, backward: true}) {
+		here := slices.Collect(before.in(atSize(r.Cell.SeqLen, r.Cell.Batch)))
+		for _, old := range here {
+			if old.Cell.QuotaKind == r.Cell.QuotaKind && old.Cell.Step == r.Cell.Step && maps.Equal(old.Cell.Env, r.Cell.Env) {
+				c.comparePair(old, r)
+			}
+		}
+		if seen++; seen == maxPairs {
+			break
+		}
+	}
+	// The CUDA context hardly depends on the input size, so recordings of different cells can be compared too.
+	if was, is := before.summary().outside, after.summary().outside; was.recordings > 0 && is.recordings > 0 {
+		c.pairs++
+		c.outside = max(c.outside, is.most-was.most)
+	}
+}
+
+func (c *driverChange) comparePair(before, after *registry.Record) {
+	var outside proto.Bytes
+	if was, is := outsideOf(before.Recording()), outsideOf(after.Recording()); was.recordings > 0 && is.recordings > 0 {
+		outside = is.most - was.most
+		c.outside = max(c.outside, outside)
+	}
+	was, is := boundaryOf(before), boundaryOf(after)
+	if was == 0 || is == 0 {
+		return
+	}
+	inside := is - was
+	if after.Cell.QuotaKind != proto.QuotaAllocator {
+		inside -= outside
+	}
+	c.pairs++
+	c.inside = max(c.inside, inside)
+	if was > c.largest || was == c.largest && inside > c.insideAtLargest {
+		c.largest, c.insideAtLargest = was, inside
+	}
+}

@@ -1,0 +1,141 @@
+package evidence
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Fleet answers from the results of a fleet's sweeps. It refuses a GPU or driver that the fleet has not run.
+type Fleet struct {
+	Data
+	// Agents, if set, lists the online agents. Their drivers are the ones that answer.AllDrivers stands for.
+	Agents func() []proto.AgentInfo
+}
+
+// Model returns nil, because a fleet answers from its own measurements.
+func (*Fleet) Model(answer.Question) *workloads.Model { return nil }
+
+func (f *Fleet) findScope(q answer.Question) (scope, error) {
+	if namesSeveralDrivers(q) {
+		return f.findDriverScopes(q)
+	}
+	s, err := f.selectScope(q)
+	if err != nil {
+		return s, err
+	}
+	s.onMeasuredGPU = true
+	return s.forJob(f, q)
+}
+
+// findProgram returns the registry's entry for the memory model of a batch size, or nil. After a torch upgrade that is
+// the new version's model, if it covers the question's size and the question names no other version.
+func (f *Fleet) findProgram(in *query, batch int) *registry.Program {
+	if f.Library.Family == nil {
+		return nil
+	}
+	cell := in.scope.cell(in.q)
+	cell.Batch = batch
+	if run := in.scope.facts.torch; run != nil && isTorch(run.Stack.Torch, in.q.Torch) {
+		upgraded := cell
+		upgraded.Torch, upgraded.CUDA = run.Stack.Torch, run.Stack.CUDA
+		if p := f.View.Programs[registry.FamilyOf(in.q.Origin, upgraded)]; p.Covers(cell) {
+			return p
+		}
+	}
+	return f.View.Programs[registry.FamilyOf(in.q.Origin, cell)]
+}
+
+func (f *Fleet) replayModel(in *query) finding {
+	cell, p := in.scope.cell(in.q), f.findProgram(in, in.q.Batch)
+	switch {
+	case p != nil && p.Stale != "":
+		return finding{}.withNote("the memory model is stale (%s) and was not used", p.Stale)
+	case !p.Covers(cell):
+		return finding{}
+	case !in.canReplay():
+		return explainNoReplay(in)
+	}
+	predicted, err := in.replayStoredModel(p.Digest)
+	if errors.Is(err, allocator.ErrOutOfDomain) {
+		return finding{}
+	} else if err != nil {
+		return finding{}.withNote("the memory model could not be read: %v", err)
+	}
+	found := useReplay(in, predicted, answer.Evidence{What: string(answer.BasisProgram), Program: p.Digest, Index: p.Index, AgeSeconds: in.age(p.Set),
+		Detail: fmt.Sprintf("built from %s (%s), replayed with these settings", countRecordings(p), p.Tested)})
+	for _, piece := range p.Domains {
+		if piece.Holds(cell) {
+			found.Domain = &proto.Domain{SeqLen: piece.SeqLen, Batch: piece.Batch}
+		}
+	}
+	return found
+}
+
+// countRecordings says how many recordings a memory model was built from, like "5 recordings". Old models lack the number.
+func countRecordings(p *registry.Program) string {
+	return strings.TrimPrefix(fmt.Sprintf("%d recordings", len(p.Inputs)), "0 ")
+}
+
+func (f *Fleet) findLoopModel(in *query, batch int) (*allocator.Family, answer.Evidence, error) {
+	p := f.findProgram(in, batch)
+	if !p.Usable() {
+		return nil, answer.Evidence{}, answer.Refusef(answer.NotCovered, "predicting a job with several inputs needs a memory model, and %s has none at batch %d: sweep four or more lengths, or record the whole job with fleetctl measure", in.q.Workload, batch)
+	}
+	family, err := f.Library.Family(p.Digest)
+	if err != nil {
+		return nil, answer.Evidence{}, answer.Refusef(answer.NotCovered, "the memory model could not be read: %v", err)
+	}
+	return family, answer.Evidence{What: "program", Program: p.Digest, Index: p.Index, AgeSeconds: in.age(p.Set), Detail: "a memory model built from " + countRecordings(p)}, nil
+}
+
+func (f *Fleet) listSpans(l *Line, _ proto.Bytes) (spans [][2]int) {
+	add := func(d proto.Domain) {
+		along, across, fixed := d.SeqLen, d.Batch, l.q.Batch
+		if l.Axis == Batch {
+			along, across, fixed = d.Batch, d.SeqLen, l.q.SeqLen
+		}
+		if fixed >= across[0] && fixed <= across[1] && along[0] <= along[1] {
+			spans = append(spans, [2]int{max(1, along[0]), min(along[1], math.MaxInt32)})
+		}
+	}
+	for _, set := range l.scope.sets {
+		for _, c := range set.Models {
+			add(c.Domain)
+		}
+	}
+	for _, size := range []int{1, 2} { // single inputs and batches have separate memory models
+		if p := f.View.Programs[registry.FamilyOf(l.q.Origin, l.scope.cell(l.question(size)))]; p.Usable() {
+			for _, piece := range p.Domains {
+				add(proto.Domain{SeqLen: piece.SeqLen, Batch: piece.Batch})
+			}
+		}
+	}
+	return answer.MergeRanges(spans)
+}
+
+// ExplainExcess says why a predicted cell cannot run: it needs more than its card has, or more than its matrix allows.
+// It is empty if the cell can run.
+func ExplainExcess(source Source, r *registry.Record) string {
+	c, boundary := r.Cell, predicted(r).Boundary.Boundary
+	s, err := source.data().selectScope(answer.Question{Origin: r.Key.Origin, Kind: c.QuotaKind,
+		Subject: answer.Subject{Workload: c.Workload.Name, Params: c.Workload.Params, GPU: c.GPU, Driver: c.Driver, ChunkSize: c.ChunkSize, Env: c.Env}})
+	takes := boundary
+	if c.QuotaKind == proto.QuotaAllocator {
+		takes += s.facts.outside.most
+	}
+	if total := s.cardTotal(); err == nil && total > 0 && takes > total {
+		return fmt.Sprintf("does not fit the card, which has %s", total)
+	}
+	if most := r.Search.Max; most > 0 && boundary > most {
+		return fmt.Sprintf("needs more than quota.max, which is %s", most)
+	}
+	return ""
+}

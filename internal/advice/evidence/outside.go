@@ -1,0 +1,112 @@
+package evidence
+
+import (
+	"cmp"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// outside is the GPU memory that recorded processes held outside PyTorch's allocator: the CUDA context, kernels and
+// libraries.
+type outside struct {
+	most, least proto.Bytes
+	// context is the most that any of the processes held before its first tensor.
+	context    proto.Bytes
+	recordings int
+	newest     *registry.Run
+}
+
+// findOutside returns the memory outside the allocator in the given records, or in all of the scope's if those have no
+// recording. That memory depends on which kernels were loaded, and hardly on the size of the input.
+func (in *query) findOutside(records []*registry.Record) (o outside) {
+	for _, r := range records {
+		o = o.and(outsideOf(r.Recording()))
+	}
+	o = cmp.Or(o, in.scope.facts.outside)
+	if in.scope.model != nil { // the CUDA context is larger on some cards than on the H200
+		card, _ := cards.Lookup(in.findTarget().asked.Name)
+		o.most += workloads.Allowances()[card.Name].Context
+	}
+	return o
+}
+
+// outsideOf returns the memory outside the allocator in one recording. It is empty if run is nil, or if its measurements
+// are missing or contradict each other.
+func outsideOf(run *registry.Run) outside {
+	if run == nil || run.Meters.ProcessPeak == nil || run.Meters.PeakReserved == nil || *run.Meters.ProcessPeak < *run.Meters.PeakReserved {
+		return outside{}
+	}
+	bytes := *run.Meters.ProcessPeak - *run.Meters.PeakReserved
+	o := outside{most: bytes, least: bytes, recordings: 1, newest: run}
+	if c := run.Meters.Context; c != nil {
+		o.context = max(0, *c)
+	}
+	return o
+}
+
+func (o outside) and(p outside) outside {
+	if o.recordings == 0 || p.recordings == 0 {
+		return cmp.Or(o, p)
+	}
+	return outside{most: max(o.most, p.most), least: min(o.least, p.least), context: max(o.context, p.context),
+		recordings: o.recordings + p.recordings, newest: newer(o.newest, p.newest)}
+}
+
+// translation describes the conversion of a boundary between two kinds of quota, for the answer's JSON.
+func (o outside) translation(from, to proto.QuotaKind) *answer.Translation {
+	t := &answer.Translation{From: from, To: to, Outside: o.most, Context: o.context, Recordings: o.recordings}
+	if to == proto.QuotaAllocator {
+		t.Outside = o.least
+	}
+	if o.context > 0 {
+		t.Modules = max(0, t.Outside-o.context)
+	}
+	return t
+}
+
+// citeOverhead returns the memory outside the allocator as evidence.
+func citeOverhead(in *query) answer.Evidence {
+	o := in.outside
+	return answer.Evidence{What: "overhead", Bytes: o.most, Index: o.newest.Index, AgeSeconds: in.age(o.newest.AppliedTime),
+		Detail: "process peak minus reserved peak; the largest among the recordings"}
+}
+
+// translateOtherKind converts the same cell's boundary under another kind of quota.
+func translateOtherKind(in *query) finding {
+	usable := func(r *registry.Record) bool { return boundaryOf(r) > 0 }
+	var best *registry.Record
+	for _, kind := range proto.QuotaKinds() {
+		if r := in.finest(kind, usable); kind != in.q.Kind && r != nil && (best == nil || isTested(r) && !isTested(best)) {
+			best = r
+		}
+	}
+	if best == nil || in.outside.recordings == 0 {
+		return finding{}
+	}
+	f := citeRecord(in, best, answer.BasisTranslated, best.Settled.Boundary)
+	f.Translation, f.Evidence = in.outside.translation(best.Cell.QuotaKind, in.q.Kind), append(f.Evidence, citeOverhead(in))
+	by := in.outside.most
+	switch {
+	case best.Cell.QuotaKind != proto.QuotaAllocator && in.q.LimitsProcess():
+		by, f.Translation.Outside = 0, 0 // both count the whole process
+	case !in.q.LimitsProcess():
+		by = -in.outside.least
+		f.allowances = f.allowances.Allow(sizing.OutsidePyTorch, "")
+	}
+	f.Survive += by
+	if f.NoRetry != nil {
+		*f.NoRetry += by
+	}
+	for i, band := range f.FailBands {
+		f.FailBands[i] = proto.Band{From: band.From + by, To: band.To + by}
+	}
+	if in.expandable() {
+		f.allowances = f.allowances.Allow(sizing.ExpandablePages, "")
+	}
+	return f.withNote("converted from the %s quota of the same cell, using the measured memory outside the allocator; not verified under a %s quota", best.Cell.QuotaKind, in.q.Kind)
+}

@@ -1,0 +1,145 @@
+package evidence
+
+import (
+	"cmp"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// settings returns the question's allocator settings. It returns false if the allocator simulation does not support
+// them.
+func (in *query) settings() (allocator.Settings, bool) {
+	r, err := in.scope.reading()
+	return r.Settings, err == nil
+}
+
+func (in *query) expandable() bool {
+	set, ok := in.settings()
+	return ok && set.Expandable
+}
+
+// canReplay reports whether a replay can answer the question.
+func (in *query) canReplay() bool {
+	_, known := in.settings()
+	return known && (!in.q.LimitsProcess() || in.outside.recordings > 0)
+}
+
+// explainNoReplay returns the finding for a question that cannot be replayed. It has a note if the reason is that the
+// memory outside the allocator was never measured.
+func explainNoReplay(in *query) finding {
+	if _, known := in.settings(); !known || in.canReplay() {
+		return finding{}
+	}
+	return finding{}.withNote("no recording shows how much memory the process uses outside PyTorch, which a %s quota counts", in.q.Kind)
+}
+
+// replayRecordings replays a recording of this length and batch size with the question's settings. The recording may
+// have been made under any allocator settings.
+func replayRecordings(in *query) finding {
+	var steps []func(*query) finding
+	for _, r := range in.here {
+		if run := r.Recording(); in.Library.Recording != nil && run != nil && run.Trace != nil && run.Trace.Digest != "" {
+			steps = append(steps, func(in *query) finding { return replayRun(in, r, run) })
+		}
+	}
+	return findFirst(in, steps...)
+}
+
+func replayRun(in *query, r *registry.Record, run *registry.Run) finding {
+	recorded, err := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
+	if err != nil || !in.canReplay() {
+		return explainNoReplay(in)
+	}
+	p, err := in.replayRecording(run.Trace.Digest, recorded, proto.DefaultStep)
+	if err != nil {
+		return finding{}.withNote("the recording of %s could not be read: %v", r.Cell, err)
+	}
+	f := useReplay(in, p, answer.Evidence{What: string(answer.BasisRecording), Cell: r.Cell.String(), ID: r.Key.Cell, State: r.State(), Trace: run.Trace.Digest,
+		Index: run.Index, AgeSeconds: in.age(run.AppliedTime), Detail: "replayed with these settings"})
+	f.Torch = run.Stack.Torch
+	return f
+}
+
+func (in *query) replayer() model.Replayer {
+	return model.Replayer{Answers: in.Library.Answers, Stop: in.Stop}
+}
+
+// replayQuestion describes a replay with the question's size, settings and kind of quota, on the default grid of quotas.
+func (in *query) replayQuestion() replay.Question {
+	settings, _ := in.settings()
+	return replay.Question{Cell: in.scope.cell(in.q), Settings: &settings, Overhead: in.outside.most, Step: proto.DefaultStep}
+}
+
+// replayRecording finds the boundary of a stored trace, on a grid of quotas with the given step.
+func (in *query) replayRecording(digest proto.Digest, recorded allocator.Settings, step proto.Bytes) (proto.Prediction, error) {
+	q := in.replayQuestion()
+	q.Recorded, q.Step = recorded, step
+	return in.replayer().PredictProgram(replay.Source{Digest: digest}, q, func() (*allocator.Program, error) { return in.Library.Recording(digest) })
+}
+
+// replayStoredModel finds the boundary that a fleet's memory model predicts. It reads the trace store only if the result is not cached.
+func (in *query) replayStoredModel(digest proto.Digest) (proto.Prediction, error) {
+	q := in.replayQuestion()
+	if key, _ := q.Key(replay.Source{Digest: digest, SeqLen: in.q.SeqLen, Batch: in.q.Batch, ChunkSize: in.q.ChunkSize}); in.Library.Answers != nil {
+		if p, ok := in.Library.Answers.Known(key); ok {
+			return p, nil
+		}
+	}
+	family, err := in.Library.Family(digest)
+	if err != nil {
+		return proto.Prediction{}, err
+	}
+	return in.replayer().Predict(model.Model{Digest: digest, Family: family}, q)
+}
+
+// replayBuiltIn finds the boundary that a built-in memory model predicts. It tries no quota below floor.
+func (in *query) replayBuiltIn(m *workloads.Model, floor proto.Bytes) (proto.Prediction, error) {
+	q := in.replayQuestion()
+	q.Shortcuts = replay.Shortcuts{EdgesOnly: true, Floor: floor, Ceiling: cmp.Or(findCeiling(in, m), in.options.Ceiling)}
+	return in.replayer().Predict(model.Model{Digest: m.Digest(), Family: m.Family()}, q)
+}
+
+// useReplay turns the result of a replay into a finding. The evidence describes what was replayed, and its field What
+// becomes the basis.
+func useReplay(in *query, p proto.Prediction, source answer.Evidence) finding {
+	if p.Refused != "" {
+		return finding{}.withNote("the replay failed: %s", p.Refused)
+	}
+	f := newFinding(answer.Basis(source.What), p.Boundary)
+	switch in.certifiedWhole() {
+	case 0:
+		f.allowances = allowForAddresses(f.Basis == answer.BasisProgram, p.LayoutSensitive)
+	case p.Boundary.Boundary: // test runs confirm this boundary, so it needs no extra margin
+	default:
+		return finding{} // test runs contradict the replay, so translateOtherKind uses their boundary
+	}
+	source.Bytes = f.Survive
+	f.Evidence, f.Torch = []answer.Evidence{source}, in.scope.torch()
+	f.peak, f.peakBasis = p.PeakReserved, "replayed reserved peak"
+	if in.q.LimitsProcess() {
+		f.Translation, f.Evidence = in.outside.translation(proto.QuotaAllocator, in.q.Kind), append(f.Evidence, citeOverhead(in))
+	}
+	return f
+}
+
+// certifiedWhole returns the boundary of the whole process that follows from this cell's certified allocator boundary.
+// It gives a job the same reserve whichever kind of quota is asked for. It is 0 if no such cell exists, and under
+// settings with which a cap acts differently from a full card.
+func (in *query) certifiedWhole() proto.Bytes {
+	if set, _ := in.settings(); !in.q.LimitsProcess() || set.Expandable || set.GCThreshold > 0 {
+		return 0
+	}
+	r := in.finest(proto.QuotaAllocator, func(r *registry.Record) bool {
+		return isTested(r) && r.Settled.State == proto.CellCertified && r.Cell.Step == proto.DefaultStep
+	})
+	if r == nil {
+		return 0
+	}
+	return (boundaryOf(r) + in.outside.most).RoundUp(proto.DefaultStep)
+}

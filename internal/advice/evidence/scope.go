@@ -1,0 +1,283 @@
+package evidence
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// scope holds all results for one workload, GPU, driver, chunk size and origin. It includes every length,
+// batch size, kind of quota and allocator setting. A scope is not changed once it is made, and needs no lock.
+type scope struct {
+	source  Source
+	subject answer.Subject
+	results
+	// facts summarizes the runs, and weights is the memory of the model's parameters and buffers, or 0 if unknown.
+	facts   summary
+	weights proto.Bytes
+	// borrowed names the question's GPU and driver if the results come from others.
+	borrowed string
+	// otherCard is true if the question names another GPU model than the one that was measured.
+	otherCard bool
+	// onMeasuredGPU is true if the job runs on the measured GPU model, unless the question names a kind of card.
+	onMeasuredGPU bool
+	// drivers is set for a question about several drivers.
+	drivers *driverScopes
+	// model is the built-in memory model. It is nil in a fleet's scope.
+	model *workloads.Model
+	job   jobStack
+}
+
+// results holds the records and formulas of a scope.
+type results struct {
+	// cells holds every record that has a boundary, a recording or a prediction. boundaries holds the finished
+	// records with exactly the question's environment and kind of quota.
+	cells, boundaries *cells
+	// sets holds the fitted formulas for exactly the question's environment.
+	sets []*fittedSet
+	// inWork is true while a sweep has unfinished cells in this scope.
+	inWork bool
+}
+
+// forJob returns the scope with its source and the job's version of torch. It refuses allocator settings that this version rejects.
+func (s scope) forJob(source Source, q answer.Question) (scope, error) {
+	s.source, s.job = source, jobStack{torch: q.Torch, uncapped: q.LimitsProcess()}
+	_, err := s.reading()
+	return s, answer.RefuseSettings(err)
+}
+
+// selectScope returns the stored results that match a question. If only unfinished cells match, it returns
+// their empty scope, so that the refusal can tell the user to wait.
+func (d *Data) selectScope(q answer.Question) (scope, error) {
+	x := d.lockIndex()
+	defer x.mu.Unlock()
+	if k := x.findLocked(q); k != nil {
+		return k.scope(q), nil
+	}
+	all := x.allLocked(q.Origin)
+	s, err := x.narrowLocked(keep(all, (*known).answers), q)
+	if err != nil {
+		if waiting, none := x.narrowLocked(all, q); none == nil {
+			return waiting, nil
+		}
+	}
+	return s, err
+}
+
+// keep returns the subjects for which wanted returns true, in a new slice.
+func keep(all []*known, wanted func(*known) bool) []*known {
+	return slices.DeleteFunc(slices.Clone(all), func(k *known) bool { return !wanted(k) })
+}
+
+// findLocked is the fast path of selectScope. It returns the only subject that matches a question, or nil if none or
+// several match.
+func (x *Index) findLocked(q answer.Question) *known {
+	var left []*known
+	exact := q.GPU != "" && x.gpus[nameKey{q.Origin, q.GPU}] > 0
+	for stack, k := range x.subjects[runKey{nameKey{q.Origin, q.Workload}, q.ChunkSize, keyOf(proto.Cell{Env: q.Env}.ProgramEnv())}] {
+		if (q.Driver == "" || q.Driver == stack.driver) && (!exact || q.GPU == stack.gpu) && k.answers() && esmfold.HasParams(k.group.Workload, q.Params) {
+			left = append(left, k)
+		}
+	}
+	if q.GPU != "" {
+		left = ofGPU(left, q.GPU)
+	}
+	if left = x.currentLocked(left); len(left) != 1 {
+		return nil
+	}
+	return left[0]
+}
+
+// currentLocked handles a command that was edited between sweeps. If all subjects are versions of one command on one GPU
+// and driver, it returns only the version from the newest sweep.
+func (x *Index) currentLocked(all []*known) []*known {
+	current, newest := all, uint64(0)
+	for i, k := range all {
+		if _, command := k.group.Workload.Command(); !command || k.group.GPU != all[0].group.GPU || k.group.Driver != all[0].group.Driver {
+			return all
+		}
+		for id := range k.sweeps {
+			if s := x.sweeps[id]; s != nil && !s.Cancelled && s.Index > newest {
+				current, newest = all[i:i+1], s.Index
+			}
+		}
+	}
+	return current
+}
+
+// narrowLocked filters subjects by each field of a question in turn. If none are left, its refusal names that field and
+// the values that were swept.
+func (x *Index) narrowLocked(all []*known, q answer.Question) (scope, error) {
+	if len(all) == 0 {
+		return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep has run: submit a matrix first%s", q.Origin, x.elsewhereLocked(q))
+	}
+	left := keep(all, func(k *known) bool { return k.group.Workload.Name == q.Workload })
+	if len(left) == 0 {
+		return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep covers workload %s; workloads covered: %s%s", q.Origin,
+			q.Workload, namesOf(all, func(k *known) string { return k.group.Workload.Name }), x.elsewhereLocked(q))
+	}
+	left, err := withParams(left, q)
+	if err != nil {
+		return scope{}, err
+	}
+	if q.Driver != "" {
+		of := keep(left, func(k *known) bool { return k.group.Driver == q.Driver })
+		if len(of) == 0 {
+			return scope{}, answer.Refusef(answer.UnknownDriver, "driver %s is not known to any %s sweep of %s; drivers covered: %s%s", q.Driver, q.Origin, q.Workload,
+				namesOf(left, func(k *known) string { return k.group.Driver }), x.elsewhereLocked(q))
+		}
+		left = of
+	}
+	if q.GPU != "" {
+		of := ofGPU(left, q.GPU)
+		if len(of) == 0 {
+			hint := x.elsewhereLocked(q)
+			if card, ok := cards.Lookup(q.GPU); ok {
+				hint += fmt.Sprintf("; for an estimate, name one of those and give card_memory %q", card.Name)
+			}
+			return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep covers GPU %q; GPUs covered: %s%s", q.Origin, q.GPU,
+				namesOf(left, func(k *known) string { return k.group.GPU }), hint)
+		}
+		left = of
+	}
+	env := proto.Cell{Env: q.Env}.ProgramEnv()
+	of := keep(left, func(k *known) bool { return k.group.ChunkSize == q.ChunkSize && maps.Equal(k.group.Env, env) })
+	if len(of) == 0 {
+		return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep covers chunk size %d%s; covered: %s%s", q.Origin, q.ChunkSize, withEnv(env),
+			namesOf(left, func(k *known) string {
+				return fmt.Sprintf("chunk size %d%s", k.group.ChunkSize, withEnv(k.group.Env))
+			}), x.elsewhereLocked(q))
+	}
+	return oneOf(of, q)
+}
+
+// oneOf returns the scope of the only subject that is left. It refuses to choose between several GPUs, drivers or
+// workload variants.
+func oneOf(left []*known, q answer.Question) (scope, error) {
+	stacks, variants := map[string]bool{}, map[string]bool{}
+	for _, k := range left {
+		stacks[k.group.GPU+" under driver "+k.group.Driver] = true
+		variants[proto.EnvString(k.group.Workload.Params)] = true
+	}
+	if len(stacks) > 1 {
+		return scope{}, answer.Refusef(answer.Ambiguous, "several GPUs or drivers are known (%s): name one with gpu and driver; the driver \"all\" gives a quota that is safe under each", strings.ReplaceAll(sortedKeys(stacks), ", ", "; "))
+	}
+	paramsOf := func(k *known) map[string]string { return k.group.Workload.Params }
+	if left = esmfold.PreferDefaults(q.Workload, left, paramsOf); len(left) > 1 {
+		return scope{}, answer.Refusef(answer.Ambiguous, "several variants of workload %s are known (%s): name one with param", q.Workload,
+			strings.ReplaceAll(sortedKeys(variants), ", ", "; "))
+	}
+	return left[0].scope(q), nil
+}
+
+// cell returns the matrix cell that a question describes.
+func (s scope) cell(q answer.Question) proto.Cell {
+	return proto.Cell{Workload: proto.Workload{Name: s.subject.Workload, Params: s.subject.Params}, GPU: s.subject.GPU, Driver: s.subject.Driver,
+		SeqLen: q.SeqLen, Batch: q.Batch, ChunkSize: q.ChunkSize, Env: s.subject.Env, QuotaKind: q.Kind, Step: proto.DefaultStep}
+}
+
+// suggestSweep tells the user how to get results for a question that has none.
+func (s scope) suggestSweep(origin proto.Origin) string {
+	switch {
+	case origin == proto.OriginImported:
+		return "import runs of several lengths with these settings"
+	case s.inWork:
+		return "wait until the sweep has finished, or add lengths to the matrix"
+	}
+	return "no sweep is working on it: submit a matrix that has it, or see in matrix status why its cells failed"
+}
+
+// namesOf lists one property of all subjects that have finished results, such as their drivers, for an error message.
+func namesOf(all []*known, name func(*known) string) string {
+	set := map[string]bool{}
+	for _, k := range all {
+		if k.settled() {
+			set[name(k)] = true
+		}
+	}
+	if len(set) == 0 {
+		return "none, as no cell has finished yet"
+	}
+	return sortedKeys(set)
+}
+
+// elsewhere returns a hint for an error message if the workload has results of another origin than the question's.
+// Answers never mix origins.
+func (d *Data) elsewhere(q answer.Question) string {
+	x := d.lockIndex()
+	defer x.mu.Unlock()
+	return x.elsewhereLocked(q)
+}
+
+func (x *Index) elsewhereLocked(q answer.Question) string {
+	hint := ""
+	for _, origin := range origins() {
+		if origin == q.Origin || x.answering[nameKey{origin, q.Workload}] == 0 {
+			continue
+		}
+		drivers := map[string]bool{}
+		for _, k := range x.allLocked(origin) {
+			if k.settled() && k.group.Workload.Name == q.Workload && (q.Driver == "" || k.group.Driver == q.Driver) {
+				drivers[k.group.Driver] = true
+			}
+		}
+		delete(drivers, "")
+		if len(drivers) > 0 {
+			hint += fmt.Sprintf("; %s has drivers %s: ask with origin %s", origin, sortedKeys(drivers), origin)
+		}
+	}
+	return hint
+}
+
+// withEnv formats environment variables as " with KEY=VALUE" for an error message. It is empty if there are none.
+func withEnv(env map[string]string) string {
+	if len(env) == 0 {
+		return ""
+	}
+	return " with " + proto.EnvString(env)
+}
+
+// ofGPU returns the subjects that ran on the named GPU. The name may be the driver's own, or some of its words, like H200.
+func ofGPU(all []*known, name string) []*known {
+	if exact := keep(all, func(k *known) bool { return k.group.GPU == name }); len(exact) > 0 {
+		return exact
+	}
+	words := strings.Fields(strings.ToLower(name))
+	return keep(all, func(k *known) bool {
+		parts := strings.FieldsFunc(strings.ToLower(k.group.GPU), func(r rune) bool { return r == ' ' || r == '-' })
+		return len(words) > 0 && !slices.ContainsFunc(words, func(w string) bool { return !slices.Contains(parts, w) })
+	})
+}
+
+// withParams returns the subjects that have the question's workload parameters. Its refusal names the first parameter
+// that no subject has.
+func withParams(all []*known, q answer.Question) ([]*known, error) {
+	asked := map[string]string{}
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(q.Params))) { // reversed, because the meaning of convert depends on stem
+		asked[name] = q.Params[name]
+		left := keep(all, func(k *known) bool { return esmfold.HasParams(k.group.Workload, asked) })
+		if len(left) == 0 {
+			hint := ""
+			if _, err := workloads.Open(q.Workload, q.Params); err == nil {
+				hint = ", or use the built-in data (--server none)"
+			}
+			return nil, answer.Refusef(answer.NotCovered, "no %s sweep covers workload %s with %s=%s; values of %s covered: %s. Add it to a matrix%s", q.Origin, q.Workload, name, asked[name],
+				name, namesOf(all, func(k *known) string { return cmp.Or(k.group.Workload.Params[name], "(not set)") }), hint)
+		}
+		all = left
+	}
+	return all, nil
+}
+
+// sortedKeys joins the keys of a map with commas, in alphabetical order.
+func sortedKeys[V any](set map[string]V) string {
+	return strings.Join(slices.Sorted(maps.Keys(set)), ", ")
+}

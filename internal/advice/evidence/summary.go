@@ -1,0 +1,88 @@
+package evidence
+
+import (
+	"cmp"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// summary holds the totals and extremes of a set of records that answers need, so that a question need not read each
+// record.
+type summary struct {
+	count  int
+	domain proto.Domain
+	// least is the lowest boundary among the finished records, or 0 if none has finished.
+	least proto.Bytes
+	// usable is the most free GPU memory that any run saw when it started.
+	usable proto.Bytes
+	// torchTotal is the lowest total GPU memory that torch reported, among runs in which it was less than NVML's total.
+	torchTotal proto.Bytes
+	outside    outside
+	// These are the newest runs that reported the card's total memory, the torch version, the size of the weights, and
+	// the free memory at the start. Each is nil if no run did.
+	card, torch, weights, free *registry.Run
+}
+
+// boundaryOf returns the boundary of a finished record, or 0 if it has none.
+func boundaryOf(r *registry.Record) proto.Bytes {
+	if r.Settled == nil {
+		return 0
+	}
+	return max(0, r.Settled.Boundary.Boundary)
+}
+
+func summaryOf(r *registry.Record) summary {
+	s := summary{count: 1, domain: proto.Domain{SeqLen: only(r.Cell.SeqLen), Batch: only(r.Cell.Batch)}, least: boundaryOf(r)}
+	for i := range r.Runs {
+		run := &r.Runs[i]
+		if run.Card.Total > 0 {
+			s.card = newer(s.card, run)
+		}
+		if free := run.Meters.DeviceFreeBefore; free != nil {
+			s.usable = max(s.usable, *free)
+		}
+		if total := run.Meters.DeviceTotal; total != nil && *total < run.Card.Total {
+			s.torchTotal = lowest(s.torchTotal, *total)
+		}
+		if run.Stack.Torch != "" {
+			s.torch = newer(s.torch, run)
+		}
+	}
+	if run := r.Recording(); run != nil {
+		s.outside = outsideOf(run)
+		if run.Meters.Weights != nil {
+			s.weights = run
+		}
+		if run.Meters.DeviceFreeBefore != nil && run.Meters.DeviceTotal != nil {
+			s.free = run
+		}
+	}
+	return s
+}
+
+// and merges the summaries of two sets of records.
+func (s summary) and(o summary) summary {
+	if s.count == 0 {
+		return o
+	}
+	if o.count == 0 {
+		return s
+	}
+	around := func(a, b proto.Range) proto.Range { return proto.Range{min(a[0], b[0]), max(a[1], b[1])} }
+	return summary{count: s.count + o.count, usable: max(s.usable, o.usable),
+		domain: proto.Domain{SeqLen: around(s.domain.SeqLen, o.domain.SeqLen), Batch: around(s.domain.Batch, o.domain.Batch)},
+		least:  lowest(s.least, o.least), torchTotal: lowest(s.torchTotal, o.torchTotal), outside: s.outside.and(o.outside),
+		card: newer(s.card, o.card), torch: newer(s.torch, o.torch), weights: newer(s.weights, o.weights), free: newer(s.free, o.free)}
+}
+
+// lowest returns the smaller of two amounts, ignoring an amount that is 0.
+func lowest(a, b proto.Bytes) proto.Bytes { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// newer returns the run that was stored later, or b if both were stored together. Either run may be nil.
+func newer(a, b *registry.Run) *registry.Run {
+	if a == nil || b != nil && b.Index >= a.Index {
+		return b
+	}
+	return a
+}

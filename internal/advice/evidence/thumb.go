@@ -1,0 +1,95 @@
+package evidence
+
+import (
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Two published rules of thumb for sizing a job, which answers show for comparison. Where their authors write GB, they
+// mean GiB.
+const (
+	ruleReserved = "reserved x 1.1"
+	ruleWeights  = "weights + L/256 x 8 + 8"
+)
+
+// compareRulesOfThumb returns what the rules of thumb would have asked for, in place of the quota.
+// A rule whose input nobody measured is left out, with a note.
+func compareRulesOfThumb(in *query, f finding, r answer.Recommendation) (rules []answer.Rule, notes []string) {
+	rules = []answer.Rule{}
+	if peak, basis := findReservedPeak(in, f); peak > 0 {
+		// Multiply by 1.1 and round up in integers, so that all machines get the same result.
+		rules = append(rules, compareRule(r, ruleReserved, peak+(peak+9)/10, fmt.Sprintf("%s %s", basis, peak)))
+	} else {
+		notes = append(notes, fmt.Sprintf("the rule of thumb %q cannot be compared: the peak of reserved memory is not known", ruleReserved))
+	}
+	if weights := in.weights(); weights > 0 {
+		asks := weights + (proto.Bytes(r.SeqLen)*8*proto.GiB+255)/256 + 8*proto.GiB
+		rules = append(rules, compareRule(r, ruleWeights, asks, fmt.Sprintf("weights %s; in GiB, L is the length; ignores batch size", weights)))
+	} else {
+		notes = append(notes, fmt.Sprintf("the rule of thumb %q cannot be compared: the size of the weights was not measured", ruleWeights))
+	}
+	return rules, notes
+}
+
+func compareRule(r answer.Recommendation, name string, asks proto.Bytes, basis string) answer.Rule {
+	return answer.Rule{Rule: name, Asks: asks, Basis: basis, Waste: asks - r.Quota, Verdict: judgeQuota(r, asks)}
+}
+
+// judgeQuota says whether a job would fit under some other quota, as far as the evidence of its answer shows.
+func judgeQuota(r answer.Recommendation, quota proto.Bytes) answer.Verdict {
+	bound := r.Basis == answer.BasisCoefficients || r.Basis == answer.BasisNeighbour
+	switch {
+	case quota >= r.Survive+r.Margin && !r.Extrapolated && r.BandsKnown:
+		return answer.Passes
+	case quota < r.Survive-r.Margin && !bound && r.BandsKnown && len(r.FailBands) == 0:
+		return answer.Fails
+	}
+	return answer.NotAssured
+}
+
+// findReservedPeak returns PyTorch's reserved peak in a run without a quota, and how it was found. It prefers a
+// recording to a replay, and a replay to a fitted curve.
+func findReservedPeak(in *query, f finding) (proto.Bytes, string) {
+	for _, r := range in.here {
+		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && in.sameSettings(r) {
+			return *run.Meters.PeakReserved, "recorded reserved peak"
+		}
+	}
+	if f.peak > 0 {
+		return f.peak, f.peakBasis
+	}
+	for _, r := range in.here {
+		if in.sameSettings(r) && r.Prediction != nil && r.Prediction.PeakReserved > 0 {
+			return r.Prediction.PeakReserved, "predicted reserved peak"
+		}
+	}
+	for _, set := range in.scope.sets {
+		for i, c := range set.Models {
+			if model, err := set.decoded[i](); err == nil && c.Target == string(fit.Reserved) {
+				return proto.Bytes(model.Predict(in.q.SeqLen, in.q.Batch).Value), "fitted reserved peak"
+			}
+		}
+	}
+	return 0, ""
+}
+
+// weights returns the memory of the model's parameters and buffers, from the newest recording or from a fitted formula.
+// It is 0 if unknown.
+func (in *query) weights() proto.Bytes {
+	if in.scope.weights > 0 {
+		return in.scope.weights
+	}
+	for _, set := range in.scope.sets {
+		for _, c := range set.Models {
+			for _, t := range c.Terms {
+				if t.Name == "weights" && t.Value > 0 {
+					return proto.Bytes(t.Value)
+				}
+			}
+		}
+	}
+	return 0
+}

@@ -1,0 +1,91 @@
+package evidence
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// isTorch reports whether an installed version like 2.15.0+cu130 matches a version that a user named, like 2.15 or
+// 2.15.0. An empty name matches every version.
+func isTorch(installed, named string) bool {
+	return named == "" || installed == named || strings.HasPrefix(installed, named+".") || strings.HasPrefix(installed, named+"+")
+}
+
+// verifiedOn returns the torch version of a test run that passed at a record's boundary, preferring the named version.
+// Without such a run, it returns the version of the record's group.
+func verifiedOn(r *registry.Record, named string) string {
+	var found string
+	for i := range r.Runs {
+		run := &r.Runs[i]
+		if run.Kind == proto.TaskProbe && run.Quota == boundaryOf(r) && run.Outcome.Verdict() == proto.VerdictPass {
+			if found = run.Stack.Torch; isTorch(found, named) {
+				break
+			}
+		}
+	}
+	return cmp.Or(found, r.Group().Torch)
+}
+
+// dropOtherTorches leaves out the records of other versions of torch, if the question's
+// cell was verified on the version that it names.
+func (in *query) dropOtherTorches() {
+	other := func(r *registry.Record) bool { return !isTorch(verifiedOn(r, in.q.Torch), in.q.Torch) }
+	if in.q.Torch != "" && in.finest(in.q.Kind, func(r *registry.Record) bool { return isTested(r) && !other(r) }) != nil {
+		in.here = slices.DeleteFunc(in.here, other)
+	}
+}
+
+// predictForOtherTorch answers for a cell that was tested only on another version of torch than the question names. It
+// replays the cell if it can, and otherwise treats the tested boundary as a prediction.
+func predictForOtherTorch(in *query, r *registry.Record, tested string) finding {
+	reuse := func(in *query) finding {
+		f := citeRecord(in, r, answer.BasisPrediction, r.Settled.Boundary)
+		f.allowances = allowForAddresses(false, true)
+		return f
+	}
+	f := findFirst(in, replayRecordings, in.scope.source.replayModel, reuse)
+	note := fmt.Sprintf("NOT VERIFIED on torch %s: the test runs of this cell used torch %s", in.q.Torch, cmp.Or(tested, "of an unknown version"))
+	f.notes = slices.Insert(f.notes, 0, note)
+	return f
+}
+
+// torch returns the torch version of the scope's newest run. It is empty if no run names a version.
+func (s scope) torch() string {
+	if run := s.facts.torch; run != nil {
+		return run.Stack.Torch
+	}
+	return ""
+}
+
+// jobStack holds the parts of a question that decide how PyTorch reads the allocator settings.
+type jobStack struct {
+	torch    string // empty if unknown
+	uncapped bool   // the limit is on the process or the GPU, not on the allocator
+}
+
+// reading parses the question's allocator settings as the job's version of torch would. If the question names no
+// version, a fleet assumes the version of its own runs, and a built-in answer holds for any version.
+func (s scope) reading() (allocator.Reading, error) {
+	env := proto.Cell{Env: s.subject.Env}.AllocatorEnv()
+	torch, anyTorch := cmp.Or(s.job.torch, s.torch()), s.job.torch == "" && s.model != nil
+	r, err := allocator.ReadEnv(env, torch)
+	switch {
+	case r.Ignored && !answer.BeforeTorch210(s.torch()): // the printed lines use the name that the job's torch reads
+		r, err = allocator.ReadEnv(map[string]string{allocator.EnvConf: env[allocator.EnvConfNew]}, torch)
+	case err != nil && anyTorch:
+		r, err = allocator.ReadEnv(env, "")
+	}
+	if anyTorch {
+		torch = ""
+	}
+	r.Settings = r.Settings.WithTies(allocator.TieRulesOf(torch))
+	r.Settings.NoRetry = r.Throws && s.job.uncapped
+	return r, err
+}

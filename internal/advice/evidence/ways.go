@@ -1,0 +1,222 @@
+package evidence
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// recommend answers for one length and batch size: it finds the boundary, adds the margins and writes the notes.
+func (s scope) recommend(q answer.Question, o Options) (answer.Recommendation, error) {
+	if s.drivers != nil {
+		return s.drivers.answer(q, func(s scope, q answer.Question) (answer.Recommendation, error) { return s.recommend(q, o) })
+	}
+	in := s.newQuery(q, o)
+	f, err := findBoundary(in)
+	if err != nil {
+		return answer.Recommendation{}, err
+	}
+	f.Survive = f.Survive.RoundUp(f.Step)
+	f = coverScripts(in, f)
+	return buildAnswer(in, f, coverOtherTorches(in, f, addMargins(in, f)))
+}
+
+// findBoundary tries the ways to a boundary in order, from the most exact to the least. The error is a *answer.Refusal.
+func findBoundary(in *query) (finding, error) {
+	f := findFirst(in, findTested, findPrediction, replayRecordings, in.scope.source.replayModel, translateOtherKind)
+	if f.found() {
+		return f, nil
+	}
+	return findUpperBound(in, f.notes)
+}
+
+// findFirst returns the boundary from the first way that finds one, together with the notes of the ways that were tried
+// before.
+func findFirst(in *query, ways ...func(*query) finding) (f finding) {
+	for i := 0; i < len(ways) && !f.found(); i++ {
+		earlier := f.notes
+		f = ways[i](in)
+		f.notes = slices.Concat(earlier, f.notes)
+	}
+	return f
+}
+
+// query is a question together with all results for its length and batch size. It is not changed after newQuery.
+type query struct {
+	*Data
+	options Options
+	scope   scope
+	q       answer.Question
+	outside outside
+	// here lists the records with the question's length and batch size, under any allocator settings and kind of quota.
+	here []*registry.Record
+}
+
+func (s scope) newQuery(q answer.Question, o Options) *query {
+	in := &query{Data: s.source.data(), options: o, scope: s, q: q}
+	in.here = slices.Collect(s.cells.in(atSize(q.SeqLen, q.Batch)))
+	in.dropOtherTorches()
+	in.outside = in.findOutside(in.here)
+	return in
+}
+
+// finding is a boundary together with its evidence. A way that finds no boundary returns a finding without a Basis,
+// whose notes may say why.
+type finding struct {
+	answer.Amounts
+	answer.Grounds
+	stream *answer.Stream
+	notes  []string
+	// peak is PyTorch's reserved peak in a run without a quota, and peakBasis says how it was found.
+	peak      proto.Bytes
+	peakBasis string
+	// allowances holds the extra margins that this kind of evidence needs.
+	allowances sizing.Evidence
+}
+
+func newFinding(basis answer.Basis, b proto.Boundary) finding {
+	return finding{Amounts: answer.AmountsOf(b), Grounds: answer.Grounds{Basis: basis}}
+}
+
+func (f finding) found() bool { return f.Basis != "" }
+
+func (f finding) withNote(format string, args ...any) finding {
+	f.notes = append(slices.Clip(f.notes), fmt.Sprintf(format, args...))
+	return f
+}
+
+// sameSettings reports whether a record has exactly the question's environment variables.
+func (in *query) sameSettings(r *registry.Record) bool {
+	return maps.Equal(r.Cell.Env, in.scope.subject.Env)
+}
+
+// finest returns the record for the question's size and environment that has this kind of quota and that keep accepts.
+// Among several, it takes the one with the smallest quota step, and then the highest boundary.
+func (in *query) finest(kind proto.QuotaKind, keep func(*registry.Record) bool) *registry.Record {
+	var best *registry.Record
+	for _, r := range in.here {
+		if !in.sameSettings(r) || r.Cell.QuotaKind != kind || !keep(r) {
+			continue
+		}
+		if best == nil || r.Cell.Step < best.Cell.Step || r.Cell.Step == best.Cell.Step && boundaryOf(r) > boundaryOf(best) {
+			best = r
+		}
+	}
+	return best
+}
+
+// isTested reports whether real test runs found the record's boundary.
+func isTested(r *registry.Record) bool {
+	if r.Settled == nil || r.Settled.Boundary.Boundary <= 0 {
+		return false
+	}
+	switch r.Settled.State {
+	case proto.CellCertified, proto.CellBisected, proto.CellAdaptive:
+		return true
+	}
+	return false
+}
+
+// findTested returns the boundary that test runs found for exactly this size and these settings.
+func findTested(in *query) finding {
+	r := in.finest(in.q.Kind, isTested)
+	if r == nil {
+		return finding{}
+	}
+	tested := verifiedOn(r, in.q.Torch)
+	if !isTorch(tested, in.q.Torch) {
+		return predictForOtherTorch(in, r, tested)
+	}
+	f := citeRecord(in, r, answer.BasisBoundary, r.Settled.Boundary)
+	f.Torch = tested
+	switch r.Settled.State {
+	case proto.CellBisected:
+		f = f.withNote("bisected: only a few quotas were tried, so some larger ones may still run out of memory (bands_known is false)")
+		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && in.q.Kind == proto.QuotaAllocator {
+			f = f.withNote("a cap of %s or more is safe: that is its reserved peak without a quota", *run.Meters.PeakReserved)
+		}
+	case proto.CellAdaptive:
+		f = f.withNote("adaptive: this workload falls back to using less memory when an allocation fails, so it may be slower near the quota")
+	}
+	return f
+}
+
+// findPrediction returns the boundary that the fleet has predicted for exactly this size and these settings.
+func findPrediction(in *query) finding {
+	r := in.finest(in.q.Kind, func(r *registry.Record) bool { return predicted(r).Boundary.Boundary > 0 })
+	if r == nil {
+		return finding{}
+	}
+	p := predicted(r)
+	f := citeRecord(in, r, answer.BasisPrediction, p.Boundary)
+	e := &f.Evidence[0]
+	e.What, e.Trace, e.Program, e.Bytes = "prediction", p.Trace, p.Program, p.Boundary.Boundary
+	e.Detail = "predicted from a " + string(r.PredictedFrom()) + "; not verified by real runs yet"
+	f.allowances = allowForAddresses(p.Program != "", p.LayoutSensitive)
+	f.peak, f.peakBasis = p.PeakReserved, "predicted reserved peak"
+	return f
+}
+
+// predicted returns a record's prediction. Its boundary is 0 if the record has no prediction, or if test runs have
+// replaced it.
+func predicted(r *registry.Record) proto.Prediction {
+	switch {
+	case r.Settled != nil && r.Settled.State != proto.CellPredicted:
+	case r.Prediction != nil && r.Prediction.Refused == "":
+		return *r.Prediction
+	case r.Settled != nil:
+		return proto.Prediction{Boundary: r.Settled.Boundary}
+	}
+	return proto.Prediction{}
+}
+
+// citeRecord returns a finding for boundary b that names a record as its evidence.
+func citeRecord(in *query, r *registry.Record, basis answer.Basis, b proto.Boundary) finding {
+	f := newFinding(basis, b)
+	f.CellID, f.CellState, f.Torch = r.Key.Cell, r.State(), r.Group().Torch
+	f.Step, f.Evidence = cmp.Or(r.Cell.Step, f.Step), []answer.Evidence{in.evidenceOf(r)}
+	return f
+}
+
+func (in *query) evidenceOf(r *registry.Record) answer.Evidence {
+	e := answer.Evidence{What: "cell", Cell: r.Cell.String(), ID: r.Key.Cell, State: r.State()}
+	if r.Settled != nil {
+		b := r.Settled.Boundary.Boundary
+		e.Bytes, e.Index, e.Detail = b, r.Settled.Index, r.Settled.Reason
+		for _, run := range r.Runs {
+			if run.Kind != proto.TaskProbe {
+				continue
+			}
+			switch verdict := run.Outcome.Verdict(); {
+			case run.Quota == b && verdict == proto.VerdictPass:
+				e.Passes++
+			case run.Quota == b-r.Cell.Step && verdict == proto.VerdictFail:
+				e.Fails++
+			}
+		}
+	} else if r.Prediction != nil {
+		e.Bytes, e.Index = r.Prediction.Boundary.Boundary, r.LastIndex
+	}
+	if run := r.Recording(); run != nil && run.Trace != nil {
+		e.Trace = run.Trace.Digest
+	}
+	if n := len(r.Runs); n > 0 {
+		e.AgeSeconds = in.age(r.Runs[n-1].AppliedTime)
+	}
+	return e
+}
+
+// age returns the seconds since a point in time. It is 0 if that time is unknown or lies in the future.
+func (in *query) age(at time.Time) float64 {
+	if at.IsZero() || in.Now.IsZero() {
+		return 0
+	}
+	return max(0, in.Now.Sub(at).Seconds())
+}

@@ -1,0 +1,215 @@
+// Package largest finds the largest length or batch size that fits a quota. It asks package evidence about
+// single sizes, and chooses which sizes to ask about.
+//
+// Start reading at Find.
+package largest
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const (
+	// checkedBelow is how many sizes below a search's result are checked too. Memory grows with the size
+	// almost everywhere, but a slightly smaller run can need more, and must not fail.
+	checkedBelow = 4
+	// longestGap is how many sizes in a row may lack an answer before a search gives up. A memory model that
+	// was built from full chunks covers only multiples of the chunk size.
+	longestGap = 256
+	// surelyFitsPercent is the percentage of the quota below which a search accepts a quick answer as fitting.
+	surelyFitsPercent = 85
+	// maxGuesses is how many sizes a search chooses from the size of their tensors before it falls back to bisection.
+	maxGuesses = 8
+)
+
+// search looks for the largest size on a line that fits a quota. It asks about each size at most once.
+type search struct {
+	line  *evidence.Line
+	quota proto.Bytes
+	// answers holds the full answer for each size that was tried, or nil if that size has none.
+	answers map[int]*answer.Recommendation
+	// quick holds answers that leave out other scripts. It is nil in searches that do not use them.
+	quick map[int]*answer.Recommendation
+}
+
+// Find returns the largest length or batch size whose quota, margins included, is at most the given one.
+// Every error is a *answer.Refusal.
+func Find(source evidence.Source, q answer.Question, axis evidence.Axis, quota proto.Bytes) (answer.Largest, error) {
+	if quota <= 0 {
+		return answer.Largest{}, answer.Refusef(answer.BadQuestion, "the quota is %d bytes, and must be more than 0", int64(quota))
+	}
+	if q.Extrapolate {
+		return answer.Largest{}, answer.Refusef(answer.BadQuestion, "the search for the largest %s cannot extrapolate; ask for a single length and batch instead", axis)
+	}
+	line, err := evidence.NewLine(source, q, axis, quota)
+	if err != nil {
+		return answer.Largest{}, err
+	}
+	s := &search{line: line, quota: quota, answers: map[int]*answer.Recommendation{}}
+	if line.KnowsTensors() && axis == evidence.Batch {
+		s.quick = map[int]*answer.Recommendation{}
+	}
+	stretches := line.Stretches()
+	var smallest *answer.Recommendation
+	for _, stretch := range slices.Backward(stretches) {
+		n, r := s.findAnswered(stretch[0], stretch[1])
+		if r == nil {
+			continue
+		}
+		if r.Quota <= quota {
+			n = s.bisect(n, stretch[1])
+		}
+		if smallest = s.ask(n); s.fits(smallest) {
+			return s.describe(n), nil
+		}
+	}
+	if n := s.findTestedAbove(0); n > 0 {
+		return s.describe(n), nil
+	}
+	if smallest == nil {
+		return answer.Largest{}, line.Refuse()
+	}
+	larger := ""
+	if q.Advise && !line.KnowsTensors() && q.LimitsProcess() {
+		larger = ", which fits " + smallest.DescribeFittingCards()
+	}
+	return answer.Largest{}, answer.Refusef(answer.NothingFits, "no %s fits %s: even length %d at batch %d needs %s%s", axis, quota,
+		smallest.SeqLen, smallest.Batch, smallest.Quota, larger)
+}
+
+func (s *search) fits(r *answer.Recommendation) bool { return r != nil && r.Quota <= s.quota }
+
+// ask returns the full answer for size n, or nil if that size has none.
+func (s *search) ask(n int) *answer.Recommendation {
+	r, seen := s.answers[n]
+	if !seen {
+		if got, err := s.line.Recommend(n, evidence.Options{}); err == nil && !s.isModelGap(got, n) {
+			r = &got
+		}
+		s.answers[n] = r
+	}
+	return r
+}
+
+// askQuickly returns a quick answer for size n if that answer is too large already, or far below the quota.
+// Otherwise it returns the full answer, which replays up to three scripts.
+func (s *search) askQuickly(n int) *answer.Recommendation {
+	if _, asked := s.answers[n]; asked || s.quick == nil {
+		return s.ask(n)
+	}
+	if s.quick[n] == nil {
+		if r, err := s.line.Recommend(n, evidence.Options{SkipOtherScripts: true}); err == nil {
+			s.quick[n] = &r
+		}
+	}
+	if r := s.quick[n]; r != nil && (r.Quota > s.quota || r.Quota < s.quota/100*surelyFitsPercent) {
+		return r
+	}
+	return s.ask(n)
+}
+
+// isModelGap reports whether size n got only an upper bound because its last chunk has a single row, which a fleet's
+// memory model does not cover. The search skips such a size, as its high bound would end the search too early.
+func (s *search) isModelGap(r answer.Recommendation, n int) bool {
+	if r.Basis != answer.BasisNeighbour && r.Basis != answer.BasisCoefficients || r.ChunkSize < 2 || r.SeqLen*r.Batch%r.ChunkSize != 1 {
+		return false
+	}
+	next, err := s.line.Recommend(n+1, evidence.Options{})
+	return err == nil && next.Basis == answer.BasisProgram
+}
+
+// findAnswered returns the smallest size from n to end that has an answer, and that answer. The answer is nil if no size has one.
+func (s *search) findAnswered(n, end int) (int, *answer.Recommendation) {
+	for range longestGap + 1 {
+		if n = s.line.Next(n); n > end {
+			break
+		}
+		if r := s.askQuickly(n); r != nil {
+			return n, r
+		}
+		n++
+	}
+	return 0, nil
+}
+
+// bisect returns the largest size from lo to end that fits, given that lo fits. It also checks a few sizes
+// below the one that it finds, and goes below any of them that does not fit.
+func (s *search) bisect(lo, end int) int {
+	first, hi := lo, end+1 // sizes from hi on are too large, or have no answer
+	for mid := lo; hi-lo > 1; {
+		mid = s.guess(lo, hi, mid)
+		if at, r := s.findAnswered(mid, hi-1); s.fits(r) {
+			lo = at
+		} else {
+			hi = mid
+		}
+	}
+	below := checkedBelow
+	if s.line.KnowsTensors() && s.line.Settings().Expandable {
+		below = 0 // with expandable segments, the boundary grows smoothly and each replay is slow
+	}
+	for n := lo - 1; n >= max(first, lo-below) && s.line.Next(n) == n; n-- {
+		if s.quick != nil && s.ask(lo) != nil && s.line.FitsCap(n, s.ask(lo).AllocatorCap) {
+			continue
+		}
+		if r := s.ask(n); r != nil && r.Quota > s.quota {
+			lo = n - 1
+		}
+	}
+	for lo > first && (s.line.Next(lo) != lo || !s.fits(s.ask(lo))) {
+		lo--
+	}
+	return s.findTestedAbove(lo)
+}
+
+// guess returns the next size to try between lo and hi. If the size of the tensors is known, it assumes that the quota
+// grows in proportion to the tensors, starting from the last size that was tried. Otherwise it takes the middle.
+func (s *search) guess(lo, hi, last int) int {
+	r := cmp.Or(s.answers[last], s.quick[last])
+	if !s.line.KnowsTensors() || r == nil || max(len(s.answers), len(s.quick)) > maxGuesses {
+		return lo + (hi-lo)/2
+	}
+	peak := float64(s.line.Tensors(last)) * float64(s.quota) / float64(r.Quota)
+	return lo + max(1, sort.Search(hi-lo-1, func(i int) bool { return float64(s.line.Tensors(lo+1+i)) > peak }))
+}
+
+// findTestedAbove returns the largest size above n that fits according to real test runs, or n if there is none.
+// The sizes in between may have larger margins, but are taken to need no more memory than the tested run.
+func (s *search) findTestedAbove(n int) int {
+	for larger := range s.line.TestedAbove(n, s.quota) {
+		if r := s.ask(larger); s.fits(r) && r.Basis == answer.BasisBoundary {
+			return larger
+		}
+	}
+	return n
+}
+
+// describe returns the result of a search that ended at size n.
+func (s *search) describe(n int) answer.Largest {
+	at := *s.ask(n)
+	out := answer.Largest{Axis: string(s.line.Axis), Value: n, Quota: s.quota, LimitedBy: "quota", At: at, Stamp: at.Stamp}
+	if excess := esmfold.BoundExcess(at.Asked, s.line.Settings()); excess != nil && s.line.Axis == evidence.SeqLen {
+		out.CoversUpTo = new(sort.Search(n, func(i int) bool { return excess(i+1, at.Batch) > 0 }))
+	}
+	after := n + 1
+	for ; out.Next == nil && after <= n+1+longestGap && s.line.Next(after) == after; after++ {
+		out.Next = s.ask(after)
+	}
+	if further := s.line.Next(after); out.Next == nil && (further == after || further == evidence.NoSize) {
+		out.LimitedBy = "domain"
+		out.At.Notes = append(out.At.Notes, fmt.Sprintf("nothing was measured beyond %s %d, so larger ones may fit too", s.line.Axis, n))
+	}
+	for _, r := range s.answers {
+		if r != nil {
+			out.Asked++
+		}
+	}
+	return out
+}

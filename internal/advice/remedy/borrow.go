@@ -1,0 +1,104 @@
+package remedy
+
+import (
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// A fleet knows only the settings that it has swept. Where it has no remedy for ESMFold, it
+// borrows one from the built-in data.
+
+// askBuiltIn returns the advice to use the built-in data. It is for a job for which the fleet has only a loose upper
+// bound.
+func askBuiltIn() change {
+	return change{name: "the built-in data, as the fleet has not swept this", edit: func(*answer.Job) {}}
+}
+
+// isSameJob reports whether a built-in answer assumes the model and loading of the fleet's.
+func isSameJob(fleet, builtIn answer.Asked) bool {
+	return *esmfold.LoadingOf(fleet) == *esmfold.LoadingOf(builtIn) && (fleet.Params["model"] == "" || fleet.Params["model"] == builtIn.Params["model"])
+}
+
+// markBorrowed returns the first remedy, with the flags that ask the built-in data for it.
+func markBorrowed(remedies []answer.Alternative, flags string) []answer.Alternative {
+	alt := remedies[0]
+	if alt.Estimated = true; alt.Flags == "" {
+		alt.Flags, alt.TimeRatio = flags, 0
+	} else {
+		alt.Change, alt.Flags = alt.Change+" (from the built-in data)", alt.Flags+" "+flags
+	}
+	return []answer.Alternative{alt}
+}
+
+// listBuiltInFlags returns the flags that put a fleet's question to the built-in data.
+func listBuiltInFlags(q answer.Question) string {
+	if q.Origin != "" && q.Origin != proto.OriginMeasured {
+		return "--server none --origin measured"
+	}
+	return "--server none"
+}
+
+// borrowRemedy adds a remedy from the built-in data to a fleet's answer, if the fleet knows no remedy that fits.
+func (a Finder) borrowRemedy(j answer.Job, r *answer.Recommendation) {
+	flags := listBuiltInFlags(j.Question)
+	other, j, ok := a.borrowFor(j, r.Asked)
+	if slow := j.Lengths != nil && !r.OverCard(); !ok || slow || r.Advice.HasFittingRemedy() {
+		return
+	}
+	if j.CardMemory == 0 && r.CardTotal > 0 {
+		j.CardMemory = r.CardTotal.RoundDown(proto.MiB)
+		flags += fmt.Sprintf(" --card-memory %dMiB", j.CardMemory/proto.MiB)
+	}
+	own, err := other.recommendJob(j)
+	if err != nil || !isSameJob(r.Asked, own.Asked) {
+		return
+	}
+	loose := r.Basis == answer.BasisNeighbour || r.Basis == answer.BasisCoefficients
+	if loose && !own.OverCard() && (r.OverCard() || own.Total() <= r.Total()/10*9) {
+		r.Advice.Remedies = markBorrowed([]answer.Alternative{newRemedy(j, []change{askBuiltIn()}, own)}, flags)
+		return
+	}
+	closest := r.Total()
+	for _, alt := range r.Advice.Remedies {
+		closest = min(closest, max(alt.Card, alt.AllocatorCap))
+	}
+	if remedies := other.findRemedies(j, own); len(remedies) > 0 && remedies[0].Card < closest {
+		r.Advice.Remedies = markBorrowed(remedies, flags)
+	}
+}
+
+// borrowFor returns a Finder for the built-in data, and the job to ask it about. It returns false if the
+// built-in data does not cover the fleet's workload.
+func (a Finder) borrowFor(j answer.Job, asked answer.Asked) (Finder, answer.Job, bool) {
+	if a.Fallback == nil || esmfold.LoadingOf(asked) == nil || asked.Origin == proto.OriginImported {
+		return a, j, false
+	}
+	source, err := a.Fallback()
+	j.Origin = proto.OriginMeasured
+	return Finder{Source: source, options: a.options}, j, err == nil
+}
+
+// borrowLarger returns a remedy from the built-in data that allows a size over 10 % larger than the fleet found, or nil.
+func (a Finder) borrowLarger(q answer.Question, asked answer.Asked, limit proto.Bytes, found answer.Largest) []answer.Alternative {
+	other, j, ok := a.borrowFor(answer.Job{Question: q}, asked)
+	if !ok {
+		return nil
+	}
+	smallest := j.Question
+	smallest.SeqLen, smallest.Batch = 1, 1
+	own, err := other.recommendJob(answer.Job{Question: smallest})
+	if err != nil || !isSameJob(asked, own.Asked) {
+		return nil
+	}
+	single, combined := other.listRemedies(j, own.Asked)
+	if found.LimitedBy == "domain" { // the fleet has not swept sizes that fill the card
+		single = append([][]change{{askBuiltIn()}}, single...)
+	}
+	if remedies := chooseRemedy(append(single, combined...), leastGain(found), other.tryChanges(j, limit, answer.Recommendation{})); remedies != nil {
+		return markBorrowed(remedies, listBuiltInFlags(q))
+	}
+	return nil
+}

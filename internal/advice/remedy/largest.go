@@ -1,0 +1,128 @@
+package remedy
+
+import (
+	"errors"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/largest"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// FindLargest returns the largest length that fits a limit or, if the question has no batch size, the largest batch size.
+// A limit of 0 means the question's card. If the question asks for advice, changes that allow a larger size are added.
+func (a Finder) FindLargest(q answer.Question, limit proto.Bytes) (out answer.Largest, err error) {
+	if limit == 0 {
+		if !q.LimitsProcess() {
+			q.Kind = proto.QuotaDevice // a card holds the CUDA context too
+		}
+		if limit, err = evidence.UsableMemory(a.Source, q); err != nil {
+			return out, err
+		}
+	}
+	if out, err = largest.Find(a.Source, q, largest.AxisOf(q), limit); !q.Advise || err != nil && !nothingFits(err) {
+		return out, err
+	}
+	j, asked, advice := answer.Job{Question: evidence.WithOrigin(a.Source, q)}, out.At.Asked, &out.At.Advice
+	if err != nil {
+		asked = answer.Asked{Subject: q.Subject, Origin: j.Origin}
+	}
+	try := a.tryChanges(j, limit, out.At)
+	single, combined := a.listRemedies(j, asked)
+	if advice.Remedies = chooseRemedy(append(single, combined...), leastGain(out), try); advice.Remedies == nil || out.LimitedBy == "domain" {
+		if borrowed := a.borrowLarger(q, asked, limit, out); borrowed != nil {
+			advice.Remedies = borrowed
+		}
+	}
+	if err != nil {
+		axis := "length"
+		if q.Batch == 0 {
+			axis = "batch"
+		}
+		for _, alt := range advice.Remedies {
+			err = answer.Refusef(answer.NothingFits, "%v; with a change, the largest %s is %s (%s)", err, axis, alt.Describe(), alt.Flags)
+		}
+		if advice.Remedies == nil {
+			err = answer.Refusef(answer.NothingFits, "%v%s", err, a.suggestCard(j, asked))
+		}
+		return answer.Largest{}, err
+	}
+	for _, c := range a.listOtherLoadings(j, asked) {
+		alt, err := try(1, c)
+		if alt.TimeRatio, alt.TooLarge = 0, nothingFits(err); err == nil || alt.TooLarge {
+			advice.OtherLoadings = append(advice.OtherLoadings, alt)
+		}
+	}
+	if advice.OtherLoadings == nil { // no other way of loading was swept, so estimate what this size would need
+		j.SeqLen, j.Batch = out.At.SeqLen, out.At.Batch
+		advice.OtherLoadings = a.compareLoadings(j, out.At)
+	}
+	return out, nil
+}
+
+// leastGain returns the smallest length or batch size that makes a remedy worth showing: over 10 % more than fits
+// without one.
+func leastGain(l answer.Largest) int { return l.Value*11/10 + 1 }
+
+// tryChanges returns a function that finds the largest size that fits a limit after some changes to a job. That function
+// may give up below the size least. The answer for the unchanged job, found, shows how much of the limit goes to margins
+// and the CUDA context.
+func (a Finder) tryChanges(j answer.Job, limit proto.Bytes, found answer.Recommendation) func(least int, changes ...change) (answer.Alternative, error) {
+	room := limit - sizing.Margins(found.Margins).Total(sizing.Script, sizing.OtherGPU)
+	if j.LimitsProcess() {
+		room -= found.Outside
+	}
+	return func(least int, changes ...change) (answer.Alternative, error) {
+		q := apply(j, changes...).Question
+		other, err := largest.Approach(a.Source, q, largest.Goal{Quota: limit, Tensors: room, Least: least})
+		at := j
+		at.SeqLen, at.Batch = other.At.SeqLen, other.At.Batch
+		alt := newRemedy(at, changes, other.At)
+		alt.Value, alt.Estimated = other.Value, a.Source.Model(q) != nil
+		return alt, err
+	}
+}
+
+// chooseRemedy returns the first remedy that reaches the value least, if there is one.
+// Whether expandable segments or chunks cost more time depends on the length, so the
+// candidate after expandable segments is taken if it reaches further and is no slower.
+func chooseRemedy(candidates [][]change, least int, try func(int, ...change) (answer.Alternative, error)) []answer.Alternative {
+	for i, changes := range candidates {
+		alt, err := try(least, changes...)
+		if err != nil || alt.Value < least {
+			continue
+		}
+		if alt.Change == expandableSegments && i+1 < len(candidates) {
+			if next, err := try(alt.Value+1, candidates[i+1]...); err == nil && next.Value > alt.Value && next.TimeRatio <= alt.TimeRatio {
+				alt = next
+			}
+		}
+		return []answer.Alternative{alt}
+	}
+	return nil
+}
+
+// suggestCard returns the end of an error message for a job that fits with no remedy. It names the cards that hold the
+// smallest run. It is empty for a fleet, whose search has named those cards already.
+func (a Finder) suggestCard(j answer.Job, asked answer.Asked) string {
+	if a.Source.Model(j.Question) == nil {
+		return ""
+	}
+	j.SeqLen, j.Batch = max(1, j.SeqLen), max(1, j.Batch)
+	with := ""
+	if _, combined := a.listRemedies(j, asked); j.SeqLen > 1 && len(combined) > 0 {
+		all := combined[len(combined)-1]
+		j, with = apply(j, all...), " with "+describeChanges(all).Flags
+	}
+	r, err := a.recommendJob(j)
+	if err != nil {
+		return ""
+	}
+	return "; no setting saves enough: it fits " + r.DescribeFittingCards() + with
+}
+
+func nothingFits(err error) bool {
+	refusal, ok := errors.AsType[*answer.Refusal](err)
+	return ok && refusal.Code == answer.NothingFits
+}

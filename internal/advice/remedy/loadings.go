@@ -1,0 +1,98 @@
+package remedy
+
+import (
+	"cmp"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// listOtherLoadings returns one change for each way of loading ESMFold that the job does not use.
+func (a Finder) listOtherLoadings(j answer.Job, asked answer.Asked) (out []change) {
+	for i, mode := range esmfold.LoadModes() {
+		if own := esmfold.LoadModeOf(asked); own >= 0 && i != own {
+			out = append(out, a.switchLoading(j, mode, asked))
+		}
+	}
+	return out
+}
+
+// compareLoadings returns what the other ways of loading need. Between 16 bits and float32
+// only the weights differ, so for many inputs the difference for the longest is added.
+// Halving on the GPU leaves free blocks that the inputs use, so that takes a replay.
+func (a Finder) compareLoadings(j answer.Job, r answer.Recommendation) (out []answer.Alternative) {
+	if j.Lengths != nil && r.OverCard() && esmfold.LoadModeOf(r.Asked) == 0 {
+		return nil // the other ways of loading need even more memory
+	}
+	for _, c := range a.listOtherLoadings(j, r.Asked) {
+		alt, changed := describeChanges([]change{c}), apply(j, c)
+		if j.Lengths == nil || r.Params["convert"] == "gpu" || changed.Params["convert"] == "gpu" {
+			if other, err := a.recommendJob(changed); err == nil {
+				out = append(out, withAmounts(alt, other))
+				continue
+			}
+		}
+		more, ok := a.diffLoading(j, r, c)
+		if !ok {
+			continue
+		}
+		if j.Lengths != nil && esmfold.LoadModeOf(r.Asked) == 0 && more.AllocatorCap < 0 {
+			more = answer.Needs{} // a chance saving at one length does not hold for many lengths
+		}
+		alt = withAmounts(alt, r)
+		alt.Needs = answer.Needs{Card: r.Card + more.Card, AllocatorCap: r.AllocatorCap + more.AllocatorCap}
+		alt.Survive += cmp.Or(more.AllocatorCap, more.Card)
+		alt.Estimated, alt.TooLarge = true, r.CardTotal > 0 && alt.Card > r.CardTotal
+		out = append(out, alt)
+	}
+	return out
+}
+
+// diffLoading returns how much more the job's longest input needs when it is loaded in
+// another way. If a fleet has not swept that way, the built-in models estimate it.
+func (a Finder) diffLoading(j answer.Job, r answer.Recommendation, c change) (more answer.Needs, ok bool) {
+	own, errOwn := a.recommendLongest(j)
+	if other, err := a.recommendLongest(apply(j, c)); errOwn == nil && err == nil {
+		return answer.Needs{Card: other.Card - own.Card, AllocatorCap: other.AllocatorCap - own.AllocatorCap}, true
+	}
+	j.SeqLen, j.Subject = r.SeqLen, r.Subject
+	var boundaries [2]proto.Bytes
+	for i, params := range []map[string]string{j.Params, apply(j, c).Params} {
+		if j.Params = params; r.Card > 0 && r.AllocatorCap > 0 {
+			boundaries[i] = evidence.EstimateBoundary(a.Source, j.Question)
+		}
+		if boundaries[i] == 0 {
+			return answer.Needs{}, false
+		}
+	}
+	diff := (boundaries[1] - boundaries[0]) / proto.MiB
+	diff = (diff + sizing.Script.ShareOf(diff)) * proto.MiB
+	return answer.Needs{Card: diff, AllocatorCap: diff}, true
+}
+
+// switchLoading returns the change to another way of loading. A fleet may have swept its
+// 16-bit model as bfloat16 only, which takes the same memory as float16.
+func (a Finder) switchLoading(j answer.Job, m esmfold.LoadMode, now answer.Asked) change {
+	if m.Stem == "float16" {
+		other := m
+		other.Stem = "bfloat16"
+		swept := func(m esmfold.LoadMode) bool {
+			return evidence.Knows(a.Source, apply(j, loadAs(m, now)).Question)
+		}
+		if !swept(m) && swept(other) {
+			m = other
+		}
+	}
+	return loadAs(m, now)
+}
+
+func loadAs(m esmfold.LoadMode, now answer.Asked) change {
+	flags := "--param stem=" + m.Stem
+	if m.Convert == "gpu" || now.Params["convert"] == "gpu" {
+		flags += " --param convert=" + m.Convert
+	}
+	return change{m.Name, m.Python, flags, func(j *answer.Job) { j.Params["stem"], j.Params["convert"] = m.Stem, m.Convert }}
+}

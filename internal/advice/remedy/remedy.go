@@ -1,0 +1,133 @@
+// Package remedy suggests changes that make a job fit its card or save memory, such as chunks, smaller batches or
+// another way of loading the model. It asks package evidence about each changed job.
+//
+// Start reading at Finder.Answer, then listRemedies.
+package remedy
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Finder answers questions, and adds remedies if a question asks for advice.
+type Finder struct {
+	Source evidence.Source
+	// Fallback, if set, opens the built-in data. It supplies remedies that the fleet in Source has not measured.
+	Fallback func() (evidence.Source, error)
+
+	options evidence.Options
+}
+
+// Answer returns the quota for a job with one or many inputs. Every error is a *answer.Refusal.
+func (a Finder) Answer(j answer.Job) (answer.Recommendation, error) {
+	a.options.OneBatchSize = j.Lengths == nil && j.Batch > 1
+	r, err := a.recommendJob(j)
+	if err == nil && j.Advise {
+		own := j
+		own.Origin, a.options.SkipNoRetry = r.Origin, true
+		r.Advice.OtherLoadings, r.Advice.Remedies = a.compareLoadings(own, r), a.findRemedies(own, r)
+		a.borrowRemedy(j, &r)
+	}
+	return r, err
+}
+
+func (a Finder) recommendJob(j answer.Job) (answer.Recommendation, error) {
+	if j.Lengths == nil {
+		return evidence.Recommend(a.Source, j.Question, a.options)
+	}
+	return evidence.RecommendLoop(a.Source, j, a.options)
+}
+
+// recommendLongest answers for the job's longest input alone. That is quick, and the whole job needs at least as much.
+func (a Finder) recommendLongest(j answer.Job) (answer.Recommendation, error) {
+	return evidence.Recommend(a.Source, longestOf(j), a.options)
+}
+
+// longestOf returns the question for the longest input of a job.
+func longestOf(j answer.Job) answer.Question {
+	if j.Lengths != nil {
+		j.SeqLen = j.Lengths.Longest()
+	}
+	return j.Question
+}
+
+// mostRemedies limits the remedies in one answer. Each remedy takes its own replays.
+const mostRemedies = 2
+
+// findRemedies returns the cheapest changes that make a job fit or, if it fits, save over 10 %.
+func (a Finder) findRemedies(j answer.Job, r answer.Recommendation) (out []answer.Alternative) {
+	goal := r.Total() / 10 * 9
+	if r.OverCard() {
+		goal = r.CardTotal
+	}
+	candidates, combined := a.listRemedies(j, r.Asked)
+	singles := len(candidates)
+	if r.OverCard() {
+		candidates = append(candidates, combined...)
+	}
+	var closest []change
+	least, chunked := r.Total(), false
+	for i, changes := range candidates {
+		changed := apply(j, changes...)
+		if len(out) == mostRemedies || len(out) > 0 && (i >= singles || j.Lengths != nil && changed.ChunkSize > 0) || chunked && changed.ChunkSize != j.ChunkSize {
+			continue // many inputs in chunks take seconds to replay
+		}
+		if i < len(candidates)-1 && a.tensorsExceed(changed, goal) {
+			continue
+		}
+		alone, err := a.recommendLongest(changed)
+		if err != nil {
+			continue
+		}
+		if alone.Total() <= least {
+			closest, least = changes, alone.Total()
+		}
+		if alone.Total() > goal {
+			continue
+		}
+		if other, err := a.recommendJob(changed); err == nil && other.Total() <= goal {
+			out, chunked = append(out, newRemedy(j, changes, other)), chunked || changed.ChunkSize != j.ChunkSize
+			if changed.Batch != j.Batch || changed.Loop.MaxTokens != j.Loop.MaxTokens {
+				break // smaller batches would only be slower
+			}
+		}
+	}
+	if len(out) == 0 && r.OverCard() && closest != nil {
+		ask := a.recommendJob
+		if least > goal {
+			ask = a.recommendLongest
+		}
+		if other, err := ask(apply(j, closest...)); err == nil && other.Total() < r.Total() {
+			out = append(out, newRemedy(j, closest, other))
+		}
+	}
+	slices.SortStableFunc(out, func(x, y answer.Alternative) int { return cmp.Compare(max(1, x.TimeRatio), max(1, y.TimeRatio)) })
+	return out
+}
+
+// tensorsExceed reports, without a replay, whether a built-in job is sure to need more memory than limit.
+func (a Finder) tensorsExceed(j answer.Job, limit proto.Bytes) bool {
+	q := longestOf(j)
+	m := a.Source.Model(q)
+	return m != nil && m.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize)+m.Outside() > limit
+}
+
+func newRemedy(j answer.Job, changes []change, r answer.Recommendation) answer.Alternative {
+	alt := withAmounts(describeChanges(changes), r)
+	alt.Estimated = j.Lengths != nil && r.Stream == nil
+	alt.TimeRatio = esmfold.EstimateTimeRatio(j, apply(j, changes...))
+	return alt
+}
+
+func withAmounts(alt answer.Alternative, r answer.Recommendation) answer.Alternative {
+	alt.Needs, alt.Survive, alt.TooLarge = r.Needs, r.Survive, r.OverCard()
+	if r.Margins != nil {
+		alt.Margins = &r.Margins
+	}
+	return alt
+}
