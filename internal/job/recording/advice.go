@@ -14,6 +14,8 @@ type Advice struct {
 	Evidence sizing.Evidence `json:"-"`
 	// AllocatorBoundary is what the margins are added to, if the question was about another kind of quota.
 	AllocatorBoundary proto.Bytes `json:"allocator_boundary_bytes,omitempty"`
+	// Steps is how many the Python stacks show; 0 if they do not.
+	Steps int `json:"steps,omitempty"`
 	// Warnings explain the fields below. Print them with the cap.
 	Warnings []string `json:"warnings,omitempty"`
 	Growth   *Growth  `json:"growth,omitempty"`
@@ -81,8 +83,8 @@ func (r *Run) advise(res *Result, stop func() bool) (Advice, error) {
 
 // addWarnings looks for the ways in which the next run can differ from this one.
 func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
-	h := newHistory(r.events, r.gaps.Before)
-	loops := h.findLoops()
+	h, loops, steps := r.findSteps()
+	a.Steps = steps
 	if a.Growth = r.locateGrowth(h, loops); a.Growth != nil {
 		if room := r.Meta.DeviceTotal; room > 0 {
 			outside, _ := r.Meta.OutsideAllocator()
@@ -90,10 +92,10 @@ func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 		}
 		a.Warnings = append(a.Warnings, a.Growth.String())
 	}
-	if l, varies := h.findVaryingLoop(loops); varies && a.Evidence.Need() > 0 {
-		if a.Spread = h.describeInputs(l); !a.Spread.Sorted {
-			r.coverOtherOrders(a, h.newShuffler(l), boundary, stop)
-		}
+	if a.Evidence.Need() > 0 {
+		r.coverOtherOrders(a, h, loops, boundary, stop)
+	}
+	if a.Spread != nil {
 		if a.Spread.LargerStepChance > 0 {
 			a.Warnings = append(a.Warnings, a.Spread.describeLargerStep())
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
 
 const snapshots = "../../../storage/trace/snapshot/testdata/"
@@ -26,11 +27,12 @@ func TestSteadyJobsKeepTheirSmallMargin(t *testing.T) {
 
 func TestRealJobsThatDifferFromRunToRun(t *testing.T) {
 	// Six orders of this job needed 7228 to 8004 MiB on an H200.
-	if res := analyze(t, read(t, "testdata/shuffled-s2.parquet")); res.Cap < 8004*proto.MiB || res.Cap > 9600*proto.MiB || res.Spread.Setting != expandable || res.Growth != nil {
+	if res := analyze(t, read(t, "testdata/shuffled-s2.parquet")); res.Cap < 8004*proto.MiB || res.Cap > 9600*proto.MiB || res.Spread.Setting != expandable || res.Spread.RecordedOrderCap > 7350*proto.MiB || res.Spread.RecordedOrderCap <= res.Least() || res.Growth != nil {
 		t.Errorf("shuffled: %+v", res.Advice)
 	}
-	if analyze(t, read(t, snapshots+"gnn-100.pickle.gz")).Spread == nil {
-		t.Error("four graphs of random sizes were taken for steady steps")
+	// Its script calls six layers in each step.
+	if res := analyze(t, read(t, snapshots+"gnn-100.pickle.gz")); res.Steps != 4 || res.Spread == nil {
+		t.Errorf("four graphs of random sizes: %d steps, %q", res.Steps, res.Warnings)
 	}
 	leak := read(t, "testdata/leak.pickle.gz")
 	leak.Meta.DeviceTotal = (1778 + 1600) * proto.MiB
@@ -53,13 +55,17 @@ func TestRealJobsThatDifferFromRunToRun(t *testing.T) {
 
 // network invents jobs of several shapes, with one step for each length.
 type network struct {
-	inference, recurrent, emptiesCache bool
-	leak                               proto.Bytes
-	accumulates                        int // steps for each update; 0 is a job without gradients of its weights
+	inference, recurrent, emptiesCache, stacks bool
+	leak                                       proto.Bytes
+	accumulates                                int // steps for each update; 0 is a job without gradients of its weights
 }
 
 func (n network) run(lengths []int) *job {
 	j := &job{}
+	if n.stacks {
+		j.table = snapshot.NewStackTable()
+	}
+	j.at(1)
 	for range 12 {
 		j.alloc(36 * proto.MiB)
 	}
@@ -71,6 +77,9 @@ func (n network) run(lengths []int) *job {
 			layers = length / 40
 		}
 		var saved []uint64
+		j.at(2)
+		j.free(j.alloc(512))
+		j.at(3, "forward")
 		for range layers {
 			scores, wide := j.alloc(unit*proto.Bytes(length)/100), j.alloc(4*unit)
 			j.free(scores)
@@ -86,6 +95,7 @@ func (n network) run(lengths []int) *job {
 		output = j.alloc(2 * unit)
 		j.free(previous)
 		j.free(logits)
+		j.at(0)
 		for _, block := range slices.Backward(saved) {
 			gradient := j.alloc(3 * unit)
 			j.free(block)
@@ -96,6 +106,7 @@ func (n network) run(lengths []int) *job {
 				j.free(j.alloc(36 * proto.MiB))
 			}
 		}
+		j.at(4)
 		for i := 0; step == max(0, n.accumulates-1) && !n.inference && i < 24; i++ {
 			j.alloc(36 * proto.MiB)
 		}
@@ -135,9 +146,11 @@ func TestCapCoversUnseenOrders(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			failed := 0
 			for recorded := range uint64(4) {
+				c.stacks = recorded%2 == 0
 				rec, _ := c.run(shuffledLengths(recorded, c.steps, c.epochs)).record(t, "", allocator.Limit{})
 				res := analyze(t, rec)
-				if res.Spread == nil || (res.Growth != nil) != (c.leak > 0) || res.Cap > 2*res.Least() {
+				shown := c.leak > 0 && (c.stacks || c.accumulates == 0) // without stacks, only four updates are seen
+				if res.Spread == nil || (res.Growth != nil) != shown || res.Cap > 2*res.Least() {
 					t.Errorf("seed %d: boundary %s, %+v", recorded, res.Least(), res.Advice)
 				}
 				for seed := range uint64(25) {
@@ -156,36 +169,44 @@ func TestCapCoversUnseenOrders(t *testing.T) {
 func TestGrowthOfSteadySteps(t *testing.T) {
 	for _, n := range []network{{}, {inference: true}, {leak: 512}, {leak: 3 * proto.MiB}, {inference: true, leak: 40 * proto.MiB}} {
 		for _, lengths := range [][]int{slices.Repeat([]int{500}, 6), slices.Repeat([]int{500}, 200), slices.Repeat([]int{500, 500, 500, 200}, 8)} {
-			rec, _ := n.run(lengths).record(t, "", allocator.Limit{})
-			res := analyze(t, rec)
-			if g := res.Growth; res.Spread != nil || (g != nil) != (n.leak > 512) || g != nil && g.BytesPerStep != n.leak {
-				t.Errorf("%+v, %d steps: %q", n, len(lengths), res.Warnings)
+			for _, n.stacks = range []bool{false, true} {
+				rec, _ := n.run(lengths).record(t, "", allocator.Limit{})
+				res := analyze(t, rec)
+				if g := res.Growth; res.Spread != nil || (g != nil) != (n.leak > 512) || g != nil && g.BytesPerStep != n.leak || n.stacks && res.Steps != len(lengths) {
+					t.Errorf("%+v, %d steps: %d, %q", n, len(lengths), res.Steps, res.Warnings)
+				}
 			}
 		}
 	}
 }
 
-// Six steps and six blocks of each size look like six layers, but for the gradients.
-func TestShortTrainingRunIsNoForwardPass(t *testing.T) {
-	for _, gradients := range []int{0, 2} {
+// Six steps of inference and six layers with a cache allocate alike. Only their stacks differ.
+func TestLayersAreNoSteps(t *testing.T) {
+	for name, steps := range map[string]int{"layers": 1, "steps": 6, "no stacks": 0} {
 		j := &job{}
+		if steps > 0 {
+			j.table = snapshot.NewStackTable()
+		}
+		j.at(1)
 		for range 6 {
 			j.alloc(36 * proto.MiB)
 			j.alloc(12 * proto.MiB)
 		}
 		for range 6 {
-			blocks := []uint64{j.alloc(50 * proto.MiB), j.alloc(70 * proto.MiB), j.alloc(90 * proto.MiB), j.alloc(512)}
-			for range gradients {
-				blocks = append(blocks, j.alloc(36*proto.MiB), j.alloc(12*proto.MiB))
+			if name == "steps" {
+				j.at(2)
 			}
+			input := j.alloc(50 * proto.MiB)
+			j.at(3, "forward")
+			blocks := []uint64{input, j.alloc(70 * proto.MiB), j.alloc(90 * proto.MiB), j.alloc(512)}
 			j.alloc(20 * proto.MiB)
 			for _, block := range slices.Backward(blocks) {
 				j.free(block)
 			}
 		}
 		rec, _ := j.record(t, "", allocator.Limit{})
-		if g := analyze(t, rec).Growth; (g != nil) != (gradients > 0) {
-			t.Errorf("%d gradients of each size: growth %v", gradients, g)
+		if res := analyze(t, rec); res.Steps != steps || (res.Growth != nil) != (name == "steps") {
+			t.Errorf("%s: %d steps, %q", name, res.Steps, res.Warnings)
 		}
 	}
 }

@@ -1,20 +1,13 @@
 package recording
 
-// stepSizes describes each step of a loop.
-type stepSizes struct {
-	rises   []int64  // how far it rises above its start
-	prints  []uint64 // a hash of its large temporary blocks
-	flushes []bool   // whether it empties the cache
-}
-
 // findCycle returns after how many steps their sizes repeat, apart from warm-up and a few
 // exceptions; 0 if they do not.
-func findCycle(prints []uint64) int {
+func findCycle(prints []int64) int {
 	if len(prints) > 2 {
 		prints = prints[1:]
 	}
 	for cycle := 1; cycle <= min(len(prints)/2, 256); cycle++ {
-		changes, kinds := 0, map[uint64]bool{}
+		changes, kinds := 0, map[int64]bool{}
 		allowed := (len(prints) - cycle) / 4
 		for i := cycle; i < len(prints) && changes <= allowed; i++ {
 			if prints[i] != prints[i-cycle] {
@@ -32,26 +25,24 @@ func findCycle(prints []uint64) int {
 // hasStraySteps reports whether the exceptions to a cycle could come at other times in the
 // next run, as a few long batches among short ones do. An epoch's last batch cannot: it is
 // smaller than usual, and comes once or at fixed distances.
-func (s stepSizes) hasStraySteps(cycle int, noticeable int64) bool {
-	rises, prints := s.rises, s.prints
-	usual := findUsualSteps(prints, cycle)
-	odd := map[uint64][]int{}
-	for i := 1; i < len(prints); i++ { // the first is warm-up
+func hasStraySteps(sizes []int64, cycle int, noticeable int64) bool {
+	usual := findUsualSteps(sizes, cycle)
+	odd := map[int64][]int{}
+	for i := 1; i < len(sizes); i++ { // the first is warm-up
 		u := usual[i%cycle]
-		autotuned := s.flushes[i] && !s.flushes[u] // cudnn.benchmark, the first time that it sees a shape
-		if !autotuned && prints[i] != prints[u] && max(rises[i]-rises[u], rises[u]-rises[i]) >= noticeable {
-			odd[prints[i]] = append(odd[prints[i]], i)
+		if max(sizes[i]-sizes[u], sizes[u]-sizes[i]) > noticeable {
+			odd[sizes[i]] = append(odd[sizes[i]], i)
 		}
 	}
 	single := 0
 	for _, at := range odd {
-		larger := rises[at[0]] > rises[usual[at[0]%cycle]]
+		larger := sizes[at[0]] > sizes[usual[at[0]%cycle]]
 		switch {
 		case larger && len(at) < 3:
 			return true
 		case len(at) == 1:
 			single++
-		case !isPeriodic(at, len(prints)):
+		case !isPeriodic(at, len(sizes)):
 			return true
 		}
 	}
@@ -59,13 +50,13 @@ func (s stepSizes) hasStraySteps(cycle int, noticeable int64) bool {
 }
 
 // findUsualSteps returns, for each position in the cycle, a step with the commonest sizes.
-func findUsualSteps(prints []uint64, cycle int) []int {
+func findUsualSteps(sizes []int64, cycle int) []int {
 	usual := make([]int, cycle)
 	for position := range usual {
-		counts := map[uint64]int{}
+		counts := map[int64]int{}
 		usual[position] = position
-		for i := position; i < len(prints); i += cycle {
-			if counts[prints[i]]++; counts[prints[i]] >= counts[prints[usual[position]]] {
+		for i := position; i < len(sizes); i += cycle {
+			if counts[sizes[i]]++; counts[sizes[i]] >= counts[sizes[usual[position]]] {
 				usual[position] = i
 			}
 		}
@@ -74,7 +65,7 @@ func findUsualSteps(prints []uint64, cycle int) []int {
 }
 
 // isPeriodic reports whether two or more steps are evenly spaced through the whole loop.
-// The first of the series may be missing, because it was autotuned.
+// The first of the series may be missing, as warm-up.
 func isPeriodic(at []int, steps int) bool {
 	distance := at[1] - at[0]
 	for i, step := range at {

@@ -18,7 +18,7 @@ func TestCapCoversAFewOddStepsInAnyOrder(t *testing.T) {
 		"truncated":      slices.Concat(usual, []int{350}, usual, usual, []int{290}, usual),
 		"sorted buckets": slices.Concat(repeatLength(900, 12), repeatLength(700, 9), usual),
 	} {
-		rec, _ := network{}.run(lengths).record(t, "", allocator.Limit{})
+		rec, _ := network{stacks: name != "two long"}.run(lengths).record(t, "", allocator.Limit{})
 		res := analyze(t, rec)
 		if res.Spread == nil {
 			t.Errorf("%s: taken for steady steps", name)
@@ -35,7 +35,7 @@ func TestCapCoversAFewOddStepsInAnyOrder(t *testing.T) {
 
 func TestAnEpochsLastBatchIsSteady(t *testing.T) {
 	for epochs := 1; epochs <= 4; epochs++ {
-		rec, _ := network{}.run(slices.Repeat(append(repeatLength(500, 19), 200), epochs)).record(t, "", allocator.Limit{})
+		rec, _ := network{stacks: epochs%2 == 0}.run(slices.Repeat(append(repeatLength(500, 19), 200), epochs)).record(t, "", allocator.Limit{})
 		if res := analyze(t, rec); res.Spread != nil {
 			t.Errorf("%d epochs: %q", epochs, res.Warnings)
 		}

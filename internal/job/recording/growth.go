@@ -28,106 +28,66 @@ const (
 )
 
 // findGrowth returns the growth of a loop that still grows when it ends, or nil.
-func (h *history) findGrowth(loops []loop, crashed bool) *Growth {
+func (h *history) findGrowth(loops []loop) *Growth {
 	var found *Growth
 	for _, l := range loops {
-		if l.steps() < minGrowingSteps || h.looksLikeLayers(l, loops, crashed) {
+		if l.steps() < minGrowingSteps || l.mayBeLayers {
 			continue
 		}
-		if rate, everyStep := h.growthRate(l); rate > 0 && (found == nil || everyStep) {
-			found = &Growth{BytesPerStep: rate, Steps: l.steps() + 1 + int((patternOps-1)/l.period), loop: l}
+		if rate := h.growthRate(l); rate > 0 && (found == nil || l.steps() > found.loop.steps()) {
+			found = &Growth{BytesPerStep: rate, Steps: len(h.extendCuts(l)) - 1, loop: l}
 		}
 	}
 	return found
 }
 
-// looksLikeLayers reports whether a loop may be a forward pass, which grows without leaking.
-// Other work interrupts or follows one, unless it is all that the job does or the job crashed in it.
-func (h *history) looksLikeLayers(l loop, loops []loop, crashed bool) bool {
-	const maxLayers = 256
-	if 5*int(l.period)*l.steps() < 3*l.span() || 2*h.countAllocations(l.last(), int32(len(h.ops))) > h.countAllocations(l.cuts[0], l.last()) {
-		return true
-	}
-	hasLayers := slices.ContainsFunc(loops, func(inner loop) bool { return inner.steps() >= 3*l.steps() && inner.period > patternOps })
-	if hasLayers || l.steps() > maxLayers {
-		return false
-	}
-	return crashed && h.countKept(l.cuts[0], l.last()) >= 2*l.steps() || h.hasWeightsPerStep(l)
-}
-
-// hasWeightsPerStep reports whether several sizes of block exist once or more for each
-// step before the loop begins, as the weights of layers do. A step that allocates as many
-// again, as gradients, is a training step and no layer.
-func (h *history) hasWeightsPerStep(l loop) bool {
-	counts := map[int64]int{}
-	for op := range l.cuts[0] {
-		if p := h.ops[op].partner; (p == never || p >= l.last()) && h.size(op) > smallRequest {
-			counts[h.size(op)]++
-		}
-	}
-	again := map[int64]int{}
-	for op := l.cuts[1]; op < l.cuts[2]; op++ {
-		if h.allocates(op) {
-			again[h.size(op)]++
-		}
-	}
-	for layers := l.steps(); layers <= l.steps()+2; layers++ {
-		sizes, trained := 0, true
-		for size, n := range counts {
-			if n%layers == 0 {
-				sizes, trained = sizes+1, trained && 3*again[size] >= n // Adam keeps two more of each
-			}
-		}
-		if sizes >= 2 && !trained {
-			return true
-		}
-	}
-	return false
-}
-
-func (h *history) countAllocations(from, to int32) (n int) {
-	for i := from; i < to; i++ {
-		if h.allocates(i) {
-			n++
-		}
-	}
-	return n
-}
-
-// countKept returns the number of allocations minus the number of frees.
-func (h *history) countKept(from, to int32) int { return 2*h.countAllocations(from, to) - int(to-from) }
-
-// growthRate returns the bytes that a step adds, and whether nearly every step adds some.
-func (h *history) growthRate(l loop) (rate proto.Bytes, everyStep bool) {
+// growthRate returns the bytes that a step adds.
+func (h *history) growthRate(l loop) proto.Bytes {
 	// Blocks that outlive the loop show a leak however much the steps vary. The bytes in
 	// use also show one tensor that is replaced by ever larger ones.
 	kept, added := make([]int64, l.steps()), make([]int64, l.steps())
 	for i := range kept {
 		added[i] = h.ops[l.cuts[i+1]].live - h.ops[l.cuts[i]].live
 		for op := l.cuts[i]; op < l.cuts[i+1]; op++ {
-			if p := h.ops[op].partner; p == never || p >= l.last() {
+			if p := h.ops[op].partner; (p == never || p >= l.last()) && h.allocates(op) && h.phase(op) != inOptimizer {
 				kept[i] += h.size(op)
 			}
 		}
 	}
-	// The last step's results are still in use, and the first step creates optimizer state.
+	// A step's results are in use until the next has its own, and the first step fills caches.
+	if !l.guessed {
+		kept = kept[:len(kept)-1]
+	}
 	if kept = kept[:len(kept)-1]; len(kept) > 3 {
 		kept = kept[1:]
 	}
-	if rate, everyStep = steadyRate(withoutSpikes(kept)); rate > 0 && h.countKept(l.cuts[1], l.last()) > 0 {
-		return rate, everyStep
+	if rate := steadyRate(withoutSpikes(kept)); rate > 0 && h.countKept(l.cuts[1], l.last()) > 0 {
+		return rate
 	}
-	if len(added) > 2*minGrowingSteps && slices.Min(added[1:]) > 0 && h.replacesGrowth(l) && !h.followsInputs(l) {
-		return steadyRate(added[1:])
+	if added = added[1 : len(added)-1]; len(added) >= 2*minGrowingSteps && slices.Min(added) > 0 && h.outgrowsInputs(l) {
+		return steadyRate(added)
 	}
-	return 0, false
+	return 0
 }
 
-// replacesGrowth reports whether the last step allocates anew most of what the loop has added,
-// as it does for a tensor that is replaced. The layers of two training steps also add memory
-// one after another, first gradients and then optimizer state, but each only its own share.
-func (h *history) replacesGrowth(l loop) bool {
-	return 2*h.sumHandedOn(l.cuts[l.steps()-1], l.last()) >= h.ops[l.last()].live-h.ops[l.cuts[1]].live
+// outgrowsInputs reports whether what the script hands from step to step, such as the result of
+// torch.cat, grows faster than the step's own tensors. What a module hands on is its cache.
+func (h *history) outgrowsInputs(l loop) bool {
+	measure := func(step int) (handedOn, own float64) {
+		for op := l.cuts[step]; op < l.cuts[step+1]; op++ {
+			if freed := h.ops[op].partner; op < freed && freed < l.cuts[step+1] {
+				own += float64(h.size(op))
+			} else if h.allocates(op) && h.phase(op) == inScript {
+				handedOn += float64(h.size(op))
+			}
+		}
+		return max(1, handedOn), max(1, own)
+	}
+	late := l.steps() - 2
+	firstHandedOn, firstOwn := measure(1)
+	lastHandedOn, lastOwn := measure(late)
+	grown := float64(h.ops[l.cuts[late+1]].live - h.ops[l.cuts[2]].live)
+	return 2*(lastHandedOn-firstHandedOn) >= grown && lastHandedOn/firstHandedOn-1 > 1.5*(lastOwn/firstOwn-1)
 }
 
 // withoutSpikes lowers up to two amounts that are far above all others. Under gradient
@@ -146,17 +106,17 @@ func withoutSpikes(amounts []int64) []int64 {
 }
 
 // steadyRate returns the mean of the amounts, or 0 unless each third has its share.
-func steadyRate(amounts []int64) (rate proto.Bytes, everyStep bool) {
+func steadyRate(amounts []int64) proto.Bytes {
 	var thirds [3]int64
-	var total, positive int64
+	var total int64
 	for i, amount := range amounts {
 		thirds[3*i/len(amounts)] += amount
-		total, positive = total+amount, positive+min(1, amount)
+		total += amount
 	}
 	if proto.Bytes(total) < minGrowth || 8*slices.Min(thirds[:]) < total {
-		return 0, false
+		return 0
 	}
-	return proto.Bytes(total / int64(len(amounts))), 4*positive >= 3*int64(len(amounts))
+	return proto.Bytes(total / int64(len(amounts)))
 }
 
 // String says how fast memory grows and what follows from it.
@@ -193,12 +153,12 @@ func (g *Growth) Dominates(used proto.Bytes) bool {
 
 // FindGrowth returns the Growth of Analyze, except FullAtStep, without a replay; nil for none.
 func (r *Run) FindGrowth() *Growth {
-	h := newHistory(r.events, r.gaps.Before)
-	return r.locateGrowth(h, h.findLoops())
+	h, loops, _ := r.findSteps()
+	return r.locateGrowth(h, loops)
 }
 
 func (r *Run) locateGrowth(h *history, loops []loop) *Growth {
-	g := h.findGrowth(loops, r.gaps.refused != nil || r.gaps.failed)
+	g := h.findGrowth(loops)
 	if g != nil {
 		g.crashed, g.Line = r.gaps.refused != nil, r.findKeepingLine(h, g.loop)
 	}

@@ -1,13 +1,12 @@
 package recording
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 )
 
 const (
-	// minSharedPatterns is the share of their operations that two steps of a real loop have in common.
-	minSharedPatterns = 0.8
 	// maxSortedByChance is how often random inputs may be taken for sorted ones.
 	maxSortedByChance = 0.02
 	// stepsAtLimit is how many steps must reach the largest size before it counts as a limit
@@ -15,101 +14,31 @@ const (
 	stepsAtLimit = 5
 )
 
-// repeatsItself reports whether a loop is real. In a job with one input, a pattern may recur
-// in phases that run different code on tensors of the same sizes.
-func (h *history) repeatsItself(l loop) bool {
-	var previous map[uint64]float64
-	alike := 0
-	for i := range l.steps() {
-		shares, shared := map[uint64]float64{}, 0.0
-		var pattern uint64
-		for op := l.cuts[i]; op < l.cuts[i+1]; op++ {
-			pattern = h.extendPattern(pattern, op)
-			shares[pattern] += 1 / float64(l.cuts[i+1]-l.cuts[i])
-		}
-		for pattern, share := range shares {
-			shared += min(share, previous[pattern])
-		}
-		if previous = shares; shared >= minSharedPatterns {
-			alike++
+// measureSteps returns the bytes that each step's forward passes allocate, which follow its input.
+func (h *history) measureSteps(l loop) []int64 {
+	sizes := make([]int64, l.steps())
+	for i, allocations := range l.forward {
+		for _, op := range allocations {
+			sizes[i] += h.size(op)
 		}
 	}
-	return 2*alike > l.steps()-1 || h.bringsNewSizes(l)
-}
-
-// bringsNewSizes reports whether most steps after the first allocate a tenth of their bytes
-// in sizes that no earlier step had, as batches of other lengths do.
-func (h *history) bringsNewSizes(l loop) bool {
-	firstStep, fresh := map[int64]int{}, 0
-	for step := range l.steps() {
-		var all, unseen int64
-		for op := l.cuts[step]; op < l.cuts[step+1]; op++ {
-			size := h.size(op)
-			if !h.allocates(op) {
-				continue
-			}
-			if _, seen := firstStep[size]; !seen {
-				firstStep[size] = step
-			}
-			if all += size; firstStep[size] == step {
-				unseen += size
-			}
-		}
-		if step > 0 && 10*unseen >= all {
-			fresh++
+	// The first step also fills caches and compiles, so compare only each stack's first block.
+	first, before, after := map[*stack]int64{}, 1.0, 1.0
+	for _, op := range slices.Backward(l.forward[0]) {
+		first[h.ops[op].stack] = h.size(op)
+	}
+	for _, op := range l.forward[1] {
+		if size, shared := first[h.ops[op].stack]; shared {
+			before, after = before+float64(size), after+float64(h.size(op))
+			delete(first, h.ops[op].stack)
 		}
 	}
-	return 2*fresh > l.steps()-1
-}
-
-// areLayersOf reports whether the steps of an inner loop come in runs of equal size, about
-// one run for each step of the outer loop. Layers do; the batches of an epoch do not.
-func (s stepSizes) areLayersOf(outer loop) bool {
-	runs := len(slices.Compact(slices.Clone(s.prints)))
-	return runs <= 2*(outer.steps()+2) && 2*runs <= len(s.prints)
-}
-
-// measureInputs returns each step's peak, and the sum of the tensors that it frees again.
-// That sum follows the input even where the optimizer sets the peak.
-func (h *history) measureInputs(cuts []int32) (peaks, sums []int64) {
-	for i := range len(cuts) - 1 {
-		peaks, sums = append(peaks, h.peak(cuts[i], cuts[i+1])), append(sums, h.sumTemporaries(cuts[i], cuts[i+1]))
-	}
-	return peaks, sums
-}
-
-func (h *history) sumTemporaries(from, to int32) (sum int64) {
-	for op := from; op < to; op++ {
-		if freed := h.ops[op].partner; op < freed && freed < to {
-			sum += h.size(op)
-		}
-	}
-	return sum
-}
-
-// sumHandedOn returns the bytes that are allocated between two operations and outlive the second.
-func (h *history) sumHandedOn(from, to int32) (sum int64) {
-	for op := from; op < to; op++ {
-		if freed := h.ops[op].partner; freed == never || freed >= to {
-			sum += h.size(op)
-		}
-	}
-	return sum
-}
-
-// countNearLargest returns how many sizes lie within some percent of the largest.
-func countNearLargest(sizes []int64, percent int64) (n int) {
-	largest := slices.Max(sizes)
-	for _, size := range sizes {
-		if size >= largest-largest/100*percent {
-			n++
-		}
-	}
-	return n
+	sizes[0] = int64(float64(sizes[1]) * (before / after))
+	return sizes
 }
 
 // reachesLimit reports whether the largest sizes crowd together, as they do under a maximum
-// length. They are seldom all equal, because a step also holds results of the one before it.
+// length.
 func reachesLimit(sizes []int64) bool {
 	if len(sizes) < stepsAtLimit {
 		return false
@@ -148,29 +77,62 @@ func countRising(sizes []int64) int {
 	return len(ends)
 }
 
-// describeInputs says whether a varying loop's steps are sorted, and whether they show the largest.
-func (h *history) describeInputs(l loop) *Spread {
-	peaks, sums := h.measureInputs(h.extendCuts(l))
-	s := &Spread{Steps: len(peaks), Sorted: isSorted(peaks) && (!l.regular || isSorted(sums))}
-	if !l.regular { // the sums also follow the length of a step
-		sums = peaks
+// describeInputs returns the Spread of a loop, or nil if its steps come in the same sizes in every
+// run. It also returns the loop whose steps can change places.
+func (h *history) describeInputs(l loop) (*Spread, loop) {
+	if l.steps() < 2 {
+		return nil, l
 	}
-	if !reachesLimit(sums) && !s.Sorted {
+	if l.peak = h.peak(l.cuts[0], l.last()); l.guessed {
+		sizes, prints := h.guessSizes(l)
+		return h.describeSizes(l, sizes, prints), l
+	}
+	// The tokens of a prompt, or the denoising steps of a picture, only move together.
+	sizes, outer := h.measureSteps(l), []int32{}
+	spread := h.describeSizes(l, sizes, sizes)
+	if spread == nil || spread.Sorted || len(l.runs) == 1 {
+		return spread, l
+	}
+	var largest []int64
+	for i, start := range l.runs {
+		run := sizes[start:]
+		if i+1 < len(l.runs) {
+			run = sizes[start:l.runs[i+1]]
+		}
+		if len(run) == 1 || !l.isEven(run[min(1, len(run)-2):]) && !isSorted(run) {
+			return spread, l
+		}
+		largest, outer = append(largest, slices.Max(run)), append(outer, l.cuts[start])
+	}
+	peak := l.peak
+	l = newLoop(append(outer, l.last()))
+	l.peak = peak
+	return cmp.Or(h.describeSizes(l, largest, largest), &Spread{Steps: spread.Steps, Sorted: true}), l
+}
+
+// isEven reports whether sizes differ by less than a percent of the loop's peak.
+func (l loop) isEven(sizes []int64) bool {
+	return slices.Max(sizes)-slices.Min(sizes) <= l.peak/100
+}
+
+// describeSizes is describeInputs for the sizes of a loop's steps. Equal steps have equal prints.
+func (h *history) describeSizes(l loop, sizes, prints []int64) *Spread {
+	// A job with CUDA graphs captures its few shapes in a fixed order.
+	cycle := findCycle(prints)
+	if cycle > 0 && !hasStraySteps(sizes, cycle, l.peak/100) || (cycle > 0 || l.guessed && l.steps() < enoughSteps) && h.hasPrivatePools() {
+		return nil
+	}
+	// The first step of a decoder reads the whole prompt. A guessed step may be an epoch of shuffled batches.
+	if len(sizes) > 2 && l.isEven(sizes[1:]) && sizes[0] > sizes[1] && !l.guessed || l.isEven(sizes) && (!l.guessed || l.steps() >= enoughSteps) {
+		return nil
+	}
+	s := &Spread{Steps: len(h.extendCuts(l)) - 1, Guessed: l.guessed}
+	// Two batches cannot show that they were sorted, but a full batch and a remainder come in this order too.
+	s.Sorted = isSorted(sizes) || s.Steps == 2 && sizes[0] > sizes[1]
+	if !reachesLimit(sizes) && !s.Sorted {
 		// Of all steps, recorded or not, each is as likely to be the largest.
 		s.LongRun = max(1000, 10*s.Steps)
 		s.LargerStepChance = float64(s.LongRun) / float64(s.LongRun+s.Steps)
 	}
 	return s
-}
-
-// followsInputs reports whether the tensors that each step hands to the next grow no faster
-// than the step's own. They are then replaced for a longer input, like a table of positions.
-func (h *history) followsInputs(l loop) bool {
-	measure := func(step int) (handedOn, own float64) {
-		from, to := l.cuts[step], l.cuts[step+1]
-		return max(1, float64(h.sumHandedOn(from, to))), max(1, float64(h.sumTemporaries(from, to)))
-	}
-	firstHandedOn, firstOwn := measure(1)
-	lastHandedOn, lastOwn := measure(l.steps() - 1)
-	return lastOwn > firstOwn && lastHandedOn/firstHandedOn-1 <= 1.5*(lastOwn/firstOwn-1)
 }

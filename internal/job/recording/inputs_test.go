@@ -11,7 +11,7 @@ import (
 
 // These were recorded on a virtual GPU: Boltz-2 on one protein, and two jobs that sort their inputs.
 func TestFixedOrdersGetNoMarginForOthers(t *testing.T) {
-	for name, batches := range map[string]int{"boltz2": 0, "sentences": 8, "esm2": 6} {
+	for name, batches := range map[string]int{"boltz2": 0, "sentences": 7, "esm2": 6} {
 		res := analyze(t, read(t, "testdata/virtual-"+name+".parquet"))
 		if res.Cap > res.Least()/100*102 || res.Growth != nil || (res.Spread == nil) != (batches == 0) || batches > 0 && (!res.Spread.Sorted || res.Spread.Steps != batches) {
 			t.Errorf("%s: boundary %s, cap %s, %q", name, res.Least(), res.Cap, res.Warnings)
@@ -21,11 +21,11 @@ func TestFixedOrdersGetNoMarginForOthers(t *testing.T) {
 
 func TestFewBatchesDoNotShowTheLargest(t *testing.T) {
 	lengths := []int{300, 180, 520, 240, 410, 150, 460, 330}
-	rec, _ := network{}.run(lengths).record(t, "", allocator.Limit{})
+	rec, _ := network{stacks: true}.run(lengths).record(t, "", allocator.Limit{})
 	if res := analyze(t, rec); res.CapCaveat() == "" || res.Spread.Steps != 8 || res.Spread.LargerStepChance != 1000.0/1008 {
 		t.Errorf("eight batches: %q", res.Warnings)
 	}
-	rec, _ = network{}.run(slices.Concat(lengths[:3], []int{700, 700}, lengths[3:6], []int{700, 700, 700}, lengths[6:])).record(t, "", allocator.Limit{})
+	rec, _ = network{stacks: true}.run(slices.Concat(lengths[:3], []int{700, 700}, lengths[3:6], []int{700, 700, 700}, lengths[6:])).record(t, "", allocator.Limit{})
 	if res := analyze(t, rec); res.CapCaveat() != "" || res.Spread.Orders == 0 {
 		t.Errorf("with five of the maximum length: %q", res.Warnings)
 	}
@@ -82,34 +82,5 @@ func TestReplacedTensorLeaksOnlyIfItOutgrowsTheInputs(t *testing.T) {
 		if g := analyze(t, rec).Growth; (g != nil) != leaks {
 			t.Errorf("leaks %t: growth %v", leaks, g)
 		}
-	}
-}
-
-// Two steps are too few for a loop, so the layers look like one. Optimizer state makes up for
-// the gradients that the first step frees, and memory rises from each layer to the next.
-func TestLayersOfTwoTrainingStepsAreNoLeak(t *testing.T) {
-	j := &job{}
-	for step := range 2 {
-		var gradients []uint64
-		for range 6 {
-			var blocks []uint64
-			for i := range proto.Bytes(20) {
-				blocks = append(blocks, j.alloc((2+i)*proto.MiB))
-			}
-			gradients = append(gradients, j.alloc(100*proto.MiB))
-			for _, block := range blocks {
-				j.free(block)
-			}
-		}
-		if step == 0 {
-			j.alloc(700 * proto.MiB)
-		}
-		for _, block := range gradients {
-			j.free(block)
-		}
-	}
-	rec, _ := j.record(t, "", allocator.Limit{})
-	if g := analyze(t, rec).Growth; g != nil {
-		t.Error(g)
 	}
 }

@@ -1,22 +1,40 @@
 package recording
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
+	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
 
 // job builds the requests of an invented job.
 type job struct {
 	events       []allocator.Event
 	emptiesCache bool
+	// stack is that of the next allocations, and sites has that of each so far.
+	stack *snapshot.Site
+	sites []*snapshot.Site
+	table *snapshot.StackTable // nil for a job without stacks
+}
+
+// at moves the job to a line of its script, and into the given functions. Line 0 is autograd's thread.
+func (j *job) at(line int64, functions ...string) {
+	frames := []snapshot.Frame{{File: "job.py", Line: line, Function: "<module>"}}
+	for _, name := range functions {
+		frames = slices.Insert(frames, 0, snapshot.Frame{File: "model.py", Function: name})
+	}
+	if j.stack = nil; line > 0 && j.table != nil {
+		j.stack = j.table.Add(frames)
+	}
 }
 
 func (j *job) alloc(size proto.Bytes) uint64 {
 	addr := uint64(len(j.events) + 1)
 	j.events = append(j.events, allocator.Event{Action: allocator.Alloc, Addr: addr, Size: int64(size)})
+	j.sites = append(j.sites, j.stack)
 	return addr
 }
 
@@ -41,6 +59,13 @@ func (j *job) record(t *testing.T, conf string, limit allocator.Limit) (*trace.R
 	if res.OOM {
 		return nil, res
 	}
+	sites, left := make([]*snapshot.Site, len(rec.Events)), j.sites
+	for i, e := range rec.Events {
+		if e.Action == allocator.Alloc && j.table != nil {
+			sites[i], left = left[0], left[1:]
+		}
+	}
+	rec.SetSites(sites)
 	return rec, res
 }
 

@@ -1,6 +1,6 @@
 // Package recording decides what a recorded run proves: an exact boundary, bounds on
-// it, or nothing (UnusableError). It also owns the recommended cap and the list of
-// allocator settings to compare, so the command line, the page and the fleet agree.
+// it, or nothing (UnusableError). It also finds the job's steps, gives package sizing the evidence
+// for a cap, and lists the allocator settings to compare, so the command line, the page and the fleet agree.
 // It prints nothing and runs no job. Every stop function may be nil; once it returns
 // true, the work ends with allocator.ErrStopped.
 //

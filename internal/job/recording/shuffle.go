@@ -47,29 +47,14 @@ type shuffler struct {
 	accumulates bool
 }
 
-// extendCuts adds the first and last step, which lack a pattern at their outer end.
-func (h *history) extendCuts(l loop) []int32 {
-	start := l.cuts[0]
-	for left := h.countAllocations(l.cuts[1], l.cuts[2]); left > 0 && int(start) > h.first; {
-		start--
-		if p := h.ops[start].partner; p > start && p < l.cuts[2] {
-			left--
-		}
-	}
-	for start < l.cuts[0] && (h.ops[start].partner == never || h.ops[start].partner >= l.cuts[2]) {
-		start++
-	}
-	return slices.Compact(slices.Concat([]int32{start}, l.cuts, []int32{min(l.last()+l.period, int32(len(h.ops)))}))
-}
-
 func (h *history) newShuffler(l loop) *shuffler {
 	cuts := h.extendCuts(l)
 	n := len(cuts) - 1
 	s := &shuffler{steps: make([]actions, n), peak: h.peak(int32(h.first), int32(len(h.ops))), sampled: h.sampleSteps(cuts)}
 	timeOf := h.newClock(cuts, l.period)
-	imbalance := make([]int, n+1)
+	imbalance := make([]int, n+1) // 1 if a step keeps many blocks, -1 if it frees many older ones
 	for step := range n {
-		imbalance[step] = h.imbalance(loop{cuts: cuts, period: l.period}, step)
+		imbalance[step] = cmp.Compare(h.countKept(cuts[step], cuts[step+1])/(2+int(l.period)/100), 0)
 	}
 	add := func(step int, from, to int32) {
 		var small int64

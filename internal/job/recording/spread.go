@@ -1,7 +1,6 @@
 package recording
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -23,6 +22,10 @@ type Spread struct {
 	// was recorded. Both are 0 if the recorded steps are sorted or often reach the same limit.
 	LargerStepChance float64 `json:"larger_step_probability,omitempty"`
 	LongRun          int     `json:"long_run_steps,omitempty"`
+	// RecordedOrderCap is the cap for the recorded order alone, if the margin for others is large.
+	RecordedOrderCap proto.Bytes `json:"recorded_order_cap_bytes,omitempty"`
+	// Guessed says that the steps were guessed without Python stacks of modules.
+	Guessed bool `json:"steps_guessed,omitempty"`
 	// Setting, if any, removes most of the spread; SettingCap estimates the cap with it.
 	Setting    string      `json:"setting,omitempty"`
 	SettingCap proto.Bytes `json:"setting_cap_estimate_bytes,omitempty"`
@@ -31,9 +34,15 @@ type Spread struct {
 // String says what the cap covers and how to need less.
 func (s *Spread) String() string {
 	if s.Sorted {
-		return "the job's steps are sorted by size, so the cap has no margin for other orders. It holds for the recorded inputs: measure again for others"
+		return "the job's steps come sorted by size, so the cap has no margin for other orders. It holds for the recorded inputs in this order: measure again for others"
 	}
 	text := fmt.Sprintf("the job's steps differ in size, so its boundary depends on their order. The cap covers %d simulated orders, but no larger step than was recorded", s.Orders)
+	if s.RecordedOrderCap > 0 {
+		text += fmt.Sprintf(". If the inputs always come in the recorded order, a cap of %s is enough", s.RecordedOrderCap)
+	}
+	if s.Guessed {
+		text += ". These steps are a guess, and may be layers: the recording has no Python stacks of modules"
+	}
 	if s.Setting != "" {
 		text += fmt.Sprintf(". With %s=%s the order hardly matters (cap about %s)", allocator.EnvConf, s.Setting, s.SettingCap)
 	}
@@ -49,93 +58,19 @@ func (s *Spread) describeLargerStep() string {
 }
 
 const (
-	// enoughSteps in a varying loop make the loops inside it irrelevant.
+	// enoughSteps have so many orders that random ones show the worst.
 	enoughSteps = 8
 	// passesInARow random orders must fit in a cap, unless shuffleWork operations
 	// have been simulated first.
 	passesInARow = 200
 	shuffleWork  = 8 << 20
 	minOrders    = 8
+	// A margin for other orders is large from this part of the cap on.
+	largeMargin = 50
 )
-
-// findVaryingLoop returns the loop whose steps differ in size without a fixed cycle.
-func (h *history) findVaryingLoop(loops []loop) (found loop, ok bool) {
-	var steady []loop
-	for _, l := range loops {
-		if slices.ContainsFunc(steady, l.within) {
-			continue
-		}
-		sizes := h.describeSteps(l)
-		if ok && sizes.areLayersOf(found) || l.steps() < enoughSteps && !h.repeatsItself(l) {
-			continue
-		}
-		rises := sizes.rises
-		noticeable := h.peak(l.cuts[0], l.last()) / 100
-		if cycle := findCycle(sizes.prints); cycle > 0 {
-			// A job with CUDA graphs captures its few shapes in a fixed order.
-			if steady = append(steady, l); !sizes.hasStraySteps(cycle, noticeable) || h.hasPrivatePools() {
-				continue
-			}
-		}
-		// The first and last step have no cuts, so a job of four steps shows two.
-		twins := len(rises) == 2 && l.span() == 2*int(l.period) && 3*l.span() > len(h.ops)-h.first
-		if len(rises) < 3 && !twins || !h.freesItsBlocks(l) {
-			continue
-		}
-		// Where the optimizer sets every peak, only the sums show that the batches differ.
-		if _, sums := h.measureInputs(l.cuts); slices.Max(rises)-slices.Min(rises) < noticeable &&
-			(!l.regular || l.steps() < 4 || 2*countNearLargest(sums, 5) > len(sums) || slices.Max(sums)-slices.Min(sums) < 10*noticeable) {
-			continue
-		}
-		if found, ok = l, true; l.steps() >= enoughSteps {
-			break
-		}
-	}
-	return found, ok
-}
-
-// describeSteps leaves out steps that other work interrupted.
-func (h *history) describeSteps(l loop) (s stepSizes) {
-	for i := range l.steps() {
-		from, to := l.cuts[i], l.cuts[i+1]
-		if l.regular && !similar(to-from, l.period) {
-			continue
-		}
-		var hash uint64
-		for op := from; op < to; op++ {
-			if freed := h.ops[op].partner; op < freed && freed < to && h.size(op) > smallRequest {
-				hash = hash*1099511628211 + uint64(h.size(op)>>9)
-			}
-		}
-		s.rises, s.prints = append(s.rises, h.peak(from, to)-h.ops[from].live), append(s.prints, hash)
-		s.flushes = append(s.flushes, h.emptiesCache(from, to))
-	}
-	return s
-}
 
 func (h *history) hasPrivatePools() bool {
 	return slices.ContainsFunc(h.events, func(e allocator.Event) bool { return e.Pool != 0 })
-}
-
-// freesItsBlocks reports whether most steps free as many blocks as they allocate. The
-// layers of a network do not, and cannot change places. Under gradient accumulation a
-// step may keep or free the gradients, but unlike a layer's, its neighbours do not.
-func (h *history) freesItsBlocks(l loop) bool {
-	balanced := 0
-	for i := range l.steps() {
-		if own := h.imbalance(l, i); own == 0 || l.regular && own != h.imbalance(l, i-1) && own != h.imbalance(l, i+1) {
-			balanced++
-		}
-	}
-	return 3*balanced >= 2*l.steps()
-}
-
-// imbalance returns 1 if a step keeps many blocks, -1 if it frees many older ones, else 0.
-func (h *history) imbalance(l loop, step int) int {
-	if step < 0 || step >= l.steps() {
-		return 0
-	}
-	return cmp.Compare(h.countKept(l.cuts[step], l.cuts[step+1])/(2+int(l.period)/100), 0)
 }
 
 // findCap raises a cap until many random orders in a row fit in it. Rarer orders are
@@ -165,15 +100,38 @@ func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func()
 	return roundUp(limit + allowance), orders
 }
 
-// coverOtherOrders raises a.Evidence to what other orders of a loop's steps need.
-func (r *Run) coverOtherOrders(a *Advice, s *shuffler, least proto.Bytes, stop func() bool) {
-	// The need may be a loose upper bound, whose slack would count as fragmentation.
-	needed, orders := s.findCap(r.wanted, least, stop)
-	a.Evidence, a.Spread.Orders = a.Evidence.Cover(sizing.StepOrders, needed, ""), orders
+// coverOtherOrders raises a.Evidence to what other orders of each loop's steps need, and sets a.Spread.
+func (r *Run) coverOtherOrders(a *Advice, h *history, loops []loop, least proto.Bytes, stop func() bool) {
+	recorded := sizing.Size(a.Evidence, cards.Card{}).Cap
+	var shufflers []*shuffler
+	for _, l := range loops {
+		spread, l := h.describeInputs(l)
+		if spread == nil {
+			continue
+		}
+		if !spread.Sorted {
+			// The need may be a loose upper bound, whose slack would count as fragmentation.
+			var needed proto.Bytes
+			shufflers = append(shufflers, h.newShuffler(l))
+			needed, spread.Orders = shufflers[len(shufflers)-1].findCap(r.wanted, least, stop)
+			a.Evidence = a.Evidence.Cover(sizing.StepOrders, needed, "")
+		}
+		if a.Spread == nil || a.Spread.Sorted || spread.LargerStepChance > a.Spread.LargerStepChance {
+			a.Spread = spread
+		}
+	}
+	if sizing.Size(a.Evidence, cards.Card{}).Cap > recorded+recorded/largeMargin {
+		a.Spread.RecordedOrderCap = recorded
+	}
 	if r.wanted.Expandable || r.Unexplained() || allocator.TorchBefore(r.Meta.Stack.Torch, 2, 1) {
 		return
 	}
-	if limit, _ := s.findCap(allocator.Settings{Expandable: true}, roundUp(proto.Bytes(s.peak)), stop); limit < a.Evidence.Need() {
-		a.Spread.Setting, a.Spread.SettingCap = expandable, sizing.Size(sizing.Evidence{Boundary: limit}, cards.Card{}).Cap
+	var most proto.Bytes
+	for _, s := range shufflers {
+		limit, _ := s.findCap(allocator.Settings{Expandable: true}, roundUp(proto.Bytes(s.peak)), stop)
+		most = max(most, limit)
+	}
+	if most > 0 && most < a.Evidence.Need() {
+		a.Spread.Setting, a.Spread.SettingCap = expandable, sizing.Size(sizing.Evidence{Boundary: most}, cards.Card{}).Cap
 	}
 }
