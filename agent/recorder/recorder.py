@@ -35,6 +35,7 @@ LOOK_SECONDS = 0.25
 SAMPLE_SECONDS = 0.05
 # A cap does not count the last pages of expandable segments.
 CAP_SLACK = 40 << 20
+DEVICE_MAP_MODULES = ("accelerate.utils.modeling", "transformers.modeling_utils", "transformers.integrations.accelerate")
 
 
 def around(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
@@ -213,7 +214,12 @@ class Recorder:
 
     def read_card_memory(self, inner: Callable[..., Any], /, *args: Any, **more: Any) -> Any:
         """Notes that the job may size itself from the GPU."""
-        if sys._getframe(2).f_globals.get("__name__", "").partition(".")[0] not in ("torch", "sitecustomize", __name__):
+        caller = sys._getframe(2).f_globals.get("__name__", "")
+        if caller in DEVICE_MAP_MODULES:  # a device map depends on the GPU's size only if it offloads weights
+            loader = getattr(sys.modules.get("accelerate.utils.offload"), "OffloadedWeightsLoader", None)
+            if loader and not hasattr(loader.__init__, "__wrapped__"):
+                around(loader, "__init__", self.read_card_memory)
+        elif caller.partition(".")[0] not in ("torch", "sitecustomize", __name__):
             self.report["read_card_memory"] = True
         return inner(*args, **more)
 
