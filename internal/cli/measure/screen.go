@@ -73,14 +73,37 @@ func (s screen) writeResult() error {
 		label = ""
 	}
 	s.writeLine("recording", s.first.Trace)
-	for _, warning := range s.first.Result.Warnings {
-		s.writeField("warning", warning)
-	}
-	for _, note := range slices.Concat(s.first.Result.Notes, s.Notes) {
-		s.writeField("note", note)
-	}
+	s.writeRemarks()
 	s.writeNextStep()
 	return nil
+}
+
+// maxDryRunRemarks keeps a dry run's answer, which also lists its guesses, on one screen.
+const maxDryRunRemarks = 3
+
+// writeRemarks writes the warnings and notes, the most important first.
+func (s screen) writeRemarks() {
+	type remark struct{ label, text string }
+	label := func(label string, texts []string) (remarks []remark) {
+		for _, text := range texts {
+			if !strings.HasPrefix(text, "this is a dry run") { // as the first line says
+				remarks = append(remarks, remark{label, text})
+			}
+		}
+		return remarks
+	}
+	first, second := label("warning", s.first.Result.Warnings), label("note", s.Notes)
+	if s.Outcome == measure.Failed && !s.Stopped() { // the notes say why
+		first, second = second, first
+	}
+	remarks := slices.Concat(first, second, label("note", s.first.Result.Notes))
+	for i, r := range remarks {
+		if s.Virtual && i == maxDryRunRemarks {
+			s.writeLine("", fmt.Sprintf("and %d more, which --json lists", len(remarks)-i))
+			return
+		}
+		s.writeField(r.label, r.text)
+	}
 }
 
 // shortenPath makes a file below the current folder relative to it.
