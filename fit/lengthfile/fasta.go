@@ -107,6 +107,7 @@ func (a *alignmentCheck) isAlignment() bool {
 // fasta is the state of a file from its first record on.
 type fasta struct {
 	record    Record
+	header    string
 	sequence  sequence
 	alignment alignmentCheck
 	backbone  string // the name of the last record that was not a sample of ProteinMPNN
@@ -149,7 +150,7 @@ func (s *scan) readFASTALine(text string) error {
 		return fmt.Errorf(`%.40q is one chain of a complex, and the model folds all chains at once: join them with ":" in one record, or give the length of each whole complex on a line`, text)
 	}
 	err := s.endRecord()
-	s.fasta.record = Record{Name: s.fasta.readName(text[1:]), Line: s.number}
+	s.fasta.record, s.fasta.header = Record{Name: s.fasta.readName(text[1:]), Line: s.number}, text[1:]
 	return err
 }
 

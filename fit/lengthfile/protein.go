@@ -19,7 +19,13 @@ func EachProtein(in io.Reader, visit func(r Record, problem string) error) (File
 	if err != nil {
 		return File{}, err
 	}
-	s := scan{seen: map[int]bool{}, skipping: skipping{skip: visit}, visit: func(r Record) error { return visit(r, "") }}
+	s := scan{seen: map[int]bool{}, skipping: skipping{skip: visit}}
+	s.visit = func(r Record) error {
+		if s.fasta != nil {
+			return visit(r, findNucleotides(r.Sequence, s.fasta.header))
+		}
+		return visit(r, findNucleotides(r.Sequence, r.Name))
+	}
 	return s.read(in)
 }
 

@@ -3,7 +3,6 @@ package foldplan
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -109,7 +108,9 @@ func (in *Input) add(r lengthfile.Record, problem string, spool *bufio.Writer) e
 	if r.Name == "" {
 		r.Name = "protein_" + strconv.Itoa(records+1)
 	}
-	problem = cmp.Or(problem, findProblem(r.Sequence))
+	if problem == "" && r.Sequence != "" && strings.Trim(r.Sequence, "BJOUXZ:") == "" {
+		problem = "it has no standard amino acid"
+	}
 	switch {
 	case records == in.limit:
 		return fmt.Errorf("there are more than %d proteins: split them into several plans", in.limit)
@@ -129,27 +130,12 @@ func (in *Input) add(r lengthfile.Record, problem string, spool *bufio.Writer) e
 	return err
 }
 
-// findProblem returns why a sequence of letters is not a protein, or "".
-func findProblem(sequence string) string {
-	switch {
-	case looksLikeNucleotides(sequence):
-		return "it looks like DNA or RNA; translate it first"
-	case sequence != "" && strings.Trim(sequence, "BJOUXZ:") == "":
-		return "it has no standard amino acid"
-	}
-	return ""
-}
-
 // CheckProteins returns an error if every record was skipped.
 func (in *Input) CheckProteins() error {
 	if len(in.proteins) == 0 && len(in.skipped) > 0 {
 		return fmt.Errorf("no record is a protein; the first is %s", in.skipped[0])
 	}
 	return nil
-}
-
-func looksLikeNucleotides(s string) bool {
-	return len(s) >= 30 && strings.Trim(s, "ACGTUN:") == "" && strings.Contains(s, "C") && strings.Contains(s, "G")
 }
 
 // CheckSequences returns an error if no folder can be written from this input.
