@@ -28,7 +28,7 @@ func (s sentence) kind() string {
 		return KindHostSpill
 	case s.Allocated == nil:
 		return KindTruncated
-	case s.Free != nil && s.Tried != nil && *s.Free >= *s.Tried+margin:
+	case s.hadRoom(margin):
 		return KindFreeExceedsTried
 	case s.fitsWithoutOthers():
 		return KindOtherTenant
@@ -38,11 +38,23 @@ func (s sentence) kind() string {
 	return KindOOM
 }
 
+// hadRoom reports whether the request and some spare memory surely fitted into the free memory.
+// Sizes are printed with two decimals, so one in GiB may be off by 5 MiB.
+func (r Reading) hadRoom(spare proto.Bytes) bool {
+	printingError := func(size proto.Bytes) proto.Bytes {
+		if size < proto.GiB {
+			return 0
+		}
+		return rounding
+	}
+	return r.Free != nil && r.Tried != nil && *r.Free-printingError(*r.Free) >= *r.Tried+printingError(*r.Tried)+spare
+}
+
 // cappedKind judges a sentence that names a cap. The cap binds when the card
 // had room, and when the sum reaches it; only a sum well under it, on a card
 // without room, is the fault of others.
 func (s sentence) cappedKind() string {
-	if s.Free == nil || s.Tried != nil && *s.Free >= *s.Tried {
+	if s.Free == nil || s.hadRoom(0) {
 		return KindAtCap
 	}
 	held := orZero(known(s.Reserved, s.Allocated))
