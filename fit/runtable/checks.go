@@ -136,7 +136,8 @@ func outOfCard(rows []Row, models []fit.Model) []string {
 		most[at] = true
 		expected := m.Predict(at[0], at[1])
 		places = append(places, fmt.Sprintf("L%d B%d (%.1f GiB %s expected)", at[0], at[1], inGiB(expected.Value), m.Target))
-		if m.Domain.Contains(at[0], at[1]) && odd == "" {
+		isLarger := func(o Row) bool { return o.LeftOut == "" && o.Point.SeqLen >= at[0] && o.Point.Batch >= at[1] }
+		if odd == "" && len(places) <= maxExamples && slices.ContainsFunc(rows, isLarger) {
 			odd = fmt.Sprintf("; L%d B%d is no larger than runs that passed: another process used the card, or it was a smaller card", at[0], at[1])
 		}
 	}

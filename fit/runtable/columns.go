@@ -38,6 +38,8 @@ const (
 	refused // true where a run ran out of memory
 	capKind
 	retries
+	// The unit of a row, in tables that list times and peaks in one column.
+	rowUnit
 	fields // how many there are
 )
 
@@ -49,7 +51,7 @@ func (f field) name() string {
 	return [fields]string{seqLen: "seq_len", batch: "batch", chunkSize: "chunk_size", environment: "env", weights: "weights", context: "context",
 		loadedReserved: "loaded_reserved", allocated: "peak_allocated", reserved: "peak_reserved", process: "process", capBytes: "cap",
 		workload: "workload", gpu: "gpu", driver: "driver", cuda: "cuda", torch: "torch", outcome: "outcome", refused: "oom", capKind: "cap_kind",
-		retries: "num_alloc_retries"}[f]
+		retries: "num_alloc_retries", rowUnit: "unit"}[f]
 }
 
 // synonyms are the names that people and tools give each field, without case, white
@@ -81,6 +83,7 @@ func synonyms(f field) string {
 		refused:  "oom outofmemory oomed",
 		capKind:  "capkind",
 		retries:  "numallocretries allocretries",
+		rowUnit:  "unit units metricunit",
 	}[f]
 }
 
@@ -90,6 +93,8 @@ type meaning struct {
 	rank  int    // place among the synonyms
 	unit  string // empty where the name has none
 	vague bool   // a peak of which the name does not say what it counts
+	// variant is the rest of a name like "SDPA peak memory", where several setups stand side by side.
+	variant string
 }
 
 // unitBytes is what a unit stands for, 0 for none that is known. A "gb" is 1024^3

@@ -27,6 +27,7 @@ type header struct {
 	names   []string
 	named   named
 	idle    []string // columns that are not used
+	variant string   // the setup whose peaks are read
 }
 
 // findHeader finds the row that names a length and a peak.
@@ -44,6 +45,9 @@ func findHeader(g *table.Grid, n named) (header, error) {
 		if len(cells) > 0 && cells[0] != "#" && g.MayBeComment(cells[0]) {
 			continue
 		}
+		if len(nearest.columns) > 0 && len(cells) == nearest.size && slices.ContainsFunc(cells, isNumber) {
+			continue // a row of that table, even if its cells read "sequence length" and "memory"
+		}
 		h, err := readHeader(cells, n)
 		if h.row = i; err == nil {
 			if i+1 < g.Len() {
@@ -57,6 +61,8 @@ func findHeader(g *table.Grid, n named) (header, error) {
 	}
 	return nearest, why
 }
+
+func isNumber(text string) bool { return text != "" && strings.Trim(text, "0123456789.,") == "" }
 
 // unitsBelow takes the units from a row of their own below the names.
 func (h header) unitsBelow(cells []string) {
@@ -85,7 +91,7 @@ func readHeader(names []string, n named) (header, error) {
 		}
 		seen[plain(name)] = true
 		c := column{meaning: m, at: i, name: name}
-		other := slices.IndexFunc(h.columns, func(o column) bool { return o.field == m.field && m.field != param })
+		other := slices.IndexFunc(h.columns, func(o column) bool { return o.field == m.field && o.variant == m.variant && m.field != param })
 		switch {
 		case m.field == unused || name == "":
 		case m.field == nothing:
@@ -135,7 +141,69 @@ func (n named) meanings(names []string) []meaning {
 			all[i] = meaning{}
 		}
 	}
+	markVariants(all, names)
 	return all
+}
+
+// maxVariants bounds how often a table is read.
+const maxVariants = 32
+
+// markVariants finds the peaks of setups that stand side by side: those that the caller gave
+// one role, or else, in a table without a plain peak, two or more with further words in their names.
+func markVariants(all []meaning, names []string) {
+	var named [fields]int
+	for _, m := range all {
+		if m.rank == rankNamed {
+			named[m.field]++
+		}
+	}
+	hasPeak := slices.ContainsFunc(all, func(m meaning) bool { return m.field.peak() })
+	found := map[int]meaning{}
+	for i, m := range all {
+		if m.field.peak() && m.rank == rankNamed && named[m.field] > 1 {
+			m.variant = names[i]
+		} else if m.field == nothing && !hasPeak {
+			m = readVariant(names[i])
+		}
+		if m.variant != "" && len(found) < maxVariants {
+			found[i] = m
+		}
+	}
+	for i, m := range found {
+		if len(found) > 1 {
+			all[i] = m
+		}
+	}
+}
+
+// splitVariants returns a header for each setup, with only its peaks.
+func (h header) splitVariants() (all []header) {
+	for _, c := range h.columns {
+		if c.variant != "" && !slices.ContainsFunc(all, func(o header) bool { return o.variant == c.variant }) {
+			one := h
+			one.variant = c.variant
+			one.columns = slices.DeleteFunc(slices.Clone(h.columns), func(o column) bool { return o.variant != "" && o.variant != c.variant })
+			all = append(all, one)
+		}
+	}
+	if all == nil {
+		return []header{h}
+	}
+	return all
+}
+
+// applyRowUnit gives a row's peaks the row's unit, and empties them if that is no amount of memory.
+func (h header) applyRowUnit(cells []string) {
+	unit, ok := h.of(rowUnit)
+	for _, c := range h.columns {
+		switch {
+		case !ok || !c.field.peak() || c.unit != "" || blank(cells[unit.at]) || blank(cells[c.at]):
+		case unitBytes(cells[unit.at]) == 0:
+			cells[c.at] = ""
+		case isNumber(written(cells[c.at])):
+			cells[c.at] += " " + cells[unit.at]
+		}
+	}
 }
 
 func (h header) of(f field) (column, bool) {
@@ -178,6 +246,7 @@ func (h header) each(g *table.Grid, do func(line int, cells []string, problem st
 			}
 			continue
 		}
+		h.applyRowUnit(cells)
 		do(g.Line(i), cells, problem)
 	}
 	return nil

@@ -196,7 +196,7 @@ func blank(text string) bool {
 		return false
 	}
 	switch strings.ToLower(text) {
-	case "", "-", "--", "–", "—", "?", "n/a", "na", "nan", "null", "none", "nil", "#n/a", "[n/a]", "#nv", "<na>", "#value!", "#div/0!", "tbd", "inf", "-inf", "infinity":
+	case "", "-", "/", "--", "–", "—", "?", "n/a", "na", "nan", "null", "none", "nil", "#n/a", "[n/a]", "#nv", "<na>", "#value!", "#div/0!", "tbd", "inf", "-inf", "infinity":
 		return true
 	}
 	return false

@@ -67,6 +67,31 @@ func phrase(name string) meaning {
 	return m
 }
 
+// otherMemory are words that make a name that of another amount than a run's peak.
+const otherMemory = "% cpu host system ram rss disk swap free total available capacity limit cap budget saving savings saved reduction delta diff difference " +
+	"increase overhead ratio percent pct weight weights model param params parameters optimizer grad gradients activation activations kv cache " +
+	"bandwidth s sec token sample std stddev avg mean min before start initial idle estimated predicted theoretical"
+
+// readVariant reads a name that is a peak's but for some words, as in "Mem eager (MB)".
+func readVariant(name string) meaning {
+	var known, others []string
+	for _, w := range word.FindAllString(name[:min(len(name), 200)], -1) {
+		switch {
+		case says(w, otherMemory):
+			return meaning{}
+		case says(w, memoryWords) || len(w) > 1 && unitBytes(w) > 0:
+			known = append(known, w)
+		default:
+			others = append(others, w)
+		}
+	}
+	m := phrase(strings.Join(known, " "))
+	if m.variant = strings.Join(others, "-"); !m.field.peak() || m.variant == "" {
+		return meaning{}
+	}
+	return m
+}
+
 // named is what the caller says that columns hold, by their plain names.
 type named map[string]meaning
 

@@ -1,6 +1,7 @@
 package runtable
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
@@ -80,6 +81,27 @@ func Read(data []byte, o Options) (Table, error) {
 	if err := h.hasAll(o.Columns); err != nil {
 		return Table{}, err
 	}
+	var all Table
+	for _, one := range h.splitVariants() {
+		runs, err := readRows(g, one, o)
+		if err != nil || one.variant == "" {
+			return runs, err
+		}
+		for _, row := range runs.Rows {
+			row.Group += len(all.Groups)
+			all.Rows = append(all.Rows, row)
+		}
+		all.Groups, all.JSON = append(all.Groups, runs.Groups...), runs.JSON
+		all.Taken, all.Notes = appendNew(all.Taken, runs.Taken), appendNew(all.Notes, runs.Notes)
+	}
+	return all, nil
+}
+
+func appendNew(texts, more []string) []string {
+	return append(texts, slices.DeleteFunc(more, func(text string) bool { return slices.Contains(texts, text) })...)
+}
+
+func readRows(g *table.Grid, h header, o Options) (Table, error) {
 	r, err := newRowReader(g, h, o)
 	if err != nil {
 		return Table{}, err

@@ -252,6 +252,9 @@ func (r *rowReader) group(cells []string, chunk int) int {
 			params[strings.ToLower(c.name)] = value
 		}
 	}
+	if r.variant != "" {
+		params["variant"] = r.variant
+	}
 	g := proto.Group{Workload: proto.Workload{Name: text(workload, r.options.Workload)}, GPU: text(gpu, r.options.GPU), Driver: text(driver, r.options.Driver),
 		CUDA: text(cuda, ""), Torch: text(torch, ""), ChunkSize: chunk, Env: env}
 	if len(params) > 0 {

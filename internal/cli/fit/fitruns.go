@@ -109,9 +109,11 @@ func (a *app) fitRuns(name string, groups []runtable.RunGroup) ([]groupFit, erro
 		coefficients, err := g.Fit()
 		switch {
 		case errors.Is(err, runtable.ErrPool):
+			leftOut["whose peaks do not grow"] += len(rows)
 			pools = append(pools, fmt.Sprintf("%s: %v", GroupLabel(g.Group), err))
 			continue
 		case errors.Is(err, fit.ErrTooFewPoints):
+			leftOut["in groups that are too small"] += len(rows)
 			tooFew = append(tooFew, fmt.Sprintf("  %s (%s)", GroupLabel(g.Group), cli.Counted(len(rows), "run")))
 			continue
 		case err != nil:
