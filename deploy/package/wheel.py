@@ -10,6 +10,7 @@ import base64
 import hashlib
 import re
 import stat
+import struct
 import sys
 import zipfile
 from pathlib import Path
@@ -38,6 +39,22 @@ def convert_version(version: str) -> str:
     return converted
 
 
+def read_program(path: Path) -> bytes:
+    """Return a program, without the name of an empty section on which auditwheel crashes.
+
+    Go's linker writes .gnu.version_r with the wrong type if no symbol has a version. Loaders ignore sections.
+    """
+    data = bytearray(path.read_bytes())
+    if data.startswith(b"\x7fELF\x02\x01"):  # 64 bits, little-endian
+        table, size, count, names_index = struct.unpack_from("<Q10xHHH", data, 0x28)
+        (names,) = struct.unpack_from("<Q", data, table + names_index * size + 0x18)
+        for header in range(table, table + count * size, size):
+            name, length = struct.unpack_from("<I28xQ", data, header)
+            if length == 0 and data.startswith(b".gnu.version_r\0", names + name):
+                struct.pack_into("<I", data, header, 0)
+    return bytes(data)
+
+
 def write_wheel(programs: Path, output: Path, version: str, machine: str) -> Path:
     # The programs need glibc only to load NVML, and use none of its versioned symbols.
     platforms = [f"manylinux2014_{machine}", f"manylinux_2_17_{machine}"]
@@ -45,7 +62,7 @@ def write_wheel(programs: Path, output: Path, version: str, machine: str) -> Pat
     scripts, info = f"oomfleet-{version}.data/scripts/", f"oomfleet-{version}.dist-info/"
     files = {
         "oomfleet.py": (ROOT / "deploy/python/oomfleet.py").read_bytes(),
-        **{scripts + name: (programs / name).read_bytes() for name in PROGRAMS},
+        **{scripts + name: read_program(programs / name) for name in PROGRAMS},
         info + "licenses/LICENSE": (ROOT / "LICENSE").read_bytes(),
         info + "licenses/NOTICES.txt": (ROOT / "deploy/NOTICES.txt").read_bytes(),
         info + "entry_points.txt": b"[console_scripts]\noomfleet = oomfleet:main\n",
