@@ -1,7 +1,6 @@
 package natsq
 
 import (
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 
@@ -58,7 +57,7 @@ func (i Identity) identity() ([]nats.Option, error) {
 		if err != nil {
 			return nil, err
 		}
-		raw, err := decodeSeed(seed)
+		public, err := PublicNKey(seed)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", i.NKeyFile, err)
 		}
@@ -68,7 +67,7 @@ func (i Identity) identity() ([]nats.Option, error) {
 		}
 		opts = append(opts, option)
 		if inbox == "" {
-			inbox = inboxOf(publicNKey(ed25519.NewKeyFromSeed(raw)))
+			inbox = inboxOf(public)
 		}
 	case i.CredsFile != "":
 		opts = append(opts, nats.UserCredentials(i.CredsFile))
