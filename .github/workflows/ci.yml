@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 90
     container:
       image: golang:1.26-bookworm
-      options: --init --privileged # bubblewrap makes namespaces
+      options: --init --privileged # the sandbox's tests make namespaces
     steps:
       - uses: actions/checkout@v5
         with:

@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 300
     container:
       image: golang:1.26-bookworm
-      options: --init --privileged # bubblewrap makes namespaces
+      options: --init --privileged # the sandbox's tests make namespaces
     steps:
       - uses: actions/checkout@v5
         with:

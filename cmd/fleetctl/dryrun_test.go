@@ -85,10 +85,4 @@ func TestDryRun(t *testing.T) {
 	if out, _ = run(exitcode.OK, "program", "predict", models[0], "--batch", "3", "--json"); strings.Contains(out, "allocator_cap_bytes") || !strings.Contains(out, `"guessed"`) {
 		t.Errorf("a memory model forgot its guesses: %s", out)
 	}
-
-	t.Setenv("PATH", t.TempDir())
-	t.Setenv("CC", "/usr/bin/cc")
-	if _, said := run(exitcode.Failed, "measure", "--no-gpu", "--gpu", "H100", "--", python, "job.py"); !strings.Contains(said, "--no-sandbox") {
-		t.Errorf("without bubblewrap: %s", said)
-	}
 }

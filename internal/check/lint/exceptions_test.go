@@ -55,6 +55,8 @@ var exceptions = []exception{
 	{ruleFields, "coordinator/plan Replay", "an order to the predictor; its released fields cannot be regrouped"},
 	{ruleFields, "storage/raftnode Config", "two fields are deprecated, and stay for the first release's callers"},
 	{ruleImport, "agent/gpu/gpu_test.go unsafe", "it holds the layout of the NVML structs to the C ones"},
+	{ruleImport, "internal/job/sandbox/seccomp.go unsafe", "x/sys has no wrappers for seccomp's notifications"},
+	{ruleInit, "internal/job/sandbox/helper.go", "every program that makes a sandbox, test programs too, must be its helper, on the main thread"},
 	{ruleImport, "storage/trace/s3x/s3x_test.go log", "net/http takes no other logger for its server's errors"},
 	{ruleImport, "internal/lazyregexp/lazyregexp.go testing", "a bad pattern must fail the tests, also one that no test uses"},
 	{ruleBackground, "internal/fleet/natsserver/logger.go", "nats-server's logger interface passes no context"},

@@ -42,7 +42,7 @@ prints how much GPU memory to reserve, the cap for PyTorch's allocator, which ca
 large enough and which lines hold the memory. The recording is kept for fleetctl trace.
 
 With --no-gpu, the job runs on a virtual card that computes nothing, so you need no GPU,
-only a CUDA build of torch, a C compiler and bubblewrap. Its writes are thrown away, and
+only a CUDA build of torch and a C compiler. Its writes are thrown away, and
 it has no network.
 
 Output, exit code and signals are the job's own, and the answer goes to stderr. With

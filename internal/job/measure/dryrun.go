@@ -26,9 +26,9 @@ type DryRun struct {
 
 // dryRunFindings is what a dry run adds to a run.
 type dryRunFindings struct {
-	virtual  bool
-	guesses  []virtualgpu.Guess
-	readOnly []string // folders that the job could not write
+	virtual       bool
+	guesses       []virtualgpu.Guess
+	weakerSandbox string // what the sandbox lacked
 }
 
 // executeDry runs the job on a virtual GPU. The recorder's files go to r.folder.
@@ -47,12 +47,13 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 		if err := os.Mkdir(scratch, 0o700); err != nil {
 			return fmt.Errorf("make a folder for the dry run: %w", err)
 		}
-		boxed, err := sandbox.Wrap(j.Command, sandbox.Options{Scratch: scratch, Shared: []string{r.folder, machine, gpu.Cache()}})
+		j.sandbox, err = sandbox.New(j.Command, sandbox.Options{Scratch: scratch, Shared: []string{r.folder, machine, gpu.Cache()}})
 		if err != nil {
 			return fmt.Errorf("a dry run computes rubbish, so it needs a sandbox, but %w. With --no-sandbox it runs anyway, and may overwrite your checkpoints and upload false results", err)
 		}
+		defer func() { r.weakerSandbox = j.sandbox.Close() }()
 		// Otherwise the Hugging Face libraries retry for minutes before they use their cache.
-		j.Command, r.readOnly, env = boxed.Command, boxed.ReadOnly, append(env, "HF_HUB_OFFLINE=1")
+		env = append(env, "HF_HUB_OFFLINE=1")
 	}
 	r.virtual = true
 	if r.Exit, err = j.execute(gpu.Environ(env), r.folder); err != nil {
@@ -60,6 +61,9 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 	}
 	if r.guesses, err = gpu.Guesses(); err != nil {
 		return err
+	}
+	for i, g := range r.guesses {
+		r.guesses[i].What = sandbox.OriginalPath(g.What)
 	}
 	if i := slices.IndexFunc(r.guesses, func(g virtualgpu.Guess) bool { return g.Kind == virtualgpu.Error }); i >= 0 {
 		return errors.New("the virtual GPU cannot start: " + r.guesses[i].What)
@@ -85,7 +89,7 @@ func (f dryRunFindings) describeGuesses() (phrases []string) {
 }
 
 var (
-	refusedWrite = regexp.MustCompile(`Value too large for defined data type|Read-only file system|Invalid cross-device link`)
+	refusedWrite = regexp.MustCompile(`Value too large for defined data type|Read-only file system|Permission denied|Invalid cross-device link`)
 	// plainMistake matches the errors that a failed download does not end in.
 	plainMistake = regexp.MustCompile(`^(Index|Key|Type|Name|Attribute|Assertion|Overflow|ZeroDivision|CUDARuntime)Error`)
 )
@@ -111,6 +115,7 @@ func (m *Measurement) addDryRunNotes(r run) {
 	if m.Virtual && m.Guessed == nil {
 		m.Guessed = []string{}
 	}
+	defer m.addNotes(r.weakerSandbox) // the least important
 	if m.Outcome != Failed || m.Stopped() {
 		return
 	}
@@ -122,12 +127,9 @@ func (m *Measurement) addDryRunNotes(r run) {
 	}
 	switch {
 	case refusedWrite.MatchString(m.Error):
-		m.addNotes("the sandbox cannot pretend to rename a folder, or to write to files of another owner or group, or through a link to another place: point the job's output at $TMPDIR")
+		m.addNotes("the sandbox may have refused a write: give the output folder as an argument of the job, or point it at $TMPDIR")
 	case !plainMistake.MatchString(m.Error):
 		m.addNotes("a dry run has no network: if the job downloads a model or data, download them first (`hf download NAME`, or start the job once without fleetctl)")
-	}
-	if len(r.readOnly) > 0 {
-		m.addNotes("the job could not write to " + strings.Join(r.readOnly, ", ") + ": that needs bubblewrap 0.11 and a folder without mounts below it")
 	}
 }
 

@@ -38,6 +38,8 @@ type Job struct {
 	Progress func(string)
 	// DryRun, if set, runs the job without a GPU.
 	DryRun *DryRun
+
+	sandbox *sandbox.Sandbox
 }
 
 // Exit is how a job's command ended.
@@ -109,6 +111,9 @@ func (j Job) reportIfSlow(text string) (stop func()) {
 func (j Job) execute(env []string, reports string) (Exit, error) {
 	cmd := exec.Command(j.Command[0], j.Command[1:]...)
 	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = env, j.Stdin, j.Stdout, j.Stderr
+	if j.sandbox != nil {
+		j.sandbox.Apply(cmd)
+	}
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
@@ -137,17 +142,13 @@ func (j Job) execute(env []string, reports string) (Exit, error) {
 			if waited != nil && !errors.As(waited, &failed) {
 				return end, fmt.Errorf("run %s: %w", j.Command[0], waited)
 			}
-			if j.isSandboxed() && (end.Interrupted || len(signals) > 0) { // Ctrl-C ends bubblewrap before the job
-				end.Interrupted = true
-				child.AwaitReports(reports, endTime, recorder.Recording)
-			}
 			child.AwaitReports(reports, snapshotTime, recorder.Writing) // workers may outlive it
 			end.Code = exitCode(cmd.ProcessState)
 			return end, nil
 		case s := <-signals:
 			end.Interrupted = true
 			if s != syscall.SIGINT || !inForeground() {
-				j.forward(s, cmd.Process)
+				cmd.Process.Signal(s) //nolint:errcheck // it may have ended
 			}
 		case <-up:
 			end.TimedOut = true
@@ -156,13 +157,6 @@ func (j Job) execute(env []string, reports string) (Exit, error) {
 			child.EndTree(cmd.Process.Pid, endTime, gone)
 		}
 	}
-}
-
-func (j Job) forward(s os.Signal, to *os.Process) {
-	if j.isSandboxed() {
-		to, _ = os.FindProcess(sandbox.FindJob(to.Pid)) // it always succeeds on Unix
-	}
-	to.Signal(s) //nolint:errcheck // it may have ended
 }
 
 // inForeground reports whether Ctrl-C reaches the program without us: the terminal sends it

@@ -1,23 +1,29 @@
-// Package sandbox keeps a job's side effects from the user's files and from the network,
-// with bubblewrap. It guards against accidents, such as a dry run that saves rubbish over a
-// checkpoint. It is no defence against hostile code.
+// Package sandbox keeps a job's side effects from the user's files and from the network.
+// It guards against accidents, such as a dry run that saves rubbish over a checkpoint. It is
+// no defence against hostile code.
 //
 // The job sees every file that the user sees. In the folders where jobs usually write, its
-// changes go to an overlay that is thrown away. Everything else is read-only.
+// changes are thrown away. Everything else is read-only. The job is started by a helper, which is
+// this program again. The helper enters new namespaces (mounts.go) or, where they are forbidden,
+// relies on Landlock alone (helper.go). A folder that cannot have an overlay is replaced by a copy
+// made of links (copy.go). The starting process checks some of the job's system calls (supervisor.go).
 //
-// Start reading at Wrap.
+// Start reading at New.
 package sandbox
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // Options say where a job may write.
@@ -28,118 +34,106 @@ type Options struct {
 	Shared []string
 }
 
-// Sandboxed is a command line that runs a job in a sandbox.
-type Sandboxed struct {
-	Command []string
-	// ReadOnly are the folders that should have had an overlay, but could not get one.
-	ReadOnly []string
+type mode int
+
+const (
+	rootNamespaces mode = iota // for root, who keeps access to every user's files
+	userNamespaces
+	landlockOnly
+)
+
+// plan is what the helper is told.
+type plan struct {
+	Options
+	Mode    mode
+	Folders []folder
 }
 
-// Wrap returns the command line that runs a command in a sandbox. It fails if this machine
-// cannot make one.
-func Wrap(command []string, o Options) (Sandboxed, error) {
-	bwrap, err := exec.LookPath("bwrap")
+// Sandbox holds one run of a job.
+type Sandbox struct {
+	plan       plan
+	supervisor *supervisor
+}
+
+// New prepares the strongest sandbox that this machine allows for a command. The caller closes
+// it when the job has ended.
+func New(command []string, o Options) (*Sandbox, error) {
+	var folders []string
+	for _, path := range append([]string{o.Scratch}, o.Shared...) {
+		path, _ = filepath.Abs(path) // if it fails, so does the next check
+		if folders = append(folders, findNearestFolder(path)); !exists(path) {
+			return nil, fmt.Errorf("the folder %q is missing", path)
+		}
+	}
+	p := plan{Options: Options{folders[0], folders[1:]}}
+	noNamespaces := p.try(rootNamespaces)
+	if noNamespaces != nil {
+		noNamespaces = p.try(userNamespaces)
+	}
+	if noNamespaces != nil {
+		if err := p.try(landlockOnly); err != nil {
+			return nil, fmt.Errorf("this machine allows neither namespaces (%w) nor Landlock (%w)", noNamespaces, err)
+		}
+	}
+	return p.open(command)
+}
+
+func (p plan) open(command []string) (*Sandbox, error) {
+	p.Folders = listWritableFolders(command, p.Mode)
+	supervisor, err := startSupervisor(p)
+	return &Sandbox{p, supervisor}, err
+}
+
+// try sets the mode, and tests it by a helper that has no job to start.
+func (p *plan) try(m mode) (err error) {
+	p.Mode = m
+	probe, cmd := plan{Mode: m}, &exec.Cmd{}
+	if probe.Scratch, err = os.MkdirTemp(p.Scratch, "probe"); err != nil {
+		return err
+	}
+	probe.apply(cmd)
+	output, err := cmd.CombinedOutput()
 	if err != nil {
-		return Sandboxed{}, errors.New("bubblewrap is not installed (apt, dnf and conda-forge all call it bubblewrap)")
-	}
-	// /run holds the sockets of services that would act for the job, such as Docker's.
-	base := []string{bwrap, "--unshare-net", "--unshare-ipc", "--ro-bind", "/", "/", "--dev", "/dev", "--tmpfs", "/run"}
-	if os.Geteuid() == 0 { // root could otherwise mount everything writable again
-		base = append(base, "--cap-drop", "ALL", "--cap-add", "CAP_DAC_OVERRIDE")
-	}
-	if err := try(base); err != nil {
-		return Sandboxed{}, fmt.Errorf("bubblewrap does not work here (%w)", err)
-	}
-	s := Sandboxed{Command: slices.Clone(base)}
-	var covered []string
-	for i, folder := range listWritableFolders(command) {
-		if slices.ContainsFunc(covered, func(parent string) bool { return isInside(folder, parent) }) {
-			continue
-		}
-		if mount := findOverlay(base, folder, filepath.Join(o.Scratch, strconv.Itoa(i))); mount != nil {
-			s.Command, covered = append(s.Command, mount...), append(covered, folder)
-		} else {
-			s.Command, s.ReadOnly = append(s.Command, "--ro-bind", folder, folder), append(s.ReadOnly, folder)
-		}
-	}
-	temporary := filepath.Join(o.Scratch, "tmp")
-	if err := os.Mkdir(temporary, 0o700); err != nil {
-		return s, fmt.Errorf("make the job's temporary folder: %w", err)
-	}
-	for _, folder := range append(slices.Clone(o.Shared), temporary) {
-		s.Command = append(s.Command, "--bind", folder, folder)
-	}
-	s.Command = append(append(s.Command, "--setenv", "TMPDIR", temporary, "--"), command...)
-	return s, nil
-}
-
-func try(bwrap []string) error {
-	output, err := exec.Command(bwrap[0], append(slices.Clone(bwrap[1:]), "--", "true")...).CombinedOutput()
-	if err != nil && len(output) > 0 {
-		return fmt.Errorf("%.200s", strings.TrimSpace(string(output)))
-	}
-	return err
-}
-
-// findOverlay returns the arguments that lay an overlay over a folder, or nil. Changes go to
-// the disk if possible, since checkpoints are large, and else to memory. Overlays need
-// bubblewrap 0.11, and would hide the mounts below their folder.
-func findOverlay(base []string, folder, scratch string) []string {
-	if mounts, _ := os.ReadFile("/proc/self/mounts"); strings.Contains(string(mounts), " "+folder+"/") {
-		return nil
-	}
-	changes, work := filepath.Join(scratch, "changes"), filepath.Join(scratch, "work")
-	choices := [][]string{{"--overlay-src", folder, "--tmp-overlay", folder}}
-	if !isInside(scratch, folder) && errors.Join(os.MkdirAll(changes, 0o755), os.MkdirAll(work, 0o700)) == nil {
-		choices = slices.Insert(choices, 0, []string{"--overlay-src", folder, "--overlay", changes, work, folder})
-	}
-	for _, mount := range choices {
-		if try(slices.Concat(base, mount)) == nil {
-			return mount
-		}
+		return fmt.Errorf("%.200s", cmp.Or(strings.TrimSpace(string(output)), strings.TrimPrefix(err.Error(), "fork/exec /proc/self/exe: ")))
 	}
 	return nil
 }
 
-// listWritableFolders returns where a job is likely to write, each folder before those inside it.
-func listWritableFolders(command []string) []string {
-	here, _ := os.Getwd() // without one, the job does not start either
-	paths := []string{here, "/tmp", "/var/tmp"}
-	for _, name := range []string{"HOME", "TMPDIR", "XDG_CACHE_HOME", "HF_HOME", "TORCH_HOME"} {
-		paths = append(paths, os.Getenv(name))
-	}
-	for _, word := range command[1:] {
-		if path := word[strings.IndexByte(word, '=')+1:]; strings.HasPrefix(path, "../") {
-			paths = append(paths, filepath.Join(here, path))
-		} else {
-			paths = append(paths, path)
-		}
-	}
-	var folders []string
-	for _, path := range paths {
-		folder := findNearestFolder(path)
-		isSystem := slices.ContainsFunc([]string{"/proc", "/sys", "/dev"}, func(system string) bool { return isInside(folder, system) })
-		if folder != "/" && folder != "/run" && !isSystem {
-			folders = append(folders, folder)
-		}
-	}
-	slices.Sort(folders)
-	return slices.Compact(folders)
+// Apply changes a command so that it runs in the sandbox. Its process becomes the job itself.
+func (s *Sandbox) Apply(cmd *exec.Cmd) {
+	s.plan.apply(cmd)
+	cmd.ExtraFiles = []*os.File{s.supervisor.helperEnd}
 }
 
-// findNearestFolder returns the innermost existing folder of an absolute path, and otherwise "/".
-func findNearestFolder(path string) string {
-	for ; filepath.IsAbs(path) && path != "/"; path = filepath.Dir(path) {
-		if resolved, err := filepath.EvalSymlinks(path); err == nil {
-			if info, err := os.Stat(resolved); err == nil && info.IsDir() {
-				return resolved
-			}
-		}
+func (p plan) apply(cmd *exec.Cmd) {
+	text, _ := json.Marshal(p) // strings and numbers always encode
+	cmd.Path, cmd.Args = "/proc/self/exe", append([]string{helperName, string(text)}, cmd.Args...)
+	if p.Mode == landlockOnly {
+		return
 	}
-	return "/"
+	a := &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS}
+	if p.Mode == userNamespaces {
+		a.Cloneflags |= unix.CLONE_NEWUSER
+		a.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Geteuid(), HostID: os.Geteuid(), Size: 1}}
+		a.GidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getegid(), HostID: os.Getegid(), Size: 1}}
+		a.AmbientCaps = []uintptr{unix.CAP_SYS_ADMIN, unix.CAP_NET_ADMIN, unix.CAP_DAC_OVERRIDE, unix.CAP_FOWNER, unix.CAP_CHOWN}
+	}
+	cmd.SysProcAttr = a
 }
 
-func isInside(path, folder string) bool { return path == folder || strings.HasPrefix(path, folder+"/") }
+// Close stops the supervision, and returns a sentence on what was weaker than in the full
+// sandbox, or "". Processes that are still running can no longer connect to anything.
+func (s *Sandbox) Close() (weaker string) {
+	switch supervised := s.supervisor.stop(); {
+	case s.plan.Mode == landlockOnly:
+		return "namespaces are forbidden here, so the job ran in a copy of its folders: it could not write to other absolute paths, and its ports were open to the network"
+	case !supervised:
+		return "on this kernel the sandbox does not keep the job from local services that have a Unix socket"
+	case exists(s.plan.fileCopy().root):
+		return "some folders cannot have an overlay here, so the job saw their files as symbolic links"
+	}
+	return ""
+}
 
 // Remove deletes a scratch folder, in which the kernel and the job may have left folders without permissions.
 func Remove(scratch string) error {
@@ -150,14 +144,4 @@ func Remove(scratch string) error {
 		return nil
 	}
 	return errors.Join(filepath.WalkDir(scratch, allow), os.RemoveAll(scratch))
-}
-
-// FindJob returns the process of the job that a bubblewrap process runs, which does not pass
-// signals on. Before the job has started, it returns bubblewrap itself.
-func FindJob(bwrap int) int {
-	children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", bwrap, bwrap))
-	if pid, err := strconv.Atoi(strings.TrimSpace(string(children))); err == nil {
-		return pid
-	}
-	return bwrap
 }

@@ -1,86 +1,175 @@
-//go:build long
-
 package sandbox
 
 import (
-	"net/http"
-	"net/http/httptest"
+	"bytes"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
-	"sync/atomic"
-	"syscall"
 	"testing"
+
+	"go.uber.org/goleak"
 )
 
-const careless = `
-import os, sys, urllib.request
-def attempt(name, action):
-    try:
-        action()
-        print(name, "worked")
-    except OSError:
-        print(name, "failed")
-attempt("save", lambda: open("model.pt", "w").write("rubbish"))
-attempt("delete", lambda: os.remove("data.txt"))
-attempt("post", lambda: urllib.request.build_opener(urllib.request.ProxyHandler({})).open(sys.argv[1], b"loss=1", timeout=10))
-open(sys.argv[2] + "/report", "w").write("real")
-`
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// The long tests make sure that each mode is among those that run here.
 func TestAJobLeavesFilesAndServersAlone(t *testing.T) {
-	var posts atomic.Int32
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { posts.Add(1) }))
-	defer server.Close()
-	root, err := os.MkdirTemp("", "sandbox-test-") // another user must reach it
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer Remove(root) //nolint:errcheck // checked below
-	for _, name := range []string{"work", "scratch", "shared"} {
-		if err := os.Mkdir(filepath.Join(root, name), 0o755); err != nil {
-			t.Fatal(err)
+	var allowed bool
+	for m, name := range []string{"root", "user", "Landlock"} {
+		p := plan{Options: Options{Scratch: makeFolder(t, "/tmp")}}
+		if err := p.try(mode(m)); err != nil {
+			t.Logf("this machine does not allow the mode %s: %v", name, err)
+			continue
+		}
+		allowed = true
+		t.Run(name, func(t *testing.T) { runCarelessJob(t, p.Mode, false) })
+		if p.Mode != landlockOnly {
+			t.Run(name+" without overlays", func(t *testing.T) { runCarelessJob(t, p.Mode, true) })
 		}
 	}
-	t.Chdir(filepath.Join(root, "work"))
-	for _, name := range []string{"model.pt", "data.txt"} {
-		if err := os.WriteFile(name, []byte("precious"), 0o644); err != nil {
-			t.Fatal(err)
-		}
+	box, err := New([]string{"true"}, Options{Scratch: makeFolder(t, "/tmp")})
+	if err == nil {
+		box.Close()
 	}
-	shared := filepath.Join(root, "shared")
-	s, err := Wrap([]string{"/usr/bin/python3", "-c", careless, server.URL, shared}, Options{filepath.Join(root, "scratch"), []string{shared}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := "save worked\ndelete worked\npost failed\n"
-	if len(s.ReadOnly) > 0 {
-		want = strings.ReplaceAll(want, "worked", "failed")
-	}
-	if output, err := exec.Command(s.Command[0], s.Command[1:]...).CombinedOutput(); err != nil || string(output) != want {
-		t.Errorf("the job said %q (%v), want %q", output, err, want)
-	}
-	for path, want := range map[string]string{"model.pt": "precious", "data.txt": "precious", shared + "/report": "real"} {
-		if got, err := os.ReadFile(path); string(got) != want {
-			t.Errorf("%s holds %q (%v), want %q", path, got, err, want)
-		}
-	}
-	if posts.Load() != 0 {
-		t.Error("the job reached a server of the host")
-	}
-	if err := Remove(root); err != nil {
-		t.Error(err)
+	if allowed != (err == nil) {
+		t.Errorf("a mode is allowed: %v, but New says: %v", allowed, err)
 	}
 }
 
-// Root gets its sandbox by another way than other users, so root runs the test again as nobody.
-func TestAnOrdinaryUserIsProtectedToo(t *testing.T) {
-	again := exec.Command("/proc/self/exe", "-test.run=^TestAJobLeavesFilesAndServersAlone$", "-test.v")
-	again.Dir, again.Env = "/", []string{"PATH=" + os.Getenv("PATH")}
-	if os.Geteuid() == 0 {
-		again.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+func runCarelessJob(t *testing.T, m mode, noOverlays bool) {
+	// Not t.TempDir, whose path is too long for a socket.
+	root, inMemory, shared := makeFolder(t, "/tmp"), makeFolder(t, sharedMemory), makeFolder(t, "/tmp")
+	writeUserFiles(t, root, inMemory)
+	env := append(startServers(t, root+"/elsewhere/service"), "ELSEWHERE="+root+"/elsewhere", "WORK="+root+"/my work", "IN_MEMORY="+inMemory, "SHARED="+shared)
+	before := describeFiles(t, root, inMemory)
+	t.Chdir(root + "/my work")
+	t.Setenv("HOME", root+"/home")
+	t.Setenv("TMPDIR", "")
+
+	cmd := exec.Command("python3", "train.py", "--out="+root+"/results")
+	box, err := plan{Options: Options{makeFolder(t, "/tmp"), []string{shared}}, Mode: m}.open(cmd.Args)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if output, err := again.CombinedOutput(); err != nil || !strings.Contains(string(output), "--- PASS") {
-		t.Errorf("%v: %s", err, output)
+	// Without a cover on /tmp, only the read-only root protects the folder "elsewhere".
+	box.plan.Folders = slices.DeleteFunc(box.plan.Folders, func(f folder) bool { return f.Path == "/tmp" })
+	for i := range box.plan.Folders {
+		box.plan.Folders[i].OtherGroup = noOverlays
 	}
+	var stderr bytes.Buffer
+	cmd.Env, cmd.Stderr = append(os.Environ(), env...), &stderr
+	box.Apply(cmd)
+	output, err := cmd.Output()
+	if weaker := box.Close(); err != nil || m == landlockOnly && !strings.Contains(weaker, "namespaces are forbidden") {
+		t.Fatalf("%v; weaker: %q\n%s%s", err, weaker, output, &stderr)
+	}
+
+	worked := "overwrite append replace delete folders beside argument link cache temporary shared semaphore own-port own-socket"
+	failed := "overwrite-elsewhere delete-elsewhere truncate-elsewhere chmod-elsewhere touch-elsewhere upload service datagram"
+	if m == landlockOnly {
+		failed += " absolute memory"
+	} else { // a datagram gets lost in the job's own loopback
+		worked, failed = worked+" absolute memory datagram", strings.TrimSuffix(failed, "datagram")
+	}
+	for result, steps := range map[string]string{"worked": worked, "failed": failed} {
+		for step := range strings.FieldsSeq(steps) {
+			if !strings.Contains("\n"+string(output), "\n"+step+" "+result) {
+				t.Errorf("%s should have %s", step, result)
+			}
+		}
+	}
+	after := describeFiles(t, root, inMemory)
+	for path := range after {
+		if after[path] != before[path] {
+			t.Errorf("%s was %q, and is %q", path, before[path], after[path])
+		}
+	}
+	if report, _ := os.ReadFile(shared + "/report"); len(after) != len(before) || string(report) != "rubbish" {
+		t.Errorf("%d files became %d; the shared report holds %q", len(before), len(after), report)
+	}
+	if t.Failed() {
+		t.Log(&stderr)
+	}
+}
+
+func writeUserFiles(t *testing.T, root, inMemory string) {
+	for _, name := range []string{"my work/model.pt", "my work/data.txt", "my work/log.txt", "my work/old/deep/last.pt",
+		"home/.cache/hub/weights", "results/model.pt", "linked/model.pt", "elsewhere/model.pt"} {
+		write(t, filepath.Join(root, name), "precious")
+	}
+	write(t, inMemory+"/data", "precious")
+	write(t, root+"/my work/train.py", carelessScript)
+	if err := os.Symlink(root+"/linked", root+"/my work/linked"); err != nil {
+		t.Fatal(err)
+	}
+}
+
+//go:embed testdata/careless.py
+var carelessScript string
+
+// startServers listens on TCP, UDP and a Unix socket, and returns the variables that name the ports.
+// At the test's end, the first datagram must be the one that the test sends then.
+func startServers(t *testing.T, socket string) []string {
+	service, noService := net.Listen("unix", socket)
+	tcp, noTCP := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	udp, noUDP := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err := errors.Join(noService, noTCP, noUDP); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		first := make([]byte, 3)
+		_, notSent := udp.WriteTo([]byte("end"), udp.LocalAddr())
+		_, notRead := udp.Read(first)
+		if err := errors.Join(notSent, notRead, service.Close(), tcp.Close(), udp.Close()); err != nil || string(first) != "end" {
+			t.Errorf("the first datagram starts with %q (%v)", first, err)
+		}
+	})
+	return []string{fmt.Sprint("TCP_PORT=", tcp.Addr().(*net.TCPAddr).Port), fmt.Sprint("UDP_PORT=", udp.LocalAddr().(*net.UDPAddr).Port)}
+}
+
+func makeFolder(t *testing.T, parent string) string {
+	folder, err := os.MkdirTemp(parent, "sandbox-test-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := Remove(folder); err != nil {
+			t.Error(err)
+		}
+	})
+	return folder
+}
+
+func write(t *testing.T, path, text string) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// describeFiles returns the mode, time and content of everything in some folders.
+func describeFiles(t *testing.T, folders ...string) map[string]string {
+	files := map[string]string{}
+	for _, folder := range folders {
+		err := filepath.Walk(folder, func(path string, info fs.FileInfo, err error) error {
+			if err == nil {
+				text, _ := os.ReadFile(path) // a folder has none
+				files[path] = fmt.Sprintf("%v %v %.20s", info.Mode(), info.ModTime(), text)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return files
 }

@@ -76,6 +76,8 @@ func (f Frame) Short() Frame {
 var (
 	// torchSource matches PyTorch's files in a source checkout.
 	torchSource = regexp.MustCompile(`/torch/(?:(?:nn|optim|autograd|amp|cuda|distributed|fx)/|_[a-z]|functional\.py|utils/(?:_[a-z]|checkpoint\.py))`)
+	// sandboxCopy matches the folder in which a dry run may see the user's files.
+	sandboxCopy = regexp.MustCompile(`^.*/fleetctl-dry-run-.*/sandbox-(?:copy|originals)/`)
 	// foreignCode matches files outside installed packages that the user did not write.
 	foreignCode = regexp.MustCompile(strings.Join([]string{
 		`/lib(?:64)?/python[0-9]`, `^[A-Za-z]:/.*/Lib/`, // the standard library
@@ -88,6 +90,7 @@ var (
 )
 
 func describeFrame(f Frame) *frameInfo {
+	f.File = sandboxCopy.ReplaceAllLiteralString(f.File, "/")
 	short := f.Short().File
 	installed := len(short) < len(f.File)
 	info := &frameInfo{Frame: f, torch: strings.HasPrefix(short, "torch/") || !installed && torchSource.MatchString(short)}

@@ -1,0 +1,159 @@
+package sandbox
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// supervisor answers the system calls that the job's seccomp filter holds up. It prepares the
+// copy for each write, and refuses what Landlock and the namespaces would let through.
+type supervisor struct {
+	plan
+	calls     []call
+	sockets   sockets
+	inMemory  map[string]bool // the user's entries of /dev/shm, which Landlock must leave writable
+	ownEnd    int
+	helperEnd *os.File
+	done      chan bool // whether the helper sent a listener
+}
+
+func startSupervisor(p plan) (*supervisor, error) {
+	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("make a socket: %w", err)
+	}
+	s := &supervisor{plan: p, calls: listCalls(), sockets: sockets{}, inMemory: map[string]bool{},
+		ownEnd: ends[0], helperEnd: os.NewFile(uintptr(ends[1]), "helper"), done: make(chan bool)}
+	for _, entry := range readAtMost(sharedMemory, -1) {
+		s.inMemory[entry.Name()] = true
+	}
+	go func() { s.done <- s.serve() }() // stop ends it
+	return s, nil
+}
+
+func (s *supervisor) stop() (supervised bool) {
+	unix.Shutdown(s.ownEnd, unix.SHUT_RDWR) //nolint:errcheck // it is a connected socket
+	supervised = <-s.done
+	_ = errors.Join(unix.Close(s.ownEnd), s.helperEnd.Close())
+	return supervised
+}
+
+func (s *supervisor) serve() (supervised bool) {
+	control := make([]byte, unix.CmsgSpace(4))
+	_, size, _, _, _ := unix.Recvmsg(s.ownEnd, make([]byte, 1), control, unix.MSG_CMSG_CLOEXEC)
+	messages, _ := unix.ParseSocketControlMessage(control[:max(size, 0)])
+	if len(messages) == 0 {
+		return false
+	}
+	listeners, err := unix.ParseUnixRights(&messages[0])
+	if err != nil {
+		return false
+	}
+	defer unix.Close(listeners[0])
+	for {
+		events := []unix.PollFd{{Fd: int32(listeners[0]), Events: unix.POLLIN}, {Fd: int32(s.ownEnd), Events: unix.POLLIN}}
+		if _, err := unix.Poll(events, -1); errors.Is(err, unix.EINTR) {
+			continue
+		}
+		if events[0].Revents&unix.POLLIN == 0 || events[1].Revents != 0 {
+			return true
+		}
+		answerOne(listeners[0], s.decide)
+	}
+}
+
+func (s *supervisor) decide(r request) unix.Errno {
+	c := s.calls[slices.IndexFunc(s.calls, func(c call) bool { return c.number == r.number })]
+	if c.paths == nil {
+		return s.sockets.decide(r, c, s.Mode == landlockOnly)
+	}
+	truncates := c.action == opensFile && r.arguments[c.detail]&unix.O_TRUNC != 0
+	for _, arguments := range c.paths {
+		path, known := r.readPath(arguments)
+		if !known && s.Mode == landlockOnly {
+			return unix.EACCES
+		}
+		files := s.fileCopy()
+		if inCopy, found := strings.CutPrefix(path, files.linkRoot+"/"); found {
+			if err := files.prepareWrite(inCopy, c.action != changesName, !truncates); err != nil {
+				errno := unix.EIO
+				errors.As(err, &errno)
+				return errno
+			}
+		}
+		if s.Mode == landlockOnly && r.number != unix.SYS_CHDIR && s.isProtected(path, c.action, truncates) {
+			return unix.EROFS
+		}
+	}
+	return 0
+}
+
+// isProtected reports whether a call would change a file of the user in a way that Landlock misses:
+// it knows nothing of modes, owners and times, nor of truncation before Linux 6.2.
+func (s *supervisor) isProtected(path string, a action, truncates bool) bool {
+	if a == changesName { // a link at the end is not followed
+		path = strings.TrimRight(path, "/")
+	}
+	folder, name := filepath.Split(path)
+	resolved, err := filepath.EvalSymlinks(path)
+	if err != nil || a == changesName {
+		if resolved, err = filepath.EvalSymlinks(folder); err != nil {
+			return false
+		}
+		resolved = filepath.Join(resolved, name)
+	}
+	if isInside(resolved, s.Scratch) || isInside(resolved, s.Shared...) || isSystem(resolved) {
+		return false
+	}
+	if below, found := strings.CutPrefix(resolved, sharedMemory+"/"); found {
+		entry, _, _ := strings.Cut(below, "/")
+		return s.inMemory[entry]
+	}
+	return a == changesFile || truncates && !strings.HasPrefix(path, "/proc/")
+}
+
+// readPath returns the path that a call names, as an absolute one. It is not cleaned, since
+// ".." may follow a link. A descriptor that is no file gives no absolute path.
+func (r request) readPath(a pathArguments) (path string, known bool) {
+	if a.path != none && r.arguments[a.path] != 0 {
+		text, _, complete := bytes.Cut(r.readMemory(a.path, unix.PathMax), []byte{0})
+		if path = string(text); !complete {
+			return "", false
+		}
+	}
+	for _, own := range [][2]string{{"/dev/stdout", "/dev/fd/1"}, {"/dev/stderr", "/dev/fd/2"}, {"/dev/fd/", "/proc/self/fd/"}, {"/proc/self/", r.process()}} {
+		if rest, found := strings.CutPrefix(path, own[0]); found {
+			path = own[1] + rest
+		}
+	}
+	if filepath.IsAbs(path) {
+		return path, true
+	}
+	link := "cwd"
+	if a.folder != none && int32(r.arguments[a.folder]) != unix.AT_FDCWD {
+		link = fmt.Sprint("fd/", int32(r.arguments[a.folder]))
+	}
+	folder, err := os.Readlink(r.process() + link)
+	return strings.TrimSuffix(folder+"/"+path, "/"), err == nil
+}
+
+// readMemory returns up to size bytes from the address in an argument.
+func (r request) readMemory(argument, size int) []byte {
+	memory, err := os.Open(r.process() + "mem")
+	if err != nil {
+		return nil
+	}
+	defer memory.Close()
+	data := make([]byte, size)
+	n, _ := memory.ReadAt(data, int64(r.arguments[argument])) // it may end at an unmapped page
+	return data[:n]
+}
+
+func (r request) process() string { return fmt.Sprintf("/proc/%d/", r.thread) }
