@@ -89,7 +89,9 @@ func (r *replica) Collect(to chan<- prometheus.Metric) {
 	cells := make(map[series]int)
 	open := make(map[proto.Origin]int)
 	for _, rec := range v.Records.All() {
-		cells[series{rec.Key.Origin, rec.State()}]++
+		if !rec.IsCheck() {
+			cells[series{rec.Key.Origin, rec.State()}]++
+		}
 		open[rec.Key.Origin] += len(rec.Open)
 	}
 	gauge := func(d *prometheus.Desc, value float64, labels ...string) {

@@ -107,6 +107,10 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 		return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)
 	}
 	reply.Notices = expansion.Notices
+	if made := c.registry.View().Sweeps[reply.Matrix.ID]; made != nil && made.Search.Checks < sweep.Search.Checks {
+		reply.Notices = append(reply.Notices, matrix.Problem{Message: "this sweep has no check runs, because the fleet had a coordinator older than 0.5.0 " +
+			"when it was submitted: once all are upgraded, submit the matrix with --again to have its formulas checked"})
+	}
 	c.log.Info("matrix submitted", "sweep", reply.Matrix.ID, "origin", sweep.Origin, "new", reply.New, "known", reply.Known, "settled", reply.Settled)
 	return reply, nil
 }

@@ -22,7 +22,7 @@ func example(t *testing.T, name string, stacks []proto.Stack) *Expansion {
 	if len(expansion.Notices) > 0 {
 		t.Errorf("%s: an example gives no cause for notices:\n%v", name, expansion.Notices)
 	}
-	if expansion.Search != (proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyEdges}) {
+	if expansion.Search != (proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyEdges, Checks: proto.DefaultChecks}) {
 		t.Errorf("%s: search is %+v", name, expansion.Search)
 	}
 	return expansion

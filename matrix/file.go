@@ -136,6 +136,8 @@ type FileSearch struct {
 	Strategy string `json:"strategy,omitempty"`
 	// Which predictions real probes certify: edges (default), all, none, or "sample N%".
 	Certify string `json:"certify,omitempty"`
+	// The most runs that a group of cells may spend on testing its formulas at sizes outside the matrix; default 24, and 0 turns them off.
+	Checks *int `json:"checks,omitempty" jsonschema:"minimum=0,maximum=1000"`
 }
 
 // FileLimits keeps a typing mistake from becoming a sweep.

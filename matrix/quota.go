@@ -105,9 +105,12 @@ func nearestMultiple(value, step proto.Bytes) proto.Bytes {
 // samplePart is "sample N%".
 var samplePart = regexp.MustCompile(`^sample +([0-9]{1,3}) ?%$`)
 
+// maxChecks keeps a typing mistake in search.checks from occupying the fleet.
+const maxChecks = 1000
+
 // search reads how boundaries are looked for; min and max stay as quota set them.
 func (r *reader) search(n *yaml.Node, search *proto.Search) {
-	search.Strategy, search.Certify = proto.StrategyPredict, proto.CertifyEdges
+	search.Strategy, search.Certify, search.Checks = proto.StrategyPredict, proto.CertifyEdges, proto.DefaultChecks
 	if n == nil {
 		return
 	}
@@ -120,6 +123,9 @@ func (r *reader) search(n *yaml.Node, search *proto.Search) {
 		if text, ok := r.choice(at, "search.strategy", set); ok {
 			search.Strategy = proto.Strategy(text)
 		}
+	}
+	if at := s.value("checks"); at != nil {
+		search.Checks, _ = r.number(at, "search.checks", 0, maxChecks)
 	}
 	at := s.value("certify")
 	if at == nil {

@@ -146,4 +146,6 @@ type CellReport struct {
 	// Torch and CUDA are those of Cell: set where it is run again after an upgrade.
 	Torch string `json:"torch,omitempty"`
 	CUDA  string `json:"cuda,omitempty"`
+	// Check is set where the fleet chose this size to test its own answer.
+	Check *Check `json:"check,omitempty"`
 }

@@ -70,6 +70,8 @@ type Report struct {
 	Waits     []Wait    `json:"waits,omitempty"`
 	// Runs is absent unless the sweep is running.
 	Runs RunProgress `json:"runs,omitzero"`
+	// Checks counts the check runs, which follow the cells and are not among them.
+	Checks CheckProgress `json:"checks,omitzero"`
 	// AppliedIndex is the log position that this answer was read at, Role the
 	// answering node's ("leader" or "follower").
 	AppliedIndex uint64 `json:"applied_index"`

@@ -86,4 +86,6 @@ type Search struct {
 	// bound of its own, and the card's total memory.
 	Min Bytes `json:"min_bytes,omitempty"`
 	Max Bytes `json:"max_bytes,omitempty"`
+	// Checks is the most runs that a group may spend on sizes outside its matrix. With 0, its formulas stay unchecked.
+	Checks int `json:"checks,omitempty"`
 }

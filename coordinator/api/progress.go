@@ -19,6 +19,8 @@ type SweepProgress struct {
 	registry.Summary
 	// Runs is how far it is in runs; absent unless it is running.
 	Runs proto.RunProgress `json:"runs,omitzero"`
+	// Checks counts the check runs, which follow the cells.
+	Checks proto.CheckProgress `json:"checks,omitzero"`
 	// Waits are what keeps a running sweep from going on.
 	Waits []proto.Wait `json:"waits,omitempty"`
 	Position
@@ -36,11 +38,13 @@ func (s *server) registerProgress(h huma.API, waits *waits) {
 				return nil, s.problemOf(coordinator.ErrUnknownSweep)
 			}
 			out := SweepProgress{Summary: s.tally.Summary(view, sweep), Position: at}
+			var left []registry.StackCells
+			out.Checks, left = view.CheckProgress(sweep)
 			if out.State == registry.SweepRunning {
-				out.Runs = s.tally.Runs(view, sweep, time.Now())
+				out.Runs, left = s.tally.Runs(view, sweep, time.Now()), s.tally.InWork(view, sweep)
 			}
-			out.Waits = waits.of(ctx, out.State, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
-				return coordinator.Unserved(sweep.Origin, s.tally.InWork(view, sweep), agents)
+			out.Waits = waits.of(ctx, len(left) > 0, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
+				return coordinator.Unserved(sweep.Origin, left, agents)
 			})
 			return &body[SweepProgress]{out}, nil
 		})

@@ -94,7 +94,11 @@ func (s *server) registerSweeps(h huma.API) {
 			if report.State == registry.SweepRunning {
 				report.Runs = s.tally.Runs(view, view.Sweeps[report.Matrix.ID], time.Now())
 			}
-			report.Waits = waits.of(ctx, report.State, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
+			_, checks := view.CheckProgress(view.Sweeps[report.Matrix.ID])
+			report.Waits = waits.of(ctx, report.State == registry.SweepRunning || len(checks) > 0, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
+				if report.State != registry.SweepRunning {
+					return coordinator.Unserved(report.Origin, checks, agents)
+				}
 				return coordinator.WaitsForAgents(report, agents)
 			})
 			return &body[SweepReport]{SweepReport{report, at.AgeSeconds}}, nil

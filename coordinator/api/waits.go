@@ -29,8 +29,8 @@ type waits struct {
 
 // of is empty for a sweep that goes on, or does not run. authorization is the
 // caller's, for the leader; forAgents says which of its cells none of these agents serves.
-func (w *waits) of(ctx context.Context, state, authorization string, forAgents func([]proto.AgentInfo) []proto.Wait) (out []proto.Wait) {
-	if state != "running" {
+func (w *waits) of(ctx context.Context, running bool, authorization string, forAgents func([]proto.AgentInfo) []proto.Wait) (out []proto.Wait) {
+	if !running {
 		return nil
 	}
 	ctx = context.WithoutCancel(ctx) // others get the answer too; each question has its own end

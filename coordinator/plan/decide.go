@@ -27,6 +27,9 @@ func decide(rec *registry.Record, at place) step {
 		return step{}
 	}
 	l := readLedger(rec)
+	if rec.IsCheck() {
+		return decideCheck(rec, l, at)
+	}
 	if reason, ok := l.exhausted(); ok {
 		return l.settled(failed(reason))
 	}

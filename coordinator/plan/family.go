@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -17,12 +18,16 @@ const (
 	// mostInputs bounds the recordings that a program is made from. Where so
 	// many were not enough, every length and batch is recorded.
 	mostInputs = 12
+	// mostRecorded is up to how many lengths and batch sizes every one is recorded, for a job whose model is an estimate.
+	mostRecorded = 32
+	// mostEstimateInputs and mostEstimateEvents bound the recordings that an estimate is made from, which are all held in memory.
+	mostEstimateInputs, mostEstimateEvents = 96, 1 << 24
 )
 
 // family is a set of cells that a few recordings may determine, and what is to
 // be done about it.
 type family struct {
-	key       registry.FamilyKey
+	key, also registry.FamilyKey // see Build.Also
 	chunkSize int
 	points    map[[2]int]*point // by length and batch
 	program   *registry.Program
@@ -58,14 +63,14 @@ type census struct {
 	stacks                            multiset[[2]string]
 	// estimated is whether the workload's model may be an estimate.
 	estimated bool
+	// checking is how many points a check run is about to record.
+	checking int
+	// swept is how many points a matrix has asked for.
+	swept int
 }
 
-// mayEstimate reports whether a workload cannot be expected to have an exact model:
-// a user's command, or ESMFold2, whose atoms only roughly follow the length.
-func mayEstimate(w proto.Workload) bool {
-	_, isCommand := w.Command()
-	return isCommand || w.Name == "esmfold2"
-}
+// mayEstimate reports whether a workload cannot be expected to have an exact model. Only ESMFold is known to have one.
+func mayEstimate(w proto.Workload) bool { return w.Name != workloads.ESMFold }
 
 // variesBatch reports whether batches take the place of lengths in the design:
 // a training script is usually swept over batches at one or two lengths.
@@ -91,6 +96,12 @@ func (f *family) join(m *memo, c proto.Cell) {
 
 // count adds a point (1) or takes it out (-1).
 func (c *census) count(pt *point, by int) {
+	if pt.checking {
+		c.checking += by
+	}
+	if pt.swept {
+		c.swept += by
+	}
 	switch {
 	case pt.donor != nil:
 		c.recorded.keep(pt, by > 0)
@@ -143,9 +154,9 @@ func (f *family) arrange(moved *pending[*memo]) int {
 // stale program and recordings of two stacks leave nothing to guess from: every
 // point is recorded, once.
 //
-// Where no cell waits, a program is built all the same as soon as the design's
-// number of lengths is recorded: it answers what a person or a scheduler asks
-// of lengths that no matrix holds.
+// A job whose model is an estimate has every point recorded, unless there are many.
+// Where no cell waits, the model is built all the same: it answers what a person or
+// a scheduler asks of sizes that no matrix holds. See finalBuild.
 func (f *family) choose() {
 	p, inputs := f.program, inputsOf(f.recorded.all)
 	recorded, open, uncovered := f.recorded.len(), f.open.len(), f.uncovered.len()
@@ -155,6 +166,8 @@ func (f *family) choose() {
 	}
 	switch {
 	case !f.rule.trusted || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore):
+		f.rule.everyOpen = true
+	case f.estimated && f.swept <= mostRecorded:
 		f.rule.everyOpen = true
 	case p == nil && (recorded+open <= designLengths || len(f.lengths) < fewestLengths && !f.variesBatch()):
 		f.rule.everyOpen = true // a program would save nothing, or there can be none
@@ -166,11 +179,38 @@ func (f *family) choose() {
 		f.picked = []*point{f.uncovered.first()}
 	}
 	wanted := uncovered > 0 && !f.rule.everyOpen && !f.rule.everyUncovered && len(f.picked) == 0
-	asked := open == 0 && f.rule.trusted && (len(f.recordedLengths) >= designLengths || f.variesBatch()) && unbuilt(p, digestsOf(inputs))
-	if wanted || asked {
-		f.build = &Build{Family: f.key, ChunkSize: f.chunkSize, Inputs: inputs, Estimate: f.estimated}
-		f.rule.building = true
+	switch {
+	case wanted:
+		f.build = f.newBuild(inputs, f.estimated)
+	case open == 0 && f.checking == 0 && f.rule.trusted:
+		f.build = f.finalBuild(inputs)
 	}
+	f.rule.building = f.build != nil
+}
+
+func (f *family) newBuild(inputs []Input, estimate bool) *Build {
+	return &Build{Family: f.key, Also: f.also, ChunkSize: f.chunkSize, Inputs: inputs, Estimate: estimate}
+}
+
+// finalBuild returns the build that is due once all recordings are in, or nil. An exact model is made
+// from the cheapest recordings, and stays until one contradicts it. Then an estimate is made, which uses every recording.
+func (f *family) finalBuild(cheapest []Input) *Build {
+	p := f.program
+	if !f.estimated && (p == nil || p.Usable() || p.NeedMore) {
+		if len(f.recordedLengths) >= designLengths && unbuilt(p, digestsOf(cheapest)) {
+			return f.newBuild(cheapest, false)
+		}
+		return nil
+	}
+	if all := spreadInputs(f.recorded.all); len(all) >= fewestCells && !p.MadeFrom(digestsOf(all)) {
+		return f.newBuild(all, true)
+	}
+	return nil
+}
+
+// isChanging reports whether the family's memory model is about to be built, or waits for recordings.
+func (f *family) isChanging() bool {
+	return f.build != nil || f.checking > 0 || f.estimated && f.rule.everyOpen && f.open.len() > 0
 }
 
 // records reports whether a recording of the point is to be made.
@@ -223,10 +263,27 @@ func inputsOf(recorded iter.Seq[*point]) []Input {
 		if len(inputs) == mostInputs {
 			break
 		}
-		d := pt.donor
-		inputs = append(inputs, Input{Trace: d.traits.trace, SeqLen: pt.cell.SeqLen, Batch: pt.cell.Batch, Env: d.record.Cell.AllocatorEnv()})
+		inputs = append(inputs, pt.input())
 	}
 	return inputs
+}
+
+// spreadInputs returns all recordings, the cheapest first. If they are too many or too large, it keeps
+// the cheapest, the most expensive and some that are evenly spread between them.
+func spreadInputs(recorded iter.Seq[*point]) []Input {
+	points, largest := slices.Collect(recorded), int64(1)
+	for _, pt := range points {
+		largest = max(largest, pt.donor.traits.trace.Events)
+	}
+	inputs := make([]Input, min(len(points), mostEstimateInputs, int(mostEstimateEvents/largest)))
+	for i := range inputs {
+		inputs[i] = points[i*(len(points)-1)/max(1, len(inputs)-1)].input()
+	}
+	return inputs
+}
+
+func (pt *point) input() Input {
+	return Input{Trace: pt.donor.traits.trace, SeqLen: pt.cell.SeqLen, Batch: pt.cell.Batch, Env: pt.donor.record.Cell.AllocatorEnv()}
 }
 
 // digestsOf are the inputs as the registry keeps them.

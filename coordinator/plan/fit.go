@@ -11,12 +11,8 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-const (
-	// fewestCells is how many different lengths or batches a formula needs.
-	fewestCells = 2
-	// mostRelated is how many recordings under other settings a fit looks at.
-	mostRelated = 12
-)
+// fewestCells is how many different lengths or batches a formula needs.
+const fewestCells = 2
 
 // Groups sorts a registry's cells into the groups that are fitted together, and knows which of
 // them have outdated coefficients. Its work goes by what has changed. The zero value is ready.
@@ -38,10 +34,8 @@ type cohort struct {
 	example  *registry.Record
 	inWork   int
 	settled  map[registry.Key]*registry.Record
+	checking map[registry.Key]*registry.Record // unfinished check runs, which are not counted in inWork
 	recorded ordered[*registry.Record]
-	// families are those of batch 1 and of larger batches; usable says which have a memory model.
-	families [2]registry.FamilyKey
-	usable   [2]bool
 	groups   []*group // none while cells are in work
 }
 
@@ -50,6 +44,9 @@ type group struct {
 	fit       Fit
 	cohort    *cohort
 	committed *registry.CoefficientSet
+	// families are those of batch 1 and of larger batches, and models the digests of their usable memory models.
+	families [2]registry.FamilyKey
+	models   [2]proto.Digest
 	// bounded is how many different lengths and batches have a boundary.
 	bounded  int
 	outdated bool
@@ -67,19 +64,26 @@ func (f *Groups) cohortOf(rec *registry.Record) *cohort {
 	if f.cohorts[key] != nil {
 		return f.cohorts[key]
 	}
-	c := &cohort{example: rec, settled: make(map[registry.Key]*registry.Record)}
-	for i := range c.families {
-		cell := rec.Cell
-		cell.Batch, cell.CUDA, cell.Torch = i+1, "", ""
-		c.families[i] = registry.FamilyOf(rec.Key.Origin, cell)
-	}
-	if _, known := f.recorded[c.families[0]]; !known {
-		f.recorded[c.families[0]] = newOrdered(func(a, b *registry.Record) int {
+	c := &cohort{example: rec, settled: make(map[registry.Key]*registry.Record), checking: make(map[registry.Key]*registry.Record)}
+	cell := rec.Cell
+	cell.CUDA, cell.Torch = "", ""
+	family := familiesOf(rec.Key.Origin, cell)[0]
+	if _, known := f.recorded[family]; !known {
+		f.recorded[family] = newOrdered(func(a, b *registry.Record) int {
 			return cmp.Or(cmp.Compare(a.Recording().Index, b.Recording().Index), a.Key.Compare(b.Key))
 		})
 	}
-	c.recorded, f.cohorts[key] = f.recorded[c.families[0]], c
+	c.recorded, f.cohorts[key] = f.recorded[family], c
 	return c
+}
+
+// familiesOf returns the families of a cell at batch 1 and at larger batches.
+func familiesOf(origin proto.Origin, cell proto.Cell) (keys [2]registry.FamilyKey) {
+	for i := range keys {
+		cell.Batch = i + 1
+		keys[i] = registry.FamilyOf(origin, cell)
+	}
+	return keys
 }
 
 // see takes a record that has changed; before is nil for a new one.
@@ -90,14 +94,18 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 	if rec.Recording() != nil {
 		c.recorded.keep(rec, true)
 	}
-	if before != nil && before.Settled == nil {
+	if before != nil && before.Settled == nil && !before.IsCheck() {
 		c.inWork--
 	}
-	if rec.Settled == nil {
-		c.inWork++
-		delete(c.settled, rec.Key)
-	} else {
+	delete(c.settled, rec.Key)
+	delete(c.checking, rec.Key)
+	switch {
+	case rec.Settled != nil:
 		c.settled[rec.Key] = rec
+	case rec.IsCheck():
+		c.checking[rec.Key] = rec
+	default:
+		c.inWork++
 	}
 	// A repeated recording changes no fit, and a sweep may bring thousands of them.
 	if before == nil || before.Settled != rec.Settled || (before.Recording() == nil) != (rec.Recording() == nil) || len(before.Sweeps) != len(rec.Sweeps) {
@@ -110,8 +118,10 @@ func (f *Groups) update(v registry.View) {
 	if !registry.Same(f.committed, v.Coefficients) || !registry.Same(f.programs, v.Programs) {
 		f.committed, f.programs = v.Coefficients, v.Programs
 		for _, c := range f.cohorts {
-			refitted := func(g *group) bool { return g.inherited || g.committed != f.committed[g.fit.Key] }
-			if c.usable != f.usable(c) || slices.ContainsFunc(c.groups, refitted) {
+			changed := func(g *group) bool {
+				return g.inherited || g.committed != f.committed[g.fit.Key] || g.models != g.findModels(v)
+			}
+			if slices.ContainsFunc(c.groups, changed) {
 				f.changed.add(c)
 			}
 		}
@@ -120,27 +130,33 @@ func (f *Groups) update(v registry.View) {
 		for _, g := range c.groups {
 			f.due.keep(g, false)
 		}
-		c.usable, c.groups = f.usable(c), nil
-		if c.inWork == 0 {
+		if c.groups = nil; c.inWork == 0 {
 			c.sortIntoGroups()
 		}
 		for _, g := range c.groups {
 			g.compareWith(v)
-			f.due.keep(g, g.outdated)
+			f.due.keep(g, g.outdated && !g.isChecking())
 		}
 	}
 }
 
-func (f *Groups) usable(c *cohort) [2]bool {
-	return [2]bool{f.programs[c.families[0]].Usable(), f.programs[c.families[1]].Usable()}
+func (g *group) findModels(v registry.View) (digests [2]proto.Digest) {
+	for i, key := range g.families {
+		if p := v.Programs[key]; p.Usable() {
+			digests[i] = p.Digest
+		}
+	}
+	return digests
 }
 
 // sortIntoGroups leaves out cells that gave nothing. A cell that was predicted and never run has the
 // versions of the oldest recording that it can have been predicted from.
 func (c *cohort) sortIntoGroups() {
 	byVersions := map[[2]string]*group{}
+	var others []*registry.Record
 	for _, rec := range c.settled {
-		if rec.Recording() == nil && !HasBoundary(rec) {
+		if rec.IsCheck() || rec.Recording() == nil && !HasBoundary(rec) {
+			others = append(others, rec)
 			continue
 		}
 		of := rec.Group()
@@ -155,6 +171,18 @@ func (c *cohort) sortIntoGroups() {
 			c.groups = append(c.groups, byVersions[versions])
 		}
 		byVersions[versions].fit.Records = append(byVersions[versions].fit.Records, rec)
+	}
+	for _, rec := range others {
+		of := rec.Group() // without versions if no run got far enough to tell them
+		for _, g := range c.groups {
+			switch {
+			case of.Torch != "" && (of.Torch != g.fit.Group.Torch || of.CUDA != g.fit.Group.CUDA):
+			case rec.IsCheck():
+				g.fit.Checks = append(g.fit.Checks, rec)
+			case rec.FailedQuota() > 0:
+				g.fit.Failed = append(g.fit.Failed, rec)
+			}
+		}
 	}
 }
 
@@ -171,12 +199,23 @@ func HasBoundary(rec *registry.Record) bool {
 // compareWith describes the group's inputs, and finds whether the committed set was made from them.
 func (g *group) compareWith(v registry.View) {
 	set := v.Coefficients[g.fit.Key]
-	slices.SortFunc(g.fit.Records, func(a, b *registry.Record) int {
-		return cmp.Or(a.Cell.SeqLen-b.Cell.SeqLen, a.Cell.Batch-b.Cell.Batch, cmp.Compare(a.Key.Cell, b.Key.Cell))
-	})
+	for _, records := range [][]*registry.Record{g.fit.Records, g.fit.Checks, g.fit.Failed} {
+		slices.SortFunc(records, func(a, b *registry.Record) int {
+			return cmp.Or(a.Cell.SeqLen-b.Cell.SeqLen, a.Cell.Batch-b.Cell.Batch, cmp.Compare(a.Key.Cell, b.Key.Cell))
+		})
+	}
+	g.families = familiesOf(g.fit.Key.Origin, g.fit.Records[0].Cell)
+	g.models = g.findModels(v)
+	g.chooseSponsor(v.Sweeps)
 	var tasks []string
 	sizes, inputs := map[[2]int]bool{}, sha256.New()
-	fmt.Fprintln(inputs, g.cohort.usable)
+	fmt.Fprintln(inputs, g.models, g.fit.Sizes)
+	if g.fit.Sweep != nil {
+		fmt.Fprintln(inputs, g.fit.Sweep.ID)
+	}
+	for _, rec := range slices.Concat(g.fit.Records, g.fit.Checks, g.fit.Failed) {
+		fmt.Fprintln(inputs, rec.Key.Cell, rec.IsCheck(), int64(rec.Settled.Boundary.Boundary), int64(rec.LeastNeed()))
+	}
 	for _, rec := range g.fit.Records {
 		if run := rec.Recording(); run != nil {
 			tasks = append(tasks, string(run.Task))
@@ -184,7 +223,6 @@ func (g *group) compareWith(v registry.View) {
 		}
 		if HasBoundary(rec) {
 			sizes[[2]int{rec.Cell.SeqLen, rec.Cell.Batch}] = true
-			fmt.Fprintln(inputs, rec.Key.Cell, int64(rec.Settled.Boundary.Boundary))
 		}
 	}
 	g.committed, g.bounded, g.fit.Recordings = set, len(sizes), strings.Join(tasks, " ")
@@ -200,14 +238,17 @@ func limitInputsOf(set *registry.CoefficientSet) string {
 	return set.Models[len(set.Models)-1].LimitModel().Inputs
 }
 
-// isInherited reports whether peaks alone were fitted after the group's last sweep was submitted, as
-// older builds did. They fitted nothing for a group without recordings, so the group that it borrows from tells.
+// isInherited reports whether an older build made the last fit after the group's last sweep was submitted. The
+// oldest fitted only peaks, and nothing for a group without recordings, so the group that it borrows from tells.
 func (g *group) isInherited(v registry.View) bool {
 	set := g.committed
 	if set == nil && g.cohort.recorded.len() > 0 {
 		set = v.Coefficients[registry.GroupOf(g.cohort.recorded.first())]
 	}
-	if set == nil || limitInputsOf(set) != "" {
+	if set == nil {
+		return false
+	}
+	if m := set.Models[len(set.Models)-1].LimitModel(); m.Checked != nil || m.Inputs != "" && set != g.committed {
 		return false
 	}
 	isLater := func(id proto.MatrixID) bool { return v.Sweeps[id] != nil && v.Sweeps[id].Submission.Index > set.Index }
@@ -220,7 +261,7 @@ func isEvidence(set *registry.CoefficientSet, task proto.TaskID) bool {
 	return found
 }
 
-// job returns the group's fit, with the newest recordings of its versions under any allocator settings.
+// job returns the group's fit, with the recordings of its versions under any allocator settings.
 func (g *group) job() Fit {
 	job := g.fit
 	job.Records = make([]*registry.Record, len(g.fit.Records))
@@ -231,7 +272,7 @@ func (g *group) job() Fit {
 		if of := rec.Group(); of.CUDA == job.Group.CUDA && of.Torch == job.Group.Torch {
 			job.Related = append(job.Related, rec)
 		}
-		return len(job.Related) < mostRelated
+		return true
 	})
 	return job
 }

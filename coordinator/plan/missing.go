@@ -10,6 +10,9 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
+// formulaVersion is the command version of the first build that fitted cap and reserve. An older leader fits neither.
+const formulaVersion = 3
+
 // Missing lists the groups of a view that lack a formula or wait for a newer one, in the order of their keys.
 func (f *Groups) Missing(v registry.View) (out []proto.MissingFormula) {
 	if f.cohorts == nil || !f.follow(v.Records) {
@@ -19,7 +22,7 @@ func (f *Groups) Missing(v registry.View) (out []proto.MissingFormula) {
 	f.update(v)
 	upgrading := false
 	for _, m := range v.Members {
-		upgrading = upgrading || m.CommandVersion > 0 && m.CommandVersion < registry.NewestCommandVersion()
+		upgrading = upgrading || m.CommandVersion > 0 && m.CommandVersion < formulaVersion
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(f.cohorts), registry.GroupKey.Compare) {
 		c := f.cohorts[key]
@@ -74,7 +77,7 @@ func (f *Groups) follow(records registry.Records) bool {
 func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
 	m := proto.MissingFormula{Group: g.fit.Group, QuotaKind: g.fit.Key.QuotaKind, Origin: g.fit.Key.Origin,
 		Targets: []string{"allocated", "reserved", "process", proto.TargetCap, proto.TargetReserve}}
-	awaited := g.outdated && g.bounded >= fewestCells
+	awaited := (g.outdated || g.isChecking()) && g.bounded >= fewestCells
 	if g.committed != nil && !awaited {
 		m.Targets = slices.DeleteFunc(m.Targets, func(target string) bool {
 			return slices.ContainsFunc(g.committed.Models, func(c proto.Coefficients) bool { return c.Target == target })
@@ -85,6 +88,9 @@ func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
 		m.Reason, m.Message = proto.MissingRunning, "the formulas are fitted when all cells with these settings have finished"
 	case g.inherited:
 		m.Reason, m.Message = proto.MissingUpgrade, "an older version swept these settings: submit the matrix again under a new name to fit the formulas"
+	case awaited && g.isChecking():
+		m.Reason = proto.MissingFitting
+		m.Message = fmt.Sprintf("the formulas are being tested at sizes outside the matrix: %d check runs have finished", len(g.fit.Checks))
 	case awaited && upgrading:
 		m.Reason, m.Message = proto.MissingUpgrade, "the formulas may have to wait until every coordinator is upgraded"
 	case awaited:

@@ -83,6 +83,8 @@ type Build struct {
 	Inputs    []Input
 	// Estimate allows a model that is not exact; see allocator.FitFamily.
 	Estimate bool
+	// Also, if set, is a second family that gets the same model: that of batch 1.
+	Also registry.FamilyKey
 }
 
 // Input is one recording that a program is made from; Env are the allocator's
@@ -98,10 +100,16 @@ type Fit struct {
 	Key   registry.GroupKey
 	Group proto.Group
 	// Records are all of the group that have a recording or a boundary, by length,
-	// batch and cell. Related are some recorded cells under any allocator settings.
+	// batch and cell. Related are the recorded cells under any allocator settings.
 	Records, Related []*registry.Record
-	// Recordings names the records' recordings. Inputs is a digest of their boundaries and of which
-	// memory models there are; it is empty if the boundaries are too few for a formula.
+	// Checks are the group's finished check runs, and Failed its other cells that ran out of memory and have no boundary.
+	Checks, Failed []*registry.Record
+	// Sweep pays for new check runs; it is nil if no sweep of the group wants any. Sizes is how many
+	// lengths and batch sizes it brought to the group.
+	Sweep *registry.Sweep
+	Sizes int
+	// Recordings names the records' recordings. Inputs is a digest of all that the formulas for cap and
+	// reserve depend on; it is empty if the boundaries are too few for a formula.
 	Recordings, Inputs string
 }
 

@@ -82,10 +82,11 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 	return a
 }
 
-// eachFit gives the fits that are due. One whose memory model is about to be built waits for it.
+// eachFit gives the fits that are due. A fit waits until its memory model is built from all recordings
+// that were asked for, so the order in which results arrive does not change the formulas.
 func (p *Planner) eachFit(yield func(Fit) bool) {
-	building := func(key registry.FamilyKey) bool { return p.families[key] != nil && p.families[key].build != nil }
-	p.fits.due.all(func(g *group) bool { return slices.ContainsFunc(g.cohort.families[:], building) || yield(g.job()) })
+	changing := func(key registry.FamilyKey) bool { return p.families[key] != nil && p.families[key].isChanging() }
+	p.fits.due.all(func(g *group) bool { return slices.ContainsFunc(g.families[:], changing) || yield(g.job()) })
 }
 
 func (p *Planner) reset() {
@@ -137,9 +138,14 @@ func (p *Planner) seePrograms(programs map[registry.FamilyKey]*registry.Program)
 func (p *Planner) join(rec *registry.Record) *memo {
 	m := &memo{key: rec.Key, settings: proto.EnvString(rec.Cell.AllocatorEnv()), cohort: p.fits.cohortOf(rec)}
 	p.cells[rec.Key] = m
-	key := registry.FamilyOf(rec.Key.Origin, rec.Cell)
+	key, also := registry.FamilyOf(rec.Key.Origin, rec.Cell), registry.FamilyKey{}
+	if mayEstimate(rec.Cell.Workload) { // one model for all batch sizes, which covers those between 1 and the next that was swept
+		both := familiesOf(rec.Key.Origin, rec.Cell)
+		also, key = both[0], both[1]
+	}
 	if p.families[key] == nil {
 		p.families[key] = newFamily(key, rec.Cell.ChunkSize, p.programs[key])
+		p.families[key].also = also
 	}
 	p.families[key].join(m, rec.Cell)
 	return m

@@ -22,6 +22,8 @@ type point struct {
 	// waits: a member needs a recording. covered: the family's program may be asked
 	// for the point; one that has refused any cell of it is not asked again.
 	waits, covered bool
+	// checking: a check run is about to record the point. swept: a matrix has asked for it.
+	checking, swept bool
 }
 
 // place is what a family says of one of its cells.
@@ -50,7 +52,7 @@ type source struct {
 
 // read takes what the members show.
 func (pt *point) read(program *registry.Program) {
-	pt.donor, pt.recorder, pt.waits, pt.covered = nil, nil, false, program.Covers(*pt.cell)
+	*pt = point{family: pt.family, cell: pt.cell, members: pt.members, covered: program.Covers(*pt.cell)}
 	for _, m := range pt.members {
 		if m.traits.trace.Digest != "" && (pt.donor == nil || m.traits.index < pt.donor.traits.index) {
 			pt.donor, pt.stack = m, [2]string{m.traits.cuda, m.traits.torch}
@@ -59,6 +61,8 @@ func (pt *point) read(program *registry.Program) {
 			pt.recorder = m
 		}
 		pt.waits = pt.waits || m.traits.waits
+		pt.checking = pt.checking || m.traits.isCheck && m.traits.able
+		pt.swept = pt.swept || !m.traits.isCheck
 		pt.covered = pt.covered && m.traits.refusedBy != program.Digest
 	}
 }

@@ -16,9 +16,12 @@ func reference(v registry.View) (a Actions) {
 	families := make(map[registry.FamilyKey]*wholeFamily)
 	for _, rec := range v.Records.All() {
 		m := &memo{key: rec.Key, record: rec, traits: traitsOf(rec), settings: proto.EnvString(rec.Cell.AllocatorEnv())}
-		key := registry.FamilyOf(rec.Key.Origin, rec.Cell)
+		key, also := registry.FamilyOf(rec.Key.Origin, rec.Cell), registry.FamilyKey{}
+		if both := familiesOf(rec.Key.Origin, rec.Cell); mayEstimate(rec.Cell.Workload) {
+			also, key = both[0], both[1]
+		}
 		if families[key] == nil {
-			families[key] = &wholeFamily{key: key, program: v.Programs[key]}
+			families[key] = &wholeFamily{key: key, also: also, program: v.Programs[key]}
 		}
 		cells, families[key].members = append(cells, m), append(families[key].members, m)
 	}
@@ -40,16 +43,21 @@ func reference(v registry.View) (a Actions) {
 }
 
 type wholeFamily struct {
-	key     registry.FamilyKey
-	members []*memo
-	program *registry.Program
-	build   *Build
+	key, also registry.FamilyKey
+	members   []*memo
+	program   *registry.Program
+	build     *Build
 }
 
 func (f *wholeFamily) arrange() {
 	points := f.points()
 	var recorded, open, uncovered []*point
+	swept, checking, estimated := 0, false, mayEstimate(f.members[0].record.Cell.Workload)
 	for _, pt := range points {
+		if slices.ContainsFunc(pt.members, func(m *memo) bool { return !m.traits.isCheck }) {
+			swept++
+		}
+		checking = checking || slices.ContainsFunc(pt.members, func(m *memo) bool { return m.traits.isCheck && m.traits.able })
 		switch {
 		case pt.donor != nil:
 			recorded = append(recorded, pt)
@@ -66,7 +74,7 @@ func (f *wholeFamily) arrange() {
 	f.build = nil
 	switch {
 	case len(open) == 0:
-	case !trusted || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore):
+	case !trusted || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore) || estimated && swept <= mostRecorded:
 		record = open
 	case p == nil:
 		record = design(recorded, open)
@@ -76,9 +84,14 @@ func (f *wholeFamily) arrange() {
 		record = uncovered[:1]
 	}
 	wanted := len(open) > 0 && len(record) == 0 && (p == nil || len(uncovered) > 0)
-	asked := len(open) == 0 && trusted && unbuilt(p, digestsOf(inputs)) && (lengthsOf(recorded) >= designLengths || variesBatch(recorded))
+	finished := len(open) == 0 && !checking && trusted
+	asked := finished && unbuilt(p, digestsOf(inputs)) && lengthsOf(recorded) >= designLengths
+	if finished && (estimated || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore)) {
+		inputs, estimated = spreadInputs(slices.Values(recorded)), true
+		asked = len(inputs) > 1 && !p.MadeFrom(digestsOf(inputs))
+	}
 	if wanted || asked {
-		f.build = &Build{Family: f.key, ChunkSize: points[0].cell.ChunkSize, Inputs: inputs, Estimate: mayEstimate(f.members[0].record.Cell.Workload)}
+		f.build = &Build{Family: f.key, Also: f.also, ChunkSize: points[0].cell.ChunkSize, Inputs: inputs, Estimate: estimated}
 	}
 	for _, pt := range points {
 		f.assign(pt, slices.Contains(record, pt), trusted, lastTotal(recorded))

@@ -17,6 +17,7 @@ type traits struct {
 	// able: it may be asked for a recording that others can use; out: it has
 	// been asked for one.
 	able, out bool
+	isCheck   bool
 	// trace is its own recording, made at the log's index on this stack and
 	// card; empty without one.
 	trace       proto.TraceRef
@@ -31,8 +32,11 @@ func traitsOf(rec *registry.Record) traits {
 	modelled := modelled(rec.Cell)
 	run := rec.Recording()
 	f := traits{
-		shares: modelled && rec.Search.Strategy == proto.StrategyPredict && rec.Cell.QuotaKind == proto.QuotaAllocator,
+		shares: modelled && !rec.IsCheck() && rec.Search.Strategy == proto.StrategyPredict && rec.Cell.QuotaKind == proto.QuotaAllocator,
 		able:   modelled && rec.Settled == nil && run == nil,
+	}
+	if f.isCheck = rec.IsCheck(); f.isCheck {
+		f.able = f.able && rec.Search.Strategy == proto.StrategyPredict
 	}
 	f.waits = f.shares && rec.Settled == nil && run == nil
 	for _, o := range rec.Open {

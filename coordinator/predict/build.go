@@ -34,9 +34,14 @@ func (pr *Predictor) Build(ctx context.Context, b plan.Build) error {
 		set, err = refused, nil
 		set.Refused = why
 	}
-	if err == nil {
+	for _, family := range []registry.FamilyKey{b.Also, b.Family} { // the planner looks at the last one
+		if err != nil || family == (registry.FamilyKey{}) {
+			continue
+		}
 		var reply registry.Reply
-		reply, err = pr.Registry.Propose(ctx, registry.Command{SetProgram: &set})
+		cmd := set
+		cmd.Family = family
+		reply, err = pr.Registry.Propose(ctx, registry.Command{SetProgram: &cmd})
 		if err == nil && reply.Refused != "" {
 			err = errors.New("internal error, please report it: the fleet's database rejected the model: " + reply.Refused)
 		}

@@ -23,12 +23,20 @@ func SweepID(origin proto.Origin, e *matrix.Expansion) proto.MatrixID {
 		ids = append(ids, cell.ID())
 	}
 	slices.Sort(ids)
+	// The default number of check runs is left out, so that a matrix keeps the id that it had before there were any.
+	search := e.Search
+	switch search.Checks {
+	case proto.DefaultChecks:
+		search.Checks = 0
+	case 0:
+		search.Checks = -1
+	}
 	text, err := json.Marshal(struct {
 		Origin proto.Origin
 		Search proto.Search
 		Cells  []proto.CellID
 		Policy *proto.RolloutPolicy `json:",omitempty"`
-	}{origin, e.Search, ids, e.Rollout})
+	}{origin, search, ids, e.Rollout})
 	if err != nil {
 		panic(fmt.Sprintf("rollout: a search is plain data and always marshals: %v", err))
 	}

@@ -78,9 +78,10 @@ func (m *Machine) setCoefficientsLocked(cmd *SetCoefficients) Reply {
 	evidence = slices.Compact(evidence)
 	set := &CoefficientSet{Key: cmd.Key, Models: cmd.Models, Evidence: evidence, Revision: 1,
 		Index: m.appliedIndex, Fitted: m.appliedTime}
+	added := m.addChecksLocked(cmd.Key.Origin, cmd.Checks)
 	if before := m.coefficients.m[cmd.Key]; before != nil {
 		if slices.Equal(before.Evidence, evidence) && canonical(before.Models) == canonical(set.Models) {
-			return Reply{}
+			return Reply{Accepted: added}
 		}
 		set.Revision = before.Revision + 1
 		earlier := append(slices.Clip(m.history.m[cmd.Key]), before)

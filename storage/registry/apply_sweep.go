@@ -104,6 +104,10 @@ func (m *Machine) joinLocked(record *Record, cmd *AddSweep) {
 	m.updateLocked(record, func(r *Record) {
 		merged := widen(r.Search, cmd.Search)
 		more := merged != r.Search
+		if r.IsCheck() {
+			merged, more = cmd.Search, true
+		}
+		merged.Checks = max(r.Search.Checks, cmd.Search.Checks) // check runs are not about this cell, so they do not reopen it
 		r.Search = merged
 		r.Sweeps = append(slices.Clip(r.Sweeps), cmd.ID)
 		if s := r.Settled; s != nil && (more || s.State == proto.CellCancelled || s.State == proto.CellFailed) {
@@ -156,7 +160,10 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 	if known.Cancelled {
 		return Reply{}
 	}
-	if !slices.ContainsFunc(known.Cells, func(id proto.CellID) bool {
+	cells := slices.Concat(known.Cells, slices.DeleteFunc(slices.Clone(known.Checks), func(id proto.CellID) bool {
+		return !m.records.Get(Key{Origin: known.Origin, Cell: id}).IsCheck()
+	}))
+	if !slices.ContainsFunc(cells, func(id proto.CellID) bool {
 		record := m.records.Get(Key{Origin: known.Origin, Cell: id})
 		return record.Settled == nil || known.Missing(record) > 0
 	}) {
@@ -170,7 +177,7 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 	sweep.Cancelled, sweep.CancelledIndex = true, m.appliedIndex
 	m.sweeps.put(sweep.ID, &sweep)
 	reply := Reply{Accepted: true}
-	for _, id := range sweep.Cells {
+	for _, id := range cells {
 		record := m.records.Get(Key{Origin: sweep.Origin, Cell: id})
 		if record.Settled != nil {
 			reply.Closed = append(reply.Closed, m.closeRepeatsLocked(record)...)

@@ -53,7 +53,7 @@ func (t *Tally) Changes(v View, since uint64, known Records) (out []Change) {
 	}
 	ended := make(map[proto.MatrixID]uint64) // the last entry that ended work of a sweep
 	for _, record := range v.Records.Since(known) {
-		if record == nil || record.Settled == nil {
+		if record == nil || record.Settled == nil || record.IsCheck() && record.Settled.Boundary.Boundary == 0 {
 			continue
 		}
 		add(Change{Index: record.Settled.Index, Kind: ChangeBoundary, Record: record})

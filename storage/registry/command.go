@@ -26,7 +26,10 @@ const CommandVersion = 1
 
 // NewestCommandVersion returns the newest command version that this build applies. Needs
 // says what raises it.
-func NewestCommandVersion() int { return torchCellVersion }
+func NewestCommandVersion() int { return checkRunVersion }
+
+// checkRunVersion is the version of commands and snapshots with check runs.
+const checkRunVersion = 4
 
 // torchCellVersion is the version of commands and snapshots in which cells may name a torch.
 const torchCellVersion = 3
@@ -63,7 +66,7 @@ type AddSweep struct {
 }
 
 // CancelSweep stops a sweep: cells that no other live sweep wants are settled
-// as cancelled and their open tasks closed. A sweep that has settled is refused,
+// as cancelled and their open tasks closed, and so are its check runs. A sweep that has finished both is refused,
 // unless it is a standing order: that ends, and its results stay.
 type CancelSweep struct {
 	ID proto.MatrixID `json:"id"`
@@ -141,6 +144,8 @@ type SetCoefficients struct {
 	// KeepAll keeps every earlier revision, so that a pinned one never goes away.
 	// Without it the oldest are dropped beyond HistoryLimit, as older builds do.
 	KeepAll bool `json:"keep_all,omitempty"`
+	// Checks are the runs that test this fit. They are committed with it, so a new leader finds both or neither.
+	Checks []AddCheck `json:"checks,omitempty"`
 }
 
 // SetMember makes a coordinator's API address known to all; a member without one

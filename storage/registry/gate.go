@@ -18,6 +18,9 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
+	if c.AddSweep != nil && c.AddSweep.Search.Checks != 0 || c.SetCoefficients != nil && len(c.SetCoefficients.Checks) > 0 {
+		return checkRunVersion
+	}
 	if set := c.SetCoefficients; set != nil && (set.KeepAll || slices.ContainsFunc(set.Models, hasAnswerFields)) {
 		return keepAllVersion
 	}
@@ -40,9 +43,14 @@ func (c Command) TrimFor(members map[string]Member) Command {
 	if _, err := Gate(c, members); err == nil {
 		return c
 	}
+	if c.AddSweep != nil {
+		c.AddSweep = new(*c.AddSweep)
+		c.AddSweep.Search.Checks = 0
+	}
 	if c.SetCoefficients != nil {
+		_, err := gate(keepAllVersion, members)
 		c.SetCoefficients = new(*c.SetCoefficients)
-		c.SetCoefficients.KeepAll = false
+		c.SetCoefficients.KeepAll, c.SetCoefficients.Checks = c.SetCoefficients.KeepAll && err == nil, nil
 	}
 	if c.TakeResult != nil {
 		c.TakeResult = new(*c.TakeResult)

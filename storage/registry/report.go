@@ -43,6 +43,7 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 		report.Open = v.open(sweep)
 	}
 	report.Coefficients = v.coefficientsOf(groups)
+	report.Checks, _ = v.CheckProgress(sweep)
 	return report, true
 }
 
@@ -120,6 +121,10 @@ func (r *Record) Report() proto.CellReport {
 	}
 	if row.Env == nil {
 		row.Env = map[string]string{}
+	}
+	if r.Check != nil {
+		row.Check = new(*r.Check)
+		row.Check.Missed = r.Missed()
 	}
 	if p := r.Prediction; p != nil {
 		row.PredictedBytes, row.PredictedFrom, row.Program = p.Boundary.Boundary, r.PredictedFrom(), p.Program

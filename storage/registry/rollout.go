@@ -121,7 +121,7 @@ func (m *Machine) refuseRepeatLocked(cmd *AddSweep, ids []proto.CellID) string {
 		return ""
 	}
 	for _, id := range ids {
-		if r := m.records.Get(Key{Origin: cmd.Origin, Cell: id}); r == nil || !repeatable(r) && m.sweeps.m[cmd.ID] == nil {
+		if r := m.records.Get(Key{Origin: cmd.Origin, Cell: id}); r == nil || r.IsCheck() || !repeatable(r) && m.sweeps.m[cmd.ID] == nil {
 			return fmt.Sprintf("cell %s has no result yet, so there is nothing to repeat", id)
 		}
 	}

@@ -101,6 +101,11 @@ func (v View) Hashes() (hash, content string) {
 
 // snapshotVersion returns the lowest version that the view can be written in.
 func (v View) snapshotVersion() int {
+	for _, sweep := range v.Sweeps {
+		if sweep.Search.Checks != 0 || len(sweep.Checks) > 0 {
+			return checkRunVersion
+		}
+	}
 	version := SnapshotVersion
 	for _, r := range v.Records.All() {
 		if r.Cell.Torch != "" {

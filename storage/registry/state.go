@@ -27,6 +27,8 @@ type Sweep struct {
 	// Cells are in canonical order (proto.Cell.Compare).
 	Cells     []proto.CellID `json:"cells"`
 	Cancelled bool           `json:"cancelled,omitempty"`
+	// Checks are the sweep's check runs, in the order in which they were asked for.
+	Checks []proto.CellID `json:"checks,omitempty"`
 	// CancelledIndex is the raft index of the entry that cancelled it, else 0.
 	CancelledIndex uint64 `json:"cancelled_index,omitempty"`
 	// Submission is when and by what request the sweep was made.
@@ -66,6 +68,8 @@ type Record struct {
 	Cell   proto.Cell       `json:"cell"`
 	Search proto.Search     `json:"search"`
 	Sweeps []proto.MatrixID `json:"sweeps"`
+	// Check is set where the record began as a check run.
+	Check *proto.Check `json:"check,omitempty"`
 	// Runs are accepted results in log order. NextRun numbers tasks, from 1.
 	Runs    []Run      `json:"runs,omitempty"`
 	Open    []OpenTask `json:"open,omitempty"`

@@ -27,7 +27,7 @@ func (v View) broken() string {
 		if why := refuseSweep(&AddSweep{ID: id, Origin: sweep.Origin, Cells: make([]proto.Cell, len(sweep.Cells))}); why != "" {
 			return why
 		}
-		for _, cell := range sweep.Cells {
+		for _, cell := range slices.Concat(sweep.Cells, sweep.Checks) {
 			if v.Records.Get(Key{Origin: sweep.Origin, Cell: cell}) == nil {
 				return fmt.Sprintf("sweep %.80q has a cell %.80q without a record", id, cell)
 			}

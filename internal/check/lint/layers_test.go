@@ -126,6 +126,7 @@ var places = map[string]place{
 	"internal/advice/envelope": {layer: decisions},
 
 	"internal/advice/formulaset": {layer: domain},
+	"internal/advice/checkruns":  {layer: domain},
 
 	"deploy":                   {layer: words},
 	"internal/fleet/provision": {layer: wiring},

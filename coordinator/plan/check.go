@@ -1,0 +1,79 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// decideCheck says what a check run needs next. It is a single run: a recording, whose replay gives the
+// boundary, or, for a job that cannot be replayed, a run under the cap that is being tested.
+func decideCheck(rec *registry.Record, l ledger, at place) step {
+	run := aim{kind: proto.TaskRecord}
+	if rec.Search.Strategy == proto.StrategyBisect {
+		run = aim{kind: proto.TaskProbe, quota: rec.Check.Cap}
+	}
+	if reason, ok := l.exhausted(); ok {
+		return l.settled(failed(reason))
+	}
+	switch l.verdict(run) {
+	case unknown:
+		// Some jobs accept only certain sizes, so a crash is not tried again.
+		if slices.ContainsFunc(rec.Runs, func(r registry.Run) bool { return r.Outcome == proto.OutcomeCrash || r.Outcome == proto.OutcomeHang }) {
+			return l.settled(failed("the job did not run at this size: " + l.tallies[run].last))
+		}
+		return l.wanting(run)
+	case fails:
+		return l.settled(failed(fmt.Sprintf("the %s ran out of memory: %s", run, l.tallies[run].last)))
+	}
+	if run.kind == proto.TaskProbe {
+		return l.settled(registry.Settlement{State: proto.CellPredicted, Boundary: proto.Boundary{FailBands: []proto.Band{}},
+			Reason: fmt.Sprintf("the job fits under %s; its boundary was not searched for", run.quota)})
+	}
+	recording := rec.Recording()
+	if why := unpredictable(rec, recording); why != "" {
+		return l.settled(failed(why))
+	}
+	if !own(rec, recording) {
+		return step{replay: replayOf(rec, recording, at.check)}
+	}
+	return l.settled(predicted(*rec.Prediction))
+}
+
+// chooseSponsor sets the sweep that pays for the group's check runs: the newest of those that were the
+// first to ask for a cell's checks. So submitting the same cells again adds no runs, unless it allows more.
+func (g *group) chooseSponsor(sweeps map[proto.MatrixID]*registry.Sweep) {
+	sizes := map[*registry.Sweep]map[[2]int]bool{}
+	for _, rec := range g.fit.Records {
+		var first *registry.Sweep
+		for _, id := range rec.Sweeps {
+			if s := sweeps[id]; s != nil && !s.Cancelled && s.Search.Checks > 0 && (first == nil || s.Search.Checks > first.Search.Checks) {
+				first = s
+			}
+		}
+		if first == nil {
+			continue
+		}
+		if sizes[first] == nil {
+			sizes[first] = map[[2]int]bool{}
+		}
+		sizes[first][[2]int{rec.Cell.SeqLen, rec.Cell.Batch}] = true
+		if g.fit.Sweep == nil || first.Index > g.fit.Sweep.Index {
+			g.fit.Sweep = first
+		}
+	}
+	g.fit.Sizes = len(sizes[g.fit.Sweep])
+}
+
+// isChecking reports whether the group waits for check runs.
+func (g *group) isChecking() bool {
+	for _, rec := range g.cohort.checking {
+		if cmp.Or(rec.Cell.Torch, g.fit.Group.Torch) == g.fit.Group.Torch {
+			return true
+		}
+	}
+	return false
+}

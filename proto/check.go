@@ -1,0 +1,28 @@
+package proto
+
+// DefaultChecks is Search.Checks for a matrix that does not set it.
+const DefaultChecks = 24
+
+// Check marks a check run: a run at a size outside the matrix, which tests the fleet's answer for that size.
+type Check struct {
+	// Sweep is the sweep that pays for the run. Cancelling it ends the run.
+	Sweep MatrixID `json:"sweep"`
+	// Round counts from 1. The formulas are fitted again after each round.
+	Round int `json:"round"`
+	// Why says how the size was chosen.
+	Why string `json:"why"`
+	// Cap is the quota that the fleet would have recommended before the run, of the cell's quota kind.
+	Cap Bytes `json:"cap_bytes"`
+	// Missed says that the job needed more than Cap. It is filled in for answers, and is not stored.
+	Missed bool `json:"missed,omitempty"`
+}
+
+// CheckProgress counts the check runs of a sweep.
+type CheckProgress struct {
+	// Runs have finished, and Misses of them needed more than the fleet had said. Left are still to finish.
+	Runs   int `json:"runs"`
+	Left   int `json:"left"`
+	Misses int `json:"misses"`
+	// Unusable counts the finished runs that tested nothing, for example because the job rejected the size.
+	Unusable int `json:"unusable,omitempty"`
+}

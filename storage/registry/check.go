@@ -1,0 +1,97 @@
+package registry
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// AddCheck asks for a check run.
+type AddCheck struct {
+	Cell  proto.Cell  `json:"cell"`
+	Check proto.Check `json:"check"`
+	// Strategy is predict for a recording that is replayed, and bisect for one run under Check.Cap.
+	Strategy proto.Strategy `json:"strategy"`
+}
+
+// addChecksLocked makes a record for each check run, and reports whether it made any. It skips
+// cells that are known, and sweeps that were cancelled while the formulas were being fitted.
+func (m *Machine) addChecksLocked(origin proto.Origin, checks []AddCheck) (added bool) {
+	for _, add := range checks {
+		cells, ids := canonicalCells([]proto.Cell{add.Cell})
+		key, known := Key{Origin: origin, Cell: ids[0]}, m.sweeps.m[add.Check.Sweep]
+		if known == nil || known.Cancelled || known.Origin != origin || m.records.Get(key) != nil {
+			continue
+		}
+		sweep := *known
+		sweep.Checks = append(slices.Clip(sweep.Checks), key.Cell)
+		m.sweeps.put(sweep.ID, &sweep)
+		m.records = m.records.With(&Record{Key: key, Cell: cells[0], Search: proto.Search{Strategy: add.Strategy, Certify: proto.CertifyNone},
+			Sweeps: []proto.MatrixID{}, Check: &add.Check, NextRun: 1, LastIndex: m.appliedIndex})
+		added = true
+	}
+	return added
+}
+
+// IsCheck reports whether the record is only a check run. It becomes an ordinary cell when a matrix asks for its size.
+func (r *Record) IsCheck() bool { return r.Check != nil && len(r.Sweeps) == 0 }
+
+// FailedQuota returns the largest quota under which a run of the cell ran out of memory, or 0.
+// A run without a quota counts with the memory of its card.
+func (r *Record) FailedQuota() (largest proto.Bytes) {
+	for i := range r.Runs {
+		if run := &r.Runs[i]; run.Outcome.Verdict() == proto.VerdictFail {
+			largest = max(largest, cmp.Or(run.Quota, run.Card.Total))
+		}
+	}
+	return largest
+}
+
+// LeastNeed returns a quota that the cell is known to need at least, or 0. That is its boundary, the boundary
+// that a recording shows if a search ended below it, or one step above a quota that failed.
+func (r *Record) LeastNeed() (need proto.Bytes) {
+	if r.Settled != nil {
+		need = r.Settled.Boundary.Boundary
+	}
+	if p := r.Prediction; p != nil && p.Program == "" && r.State() != proto.CellAdaptive {
+		need = max(need, p.Boundary.Boundary)
+	}
+	if failed := r.FailedQuota(); failed > 0 {
+		need = max(need, failed+proto.DefaultStep)
+	}
+	return need
+}
+
+// Tested reports whether the record is a finished check run that showed whether the fleet's answer was enough.
+func (r *Record) Tested() bool {
+	return r.Check != nil && r.Settled != nil && (r.Settled.State == proto.CellPredicted || r.LeastNeed() > 0)
+}
+
+// Missed reports whether the record is a check run that needed more than the fleet had said.
+func (r *Record) Missed() bool { return r.Tested() && r.LeastNeed() > r.Check.Cap }
+
+// CheckProgress counts the check runs of a sweep. It also returns the unfinished ones by GPU and driver.
+func (v View) CheckProgress(sweep *Sweep) (p proto.CheckProgress, left []StackCells) {
+	for _, id := range sweep.Checks {
+		r := v.Records.Get(Key{Origin: sweep.Origin, Cell: id})
+		switch {
+		case r.Settled == nil && r.IsCheck():
+			p.Left++
+			at := slices.IndexFunc(left, func(s StackCells) bool { return s.GPU == r.Cell.GPU && s.Driver == r.Cell.Driver })
+			if at < 0 {
+				at, left = len(left), append(left, StackCells{GPU: r.Cell.GPU, Driver: r.Cell.Driver})
+			}
+			left[at].Cells++
+		case r.Missed():
+			p.Runs++
+			p.Misses++
+		case r.State() == proto.CellFailed && !r.Tested():
+			p.Runs++
+			p.Unusable++
+		case r.State() != proto.CellCancelled:
+			p.Runs++
+		}
+	}
+	return p, left
+}
