@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -24,9 +23,6 @@ const (
 	// A model is used if it gives these cells' boundaries at most this much too low or too high.
 	// It may be higher because a bisection can end below a fail band.
 	mostTooLow, mostTooHigh = 0.005, 0.03
-	// replayBudget is how many cells of a group may be replayed beside its sample: about two minutes for ESMFold.
-	// Under other than the default settings a replay costs more, so the budget is a part of it.
-	replayBudget = 8192
 	// sampledQuotas is how many quotas are tried for a cell under max_split_size_mb, where an exact search
 	// takes hundreds or thousands. For ESMFold that missed fail bands up to 1.1 % higher, which the margins cover.
 	sampledQuotas = 10
@@ -58,6 +54,9 @@ func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit) (items []proto.C
 		}
 		return 0
 	}
+	if len(models) == 0 {
+		g.Replay = nil
+	}
 	for _, formula := range envelope.Fit(g) {
 		c := formula.Coefficients
 		c.Group, c.QuotaKind, c.Origin = f.Group, f.Key.QuotaKind, f.Key.Origin
@@ -85,28 +84,11 @@ func describeGroup(f plan.Fit) (g envelope.Group) {
 		g.Swept = append(g.Swept, envelope.Cell{SeqLen: rec.Cell.SeqLen, Batch: rec.Cell.Batch, Boundary: boundary})
 	}
 	weights, outside := fixedMemory(f)
-	if g.Weights = weights; outside > 0 {
+	if g.Fixed = weights; outside > 0 {
 		g.Outside = &outside
 	}
-	g.Chunked = f.Group.ChunkSize > 0
-	g.Budget, g.SmoothUpTo = planReplays(f.Records[0].Cell)
+	g.Cell = f.Records[0].Cell
 	return g
-}
-
-// planReplays returns envelope.Group's Budget and SmoothUpTo for a group's cell. Single lengths stand out where
-// large segments are split, which expandable segments and max_split_size_mb prevent.
-func planReplays(cell proto.Cell) (budget, smoothUpTo int) {
-	switch settings := settingsOf(cell); {
-	case settings.GCThreshold > 0: // single lengths have fail bands a quarter above their neighbours
-		return replayBudget / 8, 0
-	case settings.MaxSplit > 0:
-		return replayBudget / 8, math.MaxInt
-	case settings.Expandable:
-		return replayBudget / 4, math.MaxInt
-	case cell.Workload.Name == workloads.ESMFold && cell.ChunkSize == 0:
-		return replayBudget, 1
-	}
-	return replayBudget, 0
 }
 
 // countQuotas returns how many quotas replayCell tries for a cell. Garbage collection makes

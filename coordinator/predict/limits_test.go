@@ -92,20 +92,20 @@ func checkRandomCells(t *testing.T, a axes, n int) {
 		items := view.Coefficients[key].Models
 		g, random := items[0].Group, rand.New(rand.NewPCG(32, 1))
 		draw := func(of []int) int { return of[0] + random.IntN(of[len(of)-1]-of[0]+1) }
-		least, most, limit := 1.0, 0.0, 0.04
-		if g.ChunkSize > 0 {
-			limit = 0.10
-		}
+		least, most, mostSingle := 1.0, 0.0, 0.0
+		limit := map[bool]float64{false: 0.04, true: 0.10}[g.ChunkSize > 0]
 		for range n {
 			cell := proto.Cell{Torch: g.Torch, Env: g.Env, ChunkSize: g.ChunkSize, SeqLen: draw(a.lengths), Batch: draw(a.batches),
 				QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
 			bytes, _ := capAt(items, cell.SeqLen, cell.Batch)
 			excess := float64(bytes)/float64(judge.replayCell(t.Context(), truth, cell, 0)) - 1
-			least, most = min(least, excess), max(most, excess)
+			if least, most = min(least, excess), max(most, excess); cell.Batch == 1 {
+				mostSingle = max(mostSingle, excess)
+			}
 		}
 		caps := slices.DeleteFunc(slices.Clone(items), func(c proto.Coefficients) bool { return c.Target != proto.TargetCap })
-		t.Logf("%s: %d formulas, %.2f to %.2f %% above %d random cells", nameOf(g), len(caps), 100*least, 100*most, n)
-		if !(least >= 0 && most <= limit) || g.Torch != sim.Torch || items[len(items)-1].Target != proto.TargetReserve {
+		t.Logf("%s: %d formulas, %.2f to %.2f %% above %d random cells, and up to %.2f %% at batch 1", nameOf(g), len(caps), 100*least, 100*most, n, 100*mostSingle)
+		if !(least >= 0 && mostSingle <= limit && most <= limit+0.08) || len(caps) > 12 || g.Torch != sim.Torch || items[len(items)-1].Target != proto.TargetReserve {
 			t.Errorf("the formulas of %+v are wrong", g)
 		}
 	}
@@ -132,8 +132,7 @@ func checkLeftOut(t *testing.T, pr *Predictor, file string, chunk int) {
 		}
 	}
 	cell := proto.Cell{Workload: report.Cells[0].Workload, ChunkSize: chunk, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
-	g, limit, replays := envelope.Group{Chunked: chunk > 0}, map[bool]float64{false: 0.04, true: 0.10}[chunk > 0], []envelope.Replay{nil}
-	g.Budget, g.SmoothUpTo = planReplays(cell)
+	g, limit, replays := envelope.Group{Cell: cell}, map[bool]float64{false: 0.04, true: 0.10}[chunk > 0], []envelope.Replay{nil}
 	if cell.Workload.Name == workloads.ESMFold {
 		models, err := pr.findModels(t.Context(), proto.OriginMeasured, cell)
 		if err != nil || len(models) != 1 || !pr.agrees(t.Context(), models[0], cell, swept) {
@@ -143,7 +142,7 @@ func checkLeftOut(t *testing.T, pr *Predictor, file string, chunk int) {
 		if higher.Boundary += 200 * proto.MiB; pr.agrees(t.Context(), models[0], cell, []envelope.Cell{higher}) {
 			t.Error("a model that is 200 MiB too low is used")
 		}
-		g.Weights = 7900 * proto.MiB
+		g.Fixed = 7900 * proto.MiB
 		replays = append(replays, func(l, b int) proto.Bytes { return pr.replayCell(t.Context(), models[0], sized(cell, l, b), 0) })
 	}
 	for _, g.Replay = range replays {

@@ -1,200 +1,218 @@
 // Package envelope makes the formulas for cap and reserve of one group of cells: upper envelopes of its
 // boundaries, with the margins of package sizing. It replays nothing itself; the caller passes a Replay.
 //
-// The swept cells mark out boxes of lengths and batches. A grid in each box is replayed or, without a
-// memory model, bounded from the swept cells. Where single lengths may need much more or less than their
-// neighbours, every length is replayed. A box is split where one formula would waste too much.
+// Fragmentation makes the boundary jump between nearby sizes, so every size in the group's range is replayed if
+// the budget allows it. Otherwise a sample is replayed, and an allowance covers the other sizes. Sizes that no
+// memory model covers are estimated from the swept cells. The range is then split where that saves most memory.
 //
-// Start reading at Fit, then grid.go and lengths.go.
+// Start reading at Fit. swept.go finds the range, survey.go the boundaries in it, and split.go the domains.
 package envelope
 
 import (
-	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-const (
-	// A cap may lie this much above the boundary, without and with chunks. That is a little
-	// less than the 4 % and 10 % that the manual states, as tie rules move boundaries by some MiB.
-	mostExcess, mostExcessInChunks = 0.038, 0.095
-	// tightEnough is the excess of an envelope, before margins, up to which its box is not split.
-	tightEnough = 0.015
-	// usualScatter is the excess that fragmentation alone explains. Up to it a sampled range of
-	// lengths stays whole: a part could miss the few lengths that need more, and lie below them.
-	usualScatter = 0.12
-	// splitGain is the most that the halves' average excess may be, as a part of the whole's, for a split to be made.
-	splitGain = 0.85
-	// fewestLengths is how many grid lengths each half keeps. With fewer, a formula would follow the noise.
-	fewestLengths = 8
-)
+// wasteful is the excess over a boundary above which a formula's notes say how to save memory.
+const wasteful = 0.10
 
-// Cell is a length and batch with its boundary for the allocator.
+// Cell is a length and batch size with its boundary for the allocator.
 type Cell struct {
 	SeqLen, Batch int
 	Boundary      proto.Bytes
 }
 
-// Replay returns a cell's boundary by a memory model, or 0 if no model covers it.
+// Replay returns a size's boundary by a memory model, or 0 if no model covers the size.
+// It is called from several goroutines.
 type Replay func(seqLen, batch int) proto.Bytes
 
 // Group is what formulas are made from.
 type Group struct {
-	Swept []Cell
-	// Replay may be nil.
+	// Cell is any cell of the group. It gives the workload, the chunk size and the allocator's settings.
+	Cell proto.Cell
+	// Swept are the cells of the matrix, which set the range. Checks are runs at other sizes: the
+	// formulas cover their boundaries, but the range does not grow for them.
+	Swept, Checks []Cell
+	// Failed are runs that ran out of memory. Their Boundary is the cap that they had.
+	Failed []Cell
+	// Replay is nil if there is no memory model.
 	Replay Replay
-	// Budget is how many cells may be replayed in order to know every length of a batch.
-	Budget int
-	// SmoothUpTo is the largest batch at which neighbouring lengths are expected to need about the same.
-	SmoothUpTo int
-	Chunked    bool
-	// Weights is memory that every run holds, or 0.
-	Weights proto.Bytes
+	// Events is how many allocations and frees the model has at the largest swept size, or 0 if that is not known.
+	Events int
+	// Fixed is the memory that does not grow with the input, or 0 if it is not known.
+	Fixed proto.Bytes
+	// MaxPower is the highest power of the length in the job's tensors, or 0 if it is not known.
+	MaxPower int
+	// MissShare is the part of a boundary that is added because check runs kept missing.
+	MissShare float64
 	// Outside is what a process holds beside the allocator. Without it there are no formulas for the reserve.
 	Outside *proto.Bytes
+	// Progress, if set, is told how many sizes have been replayed, and how many are planned so far.
+	Progress func(done, total int)
 }
 
 // Formula is a formula with its margins. Group, kind and origin are left to the caller.
 type Formula struct {
 	proto.Coefficients
 	Margins []proto.Margin
+	// Replays is how many sizes of the domain were replayed.
+	Replays int
 }
 
-// Fit returns the formulas for the cap, then those for the reserve.
+// Fit returns the formulas for the cap, then those for the reserve. The same group always gets the same formulas.
 func Fit(g Group) []Formula {
-	var caps, reserves []Formula
-	rows := rowsOf(g.Swept)
-	for _, domain := range rows.boxes() {
-		whole, ok := g.sample(rows, domain)
-		if !ok {
-			continue
-		}
-		noise := usualScatter
-		if whole.count(replayed) == 0 {
-			noise = tightEnough
-		}
-		for _, sampled := range whole.split(noise) {
-			for _, part := range g.refine(sampled) {
-				limit, reserve := g.formulas(part)
-				if caps = append(caps, limit); g.Outside != nil {
-					reserves = append(reserves, reserve)
-				}
-			}
+	if len(g.Swept) == 0 {
+		return nil
+	}
+	s := newSurvey(g)
+	parts := s.explore(s.findRange())
+	shape := s.chooseShape(parts)
+	parts = s.split(parts, shape)
+	s.sampleAgain(parts)
+
+	caps, contexts := make([]Formula, len(parts)), make([]proto.Bytes, len(parts))
+	fixed := math.Inf(1)
+	for i, p := range parts {
+		caps[i], contexts[i] = s.fitCap(p, shape)
+		fixed = min(fixed, caps[i].Terms[0].Value)
+	}
+	if shape.LeastFixed > 0 {
+		fixed = float64(shape.LeastFixed)
+	}
+	var reserves []Formula
+	for i := range caps {
+		terms := caps[i].Terms
+		caps[i].Terms = append([]proto.Term{constant(fit.FixedTerm, fixed), constant("slack", terms[0].Value-fixed)}, terms[1:]...)
+		if g.Outside != nil {
+			reserve := caps[i]
+			reserve.Target = proto.TargetReserve
+			reserve.Terms = slices.Insert(slices.Clone(reserve.Terms), 1, constant("context", float64(slices.Max(contexts))))
+			reserves = append(reserves, reserve)
 		}
 	}
 	return append(caps, reserves...)
 }
 
-// excess returns how far the envelope of the grid's boundaries lies above one of them at most.
-func (g grid) excess() float64 {
-	bounds := make([]fit.Bound, len(g.points))
-	for i, p := range g.points {
-		bounds[i] = fit.Bound{SeqLen: p.SeqLen, Batch: p.Batch, Bytes: int64(p.Boundary)}
-	}
-	_, excess := fit.Envelope(bounds)
-	return excess
+func constant(name string, bytes float64) proto.Term {
+	return proto.Term{Name: name, Value: bytes, Unit: "bytes", Lo: bytes, Hi: bytes}
 }
 
-// split returns parts that together have the grid's domain. Batches are parted whenever a formula is
-// not tight, because the gain may show only after further splits. Lengths are parted where that helps
-// and the excess is more than noise.
-func (g grid) split(noise float64) []grid {
-	whole := g.excess()
-	if whole <= tightEnough {
-		return []grid{g}
-	}
-	if n := len(g.lines[batchAxis]); n > 2 || n == 2 && g.lines[batchAxis][0]+1 == g.lines[batchAxis][1] {
-		low, high := g.cut(batchAxis, (n-1)/2)
-		return append(low.split(noise), high.split(noise)...)
-	}
-	if whole <= noise {
-		return []grid{g}
-	}
-	var halves []grid
-	best := splitGain * whole
-	for at := fewestLengths - 1; at <= len(g.lines[lengthAxis])-fewestLengths; at += 4 {
-		low, high := g.cut(lengthAxis, at)
-		if mean := (low.excess() + high.excess()) / 2; mean < best {
-			best, halves = mean, []grid{low, high}
+// fitCap returns a part's formula for the cap, with a single constant, and what the reserve adds to it.
+func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context proto.Bytes) {
+	f.Target, f.Domain = proto.TargetCap, p.domain
+	for _, pt := range p.points {
+		if pt.replayed {
+			f.Replays++
+		}
+		if !pt.estimated {
+			f.Points++
 		}
 	}
-	if halves == nil {
-		return []grid{g}
-	}
-	return append(halves[0].split(noise), halves[1].split(noise)...)
-}
-
-// sizer returns the function from a boundary to its cap and reserve, with an allowance for the part's unknown cells.
-func (g Group) sizer(part grid) func(proto.Bytes) sizing.Result {
-	rule, share, spiky := sizing.BetweenReplays, 0.0, g.Chunked && part.domain.Batch[1] > g.SmoothUpTo
-	if part.count(estimated) > 0 {
-		rule = sizing.BetweenSweptCells
-	}
-	switch {
-	case part.complete():
-		spiky = false
-	case rule == sizing.BetweenReplays && g.isSmooth(part):
-		share = part.excess() / 3
-	default:
-		share = float64(rule.ShareOf(proto.GiB)) / float64(proto.GiB)
-	}
-	anyReplayed := part.count(replayed) > 0
-	return func(boundary proto.Bytes) sizing.Result {
-		allowance := proto.Bytes(share * float64(boundary))
-		e := sizing.Evidence{Boundary: boundary, Outside: g.Outside}.Add(rule, allowance, "")
-		if spiky {
-			e = e.Add(sizing.ChunkSpikes, sizing.ChunkSpikes.ShareOf(boundary-g.Weights)-allowance, "")
+	var largest sizing.Result
+	bounds, unseen := p.bounds(), s.allowForUnseen(p, shape)
+	for i, pt := range p.points {
+		e := sizing.Evidence{Boundary: pt.Boundary, Outside: s.Outside}
+		if pt.estimated {
+			e = s.allowForEstimate(e)
+		} else if f.Replays > 0 {
+			e = unseen(e).Allow(sizing.Addresses, "")
 		}
-		if anyReplayed {
-			e = e.Allow(sizing.Addresses, "")
+		sized := sizing.Size(e.Add(sizing.MissedChecks, share(s.MissShare, pt.Boundary).RoundUp(proto.DefaultStep), ""), cards.Card{})
+		bounds[i].Bytes, context = int64(sized.Cap), max(context, sized.Reserve-sized.Cap)
+		if sized.Cap > largest.Cap {
+			largest = sized
 		}
-		return sizing.Size(e, cards.Card{})
 	}
-}
-
-// formulas fits the envelope of the points' caps. The reserve is the same formula and one more constant.
-func (g Group) formulas(part grid) (limit, reserve Formula) {
-	size := g.sizer(part)
-	largest := slices.MaxFunc(part.points, func(a, b point) int { return cmp.Compare(a.Boundary, b.Boundary) })
-	var bounds []fit.Bound
-	var beside proto.Bytes
-	for _, p := range part.points {
-		sized := size(p.Boundary)
-		bounds = append(bounds, fit.Bound{SeqLen: p.SeqLen, Batch: p.Batch, Bytes: int64(sized.Cap)})
-		beside = max(beside, sized.Reserve-sized.Cap)
+	for _, m := range largest.Margins {
+		f.Margins = append(f.Margins, proto.Margin{Rule: string(m.Rule), Bytes: m.Bytes, Why: m.Why})
 	}
-	for _, m := range size(largest.Boundary).Margins {
-		limit.Margins = append(limit.Margins, proto.Margin{Rule: string(m.Rule), Bytes: m.Bytes, Why: m.Why})
-	}
-	terms, _ := fit.Envelope(bounds)
+	terms, _, _ := shape.Fit(bounds)
 	for _, t := range terms {
-		limit.Terms = append(limit.Terms, proto.Term(t))
+		f.Terms = append(f.Terms, proto.Term(t))
 	}
-	limit.Target, limit.Domain, limit.Points = proto.TargetCap, part.domain, len(part.points)-part.count(estimated)
-	for _, p := range part.points {
-		limit.ResidualMaxRel = max(limit.ResidualMaxRel, float64(limit.Bytes(p.SeqLen, p.Batch))/float64(p.Boundary)-1)
+	for _, pt := range p.points {
+		f.ResidualMaxRel = max(f.ResidualMaxRel, float64(f.Bytes(pt.SeqLen, pt.Batch))/float64(pt.Boundary)-1)
 	}
-	limit.Notes = []string{part.describeCheck(limit.ResidualMaxRel)}
-	reserve = limit
-	context := proto.Term{Name: "context", Value: float64(beside), Unit: "bytes", Lo: float64(beside), Hi: float64(beside)}
-	reserve.Target, reserve.Terms = proto.TargetReserve, slices.Insert(slices.Clone(limit.Terms), 1, context)
-	return limit, reserve
+	f.Notes = s.describe(f, p)
+	return f, context
 }
 
-func (g grid) describeCheck(excess float64) string {
-	if g.count(estimated) > 0 {
-		return fmt.Sprintf("not checked by replay, as no memory model covers this domain: between the %d swept cells the cap "+
-			"assumes that memory grows smoothly; sweeping 5 or more lengths may give a model", g.count(swept))
+func share(part float64, of proto.Bytes) proto.Bytes {
+	return proto.Bytes(math.Ceil(part * float64(of)))
+}
+
+// allowForUnseen returns the function that adds the allowance for the sizes of a part that were not replayed.
+func (s *survey) allowForUnseen(p part, shape fit.EnvelopeOptions) func(sizing.Evidence) sizing.Evidence {
+	if p.complete() {
+		return func(e sizing.Evidence) sizing.Evidence { return e }
 	}
-	checked := "a sample of the domain"
-	if g.complete() {
-		checked = "every cell of the domain"
+	_, scatter, _ := shape.Fit(p.bounds())
+	return func(e sizing.Evidence) sizing.Evidence {
+		allowance := sizing.BetweenReplays.ShareOf(e.Boundary)
+		if p.smooth {
+			allowance = share(scatter/3, e.Boundary)
+		}
+		e, spike := e.Add(sizing.BetweenReplays, allowance, ""), sizing.ChunkSpikes.ShareOf(e.Boundary-s.Fixed)-allowance
+		switch {
+		case s.hasSpikes():
+			return e.Add(sizing.ChunkSpikes, spike, "")
+		case len(p.points) < 2*fewestNoisyPoints && !s.expectsSmooth(p.domain) && s.Cell.Workload.Name != workloads.ESMFold:
+			return e.Add(sizing.Fragmentation, spike, "few sizes were replayed, and others may lose more to fragmentation")
+		}
+		return e
 	}
-	return fmt.Sprintf("checked against %s, %d swept and %d replayed: the cap is never below their boundaries, and at most %.1f %% above",
-		checked, g.count(swept), g.count(replayed), 100*excess)
+}
+
+// allowForEstimate adds the allowance for a size that no memory model covers. An estimate is at least what the
+// size's tensors need, but tells nothing about its fragmentation, which is only known for ESMFold.
+func (s *survey) allowForEstimate(e sizing.Evidence) sizing.Evidence {
+	allowance, growing := sizing.BetweenSweptCells.ShareOf(e.Boundary), e.Boundary-s.Fixed
+	e = e.Add(sizing.BetweenSweptCells, allowance, "")
+	switch {
+	case s.settings.Expandable:
+		return e.Allow(sizing.ExpandablePages, "pages of expandable segments may be partly used")
+	case s.Cell.Workload.Name != workloads.ESMFold:
+		return e.Add(sizing.Fragmentation, sizing.Fragmentation.ShareOf(growing)-allowance, "")
+	case s.hasSpikes():
+		return e.Add(sizing.ChunkSpikes, sizing.ChunkSpikes.ShareOf(growing)-allowance, "")
+	}
+	return e
+}
+
+// describe returns a formula's notes: how it was checked, and how to save memory if it wastes much.
+func (s *survey) describe(f Formula, p part) []string {
+	const noModel = "the cap is estimated from the swept cells, with an allowance; sweeping 5 or more lengths may give a model"
+	found := fmt.Sprintf("the cap is never below their boundaries, and at most %.1f %% above", 100*f.ResidualMaxRel)
+	sizes, estimated := area(p.domain), f.Points < len(p.points)
+	var check string
+	switch {
+	case f.Points == sizes && f.Replays == 0:
+		check = "not checked by replay, but all sizes of the domain were run: " + found
+	case f.Replays == 0:
+		check = "not checked by replay, as no memory model covers this domain: " + noModel
+	case estimated:
+		check = fmt.Sprintf("checked by replay at %d of %d sizes; where the memory model ends, %s", f.Replays, sizes, noModel)
+	case f.Points == sizes:
+		check = "checked by replay at all sizes of the domain: " + found
+	default:
+		check = fmt.Sprintf("checked by replay at a sample of %d of %d sizes: %s", f.Replays, sizes, found)
+	}
+	if f.ResidualMaxRel <= wasteful {
+		return []string{check}
+	}
+	waste := fmt.Sprintf("wastes up to %.0f %% at some sizes, where /v1/quota is tighter", math.Ceil(100*f.ResidualMaxRel))
+	if estimated {
+		waste = "may waste more than 10 %"
+	}
+	if !s.settings.Expandable {
+		waste += "; PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True would make memory grow smoothly"
+	}
+	return []string{check, waste}
 }

@@ -38,6 +38,7 @@ const (
 	BetweenSweptCells Rule = "between-swept-cells"
 	ChunkSpikes       Rule = "chunk-spikes"
 	MissedChecks      Rule = "missed-checks"
+	Fragmentation     Rule = "fragmentation"
 )
 
 // Definition is all that is known about a rule. A rule without a Fixed amount or a Share has its amount
@@ -121,8 +122,10 @@ func Rules() []Definition {
 			"A formula that was checked only at some sizes gets this percentage of the boundary, or less if memory grows smoothly at those sizes."},
 		{BetweenSweptCells, 0, share{1, 20}, "no memory model covers the sizes between the swept cells", measured,
 			"The formula gets this percentage of the boundary. In replays of ESMFold, lengths between swept ones needed up to 4.5 % more."},
-		{ChunkSpikes, 0, share{1, 4}, "with chunks, single lengths need much more than their neighbours", measured,
-			"If a formula was not checked at every length, the two margins above are raised to this percentage of the memory beyond the weights."},
+		{Fragmentation, 0, share{1, 2}, "a size that was neither run nor replayed may lose more to fragmentation", measured,
+			"Without expandable segments, the margin above is raised to this percentage of the memory that grows with the input, except for ESMFold. In replays, a small GPT lost nearly that much. A formula that rests on few replays gets half as much."},
+		{ChunkSpikes, 0, share{1, 4}, "with chunks or garbage collection, single lengths need much more than their neighbours", measured,
+			"If a formula was not checked at every length, its allowance is raised to this percentage of the memory that grows with the input."},
 		{MissedChecks, 0, found, "check runs of this job kept needing more than was predicted", measured,
 			"Every size that was not run itself gets the percentage of the boundary by which those runs were missed."},
 	}

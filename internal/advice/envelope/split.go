@@ -1,0 +1,135 @@
+package envelope
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const (
+	// mostFormulas is how many formulas a group has for one target, at most.
+	mostFormulas = 12
+	// cutsPerAxis is how many evenly spaced cuts of a part are tried, along the lengths and along the batch sizes.
+	cutsPerAxis = 15
+	// A sampled part keeps at least this many points. Where boundaries jump, about one size in a
+	// hundred may need much more than its neighbours, and a smaller sample would miss all of them.
+	fewestPoints, fewestNoisyPoints = 16, 150
+	// A cut must lower the excess by leastGain in the part that it cuts, and by a tenth of that over the whole range.
+	leastGain = 0.004
+	// ESMFold at batch size 1 is cut first while its excess is above these. With the margins, they make 4 % and 10 %.
+	proteinExcess, proteinExcessInChunks = 0.025, 0.08
+	// meanWeight is how much a formula's mean excess counts, where its largest excess counts 1.
+	meanWeight = 2
+)
+
+// chooseShape returns the terms that all formulas of the group may have. If the job's tensors are not known,
+// a higher power of the length is allowed only if it explains the boundaries much better.
+func (s *survey) chooseShape(parts []part) fit.EnvelopeOptions {
+	shape := fit.EnvelopeOptions{LeastFixed: int64(s.Fixed), MaxPower: s.MaxPower, MeanWeight: meanWeight}
+	if s.MaxPower > 0 {
+		return shape
+	}
+	best, lowest := shape, math.Inf(1)
+	for shape.MaxPower = 1; shape.MaxPower <= 3; shape.MaxPower++ {
+		total := 0.0
+		for _, p := range parts {
+			total += excess(p, shape) / float64(len(parts))
+		}
+		if total < 0.8*lowest-leastGain {
+			best, lowest = shape, total
+		}
+	}
+	return best
+}
+
+// excess returns how far a part's envelope lies above its points, as a weighted average of the mean and the worst.
+func excess(p part, shape fit.EnvelopeOptions) float64 {
+	_, worst, mean := shape.Fit(p.bounds())
+	return (worst + meanWeight*mean) / (1 + meanWeight)
+}
+
+// weight returns how much a domain counts. All lengths count the same, and so does each doubling of the batch size.
+func weight(d proto.Domain) float64 {
+	return float64(width(d.SeqLen)) * math.Log(float64(d.Batch[1]+1)/float64(d.Batch[0]))
+}
+
+// cut is a way to split a part in two, with the weighted excess that it saves.
+type cut struct {
+	halves []part
+	gain   float64
+}
+
+// split makes the cut that saves most until there are mostFormulas parts, or no cut is worth another formula.
+func (s *survey) split(parts []part, shape fit.EnvelopeOptions) []part {
+	var cuts []cut
+	total := 0.0
+	for _, p := range parts {
+		cuts, total = append(cuts, s.bestCut(p, shape)), total+weight(p.domain)
+	}
+	for len(parts) < mostFormulas {
+		best := slices.MaxFunc(cuts, func(a, b cut) int { return cmp.Compare(a.gain, b.gain) })
+		if best.gain <= total*leastGain/10 {
+			break
+		}
+		i := slices.IndexFunc(cuts, func(c cut) bool { return c.gain == best.gain })
+		parts = slices.Replace(parts, i, i+1, best.halves...)
+		cuts = slices.Replace(cuts, i, i+1, s.bestCut(best.halves[0], shape), s.bestCut(best.halves[1], shape))
+	}
+	slices.SortFunc(parts, func(a, b part) int {
+		return cmp.Or(a.domain.Batch[0]-b.domain.Batch[0], a.domain.SeqLen[0]-b.domain.SeqLen[0])
+	})
+	return parts
+}
+
+// bestCut returns the cut of a part that saves most, or the zero cut if none saves enough.
+func (s *survey) bestCut(p part, shape fit.EnvelopeOptions) (best cut) {
+	whole, fewest := excess(p, shape), fewestNoisyPoints
+	if s.Replay == nil || s.expectsSmooth(p.domain) {
+		fewest = fewestPoints
+	}
+	for _, low := range lowerHalves(p.domain) {
+		halves := []part{{domain: low, smooth: p.smooth}, {domain: p.domain, smooth: p.smooth}}
+		if low.SeqLen == p.domain.SeqLen {
+			halves[1].domain.Batch[0] = low.Batch[1] + 1
+		} else {
+			halves[1].domain.SeqLen[0] = low.SeqLen[1] + 1
+		}
+		gain := whole * weight(p.domain)
+		for i := range halves {
+			h := &halves[i]
+			h.points = slices.DeleteFunc(slices.Clone(p.points), func(pt point) bool { return !h.domain.Contains(pt.SeqLen, pt.Batch) })
+			if len(h.points) < fewest && !h.complete() {
+				gain = 0
+				break
+			}
+			gain -= excess(*h, shape) * weight(h.domain)
+		}
+		if gain > max(best.gain, leastGain*weight(p.domain)) {
+			best = cut{halves, gain}
+		}
+	}
+	if s.isSingleProtein(p.domain) && p.complete() {
+		if _, worst, _ := shape.Fit(p.bounds()); worst > proteinExcess && s.Cell.ChunkSize == 0 || worst > proteinExcessInChunks {
+			best.gain *= 100
+		}
+	}
+	return best
+}
+
+// lowerHalves returns the shorter or smaller half of each cut that is tried.
+func lowerHalves(d proto.Domain) (halves []proto.Domain) {
+	for i := 1; i <= cutsPerAxis; i++ {
+		shorter, smaller := d, d
+		shorter.SeqLen[1] = d.SeqLen[0] + (width(d.SeqLen)-1)*i/(cutsPerAxis+1)
+		smaller.Batch[1] = d.Batch[0] + (width(d.Batch)-1)*(i-1)/cutsPerAxis
+		for _, h := range []proto.Domain{shorter, smaller} {
+			if h != d && !slices.Contains(halves, h) {
+				halves = append(halves, h)
+			}
+		}
+	}
+	return halves
+}
