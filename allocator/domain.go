@@ -2,6 +2,7 @@ package allocator
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 )
@@ -55,6 +56,17 @@ func (d Domain) ShortestRecorded() (length int) {
 	return length
 }
 
+// Recorded yields the length and batch size of each recording.
+func (d Domain) Recorded() iter.Seq2[int, int] {
+	return func(yield func(int, int) bool) {
+		for _, c := range d.recorded {
+			if !yield(c.seqLen, c.batch) {
+				return
+			}
+		}
+	}
+}
+
 // holds says why a cell lies outside; nil inside.
 func (d *Domain) holds(c cell) error {
 	switch {
@@ -101,6 +113,11 @@ func (f *Family) Domains() []Domain {
 	for _, p := range f.pieces {
 		out = append(out, p.domain)
 	}
+	// The variants of one chunk size share a domain. It is listed if the pieces leave a part of it out.
+	i := slices.IndexFunc(f.variants, func(v *piece) bool { return v.domain.Chunk == 0 })
+	if i >= 0 && !f.coversAll(f.variants[i].domain, func(*piece) bool { return true }) {
+		out = append(out, f.variants[i].domain)
+	}
 	return out
 }
 
@@ -111,6 +128,9 @@ func (f *Family) Domain(seqLen, batch, chunk int) (Domain, error) {
 	}
 	p, err := f.piece(cell{seqLen, batch, chunk})
 	if err != nil {
+		if runs := f.listOwned(cell{seqLen, batch, chunk}); len(runs) > 0 {
+			return runs[0].variant.domain, nil
+		}
 		return Domain{}, err
 	}
 	d := p.domain
@@ -141,6 +161,9 @@ func (f *Family) piece(c cell) (*piece, error) {
 			}
 			return p, nil
 		}
+	}
+	if len(f.pieces) == 0 && len(f.variants) > 0 {
+		return nil, fmt.Errorf("%w: %v is not between the recordings", ErrOutOfDomain, c)
 	}
 	if len(batches) > 0 {
 		return nil, fmt.Errorf("%w: %v: the recordings cover batches of %s", ErrOutOfDomain, c, strings.Join(batches, ", "))

@@ -62,12 +62,9 @@ func estimatePiece(runs []specimen) (*piece, error) {
 }
 
 func estimateFromAll(runs []specimen) (*piece, error) {
-	var cells []cell
-	for _, r := range runs {
-		if !slices.ContainsFunc(r.sizes, func(size int64) bool { return size > 0 }) {
-			return nil, fmt.Errorf("%w: the run at %v allocates nothing", ErrSequencesDiffer, r.cell)
-		}
-		cells = append(cells, r.cell)
+	cells, err := listCells(runs)
+	if err != nil {
+		return nil, err
 	}
 	monomials, err := chooseMonomials(cells)
 	if err != nil {
@@ -80,26 +77,44 @@ func estimateFromAll(runs []specimen) (*piece, error) {
 			return nil, fmt.Errorf("%v and %v: %w", runs[0].cell, t.cell, err)
 		}
 	}
-	if e.tensors, err = listTensors(t.steps, t.sizes); err != nil {
+	if err := e.fitRuns(runs); err != nil {
 		return nil, err
 	}
-	for _, r := range runs {
-		o, err := e.layOver(t, r, monomials)
-		if err != nil {
-			return nil, err
-		}
-		e.overlays = append(e.overlays, o)
-	}
-	if err := e.fitSizes(); err != nil {
-		return nil, err
-	}
-	e.guessSizes()
 	e.setDomain(cells)
 	if err := cmp.Or(e.checkGrowth(), e.checkTensorCount(), e.checkPeaks()); err != nil {
 		return nil, err
 	}
 	e.dropRepeats()
 	return e.piece, nil
+}
+
+// listCells returns the cell of each run. It refuses an empty run.
+func listCells(runs []specimen) (cells []cell, err error) {
+	for _, r := range runs {
+		if !slices.ContainsFunc(r.sizes, func(size int64) bool { return size > 0 }) {
+			return nil, fmt.Errorf("%w: the run at %v allocates nothing", ErrSequencesDiffer, r.cell)
+		}
+		cells = append(cells, r.cell)
+	}
+	return cells, nil
+}
+
+// fitRuns lays the runs over the template and gives each of its allocations a formula.
+func (e *estimator) fitRuns(runs []specimen) (err error) {
+	if e.tensors, err = listTensors(e.template.steps, e.template.sizes); err != nil {
+		return err
+	}
+	for _, r := range runs {
+		o, err := e.layOver(e.template, r, e.monomials)
+		if err != nil {
+			return err
+		}
+		e.overlays = append(e.overlays, o)
+	}
+	if err = e.fitSizes(); err == nil {
+		e.guessSizes()
+	}
+	return err
 }
 
 // chooseMonomials lists the terms that a size may have, given what varies among the cells.
@@ -202,7 +217,7 @@ func (e *estimator) guessSizes() {
 }
 
 func (e *estimator) setDomain(cells []cell) {
-	d := (&fitter{partial: slices.ContainsFunc(cells, cell.partial)}).domain(cells)
+	d := reachOf(cells)
 	d.Tested, d.partialTested = Untested, Untested
 	d.Estimated = slices.ContainsFunc(e.overlays, func(o overlay) bool { return !o.identical }) ||
 		slices.ContainsFunc(e.fits, func(f sizeFit) bool { return f.quality != fitExact })

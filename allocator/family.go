@@ -35,6 +35,7 @@ type Recording struct {
 // immutable and safe for concurrent use.
 type Family struct {
 	pieces   []*piece
+	variants []*piece  // see WithRecordings
 	generate Generator // in place of pieces; see GenerateFamily
 	ties     TieRules
 }
@@ -164,11 +165,10 @@ func (f *Family) At(seqLen, batch, chunk int) (*Program, error) {
 	if f.generate != nil {
 		return f.generate.program(cell{seqLen, batch, chunk})
 	}
-	p, err := f.piece(cell{seqLen, batch, chunk})
-	if err != nil {
+	if _, err := f.Domain(seqLen, batch, chunk); err != nil {
 		return nil, err
 	}
-	return p.extend(cell{seqLen, batch, chunk})
+	return f.Likeliest(seqLen, batch, chunk)
 }
 
 // Trace is the trace that a run of a cell would leave under default settings,

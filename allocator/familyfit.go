@@ -97,7 +97,7 @@ func selectTypical(runs []specimen) []specimen {
 func (p *piece) isOverfitted() bool {
 	return slices.ContainsFunc(p.sizes, func(size polynomial) bool {
 		if len(size.terms) < len(p.domain.recorded) {
-			return false
+			return size.fitsAnyLengths(p.domain.recorded)
 		}
 		return !size.hasWholeCoefficients() || size.terms[len(size.terms)-1].coef.Sign() < 0
 	})

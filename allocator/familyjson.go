@@ -15,10 +15,11 @@ import (
 )
 
 // The versions of the JSON form; another is refused. Only a family with private pools
-// has the second, so that a build which would overlook them refuses it.
+// has the second, and only one with variants the third, so that a build which would overlook them refuses it.
 const (
-	familyVersion = 1
-	pooledVersion = 2
+	familyVersion   = 1
+	pooledVersion   = 2
+	variantsVersion = 3
 )
 
 // Bounds on what a file may make this process hold: deflated, a few kilobytes can
@@ -48,6 +49,13 @@ type pieceDoc struct {
 	Steps []byte    `json:"steps"`
 	// Segments are addresses and sizes of those of the largest recording.
 	Segments [][2]uint64 `json:"segments,omitempty"`
+	variantDoc
+}
+
+// variantDoc is empty for a piece that is not a variant.
+type variantDoc struct {
+	Own      []int `json:"reproduces,omitempty"` // indexes into Recorded
+	Scalable int64 `json:"scalable_bytes,omitempty"`
 }
 
 // rangeDoc is the part of a Domain that says what a piece covers, and how well.
@@ -98,6 +106,9 @@ type sizeDoc struct {
 	Terms     map[string]string `json:"terms"`
 	PerRow    bool              `json:"per_row,omitempty"`
 	Uncertain bool              `json:"uncertain,omitempty"`
+	padding
+	// Recorded has the length, batch size and bytes of each sample of an irregular size.
+	Recorded [][3]int64 `json:"recorded,omitempty"`
 }
 
 func (m monomial) String() string {
@@ -117,7 +128,7 @@ func (m monomial) String() string {
 // family gives the same bytes.
 func (f *Family) MarshalJSON() ([]byte, error) {
 	doc := familyDoc{Version: familyVersion, Ties: f.ties}
-	for _, p := range f.pieces {
+	for _, p := range slices.Concat(f.pieces, f.variants) {
 		steps, err := p.pack()
 		if err != nil {
 			return nil, err
@@ -130,6 +141,12 @@ func (f *Family) MarshalJSON() ([]byte, error) {
 		}
 		if out.Pools != nil {
 			doc.Version = pooledVersion
+		}
+		if out.Scalable = p.scalable; len(f.variants) > 0 {
+			doc.Version = variantsVersion
+		}
+		for _, c := range p.own {
+			out.Own = append(out.Own, slices.Index(d.recorded, c))
 		}
 		for i, c := range d.recorded {
 			out.Recorded = append(out.Recorded, [2]int{c.seqLen, c.batch})
@@ -144,11 +161,16 @@ func (f *Family) MarshalJSON() ([]byte, error) {
 			out.Loops = append(out.Loops, [2]int{s.at, s.length})
 		}
 		for _, size := range p.sizes {
-			terms := map[string]string{}
+			s := sizeDoc{Terms: map[string]string{}, PerRow: size.perRow, Uncertain: size.uncertain, padding: size.padding}
 			for _, t := range size.terms {
-				terms[t.monomial.String()] = t.coef.RatString()
+				s.Terms[t.monomial.String()] = t.coef.RatString()
 			}
-			out.Sizes = append(out.Sizes, sizeDoc{terms, size.perRow, size.uncertain})
+			if r := size.irregular; r != nil {
+				for i, c := range r.cells {
+					s.Recorded = append(s.Recorded, [3]int64{int64(c.seqLen), int64(c.batch), r.sizes[i]})
+				}
+			}
+			out.Sizes = append(out.Sizes, s)
 		}
 		doc.Pieces = append(doc.Pieces, out)
 	}
@@ -182,20 +204,38 @@ func (f *Family) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &doc); err != nil {
 		return fmt.Errorf("read memory model: %.300w", err)
 	}
-	if doc.Version != familyVersion && doc.Version != pooledVersion {
-		return fmt.Errorf("read memory model: version %d, this build reads versions %d and %d", doc.Version, familyVersion, pooledVersion)
+	if doc.Version < familyVersion || doc.Version > variantsVersion {
+		return fmt.Errorf("read memory model: version %d, this build reads versions %d to %d", doc.Version, familyVersion, variantsVersion)
 	}
-	var pieces []*piece
+	var pieces, variants []*piece
 	room := maxStepFile
 	for i, d := range doc.Pieces {
 		p, err := d.piece(&room)
 		if err != nil {
 			return fmt.Errorf("read memory model: piece %d: %w", i, err)
 		}
-		pieces = append(pieces, p)
+		if len(p.own) > 0 {
+			variants = append(variants, p)
+		} else {
+			pieces = append(pieces, p)
+		}
 	}
-	if f.pieces, f.ties = pieces, doc.Ties; doc.Ties&^AllTieRules != 0 { // a rule of a later build
+	if err := checkVariants(variants); err != nil {
+		return fmt.Errorf("read memory model: %w", err)
+	}
+	if f.pieces, f.variants, f.ties = pieces, variants, doc.Ties; doc.Ties&^AllTieRules != 0 { // a rule of a later build
 		f.ties = AllTieRules
+	}
+	return nil
+}
+
+// checkVariants bounds the work that each prediction takes.
+func checkVariants(variants []*piece) error {
+	recordings := 0
+	for _, v := range variants {
+		if recordings += len(v.own); recordings > maxRecordings {
+			return fmt.Errorf("it has more than %d recordings", maxRecordings)
+		}
 	}
 	return nil
 }
@@ -219,6 +259,12 @@ func (d *pieceDoc) piece(room *int) (*piece, error) {
 	p.base, p.domain.Tested, p.domain.partialTested = p.domain.recorded[d.Base], d.Tested[0], d.Tested[1]
 	if p.base.seqLen < 1 || p.base.batch < 1 {
 		return nil, fmt.Errorf("%v is not a valid size", p.base)
+	}
+	for _, i := range d.Own {
+		if i < 0 || i >= len(d.Recorded) || min(d.Recorded[i][0], d.Recorded[i][1], d.SeqLen[0], d.Batch[0]) < 1 {
+			return nil, errors.New("it names a recording that does not exist")
+		}
+		p.own, p.scalable = append(p.own, p.domain.recorded[i]), d.Scalable
 	}
 	for _, s := range d.Sizes {
 		size, err := s.polynomial()
@@ -284,7 +330,18 @@ func (p *piece) unpack(packed []byte, room *int) error {
 }
 
 func (s *sizeDoc) polynomial() (polynomial, error) {
-	out := polynomial{perRow: s.PerRow, uncertain: s.Uncertain}
+	out := polynomial{perRow: s.PerRow, uncertain: s.Uncertain, padding: s.padding}
+	var recorded samples
+	for _, r := range s.Recorded {
+		recorded.cells, recorded.sizes = append(recorded.cells, cell{int(r[0]), int(r[1]), 0}), append(recorded.sizes, r[2])
+	}
+	if max(s.Length, s.Tokens) > maxPadding || len(s.Recorded) > maxRecordings ||
+		slices.ContainsFunc(s.Recorded, func(r [3]int64) bool { return slices.Min(r[:]) < 1 || r[2] >= addressEnd }) {
+		return out, errors.New("a size has an invalid padding or invalid recorded values")
+	}
+	if len(s.Recorded) > 0 {
+		out.irregular = newIrregular(recorded)
+	}
 	for _, m := range append(basis(3, true), monomial{0, 2}) {
 		text, ok := s.Terms[m.String()]
 		if !ok {

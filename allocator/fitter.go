@@ -3,6 +3,7 @@ package allocator
 import (
 	"fmt"
 	"math/big"
+	"slices"
 )
 
 // fitter finds polynomials through the same cells again and again.
@@ -63,9 +64,9 @@ func (f *fitter) fit(y []int64) (polynomial, error) {
 	return polynomial{}, fmt.Errorf("%w: no formula for these sizes can be confirmed; %d recordings are needed, and there are %d", ErrTooFewTraces, len(f.basis), len(f.cells))
 }
 
-// domain is how far a fit through these cells reaches.
-func (f *fitter) domain(cells []cell) Domain {
-	d := Domain{Chunk: cells[0].chunk, Partial: f.partial, recorded: cells}
+// spanOf returns the smallest domain that holds all cells.
+func spanOf(cells []cell) Domain {
+	d := Domain{Chunk: cells[0].chunk, Partial: slices.ContainsFunc(cells, cell.partial), recorded: cells}
 	by := func(n func(cell) int) (int, int) {
 		low, high := n(cells[0]), n(cells[0])
 		for _, c := range cells {
@@ -73,12 +74,18 @@ func (f *fitter) domain(cells []cell) Domain {
 		}
 		return low, high
 	}
-	low, high := by(func(c cell) int { return c.seqLen })
-	d.SeqLenFrom, d.SeqLenTo = low, reachUp*high
-	if d.Chunk == 0 {
-		d.SeqLenFrom = (low*reachDownNum + reachDownDen - 1) / reachDownDen
-	}
+	d.SeqLenFrom, d.SeqLenTo = by(func(c cell) int { return c.seqLen })
 	d.BatchFrom, d.BatchTo = by(func(c cell) int { return c.batch })
+	return d
+}
+
+// reachOf returns how far a fit through these cells reaches.
+func reachOf(cells []cell) Domain {
+	d := spanOf(cells)
+	d.SeqLenTo *= reachUp
+	if d.Chunk == 0 {
+		d.SeqLenFrom = (d.SeqLenFrom*reachDownNum + reachDownDen - 1) / reachDownDen
+	}
 	if d.BatchFrom < d.BatchTo {
 		d.BatchTo *= reachUp
 	}

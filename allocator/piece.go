@@ -55,6 +55,11 @@ type piece struct {
 	sizeOf  []int32 // index into sizes for allocations
 	sizes   []polynomial
 	places  []recorded // segments of the largest recording, see Program.places
+	// own lists the recordings that a variant reproduces; see Family.WithRecordings.
+	own []cell
+	// scalable, if not 0, marks a variant that is one recording with constant sizes. It is the
+	// most that the uncertain sizes hold at once. They are scaled together for other cells.
+	scalable int64
 }
 
 // newPiece aligns recordings of one chunk size and finds their sizes.
@@ -169,7 +174,7 @@ func (p *piece) fit(pts points) error {
 		}
 		p.sizeOf[k] = at
 	}
-	p.domain = f.domain(pts.cells)
+	p.domain = reachOf(pts.cells)
 	return nil
 }
 

@@ -35,11 +35,15 @@ type polynomial struct {
 	perRow bool
 	// uncertain is whether runs of other sizes may depart from it; see Family.Scenarios.
 	uncertain bool
+	padding   padding
+	// irregular, if set, has the recorded sizes, which the terms only estimate.
+	irregular *irregular
 }
 
 // at is the size at a length and batch, of which the last chunk holds rows of
 // chunk. A fraction of a byte is rounded up.
 func (p *polynomial) at(c cell) (int64, error) {
+	c = p.padding.apply(c)
 	if size, ok := p.atInIntegers(c); ok {
 		return size, nil
 	}

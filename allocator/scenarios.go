@@ -23,6 +23,14 @@ const scenarioCount = 12
 func (f *Family) Scenarios(seqLen, batch, chunk int) iter.Seq2[*Program, error] {
 	return func(yield func(*Program, error) bool) {
 		c := cell{seqLen, batch, chunk}
+		if runs := f.listOwned(c); len(runs) > 0 {
+			for _, s := range listVariantScenarios(runs, c) {
+				if !yield(s.assemble(c, s.values)) {
+					return
+				}
+			}
+			return
+		}
 		p, err := f.piece(c)
 		if errors.Is(err, ErrOutOfDomain) && seqLen > 0 && batch > 0 {
 			if i := slices.IndexFunc(f.pieces, func(p *piece) bool { return p.domain.variesTo(c) }); i >= 0 {
@@ -30,7 +38,7 @@ func (f *Family) Scenarios(seqLen, batch, chunk int) iter.Seq2[*Program, error] 
 			}
 		}
 		if p == nil {
-			yield(f.At(seqLen, batch, chunk)) // a family without pieces, or the reason
+			yield(f.At(seqLen, batch, chunk)) // a generated family, or the reason
 			return
 		}
 		likely, err := p.sizesAt(c)
@@ -89,6 +97,10 @@ func drawFraction(scenario, formula int) float64 {
 func (f *Family) AtWorst(seqLen, batch, chunk int, o SweepOptions) (*Program, error) {
 	if d, err := f.Domain(seqLen, batch, chunk); err != nil || !d.Estimated {
 		return f.At(seqLen, batch, chunk)
+	}
+	c := cell{seqLen, batch, chunk}
+	if runs := f.listOwned(c); len(runs) > 0 && len(listVariantScenarios(runs, c)) == 1 {
+		return f.Likeliest(seqLen, batch, chunk)
 	}
 	program, _, err := f.FindWorst(seqLen, batch, chunk, o)
 	return program, err

@@ -26,7 +26,14 @@ type samples struct {
 }
 
 func (m monomial) value(c cell) float64 {
-	return math.Pow(float64(c.seqLen), float64(m.l)) * math.Pow(float64(c.batch), float64(m.b))
+	value := 1.0
+	for range m.l {
+		value *= float64(c.seqLen)
+	}
+	for range m.b {
+		value *= float64(c.batch)
+	}
+	return value
 }
 
 func (m monomial) degree() int { return m.l + m.b }
@@ -119,11 +126,24 @@ func (s samples) fitTerms(monomials []monomial, n int, nearest monomial, near bo
 				return
 			}
 			found = polynomial{terms: solve(pick, s.cells, y), perRow: perRow}
-			ok = len(found.terms) == n && found.terms[n-1].coef.Sign() > 0 &&
+			ok = len(found.terms) == n && found.terms[n-1].coef.Sign() > 0 && !found.fitsAnyLengths(s.cells) &&
 				(confirmed || found.leading() == nearest && found.hasWholeCoefficients())
 		})
 	}
 	return found, ok
+}
+
+// fitsAnyLengths reports whether p has a power of the length for each recorded length, so that it would pass through any
+// values, and does not look like a tensor's shape. Recordings of the same lengths at other batch sizes do not confirm it.
+func (p *polynomial) fitsAnyLengths(cells []cell) bool {
+	lengths, powers := map[int]bool{}, map[int]bool{}
+	for _, c := range cells {
+		lengths[c.seqLen] = true
+	}
+	for _, t := range p.terms {
+		powers[t.l] = true
+	}
+	return len(powers) > 1 && len(powers) >= len(lengths) && !p.hasWholeCoefficients()
 }
 
 func (p *polynomial) hasWholeCoefficients() bool {

@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -66,9 +66,8 @@ func (pr *Predictor) Build(ctx context.Context, b plan.Build) error {
 
 // program reads the recordings and adds what they determine to set.
 func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.SetProgram) (registry.SetProgram, error) {
-	var recordings []allocator.Recording
-	var rules []allocator.TieRules
-	held := 0
+	var recordings []model.Recording
+	held, unusable := 0, 0
 	for _, in := range b.Inputs {
 		rec, why, err := pr.readUncapped(ctx, in.Trace.Digest)
 		if err != nil {
@@ -76,7 +75,7 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 		}
 		var ties allocator.TieRules
 		if why == "" {
-			if held += len(rec.Events); held > mostHeld {
+			if held+len(rec.Events) > mostHeld {
 				why = fmt.Sprintf("the recordings up to this one hold more than %d events together", mostHeld)
 			} else {
 				ties, why = checkRecording(ctx, rec, in.Env)
@@ -86,13 +85,19 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 			return set, ctx.Err()
 		}
 		if why != "" {
-			set.Refused = fmt.Sprintf("length %d at batch %d: %s", in.SeqLen, in.Batch, why)
-			return set, nil
+			why = fmt.Sprintf("length %d at batch %d: %s", in.SeqLen, in.Batch, why)
+			if unusable++; !b.Estimate || len(b.Inputs)-unusable < 2 {
+				set.Refused = why
+				return set, nil
+			}
+			pr.Log.Warn("the memory model leaves out a recording", "family", b.Family.Family, "why", why)
+			continue
 		}
-		recordings = append(recordings, allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Chunk: b.ChunkSize, Events: rec.Events})
-		rules = append(rules, ties)
+		held += len(rec.Events)
+		run := allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Chunk: b.ChunkSize, Events: rec.Events}
+		recordings = append(recordings, model.Recording{Recording: run, Ties: ties})
 	}
-	family, more, err := fitModel(ctx, b, recordings)
+	m, more, err := buildModel(ctx, b, recordings)
 	if ctx.Err() != nil {
 		return set, ctx.Err()
 	}
@@ -100,12 +105,12 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 		set.Refused, set.NeedMore = err.Error(), more
 		return set, nil
 	}
-	text, err := json.Marshal(family.WithTies(allocator.SharedTieRules(rules)))
+	text, err := json.Marshal(m.Family)
 	if err != nil {
 		return set, fmt.Errorf("encode the memory model: %w", err)
 	}
 	set.Tested = string(allocator.LeftOneOut)
-	for _, piece := range family.Domains() {
+	for _, piece := range m.Family.Domains() {
 		set.Domains = append(set.Domains, registry.ProgramDomain{
 			SeqLen: proto.Range{piece.SeqLenFrom, piece.SeqLenTo}, Batch: proto.Range{piece.BatchFrom, piece.BatchTo}, Partial: piece.Partial,
 		})
@@ -133,47 +138,4 @@ func checkRecording(ctx context.Context, rec *trace.Recording, env map[string]st
 		return 0, err.Error()
 	}
 	return settings.Ties, ""
-}
-
-const (
-	// spareChunked and spareWhole are how many recordings determine sizes of
-	// degree 2 (chunks) and 3, and one to test them with.
-	spareChunked = 4
-	spareWhole   = 5
-)
-
-// derive makes one program of the recordings, the cheapest first. Short runs
-// may be no part of it: a loop that turns once does not show its body, and
-// small sizes take other kernels. So the cheapest are left out in turn as long
-// as one recording is to spare, which then tests the rest; the domain begins
-// behind them. Where none of that gives one, the odd one may stand anywhere: a
-// cell whose runs differ in order records a run of its own. Then each but the longest
-// is left out alone, if one is to spare. more says that further recordings may help.
-func derive(ctx context.Context, recordings []allocator.Recording) (f *allocator.Family, more bool, err error) {
-	spare := spareWhole
-	if recordings[0].Chunk > 0 {
-		spare = spareChunked
-	}
-	for from := 0; from == 0 || len(recordings)-from >= spare; from++ {
-		if ctx.Err() != nil {
-			return nil, false, ctx.Err()
-		}
-		f, failed := allocator.BuildFamily(recordings[from:])
-		if failed == nil {
-			return f, false, nil
-		}
-		if err == nil {
-			err = failed // of all recordings: what a reader wants to know
-		}
-		more = more || errors.Is(failed, allocator.ErrTooFewTraces)
-	}
-	for odd := 1; odd < len(recordings)-1 && len(recordings) > spare; odd++ {
-		if ctx.Err() != nil {
-			return nil, false, ctx.Err()
-		}
-		if f, failed := allocator.BuildFamily(slices.Delete(slices.Clone(recordings), odd, odd+1)); failed == nil {
-			return f, false, nil
-		}
-	}
-	return nil, more || len(recordings) <= spare, err
 }

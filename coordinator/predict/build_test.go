@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/test/coordinatortest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -104,6 +105,13 @@ func blocks(sizes ...int64) []allocator.Event {
 // TestDerive: short recordings that do other things are left out when enough
 // others are there to test the rest, and long ones never.
 func TestDerive(t *testing.T) {
+	derive := func(ctx context.Context, runs []allocator.Recording) (model.Model, bool, error) {
+		var recordings []model.Recording
+		for _, r := range runs {
+			recordings = append(recordings, model.Recording{Recording: r})
+		}
+		return buildModel(ctx, plan.Build{}, recordings)
+	}
 	like := func(lengths ...int) (rs []allocator.Recording) {
 		for _, l := range lengths {
 			rs = append(rs, allocator.Recording{SeqLen: l, Batch: 1, Events: blocks(int64(l), 2*int64(l))})
@@ -130,18 +138,18 @@ func TestDerive(t *testing.T) {
 		{name: "the longest is another program", recordings: append(like(60, 64, 66, 68, 72, 80), other(90))},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			f, more, err := derive(t.Context(), test.recordings)
+			m, more, err := derive(t.Context(), test.recordings)
 			if (err == nil) != (test.from > 0) || more != test.more {
 				t.Fatalf("%v, more %v", err, more)
 			}
-			if err == nil && f.Domains()[0].SeqLenFrom != test.from {
-				t.Errorf("domain %s", f.Domains()[0])
+			if err == nil && m.Family.Domains()[0].SeqLenFrom != test.from {
+				t.Errorf("domain %s", m.Family.Domains()[0])
 			}
 		})
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, _, err := derive(ctx, like(64, 66, 68, 72)); !errors.Is(err, context.Canceled) {
+	if _, _, err := derive(ctx, like(64, 66, 68, 72)); !errors.Is(err, allocator.ErrStopped) {
 		t.Errorf("cancelled: %v", err)
 	}
 }

@@ -2,30 +2,29 @@ package predict
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// fitModel builds the model of a family as `program build` does, if the family may
-// be estimated and a recording that was left out has tested the estimate.
-// Otherwise it is derive.
-func fitModel(ctx context.Context, b plan.Build, recordings []allocator.Recording) (f *allocator.Family, more bool, err error) {
-	if !b.Estimate {
-		return derive(ctx, recordings)
+// buildModel builds the model as `program build` does, unless the workload must have an exact one.
+// needMore reports whether further recordings may help.
+func buildModel(ctx context.Context, b plan.Build, recordings []model.Recording) (m model.Model, needMore bool, err error) {
+	stop := func() bool { return ctx.Err() != nil }
+	if b.Estimate {
+		built, err := model.Build(recordings, stop)
+		if err == nil {
+			return built.Model, false, nil
+		}
+		if b.ChunkSize == 0 {
+			return m, errors.Is(err, allocator.ErrTooFewTraces), err
+		}
 	}
-	f, _, fitErr := allocator.FitFamily(recordings, func() bool { return ctx.Err() != nil })
-	untested := func(d allocator.Domain) bool { return d.Estimated && d.Tested != allocator.LeftOneOut }
-	if fitErr == nil && !slices.ContainsFunc(f.Domains(), untested) {
-		return f, false, nil
-	}
-	if f, more, err = derive(ctx, recordings); err != nil && fitErr != nil {
-		err = fitErr
-	}
-	return f, more, err
+	return model.BuildExact(recordings, stop)
 }
 
 // programFor returns the program that a model predicts for a cell: of an estimate,

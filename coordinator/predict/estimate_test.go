@@ -6,31 +6,32 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 func TestCommandIsEstimatedFromBatches(t *testing.T) {
-	var runs []allocator.Recording
+	var runs []model.Recording
 	for _, batch := range []int{16, 24, 32, 1000} {
 		rec, err := trace.Open(fmt.Sprintf("../../allocator/testdata/scaling/resnet18amp-%d.parquet", batch), trace.MostUsed)
 		if err != nil {
 			t.Fatal(err)
 		}
-		runs = append(runs, allocator.Recording{SeqLen: 224, Batch: batch, Events: rec.Events})
+		runs = append(runs, model.Recording{Recording: allocator.Recording{SeqLen: 224, Batch: batch, Events: rec.Events}})
 	}
-	if _, _, err := fitModel(t.Context(), plan.Build{}, runs[:3]); err == nil {
+	if _, _, err := buildModel(t.Context(), plan.Build{}, runs[:3]); err == nil {
 		t.Error("a workload that must be exact was estimated")
 	}
-	if _, more, err := fitModel(t.Context(), plan.Build{Estimate: true}, runs[:2]); err == nil || !more {
-		t.Errorf("an untested estimate: more %v, %v", more, err)
+	if _, more, err := buildModel(t.Context(), plan.Build{Estimate: true}, runs[:1]); err == nil || !more {
+		t.Errorf("a single recording: more %v, %v", more, err)
 	}
-	f, _, err := fitModel(t.Context(), plan.Build{Estimate: true}, runs[:3])
+	m, _, err := buildModel(t.Context(), plan.Build{Estimate: true}, runs[:3])
 	if err != nil {
 		t.Fatal(err)
 	}
 	for batch, stale := range map[int]bool{1000: false, 800: true} {
-		if why := findShortfall(t.Context(), f, plan.Replay{Cell: proto.Cell{SeqLen: 224, Batch: batch}}, runs[3].Events); (why != "") != stale {
+		if why := findShortfall(t.Context(), m.Family, plan.Replay{Cell: proto.Cell{SeqLen: 224, Batch: batch}}, runs[3].Events); (why != "") != stale {
 			t.Errorf("the recording of batch 1000 against the model's batch %d: %q", batch, why)
 		}
 	}

@@ -7,10 +7,37 @@
 package model
 
 import (
+	"fmt"
+
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
+
+// NoLength is the length of a job that has none, or whose length never changes.
+const NoLength = 1
+
+// Size is what a job's memory depends on. Chunk 0 is no chunking.
+type Size struct {
+	SeqLen int `json:"seq_len"`
+	Batch  int `json:"batch"`
+	Chunk  int `json:"chunk_size"`
+}
+
+// String names the size without the parts that a job does not have.
+func (s Size) String() string {
+	text := fmt.Sprintf("length %d", s.SeqLen)
+	switch {
+	case s.SeqLen == NoLength:
+		text = fmt.Sprintf("batch %d", s.Batch)
+	case s.Batch > 1:
+		text += fmt.Sprintf(", batch %d", s.Batch)
+	}
+	if s.Chunk > 0 {
+		text += fmt.Sprintf(" in chunks of %d", s.Chunk)
+	}
+	return text
+}
 
 // Model is a memory model. It is safe for concurrent use.
 type Model struct {

@@ -78,19 +78,27 @@ func (a *app) build(ctx context.Context, o buildOptions, paths []string) error {
 	for _, line := range m.DescribeRanges() {
 		t.Field("covers", line)
 	}
-	for _, line := range memorymodel.DescribeErrors(m.LeftOut) {
-		t.Field("error", line)
+	if m.Limited != nil {
+		t.Field("limit", "larger sizes cannot be predicted: "+m.Limited.Error())
+	} else {
+		for _, line := range memorymodel.DescribeErrors(m.LeftOut) {
+			t.Field("error", line)
+		}
 	}
-	t.Row("next", "fleetctl program predict "+cli.Quoted(o.output)+suggestFlags(m.FixedSize(), inputs[len(inputs)-1].Size))
+	t.Row("next", "fleetctl program predict "+cli.Quoted(o.output)+suggestFlags(m, inputs[len(inputs)-1].Size))
 	return t.Flush()
 }
 
-// suggestFlags returns the flags of predict for twice a recorded size.
-func suggestFlags(fixed, recorded memorymodel.Size) string {
-	flags := fmt.Sprintf(" --seq-len %d", 2*recorded.SeqLen)
+// suggestFlags returns the flags of predict for twice a recorded size, if the model reaches that far.
+func suggestFlags(m *memorymodel.Model, recorded memorymodel.Size) string {
+	fixed, factor := m.FixedSize(), 2
+	if m.Limited != nil {
+		factor = 1
+	}
+	flags := fmt.Sprintf(" --seq-len %d", factor*recorded.SeqLen)
 	switch {
 	case fixed.SeqLen > 0:
-		flags = fmt.Sprintf(" --batch %d", 2*recorded.Batch)
+		flags = fmt.Sprintf(" --batch %d", factor*recorded.Batch)
 	case fixed.Batch == 0:
 		flags += fmt.Sprintf(" --batch %d", recorded.Batch)
 	}

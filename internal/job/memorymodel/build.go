@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -35,25 +36,29 @@ func Build(inputs []Input, stop func() bool) (*Model, error) {
 	if err := checkSameJob(inputs); err != nil {
 		return nil, err
 	}
-	family, holdouts, err := fitFamily(inputs, stop)
+	built, err := buildModel(inputs, stop)
 	if err != nil {
 		return nil, fmt.Errorf("cannot build a memory model: %w%s", err, suggestSubsets(inputs, stop))
 	}
-	m.Family = family
-	for _, h := range holdouts {
-		m.LeftOut = append(m.LeftOut, LeftOut{Size{h.SeqLen, h.Batch, h.Chunk}, proto.Bytes(h.Predicted), proto.Bytes(h.Recorded), h.RelativeError()})
+	m.Family, m.Limited = built.Family, built.Limited
+	for _, h := range built.Holdouts {
+		m.LeftOut = append(m.LeftOut, LeftOut{Size{SeqLen: h.SeqLen, Batch: h.Batch, Chunk: h.Chunk}, proto.Bytes(h.Predicted), proto.Bytes(h.Recorded), h.RelativeError()})
 	}
 	return m, nil
 }
 
-func fitFamily(inputs []Input, stop func() bool) (*allocator.Family, []allocator.Holdout, error) {
-	var recordings []allocator.Recording
-	var ties []allocator.TieRules
+// buildModel refuses a few recordings that say nothing about larger sizes, since that is what they were made for.
+func buildModel(inputs []Input, stop func() bool) (model.Built, error) {
+	var recordings []model.Recording
 	for _, in := range inputs {
-		recordings = append(recordings, allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Chunk: in.Chunk, Events: in.Run.Events()})
-		ties = append(ties, in.Run.AllocatorSettings().Ties)
+		run := allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Chunk: in.Chunk, Events: in.Run.Events()}
+		recordings = append(recordings, model.Recording{Recording: run, Ties: in.Run.AllocatorSettings().Ties})
 	}
-	return allocator.FitFamilyWithTies(recordings, allocator.SharedTieRules(ties), stop)
+	built, err := model.Build(recordings, stop)
+	if err == nil && len(inputs) < model.EnoughRecordings {
+		err = built.Limited
+	}
+	return built, err
 }
 
 func groupInputs(inputs []Input, same func(a, b Input) bool) (groups [][]Input) {
@@ -100,7 +105,7 @@ func suggestSubsets(inputs []Input, stop func() bool) string {
 	}
 	var good, bad string
 	for _, group := range groups {
-		if _, _, err := fitFamily(group, stop); err != nil {
+		if _, err := buildModel(group, stop); err != nil {
 			bad += "\n  " + listNames(group)
 		} else {
 			good += "\n  " + listNames(group)

@@ -1,6 +1,6 @@
 // Package memorymodel builds, stores and queries memory models: what a job
 // allocates at any length and batch size, learned from a few recordings. Package
-// allocator does the fitting; this one adds what is known of the process and the
+// model builds and replays them; this one adds what is known of the process and the
 // margins. It runs no job and prints nothing.
 //
 // Start reading at Build, then Model.Predict.
@@ -13,11 +13,12 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// NoLength is the length of a job that has none, or whose length never changes.
-const NoLength = 1
+// NoLength is the length of a job that has none.
+const NoLength = model.NoLength
 
 // MaxValue is the largest length or batch size that is recorded or predicted.
 const MaxValue = 1 << 24
@@ -42,29 +43,15 @@ type Model struct {
 	LeftOut []LeftOut         `json:"left_out,omitempty"`
 	// Guessed lists what the dry runs behind the model did not know.
 	Guessed []string `json:"guessed,omitempty"`
+	// Limited, if not nil, is why a model that was just built covers only the sizes between its recordings.
+	Limited error `json:"-"`
 }
 
-// Size is what a job's memory depends on. Chunk 0 is no chunking.
-type Size struct {
-	SeqLen int `json:"seq_len"`
-	Batch  int `json:"batch"`
-	Chunk  int `json:"chunk_size"`
-}
+// Replayable returns the model in the form that package model replays.
+func (m *Model) Replayable() model.Model { return model.Model{Family: m.Family} }
 
-// String names the size without the parts that a job does not have.
-func (s Size) String() string {
-	text := fmt.Sprintf("length %d", s.SeqLen)
-	switch {
-	case s.SeqLen == NoLength:
-		text = fmt.Sprintf("batch %d", s.Batch)
-	case s.Batch > 1:
-		text += fmt.Sprintf(", batch %d", s.Batch)
-	}
-	if s.Chunk > 0 {
-		text += fmt.Sprintf(" in chunks of %d", s.Chunk)
-	}
-	return text
-}
+// Size is what a job's memory depends on.
+type Size = model.Size
 
 // LeftOut compares the boundary of one recording with what the others predict for it.
 type LeftOut struct {

@@ -95,7 +95,7 @@ func (m *Model) Predict(q Question, extrapolate bool, stop func() bool) (Predict
 
 // replay fills in the boundaries and peaks.
 func (m *Model) replay(q Question, p *Prediction, stop func() bool) error {
-	program, err := m.Family.Likeliest(q.SeqLen, q.Batch, q.Chunk)
+	program, err := m.Replayable().Likeliest(q.Size)
 	if err != nil {
 		return err
 	}
@@ -114,11 +114,11 @@ func (m *Model) replay(q Question, p *Prediction, stop func() bool) error {
 	if q.Kind != proto.QuotaAllocator {
 		o.Kind, o.Overhead = allocator.SweepDevice, int64(m.Outside)
 	}
-	_, highest, err := m.Family.FindWorst(q.SeqLen, q.Batch, q.Chunk, o)
-	p.Highest = max(p.Highest, proto.Bytes(highest))
+	highest, err := m.Replayable().Highest(q.Size, o)
+	p.Highest = max(p.Highest, highest)
 	return err
 }
 
-func (s Size) isWithin(d allocator.Domain) bool {
-	return s.Chunk == d.Chunk && d.SeqLenFrom <= s.SeqLen && s.SeqLen <= d.SeqLenTo && d.BatchFrom <= s.Batch && s.Batch <= d.BatchTo
+func (q Question) isWithin(d allocator.Domain) bool {
+	return q.Chunk == d.Chunk && d.SeqLenFrom <= q.SeqLen && q.SeqLen <= d.SeqLenTo && d.BatchFrom <= q.Batch && q.Batch <= d.BatchTo
 }

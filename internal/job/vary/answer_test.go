@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
@@ -72,7 +73,7 @@ func TestValueBelowAFailBandDoesNotFit(t *testing.T) {
 	}
 	p, of := predictor{Study: s, stop: func() bool { return false }}, process{model: &memorymodel.Model{Family: family}, headroom: 1}
 	for limit, want := range map[proto.Bytes]bool{1950: true, 2030: false, 2600: true} {
-		if got, err := p.fits(of, 10, limit*proto.MiB, likeliest); got != want || err != nil {
+		if got, err := p.fits(of, 10, limit*proto.MiB, model.LikeliestScenario); got != want || err != nil {
 			t.Errorf("under %d MiB: fits %t (%v)", int64(limit), got, err)
 		}
 	}

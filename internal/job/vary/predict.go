@@ -3,13 +3,13 @@ package vary
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
@@ -35,7 +35,7 @@ func (s *Study) newPredictor(ctx context.Context) predictor {
 func (p predictor) sizeFor(of process, value int) memorymodel.Size {
 	size := p.sizeAt(value)
 	if size.Chunk = of.chunk; value < p.largestRecorded() {
-		if _, err := of.model.Family.Likeliest(size.SeqLen, size.Batch, size.Chunk); err != nil {
+		if _, err := of.model.Replayable().Likeliest(size); err != nil {
 			next, _ := slices.BinarySearch(p.Values, value+1)
 			return p.sizeFor(of, p.Values[next])
 		}
@@ -47,62 +47,27 @@ func (p predictor) sizeFor(of process, value int) memorymodel.Size {
 func (p predictor) recommendCap(value int) (proto.Bytes, error) {
 	limit := p.leastCap
 	for _, of := range p.processes {
-		s := p.sizeFor(of, value)
-		_, boundary, err := of.model.Family.FindWorst(s.SeqLen, s.Batch, s.Chunk, allocator.SweepOptions{Settings: p.settings, Stop: p.stop})
+		boundary, err := of.model.Replayable().Highest(p.sizeFor(of, value), allocator.SweepOptions{Settings: p.settings, Stop: p.stop})
 		if err != nil {
 			return 0, err
 		}
-		limit = max(limit, sizing.Size(of.evidenceAt(proto.Bytes(boundary)), p.card).Cap)
+		limit = max(limit, sizing.Size(of.evidenceAt(boundary), p.card).Cap)
 	}
 	return limit, nil
 }
 
-// certainty says which scenarios must pass for a value to fit.
-type certainty int
-
-const (
-	likeliest certainty = iota
-	everyScenario
-	anyScenario // and without a margin
-)
-
 // fits replays a value under a cap, and under a few caps around it: those below
 // are the margin, and those above find fail bands that a larger GPU would meet.
-func (p predictor) fits(of process, value int, limit proto.Bytes, c certainty) (bool, error) {
+func (p predictor) fits(of process, value int, limit proto.Bytes, c model.Certainty) (bool, error) {
 	higher := sizing.HigherCaps.ShareOf(limit)
 	caps := []proto.Bytes{sizing.LargestBoundary(of.evidenceAt, p.card, limit), limit, limit + higher/2, limit + higher}
-	if c == anyScenario {
+	if c == model.AnyScenario { // without a margin
 		caps = caps[1:2]
 	}
-	s := p.sizeFor(of, value)
-	for program, err := range of.model.Family.Scenarios(s.SeqLen, s.Batch, s.Chunk) {
-		switch {
-		case p.stop():
-			return false, allocator.ErrStopped
-		case errors.Is(err, allocator.ErrOutOfDomain): // its sizes overflow
-			return false, nil
-		case err != nil:
-			return false, err
-		}
-		if passed := p.passesUnder(program, caps); c == likeliest || passed == (c == anyScenario) {
-			return passed, nil
-		}
-	}
-	return c == everyScenario, nil
+	return of.model.Replayable().Passes(p.sizeFor(of, value), caps, c, allocator.SweepOptions{Settings: p.settings, Stop: p.stop})
 }
 
-// passesUnder takes ascending caps. A run without allocator retries passes under any larger one.
-func (p predictor) passesUnder(program *allocator.Program, caps []proto.Bytes) bool {
-	for _, limit := range caps {
-		r := program.Replay(p.settings, allocator.ReplayOptions{Limit: allocator.Limit{Cap: max(1, int64(limit))}})
-		if r.OOM || r.Retries == 0 {
-			return !r.OOM
-		}
-	}
-	return true
-}
-
-func (p predictor) allFit(value int, limit proto.Bytes, c certainty) (bool, error) {
+func (p predictor) allFit(value int, limit proto.Bytes, c model.Certainty) (bool, error) {
 	for _, of := range p.processes {
 		if ok, err := p.fits(of, value, limit, c); !ok {
 			return false, err
@@ -112,17 +77,17 @@ func (p predictor) allFit(value int, limit proto.Bytes, c certainty) (bool, erro
 }
 
 // search returns the largest value at which all processes fit under the cap.
-func (p predictor) search(limit proto.Bytes, c certainty, start int) (int, error) {
+func (p predictor) search(limit proto.Bytes, c model.Certainty, start int) (int, error) {
 	return findLargest(func(value int) (bool, error) { return p.allFit(value, limit, c) }, start)
 }
 
 // findSafe returns the largest value that fits under the cap in every scenario.
 func (p predictor) findSafe(limit proto.Bytes) (int, error) {
-	likely, err := p.search(limit, likeliest, p.largestRecorded())
+	likely, err := p.search(limit, model.LikeliestScenario, p.largestRecorded())
 	if err != nil || p.settings.Expandable { // these hardly fragment, so smaller workspaces do no harm
 		return likely, err
 	}
-	return p.search(limit, everyScenario, likely)
+	return p.search(limit, model.EveryScenario, likely)
 }
 
 // findPossible returns the largest value that fits in some scenario, without a margin.
@@ -130,7 +95,7 @@ func (p predictor) findPossible(limit proto.Bytes, safe int) (int, error) {
 	if slices.ContainsFunc(p.processes, func(of process) bool { return of.headroom > 1 }) {
 		return safe, nil // one lucky run would say nothing about the next
 	}
-	return p.search(p.withoutGPUMargin(limit), anyScenario, safe)
+	return p.search(p.withoutGPUMargin(limit), model.AnyScenario, safe)
 }
 
 // findBestSetting returns the predictor of the setting that allows the largest
@@ -144,7 +109,7 @@ func (p predictor) findBestSetting(limit proto.Bytes, largest int) (predictor, i
 			continue // that pair fills any card
 		}
 		p.settings.Ties = ties
-		if ok, err := p.allFit(largest+largest/100+1, limit, everyScenario); !ok && err == nil {
+		if ok, err := p.allFit(largest+largest/100+1, limit, model.EveryScenario); !ok && err == nil {
 			continue
 		}
 		value, err := p.findSafe(limit)

@@ -136,7 +136,9 @@ func (p *process) build(ctx context.Context, v Variable, needs []measure.Need) e
 		}
 		var err error
 		if p.model, err = memorymodel.Build(inputs, func() bool { return ctx.Err() != nil }); err == nil {
-			return nil
+			if err = p.model.Limited; err == nil {
+				return nil
+			}
 		}
 		if first = cmp.Or(first, err); v.Name != SeqLen || !errors.Is(first, allocator.ErrSequencesDiffer) {
 			break

@@ -1,0 +1,70 @@
+package allocator
+
+import "math"
+
+// Growth returns the bytes that are live at the peak of a run and do not depend on the input, and the highest
+// power of the length in any allocation's size. The power is 0 if the recordings do not show it.
+func (f *Family) Growth(seqLen, batch, chunk int) (fixed int64, degree int, err error) {
+	c := cell{seqLen, batch, chunk}
+	program, err := f.At(seqLen, batch, chunk)
+	if err != nil {
+		return 0, 0, err
+	}
+	if f.generate != nil {
+		return f.generate.growth(program, c)
+	}
+	p, _ := f.piece(c)
+	if runs := f.listOwned(c); len(runs) > 0 {
+		p = listVariantScenarios(runs, c)[0].piece
+	}
+	grows := make([]bool, len(p.sizes))
+	for i, size := range p.sizes {
+		grows[i] = size.leading().degree() > 0 || size.irregular != nil || p.scalable > 0 && size.uncertain
+		if size.irregular != nil && size.irregular.scatter <= closeEnough {
+			degree = max(degree, size.irregular.order.l)
+		} else if size.irregular == nil {
+			degree = max(degree, size.leading().l)
+		}
+	}
+	order := unroll(p.sites, len(p.steps), c.chunks()-p.base.chunks())
+	return program.sumFixedAtPeak(func(i int) bool { return grows[p.sizeOf[order[i]]] }), degree, nil
+}
+
+// growth is Family.Growth for a generated program. It finds the power by doubling the length.
+func (g Generator) growth(program *Program, c cell) (fixed int64, degree int, err error) {
+	var outlines [3]Outline
+	short := max(256, 2*c.chunk)
+	for i, at := range []cell{c, {short, 1, c.chunk}, {2 * short, 1, c.chunk}} {
+		if outlines[i], err = g(at.seqLen, at.batch, at.chunk); err != nil {
+			return 0, 0, err
+		}
+	}
+	for i := range min(len(outlines[1].Sizes), len(outlines[2].Sizes)) {
+		degree = max(degree, int(math.Round(math.Log2(float64(max(1, outlines[2].Sizes[i]))/float64(max(1, outlines[1].Sizes[i]))))))
+	}
+	marked, err := outlines[0].writeProgram() // sizes that vary are negative
+	if err != nil {
+		return 0, 0, err
+	}
+	return program.sumFixedAtPeak(func(i int) bool { return marked.ops[i].size < 0 }), degree, nil
+}
+
+// sumFixedAtPeak returns the bytes that do not grow, at the moment when most bytes are live. grows takes the index of an op.
+func (p *Program) sumFixedAtPeak(grows func(op int) bool) (atPeak int64) {
+	var live, fixed, peak int64
+	sizes, fixedSizes := make([]int64, p.slots), make([]int64, p.slots)
+	for i, o := range p.ops {
+		if o.kind == opAlloc {
+			sizes[o.slot], fixedSizes[o.slot] = o.size, o.size
+			if grows(i) {
+				fixedSizes[o.slot] = 0
+			}
+			if live, fixed = live+o.size, fixed+fixedSizes[o.slot]; live >= peak {
+				peak, atPeak = live, fixed
+			}
+		} else if o.kind == opFree || o.kind == opFreeDeferred {
+			live, fixed = live-sizes[o.slot], fixed-fixedSizes[o.slot]
+		}
+	}
+	return atPeak
+}

@@ -1,0 +1,148 @@
+package allocator
+
+import (
+	"math"
+	"slices"
+)
+
+// padding rounds the input up before a size formula is applied, as kernels do that work on tiles.
+type padding struct {
+	// Length is the multiple that the length is rounded up to. Tokens is the multiple for length
+	// times batch size, which then stands for the length at batch 1. At most one of them is set.
+	Length int `json:"pad_length,omitempty"`
+	Tokens int `json:"pad_tokens,omitempty"`
+}
+
+const maxPadding = 1024
+
+func (p padding) apply(c cell) cell {
+	if p.Tokens > 0 {
+		c.seqLen, c.batch = c.seqLen*c.batch, 1
+	}
+	multiple := max(p.Length, p.Tokens, 1)
+	c.seqLen = (c.seqLen + multiple - 1) / multiple * multiple
+	return c
+}
+
+// fitPadded finds an exact formula in a padded input. Of several paddings that fit, it takes the largest.
+func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
+	for multiple := maxPadding; multiple > 1; multiple /= 2 {
+		for _, pad := range []padding{{Length: multiple}, {Tokens: multiple}} {
+			padded, distinct, terms := samples{sizes: s.sizes}, map[cell]bool{}, monomials
+			for _, c := range s.cells {
+				padded.cells, distinct[pad.apply(c)] = append(padded.cells, pad.apply(c)), true
+			}
+			if pad.Tokens > 0 {
+				terms = basis(1, false)
+			}
+			if slices.Equal(padded.cells, s.cells) || len(distinct) < 4 {
+				continue
+			}
+			// Two samples must confirm the formula, since many paddings are tried.
+			if p, quality := padded.fitFormula(terms); quality == fitExact && len(p.terms)+2 <= len(distinct) {
+				p.padding = pad
+				return p, true
+			}
+		}
+	}
+	return polynomial{}, false
+}
+
+// irregular holds the recorded sizes of an allocation that follows no formula.
+type irregular struct {
+	samples
+	// order is the power of length and batch size with which the sizes rise most steadily.
+	order monomial
+	// scatter is the largest factor by which a size differs from the line between its two neighbours in that order.
+	scatter float64
+}
+
+func newIrregular(s samples) *irregular {
+	best, leastFall := &irregular{samples: s}, math.Inf(1)
+	for _, m := range []monomial{{1, 1}, {1, 0}, {0, 1}, {2, 1}, {2, 0}} {
+		r, fall, inner := &irregular{s, m, 1}, 0.0, map[float64]bool{}
+		for i, a := range s.cells {
+			var others samples
+			for j, b := range s.cells {
+				if s.sizes[i] > s.sizes[j] && m.value(a) <= m.value(b) {
+					fall += float64(s.sizes[i] - s.sizes[j])
+				}
+				if m.value(a) == m.value(b) {
+					r.scatter = max(r.scatter, float64(s.sizes[i])/float64(s.sizes[j]))
+				} else {
+					others.cells, others.sizes = append(others.cells, b), append(others.sizes, s.sizes[j])
+				}
+			}
+			if low, high, line := others.interpolate(m, a); low > 0 && high > 0 {
+				r.scatter, inner[m.value(a)] = max(r.scatter, line/float64(s.sizes[i]), float64(s.sizes[i])/line), true
+			}
+		}
+		if len(inner) < 2 { // too few to tell
+			r.scatter = math.Inf(1)
+		}
+		if r.scatter <= closeEnough {
+			fall = r.scatter - closeEnough // better than any order in which the sizes merely rise
+		}
+		if fall < leastFall {
+			best, leastFall = r, fall
+		}
+	}
+	return best
+}
+
+// bracket returns the nearest values of m among the cells that are at most and at least m's value at c; 0 if there is none.
+func (m monomial) bracket(cells []cell, c cell) (below, above float64) {
+	at := m.value(c)
+	for _, other := range cells {
+		value := m.value(other)
+		if value <= at {
+			below = max(below, value)
+		}
+		if value >= at && (above == 0 || value < above) {
+			above = value
+		}
+	}
+	return below, above
+}
+
+// interpolate returns the sizes in the next smaller and the next larger recording by m, 0 where there
+// is none, and the value at c of the line between them.
+func (s samples) interpolate(m monomial, c cell) (low, high, line float64) {
+	below, above := m.bracket(s.cells, c)
+	for i, other := range s.cells {
+		if m.value(other) == below {
+			low = max(low, float64(s.sizes[i]))
+		}
+		if m.value(other) == above {
+			high = max(high, float64(s.sizes[i]))
+		}
+	}
+	if above <= below {
+		return low, high, low
+	}
+	return low, high, low + (high-low)*(m.value(c)-below)/(above-below)
+}
+
+// boundsAt returns the likeliest, the largest and the smallest size at a cell. These are the sizes in the neighbouring
+// recordings, or nearer to the line between them if all recordings lie near such lines. estimate counts above the recordings.
+func (r *irregular) boundsAt(c cell, estimate int64) [3]int64 {
+	recorded := int64(0)
+	for i, other := range r.cells {
+		if other == c {
+			recorded = max(recorded, r.sizes[i])
+		}
+	}
+	low, high, line := r.interpolate(r.order, c)
+	if recorded == 0 && (high == 0 || slices.Min(r.sizes) == slices.Max(r.sizes)) {
+		recorded = max(int64(low), int64(high), estimate)
+	}
+	if recorded > 0 {
+		return [3]int64{recorded, recorded, recorded}
+	}
+	room := r.scatter * r.scatter
+	largest, smallest := min(max(low, high), line*room), max(min(low, high), line/room)
+	if low == 0 {
+		largest, smallest = high, line
+	}
+	return [3]int64{int64(math.Ceil(line)), int64(math.Ceil(largest)), int64(smallest)}
+}

@@ -1,0 +1,195 @@
+package allocator
+
+import (
+	"fmt"
+	"maps"
+	"math/big"
+	"slices"
+)
+
+const (
+	// nearbyRuns is how many smaller and how many larger recordings show a variant how its sizes grow.
+	nearbyRuns = 8
+	// maxVariantSteps bounds the steps of all variants together, so that the model can be stored.
+	maxVariantSteps = maxSteps / 2
+	// maxRecordings bounds the recordings of one model, and with them the time for a prediction.
+	maxRecordings = 256
+)
+
+// WithRecordings returns a family that reproduces each of the recordings, and covers all lengths and batch
+// sizes between them. It adds one variant for each sequence of operations that the recordings show: kernels are
+// chosen by size, so temporary buffers come and go. f answers for larger sizes and wherever it is exact; it may
+// be empty. stop may be nil.
+func (f *Family) WithRecordings(recordings []Recording, stop func() bool) (*Family, error) {
+	groups, err := groupByChunk(recordings)
+	if err != nil {
+		return nil, err
+	}
+	out, steps := *f, 0
+	for _, runs := range groups {
+		slices.SortStableFunc(runs, compareWork)
+		cells, err := listCells(runs)
+		if err != nil {
+			return nil, err
+		}
+		box := spanOf(cells)
+		if f.coversAll(box, func(p *piece) bool { return !p.domain.Estimated }) {
+			continue
+		}
+		variants, err := fitVariants(runs, cells, stop)
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range variants {
+			v.domain, steps = box, steps+len(v.steps)
+			v.domain.Estimated, v.domain.Tested, v.domain.partialTested = true, Untested, Untested
+		}
+		out.variants = slices.Concat(out.variants, variants)
+	}
+	if steps > maxVariantSteps || steps > 0 && len(recordings) > maxRecordings {
+		return nil, fmt.Errorf("%w: a memory model holds at most %d recordings with %d different operations; record fewer sizes or steps", ErrTooMuchWork, maxRecordings, maxVariantSteps)
+	}
+	return &out, nil
+}
+
+// fitVariants takes runs of one chunk size, sorted by compareWork, and their cells.
+func fitVariants(runs []specimen, cells []cell, stop func() bool) (variants []*piece, err error) {
+	first, last := &runs[0], &runs[len(runs)-1]
+	monomials, err := chooseMonomials(cells)
+	if err != nil {
+		return nil, err
+	}
+	// If the number of operations follows the input, as in a loop over tokens, allocations cannot be matched one by one.
+	if first.chunk > 0 || 2*len(last.steps) > 3*len(first.steps) || addsSteps(first, last) {
+		return keepWhole(runs)
+	}
+	for i := range runs {
+		sortFrees(runs[i].steps)
+	}
+	owner := make([]*piece, len(runs))
+	for i, template := range slices.Backward(runs) {
+		if owner[i] != nil {
+			continue
+		}
+		if stop != nil && stop() {
+			return nil, ErrStopped
+		}
+		e := &estimator{piece: &piece{base: template.cell, steps: template.steps, streams: template.streams, places: template.places}, template: template, monomials: monomials}
+		for j, r := range runs[:i+1] {
+			if slices.Equal(r.steps, template.steps) && slices.EqualFunc(r.streams, template.streams, func(a, b lane) bool { return a.private() == b.private() }) {
+				owner[j], e.own = e.piece, append(e.own, r.cell)
+			}
+		}
+		var nearby []specimen
+		for j, r := range runs {
+			if slices.Contains(owner[max(0, j-nearbyRuns):min(len(runs), j+nearbyRuns+1)], e.piece) {
+				nearby = append(nearby, r)
+			}
+		}
+		if err := e.fitVariant(nearby); err != nil {
+			return nil, err
+		}
+		variants = append(variants, e.piece)
+	}
+	return variants, nil
+}
+
+// addsSteps reports whether the larger run has further steps with sizes of their own, as in decoding with a growing cache.
+func addsSteps(smaller, larger *specimen) bool {
+	return 20*len(larger.steps) > 21*len(smaller.steps) && len(countEqual(larger.sizes)) > len(countEqual(smaller.sizes))+32
+}
+
+// sortFrees puts frees that follow each other into one order, newest block first. Their order changes
+// nothing in the allocator, and it differs from run to run where PyTorch clears a hash table.
+func sortFrees(steps []step) {
+	for i := 1; i < len(steps); i++ {
+		// A free names its block by the number of newer blocks that are still alive.
+		for k := i; k > 0 && steps[k].kind == opFree && steps[k-1].kind == opFree && steps[k].arg < steps[k-1].arg; k-- {
+			steps[k-1].arg, steps[k].arg = steps[k].arg, steps[k-1].arg-1
+		}
+	}
+}
+
+// fitVariant gives each allocation an exact formula if there is one. Otherwise it keeps the recorded sizes.
+func (e *estimator) fitVariant(runs []specimen) error {
+	if err := e.fitRuns(runs); err != nil {
+		return err
+	}
+	for i, f := range e.fits {
+		// Of formulas that fit equally well, fitFormula takes the steepest, which is too low for smaller inputs.
+		top, oneLength := e.sizes[i].leading(), !slices.ContainsFunc(f.cells, func(c cell) bool { return c.seqLen != f.cells[0].seqLen })
+		ambiguous := top.degree() > 0 && slices.Min(f.sizes) == slices.Max(f.sizes) || top.l > 0 && oneLength
+		if f.quality == fitExact && !ambiguous {
+			continue
+		}
+		if padded, ok := f.fitPadded(e.monomials); ok && f.quality != fitExact {
+			e.sizes[i] = padded
+		} else {
+			e.sizes[i].irregular = newIrregular(f.samples)
+		}
+	}
+	for i, f := range e.fits {
+		e.sizes[i].uncertain = f.role == roleWorkspace
+	}
+	return nil
+}
+
+// keepWhole makes a variant of each run, with the sizes that the run had. An allocation counts as fixed if it
+// comes before the runs first differ, or if all runs have equally many like it. The others are scalable.
+func keepWhole(runs []specimen) (variants []*piece, err error) {
+	type kind struct {
+		size               int64
+		loading, longLived bool
+	}
+	loading := len(runs[0].sizes)
+	for _, r := range runs {
+		loading = agree64(runs[0].sizes[:min(loading, len(r.sizes))], r.sizes)
+	}
+	kinds := make([][]kind, len(runs))
+	var fixed map[kind]int
+	for i, r := range runs {
+		freed, err := findFrees(r.steps)
+		if err != nil {
+			return nil, err
+		}
+		for k, size := range r.sizes {
+			kinds[i] = append(kinds[i], kind{size, k < loading, k >= loading && 2*(int(freed[k])-k) > len(freed)})
+		}
+		counts := countEqual(kinds[i])
+		if i == 0 {
+			fixed = counts
+		}
+		maps.DeleteFunc(fixed, func(k kind, n int) bool { return counts[k] != n })
+	}
+	for i, r := range runs {
+		p := &piece{base: r.cell, own: []cell{r.cell}, steps: r.steps, streams: r.streams, places: r.places, sizeOf: make([]int32, len(r.steps))}
+		known := map[kind]int32{}
+		for step, k := range kinds[i] {
+			if _, ok := known[k]; !ok && k.size > 0 {
+				known[k] = int32(len(p.sizes))
+				p.sizes = append(p.sizes, polynomial{terms: []term{{coef: big.NewRat(k.size, 1)}}, uncertain: fixed[k] == 0})
+			}
+			p.sizeOf[step] = known[k]
+		}
+		tensors, err := listTensors(r.steps, r.sizes)
+		if err != nil {
+			return nil, err
+		}
+		p.scalable = max(1, slices.Max(sumLive(tensors, func(i int) int64 {
+			if p.sizes[p.sizeOf[tensors[i].from]].uncertain {
+				return tensors[i].size
+			}
+			return 0
+		})))
+		variants = append(variants, p)
+	}
+	return variants, nil
+}
+
+func countEqual[T comparable](values []T) map[T]int {
+	counts := map[T]int{}
+	for _, v := range values {
+		counts[v]++
+	}
+	return counts
+}

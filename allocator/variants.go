@@ -1,0 +1,194 @@
+package allocator
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// scaledRuns is how many of the nearest recordings are scaled to a size, if the job's loops follow the input.
+const scaledRuns = 4
+
+// scenario is a piece with a value for each of its size formulas.
+type scenario struct {
+	*piece
+	values []int64
+}
+
+// owned is a recorded cell with the variant that reproduces it.
+type owned struct {
+	cell
+	variant *piece
+}
+
+// coversAll reports whether every size in a range lies in a piece that is good.
+func (f *Family) coversAll(box Domain, good func(*piece) bool) bool {
+	cells := slices.Clone(box.recorded)
+	if box.Chunk == 0 { // batch 1 may have a piece of its own
+		for _, batch := range []int{box.BatchFrom, min(box.BatchFrom+1, box.BatchTo), box.BatchTo} {
+			cells = append(cells, cell{box.SeqLenFrom, batch, 0}, cell{box.SeqLenTo, batch, 0})
+		}
+	}
+	return !slices.ContainsFunc(cells, func(c cell) bool {
+		p, err := f.piece(c)
+		return err != nil || !good(p)
+	})
+}
+
+// listOwned returns the recordings that answer for a cell, nearest first. It returns none if the
+// family's pieces answer: where one is exact, above the recordings, and between chunked recordings.
+func (f *Family) listOwned(c cell) (runs []owned) {
+	p, err := f.piece(c)
+	if err == nil && !p.domain.Estimated {
+		return nil
+	}
+	for _, v := range f.variants {
+		d := &v.domain
+		if d.Chunk != c.chunk || c.seqLen > d.SeqLenTo || c.batch > d.BatchTo || (err != nil || v.scalable > 0) && (c.seqLen < d.SeqLenFrom || c.batch < d.BatchFrom) {
+			continue
+		}
+		for _, own := range v.own {
+			if c.chunk == 0 || own == c {
+				runs = append(runs, owned{own, v})
+			}
+		}
+	}
+	distance := func(r owned) float64 { return math.Hypot(r.logFrom(c)) }
+	slices.SortStableFunc(runs, func(a, b owned) int { return cmp.Compare(distance(a), distance(b)) })
+	return runs
+}
+
+// logFrom returns the logarithms of c's length and batch size, relative to another cell.
+func (c cell) logFrom(origin cell) (length, batch float64) {
+	return math.Log(float64(c.seqLen) / float64(origin.seqLen)), math.Log(float64(c.batch) / float64(origin.batch))
+}
+
+// listVariantScenarios returns what a run of a cell may do, the likeliest first. runs come from listOwned.
+func listVariantScenarios(runs []owned, c cell) (scenarios []scenario) {
+	chosen, growing := keepRuns(runs, func(r owned) bool { return r.cell == c }), 0.0
+	switch {
+	case runs[0].cell == c:
+	case runs[0].variant.scalable > 0:
+		chosen, growing = runs[:min(len(runs), scaledRuns)], interpolateScalable(runs, c)
+	default:
+		chosen = findNeighbours(runs, c)
+	}
+	for _, r := range chosen {
+		for _, values := range r.variant.listSizes(c, growing) {
+			if !slices.ContainsFunc(scenarios, func(s scenario) bool { return s.piece == r.variant && slices.Equal(s.values, values) }) {
+				scenarios = append(scenarios, scenario{r.variant, values})
+			}
+		}
+	}
+	return scenarios
+}
+
+// keepRuns returns the runs that pass a test, or all runs if none does.
+func keepRuns(runs []owned, test func(owned) bool) []owned {
+	if !slices.ContainsFunc(runs, test) {
+		return runs
+	}
+	return slices.DeleteFunc(slices.Clone(runs), func(r owned) bool { return !test(r) })
+}
+
+// findNeighbours returns the recordings whose kernels a run of this cell may choose: the next smaller and the next
+// larger one, by whichever of tokens, length and batch size separates the variants. It keeps the order of runs.
+func findNeighbours(runs []owned, c cell) []owned {
+	runs = keepRuns(runs, func(r owned) bool { return (r.batch == 1) == (c.batch == 1) }) // a batch of one needs fewer copies
+	chosen := map[cell]bool{}
+	add := func(from []owned, m monomial) {
+		var cells []cell
+		for _, r := range from {
+			cells = append(cells, r.cell)
+		}
+		below, above := m.bracket(cells, c)
+		for _, r := range cells {
+			chosen[r] = chosen[r] || m.value(r) == below || m.value(r) == above
+		}
+	}
+	tokens := monomial{1, 1}
+	for _, m := range []monomial{tokens, {1, 0}, {0, 1}} {
+		if separates(runs, m) {
+			add(runs, m)
+		}
+	}
+	if len(chosen) == 0 { // kernels also depend on whether the length is aligned
+		add(runs, tokens)
+		add(keepRuns(runs, func(r owned) bool { return (r.seqLen%8 == 0) == (c.seqLen%8 == 0) }), tokens)
+		chosen[runs[0].cell], chosen[runs[1].cell] = true, true
+	}
+	return keepRuns(runs, func(r owned) bool { return chosen[r.cell] })
+}
+
+// separates reports whether each variant has a range of m to itself.
+func separates(runs []owned, m monomial) bool {
+	runs = slices.SortedStableFunc(slices.Values(runs), func(a, b owned) int { return cmp.Compare(m.value(a.cell), m.value(b.cell)) })
+	for i := 1; i < len(runs); i++ {
+		if v := runs[i].variant; v != runs[i-1].variant &&
+			(m.value(runs[i].cell) == m.value(runs[i-1].cell) || slices.ContainsFunc(runs[:i], func(r owned) bool { return r.variant == v })) {
+			return false
+		}
+	}
+	return true
+}
+
+// listSizes returns the likeliest, the largest and the smallest values that a variant's sizes may have at a cell, and
+// the likeliest ones if kernels pad their workspaces. If growing is not 0, the scalable sizes are scaled so that
+// they hold that many bytes at their peak.
+func (p *piece) listSizes(c cell, growing float64) (values [4][]int64) {
+	tile := padding{Tokens: 64}
+	tokens, padded := int64(c.seqLen*c.batch), int64(tile.apply(c).seqLen)
+	// Recordings of whole tiles cannot show padding. A padded workspace no longer fits the block that a tensor left.
+	hidden := p.scalable == 0 && !slices.ContainsFunc(p.domain.recorded, func(r cell) bool { return tile.apply(r).seqLen != r.seqLen*r.batch })
+	for i := range p.sizes {
+		formula := &p.sizes[i]
+		size, err := formula.at(c)
+		if err != nil { // the tensor would be empty here
+			size, _ = formula.at(p.base)
+		}
+		if growing > 0 && formula.uncertain { // a round factor keeps sums of sizes exact
+			size = int64(math.Ceil(float64(size) * math.Ceil(512*growing/float64(p.scalable)) / 512))
+		}
+		bounds := [3]int64{size, size, size}
+		if formula.irregular != nil {
+			bounds = formula.irregular.boundsAt(c, size)
+		}
+		if size = bounds[0]; hidden && formula.uncertain && formula.leading().degree() > 0 {
+			size += size / tokens * (padded - tokens)
+		}
+		for n, value := range append(bounds[:], size) {
+			values[n] = append(values[n], max(1, value))
+		}
+	}
+	return values
+}
+
+// interpolateScalable returns the most that the scalable tensors hold at a cell. It interpolates the logarithms in the best
+// triangle of recordings around the cell. That is exact for a power of length and batch size, and too high for a sum of powers.
+func interpolateScalable(runs []owned, c cell) float64 {
+	const tolerance = 1e-9
+	type point struct{ x, y, logBytes float64 }
+	var points []point
+	outside := 0.0 // for a cell that no recordings surround
+	for _, r := range runs {
+		x, y := r.logFrom(c)
+		points = append(points, point{x, y, math.Log(float64(r.variant.scalable))})
+		outside = max(outside, points[len(points)-1].logBytes-2*min(x, 0)-min(y, 0))
+	}
+	cross := func(a, b point) float64 { return a.x*b.y - a.y*b.x }
+	best := outside
+	for i, p := range points {
+		for j, q := range points[:i] {
+			if toP, toQ := math.Hypot(p.x, p.y), math.Hypot(q.x, q.y); math.Abs(cross(p, q)) < tolerance && p.x*q.x+p.y*q.y < 0 {
+				best = min(best, (toQ*p.logBytes+toP*q.logBytes)/(toP+toQ))
+			}
+			for _, r := range points[:j] {
+				u, v, w := cross(q, r), cross(r, p), cross(p, q)
+				if area := u + v + w; math.Abs(area) > tolerance && min(u/area, v/area, w/area) >= 0 {
+					best = min(best, (u*p.logBytes+v*q.logBytes+w*r.logBytes)/area)
+				}
+			}
+		}
+	}
+	return math.Exp(best)
+}
