@@ -19,7 +19,7 @@ func sweepCommand(t *rapid.T, batches []int) (w *town, last Build) {
 		}
 		return reaching(b)
 	}
-	cells := cellsOf([]int{512}, batches, []int{0}, []string{""}, proto.QuotaAllocator)
+	cells := cellsOf([]int{64}, batches, []int{0}, []string{""}, proto.QuotaAllocator)
 	for i := range cells {
 		cells[i].Workload = proto.Workload{Name: "train", Params: map[string]string{proto.ParamCommand: "python train.py {batch}"}}
 		w.plant(cells[i])

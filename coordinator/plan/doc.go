@@ -32,12 +32,13 @@
 //
 // # Who records
 //
-// Batch 1 and larger batches are two families, and recordings of two versions of CUDA or
-// torch give no program.
+// Recordings of two versions of CUDA or torch give no program. A user's job has one
+// program for all batch sizes, and up to 32 lengths and batches are all recorded. For
+// ESMFold, batch 1 and larger batches are two families.
 //
 // Of each length and batch one cell: one that must record in any case, else the one
 // with default settings. The first recording made stands for its point from then on,
-// so that what a program was made from does not change under it. The cheapest points
+// so that what a program was made from does not change under it. For ESMFold and for large matrices, the cheapest points
 // of four lengths are recorded, and one of a second batch; if they determine no program,
 // or one that does not reach a length, one further recording at a time, up to twelve.
 // Recordings that contradict each other give no program: then every point records, once
@@ -48,7 +49,14 @@
 // A recording that a program did not foresee makes it stale, before its own prediction
 // is committed: cells that are not settled stop using it, and record. Only quotas of
 // kind allocator are borrowed for, because the bytes of the other kinds are metered in a
-// run and stand in no program. Peaks are measured or absent: fits take recordings alone.
+// run and stand in no program.
+//
+// # Check runs
+//
+// When a group's cells have finished and the memory model is built from all recordings, the
+// group is fitted. The fit is committed together with check runs: records at sizes outside the
+// matrix that belong to no sweep's cells. Each is recorded once and replayed. Their recordings go into
+// the model, and the group is fitted again, until a fit asks for no more. Package checkruns chooses the sizes.
 //
 // # Probes that teach
 //
@@ -71,10 +79,8 @@
 // Under a quota, a workload that empties its cache cannot be told from the allocator's own
 // flushes, so programs and fits never read a probe's trace.
 //
-// An environment whose cells only borrowed has no coefficients.
-//
 // A program of four recordings is untested until probes certify it. Coefficients end at
-// the longest length that was recorded. A refusal always pays for the allocator's
+// the longest length that was swept. A refusal always pays for the allocator's
 // history (0 to 10 % of a run), mostly for nothing. A workload that varies from run to
 // run may be settled by two probes that another day would see otherwise. Look at this
 // again when borrowed predictions miss so often that recording every cell would be

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
@@ -13,18 +14,20 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Fit computes a group's coefficients and commits them. A group that cannot be
+// Fit computes a group's coefficients and commits them, with the check runs that test them next.
+// A group that cannot be
 // fitted gets none, and the log says so once a term of leadership. An error means that the commit
 // did not come through.
 func (pr *Predictor) Fit(ctx context.Context, f plan.Fit) error {
 	key, records := f.Key, f.Records
 	var models []proto.Coefficients
+	var checks []registry.AddCheck
 	var unreachable error
 	err := pr.Panics.Do(recovery.Fit, aboutTraces(tracesBehind(records)), func() (err error) {
 		models, err = fitPeaks(f)
 		if f.Inputs != "" {
 			var limits []proto.Coefficients
-			limits, unreachable = pr.fitLimits(ctx, f)
+			limits, checks, unreachable = pr.fitLimits(ctx, f)
 			models = append(models, limits...)
 		}
 		return err
@@ -38,8 +41,8 @@ func (pr *Predictor) Fit(ctx context.Context, f plan.Fit) error {
 			"recordings", len(records), "why", err)
 		return nil
 	}
-	set := registry.SetCoefficients{Key: key, Models: models}
-	for _, rec := range records {
+	set := registry.SetCoefficients{Key: key, Models: models, Checks: checks}
+	for _, rec := range slices.Concat(records, f.Checks) {
 		if run := rec.Recording(); run != nil {
 			set.Evidence = append(set.Evidence, run.Task)
 		}
@@ -56,7 +59,7 @@ func (pr *Predictor) Fit(ctx context.Context, f plan.Fit) error {
 	}
 	pr.metrics.fits.WithLabelValues(fitCommitted).Inc()
 	pr.Log.Info("coefficients committed", "group", key.Group, "quota_kind", key.QuotaKind, "origin", key.Origin,
-		"recordings", len(records), "targets", len(models))
+		"recordings", len(records), "targets", len(models), "new_check_runs", len(checks))
 	return nil
 }
 

@@ -161,6 +161,10 @@ func (f *simFleet) build(b plan.Build) {
 		}
 		f.memory.builds[key] = set
 	}
+	if also := set; b.Also.Family != "" {
+		also.Family = b.Also
+		f.apply(registry.Command{SetProgram: &also})
+	}
 	f.apply(registry.Command{SetProgram: &set})
 }
 

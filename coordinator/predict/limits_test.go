@@ -10,8 +10,11 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/coordinator/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/envelope"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/test/coordinatortest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -85,9 +88,9 @@ func nameOf(g proto.Group) string {
 
 // checkRandomCells compares each group's cap with exact replays of the built-in model, at n random cells.
 func checkRandomCells(t *testing.T, a axes, n int) {
-	view, judge := sweepAndFit(t, a), newBench(t).predictor()
+	view := sweepAndFit(t, a)
 	builtin, _ := workloads.Open(workloads.ESMFold, nil)
-	truth := memoryModel{builtin.Digest(), builtin.Family(), func(proto.Cell) bool { return true }}
+	truth := model.Model{Family: builtin.Family()}
 	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
 		items := view.Coefficients[key].Models
 		g, random := items[0].Group, rand.New(rand.NewPCG(32, 1))
@@ -98,7 +101,11 @@ func checkRandomCells(t *testing.T, a axes, n int) {
 			cell := proto.Cell{Torch: g.Torch, Env: g.Env, ChunkSize: g.ChunkSize, SeqLen: draw(a.lengths), Batch: draw(a.batches),
 				QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
 			bytes, _ := capAt(items, cell.SeqLen, cell.Batch)
-			excess := float64(bytes)/float64(judge.replayCell(t.Context(), truth, cell, 0)) - 1
+			exact, err := model.Replayer{}.Predict(truth, replay.Question{Cell: cell, Ties: allocator.TieRulesOf(g.Torch), Step: cell.Step, Shortcuts: replay.Shortcuts{EdgesOnly: true}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			excess := float64(bytes)/float64(exact.Boundary.Boundary) - 1
 			if least, most = min(least, excess), max(most, excess); cell.Batch == 1 {
 				mostSingle = max(mostSingle, excess)
 			}
@@ -134,16 +141,18 @@ func checkLeftOut(t *testing.T, pr *Predictor, file string, chunk int) {
 	cell := proto.Cell{Workload: report.Cells[0].Workload, ChunkSize: chunk, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
 	g, limit, replays := envelope.Group{Cell: cell}, map[bool]float64{false: 0.04, true: 0.10}[chunk > 0], []envelope.Replay{nil}
 	if cell.Workload.Name == workloads.ESMFold {
-		models, err := pr.findModels(t.Context(), proto.OriginMeasured, cell)
-		if err != nil || len(models) != 1 || !pr.agrees(t.Context(), models[0], cell, swept) {
+		job := plan.Fit{Records: []*registry.Record{{Cell: cell}}}
+		models, err := pr.findTrustedModels(t.Context(), job, swept)
+		if err != nil || len(models.list) != 1 {
 			t.Fatalf("the built-in model is not used: %v", err)
 		}
 		higher := swept[0]
-		if higher.Boundary += 200 * proto.MiB; pr.agrees(t.Context(), models[0], cell, []envelope.Cell{higher}) {
+		higher.Boundary += 200 * proto.MiB
+		if wrong, _ := pr.findTrustedModels(t.Context(), job, []envelope.Cell{higher}); len(wrong.list) > 0 {
 			t.Error("a model that is 200 MiB too low is used")
 		}
 		g.Fixed = 7900 * proto.MiB
-		replays = append(replays, func(l, b int) proto.Bytes { return pr.replayCell(t.Context(), models[0], sized(cell, l, b), 0) })
+		replays = append(replays, models.boundary)
 	}
 	for _, g.Replay = range replays {
 		var excesses []float64
@@ -179,10 +188,9 @@ func TestCapCoversRealCellsLeftOut(t *testing.T) {
 // Ten quotas miss this cell's fail band, and find 8,940 MiB.
 func TestModelAgreesAboveAFailBand(t *testing.T) {
 	builtin, _ := workloads.Open(workloads.ESMFold, nil)
-	model := memoryModel{builtin.Digest(), builtin.Family(), func(proto.Cell) bool { return true }}
 	cell := proto.Cell{Torch: sim.Torch, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep,
 		Env: map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True,max_split_size_mb:128"}}
-	if !newBench(t).predictor().agrees(t.Context(), model, cell, []envelope.Cell{{SeqLen: 256, Batch: 1, Boundary: 9036 * proto.MiB}}) {
+	if !(model.Replayer{}).Trusts(model.BuiltIn(builtin), cell, []model.Seen{{SeqLen: 256, Batch: 1, Boundary: 9036 * proto.MiB}}) {
 		t.Error("the model is not used")
 	}
 }

@@ -71,6 +71,8 @@ func (c *checker) disturb(task proto.Task, how string) {
 // committed checks one entry; before and after are the leader's state.
 func (c *checker) committed(before, after registry.View, p *proposal) {
 	switch cmd := p.cmd; {
+	case cmd.SetCoefficients != nil:
+		c.town.learnChecks(cmd.SetCoefficients.Checks)
 	case cmd.SetVerdict != nil:
 		c.judges(cmd.SetVerdict, p)
 	case cmd.AddSweep != nil:
@@ -190,7 +192,15 @@ func (c *checker) unjustified(rec *registry.Record, reason string) string {
 	if strings.HasPrefix(reason, "does not pass at the largest quota") && rec.Search.Max > 0 && t.mayFail(rec.Search.Max.RoundDown(t.cell.Step)) {
 		return ""
 	}
-	if !strings.HasPrefix(reason, "gave up after") {
+	least := 3
+	switch {
+	case rec.IsCheck() && rec.FailedQuota() > 0 && t.mayFail(rec.FailedQuota()):
+		return ""
+	case rec.IsCheck() && (strings.HasPrefix(reason, "no prediction") || strings.HasPrefix(reason, "the recording run saved no trace")):
+		return "" // the trace was lost
+	case rec.IsCheck():
+		least = 1
+	case !strings.HasPrefix(reason, "gave up after"):
 		return "there is no such reason for it"
 	}
 	disturbed := 0
@@ -201,7 +211,7 @@ func (c *checker) unjustified(rec *registry.Record, reason string) string {
 			}
 		}
 	}
-	if disturbed < 3 {
+	if disturbed < least {
 		return fmt.Sprintf("only %d of its runs were disturbed", disturbed)
 	}
 	return ""

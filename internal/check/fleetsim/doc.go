@@ -41,7 +41,8 @@
 // settles once, on a counted pass and a counted fail one step below; a standing order starts
 // one sweep for each new driver and max_per_day a day; verdicts are those of the truth; no
 // task and fence is issued twice, after a restore too; nothing is collected that the registry
-// knows; replicas have one state at one entry.
+// knows; replicas have one state at one entry; check runs finish and keep their limit, and no
+// formula is below what a run at that size has shown.
 //
 // TestPlantedBugs plants bugs by a switch and wants each found within 20 seeds, most of them. Edits that no
 // seed finds, as a second guard stands behind them or no promise is about them: an Issue from an

@@ -25,9 +25,7 @@ func (s *sim) checkEnd() {
 		continue
 	}
 	// A fit reads memory models from the trace store, so it waits while the store is down.
-	var groups plan.Groups
-	isFitting := func(m proto.MissingFormula) bool { return m.Reason == proto.MissingFitting }
-	for until := s.now + stragglers; s.check.first == nil && s.now < until && slices.ContainsFunc(groups.Missing(s.view()), isFitting) && s.step(); {
+	for until := s.now + stragglers; s.check.first == nil && s.now < until && s.isTesting() && s.step(); {
 		continue
 	}
 	if s.check.first != nil {
@@ -47,6 +45,7 @@ func (s *sim) checkEnd() {
 	}
 	s.check.tally(s.view())
 	s.checkQuiet(s.view())
+	s.checkFormulas(s.view())
 	s.checkStored(s.view())
 }
 

@@ -108,6 +108,8 @@ func summary(all []History, took time.Duration) string {
 		sum.Drained += h.Drained
 		sum.Restores += h.Restores
 		sum.Removed += h.Removed
+		sum.CheckRuns += h.CheckRuns
+		sum.Misses += h.Misses
 		sum.Disturbed += h.Disturbed
 		sum.Lasted += h.Lasted
 		for f, n := range h.Done {
@@ -127,7 +129,7 @@ func summary(all []History, took time.Duration) string {
 	}
 	return fmt.Sprintf("%d histories in %.1f s: %d cells, %d entries, %d results counted and %d late, %d events, %.0f h of simulated time\n"+
 		"runs disturbed %d, cells given up and submitted again %d, reports lost by the queue %d, publishes by stale leaders %d\n"+
-		"sweeps by standing orders %d, verdicts %d, tasks handed back by drained agents %d, restores %d, garbage removed %d\ncells: %s\nfaults: %s",
+		"sweeps by standing orders %d, verdicts %d, tasks handed back by drained agents %d, restores %d, garbage removed %d\ncheck runs %d, of which missed %d\ncells: %s\nfaults: %s",
 		len(all), took.Seconds(), sum.Cells, sum.Entries, sum.Results, sum.Late, sum.Events, sum.Lasted.Hours(),
-		sum.Disturbed, sum.GivenUp, sum.LostReports, sum.StalePublishes, sum.Triggered, sum.Verdicts, sum.Drained, sum.Restores, sum.Removed, strings.Join(ends, ", "), strings.Join(faults, ", "))
+		sum.Disturbed, sum.GivenUp, sum.LostReports, sum.StalePublishes, sum.Triggered, sum.Verdicts, sum.Drained, sum.Restores, sum.Removed, sum.CheckRuns, sum.Misses, strings.Join(ends, ", "), strings.Join(faults, ", "))
 }

@@ -50,6 +50,8 @@ type Happened struct {
 	// Drained are tasks that agents handed back as they ended, Restores backups
 	// that took the registry's place, Removed objects that were garbage.
 	Drained, Restores, Removed int
+	// CheckRuns tested formulas at other sizes, and Misses of them needed more.
+	CheckRuns, Misses int
 }
 
 // Counts are what a history had in it.
@@ -67,6 +69,8 @@ func (s *sim) counts() Counts {
 	c := Counts{Cells: len(s.town.keys), Entries: len(s.cluster.log), Results: s.check.accepted, Late: s.check.offered - s.check.accepted,
 		Events: s.fired, Disturbed: len(s.check.disturbed), Happened: s.check.books.Happened, Lasted: s.now}
 	for id, sweep := range s.view().Sweeps {
+		checks, _ := s.view().CheckProgress(sweep)
+		c.CheckRuns, c.Misses = c.CheckRuns+checks.Runs, c.Misses+checks.Misses
 		if strings.HasPrefix(string(id), "again-") {
 			c.GivenUp += len(sweep.Cells)
 		}

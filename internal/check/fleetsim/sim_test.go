@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // sim is one fleet and its history.
 type sim struct {
+	groups plan.Groups
 	*kernel
 	cfg     Config
 	dice    *dice
@@ -281,7 +283,7 @@ func (s *sim) allSettled() bool {
 			return false
 		}
 	}
-	return s.missing(v) == ""
+	return s.missing(v) == "" && !s.isTesting()
 }
 
 // pass lets a night go by in which nothing happens.
@@ -327,6 +329,9 @@ func (s *sim) unsettled() string {
 		}
 	}
 	slices.Sort(names)
+	if s.isTesting() {
+		names = append(names, "formulas wait for check runs or a fit")
+	}
 	if what := s.missing(v); what != "" {
 		names = append(names, what)
 	}

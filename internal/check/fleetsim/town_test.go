@@ -19,6 +19,9 @@ type town struct {
 	stacks []proto.Stack
 	// order is the town's standing order; nil for none.
 	order *order
+	// workload and points give the truth of check runs, whose sizes the fleet chooses.
+	workload workload
+	points   map[point]deviation
 }
 
 // sweep is one submission and when it comes.
@@ -64,6 +67,7 @@ func drawTown(d *dice, most int) *town {
 		}
 	}
 	points := drawPoints(r, cells)
+	t.workload, t.points = w, points
 	for _, c := range cells {
 		key := registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}
 		how := points[point{c.SeqLen, c.Batch}]
@@ -75,6 +79,9 @@ func drawTown(d *dice, most int) *town {
 	}
 	slices.SortFunc(t.keys, registry.Key.Compare)
 	t.drawSweeps(r, cells)
+	for i := range t.sweeps {
+		t.sweeps[i].Search.Checks = one(d.of("checks"), 0, 2, 6, proto.DefaultChecks)
+	}
 	if ordered {
 		t.drawOrder(d, w, points, all-len(cells))
 	}
@@ -137,7 +144,9 @@ func (t *town) vague(key registry.Key) bool {
 	family := registry.FamilyOf(key.Origin, t.truths[key].cell)
 	for other, tr := range t.truths {
 		misleads := tr.deviates == deviateChanged || tr.deviates == deviateOrder
-		if misleads && registry.FamilyOf(other.Origin, tr.cell) == family {
+		cell := tr.cell
+		cell.Batch = t.truths[key].cell.Batch // all batch sizes share one model
+		if misleads && registry.FamilyOf(other.Origin, cell) == family {
 			return true
 		}
 	}

@@ -1,0 +1,74 @@
+package fleetsim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// learnChecks gives each check run a truth. One size in five holds a block that no model foresees.
+func (t *town) learnChecks(checks []registry.AddCheck) {
+	for _, add := range checks {
+		c, key := add.Cell, registry.Key{Origin: proto.OriginSimulated, Cell: add.Cell.ID()}
+		if t.truths[key] != nil {
+			continue
+		}
+		how, swept := t.points[point{c.SeqLen, c.Batch}]
+		if !swept && (c.SeqLen+c.Batch)%5 == 0 {
+			how = deviateChanged
+		}
+		t.truths[key] = newTruth(nil, t.workload, c, how)
+		at := slices.IndexFunc(t.keys, func(k registry.Key) bool { return t.truths[k].cell.Driver == c.Driver })
+		t.truths[key].beside = t.truths[t.keys[at]].beside
+	}
+}
+
+// isTesting reports whether a group waits for check runs or for a fit.
+func (s *sim) isTesting() bool {
+	return slices.ContainsFunc(s.groups.Missing(s.view()), func(m proto.MissingFormula) bool { return m.Reason == proto.MissingFitting })
+}
+
+// checkFormulas holds the final formulas to what the fleet has seen, and the check runs to their limit.
+func (s *sim) checkFormulas(v registry.View) {
+	type payer struct {
+		sweep proto.MatrixID
+		group registry.GroupKey
+	}
+	spent, tested := map[payer]int{}, map[registry.GroupKey]int{}
+	for _, rec := range v.Records.All() {
+		if rec.Check != nil {
+			by := payer{rec.Check.Sweep, registry.AwaitedGroupOf(rec)}
+			if spent[by]++; rec.IsCheck() && rec.Settled == nil {
+				s.check.fail("lost", fmt.Sprintf("the check run %s never finished", rec.Cell))
+			}
+			if limit := v.Sweeps[by.sweep].Search.Checks; spent[by] > limit {
+				s.check.fail("waste", fmt.Sprintf("sweep %s has more than %d check runs for the group of %s", by.sweep, limit, rec.Cell))
+			}
+		}
+		if rec.IsCheck() && rec.Tested() {
+			tested[registry.GroupOf(rec)]++
+		}
+		set, target := v.Coefficients[registry.GroupOf(rec)], proto.TargetReserve
+		if rec.Cell.QuotaKind == proto.QuotaAllocator {
+			target = proto.TargetCap
+		}
+		if set == nil || !plan.HasBoundary(rec) && rec.FailedQuota() == 0 {
+			continue
+		}
+		for _, f := range set.Models {
+			if c := rec.Cell; f.Target == target && f.Domain.Contains(c.SeqLen, c.Batch) && f.Bytes(c.SeqLen, c.Batch) < rec.LeastNeed() {
+				s.check.fail("truth", fmt.Sprintf("the %s of %s is %s, and the fleet has seen it need %s", target, c, f.Bytes(c.SeqLen, c.Batch), rec.LeastNeed()))
+			}
+		}
+	}
+	for key, set := range v.Coefficients {
+		for _, f := range set.Items() {
+			if f.IsLimit() && (f.Checked == nil || f.Checked.Runs != 0 && f.Checked.Runs != tested[key]) {
+				s.check.fail("counts", fmt.Sprintf("a formula of %s says %+v, and %d check runs tested it", key.Group, f.Checked, tested[key]))
+			}
+		}
+	}
+}
