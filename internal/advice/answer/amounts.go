@@ -19,16 +19,18 @@ func (r Recommendation) Total() proto.Bytes { return max(r.Card, r.Quota) }
 // OverCard reports whether the job needs more memory than its card has.
 func (r Recommendation) OverCard() bool { return r.CardTotal > 0 && r.Total() > r.CardTotal }
 
-// IsLoose reports whether the answer is only an upper bound from other sizes, or has no reserve.
+// IsLoose reports whether the answer is only an upper bound from a larger run or a fitted curve, or has no reserve.
 func (r Recommendation) IsLoose() bool {
-	return r.Basis == BasisNeighbour || r.Basis == BasisCoefficients || r.Card == 0
+	return r.Basis == BasisNeighbour || r.Basis == BasisCoefficients && r.Checked == nil || r.Card == 0
 }
 
 // SetSize copies a cap, a reserve and their margins into the answer.
 func (r *Recommendation) SetSize(size sizing.Result) {
 	r.Needs, r.Quota = Needs{Card: size.Reserve, AllocatorCap: size.Cap}, size.Quota
 	r.Margins, r.Margin, r.MarginWhy = append([]Margin{}, size.Margins...), size.Margins.Total(), size.Margins.String()
-	if len(r.Margins) == 0 {
+	if len(r.Margins) == 0 && r.Checked != nil {
+		r.MarginWhy = "none beyond the cap formula, which includes its own margins"
+	} else if len(r.Margins) == 0 {
 		r.MarginWhy = "none: the upper bound already includes the risk"
 	}
 }
@@ -120,3 +122,18 @@ func AmountsOf(b proto.Boundary) Amounts {
 // MostDriverReserve is the most GPU memory that a driver keeps for itself. nvidia-smi's total includes that memory, and
 // torch's total does not. On an H200 it is 615 MiB.
 const MostDriverReserve = proto.GiB
+
+// DescribeChecks says what a fleet's answer for a size that it has not run comes from, and whether check runs have tested that.
+func (r Recommendation) DescribeChecks() string {
+	text := "predicted from recordings of other lengths"
+	if r.Basis == BasisCoefficients {
+		text = "an upper bound from the cap formula"
+	}
+	switch {
+	case r.Checked == nil || r.Checked.Runs == 0:
+		return text + ", not checked"
+	case r.Checked.Runs == 1:
+		return text + ", checked by 1 run"
+	}
+	return fmt.Sprintf("%s, checked by %d runs", text, r.Checked.Runs)
+}

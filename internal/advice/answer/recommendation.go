@@ -103,6 +103,9 @@ type Grounds struct {
 	// Risk is the probability that the job needs more than a fitted curve's upper bound. Other kinds of evidence have no
 	// such probability.
 	Risk *float64 `json:"risk,omitempty"`
+	// Checked is set if a fleet answers from a memory model or from the cap formula. It says how often that
+	// prediction was tested by runs at sizes outside the matrix. With 0 runs, it is unchecked.
+	Checked *proto.Checked `json:"checked,omitempty"`
 	// Translation is set if the evidence is for another kind of quota than the question asks for.
 	Translation *Translation `json:"translation,omitempty"`
 	// Carried is true if the answer comes from the built-in measurements, and not from a fleet.

@@ -117,23 +117,13 @@ func findFittedBound(in *query, notes []string) (bound, error) {
 }
 
 // coefficients returns the newest fitted curve of the peak that the question's quota limits, as a set and an index into
-// its Models. It prefers a set from a sweep with the same kind of quota.
+// its Models.
 func (in *query) coefficients() (set *fittedSet, model int) {
 	target := fit.Reserved
 	if in.q.LimitsProcess() {
 		target = fit.Process
 	}
-	sets := slices.Clone(in.scope.sets)
-	slices.SortStableFunc(sets, func(a, b *fittedSet) int {
-		if x, y := a.Key.QuotaKind == in.q.Kind, b.Key.QuotaKind == in.q.Kind; x != y {
-			if x {
-				return -1
-			}
-			return 1
-		}
-		return int(int64(b.Index) - int64(a.Index))
-	})
-	for _, set := range sets {
+	for _, set := range in.rankSets() {
 		for i, c := range set.Models {
 			if c.Target == string(target) {
 				return set, i

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -162,7 +163,7 @@ func answerForDriver(driver string, swept []scope, answerOf func(scope) *answer.
 		}
 	}
 	for _, s := range swept {
-		if best != nil && !best.IsLoose() && !best.Drivers[0].Unmeasured {
+		if best != nil && (!best.IsLoose() || sizing.Margins(best.Margins).Total(sizing.FailedRun) > 0) && !best.Drivers[0].Unmeasured {
 			break
 		}
 		if other := answerOf(s); other != nil && s.subject.Driver != driver {

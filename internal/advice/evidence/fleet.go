@@ -53,7 +53,10 @@ func (f *Fleet) findProgram(in *query, batch int) *registry.Program {
 	return f.View.Programs[registry.FamilyOf(in.q.Origin, cell)]
 }
 
-func (f *Fleet) replayModel(in *query) finding {
+func (f *Fleet) replayModel(in *query) finding { return findFirst(in, f.replayOwnModel, replayESMFold) }
+
+// replayOwnModel replays the memory model that the fleet has built from its recordings, if that model is trusted.
+func (f *Fleet) replayOwnModel(in *query) finding {
 	cell, p := in.scope.cell(in.q), f.findProgram(in, in.q.Batch)
 	switch {
 	case p != nil && p.Stale != "":
@@ -63,7 +66,13 @@ func (f *Fleet) replayModel(in *query) finding {
 	case !in.canReplay():
 		return explainNoReplay(in)
 	}
-	predicted, err := in.replayStoredModel(p.Digest)
+	var predicted proto.Prediction
+	trusted, err := in.trusts(f.candidateOf(p, in.q.Batch))
+	if trusted {
+		predicted, err = in.replayStoredModel(f.candidateOf(p, in.q.Batch))
+	} else if err == nil {
+		return finding{}.withNote("the fleet's memory model does not predict its measured boundaries, and was not used")
+	}
 	if errors.Is(err, allocator.ErrOutOfDomain) {
 		return finding{}
 	} else if err != nil {
@@ -71,6 +80,7 @@ func (f *Fleet) replayModel(in *query) finding {
 	}
 	found := useReplay(in, predicted, answer.Evidence{What: string(answer.BasisProgram), Program: p.Digest, Index: p.Index, AgeSeconds: in.age(p.Set),
 		Detail: fmt.Sprintf("built from %s (%s), replayed with these settings", countRecordings(p), p.Tested)})
+	found.Checked = in.formula.checks()
 	for _, piece := range p.Domains {
 		if piece.Holds(cell) {
 			found.Domain = &proto.Domain{SeqLen: piece.SeqLen, Batch: piece.Batch}
@@ -89,7 +99,13 @@ func (f *Fleet) findLoopModel(in *query, batch int) (*allocator.Family, answer.E
 	if !p.Usable() {
 		return nil, answer.Evidence{}, answer.Refusef(answer.NotCovered, "predicting a job with several inputs needs a memory model, and %s has none at batch %d: sweep four or more lengths, or record the whole job with fleetctl measure", in.q.Workload, batch)
 	}
-	family, err := f.Library.Family(p.Digest)
+	var family *allocator.Family
+	trusted, err := in.trusts(f.candidateOf(p, batch))
+	if trusted {
+		family, err = f.Library.Family(p.Digest)
+	} else if err == nil {
+		return nil, answer.Evidence{}, answer.Refusef(answer.NotCovered, "predicting a job with several inputs needs a memory model, and that of %s does not predict the measured boundaries: record the whole job with fleetctl measure", in.q.Workload)
+	}
 	if err != nil {
 		return nil, answer.Evidence{}, answer.Refusef(answer.NotCovered, "the memory model could not be read: %v", err)
 	}

@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,7 +18,8 @@ import (
 // Before each question it applies the changes since the last view that it saw, which may also be a newer view. The zero
 // value is ready, and safe for concurrent use.
 type Index struct {
-	streams cache.Cache[streamKey, fitting]
+	streams  cache.Cache[streamKey, fitting]
+	verdicts cache.Cache[trustKey, bool]
 
 	mu           sync.Mutex // guards the fields below, and the contents of subjects
 	records      registry.Records
@@ -67,6 +69,7 @@ type known struct {
 	cells      *cells
 	boundaries map[settingsKey]*cells
 	waiting    int
+	failures   *cells                 // the records in which a run ran out of memory under a quota
 	inWork     int                    // counts the unfinished records
 	sweeps     map[proto.MatrixID]int // counts the cells that each sweep has here
 	sets       map[registry.GroupKey]*fittedSet
@@ -85,6 +88,7 @@ func (k *known) answers() bool { return len(k.sets) > 0 || k.cells != nil }
 type fittedSet struct {
 	*registry.CoefficientSet
 	decoded []func() (fit.Model, error)
+	caps    func() []*capFormula
 }
 
 // followLocked updates the index with the differences between the last view that it saw and this one.
@@ -113,6 +117,7 @@ func (x *Index) followLocked(view registry.View) {
 	for key, set := range view.Coefficients {
 		if x.coefficients[key] != set && len(set.Models) > 0 {
 			fitted := &fittedSet{CoefficientSet: set}
+			fitted.caps = sync.OnceValue(func() []*capFormula { return decodeCaps(fitted) })
 			for _, c := range set.Models {
 				fitted.decoded = append(fitted.decoded, sync.OnceValues(func() (fit.Model, error) { return ModelOf(c) }))
 			}
@@ -158,6 +163,9 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, entry) *cells
 	if r.Settled == nil {
 		k.inWork += by
 	}
+	if highestFailureOf(r, "") > 0 {
+		k.failures = move(k.failures, entryOf(r))
+	}
 	settled := boundaryOf(r) > 0
 	if !settled && r.Recording() == nil && (r.Prediction == nil || r.Prediction.Refused != "") {
 		k.waiting += by
@@ -192,6 +200,8 @@ func (x *Index) allLocked(origin proto.Origin) []*known {
 func (k *known) scope(q answer.Question) scope {
 	s := scope{subject: q.Subject, facts: k.cells.seal().summary()}
 	s.results = results{inWork: k.inWork > 0, cells: k.cells, boundaries: k.boundaries[settingsKey{keyOf(q.Env), q.Kind}].seal()}
+	defaults := settingsKey{keyOf(k.group.Env), proto.QuotaAllocator}
+	s.failures, s.reference = k.failures.seal(), cmp.Or(k.boundaries[settingsKey{keyOf(q.Env), proto.QuotaAllocator}], k.boundaries[defaults]).seal()
 	if run := s.facts.weights; run != nil {
 		s.weights = *run.Meters.Weights
 	}

@@ -27,7 +27,7 @@ func allowForAddresses(program, layout bool) (e sizing.Evidence) {
 
 // addMargins returns the cap and reserve for a boundary on the question's card.
 func addMargins(in *query, f finding) sizing.Result {
-	e := f.allowances
+	e := allowForMisses(in, f, f.allowances)
 	if in.q.Margin == nil && f.Basis != answer.BasisCoefficients {
 		widest, of := in.findHighestBoundary(f.Step)
 		e = e.Add(sizing.LargestRecording, widest-f.Survive, fmt.Sprintf("the largest of %d recordings of this cell needs %s", of, widest))

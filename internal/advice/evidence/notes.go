@@ -43,6 +43,9 @@ func listCaveats(in *query, r answer.Recommendation) (notes []string) {
 	if set, i := in.coefficients(); set != nil && r.Basis != answer.BasisCoefficients && r.Stream == nil && !set.Models[i].Domain.Contains(in.q.SeqLen, in.q.Batch) {
 		note("%s; the answer uses other data instead (%s)", in.outsideOf(set.Models[i].Domain), r.Basis)
 	}
+	if r.Checked != nil && r.Checked.Runs == 0 {
+		note("NOT CHECKED: no run has tested this prediction at a size outside the matrix; submit the matrix again, with search.checks above 0")
+	}
 	if r.Card == 0 {
 		note("the reserve is not known: no recording shows how much memory the process uses outside PyTorch")
 	}

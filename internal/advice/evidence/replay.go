@@ -83,19 +83,28 @@ func (in *query) replayRecording(digest proto.Digest, recorded allocator.Setting
 	return in.replayer().PredictProgram(replay.Source{Digest: digest}, q, func() (*allocator.Program, error) { return in.Library.Recording(digest) })
 }
 
-// replayStoredModel finds the boundary that a fleet's memory model predicts. It reads the trace store only if the result is not cached.
-func (in *query) replayStoredModel(digest proto.Digest) (proto.Prediction, error) {
-	q := in.replayQuestion()
-	if key, _ := q.Key(replay.Source{Digest: digest, SeqLen: in.q.SeqLen, Batch: in.q.Batch, ChunkSize: in.q.ChunkSize}); in.Library.Answers != nil {
-		if p, ok := in.Library.Answers.Known(key); ok {
-			return p, nil
-		}
+// useModel calls use with a stored memory model and a replayer. It first tries with cached replays alone,
+// so that it reads the model from the trace store only if use needs a new replay.
+func (in *query) useModel(m candidate, use func(model.Replayer, model.Model)) error {
+	missed := false
+	use(model.Replayer{Answers: in.Library.Answers, Stop: func() bool { missed = true; return true }}, model.Model{Digest: m.digest, Covers: m.covers})
+	if !missed {
+		return nil
 	}
-	family, err := in.Library.Family(digest)
+	family, err := m.read(m.digest)
 	if err != nil {
-		return proto.Prediction{}, err
+		return err
 	}
-	return in.replayer().Predict(model.Model{Digest: digest, Family: family}, q)
+	if use(in.replayer(), model.Model{Digest: m.digest, Family: family, Covers: m.covers}); in.Stop != nil && in.Stop() {
+		return allocator.ErrStopped
+	}
+	return nil
+}
+
+// replayStoredModel finds the boundary that a fleet's memory model predicts.
+func (in *query) replayStoredModel(m candidate) (p proto.Prediction, err error) {
+	errRead := in.useModel(m, func(r model.Replayer, m model.Model) { p, err = r.Predict(m, in.replayQuestion()) })
+	return p, cmp.Or(errRead, err)
 }
 
 // replayBuiltIn finds the boundary that a built-in memory model predicts. It tries no quota below floor.

@@ -41,6 +41,11 @@ type results struct {
 	// cells holds every record that has a boundary, a recording or a prediction. boundaries holds the finished
 	// records with exactly the question's environment and kind of quota.
 	cells, boundaries *cells
+	// failures holds every record in which a run ran out of memory under a quota.
+	failures *cells
+	// reference holds the finished records that a memory model is compared with: those with allocator quotas and the
+	// question's environment or, if there are none, the default allocator settings.
+	reference *cells
 	// sets holds the fitted formulas for exactly the question's environment.
 	sets []*fittedSet
 	// inWork is true while a sweep has unfinished cells in this scope.

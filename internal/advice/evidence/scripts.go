@@ -17,7 +17,7 @@ import (
 func coverScripts(in *query, f finding) finding {
 	m, q := in.scope.model, in.q
 	switch {
-	case q.Margin != nil || f.Basis == answer.BasisCoefficients:
+	case q.Margin != nil || f.Basis == answer.BasisCoefficients && !f.isFormula():
 		return f
 	case q.Workload == workloads.ESMFold2:
 		return coverResidues(in, f)

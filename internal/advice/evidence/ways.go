@@ -24,13 +24,14 @@ func (s scope) recommend(q answer.Question, o Options) (answer.Recommendation, e
 		return answer.Recommendation{}, err
 	}
 	f.Survive = f.Survive.RoundUp(f.Step)
-	f = coverScripts(in, f)
-	return buildAnswer(in, f, coverOtherTorches(in, f, addMargins(in, f)))
+	f = coverScripts(in, raiseAboveFailures(in, f))
+	f, size := limitToFormula(in, f, coverOtherTorches(in, f, addMargins(in, f)))
+	return buildAnswer(in, f, size)
 }
 
 // findBoundary tries the ways to a boundary in order, from the most exact to the least. The error is a *answer.Refusal.
 func findBoundary(in *query) (finding, error) {
-	f := findFirst(in, findTested, findPrediction, replayRecordings, in.scope.source.replayModel, translateOtherKind)
+	f := findFirst(in, findTested, findPrediction, replayRecordings, in.scope.source.replayModel, translateOtherKind, useFormula)
 	if f.found() {
 		return f, nil
 	}
@@ -57,13 +58,15 @@ type query struct {
 	outside outside
 	// here lists the records with the question's length and batch size, under any allocator settings and kind of quota.
 	here []*registry.Record
+	// formula is the result of findFormula. It is nil if the group has no cap formula.
+	formula *capFormula
 }
 
 func (s scope) newQuery(q answer.Question, o Options) *query {
 	in := &query{Data: s.source.data(), options: o, scope: s, q: q}
 	in.here = slices.Collect(s.cells.in(atSize(q.SeqLen, q.Batch)))
 	in.dropOtherTorches()
-	in.outside = in.findOutside(in.here)
+	in.outside, in.formula = in.findOutside(in.here), in.findFormula()
 	return in
 }
 
@@ -86,6 +89,9 @@ func newFinding(basis answer.Basis, b proto.Boundary) finding {
 }
 
 func (f finding) found() bool { return f.Basis != "" }
+
+// isFormula reports whether the boundary is the value of the cap formula.
+func (f finding) isFormula() bool { return f.Basis == answer.BasisCoefficients && f.Checked != nil }
 
 func (f finding) withNote(format string, args ...any) finding {
 	f.notes = append(slices.Clip(f.notes), fmt.Sprintf(format, args...))

@@ -53,6 +53,8 @@ func DescribeBasis(r answer.Recommendation) string {
 		return fmt.Sprintf("from replays of %d input orders", r.Stream.Orders)
 	case r.Extrapolated:
 		return "EXTRAPOLATED beyond the measured runs"
+	case r.Checked != nil:
+		return r.DescribeChecks()
 	case r.Basis == answer.BasisBoundary && r.BandsKnown && r.Origin == proto.OriginSimulated:
 		return "verified by simulated runs" + onTorch(r)
 	case r.Basis == answer.BasisBoundary && !r.BandsKnown:

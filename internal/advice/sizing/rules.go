@@ -107,7 +107,7 @@ func Rules() []Definition {
 		{PartialRecording, 0, found, "the recording cannot be replayed as a whole, so the cap covers its upper bound", measured,
 			"The margin is the distance from the least that the job needs to the most that it reserved."},
 		{FailedRun, 0, share{1, 20}, "a real run ran out of memory under a lower cap", chosen,
-			"measure --certify raises the cap by this percentage, which doubles with each failure, and at least by the allocation that failed."},
+			"measure --certify raises the cap by this percentage, which doubles with each failure, and at least by the allocation that failed. A fleet adds it above a quota that failed at the same size."},
 		{VaryingRuns, 0, found, "the job's steps vary in size, or its first run compiles", measured,
 			"measure --vary raises its prediction by the same factor that the recorded runs needed."},
 		{HigherCaps, 0, share{1, 33}, "a slightly larger card must not meet a fail band", chosen,

@@ -191,6 +191,22 @@ func (r Result) RaiseTo(rule Rule, quota proto.Bytes, why string) Result {
 	return Sum(r.evidence, r.Margins.With(rule, quota-r.Quota, why))
 }
 
+// Lower takes an amount off the margins of the named rules, starting with the last margin.
+// It returns false if those margins are too small, or if the lower quota would lie in a fail band.
+func (r Result) Lower(amount proto.Bytes, rules ...Rule) (Result, bool) {
+	if amount <= 0 {
+		return r, true
+	}
+	margins := slices.Clone(r.Margins)
+	for i, m := range slices.Backward(margins) {
+		if cut := min(amount, m.Bytes); cut > 0 && slices.Contains(rules, m.Rule) {
+			margins[i], amount = Margin{m.Rule, m.Bytes - cut, m.Rule.define().Reason + ", as far as the cap formula allows"}, amount-cut
+		}
+	}
+	lowered := Sum(r.evidence, slices.DeleteFunc(margins, func(m Margin) bool { return m.Bytes == 0 }))
+	return lowered, amount == 0 && lowered.leaveFailBands().Quota == lowered.Quota
+}
+
 // leaveFailBands raises a quota that lies in a fail band or next to one.
 func (r Result) leaveFailBands() Result {
 	step := r.evidence.step()

@@ -43,6 +43,7 @@ var exceptions = []exception{
 	{ruleFields, "agent/recorder Report", "a document: all that a recorded process says"},
 	{ruleFields, "internal/fleet/devfleet Config", "options without state, each set by its name"},
 	{ruleFields, "allocator SweepOptions", "options without state, each set by its name"},
+	{ruleFields, "internal/advice/answer Grounds", "a document: its released fields cannot be regrouped"},
 	{ruleFields, "proto AgentInfo", "a document: all that an agent announces, flat"},
 	{ruleFields, "proto CellReport", "a document: its fields are fixed, flat"},
 	{ruleFields, "proto Coefficients", "a document: one formula, flat"},

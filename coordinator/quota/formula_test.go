@@ -1,0 +1,124 @@
+package quota_test
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	answers "github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/test/quotatest"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// withFormula gives the world's group a constant cap formula for lengths 128 to 384 at batches 1 and 2.
+func withFormula(a quota.Adviser, limit proto.Bytes, m proto.LimitModel) quota.Adviser {
+	r := a.View.Records.Get(registry.Key{Origin: proto.OriginSimulated, Cell: quotatest.Cell(384, 1, 0).ID()})
+	set := *a.View.Coefficients[registry.GroupOf(r)]
+	c := proto.Coefficients{Group: r.Group(), Target: proto.TargetCap, Terms: []proto.Term{{Name: "fixed", Value: float64(limit)}},
+		Domain: proto.Domain{SeqLen: proto.Range{128, 384}, Batch: proto.Range{1, 2}}}
+	c.Model, _ = json.Marshal(m)
+	set.Models = append(slices.Clone(set.Models), c)
+	a.View.Coefficients = maps.Clone(a.View.Coefficients)
+	a.View.Coefficients[set.Key] = &set
+	return a
+}
+
+// withRecord adds a record to the world, or replaces the one of the same cell.
+func withRecord(a quota.Adviser, c proto.Cell, r registry.Record) quota.Adviser {
+	r.Key, r.Cell = registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}, c
+	a.View.Records = a.View.Records.With(&r)
+	return a
+}
+
+func mustRecommend(t *testing.T, a quota.Adviser, q quota.Question) quota.Recommendation {
+	t.Helper()
+	r, err := a.Recommend(q)
+	if err != nil || r.Survive+sizing.Margins(r.Margins).Total() != r.Quota {
+		t.Fatalf("%v: %+v", err, r)
+	}
+	return r
+}
+
+func hasNote(r quota.Recommendation, text string) bool {
+	return slices.ContainsFunc(r.Notes, func(note string) bool { return strings.Contains(note, text) })
+}
+
+func TestQuotaAndFormulaAgree(t *testing.T) {
+	a := adviser(quotatest.New(t, traces))
+	a.Library.Answers = &answers.Answers{}
+	plain := mustRecommend(t, a, question(300, 1))
+	builtIn, _ := workloads.Open(workloads.ESMFold, nil)
+	own, roomy, checked := plain.Evidence[0].Program, plain.Quota+proto.GiB, &proto.Checked{Runs: 5}
+	trusting := func(digest proto.Digest) proto.LimitModel {
+		return proto.LimitModel{Checked: checked, Trusted: []proto.Digest{digest}}
+	}
+	missed := trusting(own)
+	missed.MissShare = 0.05
+	for name, c := range map[string]struct {
+		limit proto.Bytes
+		model proto.LimitModel
+		basis quota.Basis
+		want  proto.Bytes
+		note  string
+	}{
+		"a trusted model":                {roomy, trusting(own), quota.BasisProgram, plain.Quota, ""},
+		"the built-in model":             {roomy, trusting(builtIn.Digest()), quota.BasisProgram, plain.Quota, "was not used"},
+		"no trusted model":               {roomy, proto.LimitModel{Checked: checked}, quota.BasisCoefficients, roomy, "was not used"},
+		"a formula of an older build":    {roomy, proto.LimitModel{}, quota.BasisProgram, plain.Quota, "NOT CHECKED"},
+		"a formula within the margins":   {plain.Survive + 10*proto.MiB, trusting(own), quota.BasisProgram, plain.Survive + 10*proto.MiB, ""},
+		"a formula below the boundary":   {plain.Survive - 10*proto.MiB, trusting(own), quota.BasisProgram, plain.Quota, "may be too low"},
+		"check runs that kept missing":   {roomy, missed, quota.BasisProgram, plain.Quota + (plain.Survive / 20).RoundUp(proto.DefaultStep), ""},
+		"misses that the formula covers": {roomy, proto.LimitModel{Checked: checked, MissShare: 0.05}, quota.BasisCoefficients, roomy, "5 %"},
+	} {
+		b := withFormula(a, c.limit, c.model)
+		r := mustRecommend(t, b, question(300, 1))
+		if r.Basis != c.basis || r.AllocatorCap != c.want || !hasNote(r, c.note) || hasNote(r, "NOT CHECKED") != (c.model.Checked == nil) {
+			t.Errorf("%s: %s from %s, want %s from %s; %q", name, r.AllocatorCap, r.Basis, c.want, c.basis, r.Notes)
+		}
+		if whole := mustRecommend(t, b, question(300, 1, device)); c.basis == quota.BasisCoefficients && whole.Card != r.Card {
+			t.Errorf("%s: the reserve is %s, but a device quota %s", name, r.Card, whole.Card)
+		}
+	}
+	if r := mustRecommend(t, withFormula(a, roomy, missed), question(256, 1)); sizing.Margins(r.Margins).Total(sizing.MissedChecks) > 0 {
+		t.Errorf("a recorded size got the margin for missed checks: %s", r.MarginWhy)
+	}
+	// The fleet has no memory model for batches, and length 256 at batch 2 would be the neighbour.
+	if r := mustRecommend(t, withFormula(a, roomy, trusting(builtIn.Digest())), question(130, 2)); r.Basis != quota.BasisProgram || r.Quota > plain.Quota {
+		t.Errorf("a batch: %s from %s", r.Quota, r.Basis)
+	}
+}
+
+func TestAModelThatMissesATestedCellIsNotUsed(t *testing.T) {
+	a := adviser(quotatest.New(t, traces))
+	higher := mustRecommend(t, a, question(300, 1)).Survive * 11 / 10
+	a = withRecord(a, quotatest.Cell(300, 1, 0), registry.Record{Settled: &registry.Settlement{State: proto.CellBisected, Boundary: proto.Boundary{Boundary: higher}}})
+	if r := mustRecommend(t, a, question(302, 1)); r.Basis == quota.BasisProgram || !hasNote(r, "was not used") {
+		t.Errorf("%s from %s; %q", r.Quota, r.Basis, r.Notes)
+	}
+	_, err := a.ForLoop(question(1, 1), quota.Lengths{200, 302}, quota.Loop{})
+	wantRefusal(t, err, quota.NotCovered, "does not predict")
+}
+
+func TestAFailedRunRaisesTheAnswer(t *testing.T) {
+	a := adviser(quotatest.New(t, traces))
+	a.Library.Answers = &answers.Answers{}
+	before := mustRecommend(t, a, question(300, 1))
+	failed := withRecord(a, quotatest.Cell(300, 1, 0), registry.Record{Settled: &registry.Settlement{State: proto.CellFailed},
+		Runs: []registry.Run{{Kind: proto.TaskProbe, Quota: before.Quota, Outcome: proto.OutcomeOOMQuota}}})
+	for name, b := range map[string]quota.Adviser{"a model": failed, "a formula": withFormula(failed, before.Quota, proto.LimitModel{Checked: &proto.Checked{}})} {
+		for _, q := range []quota.Question{question(300, 1), question(300, 1, bare), question(300, 1, device), question(300, 1, func(q *quota.Question) { q.Driver = quotatest.Driver + "," })} {
+			if r := mustRecommend(t, b, q); r.AllocatorCap <= before.Quota || !hasNote(r, "ran out of memory") {
+				t.Errorf("%s, %s quota: the cap is %s after a failure under %s", name, q.Kind, r.AllocatorCap, before.Quota)
+			}
+		}
+	}
+	if r := mustRecommend(t, failed, question(300, 1, expandable)); hasNote(r, "ran out of memory") {
+		t.Errorf("the failure raised the answer for other settings: %q", r.Notes)
+	}
+}

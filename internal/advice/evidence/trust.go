@@ -1,0 +1,106 @@
+package evidence
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/cache"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+const (
+	// mostCompared is how many of a group's finished cells are offered to the test of trust, largest first.
+	mostCompared = 1024
+	// maxVerdicts is how many results of that test are cached.
+	maxVerdicts = 1024
+)
+
+// trustKey identifies one test of trust: a memory model, the cells that it was compared with, and the torch version.
+type trustKey struct {
+	model proto.Digest
+	cells *cells
+	torch string
+}
+
+// candidate is a memory model that may answer a fleet's question.
+type candidate struct {
+	digest proto.Digest
+	covers func(proto.Cell) bool
+	read   func(proto.Digest) (*allocator.Family, error)
+	// index is the position in the raft log at which the model was stored. It is 0 for a built-in model.
+	index uint64
+}
+
+func (f *Fleet) candidateOf(p *registry.Program, batch int) candidate {
+	covers := func(c proto.Cell) bool { return (c.Batch == 1) == (batch == 1) && p.Covers(c) }
+	return candidate{p.Digest, covers, f.Library.Family, p.Index}
+}
+
+// trusts reports whether a fleet may answer from a memory model. The leader decided that when it made the group's cap
+// formula. If the formula is missing, older than the model or from an older build, the same test runs here.
+// A model that no finished cell can be compared with is used only where no formula answers.
+func (in *query) trusts(m candidate) (bool, error) {
+	if c := in.formula; c != nil && c.Checked != nil {
+		if listed := slices.Contains(c.Trusted, m.digest); listed || c.covers(in.q) && m.index <= c.set.Index {
+			return listed, nil
+		}
+	}
+	key := trustKey{m.digest, in.scope.reference, in.scope.torch()}
+	if verdict, ok := in.Index.verdicts.Get(key); ok {
+		return verdict, nil
+	}
+	var cell proto.Cell
+	var seen []model.Seen
+	for r := range key.cells.in(selection{Domain: proto.Domain{SeqLen: from(0), Batch: from(0)}, backward: true}) {
+		if m.covers(r.Cell) && (isTested(r) || r.Recording() != nil) {
+			cell, seen = r.Cell, append(seen, model.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Boundary: highestBoundaryOf(r)})
+		}
+		if len(seen) == mostCompared {
+			break
+		}
+	}
+	if seen == nil {
+		return !in.formula.covers(in.q), nil
+	}
+	cell.Torch = key.torch
+	var verdict bool
+	if err := in.useModel(m, func(r model.Replayer, m model.Model) { verdict = r.Trusts(m, cell, seen) }); err != nil {
+		return false, err
+	}
+	in.Index.verdicts.Put(key, verdict, 0, cache.Limit{Values: maxVerdicts})
+	return verdict, nil
+}
+
+// highestBoundaryOf returns the higher of a finished record's boundary and its prediction. A binary search with real
+// runs can end below a fail band that the prediction knows.
+func highestBoundaryOf(r *registry.Record) proto.Bytes {
+	if r.Prediction == nil {
+		return boundaryOf(r)
+	}
+	return max(boundaryOf(r), r.Prediction.Boundary.Boundary)
+}
+
+// replayESMFold replays the built-in memory model of ESMFold for a fleet whose cap formula was made from that model.
+func replayESMFold(in *query) finding {
+	w, err := workloads.Open(in.q.Workload, in.scope.subject.Params)
+	if err != nil || w.Workload != workloads.ESMFold || !in.formula.covers(in.q) || !in.canReplay() {
+		return finding{}
+	}
+	m := model.BuiltIn(w)
+	read := func(proto.Digest) (*allocator.Family, error) { return m.Family, nil }
+	if trusted, _ := in.trusts(candidate{digest: m.Digest, covers: m.Covers, read: read}); !trusted || !m.Covers(in.scope.cell(in.q)) {
+		return finding{}
+	}
+	p, err := in.replayBuiltIn(w, 0)
+	if err != nil {
+		return finding{}
+	}
+	f := useReplay(in, p, answer.Evidence{What: string(answer.BasisProgram), Program: m.Digest,
+		Detail: "the built-in memory model, which agrees with this fleet's runs; replayed with these settings"})
+	f.Domain, f.Checked = new(in.formula.terms.Domain), in.formula.checks()
+	return f
+}
