@@ -62,7 +62,7 @@ func (b *BuiltIn) selectOnAnyGPU(q answer.Question) (scope, error) {
 	anywhere := q
 	anywhere.GPU, anywhere.Driver = "", ""
 	s, err = b.selectScope(anywhere)
-	s.borrowed, s.otherCard = describeStack(q), q.GPU != "" && len(ofGPU([]*known{{group: proto.Group{GPU: s.subject.GPU}}}, q.GPU)) == 0
+	s.borrowed, s.otherCard = describeStack(q), q.GPU != "" && !namesGPU(q.GPU, s.subject.GPU)
 	return s, err
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -27,6 +28,16 @@ func (f *Fleet) findScope(q answer.Question) (scope, error) {
 	if namesSeveralDrivers(q) {
 		return f.findDriverScopes(q)
 	}
+	s, err := f.findDriverScope(q)
+	if refused, ok := errors.AsType[*answer.Refusal](err); ok && refused.Code == answer.UnknownDriver &&
+		slices.ContainsFunc(f.sweptDrivers(q.Origin, ""), func(driver string) bool { return strings.HasPrefix(driver, q.Driver+".") }) {
+		return f.findDriverScopes(q) // a shortened version may mean several drivers
+	}
+	return s, err
+}
+
+// findDriverScope returns the scope for a question that names at most one driver, in full.
+func (f *Fleet) findDriverScope(q answer.Question) (scope, error) {
 	s, err := f.selectScope(q)
 	if err != nil {
 		return s, err

@@ -41,7 +41,7 @@ func addMargins(in *query, f finding) sizing.Result {
 		e.Outside = &in.outside.most
 	}
 	card := in.findTarget().asked
-	if in.scope.model != nil {
+	if in.twin != nil {
 		e.Compared = findAllowance(in.q.Workload, card, f.Survive)
 	}
 	return sizing.Size(e, card)

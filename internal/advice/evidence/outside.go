@@ -28,7 +28,7 @@ func (in *query) findOutside(records []*registry.Record) (o outside) {
 		o = o.and(outsideOf(r.Recording()))
 	}
 	o = cmp.Or(o, in.scope.facts.outside)
-	if in.scope.model != nil { // the CUDA context is larger on some cards than on the H200
+	if in.twin != nil { // the CUDA context is larger on some cards than on the H200
 		card, _ := cards.Lookup(in.findTarget().asked.Name)
 		o.most += workloads.Allowances()[card.Name].Context
 	}

@@ -167,10 +167,14 @@ func (x *Index) narrowLocked(all []*known, q answer.Question) (scope, error) {
 // oneOf returns the scope of the only subject that is left. It refuses to choose between several GPUs, drivers or
 // workload variants.
 func oneOf(left []*known, q answer.Question) (scope, error) {
-	stacks, variants := map[string]bool{}, map[string]bool{}
+	gpus, stacks, variants := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, k := range left {
+		gpus[k.group.GPU] = true
 		stacks[k.group.GPU+" under driver "+k.group.Driver] = true
 		variants[proto.EnvString(k.group.Workload.Params)] = true
+	}
+	if len(gpus) > 1 {
+		return scope{}, refuseSeveralGPUs(slices.Sorted(maps.Keys(gpus))...)
 	}
 	if len(stacks) > 1 {
 		return scope{}, answer.Refusef(answer.Ambiguous, "several GPUs or drivers are known (%s): name one with gpu and driver; the driver \"all\" gives a quota that is safe under each", strings.ReplaceAll(sortedKeys(stacks), ", ", "; "))
@@ -181,6 +185,10 @@ func oneOf(left []*known, q answer.Question) (scope, error) {
 			strings.ReplaceAll(sortedKeys(variants), ", ", "; "))
 	}
 	return left[0].scope(q), nil
+}
+
+func refuseSeveralGPUs(names ...string) error {
+	return answer.Refusef(answer.Ambiguous, "several GPU models are known (%s), and a quota is for one model: name one with gpu", strings.Join(names, "; "))
 }
 
 // cell returns the matrix cell that a question describes.
@@ -250,16 +258,20 @@ func withEnv(env map[string]string) string {
 	return " with " + proto.EnvString(env)
 }
 
-// ofGPU returns the subjects that ran on the named GPU. The name may be the driver's own, or some of its words, like H200.
+// ofGPU returns the subjects that ran on the named GPU. An exact name is preferred.
 func ofGPU(all []*known, name string) []*known {
 	if exact := keep(all, func(k *known) bool { return k.group.GPU == name }); len(exact) > 0 {
 		return exact
 	}
-	words := strings.Fields(strings.ToLower(name))
-	return keep(all, func(k *known) bool {
-		parts := strings.FieldsFunc(strings.ToLower(k.group.GPU), func(r rune) bool { return r == ' ' || r == '-' })
-		return len(words) > 0 && !slices.ContainsFunc(words, func(w string) bool { return !slices.Contains(parts, w) })
-	})
+	return keep(all, func(k *known) bool { return namesGPU(name, k.group.GPU) })
+}
+
+// namesGPU reports whether a name that a user typed means the GPU that a driver reports. It accepts every name
+// that selects a formula, and also a few words of the reported name, like "A100" for a card with 80 GB.
+func namesGPU(typed, reported string) bool {
+	words := strings.Fields(strings.ToLower(typed))
+	parts := strings.FieldsFunc(strings.ToLower(reported), func(r rune) bool { return r == ' ' || r == '-' })
+	return cards.SameGPU(typed, reported) || len(words) > 0 && !slices.ContainsFunc(words, func(w string) bool { return !slices.Contains(parts, w) })
 }
 
 // withParams returns the subjects that have the question's workload parameters. Its refusal names the first parameter

@@ -12,10 +12,21 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// findTwin returns the built-in memory model that an answer's margins come from. A fleet uses it too when it has measured
+// a built-in workload on an H200 and is asked about another card, so that both sources add the same margins.
+func (in *query) findTwin() *workloads.Model {
+	s := in.scope
+	if s.model != nil || s.subject.GPU != workloads.GPU || in.q.Origin == proto.OriginImported || !in.findTarget().borrowed {
+		return s.model
+	}
+	m, _ := workloads.Open(s.subject.Workload, s.subject.Params)
+	return m
+}
+
 // coverScripts adds margins for what a question about a built-in workload leaves open: ESMFold2's residues, and
 // the ways of calling ESMFold that esmfold.ListScripts names.
 func coverScripts(in *query, f finding) finding {
-	m, q := in.scope.model, in.q
+	m, q := in.twin, in.q
 	switch {
 	case q.Margin != nil || f.Basis == answer.BasisCoefficients && !f.isFormula():
 		return f
@@ -62,10 +73,10 @@ func coverResidues(in *query, f finding) finding {
 // listBatchModels returns the memory models under which each batch of a built-in ESMFold job must fit. For
 // other jobs it returns a single nil, which stands for each input's own model.
 func (in *query) listBatchModels() (families []*allocator.Family) {
-	if in.scope.model == nil || in.q.Workload != workloads.ESMFold {
+	if in.twin == nil || in.q.Workload != workloads.ESMFold {
 		return []*allocator.Family{nil}
 	}
-	for _, m := range esmfold.ListBatchModels(in.scope.model, in.q, in.findTarget().otherGPU()) {
+	for _, m := range esmfold.ListBatchModels(in.twin, in.q, in.findTarget().otherGPU()) {
 		families = append(families, m.Family())
 	}
 	return families

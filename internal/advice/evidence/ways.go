@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -58,6 +59,8 @@ type query struct {
 	outside outside
 	// here lists the records with the question's length and batch size, under any allocator settings and kind of quota.
 	here []*registry.Record
+	// twin is the built-in memory model from which the margins for other scripts and other cards come, or nil.
+	twin *workloads.Model
 	// formula is the result of findFormula. It is nil if the group has no cap formula.
 	formula *capFormula
 }
@@ -66,6 +69,7 @@ func (s scope) newQuery(q answer.Question, o Options) *query {
 	in := &query{Data: s.source.data(), options: o, scope: s, q: q}
 	in.here = slices.Collect(s.cells.in(atSize(q.SeqLen, q.Batch)))
 	in.dropOtherTorches()
+	in.twin = in.findTwin()
 	in.outside, in.formula = in.findOutside(in.here), in.findFormula()
 	return in
 }

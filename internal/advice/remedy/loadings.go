@@ -39,8 +39,11 @@ func (a Finder) compareLoadings(j answer.Job, r answer.Recommendation) (out []an
 		if !ok {
 			continue
 		}
-		if j.Lengths != nil && esmfold.LoadModeOf(r.Asked) == 0 && more.AllocatorCap < 0 {
-			more = answer.Needs{} // a chance saving at one length does not hold for many lengths
+		if esmfold.LoadModeOf(r.Asked) == 0 && more.AllocatorCap < 0 {
+			more = answer.Needs{} // the default way needs least, and an estimate must not promise a chance saving
+		}
+		if !evidence.Knows(a.Source, changed.Question) { // the fleet would refuse these flags
+			alt.Flags += " " + listBuiltInFlags(j.Question)
 		}
 		alt = withAmounts(alt, r)
 		alt.Needs = answer.Needs{Card: r.Card + more.Card, AllocatorCap: r.AllocatorCap + more.AllocatorCap}

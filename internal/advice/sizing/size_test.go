@@ -96,6 +96,10 @@ func TestIsOtherGPU(t *testing.T) {
 		{"NVIDIA H200", "H200", "8000MiB", false},
 		{"NVIDIA H200", "", "141GB", false},
 		{"NVIDIA H200", "", "80GB", true},
+		{"NVIDIA GeForce RTX 4090", "", "24GB", false},
+		{"NVIDIA GeForce RTX 4090", "", "32GB", true},
+		{"NVIDIA GeForce RTX 4090", "", "80GB", true},
+		{"NVIDIA GeForce RTX 4090", "", "81000MiB", true},
 		{"NVIDIA H200", "", "8000MiB", true},
 		{"NVIDIA H200", "Unheard 9000", "140GiB", true},
 		{"NVIDIA GeForce RTX 4090", "RTX 3090", "", true}, // the same usable memory

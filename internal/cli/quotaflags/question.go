@@ -145,7 +145,7 @@ func Explain(a *cli.App, err error) error {
 	case http.StatusBadRequest, http.StatusNotFound, http.StatusUnprocessableEntity:
 		// The API speaks of parameters; here they are flags.
 		return exitcode.Usagef("%s", strings.NewReplacer(": ask with origin ", ": --origin ", "or ask to extrapolate", "or --extrapolate",
-			"name one with gpu and driver", "name one with --gpu and --driver", "name one with param", "name one with --param",
+			"name one with gpu and driver", "name one with --gpu and --driver", "name one with gpu", "name one with --gpu", "name one with param", "name one with --param",
 			"give card_memory_bytes", "give --card-memory", "give gpu or card_memory", "give --gpu or --card-memory", "give card_memory", "give --card-memory",
 			"keep_results", "--keep-results", "max_tokens_per_batch", "--max-tokens-per-batch", "with takes FIELD=VALUE", "--with takes FIELD=VALUE").Replace(p.Message))
 	}
