@@ -48,7 +48,7 @@ func (r Recommendation) SizingEvidence() sizing.Evidence {
 // DescribeFittingCards names the smallest size of card that holds the job, of any model.
 func (r Recommendation) DescribeFittingCards() string {
 	e := r.SizingEvidence()
-	e.Boundary = cmp.Or(e.Boundary, r.Total()) // a remedy has no boundary
+	e.Boundary = cmp.Or(e.Boundary, r.Total()) // the answer for a remedy has only a cap and a reserve
 	included := sizing.Margins(r.Margins).Total(sizing.OtherGPU) > 0 || r.Margins == nil && r.BorrowedFor != ""
 	sizes, _, _ := strings.Cut(sizing.FittingCards(func(card cards.Card) proto.Bytes {
 		if included {
@@ -74,7 +74,7 @@ func (r Recommendation) DescribeNeed() string {
 	return text
 }
 
-// DescribeCard names the card that the job is held against, with its usable memory.
+// DescribeCard names the card that the job must fit on, with its usable memory.
 func (r Recommendation) DescribeCard() string {
 	return cards.Card{Name: cmp.Or(r.CardName, r.GPU), Usable: r.CardTotal}.String()
 }

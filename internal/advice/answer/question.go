@@ -58,7 +58,7 @@ type Question struct {
 	// stands for a kind of card, like "32 GB card".
 	CardMemory proto.Bytes
 	CardName   string
-	// Advise makes Answer, FindLargest and CountReplicas add alternatives, which takes replays.
+	// Advise asks for remedies and for the other ways of loading the model. That takes extra replays.
 	Advise bool
 	// Torch is the job's version of PyTorch, if it is known. Remedies that it lacks are left out.
 	Torch string
@@ -164,7 +164,7 @@ func BeforeTorch210(version string) bool {
 // under either name of the variable.
 func CheckSettings(vars map[string]string, torch string) error {
 	env := map[string]string{allocator.EnvConf: cmp.Or(vars[allocator.EnvConf], vars[allocator.EnvConfNew])}
-	_, errAny := allocator.ReadEnv(env, "") // settings that cannot be replayed may still have been measured
+	_, errAny := allocator.ReadEnv(env, "") // an error here is not about the version, so it is left to the caller
 	if _, err := allocator.ReadEnv(env, torch); err != nil && errAny == nil {
 		return err
 	}

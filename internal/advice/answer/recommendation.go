@@ -35,7 +35,7 @@ type Recommendation struct {
 	Amounts
 	Grounds
 	Timing
-	// Margins add up to Margin, which lies between Survive and Quota.
+	// Margins lists each amount that was added to the boundary, Survive, to give Quota. Their sum is Margin.
 	Margins []Margin `json:"margins"`
 	// Drivers lists the quota under each driver, if the question named several. Driver is then the driver whose results
 	// were used.
@@ -46,7 +46,7 @@ type Recommendation struct {
 	Advice Advice  `json:"advice,omitzero"`
 	// Article lists the quotas that common rules of thumb give for this job, for comparison.
 	Article []Rule `json:"article"`
-	// Notes are what a reader should know before trusting the numbers.
+	// Notes are warnings about the evidence, written for people.
 	Notes []string `json:"notes"`
 	Stamp
 }
@@ -98,7 +98,7 @@ type Grounds struct {
 	Domain *proto.Domain `json:"domain,omitempty"`
 	// Extrapolated is true if the job's size lies outside Domain.
 	Extrapolated bool `json:"extrapolated"`
-	// UpperBound marks an answer that rests on no exact replay or run of the job.
+	// UpperBound is true if no exact replay or run of the job was available, so the job may need much less.
 	UpperBound bool `json:"upper_bound,omitempty"`
 	// Risk is the probability that the job needs more than a fitted curve's upper bound. Other kinds of evidence have no
 	// such probability.
@@ -119,7 +119,7 @@ type Grounds struct {
 
 // Evidence describes one cell, recording, memory model or formula that an answer used.
 type Evidence struct {
-	// What is cell, prediction, recording, program, coefficients or overhead.
+	// What is the kind of evidence: "cell", "prediction", "recording", "program", "coefficients" or "overhead".
 	What  string          `json:"what"`
 	Cell  string          `json:"cell,omitempty"`
 	ID    proto.CellID    `json:"cell_id,omitempty"`

@@ -19,7 +19,7 @@ func BoundExcess(largest answer.Asked, settings allocator.Settings) func(length,
 	}
 	params := map[string]string{}
 	maps.Copy(params, largest.Params)
-	delete(params, "convert") // the peak of the forward pass counts, not that of loading
+	delete(params, "convert") // without convert, the peak is that of the forward pass and not that of loading
 	model, err := workloads.Open(largest.Workload, params)
 	if err != nil {
 		return nil

@@ -19,7 +19,7 @@ func EstimateTimeRatio(before, after answer.Job) float64 {
 	if was == 0 {
 		return 0
 	}
-	if !maps.Equal(before.Env, after.Env) { // no other remedy sets a variable
+	if !maps.Equal(before.Env, after.Env) { // expandable segments are the only remedy that changes the environment
 		now *= expandableTimeRatio
 	}
 	return now / was

@@ -216,7 +216,7 @@ func combine(answers []answer.Recommendation) answer.Recommendation {
 			out.Torch = r.Torch
 		}
 	}
-	if beside > 0 { // a job may fill the largest cap under the driver with the largest context
+	if beside > 0 { // the reserve must hold the largest cap together with the largest CUDA context
 		out.Card = max(out.Card, out.AllocatorCap+beside)
 	}
 	if out.MixesDrivers() {

@@ -185,7 +185,7 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, entry) *cells
 	}
 }
 
-// allLocked lists the subjects of an origin, in no order.
+// allLocked returns all subjects whose results have this origin, unsorted. The caller must hold the lock.
 func (x *Index) allLocked(origin proto.Origin) []*known {
 	var out []*known
 	for run, stacks := range x.subjects {

@@ -64,7 +64,7 @@ func findAllowance(workload string, card cards.Card, boundary proto.Bytes) map[s
 func (in *query) findHighestBoundary(step proto.Bytes) (widest proto.Bytes, recordings int) {
 	for _, r := range in.here {
 		if !in.sameSettings(r) || r.Cell.QuotaKind != in.q.Kind || r.Cell.Step > step {
-			continue // a boundary on a coarser grid is rounded up further
+			continue // a cell with a larger quota step has a higher boundary only because of rounding
 		}
 		widest = max(widest, predicted(r).Boundary.Boundary)
 		if r.Settled != nil {

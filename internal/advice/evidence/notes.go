@@ -29,7 +29,7 @@ func buildAnswer(in *query, f finding, size sizing.Result) (answer.Recommendatio
 		r.BorrowedFor = strings.TrimSpace(card.name + " " + r.BorrowedFor)
 	}
 	var missing []string
-	if r.Stream == nil { // times and rules of thumb are for one input
+	if r.Stream == nil { // forward times and rules of thumb apply only to a single input
 		r.Timing = in.findTiming()
 		r.Article, missing = compareRulesOfThumb(in, f, r)
 	}

@@ -104,7 +104,7 @@ func (t *trials) drawOrders() []trial {
 	return out
 }
 
-// isQuickToReplay reports whether all inputs can be replayed one by one.
+// isQuickToReplay reports whether a loop has few enough inputs and chunks to replay all of them.
 func (t *trials) isQuickToReplay() bool {
 	chunks := len(t.all)
 	for _, in := range t.all {
@@ -138,7 +138,7 @@ func newTrials(in *query, f finding, inputs []allocator.SeriesInput, alone answe
 	}
 	key := streamKey{inputs: sha256.Sum256(text), order: f.stream.Order, style: f.stream.LoopStyle, chunk: in.q.ChunkSize, keep: f.stream.KeepResults}
 	switch key.draws = drawnOrders; {
-	case alone.OverCard(): // no order will fit
+	case alone.OverCard(): // the largest input alone is too large, so random orders are pointless
 		key.draws = 0
 	case in.q.ChunkSize > 0: // a replay takes longer with every chunk
 		key.draws = min(drawnOrders, max(drawnOrders/4, drawnOrders*quickChunks*in.q.ChunkSize/(alone.SeqLen*alone.Batch)))

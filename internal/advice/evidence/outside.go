@@ -93,7 +93,7 @@ func translateOtherKind(in *query) finding {
 	by := in.outside.most
 	switch {
 	case best.Cell.QuotaKind != proto.QuotaAllocator && in.q.LimitsProcess():
-		by, f.Translation.Outside = 0, 0 // both count the whole process
+		by, f.Translation.Outside = 0, 0 // process and device quotas count the same memory, so nothing is added
 	case !in.q.LimitsProcess():
 		by = -in.outside.least
 		f.allowances = f.allowances.Allow(sizing.OutsidePyTorch, "")

@@ -101,14 +101,14 @@ func coverSmallerInputs(in *query, inputs []allocator.SeriesInput, largest answe
 	}
 	tooMany := len(ranked) > mostSweptAlone && bound(mostSweptAlone) > size.Quota
 	for i := 0; i < len(ranked) && bound(i) > size.Quota; i++ {
-		need, why := bound(i), ""
+		need, why := bound(i), "with chunks, a slightly shorter input can need more than the longest; expandable segments avoid that"
 		if q := in.q; !tooMany {
 			q.SeqLen, q.Batch = ranked[i].SeqLen, ranked[i].Batch
 			if alone, err := in.scope.recommend(q, in.options); err == nil {
 				need, why = alone.Quota, fmt.Sprintf("to reach the cap recommended for length %d alone", q.SeqLen)
 			}
 		}
-		size = size.RaiseTo(sizing.ShorterInputs, need, why)
+		size = size.RaiseTo(sizing.LargestInput, need, why)
 	}
 	return size
 }

@@ -66,7 +66,7 @@ func (s scope) torch() string {
 
 // jobStack holds the parts of a question that decide how PyTorch reads the allocator settings.
 type jobStack struct {
-	torch    string // empty if unknown
+	torch    string // the job's version of torch, or empty if unknown
 	uncapped bool   // the limit is on the process or the GPU, not on the allocator
 }
 
@@ -77,7 +77,7 @@ func (s scope) reading() (allocator.Reading, error) {
 	torch, anyTorch := cmp.Or(s.job.torch, s.torch()), s.job.torch == "" && s.model != nil
 	r, err := allocator.ReadEnv(env, torch)
 	switch {
-	case r.Ignored && !answer.BeforeTorch210(s.torch()): // the printed lines use the name that the job's torch reads
+	case r.Ignored && !answer.BeforeTorch210(s.torch()): // an old torch ignores PYTORCH_ALLOC_CONF, so the printed commands set PYTORCH_CUDA_ALLOC_CONF
 		r, err = allocator.ReadEnv(map[string]string{allocator.EnvConf: env[allocator.EnvConfNew]}, torch)
 	case err != nil && anyTorch:
 		r, err = allocator.ReadEnv(env, "")

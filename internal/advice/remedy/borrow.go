@@ -22,7 +22,7 @@ func isSameJob(fleet, builtIn answer.Asked) bool {
 	return *esmfold.LoadingOf(fleet) == *esmfold.LoadingOf(builtIn) && (fleet.Params["model"] == "" || fleet.Params["model"] == builtIn.Params["model"])
 }
 
-// markBorrowed returns the first remedy, with the flags that ask the built-in data for it.
+// markBorrowed returns only the first remedy, marked as an estimate from the built-in data. It adds the flags that select that data.
 func markBorrowed(remedies []answer.Alternative, flags string) []answer.Alternative {
 	alt := remedies[0]
 	if alt.Estimated = true; alt.Flags == "" {
@@ -33,7 +33,7 @@ func markBorrowed(remedies []answer.Alternative, flags string) []answer.Alternat
 	return []answer.Alternative{alt}
 }
 
-// listBuiltInFlags returns the flags that put a fleet's question to the built-in data.
+// listBuiltInFlags returns the fleetctl flags that ask the built-in data instead of the fleet.
 func listBuiltInFlags(q answer.Question) string {
 	if q.Origin != "" && q.Origin != proto.OriginMeasured {
 		return "--server none --origin measured"

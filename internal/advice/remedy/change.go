@@ -66,7 +66,7 @@ func halveBatches(j answer.Job) (out []change) {
 	for batch := j.Batch / 2; batch > 1; batch /= 2 {
 		out = append(out, change{fmt.Sprintf("batch %d", batch), "", fmt.Sprintf("--batch %d", batch), func(j *answer.Job) { j.Batch = batch }})
 	}
-	for tokens := j.Loop.MaxTokens / 2; tokens >= 512 && len(out) < 2; tokens /= 2 { // each takes seconds to replay
+	for tokens := j.Loop.MaxTokens / 2; tokens >= 512 && len(out) < 2; tokens /= 2 { // at most two, since each takes seconds to replay
 		out = append(out, change{fmt.Sprintf("%d tokens per batch", tokens), "", fmt.Sprintf("--max-tokens-per-batch %d", tokens), func(j *answer.Job) { j.Loop.MaxTokens = tokens }})
 	}
 	return out

@@ -15,7 +15,7 @@ import (
 func (a Finder) FindLargest(q answer.Question, limit proto.Bytes) (out answer.Largest, err error) {
 	if limit == 0 {
 		if !q.LimitsProcess() {
-			q.Kind = proto.QuotaDevice // a card holds the CUDA context too
+			q.Kind = proto.QuotaDevice // the card must also hold the CUDA context, which a device quota counts
 		}
 		if limit, err = evidence.UsableMemory(a.Source, q); err != nil {
 			return out, err

@@ -93,7 +93,7 @@ func (a Finder) findRemedies(j answer.Job, r answer.Recommendation) (out []answe
 		if other, err := a.recommendJob(changed); err == nil && other.Total() <= goal {
 			out, chunked = append(out, newRemedy(j, changes, other)), chunked || changed.ChunkSize != j.ChunkSize
 			if changed.Batch != j.Batch || changed.Loop.MaxTokens != j.Loop.MaxTokens {
-				break // smaller batches would only be slower
+				break // this batch size fits, and smaller ones would only be slower
 			}
 		}
 	}

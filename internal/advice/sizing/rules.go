@@ -24,7 +24,6 @@ const (
 	Workspaces        Rule = "workspaces"
 	InputOrders       Rule = "input-orders"
 	LargestInput      Rule = "largest-input"
-	ShorterInputs     Rule = "shorter-inputs"
 	FailingOrder      Rule = "failing-order"
 	StepOrders        Rule = "step-orders"
 	PartialRecording  Rule = "partial-recording"
@@ -99,9 +98,7 @@ func Rules() []Definition {
 		{StepOrders, 0, share{1, 4}, "the job's steps differ in size, and may come in another order", chosen,
 			"The cap covers replays in other orders, plus this percentage of what they lose to fragmentation, or twice that if there are few steps."},
 		{LargestInput, 0, found, "to reach the cap recommended for the largest input alone", measured,
-			"Many inputs never get a lower cap than the largest of them."},
-		{ShorterInputs, 0, found, "with chunks, a slightly shorter input can need more than the longest; expandable segments avoid that", measured,
-			"The cap is raised to cover each such input. If there are many, it is raised by up to twice the size of ESMFold's pair representation."},
+			"Many inputs never get a lower cap than any of them alone. In chunks, a slightly shorter ESMFold input can need up to twice its pair representation more."},
 		{FailingOrder, 0, found, "one order of the inputs runs out of memory under a lower cap", measured,
 			"All orders are replayed under the final cap, which is raised until they fit."},
 		{PartialRecording, 0, found, "the recording cannot be replayed as a whole, so the cap covers its upper bound", measured,
