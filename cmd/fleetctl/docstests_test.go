@@ -24,7 +24,6 @@ func namedTests() map[string][3]string {
 		"fleetctl plan":               {".", "TestPlan", `"plan"`},
 		"fleetctl cluster backup":     {".", "TestRegistryTranscripts", `oomfleet.backup`},
 		"fleetctl cluster restore":    {".", "TestRegistryTranscripts", `oomfleet.backup`},
-		"fleetctl matrix list":        {fleet, "TestCommands", `"matrix", "list"`},
 		"fleetctl cluster status":     {fleet, "TestClusterCommands", `"cluster", "status"`},
 		"fleetctl cluster recover":    {fleet, "TestClusterRecovered", `"cluster", "recover", "--config"`},
 		"fleetctl secure authority":   {".", "TestSecureSetsUpAQueue", `"secure", "authority", "--dir"`},

@@ -115,6 +115,7 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 			return only(client.CompareQuotas(ctx, q("seq_len=64&with=seq_len%3D128")))
 		},
 		"CompareSweeps": func(ctx context.Context) error { return only(client.CompareSweeps(ctx, q("after=new"))) },
+		"Rollouts":      func(ctx context.Context) error { return only(client.Rollouts(ctx)) },
 		"Repeat": func(ctx context.Context) error {
 			return only(client.Repeat(ctx, "all", api.Repetition{Cells: []proto.CellID{cell(64).ID()}, Repeats: 1}))
 		},

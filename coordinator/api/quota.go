@@ -105,4 +105,5 @@ func (s *server) registerQuota(h huma.API) {
 	d.registerBackward(h)
 	d.registerCompare(h)
 	d.registerStream(h)
+	s.registerRollout(h, d)
 }

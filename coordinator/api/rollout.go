@@ -10,10 +10,10 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Repeater records settled cells again; only the leader can.
@@ -46,18 +46,16 @@ type compareSweepsQuery struct {
 	Card         int64   `query:"card_bytes" minimum:"0" doc:"also list the jobs that no longer fit a GPU with this much memory; 0 to skip"`
 }
 
-func (s *server) registerRollout(h huma.API) {
+func (s *server) registerRollout(h huma.API, quotas *adviser) {
+	r := &rollouts{adviser: quotas}
 	huma.Register(h, huma.Operation{OperationID: "compare-sweeps", Method: http.MethodGet, Path: "/v1/compare", Summary: "Compare the memory use of two sweeps"},
 		func(ctx context.Context, q *compareSweepsQuery) (*body[SweepComparison], error) {
-			view, at := s.look()
-			doc, err := compareSweeps(view, *q, func() []proto.AgentInfo { return s.onlineAgents(ctx) })
-			switch {
-			case errors.Is(err, diff.ErrInput):
-				return nil, problem(http.StatusUnprocessableEntity, CodeBadRequest, err.Error())
-			case err != nil:
-				return nil, s.problemOf(err)
-			}
-			return &body[SweepComparison]{SweepComparison{doc, at}}, nil
+			found, err := r.compare(ctx, *q, true)
+			return &body[SweepComparison]{found}, err
+		})
+	huma.Register(h, huma.Operation{OperationID: "rollouts", Method: http.MethodGet, Path: "/v1/rollouts", Summary: "What to do after each rollout, and the policies that cannot start a sweep"},
+		func(ctx context.Context, _ *struct{}) (*body[RolloutList], error) {
+			return &body[RolloutList]{r.list(ctx)}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "repeat", Method: http.MethodPost, Path: "/v1/sweeps/{id}/repeat", Summary: "Record finished cells again"},
 		func(ctx context.Context, in *struct {
@@ -77,13 +75,33 @@ func (s *server) registerRollout(h huma.API) {
 		})
 }
 
-func compareSweeps(v registry.View, q compareSweepsQuery, agents func() []proto.AgentInfo) (diff.Document, error) {
+// compare compares two sweeps. findLongest also searches for the longest input, which the conclusion does not need.
+func (r *rollouts) compare(ctx context.Context, q compareSweepsQuery, findLongest bool) (SweepComparison, error) {
+	var refused error
+	found, err := answered(ctx, r.adviser, func(a quota.Adviser) (found SweepComparison, _ error) {
+		found.Position = Position(a.At)
+		found.Document, refused = compareSweeps(a, q, findLongest)
+		return found, nil
+	})
+	switch {
+	case errors.Is(refused, diff.ErrInput):
+		return SweepComparison{}, problem(http.StatusUnprocessableEntity, CodeBadRequest, refused.Error())
+	case refused != nil:
+		return SweepComparison{}, r.problemOf(refused)
+	case err != nil:
+		return SweepComparison{}, err
+	}
+	return found.Body, nil
+}
+
+func compareSweeps(a quota.Adviser, q compareSweepsQuery, findLongest bool) (diff.Document, error) {
+	v, agents := a.View, a.Agents()
 	after := v.Sweeps[proto.MatrixID(q.After)]
 	if after == nil {
 		return diff.Document{}, fmt.Errorf("compare %q: %w", q.After, coordinator.ErrUnknownSweep)
 	}
 	if q.Before == "" {
-		before, driver, newer := rollout.BaseInService(v, after, agents())
+		before, driver, newer := rollout.BaseInService(v, after, agents)
 		if newer {
 			return diff.Document{}, fmt.Errorf("%w: all sweeps that finished before %s used newer drivers; name the sweep to compare it with", diff.ErrInput, q.After)
 		}
@@ -97,8 +115,12 @@ func compareSweeps(v registry.View, q compareSweepsQuery, agents func() []proto.
 		return diff.Document{}, fmt.Errorf("compare %q: %w", q.Before, coordinator.ErrUnknownSweep)
 	}
 	report, _ := v.Report(after.ID)
-	return diff.Sweeps(diff.Side{Name: q.Before, Report: before, Driver: q.BeforeDriver}, diff.Side{Name: q.After, Report: report, Driver: q.AfterDriver},
-		diff.Options{Margin: proto.Bytes(q.Margin), Confidence: q.Confidence, Card: proto.Bytes(q.Card)})
+	sides := []diff.Side{{Name: q.Before, Report: before, Driver: q.BeforeDriver}, {Name: q.After, Report: report, Driver: q.AfterDriver}}
+	for i := range sides {
+		askFleet(a, &sides[i], findLongest)
+		addHosts(v, &sides[i], agents)
+	}
+	return diff.Sweeps(sides[0], sides[1], diff.Options{Margin: proto.Bytes(q.Margin), Confidence: q.Confidence, Card: proto.Bytes(q.Card)})
 }
 
 // CompareSweeps compares two sweeps; see compareSweepsQuery for the parameters.

@@ -3,8 +3,10 @@ package api_test
 import (
 	"errors"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/proto"
@@ -92,4 +94,77 @@ func TestRepeatSweep(t *testing.T) {
 	c.request("POST", url, `{"cells": ["00"], "repeats": 1}`).wantProblem(t, 409, api.CodeRefused, "there is no measured cell")
 	c.request("POST", url, `{"cells": [], "repeats": 1}`).wantProblem(t, 422, api.CodeBadRequest, "cells")
 	c.request("POST", url, `{"cells": ["00"], "repeats": 21}`).wantProblem(t, 422, api.CodeBadRequest, "repeats")
+}
+
+// judge stores the verdict on a sweep, as the leader does.
+func (c *cluster) judge(client *api.Client, id proto.MatrixID) api.SweepComparison {
+	c.Helper()
+	found, err := client.CompareSweeps(c.Context(), url.Values{"after": {string(id)}})
+	if err != nil {
+		c.Fatal(err)
+	}
+	c.apply(registry.Command{SetVerdict: &registry.SetVerdict{ID: id, Verdict: found.Short()}})
+	return found
+}
+
+func TestAForecastHasTheFleetsAmountsAndLimitsNoRealJob(t *testing.T) {
+	c := newCluster(t)
+	server := c.serve("n1", nil)
+	c.believe("n1", "n1")
+	client := c.client(server)
+	c.settledUnder("real", proto.OriginMeasured, "580.1")
+	realAnswers := func() (answers []any) {
+		for _, query := range []string{"", "&driver=all", "&gpu=RTX+5090", "&card_memory=RTX+5090"} {
+			q, _ := url.ParseQuery("seq_len=96" + query)
+			r, _ := client.Quota(t.Context(), q)
+			answers = append(answers, r.Origin, r.Needs)
+		}
+		formulas, _ := client.Coefficients(t.Context(), url.Values{"origin": {"measured"}})
+		return append(answers, len(formulas.Coefficients))
+	}
+	want := realAnswers()
+	var cells []proto.Cell
+	for _, n := range []int{64, 96, 128, 160} {
+		cells = append(cells, cell(n, func(c *proto.Cell) { c.GPU, c.Driver = "NVIDIA GeForce RTX 5090", "0.0.0-virtual" }))
+	}
+	c.addSweep("planned", proto.OriginSimulated, cells...)
+	for _, each := range cells {
+		c.record(proto.OriginSimulated, each, proto.Digest(strings.Repeat("a", 64)))
+		c.settle(proto.OriginSimulated, each, registry.Settlement{State: proto.CellCertified,
+			Boundary: proto.Boundary{Boundary: 8 * proto.GiB, LowestPass: 8 * proto.GiB, BandsKnown: true}})
+	}
+	c.fit(proto.OriginSimulated, cells...)
+	report := c.judge(client, "planned").Report
+	if got := realAnswers(); !slices.Equal(got, want) {
+		t.Errorf("real jobs got %v, and after the forecast %v", want, got)
+	}
+	before, errBefore := client.Quota(t.Context(), url.Values{"seq_len": {"64"}})
+	after, errAfter := client.Quota(t.Context(), url.Values{"seq_len": {"64"}, "origin": {"simulated"}})
+	if l := report.Limits[0]; errors.Join(errBefore, errAfter) != nil || l.Before.Cap != before.AllocatorCap || l.Before.Reserve != before.Card ||
+		l.After.Cap != after.AllocatorCap || l.After.Reserve != after.Card {
+		t.Errorf("the report has %+v, and /v1/quota %+v and %+v: %v %v", l, before.Needs, after.Needs, errBefore, errAfter)
+	}
+	list, err := client.Rollouts(t.Context())
+	if err != nil || len(list.Rollouts) != 1 || list.Rollouts[0].Lead != report.Lead || !report.Forecast ||
+		!strings.HasPrefix(report.Conclusion, "Forecast: raise all 4 caps by ") {
+		t.Errorf("the list has %+v, and the report %+v: %v", list.Rollouts, report.Lead, err)
+	}
+}
+
+func TestAPolicyThatCannotStartIsListed(t *testing.T) {
+	c := newCluster(t)
+	server := c.serve("n1", nil)
+	c.believe("n1", "n1")
+	c.apply(registry.Command{AddSweep: &registry.AddSweep{ID: "nightly", Name: "nightly", Origin: proto.OriginMeasured, Cells: []proto.Cell{cell(64)},
+		Source:  "apiVersion: oomfleet/v1\nname: nightly\nworkload: {command: train}\naxes: {seq_len: 64}\nrollout: {on: new-stack}\n",
+		Search:  proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyEdges},
+		Rollout: &proto.Rollout{Policy: &proto.RolloutPolicy{MaxPerDay: 4}}}})
+	lacksCommand := proto.AgentInfo{ID: "new", Origin: proto.OriginMeasured, Stack: proto.Stack{GPU: "NVIDIA L4", Driver: "590.1"}}
+	if err := c.queue.Announce(t.Context(), lacksCommand, time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	list, err := c.client(server).Rollouts(t.Context())
+	if err != nil || len(list.Blocked) != 1 || list.Blocked[0].Stack != lacksCommand.Stack || !strings.Contains(list.Blocked[0].Reason, "train") {
+		t.Errorf("%+v, %v", list.Blocked, err)
+	}
 }

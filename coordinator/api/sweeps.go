@@ -56,7 +56,6 @@ const (
 type body[T any] struct{ Body T }
 
 func (s *server) registerSweeps(h huma.API) {
-	s.registerRollout(h)
 	huma.Register(h, huma.Operation{OperationID: "submit", Method: http.MethodPost, Path: "/v1/sweeps", Summary: "Submit a matrix", MaxBodyBytes: maxBody},
 		func(ctx context.Context, in *struct {
 			Key  string `header:"Idempotency-Key" maxLength:"64" pattern:"^[A-Za-z0-9_-]+$" doc:"unique key chosen by the client; retries with the same key take effect once"`

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -55,7 +56,7 @@ func (b *bases) cells(v registry.View, s *registry.Sweep) map[hardware]map[proto
 
 // BaseOf is the sweep that s is compared with, and its driver: of those before it
 // that have settled with a cell in common on another stack, one that differs in torch
-// alone goes first, one of the same GPU before another, one of the same name before
+// alone goes first, then a real one if s is virtual (a forecast), one of the same GPU before another, one of the same name before
 // another, then the newest driver, then the newest sweep.
 //
 // A driver is held against an older one, whatever the order in which the two were
@@ -92,17 +93,21 @@ func (b *bases) of(v registry.View, s *registry.Sweep) (base *registry.Sweep, dr
 	}
 	var best candidate
 	for _, t := range byIndex(v) {
-		if tr := Trigger(t); t.Index >= s.Index || t.Origin != s.Origin || t.Cancelled || tr != nil && tr.Repeats > 0 {
+		if tr := Trigger(t); t.Index >= s.Index || t.Cancelled || tr != nil && tr.Repeats > 0 {
+			continue
+		}
+		forecast := t.Origin == proto.OriginMeasured && s.Origin == proto.OriginSimulated && diff.IsVirtual(on.driver)
+		if t.Origin != s.Origin && !forecast {
 			continue
 		}
 		for h, cells := range b.cells(v, t) {
 			switch {
 			case h == on || !overlap(cells, own[on]) || !settledWhole(v, t):
-			case h.gpu == on.gpu && byVersion(h, on) > 0:
+			case !forecast && h.gpu == on.gpu && byVersion(h, on) > 0:
 				newer = true
 			default:
-				c := candidate{sweep: t, on: h, sameGPU: h.gpu == on.gpu, sameName: t.Name == s.Name, judged: judgedAgainst(s, h),
-					agents: b.agents[proto.PoolOf(s.Origin, h.gpu, h.driver)], torchBefore: h.gpu == on.gpu && h.driver == on.driver}
+				c := candidate{sweep: t, on: h, forecast: forecast, sameGPU: h.gpu == on.gpu, sameName: t.Name == s.Name, judged: judgedAgainst(s, h),
+					agents: b.agents[proto.PoolOf(t.Origin, h.gpu, h.driver)], torchBefore: h.gpu == on.gpu && h.driver == on.driver}
 				if best.sweep == nil || c.compare(best) > 0 {
 					best = c
 				}
@@ -122,7 +127,9 @@ type candidate struct {
 	sameGPU, sameName bool
 	// torchBefore is whether it differs in torch or CUDA alone.
 	torchBefore bool
-	agents      int
+	// forecast is whether it is a real stack, and the later one is virtual.
+	forecast bool
+	agents   int
 	// judged is 1 for the base of the verdict, which stays the base once all nodes have moved.
 	judged int
 }
@@ -131,6 +138,9 @@ type candidate struct {
 func (c candidate) compare(o candidate) int {
 	rank := func(c candidate) (r int) {
 		if c.torchBefore {
+			r += 8
+		}
+		if c.forecast {
 			r += 4
 		}
 		if c.sameGPU {

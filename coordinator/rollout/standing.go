@@ -125,7 +125,7 @@ func (x *expansions) of(order *registry.Sweep, n newStack, all []newStack) (*mat
 func (x *expansions) due(v registry.View, order *registry.Sweep, n newStack, all []newStack) (add *registry.AddSweep, waits bool, err error) {
 	e, err := x.of(order, n, all)
 	if err != nil {
-		return nil, false, fmt.Errorf("expand the matrix of %s for driver %s: %w", order.ID, n.stack.Driver, err)
+		return nil, false, fmt.Errorf("its matrix cannot run there: %w", err)
 	}
 	if len(e.Cells) == 0 {
 		return nil, false, nil

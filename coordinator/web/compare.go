@@ -20,14 +20,43 @@ const searched = 30
 // compareData is what the view of a rollout shows.
 type compareData struct {
 	// Asked are the parameters of the question, for the form.
-	Asked   url.Values
-	Sweeps  []registry.Summary
-	Refused string
-	Found   *api.SweepComparison
-	Moved   []diff.Cell // changed, or not told yet
-	Groups  []movedGroup
+	Asked  url.Values
+	Sweeps []registry.Summary
+	// Rollouts are all conclusions, and the policies that cannot start a sweep.
+	Rollouts api.RolloutList
+	Refused  string
+	Found    *api.SweepComparison
+	// Header and Rows are the table of caps and reserves.
+	Header []string
+	Rows   []limitRow
+	Groups []movedGroup
 	// ScaleMin and ScaleMax are the bytes at the two ends of every interval plot.
 	ScaleMin, ScaleMax int64
+}
+
+// limitRow is one cell's cap and reserve.
+type limitRow struct {
+	diff.Limit
+	Texts []string
+}
+
+// listSweeps lists the sweeps, with each rollout's conclusion in the place of its statistical summary.
+func listSweeps(r *http.Request, client *api.Client) (api.SweepList, error) {
+	sweeps, err := client.Sweeps(r.Context())
+	if err != nil {
+		return sweeps, err
+	}
+	list, err := client.Rollouts(r.Context())
+	conclusions := map[proto.MatrixID]string{}
+	for _, one := range list.Rollouts {
+		conclusions[one.Sweep.ID] = one.Conclusion
+	}
+	for _, s := range sweeps.Sweeps {
+		if text := conclusions[s.Matrix.ID]; text != "" && s.Rollout != nil && s.Rollout.Verdict != nil {
+			s.Rollout.Verdict.Summary = text
+		}
+	}
+	return sweeps, err
 }
 
 // movedGroup is one setting's terms with their intervals drawn.
@@ -51,10 +80,16 @@ func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 	}
 	slices.SortStableFunc(sweeps.Sweeps, func(a, b registry.Summary) int { return b.Submitted.Compare(a.Submitted) })
 	d := compareData{Asked: url.Values{}, Sweeps: sweeps.Sweeps}
+	if d.Rollouts, err = client.Rollouts(r.Context()); err != nil {
+		return nil, err
+	}
 	for _, name := range []string{"after", "before", "after_driver", "before_driver"} {
 		if v := r.URL.Query().Get(name); v != "" {
 			d.Asked.Set(name, v)
 		}
+	}
+	if newest := d.Rollouts.Rollouts; len(d.Asked) == 0 && len(newest) > 0 {
+		d.Asked = url.Values{"after": {string(newest[0].Sweep.ID)}, "before": {string(newest[0].Before)}, "before_driver": {newest[0].BeforeDriver}}
 	}
 	if d.Asked.Get("after") == "" {
 		if err := d.choose(r, client); err != nil {
@@ -62,7 +97,7 @@ func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 		}
 	}
 	if d.Asked.Get("after") == "" {
-		d.Refused = "No matrix was swept under two drivers yet. Submit one again under the new driver, and compare the two sweeps here."
+		d.Refused = "No matrix was swept on two cards, drivers or versions of torch yet. Submit one again on the new stack, and compare the two sweeps here."
 		return d, nil
 	}
 	found, err := client.CompareSweeps(r.Context(), d.Asked)
@@ -78,7 +113,7 @@ func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 }
 
 // choose finds the newest sweeps that have the drivers which were asked for. Where
-// none were, it takes the newest verdict, or a matrix that was swept under two.
+// none were, it takes a matrix that was swept under two.
 func (d *compareData) choose(r *http.Request, client *api.Client) error {
 	newest := map[string]proto.MatrixID{}
 	before, after := d.Asked.Get("before_driver"), d.Asked.Get("after_driver")
@@ -95,10 +130,6 @@ func (d *compareData) choose(r *http.Request, client *api.Client) error {
 			return err
 		}
 		drivers := diff.Drivers(report)
-		if open && one.Rollout != nil && one.Rollout.Verdict != nil {
-			d.Asked = url.Values{"after": {string(one.Matrix.ID)}}
-			return nil
-		}
 		if open && len(drivers) == 1 {
 			if q := later[one.Matrix.Name]; q == nil {
 				later[one.Matrix.Name] = url.Values{"after": {string(one.Matrix.ID)}, "after_driver": drivers}
@@ -129,10 +160,10 @@ func (d *compareData) choose(r *http.Request, client *api.Client) error {
 
 func (d *compareData) show(found api.SweepComparison) {
 	d.Found = &found
-	for _, c := range found.Cells {
-		if c.Verdict != proto.VerdictSame {
-			d.Moved = append(d.Moved, c)
-		}
+	table := found.Report.Table()
+	d.Header = table[0]
+	for i, l := range found.Report.Limits {
+		d.Rows = append(d.Rows, limitRow{l, table[i+1]})
 	}
 	margin := float64(found.Basis.Margin)
 	widest := 2 * margin
@@ -150,6 +181,9 @@ func (d *compareData) show(found api.SweepComparison) {
 			if proto.VerdictWord(t.Verdict) == proto.VerdictSame {
 				m.Same = append(m.Same, termText(t.Term))
 				continue
+			}
+			if t.Verdict == fit.NeedMore && g.Verdict != proto.VerdictNeedMore {
+				continue // the group's verdict does not rest on this term
 			}
 			lo, hi := at(float64(t.Lo)), at(float64(t.Hi))
 			m.Terms = append(m.Terms, movedTerm{t, lo, round(max(hi-lo, 0.6)), at(float64(t.Diff)), at(-margin), round(at(margin) - at(-margin))})

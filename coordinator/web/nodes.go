@@ -15,7 +15,7 @@ type driverNodes struct {
 }
 
 func (s *site) nodes(r *http.Request, client *api.Client) (any, error) {
-	sweeps, err := client.Sweeps(r.Context())
+	sweeps, err := listSweeps(r, client)
 	if err != nil {
 		return nil, err
 	}

@@ -180,7 +180,6 @@ func update(r *http.Request, client *api.Client, a asked) (answered, error) {
 		return answered{asked: a, Refused: "This workload was measured under one driver only. Submit its matrix again under the new one."}, nil
 	}
 	q := a.point()
-	q.Set("quota_kind", string(proto.QuotaDevice))
 	q.Set("with", "driver="+a.Driver)
 	answer, err := client.CompareQuotas(r.Context(), q)
 	return answered{asked: a, Both: &answer}, err

@@ -12,16 +12,17 @@ import (
 // startData is what the start page shows: questions with their answers, and what
 // the fleet does.
 type startData struct {
-	Asked                 asked
-	Subjects              []subject
-	Drivers               []string
-	Need, Fits, Update    answered
-	Running, Done, Judged []registry.Summary
-	Fleet                 fleet
+	Asked              asked
+	Subjects           []subject
+	Drivers            []string
+	Need, Fits, Update answered
+	Running, Done      []registry.Summary
+	Rollouts           api.RolloutList
+	Fleet              fleet
 }
 
-// shortList is how many settled sweeps and verdicts the start page has.
-const shortList = 6
+// How many settled sweeps and rollouts the start page has.
+const shortList, shortRollouts = 6, 2
 
 func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 	sweeps, err := client.Sweeps(r.Context())
@@ -43,10 +44,11 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 		case len(d.Done) < shortList:
 			d.Done = append(d.Done, one)
 		}
-		if one.Rollout != nil && one.Rollout.Verdict != nil && len(d.Judged) < shortList {
-			d.Judged = append(d.Judged, one)
-		}
 	}
+	if d.Rollouts, err = client.Rollouts(r.Context()); err != nil {
+		return nil, err
+	}
+	d.Rollouts.Rollouts = d.Rollouts.Rollouts[:min(len(d.Rollouts.Rollouts), shortRollouts)]
 	d.Fleet = fleetNow(r, client, d.Running)
 	return d, nil
 }

@@ -90,7 +90,7 @@ func markOf(state proto.CellState) string {
 }
 
 func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {
-	list, err := client.Sweeps(r.Context())
+	list, err := listSweeps(r, client)
 	slices.SortStableFunc(list.Sweeps, func(a, b registry.Summary) int { return b.Submitted.Compare(a.Submitted) })
 	return list, err
 }

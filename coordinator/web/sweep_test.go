@@ -44,10 +44,10 @@ func TestMatrixSweptAgainIsCompared(t *testing.T) {
 	after.Driver = "590.1"
 	n.add("old", "nightly", before)
 	n.settle(before, proto.GiB)
-	n.shows("/compare", "No matrix was swept under two drivers")
+	n.shows("/compare", "No matrix was swept on two cards")
 	n.add("new", "nightly", after)
 	n.settle(after, 2*proto.GiB)
-	n.shows("/compare", "<dt>Before</dt><dd>driver 580.1", "<dt>After</dt><dd>driver 590.1", "less than the process peak")
+	n.shows("/compare", "<h1>Driver 580.1 to 590.1", "Raise the cap of L128 B1 from 1036 to 2070 MiB")
 }
 
 func TestQueuedCellIsNotSaidToRun(t *testing.T) {

@@ -135,9 +135,9 @@ func testCompareByKeyboard(b *browser, n *node) {
 		}
 		b.Fatalf("the keyboard does not reach %q on:\n%s", what, b.text("document.body.innerText"))
 	}
-	reach("All cells and terms side by side")
+	reach("Which caps and reserves to change")
 	b.do(chromedp.KeyEvent(kb.Enter))
-	b.until("the comparison", `document.querySelector("h1").innerText === "changed: context +40 MiB"`)
+	b.until("the comparison", `document.querySelector("#conclusion")?.innerText.includes("reserves by 40 MiB")`)
 	reach("L384 B1")
 	b.do(chromedp.KeyEvent(kb.Enter))
 	b.until("the cell", `document.querySelector("h1").innerText.includes("length 384, batch 1")`)

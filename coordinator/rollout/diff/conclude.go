@@ -43,8 +43,7 @@ func (d *Document) conclude() {
 		d.Summary += "; " + plural(d.Counts.NotCompared, "cell") + " not compared"
 	}
 	if d.Counts.NotCompared > 0 {
-		d.Basis.Notes = append(d.Basis.Notes, "a cell that is not compared kept its boundary, but has no recording on both sides "+
-			"that shows its CUDA context; expect that to move as it did in the recorded cells")
+		d.Basis.Notes = append(d.Basis.Notes, "in a cell that is not compared, the boundary moved by no more than the margin, but no recordings show its CUDA context")
 	}
 }
 

@@ -52,8 +52,8 @@ func TestContextThatGrew(t *testing.T) {
 	if d.Verdict != proto.VerdictChanged || d.Summary != "changed: context +40 MiB" || d.Counts != (Counts{Changed: 4}) {
 		t.Errorf("%s, %+v", d.Summary, d.Counts)
 	}
-	if len(d.Jobs.QuotaTooSmall) != 0 || !strings.Contains(strings.Join(d.Jobs.Sentences, " "), "changes by up to +40 MiB") {
-		t.Errorf("%q", d.Jobs.Sentences)
+	if len(d.Jobs.QuotaTooSmall) != 0 || !strings.HasPrefix(d.Report.Conclusion, "Raise all 4 reserves by 40 MiB (L128 B1 from ") {
+		t.Errorf("%q, %s", d.Jobs.QuotaTooSmall, d.Report.Conclusion)
 	}
 	short := d.Short()
 	if short.Base != "a" || short.From.Driver != "580" || short.To.Driver != "590" || short.Changed != 4 || short.Margin != 16*mib || short.Confidence != 0.95 {
@@ -151,20 +151,30 @@ func TestUnrecordedCells(t *testing.T) {
 	}
 }
 
-func TestACellWithoutRecordingsIsNeverTheSame(t *testing.T) {
+func TestACertifiedCellWithoutRecordingsHasTheOthersContext(t *testing.T) {
 	for context, want := range map[proto.Bytes]struct {
 		summary string
 		counts  Counts
 	}{
-		648 * mib: {"changed: context +48 MiB", Counts{Changed: 4, NotCompared: 1}},
-		600 * mib: {"same; 1 cell not compared", Counts{Same: 4, NotCompared: 1}},
+		648 * mib: {"changed: context +48 MiB", Counts{Changed: 6}},
+		600 * mib: {"same", Counts{Same: 6}},
 	} {
 		a, b := sweep("a", "580", 600*mib, 128, 192, 256, 320, 512), sweep("b", "590", context, 128, 192, 256, 320, 512)
 		predicted := &b.Cells[4]
 		predicted.Recordings, predicted.PeakAllocated, predicted.PeakReserved, predicted.ProcessPeak = nil, 0, 0, 0
+		for _, r := range []*proto.Report{&a, &b} { // a group without any recording
+			c := r.Cells[4]
+			c.Env, c.Recordings, c.PeakAllocated, c.PeakReserved, c.ProcessPeak = map[string]string{"PYTORCH_ALLOC_CONF": "x"}, nil, 0, 0, 0
+			r.Cells = append(r.Cells, c)
+		}
 		d := compared(t, a, b, Options{})
-		if d.Summary != want.summary || d.Counts != want.counts || d.Cells[4].Verdict != proto.VerdictNotCompared {
-			t.Errorf("context of %v: %s, %+v, and the last cell is %s", context, d.Summary, d.Counts, d.Cells[4].Verdict)
+		if d.Summary != want.summary || d.Counts != want.counts || d.Report.Action == ActionUnknown {
+			t.Errorf("context of %v: %s, %+v, %s", context, d.Summary, d.Counts, d.Report.Conclusion)
+		}
+		predicted = &b.Cells[4]
+		predicted.State = proto.CellPredicted
+		if d := compared(t, a, b, Options{}); d.Cells[4].Verdict != proto.VerdictNotCompared {
+			t.Errorf("context of %v: a cell that was only predicted is %s", context, d.Cells[4].Verdict)
 		}
 	}
 }

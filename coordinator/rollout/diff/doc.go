@@ -1,13 +1,9 @@
-// Package diff owns the comparison of two sweeps: it pairs their cells, hands
-// each group to fit.Compare, and says what came of it cell by cell, term by term
-// and for the jobs that run under quotas.
+// Package diff compares two sweeps. Its report says which caps and reserves to change, and its statistics say
+// which cells and terms changed by more than a margin.
 //
-// It is pure, so that the coordinator, which compares by itself after a rollout,
-// and fleetctl, which compares two documents without a fleet, come to the same
-// verdict. It refuses to compare what must not be mixed: numbers of two origins,
-// kinds of quota or steps, a sweep that still runs, and a side with more than
-// one stack. It judges no number itself where fit can; boundaries of cells that
-// were never recorded are compared here, on their grid.
+// It is pure, so that a coordinator and fleetctl without a fleet come to the same verdict. It refuses to mix
+// kinds of quota, steps and stacks. It also refuses to mix origins, except for a forecast, which compares real
+// cards with a virtual one.
 //
-// Start reading at Sweeps, then Document.
+// Start reading at Sweeps, then Report and Document.
 package diff

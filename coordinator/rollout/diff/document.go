@@ -9,8 +9,10 @@ import (
 
 // Document is a comparison of two sweeps; docs/rollouts.md tells how to read it.
 type Document struct {
-	Before Stack `json:"before"`
-	After  Stack `json:"after"`
+	// Report says what to do. The other fields are the statistics behind it.
+	Report Report `json:"report"`
+	Before Stack  `json:"before"`
+	After  Stack  `json:"after"`
 	// Terms on which the comparison was made.
 	Basis Basis `json:"basis"`
 	// Verdict is changed if any group changed, same if all that were compared are the
@@ -60,7 +62,7 @@ type Counts struct {
 	Same     int `json:"same"`
 	Changed  int `json:"changed"`
 	NeedMore int `json:"need_more"`
-	// NotCompared have the same allocator boundary, and lack a recording on one side or both.
+	// NotCompared have the same allocator boundary, and nothing shows their CUDA context on both sides.
 	NotCompared int `json:"not_compared"`
 }
 

@@ -23,22 +23,23 @@ func (d *Document) group(pairs []pair, confidence float64) error {
 	if ok {
 		g.Moved, g.Noise, g.Notes = said.Moved, said.Noise, said.Notes
 		g.Terms = append(g.Terms, said.Terms...)
+	}
+	uncertified := func(p pair) bool { return p.recorded() && !p.certified() }
+	if ok && (said.Verdict != fit.NeedMore || slices.ContainsFunc(pairs, uncertified)) {
 		verdicts = append(verdicts, proto.VerdictWord(said.Verdict))
 	}
 	needs := map[[2]int]int{}
 	for _, n := range said.NeedMore {
 		needs[[2]int{n.SeqLen, n.Batch}] = n.Repeats
 	}
-	var outside [2]proto.Bytes
-	for _, p := range pairs {
-		outside = [2]proto.Bytes{max(outside[0], beside(p.before)), max(outside[1], beside(p.after))}
-	}
+	outside := outsideOf(pairs)
 	for _, p := range pairs {
 		c := d.cell(p, said)
 		c.Job = jobOf(p, d.Basis, outside)
 		verdicts = append(verdicts, c.Verdict)
 		d.Cells = append(d.Cells, c)
-		if more := needs[[2]int{c.SeqLen, c.Batch}]; more > 0 && p.recorded() && repeatable(p.before) && repeatable(p.after) {
+		decided := p.certified() && c.Verdict != proto.VerdictNeedMore
+		if more := needs[[2]int{c.SeqLen, c.Batch}]; more > 0 && !decided && p.recorded() && repeatable(p.before) && repeatable(p.after) {
 			d.Repeat = append(d.Repeat, repeatOf(c, p, more))
 		}
 	}
@@ -58,6 +59,10 @@ func (d *Document) cell(p pair, said fit.Comparison) Cell {
 		if m.SeqLen == c.SeqLen && m.Batch == c.Batch {
 			c.Measures = append(c.Measures, Measure{Name: m.Measure, Before: proto.Bytes(m.Before), After: proto.Bytes(m.After), Runs: m.Runs, Change: m.Change})
 		}
+	}
+	context := contextVerdict(said.Terms)
+	if p.certified() {
+		compareAsTheyAre(c.Measures, p, d.Basis, context)
 	}
 	has := slices.ContainsFunc(c.Measures, func(m Measure) bool { return m.Name == boundary })
 	if a.Boundary.Boundary > 0 && b.Boundary.Boundary > 0 && !has {
@@ -80,9 +85,65 @@ func (d *Document) cell(p pair, said fit.Comparison) Cell {
 	}
 	c.Verdict = all(verdicts)
 	if c.Verdict == proto.VerdictSame && !p.recorded() && d.Basis.QuotaKind == proto.QuotaAllocator {
-		c.Verdict = proto.VerdictNotCompared // such a boundary does not count the CUDA context
+		// Such a boundary does not count the CUDA context, which is the same for all cells of a group.
+		if c.Verdict = context; !p.certified() || context == proto.VerdictNeedMore {
+			c.Verdict = proto.VerdictNotCompared
+		}
 	}
 	return c
+}
+
+// shareContext gives the certified cells of groups without recordings the other groups' verdict on the CUDA
+// context. Such a group differs from a recorded one only in the allocator's settings.
+func (d *Document) shareContext(groups [][]pair) {
+	var terms []fit.TermChange
+	for _, g := range d.Groups {
+		terms = append(terms, g.Terms...)
+	}
+	context, cells := contextVerdict(terms), d.Cells
+	for i, pairs := range groups {
+		for j, p := range pairs {
+			if len(d.Groups[i].Terms) == 0 && context != proto.VerdictNeedMore && p.certified() && cells[j].Verdict == proto.VerdictNotCompared {
+				cells[j].Verdict, d.Groups[i].Verdict = context, all([]proto.VerdictWord{d.Groups[i].Verdict, context})
+			}
+		}
+		cells = cells[len(pairs):]
+	}
+}
+
+// contextVerdict returns the verdict on what a group's processes hold outside the allocator.
+func contextVerdict(terms []fit.TermChange) proto.VerdictWord {
+	var verdicts []proto.VerdictWord
+	for _, t := range terms {
+		if t.Term == "context" || t.Term == "modules" {
+			verdicts = append(verdicts, proto.VerdictWord(t.Verdict))
+		}
+	}
+	return all(verdicts)
+}
+
+// compareAsTheyAre gives the measures of a certified cell the verdict of their plain difference. Test runs have
+// shown that such a cell repeats its allocations, so a change that differs from cell to cell is not noise.
+// Statistics still judge a peak that varied between recordings, and whatever includes an uncertain CUDA context.
+func compareAsTheyAre(measures []Measure, p pair, basis Basis, context proto.VerdictWord) {
+	varies := func(c proto.CellReport) bool {
+		runs := points(c)
+		return slices.ContainsFunc(runs, func(run fit.Point) bool { return run.Reserved != runs[0].Reserved })
+	}
+	steady := !varies(p.before) && !varies(p.after)
+	for i := range measures {
+		m := &measures[i]
+		diff := int64(m.After - m.Before)
+		switch {
+		case m.Name == boundary && (basis.QuotaKind == proto.QuotaAllocator || m.Verdict == fit.NeedMore):
+			m.Change, _ = onGrid(p, basis)
+		case m.Verdict != fit.NeedMore || !steady || m.Name == "process" && context == proto.VerdictNeedMore:
+		case max(diff, -diff) > int64(basis.Margin):
+			m.Change = fit.Change{Verdict: fit.Changed, Diff: diff, Lo: diff, Hi: diff}
+		default:
+			m.Change = fit.Change{Verdict: fit.Same, Diff: diff, Lo: diff, Hi: diff, P: 1}
+		}
+	}
 }
 
 // repeatable reports whether a cell can be recorded again: one without a result

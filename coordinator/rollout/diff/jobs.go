@@ -63,68 +63,41 @@ func beside(c proto.CellReport) proto.Bytes {
 	return most
 }
 
-// jobs says what the cells mean for those who run under quotas.
-func jobs(cells []Cell, basis Basis, card proto.Bytes) Jobs {
-	j := Jobs{QuotaTooSmall: []string{}, CardTooSmall: []string{}, Card: card, Sentences: []string{}}
-	asked, sized, held := 0, 0, 0
-	var worst, heavier *Cell
-	for i := range cells {
-		c := &cells[i]
-		if c.Job == nil {
-			continue
-		}
-		asked++
-		if !c.Job.FitsOldQuota {
+// outsideOf returns the most that a group's recordings held outside the allocator, before and after.
+func outsideOf(pairs []pair) (outside [2]proto.Bytes) {
+	for _, p := range pairs {
+		outside = [2]proto.Bytes{max(outside[0], beside(p.before)), max(outside[1], beside(p.after))}
+	}
+	return outside
+}
+
+// jobs lists the cells that no longer fit their old boundary, or the card that was asked about.
+func jobs(cells []Cell, card proto.Bytes) Jobs {
+	j := Jobs{QuotaTooSmall: []string{}, CardTooSmall: []string{}, Card: card}
+	sized, held := 0, 0
+	for _, c := range cells {
+		if c.Job != nil && !c.Job.FitsOldQuota {
 			j.QuotaTooSmall = append(j.QuotaTooSmall, c.Name())
-			if worst == nil || c.grown() > worst.grown() {
-				worst = c
-			}
 		}
-		if c.Job.NeedBefore == 0 || c.Job.NeedAfter == 0 {
+		if c.Job == nil || c.Job.NeedBefore == 0 || c.Job.NeedAfter == 0 {
 			continue
 		}
-		sized++
-		if heavier == nil || c.Job.NeedAfter-c.Job.NeedBefore > heavier.Job.NeedAfter-heavier.Job.NeedBefore {
-			heavier = c
-		}
-		if c.Job.NeedBefore > card {
+		if sized++; c.Job.NeedBefore > card {
 			continue
 		}
-		held++
-		if c.Job.NeedAfter > card {
+		if held++; c.Job.NeedAfter > card {
 			j.CardTooSmall = append(j.CardTooSmall, c.Name())
 		}
 	}
 	say := func(format string, args ...any) { j.Sentences = append(j.Sentences, fmt.Sprintf(format, args...)) }
-	switch {
-	case asked == 0:
-		say("No cell has a boundary in both sweeps, so quotas cannot be compared.")
-	case worst == nil:
-		say("Every cell (%d) still fits the smallest %s quota that sufficed before.", asked, basis.QuotaKind)
+	switch n := len(j.CardTooSmall); {
+	case card == 0 || sized == 0:
+	case n > 0:
+		say("A card of %v no longer holds %s that it held before: %s.", card, plural(n, "cell"), strings.Join(j.CardTooSmall, ", "))
+	case held == 0:
+		say("A card of %v was already too small for all %s.", card, plural(sized, "cell"))
 	default:
-		say("%d of %s no longer fit the smallest %s quota that sufficed before; %s grew most, by %v to %v.", len(j.QuotaTooSmall),
-			plural(asked, "cell"), basis.QuotaKind, worst.Name(), Signed(worst.grown()), worst.boundaryAfter())
-	}
-	if heavier != nil {
-		more := heavier.Job.NeedAfter - heavier.Job.NeedBefore
-		switch {
-		case more > basis.Margin:
-			say("GPU memory per job changes by up to %s (%s needs at least %v with its CUDA context, before %v); multiply by the number of jobs that share a GPU.",
-				Signed(more), heavier.Name(), heavier.Job.NeedAfter, heavier.Job.NeedBefore)
-		case more > 0:
-			say("GPU memory per job changes by at most %s, which is within the margin.", Signed(more))
-		default:
-			say("No job needs more GPU memory than before.")
-		}
-	}
-	if card > 0 && sized > 0 {
-		if n := len(j.CardTooSmall); n > 0 {
-			say("A card of %v no longer holds %s that it held before: %s.", card, plural(n, "cell"), strings.Join(j.CardTooSmall, ", "))
-		} else if held == 0 {
-			say("A card of %v was already too small for all %s.", card, plural(sized, "cell"))
-		} else {
-			say("A card of %v still holds every cell that it held before (%d of %d).", card, held, sized)
-		}
+		say("A card of %v still holds every cell that it held before (%d of %d).", card, held, sized)
 	}
 	return j
 }
@@ -132,23 +105,4 @@ func jobs(cells []Cell, basis Basis, card proto.Bytes) Jobs {
 // Name is the cell for people, without its driver.
 func (c Cell) Name() string {
 	return nameOf(proto.CellReport{SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize, Env: c.Env})
-}
-
-// grown is by how much the cell's boundary grew.
-func (c *Cell) grown() proto.Bytes {
-	for _, m := range c.Measures {
-		if m.Name == boundary {
-			return m.After - m.Before
-		}
-	}
-	return 0
-}
-
-func (c *Cell) boundaryAfter() proto.Bytes {
-	for _, m := range c.Measures {
-		if m.Name == boundary {
-			return m.After
-		}
-	}
-	return 0
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -29,6 +30,12 @@ type Side struct {
 	// empty is all. A cell's boundary is then left out: it is not told apart by
 	// torch.
 	Torch string
+	// The rest is what only a fleet knows. Size returns what it hands out for a cell, and Longest the
+	// longest input with that cell's settings that fits the card, or 0.
+	Size     func(proto.CellReport) (Size, bool)
+	Longest  func(proto.CellReport) int
+	Hosts    []string
+	Finished time.Time
 }
 
 // key is what pairs a cell with one of another stack.
@@ -149,11 +156,19 @@ func settled(state proto.CellState) bool {
 	return false
 }
 
+// IsVirtual reports whether a driver is that of a virtual GPU.
+func IsVirtual(driver string) bool { return strings.HasSuffix(driver, "virtual") }
+
+// isForecast reports whether real cards are compared with a virtual one. No other origins may be compared.
+func isForecast(before, after side) bool {
+	return before.origin == proto.OriginMeasured && after.origin == proto.OriginSimulated && IsVirtual(after.stack.Driver)
+}
+
 // together refuses two sides that must not be compared.
 func together(before, after side) error {
 	switch {
-	case before.origin != after.origin:
-		return refuse("%s is %s and %s is %s: both must have the same origin", before.Name, before.origin, after.Name, after.origin)
+	case before.origin != after.origin && !isForecast(before, after):
+		return refuse("%s is %s and %s is %s: both must have the same origin, except for a forecast from real cards to a virtual one", before.Name, before.origin, after.Name, after.origin)
 	case before.kind != after.kind:
 		return refuse("%s has boundaries of %s quotas and %s of %s quotas: they limit different things", before.Name, before.kind, after.Name, after.kind)
 	case (before.Torch == "") != (after.Torch == ""):

@@ -52,7 +52,7 @@ func Sweeps(before, after Side, o Options) (Document, error) {
 		return Document{}, refuse("both sides are the same: %s under driver %s", a.Name, a.stack.Driver)
 	}
 	d := Document{Before: a.stack, After: b.stack, Groups: []Group{}, Cells: []Cell{}, Unpaired: unpaired(a, b), Repeat: []Repeat{},
-		Basis: Basis{Origin: a.origin, QuotaKind: a.kind, Step: a.step, Margin: o.Margin, Confidence: o.Confidence, RecordingsOnly: a.Torch != ""}}
+		Basis: Basis{Origin: b.origin, QuotaKind: a.kind, Step: a.step, Margin: o.Margin, Confidence: o.Confidence, RecordingsOnly: a.Torch != ""}}
 	groups := grouped(a, b)
 	each := shared(o.Confidence, groups, &d.Basis)
 	for _, pairs := range groups {
@@ -60,8 +60,13 @@ func Sweeps(before, after Side, o Options) (Document, error) {
 			return Document{}, err
 		}
 	}
+	d.shareContext(groups)
 	d.conclude()
-	d.Jobs = jobs(d.Cells, d.Basis, o.Card)
+	d.Jobs = jobs(d.Cells, o.Card)
+	if isForecast(a, b) {
+		d.Summary, d.Repeat = d.Summary+" (forecast)", []Repeat{} // repeats run in one origin
+	}
+	d.writeReport(a, b, groups)
 	return d, nil
 }
 
@@ -185,6 +190,11 @@ func compareGroup(pairs []pair, o fit.CompareOptions, basis Basis) (c fit.Compar
 		return c, false, refuse("%v", err)
 	}
 	return c, err == nil, err
+}
+
+// certified reports whether test runs have confirmed both boundaries.
+func (p pair) certified() bool {
+	return p.before.State == proto.CellCertified && p.after.State == proto.CellCertified && p.edgesKnown()
 }
 
 // edgesKnown reports whether both boundaries are known, with their bands: an

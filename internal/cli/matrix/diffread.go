@@ -92,6 +92,27 @@ func (a *app) rolloutSides(ctx context.Context, name string) (sides [2]diffSide,
 	return sides, a.Explain(err)
 }
 
+// askFleet returns the fleet's version of a comparison of its own sweeps, which has the caps and reserves that it
+// hands out. In all other cases, and from an older coordinator, it returns doc.
+func (a *app) askFleet(ctx context.Context, sides [2]diffSide, doc diff.Document) diff.Document {
+	if sides[0].client == nil || sides[1].client == nil || doc.Basis.RecordingsOnly {
+		return doc
+	}
+	found, err := sides[1].client.CompareSweeps(ctx, url.Values{
+		"before": {string(doc.Before.Sweep.ID)}, "before_driver": {doc.Before.Driver},
+		"after": {string(doc.After.Sweep.ID)}, "after_driver": {doc.After.Driver},
+		"margin_bytes": {fmt.Sprint(int64(doc.Basis.Margin))}, "confidence": {fmt.Sprint(doc.Basis.Confidence)},
+		"card_bytes": {fmt.Sprint(int64(doc.Jobs.Card))},
+	})
+	if err != nil {
+		fmt.Fprintf(a.Err, "warning: the fleet did not give its caps and reserves: %v\n", err)
+	}
+	if err != nil || found.Report.Conclusion == "" {
+		return doc
+	}
+	return found.Document
+}
+
 // diffSide reads a file, or asks the fleet for a sweep.
 func (a *app) diffSide(ctx context.Context, name string) (diffSide, error) {
 	side := diffSide{Side: diff.Side{Name: name}}

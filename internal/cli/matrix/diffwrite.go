@@ -2,10 +2,10 @@ package matrix
 
 import (
 	"encoding/csv"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
@@ -16,75 +16,97 @@ import (
 
 func (a *app) diffJSON(d diff.Document) error { return cli.WriteJSON(a.Out, d) }
 
-// diffTable is the comparison for a terminal: the verdict, what it means for
-// jobs, then what it rests on.
+func (a *app) diffCSV(d diff.Document) error { return csv.NewWriter(a.Out).WriteAll(d.Values()) }
+
+// diffTable is the whole report for a terminal, with the statistics of every term and cell.
 func (a *app) diffTable(d diff.Document) error {
 	w := a.Out
-	if err := a.writeVerdict(d); err != nil {
+	if err := writeReport(w, d, len(d.Report.Limits)); err != nil {
 		return err
 	}
 	envs := diffEnvironments(d)
-	for i, env := range envs {
-		fmt.Fprintf(w, "env %d: %s\n", i+1, env)
+	var cells [][]string
+	for _, c := range d.Cells {
+		cells = append(cells, cellRow(c))
 	}
-	fmt.Fprintln(w)
-	if rows := termRows(d); len(rows) > 0 {
-		t := cli.NewTable(w, termHeader()...)
-		for _, row := range rows {
-			row[0] = withoutEnvironment(row[0], envs)
-			t.Row(row...)
-		}
-		if err := t.Flush(); err != nil {
-			return err
+	for _, rows := range [][][]string{append([][]string{termHeader()}, termRows(d)...), append([][]string{cellHeader()}, cells...)} {
+		if len(rows) == 1 {
+			continue
 		}
 		fmt.Fprintln(w)
-	}
-	t := cli.NewTable(w, cellHeader()...)
-	for _, c := range d.Cells {
-		row := cellRow(c)
-		row[0] = withoutEnvironment(row[0], envs)
-		t.Row(row...)
-	}
-	if err := t.Flush(); err != nil {
-		return err
+		if err := writeRows(w, rows, envs); err != nil {
+			return err
+		}
 	}
 	fmt.Fprintln(w)
-	for _, text := range append(remarks(d), diffLegend) {
-		if err := cli.WriteNote(w, "", text); err != nil {
-			return err
-		}
-	}
-	return nil
+	return writeLines(w, "", append(remarks(d), diffLegend))
 }
 
-// writeVerdict writes the result, what it means for jobs, what was compared, and then notes.
-func (a *app) writeVerdict(d diff.Document, notes ...string) error {
-	fmt.Fprintln(a.Out, diff.Reword(d.Summary))
-	for _, text := range slices.Concat(d.Jobs.Sentences, []string{headline(d)}, notes) {
-		if err := cli.WriteNote(a.Out, "", text); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// writeDiffSummary writes the verdict with the first remarks and the next step, but no tables.
+// writeDiffSummary is the report for a terminal, without the tables of statistics.
 func (a *app) writeDiffSummary(d diff.Document) error {
-	const maxRemarks = 3
-	notes := listCaveats(d)
+	const maxRows, maxRemarks = 24, 3
+	if err := writeReport(a.Out, d, maxRows); err != nil {
+		return err
+	}
+	notes := d.Caveats()
 	if more := len(notes) - maxRemarks; more > 0 {
 		notes = append(notes[:maxRemarks], "and "+cli.Counted(more, "more note"))
 	}
-	next := "next: --explain lists every cell"
-	if d.Verdict == proto.VerdictChanged {
-		next += "; fleetctl quota recommend --seq-len LENGTH --driver all gives a quota that is safe under every driver in service"
-	} else if len(d.Repeat) > 0 {
-		next += "; in a fleet, --repeat records the inconclusive ones again"
+	next := "--explain lists every cell and term"
+	if d.Verdict == proto.VerdictNeedMore && len(d.Repeat) > 0 {
+		next += "; in a fleet, --repeat records the inconclusive cells again"
 	}
-	return a.writeVerdict(d, append(notes, next)...)
+	return writeLines(a.Out, "  ", append(notes, next))
 }
 
-const diffLegend = "L is the length and B the batch size. ALLOCATED, RESERVED and PROCESS are peaks without a cap, with the change in brackets. " +
+// writeReport writes the conclusion, at most maxRows of the caps and reserves, the sections, and last the verdict.
+func writeReport(w io.Writer, d diff.Document, maxRows int) error {
+	r, envs := d.Report, diffEnvironments(d)
+	if err := writeLines(w, "", []string{d.Title(), r.Conclusion}); err != nil {
+		return err
+	}
+	var notes []string
+	if rows := r.Table(); len(rows) > 1 {
+		for i, name := range rows[0] {
+			rows[0][i] = strings.Replace(strings.ToUpper(name), "MIB", "MiB", 1)
+		}
+		fmt.Fprintln(w)
+		if err := writeRows(w, rows[:min(len(rows), 1+maxRows)], envs); err != nil {
+			return err
+		}
+		if more := len(r.Limits) - maxRows; more > 0 {
+			notes = append(notes, fmt.Sprintf("... and %s; --explain lists all.", cli.Counted(more, "more cell")))
+		}
+	}
+	for i, env := range envs {
+		notes = append(notes, fmt.Sprintf("env %d: %s", i+1, env))
+	}
+	err := writeLines(w, "", append(notes, r.Notes...))
+	for _, section := range append(slices.Clip(r.Sections), diff.Section{Title: "Statistics", Lines: []string{d.VerdictLine()}}) {
+		fmt.Fprintf(w, "\n%s\n", section.Title)
+		err = errors.Join(err, writeLines(w, "  ", section.Lines))
+	}
+	return err
+}
+
+// writeRows writes a table whose first column has numbers in the place of environments.
+func writeRows(w io.Writer, rows [][]string, envs []string) error {
+	t := cli.NewTable(w)
+	for _, row := range rows {
+		row[0] = withoutEnvironment(row[0], envs)
+		t.Row(row...)
+	}
+	return t.Flush()
+}
+
+func writeLines(w io.Writer, indent string, lines []string) (err error) {
+	for _, line := range lines {
+		err = errors.Join(err, cli.WriteNote(w, indent, line))
+	}
+	return err
+}
+
+const diffLegend = "ALLOCATED, RESERVED and PROCESS are peaks without a cap, with the change in brackets. " +
 	"BL, BL2 and BL3 are the activations that grow with length, its square and its cube; slack is reserved but unused; " +
 	"context and modules are the CUDA context and its loaded kernels."
 
@@ -107,30 +129,33 @@ func withoutEnvironment(name string, envs []string) string {
 	return name
 }
 
-// diffMarkdown is the comparison for a page or a pull request.
+// diffMarkdown is the report for a change ticket. Its statistics list only the terms that explain the verdict.
 func (a *app) diffMarkdown(d diff.Document) error {
-	w := a.Out
-	fmt.Fprintf(w, "## %s\n\n%s\n", markdownCell(diff.Reword(d.Summary)), markdownCell(headline(d)))
-	if rows := termRows(d); len(rows) > 0 {
-		fmt.Fprintln(w)
-		markdownTable(w, termHeader(), rows)
-	}
-	var rows [][]string
-	for _, c := range d.Cells {
-		rows = append(rows, cellRow(c))
-	}
-	fmt.Fprintln(w)
-	markdownTable(w, cellHeader(), rows)
-	if lines := append(slices.Clone(d.Jobs.Sentences), remarks(d)...); len(lines) > 0 {
+	w, r := a.Out, d.Report
+	list := func(lines []string) {
 		fmt.Fprintln(w)
 		for _, line := range lines {
 			fmt.Fprintf(w, "- %s\n", markdownCell(line))
 		}
 	}
+	fmt.Fprintf(w, "## %s\n\n**%s**\n", markdownCell(d.Title()), markdownCell(r.Conclusion))
+	rows := r.Table()
+	markdownTable(w, rows[0], rows[1:])
+	list(r.Notes)
+	for _, section := range append(slices.Clip(r.Sections), diff.Section{Title: "Statistics", Lines: append([]string{d.VerdictLine()}, d.Caveats()...)}) {
+		fmt.Fprintf(w, "\n### %s\n", section.Title)
+		list(section.Lines)
+	}
+	otherVerdict := func(row []string) bool { return row[2] != diff.Reword(d.Verdict) || d.Verdict == proto.VerdictSame }
+	markdownTable(w, termHeader(), slices.DeleteFunc(termRows(d), otherVerdict))
 	return nil
 }
 
 func markdownTable(w io.Writer, header []string, rows [][]string) {
+	if len(rows) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
 	line := func(cells []string) {
 		for i, c := range cells {
 			if cells[i] = markdownCell(c); c == "" {
@@ -148,70 +173,8 @@ func markdownTable(w io.Writer, header []string, rows [][]string) {
 
 // markdownCell keeps text from being read as markup.
 func markdownCell(text string) string {
-	return strings.NewReplacer("|", `\|`, "\n", " ", "*", `\*`, "_", `\_`, "<", "&lt;").Replace(text)
-}
-
-// diffCSV is one line for each term of each group and each measure of each cell.
-func (a *app) diffCSV(d diff.Document) error {
-	w := csv.NewWriter(a.Out)
-	w.Write([]string{"row", "workload", "chunk_size", "env", "seq_len", "batch", "name", "verdict", "before_bytes", "after_bytes", "diff_bytes", "lo_bytes", "hi_bytes", "p", "runs_before", "runs_after"})
-	change := func(c fit.Change) []string {
-		return []string{fmt.Sprint(c.Diff), end(c.Lo), end(c.Hi), strconv.FormatFloat(c.P, 'g', 4, 64)}
-	}
-	place := func(seqLen, batch int) []string {
-		if seqLen == 0 {
-			return []string{"", ""}
-		}
-		return []string{fmt.Sprint(seqLen), fmt.Sprint(batch)}
-	}
-	for _, g := range d.Groups {
-		for _, t := range g.Terms {
-			row := append([]string{"term", g.Workload.String(), fmt.Sprint(g.ChunkSize), proto.EnvString(g.Env)}, place(t.SeqLen, t.Batch)...)
-			row = append(append(row, t.Term, string(t.Verdict), "", ""), change(t.Change)...)
-			w.Write(append(row, "", ""))
-		}
-	}
-	for _, c := range d.Cells {
-		for _, m := range c.Measures {
-			row := append([]string{"cell", c.Workload.String(), fmt.Sprint(c.ChunkSize), proto.EnvString(c.Env)}, place(c.SeqLen, c.Batch)...)
-			row = append(append(row, m.Name, string(m.Verdict), fmt.Sprint(int64(m.Before)), fmt.Sprint(int64(m.After))), change(m.Change)...)
-			w.Write(append(row, fmt.Sprint(m.Runs[0]), fmt.Sprint(m.Runs[1])))
-		}
-	}
-	w.Flush()
-	if err := w.Error(); err != nil {
-		return fmt.Errorf("write the comparison: %w", err)
-	}
-	return nil
-}
-
-// end is an end of an interval, empty where it has none.
-func end(v int64) string {
-	if v <= -1<<60 || v >= 1<<60 {
-		return ""
-	}
-	return fmt.Sprint(v)
-}
-
-// headline says what was compared.
-func headline(d diff.Document) string {
-	side := func(s diff.Stack) string {
-		text := string(s.Sweep.ID)
-		if s.Torch != "" {
-			return fmt.Sprintf("%s (driver %s, torch %s)", text, s.Driver, s.Torch)
-		}
-		return fmt.Sprintf("%s (driver %s)", text, s.Driver)
-	}
-	gpu := d.After.GPU
-	if d.Before.GPU != d.After.GPU {
-		gpu = d.Before.GPU + " -> " + d.After.GPU
-	}
-	counts := fmt.Sprintf("%s same, %d changed, %d inconclusive", cli.Counted(d.Counts.Same, "cell"), d.Counts.Changed, d.Counts.NeedMore)
-	if d.Counts.NotCompared > 0 {
-		counts += fmt.Sprintf(", %d not compared", d.Counts.NotCompared)
-	}
-	return fmt.Sprintf("%s -> %s, %s, %s, %s quotas: %s (margin %v, confidence %v)", side(d.Before), side(d.After), gpu,
-		d.Basis.Origin, d.Basis.QuotaKind, counts, d.Basis.Margin, d.Basis.Confidence)
+	return strings.NewReplacer(`\`, `\\`, "|", `\|`, "\n", " ", "\r", " ", "*", `\*`, "_", `\_`, "`", "\\`", "[", `\[`, "]", `\]`,
+		"~", `\~`, "$", `\$`, "&", "&amp;", "<", "&lt;").Replace(text)
 }
 
 func termHeader() []string { return []string{"GROUP", "TERM", "VERDICT", "CHANGE", "INTERVAL", "P"} }
@@ -242,7 +205,7 @@ func chance(p float64) string {
 
 // interval is a change's interval for people.
 func interval(c fit.Change) string {
-	if end(c.Lo) == "" || end(c.Hi) == "" {
+	if c.Lo <= -1<<60 || c.Hi >= 1<<60 {
 		return "unknown"
 	}
 	return diff.Signed(proto.Bytes(c.Lo)) + " .. " + diff.Signed(proto.Bytes(c.Hi))
@@ -251,7 +214,7 @@ func interval(c fit.Change) string {
 func measureNames() []string { return []string{"boundary", "allocated", "reserved", "process"} }
 
 func cellHeader() []string {
-	return []string{"CELL", "VERDICT", "BOUNDARY", "ALLOCATED", "RESERVED", "PROCESS", "FITS OLD QUOTA"}
+	return []string{"CELL", "VERDICT", "BOUNDARY", "ALLOCATED", "RESERVED", "PROCESS", "FITS OLD BOUNDARY"}
 }
 
 // cellRow is a cell's verdict and what each measure came to.
@@ -275,30 +238,5 @@ func cellRow(c diff.Cell) []string {
 
 // remarks are what else a reader should know, a sentence each.
 func remarks(d diff.Document) []string {
-	return append(listCaveats(d), "correction for multiple comparisons: "+d.Basis.Correction)
-}
-
-// listCaveats says what could not be compared or decided.
-func listCaveats(d diff.Document) []string {
-	var out []string
-	for _, c := range d.Cells {
-		if c.Reason != "" {
-			out = append(out, c.Name()+": "+c.Reason)
-		}
-	}
-	for _, r := range d.Repeat {
-		out = append(out, fmt.Sprintf("%s needs %s more on each side: %s", r.Cell, cli.Counted(r.More, "recording"), power(r, r.More)))
-	}
-	for _, u := range d.Unpaired {
-		out = append(out, fmt.Sprintf("%s is only in the sweep %s the change, and is not compared", u.Cell, u.Only))
-	}
-	for _, g := range d.Groups {
-		for _, n := range g.Notes {
-			out = append(out, "note: "+n)
-		}
-	}
-	for _, n := range d.Basis.Notes {
-		out = append(out, "note: "+n)
-	}
-	return out
+	return append(d.Caveats(), "correction for multiple comparisons: "+d.Basis.Correction)
 }

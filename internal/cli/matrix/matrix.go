@@ -15,6 +15,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/matrix"
@@ -259,7 +260,7 @@ func mayPass(err error) bool {
 }
 
 func (a *app) matrixListCommand() *cobra.Command {
-	return &cobra.Command{Use: "list", Short: "List the sweeps", Args: cobra.NoArgs,
+	return &cobra.Command{Use: "list", Short: "List the sweeps, and what to do after each rollout", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			client, err := a.Client()
 			if err != nil {
@@ -269,19 +270,22 @@ func (a *app) matrixListCommand() *cobra.Command {
 			if err != nil {
 				return a.Explain(err)
 			}
+			list, err := client.Rollouts(cmd.Context())
+			if p, ok := errors.AsType[*api.Problem](err); err != nil && (!ok || p.Code != api.CodeNotFound) { // an older coordinator lacks the route
+				return a.Explain(err)
+			}
 			if a.JSON {
-				return cli.WriteJSON(a.Out, answer)
+				return cli.WriteJSON(a.Out, struct {
+					api.SweepList
+					Rollouts []api.RolloutSummary `json:"rollouts,omitempty"`
+					Blocked  []rollout.Blocked    `json:"blocked,omitempty"`
+				}{answer, list.Rollouts, list.Blocked})
 			}
 			if len(answer.Sweeps) == 0 {
 				fmt.Fprintln(a.Out, "no sweep yet; submit one with `fleetctl matrix submit FILE`")
 				return nil
 			}
-			t := cli.NewTable(a.Out, "SWEEP", "ORIGIN", "STATE", "CELLS", "SETTLED", "FAILED", "SUBMITTED", "TRIGGER", "VERDICT")
-			for _, s := range answer.Sweeps {
-				t.Row(string(s.Matrix.ID), string(s.Origin), s.State, fmt.Sprint(s.Counts.Total), fmt.Sprint(s.Counts.Settled()-s.Counts.Cancelled),
-					fmt.Sprint(s.Counts.Failed), s.Submitted.Local().Format("2006-01-02 15:04:05"), triggerText(s.Rollout), verdictText(s.Rollout))
-			}
-			return t.Flush()
+			return writeSweepList(a.Out, answer.Sweeps, list)
 		}}
 }
 

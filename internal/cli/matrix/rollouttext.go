@@ -2,15 +2,17 @@ package matrix
 
 import (
 	"fmt"
+	"io"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// triggerText says in a table what made a sweep: a person, who may have left a
-// standing order, or what the coordinator saw.
+// triggerText says in a table what made a sweep: a person, who may have left a rollout policy, or a new stack.
 func triggerText(r *proto.Rollout) string {
 	switch {
 	case r == nil:
@@ -18,7 +20,12 @@ func triggerText(r *proto.Rollout) string {
 	case r.Trigger != nil && r.Trigger.Kind == proto.TriggerNewStack && r.Trigger.Stack != nil && (r.Trigger.NewTorch || r.Trigger.Repeats > 0):
 		return "new torch " + r.Trigger.Stack.Torch
 	case r.Trigger != nil && r.Trigger.Kind == proto.TriggerNewStack && r.Trigger.Stack != nil:
-		return "new driver " + r.Trigger.Stack.Driver
+		if v := r.Verdict; v != nil && v.From.GPU == v.To.GPU {
+			return "new driver " + r.Trigger.Stack.Driver
+		} else if v != nil {
+			return "new card " + diff.ShortGPU(v.To.GPU)
+		}
+		return diff.ShortGPU(r.Trigger.Stack.GPU) + ", driver " + r.Trigger.Stack.Driver
 	case r.Trigger != nil:
 		return "repeat of " + string(r.Trigger.Of)
 	case r.Policy != nil && r.Ended:
@@ -29,11 +36,36 @@ func triggerText(r *proto.Rollout) string {
 	return ""
 }
 
-func verdictText(r *proto.Rollout) string {
-	if r == nil || r.Verdict == nil {
-		return ""
+// writeSweepList writes the conclusions of the newest rollouts and the blocked policies, and then all sweeps.
+func writeSweepList(w io.Writer, sweeps []registry.Summary, list api.RolloutList) error {
+	const maxConclusions = 3
+	var lines []string
+	verdicts := map[proto.MatrixID]string{}
+	for i, r := range list.Rollouts {
+		if i < maxConclusions {
+			lines = append(lines, fmt.Sprintf("%s (fleetctl matrix diff %s)", r.Change, r.Sweep.ID), r.Conclusion, "")
+		}
+		verdicts[r.Sweep.ID] = map[string]string{diff.ActionNone: "nothing to do", diff.ActionChange: "action needed", diff.ActionUnknown: "not sure yet"}[r.Action]
+		if r.Forecast {
+			verdicts[r.Sweep.ID] = "forecast: " + verdicts[r.Sweep.ID]
+		}
 	}
-	return diff.Reword(r.Verdict.Summary)
+	for _, b := range list.Blocked {
+		lines = append(lines, b.String(), "")
+	}
+	if err := writeLines(w, "", lines); err != nil {
+		return err
+	}
+	t := cli.NewTable(w, "SWEEP", "ORIGIN", "STATE", "CELLS", "SETTLED", "FAILED", "SUBMITTED", "TRIGGER", "VERDICT")
+	for _, s := range sweeps {
+		verdict := verdicts[s.Matrix.ID]
+		if verdict == "" && s.Rollout != nil && s.Rollout.Verdict != nil {
+			verdict = diff.Reword(s.Rollout.Verdict.Summary)
+		}
+		t.Row(string(s.Matrix.ID), string(s.Origin), s.State, fmt.Sprint(s.Counts.Total), fmt.Sprint(s.Counts.Settled()-s.Counts.Cancelled),
+			fmt.Sprint(s.Counts.Failed), s.Submitted.Local().Format("2006-01-02 15:04:05"), triggerText(s.Rollout), verdict)
+	}
+	return t.Flush()
 }
 
 // rolloutText is what a sweep has to do with a new stack, a line each.
@@ -48,7 +80,7 @@ func rolloutText(report proto.Report) string {
 		if r.Ended || report.State == "cancelled" {
 			say("rollout policy: ended")
 		} else {
-			say("rollout policy: new driver or torch versions are swept automatically, at most %d a day, and compared (margin %v, confidence %v)", p.MaxPerDay, p.Margin, p.Confidence)
+			say("rollout policy: new cards, drivers and torch versions are swept automatically, at most %d a day, and compared (margin %v, confidence %v)", p.MaxPerDay, p.Margin, p.Confidence)
 		}
 	}
 	if t := r.Trigger; t != nil {
@@ -62,8 +94,8 @@ func rolloutText(report proto.Report) string {
 		}
 	}
 	if v := r.Verdict; v != nil {
-		say("verdict: %s (%s same, %d changed, %d inconclusive, against %s under %s)", diff.Reword(v.Summary), cli.Counted(v.Same, "cell"), v.Changed, v.NeedMore, v.Base, fromText(v))
-		say("what it means for jobs: fleetctl matrix diff %s%s", diffArguments(v, report), marginFlag(v.Margin))
+		say("%s; to see which caps and reserves to change: fleetctl matrix diff %s%s", diff.DescribeChange(v.From, v.To), diffArguments(v, report), marginFlag(v.Margin))
+		say("statistics: %s (%s same, %d changed, %d inconclusive)", diff.Reword(v.Summary), cli.Counted(v.Same, "cell"), v.Changed, v.NeedMore)
 	}
 	return strings.Join(lines, "\n")
 }
@@ -82,14 +114,6 @@ func diffArguments(v *proto.SweepVerdict, report proto.Report) string {
 		after = t.Of
 	}
 	return fmt.Sprintf("%s %s%s", v.Base, after, drivers)
-}
-
-// fromText names what the verdict's base differs in.
-func fromText(v *proto.SweepVerdict) string {
-	if v.From.Driver == v.To.Driver {
-		return "torch " + v.From.Torch
-	}
-	return "driver " + v.From.Driver
 }
 
 func marginFlag(margin proto.Bytes) string {

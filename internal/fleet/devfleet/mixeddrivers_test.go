@@ -124,12 +124,12 @@ func TestQuotasThroughARollout(t *testing.T) {
 			w.gate.open()
 			await(t, "the verdict is in", func() bool {
 				askAll(0)
-				return strings.Contains(w.cli("matrix", "list").out, "changed: context +400 MiB")
+				return strings.Contains(w.cli("matrix", "list").out, "reserves by 400 MiB")
 			})
 		}
 		askAll(growth)
 	}
-	if got := w.cli("matrix", "diff", "nightly"); got.code != 3 || !strings.HasPrefix(got.out, "changed: context +400 MiB") {
+	if got := w.cli("matrix", "diff", "nightly"); got.code != 3 || !strings.Contains(got.out, "reserves by 400 MiB") {
 		t.Errorf("matrix diff: exit code %d, %s%s", got.code, got.out, got.errors)
 	}
 	slurm, pod := s.reserves(jobs[2])

@@ -69,7 +69,7 @@ func TestRollout(t *testing.T) {
 	}
 	w.up("agent-1")
 	same, renamed := w.verdictOf(renamedDriver)
-	if same.Verdict != proto.VerdictSame || same.Summary != "same; 1 cell not compared" || same.Base != first || same.Same != nightlyCells-1 {
+	if same.Verdict != proto.VerdictSame || same.Summary != "same" || same.Base != first || same.Same != nightlyCells {
 		t.Errorf("an identical driver under another name: %+v", same)
 	}
 	w.up("agent-2")
@@ -94,11 +94,11 @@ func TestRollout(t *testing.T) {
 	})
 	sub("list and status", func(t *testing.T, w *world) {
 		if s := w.cli("matrix", "list"); s.code != 0 || strings.Count(s.out, "rollout policy") != 1 || strings.Count(s.out, "new driver 5") != 2 ||
-			!strings.Contains(s.out, "changed: context +40 MiB") {
+			!strings.Contains(s.out, "Raise all 5 reserves by 40 MiB") || !strings.Contains(s.out, "Nothing to do: ") {
 			t.Errorf("exit code %d\n%s%s", s.code, s.out, s.errors)
 		}
 		s := w.cli("matrix", "status", string(heavier))
-		for _, want := range []string{"started automatically: agent ", "reported driver " + heavierDriver, "verdict: changed: context +40 MiB (0 cells same, 4 changed", "fleetctl matrix diff " + string(renamed)} {
+		for _, want := range []string{"started automatically: agent ", "reported driver " + heavierDriver, "statistics: changed: context +40 MiB (0 cells same, 5 changed", "fleetctl matrix diff " + string(renamed)} {
 			if s.code != 0 || !strings.Contains(s.out, want) {
 				t.Errorf("exit code %d, no %q in\n%s", s.code, want, s.out)
 			}
@@ -134,7 +134,7 @@ func TestRollout(t *testing.T) {
 func rolloutDiff(t *testing.T, w *world, first, renamed, heavier proto.MatrixID) {
 	s := w.cli("matrix", "diff", string(renamed), string(heavier), "--json")
 	doc := decode[diff.Document](t, s.out)
-	if s.code != 3 || doc.Verdict != proto.VerdictChanged || doc.Summary != "changed: context +40 MiB" || doc.Counts != (diff.Counts{Changed: 4, NotCompared: 1}) ||
+	if s.code != 3 || doc.Verdict != proto.VerdictChanged || doc.Summary != "changed: context +40 MiB" || doc.Counts != (diff.Counts{Changed: 5}) ||
 		doc.Basis.Origin != proto.OriginSimulated || doc.After.Driver != heavierDriver || doc.After.Torch == "" {
 		t.Errorf("exit code %d, %s %+v %+v", s.code, doc.Summary, doc.Counts, doc.Basis)
 	}

@@ -1,0 +1,152 @@
+package diff
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// maxNames is how many cells or groups one sentence or list names.
+const maxNames = 4
+
+func listNames(names []string) string {
+	if more := len(names) - maxNames; more > 1 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), more)
+	}
+	return strings.Join(names, ", ")
+}
+
+func namesOf(cells []proto.CellReport) (names []string) {
+	for _, c := range cells {
+		names = append(names, nameOf(c))
+	}
+	return names
+}
+
+// describeLosses says which jobs fail on the new stack, and which fail with their old settings.
+func describeLosses(r Report, found findings) (lines []string) {
+	for _, c := range found.lost {
+		lines = append(lines, fmt.Sprintf("%s no longer runs: %s.", nameOf(c), strings.TrimSuffix(c.Reason, ".")))
+	}
+	var caps, reserves []string
+	for _, l := range r.Limits {
+		if l.CapFails {
+			caps = append(caps, l.Cell)
+		}
+		if l.ChangeReserve {
+			reserves = append(reserves, l.Cell)
+		}
+	}
+	if len(caps) > 0 {
+		lines = append(lines, "The old cap is below the new boundary, so these can run out of memory: "+listNames(caps)+".")
+	}
+	if len(reserves) > 0 {
+		lines = append(lines, "These can take more of the card than their old reserve: "+listNames(reserves)+".")
+	}
+	if len(lines) == 0 && len(r.Limits) > 0 {
+		lines = append(lines, "No compared cell runs out of memory under its old cap.")
+	}
+	return lines
+}
+
+func describeFormulas(checks []FormulaCheck) (lines []string) {
+	for _, f := range checks {
+		if len(f.TooLow) == 0 {
+			lines = append(lines, fmt.Sprintf("The old stack's %s formula still covers the %s compared. Sizes between them were not checked.", f.Target, plural(f.Cells, "cell")))
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("The old stack's %s formula is too low for %d of %s, by up to %s MiB: %s. Use the new stack's formula.",
+			f.Target, len(f.TooLow), plural(f.Cells, "cell"), inMiB(f.Shortfall), listNames(f.TooLow)))
+	}
+	return lines
+}
+
+func (l Limit) countsJobs() bool {
+	return l.Before.Card > 0 && l.After.Card > 0 && l.Before.Reserve > 0 && l.After.Reserve > 0
+}
+
+// describeCapacity compares what the two cards hold: memory, jobs at once, and the longest input.
+func describeCapacity(r Report, before, after side, groups [][]pair) (losses, gains []string) {
+	add := func(gain bool, format string, args ...any) {
+		if gain {
+			gains = append(gains, fmt.Sprintf(format, args...))
+		} else {
+			losses = append(losses, fmt.Sprintf(format, args...))
+		}
+	}
+	counted := slices.DeleteFunc(slices.Clone(r.Limits), func(l Limit) bool { return !l.countsJobs() })
+	if len(counted) > 0 && before.stack.GPU != after.stack.GPU {
+		from, to := counted[0].Before.Card, counted[0].After.Card
+		add(to >= from, "Usable memory goes from %s to %s MiB.", inMiB(from), inMiB(to))
+		estimated, formulas := false, before.formulas()
+		for _, pairs := range groups[:min(len(groups), maxNames)] {
+			p, l, ok := longestCompared(pairs, counted)
+			if !ok {
+				continue
+			}
+			a, aText := before.longest(p.before, l.Before, formulas)
+			b, bText := after.longest(p.after, l.After, formulas)
+			if a > 0 && b > 0 && aText != bText {
+				settings := strings.TrimPrefix(l.Cell, fmt.Sprintf("L%d ", p.before.SeqLen))
+				add(to >= from, "The longest input at %s goes from %s to %s.", settings, aText, bText)
+				estimated = estimated || strings.Contains(aText+bText, "about")
+			}
+		}
+		if estimated {
+			add(to >= from, "Lengths marked \"about\" are extrapolated and untested. Sweep them before you rely on them.")
+		}
+	}
+	for _, more := range []bool{true, false} {
+		var names []string
+		for _, l := range counted {
+			if from, to := l.Before.JobsPerCard, l.After.JobsPerCard; from != to && to > from == more {
+				names = append(names, fmt.Sprintf("%s from %d to %d", l.Cell, from, to))
+			}
+		}
+		if len(names) > 0 {
+			add(more, "Jobs per card %s: %s.", map[bool]string{true: "rise", false: "fall"}[more], listNames(names))
+		}
+	}
+	return losses, gains
+}
+
+// longestCompared returns the longest cell of a group's smallest batch size that has limits.
+func longestCompared(pairs []pair, limits []Limit) (pair, Limit, bool) {
+	for _, p := range slices.Backward(pairs) {
+		if p.before.Batch != pairs[0].before.Batch {
+			continue
+		}
+		if i := slices.IndexFunc(limits, func(l Limit) bool { return l.ID == p.after.ID }); i >= 0 {
+			return p, limits[i], true
+		}
+	}
+	return pair{}, Limit{}, false
+}
+
+// maxExtrapolated is the longest input that an estimate considers.
+const maxExtrapolated = 1 << 20
+
+// longest returns the longest input with a cell's settings that fits the card. Without an answer from the fleet,
+// it assumes that the cell's cap grows in proportion to its tensors. Both cards use the old card's formula for
+// the tensors, because small differences between two fits grow large when they are extrapolated.
+func (s side) longest(c proto.CellReport, size Size, old formulaIndex) (length int, text string) {
+	if s.Longest != nil {
+		if length = s.Longest(c); length > 0 {
+			return length, fmt.Sprint(length)
+		}
+	}
+	if tensors, ok := old.find("allocated", c); ok {
+		scale := float64(size.Cap) / float64(tensors.Bytes(c.SeqLen, c.Batch))
+		room := float64(size.Card - (size.Reserve - size.Cap))
+		length = sort.Search(maxExtrapolated, func(n int) bool { return scale*float64(tensors.Bytes(n+1, c.Batch)) > room })
+	}
+	if length == 0 || length == maxExtrapolated {
+		return 0, ""
+	}
+	unit := max(1, int(math.Pow10(int(math.Log10(float64(length)))-1))) // two significant digits
+	return length, fmt.Sprint("about ", length/unit*unit)
+}
