@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/matrix"
@@ -102,17 +103,37 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	if expansion.Rollout != nil {
 		sweep.Rollout = &proto.Rollout{Policy: expansion.Rollout}
 	}
+	c.awaitVersions(ctx)
 	reply, err := c.add(ctx, sweep, r.Again)
 	if err != nil {
 		return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)
 	}
 	reply.Notices = expansion.Notices
 	if made := c.registry.View().Sweeps[reply.Matrix.ID]; made != nil && made.Search.Checks < sweep.Search.Checks {
-		reply.Notices = append(reply.Notices, matrix.Problem{Message: "this sweep has no check runs, because the fleet had a coordinator older than 0.5.0 " +
-			"when it was submitted: once all are upgraded, submit the matrix with --again to have its formulas checked"})
+		reply.Notices = append(reply.Notices, matrix.Problem{Message: "this sweep has no check runs, because a coordinator was older than 0.5.0 or had never been online " +
+			"when it was submitted: once all are upgraded and running, submit the matrix with --again to have its formulas checked"})
 	}
 	c.log.Info("matrix submitted", "sweep", reply.Matrix.ID, "origin", sweep.Origin, "new", reply.New, "known", reply.Known, "settled", reply.Settled)
 	return reply, nil
+}
+
+// versionWait is how long a submission waits for a new cluster's leader to learn its members' versions, which takes about a second.
+const versionWait = 5 * time.Second
+
+// awaitVersions waits until every member's command version is known. Until then, a sweep would lose its check runs.
+func (c *Coordinator) awaitVersions(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, versionWait)
+	defer cancel()
+	for ctx.Err() == nil {
+		view := c.registry.View()
+		if !slices.ContainsFunc(slices.Collect(maps.Values(view.Members)), func(m registry.Member) bool { return m.CommandVersion == 0 }) {
+			return
+		}
+		select {
+		case <-ctx.Done():
+		case <-c.registry.Changed(view.AppliedIndex):
+		}
+	}
 }
 
 // freeID is id, or the first of id-2, id-3, ... that is not used up: a

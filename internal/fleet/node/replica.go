@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -72,7 +73,7 @@ func (r *replica) complete(ctx context.Context) error {
 			continue
 		}
 		// What the others apply is known when they have been asked: syncMembers.
-		member := registry.Member{ID: c.ID, API: c.API, CommandVersion: known[c.ID].CommandVersion}
+		member := registry.Member{ID: c.ID, API: c.API, CommandVersion: cmp.Or(r.Applies()[c.ID], known[c.ID].CommandVersion)}
 		if _, err := r.Propose(ctx, registry.Command{SetMember: &registry.SetMember{Member: member}}); err != nil {
 			return err
 		}
