@@ -20,7 +20,7 @@ func (f *Family) Growth(seqLen, batch, chunk int) (fixed int64, degree int, err 
 	grows := make([]bool, len(p.sizes))
 	for i, size := range p.sizes {
 		grows[i] = size.leading().degree() > 0 || size.irregular != nil || p.scalable > 0 && size.uncertain
-		if size.irregular != nil && size.irregular.scatter <= closeEnough {
+		if size.irregular != nil && size.irregular.followsOrder() {
 			degree = max(degree, size.irregular.order.l)
 		} else if size.irregular == nil {
 			degree = max(degree, size.leading().l)

@@ -80,7 +80,7 @@ func newIrregular(s samples) *irregular {
 		if len(inner) < 2 { // too few to tell
 			r.scatter = math.Inf(1)
 		}
-		if r.scatter <= closeEnough {
+		if r.followsOrder() {
 			fall = r.scatter - closeEnough // better than any order in which the sizes merely rise
 		}
 		if fall < leastFall {
@@ -88,6 +88,15 @@ func newIrregular(s samples) *irregular {
 		}
 	}
 	return best
+}
+
+// followsOrder reports whether the sizes are nearly a constant plus a multiple of r.order that outweighs the constant.
+func (r *irregular) followsOrder() bool {
+	low, high := math.Inf(1), 0.0
+	for _, c := range r.cells {
+		low, high = min(low, r.order.value(c)), max(high, r.order.value(c))
+	}
+	return r.scatter <= closeEnough && float64(slices.Max(r.sizes))/float64(slices.Min(r.sizes)) > math.Pow(high/low, 0.75)
 }
 
 // bracket returns the nearest values of m among the cells that are at most and at least m's value at c; 0 if there is none.
@@ -123,9 +132,11 @@ func (s samples) interpolate(m monomial, c cell) (low, high, line float64) {
 	return low, high, low + (high-low)*(m.value(c)-below)/(above-below)
 }
 
-// boundsAt returns the likeliest, the largest and the smallest size at a cell. These are the sizes in the neighbouring
-// recordings, or nearer to the line between them if all recordings lie near such lines. estimate counts above the recordings.
-func (r *irregular) boundsAt(c cell, estimate int64) [3]int64 {
+// guessAt returns three sizes that the allocation may have at a cell. The first is the next smaller recording's size scaled up,
+// which is right for a buffer with an upper limit. The second is the next larger recording's size. The third is that size scaled
+// down, which is right for a buffer with a lower limit. If all recordings lie near the lines between their neighbours, so do
+// the guesses. Above the recordings, estimate is used.
+func (r *irregular) guessAt(c cell, estimate int64) [3]int64 {
 	recorded := int64(0)
 	for i, other := range r.cells {
 		if other == c {
@@ -139,10 +150,13 @@ func (r *irregular) boundsAt(c cell, estimate int64) [3]int64 {
 	if recorded > 0 {
 		return [3]int64{recorded, recorded, recorded}
 	}
+	if low == 0 {
+		return [3]int64{int64(line), int64(high), int64(line)}
+	}
 	room := r.scatter * r.scatter
 	largest, smallest := min(max(low, high), line*room), max(min(low, high), line/room)
-	if low == 0 {
-		largest, smallest = high, line
-	}
-	return [3]int64{int64(math.Ceil(line)), int64(math.Ceil(largest)), int64(smallest)}
+	limit := func(size float64) int64 { return int64(math.Ceil(min(max(size, smallest), largest))) }
+	at := r.order.value(c)
+	below, above := r.order.bracket(r.cells, c)
+	return [3]int64{limit(low * at / below), limit(largest), limit(high * at / above)}
 }

@@ -132,9 +132,8 @@ func separates(runs []owned, m monomial) bool {
 	return true
 }
 
-// listSizes returns the likeliest, the largest and the smallest values that a variant's sizes may have at a cell, and
-// the likeliest ones if kernels pad their workspaces. If growing is not 0, the scalable sizes are scaled so that
-// they hold that many bytes at their peak.
+// listSizes returns four sets of values for a variant's sizes at a cell: one for each guess of the irregular sizes, and the
+// first set again with padded workspaces. If growing is not 0, the scalable sizes are scaled to hold that many bytes at their peak.
 func (p *piece) listSizes(c cell, growing float64) (values [4][]int64) {
 	tile := padding{Tokens: 64}
 	tokens, padded := int64(c.seqLen*c.batch), int64(tile.apply(c).seqLen)
@@ -149,15 +148,15 @@ func (p *piece) listSizes(c cell, growing float64) (values [4][]int64) {
 		if growing > 0 && formula.uncertain { // a round factor keeps sums of sizes exact
 			size = int64(math.Ceil(float64(size) * math.Ceil(512*growing/float64(p.scalable)) / 512))
 		}
-		bounds := [3]int64{size, size, size}
+		guesses := [3]int64{size, size, size}
 		if formula.irregular != nil {
-			bounds = formula.irregular.boundsAt(c, size)
+			guesses = formula.irregular.guessAt(c, size)
 		}
-		if size = bounds[0]; hidden && formula.uncertain && formula.leading().degree() > 0 {
+		if size = guesses[0]; hidden && formula.uncertain && formula.leading().degree() > 0 {
 			size += size / tokens * (padded - tokens)
 		}
-		for n, value := range append(bounds[:], size) {
-			values[n] = append(values[n], max(1, value))
+		for n, value := range append(guesses[:], size) {
+			values[n] = append(values[n], min(max(1, value), addressEnd))
 		}
 	}
 	return values

@@ -51,6 +51,11 @@ func TestBuild(t *testing.T) {
 			b.Inputs[1].Env = expandable
 			return b
 		}(), refused: "length 66 at batch 1: the recording fails its self-check"},
+		{name: "an estimate leaves out what it cannot replay", build: func() plan.Build {
+			b := buildFrom(64, 66, 68, 72)
+			b.Estimate, b.Inputs[1].Env = true, expandable
+			return b
+		}(), tested: "untested"},
 		{name: "truncated", build: buildFrom(64, 66, 68, 72), traces: &coordinatortest.Recordings{Truncated: true}, refused: "start"},
 		{name: "gone", build: buildFrom(64, 66, 68, 72), traces: &coordinatortest.Recordings{Fail: func(int) error { return trace.ErrNotFound }}, refused: "cannot be read"},
 		{name: "store is down", build: buildFrom(64, 66, 68, 72), traces: &coordinatortest.Recordings{Fail: func(int) error { return down }}, err: down},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -24,7 +25,7 @@ func (pr *Predictor) compare(ctx context.Context, r plan.Replay, events []alloca
 	case err != nil:
 		return nil, false, fmt.Errorf("read memory model %s: %w", r.Check, err)
 	}
-	said, err := family.Trace(r.Cell.SeqLen, r.Cell.Batch, r.Cell.ChunkSize)
+	said, err := model.Model{Family: family}.Trace(model.SizeOf(r.Cell))
 	if err != nil {
 		return nil, false, nil // outside its domain
 	}

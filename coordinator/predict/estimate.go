@@ -40,14 +40,10 @@ func findShortfall(ctx context.Context, f *allocator.Family, r plan.Replay, even
 	settings, _ := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
 	recorded, _ := allocator.SettingsFromEnv(r.Recorded)
 	o := allocator.SweepOptions{Settings: settings.WithTies(f.TieRules()), Recorded: recorded.WithTies(f.TieRules()), Stop: func() bool { return ctx.Err() != nil }}
-	program, err := programFor(ctx, f, r.Cell)
-	if err != nil {
-		return ""
-	}
-	predicted, err := program.Sweep(o)
+	predicted, err := model.Model{Family: f}.Highest(model.SizeOf(r.Cell), o)
 	seen, seenErr := allocator.Sweep(events, o)
-	if err != nil || seenErr != nil || seen.Boundary <= predicted.Boundary+predicted.Boundary/100 {
+	if err != nil || seenErr != nil || proto.Bytes(seen.Boundary) <= predicted+predicted/100 {
 		return ""
 	}
-	return fmt.Sprintf("it needs %s, and the model estimates %s", proto.Bytes(seen.Boundary), proto.Bytes(predicted.Boundary))
+	return fmt.Sprintf("it needs %s, and the model estimates %s", proto.Bytes(seen.Boundary), predicted)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -234,7 +235,7 @@ func (pr *Predictor) source(ctx context.Context, r plan.Replay) (p *allocator.Pr
 		case err != nil:
 			return nil, "", fmt.Errorf("read memory model %s: %w", r.Lesson.Program, err)
 		}
-		if p, err = family.At(r.Cell.SeqLen, r.Cell.Batch, r.Cell.ChunkSize); err != nil {
+		if p, err = (model.Model{Family: family}).Likeliest(model.SizeOf(r.Cell)); err != nil {
 			return nil, err.Error(), nil
 		}
 		return p, "", nil

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -148,7 +149,6 @@ func (pr *Predictor) readTrace(ctx context.Context, digest proto.Digest) (rec *t
 // predictByProgram sweeps the program that a recording of the cell would show. What
 // was asked before, for another driver's cell or by a person, is not swept again.
 func (pr *Predictor) predictByProgram(ctx context.Context, r plan.Replay) (proto.Prediction, error) {
-	of := replay.Source{Digest: r.Program, SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, ChunkSize: r.Cell.ChunkSize}
 	family, err := pr.programs.Family(ctx, pr.Traces, r.Program)
 	switch {
 	case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, ErrUnreadable):
@@ -158,19 +158,12 @@ func (pr *Predictor) predictByProgram(ctx context.Context, r plan.Replay) (proto
 	}
 	q := question(allocator.Settings{}, r)
 	q.Ties = family.TieRules()
-	key, modelled := q.Key(of)
-	if p, known := pr.programs.Answers.Known(key); modelled && known {
-		return p, nil
-	}
-	program, err := programFor(ctx, family, r.Cell)
+	replayer := model.Replayer{Answers: &pr.programs.Answers, Stop: func() bool { return ctx.Err() != nil }}
+	p, err := replayer.Predict(model.Model{Digest: r.Program, Family: family}, q)
 	if err != nil {
-		return proto.Prediction{Refused: err.Error()}, ctx.Err()
+		return proto.Prediction{Refused: err.Error()}, context.Cause(ctx)
 	}
-	p, err := sweep(ctx, program, q)
-	if err == nil && modelled {
-		pr.programs.Answers.Keep(key, p)
-	}
-	return p, err
+	return p, nil
 }
 
 // question is what a replay asks of a program that was recorded under these

@@ -24,6 +24,9 @@ type Size struct {
 	Chunk  int `json:"chunk_size"`
 }
 
+// SizeOf returns the size of a cell.
+func SizeOf(c proto.Cell) Size { return Size{c.SeqLen, c.Batch, c.ChunkSize} }
+
 // String names the size without the parts that a job does not have.
 func (s Size) String() string {
 	text := fmt.Sprintf("length %d", s.SeqLen)

@@ -16,6 +16,11 @@ func (m Model) Likeliest(s Size) (*allocator.Program, error) {
 	return m.Family.Likeliest(s.SeqLen, s.Batch, s.Chunk)
 }
 
+// Trace returns the events that the likeliest run of this size leaves under the default settings.
+func (m Model) Trace(s Size) ([]allocator.Event, error) {
+	return m.Family.Trace(s.SeqLen, s.Batch, s.Chunk)
+}
+
 // Highest returns the highest boundary of any scenario at this size.
 func (m Model) Highest(s Size, o allocator.SweepOptions) (proto.Bytes, error) {
 	_, boundary, err := m.Family.FindWorst(s.SeqLen, s.Batch, s.Chunk, o)

@@ -45,3 +45,20 @@ func TestContributingNamesItsSymbols(t *testing.T) {
 		}
 	}
 }
+
+// TestOnlyModelUsesMemoryModels: a second way to build or replay a memory model gives other answers.
+func TestOnlyModelUsesMemoryModels(t *testing.T) {
+	pattern, atHome := regexp.MustCompile(`allocator\.(Build|Fit)Family\w*\(|[fF]amily(\(\))?\.(At|AtWorst|FindWorst|Likeliest|Scenarios|Series|Trace)\(|\.AtWorst\(`), false
+	load(t).each(func(p *pkg, s *source) {
+		switch {
+		case s.test || p.helper() || p.dir == "allocator" || !pattern.Match(s.text):
+		case p.dir == "internal/advice/model":
+			atHome = true
+		case p.dir != "agent/sim": // the simulated GPU stands in for a real job
+			t.Errorf("%s builds or replays a memory model; use internal/advice/model", s.path)
+		}
+	})
+	if !atHome {
+		t.Errorf("internal/advice/model no longer matches %s; adjust the pattern", pattern)
+	}
+}
