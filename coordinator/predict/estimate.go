@@ -27,13 +27,6 @@ func buildModel(ctx context.Context, b plan.Build, recordings []model.Recording)
 	return model.BuildExact(recordings, stop)
 }
 
-// programFor returns the program that a model predicts for a cell: of an estimate,
-// the scenario that needs most under the cell's settings.
-func programFor(ctx context.Context, f *allocator.Family, c proto.Cell) (*allocator.Program, error) {
-	settings, _ := allocator.SettingsFromEnv(c.AllocatorEnv()) // the sweep that follows reports unknown settings
-	return f.AtWorst(c.SeqLen, c.Batch, c.ChunkSize, allocator.SweepOptions{Settings: settings.WithTies(f.TieRules()), Stop: func() bool { return ctx.Err() != nil }})
-}
-
 // findShortfall says how an estimate falls short of a cell's recording, or "" if it
 // is within the 1 % that every answer adds. Its single allocations may differ.
 func findShortfall(ctx context.Context, f *allocator.Family, r plan.Replay, events []allocator.Event) string {
