@@ -106,6 +106,7 @@ func (a *app) runDev(ctx context.Context, cfg devfleet.Config, what submission) 
 	if err != nil {
 		return err
 	}
+	fmt.Fprintln(a.Err, "starting a fleet on this machine: NATS, a trace store, coordinators and agents")
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ended := make(chan error, 1)

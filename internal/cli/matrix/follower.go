@@ -49,7 +49,7 @@ func (f *follower) look(ctx context.Context, now time.Time) (proto.Report, error
 	}
 	r := f.whole
 	r.Matrix, r.Origin, r.State, r.Counts, r.Waits = at.Matrix, at.Origin, at.State, at.Counts, at.Waits
-	r.Runs = at.Runs
+	r.Runs, r.Checks = at.Runs, at.Checks
 	return r, nil
 }
 

@@ -320,5 +320,5 @@ func (a *app) follow(ctx context.Context, client *api.Client, id proto.MatrixID,
 	if err != nil {
 		return a.Explain(err)
 	}
-	return a.printReport(report)
+	return a.printStatus(report, false)
 }

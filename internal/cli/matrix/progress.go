@@ -20,8 +20,7 @@ import (
 )
 
 // progress shows how far a sweep is: a bar on a terminal or, where it is
-// watched, a screen; elsewhere one quiet line whenever the number of settled
-// cells has changed.
+// watched, a screen; elsewhere a line now and then.
 type progress struct {
 	w        io.Writer
 	terminal bool
@@ -29,7 +28,8 @@ type progress struct {
 	settledBar
 	settled int
 	runs    int
-	moved   time.Time // when either number changed last
+	fitting string
+	moved   time.Time // when one of these changed last
 	began   time.Time
 	warned  []string     // to what is no screen, each once
 	waits   []proto.Wait // as the fleet said last
@@ -62,16 +62,19 @@ func newProgress(w io.Writer) *progress {
 
 func (p *progress) show(r proto.Report) {
 	settled := r.Counts.Settled()
-	settledMore, ranMore := settled != p.settled, r.Runs.Done != p.runs
-	if settledMore || ranMore {
-		p.settled, p.runs, p.moved = settled, r.Runs.Done, time.Now()
+	fitting := describeFitting(r)
+	settledMore := settled != p.settled
+	if settledMore || r.Runs.Done != p.runs || fitting != p.fitting {
+		p.settled, p.runs, p.fitting, p.moved = settled, r.Runs.Done, fitting, time.Now()
 	}
 	if p.watch && p.terminal {
 		p.screen(r)
 		return
 	}
 	if !p.terminal {
-		if !settledMore && (!ranMore || time.Since(p.printed) < quietFor) {
+		quiet := min(quietFor, max(time.Second, time.Since(p.began)/3))
+		finished := settledMore && r.State != "running"
+		if !finished && (!p.moved.After(p.printed) && fitting == "" || time.Since(p.printed) < quiet) {
 			return
 		}
 		p.printed = time.Now()
@@ -91,12 +94,15 @@ func (p *progress) show(r proto.Report) {
 	if r.Runs.Left > 0 {
 		done, all = r.Runs.Done, r.Runs.Done+r.Runs.Left
 	}
+	if fitting != "" { // a full bar would stop showing its label
+		done, all = barSteps-1, barSteps
+	}
 	p.bar.SetCurrent(int64(barSteps * done / max(1, all)))
 }
 
 const (
 	barSteps = 1000
-	// quietFor is the least time between two lines of a log when no cell has settled.
+	// quietFor is the least time between two lines of a log. The first lines come sooner.
 	quietFor = 15 * time.Second
 )
 
@@ -265,13 +271,13 @@ const (
 	silenceSaid  = 3 * time.Second
 )
 
-// awaitSettled polls a sweep until it is settled or cancelled. A coordinator
+// awaitSettled polls a sweep until it has ended and its formulas are final. A coordinator
 // that does not answer for a moment is waited for; ctx ends the wait.
 func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p *progress) (proto.Report, error) {
 	defer p.done()
 	tick := time.NewTicker(followEvery)
 	defer tick.Stop()
-	var silentSince, settledSince time.Time
+	var silentSince time.Time
 	var last proto.Report
 	f := follower{client: client, id: id, cells: p.watch && p.terminal}
 	for {
@@ -282,18 +288,12 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 			p.cells.read = f.read
 			p.warn(report.Waits)
 			p.show(report)
-			if report.State == "running" {
-				settledSince = time.Time{}
-				break
+			running := report.State == "running"
+			if !running && describeFitting(report) == "" {
+				return report, nil
 			}
-			if settledSince.IsZero() {
-				settledSince = time.Now()
-			}
-			fitting := slices.ContainsFunc(report.Missing, func(m proto.MissingFormula) bool { return m.Reason == proto.MissingFitting })
-			if fitting && time.Since(settledSince) > fitWait {
-				p.warn([]proto.Wait{{Message: "all cells have settled; the formulas are being checked by replay, which can take minutes"}})
-			}
-			if waited := time.Since(settledSince); waited > checkWait || !fitting && (waited > fitWait || covered(report)) {
+			if !running && report.Checks.Left == 0 && time.Since(p.moved) > fitWait {
+				p.warn([]proto.Wait{{Message: "the formulas are not final yet; fleetctl matrix status --wait goes on waiting for them"}})
 				return report, nil
 			}
 		case silentSince.IsZero():
@@ -311,35 +311,19 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 	}
 }
 
-// fitWait is how long a settled sweep's coefficients are waited for; a group
-// with too few recordings never gets any.
-const fitWait = 3 * time.Second
+// fitWait is how long formulas are waited for while no check run is left and nothing changes.
+const fitWait = 10 * time.Minute
 
-// checkWait is how long formulas are waited for while the coordinator says that it is checking them by replay.
-const checkWait = 10 * time.Minute
-
-// covered is whether every group of the sweep that can be fitted has its
-// coefficients: three lengths and batches give a fit beyond doubt.
-func covered(r proto.Report) bool {
-	points := map[string]map[[2]int]bool{}
-	for _, c := range r.Cells {
-		if c.PeakReserved == 0 {
-			continue
-		}
-		g := cli.GroupName(proto.Group{Workload: c.Workload, Driver: c.Driver, ChunkSize: c.ChunkSize, Env: c.Env}) + c.GPU + string(c.QuotaKind)
-		if points[g] == nil {
-			points[g] = map[[2]int]bool{}
-		}
-		points[g][[2]int{c.SeqLen, c.Batch}] = true
+// describeFitting says what a settled sweep's formulas still wait for. It is empty once they are final.
+func describeFitting(r proto.Report) string {
+	fitting := slices.DeleteFunc(slices.Clone(r.Missing), func(m proto.MissingFormula) bool { return m.Reason != proto.MissingFitting })
+	switch {
+	case r.State == "running":
+		return ""
+	case r.Checks.Left > 0:
+		return fmt.Sprintf("testing the formulas at other sizes: %d of %d check runs done", r.Checks.Runs, r.Checks.Runs+r.Checks.Left)
+	case len(fitting) > 0:
+		return fmt.Sprintf("%s left: %s", cli.Counted(len(fitting), "group"), fitting[0].Message)
 	}
-	fits := map[string]bool{}
-	for _, c := range r.Coefficients {
-		fits[cli.GroupName(proto.Group{Workload: c.Group.Workload, Driver: c.Group.Driver, ChunkSize: c.Group.ChunkSize, Env: c.Group.Env})+c.Group.GPU+string(c.QuotaKind)] = true
-	}
-	for g, cells := range points {
-		if len(cells) >= 2 && !fits[g] {
-			return false
-		}
-	}
-	return true
+	return ""
 }

@@ -13,8 +13,11 @@ import (
 
 // printReport writes a sweep's status: its document, or a table and
 // the coefficients. Failed cells make the exit code 3 once the sweep is done.
-func (a *app) printReport(r proto.Report) error {
-	if err := a.writeReport(r); err != nil {
+func (a *app) printReport(r proto.Report) error { return a.printStatus(r, true) }
+
+// printStatus is printReport, with only the cells' states and boundaries unless allColumns is set.
+func (a *app) printStatus(r proto.Report, allColumns bool) error {
+	if err := a.writeReport(r, allColumns); err != nil {
 		return err
 	}
 	if r.State != "running" && r.Counts.Failed > 0 {
@@ -25,7 +28,7 @@ func (a *app) printReport(r proto.Report) error {
 
 // writeReport shows first how far the sweep is and what keeps it from its end,
 // as the cells of a large one take more than a screen.
-func (a *app) writeReport(r proto.Report) error {
+func (a *app) writeReport(r proto.Report, allColumns bool) error {
 	if a.JSON {
 		return cli.WriteJSON(a.Out, r)
 	}
@@ -34,7 +37,7 @@ func (a *app) writeReport(r proto.Report) error {
 		fmt.Fprintf(a.Out, "%s\n", text)
 	}
 	fmt.Fprintln(a.Out)
-	if err := cellTable(a.Out, r); err != nil {
+	if err := cellTable(a.Out, r, allColumns); err != nil {
 		return err
 	}
 	return cli.WriteSweepFormulas(a.Out, r)
@@ -54,6 +57,16 @@ func reportHead(r proto.Report, pace string) []string {
 	lines := []string{head + fmt.Sprintf(", %d failed", c.Failed)}
 	if pace != "" {
 		lines = append(lines, pace)
+	}
+	if checks := r.Checks; checks.Runs > 0 && len(r.Cells) > 0 {
+		line := fmt.Sprintf("%s at sizes outside the matrix, %d missed", cli.Counted(checks.Runs, "check run"), checks.Misses)
+		if checks.Misses > 0 {
+			line += " and corrected the formulas"
+		}
+		if checks.Unusable > 0 {
+			line += fmt.Sprintf(", %d tested nothing", checks.Unusable)
+		}
+		lines = append(lines, line)
 	}
 	if len(r.Cells) > 0 {
 		cell := r.Cells[0]
@@ -133,7 +146,7 @@ func describeState(c proto.CellReport, waits []proto.Wait) string {
 
 // cellTable shows each cell on a line; a column that says the same everywhere is
 // in the head instead.
-func cellTable(w io.Writer, r proto.Report) error {
+func cellTable(w io.Writer, r proto.Report, allColumns bool) error {
 	several, envs := len(drivers(r.Cells)) > 1, environments(r.Cells)
 	row := func(cell, env, driver string, rest ...string) []string {
 		out := []string{cell}
@@ -142,6 +155,9 @@ func cellTable(w io.Writer, r proto.Report) error {
 		}
 		if several {
 			out = append(out, driver)
+		}
+		if !allColumns {
+			rest = rest[:2]
 		}
 		return append(out, rest...)
 	}

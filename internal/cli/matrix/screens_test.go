@@ -191,3 +191,27 @@ func TestWatchInASmallTerminal(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitGoesOnUntilTheFormulasAreFinal(t *testing.T) {
+	r := aSweep()
+	r.State, r.Checks = "settled", proto.CheckProgress{Runs: 2, Left: 3, Misses: 1}
+	r.Missing = []proto.MissingFormula{{Reason: proto.MissingTooFewCells}, {Reason: proto.MissingFitting, Message: "being fitted"}}
+	var out bytes.Buffer
+	p := &progress{w: &out, settled: -1, began: time.Now()}
+	for _, want := range []string{"2 of 5 check runs done", "1 group left: being fitted"} {
+		p.printed = time.Time{}
+		if p.show(r); !strings.HasSuffix(out.String(), want+"\n") {
+			t.Errorf("no %q in %q", want, &out)
+		}
+		r.Checks.Left = 0
+	}
+	if r.Missing = r.Missing[:1]; describeFitting(r) != "" {
+		t.Errorf("a group with too few cells is waited for: %s", describeFitting(r))
+	}
+	out.Reset()
+	a := &app{&cli.App{Streams: cli.Streams{Out: &out, Err: &out}}}
+	err := a.writeReport(r, false)
+	if text := out.String(); err != nil || !strings.Contains(text, "2 check runs at sizes outside the matrix, 1 missed") || !strings.Contains(text, "BOUNDARY\n") {
+		t.Errorf("%v:\n%s", err, text)
+	}
+}
