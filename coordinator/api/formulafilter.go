@@ -165,7 +165,7 @@ func (f formulaFilter) explainNoGroup(groups []proto.Coefficients) (quota.Code, 
 			if c.name == "driver" {
 				code = quota.UnknownDriver
 			}
-			return code, fmt.Sprintf("there is no formula for %s; set %s to one of these, or submit a matrix that covers it: %s",
+			return code, fmt.Sprintf("there is no formula for %s; submit a matrix that covers it, or set %s to one of these: %s",
 				strings.Join(asked, ", "), c.name, listChoices(groups, c.value))
 		}
 		groups = left
@@ -179,6 +179,9 @@ func (f formulaFilter) explainNoItem(items []proto.Coefficients) (quota.Code, st
 	if len(left) == 0 {
 		return quota.NotCovered, fmt.Sprintf("there is no formula for target=%s with these settings; set target to one of these: %s",
 			strings.Join(f.Target, ","), listChoices(items, func(c proto.Coefficients) string { return c.Target }))
+	}
+	if slices.ContainsFunc(left, proto.Coefficients.IsLimit) {
+		left = slices.DeleteFunc(left, func(c proto.Coefficients) bool { return !c.IsLimit() })
 	}
 	return quota.OutsideDomain, "this size is outside every formula's domain, so submit a matrix that covers it; the domains are: " +
 		listChoices(left, func(c proto.Coefficients) string {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -13,21 +14,31 @@ import (
 // WriteFormulas shows each group's reserve as CUDA context, fixed overhead and activations, with how it was
 // checked. For a group without a cap or reserve, it calls writePeaks.
 func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer, formulaset.Set) error) error {
-	legend := "B is the batch size and L the length."
+	legend, explained := "B is the batch size and L the length.", false
 	for _, set := range sets {
 		c, b := set[0], set.Breakdown()
-		fmt.Fprintln(w, Wrapped(OneLine(fmt.Sprintf("%s (%s, %s quotas), revision %d", GroupTitle(c.Group), c.Origin, c.QuotaKind, c.Revision))))
+		about := fmt.Sprintf("(%s, revision %d)", c.Origin, c.Revision)
+		if c.QuotaKind != proto.QuotaAllocator {
+			about = fmt.Sprintf("(%s, %s quotas, revision %d)", c.Origin, c.QuotaKind, c.Revision)
+		}
+		fmt.Fprintln(w, Wrapped(OneLine(GroupTitle(c.Group))+" "+about))
+		if i := slices.Index(b.Notes, formulaset.UncheckedNote); i >= 0 && explained {
+			b.Notes = slices.Delete(b.Notes, i, i+1)
+		} else if i >= 0 {
+			explained = true
+		}
 		write := writePeaks
 		if len(b.Rows) > 0 {
 			write = func(w io.Writer, _ formulaset.Set) error { return writeBreakdown(w, b) }
-			legend = "B is the batch size and L the length. Slack covers fragmentation and margins. The cap is the reserve without the context."
+			legend = "B is the batch size and L the length. Slack covers fragmentation and margins. The cap is the reserve less the context."
 		}
 		if err := write(w, set); err != nil {
 			return err
 		}
 		fmt.Fprintln(w)
 	}
-	return WriteNote(w, "", legend)
+	_, err := fmt.Fprintln(w, legend)
+	return err
 }
 
 func writeBreakdown(w io.Writer, b formulaset.Breakdown) error {

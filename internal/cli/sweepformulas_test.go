@@ -13,7 +13,8 @@ func TestStatusEndsOnAFormulaForEachGroup(t *testing.T) {
 	for _, chunk := range []int{64, 32, 16, 0} {
 		for gpu, checked := range map[string]*proto.Checked{"H200": {Runs: 4, Misses: 1}, "T4": nil} {
 			for _, target := range []string{"process", proto.TargetCap, proto.TargetReserve} {
-				r.Coefficients = append(r.Coefficients, proto.Coefficients{Target: target, Terms: terms, Checked: checked, Group: proto.Group{GPU: gpu, ChunkSize: chunk}})
+				r.Coefficients = append(r.Coefficients, proto.Coefficients{Target: target, Terms: terms, Checked: checked,
+					Group: proto.Group{GPU: gpu, ChunkSize: chunk}})
 			}
 		}
 		r.Missing = append(r.Missing, proto.MissingFormula{Targets: []string{"allocated"}, Message: "sweep more lengths"})
@@ -23,7 +24,7 @@ func TestStatusEndsOnAFormulaForEachGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]int{"reserve = 6 MiB CUDA context + 8 MiB fixed overhead": 6, "0.5*B*L^2": 6, "on T4": 3, "4 runs, 1 missed": 3,
-		"UNCHECKED\n": 3, "2 more groups": 1, "process": 0, "chunk size 64": 0, "sweep more lengths": 1, "3 other groups": 1} {
+		"UNCHECKED\n": 3, "UNCHECKED means": 1, "2 more groups": 1, "process": 0, "chunk size 64": 0, "sweep more lengths": 1, "3 other groups": 1} {
 		if got := strings.Count(out.String(), text); got != want {
 			t.Errorf("%q occurs %d times, want %d:\n%s", text, got, want, &out)
 		}

@@ -18,6 +18,9 @@ import (
 // wasteful is the excess over a boundary from which a formula's notes are shown, since they say what to change.
 const wasteful = 0.10
 
+// UncheckedNote is among the notes of a breakdown with an unchecked formula.
+const UncheckedNote = "UNCHECKED means that no run has tested the formula between the swept sizes, so a job may need more there"
+
 // Set is the formulas of one group, quota kind and origin. It is never empty.
 type Set []proto.Coefficients
 
@@ -79,7 +82,7 @@ func (s Set) Breakdown() (b Breakdown) {
 		b.Rows = append(b.Rows, Row{c, wholeMiB(slack)})
 	}
 	if slices.ContainsFunc(items, func(c proto.Coefficients) bool { return !IsChecked(c) }) {
-		b.Notes = append(b.Notes, "UNCHECKED means that no run has tested the formula between the swept sizes, so a job may need more there")
+		b.Notes = append(b.Notes, UncheckedNote)
 	}
 	if share := items[0].LimitModel().MissShare; share > 0 {
 		b.Notes = append(b.Notes, fmt.Sprintf("check runs kept needing more than predicted, so every limit of this job has a margin of %.1f %% more", 100*share))
