@@ -1,71 +1,47 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// coefficientsData is what the view of the fitted curves shows.
+// coefficientsData is what the page of one group's formulas shows.
 type coefficientsData struct {
 	Groups []fitted
 	Chosen *fitted
-	Batch  int
-	Curve  curve
-	// Formulas are those of the chosen group; Missing is about all groups.
-	Formulas []formula
-	Missing  []proto.MissingFormula
-	Rules    []quota.Rule // at the longest fitted length
+	// Batch is the batch size that is drawn, out of Batches.
+	Batch   int
+	Batches proto.Range
+	Chart   formulaChart
+	Split   formulaset.Breakdown
+	Curl    string
+	Checks  []api.BoundaryEntry
+	// Missing is about all groups.
+	Missing []proto.MissingFormula
+	Rules   []quota.Rule // at the longest length of the chart
 }
 
-// fitted is a group with what its process holds.
+// fitted is a group with all its formulas. The embedded one is the peak that counts most of a process.
 type fitted struct {
 	Key, Name string
 	proto.Coefficients
+	all formulaset.Set
 }
 
-// curve is memory by length, taken apart by terms.
-type curve struct {
-	Parts            []part // from the top down
-	Low, High        string // the ends of the interval
-	Bytes, Lengths   []tick
-	DomainAt, Domain float64
-	Points           []measured
-}
-
-// part is one share of the memory of a process.
-type part struct {
-	Name, Class, Area string
-	// Bytes is its share at the longest fitted length.
-	Bytes proto.Bytes
-}
-
-// measured is the peak of one recorded run.
-type measured struct {
-	X, Y   float64
-	SeqLen int
-	Peak   proto.Bytes
-}
-
-// partOf names the share that a term belongs to: what grows with the run is one.
-func partOf(term string) string {
-	if strings.HasPrefix(term, "BL") || strings.HasPrefix(term, "CL") {
-		return "activations"
-	}
-	return term
-}
-
-// partNames are the shares from the bottom up.
-func partNames() []string {
-	return []string{"weights", "workspaces", "activations", "slack", "context", "modules"}
+// IsChecked reports whether the group has a cap, and check runs have tested all its formulas.
+func (f fitted) IsChecked() bool {
+	caps := f.all.Target(proto.TargetCap)
+	return len(caps) > 0 && !slices.ContainsFunc(caps, func(c proto.Coefficients) bool { return !formulaset.IsChecked(c) })
 }
 
 func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
@@ -73,31 +49,36 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := coefficientsData{Groups: fittedOf(list.Coefficients), Missing: list.Missing}
+	d := coefficientsData{Groups: fittedOf(list.Coefficients)}
+	d.Missing = slices.DeleteFunc(list.Missing, func(m proto.MissingFormula) bool { return m.Group.Workload.Name == "" })
 	if len(d.Groups) == 0 {
 		return d, nil
 	}
-	d.Chosen = &d.Groups[0]
-	for i := range d.Groups {
-		if d.Groups[i].Key == r.URL.Query().Get("group") {
-			d.Chosen = &d.Groups[i]
-		}
+	key := cmp.Or(r.URL.Query().Get("group"), d.Groups[0].Key)
+	i := slices.IndexFunc(d.Groups, func(g fitted) bool { return g.Key == key })
+	if i < 0 {
+		return nil, errNoSubject
 	}
-	d.Formulas = listFormulas(r, list.Coefficients, d.Chosen.Key)
-	if d.Chosen.IsLimit() { // a group without recordings has no peaks to draw
-		return d, nil
+	d.Chosen = &d.Groups[i]
+	d.Split = d.Chosen.all.Breakdown()
+	drawn := d.Chosen.all.Target(cmp.Or(d.Split.Target, d.Chosen.Target))
+	d.Curl, d.Batches = formatCurl(r, drawn[0]), drawn[0].Domain.Batch
+	for _, c := range drawn {
+		d.Batches = proto.Range{min(d.Batches[0], c.Domain.Batch[0]), max(d.Batches[1], c.Domain.Batch[1])}
 	}
-	d.Batch = number(r.URL.Query().Get("batch"), d.Chosen.Domain.Batch[0])
-	cells, err := client.Boundaries(r.Context(), url.Values{"origin": {string(d.Chosen.Origin)}, "driver": {d.Chosen.Group.Driver}, "batch": {strconv.Itoa(d.Batch)}})
+	d.Batch = max(d.Batches[0], min(number(r.URL.Query().Get("batch"), d.Batches[0]), d.Batches[1]))
+
+	g := d.Chosen.Group
+	cells, err := client.Boundaries(r.Context(), url.Values{"origin": {string(d.Chosen.Origin)}, "driver": {g.Driver}, "workload": {g.Workload.Name}})
 	if err != nil {
 		return nil, err
 	}
-	cells.Boundaries = slices.DeleteFunc(cells.Boundaries, func(b api.BoundaryEntry) bool { return !ofGroup(b.CellReport, d.Chosen.Coefficients) })
-	if err := d.draw(cells.Boundaries); err != nil {
-		return nil, err
-	}
+	own := slices.DeleteFunc(cells.Boundaries, func(b api.BoundaryEntry) bool { return !ofGroup(b.CellReport, d.Chosen.Coefficients) })
+	d.Chart = drawFormulas(drawn, d.Batch, own)
+	d.Checks = slices.DeleteFunc(own, func(b api.BoundaryEntry) bool { return b.Check == nil })
+
 	q := subjectQuery(groupCell(d.Chosen.Coefficients))
-	q.Set("seq_len", strconv.Itoa(d.Chosen.Domain.SeqLen[1]))
+	q.Set("seq_len", strconv.Itoa(d.Chart.Longest))
 	q.Set("batch", strconv.Itoa(d.Batch))
 	if answer, err := client.Quota(r.Context(), q); err == nil { // without one there is nothing to set rules beside
 		d.Rules = answer.Article
@@ -110,20 +91,18 @@ func groupKey(c proto.Coefficients) string {
 		"t": {c.Group.Torch}, "c": {strconv.Itoa(c.Group.ChunkSize)}, "e": {proto.EnvString(c.Group.Env)}, "k": {string(c.QuotaKind)}}.Encode()
 }
 
-// fittedOf takes from each group the curve that counts most of a process.
-func fittedOf(curves []proto.Coefficients) (groups []fitted) {
-	seen := map[string]bool{}
+// fittedOf lists the groups, those with default settings first.
+func fittedOf(all []proto.Coefficients) (groups []fitted) {
 	var names []subject
-	for _, target := range []fit.Target{fit.Process, fit.Reserved, fit.Allocated, proto.TargetReserve, proto.TargetCap} {
-		for _, c := range curves {
-			if key := groupKey(c); c.Target == string(target) && !seen[key] {
-				seen[key] = true
-				groups = append(groups, fitted{Key: key, Coefficients: c})
-				about := subject{Query: subjectQuery(groupCell(c)), Name: subjectName(groupCell(c))}
-				about.Query["param"] = append(about.Query["param"], "torch "+c.Group.Torch, string(c.QuotaKind)+" quotas")
-				names = append(names, about)
-			}
-		}
+	rank := func(c proto.Coefficients) int {
+		return slices.Index([]string{"allocated", "reserved", "process"}, c.Target)
+	}
+	for _, set := range formulaset.Split(all) {
+		c := slices.MaxFunc(set, func(a, b proto.Coefficients) int { return rank(a) - rank(b) })
+		groups = append(groups, fitted{Key: groupKey(c), Coefficients: c, all: set})
+		about := subject{Query: subjectQuery(groupCell(c)), Name: subjectName(groupCell(c))}
+		about.Query["param"] = append(about.Query["param"], "torch "+c.Group.Torch, string(c.QuotaKind)+" quotas")
+		names = append(names, about)
 	}
 	tellApart(names)
 	for i := range groups {
@@ -142,78 +121,35 @@ func groupCell(c proto.Coefficients) proto.CellReport {
 func ofGroup(b proto.CellReport, c proto.Coefficients) bool {
 	g := c.Group
 	return b.GPU == g.GPU && b.Driver == g.Driver && b.Workload.Equal(g.Workload) && b.ChunkSize == g.ChunkSize &&
-		proto.EnvString(b.Env) == proto.EnvString(g.Env) && b.QuotaKind == c.QuotaKind && b.Origin == c.Origin
+		proto.EnvString(b.Env) == proto.EnvString(g.Env) && b.QuotaKind == c.QuotaKind && b.Origin == c.Origin &&
+		(b.Stack == nil || b.Stack.Torch == g.Torch)
 }
 
-// samples is how many lengths a curve is drawn through.
-const samples = 40
-
-// draw makes the curve of the chosen group; it goes on for a quarter beyond the
-// domain.
-func (d *coefficientsData) draw(cells []api.BoundaryEntry) error {
-	c := d.Chosen
-	model, err := quota.ModelOf(c.Coefficients)
-	if err != nil {
-		return fmt.Errorf("the coefficients of %s %w", c.Name, err)
+// formatCurl returns the command that pulls this revision of a formula's group and target.
+func formatCurl(r *http.Request, c proto.Coefficients) string {
+	query := api.PinQuery(c)
+	query.Set("compact", "true")
+	command, scheme := "curl -s ", "http"
+	if r.TLS != nil {
+		command, scheme = command+`--cacert "$OOMFLEET_CA" `, "https"
 	}
-	longest := c.Domain.SeqLen[1] + c.Domain.SeqLen[1]/4
-	x := scale{0, float64(longest), 0, side}
-	y := scale{0, float64(model.Predict(longest, d.Batch).Hi) * 1.04, side, 0}
-	var low, high outline
-	sums := make([][]float64, samples+1) // by length, the shares piled up
-	for i := range sums {
-		length := max(1, longest*i/samples)
-		share := map[string]float64{}
-		for _, t := range model.Terms {
-			share[partOf(t.Name)] += t.Value * fit.Variable(t.Name, length, d.Batch)
-		}
-		sum := 0.0
-		for _, name := range partNames() {
-			sum += share[name]
-			sums[i] = append(sums[i], sum)
-		}
-		p := model.Predict(length, d.Batch)
-		low.to(x.at(float64(length)), y.at(float64(p.Lo)))
-		high.to(x.at(float64(length)), y.at(float64(p.Hi)))
+	if !tokenOf(r).Empty() {
+		command += `-H "Authorization: Bearer $(cat "$OOMFLEET_TOKEN_FILE")" `
 	}
-	d.Curve = curve{Low: low.text.String(), High: high.text.String(), DomainAt: round(x.at(float64(c.Domain.SeqLen[0]))), Bytes: scale{y.from, y.to, 100, 0}.byteTicks(5),
-		Lengths: scale{x.from, x.to, 0, 100}.ticks(6, func(v float64) string { return fmt.Sprintf("%.0f", v) })}
-	d.Curve.Domain = round(x.at(float64(c.Domain.SeqLen[1])) - d.Curve.DomainAt)
-	for n, name := range partNames() {
-		var area outline
-		for i := range sums {
-			area.to(x.at(float64(longest*i/samples)), y.at(sums[i][n]))
-		}
-		for i := len(sums) - 1; i >= 0; i-- {
-			below := 0.0
-			if n > 0 {
-				below = sums[i][n-1]
-			}
-			area.to(x.at(float64(longest*i/samples)), y.at(below))
-		}
-		var bytes float64
-		for _, t := range model.Terms {
-			if partOf(t.Name) == name {
-				bytes += t.Value * fit.Variable(t.Name, c.Domain.SeqLen[1], d.Batch)
-			}
-		}
-		d.Curve.Parts = append([]part{{name, "p" + strconv.Itoa(n), area.text.String() + "Z", proto.Bytes(bytes)}}, d.Curve.Parts...)
-	}
-	for _, b := range cells {
-		if b.ProcessPeak > 0 {
-			d.Curve.Points = append(d.Curve.Points, measured{round(x.at(float64(b.SeqLen)) / 10), round(y.at(float64(b.ProcessPeak)) / 10), b.SeqLen, b.ProcessPeak})
-		}
-	}
-	return nil
+	return command + jobspec.QuoteShell(scheme+"://"+r.Host+"/v1/coefficients?"+query.Encode())
 }
 
 func (d coefficientsData) table() [][]string {
-	out := [][]string{{"group", "term", "value", "unit", "lo", "hi"}}
+	out := [][]string{{"group", "term", "value", "unit", "lo", "hi", "target", "seq_len_from", "seq_len_to", "batch_from", "batch_to", "check_runs"}}
 	if d.Chosen == nil {
 		return out
 	}
-	for _, t := range d.Chosen.Terms {
-		out = append(out, []string{d.Chosen.Name, t.Name, fmt.Sprint(t.Value), t.Unit, fmt.Sprint(t.Lo), fmt.Sprint(t.Hi)})
+	for _, c := range d.Chosen.all {
+		lengths, batches, checked := c.Domain.SeqLen, c.Domain.Batch, cmp.Or(c.Checked, &proto.Checked{})
+		for _, t := range c.Terms {
+			out = append(out, []string{d.Chosen.Name, t.Name, fmt.Sprint(t.Value), t.Unit, fmt.Sprint(t.Lo), fmt.Sprint(t.Hi), c.Target,
+				fmt.Sprint(lengths[0]), fmt.Sprint(lengths[1]), fmt.Sprint(batches[0]), fmt.Sprint(batches[1]), fmt.Sprint(checked.Runs)})
+		}
 	}
 	return out
 }

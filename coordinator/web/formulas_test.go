@@ -1,28 +1,62 @@
 package web
 
 import (
+	"math"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-func TestFormulaHasItsSumAndAPinnedCurlLine(t *testing.T) {
-	peak := proto.Coefficients{Target: "process", Revision: 3, Group: proto.Group{Env: map[string]string{"A": "it's"}}}
-	reserve := peak
-	reserve.Target = proto.TargetReserve
-	reserve.Terms = []proto.Term{{Name: "weights", Value: 1000}, {Name: "BL2", Value: 2.5001}, {Name: "context", Value: 24}}
-	other := proto.Coefficients{Target: proto.TargetCap}
-	got := listFormulas(httptest.NewRequest("GET", "http://fleet:7400/coefficients", nil), []proto.Coefficients{peak, other, reserve}, groupKey(peak))
-	if len(got) != 2 || got[0].Sum != "1024 + 2.501·B·L²" {
-		t.Fatalf("got %+v", got)
-	}
+func TestCurlLineIsPinned(t *testing.T) {
+	c := proto.Coefficients{Target: proto.TargetReserve, Revision: 3, Group: proto.Group{Env: map[string]string{"A": "it's"}}}
+	got := formatCurl(httptest.NewRequest("GET", "http://fleet:7400/coefficients", nil), c)
 	for _, want := range []string{"curl -s 'http://fleet:7400/v1/coefficients?", "env=A%3Dit%27s", "revision=3", "target=reserve"} {
-		if !strings.Contains(got[0].Curl, want) {
-			t.Errorf("no %q in %s", want, got[0].Curl)
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in %s", want, got)
 		}
+	}
+}
+
+func TestChartHasTheFormulaAndTheRunsOfOneBatch(t *testing.T) {
+	const mib = float64(proto.MiB)
+	reserve := proto.Coefficients{Target: proto.TargetReserve, Domain: proto.Domain{SeqLen: proto.Range{100, 200}, Batch: proto.Range{1, 2}},
+		Terms: []proto.Term{{Name: "fixed", Value: 500 * mib}, {Name: "context", Value: 80 * mib}, {Name: "slack", Value: 20 * mib}, {Name: "BL", Value: mib}}}
+	run := func(length, batch int, check *proto.Check) api.BoundaryEntry {
+		return api.BoundaryEntry{CellReport: proto.CellReport{SeqLen: length, Batch: batch, Check: check, QuotaKind: proto.QuotaAllocator,
+			Boundary: proto.Boundary{Boundary: 920 * proto.MiB}}}
+	}
+	cells := []api.BoundaryEntry{run(200, 2, nil), run(150, 2, &proto.Check{Missed: true}), run(100, 1, nil)}
+	groups := fittedOf([]proto.Coefficients{reserve})
+	d := coefficientsData{Groups: groups, Chosen: &groups[0], Batch: 2, Split: groups[0].all.Breakdown(), Chart: drawFormulas(groups[0].all, 2, cells)}
+	capY, _ := strconv.ParseFloat(d.Chart.Cap[strings.LastIndex(d.Chart.Cap, " ")+1:], 64)
+	if y := d.Chart.Points[0].Y; y <= 0 || math.Abs(100*capY/side-y) > 0.1 {
+		t.Errorf("the cap of 920 MiB does not end at the boundary of 920 MiB: %s, %+v", d.Chart.Cap, d.Chart.Points[0])
+	}
+	views, err := parseViews()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var page strings.Builder
+	if err := views["coefficients"].Execute(&page, frame{Data: d}); err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]int{"<circle": 2, `class="check missed"`: 1, `activations</th><td class="number">400 MiB`: 1,
+		"reserve = 80 MiB CUDA context + 500 MiB fixed overhead": 1, `warning">UNCHECKED`: 1, ">1000 MiB</text>": 1} {
+		if got := strings.Count(page.String(), text); got != want {
+			t.Errorf("%q occurs %d times, want %d", text, got, want)
+		}
+	}
+}
+
+func TestDefaultSettingsComeFirst(t *testing.T) {
+	groups := fittedOf([]proto.Coefficients{{Group: proto.Group{Env: map[string]string{"A": "b"}}}, {Group: proto.Group{ChunkSize: 64}}, {Revision: 7}})
+	if len(groups) != 3 || groups[0].Revision != 7 {
+		t.Errorf("got %+v", groups)
 	}
 }
 

@@ -7,66 +7,121 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // healthTimeout limits each check, so that a broken service does not hold up the page.
 const healthTimeout = 4 * time.Second
 
-// healthData is the state of the coordinators and of the services that they use.
+// The states of a part of the fleet. The page shows each as a word and a colour.
+const (
+	good     = "good"
+	doubtful = "warning"
+	failing  = "failing"
+)
+
+// healthData is the state of the coordinators, of the services that they use, and of the work.
 type healthData struct {
-	Cluster      api.ClusterStatus
-	ClusterError error
-	Services     []serviceHealth
+	Parts   []partHealth
+	Members []api.ClusterMember
+	Waits   []proto.Wait
 }
 
-type serviceHealth struct {
-	Name, Detail string
-	Err          error
+type partHealth struct{ Name, State, Detail string }
+
+func (p partHealth) unless(err error) partHealth {
+	if err != nil {
+		p.State, p.Detail = failing, err.Error()
+	}
+	return p
+}
+
+// within calls ask with a time limit of its own.
+func within[T any](r *http.Request, ask func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), healthTimeout)
+	defer cancel()
+	return ask(ctx)
 }
 
 func (s *site) health(r *http.Request, client *api.Client) (any, error) {
-	if _, err := client.Sweeps(r.Context()); err != nil { // sends a caller without a token to the sign-in form
+	sweeps, err := client.Sweeps(r.Context())
+	if err != nil { // sends a caller without a token to the sign-in form
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), healthTimeout)
-	defer cancel()
-	var d healthData
-	d.Cluster, d.ClusterError = client.Cluster(ctx)
-	queue, store := checkQueue(r.Context(), client), checkStore(r.Context(), client)
+	cluster, clusterErr := within(r, client.Cluster)
+	agents, queueErr := within(r, client.Agents)
+	store, storeErr := within(r, func(ctx context.Context) (partHealth, error) { return checkStore(ctx, client) })
 
 	// Only the leader writes, so only it knows of a service that answers but refuses data.
-	ctx, cancel = context.WithTimeout(r.Context(), healthTimeout)
-	defer cancel()
-	status, _ := client.LeaderStatus(ctx) // the coordinators' table shows a missing leader
+	status, _ := within(r, client.LeaderStatus) // the coordinators' part shows a missing leader
 	for _, trouble := range status.Troubles {
-		service, wait := &store, trouble.Wait()
-		if trouble.Part == "queue" {
-			service = &queue
+		wait := trouble.Wait()
+		if err := fmt.Errorf("%s: %s; %s", wait.Message, wait.Detail, wait.Advice); trouble.Part == "queue" {
+			queueErr = err
+		} else {
+			storeErr = err
 		}
-		service.Err = fmt.Errorf("%s: %s; %s", wait.Message, wait.Detail, wait.Advice)
 	}
-	d.Services = []serviceHealth{queue, store}
+	d := healthData{Members: cluster.Members}
+	queued := 0
+	for _, sweep := range sweeps.Sweeps {
+		if sweep.State != registry.SweepRunning {
+			continue
+		}
+		queued += sweep.Counts.Running + sweep.Counts.Pending
+		progress, _ := within(r, func(ctx context.Context) (api.SweepProgress, error) { return client.Progress(ctx, sweep.Matrix.ID) })
+		d.Waits = append(d.Waits, progress.Waits...)
+	}
+	queue := partHealth{"Queue (NATS)", good, fmt.Sprintf("Cells that wait or run: %d.", queued)}
+	if len(d.Waits) > 0 {
+		queue.State = doubtful
+	}
+	d.Parts = []partHealth{judgeCluster(cluster).unless(clusterErr), queue.unless(queueErr), store.unless(storeErr), judgeAgents(agents.Agents)}
 	return d, nil
 }
 
-func checkQueue(ctx context.Context, client *api.Client) serviceHealth {
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
-	defer cancel()
-	list, err := client.Agents(ctx)
-	return serviceHealth{"Queue (NATS)", fmt.Sprintf("working; agents online: %d", len(list.Agents)), err}
+func judgeCluster(c api.ClusterStatus) partHealth {
+	p := partHealth{"Coordinators", good, fmt.Sprintf("%d of %d answer. The registry accepts writes, and can lose %d more.", c.Answering, c.Voters, c.MayLose)}
+	switch {
+	case c.Leader == "":
+		p.State, p.Detail = failing, "There is no leader, so the registry accepts no writes."
+	case c.MayLose == 0:
+		p.State, p.Detail = doubtful, fmt.Sprintf("%d of %d answer. If one more fails, the registry accepts no writes.", c.Answering, c.Voters)
+	case c.Answering < c.Voters:
+		p.State = doubtful
+	}
+	if c.Alarm {
+		p.State, p.Detail = failing, p.Detail+" The copies of the registry differ: run fleetctl cluster status."
+	}
+	return p
 }
 
-func checkStore(ctx context.Context, client *api.Client) serviceHealth {
+func judgeAgents(agents []proto.AgentInfo) partHealth {
+	count := map[proto.AgentState]int{}
+	for _, a := range agents {
+		count[a.State]++
+	}
+	p := partHealth{"Agents", good, fmt.Sprintf("%d busy, %d idle, %d draining, %d in quarantine.",
+		count[proto.AgentBusy], count[proto.AgentIdle], count[proto.AgentDraining], count[proto.AgentQuarantined])}
+	switch {
+	case count[proto.AgentBusy]+count[proto.AgentIdle] == 0:
+		p.State, p.Detail = failing, "No agent takes work. "+p.Detail
+	case count[proto.AgentQuarantined] > 0:
+		p.State = doubtful
+	}
+	return p
+}
+
+func checkStore(ctx context.Context, client *api.Client) (partHealth, error) {
 	const name = "Trace store"
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
-	defer cancel()
 	list, err := client.Traces(ctx, "")
 	if err != nil || len(list.Traces) == 0 {
-		return serviceHealth{name, "not checked: it holds no trace yet", err}
+		return partHealth{name, doubtful, "It was not checked, as it holds no trace yet."}, err
 	}
 	content, err := client.Trace(ctx, list.Traces[0].Ref.Digest)
 	if err == nil {
 		err = content.Close()
 	}
-	return serviceHealth{name, "working; a trace was opened just now", err}
+	return partHealth{name, good, "A trace was opened just now."}, err
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 func TestHealthShowsFailures(t *testing.T) {
@@ -13,16 +14,31 @@ func TestHealthShowsFailures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	data := healthData{Cluster: api.ClusterStatus{Alarm: true, Members: []api.ClusterMember{{Why: "connection refused"}}},
-		Services: []serviceHealth{{"Queue (NATS)", "working", errors.New("<timeout>")}}}
+	data := healthData{Members: []api.ClusterMember{{Why: "connection refused"}},
+		Parts: []partHealth{judgeCluster(api.ClusterStatus{Alarm: true}), partHealth{"Queue (NATS)", good, "working"}.unless(errors.New("<timeout>"))}}
 	var page strings.Builder
 	if err := views["health"].Execute(&page, frame{Data: data}); err != nil {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]bool{"There is no leader": true, "copies of the registry differ": true,
-		"no answer: connection refused": true, "failing: &lt;timeout&gt;": true, "working": false, "voting coordinators answer": false} {
+		"no answer: connection refused": true, "failing</span></h2><p>&lt;timeout&gt;": true, "working": false, "good": false} {
 		if strings.Contains(page.String(), text) != want {
 			t.Errorf("the page has %q: %t", text, !want)
+		}
+	}
+}
+
+func TestHealthWarnsBeforeItFails(t *testing.T) {
+	idle, sick := proto.AgentInfo{State: proto.AgentIdle}, proto.AgentInfo{State: proto.AgentQuarantined}
+	for want, parts := range map[string][]partHealth{
+		good:     {judgeAgents([]proto.AgentInfo{idle}), judgeCluster(api.ClusterStatus{Leader: "a", Voters: 3, Answering: 3, MayLose: 1})},
+		doubtful: {judgeAgents([]proto.AgentInfo{idle, sick}), judgeCluster(api.ClusterStatus{Leader: "a", Voters: 3, Answering: 2})},
+		failing:  {judgeAgents([]proto.AgentInfo{sick}), judgeAgents(nil), judgeCluster(api.ClusterStatus{Voters: 3, Answering: 1})},
+	} {
+		for _, p := range parts {
+			if p.State != want {
+				t.Errorf("%+v, want %s", p, want)
+			}
 		}
 	}
 }

@@ -21,9 +21,10 @@ const heatSteps = 8
 
 // sweepData is what the view of a sweep shows.
 type sweepData struct {
-	Report proto.Report
-	Grids  []grid
-	Failed []proto.CellReport
+	Report   proto.Report
+	Grids    []grid
+	Formulas []fitted
+	Failed   []proto.CellReport
 	// Beyond counts the predicted cells that exceed a limit, by their reason.
 	Beyond map[string]int
 	// MoreFailed is how many failed cells are left out of the list.
@@ -108,7 +109,7 @@ func (s *site) sweep(r *http.Request, client *api.Client) (any, error) {
 }
 
 func sweepOf(report proto.Report) sweepData {
-	d := sweepData{Report: report, Beyond: map[string]int{}}
+	d := sweepData{Report: report, Formulas: fittedOf(report.Coefficients), Beyond: map[string]int{}}
 	for _, c := range report.Cells {
 		if b := heatOf(c).Bytes; b > 0 {
 			if d.Least == 0 || b < d.Least {

@@ -99,5 +99,5 @@ func TestSweepSaysHowDriversDiffer(t *testing.T) {
 }
 
 func TestHealthSaysWhatItChecked(t *testing.T) {
-	newNode(t, false).shows("/fleet", "has no cluster", "Queue (NATS)", "working", "Trace store", "not checked")
+	newNode(t, false).shows("/fleet", "has no cluster", "Queue (NATS)", "good", "wait or run: 0", "Trace store", "not checked")
 }

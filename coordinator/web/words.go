@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -26,7 +27,7 @@ func words() template.FuncMap {
 		"mib":       func(b proto.Bytes) string { return fmt.Sprintf("%.0f MiB", float64(b)/float64(proto.MiB)) },
 		"termValue": termValue, "stateName": stateName,
 		"term": termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
-		"sum":        func(a, b float64) float64 { return a + b },
+		"isChecked": formulaset.IsChecked, "describeCheck": formulaset.DescribeCheck,
 		"signedInt":  func(b int64) string { return diff.Signed(proto.Bytes(b)) },
 		"runCommand": jobspec.RunCommand,
 		"minus":      func(b proto.Bytes) proto.Bytes { return -b },

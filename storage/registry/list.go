@@ -17,6 +17,8 @@ type Summary struct {
 	Counts    proto.Counts    `json:"counts"`
 	Submitted time.Time       `json:"submitted"`
 	Rollout   *proto.Rollout  `json:"rollout,omitempty"`
+	// GPU is the model that the cells run on. Several are separated by commas.
+	GPU string `json:"gpu,omitempty"`
 }
 
 // SweepList is every sweep, the newest first; empty, never nil, for none.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -23,6 +24,7 @@ type sweepTally struct {
 	sweep  *Sweep
 	counts proto.Counts
 	runs   runTally
+	gpus   []string
 	// inWork are the cells that have not settled, or are to be recorded again, by GPU
 	// and driver; never 0.
 	inWork map[[2]string]int
@@ -46,7 +48,7 @@ func (t *Tally) Summary(v View, sweep *Sweep) Summary {
 		state = SweepSettled
 	}
 	return Summary{Matrix: proto.MatrixRef{Name: sweep.Name, ID: sweep.ID}, Origin: sweep.Origin,
-		State: state, Counts: counted.counts, Submitted: sweep.Submitted, Rollout: sweep.Rollout}
+		State: state, Counts: counted.counts, Submitted: sweep.Submitted, Rollout: sweep.Rollout, GPU: strings.Join(counted.gpus, ", ")}
 }
 
 // InWork are the cells that a sweep of the view waits for, by GPU and driver.
@@ -75,7 +77,11 @@ func (t *Tally) ofLocked(v View, sweep *Sweep) *sweepTally {
 	if t.counted[sweep.ID] == nil {
 		s := &sweepTally{sweep: sweep, inWork: make(map[[2]string]int)}
 		for _, cell := range sweep.Cells {
-			s.count(v.Records.Get(Key{Origin: sweep.Origin, Cell: cell}), 1)
+			r := v.Records.Get(Key{Origin: sweep.Origin, Cell: cell})
+			s.count(r, 1)
+			if r != nil && !slices.Contains(s.gpus, r.Cell.GPU) {
+				s.gpus = append(s.gpus, r.Cell.GPU)
+			}
 		}
 		t.counted[sweep.ID] = s
 	}
