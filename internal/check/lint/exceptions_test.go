@@ -46,6 +46,7 @@ var exceptions = []exception{
 	{ruleFields, "internal/advice/answer Grounds", "a document: its released fields cannot be regrouped"},
 	{ruleFields, "proto AgentInfo", "a document: all that an agent announces, flat"},
 	{ruleFields, "proto CellReport", "a document: its fields are fixed, flat"},
+	{ruleFields, "storage/registry Record", "a stored document: all that is known of a cell, flat"},
 	{ruleFields, "proto Coefficients", "a document: one formula, flat"},
 	{ruleFields, "proto Evidence", "a document: all that was seen of one run, flat"},
 	{ruleFields, "proto Report", "a document: the status of a sweep, flat"},

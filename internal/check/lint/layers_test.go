@@ -257,16 +257,17 @@ var impure = []string{"net", "net/http", "os", "os/exec", "math/rand", "math/ran
 
 // impureAllowed are the exceptions, with what for.
 var impureAllowed = map[string]string{
-	"internal/atomicfile os":                "it writes files for packages of every layer",
-	"internal/secret log/slog":              "it says how a logger shows a secret: not at all",
-	"coordinator/recovery log/slog":         "it logs the stack of a panic",
-	"internal/secret os":                    "it reads a secret's file, and who else may",
-	"internal/secret syscall":               "it asks who owns that file",
-	"internal/advice/evidence math/rand/v2": "orders of a stream are drawn from a fixed seed",
-	"internal/job/recording math/rand/v2":   "orders of steps are drawn from a fixed seed",
-	"queue context":                         "it declares what adapters do, and they block",
-	"storage/trace context":                 "its drivers do I/O",
-	"storage/trace os":                      "a trace is opened from a spooled file, for Parquet needs to seek",
+	"internal/atomicfile os":                 "it writes files for packages of every layer",
+	"internal/secret log/slog":               "it says how a logger shows a secret: not at all",
+	"coordinator/recovery log/slog":          "it logs the stack of a panic",
+	"internal/secret os":                     "it reads a secret's file, and who else may",
+	"internal/secret syscall":                "it asks who owns that file",
+	"internal/advice/checkruns math/rand/v2": "the sizes of check runs are drawn from a fixed seed",
+	"internal/advice/evidence math/rand/v2":  "orders of a stream are drawn from a fixed seed",
+	"internal/job/recording math/rand/v2":    "orders of steps are drawn from a fixed seed",
+	"queue context":                          "it declares what adapters do, and they block",
+	"storage/trace context":                  "its drivers do I/O",
+	"storage/trace os":                       "a trace is opened from a spooled file, for Parquet needs to seek",
 }
 
 func TestPurePackages(t *testing.T) {
