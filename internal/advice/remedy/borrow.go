@@ -43,7 +43,7 @@ func listBuiltInFlags(q answer.Question) string {
 
 // borrowRemedy adds a remedy from the built-in data to a fleet's answer, if the fleet knows no remedy that fits.
 func (a Finder) borrowRemedy(j answer.Job, r *answer.Recommendation) {
-	flags := listBuiltInFlags(j.Question)
+	flags := a.builtInFlags
 	other, j, ok := a.borrowFor(j, r.Asked)
 	if slow := j.Lengths != nil && !r.OverCard(); !ok || slow || r.Advice.HasFittingRemedy() {
 		return
@@ -98,7 +98,7 @@ func (a Finder) borrowLarger(q answer.Question, asked answer.Asked, limit proto.
 		single = append([][]change{{askBuiltIn()}}, single...)
 	}
 	if remedies := chooseRemedy(append(single, combined...), leastGain(found), other.tryChanges(j, limit, answer.Recommendation{})); remedies != nil {
-		return markBorrowed(remedies, listBuiltInFlags(q))
+		return markBorrowed(remedies, a.builtInFlags)
 	}
 	return nil
 }

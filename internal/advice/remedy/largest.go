@@ -13,6 +13,7 @@ import (
 // FindLargest returns the largest length that fits a limit or, if the question has no batch size, the largest batch size.
 // A limit of 0 means the question's card. If the question asks for advice, changes that allow a larger size are added.
 func (a Finder) FindLargest(q answer.Question, limit proto.Bytes) (out answer.Largest, err error) {
+	a.builtInFlags = listBuiltInFlags(q)
 	if limit == 0 {
 		if !q.LimitsProcess() {
 			q.Kind = proto.QuotaDevice // the card must also hold the CUDA context, which a device quota counts

@@ -43,7 +43,7 @@ func (a Finder) compareLoadings(j answer.Job, r answer.Recommendation) (out []an
 			more = answer.Needs{} // the default way needs least, and an estimate must not promise a chance saving
 		}
 		if !evidence.Knows(a.Source, changed.Question) { // the fleet would refuse these flags
-			alt.Flags += " " + listBuiltInFlags(j.Question)
+			alt.Flags += " " + a.builtInFlags
 		}
 		alt = withAmounts(alt, r)
 		alt.Needs = answer.Needs{Card: r.Card + more.Card, AllocatorCap: r.AllocatorCap + more.AllocatorCap}

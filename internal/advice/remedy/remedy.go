@@ -21,11 +21,13 @@ type Finder struct {
 	Fallback func() (evidence.Source, error)
 
 	options evidence.Options
+	// builtInFlags are the fleetctl flags that put the user's question to the built-in data.
+	builtInFlags string
 }
 
 // Answer returns the quota for a job with one or many inputs. Every error is a *answer.Refusal.
 func (a Finder) Answer(j answer.Job) (answer.Recommendation, error) {
-	a.options.OneBatchSize = j.Lengths == nil && j.Batch > 1
+	a.options.OneBatchSize, a.builtInFlags = j.Lengths == nil && j.Batch > 1, listBuiltInFlags(j.Question)
 	r, err := a.recommendJob(j)
 	if err == nil && j.Advise {
 		own := j
