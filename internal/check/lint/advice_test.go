@@ -81,3 +81,22 @@ func TestQuotaStaysThin(t *testing.T) {
 		}
 	}
 }
+
+// TestOnlyModelBuildsAndReplaysModels: every answer and formula goes through package model, which has the one test of trust.
+func TestOnlyModelBuildsAndReplaysModels(t *testing.T) {
+	const home = "internal/advice/model"
+	use := regexp.MustCompile(`allocator\.(Build|Fit)Family\w*\(|\.AtWorst\(|[fF]amily(\(\))?\.(At|Series)\(|func (\(.*\) )?Trusts\(`)
+	atHome := false
+	load(t).each(func(p *pkg, s *source) {
+		switch found := use.Find(s.text); {
+		case found == nil || s.test || p.helper() || p.dir == "allocator":
+		case p.dir == home:
+			atHome = true
+		default:
+			t.Errorf("%s has %s; call package %s instead", s.path, found, home)
+		}
+	})
+	if !atHome {
+		t.Errorf("the pattern no longer matches %s", home)
+	}
+}
