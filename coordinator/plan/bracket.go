@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -61,7 +62,7 @@ func bracketOf(c proto.Cell, run *registry.Run, lim limits) bracket {
 	if c.QuotaKind != proto.QuotaAllocator {
 		margin = overheadMargin
 		var metered bool
-		if overhead, metered = overheadOf(run.Meters); !metered {
+		if overhead, metered = sizing.OutsideOf(run.Meters); !metered {
 			margin = overheadUnknown
 		}
 	}
@@ -75,13 +76,4 @@ func bracketOf(c proto.Cell, run *registry.Run, lim limits) bracket {
 		br.hi = (*p + overhead + margin).RoundUp(lim.step)
 	}
 	return br
-}
-
-// overheadOf is what the process held on the card beside the allocator's
-// reserved bytes, and whether the run's meters tell.
-func overheadOf(m proto.Meters) (overhead proto.Bytes, metered bool) {
-	if m.ProcessPeak == nil || m.PeakReserved == nil {
-		return 0, false
-	}
-	return max(0, *m.ProcessPeak-*m.PeakReserved), true
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/envelope"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -103,9 +104,6 @@ func fixedMemory(f plan.Fit) (weights, outside proto.Bytes) {
 
 // outsideOf returns what a recorded cell's process held beside the allocator; 0 is not known.
 func outsideOf(rec *registry.Record) proto.Bytes {
-	m := rec.Recording().Meters
-	if m.ProcessPeak == nil || m.PeakReserved == nil {
-		return 0
-	}
-	return max(0, *m.ProcessPeak-*m.PeakReserved)
+	outside, _ := sizing.OutsideOf(rec.Recording().Meters)
+	return outside
 }

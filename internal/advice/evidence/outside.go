@@ -38,10 +38,13 @@ func (in *query) findOutside(records []*registry.Record) (o outside) {
 // outsideOf returns the memory outside the allocator in one recording. It is empty if run is nil, or if its measurements
 // are missing or contradict each other.
 func outsideOf(run *registry.Run) outside {
-	if run == nil || run.Meters.ProcessPeak == nil || run.Meters.PeakReserved == nil || *run.Meters.ProcessPeak < *run.Meters.PeakReserved {
+	if run == nil {
 		return outside{}
 	}
-	bytes := *run.Meters.ProcessPeak - *run.Meters.PeakReserved
+	bytes, measured := sizing.OutsideOf(run.Meters)
+	if !measured {
+		return outside{}
+	}
 	o := outside{most: bytes, least: bytes, recordings: 1, newest: run}
 	if c := run.Meters.Context; c != nil {
 		o.context = max(0, *c)
