@@ -68,14 +68,25 @@ func (p *Program) Adaptive(set Settings, runs ...CappedRun) (*Program, bool) {
 
 // withFallbacks makes one op of each workspace's allocation and free.
 func (p *Program) withFallbacks(set *Settings, known fallbacks) *Program {
+	return p.withWorkspaces(known, func(size int64) bool {
+		_, listed := known[set.round(size)]
+		return listed || size > smallSize
+	})
+}
+
+// WithOptionalWorkspaces returns the program of a workload that does without certain workspaces once they have
+// been refused. They are the blocks that are freed at once, and whose size isOptional accepts.
+func (p *Program) WithOptionalWorkspaces(isOptional func(size int64) bool) *Program {
+	return p.withWorkspaces(fallbacks{}, isOptional)
+}
+
+func (p *Program) withWorkspaces(known fallbacks, isOptional func(size int64) bool) *Program {
 	out := &Program{slots: p.slots, streams: p.streams, segments: p.segments, ranges: p.ranges, oomAt: -1, synthetic: true, fallbacks: known}
 	for i := 0; i < len(p.ops); i++ {
 		o := p.ops[i]
-		if p.brief(i) {
-			if _, listed := known[set.round(o.size)]; listed || o.size > smallSize {
-				o.kind = opWorkspace
-				i++
-			}
+		if p.brief(i) && isOptional(o.size) {
+			o.kind = opWorkspace
+			i++
 		}
 		out.ops = append(out.ops, o)
 	}

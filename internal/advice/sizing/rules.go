@@ -26,6 +26,8 @@ const (
 	LargestInput      Rule = "largest-input"
 	FailingOrder      Rule = "failing-order"
 	StepOrders        Rule = "step-orders"
+	Convolutions      Rule = "convolutions"
+	SafeGuesses       Rule = "safe-guesses"
 	PartialRecording  Rule = "partial-recording"
 	FailedRun         Rule = "failed-run"
 	VaryingRuns       Rule = "varying-runs"
@@ -101,6 +103,10 @@ func Rules() []Definition {
 			"Many inputs never get a lower cap than any of them alone. In chunks, a slightly shorter ESMFold input can need up to twice its pair representation more."},
 		{FailingOrder, 0, found, "one order of the inputs runs out of memory under a lower cap", measured,
 			"All orders are replayed under the final cap, which is raised until they fit."},
+		{Convolutions, 0, found, "room for the usual workspaces of convolutions, without which the job is slower", chosen,
+			"A dry run's boundary lets cuDNN do without a workspace that does not fit. The cap covers them all, as far as the card has room."},
+		{SafeGuesses, 0, share{1, 20}, "a real run may take other workspaces or smaller sizes than the dry run guessed", chosen,
+			"Both can fragment memory in another way. The percentage is of the need, and is added as far as the card has room."},
 		{PartialRecording, 0, found, "the recording cannot be replayed as a whole, so the cap covers its upper bound", measured,
 			"The margin is the distance from the least that the job needs to the most that it reserved."},
 		{FailedRun, 0, share{1, 20}, "a real run ran out of memory under a lower cap", chosen,

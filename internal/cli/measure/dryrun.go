@@ -1,6 +1,7 @@
 package measure
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -13,24 +14,25 @@ import (
 )
 
 // maxGuessesShown keeps the answer on one screen; --json has all of them.
-const maxGuessesShown = 8
+const maxGuessesShown = 3
 
 type dryRunFlags struct {
-	noGPU, noSandbox bool
-	cards            int
+	noGPU, noSandbox, fillUp bool
+	cards                    int
 }
 
 func (f *dryRunFlags) add(c *cobra.Command) {
 	c.Flags().BoolVar(&f.noGPU, "no-gpu", false, "make a dry run on a virtual card of the model that --gpu names")
 	c.Flags().IntVar(&f.cards, "cards", 0, "with --no-gpu: the number of virtual cards (default: one, or one for each rank of torchrun)")
+	c.Flags().BoolVar(&f.fillUp, "fill-up", false, "with --no-gpu: let the card run out of memory, for a job that reacts to that")
 	c.Flags().BoolVar(&f.noSandbox, "no-sandbox", false, "with --no-gpu: let the job overwrite your files with its false results, and use the network")
 }
 
 // parseDryRun returns nil for a run on a real GPU.
 func (f *measureFlags) parseDryRun() (*measure.DryRun, error) {
 	switch d := f.dry; {
-	case !d.noGPU && (d.noSandbox || d.cards != 0):
-		return nil, exitcode.Usagef("--cards and --no-sandbox need --no-gpu")
+	case !d.noGPU && (d.noSandbox || d.fillUp || d.cards != 0):
+		return nil, exitcode.Usagef("--cards, --fill-up and --no-sandbox need --no-gpu")
 	case !d.noGPU:
 		return nil, nil
 	case f.gpu == "":
@@ -45,27 +47,70 @@ func (f *measureFlags) parseDryRun() (*measure.DryRun, error) {
 		return nil, exitcode.Usagef("--gpu: %w", err)
 	}
 	card.Total = f.card.Usable // the safe total, or that of --card-memory
-	return &measure.DryRun{Card: card, Cards: f.dry.cards, NoSandbox: f.dry.noSandbox}, nil
+	return &measure.DryRun{Card: card, Cards: f.dry.cards, FillsUp: f.dry.fillUp, NoSandbox: f.dry.noSandbox}, nil
 }
 
-// writeEstimate writes what a dry run that guessed gives in place of reserve and cap.
+// writeEstimate writes what a dry run gives in place of reserve and cap, and what it guessed.
 func (s screen) writeEstimate() {
-	if estimate := s.Estimate(); estimate > 0 {
-		s.writeField("estimate", "about "+cli.MiB(estimate)+" of GPU memory, CUDA context included")
+	switch estimate := s.Estimate(); {
+	case s.RefusedCard():
+		s.writeField("fits", "NO: the job itself found "+s.card.String()+" too small, and stopped before it allocated what it needs")
+	case s.Virtual && s.Outcome == measure.CaughtOOM:
+		s.writeField("fits", "yes, after the job caught an out-of-memory error. It adapts to the free memory, so give it the whole card and no cap")
+	case estimate > 0:
+		s.writeField("estimate", "about "+cli.MiB(estimate)+" of GPU memory, CUDA context included; "+s.first.Result.DescribeError())
 		if estimate > s.card.Usable {
-			s.writeField("fits", "probably NOT: it is too large for "+s.card.String())
+			s.writeField("fits", cmp.Or(s.doubtTooLarge(), "probably NOT: it is too large for "+s.card.String()))
 		} else {
 			s.writeField("fits", "probably: "+s.card.String())
 		}
 	}
-	label := "guessed"
-	for _, guess := range s.Guessed[:min(len(s.Guessed), maxGuessesShown)] {
+	d := s.first.Result.DryRun
+	s.writeGuesses("guessed", d.ListUnsafe())
+	s.writeGuesses("assumed", d.SafeGuesses)
+}
+
+func (s screen) writeGuesses(label string, guesses []string) {
+	for _, guess := range guesses[:min(len(guesses), maxGuessesShown)] {
 		s.writeLine(label, cli.OneLine(guess))
 		label = ""
 	}
-	if more := len(s.Guessed) - maxGuessesShown; more > 0 {
+	if more := len(guesses) - maxGuessesShown; more > 0 {
 		s.writeLine("", fmt.Sprintf("and %d more, which --json lists", more))
 	}
+}
+
+// doubtTooLarge returns what to say in place of "no" if a job outgrew the virtual card and may still fit a real one.
+func (s screen) doubtTooLarge() string {
+	if d := s.first.Result.DryRun; d.Handler != "" || d.KeepsEverything {
+		return "unknown: the dry run outgrew the card, but a real run may not (see the warning)"
+	}
+	return ""
+}
+
+// writeDryNextStep writes the next step where that of a real run would mislead, and reports whether it did.
+func (s screen) writeDryNextStep() bool {
+	const realRun = "run `fleetctl measure` without --no-gpu on a real card"
+	job := " -- " + quoteCommand(s.job.Command...)
+	switch d := s.first.Result.DryRun; {
+	case !s.Virtual:
+		return false
+	case s.RefusedCard():
+		s.writeLine("whole need", s.dryRunCommand()+" --card-memory 1024GiB"+job)
+	case s.Outcome == measure.CaughtOOM:
+		s.writeField("next", "for a cap, give the job the fixed size that it settled on, and measure it again")
+	case s.MayHaveFailedByDryRun():
+		s.writeField("next", realRun)
+	case d.Handler != "":
+		s.writeLine("next", s.dryRunCommand()+" --fill-up"+job)
+	case s.Estimate() > 0 && s.Estimate() <= s.card.Usable:
+		s.writeField("next", "for a safe cap, "+realRun)
+	case d.KeepsEverything && s.first.Result.Least() > s.card.Usable:
+		s.writeField("next", realRun)
+	default:
+		return false
+	}
+	return true
 }
 
 // measureCommand returns the start of a command that measures in the same way as this one.

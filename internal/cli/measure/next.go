@@ -16,12 +16,13 @@ func (s screen) needsWarmRun() bool { return s.first.Result.ColdCompile && s.Cer
 
 // writeNextStep ends the answer with a command to paste.
 func (s screen) writeNextStep() {
+	if s.writeDryNextStep() {
+		return
+	}
 	if s.Outcome.LackedMemory() && !s.Virtual {
 		defer s.writeLine("whole need", s.dryRunCommand()+" -- "+quoteCommand(s.job.Command...))
 	}
 	switch b := s.first.Result.Bounds; {
-	case s.Estimate() > 0 && s.Estimate() <= s.card.Usable:
-		s.writeField("next", "for a safe cap, run `fleetctl measure` without --no-gpu on the real card")
 	case s.Outcome.LackedMemory() && s.first.Result.Growth.Dominates(s.first.Profile.Bytes):
 		s.writeField("remedies", recording.LeakRemedy+"; a smaller batch only delays the error")
 		s.writeLine("next", quoteCommand("fleetctl", "trace", "top", s.first.Trace))

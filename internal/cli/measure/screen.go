@@ -161,6 +161,8 @@ func (s screen) writeAmounts() {
 
 func (s screen) describeFit(r answer.Recommendation) string {
 	switch {
+	case r.OverCard() && s.doubtTooLarge() != "":
+		return s.doubtTooLarge()
 	case r.OverCard() && r.Survive+r.Outside > r.CardTotal && (s.Virtual || !s.first.Result.SizedFromCard):
 		return "NO: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"
 	case s.first.Result.SizedFromCard:
@@ -180,6 +182,8 @@ func (s screen) describeFit(r answer.Recommendation) string {
 func (s screen) describeBoundary() string {
 	least, b := cli.MiB(s.first.Result.Least()), s.first.Result.Bounds
 	switch {
+	case s.RefusedCard():
+		return ""
 	case b == nil && s.HasCap():
 		return least + ": the recorded run fits under this cap and any larger one"
 	case b == nil && s.Estimate() > 0:

@@ -29,7 +29,7 @@ func (s varyScreen) write(w io.Writer, recordedOn string) error {
 	fmt.Fprintf(w, "\n%s on %s: %s\n\n", s.job.Name(), recordedOn, s.describeRuns(s.Runs))
 	t := cli.NewTable(w)
 	t.Field("largest "+noun, s.describeLargest())
-	if s.Largest > 0 && len(s.Guessed) > 0 {
+	if s.Largest > 0 && s.IsEstimate() {
 		t.Field("estimate", "about "+cli.MiB(s.Card)+" for the whole job")
 		t.Field("guessed", strings.Join(s.Guessed[:min(len(s.Guessed), maxGuessesShown)], "; "))
 	} else if s.Largest > 0 {
@@ -131,7 +131,7 @@ func (s varyScreen) suggestNext() string {
 	if s.Largest == 0 {
 		return "fleetctl trace top " + jobspec.QuoteShell(s.Runs[0].Trace)
 	}
-	if len(s.Guessed) > 0 {
+	if s.IsEstimate() {
 		return "fleetctl measure -- " + quoteCommand(s.variable.Fill(s.job.Command, s.Largest)...) + "  # on the real card"
 	}
 	command := jobspec.FormatRun(s.AllocatorCap, findInheritedSettings(nil), s.variable.Fill(s.job.Command, s.Largest)...)

@@ -95,7 +95,8 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 		meta.ProcessPeak, n.recorded.Outside = meta.PeakReserved+outside, &outside
 	}
 	hints := recording.Hints{Retries: new(int(d.Retries)), ColdCompile: r.ColdCompile, ReadCardMemory: r.ReadCardMemory,
-		HandledOOMs: d.OOMs > 0 && child.Failure(r) == "", Virtual: r.Driver == virtualgpu.Driver, Guessed: of.describeGuesses()}
+		HandledOOMs: d.OOMs > 0 && child.Failure(r) == "", Virtual: r.Driver == virtualgpu.Driver}
+	hints.Guessed, hints.GuessEffects = of.describeGuesses()
 	if hints.Virtual {
 		meta.Origin = proto.OriginSimulated
 	}

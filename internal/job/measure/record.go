@@ -44,7 +44,7 @@ type Measurement struct {
 	Budget    *Budget                `json:"budget,omitempty"`
 	// Notes say what the recording lacks.
 	Notes []string `json:"notes,omitempty"`
-	// Virtual marks a dry run. If it Guessed anything, its needs have estimates and no caps.
+	// Virtual marks a dry run. If it Guessed anything that may be too low, its needs have estimates and no caps.
 	Virtual bool     `json:"virtual,omitempty"`
 	Guessed []string `json:"guessed,omitzero"`
 
@@ -56,6 +56,8 @@ type source struct {
 	job     Job
 	options Options
 	unsaved []file
+	// doubted is set if the dry run itself may have made the job fail.
+	doubted bool
 	partial bool // a process used a GPU and is not among the Needs
 }
 

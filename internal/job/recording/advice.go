@@ -70,6 +70,9 @@ func (r *Run) advise(res *Result, stop func() bool) (Advice, error) {
 	if len(r.events) > 0 {
 		r.addWarnings(&a, res.Least(), stop)
 	}
+	if err := r.coverGuesses(&a, stop); err != nil {
+		return a, err
+	}
 	if a.Evidence.Need() > 0 {
 		a.Result = sizing.Size(a.Evidence, cards.Card{})
 	}

@@ -2,29 +2,123 @@ package recording
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
+
+// GuessEffects says how a dry run's guesses can err. Older recordings lack it, so all their guesses may be too low.
+type GuessEffects struct {
+	// SafeGuesses are the guesses that cannot make the job run out of memory under its cap.
+	SafeGuesses []string `json:"safe_guesses,omitempty"`
+	// KeepsEverything says that a mask or a filter was taken to keep everything, which can be far too much.
+	KeepsEverything bool `json:"may_be_far_too_high,omitempty"`
+	// OptionalWorkspaces says that cuDNN can do without the workspaces that have an odd size.
+	OptionalWorkspaces bool `json:"optional_workspaces,omitempty"`
+	// Slower says that the card has no room for some of them.
+	Slower bool `json:"slower,omitempty"`
+	// Handler is the line that would catch the out-of-memory error of a job that outgrew its card.
+	Handler string `json:"out_of_memory_handler,omitempty"`
+}
 
 // DryRun is what the advice on a recording from a virtual GPU adds.
 type DryRun struct {
 	Virtual bool     `json:"virtual,omitempty"`
 	Guessed []string `json:"guessed,omitempty"`
-	// Estimate takes the place of the cap if anything was guessed. It is what the job may
+	GuessEffects
+	// FastBoundary is the boundary if every convolution gets its usual workspace.
+	FastBoundary proto.Bytes `json:"boundary_with_workspaces_bytes,omitempty"`
+	// Estimate takes the place of the cap if a guess may be too low. It is what the job may
 	// need of the GPU, the CUDA context included, and no safe limit.
 	Estimate proto.Bytes `json:"estimate_bytes,omitempty"`
 }
 
-// Guessed lists what a dry run did not know.
-func (r *Run) Guessed() []string { return r.hints.Guessed }
+// ListUnsafe returns the guesses that may be too low.
+func (d DryRun) ListUnsafe() []string {
+	return slices.DeleteFunc(slices.Clone(d.Guessed), func(g string) bool { return slices.Contains(d.SafeGuesses, g) })
+}
 
-// markDryRun withdraws the cap of a dry run that guessed.
+// IsEstimate reports whether a guess withholds the cap.
+func (d DryRun) IsEstimate() bool { return len(d.ListUnsafe()) > 0 }
+
+// DescribeError says in which direction an estimate can err.
+func (d DryRun) DescribeError() string {
+	if d.KeepsEverything {
+		return "it may be far too high, and can also be too low"
+	}
+	return "it can be too low or too high"
+}
+
+// Guessed lists the guesses of a dry run that may be too low.
+func (r *Run) Guessed() []string { return r.describeDryRun().ListUnsafe() }
+
+func (r *Run) describeDryRun() DryRun {
+	return DryRun{Virtual: r.hints.Virtual, Guessed: r.hints.Guessed, GuessEffects: r.hints.GuessEffects}
+}
+
+// WithWorkspaces returns the boundary of the recorded events as they are, which is what a memory model predicts.
+func (r *Result) WithWorkspaces() proto.Bytes { return max(r.Least(), r.FastBoundary) }
+
+// makeWorkspacesOptional lets replays go on without a workspace that is refused, as PyTorch does.
+func (r *Run) makeWorkspacesOptional() {
+	if r.hints.OptionalWorkspaces && r.gaps.mismatches == 0 {
+		r.program = r.program.WithOptionalWorkspaces(func(size int64) bool { return size%2 == 1 })
+		r.gaps.notes = append(r.gaps.notes, "without the cap, real convolutions can take gigabytes more for faster workspaces")
+	}
+}
+
+// coverGuesses adds room for the usual workspaces, and for what safe guesses leave open, as far as the card has it.
+func (r *Run) coverGuesses(a *Advice, stop func() bool) (err error) {
+	a.DryRun = r.describeDryRun()
+	if len(a.SafeGuesses) == 0 || a.Evidence.Need() == 0 {
+		return nil
+	}
+	if a.OptionalWorkspaces && r.gaps.mismatches == 0 {
+		fast := *r
+		if fast.program, err = allocator.Compile(r.events); err != nil {
+			return err
+		}
+		b, _, err := fast.Sweep(stop)
+		if err != nil {
+			return err
+		}
+		a.FastBoundary = b.Boundary.Boundary
+	}
+	need, room := a.Evidence.Need(), findRoom(a.Evidence)
+	usual := max(need, a.FastBoundary)
+	a.Evidence = a.Evidence.Cover(sizing.Convolutions, min(usual, room), "").
+		Cover(sizing.SafeGuesses, min(usual+sizing.SafeGuesses.ShareOf(usual), room), "")
+	a.Slower = need <= room && (a.Slower || usual > room)
+	return nil
+}
+
+// findRoom returns the largest need whose reserve fits the card that the job ran on.
+func findRoom(e sizing.Evidence) proto.Bytes {
+	total := e.MeasuredOn.Usable.RoundDown(proto.DefaultStep)
+	full := sizing.Size(e.Cover(sizing.SafeGuesses, total, ""), e.MeasuredOn)
+	return total - (max(full.Reserve, full.Cap) - total)
+}
+
+// markDryRun withdraws the cap of a dry run whose guesses may be too low, and says how its answer can err.
 func (r *Run) markDryRun(a *Advice) {
-	a.Virtual, a.Guessed = r.hints.Virtual, r.hints.Guessed
-	switch {
-	case len(a.Guessed) > 0 && a.Cap > 0:
-		outside, _ := r.Meta.OutsideAllocator()
+	var first []string
+	outside, _ := r.Meta.OutsideAllocator()
+	if a.Evidence.Boundary+outside <= r.Meta.DeviceTotal { // only its cache outgrew the card
+		a.Handler = ""
+	}
+	if a.Handler != "" {
+		first = append(first, a.Handler+" catches out-of-memory errors, so on a real card the job may shrink and fit. This card never fills up, unless you add --fill-up")
+	}
+	if a.KeepsEverything {
+		first = append(first, "masks or filters that were not computed were taken to keep everything, so the job may need far less")
+	}
+	if a.Slower {
+		first = append(first, "the job fits, but may be slower: the card has no room for the workspaces of cuDNN's fastest convolutions")
+	}
+	switch a.Warnings = append(first, a.Warnings...); {
+	case a.IsEstimate() && a.Cap > 0:
 		a.Estimate, a.Result, a.Evidence = roundUp(a.Cap+outside), sizing.Result{}, sizing.Evidence{}
 		a.Warnings = append(a.Warnings, fmt.Sprintf("this dry run on a virtual %s had to guess, so its amounts are estimates and no cap is known to be safe", r.Meta.Stack.GPU))
 	case a.Virtual:

@@ -47,9 +47,6 @@ func findGaps(rec *trace.Recording) gaps {
 		g.pools = g.pools || e.Pool != 0
 		g.lostPools = g.lostPools || e.Stream != 0 && e.Pool == 0 && reservedChange(e) < 0
 	}
-	if g.Convolutions {
-		g.notes = append(g.notes, "the job has convolutions, which use smaller workspaces when memory is short: it may fit in less")
-	}
 	if g.pools {
 		g.notes = append(g.notes, "the job has private pools (CUDA graphs, MemPool), which are counted in full")
 	}

@@ -25,6 +25,7 @@ type Hints struct {
 	// Virtual marks a dry run, and Guessed lists what it did not know.
 	Virtual bool     `json:"virtual,omitempty"`
 	Guessed []string `json:"guessed,omitempty"`
+	GuessEffects
 }
 
 // SetHints stores hints in a trace's metadata.

@@ -115,6 +115,9 @@ func New(rec *trace.Recording, stop func() bool) (*Run, error) {
 		return nil, unusablef("it was recorded under settings that cannot be replayed: %w", err)
 	}
 	r := &Run{Meta: rec.Meta, events: rec.Events, gaps: findGaps(rec), hints: readHints(rec.Meta)}
+	if r.gaps.Convolutions && !r.hints.Virtual {
+		r.gaps.notes = append(r.gaps.notes, "the job has convolutions, which use smaller workspaces when memory is short: it may fit in less")
+	}
 	r.gaps.capped, settings.Fraction = settings.Fraction > 0 && settings.Fraction < 1, 0
 	r.recorded, r.question = settings, question{kind: proto.QuotaAllocator, wanted: settings}
 	if outside, known := rec.Meta.OutsideAllocator(); known {
@@ -133,6 +136,7 @@ func New(rec *trace.Recording, stop func() bool) (*Run, error) {
 	if err := r.compile(stop); err != nil {
 		return nil, err
 	}
+	r.makeWorkspacesOptional()
 	r.gaps.failed = r.hints.Failed && r.gaps.refused == nil
 	if rec.HasStacks() {
 		r.stacks = rec

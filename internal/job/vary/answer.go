@@ -128,7 +128,7 @@ func (s *Study) Answer(ctx context.Context, q Question) (*Answer, error) {
 
 // markDryRun withdraws the caps that rest on a dry run's guesses.
 func (a *Answer) markDryRun(d recording.DryRun) {
-	if a.Virtual, a.Guessed = d.Virtual, d.Guessed; len(a.Guessed) == 0 {
+	if a.Virtual, a.Guessed, a.SafeGuesses = d.Virtual, d.Guessed, d.SafeGuesses; !d.IsEstimate() {
 		return
 	}
 	a.Estimate, a.AllocatorCap, a.Margins = a.Card, 0, nil

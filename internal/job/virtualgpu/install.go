@@ -21,7 +21,7 @@ const (
 	pythonPackage = "oomfleet_virtual"
 	hookFolder    = "oomfleet_virtual_hook"
 	nvmlFolder    = "nvml"
-	compilerFlags = " -O1 -shared -fPIC -fvisibility=hidden -pthread"
+	compilerFlags = " -O1 -fPIC -fvisibility=hidden -pthread"
 )
 
 // installation is the embedded source, unpacked into the user's cache.
@@ -30,7 +30,7 @@ type installation struct {
 	compiler string // with its flags
 }
 
-// install unpacks the source and compiles NVML, unless the cache has this version already.
+// install unpacks the source and compiles NVML and nvidia-smi, unless the cache has this version already.
 // The stand-in for CUDA depends on the job's torch, so build.py compiles it later.
 func install(ctx context.Context) (installation, error) {
 	compiler, err := findCompiler()
@@ -51,12 +51,16 @@ func install(ctx context.Context) (installation, error) {
 	if err := unpack(draft); err != nil {
 		return i, fmt.Errorf("unpack the virtual GPU: %w; XDG_CACHE_HOME names another folder for it", err)
 	}
-	words := append(strings.Fields(i.compiler), "-Wl,-soname,libnvidia-ml.so.1", "-o",
-		filepath.Join(draft, nvmlFolder, "libnvidia-ml.so.1"), "nvml.c", "machine.c")
-	compile := exec.CommandContext(ctx, words[0], words[1:]...)
-	compile.Dir = filepath.Join(draft, pythonPackage, "c")
-	if output, err := compile.CombinedOutput(); err != nil {
-		return i, fmt.Errorf("compile the virtual GPU with %s: %w; name another C compiler in CC\n%.2000s", words[0], err, output)
+	for name, arguments := range map[string]string{
+		"libnvidia-ml.so.1": "-shared -Wl,-soname,libnvidia-ml.so.1 nvml.c machine.c",
+		"nvidia-smi":        "smi.c machine.c",
+	} {
+		words := append(strings.Fields(i.compiler+" "+arguments), "-o", filepath.Join(draft, nvmlFolder, name))
+		compile := exec.CommandContext(ctx, words[0], words[1:]...)
+		compile.Dir = filepath.Join(draft, pythonPackage, "c")
+		if output, err := compile.CombinedOutput(); err != nil {
+			return i, fmt.Errorf("compile the virtual GPU with %s: %w; name another C compiler in CC\n%.2000s", words[0], err, output)
+		}
 	}
 	if err := os.Rename(draft, i.cache); err != nil && !errors.Is(err, fs.ErrExist) {
 		return i, fmt.Errorf("install the virtual GPU: %w", err)

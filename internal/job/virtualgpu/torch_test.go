@@ -14,10 +14,9 @@ import (
 	"github.com/oomfleet/oomfleet/internal/test/torchtest"
 )
 
-// runPython runs the newest torch on a virtual RTX 5090 and returns its guesses.
-func runPython(t *testing.T, args ...string) []Guess {
+func openCard(t *testing.T, name string) *GPU {
 	t.Helper()
-	card, err := FindCard("RTX 5090")
+	card, err := FindCard(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,6 +24,13 @@ func runPython(t *testing.T, args ...string) []Guess {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return gpu
+}
+
+// runPython runs the newest torch on a virtual card and returns its guesses.
+func runPython(t *testing.T, card string, args ...string) []Guess {
+	t.Helper()
+	gpu := openCard(t, card)
 	python := exec.CommandContext(t.Context(), torchtest.CUDAPython(t), args...)
 	python.Env = gpu.Environ(append(os.Environ(), "OMP_NUM_THREADS=1"))
 	if output, err := python.CombinedOutput(); err != nil {
@@ -45,18 +51,26 @@ func TestValuesAreTrueOrReported(t *testing.T) {
 	}
 	var want []Guess
 	for i, line := range strings.Split(string(source), "\n") {
-		if strings.HasSuffix(line, "  # guess") {
-			want = append(want, Guess{Value, fmt.Sprintf("%s:%d", script, i+1)})
+		if _, kind, found := strings.Cut(line, "  # guess: "); found {
+			want = append(want, Guess{Kind(kind), fmt.Sprintf("%s:%d", script, i+1)})
 		}
 	}
-	want = append(want, Guess{Workspace, "cuSOLVER"}, Guess{Workspace, "cuFFT"}, Guess{Unsupported, "cusparseCreateCsr"})
-	if got := runPython(t, script); !slices.Equal(got, want) {
+	want = append(want, Guess{Optional, "cuDNN's convolutions"}, Guess{Fallback, "cuDNN's convolutions"}, Guess{Workspace, "cuDNN's CTC loss"},
+		Guess{Workspace, "cuSOLVER"}, Guess{Workspace, "cuFFT"}, Guess{Unsupported, "cusparseCreateCsr"}, Guess{Unsupported, "an option of nvidia-smi"})
+	if got := runPython(t, "RTX 5090", script); !slices.Equal(got, want) {
 		t.Errorf("guessed\n%v, want\n%v", got, want)
 	}
 }
 
+func TestGenerationRunsToItsLimit(t *testing.T) {
+	got := runPython(t, "H100", "testdata/generate.py")
+	if len(got) == 0 || slices.ContainsFunc(got, func(g Guess) bool { return g.Kind != Limit }) {
+		t.Errorf("guessed %v, want only that generation never stops early", got)
+	}
+}
+
 func TestRanksTalkToEachOther(t *testing.T) {
-	got := runPython(t, "-m", "torch.distributed.run", "--nproc-per-node=2", "--rdzv-backend=c10d", "--rdzv-endpoint=127.0.0.1:0",
+	got := runPython(t, "RTX 5090", "-m", "torch.distributed.run", "--nproc-per-node=2", "--rdzv-backend=c10d", "--rdzv-endpoint=127.0.0.1:0",
 		"--local-addr=127.0.0.1", "testdata/ranks.py")
 	if want := []Guess{{Outside, "NCCL's buffers"}}; !slices.Equal(got, want) {
 		t.Errorf("guessed %v, want %v", got, want)

@@ -102,6 +102,7 @@ func (g *GPU) Environ(environ []string) []string {
 		"OOMFLEET_VIRTUAL_VALUES": values,
 		"PYTHONPATH":              filepath.Join(g.cache, hookFolder),
 		"LD_LIBRARY_PATH":         filepath.Join(g.cache, nvmlFolder),
+		"PATH":                    filepath.Join(g.cache, nvmlFolder),
 		// Kernels that were tuned with false timings must not reach real runs.
 		"TORCHINDUCTOR_CACHE_DIR":   filepath.Join(g.cache, "inductor"),
 		"TRITON_CACHE_DIR":          filepath.Join(g.cache, "triton"),
@@ -111,7 +112,7 @@ func (g *GPU) Environ(environ []string) []string {
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
 		switch _, replaced := set[name]; {
-		case (name == "PYTHONPATH" || name == "LD_LIBRARY_PATH") && value != "":
+		case (name == "PYTHONPATH" || name == "LD_LIBRARY_PATH" || name == "PATH") && value != "":
 			set[name] += ":" + value
 		case !replaced && name != "CUDA_VISIBLE_DEVICES":
 			env = append(env, entry)
@@ -150,7 +151,19 @@ type Kind string
 const (
 	// Value is a line whose path or sizes depended on a value that was not computed.
 	Value Kind = "value"
-	// Output is a line that passed floats which were not computed to NumPy, where they are not followed.
+	// Most is a line whose mask or filter was not computed, and was taken to keep everything.
+	Most Kind = "most"
+	// Limit is a line that may end a loop early, and was taken not to.
+	Limit Kind = "limit"
+	// Optional is a library whose workspace was guessed, and which does without it when memory is short.
+	Optional Kind = "optional"
+	// Fallback is such a library that had to do without a workspace, since the card was full.
+	Fallback Kind = "fallback"
+	// Handler is a line that would have caught an out-of-memory error when the job outgrew the card.
+	Handler Kind = "handler"
+	// Fault is an error in the virtual GPU's own code that ended a process.
+	Fault Kind = "fault"
+	// Output is a line that passed values which were not computed to NumPy or a tokenizer, where they are not followed.
 	Output Kind = "output"
 	// Workspace is a library whose workspace was guessed.
 	Workspace Kind = "workspace"
@@ -167,7 +180,7 @@ const (
 // Guess is something that a virtual GPU did not know.
 type Guess struct {
 	Kind Kind `json:"kind"`
-	// What is FILE:LINE for a Value or an Output, and otherwise a library, a function or a sentence.
+	// What is FILE:LINE for the kinds that are lines, and otherwise a library, a function or a sentence.
 	What string `json:"what"`
 }
 

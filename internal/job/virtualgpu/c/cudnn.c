@@ -2,13 +2,14 @@
 #include "virtual.h"
 
 enum { MAX_DIMENSIONS = 8, CUDNN_NOT_SUPPORTED = 3000 };
-// What cuDNN added to the workspace of attention in recordings of an H200. Open code in PyTorch sizes the rest.
+// What cuDNN added to the workspace of attention in recordings of an H200. Open code in PyTorch sizes most of the rest.
 enum { ATTENTION_WORKSPACE = 256 };
 
 // From cudnn_graph.h.
 enum { TYPE_INT64 = 3, TYPE_DESCRIPTOR = 15 };
 enum {
   HEURISTIC_GRAPH = 201,
+  HEURISTIC_RESULTS = 202,
   CONFIG_ENGINE = 300,
   CONFIG_KNOBS = 302,
   CONFIG_WORKSPACE = 303,
@@ -23,14 +24,20 @@ enum {
   TENSOR_DIMENSIONS = 902,
   TENSOR_STRIDES = 903,
   ENGINE_GRAPH = 1300,
+  ENGINE_INDEX = 1301,
   FIRST_ENGINE_LIST = 1302,
   LAST_ENGINE_LIST = 1305,
+  REDUCTION_INPUT = 1610,
+  REDUCTION_OUTPUT = 1611,
+  FUSED_ATTENTION_GRADIENT = 2859,
 };
 
 // What an operation needs. It passes from the operation to its graph, engine and plan.
 typedef struct {
   bool is_convolution, channels_first;
-  int64_t operand_bytes;
+  int64_t operand_bytes;  // of a convolution
+  int64_t summed_bytes;   // of attention: gradients that are computed for each query head, and then added up
+  int64_t engine;         // 0 is cuDNN's first choice
 } Need;
 
 // One type serves for all of cuDNN's descriptors.
@@ -72,52 +79,86 @@ API int cudnnGetStream(UNUSED Handle handle, Handle* stream) {
   return SUCCESS;
 }
 
+static int64_t bytes_of(const Descriptor* tensor) {
+  int64_t bytes = element_size(tensor);
+  for (int i = 0; i < tensor->rank; i++) bytes *= tensor->sizes[i];
+  return bytes;
+}
+
 static void add_operand(Need* need, const Descriptor* tensor) {
   if (tensor->rank == 0) return;  // the convolution's own settings
-  size_t bytes = element_size(tensor);
-  for (int i = 0; i < tensor->rank; i++) bytes *= tensor->sizes[i];
   need->is_convolution = true;
   need->channels_first |= tensor->rank > 2 && tensor->strides[1] != 1;
-  need->operand_bytes += bytes;
+  need->operand_bytes += bytes_of(tensor);
+}
+
+// Grouped-query attention adds up the gradients of keys and values over the query heads that share them.
+static void add_reduction(Descriptor* operation, const Descriptor* output) {
+  enum { HEADS = 1 };
+  if (output->rank == 4 && output->sizes[HEADS] < operation->sizes[HEADS]) {
+    operation->need.summed_bytes = bytes_of(output) / output->sizes[HEADS] * operation->sizes[HEADS];
+  }
 }
 
 // Tensor cores want channels last, so a channels-first convolution is taken to copy its input, filter and output.
+// Its second engine needs no workspace, and PyTorch falls back to it. A workspace that can be refused in this way has
+// an odd size, by which package recording knows it.
 static int64_t workspace_of(Need need) {
-  if (!need.is_convolution) return ATTENTION_WORKSPACE;
-  report("workspace", "cuDNN's convolutions");
-  return need.channels_first ? need.operand_bytes : 0;
+  if (!need.is_convolution) return ATTENTION_WORKSPACE + need.summed_bytes;
+  report("optional", "cuDNN's convolutions");
+  return need.channels_first && need.engine == 0 ? need.operand_bytes + 1 : 0;
 }
 
 API int cudnnBackendSetAttribute(Descriptor* d, int name, int type, int64_t count, const void* values) {
-  const Descriptor* other = type == TYPE_DESCRIPTOR && count > 0 ? *(Descriptor**)values : NULL;
+  Descriptor* const* others = values;
   if ((name == TENSOR_DIMENSIONS || name == TENSOR_STRIDES) && count > MAX_DIMENSIONS) return CUDNN_NOT_SUPPORTED;
   if (name == TENSOR_TYPE) d->data_type = *(int*)values;
   if (name == TENSOR_DIMENSIONS) d->rank = count;
   if (name == TENSOR_DIMENSIONS) memcpy(d->sizes, values, count * sizeof(int64_t));
   if (name == TENSOR_STRIDES) memcpy(d->strides, values, count * sizeof(int64_t));
-  if (!other) return SUCCESS;
-  if (name >= FIRST_CONVOLUTION_OPERAND && name <= LAST_CONVOLUTION_OPERAND) add_operand(&d->need, other);
+  if (name == ENGINE_INDEX) d->need.engine = *(int64_t*)values;
+  if (name == FUSED_ATTENTION_GRADIENT) report("workspace", "cuDNN's fused backward pass of attention");
+  if (type != TYPE_DESCRIPTOR || count == 0 || !others[0]) return SUCCESS;
+  if (name >= FIRST_CONVOLUTION_OPERAND && name <= LAST_CONVOLUTION_OPERAND) add_operand(&d->need, others[0]);
+  if (name == REDUCTION_INPUT) memcpy(d->sizes, others[0]->sizes, sizeof d->sizes);
+  if (name == REDUCTION_OUTPUT) add_reduction(d, others[0]);
   if (name == GRAPH_OPERATIONS || name == HEURISTIC_GRAPH || name == ENGINE_GRAPH || name == CONFIG_ENGINE ||
       name == PLAN_CONFIG) {
-    d->need = other->need;
+    d->need = others[0]->need;
   }
+  for (int i = 1; name == GRAPH_OPERATIONS && i < count; i++) d->need.summed_bytes += others[i]->need.summed_bytes;
   return SUCCESS;
 }
 
-// Each graph has one engine, without knobs or notes.
+// A convolution has two engines, and any other graph one. They have no knobs or notes.
 API int cudnnBackendGetAttribute(const Descriptor* d, int name, int type, int64_t room, int64_t* count, void* values) {
   bool is_empty = name == CONFIG_KNOBS || (name >= FIRST_ENGINE_LIST && name <= LAST_ENGINE_LIST);
-  if (count) *count = is_empty ? 0 : 1;
+  int64_t engines = d->need.is_convolution ? 2 : 1, found = is_empty ? 0 : name == HEURISTIC_RESULTS ? engines : 1;
+  if (values && room > 0 && room < found) found = room;
+  if (count) *count = found;
   if (is_empty || !values || room == 0) return SUCCESS;
-  if (type == TYPE_DESCRIPTOR && *(Descriptor**)values) (*(Descriptor**)values)->need = d->need;
-  if (type == TYPE_INT64) *(int64_t*)values = name == GRAPH_ENGINE_COUNT;
+  Descriptor** others = values;
+  for (int i = 0; type == TYPE_DESCRIPTOR && i < found && others[i]; i++) {
+    others[i]->need = d->need;
+    others[i]->need.engine += i;
+  }
+  if (type == TYPE_INT64) {
+    *(int64_t*)values = name == GRAPH_ENGINE_COUNT ? engines : name == ENGINE_INDEX ? d->need.engine : 0;
+  }
   if (name == PLAN_WORKSPACE || name == CONFIG_WORKSPACE) *(int64_t*)values = workspace_of(d->need);
   if (name == CONFIG_SHARED_MEMORY) *(int*)values = 0;
   return SUCCESS;
 }
 
+// cudnn.benchmark runs both engines in turn. If the second runs alone, the first one's workspace did not fit.
+API int cudnnBackendExecute(UNUSED Handle handle, const Descriptor* plan) {
+  static __thread int64_t last_served;
+  if (plan->need.engine == 0) last_served = plan->need.operand_bytes;
+  if (plan->need.channels_first && plan->need.operand_bytes != last_served) report("fallback", "cuDNN's convolutions");
+  return SUCCESS;
+}
+
 static int guess_batch_norm(size_t* size) {
-  report("workspace", "cuDNN's batch normalization");
   *size = 0;
   return SUCCESS;
 }
@@ -139,6 +180,28 @@ API int cudnnGetBatchNormalizationBackwardExWorkspaceSize(UNUSED Handle handle, 
 API int cudnnGetBatchNormalizationTrainingExReserveSpaceSize(UNUSED Handle handle, UNUSED int mode, UNUSED int ops,
                                                              UNUSED Handle activation, UNUSED Handle x, size_t* size) {
   return guess_batch_norm(size);
+}
+
+API int cudnnSetTensorNdDescriptor(Descriptor* d, int data_type, int rank, const int* sizes) {
+  if (rank > MAX_DIMENSIONS) return CUDNN_NOT_SUPPORTED;
+  *d = (Descriptor){.data_type = data_type, .rank = rank};
+  for (int i = 0; i < rank; i++) d->sizes[i] = sizes[i];
+  return SUCCESS;
+}
+
+// The CTC loss is taken to copy its scores, and to keep a forward and a backward table for the longest labels allowed.
+API int cudnnGetCTCLossWorkspaceSize_v8(UNUSED Handle handle, UNUSED int algorithm, UNUSED Handle loss,
+                                        const Descriptor* scores, UNUSED Handle gradients, size_t* size) {
+  enum { MAX_STATES = 2 * 256 + 1 };
+  report("workspace", "cuDNN's CTC loss");
+  *size = bytes_of(scores) + 2 * scores->sizes[0] * scores->sizes[1] * MAX_STATES * sizeof(float);
+  return SUCCESS;
+}
+
+API int cudnnGetCTCLossWorkspaceSize(Handle handle, const Descriptor* scores, Handle gradients, UNUSED Handle labels,
+                                     UNUSED Handle label_lengths, UNUSED Handle input_lengths, int algorithm,
+                                     Handle loss, size_t* size) {
+  return cudnnGetCTCLossWorkspaceSize_v8(handle, algorithm, loss, scores, gradients, size);
 }
 
 // Recurrent layers. Their weights lie in one buffer: all matrices, then all biases.

@@ -5,8 +5,6 @@
 
 // The same on every card since compute capability 7.0.
 enum { WARP = 32, BLOCK_THREADS = 1024, REGISTERS = 65536, DEFAULT_SHARED = 49152, CONSTANT_MEMORY = 65536 };
-// Speeds decide no allocation, but profilers divide by them.
-enum { CLOCK_KHZ = 2000000, BUS_BITS = 512 };
 
 static __thread int current;
 static bool has_context[MAX_CARDS];

@@ -41,6 +41,16 @@ static size_t round_up(size_t size, size_t unit) { return (size + unit - 1) / un
 static size_t size_of(Range range) { return range.end - range.start; }
 static bool contains(Range range, const void* p) { return (char*)p >= range.start && (char*)p < range.end; }
 
+// If the job sets these, it is told when it has taken more than the card has. No Python can run inside the allocator,
+// so `schedule` is Py_AddPendingCall.
+API struct {
+  int (*schedule)(void* function, void* argument);
+  void* function;
+} virtual_overflow;
+
+// Lets Python check an address before it reads there.
+API bool virtual_is_on_card(const void* address) { return contains(card_space.range, address); }
+
 // Adds to what this process holds of a device. A limited card refuses what does not fit beside all its processes.
 int add_usage(int device, int64_t bytes) {
   int index = card_of(device), status = OUT_OF_MEMORY;
@@ -51,7 +61,9 @@ int add_usage(int device, int64_t bytes) {
     publish_usage(index, usage[device]);
     status = SUCCESS;
   }
+  bool overflows = bytes > 0 && usage[device] > card.total;
   pthread_mutex_unlock(&lock);
+  if (overflows && virtual_overflow.function) virtual_overflow.schedule(virtual_overflow.function, NULL);
   return status;
 }
 

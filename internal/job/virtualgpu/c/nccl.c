@@ -7,9 +7,13 @@
 
 #define MAX_INTEGER_MESSAGE MIB
 enum { MAX_FLOAT_MESSAGE = 256, POLL_MICROSECONDS = 2000 };
-// What a process's first communicator with peers takes outside PyTorch's allocator. It depends on the links between
-// the cards, so this is a cautious guess.
-#define BUFFER_BYTES (1024 * MIB)
+// What NCCL takes outside PyTorch's allocator depends on the links between the cards, so these are cautious guesses.
+// Each group took up to 688 MB on four A100s (NVIDIA/nccl#964), and the first one also loads the kernels.
+#define FIRST_COMMUNICATOR_BYTES (1024 * MIB)
+#define COMMUNICATOR_BYTES (660 * MIB)
+// An all-to-all on eight H100s took 3.3 GB (NVIDIA/nccl#1685). A rank has no more than seven such fast links.
+#define PEER_BYTES (450 * MIB)
+enum { MAX_FAST_PEERS = 7 };
 
 enum { NCCL_SYSTEM_ERROR = 2, NCCL_INVALID_USAGE = 5, ALL_RANKS = -1, NO_COLOR = -1 };
 enum { INT8, UINT8, INT32, UINT32, INT64, UINT64, FLOAT16, FLOAT32, FLOAT64, BFLOAT16 };
@@ -22,8 +26,8 @@ typedef struct {
 
 typedef struct {
   uint64_t id;
-  int size, rank, splits;
-  bool aborted;
+  int size, rank, splits, device, peers;
+  bool aborted, connected[MAX_CARDS];
   uint64_t sent[MAX_CARDS], received[MAX_CARDS];
 } Communicator;
 
@@ -156,13 +160,26 @@ static void expect_all(Communicator* c, char* buffer, size_t count, int type, in
   }
 }
 
+// Buffers are never given back, so that the recorder cannot miss them.
+static int add_buffers(const Communicator* c, size_t bytes) {
+  report("outside", "NCCL's buffers");
+  return add_usage(c->device, bytes) == SUCCESS ? SUCCESS : NCCL_SYSTEM_ERROR;
+}
+
+// The first direct message to or from a peer makes buffers for it.
+static int connect_peer(Communicator* c, int peer) {
+  if (peer == c->rank || c->connected[peer]) return SUCCESS;
+  c->connected[peer] = true;
+  return ++c->peers <= MAX_FAST_PEERS ? add_buffers(c, PEER_BYTES) : SUCCESS;
+}
+
 API int ncclSend(const void* in, size_t count, int type, int to, Communicator* c) {
-  return post(c, to, in, count, type);
+  return connect_peer(c, to) ?: post(c, to, in, count, type);
 }
 
 API int ncclRecv(void* out, size_t count, int type, int from, Communicator* c) {
   expect(c, from, out, count, type, COPY);
-  return finish(SUCCESS);
+  return finish(connect_peer(c, from));
 }
 
 API int ncclBroadcast(const void* in, void* out, size_t count, int type, int root, Communicator* c) {
@@ -197,7 +214,9 @@ API int ncclReduceScatter(const void* in, void* out, size_t count, int type, int
 }
 
 API int ncclAlltoAll(const void* in, void* out, size_t count, int type, Communicator* c) {
-  return ncclReduceScatter(in, out, count, type, COPY, c);
+  int status = SUCCESS;
+  for (int peer = 0; peer < c->size && status == SUCCESS; peer++) status = connect_peer(c, peer);
+  return status ?: ncclReduceScatter(in, out, count, type, COPY, c);
 }
 
 API int ncclRedOpCreatePreMulSum(int* operation) {
@@ -210,25 +229,30 @@ API int ncclGetUniqueId(UniqueId* id) {
   return getrandom(&id->number, sizeof id->number, 0) < 0 ? NCCL_SYSTEM_ERROR : SUCCESS;
 }
 
-API int ncclCommInitRank(Communicator** c, int size, UniqueId id, int rank) {
-  static bool has_buffers[MAX_CARDS];
-  if (size > MAX_CARDS) return refuse("more than 64 ranks", NCCL_INVALID_USAGE);
+static int create_communicator(Communicator** c, Communicator wanted) {
+  static int created[MAX_CARDS];
+  if (wanted.size > MAX_CARDS) return refuse("more than 64 ranks", NCCL_INVALID_USAGE);
   *c = malloc(sizeof(Communicator));
-  **c = (Communicator){.id = id.number, .size = size, .rank = rank};
-  if (size == 1 || has_buffers[current_device()]) return SUCCESS;
-  has_buffers[current_device()] = true;
-  report("outside", "NCCL's buffers");
-  return add_usage(current_device(), BUFFER_BYTES) == SUCCESS ? SUCCESS : NCCL_SYSTEM_ERROR;
+  **c = wanted;
+  if (wanted.size == 1) return SUCCESS;
+  return add_buffers(*c, created[wanted.device]++ == 0 ? FIRST_COMMUNICATOR_BYTES : COMMUNICATOR_BYTES);
+}
+
+API int ncclCommInitRank(Communicator** c, int size, UniqueId id, int rank) {
+  return create_communicator(c, (Communicator){.id = id.number, .size = size, .rank = rank, .device = current_device()});
 }
 
 API int ncclCommInitRankConfig(Communicator** c, int size, UniqueId id, int rank) {
   return ncclCommInitRank(c, size, id, rank);
 }
 
-API int ncclCommInitAll(Communicator** all, int size) {
+API int ncclCommInitAll(Communicator** all, int size, const int* devices) {
   UniqueId id;
   int status = ncclGetUniqueId(&id);
-  for (int rank = 0; rank < size && status == SUCCESS; rank++) status = ncclCommInitRank(&all[rank], size, id, rank);
+  for (int rank = 0; rank < size && status == SUCCESS; rank++) {
+    Communicator wanted = {.id = id.number, .size = size, .rank = rank, .device = devices ? devices[rank] : rank};
+    status = create_communicator(&all[rank], wanted);
+  }
   return status;
 }
 

@@ -1,4 +1,4 @@
-// NVML: names, UUIDs and the memory that processes hold. This file and machine.c make libnvidia-ml.so.1.
+// NVML: names, UUIDs, the memory that processes hold, and readings for loggers. This file and machine.c make libnvidia-ml.so.1.
 #include "virtual.h"
 
 enum { NVML_INVALID_ARGUMENT = 2, NVML_NOT_SUPPORTED = 3, NVML_NOT_FOUND = 6, NVML_INSUFFICIENT_SIZE = 7 };
@@ -14,13 +14,16 @@ API int nvmlInit(void) { return SUCCESS; }
 API int nvmlInit_v2(void) { return SUCCESS; }
 API int nvmlInitWithFlags(void) { return SUCCESS; }
 API int nvmlShutdown(void) { return SUCCESS; }
-API int nvmlSystemGetDriverVersion(char* text, unsigned size) { return write_text(text, size, "0.0.0-virtual"); }
+API int nvmlSystemGetDriverVersion(char* text, unsigned size) { return write_text(text, size, DRIVER_VERSION); }
+API int nvmlSystemGetNVMLVersion(char* text, unsigned size) { return write_text(text, size, DRIVER_VERSION); }
 API int nvmlDeviceGetName(UNUSED Handle handle, char* text, unsigned size) { return write_text(text, size, card.name); }
 
 API int nvmlSystemGetCudaDriverVersion_v2(int* version) {
   *version = DRIVER_CUDA_VERSION;
   return SUCCESS;
 }
+
+API int nvmlSystemGetCudaDriverVersion(int* version) { return nvmlSystemGetCudaDriverVersion_v2(version); }
 
 API int nvmlDeviceGetCount_v2(unsigned* count) {
   *count = card.count;
@@ -61,6 +64,68 @@ API int nvmlDeviceGetMemoryInfo(Handle handle, MemoryInfo* info) {
   return SUCCESS;
 }
 
+typedef struct {
+  unsigned version;
+  size_t total, reserved, free, used;
+} MemoryInfo2;
+
+API int nvmlDeviceGetMemoryInfo_v2(Handle handle, MemoryInfo2* info) {
+  MemoryInfo first;
+  nvmlDeviceGetMemoryInfo(handle, &first);
+  *info = (MemoryInfo2){info->version, first.total, 0, first.free, first.used};
+  return SUCCESS;
+}
+
+static int answer(unsigned* to, unsigned value) {
+  *to = value;
+  return SUCCESS;
+}
+
+#define READING(name, value) \
+  API int nvmlDeviceGet##name(UNUSED Handle handle, unsigned* to) { return answer(to, value); }
+// These take the number of a sensor or a clock.
+#define READING_OF(name, value) \
+  API int nvmlDeviceGet##name(UNUSED Handle handle, UNUSED int which, unsigned* to) { return answer(to, value); }
+
+READING(Index, index_of(handle))
+READING(MinorNumber, index_of(handle))
+READING(GraphicsRunningProcesses_v3, 0)
+READING(ComputeMode, 0)
+READING(PerformanceState, 0)
+READING(FanSpeed, 0)
+READING(PowerUsage, IDLE_WATTS * 1000)
+READING(EnforcedPowerLimit, MAX_WATTS * 1000)
+READING(PowerManagementLimit, MAX_WATTS * 1000)
+READING_OF(Temperature, IDLE_CELSIUS)
+READING_OF(ClockInfo, CLOCK_KHZ / 1000)
+READING_OF(MaxClockInfo, CLOCK_KHZ / 1000)
+
+API int nvmlDeviceGetUtilizationRates(UNUSED Handle handle, unsigned* rates) {
+  return answer(&rates[0], 0) ?: answer(&rates[1], 0);
+}
+
+API int nvmlDeviceGetCudaComputeCapability(UNUSED Handle handle, unsigned* major, unsigned* minor) {
+  return answer(major, card.major) ?: answer(minor, card.minor);
+}
+
+API int nvmlDeviceGetTotalEnergyConsumption(UNUSED Handle handle, uint64_t* millijoules) {
+  *millijoules = 0;
+  return SUCCESS;
+}
+
+typedef struct {
+  char short_id[16];
+  unsigned domain, bus, device, device_id, subsystem_id;
+  char id[32];
+} PciInfo;
+
+API int nvmlDeviceGetPciInfo_v3(Handle handle, PciInfo* info) {
+  *info = (PciInfo){.bus = index_of(handle)};
+  snprintf(info->short_id, sizeof info->short_id, "0000:%02X:00.0", (uint8_t)info->bus);
+  snprintf(info->id, sizeof info->id, "0000%s", info->short_id);
+  return SUCCESS;
+}
+
 // The first version of this record ends after the bytes; the third has two more numbers.
 static int list_processes(Handle handle, unsigned* count, char* records, size_t record_size) {
   Usage list[MAX_PROCESSES];
@@ -79,7 +144,12 @@ API int nvmlDeviceGetComputeRunningProcesses_v3(Handle handle, unsigned* count, 
   return list_processes(handle, count, records, sizeof(Usage) + 2 * sizeof(unsigned));
 }
 
-// PyTorch requires these to exist. A real card without NVLink gives the same answer.
+// PyTorch and monitors require these to exist. Many real cards give the same answer.
+API int nvmlDeviceGetMigMode(void) { return NVML_NOT_SUPPORTED; }
+API int nvmlDeviceGetSerial(void) { return NVML_NOT_SUPPORTED; }
+API int nvmlDeviceGetEncoderUtilization(void) { return NVML_NOT_SUPPORTED; }
+API int nvmlDeviceGetDecoderUtilization(void) { return NVML_NOT_SUPPORTED; }
+API int nvmlDeviceGetNvLinkState(void) { return NVML_NOT_SUPPORTED; }
 API int nvmlDeviceGetNvLinkRemoteDeviceType(void) { return NVML_NOT_SUPPORTED; }
 API int nvmlDeviceGetNvLinkRemotePciInfo_v2(void) { return NVML_NOT_SUPPORTED; }
 

@@ -22,6 +22,9 @@ enum { SUCCESS = 0, INVALID_VALUE = 1, OUT_OF_MEMORY = 2, NO_DEVICE = 100, INVAL
 enum { MAX_CARDS = 64, MAX_PROCESSES = 512, PATH_SIZE = 4096 };
 // The newest CUDA that the driver claims to support: higher than that of any wheel.
 enum { DRIVER_CUDA_VERSION = 13090 };
+#define DRIVER_VERSION "0.0.0-virtual"
+// Speeds and sensors decide no allocation, but profilers and loggers read them and divide by them.
+enum { CLOCK_KHZ = 2000000, BUS_BITS = 512, IDLE_CELSIUS = 30, IDLE_WATTS = 50, MAX_WATTS = 300 };
 
 // The machine's cards, which are all alike. GPU.Environ in Go writes these fields in this order.
 typedef struct {

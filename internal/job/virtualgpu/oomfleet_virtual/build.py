@@ -43,7 +43,7 @@ DOES_NOTHING = re.compile(r"""
     | cuInit | cuCtx(SetCurrent|SetLimit|Synchronize) | cuModuleUnload | cuMem(Map|SetAccess|setD32Async)
     | cuTensorMapEncode\w+ | cuLogs\w+
     | cublas(Set\w+|Destroy_v2|[A-Z](?!et[A-Z])[a-z]\w+) | cublasLt(Matmul|\w*(SetAttribute|Destroy))
-    | cudnn(Set\w+|Destroy\w*|RestoreDropoutDescriptor|Backend(Finalize|Execute)|(BatchNormalization|RNN|SpatialTf|Pooling)\w+)
+    | cudnn(Set\w+|Destroy\w*|RestoreDropoutDescriptor|BackendFinalize|(BatchNormalization|RNN|SpatialTf|Pooling|CTC)\w+)
     | cusolverDn(?!\w+_bufferSize$)\w+ | cufft(Destroy|Set\w+|XtExec)
     | ncclComm(Destroy|Finalize|Register|Deregister) | ncclRedOpDestroy
 """, re.VERBOSE)
@@ -144,9 +144,9 @@ def build_library(torch_folder: Path, cache: Path) -> Path:
         fcntl.flock(lock, fcntl.LOCK_EX)  # all ranks of a job arrive here together
         if target.exists():
             return target
-        sources = sorted(path for path in SOURCES.glob("*.c") if path.name != "nvml.c")
+        sources = sorted(path for path in SOURCES.glob("*.c") if path.name not in ("nvml.c", "smi.c"))
         (folder / "generated.c").write_text(generate_source(libraries, sources))
-        command = [*shlex.split(os.environ["OOMFLEET_VIRTUAL_CC"]), f"-DCUDA_VERSION={version}", f"-I{SOURCES}", "-Wl,-soname,libcuda.so.1"]
+        command = [*shlex.split(os.environ["OOMFLEET_VIRTUAL_CC"]), "-shared", f"-DCUDA_VERSION={version}", f"-I{SOURCES}", "-Wl,-soname,libcuda.so.1"]
         command += ["-o", str(folder / "libcuda.so"), str(folder / "generated.c"), *map(str, sources), "-ldl"]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         if done.returncode != 0:

@@ -60,4 +60,6 @@ except ModuleNotFoundError as error:
         raise
 finally:
     sys.modules.setdefault("sitecustomize", this)
+    # Inductor starts its workers with sys.path as their PYTHONPATH.
+    sys.path.insert(sys.path.index(os.path.dirname(FOLDER)), FOLDER)
     sys.meta_path.insert(0, TorchFinder())  # last, so that it stands in front of the recorder's finder

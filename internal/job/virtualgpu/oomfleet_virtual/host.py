@@ -21,6 +21,10 @@ MAX_FLOATS = 1 << 16
 MAX_UNKNOWN_FLOATS = 1 << 13
 
 
+# virtual_is_on_card in memory.c. The library is loaded before this module.
+is_on_card = ctypes.CFUNCTYPE(ctypes.c_bool, ctypes.c_void_p)(("virtual_is_on_card", ctypes.CDLL(None)))
+
+
 def storage_of(tensor: Tensor) -> int:
     """Returns a number that a tensor shares with its views; 0 for a tensor without plain memory, like a DTensor."""
     if type(tensor).__torch_dispatch__ is not Tensor.__torch_dispatch__:
@@ -68,7 +72,7 @@ def on_host(value: Any) -> Any:
             return value.detach()
         if value.numel() == 0:
             return torch.empty(value.shape, dtype=value.dtype, device="cpu")
-        if not storage_of(value):
+        if not storage_of(value) or not is_on_card(value.data_ptr()):  # a compiler's tensors have sizes and no memory
             raise RuntimeError("the tensor has no plain memory")
         span = 1 + sum((size - 1) * stride for size, stride in zip(value.shape, value.stride()))
         memory = (ctypes.c_char * (span * value.element_size())).from_address(value.data_ptr())
@@ -92,6 +96,19 @@ def fill_placeholder(tensor: Tensor) -> None:
     if tensor.numel() <= MAX_UNKNOWN_FLOATS or not tensor.is_floating_point() and is_small(tensor):
         with contextlib.suppress(RuntimeError, ValueError):
             on_host(tensor).fill_(tensor.is_floating_point())
+
+
+def select_everything(name: str, args: tuple[Any, ...], is_known: Callable[[Tensor], bool]) -> tuple[Any, ...]:
+    """Returns a function's arguments with its unknown masks made true everywhere, so that the result fits its size."""
+
+    def replace(value: Any, is_mask: bool = False) -> Any:
+        if isinstance(value, Tensor) and (is_mask or value.dtype in (torch.bool, torch.uint8)) and not is_known(value):
+            return torch.ones(value.shape, dtype=torch.bool, device="cpu")
+        return type(value)(map(replace, value)) if type(value) in (list, tuple) else value
+
+    if name in ("nonzero", "argwhere", "where"):
+        return (replace(args[0], is_mask=True),) if len(args) == 1 else args
+    return (args[0], replace(args[1]), *args[2:]) if name in ("__getitem__", "masked_select") and len(args) > 1 else args
 
 
 def random_like(tensor: Tensor) -> Tensor:

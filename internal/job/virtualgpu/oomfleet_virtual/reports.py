@@ -3,39 +3,67 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
+from types import FrameType
 
 PACKAGE = os.path.dirname(__file__)
 reported: set[tuple[str, str]] = set()
 
+# What reading an unknown value means in a library, by FILE:FUNCTION. With "", no allocation depends on it.
+LIBRARY_READS = {
+    r"/distributed_c10d\.py:": "",  # objects that ranks exchange really travel
+    r"/openfold_utils/loss\.py:compute_tm$": "",  # ESMFold picks the best of a protein's scores
+    r"/torch/optim/lr_scheduler\.py:": "",
+    r"/generation/utils\.py:_beam_search$": "limit",  # no beam ends, since no token counts as the last: see Values.compute
+    r"/transformers/(tokenization_\w+\.py:\w*decode|utils/generic\.py:(to_py_obj|<lambda>)|generation/streamers\.py:)": "output",
+    r"/torchvision/(utils\.py:save_image|transforms/functional\.py:to_pil_image)": "output",
+}
+LIBRARY_READ = re.compile("|".join(LIBRARY_READS))
+
 
 def report(kind: str, what: str) -> None:
     entry = (kind, " ".join(what.split()))
-    if entry not in reported:
+    if kind and entry not in reported:
         reported.add(entry)
         with open(os.path.join(os.environ["OOMFLEET_VIRTUAL_FOLDER"], "guesses"), "a", encoding="utf-8", errors="replace") as file:
             print(*entry, sep="\t", file=file)
 
 
-def find_line() -> str:
-    """Returns the innermost running line outside torch and this package.
+def list_own_folders() -> tuple[str, str]:
+    """Returns the folders whose lines are never blamed: this package and torch."""
+    return PACKAGE, os.path.dirname(sys.modules["torch"].__file__ or "") + os.sep
 
-    It returns "" where PyTorch exchanges objects between ranks, since those bytes really travel, and where ESMFold
-    picks the best of a protein's scores, which changes no later allocation.
-    """
-    torch_folder = os.path.dirname(sys.modules["torch"].__file__ or "") + os.sep
-    frame = sys._getframe(1)
-    while frame.f_back and frame.f_code.co_filename.startswith((PACKAGE, torch_folder)):
-        if frame.f_code.co_filename.endswith("/distributed_c10d.py"):
-            return ""
+
+def find_frame() -> FrameType:
+    """Returns the innermost running frame outside torch and this package, or one that LIBRARY_READS lists."""
+    frame, own = sys._getframe(1), list_own_folders()
+    while frame.f_back and frame.f_code.co_filename.startswith(own) and not LIBRARY_READ.search(name_function(frame)):
         frame = frame.f_back
-    if frame.f_code.co_name == "compute_tm" and frame.f_code.co_filename.endswith("/openfold_utils/loss.py"):
-        return ""
-    return f"{frame.f_code.co_filename}:{frame.f_lineno}"
+    return frame
 
 
-def report_value(line: str | None = None) -> None:
-    """Reports that a line, by default the running one, depended on a value that was not computed."""
-    line = find_line() if line is None else line
-    if line:
-        report("value", line)
+def name_function(frame: FrameType) -> str:
+    return f"{frame.f_code.co_filename}:{frame.f_code.co_name}"
+
+
+def describe_read(kind: str | None = None, outcome: bool | None = None) -> tuple[str, str]:
+    """Returns the kind of guess that the running line makes with an unknown value, and the line."""
+    frame = find_frame()
+    path, function = frame.f_code.co_filename, name_function(frame)
+    listed = next((meaning for pattern, meaning in LIBRARY_READS.items() if re.search(pattern, function)), kind)
+    if listed is None:
+        from . import source  # few jobs need it
+
+        listed = source.classify_decision(path, frame.f_lineno, outcome)
+    return listed, f"{path}:{frame.f_lineno}"
+
+
+def report_read(outcome: bool | None = None) -> None:
+    """Reports that the running line turned an unknown value into a Python one, unless it only logs or saves it."""
+    report(*describe_read(None, outcome))
+
+
+def report_value(kind: str = "value") -> None:
+    """Reports that a size on the running line depended on a value that was not computed."""
+    report(*describe_read(kind))

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import atexit
 import ctypes
 import itertools
 import os
+import sys
+import traceback
 from pathlib import Path
 from typing import Any, NoReturn
 
 from . import build
-from .reports import PACKAGE, report
+from .reports import PACKAGE, list_own_folders, report
 
 
 def stop(problem: str) -> NoReturn:
@@ -40,6 +43,27 @@ def after_torch(torch: Any, library: ctypes.CDLL) -> None:
 
         values.install(library)
         hide_own_frames(torch)
+        overflow = (ctypes.c_void_p * 2).in_dll(library, "virtual_overflow")
+        overflow[:] = [ctypes.cast(function, ctypes.c_void_p) for function in (ctypes.pythonapi.Py_AddPendingCall, look_for_handler)]
+        atexit.register(overflow.__setitem__, 1, None)
+        atexit.register(report_own_fault)
+
+
+@ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p)
+def look_for_handler(_: object) -> int:
+    """Runs when the job has outgrown the card, and reports the line that would have caught the error on a real one."""
+    from . import source
+
+    if handler := source.find_running_handler(sys._getframe(), list_own_folders()):
+        report("handler", handler)
+    return 0
+
+
+def report_own_fault() -> None:
+    """Reports an error that ended the process, if it arose here and not in a function that was only passed on to torch."""
+    for frame in traceback.extract_tb(getattr(sys, "last_traceback", None), limit=-1):
+        if frame.filename.startswith(PACKAGE) and "(*args, **kwargs)" not in (frame.line or ""):
+            report("fault", f"{os.path.basename(frame.filename)}:{frame.lineno}")
 
 
 def hide_own_frames(torch: Any) -> None:

@@ -10,7 +10,7 @@ import math
 from collections.abc import Callable
 from typing import Any
 
-from .reports import find_line, report_value
+from .reports import describe_read, report, report_read
 
 ARITHMETIC = ("add", "sub", "mul", "truediv", "floordiv", "mod", "pow")
 CALCULATIONS = (*ARITHMETIC, *(f"r{name}" for name in ARITHMETIC), "neg", "pos", "abs", "round", "floor", "ceil", "trunc")
@@ -26,27 +26,28 @@ class UnknownFloat(float):
 class UnknownInt(int):
     """Built-in code like range() reads an integer unseen. So one that was not seen to be used is reported when it ends."""
 
-    line = ""
+    guess: tuple[str, str] | None = None
 
     def __reduce__(self) -> tuple[Any, ...]:
         return int, (int.__int__(self),)
 
     def __del__(self) -> None:
-        if self.line:
-            report_value(self.line)
+        if self.guess:
+            report(*self.guess)
 
 
-def mark(value: Any) -> Any:
+def mark(value: Any, guess: tuple[str, str] | None = None) -> Any:
     """Returns a number, or nested lists of numbers, as unknown. A truth value has no other use than to decide."""
     if isinstance(value, list):
-        return [mark(item) for item in value]
+        guess = guess or describe_read()
+        return [mark(item, guess) for item in value]
     if isinstance(value, bool):
-        report_value()
+        report_read(value)
     elif isinstance(value, float):
         return UnknownFloat(value if math.isfinite(value) else 1.0)
     elif isinstance(value, int):
         value = UnknownInt(value)
-        value.line = find_line()
+        value.guess = guess or describe_read()
     return value
 
 
@@ -56,12 +57,12 @@ def override(cls: type, name: str) -> Callable[..., Any]:
     def method(self: Any, *others: Any) -> Any:
         for number in (self, *others):
             if isinstance(number, UnknownInt):
-                number.line = ""
-        if name in DECISIONS:
-            report_value()
+                number.guess = None
         if cls is UnknownInt and others and isinstance(others[0], float):  # float's own method would drop the mark
             return getattr(UnknownFloat(self), f"__{name}__")(*others)
         result = original(self, *others)
+        if name in DECISIONS:
+            report_read(result if isinstance(result, bool) else None)
         if name == "radd" or name == "add" and isinstance(others[0], UnknownInt):  # a running total, like that of correct answers
             return UnknownInt(result) if isinstance(result, int) else mark(result)
         return mark(result) if name in CALCULATIONS else result

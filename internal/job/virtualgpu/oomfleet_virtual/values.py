@@ -19,7 +19,7 @@ import torch
 from torch import Tensor
 
 from . import host, unknown
-from .reports import find_line, report, report_value
+from .reports import find_frame, report_read, report_value
 
 Function = Callable[..., Any]
 
@@ -85,7 +85,7 @@ def describe(name: str, module: str) -> Traits:
         in_place=bool(IN_PLACE.fullmatch(name)),
         random=bool(RANDOM.search(name)),
         overwrites=overwrites,
-        computable=not (name.startswith(("_foreach", "_fused", "_amp", "resize", "set_")) or "empty" in name or module.startswith("torch._ops")),
+        computable=not (name.startswith(("_foreach", "_fused", "_amp", "resize", "set_")) or "empty" in name or module.startswith("torch._ops") and name != "nms"),
         copies=copies,
         checks=checks,
         is_ordinary=not (is_special or copies or checks or overwrites),
@@ -121,12 +121,12 @@ class Values(torch.overrides.TorchFunctionMode):
         if not torch.cuda._initialized and "device" not in kwargs and func not in MOVES:
             return func(*args, **kwargs)
         traits = describe(getattr(func, "__name__", ""), getattr(func, "__module__", None) or "")
-        if traits.ignored:
+        if traits.ignored or is_tracing():
             return func(*args, **kwargs)
         if traits.name in PRINTS:  # printing reads values, but decides nothing
             return func(host.on_host(args[0]) if args[0].is_cuda and host.storage_of(args[0]) else args[0], *args[1:], **kwargs)
         if traits.name == "_nested_tensor_from_mask_left_aligned" and args[0].is_cuda:
-            report_value()
+            report_value("most")
             return False  # nn.TransformerEncoder then keeps its padding: a nested tensor's sizes would come from the card
         inputs = find_tensors(kwargs.values(), find_tensors(args, []))
         if traits.is_ordinary and inputs and is_large(inputs[0]) and all(t.dim() and t.dtype is not torch.bool for t in inputs):
@@ -209,7 +209,7 @@ class Values(torch.overrides.TorchFunctionMode):
         if fills and not is_index or name == "one_hot" and (len(args) > 1 or kwargs):
             return None
         if not known and name != "masked_scatter":
-            report_value()
+            report_value("value" if is_index or name in COUNTING else "most")
         if not host.is_small(tensor) or not host.storage_of(tensor) or not (known or is_index or name in COUNTING):
             return int(tensor.numel())
         values = host.on_host(tensor)
@@ -231,6 +231,14 @@ class Values(torch.overrides.TorchFunctionMode):
                 result = None
                 if traits.name in FINITE and not known:
                     result, known = torch.tensor(FINITE[traits.name], device="cpu"), True
+                elif traits.name == "isin" and not known and find_frame().f_code.co_filename.endswith("/generation/stopping_criteria.py"):
+                    report_value("limit")  # a made-up token must not end transformers' generation
+                    result, known = torch.tensor(False, device="cpu"), True
+                elif traits.name == "nms":
+                    result = torch.arange(len(first), device="cpu")
+                elif traits.name in MASKING and not known and not in_place and (traits.name != "where" or len(args) == 1):
+                    args = host.select_everything(traits.name, args, knowledge.is_known)
+                    result = call(args) if all(host.is_small(tensor, known) for tensor in (*find_tensors(args, []), *outputs)) else None
                 elif traits.name in CHOOSING and not known and not outputs[-1].is_floating_point() and inputs[0].is_floating_point():
                     result = call((host.random_like(inputs[0]), *args[1:])) if inputs[0].numel() <= 16 * host.MAX_INTEGERS else None
                 elif all(host.is_small(tensor, known) for tensor in (*read, *outputs)):
@@ -238,7 +246,7 @@ class Values(torch.overrides.TorchFunctionMode):
                     done = in_place
                 if result is not None and not in_place:
                     for output, value in zip(outputs, find_tensors([result], [])):
-                        copy_rows(value, host.on_host(output))
+                        host.on_host(output).copy_(value)
                     done = True
         for output in outputs:
             knowledge.set(output, done and known)
@@ -274,24 +282,22 @@ class Values(torch.overrides.TorchFunctionMode):
             return unknown.mark(result)
         # Python strips the mark from what __float__ returns, and NumPy cannot carry one. Such floats are taken for output.
         if not (name in ("__float__", "tolist", "numpy", "__array__") and inputs[0].is_floating_point()):
-            report_value()
+            report_read(result if isinstance(result, bool) else None)
         elif name != "__float__":
-            report("output", find_line())
+            report_value("output")
         return result
 
 
 def count_candidates(name: str, tensor: Tensor) -> int:
     """Returns the most that a filtering function can keep. Only isin's result has the same size whatever it keeps."""
     if name != "isin" and tensor.is_cuda:
-        report_value()
+        report_value("most")
     return int(tensor._nnz() if tensor.is_sparse else len(tensor) if name == "nms" else tensor.numel())
 
 
-def copy_rows(value: Tensor, output: Tensor) -> None:
-    """Copies a result. After an unknown mask, the output has room for every element, and the rest of it repeats index 0."""
-    if value.dim() > 0 and value.shape[0] < output.shape[0] and value.shape[1:] == output.shape[1:]:
-        output = output.zero_()[: len(value)]
-    output.copy_(value)
+def is_tracing() -> bool:
+    """Returns whether a compiler runs functions on fake tensors. Older releases do that for the backward pass without is_compiling."""
+    return bool(torch._C._len_torch_dispatch_stack() and torch._guards.detect_fake_mode())
 
 
 is_compiling: Callable[[], bool] = getattr(getattr(torch, "compiler", None), "is_compiling", None) or torch._utils.is_compiling

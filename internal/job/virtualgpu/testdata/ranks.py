@@ -18,5 +18,19 @@ model = torch.nn.parallel.DistributedDataParallel(torch.nn.Linear(2048, 2048).cu
 for _ in range(2):
     model(torch.randn(64, 2048, device="cuda")).sum().backward()
 assert torch.cuda.device_count() == 2 and torch.cuda.memory_reserved(1 - rank) == 0
+
+
+def count_outside() -> int:
+    free, total = torch.cuda.mem_get_info()
+    return int(total - free - torch.cuda.memory_reserved()) >> 20
+
+
+# Each communicator has buffers, and so has each peer that gets direct messages.
+before, group = count_outside(), dist.new_group([0, 1])
+dist.all_reduce(total, group=group)
+assert count_outside() == before + 660, count_outside() - before
+for _ in range(2):
+    dist.all_to_all_single(torch.empty(2, device="cuda"), torch.ones(2, device="cuda"), group=group)
+    assert count_outside() == before + 660 + 450, count_outside() - before
 dist.barrier()
 dist.destroy_process_group()

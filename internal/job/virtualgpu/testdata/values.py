@@ -1,4 +1,7 @@
-"""Checks what a script sees on a virtual RTX 5090. Lines that end in "# guess" must be reported, and no others."""
+"""Checks what a script sees on a virtual RTX 5090. Lines that end in a guess must be reported as that kind, and no others."""
+
+import ctypes
+import subprocess
 
 import torch
 from torch.utils.checkpoint import checkpoint
@@ -7,6 +10,19 @@ assert torch.cuda.get_device_name() == "NVIDIA GeForce RTX 5090" and torch.cuda.
 huge = torch.empty(500 << 30, dtype=torch.uint8, device="cuda")
 assert torch.cuda.memory_reserved() == 500 << 30
 del huge
+torch.cuda.empty_cache()
+
+# A handler for out-of-memory errors is reported only if the card overflows while it waits.
+try:
+    torch.empty(1 << 30, dtype=torch.uint8, device="cuda")
+except torch.OutOfMemoryError:
+    pass
+try:
+    torch.empty(40 << 30, dtype=torch.uint8, device="cuda").zero_()
+except RuntimeError as error:  # guess: handler
+    if "out of memory" not in str(error):
+        raise
+torch.cuda.empty_cache()
 
 # Masks, lengths and indices are true.
 lengths = torch.tensor([3, 7, 5]).cuda()
@@ -31,12 +47,28 @@ print(f"{loss.item() / 2:.3f} {loss:.3f} {100.0 * correct / 15:.1f}", loss)
 assert torch.isfinite(loss) and not loss.isnan().any()
 
 # Decisions by unknown values are reported.
-stop = loss.item() < 0.1  # guess
-stop = bool(loss < 0.1)  # guess
-assert len(scores[scores > 0]) == scores.numel()  # guess
-steps = list(range(scores.argmin().item() % 3))  # guess
-stop = loss.cpu().item() > 0  # guess
-assert len(scores.relu().to_sparse().values()) == scores.numel()  # guess
+stop = loss.item() < 0.1  # guess: value
+stop = bool(loss < 0.1)  # guess: value
+assert len(scores[scores > 0]) == scores.numel()  # guess: most
+steps = list(range(scores.argmin().item() % 3))  # guess: value
+stop = loss.cpu().item() > 0  # guess: value
+assert len(scores.relu().to_sparse().values()) == scores.numel()  # guess: most
+positions = torch.where(scores[:, 0] > 2)[0]  # guess: most
+assert str(positions.tolist()) == str(list(range(15)))
+
+# A decision that only keeps records is no guess, and one that would leave a loop is on the safe side.
+best = 9.0
+best = min(best, loss.item())
+if loss.item() < best:
+    best = loss.item()
+    print("saving", best)
+for _ in range(2):
+    if loss.item() < 0.1:  # guess: limit
+        break
+    if loss.item() > 0.1:  # guess: value
+        break
+if loss.item() < 0.1:  # guess: value
+    batch = 512
 
 # Checks pass, and functions that count inside their kernels run.
 torch.distributions.Normal(scores, scores.exp()).rsample()
@@ -44,7 +76,23 @@ torch.distributions.Categorical(logits=scores).sample()
 assert torch.isin(torch.arange(50000, device="cuda"), torch.arange(0, 180, 2, device="cuda")).sum().item() == 90
 encoder = torch.nn.TransformerEncoder(torch.nn.TransformerEncoderLayer(64, 4, batch_first=True), 1).cuda().eval()
 with torch.no_grad():
-    encoder(torch.ones(3, 7, 64, device="cuda"), src_key_padding_mask=~mask)  # guess
+    encoder(torch.ones(3, 7, 64, device="cuda"), src_key_padding_mask=~mask)  # guess: most
+
+# A convolution does without its workspace if the cap has no room for it.
+pictures, filters = torch.empty(64, 64, 128, 128, device="cuda"), torch.empty(64, 64, 1, 1, device="cuda")
+for torch.backends.cudnn.benchmark, padding in ((False, 0), (True, 1)):
+    for fraction, has_workspace in ((1.0, True), (0.03, False)):
+        torch.conv2d(pictures[:1], filters)
+        torch.cuda.empty_cache()
+        torch.cuda.set_per_process_memory_fraction(fraction)
+        torch.conv2d(pictures, filters, padding=padding)
+        torch.cuda.reset_peak_memory_stats()
+        result = torch.conv2d(pictures, filters, padding=padding)
+        assert (torch.cuda.max_memory_allocated() - torch.cuda.memory_allocated() > pictures.nbytes) == has_workspace
+        del result
+torch.cuda.set_per_process_memory_fraction(1.0)
+letters = torch.empty(50, 16, 20, device="cuda", requires_grad=True).log_softmax(2)
+torch.nn.functional.ctc_loss(letters, torch.ones(160, dtype=torch.int32), [50] * 16, [10] * 16).backward()
 
 # Small problems for cuSOLVER and cuFFT run.
 assert torch.linalg.svd(torch.eye(3, device="cuda") * 2)[1].tolist() == [2, 2, 2]
@@ -55,3 +103,12 @@ except RuntimeError:
     pass
 else:
     raise AssertionError("cuSPARSE was answered in silence")
+
+# nvidia-smi and NVML agree with CUDA.
+free, total = (size >> 20 for size in torch.cuda.mem_get_info())
+table = subprocess.getoutput("nvidia-smi --query-gpu=index,name,memory.total,gpu_serial --format=csv -i 0")
+assert table == f"index, name, memory.total [MiB], gpu_serial\n0, NVIDIA GeForce RTX 5090, {total} MiB, [N/A]", table
+assert abs(int(subprocess.getoutput("nvidia-smi --query-gpu=memory.free --format=csv,noheader,nounits")) - free) <= 1
+assert subprocess.getstatusoutput("nvidia-smi -L -i 1")[0] == 6 and subprocess.getstatusoutput("nvidia-smi dmon")[0] == 2
+rates = (ctypes.c_uint * 2)(7, 7)
+assert ctypes.CDLL("libnvidia-ml.so.1").nvmlDeviceGetUtilizationRates(1, rates) == 0 and list(rates) == [0, 0]

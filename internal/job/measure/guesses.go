@@ -1,0 +1,120 @@
+package measure
+
+import (
+	"cmp"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
+)
+
+// describeGuesses lists the guesses that may have changed the allocations, as phrases, and says how they can err.
+func (f dryRunFindings) describeGuesses() (phrases []string, effects recording.GuessEffects) {
+	addSafe := func(phrase string) {
+		phrases, effects.SafeGuesses = append(phrases, phrase), append(effects.SafeGuesses, phrase)
+	}
+	for _, g := range f.guesses {
+		switch g.Kind {
+		case virtualgpu.Value:
+			phrases = append(phrases, shortenPath(g.What)+" depends on a value that was not computed")
+		case virtualgpu.Workspace:
+			phrases = append(phrases, "the workspace of "+g.What)
+		case virtualgpu.Unsupported:
+			phrases = append(phrases, g.What+" is not supported, and failed")
+		case virtualgpu.Most:
+			effects.KeepsEverything = true
+			addSafe(shortenPath(g.What) + " keeps every element")
+		case virtualgpu.Limit:
+			addSafe(shortenPath(g.What) + " never stops early")
+		case virtualgpu.Optional:
+			effects.OptionalWorkspaces = true
+			addSafe(g.What + " take their usual workspaces, or none where those do not fit")
+		case virtualgpu.Fallback:
+			effects.Slower = true
+		case virtualgpu.Handler:
+			effects.Handler = cmp.Or(effects.Handler, shortenPath(g.What))
+		}
+	}
+	return phrases, effects
+}
+
+// findLast returns what the last guess of one of these kinds was about; "" without one.
+func (f dryRunFindings) findLast(kinds ...virtualgpu.Kind) string {
+	for _, g := range slices.Backward(f.guesses) {
+		if slices.Contains(kinds, g.Kind) {
+			return shortenPath(g.What)
+		}
+	}
+	return ""
+}
+
+// shortenPath names a file from the current folder, or from the folder of installed packages.
+func shortenPath(path string) string {
+	if _, inPackage, found := strings.Cut(path, "/site-packages/"); found {
+		return inPackage
+	}
+	if here, err := os.Getwd(); err == nil {
+		return strings.TrimPrefix(path, here+"/")
+	}
+	return path
+}
+
+// addGuessNotes lists the guesses, and says what else the answer assumes.
+func (m *Measurement) addGuessNotes(r run) {
+	phrases, _ := r.describeGuesses()
+	m.Virtual, m.Guessed = true, append([]string{}, phrases...)
+	if line := r.findLast(virtualgpu.Output); line != "" {
+		m.addNotes(line + " passes values that were not computed out of PyTorch. If the job chooses sizes or steps by them, this answer is wrong")
+	}
+	if library := r.findLast(virtualgpu.Outside); library != "" {
+		m.addNotes("the reserve includes a cautious guess for " + library + "; the cap does not depend on it")
+	}
+}
+
+var (
+	networkError = regexp.MustCompile(`(?i)connect|offline|URLError|gaierror|HTTP|name resolution|name or service|network|download|EntryNotFound|local cache|cached files|local folder`)
+	// setupError matches the errors that no value on the card can cause.
+	setupError = regexp.MustCompile(`^(ModuleNotFound|Import|Permission|Name|Syntax)Error`)
+	// crash matches the exit codes of SIGABRT, SIGBUS, SIGFPE and SIGSEGV, and errors of the compiler and of NVIDIA's libraries.
+	crash = regexp.MustCompile(`^exit code (134|135|136|139)\b|was killed or crashed|^InductorError|^BackendCompilerFailed|CUDA error|cuDNN error`)
+)
+
+// explainDryFailure says so if a failed job may be sound, and the dry run at fault.
+func (m *Measurement) explainDryFailure(r run) {
+	const blameless = ", so your code may be fine"
+	fault, call := r.findLast(virtualgpu.Fault), r.findLast(virtualgpu.Unsupported)
+	value := r.findLast(virtualgpu.Value, virtualgpu.Most, virtualgpu.Limit, virtualgpu.Output)
+	var note string
+	switch {
+	case setupError.MatchString(m.Error):
+	case m.job.isSandboxed() && networkError.MatchString(m.Error):
+		m.addNotes("a dry run has no network: if the job downloads a model or data, download them first (`hf download NAME`, or start the job once without fleetctl)")
+	case strings.HasPrefix(m.Error, "FileNotFoundError"): // a failed download can end so too
+	case fault != "":
+		note = "the error arose in the virtual GPU's own code (" + fault + ")" + blameless + "; please report it"
+	case call != "":
+		note = "the virtual GPU refused " + call + blameless
+	case r.findLast(virtualgpu.OwnRuntime) != "":
+		note = "a library with its own copy of the CUDA runtime, such as CuPy or JAX, was refused by the virtual GPU" + blameless
+	case crash.MatchString(m.Error):
+		note = "the job crashed, which the virtual GPU may have caused" + blameless + "; please report it"
+	case value != "":
+		note = value + " got a made-up value, which may have caused the error" + blameless
+	}
+	m.addNotes(note)
+	m.doubted = note != ""
+}
+
+// MayHaveFailedByDryRun reports whether the job failed in a way that a real GPU may not repeat.
+func (m *Measurement) MayHaveFailedByDryRun() bool { return m.doubted }
+
+// RefusedCard reports whether the job gave up for lack of memory although its virtual card refused it nothing.
+// A loader does so that compares the model with the card, like transformers with device_map="auto".
+func (m *Measurement) RefusedCard() bool {
+	return m.Virtual && m.Outcome == OutOfMemory && !slices.ContainsFunc(m.Needs, func(n Need) bool {
+		return n.Result.Bounds != nil && n.Result.Bounds.Refused != nil
+	})
+}
