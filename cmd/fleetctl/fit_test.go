@@ -153,7 +153,7 @@ func TestFitRunsOfTheWholeFile(t *testing.T) {
 	if !reflect.DeepEqual(groups, want) {
 		t.Errorf("groups %v", groups)
 	}
-	for _, part := range []string{"47 of 105 runs fitted", "3 that did not pass", "39 under a quota", "1 with allocator retries",
+	for _, part := range []string{"45 of 105 runs fitted", "2 that the formula does not follow", "14 in groups that are too small", "3 that did not pass", "39 under a quota", "1 with allocator retries",
 		"1 with a cap in the environment", v1 + "chunk 0 CUBLAS_WORKSPACE_CONFIG=:16:8 (1 run)", "expandable_segments:True (2 runs)", "trunk=bfloat16 chunk 0 (1 run)"} {
 		if !strings.Contains(stderr, part) {
 			t.Errorf("no %q in\n%s", part, stderr)
@@ -295,5 +295,18 @@ func TestFitPredictRecallsWhatDidNotFit(t *testing.T) {
 	document, _, _ := fleetctl(t, "fit", "runs", "--json", "--column", "seq_len=size", writeFile(t, "runs.csv", "size,vram_gb\n100,9\n200,12\n300,15\n800,OOM\n"))
 	if _, stderr, _ := fleetctl(t, "fit", "predict", writeFile(t, "c.json", document), "--seq-len", "900", "--extrapolate"); !strings.Contains(stderr, "did not fit the card: L800") {
 		t.Error(stderr)
+	}
+}
+
+func TestFitCountsRunsThatTheFormulaLeavesOut(t *testing.T) {
+	text := "seq_len,batch,peak_mib\n"
+	for _, batch := range []int{1, 2, 4} {
+		for length := 128; length <= 2048; length *= 2 { // below 1024 tokens, another operation causes the peak
+			text += fmt.Sprintf("%d,%d,%d\n", length, batch, max(1750+36*length*batch/100, 940+144*length*batch/100))
+		}
+	}
+	all, _, stderr := fitRuns(t, writeFile(t, "runs.csv", text))
+	if n := all[0].Points; n == 15 || !strings.Contains(stderr, fmt.Sprintf("%d of 15 runs fitted; left out: %d that", n, 15-n)) {
+		t.Errorf("%d points, but: %s", n, stderr)
 	}
 }

@@ -119,7 +119,13 @@ func (a *app) fitRuns(name string, groups []runtable.RunGroup) ([]groupFit, erro
 		case err != nil:
 			return nil, exitcode.WrongInput(fmt.Errorf("fit %s: %w", GroupLabel(g.Group), err))
 		}
-		fitted += len(rows)
+		for _, r := range rows {
+			if isInRange(r.Point, coefficients) {
+				fitted++
+			} else {
+				leftOut["that the formula does not follow"]++
+			}
+		}
 		all = append(all, groupFit{g, coefficients})
 	}
 	if n := len(tooFew) - mostUnfitted; n > 0 {
@@ -137,6 +143,13 @@ func (a *app) fitRuns(name string, groups []runtable.RunGroup) ([]groupFit, erro
 		fmt.Fprintln(a.Err, text)
 	}
 	return all, nil
+}
+
+// isInRange reports whether a run went into a fit. A fit that leaves runs out narrows its range.
+func isInRange(p fit.Point, all []proto.Coefficients) bool {
+	return slices.ContainsFunc(all, func(c proto.Coefficients) bool {
+		return fit.Domain{SeqLen: c.Domain.SeqLen, Batch: c.Domain.Batch}.Contains(p.SeqLen, p.Batch)
+	})
 }
 
 func describeReason(r runtable.Reason) string {
