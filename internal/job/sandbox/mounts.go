@@ -70,10 +70,10 @@ func (p plan) makeCovers(mounts []string) (covers []cover, err error) {
 		}
 		// An overlay would hide the mounts below it.
 		fitsOverlay := !f.OtherGroup && !slices.ContainsFunc(mounts, func(m string) bool { return strings.HasPrefix(m, f.Path+"/") })
-		if outer != nil && !outer.isCopy && !f.OtherGroup && len(f.Foreign) <= len(outer.target) {
+		if outer != nil && !outer.isCopy && !f.OtherGroup && len(f.Foreign) <= len(outer.target) && (!f.Named || canRemoveFolders(outer.source)) {
 			continue
 		}
-		if place := p.Scratch + "/" + strconv.Itoa(i); fitsOverlay && mountOverlay(f.Path, place) {
+		if place := p.Scratch + "/" + strconv.Itoa(i); fitsOverlay && mountOverlay(f.Path, place) && (!f.Named || canRemoveFolders(place)) {
 			covers = append(covers, cover{source: place, target: f.Path})
 			continue
 		}
@@ -101,6 +101,12 @@ func mountOverlay(folder, place string) bool {
 		return false
 	}
 	return folder != sharedMemory && !isInside(place, folder) && mount() || unix.Mount("tmpfs", place, "tmpfs", 0, "") == nil && mount()
+}
+
+// canRemoveFolders reports whether an overlay has extended attributes, without which it cannot
+// remove a folder that had files. One in memory has them only from Linux 6.6.
+func canRemoveFolders(overlay string) bool {
+	return unix.Setxattr(overlay, "user.oomfleet", []byte{1}, 0) == nil
 }
 
 // pin returns a name for a folder that later mounts do not change, and that needs no quoting.
