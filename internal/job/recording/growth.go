@@ -43,31 +43,47 @@ func (h *history) findGrowth(loops []loop) *Growth {
 
 // growthRate returns the bytes that a step adds.
 func (h *history) growthRate(l loop) proto.Bytes {
-	// Blocks that outlive the loop show a leak however much the steps vary. The bytes in
-	// use also show one tensor that is replaced by ever larger ones.
-	kept, added := make([]int64, l.steps()), make([]int64, l.steps())
+	// Blocks that outlive the loop show a leak however much the steps vary. Small results that
+	// the job collects, and frees before it goes on, are none.
+	rate := h.keepingRate(l, l.last())
+	if 100*int64(rate)*int64(l.steps()) < h.peak(l.cuts[0], l.last()) {
+		end := int32(len(h.ops) - 1)
+		for end > l.last() && !h.allocates(end) {
+			end--
+		}
+		rate = min(rate, h.keepingRate(l, end))
+	}
+	if rate > 0 && h.countKept(l.cuts[1], l.last()) > 0 {
+		return rate
+	}
+	// The bytes in use also show one tensor that is replaced by ever larger ones.
+	var added []int64
+	for i := 1; i < l.steps()-1; i++ {
+		added = append(added, h.ops[l.cuts[i+1]].live-h.ops[l.cuts[i]].live)
+	}
+	if len(added) >= 2*minGrowingSteps && slices.Min(added) > 0 && h.outgrowsInputs(l) {
+		return steadyRate(added)
+	}
+	return 0
+}
+
+// keepingRate returns the bytes that each step allocates and that are still in use at a later operation.
+func (h *history) keepingRate(l loop, until int32) proto.Bytes {
+	kept := make([]int64, l.steps()-1) // the last step's results are still in use
+	if !l.guessed {                    // and so are the previous ones, at the end of its forward pass
+		kept = kept[1:]
+	}
 	for i := range kept {
-		added[i] = h.ops[l.cuts[i+1]].live - h.ops[l.cuts[i]].live
 		for op := l.cuts[i]; op < l.cuts[i+1]; op++ {
-			if p := h.ops[op].partner; (p == never || p >= l.last()) && h.allocates(op) && h.phase(op) != inOptimizer {
+			if p := h.ops[op].partner; (p == never || p >= until) && h.phase(op) != inOptimizer {
 				kept[i] += h.size(op)
 			}
 		}
 	}
-	// A step's results are in use until the next has its own, and the first step fills caches.
-	if !l.guessed {
-		kept = kept[:len(kept)-1]
-	}
-	if kept = kept[:len(kept)-1]; len(kept) > 3 {
+	if len(kept) > 3 { // the first step fills caches
 		kept = kept[1:]
 	}
-	if rate := steadyRate(withoutSpikes(kept)); rate > 0 && h.countKept(l.cuts[1], l.last()) > 0 {
-		return rate
-	}
-	if added = added[1 : len(added)-1]; len(added) >= 2*minGrowingSteps && slices.Min(added) > 0 && h.outgrowsInputs(l) {
-		return steadyRate(added)
-	}
-	return 0
+	return steadyRate(withoutSpikes(kept))
 }
 
 // outgrowsInputs reports whether what the script hands from step to step, such as the result of
