@@ -64,14 +64,6 @@ type sweepHooks struct {
 	want func()      // before the driver is asked
 	got  func(int64) // the size of what it gave
 	tie  func()      // when addresses decided between unlike segments
-
-	// An allocator that is one pool of a program (see pool) asks no driver: what
-	// is granted serves the next request, and none ends the replay there.
-	asks  bool
-	grant int32
-	gone  func(id int32) // before a whole segment leaves
-	gives bool           // whole segments leave as soon as they are free
-	loose bool           // a whole segment was free, since this was last set to false
 }
 
 // New returns an allocator that holds nothing. deviceTotal is the card's total
@@ -198,13 +190,6 @@ func (a *Allocator) reviewFit(id int32, set uint16, size int64) int32 {
 // acquire gets a block, in no set, from the driver: collect, grow, release oversize blocks
 // and grow, flush and grow.
 func (a *Allocator) acquire(set uint16, size int64) int32 {
-	if a.sweep.asks {
-		id := a.sweep.grant
-		if a.sweep.grant = none; id != none {
-			a.stats.DeviceAllocs++ // now, not when it was granted: a turn that takes it changes something
-		}
-		return id
-	}
 	if a.sweep.want != nil {
 		a.sweep.want()
 	}
@@ -272,7 +257,6 @@ func (a *Allocator) complete(id int32) {
 }
 
 // settle makes a mapped block, in no set, free, and merges its free neighbours into it.
-// If that gives a whole segment, it may leave the pool (see sweepHooks).
 func (a *Allocator) settle(id int32) {
 	blocks := a.blocks
 	b := &blocks[id]
@@ -294,35 +278,6 @@ func (a *Allocator) settle(id int32) {
 		s.startBin(bin, id, b)
 	} else {
 		a.file(id)
-	}
-	if a.sweep.asks && !b.split() {
-		if a.sweep.loose = true; a.sweep.gives {
-			a.unfile(id)
-			a.part(id)
-		}
-	}
-}
-
-// part takes a whole segment, in no set, out of the pool that this is.
-func (a *Allocator) part(id int32) {
-	a.stats.DeviceFrees++
-	a.sweep.gone(id)
-	a.dropBlock(id)
-}
-
-// hold marks a block that the program never frees. Neighbours of the kind become
-// one; a segment of nothing else leaves the pool.
-func (a *Allocator) hold(id int32) {
-	b := &a.blocks[id]
-	b.state = held
-	if a.blocks[b.prev].state == held {
-		a.absorb(id, b.prev)
-	}
-	if a.blocks[b.next].state == held {
-		a.absorb(id, b.next)
-	}
-	if !b.split() {
-		a.part(id)
 	}
 }
 

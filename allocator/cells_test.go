@@ -45,8 +45,8 @@ func cellFamily(t testing.TB) *Family {
 }
 
 // TestManyCellsWithinTheirReplays: predicting a cell that nobody recorded costs
-// no more than a recorded one: ten replays under default settings, and not many
-// more under others. Steps are counted.
+// no more than a recorded one: ten replays for one layout under default settings, and
+// not many more under others. Steps are counted.
 func TestManyCellsWithinTheirReplays(t *testing.T) {
 	f := cellFamily(t)
 	cells := lengths(t, f, 1280)
@@ -61,7 +61,7 @@ func TestManyCellsWithinTheirReplays(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r, err := p.Sweep(SweepOptions{Settings: set})
+			r, err := p.Sweep(SweepOptions{Settings: set, OneLayout: true})
 			if err != nil {
 				t.Fatal(err)
 			}

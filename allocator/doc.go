@@ -32,24 +32,19 @@
 //
 // Nothing in a trace is believed, so what one can make its reader do is bounded, and then
 // refused with ErrTooMuchWork or ErrFormat: 2^23 events, 2^18 segments at once, 1,024 streams; 2^36 steps for self-check and
-// sweep together (SweepOptions.MaxWork), some minutes; 1 GiB for the states that a sweep keeps. A step is an op's eighth, or
+// sweep together (SweepOptions.MaxWork), some minutes; 512 MiB for the checkpoints that a sweep keeps. A step is an op's eighth, or
 // one block, range or copied 16 bytes that is gone over (meter). Work asks every 2^22 steps whether to stop.
 //
 // A replay leaves out the turns of a loop once they go round a cycle of states without asking the driver
-// (stretch). A sweep replays the small and the large pool apart, each once for every
-// distinct state, for all quotas and layouts together (pool): what a pool does between two
-// requests to the driver depends on its own operations alone. Garbage collection, expandable segments
-// and frees that wait for another stream go from checkpoint to checkpoint instead. With max_split_size_mb on top of
-// expandable_segments there are thousands of ways through a program. Replaying only the quotas at the edges
-// under the other layouts would be quicker and miss fail bands. TestSweepWithinTenReplays and
+// (stretch). A sweep replays each distinct path through the program once, from the checkpoint where it leaves
+// the path before it (sweeper, forks). With max_split_size_mb there are hundreds or thousands of paths. Replaying only
+// the quotas at the edges under the other layouts would be quicker and miss fail bands. TestSweepWithinItsReplays and
 // TestManyCellsWithinTheirReplays count the work; make bench takes the time.
 //
 // A job whose steps all differ in size has hundreds of paths that share little. Search
 // bounds the work on such a recording, and says which quotas it left out.
 //
-// Compiling a trace costs more than replaying it, so keep the Program. Three things were tried
-// and gained nothing: finer bins of free blocks (most steps pass blocks of equal size), keeping
-// more or fewer states in a sweep, and merging states inside loops under max_split_size_mb.
+// Compiling a trace costs more than replaying it, so keep the Program.
 //
 // Start reading at Event and Settings, then Allocator.Malloc, then Program,
 // which is a compiled trace with Replay, SelfCheck and Sweep, then Family, which

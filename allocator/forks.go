@@ -1,6 +1,6 @@
 package allocator
 
-// forks replays whole states, under any settings: a replay is resumed from a
+// forks replays a program under one layout and many limits. A replay is resumed from a
 // checkpoint. Checkpoints lie along the current path, each before an allocation
 // for which a limit passes more than ever before; those beyond the point where
 // the next path leaves are dropped.
@@ -49,6 +49,8 @@ func (s *forks) replay(limit int64) ReplayResult {
 	return s.run.result()
 }
 
+// reach returns the largest value that the last replay's limit let through, and
+// the largest that was small enough not to collect garbage; 0 without any.
 func (s *forks) reach() (passed, idle int64) {
 	g := &s.run.a.gate
 	if !s.run.a.ages {
@@ -56,8 +58,6 @@ func (s *forks) reach() (passed, idle int64) {
 	}
 	return g.passed, g.idle
 }
-
-func (s *forks) tied() bool { return s.decided }
 
 func (s *forks) steps() int { return s.run.steps }
 

@@ -92,7 +92,7 @@ func (g Generator) program(c cell) (*Program, error) {
 		return nil, err
 	}
 	p := shared.Program
-	p.ops, p.divided = slices.Clone(p.ops), &division{}
+	p.ops = slices.Clone(p.ops)
 	for i := range p.ops {
 		if size := p.ops[i].size; size < 0 {
 			p.ops[i].size = o.Sizes[^size]

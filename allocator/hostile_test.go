@@ -175,27 +175,6 @@ func TestWorkIsBounded(t *testing.T) {
 	}
 }
 
-// TestLargeStates: where the pools' states would take too much memory, the map is
-// made without them, and is the same.
-func TestLargeStates(t *testing.T) {
-	p := holes(t, 2000)
-	want, err := p.Sweep(SweepOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	o := SweepOptions{Step: roundLarge, MaxReplays: maxReplays}
-	m := &meter{kept: statesBytes - 1<<20}
-	b := sweeps{p: p, o: &o, lowest: p.lowest(&o), meter: m, pools: newPools(p, &o.Settings, m)}
-	if _, err := b.all(); !errors.Is(err, errManyStates) {
-		t.Fatalf("got %v", err)
-	}
-	m.kept = statesBytes - 1<<20
-	got, err := b.fewerStates()
-	if err != nil || b.pools != nil || !slices.Equal(got.Map, want.Map) {
-		t.Errorf("%v: %d paths, want %d", err, len(got.Map), len(want.Map))
-	}
-}
-
 // TestFarFrees: a program that frees in the order in which it allocates is read
 // as one that frees the other way round is.
 func TestFarFrees(t *testing.T) {
@@ -224,8 +203,7 @@ func TestLoopsAreSoughtWithinBounds(t *testing.T) {
 // TestSizes: what is reckoned for the parts of a state is what they take.
 func TestSizes(t *testing.T) {
 	for of, want := range map[reflect.Type]int{
-		reflect.TypeFor[block](): blockBytes, reflect.TypeFor[freeSet](): setBytes, reflect.TypeFor[kept](): keptSize,
-		reflect.TypeFor[node](): nodeBytes, reflect.TypeFor[edge](): edgeBytes, reflect.TypeFor[passing](): passingBytes,
+		reflect.TypeFor[block](): blockBytes, reflect.TypeFor[freeSet](): setBytes,
 	} {
 		if got := int(of.Size()); got != want {
 			t.Errorf("%v takes %d bytes, not %d", of, got, want)

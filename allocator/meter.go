@@ -22,10 +22,8 @@ type meter struct {
 	stop func() bool // asked every lookEvery steps; may be nil
 	next int64       // work at which it is asked
 	// every is how many steps lie between looks at most and stop; 0 is lookEvery.
-	every    int64
-	kept     int64 // bytes of states that are kept
-	mostKept int64 // bound on kept; 0 is statesBytes
-	err      error // why the work has to end
+	every int64
+	err   error // why the work has to end
 }
 
 const (
@@ -37,12 +35,8 @@ const (
 
 // What a state is made of, in bytes (TestSizes).
 const (
-	blockBytes   = 56
-	setBytes     = 1056
-	keptSize     = 1144
-	nodeBytes    = 112
-	edgeBytes    = 48
-	passingBytes = 24
+	blockBytes = 56
+	setBytes   = 1056
 )
 
 // spend counts steps.

@@ -12,7 +12,6 @@ const (
 	opComplete
 	opFlush
 	opRelease   // of the unused segments of a private lane
-	opHold      // opAlloc of a block that is never freed; in halves only
 	opWorkspace // opAlloc and opFree of a block that may be refused; see Adaptive
 )
 
@@ -42,7 +41,6 @@ type Program struct {
 	ranges   bool       // the segments are mapped pages of expandable ranges
 	oomAt    int        // event of the first recorded oom, -1 without
 	repeated []stretch
-	divided  *division
 	// synthetic is a program that no recording shows: there is nothing to check
 	// it with.
 	synthetic bool
@@ -107,7 +105,6 @@ func compile(events []Event) (*compiler, error) {
 	}
 	c.p.slots = c.slots.n
 	c.p.repeated = findStretches(c.p.ops)
-	c.p.divided = &division{}
 	c.moved = noteAgain(c.p.segments)
 	if !c.p.ranges {
 		if err := noteHidden(c.p.segments, hiddenWork); err != nil {

@@ -1,9 +1,7 @@
 package allocator
 
 import (
-	"cmp"
 	"fmt"
-	"reflect"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -122,8 +120,7 @@ func randomReplay(t *rapid.T, set Settings, device bool) bool {
 }
 
 // TestTwoFlushes: the program empties the cache twice, and between the two a
-// small segment has come free. (Found by TestPoolsOnRandomPrograms: the second
-// left the small segment where it was.)
+// small segment has come free.
 func TestTwoFlushes(t *testing.T) {
 	const m = int64(mib)
 	step := func(a Action, addr uint64, size int64) Event { return Event{Action: a, Addr: addr, Size: size} }
@@ -138,50 +135,9 @@ func TestTwoFlushes(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := p.Replay(Settings{}, ReplayOptions{Limit: Limit{Cap: 20 * m}}).Retries
-	got := mapPools(t, p, SweepOptions{Step: 2 * m, MaxReplays: 9}, LayoutAscending, newPools(p, &Settings{}, nil))
+	got := mapWhole(t, p, SweepOptions{Step: 2 * m, MaxReplays: 9}, LayoutAscending)
 	if at, _ := got.At(20 * m); at.Retries != want || want != 2 {
-		t.Errorf("%d retries pool by pool, %d whole", at.Retries, want)
-	}
-}
-
-// TestPoolsOnRandomPrograms: pool by pool, random programs and random loops have
-// the maps that whole states give, path for path, under every layout.
-func TestPoolsOnRandomPrograms(t *testing.T) {
-	compared, sensitive := 0, 0
-	rapid.Check(t, func(t *rapid.T) {
-		events := drawLoop(t)
-		if rapid.Bool().Draw(t, "no loop") {
-			events = drawTrace(t, Settings{}, 80)
-		}
-		p, err := Compile(events)
-		if err != nil {
-			t.Fatal(err)
-		}
-		set := drawSettings(t)
-		set.Expandable, set.GCThreshold, set.Ties = false, 0, 0
-		if !p.divisible(&set) {
-			return
-		}
-		o := SweepOptions{Settings: set, Step: 2 << 20, MaxReplays: maxReplays}
-		if rapid.Bool().Draw(t, "device") {
-			o.Kind, o.Overhead = SweepDevice, 3<<20
-		}
-		pools := newPools(p, &set, nil)
-		var first *SweepResult
-		for layout := LayoutDriver; layout <= LayoutReuse; layout++ {
-			got, want := mapPools(t, p, o, layout, pools), mapWhole(t, p, o, layout)
-			if !reflect.DeepEqual(got, want) {
-				t.Fatalf("%+v layout %d: pool by pool\n%+v\nwhole\n%+v", o, layout, got, want)
-			}
-			compared++
-			if first = cmp.Or(first, got); first.Boundary != got.Boundary {
-				sensitive++
-			}
-		}
-	})
-	t.Logf("%d maps compared, %d differ from the driver's layout", compared, sensitive)
-	if compared == 0 {
-		t.Error("no program was divisible")
+		t.Errorf("%d retries in the sweep, %d in a replay", at.Retries, want)
 	}
 }
 

@@ -122,7 +122,7 @@ func (r *replay) execute(end int) bool {
 			return false
 		}
 		switch o := &ops[i]; o.kind {
-		case opAlloc, opHold:
+		case opAlloc:
 			size := o.size
 			if size < 0 {
 				size = r.sizes[^size]
@@ -132,10 +132,6 @@ func (r *replay) execute(end int) bool {
 				r.oomAt = int(o.event)
 				r.steps += i - from
 				return false
-			}
-			if o.kind == opHold {
-				a.hold(id)
-				continue
 			}
 			live[o.slot] = id
 			if r.check != nil {

@@ -15,7 +15,6 @@ import (
 // logarithmic scale of their distance from it.
 type sampler struct {
 	*sweeper
-	forks  *forks
 	budget Budget
 
 	leastPaths int64 // a full sweep needs at least this many replays
@@ -30,9 +29,7 @@ type sampler struct {
 
 // newSampler replays the program without a quota.
 func newSampler(b *sweeps, budget Budget) (*sampler, error) {
-	f := &forks{p: b.p, o: b.o, layout: LayoutDriver, floor: b.lowest, meter: b.meter}
-	s := &sampler{sweeper: newSweeper(b.o, b.lowest, f), forks: f, budget: budget}
-	s.meter = b.meter
+	s := &sampler{sweeper: b.sweeper(LayoutDriver), budget: budget}
 	first := s.replay(noQuota)
 	if s.meter.over() {
 		return nil, s.meter.gaveUp("to replay the recording")
@@ -40,8 +37,8 @@ func newSampler(b *sweeps, budget Budget) (*sampler, error) {
 	if first.OOM {
 		return nil, ErrUncapped
 	}
-	s.top, s.highest = s.lowest(noQuota), s.ceiling()
-	s.leastPaths, s.replayOps = 1+f.raised, int64(max(f.steps(), 1))
+	s.result.Uncapped, s.top, s.highest = first, s.lowest(noQuota), s.ceiling()
+	s.leastPaths, s.replayOps = 1+s.forks.raised, int64(max(s.forks.steps(), 1))
 	if s.highest == 0 || s.highest >= s.top {
 		s.highest = s.top - s.o.Step
 		s.known = []Interval{{From: s.top, To: math.MaxInt64, Pass: true, PeakReserved: first.PeakReserved}}
@@ -62,7 +59,7 @@ func (s *sampler) run() (SearchResult, error) {
 		s.fill(gap)
 	}
 	s.summarize()
-	s.result.LayoutSensitive = s.forks.tied() && !s.result.AboveDevice && s.edgeDependsOnLayout()
+	s.result.LayoutSensitive = s.forks.decided && !s.result.AboveDevice && s.edgeDependsOnLayout()
 	if s.meter.over() {
 		return SearchResult{}, s.meter.gaveUp("to search the quotas")
 	}

@@ -34,9 +34,6 @@ func (r *SearchResult) VerifiedUpTo() int64 {
 	return r.Skipped[i].From - roundLarge
 }
 
-// searchStatesBytes bounds the pool states that a Search keeps.
-const searchStatesBytes = 128 << 20
-
 // Search finds the boundary within a budget. It is Sweep where that is cheap enough.
 // Where every step of a job has another size, there are hundreds of paths that never
 // meet again; Search then replays the quotas that matter most (see sampler). It uses
@@ -47,7 +44,7 @@ func (p *Program) Search(o SweepOptions, budget Budget) (SearchResult, error) {
 
 // search is Search under a single tie rule.
 func (p *Program) search(o SweepOptions, budget Budget) (SearchResult, error) {
-	o.Step, o.Down, o.MaxReplays, o.skipUncapped = roundLarge, 0, maxReplays, false
+	o.Step, o.Down, o.MaxReplays = roundLarge, 0, maxReplays
 	b, result, err := p.prepareSweep(&o, &meter{most: maxWork, stop: o.Stop})
 	if b == nil {
 		return SearchResult{SweepResult: result}, err
@@ -58,20 +55,12 @@ func (p *Program) search(o SweepOptions, budget Budget) (SearchResult, error) {
 	}
 	if allowed := max(budget.Ops, int64(budget.Replays)*s.replayOps); s.leastPaths*s.replayOps <= allowed {
 		exact := *b
-		exact.meter = &meter{most: 2 * opSteps * allowed, mostKept: searchStatesBytes, stop: o.Stop}
-		switch full, err := exact.runByPools(); {
-		case errors.Is(err, errManyStates):
-			// Without shared states a sweep is no faster than the sampler, whose work
-			// is not lost if the budget runs out. So the sampler gets what is left.
-			s.budget.Ops = max(budget.Ops, 2*allowed-exact.meter.work/opSteps)
-		case !errors.Is(err, ErrTooMuchWork) && !errors.Is(err, ErrTooManyReplays):
-			full.Uncapped = result.Uncapped
+		exact.meter = &meter{most: 2 * opSteps * allowed, stop: o.Stop}
+		if full, err := exact.all(); !errors.Is(err, ErrTooMuchWork) && !errors.Is(err, ErrTooManyReplays) {
 			return SearchResult{SweepResult: full}, err
 		}
 	}
-	sampled, err := s.run()
-	sampled.Uncapped = result.Uncapped
-	return sampled, err
+	return s.run()
 }
 
 // LowerBound returns a quota below which the program certainly fails under o, because

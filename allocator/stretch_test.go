@@ -12,7 +12,7 @@ import (
 // plain is a program without its stretches, which every replay executes whole.
 func plain(p *Program) *Program {
 	q := *p
-	q.repeated, q.divided = nil, nil
+	q.repeated = nil
 	return &q
 }
 

@@ -64,16 +64,10 @@ func (p *Program) sweep(o SweepOptions) (SweepResult, error) {
 	if b == nil {
 		return start, err
 	}
-	result, err := b.run()
-	if err != nil {
-		return SweepResult{}, err
-	}
-	result.Uncapped = start.Uncapped
-	return result, nil
+	return b.all()
 }
 
-// prepareSweep runs the self-check and the replay without a limit, and returns their
-// results. It returns no sweeps if either fails.
+// prepareSweep runs the self-check. If that fails, it returns no sweeps but the result to report.
 func (p *Program) prepareSweep(o *SweepOptions, m *meter) (*sweeps, SweepResult, error) {
 	check, run := p.selfCheck(o.Recorded, m)
 	if m.over() {
@@ -88,38 +82,11 @@ func (p *Program) prepareSweep(o *SweepOptions, m *meter) (*sweeps, SweepResult,
 	if o.Settings.ZeroFraction {
 		return nil, SweepResult{}, ErrUncapped
 	}
-	if run == nil && o.skipUncapped {
-		return &sweeps{p: p, o: o, lowest: p.lowest(o), meter: m}, SweepResult{}, nil
+	b := &sweeps{p: p, o: o, lowest: p.lowest(o), meter: m}
+	if run != nil {
+		b.steps = run.steps
 	}
-	if run == nil || o.Settings != o.Recorded.WithTies(o.Recorded.Ties.first()) || o.Settings.Expandable {
-		old := run
-		run = p.start(o.Settings, ReplayOptions{DeviceTotal: o.DeviceTotal, meter: m})
-		run.run(len(p.ops))
-		if m.over() {
-			return nil, SweepResult{}, m.gaveUp("to replay the recording")
-		}
-		if old != nil {
-			run.steps += old.steps
-		}
-	}
-	return &sweeps{p: p, o: o, lowest: p.lowest(o), steps: run.steps, meter: m}, SweepResult{Uncapped: run.result()}, nil
-}
-
-// run maps every quota, pool by pool where the program allows it.
-func (b *sweeps) run() (SweepResult, error) {
-	result, err := b.runByPools()
-	if errors.Is(err, errManyStates) { // without them it takes longer, and little memory
-		return b.fewerStates()
-	}
-	return result, err
-}
-
-// runByPools is run, but fails with errManyStates if the pools take too much memory.
-func (b *sweeps) runByPools() (SweepResult, error) {
-	if b.p.divisible(&b.o.Settings) {
-		b.pools = newPools(b.p, &b.o.Settings, b.meter)
-	}
-	return b.all()
+	return b, SweepResult{}, nil
 }
 
 // sweeps are the sweeps of one program under all layouts.
@@ -127,16 +94,14 @@ type sweeps struct {
 	p      *Program
 	o      *SweepOptions
 	lowest int64
-	pools  *[2]*pool // nil where the program cannot be divided
-	steps  int       // ops executed so far
+	steps  int // ops executed so far
 	meter  *meter
 }
 
 // all sweeps under the driver's layout, and under the others as far as it takes
 // to know whether they differ.
 func (b *sweeps) all() (SweepResult, error) {
-	// Where segments go by age, addresses do not matter. Pools only know address order,
-	// which is the order of age if addresses ascend.
+	// Where segments go by age, addresses do not matter, and ascending ones cost least.
 	byAge := b.o.Settings.Ties.first() != TiesByAddress && !b.o.Settings.Expandable
 	layout := LayoutDriver
 	if byAge {
@@ -146,9 +111,9 @@ func (b *sweeps) all() (SweepResult, error) {
 	if err := first.walk(); err != nil {
 		return SweepResult{}, err
 	}
-	b.steps += first.engine.steps()
+	b.steps += first.forks.steps()
 	result := first.result
-	if first.engine.tied() && !b.o.OneLayout && !byAge {
+	if first.forks.decided && !b.o.OneLayout && !byAge {
 		// the likeliest to differ come first (see Cost in the package comment)
 		for _, layout := range []Layout{LayoutDescending, LayoutReuse, LayoutAscending} {
 			other := b.sweeper(layout)
@@ -156,7 +121,7 @@ func (b *sweeps) all() (SweepResult, error) {
 			if err := other.walk(); err != nil {
 				return SweepResult{}, err
 			}
-			b.steps += other.engine.steps()
+			b.steps += other.forks.steps()
 			if other.differs {
 				result.LayoutSensitive = true
 				break
@@ -167,19 +132,8 @@ func (b *sweeps) all() (SweepResult, error) {
 	return result, nil
 }
 
-// fewerStates is all once more, without pools.
-func (b *sweeps) fewerStates() (SweepResult, error) {
-	b.steps += b.pools[0].run.steps + b.pools[1].run.steps
-	b.pools, b.meter.err, b.meter.kept = nil, nil, 0
-	return b.all()
-}
-
 func (b *sweeps) sweeper(layout Layout) *sweeper {
-	var e engine = &forks{p: b.p, o: b.o, layout: layout, floor: b.lowest, meter: b.meter}
-	if b.pools != nil {
-		e = newPaths(b.p, layout, b.lowest, *b.pools)
-	}
-	s := newSweeper(b.o, b.lowest, e)
+	s := newSweeper(b.o, b.lowest, &forks{p: b.p, o: b.o, layout: layout, floor: b.lowest, meter: b.meter})
 	s.meter = b.meter
 	return s
 }

@@ -12,29 +12,16 @@ import (
 // also v <= share of the limit). So one replay answers for every quota down to
 // the smallest under which the same comparisons pass, and the next one starts a
 // step below. That one goes the same way up to the first comparison that passes no
-// longer, and is resumed there (see forks and paths).
+// longer, and is resumed there (see forks).
 type sweeper struct {
-	o      *SweepOptions
-	floor  int64 // every quota below fails
-	engine engine
-	meter  *meter // the engine's
+	o     *SweepOptions
+	floor int64 // every quota below fails
+	forks *forks
+	meter *meter
 
 	edges
 	against *SweepResult // under another layout: stop when the edges differ
 	differs bool
-}
-
-// engine replays a program under one layout and ever lower limits.
-type engine interface {
-	// replay's result has retries and peak of reserved bytes.
-	replay(limit int64) ReplayResult
-	// reach is the largest value that the last replay's limit let through, and
-	// the largest that was small enough not to collect garbage; 0 without any.
-	reach() (passed, idle int64)
-	// tied is whether addresses decided something on some path.
-	tied() bool
-	// steps is how many ops were executed so far.
-	steps() int
 }
 
 // noQuota is larger than any quota and still counts as one, so that a replay
@@ -43,8 +30,8 @@ const noQuota = int64(1) << 62
 
 // newSweeper returns a sweeper that goes down to quotas that let the program hold
 // lowest bytes (see Program.lowest).
-func newSweeper(o *SweepOptions, lowest int64, e engine) *sweeper {
-	s := &sweeper{o: o, engine: e, edges: edges{last: math.MaxInt64}}
+func newSweeper(o *SweepOptions, lowest int64, f *forks) *sweeper {
+	s := &sweeper{o: o, forks: f, edges: edges{last: math.MaxInt64}}
 	s.floor = max(lowest+s.overhead(), o.Step, o.Floor)
 	if o.Down > 0 {
 		s.floor = max(min(s.floor, o.Down), o.Step)
@@ -74,7 +61,7 @@ func (s *sweeper) walk() error {
 		return ErrUncapped
 	}
 	top := s.lowest(noQuota)
-	s.result.NoRetry = top
+	s.result.NoRetry, s.result.Uncapped = top, first
 	quota := top - s.o.Step
 	if highest := s.ceiling(); highest > 0 && highest < top {
 		quota = highest
@@ -113,13 +100,13 @@ func (s *sweeper) ceiling() int64 {
 
 func (s *sweeper) replay(limit int64) ReplayResult {
 	s.result.Replays++
-	return s.engine.replay(limit)
+	return s.forks.replay(limit)
 }
 
 // lowest is the smallest quota on the grid that takes the path just replayed,
 // which one of quota does.
 func (s *sweeper) lowest(quota int64) int64 {
-	passed, idle := s.engine.reach()
+	passed, idle := s.forks.reach()
 	low := max(s.quotaUp(passed), s.o.Step)
 	if idle == 0 {
 		return min(low, quota)

@@ -150,7 +150,7 @@ func searchWorstRule(o SweepOptions, search func(SweepOptions) (SearchResult, er
 			break
 		}
 		above := o
-		above.Floor, above.Down, above.OneLayout, above.skipUncapped = worst.Boundary, 0, true, true
+		above.Floor, above.Down, above.OneLayout = worst.Boundary, 0, true
 		var other SearchResult
 		if other, err = search(above); err != nil {
 			return SearchResult{}, err

@@ -171,9 +171,6 @@ type SweepOptions struct {
 	// Stop, when set, is asked every few hundredths of a second; true ends the
 	// sweep.
 	Stop func() bool
-
-	// skipUncapped saves the replay without a limit, so Uncapped is not known.
-	skipUncapped bool
 }
 
 // SweepResult is the exact map of outcomes over all quotas, on the grid.

@@ -1,0 +1,24 @@
+package allocator
+
+import "testing"
+
+// If the release of torch is not known, the boundary is that of the release that needs most.
+func TestUnknownTorchGetsTheHighestBoundary(t *testing.T) {
+	for file, worst := range map[string]TieRules{"L256_B2_c64": TiesBySegmentAge, "L384_B1_c64": TiesByAddress} {
+		p := compileFile(t, traceDir+"/"+file+".parquet")
+		boundaries := map[TieRules]int64{}
+		for _, rules := range []TieRules{TiesByAddress, TiesBySegmentAge, TiesByAddress | TiesBySegmentAge} {
+			o := SweepOptions{Settings: Settings{}.WithTies(rules), OneLayout: true}
+			swept, err := p.Sweep(o)
+			searched, errSearch := p.Search(o, Budget{Replays: 12})
+			if err != nil || errSearch != nil || searched.Boundary != swept.Boundary {
+				t.Fatalf("%s, %s: Sweep gives %d (%v), and Search %d (%v)", file, rules, swept.Boundary, err, searched.Boundary, errSearch)
+			}
+			boundaries[rules] = swept.Boundary
+		}
+		both, other := TiesByAddress|TiesBySegmentAge, (TiesByAddress|TiesBySegmentAge)&^worst
+		if boundaries[both] != boundaries[worst] || boundaries[worst] < boundaries[other]+90*mib {
+			t.Errorf("%s: the boundaries are %v, and %s should decide", file, boundaries, worst)
+		}
+	}
+}
