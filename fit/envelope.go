@@ -68,6 +68,12 @@ func (o EnvelopeOptions) Fit(bounds []Bound) (terms []Term, worst, mean float64)
 		given := float64(o.LeastFixed) / float64(b.Bytes)
 		constraints = append(constraints, constraint{above, 1 - given}, constraint{below, given})
 	}
+	for j := range largestRatio { // among equally good terms, take the lowest power
+		cost[j] *= 1 + 1e-6*float64(j)
+	}
+	if o.LeastFixed > 0 { // and do not add to a constant that is known
+		cost[0] *= 1 + 1e-5
+	}
 	x := minimize(cost, constraints)
 	for j, name := range []string{FixedTerm, "BL", "BL2", "BL3"} {
 		if x[j] < 1e-9 {

@@ -54,8 +54,6 @@ type Group struct {
 	MissShare float64
 	// Outside is what a process holds beside the allocator. Without it there are no formulas for the reserve.
 	Outside *proto.Bytes
-	// Progress, if set, is told how many sizes have been replayed, and how many are planned so far.
-	Progress func(done, total int)
 }
 
 // Formula is a formula with its margins. Group, kind and origin are left to the caller.

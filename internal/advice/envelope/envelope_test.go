@@ -177,15 +177,13 @@ func TestCapCoversEverySizeOfFragmentedJobs(t *testing.T) {
 func TestReplaysStayWithinTheBudget(t *testing.T) {
 	for conf, most := range map[string]int64{"": 1400, "garbage_collection_threshold:0.6": 130, "expandable_segments:True": 60} {
 		var replays atomic.Int64
-		reported := 0
-		g := Group{Cell: withSettings(conf), Swept: sweep(linear, []int{100, 100_000}, []int{2, 64}), Events: 50_000,
-			Progress: func(done, total int) { reported = min(done, total) }}
+		g := Group{Cell: withSettings(conf), Swept: sweep(linear, []int{100, 100_000}, []int{2, 64}), Events: 50_000}
 		g.Replay = func(l, b int) proto.Bytes {
 			replays.Add(1)
 			return linear(l, b)
 		}
-		if formulas := Fit(g); len(formulas) != 1 || replays.Load() > most || int(replays.Load()) != reported || formulas[0].Replays != reported {
-			t.Errorf("%q: %d formulas from %d replays, of which %d were reported", conf, len(formulas), replays.Load(), reported)
+		if formulas := Fit(g); len(formulas) != 1 || replays.Load() > most || int(replays.Load()) != formulas[0].Replays {
+			t.Errorf("%q: %d formulas from %d replays, of which %d were reported", conf, len(formulas), replays.Load(), formulas[0].Replays)
 		}
 	}
 }
@@ -280,5 +278,12 @@ func TestPowersAndFixedOverheadAreFoundIfNotGiven(t *testing.T) {
 	g.MaxPower = 1
 	if formulas := Fit(g); slices.ContainsFunc(formulas, func(f Formula) bool { return term(f, "BL2") >= 0 }) {
 		t.Errorf("a power that the job lacks: %v", formulas)
+	}
+}
+
+func TestSingleSizeCountsAsActivations(t *testing.T) {
+	f := Fit(Group{Swept: []Cell{{256, 2, 3000 * mib}}, Fixed: 1000 * mib, MaxPower: 3})[0]
+	if term(f, "fixed") != 1000*mib || term(f, "slack") != 0 || term(f, "BL") < 2000*mib/512 || len(f.Terms) != 3 {
+		t.Errorf("the terms are %v", f.Terms)
 	}
 }

@@ -70,8 +70,8 @@ type survey struct {
 	// rows are the cells that estimates rest on.
 	rows rows
 	ran  map[size]runs
-	// budget is how many more sizes may be replayed, and done how many have been.
-	budget, done int
+	// budget is how many more sizes may be replayed.
+	budget int
 }
 
 func newSurvey(g Group) *survey {
@@ -215,19 +215,13 @@ func pick(r proto.Range, x float64) int {
 
 // replayAll returns the points of the sizes, in their order.
 func (s *survey) replayAll(sizes []size) []point {
-	points, total := make([]point, len(sizes)), s.done+len(sizes)
+	points := make([]point, len(sizes))
 	var workers sync.WaitGroup
 	var next atomic.Int64
-	var progress sync.Mutex
 	for range min(len(sizes), runtime.GOMAXPROCS(0)) {
 		workers.Go(func() {
 			for i := int(next.Add(1)) - 1; i < len(sizes); i = int(next.Add(1)) - 1 {
 				points[i] = s.replay(sizes[i])
-				progress.Lock()
-				if s.done++; s.Progress != nil && s.Replay != nil {
-					s.Progress(s.done, total)
-				}
-				progress.Unlock()
 			}
 		})
 	}
