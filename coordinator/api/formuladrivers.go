@@ -30,38 +30,14 @@ func (d *adviser) acrossDrivers(ctx context.Context, q FormulaQuery, sets []form
 		}
 		families[key] = append(families[key], set)
 	}
+	view, _ := d.look()
+	fleet := quota.Adviser{View: view, Index: &d.subjects, Agents: func() []proto.AgentInfo { return d.onlineAgents(ctx) }}
 	for _, key := range order {
-		merged, gaps := d.mergeDrivers(ctx, families[key], d.namedDrivers(ctx, q, families[key]))
+		drivers := fleet.ListDrivers(q.driverNames(), key.Origin, families[key][0][0].Group.GPU)
+		merged, gaps := d.mergeDrivers(ctx, families[key], drivers)
 		out, missing = append(out, merged), append(missing, gaps...)
 	}
 	return out, missing
-}
-
-// namedDrivers resolves the query's drivers for groups that differ only in their software. As for quotas, "all"
-// means the drivers of the online agents with that GPU or, without any, all that were swept.
-func (d *adviser) namedDrivers(ctx context.Context, q FormulaQuery, family []formulaset.Set) (drivers []string) {
-	var swept, online []string
-	for _, set := range family {
-		swept = append(swept, set[0].Group.Driver)
-	}
-	for _, agent := range d.onlineAgents(ctx) {
-		if agent.Origin == family[0][0].Origin && agent.Stack.GPU == family[0][0].Group.GPU && agent.Stack.Driver != "" {
-			online = append(online, agent.Stack.Driver)
-		}
-	}
-	for _, name := range q.driverNames() {
-		matching := slices.DeleteFunc(slices.Concat(swept, online), func(driver string) bool { return !isVersionOf(driver, name) })
-		switch {
-		case name == quota.AllDrivers && len(online) > 0:
-			matching = online
-		case name == quota.AllDrivers:
-			matching = swept
-		case len(matching) == 0:
-			matching = []string{name}
-		}
-		drivers = append(drivers, matching...)
-	}
-	return slices.Compact(slices.Sorted(slices.Values(drivers)))
 }
 
 // mergeDrivers raises the formulas of the group that covers most sizes until they hold under each of the drivers.

@@ -102,6 +102,7 @@ func (s *server) registerQuota(h huma.API) {
 				return a.Answer(quota.Job{Question: q})
 			})
 		})
+	d.registerCoefficients(h)
 	d.registerBackward(h)
 	d.registerCompare(h)
 	d.registerStream(h)

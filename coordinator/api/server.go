@@ -116,7 +116,6 @@ func New(deps Deps) (http.Handler, error) {
 	h := humago.New(mux, config)
 	s.registerStatus(h)
 	s.registerSweeps(h)
-	newAdviser(s).registerCoefficients(h)
 	s.registerQuota(h)
 	s.registerTraces(h, mux)
 	s.registerHistory(h)

@@ -63,6 +63,12 @@ func (a Adviser) finder() remedy.Finder {
 	return f
 }
 
+// ListDrivers returns the fleet's drivers for a GPU model that these full or shortened versions, or AllDrivers, mean.
+func (a Adviser) ListDrivers(names []string, origin proto.Origin, gpu string) []string {
+	fleet := evidence.Fleet{Data: evidence.Data{View: a.View, Index: &cmp.Or(a.Index, &Index{}).index}, Agents: a.Agents}
+	return fleet.ListDrivers(names, origin, gpu)
+}
+
 // Recommend returns the quota for one run, from the best evidence that there is.
 func (a Adviser) Recommend(q Question) (Recommendation, error) {
 	return evidence.Recommend(a.finder().Source, q, evidence.Options{})

@@ -49,18 +49,22 @@ func (f *Fleet) findDriverScopes(q answer.Question) (scope, error) {
 	if len(asked) == 0 || len(asked) > maxDrivers {
 		return scope{}, answer.Refusef(answer.BadQuestion, "driver must be a version, up to %d versions between commas, or %s", maxDrivers, answer.AllDrivers)
 	}
-	var drivers []string
-	for _, name := range asked {
+	s.drivers = &driverScopes{asked: f.ListDrivers(asked, q.Origin, s.subject.GPU), swept: swept, widest: s.subject.Driver}
+	return s, nil
+}
+
+// ListDrivers returns, in order, the drivers of a GPU model that these full or shortened versions or answer.AllDrivers mean.
+func (f *Fleet) ListDrivers(names []string, origin proto.Origin, gpu string) (drivers []string) {
+	for _, name := range names {
 		if name == answer.AllDrivers {
-			drivers = append(drivers, f.driversInService(q.Origin, s.subject.GPU)...)
-		} else if versions := f.listVersions(name, q.Origin, s.subject.GPU); len(versions) > 0 {
+			drivers = append(drivers, f.driversInService(origin, gpu)...)
+		} else if versions := f.listVersions(name, origin, gpu); len(versions) > 0 {
 			drivers = append(drivers, versions...)
 		} else {
 			drivers = append(drivers, name)
 		}
 	}
-	s.drivers = &driverScopes{asked: slices.Compact(slices.Sorted(slices.Values(drivers))), swept: swept, widest: s.subject.Driver}
-	return s, nil
+	return slices.Compact(slices.Sorted(slices.Values(drivers)))
 }
 
 // sweptDrivers lists the drivers that have results on a GPU model, or on any model if gpu is empty.
