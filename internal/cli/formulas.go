@@ -21,7 +21,11 @@ func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer
 		if c.QuotaKind != proto.QuotaAllocator {
 			about = fmt.Sprintf("(%s, %s quotas, revision %d)", c.Origin, c.QuotaKind, c.Revision)
 		}
-		fmt.Fprintln(w, Wrapped(OneLine(GroupTitle(c.Group))+" "+about))
+		title, gap := OneLine(GroupTitle(c.Group)), " "
+		if len(title)+len(about) >= ScreenWidth {
+			gap = "\n  "
+		}
+		fmt.Fprintln(w, Wrapped(title)+gap+about)
 		if i := slices.Index(b.Notes, formulaset.UncheckedNote); i >= 0 && explained {
 			b.Notes = slices.Delete(b.Notes, i, i+1)
 		} else if i >= 0 {
