@@ -2,14 +2,12 @@ package web
 
 import (
 	"errors"
-	"math"
 	"net/http"
 	"net/url"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
-	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -29,9 +27,6 @@ type compareData struct {
 	// Header and Rows are the table of caps and reserves.
 	Header []string
 	Rows   []limitRow
-	Groups []movedGroup
-	// ScaleMin and ScaleMax are the bytes at the two ends of every interval plot.
-	ScaleMin, ScaleMax int64
 }
 
 // limitRow is one cell's cap and reserve.
@@ -57,20 +52,6 @@ func listSweeps(r *http.Request, client *api.Client) (api.SweepList, error) {
 		}
 	}
 	return sweeps, err
-}
-
-// movedGroup is one setting's terms with their intervals drawn.
-type movedGroup struct {
-	diff.Group
-	Terms []movedTerm // those that are not the same
-	Same  []string
-}
-
-// movedTerm is a change as a bar from Lo to Hi, in percent of the picture.
-type movedTerm struct {
-	fit.TermChange
-	From, Width, At     float64
-	MarginAt, MarginFor float64
 }
 
 func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
@@ -164,31 +145,6 @@ func (d *compareData) show(found api.SweepComparison) {
 	d.Header = table[0]
 	for i, l := range found.Report.Limits {
 		d.Rows = append(d.Rows, limitRow{l, table[i+1]})
-	}
-	margin := float64(found.Basis.Margin)
-	widest := 2 * margin
-	for _, g := range found.Groups {
-		for _, t := range g.Terms {
-			widest = max(widest, math.Abs(float64(t.Diff))*1.3)
-		}
-	}
-	d.ScaleMax = int64(math.Ceil(widest/float64(proto.MiB))) * int64(proto.MiB)
-	d.ScaleMin, widest = -d.ScaleMax, float64(d.ScaleMax)
-	at := func(b float64) float64 { return round(50 + 50*min(max(b/widest, -1), 1)) }
-	for _, g := range found.Groups {
-		m := movedGroup{Group: g}
-		for _, t := range g.Terms {
-			if proto.VerdictWord(t.Verdict) == proto.VerdictSame {
-				m.Same = append(m.Same, termText(t.Term))
-				continue
-			}
-			if t.Verdict == fit.NeedMore && g.Verdict != proto.VerdictNeedMore {
-				continue // the group's verdict does not rest on this term
-			}
-			lo, hi := at(float64(t.Lo)), at(float64(t.Hi))
-			m.Terms = append(m.Terms, movedTerm{t, lo, round(max(hi-lo, 0.6)), at(float64(t.Diff)), at(-margin), round(at(margin) - at(-margin))})
-		}
-		d.Groups = append(d.Groups, m)
 	}
 }
 

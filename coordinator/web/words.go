@@ -28,7 +28,6 @@ func words() template.FuncMap {
 		"termValue": termValue, "stateName": stateName,
 		"term": termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
 		"isChecked": formulaset.IsChecked, "describeCheck": formulaset.DescribeCheck,
-		"signedInt":  func(b int64) string { return diff.Signed(proto.Bytes(b)) },
 		"runCommand": jobspec.RunCommand,
 		"minus":      func(b proto.Bytes) proto.Bytes { return -b },
 		"finished":   func(c proto.Counts) int { return c.Settled() - c.Cancelled },

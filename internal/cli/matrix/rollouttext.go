@@ -94,31 +94,12 @@ func rolloutText(report proto.Report) string {
 		}
 	}
 	if v := r.Verdict; v != nil {
-		say("%s; to see which caps and reserves to change: fleetctl matrix diff %s%s", diff.DescribeChange(v.From, v.To), diffArguments(v, report), marginFlag(v.Margin))
+		compared := report.Matrix.ID
+		if r.Trigger != nil && r.Trigger.Kind == proto.TriggerRepeat {
+			compared = r.Trigger.Of
+		}
+		say("%s; to see which caps and reserves to change: fleetctl matrix diff %s", diff.DescribeChange(v.From, v.To), compared)
 		say("statistics: %s (%s same, %d changed, %d inconclusive)", diff.Reword(v.Summary), cli.Counted(v.Same, "cell"), v.Changed, v.NeedMore)
 	}
 	return strings.Join(lines, "\n")
-}
-
-// diffArguments are those of the command that makes the verdict's comparison.
-func diffArguments(v *proto.SweepVerdict, report proto.Report) string {
-	if v.Base == report.Matrix.ID {
-		return fmt.Sprintf("%s --torch %s --torch %s", v.Base, v.From.Torch, v.To.Torch)
-	}
-	drivers := fmt.Sprintf(" --driver %s --driver %s", v.From.Driver, v.To.Driver)
-	if v.From.Driver == v.To.Driver {
-		drivers = ""
-	}
-	after := report.Matrix.ID
-	if t := report.Rollout.Trigger; t != nil && t.Kind == proto.TriggerRepeat {
-		after = t.Of
-	}
-	return fmt.Sprintf("%s %s%s", v.Base, after, drivers)
-}
-
-func marginFlag(margin proto.Bytes) string {
-	if margin == 16*proto.MiB || margin == 0 {
-		return ""
-	}
-	return fmt.Sprintf(" --margin %d", int64(margin))
 }

@@ -98,7 +98,7 @@ func TestRollout(t *testing.T) {
 			t.Errorf("exit code %d\n%s%s", s.code, s.out, s.errors)
 		}
 		s := w.cli("matrix", "status", string(heavier))
-		for _, want := range []string{"started automatically: agent ", "reported driver " + heavierDriver, "statistics: changed: context +40 MiB (0 cells same, 5 changed", "fleetctl matrix diff " + string(renamed)} {
+		for _, want := range []string{"started automatically: agent ", "reported driver " + heavierDriver, "statistics: changed: context +40 MiB (0 cells same, 5 changed", "fleetctl matrix diff " + string(heavier)} {
 			if s.code != 0 || !strings.Contains(s.out, want) {
 				t.Errorf("exit code %d, no %q in\n%s", s.code, want, s.out)
 			}
