@@ -48,6 +48,7 @@ func Build(inputs []Input, stop func() bool) (*Model, error) {
 }
 
 // buildModel refuses a few recordings that say nothing about larger sizes, since that is what they were made for.
+// It also refuses if one more recording would help, and the error says which.
 func buildModel(inputs []Input, stop func() bool) (model.Built, error) {
 	var recordings []model.Recording
 	for _, in := range inputs {
@@ -55,7 +56,7 @@ func buildModel(inputs []Input, stop func() bool) (model.Built, error) {
 		recordings = append(recordings, model.Recording{Recording: run, Ties: in.Run.AllocatorSettings().Ties})
 	}
 	built, err := model.Build(recordings, stop)
-	if err == nil && len(inputs) < model.EnoughRecordings {
+	if err == nil && (len(inputs) < model.EnoughRecordings || errors.Is(built.Limited, allocator.ErrTooFewTraces)) {
 		err = built.Limited
 	}
 	return built, err
