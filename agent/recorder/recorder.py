@@ -371,7 +371,15 @@ class Recorder:
             self.snapshot()
 
     def snapshot(self) -> None:
-        snapshot = self.torch.cuda.memory._snapshot()
+        # A snapshot asks torch._inductor for the stacks of compiled code. In a job that compiled
+        # nothing, that would import it, which takes seconds.
+        attributes, stand_in = vars(self.torch), object()
+        attributes.setdefault("_inductor", stand_in)
+        try:
+            snapshot = self.torch.cuda.memory._snapshot()
+        finally:
+            if attributes["_inductor"] is stand_in:
+                del attributes["_inductor"]
         settings = snapshot.get("allocator_settings") or {}
         self.report["settings"] = {key: value if isinstance(value, str) else json.dumps(value) for key, value in settings.items()}
         if self.traced:
