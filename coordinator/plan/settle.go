@@ -33,6 +33,9 @@ func certified(rec *registry.Record, l ledger, lim limits) registry.Settlement {
 			s.Reason = "the job catches an out-of-memory error and then passes"
 		}
 	}
+	if s.State == proto.CellCertified && p.Lesson != nil && !varies(rec) {
+		s.Reason = sentences(s.Reason, "the boundary was predicted again from that run and then certified, so there is nothing to do")
+	}
 	if varies(rec) {
 		s.Reason = sentences(s.Reason, l.rangeSeen(p.Boundary.Boundary))
 	}
