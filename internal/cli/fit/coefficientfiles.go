@@ -16,6 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/fit/runtable"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
@@ -222,14 +223,18 @@ func (a *app) coefficientHistoryCommand() *cobra.Command {
 }
 
 func historyTable(w io.Writer, all []api.CoefficientRevision) error {
-	t := cli.NewTable(w, "GROUP", "GPU", "ORIGIN", "REVISION", "INDEX", "FITTED", "EVIDENCE", "NEWEST")
+	t := cli.NewTable(w, "GROUP", "GPU", "ORIGIN", "REVISION", "INDEX", "FITTED", "CHECKED BY", "NEWEST")
 	for _, r := range all {
 		newest := ""
 		if r.Newest {
 			newest = "yes"
 		}
+		checked := ""
+		if i := slices.IndexFunc(r.Coefficients, proto.Coefficients.IsLimit); i >= 0 {
+			checked = formulaset.DescribeCheck(r.Coefficients[i])
+		}
 		t.Row(cli.GroupName(r.Group), r.Group.GPU, string(r.Origin), strconv.Itoa(r.Revision), strconv.FormatUint(r.Index, 10),
-			r.Fitted.Local().Format("2006-01-02 15:04:05"), cli.Counted(len(r.Evidence), "run"), newest)
+			r.Fitted.Local().Format("2006-01-02 15:04:05"), checked, newest)
 	}
 	return t.Flush()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/fit/runtable"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
@@ -25,6 +26,7 @@ type ForecastDocument struct {
 	Cap     proto.Bytes    `json:"allocator_cap_bytes,omitempty"`
 	Reserve proto.Bytes    `json:"card_bytes,omitempty"`
 	Margins []proto.Margin `json:"margins,omitempty"`
+	Checked *proto.Checked `json:"checked,omitempty"`
 }
 
 // Forecast is a peak in bytes and the interval in which a new run lies.
@@ -175,9 +177,9 @@ func (d *ForecastDocument) addLimit(c proto.Coefficients, seqLen, batch int) {
 	switch {
 	case !c.Domain.Contains(seqLen, batch):
 	case c.Target == proto.TargetCap:
-		d.Cap, d.Margins = c.Bytes(seqLen, batch), c.Margins
+		d.Cap, d.Margins, d.Checked = c.Bytes(seqLen, batch), c.Margins, c.Checked
 	default:
-		d.Reserve = c.Bytes(seqLen, batch)
+		d.Reserve, d.Checked = c.Bytes(seqLen, batch), c.Checked
 	}
 }
 
@@ -201,6 +203,9 @@ func (d ForecastDocument) write(w io.Writer) error {
 	}
 	if d.Cap > 0 {
 		fmt.Fprintf(w, "cap      %s\n", d.Cap.RoundUp(proto.MiB))
+	}
+	if d.Cap > 0 || d.Reserve > 0 {
+		fmt.Fprintf(w, "checks   %s\n", formulaset.DescribeCheck(proto.Coefficients{Checked: d.Checked}))
 	}
 	if d.Allocated == nil && d.Reserved == nil && d.Process == nil {
 		return nil

@@ -27,9 +27,8 @@ type progress struct {
 	watch    bool
 	settledBar
 	settled int
-	runs    int
-	fitting string
-	moved   time.Time // when one of these changed last
+	stage   string    // the finished runs, and what the formulas wait for
+	moved   time.Time // when either changed last
 	began   time.Time
 	warned  []string     // to what is no screen, each once
 	waits   []proto.Wait // as the fleet said last
@@ -63,9 +62,9 @@ func newProgress(w io.Writer) *progress {
 func (p *progress) show(r proto.Report) {
 	settled := r.Counts.Settled()
 	fitting := describeFitting(r)
-	settledMore := settled != p.settled
-	if settledMore || r.Runs.Done != p.runs || fitting != p.fitting {
-		p.settled, p.runs, p.fitting, p.moved = settled, r.Runs.Done, fitting, time.Now()
+	settledMore, stage := settled != p.settled, fmt.Sprint(r.Runs.Done, fitting)
+	if settledMore || stage != p.stage {
+		p.settled, p.stage, p.moved = settled, stage, time.Now()
 	}
 	if p.watch && p.terminal {
 		p.screen(r)
