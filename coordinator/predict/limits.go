@@ -1,6 +1,7 @@
 package predict
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -24,7 +25,23 @@ func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit) (items []proto.C
 	checker := newChecker(f, models)
 	models.describe(&g)
 	g.MissShare = checker.missShare()
-	for _, formula := range envelope.Fit(g) {
+	if g.Draft = f.Sweep != nil; g.Draft { // check runs change the model, so the costly fit comes after the last of them
+		if items, err = encodeFormulas(envelope.Fit(g), checker); err != nil {
+			return nil, nil, err
+		}
+		if checks = checker.nextRound(items); len(checks) > 0 {
+			return items, checks, ctx.Err()
+		}
+	}
+	g.Draft = false
+	items, err = encodeFormulas(envelope.Fit(g), checker)
+	return items, nil, cmp.Or(err, ctx.Err())
+}
+
+// encodeFormulas returns formulas as the registry stores them, with their group and how they were checked.
+func encodeFormulas(formulas []envelope.Formula, checker checker) (items []proto.Coefficients, err error) {
+	f := checker.Fit
+	for _, formula := range formulas {
 		var checked proto.Checked
 		if wasChecked(f, formula.Domain) {
 			checked = checker.count()
@@ -32,13 +49,14 @@ func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit) (items []proto.C
 		checked.Replays = formula.Replays
 		c := formula.Coefficients
 		c.Group, c.QuotaKind, c.Origin = f.Group, f.Key.QuotaKind, f.Key.Origin
-		c.Model, err = json.Marshal(proto.LimitModel{Margins: formula.Margins, Inputs: f.Inputs, Checked: &checked, Trusted: models.digests(), MissShare: g.MissShare})
+		c.Model, err = json.Marshal(proto.LimitModel{Margins: formula.Margins, Inputs: f.Inputs, Checked: &checked,
+			Trusted: checker.models.digests(), MissShare: checker.missShare()})
 		if err != nil {
-			return nil, nil, fmt.Errorf("encode the formula for the %s: %w", c.Target, err)
+			return nil, fmt.Errorf("encode the formula for the %s: %w", c.Target, err)
 		}
 		items = append(items, c)
 	}
-	return items, checker.nextRound(items), ctx.Err()
+	return items, nil
 }
 
 // wasChecked reports whether a domain lies in the range of the sweeps that had check runs. A sweep without any can widen a group.

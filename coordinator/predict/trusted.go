@@ -86,7 +86,9 @@ func (t trustedModels) describe(g *envelope.Group) {
 	size := model.Size{SeqLen: largest.SeqLen, Batch: largest.Batch, Chunk: t.cell.ChunkSize}
 	for _, m := range t.list {
 		if fixed, power, err := m.Growth(size); err == nil {
-			g.Fixed, g.MaxPower, g.Events = cmp.Or(fixed, g.Fixed), power, m.Events(size)
+			unrecorded := size // which has more scenarios to replay
+			unrecorded.SeqLen--
+			g.Fixed, g.MaxPower, g.Events = cmp.Or(fixed, g.Fixed), power, max(m.Events(size), m.Events(unrecorded))
 			return
 		}
 	}

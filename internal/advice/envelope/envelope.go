@@ -52,6 +52,8 @@ type Group struct {
 	MaxPower int
 	// MissShare is the part of a boundary that is added because check runs kept missing.
 	MissShare float64
+	// Draft asks for quick formulas from few replays, which get a larger allowance.
+	Draft bool
 	// Outside is what a process holds beside the allocator. Without it there are no formulas for the reserve.
 	Outside *proto.Bytes
 }

@@ -86,8 +86,11 @@ func newSurvey(g Group) *survey {
 		at := size{c.SeqLen, c.Batch}
 		s.ran[at] = runs{max(s.ran[at].need, c.Boundary+proto.DefaultStep), s.ran[at].passed}
 	}
-	if s.budget = eventBudget / s.costOfSize(); g.Replay == nil {
+	switch s.budget = eventBudget / s.costOfSize(); {
+	case g.Replay == nil:
 		s.budget = estimatedSizes
+	case g.Draft:
+		s.budget = min(s.budget, firstSample)
 	}
 	return s
 }
@@ -129,7 +132,7 @@ func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 		_, scatter, _ := fit.EnvelopeOptions{MaxPower: 3, MeanWeight: 1}.Fit(p.bounds())
 		cost := area(d) * s.costOfSize()
 		p.smooth = s.expectsSmooth(d) && scatter <= smoothScatter && cost > eventBudget/8
-		if s.Replay != nil && !p.smooth && s.isSingleProtein(d) && s.settings.GCThreshold == 0 && cost <= 8*eventBudget {
+		if s.Replay != nil && !s.Draft && !p.smooth && s.isSingleProtein(d) && s.settings.GCThreshold == 0 && cost <= 8*eventBudget {
 			budget := s.budget // most proteins are folded one at a time, so this formula has a budget of its own
 			s.sample(&p, area(d))
 			s.budget = budget
