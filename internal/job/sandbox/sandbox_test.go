@@ -71,7 +71,7 @@ func runCarelessJob(t *testing.T, m mode, noOverlays bool) {
 		t.Fatalf("%v; weaker: %q\n%s%s", err, weaker, output, &stderr)
 	}
 
-	worked := "overwrite append replace delete folders beside argument link cache temporary shared semaphore own-port own-socket"
+	worked := "overwrite append replace delete delete-folder folders beside argument link cache temporary shared semaphore own-port own-socket"
 	failed := "overwrite-elsewhere delete-elsewhere truncate-elsewhere chmod-elsewhere touch-elsewhere upload service datagram"
 	if m == landlockOnly {
 		failed += " absolute memory"
