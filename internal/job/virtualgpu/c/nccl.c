@@ -239,7 +239,8 @@ static int create_communicator(Communicator** c, Communicator wanted) {
 }
 
 API int ncclCommInitRank(Communicator** c, int size, UniqueId id, int rank) {
-  return create_communicator(c, (Communicator){.id = id.number, .size = size, .rank = rank, .device = current_device()});
+  return create_communicator(c,
+                             (Communicator){.id = id.number, .size = size, .rank = rank, .device = current_device()});
 }
 
 API int ncclCommInitRankConfig(Communicator** c, int size, UniqueId id, int rank) {

@@ -1,4 +1,5 @@
-// NVML: names, UUIDs, the memory that processes hold, and readings for loggers. This file and machine.c make libnvidia-ml.so.1.
+// NVML: names, UUIDs, the memory that processes hold, and readings for loggers. This file and machine.c make
+// libnvidia-ml.so.1.
 #include "virtual.h"
 
 enum { NVML_INVALID_ARGUMENT = 2, NVML_NOT_SUPPORTED = 3, NVML_NOT_FOUND = 6, NVML_INSUFFICIENT_SIZE = 7 };
@@ -113,19 +114,6 @@ API int nvmlDeviceGetTotalEnergyConsumption(UNUSED Handle handle, uint64_t* mill
   return SUCCESS;
 }
 
-typedef struct {
-  char short_id[16];
-  unsigned domain, bus, device, device_id, subsystem_id;
-  char id[32];
-} PciInfo;
-
-API int nvmlDeviceGetPciInfo_v3(Handle handle, PciInfo* info) {
-  *info = (PciInfo){.bus = index_of(handle)};
-  snprintf(info->short_id, sizeof info->short_id, "0000:%02X:00.0", (uint8_t)info->bus);
-  snprintf(info->id, sizeof info->id, "0000%s", info->short_id);
-  return SUCCESS;
-}
-
 // The first version of this record ends after the bytes; the third has two more numbers.
 static int list_processes(Handle handle, unsigned* count, char* records, size_t record_size) {
   Usage list[MAX_PROCESSES];
@@ -146,9 +134,6 @@ API int nvmlDeviceGetComputeRunningProcesses_v3(Handle handle, unsigned* count, 
 
 // PyTorch and monitors require these to exist. Many real cards give the same answer.
 API int nvmlDeviceGetMigMode(void) { return NVML_NOT_SUPPORTED; }
-API int nvmlDeviceGetSerial(void) { return NVML_NOT_SUPPORTED; }
-API int nvmlDeviceGetEncoderUtilization(void) { return NVML_NOT_SUPPORTED; }
-API int nvmlDeviceGetDecoderUtilization(void) { return NVML_NOT_SUPPORTED; }
 API int nvmlDeviceGetNvLinkState(void) { return NVML_NOT_SUPPORTED; }
 API int nvmlDeviceGetNvLinkRemoteDeviceType(void) { return NVML_NOT_SUPPORTED; }
 API int nvmlDeviceGetNvLinkRemotePciInfo_v2(void) { return NVML_NOT_SUPPORTED; }

@@ -69,7 +69,8 @@ static void print_card(int mode, const char* query, Row r) {
   }
   if (mode == 'L') printf("GPU %d: %s (UUID: %s)\n", r.index, card.name, r.uuid);
   if (mode == 'q') {
-    printf("GPU 00000000:%02X:00.0\n    FB Memory Usage\n        Total : %zu MiB\n        Reserved : 0 MiB\n", r.index, r.total);
+    printf("GPU 00000000:%02X:00.0\n    FB Memory Usage\n        Total : %zu MiB\n        Reserved : 0 MiB\n", r.index,
+           r.total);
     printf("        Used : %zu MiB\n        Free : %zu MiB\n\n", r.used, r.free);
   }
   if (!mode) printf("| %3d  %s | %6zuMiB / %6zuMiB | 0%% Default |\n", r.index, card.name, r.used, r.total);
@@ -100,7 +101,9 @@ int main(int count, char** words) {
   if (option == '?' || optind < count) return refuse("an option of nvidia-smi", BAD_ARGUMENT);
   with_units = !strstr(format, "nounits");
   if (query && !strstr(format, "noheader")) print_row(query, NULL);
-  if (!mode) printf("| NVIDIA-SMI %1$s  Driver Version: %1$s  CUDA Version: %2$d.%3$d |\n", DRIVER_VERSION, DRIVER_CUDA_VERSION / 1000, DRIVER_CUDA_VERSION % 1000 / 10);
+  if (!mode)
+    printf("| NVIDIA-SMI %1$s  Driver Version: %1$s  CUDA Version: %2$d.%3$d |\n", DRIVER_VERSION,
+           DRIVER_CUDA_VERSION / 1000, DRIVER_CUDA_VERSION % 1000 / 10);
   for (int i = 0; i < card.count; i++) {
     Row row = read_row(i);
     if (ids && !is_listed(ids, &row)) continue;
