@@ -8,7 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 )
 
-// TestFormulasOfAFourAxisSweep gives the figures of docs/measured/formulas.md.
+// TestFormulasOfAFourAxisSweep compares the formulas of a simulated sweep with exact replays.
 func TestFormulasOfAFourAxisSweep(t *testing.T) {
 	checkRandomCells(t, axes{lengths: []int{128, 256, 384, 512}, batches: []int{1, 2, 4}, chunks: []int{0, 64},
 		drivers:  []string{sim.Driver, sim.Driver + "-synthetic"},

@@ -133,6 +133,12 @@ func TestCapCoversEverySizeOfFragmentedJobs(t *testing.T) {
 		truth, outside := readBoundaries(t, job.name, 0, job.shortest), 600*mib
 		g := Group{Swept: sweep(truth, []int{job.shortest, 512, 1024}, []int{job.batch, 9}), Replay: truth, Events: 2000, Fixed: job.fixed, Outside: &outside}
 		formulas, replays := Fit(g), 0
+		report := func(how string, formulas []Formula) (least float64) {
+			least, most, _ := compare(t, formulas, truth)
+			t.Logf("%s, %s: %d formulas, %.1f to %.1f %% above", job.name, how, len(formulas)/2, 100*least, 100*most)
+			return least
+		}
+		report("all sizes replayed", formulas)
 		caps := capsOf(t, formulas)
 		for at, bytes := range caps {
 			boundary := truth(at.seqLen, at.batch)
@@ -159,7 +165,7 @@ func TestCapCoversEverySizeOfFragmentedJobs(t *testing.T) {
 		}
 		for _, g.Events = range []int{40_000, 100_000, 400_000} {
 			formulas := Fit(g)
-			if least, _, _ := compare(t, formulas, truth); least < 0 || !strings.Contains(formulas[0].Notes[0], "a sample") {
+			if least := report(fmt.Sprint(g.Events, " events"), formulas); least < 0 || !strings.Contains(formulas[0].Notes[0], "a sample") {
 				t.Errorf("%s, with %d events: %.4f above the boundary, %q", job.name, g.Events, least, formulas[0].Notes)
 			}
 		}
@@ -168,7 +174,7 @@ func TestCapCoversEverySizeOfFragmentedJobs(t *testing.T) {
 		}
 		g.Replay = nil
 		formulas = Fit(g)
-		if least, _, _ := compare(t, formulas, truth); least < 0 || formulas[0].Replays > 0 || !strings.HasPrefix(formulas[0].Notes[0], "not checked") {
+		if least := report("no model", formulas); least < 0 || formulas[0].Replays > 0 || !strings.HasPrefix(formulas[0].Notes[0], "not checked") {
 			t.Errorf("%s, without a model: %.4f above the boundary, %q", job.name, least, formulas[0].Notes)
 		}
 	}
