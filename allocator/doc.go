@@ -6,7 +6,7 @@
 // model does not place where the real allocator placed it is reported, and a
 // setting that it does not model is an error.
 //
-// The rules are those of torch 2.1 to 2.15 (native backend, one device): rounding to
+// The rules are those of torch 2.1 to 2.16 (native backend, one device): rounding to
 // 512 bytes, a small and a large pool, best fit (see TieRules for ties),
 // splitting, merging inside a driver segment, release of oversize blocks, flush
 // and retry, garbage collection, expandable segments, and frees deferred by

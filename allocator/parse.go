@@ -156,7 +156,7 @@ func parse(conf string, oldDivisions bool) (parsed, error) {
 	return s, nil
 }
 
-// Keys lists the settings that torch knows, up to 2.15, sorted.
+// Keys lists the settings that torch knows, up to 2.16, sorted.
 func Keys() []string {
 	return []string{
 		"backend", "expandable_segments", "expandable_segments_reserve", "expandable_segments_reserve_by_class",

@@ -26,7 +26,7 @@ const (
 )
 
 // newestMinor is the newest release of torch 2 whose allocator the model was compared with.
-const newestMinor = 15
+const newestMinor = 16
 
 // IsNewerTorch reports whether a version of torch is known and newer than the model.
 func IsNewerTorch(torch string) bool {
