@@ -45,6 +45,9 @@ func (t *Table) AddSize(e sizing.Evidence, card cards.Card, caveat string) {
 		return
 	}
 	t.Row("reserve", MiB(size.Reserve)+" of GPU memory for the whole process; holds only while the cap is set")
+	if warning := card.CompareFit(size.Reserve); warning != "" {
+		defer t.Field("warning", warning)
+	}
 	if card.Usable == 0 {
 		fitting := sizing.FittingCards(func(c cards.Card) proto.Bytes { return sizing.Size(e, c).Reserve })
 		t.Field("fits", fitting+"; name yours with --gpu, as other cards need a larger margin")

@@ -23,15 +23,14 @@ type Card struct {
 	Usable proto.Bytes
 	// Source says where Usable comes from; empty if the user gave it.
 	Source string
+	// anySize and anyECC say that the user named the card without its size or ECC setting.
+	anySize, anyECC bool
 }
 
 // String names the card with its usable memory.
 func (c Card) String() string {
 	if c.Name == "" {
 		return fmt.Sprintf("a card with %d MiB usable", c.Usable/proto.MiB)
-	}
-	if c.assumesECC() {
-		return fmt.Sprintf("%s (%d MiB usable with ECC on)", c.Name, c.Usable/proto.MiB)
 	}
 	return fmt.Sprintf("%s (%d MiB usable)", c.Name, c.Usable/proto.MiB)
 }
@@ -49,10 +48,10 @@ const (
 // least usable memory. Totals vary between machines, so each is the lowest that was found.
 func All() []Card {
 	card := func(name string, gb int, gib float64, source string) Card {
-		return Card{name, gb, proto.Bytes(gib * float64(proto.GiB)).RoundDown(proto.DefaultStep), source}
+		return Card{Name: name, GB: gb, Usable: proto.Bytes(gib * float64(proto.GiB)).RoundDown(proto.DefaultStep), Source: source}
 	}
 	return []Card{
-		card("RTX 3070", 8, 7.57, banners),
+		card("RTX 3070", 8, 7.52, logs),
 		card("RTX 4060", 8, 7.60, logs),
 		card("RTX 3080", 10, 9.64, reports),
 		card("RTX 2080 Ti", 11, 10.57, banners),
@@ -75,16 +74,16 @@ func All() []Card {
 		card("L4", 24, 21.95, logs),
 		card("A10G", 24, 21.95, logs),
 		card("A10", 24, 21.95, "zai-org/CogVLM#236 (21.99 GiB), lowered to the A10G's total"),
-		card("RTX 4090", 24, 21.95, eccAt24),
 		card("RTX A5000", 24, 21.95, eccAt24),
-		card("RTX 3090 Ti", 24, 21.95, "lowered to the A10G's total, since ECC can be switched on"),
-		card("RTX 3090", 24, 23.52, logs),
+		card("RTX 3090", 24, 23.48, logs),
+		card("RTX 3090 Ti", 24, 23.48, "with ECC off, taken to be the RTX 3090's total"),
+		card("RTX 4090", 24, 23.49, "with ECC off, "+banners),
 		card("RTX 5090", 32, 31.31, "Wan-Video/Wan2.1#465, Comfy-Org/ComfyUI#11186, "+logs),
 		card("A100", 40, 39.38, properties),
-		card("L40S", 48, 44.34, logs),
-		card("A40", 48, 44.34, logs),
-		card("RTX A6000", 48, 44.34, eccAt48),
-		card("RTX 6000 Ada", 48, 44.34, eccAt48),
+		card("L40S", 48, 44.32, logs),
+		card("A40", 48, 44.32, logs),
+		card("RTX A6000", 48, 44.32, eccAt48),
+		card("RTX 6000 Ada", 48, 44.32, eccAt48),
 		card("H100", 80, 79.10, logs),
 		card("A100 80GB", 80, 79.10, logs),
 		card("H100 NVL", 94, 93.00, "ali-vilab/VACE#56"),

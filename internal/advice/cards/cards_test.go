@@ -12,17 +12,17 @@ func TestResolve(t *testing.T) {
 		{"RTX 5090"}: 32060, {"rtx5090"}: 32060, {"5090"}: 32060, {"NVIDIA GeForce RTX 5090"}: 32060, {"Tesla T4"}: 14908, {"A10G"}: 22476,
 		{"A100"}: 40324, {"NVIDIA A100-SXM4-80GB"}: 80998, {"NVIDIA H100 80GB HBM3"}: 80998, {"Tesla V100-SXM2-32GB"}: 32060,
 		{"NVIDIA"}: 0, {"RTX 9999"}: 0, {"2x RTX 4090 48GB"}: 0, {"", "two of 24GB"}: 0, {"RTX 9999 16GB"}: 14908, {"RTX 9999 (12 GB)"}: 11764,
-		// ECC may be on.
-		{"RTX A6000"}: 45404, {"NVIDIA RTX 6000 Ada Generation"}: 45404, {"4090"}: 22476, {"RTX 3090"}: 24084,
+		// ECC is taken to be on, except on GeForce cards.
+		{"RTX A6000"}: 45382, {"NVIDIA RTX 6000 Ada Generation"}: 45382, {"4090"}: 24052, {"RTX 3090"}: 24042, {"4090", "23028MiB"}: 22476, {"H100 NVL MIG 2g.24gb"}: 22118,
 		// Totals from nvidia-smi, and amounts that only look like them.
-		{"L40S", "46068MiB"}: 45404, {"", "46068MiB"}: 45404, {"", "23028 MiB"}: 22476, {"T4", "15360MiB"}: 14908, {"5090", "32607MiB"}: 32060,
-		{"A100", "81920MiB"}: 80998, {"", "143771MiB"}: 143072, {"4090", "24564MiB"}: 23846, {"RTX A6000", "49140MiB"}: 48114, {"RTX 9999", "46068MiB"}: 45404,
+		{"L40S", "46068MiB"}: 45382, {"", "46068MiB"}: 45382, {"", "23028 MiB"}: 22476, {"T4", "15360MiB"}: 14908, {"5090", "32607MiB"}: 32060,
+		{"A100", "81920MiB"}: 80998, {"", "143771MiB"}: 143072, {"4090", "24564MiB"}: 24052, {"RTX A6000", "49140MiB"}: 48114, {"RTX 9999", "46068MiB"}: 45382,
 		{"4060 Ti", "16380MiB"}: 15942, {"4090", "24084MiB"}: 24084, {"5090", "32109MiB"}: 32109, {"5090", "16384MiB"}: 16384,
-		{"5090", "24564MiB"}: 24564, {"", "24500MiB"}: 24500, {"3090", "24576MiB"}: 24084, {"", "189471MiB"}: 187934, {"a100_3g.40gb"}: 38912, {"P100"}: 11724,
+		{"5090", "24564MiB"}: 24564, {"", "24500MiB"}: 24500, {"3090", "24576MiB"}: 24042, {"", "189471MiB"}: 187934, {"a100_3g.40gb"}: 38912, {"P100"}: 11724,
 		{"", "32GB"}: 32060, {"", "32 g"}: 32060, {"", "32GiB"}: 32768, {"", "32768MB"}: 32768, {"", "24GB"}: 22476, {"", "20GB"}: 18636, {"", "23.5GB"}: 24064,
 		{"4060 Ti"}: 7678, {"4060 Ti", "16GB"}: 15942, {"4060 Ti 8GB"}: 7678, {"1080ti"}: 11160, {"NVIDIA GeForce RTX 4070 Ti SUPER"}: 15932, {"", "10GB"}: 9870,
 		{"NVIDIA A10"}: 22476, {"NVIDIA H100 NVL"}: 95232, {"NVIDIA B200"}: 182620,
-		{"", "32"}: 0, {"", "much"}: 0, {"RTX 3090", "24GB"}: 24084, {"RTX 4090", "20GiB"}: 20480, {"RTX 9999", "16GB"}: 14908,
+		{"", "32"}: 0, {"", "much"}: 0, {"RTX 3090", "24GB"}: 24042, {"RTX 4090", "20GiB"}: 20480, {"RTX 9999", "16GB"}: 14908,
 	} {
 		if c, err := Resolve(given[0], given[1]); c.Usable != mib*proto.MiB || (err != nil) != (mib == 0) {
 			t.Errorf("%q: %v, %v; want %d MiB", given, c, err, int64(mib))
@@ -43,7 +43,7 @@ func TestTableIsSortedAndFound(t *testing.T) {
 func TestWarnOfMemory(t *testing.T) {
 	for given, warns := range map[[2]string]bool{
 		{"5090", "32607MiB"}: true, {"", "32607MiB"}: true, {"T4", "15360MiB"}: true, {"5090", "64GB"}: true, {"A100", "81920MiB"}: true,
-		{"L40S", "46068MiB"}: true, {"", "15360MiB"}: true, {"RTX A6000"}: true, {"A30"}: true, {"3g.40gb"}: true, {"RTX 3060"}: true, {"RTX 3060 12GB"}: false, {"5090", "24564MiB"}: false, {"4090", "24084MiB"}: false, {"4090", "48GB"}: true,
+		{"L40S", "46068MiB"}: true, {"", "15360MiB"}: true, {"RTX A6000"}: false, {"A30"}: true, {"3g.40gb"}: true, {"RTX 3060 12GB"}: false, {"5090", "24564MiB"}: false, {"4090", "24084MiB"}: false, {"4090", "48GB"}: true,
 		{}: false, {"5090"}: false, {"5090", "32GB"}: false, {"5090", "32109MiB"}: false, {"5090", "30GiB"}: false, {"A100", "80GB"}: false, {"RTX 9999", "64GB"}: false,
 	} {
 		if got := WarnOfMemory(given[0], given[1]); (got != "") != warns {
@@ -52,6 +52,41 @@ func TestWarnOfMemory(t *testing.T) {
 	}
 	if got := WarnOfMemory("L4", "40GiB"); !strings.Contains(got, "more than one L4") {
 		t.Error(got)
+	}
+}
+
+func TestVariantsAreNamedOnlyWhereTheAnswerDiffers(t *testing.T) {
+	for _, c := range []struct {
+		gpu, memory string
+		mib         proto.Bytes
+		want        string
+	}{
+		{"4090", "", 12000, ""}, {"4090", "", 23000, "With ECC on, the job does not fit (--card-memory 23028MiB)"}, {"4090", "", 25000, ""},
+		{"4090", "24564MiB", 23000, ""}, {"3090", "", 23000, ""}, {"RTX A6000", "", 40000, ""}, {"RTX A6000", "", 47000, "With ECC off, the job fits"},
+		{"NVIDIA GeForce RTX 4060 Ti", "", 11000, "With 16 GB, the job fits"}, {"4060 Ti", "", 5000, ""}, {"4060 Ti 8GB", "", 11000, ""}, {"5060 Ti", "8GB", 11000, ""},
+		{"RTX 3060", "", 11000, "With 8 GB, the job does not fit"}, {"A100", "", 50000, "With 80 GB"}, {"V100", "", 20000, "With 32 GB"}, {"5090", "", 33000, ""},
+	} {
+		card, _ := Resolve(c.gpu, c.memory)
+		if got := card.CompareFit(c.mib * proto.MiB); !strings.Contains(got, c.want) || c.want == "" && got != "" || strings.Contains(card.String(), "ECC") {
+			t.Errorf("%+v: %s, %q", c, card, got)
+		}
+	}
+}
+
+// The flag that a variant names must give that variant.
+func TestFlagsOfVariants(t *testing.T) {
+	for _, listed := range append(All(), listEstimated()...) {
+		name := sizeInName.ReplaceAllString(strings.ToLower(listed.Name), "")
+		card, _ := Resolve(name, "")
+		for _, v := range card.listVariants() {
+			gpu, memory := name, strings.TrimPrefix(v.flag, "--card-memory ")
+			if memory == v.flag {
+				gpu, memory = v.Name, ""
+			}
+			if got, err := Resolve(gpu, memory); err != nil || got.Usable != v.Usable || v.Usable == card.Usable {
+				t.Errorf("%s with %s is %v, not %v: %v", name, v.flag, got, v.Card, err)
+			}
+		}
 	}
 }
 
@@ -81,7 +116,7 @@ func TestWithTotal(t *testing.T) {
 		name        string
 		total, want proto.Bytes
 	}{
-		{"NVIDIA GeForce RTX 4090", 23028, 22476}, {"NVIDIA GeForce RTX 4090", 24564, 23846}, {"NVIDIA GeForce RTX 4090", 49140, 48114},
+		{"NVIDIA GeForce RTX 4090", 23028, 22476}, {"NVIDIA GeForce RTX 4090", 24564, 24052}, {"NVIDIA GeForce RTX 4090", 49140, 48114},
 		{"NVIDIA GeForce RTX 4060 Ti", 16380, 15942}, {"NVIDIA H200", 143771, 143072}, {"Unheard of", 65536, 64306},
 	} {
 		if got := WithTotal(c.name, c.total*proto.MiB); got.Usable != c.want*proto.MiB {

@@ -2,23 +2,11 @@ package cards
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
-
-// optionalECC matches the models on which error correction is the owner's choice, and takes
-// a sixteenth of the memory. It is on by default on servers' cards, and free with HBM.
-var optionalECC = regexp.MustCompile(`^(3090ti|4090d?|a\d{3}0|\d{3}0ada)$`)
-
-// assumesECC reports whether the card's amount is that with ECC on, which may be off.
-func (c Card) assumesECC() bool {
-	name := parseName(c.Name)
-	listed, _ := findModel(name)
-	return optionalECC.MatchString(name.model) && listed.Usable == c.Usable
-}
 
 // driverReserve returns the most that a driver keeps of nvidia-smi's total. It is more than
 // on any card of All, and than public out-of-memory messages show for 4 and 6 GB (3.63 and
@@ -34,7 +22,9 @@ const fromTotal = "estimate: nvidia-smi's total less what a driver keeps"
 func WithTotal(name string, total proto.Bytes) Card {
 	card := Card{Name: name, Usable: (total - driverReserve(total)).RoundDown(proto.DefaultStep), Source: fromTotal}
 	alike := leastOfEachSize()
-	if sizes := cardsByModel()[parseName(name).model]; len(sizes) > 0 {
+	if model := parseName(name).model; usuallyWithoutECC.MatchString(model) { // with ECC on, it is like a server's card
+		alike = append(alike, cardsByModel()[model]...)
+	} else if sizes := cardsByModel()[model]; len(sizes) > 0 {
 		alike = sizes
 	}
 	for _, c := range alike {
@@ -54,16 +44,16 @@ func listEstimated() (cards []Card) {
 	add := func(gb int, hasECC bool, names string) {
 		for name := range strings.SplitSeq(names, ", ") {
 			total := proto.Bytes(gb) * proto.GiB
-			if hasECC || optionalECC.MatchString(parseName(name).model) {
+			if hasECC || oftenWithECC.MatchString(parseName(name).model) {
 				total -= total / 16
 			}
-			cards = append(cards, Card{name, gb, (total - driverReserve(total)).RoundDown(proto.DefaultStep), "estimate: the size less what a driver and ECC take"})
+			cards = append(cards, Card{Name: name, GB: gb, Usable: (total - driverReserve(total)).RoundDown(proto.DefaultStep), Source: "estimate: the size less what a driver and ECC take"})
 		}
 	}
 	addTotal := func(gb int, mib proto.Bytes, names string) {
 		for name := range strings.SplitSeq(names, ", ") {
 			total := mib * proto.MiB
-			cards = append(cards, Card{name, gb, (total - driverReserve(total)).RoundDown(proto.DefaultStep), fromTotal})
+			cards = append(cards, Card{Name: name, GB: gb, Usable: (total - driverReserve(total)).RoundDown(proto.DefaultStep), Source: fromTotal})
 		}
 	}
 	add(3, false, "GTX 1060 3GB")
@@ -78,8 +68,8 @@ func listEstimated() (cards []Card) {
 	add(16, false, "P100 16GB, RTX 3080 Laptop 16GB, RTX 3080 Ti Laptop, RTX 4090 Laptop, RTX 5080 Laptop")
 	add(16, true, "A2, A16, T4G, Quadro P5000, RTX A4500 Laptop, RTX A5500 Laptop, Quadro RTX 5000, RTX A4000, RTX 2000 Ada, RTX A5000 Laptop, RTX 5000 Ada Laptop, RTX PRO 2000")
 	add(20, true, "RTX A4500, RTX 4000 Ada")
-	add(24, false, "A30, TITAN RTX, RTX 5090 Laptop, RTX 5090 D v2, RTX PRO 4000")
-	add(24, true, "P40, M40 24GB, Quadro P6000, Quadro RTX 6000, RTX A5500, RTX 4500 Ada, RTX 4090 D")
+	add(24, false, "A30, TITAN RTX, RTX 5090 Laptop, RTX 4090 D, RTX 5090 D v2, RTX PRO 4000")
+	add(24, true, "P40, M40 24GB, Quadro P6000, Quadro RTX 6000, RTX A5500, RTX 4500 Ada")
 	add(32, false, "V100S, Quadro GV100, RTX 5090 D, RTX PRO 4500")
 	add(32, true, "RTX 5000 Ada")
 	add(40, false, "A800 40GB")
@@ -98,7 +88,8 @@ func listEstimated() (cards []Card) {
 
 // estimatePartition returns a MIG instance or a vGPU, whose names round the memory up. The
 // shares are the lowest that `nvidia-smi mig -lgip` shows in public: 9.5 GiB for an A100's
-// 1g.10gb, and 20 GiB for a GB200's 1g.24gb (NVIDIA/gpu-operator#1303).
+// 1g.10gb, 20 GiB for a GB200's 1g.24gb and 21.62 GiB for an H100 NVL's 2g.24gb
+// (NVIDIA/gpu-operator#1303 and #900).
 func estimatePartition(name gpuName) Card {
 	percent := 83
 	switch {
@@ -106,7 +97,7 @@ func estimatePartition(name gpuName) Card {
 	case slices.Contains([]int{5, 10, 20, 40, 80}, name.gb):
 		percent = 95
 	case name.migSlices > 1:
-		percent = 91
+		percent = 90
 	}
 	usable := proto.Bytes(name.gb*percent) * proto.GiB / 100
 	return Card{GB: name.gb, Usable: usable.RoundDown(proto.DefaultStep), Source: fmt.Sprintf("estimate: %d %% of the size", percent)}

@@ -69,6 +69,8 @@ func Resolve(gpu, memory string) (Card, error) {
 	named, known := findVariant(gpu, cmp.Or(findSizeOfTotal(memory), sized.GB))
 	switch {
 	case known && (memory == "" || sized == ofSize(proto.Bytes(named.GB)*proto.GiB)):
+		name := parseName(gpu)
+		named.anySize, named.anyECC = memory == "" && name.gb == 0, name.migSlices == 0 && !name.isVGPU
 		return named, nil
 	case known && findSizeOfTotal(memory) == named.GB:
 		total, _ := proto.ParseAmount(memory) // ParseMemory has read it
@@ -111,13 +113,13 @@ func (c Card) Warning() string {
 
 // WarnOfMemory returns what a user should know of the card that Resolve returns: that the
 // memory is probably more than it has, such as the sum of several cards, that nvidia-smi's
-// total was lowered, that ECC or a size is assumed, or that the amount is an estimate.
+// total was lowered, or that the amount is an estimate.
 func WarnOfMemory(gpu, memory string) string {
 	given, _ := Resolve(gpu, memory) // the caller reports the error
 	amount, _ := proto.ParseAmount(memory)
 	named, known := findVariant(gpu, cmp.Or(findSizeOfTotal(memory), int(given.Usable.RoundUp(proto.GiB)/proto.GiB)))
 	most := named.Usable + named.Usable/66 // torch's total varies by less between machines
-	if named.assumesECC() {
+	if oftenWithECC.MatchString(parseName(named.Name).model) {
 		most += proto.Bytes(named.GB) * proto.GiB / 16
 	}
 	size := findSizeOfTotal(memory)
@@ -131,12 +133,8 @@ func WarnOfMemory(gpu, memory string) string {
 		return ""
 	case size > 0 && given.Warning() == "":
 		return fmt.Sprintf("%s is taken as exact; if it is nvidia-smi's total, the card has less: name it with --gpu", given.Usable)
-	case memory == "" && given.assumesECC():
-		return fmt.Sprintf("this assumes that ECC is on, which takes a sixteenth of the memory; if nvidia-smi shows a total near %d MiB, give that total with --card-memory", given.GB*1024)
 	case memory == "" && given.isEstimate():
 		return fmt.Sprintf("the %d MiB usable on %s are a cautious estimate; for the exact amount, give what torch.cuda.mem_get_info() calls the total with --card-memory", given.Usable/proto.MiB, given.Name)
-	case memory == "" && parseName(gpu) == gpuName{model: "3060"}: // the driver gives both the same name
-		return `this assumes the RTX 3060 with 12 GB; for the one with 8 GB, give --gpu "RTX 3060 8GB"`
 	}
 	return given.Warning()
 }

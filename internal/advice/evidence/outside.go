@@ -28,9 +28,13 @@ func (in *query) findOutside(records []*registry.Record) (o outside) {
 		o = o.and(outsideOf(r.Recording()))
 	}
 	o = cmp.Or(o, in.scope.facts.outside)
-	if in.twin != nil { // the CUDA context is larger on some cards than on the H200
+	if in.twin != nil { // the CUDA context of some cards differs from the H200's
 		card, _ := cards.Lookup(in.findTarget().asked.Name)
-		o.most += workloads.Allowances()[card.Name].Context
+		// Only the H200's own context may be lowered: another card's can be small already.
+		if by := workloads.Allowances()[card.Name].Context; by > 0 || in.scope.subject.GPU == workloads.GPU && o.most > -by {
+			o.most += by
+			o.least, o.context = min(o.least, o.most), min(o.context, o.most)
+		}
 	}
 	return o
 }

@@ -123,7 +123,23 @@ func New(in *Input, o Options) (*Plan, error) {
 	if p.Unfit, err = s.listUnfit(sorted[:len(sorted)-p.Planned()]); err != nil {
 		return p, err
 	}
+	if note := o.Card.CompareVariants(func(other cards.Card) string { return p.describeOn(other, s) }); note != "" {
+		p.Notes = append(p.Notes, note)
+	}
 	return p, p.suggestFloat16(o)
+}
+
+// describeOn says what is different on a card with another amount of memory; "" if nothing is.
+func (p *Plan) describeOn(card cards.Card, s *sizer) string {
+	if slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Reserve > card.Usable }) {
+		return "this plan does not fit"
+	}
+	if n := len(p.Unfit); n > 0 && card.Usable > p.CardMemory {
+		if fits, _ := s.fitsAlone(p.Unfit[n-1].SeqLen, card); fits { // listUnfit would have met the error
+			return "more proteins fit"
+		}
+	}
+	return ""
 }
 
 // suggestFloat16 adds a note if more proteins would fit with a 16-bit language model.

@@ -12,7 +12,7 @@ import (
 type Allowance struct {
 	// PerMille is a share of the boundary, for each workload.
 	PerMille map[string]int64 `json:"per_mille"`
-	// Context is by how much the card's CUDA context is taken to be larger.
+	// Context is by how much the card's CUDA context is taken to be larger, or smaller if it is negative.
 	Context proto.Bytes `json:"context_bytes,omitempty"`
 }
 

@@ -59,7 +59,11 @@ func compareCards(b *testing.B, python string, table map[string]workloads.Allowa
 	for _, card := range virtualgpu.Cards() {
 		model, _ := cards.Lookup(card.Name)
 		if table[model.Name].PerMille == nil {
-			table[model.Name] = workloads.Allowance{PerMille: map[string]int64{}, Context: max(0, card.Context-h200.Context)}
+			context := card.Context - h200.Context
+			if context < 0 && context > -100*proto.MiB { // the RTX 5090's figure may lack a job's kernels
+				context = 0
+			}
+			table[model.Name] = workloads.Allowance{PerMille: map[string]int64{}, Context: context}
 		}
 		for _, peer := range findExtremePeers(card) {
 			if done[describeKind(peer)] == nil {

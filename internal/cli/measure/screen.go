@@ -86,13 +86,17 @@ func (s screen) writeRemarks() {
 	type remark struct{ label, text string }
 	label := func(label string, texts []string) (remarks []remark) {
 		for _, text := range texts {
-			if !strings.HasPrefix(text, "this is a dry run") { // as the first line says
+			if text != "" && !strings.HasPrefix(text, "this is a dry run") { // as the first line says
 				remarks = append(remarks, remark{label, text})
 			}
 		}
 		return remarks
 	}
-	first, second := label("warning", s.first.Result.Warnings), label("note", s.Notes)
+	reserve := s.Estimate()
+	if s.HasCap() {
+		reserve = s.Recommend(s.card).Card
+	}
+	first, second := label("warning", append([]string{s.card.CompareFit(reserve)}, s.first.Result.Warnings...)), label("note", s.Notes)
 	if s.Outcome == measure.Failed && !s.Stopped() { // the notes say why
 		first, second = second, first
 	}

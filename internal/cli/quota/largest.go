@@ -56,6 +56,24 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 		call, axis = (*api.Client).MaxBatch, "batch"
 	}
 	r, err := quotaflags.Ask(ctx, a.App, values, call)
+	answerOn := func(other cards.Card) string {
+		if limit > 0 {
+			return ""
+		}
+		values.Del("advice")
+		values.Set("card_memory", fmt.Sprint(int64(other.Usable)))
+		values.Set("quota_bytes", fmt.Sprint(int64(other.Usable)))
+		if on, err := quotaflags.Ask(ctx, a.App, values, call); err == nil && on.Value != r.Value {
+			return fmt.Sprintf("the largest %s is %d", axis, on.Value)
+		}
+		return ""
+	}
+	if p, refused := errors.AsType[*api.Problem](err); refused && p.Code == string(quota.NothingFits) {
+		card, _ := cards.Resolve(q.GPU, q.CardMemory) // the question was accepted
+		if variants := card.CompareVariants(answerOn); variants != "" {
+			p.Message += "; " + variants
+		}
+	}
 	if err != nil {
 		return quotaflags.Explain(a.App, err)
 	}
@@ -63,6 +81,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 		return cli.WriteJSON(a.Out, r)
 	}
 	s := newScreen(a.Out, q, r.At)
+	s.variants = q.CardOfAnswer(r.At).CompareVariants(answerOn)
 	if r.Next == nil {
 		s.Row("largest "+axis, fmt.Sprintf("%d, the largest that the data covers; %s are left, so a larger one may fit", r.Value, r.Quota-r.At.Quota))
 	} else {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
@@ -49,6 +50,12 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 		return cli.WriteJSON(a.Out, r)
 	}
 	s := newScreen(a.Out, q, r.At)
+	s.variants = q.CardOfAnswer(r.At).CompareVariants(func(other cards.Card) string {
+		if n := int((other.Usable - r.Taken) / r.Each); n != r.Replicas {
+			return fmt.Sprintf("there is room for %d", n)
+		}
+		return ""
+	})
 	s.Row("replicas", fmt.Sprint(r.Replicas))
 	card := fmt.Sprintf("%s; %d MiB are left over", s.r.DescribeCard(), r.Left/proto.MiB)
 	if r.Taken > 0 {

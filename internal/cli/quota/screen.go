@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -25,6 +26,8 @@ type screen struct {
 	tooLong string
 	// loopCap says what a loop over the answer's batches needs.
 	loopCap string
+	// variants is the answer on the same model of card with another size or ECC setting, if it differs.
+	variants string
 }
 
 func newScreen(w io.Writer, q *request, r api.Recommendation) *screen {
@@ -162,7 +165,7 @@ func (s *screen) addAssumptions() {
 			label = " "
 		}
 	}
-	if warning := s.q.WarnOfMemory(r); warning != "" {
+	if warning := cmp.Or(s.variants, s.q.WarnOfMemory(r)); warning != "" {
 		s.Field("warning", warning)
 	}
 	if allocator.IsNewerTorch(s.q.Torch) && (r.Basis != quota.BasisBoundary || r.IsBuiltIn()) {

@@ -124,14 +124,24 @@ func (f *Question) Card() (cards.Card, error) {
 	return card, nil
 }
 
-// WarnOfMemory returns a warning if the answer counts on more or less memory than the card
-// may have.
-func (f *Question) WarnOfMemory(r api.Recommendation) string {
+// CardOfAnswer returns the card that the flags name, if the answer counts on its memory. It returns
+// the zero Card if the memory was read from this machine's card, or if a fleet knows its own.
+func (f *Question) CardOfAnswer(r api.Recommendation) cards.Card {
 	given, _ := cards.Resolve(f.GPU, f.CardMemory)
-	if f.localCard || r.CardTotal < given.Usable || f.CardMemory == "" && r.CardTotal != given.Usable { // a fleet knows the total of its own card
+	if f.localCard || r.CardTotal < given.Usable || f.CardMemory == "" && r.CardTotal != given.Usable {
+		return cards.Card{}
+	}
+	return given
+}
+
+// WarnOfMemory returns a warning if the answer counts on more or less memory than the card may
+// have.
+func (f *Question) WarnOfMemory(r api.Recommendation) string {
+	card := f.CardOfAnswer(r)
+	if card.Usable == 0 {
 		return ""
 	}
-	return cards.WarnOfMemory(f.GPU, f.CardMemory)
+	return cmp.Or(card.CompareFit(r.Card), cards.WarnOfMemory(f.GPU, f.CardMemory))
 }
 
 // AddCardMemory adds --card-memory.

@@ -17,7 +17,7 @@ func TestEveryCardIsFoundByItsName(t *testing.T) {
 
 func TestShortNames(t *testing.T) {
 	for short, want := range map[string]string{"rtx 5090": "NVIDIA GeForce RTX 5090", "H100": "NVIDIA H100 80GB HBM3",
-		"A100": "NVIDIA A100-SXM4-40GB", "A100 80GB": "NVIDIA A100-SXM4-80GB", "RTX 4090": "NVIDIA GeForce RTX 4090"} {
+		"H100 PCIe": "NVIDIA H100 PCIe", "H100 SXM": "NVIDIA H100 80GB HBM3", "A100": "NVIDIA A100-SXM4-40GB", "A100 80GB": "NVIDIA A100-SXM4-80GB", "RTX 4090": "NVIDIA GeForce RTX 4090"} {
 		if c, err := FindCard(short); err != nil || c.Name != want {
 			t.Errorf("%s: found %q, %v", short, c.Name, err)
 		}
