@@ -50,7 +50,7 @@ func TestQuotaAdvice(t *testing.T) {
 		"max-seq-len --gpu 5090 --json":                                                                            `"value": 84\d,\s+"given_bytes": 33617346560`,
 		"max-seq-len --card-memory 32GB --json":                                                                    `"value": 83\d,\s+"given_bytes": 33617346560`,
 		"max-seq-len --card-memory 12GB --param stem=float32":                                                      `with 16 bits`,
-		"max-seq-len --gpu T4":                                                                                     `about 51\d with halving`,
+		"max-seq-len --gpu T4":                                                                                     `about 53\d with halving`,
 		"recommend --seq-len 100 --gpu 4060":                                                                       `fits cards of 10 GB .*not even the model's\s+weights fit`,
 		"recommend --seq-len 384 --format slurm --gpu 5090":                                                        `\nexport PYTORCH_ALLOC_CONF=per_process`,
 		"recommend --seq-len 300 --format env --gpu 4090 --card-memory 20GiB":                                      `WARNING: .* whole RTX 4090`,

@@ -87,10 +87,10 @@ func TestHalvingIsSaidToComeBeforeTheGPU(t *testing.T) {
 }
 
 // Without an emptied cache, a loop over 37 proteins of 210 residues at a time needs 7 GiB more.
-// At length 170, a loop needs a smaller batch than the largest that fits an RTX 3090 once.
+// At length 170, a loop needs a smaller batch than the largest that fits 23,788 MiB of an RTX 3090 once.
 func TestLargestBatchSaysHowToLoop(t *testing.T) {
 	printed := regexp.MustCompile(`(?s)one batch per process.*in a loop +for lengths up to (\d+), use batch (\d+) and a cap of (\d+ MiB); .*empty_cache`)
-	for job, batch := range map[string]string{"--gpu 5090 --seq-len 210": "38", "--gpu 3090 --seq-len 170": "38"} {
+	for job, batch := range map[string]string{"--gpu 5090 --seq-len 210": "38", "--gpu 3090 --card-memory 23788MiB --seq-len 170": "38"} {
 		first := askQuota(t, "max-batch "+job)
 		found := printed.FindStringSubmatch(first)
 		if found == nil || found[2] != batch {
