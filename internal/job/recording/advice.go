@@ -86,9 +86,9 @@ func (r *Run) advise(res *Result, stop func() bool) (Advice, error) {
 
 // addWarnings looks for the ways in which the next run can differ from this one.
 func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
-	h, loops, steps := r.findSteps()
+	h, steps := r.findSteps()
 	a.Steps = steps
-	if a.Growth = r.locateGrowth(h, loops); a.Growth != nil {
+	if a.Growth = r.locateGrowth(h); a.Growth != nil {
 		if room := r.Meta.DeviceTotal; room > 0 {
 			outside, _ := r.Meta.OutsideAllocator()
 			a.Growth.FullAtStep = int64(a.Growth.Steps) + int64(max(0, room-outside-boundary)/a.Growth.BytesPerStep)
@@ -96,7 +96,7 @@ func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 		a.Warnings = append(a.Warnings, a.Growth.String())
 	}
 	if a.Evidence.Need() > 0 {
-		r.coverOtherOrders(a, h, loops, boundary, stop)
+		r.coverOtherOrders(a, h, boundary, stop)
 	}
 	if a.Spread != nil {
 		if a.Spread.LargerStepChance > 0 {

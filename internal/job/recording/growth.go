@@ -28,9 +28,9 @@ const (
 )
 
 // findGrowth returns the growth of a loop that still grows when it ends, or nil.
-func (h *history) findGrowth(loops []loop) *Growth {
+func (h *history) findGrowth() *Growth {
 	var found *Growth
-	for _, l := range loops {
+	for _, l := range h.loops {
 		if l.steps() < minGrowingSteps || l.mayBeLayers {
 			continue
 		}
@@ -169,12 +169,12 @@ func (g *Growth) Dominates(used proto.Bytes) bool {
 
 // FindGrowth returns the Growth of Analyze, except FullAtStep, without a replay; nil for none.
 func (r *Run) FindGrowth() *Growth {
-	h, loops, _ := r.findSteps()
-	return r.locateGrowth(h, loops)
+	h, _ := r.findSteps()
+	return r.locateGrowth(h)
 }
 
-func (r *Run) locateGrowth(h *history, loops []loop) *Growth {
-	g := h.findGrowth(loops)
+func (r *Run) locateGrowth(h *history) *Growth {
+	g := h.findGrowth()
 	if g != nil {
 		g.crashed, g.Line = r.gaps.refused != nil, r.findKeepingLine(h, g.loop)
 	}

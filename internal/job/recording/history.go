@@ -17,6 +17,7 @@ type operation struct {
 type history struct {
 	events []allocator.Event
 	ops    []operation
+	loops  []loop
 	first  int // operations before this one are reconstructed, not recorded
 }
 

@@ -101,10 +101,10 @@ func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func()
 }
 
 // coverOtherOrders raises a.Evidence to what other orders of each loop's steps need, and sets a.Spread.
-func (r *Run) coverOtherOrders(a *Advice, h *history, loops []loop, least proto.Bytes, stop func() bool) {
+func (r *Run) coverOtherOrders(a *Advice, h *history, least proto.Bytes, stop func() bool) {
 	recorded := sizing.Size(a.Evidence, cards.Card{}).Cap
 	var shufflers []*shuffler
-	for _, l := range loops {
+	for _, l := range h.loops {
 		spread, l := h.describeInputs(l)
 		if spread == nil {
 			continue

@@ -89,13 +89,13 @@ func (h *history) groupSteps(calls []call) (loops []loop) {
 }
 
 // findSteps returns the job's operations and loops, and its number of steps; 0 if they are only guessed.
-func (r *Run) findSteps() (h *history, loops []loop, steps int) {
+func (r *Run) findSteps() (h *history, steps int) {
 	h = newHistory(r.events, r.gaps.Before)
 	if r.stacks != nil {
 		r.addStacks(h)
 	}
-	loops = h.groupSteps(h.joinGraphs(h.findCalls()))
-	for _, l := range loops {
+	h.loops = h.groupSteps(h.joinGraphs(h.findCalls()))
+	for _, l := range h.loops {
 		steps += l.steps()
 	}
 	temporaries := 0 // of the script, less those of modules
@@ -106,13 +106,13 @@ func (r *Run) findSteps() (h *history, loops []loop, steps int) {
 			temporaries--
 		}
 	}
-	if steps > 1 || steps == 1 && temporaries <= int(h.ops[loops[0].cuts[0]].blocks) {
-		return h, loops, steps
+	if steps > 1 || steps == 1 && temporaries <= int(h.ops[h.loops[0].cuts[0]].blocks) {
+		return h, steps
 	}
-	l, nested := h.guessLoop()
-	if l.cuts == nil {
-		return h, nil, 0
+	h.loops = nil
+	if l, nested := h.guessLoop(); l.cuts != nil {
+		l.mayBeLayers = !nested && h.hasWeightsPerStep(l)
+		h.loops = []loop{l}
 	}
-	l.mayBeLayers = !nested && h.hasWeightsPerStep(l)
-	return h, []loop{l}, 0
+	return h, 0
 }
