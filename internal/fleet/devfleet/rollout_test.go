@@ -145,10 +145,10 @@ func rolloutDiff(t *testing.T, w *world, first, renamed, heavier proto.MatrixID)
 			t.Errorf("%s: an allocator quota does not see the context, the card does: %+v %+v", c.Name(), c.Measures, c.Job)
 		}
 	}
-	if s := w.cli("matrix", "diff", string(first), string(renamed)); s.code != 0 || !strings.HasPrefix(s.out, "same; 1 cell not compared\n") {
+	if s := w.cli("matrix", "diff", string(first), string(renamed)); s.code != 0 || !strings.Contains(s.out, " same; 5 cells same, 0 changed") {
 		t.Errorf("exit code %d: %s%s", s.code, s.out, s.errors)
 	}
-	if s := w.cli("matrix", "diff", string(renamed), string(heavier), "--margin", "64MiB"); s.code != 0 || !strings.HasPrefix(s.out, "same; 1 cell not compared\n") {
+	if s := w.cli("matrix", "diff", string(renamed), string(heavier), "--margin", "64MiB"); s.code != 0 || !strings.Contains(s.out, " same; 5 cells same, 0 changed") {
 		t.Errorf("40 MiB where 64 do not matter: exit code %d: %s%s", s.code, s.out, s.errors)
 	}
 	// The API comes to the same.
