@@ -58,6 +58,13 @@ func (w *world) verdictOf(driver string) (s proto.SweepVerdict, id proto.MatrixI
 	return s, id
 }
 
+// sweepList is what matrix list --json prints once there are rollouts.
+type sweepList struct {
+	api.SweepList
+	Rollouts []api.RolloutSummary `json:"rollouts"`
+	Blocked  []json.RawMessage    `json:"blocked"`
+}
+
 // TestRollout is a driver's rollout, from the standing order to the verdict: an
 // agent with another driver joins a fleet, and nobody does anything.
 func TestRollout(t *testing.T) {
@@ -117,7 +124,7 @@ func TestRollout(t *testing.T) {
 		}
 	})
 	sub("leaders come and go", func(t *testing.T, w *world) {
-		before := len(ask[api.SweepList](w, "matrix", "list").Sweeps)
+		before := len(ask[sweepList](w, "matrix", "list").Sweeps)
 		w.kill("coordinator-a")
 		await(t, "the coordinator leads again", func() bool {
 			return strings.Count(w.logs()["coordinator-a"], "msg=leading") >= 2
@@ -125,7 +132,7 @@ func TestRollout(t *testing.T) {
 		w.down("agent-1")
 		w.up("agent-1")
 		await(t, "the coordinator answers", func() bool { _, err := w.client().Sweeps(t.Context()); return err == nil })
-		if after := ask[api.SweepList](w, "matrix", "list"); len(after.Sweeps) != before {
+		if after := ask[sweepList](w, "matrix", "list"); len(after.Sweeps) != before {
 			t.Errorf("there were %d sweeps, and now there are %d", before, len(after.Sweeps))
 		}
 	})
