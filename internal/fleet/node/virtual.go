@@ -56,7 +56,7 @@ func useVirtualGPU(ctx context.Context, cfg *child.Config, f AgentOptions) (remo
 		remove()
 		return nil, err
 	}
-	own := []string{"OOMFLEET_CARD=" + gpu.UUID(0), "OOMFLEET_WORKLOADS=" + f.PythonPath, "OMP_NUM_THREADS=1",
+	own := []string{"OOMFLEET_CARD=" + gpu.UUID(0), "OOMFLEET_WORKLOADS=" + f.PythonPath, "OMP_NUM_THREADS=1", "PATH=" + os.Getenv("PATH"),
 		"LD_LIBRARY_PATH=" + os.Getenv("LD_LIBRARY_PATH"), "PYTHONPATH=" + cmp.Or(f.PythonPath, os.Getenv("PYTHONPATH"))}
 	cfg.Extra = append(gpu.Environ(own), "CUDA_VISIBLE_DEVICES=0")
 	cfg.Meter = &virtualMeter{gpu: gpu, card: f.Virtual, uuid: virtualUUID(f.WorkDir), log: cfg.Log}
