@@ -190,11 +190,12 @@ func (f *fleet) fitted(id proto.MatrixID) proto.Report {
 	return r
 }
 
-// source is a matrix of the given sequence lengths.
+// source is a matrix of the given sequence lengths. It names ESMFold, whose model is made from few recordings.
 func source(lengths string) string {
 	return fmt.Sprintf(`apiVersion: oomfleet/v1
 name: test
-workload: {name: "mine:run"}
+workload: {name: esmfold}
+search: {checks: 0}
 target: {gpu: "%s"}
 axes:
   seq_len: %s

@@ -23,7 +23,7 @@ func unserved(n int) string {
 	for i := range n {
 		batches = append(batches, fmt.Sprint(i+1))
 	}
-	return text + "  batch: [" + strings.Join(batches, ", ") + "]\nsearch: {strategy: bisect}\n"
+	return strings.Replace(text, "search: {", "search: {strategy: bisect, ", 1) + "  batch: [" + strings.Join(batches, ", ") + "]\n"
 }
 
 // TestNobodyStarves: a sweep that nobody serves is larger than the queue. The

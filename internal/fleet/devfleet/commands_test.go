@@ -102,6 +102,15 @@ func tracesAreWhole(t *testing.T, w *world) {
 	for _, c := range undisturbedReport(t).Cells {
 		known[c.ID] = c.Boundary.Boundary
 	}
+	boundaries, err := w.client().Boundaries(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range boundaries.Boundaries {
+		if c.Check != nil {
+			known[c.ID] = c.Boundary.Boundary
+		}
+	}
 	for _, e := range list {
 		file := filepath.Join(t.TempDir(), "trace.parquet")
 		if s := w.cli("trace", "get", string(e.Ref.Digest), "-o", file); s.code != 0 {

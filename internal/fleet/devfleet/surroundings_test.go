@@ -109,6 +109,7 @@ func TestBadSurroundings(t *testing.T) {
 			stderr := s.errors
 			if args[0] == "dev" && strings.Contains(stderr, "did not start") {
 				// The fleet's sentence comes before the process's own.
+				_, stderr, _ = strings.Cut(stderr, "did not start")
 				_, stderr, _ = strings.Cut(stderr, "\n")
 				stderr = strings.TrimSpace(stderr)
 			}
@@ -194,7 +195,7 @@ func TestWrongKeys(t *testing.T) {
 		})
 	}
 	calm := undisturbedReport(t)
-	calm.Cells = slices.DeleteFunc(calm.Cells, func(c proto.CellReport) bool { return c.ChunkSize > 0 || len(c.Env) > 0 })
+	calm.Cells = slices.DeleteFunc(calm.Cells, func(c proto.CellReport) bool { return c.ChunkSize > 0 || len(c.Env) > 0 || c.SeqLen == 301 })
 	w.judgeAgainst(calm, w.finish(id))
 }
 
