@@ -7,46 +7,46 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Advice says how an answer assumes that the model is loaded and, if the question asks for it, how the job could use
-// less memory.
+// Advice says how the job is assumed to load its model and, on request, how the job could use less GPU memory.
 type Advice struct {
 	Loading *Loading `json:"loading,omitempty"`
-	// OtherLoadings are the same job with its model loaded in the other ways.
+	// OtherLoadings says how much memory the job would need with the model loaded differently, as in float32.
 	OtherLoadings []Alternative `json:"other_loadings,omitempty"`
-	// Remedies are changes that make a job fit its card, or that save over 10 %, cheapest in time first. If no change
-	// makes the job fit, the one that comes closest is listed.
+	// Remedies are changes that make the job fit its GPU or save over 10 % of its memory, fastest first. If no change
+	// makes the job fit, the change that comes closest is listed.
 	Remedies []Alternative `json:"remedies,omitempty"`
 }
 
-// Loading is how an answer assumes that the model is loaded.
+// Loading describes how the job is assumed to load its model onto the GPU, for example in which precision.
 type Loading struct {
 	Description string `json:"description"`
-	// Python is the code that loads the model in this way.
+	// Python is the code that loads the model as Description says.
 	Python string `json:"python"`
 }
 
-// Alternative is the answer for a changed job.
+// Alternative is the GPU memory that a job would need after a change, such as a smaller batch size.
 type Alternative struct {
 	Change string `json:"change"`
 	// Python is the code to add to the job's script. Flags are the fleetctl flags that ask about the changed job.
 	Python string `json:"python,omitempty"`
 	Flags  string `json:"flags"`
 	Needs
-	// Survive and Margins add up to the quota, as in a Recommendation. The pointer keeps the type comparable.
+	// Survive is the memory that the changed job needs, and Margins are the safety margins added to that amount. Margins
+	// is a pointer so that an Alternative can be compared with ==.
 	Survive proto.Bytes `json:"survive_bytes,omitempty"`
 	Margins *[]Margin   `json:"margins,omitempty"`
-	// Estimated marks amounts that are derived from the job's longest input alone or from
-	// built-in data, and a Value that fits but may be a little below the largest.
+	// Estimated is true if the memory was estimated from the job's longest input or from the built-in measurements, or if
+	// Value may be a little below the largest size that fits.
 	Estimated bool `json:"estimated,omitempty"`
 	// TooLarge is true if the changed job needs more memory than the card has.
 	TooLarge bool `json:"too_large,omitempty"`
-	// Value is the largest length or batch size that fits after the change, if the question asked for that.
+	// Value is the largest sequence length or batch size that fits after the change, if the user asked for it.
 	Value int `json:"value,omitempty"`
 	// TimeRatio is the estimated run time with the change, divided by the time without it. It is 0 if unknown.
 	TimeRatio float64 `json:"time_ratio,omitempty"`
 }
 
-// Describe says what the change leads to, like "9876 MiB with chunks of 128, about 2 % slower".
+// Describe formats the change and its effect, like "9876 MiB with chunks of 128, about 2 % slower".
 func (alt Alternative) Describe() string {
 	if alt.Needs == (Needs{}) {
 		return "nothing fits with " + alt.Change
@@ -70,12 +70,12 @@ func (alt Alternative) Describe() string {
 	return text
 }
 
-// HasFittingRemedy reports whether the job fits its card with one of the remedies.
+// HasFittingRemedy reports whether any of the suggested changes makes the job fit its GPU.
 func (a Advice) HasFittingRemedy() bool {
 	return slices.ContainsFunc(a.Remedies, func(alt Alternative) bool { return !alt.TooLarge })
 }
 
-// Hint describes the first remedy, for the end of an error message. It is empty if there is no remedy.
+// Hint describes the first suggested change, for the end of an error message. It is empty if none is suggested.
 func (a Advice) Hint() string {
 	if len(a.Remedies) == 0 {
 		return ""

@@ -13,18 +13,19 @@ import (
 // IsBuiltIn reports whether the answer comes from the built-in measurements, and not from a fleet.
 func (r Recommendation) IsBuiltIn() bool { return r.Carried }
 
-// Total returns the job's reserve, or its quota if the reserve is unknown.
+// Total returns the GPU memory to set aside for the whole process or, if that is unknown, the recommended limit.
 func (r Recommendation) Total() proto.Bytes { return max(r.Card, r.Quota) }
 
 // OverCard reports whether the job needs more memory than its card has.
 func (r Recommendation) OverCard() bool { return r.CardTotal > 0 && r.Total() > r.CardTotal }
 
-// IsLoose reports whether the answer is only an upper bound from a larger run or a fitted curve, or has no reserve.
+// IsLoose reports whether the recommendation is rough: it is only an upper bound from a larger run or from a fitted
+// curve, or the GPU memory of the whole process is unknown.
 func (r Recommendation) IsLoose() bool {
 	return r.Basis == BasisNeighbour || r.Basis == BasisCoefficients && r.Checked == nil || r.Card == 0
 }
 
-// SetSize copies a cap, a reserve and their margins into the answer.
+// SetSize stores the allocator limit, the memory of the whole process and the safety margins in the recommendation.
 func (r *Recommendation) SetSize(size sizing.Result) {
 	r.Needs, r.Quota = Needs{Card: size.Reserve, AllocatorCap: size.Cap}, size.Quota
 	r.Margins, r.Margin, r.MarginWhy = append([]Margin{}, size.Margins...), size.Margins.Total(), size.Margins.String()
@@ -35,8 +36,7 @@ func (r *Recommendation) SetSize(size sizing.Result) {
 	}
 }
 
-// SizingEvidence returns the answer's boundary in the form that package sizing takes, so that margins can be added to
-// it.
+// SizingEvidence returns the job's memory need before safety margins, as input for package sizing, which adds them.
 func (r Recommendation) SizingEvidence() sizing.Evidence {
 	e := sizing.Evidence{Boundary: r.Survive, Step: r.Step, WholeProcess: r.QuotaKind != proto.QuotaAllocator, MeasuredOn: cards.Card{Name: r.GPU}}
 	if r.Card > 0 && r.AllocatorCap > 0 {
@@ -45,10 +45,10 @@ func (r Recommendation) SizingEvidence() sizing.Evidence {
 	return e
 }
 
-// DescribeFittingCards names the smallest size of card that holds the job, of any model.
+// DescribeFittingCards names the smallest GPU memory size that is enough for the job, whatever the GPU model.
 func (r Recommendation) DescribeFittingCards() string {
 	e := r.SizingEvidence()
-	e.Boundary = cmp.Or(e.Boundary, r.Total()) // the answer for a remedy has only a cap and a reserve
+	e.Boundary = cmp.Or(e.Boundary, r.Total()) // a suggested change has only its final amounts, with margins
 	included := sizing.Margins(r.Margins).Total(sizing.OtherGPU) > 0 || r.Margins == nil && r.BorrowedFor != ""
 	sizes, _, _ := strings.Cut(sizing.FittingCards(func(card cards.Card) proto.Bytes {
 		if included {
@@ -59,13 +59,13 @@ func (r Recommendation) DescribeFittingCards() string {
 	return sizes
 }
 
-// IsLowerBound reports whether the job may need more than the answer says. A loop whose
-// largest input is too large for the card is replayed in one order only.
+// IsLowerBound reports whether the job may need more memory than recommended. That happens when the largest of many
+// inputs is too large for the GPU, because only one order of the inputs is then simulated.
 func (r Recommendation) IsLowerBound() bool {
 	return r.Stream != nil && r.Stream.Orders == 1 && r.OverCard()
 }
 
-// DescribeNeed says how much of a card the job takes, like "at least 29494 MiB".
+// DescribeNeed formats the GPU memory that the job takes, like "at least 29494 MiB".
 func (r Recommendation) DescribeNeed() string {
 	text := fmt.Sprintf("%d MiB", r.Total().RoundUp(proto.MiB)/proto.MiB)
 	if r.IsLowerBound() {
@@ -74,25 +74,25 @@ func (r Recommendation) DescribeNeed() string {
 	return text
 }
 
-// DescribeCard names the card that the job must fit on, with its usable memory.
+// DescribeCard names the GPU that the job must fit on, with its usable memory.
 func (r Recommendation) DescribeCard() string {
 	return cards.Card{Name: cmp.Or(r.CardName, r.GPU), Usable: r.CardTotal}.String()
 }
 
-// Recorded describes a run that was recorded without a fleet, as by `fleetctl measure`.
+// Recorded describes a run whose allocations were recorded on a single machine, as `fleetctl measure` does.
 type Recorded struct {
 	Subject
 	Torch string
-	// Boundary is the run's boundary for allocator quotas, from a replay or from test runs.
+	// Boundary is the lowest allocator limit from which the run always fits, found by simulation or by real runs.
 	Boundary proto.Boundary
-	// Probed is true if test runs found the boundary.
+	// Probed is true if Boundary was found by running the job under real memory limits, and not by simulation.
 	Probed bool
 	// Outside is the GPU memory that the process held outside PyTorch's allocator, or nil if unknown.
 	Outside   *proto.Bytes
 	CardTotal proto.Bytes
 }
 
-// ForRecorded returns the cap and reserve of a recorded run, with the same margins as a fleet's cell gets.
+// ForRecorded recommends memory limits for a locally recorded run, with the same safety margins that a fleet adds.
 func ForRecorded(r Recorded) Recommendation {
 	basis := BasisRecording
 	if r.Probed {
@@ -110,7 +110,7 @@ func ForRecorded(r Recorded) Recommendation {
 	return out
 }
 
-// AmountsOf returns the amounts of an answer that has a boundary but no margins yet.
+// AmountsOf converts a measured or predicted memory need into Amounts, without adding safety margins.
 func AmountsOf(b proto.Boundary) Amounts {
 	a := Amounts{Survive: b.Boundary, BandsKnown: b.BandsKnown, Step: proto.DefaultStep, FailBands: append([]proto.Band{}, b.FailBands...)}
 	if b.NoRetry > 0 {
@@ -123,7 +123,8 @@ func AmountsOf(b proto.Boundary) Amounts {
 // torch's total does not. On an H200 it is 615 MiB.
 const MostDriverReserve = proto.GiB
 
-// DescribeChecks says what a fleet's answer for a size that it has not run comes from, and whether check runs have tested that.
+// DescribeChecks says how the memory was predicted for an input size that was never run (from recordings of other
+// lengths, or by a formula), and how many real runs have checked such predictions.
 func (r Recommendation) DescribeChecks() string {
 	text := "predicted from recordings of other lengths"
 	if r.Basis == BasisCoefficients {

@@ -8,24 +8,24 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// AllDrivers, given as the driver of a question, asks for a quota that is safe under the drivers of all online agents
-// with that GPU. If no agent is online, it means all drivers that were swept. A question may also list versions between
-// commas, with or without AllDrivers.
+// AllDrivers, given in place of a driver version, asks for a memory limit that is safe under the driver of every online
+// machine with the job's GPU model or, if none is online, under every measured driver. A question may also list
+// versions between commas, with or without AllDrivers.
 const AllDrivers = "all"
 
-// DriverQuota is what a job needs under one of several drivers.
+// DriverQuota is the GPU memory that a job needs under one NVIDIA driver version.
 type DriverQuota struct {
 	Driver string      `json:"driver"`
 	Quota  proto.Bytes `json:"quota_bytes"`
 	Card   proto.Bytes `json:"card_bytes,omitempty"`
-	// CarriedFrom is set if this quota was estimated from the results of another driver, and names that driver. Change
-	// is the memory that the estimate adds. Unmeasured means that no cell has run under both drivers yet.
+	// CarriedFrom names the other driver from whose results Quota was estimated, if any. Change is the memory that the
+	// estimate adds. Unmeasured means that no job has run under both drivers yet.
 	CarriedFrom string      `json:"carried_from,omitempty"`
 	Change      proto.Bytes `json:"change_bytes,omitempty"`
 	Unmeasured  bool        `json:"unmeasured,omitempty"`
 }
 
-// String names the driver, and marks an estimate.
+// String returns the driver version, with a remark if its memory limit was estimated from another driver.
 func (d DriverQuota) String() string {
 	switch {
 	case d.Unmeasured:
@@ -36,7 +36,7 @@ func (d DriverQuota) String() string {
 	return d.Driver
 }
 
-// DriverSummary lists the drivers that an answer is for.
+// DriverSummary lists the driver versions for which the recommendation holds.
 func (r Recommendation) DriverSummary() string {
 	var names []string
 	for _, d := range r.Drivers {
@@ -45,5 +45,5 @@ func (r Recommendation) DriverSummary() string {
 	return cmp.Or(strings.Join(names, ", "), r.Driver)
 }
 
-// MixesDrivers reports whether the answer covers drivers other than the one whose results it used.
+// MixesDrivers reports whether the recommendation also covers drivers that its measurements were not made with.
 func (r Recommendation) MixesDrivers() bool { return r.DriverSummary() != r.Driver }

@@ -18,49 +18,49 @@ const (
 	ShortestFirst Order = "shortest-first"
 )
 
-// MaxKeptResults is the most results that a Loop may keep.
+// MaxKeptResults is the largest number of earlier outputs that a job may say it keeps on the GPU.
 const MaxKeptResults = 200
 
 // Loop says how a job works through many inputs in one process.
 type Loop struct {
 	Order Order
-	// MaxTokens packs the inputs as esm-fold does: shortest first, into batches of at
-	// most so many residues, each padded to its longest input. 0 packs nothing.
+	// MaxTokens, if not 0, batches the inputs as the esm-fold command does: shortest first, with at most MaxTokens
+	// residues in a batch, and each batch padded to its longest input.
 	MaxTokens int
-	// KeepResults is how many earlier results stay on the GPU. Even 0 allows for the last result, which `out = model(x)`
-	// keeps, unless EmptyCache is set.
+	// KeepResults is how many earlier outputs stay on the GPU. Unless EmptyCache is set, 0 still leaves room for the last
+	// output, which `out = model(x)` keeps alive during the next forward pass.
 	KeepResults int
 	// EmptyCache means that the job calls torch.cuda.empty_cache() after each input.
 	EmptyCache bool
-	// Counts says how often each length occurs; nil is any number of times.
+	// Counts maps each sequence length to its number of inputs. If nil, each length may occur any number of times.
 	Counts map[int]int
 }
 
-// Stream describes the inputs and replays behind an answer for a job that works through many inputs in one process.
+// Stream describes a job that processes many inputs in one process, and the simulations that sized its memory.
 type Stream struct {
 	Shortest int `json:"shortest"`
 	Longest  int `json:"longest"`
-	// Lengths counts the different input lengths. StandIns counts the inputs that the memory model does not cover, for
-	// which a larger input was replayed.
+	// Lengths counts the different sequence lengths. StandIns counts the inputs whose size could not be predicted, so that
+	// a larger input was simulated in their place.
 	Lengths  int   `json:"lengths"`
 	StandIns int   `json:"stand_ins"`
 	Order    Order `json:"order"`
 	LoopStyle
-	// Orders counts the input orders that were replayed and fit under the quota. Inputs and Flushes count the forward
-	// passes and allocator retries in all of those replays.
+	// Orders counts the input orders that were simulated and fit under the memory limit. Inputs and Flushes count the
+	// forward passes and the allocator's retries in all of those simulations.
 	Orders  int `json:"orders"`
 	Inputs  int `json:"inputs"`
 	Flushes int `json:"flushes"`
-	// Alone is the boundary of the largest input in a process of its own.
+	// Alone is the memory, before safety margins, that the largest input needs in a fresh process.
 	Alone proto.Bytes `json:"alone_bytes"`
 }
 
-// LoopStyle repeats in an answer how the question's Loop batches inputs, keeps results and empties the cache.
+// LoopStyle says how a job batches its inputs, how many outputs it keeps, and whether it calls empty_cache().
 type LoopStyle struct {
 	MaxTokens   int  `json:"max_tokens_per_batch,omitempty"`
 	KeepResults int  `json:"keep_results,omitempty"`
 	EmptyCache  bool `json:"empty_cache,omitempty"`
-	// Counted is true if the question said how often each length occurs.
+	// Counted is true if the user said how many inputs there are of each sequence length.
 	Counted bool `json:"counted,omitempty"`
 }
 
@@ -76,7 +76,7 @@ func (s *Stream) Describe() string {
 	return fmt.Sprintf("lengths %d to %d in one process, %s", s.Shortest, s.Longest, order)
 }
 
-// Assumption says what the job must do between its inputs.
+// Assumption says what the job must do between inputs for the memory limit to hold, such as freeing its outputs.
 func (s *Stream) Assumption() string {
 	text := "only the last result stays on the GPU"
 	switch {

@@ -14,19 +14,18 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// DefaultRisk is the accepted probability of running out of memory under a quota from a fitted curve, if the question
-// gives none.
+// DefaultRisk is the default accepted probability of running out of memory under a limit taken from a fitted curve.
 const DefaultRisk = 0.01
 
-// A question's risk must lie in this range. A handful of recordings cannot support a smaller risk, and a larger one is
-// useless.
+// minRisk and maxRisk bound the out-of-memory probability that a user may accept. A handful of measured runs cannot
+// support a smaller probability, and a larger probability is useless.
 const minRisk, maxRisk = 0.0001, 0.5
 
 // MaxSeqLen and MaxBatch are the largest length and batch size in a question. Larger values are taken for typing
 // mistakes.
 const MaxSeqLen, MaxBatch = 1_000_000, 100_000
 
-// mostMargin is the largest margin that a question may ask for. No GPU has that much memory.
+// mostMargin is the largest safety margin that a user may ask for. No GPU has that much memory.
 const mostMargin = 1024 * proto.GiB
 
 // Subject names a workload, its settings and the GPU that it runs on. GPU, Driver and Params may be empty if the fleet
@@ -40,27 +39,27 @@ type Subject struct {
 	Env       map[string]string `json:"env"`
 }
 
-// Question asks for the quota of one run.
+// Question asks which GPU memory limit a job needs at one sequence length and batch size.
 type Question struct {
 	Subject
 	SeqLen, Batch int
 	Kind          proto.QuotaKind
-	// Origin may be empty. Measured results are then preferred to simulated ones, and those to imported ones.
+	// Origin selects measured, simulated or imported results. If it is empty, they are preferred in that order.
 	Origin proto.Origin
-	// Risk is the accepted probability of running out of memory under a quota from a fitted curve. 0 means DefaultRisk.
+	// Risk is the accepted probability of running out of memory under a limit that is taken from a fitted curve. 0 means
+	// DefaultRisk.
 	Risk float64
-	// Margin, if set, is added to the boundary in place of the usual margins. A margin of 0 asks for the boundary
-	// itself.
+	// Margin, if set, replaces the usual safety margins. A margin of 0 asks for the job's bare memory need.
 	Margin *proto.Bytes
-	// Extrapolate allows an answer for sizes outside the range that was fitted. Such an answer is marked.
+	// Extrapolate allows a fitted curve to be used outside the lengths and batch sizes that it was fitted to.
 	Extrapolate bool
-	// CardMemory is the usable memory of the job's card, if GPU does not name a card. CardName is set if that amount
-	// stands for a kind of card, like "32 GB card".
+	// CardMemory is the usable memory of the job's GPU, for when no GPU model is named. CardName is set if that amount
+	// stands for a class of GPUs, like "32 GB card".
 	CardMemory proto.Bytes
 	CardName   string
-	// Advise asks for remedies and for the other ways of loading the model. That takes extra replays.
+	// Advise asks for suggestions that save memory, and for other ways of loading the model. This takes longer.
 	Advise bool
-	// Torch is the job's version of PyTorch, if it is known. Remedies that it lacks are left out.
+	// Torch is the job's PyTorch version, if known. Suggestions that need a newer version are left out.
 	Torch string
 }
 
@@ -79,7 +78,7 @@ const (
 	OutsideDomain Code = "outside_domain"
 	// NotCovered means that the workload has no results with these settings.
 	NotCovered Code = "not_covered"
-	// NothingFits means that even the smallest known run needs more memory than the question offers.
+	// NothingFits means that even the smallest known input needs more GPU memory than is available.
 	NothingFits Code = "nothing_fits"
 )
 
@@ -123,8 +122,8 @@ func (q Question) Validate() error {
 	return q.validateEnv()
 }
 
-// validateEnv refuses allocator settings that PyTorch would reject. It also refuses a memory fraction, because the quota
-// sets that.
+// validateEnv refuses allocator settings that PyTorch would reject. It also refuses per_process_memory_fraction,
+// because that setting is the very limit that we recommend.
 func (q Question) validateEnv() error {
 	env := proto.Cell{Env: q.Env}.AllocatorEnv()
 	_, err := allocator.SettingsFromEnv(env)
@@ -142,14 +141,13 @@ func (q Question) validateEnv() error {
 	return nil
 }
 
-// LimitsProcess reports whether the quota counts all GPU memory of the process, and not only that of PyTorch's
-// allocator.
+// LimitsProcess reports whether the limit counts all GPU memory of the process, and not only PyTorch's allocator.
 func (q Question) LimitsProcess() bool { return q.Kind != proto.QuotaAllocator }
 
 // Job is a question together with the inputs that one process works through.
 type Job struct {
 	Question
-	// Lengths is nil for one input in a process of its own.
+	// Lengths lists the sequence lengths of the inputs. It is nil if the process handles a single input.
 	Lengths Lengths
 	Loop    Loop
 }
@@ -160,19 +158,19 @@ func BeforeTorch210(version string) bool {
 	return allocator.TorchBefore(version, 2, 10)
 }
 
-// CheckSettings refuses allocator settings that are newer than the job's version of torch,
-// under either name of the variable.
+// CheckSettings returns an error if PYTORCH_CUDA_ALLOC_CONF or PYTORCH_ALLOC_CONF has an option that the job's torch
+// version does not know yet.
 func CheckSettings(vars map[string]string, torch string) error {
 	env := map[string]string{allocator.EnvConf: cmp.Or(vars[allocator.EnvConf], vars[allocator.EnvConfNew])}
-	_, errAny := allocator.ReadEnv(env, "") // an error here is not about the version, so it is left to the caller
+	_, errAny := allocator.ReadEnv(env, "") // an error that every torch version gives is left to the caller
 	if _, err := allocator.ReadEnv(env, torch); err != nil && errAny == nil {
 		return err
 	}
 	return nil
 }
 
-// RefuseSettings turns an error from reading allocator settings into a *Refusal if torch would not start with them. It
-// returns nil for valid settings that cannot be replayed, since real runs may have measured them.
+// RefuseSettings turns an error from parsing allocator settings into a *Refusal if torch would not start with them. It
+// returns nil for valid settings that we cannot simulate, since real runs may have measured them.
 func RefuseSettings(err error) error {
 	var unsupported *allocator.UnsupportedEnvError
 	if err == nil || errors.Is(err, allocator.ErrBackend) || errors.As(err, &unsupported) {

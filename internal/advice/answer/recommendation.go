@@ -5,43 +5,44 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Basis names the kind of evidence behind an answer. Clients rely on this list, so no values are added.
+// Basis says how a job's memory need was determined. Clients rely on the list of values, so none may be added.
 type Basis string
 
-// The kinds of evidence, from the most to the least exact.
+// The ways of determining a job's memory need, from the most to the least exact.
 const (
-	// BasisBoundary means that test runs found the boundary for exactly this size and these settings.
+	// BasisBoundary means that real runs under memory limits measured exactly this input size and these settings.
 	BasisBoundary Basis = "boundary"
-	// BasisPrediction means that the fleet predicted this cell's boundary by replay, and has not tested it.
+	// BasisPrediction means that the fleet has stored a simulated result for this job, which no real run has tested.
 	BasisPrediction Basis = "prediction"
-	// BasisRecording means that a recording of this length and batch size was replayed with the question's settings.
+	// BasisRecording means that the recorded allocations of a run of this size were replayed in a simulated allocator.
 	BasisRecording Basis = "recording"
-	// BasisProgram means that a memory model of the workload was replayed at this length and batch size.
+	// BasisProgram means that the job's allocations were predicted for this size and replayed in a simulated allocator.
 	BasisProgram Basis = "program"
-	// BasisTranslated means that the boundary was converted from another kind of quota for the same job.
+	// BasisTranslated means that one kind of memory limit was converted to another, such as a limit on PyTorch's allocator
+	// to a limit on the whole process.
 	BasisTranslated Basis = "translated"
-	// BasisNeighbour means that the boundary of a longer or larger run serves as an upper bound.
+	// BasisNeighbour means that the memory need of a longer input or larger batch serves as an upper bound.
 	BasisNeighbour Basis = "neighbour"
-	// BasisCoefficients means that the answer comes from the cap formula, or from the upper bound of a fitted curve.
+	// BasisCoefficients means that the memory need comes from a formula in sequence length and batch size.
 	BasisCoefficients Basis = "coefficients"
-	// BasisStream means that a memory model was replayed for many inputs in one process.
+	// BasisStream means that the allocator was simulated for a process that handles many inputs in a row.
 	BasisStream Basis = "stream"
 )
 
-// Recommendation is a quota with its evidence.
+// Recommendation is the GPU memory limit that we recommend for a job, with the evidence that supports it.
 type Recommendation struct {
 	Needs
 	Asked
 	Amounts
 	Grounds
 	Timing
-	// Margins lists each amount that was added to the boundary, Survive, to give Quota. Their sum is Margin.
+	// Margins lists the safety margins that were added to Survive to give Quota. Their sum is Margin.
 	Margins []Margin `json:"margins"`
-	// Drivers lists the quota under each driver, if the question named several. Driver is then the driver whose results
-	// were used.
+	// Drivers lists the memory limit under each driver version, if the user named several. Driver is then the version
+	// whose measurements were used.
 	Drivers []DriverQuota `json:"drivers,omitempty"`
-	// Stream is set for a job with many inputs. SeqLen is then the longest input, and Survive is a quota under which all
-	// replayed orders fit.
+	// Stream is set for a job with many inputs. SeqLen is then the longest input, and Survive is a memory limit under
+	// which all simulated orders of the inputs fit.
 	Stream *Stream `json:"stream,omitempty"`
 	Advice Advice  `json:"advice,omitzero"`
 	// Article lists the quotas that common rules of thumb give for this job, for comparison.
@@ -51,7 +52,7 @@ type Recommendation struct {
 	Stamp
 }
 
-// Asked repeats the question in an answer, with the GPU, driver and parameters that were left out filled in.
+// Asked describes the job that a recommendation is for, with any omitted GPU, driver and parameters filled in.
 type Asked struct {
 	Subject
 	SeqLen    int             `json:"seq_len"`
@@ -62,74 +63,74 @@ type Asked struct {
 
 // Amounts holds the memory sizes of an answer, in bytes.
 type Amounts struct {
-	// Quota is the recommended limit: Survive plus Margin, rounded up to a multiple of Step.
+	// Quota is the recommended GPU memory limit: the job's need (Survive) plus Margin, rounded up to a multiple of Step.
 	Quota proto.Bytes `json:"quota_bytes"`
-	// Survive is the boundary: the job fits under this quota and under every larger one. For BasisCoefficients it is an
+	// Survive is the lowest memory limit at and above which the job always fits. With BasisCoefficients it is only an
 	// upper bound.
 	Survive   proto.Bytes `json:"survive_bytes"`
 	Margin    proto.Bytes `json:"margin_bytes"`
 	MarginWhy string      `json:"margin_why"`
-	// NoRetry is the smallest quota at which the allocator never has to empty its cache and retry an allocation. It is
-	// nil if unknown.
+	// NoRetry is the lowest memory limit at which PyTorch's allocator never has to empty its cache and retry an
+	// allocation. It is nil if unknown.
 	NoRetry *proto.Bytes `json:"no_retry_bytes,omitempty"`
-	// BandsKnown is false if quotas above Survive may still fail. A binary search finds one passing quota, but does not
-	// try all larger ones.
+	// BandsKnown is false if the job may still run out of memory under some limits above Survive. A binary search finds
+	// one limit that works, but does not try all larger limits.
 	BandsKnown bool         `json:"bands_known"`
 	FailBands  []proto.Band `json:"fail_bands"`
-	// Predicted is the best estimate of a fitted curve, whose upper bound is in Survive.
+	// Predicted is a fitted curve's best estimate of the memory need. Survive then holds the curve's upper bound.
 	Predicted proto.Bytes `json:"predicted_bytes,omitempty"`
-	// Outside is the most GPU memory that the process was seen to hold outside PyTorch's allocator, such as the CUDA
-	// context. CardTotal is the usable memory of the job's card, and CardName its name. The amounts are 0 if unknown. A
-	// built-in answer for no particular card has no CardName, and the CardTotal of the measured GPU.
+	// Outside is the most GPU memory that the process held outside PyTorch's allocator, such as the CUDA context.
+	// CardTotal and CardName are the usable memory and the name of the job's GPU. Unknown amounts are 0. If the built-in
+	// data is asked about no particular GPU, CardName is empty and CardTotal is that of the measured GPU.
 	Outside   proto.Bytes `json:"outside_allocator_bytes,omitempty"`
 	CardTotal proto.Bytes `json:"card_total_bytes,omitempty"`
 	CardName  string      `json:"card_name,omitempty"`
 	Step      proto.Bytes `json:"step_bytes"`
 }
 
-// Grounds describes the evidence behind the amounts of an answer.
+// Grounds says which measurements or predictions a recommendation rests on, and how exact they are.
 type Grounds struct {
 	Basis     Basis           `json:"basis"`
 	CellState proto.CellState `json:"cell_state,omitempty"`
 	CellID    proto.CellID    `json:"cell_id,omitempty"`
 	Evidence  []Evidence      `json:"evidence"`
-	// Domain is the range of lengths and batch sizes that the memory model or formula covers. It is nil for evidence
-	// from a single cell.
+	// Domain is the range of lengths and batch sizes that the prediction is valid for. It is nil if the evidence is for a
+	// single input size.
 	Domain *proto.Domain `json:"domain,omitempty"`
-	// Extrapolated is true if the job's size lies outside Domain.
+	// Extrapolated is true if the job's length or batch size lies outside the range that the prediction is valid for.
 	Extrapolated bool `json:"extrapolated"`
-	// UpperBound is true if no exact replay or run of the job was available, so the job may need much less.
+	// UpperBound is true if the job could be neither run nor simulated exactly, so it may need much less memory.
 	UpperBound bool `json:"upper_bound,omitempty"`
 	// Risk is the probability that the job needs more than a fitted curve's upper bound. Other kinds of evidence have no
 	// such probability.
 	Risk *float64 `json:"risk,omitempty"`
-	// Checked is set if a fleet answers from a memory model or from the cap formula. It says how often that
-	// prediction was tested by runs at sizes outside the matrix. With 0 runs, it is unchecked.
+	// Checked counts the real runs that tested the fleet's predictions at input sizes that were not measured before. It is
+	// set only if the recommendation comes from such a prediction. With 0 runs, the prediction is untested.
 	Checked *proto.Checked `json:"checked,omitempty"`
-	// Translation is set if the evidence is for another kind of quota than the question asks for.
+	// Translation is set if a limit on PyTorch's allocator, on the process or on the GPU was converted to another kind.
 	Translation *Translation `json:"translation,omitempty"`
 	// Carried is true if the answer comes from the built-in measurements, and not from a fleet.
 	Carried bool `json:"carried,omitempty"`
-	// BorrowedFor names the GPU and driver of the question if the evidence was measured on others. Otherwise it is
-	// empty.
+	// BorrowedFor names the job's GPU and driver if the measurements were made on a different GPU or driver.
 	BorrowedFor string `json:"borrowed_for,omitempty"`
 	// Torch is the version of PyTorch with which the evidence was measured.
 	Torch string `json:"torch,omitempty"`
 }
 
-// Evidence describes one cell, recording, memory model or formula that an answer used.
+// Evidence describes one measurement, recorded run, memory model or formula that a recommendation used.
 type Evidence struct {
 	// What is the kind of evidence: "cell", "prediction", "recording", "program", "coefficients" or "overhead".
 	What  string          `json:"what"`
 	Cell  string          `json:"cell,omitempty"`
 	ID    proto.CellID    `json:"cell_id,omitempty"`
 	State proto.CellState `json:"state,omitempty"`
-	// Passes counts the test runs that fitted at the boundary, and Fails those that ran out of memory one step below it.
+	// Passes counts the real runs that fit under the lowest safe limit, and Fails those that ran out of memory just below
+	// that limit.
 	Passes  int          `json:"passes,omitempty"`
 	Fails   int          `json:"fails,omitempty"`
 	Trace   proto.Digest `json:"trace,omitempty"`
 	Program proto.Digest `json:"program,omitempty"`
-	// Bytes is the boundary or overhead that this evidence gives, and Detail explains it in words.
+	// Bytes is the amount of GPU memory that this evidence shows, and Detail explains the amount in words.
 	Bytes  proto.Bytes `json:"bytes,omitempty"`
 	Detail string      `json:"detail,omitempty"`
 	// Index is the position in the raft log at which this evidence was stored, and AgeSeconds how long ago that was.
@@ -138,8 +139,8 @@ type Evidence struct {
 	AgeSeconds float64 `json:"age_seconds,omitempty"`
 }
 
-// Translation says how a boundary was converted between two kinds of quota, by adding or subtracting the memory that the
-// process holds outside the allocator.
+// Translation says how a limit on PyTorch's allocator was converted to a limit on the whole process, or the reverse, by
+// adding or subtracting the GPU memory that the process holds outside the allocator.
 type Translation struct {
 	From proto.QuotaKind `json:"from_kind"`
 	To   proto.QuotaKind `json:"to_kind"`
@@ -148,7 +149,7 @@ type Translation struct {
 	Outside proto.Bytes `json:"outside_allocator_bytes"`
 	Context proto.Bytes `json:"context_bytes,omitempty"`
 	Modules proto.Bytes `json:"modules_bytes,omitempty"`
-	// Recordings counts the recordings in which Outside was measured.
+	// Recordings counts the recorded runs in which the memory outside the allocator was measured.
 	Recordings int `json:"recordings"`
 }
 
@@ -157,13 +158,13 @@ type Rule struct {
 	Rule  string      `json:"rule"`
 	Asks  proto.Bytes `json:"asks_bytes"`
 	Basis string      `json:"basis"`
-	// Waste is the rule's quota minus the recommended quota. It is negative if the rule gives less.
+	// Waste is how much more memory the rule of thumb asks for than we recommend. It is negative if it asks for less.
 	Waste proto.Bytes `json:"waste_bytes"`
-	// Verdict says whether the job would fit under the rule's quota.
+	// Verdict says whether the job would fit under the memory limit that the rule of thumb gives.
 	Verdict Verdict `json:"verdict"`
 }
 
-// Verdict says whether a job would fit under a quota other than the recommended one.
+// Verdict says whether a job would fit under a memory limit other than the recommended limit.
 type Verdict string
 
 // The verdicts. NotAssured means that the evidence is not exact enough to tell whether the job fits.
@@ -173,22 +174,22 @@ const (
 	NotAssured Verdict = "not assured"
 )
 
-// Stamp says how fresh an answer is: the raft log position of the registry that was read, the most that this copy may
-// lag, and the raft role of the coordinator.
+// Stamp says how fresh the data behind a response is: the raft log position that the server had applied, how far the
+// server may lag behind, and its raft role.
 type Stamp struct {
 	AppliedIndex uint64  `json:"applied_index"`
 	AgeSeconds   float64 `json:"age_seconds"`
 	Role         string  `json:"role"`
 }
 
-// Needs holds a job's reserve and its cap. A job whose allocator is limited to AllocatorCap takes at most Card of the
-// GPU's memory.
+// Needs holds the two amounts that a user sets: a job whose PyTorch allocator is limited to AllocatorCap takes at most
+// Card bytes of GPU memory in all.
 type Needs struct {
-	// Card is the reserve: the GPU memory that a scheduler sets aside, including the CUDA context and libraries. It is 0
-	// if no recording shows the memory outside the allocator.
+	// Card is the GPU memory that a scheduler should set aside, including the CUDA context and libraries. It is 0 if the
+	// memory outside PyTorch's allocator was never measured.
 	Card proto.Bytes `json:"card_bytes,omitempty"`
-	// AllocatorCap is the cap: the limit to set for PyTorch's allocator. For a process or device quota, it is 0 if the
-	// memory outside the allocator is unknown.
+	// AllocatorCap is the limit to set for PyTorch's allocator. It is 0 if it would have to be derived from a limit on the
+	// whole process, and the memory outside the allocator is unknown.
 	AllocatorCap proto.Bytes `json:"allocator_cap_bytes,omitempty"`
 }
 
@@ -198,9 +199,9 @@ type Timing struct {
 	ForwardSeconds float64 `json:"forward_seconds,omitempty"`
 	// TimedOn is the GPU model on which the time was measured. The job may run on another model.
 	TimedOn string `json:"timed_on,omitempty"`
-	// TimeEstimated is true if the time comes from a model or a simulation, and not from a real run of this cell.
+	// TimeEstimated is true if the time was predicted or simulated, and not measured in a real run of this size.
 	TimeEstimated bool `json:"time_estimated,omitempty"`
 }
 
-// Margin is what one rule adds to a boundary. `fleetctl help margins` lists the rules.
+// Margin is one safety margin that is added to a job's memory need. `fleetctl help margins` lists them all.
 type Margin = sizing.Margin

@@ -12,12 +12,12 @@ type Largest struct {
 	Quota proto.Bytes `json:"given_bytes"`
 	// LimitedBy is "quota" if the next size needs too much memory, and "domain" if nothing is known about larger sizes.
 	LimitedBy string `json:"limited_by"`
-	// At is the answer for Value. Next is the answer for the next size, which does not fit, or nil if nothing is known
-	// about that size.
+	// At is the recommendation for the largest size that fits. Next is the recommendation for the next larger size, which
+	// does not fit, or nil if nothing is known about that size.
 	At   Recommendation  `json:"at"`
 	Next *Recommendation `json:"next,omitempty"`
-	// CoversUpTo is set if a shorter input can need more memory than length Value. The cap in At then holds for Value
-	// and for all lengths up to CoversUpTo, but not for the lengths between them.
+	// CoversUpTo is set if a shorter input can need more memory than the longest input that fits. The recommended limit
+	// then holds for that longest input and for lengths up to CoversUpTo, but not for the lengths in between.
 	CoversUpTo *int `json:"covers_up_to,omitempty"`
 	// Asked counts the lengths or batch sizes that the search tried.
 	Asked int `json:"asked"`
@@ -30,32 +30,31 @@ type Replicas struct {
 	// Card is the card's memory, and Taken is the part that was in use before any job started.
 	Card  proto.Bytes `json:"card_memory_bytes"`
 	Taken proto.Bytes `json:"taken_bytes"`
-	// Each is the reserve of one copy, and Left is the memory that stays free when all copies run.
+	// Each is the GPU memory set aside for one copy of the job, and Left is what stays free when all copies run.
 	Each proto.Bytes `json:"each_bytes"`
 	Left proto.Bytes `json:"left_bytes"`
-	// WithoutContext is the too large number of copies that one gets by counting only the allocator's memory.
+	// WithoutContext is how many copies would seem to fit if their CUDA contexts were ignored.
 	WithoutContext int `json:"without_context"`
-	// At is the recommendation for one run.
+	// At is the recommendation for a single copy of the job.
 	At Recommendation `json:"at"`
 	Stamp
 }
 
-// SideBySide holds two answers and their differences. It does not say whether a difference is more than noise; comparing
-// two sweeps does that.
+// SideBySide holds two recommendations and their differences. It does not say whether a difference is only noise.
 type SideBySide struct {
 	A Recommendation `json:"a"`
 	B Recommendation `json:"b"`
-	// Difference is B's quota minus A's. Survive and Outside are the differences of the boundaries and of the memory
-	// outside the allocator.
+	// Difference is B's recommended limit minus A's. Survive is the same difference before safety margins, and Outside is
+	// the difference in GPU memory outside PyTorch's allocator.
 	Difference proto.Bytes `json:"difference_bytes"`
 	Survive    proto.Bytes `json:"survive_difference_bytes"`
 	Outside    proto.Bytes `json:"outside_allocator_difference_bytes"`
-	// Terms lists the terms that the fitted formulas of both answers have.
+	// Terms compares the fitted memory formulas of A and B term by term, for the terms that both have.
 	Terms []TermPair `json:"terms"`
 	Stamp
 }
 
-// TermPair is the size of one term in two fitted formulas, each at the length and batch size of its question.
+// TermPair holds the bytes that one term, such as the weights, contributes to each of two jobs' memory formulas.
 type TermPair struct {
 	Target string      `json:"target"`
 	Name   string      `json:"name"`

@@ -1,6 +1,6 @@
-// Package checkruns decides at which sizes the fleet tests its own answers, and what follows from a miss.
-// A check run is a run at a length and batch size outside the matrix. It misses if the job needs more than
-// the fleet would have recommended. The package runs nothing, and the same input always gives the same sizes.
+// Package checkruns chooses the input sizes at which the fleet tests its own memory predictions with real runs. Such a
+// check run uses a length and batch size that were not measured before. It is a miss if the job needs more memory than
+// the fleet would have recommended. The package runs nothing, and its choices are deterministic.
 //
 // Start reading at NextRound, then MissShare.
 package checkruns
@@ -14,53 +14,54 @@ import (
 )
 
 const (
-	// runsAfterMiss is how many runs a round has for each miss of the round before, plus the same again.
+	// runsAfterMiss sizes the next round of check runs: after n runs needed more memory than predicted, the next round has
+	// at least runsAfterMiss*(n+1) runs.
 	runsAfterMiss = 2
-	// candidates is how many sizes are drawn for a random run. The one farthest from all known sizes is run.
+	// candidates is how many random input sizes are drawn for one run. The size farthest from all earlier runs wins.
 	candidates = 4
-	// mostDraws ends the search for a size in a range where nearly all sizes are known.
+	// mostDraws is how many random input sizes are drawn before giving up on finding a usable size not yet run.
 	mostDraws = 200
 )
 
 // Size is a length and a batch size.
 type Size struct{ SeqLen, Batch int }
 
-// Run is a finished check run.
+// Run is the result of a real run that checked the memory prediction for one input size.
 type Run struct {
 	Size
 	Round int
-	// Rejected says that the run tested nothing, usually because the job does not accept this size.
+	// Rejected means that the run tested nothing, usually because the job does not accept this input size.
 	Rejected bool
-	// Shortfall is how much more than the recommended cap the job needed, as a part of that cap. It is 0 without a miss.
+	// Shortfall is the fraction by which the job's memory need exceeded the recommended limit, or 0 if the job fit.
 	Shortfall float64
-	// Unexplained says that a miss left no recording from which the memory model could learn.
+	// Unexplained means that the job needed more than predicted, and left no trace to improve the memory model with.
 	Unexplained bool
 }
 
-// Group is what is known about the sizes of one job on one stack.
+// Group holds the input sizes that one job has run at, on one combination of GPU, driver and libraries.
 type Group struct {
-	// Swept are the sizes of the matrix. Check runs stay within their range.
+	// Swept are the input sizes that the operator had measured. Check runs stay within their range.
 	Swept []Size
-	// Gaps are sizes between recordings whose allocations differ, the most uncertain first.
+	// Gaps are input sizes at which the memory model is unsure of the job's allocations, the most uncertain first.
 	Gaps []Size
-	// Runs are the earlier check runs that count against Planned and Limit.
+	// Runs are the job's earlier check runs. They count towards the planned and the maximum number of runs.
 	Runs []Run
-	// Planned is how many runs are made if none misses, and Limit how many may be made.
+	// Planned is the number of check runs if all predictions hold, and Limit is the most that are allowed.
 	Planned, Limit int
-	// Usable reports whether a size is worth a run: it has an answer, has not been run and fits the card.
+	// Usable reports whether an input size is worth running: it has a prediction, was never run, and fits the GPU.
 	Usable func(Size) bool
-	// Seed names the job. It is the seed of the random sizes.
+	// Seed identifies the job, and seeds the random choice of input sizes.
 	Seed string
 }
 
-// Pick is a size to run, with the reason for choosing it.
+// Pick is an input size chosen for a check run, with the reason for choosing it.
 type Pick struct {
 	Size
 	Why string
 }
 
-// NextRound returns the sizes to run next. It returns none when the planned runs are done and the last
-// round had no miss, or when the limit is reached.
+// NextRound returns the input sizes to check next. It returns none once the planned runs are done and no run of the
+// last round needed more memory than predicted, or once the limit on runs is reached.
 func NextRound(g Group) (picks []Pick) {
 	c := newChooser(g)
 	sources := []func() (Pick, bool){c.nearMiss, c.inGap, c.atRandom, c.atSmallEnd, c.inGap, c.atRandom}
@@ -76,7 +77,7 @@ func NextRound(g Group) (picks []Pick) {
 	return picks
 }
 
-// countRuns returns the size of the next round.
+// countRuns returns how many check runs the next round should have.
 func countRuns(g Group) int {
 	wanted := g.Planned
 	rejected := 0
@@ -87,7 +88,7 @@ func countRuns(g Group) int {
 			wanted--
 		}
 	}
-	if rejected > g.Planned { // other sizes were tried in place of the rejected ones, and did no better
+	if rejected > g.Planned { // the job rejected too many input sizes, so stop trying replacements
 		wanted = 0
 	}
 	if misses := len(lastMisses(g.Runs)); misses > 0 {
@@ -96,7 +97,7 @@ func countRuns(g Group) int {
 	return min(wanted, g.Limit-len(g.Runs))
 }
 
-// lastMisses returns the misses of the last round, the largest first.
+// lastMisses returns the runs of the last round that needed more memory than predicted, the worst first.
 func lastMisses(runs []Run) (misses []Run) {
 	last := LastRound(runs)
 	for _, r := range runs {
@@ -108,7 +109,7 @@ func lastMisses(runs []Run) (misses []Run) {
 	return misses
 }
 
-// LastRound returns the number of the last round, or 0 without runs.
+// LastRound returns the number of the latest round of check runs, or 0 if there are no runs.
 func LastRound(runs []Run) (round int) {
 	for _, r := range runs {
 		round = max(round, r.Round)
@@ -116,9 +117,9 @@ func LastRound(runs []Run) (round int) {
 	return round
 }
 
-// MissShare returns the part of a boundary to add to all answers of a job that keeps missing. The misses
-// of one round are forgiven if the model learnt from them and a later round tested that. Each other round with
-// misses adds its largest shortfall. More says that another round will follow.
+// MissShare returns the extra safety margin, as a fraction, for a job whose check runs keep needing more memory than
+// predicted. Each such round adds its largest shortfall. One round is excused if it corrected the memory model and a
+// later round tests the correction. The argument more is true if another round will follow.
 func MissShare(runs []Run, more bool) (share float64) {
 	largest, unexplained := map[int]float64{}, map[int]bool{}
 	for _, r := range runs {
@@ -138,12 +139,13 @@ func MissShare(runs []Run, more bool) (share float64) {
 	return share
 }
 
-// chooser draws sizes that are usable and differ from each other.
+// chooser picks input sizes for check runs, and never picks the same size twice.
 type chooser struct {
 	Group
 	random    *rand.Rand
 	low, high Size
-	// stride divides every length that is drawn. It is 1 until the job has rejected a size.
+	// stride is a factor of every chosen length: 1 at first, and the GCD of the measured lengths once the job has rejected
+	// an input size.
 	stride int
 	known  []Size
 	misses []Run
@@ -151,7 +153,7 @@ type chooser struct {
 
 func newChooser(g Group) *chooser {
 	seed := fnv.New64a()
-	seed.Write([]byte(g.Seed)) // a hash never fails
+	seed.Write([]byte(g.Seed)) // writing to a hash never fails
 	c := &chooser{Group: g, random: rand.New(rand.NewPCG(seed.Sum64(), uint64(len(g.Runs)))), low: g.Swept[0], high: g.Swept[0],
 		known: slices.Clone(g.Swept), misses: lastMisses(g.Runs)}
 	for _, s := range g.Swept {
@@ -175,14 +177,14 @@ func gcd(a, b int) int {
 	return a
 }
 
-// accept rounds a size to the stride, and reports whether it may be run.
+// accept rounds a length down to a multiple of the stride, and reports whether the input size is new and usable.
 func (c *chooser) accept(s Size) (Size, bool) {
 	s.SeqLen -= s.SeqLen % c.stride
 	inRange := s.SeqLen >= c.low.SeqLen && s.SeqLen <= c.high.SeqLen && s.Batch >= c.low.Batch && s.Batch <= c.high.Batch
 	return s, inRange && !slices.Contains(c.known, s) && c.Usable(s)
 }
 
-// draw returns an acceptable size between two corners.
+// draw returns a random, usable input size whose length and batch size lie within the given bounds.
 func (c *chooser) draw(low, high Size) (Size, bool) {
 	for range mostDraws {
 		s := Size{low.SeqLen + c.random.IntN(high.SeqLen-low.SeqLen+1), low.Batch + c.random.IntN(high.Batch-low.Batch+1)}
@@ -214,7 +216,7 @@ func (c *chooser) inGap() (Pick, bool) {
 	return Pick{}, false
 }
 
-// atSmallEnd draws from the lowest eighth of both ranges, where libraries choose other kernels and buffers.
+// atSmallEnd picks from the lowest eighth of the lengths and batch sizes, where libraries choose other kernels.
 func (c *chooser) atSmallEnd() (Pick, bool) {
 	eighth := func(low, high int) int { return low + (high-low+7)/8 }
 	s, ok := c.draw(c.low, Size{eighth(c.low.SeqLen, c.high.SeqLen), eighth(c.low.Batch, c.high.Batch)})
@@ -231,7 +233,7 @@ func (c *chooser) atRandom() (Pick, bool) {
 	return Pick{best, "at random"}, farthest > 0
 }
 
-// distance returns how far a size is from the nearest known one, by the ratios of their lengths and batch sizes.
+// distance returns how far an input size is from the nearest size already run, as length ratio times batch ratio.
 func (c *chooser) distance(s Size) float64 {
 	nearest := math.Inf(1)
 	for _, k := range c.known {

@@ -1,5 +1,5 @@
-// Package esmfold holds what answers must know about the built-in workloads ESMFold and ESMFold2, and about no other
-// job: the ways of loading them, the scripts that one cap must cover, and their run time. It replays nothing.
+// Package esmfold holds the special cases of the built-in protein models ESMFold and ESMFold2: how users load them,
+// which ways of calling them one memory limit must cover, and how long they run. It simulates nothing.
 //
 // Start reading at LoadModes, then ListScripts.
 package esmfold
@@ -15,7 +15,7 @@ import (
 // LoadMode is one of the ways in which people load ESMFold.
 type LoadMode struct {
 	answer.Loading
-	// Name is a short description. Stem and Convert are the values of the workload parameters with those names.
+	// Name is a short description. Stem is the dtype of the language model, and Convert is where it is cast: cpu or gpu.
 	Name, Stem, Convert string
 }
 
@@ -41,8 +41,7 @@ func LoadModeOf(a answer.Asked) int {
 	return 0
 }
 
-// LoadingOf returns how an answer assumes that the model is loaded. It is nil for a user's own job, which loads its
-// model itself.
+// LoadingOf describes how a job is assumed to load ESMFold or ESMFold2. It is nil for any other workload.
 func LoadingOf(a answer.Asked) *answer.Loading {
 	if a.Workload == "esmfold2" && a.Origin != proto.OriginImported {
 		dtype, chunk := cmp.Or(a.Params["dtype"], "bfloat16"), "None"

@@ -7,8 +7,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// PreferDefaults narrows down the swept variants of a built-in workload to those that load the model in the default way.
-// It skips a parameter if no variant has its default value. paramsOf returns the parameters of a variant.
+// PreferDefaults filters the measured variants of a built-in workload down to those with default parameters, such as
+// the default dtype. A parameter is ignored if no variant has its default value.
 func PreferDefaults[V any](workload string, variants []V, paramsOf func(V) map[string]string) []V {
 	defaults := workloads.Defaults(workload)
 	for _, name := range []string{"convert", "stem", "dtype", "residues"} {
@@ -26,8 +26,9 @@ func PreferDefaults[V any](workload string, variants []V, paramsOf func(V) map[s
 	return variants
 }
 
-// HasParams reports whether a workload has all the parameters that a question names. A matrix leaves out ESMFold's
-// parameter convert unless the model is halved on the GPU, so the harmless values of convert match without it.
+// HasParams reports whether a measured workload has all the parameter values that the user asked for. ESMFold's
+// "convert" parameter is stored only if the model is cast to 16 bits on the GPU, so values that mean no such cast also
+// match a workload without that parameter.
 func HasParams(w proto.Workload, asked map[string]string) bool {
 	for name, value := range asked {
 		harmless := name == "convert" && (value == "cpu" || value == "gpu" && asked["stem"] == "float32")

@@ -11,18 +11,18 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Script is a way of calling ESMFold that differs from the recorded run, and that a cap must cover too.
+// Script is a way of calling ESMFold that differs from the recorded run, and must fit under the same memory limit.
 type Script struct {
 	Model *workloads.Model
-	// Reason is the margin rule that covers the script, and Name describes the script for people.
+	// Reason is the safety margin that pays for this way of calling ESMFold, and Name describes it for people.
 	Reason sizing.Rule
 	Name   string
-	// Need is the script's boundary with its fail bands, once the caller has replayed Model.
+	// Need says under which memory limits the script fits. The caller fills it in after simulating Model.
 	Need proto.Boundary
 }
 
-// ListScripts returns the scripts that can need much more than the usual margin above the recorded run of model m.
-// A small change can do that only with chunks, with batches, or with the free blocks that halving on the GPU leaves.
+// ListScripts returns the ways of calling ESMFold that can need much more memory than the recorded run, beyond the
+// usual safety margin. That happens only with chunking, with batches, or when .half() on the GPU leaves free blocks.
 // otherGPU names the job's GPU model if that is not the measured H200.
 func ListScripts(m *workloads.Model, q answer.Question, otherGPU string) (scripts []Script) {
 	if m.Workload != workloads.ESMFold || q.ChunkSize == 0 && q.Batch == 1 && m.Params["convert"] != "gpu" {
@@ -47,8 +47,8 @@ func ListBatchModels(m *workloads.Model, q answer.Question, otherGPU string) []*
 	return []*workloads.Model{m}
 }
 
-// onRealProteins returns the model of a call of infer(), which recycles more often than the recorded run unless
-// the question sets the number of recycles.
+// onRealProteins adapts a memory model to a call of ESMFold's infer(), which runs more recycling iterations than the
+// recorded run unless the user sets their number, and may pad its batch.
 func onRealProteins(m *workloads.Model, q answer.Question, padded bool) *workloads.Model {
 	if q.Params["recycles"] == "" {
 		m = m.WithDefaultRecycles()
@@ -66,12 +66,13 @@ func hasSmallWorkspace(gpu string) bool {
 	return gpu != "" && !slices.Contains([]string{"H100", "H200", "H800", "H20", "GH200"}, family)
 }
 
-// RoomBelowBand returns how wide a range of passing caps must be for a cap to be placed in it, below a fail band.
-// The range must hold the margins that are added to the boundary later.
+// RoomBelowBand returns how wide a range of working allocator limits must be before we recommend a limit inside it,
+// although some higher limits fail. The range must have room for the safety margins that are added later.
 func RoomBelowBand(boundary proto.Bytes) proto.Bytes { return boundary/25 + 4*sizing.Addresses.Fixed() }
 
-// FindSharedNeed returns the lowest cap, at or above a boundary, from which all scripts fit for at least room more bytes.
-// It also returns the script that raised that cap, and the next fail band above it, if there is one.
+// FindSharedNeed returns the lowest allocator limit, not below the boundary argument, at which every way of calling
+// ESMFold fits and keeps fitting as the limit rises by room bytes. It also returns the script that raised the limit,
+// and the next higher range of limits that fail, if any.
 func FindSharedNeed(scripts []Script, boundary, room proto.Bytes) (need proto.Bytes, by Script, above *proto.Band) {
 	type failure struct {
 		proto.Band

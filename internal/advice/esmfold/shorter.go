@@ -9,17 +9,17 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// BoundExcess returns a function that bounds how much more memory a smaller input may need than the largest one. It
-// returns nil unless the job is ESMFold in chunks without expandable segments. With chunks, scattered lengths have a
-// fail band up to two pair tensors above their usual boundary. That bound was observed in replays; finding those lengths
-// would take a replay of each.
+// BoundExcess returns a function that bounds how much more memory a smaller input may need than the largest input. It
+// returns nil unless the job is ESMFold with chunking and without expandable segments. There, fragmentation makes a few
+// lengths need up to two more pair-representation tensors. That bound was observed in simulations; finding those
+// lengths would take a simulation of each.
 func BoundExcess(largest answer.Asked, settings allocator.Settings) func(length, batch int) proto.Bytes {
 	if largest.ChunkSize == 0 || largest.Workload != workloads.ESMFold || settings.Expandable {
 		return nil
 	}
 	params := map[string]string{}
 	maps.Copy(params, largest.Params)
-	delete(params, "convert") // without convert, the peak is that of the forward pass and not that of loading
+	delete(params, "convert") // measure the peak of the forward pass, not that of casting the weights on the GPU
 	model, err := workloads.Open(largest.Workload, params)
 	if err != nil {
 		return nil
@@ -27,7 +27,8 @@ func BoundExcess(largest answer.Asked, settings allocator.Settings) func(length,
 	const pairBytes = 128 * 4 // each pair of residues has 128 channels of float32
 	room := model.PeakAllocated(largest.SeqLen, largest.Batch, largest.ChunkSize)
 	if loaded, err := workloads.Open(largest.Workload, largest.Params); err == nil {
-		// Halving on the GPU may leave room: a forward pass needs up to a quarter more than its tensors.
+		// Casting to 16 bits on the GPU may set a higher peak than the forward pass. Up to 4/5 of that peak is available to
+		// tensors, since fragmentation adds up to a quarter to them.
 		room = max(room, loaded.PeakAllocated(1, 1, 0)/5*4)
 	}
 	return func(length, batch int) proto.Bytes {

@@ -25,8 +25,7 @@ func EstimateTimeRatio(before, after answer.Job) float64 {
 	return now / was
 }
 
-// estimateSeconds returns the forward time of the job's inputs, each length counted as
-// often as it occurs, or once.
+// estimateSeconds sums the forward time of the job's inputs. A length without a count is taken to occur once.
 func estimateSeconds(j answer.Job) (seconds float64) {
 	model, err := workloads.Open(j.Workload, j.Params)
 	if err != nil || j.Batch < 1 {

@@ -7,23 +7,23 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 )
 
-// With an emptied cache, a loop's cap lies close to what its largest batch needs alone. But
-// a batch that is a little shorter or smaller can fragment the cache so badly that it needs
-// a tenth more. The sampled orders would miss most of those, so each is replayed.
+// A job that calls empty_cache() between batches needs about as much memory as its largest batch alone. But a slightly
+// smaller batch can fragment the cache so badly that it needs a tenth more. Random input orders would miss most such
+// batches, so this file simulates each of them.
 
 const (
-	// mostBatchWork limits the replays of a loop's smaller batches. Each batch counts 1, and so does each of its chunks.
+	// mostBatchWork limits the work of simulating a job's smaller batches, counted as batches plus their chunks.
 	mostBatchWork = 4096
-	// batchesPerTrial is how many batches one replay runs. It is small, because the first batch of a process decides
-	// which segment holds the cuBLAS workspace.
+	// batchesPerTrial is how many batches one simulated process runs. It is small so that many batches get to be first: a
+	// process's first batch decides which allocator segment holds the cuBLAS workspace.
 	batchesPerTrial = 3
-	// Up to mostPartial sizes of an incomplete last batch are all replayed. If there are more, a sample of
-	// sampledPartial sizes is replayed, since neighbouring sizes then hardly differ.
+	// A job's last batch may be incomplete. If it can have at most mostPartial different sizes, all are simulated.
+	// Otherwise sampledPartial sizes are simulated, since neighbouring sizes then hardly differ.
 	mostPartial, sampledPartial = 1024, 64
 )
 
-// listNearBatches returns the batches that are close enough to the largest one to need more memory than it, largest
-// first. If partial is set, it includes incomplete last batches of the longest length.
+// listNearBatches returns the batches so close in size to the largest batch that they might need more memory, largest
+// first. With partial set, it includes incomplete last batches of the longest inputs.
 func listNearBatches(inputs []allocator.SeriesInput, chunk int, partial bool) (batches []allocator.SeriesInput, sampled bool) {
 	largest, near := slices.MaxFunc(inputs, bySize(chunk)), slices.Clone(inputs)
 	pairs := func(in allocator.SeriesInput) int { return in.Batch * in.SeqLen * in.SeqLen }
@@ -41,8 +41,8 @@ func listNearBatches(inputs []allocator.SeriesInput, chunk int, partial bool) (b
 	return slices.Compact(near), partial && sampled
 }
 
-// listPartialSizes returns the sizes of a last batch to replay, down to 70 % of a full one.
-// A sample is densest near the full size, where the cap leaves the least room.
+// listPartialSizes returns the sizes of an incomplete last batch to simulate, down to 70 % of the full batch size. If
+// there are too many, it samples them, most densely near the full size, where the least memory is to spare.
 func listPartialSizes(full int) (sizes []int, sampled bool) {
 	count := full - max(2, full*7/10)
 	if count <= mostPartial {
@@ -57,8 +57,8 @@ func listPartialSizes(full int) (sizes []int, sampled bool) {
 	return sizes, true
 }
 
-// addNearBatches adds trials for a loop over batches that empties its cache. It returns
-// notes on the batches that it left out.
+// addNearBatches adds simulations of the nearly largest batches, for a job that calls empty_cache() between batches. It
+// returns warnings for the user if some batches were skipped.
 func (t *trials) addNearBatches(of *query) (leftOut []string) {
 	if t.keep > 0 || t.draws == 0 || t.settings.Expandable || !slices.ContainsFunc(t.all, func(in allocator.SeriesInput) bool { return in.Batch > 1 }) {
 		return nil
@@ -90,7 +90,7 @@ func (t *trials) addNearBatches(of *query) (leftOut []string) {
 	return leftOut
 }
 
-// scripts is the part of a cache key that says which memory models addNearBatches has added.
+// scripts is the part of a cache key that says which variants of the workload were simulated for each batch.
 type scripts struct {
 	families        int
 	defaultRecycles bool

@@ -14,8 +14,8 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// findUpperBound is the last way to a boundary. It takes the lower of a larger run's boundary and the upper bound of
-// the fitted curve. The notes say why the exact ways failed. The error is a *answer.Refusal.
+// findUpperBound is the last resort for sizing a job. It takes the lower of two upper bounds: the memory need of a
+// larger input, and a fitted curve. The notes say why the exact methods failed. The error is a *answer.Refusal.
 func findUpperBound(in *query, notes []string) (f finding, _ error) {
 	neighbour := in.neighbour()
 	bound, err := findFittedBound(in, notes)
@@ -33,8 +33,8 @@ func findUpperBound(in *query, notes []string) (f finding, _ error) {
 	return f, nil
 }
 
-// neighbour returns the finished cell with the lowest boundary among those with at least the question's length and batch
-// size, and the same settings. It returns nil if there is none.
+// neighbour looks among the finished measurements with the job's settings and a larger length or batch size (and
+// neither smaller). It returns the measurement that needs the least memory, or nil.
 func (in *query) neighbour() *registry.Record {
 	var best *registry.Record
 	most := proto.Bytes(mostBytes)
@@ -46,7 +46,7 @@ func (in *query) neighbour() *registry.Record {
 	return best
 }
 
-// useNeighbour returns a larger run's boundary as an upper bound.
+// useNeighbour takes the memory need of a larger input as an upper bound for the job.
 func useNeighbour(in *query, r *registry.Record) finding {
 	f := citeRecord(in, r, answer.BasisNeighbour, r.Settled.Boundary)
 	f.NoRetry, f.CellID, f.CellState, f.FailBands = nil, "", "", []proto.Band{}
@@ -56,7 +56,7 @@ func useNeighbour(in *query, r *registry.Record) finding {
 	return f.withNote("an upper bound: this is what a larger run needs (length %d at batch %d)", r.Cell.SeqLen, r.Cell.Batch)
 }
 
-// bound is the upper bound of a fitted curve at one size, with the formula that it comes from.
+// bound is the upper bound that a fitted curve gives for a job's memory, together with that curve.
 type bound struct {
 	fit.Quota
 	Survive      proto.Bytes
@@ -65,7 +65,7 @@ type bound struct {
 	document     proto.Coefficients
 }
 
-// useFittedBound returns a finding that takes the upper bound of a fitted curve as the boundary.
+// useFittedBound takes the upper bound of a fitted curve as the job's memory need.
 func useFittedBound(in *query, b bound) finding {
 	c := b.document
 	f := newFinding(answer.BasisCoefficients, proto.Boundary{Boundary: b.Survive, BandsKnown: true})
@@ -84,12 +84,11 @@ func useFittedBound(in *query, b bound) finding {
 	return f
 }
 
-// mostBytes, 1 PiB, is the largest amount that an answer may have. Larger estimates are meaningless, and their sums
-// could overflow.
+// mostBytes, 1 PiB, is the largest memory estimate allowed. Larger estimates are meaningless, and could overflow.
 const mostBytes = 1 << 50
 
-// findFittedBound returns the upper bound of the newest curve that was fitted to the peaks of runs without a quota. Its
-// refusal lists the measured sizes, and includes the given notes.
+// findFittedBound returns an upper bound on the job's memory, from a curve fitted to the peak memory of unlimited runs.
+// If no curve applies, the error lists the measured input sizes and includes the given notes.
 func findFittedBound(in *query, notes []string) (bound, error) {
 	set, i := in.coefficients()
 	if set == nil && len(in.scope.sets) > 0 && in.q.LimitsProcess() && in.q.Origin == proto.OriginImported {
@@ -116,8 +115,8 @@ func findFittedBound(in *query, notes []string) (bound, error) {
 	return bound{Quota: q, Survive: proto.Bytes(q.Bytes).RoundUp(proto.DefaultStep), Extrapolated: outside, set: set, document: document}, nil
 }
 
-// coefficients returns the newest fitted curve of the peak that the question's quota limits, as a set and an index into
-// its Models.
+// coefficients finds the best fitted curve of peak memory: that of the whole process if the limit is on the process,
+// and that of PyTorch's reserved memory otherwise. The curve is set.Models[model]; set is nil if there is none.
 func (in *query) coefficients() (set *fittedSet, model int) {
 	target := fit.Reserved
 	if in.q.LimitsProcess() {
@@ -138,8 +137,8 @@ func (in *query) outsideOf(domain proto.Domain) string {
 		in.q.SeqLen, in.q.Batch, domain.SeqLen[0], domain.SeqLen[1], domain.Batch[0], domain.Batch[1])
 }
 
-// refuseUncovered returns the error for a size that no evidence covers. It says why the fitted curve does not answer,
-// and which sizes were measured.
+// refuseUncovered returns the error for an input size whose memory cannot be predicted. The error says why the fitted
+// curve does not apply, and which sizes were measured.
 func refuseUncovered(in *query, notes []string, why string) error {
 	code, cure := answer.OutsideDomain, "add it to the matrix, or ask to extrapolate"
 	if why == "" {

@@ -11,8 +11,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// BuiltIn answers from the memory models in package workloads, and from the H200 measurements in its view.
-// It answers for any GPU and driver, and marks an answer that was measured on others.
+// BuiltIn recommends memory limits without a fleet, from the memory models and H200 measurements in the binary. It
+// accepts any GPU and driver, and warns if they differ from the measured GPU and driver.
 type BuiltIn struct{ Data }
 
 // Model returns the memory model of the question's workload, or nil if that workload is not built in.
@@ -53,7 +53,8 @@ func (b *BuiltIn) findScope(q answer.Question) (scope, error) {
 	return s.forJob(b, q)
 }
 
-// selectOnAnyGPU returns the measured cells for a question. If the question names another GPU or driver, the scope says so.
+// selectOnAnyGPU returns the built-in measurements for a job. If they were not made on the job's GPU and driver, it
+// returns them anyway, marked as borrowed.
 func (b *BuiltIn) selectOnAnyGPU(q answer.Question) (scope, error) {
 	s, err := b.selectScope(q)
 	if err == nil || describeStack(q) == "" {
@@ -66,11 +67,10 @@ func (b *BuiltIn) selectOnAnyGPU(q answer.Question) (scope, error) {
 	return s, err
 }
 
-// describeStack names the GPU and driver of a question. It is empty if the question names neither.
 func describeStack(q answer.Question) string { return strings.TrimSpace(q.GPU + " " + q.Driver) }
 
-// describeModel returns the scope of a job that has a memory model but no measured cells. All memory models
-// were recorded on the same GPU and torch as ESMFold's measured cells, so those cells describe both.
+// describeModel describes a built-in workload that has a memory model but no measurements. It takes the GPU and torch
+// version from ESMFold's measurements, since all built-in models were recorded on that same setup.
 func (b *BuiltIn) describeModel(q answer.Question, m *workloads.Model) (scope, error) {
 	s, err := b.selectOnAnyGPU(answer.Question{Subject: answer.Subject{Workload: workloads.ESMFold, GPU: q.GPU, Env: q.Env}, Origin: q.Origin})
 	run := s.facts.outside.newest
@@ -112,8 +112,8 @@ func (*BuiltIn) replayModel(in *query) finding {
 	return f
 }
 
-// boundWithoutReplay estimates the boundary of a run that is too large to replay, from the peak of its tensors. The
-// largest replayed runs needed up to a quarter more than that peak.
+// boundWithoutReplay estimates the memory of a run that is too large to simulate, from its peak tensor memory. The
+// largest simulated runs needed up to a quarter more than that peak.
 func boundWithoutReplay(in *query) finding {
 	peak := in.scope.model.PeakAllocated(in.q.SeqLen, in.q.Batch, in.q.ChunkSize)
 	if peak >= mostBytes {
@@ -128,8 +128,8 @@ func boundWithoutReplay(in *query) finding {
 	return f.withNote("an upper bound: the run is too large to replay, and its tensors alone take %s", peak.RoundDown(proto.MiB))
 }
 
-// findCeiling returns the highest quota worth replaying, or 0 for no limit. With both expandable segments and
-// max_split_size_mb, reserved memory grows to fill any quota, so every quota would take its own replay.
+// findCeiling returns the highest memory limit worth simulating, or 0 if all are. With both expandable segments and
+// max_split_size_mb, reserved memory grows to fill any limit, so every limit would need its own simulation.
 func findCeiling(in *query, m *workloads.Model) proto.Bytes {
 	if set, _ := in.settings(); set.Expandable && set.MaxSplit > 0 {
 		return m.PeakAllocated(in.q.SeqLen, in.q.Batch, in.q.ChunkSize)/10*11 + in.outside.most
@@ -137,7 +137,7 @@ func findCeiling(in *query, m *workloads.Model) proto.Bytes {
 	return 0
 }
 
-// refuseBuiltIn returns the error for a run that the built-in memory model cannot predict.
+// refuseBuiltIn returns the error for a job whose memory the built-in memory model cannot predict.
 func refuseBuiltIn(in *query) error {
 	q := in.q
 	if in.scope.model.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize) >= mostBytes {
@@ -148,11 +148,11 @@ func refuseBuiltIn(in *query) error {
 
 func (*BuiltIn) findLoopModel(in *query, _ int) (*allocator.Family, answer.Evidence, error) {
 	m := in.scope.model
-	padded := m.WithPadding() // a batch of real proteins has unequal lengths
+	padded := m.WithPadding() // real proteins differ in length, so their batches are padded
 	return padded.Family(), answer.Evidence{What: "program", Program: m.Digest(), Detail: "a memory model built from recordings"}, nil
 }
 
-// listSpans returns one range, which ends at the first size whose tensors alone exceed the quota.
+// listSpans returns one range of lengths or batch sizes, up to the first whose tensors alone exceed the memory limit.
 func (*BuiltIn) listSpans(l *Line, quota proto.Bytes) [][2]int {
 	limit := answer.MaxSeqLen
 	if l.Axis == Batch {
@@ -161,8 +161,8 @@ func (*BuiltIn) listSpans(l *Line, quota proto.Bytes) [][2]int {
 	return [][2]int{{1, 1 + sort.Search(limit-1, func(i int) bool { return l.Tensors(i+1) > quota })}}
 }
 
-// EstimateBoundary replays the built-in memory model of a question's workload, whichever source answers the question.
-// It returns 0 if the workload is not built in or the run cannot be replayed.
+// EstimateBoundary predicts a job's memory need from the built-in memory model, even if the source is a fleet. It
+// returns 0 if the workload is not built in or the run cannot be simulated.
 func EstimateBoundary(source Source, q answer.Question) proto.Bytes {
 	m, err := workloads.Open(q.Workload, q.Params)
 	if err != nil {

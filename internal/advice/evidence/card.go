@@ -9,19 +9,19 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// target is the card that a job will run on.
+// target is the GPU that a job will run on.
 type target struct {
-	// name is empty for a built-in answer about no particular card.
+	// name is the GPU's name. It is empty if the built-in data is asked about no particular GPU.
 	name string
 	// usable is the memory that a process can use on the card, or 0 if unknown.
 	usable proto.Bytes
-	// borrowed is true if the evidence was measured on another GPU model.
+	// borrowed is true if the measurements were made on a different GPU model from the job's.
 	borrowed bool
-	// asked is the card to pass to package sizing. It is the zero Card for the measured GPU.
+	// asked is the job's GPU, for computing safety margins. It is the zero Card if the job runs on the measured GPU.
 	asked cards.Card
 }
 
-// otherGPU returns the card's name if it is not the measured GPU model, and otherwise "".
+// otherGPU returns the name of the job's GPU if that differs from the measured GPU model, and otherwise "".
 func (t target) otherGPU() string {
 	if t.borrowed {
 		return t.name
@@ -29,8 +29,8 @@ func (t target) otherGPU() string {
 	return ""
 }
 
-// findTarget returns the card that the question names, or else the fleet's card. If a fleet is given only an amount of
-// memory, that is taken as the free memory of its own card.
+// findTarget returns the GPU that the user named, or else the fleet's GPU. If the user gives a fleet only an amount of
+// memory, that amount is taken as the free memory of the fleet's GPU.
 func (in *query) findTarget() target {
 	q := in.q
 	t := target{usable: q.CardMemory, borrowed: in.scope.otherCard}
@@ -46,7 +46,7 @@ func (in *query) findTarget() target {
 		t.name = in.scope.subject.GPU
 	}
 	if t.usable == 0 || !t.borrowed && own > 0 && t.usable > own && t.usable <= own+answer.MostDriverReserve {
-		t.usable = own // this also replaces nvidia-smi's slightly larger total
+		t.usable = own // also if the user gave nvidia-smi's total, which is slightly more than torch can use
 	}
 	if t.usable == 0 { // imported runs do not record the card's memory
 		card, _ := cards.Lookup(in.scope.subject.GPU)
@@ -76,9 +76,9 @@ func refuseUnknownCard(gpu string) error {
 	return answer.Refusef(answer.BadQuestion, "the memory of GPU %.60q is not known: give card_memory (like 16GB), or name one of %s", gpu, cards.Names())
 }
 
-// cardTotal returns the card's memory as torch counts it, since a cap is a fraction of
-// that. Older agents reported only NVML's larger total. For their runs it is what the idle
-// card had free or, if a desktop was using the card, the least that such a card has.
+// cardTotal returns the GPU's total memory as torch reports it, since set_per_process_memory_fraction refers to that.
+// Older agents stored only NVML's larger total. For their runs it returns the free memory of the idle GPU or, if a
+// desktop was using the GPU, a safe low estimate.
 func (s scope) cardTotal() proto.Bytes {
 	sum := s.facts
 	if sum.card == nil || s.otherCard {
@@ -98,7 +98,8 @@ func (s scope) cardTotal() proto.Bytes {
 	return total - answer.MostDriverReserve
 }
 
-// CountReplicas returns how many copies of a job fit on its card, given the answer r for one copy. The error is a *answer.Refusal.
+// CountReplicas returns how many copies of a job fit on its GPU at once, given the recommendation for one copy. The
+// error is a *answer.Refusal.
 func CountReplicas(source Source, q answer.Question, r answer.Recommendation) (answer.Replicas, error) {
 	out, limit := answer.Replicas{Card: r.CardTotal, Each: r.Card, At: r, Stamp: r.Stamp}, cmp.Or(r.AllocatorCap, r.Quota)
 	s, err := source.findScope(WithOrigin(source, q))
@@ -114,7 +115,7 @@ func CountReplicas(source Source, q answer.Question, r answer.Recommendation) (a
 	}
 	if run := s.facts.free; run != nil && r.BorrowedFor == "" {
 		if out.Card == s.cardTotal() {
-			out.Card = *run.Meters.DeviceTotal // Taken is a part of this total
+			out.Card = *run.Meters.DeviceTotal // the memory already in use is subtracted from this same total below
 		}
 		out.Taken = max(0, *run.Meters.DeviceTotal-*run.Meters.DeviceFreeBefore)
 	}

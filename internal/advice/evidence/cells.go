@@ -10,9 +10,9 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// cells is a sorted set of records, ordered by batch size and then by length. It is a treap in which each node
-// summarizes its subtree, which the ordered maps of libraries cannot do. nil is the empty set. A sealed tree never
-// changes, so it can be read without a lock; an update copies the sealed nodes on its path.
+// cells is a set of measurement records, sorted by batch size and then by length. It is a treap in which each node
+// summarizes its subtree, which library maps cannot do. nil is the empty set. Sealed nodes are immutable, so readers
+// need no lock; an update copies the sealed nodes on its path.
 type cells struct {
 	entry
 	left, right *cells
@@ -49,7 +49,7 @@ func (c *cells) unsealed() *cells {
 	return c
 }
 
-// with returns the tree with one more entry. The entry must not be in the tree yet.
+// with inserts an entry, which must not be in the tree yet, and returns the new root.
 func (c *cells) with(e entry) *cells {
 	if c == nil {
 		return &cells{entry: e}
@@ -116,33 +116,31 @@ func (c *cells) summary() summary {
 	return c.sum
 }
 
-// selection picks records by length and batch.
+// selection is a filter that picks measurement records by ranges of length and batch size.
 type selection struct {
 	proto.Domain
-	// atMost, if set, selects only finished records whose boundary is at most this amount. The caller may lower it while
-	// iterating.
+	// atMost, if set, keeps only finished measurements that need at most this much memory. The caller may lower the value
+	// while iterating.
 	atMost   *proto.Bytes
 	backward bool
 }
 
-// from returns the range of all integers from n upwards.
 func from(n int) proto.Range { return proto.Range{n, math.MaxInt} }
 
 func only(n int) proto.Range { return proto.Range{n, n} }
 
-// atSize selects the records with exactly this length and batch size.
 func atSize(seqLen, batch int) selection {
 	return selection{Domain: proto.Domain{SeqLen: only(seqLen), Batch: only(batch)}}
 }
 
-// meets reports whether the selection can include any record of a subtree, given the subtree's sizes and its lowest
-// boundary.
+// meets reports whether any record in a subtree can match the filter, given the subtree's ranges of length and batch
+// size, and its lowest memory need.
 func (s *selection) meets(d proto.Domain, least proto.Bytes) bool {
 	return d.SeqLen[0] <= s.SeqLen[1] && d.SeqLen[1] >= s.SeqLen[0] && d.Batch[0] <= s.Batch[1] && d.Batch[1] >= s.Batch[0] &&
 		(s.atMost == nil || least > 0 && least <= *s.atMost)
 }
 
-// in iterates over the selected records, sorted by batch size and then by length.
+// in iterates over the records that match a filter, sorted by batch size and then by length.
 func (c *cells) in(s selection) iter.Seq[*registry.Record] {
 	return func(yield func(*registry.Record) bool) { c.walk(&s, yield) }
 }

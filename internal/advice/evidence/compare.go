@@ -9,8 +9,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Compare answers two questions and subtracts the answers. Both must have the same kind of quota and the same origin.
-// Every error is a *answer.Refusal.
+// Compare recommends memory limits for two jobs and computes the differences. Both must ask for the same kind of limit
+// and the same origin of data (measured, simulated or imported). Every error is a *answer.Refusal.
 func Compare(source Source, one, other answer.Question) (answer.SideBySide, error) {
 	if one.Kind != other.Kind {
 		return answer.SideBySide{}, answer.Refusef(answer.BadQuestion, "%s and %s quotas cannot be compared: ask both with the same quota_kind", one.Kind, other.Kind)
@@ -48,11 +48,11 @@ func Compare(source Source, one, other answer.Question) (answer.SideBySide, erro
 	return out, nil
 }
 
-// sized is the value and confidence interval of one term of a formula, in bytes, at one length and batch size.
+// sized is the value and confidence interval of one term of a memory formula, in bytes, at one length and batch size.
 type sized struct{ value, lo, hi proto.Bytes }
 
-// evaluateTerms returns the terms of the newest formulas for a question at its length and batch size, by target and
-// name.
+// evaluateTerms evaluates each term of a job's newest fitted memory formulas at the job's length and batch size. The
+// map's key is the kind of peak memory (allocated, reserved or process) and the name of the term.
 func evaluateTerms(source Source, q answer.Question) map[[2]string]sized {
 	s, err := source.findScope(q)
 	if err != nil || len(s.sets) == 0 {

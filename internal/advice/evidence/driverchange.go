@@ -11,22 +11,21 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// maxPairs is how many cells of a workload are compared between two drivers. The largest cells are compared first.
+// maxPairs is how many of a workload's measurements are compared between two drivers, largest input first.
 const maxPairs = 256
 
-// driverChange is how much more the same cells need under another driver. A saving counts
-// as no change, because it may not hold for other cells.
+// driverChange is how much more GPU memory the same jobs need under another driver version. A saving counts as no
+// change, because it may not hold for other jobs.
 type driverChange struct {
 	pairs int
-	// outside is the largest growth of the memory outside the allocator, and inside is the largest growth of the
-	// allocator's boundary.
+	// outside and inside are the largest increases in GPU memory outside and inside PyTorch's allocator.
 	outside, inside proto.Bytes
-	// largest is the highest boundary among the compared cells, and insideAtLargest is how much that cell's boundary
-	// grew.
+	// largest is the highest memory need among the compared jobs, and insideAtLargest is how much that job's allocator
+	// memory grew under the other driver.
 	largest, insideAtLargest proto.Bytes
 }
 
-// estimateForDriver adapts an answer to another driver, by adding the growth that was measured between the two drivers.
+// estimateForDriver adapts a recommendation to another driver, by adding the extra memory measured under that driver.
 func estimateForDriver(r answer.Recommendation, from scope, driver string) answer.Recommendation {
 	c := from.source.data().measureChange(r.Origin, from.subject, driver)
 	inside, outside := c.insideAt(r.Survive, from.weights).RoundUp(r.Step), c.outside.RoundUp(r.Step)
@@ -48,8 +47,8 @@ func estimateForDriver(r answer.Recommendation, from scope, driver string) answe
 	return r
 }
 
-// insideAt returns by how much a job's boundary is expected to grow under the other driver. For a job larger than all
-// compared cells, the growth is scaled with the activations.
+// insideAt estimates how much more allocator memory a job needs under the other driver. For a job larger than all
+// compared jobs, the increase is scaled by the memory beyond the weights.
 func (c driverChange) insideAt(boundary, weights proto.Bytes) proto.Bytes {
 	if boundary <= c.largest || c.largest == 0 {
 		return c.inside
@@ -60,8 +59,8 @@ func (c driverChange) insideAt(boundary, weights proto.Bytes) proto.Bytes {
 	return max(c.inside, proto.Bytes(float64(c.insideAtLargest)*float64(boundary-weights)/float64(c.largest-weights)))
 }
 
-// measureChange compares the workload's cells that have run under both drivers. If there are none, it compares the cells
-// of other workloads on the same GPU.
+// measureChange compares the memory of a workload's runs under two driver versions. If the workload has not run under
+// both, it compares other workloads on the same GPU.
 func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver string) driverChange {
 	var own, others driverChange
 	x := d.lockIndex()
@@ -79,7 +78,7 @@ func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver stri
 			}
 		}
 	}
-	others.largest = 0 // the growth of another workload is not scaled to this workload's size
+	others.largest = 0 // an increase seen in another workload is not scaled with the job's size
 	return cmp.Or(own, others)
 }
 
@@ -96,7 +95,7 @@ func (c *driverChange) compareCells(before, after *cells) {
 			break
 		}
 	}
-	// The CUDA context hardly depends on the input size, so recordings of different cells can be compared too.
+	// The CUDA context hardly depends on the input size, so runs of different sizes can be compared too.
 	if was, is := before.summary().outside, after.summary().outside; was.recordings > 0 && is.recordings > 0 {
 		c.pairs++
 		c.outside = max(c.outside, is.most-was.most)

@@ -7,8 +7,8 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// highestFailureOf returns the highest quota under which a run of a record ran out of memory, or 0 if none did.
-// It counts only runs on the named version of torch, or all runs if the name is empty.
+// highestFailureOf returns the highest memory limit under which a job ran out of memory, or 0 if it never did. It
+// counts only runs on the given torch version, or all runs if that version is empty.
 func highestFailureOf(r *registry.Record, torch string) (quota proto.Bytes) {
 	for _, run := range r.Runs {
 		if run.Quota > quota && run.Outcome.Known() && run.Outcome.Verdict() == proto.VerdictFail && isTorch(run.Stack.Torch, torch) {
@@ -18,11 +18,12 @@ func highestFailureOf(r *registry.Record, torch string) (quota proto.Bytes) {
 	return quota
 }
 
-// raiseAboveFailures raises a boundary above every quota under which a run of this size and these settings has failed.
-// If test runs have not found the boundary, the job may need more still, so it also gets a margin.
+// raiseAboveFailures raises a job's estimated memory need above every limit under which the same job has run out of
+// memory. Unless real runs have found the exact need, it also adds a safety margin.
 func raiseAboveFailures(in *query, f finding) finding {
 	settings, _ := in.settings()
-	// A failure under another kind of quota counts too, unless the settings make a cap act differently from a full card.
+	// A failure under an allocator limit also tells us about process limits, and the reverse. That does not hold with
+	// expandable segments or garbage collection, where the allocator treats its own limit differently from a full GPU.
 	convert := f.Basis != answer.BasisBoundary && in.outside.recordings > 0 && !settings.Expandable && settings.GCThreshold == 0
 	var failed proto.Bytes
 	for r := range in.scope.failures.in(atSize(in.q.SeqLen, in.q.Batch)) {
@@ -30,7 +31,8 @@ func raiseAboveFailures(in *query, f finding) finding {
 		case quota == 0 || !in.sameSettings(r):
 		case r.Cell.QuotaKind == in.q.Kind || convert && !ofAllocator && in.q.LimitsProcess():
 			failed = max(failed, quota)
-		case convert && ofAllocator && f.isFormula(): // a formula's value already has the margin for memory outside PyTorch
+		case convert && ofAllocator && f.isFormula():
+			// The formula's limit includes a margin for memory outside PyTorch, so add it here too.
 			failed = max(failed, (quota + in.outside.most + sizing.OutsidePyTorch.Fixed()).RoundUp(f.Step))
 		case convert && ofAllocator:
 			failed = max(failed, quota+in.outside.least)

@@ -14,10 +14,10 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Fleet answers from the results of a fleet's sweeps. It refuses a GPU or driver that the fleet has not run.
+// Fleet recommends memory limits from a fleet's own measurements. It refuses a GPU or driver that it has not measured.
 type Fleet struct {
 	Data
-	// Agents, if set, lists the online agents. Their drivers are the ones that answer.AllDrivers stands for.
+	// Agents, if set, lists the fleet's online GPU workers. Asking for all drivers means the drivers that they run.
 	Agents func() []proto.AgentInfo
 }
 
@@ -36,7 +36,7 @@ func (f *Fleet) findScope(q answer.Question) (scope, error) {
 	return s, err
 }
 
-// findDriverScope returns the scope for a question that names at most one driver, in full.
+// findDriverScope returns the measurements for a job whose driver is either omitted or given as one full version.
 func (f *Fleet) findDriverScope(q answer.Question) (scope, error) {
 	s, err := f.selectScope(q)
 	if err != nil {
@@ -46,8 +46,8 @@ func (f *Fleet) findDriverScope(q answer.Question) (scope, error) {
 	return s.forJob(f, q)
 }
 
-// findProgram returns the registry's entry for the memory model of a batch size, or nil. After a torch upgrade that is
-// the new version's model, if it covers the question's size and the question names no other version.
+// findProgram returns the stored memory model for the job at a batch size, or nil. After a torch upgrade it prefers the
+// new version's model, if that covers the input size and the user named no other version.
 func (f *Fleet) findProgram(in *query, batch int) *registry.Program {
 	if f.Library.Family == nil {
 		return nil
@@ -66,7 +66,7 @@ func (f *Fleet) findProgram(in *query, batch int) *registry.Program {
 
 func (f *Fleet) replayModel(in *query) finding { return findFirst(in, f.replayOwnModel, replayESMFold) }
 
-// replayOwnModel replays the memory model that the fleet has built from its recordings, if that model is trusted.
+// replayOwnModel predicts the job's memory from the memory model built from the fleet's runs, if that model is trusted.
 func (f *Fleet) replayOwnModel(in *query) finding {
 	cell, p := in.scope.cell(in.q), f.findProgram(in, in.q.Batch)
 	switch {
@@ -148,8 +148,8 @@ func (f *Fleet) listSpans(l *Line, _ proto.Bytes) (spans [][2]int) {
 	return answer.MergeRanges(spans)
 }
 
-// ExplainExcess says why a predicted cell cannot run: it needs more than its card has, or more than its matrix allows.
-// It is empty if the cell can run.
+// ExplainExcess says why a job is too large to test: its predicted memory exceeds the GPU or the configured quota.max.
+// It is empty if the job can run.
 func ExplainExcess(source Source, r *registry.Record) string {
 	c, boundary := r.Cell, predicted(r).Boundary.Boundary
 	s, err := source.data().selectScope(answer.Question{Origin: r.Key.Origin, Kind: c.QuotaKind,

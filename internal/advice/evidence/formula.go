@@ -11,14 +11,15 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// capFormula is one piece of a group's cap formula, with what the fleet stored about its checks.
+// capFormula computes a job's allocator memory limit from length and batch size, within one range of input sizes. It
+// also holds the results of the real runs that checked the formula.
 type capFormula struct {
 	terms proto.Coefficients
 	proto.LimitModel
 	set *fittedSet
 }
 
-// decodeCaps returns the pieces of the cap formula in a set of coefficients.
+// decodeCaps extracts the formulas for the allocator memory limit, one per range of input sizes, from a stored fit.
 func decodeCaps(set *fittedSet) (pieces []*capFormula) {
 	for _, c := range set.Models {
 		if c.Target == proto.TargetCap {
@@ -28,8 +29,8 @@ func decodeCaps(set *fittedSet) (pieces []*capFormula) {
 	return pieces
 }
 
-// findFormula returns the piece of a cap formula that covers the question's size. If no piece does, it returns another
-// piece of the group, which still says how the group was checked. It returns nil if the group has no cap formula.
+// findFormula returns the memory limit formula whose range includes the job's input size. Failing that, it returns the
+// job's formula for another range, which still holds the results of check runs, or nil if there is none.
 func (in *query) findFormula() (other *capFormula) {
 	for _, set := range in.rankSets() {
 		for _, piece := range set.caps() {
@@ -42,8 +43,8 @@ func (in *query) findFormula() (other *capFormula) {
 	return other
 }
 
-// rankSets sorts the scope's sets of formulas: first those for the job's version of torch, then those from a sweep
-// with the question's kind of quota, and then the newest.
+// rankSets sorts the job's stored fits by preference: fits for the job's torch version first, then fits for the
+// requested kind of memory limit, and then the newest.
 func (in *query) rankSets() []*fittedSet {
 	rank := func(set *fittedSet) (points int) {
 		if in.usesTorch(set.Models[0].Group.Torch) {
@@ -59,12 +60,12 @@ func (in *query) rankSets() []*fittedSet {
 	})
 }
 
-// usesTorch reports whether the job runs on this version of torch. A question that names none means the fleet's newest.
+// usesTorch reports whether the job runs on the given torch version. By default, it runs on that of the newest run.
 func (in *query) usesTorch(version string) bool {
 	return isTorch(version, cmp.Or(in.q.Torch, in.scope.torch()))
 }
 
-// covers reports whether the piece holds for a question's size. A nil piece covers nothing.
+// covers reports whether the formula is valid for the job's length and batch size. A nil formula is valid for none.
 func (c *capFormula) covers(q answer.Question) bool {
 	return c != nil && c.terms.Domain.Contains(q.SeqLen, q.Batch)
 }
@@ -73,7 +74,7 @@ func (c *capFormula) capAt(q answer.Question) proto.Bytes {
 	return c.terms.Bytes(q.SeqLen, q.Batch).RoundUp(proto.DefaultStep)
 }
 
-// checks returns how the formula's group was tested at sizes outside its matrix. All counts are 0 if it never was.
+// checks returns the counts of real runs that tested the formula at new input sizes. They are 0 if it is untested.
 func (c *capFormula) checks() *proto.Checked {
 	if c == nil || c.Checked == nil {
 		return &proto.Checked{}
@@ -81,7 +82,7 @@ func (c *capFormula) checks() *proto.Checked {
 	return new(*c.Checked)
 }
 
-// useFormula takes the value of the group's cap formula as the boundary. That value already includes margins.
+// useFormula takes the job's memory need from the fleet's memory limit formula, which already includes safety margins.
 func useFormula(in *query) finding {
 	c := in.formula
 	if !c.covers(in.q) || in.q.LimitsProcess() && in.outside.recordings == 0 {
@@ -101,13 +102,13 @@ func useFormula(in *query) finding {
 	return f
 }
 
-// limitToFormula lowers the usual margins of an untested boundary until the cap is no higher than the group's
-// cap formula, so that one fleet gives one answer. It keeps them if the formula lies below the boundary itself.
+// limitToFormula reduces the safety margins of a predicted memory limit until it is no higher than the fleet's
+// published formula gives, so that the two agree. If reducing the margins is not enough, it keeps them and warns.
 func limitToFormula(in *query, f finding, size sizing.Result) (finding, sizing.Result) {
 	if !in.formula.covers(in.q) || !in.usesTorch(in.formula.terms.Group.Torch) || f.Basis == answer.BasisBoundary || f.isFormula() || in.q.Margin != nil {
 		return f, size
 	}
-	// The formula is for the measured GPU and the recorded script, so margins for others come on top of it.
+	// The formula holds for the measured GPU and script, so the margins for another GPU or script are added to it.
 	limit := in.formula.capAt(in.q) + size.Margins.Total(sizing.OtherGPU, sizing.Workspaces, sizing.RealProteins, sizing.Residues)
 	lowered, ok := size.Lower(size.Cap-limit, sizing.Script, sizing.Addresses, sizing.MissedChecks, sizing.FailedRun)
 	if !ok {
@@ -116,8 +117,8 @@ func limitToFormula(in *query, f finding, size sizing.Result) (finding, sizing.R
 	return f, lowered
 }
 
-// allowForMisses adds the margin of a job whose check runs kept needing more than was predicted.
-// A size that was run itself does not need it, and the cap formula already includes it.
+// allowForMisses adds a safety margin if real runs of the job kept needing more memory than predicted. It adds none for
+// an input size that was itself run, or for a limit from the formula, which includes that margin.
 func allowForMisses(in *query, f finding, e sizing.Evidence) sizing.Evidence {
 	wasRun := slices.ContainsFunc(in.here, func(r *registry.Record) bool { return r.Recording() != nil || isTested(r) })
 	if in.formula == nil || f.isFormula() || wasRun && f.stream == nil {

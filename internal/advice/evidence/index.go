@@ -14,9 +14,9 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Index groups a registry's records and formulas by workload, GPU and driver, so that a question need not read them all.
-// Before each question it applies the changes since the last view that it saw, which may also be a newer view. The zero
-// value is ready, and safe for concurrent use.
+// Index groups the database's measurements and formulas by workload, GPU and driver, so that a lookup need not read
+// them all. Each lookup first applies the differences from the database snapshot that the index saw last, even if that
+// snapshot was newer. The zero value is ready to use, and safe for concurrent use.
 type Index struct {
 	streams  cache.Cache[streamKey, fitting]
 	verdicts cache.Cache[trustKey, bool]
@@ -26,12 +26,12 @@ type Index struct {
 	sweeps       map[proto.MatrixID]*registry.Sweep
 	coefficients map[registry.GroupKey]*registry.CoefficientSet
 	subjects     map[runKey]map[stackKey]*known
-	// answering counts the subjects with usable results for each workload name, and gpus counts them for each GPU name.
+	// answering and gpus count the index entries that have usable results, by workload name and by GPU name.
 	answering, gpus map[nameKey]int
 }
 
-// A subject is found by two keys. runKey holds the fields that every question gives, and stackKey those that a question
-// may leave out.
+// The index has two levels of keys. runKey holds the fields that every lookup gives, such as the workload. stackKey
+// holds the fields that a lookup may omit: the GPU, driver and parameters.
 type (
 	runKey struct {
 		nameKey
@@ -45,7 +45,7 @@ type (
 	}
 )
 
-// settingsKey identifies the records with the same environment variables and the same kind of quota.
+// settingsKey groups the measurements that share their environment variables and their kind of memory limit.
 type settingsKey struct {
 	env  string
 	kind proto.QuotaKind
@@ -59,39 +59,35 @@ func keyOf(m map[string]string) string {
 	return fmt.Sprintf("%q", m)
 }
 
-// known holds the records and formulas of one subject: a workload with its parameters and chunk size, on one GPU model
-// and driver.
+// known is an index entry: the measurements and formulas of one workload configuration on one GPU model and driver.
 type known struct {
-	// group describes the subject. It leaves out the CUDA and torch versions, and the allocator's environment variables.
+	// group names the workload, GPU and driver. It omits the CUDA and torch versions and the allocator settings.
 	group proto.Group
-	// cells holds the records that have a boundary, a recording or a prediction. boundaries holds the finished ones
-	// among them. waiting counts all other records.
+	// cells holds the records with a measured or predicted memory need, or with an allocation trace. boundaries holds the
+	// finished records among them. waiting counts the records that have no such result.
 	cells      *cells
 	boundaries map[settingsKey]*cells
 	waiting    int
-	failures   *cells                 // the records in which a run ran out of memory under a quota
+	failures   *cells                 // the records in which a run exceeded its memory limit
 	inWork     int                    // counts the unfinished records
-	sweeps     map[proto.MatrixID]int // counts the cells that each sweep has here
+	sweeps     map[proto.MatrixID]int // counts the records by the sweep (batch of measurements) that asked for them
 	sets       map[registry.GroupKey]*fittedSet
 }
 
-// settled reports whether the subject has a finished cell or a formula. Error messages list only such subjects as
-// covered.
+// settled reports whether the entry has a finished measurement or a formula. Error messages list only such entries.
 func (k *known) settled() bool { return len(k.sets) > 0 || len(k.boundaries) > 0 }
 
-// answers reports whether the subject has any result to answer from. A matrix with a typing mistake leaves a subject
-// without results.
+// answers reports whether the index entry has any usable result. A misconfigured job leaves an entry without results.
 func (k *known) answers() bool { return len(k.sets) > 0 || k.cells != nil }
 
-// fittedSet holds the stored formulas of one group. decoded has a function for each formula that decodes it on first
-// use.
+// fittedSet holds the stored memory formulas of one job. Its functions decode the formulas on first use.
 type fittedSet struct {
 	*registry.CoefficientSet
 	decoded []func() (fit.Model, error)
 	caps    func() []*capFormula
 }
 
-// followLocked updates the index with the differences between the last view that it saw and this one.
+// followLocked updates the index to match a database snapshot, by applying the differences from the previous snapshot.
 func (x *Index) followLocked(view registry.View) {
 	if x.subjects == nil {
 		x.subjects, x.answering, x.gpus = map[runKey]map[stackKey]*known{}, map[nameKey]int{}, map[nameKey]int{}
@@ -127,8 +123,8 @@ func (x *Index) followLocked(view registry.View) {
 	x.coefficients = view.Coefficients
 }
 
-// changeLocked calls change on the subject that a group belongs to. It creates the subject if needed, and deletes it
-// once it is empty.
+// changeLocked applies a change to the index entry for a workload, GPU and driver. It creates the entry if needed, and
+// deletes the entry once it is empty.
 func (x *Index) changeLocked(origin proto.Origin, g proto.Group, change func(*known)) {
 	g.Env, g.CUDA, g.Torch = proto.Cell{Env: g.Env}.ProgramEnv(), "", ""
 	run, stack := runKey{nameKey{origin, g.Workload.Name}, g.ChunkSize, keyOf(g.Env)}, stackKey{g.GPU, g.Driver, keyOf(g.Workload.Params)}
@@ -154,8 +150,8 @@ func (x *Index) changeLocked(origin proto.Origin, g proto.Group, change func(*kn
 	}
 }
 
-// file adds a record to the subject if by is 1, and removes it if by is -1. move does the same to one tree of cells. A
-// nil record is ignored.
+// file adds a record to the index entry (by = 1) or removes it (by = -1). The move function must likewise insert into
+// or delete from a tree. A nil record is ignored.
 func (k *known) file(r *registry.Record, by int, move func(*cells, entry) *cells) {
 	if r == nil {
 		return
@@ -185,7 +181,7 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, entry) *cells
 	}
 }
 
-// allLocked returns all subjects whose results have this origin, unsorted. The caller must hold the lock.
+// allLocked returns the index entries of one origin (measured, simulated or imported). The caller must hold the lock.
 func (x *Index) allLocked(origin proto.Origin) []*known {
 	var out []*known
 	for run, stacks := range x.subjects {
@@ -196,7 +192,7 @@ func (x *Index) allLocked(origin proto.Origin) []*known {
 	return out
 }
 
-// scope returns a snapshot of the subject's results for a question. The snapshot can be read without the index's lock.
+// scope returns a snapshot of an index entry's results for one job. The snapshot can be read without the index's lock.
 func (k *known) scope(q answer.Question) scope {
 	s := scope{subject: q.Subject, facts: k.cells.seal().summary()}
 	s.results = results{inWork: k.inWork > 0, cells: k.cells, boundaries: k.boundaries[settingsKey{keyOf(q.Env), q.Kind}].seal()}

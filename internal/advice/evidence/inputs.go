@@ -8,7 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 )
 
-// normalizeLoop validates a loop and fills in the order of its inputs. The error is a *answer.Refusal.
+// normalizeLoop validates how a job iterates over its inputs, and fills in their order. Errors are *answer.Refusal.
 func normalizeLoop(l answer.Loop, batch int) (answer.Loop, error) {
 	l.Order = cmp.Or(l.Order, answer.AnyOrder)
 	switch {
@@ -26,8 +26,8 @@ func normalizeLoop(l answer.Loop, batch int) (answer.Loop, error) {
 	return l, nil
 }
 
-// listInputs returns the length and batch size of each forward pass of a loop, shortest first. A repeated input is
-// listed only as often as its results can be on the GPU at the same time.
+// listInputs returns the length and batch size of each of a job's forward passes, shortest first. A repeated input is
+// listed only often enough to fill the GPU with all the outputs that the job keeps.
 func listInputs(l answer.Loop, lengths answer.Lengths, batch int) []allocator.SeriesInput {
 	var out []allocator.SeriesInput
 	add := func(length, batch, times int) {
@@ -66,8 +66,8 @@ func listInputs(l answer.Loop, lengths answer.Lengths, batch int) []allocator.Se
 	return out
 }
 
-// largestBatch returns the most inputs that fit into a batch of so many tokens whose longest input has the last of the
-// lengths. It assumes that every length occurs at least once.
+// largestBatch returns the most inputs that fit within a token budget, in a batch that ends with an input of the
+// longest given length. It assumes that every length occurs at least once.
 func largestBatch(lengths answer.Lengths, tokens int) int {
 	most := 1
 	for i := len(lengths) - 1; i >= 0 && lengths[i] <= tokens; i-- {

@@ -15,7 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Axis is the dimension along which a search varies a run.
+// Axis is the dimension that a search varies: sequence length or batch size.
 type Axis string
 
 // The axes, with their names in JSON.
@@ -24,20 +24,21 @@ const (
 	Batch  Axis = "batch"
 )
 
-// NoSize is what Line.Next returns if no larger size has any evidence.
+// NoSize is what Line.Next returns if memory cannot be predicted for any larger length or batch size.
 const NoSize = math.MaxInt
 
-// Line is the set of runs that differ from a question only in length, or only in batch size.
-// Its methods call that length or batch size the size of a run.
+// Line is a job whose sequence length or batch size varies while everything else stays fixed. In its methods, "size"
+// means the value of the dimension that varies.
 type Line struct {
 	Axis  Axis
 	scope scope
 	q     answer.Question
-	// spans lists the ranges of sizes that a memory model or formula covers. Between them, only swept cells have answers.
+	// spans lists the ranges of lengths or batch sizes that a memory model or formula covers. Outside these ranges, only
+	// the measured sizes are known.
 	spans [][2]int
 }
 
-// NewLine returns the line through a question along an axis, for a search under a quota. Every error is a *answer.Refusal.
+// NewLine prepares a search over a job's length or batch size under a memory limit. Every error is a *answer.Refusal.
 func NewLine(source Source, q answer.Question, axis Axis, quota proto.Bytes) (_ *Line, err error) {
 	l := &Line{Axis: axis, q: q}
 	if l.q, l.scope, err = resolve(source, l.question(1)); err != nil {
@@ -57,12 +58,12 @@ func (l *Line) question(size int) answer.Question {
 	return q
 }
 
-// Recommend returns the answer for one size on the line.
+// Recommend returns the recommended memory limit for the job at the given length or batch size.
 func (l *Line) Recommend(size int, o Options) (answer.Recommendation, error) {
 	return l.scope.recommend(l.question(size), o)
 }
 
-// Refuse returns the error for a line on which no size has an answer.
+// Refuse returns the error for a search in which memory cannot be predicted for any length or batch size.
 func (l *Line) Refuse() error {
 	if first := l.Next(1); first == NoSize {
 		return answer.Refusef(answer.NotCovered, "these settings have not been measured yet, at any %s; %s%s", l.Axis, l.scope.suggestSweep(l.q.Origin), l.scope.source.data().elsewhere(l.q))
@@ -72,23 +73,23 @@ func (l *Line) Refuse() error {
 	return answer.Refusef(answer.NotCovered, "these settings have not been measured: add them to the matrix")
 }
 
-// Settings returns the allocator settings of the runs on the line.
+// Settings returns the job's settings for PyTorch's allocator.
 func (l *Line) Settings() allocator.Settings {
 	r, _ := l.scope.reading()
 	return r.Settings
 }
 
-// KnowsTensors reports whether Tensors and FitsCap may be called, which need a built-in memory model.
+// KnowsTensors reports whether the job has a built-in memory model, which the methods Tensors and FitsCap require.
 func (l *Line) KnowsTensors() bool { return l.scope.model != nil }
 
-// Tensors returns the peak of a run's tensors, without a replay. The run's boundary is at least that large.
+// Tensors returns the peak memory of a run's live tensors, a cheap lower bound on the memory that the run needs.
 func (l *Line) Tensors(size int) proto.Bytes {
 	q := l.question(size)
 	return l.scope.model.PeakAllocated(q.SeqLen, q.Batch, q.ChunkSize)
 }
 
-// FitsCap reports whether an ESMFold run fits under an allocator cap with every script that the cap must cover.
-// It takes one replay for each script, and returns false for other workloads.
+// FitsCap reports whether ESMFold fits under an allocator limit at the given length or batch size, in every way of
+// calling it that the limit must cover. It simulates each way once, and returns false for other workloads.
 func (l *Line) FitsCap(size int, limit proto.Bytes) bool {
 	in := l.scope.newQuery(l.question(size), Options{})
 	settings, ok := in.settings()
@@ -100,7 +101,8 @@ func (l *Line) FitsCap(size int, limit proto.Bytes) bool {
 	})
 }
 
-// sizesOf iterates over the sizes of the line's records within a range. The other fields of the selection apply too.
+// sizesOf iterates over the records that match the filter and the job's fixed dimension, within a range of the
+// dimension that varies. It yields each record with its length or batch size.
 func (l *Line) sizesOf(records *cells, sizes proto.Range, s selection) iter.Seq2[int, *registry.Record] {
 	if s.Domain = (proto.Domain{SeqLen: sizes, Batch: only(l.q.Batch)}); l.Axis == Batch {
 		s.Domain = proto.Domain{SeqLen: only(l.q.SeqLen), Batch: sizes}
@@ -115,7 +117,7 @@ func (l *Line) sizesOf(records *cells, sizes proto.Range, s selection) iter.Seq2
 	}
 }
 
-// Next returns the smallest size, from n upwards, that a memory model, a formula or a swept cell covers.
+// Next returns the smallest length or batch size, n or larger, for which a prediction or measurement exists.
 func (l *Line) Next(n int) int {
 	first := NoSize
 	if i := slices.IndexFunc(l.spans, func(s [2]int) bool { return s[1] >= n }); i >= 0 {
@@ -129,8 +131,8 @@ func (l *Line) Next(n int) int {
 	return first
 }
 
-// Stretches splits the sizes that have evidence into ascending ranges. Quotas grow within a range,
-// but may fall from one range to the next, because the kind of evidence changes there.
+// Stretches splits the known lengths or batch sizes into ascending ranges. The recommended limit grows within a range,
+// but may drop at the start of the next range, where the method of prediction changes.
 func (l *Line) Stretches() (out [][2]int) {
 	n := 1
 	addCellsUpTo := func(end int) {
@@ -147,7 +149,8 @@ func (l *Line) Stretches() (out [][2]int) {
 	return out
 }
 
-// TestedAbove iterates over the sizes above n whose tested boundary may fit a quota once margins are added, largest first.
+// TestedAbove iterates, largest first, over the lengths or batch sizes above n whose measured memory need may fit the
+// limit once safety margins are added.
 func (l *Line) TestedAbove(n int, quota proto.Bytes) iter.Seq[int] {
 	withLeastMargins := func(boundary proto.Bytes) sizing.Evidence {
 		return sizing.Evidence{Boundary: boundary, WholeProcess: l.q.LimitsProcess(), Outside: new(l.scope.facts.outside.most), Asked: l.q.Margin}

@@ -11,8 +11,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// RecommendLoop returns the quota for a process that loads its model once and then works through many inputs.
-// It ignores the question's own length. Every error is a *answer.Refusal.
+// RecommendLoop returns the memory limit for a process that loads its model once and then works through many inputs. It
+// uses Job.Lengths and ignores SeqLen. Every error is a *answer.Refusal.
 func RecommendLoop(source Source, j answer.Job, o Options) (answer.Recommendation, error) {
 	lengths, err := answer.LengthsOf(j.Lengths)
 	if err != nil {
@@ -29,7 +29,7 @@ func RecommendLoop(source Source, j answer.Job, o Options) (answer.Recommendatio
 	}
 	recommend := func(s scope, q answer.Question) (answer.Recommendation, error) {
 		in := s.newQuery(q, o)
-		in.outside = in.findOutside(nil) // the process loads the kernels for all of its lengths
+		in.outside = in.findOutside(nil) // use all recorded runs, since the process loads the kernels for every length
 		style := answer.LoopStyle{MaxTokens: loop.MaxTokens, KeepResults: loop.KeepResults, EmptyCache: loop.EmptyCache, Counted: loop.Counts != nil}
 		inputs, f, err := findLoopModels(in, listInputs(loop, lengths, q.Batch), answer.Stream{Shortest: lengths[0], Longest: q.SeqLen, Lengths: len(lengths), Order: loop.Order, LoopStyle: style})
 		if err != nil {
@@ -50,8 +50,8 @@ func RecommendLoop(source Source, j answer.Job, o Options) (answer.Recommendatio
 	return recommend(s, q)
 }
 
-// findLoopModels attaches a memory model to each input of a loop, and replaces an input that its model does not cover
-// by a larger one. It also returns a finding that names those models, but has no boundary yet.
+// findLoopModels attaches a memory model to each of a job's inputs, and substitutes a larger input where the model does
+// not cover the size. It also returns a partial result that cites those models but has no memory amounts yet.
 func findLoopModels(in *query, asked []allocator.SeriesInput, stream answer.Stream) (inputs []allocator.SeriesInput, f finding, err error) {
 	f = newFinding(answer.BasisStream, proto.Boundary{})
 	f.stream, f.Torch = &stream, in.scope.torch()
@@ -82,9 +82,9 @@ func findLoopModels(in *query, asked []allocator.SeriesInput, stream answer.Stre
 	return inputs, f, nil
 }
 
-// findStandIn returns the input itself if its memory model covers it, and otherwise the next longer input that is
-// covered. A batch that is too large is replaced by a smaller batch of longer inputs with as many tokens, which needs
-// more memory.
+// findStandIn returns the input itself if its memory model covers that size, and otherwise the next longer input that
+// is covered. An oversized batch is replaced by a smaller batch of longer inputs with as many tokens, which needs more
+// memory.
 func findStandIn(in allocator.SeriesInput, chunk int) (allocator.SeriesInput, error) {
 	if _, err := in.Family.Domain(in.SeqLen, in.Batch, chunk); err == nil {
 		return in, nil
@@ -108,8 +108,8 @@ func findStandIn(in allocator.SeriesInput, chunk int) (allocator.SeriesInput, er
 	return in, err
 }
 
-// replayLoop replays a loop's inputs in many orders. It returns the finding with its boundary filled in, and a cap and
-// reserve under which all of those orders fit.
+// replayLoop simulates a job's inputs in many orders. It returns the job's memory need, and the limits for the
+// allocator and the whole process under which all of those orders fit.
 func replayLoop(in *query, f finding, inputs []allocator.SeriesInput) (finding, sizing.Result, error) {
 	stream := *f.stream
 	if !stream.Counted {
@@ -134,12 +134,12 @@ func replayLoop(in *query, f finding, inputs []allocator.SeriesInput) (finding, 
 	leftOut := t.addNearBatches(in)
 	held := t.findQuota(size.Quota)
 	if held.quota > size.Quota {
-		if q.Margin == nil { // add the usual margin, so that the failing order does not only just fit
+		if q.Margin == nil { // add the usual safety margin, so that the order that failed has room to spare
 			held = t.findQuota((held.quota + sizing.Script.ShareOf(held.quota)).RoundUp(f.Step))
 		}
 		size = size.RaiseTo(sizing.FailingOrder, held.quota, fmt.Sprintf("one order runs out of memory at %s", size.Quota))
 	}
-	// The no-retry quota takes a replay of every input, which is slower than all the rest.
+	// Finding the limit at which the allocator never retries means simulating every input, which is the slowest step.
 	if !in.options.SkipNoRetry && leftOut == nil && (!q.Advise || len(inputs) <= drawnOrders) {
 		if noRetry := t.findQuota(0).quota; noRetry > 0 {
 			f.NoRetry = new(max(noRetry, f.Survive))

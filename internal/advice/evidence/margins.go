@@ -14,8 +14,8 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// allowForAddresses returns the margin for a boundary that no real run has tested. It applies if the boundary comes from
-// a memory model, or if it depends on the addresses that the driver assigns.
+// allowForAddresses returns the safety margin for not knowing which addresses the driver will assign. It applies to an
+// untested prediction that comes from a memory model, or that is sensitive to the memory layout.
 func allowForAddresses(program, layout bool) (e sizing.Evidence) {
 	if program {
 		return e.Allow(sizing.Addresses, "the addresses that the driver will assign are unknown")
@@ -25,7 +25,7 @@ func allowForAddresses(program, layout bool) (e sizing.Evidence) {
 	return e
 }
 
-// addMargins returns the cap and reserve for a boundary on the question's card.
+// addMargins adds safety margins to a job's memory need, and returns the limits for the allocator and the process.
 func addMargins(in *query, f finding) sizing.Result {
 	e := allowForMisses(in, f, f.allowances)
 	if in.q.Margin == nil && f.Basis != answer.BasisCoefficients {
@@ -47,8 +47,8 @@ func addMargins(in *query, f finding) sizing.Result {
 	return sizing.Size(e, card)
 }
 
-// findAllowance returns the margin that a built-in workload needed on a virtual copy of the card, compared with the
-// H200. It is nil for a card without such a comparison.
+// findAllowance returns how much more memory a built-in workload needed on an emulation of the given GPU than on an
+// emulated H200, as a safety margin. It is nil if that GPU was never compared.
 func findAllowance(workload string, card cards.Card, boundary proto.Bytes) map[string]answer.Margin {
 	model, _ := cards.Lookup(card.Name)
 	allowance, ok := workloads.Allowances()[model.Name]
@@ -59,12 +59,12 @@ func findAllowance(workload string, card cards.Card, boundary proto.Bytes) map[s
 	return map[string]answer.Margin{model.Name: {Rule: sizing.OtherGPU, Bytes: bytes, Why: "a virtual " + model.Name + " needed this much more than a virtual H200"}}
 }
 
-// findHighestBoundary returns the highest boundary among all recordings of this size and these settings, and the number
-// of recordings. Two recordings can differ by a few MiB, because the driver assigns other addresses.
+// findHighestBoundary returns the highest memory need among all recorded runs of the job, and the number of those runs.
+// Identical runs can differ by a few MiB, because the driver assigns different addresses.
 func (in *query) findHighestBoundary(step proto.Bytes) (widest proto.Bytes, recordings int) {
 	for _, r := range in.here {
 		if !in.sameSettings(r) || r.Cell.QuotaKind != in.q.Kind || r.Cell.Step > step {
-			continue // a cell with a larger quota step has a higher boundary only because of rounding
+			continue // a search over coarser memory limits gives a higher result only through rounding
 		}
 		widest = max(widest, predicted(r).Boundary.Boundary)
 		if r.Settled != nil {
@@ -77,7 +77,7 @@ func (in *query) findHighestBoundary(step proto.Bytes) (widest proto.Bytes, reco
 			}
 		}
 		if recordings += len(traces); len(traces) < 2 {
-			continue // the record's prediction already comes from its only recording
+			continue // a single recorded run is already reflected in the stored prediction
 		}
 		for _, digest := range slices.Sorted(maps.Keys(traces)) {
 			widest = max(widest, in.findRecordedBoundary(r, digest, step))
@@ -86,7 +86,7 @@ func (in *query) findHighestBoundary(step proto.Bytes) (widest proto.Bytes, reco
 	return widest, recordings
 }
 
-// findRecordedBoundary returns the boundary of one recording of a cell, or 0 if that recording cannot be replayed.
+// findRecordedBoundary returns the memory need of one recorded run, or 0 if its trace cannot be replayed.
 func (in *query) findRecordedBoundary(r *registry.Record, digest proto.Digest, step proto.Bytes) proto.Bytes {
 	settings, err := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
 	if err != nil || in.Library.Recording == nil {
@@ -99,7 +99,8 @@ func (in *query) findRecordedBoundary(r *registry.Record, digest proto.Digest, s
 	return p.Boundary.Boundary
 }
 
-// predictedBands returns the fail bands that replays found for this cell. A binary search with real runs can miss them.
+// predictedBands returns the ranges of memory limits under which simulations of the job ran out of memory although a
+// lower limit worked. A binary search with real runs can miss such ranges.
 func (in *query) predictedBands() (bands []proto.Band) {
 	for _, r := range in.here {
 		if in.sameSettings(r) && r.Cell.QuotaKind == in.q.Kind && r.Prediction != nil {
@@ -109,8 +110,8 @@ func (in *query) predictedBands() (bands []proto.Band) {
 	return bands
 }
 
-// coverOtherTorches raises the quota of a measured built-in cell to what any release of torch needs, unless the question
-// names a release. The usual margins cover that anyway, but a margin that the user sets may not.
+// coverOtherTorches raises a limit from the built-in measurements so that it holds for every torch release, unless the
+// user named a release. This matters only if the user has replaced the usual safety margins.
 func coverOtherTorches(in *query, f finding, size sizing.Result) sizing.Result {
 	if in.scope.model == nil || in.q.Torch != "" || in.q.Margin == nil || f.CellID == "" {
 		return size

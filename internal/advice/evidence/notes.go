@@ -13,7 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// buildAnswer puts a boundary, its cap and reserve, and the notes together into an answer. The error is a
+// buildAnswer assembles the final recommendation from the memory amounts, evidence and warnings. The error is a
 // *answer.Refusal.
 func buildAnswer(in *query, f finding, size sizing.Result) (answer.Recommendation, error) {
 	if f.Survive <= 0 || size.Quota <= 0 {
@@ -75,7 +75,7 @@ func listCaveats(in *query, r answer.Recommendation) (notes []string) {
 	return notes
 }
 
-// findTiming returns the time of the cell's own recording, or else the built-in estimate.
+// findTiming returns the forward time of a recorded run of the job, or else the built-in estimate.
 func (in *query) findTiming() answer.Timing {
 	for _, r := range in.here {
 		if run := r.Recording(); run != nil && run.Meters.ForwardSeconds > 0 && in.sameSettings(r) {

@@ -17,31 +17,30 @@ import (
 )
 
 const (
-	// drawnOrders is how many random orders are replayed, each with up to mostDrawn inputs. Fragmentation depends on the
-	// last few inputs before a long one, so many short orders find more failures than a few long orders.
+	// drawnOrders is how many random input orders are simulated, each with up to mostDrawn inputs. Fragmentation depends
+	// on the last few inputs before a long input, so many short orders find more failures than a few long orders.
 	drawnOrders, mostDrawn = 64, 8
-	// mostLargest is how many of the largest inputs are replayed in a row: a shorter
-	// input can need more than the longest.
+	// mostLargest is how many of the largest inputs are simulated in a row, since the longest may not need the most
+	// memory.
 	mostLargest = 8
-	// quickChunks is the number of chunks per input above which fewer random orders are replayed, to save time.
+	// quickChunks is the number of chunks per input above which fewer random input orders are simulated, to save time.
 	quickChunks = 8
-	// mostSorted is the most inputs that are replayed one by one to find the no-retry quota. With more inputs, that
-	// quota stays unknown.
+	// mostSorted is the most inputs for which a whole job is simulated. With more inputs, the memory limit at which the
+	// allocator never retries stays unknown.
 	mostSorted = 1024
-	// mostRaises is how often the quota may be raised for a failing order before the search gives up.
+	// mostRaises is how often the memory limit is raised for an input order that fails, before the search gives up.
 	mostRaises = 200
-	// maxStreamAnswers is how many results of findQuota are cached. One question takes three.
+	// maxStreamAnswers is the size of the cache of memory limits for jobs with many inputs. One job takes three entries.
 	maxStreamAnswers = 3 << 10
 )
 
-// trial is one order of inputs to replay. keep is how many earlier results stay on the GPU during that replay.
+// trial is one order of inputs to simulate. Its field keep is how many earlier outputs stay on the GPU.
 type trial struct {
 	inputs []allocator.SeriesInput
 	keep   int
 }
 
-// bySize orders inputs by their largest tensor, which grows with the cube of the length,
-// or with its square in chunks.
+// bySize compares inputs by their largest tensor, which is cubic in the sequence length, or quadratic with chunking.
 func bySize(chunk int) func(a, b allocator.SeriesInput) int {
 	size := func(in allocator.SeriesInput) float64 {
 		return float64(in.Batch) * math.Pow(float64(in.SeqLen), float64(3-min(chunk, 1)))
@@ -49,7 +48,7 @@ func bySize(chunk int) func(a, b allocator.SeriesInput) int {
 	return func(a, b allocator.SeriesInput) int { return cmp.Compare(size(a), size(b)) }
 }
 
-// sortInputs returns the inputs shortest first or, if the job promises it, longest first.
+// sortInputs returns the inputs shortest first, or longest first if the job processes them in that order.
 func sortInputs(inputs []allocator.SeriesInput, order answer.Order) []allocator.SeriesInput {
 	out := slices.SortedStableFunc(slices.Values(inputs), func(a, b allocator.SeriesInput) int { return a.SeqLen - b.SeqLen })
 	if order == answer.LongestFirst {
@@ -58,7 +57,7 @@ func sortInputs(inputs []allocator.SeriesInput, order answer.Order) []allocator.
 	return out
 }
 
-// drawOrders returns the orders of inputs to replay, from a fixed seed. Each order includes the largest input, and
+// drawOrders returns the input orders to simulate, drawn from a fixed seed. Each includes the largest input, and
 // favours other large inputs.
 func (t *trials) drawOrders() []trial {
 	ranked, n := slices.SortedStableFunc(slices.Values(t.all), bySize(t.chunk)), len(t.all)
@@ -74,7 +73,7 @@ func (t *trials) drawOrders() []trial {
 	}
 	random, most := rand.New(rand.NewPCG(1, 1)), mostDrawn+max(0, t.keep-1)
 	orders := max(4, t.draws*mostDrawn/most)
-	if t.keep == 0 { // with an emptied cache, only the first input's workspaces outlive it
+	if t.keep == 0 { // with empty_cache() after each input, only the first input's workspaces persist
 		most, orders = 2, max(4, t.draws/4)
 	}
 	for i := range orders - 1 {
@@ -92,7 +91,7 @@ func (t *trials) drawOrders() []trial {
 			}
 		}
 		if i%4 == 0 && t.keep == 1 {
-			next.keep = 0 // a job that drops its results fragments the cache differently
+			next.keep = 0 // also try a job that frees its outputs, which fragments the cache differently
 		}
 		if t.order != answer.AnyOrder || i%3 > 0 {
 			next.inputs = sortInputs(next.inputs, t.order)
@@ -104,7 +103,7 @@ func (t *trials) drawOrders() []trial {
 	return out
 }
 
-// isQuickToReplay reports whether a loop has few enough inputs and chunks to replay all of them.
+// isQuickToReplay reports whether a job has few enough inputs and chunks to simulate all of them.
 func (t *trials) isQuickToReplay() bool {
 	chunks := len(t.all)
 	for _, in := range t.all {
@@ -115,7 +114,7 @@ func (t *trials) isQuickToReplay() bool {
 	return len(t.all) <= mostSorted && (chunks <= 2*mostSorted || t.settings.NoRetry)
 }
 
-// streamKey is the cache key for findQuota. It holds everything that the result depends on.
+// streamKey is the cache key for the memory limit of a job with many inputs. It holds all that the limit depends on.
 type streamKey struct {
 	inputs             [sha256.Size]byte // a hash of the inputs and of their memory models
 	order              answer.Order
@@ -127,7 +126,7 @@ type streamKey struct {
 	scripts            scripts
 }
 
-// newTrials prepares the replays of a loop's inputs, given the answer for the largest alone.
+// newTrials prepares the simulations of a job's many inputs, given the recommendation for its largest input alone.
 func newTrials(in *query, f finding, inputs []allocator.SeriesInput, alone answer.Recommendation) *trials {
 	var text []byte
 	for _, e := range f.Evidence {
@@ -140,7 +139,7 @@ func newTrials(in *query, f finding, inputs []allocator.SeriesInput, alone answe
 	switch key.draws = drawnOrders; {
 	case alone.OverCard(): // the largest input alone is too large, so random orders are pointless
 		key.draws = 0
-	case in.q.ChunkSize > 0: // a replay takes longer with every chunk
+	case in.q.ChunkSize > 0: // more chunks make each simulation slower, so try fewer orders
 		key.draws = min(drawnOrders, max(drawnOrders/4, drawnOrders*quickChunks*in.q.ChunkSize/(alone.SeqLen*alone.Batch)))
 	}
 	if !key.style.EmptyCache {
@@ -154,16 +153,15 @@ func newTrials(in *query, f finding, inputs []allocator.SeriesInput, alone answe
 	return t
 }
 
-// fitting is a quota under which all orders fit, with the number of inputs and allocator retries in their replays.
+// fitting is a memory limit under which all simulated input orders fit, with their counts of inputs and retries.
 type fitting struct {
 	quota proto.Bytes
-	// results is how much the kept results add to the peak of allocated memory.
+	// results is how much the outputs that the job keeps on the GPU add to the peak of allocated memory.
 	results         proto.Bytes
 	inputs, flushes int
 }
 
-// trials replays the orders of inputs for one question. It keeps the first error in err, and its results are meaningless
-// after that.
+// trials simulates one job's inputs in several orders. After the first error, stored in err, its results are invalid.
 type trials struct {
 	streamKey
 	loop   model.Loop
@@ -174,8 +172,8 @@ type trials struct {
 	err    error
 }
 
-// findQuota returns the first quota that it finds, starting at from, under which all orders fit. If from is 0, it
-// returns the quota under which no order needs an allocator retry.
+// findQuota searches upwards from the given memory limit for a limit under which all input orders fit. Given 0, it
+// returns the limit under which the allocator never has to free its cache and retry.
 func (t *trials) findQuota(from proto.Bytes) fitting {
 	t.from = from
 	h, known := t.kept.Get(t.streamKey)
@@ -184,7 +182,7 @@ func (t *trials) findQuota(from proto.Bytes) fitting {
 		return h
 	case from == 0:
 		h = t.findNoRetryQuota()
-	case t.settings.NoRetry: // without allocator retries, the job needs the no-retry quota
+	case t.settings.NoRetry: // retries are disabled, so the limit must be high enough that none is needed
 		if h = t.findQuota(0); h.quota == 0 {
 			t.err = cmp.Or(t.err, errors.New("its settings forbid allocator retries, and it has too many lengths"))
 		}
@@ -199,8 +197,7 @@ func (t *trials) findQuota(from proto.Bytes) fitting {
 	return h
 }
 
-// measureResults returns how much keeping several results, instead of only the last, adds to the peak of allocated
-// memory.
+// measureResults returns how much keeping several outputs on the GPU, not just the last, adds to peak allocated memory.
 func (t *trials) measureResults() proto.Bytes {
 	if t.keep <= 1 {
 		return 0
@@ -209,8 +206,8 @@ func (t *trials) measureResults() proto.Bytes {
 	return proto.Bytes(all.PeakAllocated - t.replay(trial{t.orders[0].inputs, 1}, mostBytes).PeakAllocated)
 }
 
-// raiseUntilAllFit raises a quota until all orders fit under it. After each raise it replays all orders again, because a
-// higher quota moves the allocator's retries and can make an order fail that fitted before.
+// raiseUntilAllFit raises a memory limit until every input order fits. After each raise it simulates all orders again,
+// because a higher limit changes when the allocator frees its cache, which can break an order that fitted.
 func (t *trials) raiseUntilAllFit(quota proto.Bytes) fitting {
 	h := fitting{quota: quota}
 	for i, passed, raises := 0, 0, 0; passed < len(t.orders) && t.err == nil; {
@@ -221,7 +218,7 @@ func (t *trials) raiseUntilAllFit(quota proto.Bytes) fitting {
 			continue
 		}
 		next := proto.Bytes(r.Limit)
-		if t.keep == 0 { // raise in small steps, as a few MiB may avoid the retry that fragmented the cache
+		if t.keep == 0 { // raise the limit in small steps, as a few MiB may avoid the retry that fragmented the cache
 			next = min(next, limit+16*proto.MiB<<min(raises, 20))
 		}
 		h, passed = fitting{quota: next + t.overhead}, 0
@@ -232,8 +229,8 @@ func (t *trials) raiseUntilAllFit(quota proto.Bytes) fitting {
 	return h
 }
 
-// findNoRetryQuota returns the most memory that any order reserves without a quota. It also replays all inputs sorted by
-// length, because in ascending order nearly every input gets new segments.
+// findNoRetryQuota returns the most memory that any input order reserves when there is no limit. It also simulates all
+// inputs sorted by length, because in ascending order nearly every input needs new allocator segments.
 func (t *trials) findNoRetryQuota() fitting {
 	if !t.isQuickToReplay() {
 		return fitting{}

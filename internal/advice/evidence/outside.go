@@ -15,14 +15,14 @@ import (
 // libraries.
 type outside struct {
 	most, least proto.Bytes
-	// context is the most that any of the processes held before its first tensor.
+	// context is the size of the CUDA context: the most GPU memory that a process held before its first tensor.
 	context    proto.Bytes
 	recordings int
 	newest     *registry.Run
 }
 
-// findOutside returns the memory outside the allocator in the given records, or in all of the scope's if those have no
-// recording. That memory depends on which kernels were loaded, and hardly on the size of the input.
+// findOutside returns the GPU memory that the given runs held outside PyTorch's allocator or, if none was recorded,
+// that all runs of the workload held. It depends on which kernels were loaded, and hardly on the input size.
 func (in *query) findOutside(records []*registry.Record) (o outside) {
 	for _, r := range records {
 		o = o.and(outsideOf(r.Recording()))
@@ -30,7 +30,7 @@ func (in *query) findOutside(records []*registry.Record) (o outside) {
 	o = cmp.Or(o, in.scope.facts.outside)
 	if in.twin != nil { // the CUDA context of some cards differs from the H200's
 		card, _ := cards.Lookup(in.findTarget().asked.Name)
-		// Only the H200's own context may be lowered: another card's can be small already.
+		// Apply a negative correction only to a context measured on the H200; on another GPU it may be small already.
 		if by := workloads.Allowances()[card.Name].Context; by > 0 || in.scope.subject.GPU == workloads.GPU && o.most > -by {
 			o.most += by
 			o.least, o.context = min(o.least, o.most), min(o.context, o.most)
@@ -39,8 +39,8 @@ func (in *query) findOutside(records []*registry.Record) (o outside) {
 	return o
 }
 
-// outsideOf returns the memory outside the allocator in one recording. It is empty if run is nil, or if its measurements
-// are missing or contradict each other.
+// outsideOf returns the GPU memory that one run held outside PyTorch's allocator. It is the zero value if the run is
+// nil, or if its measurements are missing or contradict each other.
 func outsideOf(run *registry.Run) outside {
 	if run == nil {
 		return outside{}
@@ -64,7 +64,7 @@ func (o outside) and(p outside) outside {
 		recordings: o.recordings + p.recordings, newest: newer(o.newest, p.newest)}
 }
 
-// translation describes the conversion of a boundary between two kinds of quota, for the answer's JSON.
+// translation reports, for the JSON output, how a limit was converted between the allocator and the whole process.
 func (o outside) translation(from, to proto.QuotaKind) *answer.Translation {
 	t := &answer.Translation{From: from, To: to, Outside: o.most, Context: o.context, Recordings: o.recordings}
 	if to == proto.QuotaAllocator {
@@ -76,14 +76,15 @@ func (o outside) translation(from, to proto.QuotaKind) *answer.Translation {
 	return t
 }
 
-// citeOverhead returns the memory outside the allocator as evidence.
+// citeOverhead returns an evidence entry for the GPU memory that was measured outside PyTorch's allocator.
 func citeOverhead(in *query) answer.Evidence {
 	o := in.outside
 	return answer.Evidence{What: "overhead", Bytes: o.most, Index: o.newest.Index, AgeSeconds: in.age(o.newest.AppliedTime),
 		Detail: "process peak minus reserved peak; the largest among the recordings"}
 }
 
-// translateOtherKind converts the same cell's boundary under another kind of quota.
+// translateOtherKind derives the job's memory need from a result for a different kind of limit, for example a limit on
+// the whole process from a limit on PyTorch's allocator.
 func translateOtherKind(in *query) finding {
 	usable := func(r *registry.Record) bool { return boundaryOf(r) > 0 }
 	var best *registry.Record
@@ -100,7 +101,7 @@ func translateOtherKind(in *query) finding {
 	by := in.outside.most
 	switch {
 	case best.Cell.QuotaKind != proto.QuotaAllocator && in.q.LimitsProcess():
-		by, f.Translation.Outside = 0, 0 // process and device quotas count the same memory, so nothing is added
+		by, f.Translation.Outside = 0, 0 // limits on the process and on the GPU count the same memory, so add nothing
 	case !in.q.LimitsProcess():
 		by = -in.outside.least
 		f.allowances = f.allowances.Allow(sizing.OutsidePyTorch, "")

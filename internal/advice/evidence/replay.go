@@ -24,14 +24,15 @@ func (in *query) expandable() bool {
 	return ok && set.Expandable
 }
 
-// canReplay reports whether a replay can answer the question.
+// canReplay reports whether the job can be simulated: its allocator settings are supported and, for a limit on the
+// whole process, the memory outside the allocator is known.
 func (in *query) canReplay() bool {
 	_, known := in.settings()
 	return known && (!in.q.LimitsProcess() || in.outside.recordings > 0)
 }
 
-// explainNoReplay returns the finding for a question that cannot be replayed. It has a note if the reason is that the
-// memory outside the allocator was never measured.
+// explainNoReplay returns an empty result for a job that cannot be simulated. The result has a note for the user if the
+// reason is that the memory outside PyTorch's allocator was never measured.
 func explainNoReplay(in *query) finding {
 	if _, known := in.settings(); !known || in.canReplay() {
 		return finding{}
@@ -39,8 +40,8 @@ func explainNoReplay(in *query) finding {
 	return finding{}.withNote("no recording shows how much memory the process uses outside PyTorch, which a %s quota counts", in.q.Kind)
 }
 
-// replayRecordings replays a recording of this length and batch size with the question's settings. The recording may
-// have been made under any allocator settings.
+// replayRecordings finds the job's memory need by replaying a trace of the same length and batch size under the job's
+// allocator settings. The trace may have been recorded under any settings.
 func replayRecordings(in *query) finding {
 	var steps []func(*query) finding
 	for _, r := range in.here {
@@ -70,21 +71,21 @@ func (in *query) replayer() model.Replayer {
 	return model.Replayer{Answers: in.Library.Answers, Stop: in.Stop}
 }
 
-// replayQuestion describes a replay with the question's size, settings and kind of quota, on the default grid of quotas.
+// replayQuestion builds the request to simulate the job, with memory limits tried at the default spacing.
 func (in *query) replayQuestion() replay.Question {
 	settings, _ := in.settings()
 	return replay.Question{Cell: in.scope.cell(in.q), Settings: &settings, Overhead: in.outside.most, Step: proto.DefaultStep}
 }
 
-// replayRecording finds the boundary of a stored trace, on a grid of quotas with the given step.
+// replayRecording finds the memory that a stored allocation trace needs, trying limits that are step bytes apart.
 func (in *query) replayRecording(digest proto.Digest, recorded allocator.Settings, step proto.Bytes) (proto.Prediction, error) {
 	q := in.replayQuestion()
 	q.Recorded, q.Step = recorded, step
 	return in.replayer().PredictProgram(replay.Source{Digest: digest}, q, func() (*allocator.Program, error) { return in.Library.Recording(digest) })
 }
 
-// useModel calls use with a stored memory model and a replayer. It first tries with cached replays alone,
-// so that it reads the model from the trace store only if use needs a new replay.
+// useModel runs a callback with a stored memory model. To avoid loading the model, it first runs the callback on cached
+// simulation results alone, and loads the model and runs it again only if a result was missing.
 func (in *query) useModel(m candidate, use func(model.Replayer, model.Model)) error {
 	missed := false
 	use(model.Replayer{Answers: in.Library.Answers, Stop: func() bool { missed = true; return true }}, model.Model{Digest: m.digest, Covers: m.covers})
@@ -101,21 +102,21 @@ func (in *query) useModel(m candidate, use func(model.Replayer, model.Model)) er
 	return nil
 }
 
-// replayStoredModel finds the boundary that a fleet's memory model predicts.
+// replayStoredModel predicts the job's memory need from a memory model that the fleet has stored.
 func (in *query) replayStoredModel(m candidate) (p proto.Prediction, err error) {
 	errRead := in.useModel(m, func(r model.Replayer, m model.Model) { p, err = r.Predict(m, in.replayQuestion()) })
 	return p, cmp.Or(errRead, err)
 }
 
-// replayBuiltIn finds the boundary that a built-in memory model predicts. It tries no quota below floor.
+// replayBuiltIn predicts the job's memory need from a built-in memory model, skipping limits below the given floor.
 func (in *query) replayBuiltIn(m *workloads.Model, floor proto.Bytes) (proto.Prediction, error) {
 	q := in.replayQuestion()
 	q.Shortcuts = replay.Shortcuts{EdgesOnly: true, Floor: floor, Ceiling: cmp.Or(findCeiling(in, m), in.options.Ceiling)}
 	return in.replayer().Predict(model.Model{Digest: m.Digest(), Family: m.Family()}, q)
 }
 
-// useReplay turns the result of a replay into a finding. The evidence describes what was replayed, and its field What
-// becomes the basis.
+// useReplay takes a simulation's result as the job's memory need, and cites the trace or model that was simulated. It
+// returns an empty result if the simulation failed or if real runs contradict it.
 func useReplay(in *query, p proto.Prediction, source answer.Evidence) finding {
 	if p.Refused != "" {
 		return finding{}.withNote("the replay failed: %s", p.Refused)
@@ -124,9 +125,9 @@ func useReplay(in *query, p proto.Prediction, source answer.Evidence) finding {
 	switch in.certifiedWhole() {
 	case 0:
 		f.allowances = allowForAddresses(f.Basis == answer.BasisProgram, p.LayoutSensitive)
-	case p.Boundary.Boundary: // test runs confirm this boundary, so it needs no extra margin
+	case p.Boundary.Boundary: // real runs confirm the simulation, so no extra margin is needed
 	default:
-		return finding{} // test runs contradict the replay, so translateOtherKind uses their boundary
+		return finding{} // real runs contradict the simulation, so a later step uses their result
 	}
 	source.Bytes = f.Survive
 	f.Evidence, f.Torch = []answer.Evidence{source}, in.scope.torch()
@@ -137,9 +138,9 @@ func useReplay(in *query, p proto.Prediction, source answer.Evidence) finding {
 	return f
 }
 
-// certifiedWhole returns the boundary of the whole process that follows from this cell's certified allocator boundary.
-// It gives a job the same reserve whichever kind of quota is asked for. It is 0 if no such cell exists, and under
-// settings with which a cap acts differently from a full card.
+// certifiedWhole returns the job's verified allocator limit plus its memory outside the allocator, so that asking about
+// the allocator or about the process gives the same total. It is 0 if no limit was verified, or if the settings make
+// the allocator treat its own limit differently from a full GPU.
 func (in *query) certifiedWhole() proto.Bytes {
 	if set, _ := in.settings(); !in.q.LimitsProcess() || set.Expandable || set.GCThreshold > 0 {
 		return 0

@@ -14,53 +14,54 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// scope holds all results for one workload, GPU, driver, chunk size and origin. It includes every length,
-// batch size, kind of quota and allocator setting. A scope is not changed once it is made, and needs no lock.
+// scope holds all results for one workload, GPU, driver, chunk size and origin of data, across all lengths, batch
+// sizes, kinds of memory limit and allocator settings. It is immutable, so it needs no lock.
 type scope struct {
 	source  Source
 	subject answer.Subject
 	results
-	// facts summarizes the runs, and weights is the memory of the model's parameters and buffers, or 0 if unknown.
+	// facts summarizes the workload's runs. weights is the memory of its parameters and buffers, or 0 if unknown.
 	facts   summary
 	weights proto.Bytes
-	// borrowed names the question's GPU and driver if the results come from others.
+	// borrowed names the job's GPU and driver if the measurements were made on a different GPU or driver.
 	borrowed string
-	// otherCard is true if the question names another GPU model than the one that was measured.
+	// otherCard is true if the user named a GPU model that differs from the measured model.
 	otherCard bool
-	// onMeasuredGPU is true if the job runs on the measured GPU model, unless the question names a kind of card.
+	// onMeasuredGPU is true if the job is taken to run on the measured GPU model. Question.CardName overrides it.
 	onMeasuredGPU bool
-	// drivers is set for a question about several drivers.
+	// drivers holds the measurements under each driver version, if the user asked about several.
 	drivers *driverScopes
-	// model is the built-in memory model. It is nil in a fleet's scope.
+	// model is the workload's built-in memory model. It is nil if the results come from a fleet.
 	model *workloads.Model
 	job   jobStack
 }
 
-// results holds the records and formulas of a scope.
+// results holds the stored measurements and memory formulas of one workload on one GPU model and driver.
 type results struct {
-	// cells holds every record that has a boundary, a recording or a prediction. boundaries holds the finished
-	// records with exactly the question's environment and kind of quota.
+	// cells holds every record with a measured or predicted memory need, or with an allocation trace. boundaries holds the
+	// finished records with exactly the job's environment variables and kind of memory limit.
 	cells, boundaries *cells
-	// failures holds every record in which a run ran out of memory under a quota.
+	// failures holds every record in which a run ran out of memory under a memory limit.
 	failures *cells
-	// reference holds the finished records that a memory model is compared with: those with allocator quotas and the
-	// question's environment or, if there are none, the default allocator settings.
+	// reference holds the finished measurements of allocator limits that memory models are checked against. They have the
+	// job's allocator settings or, if no such measurements exist, the default settings.
 	reference *cells
-	// sets holds the fitted formulas for exactly the question's environment.
+	// sets holds the memory formulas that were fitted to runs with exactly the job's environment variables.
 	sets []*fittedSet
-	// inWork is true while a sweep has unfinished cells in this scope.
+	// inWork is true while the fleet is still measuring this workload.
 	inWork bool
 }
 
-// forJob returns the scope with its source and the job's version of torch. It refuses allocator settings that this version rejects.
+// forJob adds the data source and the job's torch version to the results. It returns an error if that torch version
+// rejects the job's allocator settings.
 func (s scope) forJob(source Source, q answer.Question) (scope, error) {
 	s.source, s.job = source, jobStack{torch: q.Torch, uncapped: q.LimitsProcess()}
 	_, err := s.reading()
 	return s, answer.RefuseSettings(err)
 }
 
-// selectScope returns the stored results that match a question. If only unfinished cells match, it returns
-// their empty scope, so that the refusal can tell the user to wait.
+// selectScope returns the stored results that match a job. If the matching measurements are still running, it returns
+// an empty scope and no error, so that the caller can tell the user to wait.
 func (d *Data) selectScope(q answer.Question) (scope, error) {
 	x := d.lockIndex()
 	defer x.mu.Unlock()
@@ -77,13 +78,11 @@ func (d *Data) selectScope(q answer.Question) (scope, error) {
 	return s, err
 }
 
-// keep returns the subjects for which wanted returns true, in a new slice.
 func keep(all []*known, wanted func(*known) bool) []*known {
 	return slices.DeleteFunc(slices.Clone(all), func(k *known) bool { return !wanted(k) })
 }
 
-// findLocked is the fast path of selectScope. It returns the only subject that matches a question, or nil if none or
-// several match.
+// findLocked is a fast lookup that returns the only index entry matching a job, or nil if none or several match.
 func (x *Index) findLocked(q answer.Question) *known {
 	var left []*known
 	exact := q.GPU != "" && x.gpus[nameKey{q.Origin, q.GPU}] > 0
@@ -101,8 +100,8 @@ func (x *Index) findLocked(q answer.Question) *known {
 	return left[0]
 }
 
-// currentLocked handles a command that was edited between sweeps. If all subjects are versions of one command on one GPU
-// and driver, it returns only the version from the newest sweep.
+// currentLocked handles a job whose command was edited and measured again. If all index entries are versions of one
+// command on one GPU and driver, it returns only the newest version.
 func (x *Index) currentLocked(all []*known) []*known {
 	current, newest := all, uint64(0)
 	for i, k := range all {
@@ -118,8 +117,8 @@ func (x *Index) currentLocked(all []*known) []*known {
 	return current
 }
 
-// narrowLocked filters subjects by each field of a question in turn. If none are left, its refusal names that field and
-// the values that were swept.
+// narrowLocked filters index entries by the job's workload, parameters, driver, GPU and settings in turn. If no entry
+// is left, the error names the field that did not match and lists the measured values.
 func (x *Index) narrowLocked(all []*known, q answer.Question) (scope, error) {
 	if len(all) == 0 {
 		return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep has run: submit a matrix first%s", q.Origin, x.elsewhereLocked(q))
@@ -164,8 +163,7 @@ func (x *Index) narrowLocked(all []*known, q answer.Question) (scope, error) {
 	return oneOf(of, q)
 }
 
-// oneOf returns the scope of the only subject that is left. It refuses to choose between several GPUs, drivers or
-// workload variants.
+// oneOf returns the results of the only matching index entry, or an error if several GPUs, drivers or variants match.
 func oneOf(left []*known, q answer.Question) (scope, error) {
 	gpus, stacks, variants := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, k := range left {
@@ -191,13 +189,13 @@ func refuseSeveralGPUs(names ...string) error {
 	return answer.Refusef(answer.Ambiguous, "several GPU models are known (%s), and a quota is for one model: name one with gpu", strings.Join(names, "; "))
 }
 
-// cell returns the matrix cell that a question describes.
+// cell returns the job's full configuration, with the GPU, driver and parameters taken from the stored results.
 func (s scope) cell(q answer.Question) proto.Cell {
 	return proto.Cell{Workload: proto.Workload{Name: s.subject.Workload, Params: s.subject.Params}, GPU: s.subject.GPU, Driver: s.subject.Driver,
 		SeqLen: q.SeqLen, Batch: q.Batch, ChunkSize: q.ChunkSize, Env: s.subject.Env, QuotaKind: q.Kind, Step: proto.DefaultStep}
 }
 
-// suggestSweep tells the user how to get results for a question that has none.
+// suggestSweep tells the user how to get measurements for a job that has none.
 func (s scope) suggestSweep(origin proto.Origin) string {
 	switch {
 	case origin == proto.OriginImported:
@@ -208,7 +206,7 @@ func (s scope) suggestSweep(origin proto.Origin) string {
 	return "no sweep is working on it: submit a matrix that has it, or see in matrix status why its cells failed"
 }
 
-// namesOf lists one property of all subjects that have finished results, such as their drivers, for an error message.
+// namesOf lists one property, such as the driver, of all index entries with finished results, for an error message.
 func namesOf(all []*known, name func(*known) string) string {
 	set := map[string]bool{}
 	for _, k := range all {
@@ -222,8 +220,8 @@ func namesOf(all []*known, name func(*known) string) string {
 	return sortedKeys(set)
 }
 
-// elsewhere returns a hint for an error message if the workload has results of another origin than the question's.
-// Answers never mix origins.
+// elsewhere returns a hint for an error message if the workload has results of another origin, for example simulated
+// results when the user asked for measured results.
 func (d *Data) elsewhere(q answer.Question) string {
 	x := d.lockIndex()
 	defer x.mu.Unlock()
@@ -250,7 +248,6 @@ func (x *Index) elsewhereLocked(q answer.Question) string {
 	return hint
 }
 
-// withEnv formats environment variables as " with KEY=VALUE" for an error message. It is empty if there are none.
 func withEnv(env map[string]string) string {
 	if len(env) == 0 {
 		return ""
@@ -258,7 +255,7 @@ func withEnv(env map[string]string) string {
 	return " with " + proto.EnvString(env)
 }
 
-// ofGPU returns the subjects that ran on the named GPU. An exact name is preferred.
+// ofGPU returns the index entries for the named GPU. An exact match of the name is preferred.
 func ofGPU(all []*known, name string) []*known {
 	if exact := keep(all, func(k *known) bool { return k.group.GPU == name }); len(exact) > 0 {
 		return exact
@@ -266,19 +263,20 @@ func ofGPU(all []*known, name string) []*known {
 	return keep(all, func(k *known) bool { return namesGPU(name, k.group.GPU) })
 }
 
-// namesGPU reports whether a name that a user typed means the GPU that a driver reports. It accepts every name
-// that selects a formula, and also a few words of the reported name, like "A100" for a card with 80 GB.
+// namesGPU reports whether a GPU name that a user typed matches the name that the driver reports. It accepts all that
+// cards.SameGPU accepts, and also any words of the reported name, like "A100" for "NVIDIA A100-SXM4-80GB".
 func namesGPU(typed, reported string) bool {
 	words := strings.Fields(strings.ToLower(typed))
 	parts := strings.FieldsFunc(strings.ToLower(reported), func(r rune) bool { return r == ' ' || r == '-' })
 	return cards.SameGPU(typed, reported) || len(words) > 0 && !slices.ContainsFunc(words, func(w string) bool { return !slices.Contains(parts, w) })
 }
 
-// withParams returns the subjects that have the question's workload parameters. Its refusal names the first parameter
-// that no subject has.
+// withParams returns the index entries that have the job's workload parameters. If none has, the error names the
+// parameter that did not match.
 func withParams(all []*known, q answer.Question) ([]*known, error) {
 	asked := map[string]string{}
-	for _, name := range slices.Backward(slices.Sorted(maps.Keys(q.Params))) { // reversed, because the meaning of convert depends on stem
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(q.Params))) {
+		// In reverse, so that ESMFold's "stem" comes before "convert", which depends on it.
 		asked[name] = q.Params[name]
 		left := keep(all, func(k *known) bool { return esmfold.HasParams(k.group.Workload, asked) })
 		if len(left) == 0 {
@@ -294,7 +292,6 @@ func withParams(all []*known, q answer.Question) ([]*known, error) {
 	return all, nil
 }
 
-// sortedKeys joins the keys of a map with commas, in alphabetical order.
 func sortedKeys[V any](set map[string]V) string {
 	return strings.Join(slices.Sorted(maps.Keys(set)), ", ")
 }

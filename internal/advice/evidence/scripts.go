@@ -12,8 +12,9 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// findTwin returns the built-in memory model that an answer's margins come from. A fleet uses it too when it has measured
-// a built-in workload on an H200 and is asked about another card, so that both sources add the same margins.
+// findTwin returns the built-in memory model used to compute safety margins, or nil. A fleet uses that model too if it
+// measured a built-in workload on an H200 and the job runs on another GPU, so that the margins are the same with and
+// without a fleet.
 func (in *query) findTwin() *workloads.Model {
 	s := in.scope
 	if s.model != nil || s.subject.GPU != workloads.GPU || in.q.Origin == proto.OriginImported || !in.findTarget().borrowed {
@@ -23,8 +24,8 @@ func (in *query) findTwin() *workloads.Model {
 	return m
 }
 
-// coverScripts adds margins for what a question about a built-in workload leaves open: ESMFold2's residues, and
-// the ways of calling ESMFold that esmfold.ListScripts names.
+// coverScripts adds safety margins for what the user has not specified about a built-in workload: which amino acids
+// ESMFold2 gets, and how the user's script calls ESMFold.
 func coverScripts(in *query, f finding) finding {
 	m, q := in.twin, in.q
 	switch {
@@ -42,7 +43,7 @@ func coverScripts(in *query, f finding) finding {
 			scripts = append(scripts, s)
 		}
 	}
-	room := proto.Bytes(mostBytes) // the cap must lie above every fail band, unless the job is held to exactly this cap
+	room := proto.Bytes(mostBytes) // by default, the limit must lie above every limit that fails
 	if in.options.OneBatchSize && !q.LimitsProcess() && !f.UpperBound {
 		room = esmfold.RoomBelowBand(f.Survive)
 	}
@@ -54,8 +55,8 @@ func coverScripts(in *query, f finding) finding {
 	return f
 }
 
-// coverResidues makes an answer for ESMFold2 hold for every protein of its length, unless
-// the question names the residues.
+// coverResidues adds a safety margin so that ESMFold2 fits for any protein of the given length, unless the user has
+// specified the amino acids.
 func coverResidues(in *query, f finding) finding {
 	m, err := workloads.Open(in.q.Workload, in.scope.subject.Params)
 	if err != nil || in.q.Params["residues"] != "" {
@@ -82,11 +83,11 @@ func (in *query) listBatchModels() (families []*allocator.Family) {
 	return families
 }
 
-// mostSweptAlone is how many of a loop's smaller inputs are replayed on their own. If more could exceed the cap, a bound
-// covers them all.
+// mostSweptAlone is how many of a job's smaller inputs are simulated separately. If more inputs might exceed the memory
+// limit, an upper bound is used for all of them.
 const mostSweptAlone = 4
 
-// coverSmallerInputs raises the quota of a loop until it is at least what each smaller input would get on its own.
+// coverSmallerInputs raises the memory limit of a job with many inputs to what each smaller input would get alone.
 func coverSmallerInputs(in *query, inputs []allocator.SeriesInput, largest answer.Recommendation, size sizing.Result) sizing.Result {
 	settings, _ := in.settings()
 	excess := esmfold.BoundExcess(largest.Asked, settings)

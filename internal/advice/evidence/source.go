@@ -1,13 +1,13 @@
-// Package evidence is the way from a question to a boundary, a cap and a reserve. It reads no clock and no file.
+// Package evidence works out how much GPU memory a job needs, and which limits to set. It reads no clock and no file.
 //
-// A question takes four steps:
+// It takes four steps:
 //
-//  1. A Source, which is a Fleet or the BuiltIn data, finds the scope: all results for the question's workload, GPU and driver.
-//  2. The ordered list in findBoundary is tried until one of its ways gives a boundary.
-//  3. Package sizing adds the margins that this kind of evidence needs.
-//  4. buildAnswer adds the notes.
+//  1. A Source (a Fleet or the BuiltIn data) looks up all results for the job's workload, GPU and driver.
+//  2. findBoundary tries several methods, most exact first, to find the lowest limit from which the job always fits.
+//  3. Package sizing adds the safety margins that the successful method needs.
+//  4. buildAnswer adds warnings for the user.
 //
-// Start reading at Recommend, then findBoundary. RecommendLoop answers for many inputs in one process.
+// Start reading at Recommend, then findBoundary. RecommendLoop handles many inputs in one process.
 package evidence
 
 import (
@@ -21,34 +21,34 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Source is where answers come from: a Fleet or the BuiltIn data.
+// Source supplies the measurements behind a recommendation. It is either a Fleet or the BuiltIn data.
 type Source interface {
-	// Model returns the built-in memory model that answers a question. It is nil if the answer comes from a fleet.
+	// Model returns the built-in memory model of the job's workload. It is nil if the source is a fleet.
 	Model(q answer.Question) *workloads.Model
 
 	data() *Data
 	// findScope returns the results for the question's workload, GPU and driver, or a *answer.Refusal.
 	findScope(q answer.Question) (scope, error)
-	// replayModel predicts the boundary of a run by replaying the source's memory model.
+	// replayModel predicts a job's memory need by running its predicted allocations through a simulated allocator.
 	replayModel(in *query) finding
-	// findLoopModel returns the memory model for a loop over batches of one size, and a description of that model.
+	// findLoopModel returns the memory model for a job with many batches of one size, and a description of that model.
 	findLoopModel(in *query, batch int) (*allocator.Family, answer.Evidence, error)
-	// listSpans returns the ranges of sizes on a line that a memory model or formula covers, sorted and not overlapping.
-	// Sizes that need more than quota may be left out.
+	// listSpans returns the sorted, disjoint ranges of lengths or batch sizes that a memory model or formula covers. Sizes
+	// that exceed the given memory limit may be left out.
 	listSpans(l *Line, quota proto.Bytes) [][2]int
 }
 
-// Data holds the results that a Source answers from.
+// Data holds a snapshot of the stored measurements, and what is needed to search and replay them.
 type Data struct {
 	View    registry.View
 	Library Library
 	// Index speeds up lookups in View, and is kept between questions. It must not be nil.
 	Index *Index
-	// At says how fresh View is. Every answer includes it.
+	// At says how up to date the database snapshot is. It is copied into every recommendation.
 	At answer.Stamp
 	// Now is the current time, from which the age of each piece of evidence is computed.
 	Now time.Time
-	// Stop, if set, is called during replays. Once it returns true they end, and the answer must be thrown away.
+	// Stop, if set, is polled during simulations. Once it returns true they end, and the result must be discarded.
 	Stop func() bool
 }
 
@@ -61,29 +61,32 @@ func (d *Data) lockIndex() *Index {
 	return d.Index
 }
 
-// Library reads memory models and recordings from the trace store. If a read fails, the answer
-// uses the next best evidence and mentions the error in its notes.
+// Library loads memory models and allocation traces from storage. If loading fails, the recommendation falls back to a
+// less exact method and mentions the error in its notes.
 type Library struct {
-	// Family reads a memory model, and Recording reads a compiled trace. Either may be nil, which turns off those replays.
+	// Family loads a memory model, and Recording loads an allocation trace. Either may be nil if none is available.
 	Family    func(digest proto.Digest) (*allocator.Family, error)
 	Recording func(digest proto.Digest) (*allocator.Program, error)
 	// Answers, if set, caches the results of replays. Nothing is read from the store for a cached result.
 	Answers *replay.Answers
 }
 
-// Options change how much work goes into an answer. The zero value gives the full answer.
+// Options trade the completeness of a recommendation for speed. The zero value gives the full recommendation.
 type Options struct {
-	// OneBatchSize promises that the cap is used for exactly this batch size, so it may lie below a distant fail band.
+	// OneBatchSize promises that the memory limit is used for exactly this batch size. A low limit that works may then be
+	// recommended even if some much higher limits fail through fragmentation.
 	OneBatchSize bool
-	// SkipNoRetry leaves out the no-retry quota of a loop, which takes the most replays.
+	// SkipNoRetry skips the slow search for the limit at which a job with many inputs never makes the allocator retry.
 	SkipNoRetry bool
-	// SkipOtherScripts leaves out the replays of esmfold.ListScripts. The answer may be too low, and only guides a search.
+	// SkipOtherScripts simulates only the recorded way of calling ESMFold. The result may be too low, so it is only good
+	// for guiding a search.
 	SkipOtherScripts bool
-	// Ceiling, if not 0, is the highest quota under which a built-in memory model is replayed.
+	// Ceiling, if not 0, is the highest memory limit that is simulated for a built-in workload.
 	Ceiling proto.Bytes
 }
 
-// Recommend returns the quota for one run, from the best evidence that the source has. Every error is a *answer.Refusal.
+// Recommend returns the GPU memory limit for one run of a job, from the best evidence that the source has. Every error
+// is a *answer.Refusal.
 func Recommend(source Source, q answer.Question, o Options) (answer.Recommendation, error) {
 	q, s, err := resolve(source, q)
 	if err != nil {
@@ -98,7 +101,8 @@ func Knows(source Source, q answer.Question) bool {
 	return err == nil
 }
 
-// resolve validates a question, fills in its origin and finds its scope. Every error is a *answer.Refusal.
+// resolve validates a question, chooses the origin of its data, and looks up the stored results for its job. Every
+// error is a *answer.Refusal.
 func resolve(source Source, q answer.Question) (answer.Question, scope, error) {
 	if err := q.Validate(); err != nil {
 		return q, scope{}, err
@@ -108,13 +112,12 @@ func resolve(source Source, q answer.Question) (answer.Question, scope, error) {
 	return q, s, err
 }
 
-// origins lists the origins of results, from the most to the least preferred.
 func origins() []proto.Origin {
 	return []proto.Origin{proto.OriginMeasured, proto.OriginSimulated, proto.OriginImported}
 }
 
-// WithOrigin fills in a question's origin if it has none. It takes the most preferred origin that has results for the
-// workload.
+// WithOrigin sets Question.Origin if it is empty, to the first of measured, simulated and imported that has results for
+// the workload.
 func WithOrigin(source Source, q answer.Question) answer.Question {
 	if q.Origin != "" {
 		return q

@@ -7,12 +7,11 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// summary holds the totals and extremes of a set of records that answers need, so that a question need not read each
-// record.
+// summary holds precomputed totals and extremes of a set of measurements, so that a lookup need not read them all.
 type summary struct {
 	count  int
 	domain proto.Domain
-	// least is the lowest boundary among the finished records, or 0 if none has finished.
+	// least is the lowest memory need among the finished measurements, or 0 if none has finished.
 	least proto.Bytes
 	// usable is the most free GPU memory that any run saw when it started.
 	usable proto.Bytes
@@ -24,7 +23,7 @@ type summary struct {
 	card, torch, weights, free *registry.Run
 }
 
-// boundaryOf returns the boundary of a finished record, or 0 if it has none.
+// boundaryOf returns the memory need that a finished measurement found, or 0 if it has none.
 func boundaryOf(r *registry.Record) proto.Bytes {
 	if r.Settled == nil {
 		return 0
@@ -61,7 +60,6 @@ func summaryOf(r *registry.Record) summary {
 	return s
 }
 
-// and merges the summaries of two sets of records.
 func (s summary) and(o summary) summary {
 	if s.count == 0 {
 		return o

@@ -15,8 +15,8 @@ const (
 	ruleWeights  = "weights + L/256 x 8 + 8"
 )
 
-// compareRulesOfThumb returns what the rules of thumb would have asked for, in place of the quota.
-// A rule whose input nobody measured is left out, with a note.
+// compareRulesOfThumb returns the memory limits that common rules of thumb give for the job. A rule is left out, with a
+// note, if it needs a number that was not measured, such as the size of the weights.
 func compareRulesOfThumb(in *query, f finding, r answer.Recommendation) (rules []answer.Rule, notes []string) {
 	rules = []answer.Rule{}
 	if peak, basis := findReservedPeak(in, f); peak > 0 {
@@ -38,7 +38,7 @@ func compareRule(r answer.Recommendation, name string, asks proto.Bytes, basis s
 	return answer.Rule{Rule: name, Asks: asks, Basis: basis, Waste: asks - r.Quota, Verdict: judgeQuota(r, asks)}
 }
 
-// judgeQuota says whether a job would fit under some other quota, as far as the evidence of its answer shows.
+// judgeQuota says whether a job would fit under a memory limit other than the recommended limit, as far as is known.
 func judgeQuota(r answer.Recommendation, quota proto.Bytes) answer.Verdict {
 	bound := r.Basis == answer.BasisCoefficients || r.Basis == answer.BasisNeighbour
 	switch {
@@ -50,8 +50,8 @@ func judgeQuota(r answer.Recommendation, quota proto.Bytes) answer.Verdict {
 	return answer.NotAssured
 }
 
-// findReservedPeak returns PyTorch's reserved peak in a run without a quota, and how it was found. It prefers a
-// recording to a replay, and a replay to a fitted curve.
+// findReservedPeak returns PyTorch's peak reserved memory in a run without a limit, and how it was found. It prefers a
+// real run to a simulation, and a simulation to a fitted curve.
 func findReservedPeak(in *query, f finding) (proto.Bytes, string) {
 	for _, r := range in.here {
 		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && in.sameSettings(r) {

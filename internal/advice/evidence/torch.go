@@ -18,8 +18,8 @@ func isTorch(installed, named string) bool {
 	return named == "" || installed == named || strings.HasPrefix(installed, named+".") || strings.HasPrefix(installed, named+"+")
 }
 
-// verifiedOn returns the torch version of a test run that passed at a record's boundary, preferring the named version.
-// Without such a run, it returns the version of the record's group.
+// verifiedOn returns the torch version of a real run that fit under the measured memory limit, preferring the version
+// that the user named. Without such a run, it returns the version that the measurement is filed under.
 func verifiedOn(r *registry.Record, named string) string {
 	var found string
 	for i := range r.Runs {
@@ -33,8 +33,7 @@ func verifiedOn(r *registry.Record, named string) string {
 	return cmp.Or(found, r.Group().Torch)
 }
 
-// dropOtherTorches leaves out the records of other versions of torch, if the question's
-// cell was verified on the version that it names.
+// dropOtherTorches discards the results from other torch versions, if the job was verified on the requested version.
 func (in *query) dropOtherTorches() {
 	other := func(r *registry.Record) bool { return !isTorch(verifiedOn(r, in.q.Torch), in.q.Torch) }
 	if in.q.Torch != "" && in.finest(in.q.Kind, func(r *registry.Record) bool { return isTested(r) && !other(r) }) != nil {
@@ -42,8 +41,8 @@ func (in *query) dropOtherTorches() {
 	}
 }
 
-// predictForOtherTorch answers for a cell that was tested only on another version of torch than the question names. It
-// replays the cell if it can, and otherwise treats the tested boundary as a prediction.
+// predictForOtherTorch sizes a job that was tested only on a torch version other than the requested version. It
+// simulates the job if it can, and otherwise treats the tested memory need as an unverified prediction.
 func predictForOtherTorch(in *query, r *registry.Record, tested string) finding {
 	reuse := func(in *query) finding {
 		f := citeRecord(in, r, answer.BasisPrediction, r.Settled.Boundary)
@@ -56,7 +55,7 @@ func predictForOtherTorch(in *query, r *registry.Record, tested string) finding 
 	return f
 }
 
-// torch returns the torch version of the scope's newest run. It is empty if no run names a version.
+// torch returns the torch version of the workload's newest run. It is empty if no run reported a version.
 func (s scope) torch() string {
 	if run := s.facts.torch; run != nil {
 		return run.Stack.Torch
@@ -64,14 +63,14 @@ func (s scope) torch() string {
 	return ""
 }
 
-// jobStack holds the parts of a question that decide how PyTorch reads the allocator settings.
+// jobStack holds the facts about a job that decide how PyTorch interprets its allocator settings.
 type jobStack struct {
 	torch    string // the job's version of torch, or empty if unknown
 	uncapped bool   // the limit is on the process or the GPU, not on the allocator
 }
 
-// reading parses the question's allocator settings as the job's version of torch would. If the question names no
-// version, a fleet assumes the version of its own runs, and a built-in answer holds for any version.
+// reading parses the job's allocator settings as its torch version would. If the user named no version, a fleet assumes
+// the version of its newest run, and the built-in data allows for any version.
 func (s scope) reading() (allocator.Reading, error) {
 	env := proto.Cell{Env: s.subject.Env}.AllocatorEnv()
 	torch, anyTorch := cmp.Or(s.job.torch, s.torch()), s.job.torch == "" && s.model != nil

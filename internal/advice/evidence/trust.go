@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	// mostCompared is how many of a group's finished cells are offered to the test of trust, largest first.
+	// mostCompared is the most measurements, largest input first, from which a sample is taken to check a memory model.
 	mostCompared = 1024
-	// maxVerdicts is how many results of that test are cached.
+	// maxVerdicts is the size of the cache that remembers which memory models agree with the measurements.
 	maxVerdicts = 1024
 )
 
-// trustKey identifies one test of trust: a memory model, the cells that it was compared with, and the torch version.
+// trustKey is the cache key for whether a memory model agrees with a set of measurements on one torch version.
 type trustKey struct {
 	model proto.Digest
 	cells *cells
 	torch string
 }
 
-// candidate is a memory model that may answer a fleet's question.
+// candidate is a memory model that a fleet may use for predictions, provided that it agrees with the measurements.
 type candidate struct {
 	digest proto.Digest
 	covers func(proto.Cell) bool
@@ -40,9 +40,9 @@ func (f *Fleet) candidateOf(p *registry.Program, batch int) candidate {
 	return candidate{p.Digest, covers, f.Library.Family, p.Index}
 }
 
-// trusts reports whether a fleet may answer from a memory model. The leader decided that when it made the group's cap
-// formula. If the formula is missing, older than the model or from an older build, the same test runs here.
-// A model that no finished cell can be compared with is used only where no formula answers.
+// trusts reports whether a memory model agrees well enough with the fleet's measurements to be used. The decision is
+// normally stored with the job's memory formula; if it is missing or older than the model, it is made here. A model
+// with no measurement to compare with is used only for input sizes that no formula covers.
 func (in *query) trusts(m candidate) (bool, error) {
 	if c := in.formula; c != nil && c.Checked != nil {
 		if listed := slices.Contains(c.Trusted, m.digest); listed || c.covers(in.q) && m.index <= c.set.Index {
@@ -75,8 +75,8 @@ func (in *query) trusts(m candidate) (bool, error) {
 	return verdict, nil
 }
 
-// highestBoundaryOf returns the higher of a finished record's boundary and its prediction. A binary search with real
-// runs can end below a fail band that the prediction knows.
+// highestBoundaryOf returns the higher of a job's measured and simulated memory needs. A binary search with real runs
+// can miss higher limits that fail through fragmentation, which the simulation finds.
 func highestBoundaryOf(r *registry.Record) proto.Bytes {
 	if r.Prediction == nil {
 		return boundaryOf(r)
@@ -84,7 +84,8 @@ func highestBoundaryOf(r *registry.Record) proto.Bytes {
 	return max(boundaryOf(r), r.Prediction.Boundary.Boundary)
 }
 
-// replayESMFold replays the built-in memory model of ESMFold for a fleet whose cap formula was made from that model.
+// replayESMFold predicts a fleet's ESMFold job from the built-in memory model, if that model agrees with the fleet's
+// measurements and the fleet's formula covers the input size.
 func replayESMFold(in *query) finding {
 	w, err := workloads.Open(in.q.Workload, in.scope.subject.Params)
 	if err != nil || w.Workload != workloads.ESMFold || !in.formula.covers(in.q) || !in.canReplay() {

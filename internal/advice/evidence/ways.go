@@ -14,7 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// recommend answers for one length and batch size: it finds the boundary, adds the margins and writes the notes.
+// recommend finds the memory that a job needs at one length and batch size, and adds safety margins and warnings.
 func (s scope) recommend(q answer.Question, o Options) (answer.Recommendation, error) {
 	if s.drivers != nil {
 		return s.drivers.answer(q, func(s scope, q answer.Question) (answer.Recommendation, error) { return s.recommend(q, o) })
@@ -30,7 +30,8 @@ func (s scope) recommend(q answer.Question, o Options) (answer.Recommendation, e
 	return buildAnswer(in, f, size)
 }
 
-// findBoundary tries the ways to a boundary in order, from the most exact to the least. The error is a *answer.Refusal.
+// findBoundary finds the lowest memory limit from which the job always fits. It tries the available methods in order,
+// from real measurements down to rough upper bounds. The error is a *answer.Refusal.
 func findBoundary(in *query) (finding, error) {
 	f := findFirst(in, findTested, findPrediction, replayRecordings, in.scope.source.replayModel, translateOtherKind, useFormula)
 	if f.found() {
@@ -39,8 +40,7 @@ func findBoundary(in *query) (finding, error) {
 	return findUpperBound(in, f.notes)
 }
 
-// findFirst returns the boundary from the first way that finds one, together with the notes of the ways that were tried
-// before.
+// findFirst tries methods of finding a job's memory need until one succeeds. It keeps the notes of those that failed.
 func findFirst(in *query, ways ...func(*query) finding) (f finding) {
 	for i := 0; i < len(ways) && !f.found(); i++ {
 		earlier := f.notes
@@ -50,18 +50,18 @@ func findFirst(in *query, ways ...func(*query) finding) (f finding) {
 	return f
 }
 
-// query is a question together with all results for its length and batch size. It is not changed after newQuery.
+// query holds a user's question and the stored results for its input size. It is immutable once newQuery returns.
 type query struct {
 	*Data
 	options Options
 	scope   scope
 	q       answer.Question
 	outside outside
-	// here lists the records with the question's length and batch size, under any allocator settings and kind of quota.
+	// here lists the measurements at the job's length and batch size, with any allocator settings and kind of limit.
 	here []*registry.Record
-	// twin is the built-in memory model from which the margins for other scripts and other cards come, or nil.
+	// twin is the built-in memory model used to compute safety margins for other GPUs and calling code, or nil.
 	twin *workloads.Model
-	// formula is the result of findFormula. It is nil if the group has no cap formula.
+	// formula computes the job's allocator limit from length and batch size. It is nil if the fleet has fitted none.
 	formula *capFormula
 }
 
@@ -74,17 +74,17 @@ func (s scope) newQuery(q answer.Question, o Options) *query {
 	return in
 }
 
-// finding is a boundary together with its evidence. A way that finds no boundary returns a finding without a Basis,
-// whose notes may say why.
+// finding is a job's memory need before safety margins, with the evidence for it. If a method cannot determine the
+// need, it returns a finding with an empty Basis, whose notes may say why.
 type finding struct {
 	answer.Amounts
 	answer.Grounds
 	stream *answer.Stream
 	notes  []string
-	// peak is PyTorch's reserved peak in a run without a quota, and peakBasis says how it was found.
+	// peak is PyTorch's peak reserved memory in a run without a limit, and peakBasis says how it was found.
 	peak      proto.Bytes
 	peakBasis string
-	// allowances holds the extra margins that this kind of evidence needs.
+	// allowances holds the extra safety margins that make up for the uncertainty of the method used.
 	allowances sizing.Evidence
 }
 
@@ -94,7 +94,7 @@ func newFinding(basis answer.Basis, b proto.Boundary) finding {
 
 func (f finding) found() bool { return f.Basis != "" }
 
-// isFormula reports whether the boundary is the value of the cap formula.
+// isFormula reports whether the memory need comes from the fleet's formula for allocator limits, margins included.
 func (f finding) isFormula() bool { return f.Basis == answer.BasisCoefficients && f.Checked != nil }
 
 func (f finding) withNote(format string, args ...any) finding {
@@ -102,13 +102,12 @@ func (f finding) withNote(format string, args ...any) finding {
 	return f
 }
 
-// sameSettings reports whether a record has exactly the question's environment variables.
 func (in *query) sameSettings(r *registry.Record) bool {
 	return maps.Equal(r.Cell.Env, in.scope.subject.Env)
 }
 
-// finest returns the record for the question's size and environment that has this kind of quota and that keep accepts.
-// Among several, it takes the one with the smallest quota step, and then the highest boundary.
+// finest returns the most precise measurement of the job for the given kind of memory limit, among those that pass the
+// filter. That is the measurement with the most closely spaced limits and, in a tie, the highest memory need.
 func (in *query) finest(kind proto.QuotaKind, keep func(*registry.Record) bool) *registry.Record {
 	var best *registry.Record
 	for _, r := range in.here {
@@ -122,7 +121,7 @@ func (in *query) finest(kind proto.QuotaKind, keep func(*registry.Record) bool) 
 	return best
 }
 
-// isTested reports whether real test runs found the record's boundary.
+// isTested reports whether a record's memory need was found by real runs under memory limits, not only predicted.
 func isTested(r *registry.Record) bool {
 	if r.Settled == nil || r.Settled.Boundary.Boundary <= 0 {
 		return false
@@ -134,7 +133,7 @@ func isTested(r *registry.Record) bool {
 	return false
 }
 
-// findTested returns the boundary that test runs found for exactly this size and these settings.
+// findTested returns the memory need that real runs found for exactly the job's input size and settings.
 func findTested(in *query) finding {
 	r := in.finest(in.q.Kind, isTested)
 	if r == nil {
@@ -158,7 +157,7 @@ func findTested(in *query) finding {
 	return f
 }
 
-// findPrediction returns the boundary that the fleet has predicted for exactly this size and these settings.
+// findPrediction returns the stored prediction of the memory need for exactly the job's input size and settings.
 func findPrediction(in *query) finding {
 	r := in.finest(in.q.Kind, func(r *registry.Record) bool { return predicted(r).Boundary.Boundary > 0 })
 	if r == nil {
@@ -174,8 +173,7 @@ func findPrediction(in *query) finding {
 	return f
 }
 
-// predicted returns a record's prediction. Its boundary is 0 if the record has no prediction, or if test runs have
-// replaced it.
+// predicted returns a record's predicted memory need. It is zero if there is none, or if real runs have replaced it.
 func predicted(r *registry.Record) proto.Prediction {
 	switch {
 	case r.Settled != nil && r.Settled.State != proto.CellPredicted:
@@ -187,7 +185,7 @@ func predicted(r *registry.Record) proto.Prediction {
 	return proto.Prediction{}
 }
 
-// citeRecord returns a finding for boundary b that names a record as its evidence.
+// citeRecord returns the given memory need as a result, and cites a stored measurement as its evidence.
 func citeRecord(in *query, r *registry.Record, basis answer.Basis, b proto.Boundary) finding {
 	f := newFinding(basis, b)
 	f.CellID, f.CellState, f.Torch = r.Key.Cell, r.State(), r.Group().Torch

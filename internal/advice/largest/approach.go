@@ -8,16 +8,16 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Goal describes a search that may end a little below the largest size that fits.
+// Goal is the memory limit for an approximate search, which may stop a little below the largest input that fits.
 type Goal struct {
 	Quota proto.Bytes
-	// Tensors is the part of Quota that tensors can take at most, after margins and the CUDA context.
+	// Tensors is the most memory left for tensors, after safety margins and the CUDA context are taken from the limit.
 	Tensors proto.Bytes
-	// Least is the smallest size that is of interest. The search may give up below it.
+	// Least is the smallest length or batch size worth finding. The search may give up on smaller values.
 	Least int
 }
 
-// AxisOf returns the axis that a question leaves open: the batch size if that is 0, and otherwise the length.
+// AxisOf returns the dimension to search: the batch size if the question gives none, and otherwise the length.
 func AxisOf(q answer.Question) evidence.Axis {
 	if q.Batch == 0 {
 		return evidence.Batch
@@ -25,8 +25,9 @@ func AxisOf(q answer.Question) evidence.Axis {
 	return evidence.SeqLen
 }
 
-// Approach returns a size that fits and is close to the largest, after three or four replays where Find takes fifteen.
-// It starts at the largest size whose tensors fit, and goes down. Without a built-in memory model, it calls Find.
+// Approach returns a length or batch size that fits and is close to the largest, in three or four simulations where
+// Find needs fifteen. It starts at the largest size whose tensors alone fit, and works downwards. It falls back to Find
+// unless the workload is answered from a built-in memory model.
 func Approach(source evidence.Source, q answer.Question, goal Goal) (answer.Largest, error) {
 	model, axis := source.Model(q), AxisOf(q)
 	if model == nil {
@@ -39,7 +40,8 @@ func Approach(source evidence.Source, q answer.Question, goal Goal) (answer.Larg
 	peak := func(n int) float64 { return float64(line.Tensors(n)) }
 	var full evidence.Options
 	if line.Settings().Expandable {
-		// With expandable segments every quota takes its own replay, so skip the quotas above the goal and start a little lower.
+		// With expandable segments each memory limit needs its own simulation, so skip limits above the goal, and start the
+		// search a little lower.
 		full.Ceiling, goal.Tensors = goal.Quota, goal.Tensors/100*99
 	}
 	ask := func(n int) (answer.Recommendation, error) {
@@ -58,18 +60,19 @@ func Approach(source evidence.Source, q answer.Question, goal Goal) (answer.Larg
 			return answer.Largest{}, err
 		case r.Quota > goal.Quota:
 			room, tooLarge = max(peak(goal.Least), room*float64(goal.Quota)/float64(r.Quota)), n
-		case model.Params["convert"] == "gpu" && q.ChunkSize == 0: // halving on the GPU leaves free blocks, so tensors predict the boundary badly
+		case model.Params["convert"] == "gpu" && q.ChunkSize == 0:
+			// .half() on the GPU leaves free blocks, so tensor sizes predict the need badly.
 			return narrow(answer.Largest{Value: n, At: r, Quota: goal.Quota}, tooLarge, ask), nil
 		default:
 			return answer.Largest{Value: n, At: r}, nil
 		}
-		if peak(n) <= room && n > goal.Least { // the peak is that of loading the model, which is the same for all sizes
+		if peak(n) <= room && n > goal.Least { // loading the model sets the peak, whatever the input size
 			n = max(goal.Least+1, n*3/4)
 		}
 	}
 }
 
-// narrow bisects between a size that fits and a size that is too large, until they are within 3 % of each other.
+// narrow bisects between a length or batch size that fits and one that does not, until they differ by at most 3 %.
 func narrow(fits answer.Largest, tooLarge int, ask func(int) (answer.Recommendation, error)) answer.Largest {
 	for tooLarge-fits.Value > max(1, fits.Value*3/100) {
 		middle := (fits.Value + tooLarge) / 2

@@ -1,5 +1,5 @@
-// Package largest finds the largest length or batch size that fits a quota. It asks package evidence about
-// single sizes, and chooses which sizes to ask about.
+// Package largest finds the largest sequence length or batch size that fits a GPU memory limit. It only chooses which
+// sizes to try; package evidence says how much memory each size needs.
 //
 // Start reading at Find.
 package largest
@@ -17,30 +17,30 @@ import (
 )
 
 const (
-	// checkedBelow is how many sizes below a search's result are checked too. Memory grows with the size
-	// almost everywhere, but a slightly smaller run can need more, and must not fail.
+	// checkedBelow is how many lengths or batch sizes just below the search's result are checked too, because a slightly
+	// smaller input can need more memory than a larger input.
 	checkedBelow = 4
-	// longestGap is how many sizes in a row may lack an answer before a search gives up. A memory model that
-	// was built from full chunks covers only multiples of the chunk size.
+	// longestGap is how many consecutive lengths or batch sizes may lack a prediction before the search gives up. Such
+	// gaps occur because some memory models cover only multiples of the chunk size.
 	longestGap = 256
-	// surelyFitsPercent is the percentage of the quota below which a search accepts a quick answer as fitting.
+	// surelyFitsPercent is the share of the memory limit below which a rough estimate is enough to say that a job fits.
 	surelyFitsPercent = 85
-	// maxGuesses is how many sizes a search chooses from the size of their tensors before it falls back to bisection.
+	// maxGuesses is how many input sizes the search guesses from their peak tensor memory before it starts to bisect.
 	maxGuesses = 8
 )
 
-// search looks for the largest size on a line that fits a quota. It asks about each size at most once.
+// search looks for the largest length or batch size that fits a memory limit. It caches the result for each size.
 type search struct {
 	line  *evidence.Line
 	quota proto.Bytes
-	// answers holds the full answer for each size that was tried, or nil if that size has none.
+	// answers holds the recommendation for each length or batch size tried, or nil where no prediction exists.
 	answers map[int]*answer.Recommendation
-	// quick holds answers that leave out other scripts. It is nil in searches that do not use them.
+	// quick holds cheaper estimates that simulate only one way of calling the model. It is nil if they are not used.
 	quick map[int]*answer.Recommendation
 }
 
-// Find returns the largest length or batch size whose quota, margins included, is at most the given one.
-// Every error is a *answer.Refusal.
+// Find returns the largest length or batch size that fits a GPU memory limit, safety margins included. Every error is a
+// *answer.Refusal.
 func Find(source evidence.Source, q answer.Question, axis evidence.Axis, quota proto.Bytes) (answer.Largest, error) {
 	if quota <= 0 {
 		return answer.Largest{}, answer.Refusef(answer.BadQuestion, "the quota is %d bytes, and must be more than 0", int64(quota))
@@ -86,7 +86,7 @@ func Find(source evidence.Source, q answer.Question, axis evidence.Axis, quota p
 
 func (s *search) fits(r *answer.Recommendation) bool { return r != nil && r.Quota <= s.quota }
 
-// ask returns the full answer for size n, or nil if that size has none.
+// ask returns the recommendation for a length or batch size, or nil if its memory cannot be predicted.
 func (s *search) ask(n int) *answer.Recommendation {
 	r, seen := s.answers[n]
 	if !seen {
@@ -98,8 +98,8 @@ func (s *search) ask(n int) *answer.Recommendation {
 	return r
 }
 
-// askQuickly returns a quick answer for size n if that answer is too large already, or far below the quota.
-// Otherwise it returns the full answer, which replays up to three scripts.
+// askQuickly returns a cheap estimate for a length or batch size if that estimate is over the memory limit, or far
+// below it. Otherwise it returns the full recommendation, which takes up to three simulations.
 func (s *search) askQuickly(n int) *answer.Recommendation {
 	if _, asked := s.answers[n]; asked || s.quick == nil {
 		return s.ask(n)
@@ -115,8 +115,8 @@ func (s *search) askQuickly(n int) *answer.Recommendation {
 	return s.ask(n)
 }
 
-// isModelGap reports whether size n got only an upper bound because its last chunk has a single row, which a fleet's
-// memory model does not cover. The search skips such a size, as its high bound would end the search too early.
+// isModelGap reports whether an input size got only a rough upper bound because its last chunk has a single row, which
+// the fleet's memory model cannot predict. The search skips such a size, or it would stop too early.
 func (s *search) isModelGap(r answer.Recommendation, n int) bool {
 	if r.Basis != answer.BasisNeighbour && r.Basis != answer.BasisCoefficients || r.ChunkSize < 2 || r.SeqLen*r.Batch%r.ChunkSize != 1 {
 		return false
@@ -125,7 +125,8 @@ func (s *search) isModelGap(r answer.Recommendation, n int) bool {
 	return err == nil && next.Basis == answer.BasisProgram
 }
 
-// findAnswered returns the smallest size from n to end that has an answer, and that answer. The answer is nil if no size has one.
+// findAnswered returns the smallest length or batch size in the range [n, end] whose memory can be predicted, and its
+// recommendation. The recommendation is nil if there is no such size.
 func (s *search) findAnswered(n, end int) (int, *answer.Recommendation) {
 	for range longestGap + 1 {
 		if n = s.line.Next(n); n > end {
@@ -139,10 +140,10 @@ func (s *search) findAnswered(n, end int) (int, *answer.Recommendation) {
 	return 0, nil
 }
 
-// bisect returns the largest size from lo to end that fits, given that lo fits. It also checks a few sizes
-// below the one that it finds, and goes below any of them that does not fit.
+// bisect returns the largest length or batch size in the range [lo, end] that fits the memory limit; lo must fit. If
+// one of the few sizes just below the result does not fit, the result moves below that size.
 func (s *search) bisect(lo, end int) int {
-	first, hi := lo, end+1 // sizes from hi on are too large, or have no answer
+	first, hi := lo, end+1 // sizes from hi upwards are too large, or cannot be predicted
 	for mid := lo; hi-lo > 1; {
 		mid = s.guess(lo, hi, mid)
 		if at, r := s.findAnswered(mid, hi-1); s.fits(r) {
@@ -153,7 +154,7 @@ func (s *search) bisect(lo, end int) int {
 	}
 	below := checkedBelow
 	if s.line.KnowsTensors() && s.line.Settings().Expandable {
-		below = 0 // with expandable segments, the boundary grows smoothly and each replay is slow
+		below = 0 // with expandable segments, memory grows smoothly and each simulation is slow
 	}
 	for n := lo - 1; n >= max(first, lo-below) && s.line.Next(n) == n; n-- {
 		if s.quick != nil && s.ask(lo) != nil && s.line.FitsCap(n, s.ask(lo).AllocatorCap) {
@@ -169,8 +170,8 @@ func (s *search) bisect(lo, end int) int {
 	return s.findTestedAbove(lo)
 }
 
-// guess returns the next size to try between lo and hi. If the size of the tensors is known, it assumes that the quota
-// grows in proportion to the tensors, starting from the last size that was tried. Otherwise it takes the middle.
+// guess returns the next length or batch size to try in the range (lo, hi). If peak tensor memory is known, it assumes
+// that the job's memory need grows in proportion to that peak. Otherwise it returns the midpoint.
 func (s *search) guess(lo, hi, last int) int {
 	r := cmp.Or(s.answers[last], s.quick[last])
 	if !s.line.KnowsTensors() || r == nil || max(len(s.answers), len(s.quick)) > maxGuesses {
@@ -180,8 +181,8 @@ func (s *search) guess(lo, hi, last int) int {
 	return lo + max(1, sort.Search(hi-lo-1, func(i int) bool { return float64(s.line.Tensors(lo+1+i)) > peak }))
 }
 
-// findTestedAbove returns the largest size above n that fits according to real test runs, or n if there is none.
-// The sizes in between may have larger margins, but are taken to need no more memory than the tested run.
+// findTestedAbove returns the largest length or batch size above n that real runs have shown to fit, or else n.
+// Untested sizes in between get larger safety margins, but are assumed to need no more memory than the tested size.
 func (s *search) findTestedAbove(n int) int {
 	for larger := range s.line.TestedAbove(n, s.quota) {
 		if r := s.ask(larger); s.fits(r) && r.Basis == answer.BasisBoundary {
@@ -191,7 +192,6 @@ func (s *search) findTestedAbove(n int) int {
 	return n
 }
 
-// describe returns the result of a search that ended at size n.
 func (s *search) describe(n int) answer.Largest {
 	at := *s.ask(n)
 	out := answer.Largest{Axis: string(s.line.Axis), Value: n, Quota: s.quota, LimitedBy: "quota", At: at, Stamp: at.Stamp}

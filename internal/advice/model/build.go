@@ -9,29 +9,30 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 )
 
-// Recording is a run without a cap, and the tie rules of the PyTorch version that made it.
+// Recording holds the allocations of a run without a memory limit, and the rules by which its PyTorch version chooses
+// between free blocks of equal size.
 type Recording struct {
 	allocator.Recording
 	Ties allocator.TieRules
 }
 
-// Built is a new model, with what its recordings say about its quality.
+// Built is a newly built memory model, with information on how far its predictions can be relied on.
 type Built struct {
 	Model
-	// Holdouts are recordings that were left out as a test, and predicted from the others.
+	// Holdouts are the results of leaving out a recorded run and predicting it from the remaining runs.
 	Holdouts []allocator.Holdout
-	// Limited, if not nil, is the reason why the model covers only the sizes between its recordings.
+	// Limited, if not nil, says why the model cannot predict input sizes beyond those that were recorded.
 	Limited error
 }
 
-// Build makes a model from all recordings of one job; their order does not matter. At a recorded size the model
-// is that recording. It covers every length and batch size between the recorded ones, and larger ones too if
-// the sizes follow formulas closely enough. The error wraps allocator.ErrTooFewTraces if more sizes are needed.
+// Build makes a memory model from the recorded runs of one job, in any order. The model reproduces each recorded run,
+// and predicts every length and batch size in between. It predicts larger inputs too if the tensor sizes follow
+// formulas closely enough. The error wraps allocator.ErrTooFewTraces if more input sizes must be recorded.
 func Build(recordings []Recording, stop func() bool) (Built, error) {
 	runs, ties := sortRecordings(recordings)
 	fitted, holdouts, limited := allocator.FitFamilyWithTies(runs, ties, stop)
 	if limited != nil {
-		// Between recordings in chunks, only the fit can say how often the loops turn.
+		// With chunking, the number of loop iterations depends on the input size, and only fitted formulas predict it.
 		if errors.Is(limited, allocator.ErrStopped) || slices.ContainsFunc(runs, func(r allocator.Recording) bool { return r.Chunk > 0 }) {
 			return Built{}, limited
 		}
@@ -41,13 +42,14 @@ func Build(recordings []Recording, stop func() bool) (Built, error) {
 	switch {
 	case err != nil && (limited != nil || errors.Is(err, allocator.ErrStopped)):
 		return Built{}, err
-	case err != nil: // the recordings are too long to keep, so the fit answers alone
+	case err != nil: // the recordings are too long to store, so use only the fitted formulas
 		family = fitted
 	}
 	return Built{Model{Family: family}, holdouts, limited}, nil
 }
 
-// sortRecordings orders the recordings by their content, the cheapest first, and returns the tie rules that all follow.
+// sortRecordings sorts recorded runs in a reproducible order, smallest input first. It also returns the rules for
+// choosing between equal free blocks that hold for all of the runs.
 func sortRecordings(recordings []Recording) (runs []allocator.Recording, ties allocator.TieRules) {
 	var rules []allocator.TieRules
 	for _, r := range recordings {
@@ -65,15 +67,14 @@ func sortRecordings(recordings []Recording) (runs []allocator.Recording, ties al
 	return runs, allocator.SharedTieRules(rules)
 }
 
-// EnoughRecordings is how many recordings determine sizes that are cubic in the length, with one left to test them.
-// Sizes in chunks are at most quadratic, and need one recording less.
+// EnoughRecordings is how many runs it takes to fit tensor sizes that are cubic in the sequence length, plus one run to
+// test the fit. With chunking, tensor sizes are at most quadratic, so one run fewer is enough.
 const EnoughRecordings = 5
 
-// BuildExact makes a model that predicts every allocation to the byte, for a workload that is known to have one.
-// Short runs may not fit: a loop that turns once does not show its body, and small sizes take other kernels. So the
-// cheapest recordings are left out as long as enough remain, and the model begins above them. If that fails, any
-// one recording but the longest is left out, since the order of frees can differ from run to run. needMore reports
-// whether further recordings may help.
+// BuildExact makes a memory model that predicts every allocation to the byte, for a workload known to allow that. Short
+// inputs may break the pattern, since they use other kernels or run a loop only once. So it drops the smallest runs
+// while enough remain, and the model starts above them. If that fails, it drops one of the middle runs, since the order
+// of frees can vary between runs. needMore reports whether recording more runs may help.
 func BuildExact(recordings []Recording, stop func() bool) (m Model, needMore bool, err error) {
 	runs, ties := sortRecordings(recordings)
 	enough := EnoughRecordings

@@ -14,20 +14,20 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// NoLength is the length of a job that has none, or whose length never changes.
+// NoLength stands in for the sequence length of a job whose inputs have no length, or always the same length.
 const NoLength = 1
 
-// Size is what a job's memory depends on. Chunk 0 is no chunking.
+// Size is the sequence length, batch size and chunk size of a run. A chunk size of 0 means no chunking.
 type Size struct {
 	SeqLen int `json:"seq_len"`
 	Batch  int `json:"batch"`
 	Chunk  int `json:"chunk_size"`
 }
 
-// SizeOf returns the size of a cell.
+// SizeOf returns the sequence length, batch size and chunk size of a job configuration.
 func SizeOf(c proto.Cell) Size { return Size{c.SeqLen, c.Batch, c.ChunkSize} }
 
-// String names the size without the parts that a job does not have.
+// String formats the size, like "length 256, batch 4". It omits a length or chunk size that the job lacks.
 func (s Size) String() string {
 	text := fmt.Sprintf("length %d", s.SeqLen)
 	switch {
@@ -42,12 +42,12 @@ func (s Size) String() string {
 	return text
 }
 
-// Model is a memory model. It is safe for concurrent use.
+// Model predicts a job's GPU allocations and frees at any input size. It is safe for concurrent use.
 type Model struct {
-	// Digest names the model in the cache of answers. Without a digest, answers are not cached.
+	// Digest identifies the model in the cache of predictions. Without a digest, predictions are not cached.
 	Digest proto.Digest
 	Family *allocator.Family
-	// Covers, if set, limits the cells that the model answers for.
+	// Covers, if set, reports whether the model may be used for a job's length, batch size and chunk size.
 	Covers func(proto.Cell) bool
 }
 
@@ -56,7 +56,6 @@ func BuiltIn(w *workloads.Model) Model {
 	return Model{w.Digest(), w.Family(), func(c proto.Cell) bool { return w.Doubt(c.SeqLen, c.Batch, c.ChunkSize) == "" }}
 }
 
-// covers reports whether the model answers for the length, batch and chunk size of a cell.
 func (m Model) covers(c proto.Cell) bool {
 	if m.Covers != nil {
 		return m.Covers(c)

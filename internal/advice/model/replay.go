@@ -8,11 +8,12 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// sampledQuotas is how many quotas Boundary tries under max_split_size_mb, where an exact search takes
-// hundreds or thousands. For ESMFold that missed fail bands up to 1.1 % higher, which the margins cover.
+// sampledQuotas is how many memory limits are simulated when max_split_size_mb is set, where an exact search would try
+// hundreds or thousands. For ESMFold, sampling missed failures at limits up to 1.1 % higher, which the safety margins
+// cover.
 const sampledQuotas = 10
 
-// Replayer replays memory models and recordings. All of its fields are optional.
+// Replayer runs predicted or recorded allocations through a simulation of PyTorch's allocator. All fields are optional.
 type Replayer struct {
 	// Answers caches the predictions.
 	Answers *replay.Answers
@@ -24,9 +25,9 @@ type Replayer struct {
 
 func (r Replayer) stopped() bool { return r.Stop != nil && r.Stop() }
 
-// Predict replays a model at the length, batch and chunk size of q.Cell. If the model is unsure of
-// the job's allocations, Predict takes the scenario that needs most memory. The error is
-// allocator.ErrStopped, or says why the model has no answer (usually allocator.ErrOutOfDomain).
+// Predict simulates a job at the input size in q.Cell, to find the memory limits under which the job fits. If several
+// sequences of allocations are possible, it takes the sequence that needs the most memory. The error is
+// allocator.ErrStopped, or says why the model cannot predict this size (usually allocator.ErrOutOfDomain).
 func (r Replayer) Predict(m Model, q replay.Question) (proto.Prediction, error) {
 	c := q.Cell
 	if m.Covers != nil && !m.Covers(c) {
@@ -34,12 +35,13 @@ func (r Replayer) Predict(m Model, q replay.Question) (proto.Prediction, error) 
 	}
 	source := replay.Source{Digest: m.Digest, SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize}
 	return r.PredictProgram(source, q, func() (*allocator.Program, error) {
-		key, _ := q.Key(source) // replay.Predict reports settings that are not modelled
+		key, _ := q.Key(source) // replay.Predict reports allocator settings that cannot be simulated
 		return m.Family.AtWorst(c.SeqLen, c.Batch, c.ChunkSize, allocator.SweepOptions{Settings: key.Settings, Stop: r.Stop})
 	})
 }
 
-// PredictProgram replays a single run, such as a recording. It calls read only if the answer is not cached.
+// PredictProgram finds the memory limits under which one fixed sequence of allocations fits, such as a recorded run. It
+// calls the read function to load that sequence only if the result is not cached.
 func (r Replayer) PredictProgram(source replay.Source, q replay.Question, read func() (*allocator.Program, error)) (proto.Prediction, error) {
 	key, cached := q.Key(source)
 	if cached = cached && r.Answers != nil && source.Digest != ""; cached {
@@ -65,21 +67,21 @@ func (r Replayer) PredictProgram(source replay.Source, q replay.Question, read f
 	return p, err
 }
 
-// Boundary returns the allocator boundary that a model predicts for a cell, or 0 if it has none. The cell
-// gives the size, the allocator settings and the torch version. Boundary is meant for many calls, so under
-// max_split_size_mb it tries only a sample of the quotas.
+// Boundary predicts the lowest allocator limit from which a job always fits, or returns 0 if it cannot. The cell
+// argument gives the input size, allocator settings and torch version. To stay fast when max_split_size_mb is set,
+// Boundary simulates only a sample of the limits.
 func (r Replayer) Boundary(m Model, cell proto.Cell) proto.Bytes {
-	// Garbage collection makes fail bands far above the lowest pass, so then all quotas are tried if that is affordable.
+	// With garbage_collection_threshold, a job can fail far above the lowest limit that works, so do not sample.
 	if s, _ := allocator.SettingsFromEnv(cell.AllocatorEnv()); s.MaxSplit > 0 && (s.GCThreshold == 0 || s.Expandable) {
 		return r.findBoundary(m, cell, sampledQuotas)
 	}
 	return r.findBoundary(m, cell, 0)
 }
 
-// findBoundary tries about so many quotas, or all of them for 0.
+// findBoundary simulates roughly the given number of memory limits, or every limit if that number is 0.
 func (r Replayer) findBoundary(m Model, cell proto.Cell, quotas int) proto.Bytes {
 	cell.QuotaKind = proto.QuotaAllocator
 	q := replay.Question{Cell: cell, Ties: allocator.TieRulesOf(cell.Torch), Step: proto.DefaultStep, Shortcuts: replay.Shortcuts{EdgesOnly: true, Replays: quotas}}
-	p, _ := r.Predict(m, q) // an error leaves the boundary at 0
+	p, _ := r.Predict(m, q) // after an error, the result is 0
 	return p.Boundary.Boundary
 }

@@ -10,40 +10,41 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Likeliest returns the allocations that a run of this size most likely makes. Like Highest
-// and Passes, it also answers for sizes above the model's range.
+// Likeliest returns the allocations that a run of this size most likely makes. It extrapolates to inputs larger than
+// the model covers, as the methods Highest and Passes do.
 func (m Model) Likeliest(s Size) (*allocator.Program, error) {
 	return m.Family.Likeliest(s.SeqLen, s.Batch, s.Chunk)
 }
 
-// Trace returns the events that the likeliest run of this size leaves under the default settings.
+// Trace returns the allocator trace that a run of this size most likely produces with default allocator settings.
 func (m Model) Trace(s Size) ([]allocator.Event, error) {
 	return m.Family.Trace(s.SeqLen, s.Batch, s.Chunk)
 }
 
-// Highest returns the highest boundary of any scenario at this size.
+// Highest returns the memory limit that this input size needs in the worst of its possible allocation sequences.
 func (m Model) Highest(s Size, o allocator.SweepOptions) (proto.Bytes, error) {
 	_, boundary, err := m.Family.FindWorst(s.SeqLen, s.Batch, s.Chunk, o)
 	return proto.Bytes(boundary), err
 }
 
-// Certainty says which scenarios must pass.
+// Certainty says which of a run's possible allocation sequences must fit: the likeliest, all, or at least one.
 type Certainty int
 
-// The certainties that Passes takes.
+// The values of Certainty. A scenario is one possible sequence of a run's allocations.
 const (
 	LikeliestScenario Certainty = iota
 	EveryScenario
 	AnyScenario
 )
 
-// Passes reports whether a run of this size passes under all of the caps, which must ascend. Of o it uses Settings and Stop.
+// Passes reports whether a run of this size fits under each of the given allocator limits, which must be in ascending
+// order. Only Settings and Stop of the options are used.
 func (m Model) Passes(s Size, caps []proto.Bytes, c Certainty, o allocator.SweepOptions) (bool, error) {
 	for program, err := range m.Family.Scenarios(s.SeqLen, s.Batch, s.Chunk) {
 		switch {
 		case o.Stop != nil && o.Stop():
 			return false, allocator.ErrStopped
-		case errors.Is(err, allocator.ErrOutOfDomain): // its sizes overflow
+		case errors.Is(err, allocator.ErrOutOfDomain): // the tensor sizes overflow
 			return false, nil
 		case err != nil:
 			return false, err
@@ -62,7 +63,7 @@ func (m Model) Passes(s Size, caps []proto.Bytes, c Certainty, o allocator.Sweep
 	return c == EveryScenario, nil
 }
 
-// Events returns the allocations and frees of all scenarios at this size, a measure of what a prediction costs.
+// Events counts the allocations and frees in all possible runs of this size, to estimate the cost of simulating them.
 func (m Model) Events(s Size) (n int) {
 	for program, err := range m.Family.Scenarios(s.SeqLen, s.Batch, s.Chunk) {
 		if err == nil {
@@ -79,10 +80,10 @@ func (m Model) Growth(s Size) (fixed proto.Bytes, degree int, err error) {
 	return proto.Bytes(bytes), degree, err
 }
 
-// Gap is the range between two recordings that are neighbours in length times batch size.
+// Gap is the range of input sizes between two recorded runs that are adjacent when sorted by length times batch size.
 type Gap struct{ From, To Size }
 
-// Middle returns a size between the two recordings. Its length is odd if possible, since round lengths hide padding.
+// Middle returns an input size halfway through the gap. It prefers an odd length, since round lengths hide padding.
 func (g Gap) Middle() Size {
 	mean := func(a, b int) float64 { return math.Sqrt(float64(a) * float64(b)) }
 	batch := math.Round(mean(g.From.Batch, g.To.Batch))
@@ -90,8 +91,8 @@ func (g Gap) Middle() Size {
 	return Size{min(max(length, min(g.From.SeqLen, g.To.SeqLen)), max(g.From.SeqLen, g.To.SeqLen)), int(batch), g.From.Chunk}
 }
 
-// Gaps returns the gaps in which the model is unsure of the job's allocations. The first gap is
-// the one in whose middle the scenarios differ most in their peaks. An exact model has none.
+// Gaps returns the ranges between recorded input sizes in which the model is unsure of the job's allocations. The range
+// whose predicted peak memory is the most uncertain comes first. An exact model has no gaps.
 func (m Model) Gaps() (gaps []Gap) {
 	var recorded []Size
 	for _, d := range m.Family.Domains() {

@@ -8,21 +8,21 @@ import (
 )
 
 const (
-	// comparedSizes is how many of the known boundaries a model is compared with, spread evenly over them.
+	// comparedSizes is how many measured input sizes, spread evenly, are used to check a memory model's predictions.
 	comparedSizes = 8
-	// A trusted model predicts each of these boundaries at most this much too low or too high.
-	// It may be higher because a bisection can end below a fail band.
+	// A memory model is trusted if it predicts each measured memory need at most 0.5 % too low or 3 % too high. More is
+	// allowed upwards because a binary search with real runs can miss failures at higher limits.
 	mostTooLow, mostTooHigh = 0.005, 0.03
 )
 
-// Seen is an allocator boundary that the fleet has found by running the job.
+// Seen is the allocator memory limit that a job was found to need when it ran at one length and batch size.
 type Seen struct {
 	SeqLen, Batch int
 	Boundary      proto.Bytes
 }
 
-// Trusts reports whether a model predicts boundaries that the fleet has seen, and predicts them right. The cell
-// gives their chunk size, allocator settings and torch version. A model that covers none of them is not trusted.
+// Trusts reports whether a memory model's predictions agree with the measured memory needs. The cell argument gives the
+// chunk size, allocator settings and torch version. A model that covers no measured size is not trusted.
 func (r Replayer) Trusts(m Model, cell proto.Cell, seen []Seen) bool {
 	at := func(s Seen) proto.Cell {
 		cell.SeqLen, cell.Batch = s.SeqLen, s.Batch
@@ -36,7 +36,7 @@ func (r Replayer) Trusts(m Model, cell proto.Cell, seen []Seen) bool {
 	for i := range n {
 		s := seen[i*(len(seen)-1)/max(1, n-1)]
 		ratio := float64(r.Boundary(m, at(s))) / float64(s.Boundary)
-		if ratio < 1-mostTooLow { // a sample of the quotas may have missed a fail band
+		if ratio < 1-mostTooLow { // sampling may have missed a higher limit that fails, so try them all
 			ratio = float64(r.findBoundary(m, at(s), 0)) / float64(s.Boundary)
 		}
 		if ratio != 0 && (ratio < 1-mostTooLow || ratio > 1+mostTooHigh) {

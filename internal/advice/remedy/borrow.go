@@ -8,21 +8,21 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// A fleet knows only the settings that it has swept. Where it has no remedy for ESMFold, it
-// borrows one from the built-in data.
+// A fleet knows only the settings that it has measured. If none of those makes an ESMFold job fit, the functions in
+// this file look for a suggestion in the measurements that are built into the binary.
 
-// askBuiltIn returns the advice to use the built-in data. It is for a job for which the fleet has only a loose upper
-// bound.
+// askBuiltIn returns the suggestion to use the built-in measurements, for a job that the fleet can size only roughly.
 func askBuiltIn() change {
 	return change{name: "the built-in data, as the fleet has not swept this", edit: func(*answer.Job) {}}
 }
 
-// isSameJob reports whether a built-in answer assumes the model and loading of the fleet's.
+// isSameJob reports whether the fleet and the built-in data mean the same checkpoint, with the same loading code.
 func isSameJob(fleet, builtIn answer.Asked) bool {
 	return *esmfold.LoadingOf(fleet) == *esmfold.LoadingOf(builtIn) && (fleet.Params["model"] == "" || fleet.Params["model"] == builtIn.Params["model"])
 }
 
-// markBorrowed returns only the first remedy, marked as an estimate from the built-in data. It adds the flags that select that data.
+// markBorrowed returns only the first suggestion, marked as an estimate from the built-in measurements, and adds the
+// command-line flags that select those measurements.
 func markBorrowed(remedies []answer.Alternative, flags string) []answer.Alternative {
 	alt := remedies[0]
 	if alt.Estimated = true; alt.Flags == "" {
@@ -41,7 +41,7 @@ func listBuiltInFlags(q answer.Question) string {
 	return "--server none"
 }
 
-// borrowRemedy adds a remedy from the built-in data to a fleet's answer, if the fleet knows no remedy that fits.
+// borrowRemedy adds a memory-saving suggestion from the built-in data if the fleet knows none that makes the job fit.
 func (a Finder) borrowRemedy(j answer.Job, r *answer.Recommendation) {
 	flags := a.builtInFlags
 	other, j, ok := a.borrowFor(j, r.Asked)
@@ -70,8 +70,8 @@ func (a Finder) borrowRemedy(j answer.Job, r *answer.Recommendation) {
 	}
 }
 
-// borrowFor returns a Finder for the built-in data, and the job to ask it about. It returns false if the
-// built-in data does not cover the fleet's workload.
+// borrowFor returns a Finder that uses the built-in measurements, and the job adapted for that Finder. It returns false
+// if the built-in measurements do not cover the workload.
 func (a Finder) borrowFor(j answer.Job, asked answer.Asked) (Finder, answer.Job, bool) {
 	if a.Fallback == nil || esmfold.LoadingOf(asked) == nil || asked.Origin == proto.OriginImported {
 		return a, j, false
@@ -81,7 +81,8 @@ func (a Finder) borrowFor(j answer.Job, asked answer.Asked) (Finder, answer.Job,
 	return Finder{Source: source, options: a.options}, j, err == nil
 }
 
-// borrowLarger returns a remedy from the built-in data that allows a size over 10 % larger than the fleet found, or nil.
+// borrowLarger searches the built-in data for a change that allows a length or batch size over 10 % larger than the
+// fleet found. It returns nil if there is no such change.
 func (a Finder) borrowLarger(q answer.Question, asked answer.Asked, limit proto.Bytes, found answer.Largest) []answer.Alternative {
 	other, j, ok := a.borrowFor(answer.Job{Question: q}, asked)
 	if !ok {
@@ -94,7 +95,7 @@ func (a Finder) borrowLarger(q answer.Question, asked answer.Asked, limit proto.
 		return nil
 	}
 	single, combined := other.listRemedies(j, own.Asked)
-	if found.LimitedBy == "domain" { // the fleet has not swept sizes that fill the card
+	if found.LimitedBy == "domain" { // the fleet has not measured inputs large enough to fill the GPU
 		single = append([][]change{{askBuiltIn()}}, single...)
 	}
 	if remedies := chooseRemedy(append(single, combined...), leastGain(found), other.tryChanges(j, limit, answer.Recommendation{})); remedies != nil {

@@ -17,7 +17,6 @@ type change struct {
 	edit                func(*answer.Job)
 }
 
-// apply returns a copy of a job with some changes made.
 func apply(j answer.Job, changes ...change) answer.Job {
 	env, params := map[string]string{}, map[string]string{}
 	maps.Copy(env, j.Env)
@@ -28,7 +27,7 @@ func apply(j answer.Job, changes ...change) answer.Job {
 		c.edit(&j)
 	}
 	if j.Loop.MaxTokens == 0 && j.Loop.KeepResults <= 1 && counted {
-		j.Loop.Counts = nil // the command line sends no counts for such a job, and both must get the same answer
+		j.Loop.Counts = nil // fleetctl sends no input counts for such a job, and must get the same result
 	}
 	return j
 }
@@ -61,7 +60,7 @@ func expandSegments(j answer.Job) (change, bool) {
 		!allocator.TorchBefore(j.Torch, 2, 1) && !(hasOld && hasNew) && !strings.Contains(j.Env[name], "expandable_segments")
 }
 
-// halveBatches returns smaller batches, the largest first, but not single inputs.
+// halveBatches returns changes that halve the batch size again and again, largest batch first, stopping above 1.
 func halveBatches(j answer.Job) (out []change) {
 	for batch := j.Batch / 2; batch > 1; batch /= 2 {
 		out = append(out, change{fmt.Sprintf("batch %d", batch), "", fmt.Sprintf("--batch %d", batch), func(j *answer.Job) { j.Batch = batch }})
@@ -72,8 +71,8 @@ func halveBatches(j answer.Job) (out []change) {
 	return out
 }
 
-// listRemedies returns what to try, cheapest in time first: single changes, then several
-// together. Each list of changes is one remedy.
+// listRemedies returns the memory-saving changes to try, fastest first: single changes, and combinations of several.
+// Each inner slice holds the changes of one suggestion.
 func (a Finder) listRemedies(j answer.Job, asked answer.Asked) (single, combined [][]change) {
 	var free, chunks, last []change
 	if esmfold.LoadModeOf(asked) > 0 {
@@ -84,7 +83,7 @@ func (a Finder) listRemedies(j answer.Job, asked answer.Asked) (single, combined
 	if j.Loop.MaxTokens > 0 {
 		last = append(last, change{"one input at a time", "", "--max-tokens-per-batch 0 --order shortest-first", func(j *answer.Job) { j.Loop.MaxTokens, j.Loop.Order = 0, answer.ShortestFirst }})
 	}
-	// Users of the esm-fold command cannot add a call of empty_cache(), so that remedy is left out for packed batches.
+	// Users of the esm-fold command, which batches by tokens, cannot add empty_cache(), so do not suggest that to them.
 	if j.Lengths != nil && (j.Loop.KeepResults > 0 || !j.Loop.EmptyCache && j.Loop.MaxTokens == 0) {
 		free = append(free, emptyCache(j.Loop))
 	}
@@ -101,7 +100,7 @@ func (a Finder) listRemedies(j answer.Job, asked answer.Asked) (single, combined
 		expand = append(expand, c)
 	}
 	for _, c := range slices.Concat(free, expand, chunks, halveBatches(j), last) {
-		// A loop in chunks needs less, and is replayed much faster, if it empties its cache too.
+		// With many inputs, suggest empty_cache() along with chunking: that needs less memory and is faster to simulate.
 		if changed := apply(j, c); changed.ChunkSize != j.ChunkSize && apply(j, free...).Loop.EmptyCache != j.Loop.EmptyCache {
 			single = append(single, []change{c, emptyCache(j.Loop)})
 		} else {
@@ -115,7 +114,7 @@ func (a Finder) listRemedies(j answer.Job, asked answer.Asked) (single, combined
 	return single, slices.CompactFunc(combined, func(a, b []change) bool { return describeChanges(a) == describeChanges(b) })
 }
 
-// describeChanges joins the names, Python code and flags of several changes into an Alternative that has no amounts yet.
+// describeChanges joins the names, Python code and flags of several changes. The caller fills in the memory amounts.
 func describeChanges(changes []change) answer.Alternative {
 	var names, python, flags []string
 	for _, c := range changes {

@@ -10,13 +10,13 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// FindLargest returns the largest length that fits a limit or, if the question has no batch size, the largest batch size.
-// A limit of 0 means the question's card. If the question asks for advice, changes that allow a larger size are added.
+// FindLargest returns the largest sequence length that fits a memory limit or, if the question has no batch size, the
+// largest batch size. A limit of 0 means the whole GPU. On request, it suggests changes that allow a larger size.
 func (a Finder) FindLargest(q answer.Question, limit proto.Bytes) (out answer.Largest, err error) {
 	a.builtInFlags = listBuiltInFlags(q)
 	if limit == 0 {
 		if !q.LimitsProcess() {
-			q.Kind = proto.QuotaDevice // the card must also hold the CUDA context, which a device quota counts
+			q.Kind = proto.QuotaDevice // the GPU must also hold the CUDA context, so count all of its memory
 		}
 		if limit, err = evidence.UsableMemory(a.Source, q); err != nil {
 			return out, err
@@ -55,20 +55,19 @@ func (a Finder) FindLargest(q answer.Question, limit proto.Bytes) (out answer.La
 			advice.OtherLoadings = append(advice.OtherLoadings, alt)
 		}
 	}
-	if advice.OtherLoadings == nil { // no other way of loading was swept, so estimate what this size would need
+	if advice.OtherLoadings == nil { // no other way of loading the model was measured, so estimate them at this size
 		j.SeqLen, j.Batch = out.At.SeqLen, out.At.Batch
 		advice.OtherLoadings = a.compareLoadings(j, out.At)
 	}
 	return out, nil
 }
 
-// leastGain returns the smallest length or batch size that makes a remedy worth showing: over 10 % more than fits
-// without one.
+// leastGain returns the length or batch size that a change must allow to be worth suggesting: over 10 % more than now.
 func leastGain(l answer.Largest) int { return l.Value*11/10 + 1 }
 
-// tryChanges returns a function that finds the largest size that fits a limit after some changes to a job. That function
-// may give up below the size least. The answer for the unchanged job, found, shows how much of the limit goes to margins
-// and the CUDA context.
+// tryChanges returns a function that applies changes to a job and finds the largest length or batch size that then fits
+// the memory limit. That function may give up on sizes below its first argument. The recommendation for the unchanged
+// job tells how much of the limit goes to safety margins and the CUDA context.
 func (a Finder) tryChanges(j answer.Job, limit proto.Bytes, found answer.Recommendation) func(least int, changes ...change) (answer.Alternative, error) {
 	room := limit - sizing.Margins(found.Margins).Total(sizing.Script, sizing.OtherGPU)
 	if j.LimitsProcess() {
@@ -85,9 +84,9 @@ func (a Finder) tryChanges(j answer.Job, limit proto.Bytes, found answer.Recomme
 	}
 }
 
-// chooseRemedy returns the first remedy that reaches the value least, if there is one.
-// Whether expandable segments or chunks cost more time depends on the length, so the
-// candidate after expandable segments is taken if it reaches further and is no slower.
+// chooseRemedy returns the first suggestion that allows at least the given length or batch size, if any. Expandable
+// segments can be slower than chunking, so the next candidate is preferred to them if it allows a larger size and is no
+// slower.
 func chooseRemedy(candidates [][]change, least int, try func(int, ...change) (answer.Alternative, error)) []answer.Alternative {
 	for i, changes := range candidates {
 		alt, err := try(least, changes...)
@@ -104,8 +103,8 @@ func chooseRemedy(candidates [][]change, least int, try func(int, ...change) (an
 	return nil
 }
 
-// suggestCard returns the end of an error message for a job that fits with no remedy. It names the cards that hold the
-// smallest run. It is empty for a fleet, whose search has named those cards already.
+// suggestCard returns the end of the error message for a job that no change can make fit. The text names the GPU sizes
+// that hold the smallest input. It is empty when a fleet was asked, as that error names the sizes already.
 func (a Finder) suggestCard(j answer.Job, asked answer.Asked) string {
 	if a.Source.Model(j.Question) == nil {
 		return ""

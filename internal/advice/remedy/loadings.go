@@ -20,9 +20,9 @@ func (a Finder) listOtherLoadings(j answer.Job, asked answer.Asked) (out []chang
 	return out
 }
 
-// compareLoadings returns what the other ways of loading need. Between 16 bits and float32
-// only the weights differ, so for many inputs the difference for the longest is added.
-// Halving on the GPU leaves free blocks that the inputs use, so that takes a replay.
+// compareLoadings returns the memory that the job needs with each other way of loading ESMFold. Between 16 bits and
+// float32 only the weights differ, so a job with many inputs is estimated from its longest input. Casting on the GPU
+// leaves free blocks that the inputs reuse, so that case is simulated in full.
 func (a Finder) compareLoadings(j answer.Job, r answer.Recommendation) (out []answer.Alternative) {
 	if j.Lengths != nil && r.OverCard() && esmfold.LoadModeOf(r.Asked) == 0 {
 		return nil // the other ways of loading need even more memory
@@ -40,9 +40,10 @@ func (a Finder) compareLoadings(j answer.Job, r answer.Recommendation) (out []an
 			continue
 		}
 		if esmfold.LoadModeOf(r.Asked) == 0 && more.AllocatorCap < 0 {
-			more = answer.Needs{} // the default way needs least, and an estimate must not promise a chance saving
+			more = answer.Needs{} // the default loading needs least, so an estimated saving is only noise
 		}
-		if !evidence.Knows(a.Source, changed.Question) { // the fleet would refuse these flags
+		if !evidence.Knows(a.Source, changed.Question) {
+			// The fleet has not measured this loading, so point to the built-in data.
 			alt.Flags += " " + a.builtInFlags
 		}
 		alt = withAmounts(alt, r)
@@ -54,8 +55,8 @@ func (a Finder) compareLoadings(j answer.Job, r answer.Recommendation) (out []an
 	return out
 }
 
-// diffLoading returns how much more the job's longest input needs when it is loaded in
-// another way. If a fleet has not swept that way, the built-in models estimate it.
+// diffLoading returns how much more memory the job's longest input needs when the model is loaded differently. If the
+// fleet has not measured that loading, the built-in memory models estimate the difference.
 func (a Finder) diffLoading(j answer.Job, r answer.Recommendation, c change) (more answer.Needs, ok bool) {
 	own, errOwn := a.recommendLongest(j)
 	if other, err := a.recommendLongest(apply(j, c)); errOwn == nil && err == nil {
@@ -76,8 +77,8 @@ func (a Finder) diffLoading(j answer.Job, r answer.Recommendation, c change) (mo
 	return answer.Needs{Card: diff, AllocatorCap: diff}, true
 }
 
-// switchLoading returns the change to another way of loading. A fleet may have swept its
-// 16-bit model as bfloat16 only, which takes the same memory as float16.
+// switchLoading returns the change that loads ESMFold differently. It suggests bfloat16 in place of float16 if the
+// fleet has measured only bfloat16, since both take the same memory.
 func (a Finder) switchLoading(j answer.Job, m esmfold.LoadMode, now answer.Asked) change {
 	if m.Stem == "float16" {
 		other := m

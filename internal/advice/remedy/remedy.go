@@ -14,14 +14,14 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Finder answers questions, and adds remedies if a question asks for advice.
+// Finder recommends memory limits and, on request, suggests changes to the job that save memory.
 type Finder struct {
 	Source evidence.Source
-	// Fallback, if set, opens the built-in data. It supplies remedies that the fleet in Source has not measured.
+	// Fallback, if set, opens the built-in measurements, for suggestions that the fleet has not measured.
 	Fallback func() (evidence.Source, error)
 
 	options evidence.Options
-	// builtInFlags are the fleetctl flags that put the user's question to the built-in data.
+	// builtInFlags are the fleetctl flags that repeat the user's request against the built-in measurements.
 	builtInFlags string
 }
 
@@ -45,12 +45,11 @@ func (a Finder) recommendJob(j answer.Job) (answer.Recommendation, error) {
 	return evidence.RecommendLoop(a.Source, j, a.options)
 }
 
-// recommendLongest answers for the job's longest input alone. That is quick, and the whole job needs at least as much.
+// recommendLongest sizes only the job's longest input. That is quick, and the whole job needs at least as much memory.
 func (a Finder) recommendLongest(j answer.Job) (answer.Recommendation, error) {
 	return evidence.Recommend(a.Source, longestOf(j), a.options)
 }
 
-// longestOf returns the question for the longest input of a job.
 func longestOf(j answer.Job) answer.Question {
 	if j.Lengths != nil {
 		j.SeqLen = j.Lengths.Longest()
@@ -58,10 +57,10 @@ func longestOf(j answer.Job) answer.Question {
 	return j.Question
 }
 
-// mostRemedies limits the remedies in one answer. Each remedy takes its own replays.
+// mostRemedies limits how many changes are suggested for one job, since each must be simulated.
 const mostRemedies = 2
 
-// findRemedies returns the cheapest changes that make a job fit or, if it fits, save over 10 %.
+// findRemedies returns the least slowing changes that make a job fit its GPU or, if it fits, save over 10 % of memory.
 func (a Finder) findRemedies(j answer.Job, r answer.Recommendation) (out []answer.Alternative) {
 	goal := r.Total() / 10 * 9
 	if r.OverCard() {
@@ -77,7 +76,7 @@ func (a Finder) findRemedies(j answer.Job, r answer.Recommendation) (out []answe
 	for i, changes := range candidates {
 		changed := apply(j, changes...)
 		if len(out) == mostRemedies || len(out) > 0 && (i >= singles || j.Lengths != nil && changed.ChunkSize > 0) || chunked && changed.ChunkSize != j.ChunkSize {
-			continue // many inputs in chunks take seconds to replay
+			continue // limit the work: many inputs with chunking take seconds to simulate
 		}
 		if i < len(candidates)-1 && a.tensorsExceed(changed, goal) {
 			continue
@@ -112,7 +111,7 @@ func (a Finder) findRemedies(j answer.Job, r answer.Recommendation) (out []answe
 	return out
 }
 
-// tensorsExceed reports, without a replay, whether a built-in job is sure to need more memory than limit.
+// tensorsExceed reports whether a built-in workload's tensors and CUDA context alone exceed a memory limit.
 func (a Finder) tensorsExceed(j answer.Job, limit proto.Bytes) bool {
 	q := longestOf(j)
 	m := a.Source.Model(q)
