@@ -152,7 +152,7 @@ func (r *Report) conclude(found findings, noisy bool) {
 	reserveSteps := r.describeStep("raise", "reserve", 1, reserves)
 	steps = slices.Concat(steps, capSteps, reserveSteps)
 	if slices.ContainsFunc(r.Formulas, func(f FormulaCheck) bool { return len(f.TooLow) > 0 }) {
-		steps = append(steps, "replace pinned formulas")
+		steps = append(steps, "pull the new formulas where tools use the old ones")
 	}
 	unknown := slices.ContainsFunc(r.Limits, func(l Limit) bool { return l.Before.Reserve == 0 || l.After.Reserve == 0 })
 	switch {
@@ -177,6 +177,11 @@ func (r *Report) conclude(found findings, noisy bool) {
 		r.Action, r.Conclusion = ActionUnknown, "nothing to do so far, but more runs are needed to be sure."
 	default:
 		r.Action, r.Conclusion = ActionNone, "nothing to do: every cap and reserve can stay."
+	}
+	if slices.ContainsFunc(r.Limits, func(l Limit) bool {
+		return l.countsJobs() && l.After.Card < l.Before.Card && l.After.JobsPerCard < l.Before.JobsPerCard
+	}) {
+		remarks = append(remarks, "The new card is smaller, and holds fewer jobs.")
 	}
 	if r.Forecast {
 		r.Conclusion = "forecast: " + r.Conclusion

@@ -107,7 +107,7 @@ func TestPinnedFormulas(t *testing.T) {
 	}
 	grow(&after.Cells[3], 6*mib)
 	r := compared(t, before, after, Options{}).Report
-	if f := r.Formulas[0]; r.Conclusion != "Replace pinned formulas." || !slices.Equal(f.TooLow, []string{"L320 B1"}) || f.Shortfall != 2*mib {
+	if f := r.Formulas[0]; r.Conclusion != "Pull the new formulas where tools use the old ones." || !slices.Equal(f.TooLow, []string{"L320 B1"}) || f.Shortfall != 2*mib {
 		t.Errorf("%s %+v", r.Conclusion, r.Formulas)
 	}
 }
