@@ -66,8 +66,8 @@ func listInputs(l answer.Loop, lengths answer.Lengths, batch int) []allocator.Se
 	return out
 }
 
-// largestBatch returns the most inputs that fit within a token budget, in a batch that ends with an input of the
-// longest given length. It assumes that every length occurs at least once.
+// largestBatch returns the most inputs that one batch can hold when a job sorts its inputs by length and fills each
+// batch up to a number of tokens. It considers the batch with the longest input.
 func largestBatch(lengths answer.Lengths, tokens int) int {
 	most := 1
 	for i := len(lengths) - 1; i >= 0 && lengths[i] <= tokens; i-- {

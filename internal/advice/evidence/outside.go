@@ -30,7 +30,7 @@ func (in *query) findOutside(records []*registry.Record) (o outside) {
 	o = cmp.Or(o, in.scope.facts.outside)
 	if in.twin != nil { // the CUDA context of some cards differs from the H200's
 		card, _ := cards.Lookup(in.findTarget().asked.Name)
-		// Apply a negative correction only to a context measured on the H200; on another GPU it may be small already.
+		// The table gives each GPU's CUDA context relative to the H200's, so only an H200's measurement may be lowered by it.
 		if by := workloads.Allowances()[card.Name].Context; by > 0 || in.scope.subject.GPU == workloads.GPU && o.most > -by {
 			o.most += by
 			o.least, o.context = min(o.least, o.most), min(o.context, o.most)

@@ -38,8 +38,8 @@ type scope struct {
 
 // results holds the stored measurements and memory formulas of one workload on one GPU model and driver.
 type results struct {
-	// cells holds every record with a measured or predicted memory need, or with an allocation trace. boundaries holds the
-	// finished records with exactly the job's environment variables and kind of memory limit.
+	// cells holds all results that say anything about the job's memory. boundaries holds only the final results that were
+	// measured with the job's own environment variables and kind of memory limit.
 	cells, boundaries *cells
 	// failures holds every record in which a run ran out of memory under a memory limit.
 	failures *cells

@@ -26,7 +26,7 @@ type trustKey struct {
 	torch string
 }
 
-// candidate is a memory model that a fleet may use for predictions, provided that it agrees with the measurements.
+// candidate is a model of a job's allocations that may be used for predictions if it agrees with the measured runs.
 type candidate struct {
 	digest proto.Digest
 	covers func(proto.Cell) bool

@@ -61,7 +61,7 @@ type query struct {
 	here []*registry.Record
 	// twin is the built-in memory model used to compute safety margins for other GPUs and calling code, or nil.
 	twin *workloads.Model
-	// formula computes the job's allocator limit from length and batch size. It is nil if the fleet has fitted none.
+	// formula computes the job's allocator limit from length and batch size. It is nil until a formula has been fitted to the measurements.
 	formula *capFormula
 }
 

@@ -82,7 +82,7 @@ func (a Finder) borrowFor(j answer.Job, asked answer.Asked) (Finder, answer.Job,
 }
 
 // borrowLarger searches the built-in data for a change that allows a length or batch size over 10 % larger than the
-// fleet found. It returns nil if there is no such change.
+// largest size that fits according to the measured runs. It returns nil if there is no such change.
 func (a Finder) borrowLarger(q answer.Question, asked answer.Asked, limit proto.Bytes, found answer.Largest) []answer.Alternative {
 	other, j, ok := a.borrowFor(answer.Job{Question: q}, asked)
 	if !ok {

@@ -84,9 +84,8 @@ func (a Finder) tryChanges(j answer.Job, limit proto.Bytes, found answer.Recomme
 	}
 }
 
-// chooseRemedy returns the first suggestion that allows at least the given length or batch size, if any. Expandable
-// segments can be slower than chunking, so the next candidate is preferred to them if it allows a larger size and is no
-// slower.
+// chooseRemedy returns the first suggestion that allows at least the given length or batch size, if any. If that
+// suggestion is expandable segments, the following suggestion wins when it allows a larger size and runs at least as fast.
 func chooseRemedy(candidates [][]change, least int, try func(int, ...change) (answer.Alternative, error)) []answer.Alternative {
 	for i, changes := range candidates {
 		alt, err := try(least, changes...)
