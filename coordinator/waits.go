@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -126,6 +127,11 @@ func (t Trouble) Wait() proto.Wait {
 		if t.Silent {
 			w.Reason, w.Message = proto.WaitAgentsUnknown, "cannot list the agents: NATS does not answer the coordinators"
 			w.Advice = "start NATS, or check queue.url and the credentials in the coordinators' configuration. Sweeps wait until then, and nothing is lost"
+		}
+		if strings.Contains(t.Message, queue.ErrNoLeader.Error()) { // followers get the leader's error only as text
+			w.Reason, w.Message = proto.WaitAgentsUnknown, queue.ErrNoLeader.Error()
+			w.Detail = strings.ReplaceAll(w.Detail, w.Message+": ", "")
+			w.Advice = "start the NATS servers that are down. Then run fleetctl config check, which says whether each stream has three copies. Sweeps wait until then"
 		}
 	case PartTraces:
 		w.Message = "the leader cannot read the trace store, so it cannot compute boundaries"

@@ -32,6 +32,8 @@ var (
 	ErrNoRoom = errors.New("NATS cannot store messages (check its disk space and storage limits)")
 	// ErrNoAnswer is returned, after the server's name, when it gave no answer in time.
 	ErrNoAnswer = errors.New("does not answer")
+	// ErrNoLeader is returned when a cluster answers, but too few servers with the queue's data are running.
+	ErrNoLeader = errors.New("NATS is reachable, but the fleet's streams have no leader")
 	// ErrClosed is returned by calls after Close.
 	ErrClosed = errors.New("queue is closed")
 	// ErrForeign is returned by Report.Result for a result whose sender is not

@@ -2,12 +2,14 @@ package api
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/queue"
 )
 
 const (
@@ -46,6 +48,9 @@ func (w *waits) of(ctx context.Context, running bool, authorization string, forA
 			Advice: "fleetctl cluster status shows which coordinators are unreachable"})
 	}
 	agents, err := w.recentAgents(ctx)
+	if errors.Is(err, queue.ErrNoLeader) {
+		return append(out, coordinator.Trouble{Part: coordinator.PartQueue, Message: err.Error()}.Wait())
+	}
 	if err != nil {
 		return append(out, proto.Wait{Reason: proto.WaitAgentsUnknown, Message: "cannot list the agents: NATS does not answer the coordinators",
 			Advice: "start NATS, or check queue.url and the credentials in the coordinators' configuration"})

@@ -33,6 +33,7 @@ func (q *Queue) Waiting(ctx context.Context) (ids map[proto.TaskID]bool, err err
 			ids[proto.TaskID(id)] = true
 			pools[proto.Pool(pool)]++
 		}
+		defer q.retryReplicas(ctx)
 		return q.repairConsumers(ctx, s, pools)
 	})
 	return ids, err

@@ -41,7 +41,8 @@ type Config struct {
 	// MaxTasks is how many messages each stream takes. Zero keeps the limit
 	// of an existing stream.
 	MaxTasks int64
-	// Replicas is how many servers keep each stream; for clusters.
+	// Replicas is how many servers of a cluster keep each stream, also an
+	// existing one. Zero is at least three on a cluster, and one elsewhere.
 	Replicas int
 	// Patience is how long a wait stays with one pull before it asks again
 	// and looks whether the consumer is healthy.
@@ -86,9 +87,6 @@ func (c Config) withDefaults() Config {
 	}
 	if c.ReportLease == 0 {
 		c.ReportLease = DefaultReportLease
-	}
-	if c.Replicas == 0 {
-		c.Replicas = 1
 	}
 	if c.Patience == 0 {
 		c.Patience = DefaultPatience

@@ -19,10 +19,13 @@ import (
 const (
 	codeAccountFull     jetstream.ErrorCode = 10002 // resource limits exceeded for account
 	codeUnavailable     jetstream.ErrorCode = 10008 // JetStream system temporarily unavailable
+	codeNotLeader       jetstream.ErrorCode = 10009 // JetStream cluster can not handle request
 	codeServerFull      jetstream.ErrorCode = 10023 // insufficient resources
 	codeStorageFull     jetstream.ErrorCode = 10047 // insufficient storage resources available
 	codeStoreFailed     jetstream.ErrorCode = 10077 // among others: maximum messages exceeded
 	codeFilterNotUnique jetstream.ErrorCode = 10100 // filtered consumer not unique on workqueue stream
+	codeStreamOffline   jetstream.ErrorCode = 10118 // stream is offline
+	codeConsumerOffline jetstream.ErrorCode = 10119 // consumer is offline
 	codeUnackedLimit    jetstream.ErrorCode = 10121 // consumer max ack pending exceeds system limit of {limit}
 	codeIncomplete      jetstream.ErrorCode = 10176 // atomic publish batch is incomplete: among others, it could not be written
 	codeBatchLimit      jetstream.ErrorCode = 10199 // atomic publish batch is too large: {limit}
@@ -76,7 +79,8 @@ const (
 
 // publish sends one message and waits until it is stored. A server that cannot
 // write a message says nothing, and goes on with everything else: where it
-// answers a ping meanwhile, its silence is queue.ErrNoRoom.
+// answers a ping meanwhile, its silence is queue.ErrNoRoom. In a cluster it
+// means that the stream has lost its leader.
 func (q *Queue) publish(ctx context.Context, msg *nats.Msg, opts ...jetstream.PublishOpt) error {
 	return q.acknowledged(ctx, func(ctx context.Context) error {
 		_, err := q.js.PublishMsg(ctx, msg, opts...)
@@ -89,7 +93,7 @@ func (q *Queue) acknowledged(ctx context.Context, send func(context.Context) err
 	limited, cancel := context.WithTimeout(ctx, ackLimit)
 	defer cancel()
 	err := publishError(send(limited))
-	if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, nats.ErrTimeout) || ctx.Err() != nil {
+	if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, nats.ErrTimeout) || ctx.Err() != nil || q.clustered() {
 		return err
 	}
 	ping, cancel := context.WithTimeout(ctx, pingLimit)
@@ -123,7 +127,7 @@ func Unavailable(err error) bool {
 		return true
 	}
 	return errors.Is(err, ErrNoAnswer) || errors.Is(err, queue.ErrNoRoom) || errors.Is(err, queue.ErrFull) ||
-		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrTimeout)
+		errors.Is(err, queue.ErrNoLeader) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrTimeout)
 }
 
 // isPermanent reports that waiting for the server cannot help.

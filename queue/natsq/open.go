@@ -57,6 +57,7 @@ type Queue struct {
 	stranded map[string]strandedSince
 	// unserved are the consumers that could not be made, and why.
 	unserved map[string]error
+	clusterState
 }
 
 // wait is one call that blocks.
@@ -78,6 +79,9 @@ func Open(ctx context.Context, cfg Config) (*Queue, error) {
 		return q, err
 	}
 	if err := q.ensure(ctx); err != nil {
+		if q.hasNoLeader(err) {
+			err = fmt.Errorf("%w: %w", queue.ErrNoLeader, err)
+		}
 		q.nc.Close()
 		return nil, fmt.Errorf("open queue at %s: %w", cfg.shownURL(), err)
 	}
@@ -99,13 +103,14 @@ func connect(ctx context.Context, cfg Config, inBackground bool) (*Queue, error)
 	}
 	q := &Queue{cfg: cfg.withDefaults(), waits: map[*wait]bool{}, pulls: map[string]pullConsumer{},
 		stalls: map[string]stall{}, stranded: map[string]strandedSince{}, unserved: map[string]error{}}
+	q.leaderless = map[string]time.Time{}
 	opts, err := q.options(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("open queue: %w", err)
 	}
 	nc, err := nats.Connect(cfg.URL, append(opts, nats.RetryOnFailedConnect(inBackground))...)
 	switch {
-	case errors.Is(err, nats.ErrAuthorization):
+	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrNkeysNotSupported):
 		return nil, fmt.Errorf("queue at %s %w: %w", cfg.shownURL(), ErrCredentials, err)
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return nil, fmt.Errorf("queue at %s %w: %w", cfg.shownURL(), ErrUntrusted, err)
@@ -233,6 +238,8 @@ func (q *Queue) explain(scoped context.Context, err error) error {
 		return cause
 	case errors.Is(err, nats.ErrConnectionClosed):
 		return queue.ErrClosed
+	case q.hasNoLeader(err):
+		return fmt.Errorf("%w: %w", queue.ErrNoLeader, err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, nats.ErrTimeout), errors.Is(err, nats.ErrNoResponders):
 		return fmt.Errorf("queue at %s %w: %w", q.cfg.shownURL(), queue.ErrNoAnswer, err)
 	}

@@ -22,9 +22,12 @@ const markerTTL = time.Second
 func (q *Queue) ensurePresence(ctx context.Context) error {
 	kv, err := q.js.KeyValue(ctx, PresenceBucket)
 	if errors.Is(err, jetstream.ErrBucketNotFound) {
-		kv, err = q.js.CreateKeyValue(ctx, jetstream.KeyValueConfig{
-			Bucket: PresenceBucket, Description: "agents that are alive", History: 1,
-			LimitMarkerTTL: markerTTL, Storage: jetstream.FileStorage, Replicas: q.cfg.Replicas,
+		err = q.createReplicated(func(replicas int) (err error) {
+			kv, err = q.js.CreateKeyValue(ctx, jetstream.KeyValueConfig{
+				Bucket: PresenceBucket, Description: "agents that are alive", History: 1,
+				LimitMarkerTTL: markerTTL, Storage: jetstream.FileStorage, Replicas: replicas,
+			})
+			return err
 		})
 		if errors.Is(err, jetstream.ErrBucketExists) { // another was faster
 			kv, err = q.js.KeyValue(ctx, PresenceBucket)

@@ -153,7 +153,7 @@ func (q *Queue) ensureConsumer(ctx context.Context, src source) (pullConsumer, e
 	if want.MaxAckPending == 0 {
 		want.MaxAckPending = int(s.CachedInfo().Config.MaxMsgs)
 	}
-	cons, err := s.Consumer(ctx, src.durable)
+	cons, err := q.lookUpConsumer(ctx, s, src.durable)
 	if errors.Is(err, jetstream.ErrConsumerNotFound) {
 		cons, err = makeConsumer(ctx, s, want)
 		if err != nil {

@@ -39,7 +39,7 @@ func (q *Queue) hasStranded(info *jetstream.ConsumerInfo, stored uint64) bool {
 // next pull makes a new one, which starts at the oldest report.
 func (q *Queue) redeliverStrandedReports(ctx context.Context, results jetstream.Stream) error {
 	name := q.resultSource().durable
-	consumer, err := results.Consumer(ctx, name)
+	consumer, err := q.lookUpConsumer(ctx, results, name)
 	if errors.Is(err, jetstream.ErrConsumerNotFound) {
 		return nil
 	}

@@ -60,7 +60,6 @@ func (q *Queue) workQueue(name, subjects, about string) jetstream.StreamConfig {
 		Name: name, Description: about, Subjects: []string{subjects},
 		Retention: jetstream.WorkQueuePolicy, Storage: jetstream.FileStorage, Discard: jetstream.DiscardNew,
 		MaxMsgs: limit, MaxBytes: -1, MaxMsgsPerSubject: -1, MaxMsgSize: -1,
-		Replicas: q.cfg.Replicas,
 	}
 }
 
@@ -77,17 +76,25 @@ func (q *Queue) ensure(ctx context.Context) error {
 			return err
 		}
 	}
-	return q.ensurePresence(ctx)
+	if err := q.ensurePresence(ctx); err != nil {
+		return err
+	}
+	q.adjustReplicas(ctx)
+	return nil
 }
 
 func (q *Queue) ensureStream(ctx context.Context, want jetstream.StreamConfig) error {
 	s, err := q.js.Stream(ctx, want.Name)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
-		s, err = q.js.CreateStream(ctx, want)
-		if want.Duplicates > 0 && errors.Is(err, &jetstream.APIError{ErrorCode: codeInvalidStream}) {
-			want.Duplicates = 0 // the server allows no such window, and takes its own
+		err = q.createReplicated(func(replicas int) (err error) {
+			want.Replicas = replicas
 			s, err = q.js.CreateStream(ctx, want)
-		}
+			if want.Duplicates > 0 && errors.Is(err, &jetstream.APIError{ErrorCode: codeInvalidStream}) {
+				want.Duplicates = 0 // the server allows no such window, and takes its own
+				s, err = q.js.CreateStream(ctx, want)
+			}
+			return err
+		})
 		if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // another was faster, with another limit
 			s, err = q.js.Stream(ctx, want.Name)
 		}
@@ -132,7 +139,7 @@ func (q *Queue) stream(ctx context.Context, name string) (jetstream.Stream, erro
 }
 
 // checkStream returns everything in have that breaks a promise of this package,
-// at once. The number of messages and of replicas are the operator's own.
+// at once. The number of messages is the operator's own.
 func checkStream(have, want jetstream.StreamConfig) error {
 	var errs []error
 	differ := func(what string, have, want any, why string) {

@@ -100,8 +100,8 @@ type Queue struct {
 	// more, like 30s (the default): so long does the task of an agent that
 	// died wait. A longer one that the queue already has is kept.
 	Lease time.Duration `yaml:"lease,omitempty"`
-	// Replicas is how many servers of a NATS cluster keep each stream; 0 is 1.
-	// It counts when the streams are made.
+	// Replicas is how many servers of a NATS cluster keep each stream, also an
+	// existing one; 0 is three on a cluster.
 	Replicas int `yaml:"replicas,omitempty"`
 }
 

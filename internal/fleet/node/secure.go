@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/certs"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 )
 
@@ -27,10 +28,12 @@ func QueueConfig(q config.Queue, name string) natsq.Config {
 func QueueRefused(err error) error {
 	what := "check the queue section of the configuration"
 	switch {
+	case errors.Is(err, queue.ErrNoLeader):
+		what = "start the servers of the NATS cluster that are down, or wait for their election"
 	case errors.Is(err, natsq.ErrNoAnswer):
 		what = "start it, or correct queue.url in the configuration"
 	case errors.Is(err, natsq.ErrCredentials):
-		what = "queue.nkey_file or queue.creds_file must belong to a user of this NATS server (fleetctl help services)"
+		what = "queue.nkey_file or queue.creds_file must belong to a user of this NATS server; leave both out if it has no users (fleetctl help services)"
 	case errors.Is(err, natsq.ErrUntrusted):
 		what = "set queue.ca_file to its certificate authority, and use a host in queue.url that the certificate lists"
 	case natsq.Answered(err):
