@@ -41,9 +41,12 @@ as the service's user. On a coordinator's machine it also tests tokens, certific
 the data folder and the connection to each peer; a peer that is not started yet is not
 an error. Any other machine is checked for an agent.
 
-It creates missing NATS streams and the bucket, and sends a test message and a test
-object. It is safe while the fleet runs. Exit code 1: a check failed; 2: the file is
-invalid.`,
+It warns of single points of failure, and of NATS servers that are down or too old.
+It cannot see whether an S3 service on other machines is replicated.
+
+It creates missing NATS streams and the bucket, applies queue.replicas, and sends a test
+message and a test object. It is safe while the fleet runs. Exit code 1: a check failed;
+2: the file is invalid. Warnings do not change the exit code.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fleet, err := cli.ReadProtected(file)
 			if err != nil {
@@ -64,7 +67,10 @@ invalid.`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), limit)
 			defer cancel()
-			return a.runPreflights(ctx, append(servicePreflights(fleet, own), a.coordinatorPreflights(fleet, own)...))
+			warnings := singlePointsOfFailure(fleet)
+			warnOfQueue := func(detail string) { warnings = append(warnings, warning{"queue", detail}) }
+			results := runPreflights(ctx, append(servicePreflights(fleet, own, warnOfQueue), a.coordinatorPreflights(fleet, own)...))
+			return a.reportPreflights(results, warnings)
 		}}
 	c.Flags().StringVar(&file, "config", config.DefaultFile, "the fleet's configuration file")
 	c.Flags().StringVar(&id, "id", "", "coordinator to check (default: those with an address of this machine)")
@@ -74,7 +80,7 @@ invalid.`,
 }
 
 // servicePreflights try queue and store as these coordinators do, without any as an agent does.
-func servicePreflights(fleet *config.Fleet, own []config.Coordinator) []preflight {
+func servicePreflights(fleet *config.Fleet, own []config.Coordinator, warnOfQueue func(string)) []preflight {
 	host, _ := os.Hostname() // it keeps the canaries of machines apart
 	name, agent := "check "+host, len(own) == 0
 	return []preflight{
@@ -92,10 +98,14 @@ func servicePreflights(fleet *config.Fleet, own []config.Coordinator) []prefligh
 				return "", node.QueueRefused(err)
 			}
 			defer q.Close()
-			if agent {
-				return "accepts these credentials", nil
+			found := "accepts these credentials"
+			if !agent {
+				found, err = "streams, batches and consumers work", q.Canary(ctx)
 			}
-			return "streams, batches and consumers work", q.Canary(ctx)
+			for _, detail := range q.Warnings(ctx) {
+				warnOfQueue(detail)
+			}
+			return found, err
 		}},
 		{"traces", func(ctx context.Context) (string, error) {
 			if agent {
@@ -109,7 +119,7 @@ func servicePreflights(fleet *config.Fleet, own []config.Coordinator) []prefligh
 }
 
 // runPreflights tries all at once, so that what does not answer is waited for once.
-func (a *app) runPreflights(ctx context.Context, all []preflight) error {
+func runPreflights(ctx context.Context, all []preflight) []preflightResult {
 	results := make([]preflightResult, len(all))
 	var wg sync.WaitGroup
 	for i, p := range all {
@@ -122,25 +132,32 @@ func (a *app) runPreflights(ctx context.Context, all []preflight) error {
 		})
 	}
 	wg.Wait()
+	return results
+}
+
+func (a *app) reportPreflights(results []preflightResult, warnings []warning) error {
 	failed := 0
 	for _, r := range results {
 		if !r.OK {
 			failed++
 		}
 	}
-	if err := a.writePreflights(results, failed == 0); err != nil || failed == 0 {
+	if err := a.writePreflights(results, warnings, failed == 0); err != nil || failed == 0 {
 		return err
 	}
-	return fmt.Errorf("%d of %d checks failed", failed, len(all))
+	return fmt.Errorf("%d of %d checks failed", failed, len(results))
 }
 
-func (a *app) writePreflights(results []preflightResult, ok bool) error {
+func (a *app) writePreflights(results []preflightResult, warnings []warning, ok bool) error {
 	if a.JSON {
-		return cli.WriteJSON(a.Out, map[string]any{"ok": ok, "checks": results})
+		return cli.WriteJSON(a.Out, map[string]any{"ok": ok, "checks": results, "warnings": append([]warning{}, warnings...)})
 	}
 	t := tabwriter.NewWriter(a.Out, 0, 4, 2, ' ', 0)
 	for _, r := range results {
 		fmt.Fprintf(t, "%s\t%s\t%s\n", map[bool]string{true: "ok", false: "FAILED"}[r.OK], r.Name, r.Detail)
+	}
+	for _, w := range warnings {
+		fmt.Fprintf(t, "warning\t%s\t%s\n", w.Name, w.Detail)
 	}
 	return t.Flush()
 }

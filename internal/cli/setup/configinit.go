@@ -30,10 +30,13 @@ authority, one-year certificates, NATS credentials, S3 keys and an admin token.
 With --hosts you get a folder to copy to /etc/oomfleet for each coordinator, and one
 for all GPU nodes. Without it, three coordinators run on this machine.
 
+For your own NATS and S3, give --queue and --traces with the flags that begin like them.
+Their files are copied into each folder. NATS must be nats-server 2.12 or later.
+
 All agents share one NATS user, which may report results for any GPU. If GPU nodes
 should not trust one another, give each its own with fleetctl secure nkey.
 docs/install.md explains every key of fleet.yaml.`,
-		Example: "  fleetctl config init trial\n  fleetctl config init fleet --hosts host-a,host-b,host-c --traces https://s3.example",
+		Example: "  fleetctl config init trial\n  fleetctl config init fleet --hosts host-a,host-b,host-c --traces https://s3.example --traces-keys-file s3.keys",
 		RunE: func(_ *cobra.Command, args []string) (err error) {
 			if plan.Dir, err = filepath.Abs(args[0]); err != nil {
 				return err
@@ -52,9 +55,18 @@ docs/install.md explains every key of fleet.yaml.`,
 		}}
 	f := c.Flags()
 	f.StringSliceVar(&plan.Hosts, "hosts", nil, "one, three or five comma-separated coordinator hosts (default: all on this machine)")
-	f.StringVar(&plan.Queue, "queue", "", "URL of your NATS server (default: fleetctl queue on the first host)")
+	f.StringVar(&plan.Queue, "queue", "", "comma-separated URLs of your NATS servers (default: fleetctl queue on the first host)")
+	f.StringVar(&plan.QueueCA, "queue-ca-file", "", "PEM file of the authority that signed their certificates (default: the system's)")
+	f.StringVar(&plan.QueueCreds, "queue-creds-file", "", "NATS credentials for all machines (default: a new user for each)")
+	f.BoolVar(&plan.QueueNoLogin, "queue-no-login", false, "the NATS servers have no users")
+	f.IntVar(&plan.Replicas, "queue-replicas", 0, "copies of each stream (default: 3 on a NATS cluster)")
 	f.StringVar(&plan.Traces, "traces", "", "URL of your S3 service, or a folder that all machines share (default: fleetctl store on the first host)")
 	f.StringVar(&plan.Bucket, "bucket", "oomfleet", "the S3 bucket")
+	f.StringVar(&plan.TracesCA, "traces-ca-file", "", "PEM file of the authority that signed the S3 service's certificate")
+	f.StringVar(&plan.TracesKeys, "traces-keys-file", "", "file with ACCESS_KEY:SECRET_KEY (default: AWS's variables and files)")
+	f.StringVar(&plan.Region, "traces-region", "", "the bucket's region")
+	f.BoolVar(&plan.Role, "traces-role", false, "use the AWS role of each machine in place of keys")
+	f.BoolVar(&plan.Insecure, "insecure", false, "allow NATS and S3 without TLS or login, on a trusted private network")
 	return c
 }
 
@@ -86,11 +98,11 @@ func (a *app) tellProvisioned(plan provision.Plan) error {
 	}
 	fmt.Fprintf(t, "%s/\tkeep private: the certificate authority's key and the admin token\n", plan.Admin(""))
 	fmt.Fprintf(t, "%s\tsource it in a shell to use the fleet\n\n", plan.Admin("env"))
-	if plan.Queue != "" {
-		fmt.Fprintf(t, "Add the users in %s to your NATS server. If it uses a private certificate authority, set queue.ca_file.\n", filepath.Join(machines[0].Folder, provision.UsersFile))
+	if plan.Queue != "" && plan.UsesNKeys() {
+		fmt.Fprintf(t, "Add the users in %s to your NATS servers (fleetctl help services).\n", filepath.Join(machines[0].Folder, provision.UsersFile))
 	}
-	if plan.Traces != "" && !filepath.IsAbs(plan.Traces) {
-		fmt.Fprintln(t, "Give each machine keys for your S3 service: fleetctl help services.")
+	if plan.Traces != "" && !filepath.IsAbs(plan.Traces) && plan.TracesKeys == "" && !plan.Role {
+		fmt.Fprintln(t, "Without --traces-keys-file, each machine needs S3 keys in its environment (fleetctl help services).")
 	}
 	fmt.Fprintf(t, "The certificates expire on %s. Start NATS and S3, then run fleetctl config check.\n", time.Now().Add(provision.Validity).Format(time.DateOnly))
 	return t.Flush()

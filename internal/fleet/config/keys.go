@@ -22,9 +22,17 @@ func (t Traces) Keys() (access string, key secret.Text, err error) {
 	if err != nil {
 		return "", secret.Text{}, fmt.Errorf("traces.keys_file: %w", err)
 	}
-	access, rest, _ := strings.Cut(line.Reveal(), ":")
+	if access, key, err = ParseKeys(t.KeysFile, line.Reveal()); err != nil {
+		err = fmt.Errorf("traces.keys_file: %w", err)
+	}
+	return access, key, err
+}
+
+// ParseKeys reads the text of a keys file. The error names the file, and nothing in it.
+func ParseKeys(file, text string) (access string, key secret.Text, err error) {
+	access, rest, _ := strings.Cut(strings.TrimSpace(text), ":")
 	if access == "" || rest == "" || strings.ContainsAny(access+rest, "\r\n") {
-		return "", secret.Text{}, fmt.Errorf("traces.keys_file: %s must hold one line, ACCESS_KEY:SECRET_KEY", t.KeysFile)
+		return "", secret.Text{}, fmt.Errorf("%s must hold one line, ACCESS_KEY:SECRET_KEY", file)
 	}
 	return access, secret.Of(rest), nil
 }

@@ -85,6 +85,11 @@ var ErrExposed = errors.New("the configuration exposes the fleet to the network 
 // on the way could read or write; nil when it does not, or when the file says
 // insecure: true. It is asked when a coordinator or an agent starts.
 func (f *Fleet) Exposed() error {
+	return f.ExposedUnless("set insecure: true in the configuration")
+}
+
+// ExposedUnless is Exposed for a command that has its own way to accept the risk.
+func (f *Fleet) ExposedUnless(accept string) error {
 	if f.Insecure {
 		return nil
 	}
@@ -117,7 +122,7 @@ func (f *Fleet) Exposed() error {
 	if len(errs) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w (see docs/operate.md; on a trusted private network you can set insecure: true in the configuration):\n%w", ErrExposed, errors.Join(errs...))
+	return fmt.Errorf("%w (see docs/operate.md; on a trusted private network you can %s):\n%w", ErrExposed, accept, errors.Join(errs...))
 }
 
 func (q Queue) exposed() []error {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -54,7 +55,7 @@ func traceDriver(ctx context.Context, t config.Traces, agent bool) (trace.Driver
 	}
 	switch {
 	case errors.Is(err, s3x.ErrNoKeys):
-		return nil, exitcode.Usagef("the trace store's keys are missing: set $%s and $%s, use the standard AWS credentials, or set traces.role: true to use this machine's IAM role: %w",
+		return nil, exitcode.Usagef("the trace store's keys are missing: set traces.keys_file to a file with ACCESS_KEY:SECRET_KEY, set $%s and $%s, use the standard AWS credentials, or set traces.role: true to use this machine's IAM role: %w",
 			config.EnvAccessKey, config.EnvSecretKey, err)
 	case agent && errors.Is(err, trace.ErrRefused) && driver != nil:
 		return driver, nil // it may not make buckets; whether it may do its own part, its canary says
@@ -70,6 +71,8 @@ func storeAdvice(t config.Traces, err error) string {
 	switch {
 	case !errors.Is(err, trace.ErrRefused) && !errors.Is(err, trace.ErrClockSkew):
 		return "make sure that it is running, or " + look
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return "the key for that file is traces.ca_file"
 	case os.Getenv(config.EnvAccessKey) != "":
 		return fmt.Sprintf("%s; the keys are from $%s and $%s", look, config.EnvAccessKey, config.EnvSecretKey)
 	case t.KeysFile != "":

@@ -39,13 +39,16 @@ type Plan struct {
 	// Hosts are the coordinators' machines. None is three coordinators on this
 	// machine, with keys and data in Dir.
 	Hosts []string
-	// Queue is the URL of a NATS server; empty is `fleetctl queue` on the first host.
+	// Queue is the comma-separated URLs of NATS servers; empty is `fleetctl queue` on the first host.
 	Queue string
 	// Traces is the URL of an S3 service, or a shared folder; empty is
 	// `fleetctl store` on the first host.
 	Traces string
 	// Bucket is the S3 bucket.
 	Bucket string
+	Services
+	// Insecure allows a NATS or S3 without TLS or login.
+	Insecure bool
 	// Simulated are the drivers that simulated agents may present.
 	Simulated []config.SimulatedDriver
 }
@@ -55,6 +58,9 @@ var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
 // Validate returns every problem of the hosts, or else of the fleet that they make.
 func (p Plan) Validate() error {
 	var errs []error
+	if err := p.checkServices(); err != nil {
+		errs = append(errs, err)
+	}
 	for i, host := range p.Hosts {
 		if ip := net.ParseIP(host); ip == nil && !hostName.MatchString(host) || ip.IsUnspecified() {
 			errs = append(errs, fmt.Errorf("host %q must be a reachable host name or IP address without a port, like host-a.example", host))
@@ -66,8 +72,10 @@ func (p Plan) Validate() error {
 	if len(p.Hosts) > 7 {
 		errs = append(errs, fmt.Errorf("%d hosts: name only the coordinators' machines, usually three; agents need no entry", len(p.Hosts)))
 	}
-	if p.Queue != "" && !strings.Contains(p.Queue, "://") {
-		errs = append(errs, fmt.Errorf("the NATS address %q is not a URL like tls://nats.example:4222", p.Queue))
+	for server := range strings.SplitSeq(p.Queue, ",") {
+		if p.Queue != "" && !strings.Contains(server, "://") {
+			errs = append(errs, fmt.Errorf("the NATS address %q is not a URL like tls://nats.example:4222", server))
+		}
 	}
 	if p.Traces != "" && !filepath.IsAbs(p.Traces) && !strings.HasPrefix(p.Traces, "https://") && !strings.HasPrefix(p.Traces, "http://") {
 		errs = append(errs, fmt.Errorf("the trace store %q is neither a URL like https://s3.example nor the absolute path of a folder", p.Traces))
@@ -76,7 +84,7 @@ func (p Plan) Validate() error {
 		return errors.Join(errs...)
 	}
 	fleet := p.Fleet()
-	return errors.Join(fleet.Validate(), fleet.Exposed())
+	return errors.Join(fleet.Validate(), fleet.ExposedUnless("add --insecure"))
 }
 
 func (p Plan) local() bool { return len(p.Hosts) == 0 }
@@ -88,21 +96,32 @@ func (p Plan) Fleet() *config.Fleet {
 		hosts, etc, data, step = slices.Repeat([]string{"127.0.0.1"}, 3), p.Dir, filepath.Join(p.Dir, "data"), 1
 	}
 	in := func(name string) string { return filepath.Join(etc, name) }
+	copyOf := func(given, name string) string {
+		if given == "" {
+			return ""
+		}
+		return in(name)
+	}
 	at := func(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 	own := config.TLSFiles{CAFile: in("ca.pem"), CertFile: in("host.pem"), KeyFile: in("host.key")}
 	f := &config.Fleet{APIVersion: config.APIVersion, Simulated: p.Simulated, Raft: own, API: config.API{TLSFiles: own, TokensFile: in("tokens")},
-		Queue: config.Queue{URL: p.Queue, Identity: config.Identity{NKeyFile: in("queue.nk")}}}
+		Queue: config.Queue{URL: p.Queue, Replicas: p.Replicas}, Insecure: p.Insecure}
+	f.Queue.CAFile, f.Queue.CredsFile = copyOf(p.QueueCA, queueCAFile), copyOf(p.QueueCreds, queueCredsFile)
+	if p.UsesNKeys() {
+		f.Queue.NKeyFile = in("queue.nk")
+	}
 	f.Cluster.Heartbeat = time.Second // a busy machine stalls for longer than the default
 	if p.Queue == "" {
 		f.Queue.URL, f.Queue.CAFile = "tls://"+at(hosts[0], queuePort), own.CAFile
 	}
 	switch {
 	case p.Traces == "":
-		f.Traces = config.Traces{URL: "https://" + at(hosts[0], storePort), Bucket: p.Bucket, Region: "us-east-1", CAFile: own.CAFile, KeysFile: in("s3.keys")}
+		f.Traces = config.Traces{URL: "https://" + at(hosts[0], storePort), Bucket: p.Bucket, Region: "us-east-1", CAFile: own.CAFile, KeysFile: in(s3KeysFile)}
 	case filepath.IsAbs(p.Traces):
 		f.Traces.Dir = p.Traces
 	default:
-		f.Traces = config.Traces{URL: p.Traces, Bucket: p.Bucket}
+		f.Traces = config.Traces{URL: p.Traces, Bucket: p.Bucket, Region: p.Region, Role: p.Role,
+			CAFile: copyOf(p.TracesCA, tracesCAFile), KeysFile: copyOf(p.TracesKeys, s3KeysFile)}
 	}
 	for i, host := range hosts {
 		id := string(rune('a' + i))

@@ -57,6 +57,10 @@ func TestBadPlansWriteNothing(t *testing.T) {
 		"is not a URL":           {Queue: "nats.example"},
 		"does not use TLS":       {Queue: "nats://nats.example:4222"},
 		"neither a URL":          {Traces: "s3://bucket"},
+		"add --insecure":         {Traces: "http://s3.example"},
+		"name them with --queue": {Services: provision.Services{Replicas: 3}},
+		"no PEM certificate":     {Queue: "tls://nats.example", Services: provision.Services{QueueCA: "plan.go"}},
+		"must hold one line":     {Traces: "https://s3.example", Services: provision.Services{TracesKeys: "plan.go"}},
 	} {
 		p.Dir, p.Bucket = filepath.Join(t.TempDir(), "new"), "oomfleet"
 		if err := p.Write(); err == nil || !strings.Contains(err.Error(), says) {
@@ -64,6 +68,29 @@ func TestBadPlansWriteNothing(t *testing.T) {
 		}
 		if _, err := os.Stat(p.Dir); err == nil {
 			t.Errorf("%s: the folder was made", says)
+		}
+	}
+}
+
+func TestOwnServicesNeedNoEditing(t *testing.T) {
+	other := provision.Plan{Dir: t.TempDir(), Bucket: "oomfleet"}
+	if err := other.Write(); err != nil {
+		t.Fatal(err)
+	}
+	ca, keys := other.Admin("ca.pem"), filepath.Join(other.Dir, "s3.keys")
+	p := provision.Plan{Dir: t.TempDir(), Queue: "nats://n1:4222,nats://n2:4222", Traces: "http://s3.example", Bucket: "oomfleet", Insecure: true,
+		Services: provision.Services{QueueCA: ca, QueueNoLogin: true, Replicas: 5, TracesCA: ca, TracesKeys: keys}}
+	if err := p.Write(); err != nil {
+		t.Fatal(err)
+	}
+	f, err := config.Read(filepath.Join(p.Dir, "fleet.yaml"))
+	if err != nil || f.Exposed() != nil || f.Queue.Replicas != 5 || f.Queue.NKeyFile != "" {
+		t.Fatalf("%+v, %v", f, err)
+	}
+	for copied, given := range map[string]string{f.Queue.CAFile: ca, f.Traces.CAFile: ca, f.Traces.KeysFile: keys} {
+		got, err := os.ReadFile(copied)
+		if want, _ := os.ReadFile(given); err != nil || string(got) != string(want) || filepath.Dir(copied) != p.Dir {
+			t.Errorf("%q is no copy of %s: %v", copied, given, err)
 		}
 	}
 }

@@ -20,8 +20,10 @@ const Validity = 365 * 24 * time.Hour
 
 // shared is what the machines of one fleet have in common.
 type shared struct {
-	authority          *certs.Authority
-	ca, tokens, s3Keys string
+	authority  *certs.Authority
+	ca, tokens string
+	// files are the texts of those for NATS and S3, by name.
+	files map[string]string
 }
 
 // Write draws the keys and fills Dir. Only its owner can read the secrets.
@@ -32,10 +34,18 @@ func (p Plan) Write() error {
 	if there, _ := os.ReadDir(p.Dir); len(there) > 0 { // a folder that cannot be read fails below
 		return fmt.Errorf("%s is not empty, and keys are never replaced: name a new folder", p.Dir)
 	}
+	files, err := p.readFiles()
+	if err != nil {
+		return err
+	}
+	if p.Traces == "" {
+		files[s3KeysFile] = "oomfleet:" + rand.Text() + "\n"
+	}
 	common, err := p.writeAdmin()
 	if err != nil {
 		return err
 	}
+	common.files = files
 	var users []natsq.User
 	machines := p.Machines()
 	for _, m := range machines {
@@ -44,6 +54,9 @@ func (p Plan) Write() error {
 			return err
 		}
 		users = append(users, user)
+	}
+	if !p.UsesNKeys() {
+		return nil
 	}
 	return write(filepath.Join(machines[0].Folder, UsersFile), natsq.Authorization(users))
 }
@@ -69,7 +82,7 @@ func (p Plan) writeAdmin() (shared, error) {
 		servers = append(servers, c.API)
 	}
 	env := export("OOMFLEET_SERVER", strings.Join(servers, ",")) + export("OOMFLEET_CA", p.Admin("ca.pem")) + export("OOMFLEET_TOKEN_FILE", p.Admin("token"))
-	return shared{authority: authority, ca: string(ca), tokens: holder.Line() + "\n", s3Keys: "oomfleet:" + rand.Text() + "\n"},
+	return shared{authority: authority, ca: string(ca), tokens: holder.Line() + "\n"},
 		errors.Join(write(p.Admin("token"), token.Reveal()+"\n"), write(p.Admin("env"), env))
 }
 
@@ -80,10 +93,14 @@ func (p Plan) writeMachine(m Machine, common shared) (natsq.User, error) {
 		return natsq.User{}, err
 	}
 	in := func(name string) string { return filepath.Join(m.Folder, name) }
-	public, err := natsq.EnsureSeed(in("queue.nk"))
+	var public string
+	var err error
+	if p.UsesNKeys() {
+		public, err = natsq.EnsureSeed(in("queue.nk"))
+	}
 	err = errors.Join(err, p.Fleet().Write(in("fleet.yaml")), write(in("ca.pem"), common.ca))
-	if p.Traces == "" {
-		err = errors.Join(err, write(in("s3.keys"), common.s3Keys))
+	for name, text := range common.files {
+		err = errors.Join(err, write(in(name), text))
 	}
 	if m.Host == "" {
 		return natsq.AgentUser(public, natsq.Grant{}), err
