@@ -53,7 +53,7 @@ func (a *app) agentsCommand() *cobra.Command {
 				return cli.WriteJSON(a.Out, answer)
 			}
 			if len(answer.Agents) == 0 {
-				fmt.Fprintln(a.Out, "no agent is online; start one with `fleetctl agent --config FILE`")
+				fmt.Fprintln(a.Out, "no agent is online; start one with `fleetctl agent --config FILE`\nan agent that is starting is listed once it has loaded PyTorch")
 				return nil
 			}
 			return agentTable(a.Out, answer.Agents)

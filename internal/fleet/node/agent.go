@@ -47,9 +47,8 @@ type GPUOptions struct {
 	Virtual virtualgpu.Card
 }
 
-// RunAgent runs prober, service and metrics until ctx ends.
-func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOptions) (err error) {
-	log := a.Log.With("component", "agent")
+// makeWorkDir creates the work folder, by default in the user's cache.
+func (f *AgentOptions) makeWorkDir() error {
 	if f.WorkDir == "" {
 		cache, err := os.UserCacheDir()
 		if err != nil {
@@ -59,6 +58,18 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 	}
 	if err := os.MkdirAll(f.WorkDir, 0o700); err != nil {
 		return fmt.Errorf("create the agent's work folder: %w: choose a writable one with --work-dir", err)
+	}
+	return nil
+}
+
+// RunAgent runs prober, service and metrics until ctx ends.
+func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOptions) (err error) {
+	log := a.Log.With("component", "agent")
+	if !f.Sim {
+		a.Events.Info("starting: this agent is listed once it has loaded PyTorch, which can take minutes", "role", "agent", "python", f.Python)
+	}
+	if err := f.makeWorkDir(); err != nil {
+		return err
 	}
 	cfg, closeCard, err := proberConfig(ctx, fleet, f, log)
 	if err != nil {
