@@ -206,7 +206,7 @@ func TestTheMissingEightGiB(t *testing.T) {
 func TestCompletion(t *testing.T) {
 	for args, want := range map[string]string{
 		"quota recommend --kind ":   "allocator\nprocess\ndevice\n",
-		"quota recommend --format ": "table\njson\nslurm\nkubernetes\nhami\nmps\ndmem\necs\nenv\n",
+		"quota recommend --format ": "table\njson\nslurm\nkubernetes\ndra\nhami\nmps\ndmem\necs\nenv\n",
 		"matrix diff --format ":     "table\njson\nmarkdown\ncsv\n",
 		"trace replay --cap-kind ":  "allocator\nprocess\ndevice\n",
 		"matrix status ":            ":4\n",

@@ -51,7 +51,7 @@ func TestEnforceStartsUnderEveryTorch(t *testing.T) {
 }
 
 func TestEnforceTakesSettingsOfALaterTorch(t *testing.T) {
-	r := recommendation(func(r *answer) {
+	r := recommendation(func(r *result) {
 		r.Torch, r.Env = "2.12.0", map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "throw_on_cudamalloc_oom:True"}
 	})
 	for _, torch := range []string{"", "2.12"} {

@@ -15,8 +15,9 @@ import (
 func TestFormsAreNotInjected(t *testing.T) {
 	const evil = "2.9.0\ntouch /tmp/owned #\r\u2028"
 	for _, format := range Formats() {
-		r := recommendation(func(r *answer) {
+		r := recommendation(func(r *result) {
 			r.Torch, r.Driver, r.GPU, r.Workload = evil, evil, evil, evil
+			r.Card = r.Quota
 			r.Basis, r.Origin = "boundary"+evil, "measured"+evil
 			if slices.Contains([]string{HAMi, MPS, Dmem, ECS}, format) {
 				r.QuotaKind = proto.QuotaProcess
@@ -42,7 +43,7 @@ func TestFormsAreNotInjected(t *testing.T) {
 func TestFormsOfNoQuota(t *testing.T) {
 	for _, format := range Formats() {
 		for _, quota := range []proto.Bytes{0, -proto.MiB, 1 << 61} {
-			r := recommendation(func(r *answer) { r.QuotaKind, r.Quota = proto.QuotaProcess, quota })
+			r := recommendation(func(r *result) { r.QuotaKind, r.Quota = proto.QuotaProcess, quota })
 			if text, err := form(t, format, r, Options{Shards: MaxShards}); err == nil || text != "" {
 				t.Errorf("%s of %d: %s", format, int64(quota), text)
 			}
@@ -57,7 +58,7 @@ func TestFormsOfNoQuota(t *testing.T) {
 // and its daemon with more than 48.
 func TestReplicasThatThePluginTakes(t *testing.T) {
 	for quota, want := range map[proto.Bytes]string{2 * proto.GiB: "replicas: 48\n", 60 * proto.GiB: "replicas: 2\n", 100 * proto.GiB: "more than half of the card"} {
-		text, err := form(t, MPS, recommendation(func(r *answer) { r.QuotaKind, r.Quota = proto.QuotaProcess, quota }), Options{})
+		text, err := form(t, MPS, recommendation(func(r *result) { r.QuotaKind, r.Quota = proto.QuotaProcess, quota }), Options{})
 		if err != nil {
 			text = err.Error()
 		}
@@ -79,7 +80,7 @@ func TestVariablesThatTorchReads(t *testing.T) {
 		"the old name":           {"2.9.1", "PYTORCH_CUDA_ALLOC_CONF", "expandable_segments:True", "export PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True\n", "per_process_memory_fraction:"},
 	} {
 		for _, format := range []string{Env, Slurm} {
-			text, err := form(t, format, recommendation(func(r *answer) { r.Torch, r.Env = c.torch, map[string]string{c.env: c.value} }), Options{})
+			text, err := form(t, format, recommendation(func(r *result) { r.Torch, r.Env = c.torch, map[string]string{c.env: c.value} }), Options{})
 			if err != nil || !strings.Contains(text, c.want) || strings.Contains(text, c.not) {
 				t.Errorf("%s, %s: %v\n%s", name, format, err, text)
 			}
@@ -89,7 +90,7 @@ func TestVariablesThatTorchReads(t *testing.T) {
 
 // TestUntriedForms: they say that they are, and hold the whole quota.
 func TestUntriedForms(t *testing.T) {
-	r := recommendation(func(r *answer) {
+	r := recommendation(func(r *result) {
 		r.QuotaKind, r.Quota, r.Env = proto.QuotaProcess, 11719*proto.MiB+1, map[string]string{"A": `"b"`, "C": "d"}
 	})
 	text, err := form(t, Dmem, r, Options{})
@@ -120,7 +121,7 @@ func TestUntriedForms(t *testing.T) {
 // TestFormsForAnotherCard: the context has to fit too, and a fraction is never of the
 // card that an answer was borrowed from.
 func TestFormsForAnotherCard(t *testing.T) {
-	r := recommendation(func(r *answer) { r.BorrowedFor, r.Card = "RTX 4090", 11720*proto.MiB })
+	r := recommendation(func(r *result) { r.BorrowedFor, r.Card = "RTX 4090", 11720*proto.MiB })
 	for total, want := range map[proto.Bytes]string{0: "give --card-memory", 11 * proto.GiB: "it does not fit", 24 * proto.GiB: "BORROWED from NVIDIA H200"} {
 		text, err := form(t, Slurm, r, Options{Card: cards.Card{Usable: total}, Shards: 24})
 		if err != nil {
@@ -142,5 +143,32 @@ func TestQuotaWithNvidiaSmisTotal(t *testing.T) {
 		if err != nil || export == "" || !strings.Contains(got, want) || strings.Contains(got, "WARNING") != (want == "WARNING") {
 			t.Errorf("%s: %s%v", total, got, err)
 		}
+	}
+}
+
+// TestNamesStayTextInYAML: YAML 1.1, which Kubernetes reads, takes "no" for false and U+0085 for a line break.
+func TestNamesStayTextInYAML(t *testing.T) {
+	r := recommendation(func(r *result) {
+		r.Workload, r.Card, r.Env = "1e3", 11720*proto.MiB, map[string]string{"NO": "a\u0085b: c"}
+	})
+	for _, format := range []string{Kubernetes, DRA} {
+		text, err := form(t, format, r, Options{})
+		for _, want := range []string{`- name: "1e3"`, `- name: "NO"`, `value: "a\u0085b: c"`} {
+			if err != nil || !strings.Contains(text, want) || strings.Contains(text, "\u0085") {
+				t.Errorf("%s lacks %s: %v\n%s", format, want, err, text)
+			}
+		}
+	}
+}
+
+func TestClaimIsForTheReserve(t *testing.T) {
+	text, err := form(t, DRA, recommendation(func(r *result) { r.Card = 11719*proto.MiB + 1 }), Options{GPUs: 2})
+	for _, want := range []string{"\n  name: esmfold-2gpus-11720mi\n", " count: 2\n", " memory: 11720Mi\n", "per_process_memory_fraction:"} {
+		if err != nil || !strings.Contains(text, want) {
+			t.Errorf("no %q: %v\n%s", want, err, text)
+		}
+	}
+	if _, err := form(t, DRA, recommendation(func(r *result) { r.Card = 0 }), Options{}); err == nil {
+		t.Error("a claim without a reserve")
 	}
 }

@@ -3,9 +3,11 @@ package jobspec
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -71,6 +73,49 @@ func (b *builder) fillKubernetes() error {
 		return fmt.Errorf("plain Kubernetes hands out whole cards and enforces no %s quota: ask with --kind allocator, or with --format hami or mps", b.r.QuotaKind)
 	}
 	return b.setLimit()
+}
+
+// fillDRA writes a claim for the reserve, which the scheduler counts, and PyTorch's own limit.
+// The template's names are those of kubernetes-sigs/dra-driver-nvidia-gpu (consumable_shares.go).
+func (b *builder) fillDRA() error {
+	switch {
+	case b.r.QuotaKind != proto.QuotaAllocator:
+		return fmt.Errorf("a resource claim only counts memory, and enforces no %s quota: ask with --kind allocator", b.r.QuotaKind)
+	case b.Reserve == 0:
+		return errors.New("a resource claim needs the memory of the whole process, which no recording of this job has: use --format kubernetes")
+	}
+	return b.setLimit()
+}
+
+// Claim names the ResourceClaimTemplate. A template cannot be changed, so its name holds what it requests.
+func (p Pod) Claim() string {
+	if p.GPUs > 1 {
+		return fmt.Sprintf("%s-%dgpus-%dmi", p.Container, p.GPUs, p.Reserve)
+	}
+	return fmt.Sprintf("%s-%dmi", p.Container, p.Reserve)
+}
+
+// ClaimedMiB returns the memory in a name that Claim made; 0 for any other name.
+func ClaimedMiB(template string) int64 {
+	digits, ours := strings.CutSuffix(template[strings.LastIndexByte(template, '-')+1:], "mi")
+	size, err := strconv.ParseInt(digits, 10, 64)
+	if !ours || err != nil {
+		return 0
+	}
+	return size
+}
+
+var (
+	plainName   = lazyregexp.New(`^[A-Za-z][\w-]*$`)
+	yamlKeyword = lazyregexp.New(`^(?i:y|n|yes|no|on|off|true|false|null)$`)
+)
+
+// quoteName quotes a name that YAML would not read as that text.
+func quoteName(name string) string {
+	if plainName.MatchString(name) && !yamlKeyword.MatchString(name) {
+		return name
+	}
+	return strconv.Quote(name)
 }
 
 // fillHAMi writes HAMi's form: it limits what a container holds on the card.

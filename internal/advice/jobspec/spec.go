@@ -23,6 +23,7 @@ import (
 const (
 	Slurm      = "slurm"
 	Kubernetes = "kubernetes"
+	DRA        = "dra"
 	HAMi       = "hami"
 	MPS        = "mps"
 	Dmem       = "dmem"
@@ -31,7 +32,7 @@ const (
 )
 
 // Formats returns all of them.
-func Formats() []string { return []string{Slurm, Kubernetes, HAMi, MPS, Dmem, ECS, Env} }
+func Formats() []string { return []string{Slurm, Kubernetes, DRA, HAMi, MPS, Dmem, ECS, Env} }
 
 // LimitsProcess reports whether a format limits the whole process, not PyTorch's allocator.
 func LimitsProcess(format string) bool {
@@ -94,7 +95,7 @@ func build(r answer.Recommendation, o Options) (Spec, error) {
 		return Spec{}, fmt.Errorf("the run needs %s, and the card has %s: it does not fit%s", r.DescribeNeed(), mib(o.Card.Usable), r.Advice.Hint())
 	}
 	b := &builder{r: r, o: o, Spec: Spec{Format: o.Format, Bytes: int64(r.Quota), Comments: describeAnswer(r), Pod: newPod(r, o)}}
-	fill := map[string]func() error{Slurm: b.fillSlurm, Kubernetes: b.fillKubernetes, HAMi: b.fillHAMi, MPS: b.fillMPS,
+	fill := map[string]func() error{Slurm: b.fillSlurm, Kubernetes: b.fillKubernetes, DRA: b.fillDRA, HAMi: b.fillHAMi, MPS: b.fillMPS,
 		Dmem: b.fillDmem, ECS: b.fillECS, Env: b.setLimit}[o.Format]
 	if fill == nil {
 		return Spec{}, fmt.Errorf("the format is %q, and must be one of %s", o.Format, strings.Join(Formats(), ", "))
@@ -135,7 +136,7 @@ func (s Spec) Text() (string, error) {
 		out, err := json.Marshal(s)
 		return string(out), err
 	}
-	t, err := template.New("").Funcs(template.FuncMap{"line": OneLine, "shell": QuoteShell, "text": quote}).ParseFS(forms, "forms/common.tmpl", "forms/"+s.Format+".tmpl")
+	t, err := template.New("").Funcs(template.FuncMap{"line": OneLine, "shell": QuoteShell, "text": quote, "name": quoteName}).ParseFS(forms, "forms/common.tmpl", "forms/"+s.Format+".tmpl")
 	if err != nil {
 		return "", fmt.Errorf("read the template for %s: %w", s.Format, err)
 	}

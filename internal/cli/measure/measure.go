@@ -55,7 +55,7 @@ Output, exit code and signals are the job's own, and the answer goes to stderr. 
 	fl.BoolVar(&f.noStacks, "no-stacks", false, "record no Python stacks: a little faster, but no lines can be named")
 	fl.DurationVar(&f.length, "for", 0, "stop the job after this time, like 5m")
 	fl.StringVarP(&f.output, "output", "o", "", "file for the recording (default: SCRIPT.memory.parquet in this folder)")
-	fl.StringVar(&f.format, "format", "", "also print the lines that set the cap: env, slurm or kubernetes")
+	fl.StringVar(&f.format, "format", "", "also print the lines that set the cap: env, slurm, kubernetes or dra")
 	cli.AmountFlag(c, &f.budget, "budget", "exit 3 if the job's reserve is more than this, like 24GiB")
 	fl.StringVar(&f.gpu, "gpu", "", "answer for this card, like \"RTX 5090\" (default: the one that the job runs on)")
 	fl.StringVar(&f.cardMemory, "card-memory", "", "that card's memory: 32GB is a card sold as 32 GB; GiB and MiB are exact, unless they are nvidia-smi's total")
@@ -91,8 +91,8 @@ func (f *measureFlags) check(json bool) (budget proto.Bytes, err error) {
 	if f.card, err = cards.Resolve(f.gpu, f.cardMemory); err != nil {
 		return 0, exitcode.Usagef("--gpu, --card-memory: %w", err)
 	}
-	if !slices.Contains([]string{"", jobspec.Env, jobspec.Slurm, jobspec.Kubernetes}, f.format) {
-		return 0, exitcode.Usagef("--format is %q, and must be env, slurm or kubernetes", f.format)
+	if !slices.Contains([]string{"", jobspec.Env, jobspec.Slurm, jobspec.Kubernetes, jobspec.DRA}, f.format) {
+		return 0, exitcode.Usagef("--format is %q, and must be env, slurm, kubernetes or dra", f.format)
 	}
 	if json && f.format != "" {
 		return 0, exitcode.Usagef("give --json or --format, not both")

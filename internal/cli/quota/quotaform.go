@@ -31,7 +31,8 @@ const formsHelp = `
   slurm       those, and --gres: a whole GPU, shards with --shards-per-gpu, or a share
               of MPS's threads with --kind process. --mem-per-gpu is host memory.
   kubernetes  a part of a pod, to merge into yours: a whole GPU and PyTorch's cap
-  hami        the same with nvidia.com/gpumem, which counts the CUDA context too
+  dra         a ResourceClaimTemplate for the reserve, and the pod's lines with the cap
+  hami        a part of a pod with nvidia.com/gpumem, which counts the CUDA context too
   mps         the NVIDIA device plugin's even split of a card, and a pod with MPS's limit
 
 Every format sets --env too, as the quota holds only under it. PyTorch takes its cap

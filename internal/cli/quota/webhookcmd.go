@@ -37,7 +37,7 @@ const webhookHelp = `Run the mutating admission webhook for Kubernetes. A new po
 
 The container needs the limit nvidia.com/gpu: 1 or nvidia.com/gpu.shared: 1, and gets
 
-  kubernetes  PyTorch's cap
+  kubernetes  PyTorch's cap; dra is the same
   hami        nvidia.com/gpumem
   mps         MPS's limit, if a replica is large enough (--mps-replicas)
   kai         PyTorch's cap, and KAI's annotation gpu-memory in place of its whole GPU
@@ -46,8 +46,9 @@ KAI denies pods with gpu-memory unless it was installed with global.gpuSharing=t
 which is not its default. With --kai-account the webhook reads that setting from KAI's
 kai-config. If sharing is off or unknown, a pod gets the cap and keeps its whole GPU.
 
-A pod with its own gpu-memory or gpu-fraction keeps that and gets the cap. Resource
-claims (DRA) are not supported.
+A container with a resource claim (DRA) in place of that limit gets PyTorch's cap in
+every format. So does a pod with its own gpu-memory or gpu-fraction. The webhook cannot
+read claims: it warns unless the pod names a large enough template from --format dra.
 
 By default the cap is a fraction of the card, which PyTorch before 2.10 ignores. If the
 container's env has PYTHONPATH (empty, or the image's value), the webhook adds a file
@@ -79,8 +80,8 @@ func (a *app) webhookCommand() *cobra.Command {
 		Example: "  fleetctl webhook --format hami --listen :8443 --cert-file tls.crt --key-file tls.key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch h := f.handler; {
-			case !slices.Contains([]string{jobspec.Kubernetes, jobspec.HAMi, jobspec.MPS, webhook.KAI}, h.Format):
-				return exitcode.Usagef("--format is %q, and must be kubernetes, hami, mps or kai", h.Format)
+			case !slices.Contains([]string{jobspec.Kubernetes, jobspec.DRA, jobspec.HAMi, jobspec.MPS, webhook.KAI}, h.Format):
+				return exitcode.Usagef("--format is %q, and must be kubernetes, dra, hami, mps or kai", h.Format)
 			case f.kaiAccount != "" && (h.Format != webhook.KAI || !strings.HasPrefix(f.kubernetesAPI, "https://")):
 				return exitcode.Usagef("--kai-account needs --format kai, and an https URL in --kubernetes-api")
 			case h.Timeout <= 0:
@@ -95,7 +96,7 @@ func (a *app) webhookCommand() *cobra.Command {
 		}}
 	a.ServerFlag(c)
 	fl := c.Flags()
-	fl.StringVar(&f.handler.Format, "format", jobspec.Kubernetes, "kubernetes, hami, mps or kai")
+	fl.StringVar(&f.handler.Format, "format", jobspec.Kubernetes, "kubernetes, dra, hami, mps or kai")
 	fl.Int64Var(&f.handler.MPSReplicas, "mps-replicas", 0, "replicas in the configuration of NVIDIA's device plugin")
 	fl.StringVar(&f.kaiAccount, "kai-account", "", "`folder` with token and ca.crt of a service account that may read KAI's configuration")
 	fl.StringVar(&f.kubernetesAPI, "kubernetes-api", "https://kubernetes.default.svc", "`URL` of the API server, for --kai-account")

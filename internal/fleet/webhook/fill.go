@@ -28,7 +28,9 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warning st
 	if err != nil {
 		return nil, "", err
 	}
-	if q.Format, q.Torch = h.Format, cmp.Or(q.Torch, h.Torch); h.Format == KAI || p.hasKAIShare() {
+	alreadyShared := p.hasKAIShare() || p.Spec.Containers[at].claimsGPU()
+	q.Format, q.Torch = h.Format, cmp.Or(q.Torch, h.Torch)
+	if h.Format == KAI || h.Format == jobspec.DRA || alreadyShared {
 		q.Format = jobspec.Kubernetes
 	}
 	if quota.BeforeTorch210(q.Torch) { // which ignores that variable
@@ -43,7 +45,7 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warning st
 	if warning, err = h.checkSharing(p, p.Spec.Containers[at], q, spec); err != nil {
 		return nil, "", err
 	}
-	if h.Format == KAI && !p.hasKAIShare() {
+	if h.Format == KAI && !alreadyShared {
 		if patch, err = p.shareWithKAI(at, q, spec.Reserve); err != nil {
 			return nil, "", err
 		}
@@ -89,8 +91,13 @@ func (h Handler) checkSharing(p pod, c container, q Question, spec jobspec.Spec)
 		return fmt.Sprintf("the job fits only on a node with at most %d MPS replicas; start the webhook with --mps-replicas to have this checked", spec.Replicas), nil
 	case own > 0 && own < spec.Reserve:
 		return fmt.Sprintf("gpu-memory is %d, and the job needs %d: raise it, or jobs on that GPU may run out of memory", own, spec.Reserve), nil
-	case q.Format == jobspec.Kubernetes && !q.surelyCapped() && limits[gpus] != "1":
-		return "torch before 2.10 would run uncapped on a shared GPU: " + howToCap, nil
 	}
-	return "", nil
+	var warnings []string
+	if c.claimsGPU() && p.claimedMiB(c) < spec.Reserve {
+		warnings = append(warnings, fmt.Sprintf("on a shared GPU, the resource claim must request at least %dMi of memory: fleetctl quota recommend --format dra prints one", spec.Reserve))
+	}
+	if q.Format == jobspec.Kubernetes && !q.surelyCapped() && limits[gpus] != "1" {
+		warnings = append(warnings, "torch before 2.10 would run uncapped on a shared GPU: "+howToCap)
+	}
+	return strings.Join(warnings, "; "), nil
 }

@@ -26,6 +26,9 @@ func quarterCard(_ context.Context, q Question) (jobspec.Spec, error) {
 func TestWaysOfSharing(t *testing.T) {
 	const fraction, torch = `"PYTORCH_ALLOC_CONF","value":"per_process_memory_fraction:0.125"`, `, "oomfleet/torch": `
 	shared := strings.Replace(plain, "gpu", "gpu.shared", 1)
+	claims := func(name string) string { return `{"name": "a", "resources": {"claims": [{"name": "` + name + `"}]}}` }
+	const spec = `"spec": {"schedulerName": "kai-scheduler", "resourceClaims": [
+		{"name": "large", "resourceClaimTemplateName": "fold-1000mi"}, {"name": "small", "resourceClaimTemplateName": "fold-999mi"}], `
 	for _, c := range []struct {
 		format                             string
 		replicas                           int64
@@ -37,7 +40,11 @@ func TestWaysOfSharing(t *testing.T) {
 		{"kubernetes", 0, torch + `"2.6"`, plain, "add PYTHONPATH", "/spec"},
 		{"kubernetes", 0, torch + `"2.6"`, withEnv(`{"name": "PYTHONPATH", "value": "/app"}`), `"/oomfleet-cap:/app"`, "fraction:0"},
 		{"kubernetes", 0, "", withEnv(`{"name": "PYTHONPATH", "valueFrom": {}}`), fraction, "PYTHONPATH"},
-		{"kubernetes", 0, "", `{"name": "a", "resources": {"claims": [{}]}}`, "(DRA) are not supported", "/spec"},
+		{"dra", 0, "", claims("large"), fraction, "must request"},
+		{"hami", 0, "", claims("large"), fraction, "/limits"},
+		{"kai", 0, "", claims("large"), fraction, "gpu-memory"},
+		{"kubernetes", 0, "", claims("small"), "must request at least 1000Mi", "skipped"},
+		{"kubernetes", 0, "", claims("network") + ", " + plain, "/containers/1/env", "must request"},
 		{"hami", 0, `, "gpu-fraction": "0.5"`, `{"name": "a"}`, fraction, "/limits"},
 		{"hami", 0, "", shared, "HAMi shares only", "/spec"},
 		{"hami", 0, "", strings.Replace(plain, `"1"`, `"1", "nvidia.com/gpucores": "100"`, 1), "takes a whole GPU", "/spec"},
@@ -50,7 +57,7 @@ func TestWaysOfSharing(t *testing.T) {
 		{"mps", 0, "", plain, "at most 4 MPS replicas", "skipped"},
 	} {
 		var in review
-		body := strings.Replace(reviewOf(asking+c.annotations, c.containers), `"spec": {`, `"spec": {"schedulerName": "kai-scheduler", `, 1)
+		body := strings.Replace(reviewOf(asking+c.annotations, c.containers), `"spec": {`, spec, 1)
 		if err := json.Unmarshal([]byte(body), &in); err != nil {
 			t.Fatal(err)
 		}

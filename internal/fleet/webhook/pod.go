@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 )
 
 const (
@@ -44,6 +45,7 @@ type pod struct {
 		SchedulerName              string
 		Containers, InitContainers []container
 		Volumes                    []struct{ Name string }
+		ResourceClaims             []struct{ Name, ResourceClaimTemplateName string }
 	}
 }
 
@@ -53,7 +55,7 @@ type container struct {
 	VolumeMounts []struct{ MountPath string }
 	Resources    struct {
 		Limits, Requests map[string]string
-		Claims           []any
+		Claims           []struct{ Name string }
 	}
 }
 
@@ -77,9 +79,11 @@ func (p pod) gpuContainer() (int, error) {
 	if p.hasKAIShare() {
 		return p.kaiContainer()
 	}
+	// A claim may be for any device, so it counts only where no container has a GPU limit.
+	hasLimit := slices.ContainsFunc(p.Spec.Containers, func(c container) bool { return c.gpuLimit() != "" })
 	var found []int
 	for i, c := range p.Spec.Containers {
-		if c.Name == name || name == "" && c.gpuLimit() != "" {
+		if c.Name == name || name == "" && (c.gpuLimit() != "" || !hasLimit && c.claimsGPU()) {
 			found = append(found, i)
 		}
 	}
@@ -88,12 +92,24 @@ func (p pod) gpuContainer() (int, error) {
 		return 0, errors.New("several containers have a GPU: name one in the annotation oomfleet/container")
 	case len(found) == 0 && name != "":
 		return 0, fmt.Errorf("oomfleet/container is %q, and the pod has no such container", name)
-	case len(found) == 0 && slices.ContainsFunc(p.Spec.Containers, func(c container) bool { return len(c.Resources.Claims) > 0 }):
-		return 0, errors.New("resource claims (DRA) are not supported: start the job with fleetctl run to cap it")
-	case len(found) == 0 || p.Spec.Containers[found[0]].gpuLimit() != "1":
-		return 0, errors.New("a quota is for one GPU: give the container the limit nvidia.com/gpu: 1")
+	case len(found) == 0 || p.Spec.Containers[found[0]].gpuLimit() != "1" && !p.Spec.Containers[found[0]].claimsGPU():
+		return 0, errors.New("a quota is for one GPU: give the container the limit nvidia.com/gpu: 1, or a resource claim")
 	}
 	return found[0], nil
+}
+
+// claimsGPU reports whether a resource claim (DRA) is the container's only way to a GPU.
+func (c container) claimsGPU() bool { return c.gpuLimit() == "" && len(c.Resources.Claims) > 0 }
+
+// claimedMiB returns the GPU memory of a container's claim; 0 if its template's name does not say.
+// The webhook has no permission to read the claim itself.
+func (p pod) claimedMiB(c container) (size int64) {
+	for _, claim := range p.Spec.ResourceClaims {
+		if slices.Contains(c.Resources.Claims, struct{ Name string }{claim.Name}) {
+			size = max(size, jobspec.ClaimedMiB(claim.ResourceClaimTemplateName))
+		}
+	}
+	return size
 }
 
 // gpuLimit is how many GPUs the container asks for; empty for none.
