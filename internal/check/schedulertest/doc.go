@@ -4,4 +4,6 @@
 //
 //	.ci/schedulers
 //	go test -tags long -v ./internal/check/schedulertest
+//
+// A nightly test runs a fleet on deploy/nats and MinIO. It needs .ci/services and the tags long,nightly.
 package schedulertest

@@ -34,7 +34,7 @@ users: [{name: admin, user: {token: %q}}]
 		"--endpoint-reconciler-type=none", "--service-cluster-ip-range=192.0.2.0/24", "--token-auth-file=users.csv",
 		"--tls-cert-file=kube.pem", "--tls-private-key-file=kube.key", "--service-account-issuer=test",
 		"--service-account-key-file=kube.pem", "--service-account-signing-key-file=kube.key",
-		"--disable-admission-plugins=ServiceAccount") // no controller makes the accounts
+		"--feature-gates=DRAConsumableCapacity=true", "--disable-admission-plugins=ServiceAccount") // no controller makes the accounts
 	m.await(t, "ok", "kubectl", "get", "--raw=/readyz")
 	m.await(t, "Active", "kubectl", "get", "namespace", "default")
 }
@@ -131,6 +131,7 @@ func testKubernetes(t *testing.T, m *machine) {
 	for _, format := range []string{"kubernetes", "hami", "mps"} {
 		t.Run("a pod gets the form "+format, func(t *testing.T) { podGetsForm(t, m, format) })
 	}
+	t.Run("two claims share a GPU, and a third waits", func(t *testing.T) { claimsShareAGPU(t, m) })
 	t.Run("HAMi shares the card", func(t *testing.T) { hamiShares(t, m) })
 	t.Run("KAI shares the card, under any torch", func(t *testing.T) { kaiShares(t, m) })
 	t.Run("a renewed certificate is read", func(t *testing.T) {

@@ -32,24 +32,34 @@ search: {strategy: predict, certify: edges}
 `
 
 func TestSchedulers(t *testing.T) {
-	bin := openDir(t)
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "-ldflags=-w", "../../../cmd/fleetctl")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build fleetctl: %v\n%s", err, out)
-	}
-	cache, err := os.UserCacheDir()
-	check(t, err)
-	path := strings.Join([]string{bin, filepath.Join(cache, "oomfleet-schedulers", "bin"), os.Getenv("PATH"), "/usr/sbin"}, ":")
-	port := 12000 + rand.N(8000)
+	bin, port := buildPrograms(t), 4000
 	for name, test := range map[string]func(*testing.T, *machine){"Slurm": testSlurm, "Kubernetes": testKubernetes} {
-		port += 200
-		m := &machine{dir: openDir(t), path: path, lastPort: port}
+		port += 8000
+		m := newMachine(t, bin, port)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, m)
 		})
 	}
+}
+
+// buildPrograms returns a folder with fleetctl and the other main packages.
+func buildPrograms(t *testing.T, others ...string) string {
+	bin := openDir(t)
+	build := exec.CommandContext(t.Context(), "go", append([]string{"build", "-o", bin, "-ldflags=-w", "../../../cmd/fleetctl"}, others...)...)
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build fleetctl: %v\n%s", err, out)
+	}
+	return bin
+}
+
+// newMachine takes its ports from a range of 8000 that starts at firstPort.
+func newMachine(t *testing.T, bin string, firstPort int) *machine {
+	cache, err := os.UserCacheDir()
+	check(t, err)
+	path := []string{bin, cache + "/oomfleet-schedulers/bin", cache + "/oomfleet-services/bin", os.Getenv("PATH"), "/usr/sbin"}
+	return &machine{dir: openDir(t), path: strings.Join(path, ":"), lastPort: firstPort + rand.N(7800)}
 }
 
 func check(t *testing.T, err error) {
@@ -129,6 +139,9 @@ func (m *machine) install(t *testing.T, folder string, oldNew ...string) {
 func (m *machine) command(ctx context.Context, t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	for _, dir := range filepath.SplitList(m.path) {
+		if filepath.IsAbs(args[0]) {
+			dir = ""
+		}
 		if program, err := exec.LookPath(filepath.Join(dir, args[0])); err == nil {
 			c := exec.CommandContext(ctx, program, args[1:]...)
 			c.Dir, c.Env, c.WaitDelay = m.dir, append([]string{"PATH=" + m.path, "HOME=" + m.dir}, m.env...), 10*time.Second
@@ -136,7 +149,7 @@ func (m *machine) command(ctx context.Context, t *testing.T, args ...string) *ex
 			return c
 		}
 	}
-	t.Fatalf("%s is not installed: run .ci/schedulers", args[0])
+	t.Fatalf("%s is not installed: run .ci/schedulers and .ci/services", args[0])
 	return nil
 }
 
