@@ -335,14 +335,14 @@ func (s *sizeDoc) polynomial() (polynomial, error) {
 	for _, r := range s.Recorded {
 		recorded.cells, recorded.sizes = append(recorded.cells, cell{int(r[0]), int(r[1]), 0}), append(recorded.sizes, r[2])
 	}
-	if max(s.Length, s.Tokens) > maxPadding || len(s.Recorded) > maxRecordings ||
+	if max(s.Length, s.Tokens, s.Patch) > maxPadding || len(s.Recorded) > maxRecordings ||
 		slices.ContainsFunc(s.Recorded, func(r [3]int64) bool { return slices.Min(r[:]) < 1 || r[2] >= addressEnd }) {
 		return out, errors.New("a size has an invalid padding or invalid recorded values")
 	}
 	if len(s.Recorded) > 0 {
 		out.irregular = newIrregular(recorded)
 	}
-	for _, m := range append(basis(3, true), monomial{0, 2}) {
+	for _, m := range append(basis(3, true), pairwise()...) {
 		text, ok := s.Terms[m.String()]
 		if !ok {
 			continue

@@ -5,17 +5,23 @@ import (
 	"slices"
 )
 
-// padding rounds the input up before a size formula is applied, as kernels do that work on tiles.
+// padding rounds the input before a size formula is applied: up, as kernels do that work on tiles, or down,
+// as jobs do that cut their input into whole patches.
 type padding struct {
 	// Length is the multiple that the length is rounded up to. Tokens is the multiple for length
-	// times batch size, which then stands for the length at batch 1. At most one of them is set.
+	// times batch size, which then stands for the length at batch 1. Patch is the multiple that the
+	// length is rounded down to. At most one of them is set.
 	Length int `json:"pad_length,omitempty"`
 	Tokens int `json:"pad_tokens,omitempty"`
+	Patch  int `json:"patch,omitempty"`
 }
 
 const maxPadding = 1024
 
 func (p padding) apply(c cell) cell {
+	if p.Patch > 0 {
+		c.seqLen = max(p.Patch, c.seqLen-c.seqLen%p.Patch)
+	}
 	if p.Tokens > 0 {
 		c.seqLen, c.batch = c.seqLen*c.batch, 1
 	}
@@ -24,25 +30,46 @@ func (p padding) apply(c cell) cell {
 	return c
 }
 
-// fitPadded finds an exact formula in a padded input. Of several paddings that fit, it takes the largest.
-func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
+// listPaddings returns the paddings that are tried: none, and then those that give the largest sizes first.
+// Patches are powers of two, or 14 and 28 as in many vision models.
+func listPaddings() []padding {
+	paddings := []padding{{}}
 	for multiple := maxPadding; multiple > 1; multiple /= 2 {
-		for _, pad := range []padding{{Length: multiple}, {Tokens: multiple}} {
-			padded, distinct, terms := samples{sizes: s.sizes}, map[cell]bool{}, monomials
-			for _, c := range s.cells {
-				padded.cells, distinct[pad.apply(c)] = append(padded.cells, pad.apply(c)), true
-			}
-			if pad.Tokens > 0 {
-				terms = basis(1, false)
-			}
-			if slices.Equal(padded.cells, s.cells) || len(distinct) < 4 {
-				continue
-			}
-			// Two samples must confirm the formula, since many paddings are tried.
-			if p, quality := padded.fitFormula(terms); quality == fitExact && len(p.terms)+2 <= len(distinct) {
-				p.padding = pad
-				return p, true
-			}
+		paddings = append(paddings, padding{Length: multiple}, padding{Tokens: multiple})
+	}
+	for _, patch := range []int{2, 4, 8, 14, 16, 28, 32, 64, 128} {
+		paddings = append(paddings, padding{Patch: patch})
+	}
+	return paddings
+}
+
+// pairwise lists the shapes of tensors with a value for each pair of inputs in a batch, as contrastive losses have.
+func pairwise() []monomial { return []monomial{{0, 2}, {1, 2}, {2, 2}} }
+
+// fitPadded finds an exact formula in a padded input, or one that is pairwise.
+func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
+	for _, pad := range listPaddings() {
+		padded, distinct, terms := samples{sizes: s.sizes}, map[cell]bool{}, monomials
+		for _, c := range s.cells {
+			padded.cells, distinct[pad.apply(c)] = append(padded.cells, pad.apply(c)), true
+		}
+		unchanged := slices.Equal(padded.cells, s.cells)
+		if unchanged && pad != (padding{}) || len(distinct) < 4 {
+			continue
+		}
+		if pad.Tokens > 0 {
+			terms = basis(1, false)
+		} else if p, scatter := padded.fitMonomial(pairwise()); scatter < exactScatter {
+			p.padding = pad
+			return p, true
+		}
+		if unchanged {
+			continue
+		}
+		// Two samples must confirm the formula, since many paddings are tried.
+		if p, quality := padded.fitFormula(terms); quality == fitExact && len(p.terms)+2 <= len(distinct) {
+			p.padding = pad
+			return p, true
 		}
 	}
 	return polynomial{}, false
@@ -59,7 +86,7 @@ type irregular struct {
 
 func newIrregular(s samples) *irregular {
 	best, leastFall := &irregular{samples: s}, math.Inf(1)
-	for _, m := range []monomial{{1, 1}, {1, 0}, {0, 1}, {2, 1}, {2, 0}} {
+	for _, m := range []monomial{{1, 1}, {1, 0}, {0, 1}, {2, 1}, {2, 0}, {1, 2}} {
 		r, fall, inner := &irregular{s, m, 1}, 0.0, map[float64]bool{}
 		for i, a := range s.cells {
 			var others samples

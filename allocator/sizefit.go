@@ -19,6 +19,9 @@ const (
 // and a protein's atoms are only roughly proportional to its residues.
 const closeEnough = 1.06
 
+// exactScatter is the scatter that rounding alone leaves around an exact formula.
+const exactScatter = 1 + 1e-13
+
 // samples are the sizes of one allocation in the runs that have it, smallest run first.
 type samples struct {
 	cells []cell
@@ -73,7 +76,7 @@ func (s samples) fitFormula(monomials []monomial) (polynomial, fitQuality) {
 		return polynomial{}, fitGuessed
 	}
 	single, scatter := s.fitMonomial(monomials)
-	if scatter < 1+1e-13 {
+	if scatter < exactScatter {
 		return single, fitExact
 	}
 	for terms := 2; terms <= min(len(s.cells), 4); terms++ {

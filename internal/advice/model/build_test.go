@@ -187,6 +187,12 @@ func TestJobsThatChangeWithTheSize(t *testing.T) {
 		"padded to a multiple of 64": {toy(func(alloc func(int) func(), length, batch int) {
 			layers(alloc, (length+63)/64*64*batch*8192, func() {})
 		}), 1},
+		"cut into patches of 14": {toy(func(alloc func(int) func(), length, batch int) {
+			layers(alloc, length/14*(length/14)*batch*2048, func() {})
+		}), 2},
+		"scores for each pair of inputs": {toy(func(alloc func(int) func(), length, batch int) {
+			layers(alloc, length*batch*8192, func() { alloc(batch * batch * length * 1024)() })
+		}), 1},
 		"a workspace that stops growing": {toy(func(alloc func(int) func(), length, batch int) {
 			layers(alloc, length*batch*8192, func() { alloc(min(length*batch, 3000) * 30_000)() })
 		}), 1},
