@@ -156,7 +156,7 @@ func TestACertifiedCellWithoutRecordingsHasTheOthersContext(t *testing.T) {
 		summary string
 		counts  Counts
 	}{
-		648 * mib: {"changed: context +48 MiB", Counts{Changed: 6}},
+		648 * mib: {"changed: context +48 MiB", Counts{Changed: 4, NotCompared: 2}},
 		600 * mib: {"same", Counts{Same: 6}},
 	} {
 		a, b := sweep("a", "580", 600*mib, 128, 192, 256, 320, 512), sweep("b", "590", context, 128, 192, 256, 320, 512)

@@ -62,7 +62,8 @@ type Counts struct {
 	Same     int `json:"same"`
 	Changed  int `json:"changed"`
 	NeedMore int `json:"need_more"`
-	// NotCompared have the same allocator boundary, and nothing shows their CUDA context on both sides.
+	// NotCompared have the same allocator boundary, and lack a recording on one side or both. A certified
+	// cell is the same instead, if the recorded cells kept their CUDA context.
 	NotCompared int `json:"not_compared"`
 }
 

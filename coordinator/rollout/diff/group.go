@@ -85,16 +85,16 @@ func (d *Document) cell(p pair, said fit.Comparison) Cell {
 	}
 	c.Verdict = all(verdicts)
 	if c.Verdict == proto.VerdictSame && !p.recorded() && d.Basis.QuotaKind == proto.QuotaAllocator {
-		// Such a boundary does not count the CUDA context, which is the same for all cells of a group.
-		if c.Verdict = context; !p.certified() || context == proto.VerdictNeedMore {
+		// Such a boundary does not count the CUDA context. Only a cell's own runs make it count as changed.
+		if !p.certified() || context != proto.VerdictSame {
 			c.Verdict = proto.VerdictNotCompared
 		}
 	}
 	return c
 }
 
-// shareContext gives the certified cells of groups without recordings the other groups' verdict on the CUDA
-// context. Such a group differs from a recorded one only in the allocator's settings.
+// shareContext calls the certified cells of groups without recordings the same, if the other groups' CUDA
+// context is. Such a group differs from a recorded one only in the allocator's settings.
 func (d *Document) shareContext(groups [][]pair) {
 	var terms []fit.TermChange
 	for _, g := range d.Groups {
@@ -103,7 +103,7 @@ func (d *Document) shareContext(groups [][]pair) {
 	context, cells := contextVerdict(terms), d.Cells
 	for i, pairs := range groups {
 		for j, p := range pairs {
-			if len(d.Groups[i].Terms) == 0 && context != proto.VerdictNeedMore && p.certified() && cells[j].Verdict == proto.VerdictNotCompared {
+			if len(d.Groups[i].Terms) == 0 && context == proto.VerdictSame && p.certified() && cells[j].Verdict == proto.VerdictNotCompared {
 				cells[j].Verdict, d.Groups[i].Verdict = context, all([]proto.VerdictWord{d.Groups[i].Verdict, context})
 			}
 		}

@@ -105,7 +105,7 @@ func TestRollout(t *testing.T) {
 			t.Errorf("exit code %d\n%s%s", s.code, s.out, s.errors)
 		}
 		s := w.cli("matrix", "status", string(heavier))
-		for _, want := range []string{"started automatically: agent ", "reported driver " + heavierDriver, "statistics: changed: context +40 MiB (0 cells same, 5 changed", "fleetctl matrix diff " + string(heavier)} {
+		for _, want := range []string{"started automatically: agent ", "reported driver " + heavierDriver, "statistics: changed: context +40 MiB (0 cells same, 4 changed", "fleetctl matrix diff " + string(heavier)} {
 			if s.code != 0 || !strings.Contains(s.out, want) {
 				t.Errorf("exit code %d, no %q in\n%s", s.code, want, s.out)
 			}
@@ -141,7 +141,7 @@ func TestRollout(t *testing.T) {
 func rolloutDiff(t *testing.T, w *world, first, renamed, heavier proto.MatrixID) {
 	s := w.cli("matrix", "diff", string(renamed), string(heavier), "--json")
 	doc := decode[diff.Document](t, s.out)
-	if s.code != 3 || doc.Verdict != proto.VerdictChanged || doc.Summary != "changed: context +40 MiB" || doc.Counts != (diff.Counts{Changed: 5}) ||
+	if s.code != 3 || doc.Verdict != proto.VerdictChanged || doc.Summary != "changed: context +40 MiB" || doc.Counts != (diff.Counts{Changed: 4, NotCompared: 1}) ||
 		doc.Basis.Origin != proto.OriginSimulated || doc.After.Driver != heavierDriver || doc.After.Torch == "" {
 		t.Errorf("exit code %d, %s %+v %+v", s.code, doc.Summary, doc.Counts, doc.Basis)
 	}
