@@ -66,10 +66,16 @@ func (a *app) notices(n matrix.Problems) {
 	}
 }
 
+// expandedSearch leaves out the number of check runs where it is the default.
+type expandedSearch struct {
+	proto.Search
+	Checks *int `json:"checks,omitempty"`
+}
+
 // expansionDocument is what `matrix expand --json` prints.
 type expansionDocument struct {
 	Name     string          `json:"name"`
-	Search   proto.Search    `json:"search"`
+	Search   expandedSearch  `json:"search"`
 	Cells    []expandedCell  `json:"cells"`
 	Estimate matrix.Estimate `json:"estimate"`
 	Notices  matrix.Problems `json:"notices"`
@@ -101,7 +107,10 @@ func (a *app) matrixExpandCommand() *cobra.Command {
 				return badMatrix(args[0], err)
 			}
 			if a.JSON {
-				d := expansionDocument{Name: e.Name, Search: e.Search, Estimate: e.Estimate(), Notices: e.Notices, Cells: []expandedCell{}}
+				d := expansionDocument{Name: e.Name, Search: expandedSearch{Search: e.Search}, Estimate: e.Estimate(), Notices: e.Notices, Cells: []expandedCell{}}
+				if e.Search.Checks != proto.DefaultChecks {
+					d.Search.Checks = &e.Search.Checks
+				}
 				for _, cell := range e.Cells {
 					d.Cells = append(d.Cells, expandedCell{expandedID(cell), cell})
 				}
