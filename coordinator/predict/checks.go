@@ -35,8 +35,9 @@ func newChecker(f plan.Fit, models trustedModels) checker {
 	c := checker{f, models, map[proto.MatrixID][]checkruns.Run{}}
 	for _, rec := range f.Checks {
 		run := checkruns.Run{Size: sizeOf(rec), Round: rec.Check.Round, Rejected: !rec.Tested()}
+		run.Used = float64(rec.LeastNeed()) / float64(rec.Check.Cap)
 		if rec.Missed() {
-			run.Shortfall = float64(rec.LeastNeed())/float64(rec.Check.Cap) - 1
+			run.Shortfall = run.Used - 1
 			run.Unexplained = c.modelCap(run.Size, 0) < allocatorNeed(f, rec, rec.LeastNeed())
 			if rec.FailedQuota() > 0 {
 				run.Shortfall = max(run.Shortfall, assumedShortfall)

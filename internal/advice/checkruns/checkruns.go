@@ -17,6 +17,8 @@ const (
 	// runsAfterMiss sizes the next round of check runs: after n runs needed more memory than predicted, the next round has
 	// at least runsAfterMiss*(n+1) runs.
 	runsAfterMiss = 2
+	// The margin of a job that keeps missing covers this many standard deviations, if there are enough runs to tell.
+	deviations, fewestForScatter = 3, 4
 	// candidates is how many random input sizes are drawn for one run. The size farthest from all earlier runs wins.
 	candidates = 4
 	// mostDraws is how many random input sizes are drawn before giving up on finding a usable size not yet run.
@@ -34,6 +36,8 @@ type Run struct {
 	Rejected bool
 	// Shortfall is the fraction by which the job's memory need exceeded the recommended limit, or 0 if the job fit.
 	Shortfall float64
+	// Used is the job's memory need as a fraction of the recommended limit, or 0 if the run did not measure it.
+	Used float64
 	// Unexplained means that the job needed more than predicted, and left no trace to improve the memory model with.
 	Unexplained bool
 }
@@ -119,7 +123,8 @@ func LastRound(runs []Run) (round int) {
 
 // MissShare returns the extra safety margin, as a fraction, for a job whose check runs keep needing more memory than
 // predicted. Each such round adds its largest shortfall. One round is excused if it corrected the memory model and a
-// later round tests the correction. The argument more is true if another round will follow.
+// later round tests the correction. The argument more is true if another round will follow. The margin is at least
+// large enough to cover the scatter of the runs, since a few runs rarely find the worst input size.
 func MissShare(runs []Run, more bool) (share float64) {
 	largest, unexplained := map[int]float64{}, map[int]bool{}
 	for _, r := range runs {
@@ -136,7 +141,24 @@ func MissShare(runs []Run, more bool) (share float64) {
 			share += largest[round]
 		}
 	}
-	return share
+	if share == 0 {
+		return 0
+	}
+	return max(share, estimateWorstShortfall(runs))
+}
+
+// estimateWorstShortfall returns the shortfall that lies a few standard deviations above the average run.
+func estimateWorstShortfall(runs []Run) float64 {
+	var n, sum, squares float64
+	for _, r := range runs {
+		if r.Used > 0 {
+			n, sum, squares = n+1, sum+r.Used, squares+float64(r.Used*r.Used)
+		}
+	}
+	if n < fewestForScatter {
+		return 0
+	}
+	return sum/n + float64(deviations*math.Sqrt(max(0, squares-sum*sum/n)/(n-1))) - 1
 }
 
 // chooser picks input sizes for check runs, and never picks the same size twice.
