@@ -55,7 +55,7 @@ func TestValuesAreTrueOrReported(t *testing.T) {
 			want = append(want, Guess{Kind(kind), fmt.Sprintf("%s:%d", script, i+1)})
 		}
 	}
-	want = append(want, Guess{Optional, "cuDNN's convolutions"}, Guess{Fallback, "cuDNN's convolutions"}, Guess{Workspace, "cuDNN's CTC loss"},
+	want = append(want, Guess{Optional, "cuDNN's convolutions"}, Guess{Fallback, "a convolution"}, Guess{Workspace, "cuDNN's CTC loss"},
 		Guess{Workspace, "cuSOLVER"}, Guess{Workspace, "cuFFT"}, Guess{Unsupported, "cusparseCreateCsr"}, Guess{Unsupported, "an option of nvidia-smi"})
 	if got := runPython(t, "RTX 5090", script); !slices.Equal(got, want) {
 		t.Errorf("guessed\n%v, want\n%v", got, want)

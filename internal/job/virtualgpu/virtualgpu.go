@@ -157,7 +157,7 @@ const (
 	Limit Kind = "limit"
 	// Optional is a library whose workspace was guessed, and which does without it when memory is short.
 	Optional Kind = "optional"
-	// Fallback is such a library that had to do without a workspace, since the card was full.
+	// Fallback is an operation that had to do without such a workspace, since the card was full.
 	Fallback Kind = "fallback"
 	// Handler is a line that would have caught an out-of-memory error when the job outgrew the card.
 	Handler Kind = "handler"

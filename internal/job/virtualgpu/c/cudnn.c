@@ -154,7 +154,7 @@ API int cudnnBackendGetAttribute(const Descriptor* d, int name, int type, int64_
 API int cudnnBackendExecute(UNUSED Handle handle, const Descriptor* plan) {
   static __thread int64_t last_served;
   if (plan->need.engine == 0) last_served = plan->need.operand_bytes;
-  if (plan->need.channels_first && plan->need.operand_bytes != last_served) report("fallback", "cuDNN's convolutions");
+  if (plan->need.channels_first && plan->need.operand_bytes != last_served) report("fallback", "a convolution");
   return SUCCESS;
 }
 
