@@ -97,16 +97,7 @@ func TestClusteredServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var info *jetstream.StreamInfo
-	for tick := time.Tick(50 * time.Millisecond); info == nil; <-tick {
-		warnings := q.Warnings(ctx)
-		if len(warnings) == 0 {
-			info = copiedThreeTimes(ctx, js)
-		}
-		if ctx.Err() != nil {
-			t.Fatalf("the streams and the consumer do not get three copies: %q", warnings)
-		}
-	}
+	info := awaitCopies(t, q, js)
 	leader := servers[info.Cluster.Leader]
 	if leader == nil {
 		t.Fatalf("no server is the leader %q", info.Cluster.Leader)
@@ -140,6 +131,20 @@ func TestClusteredServer(t *testing.T) {
 	}
 	if !errors.Is(err, queue.ErrNoLeader) || !natsq.Unavailable(err) {
 		t.Errorf("with one server of three: %v", err)
+	}
+}
+
+// awaitCopies returns the stream of tasks once the queue has no warning and all copies are current.
+func awaitCopies(t *testing.T, q *natsq.Queue, js jetstream.JetStream) *jetstream.StreamInfo {
+	ctx := within(t, patience)
+	for tick := time.Tick(50 * time.Millisecond); ; <-tick {
+		warnings := q.Warnings(ctx)
+		if info := copiedThreeTimes(ctx, js); info != nil && len(warnings) == 0 {
+			return info
+		}
+		if ctx.Err() != nil {
+			t.Fatalf("the streams and the consumer do not get three copies: %q", warnings)
+		}
 	}
 }
 
