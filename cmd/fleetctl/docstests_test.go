@@ -38,7 +38,7 @@ func namedTests() map[string][3]string {
 		"make allocators":                               {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
 		"curl 'http://127.0.0.1:7400/v1/coefficients":   {".", "TestTour", `"console demo"`},
 		"go test ./coordinator/predict":                 {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
-		"go test ./internal/advice/envelope":            {"../../internal/advice/envelope", "TestCapCoversEveryLengthOfESMFold", "func "},
+		"go test ./internal/advice/envelope":            {"../../internal/advice/envelope", "TestCapCoversEverySizeOfESMFold", "func "},
 		"fleetctl internal virtual":                     {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`}, // the same virtual GPU; no test runs this command
 		"go test -tags long ./internal/advice/foldplan": {"../../internal/advice/foldplan", "TestFolderFoldsAndResumes", "func "},
 		"make bench-questions":                          {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},

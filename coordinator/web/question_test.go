@@ -125,7 +125,7 @@ func TestImportedRunsAnswer(t *testing.T) {
 func TestUnlikeEvidenceIsNotBlamedOnTheDriver(t *testing.T) {
 	n, _ := newFleet(t)
 	n.shows("/?seq_len=301", "different kinds of evidence")
-	if strings.Contains(n.shows("/?seq_len=384", "Only if you reserve"), "different kinds of evidence") {
+	if strings.Contains(n.shows("/?seq_len=384", "Reserve after"), "different kinds of evidence") {
 		t.Error("a cell that both drivers ran is doubted")
 	}
 }

@@ -111,7 +111,7 @@ func TestBadSurroundings(t *testing.T) {
 				// The fleet's sentence comes before the process's own.
 				_, stderr, _ = strings.Cut(stderr, "did not start")
 				_, stderr, _ = strings.Cut(stderr, "\n")
-				stderr = strings.TrimSpace(stderr)
+				stderr = strings.ReplaceAll(strings.TrimSpace(stderr), "\n  ", "\n")
 			}
 			sentence(t, stderr, c.advice)
 		})
