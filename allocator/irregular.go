@@ -159,6 +159,17 @@ func (s samples) interpolate(m monomial, c cell) (low, high, line float64) {
 	return low, high, low + (high-low)*(m.value(c)-below)/(above-below)
 }
 
+// findPowerBelow returns the power of r.order, from 1 to 2, by which the size grew just before it reached a recorded point.
+func (r *irregular) findPowerBelow(point, size float64) float64 {
+	before, power := 0.0, 1.0
+	for i, c := range r.cells {
+		if value := r.order.value(c); value > before && value < point {
+			before, power = value, math.Log(size/float64(r.sizes[i]))/math.Log(point/value)
+		}
+	}
+	return min(max(power, 1), 2)
+}
+
 // guessAt returns three sizes that the allocation may have at a cell. The first is the next smaller recording's size scaled up,
 // which is right for a buffer with an upper limit. The second is the next larger recording's size. The third is that size scaled
 // down, which is right for a buffer with a lower limit. If all recordings lie near the lines between their neighbours, so do
@@ -185,5 +196,8 @@ func (r *irregular) guessAt(c cell, estimate int64) [3]int64 {
 	limit := func(size float64) int64 { return int64(math.Ceil(min(max(size, smallest), largest))) }
 	at := r.order.value(c)
 	below, above := r.order.bracket(r.cells, c)
+	if high < low/closeEnough { // the job changes its path somewhere in between, and the size may grow until then
+		largest = low * math.Pow(at/below, r.findPowerBelow(below, low))
+	}
 	return [3]int64{limit(low * at / below), limit(largest), limit(high * at / above)}
 }

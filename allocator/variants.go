@@ -69,7 +69,7 @@ func listVariantScenarios(runs []owned, c cell) (scenarios []scenario) {
 	switch {
 	case runs[0].cell == c:
 	case runs[0].variant.scalable > 0:
-		chosen, growing = runs[:min(len(runs), scaledRuns)], interpolateScalable(runs, c)
+		chosen, growing = runs[:min(len(runs), scaledRuns)], estimateScalable(runs, c)
 	default:
 		chosen = findNeighbours(runs, c)
 	}
@@ -160,6 +160,26 @@ func (p *piece) listSizes(c cell, growing float64) (values [4][]int64) {
 		}
 	}
 	return values
+}
+
+// estimateScalable returns the most that the scalable tensors hold at a cell. Interpolation assumes that memory grows
+// smoothly. A neighbouring recording that needs more than the others imply shows that the job takes another path
+// at some sizes, and the cell may take that path too.
+func estimateScalable(runs []owned, c cell) float64 {
+	smooth := interpolateScalable(runs, c)
+	most := smooth
+	for i, r := range runs {
+		between := func(other owned) bool {
+			return (other.seqLen-c.seqLen)*(other.seqLen-r.seqLen) <= 0 && (other.batch-c.batch)*(other.batch-r.batch) <= 0
+		}
+		if i >= 2*scaledRuns && r.batch != c.batch || slices.ContainsFunc(runs[:i], between) {
+			continue
+		}
+		others := slices.DeleteFunc(slices.Clone(runs), func(other owned) bool { return other.cell == r.cell })
+		excess := float64(r.variant.scalable) / interpolateScalable(others, r.cell)
+		most = max(most, min(smooth*excess*excess, interpolateScalable([]owned{r}, c)))
+	}
+	return most
 }
 
 // interpolateScalable returns the most that the scalable tensors hold at a cell. It interpolates the logarithms in the best

@@ -304,3 +304,25 @@ func TestGrowthOfESMFold(t *testing.T) {
 		}
 	}
 }
+
+// Each job computes all scores at once up to length 700, and in tiles above. Only one recording is near that limit.
+func TestARecordingOfAnotherPathRaisesItsNeighbours(t *testing.T) {
+	for name, turns := range map[string]func(length int) int{"one tile": func(int) int { return 1 }, "a loop": func(length int) int { return length / 100 }} {
+		run := toy(func(alloc func(int) func(), length, batch int) {
+			rows := length
+			if length > 700 {
+				rows = 128
+			}
+			for range turns(length) {
+				alloc(batch << 20)
+			}
+			alloc(batch * length * rows * 2048)()
+		})
+		m, _ := mustBuild(t, run.grid([]int{128, 384, 601, 896, 1280}, 1))
+		for length := 128; length <= 1280; length += 11 {
+			if got, want := predict(m, length, 1), boundaryOf(t, run(length, 1)); got+want/100+24*proto.MiB < want {
+				t.Errorf("%s: length %d is predicted at %s, and needs %s", name, length, got, want)
+			}
+		}
+	}
+}
