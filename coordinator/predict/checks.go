@@ -14,11 +14,13 @@ import (
 )
 
 const (
-	// If nothing misses, check runs add this part of a sweep's own runs. ESMFold needs fewer,
+	// If nothing misses, check runs add this part of the runs that certify a sweep. ESMFold needs fewer,
 	// because its allocations are known to follow polynomials.
 	checkShare, checkShareOfESMFold = 0.4, 0.125
 	// runsPerCertifiedCell is a recording and the two runs around the boundary.
 	runsPerCertifiedCell = 3
+	// fewestChecks is one run for each way of choosing a size.
+	fewestChecks = 3
 	// assumedShortfall stands in for the shortfall of a run that failed, which is not known.
 	assumedShortfall = 0.05
 )
@@ -126,15 +128,12 @@ func (c checker) nextRound(formulas []proto.Coefficients) (checks []registry.Add
 
 // plannedRuns returns how many check runs are made if none misses. It grows with a limit above the default.
 func (c checker) plannedRuns() int {
-	share, ownRuns := checkShare, c.Sizes
+	share, fewest := checkShare, fewestChecks
 	if c.Group.Workload.Name == workloads.ESMFold {
-		share = checkShareOfESMFold
+		share, fewest = checkShareOfESMFold, 1
 	}
-	search := c.Sweep.Search
-	if search.Certify == proto.CertifyEdges || search.Certify == proto.CertifyAll {
-		ownRuns *= runsPerCertifiedCell
-	}
-	return max(1, int(share*float64(ownRuns*max(search.Checks, proto.DefaultChecks))/proto.DefaultChecks))
+	ownRuns := c.Sizes * runsPerCertifiedCell
+	return max(fewest, int(share*float64(ownRuns*max(c.Sweep.Search.Checks, proto.DefaultChecks))/proto.DefaultChecks))
 }
 
 // recommend returns the lowest quota of the group's kind that the fleet hands out for a size, or 0 if it has none.
