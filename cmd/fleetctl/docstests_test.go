@@ -41,6 +41,7 @@ func namedTests() map[string][3]string {
 		"go test ./internal/advice/envelope":            {"../../internal/advice/envelope", "TestCapCoversEverySizeOfESMFold", "func "},
 		"fleetctl internal virtual":                     {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`}, // the same virtual GPU; no test runs this command
 		"go test -tags long ./internal/advice/foldplan": {"../../internal/advice/foldplan", "TestFolderFoldsAndResumes", "func "},
+		"go test -tags long,nightly -run Attention":     {"../../internal/job/virtualgpu", "TestAttentionWorkspacesAreThoseThatCuDNNPlans", "func "},
 		"make bench-questions":                          {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
 		"make card-margins":                             {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
 	}

@@ -135,6 +135,12 @@ func noSuchSweep(name string, sweeps []registry.Summary) error {
 	return exitcode.Usagef("%q is neither the id nor the name of a sweep; %s", name, hint)
 }
 
+// hasCheckRunsLeft reports whether a sweep waits for check runs. An older coordinator has none, and may refuse the question.
+func hasCheckRunsLeft(ctx context.Context, client *api.Client, id proto.MatrixID) bool {
+	progress, err := client.Progress(ctx, id)
+	return err == nil && progress.Checks.Left > 0
+}
+
 // CancelNamed cancels a sweep by its id, or by its matrix's name if only one sweep of that
 // name is running or has an active rollout policy.
 func (a *App) CancelNamed(ctx context.Context, client *api.Client, name string) (api.Cancelled, error) {
@@ -160,7 +166,7 @@ func (a *App) CancelNamed(ctx context.Context, client *api.Client, name string) 
 		}
 		lines = append(lines, fmt.Sprintf("  %s (%s, %s)", s.Matrix.ID, s.Origin, s.State))
 		hasPolicy := s.Rollout != nil && s.Rollout.Policy != nil && !s.Rollout.Ended && s.State != registry.SweepCancelled
-		if s.State == registry.SweepRunning || hasPolicy {
+		if s.State == registry.SweepRunning || hasPolicy || hasCheckRunsLeft(ctx, client, s.Matrix.ID) {
 			active = append(active, s.Matrix.ID)
 		}
 	}

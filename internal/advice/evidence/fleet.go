@@ -90,7 +90,7 @@ func (f *Fleet) replayOwnModel(in *query) finding {
 		return finding{}.withNote("the memory model could not be read: %v", err)
 	}
 	found := useReplay(in, predicted, answer.Evidence{What: string(answer.BasisProgram), Program: p.Digest, Index: p.Index, AgeSeconds: in.age(p.Set),
-		Detail: fmt.Sprintf("built from %s (%s), replayed with these settings", countRecordings(p), p.Tested)})
+		Detail: fmt.Sprintf("built from %s, replayed with these settings", countRecordings(p))})
 	found.Checked = in.formula.checks()
 	for _, piece := range p.Domains {
 		if piece.Holds(cell) {
