@@ -45,10 +45,10 @@ type Section struct {
 	Lines []string `json:"lines"`
 }
 
-// findings are the cells that have a result on one side only.
+// findings are the cells that have a result on one side only, or on neither.
 type findings struct {
-	lost, gained []proto.CellReport
-	unchecked    int
+	lost, gained          []proto.CellReport
+	unchecked, failedBoth int
 }
 
 // writeReport fills in d.Report. groups are in the order of d.Cells.
@@ -79,7 +79,9 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 				found.lost = append(found.lost, p.after)
 			case has && p.before.State == proto.CellFailed:
 				found.gained = append(found.gained, p.after)
-			case had || p.before.State != proto.CellFailed:
+			case p.before.State == proto.CellFailed && p.after.State == proto.CellFailed:
+				found.failedBoth++
+			default:
 				found.unchecked++
 			}
 		}
@@ -166,6 +168,9 @@ func (r *Report) conclude(found findings, noisy bool) {
 	if found.unchecked > 0 {
 		remarks = append(remarks, plural(found.unchecked, "cell")+" could not be checked.")
 	}
+	if found.failedBoth > 0 {
+		remarks = append(remarks, plural(found.failedBoth, "cell")+" failed on both stacks.")
+	}
 	switch {
 	case len(steps) > 0:
 		r.Action, r.Conclusion = ActionChange, strings.Join(steps, "; ")+"."
@@ -244,6 +249,9 @@ func (r Report) Table() [][]string {
 
 func listNotes(r Report, before, after side) []string {
 	notes := []string{"L is the length and B the batch size. The cap limits PyTorch's allocator, and the reserve is for the whole process."}
+	if slices.ContainsFunc(after.Report.Cells, func(c proto.CellReport) bool { return c.ChunkSize > 0 }) {
+		notes = append(notes, "The number after c is the chunk size.")
+	}
 	switch {
 	case r.Forecast:
 		notes = append(notes, "This is a forecast: nothing ran on a real "+ShortGPU(after.stack.GPU)+

@@ -133,3 +133,27 @@ func TestForecast(t *testing.T) {
 		t.Errorf("on a card that is too small: %s", d.Report.Conclusion)
 	}
 }
+
+func TestCellsThatFailOnBothStacksAreCounted(t *testing.T) {
+	before, after := sweep("a", "580", 600*mib, lengths()...), sweep("b", "590", 600*mib, lengths()...)
+	for _, c := range []*proto.CellReport{&before.Cells[2], &before.Cells[3], &after.Cells[2], &after.Cells[3]} {
+		c.State, c.Boundary, c.Reason = proto.CellFailed, proto.Boundary{}, "the script crashed"
+	}
+	d := compared(t, before, after, Options{})
+	if r := d.Report; r.Conclusion != "Nothing to do so far. 2 cells failed on both stacks." || r.Action != ActionUnknown {
+		t.Errorf("%+v", r.Lead)
+	}
+	if text := strings.Join(d.Caveats(), "\n"); strings.Count(text, "the script crashed") != 1 || !strings.HasPrefix(text, "L256 B1, L320 B1: ") {
+		t.Errorf("a reason that two cells share should be given once:\n%s", text)
+	}
+}
+
+func TestChunkSizesAreExplained(t *testing.T) {
+	for _, chunk := range []int{0, 64} {
+		before, after := sweep("a", "580", 600*mib, lengths()...), sweep("b", "590", 600*mib, lengths()...)
+		before.Cells[0].ChunkSize, after.Cells[0].ChunkSize = chunk, chunk
+		if notes := compared(t, before, after, Options{}).Report.Notes; strings.Contains(strings.Join(notes, " "), "chunk size") != (chunk > 0) {
+			t.Errorf("with chunk size %d: %q", chunk, notes)
+		}
+	}
+}

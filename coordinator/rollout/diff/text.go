@@ -32,11 +32,19 @@ func (d Document) VerdictLine() string {
 
 // Caveats says what could not be compared or decided.
 func (d Document) Caveats() []string {
-	var out []string
+	var out, reasons []string
+	names := map[string][]string{}
 	for _, c := range d.Cells {
-		if c.Reason != "" {
-			out = append(out, c.Name()+": "+c.Reason)
+		if c.Reason == "" {
+			continue
 		}
+		if names[c.Reason] == nil {
+			reasons = append(reasons, c.Reason)
+		}
+		names[c.Reason] = append(names[c.Reason], c.Name())
+	}
+	for _, reason := range reasons {
+		out = append(out, listNames(names[reason])+": "+reason)
 	}
 	for _, r := range d.Repeat {
 		out = append(out, fmt.Sprintf("%s needs %s more on each side: %s", r.Cell, plural(r.More, "recording"), r.Describe(r.More)))
