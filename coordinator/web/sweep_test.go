@@ -28,11 +28,11 @@ func TestLargeSweepIsFoldedAndHidesNoFailure(t *testing.T) {
 	for _, c := range cells[550:] {
 		n.settle(c, 0)
 	}
-	body := n.shows("/sweeps/s1", `failed"><a href="?from=2000&amp;to=2002"`, "3.0 GiB", "2003–2005", "/cells/"+string(cells[99].ID()), "11 more failed")
+	body := n.shows("/sweeps/s1", `failed"><a href="?from=2000&amp;to=2002"`, "3072 MiB", "2003–2005", "/cells/"+string(cells[99].ID()), "11 more failed")
 	if rows := strings.Count(body, `scope="row"`); rows != 34 {
 		t.Errorf("100 lengths in threes make %d rows", rows)
 	}
-	n.shows("/sweeps/s1?from=2000&to=2002", "Show all", string(cells[0].ID()), "3.0 GiB", string(cells[1].ID()), string(cells[2].ID()), "1.0 GiB")
+	n.shows("/sweeps/s1?from=2000&to=2002", "Show all", string(cells[0].ID()), "3072 MiB", string(cells[1].ID()), string(cells[2].ID()), "1024 MiB")
 	if lines := strings.Count(n.shows("/sweeps/s1?format=csv"), "\n"); lines != len(cells)+1 {
 		t.Errorf("the table has %d lines", lines)
 	}
@@ -66,7 +66,7 @@ func TestTooLargePredictionIsMarked(t *testing.T) {
 		Search: proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyNone, Max: 130 * proto.GiB}}})
 	n.apply(registry.Command{Settle: &registry.Settle{Key: registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}, Settlement: registry.Settlement{
 		State: proto.CellPredicted, Boundary: proto.Boundary{Boundary: 309 * proto.GiB, LowestPass: 309 * proto.GiB, FailBands: []proto.Band{}}}}})
-	n.shows("/sweeps/s1", "needs more than quota.max", "309.0 GiB, too large")
+	n.shows("/sweeps/s1", "needs more than quota.max", "316416 MiB, too large")
 	n.shows("/cells/"+string(c.ID())+"?sweep=s1", "needs more than quota.max")
 }
 
@@ -95,7 +95,7 @@ func TestSweepSaysHowDriversDiffer(t *testing.T) {
 	n.sweep("two", before, after)
 	n.settle(before, proto.GiB)
 	n.settle(after, proto.GiB+2*proto.MiB)
-	n.shows("/sweeps/s1", "against 580.1: boundaries &#43;2 MiB, whole process not compared")
+	n.shows("/sweeps/s1", "against 580.1: boundaries &#43;2 MiB, whole process not compared", "1026 MiB")
 }
 
 func TestHealthSaysWhatItChecked(t *testing.T) {

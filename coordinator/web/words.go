@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"html/template"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -22,8 +23,10 @@ const defaultSettings = "default settings"
 func words() template.FuncMap {
 	return template.FuncMap{
 		"asset": asset, "mark": markOf, "state": stateText, "signed": diff.Signed, "basis": basisText, "env": proto.EnvString, "ago": ago, "holders": holdersOf,
-		"bytes":     func(b proto.Bytes) string { return b.String() },
-		"gib":       func(b proto.Bytes) string { return fmt.Sprintf("%.1f GiB", float64(b)/float64(proto.GiB)) },
+		"bytes": func(b proto.Bytes) string { return b.String() },
+		"gib": func(b proto.Bytes) string {
+			return fmt.Sprintf("%.1f GiB", math.Ceil(10*float64(b)/float64(proto.GiB))/10)
+		},
 		"mib":       func(b proto.Bytes) string { return fmt.Sprintf("%.0f MiB", float64(b)/float64(proto.MiB)) },
 		"termValue": termValue, "stateName": stateName,
 		"term": termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
