@@ -27,6 +27,8 @@ type stack struct {
 	// usesWeights says that it ends in a linear layer or a convolution, and
 	// hasNoLoop that the outermost module is one of these, or that torch.compile has unrolled it.
 	usesWeights, hasNoLoop bool
+	// inModule says that it passes through torch.nn. Outside a forward pass, that creates or moves parameters.
+	inModule bool
 }
 
 func isInTorch(f snapshot.Frame, folder string) bool {
@@ -51,6 +53,7 @@ func readStack(site *snapshot.Site, callers *snapshot.StackTable) *stack {
 			s.phase, s.caller = inForward, callers.Add(frames[i+1:])
 		}
 		s.usesWeights = s.usesWeights || isInTorch(f, "nn/modules/linear.py") || isInTorch(f, "nn/modules/conv.py")
+		s.inModule = s.inModule || isInTorch(f, "nn/modules/")
 		if s.line.File == "" {
 			s.hasNoLoop = s.hasNoLoop || s.usesWeights || f.Function == "compile_wrapper"
 			if f.Function == "forward" {
@@ -136,14 +139,9 @@ func (h *history) splitRepeats(c call) (calls []call) {
 		return nil
 	}
 	all := c.allocations
-	starts, distinct, oneLine, layers := h.findRestarts(all), map[*stack]bool{}, true, 0
-	for i, op := range all {
-		s := h.ops[op].stack
-		if distinct[s], oneLine = true, oneLine && s.line == c.line; s.usesWeights && (i == 0 || s != h.ops[all[i-1]].stack) {
-			layers++
-		}
-	}
-	holdsLayers := !oneLine && len(all) >= 2*len(distinct)*(len(starts)+1)
+	starts, oneLine := h.findRestarts(all), !slices.ContainsFunc(all, func(op int32) bool { return h.ops[op].stack.line != c.line })
+	layers, distinct := h.countLayers(all)
+	holdsLayers := !oneLine && len(all) >= 2*distinct*(len(starts)+1)
 	if !holdsLayers && !c.hasNoLoop && layers <= int(h.ops[all[0]].blocks) {
 		return []call{c}
 	}
@@ -153,6 +151,18 @@ func (h *history) splitRepeats(c call) (calls []call) {
 	}
 	c.allocations = all[from:]
 	return append(calls, c)
+}
+
+// countLayers returns how many linear layers and convolutions made some allocations, and from how many different stacks these come.
+func (h *history) countLayers(allocations []int32) (layers, stacks int) {
+	distinct := map[*stack]bool{}
+	for i, op := range allocations {
+		s := h.ops[op].stack
+		if distinct[s] = true; s.usesWeights && (i == 0 || s != h.ops[allocations[i-1]].stack) {
+			layers++
+		}
+	}
+	return layers, len(distinct)
 }
 
 // findRestarts returns where a list of allocations begins again: after its period if its stacks

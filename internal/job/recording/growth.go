@@ -147,6 +147,9 @@ func (g *Growth) String() string {
 	if g.crashed {
 		return fmt.Sprintf("%s. It ran out after about %d steps", g.DescribeCause(), g.Steps)
 	}
+	if g.loop.guessed {
+		full += ". These steps are a guess: if they are the layers of one pass, this is no leak"
+	}
 	return fmt.Sprintf("%s. The cap covers only the recorded steps (about %d); %s", g.DescribeCause(), g.Steps, full)
 }
 

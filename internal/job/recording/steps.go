@@ -51,9 +51,28 @@ func findFirstCallers(calls []call) map[*snapshot.Site]bool {
 	return first
 }
 
+// findClosingCallers returns the callers that do the same work after the last step of each run, like the decoder
+// after a sampler's loop. Their work does not make that step a larger input.
+func (h *history) findClosingCallers(calls []call, first map[*snapshot.Site]bool) map[*snapshot.Site]bool {
+	places, closing := map[*snapshot.Site][]int{}, map[*snapshot.Site]bool{}
+	for i, c := range calls {
+		places[c.caller] = append(places[c.caller], i)
+	}
+	sameSize := func(a, b int32) bool { return h.size(a) == h.size(b) }
+	for i := len(calls) - 1; i >= 0 && !first[calls[i].caller]; i-- {
+		at, regular := places[calls[i].caller], true
+		for n := 1; n < len(at) && regular; n++ {
+			regular = (at[n]-at[n-1])*len(at) == len(calls) && slices.EqualFunc(calls[at[n]].allocations, calls[at[0]].allocations, sameSize)
+		}
+		closing[calls[i].caller] = regular
+	}
+	return closing
+}
+
 // groupSteps sorts the steps into loops.
 func (h *history) groupSteps(calls []call) (loops []loop) {
 	first, index, current := findFirstCallers(calls), map[*snapshot.Site]int{}, -1
+	closing := h.findClosingCallers(calls, first)
 	var previousEnd int32
 	var preparedBefore map[*stack]bool // the script's allocations before the previous step
 	for i, c := range calls {
@@ -80,7 +99,9 @@ func (h *history) groupSteps(calls []call) (loops []loop) {
 		}
 		l := &loops[current]
 		previousEnd = c.end
-		l.cuts[l.steps()], l.forward[l.steps()-1] = c.end, append(l.forward[l.steps()-1], c.allocations...)
+		if l.cuts[l.steps()] = c.end; !closing[c.caller] {
+			l.forward[l.steps()-1] = append(l.forward[l.steps()-1], c.allocations...)
+		}
 	}
 	for i, l := range loops {
 		loops[i].period = newLoop(l.cuts).period
@@ -94,7 +115,7 @@ func (r *Run) findSteps() (h *history, steps int) {
 	if r.stacks != nil {
 		r.addStacks(h)
 	}
-	h.loops = h.groupSteps(h.joinGraphs(h.findCalls()))
+	h.loops = h.groupSteps(h.joinLayers(h.joinGraphs(h.findCalls())))
 	for _, l := range h.loops {
 		steps += l.steps()
 	}
