@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 	"github.com/oomfleet/oomfleet/internal/table"
 )
 
@@ -28,6 +30,8 @@ type header struct {
 	named   named
 	idle    []string // columns that are not used
 	variant string   // the setup whose peaks are read
+	// Sizes that the setup's name gives, as in "peak, batch 4"; 0 for none.
+	batch, chunk int
 }
 
 // findHeader finds the row that names a length and a peak.
@@ -178,10 +182,12 @@ func markVariants(all []meaning, names []string) {
 
 // splitVariants returns a header for each setup, with only its peaks.
 func (h header) splitVariants() (all []header) {
+	seen := map[string]bool{}
 	for _, c := range h.columns {
-		if c.variant != "" && !slices.ContainsFunc(all, func(o header) bool { return o.variant == c.variant }) {
+		if c.variant != "" && !seen[c.variant] {
 			one := h
-			one.variant = c.variant
+			one.variant, seen[c.variant] = c.variant, true
+			one.batch, one.chunk = one.cutSize(batch, batchInName), one.cutSize(chunkSize, chunkInName)
 			one.columns = slices.DeleteFunc(slices.Clone(h.columns), func(o column) bool { return o.variant != "" && o.variant != c.variant })
 			all = append(all, one)
 		}
@@ -190,6 +196,22 @@ func (h header) splitVariants() (all []header) {
 		return []header{h}
 	}
 	return all
+}
+
+var (
+	batchInName = lazyregexp.New(`(?i)(?:^|-)(?:batch(?:-?size)?|bsz?)-([1-9][0-9]{0,5})(?:-|$)`)
+	chunkInName = lazyregexp.New(`(?i)(?:^|-)chunks?(?:-?size)?-([1-9][0-9]{0,5})(?:-|$)`)
+)
+
+// cutSize takes a size out of the setup's name, unless a column gives it.
+func (h *header) cutSize(f field, pattern *lazyregexp.Regexp) int {
+	match := pattern.FindStringSubmatch(h.variant)
+	if _, hasColumn := h.of(f); hasColumn || match == nil {
+		return 0
+	}
+	h.variant = strings.Trim(strings.Replace(h.variant, match[0], "-", 1), "-")
+	size, _ := strconv.Atoi(match[1]) // the pattern allows only a few digits
+	return size
 }
 
 // applyRowUnit gives a row's peaks the row's unit, and empties them if that is no amount of memory.
@@ -294,7 +316,9 @@ func (h header) taken() (out []string) {
 			out = append(out, fmt.Sprintf("%s as %s", shown(c.name), c.field.name()))
 		}
 	}
-	if _, ok := h.of(batch); !ok {
+	if h.batch > 0 {
+		out = append(out, fmt.Sprintf("batch %d from that name", h.batch))
+	} else if _, ok := h.of(batch); !ok {
 		out = append(out, "batch 1 for every run (there is no batch column)")
 	}
 	return out

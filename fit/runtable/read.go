@@ -1,6 +1,7 @@
 package runtable
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -82,16 +83,25 @@ func Read(data []byte, o Options) (Table, error) {
 		return Table{}, err
 	}
 	var all Table
-	for _, one := range h.splitVariants() {
+	variants, places := h.splitVariants(), map[string]int{}
+	for _, one := range variants {
 		runs, err := readRows(g, one, o)
-		if err != nil || one.variant == "" {
+		if err != nil || len(variants) == 1 {
 			return runs, err
 		}
+		placeOf := make([]int, len(runs.Groups))
+		for i, group := range runs.Groups { // columns that differ only in their batch share a group
+			key := fmt.Sprintf("%#v", group)
+			if _, known := places[key]; !known {
+				places[key], all.Groups = len(all.Groups), append(all.Groups, group)
+			}
+			placeOf[i] = places[key]
+		}
 		for _, row := range runs.Rows {
-			row.Group += len(all.Groups)
+			row.Group = placeOf[row.Group]
 			all.Rows = append(all.Rows, row)
 		}
-		all.Groups, all.JSON = append(all.Groups, runs.Groups...), runs.JSON
+		all.JSON = runs.JSON
 		all.Taken, all.Notes = appendNew(all.Taken, runs.Taken), appendNew(all.Notes, runs.Notes)
 	}
 	return all, nil

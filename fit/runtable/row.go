@@ -85,7 +85,7 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 		r.text[c.field] = cells[c.at]
 	}
 	p := &row.Point
-	p.SeqLen, p.Batch = r.whole(seqLen, 1), 1
+	p.SeqLen, p.Batch, p.Chunk = r.whole(seqLen, 1), max(1, r.batch), r.chunk
 	if _, ok := r.of(batch); ok {
 		p.Batch = r.whole(batch, 1)
 	}

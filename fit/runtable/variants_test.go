@@ -30,6 +30,25 @@ func TestPeaksSideBySideAreFittedApart(t *testing.T) {
 	}
 }
 
+func TestSizesInTheNamesOfPeaks(t *testing.T) {
+	for names, want := range map[string]string{
+		"batch 1 peak (MiB),batch 4 peak (MiB)":     "0::B1:c0 0::B4:c0",
+		"peak_mb_bs2_eager,peak_mb_bs2_flash":       "0:eager:B2:c0 1:flash:B2:c0",
+		"peak unchunked (MB),peak chunk_size=64 MB": "0:unchunked:B1:c0 1::B1:c64",
+		"B200 peak (MB),H200 peak (MB)":             "0:B-200:B1:c0 1:H-200:B1:c0",
+	} {
+		table := mustRead(t, "seq_len,"+names+"\n128,300,400\n", Options{})
+		var got []string
+		for _, r := range table.Rows {
+			group := table.Groups[r.Group]
+			got = append(got, fmt.Sprintf("%d:%s:B%d:c%d", r.Group, group.Workload.Params["variant"], r.Point.Batch, group.ChunkSize))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: %v, want %s", names, got, want)
+		}
+	}
+}
+
 func TestARowIsNotTakenForTheHeader(t *testing.T) {
 	const text = "metric,x_label,x_value,y_value,gpu\nmemory,sequence length,1024,64.3,A100\nmemory,sequence length,2048,128.3,A100\n"
 	if _, err := Read([]byte(text), Options{}); err == nil || !strings.Contains(err.Error(), "line 1:") || !strings.Contains(err.Error(), "x_value") {
