@@ -51,6 +51,9 @@ func looksLikeNucleotides(chain, header string) bool {
 	case nucleicHeader.MatchString(header):
 		return isPlain || count*3 >= len(chain)*2
 	}
+	if kinds >= 4 && len(chain) >= 15 && count*5 >= len(chain)*4 { // a primer with a few ambiguous bases
+		return true
+	}
 	hasUracil := strings.Contains(chain, "U") // selenocysteine is rare
 	return isPlain && (hasUracil || kinds >= 4 && len(chain) >= 6 || kinds == 3 && len(chain) >= 15 ||
 		len(chain) >= longNucleotides && strings.Contains(chain, "C") && strings.Contains(chain, "G"))

@@ -10,7 +10,7 @@ func TestShortNucleotidesAreSkippedAndPeptidesAreNot(t *testing.T) {
 		true: {
 			"9XYZ_2|Chain B|DNA (22-MER)|synthetic construct\nATACTAGGGAAGCTCCCCGTGG", "x\nCGCGAATTCGCG", "x\ngaattc", "x\nUGAGGUAGUAGGUUGUAUAGUU",
 			"x\nTTAGGGTTAGGGTTAGGG", "1ABC_2|Chain B|DNA (5'-D(*CP*GP*CP*GP*CP*G)-3')\nCGCGCG", "1abc_B mol:na length:8\nAAAAAAAA",
-			"515F primer\nGTGYCAGCMGCCGCGGTAA", "ssDNA_1\nTTTTTTTTTT", "1ABC_3|Chain C|RNA\nGGXCAGCC", "x\nMKVLAAGIEQ:ATACTAGGGAAGCTCC",
+			"806R\nGGACTACHVGGGTWTCTAAT", "515F primer\nGTGYCAGCMGCCGCGGTAA", "ssDNA_1\nTTTTTTTTTT", "1ABC_3|Chain C|RNA\nGGXCAGCC", "x\nMKVLAAGIEQ:ATACTAGGGAAGCTCC",
 			"signal peptide, coding sequence\nATGAAACGCATTAGCACCACCATTACCACCACCATCRCC",
 		},
 		false: {
