@@ -24,8 +24,8 @@ func TestCurlLineIsPinned(t *testing.T) {
 
 func TestChartHasTheFormulaAndTheRunsOfOneBatch(t *testing.T) {
 	const mib = float64(proto.MiB)
-	reserve := proto.Coefficients{Target: proto.TargetReserve, Domain: proto.Domain{SeqLen: proto.Range{100, 200}, Batch: proto.Range{1, 2}},
-		Terms: []proto.Term{{Name: "fixed", Value: 500 * mib}, {Name: "context", Value: 80 * mib}, {Name: "slack", Value: 20 * mib}, {Name: "BL", Value: mib}}}
+	reserve := proto.Coefficients{Target: proto.TargetReserve, Domain: proto.Domain{SeqLen: proto.Range{100, 200}, Batch: proto.Range{2, 2}},
+		Terms: []proto.Term{{Name: "fixed", Value: 500 * mib}, {Name: "context", Value: 79.25 * mib}, {Name: "slack", Value: 20 * mib}, {Name: "BL", Value: mib}}}
 	run := func(length, batch int, check *proto.Check) api.BoundaryEntry {
 		return api.BoundaryEntry{CellReport: proto.CellReport{SeqLen: length, Batch: batch, Check: check, QuotaKind: proto.QuotaAllocator,
 			Boundary: proto.Boundary{Boundary: 920 * proto.MiB}}}
@@ -46,7 +46,8 @@ func TestChartHasTheFormulaAndTheRunsOfOneBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]int{"<circle": 2, `class="check missed"`: 1, `activations</th><td class="number">400 MiB`: 1,
-		"reserve = 80 MiB CUDA context + 500 MiB fixed overhead": 1, `warning">UNCHECKED`: 1, ">1000 MiB</text>": 1} {
+		"reserve = 80 MiB CUDA context + 500 MiB fixed overhead": 1, `warning">UNCHECKED`: 1, ">1000 MiB</text>": 1,
+		`context</th><td class="number">80 MiB`: 1, "100–200</td><td>2</td>": 1} {
 		if got := strings.Count(page.String(), text); got != want {
 			t.Errorf("%q occurs %d times, want %d", text, got, want)
 		}

@@ -27,8 +27,8 @@ func words() template.FuncMap {
 		"gib": func(b proto.Bytes) string {
 			return fmt.Sprintf("%.1f GiB", math.Ceil(10*float64(b)/float64(proto.GiB))/10)
 		},
-		"mib":       func(b proto.Bytes) string { return fmt.Sprintf("%.0f MiB", float64(b)/float64(proto.MiB)) },
-		"termValue": termValue, "stateName": stateName,
+		"mib":       func(b proto.Bytes) string { return fmt.Sprintf("%.0f MiB", math.Ceil(float64(b)/float64(proto.MiB))) },
+		"termValue": termValue, "sizes": describeSizes, "stateName": stateName,
 		"term": termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
 		"isChecked": formulaset.IsChecked, "describeCheck": formulaset.DescribeCheck,
 		"runCommand": jobspec.RunCommand,
@@ -104,4 +104,12 @@ func termText(name string) string {
 	texts := map[string]string{"context": "CUDA context", "modules": "loaded kernels", "slack": "reserved, not in use", "BL": "activations, with length",
 		"BL2": "activations, with length²", "BL3": "activations, with length³", "CL": "chunks, with length", "CL2": "chunks, with length²"}
 	return cmp.Or(texts[name], name)
+}
+
+// describeSizes returns a range like "64–96", or one number if it holds only one.
+func describeSizes(r proto.Range) string {
+	if r[0] == r[1] {
+		return fmt.Sprint(r[0])
+	}
+	return fmt.Sprintf("%d–%d", r[0], r[1])
 }
