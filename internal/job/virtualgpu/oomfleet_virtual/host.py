@@ -35,6 +35,12 @@ def storage_of(tensor: Tensor) -> int:
         return 0
 
 
+def is_same(a: Tensor, b: Tensor) -> bool:
+    """Returns whether two tensors on the card are the same view of the same memory."""
+    shares_memory = a.is_cuda and storage_of(a) == storage_of(b) != 0
+    return bool(shares_memory and (a.dtype, a.shape, a.stride(), a.storage_offset()) == (b.dtype, b.shape, b.stride(), b.storage_offset()))
+
+
 class Knowledge:
     """A CUDA tensor is unknown until it is computed here. A CPU tensor is known unless it was made from an unknown one."""
 

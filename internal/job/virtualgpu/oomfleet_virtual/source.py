@@ -9,7 +9,7 @@ import re
 from types import FrameType
 
 # Calls that log or save, and what they are given. None of them allocates on the card.
-HARMLESS_CALL = re.compile(r"print\w*|log(_metrics?|_dict)?|add_scalar|info|debug|warn(ing)?|write|format|save\w*|dump|makedirs|mkdir|join|copyfile|state_dict|item|str|float|round|m(in|ax)")
+HARMLESS_CALL = re.compile(r"print\w*|log(_metrics?|_dict)?|add_scalar|info|debug|warn(ing)?|write|format|save\w*|dumps?|makedirs|mkdir|join|copyfile|state_dict|item|str|float|round|m(in|ax)")
 # Names under which a script keeps its best score, or the state that it saves.
 RECORD = re.compile(r"best|checkpoint|ckpt", re.IGNORECASE)
 OUT_OF_MEMORY = re.compile(r"out.?of.?memory|(?<![a-z])oom(?![a-z])|reduce_batch", re.IGNORECASE)
@@ -50,6 +50,30 @@ def only_keeps_records(node: ast.stmt) -> bool:
     return isinstance(node, ast.Pass)
 
 
+def keeps_unknown_number(node: ast.stmt, outcome: bool | None) -> bool:
+    """Returns whether a statement like `x = max(t.item(), 1e-3)` chose the unknown number, whose later uses are then watched."""
+    call = node.value if isinstance(node, (ast.Assign, ast.Return)) else None
+    if not (isinstance(call, ast.Call) and ast.unparse(call.func) in ("min", "max") and len(call.args) == 2):
+        return False
+    # Both functions return their second argument if the comparison is true.
+    bound, chosen = call.args if outcome else reversed(call.args)
+    decides_more = any(isinstance(part, (ast.Compare, ast.BoolOp, ast.IfExp, ast.Not)) or isinstance(part, ast.Call) and isinstance(part.func, ast.Name) for part in ast.walk(chosen))
+    return outcome is not None and isinstance(bound, ast.Constant) and isinstance(bound.value, float) and not decides_more
+
+
+def ranks_for_log(path: str, node: ast.stmt) -> bool:
+    """Returns whether a statement sorts scores, or picks one, under a name that is only ever logged or saved."""
+    if not (isinstance(node, ast.Assign) and len(node.targets) == 1 and isinstance(target := node.targets[0], ast.Name)):
+        return False
+    calls = name_calls(node)
+    if not calls or calls[0] not in ("sorted", "min", "max") or not all(name in ("sorted", "get") or HARMLESS_CALL.fullmatch(name) for name in calls):
+        return False
+    names = (part for statement in list_statements(path) for part in ast.walk(statement) if isinstance(part, ast.Name))
+    lines = {name.lineno for name in names if name.id == target.id and isinstance(name.ctx, ast.Load)}
+    uses = [find_statement(path, line) for line in lines]
+    return bool(uses) and all(isinstance(use, ast.Expr) and only_keeps_records(use) for use in uses)
+
+
 @functools.lru_cache(maxsize=1024)
 def classify_decision(path: str, line: int, outcome: bool | None) -> str:
     """Returns the kind of guess that a line makes when it reads an unknown value; "" if no allocation depends on it.
@@ -59,6 +83,8 @@ def classify_decision(path: str, line: int, outcome: bool | None) -> str:
     node = find_statement(path, line)
     if node is None:
         return "value"
+    if keeps_unknown_number(node, outcome) or ranks_for_log(path, node):
+        return ""
     if only_keeps_records(node) and (outcome is not None or not isinstance(node, ast.Assign)):
         # A flag like is_best passes the decision on.
         later = [other for other in list_statements(path) if isinstance(other, (ast.If, ast.While)) and "best" in ast.unparse(other.test).lower()]

@@ -276,6 +276,8 @@ class Values(torch.overrides.TorchFunctionMode):
             self.answer.count = before
         if name in ("tolist", "numpy", "equal", "allclose", "__contains__") and all(host.is_small(t) and host.storage_of(t) for t in inputs):
             result = host.call_on_host(func, args, kwargs)
+        if name in ("equal", "allclose") and len(inputs) == 2 and host.is_same(*inputs):  # a test for tied weights
+            return True
         if all(map(self.knowledge.is_known, inputs)):
             return result
         if name == "item" or name == "tolist" and inputs[0].numel() <= host.MAX_UNKNOWN_FLOATS:

@@ -1,6 +1,7 @@
 """Checks what a script sees on a virtual RTX 5090. Lines that end in a guess must be reported as that kind, and no others."""
 
 import ctypes
+import json
 import subprocess
 
 import torch
@@ -69,6 +70,23 @@ for _ in range(2):
         break
 if loss.item() < 0.1:  # guess: value
     batch = 512
+
+# Scores may be ranked for a log, but not for a size.
+ranking = sorted([loss.item(), 2.0])
+print(json.dumps(ranking, indent=1))
+order = sorted([loss.item(), 2.0])  # guess: value
+print(order)
+batch = 8 if order[0] is best else 16
+
+# A bound on an unknown number decides nothing while the result is still known to be made up.
+floor = max(loss.item(), 1e-3)
+floor = max(1e-3, floor)
+stop = floor > 2  # guess: value
+floor = min(loss.item(), 1e-3)  # guess: value
+
+# Tied weights are equal, whatever they hold.
+assert torch.equal(layer.weight, layer.weight.data)
+tied = torch.equal(layer.weight, layer.weight.t())  # guess: value
 
 # Checks pass, and functions that count inside their kernels run.
 torch.distributions.Normal(scores, scores.exp()).rsample()
