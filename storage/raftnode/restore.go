@@ -54,7 +54,7 @@ func (n *Node) Restore(ctx context.Context, from io.Reader, force bool) (registr
 	if err != nil {
 		return registry.Restored{}, fmt.Errorf("restore: %w", err)
 	}
-	return registry.Restored{Index: next.AppliedIndex, BackupIndex: backup.AppliedIndex, Sweeps: len(next.Sweeps), Cells: next.Records.Len(),
+	return registry.Restored{Index: next.AppliedIndex, BackupIndex: backup.AppliedIndex, Sweeps: len(next.Sweeps), Cells: next.CountCells(),
 		Coefficients: len(next.Coefficients), Programs: len(next.Programs), Content: next.Content()}, nil
 }
 

@@ -37,6 +37,16 @@ func (m *Machine) addChecksLocked(origin proto.Origin, checks []AddCheck) (added
 // IsCheck reports whether the record is only a check run. It becomes an ordinary cell when a matrix asks for its size.
 func (r *Record) IsCheck() bool { return r.Check != nil && len(r.Sweeps) == 0 }
 
+// CountCells returns how many records are cells of a matrix, and not only check runs.
+func (v View) CountCells() (n int) {
+	for _, r := range v.Records.All() {
+		if !r.IsCheck() {
+			n++
+		}
+	}
+	return n
+}
+
 // FailedQuota returns the largest quota under which a run of the cell ran out of memory, or 0.
 // A run without a quota counts with the memory of its card.
 func (r *Record) FailedQuota() (largest proto.Bytes) {

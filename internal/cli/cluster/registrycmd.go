@@ -55,7 +55,7 @@ or a folder) separately: its files are not included.`,
 			if a.JSON {
 				return cli.WriteJSON(a.errOrOut(file), backedUp(view, text.Len()))
 			}
-			_, err = fmt.Fprintf(a.Err, "%s: %s and %s at entry %d, %d bytes\n", file, cli.Counted(view.Records.Len(), "cell"),
+			_, err = fmt.Fprintf(a.Err, "%s: %s and %s at entry %d, %d bytes\n", file, cli.Counted(view.CountCells(), "cell"),
 				cli.Counted(len(view.Coefficients), "group"), view.AppliedIndex, text.Len())
 			return err
 		}}
@@ -85,7 +85,7 @@ type backupSummary struct {
 }
 
 func backedUp(v registry.View, size int) backupSummary {
-	return backupSummary{Index: v.AppliedIndex, Sweeps: len(v.Sweeps), Cells: v.Records.Len(), Coefficients: len(v.Coefficients),
+	return backupSummary{Index: v.AppliedIndex, Sweeps: len(v.Sweeps), Cells: v.CountCells(), Coefficients: len(v.Coefficients),
 		Programs: len(v.Programs), Content: v.Content(), Bytes: size}
 }
 
