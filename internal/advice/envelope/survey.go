@@ -17,8 +17,10 @@ import (
 const (
 	// eventBudget is how many events a group may replay, summed over its sizes: about 15 seconds of one core.
 	eventBudget = 1 << 26
-	// A size costs at least fewestEvents. usualEvents, about those of ESMFold, stand in for an unknown number.
-	fewestEvents, usualEvents = 1 << 11, 1 << 16
+	// Setting up a size costs as much as fewestEvents. usualEvents, about those of ESMFold, stand in for an unknown number.
+	fewestEvents, usualEvents = 1 << 13, 1 << 16
+	// Under garbage collection, each eventsPerCap events add one more cap to replay.
+	eventsPerCap = 1 << 11
 	// firstSample is how many sizes of each box are replayed to see whether memory grows smoothly in it.
 	firstSample = 48
 	// estimatedSizes is the budget of a group without a memory model.
@@ -100,7 +102,7 @@ func (s *survey) costOfSize() int {
 	events := cmp.Or(s.Events, usualEvents)
 	switch {
 	case s.settings.GCThreshold > 0: // the number of caps to replay grows with the job, to 200 for ESMFold
-		events *= min(1+events/fewestEvents, 16)
+		events *= min(1+events/eventsPerCap, 16)
 	case s.settings.Expandable, s.settings.MaxSplit > 0:
 		events += events / 2
 	}
