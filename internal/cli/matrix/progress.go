@@ -311,7 +311,7 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 }
 
 // fitWait is how long formulas are waited for while no check run is left and nothing changes.
-const fitWait = 10 * time.Minute
+const fitWait = time.Hour
 
 // describeFitting says what a settled sweep's formulas still wait for. It is empty once they are final.
 func describeFitting(r proto.Report) string {
