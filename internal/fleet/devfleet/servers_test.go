@@ -223,8 +223,10 @@ func TestLeaderKilled(t *testing.T) {
 	if now := w.leader(); now == leader {
 		t.Errorf("%s is down and leads", now)
 	}
-	// Any remaining replica answers, and all answer the same once they have
-	// applied it: a sweep is settled before its last fit is committed.
+	if want := undisturbedReport(t).Checks; report.Checks != want || want.Runs == 0 {
+		t.Errorf("check runs: %+v, and %+v in an undisturbed fleet", report.Checks, want)
+	}
+	// Any remaining replica answers, and all answer the same once they have applied the last fit.
 	want := len(undisturbedReport(t).Coefficients)
 	await(t, "every remaining replica has all coefficients", func() bool {
 		for _, c := range w.conf.Coordinators {
@@ -232,7 +234,7 @@ func TestLeaderKilled(t *testing.T) {
 				continue
 			}
 			list, err := w.client(c.API).Coefficients(t.Context(), nil)
-			if err != nil || len(list.Coefficients) != want {
+			if err != nil || len(list.Coefficients) != want || list.AppliedIndex < report.AppliedIndex {
 				return false
 			}
 		}
@@ -286,19 +288,12 @@ func (w *world) leader() string {
 	return leader
 }
 
-// settleAll waits until no sweep is running.
+// settleAll waits until all sweeps and their check runs have finished.
 func (w *world) settleAll(server string) {
 	w.t.Helper()
-	client := w.client(server)
-	await(w.t, "all sweeps settle", func() bool {
-		list, err := client.Sweeps(w.t.Context())
-		for _, s := range list.Sweeps {
-			if s.State == "running" {
-				return false
-			}
-		}
-		return err == nil
-	})
+	for _, s := range ask[api.SweepList](w, "matrix", "list", "--server", server).Sweeps {
+		w.finish(s.Matrix.ID)
+	}
 }
 
 // sameState waits until all coordinators have applied the same, and holds their
