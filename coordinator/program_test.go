@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // TestProgramOfAMatrix: recordings are made of the cheapest lengths alone, and
@@ -77,11 +77,15 @@ func TestProgramTurnsStale(t *testing.T) {
 			t.Errorf("L%d settled as %s at %s (%s)", row.SeqLen, row.State, row.Boundary.Boundary, row.Reason)
 		}
 	}
-	for _, p := range f.registry.View().Programs {
-		if !strings.Contains(p.Stale, "L74") {
-			t.Errorf("program %+v", p)
+	// The model was made, turned stale, and is made again from all five recordings.
+	f.wait("a new model", func(v registry.View) bool {
+		for _, p := range v.Programs {
+			if p.Revision == 3 && len(p.Inputs) == 5 && p.Usable() {
+				return true
+			}
 		}
-	}
+		return false
+	})
 }
 
 // TestTraceStoreComesBack: replays wait for the store, cells are not given up.
