@@ -3,6 +3,7 @@
 package devfleet
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -250,7 +251,11 @@ func TestLeaderKilled(t *testing.T) {
 		if list.Role == "follower" {
 			follower = c.API
 		}
-		answers[fmt.Sprintf("%+v", list.Coefficients)] = true
+		text, err := json.Marshal(list.Coefficients)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answers[string(text)] = true
 	}
 	if len(answers) != 1 {
 		t.Errorf("the remaining replicas have %d different answers", len(answers))
