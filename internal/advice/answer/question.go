@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -94,6 +95,12 @@ func (r *Refusal) Error() string { return r.Why }
 // Refusef returns a *Refusal with a formatted reason.
 func Refusef(code Code, format string, args ...any) error {
 	return &Refusal{Code: code, Why: fmt.Sprintf(format, args...)}
+}
+
+// IsRefusal reports whether an error is a *Refusal with one of these codes.
+func IsRefusal(err error, codes ...Code) bool {
+	r, ok := errors.AsType[*Refusal](err)
+	return ok && slices.Contains(codes, r.Code)
 }
 
 // Validate returns a *Refusal if a field of the question is invalid.

@@ -86,12 +86,6 @@ func (t *trials) addNearBatches(of *query) (leftOut []string) {
 			break
 		}
 	}
-	t.scripts = scripts{len(families), of.q.Params["recycles"] == ""}
+	t.batchModels, t.defaultRecycles = len(families), of.q.Params["recycles"] == ""
 	return leftOut
-}
-
-// scripts is the part of a cache key that says which variants of the workload were simulated for each batch.
-type scripts struct {
-	families        int
-	defaultRecycles bool
 }

@@ -16,17 +16,14 @@ import (
 
 // findUpperBound is the last resort for sizing a job. It takes the lower of two upper bounds: the memory need of a
 // larger input, and a fitted curve. The notes say why the exact methods failed. The error is a *answer.Refusal.
-func findUpperBound(in *query, notes []string) (f finding, _ error) {
-	neighbour := in.neighbour()
-	bound, err := findFittedBound(in, notes)
-	switch {
-	case err == nil && (neighbour == nil || !bound.Extrapolated && bound.Survive < boundaryOf(neighbour)):
-		f = useFittedBound(in, bound)
-	case neighbour != nil:
+func findUpperBound(in *query, notes []string) (finding, error) {
+	f, err := findFittedBound(in, notes)
+	switch neighbour := in.neighbour(); {
+	case neighbour != nil && (err != nil || f.Extrapolated || f.Survive >= boundaryOf(neighbour)):
 		f = useNeighbour(in, neighbour)
-	case in.scope.model != nil:
+	case err != nil && in.scope.model != nil:
 		return f, refuseBuiltIn(in)
-	default:
+	case err != nil:
 		return f, err
 	}
 	f.UpperBound, f.notes = true, slices.Concat(notes, f.notes)
@@ -56,29 +53,18 @@ func useNeighbour(in *query, r *registry.Record) finding {
 	return f.withNote("an upper bound: this is what a larger run needs (length %d at batch %d)", r.Cell.SeqLen, r.Cell.Batch)
 }
 
-// bound is the upper bound that a fitted curve gives for a job's memory, together with that curve.
-type bound struct {
-	fit.Quota
-	Survive      proto.Bytes
-	Extrapolated bool
-	set          *fittedSet
-	document     proto.Coefficients
-}
-
 // useFittedBound takes the upper bound of a fitted curve as the job's memory need.
-func useFittedBound(in *query, b bound) finding {
-	c := b.document
-	f := newFinding(answer.BasisCoefficients, proto.Boundary{Boundary: b.Survive, BandsKnown: true})
-	f.Torch, f.Predicted, f.Extrapolated = c.Group.Torch, proto.Bytes(b.Expected), b.Extrapolated
-	f.Domain = &proto.Domain{SeqLen: c.Domain.SeqLen, Batch: c.Domain.Batch}
-	f.Evidence = []answer.Evidence{{What: "coefficients", Bytes: f.Survive, Index: b.set.Index, AgeSeconds: in.age(b.set.Fitted),
+func useFittedBound(in *query, c *formula, b fit.Quota, extrapolated bool) finding {
+	f := newFinding(answer.BasisCoefficients, proto.Boundary{Boundary: proto.Bytes(b.Bytes).RoundUp(proto.DefaultStep), BandsKnown: true})
+	f.Torch, f.Predicted, f.Extrapolated, f.Domain = c.Group.Torch, proto.Bytes(b.Expected), extrapolated, new(c.Domain)
+	f.Evidence = []answer.Evidence{{What: "coefficients", Bytes: f.Survive, Index: c.set.Index, AgeSeconds: in.age(c.set.Fitted),
 		Detail: fmt.Sprintf("%s peak fitted to %d recordings, lengths %d to %d, batches %d to %d; worst residual %.2f %%", c.Target, c.Points,
 			c.Domain.SeqLen[0], c.Domain.SeqLen[1], c.Domain.Batch[0], c.Domain.Batch[1], 100*c.ResidualMaxRel)}}
-	if b.Extrapolated {
+	if extrapolated {
 		return f.withNote("EXTRAPOLATED: %s; the formula may be wrong there, and the risk of running out of memory is not known", in.outsideOf(c.Domain))
 	}
 	f.Risk = &b.Risk
-	if room := b.Survive - f.Predicted; room > f.Predicted/10 {
+	if room := f.Survive - f.Predicted; room > f.Predicted/10 {
 		f = f.withNote("the upper bound is %s above the best estimate, because few runs are near this size; measure this length and batch to narrow it", room.RoundDown(proto.MiB))
 	}
 	return f
@@ -89,47 +75,39 @@ const mostBytes = 1 << 50
 
 // findFittedBound returns an upper bound on the job's memory, from a curve fitted to the peak memory of unlimited runs.
 // If no curve applies, the error lists the measured input sizes and includes the given notes.
-func findFittedBound(in *query, notes []string) (bound, error) {
-	set, i := in.coefficients()
-	if set == nil && len(in.scope.sets) > 0 && in.q.LimitsProcess() && in.q.Origin == proto.OriginImported {
-		return bound{}, answer.Refusef(answer.NotCovered, "the imported runs show only PyTorch's memory, not that of the whole process: import process peaks too, or ask for an allocator quota and leave room for the CUDA context")
+func findFittedBound(in *query, notes []string) (finding, error) {
+	c := in.findPeakFormula()
+	if c == nil && len(in.scope.formulas) > 0 && in.q.LimitsProcess() && in.q.Origin == proto.OriginImported {
+		return finding{}, answer.Refusef(answer.NotCovered, "the imported runs show only PyTorch's memory, not that of the whole process: import process peaks too, or ask for an allocator quota and leave room for the CUDA context")
 	}
-	if set == nil {
-		return bound{}, refuseUncovered(in, notes, "")
+	if c == nil {
+		return finding{}, refuseUncovered(in, notes, "")
 	}
-	document := set.Models[i]
-	model, err := set.decoded[i]()
+	model, err := c.curve()
 	if err != nil {
-		return bound{}, refuseUncovered(in, notes, fmt.Sprintf("the stored coefficients %v; fit the group again", err))
+		return finding{}, refuseUncovered(in, notes, fmt.Sprintf("the stored coefficients %v; fit the group again", err))
 	}
 	q, err := model.QuotaFor(in.q.SeqLen, in.q.Batch, cmp.Or(in.q.Risk, answer.DefaultRisk))
 	outside := errors.Is(err, fit.ErrOutside)
 	switch {
 	case outside && !in.q.Extrapolate:
-		return bound{}, refuseUncovered(in, notes, in.outsideOf(document.Domain))
+		return finding{}, refuseUncovered(in, notes, in.outsideOf(c.Domain))
 	case err != nil && !outside:
-		return bound{}, answer.Refusef(answer.BadQuestion, "the fitted formula cannot be used: %v", err)
+		return finding{}, answer.Refusef(answer.BadQuestion, "the fitted formula cannot be used: %v", err)
 	case q.Bytes >= mostBytes:
-		return bound{}, answer.Refusef(answer.OutsideDomain, "at length %d and batch %d the estimate is more than any card has (over %s)", in.q.SeqLen, in.q.Batch, proto.Bytes(mostBytes))
+		return finding{}, answer.Refusef(answer.OutsideDomain, "at length %d and batch %d the estimate is more than any card has (over %s)", in.q.SeqLen, in.q.Batch, proto.Bytes(mostBytes))
 	}
-	return bound{Quota: q, Survive: proto.Bytes(q.Bytes).RoundUp(proto.DefaultStep), Extrapolated: outside, set: set, document: document}, nil
+	return useFittedBound(in, c, q, outside), nil
 }
 
-// coefficients finds the best fitted curve of peak memory: that of the whole process if the limit is on the process,
-// and that of PyTorch's reserved memory otherwise. The curve is set.Models[model]; set is nil if there is none.
-func (in *query) coefficients() (set *fittedSet, model int) {
+// findPeakFormula returns the best fitted curve of peak memory: that of the whole process if the limit is on the
+// process, and that of PyTorch's reserved memory otherwise. It is nil if there is none.
+func (in *query) findPeakFormula() *formula {
 	target := fit.Reserved
 	if in.q.LimitsProcess() {
 		target = fit.Process
 	}
-	for _, set := range in.rankSets() {
-		for i, c := range set.Models {
-			if c.Target == string(target) {
-				return set, i
-			}
-		}
-	}
-	return nil, 0
+	return cmp.Or(in.rankFormulas(string(target))...)
 }
 
 func (in *query) outsideOf(domain proto.Domain) string {

@@ -131,7 +131,7 @@ func boundWithoutReplay(in *query) finding {
 // findCeiling returns the highest memory limit worth simulating, or 0 if all are. With both expandable segments and
 // max_split_size_mb, reserved memory grows to fill any limit, so every limit would need its own simulation.
 func findCeiling(in *query, m *workloads.Model) proto.Bytes {
-	if set, _ := in.settings(); set.Expandable && set.MaxSplit > 0 {
+	if set := in.scope.settings; set.Expandable && set.MaxSplit > 0 {
 		return m.PeakAllocated(in.q.SeqLen, in.q.Batch, in.q.ChunkSize)/10*11 + in.outside.most
 	}
 	return 0
@@ -168,6 +168,7 @@ func EstimateBoundary(source Source, q answer.Question) proto.Bytes {
 	if err != nil {
 		return 0
 	}
-	p, _ := scope{source: source, subject: q.Subject}.newQuery(q, Options{}).replayBuiltIn(m, 0)
+	s, _ := scope{subject: q.Subject}.forJob(source, answer.Question{Kind: proto.QuotaAllocator}) // as any torch reads the settings
+	p, _ := s.newQuery(q, Options{}).replayBuiltIn(m, 0)
 	return p.Boundary.Boundary
 }

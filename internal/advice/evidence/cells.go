@@ -14,75 +14,54 @@ import (
 // summarizes its subtree, which library maps cannot do. nil is the empty set. Sealed nodes are immutable, so readers
 // need no lock; an update copies the sealed nodes on its path.
 type cells struct {
-	entry
+	record      *registry.Record
+	priority    uint64
 	left, right *cells
 	sum         summary
 	sealed      bool
 }
 
-// entry is a record together with its sort key and its priority in the treap.
-type entry struct {
-	record        *registry.Record
-	batch, seqLen int
-	env           string
-	priority      uint64
-}
-
-func entryOf(r *registry.Record) entry {
-	h := fnv.New64a()
-	h.Write([]byte(r.Key.Cell))
-	return entry{r, r.Cell.Batch, r.Cell.SeqLen, proto.EnvString(r.Cell.Env), h.Sum64()}
-}
-
-func (e entry) compare(o entry) int {
-	if c := cmp.Or(e.batch-o.batch, e.seqLen-o.seqLen); c != 0 {
+func compareRecords(a, b *registry.Record) int {
+	x, y := &a.Cell, &b.Cell
+	if c := cmp.Or(x.Batch-y.Batch, x.SeqLen-y.SeqLen); c != 0 {
 		return c
 	}
-	return cmp.Or(cmp.Compare(e.env, o.env), cmp.Compare(e.record.Cell.QuotaKind, o.record.Cell.QuotaKind), cmp.Compare(e.record.Key.Cell, o.record.Key.Cell))
+	return cmp.Or(cmp.Compare(proto.EnvString(x.Env), proto.EnvString(y.Env)), cmp.Compare(x.QuotaKind, y.QuotaKind), cmp.Compare(a.Key.Cell, b.Key.Cell))
 }
 
 // unsealed returns a node that may be changed: the node itself, or a copy if it is sealed.
 func (c *cells) unsealed() *cells {
 	if c.sealed {
-		return &cells{entry: c.entry, left: c.left, right: c.right}
+		return &cells{record: c.record, priority: c.priority, left: c.left, right: c.right}
 	}
 	return c
 }
 
-// with inserts an entry, which must not be in the tree yet, and returns the new root.
-func (c *cells) with(e entry) *cells {
-	if c == nil {
-		return &cells{entry: e}
-	}
-	c = c.unsealed()
-	if e.compare(c.entry) < 0 {
-		if c.left = c.left.with(e); c.left.priority > c.priority {
-			top := c.left
-			c.left, top.right = top.right, c
-			return top
-		}
-	} else if c.right = c.right.with(e); c.right.priority > c.priority {
-		top := c.right
-		c.right, top.left = top.left, c
-		return top
-	}
-	return c
+// with inserts a record, and returns the new root.
+func (c *cells) with(r *registry.Record) *cells {
+	h := fnv.New64a()
+	h.Write([]byte(r.Key.Cell))
+	before, after := c.split(r)
+	return joined(joined(before, &cells{record: r, priority: h.Sum64()}), after)
 }
 
-func (c *cells) without(e entry) *cells {
+func (c *cells) without(r *registry.Record) *cells { return joined(c.split(r)) }
+
+// split returns the records that sort before a record, and those that sort after it.
+func (c *cells) split(r *registry.Record) (before, after *cells) {
 	if c == nil {
-		return nil
+		return nil, nil
 	}
-	order := e.compare(c.entry)
+	order := compareRecords(r, c.record)
 	if order == 0 {
-		return joined(c.left, c.right)
+		return c.left, c.right
 	}
 	if c = c.unsealed(); order < 0 {
-		c.left = c.left.without(e)
-	} else {
-		c.right = c.right.without(e)
+		before, c.left = c.left.split(r)
+		return before, c
 	}
-	return c
+	c.right, after = c.right.split(r)
+	return c, after
 }
 
 // joined merges two trees. All entries of left must sort before all entries of right.
@@ -155,6 +134,6 @@ func (c *cells) walk(s *selection, yield func(*registry.Record) bool) bool {
 		first, second = second, first
 	}
 	return first.walk(s, yield) &&
-		(!s.meets(proto.Domain{SeqLen: only(c.seqLen), Batch: only(c.batch)}, boundaryOf(c.record)) || yield(c.record)) &&
+		(!s.meets(atSize(c.record.Cell.SeqLen, c.record.Cell.Batch).Domain, boundaryOf(c.record)) || yield(c.record)) &&
 		second.walk(s, yield)
 }

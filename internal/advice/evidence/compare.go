@@ -55,14 +55,14 @@ type sized struct{ value, lo, hi proto.Bytes }
 // map's key is the kind of peak memory (allocated, reserved or process) and the name of the term.
 func evaluateTerms(source Source, q answer.Question) map[[2]string]sized {
 	s, err := source.findScope(q)
-	if err != nil || len(s.sets) == 0 {
+	if err != nil || len(s.formulas) == 0 {
 		return nil
 	}
-	newest := slices.MaxFunc(s.sets, func(a, b *fittedSet) int { return cmp.Compare(a.Index, b.Index) })
+	newest := slices.MaxFunc(s.formulas, func(a, b *formula) int { return cmp.Compare(a.set.Index, b.set.Index) }).set
 	out := map[[2]string]sized{}
 	bytes := func(v float64) proto.Bytes { return proto.Bytes(min(v, fit.Saturated)) }
-	for i, c := range newest.Models {
-		if _, err := newest.decoded[i](); err != nil {
+	for _, c := range s.formulas {
+		if _, err := c.curve(); err != nil || c.set != newest {
 			continue
 		}
 		for _, t := range c.Terms {

@@ -3,7 +3,6 @@ package evidence
 import (
 	"cmp"
 	"maps"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
@@ -65,13 +64,13 @@ func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver stri
 	var own, others driverChange
 	x := d.lockIndex()
 	defer x.mu.Unlock()
-	for run, stacks := range x.subjects {
-		for stack, after := range stacks {
-			if run.origin != origin || stack.gpu != of.GPU || stack.driver != driver {
+	for workload, variants := range x.subjects {
+		for variant, after := range variants {
+			if workload.origin != origin || variant.gpu != of.GPU || variant.driver != driver {
 				continue
 			}
-			stack.driver = of.Driver
-			if before := stacks[stack]; before != nil && run.name == of.Workload {
+			variant.driver = of.Driver
+			if before := variants[variant]; before != nil && workload.name == of.Workload {
 				own.compareCells(before.cells.seal(), after.cells.seal())
 			} else if before != nil {
 				others.compareCells(before.cells.seal(), after.cells.seal())
@@ -85,8 +84,7 @@ func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver stri
 func (c *driverChange) compareCells(before, after *cells) {
 	seen := 0
 	for r := range after.in(selection{Domain: before.summary().domain, backward: true}) {
-		here := slices.Collect(before.in(atSize(r.Cell.SeqLen, r.Cell.Batch)))
-		for _, old := range here {
+		for old := range before.in(atSize(r.Cell.SeqLen, r.Cell.Batch)) {
 			if old.Cell.QuotaKind == r.Cell.QuotaKind && old.Cell.Step == r.Cell.Step && maps.Equal(old.Cell.Env, r.Cell.Env) {
 				c.comparePair(old, r)
 			}

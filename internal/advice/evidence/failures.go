@@ -21,7 +21,7 @@ func highestFailureOf(r *registry.Record, torch string) (quota proto.Bytes) {
 // raiseAboveFailures raises a job's estimated memory need above every limit under which the same job has run out of
 // memory. Unless real runs have found the exact need, it also adds a safety margin.
 func raiseAboveFailures(in *query, f finding) finding {
-	settings, _ := in.settings()
+	settings := in.scope.settings
 	// A failure under an allocator limit also tells us about process limits, and the reverse. That does not hold with
 	// expandable segments or garbage collection, where the allocator treats its own limit differently from a full GPU.
 	convert := f.Basis != answer.BasisBoundary && in.outside.recordings > 0 && !settings.Expandable && settings.GCThreshold == 0

@@ -29,7 +29,7 @@ func (f *Fleet) findScope(q answer.Question) (scope, error) {
 		return f.findDriverScopes(q)
 	}
 	s, err := f.findDriverScope(q)
-	if refused, ok := errors.AsType[*answer.Refusal](err); ok && refused.Code == answer.UnknownDriver &&
+	if answer.IsRefusal(err, answer.UnknownDriver) &&
 		slices.ContainsFunc(f.sweptDrivers(q.Origin, ""), func(driver string) bool { return strings.HasPrefix(driver, q.Driver+".") }) {
 		return f.findDriverScopes(q) // a shortened version may mean several drivers
 	}
@@ -78,9 +78,10 @@ func (f *Fleet) replayOwnModel(in *query) finding {
 		return explainNoReplay(in)
 	}
 	var predicted proto.Prediction
-	trusted, err := in.trusts(f.candidateOf(p, in.q.Batch))
+	m := f.openModel(p, in.q.Batch)
+	trusted, err := in.trusts(m, p.Index)
 	if trusted {
-		predicted, err = in.replayStoredModel(f.candidateOf(p, in.q.Batch))
+		predicted, err = in.replayer().Predict(m, in.replayQuestion())
 	} else if err == nil {
 		return finding{}.withNote("the fleet's memory model does not predict its measured boundaries, and was not used")
 	}
@@ -111,7 +112,7 @@ func (f *Fleet) findLoopModel(in *query, batch int) (*allocator.Family, answer.E
 		return nil, answer.Evidence{}, answer.Refusef(answer.NotCovered, "predicting a job with several inputs needs a memory model, and %s has none at batch %d: sweep four or more lengths, or record the whole job with fleetctl measure", in.q.Workload, batch)
 	}
 	var family *allocator.Family
-	trusted, err := in.trusts(f.candidateOf(p, batch))
+	trusted, err := in.trusts(f.openModel(p, batch), p.Index)
 	if trusted {
 		family, err = f.Library.Family(p.Digest)
 	} else if err == nil {
@@ -133,10 +134,8 @@ func (f *Fleet) listSpans(l *Line, _ proto.Bytes) (spans [][2]int) {
 			spans = append(spans, [2]int{max(1, along[0]), min(along[1], math.MaxInt32)})
 		}
 	}
-	for _, set := range l.scope.sets {
-		for _, c := range set.Models {
-			add(c.Domain)
-		}
+	for _, c := range l.scope.formulas {
+		add(c.Domain)
 	}
 	for _, size := range []int{1, 2} { // single inputs and batches have separate memory models
 		if p := f.View.Programs[registry.FamilyOf(l.q.Origin, l.scope.cell(l.question(size)))]; p.Usable() {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/cache"
 	"github.com/oomfleet/oomfleet/proto"
@@ -25,23 +24,18 @@ type Index struct {
 	records      registry.Records
 	sweeps       map[proto.MatrixID]*registry.Sweep
 	coefficients map[registry.GroupKey]*registry.CoefficientSet
-	subjects     map[runKey]map[stackKey]*known
-	// answering and gpus count the index entries that have usable results, by workload name and by GPU name.
-	answering, gpus map[nameKey]int
+	subjects     map[workloadKey]map[variantKey]*known
 }
 
-// The index has two levels of keys. runKey holds the fields that every lookup gives, such as the workload. stackKey
-// holds the fields that a lookup may omit: the GPU, driver and parameters.
+// The index has two levels of keys: the workload, which every lookup names, and the rest.
 type (
-	runKey struct {
-		nameKey
-		chunkSize  int
-		programEnv string
-	}
-	stackKey struct{ gpu, driver, params string }
-	nameKey  struct {
+	workloadKey struct {
 		origin proto.Origin
 		name   string
+	}
+	variantKey struct {
+		gpu, driver, params, programEnv string
+		chunkSize                       int
 	}
 )
 
@@ -71,7 +65,7 @@ type known struct {
 	failures   *cells                 // the records in which a run exceeded its memory limit
 	inWork     int                    // counts the unfinished records
 	sweeps     map[proto.MatrixID]int // counts the records by the sweep (batch of measurements) that asked for them
-	sets       map[registry.GroupKey]*fittedSet
+	sets       map[registry.GroupKey][]*formula
 }
 
 // settled reports whether the entry has a finished measurement or a formula. Error messages list only such entries.
@@ -80,23 +74,13 @@ func (k *known) settled() bool { return len(k.sets) > 0 || len(k.boundaries) > 0
 // answers reports whether the index entry has any usable result. A misconfigured job leaves an entry without results.
 func (k *known) answers() bool { return len(k.sets) > 0 || k.cells != nil }
 
-// fittedSet holds the stored memory formulas of one job. Its functions decode the formulas on first use.
-type fittedSet struct {
-	*registry.CoefficientSet
-	decoded []func() (fit.Model, error)
-	caps    func() []*capFormula
-}
-
 // followLocked updates the index to match a database snapshot, by applying the differences from the previous snapshot.
 func (x *Index) followLocked(view registry.View) {
 	if x.subjects == nil {
-		x.subjects, x.answering, x.gpus = map[runKey]map[stackKey]*known{}, map[nameKey]int{}, map[nameKey]int{}
+		x.subjects = map[workloadKey]map[variantKey]*known{}
 	}
 	for before, after := range view.Records.Since(x.records) {
-		r := after
-		if r == nil {
-			r = before
-		}
+		r := cmp.Or(after, before)
 		x.changeLocked(r.Key.Origin, r.Group(), func(k *known) {
 			k.file(before, -1, (*cells).without)
 			k.file(after, 1, (*cells).with)
@@ -112,12 +96,7 @@ func (x *Index) followLocked(view registry.View) {
 	}
 	for key, set := range view.Coefficients {
 		if x.coefficients[key] != set && len(set.Models) > 0 {
-			fitted := &fittedSet{CoefficientSet: set}
-			fitted.caps = sync.OnceValue(func() []*capFormula { return decodeCaps(fitted) })
-			for _, c := range set.Models {
-				fitted.decoded = append(fitted.decoded, sync.OnceValues(func() (fit.Model, error) { return ModelOf(c) }))
-			}
-			x.changeLocked(key.Origin, set.Models[0].Group, func(k *known) { k.sets[key] = fitted })
+			x.changeLocked(key.Origin, set.Models[0].Group, func(k *known) { k.sets[key] = formulasOf(set) })
 		}
 	}
 	x.coefficients = view.Coefficients
@@ -127,32 +106,23 @@ func (x *Index) followLocked(view registry.View) {
 // deletes the entry once it is empty.
 func (x *Index) changeLocked(origin proto.Origin, g proto.Group, change func(*known)) {
 	g.Env, g.CUDA, g.Torch = proto.Cell{Env: g.Env}.ProgramEnv(), "", ""
-	run, stack := runKey{nameKey{origin, g.Workload.Name}, g.ChunkSize, keyOf(g.Env)}, stackKey{g.GPU, g.Driver, keyOf(g.Workload.Params)}
-	if x.subjects[run] == nil {
-		x.subjects[run] = map[stackKey]*known{}
+	workload, variant := workloadKey{origin, g.Workload.Name}, variantKey{g.GPU, g.Driver, keyOf(g.Workload.Params), keyOf(g.Env), g.ChunkSize}
+	if x.subjects[workload] == nil {
+		x.subjects[workload] = map[variantKey]*known{}
 	}
-	k := x.subjects[run][stack]
+	k := x.subjects[workload][variant]
 	if k == nil {
-		k = &known{group: g, sweeps: map[proto.MatrixID]int{}, boundaries: map[settingsKey]*cells{}, sets: map[registry.GroupKey]*fittedSet{}}
-		x.subjects[run][stack] = k
+		k = &known{group: g, sweeps: map[proto.MatrixID]int{}, boundaries: map[settingsKey]*cells{}, sets: map[registry.GroupKey][]*formula{}}
+		x.subjects[workload][variant] = k
 	}
-	answered := k.answers()
-	if change(k); answered != k.answers() {
-		by := 1
-		if answered {
-			by = -1
-		}
-		x.answering[run.nameKey] += by
-		x.gpus[nameKey{origin, g.GPU}] += by
-	}
-	if !k.answers() && k.waiting == 0 {
-		delete(x.subjects[run], stack)
+	if change(k); !k.answers() && k.waiting == 0 {
+		delete(x.subjects[workload], variant)
 	}
 }
 
 // file adds a record to the index entry (by = 1) or removes it (by = -1). The move function must likewise insert into
 // or delete from a tree. A nil record is ignored.
-func (k *known) file(r *registry.Record, by int, move func(*cells, entry) *cells) {
+func (k *known) file(r *registry.Record, by int, move func(*cells, *registry.Record) *cells) {
 	if r == nil {
 		return
 	}
@@ -160,7 +130,7 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, entry) *cells
 		k.inWork += by
 	}
 	if highestFailureOf(r, "") > 0 {
-		k.failures = move(k.failures, entryOf(r))
+		k.failures = move(k.failures, r)
 	}
 	settled := boundaryOf(r) > 0
 	if !settled && r.Recording() == nil && (r.Prediction == nil || r.Prediction.Refused != "") {
@@ -172,10 +142,9 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, entry) *cells
 			delete(k.sweeps, id)
 		}
 	}
-	e := entryOf(r)
-	if k.cells = move(k.cells, e); settled {
+	if k.cells = move(k.cells, r); settled {
 		key := settingsKey{keyOf(r.Cell.Env), r.Cell.QuotaKind}
-		if k.boundaries[key] = move(k.boundaries[key], e); k.boundaries[key] == nil {
+		if k.boundaries[key] = move(k.boundaries[key], r); k.boundaries[key] == nil {
 			delete(k.boundaries, key)
 		}
 	}
@@ -184,12 +153,17 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, entry) *cells
 // allLocked returns the index entries of one origin (measured, simulated or imported). The caller must hold the lock.
 func (x *Index) allLocked(origin proto.Origin) []*known {
 	var out []*known
-	for run, stacks := range x.subjects {
-		if run.origin == origin {
-			out = slices.AppendSeq(out, maps.Values(stacks))
+	for workload, variants := range x.subjects {
+		if workload.origin == origin {
+			out = slices.AppendSeq(out, maps.Values(variants))
 		}
 	}
 	return out
+}
+
+// listLocked returns the index entries of one workload. The caller must hold the lock.
+func (x *Index) listLocked(origin proto.Origin, workload string) []*known {
+	return slices.Collect(maps.Values(x.subjects[workloadKey{origin, workload}]))
 }
 
 // scope returns a snapshot of an index entry's results for one job. The snapshot can be read without the index's lock.
@@ -205,11 +179,10 @@ func (k *known) scope(q answer.Question) scope {
 	if s.subject.Env == nil {
 		s.subject.Env = map[string]string{}
 	}
-	for _, set := range k.sets {
-		if maps.Equal(set.Models[0].Group.Env, q.Env) {
-			s.sets = append(s.sets, set)
+	for _, key := range slices.SortedFunc(maps.Keys(k.sets), registry.GroupKey.Compare) {
+		if set := k.sets[key]; maps.Equal(set[0].Group.Env, q.Env) {
+			s.formulas = append(s.formulas, set...)
 		}
 	}
-	slices.SortFunc(s.sets, func(a, b *fittedSet) int { return a.Key.Compare(b.Key) })
 	return s
 }

@@ -74,10 +74,7 @@ func (l *Line) Refuse() error {
 }
 
 // Settings returns the job's settings for PyTorch's allocator.
-func (l *Line) Settings() allocator.Settings {
-	r, _ := l.scope.reading()
-	return r.Settings
-}
+func (l *Line) Settings() allocator.Settings { return l.scope.settings.Settings }
 
 // KnowsTensors reports whether the job has a built-in memory model, which the methods Tensors and FitsCap require.
 func (l *Line) KnowsTensors() bool { return l.scope.model != nil }
@@ -92,12 +89,11 @@ func (l *Line) Tensors(size int) proto.Bytes {
 // calling it that the limit must cover. It simulates each way once, and returns false for other workloads.
 func (l *Line) FitsCap(size int, limit proto.Bytes) bool {
 	in := l.scope.newQuery(l.question(size), Options{})
-	settings, ok := in.settings()
-	if !ok || limit == 0 || l.q.Workload != workloads.ESMFold {
+	if !l.scope.settings.modelled || limit == 0 || l.q.Workload != workloads.ESMFold {
 		return false
 	}
 	return !slices.ContainsFunc(append(in.listBatchModels(), l.scope.model.Family()), func(family *allocator.Family) bool {
-		return !model.Model{Family: family}.FitsCap(l.scope.cell(in.q), settings, limit)
+		return !model.Model{Family: family}.FitsCap(l.scope.cell(in.q), l.Settings(), limit)
 	})
 }
 

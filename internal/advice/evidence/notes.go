@@ -40,8 +40,8 @@ func buildAnswer(in *query, f finding, size sizing.Result) (answer.Recommendatio
 // listCaveats returns the warnings that apply to any kind of evidence, for example that the results are simulated.
 func listCaveats(in *query, r answer.Recommendation) (notes []string) {
 	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
-	if set, i := in.coefficients(); set != nil && r.Basis != answer.BasisCoefficients && r.Stream == nil && !set.Models[i].Domain.Contains(in.q.SeqLen, in.q.Batch) {
-		note("%s; the answer uses other data instead (%s)", in.outsideOf(set.Models[i].Domain), r.Basis)
+	if c := in.findPeakFormula(); c != nil && r.Basis != answer.BasisCoefficients && r.Stream == nil && !c.Domain.Contains(in.q.SeqLen, in.q.Batch) {
+		note("%s; the answer uses other data instead (%s)", in.outsideOf(c.Domain), r.Basis)
 	}
 	if r.Checked != nil && r.Checked.Runs == 0 {
 		note("NOT CHECKED: no run has tested this prediction at a size outside the matrix; submit the matrix again, with search.checks above 0")
@@ -49,9 +49,7 @@ func listCaveats(in *query, r answer.Recommendation) (notes []string) {
 	if r.Card == 0 {
 		note("the reserve is not known: no recording shows how much memory the process uses outside PyTorch")
 	}
-	if reading, err := in.scope.reading(); err == nil {
-		notes = append(notes, reading.Notes...)
-	}
+	notes = append(notes, in.scope.settings.notes...)
 	if r.OverCard() {
 		note("this is more than the card has (%s): the run does not fit on it", r.CardTotal)
 	}

@@ -123,7 +123,9 @@ type streamKey struct {
 	settings           allocator.Settings
 	kind               allocator.LimitKind
 	overhead, from     proto.Bytes
-	scripts            scripts
+	// batchModels and defaultRecycles say which variants of the workload were simulated for each batch.
+	batchModels     int
+	defaultRecycles bool
 }
 
 // newTrials prepares the simulations of a job's many inputs, given the recommendation for its largest input alone.
@@ -145,10 +147,10 @@ func newTrials(in *query, f finding, inputs []allocator.SeriesInput, alone answe
 	if !key.style.EmptyCache {
 		key.keep = max(1, key.keep)
 	}
-	if key.settings, _ = in.settings(); in.q.LimitsProcess() {
+	if key.settings = in.scope.settings.Settings; in.q.LimitsProcess() {
 		key.kind, key.overhead = allocator.SweepDevice, in.outside.most
 	}
-	t := &trials{streamKey: key, loop: model.NewLoop(inputs[0].Family, in.q.Batch, in.q.ChunkSize), all: inputs, stop: in.Stop, kept: &in.Index.streams}
+	t := &trials{streamKey: key, loop: model.Model{Family: inputs[0].Family}.Loop(in.q.Batch, in.q.ChunkSize), all: inputs, stop: in.Stop, kept: &in.Index.streams}
 	t.orders = t.drawOrders()
 	return t
 }
@@ -164,7 +166,7 @@ type fitting struct {
 // trials simulates one job's inputs in several orders. After the first error, stored in err, its results are invalid.
 type trials struct {
 	streamKey
-	loop   model.Loop
+	loop   *allocator.Series
 	all    []allocator.SeriesInput
 	orders []trial
 	stop   func() bool
@@ -244,7 +246,7 @@ func (t *trials) findNoRetryQuota() fitting {
 
 func (t *trials) replay(order trial, limit proto.Bytes) (r allocator.SeriesResult) {
 	if t.err == nil {
-		r, t.err = t.loop.Replay(order.inputs, allocator.SeriesOptions{Settings: t.settings, Kind: t.kind, Limit: int64(limit),
+		r, t.err = t.loop.ReplayInputs(order.inputs, allocator.SeriesOptions{Settings: t.settings, Kind: t.kind, Limit: int64(limit),
 			Raise: int64(proto.DefaultStep), Keep: order.keep, EmptyCache: t.style.EmptyCache, Stop: t.stop})
 	}
 	return r

@@ -113,7 +113,7 @@ func translateOtherKind(in *query) finding {
 	for i, band := range f.FailBands {
 		f.FailBands[i] = proto.Band{From: band.From + by, To: band.To + by}
 	}
-	if in.expandable() {
+	if in.scope.settings.Expandable {
 		f.allowances = f.allowances.Allow(sizing.ExpandablePages, "")
 	}
 	return f.withNote("converted from the %s quota of the same cell, using the measured memory outside the allocator; not verified under a %s quota", best.Cell.QuotaKind, in.q.Kind)

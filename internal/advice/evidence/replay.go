@@ -12,29 +12,16 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// settings returns the question's allocator settings. It returns false if the allocator simulation does not support
-// them.
-func (in *query) settings() (allocator.Settings, bool) {
-	r, err := in.scope.reading()
-	return r.Settings, err == nil
-}
-
-func (in *query) expandable() bool {
-	set, ok := in.settings()
-	return ok && set.Expandable
-}
-
 // canReplay reports whether the job can be simulated: its allocator settings are supported and, for a limit on the
 // whole process, the memory outside the allocator is known.
 func (in *query) canReplay() bool {
-	_, known := in.settings()
-	return known && (!in.q.LimitsProcess() || in.outside.recordings > 0)
+	return in.scope.settings.modelled && (!in.q.LimitsProcess() || in.outside.recordings > 0)
 }
 
 // explainNoReplay returns an empty result for a job that cannot be simulated. The result has a note for the user if the
 // reason is that the memory outside PyTorch's allocator was never measured.
 func explainNoReplay(in *query) finding {
-	if _, known := in.settings(); !known || in.canReplay() {
+	if !in.scope.settings.modelled || in.canReplay() {
 		return finding{}
 	}
 	return finding{}.withNote("no recording shows how much memory the process uses outside PyTorch, which a %s quota counts", in.q.Kind)
@@ -73,8 +60,7 @@ func (in *query) replayer() model.Replayer {
 
 // replayQuestion builds the request to simulate the job, with memory limits tried at the default spacing.
 func (in *query) replayQuestion() replay.Question {
-	settings, _ := in.settings()
-	return replay.Question{Cell: in.scope.cell(in.q), Settings: &settings, Overhead: in.outside.most, Step: proto.DefaultStep}
+	return replay.Question{Cell: in.scope.cell(in.q), Settings: &in.scope.settings.Settings, Overhead: in.outside.most, Step: proto.DefaultStep}
 }
 
 // replayRecording finds the memory that a stored allocation trace needs, trying limits that are step bytes apart.
@@ -82,30 +68,6 @@ func (in *query) replayRecording(digest proto.Digest, recorded allocator.Setting
 	q := in.replayQuestion()
 	q.Recorded, q.Step = recorded, step
 	return in.replayer().PredictProgram(replay.Source{Digest: digest}, q, func() (*allocator.Program, error) { return in.Library.Recording(digest) })
-}
-
-// useModel runs a callback with a stored memory model. To avoid loading the model, it first runs the callback on cached
-// simulation results alone, and loads the model and runs it again only if a result was missing.
-func (in *query) useModel(m candidate, use func(model.Replayer, model.Model)) error {
-	missed := false
-	use(model.Replayer{Answers: in.Library.Answers, Stop: func() bool { missed = true; return true }}, model.Model{Digest: m.digest, Covers: m.covers})
-	if !missed {
-		return nil
-	}
-	family, err := m.read(m.digest)
-	if err != nil {
-		return err
-	}
-	if use(in.replayer(), model.Model{Digest: m.digest, Family: family, Covers: m.covers}); in.Stop != nil && in.Stop() {
-		return allocator.ErrStopped
-	}
-	return nil
-}
-
-// replayStoredModel predicts the job's memory need from a memory model that the fleet has stored.
-func (in *query) replayStoredModel(m candidate) (p proto.Prediction, err error) {
-	errRead := in.useModel(m, func(r model.Replayer, m model.Model) { p, err = r.Predict(m, in.replayQuestion()) })
-	return p, cmp.Or(errRead, err)
 }
 
 // replayBuiltIn predicts the job's memory need from a built-in memory model, skipping limits below the given floor.
@@ -142,7 +104,7 @@ func useReplay(in *query, p proto.Prediction, source answer.Evidence) finding {
 // the allocator or about the process gives the same total. It is 0 if no limit was verified, or if the settings make
 // the allocator treat its own limit differently from a full GPU.
 func (in *query) certifiedWhole() proto.Bytes {
-	if set, _ := in.settings(); !in.q.LimitsProcess() || set.Expandable || set.GCThreshold > 0 {
+	if !in.q.LimitsProcess() || in.scope.settings.Expandable || in.scope.settings.GCThreshold > 0 {
 		return 0
 	}
 	r := in.finest(proto.QuotaAllocator, func(r *registry.Record) bool {

@@ -32,8 +32,8 @@ type scope struct {
 	// drivers holds the measurements under each driver version, if the user asked about several.
 	drivers *driverScopes
 	// model is the workload's built-in memory model. It is nil if the results come from a fleet.
-	model *workloads.Model
-	job   jobStack
+	model    *workloads.Model
+	settings jobSettings
 }
 
 // results holds the stored measurements and memory formulas of one workload on one GPU model and driver.
@@ -46,17 +46,17 @@ type results struct {
 	// reference holds the finished measurements of allocator limits that memory models are checked against. They have the
 	// job's allocator settings or, if no such measurements exist, the default settings.
 	reference *cells
-	// sets holds the memory formulas that were fitted to runs with exactly the job's environment variables.
-	sets []*fittedSet
+	// formulas were fitted to runs with exactly the job's environment variables.
+	formulas []*formula
 	// inWork is true while the fleet is still measuring this workload.
 	inWork bool
 }
 
-// forJob adds the data source and the job's torch version to the results. It returns an error if that torch version
-// rejects the job's allocator settings.
+// forJob adds the data source and the job's allocator settings to the results. It returns an error if the job's torch
+// version rejects those settings.
 func (s scope) forJob(source Source, q answer.Question) (scope, error) {
-	s.source, s.job = source, jobStack{torch: q.Torch, uncapped: q.LimitsProcess()}
-	_, err := s.reading()
+	settings, err := s.readSettings(q)
+	s.source, s.settings = source, settings
 	return s, answer.RefuseSettings(err)
 }
 
@@ -65,10 +65,7 @@ func (s scope) forJob(source Source, q answer.Question) (scope, error) {
 func (d *Data) selectScope(q answer.Question) (scope, error) {
 	x := d.lockIndex()
 	defer x.mu.Unlock()
-	if k := x.findLocked(q); k != nil {
-		return k.scope(q), nil
-	}
-	all := x.allLocked(q.Origin)
+	all := x.listLocked(q.Origin, q.Workload)
 	s, err := x.narrowLocked(keep(all, (*known).answers), q)
 	if err != nil {
 		if waiting, none := x.narrowLocked(all, q); none == nil {
@@ -80,24 +77,6 @@ func (d *Data) selectScope(q answer.Question) (scope, error) {
 
 func keep(all []*known, wanted func(*known) bool) []*known {
 	return slices.DeleteFunc(slices.Clone(all), func(k *known) bool { return !wanted(k) })
-}
-
-// findLocked is a fast lookup that returns the only index entry matching a job, or nil if none or several match.
-func (x *Index) findLocked(q answer.Question) *known {
-	var left []*known
-	exact := q.GPU != "" && x.gpus[nameKey{q.Origin, q.GPU}] > 0
-	for stack, k := range x.subjects[runKey{nameKey{q.Origin, q.Workload}, q.ChunkSize, keyOf(proto.Cell{Env: q.Env}.ProgramEnv())}] {
-		if (q.Driver == "" || q.Driver == stack.driver) && (!exact || q.GPU == stack.gpu) && k.answers() && esmfold.HasParams(k.group.Workload, q.Params) {
-			left = append(left, k)
-		}
-	}
-	if q.GPU != "" {
-		left = ofGPU(left, q.GPU)
-	}
-	if left = x.currentLocked(left); len(left) != 1 {
-		return nil
-	}
-	return left[0]
 }
 
 // currentLocked handles a job whose command was edited and measured again. If all index entries are versions of one
@@ -117,18 +96,17 @@ func (x *Index) currentLocked(all []*known) []*known {
 	return current
 }
 
-// narrowLocked filters index entries by the job's workload, parameters, driver, GPU and settings in turn. If no entry
+// narrowLocked filters a workload's index entries by the job's parameters, driver, GPU and settings in turn. If no entry
 // is left, the error names the field that did not match and lists the measured values.
 func (x *Index) narrowLocked(all []*known, q answer.Question) (scope, error) {
 	if len(all) == 0 {
-		return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep has run: submit a matrix first%s", q.Origin, x.elsewhereLocked(q))
-	}
-	left := keep(all, func(k *known) bool { return k.group.Workload.Name == q.Workload })
-	if len(left) == 0 {
+		if all = keep(x.allLocked(q.Origin), (*known).answers); len(all) == 0 {
+			return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep has run: submit a matrix first%s", q.Origin, x.elsewhereLocked(q))
+		}
 		return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep covers workload %s; workloads covered: %s%s", q.Origin,
 			q.Workload, namesOf(all, func(k *known) string { return k.group.Workload.Name }), x.elsewhereLocked(q))
 	}
-	left, err := withParams(left, q)
+	left, err := withParams(all, q)
 	if err != nil {
 		return scope{}, err
 	}
@@ -136,7 +114,7 @@ func (x *Index) narrowLocked(all []*known, q answer.Question) (scope, error) {
 		of := keep(left, func(k *known) bool { return k.group.Driver == q.Driver })
 		if len(of) == 0 {
 			return scope{}, answer.Refusef(answer.UnknownDriver, "driver %s is not known to any %s sweep of %s; drivers covered: %s%s", q.Driver, q.Origin, q.Workload,
-				namesOf(left, func(k *known) string { return k.group.Driver }), x.elsewhereLocked(q))
+				namesOf(left, driverOf), x.elsewhereLocked(q))
 		}
 		left = of
 	}
@@ -160,29 +138,23 @@ func (x *Index) narrowLocked(all []*known, q answer.Question) (scope, error) {
 				return fmt.Sprintf("chunk size %d%s", k.group.ChunkSize, withEnv(k.group.Env))
 			}), x.elsewhereLocked(q))
 	}
-	return oneOf(of, q)
+	return oneOf(x.currentLocked(of), q)
 }
 
 // oneOf returns the results of the only matching index entry, or an error if several GPUs, drivers or variants match.
 func oneOf(left []*known, q answer.Question) (scope, error) {
-	gpus, stacks, variants := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	for _, k := range left {
-		gpus[k.group.GPU] = true
-		stacks[k.group.GPU+" under driver "+k.group.Driver] = true
-		variants[proto.EnvString(k.group.Workload.Params)] = true
+	if gpus := distinct(left, func(k *known) string { return k.group.GPU }); len(gpus) > 1 {
+		return scope{}, refuseSeveralGPUs(gpus...)
 	}
-	if len(gpus) > 1 {
-		return scope{}, refuseSeveralGPUs(slices.Sorted(maps.Keys(gpus))...)
+	if stacks := distinct(left, func(k *known) string { return k.group.GPU + " under driver " + k.group.Driver }); len(stacks) > 1 {
+		return scope{}, answer.Refusef(answer.Ambiguous, "several GPUs or drivers are known (%s): name one with gpu and driver; the driver \"all\" gives a quota that is safe under each", strings.Join(stacks, "; "))
 	}
-	if len(stacks) > 1 {
-		return scope{}, answer.Refusef(answer.Ambiguous, "several GPUs or drivers are known (%s): name one with gpu and driver; the driver \"all\" gives a quota that is safe under each", strings.ReplaceAll(sortedKeys(stacks), ", ", "; "))
+	usual := esmfold.PreferDefaults(q.Workload, left, func(k *known) map[string]string { return k.group.Workload.Params })
+	if len(usual) > 1 {
+		variants := distinct(left, func(k *known) string { return proto.EnvString(k.group.Workload.Params) })
+		return scope{}, answer.Refusef(answer.Ambiguous, "several variants of workload %s are known (%s): name one with param", q.Workload, strings.Join(variants, "; "))
 	}
-	paramsOf := func(k *known) map[string]string { return k.group.Workload.Params }
-	if left = esmfold.PreferDefaults(q.Workload, left, paramsOf); len(left) > 1 {
-		return scope{}, answer.Refusef(answer.Ambiguous, "several variants of workload %s are known (%s): name one with param", q.Workload,
-			strings.ReplaceAll(sortedKeys(variants), ", ", "; "))
-	}
-	return left[0].scope(q), nil
+	return usual[0].scope(q), nil
 }
 
 func refuseSeveralGPUs(names ...string) error {
@@ -208,17 +180,22 @@ func (s scope) suggestSweep(origin proto.Origin) string {
 
 // namesOf lists one property, such as the driver, of all index entries with finished results, for an error message.
 func namesOf(all []*known, name func(*known) string) string {
-	set := map[string]bool{}
-	for _, k := range all {
-		if k.settled() {
-			set[name(k)] = true
-		}
-	}
-	if len(set) == 0 {
+	if all = keep(all, (*known).settled); len(all) == 0 {
 		return "none, as no cell has finished yet"
 	}
-	return sortedKeys(set)
+	return strings.Join(distinct(all, name), ", ")
 }
+
+// distinct returns the different values that one property has among index entries, sorted.
+func distinct(all []*known, property func(*known) string) (values []string) {
+	for _, k := range all {
+		values = append(values, property(k))
+	}
+	slices.Sort(values)
+	return slices.Compact(values)
+}
+
+func driverOf(k *known) string { return k.group.Driver }
 
 // elsewhere returns a hint for an error message if the workload has results of another origin, for example simulated
 // results when the user asked for measured results.
@@ -231,18 +208,11 @@ func (d *Data) elsewhere(q answer.Question) string {
 func (x *Index) elsewhereLocked(q answer.Question) string {
 	hint := ""
 	for _, origin := range origins() {
-		if origin == q.Origin || x.answering[nameKey{origin, q.Workload}] == 0 {
-			continue
-		}
-		drivers := map[string]bool{}
-		for _, k := range x.allLocked(origin) {
-			if k.settled() && k.group.Workload.Name == q.Workload && (q.Driver == "" || k.group.Driver == q.Driver) {
-				drivers[k.group.Driver] = true
-			}
-		}
-		delete(drivers, "")
-		if len(drivers) > 0 {
-			hint += fmt.Sprintf("; %s has drivers %s: ask with origin %s", origin, sortedKeys(drivers), origin)
+		swept := keep(x.listLocked(origin, q.Workload), func(k *known) bool {
+			return k.settled() && k.group.Driver != "" && (q.Driver == "" || k.group.Driver == q.Driver)
+		})
+		if origin != q.Origin && len(swept) > 0 {
+			hint += fmt.Sprintf("; %s has drivers %s: ask with origin %s", origin, namesOf(swept, driverOf), origin)
 		}
 	}
 	return hint
@@ -290,8 +260,4 @@ func withParams(all []*known, q answer.Question) ([]*known, error) {
 		all = left
 	}
 	return all, nil
-}
-
-func sortedKeys[V any](set map[string]V) string {
-	return strings.Join(slices.Sorted(maps.Keys(set)), ", ")
 }

@@ -33,7 +33,7 @@ func coverScripts(in *query, f finding) finding {
 		return f
 	case q.Workload == workloads.ESMFold2:
 		return coverResidues(in, f)
-	case m == nil || in.options.SkipOtherScripts || in.expandable() || !in.canReplay():
+	case m == nil || in.options.SkipOtherScripts || in.scope.settings.Expandable || !in.canReplay():
 		return f
 	}
 	var scripts []esmfold.Script
@@ -89,8 +89,7 @@ const mostSweptAlone = 4
 
 // coverSmallerInputs raises the memory limit of a job with many inputs to what each smaller input would get alone.
 func coverSmallerInputs(in *query, inputs []allocator.SeriesInput, largest answer.Recommendation, size sizing.Result) sizing.Result {
-	settings, _ := in.settings()
-	excess := esmfold.BoundExcess(largest.Asked, settings)
+	excess := esmfold.BoundExcess(largest.Asked, in.scope.settings.Settings)
 	if excess == nil || in.q.Margin != nil || largest.OverCard() {
 		return size
 	}

@@ -11,6 +11,7 @@
 package evidence
 
 import (
+	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -125,7 +126,7 @@ func WithOrigin(source Source, q answer.Question) answer.Question {
 	x := source.data().lockIndex()
 	defer x.mu.Unlock()
 	for _, origin := range origins() {
-		if x.answering[nameKey{origin, q.Workload}] > 0 {
+		if slices.ContainsFunc(x.listLocked(origin, q.Workload), (*known).answers) {
 			q.Origin = origin
 			return q
 		}

@@ -66,11 +66,9 @@ func findReservedPeak(in *query, f finding) (proto.Bytes, string) {
 			return r.Prediction.PeakReserved, "predicted reserved peak"
 		}
 	}
-	for _, set := range in.scope.sets {
-		for i, c := range set.Models {
-			if model, err := set.decoded[i](); err == nil && c.Target == string(fit.Reserved) {
-				return proto.Bytes(model.Predict(in.q.SeqLen, in.q.Batch).Value), "fitted reserved peak"
-			}
+	for _, c := range in.scope.formulas {
+		if model, err := c.curve(); err == nil && c.Target == string(fit.Reserved) {
+			return proto.Bytes(model.Predict(in.q.SeqLen, in.q.Batch).Value), "fitted reserved peak"
 		}
 	}
 	return 0, ""
@@ -82,12 +80,10 @@ func (in *query) weights() proto.Bytes {
 	if in.scope.weights > 0 {
 		return in.scope.weights
 	}
-	for _, set := range in.scope.sets {
-		for _, c := range set.Models {
-			for _, t := range c.Terms {
-				if t.Name == "weights" && t.Value > 0 {
-					return proto.Bytes(t.Value)
-				}
+	for _, c := range in.scope.formulas {
+		for _, t := range c.Terms {
+			if t.Name == "weights" && t.Value > 0 {
+				return proto.Bytes(t.Value)
 			}
 		}
 	}

@@ -63,17 +63,19 @@ func (s scope) torch() string {
 	return ""
 }
 
-// jobStack holds the facts about a job that decide how PyTorch interprets its allocator settings.
-type jobStack struct {
-	torch    string // the job's version of torch, or empty if unknown
-	uncapped bool   // the limit is on the process or the GPU, not on the allocator
+// jobSettings are a job's allocator settings, with notes on them for the user.
+type jobSettings struct {
+	allocator.Settings
+	notes []string
+	// modelled is false if the settings cannot be simulated. They then hold the defaults.
+	modelled bool
 }
 
-// reading parses the job's allocator settings as its torch version would. If the user named no version, a fleet assumes
+// readSettings parses the job's allocator settings as its torch version would. If the user named no version, a fleet assumes
 // the version of its newest run, and the built-in data allows for any version.
-func (s scope) reading() (allocator.Reading, error) {
+func (s scope) readSettings(q answer.Question) (jobSettings, error) {
 	env := proto.Cell{Env: s.subject.Env}.AllocatorEnv()
-	torch, anyTorch := cmp.Or(s.job.torch, s.torch()), s.job.torch == "" && s.model != nil
+	torch, anyTorch := cmp.Or(q.Torch, s.torch()), q.Torch == "" && s.model != nil
 	r, err := allocator.ReadEnv(env, torch)
 	switch {
 	case r.Ignored && !answer.BeforeTorch210(s.torch()): // an old torch ignores PYTORCH_ALLOC_CONF, so the printed commands set PYTORCH_CUDA_ALLOC_CONF
@@ -85,6 +87,6 @@ func (s scope) reading() (allocator.Reading, error) {
 		torch = ""
 	}
 	r.Settings = r.Settings.WithTies(allocator.TieRulesOf(torch))
-	r.Settings.NoRetry = r.Throws && s.job.uncapped
-	return r, err
+	r.Settings.NoRetry = r.Throws && q.LimitsProcess()
+	return jobSettings{r.Settings, r.Notes, err == nil}, err
 }

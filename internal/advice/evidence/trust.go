@@ -1,7 +1,9 @@
 package evidence
 
 import (
+	"cmp"
 	"slices"
+	"sync"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -26,37 +28,33 @@ type trustKey struct {
 	torch string
 }
 
-// candidate is a model of a job's allocations that may be used for predictions if it agrees with the measured runs.
-type candidate struct {
-	digest proto.Digest
-	covers func(proto.Cell) bool
-	read   func(proto.Digest) (*allocator.Family, error)
-	// index is the position in the raft log at which the model was stored. It is 0 for a built-in model.
-	index uint64
-}
-
-func (f *Fleet) candidateOf(p *registry.Program, batch int) candidate {
-	covers := func(c proto.Cell) bool { return (c.Batch == 1) == (batch == 1) && p.Covers(c) }
-	return candidate{p.Digest, covers, f.Library.Family, p.Index}
+// openModel returns a stored memory model, for single inputs or for batches. It is read only if a replay is not cached.
+func (f *Fleet) openModel(p *registry.Program, batch int) model.Model {
+	return model.Model{
+		Digest: p.Digest,
+		Load:   sync.OnceValues(func() (*allocator.Family, error) { return f.Library.Family(p.Digest) }),
+		Covers: func(c proto.Cell) bool { return (c.Batch == 1) == (batch == 1) && p.Covers(c) },
+	}
 }
 
 // trusts reports whether a memory model agrees well enough with the fleet's measurements to be used. The decision is
 // normally stored with the job's memory formula; if it is missing or older than the model, it is made here. A model
-// with no measurement to compare with is used only for input sizes that no formula covers.
-func (in *query) trusts(m candidate) (bool, error) {
-	if c := in.formula; c != nil && c.Checked != nil {
-		if listed := slices.Contains(c.Trusted, m.digest); listed || c.covers(in.q) && m.index <= c.set.Index {
+// with no measurement to compare with is used only for input sizes that no formula covers. index is the position in
+// the raft log at which the model was stored, or 0 for a built-in model.
+func (in *query) trusts(m model.Model, index uint64) (bool, error) {
+	if c := in.formula; c != nil && c.limit().Checked != nil {
+		if listed := slices.Contains(c.limit().Trusted, m.Digest); listed || c.covers(in.q) && index <= c.set.Index {
 			return listed, nil
 		}
 	}
-	key := trustKey{m.digest, in.scope.reference, in.scope.torch()}
+	key := trustKey{m.Digest, in.scope.reference, in.scope.torch()}
 	if verdict, ok := in.Index.verdicts.Get(key); ok {
 		return verdict, nil
 	}
 	var cell proto.Cell
 	var seen []model.Seen
 	for r := range key.cells.in(selection{Domain: proto.Domain{SeqLen: from(0), Batch: from(0)}, backward: true}) {
-		if m.covers(r.Cell) && (isTested(r) || r.Recording() != nil) {
+		if m.Covers(r.Cell) && (isTested(r) || r.Recording() != nil) {
 			cell, seen = r.Cell, append(seen, model.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Boundary: highestBoundaryOf(r)})
 		}
 		if len(seen) == mostCompared {
@@ -67,9 +65,16 @@ func (in *query) trusts(m candidate) (bool, error) {
 		return !in.formula.covers(in.q), nil
 	}
 	cell.Torch = key.torch
-	var verdict bool
-	if err := in.useModel(m, func(r model.Replayer, m model.Model) { verdict = r.Trusts(m, cell, seen) }); err != nil {
-		return false, err
+	var errLoad error
+	if load := m.Load; load != nil {
+		m.Load = func() (family *allocator.Family, _ error) {
+			family, errLoad = load()
+			return family, errLoad
+		}
+	}
+	verdict := in.replayer().Trusts(m, cell, seen)
+	if errLoad != nil || in.Stop != nil && in.Stop() { // such a verdict lacks some comparisons
+		return false, cmp.Or(errLoad, allocator.ErrStopped)
 	}
 	in.Index.verdicts.Put(key, verdict, 0, cache.Limit{Values: maxVerdicts})
 	return verdict, nil
@@ -92,8 +97,7 @@ func replayESMFold(in *query) finding {
 		return finding{}
 	}
 	m := model.BuiltIn(w)
-	read := func(proto.Digest) (*allocator.Family, error) { return m.Family, nil }
-	if trusted, _ := in.trusts(candidate{digest: m.Digest, covers: m.Covers, read: read}); !trusted || !m.Covers(in.scope.cell(in.q)) {
+	if trusted, _ := in.trusts(m, 0); !trusted || !m.Covers(in.scope.cell(in.q)) {
 		return finding{}
 	}
 	p, err := in.replayBuiltIn(w, 0)
@@ -102,6 +106,6 @@ func replayESMFold(in *query) finding {
 	}
 	f := useReplay(in, p, answer.Evidence{What: string(answer.BasisProgram), Program: m.Digest,
 		Detail: "the built-in memory model, which agrees with this fleet's runs; replayed with these settings"})
-	f.Domain, f.Checked = new(in.formula.terms.Domain), in.formula.checks()
+	f.Domain, f.Checked = new(in.formula.Domain), in.formula.checks()
 	return f
 }

@@ -62,7 +62,7 @@ type query struct {
 	// twin is the built-in memory model used to compute safety margins for other GPUs and calling code, or nil.
 	twin *workloads.Model
 	// formula computes the job's allocator limit from length and batch size. It is nil until a formula has been fitted to the measurements.
-	formula *capFormula
+	formula *formula
 }
 
 func (s scope) newQuery(q answer.Question, o Options) *query {
@@ -123,14 +123,7 @@ func (in *query) finest(kind proto.QuotaKind, keep func(*registry.Record) bool) 
 
 // isTested reports whether a record's memory need was found by real runs under memory limits, not only predicted.
 func isTested(r *registry.Record) bool {
-	if r.Settled == nil || r.Settled.Boundary.Boundary <= 0 {
-		return false
-	}
-	switch r.Settled.State {
-	case proto.CellCertified, proto.CellBisected, proto.CellAdaptive:
-		return true
-	}
-	return false
+	return boundaryOf(r) > 0 && slices.Contains([]proto.CellState{proto.CellCertified, proto.CellBisected, proto.CellAdaptive}, r.Settled.State)
 }
 
 // findTested returns the memory need that real runs found for exactly the job's input size and settings.

@@ -11,15 +11,5 @@ func (m Model) FitsCap(c proto.Cell, settings allocator.Settings, limit proto.By
 	return err == nil && !p.Replay(settings, allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(limit)}}).OOM
 }
 
-// Loop simulates a process that loads its weights once and keeps its allocator cache from one input to the next.
-type Loop struct{ series *allocator.Series }
-
-// NewLoop returns a Loop that first loads the weights that the given memory model describes.
-func NewLoop(family *allocator.Family, batch, chunkSize int) Loop {
-	return Loop{family.Series(batch, chunkSize)}
-}
-
-// Replay simulates a fresh process that runs the inputs in the given order.
-func (l Loop) Replay(inputs []allocator.SeriesInput, o allocator.SeriesOptions) (allocator.SeriesResult, error) {
-	return l.series.ReplayInputs(inputs, o)
-}
+// Loop returns a simulated process that loads the model's weights once, and keeps its allocator cache between inputs.
+func (m Model) Loop(batch, chunkSize int) *allocator.Series { return m.Family.Series(batch, chunkSize) }

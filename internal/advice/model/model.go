@@ -47,13 +47,15 @@ type Model struct {
 	// Digest identifies the model in the cache of predictions. Without a digest, predictions are not cached.
 	Digest proto.Digest
 	Family *allocator.Family
+	// Load, if set, supplies the Family to a Replayer, which calls it only for predictions that are not cached.
+	Load func() (*allocator.Family, error)
 	// Covers, if set, reports whether the model may be used for a job's length, batch size and chunk size.
 	Covers func(proto.Cell) bool
 }
 
 // BuiltIn returns the model of a built-in workload, limited to the sizes that were compared with real runs.
 func BuiltIn(w *workloads.Model) Model {
-	return Model{w.Digest(), w.Family(), func(c proto.Cell) bool { return w.Doubt(c.SeqLen, c.Batch, c.ChunkSize) == "" }}
+	return Model{Digest: w.Digest(), Family: w.Family(), Covers: func(c proto.Cell) bool { return w.Doubt(c.SeqLen, c.Batch, c.ChunkSize) == "" }}
 }
 
 func (m Model) covers(c proto.Cell) bool {

@@ -34,7 +34,12 @@ func (r Replayer) Predict(m Model, q replay.Question) (proto.Prediction, error) 
 		return proto.Prediction{}, fmt.Errorf("%w: length %d at batch %d", allocator.ErrOutOfDomain, c.SeqLen, c.Batch)
 	}
 	source := replay.Source{Digest: m.Digest, SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize}
-	return r.PredictProgram(source, q, func() (*allocator.Program, error) {
+	return r.PredictProgram(source, q, func() (_ *allocator.Program, err error) {
+		if m.Load != nil {
+			if m.Family, err = m.Load(); err != nil {
+				return nil, err
+			}
+		}
 		key, _ := q.Key(source) // replay.Predict reports allocator settings that cannot be simulated
 		return m.Family.AtWorst(c.SeqLen, c.Batch, c.ChunkSize, allocator.SweepOptions{Settings: key.Settings, Stop: r.Stop})
 	})

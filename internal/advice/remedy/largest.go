@@ -1,8 +1,6 @@
 package remedy
 
 import (
-	"errors"
-
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/largest"
@@ -22,7 +20,7 @@ func (a Finder) FindLargest(q answer.Question, limit proto.Bytes) (out answer.La
 			return out, err
 		}
 	}
-	if out, err = largest.Find(a.Source, q, largest.AxisOf(q), limit); !q.Advise || err != nil && !nothingFits(err) {
+	if out, err = largest.Find(a.Source, q, largest.AxisOf(q), limit); !q.Advise || err != nil && !answer.IsRefusal(err, answer.NothingFits) {
 		return out, err
 	}
 	j, asked, advice := answer.Job{Question: evidence.WithOrigin(a.Source, q)}, out.At.Asked, &out.At.Advice
@@ -51,7 +49,7 @@ func (a Finder) FindLargest(q answer.Question, limit proto.Bytes) (out answer.La
 	}
 	for _, c := range a.listOtherLoadings(j, asked) {
 		alt, err := try(1, c)
-		if alt.TimeRatio, alt.TooLarge = 0, nothingFits(err); err == nil || alt.TooLarge {
+		if alt.TimeRatio, alt.TooLarge = 0, answer.IsRefusal(err, answer.NothingFits); err == nil || alt.TooLarge {
 			advice.OtherLoadings = append(advice.OtherLoadings, alt)
 		}
 	}
@@ -119,9 +117,4 @@ func (a Finder) suggestCard(j answer.Job, asked answer.Asked) string {
 		return ""
 	}
 	return "; no setting saves enough: it fits " + r.DescribeFittingCards() + with
-}
-
-func nothingFits(err error) bool {
-	refusal, ok := errors.AsType[*answer.Refusal](err)
-	return ok && refusal.Code == answer.NothingFits
 }
