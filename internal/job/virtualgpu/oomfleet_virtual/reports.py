@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import re
 import sys
@@ -21,6 +22,7 @@ LIBRARY_READS = {
     r"/transformers/(tokenization_\w+\.py:\w*decode|utils/generic\.py:(to_py_obj|<lambda>)|generation/streamers\.py:)": "output",
     r"/torchvision/(utils\.py:save_image|transforms/functional\.py:to_pil_image)": "output",
 }
+INSTALLED = re.compile(r"/(site-packages|dist-packages|lib/python[\d.]+)/")
 LIBRARY_READ = re.compile("|".join(LIBRARY_READS))
 
 
@@ -55,10 +57,27 @@ def describe_read(kind: str | None = None, outcome: bool | None = None) -> tuple
     path, function = frame.f_code.co_filename, name_function(frame)
     listed = next((meaning for pattern, meaning in LIBRARY_READS.items() if re.search(pattern, function)), kind)
     if listed is None:
-        from . import source  # few jobs need it
-
-        listed = source.classify_decision(path, frame.f_lineno, outcome)
+        listed = classify_read(list_own_files(frame), frame.f_lineno, outcome)
     return listed, f"{path}:{frame.f_lineno}"
+
+
+def list_own_files(frame: FrameType | None) -> tuple[str, ...]:
+    """Returns a frame's file, and then the files of those callers that are not part of an installed library."""
+    paths: list[str] = []
+    while frame:
+        path = frame.f_code.co_filename
+        if not paths or path not in paths and not INSTALLED.search(path) and not path.startswith(PACKAGE):
+            paths.append(path)
+        frame = frame.f_back
+    return tuple(paths)
+
+
+@functools.lru_cache(maxsize=1024)
+def classify_read(paths: tuple[str, ...], line: int, outcome: bool | None) -> str:
+    from . import flow, source  # few jobs need them
+
+    is_library = bool(INSTALLED.search(paths[0]))
+    return flow.Flow([source.read_module(path) for path in paths[: 1 if is_library else None]], is_library).classify(line, outcome)
 
 
 def report_read(outcome: bool | None = None) -> None:

@@ -1,4 +1,4 @@
-"""Reads the job's source, to tell what a running line does with a value that was not computed, or with a full card."""
+"""Reads the job's source: which statement is on a line, where a name is used, and what catches an out-of-memory error."""
 
 from __future__ import annotations
 
@@ -6,109 +6,120 @@ import ast
 import functools
 import linecache
 import re
+from collections import defaultdict
 from types import FrameType
 
-# Calls that log or save, and what they are given. None of them allocates on the card.
-HARMLESS_CALL = re.compile(r"print\w*|log(_metrics?|_dict)?|add_scalar|info|debug|warn(ing)?|write|format|save\w*|dumps?|makedirs|mkdir|join|copyfile|state_dict|item|str|float|round|m(in|ax)")
-# Names under which a script keeps its best score, or the state that it saves.
-RECORD = re.compile(r"best|checkpoint|ckpt", re.IGNORECASE)
 OUT_OF_MEMORY = re.compile(r"out.?of.?memory|(?<![a-z])oom(?![a-z])|reduce_batch", re.IGNORECASE)
+LOOPS = (ast.For, ast.AsyncFor, ast.While)
+SCOPES = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda, ast.Module)
+
+
+class Module:
+    """A parsed file. It is empty if the file cannot be read."""
+
+    def __init__(self, text: str) -> None:
+        try:
+            self.tree = ast.parse(text)
+        except (SyntaxError, ValueError):
+            self.tree = ast.parse("")
+        self.statements: list[ast.stmt] = []  # outer ones first
+        self.imports: dict[str, str] = {}  # the package that each imported name comes from
+        self.names: dict[str, list[ast.Name | ast.arg]] = defaultdict(list)
+        self.members: dict[str, list[ast.AST]] = defaultdict(list)  # uses of attributes, and calls of functions
+        self.functions: dict[str, list[ast.FunctionDef]] = defaultdict(list)
+        self.shared: set[tuple[ast.AST, str]] = set()  # the names that a function declares global or nonlocal
+        for node in ast.walk(self.tree):
+            for child in ast.iter_child_nodes(node):
+                vars(child)["parent"] = node
+            if isinstance(node, ast.stmt):
+                self.statements.append(node)
+            if isinstance(node, (ast.Import, ast.ImportFrom)):
+                self.imports.update(((alias.asname or alias.name).partition(".")[0], (getattr(node, "module", "") or alias.name).partition(".")[0]) for alias in node.names)
+            elif isinstance(node, (ast.Name, ast.arg)):
+                self.names[name_of(node)].append(node)
+            elif isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Load):
+                self.members[node.attr].append(node)
+            elif isinstance(node, ast.Call) and isinstance(node.func, ast.Name):
+                self.members[node.func.id].append(node)
+            elif isinstance(node, ast.FunctionDef):
+                self.functions[node.name].append(node)
+            elif isinstance(node, (ast.Global, ast.Nonlocal)):
+                self.shared.update((find_scope(node), name) for name in node.names)
+
+    def find_statement(self, line: int) -> ast.stmt | None:
+        """Returns the innermost statement on a line. Of `if done: break`, that is the `if`."""
+        return max((node for node in self.statements if spans(node, node, line)), key=lambda node: node.lineno, default=None)
+
+    def find_uses(self, target: ast.Name | ast.arg) -> list[ast.AST]:
+        """Returns the reads of a variable that may see what target stores. Of a caller's list that is changed, there are none."""
+        name = name_of(target)
+        writes = [other for other in self.names[name] if not is_read(other)]
+        scopes = {scope for scope in map(find_scope, writes) if (scope, name) not in self.shared} | {self.tree}
+
+        def find_owner(node: ast.AST) -> ast.AST:
+            return next(outer for outer in list_ancestors(node) if outer in scopes)
+
+        def is_past(use: ast.Name | ast.arg) -> bool:
+            """Returns whether a read comes before the target, and no loop carries the target's value back to it."""
+            if is_read(target) or use.lineno >= target.lineno or not find_scope(use) is find_scope(target) is owner:
+                return False
+            around = list_ancestors(use)
+            loop = next((outer for outer in around if isinstance(outer, LOOPS) and outer in list_ancestors(target)), None)
+            return loop is None or any(loop.lineno <= write.lineno < use.lineno and replaces_value(write, around) for write in writes)
+
+        owner = find_owner(target)
+        if is_read(target) and any(isinstance(write, ast.arg) and find_scope(write) is owner for write in writes):
+            return []
+        return [use for use in self.names[name] if is_read(use) and use is not target and find_owner(use) is owner and not is_past(use)]
 
 
 @functools.lru_cache(maxsize=64)
-def list_statements(path: str) -> list[ast.stmt]:
-    """Returns a file's statements, outer ones first; none if it cannot be read."""
-    try:
-        return [node for node in ast.walk(ast.parse("".join(linecache.getlines(path)))) if isinstance(node, ast.stmt)]
-    except (SyntaxError, ValueError):
-        return []
+def read_module(path: str) -> Module:
+    return Module("".join(linecache.getlines(path)))
+
+
+def name_of(node: ast.Name | ast.arg) -> str:
+    return node.id if isinstance(node, ast.Name) else node.arg
+
+
+def name_call(call: ast.Call) -> str:
+    return ast.unparse(call.func).rpartition(".")[2]
+
+
+def is_read(node: ast.Name | ast.arg) -> bool:
+    return isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load)
+
+
+def replaces_value(write: ast.AST, blocks: list[ast.AST]) -> bool:
+    """Returns whether a variable is always given a new value, on the way into these blocks."""
+    statement = next(outer for outer in list_ancestors(write) if isinstance(outer, (ast.stmt, ast.comprehension)))
+    return statement in blocks if isinstance(statement, ast.For) else isinstance(statement, ast.Assign) and list_ancestors(statement)[0] in blocks
+
+
+def list_ancestors(node: ast.AST) -> list[ast.AST]:
+    """Returns the nodes around a node, from its parent to the module."""
+    parent = vars(node).get("parent")
+    return [parent, *list_ancestors(parent)] if parent else []
+
+
+def find_scope(node: ast.AST) -> ast.AST:
+    return next(outer for outer in list_ancestors(node) if isinstance(outer, SCOPES))
+
+
+def walk_header(node: ast.stmt) -> list[ast.expr]:
+    """Returns a statement's expressions, without those of the statements inside it."""
+    parts = (child for child in ast.iter_child_nodes(node) if isinstance(child, (ast.expr, ast.withitem)))
+    return [inner for part in parts for inner in ast.walk(part) if isinstance(inner, ast.expr)]
 
 
 def spans(first: ast.stmt, last: ast.stmt, line: int) -> bool:
     return first.lineno <= line <= (last.end_lineno or 0)
 
 
-def find_statement(path: str, line: int) -> ast.stmt | None:
-    """Returns the innermost statement on a line. Of `if done: break`, that is the `if`."""
-    around = [node for node in list_statements(path) if spans(node, node, line)]
-    return max(around, key=lambda node: node.lineno, default=None)
-
-
-def name_calls(node: ast.AST) -> list[str]:
-    return [ast.unparse(call.func).rpartition(".")[2] for call in ast.walk(node) if isinstance(call, ast.Call)]
-
-
-def only_keeps_records(node: ast.stmt) -> bool:
-    """Returns whether a statement does no more than to log, to save a checkpoint, or to note the best score."""
-    if isinstance(node, ast.If):
-        return all(map(only_keeps_records, node.body + node.orelse))
-    if isinstance(node, ast.Assign):
-        is_record = all(RECORD.search(ast.unparse(target)) for target in node.targets)  # any other name could hold a size
-        return is_record and all(map(HARMLESS_CALL.fullmatch, name_calls(node)))
-    if isinstance(node, ast.Expr):
-        return isinstance(node.value, ast.Call) and all(map(HARMLESS_CALL.fullmatch, name_calls(node)))
-    return isinstance(node, ast.Pass)
-
-
-def keeps_unknown_number(node: ast.stmt, outcome: bool | None) -> bool:
-    """Returns whether a statement like `x = max(t.item(), 1e-3)` chose the unknown number, whose later uses are then watched."""
-    call = node.value if isinstance(node, (ast.Assign, ast.Return)) else None
-    if not (isinstance(call, ast.Call) and ast.unparse(call.func) in ("min", "max") and len(call.args) == 2):
-        return False
-    # Both functions return their second argument if the comparison is true.
-    bound, chosen = call.args if outcome else reversed(call.args)
-    decides_more = any(isinstance(part, (ast.Compare, ast.BoolOp, ast.IfExp, ast.Not)) or isinstance(part, ast.Call) and isinstance(part.func, ast.Name) for part in ast.walk(chosen))
-    return outcome is not None and isinstance(bound, ast.Constant) and isinstance(bound.value, float) and not decides_more
-
-
-def ranks_for_log(path: str, node: ast.stmt) -> bool:
-    """Returns whether a statement sorts scores, or picks one, under a name that is only ever logged or saved."""
-    if not (isinstance(node, ast.Assign) and len(node.targets) == 1 and isinstance(target := node.targets[0], ast.Name)):
-        return False
-    calls = name_calls(node)
-    if not calls or calls[0] not in ("sorted", "min", "max") or not all(name in ("sorted", "get") or HARMLESS_CALL.fullmatch(name) for name in calls):
-        return False
-    names = (part for statement in list_statements(path) for part in ast.walk(statement) if isinstance(part, ast.Name))
-    lines = {name.lineno for name in names if name.id == target.id and isinstance(name.ctx, ast.Load)}
-    uses = [find_statement(path, line) for line in lines]
-    return bool(uses) and all(isinstance(use, ast.Expr) and only_keeps_records(use) for use in uses)
-
-
-@functools.lru_cache(maxsize=1024)
-def classify_decision(path: str, line: int, outcome: bool | None) -> str:
-    """Returns the kind of guess that a line makes when it reads an unknown value; "" if no allocation depends on it.
-
-    outcome is the result of a comparison, or None for any other use.
-    """
-    node = find_statement(path, line)
-    if node is None:
-        return "value"
-    if keeps_unknown_number(node, outcome) or ranks_for_log(path, node):
-        return ""
-    if only_keeps_records(node) and (outcome is not None or not isinstance(node, ast.Assign)):
-        # A flag like is_best passes the decision on.
-        later = [other for other in list_statements(path) if isinstance(other, (ast.If, ast.While)) and "best" in ast.unparse(other.test).lower()]
-        if isinstance(node, ast.Expr) or all(map(only_keeps_records, later)):
-            return ""
-    if isinstance(node, ast.If) and outcome is False and isinstance(node.body[-1], ast.Break) and not node.orelse:
-        is_negated = any(isinstance(part, ast.Not) for part in ast.walk(node.test))
-        if not is_negated and all(map(only_keeps_records, node.body[:-1])):
-            return "limit"
-    return "output" if outcome is None and is_decoded(path, node) else "value"
-
-
-def is_decoded(path: str, node: ast.stmt) -> bool:
-    """Returns whether a statement turns tokens into text, or gives them a name that a later one passes to decode()."""
-    if isinstance(node, ast.Assign) and name_calls(node) == ["tolist"]:
-        use = re.compile(rf"decode\({re.escape(ast.unparse(node.targets[0]))}\b")
-        return any(map(use.search, linecache.getlines(path)[node.lineno :]))
-    return isinstance(node, (ast.Assign, ast.Expr, ast.Return)) and any(name.endswith("decode") for name in name_calls(node))
-
-
 @functools.lru_cache(maxsize=1024)
 def find_handler(path: str, line: int) -> int:
     """Returns the line of an `except` around a line that seems meant for an out-of-memory error; 0 without one."""
-    for node in list_statements(path):
+    for node in read_module(path).statements:
         if isinstance(node, ast.Try) and spans(node.body[0], node.body[-1], line):
             for handler in node.handlers:
                 caught = ast.unparse(handler.type) if handler.type else "RuntimeError"

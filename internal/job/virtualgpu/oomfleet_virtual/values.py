@@ -64,7 +64,7 @@ class Traits:
     random: bool
     overwrites: bool
     computable: bool
-    # Its reads from the card are copies, or checks for an error that is taken not to occur.
+    # Its reads from the card are copies, or checks for an error that is taken not to occur, or a DTensor's random seed.
     copies: bool
     checks: bool
     # It treats a large first tensor like any other: it neither reads it, nor chooses from it, nor ignores its values.
@@ -76,7 +76,7 @@ def describe(name: str, module: str) -> Traits:
     name = name.partition(".")[0]  # an operator's overload
     is_collective = module.startswith(("torch.distributed", "torch._ops.c10d", "torch._ops._c10d"))
     copies = name in ("to", "cpu", "copy_", "type", "type_as", "tensor", "as_tensor", "new_tensor")
-    checks = bool(re.search("linalg|svd|det|inverse|cholesky|solve|qr|lu_", name))
+    checks = bool(re.search("linalg|svd|det|inverse|cholesky|solve|qr|lu_|(normal|uniform)_$", name))
     overwrites = bool(OVERWRITING.fullmatch(name))
     is_special = any(name in names for names in (READS, PRINTS, MASKING - INDEXING, COUNTING, FILTERING, CHOOSING, FINITE))
     return Traits(

@@ -64,6 +64,7 @@ if loss.item() < best:
     best = loss.item()
     print("saving", best)
 for _ in range(2):
+    scores.relu()
     if loss.item() < 0.1:  # guess: limit
         break
     if loss.item() > 0.1:  # guess: value
@@ -76,7 +77,7 @@ ranking = sorted([loss.item(), 2.0])
 print(json.dumps(ranking, indent=1))
 order = sorted([loss.item(), 2.0])  # guess: value
 print(order)
-batch = 8 if order[0] is best else 16
+batch = 8 if order[0] is loss else 16
 
 # A bound on an unknown number decides nothing while the result is still known to be made up.
 floor = max(loss.item(), 1e-3)

@@ -1,0 +1,192 @@
+"""Follows a value that was not computed through the job's source, to tell whether it can change the job's allocations.
+
+It cannot if it only reaches logs, files and metrics. A name is affected if it is given the value, or if it is
+assigned in a branch that the value chooses. Whatever cannot be followed is taken to reach the card.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+
+from .source import LOOPS, Module, find_scope, list_ancestors, name_call, walk_header
+
+# Packages, functions and methods that keep nothing on the card.
+HOST_PACKAGES = {"collections", "csv", "cv2", "json", "logging", "math", "matplotlib", "numpy", "os", "pandas", "PIL", "scipy", "shutil", "sklearn", "time", "wandb"}
+HOST_CALL = re.compile(
+    r"print\w*|log(_metrics?|_dict)?|add_(scalar|text)s?|info|debug|warn(ing)?|write(row|lines)?|flush|set_(postfix|description)|save\w*|state_dict|open|mkdir"
+    r"|str|int|bool|float|list|dict|set|tuple|len|range|zip|enumerate|round|abs|sum|mean|m(in|ax)|sorted|any|all|\w+Error"
+    r"|\w*decode|format|join|split|strip|replace|index|get|keys|values|items?|tolist|numpy|cpu|detach|astype|flatten|squeeze"
+)
+COLLECTING = {"append", "extend", "add", "update"}
+READING = {"item", "tolist", "numpy", "int", "bool"}
+# Names under which a script keeps its best score, or the state that it saves.
+RECORD = re.compile(r"best|checkpoint|ckpt", re.IGNORECASE)
+ASSIGNMENTS = (ast.Assign, ast.AugAssign, ast.AnnAssign)
+# Expressions in which one part decides whether the others run.
+CONDITIONALS = (ast.IfExp, ast.BoolOp, ast.comprehension, ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
+
+
+class ReachesCardError(Exception):
+    """The value may change the job's allocations."""
+
+
+class Flow:
+    def __init__(self, modules: list[Module], is_library: bool) -> None:
+        """The first module has the line that reads the value. Of a library, the callers are not among the modules."""
+        self.modules, self.is_library = modules, is_library
+        self.affected: set[ast.AST] = set()
+        self.checked: set[ast.AST] = set()
+        self.kept: set[str] = set()  # names that a branch stores or computes with, which must not hold tensors
+        self.may_escape = False  # code that was not read could use the value too
+
+    def classify(self, line: int, outcome: bool | None) -> str:
+        """Returns the kind of guess that a line makes; "" for none. outcome is a comparison's result, or None for other uses."""
+        node = self.modules[0].find_statement(line)
+        if node is None:
+            return "value"
+        if keeps_unknown_number(node, outcome):
+            return ""
+        parts, kind = walk_header(node), ""
+        reads = [part for part in parts if isinstance(part, ast.Call) and name_call(part) in READING and outcome is None]
+        numbers = {"self"}
+        try:
+            if isinstance(node, ast.If):
+                numbers |= {side.id for part in parts if isinstance(part, ast.Compare) for side in ast.iter_child_nodes(part) if isinstance(side, ast.Name)}
+                self.check_calls(*(value for part in parts if isinstance(part, ast.BoolOp) for value in part.values[1:]))
+                stays = outcome is False and isinstance(node.body[-1], ast.Break) and not node.orelse and not any(isinstance(part, ast.Not) for part in parts)
+                kind = "limit" if stays else ""
+                self.check_branch(node, node.body[:-1] if stays else node.body + node.orelse)
+            else:
+                for read in reads or parts or [node]:
+                    self.follow(read)
+        except (ReachesCardError, RecursionError):
+            return "value"
+        if self.kept - numbers - {name.id for name in self.affected if isinstance(name, ast.Name)}:
+            return "value"
+        return kind or ("output" if self.may_escape else "")
+
+    def follow(self, node: ast.AST) -> None:
+        """Follows an affected expression outwards, to the statement that uses it."""
+        if node in self.affected:
+            return
+        self.affected.add(node)
+        for outer in list_ancestors(node):
+            if isinstance(node, ast.stmt):
+                break
+            if isinstance(outer, (ast.Lambda, ast.Yield, ast.YieldFrom, ast.NamedExpr)):
+                raise ReachesCardError
+            if isinstance(outer, ast.Call) and name_call(outer).endswith("decode"):  # text is taken to be the job's result
+                self.may_escape = True
+                return
+            if isinstance(outer, ast.Call):
+                self.check_call(outer)
+            elif isinstance(outer, CONDITIONALS):
+                self.check_calls(*(part for part in ast.iter_child_nodes(outer) if part is not node))
+            node = outer
+        self.follow_statement(node)
+
+    def follow_statement(self, node: ast.AST) -> None:
+        if isinstance(node, (*ASSIGNMENTS, ast.For)):
+            for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
+                self.follow_target(target)
+        if isinstance(node, (ast.If, ast.For)):
+            self.check_branch(node, node.body + node.orelse)
+        elif isinstance(node, ast.Return):
+            self.follow_everywhere(getattr(find_scope(node), "name", ""))
+        elif not isinstance(node, (*ASSIGNMENTS, ast.Expr, ast.Assert, ast.Raise)):
+            raise ReachesCardError
+
+    def follow_target(self, target: ast.AST) -> None:
+        """Follows every use of what was given an affected value. If no use is seen, then unseen code has one."""
+        if isinstance(target, (ast.Tuple, ast.List)):
+            for part in target.elts:
+                self.follow_target(part)
+        elif isinstance(target, ast.Subscript):
+            self.follow_target(target.value)
+        elif isinstance(target, ast.Attribute):
+            self.follow_everywhere(target.attr)
+        elif isinstance(target, (ast.Name, ast.arg)):
+            uses = next(module for module in self.modules if module.tree is list_ancestors(target)[-1]).find_uses(target)
+            if not uses and ast.unparse(target) != "_" and not RECORD.search(ast.unparse(target)):
+                raise ReachesCardError
+            for use in uses:
+                self.follow(use)
+        else:
+            raise ReachesCardError
+
+    def follow_everywhere(self, name: str) -> None:
+        """Follows an attribute, or a function's result."""
+        uses = [use for module in self.modules for use in module.members[name]]
+        if not RECORD.search(name):
+            self.may_escape = True
+            if self.is_library or not uses:
+                raise ReachesCardError
+        for use in uses:
+            self.follow(use)
+
+    def check_branch(self, owner: ast.AST, statements: list[ast.stmt]) -> None:
+        """Checks statements that run only for some values."""
+        if owner in self.checked:
+            return
+        self.checked.add(owner)
+        for node in statements:
+            self.check_calls(*walk_header(node))
+            self.kept |= list_kept_names(node)
+            if isinstance(node, (ast.Return, ast.Break, ast.Continue)):  # it skips a part of this function or loop
+                skipped = next(outer for outer in list_ancestors(node) if isinstance(outer, (ast.FunctionDef, ast.Module) if isinstance(node, ast.Return) else LOOPS))
+                self.check_branch(skipped, skipped.body)
+            if isinstance(node, ast.With):
+                self.check_branch(node, node.body)
+            elif not isinstance(node, (ast.Pass, ast.Global, ast.Break, ast.Continue)):
+                self.follow_statement(node)
+
+    def check_calls(self, *nodes: ast.AST) -> None:
+        for call in (part for node in nodes for part in ast.walk(node) if isinstance(part, ast.Call)):
+            self.check_call(call)
+
+    def check_call(self, call: ast.Call) -> None:
+        """Checks a call that is given an affected value, or that runs only for some values."""
+        name, root = name_call(call), ast.unparse(call.func).partition(".")[0]
+        is_host = HOST_CALL.fullmatch(name) or any(module.imports.get(root) in HOST_PACKAGES for module in self.modules)
+        if is_host or call in self.checked or name == "tensor" and all(keyword.arg == "dtype" for keyword in call.keywords):
+            return
+        self.checked.add(call)
+        functions = [function for module in self.modules for function in module.functions[name]]
+        if name in COLLECTING and isinstance(call.func, ast.Attribute):
+            self.follow_target(call.func.value)
+        elif not functions:
+            raise ReachesCardError
+        for function in functions:
+            self.check_branch(function, function.body)
+            for argument in function.args.args:
+                if argument.arg != "self":
+                    self.follow_target(argument)
+
+
+def list_kept_names(node: ast.stmt) -> set[str]:
+    """Returns the names whose values a statement collects, like misclassified pictures, or assigns to anything but a record."""
+    values: list[ast.AST] = []
+    if isinstance(node, ast.Expr) and isinstance(node.value, ast.Call) and name_call(node.value) in COLLECTING:
+        values += node.value.args
+    elif isinstance(node, ASSIGNMENTS) and node.value and not RECORD.search(ast.unparse(node).partition("=")[0]):
+        values.append(node.value)
+    names = set()
+    while values:
+        value = values.pop()
+        if isinstance(value, ast.Name):
+            names.add(value.id)
+        elif not (isinstance(value, ast.JoinedStr) or isinstance(value, ast.Call) and name_call(value) not in ("detach", "flatten", "squeeze", "float")):
+            values += ast.iter_child_nodes(value)
+    return names
+
+
+def keeps_unknown_number(node: ast.stmt, outcome: bool | None) -> bool:
+    """Returns whether a statement like `x = max(t.item(), 1e-3)` chose the unknown number, whose later uses are then watched."""
+    call = node.value if isinstance(node, (ast.Assign, ast.Return)) else None
+    if not (isinstance(call, ast.Call) and ast.unparse(call.func) in ("min", "max") and len(call.args) == 2):
+        return False
+    # Both functions return their second argument if the comparison is true.
+    bound, chosen = call.args if outcome else reversed(call.args)
+    decides_more = any(isinstance(part, (ast.Compare, ast.BoolOp, ast.IfExp, ast.Not)) or isinstance(part, ast.Call) and isinstance(part.func, ast.Name) for part in ast.walk(chosen))
+    return outcome is not None and isinstance(bound, ast.Constant) and isinstance(bound.value, float) and not decides_more

@@ -1,0 +1,151 @@
+"""Checks what kind of guess a line makes. `# reads: KIND` marks a line that reads an unknown value, `# true:` and `# false:` one that compares it."""
+
+import re
+
+from oomfleet_virtual.flow import Flow
+from oomfleet_virtual.source import Module
+
+SCRIPTS = """
+from sklearn.metrics import f1_score
+def evaluate(model, loader):
+    preds = []
+    for x, y in loader:
+        pred = model(x).argmax(1)
+        loss = criterion(pred, y)
+        pred = pred.cpu().numpy()  # reads: output
+        preds.extend(pred)
+    return f1_score(labels, preds)
+for epoch in range(3):
+    train(model)
+    score = evaluate(model, loader)
+    if score > top:
+        top = score
+        torch.save(model.state_dict(), f"{epoch}.pt")
+----
+names = [labels[i] for i in model(x).argmax(1).tolist()]  # reads: none
+print(names)
+----
+for i in range(len(x)):
+    results.append(int(correct[i]))  # reads: none
+    if not correct[i] and shown < 5:  # true: none
+        shown += 1
+        print("%d is wrong" % guess[i])  # reads: none
+print(torch.tensor(results, dtype=torch.float).mean())
+----
+row = sample.tolist()  # reads: output
+row = row[: row.index(0)]
+generate(tokenizer.decode(row))
+----
+assert loss.item() < 100  # true: none
+if loss.item() > 100:  # false: none
+    raise ValueError("diverged")
+----
+for p in pred.tolist():  # reads: none
+    if p == 0:
+        continue
+    print(p)
+----
+n = 8
+while True:
+    model(torch.ones(n))
+    n = int(model.size)  # reads: value
+    print(n)
+----
+for x in loader:
+    if first:
+        n = 8
+    model(x[:n])
+    n = int(model.size)  # reads: value
+    print(n)
+----
+import numpy as np
+lengths = mask.sum(1).tolist()  # reads: value
+x = torch.from_numpy(np.zeros(max(lengths))).cuda()
+----
+for i in range(len(x)):
+    if pred[i] != y[i]:  # true: value
+        wrong.append((x[i], pred[i]))
+print(len(wrong))
+----
+if model(x).argmax() != y:  # false: value
+    wrong.append(x.detach())
+print(len(wrong))
+----
+for epoch in range(100):
+    train(model)
+    if loss < best:  # true: value
+        best, waited = loss, 0
+    else:
+        waited += 1
+    if waited > 3:
+        break
+----
+def step(x):
+    if x.sum() == 0:  # true: value
+        return
+    model(x).backward()
+print(step(x))
+----
+for x in loader:
+    if x.sum() == 0:  # true: value
+        continue
+    model(x)
+----
+best_size = int(sizes.max())  # reads: value
+x = torch.empty(best_size, device="cuda")
+----
+def count(mask):
+    return int(mask.sum())  # reads: value
+----
+def count(mask):
+    return int(mask.sum())  # reads: value
+buffer = torch.empty(count(mask))
+----
+def note(sizes):
+    sizes.append(int(mask.sum()))  # reads: value
+    print(sizes)
+----
+def grow(n):
+    cache.resize_(n)
+grow(int(mask.sum()))  # reads: value
+----
+def update():
+    global size
+    model(size)
+    size = int(mask.sum())  # reads: value
+    print(size)
+----
+class Model:
+    def tune(self):
+        self.width = int(mask.sum())  # reads: value
+        print(self.width)
+    def forward(self):
+        return torch.zeros(self.width)
+----
+print(model(x) if loss.item() > 1 else 0)  # false: value
+print([model(x) for _ in steps.tolist()])  # reads: value
+if loss.item() < 1 and evaluate(model):  # false: value
+    print("good")
+while loss.item() > 1:  # false: value
+    pass
+----
+import copy
+if loss < best:  # true: value
+    best_model = copy.deepcopy(model)
+"""
+
+OUTCOMES = {"reads": None, "true": True, "false": False}
+wrong = []
+for script in SCRIPTS.split("----"):
+    for number, line in enumerate(script.split("\n"), 1):
+        if mark := re.search(r"# (\w+): (\w+)$", line):
+            kind = Flow([Module(script)], is_library=False).classify(number, OUTCOMES[mark[1]]) or "none"
+            if kind != mark[2]:
+                wrong.append(f"{line.strip()}, but got {kind}, in:{script}")
+
+# Another file may use what a function returns. Of a library, the users are unknown.
+library, caller = Module("def count(mask):\n    return int(mask.sum())\nprint(count(mask))"), Module("torch.empty(utils.count(mask))")
+assert Flow([library], is_library=False).classify(2, None) == "output"
+assert Flow([library], is_library=True).classify(2, None) == "value"
+assert Flow([library, caller], is_library=False).classify(2, None) == "value"
+assert not wrong, "\n".join(wrong)
