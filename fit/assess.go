@@ -129,12 +129,6 @@ func (g *group) explained(points []Point) (rel float64, cells int, ok bool) {
 	return 0, 0, false
 }
 
-func filter(points []Point, keep func(Point) bool) []Point {
-	var out []Point
-	for _, p := range points {
-		if keep(p) {
-			out = append(out, p)
-		}
-	}
-	return out
+func filter[T any](list []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(v T) bool { return !keep(v) })
 }

@@ -1,6 +1,7 @@
 package fit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 )
@@ -162,10 +163,7 @@ func Compare(before, after Side, opts CompareOptions) (Comparison, error) {
 			return Comparison{}, err
 		}
 	}
-	c := comparer{before: before, after: after, confidence: confidence, margin: float64(opts.Margin)}
-	if opts.Margin == 0 {
-		c.margin = DefaultMargin
-	}
+	c := comparer{before: before, after: after, confidence: confidence, margin: float64(cmp.Or(opts.Margin, DefaultMargin))}
 	c.out = Comparison{Margin: int64(c.margin), Confidence: confidence, Noise: map[string]int64{}}
 	c.before.Points, c.after.Points = sorted(before.Points), sorted(after.Points)
 	c.terms()

@@ -10,12 +10,8 @@ import (
 func (c *comparer) cells() {
 	peaks := map[Target]noise{}
 	for _, t := range []Target{Allocated, Reserved, Process} {
-		grain := float64(driverGrain)
-		if t == Allocated {
-			grain = blockGrain
-		}
 		samples := c.samples(direct(t, "").read)
-		n := noiseOf(samples, c.resolution(grain))
+		n := noiseOf(samples, c.resolution(t.grain()))
 		peaks[t] = n
 		c.sayNoise(string(t), n)
 		c.unpaired(samples)
@@ -27,7 +23,7 @@ func (c *comparer) cells() {
 			e := n.estimate(s.diff(), s.factor())
 			own := n
 			if i := slices.IndexFunc(above, func(o sample) bool { return same(o, s) && o.paired() }); i >= 0 {
-				own = noiseOf(above, c.resolution(grain))
+				own = noiseOf(above, c.resolution(t.grain()))
 				e = own.estimate(above[i].diff(), above[i].factor()).plus(*c.context)
 			}
 			c.claimCell(string(t), s, e, own)
@@ -70,26 +66,17 @@ func (c *comparer) unpaired(samples []sample) {
 // found twice: without repeats its noise is taken to be that of the peak that
 // its quota limits. Its true edge is anywhere within a step.
 func (c *comparer) boundaries(peaks map[Target]noise) {
-	var samples []sample
+	var found [2][]Point // each boundary stands as a reserved peak
 	step := int64(0)
-	take := func(found []CellBoundary, side func(*sample) *[]float64) {
-		for _, b := range found {
-			i := slices.IndexFunc(samples, func(s sample) bool { return s.seqLen == b.SeqLen && s.batch == b.Batch })
-			if i < 0 {
-				i = len(samples)
-				samples = append(samples, sample{seqLen: b.SeqLen, batch: b.Batch})
-			}
-			to := side(&samples[i])
-			*to = append(*to, float64(b.Boundary))
-			step = max(step, b.Step)
+	for i, side := range []Side{c.before, c.after} {
+		for _, b := range side.Boundaries {
+			found[i], step = append(found[i], Point{SeqLen: b.SeqLen, Batch: b.Batch, Reserved: b.Boundary}), max(step, b.Step)
 		}
 	}
-	take(c.before.Boundaries, func(s *sample) *[]float64 { return &s.before })
-	take(c.after.Boundaries, func(s *sample) *[]float64 { return &s.after })
+	samples := samplesOf(found[0], found[1], direct(Reserved, "").read)
 	if len(samples) == 0 {
 		return
 	}
-	slices.SortFunc(samples, func(a, b sample) int { return cmp.Or(a.batch-b.batch, a.seqLen-b.seqLen) })
 	c.unpaired(samples)
 	n := noiseOf(samples, uniform(float64(step)))
 	if limited := peaks[slices.Concat(c.before.Boundaries, c.after.Boundaries)[0].Limits]; repeats(samples) < enoughRepeats && limited.dof > 0 {

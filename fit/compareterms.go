@@ -3,7 +3,6 @@ package fit
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 )
 
@@ -31,28 +30,26 @@ func (c *comparer) note(format string, args ...any) {
 
 // samples reads a measure at every cell, in the order of batch and length.
 func (c *comparer) samples(read reading) []sample {
-	type key struct{ batch, seqLen int }
-	cells := map[key]*sample{}
-	take := func(points []Point, side func(*sample) *[]float64) {
+	return samplesOf(c.before.Points, c.after.Points, read)
+}
+
+func samplesOf(before, after []Point, read reading) (out []sample) {
+	for side, points := range [][]Point{before, after} {
 		for _, p := range points {
 			y, _, ok := read(p)
 			if !ok {
 				continue
 			}
-			k := key{p.Batch, p.SeqLen}
-			if cells[k] == nil {
-				cells[k] = &sample{seqLen: p.SeqLen, batch: p.Batch}
+			i, found := slices.BinarySearchFunc(out, p, func(s sample, p Point) int { return cmp.Or(s.batch-p.Batch, s.seqLen-p.SeqLen) })
+			if !found {
+				out = slices.Insert(out, i, sample{seqLen: p.SeqLen, batch: p.Batch})
 			}
-			to := side(cells[k])
-			*to = append(*to, float64(y))
+			if side == 0 {
+				out[i].before = append(out[i].before, float64(y))
+			} else {
+				out[i].after = append(out[i].after, float64(y))
+			}
 		}
-	}
-	take(c.before.Points, func(s *sample) *[]float64 { return &s.before })
-	take(c.after.Points, func(s *sample) *[]float64 { return &s.after })
-	var out []sample
-	order := func(a, b key) int { return cmp.Or(a.batch-b.batch, a.seqLen-b.seqLen) }
-	for _, k := range slices.SortedFunc(maps.Keys(cells), order) {
-		out = append(out, *cells[k])
 	}
 	return out
 }
@@ -172,11 +169,7 @@ func (c *comparer) activations(base Target, weighed bool) {
 	if len(cells) == 0 {
 		return
 	}
-	grain := float64(driverGrain)
-	if base == Allocated {
-		grain = blockGrain
-	}
-	n := noiseOf(samples, c.resolution(grain))
+	n := noiseOf(samples, c.resolution(base.grain()))
 	if len(cells) < 3 {
 		at := largest(cells, "BL2")
 		c.claimTerm(TermChange{Term: "activations", SeqLen: at.seqLen, Batch: at.batch}, n.estimate(at.diff(), at.factor()), n, at)

@@ -46,7 +46,11 @@ func TestFitsHaveCovariances(t *testing.T) {
 			l := 100 + r.Float64()*float64(10+round*5)
 			a = append(a, []float64{1, l, l * l, l * l * l})
 		}
-		if why := notCovariance(names, covariance(a)); why != "" {
+		s, ok := leastSquares(a, make([]float64, len(a)))
+		if !ok {
+			t.Fatalf("seed %d, round %d: no solution", seed, round)
+		}
+		if why := notCovariance(names, s.cov); why != "" {
 			t.Errorf("seed %d, round %d: %s", seed, round, why)
 		}
 	}

@@ -27,8 +27,7 @@
 // # The method
 //
 // Errors count relative to the measured peak. All sets of terms are tried, each
-// by non-negative least squares (Lawson and Hanson, Solving Least Squares
-// Problems, 1974, chapter 23); leave-one-out error (PRESS) chooses one of them.
+// by least squares; of those without a negative term, leave-one-out error (PRESS) chooses one.
 // Every set whose leave-one-out error an F test does not tell apart from the
 // best stays plausible, and an interval is the hull over all plausible sets: few
 // points give few terms and wide intervals. Within a set the intervals are the

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Fit returns one model for each target that the points hold, in the order
@@ -127,12 +129,7 @@ func (g *group) dropWeights(format string, args ...any) {
 }
 
 // inUnits is a number of bytes for people.
-func inUnits(bytes float64) string {
-	if bytes < 1<<30 {
-		return fmt.Sprintf("%.2f MiB", bytes/(1<<20))
-	}
-	return fmt.Sprintf("%.2f GiB", bytes/(1<<30))
-}
+func inUnits(bytes float64) string { return proto.Bytes(bytes).InUnits() }
 
 // tooFew says what would be needed.
 func (g *group) tooFew() error {
@@ -204,22 +201,14 @@ func addTerm(terms []Term, t Term) []Term {
 // finish gives a term its unit and rounds it: constants to whole bytes, the
 // others to a millionth, so that lo <= value <= hi still holds.
 func finish(t Term) Term {
+	t.Unit = "bytes"
 	grain := 1.0
-	switch t.Name {
-	case "BL":
-		t.Unit, grain = "bytes/(batch*seq_len)", 1e6
-	case "BL2":
-		t.Unit, grain = "bytes/(batch*seq_len^2)", 1e6
-	case "BL3":
-		t.Unit, grain = "bytes/(batch*seq_len^3)", 1e6
-	case "CL":
-		t.Unit, grain = "bytes/seq_len", 1e6
-	case "CL2":
-		t.Unit, grain = "bytes/seq_len^2", 1e6
-	default:
-		t.Unit = "bytes"
+	if per, grows := termUnits[t.Name]; grows {
+		t.Unit, grain = "bytes/"+per, 1e6
 	}
 	t.Value = math.Round(t.Value*grain) / grain
 	t.Lo, t.Hi = math.Floor(t.Lo*grain)/grain, math.Ceil(t.Hi*grain)/grain
 	return t
 }
+
+var termUnits = map[string]string{"BL": "(batch*seq_len)", "BL2": "(batch*seq_len^2)", "BL3": "(batch*seq_len^3)", "CL": "seq_len", "CL2": "seq_len^2"}

@@ -14,17 +14,16 @@ var growing = [...]string{"workspaces", "BL", "BL2", "BL3"}
 // signed is a least-squares fit of paired differences: unlike a peak's terms,
 // those of a change may be negative.
 type signed struct {
-	names  []string
-	values []float64
-	cov    [][]float64 // in units of one run's variance
-	rss    float64     // in the same units
-	dof    int
+	names    []string
+	solution         // its covariance is in units of one run's variance
+	rss      float64 // in the same units
+	dof      int
 }
 
 // regress fits differences, each weighted by how many runs it rests on. ok is
 // false if the cells cannot tell the terms apart.
-func regress(cells []sample, names []string) (signed, bool) {
-	s := signed{names: names, dof: len(cells) - len(names), cov: [][]float64{}}
+func regress(cells []sample, names []string) (s signed, ok bool) {
+	s = signed{names: names, dof: len(cells) - len(names)}
 	if s.dof < 0 || len(cells) == 0 {
 		return s, false
 	}
@@ -37,32 +36,14 @@ func regress(cells []sample, names []string) (signed, bool) {
 		}
 		b[i] = c.diff() * w
 	}
-	if len(names) > 0 {
-		scaled, norms := unitColumns(a)
-		all := make([]int, len(names))
-		for j := range all {
-			all[j] = j
-		}
-		x, ok := leastSquares(scaled, b, all)
-		if !ok {
-			return s, false
-		}
-		for j := range x {
-			x[j] /= norms[j]
-		}
-		s.values, s.cov = x, covariance(a)
+	if s.solution, ok = leastSquares(a, b); !ok {
+		return s, false
 	}
 	for i := range a {
 		e := b[i] - dot(a[i], s.values)
 		s.rss += e * e
 	}
 	return s, true
-}
-
-// residual is what the named terms leave of the differences.
-func residual(cells []sample, names []string) (rss float64, dof int, ok bool) {
-	s, ok := regress(cells, names)
-	return s.rss, s.dof, ok && s.dof > 0
 }
 
 // effect is what a term's change comes to at a cell, in bytes.
@@ -80,13 +61,7 @@ func explain(cells []sample, n noise, confidence float64) (best signed, settled 
 	dof := n.estimate(0, 1).dof
 	for size := range len(growing) + 1 {
 		found := false
-		for mask := range 1 << len(growing) {
-			var names []string
-			for j, name := range growing {
-				if mask>>j&1 == 1 {
-					names = append(names, name)
-				}
-			}
+		for _, names := range subsets(growing[:]) {
 			if len(names) != size {
 				continue
 			}

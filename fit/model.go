@@ -3,6 +3,8 @@ package fit
 import (
 	"math"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Target is the peak that a model predicts.
@@ -29,22 +31,7 @@ type Term struct {
 // Variable is what a term's value is multiplied with: batch x seq_len, x seq_len
 // squared and x seq_len cubed for BL, BL2 and BL3; seq_len and its square, whatever
 // the batch, for CL and CL2, which a chunk of rows holds; 1 for all others.
-func Variable(name string, seqLen, batch int) float64 {
-	l, b := float64(seqLen), float64(batch)
-	switch name {
-	case "BL":
-		return b * l
-	case "BL2":
-		return b * l * l
-	case "BL3":
-		return b * l * l * l
-	case "CL":
-		return l
-	case "CL2":
-		return l * l
-	}
-	return 1
-}
+func Variable(name string, seqLen, batch int) float64 { return proto.TermVariable(name, seqLen, batch) }
 
 // Domain is the inclusive range of each axis in which a model was fitted.
 type Domain struct {

@@ -61,10 +61,7 @@ func (e estimate) distribution() distuv.StudentsT {
 
 // p is the probability of such a difference, or a larger one, by noise alone.
 func (e estimate) p() float64 {
-	if e.dof == 0 {
-		return 1
-	}
-	if e.diff == 0 {
+	if e.dof == 0 || e.diff == 0 {
 		return 1
 	}
 	return 2 * e.distribution().CDF(-math.Abs(e.diff)/e.se)
@@ -103,15 +100,7 @@ func scatter(v []float64) float64 {
 	return ss
 }
 
-func pairs(samples []sample) []sample {
-	var out []sample
-	for _, s := range samples {
-		if s.paired() {
-			out = append(out, s)
-		}
-	}
-	return out
-}
+func pairs(samples []sample) []sample { return filter(samples, sample.paired) }
 
 // noiseOf estimates a measure's noise from repeats, pooled over all cells of
 // both sides, and, if those are few, from the scatter of the paired differences
@@ -131,9 +120,8 @@ func noiseOf(samples []sample, resolution float64) noise {
 	if n.dof < enoughRepeats {
 		rest := pairs(samples)
 		smooth := []string{"", "BL2", "BL", "BL3"}[:min(4, len(rest)/2)]
-		rss, dof, ok := residual(rest, smooth)
-		if ok && len(rest) > 1 && !rough(rss, float64(dof), ss, n) {
-			ss, n.dof = ss+rss, n.dof+float64(dof)
+		if s, ok := regress(rest, smooth); ok && len(rest) > 1 && !rough(s.rss, float64(s.dof), ss, n) {
+			ss, n.dof = ss+s.rss, n.dof+float64(s.dof)
 		}
 	}
 	if n.dof > 0 {
@@ -150,6 +138,14 @@ func rough(rss, dof, ss float64, repeats noise) bool {
 	}
 	f := distuv.F{D1: dof, D2: repeats.dof}
 	return rss/dof > f.Quantile(0.95)*(ss/repeats.dof+repeats.resolution)
+}
+
+// grain is the finest step in which a peak moves.
+func (t Target) grain() float64 {
+	if t == Allocated {
+		return blockGrain
+	}
+	return driverGrain
 }
 
 // leveled is the noise of a measure that no cell can move, from all runs of

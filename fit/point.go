@@ -71,8 +71,7 @@ func (p Point) validate() error {
 // sorted returns the points in an order that depends on their values alone, so
 // that sums come out the same to the last bit however the caller ordered them.
 func sorted(points []Point) []Point {
-	out := slices.Clone(points)
-	slices.SortFunc(out, func(a, b Point) int {
+	return slices.SortedFunc(slices.Values(points), func(a, b Point) int {
 		return cmp.Or(
 			cmp.Compare(a.Batch, b.Batch), cmp.Compare(a.SeqLen, b.SeqLen),
 			cmp.Compare(a.Allocated, b.Allocated), cmp.Compare(a.Reserved, b.Reserved),
@@ -80,7 +79,6 @@ func sorted(points []Point) []Point {
 			cmp.Compare(a.Context, b.Context), cmp.Compare(a.LoadedReserved, b.LoadedReserved),
 			cmp.Compare(a.Rounding, b.Rounding), cmp.Compare(a.Chunk, b.Chunk))
 	})
-	return out
 }
 
 // peak is the point's value of a target, 0 if it was not measured.

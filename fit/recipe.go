@@ -1,6 +1,7 @@
 package fit
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -22,19 +23,12 @@ type recipe struct {
 // recipe says how a target is fitted, given the models of the smaller targets:
 // on top of one of them if both peaks were measured together often enough.
 func (g *group) recipe(t Target, below []Model) recipe {
-	on := func(base Target, r recipe) (recipe, bool) {
-		built := slices.ContainsFunc(below, func(m Model) bool { return m.Target == base })
-		return r, built && len(gather(g.points, difference(base, t))) >= r.least
+	r := slack()
+	if t == Process {
+		r = g.outside()
 	}
-	switch t {
-	case Reserved:
-		if r, ok := on(Allocated, slack()); ok {
-			return r
-		}
-	case Process:
-		if r, ok := on(Reserved, g.outside()); ok {
-			return r
-		}
+	if r.target == t && slices.ContainsFunc(below, func(m Model) bool { return m.Target == r.on }) && len(gather(g.points, r.read)) >= r.least {
+		return r
 	}
 	return g.direct(t)
 }
@@ -147,11 +141,7 @@ func (g *group) outside() recipe {
 	r.fixed, r.noise = []Term{metered("context", g.context)}, meteredNoise(g.context)
 	r.read = func(p Point) (int64, int64, bool) {
 		y, scale, ok := difference(Reserved, Process)(p)
-		own := p.Context
-		if own == 0 {
-			own = middle
-		}
-		return y - own, scale, ok
+		return y - cmp.Or(p.Context, middle), scale, ok
 	}
 	return r
 }

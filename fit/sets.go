@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"gonum.org/v1/gonum/mat"
 	"gonum.org/v1/gonum/stat/distuv"
 )
 
@@ -59,11 +58,15 @@ func (s Set) value(seqLen, batch int) float64 { return dot(s.Values, row(s.Names
 // interval there for a peak of the given size.
 func (s Set) at(seqLen, batch int, peak, level float64) (value, half float64) {
 	x := row(s.Names, seqLen, batch)
-	leverage := 0.0
+	return dot(s.Values, x), s.spread(level) * math.Sqrt(leverage(s.Cov, x)+peak*peak)
+}
+
+// leverage returns x' cov x.
+func leverage(cov [][]float64, x []float64) (h float64) {
 	for i := range x {
-		leverage += x[i] * dot(s.Cov[i], x)
+		h += x[i] * dot(cov[i], x)
 	}
-	return dot(s.Values, x), s.spread(level) * math.Sqrt(leverage+peak*peak)
+	return h
 }
 
 // term returns a term's value and the half width of its interval.
@@ -82,17 +85,8 @@ func (s Set) term(name string, level float64) (value, half float64, ok bool) {
 func plausible(obs []observation, names []string, least int, confidence float64) []Set {
 	var sets []Set
 	all := newSystem(obs, names)
-	for mask := 0; mask < 1<<len(names); mask++ {
-		subset := []int{}
-		for j := range names {
-			if mask>>j&1 == 1 {
-				subset = append(subset, j)
-			}
-		}
-		if len(subset) < least {
-			continue
-		}
-		if s, ok := all.solve(subset); ok {
+	for _, subset := range subsets(names) {
+		if s, ok := all.solve(subset); ok && len(subset) >= least {
 			sets = append(sets, s)
 		}
 	}
@@ -122,32 +116,32 @@ func plausible(obs []observation, names []string, least int, confidence float64)
 	return append([]Set{first}, slices.Delete(sets, chosen, chosen+1)...)
 }
 
-// solve fits exactly the named terms. ok is false if non-negativity drops one
-// of them (a smaller set says the same), if they are dependent, or if an
+// subsets lists every choice of the names, each in their order.
+func subsets(names []string) [][]string {
+	all := [][]string{{}}
+	for _, name := range names {
+		for _, without := range all {
+			all = append(all, append(slices.Clone(without), name))
+		}
+	}
+	return all
+}
+
+// solve fits exactly the named terms. ok is false if one of them is not positive
+// (a smaller set says the same), if they are dependent, or if an
 // observation is needed whole to fix a term, so that leaving it out teaches nothing.
-func (d system) solve(places []int) (Set, bool) {
-	n, p := len(d.obs), len(places)
-	if n <= p {
+func (d system) solve(names []string) (Set, bool) {
+	n, p := len(d.obs), len(names)
+	s, ok := leastSquares(d.of(names))
+	if n <= p || !ok || !s.positive {
 		return Set{}, false
 	}
-	names := make([]string, p)
-	for k, j := range places {
-		names[k] = d.names[j]
-	}
-	a, b := d.of(places)
-	x := nnls(a, b)
-	if len(supportOf(x)) < p {
-		return Set{}, false
-	}
-	cov := covariance(a)
+	x, cov := s.values, s.cov
 	rss, press := 0.0, d.floor
 	var terms []float64
 	for _, o := range d.obs {
 		terms = o.terms(names, terms[:0])
-		h := 0.0
-		for j := range terms {
-			h += terms[j] * dot(cov[j], terms)
-		}
+		h := leverage(cov, terms)
 		if h > 1-1e-9 {
 			return Set{}, false
 		}
@@ -156,33 +150,4 @@ func (d system) solve(places []int) (Set, bool) {
 		press += e * e / ((1 - h) * (1 - h))
 	}
 	return Set{Names: names, Values: x, Cov: cov, Sigma: math.Sqrt(rss / float64(n-p)), Floor: math.Sqrt(d.floor / float64(n)), DOF: n - p, press: press}, true
-}
-
-// covariance returns (A'A)^-1, by QR of the scaled columns: A'A itself would
-// square the condition number.
-func covariance(a [][]float64) [][]float64 {
-	scaled, norms := unitColumns(a)
-	p := len(norms)
-	if p == 0 {
-		return [][]float64{}
-	}
-	all := make([]int, p)
-	for j := range all {
-		all[j] = j
-	}
-	var qr mat.QR
-	qr.Factorize(columns(scaled, all))
-	var r, inv mat.Dense
-	qr.RTo(&r)
-	if err := inv.Inverse(r.Slice(0, p, 0, p)); err != nil {
-		panic("fit: covariance of dependent columns: " + err.Error())
-	}
-	cov := make([][]float64, p)
-	for i := range cov {
-		cov[i] = make([]float64, p)
-		for j := range cov[i] {
-			cov[i][j] = dot(inv.RawRowView(i), inv.RawRowView(j)) / norms[i] / norms[j]
-		}
-	}
-	return cov
 }

@@ -1,6 +1,10 @@
 package fit
 
-import "gonum.org/v1/gonum/mat"
+import (
+	"slices"
+
+	"gonum.org/v1/gonum/mat"
+)
 
 // system holds one equation for each observation: what every term adds to the peak,
 // and the peak, both relative to the peak's scale.
@@ -40,16 +44,11 @@ func (o observation) terms(names []string, out []float64) []float64 {
 
 // triangle is R of a QR factorization: as many rows as columns, the same solutions.
 func triangle(rows [][]float64) [][]float64 {
-	width := len(rows[0])
-	m := mat.NewDense(len(rows), width, nil)
-	for i, row := range rows {
-		m.SetRow(i, row)
-	}
 	var qr mat.QR
-	qr.Factorize(m)
+	qr.Factorize(denseOf(rows))
 	var r mat.Dense
 	qr.RTo(&r)
-	out := make([][]float64, width, block)
+	out := make([][]float64, len(rows[0]), block)
 	for i := range out {
 		out[i] = mat.Row(nil, i, &r)
 	}
@@ -57,12 +56,11 @@ func triangle(rows [][]float64) [][]float64 {
 }
 
 // of returns the equations of some of the terms.
-func (d system) of(places []int) (a [][]float64, b []float64) {
+func (d system) of(names []string) (a [][]float64, b []float64) {
 	a, b = make([][]float64, len(d.equations)), make([]float64, len(d.equations))
 	for i, row := range d.equations {
-		a[i] = make([]float64, len(places))
-		for k, j := range places {
-			a[i][k] = row[j]
+		for _, name := range names {
+			a[i] = append(a[i], row[slices.Index(d.names, name)])
 		}
 		b[i] = row[len(row)-1]
 	}

@@ -47,7 +47,7 @@ func (c *comparer) judge() {
 			}
 			half = quantiles[k.dof] * k.se
 		}
-		ch := Change{Verdict: NeedMore, Diff: int64(math.Round(k.diff)), Lo: clip(math.Floor(k.diff - half)), Hi: clip(math.Ceil(k.diff + half)), P: p}
+		ch := Change{Verdict: NeedMore, Diff: int64(math.Round(k.diff)), Lo: whole(math.Floor(k.diff - half)), Hi: whole(math.Ceil(k.diff + half)), P: p}
 		switch {
 		case k.diff-half >= -c.margin && k.diff+half <= c.margin:
 			ch.Verdict = Same
@@ -68,8 +68,6 @@ func (c *comparer) judge() {
 	}
 	c.out.Moved = c.moved()
 }
-
-func clip(v float64) int64 { return int64(max(-1<<62, min(v, 1<<62))) }
 
 // need asks for the repeats that should settle a claim: as many as make its
 // interval as narrow as its distance from the margin, or, past the margin, make

@@ -34,6 +34,19 @@ func (b Bytes) String() string {
 	}
 }
 
+// InUnits shows b much as PyTorch's messages do: with two decimals, in the largest unit that fits.
+func (b Bytes) InUnits() string {
+	switch {
+	case b >= GiB:
+		return fmt.Sprintf("%.2f GiB", float64(b)/float64(GiB))
+	case b >= MiB:
+		return fmt.Sprintf("%.2f MiB", float64(b)/float64(MiB))
+	case b >= KiB:
+		return fmt.Sprintf("%.2f KiB", float64(b)/float64(KiB))
+	}
+	return fmt.Sprintf("%d bytes", int64(b))
+}
+
 func trimZeros(s string) string {
 	return strings.TrimSuffix(strings.TrimRight(s, "0"), ".")
 }

@@ -123,17 +123,29 @@ func (c Coefficients) LimitModel() (m LimitModel) {
 
 // Bytes returns the sum of the terms, rounded up. It does not check the domain.
 func (c Coefficients) Bytes(seqLen, batch int) Bytes {
-	l, b := float64(seqLen), float64(batch)
-	variables := map[string]float64{"BL": b * l, "BL2": b * l * l, "BL3": b * l * l * l, "CL": l, "CL2": l * l}
 	sum := 0.0
 	for _, t := range c.Terms {
-		x, varies := variables[t.Name]
-		if !varies {
-			x = 1
-		}
-		sum += float64(t.Value * x) // the conversion forbids a fused multiply-add, so all machines agree
+		sum += float64(t.Value * TermVariable(t.Name, seqLen, batch)) // the conversion forbids a fused multiply-add, so all machines agree
 	}
 	return Bytes(math.Ceil(min(sum, 1<<62)))
+}
+
+// TermVariable returns what the value of the named term is multiplied by. It is 1 for a constant.
+func TermVariable(name string, seqLen, batch int) float64 {
+	l, b := float64(seqLen), float64(batch)
+	switch name {
+	case "BL":
+		return b * l
+	case "BL2":
+		return b * l * l
+	case "BL3":
+		return b * l * l * l
+	case "CL":
+		return l
+	case "CL2":
+		return l * l
+	}
+	return 1
 }
 
 // Why a group lacks a formula.
