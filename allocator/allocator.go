@@ -1,6 +1,9 @@
 package allocator
 
-import "math"
+import (
+	"cmp"
+	"math"
+)
 
 // unlimited stands for a limit that is not set.
 const unlimited = math.MaxInt64
@@ -72,14 +75,8 @@ type sweepHooks struct {
 func New(set Settings, limit Limit, deviceTotal int64) *Allocator {
 	a := &Allocator{arena: arena{blocks: make([]block, 1)}, place: newPlacer(LayoutAscending, nil)}
 	a.rules = rules{
-		set: set, ties: set.Ties.first(), maxSplit: unlimited, total: deviceTotal, plain: set.MaxSplit == 0 && !set.Expandable,
+		set: set, ties: set.Ties.first(), maxSplit: cmp.Or(max(set.MaxSplit, 0), unlimited), total: cmp.Or(deviceTotal, 1<<42), plain: set.MaxSplit == 0 && !set.Expandable,
 		minRest: [2]int64{minBlock, smallSize + minBlock}, divided: set.Divisions != [16]int64{},
-	}
-	if a.total == 0 {
-		a.total = 1 << 42
-	}
-	if set.MaxSplit > 0 {
-		a.maxSplit = set.MaxSplit
 	}
 	if set.Expandable {
 		a.minRest[1] = minBlock

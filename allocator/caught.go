@@ -1,5 +1,10 @@
 package allocator
 
+import (
+	"slices"
+	"sort"
+)
+
 // Caught says how a workload goes on that catches a refusal: it gives back what
 // it allocated since event From of its program, empties the cache and begins
 // again there, as program Then does. Up to From both programs do the same.
@@ -31,7 +36,7 @@ func (p *Program) ReplayCaught(s Settings, o ReplayOptions, c Caught) CaughtResu
 	r.a.flush()
 	r.p, r.oomAt = c.Then, -1
 	r.live = append(r.live, make([]int32, max(0, c.Then.slots-len(r.live)))...)
-	r.at = c.Then.opFrom(c.From)
+	r.at = sort.Search(len(r.p.ops), func(i int) bool { return int(r.p.ops[i].event) >= c.From })
 	r.execute(len(c.Then.ops))
 	return CaughtResult{ReplayResult: r.result(), Refused: refused}
 }
@@ -39,27 +44,11 @@ func (p *Program) ReplayCaught(s Settings, o ReplayOptions, c Caught) CaughtResu
 // unwind gives back what was allocated since an event, the newest first, as
 // frames on a stack would.
 func (r *replay) unwind(from int) {
-	var held []int32
-	for i := r.p.opFrom(from); i < r.at; i++ {
-		switch o := &r.p.ops[i]; o.kind {
-		case opAlloc:
-			held = append(held, o.slot)
-		case opFree, opFreeDeferred:
-			takeOut(&held, o.slot)
+	held, _ := r.p.liveAt(r.at)
+	for _, o := range slices.Backward(held) {
+		if int(o.event) >= from {
+			r.a.free(r.live[o.slot])
+			r.live[o.slot] = none
 		}
 	}
-	for i := len(held) - 1; i >= 0; i-- {
-		r.a.free(r.live[held[i]])
-		r.live[held[i]] = none
-	}
-}
-
-// opFrom is the first op of an event or of one behind it.
-func (p *Program) opFrom(event int) int {
-	for i := range p.ops {
-		if int(p.ops[i].event) >= event {
-			return i
-		}
-	}
-	return len(p.ops)
 }

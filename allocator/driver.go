@@ -125,7 +125,7 @@ func (d *driverSpace) hide(size int64) {
 
 // add makes a chunk of address space that no other has.
 func (d *driverSpace) add(k chunk) {
-	at, _ := slices.BinarySearchFunc(d.chunks, k.lo, func(k chunk, addr uint64) int { return cmp.Compare(k.lo, addr) })
+	at, _ := d.search(k.lo)
 	d.chunks = slices.Insert(d.chunks, at, k)
 	d.gaps = cut(d.gaps, k.span())
 	if d.front == 0 || k.lo < d.front {
@@ -137,7 +137,7 @@ func (k chunk) span() span { return span{k.lo, int64(k.hi - k.lo)} }
 
 // chunkAt is the number of the chunk that an address lies in, -1 without one.
 func (d *driverSpace) chunkAt(addr uint64) int {
-	i, found := slices.BinarySearchFunc(d.chunks, addr, func(k chunk, addr uint64) int { return cmp.Compare(k.lo, addr) })
+	i, found := d.search(addr)
 	if !found {
 		i--
 	}
@@ -213,13 +213,10 @@ func (d *driverSpace) record(s span) {
 		return
 	}
 	// What others held here they gave back, and with it what they held above.
-	for j := range d.held {
-		if h := d.held[j]; h.addr < s.end() && s.addr < h.end() {
-			rest := span{s.addr, int64(h.end() - s.addr)}
-			d.held = cut(d.held, rest)
-			d.holes = cut(file(d.holes, rest, *k), s)
-			return
-		}
+	if j := slices.IndexFunc(d.held, s.overlaps); j >= 0 {
+		rest := span{s.addr, int64(d.held[j].end() - s.addr)}
+		d.held = cut(d.held, rest)
+		d.holes = cut(file(d.holes, rest, *k), s)
 	}
 }
 
@@ -311,8 +308,7 @@ func (d *driverSpace) expect(later []recorded) (moved bool) {
 		k := span{s.addr, chunksOf(s.size)}
 		switch {
 		case i >= 0:
-			held := func(h span) bool { return h.addr < s.end() && s.addr < h.end() }
-			if s.end() <= d.chunks[i].hi && slices.ContainsFunc(d.held, held) {
+			if s.end() <= d.chunks[i].hi && slices.ContainsFunc(d.held, s.overlaps) {
 				d.held = cut(d.held, s.span)
 				d.holes = file(cut(d.holes, s.span), s.span, d.chunks[i])
 			}
@@ -332,12 +328,15 @@ func (d *driverSpace) expect(later []recorded) (moved bool) {
 
 // after is where the first chunk at or above an address begins, 0 without one.
 func (d *driverSpace) after(addr uint64) uint64 {
-	for _, k := range d.chunks {
-		if k.lo >= addr {
-			return k.lo
-		}
+	if i, _ := d.search(addr); i < len(d.chunks) {
+		return d.chunks[i].lo
 	}
 	return 0
+}
+
+// search returns the number of the first chunk that begins at or above an address, and whether it begins there.
+func (d *driverSpace) search(addr uint64) (int, bool) {
+	return slices.BinarySearchFunc(d.chunks, addr, func(k chunk, addr uint64) int { return cmp.Compare(k.lo, addr) })
 }
 
 // cut takes a range out of whatever covers it.

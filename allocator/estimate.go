@@ -2,7 +2,6 @@ package allocator
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
 	"maps"
 	"math"
@@ -32,7 +31,7 @@ type sizeFit struct {
 	quality fitQuality
 }
 
-type blockRole uint8
+type blockRole = int64
 
 const (
 	roleWorkspace blockRole = iota
@@ -146,42 +145,20 @@ func (e *estimator) fitSizes() error {
 	for _, t := range e.tensors {
 		roles[t.from] = roleTensor
 	}
-	e.sizeOf = make([]int32, len(e.steps))
-	known := map[string]int32{}
-	var key []byte
-	for k, s := range e.steps {
-		if s.kind != opAlloc {
-			continue
-		}
-		key = append(key[:0], byte(roles[k]))
-		for _, o := range e.overlays {
-			key = binary.AppendVarint(key, o.sizes[k])
-		}
-		index, ok := known[string(key)]
-		if !ok {
-			index = int32(len(e.fits))
-			known[string(key)] = index
-			e.fits = append(e.fits, sizeFit{samples: e.collectSamples(k), role: roles[k]})
-		}
-		if index == maxFormulas {
-			return fmt.Errorf("%w: the runs have more than %d different sizes; record fewer steps, with inputs of one shape", ErrNotPolynomial, maxFormulas)
-		}
-		e.sizeOf[k] = index
+	var pts points
+	for _, o := range e.overlays {
+		pts.cells, pts.sizes = append(pts.cells, o.cell), append(pts.sizes, o.sizes)
 	}
-	e.sizes = make([]polynomial, len(e.fits))
-	for i := range e.fits {
-		e.sizes[i], e.fits[i].quality = e.fits[i].fitFormula(e.monomials)
+	firsts := e.numberSizes(append([][]int64{roles}, pts.sizes...))
+	if len(firsts) > maxFormulas {
+		return fmt.Errorf("%w: the runs have more than %d different sizes; record fewer steps, with inputs of one shape", ErrNotPolynomial, maxFormulas)
+	}
+	for _, k := range firsts {
+		s := pts.samplesAt(k)
+		size, quality := s.fitFormula(e.monomials)
+		e.sizes, e.fits = append(e.sizes, size), append(e.fits, sizeFit{s, roles[k], quality})
 	}
 	return nil
-}
-
-func (e *estimator) collectSamples(step int) (s samples) {
-	for _, o := range e.overlays {
-		if o.sizes[step] > 0 {
-			s.cells, s.sizes = append(s.cells, o.cell), append(s.sizes, o.sizes[step])
-		}
-	}
-	return s
 }
 
 // guessSizes gives formulas to the allocations that have none. Each is assumed to

@@ -1,6 +1,9 @@
 package allocator
 
-import "slices"
+import (
+	"slices"
+	"sort"
+)
 
 // expandableRange is the address space of one pool and stream, mapped page by
 // page: a chain of blocks, of which the unmapped ones are listed by address.
@@ -179,10 +182,6 @@ func (a *Allocator) unlistUnmapped(id int32) {
 func (a *Allocator) unmappedAt(id int32) int {
 	addr := a.blocks[id].addr
 	list := a.streams.unmapped[a.blocks[id].set]
-	i := 0
-	for i < len(list) && a.blocks[list[i]].addr < addr {
-		i++
-	}
 	a.meter.scan(len(list))
-	return i
+	return sort.Search(len(list), func(i int) bool { return a.blocks[list[i]].addr >= addr })
 }

@@ -3,6 +3,7 @@ package allocator
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -75,7 +76,6 @@ func groupByChunk(recordings []Recording) ([][]specimen, error) {
 		return nil, fmt.Errorf("%w: none", ErrTooFewTraces)
 	}
 	byChunk := map[int][]specimen{}
-	var chunks []int
 	for _, r := range recordings {
 		c := cell{r.SeqLen, r.Batch, r.Chunk}
 		if c.seqLen < 1 || c.batch < 1 || c.chunk < 0 {
@@ -89,14 +89,10 @@ func groupByChunk(recordings []Recording) ([][]specimen, error) {
 			return nil, fmt.Errorf("the run at %v ran out of memory: record it without a cap, or at a smaller size", c)
 		}
 		steps, sizes := shapeOf(p)
-		if byChunk[c.chunk] == nil {
-			chunks = append(chunks, c.chunk)
-		}
 		byChunk[c.chunk] = append(byChunk[c.chunk], specimen{c, steps, sizes, p.streams, p.places()})
 	}
-	slices.Sort(chunks)
 	var groups [][]specimen
-	for _, chunk := range chunks {
+	for _, chunk := range slices.Sorted(maps.Keys(byChunk)) {
 		groups = append(groups, byChunk[chunk])
 	}
 	return groups, nil
@@ -105,14 +101,7 @@ func groupByChunk(recordings []Recording) ([][]specimen, error) {
 // newPieces makes one piece of all recordings of a chunk size, or two where a
 // batch of one differs from the others.
 func newPieces(all []specimen) ([]*piece, error) {
-	var one, more []specimen
-	for _, e := range all {
-		if e.batch == 1 {
-			one = append(one, e)
-		} else {
-			more = append(more, e)
-		}
-	}
+	one, more := splitByBatch(all)
 	if p, err := testedPiece(all); err == nil || len(one) == 0 || len(more) == 0 {
 		return []*piece{p}, err
 	}
@@ -122,6 +111,12 @@ func newPieces(all []specimen) ([]*piece, error) {
 	}
 	second, err := testedPiece(more)
 	return []*piece{first, second}, err
+}
+
+// splitByBatch separates the runs of batch 1 from the others.
+func splitByBatch(all []specimen) (one, more []specimen) {
+	return slices.DeleteFunc(slices.Clone(all), func(r specimen) bool { return r.batch > 1 }),
+		slices.DeleteFunc(slices.Clone(all), func(r specimen) bool { return r.batch == 1 })
 }
 
 // testedPiece makes a piece and holds it against its own recordings: each is

@@ -68,10 +68,9 @@ func fitPieces(runs []specimen) ([]*piece, error) {
 		return exact, nil
 	}
 	var pieces []*piece
-	single := slices.DeleteFunc(slices.Clone(runs), func(r specimen) bool { return r.batch > 1 })
-	if len(single) > 0 && len(single) < len(runs) && exactErr != nil {
-		if p, err := testedPiece(single); err == nil && !p.isOverfitted() {
-			pieces, runs = []*piece{p}, slices.DeleteFunc(slices.Clone(runs), func(r specimen) bool { return r.batch == 1 })
+	if one, more := splitByBatch(runs); len(one) > 0 && len(more) > 0 && exactErr != nil {
+		if p, err := testedPiece(one); err == nil && !p.isOverfitted() {
+			pieces, runs = []*piece{p}, more
 		}
 	}
 	p, err := estimatePiece(selectTypical(runs))

@@ -11,9 +11,6 @@ func (r *replay) copyFrom(src *replay) {
 	r.p, r.at, r.oomAt, r.plans = src.p, src.at, src.oomAt, src.plans
 	r.live = append(r.live[:0], src.live...)
 	r.flushes = append(r.flushes[:0], src.flushes...)
-	if src.flushes == nil {
-		r.flushes = nil
-	}
 	if r.a == nil {
 		r.a = &Allocator{}
 	}
@@ -33,17 +30,15 @@ func (a *Allocator) copyFrom(src *Allocator) {
 	a.blocks = append(a.blocks[:0], src.blocks...)
 	a.sets = append(a.sets[:0], src.sets...)
 	a.ranges = append(a.ranges[:0], src.ranges...)
-	place := src.place
-	place.copyLists(&a.place, &src.place)
-	a.place = place
+	a.place.copyFrom(&src.place)
 	a.streams.copyFrom(&src.streams)
 }
 
 // copyLists copies what src has given and taken into the memory of old.
-func (p *placer) copyLists(old, src *placer) {
-	p.log = append(old.log[:0], src.log...)
-	p.freed = append(old.freed[:0], src.freed...)
-	p.space = old.space
+func (p *placer) copyFrom(src *placer) {
+	old := *p
+	*p = *src
+	p.log, p.freed, p.space = append(old.log[:0], src.log...), append(old.freed[:0], src.freed...), old.space
 	p.space.copyFrom(&src.space)
 }
 

@@ -5,16 +5,14 @@ package allocator
 // for which a limit passes more than ever before; those beyond the point where
 // the next path leaves are dropped.
 type forks struct {
-	p           *Program
-	o           *SweepOptions
+	*sweeps
 	layout      Layout
-	floor       int64 // no checkpoint for limits below
+	steps       int // ops executed so far
 	run         *replay
 	checkpoints []*replay
 	spare       []*replay // memory of dropped checkpoints
 	decided     bool      // by addresses, on some path
 	raised      int64     // requests above the floor that set a new high; each starts a path
-	meter       *meter
 }
 
 const (
@@ -29,12 +27,7 @@ const (
 
 // options are a replay's, for a limit in bytes of the swept kind.
 func (s *forks) options(limit int64) ReplayOptions {
-	o := ReplayOptions{Layout: s.layout, DeviceTotal: s.o.DeviceTotal, meter: s.meter}
-	o.Limit = Limit{Cap: limit}
-	if s.o.Kind == SweepDevice {
-		o.Limit = Limit{Device: limit}
-	}
-	return o
+	return ReplayOptions{Limit: s.o.Kind.of(limit), Layout: s.layout, DeviceTotal: s.o.DeviceTotal, meter: s.meter}
 }
 
 // replay runs under a limit, leaving checkpoints. With garbage collection the limit
@@ -43,27 +36,12 @@ func (s *forks) replay(limit int64) ReplayResult {
 	s.resume(limit)
 	s.run.a.sweep.want = s.checkpoint
 	if !s.decided {
-		s.run.a.sweep.tie = s.decide
+		s.run.a.sweep.tie = func() { s.decided, s.run.a.sweep.tie = true, nil } // once is enough
 	}
+	s.run.steps = 0
 	s.run.run(len(s.p.ops))
+	s.steps += s.run.steps
 	return s.run.result()
-}
-
-// reach returns the largest value that the last replay's limit let through, and
-// the largest that was small enough not to collect garbage; 0 without any.
-func (s *forks) reach() (passed, idle int64) {
-	g := &s.run.a.gate
-	if !s.run.a.ages {
-		return g.passed, 0
-	}
-	return g.passed, g.idle
-}
-
-func (s *forks) steps() int { return s.run.steps }
-
-func (s *forks) decide() {
-	s.decided = true
-	s.run.a.sweep.tie = nil // once is enough
 }
 
 // checkpoint saves the state before the current op, if the op asks the driver
@@ -76,7 +54,7 @@ func (s *forks) checkpoint() {
 	if a.set.Expandable {
 		v = a.stats.Reserved + upTo(size, a.set.largeSegment())
 	}
-	raises := v > g.passed && v >= s.floor || a.ages && a.stats.Reserved > g.idle
+	raises := v > g.passed && v >= s.least || a.ages && a.stats.Reserved > g.idle
 	if !raises {
 		return
 	}
@@ -138,15 +116,10 @@ func (s *forks) resume(limit int64) {
 	}
 	s.checkpoints = s.checkpoints[:n]
 	if n == 0 {
-		steps := 0
-		if s.run != nil {
-			steps = s.run.steps
-		}
 		s.run = s.p.start(s.o.Settings, s.options(limit))
-		s.run.steps = steps
 		return
 	}
 	s.run.copyFrom(s.checkpoints[n-1])
 	s.meter.scan(s.run.bytes() / 16)
-	s.run.a.setLimit(s.options(limit).Limit)
+	s.run.a.setLimit(s.o.Kind.of(limit))
 }

@@ -40,10 +40,10 @@ func TestCompileStepsGrowEvenly(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got, want := len(c.p.segments), 2*n; got != want || c.lying.n != n {
-			t.Fatalf("%d segments of %d, %d lie there", got, want, c.lying.n)
+		if got, want := len(c.p.segments), 2*n; got != want || c.lying.sizes.Len() != n {
+			t.Fatalf("%d segments of %d, %d lie there", got, want, c.lying.sizes.Len())
 		}
-		return float64(len(events) + c.lying.moved + c.bursts.looked + noteAgain(c.p.segments))
+		return float64(len(events) + c.bursts.looked)
 	}
 	last := steps(1 << 13)
 	for n := 1 << 14; n <= 1<<17; n *= 2 {
@@ -89,10 +89,16 @@ func TestSpanSetIsASortedList(t *testing.T) {
 			whole = file(cut(whole, s), s, chunk{hi: 1 << 62})
 		}
 	}
-	if got := slices.Concat(set.runs...); !slices.Equal(got, list) || set.n != len(list) || len(set.runs) < 8 {
-		t.Errorf("%d spans in %d runs, want %d (seed %d)", set.n, len(set.runs), len(list), seed)
+	spans := func(s *spanSet) (all []span) {
+		for addr, size := range s.sizes.Scan {
+			all = append(all, span{addr, size})
+		}
+		return all
 	}
-	if got := slices.Concat(union.runs...); !slices.Equal(got, whole) {
+	if got := spans(&set); !slices.Equal(got, list) {
+		t.Errorf("%d spans, want %d (seed %d)", len(got), len(list), seed)
+	}
+	if got := spans(&union); !slices.Equal(got, whole) {
 		t.Errorf("covers %d ranges, want %d (seed %d)", len(got), len(whole), seed)
 	}
 }
@@ -209,4 +215,11 @@ func TestSizes(t *testing.T) {
 			t.Errorf("%v takes %d bytes, not %d", of, got, want)
 		}
 	}
+}
+
+// takeOut removes a slot of a short list and returns how many stood behind it.
+func takeOut(list *[]int32, slot int32) int32 {
+	i := slices.Index(*list, slot)
+	*list = slices.Delete(*list, i, i+1)
+	return int32(len(*list) - i)
 }

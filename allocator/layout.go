@@ -28,6 +28,8 @@ type span struct {
 
 func (s span) end() uint64 { return s.addr + uint64(s.size) }
 
+func (s span) overlaps(o span) bool { return s.addr < o.end() && o.addr < s.end() }
+
 // recorded is a segment of the recording. given is how many had been given back
 // before it was asked for, hidden how much of the address space something else
 // than the allocator took since the segment before. again is whether an earlier
@@ -40,14 +42,12 @@ type recorded struct {
 }
 
 // noteAgain marks the segments that lie where an earlier one lay: no other can
-// find its place taken. It returns how much was moved for it.
-func noteAgain(segments []recorded) (moved int) {
+// find its place taken.
+func noteAgain(segments []recorded) {
 	var seen spanSet
 	for i := range segments {
-		s := &segments[i]
-		s.again = seen.cover(s.span)
+		segments[i].again = seen.cover(segments[i].span)
 	}
-	return seen.moved
 }
 
 // placer hands out segment addresses by a layout.
@@ -60,15 +60,10 @@ type placer struct {
 	hidden   int        // next recorded segment whose hidden is still to come
 	differs  bool       // the run left the recording: its addresses no longer apply
 	up, down uint64
-	diary
-	freed []span // LayoutReuse: by time
-	space driverSpace
-}
-
-// diary is what happened under LayoutDriver while the run followed the recording.
-type diary struct {
-	log   []passage
-	known int // how much of it space knows of
+	log      []passage // what happened under LayoutDriver while the run followed the recording
+	known    int       // how much of it space knows of
+	freed    []span    // LayoutReuse: by time
+	space    driverSpace
 }
 
 // passage is a segment that was handed out at a recorded address, or given back.
@@ -138,11 +133,11 @@ func (p *placer) next(size int64) (span, bool) {
 func (p *placer) occupied(s span) bool {
 	p.space.meter.scan(len(p.log))
 	for i, e := range p.log {
-		if !e.back && s.addr < e.end() && e.addr < s.end() {
-			p.space.meter.scan(len(p.log) - i)
+		if e.back || !s.overlaps(e.span) {
+			continue
 		}
-		gone := func(later passage) bool { return later.back && later.addr == e.addr }
-		if !e.back && s.addr < e.end() && e.addr < s.end() && !slices.ContainsFunc(p.log[i:], gone) {
+		p.space.meter.scan(len(p.log) - i)
+		if !slices.ContainsFunc(p.log[i:], func(later passage) bool { return later.back && later.addr == e.addr }) {
 			return true
 		}
 	}

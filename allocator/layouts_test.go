@@ -39,8 +39,7 @@ func TestLayoutSensitive(t *testing.T) {
 
 // mapWhole sweeps under one layout.
 func mapWhole(t interface{ Fatal(...any) }, p *Program, o SweepOptions, layout Layout) *SweepResult {
-	low := p.lowest(&o)
-	s := newSweeper(&o, low, &forks{p: p, o: &o, layout: layout, floor: low})
+	s := (&sweeps{p: p, o: &o, least: p.lowest(&o)}).sweeper(layout)
 	if err := s.walk(); err != nil {
 		t.Fatal(err)
 	}

@@ -22,22 +22,16 @@ const longLived = 7
 // block, or len(steps).
 func findFrees(steps []step) ([]int32, error) {
 	b := builder{p: Program{ops: make([]op, 0, len(steps))}}
-	freed, allocatedAt := make([]int32, len(steps)), map[int32]int{}
-	for i, s := range steps {
+	for _, s := range steps {
 		if !b.add(s, 0) {
 			return nil, errBroken
 		}
 		if b.moved > mostMoved {
 			return nil, ErrTooMuchWork
 		}
-		switch slot := b.p.ops[i].slot; s.kind {
-		case opAlloc:
-			allocatedAt[slot], freed[i] = i, int32(len(steps))
-		case opFree, opFreeDeferred:
-			freed[allocatedAt[slot]] = int32(i)
-		}
 	}
-	return freed, nil
+	b.p.slots = b.slots.n
+	return freedAt(&b.p), nil
 }
 
 // isWorkspace reports whether the block allocated at step i looks like a kernel's

@@ -88,7 +88,7 @@ const siteWork = 1 << 32
 // how many.
 type seam struct{ j, turns int }
 
-func agree(a, b []step) int {
+func agree[T comparable](a, b []T) int {
 	n := min(len(a), len(b))
 	for i := range n {
 		if a[i] != b[i] {

@@ -36,9 +36,6 @@ func (e *UnsupportedEnvError) Error() string {
 // SettingsFromEnv reads the settings of an environment that holds nothing but
 // the allocator's own variables.
 func SettingsFromEnv(env map[string]string) (Settings, error) {
-	if len(env) == 0 {
-		return Settings{}, nil
-	}
 	conf, err := confOf(env)
 	if err != nil {
 		return Settings{}, err
@@ -237,24 +234,17 @@ func checkPinned(key, value string) error {
 }
 
 func setBool(key, value string, to *bool) error {
-	switch value {
-	case "True":
-		*to = true
-	case "False":
-		*to = false
-	default:
+	if value != "True" && value != "False" {
 		return fmt.Errorf("%.80s must be True or False (capitalized), not %.80q", key, value)
 	}
+	*to = value == "True"
 	return nil
 }
 
 // prefixInt reads the digits at the front, as torch does ("128abc" is 128).
 func prefixInt(key, value string) (int64, error) {
-	end := 0
-	for end < len(value) && (value[end] >= '0' && value[end] <= '9' || end == 0 && value[end] == '-') {
-		end++
-	}
-	n, err := strconv.ParseInt(value[:end], 10, 64)
+	rest := strings.TrimLeft(strings.TrimPrefix(value, "-"), "0123456789")
+	n, err := strconv.ParseInt(value[:len(value)-len(rest)], 10, 64)
 	if err != nil {
 		return 0, fmt.Errorf("%.80s needs a whole number, not %.80q", key, value)
 	}
@@ -262,8 +252,7 @@ func prefixInt(key, value string) (int64, error) {
 }
 
 // largestSegment bounds large_segment_size. torch takes more, and then refuses
-// every request of 1 to 10 MiB; the pools of a sweep, which lay segments out far
-// apart, count on this bound (apartBytes).
+// every request of 1 to 10 MiB.
 const largestSegment = 1 << 40
 
 func (s *Settings) setSize(key, value string) error {
@@ -279,6 +268,9 @@ func (s *Settings) setSize(key, value string) error {
 		return fmt.Errorf("%s of %.80s MiB is out of range", key, value)
 	}
 	least := s.largeSegment() >> 20
+	if n < least && key != "large_segment_size_mb" {
+		return fmt.Errorf("%s must be at least %d, not %d", key, least, n)
+	}
 	switch key {
 	case "large_segment_size_mb":
 		if n <= 10 {
@@ -289,14 +281,8 @@ func (s *Settings) setSize(key, value string) error {
 		}
 		s.LargeSegment = n << 20
 	case "max_split_size_mb":
-		if n < least {
-			return fmt.Errorf("max_split_size_mb must be at least %d, not %d", least, n)
-		}
 		s.MaxSplit = n << 20
 	case "max_non_split_rounding_mb":
-		if n < least {
-			return fmt.Errorf("max_non_split_rounding_mb must be at least %d, not %d", least, n)
-		}
 		s.MaxNonSplit = n << 20
 	}
 	return nil

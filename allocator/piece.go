@@ -1,6 +1,7 @@
 package allocator
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -65,13 +66,7 @@ type piece struct {
 // newPiece aligns recordings of one chunk size and finds their sizes.
 func newPiece(examples []specimen) (*piece, error) {
 	slices.SortStableFunc(examples, func(a, b specimen) int {
-		if n := a.chunks() - b.chunks(); n != 0 {
-			return n
-		}
-		if n := a.seqLen - b.seqLen; n != 0 {
-			return n
-		}
-		return a.batch - b.batch
+		return cmp.Or(a.chunks()-b.chunks(), a.seqLen-b.seqLen, a.batch-b.batch)
 	})
 	base := examples[0]
 	p := &piece{base: base.cell, steps: base.steps, streams: base.streams, places: examples[len(examples)-1].places}
@@ -124,7 +119,7 @@ func (p *piece) observe(examples []specimen) (points, error) {
 			return points{}, fmt.Errorf("%w: %v continues after %v ends, at operation %d", ErrSequencesDiffer, e.cell, p.base, len(order))
 		}
 		if at := slices.Index(out.cells, e.cell); at >= 0 {
-			if k := agree64(out.sizes[at], seen); k < len(seen) {
+			if k := agree(out.sizes[at], seen); k < len(seen) {
 				return points{}, fmt.Errorf("%w: two recordings of %v allocate %d and %d bytes at operation %d", ErrSequencesDiffer, e.cell, out.sizes[at][k], seen[k], k)
 			}
 			continue
@@ -134,21 +129,37 @@ func (p *piece) observe(examples []specimen) (points, error) {
 	return out, nil
 }
 
-func agree64(a, b []int64) int {
-	for i := range a {
-		if a[i] != b[i] {
-			return i
-		}
-	}
-	return len(a)
-}
-
 // fit finds the polynomial of every size.
 func (p *piece) fit(pts points) error {
-	f, err := newFitter(pts.cells)
+	monomials, err := chooseBasis(pts.cells)
 	if err != nil {
 		return err
 	}
+	for _, k := range p.numberSizes(pts.sizes) {
+		s := pts.samplesAt(k)
+		size, err := s.fitExactly(monomials)
+		if err != nil {
+			return fmt.Errorf("the allocation at operation %d, %v bytes at %v: %w", k, s.sizes, s.cells, err)
+		}
+		p.sizes = append(p.sizes, size)
+	}
+	p.domain = reachOf(pts.cells)
+	return nil
+}
+
+// samplesAt returns the sizes at a step, of the recordings that have that allocation.
+func (pts points) samplesAt(step int) (s samples) {
+	for i, sizes := range pts.sizes {
+		if sizes[step] > 0 {
+			s.cells, s.sizes = append(s.cells, pts.cells[i]), append(s.sizes, sizes[step])
+		}
+	}
+	return s
+}
+
+// numberSizes sets sizeOf: allocations that agree in each of the lists, which have a value for
+// every step, share a formula. It returns the first step of each formula.
+func (p *piece) numberSizes(lists [][]int64) (firsts []int) {
 	p.sizeOf = make([]int32, len(p.steps))
 	known := map[string]int32{}
 	var key []byte
@@ -157,25 +168,17 @@ func (p *piece) fit(pts points) error {
 			continue
 		}
 		key = key[:0]
-		y := make([]int64, len(pts.cells))
-		for i := range pts.cells {
-			y[i] = pts.sizes[i][k]
-			key = binary.AppendVarint(key, y[i])
+		for _, list := range lists {
+			key = binary.AppendVarint(key, list[k])
 		}
-		at, ok := known[string(key)]
+		index, ok := known[string(key)]
 		if !ok {
-			size, err := f.fit(y)
-			if err != nil {
-				return fmt.Errorf("the allocation at operation %d, %v bytes at %v: %w", k, y, pts.cells, err)
-			}
-			at = int32(len(p.sizes))
-			p.sizes = append(p.sizes, size)
-			known[string(key)] = at
+			index, firsts = int32(len(firsts)), append(firsts, k)
+			known[string(key)] = index
 		}
-		p.sizeOf[k] = at
+		p.sizeOf[k] = index
 	}
-	p.domain = reachOf(pts.cells)
-	return nil
+	return firsts
 }
 
 // sizesAt evaluates every size formula.

@@ -103,7 +103,7 @@ func basis(degree int, batches bool) []monomial {
 // solve finds the coefficients with which the monomials give y at every cell,
 // or nil: none fit, or the cells do not tell the monomials apart.
 func solve(monomials []monomial, cells []cell, y []*big.Rat) []term {
-	if !mayFit(monomials, cells, y) {
+	if len(cells) < len(monomials) || !mayFit(monomials, cells, y) {
 		return nil
 	}
 	width := len(monomials)
@@ -115,14 +115,11 @@ func solve(monomials []monomial, cells []cell, y []*big.Rat) []term {
 		rows[i] = append(rows[i], new(big.Rat).Set(y[i]))
 	}
 	for col := range width {
-		pivot := col
-		for pivot < len(rows) && rows[pivot][col].Sign() == 0 {
-			pivot++
-		}
-		if pivot >= len(rows) {
+		pivot := slices.IndexFunc(rows[col:], func(row []*big.Rat) bool { return row[col].Sign() != 0 })
+		if pivot < 0 {
 			return nil
 		}
-		rows[col], rows[pivot] = rows[pivot], rows[col]
+		rows[col], rows[col+pivot] = rows[col+pivot], rows[col]
 		for i := range rows {
 			if i == col || rows[i][col].Sign() == 0 {
 				continue
@@ -208,26 +205,18 @@ func subsets(all []monomial, k int, f func([]monomial)) {
 }
 
 // sparsest returns every polynomial with the fewest monomials that passes
-// through all points, and that number. Where the points do not determine a
+// through all points. Where the points do not determine a
 // whole basis it takes no more monomials than leave one point to confirm them.
-func sparsest(all []monomial, cells []cell, y []*big.Rat) (found [][]term, size int) {
-	determined := len(cells) >= len(all)
-	most := len(cells) - 1
-	if determined {
-		if terms := solve(all, cells, y); terms != nil {
-			return [][]term{terms}, len(terms)
-		}
-		most = min(most, len(all))
+func sparsest(all []monomial, cells []cell, y []*big.Rat) (found [][]term) {
+	if terms := solve(all, cells, y); terms != nil {
+		return [][]term{terms}
 	}
-	for k := 1; k <= most; k++ {
+	for k := 1; k <= min(len(cells)-1, len(all)) && found == nil; k++ {
 		subsets(all, k, func(pick []monomial) {
 			if terms := solve(pick, cells, y); len(terms) == k {
-				found = append(found, slices.Clone(terms))
+				found = append(found, terms)
 			}
 		})
-		if len(found) > 0 {
-			return found, k
-		}
 	}
-	return nil, 0
+	return found
 }

@@ -87,6 +87,9 @@ func markRefusals(events []Event) {
 // releases is whether the action gives memory back to the driver.
 func (a Action) releases() bool { return a == SegmentFree || a == SegmentUnmap }
 
+// inFlush is whether a flush can cause the action.
+func (a Action) inFlush() bool { return a.releases() || a == FreeCompleted }
+
 // private is whether a free set is one of a private pool.
 func (a *Allocator) private(set uint16) bool { return a.streams.lanes[set/2].private() }
 

@@ -79,14 +79,6 @@ func (p *Program) places() []recorded {
 // recording is taken to have run without a limit: released segments then mean
 // that the program emptied the cache, and replay does so too.
 func Compile(events []Event) (*Program, error) {
-	c, err := compile(events)
-	if err != nil {
-		return nil, err
-	}
-	return c.p, nil
-}
-
-func compile(events []Event) (*compiler, error) {
 	if len(events) > 1<<30 {
 		return nil, fmt.Errorf("the trace has %d events, more than the limit of 2^30", len(events))
 	}
@@ -105,14 +97,13 @@ func compile(events []Event) (*compiler, error) {
 	}
 	c.p.slots = c.slots.n
 	c.p.repeated = findStretches(c.p.ops)
-	c.moved = noteAgain(c.p.segments)
+	noteAgain(c.p.segments)
 	if !c.p.ranges {
 		if err := noteHidden(c.p.segments, hiddenWork); err != nil {
 			return nil, err
 		}
 	}
-	c.moved += c.lying.moved + c.bursts.looked
-	return c, nil
+	return c.p, nil
 }
 
 type compiler struct {
@@ -124,7 +115,6 @@ type compiler struct {
 	given    int     // released segments so far
 	lying    spanSet // segments that are there now
 	bursts
-	moved int // events looked at more than once, segments and runs of them moved
 }
 
 // bursts are the runs of released segments in a trace.
@@ -175,7 +165,7 @@ func (c *compiler) step(events []Event, i int) (skip int, err error) {
 		if e.Addr >= addressEnd || e.Size >= addressEnd {
 			return 0, fmt.Errorf("the segment lies outside any address space")
 		}
-		if c.lying.n >= maxSegments {
+		if c.lying.sizes.Len() >= maxSegments {
 			return 0, fmt.Errorf("more than %d segments at once", maxSegments)
 		}
 		if e.Action == SegmentAlloc && !c.lying.place(span{e.Addr, e.Size}) {
@@ -203,8 +193,7 @@ func (c *compiler) empties(events []Event, i int) bool {
 	if i < b.end {
 		return b.emptied
 	}
-	part := func(a Action) bool { return a == SegmentFree || a == SegmentUnmap || a == FreeCompleted }
-	for b.end = i; b.end < len(events) && part(events[b.end].Action); b.end++ {
+	for b.end = i; b.end < len(events) && events[b.end].Action.inFlush(); b.end++ {
 		b.looked++
 	}
 	b.emptied = b.end == len(events) || events[b.end].Action != OOM

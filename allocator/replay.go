@@ -117,9 +117,7 @@ func (r *replay) execute(end int) bool {
 	for i := from; i < len(ops); i++ {
 		r.at = i
 		if a.walked >= lookEvery && !a.goOn() {
-			r.oomAt = int(ops[i].event) // no result: the caller asks the meter
-			r.steps += i - from
-			return false
+			return r.fail(from) // no result: the caller asks the meter
 		}
 		switch o := &ops[i]; o.kind {
 		case opAlloc:
@@ -129,9 +127,7 @@ func (r *replay) execute(end int) bool {
 			}
 			id := a.malloc(size, o.strm)
 			if id == none {
-				r.oomAt = int(o.event)
-				r.steps += i - from
-				return false
+				return r.fail(from)
 			}
 			live[o.slot] = id
 			if r.check != nil {
@@ -142,9 +138,7 @@ func (r *replay) execute(end int) bool {
 			live[o.slot] = none
 		default:
 			if !r.rare(o) {
-				r.oomAt = int(o.event)
-				r.steps += i - from
-				return false
+				return r.fail(from)
 			}
 		}
 	}
@@ -153,10 +147,17 @@ func (r *replay) execute(end int) bool {
 	return true
 }
 
+// fail ends an execution that began at op from with a refusal of the current op.
+func (r *replay) fail(from int) bool {
+	r.oomAt = int(r.p.ops[r.at].event)
+	r.steps += r.at - from
+	return false
+}
+
 // rare executes the kinds of op that most programs have few of, or none; false
 // when it is refused.
 func (r *replay) rare(o *op) bool {
-	if r.flushes == nil {
+	if len(r.flushes) == 0 {
 		r.flushes = make([]int, r.p.slots)
 	}
 	switch o.kind {
@@ -255,10 +256,10 @@ func (p *Program) SelfCheck(s Settings) SelfCheckReport {
 	return report
 }
 
-// selfCheck also returns the replay; nil of a program that nobody recorded.
-func (p *Program) selfCheck(s Settings, m *meter) (SelfCheckReport, *replay) {
+// selfCheck also returns how many ops it executed.
+func (p *Program) selfCheck(s Settings, m *meter) (SelfCheckReport, int) {
 	if p.synthetic {
-		return SelfCheckReport{}, nil
+		return SelfCheckReport{}, 0
 	}
 	r := p.start(s, ReplayOptions{meter: m})
 	r.check = &checker{}
@@ -277,5 +278,5 @@ func (p *Program) selfCheck(s Settings, m *meter) (SelfCheckReport, *replay) {
 		r.check.miss(fmt.Sprintf("the recording shows %d segments, the replay asked for %d", len(p.segments), segments))
 	}
 	r.check.report.Segments = segments
-	return r.check.report, r
+	return r.check.report, r.steps
 }

@@ -113,7 +113,8 @@ func sweepAgrees(t *testing.T, p *Program, o SweepOptions) {
 		}
 		return
 	}
-	whole, over := &forks{p: p, o: &o}, (&sweeper{o: &o}).overhead()
+	whole := (&sweeps{p: p, o: &o}).sweeper(LayoutDriver)
+	over := whole.overhead()
 	replayed := func(q int64) ReplayResult {
 		if q <= over {
 			return ReplayResult{OOM: true}

@@ -17,9 +17,6 @@ type sampler struct {
 	*sweeper
 	budget Budget
 
-	leastPaths int64 // a full sweep needs at least this many replays
-	replayOps  int64 // ops executed by the replay without a quota
-
 	top     int64      // quotas from here on refuse nothing
 	highest int64      // largest quota to look at
 	failing int64      // highest quota that is known to fail
@@ -30,18 +27,14 @@ type sampler struct {
 // newSampler replays the program without a quota.
 func newSampler(b *sweeps, budget Budget) (*sampler, error) {
 	s := &sampler{sweeper: b.sweeper(LayoutDriver), budget: budget}
-	first := s.replay(noQuota)
-	if s.meter.over() {
-		return nil, s.meter.gaveUp("to replay the recording")
+	top, err := s.begin()
+	if err != nil {
+		return nil, err
 	}
-	if first.OOM {
-		return nil, ErrUncapped
-	}
-	s.result.Uncapped, s.top, s.highest = first, s.lowest(noQuota), s.ceiling()
-	s.leastPaths, s.replayOps = 1+s.forks.raised, int64(max(s.forks.steps(), 1))
+	s.top, s.highest = top, s.ceiling()
 	if s.highest == 0 || s.highest >= s.top {
 		s.highest = s.top - s.o.Step
-		s.known = []Interval{{From: s.top, To: math.MaxInt64, Pass: true, PeakReserved: first.PeakReserved}}
+		s.known = []Interval{{From: s.top, To: math.MaxInt64, Pass: true, PeakReserved: s.result.Uncapped.PeakReserved}}
 	}
 	bottom := upTo(s.floor, s.o.Step)
 	if s.failing = bottom - s.o.Step; bottom <= s.highest {
@@ -50,7 +43,7 @@ func newSampler(b *sweeps, budget Budget) (*sampler, error) {
 	return s, nil
 }
 
-func (s *sampler) run() (SearchResult, error) {
+func (s *sampler) sample() (SearchResult, error) {
 	for len(s.gaps) > 0 && !s.meter.over() {
 		gap, atEdge := s.nextGap()
 		if !atEdge && s.result.Replays >= s.budget.Replays && s.meter.work >= opSteps*s.budget.Ops {
@@ -59,7 +52,7 @@ func (s *sampler) run() (SearchResult, error) {
 		s.fill(gap)
 	}
 	s.summarize()
-	s.result.LayoutSensitive = s.forks.decided && !s.result.AboveDevice && s.edgeDependsOnLayout()
+	s.result.LayoutSensitive = s.decided && !s.result.AboveDevice && s.edgeDependsOnLayout()
 	if s.meter.over() {
 		return SearchResult{}, s.meter.gaveUp("to search the quotas")
 	}
@@ -113,12 +106,12 @@ func (s *sampler) fill(index int) {
 
 	collects := s.o.Settings.GCThreshold > 0 // the gate notes no upper limit of such a path
 	if collects {
-		s.forks.checkpoints = nil
+		s.checkpoints = nil
 	}
 	r := s.replay(max(quota-s.overhead(), 1))
 	v := Interval{From: max(s.lowest(quota), g.From), To: quota + step, Pass: !r.OOM, Retries: r.Retries, PeakReserved: r.PeakReserved}
 	if !collects {
-		v.To = min(max(v.To, s.quotaUp(s.forks.run.a.gate.refused)), g.To+step)
+		v.To = min(max(v.To, s.quotaUp(s.run.a.gate.refused)), g.To+step)
 	}
 	s.known = append(s.known, v)
 	if r.OOM {
@@ -131,7 +124,6 @@ func (s *sampler) fill(index int) {
 // summarize derives the edges from the known intervals.
 func (s *sampler) summarize() {
 	slices.SortFunc(s.known, func(a, b Interval) int { return cmp.Compare(b.From, a.From) })
-	s.result.NoRetry = s.top
 	for i, v := range s.known {
 		if i > 0 && v.To != s.last {
 			s.retried = true // a quota in the gap may retry
@@ -140,16 +132,16 @@ func (s *sampler) summarize() {
 		s.note(v.From, ReplayResult{OOM: !v.Pass, Retries: v.Retries, PeakReserved: v.PeakReserved})
 	}
 	s.finish(s.top)
-	s.result.Steps = s.forks.steps()
+	s.result.Steps = s.steps
 }
 
 // edgeDependsOnLayout reports whether other addresses change the outcome at the
 // boundary or one step below it.
 func (s *sampler) edgeDependsOnLayout() bool {
-	for _, layout := range []Layout{LayoutDescending, LayoutReuse, LayoutAscending} {
-		other := forks{p: s.forks.p, o: s.o, layout: layout, floor: s.forks.floor, decided: true, meter: s.meter}
+	for _, layout := range otherLayouts {
+		other := forks{sweeps: s.sweeps, layout: layout, decided: true}
 		limit := s.result.Boundary - s.overhead()
-		if other.replay(limit).OOM || limit-s.o.Step >= max(other.floor, 1) && !other.replay(limit-s.o.Step).OOM {
+		if other.replay(limit).OOM || limit-s.o.Step >= max(s.least, 1) && !other.replay(limit-s.o.Step).OOM {
 			return true
 		}
 	}

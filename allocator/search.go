@@ -39,33 +39,28 @@ func (r *SearchResult) VerifiedUpTo() int64 {
 // meet again; Search then replays the quotas that matter most (see sampler). It uses
 // the default grid, and ignores Down, MaxReplays and MaxWork.
 func (p *Program) Search(o SweepOptions, budget Budget) (SearchResult, error) {
-	return searchWorstRule(o, func(o SweepOptions) (SearchResult, error) { return p.search(o, budget) })
-}
-
-// search is Search under a single tie rule.
-func (p *Program) search(o SweepOptions, budget Budget) (SearchResult, error) {
-	o.Step, o.Down, o.MaxReplays = roundLarge, 0, maxReplays
-	b, result, err := p.prepareSweep(&o, &meter{most: maxWork, stop: o.Stop})
-	if b == nil {
-		return SearchResult{SweepResult: result}, err
-	}
-	s, err := newSampler(b, budget)
-	if err != nil {
-		return SearchResult{}, err
-	}
-	if allowed := max(budget.Ops, int64(budget.Replays)*s.replayOps); s.leastPaths*s.replayOps <= allowed {
-		exact := *b
-		exact.meter = &meter{most: 2 * opSteps * allowed, stop: o.Stop}
-		if full, err := exact.all(); !errors.Is(err, ErrTooMuchWork) && !errors.Is(err, ErrTooManyReplays) {
-			return SearchResult{SweepResult: full}, err
+	o.Step, o.Down, o.MaxReplays, o.MaxWork = roundLarge, 0, maxReplays, maxWork
+	return p.searchEachRule(o, func(b *sweeps) (SearchResult, error) {
+		s, err := newSampler(b, budget)
+		if err != nil {
+			return SearchResult{}, err
 		}
-	}
-	return s.run()
+		// So far s has replayed once, and a full sweep needs a replay for each new high too.
+		replayOps := int64(max(s.steps, 1))
+		if allowed := max(budget.Ops, int64(budget.Replays)*replayOps); (1+s.raised)*replayOps <= allowed {
+			exact := *b
+			exact.meter = &meter{most: 2 * opSteps * allowed, stop: o.Stop}
+			if full, err := exact.all(); !errors.Is(err, ErrTooMuchWork) && !errors.Is(err, ErrTooManyReplays) {
+				return full, err
+			}
+		}
+		return s.sample()
+	})
 }
 
 // LowerBound returns a quota below which the program certainly fails under o, because
 // its live tensors alone do not fit. It costs much less than a replay.
 func (p *Program) LowerBound(o SweepOptions) int64 {
 	o.Step, o.Down = roundLarge, 0
-	return upTo(newSweeper(&o, p.lowest(&o), nil).floor, o.Step)
+	return upTo((&sweeps{o: &o, least: p.lowest(&o)}).sweeper(LayoutDriver).floor, o.Step)
 }

@@ -11,15 +11,13 @@ import (
 )
 
 func sampleWithin(p *Program, o SweepOptions, budget Budget) (SearchResult, error) {
-	b, _, err := p.prepareSweep(&o, &meter{})
-	if err != nil {
-		return SearchResult{}, err
-	}
-	s, err := newSampler(b, budget)
-	if err != nil {
-		return SearchResult{}, err
-	}
-	return s.run()
+	return p.searchEachRule(o, func(b *sweeps) (SearchResult, error) {
+		s, err := newSampler(b, budget)
+		if err != nil {
+			return SearchResult{}, err
+		}
+		return s.sample()
+	})
 }
 
 // Under any budget, each quota is reported as skipped or has the full sweep's outcome.

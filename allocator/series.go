@@ -139,7 +139,7 @@ func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (seri
 	if done > 0 {
 		r, results = &replay{}, slices.Clone(saved.results)
 		r.copyFrom(saved.run)
-		r.a.setLimit(o.limit())
+		r.a.setLimit(o.Kind.of(o.Limit))
 	}
 	for i := done; i < len(inputs); i++ {
 		in := inputs[i]
@@ -151,7 +151,7 @@ func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (seri
 			return seriesOutcome{}, err
 		}
 		if i == 0 {
-			r = p.start(o.Settings, ReplayOptions{Limit: o.limit(), Layout: o.Layout})
+			r = p.start(o.Settings, ReplayOptions{Limit: o.Kind.of(o.Limit), Layout: o.Layout})
 		}
 		r.p, r.sizes, r.at, r.flushes = &p.Program, sizes, 0, nil
 		r.live = slices.Grow(r.live[:0], p.slots)[:p.slots]
@@ -160,7 +160,7 @@ func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (seri
 			if !o.Settings.Expandable { // else a part of what was tried may be mapped already
 				o.Limit += max(0, r.a.stats.Reserved+r.a.tried-o.Limit+o.Raise-1) / o.Raise * o.Raise
 			}
-			r.a.setLimit(o.limit())
+			r.a.setLimit(o.Kind.of(o.Limit))
 			r.oomAt, saved = -1, nil // no single limit leads to this state
 		}
 		if r.oomAt >= 0 {
@@ -184,13 +184,6 @@ func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (seri
 		}
 	}
 	return seriesOutcome{SeriesResult{ReplayResult: r.result(), Limit: o.Limit, Asked: r.a.gate.passed}, r.a.gate}, nil
-}
-
-func (o *SeriesOptions) limit() Limit {
-	if o.Kind == SweepDevice {
-		return Limit{Device: o.Limit}
-	}
-	return Limit{Cap: o.Limit}
 }
 
 // pass is what one input of a series does. All lengths of as many chunks share it: where a
@@ -273,8 +266,8 @@ func cutPass(whole *Program, first bool) (*pass, error) {
 		keep := first || i >= loaded
 		switch o.kind {
 		case opAlloc:
-			keep = keep && (first || o.size < 0 || ends[i] < len(whole.ops))
-			result := o.size < 0 && ends[i] > last
+			keep = keep && (first || o.size < 0 || int(ends[i]) < len(whole.ops))
+			result := o.size < 0 && int(ends[i]) > last
 			if keepFree[o.slot] = keep && !result; result {
 				out.results = append(out.results, o.slot)
 			}
@@ -310,14 +303,14 @@ func (p *piece) varies(c cell) []bool {
 }
 
 // freedAt is, by allocation, the op that frees it; the number of ops where none does.
-func freedAt(p *Program) []int {
-	out, by := make([]int, len(p.ops)), make([]int, p.slots)
+func freedAt(p *Program) []int32 {
+	out, by := make([]int32, len(p.ops)), make([]int, p.slots)
 	for i, o := range p.ops {
 		switch o.kind {
 		case opAlloc:
-			by[o.slot], out[i] = i, len(p.ops)
+			by[o.slot], out[i] = i, int32(len(p.ops))
 		case opFree, opFreeDeferred:
-			out[by[o.slot]] = i
+			out[by[o.slot]] = int32(i)
 		}
 	}
 	return out

@@ -64,7 +64,7 @@ func TestSeriesIsTheJobsLoop(t *testing.T) {
 		s, lengths, refused := f.Series(1, 0), []int{120, 290, 90, 300, 300, 211}, 0
 		for i := range 120 {
 			o := SeriesOptions{Settings: Settings{Expandable: i%3 == 0}, KeepLast: i%2 == 0, Limit: int64(500+6*i) << 20, Layout: LayoutAscending}
-			a := New(o.Settings, o.limit(), 0)
+			a := New(o.Settings, o.Kind.of(o.Limit), 0)
 			passed := loopJob(a, lengths, o.KeepLast)
 			got, err := s.Replay(lengths, o)
 			if want := a.Stats(); err != nil || got.OOM == passed || got.PeakReserved != want.ReservedPeak || got.Allocated != want.Allocated || got.Retries != want.Retries {

@@ -3,6 +3,7 @@ package allocator
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // ErrNotRefused is returned by Served for a recording in which nothing was refused.
@@ -14,15 +15,13 @@ var ErrNotRefused = errors.New("the recording has no out-of-memory error")
 // fails from it fails the whole run too, so that its boundary is a lower bound of
 // the run's.
 func Served(events []Event, recorded Settings) ([]Event, error) {
-	at := 0
-	for ; at < len(events) && events[at].Action != OOM; at++ {
-	}
-	if at == len(events) {
+	at := slices.IndexFunc(events, func(e Event) bool { return e.Action == OOM })
+	if at < 0 {
 		return nil, ErrNotRefused
 	}
 	refused := events[at]
 	from := at
-	for from > 0 && (events[from-1].Action == SegmentFree || events[from-1].Action == SegmentUnmap || events[from-1].Action == FreeCompleted) {
+	for from > 0 && events[from-1].Action.inFlush() {
 		from--
 	}
 	out := append(make([]Event, 0, at+4), events[:from]...)

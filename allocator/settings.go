@@ -1,5 +1,7 @@
 package allocator
 
+import "cmp"
+
 // Sizes of the caching allocator, in bytes (allocator source, torch 2.11).
 const (
 	minBlock       = 512      // every block is a multiple
@@ -42,17 +44,7 @@ type Settings struct {
 }
 
 // largeSegment is LargeSegment with its default.
-func (s *Settings) largeSegment() int64 {
-	if s.LargeSegment > 0 {
-		return s.LargeSegment
-	}
-	return defaultSegment
-}
+func (s *Settings) largeSegment() int64 { return cmp.Or(max(s.LargeSegment, 0), defaultSegment) }
 
 // maxNonSplit is MaxNonSplit with its default.
-func (s *Settings) maxNonSplit() int64 {
-	if s.MaxNonSplit > 0 {
-		return s.MaxNonSplit
-	}
-	return s.largeSegment()
-}
+func (s *Settings) maxNonSplit() int64 { return cmp.Or(max(s.MaxNonSplit, 0), s.largeSegment()) }

@@ -76,18 +76,6 @@ func (r *ranks) takeOut(slot int32) int32 {
 	return behind
 }
 
-// takeOut removes a slot of a short list and returns how many stood behind it.
-func takeOut(list *[]int32, slot int32) int32 {
-	for i := len(*list) - 1; i >= 0; i-- {
-		if (*list)[i] == slot {
-			behind := len(*list) - 1 - i
-			*list = slices.Delete(*list, i, i+1)
-			return int32(behind)
-		}
-	}
-	panic("allocator: a compiled trace frees a slot that is not live")
-}
-
 // builder turns steps back into a program.
 type builder struct {
 	p       Program

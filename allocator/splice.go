@@ -74,19 +74,8 @@ func asked(events []Event, refusal int) []Event {
 	from := 0
 	if refusal >= 0 {
 		from = refusal + 1 + slices.IndexFunc(events[refusal+1:], func(e Event) bool { return e.Action == Alloc })
-		at := map[uint64]int{}
-		for i, e := range events[:from] {
-			switch e.Action {
-			case Alloc:
-				at[e.Addr] = i
-			case FreeRequested:
-				delete(at, e.Addr)
-			}
-		}
-		for i, e := range events[:from] {
-			if j, live := at[e.Addr]; live && i == j {
-				out = append(out, e)
-			}
+		for _, i := range FindLive(events[:from]) {
+			out = append(out, events[i])
 		}
 	}
 	for i, e := range events[from:] {

@@ -1,6 +1,9 @@
 package allocator
 
-import "slices"
+import (
+	"slices"
+	"sort"
+)
 
 // streams is what the allocator keeps by CUDA stream, and the frees that wait
 // for other streams than their block's own.
@@ -34,10 +37,7 @@ func (a *Allocator) lane(l lane) int32 {
 	if l.private() {
 		return i
 	}
-	at := 0
-	for at < len(s.order) && uint64(s.lanes[s.order[at]].handle) < uint64(l.handle) {
-		at++
-	}
+	at := sort.Search(len(s.order), func(k int) bool { return uint64(s.lanes[s.order[k]].handle) >= uint64(l.handle) })
 	s.order = slices.Insert(s.order, at, i)
 	return i
 }
@@ -77,7 +77,10 @@ func (a *Allocator) reap() {
 	s := &a.streams
 	for st, n := range s.finished {
 		for _, id := range s.events[st][:n] {
-			a.passed(id)
+			if s.waits[id]--; s.waits[id] == 0 {
+				delete(s.waits, id)
+				a.complete(id)
+			}
 		}
 		s.events[st] = s.events[st][n:]
 		s.finished[st] = 0
@@ -96,14 +99,6 @@ func (a *Allocator) finishAll() {
 	}
 	s.deferred = s.deferred[:0]
 	s.flushes++
-}
-
-func (a *Allocator) passed(id int32) {
-	s := &a.streams
-	if s.waits[id]--; s.waits[id] == 0 {
-		delete(s.waits, id)
-		a.complete(id)
-	}
 }
 
 // freeDeferred frees a block whose completion a recording shows later. The

@@ -45,62 +45,43 @@ func Sweep(events []Event, o SweepOptions) (SweepResult, error) {
 // again under the other layouts, and LayoutSensitive says whether the edges
 // differ.
 func (p *Program) Sweep(o SweepOptions) (SweepResult, error) {
-	worst, err := searchWorstRule(o, func(o SweepOptions) (SearchResult, error) {
-		result, err := p.sweep(o)
-		return SearchResult{SweepResult: result}, err
-	})
+	o.Step, o.MaxReplays = cmp.Or(max(o.Step, 0), roundLarge), cmp.Or(max(o.MaxReplays, 0), maxReplays)
+	worst, err := p.searchEachRule(o, func(b *sweeps) (SearchResult, error) { return b.all() })
 	return worst.SweepResult, err
 }
 
-// sweep is Sweep under a single tie rule.
-func (p *Program) sweep(o SweepOptions) (SweepResult, error) {
-	if o.Step <= 0 {
-		o.Step = roundLarge
-	}
-	if o.MaxReplays <= 0 {
-		o.MaxReplays = maxReplays
-	}
-	b, start, err := p.prepareSweep(&o, &meter{most: cmp.Or(o.MaxWork, maxWork), stop: o.Stop})
-	if b == nil {
-		return start, err
-	}
-	return b.all()
-}
-
-// prepareSweep runs the self-check. If that fails, it returns no sweeps but the result to report.
-func (p *Program) prepareSweep(o *SweepOptions, m *meter) (*sweeps, SweepResult, error) {
-	check, run := p.selfCheck(o.Recorded, m)
-	if m.over() {
-		return nil, SweepResult{}, m.gaveUp("to check the recording")
-	}
-	if check.Mismatches > 0 {
-		return nil, SweepResult{SelfCheckMismatches: check.Mismatches}, nil
-	}
-	if p.oomAt >= 0 {
-		return nil, SweepResult{}, fmt.Errorf("the recording ends in an out-of-memory error at event %d: record without a quota", p.oomAt)
-	}
-	if o.Settings.ZeroFraction {
-		return nil, SweepResult{}, ErrUncapped
-	}
-	b := &sweeps{p: p, o: o, lowest: p.lowest(o), meter: m}
-	if run != nil {
-		b.steps = run.steps
-	}
-	return b, SweepResult{}, nil
+// searchEachRule runs the self-check, and then a search under each tie rule; see searchWorstRule.
+func (p *Program) searchEachRule(o SweepOptions, search func(*sweeps) (SearchResult, error)) (SearchResult, error) {
+	return searchWorstRule(o, func(o SweepOptions) (r SearchResult, err error) {
+		m := &meter{most: cmp.Or(o.MaxWork, maxWork), stop: o.Stop}
+		check, steps := p.selfCheck(o.Recorded, m)
+		switch {
+		case m.over():
+			return r, m.gaveUp("to check the recording")
+		case check.Mismatches > 0:
+			r.SelfCheckMismatches = check.Mismatches
+			return r, nil
+		case p.oomAt >= 0:
+			return r, fmt.Errorf("the recording ends in an out-of-memory error at event %d: record without a quota", p.oomAt)
+		case o.Settings.ZeroFraction:
+			return r, ErrUncapped
+		}
+		return search(&sweeps{p: p, o: &o, least: p.lowest(&o), checkSteps: steps, meter: m})
+	})
 }
 
 // sweeps are the sweeps of one program under all layouts.
 type sweeps struct {
-	p      *Program
-	o      *SweepOptions
-	lowest int64
-	steps  int // ops executed so far
-	meter  *meter
+	p          *Program
+	o          *SweepOptions
+	least      int64 // see Program.lowest
+	checkSteps int   // ops that the self-check executed
+	meter      *meter
 }
 
 // all sweeps under the driver's layout, and under the others as far as it takes
 // to know whether they differ.
-func (b *sweeps) all() (SweepResult, error) {
+func (b *sweeps) all() (SearchResult, error) {
 	// Where segments go by age, addresses do not matter, and ascending ones cost least.
 	byAge := b.o.Settings.Ties.first() != TiesByAddress && !b.o.Settings.Expandable
 	layout := LayoutDriver
@@ -109,34 +90,26 @@ func (b *sweeps) all() (SweepResult, error) {
 	}
 	first := b.sweeper(layout)
 	if err := first.walk(); err != nil {
-		return SweepResult{}, err
+		return SearchResult{}, err
 	}
-	b.steps += first.forks.steps()
 	result := first.result
-	if first.forks.decided && !b.o.OneLayout && !byAge {
-		// the likeliest to differ come first (see Cost in the package comment)
-		for _, layout := range []Layout{LayoutDescending, LayoutReuse, LayoutAscending} {
-			other := b.sweeper(layout)
-			other.against = &result
-			if err := other.walk(); err != nil {
-				return SweepResult{}, err
-			}
-			b.steps += other.forks.steps()
-			if other.differs {
-				result.LayoutSensitive = true
-				break
-			}
+	result.Steps = b.checkSteps + first.steps
+	for _, layout := range otherLayouts {
+		if !first.decided || b.o.OneLayout || byAge || result.LayoutSensitive {
+			break
 		}
+		other := b.sweeper(layout)
+		other.against = &result
+		if err := other.walk(); err != nil {
+			return SearchResult{}, err
+		}
+		result.Steps, result.LayoutSensitive = result.Steps+other.steps, other.differs
 	}
-	result.Steps = b.steps
-	return result, nil
+	return SearchResult{SweepResult: result}, nil
 }
 
-func (b *sweeps) sweeper(layout Layout) *sweeper {
-	s := newSweeper(b.o, b.lowest, &forks{p: b.p, o: b.o, layout: layout, floor: b.lowest, meter: b.meter})
-	s.meter = b.meter
-	return s
-}
+// otherLayouts begins with the likeliest to differ from the driver's (see Cost in the package comment).
+var otherLayouts = []Layout{LayoutDescending, LayoutReuse, LayoutAscending}
 
 // At is the path that a quota takes, found in Map. False says that the quota
 // lies below the map, where all fail, or above the card's total.

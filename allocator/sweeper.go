@@ -14,10 +14,8 @@ import (
 // step below. That one goes the same way up to the first comparison that passes no
 // longer, and is resumed there (see forks).
 type sweeper struct {
-	o     *SweepOptions
+	forks
 	floor int64 // every quota below fails
-	forks *forks
-	meter *meter
 
 	edges
 	against *SweepResult // under another layout: stop when the edges differ
@@ -28,21 +26,18 @@ type sweeper struct {
 // under it notes its comparisons.
 const noQuota = int64(1) << 62
 
-// newSweeper returns a sweeper that goes down to quotas that let the program hold
-// lowest bytes (see Program.lowest).
-func newSweeper(o *SweepOptions, lowest int64, f *forks) *sweeper {
-	s := &sweeper{o: o, forks: f, edges: edges{last: math.MaxInt64}}
-	s.floor = max(lowest+s.overhead(), o.Step, o.Floor)
-	if o.Down > 0 {
-		s.floor = max(min(s.floor, o.Down), o.Step)
+// sweeper returns a sweeper that goes down to quotas that let the program hold its live bytes.
+func (b *sweeps) sweeper(layout Layout) *sweeper {
+	s := &sweeper{forks: forks{sweeps: b, layout: layout}, edges: edges{last: math.MaxInt64}}
+	s.floor = max(b.least+s.overhead(), b.o.Step, b.o.Floor)
+	if b.o.Down > 0 {
+		s.floor = max(min(s.floor, b.o.Down), b.o.Step)
 	}
 	return s
 }
 
 // quotaUp is the smallest quota on the grid whose limit is at least limit.
-func (s *sweeper) quotaUp(limit int64) int64 {
-	return (limit + s.overhead() + s.o.Step - 1) / s.o.Step * s.o.Step
-}
+func (s *sweeper) quotaUp(limit int64) int64 { return upTo(limit+s.overhead(), s.o.Step) }
 
 func (s *sweeper) overhead() int64 {
 	if s.o.Kind == SweepDevice {
@@ -51,23 +46,31 @@ func (s *sweeper) overhead() int64 {
 	return 0
 }
 
-// walk goes down from no quota, or from the card's total where that is lower.
-func (s *sweeper) walk() error {
+// begin replays the program without a quota, and returns the smallest quota that refuses nothing.
+func (s *sweeper) begin() (top int64, err error) {
 	first := s.replay(noQuota)
 	if s.meter.over() {
-		return s.meter.gaveUp("to start the quota search")
+		return 0, s.meter.gaveUp("to start the quota search")
 	}
 	if first.OOM {
-		return ErrUncapped
+		return 0, ErrUncapped
 	}
-	top := s.lowest(noQuota)
-	s.result.NoRetry, s.result.Uncapped = top, first
+	s.result.NoRetry, s.result.Uncapped = s.lowest(noQuota), first
+	return s.result.NoRetry, nil
+}
+
+// walk goes down from no quota, or from the card's total where that is lower.
+func (s *sweeper) walk() error {
+	top, err := s.begin()
+	if err != nil {
+		return err
+	}
 	quota := top - s.o.Step
 	if highest := s.ceiling(); highest > 0 && highest < top {
 		quota = highest
 		s.last = highest + s.o.Step
 	} else {
-		s.note(top, first)
+		s.note(top, s.result.Uncapped)
 	}
 	for quota >= s.floor && !s.differs {
 		if s.o.Stop != nil && s.o.Stop() {
@@ -106,9 +109,9 @@ func (s *sweeper) replay(limit int64) ReplayResult {
 // lowest is the smallest quota on the grid that takes the path just replayed,
 // which one of quota does.
 func (s *sweeper) lowest(quota int64) int64 {
-	passed, idle := s.forks.reach()
-	low := max(s.quotaUp(passed), s.o.Step)
-	if idle == 0 {
+	a := s.run.a
+	low, idle := max(s.quotaUp(a.gate.passed), s.o.Step), a.gate.idle
+	if !a.ages || idle == 0 {
 		return min(low, quota)
 	}
 	t := s.o.Settings.GCThreshold

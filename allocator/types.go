@@ -1,6 +1,9 @@
 package allocator
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Action is what happened in one entry of an allocator trace.
 type Action uint8
@@ -21,28 +24,13 @@ const (
 
 // String is torch's own name of the action, as in the Parquet column.
 func (a Action) String() string {
-	switch a {
-	case Alloc:
-		return "alloc"
-	case FreeRequested:
-		return "free_requested"
-	case FreeCompleted:
-		return "free_completed"
-	case SegmentAlloc:
-		return "segment_alloc"
-	case SegmentFree:
-		return "segment_free"
-	case SegmentMap:
-		return "segment_map"
-	case SegmentUnmap:
-		return "segment_unmap"
-	case OOM:
-		return "oom"
-	case Snapshot:
-		return "snapshot"
+	if a < Alloc || a > Snapshot {
+		return fmt.Sprintf("action(%d)", uint8(a))
 	}
-	return fmt.Sprintf("action(%d)", uint8(a))
+	return actionNames[a-Alloc]
 }
+
+var actionNames = []string{"alloc", "free_requested", "free_completed", "segment_alloc", "segment_free", "segment_map", "segment_unmap", "oom", "snapshot"}
 
 // ParseAction reads torch's name of an action. The "annotate" of torch 2.14 is read
 // as Snapshot: both are marks in the history that move no memory.
@@ -50,10 +38,8 @@ func ParseAction(name string) (Action, error) {
 	if name == "annotate" {
 		return Snapshot, nil
 	}
-	for a := Alloc; a <= Snapshot; a++ {
-		if a.String() == name {
-			return a, nil
-		}
+	if i := slices.Index(actionNames, name); i >= 0 {
+		return Alloc + Action(i), nil
 	}
 	return 0, fmt.Errorf("unknown allocator action %q", name)
 }
@@ -137,6 +123,14 @@ const (
 	// and process).
 	SweepDevice
 )
+
+// of returns a limit of this kind.
+func (k LimitKind) of(bytes int64) Limit {
+	if k == SweepDevice {
+		return Limit{Device: bytes}
+	}
+	return Limit{Cap: bytes}
+}
 
 // SweepOptions says what to sweep over.
 type SweepOptions struct {

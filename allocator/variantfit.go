@@ -143,7 +143,7 @@ func keepWhole(runs []specimen) (variants []*piece, err error) {
 	}
 	loading := len(runs[0].sizes)
 	for _, r := range runs {
-		loading = agree64(runs[0].sizes[:min(loading, len(r.sizes))], r.sizes)
+		loading = agree(runs[0].sizes[:loading], r.sizes)
 	}
 	kinds := make([][]kind, len(runs))
 	var fixed map[kind]int

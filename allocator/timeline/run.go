@@ -38,13 +38,7 @@ func Open(events []allocator.Event, recorded allocator.Settings, total int64, st
 	if check.Mismatches > 0 {
 		return nil, fmt.Errorf("%w: %d of %d allocations got another address in the replay; %s", ErrUnfaithful, check.Mismatches, check.Allocs, check.First)
 	}
-	r := &Run{program: program, recorded: recorded, total: total}
-	program.Replay(recorded, allocator.ReplayOptions{DeviceTotal: total, Stop: stop, Observe: func(e allocator.Event) {
-		if isOp(e) {
-			r.ops++
-		}
-	}})
-	return r, nil
+	return &Run{program: program, recorded: recorded, total: total, ops: program.Events()}, nil
 }
 
 // Recorded are the settings that the run was recorded under.
@@ -89,16 +83,7 @@ func (r *Run) Under(set allocator.Settings, quota int64, stop func() bool) Cours
 	c.ReplayResult = r.program.Replay(set, allocator.ReplayOptions{Limit: allocator.Limit{Cap: quota}, DeviceTotal: r.total, Stop: stop,
 		Retried: func() { c.Flushes = append(c.Flushes, c.Ended) },
 		Observe: func(e allocator.Event) {
-			switch e.Action {
-			case allocator.Alloc:
-				allocated += e.Size
-			case allocator.FreeRequested:
-				allocated -= e.Size
-			case allocator.SegmentAlloc, allocator.SegmentMap:
-				reserved += e.Size
-			case allocator.SegmentFree, allocator.SegmentUnmap:
-				reserved -= e.Size
-			}
+			allocated, reserved = allocated+e.HeldChange(), reserved+e.ReservedChange()
 			at := min(c.Ended*Stretches/max(1, r.ops), Stretches-1)
 			if isOp(e) {
 				if n := len(c.Levels); n == 0 || n <= maxLevels && c.Levels[n-1].Bytes != reserved {
