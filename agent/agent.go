@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -80,18 +81,10 @@ func (c Config) Validate() error {
 }
 
 func (c Config) withDefaults() Config {
-	if c.Presence == 0 {
-		c.Presence = 15 * time.Second
-	}
-	if c.Pause == 0 {
-		c.Pause = 5 * time.Second
-	}
-	if c.LongestPause == 0 {
-		c.LongestPause = 5 * time.Minute
-	}
-	if c.LookAgain == 0 {
-		c.LookAgain = time.Minute
-	}
+	c.Presence = cmp.Or(c.Presence, 15*time.Second)
+	c.Pause = cmp.Or(c.Pause, 5*time.Second)
+	c.LongestPause = cmp.Or(c.LongestPause, 5*time.Minute)
+	c.LookAgain = cmp.Or(c.LookAgain, time.Minute)
 	return c
 }
 

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -50,10 +51,7 @@ func (c *current) stop(said proto.Control) (task proto.TaskID, stopped bool) {
 // listen hears what coordinators tell this agent's pool, until the returned
 // function is called, which joins.
 func (a *Agent) listen(ctx context.Context, id proto.AgentID, pool proto.Pool) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() { // joined by stop
-		defer close(done)
+	return inBackground(ctx, func(ctx context.Context) {
 		for ctx.Err() == nil {
 			err := a.deps.Queue.Listen(ctx, pool, func(c proto.Control) { a.heard(id, c) })
 			if err == nil || errors.Is(err, queue.ErrClosed) {
@@ -64,10 +62,17 @@ func (a *Agent) listen(ctx context.Context, id proto.AgentID, pool proto.Pool) (
 			a.log.Warn("cannot receive messages from the coordinators, trying again", "error", err)
 			wait(ctx, a.cfg.LongestPause)
 		}
-	}()
+	})
+}
+
+// inBackground runs work in a goroutine. stop cancels its context and waits for it.
+func inBackground(ctx context.Context, work func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { work(ctx) })
 	return func() {
 		cancel()
-		<-done
+		running.Wait()
 	}
 }
 
@@ -109,10 +114,7 @@ func (a *Agent) Drain(why string, within time.Duration) {
 	if d.why != "" && !by.Before(d.by) {
 		return
 	}
-	if d.why == "" {
-		d.why = why
-	}
-	d.by = by
+	d.why, d.by = cmp.Or(d.why, why), by
 	select {
 	case d.wake <- struct{}{}:
 	default:
@@ -138,9 +140,7 @@ func (a *Agent) awaitDrain(ctx context.Context, takeNoMore, end context.CancelFu
 			a.log.Info("draining: no more work is taken", "why", why, "within", left)
 			a.self.drain()
 			takeNoMore()
-			timer := time.NewTimer(left)
-			defer timer.Stop() // a few at most
-			late = timer.C
+			late = time.After(left)
 		}
 	}
 }

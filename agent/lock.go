@@ -21,14 +21,12 @@ func lockFolder(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock the agent's work folder: %w", err)
 	}
-	switch err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); {
-	case err == nil:
+	if err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
 		return lock, nil
-	case errors.Is(err, syscall.EWOULDBLOCK):
-		lock.Close() //nolint:errcheck // nothing was written
-		return nil, fmt.Errorf("work folder %s %w: stop that one, or give this one a card and a --work-dir of its own", dir, errInUse)
-	default:
-		lock.Close() //nolint:errcheck // nothing was written
-		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
+	lock.Close() //nolint:errcheck // nothing was written
+	if errors.Is(err, syscall.EWOULDBLOCK) {
+		return nil, fmt.Errorf("work folder %s %w: stop that one, or give this one a card and a --work-dir of its own", dir, errInUse)
+	}
+	return nil, fmt.Errorf("lock %s: %w", path, err)
 }

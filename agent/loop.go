@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
@@ -40,14 +38,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.read = true
 	ctx, cancel := context.WithCancel(ctx)
 	idle, takeNoMore := context.WithCancel(ctx) // ends with ctx, and when there is to be no more work
-	var beside sync.WaitGroup
-	beside.Go(func() { a.announce(ctx) })
-	beside.Go(func() { a.awaitDrain(ctx, takeNoMore, cancel) })
-	defer func() {
-		takeNoMore()
-		cancel()
-		beside.Wait()
-	}()
+	defer cancel()
+	defer inBackground(ctx, a.announce)()
+	defer inBackground(ctx, func(ctx context.Context) { a.awaitDrain(ctx, takeNoMore, cancel) })()
 	a.idle.start(a)
 	defer a.idle.stop()
 	return a.loop(ctx, idle, seen)
@@ -91,10 +84,7 @@ func (a *Agent) describe(ctx context.Context) (probe.Description, error) {
 
 // info is what the agent announces about itself.
 func (a *Agent) info(d probe.Description) proto.AgentInfo {
-	kinds := slices.Clone(d.QuotaKinds)
-	if kinds == nil {
-		kinds = []proto.QuotaKind{}
-	}
+	kinds := append([]proto.QuotaKind{}, d.QuotaKinds...) // never null in JSON
 	return proto.AgentInfo{ID: IDOf(d.Card.UUID), Origin: d.Origin(), Stack: d.Stack, Card: d.Card, Host: a.cfg.Host, PID: a.cfg.PID,
 		Version: a.cfg.Version, QuotaKinds: kinds, Commands: d.Commands, State: proto.AgentIdle}
 }
@@ -110,11 +100,9 @@ func (a *Agent) quarantine(ctx context.Context, why error, pause time.Duration) 
 
 // wait blocks for d, or until ctx ends.
 func wait(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
 	case <-ctx.Done():
-	case <-timer.C:
+	case <-time.After(d):
 	}
 }
 

@@ -1,11 +1,11 @@
 package agent
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -31,25 +31,14 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 			Help: "Seconds that a run occupied the card.", Buckets: []float64{1, 2, 5, 10, 30, 60, 120, 300, 600, 1800, 3600, 14400}}, []string{"kind"}),
 		peak: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "oomfleet_agent_peak_reserved_bytes",
 			Help: "Peak reserved bytes of recordings.", Buckets: prometheus.ExponentialBuckets(1<<30, 2, 9)}),
-		faults: prometheus.NewCounter(prometheus.CounterOpts{Name: "oomfleet_agent_faults_total",
-			Help: "Times the agent stopped taking tasks because its GPU seemed faulty (quarantine)."}),
-		leaseFailures: prometheus.NewCounter(prometheus.CounterOpts{Name: "oomfleet_agent_lease_failures_total",
-			Help: "Lease renewals that failed."}),
-		deliveryFailures: prometheus.NewCounter(prometheus.CounterOpts{Name: "oomfleet_agent_delivery_failures_total",
-			Help: "Attempts to deliver a finished run that failed."}),
-		cancelled: prometheus.NewCounter(prometheus.CounterOpts{Name: "oomfleet_agent_runs_cancelled_total",
-			Help: "Runs that were ended because their task was cancelled."}),
+		faults:           metric.Counter("agent_faults_total", "Times the agent stopped taking tasks because its GPU seemed faulty (quarantine)."),
+		leaseFailures:    metric.Counter("agent_lease_failures_total", "Lease renewals that failed."),
+		deliveryFailures: metric.Counter("agent_delivery_failures_total", "Attempts to deliver a finished run that failed."),
+		cancelled:        metric.Counter("agent_runs_cancelled_total", "Runs that were ended because their task was cancelled."),
 		outbox: prometheus.NewGauge(prometheus.GaugeOpts{Name: "oomfleet_agent_outbox_results",
 			Help: "Finished runs that wait on disk to be delivered."}),
 	}
-	if reg == nil {
-		return m, nil
-	}
-	var errs []error
-	for _, c := range []prometheus.Collector{m.runs, m.seconds, m.peak, m.faults, m.leaseFailures, m.deliveryFailures, m.cancelled, m.outbox} {
-		errs = append(errs, reg.Register(c))
-	}
-	if err := errors.Join(errs...); err != nil {
+	if err := metric.Register(reg, m.runs, m.seconds, m.peak, m.faults, m.leaseFailures, m.deliveryFailures, m.cancelled, m.outbox); err != nil {
 		return nil, fmt.Errorf("register the agent's metrics: %w", err)
 	}
 	return m, nil

@@ -4,15 +4,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/atomicfile"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -23,7 +24,7 @@ const (
 	resultSuffix = ".json"
 	traceSuffix  = ".parquet"
 	badSuffix    = ".bad"
-	partPrefix   = ".part-"
+	partPrefix   = "."
 )
 
 // entry is one finished run that waits to be delivered.
@@ -66,12 +67,12 @@ func (o *outbox) path(name, suffix string) string { return filepath.Join(o.dir, 
 func (o *outbox) put(p entry) error {
 	name := nameOf(p.Result)
 	if len(p.events) > 0 {
-		err := writeWhole(o.path(name, traceSuffix), func(f *os.File) error { return trace.Encode(f, p.events, p.meta) })
+		err := writeWhole(o.path(name, traceSuffix), func(f io.Writer) error { return trace.Encode(f, p.events, p.meta) })
 		if err != nil {
 			return fmt.Errorf("keep the trace of %s: %w", p.Result.Task, err)
 		}
 	}
-	err := writeWhole(o.path(name, resultSuffix), func(f *os.File) error {
+	err := writeWhole(o.path(name, resultSuffix), func(f io.Writer) error {
 		return json.NewEncoder(f).Encode(resultFile{p.Result, len(p.events) > 0})
 	})
 	if err != nil {
@@ -82,26 +83,11 @@ func (o *outbox) put(p entry) error {
 
 // writeWhole writes a file so that it is there whole or not at all. It makes
 // the folder anew if someone took it away.
-func writeWhole(path string, write func(*os.File) error) error {
+func writeWhole(path string, write func(io.Writer) error) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), partPrefix+"*")
-	if err != nil {
-		return err
-	}
-	err = write(f)
-	if err == nil {
-		err = f.Sync()
-	}
-	err = errors.Join(err, f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		os.Remove(f.Name())
-	}
-	return err
+	return atomicfile.WriteVia(filepath.Dir(path), path, 0o600, write)
 }
 
 // remove forgets an entry, the result first: a trace without one means nothing.
@@ -120,20 +106,16 @@ func (o *outbox) putAside(name string) {
 	for _, suffix := range []string{resultSuffix, traceSuffix} {
 		os.Rename(o.path(name, suffix), o.path(name, suffix+badSuffix))
 	}
-	type file struct {
-		name string
-		at   time.Time
-	}
-	var aside []file
+	var aside []fs.FileInfo
 	_, others, _ := o.names()
 	for _, other := range others {
 		if st, err := os.Lstat(filepath.Join(o.dir, other)); err == nil && strings.HasSuffix(other, badSuffix) {
-			aside = append(aside, file{other, st.ModTime()})
+			aside = append(aside, st)
 		}
 	}
-	slices.SortFunc(aside, func(a, b file) int { return b.at.Compare(a.at) })
+	slices.SortFunc(aside, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
 	for _, old := range aside[min(mostAside, len(aside)):] {
-		os.Remove(filepath.Join(o.dir, old.name))
+		os.Remove(filepath.Join(o.dir, old.Name()))
 	}
 }
 
@@ -164,16 +146,11 @@ func (o *outbox) clean(log *slog.Logger) []string {
 	}
 	for _, file := range others {
 		name, isTrace := strings.CutSuffix(file, traceSuffix)
-		if strings.HasPrefix(file, partPrefix) || isTrace && !exists(o.path(name, resultSuffix)) {
+		if strings.HasPrefix(file, partPrefix) || isTrace && err == nil && !slices.Contains(entries, name) {
 			os.Remove(filepath.Join(o.dir, file))
 		}
 	}
 	return entries
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return !errors.Is(err, fs.ErrNotExist)
 }
 
 func (o *outbox) read(name string) (entry, error) {

@@ -149,17 +149,13 @@ func (a *Agent) settle(ctx context.Context, d queue.Delivery, this run, end endi
 
 // keepLease renews the task's lease, well within it, until stop is called.
 func (a *Agent) keepLease(ctx context.Context, d queue.Delivery) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() { // joined by stop
-		defer close(done)
-		tick := time.NewTicker(max(d.Lease()/4, time.Millisecond))
-		defer tick.Stop()
+	return inBackground(ctx, func(ctx context.Context) {
+		tick := time.Tick(max(d.Lease()/4, time.Millisecond))
 		for {
 			select {
 			case <-ctx.Done():
 				return
-			case <-tick.C:
+			case <-tick:
 				if err := d.Extend(ctx); err != nil && ctx.Err() == nil {
 					// The run goes on: results are fenced by the registry.
 					a.metrics.leaseFailures.Inc()
@@ -167,21 +163,12 @@ func (a *Agent) keepLease(ctx context.Context, d queue.Delivery) (stop func()) {
 				}
 			}
 		}
-	}()
-	return func() {
-		cancel()
-		<-done
-	}
+	})
 }
 
 // metaOf is what a trace file says of its run.
 func metaOf(task proto.Task, on probe.Description, e proto.Evidence) trace.Meta {
-	value := func(b *proto.Bytes) proto.Bytes {
-		if b == nil {
-			return 0
-		}
-		return *b
-	}
+	value := func(b *proto.Bytes) proto.Bytes { return *cmp.Or(b, new(proto.Bytes)) }
 	m := e.Meters
 	return trace.Meta{Cell: task.Cell, Stack: on.Stack, Origin: on.Origin(), Settings: e.Settings, PeakAllocated: value(m.PeakAllocated),
 		PeakReserved: value(m.PeakReserved), ProcessPeak: value(m.ProcessPeak), Context: value(m.Context), Weights: value(m.Weights),

@@ -1,6 +1,7 @@
 package child
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -33,10 +34,7 @@ func (p *Prober) Check(ctx context.Context) error {
 // what went wrong behind the end says nothing.
 func failing(e proto.Evidence) string {
 	const most = 240
-	phase := e.Phase
-	if phase == "" {
-		phase = "start"
-	}
+	phase := cmp.Or(e.Phase, "start")
 	switch {
 	case e.TimedOut:
 		return "the test computation timed out in phase " + phase

@@ -1,6 +1,7 @@
 package child
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"time"
@@ -84,16 +85,9 @@ type Timing struct {
 }
 
 func (t Timing) withDefaults() Timing {
-	for _, d := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{
-		{&t.Hello, 3 * time.Minute}, {&t.Start, time.Minute}, {&t.Kill, 5 * time.Second},
-		{&t.Gone, 20 * time.Second}, {&t.Check, 2 * time.Minute}, {&t.Meter, 30 * time.Second}, {&t.Sample, 25 * time.Millisecond},
-	} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
+	return Timing{
+		Hello: cmp.Or(t.Hello, 3*time.Minute), Start: cmp.Or(t.Start, time.Minute), Kill: cmp.Or(t.Kill, 5*time.Second),
+		Gone: cmp.Or(t.Gone, 20*time.Second), Check: cmp.Or(t.Check, 2*time.Minute), Meter: cmp.Or(t.Meter, 30*time.Second),
+		Sample: cmp.Or(t.Sample, 25*time.Millisecond),
 	}
-	return t
 }

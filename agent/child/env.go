@@ -38,10 +38,8 @@ func runnerEnv(environ, extra []string) []string {
 // agent. A matrix that sets one is refused when it is submitted; this is for a
 // task that came another way.
 func agentsOwn(name string) bool {
-	for _, prefix := range []string{"LD_", "PYTHON", "OPENSSL_", "OOMFLEET_", "NATS_", "AWS_", "CUDA_MPS_"} {
-		if strings.HasPrefix(name, prefix) {
-			return true
-		}
+	if hasPrefix(name, "LD_", "PYTHON", "OPENSSL_", "OOMFLEET_", "NATS_", "AWS_", "CUDA_MPS_") {
+		return true
 	}
 	switch name {
 	case "PATH", "HOME", "TMPDIR", "SHELL", "BASH_ENV", "ENV", "IFS", "GCONV_PATH", "GLIBC_TUNABLES", "VIRTUAL_ENV",
@@ -55,34 +53,26 @@ func agentsOwn(name string) bool {
 // steersCommand reports whether a variable makes a shell, a launcher or a compiler
 // below a command run something else than the command says.
 func steersCommand(name string) bool {
-	for _, prefix := range []string{"BASH", "PERL", "RUBY", "CONDA", "MAMBA_", "UV_", "PIP_", "GIT_", "PET_", "APPTAINER", "SINGULARITY"} {
-		if strings.HasPrefix(name, prefix) {
-			return true
-		}
-	}
-	return slices.Contains([]string{"SHELLOPTS", "PS4", "CDPATH", "ZDOTDIR", "MAKEFLAGS", "MAKEFILES", "NODE_OPTIONS", "JAVA_TOOL_OPTIONS", "CC", "CXX"}, name)
-}
-
-// refuseCommandEnv is what refuseEnv adds for a command.
-func refuseCommandEnv(env map[string]string) string {
-	for _, name := range slices.Sorted(maps.Keys(env)) {
-		if steersCommand(name) {
-			return name + " changes what a command runs, so a matrix may not set it: put it into the command"
-		}
-	}
-	return ""
+	return hasPrefix(name, "BASH", "PERL", "RUBY", "CONDA", "MAMBA_", "UV_", "PIP_", "GIT_", "PET_", "APPTAINER", "SINGULARITY") ||
+		slices.Contains([]string{"SHELLOPTS", "PS4", "CDPATH", "ZDOTDIR", "MAKEFLAGS", "MAKEFILES", "NODE_OPTIONS", "JAVA_TOOL_OPTIONS", "CC", "CXX"}, name)
 }
 
 // refuseEnv says why a cell's environment is not handed to a run, empty when it
 // is.
-func refuseEnv(env map[string]string) string {
+func refuseEnv(env map[string]string, isCommand bool) string {
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		switch {
 		case name == "" || strings.ContainsAny(name, "=\x00") || strings.Contains(env[name], "\x00"):
 			return fmt.Sprintf("%q is not a valid environment variable", name)
 		case agentsOwn(name):
 			return fmt.Sprintf("%s is reserved for the agent: a matrix may not set it", name)
+		case isCommand && steersCommand(name):
+			return name + " changes what a command runs, so a matrix may not set it: put it into the command"
 		}
 	}
 	return ""
+}
+
+func hasPrefix(name string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }

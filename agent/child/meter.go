@@ -14,20 +14,16 @@ import (
 
 // mergeMeters copies what the runner has read over what was known.
 func mergeMeters(into *proto.Meters, from runner.Meters) {
-	for _, m := range []struct {
-		to   **proto.Bytes
-		from *int64
-	}{
-		{&into.PeakAllocated, from.PeakAllocated}, {&into.PeakReserved, from.PeakReserved},
-		{&into.LoadedAllocated, from.LoadedAllocated}, {&into.LoadedReserved, from.LoadedReserved},
-		{&into.Weights, from.Weights}, {&into.ProcessPeak, from.ProcessPeak}, {&into.Context, from.Context},
-		{&into.DeviceFreeBefore, from.DeviceFreeBefore}, {&into.DeviceTotal, from.DeviceTotal},
-	} {
-		if m.from != nil {
-			v := proto.Bytes(*m.from)
-			*m.to = &v
-		}
-	}
+	take := func(to **proto.Bytes, from *int64) { *to = cmp.Or((*proto.Bytes)(from), *to) }
+	take(&into.PeakAllocated, from.PeakAllocated)
+	take(&into.PeakReserved, from.PeakReserved)
+	take(&into.LoadedAllocated, from.LoadedAllocated)
+	take(&into.LoadedReserved, from.LoadedReserved)
+	take(&into.Weights, from.Weights)
+	take(&into.ProcessPeak, from.ProcessPeak)
+	take(&into.Context, from.Context)
+	take(&into.DeviceFreeBefore, from.DeviceFreeBefore)
+	take(&into.DeviceTotal, from.DeviceTotal)
 	into.NumAllocRetries = cmp.Or(from.NumAllocRetries, into.NumAllocRetries)
 	into.NumOOMs = cmp.Or(from.NumOOMs, into.NumOOMs)
 	into.ForwardSeconds = cmp.Or(from.ForwardSeconds, into.ForwardSeconds)
@@ -191,11 +187,9 @@ func (s *sampler) finish(e *proto.Evidence) {
 	s.stop()
 	var seen sampled
 	if s.started {
-		timer := time.NewTimer(s.timing.Kill)
-		defer timer.Stop()
 		select {
 		case seen = <-s.result:
-		case <-timer.C:
+		case <-time.After(s.timing.Kill):
 			seen.err = errors.New("reading GPU memory use from the driver timed out")
 		}
 	}
@@ -203,27 +197,25 @@ func (s *sampler) finish(e *proto.Evidence) {
 		if seen.looks > 0 {
 			seen.low, seen.high = min(seen.low, s.beforeSum), max(seen.high, s.beforeSum)
 		}
-		if e.Meters.DeviceFreeBefore == nil {
-			e.Meters.DeviceFreeBefore = &s.before.Free
-		}
-		if e.Meters.DeviceTotal == nil {
-			e.Meters.DeviceTotal = &s.before.Total
-		}
+		e.Meters.DeviceFreeBefore = cmp.Or(e.Meters.DeviceFreeBefore, &s.before.Free)
+		e.Meters.DeviceTotal = cmp.Or(e.Meters.DeviceTotal, &s.before.Total)
 	}
 	e.Neighbours, e.NeighbourMoved = seen.strangers, seen.high-seen.low
 	if seen.ownPeak != nil && (e.Meters.ProcessPeak == nil || *seen.ownPeak > *e.Meters.ProcessPeak) {
 		e.Meters.ProcessPeak = seen.ownPeak
 	}
-	missing := func(meter, why string) {
-		if e.Meters.Missing == nil {
-			e.Meters.Missing = map[string]string{}
-		}
-		e.Meters.Missing[meter] = why
-	}
 	if err := errors.Join(s.err, seen.err); err != nil {
-		missing("neighbours", err.Error())
+		noteMissing(&e.Meters, "neighbours", err)
 	}
 	if e.Meters.ProcessPeak == nil && s.started {
-		missing("process_peak_bytes", "neither the driver nor the job reported how much GPU memory the process used")
+		noteMissing(&e.Meters, "process_peak_bytes", errors.New("neither the driver nor the job reported how much GPU memory the process used"))
 	}
+}
+
+// noteMissing says why a meter has no value.
+func noteMissing(m *proto.Meters, meter string, why error) {
+	if m.Missing == nil {
+		m.Missing = map[string]string{}
+	}
+	m.Missing[meter] = why.Error()
 }

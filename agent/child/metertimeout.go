@@ -30,8 +30,7 @@ func callWithin[T any](p *timeoutMeter, call func() (T, error)) (T, error) {
 		value T
 		err   error
 	}
-	timeout, stop := after(p.limit)
-	defer stop()
+	timeout := time.After(p.limit)
 	answered := make(chan answer, 1)
 	select {
 	case p.open <- struct{}{}:

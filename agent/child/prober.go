@@ -1,12 +1,14 @@
 package child
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
@@ -106,7 +108,7 @@ func (p *Prober) describe() (probe.Description, error) {
 // ensure has a runner ready that was started on the card as it is now.
 func (p *Prober) ensure(ctx context.Context) error {
 	if p.stuck != nil {
-		if !p.stuck.hasEnded() {
+		if !closed(p.stuck.ended) {
 			return p.stuck.wait(0)
 		}
 		p.stuck = nil
@@ -143,9 +145,7 @@ func (p *Prober) start(ctx context.Context) error {
 		return err
 	}
 	p.tree = t
-	timeout, stop := after(p.cfg.Timing.Hello)
-	defer stop()
-	event, err := t.next(ctx, timeout)
+	event, err := t.next(ctx, time.After(p.cfg.Timing.Hello))
 	if err == nil {
 		err = p.checkHello(event)
 	}
@@ -158,7 +158,7 @@ func (p *Prober) start(ctx context.Context) error {
 	switch {
 	case errors.Is(err, errTimeout):
 		return fmt.Errorf("runner %s printed nothing for %v, last output: %s: run it by hand to see what it waits for",
-			p.commandLine(), p.cfg.Timing.Hello, orNothing(lastLine(printable(t.stderr.bytes()))))
+			p.commandLine(), p.cfg.Timing.Hello, cmp.Or(t.stderr.lastLine(), "none"))
 	case errors.Is(err, io.EOF):
 		return p.startFailure(t)
 	default:
@@ -191,7 +191,7 @@ func (p *Prober) checkHello(event runner.Event) error {
 func (p *Prober) startFailure(t *tree) error {
 	if t.cmd.ProcessState.ExitCode() == exitNotFound {
 		return fmt.Errorf("runner %s could not be started (%s): install it or name another interpreter with --python",
-			p.cfg.Command[0], strings.TrimPrefix(lastLine(printable(t.stderr.bytes())), "guard: "))
+			p.cfg.Command[0], strings.TrimPrefix(t.stderr.lastLine(), "guard: "))
 	}
 	return fmt.Errorf("runner %s exited during startup: %s: run it by hand to see more", p.commandLine(), t.exitReason())
 }
@@ -230,11 +230,4 @@ func (p *Prober) Close() error {
 		return nil
 	}
 	return p.kill()
-}
-
-func orNothing(s string) string {
-	if s == "" {
-		return "none"
-	}
-	return s
 }

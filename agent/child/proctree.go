@@ -33,37 +33,23 @@ func readStat(p procfs.Proc) (process, error) {
 	return process{pid: p.PID, parent: stat.PPID, started: stat.Starttime, zombie: stat.State == "Z"}, err
 }
 
-// processes reads every process that exists now, by id. Those that end while
+// descendants returns everything below root, root itself excluded. Processes that end while
 // it reads are left out. (/proc/<pid>/task/*/children would be shorter, but
 // kernels without CONFIG_PROC_CHILDREN exist.)
-func processes() (map[int]process, error) {
-	entries, err := procfs.AllProcs()
+func descendants(root int) ([]process, error) {
+	all, err := procfs.AllProcs()
 	if err != nil {
 		return nil, fmt.Errorf("list processes: %w", err)
 	}
-	all := make(map[int]process, len(entries))
-	for _, e := range entries {
-		if p, err := readStat(e); err == nil {
-			all[p.pid] = p
+	children := map[int][]process{}
+	for _, entry := range all {
+		if p, err := readStat(entry); err == nil {
+			children[p.parent] = append(children[p.parent], p)
 		}
 	}
-	return all, nil
-}
-
-// descendants returns everything below root, root itself excluded.
-func descendants(root int) ([]process, error) {
-	all, err := processes()
-	if err != nil {
-		return nil, err
-	}
-	children := make(map[int][]int, len(all))
-	for _, p := range all {
-		children[p.parent] = append(children[p.parent], p.pid)
-	}
-	var found []process
-	for next := children[root]; len(next) > 0; next = next[1:] {
-		found = append(found, all[next[0]])
-		next = append(next, children[next[0]]...)
+	found := children[root]
+	for i := 0; i < len(found); i++ {
+		found = append(found, children[found[i].pid]...)
 	}
 	return found, nil
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/internal/atomicfile"
 )
 
 // PythonCommand writes the embedded runner into folder (which must exist) and
@@ -17,7 +18,7 @@ func PythonCommand(interpreter, folder string) ([]string, error) {
 		return nil, fmt.Errorf("%s not found: install it or name another interpreter with --python", interpreter)
 	}
 	file := filepath.Join(folder, "runner.py")
-	if err := replace(file, runner.Script()); err != nil {
+	if err := atomicfile.WriteFile(file, []byte(runner.Script()), 0o644); err != nil { // a process of an older agent may be reading it
 		return nil, fmt.Errorf("write the runner: %w", err)
 	}
 	return []string{path, "-u", file}, nil

@@ -25,7 +25,7 @@ func InstallRecorder(folder string) (string, error) {
 		return "", fmt.Errorf("write the recorder: %w", err)
 	}
 	for name, text := range recorder.Files() {
-		if err := replace(filepath.Join(folder, name), text); err != nil {
+		if err := atomicfile.WriteFile(filepath.Join(folder, name), []byte(text), 0o644); err != nil {
 			return "", fmt.Errorf("write the recorder: %w", err)
 		}
 	}
@@ -74,34 +74,23 @@ func AwaitReports(folder string, within time.Duration, while ...recorder.State) 
 	}
 }
 
-// replace writes a file aside and renames it: a process of an older agent may be
-// reading it.
-func replace(path, text string) error {
-	return atomicfile.WriteFile(path, []byte(text), 0o644)
-}
-
 // EndTree asks a process and everything below it to end by SIGTERM, and kills what is
 // left of them when the time is up. gone is closed when the process itself was
 // waited for.
 func EndTree(root int, within time.Duration, gone <-chan struct{}) {
-	below, err := descendants(root)
-	if err != nil {
-		below = nil // then it alone is asked
-	}
+	below, _ := descendants(root) // after an error it alone is asked
 	if p, err := readProcess(root); err == nil {
 		below = append(below, p)
 	}
 	signalThose(below, unix.SIGTERM)
-	timer, tick := time.NewTimer(within), time.NewTicker(50*time.Millisecond)
-	defer timer.Stop()
-	defer tick.Stop()
+	late, tick := time.After(within), time.Tick(50*time.Millisecond)
 	for signalThose(below, 0) || !closed(gone) {
 		select {
-		case <-timer.C:
+		case <-late:
 			signalThose(below, unix.SIGKILL)
 			<-gone
 			return
-		case <-tick.C:
+		case <-tick:
 		}
 	}
 }

@@ -1,12 +1,14 @@
 package child
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
@@ -25,11 +27,7 @@ const maxTraceRows = trace.MaxEvents
 // it kills the run with everything that it started and returns the cause.
 func (p *Prober) Run(ctx context.Context, task proto.Task) (probe.Observation, error) {
 	_, isCommand := task.Cell.Workload.Command()
-	why := refuseEnv(task.Cell.Env)
-	if isCommand && why == "" {
-		why = refuseCommandEnv(task.Cell.Env)
-	}
-	if why != "" {
+	if why := refuseEnv(task.Cell.Env, isCommand); why != "" {
 		return probe.Observation{BadCell: true, Evidence: proto.Evidence{Exception: "EnvironmentRefused", Message: why, Phase: "start"}}, nil
 	}
 	if err := p.acquire(ctx); err != nil {
@@ -67,12 +65,12 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	if kills, err := oomKills(); err == nil && killsErr == nil {
 		r.seen.Evidence.HostOOMKills = kills - killsBefore
 	} else {
-		r.missing("host_oom_kills", errors.Join(killsErr, err))
+		noteMissing(&r.seen.Evidence.Meters, "host_oom_kills", errors.Join(killsErr, err))
 	}
-	if err == nil && r.dirty {
-		err = p.endOrphansOf(r)
-	} else if err != nil {
+	if err != nil {
 		err = p.explainFailure(r, err)
+	} else if r.dirty && endOrphans(p.tree, r.began, p.cfg.Timing.Kill) != nil {
+		err = p.kill() // the next run must find the card as this one did
 	}
 	if err != nil {
 		return probe.Observation{}, err
@@ -82,15 +80,6 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	}
 	r.seen.Evidence.StderrTail = printable(r.tree.stderr.bytes())
 	return r.seen, nil
-}
-
-// endOrphansOf kills what the run left behind in processes of their own: the next run
-// must find the card as this one did.
-func (p *Prober) endOrphansOf(r *run) error {
-	if endOrphans(p.tree, r.began, p.cfg.Timing.Kill) == nil {
-		return nil
-	}
-	return p.kill()
 }
 
 // explainFailure ends the runner after a run that did not end as the protocol wants, and
@@ -166,21 +155,18 @@ func (r *run) drive(ctx context.Context) error {
 	if err := r.ask(); err != nil {
 		return err
 	}
-	limit := r.timing.Start
-	timeout, stop := after(limit)
-	defer func() { stop() }()
+	timeout := time.After(r.timing.Start)
 	for {
 		event, err := r.tree.next(ctx, timeout)
 		switch {
 		case errors.Is(err, errTimeout) && r.seen.Evidence.TimedOut:
 			return errOverdue
 		case errors.Is(err, errTimeout) && !r.dirty:
-			return fmt.Errorf("the runner started no process within %v: it may hang in the driver; look at dmesg and nvidia-smi", limit)
+			return fmt.Errorf("the runner started no process within %v: it may hang in the driver; look at dmesg and nvidia-smi", r.timing.Start)
 		case errors.Is(err, errTimeout):
 			r.seen.Evidence.TimedOut = true
 			runner.WriteRequest(r.tree.requests, runner.Request{Op: runner.OpKill, ID: r.id}) //nolint:errcheck // the next timeout tells
-			stop()
-			timeout, stop = after(r.timing.Kill)
+			timeout = time.After(r.timing.Kill)
 			continue
 		case err != nil:
 			return err
@@ -193,8 +179,7 @@ func (r *run) drive(ctx context.Context) error {
 			return err
 		}
 		if _, ok := event.(*runner.Started); ok {
-			stop()
-			timeout, stop = after(time.Duration(r.task.TimeoutSeconds) * time.Second)
+			timeout = time.After(time.Duration(r.task.TimeoutSeconds) * time.Second)
 		}
 	}
 }
@@ -229,9 +214,7 @@ func (r *run) take(event runner.Event) (over bool, err error) {
 		r.ended, r.seen.BadCell = true, e.BadCell
 		evidence.Exception, evidence.Message, evidence.Traceback = e.Exception, e.Message, e.Traceback
 		evidence.Settings, evidence.Seconds = e.Settings, e.Seconds
-		if e.Phase != "" {
-			evidence.Phase = e.Phase
-		}
+		evidence.Phase = cmp.Or(e.Phase, evidence.Phase)
 		mergeMeters(&evidence.Meters, e.Meters)
 		r.sampler.stop()
 	case *runner.Fault:
@@ -261,31 +244,6 @@ func (r *run) exit(e *runner.Exited) error {
 	return nil
 }
 
-// traceAction is the action that a letter of the protocol stands for.
-func traceAction(letter byte) (allocator.Action, bool) {
-	switch letter {
-	case runner.ActionAlloc:
-		return allocator.Alloc, true
-	case runner.ActionFreeRequested:
-		return allocator.FreeRequested, true
-	case runner.ActionFreeCompleted:
-		return allocator.FreeCompleted, true
-	case runner.ActionSegmentAlloc:
-		return allocator.SegmentAlloc, true
-	case runner.ActionSegmentFree:
-		return allocator.SegmentFree, true
-	case runner.ActionSegmentMap:
-		return allocator.SegmentMap, true
-	case runner.ActionSegmentUnmap:
-		return allocator.SegmentUnmap, true
-	case runner.ActionOOM:
-		return allocator.OOM, true
-	case runner.ActionSnapshot:
-		return allocator.Snapshot, true
-	}
-	return 0, false
-}
-
 func (r *run) takeTrace(e *runner.Trace) error {
 	if len(r.seen.Events)+len(e.Actions) > maxTraceRows {
 		return &violation{fmt.Errorf("a trace of more than %d events", maxTraceRows)}
@@ -293,27 +251,10 @@ func (r *run) takeTrace(e *runner.Trace) error {
 	if free := cap(r.seen.Events) - len(r.seen.Events); free < len(e.Actions) { // append would grow by a quarter, and copy five times as much
 		r.seen.Events = slices.Grow(r.seen.Events, max(len(e.Actions), len(r.seen.Events)))
 	}
-	for i := range len(e.Actions) {
-		action, ok := traceAction(e.Actions[i])
-		if !ok {
-			return &violation{fmt.Errorf("unknown action %q", e.Actions[i])}
-		}
+	for i := range len(e.Actions) { // ParseEvent has checked the letters
+		action := allocator.Alloc + allocator.Action(strings.IndexByte(runner.ActionLetters, e.Actions[i]))
 		r.seen.Events = append(r.seen.Events, allocator.Event{
 			Action: action, Addr: e.Addr[i], Size: e.Size[i], Stream: e.Stream[i], TimeUS: e.TimeUS[i]})
 	}
 	return nil
-}
-
-func (r *run) missing(meter string, err error) {
-	m := &r.seen.Evidence.Meters
-	if m.Missing == nil {
-		m.Missing = map[string]string{}
-	}
-	m.Missing[meter] = err.Error()
-}
-
-// after is a timer's channel and what stops it.
-func after(d time.Duration) (<-chan time.Time, func() bool) {
-	t := time.NewTimer(d)
-	return t.C, t.Stop
 }

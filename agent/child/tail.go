@@ -3,6 +3,7 @@ package child
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -18,10 +19,8 @@ const tailSize = 64 << 10
 type tail struct {
 	pipe *os.File
 
-	mu    sync.Mutex // guards all below, and reads of the pipe
-	ring  [tailSize]byte
-	total int64 // bytes ever read
-	mark  int64 // where the present run began
+	mu   sync.Mutex // guards kept, and reads of the pipe
+	kept []byte     // the last tailSize bytes since the present run began
 }
 
 // follow reads the pipe until its end or until the pipe is closed.
@@ -31,7 +30,7 @@ func (t *tail) follow() {
 		return
 	}
 	// Reading inside the callback, under the lock, lets drain know that no
-	// bytes are on their way between the kernel and the ring. The poller is
+	// bytes are on their way between the kernel and kept. The poller is
 	// edge-triggered: the callback may only wait once the pipe is empty.
 	raw.Read(func(fd uintptr) bool { //nolint:errcheck // the pipe was closed, or its deadline has passed
 		got := more
@@ -66,11 +65,8 @@ func (t *tail) readSome(fd int) readState {
 		case err != nil || n == 0:
 			return over
 		default:
-			for at := 0; at < n; {
-				c := copy(t.ring[t.total%tailSize:], buf[at:n])
-				at += c
-				t.total += int64(c)
-			}
+			t.kept = append(t.kept, buf[:n]...)
+			t.kept = t.kept[max(0, len(t.kept)-tailSize):]
 		}
 	}
 	return more
@@ -81,7 +77,7 @@ func (t *tail) begin() {
 	t.drain()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.mark = t.total
+	t.kept = nil
 }
 
 // bytes is the kept end of what came since begin, with all that processes which
@@ -90,14 +86,7 @@ func (t *tail) bytes() []byte {
 	t.drain()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	from := max(t.mark, t.total-tailSize)
-	out := make([]byte, 0, t.total-from)
-	for from < t.total {
-		end := min(from-from%tailSize+tailSize, t.total)
-		out = append(out, t.ring[from%tailSize:from%tailSize+end-from]...)
-		from = end
-	}
-	return out
+	return slices.Clone(t.kept)
 }
 
 func (t *tail) drain() {
@@ -123,8 +112,8 @@ func printable(raw []byte) string {
 	return b.String()
 }
 
-// lastLine is the last line of text that is not empty.
-func lastLine(text string) string {
-	text = strings.TrimSpace(text)
+// lastLine is the last line that is not empty, as printable text.
+func (t *tail) lastLine() string {
+	text := strings.TrimSpace(printable(t.bytes()))
 	return strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:])
 }

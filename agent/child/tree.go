@@ -1,6 +1,7 @@
 package child
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -141,23 +142,11 @@ func (t *tree) kill(within time.Duration) error {
 // wait gives the guard some time to end. Events that nobody took are dropped.
 func (t *tree) wait(within time.Duration) error {
 	t.quitOnce.Do(func() { close(t.quit) })
-	timer := time.NewTimer(within)
-	defer timer.Stop()
 	select {
 	case <-t.ended:
 		return nil
-	case <-timer.C:
+	case <-time.After(within):
 		return fmt.Errorf("process %d and what it runs were killed %v ago and are still there: one may hang in the driver; look at dmesg, then reset the card or restart the host", t.cmd.Process.Pid, within)
-	}
-}
-
-// hasEnded reports whether the guard is gone.
-func (t *tree) hasEnded() bool {
-	select {
-	case <-t.ended:
-		return true
-	default:
-		return false
 	}
 }
 
@@ -168,7 +157,7 @@ func (t *tree) idle() bool {
 	case <-t.incoming:
 		return false
 	default:
-		return !t.hasEnded()
+		return !closed(t.ended)
 	}
 }
 
@@ -203,10 +192,7 @@ func (v *violation) Unwrap() error { return v.err }
 func (t *tree) exitReason() string {
 	<-t.ended
 	how, _ := exitOf(t.cmd.ProcessState)
-	last := lastLine(printable(t.stderr.bytes()))
-	if last == "" {
-		last = lastLine(printable(t.stdout.bytes()))
-	}
+	last := cmp.Or(t.stderr.lastLine(), t.stdout.lastLine())
 	if last == "" {
 		return how + ", with no output"
 	}

@@ -34,23 +34,27 @@ func Open(which string) (*Card, probe.Identity, error) { return open(load, which
 // open gives up on a driver that hangs: a call into one cannot be interrupted, and
 // keeps its thread.
 func open(load func() (*nvml, error), which string) (*Card, probe.Identity, error) {
-	type opened struct {
-		card *Card
-		id   probe.Identity
-		err  error
-	}
-	done := make(chan opened, 1)
-	go func() {
-		card, id, err := start(load, which)
-		done <- opened{card, id, err}
-	}()
-	late := time.NewTimer(openWithin)
-	defer late.Stop()
-	select {
-	case o := <-done:
-		return o.card, o.id, o.err
-	case <-late.C:
+	var card *Card
+	var id probe.Identity
+	var err error
+	if !endsWithin(openWithin, func() { card, id, err = start(load, which) }) {
 		return nil, probe.Identity{}, probe.Silent(openWithin)
+	}
+	return card, id, err
+}
+
+// endsWithin reports whether a call ended in time. If not, it is left running.
+func endsWithin(limit time.Duration, call func()) bool {
+	done := make(chan struct{})
+	go func() {
+		call()
+		close(done)
+	}()
+	select {
+	case <-done:
+		return true
+	case <-time.After(limit):
+		return false
 	}
 }
 
@@ -103,19 +107,7 @@ func (c *Card) find(which string) error {
 }
 
 // Close ends the use of NVML; of one that hangs, for a few seconds.
-func (c *Card) Close() {
-	done := make(chan struct{})
-	go func() {
-		c.lib.shutdown()
-		close(done)
-	}()
-	late := time.NewTimer(closeWithin)
-	defer late.Stop()
-	select {
-	case <-done:
-	case <-late.C:
-	}
-}
+func (c *Card) Close() { endsWithin(closeWithin, func() { c.lib.shutdown() }) }
 
 // Identify reads model, driver, UUID and total memory, anew at each call: a
 // driver that was replaced under a running agent shows here as an error or as
@@ -141,15 +133,9 @@ func (c *Card) Identify() (probe.Identity, error) {
 			return id, fmt.Errorf("the driver gives no %s for this card (%q): check nvidia-smi", field.what, *field.to)
 		}
 	}
-	var m memoryInfo
-	if s := c.lib.memory(c.handle, &m); s != statusOK {
-		return id, fmt.Errorf("read the card's memory: %s", s.explain())
-	}
-	if err := m.check(); err != nil {
-		return id, err
-	}
-	id.Total = proto.Bytes(m.total)
-	return id, nil
+	m, err := c.readMemory()
+	id.Total = m.Total
+	return id, err
 }
 
 // isNoValue tells the words that drivers write where they have no value.
@@ -162,26 +148,25 @@ func isNoValue(text string) bool {
 	return false
 }
 
-// check refuses numbers that no card has: 0, and NVML's marks for unknown.
-func (m memoryInfo) check() error {
+// readMemory refuses numbers that no card has: 0, and NVML's marks for unknown.
+func (c *Card) readMemory() (probe.Sample, error) {
 	const most = 1 << 50 // 1 PiB
-	if m.total == 0 || m.total > most || m.free > m.total || m.used > m.total {
-		return fmt.Errorf("the driver gives no memory for this card (%d bytes, %d free, %d used): check nvidia-smi", m.total, m.free, m.used)
-	}
-	return nil
-}
-
-// Sample reads the memory in use and the processes that hold it.
-func (c *Card) Sample() (probe.Sample, error) {
 	var m memoryInfo
 	if s := c.lib.memory(c.handle, &m); s != statusOK {
 		return probe.Sample{}, fmt.Errorf("read the card's memory: %s", s.explain())
 	}
-	if err := m.check(); err != nil {
-		return probe.Sample{}, err
+	if m.total == 0 || m.total > most || m.free > m.total || m.used > m.total {
+		return probe.Sample{}, fmt.Errorf("the driver gives no memory for this card (%d bytes, %d free, %d used): check nvidia-smi", m.total, m.free, m.used)
 	}
-	out := probe.Sample{Total: proto.Bytes(m.total), Free: proto.Bytes(m.free), Used: proto.Bytes(m.used)}
-	var err error
+	return probe.Sample{Total: proto.Bytes(m.total), Free: proto.Bytes(m.free), Used: proto.Bytes(m.used)}, nil
+}
+
+// Sample reads the memory in use and the processes that hold it.
+func (c *Card) Sample() (probe.Sample, error) {
+	out, err := c.readMemory()
+	if err != nil {
+		return out, err
+	}
 	if out.Processes, err = c.addProcesses(nil, c.lib.computeProc); err == nil && c.lib.graphicsProc != nil {
 		// A desktop is only in the second list. Cards without graphics may refuse it.
 		out.Processes, _ = c.addProcesses(out.Processes, c.lib.graphicsProc)

@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -16,7 +17,7 @@ func adviseForNVIDIA(r Reading) string {
 		return r.advice()
 	}
 	if orZero(r.Tried) > largestCard && strings.HasPrefix(r.Kind, KindOOM) {
-		return "One request for " + pretty(*r.Tried) + " is more than any card has, so no GPU or allocator setting will help. " +
+		return "One request for " + r.Tried.InUnits() + " is more than any card has, so no GPU or allocator setting will help. " +
 			"Check the shapes at the failing line: the usual causes are unintended broadcasting, attention over a very long input, or a corrupt size."
 	}
 	switch r.Kind {
@@ -135,13 +136,13 @@ func adviseRefusal(r Reading) string {
 	case KindAtCap:
 		text := "The process reached its cap"
 		if r.Allowed != nil {
-			text += " of " + pretty(*r.Allowed)
+			text += " of " + r.Allowed.InUnits()
 		}
 		if r.Free != nil && *r.Free < orZero(r.Tried) {
-			return join(text+", but a higher one will not help, because the card had only "+pretty(*r.Free)+" free"+reuse(r)+"."+held(r), suggestRemedy(r))
+			return join(text+", but a higher one will not help, because the card had only "+r.Free.InUnits()+" free"+reuse(r)+"."+held(r), suggestRemedy(r))
 		}
 		if r.Free != nil {
-			text += " while the card had " + pretty(*r.Free) + " free"
+			text += " while the card had " + r.Free.InUnits() + " free"
 		}
 		return join(text+": raise the cap (the memory fraction) if you can"+reuse(r)+"."+held(r), suggestRemedy(r))
 	case KindOtherTenant:
@@ -174,11 +175,11 @@ func adviseRefusal(r Reading) string {
 func adviseUnexplained(r Reading) string {
 	numbers := full(r)
 	if both := sum(r.Reserved, r.Free); both != nil && r.Total != nil && *both > *r.Total+2*rounding {
-		numbers += " (reserved and free memory even add up to " + pretty(*both) + ", more than the card)"
+		numbers += " (reserved and free memory even add up to " + both.InUnits() + ", more than the card)"
 	}
 	quota := "Most likely the job hit a quota below the card's size"
-	if wanted := sum(known(r.Reserved, r.Allocated), r.Tried); wanted != nil && *r.Tried > 2*rounding {
-		quota += " while growing from " + pretty(*known(r.Reserved, r.Allocated)) + " to " + pretty(*wanted)
+	if wanted := sum(cmp.Or(r.Reserved, r.Allocated), r.Tried); wanted != nil && *r.Tried > 2*rounding {
+		quota += " while growing from " + cmp.Or(r.Reserved, r.Allocated).InUnits() + " to " + wanted.InUnits()
 	}
 	return join("The request failed although the card had room: "+numbers+".",
 		quota+": check the scheduler's or container's limit, "+nvidiaShares+", and the memory fraction (PyTorch 2.3 does not print it).",
@@ -195,7 +196,7 @@ func adviseFull(r Reading) string {
 		return join("This one request is larger than the card: "+full(r)+".",
 			"No allocator setting helps: check the shapes at the failing line, and use a smaller chunk or batch, a shorter input or a larger card.")
 	case scattered(r):
-		return join("The card is full: "+full(r)+", and "+pretty(*unusedPart(r))+" is reserved but unused because of fragmentation"+together(r)+".",
+		return join("The card is full: "+full(r)+", and "+unusedPart(r).InUnits()+" is reserved but unused because of fragmentation"+together(r)+".",
 			"Try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone (never together with max_split_size_mb) before you change the job.", suggestRemedy(r))
 	}
 	return join("The card is full: "+full(r)+"."+held(r), suggestRemedy(r))
@@ -220,7 +221,7 @@ func reuse(r Reading) string {
 	if !scattered(r) {
 		return ""
 	}
-	return "; " + pretty(*unusedPart(r)) + " is reserved but unused, which PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone may recover"
+	return "; " + unusedPart(r).InUnits() + " is reserved but unused, which PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone may recover"
 }
 
 // together says that it takes the free memory as well.
@@ -237,16 +238,16 @@ func join(sentences ...string) string { return strings.Join(sentences, " ") }
 func full(r Reading) string {
 	parts := []string{"no sizes are known"}
 	if r.Tried != nil {
-		parts[0] = pretty(*r.Tried) + " was requested"
+		parts[0] = r.Tried.InUnits() + " was requested"
 	}
 	switch {
 	case r.Free != nil && r.Total != nil:
-		parts = append(parts, pretty(*r.Free)+" of "+pretty(*r.Total)+" was free")
+		parts = append(parts, r.Free.InUnits()+" of "+r.Total.InUnits()+" was free")
 	case r.Free != nil:
-		parts = append(parts, pretty(*r.Free)+" was free")
+		parts = append(parts, r.Free.InUnits()+" was free")
 	}
 	if r.Allowed != nil {
-		parts = append(parts, pretty(*r.Allowed)+" was allowed")
+		parts = append(parts, r.Allowed.InUnits()+" was allowed")
 	}
 	if len(parts) > 1 && r.Tried == nil {
 		parts = parts[1:]
@@ -259,19 +260,19 @@ func sized(r Reading) string {
 	if r.Tried == nil {
 		return ""
 	}
-	return " (" + pretty(*r.Tried) + " was requested)"
+	return " (" + r.Tried.InUnits() + " was requested)"
 }
 
 func held(r Reading) string {
 	switch {
 	case r.Reserved != nil && r.Allocated != nil:
-		text := fmt.Sprintf(" PyTorch reserved %s, of which tensors use %s", pretty(*r.Reserved), pretty(*r.Allocated))
+		text := fmt.Sprintf(" PyTorch reserved %s, of which tensors use %s", r.Reserved.InUnits(), r.Allocated.InUnits())
 		if r.Own != nil && *r.Own > *r.Reserved+maxContext {
-			text += fmt.Sprintf("; the process uses another %s outside PyTorch's allocator (CUDA context, other libraries)", pretty(*r.Own-*r.Reserved))
+			text += fmt.Sprintf("; the process uses another %s outside PyTorch's allocator (CUDA context, other libraries)", (*r.Own - *r.Reserved).InUnits())
 		}
 		return text + "."
 	case r.Allocated != nil:
-		return fmt.Sprintf(" Tensors use %s.", pretty(*r.Allocated))
+		return fmt.Sprintf(" Tensors use %s.", r.Allocated.InUnits())
 	}
 	return ""
 }
@@ -281,19 +282,5 @@ func unusedPart(r Reading) *proto.Bytes {
 	if r.Reserved == nil || r.Allocated == nil {
 		return nil
 	}
-	unused := *r.Reserved - *r.Allocated
-	return &unused
-}
-
-// pretty shows a size as the texts themselves do, in the unit that fits.
-func pretty(b proto.Bytes) string {
-	switch {
-	case b >= proto.GiB:
-		return fmt.Sprintf("%.2f GiB", float64(b)/float64(proto.GiB))
-	case b >= proto.MiB:
-		return fmt.Sprintf("%.2f MiB", float64(b)/float64(proto.MiB))
-	case b >= proto.KiB:
-		return fmt.Sprintf("%.2f KiB", float64(b)/float64(proto.KiB))
-	}
-	return fmt.Sprintf("%d bytes", int64(b))
+	return new(*r.Reserved - *r.Allocated)
 }

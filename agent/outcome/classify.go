@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -88,7 +89,7 @@ func (run Run) classifyEnded() (proto.Outcome, string) {
 		output += " that " + excerpt(e.Message)
 	}
 	if e.NeighbourMoved > neighbourMargin && run.neighbourMatters() {
-		return proto.OutcomeCrowded, fmt.Sprintf("the run passed, but other processes took or freed %s of the card's memory meanwhile", pretty(e.NeighbourMoved))
+		return proto.OutcomeCrowded, fmt.Sprintf("the run passed, but other processes took or freed %s of the card's memory meanwhile", e.NeighbourMoved.InUnits())
 	}
 	if retries := e.Meters.NumAllocRetries; retries != nil && *retries > 0 {
 		return proto.OutcomePassRetried, fmt.Sprintf("ended with %s; the allocator retried %d times", output, *retries)
@@ -114,12 +115,12 @@ func (run Run) overdrawn() string {
 	held, total := max(orZero(m.PeakReserved), orZero(m.PeakAllocated)), orZero(m.DeviceTotal)
 	switch {
 	case total > 0 && held > total:
-		return fmt.Sprintf("the run used %s on a card that has only %s; %s", pretty(held), pretty(total), spills)
+		return fmt.Sprintf("the run used %s on a card that has only %s; %s", held.InUnits(), total.InUnits(), spills)
 	case run.Task.Quota == 0 || held <= run.Task.Quota+run.Evidence.NeighbourMoved:
 	case kind == proto.QuotaDevice:
-		return fmt.Sprintf("the run used %s although only %s were free; %s", pretty(held), pretty(run.Task.Quota), spills)
+		return fmt.Sprintf("the run used %s although only %s were free; %s", held.InUnits(), run.Task.Quota.InUnits(), spills)
 	case kind == proto.QuotaProcess:
-		return fmt.Sprintf("the run used %s under a process quota of %s: check why MPS does not enforce its limit on this agent", pretty(held), pretty(run.Task.Quota))
+		return fmt.Sprintf("the run used %s under a process quota of %s: check why MPS does not enforce its limit on this agent", held.InUnits(), run.Task.Quota.InUnits())
 	}
 	return ""
 }
@@ -144,7 +145,7 @@ func (run Run) classifyFailed() (proto.Outcome, string) {
 	case r.Kind == KindBogus:
 		return proto.OutcomeCrash, "the job requested an impossible tensor size, which is a bug in the job: " + text
 	case r.Kind != KindNotOOM && e.NeighbourMoved > neighbourMargin:
-		return proto.OutcomeCrowded, fmt.Sprintf("ran out of memory while other processes took or freed %s of the card's memory", pretty(e.NeighbourMoved))
+		return proto.OutcomeCrowded, fmt.Sprintf("ran out of memory while other processes took or freed %s of the card's memory", e.NeighbourMoved.InUnits())
 	case r.Kind != KindNotOOM:
 		return run.classifyRefusal(r, text)
 	case e.Exception != "" || e.Message != "":
@@ -232,9 +233,4 @@ func excerpt(text string) string {
 	return words
 }
 
-func sentenceOr(text, otherwise string) string {
-	if text = excerpt(text); text != "" {
-		return text
-	}
-	return otherwise
-}
+func sentenceOr(text, otherwise string) string { return cmp.Or(excerpt(text), otherwise) }

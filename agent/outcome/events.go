@@ -14,12 +14,7 @@ func ReadRefusal(events []allocator.Event) Reading {
 	}
 	var reserved proto.Bytes
 	for _, e := range events {
-		switch e.Action {
-		case allocator.SegmentAlloc, allocator.SegmentMap:
-			reserved += proto.Bytes(e.Size)
-		case allocator.SegmentFree, allocator.SegmentUnmap:
-			reserved -= proto.Bytes(e.Size)
-		}
+		reserved += proto.Bytes(e.ReservedChange())
 	}
 	last := events[len(events)-1]
 	r = Reading{Kind: KindOOM, Tried: new(proto.Bytes(last.Size)), Free: new(proto.Bytes(last.Addr)), Reserved: &reserved}

@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/lazyregexp"
@@ -32,12 +33,7 @@ func refusedByAsyncBackend(f folded) bool {
 	if !f.has("allocationondevice") {
 		return false
 	}
-	for _, line := range f.lines {
-		if asyncRefusal.MatchString(line) {
-			return true
-		}
-	}
-	return f.lines == nil && strings.HasSuffix(f.compact, "allocationondevice")
+	return slices.ContainsFunc(f.lines, asyncRefusal.MatchString) || f.lines == nil && strings.HasSuffix(f.compact, "allocationondevice")
 }
 
 // allocatorWarning is PyTorch's warning of a failed cudaMalloc, and what came after it. PyTorch

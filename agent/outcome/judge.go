@@ -1,6 +1,10 @@
 package outcome
 
-import "github.com/oomfleet/oomfleet/proto"
+import (
+	"cmp"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
 
 const (
 	// slack is what separates "the sum reaches the limit" from "well under
@@ -57,7 +61,7 @@ func (s sentence) cappedKind() string {
 	if s.Free == nil || s.hadRoom(0) {
 		return KindAtCap
 	}
-	held := orZero(known(s.Reserved, s.Allocated))
+	held := orZero(cmp.Or(s.Reserved, s.Allocated))
 	if held+orZero(s.Tried)+slack >= *s.Allowed {
 		return KindAtCap
 	}
@@ -94,7 +98,7 @@ func (s sentence) fitsWithoutOthers() bool {
 // unaccounted reports whether more than half of the card, and more than any
 // context, is held by nobody that the sentence names.
 func (s sentence) unaccounted() bool {
-	free := known(s.Free, s.Tried) // what was refused was not free
+	free := cmp.Or(s.Free, s.Tried) // what was refused was not free
 	if s.Total == nil || free == nil || s.Allocated == nil {
 		return false
 	}

@@ -9,6 +9,8 @@ import (
 	"sort"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Log is what ReadLog found.
@@ -349,15 +351,9 @@ func (s *logScan) lineOfWords() int {
 }
 
 func sameNumbers(a, b Reading) bool {
-	for _, pair := range [][2]*int64{
-		{(*int64)(a.Tried), (*int64)(b.Tried)}, {(*int64)(a.Total), (*int64)(b.Total)}, {(*int64)(a.Free), (*int64)(b.Free)},
-		{(*int64)(a.Allocated), (*int64)(b.Allocated)}, {(*int64)(a.Reserved), (*int64)(b.Reserved)}, {(*int64)(a.Allowed), (*int64)(b.Allowed)},
-	} {
-		if (pair[0] == nil) != (pair[1] == nil) || pair[0] != nil && *pair[0] != *pair[1] {
-			return false
-		}
-	}
-	return a.Kind == b.Kind
+	same := func(x, y *proto.Bytes) bool { return x == y || x != nil && y != nil && *x == *y }
+	return a.Kind == b.Kind && same(a.Tried, b.Tried) && same(a.Total, b.Total) && same(a.Free, b.Free) &&
+		same(a.Allocated, b.Allocated) && same(a.Reserved, b.Reserved) && same(a.Allowed, b.Allowed)
 }
 
 // odd counts the bytes that no log has. A zero byte is none: it is every second

@@ -166,17 +166,8 @@ func deviceOOM(f folded) bool {
 	if f.has(noSizeWords...) {
 		return true
 	}
-	const words = "outofmemory"
-	at := 0
-	for range maxMentions {
-		i := strings.Index(f.compact[at:], words)
-		if i < 0 {
-			return false
-		}
-		start, end := at+i, at+i+len(words)
-		at = end
-		before, after := f.compact[:start], f.compact[end:]
-		near, far := before[max(0, start-window):], before[max(0, start-farWindow):]
+	for before, after := range f.around("outofmemory") {
+		near, far := before[max(0, len(before)-window):], before[max(0, len(before)-farWindow):]
 		if questioned(after) || hedge.MatchString(near) || strings.HasPrefix(after, "error:outofresource") || strings.HasPrefix(after, "happened.#retracted") {
 			continue
 		}

@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -69,7 +70,7 @@ func (run Run) foreignCap(r Reading) string {
 	}
 	// The text has two decimals of a GiB; anything near is ours.
 	if difference := *r.Allowed - run.Task.Quota; difference > slack || difference < -slack {
-		return fmt.Sprintf("out of memory under a cap of %s, but the quota was %s", pretty(*r.Allowed), pretty(run.Task.Quota))
+		return fmt.Sprintf("out of memory under a cap of %s, but the quota was %s", r.Allowed.InUnits(), run.Task.Quota.InUnits())
 	}
 	return ""
 }
@@ -146,7 +147,7 @@ func (run Run) shared(r Reading) bool {
 // wellUnder reports whether what was held and asked for stays below the quota
 // by more than the slack. It is false where the sizes are not known.
 func (run Run) wellUnder(r Reading, slack proto.Bytes) bool {
-	held := known(r.Reserved, r.Allocated, run.Evidence.Meters.PeakReserved)
+	held := cmp.Or(r.Reserved, r.Allocated, run.Evidence.Meters.PeakReserved)
 	return held != nil && *held+orZero(r.Tried)+slack < run.Task.Quota
 }
 
@@ -155,11 +156,11 @@ func (run Run) numbers(r Reading) string {
 	var parts []string
 	add := func(label string, size *proto.Bytes) {
 		if size != nil {
-			parts = append(parts, label+" "+pretty(*size))
+			parts = append(parts, label+" "+size.InUnits())
 		}
 	}
 	add("tried to allocate", r.Tried)
-	add("held", known(r.Reserved, r.Allocated))
+	add("held", cmp.Or(r.Reserved, r.Allocated))
 	add("allowed", r.Allowed)
 	add("free on the card", r.Free)
 	if run.Task.Quota > 0 {

@@ -154,8 +154,8 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 	s.Allowed, _ = find(sAllowed, text)
 	s.Own, _ = find(sOwn, text)
 	if other, _ := find(sOther, text); other != nil && s.Allocated != nil && !s.bogus {
-		s.says = "PyTorch reached its memory limit on this Mac{}. Tensors use " + pretty(*s.Allocated) + ", and Metal's other allocations for this process, such as cached graphs, use " +
-			pretty(*other) + ". Use a smaller batch; if the other allocations grow, call torch.mps.empty_cache() between steps and pad inputs to a few fixed shapes."
+		s.says = "PyTorch reached its memory limit on this Mac{}. Tensors use " + s.Allocated.InUnits() + ", and Metal's other allocations for this process, such as cached graphs, use " +
+			other.InUnits() + ". Use a smaller batch; if the other allocations grow, call torch.mps.empty_cache() between steps and pad inputs to a few fixed shapes."
 	}
 	if s.Reserved, _ = find(sReserved, text); s.Reserved == nil {
 		unused, _ := find(sUnused, text)

@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"cmp"
 	"math/big"
 	"strings"
 
@@ -42,19 +43,8 @@ func parseSize(digits, unit string) (size *proto.Bytes, huge bool) {
 	return &b, false
 }
 
-func unitBytes(unit string) int64 {
-	switch unit[0] {
-	case 'k':
-		return int64(proto.KiB)
-	case 'm':
-		return int64(proto.MiB)
-	case 'g':
-		return int64(proto.GiB)
-	case 't':
-		return int64(proto.GiB) << 10
-	}
-	return 1 // "bytes", "b"
-}
+// unitBytes takes "bytes", "b", or a unit that begins with k, m, g or t.
+func unitBytes(unit string) int64 { return 1 << (10 * (1 + strings.IndexByte("kmgt", unit[0]))) }
 
 // sum adds sizes; nil if one of them is not known.
 func sum(sizes ...*proto.Bytes) *proto.Bytes {
@@ -68,20 +58,5 @@ func sum(sizes ...*proto.Bytes) *proto.Bytes {
 	return &total
 }
 
-// known is the first size that is known, nil for none.
-func known(sizes ...*proto.Bytes) *proto.Bytes {
-	for _, s := range sizes {
-		if s != nil {
-			return s
-		}
-	}
-	return nil
-}
-
 // orZero is the size, or 0 where it is not known.
-func orZero(size *proto.Bytes) proto.Bytes {
-	if size == nil {
-		return 0
-	}
-	return *size
-}
+func orZero(size *proto.Bytes) proto.Bytes { return *cmp.Or(size, new(proto.Bytes)) }

@@ -1,6 +1,8 @@
 package outcome
 
 import (
+	"iter"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -173,10 +175,17 @@ func printed(r rune) bool {
 // has reports whether the text holds any of these, each in lower case and
 // without white space.
 func (f folded) has(words ...string) bool {
-	for _, w := range words {
-		if f.grams.mayContain(w) && strings.Contains(f.compact, w) {
-			return true
+	return slices.ContainsFunc(words, func(w string) bool { return f.grams.mayContain(w) && strings.Contains(f.compact, w) })
+}
+
+// around yields the compact text before and after each of the first mentions of a word.
+func (f folded) around(word string) iter.Seq2[string, string] {
+	return func(yield func(before, after string) bool) {
+		for n, after := 0, f.compact; n < maxMentions; n++ {
+			var found bool
+			if _, after, found = strings.Cut(after, word); !found || !yield(f.compact[:len(f.compact)-len(after)-len(word)], after) {
+				return
+			}
 		}
 	}
-	return false
 }

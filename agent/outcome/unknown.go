@@ -9,16 +9,8 @@ import (
 // unknownRefusal reports whether an error speaks of memory in words that no other
 // reader knows. To say that nothing was refused would send people away from it.
 func unknownRefusal(f folded) bool {
-	const word = "memory"
-	at := 0
-	for range maxMentions {
-		i := strings.Index(f.compact[at:], word)
-		if i < 0 {
-			return false
-		}
-		start := at + i
-		at = start + len(word)
-		before, after := f.compact[max(0, start-72):start], f.compact[at:min(len(f.compact), at+48)]
+	for before, after := range f.around("memory") {
+		before, after = before[max(0, len(before)-72):], after[:min(len(after), 48)]
 		if otherSense.MatchString(after) || questioned(after) || hedge.MatchString(strings.TrimSuffix(strings.TrimSuffix(before, "outof"), "out-of-")) {
 			continue
 		}

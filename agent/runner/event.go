@@ -115,8 +115,8 @@ const (
 	ActionSnapshot      = 'p'
 )
 
-// actionLetters lists every letter that Trace.Actions may hold.
-const actionLetters = "arfsxmuop"
+// ActionLetters lists every letter that Trace.Actions may hold, in the order of package allocator's actions.
+const ActionLetters = "arfsxmuop"
 
 // MaxTraceRows is the most rows that one Trace event carries; a run's trace
 // comes as several events in order.
@@ -144,7 +144,7 @@ func (t *Trace) check() error {
 		return fmt.Errorf("columns of different lengths: %d actions, %d addr, %d size, %d stream, %d time_us",
 			n, len(t.Addr), len(t.Size), len(t.Stream), len(t.TimeUS))
 	}
-	if rest := strings.TrimLeft(t.Actions, actionLetters); rest != "" {
+	if rest := strings.TrimLeft(t.Actions, ActionLetters); rest != "" {
 		return fmt.Errorf("unknown action %q", rest[0])
 	}
 	return t.RunID.check()
@@ -249,14 +249,7 @@ func newEvent(kind string) Event {
 // WriteEvent writes e as one line, in one Write.
 func WriteEvent(w io.Writer, e Event) error {
 	e.head().Ev = e.kind()
-	line, err := json.Marshal(e)
-	if err != nil {
-		return fmt.Errorf("encode %s event: %w", e.kind(), err)
-	}
-	if _, err := w.Write(append(line, '\n')); err != nil {
-		return fmt.Errorf("write %s event: %w", e.kind(), err)
-	}
-	return nil
+	return writeLine(w, e, e.kind()+" event")
 }
 
 // ParseEvent decodes one line. It refuses what is neither one JSON object nor a packed

@@ -70,13 +70,12 @@ type Command struct {
 }
 
 // WriteRequest writes r as one line.
-func WriteRequest(w io.Writer, r Request) error {
-	line, err := json.Marshal(r)
-	if err != nil {
-		return fmt.Errorf("encode %s request: %w", r.Op, err)
-	}
-	if _, err := w.Write(append(line, '\n')); err != nil {
-		return fmt.Errorf("write %s request: %w", r.Op, err)
+func WriteRequest(w io.Writer, r Request) error { return writeLine(w, r, string(r.Op)+" request") }
+
+// writeLine writes a value as one line of JSON, in one Write.
+func writeLine(w io.Writer, value any, what string) error {
+	if err := json.NewEncoder(w).Encode(value); err != nil {
+		return fmt.Errorf("write %s: %w", what, err)
 	}
 	return nil
 }

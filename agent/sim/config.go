@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -43,12 +44,7 @@ type Config struct {
 	Deviations    Deviations
 }
 
-func (c Config) driver() string {
-	if c.Driver == "" {
-		return Driver
-	}
-	return c.Driver
-}
+func (c Config) driver() string { return cmp.Or(c.Driver, Driver) }
 
 // UUID is the card's stable name.
 func (c Config) UUID() string {

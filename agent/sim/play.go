@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,10 +31,9 @@ func (r *run) play(w world) (ok bool, err error) {
 	if result.OOM {
 		return false, r.refused(w, result, m)
 	}
-	finite := true
 	m.ForwardSeconds = math.Round(1000*w.model.Seconds(r.Request.SeqLen, r.Request.Batch, r.Request.ChunkSize)) / 1000
 	return true, runner.WriteEvent(r.out, &runner.Done{
-		RunID: r.id, Meters: m, OutputFinite: &finite, Settings: effective(w),
+		RunID: r.id, Meters: m, OutputFinite: new(true), Settings: effective(w),
 		Dtypes:  listDtypes(w.model),
 		Seconds: r.seconds(w, result),
 	})
@@ -144,9 +144,7 @@ func (r *run) refused(w world, result allocator.CaughtResult, m runner.Meters) e
 
 // trace sends the events in stretches.
 func (r *run) trace(events []allocator.Event) error {
-	for len(events) > 0 {
-		part := events[:min(len(events), runner.MaxTraceRows)]
-		events = events[len(part):]
+	for part := range slices.Chunk(events, runner.MaxTraceRows) {
 		t := &runner.Trace{RunID: r.id, Addr: make([]uint64, len(part)), Size: make([]int64, len(part)),
 			Stream: make([]int64, len(part)), TimeUS: make([]int64, len(part))}
 		var actions strings.Builder
@@ -162,29 +160,7 @@ func (r *run) trace(events []allocator.Event) error {
 	return nil
 }
 
-func letter(a allocator.Action) byte {
-	switch a {
-	case allocator.Alloc:
-		return runner.ActionAlloc
-	case allocator.FreeRequested:
-		return runner.ActionFreeRequested
-	case allocator.FreeCompleted:
-		return runner.ActionFreeCompleted
-	case allocator.SegmentAlloc:
-		return runner.ActionSegmentAlloc
-	case allocator.SegmentFree:
-		return runner.ActionSegmentFree
-	case allocator.SegmentMap:
-		return runner.ActionSegmentMap
-	case allocator.SegmentUnmap:
-		return runner.ActionSegmentUnmap
-	case allocator.OOM:
-		return runner.ActionOOM
-	case allocator.Snapshot:
-		return runner.ActionSnapshot
-	}
-	panic(fmt.Sprintf("sim: action %v has no letter", a))
-}
+func letter(a allocator.Action) byte { return runner.ActionLetters[a-allocator.Alloc] }
 
 // effective are the settings as torch's snapshot shows them, as JSON values:
 // those of the recording with the run's own put in.
@@ -202,10 +178,7 @@ func effective(w world) map[string]string {
 	for i, d := range s.Divisions {
 		divisions[strconv.Itoa(1<<i)] = d
 	}
-	text, err := json.Marshal(divisions)
-	if err != nil {
-		panic(fmt.Sprintf("sim: a map of numbers always marshals: %v", err))
-	}
+	text, _ := json.Marshal(divisions) // a map of numbers always encodes
 	out["roundup_power2_divisions"] = string(text)
 	return out
 }

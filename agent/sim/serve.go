@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,8 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/proto"
@@ -162,27 +165,8 @@ func (s Server) run(ctx context.Context, req runner.Request, requests <-chan rec
 }
 
 func exited(id string, state *os.ProcessState) *runner.Exited {
-	e := &runner.Exited{RunID: runner.RunID{ID: id}}
 	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
-		e.Signal = signalName(status.Signal())
-		return e
+		return &runner.Exited{RunID: runner.RunID{ID: id}, Signal: cmp.Or(unix.SignalName(status.Signal()), status.Signal().String())}
 	}
-	code := state.ExitCode()
-	e.Code = &code
-	return e
-}
-
-// signalName is a signal's name as Python gives it. A run dies of few.
-func signalName(s syscall.Signal) string {
-	switch s {
-	case syscall.SIGKILL:
-		return "SIGKILL"
-	case syscall.SIGSEGV:
-		return "SIGSEGV"
-	case syscall.SIGTERM:
-		return "SIGTERM"
-	case syscall.SIGABRT:
-		return "SIGABRT"
-	}
-	return s.String()
+	return &runner.Exited{RunID: runner.RunID{ID: id}, Code: new(state.ExitCode())}
 }

@@ -96,8 +96,7 @@ func (r *run) answer() (ok bool, err error) {
 		}
 	}
 	if r.Request.Workload.Name == runner.WorkloadCheck {
-		finite := true
-		return true, runner.WriteEvent(r.out, &runner.Done{RunID: r.id, OutputFinite: &finite})
+		return true, runner.WriteEvent(r.out, &runner.Done{RunID: r.id, OutputFinite: new(true)})
 	}
 	w, rejected, err := r.prepare()
 	if err != nil {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/agent/runner"
@@ -33,10 +34,7 @@ type way struct {
 // unsupported or wrong, and where even the whole card is not enough.
 func TruthOf(cfg Config, c proto.Cell) (Truth, error) {
 	req := requestOf(c)
-	step := c.Step
-	if step <= 0 {
-		step = proto.DefaultStep
-	}
+	step := cmp.Or(max(c.Step, 0), proto.DefaultStep)
 	common, rejected, err := worldOf(cfg, req)
 	if err != nil {
 		return Truth{}, err
@@ -139,19 +137,7 @@ func (w *world) walk(req runner.Request, step proto.Bytes) (way, error) {
 
 // liveBytes is the most that is asked for at once.
 func liveBytes(events []allocator.Event) int64 {
-	sizes := map[uint64]int64{}
-	var live, most int64
-	for _, e := range events {
-		switch e.Action {
-		case allocator.Alloc:
-			sizes[e.Addr] = e.Size
-			live += e.Size
-			most = max(most, live)
-		case allocator.FreeRequested:
-			live -= sizes[e.Addr]
-			delete(sizes, e.Addr)
-		}
-	}
+	_, most := allocator.FindPeak(events, 0)
 	return most
 }
 
