@@ -1,6 +1,7 @@
 package predict
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -67,35 +68,23 @@ func (pr *Predictor) Build(ctx context.Context, b plan.Build) error {
 // program reads the recordings and adds what they determine to set.
 func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.SetProgram) (registry.SetProgram, error) {
 	var recordings []model.Recording
-	held, unusable := 0, 0
+	held, leftOut := 0, 0
 	for _, in := range b.Inputs {
-		rec, why, err := pr.readUncapped(ctx, in.Trace.Digest)
-		if err != nil {
-			return set, err
-		}
-		var ties allocator.TieRules
-		if why == "" {
-			if held+len(rec.Events) > mostHeld {
-				why = fmt.Sprintf("the recordings up to this one hold more than %d events together", mostHeld)
-			} else {
-				ties, why = checkRecording(ctx, rec, in.Env)
-			}
-		}
-		if ctx.Err() != nil {
-			return set, ctx.Err()
-		}
-		if why != "" {
-			why = fmt.Sprintf("length %d at batch %d: %s", in.SeqLen, in.Batch, why)
-			if unusable++; !b.Estimate || len(b.Inputs)-unusable < 2 {
-				set.Refused = why
-				return set, nil
-			}
-			pr.Log.Warn("the memory model leaves out a recording", "family", b.Family.Family, "why", why)
+		rec, err := pr.readInput(ctx, in, held)
+		switch {
+		case ctx.Err() != nil || err != nil && !isUnusable(err):
+			return set, cmp.Or(ctx.Err(), err)
+		case err == nil:
+			held, rec.Chunk = held+len(rec.Events), b.ChunkSize
+			recordings = append(recordings, rec)
 			continue
 		}
-		held += len(rec.Events)
-		run := allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Chunk: b.ChunkSize, Events: rec.Events}
-		recordings = append(recordings, model.Recording{Recording: run, Ties: ties})
+		why := fmt.Sprintf("length %d at batch %d: %s", in.SeqLen, in.Batch, err)
+		if leftOut++; !b.Estimate || len(b.Inputs)-leftOut < 2 {
+			set.Refused = why
+			return set, nil
+		}
+		pr.Log.Warn("the memory model leaves out a recording", "family", b.Family.Family, "why", why)
 	}
 	m, more, err := buildModel(ctx, b, recordings)
 	if ctx.Err() != nil {
@@ -126,16 +115,20 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 // those of two of the largest traces.
 const mostHeld = 2 * trace.MaxEvents
 
-// checkRecording returns the tie rules that a recording follows, or says why the model
-// cannot reproduce it. A program that is made from it would then be predicted wrong.
-func checkRecording(ctx context.Context, rec *trace.Recording, env map[string]string) (ties allocator.TieRules, why string) {
-	settings, err := allocator.SettingsFromEnv(env)
+// readInput returns a recording with the tie rules that it follows, when so many events are held already. One that the
+// simulated allocator cannot reproduce is unusable, since a model made from it would predict wrong.
+func (pr *Predictor) readInput(ctx context.Context, in plan.Input, held int) (out model.Recording, _ error) {
+	rec, err := pr.readUncapped(ctx, in.Trace.Digest)
 	if err != nil {
-		return 0, replay.Unmodelled(err)
+		return out, err
 	}
-	settings, err = recording.Check(rec.Events, settings.WithTies(allocator.TieRulesOf(rec.Meta.Stack.Torch)), func() bool { return ctx.Err() != nil })
+	if held+len(rec.Events) > mostHeld {
+		return out, unusableError(fmt.Sprintf("the recordings up to this one hold more than %d events together", mostHeld))
+	}
+	settings, err := allocator.SettingsFromEnv(in.Env)
 	if err != nil {
-		return 0, err.Error()
+		return out, unusableError(replay.Unmodelled(err))
 	}
-	return settings.Ties, ""
+	settings, err = recording.Check(rec.Events, settings.WithTies(allocator.TieRulesOf(rec.Meta.Stack.Torch)), stopOf(ctx))
+	return model.Recording{Recording: allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Events: rec.Events}, Ties: settings.Ties}, unusable(err)
 }

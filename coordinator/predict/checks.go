@@ -2,6 +2,7 @@ package predict
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/plan"
@@ -69,12 +70,8 @@ func (c checker) count() (checked proto.Checked) {
 
 // missShare returns the part of a boundary that is added to the group's answers because check runs kept missing.
 func (c checker) missShare() (share float64) {
-	var shares []float64
-	for id, runs := range c.runs {
-		shares = append(shares, checkruns.MissShare(runs, c.Sweep != nil && id == c.Sweep.ID && len(runs) < c.Sweep.Search.Checks))
-	}
-	for _, s := range slices.Sorted(slices.Values(shares)) { // in a fixed order, so that the sum is always the same
-		share += s
+	for _, id := range slices.Sorted(maps.Keys(c.runs)) { // in a fixed order, so that the sum is always the same
+		share += checkruns.MissShare(c.runs[id], c.Sweep != nil && id == c.Sweep.ID && len(c.runs[id]) < c.Sweep.Search.Checks)
 	}
 	return share
 }

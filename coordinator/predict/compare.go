@@ -2,7 +2,6 @@ package predict
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/storage/registry"
-	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // compare holds a recording against what a program says of its cell, and returns
@@ -18,20 +16,19 @@ import (
 // or that is not the family's any more, is left alone. reordered: a cell that was
 // missed frees the same blocks in another order, which is its own doing.
 func (pr *Predictor) compare(ctx context.Context, r plan.Replay, events []allocator.Event) (doubt *registry.SetProgram, reordered bool, err error) {
-	family, err := pr.programs.Family(ctx, pr.Traces, r.Check)
-	switch {
-	case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, ErrUnreadable):
+	m, err := pr.readModel(ctx, r.Check)
+	if isUnusable(err) {
 		return nil, false, nil
-	case err != nil:
-		return nil, false, fmt.Errorf("read memory model %s: %w", r.Check, err)
+	} else if err != nil {
+		return nil, false, err
 	}
-	said, err := model.Model{Family: family}.Trace(model.SizeOf(r.Cell))
+	said, err := m.Trace(model.SizeOf(r.Cell))
 	if err != nil {
 		return nil, false, nil // outside its domain
 	}
 	why := difference(said, events)
-	if d, _ := family.Domain(r.Cell.SeqLen, r.Cell.Batch, r.Cell.ChunkSize); d.Estimated && why != "" {
-		why = findShortfall(ctx, family, r, events)
+	if d, _ := m.Family.Domain(r.Cell.SeqLen, r.Cell.Batch, r.Cell.ChunkSize); d.Estimated && why != "" {
+		why = findShortfall(ctx, m.Family, r, events)
 	}
 	if why == "" {
 		return nil, false, ctx.Err()

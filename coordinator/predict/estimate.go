@@ -14,9 +14,8 @@ import (
 // buildModel builds the model as `program build` does, unless the workload must have an exact one.
 // needMore reports whether further recordings may help.
 func buildModel(ctx context.Context, b plan.Build, recordings []model.Recording) (m model.Model, needMore bool, err error) {
-	stop := func() bool { return ctx.Err() != nil }
 	if b.Estimate {
-		built, err := model.Build(recordings, stop)
+		built, err := model.Build(recordings, stopOf(ctx))
 		if err == nil {
 			return built.Model, false, nil
 		}
@@ -24,7 +23,7 @@ func buildModel(ctx context.Context, b plan.Build, recordings []model.Recording)
 			return m, errors.Is(err, allocator.ErrTooFewTraces), err
 		}
 	}
-	return model.BuildExact(recordings, stop)
+	return model.BuildExact(recordings, stopOf(ctx))
 }
 
 // findShortfall says how an estimate falls short of a cell's recording, or "" if it
@@ -32,7 +31,7 @@ func buildModel(ctx context.Context, b plan.Build, recordings []model.Recording)
 func findShortfall(ctx context.Context, f *allocator.Family, r plan.Replay, events []allocator.Event) string {
 	settings, _ := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
 	recorded, _ := allocator.SettingsFromEnv(r.Recorded)
-	o := allocator.SweepOptions{Settings: settings.WithTies(f.TieRules()), Recorded: recorded.WithTies(f.TieRules()), Stop: func() bool { return ctx.Err() != nil }}
+	o := allocator.SweepOptions{Settings: settings.WithTies(f.TieRules()), Recorded: recorded.WithTies(f.TieRules()), Stop: stopOf(ctx)}
 	predicted, err := model.Model{Family: f}.Highest(model.SizeOf(r.Cell), o)
 	seen, seenErr := allocator.Sweep(events, o)
 	if err != nil || seenErr != nil || proto.Bytes(seen.Boundary) <= predicted+predicted/100 {

@@ -2,8 +2,6 @@ package predict
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -13,7 +11,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // teach predicts from the trace of a probe that spoke against a prediction. One
@@ -23,6 +20,9 @@ import (
 // cannot be laid over the cell's own recording, and a whole run has to tell.
 func (pr *Predictor) teach(ctx context.Context, r plan.Replay) (proto.Prediction, error) {
 	p, err := pr.taught(ctx, r)
+	if isUnusable(err) {
+		p.Refused, err = err.Error(), nil
+	}
 	l := r.Lesson
 	foreseen := l.Number == 1 && !l.Passed && l.Quota == l.Said.Boundary-r.Step
 	if err != nil || !foreseen {
@@ -38,20 +38,20 @@ func (pr *Predictor) teach(ctx context.Context, r plan.Replay) (proto.Prediction
 // taught is the program that a probe's run shows, swept under the cell's settings.
 func (pr *Predictor) taught(ctx context.Context, r plan.Replay) (proto.Prediction, error) {
 	l, lesson := r.Lesson, lessonOf(r)
-	run, why, err := pr.capped(ctx, r.Trace.Digest)
-	if err != nil || why != "" {
-		return proto.Prediction{Lesson: lesson, Refused: why}, err
+	run, err := pr.capped(ctx, r.Trace.Digest)
+	if err == nil && run.Refused == l.Passed {
+		err = unusableError("the recording of the test run does not match its outcome")
 	}
-	if run.Refused == l.Passed {
-		return proto.Prediction{Lesson: lesson, Refused: "the recording of the test run does not match its outcome"}, nil
+	if err != nil {
+		return proto.Prediction{Lesson: lesson}, err
 	}
 	seen, err := pr.shown(ctx, r, run)
 	lesson.Kind = seen.kind
 	varies := r.Varies || seen.kind == proto.LessonOrder && seen.own
-	if err != nil || seen.why != "" {
-		return proto.Prediction{Lesson: lesson, Refused: seen.why, Varies: varies}, err
+	if err != nil {
+		return proto.Prediction{Lesson: lesson, Varies: varies}, err
 	}
-	p, err := sweep(ctx, seen.program, question(allocator.Settings{}, r))
+	p, err := replay.Predict(seen.program, question(allocator.Settings{}, r), stopOf(ctx))
 	p.Lesson, p.Varies = lesson, varies
 	if err != nil || p.Refused != "" {
 		return p, err
@@ -80,44 +80,59 @@ func lessonOf(r plan.Replay) *proto.Lesson {
 	return &proto.Lesson{Number: l.Number, Trace: l.Trace, Program: l.Program, Said: l.Said, Quota: l.Quota, Passed: l.Passed}
 }
 
-// capped reads the trace of a probe. why says for good why it is of no use.
-func (pr *Predictor) capped(ctx context.Context, digest proto.Digest) (run allocator.CappedRun, why string, err error) {
-	rec, why, err := pr.readTrace(ctx, digest)
-	if err != nil || why != "" {
-		return run, why, err
+// capped reads the trace of a probe.
+func (pr *Predictor) capped(ctx context.Context, digest proto.Digest) (run allocator.CappedRun, _ error) {
+	rec, err := pr.readTrace(ctx, digest)
+	if err != nil {
+		return run, err
 	}
-	if run, err = allocator.ReadCapped(rec.Events); err != nil {
-		return run, err.Error(), nil
-	}
-	return run, "", nil
+	run, err = allocator.ReadCapped(rec.Events)
+	return run, unusable(err)
 }
 
 // showing is what a probe's run shows of its program, and what of it is new. own
 // is whether it was held against another run of the cell, not against what stands
-// in for one. why says for good why it shows no program.
+// in for one.
 type showing struct {
 	program *allocator.Program
 	kind    proto.LessonKind
 	own     bool
-	why     string
 }
 
 func (pr *Predictor) shown(ctx context.Context, r plan.Replay, run allocator.CappedRun) (showing, error) {
 	set, err := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
 	if err != nil {
-		return showing{why: replay.Unmodelled(err)}, nil
+		return showing{}, unusableError(replay.Unmodelled(err))
 	}
 	set = set.WithTies(allocator.TieRulesOf(r.Torch))
-	if p, err := pr.adaptive(ctx, r, run, set); p != nil || err != nil {
-		return showing{program: p, kind: proto.LessonWorkspace}, err
+	runs := []allocator.CappedRun{run} // and before it the probe of the last lesson, if that can be read
+	if r.Lesson.Before != "" {
+		if before, err := pr.capped(ctx, r.Lesson.Before); err == nil {
+			runs = []allocator.CappedRun{before, run}
+		} else if !isUnusable(err) {
+			return showing{}, err
+		}
 	}
-	if run.Caught && !run.Refused {
+	source, err := pr.source(ctx, r)
+	if err == nil && (run.Caught || runs[0].Caught) {
+		// The source's program with the smaller workspaces that these probes took, if that is what they did.
+		if p, _ := source.Adaptive(set, runs...); p != nil {
+			return showing{program: p, kind: proto.LessonWorkspace}, nil
+		}
+	}
+	switch {
+	case run.Caught && !run.Refused && (err == nil || isUnusable(err)):
 		return showing{program: run.Program, kind: proto.LessonCaught}, nil
+	case err != nil:
+		return showing{}, err
+	case len(runs) > 1 && !runs[0].Refused: // a whole run of the same cell goes first
+		return compareWith(run, set, other{runs[0].Program, true}, other{source, r.Lesson.Own})
 	}
-	others, why, err := pr.others(ctx, r)
-	if err != nil || why != "" {
-		return showing{why: why}, err
-	}
+	return compareWith(run, set, other{source, r.Lesson.Own})
+}
+
+// compareWith holds a probe's run against other programs, until it can be laid over one. The last is the source.
+func compareWith(run allocator.CappedRun, set allocator.Settings, others ...other) (seen showing, _ error) {
 	var failed []string
 	for _, other := range others {
 		p, change, err := against(run, other.program, set)
@@ -125,54 +140,23 @@ func (pr *Predictor) shown(ctx context.Context, r plan.Replay, run allocator.Cap
 			failed = append(failed, err.Error())
 			continue
 		}
-		kind := kindOf(change)
+		seen = showing{program: p, kind: proto.LessonSame, own: other.own}
 		switch {
 		case run.Caught:
-			kind = proto.LessonCaught
-		case kind == proto.LessonOrder && run.Refused && !other.own:
-			return showing{kind: kind, why: "the test run freed memory in another order and ran out of memory; a complete recording is needed"}, nil
+			seen.kind = proto.LessonCaught
+		case change.Reordered && run.Refused && !other.own:
+			return showing{kind: proto.LessonOrder}, unusableError("the test run freed memory in another order and ran out of memory; a complete recording is needed")
+		case change.Reordered:
+			seen.kind = proto.LessonOrder
+		case change.Extra > 0:
+			seen.kind = proto.LessonExtra
 		}
-		return showing{program: p, kind: kind, own: other.own}, nil
+		return seen, nil
 	}
-	seen := showing{why: strings.Join(failed, "; ")}
-	if r.Lesson.Own {
+	if others[len(others)-1].own {
 		seen.kind = proto.LessonExtra
 	}
-	return seen, nil
-}
-
-// adaptive is the source's program with the smaller workspaces that this probe and the
-// one before took; nil where that is not what they did.
-func (pr *Predictor) adaptive(ctx context.Context, r plan.Replay, run allocator.CappedRun, set allocator.Settings) (*allocator.Program, error) {
-	runs := []allocator.CappedRun{run}
-	if r.Lesson.Before != "" {
-		before, why, err := pr.capped(ctx, r.Lesson.Before)
-		if err != nil {
-			return nil, err
-		}
-		if why == "" {
-			runs = []allocator.CappedRun{before, run}
-		}
-	}
-	if !run.Caught && !runs[0].Caught {
-		return nil, nil
-	}
-	source, why, err := pr.source(ctx, r)
-	if err != nil || why != "" {
-		return nil, err
-	}
-	p, _ := source.Adaptive(set, runs...)
-	return p, nil
-}
-
-func kindOf(c allocator.Change) proto.LessonKind {
-	switch {
-	case c.Reordered:
-		return proto.LessonOrder
-	case c.Extra > 0:
-		return proto.LessonExtra
-	}
-	return proto.LessonSame
+	return seen, unusableError(strings.Join(failed, "; "))
 }
 
 // against is the program of a run under these settings, and how that differs
@@ -187,13 +171,13 @@ func against(run allocator.CappedRun, other *allocator.Program, set allocator.Se
 // reordered is whether a refused probe of the cell frees blocks in another order
 // than its recording.
 func (pr *Predictor) reordered(ctx context.Context, r plan.Replay, recording *allocator.Program) (bool, error) {
-	run, why, err := pr.capped(ctx, r.Against)
-	if err != nil || why != "" {
+	run, err := pr.capped(ctx, r.Against)
+	if err != nil && !isUnusable(err) {
 		return false, err
 	}
-	set, err := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
-	if err != nil {
-		return false, nil // the sweep says so
+	set, errSettings := allocator.SettingsFromEnv(r.Cell.AllocatorEnv()) // the sweep reports this error
+	if err != nil || errSettings != nil {
+		return false, nil
 	}
 	_, change, err := against(run, recording, set.WithTies(allocator.TieRulesOf(r.Torch)))
 	return err == nil && change.Reordered, nil
@@ -206,48 +190,22 @@ type other struct {
 	own     bool
 }
 
-// others are what the lesson before showed, when that is whole, and what was to
-// say what the probe does.
-func (pr *Predictor) others(ctx context.Context, r plan.Replay) (all []other, why string, err error) {
-	if r.Lesson.Before != "" {
-		before, why, err := pr.capped(ctx, r.Lesson.Before)
-		if err != nil {
-			return nil, "", err
-		}
-		if why == "" && !before.Refused {
-			all = append(all, other{before.Program, true})
-		}
-	}
-	source, why, err := pr.source(ctx, r)
-	if err != nil || why != "" {
-		return nil, why, err
-	}
-	return append(all, other{source, r.Lesson.Own}), "", nil
-}
-
 // source is the program that was to say what the probe does.
-func (pr *Predictor) source(ctx context.Context, r plan.Replay) (p *allocator.Program, why string, err error) {
+func (pr *Predictor) source(ctx context.Context, r plan.Replay) (*allocator.Program, error) {
 	if r.Lesson.Program != "" {
-		family, err := pr.programs.Family(ctx, pr.Traces, r.Lesson.Program)
-		switch {
-		case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, ErrUnreadable):
-			return nil, fmt.Sprintf("the memory model cannot be read: %v", err), nil
-		case err != nil:
-			return nil, "", fmt.Errorf("read memory model %s: %w", r.Lesson.Program, err)
+		m, err := pr.readModel(ctx, r.Lesson.Program)
+		if err != nil {
+			return nil, err
 		}
-		if p, err = (model.Model{Family: family}).Likeliest(model.SizeOf(r.Cell)); err != nil {
-			return nil, err.Error(), nil
-		}
-		return p, "", nil
+		p, err := m.Likeliest(model.SizeOf(r.Cell))
+		return p, unusable(err)
 	}
-	events, why, err := pr.recording(ctx, r.Lesson.Trace)
-	if err != nil || why != "" {
-		return nil, why, err
+	rec, err := pr.readUncapped(ctx, r.Lesson.Trace)
+	if err != nil {
+		return nil, err
 	}
-	if p, err = recording.Compile(events); err != nil {
-		return nil, err.Error(), nil
-	}
-	return p, "", nil
+	p, err := recording.Compile(rec.Events)
+	return p, unusable(err)
 }
 
 // either is the boundary of a workload that passes where one way of it does: as

@@ -80,7 +80,7 @@ func (p *Programs) Recording(ctx context.Context, from TraceReader, digest proto
 		if meta.Truncated {
 			return nil, 0, ErrTruncated
 		}
-		events, err = recording.CorrectForFullCard(events, meta, func() bool { return ctx.Err() != nil })
+		events, err = recording.CorrectForFullCard(events, meta, stopOf(ctx))
 		if err != nil {
 			return nil, 0, err
 		}

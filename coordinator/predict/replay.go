@@ -2,7 +2,6 @@ package predict
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
-	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // Replay sweeps one recording or program over all quotas and commits what it
@@ -73,112 +71,66 @@ func (pr *Predictor) predict(ctx context.Context, r plan.Replay) (a answer, err 
 	switch {
 	case r.Program != "":
 		a.Prediction, err = pr.predictByProgram(ctx, r)
-		return a, err
 	case r.Lesson.Number > 0:
 		a.Prediction, err = pr.teach(ctx, r)
-		return a, err
+	default:
+		a, err = pr.predictByRecording(ctx, r)
 	}
-	events, why, err := pr.recording(ctx, r.Trace.Digest)
-	if err != nil || why != "" {
-		return answer{Prediction: proto.Prediction{Refused: why}}, err
+	switch {
+	case err != nil && ctx.Err() != nil:
+		err = context.Cause(ctx)
+	case isUnusable(err):
+		a.Refused, err = err.Error(), nil
 	}
-	if r.Check != "" {
-		var reordered bool
-		if a.doubt, reordered, err = pr.compare(ctx, r, events); err != nil {
-			return answer{}, err
-		}
-		r.Varies = r.Varies || reordered
-	}
-	a.Prediction, err = pr.predictByRecording(ctx, r, events)
 	return a, err
 }
 
 // predictByRecording sweeps the program that a recording shows.
-func (pr *Predictor) predictByRecording(ctx context.Context, r plan.Replay, events []allocator.Event) (proto.Prediction, error) {
+func (pr *Predictor) predictByRecording(ctx context.Context, r plan.Replay) (a answer, _ error) {
+	rec, err := pr.readUncapped(ctx, r.Trace.Digest)
+	reordered := false
+	if err == nil && r.Check != "" {
+		a.doubt, reordered, err = pr.compare(ctx, r, rec.Events)
+	}
+	if err != nil {
+		return a, err
+	}
 	recorded, err := allocator.SettingsFromEnv(r.Recorded)
 	if err != nil {
-		return proto.Prediction{Refused: replay.Unmodelled(err)}, nil
+		return a, unusableError(replay.Unmodelled(err))
 	}
-	program, err := recording.Compile(events)
+	program, err := recording.Compile(rec.Events)
 	if err != nil {
-		return proto.Prediction{Refused: err.Error()}, nil
+		return a, unusable(err)
 	}
-	varies := r.Varies
+	varies := r.Varies || reordered
 	if r.Against != "" && !varies {
 		if varies, err = pr.reordered(ctx, r, program); err != nil {
-			return proto.Prediction{}, err
+			return a, err
 		}
 	}
-	p, err := sweep(ctx, program, question(recorded, r))
-	p.Varies, p.BandsKnown = varies, p.BandsKnown && !varies
-	return p, err
-}
-
-// recording reads the trace of an uncapped run. why says for good why it is of no use.
-func (pr *Predictor) recording(ctx context.Context, digest proto.Digest) (events []allocator.Event, why string, err error) {
-	rec, why, err := pr.readUncapped(ctx, digest)
-	if err != nil || why != "" {
-		return nil, why, err
-	}
-	return rec.Events, "", nil
-}
-
-// readUncapped is recording with the trace's metadata.
-func (pr *Predictor) readUncapped(ctx context.Context, digest proto.Digest) (rec *trace.Recording, why string, err error) {
-	if rec, why, err = pr.readTrace(ctx, digest); err != nil || why != "" {
-		return nil, why, err
-	}
-	rec.Events, err = recording.CorrectForFullCard(rec.Events, rec.Meta, func() bool { return ctx.Err() != nil })
-	return rec, "", err
-}
-
-// readTrace returns a trace as it was recorded, or why it is unusable.
-func (pr *Predictor) readTrace(ctx context.Context, digest proto.Digest) (rec *trace.Recording, why string, err error) {
-	events, meta, err := pr.Traces.GetTrace(ctx, digest)
-	switch {
-	case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, trace.ErrFormat):
-		return nil, fmt.Sprintf("the recording cannot be read: %v", err), nil
-	case err != nil:
-		return nil, "", fmt.Errorf("read trace %s: %w", digest, err)
-	case meta.Truncated:
-		return nil, "the start of the recording was lost", nil
-	}
-	return &trace.Recording{Events: events, Meta: meta}, "", nil
+	a.Prediction, err = replay.Predict(program, question(recorded, r), stopOf(ctx))
+	a.Varies, a.BandsKnown = varies, a.BandsKnown && !varies
+	return a, err
 }
 
 // predictByProgram sweeps the program that a recording of the cell would show. What
 // was asked before, for another driver's cell or by a person, is not swept again.
 func (pr *Predictor) predictByProgram(ctx context.Context, r plan.Replay) (proto.Prediction, error) {
-	family, err := pr.programs.Family(ctx, pr.Traces, r.Program)
-	switch {
-	case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, ErrUnreadable):
-		return proto.Prediction{Refused: fmt.Sprintf("the memory model cannot be read: %v", err)}, nil
-	case err != nil:
-		return proto.Prediction{}, fmt.Errorf("read memory model %s: %w", r.Program, err)
+	m, err := pr.readModel(ctx, r.Program)
+	if err != nil {
+		return proto.Prediction{}, err
 	}
 	q := question(allocator.Settings{}, r)
-	q.Ties = family.TieRules()
-	replayer := model.Replayer{Answers: &pr.programs.Answers, Stop: func() bool { return ctx.Err() != nil }}
-	p, err := replayer.Predict(model.Model{Digest: r.Program, Family: family}, q)
-	if err != nil {
-		return proto.Prediction{Refused: err.Error()}, context.Cause(ctx)
-	}
-	return p, nil
+	q.Ties = m.Family.TieRules()
+	p, err := model.Replayer{Answers: &pr.programs.Answers, Stop: stopOf(ctx)}.Predict(m, q)
+	return p, unusable(err)
 }
 
 // question is what a replay asks of a program that was recorded under these
 // settings.
 func question(recorded allocator.Settings, r plan.Replay) replay.Question {
 	return replay.Question{Cell: r.Cell, Recorded: recorded, Ties: allocator.TieRulesOf(r.Torch), Overhead: r.Overhead, Step: r.Step}
-}
-
-// sweep is replay.Predict for a question of the plan; it ends with ctx.
-func sweep(ctx context.Context, program *allocator.Program, q replay.Question) (proto.Prediction, error) {
-	p, err := replay.Predict(program, q, func() bool { return ctx.Err() != nil })
-	if err != nil {
-		return p, fmt.Errorf("sweep: %w", context.Cause(ctx))
-	}
-	return p, nil
 }
 
 // aboutReplay names what a replay reads.

@@ -3,8 +3,6 @@ package predict
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/plan"
@@ -14,7 +12,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
-	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // trustedModels are the memory models that predict a group's swept cells. The first that covers a size answers for it.
@@ -28,22 +25,22 @@ type trustedModels struct {
 // findTrustedModels tries the fleet's models of a group, and then the built-in one of ESMFold.
 func (pr *Predictor) findTrustedModels(ctx context.Context, f plan.Fit, swept []envelope.Cell) (trustedModels, error) {
 	t := trustedModels{cell: f.Records[0].Cell,
-		replayer: model.Replayer{Answers: pr.gridAnswers, Slots: pr.room, Stop: func() bool { return ctx.Err() != nil }}}
+		replayer: model.Replayer{Answers: pr.gridAnswers, Slots: pr.room, Stop: stopOf(ctx)}}
 	programs := pr.Registry.View().Programs
 	for _, t.cell.Batch = range []int{1, 2} {
 		single, p := t.cell.Batch == 1, programs[registry.FamilyOf(f.Key.Origin, t.cell)]
 		if !p.Usable() {
 			continue
 		}
-		family, err := pr.programs.Family(ctx, pr.Traces, p.Digest)
-		switch {
-		case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, ErrUnreadable):
+		switch m, err := pr.readModel(ctx, p.Digest); {
+		case isUnusable(err):
 		case err != nil:
-			return t, fmt.Errorf("read memory model %s: %w", p.Digest, err)
+			return t, err
 		case len(t.list) > 0 && t.list[0].Digest == p.Digest: // one model for all batch sizes
 			t.list[0].Covers = p.Covers
 		default:
-			t.list = append(t.list, model.Model{Digest: p.Digest, Family: family, Covers: func(c proto.Cell) bool { return single == (c.Batch == 1) && p.Covers(c) }})
+			m.Covers = func(c proto.Cell) bool { return single == (c.Batch == 1) && p.Covers(c) }
+			t.list = append(t.list, m)
 		}
 	}
 	if w, err := workloads.Open(t.cell.Workload.Name, t.cell.Workload.Params); err == nil && w.Workload == workloads.ESMFold {

@@ -1,0 +1,66 @@
+package predict
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/internal/advice/model"
+	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// unusableError says why a recording or memory model is of no use, for good. After any other error, the work is tried again.
+type unusableError string
+
+func (e unusableError) Error() string { return string(e) }
+
+func isUnusable(err error) bool {
+	_, ok := errors.AsType[unusableError](err)
+	return ok
+}
+
+// unusable marks an error as one that no retry cures. It returns nil for nil.
+func unusable(err error) error {
+	if err == nil {
+		return nil
+	}
+	return unusableError(err.Error())
+}
+
+// stopOf returns the function that ends a replay when the context ends.
+func stopOf(ctx context.Context) func() bool { return func() bool { return ctx.Err() != nil } }
+
+// readTrace returns a trace as it was recorded.
+func (pr *Predictor) readTrace(ctx context.Context, digest proto.Digest) (rec trace.Recording, err error) {
+	switch rec.Events, rec.Meta, err = pr.Traces.GetTrace(ctx, digest); {
+	case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, trace.ErrFormat):
+		return rec, unusableError("the recording cannot be read: " + err.Error())
+	case err != nil:
+		return rec, fmt.Errorf("read trace %s: %w", digest, err)
+	case rec.Meta.Truncated:
+		return rec, unusable(ErrTruncated)
+	}
+	return rec, nil
+}
+
+// readUncapped returns the trace of a run without a quota.
+func (pr *Predictor) readUncapped(ctx context.Context, digest proto.Digest) (trace.Recording, error) {
+	rec, err := pr.readTrace(ctx, digest)
+	if err == nil {
+		rec.Events, err = recording.CorrectForFullCard(rec.Events, rec.Meta, stopOf(ctx))
+	}
+	return rec, err
+}
+
+func (pr *Predictor) readModel(ctx context.Context, digest proto.Digest) (m model.Model, err error) {
+	family, err := pr.programs.Family(ctx, pr.Traces, digest)
+	switch {
+	case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, ErrUnreadable):
+		return m, unusableError("the memory model cannot be read: " + err.Error())
+	case err != nil:
+		return m, fmt.Errorf("read memory model %s: %w", digest, err)
+	}
+	return model.Model{Digest: digest, Family: family}, nil
+}
