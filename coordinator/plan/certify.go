@@ -2,6 +2,7 @@ package plan
 
 import (
 	"hash/fnv"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -127,12 +128,7 @@ func adapted(rec *registry.Record, l ledger, f finding) bool {
 	if f.boundary > b.Boundary {
 		return false // what varies in both directions is no fall-back
 	}
-	for _, q := range l.points().passes {
-		if q+margin < b.Boundary && says(b, q) == fails {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(l.points().passes, func(q proto.Bytes) bool { return q+margin < b.Boundary && says(b, q) == fails })
 }
 
 // probed reports whether the matrix wants this cell's prediction probed. A
@@ -182,16 +178,9 @@ func claimsOf(b proto.Boundary, how proto.Certify, lim limits) []claim {
 
 // says is what a prediction claims about a quota on the grid.
 func says(b proto.Boundary, q proto.Bytes) verdict {
-	if q >= b.Boundary {
+	inBand := slices.ContainsFunc(b.FailBands, func(band proto.Band) bool { return q >= band.From && q <= band.To })
+	if q >= b.Boundary || b.LowestPass > 0 && q >= b.LowestPass && !inBand {
 		return passes
 	}
-	if b.LowestPass <= 0 || q < b.LowestPass {
-		return fails
-	}
-	for _, band := range b.FailBands {
-		if q >= band.From && q <= band.To {
-			return fails
-		}
-	}
-	return passes
+	return fails
 }

@@ -190,12 +190,8 @@ func (l ledger) claimsOfRange(p proto.Prediction, lim limits) []claim {
 		}
 	}
 	claims = slices.DeleteFunc(claims, func(c claim) bool { return c.quota == edge })
-	for _, q := range l.points().fails {
-		if q >= reach && q <= edge {
-			return claims
-		}
-	}
-	if deep > edge { // the boundary is the smallest quota of the range
+	failSeen := slices.ContainsFunc(l.points().fails, func(q proto.Bytes) bool { return q >= reach && q <= edge })
+	if failSeen || deep > edge { // or the boundary is the smallest quota of the range
 		return claims
 	}
 	return slices.Insert(claims, 0, claim{deep, fails})
@@ -213,30 +209,17 @@ func (l ledger) unsure(rec *registry.Record, a aim) bool {
 // caught reports whether a probe passed after a refusal: the workload went on
 // without what it was refused.
 func caught(rec *registry.Record) bool {
-	for i := range rec.Runs {
-		run := &rec.Runs[i]
-		if n := run.Meters.NumOOMs; run.Kind == proto.TaskProbe && run.Outcome.Verdict() == proto.VerdictPass && n != nil && *n > 0 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(rec.Runs, func(run registry.Run) bool {
+		return run.Kind == proto.TaskProbe && run.Outcome.Verdict() == proto.VerdictPass && run.Meters.NumOOMs != nil && *run.Meters.NumOOMs > 0
+	})
 }
 
 // holds reports whether a prediction says of every quota that probes have
 // decided what they came to.
 func (l ledger) holds(b proto.Boundary) bool {
-	p := l.points()
-	for _, q := range p.passes {
-		if says(b, q) != passes {
-			return false
-		}
-	}
-	for _, q := range p.fails {
-		if says(b, q) != fails {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(l.order, func(a aim) bool {
+		return a.kind == proto.TaskProbe && l.verdict(a) != unknown && l.verdict(a) != says(b, a.quota)
+	})
 }
 
 const differ = "the job frees memory in a different order each time, so the boundary varies from run to run"

@@ -26,8 +26,8 @@ func (f *Groups) Missing(v registry.View) (out []proto.MissingFormula) {
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(f.cohorts), registry.GroupKey.Compare) {
 		c := f.cohorts[key]
-		if c.isCancelled() {
-			continue
+		if c.inWork == 0 && len(c.groups) == 0 && c.countIn(proto.CellCancelled) == len(c.settled) {
+			continue // all cells were cancelled before they gave anything, so nobody waits for a formula
 		}
 		groups := slices.SortedFunc(slices.Values(c.groups), func(a, b *group) int { return a.fit.Key.Compare(b.fit.Key) })
 		if len(groups) == 0 {
@@ -43,23 +43,14 @@ func (f *Groups) Missing(v registry.View) (out []proto.MissingFormula) {
 	return out
 }
 
-// isCancelled reports whether all cells were cancelled before they gave anything, so that nobody waits for a formula.
-func (c *cohort) isCancelled() bool {
+// countIn returns how many of the cohort's finished cells are in a state.
+func (c *cohort) countIn(state proto.CellState) (n int) {
 	for _, rec := range c.settled {
-		if rec.Settled.State != proto.CellCancelled {
-			return false
+		if rec.Settled.State == state {
+			n++
 		}
 	}
-	return c.inWork == 0 && len(c.groups) == 0
-}
-
-func (c *cohort) hasFailedCell() bool {
-	for _, rec := range c.settled {
-		if rec.Settled.State == proto.CellFailed {
-			return true
-		}
-	}
-	return false
+	return n
 }
 
 // follow takes what has changed. It returns false where a record is gone: a backup has replaced the registry.
@@ -95,14 +86,13 @@ func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
 		m.Reason, m.Message = proto.MissingUpgrade, "the formulas may have to wait until every coordinator is upgraded"
 	case awaited:
 		m.Reason, m.Message = proto.MissingFitting, "the formulas are being fitted and checked by replay"
-	case g.bounded < fewestCells && g.cohort.hasFailedCell():
-		m.Reason = proto.MissingTooFewCells
-		m.Message = fmt.Sprintf("a formula needs boundaries at %d or more lengths or batch sizes, and these settings have %d. "+
-			"Cells failed, and fleetctl matrix status says why", fewestCells, g.bounded)
 	case g.bounded < fewestCells:
+		cure := ": sweep more lengths"
+		if g.cohort.countIn(proto.CellFailed) > 0 {
+			cure = ". Cells failed, and fleetctl matrix status says why"
+		}
 		m.Reason = proto.MissingTooFewCells
-		m.Message = fmt.Sprintf("a formula needs boundaries at %d or more lengths or batch sizes, and these settings have %d: sweep more lengths",
-			fewestCells, g.bounded)
+		m.Message = fmt.Sprintf("a formula needs boundaries at %d or more lengths or batch sizes, and these settings have %d%s", fewestCells, g.bounded, cure)
 	default:
 		m.Reason = proto.MissingTooFewCells
 		m.Message = fmt.Sprintf("too few runs have measured the peaks for %s: sweep more lengths", strings.Join(m.Targets, ", "))

@@ -74,20 +74,14 @@ func unusable(p proto.Prediction) string {
 // recording is out, one that records in any case, then default settings, which
 // the most people can compare with.
 func byRank(a, b *memo) int {
-	return cmp.Or(
-		-compareBools(a.traits.out, b.traits.out),
-		compareBools(a.traits.shares, b.traits.shares),
-		cmp.Compare(a.settings, b.settings), // none is the smallest
-		byKey(a, b),
-	)
-}
-
-func compareBools(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case b:
-		return -1
+	rank := func(m *memo) (rank int) {
+		if !m.traits.out {
+			rank += 2
+		}
+		if m.traits.shares {
+			rank++
+		}
+		return rank
 	}
-	return 1
+	return cmp.Or(rank(a)-rank(b), cmp.Compare(a.settings, b.settings), byKey(a, b)) // no settings sort first
 }
