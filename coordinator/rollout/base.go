@@ -46,12 +46,10 @@ func (b *bases) cells(v registry.View, s *registry.Sweep) map[hardware]map[proto
 	if b.known == nil || b.restored != v.Restored {
 		b.restored, b.known = v.Restored, make(map[proto.MatrixID]map[hardware]map[proto.CellID]bool)
 	}
-	cells := b.known[s.ID]
-	if cells == nil {
-		cells = cellsOf(v, s)
-		b.known[s.ID] = cells
+	if b.known[s.ID] == nil {
+		b.known[s.ID] = cellsOf(v, s)
 	}
-	return cells
+	return b.known[s.ID]
 }
 
 // BaseOf is the sweep that s is compared with, and its driver: of those before it
@@ -103,18 +101,23 @@ func (b *bases) of(v registry.View, s *registry.Sweep) (base *registry.Sweep, dr
 		for h, cells := range b.cells(v, t) {
 			switch {
 			case h == on || !overlap(cells, own[on]) || !settledWhole(v, t):
-			case !forecast && h.gpu == on.gpu && byVersion(h, on) > 0:
+			case !forecast && h.gpu == on.gpu && versions(h.driver, on.driver) > 0:
 				newer = true
 			default:
-				c := candidate{sweep: t, on: h, forecast: forecast, sameGPU: h.gpu == on.gpu, sameName: t.Name == s.Name, judged: judgedAgainst(s, h),
-					agents: b.agents[proto.PoolOf(t.Origin, h.gpu, h.driver)], torchBefore: h.gpu == on.gpu && h.driver == on.driver}
+				judged := s.Rollout != nil && s.Rollout.Verdict != nil && s.Rollout.Verdict.From.Driver == h.driver
+				c := candidate{t, h, []int{
+					oneIf(h.gpu == on.gpu && h.driver == on.driver), // it differs in torch or CUDA alone
+					oneIf(forecast), oneIf(h.gpu == on.gpu), oneIf(t.Name == s.Name),
+					b.agents[proto.PoolOf(t.Origin, h.gpu, h.driver)],
+					oneIf(judged), // the base of the verdict stays the base once all nodes have moved
+				}}
 				if best.sweep == nil || c.compare(best) > 0 {
 					best = c
 				}
 			}
 		}
 	}
-	if best.sweep == nil || newer && !best.sameGPU { // another card's driver is no predecessor
+	if best.sweep == nil || newer && best.on.gpu != on.gpu { // another card's driver is no predecessor
 		return nil, "", newer
 	}
 	return best.sweep, best.on.driver, false
@@ -122,41 +125,20 @@ func (b *bases) of(v registry.View, s *registry.Sweep) (base *registry.Sweep, dr
 
 // candidate is a stack that a sweep may be compared with.
 type candidate struct {
-	sweep             *registry.Sweep
-	on                hardware
-	sameGPU, sameName bool
-	// torchBefore is whether it differs in torch or CUDA alone.
-	torchBefore bool
-	// forecast is whether it is a real stack, and the later one is virtual.
-	forecast bool
-	agents   int
-	// judged is 1 for the base of the verdict, which stays the base once all nodes have moved.
-	judged int
+	sweep *registry.Sweep
+	on    hardware
+	// merits are the reasons to prefer it, the strongest first.
+	merits []int
 }
 
 // compare is above 0 for the better one; never 0 for two that differ.
 func (c candidate) compare(o candidate) int {
-	rank := func(c candidate) (r int) {
-		if c.torchBefore {
-			r += 8
-		}
-		if c.forecast {
-			r += 4
-		}
-		if c.sameGPU {
-			r += 2
-		}
-		if c.sameName {
-			r++
-		}
-		return r
-	}
-	return cmp.Or(cmp.Compare(rank(c), rank(o)), cmp.Compare(c.agents, o.agents), cmp.Compare(c.judged, o.judged), versions(c.on.driver, o.on.driver),
+	return cmp.Or(slices.Compare(c.merits, o.merits), versions(c.on.driver, o.on.driver),
 		cmp.Compare(c.sweep.Index, o.sweep.Index), strings.Compare(c.on.gpu, o.on.gpu), strings.Compare(c.on.driver, o.on.driver))
 }
 
-func judgedAgainst(s *registry.Sweep, h hardware) int {
-	if s.Rollout != nil && s.Rollout.Verdict != nil && s.Rollout.Verdict.From.Driver == h.driver {
+func oneIf(condition bool) int {
+	if condition {
 		return 1
 	}
 	return 0
@@ -187,24 +169,14 @@ func overlap(a, b map[proto.CellID]bool) bool {
 	return false
 }
 
-// byVersion orders stacks by GPU and then by driver.
-func byVersion(a, b hardware) int {
-	return cmp.Or(strings.Compare(a.gpu, b.gpu), versions(a.driver, b.driver))
-}
-
 // versions orders drivers as versions go: 580.9 comes before 580.10.
 func versions(a, b string) int {
-	x, y := strings.Split(a, "."), strings.Split(b, ".")
-	for i := range min(len(x), len(y)) {
-		m, errM := strconv.Atoi(x[i])
-		n, errN := strconv.Atoi(y[i])
-		c := strings.Compare(x[i], y[i])
-		if errM == nil && errN == nil {
-			c = cmp.Compare(m, n)
+	return slices.CompareFunc(strings.Split(a, "."), strings.Split(b, "."), func(x, y string) int {
+		m, errM := strconv.Atoi(x)
+		n, errN := strconv.Atoi(y)
+		if errM != nil || errN != nil {
+			return strings.Compare(x, y)
 		}
-		if c != 0 {
-			return c
-		}
-	}
-	return cmp.Compare(len(x), len(y))
+		return cmp.Compare(m, n)
+	})
 }

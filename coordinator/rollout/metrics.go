@@ -7,7 +7,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // What became of a stack that a standing order had not covered: the values of a
@@ -47,32 +46,23 @@ type verdicts struct {
 // Describe implements prometheus.Collector.
 func (c *verdicts) Describe(to chan<- *prometheus.Desc) { to <- c.compared }
 
-// Collect implements prometheus.Collector.
+// Collect implements prometheus.Collector. It gives every verdict of an origin that has sweeps, so that an alert sees a
+// zero and not a gap.
 func (c *verdicts) Collect(to chan<- prometheus.Metric) {
-	for s, n := range countVerdicts(c.registry.View()) {
-		to <- prometheus.MustNewConstMetric(c.compared, prometheus.GaugeValue, float64(n), string(s.origin), s.verdict)
-	}
-}
-
-// verdictSeries is one series of the gauge of compared sweeps.
-type verdictSeries struct {
-	origin  proto.Origin
-	verdict string
-}
-
-// countVerdicts counts the compared sweeps; every verdict of an origin that has
-// sweeps is there, so that an alert sees a zero and not a gap.
-func countVerdicts(v registry.View) map[verdictSeries]int {
-	out := make(map[verdictSeries]int)
-	for _, s := range v.Sweeps {
-		for _, label := range verdictLabels() {
-			out[verdictSeries{s.Origin, label}] += 0
+	counts := map[proto.Origin]map[string]int{}
+	for _, s := range c.registry.View().Sweeps {
+		if counts[s.Origin] == nil {
+			counts[s.Origin] = map[string]int{}
 		}
 		if t := Trigger(s); s.Rollout != nil && s.Rollout.Verdict != nil && (t == nil || t.Kind != proto.TriggerRepeat) {
-			out[verdictSeries{s.Origin, verdictLabel(s.Rollout.Verdict.Verdict)}]++
+			counts[s.Origin][verdictLabel(s.Rollout.Verdict.Verdict)]++
 		}
 	}
-	return out
+	for origin, count := range counts {
+		for _, label := range verdictLabels() {
+			to <- prometheus.MustNewConstMetric(c.compared, prometheus.GaugeValue, float64(count[label]), string(origin), label)
+		}
+	}
 }
 
 func verdictLabels() []string {

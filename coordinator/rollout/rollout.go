@@ -145,6 +145,13 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 	view := t.Registry.View()
 	log := t.Log.With("standing", order.ID, "origin", order.Origin, "gpu", n.stack.GPU, "driver", n.stack.Driver, "agent", n.agent)
 	text := fmt.Sprint(order.ID, n.stack.GPU, n.stack.Driver, n.stack.CUDA, n.stack.Torch)
+	refuse := func(why any) (bool, error) {
+		if t.once("refused" + text) {
+			t.metrics.sweeps.WithLabelValues(sweepRefused).Inc()
+			log.Error("cannot start the automatic sweep for a new driver or torch version", "error", why)
+		}
+		return true, nil
+	}
 	var add *registry.AddSweep
 	var waits bool
 	err := t.Panics.Do(recovery.Rollout, "the matrix of "+string(order.ID), func() (err error) {
@@ -153,11 +160,7 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 	})
 	switch {
 	case err != nil:
-		if t.once("refused" + text) {
-			t.metrics.sweeps.WithLabelValues(sweepRefused).Inc()
-			log.Error("cannot start the automatic sweep for a new driver or torch version", "error", err)
-		}
-		return true, nil
+		return refuse(err)
 	case add == nil:
 		return !waits, nil
 	}
@@ -169,24 +172,18 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 		return false, nil
 	}
 	reply, err := t.Registry.Propose(ctx, registry.Command{AddSweep: add})
-	if errors.Is(err, registry.ErrOldMember) {
+	switch {
+	case errors.Is(err, registry.ErrOldMember):
 		if t.once("old member" + text) {
 			log.Warn("automatic sweep postponed until all coordinators are upgraded", "error", err)
 		}
 		return false, nil
-	}
-	if errors.Is(err, registry.ErrTooLarge) {
-		err, reply.Refused = nil, "it has too many cells for one submission"
-	}
-	if err != nil {
+	case errors.Is(err, registry.ErrTooLarge):
+		return refuse("it has too many cells for one submission")
+	case err != nil:
 		return false, fmt.Errorf("submit %s for a new driver or torch version: %w", add.ID, err)
-	}
-	if reply.Refused != "" {
-		if t.once("refused" + text) {
-			t.metrics.sweeps.WithLabelValues(sweepRefused).Inc()
-			log.Error("cannot start the automatic sweep for a new driver or torch version", "error", reply.Refused)
-		}
-		return true, nil
+	case reply.Refused != "":
+		return refuse(reply.Refused)
 	}
 	t.metrics.sweeps.WithLabelValues(sweepQueued).Inc()
 	log.Info("new driver or torch version, starting a sweep automatically", "sweep", add.ID, "cells", len(add.Cells), "new", reply.New, "known", reply.Known, "settled", reply.Settled)

@@ -26,18 +26,13 @@ func standingOrders(v registry.View) []*registry.Sweep {
 		name   string
 	}
 	newest := make(map[order]*registry.Sweep)
-	for _, s := range v.Sweeps {
-		if s.Rollout == nil || s.Rollout.Policy == nil {
-			continue
-		}
-		if k := (order{s.Origin, s.Name}); newest[k] == nil || newest[k].Index < s.Index {
-			newest[k] = s
+	sweeps := byIndex(v)
+	for _, s := range sweeps {
+		if s.Rollout != nil && s.Rollout.Policy != nil {
+			newest[order{s.Origin, s.Name}] = s
 		}
 	}
-	orders := slices.Collect(maps.Values(newest))
-	orders = slices.DeleteFunc(orders, func(s *registry.Sweep) bool { return !s.Standing() })
-	slices.SortFunc(orders, func(a, b *registry.Sweep) int { return cmp.Compare(a.Index, b.Index) })
-	return orders
+	return slices.DeleteFunc(sweeps, func(s *registry.Sweep) bool { return newest[order{s.Origin, s.Name}] != s || !s.Standing() })
 }
 
 // newStack is a stack as its first agent announced it.
@@ -69,16 +64,13 @@ func newStacks(origin proto.Origin, agents []proto.AgentInfo) []newStack {
 			out = append(out, newStack{a.Stack, a.ID, peers[pool]})
 		}
 	}
-	slices.SortFunc(out, func(a, b newStack) int {
-		return cmp.Or(strings.Compare(a.stack.GPU, b.stack.GPU), strings.Compare(a.stack.Driver, b.stack.Driver),
-			strings.Compare(a.stack.CUDA, b.stack.CUDA), strings.Compare(a.stack.Torch, b.stack.Torch), cmp.Compare(a.agent, b.agent))
-	})
-	return slices.CompactFunc(out, func(a, b newStack) bool { return runsOn(a.stack, b.stack) })
+	slices.SortFunc(out, func(a, b newStack) int { return cmp.Or(compareStacks(a.stack, b.stack), cmp.Compare(a.agent, b.agent)) })
+	return slices.CompactFunc(out, func(a, b newStack) bool { return compareStacks(a.stack, b.stack) == 0 })
 }
 
-// runsOn reports whether two stacks are one as far as memory goes.
-func runsOn(a, b proto.Stack) bool {
-	return a.GPU == b.GPU && a.Driver == b.Driver && a.CUDA == b.CUDA && a.Torch == b.Torch
+// compareStacks orders stacks by all that memory depends on.
+func compareStacks(a, b proto.Stack) int {
+	return cmp.Or(strings.Compare(a.GPU, b.GPU), strings.Compare(a.Driver, b.Driver), strings.Compare(a.CUDA, b.CUDA), strings.Compare(a.Torch, b.Torch))
 }
 
 // expansions are the matrices of standing orders, expanded for a stack. A stack that

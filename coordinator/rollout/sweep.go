@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -44,21 +46,11 @@ func SweepID(origin proto.Origin, e *matrix.Expansion) proto.MatrixID {
 	return proto.MatrixID(slug(e.Name) + "-" + hex.EncodeToString(sum[:4]))
 }
 
+var notInID = lazyregexp.New(`[^a-zA-Z0-9]`)
+
 // slug keeps of a name what an id may hold.
 func slug(name string) string {
-	kept := strings.Map(func(r rune) rune {
-		switch {
-		case r >= 'a' && r <= 'z', r >= '0' && r <= '9', r == '-':
-			return r
-		case r >= 'A' && r <= 'Z':
-			return r - 'A' + 'a'
-		}
-		return '-'
-	}, name)
-	if kept = strings.Trim(kept, "-"); kept == "" {
-		return "matrix"
-	}
-	return kept
+	return cmp.Or(strings.Trim(strings.ToLower(notInID.ReplaceAllString(name, "-")), "-"), "matrix")
 }
 
 // Repeat is the sweep that records cells again, without its id. It fails where

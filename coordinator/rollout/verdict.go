@@ -131,27 +131,32 @@ func (t *Term) repeatUndecided(ctx context.Context, v registry.View, s *registry
 // of several stacks. It is a function of the view alone. The error satisfies
 // diff.ErrInput.
 func (b *bases) difference(v registry.View, s *registry.Sweep) (doc diff.Document, ok bool, err error) {
+	var before, after diff.Side
+	base := s
 	if t := Trigger(s); t != nil && t.Kind == proto.TriggerNewStack && t.Repeats > 0 {
-		return acrossTorch(v, s, t.Stack.Torch)
+		// Only earlier releases start such sweeps, which record the same cells again under a new torch.
+		before.Torch, after.Torch = torchBefore(v, s, t.Stack.Torch), t.Stack.Torch
+		ok = before.Torch != ""
+	} else {
+		base, before.Driver, _ = b.of(v, s)
+		ok = base != nil
 	}
-	base, driver, _ := b.of(v, s)
-	if base == nil {
-		return diff.Document{}, false, nil
+	if !ok {
+		return doc, false, nil
 	}
 	var options diff.Options
 	if p := policyOf(v, s); p != nil {
 		options.Margin, options.Confidence = p.Margin, p.Confidence
 	}
-	before, _ := v.Report(base.ID)
-	after, _ := v.Report(s.ID)
-	doc, err = diff.Sweeps(diff.Side{Name: string(base.ID), Report: before, Driver: driver}, diff.Side{Name: string(s.ID), Report: after}, options)
+	before.Name, after.Name = string(base.ID), string(s.ID)
+	before.Report, _ = v.Report(base.ID)
+	after.Report, _ = v.Report(s.ID)
+	doc, err = diff.Sweeps(before, after, options)
 	return doc, err == nil, err
 }
 
-// acrossTorch compares the recordings of a sweep's cells under a new torch with
-// those of the torch that recorded them last before. Only earlier releases start such sweeps.
-func acrossTorch(v registry.View, s *registry.Sweep, torch string) (doc diff.Document, ok bool, err error) {
-	var old string
+// torchBefore returns the torch that last recorded a sweep's cells before this one did; empty if there is none.
+func torchBefore(v registry.View, s *registry.Sweep, torch string) (old string) {
 	var newest uint64
 	for _, id := range s.Cells {
 		for _, run := range v.Records.Get(registry.Key{Origin: s.Origin, Cell: id}).Runs {
@@ -160,16 +165,7 @@ func acrossTorch(v registry.View, s *registry.Sweep, torch string) (doc diff.Doc
 			}
 		}
 	}
-	if old == "" {
-		return diff.Document{}, false, nil
-	}
-	var options diff.Options
-	if p := policyOf(v, s); p != nil {
-		options.Margin, options.Confidence = p.Margin, p.Confidence
-	}
-	report, _ := v.Report(s.ID)
-	doc, err = diff.Sweeps(diff.Side{Name: string(s.ID), Report: report, Torch: old}, diff.Side{Name: string(s.ID), Report: report, Torch: torch}, options)
-	return doc, err == nil, err
+	return old
 }
 
 // policyOf is the standing order that a sweep belongs to; nil for none.

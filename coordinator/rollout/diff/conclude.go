@@ -53,14 +53,13 @@ const shownTerms = 4
 // moved names the terms that changed in any group, each once; where no term
 // did, the cells' own measures.
 func (d *Document) moved() string {
-	spans := map[string]*span{}
+	diffs := map[string][]proto.Bytes{}
 	var names []string
 	note := func(name string, diff int64) {
-		if spans[name] == nil {
-			spans[name] = &span{diff, diff, 0}
+		if diffs[name] == nil {
 			names = append(names, name)
 		}
-		spans[name].add(diff)
+		diffs[name] = append(diffs[name], proto.Bytes(diff))
 	}
 	for _, g := range d.Groups {
 		for _, t := range g.Terms {
@@ -80,7 +79,7 @@ func (d *Document) moved() string {
 	}
 	var parts []string
 	for _, name := range names[:min(shownTerms, len(names))] {
-		parts = append(parts, name+" "+spans[name].String())
+		parts = append(parts, name+" "+fromTo(Signed(slices.Min(diffs[name])), Signed(slices.Max(diffs[name]))))
 	}
 	if more := len(names) - shownTerms; more > 0 {
 		parts = append(parts, fmt.Sprintf("and %d more", more))
@@ -96,24 +95,8 @@ func termName(t fit.TermChange) string {
 	return fmt.Sprintf("%s at L%d B%d", t.Term, t.SeqLen, t.Batch)
 }
 
-// span is what the groups say of one term.
-type span struct {
-	lo, hi int64
-	n      int
-}
-
-func (s *span) add(v int64) {
-	s.lo, s.hi, s.n = min(s.lo, v), max(s.hi, v), s.n+1
-}
-
-// String is one amount where the groups agree to the MiB, else the range.
-func (s *span) String() string {
-	lo, hi := Signed(proto.Bytes(s.lo)), Signed(proto.Bytes(s.hi))
-	if lo == hi {
-		return lo
-	}
-	return lo + " to " + hi
-}
+// fromTo joins two amounts into a range, or returns one of them if they are the same.
+func fromTo(from, to string) string { return strings.Join(slices.Compact([]string{from, to}), " to ") }
 
 // Signed is a difference for people, to the MiB: "+40 MiB". One of less than
 // half a MiB is shown in bytes.

@@ -20,18 +20,8 @@ func listNames(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-func namesOf(cells []proto.CellReport) (names []string) {
-	for _, c := range cells {
-		names = append(names, nameOf(c))
-	}
-	return names
-}
-
-// describeLosses says which jobs fail on the new stack, and which fail with their old settings.
-func describeLosses(r Report, found findings) (lines []string) {
-	for _, c := range found.lost {
-		lines = append(lines, fmt.Sprintf("%s no longer runs: %s.", nameOf(c), strings.TrimSuffix(c.Reason, ".")))
-	}
+// describeLosses adds which jobs fail with their old settings to the lines on those that no longer run.
+func describeLosses(r Report, lines []string) []string {
 	var caps, reserves []string
 	for _, l := range r.Limits {
 		if l.CapFails {

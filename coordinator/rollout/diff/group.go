@@ -19,11 +19,8 @@ func (d *Document) group(pairs []pair, confidence float64) error {
 	if err != nil {
 		return err
 	}
+	g.Moved, g.Noise, g.Notes, g.Terms = said.Moved, said.Noise, said.Notes, append(g.Terms, said.Terms...)
 	var verdicts []proto.VerdictWord
-	if ok {
-		g.Moved, g.Noise, g.Notes = said.Moved, said.Noise, said.Notes
-		g.Terms = append(g.Terms, said.Terms...)
-	}
 	uncertified := func(p pair) bool { return p.recorded() && !p.certified() }
 	if ok && (said.Verdict != fit.NeedMore || slices.ContainsFunc(pairs, uncertified)) {
 		verdicts = append(verdicts, proto.VerdictWord(said.Verdict))
@@ -34,7 +31,7 @@ func (d *Document) group(pairs []pair, confidence float64) error {
 	}
 	outside := outsideOf(pairs)
 	for _, p := range pairs {
-		c := d.cell(p, said)
+		c := d.cell(p, said, g.Env)
 		c.Job = jobOf(p, d.Basis, outside)
 		verdicts = append(verdicts, c.Verdict)
 		d.Cells = append(d.Cells, c)
@@ -49,12 +46,9 @@ func (d *Document) group(pairs []pair, confidence float64) error {
 }
 
 // cell puts together what is known of one pair.
-func (d *Document) cell(p pair, said fit.Comparison) Cell {
+func (d *Document) cell(p pair, said fit.Comparison, env map[string]string) Cell {
 	a, b := p.before, p.after
-	c := Cell{Before: a.ID, After: b.ID, Workload: a.Workload, SeqLen: a.SeqLen, Batch: a.Batch, ChunkSize: a.ChunkSize, Env: a.Env, Measures: []Measure{}}
-	if c.Env == nil {
-		c.Env = map[string]string{}
-	}
+	c := Cell{Before: a.ID, After: b.ID, Workload: a.Workload, SeqLen: a.SeqLen, Batch: a.Batch, ChunkSize: a.ChunkSize, Env: env, Measures: []Measure{}}
 	for _, m := range said.Cells {
 		if m.SeqLen == c.SeqLen && m.Batch == c.Batch {
 			c.Measures = append(c.Measures, Measure{Name: m.Measure, Before: proto.Bytes(m.Before), After: proto.Bytes(m.After), Runs: m.Runs, Change: m.Change})
@@ -74,12 +68,9 @@ func (d *Document) cell(p pair, said fit.Comparison) Cell {
 	for _, m := range c.Measures {
 		verdicts = append(verdicts, proto.VerdictWord(m.Verdict))
 	}
-	for _, s := range []struct {
-		name string
-		cell proto.CellReport
-	}{{"before", a}, {"after", b}} {
-		if s.cell.Boundary.Boundary == 0 && !d.Basis.RecordingsOnly {
-			c.Reason = fmt.Sprintf("there is no boundary %s: the cell %s", s.name, describe(s.cell))
+	for i, cell := range []proto.CellReport{a, b} {
+		if cell.Boundary.Boundary == 0 && !d.Basis.RecordingsOnly {
+			c.Reason = fmt.Sprintf("there is no boundary %s: the cell %s", []string{"before", "after"}[i], describe(cell))
 			verdicts = append(verdicts, proto.VerdictNeedMore)
 		}
 	}

@@ -1,7 +1,9 @@
 package diff
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -20,18 +22,8 @@ func jobOf(p pair, basis Basis, outside [2]proto.Bytes) *Job {
 // passes reports whether a quota passes for sure: at or above the boundary, or
 // between the bands where they are known.
 func passes(b proto.Boundary, quota proto.Bytes) bool {
-	if quota >= b.Boundary {
-		return true
-	}
-	if !b.BandsKnown || b.LowestPass == 0 || quota < b.LowestPass {
-		return false
-	}
-	for _, band := range b.FailBands {
-		if quota >= band.From && quota <= band.To {
-			return false
-		}
-	}
-	return true
+	inBand := slices.ContainsFunc(b.FailBands, func(band proto.Band) bool { return quota >= band.From && quota <= band.To })
+	return quota >= b.Boundary || b.BandsKnown && b.LowestPass != 0 && quota >= b.LowestPass && !inBand
 }
 
 // cardNeed is what a job takes of a card at the least: under an allocator quota
@@ -42,10 +34,7 @@ func cardNeed(c proto.CellReport, basis Basis, outside proto.Bytes) proto.Bytes 
 	if basis.QuotaKind != proto.QuotaAllocator {
 		return c.Boundary.Boundary
 	}
-	if own := beside(c); own > 0 {
-		outside = own
-	}
-	if outside == 0 {
+	if outside = cmp.Or(beside(c), outside); outside == 0 {
 		return 0
 	}
 	return c.Boundary.Boundary + outside

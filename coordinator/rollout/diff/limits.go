@@ -1,6 +1,8 @@
 package diff
 
 import (
+	"cmp"
+
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -42,10 +44,7 @@ func (s side) size(c proto.CellReport, outside proto.Bytes) Size {
 		e = e.Allow(sizing.Addresses, "")
 	}
 	e.Step, e.WholeProcess = s.step, s.kind != proto.QuotaAllocator
-	if own := beside(c); own > 0 {
-		outside = own
-	}
-	if outside > 0 {
+	if outside = cmp.Or(beside(c), outside); outside > 0 {
 		e.Outside = &outside
 	}
 	result := sizing.Size(e, cards.Card{})

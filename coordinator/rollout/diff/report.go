@@ -47,7 +47,8 @@ type Section struct {
 
 // findings are the cells that have a result on one side only, or on neither.
 type findings struct {
-	lost, gained          []proto.CellReport
+	// lost and gained name the cells that run only on the old or the new stack. whyLost has a sentence for each lost one.
+	lost, gained, whyLost []string
 	unchecked, failedBoth int
 }
 
@@ -56,6 +57,10 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 	r := Report{Limits: []Limit{}, Formulas: checkFormulas(d, before.formulas(), slices.Concat(groups...))}
 	r.Forecast, r.Change = isForecast(before, after), DescribeChange(d.Short().From, d.Short().To)
 	var found findings
+	lose := func(name, why string) {
+		found.lost = append(found.lost, name)
+		found.whyLost = append(found.whyLost, fmt.Sprintf("%s no longer runs: %s.", name, strings.TrimSuffix(why, ".")))
+	}
 	for _, u := range d.Unpaired {
 		if u.Only == "before" {
 			found.unchecked++
@@ -72,13 +77,12 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 				l.ID = p.after.ID
 				r.Limits = append(r.Limits, l)
 				if l.outgrowsCard() {
-					p.after.Reason = fmt.Sprintf("its reserve of %s MiB is more than the card's %s MiB", inMiB(l.After.Reserve), inMiB(l.After.Card))
-					found.lost = append(found.lost, p.after)
+					lose(l.Cell, fmt.Sprintf("its reserve of %s MiB is more than the card's %s MiB", inMiB(l.After.Reserve), inMiB(l.After.Card)))
 				}
 			case had && p.after.State == proto.CellFailed:
-				found.lost = append(found.lost, p.after)
+				lose(nameOf(p.after), p.after.Reason)
 			case has && p.before.State == proto.CellFailed:
-				found.gained = append(found.gained, p.after)
+				found.gained = append(found.gained, nameOf(p.after))
 			case p.before.State == proto.CellFailed && p.after.State == proto.CellFailed:
 				found.failedBoth++
 			default:
@@ -91,9 +95,9 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 	r.Notes = listNotes(r, before, after)
 	losses, gains := describeCapacity(r, before, after, groups)
 	if len(found.gained) > 0 {
-		gains = append(gains, "These failed before, and run now: "+listNames(namesOf(found.gained))+".")
+		gains = append(gains, "These failed before, and run now: "+listNames(found.gained)+".")
 	}
-	d.Jobs.Sentences = slices.Concat(describeLosses(r, found), losses, d.Jobs.Sentences)
+	d.Jobs.Sentences = slices.Concat(describeLosses(r, found.whyLost), losses, d.Jobs.Sentences)
 	r.Sections = slices.DeleteFunc([]Section{
 		{"What no longer fits", d.Jobs.Sentences},
 		{"Pinned formulas", describeFormulas(r.Formulas)},
@@ -144,7 +148,7 @@ func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:
 func (r *Report) conclude(found findings, noisy bool) {
 	var steps, remarks []string
 	if len(found.lost) > 0 {
-		steps = append(steps, "keep "+listNames(namesOf(found.lost))+" off the new stack")
+		steps = append(steps, "keep "+listNames(found.lost)+" off the new stack")
 	}
 	caps := func(l Limit) (bool, proto.Bytes, proto.Bytes) { return l.ChangeCap, l.Before.Cap, l.After.Cap }
 	reserves := func(l Limit) (bool, proto.Bytes, proto.Bytes) {
@@ -215,7 +219,7 @@ func (r *Report) describeStep(verb, noun string, sign proto.Bytes, amounts func(
 	case len(r.Limits):
 		which = fmt.Sprintf("all %d", len(by))
 	}
-	amount := strings.Join(slices.Compact([]string{inMiB(slices.Min(by)), inMiB(slices.Max(by))}), " to ")
+	amount := fromTo(inMiB(slices.Min(by)), inMiB(slices.Max(by)))
 	return []string{fmt.Sprintf("%s %s %ss by %s MiB (%s %s)", verb, which, noun, amount, cell, example)}
 }
 
@@ -234,7 +238,6 @@ func (r Report) Table() [][]string {
 		}
 		return "keep " + inMiB(from)
 	}
-	fromTo := func(from, to string) string { return strings.Join(slices.Compact([]string{from, to}), " to ") }
 	rows := [][]string{{"Cell", "Cap, MiB", "Reserve, MiB", "Boundary, MiB", "Jobs per card"}}
 	for _, l := range r.Limits {
 		a, b, jobs := l.Before, l.After, "not known"

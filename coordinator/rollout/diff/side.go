@@ -1,9 +1,9 @@
 package diff
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -45,17 +45,8 @@ type key struct {
 }
 
 func keyOf(c proto.CellReport) key {
-	return key{workload: c.Workload.Name + "\x00" + proto.EnvString(c.Workload.Params), env: envKey(c.Env),
+	return key{workload: c.Workload.Name + "\x00" + proto.EnvString(c.Workload.Params), env: fmt.Sprintf("%q", c.Env),
 		chunk: c.ChunkSize, seqLen: c.SeqLen, batch: c.Batch}
-}
-
-// envKey is an environment as text that no value can forge.
-func envKey(env map[string]string) string {
-	var b strings.Builder
-	for _, name := range slices.Sorted(maps.Keys(env)) {
-		b.WriteString(name + "=" + env[name] + "\x00")
-	}
-	return b.String()
 }
 
 // side is a Side that was found good.
@@ -109,10 +100,7 @@ func check(s Side) (side, error) {
 
 // take adds a cell to a side.
 func (s *side) take(c proto.CellReport) error {
-	step := c.Step
-	if step == 0 {
-		step = proto.DefaultStep
-	}
+	step := cmp.Or(c.Step, proto.DefaultStep)
 	if len(s.cells) == 0 {
 		s.origin, s.kind, s.step = c.Origin, c.QuotaKind, step
 	}
@@ -149,11 +137,7 @@ func (s *side) take(c proto.CellReport) error {
 // settled reports whether a state is final in a document of a sweep that does
 // not run any more.
 func settled(state proto.CellState) bool {
-	switch state {
-	case proto.CellCertified, proto.CellPredicted, proto.CellBisected, proto.CellAdaptive, proto.CellFailed, proto.CellCancelled:
-		return true
-	}
-	return false
+	return slices.Contains([]proto.CellState{proto.CellCertified, proto.CellPredicted, proto.CellBisected, proto.CellAdaptive, proto.CellFailed, proto.CellCancelled}, state)
 }
 
 // IsVirtual reports whether a driver is that of a virtual GPU.

@@ -51,7 +51,7 @@ func Sweeps(before, after Side, o Options) (Document, error) {
 	if a.stack == b.stack && a.Report.Matrix.ID == b.Report.Matrix.ID {
 		return Document{}, refuse("both sides are the same: %s under driver %s", a.Name, a.stack.Driver)
 	}
-	d := Document{Before: a.stack, After: b.stack, Groups: []Group{}, Cells: []Cell{}, Unpaired: unpaired(a, b), Repeat: []Repeat{},
+	d := Document{Before: a.stack, After: b.stack, Groups: []Group{}, Cells: []Cell{}, Unpaired: append(unpaired(a, b, "before"), unpaired(b, a, "after")...), Repeat: []Repeat{},
 		Basis: Basis{Origin: b.origin, QuotaKind: a.kind, Step: a.step, Margin: o.Margin, Confidence: o.Confidence, RecordingsOnly: a.Torch != ""}}
 	groups := grouped(a, b)
 	each := shared(o.Confidence, groups, &d.Basis)
@@ -78,44 +78,30 @@ type pair struct {
 // grouped are the pairs of each group, all in the order of tables.
 func grouped(a, b side) [][]pair {
 	byGroup := map[key][]pair{}
-	for k, before := range a.cells {
+	for _, before := range slices.SortedFunc(maps.Values(a.cells), compareCells) {
+		k := keyOf(before)
 		if after, ok := b.cells[k]; ok {
 			k.seqLen, k.batch = 0, 0
 			byGroup[k] = append(byGroup[k], pair{before, after})
 		}
 	}
-	groups := slices.Collect(maps.Values(byGroup))
-	for _, pairs := range groups {
-		slices.SortFunc(pairs, comparePairs)
-	}
-	slices.SortFunc(groups, func(x, y []pair) int { return comparePairs(x[0], y[0]) })
-	return groups
+	return slices.SortedFunc(maps.Values(byGroup), func(x, y []pair) int { return compareCells(x[0].before, y[0].before) })
 }
 
-func comparePairs(x, y pair) int {
-	a, b := x.before, y.before
+func compareCells(a, b proto.CellReport) int {
 	return cmp.Or(cmp.Compare(a.Workload.String(), b.Workload.String()), cmp.Compare(a.ChunkSize, b.ChunkSize),
 		cmp.Compare(proto.EnvString(a.Env), proto.EnvString(b.Env)), cmp.Compare(a.Batch, b.Batch), cmp.Compare(a.SeqLen, b.SeqLen),
 		cmp.Compare(a.ID, b.ID))
 }
 
 // unpaired are the cells of one side alone.
-func unpaired(a, b side) []Unpaired {
+func unpaired(has, lacks side, only string) []Unpaired {
 	out := []Unpaired{}
-	lacking := func(has, lacks side, only string) {
-		var rows []proto.CellReport
-		for k, c := range has.cells {
-			if _, ok := lacks.cells[k]; !ok {
-				rows = append(rows, c)
-			}
-		}
-		slices.SortFunc(rows, func(x, y proto.CellReport) int { return comparePairs(pair{before: x}, pair{before: y}) })
-		for _, c := range rows {
+	for _, c := range slices.SortedFunc(maps.Values(has.cells), compareCells) {
+		if _, ok := lacks.cells[keyOf(c)]; !ok {
 			out = append(out, Unpaired{Cell: nameOf(c), Only: only})
 		}
 	}
-	lacking(a, b, "before")
-	lacking(b, a, "after")
 	return out
 }
 

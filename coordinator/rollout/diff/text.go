@@ -103,7 +103,7 @@ func (d Document) Values() [][]string {
 
 // end is an end of an interval, empty where it has none.
 func end(v int64) string {
-	if v <= -1<<60 || v >= 1<<60 {
+	if v <= -unknownWidth || v >= unknownWidth {
 		return ""
 	}
 	return fmt.Sprint(v)
