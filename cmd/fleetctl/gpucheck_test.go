@@ -9,18 +9,6 @@ import (
 	"testing"
 )
 
-// make gpu-check reads fleetctl's screens, so a change of wording can break it where no
-// GPU is there to notice.
-func TestGPUCheckFollowsTheScreens(t *testing.T) {
-	t.Chdir("../..")
-	t.Setenv("CUDA_VISIBLE_DEVICES", "")
-	t.Setenv("OOMFLEET_SERVER", "none")
-	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	if out, err := exec.CommandContext(t.Context(), "python3", "-B", "internal/check/gpucheck/rehearse.py", buildFleetctl(t)).CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
 func TestGPUCheckReadsTheScreenOfMeasure(t *testing.T) {
 	folder, err := filepath.Abs("../../internal/check/gpucheck")
 	if err != nil {

@@ -1,4 +1,4 @@
-//go:build long && !race
+//go:build nightly && !race
 
 // Nothing here runs beside anything else: the race detector would add ten minutes
 // and find nothing.

@@ -1,0 +1,20 @@
+//go:build nightly
+
+package main
+
+import (
+	"os/exec"
+	"testing"
+)
+
+// make gpu-check reads fleetctl's screens, so a change of wording can break it where no
+// GPU is there to notice.
+func TestGPUCheckFollowsTheScreens(t *testing.T) {
+	t.Chdir("../..")
+	t.Setenv("CUDA_VISIBLE_DEVICES", "")
+	t.Setenv("OOMFLEET_SERVER", "none")
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	if out, err := exec.CommandContext(t.Context(), "python3", "-B", "internal/check/gpucheck/rehearse.py", buildFleetctl(t)).CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
