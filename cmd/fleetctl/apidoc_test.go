@@ -24,7 +24,7 @@ func TestAPITranscripts(t *testing.T) {
 	for _, file := range []string{"docs/api.md", "cmd/fleetctl/testdata/transcripts/api.txt"} {
 		new(shell).play(t, blocksOf(t, file, "console fleet"))
 	}
-	example := regexp.MustCompile("(?s)```python\n(.*?)```\n\nprints\n\n```\n(.*?)```\n").FindStringSubmatch(string(text))
+	example := regexp.MustCompile("(?s)```python\n(.*?)```\n\n[^\n]* prints [^\n]*\n\n```\n(.*?)```\n").FindStringSubmatch(string(text))
 	if example == nil {
 		t.Fatal("docs/api.md has no example in Python with what it prints")
 	}

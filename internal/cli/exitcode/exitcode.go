@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// The exit codes; docs/cli.md says what they mean.
+// The exit codes; fleetctl --help says what they mean.
 const (
 	OK      = 0
 	Failed  = 1
