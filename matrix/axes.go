@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -17,27 +18,32 @@ import (
 // target.gpu, the driver versions in the axis driver.
 const Installed = "installed"
 
-// environment is a set of variables with a text that is equal exactly for equal
-// sets; the text orders environments as proto.Cell does.
-type environment struct {
-	vars map[string]string
-	key  string
+// The axes, in the order of FileAxes and axisNames.
+const (
+	seqLenAxis = iota
+	batchAxis
+	chunkAxis
+	driverAxis
+	envAxis
+	axisCount
+)
+
+// entry is one value of an axis and the place where it is written.
+type entry struct {
+	at *yaml.Node
+	// text is equal exactly for equal values. It orders drivers and environments as proto.Cell does.
+	text   string
+	number int               // of a length, batch or chunk size
+	vars   map[string]string // of an environment
 }
 
-func newEnvironment(vars map[string]string) environment {
+// environmentText is the entry.text of a set of variables.
+func environmentText(vars map[string]string) string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(vars)) {
 		b.WriteString(name + "=" + vars[name] + "\x00") // values hold no NUL
 	}
-	return environment{vars: vars, key: b.String()}
-}
-
-// keyOf is what makes two values of an axis the same.
-func keyOf[T any](value T) any {
-	if env, ok := any(value).(environment); ok {
-		return env.key
-	}
-	return value
+	return b.String()
 }
 
 // selection is the values that the axes section or a rule gives for each axis.
@@ -45,14 +51,10 @@ func keyOf[T any](value T) any {
 // by one is in this file; FileAxes and FileRule declare their keys.
 type selection struct {
 	at     *yaml.Node
-	seqLen []entry[int]
-	batch  []entry[int]
-	chunk  []entry[int]
-	driver []entry[string]
-	env    []entry[environment]
-	// broken names the axes that could not be read whole: what is judged by
+	values [axisCount][]entry
+	// broken marks the axes that could not be read whole: what is judged by
 	// them would be a false alarm.
-	broken map[string]bool
+	broken [axisCount]bool
 }
 
 // axisNames are the keys that the axes section and rules share.
@@ -68,19 +70,14 @@ func (r *reader) axes(n *yaml.Node) selection {
 	axes := r.selection(s, before)
 	if s.value("seq_len") == nil {
 		r.fail(s.node, "axes.seq_len is missing: the sequence lengths to try, for example [128, 256]")
-		axes.broken["seq_len"] = true
+		axes.broken[seqLenAxis] = true
 	}
-	if s.value("batch") == nil {
-		axes.batch = []entry[int]{{s.node, 1}}
-	}
-	if s.value("chunk_size") == nil {
-		axes.chunk = []entry[int]{{s.node, 0}}
-	}
-	if s.value("driver") == nil {
-		axes.driver = []entry[string]{{s.node, Installed}}
-	}
-	if s.value("env") == nil {
-		axes.env = []entry[environment]{{s.node, newEnvironment(map[string]string{})}}
+	defaults := map[int]entry{batchAxis: {text: "1", number: 1}, chunkAxis: {text: "0"}, driverAxis: {text: Installed}, envAxis: {vars: map[string]string{}}}
+	for axis, key := range axisNames() {
+		if e, ok := defaults[axis]; ok && s.value(key) == nil {
+			e.at = s.node
+			axes.values[axis] = []entry{e}
+		}
 	}
 	return axes
 }
@@ -88,43 +85,47 @@ func (r *reader) axes(n *yaml.Node) selection {
 // selection reads the axes of a section. before is the number of problems before
 // the section's keys were read: a misspelt key may be any axis.
 func (r *reader) selection(s section, before int) selection {
-	sel := selection{at: s.node, broken: map[string]bool{}}
-	for _, axis := range axisNames() {
-		sel.broken[axis] = len(r.problems) > before
-	}
-	read := func(axis string, into func(name string)) {
-		before := len(r.problems)
-		into(s.name(axis))
-		sel.broken[axis] = sel.broken[axis] || len(r.problems) > before
-	}
-	for axis, most := range map[string]int{"seq_len": MaxSeqLen, "batch": MaxBatch, "chunk_size": MaxChunkSize} {
-		if n := s.value(axis); n != nil {
-			s.values[axis] = r.spread(n, most)
+	sel, misspelt := selection{at: s.node}, len(r.problems) > before
+	for key, most := range map[string]int{"seq_len": MaxSeqLen, "batch": MaxBatch, "chunk_size": MaxChunkSize} {
+		if n := s.value(key); n != nil {
+			s.values[key] = r.spread(n, most)
 		}
 	}
-	read("seq_len", func(name string) {
-		sel.seqLen = distinct(r, name, list(r, s, "seq_len", func(n *yaml.Node, name string) (int, bool) {
-			return r.number(n, name, 1, MaxSeqLen)
-		}))
-	})
-	read("batch", func(name string) {
-		sel.batch = distinct(r, name, list(r, s, "batch", func(n *yaml.Node, name string) (int, bool) {
-			return r.number(n, name, 1, MaxBatch)
-		}))
-	})
-	read("chunk_size", func(name string) {
-		sel.chunk = distinct(r, name, list(r, s, "chunk_size", r.chunkSize))
-	})
-	read("driver", func(name string) {
-		sel.driver = distinct(r, name, list(r, s, "driver", r.driver))
-	})
-	read("env", func(name string) {
-		if n := s.value("env"); n != nil {
-			s.values["env"] = r.withoutTails(n, name)
+	for axis, key := range axisNames() {
+		before, n, name := len(r.problems), s.value(key), s.name(key)
+		if n != nil && axis == envAxis {
+			n = r.withoutTails(n, name)
 		}
-		sel.env = distinct(r, name, list(r, s, "env", r.environment))
-	})
+		sel.values[axis] = r.distinct(name, r.list(n, name, axis))
+		sel.broken[axis] = misspelt || len(r.problems) > before
+	}
 	return sel
+}
+
+// entry reads one value of an axis.
+func (r *reader) entry(n *yaml.Node, name string, axis int) (e entry, ok bool) {
+	switch e.at = n; axis {
+	case seqLenAxis:
+		e.number, ok = r.number(n, name, 1, MaxSeqLen)
+	case batchAxis:
+		e.number, ok = r.number(n, name, 1, MaxBatch)
+	case chunkAxis:
+		e.number, ok = r.chunkSize(n, name)
+	case driverAxis:
+		e.text, ok = r.driver(n, name)
+		return e, ok
+	case envAxis:
+		e.vars, ok = r.environment(n, name)
+		e.text = environmentText(e.vars)
+		return e, ok
+	}
+	e.text = strconv.Itoa(e.number)
+	return e, ok
+}
+
+// hasDriver reports whether the selection names a driver.
+func (sel selection) hasDriver(version string) bool {
+	return slices.ContainsFunc(sel.values[driverAxis], func(e entry) bool { return e.text == version })
 }
 
 func (r *reader) chunkSize(n *yaml.Node, name string) (int, bool) {
@@ -149,51 +150,30 @@ func (r *reader) driver(n *yaml.Node, name string) (string, bool) {
 	return "", false
 }
 
-// lengths is how many values each axis has.
-func (sel selection) lengths() []int {
-	return []int{len(sel.seqLen), len(sel.batch), len(sel.chunk), len(sel.driver), len(sel.env)}
-}
-
-// numbers are the axes that a command is told in its arguments, by name.
-func (sel selection) numbers() map[string][]entry[int] {
-	return map[string][]entry[int]{"seq_len": sel.seqLen, "batch": sel.batch, "chunk_size": sel.chunk}
-}
-
 // or fills the axes that a rule leaves out with every value of the axis.
 func (sel selection) or(axes selection) selection {
-	if sel.seqLen == nil {
-		sel.seqLen = axes.seqLen
-	}
-	if sel.batch == nil {
-		sel.batch = axes.batch
-	}
-	if sel.chunk == nil {
-		sel.chunk = axes.chunk
-	}
-	if sel.driver == nil {
-		sel.driver = axes.driver
-	}
-	if sel.env == nil {
-		sel.env = axes.env
+	for axis, values := range sel.values {
+		if values == nil {
+			sel.values[axis] = axes.values[axis]
+		}
 	}
 	return sel
 }
 
 // product calls yield for every combination of a selection, in the order of
 // proto.Cell.Compare as far as the axes decide it, which makes sorting cheap.
-func (s *Spec) product(sel selection, yield func(c proto.Cell, envKey string)) {
-	drivers, chunks := inOrder(sel.driver, strings.Compare), inOrder(sel.chunk, cmp.Compare[int])
-	batches, seqLens := inOrder(sel.batch, cmp.Compare[int]), inOrder(sel.seqLen, cmp.Compare[int])
-	envs := inOrder(sel.env, func(a, b environment) int { return strings.Compare(a.key, b.key) })
+func (s *Spec) product(sel selection, yield func(proto.Cell, combination)) {
+	for axis, values := range sel.values {
+		sel.values[axis] = slices.SortedFunc(slices.Values(values), func(a, b entry) int { return cmp.Or(a.number-b.number, strings.Compare(a.text, b.text)) })
+	}
 	cell := proto.Cell{Workload: s.Workload, GPU: s.GPU, QuotaKind: s.QuotaKind, Step: s.Step}
-	for _, driver := range drivers {
-		for _, chunk := range chunks {
-			for _, batch := range batches {
-				for _, seqLen := range seqLens {
-					for _, env := range envs {
-						cell.Driver, cell.ChunkSize, cell.Batch, cell.SeqLen = driver.value, chunk.value, batch.value, seqLen.value
-						cell.Env = env.value.vars
-						yield(cell, env.value.key)
+	for _, driver := range sel.values[driverAxis] {
+		for _, chunk := range sel.values[chunkAxis] {
+			for _, batch := range sel.values[batchAxis] {
+				for _, seqLen := range sel.values[seqLenAxis] {
+					for _, env := range sel.values[envAxis] {
+						cell.Driver, cell.ChunkSize, cell.Batch, cell.SeqLen, cell.Env = driver.text, chunk.number, batch.number, seqLen.number, env.vars
+						yield(cell, combination{seqLen.text, batch.text, chunk.text, driver.text, env.text})
 					}
 				}
 			}
@@ -201,41 +181,17 @@ func (s *Spec) product(sel selection, yield func(c proto.Cell, envKey string)) {
 	}
 }
 
+// combination is the entry.text of a cell's value on each axis.
+type combination [axisCount]string
+
 // filter is an exclusion that is quick to ask. A nil set holds every value.
-type filter struct {
-	seqLen, batch, chunk map[int]bool
-	driver, env          map[string]bool
-}
+type filter [axisCount]map[string]bool
 
-func newFilter(rule selection) filter {
-	return filter{
-		seqLen: setOf(rule.seqLen, func(v int) int { return v }),
-		batch:  setOf(rule.batch, func(v int) int { return v }),
-		chunk:  setOf(rule.chunk, func(v int) int { return v }),
-		driver: setOf(rule.driver, func(v string) string { return v }),
-		env:    setOf(rule.env, func(v environment) string { return v.key }),
-	}
-}
-
-func (f filter) matches(c proto.Cell, envKey string) bool {
-	return (f.seqLen == nil || f.seqLen[c.SeqLen]) && (f.batch == nil || f.batch[c.Batch]) &&
-		(f.chunk == nil || f.chunk[c.ChunkSize]) && (f.driver == nil || f.driver[c.Driver]) && (f.env == nil || f.env[envKey])
-}
-
-// judgeExclude reports a rule that matches nothing, and gives notice of values
-// in it that no cell has: both are most likely typing mistakes. A rule matches
-// exactly when it has a value of every axis that it names.
-func (r *reader) judgeExclude(rule, axes selection) {
-	judges := map[string]func(){
-		"seq_len":    func() { judge(r, "seq_len", rule.seqLen, axes.seqLen) },
-		"batch":      func() { judge(r, "batch", rule.batch, axes.batch) },
-		"chunk_size": func() { judge(r, "chunk_size", rule.chunk, axes.chunk) },
-		"driver":     func() { judge(r, "driver", rule.driver, axes.driver) },
-		"env":        func() { judge(r, "env", rule.env, axes.env) },
-	}
-	for _, axis := range axisNames() {
-		if !rule.broken[axis] && !axes.broken[axis] {
-			judges[axis]()
+func (f *filter) matches(c *combination) bool {
+	for axis := range f {
+		if f[axis] != nil && !f[axis][c[axis]] {
+			return false
 		}
 	}
+	return true
 }

@@ -80,23 +80,18 @@ func commandAdvice(name string, agents []proto.AgentInfo) string {
 
 // runsOn reports whether the spec has cells for a stack; its drivers are resolved.
 func (s *Spec) runsOn(stack proto.Stack) bool {
-	return stack.GPU == s.GPU && slices.ContainsFunc(append([]selection{s.axes}, s.include...), func(sel selection) bool {
-		return slices.ContainsFunc(sel.driver, func(e entry[string]) bool { return e.value == stack.Driver })
-	})
+	return stack.GPU == s.GPU && slices.ContainsFunc(append([]selection{s.axes}, s.include...), func(sel selection) bool { return sel.hasDriver(stack.Driver) })
 }
 
 // idleAxes refuses several values of an axis that the command is not told: the answer
 // would be that memory does not grow with it.
 func (r *reader) idleAxes(spec *Spec, text string) {
-	axes := map[string][]entry[int]{}
-	for _, sel := range append([]selection{spec.axes}, spec.include...) {
-		for name, values := range sel.numbers() {
-			axes[name] = append(axes[name], values...)
+	for axis, name := range axisNames()[:driverAxis] {
+		var values []entry
+		for _, sel := range append([]selection{spec.axes}, spec.include...) {
+			values = append(values, sel.values[axis]...)
 		}
-	}
-	for _, name := range axisNames() {
-		values := axes[name]
-		other := slices.IndexFunc(values, func(e entry[int]) bool { return e.value != values[0].value })
+		other := slices.IndexFunc(values, func(e entry) bool { return e.number != values[0].number })
 		if other >= 0 && !strings.Contains(text, "{"+name+"}") {
 			r.fail(values[other].at, "%s has several values, and the command %s has no {%[1]s}: keep one value, or add it to the command", name, spec.Workload.Name)
 		}

@@ -27,7 +27,7 @@ type pair struct {
 
 // environment reads one item of an env list: a mapping of variables, or the text
 // of tables and overrides, KEY=VALUE pairs separated by single spaces.
-func (r *reader) environment(n *yaml.Node, path string) (environment, bool) {
+func (r *reader) environment(n *yaml.Node, path string) (map[string]string, bool) {
 	before := len(r.problems)
 	var pairs []pair
 	switch {
@@ -42,7 +42,7 @@ func (r *reader) environment(n *yaml.Node, path string) (environment, bool) {
 	}
 	if len(pairs) > maxVariables {
 		r.fail(n, "%s: %d variables in one item; at most %d are allowed", path, len(pairs), maxVariables)
-		return environment{}, false
+		return nil, false
 	}
 	vars := map[string]string{}
 	for _, p := range pairs {
@@ -55,7 +55,7 @@ func (r *reader) environment(n *yaml.Node, path string) (environment, bool) {
 		}
 	}
 	r.bothNames(n, vars, path)
-	return newEnvironment(vars), len(r.problems) == before
+	return vars, len(r.problems) == before
 }
 
 // variables reads a mapping. A value that YAML cut at a comma shows as keys

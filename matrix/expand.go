@@ -37,12 +37,13 @@ func Expand(source []byte, options Options) (*Expansion, error) {
 		}
 		r.judge(spec)
 	}
-	if len(r.problems) > 0 {
-		return nil, r.finish(append(r.problems, r.units...))
+	var cells []proto.Cell
+	if len(r.problems) == 0 {
+		if cells = r.combine(spec); len(cells) == 0 {
+			r.fail(spec.axes.at, "no cell is left: the exclude rules match all of them")
+		}
 	}
-	cells := r.combine(spec)
-	if len(cells) == 0 {
-		r.fail(spec.axes.at, "no cell is left: the exclude rules match all of them")
+	if len(r.problems) > 0 {
 		return nil, r.finish(append(r.problems, r.units...))
 	}
 	return &Expansion{Name: spec.Name, Search: spec.Search, Cells: cells, Notices: r.finish(append(r.notices, r.units...)), Rollout: spec.Rollout}, nil
@@ -57,7 +58,7 @@ func (r *reader) leave(spec *Spec) {
 		r.notice(spec.axes.at, "installed stands for the GPU and the drivers of the registered agents, which only a fleet knows; each driver gets cells of its own")
 	}
 	for i := range spec.exclude { // versions that the word may come to
-		spec.exclude[i].broken["driver"] = spec.exclude[i].broken["driver"] || spec.saysInstalled()
+		spec.exclude[i].broken[driverAxis] = spec.exclude[i].broken[driverAxis] || spec.saysInstalled()
 	}
 }
 
@@ -94,30 +95,30 @@ func (r *reader) resolve(spec *Spec, stacks []proto.Stack) {
 // them unresolved.
 func (r *reader) drivers(name, gpu string, sel *selection, installed []string) {
 	if gpu == "" {
-		sel.broken["driver"] = true
+		sel.broken[driverAxis] = true
 	}
-	if sel.driver == nil || sel.broken["driver"] {
+	if sel.values[driverAxis] == nil || sel.broken[driverAxis] {
 		return
 	}
-	var resolved []entry[string]
-	for _, e := range sel.driver {
+	var resolved []entry
+	for _, e := range sel.values[driverAxis] {
 		switch {
-		case e.value == Installed && len(installed) == 0:
+		case e.text == Installed && len(installed) == 0:
 			r.fail(e.at, "%s is installed, but no registered agent has the GPU %s; start one, or name the version", name, gpu)
-			sel.broken["driver"] = true
-		case e.value == Installed:
+			sel.broken[driverAxis] = true
+		case e.text == Installed:
 			for _, version := range installed {
-				resolved = append(resolved, entry[string]{e.at, version})
+				resolved = append(resolved, entry{at: e.at, text: version})
 			}
 		default:
-			if len(installed) > 0 && !slices.Contains(installed, e.value) {
+			if len(installed) > 0 && !slices.Contains(installed, e.text) {
 				r.notice(e.at, "no registered agent has driver %s on the GPU %s (there is %s); its cells wait until one comes online",
-					e.value, gpu, strings.Join(installed, ", "))
+					e.text, gpu, strings.Join(installed, ", "))
 			}
 			resolved = append(resolved, e)
 		}
 	}
-	sel.driver = distinct(r, name, resolved)
+	sel.values[driverAxis] = r.distinct(name, resolved)
 }
 
 func distinctTexts(stacks []proto.Stack, text func(proto.Stack) (string, bool)) []string {
@@ -137,10 +138,8 @@ func (r *reader) judge(spec *Spec) {
 	for _, rule := range spec.exclude {
 		r.judgeExclude(rule, spec.axes)
 	}
-	for _, axis := range axisNames() {
-		if spec.axes.broken[axis] {
-			return // its number of values is not known
-		}
+	if slices.Contains(spec.axes.broken[:], true) {
+		return // the number of values is not known
 	}
 	total := r.within(spec, spec.axes, 0, "axes: the product of the values")
 	for i, rule := range spec.include {
@@ -158,13 +157,15 @@ func (r *reader) judge(spec *Spec) {
 func (r *reader) combine(spec *Spec) []proto.Cell {
 	filters := make([]filter, len(spec.exclude))
 	for i, rule := range spec.exclude {
-		filters[i] = newFilter(rule)
+		for axis, values := range rule.values {
+			filters[i][axis] = setOf(values)
+		}
 	}
 	known := map[proto.CellID]bool{}
 	var cells []proto.Cell
-	spec.product(spec.axes, func(c proto.Cell, envKey string) {
-		for _, f := range filters {
-			if f.matches(c, envKey) {
+	spec.product(spec.axes, func(c proto.Cell, texts combination) {
+		for i := range filters {
+			if filters[i].matches(&texts) {
 				return
 			}
 		}
@@ -173,7 +174,7 @@ func (r *reader) combine(spec *Spec) []proto.Cell {
 	})
 	for _, rule := range spec.include {
 		doubled, size := 0, 0
-		spec.product(rule, func(c proto.Cell, _ string) {
+		spec.product(rule, func(c proto.Cell, _ combination) {
 			size++
 			if id := c.ID(); known[id] {
 				doubled++
@@ -194,11 +195,11 @@ func (r *reader) combine(spec *Spec) []proto.Cell {
 // the limit.
 func (r *reader) within(spec *Spec, sel selection, total int, what string) int {
 	size := 1
-	for _, n := range sel.lengths() {
+	for _, values := range sel.values {
 		if size > HardMaxCells {
 			break // more than any limit already; multiplying on could overflow
 		}
-		size *= max(n, 1)
+		size *= max(len(values), 1)
 	}
 	if total += size; total > spec.MaxCells {
 		more := fmt.Sprint(total)

@@ -191,9 +191,9 @@ type (
 // keysOf lists the YAML keys of a struct of this file in the order in which they
 // are declared.
 func keysOf(shape reflect.Type) []string {
-	keys := make([]string, 0, shape.NumField())
-	for i := range shape.NumField() {
-		key, _, _ := strings.Cut(shape.Field(i).Tag.Get("json"), ",")
+	var keys []string
+	for field := range shape.Fields() {
+		key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		keys = append(keys, key)
 	}
 	return keys

@@ -2,26 +2,17 @@ package matrix
 
 import (
 	"fmt"
-	"slices"
 
 	"go.yaml.in/yaml/v4"
 )
 
-// entry is one value and the place where it is written.
-type entry[T any] struct {
-	at    *yaml.Node
-	value T
-}
-
 // list reads one value or a list of values. It returns nil for an unset key and
 // for one whose values are all bad; an empty list is a problem.
-func list[T any](r *reader, s section, key string, read func(*yaml.Node, string) (T, bool)) []entry[T] {
-	n := s.value(key)
+func (r *reader) list(n *yaml.Node, name string, axis int) []entry {
 	if n == nil {
 		return nil
 	}
 	n = follow(n)
-	name := s.name(key)
 	items := []*yaml.Node{n}
 	switch {
 	case isNull(n):
@@ -33,30 +24,30 @@ func list[T any](r *reader, s section, key string, read func(*yaml.Node, string)
 	case n.Kind == yaml.SequenceNode:
 		items = n.Content
 	}
-	var entries []entry[T]
+	var entries []entry
 	for _, item := range items {
 		item = follow(item)
-		if isNull(item) && key != "chunk_size" && key != "env" {
+		if isNull(item) && axis != chunkAxis && axis != envAxis {
 			r.fail(item, "%s has an empty item; give it a value or remove it", name)
 			continue
 		}
-		if value, ok := read(item, name); ok {
-			entries = append(entries, entry[T]{item, value})
+		if e, ok := r.entry(item, name, axis); ok {
+			entries = append(entries, e)
 		}
 	}
 	return entries
 }
 
 // distinct drops repeated values, with a notice for each.
-func distinct[T any](r *reader, name string, entries []entry[T]) []entry[T] {
-	seen := map[any]*yaml.Node{}
+func (r *reader) distinct(name string, entries []entry) []entry {
+	seen := map[string]*yaml.Node{}
 	kept := entries[:0:0]
 	for _, e := range entries {
-		if first, ok := seen[keyOf(e.value)]; ok {
+		if first, ok := seen[e.text]; ok {
 			r.notice(e.at, "%s: this value is listed twice%s and counts once", name, onLine(first))
 			continue
 		}
-		seen[keyOf(e.value)] = e.at
+		seen[e.text] = e.at
 		kept = append(kept, e)
 	}
 	return kept
@@ -70,17 +61,14 @@ func onLine(n *yaml.Node) string {
 	return fmt.Sprintf(" (line %d)", n.Line)
 }
 
-func setOf[T any, K comparable](entries []entry[T], key func(T) K) map[K]bool {
+// setOf returns the texts of entries; nil for an axis that was left out.
+func setOf(entries []entry) map[string]bool {
 	if entries == nil {
 		return nil
 	}
-	set := make(map[K]bool, len(entries))
+	set := make(map[string]bool, len(entries))
 	for _, e := range entries {
-		set[key(e.value)] = true
+		set[e.text] = true
 	}
 	return set
-}
-
-func inOrder[T any](entries []entry[T], compare func(a, b T) int) []entry[T] {
-	return slices.SortedFunc(slices.Values(entries), func(a, b entry[T]) int { return compare(a.value, b.value) })
 }

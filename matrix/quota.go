@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"cmp"
 	"reflect"
 	"regexp"
 	"strconv"
@@ -13,23 +14,9 @@ import (
 // quota reads the quota section into the spec: kind and step are part of every
 // cell, min and max belong to the search.
 func (r *reader) quota(n *yaml.Node, spec *Spec) {
-	spec.QuotaKind, spec.Step = proto.QuotaAllocator, proto.DefaultStep
-	if n == nil {
-		return
-	}
-	s, ok := r.section(n, "quota", reflect.TypeFor[FileQuota]())
-	if !ok {
-		return
-	}
-	if at := s.value("kind"); at != nil {
-		kinds := make([]string, 0, 3)
-		for _, kind := range proto.QuotaKinds() {
-			kinds = append(kinds, string(kind))
-		}
-		if text, ok := r.choice(at, "quota.kind", kinds); ok {
-			spec.QuotaKind = proto.QuotaKind(text)
-		}
-	}
+	s, _ := r.section(n, "quota", reflect.TypeFor[FileQuota]())
+	kind := r.choice(s, "kind", string(proto.QuotaAllocator), string(proto.QuotaProcess), string(proto.QuotaDevice))
+	spec.QuotaKind, spec.Step = cmp.Or(proto.QuotaKind(kind), proto.QuotaAllocator), proto.DefaultStep
 	stepHolds := true
 	if at := s.value("step"); at != nil {
 		spec.Step, stepHolds = r.step(follow(at))
@@ -69,7 +56,7 @@ func (r *reader) step(at *yaml.Node) (proto.Bytes, bool) {
 		return 0, false
 	}
 	if step <= 0 || step%proto.DefaultStep != 0 {
-		near := max(proto.DefaultStep, nearestMultiple(step, proto.DefaultStep))
+		near := max(proto.DefaultStep, (step + proto.DefaultStep/2).RoundDown(proto.DefaultStep))
 		r.fail(at, "quota.step: %q is not a positive multiple of %v, the driver's page size; the nearest is %v", at.Value, proto.DefaultStep, near)
 		return 0, false
 	}
@@ -94,14 +81,6 @@ func (r *reader) bound(s section, key string, step proto.Bytes, judge bool) (pro
 	return inside, true
 }
 
-func nearestMultiple(value, step proto.Bytes) proto.Bytes {
-	down, up := value.RoundDown(step), value.RoundUp(step)
-	if value-down < up-value {
-		return down
-	}
-	return up
-}
-
 // samplePart is "sample N%".
 var samplePart = regexp.MustCompile(`^sample +([0-9]{1,3}) ?%$`)
 
@@ -110,20 +89,9 @@ const maxChecks = 1000
 
 // search reads how boundaries are looked for; min and max stay as quota set them.
 func (r *reader) search(n *yaml.Node, search *proto.Search) {
-	search.Strategy, search.Certify, search.Checks = proto.StrategyPredict, proto.CertifyEdges, proto.DefaultChecks
-	if n == nil {
-		return
-	}
-	s, ok := r.section(n, "search", reflect.TypeFor[FileSearch]())
-	if !ok {
-		return
-	}
-	if at := s.value("strategy"); at != nil {
-		set := []string{string(proto.StrategyPredict), string(proto.StrategyBisect)}
-		if text, ok := r.choice(at, "search.strategy", set); ok {
-			search.Strategy = proto.Strategy(text)
-		}
-	}
+	s, _ := r.section(n, "search", reflect.TypeFor[FileSearch]())
+	strategy := r.choice(s, "strategy", string(proto.StrategyPredict), string(proto.StrategyBisect))
+	search.Strategy, search.Certify, search.Checks = cmp.Or(proto.Strategy(strategy), proto.StrategyPredict), proto.CertifyEdges, proto.DefaultChecks
 	if at := s.value("checks"); at != nil {
 		search.Checks, _ = r.number(at, "search.checks", 0, maxChecks)
 	}
@@ -162,11 +130,8 @@ func (r *reader) certify(at *yaml.Node, text string, search *proto.Search) {
 }
 
 func (r *reader) limits(n *yaml.Node) int {
-	if n == nil {
-		return DefaultMaxCells
-	}
-	s, ok := r.section(n, "limits", reflect.TypeFor[FileLimits]())
-	if ok && s.value("max_cells") != nil {
+	s, _ := r.section(n, "limits", reflect.TypeFor[FileLimits]())
+	if s.value("max_cells") != nil {
 		if count, ok := r.number(s.value("max_cells"), "limits.max_cells", 1, HardMaxCells); ok {
 			return count
 		}

@@ -74,8 +74,11 @@ func (s section) name(key string) string {
 
 // section reads a mapping whose keys are those of shape. Unknown and repeated
 // keys are problems; the others are still there to be read. It returns false
-// when n is no mapping at all.
+// and an empty section when n is nil or no mapping at all.
 func (r *reader) section(n *yaml.Node, path string, shape reflect.Type) (section, bool) {
+	if n == nil {
+		return section{}, false
+	}
 	n = follow(n)
 	s := section{path: path, node: n, values: map[string]*yaml.Node{}}
 	if !r.mapping(n, path) {
@@ -162,17 +165,21 @@ func (r *reader) word(n *yaml.Node, name string) (string, bool) {
 	return text, ok
 }
 
-// choice is a word out of a closed set, whose letters may be capitals.
-func (r *reader) choice(n *yaml.Node, name string, set []string) (string, bool) {
-	text, ok := r.word(n, name)
+// choice reads a key whose value is a word out of a closed set, perhaps in capitals.
+// It returns "" if the key is unset or wrong.
+func (r *reader) choice(s section, key string, set ...string) string {
+	n := s.value(key)
+	if n == nil {
+		return ""
+	}
+	text, ok := r.word(n, s.name(key))
 	if lower := strings.ToLower(strings.TrimSpace(text)); slices.Contains(set, lower) {
-		return lower, ok
+		return lower
 	}
 	if ok {
-		r.fail(n, "%s: %q is not one of %s%s", name, text, strings.Join(set, ", "), suggestion(text, set))
-		return "", false
+		r.fail(n, "%s: %q is not one of %s%s", s.name(key), text, strings.Join(set, ", "), suggestion(text, set))
 	}
-	return text, ok
+	return ""
 }
 
 // number is a whole decimal number from least to most, both included.

@@ -2,7 +2,6 @@ package matrix
 
 import (
 	"reflect"
-	"slices"
 	"strconv"
 
 	"go.yaml.in/yaml/v4"
@@ -30,18 +29,13 @@ const (
 // the file can never meet a new stack, which is an error; fixed by an override
 // it is this one submission that does not stand.
 func (r *reader) rollout(n *yaml.Node, spec *Spec) {
-	if n == nil {
-		return
-	}
 	s, ok := r.section(n, "rollout", reflect.TypeFor[FileRollout]())
 	if !ok {
 		return
 	}
 	policy := &proto.RolloutPolicy{MaxPerDay: DefaultMaxPerDay, Margin: DefaultMargin, Confidence: DefaultConfidence}
-	if at := s.value("on"); at == nil {
+	if r.choice(s, "on", string(proto.TriggerNewStack)); s.value("on") == nil {
 		r.fail(s.node, "rollout.on is missing: write new-stack to sweep again whenever an agent reports a new GPU or driver")
-	} else {
-		r.choice(at, "rollout.on", []string{string(proto.TriggerNewStack)})
 	}
 	if at := s.value("max_per_day"); at != nil {
 		policy.MaxPerDay, _ = r.number(at, "rollout.max_per_day", 1, HardMaxPerDay)
@@ -59,10 +53,10 @@ func (r *reader) rollout(n *yaml.Node, spec *Spec) {
 	if at := s.value("repeat"); at != nil {
 		policy.Repeats, _ = r.number(at, "rollout.repeat", 0, MaxRepeats)
 	}
-	if spec.awaitsStacks() {
+	if spec.axes.hasDriver(Installed) { // an agent that comes later can add cells
 		spec.Rollout = policy
-	} else if at := r.fixedAt(spec); at != nil {
-		r.fail(at, "rollout.on waits for new drivers, but axes.driver names only fixed versions; add installed to it")
+	} else if drivers := spec.axes.values[driverAxis]; len(drivers) > 0 && !spec.axes.broken[driverAxis] && r.origin[drivers[0].at] == "" {
+		r.fail(drivers[0].at, "rollout.on waits for new drivers, but axes.driver names only fixed versions; add installed to it")
 	}
 }
 
@@ -76,22 +70,4 @@ func (r *reader) confidence(at *yaml.Node) float64 {
 		r.fail(follow(at), "rollout.confidence: %q is not a number from %v to %v", text, MinConfidence, MaxConfidence)
 	}
 	return value
-}
-
-// awaitsStacks reports whether an agent that comes later can add cells.
-func (s *Spec) awaitsStacks() bool {
-	return slices.ContainsFunc(s.axes.driver, func(e entry[string]) bool { return e.value == Installed })
-}
-
-// fixedAt is where the file fixes the drivers; nil where an override did or
-// where the axis is not known.
-func (r *reader) fixedAt(spec *Spec) *yaml.Node {
-	if len(spec.axes.driver) == 0 || spec.axes.broken["driver"] {
-		return nil
-	}
-	at := spec.axes.driver[0].at
-	if _, override := r.origin[at]; override {
-		return nil
-	}
-	return at
 }

@@ -3,6 +3,7 @@ package matrix
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -48,39 +49,34 @@ func (r *reader) rules(s section, key string) []selection {
 	return rules
 }
 
-func judge[T any](r *reader, axis string, rule, have []entry[T]) {
-	var unknown []entry[T]
-	known := map[any]bool{}
-	for _, e := range have {
-		known[keyOf(e.value)] = true
-	}
-	for _, e := range rule {
-		if !known[keyOf(e.value)] {
-			unknown = append(unknown, e)
-		}
-	}
-	switch {
-	case len(unknown) == 0:
-	case len(unknown) == len(rule):
-		r.fail(unknown[0].at, "this rule matches no cell: %s has %s", axis, values(have))
-	default:
-		for _, e := range unknown {
-			r.notice(e.at, "no cell has this %s: the axis has %s", axis, values(have))
+// judgeExclude reports a rule that matches nothing, and gives notice of values
+// in it that no cell has: both are most likely typing mistakes. A rule matches
+// exactly when it has a value of every axis that it names.
+func (r *reader) judgeExclude(rule, axes selection) {
+	for axis, name := range axisNames() {
+		have, known := axes.values[axis], setOf(axes.values[axis])
+		unknown := slices.DeleteFunc(slices.Clone(rule.values[axis]), func(e entry) bool { return known[e.text] })
+		switch {
+		case rule.broken[axis], axes.broken[axis], len(unknown) == 0:
+		case len(unknown) == len(rule.values[axis]):
+			r.fail(unknown[0].at, "this rule matches no cell: %s has %s", name, values(have))
+		default:
+			for _, e := range unknown {
+				r.notice(e.at, "no cell has this %s: the axis has %s", name, values(have))
+			}
 		}
 	}
 }
 
 // values lists an axis for a message, in the order of the file.
-func values[T any](entries []entry[T]) string {
+func values(entries []entry) string {
 	const shown = 8
 	var texts []string
 	for _, e := range entries[:min(shown, len(entries))] {
-		switch v := any(e.value).(type) {
-		case environment:
-			texts = append(texts, "{"+proto.EnvString(v.vars)+"}")
-		default:
-			texts = append(texts, fmt.Sprint(v))
+		if e.vars != nil {
+			e.text = "{" + proto.EnvString(e.vars) + "}"
 		}
+		texts = append(texts, e.text)
 	}
 	if extra := len(entries) - shown; extra > 0 {
 		texts = append(texts, fmt.Sprintf("and %d more", extra))

@@ -66,7 +66,7 @@ func (r *reader) overrideValue(path, text, set string) (*yaml.Node, string) {
 	case strings.HasPrefix(path, "env.") || strings.HasPrefix(path, "axes.env."):
 		name := path[strings.LastIndexByte(path, '.')+1:]
 		return nil, fmt.Sprintf("%s cannot be set by itself; set all variables at once: axes.env=%s=%s", path, name, text)
-	case isAxis && slices.Contains(keysOf(reflect.TypeFor[FileAxes]()), axis):
+	case isAxis && slices.Contains(axisNames(), axis):
 		list := r.made(yaml.SequenceNode, "", set)
 		if text != "" {
 			for part := range strings.SplitSeq(text, ",") {

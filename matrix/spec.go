@@ -64,17 +64,7 @@ func (s *Spec) NeedsInstalled() bool { return s.commandAt != nil || s.saysInstal
 
 // saysInstalled reports whether the GPU or a driver is `installed`.
 func (s *Spec) saysInstalled() bool {
-	if s.GPU == Installed {
-		return true
-	}
-	for _, sel := range slices.Concat([]selection{s.axes}, s.exclude, s.include) {
-		for _, driver := range sel.driver {
-			if driver.value == Installed {
-				return true
-			}
-		}
-	}
-	return false
+	return s.GPU == Installed || slices.ContainsFunc(slices.Concat([]selection{s.axes}, s.exclude, s.include), func(sel selection) bool { return sel.hasDriver(Installed) })
 }
 
 // Parse reads a matrix file and checks all that can be checked without knowing
@@ -158,15 +148,12 @@ func (r *reader) header(s section, spec *Spec) {
 const maxGPUName = 96
 
 func (r *reader) target(n *yaml.Node, spec *Spec) {
-	if n == nil {
-		return
-	}
 	before := len(r.problems)
-	s, ok := r.section(n, "target", reflect.TypeFor[FileTarget]())
+	s, _ := r.section(n, "target", reflect.TypeFor[FileTarget]())
 	if len(r.problems) > before {
 		spec.GPU = "" // what follows from an unknown model would be a false alarm
 	}
-	if !ok || s.value("gpu") == nil {
+	if s.value("gpu") == nil {
 		return
 	}
 	at := follow(s.value("gpu"))

@@ -13,8 +13,8 @@ func (r *reader) weigh(spec *Spec, cells int) {
 	}
 	variables := 0
 	for _, sel := range append([]selection{spec.axes}, spec.include...) {
-		for _, env := range sel.env {
-			variables = max(variables, len(env.value.key))
+		for _, env := range sel.values[envAxis] {
+			variables = max(variables, len(env.text))
 		}
 	}
 	if total := (each + variables) * cells; total > maxText {

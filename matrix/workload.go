@@ -72,21 +72,11 @@ func (r *reader) workload(n *yaml.Node, l *layout) proto.Workload {
 // builtInParams reads the parameters of a built-in workload, which are the fields of keys.
 func (r *reader) builtInParams(n *yaml.Node, workload string, keys reflect.Type) map[string]string {
 	params := workloads.Defaults(workload)
-	if n == nil {
-		return params
-	}
-	s, ok := r.section(n, "workload.params", keys)
-	if !ok {
-		return params
-	}
-	for _, p := range []struct {
-		key string
-		set []string
-	}{{"model", esmfoldModels()}, {"stem", stemTypes()}, {"trunk", trunkTypes()}, {"convert", convertPlaces()}, {"dtype", esmfold2Types()}} {
-		if at := s.value(p.key); at != nil {
-			if text, ok := r.choice(at, s.name(p.key), p.set); ok {
-				params[p.key] = text
-			}
+	s, _ := r.section(n, "workload.params", keys)
+	choices := map[string][]string{"model": esmfoldModels(), "stem": stemTypes(), "trunk": trunkTypes(), "convert": convertPlaces(), "dtype": esmfold2Types()}
+	for _, key := range []string{"model", "stem", "trunk", "convert", "dtype"} {
+		if text := r.choice(s, key, choices[key]...); text != "" {
+			params[key] = text
 		}
 	}
 	if params["convert"] == "cpu" || params["stem"] == "float32" {
@@ -121,10 +111,7 @@ func (r *reader) weights(at *yaml.Node, text string) string {
 	case strings.ContainsFunc(text, isControl):
 		r.fail(at, "workload.params.weights: a control character in the path")
 	}
-	if path.IsAbs(text) {
-		return path.Clean(text)
-	}
-	return text
+	return path.Clean(text)
 }
 
 // freeParams reads the parameters of a user's own program: any names, each with

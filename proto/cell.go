@@ -1,6 +1,7 @@
 package proto
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -124,22 +125,16 @@ func allocatorVariable(name string) bool {
 
 // AllocatorEnv is the part of the environment that sets the caching allocator;
 // never nil. Cells that differ in nothing else run one and the same program.
-func (c Cell) AllocatorEnv() map[string]string {
-	kept := make(map[string]string)
-	for name, value := range c.Env {
-		if allocatorVariable(name) {
-			kept[name] = value
-		}
-	}
-	return kept
-}
+func (c Cell) AllocatorEnv() map[string]string { return c.selectEnv(true) }
 
 // ProgramEnv is the rest of the environment, which may change the program
 // itself; never nil.
-func (c Cell) ProgramEnv() map[string]string {
+func (c Cell) ProgramEnv() map[string]string { return c.selectEnv(false) }
+
+func (c Cell) selectEnv(ofAllocator bool) map[string]string {
 	kept := make(map[string]string)
 	for name, value := range c.Env {
-		if !allocatorVariable(name) {
+		if allocatorVariable(name) == ofAllocator {
 			kept[name] = value
 		}
 	}
@@ -149,19 +144,17 @@ func (c Cell) ProgramEnv() map[string]string {
 // Compare orders cells for tables and canonical lists: workload, GPU, driver,
 // chunk size, batch, sequence length, environment, quota kind.
 func (c Cell) Compare(o Cell) int {
-	for _, r := range []int{
+	if r := cmp.Or(
 		strings.Compare(c.Workload.String(), o.Workload.String()),
 		strings.Compare(c.GPU, o.GPU),
 		strings.Compare(c.Driver, o.Driver),
-		c.ChunkSize - o.ChunkSize,
-		c.Batch - o.Batch,
-		c.SeqLen - o.SeqLen,
+		c.ChunkSize-o.ChunkSize,
+		c.Batch-o.Batch,
+		c.SeqLen-o.SeqLen,
 		strings.Compare(EnvString(c.Env), EnvString(o.Env)),
 		strings.Compare(string(c.QuotaKind), string(o.QuotaKind)),
-	} {
-		if r != 0 {
-			return r
-		}
+	); r != 0 {
+		return r
 	}
 	return strings.Compare(string(c.ID()), string(o.ID()))
 }

@@ -1,6 +1,9 @@
 package proto
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Outcome is what a run's evidence means. The set is closed.
 type Outcome string
@@ -88,11 +91,4 @@ func (o Outcome) Verdict() Verdict {
 }
 
 // Known reports whether o is a member of the closed set.
-func (o Outcome) Known() bool {
-	for _, k := range Outcomes() {
-		if k == o {
-			return true
-		}
-	}
-	return false
-}
+func (o Outcome) Known() bool { return slices.Contains(Outcomes(), o) }

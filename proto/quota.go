@@ -1,6 +1,9 @@
 package proto
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // QuotaKind says which limit a quota is. The three are never mixed: a boundary
 // of one kind says nothing about another without the measured overhead.
@@ -20,10 +23,8 @@ func QuotaKinds() []QuotaKind { return []QuotaKind{QuotaAllocator, QuotaProcess,
 
 // ParseQuotaKind reads a kind; anything else is an error that lists the three.
 func ParseQuotaKind(s string) (QuotaKind, error) {
-	for _, k := range QuotaKinds() {
-		if string(k) == s {
-			return k, nil
-		}
+	if k := QuotaKind(s); slices.Contains(QuotaKinds(), k) {
+		return k, nil
 	}
 	return "", fmt.Errorf("quota kind %.80q is not one of allocator, process, device", s)
 }
