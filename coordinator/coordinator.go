@@ -19,20 +19,22 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/oomfleet/oomfleet/coordinator/dispatch"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -105,21 +107,11 @@ func (c Config) Validate() error {
 }
 
 func (c Config) withDefaults() Config {
-	if c.AuditEvery == 0 {
-		c.AuditEvery = 5 * time.Second
-	}
-	if c.Pause == 0 {
-		c.Pause = time.Second
-	}
-	if c.TasksPerPool == 0 {
-		c.TasksPerPool = 512
-	}
-	if c.ReplayWorkers == 0 {
-		c.ReplayWorkers = min(runtime.NumCPU(), 4)
-	}
-	if c.Retention.Every == 0 {
-		c.Retention.Every = 6 * time.Hour
-	}
+	c.AuditEvery = cmp.Or(c.AuditEvery, 5*time.Second)
+	c.Pause = cmp.Or(c.Pause, time.Second)
+	c.TasksPerPool = cmp.Or(c.TasksPerPool, 512)
+	c.ReplayWorkers = cmp.Or(c.ReplayWorkers, min(runtime.NumCPU(), 4))
+	c.Retention.Every = cmp.Or(c.Retention.Every, 6*time.Hour)
 	return c
 }
 
@@ -146,7 +138,6 @@ type Coordinator struct {
 	cfg      Config
 	registry Registry
 	queue    watchedQueue
-	intake   *intake
 	parts
 	retention retention
 	troubles  *troubles
@@ -172,18 +163,15 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 	if deps.Registry == nil || deps.Queue == nil || deps.Traces == nil {
 		return nil, errors.New("configure coordinator: registry, queue and traces are required")
 	}
-	if deps.Log == nil {
-		deps.Log = slog.New(slog.DiscardHandler)
-	}
 	if deps.Now == nil {
 		deps.Now = time.Now
 	}
-	trouble := newTroubles(deps.Now)
+	trouble := &troubles{now: deps.Now, at: map[Part]Trouble{}}
 	c := &Coordinator{
 		cfg: cfg.withDefaults(), registry: gated{deps.Registry}, queue: watchedQueue{deps.Queue, trouble},
-		retention: retention{garbage: deps.Garbage}, troubles: trouble, now: deps.Now, log: deps.Log, metrics: newMetrics(deps.Registry, trouble),
+		retention: retention{garbage: deps.Garbage}, troubles: trouble, now: deps.Now, log: cmp.Or(deps.Log, slog.New(slog.DiscardHandler)), metrics: newMetrics(),
 	}
-	if err := errors.Join(c.metrics.register(deps.Metrics), c.makeParts(deps)); err != nil {
+	if err := errors.Join(c.metrics.register(deps.Metrics), metric.Register(deps.Metrics, replicaGauges(deps.Registry), trouble.gauge()), c.makeParts(deps)); err != nil {
 		return nil, fmt.Errorf("register coordinator metrics: %w", err)
 	}
 	return c, nil
@@ -194,7 +182,6 @@ func (c *Coordinator) makeParts(deps Deps) (err error) {
 	if c.panics, err = recovery.New(c.log, deps.Metrics); err != nil {
 		return err
 	}
-	c.intake = &intake{c.registry, c.queue, c.cfg.Pause, c.panics, c.log, c.metrics}
 	c.dispatch, err = dispatch.New(c.cfg.TasksPerPool, dispatch.Deps{Registry: c.registry, Queue: c.queue, Log: c.log, Metrics: deps.Metrics, Now: c.now})
 	if err != nil {
 		return err
@@ -247,20 +234,13 @@ var errLeadershipLost = errors.New("leadership lost")
 // lead runs the duties of one term until leadership is lost, ctx ends or one of
 // them cannot go on, and joins them. It returns the first cause.
 func (c *Coordinator) lead(parent context.Context) error {
-	ctx, end := context.WithCancelCause(parent)
-	defer end(nil)
+	duties, ctx := errgroup.WithContext(parent)
 	defer c.troubles.over(allParts()...) // another leader knows its own
 	term := c.begin(nil)
-	loop := func(ctx context.Context) error { return term.run(ctx, c.cfg) }
-	var wg sync.WaitGroup
-	for _, run := range []func(context.Context) error{loop, term.Intake, c.retain, c.watch} {
-		wg.Go(func() {
-			if err := run(ctx); err != nil {
-				end(err)
-			}
-		})
+	for _, run := range []func(context.Context) error{term.run, c.intake, c.retain, c.watch} {
+		duties.Go(func() error { return run(ctx) })
 	}
-	wg.Wait()
+	_ = duties.Wait() // its error is the cause, unless parent ended first
 	return context.Cause(ctx)
 }
 
@@ -293,12 +273,10 @@ func stepDown(err error) bool {
 
 // pause waits for d, or until ctx ends or wake is closed.
 func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
 	case <-ctx.Done():
 	case <-wake:
-	case <-timer.C:
+	case <-time.After(d):
 	}
 }
 
@@ -310,14 +288,13 @@ type gated struct{ Registry }
 // Propose commits a command; see Registry.
 func (g gated) Propose(ctx context.Context, cmd registry.Command) (reply registry.Reply, err error) {
 	view := g.View()
-	members := view.Members
 	// KeepAll needs a newer command version, so it is set only once it makes a difference.
 	if set := cmd.SetCoefficients; set != nil && len(view.History[set.Key]) >= registry.HistoryLimit {
 		cmd.SetCoefficients = new(*set)
 		cmd.SetCoefficients.KeepAll = true
 	}
-	cmd = cmd.TrimFor(members)
-	if cmd.Version, err = registry.Gate(cmd, members); err != nil {
+	cmd = cmd.TrimFor(view.Members)
+	if cmd.Version, err = registry.Gate(cmd, view.Members); err != nil {
 		return registry.Reply{}, err
 	}
 	return g.Registry.Propose(ctx, cmd)

@@ -84,7 +84,7 @@ func TestTake(t *testing.T) {
 			c, task := issueOne(t, f)
 			r := &report{result: runOf(task, "a")}
 			test.change(f, r)
-			if err := c.intake.take(f.ctx, r); !errors.Is(err, test.err) {
+			if err := c.take(f.ctx, r); !errors.Is(err, test.err) {
 				t.Errorf("take: %v, want %v", err, test.err)
 			}
 			if r.acks != test.acks {

@@ -81,11 +81,11 @@ func TestPoisonedWork(t *testing.T) {
 		f := newFleet(t)
 		c, task := issueOne(t, f)
 		acks := 0
-		if err := c.intake.take(f.ctx, &poisonedReport{&acks}); err != nil || acks != 1 {
+		if err := c.take(f.ctx, &poisonedReport{&acks}); err != nil || acks != 1 {
 			t.Errorf("%v, %d acks", err, acks)
 		}
 		r := &report{result: runOf(task, "agent-1")}
-		if err := c.intake.take(f.ctx, r); err != nil || r.acks != 1 {
+		if err := c.take(f.ctx, r); err != nil || r.acks != 1 {
 			t.Errorf("the next report: %v, %d acks", err, r.acks)
 		}
 		f.counted(map[string]float64{`oomfleet_job_panics_total{job="report"}`: 1, "oomfleet_reports_dropped_total": 1, `oomfleet_results_total{outcome="pass"}`: 1})
@@ -112,7 +112,7 @@ func TestPoisonedPlanBacksOff(t *testing.T) {
 	}
 	now := time.Unix(1_000_000, 0)
 	d := c.begin(nil)
-	d.now = func() time.Time { return now }
+	d.c.now = func() time.Time { return now }
 	poisoned := registry.View{Records: registry.Records{}.With(&registry.Record{Runs: []registry.Run{{Kind: proto.TaskRecord, Outcome: "unheard of"}}})}
 	for n, want := range []time.Duration{longestPlanBackoff / 3, 2 * (longestPlanBackoff / 3), longestPlanBackoff, longestPlanBackoff} {
 		if err := d.carryOut(f.ctx, poisoned); recovery.Reason(err) == "" {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"sync"
 	"time"
 
@@ -141,9 +142,8 @@ func (c *Coordinator) retain(ctx context.Context) error {
 func (c *Coordinator) Collect(ctx context.Context, r CollectRequest) (Collection, error) {
 	got, err := c.collect(ctx, r)
 	result := collectDone
-	var refused *RefusedError
 	switch {
-	case errors.As(err, &refused):
+	case errors.As(err, new(*RefusedError)):
 		result = collectRefused
 	case err != nil:
 		result = collectFailed
@@ -271,10 +271,8 @@ func referred(v registry.View) map[proto.Digest]bool {
 	}
 	for _, p := range v.Programs {
 		out[p.Digest] = true
-		for _, list := range [][]proto.Digest{p.Inputs, p.Earlier} {
-			for _, d := range list {
-				out[d] = true
-			}
+		for _, d := range slices.Concat(p.Inputs, p.Earlier) {
+			out[d] = true
 		}
 	}
 	return out

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
 	"time"
 
@@ -24,30 +23,19 @@ import (
 // Run drives it on a leader. A simulator drives it by itself, step by step
 // (NewTerm), to interleave several nodes and to repeat them exactly.
 type Term struct {
-	registry Registry
-	planner  *plan.Planner
+	c       *Coordinator
+	planner *plan.Planner
 	// planBackoff is after a plan that panicked.
 	planBackoff backoff.Backoff
 	dispatch    *dispatch.Term
 	predict     *predict.Term
 	rollout     *rollout.Term
-	intake      *intake
 	// unjudged: cells have settled since sweeps were compared last.
 	unjudged bool
 	// restored is View.Restored of the registry that all this is about.
 	restored uint64
-	troubles *troubles
-	panics   *recovery.Catcher
-	*host
-}
-
-// host is what the term has of its machine.
-type host struct {
-	log     *slog.Logger
-	metrics *metrics
-	now     func() time.Time
-	// forEach does n things, some of them at once, and returns when all are done.
-	forEach func(n int, do func(i int))
+	// simulated is set for a term that must start no goroutine.
+	simulated bool
 }
 
 // longestPlanBackoff is the most that a plan which panics is left alone. It is
@@ -57,9 +45,8 @@ const longestPlanBackoff = 2 * time.Minute
 // begin begins a term; spawn is as for predict.Predictor.Begin.
 func (c *Coordinator) begin(spawn func(work func())) *Term {
 	return &Term{
-		registry: c.registry, planBackoff: backoff.Backoff{First: c.cfg.Pause, Longest: longestPlanBackoff},
-		dispatch: c.dispatch.Begin(), predict: c.predict.Begin(spawn), rollout: c.rollout.Begin(), intake: c.intake,
-		troubles: c.troubles, panics: c.panics, planner: &plan.Planner{}, host: &host{c.log, c.metrics, c.now, atOnce},
+		c: c, planner: &plan.Planner{}, planBackoff: backoff.Backoff{First: c.cfg.Pause, Longest: longestPlanBackoff},
+		dispatch: c.dispatch.Begin(), predict: c.predict.Begin(spawn), rollout: c.rollout.Begin(),
 	}
 }
 
@@ -68,20 +55,16 @@ func (c *Coordinator) begin(spawn func(work func())) *Term {
 // it at any time, as soon as it likes and up to its end.
 func (c *Coordinator) NewTerm(spawn func(work func())) *Term {
 	t := c.begin(spawn)
-	t.forEach = func(n int, do func(i int)) {
-		for i := range n {
-			do(i)
-		}
-	}
+	t.simulated = true
 	return t
 }
 
 // run makes a round after every change, with an audit first and then at
 // intervals. It returns nil when ctx ends, and an error that satisfies stepDown.
-func (t *Term) run(ctx context.Context, cfg Config) error {
+func (t *Term) run(ctx context.Context) error {
 	defer t.predict.End()
 	defer t.dispatch.End()
-	tick := time.NewTicker(cfg.AuditEvery)
+	tick := time.NewTicker(t.c.cfg.AuditEvery)
 	defer tick.Stop()
 	for due := true; ctx.Err() == nil; {
 		seen, failed := t.Round(ctx, due)
@@ -89,14 +72,14 @@ func (t *Term) run(ctx context.Context, cfg Config) error {
 			return failed
 		}
 		if failed != nil && ctx.Err() == nil {
-			t.log.Warn("scheduling step failed, will retry", "error", failed)
-			pause(ctx, cfg.Pause, nil)
+			t.c.log.Warn("scheduling step failed, will retry", "error", failed)
+			pause(ctx, t.c.cfg.Pause, nil)
 			continue
 		}
 		due = false
 		select {
 		case <-ctx.Done():
-		case <-t.registry.Changed(seen):
+		case <-t.c.registry.Changed(seen):
 		case ended := <-t.predict.Done():
 			ended()
 		case <-tick.C:
@@ -113,9 +96,15 @@ func (t *Term) run(ctx context.Context, cfg Config) error {
 // of a closed registry or queue, ends the term; any other ends the round early, and
 // the same again goes on with it.
 func (t *Term) Round(ctx context.Context, auditDue bool) (seen uint64, err error) {
-	for t.collect() {
+	for more := true; more; {
+		select {
+		case ended := <-t.predict.Done():
+			ended()
+		default:
+			more = false
+		}
 	}
-	t.forget(t.registry.View())
+	t.forget(t.c.registry.View())
 	if auditDue {
 		t.unjudged = true
 		t.predict.Audited()
@@ -123,7 +112,7 @@ func (t *Term) Round(ctx context.Context, auditDue bool) (seen uint64, err error
 			err = t.rollout.StartSweeps(ctx)
 		}
 	}
-	view := t.registry.View()
+	view := t.c.registry.View()
 	if err == nil {
 		err = t.carryOut(ctx, view)
 	}
@@ -139,18 +128,7 @@ func (t *Term) Round(ctx context.Context, auditDue bool) (seen uint64, err error
 
 // Intake commits and acks reports, one after another, until ctx ends (nil) or
 // the term does (the error). It goes on beside the rounds.
-func (t *Term) Intake(ctx context.Context) error { return t.intake.run(ctx) }
-
-// collect takes note of one job that has ended, and reports whether there was one.
-func (t *Term) collect() bool {
-	select {
-	case ended := <-t.predict.Done():
-		ended()
-		return true
-	default:
-		return false
-	}
-}
+func (t *Term) Intake(ctx context.Context) error { return t.c.intake(ctx) }
 
 // forget drops what was tried and seen of a registry that a backup has replaced:
 // what came of it may be gone.
@@ -166,7 +144,7 @@ func (t *Term) forget(v registry.View) {
 // carryOut does what the plan for this view wants. Settlements come first, so
 // that a fit that waits for them is planned in the next round.
 func (t *Term) carryOut(ctx context.Context, view registry.View) error {
-	if !t.planBackoff.Ready(t.now()) {
+	if !t.planBackoff.Ready(t.c.now()) {
 		return nil
 	}
 	actions, err := t.plan(view)
@@ -179,7 +157,7 @@ func (t *Term) carryOut(ctx context.Context, view registry.View) error {
 	}
 	t.predict.Start(ctx, actions)
 	if !actions.NeedsTraces {
-		t.troubles.over(PartTraces, PartPrograms)
+		t.c.troubles.over(PartTraces, PartPrograms)
 	}
 	return t.dispatch.Issue(ctx, view.AppliedIndex, actions.Issue)
 }
@@ -189,17 +167,17 @@ func (t *Term) carryOut(ctx context.Context, view registry.View) error {
 // it can be looked at and cancelled. It is tried again, less and less often;
 // meanwhile there is nothing to do.
 func (t *Term) plan(view registry.View) (actions plan.Agenda, err error) {
-	err = t.panics.Do(recovery.Plan, "a backup (fleetctl cluster backup)", func() error {
+	err = t.c.panics.Do(recovery.Plan, "a backup (fleetctl cluster backup)", func() error {
 		actions = t.planner.Plan(view)
 		return nil
 	})
 	if err != nil {
 		t.planner = &plan.Planner{} // what it remembers may be half of something
-		t.planBackoff.Fail(t.now())
+		t.planBackoff.Fail(t.c.now())
 		return plan.Agenda{}, fmt.Errorf("plan: %w", err)
 	}
 	t.planBackoff.Reset()
-	t.metrics.examined.Add(float64(actions.Examined))
+	t.c.metrics.examined.Add(float64(actions.Examined))
 	return actions, nil
 }
 
@@ -207,32 +185,28 @@ func (t *Term) plan(view registry.View) (actions plan.Agenda, err error) {
 // from a record that has changed since; the next plan knows better.
 func (t *Term) settle(ctx context.Context, settlements []registry.Settle) error {
 	errs := make([]error, len(settlements))
-	t.forEach(len(settlements), func(i int) {
-		s := settlements[i]
-		reply, err := t.registry.Propose(ctx, registry.Command{Settle: &s})
-		if err != nil {
-			errs[i] = fmt.Errorf("settle cell %s: %w", s.Key.Cell, err)
-			return
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, settledAtOnce)
+	for i, s := range settlements {
+		commit := func() {
+			defer func() { <-slots }()
+			reply, err := t.c.registry.Propose(ctx, registry.Command{Settle: &s})
+			if err != nil {
+				errs[i] = fmt.Errorf("settle cell %s: %w", s.Key.Cell, err)
+				return
+			}
+			t.c.log.Debug("cell settled", "cell", s.Key.Cell, "state", s.Settlement.State, "reason", s.Settlement.Reason, "refused", reply.Refused)
 		}
-		t.log.Debug("cell settled", "cell", s.Key.Cell, "state", s.Settlement.State, "reason", s.Settlement.Reason, "refused", reply.Refused)
-	})
+		if slots <- struct{}{}; t.simulated {
+			commit()
+		} else {
+			wg.Go(commit)
+		}
+	}
+	wg.Wait()
 	return errors.Join(errs...)
 }
 
 // settledAtOnce is how many settlements are proposed at once: enough to share the
 // log's fsync, few enough to leave the results their turn.
 const settledAtOnce = 32
-
-// atOnce does n things, settledAtOnce of them at once.
-func atOnce(n int, do func(i int)) {
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, settledAtOnce)
-	for i := range n {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			do(i)
-		})
-	}
-	wg.Wait()
-}

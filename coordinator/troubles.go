@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -49,18 +51,12 @@ type Trouble struct {
 // troubleLimit bounds what a part may say of itself.
 const troubleLimit = 400
 
-// troubles are those of this term. It is a prometheus.Collector too.
+// troubles are those of this term.
 type troubles struct {
-	now  func() time.Time
-	desc *prometheus.Desc
+	now func() time.Time
 
 	mu sync.Mutex // guards at
 	at map[Part]Trouble
-}
-
-func newTroubles(now func() time.Time) *troubles {
-	return &troubles{now: now, at: map[Part]Trouble{}, desc: prometheus.NewDesc("oomfleet_part_refuses",
-		"1 while sweeps wait because the leader cannot use a service, by part; fleetctl matrix status says why.", []string{"part"}, nil)}
 }
 
 // note takes what came of asking a part for something. What ended with ctx says
@@ -79,11 +75,7 @@ func (t *troubles) note(ctx context.Context, p Part, err error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	trouble := Trouble{Part: p, Since: t.now(), Last: t.now(), Message: text, Silent: errors.Is(err, queue.ErrNoAnswer)}
-	if before, ok := t.at[p]; ok {
-		trouble.Since = before.Since
-	}
-	t.at[p] = trouble
+	t.at[p] = Trouble{Part: p, Since: cmp.Or(t.at[p].Since, t.now()), Last: t.now(), Message: text, Silent: errors.Is(err, queue.ErrNoAnswer)}
 }
 
 // over ends the troubles with some parts.
@@ -111,19 +103,15 @@ func (t *troubles) list() []Trouble {
 // Troubles are those that this node has while it leads; none for none.
 func (c *Coordinator) Troubles() []Trouble { return c.troubles.list() }
 
-// Describe implements prometheus.Collector.
-func (t *troubles) Describe(to chan<- *prometheus.Desc) { to <- t.desc }
-
-// Collect implements prometheus.Collector.
-func (t *troubles) Collect(to chan<- prometheus.Metric) {
-	now := t.list()
-	for _, p := range allParts() {
-		value := 0.0
-		if slices.ContainsFunc(now, func(trouble Trouble) bool { return trouble.Part == p }) {
-			value = 1
+// gauge shows for each part whether it has a trouble.
+func (t *troubles) gauge() prometheus.Collector {
+	desc := metric.Desc("part_refuses", "1 while sweeps wait because the leader cannot use a service, by part; fleetctl matrix status says why.", "part")
+	return metric.Gauges(func(set metric.Setter) {
+		now := t.list()
+		for _, p := range allParts() {
+			set(desc, metric.Flag(slices.ContainsFunc(now, func(trouble Trouble) bool { return trouble.Part == p })), string(p))
 		}
-		to <- prometheus.MustNewConstMetric(t.desc, prometheus.GaugeValue, value, string(p))
-	}
+	}, desc)
 }
 
 // watchedQueue notes whether tasks could be published and audited.

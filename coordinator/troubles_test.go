@@ -163,7 +163,7 @@ func TestTroublesEnd(t *testing.T) {
 // TestTroubleOfAnEndingTerm: what ends with its context says nothing of a part,
 // and a long message is cut.
 func TestTroubleOfAnEndingTerm(t *testing.T) {
-	list := newTroubles(time.Now)
+	list := &troubles{now: time.Now, at: map[Part]Trouble{}}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	list.note(ended, PartQueue, ended.Err())

@@ -1,8 +1,8 @@
 package coordinator
 
 import (
+	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -89,13 +89,13 @@ func startAgent(origin proto.Origin, w proto.Wait, simulated bool) string {
 
 // unsettled counts the cells of a report that are in work, by stack.
 func unsettled(r proto.Report) []proto.Wait {
-	found := map[[2]string]*proto.Wait{}
+	var out []proto.Wait
 	of := func(gpu, driver string) *proto.Wait {
-		on := [2]string{gpu, driver}
-		if found[on] == nil {
-			found[on] = &proto.Wait{GPU: gpu, Driver: driver}
+		at := slices.IndexFunc(out, func(w proto.Wait) bool { return w.GPU == gpu && w.Driver == driver })
+		if at < 0 {
+			at, out = len(out), append(out, proto.Wait{GPU: gpu, Driver: driver})
 		}
-		return found[on]
+		return &out[at]
 	}
 	for _, c := range r.Cells {
 		switch c.State {
@@ -109,10 +109,7 @@ func unsettled(r proto.Report) []proto.Wait {
 			w.Cells = o.Cells
 		}
 	}
-	var out []proto.Wait
-	for _, on := range slices.SortedFunc(maps.Keys(found), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
-		out = append(out, *found[on])
-	}
+	slices.SortFunc(out, func(a, b proto.Wait) int { return cmp.Or(cmp.Compare(a.GPU, b.GPU), cmp.Compare(a.Driver, b.Driver)) })
 	return out
 }
 

@@ -97,7 +97,7 @@ func runAsExpected(ctx context.Context, c *Coordinator, q queue.Queue, pool prot
 	if r.Outcome = proto.OutcomePass; task.Expect == proto.ExpectFail {
 		r.Outcome = proto.OutcomeOOMQuota
 	}
-	if err := c.intake.commit(ctx, r); err != nil {
+	if err := c.commit(ctx, r); err != nil {
 		return err
 	}
 	return d.Ack(ctx)

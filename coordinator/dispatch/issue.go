@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
@@ -22,9 +23,8 @@ const fewTasks = 4
 // tasks that came of them, as far as their pools' windows go. What is committed
 // and cannot be published is left to the audit.
 func (t *Term) Issue(ctx context.Context, seen uint64, requests []registry.IssueRequest) error {
-	for len(requests) > 0 {
-		n := min(batch, len(requests))
-		reply, err := t.Registry.Propose(ctx, registry.Command{Issue: &registry.Issue{Seen: seen, Requests: requests[:n]}})
+	for some := range slices.Chunk(requests, batch) {
+		reply, err := t.Registry.Propose(ctx, registry.Command{Issue: &registry.Issue{Seen: seen, Requests: some}})
 		if err != nil {
 			return fmt.Errorf("issue tasks: %w", err)
 		}
@@ -38,7 +38,6 @@ func (t *Term) Issue(ctx context.Context, seen uint64, requests []registry.Issue
 		if err := t.publish(ctx, t.windows.admit(t.Registry.View(), reply.Issued)); err != nil {
 			return err
 		}
-		requests = requests[n:]
 	}
 	return nil
 }
@@ -55,10 +54,10 @@ func (t *Term) Refill(ctx context.Context) error {
 // publish hands tasks to the queue. A full queue, or disk of its, is no error: what is open and
 // not in the queue is published again by the audit when there is room.
 func (t *Term) publish(ctx context.Context, tasks []proto.Task) error {
-	for len(tasks) > 0 {
+	for singly := 0; len(tasks) > 0; {
 		n := min(batch, len(tasks))
-		if n <= fewTasks {
-			n = 1
+		if n <= fewTasks || singly > 0 {
+			n, singly = 1, singly-1
 		}
 		_, err := t.Queue.Publish(ctx, tasks[:n])
 		switch {
@@ -66,8 +65,11 @@ func (t *Term) publish(ctx context.Context, tasks []proto.Task) error {
 		case errors.Is(err, queue.ErrFull), errors.Is(err, queue.ErrNoRoom):
 			t.Log.Warn("queue is full, tasks will be published later", "tasks", len(tasks), "error", err)
 			return nil
+		case errors.Is(err, queue.ErrTooLarge) && n > 1:
+			singly = n // send this batch one by one, to find the task that is too large
+			continue
 		case errors.Is(err, queue.ErrTooLarge):
-			if err := t.publishSingly(ctx, tasks[:n]); err != nil {
+			if err := t.giveUp(ctx, tasks[0], err); err != nil {
 				return err
 			}
 		default:
@@ -78,28 +80,16 @@ func (t *Term) publish(ctx context.Context, tasks []proto.Task) error {
 	return nil
 }
 
-// publishSingly finds the task that the queue can never take, and closes it
-// with a result of our own: its cell is given up with a reason instead of being
-// published in vain for ever.
-func (t *Term) publishSingly(ctx context.Context, tasks []proto.Task) error {
-	for _, task := range tasks {
-		_, err := t.Queue.Publish(ctx, []proto.Task{task})
-		switch {
-		case err == nil:
-		case errors.Is(err, queue.ErrFull), errors.Is(err, queue.ErrNoRoom):
-			return nil
-		case errors.Is(err, queue.ErrTooLarge):
-			t.Log.Error("cell cannot be sent to agents", "cell", task.CellID, "task", task.ID, "error", err)
-			_, err = t.Registry.Propose(ctx, registry.Command{TakeResult: &registry.TakeResult{Result: proto.Result{
-				Task: task.ID, Protocol: task.Protocol, Fence: task.Fence, CellID: task.CellID, Origin: task.Origin, Kind: task.Kind, Quota: task.Quota,
-				Outcome: proto.OutcomeBadCell, Why: fmt.Sprintf("the cell cannot be sent to agents: %v", err),
-			}}})
-			if err != nil {
-				return fmt.Errorf("close task %s: %w", task.ID, err)
-			}
-		default:
-			return fmt.Errorf("publish task %s: %w", task.ID, err)
-		}
+// giveUp closes a task that the queue can never take with a result of our own: its cell
+// is given up with a reason instead of being published in vain for ever.
+func (t *Term) giveUp(ctx context.Context, task proto.Task, why error) error {
+	t.Log.Error("cell cannot be sent to agents", "cell", task.CellID, "task", task.ID, "error", why)
+	_, err := t.Registry.Propose(ctx, registry.Command{TakeResult: &registry.TakeResult{Result: proto.Result{
+		Task: task.ID, Protocol: task.Protocol, Fence: task.Fence, CellID: task.CellID, Origin: task.Origin, Kind: task.Kind, Quota: task.Quota,
+		Outcome: proto.OutcomeBadCell, Why: fmt.Sprintf("the cell cannot be sent to agents: %v", why),
+	}}})
+	if err != nil {
+		return fmt.Errorf("close task %s: %w", task.ID, err)
 	}
 	return nil
 }

@@ -43,8 +43,7 @@ func (e *PanicError) Error() string { return e.sentence }
 // Reason is the sentence of a PanicError; empty for any other error, which may
 // pass when the work is tried again.
 func Reason(err error) string {
-	var p *PanicError
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*PanicError](err); ok {
 		return p.sentence
 	}
 	return ""

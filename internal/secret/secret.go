@@ -114,3 +114,13 @@ func tooOpen(mode fs.FileMode, handed bool) bool {
 	}
 	return mode.Perm()&0o077 != 0
 }
+
+// WriteNew writes a file that must not exist yet: a key that is overwritten cannot be had back.
+func WriteNew(path string, text []byte, mode fs.FileMode) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	return errors.Join(err, f.Close())
+}

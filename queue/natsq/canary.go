@@ -42,9 +42,7 @@ func (q *Queue) Canary(ctx context.Context) error {
 		if err := remove(); err != nil {
 			return err
 		}
-		var random [8]byte
-		rand.Read(random[:]) // never fails, see crypto/rand
-		content := []byte("oomfleet canary " + hex.EncodeToString(random[:]))
+		content := []byte("oomfleet canary " + rand.Text())
 		if err := q.batch(ctx, []entry{{subject: subject, fence: "0", data: content}}); err != nil {
 			return fmt.Errorf("publish: %w", err)
 		}

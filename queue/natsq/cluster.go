@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -98,13 +97,12 @@ func (q *Queue) retryReplicas(ctx context.Context) {
 
 // hasNoLeader reports whether err comes from a cluster that is reachable, but in which no server leads the stream.
 func (q *Queue) hasNoLeader(err error) bool {
-	var api *jetstream.APIError
 	switch {
 	case !q.clustered():
 		return false
-	case errors.As(err, &api):
-		return slices.Contains([]jetstream.ErrorCode{codeUnavailable, codeNotLeader, codeStreamOffline, codeConsumerOffline}, api.ErrorCode)
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, nats.ErrTimeout):
+	case errors.As(err, new(*jetstream.APIError)):
+		return hasCode(err, codeUnavailable, codeNotLeader, codeStreamOffline, codeConsumerOffline)
+	case timedOut(err):
 		return q.nc.FlushTimeout(pingLimit) == nil
 	}
 	return errors.Is(err, nats.ErrNoResponders) || errors.Is(err, jetstream.ErrNoStreamResponse)

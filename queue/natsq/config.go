@@ -1,6 +1,7 @@
 package natsq
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -63,13 +64,10 @@ func (c Config) Validate() error {
 		}
 	}
 	errs = append(errs, c.Identity.problems()...)
-	for _, d := range []struct {
-		name  string
-		value time.Duration
-		least time.Duration
-	}{{"lease", c.Lease, 100 * time.Millisecond}, {"report lease", c.ReportLease, 100 * time.Millisecond}, {"patience", c.Patience, 100 * time.Millisecond}} {
-		if d.value != 0 && d.value < d.least {
-			errs = append(errs, fmt.Errorf("%s %s is shorter than %s", d.name, d.value, d.least))
+	const least = 100 * time.Millisecond
+	for i, d := range []time.Duration{c.Lease, c.ReportLease, c.Patience} {
+		if d != 0 && d < least {
+			errs = append(errs, fmt.Errorf("%s %s is shorter than %s", []string{"lease", "report lease", "patience"}[i], d, least))
 		}
 	}
 	if c.MaxTasks < 0 || c.Replicas < 0 {
@@ -79,21 +77,11 @@ func (c Config) Validate() error {
 }
 
 func (c Config) withDefaults() Config {
-	if c.Name == "" {
-		c.Name = "oomfleet"
-	}
-	if c.Lease == 0 {
-		c.Lease = DefaultLease
-	}
-	if c.ReportLease == 0 {
-		c.ReportLease = DefaultReportLease
-	}
-	if c.Patience == 0 {
-		c.Patience = DefaultPatience
-	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Name = cmp.Or(c.Name, "oomfleet")
+	c.Lease = cmp.Or(c.Lease, DefaultLease)
+	c.ReportLease = cmp.Or(c.ReportLease, DefaultReportLease)
+	c.Patience = cmp.Or(c.Patience, DefaultPatience)
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c
 }
 
@@ -106,12 +94,11 @@ func (c Config) shownURL() string {
 		if err != nil {
 			continue
 		}
-		if u.User == nil {
-			shown = append(shown, part)
-			continue
+		if u.User != nil {
+			u.User = nil
+			part = u.String()
 		}
-		u.User = nil
-		shown = append(shown, u.String())
+		shown = append(shown, part)
 	}
 	return strings.Join(shown, ",")
 }

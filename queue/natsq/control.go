@@ -19,11 +19,8 @@ func (q *Queue) Tell(ctx context.Context, pool proto.Pool, c proto.Control) erro
 		if err := checkToken("pool", string(pool)); err != nil {
 			return err
 		}
-		data, err := json.Marshal(c)
+		data, err := q.marshal("the control message", c)
 		if err != nil {
-			return err
-		}
-		if err := q.checkSize("the control message", len(data)); err != nil {
 			return err
 		}
 		if err := q.nc.Publish(subject, data); err != nil {

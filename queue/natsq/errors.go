@@ -1,9 +1,11 @@
 package natsq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -34,38 +36,39 @@ const (
 // allowed is the limit that a refusal of this code names, which is its last word;
 // 0 for every other error.
 func allowed(err error, code jetstream.ErrorCode) int {
-	var api *jetstream.APIError
-	if !errors.As(err, &api) || api.ErrorCode != code {
-		return 0
-	}
+	api := apiError(err)
 	limit, err := strconv.Atoi(api.Description[strings.LastIndexByte(api.Description, ' ')+1:])
-	if err != nil {
+	if err != nil || api.ErrorCode != code {
 		return 0
 	}
 	return limit
 }
 
+// apiError returns the server's refusal in err, or one without a code.
+func apiError(err error) *jetstream.APIError {
+	api, _ := errors.AsType[*jetstream.APIError](err)
+	return cmp.Or(api, &jetstream.APIError{})
+}
+
+// hasCode reports whether the server refused with one of the codes.
+func hasCode(err error, codes ...jetstream.ErrorCode) bool {
+	return slices.Contains(codes, apiError(err).ErrorCode)
+}
+
+// timedOut reports whether the server did not answer in time.
+func timedOut(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrTimeout)
+}
+
 // publishError gives the refusals of the server the names of package queue.
 func publishError(err error) error {
-	var api *jetstream.APIError
 	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, nats.ErrMaxPayload):
+	case errors.Is(err, nats.ErrMaxPayload), hasCode(err, jetstream.JSErrCodeStreamMessageExceedsMaximum):
 		return fmt.Errorf("%w: %w", queue.ErrTooLarge, err)
-	case !errors.As(err, &api):
-		return err
-	}
-	switch api.ErrorCode {
-	case codeStoreFailed:
-		if !strings.Contains(api.Description, "maximum messages exceeded") {
-			return err
-		}
+	case hasCode(err, codeStoreFailed) && strings.Contains(apiError(err).Description, "maximum messages exceeded"):
 		return fmt.Errorf("%w: %w", queue.ErrFull, err)
-	case codeAccountFull, codeServerFull, codeStorageFull, codeIncomplete:
+	case hasCode(err, codeAccountFull, codeServerFull, codeStorageFull, codeIncomplete):
 		return fmt.Errorf("%w: %w", queue.ErrNoRoom, err)
-	case jetstream.JSErrCodeStreamMessageExceedsMaximum:
-		return fmt.Errorf("%w: %w", queue.ErrTooLarge, err)
 	}
 	return err
 }
@@ -88,12 +91,23 @@ func (q *Queue) publish(ctx context.Context, msg *nats.Msg, opts ...jetstream.Pu
 	})
 }
 
+// publishMending is publish. If the stream is gone, a coordinator calls mend to make it again, and publishes once more.
+func (q *Queue) publishMending(ctx context.Context, msg *nats.Msg, mend func(context.Context) error, opts ...jetstream.PublishOpt) error {
+	if err := q.publish(ctx, msg, opts...); !errors.Is(err, jetstream.ErrNoStreamResponse) || q.cfg.Agent {
+		return err
+	}
+	if err := mend(ctx); err != nil {
+		return err
+	}
+	return q.publish(ctx, msg, opts...)
+}
+
 // acknowledged is publish for whatever send does.
 func (q *Queue) acknowledged(ctx context.Context, send func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, ackLimit)
 	defer cancel()
 	err := publishError(send(limited))
-	if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, nats.ErrTimeout) || ctx.Err() != nil || q.clustered() {
+	if !timedOut(err) || ctx.Err() != nil || q.clustered() {
 		return err
 	}
 	ping, cancel := context.WithTimeout(ctx, pingLimit)
@@ -106,37 +120,24 @@ func (q *Queue) acknowledged(ctx context.Context, send func(context.Context) err
 
 // isTaken reports that a message lies under the subject already.
 func isTaken(err error) bool {
-	var api *jetstream.APIError
-	return errors.As(err, &api) && (api.ErrorCode == jetstream.JSErrCodeStreamWrongLastSequence ||
-		api.ErrorCode == jetstream.JSErrCodeStreamWrongLastSequenceConstant)
+	return hasCode(err, jetstream.JSErrCodeStreamWrongLastSequence, jetstream.JSErrCodeStreamWrongLastSequenceConstant)
 }
 
 // Answered reports that an error of Open is of a server that is there and refuses,
 // so that neither starting one nor another URL helps.
 func Answered(err error) bool {
-	var no refused
-	var api *jetstream.APIError
-	return errors.As(err, &no) || errors.As(err, &api)
+	return errors.As(err, new(refused)) || errors.As(err, new(*jetstream.APIError))
 }
 
 // Unavailable reports whether an error means that the server is down, starting or full,
 // as opposed to misconfigured.
 func Unavailable(err error) bool {
-	var api *jetstream.APIError
-	if errors.As(err, &api) && (api.ErrorCode == codeStoreFailed || api.ErrorCode == codeUnavailable) {
-		return true
-	}
-	return errors.Is(err, ErrNoAnswer) || errors.Is(err, queue.ErrNoRoom) || errors.Is(err, queue.ErrFull) ||
-		errors.Is(err, queue.ErrNoLeader) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrTimeout)
+	return hasCode(err, codeStoreFailed, codeUnavailable) || timedOut(err) ||
+		errors.Is(err, ErrNoAnswer) || errors.Is(err, queue.ErrNoRoom) || errors.Is(err, queue.ErrFull) || errors.Is(err, queue.ErrNoLeader)
 }
 
 // isPermanent reports that waiting for the server cannot help.
 func isPermanent(err error) bool {
-	var no refused
-	if errors.As(err, &no) {
-		return true
-	}
-	var api *jetstream.APIError
-	return errors.As(err, &api) && (api.Code == 400 || api.ErrorCode == codeFilterNotUnique) &&
+	return errors.As(err, new(refused)) || (apiError(err).Code == 400 || hasCode(err, codeFilterNotUnique)) &&
 		!errors.Is(err, jetstream.ErrStreamNotFound) && !errors.Is(err, jetstream.ErrConsumerNotFound)
 }

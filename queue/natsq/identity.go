@@ -1,6 +1,7 @@
 package natsq
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -53,22 +54,16 @@ func (i Identity) identity() ([]nats.Option, error) {
 	}
 	switch {
 	case i.NKeyFile != "":
-		seed, err := secret.ReadFile(i.NKeyFile)
+		public, err := readPublicNKey(i.NKeyFile)
 		if err != nil {
 			return nil, err
-		}
-		public, err := PublicNKey(seed)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", i.NKeyFile, err)
 		}
 		option, err := nats.NkeyOptionFromSeed(i.NKeyFile)
 		if err != nil {
 			return nil, fmt.Errorf("read the seed in %s: %w", i.NKeyFile, err)
 		}
 		opts = append(opts, option)
-		if inbox == "" {
-			inbox = inboxOf(public)
-		}
+		inbox = cmp.Or(inbox, inboxOf(public))
 	case i.CredsFile != "":
 		opts = append(opts, nats.UserCredentials(i.CredsFile))
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 
 	"github.com/nats-io/nkeys"
 
@@ -41,26 +40,28 @@ func PublicNKey(seed secret.Text) (string, error) {
 // EnsureSeed returns the public half of the seed in a file. Without such a file
 // it draws a seed and writes it there, for the owner alone.
 func EnsureSeed(path string) (public string, err error) {
-	seed, err := secret.ReadFile(path)
+	if public, err = readPublicNKey(path); !errors.Is(err, fs.ErrNotExist) {
+		return public, err
+	}
+	seed, public, err := NewNKey()
 	if err == nil {
-		if public, err = PublicNKey(seed); err != nil {
-			return "", fmt.Errorf("%s: %w", path, err)
-		}
-		return public, nil
+		err = secret.WriteNew(path, []byte(seed.Reveal()+"\n"), 0o600)
 	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return "", err
-	}
-	if seed, public, err = NewNKey(); err != nil {
-		return "", err
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return "", fmt.Errorf("write the seed: %w", err)
 	}
-	_, err = fmt.Fprintln(f, seed.Reveal())
-	if err := errors.Join(err, f.Close()); err != nil {
-		return "", fmt.Errorf("write the seed: %w", err)
+	return public, nil
+}
+
+// readPublicNKey returns the public half of the seed in a file.
+func readPublicNKey(path string) (string, error) {
+	seed, err := secret.ReadFile(path)
+	if err != nil {
+		return "", err
+	}
+	public, err := PublicNKey(seed)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
 	}
 	return public, nil
 }

@@ -240,7 +240,7 @@ func (q *Queue) explain(scoped context.Context, err error) error {
 		return queue.ErrClosed
 	case q.hasNoLeader(err):
 		return fmt.Errorf("%w: %w", queue.ErrNoLeader, err)
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, nats.ErrTimeout), errors.Is(err, nats.ErrNoResponders):
+	case timedOut(err), errors.Is(err, nats.ErrNoResponders):
 		return fmt.Errorf("queue at %s %w: %w", q.cfg.shownURL(), queue.ErrNoAnswer, err)
 	}
 	return err

@@ -1,8 +1,10 @@
 package natsq
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/nats-io/nats.go"
@@ -47,10 +49,7 @@ func CoordinatorUser(nkey string) User { return User{NKey: nkey, Note: "a coordi
 // or read nothing else: no stream, no other pool's tasks, no results.
 func AgentUser(nkey string, g Grant) User {
 	u := User{NKey: nkey, Note: "an agent", Subscribe: []string{inboxOf(nkey) + ".>"}}
-	agent := string(g.Agent)
-	if agent == "" {
-		agent = "*"
-	}
+	agent := cmp.Or(string(g.Agent), "*")
 	pools := g.Pools
 	if len(pools) == 0 {
 		pools = []proto.Pool{"*"}
@@ -123,17 +122,8 @@ func (q *Queue) refuse(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for w := range q.waits {
-		if listening || w.publishes(subject) {
+		if listening || slices.Contains(w.subjects, subject) {
 			w.cancel(cause)
 		}
 	}
-}
-
-func (w *wait) publishes(subject string) bool {
-	for _, s := range w.subjects {
-		if s == subject {
-			return true
-		}
-	}
-	return false
 }

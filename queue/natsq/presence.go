@@ -47,23 +47,6 @@ func (q *Queue) ensurePresence(ctx context.Context) error {
 	return nil
 }
 
-// presence runs do on the bucket, made anew if the server lost it.
-func (q *Queue) presence(ctx context.Context, op string, do func(context.Context, jetstream.KeyValue) error) error {
-	return q.call(ctx, op, func(ctx context.Context) error {
-		kv, err := q.js.KeyValue(ctx, PresenceBucket)
-		if errors.Is(err, jetstream.ErrBucketNotFound) {
-			if err := q.ensurePresence(ctx); err != nil {
-				return err
-			}
-			kv, err = q.js.KeyValue(ctx, PresenceBucket)
-		}
-		if err != nil {
-			return err
-		}
-		return do(ctx, kv)
-	})
-}
-
 // presencePrefix begins the subjects of the bucket's keys. Agents write to them
 // as the client's Put and Purge do, without the look at the bucket that those
 // begin with: an agent may not ask about streams.
@@ -92,21 +75,23 @@ func (q *Queue) tellPresence(ctx context.Context, op string, id proto.AgentID, m
 		if err := checkToken("agent id", string(id)); err != nil {
 			return err
 		}
-		err := q.publish(ctx, msg, jetstream.WithMsgTTL(ttl))
-		if errors.Is(err, jetstream.ErrNoStreamResponse) && !q.cfg.Agent {
-			if err := q.ensurePresence(ctx); err != nil {
-				return err
-			}
-			err = q.publish(ctx, msg, jetstream.WithMsgTTL(ttl))
-		}
-		return err
+		return q.publishMending(ctx, msg, q.ensurePresence, jetstream.WithMsgTTL(ttl))
 	}, msg.Subject)
 }
 
 // Agents implements queue.Queue. An announcement that cannot be read is left
 // out and logged.
 func (q *Queue) Agents(ctx context.Context) (agents []proto.AgentInfo, err error) {
-	err = q.presence(ctx, "list agents", func(ctx context.Context, kv jetstream.KeyValue) error {
+	err = q.call(ctx, "list agents", func(ctx context.Context) error {
+		kv, err := q.js.KeyValue(ctx, PresenceBucket)
+		if errors.Is(err, jetstream.ErrBucketNotFound) { // the server lost it
+			if err = q.ensurePresence(ctx); err == nil {
+				kv, err = q.js.KeyValue(ctx, PresenceBucket)
+			}
+		}
+		if err != nil {
+			return err
+		}
 		keys, err := kv.WatchAll(ctx, jetstream.IgnoreDeletes())
 		if err != nil {
 			return err

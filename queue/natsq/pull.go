@@ -1,6 +1,7 @@
 package natsq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -148,31 +149,20 @@ func (q *Queue) ensureConsumer(ctx context.Context, src source) (pullConsumer, e
 	want := jetstream.ConsumerConfig{
 		Durable: src.durable, FilterSubject: src.filter,
 		DeliverPolicy: jetstream.DeliverAllPolicy, AckPolicy: jetstream.AckExplicitPolicy,
-		AckWait: src.lease, MaxDeliver: -1, MaxAckPending: src.maxAckPending,
-	}
-	if want.MaxAckPending == 0 {
-		want.MaxAckPending = int(s.CachedInfo().Config.MaxMsgs)
+		AckWait: src.lease, MaxDeliver: -1, MaxAckPending: cmp.Or(src.maxAckPending, int(s.CachedInfo().Config.MaxMsgs)),
 	}
 	cons, err := q.lookUpConsumer(ctx, s, src.durable)
 	if errors.Is(err, jetstream.ErrConsumerNotFound) {
 		cons, err = makeConsumer(ctx, s, want)
-		if err != nil {
-			return pullConsumer{}, err
-		}
-		return pullConsumer{cons, want.AckWait}, nil
-	}
-	if err != nil {
-		return pullConsumer{}, err
-	}
-	have := cons.CachedInfo().Config
-	want.AckWait = max(want.AckWait, have.AckWait)
-	if have.AckWait != want.AckWait || have.MaxDeliver != want.MaxDeliver || have.MaxAckPending != want.MaxAckPending ||
-		len(have.BackOff) > 0 || have.InactiveThreshold > 0 {
-		if cons, err = makeConsumer(ctx, s, want); err != nil {
-			return pullConsumer{}, err
+	} else if err == nil {
+		have := cons.CachedInfo().Config
+		want.AckWait = max(want.AckWait, have.AckWait)
+		if have.AckWait != want.AckWait || have.MaxDeliver != want.MaxDeliver || have.MaxAckPending != want.MaxAckPending ||
+			len(have.BackOff) > 0 || have.InactiveThreshold > 0 {
+			cons, err = makeConsumer(ctx, s, want)
 		}
 	}
-	return pullConsumer{cons, want.AckWait}, nil
+	return pullConsumer{cons, want.AckWait}, err
 }
 
 // makeConsumer makes a consumer or changes it. Where the server, the account or the

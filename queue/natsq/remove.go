@@ -1,11 +1,11 @@
 package natsq
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"sync"
 
 	"github.com/nats-io/nats.go/jetstream"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -75,34 +75,17 @@ func (q *Queue) removePool(ctx context.Context, s jetstream.Stream, pool proto.P
 
 // removeEach removes tasks one by one, several at a time.
 func (q *Queue) removeEach(ctx context.Context, s jetstream.Stream, pool proto.Pool, ids []proto.TaskID) error {
-	next := make(chan proto.TaskID)
-	errs := make([]error, min(removing, len(ids)))
-	var wg sync.WaitGroup
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	for i := range errs {
-		wg.Go(func() {
-			for id := range next {
-				err := q.call(ctx, "remove task "+string(id), func(ctx context.Context) error {
-					return s.Purge(ctx, jetstream.WithPurgeSubject(taskSubject(pool, id)))
-				})
-				if err != nil {
-					errs[i] = err
-					stop()
-					return
-				}
-			}
-		})
-	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(removing)
 	for _, id := range ids {
-		select {
-		case next <- id:
-			continue
-		case <-ctx.Done():
+		group.Go(func() error {
+			return q.call(ctx, "remove task "+string(id), func(ctx context.Context) error {
+				return s.Purge(ctx, jetstream.WithPurgeSubject(taskSubject(pool, id)))
+			})
+		})
+		if ctx.Err() != nil {
+			return cmp.Or(group.Wait(), ctx.Err())
 		}
-		break
 	}
-	close(next)
-	wg.Wait()
-	return errors.Join(errs...)
+	return group.Wait()
 }

@@ -1,10 +1,10 @@
 package natsq
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -25,28 +25,14 @@ const reportsInHand = 64
 func (q *Queue) Report(ctx context.Context, r proto.Result) error {
 	op, subject := "report result of task "+string(r.Task), resultSubject(r)
 	return q.call(ctx, op, func(ctx context.Context) error {
-		for _, t := range []struct{ what, text string }{{"task id", string(r.Task)}, {"agent id", string(r.Agent)}} {
-			if err := checkToken(t.what, t.text); err != nil {
-				return err
-			}
+		if err := cmp.Or(checkToken("task id", string(r.Task)), checkToken("agent id", string(r.Agent))); err != nil {
+			return err
 		}
-		data, err := json.Marshal(r)
+		data, err := q.marshal("result of task "+string(r.Task), r)
 		if err != nil {
 			return err
 		}
-		if err := q.checkSize("result of task "+string(r.Task), len(data)); err != nil {
-			return err
-		}
-		msg := &nats.Msg{Subject: subject, Data: data}
-		id := reportID(r, data)
-		err = q.publish(ctx, msg, jetstream.WithMsgID(id), jetstream.WithExpectStream(ResultsStream))
-		if errors.Is(err, jetstream.ErrNoStreamResponse) && !q.cfg.Agent { // nobody listens: the stream is gone
-			if err := q.ensure(ctx); err != nil {
-				return err
-			}
-			err = q.publish(ctx, msg, jetstream.WithMsgID(id), jetstream.WithExpectStream(ResultsStream))
-		}
-		return err
+		return q.publishMending(ctx, &nats.Msg{Subject: subject, Data: data}, q.ensure, jetstream.WithMsgID(reportID(r, data)), jetstream.WithExpectStream(ResultsStream))
 	}, subject)
 }
 

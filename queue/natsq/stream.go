@@ -1,6 +1,7 @@
 package natsq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,14 +53,10 @@ func (q *Queue) resultsConfig() jetstream.StreamConfig {
 // without storing. SubjectDeleteMarkerTTL stays unset, as it raises shorter
 // times to live.
 func (q *Queue) workQueue(name, subjects, about string) jetstream.StreamConfig {
-	limit := q.cfg.MaxTasks
-	if limit == 0 {
-		limit = DefaultMaxTasks
-	}
 	return jetstream.StreamConfig{
 		Name: name, Description: about, Subjects: []string{subjects},
 		Retention: jetstream.WorkQueuePolicy, Storage: jetstream.FileStorage, Discard: jetstream.DiscardNew,
-		MaxMsgs: limit, MaxBytes: -1, MaxMsgsPerSubject: -1, MaxMsgSize: -1,
+		MaxMsgs: cmp.Or(q.cfg.MaxTasks, DefaultMaxTasks), MaxBytes: -1, MaxMsgsPerSubject: -1, MaxMsgSize: -1,
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/oomfleet/oomfleet/internal/backoff"
@@ -91,7 +90,7 @@ func (w *watch) inspect(ctx context.Context, cons pullConsumer) error {
 	if last := s.CachedInfo().State.LastSeq; ahead(info, last) {
 		log.Warn("consumer is ahead of its stream, recreating it", "delivered", info.Delivered.Stream,
 			"ack_floor", info.AckFloor.Stream, "last", last)
-		return w.reset(ctx, s)
+		return w.q.reset(ctx, s, w.src.durable)
 	}
 	if info.NumPending == 0 || info.Paused {
 		w.strikes = 0
@@ -104,10 +103,6 @@ func (w *watch) inspect(ctx context.Context, cons pullConsumer) error {
 	}
 	w.strikes = 0
 	log.Warn("NATS consumer does not respond, recreating it")
-	return w.reset(ctx, s)
-}
-
-func (w *watch) reset(ctx context.Context, s jetstream.Stream) error {
 	return w.q.reset(ctx, s, w.src.durable)
 }
 
@@ -119,9 +114,7 @@ func ahead(info *jetstream.ConsumerInfo, last uint64) bool {
 
 // reset removes a consumer, to be made anew by whoever may and needs it next.
 func (q *Queue) reset(ctx context.Context, s jetstream.Stream, durable string) error {
-	q.mu.Lock()
-	delete(q.pulls, durable)
-	q.mu.Unlock()
+	q.forget(source{durable: durable})
 	err := s.DeleteConsumer(ctx, durable)
 	if errors.Is(err, jetstream.ErrConsumerNotFound) {
 		return nil // another agent was faster
@@ -136,7 +129,7 @@ func (w *watch) probe(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	err := w.q.nc.FlushWithContext(limited)
-	if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, nats.ErrTimeout) {
+	if ctx.Err() != nil || !timedOut(err) {
 		return
 	}
 	w.q.cfg.Log.Warn("NATS does not respond, reconnecting")

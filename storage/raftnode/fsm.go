@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/zstd"
+
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -116,23 +117,27 @@ type snapshot struct {
 
 // Persist writes the view, packed. Raft keeps a failure to its log and tries again.
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	err := s.persist(sink)
+	err := packSnapshot(sink, s.view)
+	if err == nil {
+		err = sink.Close()
+	}
 	s.note(err)
 	return err
 }
 
-func (s snapshot) persist(sink raft.SnapshotSink) error {
-	packed, err := zstd.NewWriter(sink, zstd.WithEncoderConcurrency(1))
+// packSnapshot writes a view as fsm.Restore reads it.
+func packSnapshot(to io.Writer, v registry.View) error {
+	packed, err := zstd.NewWriter(to, zstd.WithEncoderConcurrency(1))
 	if err != nil {
 		return fmt.Errorf("pack snapshot: %w", err)
 	}
-	if err := s.view.WriteSnapshot(packed); err != nil {
+	if err := v.WriteSnapshot(packed); err != nil {
 		return err
 	}
 	if err := packed.Close(); err != nil {
 		return fmt.Errorf("pack snapshot: %w", err)
 	}
-	return sink.Close()
+	return nil
 }
 
 // Release has nothing to release.

@@ -2,11 +2,13 @@ package raftnode
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -60,14 +62,13 @@ func (g *group) contact(id raft.ServerID) contact {
 
 // forget drops what was known of servers that are no members any more.
 func (g *group) forget(members []raft.Server) {
-	keep := map[raft.ServerID]bool{}
-	for _, s := range members {
-		keep[s.ID] = true
+	gone := func(id raft.ServerID) bool {
+		return !slices.ContainsFunc(members, func(s raft.Server) bool { return s.ID == id })
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	maps.DeleteFunc(g.contacts, func(id raft.ServerID, _ contact) bool { return !keep[id] })
-	maps.DeleteFunc(g.applies, func(id string, _ int) bool { return !keep[raft.ServerID(id)] })
+	maps.DeleteFunc(g.contacts, func(id raft.ServerID, _ contact) bool { return gone(id) })
+	maps.DeleteFunc(g.applies, func(id string, _ int) bool { return gone(raft.ServerID(id)) })
 }
 
 func (g *group) says(id string, applies int) {

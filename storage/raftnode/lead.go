@@ -103,8 +103,7 @@ func (n *Node) Leadership() (Leadership, <-chan struct{}) {
 	n.lead.mu.Lock()
 	changed := n.lead.changed // before the state is read: no change is missed
 	n.lead.mu.Unlock()
-	_, id := n.raft.LeaderWithID()
-	return Leadership{Leading: n.IsLeader(), Term: n.Term(), LeaderID: string(id)}, changed
+	return Leadership{LeaderID: n.LeaderID(), Leading: n.IsLeader(), Term: n.Term()}, changed
 }
 
 // Leading is the part of Leadership that a service needs which works only on the

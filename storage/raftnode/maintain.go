@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -72,8 +73,8 @@ func (m *maintainer) look(ctx context.Context) {
 	m.group.forget(servers)
 	m.noteNew(servers)
 	m.noteSilent(servers)
-	if id := m.caughtUp(servers); id != "" {
-		m.promote(servers, id)
+	if s := m.caughtUp(servers); s.ID != "" {
+		m.promote(s)
 	} else if id := m.removable(servers); id != "" {
 		m.removeDead(id)
 	}
@@ -145,11 +146,7 @@ func (n *Node) patience() time.Duration { return 8 * n.cfg.heartbeat() }
 func (m *maintainer) noteNew(servers []raft.Server) {
 	seen := map[raft.ServerID]time.Time{}
 	for _, s := range servers {
-		if at, ok := m.seen[s.ID]; ok {
-			seen[s.ID] = at
-		} else {
-			seen[s.ID] = time.Now()
-		}
+		seen[s.ID] = cmp.Or(m.seen[s.ID], time.Now())
 	}
 	m.seen = seen
 }
@@ -168,7 +165,7 @@ func (m *maintainer) silence(id raft.ServerID) time.Duration {
 }
 
 // caughtUp is a member that has earned a vote.
-func (m *maintainer) caughtUp(servers []raft.Server) raft.ServerID {
+func (m *maintainer) caughtUp(servers []raft.Server) raft.Server {
 	last := m.raft.LastIndex()
 	for _, s := range servers {
 		c := m.group.contact(s.ID)
@@ -178,24 +175,19 @@ func (m *maintainer) caughtUp(servers []raft.Server) raft.ServerID {
 		}
 		if m.steady[s.ID]++; m.steady[s.ID] >= steadyTicks {
 			delete(m.steady, s.ID)
-			return s.ID
+			return s
 		}
 	}
-	return ""
+	return raft.Server{}
 }
 
-func (m *maintainer) promote(servers []raft.Server, id raft.ServerID) {
-	for _, s := range servers {
-		if s.ID != id {
-			continue
-		}
-		if err := m.raft.AddVoter(id, s.Address, 0, ioTimeout).Error(); err != nil {
-			m.logger.Warn("cannot promote member to voter", "member", id, "error", err)
-			return
-		}
-		m.logger.Info("member has caught up and votes now", "member", id)
-		m.group.count(func(c *GroupStats) { c.Promoted++ })
+func (m *maintainer) promote(s raft.Server) {
+	if err := m.raft.AddVoter(s.ID, s.Address, 0, ioTimeout).Error(); err != nil {
+		m.logger.Warn("cannot promote member to voter", "member", s.ID, "error", err)
+		return
 	}
+	m.logger.Info("member has caught up and votes now", "member", s.ID)
+	m.group.count(func(c *GroupStats) { c.Promoted++ })
 }
 
 // removable is a member that has been dead for long and that the cluster can do

@@ -323,11 +323,11 @@ func TestStatesAreCompared(t *testing.T) {
 	odd := others(nodes, l)[0]
 	other := odd.View()
 	other.Members = map[string]registry.Member{"ghost": {ID: "ghost", API: "http://ghost"}}
-	packed, err := packSnapshot(other)
-	if err != nil {
+	var packed bytes.Buffer
+	if err := packSnapshot(&packed, other); err != nil {
 		t.Fatal(err)
 	}
-	if err := odd.fsm.restore(bytes.NewReader(packed)); err != nil {
+	if err := odd.fsm.restore(&packed); err != nil {
 		t.Fatal(err)
 	}
 	until(t, "the alarm", func() bool { return l.Stats().Group.Differing == 1 })

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/oomfleet/oomfleet/internal/fleet/metric"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // metrics are the node's numbers. The gauges are read when they are asked for.
@@ -28,12 +30,7 @@ func newMetrics(n *Node) (*metrics, error) {
 		gauge(name, help+" Use oomfleet_raft_"+name+"_total.", value)
 		m.counters[prometheus.NewDesc("oomfleet_raft_"+name+"_total", help, nil, nil)] = value
 	}
-	gauge("leader", "1 while this node leads.", func(s Stats) float64 {
-		if s.Leading {
-			return 1
-		}
-		return 0
-	})
+	gauge("leader", "1 while this node leads.", func(s Stats) float64 { return metric.Flag(s.Leading) })
 	gauge("term", "Current term.", func(s Stats) float64 { return float64(s.Term) })
 	gauge("applied_index", "Last entry applied to the registry.", func(s Stats) float64 { return float64(s.AppliedIndex) })
 	gauge("commit_index", "Last entry known to be committed.", func(s Stats) float64 { return float64(s.CommitIndex) })
@@ -41,12 +38,7 @@ func newMetrics(n *Node) (*metrics, error) {
 	gauge("log_bytes", "Size of the log on disk.", func(s Stats) float64 { return float64(s.LogBytes) })
 	gauge("snapshot_bytes", "Size of the snapshots on disk.", func(s Stats) float64 { return float64(s.SnapshotBytes) })
 	gauge("unwritable", "1 while this coordinator cannot write snapshots or other files, usually because the disk is full; cluster status has details.",
-		func(s Stats) float64 {
-			if s.Trouble != "" {
-				return 1
-			}
-			return 0
-		})
+		func(s Stats) float64 { return metric.Flag(s.Trouble != "") })
 	gauge("members", "Members of the cluster.", func(s Stats) float64 { return float64(len(s.Servers)) })
 	gauge("members_silent", "Members that do not answer this leader, or this node where it knows no leader; 0 on followers.", func(s Stats) float64 { return float64(s.Group.Silent) })
 	gauge("states_differing", "Members whose database differs from the leader's at the same raft index. Alert above 0.",
@@ -59,10 +51,7 @@ func newMetrics(n *Node) (*metrics, error) {
 		Help:    "Time of a proposal, by result: ok, not_leader, uncertain or error.",
 		Buckets: prometheus.ExponentialBuckets(0.0005, 4, 8),
 	}, []string{"result"})
-	if m.registerer == nil {
-		return m, nil
-	}
-	if err := m.registerer.Register(m); err != nil {
+	if err := metric.Register(m.registerer, m); err != nil {
 		return nil, fmt.Errorf("register metrics of raft: %w", err)
 	}
 	return m, nil

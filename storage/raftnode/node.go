@@ -1,13 +1,16 @@
 package raftnode
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -39,11 +42,8 @@ func Open(cfg Config) (_ *Node, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, logger: cfg.Logger}
+	n := &Node{cfg: cfg, logger: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))}
 	n.close = sync.OnceValue(n.shutdown)
-	if n.logger == nil {
-		n.logger = slog.New(slog.DiscardHandler)
-	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.release())
@@ -166,19 +166,10 @@ func (n *Node) compareServers() error {
 	if err != nil {
 		return nil // shut down already
 	}
-	forming := 0
-	listed := map[raft.ServerID]bool{}
-	for _, s := range n.cfg.Servers {
-		listed[raft.ServerID(s.ID)] = true
-		if !s.Join {
-			forming++
-		}
-	}
-	missing := false
-	for _, s := range stored {
-		missing = missing || !listed[s.ID]
-	}
-	if len(n.cfg.Servers) > 0 && len(stored) > 0 && (missing || len(stored) < forming) {
+	missing := slices.ContainsFunc(stored, func(m raft.Server) bool {
+		return !slices.ContainsFunc(n.cfg.Servers, func(s Server) bool { return s.ID == string(m.ID) })
+	})
+	if len(n.cfg.Servers) > 0 && len(stored) > 0 && (missing || len(stored) < len(n.cfg.cluster("").Servers)) {
 		n.logger.Warn("the coordinators in the configuration differ from the cluster's members; using the cluster's members", "configured", len(n.cfg.Servers), "cluster", len(stored))
 	}
 	if err := n.group.addresses.note(n.cfg.Servers, stored); err != nil {

@@ -48,11 +48,9 @@ type nodeStatus struct {
 // status is how this node stands, once it has applied atLeast or a second has passed.
 func (n *Node) status(ctx context.Context, atLeast uint64) nodeStatus {
 	if atLeast > 0 {
-		limit := time.NewTimer(statusTimeout / 2)
-		defer limit.Stop()
 		select {
 		case <-n.Changed(atLeast - 1):
-		case <-limit.C:
+		case <-time.After(statusTimeout / 2):
 		case <-ctx.Done():
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -160,11 +161,17 @@ func (n *Node) translate(err error) error {
 // Barrier waits until everything that was committed before it is in View. A new
 // leader calls it once before it plans. It costs one write to the log.
 func (n *Node) Barrier(ctx context.Context) error {
-	if err := n.mayPropose(ctx); err != nil {
-		return fmt.Errorf("barrier: %w", err)
+	return n.callAsLeader(ctx, "barrier", func() raft.Future { return finished{n.barrier()} })
+}
+
+// callAsLeader is call for what only the leader can do. Its error begins with op.
+func (n *Node) callAsLeader(ctx context.Context, op string, begin func() raft.Future) error {
+	err := n.mayPropose(ctx)
+	if err == nil {
+		err = n.call(ctx, begin)
 	}
-	if err := n.call(ctx, func() raft.Future { return finished{n.barrier()} }); err != nil {
-		return fmt.Errorf("barrier: %w", err)
+	if err != nil {
+		return fmt.Errorf("%s: %w", op, err)
 	}
 	return nil
 }
@@ -172,25 +179,13 @@ func (n *Node) Barrier(ctx context.Context) error {
 // VerifyLeader asks a majority whether this node still leads. An answer that was
 // under way already counts; a read that must be of now needs Consistent.
 func (n *Node) VerifyLeader(ctx context.Context) error {
-	if err := n.mayPropose(ctx); err != nil {
-		return fmt.Errorf("verify leader: %w", err)
-	}
-	if err := n.call(ctx, n.raft.VerifyLeader); err != nil {
-		return fmt.Errorf("verify leader: %w", err)
-	}
-	return nil
+	return n.callAsLeader(ctx, "verify leader", n.raft.VerifyLeader)
 }
 
 // Transfer hands leadership to the most current of the other servers and returns
 // when that one leads. It is an error when this node does not lead or is alone.
 func (n *Node) Transfer(ctx context.Context) error {
-	if err := n.mayPropose(ctx); err != nil {
-		return fmt.Errorf("transfer leadership: %w", err)
-	}
-	if err := n.call(ctx, n.raft.LeadershipTransfer); err != nil {
-		return fmt.Errorf("transfer leadership: %w", err)
-	}
-	return nil
+	return n.callAsLeader(ctx, "transfer leadership", n.raft.LeadershipTransfer)
 }
 
 // Snapshot writes a snapshot now; raft takes them by itself as the log grows.

@@ -3,8 +3,8 @@ package raftnode
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
+	"slices"
 
 	"github.com/hashicorp/raft"
 )
@@ -33,10 +33,7 @@ func Recover(cfg Config) (out Recovered, err error) {
 	if err := cfg.Validate(); err != nil {
 		return out, err
 	}
-	logger := newLogger(slog.New(slog.DiscardHandler))
-	if cfg.Logger != nil {
-		logger = newLogger(cfg.Logger)
-	}
+	logger := newLogger(cfg.Logger)
 	if _, err := os.Stat(cfg.DataDir); err != nil {
 		return out, fmt.Errorf("recover: %w", err)
 	}
@@ -50,12 +47,10 @@ func Recover(cfg Config) (out Recovered, err error) {
 	}
 	out = Recovered{ID: cfg.ID, LastIndex: state.last, Copy: fmt.Sprintf("%s-before-recover-%d", cfg.DataDir, state.last)}
 	self := raft.Server{ID: raft.ServerID(cfg.ID), Address: raft.ServerAddress(cfg.listenAddr())}
-	member := false
 	for _, m := range state.members {
 		out.Was = append(out.Was, string(m.ID))
-		member = member || m.ID == self.ID
 	}
-	if !member {
+	if !slices.Contains(out.Was, cfg.ID) {
 		return out, fmt.Errorf("recover: %s is not a member of the cluster stored in %s (%v)", cfg.ID, cfg.DataDir, out.Was)
 	}
 	if err := os.CopyFS(out.Copy, os.DirFS(cfg.DataDir)); err != nil {

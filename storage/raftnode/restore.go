@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"github.com/klauspost/compress/zstd"
+
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -43,13 +43,13 @@ func (n *Node) Restore(ctx context.Context, from io.Reader, force bool) (registr
 	// Above every entry that there is, and those that come meanwhile: a view
 	// never goes back. Raft burns the position after it.
 	next := backup.Replacing(now, max(backup.AppliedIndex, n.raft.LastIndex())+restoreGap)
-	packed, err := packSnapshot(next)
-	if err != nil {
+	var packed bytes.Buffer
+	if err := packSnapshot(&packed, next); err != nil {
 		return registry.Restored{}, err
 	}
-	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: next.AppliedIndex, Size: int64(len(packed))}
+	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: next.AppliedIndex, Size: int64(packed.Len())}
 	err = n.call(ctx, func() raft.Future {
-		return finished{n.raft.Restore(meta, bytes.NewReader(packed), restoreWait)}
+		return finished{n.raft.Restore(meta, &packed, restoreWait)}
 	})
 	if err != nil {
 		return registry.Restored{}, fmt.Errorf("restore: %w", err)
@@ -62,19 +62,3 @@ func (n *Node) Restore(ctx context.Context, from io.Reader, force bool) (registr
 type finished struct{ err error }
 
 func (f finished) Error() error { return f.err }
-
-// packSnapshot is a view as fsm.Restore reads it.
-func packSnapshot(v registry.View) ([]byte, error) {
-	var out bytes.Buffer
-	packed, err := zstd.NewWriter(&out, zstd.WithEncoderConcurrency(1))
-	if err != nil {
-		return nil, fmt.Errorf("pack snapshot: %w", err)
-	}
-	if err := v.WriteSnapshot(packed); err != nil {
-		return nil, err
-	}
-	if err := packed.Close(); err != nil {
-		return nil, fmt.Errorf("pack snapshot: %w", err)
-	}
-	return out.Bytes(), nil
-}

@@ -10,8 +10,7 @@ func (m *Machine) setProgramLocked(cmd *SetProgram) Reply {
 	if why := refuseProgram(cmd); why != "" {
 		return Reply{Refused: why}
 	}
-	inputs := slices.Clone(cmd.Inputs)
-	slices.Sort(inputs)
+	inputs := slices.Sorted(slices.Values(cmd.Inputs))
 	next := &Program{Family: cmd.Family, Inputs: slices.Compact(inputs), Digest: cmd.Program, Refused: cmd.Refused, NeedMore: cmd.NeedMore,
 		Domains: slices.Clone(cmd.Domains), Tested: cmd.Tested, Stale: cmd.Stale, Revision: 1, Index: m.appliedIndex, Set: m.appliedTime}
 	before := m.programs.m[cmd.Family]

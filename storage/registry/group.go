@@ -11,8 +11,7 @@ import (
 // stack are the cell's. It is nil until there is one.
 func (r *Record) Recording() *Run {
 	for i := range r.Runs {
-		run := &r.Runs[i]
-		if run.Kind == proto.TaskRecord && run.Quota == 0 && run.Outcome.Verdict() == proto.VerdictPass {
+		if run := &r.Runs[i]; run.recording() {
 			return run
 		}
 	}

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -26,11 +27,7 @@ func (v View) SweepList() []Summary { return new(Tally).SweepList(v) }
 
 // SweepList is View.SweepList.
 func (t *Tally) SweepList(v View) []Summary {
-	sweeps := make([]*Sweep, 0, len(v.Sweeps))
-	for _, sweep := range v.Sweeps {
-		sweeps = append(sweeps, sweep)
-	}
-	slices.SortFunc(sweeps, func(a, b *Sweep) int {
+	sweeps := slices.SortedFunc(maps.Values(v.Sweeps), func(a, b *Sweep) int {
 		return cmp.Or(cmp.Compare(b.Index, a.Index), strings.Compare(string(a.ID), string(b.ID)))
 	})
 	list := make([]Summary, 0, len(sweeps))

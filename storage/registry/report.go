@@ -39,8 +39,13 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 		report.Cells = append(report.Cells, row)
 		groups[GroupOf(record)] = true
 	}
-	if report.State = v.sweepState(sweep, report.Counts); report.State == SweepRunning {
-		report.Open = v.open(sweep)
+	switch {
+	case sweep.Cancelled:
+		report.State = SweepCancelled
+	case report.Counts.Settled() == report.Counts.Total && !v.repeating(sweep):
+		report.State = SweepSettled
+	default:
+		report.State, report.Open = SweepRunning, v.open(sweep)
 	}
 	report.Coefficients = v.coefficientsOf(groups)
 	report.Checks, _ = v.CheckProgress(sweep)
@@ -65,27 +70,22 @@ func (v View) coefficientsOf(groups map[GroupKey]bool) []proto.Coefficients {
 // open are the cells of a sweep that have an open task, by stack. A task of a
 // settled cell is a repeat, of this sweep or of another one.
 func (v View) open(sweep *Sweep) []proto.OpenCells {
-	type stack struct{ gpu, driver string }
-	found := make(map[stack]*proto.OpenCells)
 	var out []proto.OpenCells
 	for _, id := range sweep.Cells {
 		r := v.Records.Get(Key{Origin: sweep.Origin, Cell: id})
 		if len(r.Open) == 0 || r.Settled != nil && sweep.Missing(r) == 0 {
 			continue
 		}
-		on := stack{r.Cell.GPU, r.Cell.Driver}
-		if found[on] == nil {
-			found[on] = &proto.OpenCells{GPU: on.gpu, Driver: on.driver, Since: r.Open[0].Issued}
+		at := slices.IndexFunc(out, func(o proto.OpenCells) bool { return o.GPU == r.Cell.GPU && o.Driver == r.Cell.Driver })
+		if at < 0 {
+			at, out = len(out), append(out, proto.OpenCells{GPU: r.Cell.GPU, Driver: r.Cell.Driver, Since: r.Open[0].Issued})
 		}
-		found[on].Cells++
+		out[at].Cells++
 		for _, o := range r.Open {
-			if o.Issued.Before(found[on].Since) {
-				found[on].Since = o.Issued
+			if o.Issued.Before(out[at].Since) {
+				out[at].Since = o.Issued
 			}
 		}
-	}
-	for _, cells := range found {
-		out = append(out, *cells)
 	}
 	slices.SortFunc(out, func(a, b proto.OpenCells) int {
 		return cmp.Or(strings.Compare(a.GPU, b.GPU), strings.Compare(a.Driver, b.Driver))
@@ -183,14 +183,4 @@ func count(c *proto.Counts, state proto.CellState, settled bool, by int) {
 	default:
 		panic("registry: cell state " + string(state) + " has no bucket in proto.Counts")
 	}
-}
-
-func (v View) sweepState(s *Sweep, c proto.Counts) string {
-	switch {
-	case s.Cancelled:
-		return SweepCancelled
-	case c.Settled() == c.Total && !v.repeating(s):
-		return SweepSettled
-	}
-	return SweepRunning
 }

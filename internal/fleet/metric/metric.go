@@ -36,3 +36,43 @@ func Register(to prometheus.Registerer, all ...prometheus.Collector) error {
 	}
 	return nil
 }
+
+// Desc describes a gauge for Gauges.
+func Desc(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc(Namespace+"_"+name, help, labels, nil)
+}
+
+// Setter gives one series of a gauge its value.
+type Setter func(gauge *prometheus.Desc, value float64, labels ...string)
+
+// Gauges returns a collector that calls read at each scrape. A series that read does not set is absent.
+func Gauges(read func(Setter), descs ...*prometheus.Desc) prometheus.Collector {
+	return &gauges{read, descs}
+}
+
+type gauges struct {
+	read  func(Setter)
+	descs []*prometheus.Desc
+}
+
+// Describe implements prometheus.Collector.
+func (g *gauges) Describe(to chan<- *prometheus.Desc) {
+	for _, desc := range g.descs {
+		to <- desc
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (g *gauges) Collect(to chan<- prometheus.Metric) {
+	g.read(func(desc *prometheus.Desc, value float64, labels ...string) {
+		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labels...)
+	})
+}
+
+// Flag is 1 for true and 0 for false.
+func Flag(on bool) float64 {
+	if on {
+		return 1
+	}
+	return 0
+}
