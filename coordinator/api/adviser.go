@@ -65,8 +65,8 @@ func IsBusy(err error) bool { return hasMessage(err, busyMessage) }
 func TookTooLong(err error) bool { return hasMessage(err, tooLongMessage) }
 
 func hasMessage(err error, message string) bool {
-	var p *Problem
-	return errors.As(err, &p) && p.Message == message
+	p, ok := errors.AsType[*Problem](err)
+	return ok && p.Message == message
 }
 
 // answered runs one question on this node's view.
@@ -118,4 +118,15 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 		return nil, d.problemOf(fmt.Errorf("answer a question: %w", err))
 	}
 	return &body[T]{answer}, nil
+}
+
+// questionRoute returns the handler of a route that parses its parameters and asks one question.
+func questionRoute[In, Question, Out any](d *adviser, parse func(*In) (Question, error), ask func(quota.Adviser, Question, *In) (Out, error)) func(context.Context, *In) (*body[Out], error) {
+	return func(ctx context.Context, in *In) (*body[Out], error) {
+		q, err := parse(in)
+		if err != nil {
+			return nil, err
+		}
+		return answered(ctx, d, func(a quota.Adviser) (Out, error) { return ask(a, q, in) })
+	}
 }

@@ -13,7 +13,6 @@ import (
 // inBytes puts whole bytes in the place of amounts that people type with a unit:
 // quota_bytes=24GiB. The answer names them in bytes, so nothing is left open.
 func inBytes(r *http.Request, given url.Values) (*http.Request, *Problem) {
-	changed := false
 	for name, values := range given {
 		if !strings.HasSuffix(name, "_bytes") || len(values) != 1 {
 			continue
@@ -26,9 +25,6 @@ func inBytes(r *http.Request, given url.Values) (*http.Request, *Problem) {
 			return r, problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("%s: %v", name, err))
 		}
 		given.Set(name, strconv.FormatInt(int64(amount.Quota(proto.DefaultStep)), 10))
-		changed = true
-	}
-	if changed {
 		r = r.Clone(r.Context())
 		r.URL.RawQuery = given.Encode()
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,18 +35,9 @@ func ParseRole(name string) (Role, error) {
 }
 
 // may reports whether r includes other.
-func (r Role) may(other Role) bool { return r.rank() >= other.rank() }
-
-func (r Role) rank() int {
-	switch r {
-	case RoleRead:
-		return 1
-	case RoleWrite:
-		return 2
-	case RoleAdmin:
-		return 3
-	}
-	return 0 // nobody: may nothing that needs a role
+func (r Role) may(other Role) bool {
+	roles := []Role{RoleRead, RoleWrite, RoleAdmin} // any other may nothing that needs a role
+	return slices.Index(roles, r) >= slices.Index(roles, other)
 }
 
 // adminPaths begin the paths whose writes change the cluster itself.

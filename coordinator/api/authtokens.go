@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -89,10 +90,7 @@ type stamp struct {
 // OpenTokens reads a token file. A file with a line that cannot be read is
 // refused whole. log receives what happens to it later; nil drops that.
 func OpenTokens(path string, log *slog.Logger) (*Tokens, error) {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
-	t := &Tokens{path: path, log: log}
+	t := &Tokens{path: path, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err := t.readLocked(); err != nil {

@@ -89,14 +89,12 @@ func (s *server) restore(w http.ResponseWriter, r *http.Request) {
 
 // broken reports whether a file could not be read as gzip to its end.
 func broken(err error) bool {
-	var corrupt flate.CorruptInputError
-	return errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, &corrupt)
+	return errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, new(flate.CorruptInputError))
 }
 
 func badBackup(err error) *Problem {
-	var large *http.MaxBytesError
 	switch {
-	case errors.As(err, &large):
+	case errors.As(err, new(*http.MaxBytesError)):
 		return problem(http.StatusRequestEntityTooLarge, CodeBadRequest, fmt.Sprintf("the backup is larger than %d MiB", maxBackup>>20))
 	case errors.Is(err, registry.ErrSnapshotVersion):
 		return problem(http.StatusUnprocessableEntity, CodeBadBackup, "the backup was written by another version: restore it with the build that wrote it or a newer one; nothing was changed")

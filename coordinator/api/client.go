@@ -125,7 +125,12 @@ func (c *Client) Traces(ctx context.Context, sweep proto.MatrixID) (TraceList, e
 
 // Trace streams a trace file; the caller closes it and checks the digest.
 func (c *Client) Trace(ctx context.Context, digest proto.Digest) (io.ReadCloser, error) {
-	answer, err := c.do(ctx, request{method: http.MethodGet, path: "/v1/traces/" + url.PathEscape(string(digest)), accept: parquetType})
+	return c.download(ctx, "/v1/traces/"+url.PathEscape(string(digest)), parquetType)
+}
+
+// download streams an answer of a media type; the caller closes it.
+func (c *Client) download(ctx context.Context, path, mediaType string) (io.ReadCloser, error) {
+	answer, err := c.do(ctx, request{method: http.MethodGet, path: path, accept: mediaType})
 	if err != nil {
 		return nil, err
 	}

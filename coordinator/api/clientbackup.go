@@ -2,11 +2,8 @@ package api
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -16,13 +13,9 @@ import (
 func (c *Client) Backup(ctx context.Context, consistent bool) (io.ReadCloser, error) {
 	path := backupPath
 	if consistent {
-		path += "?" + url.Values{paramConsistent: {"true"}}.Encode()
+		path += "?" + paramConsistent + "=true"
 	}
-	answer, err := c.do(ctx, request{method: http.MethodGet, path: path, accept: backupType})
-	if err != nil {
-		return nil, err
-	}
-	return answer.Body, nil
+	return c.download(ctx, path, backupType)
 }
 
 // Restore replaces the registry by a backup.
@@ -31,13 +24,5 @@ func (c *Client) Restore(ctx context.Context, file []byte, force bool) (out regi
 	if force {
 		path += "?force=true"
 	}
-	answer, err := c.do(ctx, request{method: http.MethodPost, path: path, body: file, kind: backupType, accept: documentType})
-	if err != nil {
-		return out, err
-	}
-	defer answer.Body.Close()
-	if err := json.NewDecoder(answer.Body).Decode(&out); err != nil {
-		return out, fmt.Errorf("read the response to the restore request: %.300w", err)
-	}
-	return out, nil
+	return exchange[registry.Restored](ctx, c, request{method: http.MethodPost, path: path, body: file, kind: backupType}, nil)
 }

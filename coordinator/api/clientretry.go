@@ -72,25 +72,18 @@ func answerLost(err error) bool {
 // temporary reports whether the same may be answered in a moment.
 func temporary(err error) bool {
 	return slices.ContainsFunc(each(err), func(one error) bool {
-		var p *Problem
-		var none *unreachedError
-		return errors.As(one, &none) || errors.As(one, &p) && p.status >= http.StatusInternalServerError || cutOff(one)
+		return errors.As(one, new(*unreachedError)) || errors.As(one, new(*Problem)) && !isRefusal(one) || cutOff(one)
 	})
 }
 
 // cutOff is an answer that began well and did not end.
 func cutOff(err error) bool {
-	var broken *net.OpError
-	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) || errors.As(err, &broken)
+	return errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) || errors.As(err, new(*net.OpError))
 }
 
 // each are the errors of the coordinators that were asked.
 func each(err error) []error {
-	var several *severalError
-	switch {
-	case err == nil:
-		return nil
-	case errors.As(err, &several):
+	if several, ok := errors.AsType[*severalError](err); ok {
 		return several.errs
 	}
 	return []error{err}

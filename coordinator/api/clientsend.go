@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -55,7 +56,7 @@ func (e *unreachedError) Unwrap() error { return e.err }
 // them refuses, all refuse; a server that is none of them, one that is silent
 // and one that knows no leader are passed over.
 func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
-	var failed []error
+	var answered, silent []error
 	first := int(c.first.Load())
 	for i := range c.bases {
 		n := (first + i) % len(c.bases)
@@ -67,18 +68,28 @@ func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 			}
 			return answer, nil
 		}
-		var p *Problem
-		if ctx.Err() != nil || errors.As(err, &p) && p.status < http.StatusInternalServerError {
+		if ctx.Err() != nil || isRefusal(err) {
 			return nil, err
 		}
-		failed = append(failed, err) // another one may know the leader, or reach what this one cannot
+		// Another one may know the leader, or reach what this one cannot.
+		if errors.As(err, new(*Problem)) {
+			answered = append(answered, err)
+		} else {
+			silent = append(silent, err)
+		}
 	}
 	// The coordinators' own word says more than that others are not there.
-	slices.SortStableFunc(failed, func(a, b error) int { return rank(a) - rank(b) })
+	failed := append(answered, silent...)
 	if len(failed) == 1 {
 		return nil, failed[0]
 	}
 	return nil, &severalError{failed}
+}
+
+// isRefusal reports whether a coordinator refused a request that all others would refuse too.
+func isRefusal(err error) bool {
+	p, ok := errors.AsType[*Problem](err)
+	return ok && p.status < http.StatusInternalServerError
 }
 
 // remember keeps the log position of a write, so that a later read at another
@@ -90,14 +101,6 @@ func (c *Client) remember(position string) {
 			return
 		}
 	}
-}
-
-func rank(err error) int {
-	var p *Problem
-	if errors.As(err, &p) {
-		return 0
-	}
-	return 1
 }
 
 // severalError is what each of several coordinators said.
@@ -124,7 +127,7 @@ func (c *Client) send(parent context.Context, base string, r request) (*http.Res
 		return nil, fmt.Errorf("make the request: %w", err)
 	}
 	if len(r.body) > 0 {
-		req.Header.Set("Content-Type", or(r.kind, documentType))
+		req.Header.Set("Content-Type", cmp.Or(r.kind, documentType))
 	}
 	if r.lastEvent != "" {
 		req.Header.Set("Last-Event-ID", r.lastEvent)

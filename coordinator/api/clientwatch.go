@@ -2,6 +2,7 @@ package api
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,31 +44,26 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions, on func(Event) error
 	}
 	for {
 		err := c.watchOnce(ctx, o, &last, on)
-		var p *Problem
 		var ours *watcherError
 		switch {
 		case ctx.Err() != nil:
 			return nil
 		case errors.As(err, &ours):
-			return ours.err
-		case errors.As(err, &p) && p.status < http.StatusInternalServerError:
+			return ours.error
+		case isRefusal(err):
 			return err
 		}
 		c.first.Add(1) // of another coordinator, if there is one
 		c.first.CompareAndSwap(int32(len(c.bases)), 0)
-		pause := time.NewTimer(or(o.Retry, time.Second))
 		select {
 		case <-ctx.Done():
-		case <-pause.C:
+		case <-time.After(cmp.Or(o.Retry, time.Second)):
 		}
-		pause.Stop()
 	}
 }
 
 // watcherError is what the watcher itself returned.
-type watcherError struct{ err error }
-
-func (e *watcherError) Error() string { return e.err.Error() }
+type watcherError struct{ error }
 
 // watchOnce reads one stream to its end. last is the newest id; with the first
 // event of a stream that begins now it becomes the position of now.
@@ -83,7 +79,7 @@ func (c *Client) watchOnce(ctx context.Context, o WatchOptions, last *string, on
 		return err
 	}
 	defer answer.Body.Close()
-	silence := or(o.Silence, time.Minute)
+	silence := cmp.Or(o.Silence, time.Minute)
 	silent := time.AfterFunc(silence, cancel)
 	defer silent.Stop()
 	lines := bufio.NewScanner(answer.Body)

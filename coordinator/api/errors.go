@@ -102,6 +102,14 @@ func (s *server) problemAt(part string, err error) *Problem {
 	return p
 }
 
+// respond is an operation's answer: the document, or the Problem of err.
+func respond[T any](s *server, document T, err error) (*body[T], error) {
+	if err != nil {
+		return nil, s.problemOf(err)
+	}
+	return &body[T]{document}, nil
+}
+
 // The parts that a request may need besides the registry.
 const (
 	partQueue  = "the queue (NATS)"

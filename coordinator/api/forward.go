@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,7 +10,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -44,30 +44,26 @@ func (s *server) toLeader(w http.ResponseWriter, r *http.Request) {
 	member, known := s.Registry.View().Members[leader]
 	if leader == "" || !known || r.Header.Get(hopHeader) != "" {
 		writeProblem(w, noLeader())
-		return
+	} else if p := s.pass(w, r, member.API); p != nil {
+		writeProblem(w, p)
 	}
-	s.pass(w, r, member.API)
 }
 
-func (s *server) pass(w http.ResponseWriter, r *http.Request, base string) {
+// pass answers with what the coordinator at base says, or returns why it cannot.
+func (s *server) pass(w http.ResponseWriter, r *http.Request, base string) *Problem {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxSize(r)))
 	if err != nil {
-		writeProblem(w, badBody(err, maxSize(r)))
-		return
+		return badBody(err, maxSize(r))
 	}
-	target, err := url.JoinPath(base, r.URL.EscapedPath())
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	out, err := http.NewRequestWithContext(ctx, r.Method, base, bytes.NewReader(body))
 	if err != nil {
-		writeProblem(w, problem(http.StatusServiceUnavailable, CodeNoLeader, "the leader's address is not usable: "+base))
-		return
+		return problem(http.StatusServiceUnavailable, CodeNoLeader, "the leader's address is not usable: "+base)
 	}
-	if r.URL.RawQuery != "" {
-		target += "?" + r.URL.RawQuery
-	}
-	out, err := http.NewRequestWithContext(r.Context(), r.Method, target, bytes.NewReader(body))
-	if err != nil {
-		writeProblem(w, problem(http.StatusServiceUnavailable, CodeNoLeader, "the leader's address is not usable: "+base))
-		return
-	}
+	out.URL.Path = cmp.Or(out.URL.Path, "/") // else the joined path would be relative
+	out.URL = out.URL.JoinPath(r.URL.EscapedPath())
+	out.URL.RawQuery = r.URL.RawQuery
 	out.Header.Set("Content-Type", r.Header.Get("Content-Type"))
 	out.Header.Set(hopHeader, s.ID)
 	out.Header["If-None-Match"] = r.Header["If-None-Match"]
@@ -82,30 +78,23 @@ func (s *server) pass(w http.ResponseWriter, r *http.Request, base string) {
 	if token, ok := bearer(r.Header); ok {
 		if !s.Peers.Insecure && !private(out.URL) {
 			s.Log.Error("request was not forwarded, the leader's address is plain http", "leader", base)
-			writeProblem(w, problem(http.StatusServiceUnavailable, CodeUnavailable, "the leader does not use TLS, so this coordinator will not forward your token; send the request to the leader"))
-			return
+			return problem(http.StatusServiceUnavailable, CodeUnavailable, "the leader does not use TLS, so this coordinator will not forward your token; send the request to the leader")
 		}
 		setToken(out, token)
 	}
-	var late *time.Timer
-	if reads(r) {
-		ctx, cancel := context.WithCancel(out.Context())
-		defer cancel()
-		late = time.AfterFunc(forwardedReadWithin, cancel)
-		out = out.WithContext(ctx)
-	}
+	late := time.AfterFunc(forwardedReadWithin, func() {
+		if reads(r) {
+			cancel()
+		}
+	})
 	answer, err := s.proxy.Do(out)
-	if late != nil {
-		late.Stop()
-	}
+	late.Stop()
 	if err != nil {
 		s.Log.Warn("leader could not be reached", "leader", base, "error", err)
-		p := problem(http.StatusServiceUnavailable, CodeNoLeader, "the leader does not answer; try again in a second")
 		if !reads(r) && !refused(err) {
-			p = uncertain() // it may have got that far
+			return uncertain() // it may have got that far
 		}
-		writeProblem(w, p)
-		return
+		return problem(http.StatusServiceUnavailable, CodeNoLeader, "the leader does not answer; try again in a second")
 	}
 	defer answer.Body.Close()
 	for name, values := range answer.Header {
@@ -118,6 +107,7 @@ func (s *server) pass(w http.ResponseWriter, r *http.Request, base string) {
 		s.Log.Warn("the leader's response was interrupted", "leader", base, "error", err)
 		panic(http.ErrAbortHandler) // or it would end here as if it were whole
 	}
+	return nil
 }
 
 // passedHeaders are those of a leader's answer, beside our own, that belong to what
@@ -126,9 +116,8 @@ func passedHeaders() []string { return []string{"Content-Type", "Etag", "Allow",
 
 // badBody is the answer to a request whose body could not be read.
 func badBody(err error, most int64) *Problem {
-	var large *http.MaxBytesError
 	switch {
-	case errors.As(err, &large):
+	case errors.As(err, new(*http.MaxBytesError)):
 		return problem(http.StatusRequestEntityTooLarge, CodeBadRequest, fmt.Sprintf("the request is larger than %d MiB", most>>20))
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return problem(http.StatusRequestTimeout, CodeBadRequest, "timed out reading the request; retry on a faster connection, or split it")

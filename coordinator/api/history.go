@@ -1,11 +1,11 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -167,11 +167,11 @@ func (q boundaryQuery) of(view registry.View) []BoundaryEntry {
 			out = append(out, boundaryOf(r))
 		}
 	}
+	cellOf := func(b BoundaryEntry) proto.Cell {
+		return view.Records.Get(registry.Key{Origin: b.Origin, Cell: b.ID}).Cell
+	}
 	slices.SortFunc(out, func(a, b BoundaryEntry) int {
-		if c := view.Records.Get(registry.Key{Origin: a.Origin, Cell: a.ID}).Cell.Compare(view.Records.Get(registry.Key{Origin: b.Origin, Cell: b.ID}).Cell); c != 0 {
-			return c
-		}
-		return strings.Compare(string(a.Origin), string(b.Origin))
+		return cmp.Or(cellOf(a).Compare(cellOf(b)), cmp.Compare(a.Origin, b.Origin))
 	})
 	return out
 }

@@ -23,9 +23,6 @@ func (s *server) registerImport(h huma.API) {
 				return nil, problem(http.StatusServiceUnavailable, CodeUnavailable, "this coordinator does not support imports")
 			}
 			reply, err := s.Imports.Import(ctx, in.Body.Coefficients)
-			if err != nil {
-				return nil, s.problemOf(err)
-			}
-			return &body[coordinator.ImportReply]{reply}, nil
+			return respond(s, reply, err)
 		})
 }

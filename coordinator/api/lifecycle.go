@@ -45,17 +45,15 @@ type Collect struct {
 }
 
 func (s *server) registerLifecycle(h huma.API) {
-	refusal := func() error {
-		return problem(http.StatusConflict, CodeRefused, "this coordinator does not support this operation")
-	}
+	refusal := problem(http.StatusConflict, CodeRefused, "this coordinator does not support this operation")
+	keeper, supported := s.Sweeps.(Keeper)
 	huma.Register(h, huma.Operation{OperationID: "drain", Method: http.MethodPost, Path: "/v1/agents/{id}/drain", Summary: "Drain an agent: it finishes its run and exits"},
 		func(ctx context.Context, in *struct {
 			ID   string `path:"id"`
 			Body Drain
 		}) (*body[Drained], error) {
-			keeper, ok := s.Sweeps.(Keeper)
-			if !ok {
-				return nil, refusal()
+			if !supported {
+				return nil, refusal
 			}
 			agent, err := keeper.Drain(ctx, proto.AgentID(in.ID), min(time.Duration(in.Body.WithinSeconds)*time.Second, longestDrain))
 			if errors.Is(err, coordinator.ErrUnknownAgent) {
@@ -71,9 +69,8 @@ func (s *server) registerLifecycle(h huma.API) {
 		})
 	huma.Register(h, huma.Operation{OperationID: "collect", Method: http.MethodPost, Path: collectPath, Summary: "Delete or list unused objects in the trace store"},
 		func(ctx context.Context, in *struct{ Body Collect }) (*body[coordinator.Collection], error) {
-			keeper, ok := s.Sweeps.(Keeper)
-			if !ok {
-				return nil, refusal()
+			if !supported {
+				return nil, refusal
 			}
 			got, err := keeper.Collect(ctx, coordinator.CollectRequest{Keep: time.Duration(in.Body.KeepSeconds) * time.Second, DryRun: in.Body.DryRun, Force: in.Body.Force})
 			if err != nil {

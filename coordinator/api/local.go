@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -21,32 +20,8 @@ func NewCarriedClient(view registry.View, traces Traces) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{bases: []string{"http://carried"}, http: &http.Client{Transport: within{handler}}}, nil
+	return &Client{bases: []string{"http://carried"}, http: &http.Client{Transport: direct{handler: handler}}}, nil
 }
-
-// within is a transport that hands requests to a handler.
-type within struct{ http.Handler }
-
-func (t within) RoundTrip(r *http.Request) (*http.Response, error) {
-	w := &answer{header: http.Header{}, status: http.StatusOK}
-	t.ServeHTTP(w, r)
-	if err := r.Context().Err(); err != nil { // as over a network, whoever gave up gets no answer
-		return nil, err
-	}
-	return &http.Response{StatusCode: w.status, Status: http.StatusText(w.status), Header: w.header, Body: io.NopCloser(&w.body),
-		ContentLength: int64(w.body.Len()), Request: r, Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1}, nil
-}
-
-// answer keeps an answer in memory.
-type answer struct {
-	header http.Header
-	status int
-	body   bytes.Buffer
-}
-
-func (w *answer) Header() http.Header         { return w.header }
-func (w *answer) WriteHeader(status int)      { w.status = status }
-func (w *answer) Write(p []byte) (int, error) { return w.body.Write(p) }
 
 // carried is a registry that never changes.
 type carried struct{ view registry.View }

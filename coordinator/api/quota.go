@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -93,15 +92,9 @@ func statusOf(code quota.Code) int {
 func (s *server) registerQuota(h huma.API) {
 	d := newAdviser(s)
 	huma.Register(h, huma.Operation{OperationID: "quota", Method: http.MethodGet, Path: "/v1/quota", Summary: "A quota for one workload, with its evidence"},
-		func(ctx context.Context, in *PointQuery) (*body[Recommendation], error) {
-			q, err := in.question()
-			if err != nil {
-				return nil, err
-			}
-			return answered(ctx, d, func(a quota.Adviser) (Recommendation, error) {
-				return a.Answer(quota.Job{Question: q})
-			})
-		})
+		questionRoute(d, (*PointQuery).question, func(a quota.Adviser, q quota.Question, _ *PointQuery) (Recommendation, error) {
+			return a.Answer(quota.Job{Question: q})
+		}))
 	d.registerCoefficients(h)
 	d.registerBackward(h)
 	d.registerCompare(h)

@@ -51,37 +51,19 @@ type compareQuery struct {
 
 func (d *adviser) registerBackward(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "max-seq-len", Method: http.MethodGet, Path: "/v1/quota/max-seq-len", Summary: "The largest length that fits a quota"},
-		func(ctx context.Context, in *lengthQuery) (*body[Largest], error) {
-			q, err := in.question()
-			if err != nil {
-				return nil, err
-			}
+		questionRoute(d, (*lengthQuery).question, func(a quota.Adviser, q quota.Question, in *lengthQuery) (Largest, error) {
 			q.Batch = in.Batch
-			return answered(ctx, d, func(a quota.Adviser) (Largest, error) {
-				return a.FindLargest(q, proto.Bytes(in.Quota))
-			})
-		})
+			return a.FindLargest(q, proto.Bytes(in.Quota))
+		}))
 	huma.Register(h, huma.Operation{OperationID: "max-batch", Method: http.MethodGet, Path: "/v1/quota/max-batch", Summary: "The largest batch that fits a quota"},
-		func(ctx context.Context, in *batchQuery) (*body[Largest], error) {
-			q, err := in.question()
-			if err != nil {
-				return nil, err
-			}
+		questionRoute(d, (*batchQuery).question, func(a quota.Adviser, q quota.Question, in *batchQuery) (Largest, error) {
 			q.SeqLen = in.SeqLen
-			return answered(ctx, d, func(a quota.Adviser) (Largest, error) {
-				return a.FindLargest(q, proto.Bytes(in.Quota))
-			})
-		})
+			return a.FindLargest(q, proto.Bytes(in.Quota))
+		}))
 	huma.Register(h, huma.Operation{OperationID: "replicas", Method: http.MethodGet, Path: "/v1/quota/replicas", Summary: "How many runs one card holds at once"},
-		func(ctx context.Context, in *replicaQuery) (*body[Replicas], error) {
-			q, err := in.question()
-			if err != nil {
-				return nil, err
-			}
-			return answered(ctx, d, func(a quota.Adviser) (Replicas, error) {
-				return a.ReplicasOn(q, proto.Bytes(in.Card))
-			})
-		})
+		questionRoute(d, (*replicaQuery).question, func(a quota.Adviser, q quota.Question, in *replicaQuery) (Replicas, error) {
+			return a.ReplicasOn(q, proto.Bytes(in.Card))
+		}))
 }
 
 func (d *adviser) registerCompare(h huma.API) {

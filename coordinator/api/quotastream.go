@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -38,21 +37,7 @@ func (l *streamQuery) job() (quota.Job, error) {
 func (d *adviser) registerStream(h huma.API) {
 	own := d.forStreams()
 	huma.Register(h, huma.Operation{OperationID: "stream-quota", Method: http.MethodGet, Path: "/v1/quota/stream/{lengths}", Summary: "A quota for many inputs in one process"},
-		func(ctx context.Context, in *streamQuery) (*body[Recommendation], error) {
-			job, err := in.job()
-			if err != nil {
-				return nil, err
-			}
-			return answered(ctx, own, func(a quota.Adviser) (Recommendation, error) {
-				return a.Answer(job)
-			})
-		})
+		questionRoute(own, (*streamQuery).job, func(a quota.Adviser, job quota.Job, _ *streamQuery) (Recommendation, error) { return a.Answer(job) }))
 	huma.Register(h, huma.Operation{OperationID: "stream-replicas", Method: http.MethodGet, Path: "/v1/quota/replicas/{lengths}", Summary: "How many jobs with many inputs one card holds at once"},
-		func(ctx context.Context, in *streamQuery) (*body[Replicas], error) {
-			job, err := in.job()
-			if err != nil {
-				return nil, err
-			}
-			return answered(ctx, own, func(a quota.Adviser) (Replicas, error) { return a.CountReplicas(job) })
-		})
+		questionRoute(own, (*streamQuery).job, func(a quota.Adviser, job quota.Job, _ *streamQuery) (Replicas, error) { return a.CountReplicas(job) }))
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -88,7 +89,7 @@ func queriesOf(h huma.API) queries {
 						Description: "linearizable read: the leader answers, including every acknowledged write"},
 					&huma.Param{Name: paramMaxAge, In: "query", Schema: &huma.Schema{Type: huma.TypeString},
 						Description: "fail if this replica's data may be older than this, like 5s or 500ms"},
-					&huma.Param{Name: headerAtLeast, In: "header", Schema: &huma.Schema{Type: huma.TypeInteger, Minimum: ptr(0.0)},
+					&huma.Param{Name: headerAtLeast, In: "header", Schema: &huma.Schema{Type: huma.TypeInteger, Minimum: new(0.0)},
 						Description: "minimum raft index to answer from; pass the " + headerIndex + " header of a write to read your own write"})
 				documentHeaders(op, headerIndex, headerAge, headerRole)
 			}
@@ -134,18 +135,13 @@ func (q queries) refuse(pattern string, given url.Values) *Problem {
 			twice = append(twice, name)
 		}
 	}
-	if len(names) == 0 && len(twice) > 0 {
+	switch slices.Sort(names); {
+	case len(names) > 0:
+		return problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("unknown query parameter %s; known here: %s", strings.Join(names, ", "), cmp.Or(strings.Join(known.names, ", "), "none")))
+	case len(twice) > 0:
 		return problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("query parameter %s is given more than once, and takes one value", slices.Min(twice)))
 	}
-	if len(names) == 0 {
-		return nil
-	}
-	slices.Sort(names)
-	takes := "none"
-	if len(known.names) > 0 {
-		takes = strings.Join(known.names, ", ")
-	}
-	return problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("unknown query parameter %s; known here: %s", strings.Join(names, ", "), takes))
+	return nil
 }
 
 // check looks at the parameters of a request, and sees to it that a read is

@@ -58,23 +58,18 @@ func (s *server) knows(w http.ResponseWriter, r *http.Request, pattern string) b
 // reach waits until this node has applied index, for a while, and returns what
 // it has applied.
 func (s *server) reach(ctx context.Context, index uint64) uint64 {
-	at := s.Registry.View().AppliedIndex
-	if at >= index {
-		return at
-	}
-	late := time.NewTimer(knownWithin)
-	defer late.Stop()
-	for at < index {
-		select {
-		case <-s.Registry.Changed(at):
-		case <-late.C:
-			return s.Registry.View().AppliedIndex
-		case <-ctx.Done():
+	ctx, cancel := context.WithTimeout(ctx, knownWithin)
+	defer cancel()
+	for {
+		at := s.Registry.View().AppliedIndex
+		if at >= index || ctx.Err() != nil {
 			return at
 		}
-		at = s.Registry.View().AppliedIndex
+		select {
+		case <-s.Registry.Changed(at):
+		case <-ctx.Done():
+		}
 	}
-	return at
 }
 
 // documentHeaders names an operation's answer headers in the OpenAPI document.
@@ -96,5 +91,3 @@ func documentHeaders(op *huma.Operation, names ...string) {
 		answer.Headers[name] = about[name]
 	}
 }
-
-func ptr[T any](v T) *T { return &v }

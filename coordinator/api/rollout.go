@@ -68,10 +68,7 @@ func (s *server) registerRollout(h huma.API, quotas *adviser) {
 				return nil, problem(http.StatusServiceUnavailable, CodeUnavailable, "this coordinator does not support repeating a sweep's runs (matrix diff --repeat)")
 			}
 			reply, err := again.Repeat(ctx, coordinator.RepeatRequest{Of: proto.MatrixID(in.ID), Cells: in.Body.Cells, Repeats: in.Body.Repeats, Request: in.Key})
-			if err != nil {
-				return nil, s.problemOf(err)
-			}
-			return &body[coordinator.SubmitReply]{reply}, nil
+			return respond(s, reply, err)
 		})
 }
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -88,7 +89,7 @@ type Deps struct {
 type server struct {
 	Deps
 	proxy     *http.Client
-	feed      feed
+	watchers  chan struct{} // a slot for each
 	tally     registry.Tally
 	subjects  quota.Index
 	missing   missingFormulas
@@ -101,9 +102,7 @@ func New(deps Deps) (http.Handler, error) {
 	if deps.Sweeps == nil || deps.Registry == nil || deps.Traces == nil || deps.Agents == nil || deps.ID == "" {
 		return nil, errors.New("the API needs an id, sweeps, a registry, traces and agents")
 	}
-	if deps.Log == nil {
-		deps.Log = slog.New(slog.DiscardHandler)
-	}
+	deps.Log = cmp.Or(deps.Log, slog.New(slog.DiscardHandler))
 	s := &server{Deps: deps, denied: denials{log: deps.Log}, proxy: &http.Client{Timeout: time.Minute, CheckRedirect: noRedirect, Transport: peerTransport(deps.Peers)}}
 	mux := http.NewServeMux()
 	config := huma.DefaultConfig("OOMFleet", "1")

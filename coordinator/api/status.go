@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -65,9 +66,7 @@ func (s *server) registerStatus(h huma.API) {
 			if troubled, ok := s.Sweeps.(Troubled); ok {
 				out.Troubles = troubled.Troubles()
 			}
-			for _, m := range view.Members {
-				out.Members = append(out.Members, m)
-			}
+			out.Members = slices.AppendSeq(out.Members, maps.Values(view.Members))
 			slices.SortFunc(out.Members, func(a, b registry.Member) int { return strings.Compare(a.ID, b.ID) })
 			return &body[Status]{out}, nil
 		})

@@ -65,10 +65,7 @@ func (s *server) registerSweeps(h huma.API) {
 			if errors.Is(err, coordinator.ErrAgentsUnknown) {
 				return nil, s.problemAt(partQueue, err)
 			}
-			if err != nil {
-				return nil, s.problemOf(err)
-			}
-			return &body[coordinator.SubmitReply]{reply}, nil
+			return respond(s, reply, err)
 		})
 	huma.Register(h, huma.Operation{OperationID: "sweeps", Method: http.MethodGet, Path: "/v1/sweeps", Summary: "List sweeps"},
 		func(context.Context, *struct{}) (*body[SweepList], error) {
@@ -107,9 +104,6 @@ func (s *server) registerSweeps(h huma.API) {
 			ID string `path:"id"`
 		}) (*body[Cancelled], error) {
 			closed, err := s.Sweeps.Cancel(ctx, proto.MatrixID(in.ID))
-			if err != nil {
-				return nil, s.problemOf(err)
-			}
-			return &body[Cancelled]{Cancelled{proto.MatrixID(in.ID), closed}}, nil
+			return respond(s, Cancelled{proto.MatrixID(in.ID), closed}, err)
 		})
 }

@@ -68,19 +68,6 @@ type linkAnswer struct {
 	Body  TraceURL
 }
 
-func (s *server) link(ctx context.Context, digest proto.Digest) (TraceURL, error) {
-	linker, ok := s.Traces.(Linker)
-	if !ok {
-		return TraceURL{}, s.problemOf(trace.ErrNoLink)
-	}
-	expires := time.Now().Add(linkFor)
-	link, size, err := linker.Link(ctx, digest, linkFor)
-	if err != nil {
-		return TraceURL{}, s.problemAt(partTraces, err)
-	}
-	return TraceURL{Digest: digest, URL: link.Reveal(), Expires: expires.UTC().Truncate(time.Second), Size: size}, nil
-}
-
 func (s *server) registerTraces(h huma.API, mux *http.ServeMux) {
 	huma.Register(h, huma.Operation{OperationID: "traces", Method: http.MethodGet, Path: "/v1/traces", Summary: "Recorded traces"},
 		func(_ context.Context, in *struct {
@@ -97,11 +84,16 @@ func (s *server) registerTraces(h huma.API, mux *http.ServeMux) {
 		func(ctx context.Context, in *struct {
 			Digest string `path:"digest" pattern:"^[0-9a-f]{64}$" doc:"SHA-256 of the trace file"`
 		}) (*linkAnswer, error) {
-			link, err := s.link(ctx, proto.Digest(in.Digest))
-			if err != nil {
-				return nil, err
+			linker, ok := s.Traces.(Linker)
+			if !ok {
+				return nil, s.problemOf(trace.ErrNoLink)
 			}
-			return &linkAnswer{Cache: "no-store", Body: link}, nil
+			digest, expires := proto.Digest(in.Digest), time.Now().Add(linkFor).UTC().Truncate(time.Second)
+			link, size, err := linker.Link(ctx, digest, linkFor)
+			if err != nil {
+				return nil, s.problemAt(partTraces, err)
+			}
+			return &linkAnswer{Cache: "no-store", Body: TraceURL{Digest: digest, URL: link.Reveal(), Expires: expires, Size: size}}, nil
 		})
 	mux.HandleFunc("GET /v1/traces/{digest}", s.download)
 	document(h, plain{"trace", "/v1/traces/{digest}", "Download a trace file", parquetType, []string{"digest"}})
@@ -123,10 +115,7 @@ func tracesOf(view registry.View, sweep proto.MatrixID) []TraceEntry {
 		}
 	}
 	slices.SortFunc(out, func(a, b TraceEntry) int {
-		if c := a.Cell.Compare(b.Cell); c != 0 {
-			return c
-		}
-		return cmp.Or(cmp.Compare(a.Origin, b.Origin), cmp.Compare(a.Quota, b.Quota), cmp.Compare(a.Ref.Digest, b.Ref.Digest), cmp.Compare(a.Task, b.Task))
+		return cmp.Or(a.Cell.Compare(b.Cell), cmp.Compare(a.Origin, b.Origin), cmp.Compare(a.Quota, b.Quota), cmp.Compare(a.Ref.Digest, b.Ref.Digest), cmp.Compare(a.Task, b.Task))
 	})
 	return out
 }

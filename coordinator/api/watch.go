@@ -1,7 +1,7 @@
 package api
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -33,17 +33,9 @@ type WatchLimits struct {
 }
 
 func (l WatchLimits) withDefaults() WatchLimits {
-	l.Most = or(l.Most, 256)
-	l.Heartbeat, l.Patience, l.Gather = or(l.Heartbeat, 15*time.Second), or(l.Patience, 10*time.Second), or(l.Gather, 100*time.Millisecond)
+	l.Most = cmp.Or(l.Most, 256)
+	l.Heartbeat, l.Patience, l.Gather = cmp.Or(l.Heartbeat, 15*time.Second), cmp.Or(l.Patience, 10*time.Second), cmp.Or(l.Gather, 100*time.Millisecond)
 	return l
-}
-
-func or[T comparable](value, otherwise T) T {
-	var zero T
-	if value == zero {
-		return otherwise
-	}
-	return value
 }
 
 // Event is one message of a watch.
@@ -76,6 +68,7 @@ const (
 
 func (s *server) registerWatch(h huma.API, mux *http.ServeMux) {
 	s.Watch = s.Watch.withDefaults()
+	s.watchers = make(chan struct{}, max(0, s.Watch.Most))
 	mux.HandleFunc("GET /v1/watch", s.watch)
 	document(h, plain{"watch", "/v1/watch", "Watch changes as server-sent events", "text/event-stream", nil})
 	op := h.OpenAPI().Paths["/v1/watch"].Get
@@ -90,14 +83,18 @@ func (s *server) registerWatch(h huma.API, mux *http.ServeMux) {
 // watch sends changes until the watcher goes, is too slow, or the process ends.
 func (s *server) watch(w http.ResponseWriter, r *http.Request) {
 	since, kinds, p := watched(r)
-	if p == nil && !s.feed.enter(s.Watch.Most) {
-		p = problem(http.StatusServiceUnavailable, CodeTooMany, fmt.Sprintf("this coordinator has reached its limit of %d watchers: watch another one", s.Watch.Most))
+	if p == nil {
+		select {
+		case s.watchers <- struct{}{}:
+			defer func() { <-s.watchers }()
+		default:
+			p = problem(http.StatusServiceUnavailable, CodeTooMany, fmt.Sprintf("this coordinator has reached its limit of %d watchers: watch another one", s.Watch.Most))
+		}
 	}
 	if p != nil {
 		writeProblem(w, p)
 		return
 	}
-	defer s.feed.leave()
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // proxies that gather would hold events back
@@ -177,12 +174,10 @@ func (s *server) follow(ctx context.Context, to *stream, since uint64, kinds []r
 				waiting = false
 			}
 		}
-		gather := time.NewTimer(s.Watch.Gather)
 		select {
 		case <-ctx.Done():
-		case <-gather.C:
+		case <-time.After(s.Watch.Gather):
 		}
-		gather.Stop()
 	}
 }
 
@@ -216,38 +211,39 @@ func (t *stream) changes(ctx context.Context, all []registry.Change, view regist
 	return nil
 }
 
-// send writes one event, and drops a watcher that took too long for it.
+// send writes one event.
 func (t *stream) send(e Event) error {
-	text, err := json.Marshal(e)
+	text, err := e.encode()
 	if err != nil {
-		return fmt.Errorf("encode an event: %w", err)
+		return err
 	}
-	var out bytes.Buffer
+	return t.write(text)
+}
+
+// encode returns an event as it stands in the stream.
+func (e Event) encode() (string, error) {
+	data, err := json.Marshal(e)
+	if err != nil {
+		return "", fmt.Errorf("encode an event: %w", err)
+	}
 	id := ""
 	if e.ID > 0 {
 		id = fmt.Sprintf("id: %d\n", e.ID)
 	}
 	if e.Kind == EventHello { // streams have always begun with its name
-		fmt.Fprintf(&out, "event: %s\ndata: %s\n%s\n", e.Kind, text, id)
-	} else {
-		fmt.Fprintf(&out, "%sevent: %s\ndata: %s\n\n", id, e.Kind, text)
+		return fmt.Sprintf("event: %s\ndata: %s\n%s\n", e.Kind, data, id), nil
 	}
-	return t.write(out.String())
+	return fmt.Sprintf("%sevent: %s\ndata: %s\n\n", id, e.Kind, data), nil
 }
 
+// write sends text, and drops a watcher that took too long for it.
 func (t *stream) write(text string) error {
 	begin := time.Now()
-	if err := t.put(text); err != nil {
+	if err := t.put(text); err != nil || time.Since(begin) <= t.limits.Patience {
 		return err
 	}
-	if time.Since(begin) <= t.limits.Patience {
-		return nil
-	}
-	last, err := json.Marshal(Event{Kind: EventDropped, Message: "the client reads too slowly; reconnect with the last id received as Last-Event-ID"})
-	if err != nil {
-		return fmt.Errorf("encode an event: %w", err)
-	}
-	return errors.Join(errDropped, t.put(fmt.Sprintf("event: %s\ndata: %s\n\n", EventDropped, last)))
+	last, err := Event{Kind: EventDropped, Message: "the client reads too slowly; reconnect with the last id received as Last-Event-ID"}.encode()
+	return errors.Join(errDropped, err, t.put(last))
 }
 
 // put hands text to the connection, within twice the patience.
@@ -259,4 +255,22 @@ func (t *stream) put(text string) error {
 		return fmt.Errorf("watch: %w", err)
 	}
 	return t.control.Flush()
+}
+
+// eventOf is a change as it is sent.
+func eventOf(tally *registry.Tally, view registry.View, c registry.Change) Event {
+	e := Event{Kind: string(c.Kind), Index: c.Index}
+	switch c.Kind {
+	case registry.ChangeCoefficients:
+		e.Coefficients = new(revisionOf(c.Coefficients, true))
+	case registry.ChangeBoundary:
+		e.Boundary = new(boundaryOf(c.Record))
+	case registry.ChangeSweep:
+		e.Sweep = new(tally.Summary(view, c.Sweep))
+	case registry.ChangeProgram:
+		e.Program = c.Program
+	default:
+		panic("api: change kind " + string(c.Kind) + " has no event")
+	}
+	return e
 }

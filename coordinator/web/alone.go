@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"html/template"
 	"io"
@@ -88,17 +89,11 @@ func (f *File) Write(w io.Writer, stop func() bool) error {
 	if err := f.site.views["run"].ExecuteTemplate(&body, "export", d); err != nil {
 		return fmt.Errorf("write the page: %w", err)
 	}
-	style, err := files.ReadFile("assets/page.css")
-	if err != nil {
-		return fmt.Errorf("read the page's style: %w", err)
-	}
-	script, err := files.ReadFile("assets/page.js")
-	if err != nil {
-		return fmt.Errorf("read the page's script: %w", err)
-	}
-	chart, err := files.ReadFile("assets/run.js")
-	if err != nil {
-		return fmt.Errorf("read the chart's script: %w", err)
+	style, errStyle := files.ReadFile("assets/page.css")
+	script, errScript := files.ReadFile("assets/page.js")
+	chart, errChart := files.ReadFile("assets/run.js")
+	if err := errors.Join(errStyle, errScript, errChart); err != nil {
+		return fmt.Errorf("read the page's style and scripts: %w", err)
 	}
 	script = append(script, chart...)
 	_, err = fmt.Fprintf(w, `<!doctype html>

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -73,25 +74,15 @@ func stateName(s proto.CellState) string {
 
 // stateText says what a cell's state means.
 func stateText(s proto.CellState) string {
-	switch s {
-	case proto.CellPending:
-		return "Nothing was run yet."
-	case proto.CellRunning:
-		return "A run of it is queued or under way."
-	case proto.CellRecorded:
-		return "The run is recorded, and its boundary is being computed."
-	case proto.CellPredicted:
-		return "The boundary is computed from a recording, and not verified by test runs."
-	case proto.CellCertified:
-		return "Test runs fitted at the boundary and ran out of memory one step below."
-	case proto.CellBisected:
-		return "Found by bisection with test runs. A larger quota may still run out of memory."
-	case proto.CellAdaptive:
-		return "The job fits in less than predicted, because it switches algorithm when memory is short."
-	case proto.CellFailed:
-		return "Once the cause is gone, submit the matrix with --again to retry this cell."
-	case proto.CellCancelled:
-		return "Every sweep that included this cell was cancelled."
-	}
-	return string(s)
+	return cmp.Or(map[proto.CellState]string{
+		proto.CellPending:   "Nothing was run yet.",
+		proto.CellRunning:   "A run of it is queued or under way.",
+		proto.CellRecorded:  "The run is recorded, and its boundary is being computed.",
+		proto.CellPredicted: "The boundary is computed from a recording, and not verified by test runs.",
+		proto.CellCertified: "Test runs fitted at the boundary and ran out of memory one step below.",
+		proto.CellBisected:  "Found by bisection with test runs. A larger quota may still run out of memory.",
+		proto.CellAdaptive:  "The job fits in less than predicted, because it switches algorithm when memory is short.",
+		proto.CellFailed:    "Once the cause is gone, submit the matrix with --again to retry this cell.",
+		proto.CellCancelled: "Every sweep that included this cell was cancelled.",
+	}[s], string(s))
 }

@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -56,22 +55,3 @@ func (s scale) byteTicks(count int) []tick {
 
 // round keeps a tenth of a pixel.
 func round(v float64) float64 { return math.Round(v*10) / 10 }
-
-// outline is what an SVG path draws.
-type outline struct {
-	text  strings.Builder
-	begun bool
-}
-
-func number1(v float64) string { return strconv.FormatFloat(round(v), 'f', -1, 64) }
-
-// to draws a line to a point, or begins there.
-func (p *outline) to(x, y float64) {
-	if p.begun {
-		p.text.WriteByte('L')
-	} else {
-		p.text.WriteByte('M')
-	}
-	p.begun = true
-	p.text.WriteString(number1(x) + " " + number1(y))
-}

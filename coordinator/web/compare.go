@@ -2,6 +2,7 @@ package web
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -89,7 +90,11 @@ func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.show(found)
+	table := found.Report.Table()
+	d.Found, d.Header = &found, table[0]
+	for i, l := range found.Report.Limits {
+		d.Rows = append(d.Rows, limitRow{l, table[i+1]})
+	}
 	return d, nil
 }
 
@@ -139,15 +144,6 @@ func (d *compareData) choose(r *http.Request, client *api.Client) error {
 	return nil
 }
 
-func (d *compareData) show(found api.SweepComparison) {
-	d.Found = &found
-	table := found.Report.Table()
-	d.Header = table[0]
-	for i, l := range found.Report.Limits {
-		d.Rows = append(d.Rows, limitRow{l, table[i+1]})
-	}
-}
-
 func (d compareData) table() [][]string {
 	out := [][]string{{"cell", "verdict", "measure", "before_bytes", "after_bytes", "diff_bytes", "lo_bytes", "hi_bytes"}}
 	if d.Found == nil {
@@ -155,7 +151,7 @@ func (d compareData) table() [][]string {
 	}
 	for _, c := range d.Found.Cells {
 		for _, m := range c.Measures {
-			out = append(out, []string{c.Name(), string(m.Verdict), m.Name, integer(int64(m.Before)), integer(int64(m.After)), integer(m.Diff), integer(m.Lo), integer(m.Hi)})
+			out = append(out, []string{c.Name(), string(m.Verdict), m.Name, fmt.Sprint(int64(m.Before)), fmt.Sprint(int64(m.After)), fmt.Sprint(m.Diff), fmt.Sprint(m.Lo), fmt.Sprint(m.Hi)})
 		}
 	}
 	return out

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -30,11 +31,8 @@ func folded(rows []gridRow) []gridRow {
 }
 
 func joined(a, b *heat) *heat {
-	switch {
-	case a == nil:
-		return b
-	case b == nil:
-		return a
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
 	}
 	worstFirst := []proto.CellState{proto.CellFailed, proto.CellRunning, proto.CellRecorded, proto.CellPending, proto.CellCancelled,
 		proto.CellAdaptive, proto.CellBisected, proto.CellPredicted, proto.CellCertified}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -123,10 +124,11 @@ func traceEdge(c proto.Coefficients, batch, layer int) (points [][2]float64) {
 	return points
 }
 
+// pathThrough returns the SVG path of a line through the points.
 func pathThrough(points [][2]float64, x, y scale) string {
-	var path outline
+	var places []string
 	for _, p := range points {
-		path.to(x.at(p[0]), y.at(max(y.from, p[1])))
+		places = append(places, fmt.Sprint(round(x.at(p[0])), round(y.at(max(y.from, p[1])))))
 	}
-	return path.text.String()
+	return "M" + strings.Join(places, "L")
 }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -143,12 +144,7 @@ func pictureOf(run *run, conf string, quota int64, stop func() bool) (picture, e
 	} else if p.Whole {
 		p.Bounds = asked.BoundsFor(p.Edges.Boundary)
 	}
-	if p.Quota == 0 {
-		p.Quota = mebi(int64(p.Edges.Boundary))
-		if p.Quota == 0 {
-			p.Quota = p.High
-		}
-	}
+	p.Quota = cmp.Or(p.Quota, mebi(int64(p.Edges.Boundary)), p.High)
 	p.Quota = min(max(p.Quota/2*2, p.Low), p.High)
 	if !p.Whole {
 		cases = []timeline.Case{{From: p.Quota << 20, To: (p.Quota + 2) << 20, Course: uncapped}}

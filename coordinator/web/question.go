@@ -227,5 +227,5 @@ func (s *site) fragment(w http.ResponseWriter, r *http.Request) {
 		s.refuse(w, r, err)
 		return
 	}
-	s.renderPart(w, "start", name, out)
+	s.renderPart(w, name, shown{"start", http.StatusOK, out})
 }

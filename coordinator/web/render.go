@@ -59,31 +59,25 @@ type shown struct {
 	data   any
 }
 
-// render writes a view. It is rendered whole first, so that an error is a page
-// of its own and no half of another.
+// render writes a view inside the frame of all pages.
 func (s *site) render(w http.ResponseWriter, r *http.Request, v shown) {
 	_, err := r.Cookie(cookie)
+	v.data = frame{View: v.name, SignedIn: err == nil, Alone: s.api == nil, Data: v.data}
+	s.renderPart(w, "frame.html", v)
+}
+
+// renderPart writes one template of a view. It is rendered whole first, so that an
+// error is a page of its own and no half of another.
+func (s *site) renderPart(w http.ResponseWriter, part string, v shown) {
 	var page bytes.Buffer
-	if err := s.views[v.name].Execute(&page, frame{View: v.name, SignedIn: err == nil, Alone: s.api == nil, Data: v.data}); err != nil {
-		s.log.Error("a view could not be rendered", "view", v.name, "error", err)
+	if err := s.views[v.name].ExecuteTemplate(&page, part, v.data); err != nil {
+		s.log.Error("a view could not be rendered", "view", v.name, "part", part, "error", err)
 		http.Error(w, "internal error on this page; please report it with the coordinator's log", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(v.status)
 	_, _ = page.WriteTo(w) // the reader has gone
-}
-
-// renderPart writes one part of a view, for a page that is open.
-func (s *site) renderPart(w http.ResponseWriter, view, part string, data any) {
-	var text bytes.Buffer
-	if err := s.views[view].ExecuteTemplate(&text, part, data); err != nil {
-		s.log.Error("a part of a view could not be rendered", "view", view, "part", part, "error", err)
-		http.Error(w, "internal error in this answer; please report it with the coordinator's log", http.StatusInternalServerError)
-		return
-	}
-	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	_, _ = text.WriteTo(w) // the reader has gone
 }
 
 // asset is the address of a file of ours, which changes with its content, so that

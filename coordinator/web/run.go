@@ -56,10 +56,7 @@ func menuOf(recorded, chosen string) []choice {
 	}
 	var out []choice
 	for _, c := range confs {
-		name := c
-		if c == "" {
-			name = defaultSettings
-		}
+		name := cmp.Or(c, defaultSettings)
 		if c == recorded {
 			name += " (as recorded)"
 		}

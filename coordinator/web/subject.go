@@ -116,11 +116,10 @@ func subjectQuery(c proto.CellReport) url.Values {
 	if c.ChunkSize > 0 {
 		q.Set("chunk_size", fmt.Sprint(c.ChunkSize))
 	}
-	for _, name := range slices.Sorted(maps.Keys(c.Workload.Params)) {
-		q.Add("param", name+"="+c.Workload.Params[name])
-	}
-	for _, name := range slices.Sorted(maps.Keys(c.Env)) {
-		q.Add("env", name+"="+c.Env[name])
+	for parameter, pairs := range map[string]map[string]string{"param": c.Workload.Params, "env": c.Env} {
+		for _, name := range slices.Sorted(maps.Keys(pairs)) {
+			q.Add(parameter, name+"="+pairs[name])
+		}
 	}
 	return q
 }

@@ -73,21 +73,8 @@ func heatOf(c proto.CellReport) *heat {
 
 // markOf is a state as one sign, so that it can be told without colour.
 func markOf(state proto.CellState) string {
-	switch state {
-	case proto.CellCertified:
-		return "●"
-	case proto.CellPredicted:
-		return "○"
-	case proto.CellBisected:
-		return "◐"
-	case proto.CellAdaptive:
-		return "≈"
-	case proto.CellFailed:
-		return "✕"
-	case proto.CellCancelled:
-		return "–"
-	}
-	return "…"
+	marks := map[proto.CellState]string{proto.CellCertified: "●", proto.CellPredicted: "○", proto.CellBisected: "◐", proto.CellAdaptive: "≈", proto.CellFailed: "✕", proto.CellCancelled: "–"}
+	return cmp.Or(marks[state], "…")
 }
 
 func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {
@@ -112,10 +99,7 @@ func sweepOf(report proto.Report) sweepData {
 	d := sweepData{Report: report, Formulas: fittedOf(report.Coefficients), Beyond: map[string]int{}}
 	for _, c := range report.Cells {
 		if b := heatOf(c).Bytes; b > 0 {
-			if d.Least == 0 || b < d.Least {
-				d.Least = b
-			}
-			d.Most = max(d.Most, b)
+			d.Least, d.Most = min(cmp.Or(d.Least, b), b), max(d.Most, b)
 		}
 		if heatOf(c).Beyond {
 			d.Beyond[c.Reason]++
@@ -204,27 +188,24 @@ func gridName(c proto.CellReport) string {
 
 func (d *sweepData) grid(name string, cells []proto.CellReport) grid {
 	g := grid{Name: name}
-	rows := map[int]map[int]*heat{}
+	lengths, heats := []int{}, map[[2]int]*heat{}
 	for _, c := range cells {
-		if !slices.Contains(g.Batches, c.Batch) {
-			g.Batches = append(g.Batches, c.Batch)
-		}
-		if rows[c.SeqLen] == nil {
-			rows[c.SeqLen] = map[int]*heat{}
-			g.Rows = append(g.Rows, gridRow{SeqLen: c.SeqLen})
-		}
+		lengths, g.Batches = append(lengths, c.SeqLen), append(g.Batches, c.Batch)
 		h := heatOf(c)
 		if b := h.Bytes; b > 0 {
 			h.Shade = 1 + int(float64(b-d.Least)/float64(max(1, d.Most-d.Least))*(heatSteps-1))
 		}
-		rows[c.SeqLen][c.Batch] = h
+		heats[[2]int{c.SeqLen, c.Batch}] = h
 	}
+	slices.Sort(lengths)
 	slices.Sort(g.Batches)
-	slices.SortFunc(g.Rows, func(a, b gridRow) int { return a.SeqLen - b.SeqLen })
-	for i := range g.Rows {
+	g.Batches = slices.Compact(g.Batches)
+	for _, length := range slices.Compact(lengths) {
+		row := gridRow{SeqLen: length}
 		for _, batch := range g.Batches {
-			g.Rows[i].Cells = append(g.Rows[i].Cells, rows[g.Rows[i].SeqLen][batch])
+			row.Cells = append(row.Cells, heats[[2]int{length, batch}])
 		}
+		g.Rows = append(g.Rows, row)
 	}
 	d.Folded = d.Folded || len(g.Rows) > mostRows
 	g.Rows = folded(g.Rows)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"html/template"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -47,26 +46,18 @@ func dropServerFlags(flags string) string {
 
 // basisText says what an answer rests on.
 func basisText(b quota.Basis, origin proto.Origin) string {
-	switch b {
-	case quota.BasisBoundary:
-		if origin == proto.OriginSimulated {
-			return "The boundary was verified by simulated runs."
-		}
-		return "The boundary was verified by test runs."
-	case quota.BasisPrediction:
-		return "Predicted by a replay of this run; not verified yet."
-	case quota.BasisRecording:
-		return "A recording of this length was replayed just now."
-	case quota.BasisProgram:
-		return "Predicted from recordings of other lengths."
-	case quota.BasisTranslated:
-		return "The same run was tested under another kind of quota."
-	case quota.BasisNeighbour:
-		return "This is what a larger run needs: an upper bound."
-	case quota.BasisCoefficients:
-		return "The upper bound of the fitted curves."
+	if b == quota.BasisBoundary && origin == proto.OriginSimulated {
+		return "The boundary was verified by simulated runs."
 	}
-	return string(b)
+	return cmp.Or(map[quota.Basis]string{
+		quota.BasisBoundary:     "The boundary was verified by test runs.",
+		quota.BasisPrediction:   "Predicted by a replay of this run; not verified yet.",
+		quota.BasisRecording:    "A recording of this length was replayed just now.",
+		quota.BasisProgram:      "Predicted from recordings of other lengths.",
+		quota.BasisTranslated:   "The same run was tested under another kind of quota.",
+		quota.BasisNeighbour:    "This is what a larger run needs: an upper bound.",
+		quota.BasisCoefficients: "The upper bound of the fitted curves.",
+	}[b], string(b))
 }
 
 // ago is how long a time lies back, roughly.
@@ -84,9 +75,6 @@ func ago(t time.Time) string {
 	}
 	return t.UTC().Format("2006-01-02")
 }
-
-// integer is a number as tables for machines have it.
-func integer(v int64) string { return strconv.FormatInt(v, 10) }
 
 // termValue is a fixed term as an amount, and one that grows as a number.
 func termValue(value float64, unit string) string {
