@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -35,6 +36,23 @@ func (a *App) Client() (*api.Client, error) {
 	return c, exitcode.WrongInput(err)
 }
 
+// WithClient returns the RunE of a command that talks to a fleet.
+func (a *App) WithClient(run func(ctx context.Context, client *api.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		client, err := a.Client()
+		if err != nil {
+			return err
+		}
+		return run(cmd.Context(), client, args)
+	}
+}
+
+// HasCode reports whether a coordinator refused a request with one of the codes.
+func HasCode(err error, codes ...string) bool {
+	p, ok := errors.AsType[*api.Problem](err)
+	return ok && slices.Contains(codes, p.Code)
+}
+
 // Explain turns an API error into the command's: a bad matrix shows every
 // problem with its place, wrong questions exit with 2.
 func (a *App) Explain(err error) error {
@@ -51,26 +69,23 @@ func (a *App) Explain(err error) error {
 	case api.CodeBadRequest, api.CodeNotFound, api.CodeNotCovered,
 		api.CodeBadBackup, api.CodeNotEmpty, api.CodeNoToken, api.CodeBadToken, api.CodeStaleToken, api.CodeForbidden:
 		return exitcode.WrongInput(err)
-	}
-	if p.Code == api.CodeNoLeader {
+	case api.CodeNoLeader:
 		return fmt.Errorf("%w; fleetctl cluster status shows which coordinators are unreachable", err)
 	}
-	return fmt.Errorf("%w", err)
+	return err
 }
 
 // unreached is what to do about a coordinator that could not be asked, empty where
 // the error says enough.
 func (a *App) unreached(err error) string {
-	var authority x509.UnknownAuthorityError
-	var host x509.HostnameError
 	var invalid x509.CertificateInvalidError
 	named := cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER"))
 	switch {
 	case err == nil:
 		return ""
-	case errors.As(err, &authority):
+	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "its certificate is signed by an unknown certificate authority: pass the fleet's ca.pem with --ca or OOMFLEET_CA"
-	case errors.As(err, &host):
+	case errors.As(err, new(x509.HostnameError)):
 		return "its certificate is not valid for this host name: use a name that the certificate lists, or issue a new one with fleetctl secure certificate --host"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return "its certificate is expired or not yet valid: renew its certificate, or correct this machine's clock"
@@ -88,17 +103,14 @@ func (a *App) unreached(err error) string {
 // one was lost, or handed over since it is asked to remove itself. So ask has to
 // be one that is harmless twice: a submission or a repeat carries one key.
 func UntilLeader[T any](ctx context.Context, ask func(context.Context) (T, error)) (T, error) {
-	limit := time.NewTimer(10 * time.Second)
-	defer limit.Stop()
-	for {
+	for limit := time.After(10 * time.Second); ; {
 		out, err := ask(ctx)
-		var p *api.Problem
-		if err == nil || !errors.As(err, &p) || p.Code != api.CodeNoLeader && p.Code != api.CodeUncertain {
+		if !HasCode(err, api.CodeNoLeader, api.CodeUncertain) {
 			return out, err
 		}
 		select {
 		case <-time.After(250 * time.Millisecond):
-		case <-limit.C:
+		case <-limit:
 			return out, err
 		case <-ctx.Done():
 			return out, ctx.Err()
@@ -135,10 +147,7 @@ func (a *App) access() (api.Access, error) {
 			return access, fmt.Errorf("load the API token: %w", err)
 		}
 	}
-	ca := a.ca
-	if ca == "" {
-		ca = os.Getenv(EnvCA)
-	}
+	ca := cmp.Or(a.ca, os.Getenv(EnvCA))
 	if ca == "" {
 		return access, nil
 	}

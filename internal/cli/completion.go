@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
 )
 
 // completionWait is how long a shell that completes a word waits for a fleet.
@@ -15,21 +16,26 @@ const completionWait = 2 * time.Second
 // completions tells the shell which words may follow: the values of flags that
 // take one of a few, and what the fleet has of what a command names.
 func (a *App) completions(root *cobra.Command) {
-	kinds := []string{"allocator", "process", "device"}
-	for name, values := range map[string][]string{"kind": kinds, "origin": {"measured", "simulated", "imported"}} {
-		each(root, func(c *cobra.Command) { completeFlag(c, name, values) })
-	}
 	each(root, func(c *cobra.Command) {
-		if f := findOwnFlag(c, "format"); f != nil {
-			completeFlag(c, "format", listed.Split(f.Usage, -1)) // its help is the list
+		for name, values := range map[string][]string{"kind": {"allocator", "process", "device"}, "origin": {"measured", "simulated", "imported"}, "format": nil} {
+			// Look among all flags first, because cobra copies the command's own ones each time.
+			if c.Flags().Lookup(name) == nil || c.LocalNonPersistentFlags().Lookup(name) == nil {
+				continue
+			}
+			if values == nil {
+				values = listed.Split(c.Flags().Lookup(name).Usage, -1) // its help is the list
+			}
+			if err := c.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)); err != nil {
+				panic("a flag's words are registered once: " + err.Error())
+			}
 		}
 		switch c.CommandPath() {
 		case "fleetctl matrix status", "fleetctl matrix cancel":
-			c.ValidArgsFunction = a.complete(a.sweepNames, cobra.ShellCompDirectiveNoFileComp)
+			c.ValidArgsFunction = a.complete(sweepNames, cobra.ShellCompDirectiveNoFileComp)
 		case "fleetctl matrix diff": // which takes files as well
-			c.ValidArgsFunction = a.complete(a.sweepNames, cobra.ShellCompDirectiveDefault)
+			c.ValidArgsFunction = a.complete(sweepNames, cobra.ShellCompDirectiveDefault)
 		case "fleetctl agents drain":
-			c.ValidArgsFunction = a.complete(a.agentNames, cobra.ShellCompDirectiveNoFileComp)
+			c.ValidArgsFunction = a.complete(agentNames, cobra.ShellCompDirectiveNoFileComp)
 		}
 	})
 }
@@ -45,58 +51,32 @@ func each(c *cobra.Command, do func(*cobra.Command)) {
 	}
 }
 
-// findOwnFlag returns a flag that only this command has, or nil. It looks among all flags
-// first, because cobra copies the command's own ones each time.
-func findOwnFlag(c *cobra.Command, name string) *pflag.Flag {
-	if c.Flags().Lookup(name) == nil {
-		return nil
-	}
-	return c.LocalNonPersistentFlags().Lookup(name)
-}
-
-func completeFlag(c *cobra.Command, name string, values []string) {
-	if findOwnFlag(c, name) == nil {
-		return
-	}
-	if err := c.RegisterFlagCompletionFunc(name, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)); err != nil {
-		panic("a flag's words are registered once: " + err.Error())
-	}
-}
-
 // complete makes a shell's question of one for the fleet. Where no fleet answers
 // in time nothing is offered: a word that is typed is no place for errors.
-func (a *App) complete(ask func(context.Context) ([]string, error), then cobra.ShellCompDirective) cobra.CompletionFunc {
+func (a *App) complete(ask func(context.Context, *api.Client) []string, then cobra.ShellCompDirective) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(cmd.Context(), completionWait)
-		defer cancel()
-		names, err := ask(ctx)
+		client, err := a.Client()
 		if err != nil {
 			return nil, then
 		}
-		return names, then
+		ctx, cancel := context.WithTimeout(cmd.Context(), completionWait)
+		defer cancel()
+		return ask(ctx, client), then
 	}
 }
 
-func (a *App) sweepNames(ctx context.Context) (names []string, err error) {
-	client, err := a.Client()
-	if err != nil {
-		return nil, err
-	}
-	list, err := client.Sweeps(ctx)
+func sweepNames(ctx context.Context, client *api.Client) (names []string) {
+	list, _ := client.Sweeps(ctx)
 	for _, s := range list.Sweeps {
 		names = append(names, cobra.CompletionWithDesc(string(s.Matrix.ID), s.State))
 	}
-	return names, err
+	return names
 }
 
-func (a *App) agentNames(ctx context.Context) (names []string, err error) {
-	client, err := a.Client()
-	if err != nil {
-		return nil, err
-	}
-	list, err := client.Agents(ctx)
+func agentNames(ctx context.Context, client *api.Client) (names []string) {
+	list, _ := client.Agents(ctx)
 	for _, g := range list.Agents {
 		names = append(names, cobra.CompletionWithDesc(string(g.ID), string(g.State)))
 	}
-	return names, err
+	return names
 }

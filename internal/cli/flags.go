@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -38,12 +39,8 @@ type decimal struct{ pflag.Value }
 
 // Set implements pflag.Value.
 func (d decimal) Set(text string) error {
-	digits := strings.TrimLeft(text, "0")
-	if digits != text && strings.Trim(text, "0123456789") == "" {
-		text = "0" + digits
-		if digits != "" {
-			text = digits
-		}
+	if text != "" && strings.Trim(text, "0123456789") == "" {
+		text = cmp.Or(strings.TrimLeft(text, "0"), "0")
 	}
 	return d.Value.Set(text)
 }

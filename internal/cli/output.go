@@ -1,11 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"text/tabwriter"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -15,25 +16,16 @@ import (
 // done whose output is lost. Several may write.
 type CheckedWriter struct {
 	W   io.Writer
-	mu  sync.Mutex // guards err
-	err error
+	err atomic.Pointer[error]
 }
 
 // Write implements io.Writer.
 func (c *CheckedWriter) Write(b []byte) (int, error) {
 	n, err := c.W.Write(b)
 	if err != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.err = err
+		c.err.Store(&err)
 	}
 	return n, err
-}
-
-func (c *CheckedWriter) failure() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.err
 }
 
 // WriteJSON writes one document.
@@ -45,6 +37,15 @@ func WriteJSON(w io.Writer, v any) error {
 		return fmt.Errorf("write the JSON output: %w", err)
 	}
 	return nil
+}
+
+// Print writes a command's result: its document with --json, and else the text.
+func (a *App) Print(document any, format string, args ...any) error {
+	if a.JSON {
+		return WriteJSON(a.Out, document)
+	}
+	_, err := fmt.Fprintf(a.Out, format, args...)
+	return err
 }
 
 // Table writes rows in aligned columns, under a header where there is one.
@@ -62,9 +63,7 @@ func NewTable(w io.Writer, header ...string) *Table {
 
 func (t *Table) Row(cells ...string) {
 	for i, c := range cells {
-		if c == "" {
-			cells[i] = "-"
-		}
+		cells[i] = cmp.Or(c, "-")
 	}
 	fmt.Fprintln(t.w, strings.Join(cells, "\t"))
 }

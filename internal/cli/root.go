@@ -69,19 +69,17 @@ func (p Program) Execute(ctx context.Context, args []string, s Streams) int {
 	root.SetArgs(args)
 	c, err := root.ExecuteContextC(ctx)
 	if err == nil {
-		if err = out.failure(); err == nil {
+		failure := out.err.Load()
+		if failure == nil {
 			return exitcode.OK
 		}
-		err = fmt.Errorf("write the output: %w", err)
+		err = fmt.Errorf("write the output: %w", *failure)
 	}
-	if missing, ok := missingFlags(c, err); ok {
-		err = missing
-	}
+	err = explainMissingFlags(c, err)
 	if text := strings.TrimSpace(err.Error()); text != "" {
 		fmt.Fprintln(s.Err, "fleetctl: "+text)
 	}
-	var coded *exitcode.Error
-	if errors.As(err, &coded) {
+	if coded, ok := errors.AsType[*exitcode.Error](err); ok {
 		return coded.Code
 	}
 	return exitcode.Failed
@@ -115,13 +113,13 @@ func (p Program) NewRoot(s Streams) *cobra.Command {
 	groupByTask(root)
 	root.SetGlobalNormalizationFunc(flagNames)
 	each(root, decimals)
-	strict(root)
+	each(root, strict)
 	a.versionFlag(root)
 	a.completions(root)
 	return root
 }
 
-// strict makes wrong arguments of every command exit with code 2, and a group
+// strict makes wrong arguments of a command exit with code 2, and a group
 // without a subcommand name what it has.
 func strict(c *cobra.Command) {
 	if check := c.Args; check != nil {
@@ -140,8 +138,5 @@ func strict(c *cobra.Command) {
 			}
 			return cmd.Help()
 		}
-	}
-	for _, sub := range c.Commands() {
-		strict(sub)
 	}
 }

@@ -17,8 +17,7 @@ import (
 // and are not meant.
 func (a *App) SweepNamed(ctx context.Context, client *api.Client, name string) (proto.Report, error) {
 	report, missing := client.Sweep(ctx, proto.MatrixID(name))
-	var p *api.Problem
-	if missing == nil || !errors.As(missing, &p) || p.Code != api.CodeNotFound && p.Code != api.CodeUnavailable {
+	if !HasCode(missing, api.CodeNotFound, api.CodeUnavailable) {
 		return report, a.Explain(missing)
 	}
 	list, err := client.Sweeps(ctx)
@@ -31,7 +30,7 @@ func (a *App) SweepNamed(ctx context.Context, client *api.Client, name string) (
 			return report, a.Explain(err)
 		}
 	}
-	if p.Code == api.CodeUnavailable { // nobody leads, and those who follow may lack it
+	if HasCode(missing, api.CodeUnavailable) { // nobody leads, and those who follow may lack it
 		return report, a.Explain(missing)
 	}
 	return report, noSuchSweep(name, list.Sweeps)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -41,11 +42,6 @@ func Quoted(word string) string { return jobspec.QuoteShell(word) }
 // OneLine shows what cannot be printed as an escape.
 func OneLine(text string) string { return jobspec.OneLine(text) }
 
-func NameOr(name string) string {
-	if name == "" {
-		return "unknown"
-	}
-	return name
-}
+func NameOr(name string) string { return cmp.Or(name, "unknown") }
 
 func InGiB(b int64) float64 { return float64(b) / float64(proto.GiB) }

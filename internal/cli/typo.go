@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
@@ -66,8 +67,6 @@ func wrongArguments(c *cobra.Command, args []string, err error) error {
 	return exitcode.Usagef("unexpected argument %q: %s takes only flags%s; usage: %s", args[0], c.CommandPath(), example, c.UseLine())
 }
 
-var flagName = regexp.MustCompile(`--([a-z0-9-]+)`)
-
 // nearestFlag names the flag that an unknown one may have been meant for.
 func nearestFlag(c *cobra.Command, err error) string {
 	var unknown interface{ GetSpecifiedName() string }
@@ -75,11 +74,11 @@ func nearestFlag(c *cobra.Command, err error) string {
 		return ""
 	}
 	var known []string
-	for line := range strings.Lines(c.Flags().FlagUsages()) {
-		if name := flagName.FindStringSubmatch(line); name != nil {
-			known = append(known, name[1])
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if !f.Hidden {
+			known = append(known, f.Name)
 		}
-	}
+	})
 	if near, ok := matrix.Nearest(unknown.GetSpecifiedName(), known); ok && near != unknown.GetSpecifiedName() {
 		return "; did you mean --" + near + "?"
 	}
@@ -108,18 +107,18 @@ func flagError(err error) string {
 	return m[2] + " " + m[1] + " must be an integer"
 }
 
-// missingFlags is cobra's error, which has no type, for flags that a command
+// explainMissingFlags rewords cobra's error, which has no type, for flags that a command
 // cannot do without.
-func missingFlags(c *cobra.Command, err error) (error, bool) {
+func explainMissingFlags(c *cobra.Command, err error) error {
 	names, ok := strings.CutPrefix(err.Error(), "required flag(s) ")
 	if !ok {
-		return err, false
+		return err
 	}
 	var flags []string
 	for _, m := range flagWord.FindAllStringSubmatch(names, -1) {
 		flags = append(flags, "--"+m[1])
 	}
-	return exitcode.Usagef("%s requires %s; see %s --help", c.CommandPath(), strings.Join(flags, " and "), c.CommandPath()), true
+	return exitcode.Usagef("%s requires %s; see %s --help", c.CommandPath(), strings.Join(flags, " and "), c.CommandPath())
 }
 
 // noSuchSweep names the sweep that a misspelt id or name may have been meant for.
@@ -148,10 +147,7 @@ func (a *App) CancelNamed(ctx context.Context, client *api.Client, name string) 
 		return UntilLeader(ctx, func(ctx context.Context) (api.Cancelled, error) { return client.Cancel(ctx, id) })
 	}
 	answer, err := cancel(proto.MatrixID(name))
-	if err == nil {
-		return answer, nil
-	}
-	if p, ok := errors.AsType[*api.Problem](err); !ok || p.Code != api.CodeNotFound {
+	if !HasCode(err, api.CodeNotFound) {
 		return answer, a.Explain(err)
 	}
 	list, err := client.Sweeps(ctx)
@@ -179,8 +175,5 @@ func (a *App) CancelNamed(ctx context.Context, client *api.Client, name string) 
 		return answer, exitcode.Usagef("several sweeps of %q are active; give the sweep's id:\n%s", name, strings.Join(lines, "\n"))
 	}
 	answer, err = cancel(active[0])
-	if err != nil {
-		return answer, a.Explain(err)
-	}
-	return answer, nil
+	return answer, a.Explain(err)
 }

@@ -46,13 +46,9 @@ func (a *App) printVersion(notices bool) error {
 	if notices {
 		b.Notices = deploy.Notices()
 	}
-	if a.JSON {
-		return WriteJSON(a.Out, b)
-	}
 	details := fmt.Sprintf("protocol %d, %s, %s", b.Protocol, b.Go, b.Platform)
 	if b.Commit != "" {
 		details += ", commit " + b.Commit
 	}
-	_, err := fmt.Fprintf(a.Out, "fleetctl %s (%s)\n%s", b.Version, details, b.Notices)
-	return err
+	return a.Print(b, "fleetctl %s (%s)\n%s", b.Version, details, b.Notices)
 }

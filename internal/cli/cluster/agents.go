@@ -27,12 +27,8 @@ func (a *app) agentsCommand() *cobra.Command {
 	c := &cobra.Command{Use: "agents", Short: "List and drain the agents on GPU nodes"}
 	a.ServerFlag(c)
 	list := &cobra.Command{Use: "list [HOST]", Short: "List the online agents, by host", Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), AgentsLimit)
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
+			ctx, cancel := context.WithTimeout(ctx, AgentsLimit)
 			defer cancel()
 			answer, err := client.Agents(ctx)
 			if errors.Is(err, context.DeadlineExceeded) {
@@ -57,7 +53,7 @@ func (a *app) agentsCommand() *cobra.Command {
 				return nil
 			}
 			return agentTable(a.Out, answer.Agents)
-		}}
+		})}
 	c.AddCommand(list, a.agentsDrainCommand())
 	return c
 }
@@ -95,10 +91,7 @@ func agentTable(w io.Writer, agents []proto.AgentInfo) error {
 		if g.SeenUnixMS > 0 {
 			seen = time.Since(time.UnixMilli(g.SeenUnixMS)).Round(time.Second).String()
 		}
-		task := string(g.Task)
-		if len(task) > shortTask {
-			task = task[:shortTask]
-		}
+		task := fmt.Sprintf("%.*s", shortTask, g.Task)
 		t.Row(string(g.ID), g.Host, g.Stack.GPU, g.Stack.Driver, g.Stack.Torch, fmt.Sprintf("%.0f GiB", cli.InGiB(int64(g.Card.Total))), string(g.State), seen, task)
 	}
 	return t.Flush()

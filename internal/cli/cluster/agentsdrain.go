@@ -100,9 +100,7 @@ func (a *app) drain(ctx context.Context, client *api.Client, doc *drainedDocumen
 	first := told.Agent
 	doc.Task = first.Task
 	until := time.Now().Add(within + drainGrace)
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
+	for tick := time.Tick(time.Second); ; {
 		list, err := client.Agents(ctx)
 		if err != nil {
 			return a.Explain(err)
@@ -121,7 +119,7 @@ func (a *app) drain(ctx context.Context, client *api.Client, doc *drainedDocumen
 			// It did not hear it: its queue may have been away. The rest of the time counts.
 			left := max(int(time.Until(until.Add(-drainGrace)).Seconds()), 1)
 			_, err := client.Drain(ctx, doc.Agent, api.Drain{WithinSeconds: left})
-			if p := (*api.Problem)(nil); errors.As(err, &p) && p.Code == api.CodeNotFound {
+			if cli.HasCode(err, api.CodeNotFound) {
 				return nil // it has gone meanwhile
 			}
 			if err != nil {
@@ -131,7 +129,7 @@ func (a *app) drain(ctx context.Context, client *api.Client, doc *drainedDocumen
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-tick.C:
+		case <-tick:
 		}
 	}
 }

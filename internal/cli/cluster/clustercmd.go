@@ -31,12 +31,8 @@ func (a *app) clusterStatusCommand() *cobra.Command {
 number of log entries that a member is behind, AGE how stale its state may be, and
 HASH the start of its state's hash. If two members have different hashes at the same
 INDEX, the command says what to do and exits with 1.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			status, err := client.Cluster(cmd.Context())
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
+			status, err := client.Cluster(ctx)
 			if err != nil {
 				return a.Explain(err)
 			}
@@ -46,14 +42,14 @@ INDEX, the command says what to do and exits with 1.`,
 				err = writeCluster(a.Out, status)
 			}
 			if err == nil && status.Leader != "" {
-				err = cli.TellTroubles(cmd.Context(), a.Err, client)
+				err = cli.TellTroubles(ctx, a.Err, client)
 			}
 			if err == nil && status.Alarm {
 				err = errors.New("coordinators have different states at the same raft index: stop the one that differs, " +
 					"keep a copy of its data_dir, empty it and restart it; it then copies the leader's state (docs/operate.md)")
 			}
 			return err
-		}}
+		})}
 }
 
 func writeCluster(w io.Writer, s api.ClusterStatus) error {
@@ -135,11 +131,7 @@ addresses. They come from --config, or from --raft and --api.`,
 			if err != nil {
 				return a.Explain(err)
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, done)
-			}
-			_, err = fmt.Fprintf(a.Out, "%s is a member at %s; cluster status shows when it has caught up and votes\n", done.ID, done.RaftAddr)
-			return err
+			return a.Print(done, "%s is a member at %s; cluster status shows when it has caught up and votes\n", done.ID, done.RaftAddr)
 		}}
 	c.Flags().StringVar(&file, "config", "", "the fleet's configuration file, which has the addresses")
 	c.Flags().StringVar(&m.RaftAddr, "raft", "", "its raft address, as host:port")
@@ -154,21 +146,13 @@ func (a *app) clusterRemoveCommand() *cobra.Command {
 		Long: `Remove takes a coordinator out of the cluster, whether it is running or not. A leader
 transfers leadership first. The command refuses if the cluster would lose quorum. Stop
 the coordinator afterwards, and empty its data_dir before you add it again.`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			done, err := cli.UntilLeader(cmd.Context(), func(ctx context.Context) (api.NewMember, error) { return client.Remove(ctx, args[0]) })
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
+			done, err := cli.UntilLeader(ctx, func(ctx context.Context) (api.NewMember, error) { return client.Remove(ctx, args[0]) })
 			if err != nil {
 				return a.Explain(err)
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, done)
-			}
-			_, err = fmt.Fprintf(a.Out, "%s was removed from the cluster; stop it now\n", done.ID)
-			return err
-		}}
+			return a.Print(done, "%s was removed from the cluster; stop it now\n", done.ID)
+		})}
 }
 
 func (a *app) clusterRecoverCommand() *cobra.Command {
@@ -197,14 +181,10 @@ configuration, start it and run cluster join. Never start one with its old data.
 			if err != nil {
 				return err
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, done)
-			}
-			_, err = fmt.Fprintf(a.Out, "%s is now the only member, with the raft log up to entry %d; the members were %v\n"+
+			return a.Print(done, "%s is now the only member, with the raft log up to entry %d; the members were %v\n"+
 				"backup of its data_dir: %s\n"+
 				"next: start it; then empty the others' data_dir, start them with join: true, and add each with fleetctl cluster join\n",
 				done.ID, done.LastIndex, done.Was, done.Copy)
-			return err
 		}}
 	c.Flags().StringVar(&file, "config", "", "the fleet's configuration file (required)")
 	c.Flags().StringVar(&id, "id", "", "this coordinator's id in the configuration (required)")

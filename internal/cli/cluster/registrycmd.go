@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -30,12 +32,8 @@ func (a *app) backupCommand() *cobra.Command {
 coefficients with their history, and the list of memory models. The file has a version
 and a checksum, and is verified before the command ends. Back up the trace store (S3
 or a folder) separately: its files are not included.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			content, err := client.Backup(cmd.Context(), !stale)
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
+			content, err := client.Backup(ctx, !stale)
 			if err != nil {
 				return a.Explain(err)
 			}
@@ -52,25 +50,19 @@ or a folder) separately: its files are not included.`,
 			if err != nil {
 				return err
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.errOrOut(file), backedUp(view, text.Len()))
+			if a.JSON && file == "-" { // stdout has the backup itself
+				return cli.WriteJSON(a.Err, backedUp(view, text.Len()))
+			} else if a.JSON {
+				return cli.WriteJSON(a.Out, backedUp(view, text.Len()))
 			}
 			_, err = fmt.Fprintf(a.Err, "%s: %s and %s at entry %d, %d bytes\n", file, cli.Counted(view.CountCells(), "cell"),
 				cli.Counted(len(view.Coefficients), "group"), view.AppliedIndex, text.Len())
 			return err
-		}}
+		})}
 	c.Flags().StringVarP(&file, "output", "o", "", "file to write, - for stdout (required)")
 	c.Flags().BoolVar(&stale, "any-replica", false, "back up any coordinator's copy, which may be stale; works without a leader")
 	c.MarkFlagRequired("output")
 	return c
-}
-
-// errOrOut is stdout, unless the backup itself goes there.
-func (a *app) errOrOut(file string) io.Writer {
-	if file == "-" {
-		return a.Err
-	}
-	return a.Out
 }
 
 // backupSummary is what is in a backup.
@@ -140,12 +132,8 @@ Unfinished tasks resume, and cluster membership does not change.`,
 			if done.Content != view.Content() {
 				return fmt.Errorf("the restored database has hash %s, but the backup has %s: the coordinators run a different version", done.Content, view.Content())
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, done)
-			}
-			_, err = fmt.Fprintf(a.Out, "restored %s in %s, %s of coefficients and %s, at raft index %d\n", cli.Counted(done.Cells, "cell"),
+			return a.Print(done, "restored %s in %s, %s of coefficients and %s, at raft index %d\n", cli.Counted(done.Cells, "cell"),
 				cli.Counted(done.Sweeps, "sweep"), cli.Counted(done.Coefficients, "group"), cli.Counted(done.Programs, "memory model"), done.Index)
-			return err
 		}}
 	c.Flags().BoolVar(&force, "force", false, "overwrite a database that is not empty")
 	return c

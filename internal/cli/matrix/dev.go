@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -130,20 +131,14 @@ func (a *app) runDev(ctx context.Context, cfg devfleet.Config, what submission) 
 	select {
 	case err := <-ended: // the fleet broke under the sweep; its error says why
 		cancel()
-		if stopped := <-failed; err == nil {
-			err = stopped
-		}
-		return err
+		return cmp.Or(err, <-failed)
 	case err := <-failed:
 		if what.stay && ctx.Err() == nil {
 			a.tellPage(fleet)
 			return errors.Join(<-ended, err)
 		}
 		cancel()
-		if stop := <-ended; err == nil {
-			err = stop
-		}
-		return err
+		return cmp.Or(err, <-ended)
 	}
 }
 
@@ -154,15 +149,8 @@ func (a *app) tellPage(fleet *devfleet.Fleet) {
 }
 
 func (a *app) submitAndFollow(ctx context.Context, fleet *devfleet.Fleet, agent devfleet.AgentKind, what submission) error {
-	client, err := api.NewClient(fleet.API())
+	client, err := fleet.Client()
 	if err != nil {
-		return err
-	}
-	access, err := fleet.Access()
-	if err != nil {
-		return err
-	}
-	if client, err = client.With(access); err != nil {
 		return err
 	}
 	origin := proto.OriginSimulated

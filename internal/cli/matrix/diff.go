@@ -132,10 +132,7 @@ func (f diffFlags) options() (diff.Options, error) {
 
 // diffCode is the exit code that a verdict ends the command with.
 func diffCode(d diff.Document, strict bool) error {
-	switch {
-	case d.Verdict == proto.VerdictChanged:
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
-	case d.Verdict == proto.VerdictNeedMore && strict:
+	if d.Verdict == proto.VerdictChanged || d.Verdict == proto.VerdictNeedMore && strict {
 		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
 	}
 	return nil

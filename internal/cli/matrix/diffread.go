@@ -165,10 +165,9 @@ func (a *app) readReport(path string) (r proto.Report, err error) {
 		if c.SeqLen < 1 || c.Batch < 1 || c.Boundary.Boundary < 0 || c.Driver == "" {
 			return r, exitcode.Usagef("%s: cell %q is invalid: it needs seq_len and batch of 1 or more, a driver, and no negative amount", path, c.ID)
 		}
-		if _, err := proto.ParseOrigin(string(c.Origin)); err != nil {
-			return r, exitcode.Usagef("%s: cell %q: %w", path, c.ID, err)
-		}
-		if _, err := proto.ParseQuotaKind(string(c.QuotaKind)); err != nil {
+		_, badOrigin := proto.ParseOrigin(string(c.Origin))
+		_, badKind := proto.ParseQuotaKind(string(c.QuotaKind))
+		if err := cmp.Or(badOrigin, badKind); err != nil {
 			return r, exitcode.Usagef("%s: cell %q: %w", path, c.ID, err)
 		}
 	}

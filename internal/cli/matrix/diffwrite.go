@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -25,11 +26,11 @@ func (a *app) diffTable(d diff.Document) error {
 		return err
 	}
 	envs := diffEnvironments(d)
-	var cells [][]string
+	cells := [][]string{{"CELL", "VERDICT", "BOUNDARY", "ALLOCATED", "RESERVED", "PROCESS", "FITS OLD BOUNDARY"}}
 	for _, c := range d.Cells {
 		cells = append(cells, cellRow(c))
 	}
-	for _, rows := range [][][]string{append([][]string{termHeader()}, termRows(d)...), append([][]string{cellHeader()}, cells...)} {
+	for _, rows := range [][][]string{append([][]string{termHeader()}, termRows(d)...), cells} {
 		if len(rows) == 1 {
 			continue
 		}
@@ -39,7 +40,7 @@ func (a *app) diffTable(d diff.Document) error {
 		}
 	}
 	fmt.Fprintln(w)
-	return writeLines(w, "", append(remarks(d), diffLegend))
+	return writeLines(w, "", append(d.Caveats(), "correction for multiple comparisons: "+d.Basis.Correction, diffLegend))
 }
 
 // writeDiffSummary is the report for a terminal, without the tables of statistics.
@@ -158,9 +159,7 @@ func markdownTable(w io.Writer, header []string, rows [][]string) {
 	fmt.Fprintln(w)
 	line := func(cells []string) {
 		for i, c := range cells {
-			if cells[i] = markdownCell(c); c == "" {
-				cells[i] = "-"
-			}
+			cells[i] = cmp.Or(markdownCell(c), "-")
 		}
 		fmt.Fprintf(w, "| %s |\n", strings.Join(cells, " | "))
 	}
@@ -211,16 +210,10 @@ func interval(c fit.Change) string {
 	return diff.Signed(proto.Bytes(c.Lo)) + " .. " + diff.Signed(proto.Bytes(c.Hi))
 }
 
-func measureNames() []string { return []string{"boundary", "allocated", "reserved", "process"} }
-
-func cellHeader() []string {
-	return []string{"CELL", "VERDICT", "BOUNDARY", "ALLOCATED", "RESERVED", "PROCESS", "FITS OLD BOUNDARY"}
-}
-
 // cellRow is a cell's verdict and what each measure came to.
 func cellRow(c diff.Cell) []string {
 	row := []string{c.Name(), diff.Reword(c.Verdict)}
-	for _, name := range measureNames() {
+	for _, name := range []string{"boundary", "allocated", "reserved", "process"} {
 		text := ""
 		for _, m := range c.Measures {
 			if m.Name == name {
@@ -234,9 +227,4 @@ func cellRow(c diff.Cell) []string {
 		fits = map[bool]string{true: "yes", false: "no"}[c.Job.FitsOldQuota]
 	}
 	return append(row, fits)
-}
-
-// remarks are what else a reader should know, a sentence each.
-func remarks(d diff.Document) []string {
-	return append(d.Caveats(), "correction for multiple comparisons: "+d.Basis.Correction)
 }

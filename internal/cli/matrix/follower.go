@@ -2,10 +2,10 @@ package matrix
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -36,9 +36,8 @@ const staleFor = 5 * time.Millisecond
 // present counts and waits, with the cells as they were read last.
 func (f *follower) look(ctx context.Context, now time.Time) (proto.Report, error) {
 	at, err := f.client.Progress(ctx, f.id)
-	var p *api.Problem
 	switch {
-	case errors.As(err, &p) && p.Code == api.CodeNotFound: // a coordinator without that route
+	case cli.HasCode(err, api.CodeNotFound): // a coordinator without that route
 		return f.readWhole(ctx, now)
 	case err != nil:
 		return proto.Report{}, err

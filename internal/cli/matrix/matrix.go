@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,8 +54,7 @@ func (a *app) readMatrix(path string) ([]byte, error) {
 
 // badMatrix shows every problem of a file with its place.
 func badMatrix(path string, err error) error {
-	var problems matrix.Problems
-	if errors.As(err, &problems) {
+	if problems, ok := errors.AsType[matrix.Problems](err); ok {
 		return exitcode.Usagef("%s has errors\n%s", path, strings.TrimRight(problems.String(), "\n"))
 	}
 	return exitcode.WrongInput(err)
@@ -147,11 +147,7 @@ func (a *app) matrixSubmitCommand() *cobra.Command {
 	c := &cobra.Command{Use: "submit FILE", Short: "Submit a matrix to the fleet", Args: cobra.ExactArgs(1),
 		Long: `Submit sends a matrix file to the coordinators, which start a sweep. Submitting the
 same file twice is safe: you get the same sweep, and finished cells do not run again.`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
 			source, err := a.readMatrix(args[0])
 			if err != nil {
 				return err
@@ -163,21 +159,21 @@ same file twice is safe: you get the same sweep, and finished cells do not run a
 			if err != nil || o == proto.OriginImported {
 				return exitcode.Usagef("--origin must be measured or simulated, not %q", origin)
 			}
-			if origin == "" && onlySimulated(cmd.Context(), client) {
+			if origin == "" && slices.Equal(onlineOrigins(ctx, client), []proto.Origin{proto.OriginSimulated}) { // measured cells would wait for ever
 				o = proto.OriginSimulated
 				fmt.Fprintln(a.Err, "note: every agent is simulated, so the results will be simulated too")
 			}
 			s := api.Submission{Source: string(source), Set: set, Origin: o, Again: again, Request: rand.Text()}
-			reply, err := cli.UntilLeader(cmd.Context(), func(ctx context.Context) (coordinator.SubmitReply, error) { return client.Submit(ctx, s) })
+			reply, err := cli.UntilLeader(ctx, func(ctx context.Context) (coordinator.SubmitReply, error) { return client.Submit(ctx, s) })
 			if err != nil {
-				return otherOrigin(cmd.Context(), client, o, a.Explain(err))
+				return otherOrigin(ctx, client, o, a.Explain(err))
 			}
 			if wait {
 				a.submitted(a.Err, reply)
-				return a.follow(cmd.Context(), client, reply.Matrix.ID, false)
+				return a.follow(ctx, client, reply.Matrix.ID, false)
 			}
 			sweep := follower{client: client, id: reply.Matrix.ID}
-			if report, err := sweep.look(cmd.Context(), time.Now()); err == nil {
+			if report, err := sweep.look(ctx, time.Now()); err == nil {
 				for _, w := range report.Waits {
 					fmt.Fprintln(a.Err, w.Message+cli.Remedy(w))
 				}
@@ -188,7 +184,7 @@ same file twice is safe: you get the same sweep, and finished cells do not run a
 			a.submitted(a.Out, reply)
 			fmt.Fprintf(a.Out, "watch it with: fleetctl matrix status %s --watch\n", reply.Matrix.ID)
 			return nil
-		}}
+		})}
 	f := c.Flags()
 	f.StringArrayVar(&set, "set", nil, "override a key, like axes.seq_len=128,256; may be repeated")
 	f.StringVar(&origin, "origin", "", "measured (real GPUs) or simulated (default: measured, unless all agents are simulated)")
@@ -210,27 +206,23 @@ cell's result. SWEEP is a sweep id, or a matrix name (meaning its newest sweep).
 The time left is estimated from the average speed since submission, or, with --wait
 and --watch, since this command started.`,
 		Example: "  fleetctl matrix status nightly\n  fleetctl matrix status nightly-2794c5ed --watch",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
 			find := a.SweepNamed
 			if wait || watch {
 				find = a.sweepAwaited
 			}
-			report, err := find(cmd.Context(), client, args[0])
+			report, err := find(ctx, client, args[0])
 			if err != nil {
 				return err
 			}
 			if wait || watch {
-				return a.follow(cmd.Context(), client, report.Matrix.ID, watch)
+				return a.follow(ctx, client, report.Matrix.ID, watch)
 			}
 			for _, w := range report.Waits {
 				fmt.Fprintln(a.Err, cli.WaitText(w, time.Now()))
 			}
 			return a.printReport(report)
-		}}
+		})}
 	c.Flags().BoolVar(&wait, "wait", false, "wait until the sweep finishes")
 	c.Flags().BoolVar(&watch, "watch", false, "show live progress until the sweep finishes")
 	return c
@@ -239,13 +231,10 @@ and --watch, since this command started.`,
 // sweepAwaited is sweepNamed for those who wait anyway: a fleet that does not
 // answer for a moment is waited for, and said.
 func (a *app) sweepAwaited(ctx context.Context, client *api.Client, name string) (proto.Report, error) {
-	limit := time.NewTimer(silenceLimit)
-	defer limit.Stop()
-	tick := time.NewTicker(followEvery)
-	defer tick.Stop()
+	limit, tick := time.After(silenceLimit), time.Tick(followEvery)
 	for said := false; ; said = true {
 		report, err := a.SweepNamed(ctx, client, name)
-		if err == nil || ctx.Err() != nil || !mayPass(err) {
+		if err == nil || ctx.Err() != nil || errors.As(err, new(*exitcode.Error)) { // wrong input does not pass
 			return report, err
 		}
 		if !said {
@@ -254,33 +243,22 @@ func (a *app) sweepAwaited(ctx context.Context, client *api.Client, name string)
 		select {
 		case <-ctx.Done():
 			return report, context.Cause(ctx)
-		case <-limit.C:
+		case <-limit:
 			return report, err
-		case <-tick.C:
+		case <-tick:
 		}
 	}
 }
 
-// mayPass reports whether an error tells of the fleet at this moment, not of what
-// was asked.
-func mayPass(err error) bool {
-	var wrong *exitcode.Error
-	return !errors.As(err, &wrong)
-}
-
 func (a *app) matrixListCommand() *cobra.Command {
 	return &cobra.Command{Use: "list", Short: "List the sweeps, and what to do after each rollout", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			answer, err := client.Sweeps(cmd.Context())
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
+			answer, err := client.Sweeps(ctx)
 			if err != nil {
 				return a.Explain(err)
 			}
-			list, err := client.Rollouts(cmd.Context())
-			if p, ok := errors.AsType[*api.Problem](err); err != nil && (!ok || p.Code != api.CodeNotFound) { // an older coordinator lacks the route
+			list, err := client.Rollouts(ctx)
+			if err != nil && !cli.HasCode(err, api.CodeNotFound) { // an older coordinator lacks the route
 				return a.Explain(err)
 			}
 			if a.JSON {
@@ -295,7 +273,7 @@ func (a *app) matrixListCommand() *cobra.Command {
 				return nil
 			}
 			return writeSweepList(a.Out, answer.Sweeps, list)
-		}}
+		})}
 }
 
 func (a *app) matrixCancelCommand() *cobra.Command {
@@ -303,21 +281,13 @@ func (a *app) matrixCancelCommand() *cobra.Command {
 		Long: `Cancel stops a sweep and keeps its results. It also ends the sweep's rollout policy
 (rollout in the matrix file), even if the sweep finished long ago: new drivers then
 no longer start sweeps. SWEEP is an id, or the name of a matrix that has one active sweep.`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			client, err := a.Client()
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
+			answer, err := a.CancelNamed(ctx, client, args[0])
 			if err != nil {
 				return err
 			}
-			answer, err := a.CancelNamed(cmd.Context(), client, args[0])
-			if err != nil {
-				return err
-			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, answer)
-			}
-			fmt.Fprintf(a.Out, "%s cancelled; %s withdrawn\n", answer.ID, cli.Counted(answer.Closed, "task"))
-			return nil
-		}}
+			return a.Print(answer, "%s cancelled; %s withdrawn\n", answer.ID, cli.Counted(answer.Closed, "task"))
+		})}
 }
 
 // follow waits until a sweep is settled, shows progress on the way, and prints

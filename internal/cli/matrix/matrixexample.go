@@ -1,13 +1,11 @@
 package matrix
 
 import (
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/deploy"
-	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 )
 
@@ -25,10 +23,6 @@ func (a *app) matrixExampleCommand() *cobra.Command {
 			if !ok {
 				return exitcode.Usagef("there is no example %q; choose from %s", name, names)
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, map[string]string{"name": name, "source": source})
-			}
-			_, err := io.WriteString(a.Out, source)
-			return err
+			return a.Print(map[string]string{"name": name, "source": source}, "%s", source)
 		}}
 }

@@ -274,8 +274,7 @@ const (
 // that does not answer for a moment is waited for; ctx ends the wait.
 func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p *progress) (proto.Report, error) {
 	defer p.done()
-	tick := time.NewTicker(followEvery)
-	defer tick.Stop()
+	tick := time.Tick(followEvery)
 	var silentSince time.Time
 	var last proto.Report
 	f := follower{client: client, id: id, cells: p.watch && p.terminal}
@@ -305,7 +304,7 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 		select {
 		case <-ctx.Done():
 			return proto.Report{}, fmt.Errorf("stopped waiting for %s: %w; the sweep goes on in the fleet", id, context.Cause(ctx))
-		case <-tick.C:
+		case <-tick:
 		}
 	}
 }

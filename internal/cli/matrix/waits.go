@@ -2,6 +2,7 @@ package matrix
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
@@ -16,34 +17,20 @@ func otherOrigin(ctx context.Context, client *api.Client, origin proto.Origin, e
 	if err == nil || !strings.Contains(err.Error(), "is installed, but no ") {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, cli.RequestTimeout)
-	defer cancel()
-	list, listErr := client.Agents(limited)
-	if listErr != nil || len(list.Agents) == 0 {
+	origins := onlineOrigins(ctx, client)
+	if len(origins) == 0 || slices.Contains(origins, origin) {
 		return err
 	}
-	for _, a := range list.Agents {
-		if a.Origin == origin {
-			return err
-		}
-	}
-	other := list.Agents[0].Origin
-	return exitcode.Usagef("%w\nno online agent is %s; all are %s: pass --origin %s to use them", err, origin, other, other)
+	return exitcode.Usagef("%w\nno online agent is %s; all are %s: pass --origin %[3]s to use them", err, origin, origins[0])
 }
 
-// onlySimulated is whether agents are announced and none of them measures: a sweep
-// of measured cells would wait for ever.
-func onlySimulated(ctx context.Context, client *api.Client) bool {
+// onlineOrigins returns the origins that online agents have; none if the fleet does not say.
+func onlineOrigins(ctx context.Context, client *api.Client) (origins []proto.Origin) {
 	limited, cancel := context.WithTimeout(ctx, cli.RequestTimeout)
 	defer cancel()
-	list, err := client.Agents(limited)
-	if err != nil || len(list.Agents) == 0 {
-		return false
-	}
+	list, _ := client.Agents(limited)
 	for _, a := range list.Agents {
-		if a.Origin != proto.OriginSimulated {
-			return false
-		}
+		origins = append(origins, a.Origin)
 	}
-	return true
+	return slices.Compact(origins)
 }

@@ -5,8 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
-	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/fleet/node"
 )
 
@@ -34,12 +33,9 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 			if f.Virtual, err = node.FindVirtualCard(model, "--virtual", virtual); err != nil {
 				return err
 			}
-			fleet, err := config.Read(f.Config)
+			fleet, err := cli.ReadProtected(f.Config)
 			if err != nil {
-				return exitcode.WrongInput(err)
-			}
-			if err := fleet.Exposed(); err != nil {
-				return exitcode.WrongInput(err)
+				return err
 			}
 			ctx := cmd.Context()
 			if f.Child {

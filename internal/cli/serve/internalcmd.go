@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -59,13 +60,8 @@ func (a *app) guardCommand() *cobra.Command {
 func untilParentEnds(ctx context.Context) context.Context {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() { // ends with the process
-		buf := make([]byte, 1)
-		for {
-			if _, err := os.Stdin.Read(buf); err != nil {
-				cancel(errors.New("the parent process ended"))
-				return
-			}
-		}
+		_, _ = io.Copy(io.Discard, os.Stdin) // an error is an end too
+		cancel(errors.New("the parent process ended"))
 	}()
 	return ctx
 }

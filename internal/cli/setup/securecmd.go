@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/agent"
-	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/certs"
 	"github.com/oomfleet/oomfleet/proto"
@@ -72,11 +71,7 @@ func (a *app) makeNKey(f nkeyFlags) error {
 	if f.role == "agent" {
 		user = natsq.AgentUser(public, grant)
 	}
-	if a.JSON {
-		return cli.WriteJSON(a.Out, map[string]string{"user": public, "seed_file": f.out, "entry": user.Config()})
-	}
-	_, err = fmt.Fprint(a.Out, user.Config())
-	return err
+	return a.Print(map[string]string{"user": public, "seed_file": f.out, "entry": user.Config()}, "%s", user.Config())
 }
 
 // grant is what an agent's key will be for. It refuses one for every stack: a
@@ -132,10 +127,7 @@ every machine, and keep ca.key private.`,
 				return neverReplaced(err)
 			}
 			fmt.Fprintf(a.Err, "certificate authority written to %s; keep ca.key private\n", f.dir)
-			if a.JSON {
-				return cli.WriteJSON(a.Out, pairOfFiles{Certificate: ca, Key: key})
-			}
-			return nil
+			return a.Print(pairOfFiles{Certificate: ca, Key: key}, "")
 		}}
 	c.Flags().StringVar(&f.dir, "dir", ".", "folder for ca.pem and ca.key")
 	c.Flags().DurationVar(&f.valid, "valid", 10*year, "validity period")
@@ -195,10 +187,7 @@ coordinator's host. NATS and S3 servers need only --server-only.`,
 				return neverReplaced(err)
 			}
 			fmt.Fprintf(a.Err, "certificate in %s.pem, its key in %s.key\n", file, file)
-			if a.JSON {
-				return cli.WriteJSON(a.Out, pairOfFiles{Certificate: file + ".pem", Key: file + ".key"})
-			}
-			return nil
+			return a.Print(pairOfFiles{Certificate: file + ".pem", Key: file + ".key"}, "")
 		}}
 	c.Flags().StringVar(&f.dir, "dir", ".", "folder with ca.pem and ca.key")
 	c.Flags().StringVar(&f.name, "name", "", "base name of the .pem and .key files (required)")

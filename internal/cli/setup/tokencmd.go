@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/secret"
 )
 
 func (a *app) tokenCommand() *cobra.Command {
@@ -63,14 +64,16 @@ func (a *app) makeToken(f newToken) error {
 	}
 	shown := token.Reveal()
 	if f.file != "" {
-		if err := writePrivate(f.file, shown); err != nil {
-			return err
+		if err := secret.WriteNew(f.file, []byte(shown+"\n"), 0o600); errors.Is(err, fs.ErrExist) {
+			return exitcode.Usagef("%s already exists: choose another file, or remove it", f.file)
+		} else if err != nil {
+			return fmt.Errorf("write the secret: %w", err)
 		}
 		shown = ""
 	}
 	if f.add != "" {
 		if err := appendLine(f.add, holder.Line()); err != nil {
-			return err
+			return fmt.Errorf("append to the token file: %w", err)
 		}
 	}
 	if a.JSON {
@@ -86,31 +89,11 @@ func (a *app) makeToken(f newToken) error {
 	return nil
 }
 
-// writePrivate makes a file that its owner alone can read. It replaces none: a
-// secret that is overwritten cannot be had back.
-func writePrivate(path, text string) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return exitcode.Usagef("%s already exists: choose another file, or remove it", path)
-	}
-	if err != nil {
-		return fmt.Errorf("write the secret: %w", err)
-	}
-	_, err = fmt.Fprintln(f, text)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("write the secret: %w", err)
-	}
-	return nil
-}
-
 func appendLine(path, line string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
-		return fmt.Errorf("append to the token file: %w", err)
+		return err
 	}
 	_, err = fmt.Fprintln(f, line)
-	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("append to the token file: %w", err)
-	}
-	return nil
+	return errors.Join(err, f.Close())
 }

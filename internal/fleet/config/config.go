@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -247,7 +248,8 @@ func (f *Fleet) Validate() error {
 	case t.Dir != "" && !filepath.IsAbs(t.Dir):
 		bad("traces.dir %q must be an absolute path", t.Dir)
 	}
-	if n := f.forming(); n == 0 || n%2 == 0 {
+	forming := slices.DeleteFunc(slices.Clone(f.Coordinators), func(c Coordinator) bool { return c.Join })
+	if n := len(forming); n == 0 || n%2 == 0 {
 		bad("%d coordinators: configure one or three (with two, losing either stops the fleet)", n)
 	}
 	if h := f.Cluster.Heartbeat; h != 0 && h < 50*time.Millisecond {
@@ -293,29 +295,16 @@ func (f *Fleet) Validate() error {
 	return errors.Join(append(errs, f.guards()...)...)
 }
 
-// forming is how many coordinators form the cluster.
-func (f *Fleet) forming() int {
-	n := 0
-	for _, c := range f.Coordinators {
-		if !c.Join {
-			n++
-		}
-	}
-	return n
-}
-
 // Coordinator returns the member of this id; an empty id is the only member.
 func (f *Fleet) Coordinator(id string) (Coordinator, error) {
 	if id == "" && len(f.Coordinators) == 1 {
 		return f.Coordinators[0], nil
 	}
+	var ids []string
 	for _, c := range f.Coordinators {
 		if c.ID == id {
 			return c, nil
 		}
-	}
-	var ids []string
-	for _, c := range f.Coordinators {
 		ids = append(ids, c.ID)
 	}
 	return Coordinator{}, fmt.Errorf("no coordinator %q in the configuration: name one with --id (%s), or write it into the file", id, strings.Join(ids, ", "))

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -42,12 +43,7 @@ type Identity struct {
 }
 
 // SeedFile is the seed's file: the environment's where it names one.
-func (i Identity) SeedFile() string {
-	if path := os.Getenv(EnvQueueKeyFile); path != "" {
-		return path
-	}
-	return i.NKeyFile
-}
+func (i Identity) SeedFile() string { return cmp.Or(os.Getenv(EnvQueueKeyFile), i.NKeyFile) }
 
 // guards returns what is wrong with the files that guard the fleet.
 func (f *Fleet) guards() []error {

@@ -50,7 +50,7 @@ func TestAgentPausedPastItsLease(t *testing.T) {
 func TestAgentPartitioned(t *testing.T) {
 	t.Parallel()
 	net := newNetwork(t)
-	w := start(t, Config{Agents: 4, Via: net.via})
+	w := start(t, Config{Agents: 4, ConfigOf: routed(t, net.via)})
 	a := awayAgent(t, w, func() { net.cut("agent-0") }, func() { net.mend("agent-0") })
 	if a.offered == a.accepted {
 		t.Error("no result came late")
@@ -209,12 +209,12 @@ func TestTraceStoreMisbehaves(t *testing.T) {
 	t.Parallel()
 	plan := []trouble{storeHalf, storeSkew, storeSlow, storeBusy, storeHalf, storeSkew, storeSlow}
 	store := &troubledStore{plan: slices.Clone(plan), met: map[trouble]int{}}
-	w := start(t, Config{Via: func(from, to, address string) (string, error) {
+	w := start(t, Config{ConfigOf: routed(t, func(from, to, address string) (string, error) {
 		if to != "s3" || !strings.HasPrefix(from, "agent-") {
 			return address, nil
 		}
 		return store.front(t, address)
-	}})
+	})})
 	id := w.submit()
 	report := w.finish(id)
 	store.mu.Lock()

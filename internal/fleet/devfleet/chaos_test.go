@@ -47,7 +47,7 @@ func TestChaos(t *testing.T) {
 		calm = undisturbedReport(t)
 	}
 	net := newNetwork(t)
-	w := start(t, Config{Coordinators: 3, Agents: c.agents, Via: net.via})
+	w := start(t, Config{Coordinators: 3, Agents: c.agents, ConfigOf: routed(t, net.via)})
 	began := time.Now()
 	id := w.submitTrial(c)
 	w.gate.open()

@@ -1,13 +1,15 @@
 package devfleet
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
@@ -64,9 +66,9 @@ type Config struct {
 	// Drivers are those of the simulated agents, in turn; nil is the recorded
 	// one and a synthetic one.
 	Drivers []config.SimulatedDriver
-	// Via, if not nil, names the address by which one process reaches another,
-	// in place of the real one: a network in between that can be cut.
-	Via func(from, to, address string) (string, error)
+	// ConfigOf, if not nil, returns the configuration file of a process, in place of
+	// the fleet's own. Tests put a network that can be cut between processes with it.
+	ConfigOf func(f *Fleet, process string) string
 }
 
 // Validate returns every problem at once.
@@ -88,12 +90,12 @@ func (c Config) Validate() error {
 type Fleet struct {
 	cfg   Config
 	dir   string
-	temp  bool
 	api   knownPort
 	keys  []string // of the S3 server, as environment
 	conf  config.Fleet
 	procs map[string]*process
-	order []string // of starting; stopping goes backwards
+	stops []func() // each ends a process, in the order of their start
+	fail  context.CancelCauseFunc
 	ready chan struct{}
 }
 
@@ -103,15 +105,13 @@ func New(cfg Config) (*Fleet, error) {
 		return nil, err
 	}
 	f := &Fleet{cfg: cfg, dir: cfg.DataDir, procs: map[string]*process{}, ready: make(chan struct{})}
-	if f.cfg.Coordinators == 0 {
-		f.cfg.Coordinators = 1
-	}
-	if f.cfg.Agents == 0 {
-		f.cfg.Agents = map[AgentKind]int{AgentSim: 2, AgentGPU: 1, AgentVirtual: 1}[cfg.Agent]
+	f.cfg.Coordinators = cmp.Or(cfg.Coordinators, 1)
+	f.cfg.Agents = cmp.Or(cfg.Agents, map[AgentKind]int{AgentSim: 2, AgentGPU: 1, AgentVirtual: 1}[cfg.Agent])
+	if cfg.ConfigOf == nil {
+		f.cfg.ConfigOf = func(f *Fleet, _ string) string { return f.ConfigFile() }
 	}
 	var err error
 	if f.dir == "" {
-		f.temp = true
 		f.dir, err = os.MkdirTemp("", "oomfleet-dev-")
 	} else if f.dir, err = filepath.Abs(f.dir); err == nil {
 		err = os.MkdirAll(f.dir, 0o700)
@@ -130,14 +130,11 @@ func (f *Fleet) Ready() <-chan struct{} { return f.ready }
 
 // API is the coordinators' base URLs, separated by commas; valid once ready.
 func (f *Fleet) API() string {
-	var out string
-	for i, c := range f.conf.Coordinators {
-		if i > 0 {
-			out += ","
-		}
-		out += c.API
+	var urls []string
+	for _, c := range f.conf.Coordinators {
+		urls = append(urls, c.API)
 	}
-	return out
+	return strings.Join(urls, ",")
 }
 
 // ConfigFile is the fleet's configuration file; it exists once ready.
@@ -149,22 +146,23 @@ func (f *Fleet) Logs() string { return filepath.Join(f.dir, "logs") }
 // Run starts the fleet and blocks until ctx ends or a process cannot be
 // started; then it ends every process and removes temporary data.
 func (f *Fleet) Run(ctx context.Context) (err error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	s := &stage{fleet: f, cancel: cancel}
+	ctx, f.fail = context.WithCancelCause(ctx)
 	defer func() {
-		cancel(nil)
-		s.stop()
-		f.api.release()
-		if cause := s.failure(); cause != nil {
-			err = errors.Join(cause, err)
+		f.fail(nil)
+		for _, stop := range slices.Backward(f.stops) { // so that agents can still hand their task back
+			stop()
 		}
-		if f.temp {
+		f.api.release()
+		if cause, ok := context.Cause(ctx).(startError); ok {
+			err = errors.Join(cause.error, err)
+		}
+		if f.cfg.DataDir == "" {
 			err = errors.Join(err, os.RemoveAll(f.dir))
 		}
 	}()
-	if err := f.startAll(ctx, s); err != nil {
+	if err := f.startAll(ctx); err != nil {
 		if ctx.Err() != nil {
-			return nil // ended while starting; a failure is in the stage
+			return nil // ended while starting; a failure is the context's cause
 		}
 		return err
 	}
@@ -173,12 +171,12 @@ func (f *Fleet) Run(ctx context.Context) (err error) {
 	return nil
 }
 
-func (f *Fleet) startAll(ctx context.Context, s *stage) error {
+func (f *Fleet) startAll(ctx context.Context) error {
 	if err := f.makeGuards(); err != nil {
 		return err
 	}
-	queue := s.start(ctx, f.serverSpec("queue", "nats", nil, f.queueFlags()...))
-	traces, err := f.startTraces(ctx, s)
+	queue := f.supervise(ctx, f.serverSpec("queue", "nats", nil, f.queueFlags()...))
+	traces, err := f.startTraces(ctx)
 	if err != nil {
 		return err
 	}
@@ -195,15 +193,12 @@ func (f *Fleet) startAll(ctx context.Context, s *stage) error {
 	if err := f.conf.Write(f.ConfigFile()); err != nil {
 		return err
 	}
-	if err := f.routeAll(); err != nil {
-		return err
-	}
 	var waiting []*process
 	for _, c := range f.conf.Coordinators {
-		waiting = append(waiting, s.start(ctx, f.coordinatorSpec(c.ID)))
+		waiting = append(waiting, f.supervise(ctx, f.coordinatorSpec(c.ID)))
 	}
 	for i := range f.cfg.Agents {
-		waiting = append(waiting, s.start(ctx, f.agentSpec(i)))
+		waiting = append(waiting, f.supervise(ctx, f.agentSpec(i)))
 	}
 	for _, p := range waiting {
 		if _, err := p.awaitReady(ctx); err != nil {
@@ -215,15 +210,14 @@ func (f *Fleet) startAll(ctx context.Context, s *stage) error {
 
 // startTraces says where traces are kept. The folder is the S3 server's bucket,
 // so a data folder that was filled through the server opens without it.
-func (f *Fleet) startTraces(ctx context.Context, s *stage) (config.Traces, error) {
+func (f *Fleet) startTraces(ctx context.Context) (config.Traces, error) {
 	const bucket = "oomfleet"
 	if !f.cfg.S3 {
 		return config.Traces{Dir: filepath.Join(f.dir, "s3", "buckets", bucket)}, nil
 	}
-	if err := f.makeKeys(); err != nil {
-		return config.Traces{}, err
-	}
-	address, err := s.start(ctx, f.serverSpec("s3", "s3", f.keys, f.tlsFlags()...)).awaitReady(ctx)
+	// The keys live in the environment of this fleet's processes and nowhere else.
+	f.keys = []string{config.EnvAccessKey + "=dev" + rand.Text(), config.EnvSecretKey + "=" + rand.Text()}
+	address, err := f.supervise(ctx, f.serverSpec("s3", "s3", f.keys, f.tlsFlags()...)).awaitReady(ctx)
 	traces := config.Traces{URL: f.scheme() + address, Bucket: bucket, Region: "us-east-1"}
 	if f.cfg.Secure {
 		traces.CAFile = f.CAFile()
@@ -254,17 +248,6 @@ func (f *Fleet) placeCoordinators() error {
 	return nil
 }
 
-// makeKeys draws the S3 server's keys. They live in the environment of this
-// fleet's processes and nowhere else.
-func (f *Fleet) makeKeys() error {
-	raw := make([]byte, 24)
-	if _, err := rand.Read(raw); err != nil {
-		return fmt.Errorf("generate keys: %w", err)
-	}
-	f.keys = []string{config.EnvAccessKey + "=dev" + hex.EncodeToString(raw[:6]), config.EnvSecretKey + "=" + hex.EncodeToString(raw[6:])}
-	return nil
-}
-
 func (f *Fleet) serverSpec(name, sub string, env []string, flags ...string) spec {
 	folder := filepath.Join(f.dir, name)
 	return spec{name: name, env: env, args: func(address string) []string {
@@ -277,13 +260,13 @@ func (f *Fleet) serverSpec(name, sub string, env []string, flags ...string) spec
 }
 
 func (f *Fleet) coordinatorSpec(id string) spec {
-	return spec{name: "coordinator-" + id, env: f.keys, args: func(string) []string {
-		return []string{"coordinator", "--verbose", "--config", f.configOf("coordinator-" + id), "--id", id, "--child"}
-	}}
+	name := "coordinator-" + id
+	args := []string{"coordinator", "--verbose", "--config", f.cfg.ConfigOf(f, name), "--id", id, "--child"}
+	return spec{name: name, env: f.keys, args: func(string) []string { return args }}
 }
 
 func (f *Fleet) agentSpec(i int) spec {
-	args := []string{"agent", "--verbose", "--config", f.configOf(agentName(i)), "--child", "--work-dir", filepath.Join(f.dir, fmt.Sprintf("agent-%d", i))}
+	args := []string{"agent", "--verbose", "--config", f.cfg.ConfigOf(f, agentName(i)), "--child", "--work-dir", filepath.Join(f.dir, fmt.Sprintf("agent-%d", i))}
 	if f.cfg.Agent == AgentSim {
 		driver := f.conf.Simulated[i%len(f.conf.Simulated)].Driver
 		args = append(args, "--sim", "--sim-driver", driver, "--sim-card", fmt.Sprint(i))
@@ -302,10 +285,8 @@ func (f *Fleet) agentSpec(i int) spec {
 
 // hostPort is an address without its scheme.
 func hostPort(address string) string {
-	for _, scheme := range []string{"nats://", "tls://", "http://", "https://"} {
-		if len(address) > len(scheme) && address[:len(scheme)] == scheme {
-			return address[len(scheme):]
-		}
+	if _, rest, ok := strings.Cut(address, "://"); ok {
+		return rest
 	}
 	return address
 }

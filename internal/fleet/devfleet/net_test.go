@@ -47,7 +47,7 @@ func newNetwork(t *testing.T) *network {
 	return n
 }
 
-// via is a Config.Via.
+// via is a detour.
 func (n *network) via(from, to, address string) (string, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -2,6 +2,7 @@ package devfleet
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +41,8 @@ type process struct {
 	binary string
 	logs   string
 	ready  chan struct{} // closed at the first readiness
+	// starting is a lock that each start takes. A test holds it to keep the child down.
+	starting chan struct{}
 
 	// mu guards the fields below.
 	mu      sync.Mutex
@@ -47,14 +50,6 @@ type process struct {
 	address string
 	starts  int
 	ended   chan struct{} // closed when cmd was reaped; nil before the first start
-	up      chan struct{} // nil, or closed when the child may be started again
-}
-
-// errDown is returned when a start was held back by Fleet.Down.
-var errDown = errors.New("the process was stopped on purpose")
-
-func newProcess(binary, logs string, s spec) *process {
-	return &process{spec: s, binary: binary, logs: logs, ready: make(chan struct{})}
 }
 
 // run starts the child, starts it again whenever it dies, and ends it when ctx
@@ -63,18 +58,12 @@ func newProcess(binary, logs string, s spec) *process {
 func (p *process) run(ctx context.Context) error {
 	ends := backoff.Backoff{First: firstPause, Longest: longestPause}
 	for {
-		p.awaitUp(ctx)
 		began := time.Now()
 		err := p.once(ctx)
-		if errors.Is(err, errDown) {
-			continue
-		}
 		if ctx.Err() != nil {
 			return nil
 		}
-		select {
-		case <-p.ready:
-		default:
+		if p.currentAddress() == "" {
 			return fmt.Errorf("%s did not start: %w%s", p.spec.name, err, p.lastWords())
 		}
 		if time.Since(began) > longestPause {
@@ -88,20 +77,6 @@ func (p *process) run(ctx context.Context) error {
 	}
 }
 
-// awaitUp waits until the child may be started again.
-func (p *process) awaitUp(ctx context.Context) {
-	p.mu.Lock()
-	up := p.up
-	p.mu.Unlock()
-	if up == nil {
-		return
-	}
-	select {
-	case <-up:
-	case <-ctx.Done():
-	}
-}
-
 // once runs the child from start to end. Its stdin is a lifeline: it reaches
 // its end when this process dies, however that happens.
 func (p *process) once(ctx context.Context) error {
@@ -110,9 +85,8 @@ func (p *process) once(ctx context.Context) error {
 		return fmt.Errorf("open its log: %w", err)
 	}
 	defer log.Close()
-	p.mu.Lock()
-	cmd := exec.Command(p.binary, p.spec.args(p.address)...)
-	p.mu.Unlock()
+	cmd := exec.CommandContext(ctx, p.binary, p.spec.args(p.currentAddress())...)
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, stopTimeout
 	cmd.Env = append(os.Environ(), p.spec.env...)
 	cmd.Stderr = log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a Ctrl-C is for the parent
@@ -130,70 +104,36 @@ func (p *process) once(ctx context.Context) error {
 		out.Close()
 		return err
 	}
-	announced := make(chan struct{})
-	go func() { // ends with the child, which holds the other end
-		p.listen(out)
-		close(announced)
-	}()
-	ended := make(chan error, 1)
-	go func() {
-		<-announced
-		err := cmd.Wait()
-		close(gone)
-		ended <- err
-	}()
-	return p.await(ctx, cmd, ended)
+	defer close(gone)
+	late := time.AfterFunc(readyTimeout, func() {
+		if p.currentAddress() == "" {
+			cmd.Process.Kill()
+		}
+	})
+	p.listen(out) // ends with the child, which holds the other end
+	err = cmd.Wait()
+	if !late.Stop() && p.currentAddress() == "" {
+		return fmt.Errorf("not ready within %s", readyTimeout)
+	}
+	return cmp.Or(err, errors.New("it exited unexpectedly"))
 }
 
 // start starts the child unless it is kept down; gone is to be closed when it
 // was reaped.
 func (p *process) start(ctx context.Context, cmd *exec.Cmd) (gone chan struct{}, err error) {
+	select {
+	case p.starting <- struct{}{}:
+		defer func() { <-p.starting }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch {
-	case ctx.Err() != nil:
-		return nil, ctx.Err()
-	case p.up != nil:
-		return nil, errDown
-	}
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start it: %w", err)
 	}
 	p.cmd, p.ended, p.starts = cmd, make(chan struct{}), p.starts+1
 	return p.ended, nil
-}
-
-// await waits for the child's end, or ends it: when ctx ends, or when it is not
-// ready in time.
-func (p *process) await(ctx context.Context, cmd *exec.Cmd, ended <-chan error) error {
-	late := time.NewTimer(readyTimeout)
-	defer late.Stop()
-	ready := p.ready
-	for {
-		select {
-		case err := <-ended:
-			if err == nil {
-				err = errors.New("it exited unexpectedly")
-			}
-			return err
-		case <-ready:
-			late.Stop()
-			ready = nil
-		case <-late.C:
-			cmd.Process.Kill()
-			<-ended
-			return fmt.Errorf("not ready within %s", readyTimeout)
-		case <-ctx.Done():
-			cmd.Process.Signal(syscall.SIGTERM)
-			select {
-			case <-ended:
-			case <-time.After(stopTimeout):
-				cmd.Process.Kill()
-				<-ended
-			}
-			return ctx.Err()
-		}
-	}
 }
 
 // listen takes the child's first line as its address; whatever else it prints
@@ -239,3 +179,21 @@ func (p *process) lastWords() string {
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	return "\n  " + strings.Join(lines[max(0, len(lines)-5):], "\n  ")
 }
+
+// supervise runs a process until the fleet ends. Should it fail for good, the whole fleet ends
+// with its error. The process outlives ctx, so that all can be ended in order.
+func (f *Fleet) supervise(ctx context.Context, s spec) *process {
+	p := &process{spec: s, binary: f.cfg.Binary, logs: f.Logs(), ready: make(chan struct{}), starting: make(chan struct{}, 1)}
+	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var running sync.WaitGroup
+	running.Go(func() {
+		if err := p.run(own); err != nil {
+			f.fail(startError{err})
+		}
+	})
+	f.procs[s.name], f.stops = p, append(f.stops, func() { cancel(); running.Wait() })
+	return p
+}
+
+// startError is the cause with which a fleet ends when a process cannot be started.
+type startError struct{ error }

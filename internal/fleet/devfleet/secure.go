@@ -1,7 +1,6 @@
 package devfleet
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -117,10 +116,7 @@ func (f *Fleet) makeToken() error {
 	if err := os.WriteFile(f.TokenFile(), []byte(token.Reveal()+"\n"), 0o600); err != nil {
 		return fmt.Errorf("write the token: %w", err)
 	}
-	if err := os.WriteFile(f.keyFile("tokens"), []byte(holder.Line()+"\n"), 0o600); err != nil {
-		return fmt.Errorf("write the token file: %w", err)
-	}
-	return nil
+	return os.WriteFile(f.keyFile("tokens"), []byte(holder.Line()+"\n"), 0o600)
 }
 
 // scheme begins the addresses of the API and the trace store.
@@ -171,9 +167,16 @@ func (f *Fleet) Access() (api.Access, error) {
 	if err != nil {
 		return api.Access{}, err
 	}
-	var trust *tls.Config
-	if trust, err = (certs.Files{CA: f.CAFile()}).Client(); err != nil {
-		return api.Access{}, err
+	trust, err := certs.Files{CA: f.CAFile()}.Client()
+	return api.Access{Token: token, TLS: trust}, err
+}
+
+// Client returns a client with Access to the fleet, once it is ready.
+func (f *Fleet) Client() (*api.Client, error) {
+	client, badURL := api.NewClient(f.API())
+	access, err := f.Access()
+	if err := errors.Join(badURL, err); err != nil {
+		return nil, err
 	}
-	return api.Access{Token: token, TLS: trust}, nil
+	return client.With(access)
 }

@@ -1,11 +1,11 @@
 package natsserver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync"
 	"sync/atomic"
 )
 
@@ -13,26 +13,14 @@ import (
 // into an event: nats-server would end the process there, which a library may not.
 type logger struct {
 	out   *slog.Logger
-	once  sync.Once
-	fatal chan struct{} // closed at the first fatal line
+	fatal chan error // holds the first fatal line
 	// writeFailed is set once a stream could not write its file.
 	writeFailed atomic.Bool
-
-	mu  sync.Mutex
-	why string // guarded by mu
 }
 
 func newLogger(out *slog.Logger) *logger {
-	if out == nil {
-		out = slog.New(slog.DiscardHandler)
-	}
-	return &logger{out: out.With("component", "nats-server"), fatal: make(chan struct{})}
-}
-
-func (l *logger) reason() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.why
+	out = cmp.Or(out, slog.New(slog.DiscardHandler))
+	return &logger{out: out.With("component", "nats-server"), fatal: make(chan error, 1)}
 }
 
 func (l *logger) line(level slog.Level, format string, v []any) {
@@ -64,10 +52,8 @@ func (l *logger) Tracef(format string, v ...any) {}
 // Fatalf ends Run with the line as its error.
 func (l *logger) Fatalf(format string, v ...any) {
 	l.line(slog.LevelError, format, v)
-	l.once.Do(func() {
-		l.mu.Lock()
-		l.why = fmt.Sprintf(format, v...)
-		l.mu.Unlock()
-		close(l.fatal)
-	})
+	select {
+	case l.fatal <- fmt.Errorf(format, v...):
+	default:
+	}
 }

@@ -8,9 +8,11 @@
 package natsserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
 	"net"
@@ -89,11 +91,11 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return fmt.Errorf("nats server: %w", err)
 	}
-	unlock, err := lock(dir)
+	held, err := lock(dir)
 	if err != nil {
 		return fmt.Errorf("nats server: %w", err)
 	}
-	defer unlock()
+	defer held.Close()
 	for {
 		if err := serve(ctx, &cfg, dir); !errors.Is(err, errRestart) {
 			return err
@@ -165,8 +167,8 @@ func waitReady(ctx context.Context, srv *server.Server, log *logger) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-log.fatal:
-			return errors.New(log.reason())
+		case err := <-log.fatal:
+			return err
 		default:
 		}
 		if srv.ReadyForConnections(round) && srv.JetStreamEnabled() {
@@ -178,7 +180,7 @@ func waitReady(ctx context.Context, srv *server.Server, log *logger) error {
 
 // lock keeps two servers out of one folder, which nats-server itself does not:
 // both would write the same block files. The kernel drops it with the process.
-func lock(dir string) (unlock func(), err error) {
+func lock(dir string) (io.Closer, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -190,20 +192,15 @@ func lock(dir string) (unlock func(), err error) {
 		f.Close()
 		return nil, fmt.Errorf("folder %s is in use by another server: %w", dir, err)
 	}
-	return func() { f.Close() }, nil
+	return f, nil
 }
 
 func splitAddr(addr string) (host string, port int, err error) {
-	if addr == "" {
-		return "127.0.0.1", 0, nil
-	}
-	host, text, err := net.SplitHostPort(addr)
+	host, text, err := net.SplitHostPort(cmp.Or(addr, ":0"))
 	if err != nil {
 		return "", 0, fmt.Errorf("address %q: %w", addr, err)
 	}
-	if host == "" {
-		host = "127.0.0.1" // never all interfaces by omission
-	}
+	host = cmp.Or(host, "127.0.0.1") // never all interfaces by omission
 	port, err = strconv.Atoi(text)
 	if err != nil || port < 0 || port > math.MaxUint16 {
 		return "", 0, fmt.Errorf("address %q: port must be 0 to 65535", addr)

@@ -18,17 +18,15 @@ var errRestart = errors.New("the NATS server has to be restarted")
 func supervise(ctx context.Context, srv *server.Server, log *logger, dir string) error {
 	ended := make(chan struct{})
 	go func() { defer close(ended); srv.WaitForShutdown() }()
-	tick := time.NewTicker(2 * time.Second)
-	defer tick.Stop()
-	for {
+	for tick := time.Tick(2 * time.Second); ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-log.fatal:
-			return fmt.Errorf("nats server: %s", log.reason())
+		case err := <-log.fatal:
+			return fmt.Errorf("nats server: %w", err)
 		case <-ended:
 			return errors.New("nats server: stopped unexpectedly")
-		case <-tick.C:
+		case <-tick:
 			if (log.writeFailed.Load() || !srv.JetStreamEnabled()) && hasRoom(dir) {
 				log.out.Warn("restarting after a failed write, the disk has room again")
 				return errRestart

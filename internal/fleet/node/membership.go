@@ -17,18 +17,13 @@ import (
 // themselves, and the API addresses that the registry has.
 func (r *replica) ClusterMembers(ctx context.Context) []api.ClusterMember {
 	known := r.View().Members
+	roles := map[string]string{"Leader": "leader", "Follower": "follower", "Candidate": "candidate"} // raft's words, and the API's
 	out := []api.ClusterMember{}
 	for _, m := range r.Members(ctx) {
-		out = append(out, api.ClusterMember{NewMember: api.NewMember{ID: m.ID, RaftAddr: m.RaftAddr, API: known[m.ID].API}, Role: role(m), Why: m.Why,
+		out = append(out, api.ClusterMember{NewMember: api.NewMember{ID: m.ID, RaftAddr: m.RaftAddr, API: known[m.ID].API}, Role: roles[m.Role], Why: m.Why,
 			Voter: m.Voter, AppliedIndex: m.AppliedIndex, Age: m.Age.Seconds(), Hash: m.Hash, State: string(m.State), Trouble: m.Trouble})
 	}
 	return out
-}
-
-// role is raft's word in the words of the API.
-func role(m raftnode.Member) string {
-	words := map[string]string{"Leader": "leader", "Follower": "follower", "Candidate": "candidate", "Shutdown": ""}
-	return words[m.Role]
 }
 
 // AddMember implements api.Cluster. The member's API address goes to the
@@ -69,13 +64,11 @@ const attendEvery = time.Second
 // a member that was upgraded applies more, and one that the leader removed because
 // it was dead must hold nothing up any more.
 func (r *replica) syncMembers(ctx context.Context) error {
-	tick := time.NewTicker(attendEvery)
-	defer tick.Stop()
-	for {
+	for tick := time.Tick(attendEvery); ; {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
+		case <-tick:
 		}
 		if leading, _ := r.Leadership(); !leading {
 			continue

@@ -74,7 +74,7 @@ func (r *replica) complete(ctx context.Context) error {
 		}
 		// What the others apply is known when they have been asked: syncMembers.
 		member := registry.Member{ID: c.ID, API: c.API, CommandVersion: cmp.Or(r.Applies()[c.ID], known[c.ID].CommandVersion)}
-		if _, err := r.Propose(ctx, registry.Command{SetMember: &registry.SetMember{Member: member}}); err != nil {
+		if err := r.announce(ctx, member); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package devfleet
 import (
 	"context"
 	"fmt"
+	"sync"
 	"syscall"
 )
 
@@ -23,6 +24,9 @@ func (f *Fleet) Signal(name string, sig syscall.Signal) (pid int, err error) {
 	return p.cmd.Process.Pid, p.cmd.Process.Signal(sig)
 }
 
+// down holds the processes that Down keeps from starting.
+var down sync.Map
+
 // Down kills a process with SIGKILL, waits until it is gone, and keeps it down
 // until Up. It fails when ctx ends first.
 func (f *Fleet) Down(ctx context.Context, name string) error {
@@ -30,10 +34,10 @@ func (f *Fleet) Down(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	p.mu.Lock()
-	if p.up == nil {
-		p.up = make(chan struct{})
+	if _, already := down.LoadOrStore(p, true); !already {
+		p.starting <- struct{}{}
 	}
+	p.mu.Lock()
 	ended := p.ended
 	if ended != nil {
 		p.cmd.Process.Kill() //nolint:errcheck // gone already is as good
@@ -56,11 +60,8 @@ func (f *Fleet) Up(name string) error {
 	if err != nil {
 		return err
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.up != nil {
-		close(p.up)
-		p.up = nil
+	if _, was := down.LoadAndDelete(p); was {
+		<-p.starting
 	}
 	return nil
 }
