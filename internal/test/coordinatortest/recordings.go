@@ -24,15 +24,20 @@ type Recordings struct {
 	Programs map[proto.Digest][]byte
 }
 
+// countLocked counts a read or a write, and asks Fail.
+func (s *Recordings) countLocked() error {
+	if s.Reads++; s.Fail == nil {
+		return nil
+	}
+	return s.Fail(s.Reads)
+}
+
 // PutProgram keeps a program.
 func (s *Recordings) PutProgram(_ context.Context, text []byte) (proto.Digest, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.Reads++
-	if s.Fail != nil {
-		if err := s.Fail(s.Reads); err != nil {
-			return "", err
-		}
+	if err := s.countLocked(); err != nil {
+		return "", err
 	}
 	if s.Programs == nil {
 		s.Programs = make(map[proto.Digest][]byte)
@@ -46,11 +51,8 @@ func (s *Recordings) PutProgram(_ context.Context, text []byte) (proto.Digest, e
 func (s *Recordings) GetProgram(_ context.Context, digest proto.Digest) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.Reads++
-	if s.Fail != nil {
-		if err := s.Fail(s.Reads); err != nil {
-			return nil, err
-		}
+	if err := s.countLocked(); err != nil {
+		return nil, err
 	}
 	if text, ok := s.Programs[digest]; ok {
 		return text, nil
@@ -62,11 +64,8 @@ func (s *Recordings) GetProgram(_ context.Context, digest proto.Digest) ([]byte,
 func (s *Recordings) GetTrace(_ context.Context, digest proto.Digest) ([]allocator.Event, trace.Meta, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.Reads++
-	if s.Fail != nil {
-		if err := s.Fail(s.Reads); err != nil {
-			return nil, trace.Meta{}, err
-		}
+	if err := s.countLocked(); err != nil {
+		return nil, trace.Meta{}, err
 	}
 	var length int64
 	if _, err := fmt.Sscanf(string(digest), "%064x", &length); err != nil {

@@ -1,6 +1,7 @@
 package memq
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -21,28 +22,18 @@ const heardAtOnce = 64
 
 // Tell implements queue.Queue.
 func (q *Queue) Tell(ctx context.Context, pool proto.Pool, c proto.Control) error {
-	const op = "tell agents"
-	if err := q.open(ctx, op); err != nil {
-		return err
-	}
-	if err := checkToken("pool", string(pool)); err != nil {
-		return fmt.Errorf("%s: %w", op, err)
-	}
-	data, err := q.s.encode("what agents are told", c)
-	if err != nil {
-		return fmt.Errorf("%s: %w", op, err)
-	}
-	q.s.mu.Lock()
-	defer q.s.mu.Unlock()
-	for e := range q.s.listeners {
-		if e.pool == pool {
-			select {
-			case e.told <- data:
-			default:
+	return q.locked(ctx, "tell agents", func() error {
+		data, err := q.s.encode("what agents are told", c)
+		if err := cmp.Or(checkToken("pool", string(pool)), err); err != nil {
+			return err
+		}
+		for e := range q.s.listeners {
+			if e.pool == pool && len(e.told) < cap(e.told) {
+				e.told <- data
 			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // Listen implements queue.Queue.
@@ -53,9 +44,6 @@ func (q *Queue) Listen(ctx context.Context, pool proto.Pool, heard func(proto.Co
 	}
 	e := &listener{pool, make(chan []byte, heardAtOnce)}
 	q.s.mu.Lock()
-	if q.s.listeners == nil {
-		q.s.listeners = map[*listener]bool{}
-	}
 	q.s.listeners[e] = true
 	q.s.mu.Unlock()
 	defer func() {

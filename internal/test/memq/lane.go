@@ -1,7 +1,8 @@
 package memq
 
 import (
-	"container/heap"
+	"slices"
+	"sort"
 	"time"
 )
 
@@ -19,23 +20,23 @@ type item struct {
 // lease is up. The caller holds the store's mutex.
 type lane struct {
 	items map[string]*item
-	ready ready
-	held  held
+	ready []*item // oldest first
+	held  []hold  // by due time
 }
 
 func newLane() *lane { return &lane{items: map[string]*item{}} }
 
 func (l *lane) add(it *item) {
 	l.items[it.key] = it
-	heap.Push(&l.ready, it)
+	l.ready = append(l.ready, it) // it is the newest
 }
 
 // take hands out the oldest ready item until due, or returns nil.
 func (l *lane) take(now, due time.Time) *item {
 	l.release(now)
-	for l.ready.Len() > 0 {
-		it := heap.Pop(&l.ready).(*item)
-		if !it.gone && it.due.IsZero() {
+	for len(l.ready) > 0 {
+		it := l.ready[0]
+		if l.ready = l.ready[1:]; !it.gone && it.due.IsZero() {
 			l.hold(it, due)
 			return it
 		}
@@ -49,17 +50,18 @@ func (l *lane) hold(it *item, due time.Time) {
 		return
 	}
 	it.due = due
-	heap.Push(&l.held, hold{it, due})
+	at := sort.Search(len(l.held), func(i int) bool { return l.held[i].due.After(due) })
+	l.held = slices.Insert(l.held, at, hold{it, due})
 }
 
 // release makes items ready whose time is up. An entry whose item is due at
 // another time by now is out of date.
 func (l *lane) release(now time.Time) {
-	for l.held.Len() > 0 && !l.held[0].due.After(now) {
-		h := heap.Pop(&l.held).(hold)
-		if !h.gone && h.item.due.Equal(h.due) {
+	for ; len(l.held) > 0 && !l.held[0].due.After(now); l.held = l.held[1:] {
+		if h := l.held[0]; !h.gone && h.item.due.Equal(h.due) {
 			h.item.due = time.Time{}
-			heap.Push(&l.ready, h.item)
+			at := sort.Search(len(l.ready), func(i int) bool { return l.ready[i].seq > h.seq })
+			l.ready = slices.Insert(l.ready, at, h.item)
 		}
 	}
 }
@@ -74,40 +76,14 @@ func (l *lane) remove(it *item) {
 
 // next is when the first held item may come back; ok is false if none is held.
 func (l *lane) next() (due time.Time, ok bool) {
-	if l.held.Len() == 0 {
+	if len(l.held) == 0 {
 		return time.Time{}, false
 	}
 	return l.held[0].due, true
-}
-
-// ready is a heap by age.
-type ready []*item
-
-func (r ready) Len() int           { return len(r) }
-func (r ready) Less(i, j int) bool { return r[i].seq < r[j].seq }
-func (r ready) Swap(i, j int)      { r[i], r[j] = r[j], r[i] }
-func (r *ready) Push(x any)        { *r = append(*r, x.(*item)) }
-func (r *ready) Pop() any {
-	last := (*r)[len(*r)-1]
-	*r = (*r)[:len(*r)-1]
-	return last
 }
 
 // hold is one time at which an item was to come back.
 type hold struct {
 	*item
 	due time.Time
-}
-
-// held is a heap by due time.
-type held []hold
-
-func (h held) Len() int           { return len(h) }
-func (h held) Less(i, j int) bool { return h[i].due.Before(h[j].due) }
-func (h held) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *held) Push(x any)        { *h = append(*h, x.(hold)) }
-func (h *held) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return last
 }

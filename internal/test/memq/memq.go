@@ -1,6 +1,7 @@
 package memq
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,20 +36,8 @@ func (c Config) Validate() error {
 }
 
 func (c Config) withDefaults() Config {
-	for _, d := range []struct {
-		field *time.Duration
-		value time.Duration
-	}{{&c.Lease, 30 * time.Second}, {&c.ReportLease, 5 * time.Second}} {
-		if *d.field == 0 {
-			*d.field = d.value
-		}
-	}
-	if c.MaxTasks == 0 {
-		c.MaxTasks = 100_000
-	}
-	if c.MaxMessage == 0 {
-		c.MaxMessage = 1 << 20
-	}
+	c.Lease, c.ReportLease = cmp.Or(c.Lease, 30*time.Second), cmp.Or(c.ReportLease, 5*time.Second)
+	c.MaxTasks, c.MaxMessage = cmp.Or(c.MaxTasks, 100_000), cmp.Or(c.MaxMessage, 1<<20)
 	if c.Clock == nil {
 		c.Clock = wall{}
 	}
@@ -84,7 +73,7 @@ func New(cfg Config) (*Queue, error) {
 		return nil, fmt.Errorf("new queue: %w", err)
 	}
 	s := &store{cfg: cfg.withDefaults(), pools: map[proto.Pool]*lane{}, reports: newLane(),
-		seen: map[string]bool{}, agents: map[proto.AgentID]announced{}, changed: make(chan struct{})}
+		seen: map[string]bool{}, agents: map[proto.AgentID]announced{}, listeners: map[*listener]bool{}, changed: make(chan struct{})}
 	return s.client(), nil
 }
 
@@ -110,6 +99,19 @@ func (q *Queue) open(ctx context.Context, op string) error {
 	default:
 	}
 	if err := ctx.Err(); err != nil {
+		return fmt.Errorf("%s: %w", op, err)
+	}
+	return nil
+}
+
+// locked does op under the store's lock, unless the queue is closed or ctx has ended. Its error names op.
+func (q *Queue) locked(ctx context.Context, op string, do func() error) error {
+	if err := q.open(ctx, op); err != nil {
+		return err
+	}
+	q.s.mu.Lock()
+	defer q.s.mu.Unlock()
+	if err := do(); err != nil {
 		return fmt.Errorf("%s: %w", op, err)
 	}
 	return nil
@@ -174,10 +176,7 @@ func (s *store) encode(what string, v any) ([]byte, error) {
 
 // checkToken refuses what a queue with subjects could not carry.
 func checkToken(what, s string) error {
-	bad := strings.IndexFunc(s, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-'
-	})
-	if s == "" || bad >= 0 {
+	if s == "" || strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
 		return fmt.Errorf("%s %q is not made of a-z, 0-9 and - alone", what, s)
 	}
 	return nil

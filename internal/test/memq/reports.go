@@ -1,6 +1,7 @@
 package memq
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,33 +15,21 @@ import (
 
 // Report implements queue.Queue. Ids of reports are remembered for good.
 func (q *Queue) Report(ctx context.Context, r proto.Result) error {
-	op := "report result of task " + string(r.Task)
-	if err := q.open(ctx, op); err != nil {
-		return err
-	}
 	data, err := q.s.encode("result of task "+string(r.Task), r)
-	if err != nil {
-		return fmt.Errorf("%s: %w", op, err)
-	}
-	for _, t := range []struct{ what, text string }{{"task id", string(r.Task)}, {"agent id", string(r.Agent)}} {
-		if err := checkToken(t.what, t.text); err != nil {
-			return fmt.Errorf("%s: %w", op, err)
-		}
-	}
 	key := fmt.Sprintf("%s.%d.%s.%s", r.Task, r.Fence, r.Agent, data)
-	q.s.mu.Lock()
-	defer q.s.mu.Unlock()
-	if q.s.seen[key] {
+	return q.locked(ctx, "report result of task "+string(r.Task), func() error {
+		if err := cmp.Or(err, checkToken("task id", string(r.Task)), checkToken("agent id", string(r.Agent))); err != nil || q.s.seen[key] {
+			return err
+		}
+		if len(q.s.reports.items) >= q.s.cfg.MaxTasks {
+			return fmt.Errorf("%w: it holds %d reports", queue.ErrFull, len(q.s.reports.items))
+		}
+		q.s.seen[key] = true
+		q.s.seq++
+		q.s.reports.add(&item{key: key, data: data, seq: q.s.seq})
+		q.s.wakeLocked()
 		return nil
-	}
-	if len(q.s.reports.items) >= q.s.cfg.MaxTasks {
-		return fmt.Errorf("%s: %w: it holds %d reports", op, queue.ErrFull, len(q.s.reports.items))
-	}
-	q.s.seen[key] = true
-	q.s.seq++
-	q.s.reports.add(&item{key: key, data: data, seq: q.s.seq})
-	q.s.wakeLocked()
-	return nil
+	})
 }
 
 // NextReport implements queue.Queue.
@@ -53,13 +42,12 @@ func (q *Queue) NextReport(ctx context.Context) (queue.Report, error) {
 }
 
 // ReportsPending implements queue.Queue.
-func (q *Queue) ReportsPending(ctx context.Context) (int, error) {
-	if err := q.open(ctx, "count reports"); err != nil {
-		return 0, err
-	}
-	q.s.mu.Lock()
-	defer q.s.mu.Unlock()
-	return len(q.s.reports.items), nil
+func (q *Queue) ReportsPending(ctx context.Context) (n int, err error) {
+	err = q.locked(ctx, "count reports", func() error {
+		n = len(q.s.reports.items)
+		return nil
+	})
+	return n, err
 }
 
 // report implements queue.Report.
@@ -78,13 +66,10 @@ func (r *report) Result() (proto.Result, error) {
 }
 
 func (r *report) Ack(ctx context.Context) error {
-	if err := r.q.open(ctx, "ack report"); err != nil {
-		return err
-	}
-	r.q.s.mu.Lock()
-	defer r.q.s.mu.Unlock()
-	r.q.s.reports.remove(r.item)
-	return nil
+	return r.q.locked(ctx, "ack report", func() error {
+		r.q.s.reports.remove(r.item)
+		return nil
+	})
 }
 
 // announced is one agent's word about itself.
@@ -95,33 +80,23 @@ type announced struct {
 
 // Announce implements queue.Queue.
 func (q *Queue) Announce(ctx context.Context, a proto.AgentInfo, ttl time.Duration) error {
-	op := "announce agent " + string(a.ID)
-	if err := q.open(ctx, op); err != nil {
-		return err
-	}
-	if err := checkToken("agent id", string(a.ID)); err != nil {
-		return fmt.Errorf("%s: %w", op, err)
-	}
-	data, err := q.s.encode("agent "+string(a.ID), a)
-	if err != nil {
-		return fmt.Errorf("%s: %w", op, err)
-	}
-	ttl = max((ttl + time.Second - 1).Truncate(time.Second), time.Second)
-	q.s.mu.Lock()
-	defer q.s.mu.Unlock()
-	q.s.agents[a.ID] = announced{data, q.s.cfg.Clock.Now().Add(ttl)}
-	return nil
+	return q.locked(ctx, "announce agent "+string(a.ID), func() error {
+		data, err := q.s.encode("agent "+string(a.ID), a)
+		if err := cmp.Or(checkToken("agent id", string(a.ID)), err); err != nil {
+			return err
+		}
+		ttl = max((ttl + time.Second - 1).Truncate(time.Second), time.Second)
+		q.s.agents[a.ID] = announced{data, q.s.cfg.Clock.Now().Add(ttl)}
+		return nil
+	})
 }
 
 // Retire implements queue.Queue.
 func (q *Queue) Retire(ctx context.Context, id proto.AgentID) error {
-	if err := q.open(ctx, "retire agent "+string(id)); err != nil {
-		return err
-	}
-	q.s.mu.Lock()
-	defer q.s.mu.Unlock()
-	delete(q.s.agents, id)
-	return nil
+	return q.locked(ctx, "retire agent "+string(id), func() error {
+		delete(q.s.agents, id)
+		return nil
+	})
 }
 
 // Agents implements queue.Queue.

@@ -12,19 +12,16 @@ import (
 
 // Publish implements queue.Queue.
 func (q *Queue) Publish(ctx context.Context, tasks []proto.Task) (n int, err error) {
-	const op = "publish tasks"
-	if err := q.open(ctx, op); err != nil {
-		return 0, err
-	}
-	q.s.mu.Lock()
-	defer q.s.mu.Unlock()
-	defer q.s.wakeLocked()
-	for n, t := range tasks {
-		if err := q.s.publishLocked(t); err != nil {
-			return n, fmt.Errorf("%s: %w", op, err)
+	err = q.locked(ctx, "publish tasks", func() error {
+		defer q.s.wakeLocked()
+		for ; n < len(tasks); n++ {
+			if err := q.s.publishLocked(tasks[n]); err != nil {
+				return err
+			}
 		}
-	}
-	return len(tasks), nil
+		return nil
+	})
+	return n, err
 }
 
 func (s *store) publishLocked(t proto.Task) error {
@@ -144,12 +141,9 @@ func (d *delivery) Drop(ctx context.Context, _ string) error {
 }
 
 func (d *delivery) tell(ctx context.Context, op string, do func(*store, *lane)) error {
-	if err := d.q.open(ctx, op+" "+d.item.key); err != nil {
-		return err
-	}
-	d.q.s.mu.Lock()
-	defer d.q.s.mu.Unlock()
-	do(d.q.s, d.q.s.poolLocked(d.pool))
-	d.q.s.wakeLocked()
-	return nil
+	return d.q.locked(ctx, op+" "+d.item.key, func() error {
+		do(d.q.s, d.q.s.poolLocked(d.pool))
+		d.q.s.wakeLocked()
+		return nil
+	})
 }

@@ -156,19 +156,31 @@ func (b *bench) publish(tasks ...proto.Task) {
 	}
 }
 
+// finish takes the next task of a pool, acks it and returns it.
+func (b *bench) finish(pool proto.Pool) proto.Task {
+	b.Helper()
+	d, task := b.next(pool)
+	b.ok("Ack", d.Ack(b.ctx))
+	return task
+}
+
+// holds fails the test unless exactly n tasks lie in the queue.
+func (b *bench) holds(n int) {
+	b.Helper()
+	if ids := b.waiting(); len(ids) != n {
+		b.Fatalf("%d tasks wait, want %d", len(ids), n)
+	}
+}
+
 // next returns the next delivery of a pool and its task.
 func (b *bench) next(pool proto.Pool) (queue.Delivery, proto.Task) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, soon)
 	defer cancel()
 	d, err := b.q.Next(ctx, pool)
-	if err != nil {
-		b.Fatalf("Next: %v", err)
-	}
+	b.ok("Next", err)
 	t, err := d.Task()
-	if err != nil {
-		b.Fatalf("Task: %v", err)
-	}
+	b.ok("Task", err)
 	return d, t
 }
 
@@ -188,9 +200,7 @@ func (b *bench) nothing(pool proto.Pool) {
 
 func (b *bench) report(r proto.Result) {
 	b.Helper()
-	if err := b.q.Report(b.ctx, r); err != nil {
-		b.Fatalf("Report: %v", err)
-	}
+	b.ok("Report", b.q.Report(b.ctx, r))
 }
 
 func (b *bench) nextReport(q queue.Queue) (queue.Report, proto.Result) {
@@ -198,13 +208,9 @@ func (b *bench) nextReport(q queue.Queue) (queue.Report, proto.Result) {
 	ctx, cancel := context.WithTimeout(b.ctx, soon)
 	defer cancel()
 	rep, err := q.NextReport(ctx)
-	if err != nil {
-		b.Fatalf("NextReport: %v", err)
-	}
+	b.ok("NextReport", err)
 	r, err := rep.Result()
-	if err != nil {
-		b.Fatalf("Result: %v", err)
-	}
+	b.ok("Result", err)
 	return rep, r
 }
 

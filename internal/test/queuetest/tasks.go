@@ -27,9 +27,7 @@ func publishThenNext(b *bench) {
 	}
 	b.ok("Ack", d.Ack(b.ctx))
 	b.nothing(task.Pool())
-	if ids := b.waiting(); len(ids) != 0 {
-		b.Fatalf("%v waits after the ack", ids)
-	}
+	b.holds(0)
 }
 
 func poolsDoNotMix(b *bench) {
@@ -50,8 +48,7 @@ func publishedTwice(b *bench) {
 	b.publish(tasks...)
 	b.publish(tasks...)
 	for range 3 {
-		d, _ := b.next(tasks[0].Pool())
-		b.ok("Ack", d.Ack(b.ctx))
+		b.finish(tasks[0].Pool())
 	}
 	b.nothing(tasks[0].Pool())
 }
@@ -62,11 +59,9 @@ func publishedAgain(b *bench) {
 	task := NewTask("1", 1, 7)
 	for range 3 {
 		b.publish(task)
-		d, got := b.next(task.Pool())
-		if got.ID != task.ID {
+		if got := b.finish(task.Pool()); got.ID != task.ID {
 			b.Fatalf("got %s, want %s", got.ID, task.ID)
 		}
-		b.ok("Ack", d.Ack(b.ctx))
 	}
 }
 
@@ -76,9 +71,8 @@ func anotherFence(b *bench) {
 	b.publish(renewed, NewTask("1", 3, 7))
 	fences := map[proto.TaskID]proto.Fence{}
 	for range 3 {
-		d, got := b.next(old.Pool())
+		got := b.finish(old.Pool())
 		fences[got.ID] = got.Fence
-		b.ok("Ack", d.Ack(b.ctx))
 	}
 	if len(fences) != 3 || fences[renewed.ID] != 9 {
 		b.Fatalf("fences %v, want 9 for %s", fences, renewed.ID)
@@ -89,9 +83,7 @@ func anotherFence(b *bench) {
 func doubledInOneCall(b *bench) {
 	task := NewTask("1", 1, 7)
 	b.publish(task, NewTask("1", 2, 7), task)
-	if ids := b.waiting(); len(ids) != 2 {
-		b.Fatalf("%d tasks wait, want 2", len(ids))
-	}
+	b.holds(2)
 }
 
 func publishedWhileHeld(b *bench) {
@@ -141,13 +133,10 @@ func fullQueue(b *bench) {
 		b.Fatalf("Publish into a full queue: %d, %v", n, err)
 	}
 	for range 2 {
-		d, _ := b.next(tasks[0].Pool())
-		b.ok("Ack", d.Ack(b.ctx))
+		b.finish(tasks[0].Pool())
 	}
 	b.publish(tasks[3:]...)
-	if got := len(b.waiting()); got != 3 {
-		b.Fatalf("%d tasks wait, want 3", got)
-	}
+	b.holds(3)
 }
 
 func fullQueueKnown(b *bench) {
@@ -185,24 +174,18 @@ func badTaskID(b *bench) {
 			b.Errorf("Publish of id %q: %d, %v, want an error", id, n, err)
 		}
 	}
-	if ids := b.waiting(); len(ids) != 0 {
-		b.Fatalf("waiting %v", ids)
-	}
+	b.holds(0)
 	if _, err := b.q.Next(b.ctx, "no pool.*"); err == nil {
 		b.Fatal("Next of a pool that is no token: no error")
 	}
 }
 
 func waiting(b *bench) {
-	if ids := b.waiting(); len(ids) != 0 {
-		b.Fatalf("a new queue has %v", ids)
-	}
+	b.holds(0)
 	tasks := append(Tasks("1", 2), Tasks("2", 2)...)
 	b.publish(tasks...)
 	b.next(tasks[0].Pool()) // delivered tasks still lie in the queue
-	if ids := b.waiting(); len(ids) != 4 {
-		b.Fatalf("waiting %v, want 4", ids)
-	}
+	b.holds(4)
 }
 
 func remove(b *bench) {
@@ -213,12 +196,9 @@ func remove(b *bench) {
 	b.ok("Remove", b.q.Remove(b.ctx, tasks[0].Pool(), ids))
 	b.ok("Remove again", b.q.Remove(b.ctx, tasks[0].Pool(), ids))
 	b.ok("Remove nothing", b.q.Remove(b.ctx, tasks[0].Pool(), nil))
-	if waits := b.waiting(); len(waits) != 1 {
-		b.Fatalf("waiting %v, want one", waits)
-	}
+	b.holds(1)
 	b.ok("Ack of a removed task", held.Ack(b.ctx))
-	d, _ := b.next(tasks[0].Pool())
-	b.ok("Ack", d.Ack(b.ctx))
+	b.finish(tasks[0].Pool())
 	b.nothing(tasks[0].Pool())
 }
 
@@ -297,9 +277,7 @@ func lateAck(b *bench) {
 	first, _ := b.next(task.Pool())
 	second, _ := b.next(task.Pool())
 	b.ok("late Ack", first.Ack(b.ctx))
-	if ids := b.waiting(); len(ids) != 0 {
-		b.Fatalf("waiting %v after the late ack", ids)
-	}
+	b.holds(0)
 	b.ok("second Ack", second.Ack(b.ctx))
 	b.nothing(task.Pool())
 }
@@ -312,9 +290,7 @@ func retryAfter(b *bench) {
 	d, _ = b.next(task.Pool())
 	began, delay := time.Now(), 4*time.Second
 	b.ok("Retry", d.Retry(b.ctx, delay))
-	if ids := b.waiting(); len(ids) != 1 {
-		b.Fatalf("waiting %v, want the task that will be retried", ids)
-	}
+	b.holds(1)
 	b.nothing(task.Pool())
 	d, _ = b.next(task.Pool())
 	if took := time.Since(began); took < delay*9/10 {
@@ -334,8 +310,7 @@ func delayedRetries(b *bench) {
 	}
 	b.publish(tasks[1090:]...)
 	for range 10 {
-		d, _ := b.next(pool)
-		b.ok("Ack", d.Ack(b.ctx))
+		b.finish(pool)
 	}
 }
 
@@ -344,9 +319,7 @@ func drop(b *bench) {
 	b.publish(task)
 	d, _ := b.next(task.Pool())
 	b.ok("Drop", d.Drop(b.ctx, "protocol 9,\nthis build speaks 1 "+strings.Repeat("x", 2000)))
-	if ids := b.waiting(); len(ids) != 0 {
-		b.Fatalf("waiting %v after the drop", ids)
-	}
+	b.holds(0)
 	b.nothing(task.Pool())
 }
 

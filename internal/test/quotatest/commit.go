@@ -21,12 +21,9 @@ func (w *World) Apply(cmd registry.Command) registry.Reply {
 	w.Last = epoch.Add(time.Duration(w.index) * time.Second)
 	cmd.Version = registry.CommandVersion
 	text, err := registry.EncodeCommand(cmd) // through the codec, as a log would
-	if err != nil {
-		w.Fatal(err)
-	}
-	if cmd, err = registry.DecodeCommand(text); err != nil {
-		w.Fatal(err)
-	}
+	w.check(err)
+	cmd, err = registry.DecodeCommand(text)
+	w.check(err)
 	reply := w.Machine.Apply(w.index, w.Last, cmd)
 	if reply.Refused != "" {
 		w.Fatalf("apply: %s", reply.Refused)
@@ -38,7 +35,8 @@ func key(c proto.Cell) registry.Key {
 	return registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}
 }
 
-func (w *World) sweep(id proto.MatrixID, cells ...proto.Cell) {
+// Add adds cells that nothing is known of yet.
+func (w *World) Add(id proto.MatrixID, cells ...proto.Cell) {
 	w.Helper()
 	w.Apply(registry.Command{AddSweep: &registry.AddSweep{ID: id, Name: string(id), Origin: proto.OriginSimulated, Cells: cells, Source: "matrix",
 		Search: proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyEdges}}})
@@ -59,8 +57,8 @@ func (w *World) run(c proto.Cell, kind proto.TaskKind, quota proto.Bytes, fill f
 	w.Apply(registry.Command{TakeResult: &registry.TakeResult{Result: r}})
 }
 
-// record commits the recording of a cell.
-func (w *World) record(c proto.Cell) {
+// Record commits a recording of a cell that was added. It is that of default settings.
+func (w *World) Record(c proto.Cell) {
 	w.Helper()
 	ref, meta := w.store(c.SeqLen, c.Batch, c.ChunkSize)
 	w.run(c, proto.TaskRecord, 0, func(r *proto.Result) {
@@ -124,12 +122,6 @@ func (w *World) Settle(c proto.Cell, s registry.Settlement) {
 	w.Apply(registry.Command{Settle: &registry.Settle{Key: key(c), Settlement: s, Runs: len(w.View().Records.Get(key(c)).Runs)}})
 }
 
-// Add adds cells that nothing is known of yet.
-func (w *World) Add(id proto.MatrixID, cells ...proto.Cell) { w.Helper(); w.sweep(id, cells...) }
-
-// Record commits a recording of a cell that was added. It is that of default settings.
-func (w *World) Record(c proto.Cell) { w.Helper(); w.record(c) }
-
 // program commits the program of some recorded cells.
 func (w *World) program(cells []proto.Cell) {
 	w.Helper()
@@ -149,9 +141,7 @@ func (w *World) program(cells []proto.Cell) {
 		text, err := json.Marshal(family)
 		return memoryModel{text, family.Domains()}, 0, err
 	})
-	if err != nil {
-		w.Fatal(err)
-	}
+	w.check(err)
 	set.Program = trace.DigestOf(model.text)
 	w.programs[set.Program] = model.text
 	for _, d := range model.domains {
@@ -175,14 +165,10 @@ func (w *World) fit(cells []proto.Cell) {
 			Process: int64(*m.ProcessPeak), Weights: int64(*m.Weights), Context: int64(*m.Context)})
 	}
 	models, err := fit.Fit(points, fit.Options{})
-	if err != nil {
-		w.Fatal(err)
-	}
+	w.check(err)
 	for _, m := range models {
 		text, err := json.Marshal(m)
-		if err != nil {
-			w.Fatal(err)
-		}
+		w.check(err)
 		doc := proto.Coefficients{Group: group, QuotaKind: set.Key.QuotaKind, Origin: proto.OriginSimulated, Target: string(m.Target), Points: m.Points,
 			ResidualMaxRel: m.ResidualMaxRel, Domain: proto.Domain{SeqLen: m.Domain.SeqLen, Batch: m.Domain.Batch}, Model: text}
 		for _, term := range m.Terms {
@@ -192,4 +178,12 @@ func (w *World) fit(cells []proto.Cell) {
 	}
 	slices.Sort(set.Evidence)
 	w.Apply(registry.Command{SetCoefficients: &set})
+}
+
+// check fails the test on an error.
+func (w *World) check(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
 }

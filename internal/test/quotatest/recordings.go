@@ -38,9 +38,7 @@ type memoryModel struct {
 func (w *World) load(seqLen, batch, chunk int) *recording {
 	w.Helper()
 	text, err := os.ReadFile(w.file(seqLen, batch, chunk))
-	if err != nil {
-		w.Fatal(err)
-	}
+	w.check(err)
 	digest := trace.DigestOf(text)
 	loaded, err := loadedFiles.Load(digest, cacheLimit, func() (*recording, int, error) {
 		events, meta, err := trace.Decode(bytes.NewReader(text), int64(len(text)))
@@ -51,8 +49,6 @@ func (w *World) load(seqLen, batch, chunk int) *recording {
 		sweep := sync.OnceValues(func() (allocator.SweepResult, error) { return program.Sweep(allocator.SweepOptions{}) })
 		return &recording{text: text, digest: digest, events: events, meta: meta, program: program, sweep: sweep}, 0, err
 	})
-	if err != nil {
-		w.Fatal(err)
-	}
+	w.check(err)
 	return loaded
 }

@@ -67,9 +67,9 @@ func New(t testing.TB, folder string) *World {
 		c.Driver = Synthetic
 		synthetic = append(synthetic, c)
 	}
-	w.sweep("rollout", append(append(append([]proto.Cell{pair}, row...), chunked...), synthetic...)...)
+	w.Add("rollout", append(append(append([]proto.Cell{pair}, row...), chunked...), synthetic...)...)
 	for _, c := range append(append([]proto.Cell{pair}, row...), append(chunked, synthetic...)...) {
-		w.record(c)
+		w.Record(c)
 		w.predict(c)
 	}
 	w.program(row[:4])

@@ -15,9 +15,7 @@ func objects(t *testing.T, s *trace.Store) []trace.StoredObject {
 	t.Helper()
 	var out []trace.StoredObject
 	for o, err := range s.Objects(t.Context()) {
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		out = append(out, o)
 	}
 	return out
@@ -30,16 +28,10 @@ func storeObjects(t *testing.T, d trace.Driver) {
 	}
 	ref := putTrace(t, d, 1)
 	evidence, err := store.PutEvidence(t.Context(), proto.Result{Task: "s-0-1"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	program, err := store.PutProgram(t.Context(), []byte("{}"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := store.CanaryPut(t.Context(), "an agent"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, store.CanaryPut(t.Context(), "an agent"))
 	put(t, d, "traces/readme.txt", []byte("foreign"))
 	put(t, d, "elsewhere/"+string(ref.Digest)+".parquet", []byte("foreign"))
 	var kinds []trace.ObjectKind

@@ -31,9 +31,7 @@ func putTrace(t *testing.T, d trace.Driver, seed int) proto.TraceRef {
 	t.Helper()
 	events, meta := Sample(seed)
 	ref, err := trace.NewStore(d).PutTrace(t.Context(), events, meta)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return ref
 }
 
@@ -43,17 +41,13 @@ func storeTrace(t *testing.T, d trace.Driver) {
 	store := trace.NewStore(d)
 	ref := putTrace(t, d, 1)
 	events, meta, err := store.GetTrace(t.Context(), ref.Digest)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	want, wantMeta := Sample(1)
 	if !slices.Equal(events, want) || meta.Cell.ID() != wantMeta.Cell.ID() || meta.Origin != wantMeta.Origin {
 		t.Errorf("%d events, meta %+v", len(events), meta)
 	}
 	body, size, err := store.Open(t.Context(), ref.Digest)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer body.Close()
 	file, err := io.ReadAll(body)
 	if err != nil || size != ref.Size || proto.Bytes(len(file)) != size || trace.DigestOf(file) != ref.Digest {
@@ -75,9 +69,7 @@ func storeEvidence(t *testing.T, d trace.Driver) {
 	store := trace.NewStore(d)
 	result := proto.Result{Task: "s-0-1", Outcome: proto.OutcomeOOMQuota, Evidence: proto.Evidence{Message: "CUDA out of memory. <&>"}}
 	digest, err := store.PutEvidence(t.Context(), result)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	got, err := store.GetEvidence(t.Context(), digest)
 	if err != nil || got.Task != result.Task || got.Outcome != result.Outcome || got.Evidence.Message != result.Evidence.Message {
 		t.Errorf("%+v, %v", got, err)
@@ -101,9 +93,7 @@ func storeProgram(t *testing.T, d trace.Driver) {
 		t.Errorf("got %q, %v", got, err)
 	}
 	key := "programs/" + string(digest) + ".json"
-	if err := d.Put(t.Context(), key, bytes.NewReader(text[1:]), trace.Info{Size: proto.Bytes(len(text) - 1), SHA256: digest}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.Put(t.Context(), key, bytes.NewReader(text[1:]), trace.Info{Size: proto.Bytes(len(text) - 1), SHA256: digest}))
 	if _, err := store.GetProgram(t.Context(), digest); !errors.Is(err, trace.ErrCorrupt) {
 		t.Errorf("cut short: %v", err)
 	}
@@ -128,9 +118,7 @@ func storeCorrupt(t *testing.T, d trace.Driver) {
 	} {
 		// The label is the right one: only the content tells.
 		info := trace.Info{Size: proto.Bytes(len(content)), SHA256: ref.Digest}
-		if err := d.Put(t.Context(), traceKey(ref), bytes.NewReader(content), info); err != nil {
-			t.Fatal(err)
-		}
+		must(t, d.Put(t.Context(), traceKey(ref), bytes.NewReader(content), info))
 		if _, _, err := store.GetTrace(t.Context(), ref.Digest); !errors.Is(err, trace.ErrCorrupt) {
 			t.Errorf("%s: get: %v", name, err)
 		}
@@ -138,9 +126,7 @@ func storeCorrupt(t *testing.T, d trace.Driver) {
 			t.Errorf("%s: describe: %v", name, err)
 		}
 		body, _, err := store.Open(t.Context(), ref.Digest)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if _, err := io.Copy(io.Discard, body); !errors.Is(err, trace.ErrCorrupt) {
 			t.Errorf("%s: download: %v", name, err)
 		}
@@ -187,9 +173,7 @@ func storeMissing(t *testing.T, d trace.Driver) {
 }
 
 func storeCanary(t *testing.T, d trace.Driver) {
-	if err := trace.NewStore(d).Canary(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, trace.NewStore(d).Canary(t.Context()))
 	for object, err := range d.List(t.Context(), "") {
 		t.Errorf("the canary left %v, %v", object, err)
 	}
@@ -211,9 +195,7 @@ func storeList(t *testing.T, d trace.Driver) {
 		t.Fatal(err)
 	}
 	for stored, err := range store.List(t.Context()) {
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		ref, known := want[stored.Digest]
 		if !known || stored.Size != ref.Size || stored.Modified.IsZero() {
 			t.Errorf("%+v, reference %+v", stored, ref)

@@ -59,9 +59,7 @@ func put(t *testing.T, d trace.Driver, key string, content []byte) {
 func read(t *testing.T, d trace.Driver, key string) []byte {
 	t.Helper()
 	body, info, err := d.Open(t.Context(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer body.Close()
 	content, err := io.ReadAll(body)
 	if err != nil {
@@ -101,9 +99,7 @@ func replace(t *testing.T, d trace.Driver) {
 	if got := read(t, d, "replace/x"); string(got) != "second" {
 		t.Errorf("content %q", got)
 	}
-	if err := d.Delete(t.Context(), "replace/x"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, d.Delete(t.Context(), "replace/x"))
 	if _, err := d.Stat(t.Context(), "replace/x"); !errors.Is(err, trace.ErrNotFound) {
 		t.Errorf("after deletion: %v", err)
 	}
@@ -192,9 +188,7 @@ func list(t *testing.T, d trace.Driver) {
 
 	var got []string
 	for object, err := range d.List(t.Context(), "list/") {
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if object.Size != 3 || object.Modified.IsZero() {
 			t.Fatalf("%+v", object)
 		}
@@ -205,9 +199,7 @@ func list(t *testing.T, d trace.Driver) {
 	}
 	got = nil
 	for object, err := range d.List(t.Context(), "list/000") { // not a folder; ended early
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if got = append(got, object.Key); len(got) == 3 {
 			break
 		}
@@ -277,5 +269,13 @@ func cancelled(t *testing.T, d trace.Driver) {
 	}
 	if _, err := d.Stat(t.Context(), "cancelled/y"); !errors.Is(err, trace.ErrNotFound) {
 		t.Errorf("a cancelled put stored something: %v", err)
+	}
+}
+
+// must ends the test on an error.
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

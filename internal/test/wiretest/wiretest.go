@@ -86,9 +86,7 @@ func Check(t *testing.T, documents []Document) {
 				if os.IsNotExist(err) && v != newest {
 					continue // that version had none
 				}
-				if err != nil {
-					t.Fatal(err)
-				}
+				must(t, err)
 				got, err := d.Again(text)
 				if err != nil {
 					t.Errorf("%s cannot be read: %v", v, err)
@@ -125,17 +123,11 @@ func (d Document) unknown(t *testing.T) {
 func Golden(t *testing.T, path string, text []byte) {
 	t.Helper()
 	if Rewriting() {
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, text, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		must(t, os.WriteFile(path, text, 0o644))
 	}
 	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if !bytes.Equal(bytes.TrimSpace(text), bytes.TrimSpace(want)) {
 		t.Errorf("today's document is not %s any more. If that version is released, add the next one (see package wiretest); "+
 			"if not, run this test with -rewrite and read the difference.\ngot  %s\nwant %s", path, text, want)
@@ -179,4 +171,12 @@ func missing(old, now any, at string) (lost []string) {
 	}
 	slices.Sort(lost)
 	return lost
+}
+
+// must ends the test on an error.
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
