@@ -23,6 +23,7 @@ FUZZJOBS  ?= 2
 PYTHON    ?= python3
 SEED      ?= 1
 N         ?= 10000
+MUTANTS   ?= 200
 ARCH      ?= $(shell go env GOHOSTARCH)
 NFPM      ?= go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.43.0
 GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
@@ -30,7 +31,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= $(FASTGC) go build
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help allocators card-margins build store dist wheel test test-long nightly vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
+.PHONY: help allocators card-margins build store dist wheel test test-long nightly mutants vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -59,8 +60,12 @@ test: ## vet, and every test but the long ones, whole fleets included; no GPU, n
 test-long: ## the long tests: fleets while their parts die, the web UI in Chromium, real torch
 	@.ci/long long $(TESTFLAGS)
 
-nightly: ## the random and the very slow checks: fuzzing, chaos, thousands of simulated fleets, the race detector, old torch; also STAGES="fuzz race"
+nightly: ## the random and the very slow checks: fuzzing, chaos, planted faults, thousands of simulated fleets, the race detector, old torch; also STAGES="fuzz race"
 	@.ci/nightly $(STAGES)
+
+mutants: ## plant MUTANTS (200, or all) faults in the code that decides a cap, and count those that the tests catch; also SEED=n ONLY=path
+	@. .ci/env; go test -vet=off -tags long -run '^TestConfined' -bench Mutants -benchtime 1x -timeout 0 ./internal/check/mutants \
+		-args -seed $(SEED) -faults $(MUTANTS:all=0) -only '$(ONLY)'
 
 vulncheck: ## look for known vulnerabilities with govulncheck; needs its database, or a copy as VULNDB=url
 	$(FASTGC) go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 $(if $(VULNDB),-db '$(VULNDB)') ./cmd/...

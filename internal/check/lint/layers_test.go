@@ -141,6 +141,7 @@ var places = map[string]place{
 	"internal/check/cardmargins":    {layer: testing_},
 	"internal/check/fleetbench":     {layer: testing_},
 	"internal/check/fleetsim":       {layer: testing_},
+	"internal/check/mutants":        {layer: testing_},
 	"internal/check/schedulertest":  {layer: testing_},
 	"internal/check/lint":           {layer: testing_},
 	"internal/test/coordinatortest": {layer: testing_},
