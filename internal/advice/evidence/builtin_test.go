@@ -1,0 +1,112 @@
+package evidence_test
+
+import (
+	"sync"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/measured"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// The answers of the built-in data come from replays of ESMFold, so these tests compare them only with the stored ones.
+// Most ask for a single pass of the model, which replays quickly.
+
+var openBuiltIn = sync.OnceValues(func() (quota.Adviser, error) {
+	view, err := measured.Open(nil)
+	return quota.Adviser{View: view, Carried: true, Index: &quota.Index{}, Library: quota.Library{Answers: new(replay.Answers)}}, err
+})
+
+func builtIn(t *testing.T) quota.Adviser {
+	a, err := openBuiltIn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
+// fold returns an ESMFold job with one pass, on torch 2.11.
+func fold(length, batch int, edits ...jobEdit) quota.Job {
+	return job(length, batch, append([]jobEdit{workload(workloads.ESMFold), params("recycles=0"), torch("2.11")}, edits...)...)
+}
+
+func TestBuiltInAnswers(t *testing.T) {
+	a := builtIn(t)
+	checkAnswers(t, []question{
+		{"a measured size", a, fold(384, 1, params()), ""},
+		{"no particular card", a, fold(100, 1), ""},
+		{"the measured card and driver", a, fold(100, 1, gpu("H200"), driver(workloads.Driver)), ""},
+		{"another driver", a, fold(100, 1, driver("1.2")), ""},
+		{"all drivers", a, fold(100, 1, driver("all")), ""},
+		{"two drivers", a, fold(100, 1, driver("1.2,3.4")), ""},
+		{"a card with a virtual twin", a, fold(100, 1, gpu("RTX 5090")), ""},
+		{"a card with a smaller context", a, fold(100, 1, gpu("T4")), ""},
+		{"a card without a twin", a, fold(100, 1, gpu("RTX 3070")), ""},
+		{"only its memory", a, fold(100, 1, memory(16000)), ""},
+		{"no margin on any torch", a, fold(256, 2, params(), torch(""), margin(0)), ""},
+		{"too large to replay", a, fold(6000, 1, process), ""},
+		{"beyond the checked lengths", a, fold(3000, 1), ""},
+		{"far too large", a, fold(1e6, 1e5), "outside_domain"},
+		{"settings that fill any cap", a, fold(100, 1, conf(expands+",max_split_size_mb:64")), ""},
+		{"settings that cannot be replayed", a, fold(100, 1, conf("backend:cudaMallocAsync")), "not_covered"},
+		{"other variables", a, fold(100, 1, func(j *quota.Job) { j.Env = map[string]string{"A": "b"} }), "not_covered"},
+		{"simulated", a, fold(100, 1, origin(proto.OriginSimulated)), "not_covered"},
+		{"another workload", a, job(100, 1), "not_covered"},
+		{"ESMFold2", a, fold(50, 1, workload(workloads.ESMFold2)), ""},
+		{"ESMFold2 with known residues", a, fold(50, 1, workload(workloads.ESMFold2), params("recycles=0", "residues=W")), ""},
+	})
+}
+
+func TestBuiltInMarginsForOtherScripts(t *testing.T) {
+	a := builtIn(t)
+	checkAnswers(t, []question{
+		{"padded batches", a, fold(200, 2), ""},
+		{"real proteins", a, fold(256, 1, chunks(64), params(), torch("2.15"), process), ""},
+	})
+}
+
+func TestBuiltInLoops(t *testing.T) {
+	a := builtIn(t)
+	checkAnswers(t, []question{
+		{"a shorter input may need more", a, fold(0, 1, lengths(383, 384, 1), times(1), chunks(128), emptying), ""},
+		{"batches with an emptied cache", a, fold(0, 4, lengths(60, 60, 1), times(1), emptying), ""},
+	})
+}
+
+func TestBuiltInRemedies(t *testing.T) {
+	a := builtIn(t)
+	checkAnswers(t, []question{
+		{"float32 on a small card", a, fold(300, 1, params("recycles=0", "stem=float32"), memory(12000), advise), ""},
+		{"a long protein", a, fold(900, 1, memory(20000), advise), ""},
+	})
+}
+
+func TestBuiltInSearches(t *testing.T) {
+	a := builtIn(t)
+	checkSearches(t, []search{
+		{"a length", a, fold(0, 1), 12000, ""},
+		{"a batch", a, fold(100, 0), 9000, ""},
+		{"a length in chunks", a, fold(0, 1, chunks(128)), 8600, ""},
+		{"nothing fits", a, fold(0, 1, advise, process), 4000, "nothing_fits"},
+		{"no batch fits", a, fold(900, 0, advise, process), 4000, "nothing_fits"},
+	})
+}
+
+func TestBuiltInChangesThatAllowALargerSize(t *testing.T) {
+	checkSearches(t, []search{{"a length", builtIn(t), fold(0, 1, advise, process), 13000, ""}})
+}
+
+func TestAFleetBorrowsFromTheBuiltInData(t *testing.T) {
+	esmfold := func(r ...recordEdit) quota.Adviser {
+		a := fleetOf(cell(900, 1, append([]recordEdit{ofWorkload(workloads.ESMFold, "recycles=0", "stem=bfloat16"), recorded(700)}, r...)...),
+			cell(100, 1, ofWorkload(workloads.ESMFold, "recycles=0", "stem=bfloat16"), certified(8400)))
+		a.BuiltIn = openBuiltIn
+		return a
+	}
+	checkAnswers(t, []question{
+		{"a remedy that it has not swept", esmfold(certified(44000)), fold(900, 1, advise, torch("")), ""},
+		{"a size that it knows only roughly", esmfold(certified(44000)), fold(200, 1, advise, torch("")), ""},
+	})
+}
