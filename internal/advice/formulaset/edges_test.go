@@ -1,0 +1,57 @@
+package formulaset
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestAddChangesOneTermOrAppendsIt(t *testing.T) {
+	c := proto.Coefficients{Terms: []proto.Term{{Name: "fixed", Value: 10}}}
+	for _, add := range []struct {
+		name         string
+		bytes, total float64
+		terms        int
+	}{{"fixed", 1.5, 12, 1}, {"slack", 3, 13, 2}, {"slack", 0, 10, 1}, {"fixed", -1, 10, 1}} {
+		if got := Add(c, add.name, add.bytes); float64(got.Bytes(1, 1)) != add.total || len(got.Terms) != add.terms {
+			t.Errorf("%+v: %v", add, got.Terms)
+		}
+	}
+}
+
+func TestRaiseLooksOnlyAtOverlappingDomains(t *testing.T) {
+	if got := Area(proto.Domain{SeqLen: proto.Range{10, 19}, Batch: proto.Range{2, 4}}); got != 30 {
+		t.Errorf("the area is %v", got)
+	}
+	own := reserve(proto.Range{10, 20}, map[string]float64{"fixed": 100})
+	same, higher := reserve(proto.Range{10, 19}, map[string]float64{"fixed": 100}), reserve(proto.Range{20, 30}, map[string]float64{"fixed": 150})
+	apart := reserve(proto.Range{21, 30}, map[string]float64{"context": 900})
+	if raised, covered := Raise(own, []proto.Coefficients{same, apart}); covered || raised.Bytes(10, 1) != 100 {
+		t.Errorf("length 20 has no other formula, but covered is %v, with %v", covered, raised.Terms)
+	}
+	if raised, covered := Raise(own, []proto.Coefficients{same, higher}); !covered || raised.Bytes(10, 1) != 151 { // one byte is for rounding
+		t.Errorf("covered is %v, with %v", covered, raised.Terms)
+	}
+}
+
+func TestDefaultSettingsComeFirst(t *testing.T) {
+	variable := map[string]string{"A": "b"}
+	groups := []proto.Group{{Driver: "1"}, {Driver: "2"}, {ChunkSize: 64}, {ChunkSize: 128}, {Env: variable}, {Env: variable, ChunkSize: 64}}
+	var all []proto.Coefficients
+	for _, i := range []int{1, 4, 2, 5, 0, 3} {
+		all = append(all, proto.Coefficients{Group: groups[i], Points: i})
+	}
+	if sets := Split(all); !slices.IsSortedFunc(sets, func(a, b Set) int { return a[0].Points - b[0].Points }) {
+		t.Errorf("the order is %v", sets)
+	}
+}
+
+func TestOnlyAWastefulFormulaShowsItsNotes(t *testing.T) {
+	for waste, shown := range map[float64]int{0.10: 0, 0.11: 1} {
+		c := proto.Coefficients{Target: proto.TargetCap, ResidualMaxRel: waste, Notes: []string{"advice"}, Checked: &proto.Checked{Runs: 2}}
+		if notes := (Set{c}).Breakdown().Notes; len(notes) != shown || DescribeCheck(c) != "2 runs, 0 missed" {
+			t.Errorf("a waste of %v: %q, %s", waste, notes, DescribeCheck(c))
+		}
+	}
+}

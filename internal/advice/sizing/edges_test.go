@@ -1,0 +1,42 @@
+package sizing
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestACardWithinATenthOfTheSizeIsTheSameGPU(t *testing.T) {
+	for usable, other := range map[proto.Bytes]bool{8998: true, 9000: false, 11000: false, 11002: true} {
+		if IsOtherGPU(cards.Card{Usable: 10000 * mib}, cards.Card{Usable: usable * mib}) != other {
+			t.Errorf("%d MiB should be another GPU: %v", usable, other)
+		}
+	}
+}
+
+func TestACapKeepsOneStepAwayFromAFailBand(t *testing.T) {
+	for band, want := range map[[2]proto.Bytes]proto.Bytes{{10000, 10096}: 10100, {10000, 10098}: 10102, {10102, 10200}: 10204, {10104, 10200}: 10100} {
+		e := onH200(10000 * mib)
+		e.FailBands = []proto.Band{{From: band[0] * mib, To: band[1] * mib}}
+		if got := Size(e, cards.Card{}).Cap; got != want*mib {
+			t.Errorf("beside %v the cap is %s, want %d MiB", band, got, want)
+		}
+	}
+}
+
+func TestFittingCardsTakeEachCardsOwnReserve(t *testing.T) {
+	reserveOn := func(c cards.Card) proto.Bytes { return max(9000*mib, c.Usable+mib*proto.Bytes(20-c.GB)) } // fits from 20 GB on
+	if got := FittingCards(reserveOn); !strings.HasPrefix(got, "cards of 24 GB") {
+		t.Error(got)
+	}
+}
+
+func TestMemoryOutsideMayBeZeroButNotLess(t *testing.T) {
+	for process, want := range map[proto.Bytes]bool{9: false, 10: true} {
+		if _, known := OutsideOf(proto.Meters{ProcessPeak: &process, PeakReserved: new(proto.Bytes(10))}); known != want {
+			t.Errorf("a process peak of %d: known is %v", process, known)
+		}
+	}
+}
