@@ -1,0 +1,164 @@
+package sandbox
+
+import (
+	"encoding/binary"
+	"net"
+	"os"
+	"reflect"
+	"runtime"
+	"slices"
+	"strconv"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// These tests put system calls before the supervisor as if this process had made them. None is carried out.
+
+// ask returns the supervisor's decision. An argument is a number, or the bytes that a pointer leads to.
+func ask(s *supervisor, number uint32, arguments ...any) unix.Errno {
+	r := request{thread: uint32(os.Getpid()), number: number}
+	for i, argument := range arguments {
+		switch value := argument.(type) {
+		case int:
+			r.arguments[i] = uint64(value)
+		case []byte:
+			r.arguments[i] = uint64(reflect.ValueOf(value).Pointer())
+		}
+	}
+	decided := make(chan unix.Errno)
+	go func() { // passing the arguments to a goroutine moves them to the heap, where their addresses are fixed
+		defer runtime.KeepAlive(arguments)
+		decided <- s.decide(r)
+	}()
+	return <-decided
+}
+
+func supervise(m mode, o Options) *supervisor {
+	return &supervisor{plan: plan{Options: o, Mode: m}, calls: listCalls(), sockets: sockets{}}
+}
+
+func internetAddress(host string, port int) []byte {
+	family, ip := uint16(unix.AF_INET), []byte(net.ParseIP(host).To4())
+	if ip == nil {
+		family, ip = unix.AF_INET6, append(make([]byte, 4), net.ParseIP(host)...)
+	}
+	return append(binary.BigEndian.AppendUint16(binary.NativeEndian.AppendUint16(nil, family), uint16(port)), ip...)
+}
+
+func TestAJobReachesOnlyItsOwnPorts(t *testing.T) {
+	server, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	s, port := supervise(landlockOnly, Options{}), server.Addr().(*net.TCPAddr).Port
+	connect := func(host string) unix.Errno {
+		address := internetAddress(host, port)
+		return ask(s, unix.SYS_CONNECT, 0, address, len(address))
+	}
+	got := []unix.Errno{connect("127.0.0.1"), connect("192.0.2.1"), connect("2001:db8::1"), ask(s, unix.SYS_CONNECT, 0, 0, 16)}
+	socket, _ := server.SyscallConn()
+	socket.Control(func(fd uintptr) { ask(s, unix.SYS_BIND, int(fd), internetAddress("127.0.0.1", port), 8) })
+	got = append(got, connect("127.0.0.1"), connect("::1"), ask(s, unix.SYS_SOCKET, unix.AF_INET6, unix.SOCK_DGRAM), ask(s, unix.SYS_SOCKET, unix.AF_UNIX, unix.SOCK_DGRAM))
+	if want := []unix.Errno{unix.ECONNREFUSED, unix.ENETUNREACH, unix.ENETUNREACH, unix.EACCES, 0, 0, unix.ENETUNREACH, 0}; !slices.Equal(got, want) {
+		t.Errorf("got %d, want %d", got, want)
+	}
+}
+
+func TestASocketIsTheJobsOnlyIfItsNameWasFree(t *testing.T) {
+	folder, s := makeFolder(t, "/tmp"), supervise(userNamespaces, Options{})
+	write(t, folder+"/taken", "")
+	for name, want := range map[string]unix.Errno{folder + "/taken": unix.ECONNREFUSED, folder + "/free": 0} {
+		address := append(binary.NativeEndian.AppendUint16(nil, unix.AF_UNIX), name...)
+		ask(s, unix.SYS_BIND, 0, address, len(address))
+		if address = append(address, "\x00rest"...); ask(s, unix.SYS_CONNECT, 0, address, len(address)) != want {
+			t.Errorf("connecting to %s should give error %d", name, want)
+		}
+	}
+}
+
+func TestWithoutNamespacesTheUsersFilesKeepTheirModeAndSize(t *testing.T) {
+	users, o := makeFolder(t, "/tmp"), Options{makeFolder(t, "/tmp"), []string{makeFolder(t, "/tmp")}}
+	write(t, users+"/file", "precious")
+	if err := os.Symlink(users+"/file", o.Shared[0]+"/link"); err != nil {
+		t.Fatal(err)
+	}
+	folder, err := os.Open(users)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer folder.Close()
+	t.Chdir(o.Shared[0])
+	s := supervise(landlockOnly, o)
+	for i, c := range []struct {
+		call         uint32
+		folder, flag int
+		path         string
+		want         unix.Errno
+	}{
+		{unix.SYS_FCHMODAT, int(folder.Fd()), 0, "file", unix.EROFS},
+		{unix.SYS_FCHMODAT, unix.AT_FDCWD, 0, "file", 0},
+		{unix.SYS_FCHMODAT, unix.AT_FDCWD, 0, "link", unix.EROFS},
+		{unix.SYS_FCHMODAT, unix.AT_FDCWD, 0, "/dev/fd/" + strconv.Itoa(int(folder.Fd())), unix.EROFS},
+		{unix.SYS_FCHMODAT, 9999, 0, "file", unix.EACCES},
+		{unix.SYS_OPENAT, unix.AT_FDCWD, unix.O_TRUNC, "link", unix.EROFS},
+		{unix.SYS_OPENAT, unix.AT_FDCWD, unix.O_TRUNC, users + "/new", unix.EROFS},
+		{unix.SYS_OPENAT, unix.AT_FDCWD, unix.O_WRONLY, "link", 0}, // Landlock refuses this one
+		{unix.SYS_UNLINKAT, unix.AT_FDCWD, unix.O_TRUNC, "link", 0},
+	} {
+		if got := ask(s, c.call, c.folder, []byte(c.path+"\x00"), c.flag); got != c.want {
+			t.Errorf("case %d: error %d, want %d", i, got, c.want)
+		}
+	}
+}
+
+func TestFoldersThatAJobMayWriteTo(t *testing.T) {
+	root := makeFolder(t, "/tmp")
+	for _, name := range []string{"work/train.py", "data/file", "env/bin/tool"} {
+		write(t, root+"/"+name, "")
+	}
+	t.Chdir(root + "/work")
+	for m, foreign := range map[mode]bool{rootNamespaces: false, userNamespaces: true} {
+		var named []string
+		for _, f := range listWritableFolders([]string{"python", "--out=../data/new/model.pt", root + "/env/bin/tool", "/proc/self", "/"}, m) {
+			if f.Named {
+				named = append(named, f.Path)
+			}
+			if f.Named && ((f.Foreign != "") != foreign || isInside(f.Foreign, root) || f.OtherGroup) {
+				t.Errorf("mode %d: the user's own folder is %+v", m, f)
+			}
+		}
+		if want := []string{root + "/data", root + "/work"}; !slices.Equal(named, want) {
+			t.Errorf("mode %d: the command names %q, want %q", m, named, want)
+		}
+	}
+}
+
+func TestACopyReplacesOnlyTheLinksThatAWriteNeeds(t *testing.T) {
+	users, c := makeFolder(t, "/tmp"), plan{Options: Options{Scratch: makeFolder(t, "/tmp")}, Mode: landlockOnly}.fileCopy()
+	for _, name := range []string{"runs/deep/last.pt", ".git/HEAD", "env/pyvenv.cfg", "kept", "emptied", "renamed", "target"} {
+		write(t, users+"/"+name, "precious")
+	}
+	for _, err := range []error{os.Symlink("target", users+"/relative"), os.Symlink("loop", users+"/loop"), os.Symlink("/", c.originals), c.add(folder{Path: users, Named: true})} {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, err := range []error{c.prepareWrite(users+"/kept", true, true), c.prepareWrite(users+"/emptied", true, false), c.prepareWrite(users+"/renamed", false, true),
+		c.prepareWrite(users+"/relative", true, true), c.prepareWrite(users+"/loop", true, true)} {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, want := range map[string]string{"runs/deep": "", "runs/deep/last.pt": "a link", ".git": "a link", "env": "a link",
+		"kept": "precious", "emptied": "", "renamed": "a link", "target": "precious", "relative": "a link"} {
+		text, _ := os.ReadFile(c.root + users + "/" + name) // a folder has none
+		if _, err := os.Readlink(c.root + users + "/" + name); err == nil {
+			text = []byte("a link")
+		}
+		if string(text) != want {
+			t.Errorf("the copy's %s is %q, want %q", name, text, want)
+		}
+	}
+}
