@@ -27,6 +27,10 @@ const (
 	surelyFitsPercent = 85
 	// maxGuesses is how many input sizes the search guesses from their peak tensor memory before it starts to bisect.
 	maxGuesses = 8
+	// roughPercent is how far below the largest size that fits Estimate may stop.
+	roughPercent = 1
+	// tensorPercent is the most of a memory limit that Estimate expects to be left for tensors, after the safety margins.
+	tensorPercent = 99
 )
 
 // search looks for the largest length or batch size that fits a memory limit. It caches the result for each size.
@@ -37,6 +41,8 @@ type search struct {
 	answers map[int]*answer.Recommendation
 	// quick holds cheaper estimates that simulate only one way of calling the model. It is nil if they are not used.
 	quick map[int]*answer.Recommendation
+	// ceiling, if not 0, is the highest memory limit that is simulated.
+	ceiling proto.Bytes
 }
 
 // Find returns the largest length or batch size that fits a GPU memory limit, safety margins included. Every error is a
@@ -84,13 +90,46 @@ func Find(source evidence.Source, q answer.Question, axis evidence.Axis, quota p
 		smallest.SeqLen, smallest.Batch, smallest.Quota, larger)
 }
 
+// AxisOf returns the dimension to search: the batch size if the question gives none, and otherwise the length.
+func AxisOf(q answer.Question) evidence.Axis {
+	if q.Batch == 0 {
+		return evidence.Batch
+	}
+	return evidence.SeqLen
+}
+
+// Estimate is Find for comparing many variants of a job. With a built-in memory model it takes about four simulations
+// where Find needs fifteen: it works downwards from the largest size whose tensors fit, stops close to the largest
+// size that fits, and gives up on sizes below least.
+func Estimate(source evidence.Source, q answer.Question, quota proto.Bytes, least int) (answer.Largest, error) {
+	line, err := evidence.NewLine(source, q, AxisOf(q), quota)
+	if err != nil || !line.KnowsTensors() {
+		return Find(source, q, AxisOf(q), quota)
+	}
+	s := &search{line: line, quota: quota, answers: map[int]*answer.Recommendation{}, quick: map[int]*answer.Recommendation{}}
+	if line.Settings().Expandable {
+		s.ceiling = quota // each memory limit needs its own simulation
+	}
+	room := quota / 100 * tensorPercent
+	if q.LimitsProcess() {
+		room -= source.Model(q).Outside()
+	}
+	n := sort.Search(line.Stretches()[0][1], func(i int) bool { return line.Tensors(i+1) > room })
+	for ; n >= least; n = s.narrow(least-1, n, n, roughPercent) {
+		if s.fits(s.askQuickly(n)) && s.fits(s.ask(n)) {
+			return answer.Largest{Value: n, At: *s.ask(n)}, nil
+		}
+	}
+	return answer.Largest{}, answer.Refusef(answer.NothingFits, "nothing fits %s", quota)
+}
+
 func (s *search) fits(r *answer.Recommendation) bool { return r != nil && r.Quota <= s.quota }
 
 // ask returns the recommendation for a length or batch size, or nil if its memory cannot be predicted.
 func (s *search) ask(n int) *answer.Recommendation {
 	r, seen := s.answers[n]
 	if !seen {
-		if got, err := s.line.Recommend(n, evidence.Options{}); err == nil && !s.isModelGap(got, n) {
+		if got, err := s.line.Recommend(n, evidence.Options{Ceiling: s.ceiling}); err == nil && !s.isModelGap(got, n) {
 			r = &got
 		}
 		s.answers[n] = r
@@ -105,7 +144,7 @@ func (s *search) askQuickly(n int) *answer.Recommendation {
 		return s.ask(n)
 	}
 	if s.quick[n] == nil {
-		if r, err := s.line.Recommend(n, evidence.Options{SkipOtherScripts: true}); err == nil {
+		if r, err := s.line.Recommend(n, evidence.Options{Ceiling: s.ceiling, SkipOtherScripts: true}); err == nil {
 			s.quick[n] = &r
 		}
 	}
@@ -143,15 +182,7 @@ func (s *search) findAnswered(n, end int) (int, *answer.Recommendation) {
 // bisect returns the largest length or batch size in the range [lo, end] that fits the memory limit; lo must fit. If
 // one of the few sizes just below the result does not fit, the result moves below that size.
 func (s *search) bisect(lo, end int) int {
-	first, hi := lo, end+1 // sizes from hi upwards are too large, or cannot be predicted
-	for mid := lo; hi-lo > 1; {
-		mid = s.guess(lo, hi, mid)
-		if at, r := s.findAnswered(mid, hi-1); s.fits(r) {
-			lo = at
-		} else {
-			hi = mid
-		}
-	}
+	first, lo := lo, s.narrow(lo, end+1, lo, 0)
 	below := checkedBelow
 	if s.line.KnowsTensors() && s.line.Settings().Expandable {
 		below = 0 // with expandable segments, memory grows smoothly and each simulation is slow
@@ -168,6 +199,22 @@ func (s *search) bisect(lo, end int) int {
 		lo--
 	}
 	return s.findTestedAbove(lo)
+}
+
+// narrow returns the largest size from lo to below hi that fits, or else lo. last is a size that was tried. It stops
+// early once a size fits, and the largest is expected less than the given percentage higher.
+func (s *search) narrow(lo, hi, last, percent int) int {
+	for mid, first := last, lo; hi-lo > 1; {
+		if mid = s.guess(lo, hi, mid); lo > first && mid <= lo+lo*percent/100 {
+			break
+		}
+		if at, r := s.findAnswered(mid, hi-1); s.fits(r) {
+			lo = at
+		} else {
+			hi = mid
+		}
+	}
+	return lo
 }
 
 // guess returns the next length or batch size to try in the range (lo, hi). If peak tensor memory is known, it assumes

@@ -98,7 +98,7 @@ func (a Finder) borrowLarger(q answer.Question, asked answer.Asked, limit proto.
 	if found.LimitedBy == "domain" { // the fleet has not measured inputs large enough to fill the GPU
 		single = append([][]change{{askBuiltIn()}}, single...)
 	}
-	if remedies := chooseRemedy(append(single, combined...), leastGain(found), other.tryChanges(j, limit, answer.Recommendation{})); remedies != nil {
+	if remedies := chooseRemedy(append(single, combined...), leastGain(found), other.tryChanges(j, limit)); remedies != nil {
 		return markBorrowed(remedies, a.builtInFlags)
 	}
 	return nil

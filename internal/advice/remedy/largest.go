@@ -4,7 +4,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/largest"
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -27,7 +26,7 @@ func (a Finder) FindLargest(q answer.Question, limit proto.Bytes) (out answer.La
 	if err != nil {
 		asked = answer.Asked{Subject: q.Subject, Origin: j.Origin}
 	}
-	try := a.tryChanges(j, limit, out.At)
+	try := a.tryChanges(j, limit)
 	single, combined := a.listRemedies(j, asked)
 	if advice.Remedies = chooseRemedy(append(single, combined...), leastGain(out), try); advice.Remedies == nil || out.LimitedBy == "domain" {
 		if borrowed := a.borrowLarger(q, asked, limit, out); borrowed != nil {
@@ -64,16 +63,11 @@ func (a Finder) FindLargest(q answer.Question, limit proto.Bytes) (out answer.La
 func leastGain(l answer.Largest) int { return l.Value*11/10 + 1 }
 
 // tryChanges returns a function that applies changes to a job and finds the largest length or batch size that then fits
-// the memory limit. That function may give up on sizes below its first argument. The recommendation for the unchanged
-// job tells how much of the limit goes to safety margins and the CUDA context.
-func (a Finder) tryChanges(j answer.Job, limit proto.Bytes, found answer.Recommendation) func(least int, changes ...change) (answer.Alternative, error) {
-	room := limit - sizing.Margins(found.Margins).Total(sizing.Script, sizing.OtherGPU)
-	if j.LimitsProcess() {
-		room -= found.Outside
-	}
+// the memory limit. That function may give up on sizes below its first argument.
+func (a Finder) tryChanges(j answer.Job, limit proto.Bytes) func(least int, changes ...change) (answer.Alternative, error) {
 	return func(least int, changes ...change) (answer.Alternative, error) {
 		q := apply(j, changes...).Question
-		other, err := largest.Approach(a.Source, q, largest.Goal{Quota: limit, Tensors: room, Least: least})
+		other, err := largest.Estimate(a.Source, q, limit, least)
 		at := j
 		at.SeqLen, at.Batch = other.At.SeqLen, other.At.Batch
 		alt := newRemedy(at, changes, other.At)
