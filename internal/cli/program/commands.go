@@ -14,5 +14,7 @@ type app struct{ *cli.App }
 // Commands returns this package's top-level commands.
 func Commands(shared *cli.App) []*cobra.Command {
 	a := &app{shared}
-	return []*cobra.Command{a.programCommand()}
+	c := &cobra.Command{Use: "program", Short: "Build a memory model from small runs, and predict larger ones"}
+	c.AddCommand(a.buildCommand(), a.predictCommand())
+	return []*cobra.Command{c}
 }

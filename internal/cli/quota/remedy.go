@@ -9,13 +9,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli"
 )
 
-// commandWith returns the user's command with the flags of a remedy in place of those that
-// they override.
-func (q *request) commandWith(flags string) string {
-	return q.commandFor(q.command.CommandPath(), flags)
-}
-
-// commandFor is commandWith for another quota command, none of which takes a search's --quota.
+// commandFor returns a quota command with the user's flags, and with a remedy's flags in place of those that they
+// override. It leaves out a search's --quota.
 func (q *request) commandFor(command, flags string) string {
 	words, added := []string{command}, strings.Fields(flags)
 	q.command.Flags().Visit(func(f *pflag.Flag) {

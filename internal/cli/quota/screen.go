@@ -238,7 +238,7 @@ func (s *screen) finish() error {
 	case command != "":
 		s.addRunCommand(command)
 	case s.r.OverCard() && s.r.Advice.HasFittingRemedy():
-		s.Row("next", "for the remedy's cap: "+s.q.commandWith(s.r.Advice.Remedies[0].Flags))
+		s.Row("next", "for the remedy's cap: "+s.q.commandFor(s.q.command.CommandPath(), s.r.Advice.Remedies[0].Flags))
 		if plan := s.q.suggestPlan(); plan != "" {
 			s.Row(" ", "or, "+plan)
 		}

@@ -15,21 +15,18 @@ type quotaSource struct {
 	usesBuiltIn func(context.Context) bool
 	openFleet   func() (*api.Client, error)
 
-	mu             sync.Mutex
-	fleet, builtIn *api.Client
+	mu    sync.Mutex
+	fleet *api.Client
 }
 
 func (s *quotaSource) client(ctx context.Context) (_ *api.Client, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case s.fleet != nil:
-		return s.fleet, nil
-	case !s.usesBuiltIn(context.WithoutCancel(ctx)): // a cancelled dial would look like a fleet
+	if s.fleet == nil {
+		if s.usesBuiltIn(context.WithoutCancel(ctx)) { // a cancelled dial would look like a fleet
+			return builtin.Client()
+		}
 		s.fleet, err = s.openFleet()
-		return s.fleet, err
-	case s.builtIn == nil:
-		s.builtIn, err = builtin.Client()
 	}
-	return s.builtIn, err
+	return s.fleet, err
 }

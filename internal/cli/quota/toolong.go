@@ -3,7 +3,6 @@ package quota
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -77,15 +76,14 @@ func (q *request) suggestPlan() string {
 
 // explainRefusal is quotaflags.Explain, and names the inputs that are in the way.
 func (a *app) explainRefusal(ctx context.Context, q *request, err error) error {
-	if p, ok := errors.AsType[*api.Problem](err); ok && (p.Code == string(quota.OutsideDomain) || p.Code == string(quota.NothingFits)) {
-		memory := proto.Bytes(0)
-		if q.GPU == "" && q.CardMemory == "" {
-			all := cards.All()
-			memory = all[len(all)-1].Usable
-		}
-		if p.Code == string(quota.NothingFits) { // its message has a remedy
-			return q.addTooLong(quotaflags.Explain(a.App, err), a.describeTooLong(ctx, q, memory, false))
-		}
+	memory := proto.Bytes(0)
+	if all := cards.All(); q.GPU == "" && q.CardMemory == "" {
+		memory = all[len(all)-1].Usable
+	}
+	if isRefusal(err, quota.NothingFits) { // its message has a remedy
+		return q.addTooLong(quotaflags.Explain(a.App, err), a.describeTooLong(ctx, q, memory, false))
+	}
+	if isRefusal(err, quota.OutsideDomain) {
 		if tooLong := a.describeTooLong(ctx, q, memory, true); tooLong != "" {
 			return exitcode.Usagef("%s", strings.TrimSpace("too long: "+tooLong+"\n"+q.suggestPlan()))
 		}
