@@ -2,7 +2,6 @@ package evidence
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -11,7 +10,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // allowForAddresses returns the safety margin for not knowing which addresses the driver will assign. It applies to an
@@ -66,10 +64,7 @@ func (in *query) findHighestBoundary(step proto.Bytes) (widest proto.Bytes, reco
 		if !in.sameSettings(r) || r.Cell.QuotaKind != in.q.Kind || r.Cell.Step > step {
 			continue // a search over coarser memory limits gives a higher result only through rounding
 		}
-		widest = max(widest, predicted(r).Boundary.Boundary)
-		if r.Settled != nil {
-			widest = max(widest, r.Settled.Boundary.Boundary)
-		}
+		widest = max(widest, predicted(r).Boundary.Boundary, boundaryOf(r))
 		traces := map[proto.Digest]bool{}
 		for _, run := range r.Runs {
 			if run.Kind == proto.TaskRecord && run.Trace != nil && run.Outcome.Verdict() == proto.VerdictPass {
@@ -79,24 +74,16 @@ func (in *query) findHighestBoundary(step proto.Bytes) (widest proto.Bytes, reco
 		if recordings += len(traces); len(traces) < 2 {
 			continue // a single recorded run is already reflected in the stored prediction
 		}
-		for _, digest := range slices.Sorted(maps.Keys(traces)) {
-			widest = max(widest, in.findRecordedBoundary(r, digest, step))
+		settings, err := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
+		if err != nil || in.Library.Recording == nil {
+			continue
+		}
+		for digest := range traces {
+			p, _ := in.replayRecording(digest, settings, step) // 0 if the trace cannot be replayed
+			widest = max(widest, p.Boundary.Boundary)
 		}
 	}
 	return widest, recordings
-}
-
-// findRecordedBoundary returns the memory need of one recorded run, or 0 if its trace cannot be replayed.
-func (in *query) findRecordedBoundary(r *registry.Record, digest proto.Digest, step proto.Bytes) proto.Bytes {
-	settings, err := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
-	if err != nil || in.Library.Recording == nil {
-		return 0
-	}
-	p, err := in.replayRecording(digest, settings, step)
-	if err != nil {
-		return 0
-	}
-	return p.Boundary.Boundary
 }
 
 // predictedBands returns the ranges of memory limits under which simulations of the job ran out of memory although a

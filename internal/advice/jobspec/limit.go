@@ -68,7 +68,7 @@ func (b *builder) setFraction(vars map[string]string) error {
 			}
 			b.addNote("torch %s does not read %s, which is left out", torch, allocator.EnvConfNew)
 		}
-		vars["OOMFLEET_MEMORY_FRACTION"] = share
+		vars[manualFraction] = share
 		b.addNote("torch %s has no variable for the cap: use %s", torch, runWithCap(b.r, b.r.Quota))
 		b.addNote("or, on %s only, call this before the first tensor:", card)
 		b.addNote(`torch.cuda.set_per_process_memory_fraction(float(os.environ["OOMFLEET_MEMORY_FRACTION"]), 0)`)

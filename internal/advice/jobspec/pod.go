@@ -1,6 +1,7 @@
 package jobspec
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -52,18 +53,7 @@ func newPod(r answer.Recommendation, o Options) Pod {
 
 // containerName is a workload's name in the letters that Kubernetes takes.
 func containerName(workload string) string {
-	name := strings.Trim(strings.Map(func(r rune) rune {
-		switch {
-		case r >= 'a' && r <= 'z', r >= '0' && r <= '9':
-			return r
-		case r >= 'A' && r <= 'Z':
-			return r + 'a' - 'A'
-		}
-		return '-'
-	}, workload), "-")
-	if name == "" {
-		return "workload"
-	}
+	name := cmp.Or(strings.Trim(strings.ToLower(notInName.ReplaceAllString(workload, "-")), "-"), "workload")
 	return strings.TrimRight(name[:min(len(name), 63)], "-")
 }
 
@@ -106,6 +96,7 @@ func ClaimedMiB(template string) int64 {
 }
 
 var (
+	notInName   = lazyregexp.New(`[^a-zA-Z0-9]`)
 	plainName   = lazyregexp.New(`^[A-Za-z][\w-]*$`)
 	yamlKeyword = lazyregexp.New(`^(?i:y|n|yes|no|on|off|true|false|null)$`)
 )
