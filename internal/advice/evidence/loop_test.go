@@ -34,6 +34,7 @@ func emptying(j *quota.Job)        { j.Loop.EmptyCache = true }
 
 func TestManyInputsInOneProcess(t *testing.T) {
 	a, some := withModels(fleetOf(cell(256, 1, recorded(700), certified(812)))), lengths(64, 256, 8)
+	wide := withModels(fleetOf(cell(256, 1, recorded(700), certified(812))), func(p *registry.Program) { p.Domains[0].Batch[1] *= p.Domains[0].Batch[1] })
 	questions := []question{
 		{"any order", a, job(0, 1, some), ""},
 		{"one length", a, job(0, 1, lengths(256, 256, 1)), ""},
@@ -53,6 +54,7 @@ func TestManyInputsInOneProcess(t *testing.T) {
 		{"no retries allowed", a, job(0, 1, some, process, torch("2.15"), conf("throw_on_cudamalloc_oom:True")), ""},
 		{"inputs below the model", a, job(0, 1, lengths(2, 256, 127)), ""},
 		{"batches above the model", a, job(0, 1, lengths(40, 256, 54), tokens(520)), ""},
+		{"far more inputs in a batch than were recorded", wide, job(0, 1, lengths(33, 33, 1), tokens(6633), emptying, memory(99000)), ""},
 		{"too large for the card", a, job(0, 1, some, keeping(2), memory(1000)), ""},
 		{"with advice", a, job(0, 1, some, advise), ""},
 		{"kept results, with advice", a, job(0, 4, some, times(2), keeping(5), advise, memory(3000)), ""},

@@ -3,6 +3,7 @@ package evidence_test
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -35,6 +36,7 @@ func TestMeasuredAndPredictedSizes(t *testing.T) {
 		{"a predicted fail band", one(predicted(1000, withBand), certified(1000)), here, "boundary 1000 1024 1740"},
 		{"predicted from its recording", one(predicted(1000)), here, "prediction 1000 1010 1726"},
 		{"predicted by a model", fleetOf(cell(100, 1, predicted(1000, byModel)), cell(50, 1, recorded(700))), here, "prediction 1000 1034 1750"},
+		{"the rule of thumb takes a predicted peak", fleetOf(cell(100, 1, predicted(1000, byModel), certified(1000))), here, "boundary 1000 1010 0"},
 		{"settled as predicted", one(settled(proto.CellPredicted, 1000)), here, "prediction 1000 1010 1726"},
 		{"a refused prediction", one(predicted(1000, func(p *proto.Prediction) { p.Refused = "why" })), here, "not_covered"},
 		{"settled without a need", one(predicted(1000), certified(0)), here, "not_covered"},
@@ -61,6 +63,7 @@ func TestLimitsOfAnotherKind(t *testing.T) {
 		{"process to device", among(ofProcess, certified(1700)), job(100, 1, device), "translated 1700 1010 1726"},
 		{"expandable segments", among(withConf(expands), certified(1000)), job(100, 1, process, conf(expands)), "translated 1700 1030 1746"},
 		{"a test beats a prediction", both, job(100, 1, device), "translated 1700 1010 1726"},
+		{"a recording is nothing to convert", one(), job(100, 1, process), "not_covered"},
 		{"nothing to convert with", fleetOf(cell(100, 1, certified(1000))), job(100, 1, process), "not_covered"},
 		{"bisected for the process", one(ofProcess, settled(proto.CellBisected, 1700)), job(100, 1, process), "boundary 1700 1010 1726"},
 
@@ -100,6 +103,7 @@ func TestReplays(t *testing.T) {
 		{"a model after an upgrade", upgraded, job(128, 1), "program 492 522 1238"},
 		{"a model that misses a test", withModels(fleetOf(cell(256, 1, recorded(700), certified(1000)))), job(128, 1), "neighbour 1000 1010 1726"},
 		{"a model that misses a prediction", withModels(fleetOf(cell(256, 1, recorded(700), predicted(1000), certified(812)))), job(128, 1), "neighbour 812 822 1538"},
+		{"a model that misses a recorded size", withModels(fleetOf(cell(256, 1, recorded(700), settled(proto.CellPredicted, 1000)))), job(128, 1), "neighbour 1000 1010 1726"},
 		{"a stale model", withModels(agreeing(), func(p *registry.Program) { p.Stale = "changed" }), job(128, 1), "neighbour 812 822 1538"},
 		{"a lost model", withModels(agreeing(), func(p *registry.Program) { p.Digest = "lost" }), job(128, 1), "neighbour 812 822 1538"},
 		{"beyond the model", withModels(agreeing()), job(600, 1), "not_covered"},
@@ -251,6 +255,12 @@ func TestSeveralDrivers(t *testing.T) {
 		{"a loose answer of its own that is lower", beside(cell(300, 1, next, recorded(700), certified(2000))), job(200, 1, driver("590")), "neighbour 2000 2020 2736"},
 		{"a loose answer of its own that is higher", beside(cell(300, 1, next, recorded(700), certified(9000))), job(200, 1, driver("590")), "boundary 3300 3334 4050"},
 		{"a failure of its own", beside(cell(300, 1, next, recorded(700), certified(9000)), cell(200, 1, next, failedAt(9998))), job(200, 1, driver("590")), "neighbour 10000 10600 11316"},
+		{"the older driver lacks a recording", fleetOf(cell(100, 1, certified(1300)), cell(200, 1, certified(3300)), cell(100, 1, next, recorded(740), certified(1320))), job(200, 1, all), "boundary 3300 3386 0"},
+		{"the newer driver lacks a recording", beside(cell(100, 1, next, certified(1320))), job(100, 1, all), "boundary 1300 1334 2050"},
+		{"the larger of two changes at one size", beside(cell(50, 2, certified(1300)), cell(50, 2, next, certified(1310)), cell(100, 1, next, certified(1320))), job(200, 1, driver("590")), "boundary 3300 3394 4110"},
+		{"the smaller card and the higher limit without retries", beside(cell(100, 1, next, recorded(700), certified(1200), noRetryFrom(1500), lastRun(func(r *registry.Run) { r.Meters.DeviceTotal = new(23950 * mib) }))), job(100, 1, all), "boundary 1300 1314 2030"},
+		{"a driver with only a formula", withFormulas(beside(), 1, linear("cap", 4000, 2, func(c *proto.Coefficients) { c.Group.Driver = "590.1" })), job(400, 1, driver("590")), "coefficients 4800 4800 0"},
+		{"the most drivers", rollout, job(100, 1, driver(strings.Repeat("580,", 32))), "boundary 1300 1314 2030"},
 		{"no driver covers the size", rollout, job(900, 1, all), "not_covered"},
 		{"no driver covers the workload", rollout, job(100, 1, all, workload("other")), "not_covered"},
 		{"the most useful refusal", withFormulas(beside(cell(900, 9, next, recorded(700))), 1, curves(t, proto.OriginMeasured, 400, fit.Reserved)...), job(900, 1, all), "outside_domain"},
@@ -286,6 +296,18 @@ func TestUsableMemoryOfTheFleetsCard(t *testing.T) {
 	} {
 		if got, err := c.fleet.UsableMemory(job(1, 1, memory(c.given)).Question); got != bytesOf(c.want) || (err != nil) != (c.want == 0) {
 			t.Errorf("%s: %s, want %d MiB: %v", name, got, c.want, err)
+		}
+	}
+}
+
+func TestANewFitReplacesTheOldInAKeptIndex(t *testing.T) {
+	a := fleetOf()
+	for _, fixed := range []int{400, 300, 0} {
+		if a.View.Coefficients = map[registry.GroupKey]*registry.CoefficientSet{}; fixed > 0 {
+			a = withFormulas(a, 1, linear("cap", fixed, 0))
+		}
+		if r, err := a.Answer(job(100, 1)); r.AllocatorCap != bytesOf(fixed) {
+			t.Errorf("the cap is %s, want %d MiB: %v", r.AllocatorCap, fixed, err)
 		}
 	}
 }

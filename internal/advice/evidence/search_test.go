@@ -76,6 +76,8 @@ func TestLargestSizeOfAFleet(t *testing.T) {
 		{"only a tested size fits", fitted(recordAt{400, 300}), length, 400, "400 quota"},
 		{"a tested size below the formula", fitted(recordAt{31, 300}), length, 400, "31 quota"},
 		{"a tested size beyond the formula", fitted(recordAt{513, 2000}, recordAt{600, 5000}), length, 4000, "513 quota"},
+		{"a spike at the first length", fitted(recordAt{33, 1500}, recordAt{34, 1500}), length, 470, "32 quota"},
+		{"spikes in a row", fitted(recordAt{299, 1500}, recordAt{298, 1500}, recordAt{294, 1500}), length, 1000, "293 quota"},
 		{"only measured sizes", measured, length, 2020, "200 quota"},
 		{"beyond the measured sizes", measured, length, 9000, "300 domain"},
 		{"only measured batches", measured, batch, 5000, "4 domain"},

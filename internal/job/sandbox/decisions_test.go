@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"net"
 	"os"
+	"os/exec"
 	"reflect"
 	"runtime"
 	"slices"
@@ -160,5 +161,21 @@ func TestACopyReplacesOnlyTheLinksThatAWriteNeeds(t *testing.T) {
 		if string(text) != want {
 			t.Errorf("the copy's %s is %q, want %q", name, text, want)
 		}
+	}
+}
+
+// A broken mode would otherwise go unnoticed, because New falls back to the next one.
+func TestNamespacesAreUsedWhereTheMachineAllowsThem(t *testing.T) {
+	allowed := exec.Command("unshare", "--map-root-user", "--mount", "--net", "true").Run() == nil
+	p := plan{Options: Options{Scratch: makeFolder(t, "/tmp")}}
+	if err := p.try(userNamespaces); allowed && err != nil {
+		t.Errorf("unshare works, but the sandbox says: %v", err)
+	}
+	box, err := New([]string{"true"}, p.Options)
+	if err == nil {
+		box.Close()
+	}
+	if allowed && (err != nil || box.plan.Mode == landlockOnly) {
+		t.Errorf("New chose no namespaces: %v", err)
 	}
 }

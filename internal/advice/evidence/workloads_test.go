@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // The answers of the built-in data come from replays of ESMFold, so these tests compare them only with the stored ones.
@@ -46,6 +47,7 @@ func TestBuiltInAnswers(t *testing.T) {
 		{"a card without a twin", a, fold(100, 1, gpu("RTX 3070")), ""},
 		{"only its memory", a, fold(100, 1, memory(16000)), ""},
 		{"no margin on any torch", a, fold(256, 2, params(), torch(""), margin(0)), ""},
+		{"an unmeasured chunk size under another driver", a, fold(20, 1, chunks(32), driver("1.2")), ""},
 		{"too large to replay", a, fold(6000, 1, process), ""},
 		{"beyond the checked lengths", a, fold(3000, 1), ""},
 		{"far too large", a, fold(1e6, 1e5), "outside_domain"},
@@ -71,6 +73,7 @@ func TestBuiltInLoops(t *testing.T) {
 	a := builtIn(t)
 	checkAnswers(t, []question{
 		{"a shorter input may need more", a, fold(0, 1, lengths(383, 384, 1), times(1), chunks(128), emptying), ""},
+		{"too many shorter inputs to replay each", a, fold(0, 1, lengths(250, 256, 1), times(1), chunks(64), emptying), ""},
 		{"batches with an emptied cache", a, fold(0, 4, lengths(60, 60, 1), times(1), emptying), ""},
 	})
 }
@@ -98,6 +101,46 @@ func TestBuiltInChangesThatAllowALargerSize(t *testing.T) {
 	checkSearches(t, []search{{"a length", builtIn(t), fold(0, 1, advise, process), 13000, ""}})
 }
 
+func TestOtherLoadingsThatAFleetHasMeasured(t *testing.T) {
+	loaded := func(need int, p ...string) *registry.Record {
+		return cell(100, 1, ofWorkload(workloads.ESMFold, p...), recorded(700), certified(need))
+	}
+	a := fleetOf(loaded(1000, "stem=bfloat16"), loaded(3000, "stem=float32"), loaded(2000, "stem=bfloat16", "convert=gpu"))
+	ask := func(length int, edits ...jobEdit) quota.Job {
+		return job(length, 1, append(edits, workload(workloads.ESMFold), advise)...)
+	}
+	checkAnswers(t, []question{
+		{"16 bits", a, ask(100, memory(3000)), "boundary 1000 1010 1726"},
+		{"float32", a, ask(100, params("stem=float32")), "boundary 3000 3030 3746"},
+		{"halved on the GPU", a, ask(100, params("stem=bfloat16", "convert=gpu")), "boundary 2000 2020 2736"},
+	})
+}
+
+func TestOtherLoadingsOfALoopAreEstimatedFromItsLongestInput(t *testing.T) {
+	a, loop := builtIn(t), func(edits ...jobEdit) quota.Job {
+		return fold(0, 1, append(edits, lengths(20, 20, 1), times(1), emptying, advise, conf(expands))...)
+	}
+	checkAnswers(t, []question{{"16 bits", a, loop(memory(12000)), ""}, {"too large for the card", a, loop(memory(8000)), ""}})
+}
+
+func TestAFleetOfH200sGetsTheBuiltInMarginsForOtherCards(t *testing.T) {
+	measuredOn := func(name string, outside int) quota.Adviser {
+		return fleetOf(cell(100, 1, ofWorkload(workloads.ESMFold), onGPU(name), recorded(outside), certified(9000)))
+	}
+	onT4 := job(100, 1, workload(workloads.ESMFold), func(j *quota.Job) { j.CardName, j.CardMemory = "T4", 14908*mib })
+	checkAnswers(t, []question{
+		{"a T4 has a smaller context", measuredOn(workloads.GPU, 700), onT4, ""},
+		{"but never less than none", measuredOn(workloads.GPU, 100), onT4, ""},
+		{"another fleet gets the usual share", measuredOn(ownGPU, 700), onT4, "boundary 9000 9362 10078"},
+	})
+}
+
+func TestAFleetBorrowsALargerSize(t *testing.T) {
+	a := fleetOf(cell(100, 1, ofWorkload(workloads.ESMFold, "recycles=0", "model=esmfold_v1"), from(proto.OriginSimulated), recorded(700), certified(8400)))
+	a.BuiltIn = openBuiltIn
+	checkSearches(t, []search{{"beyond its sweep", a, fold(0, 1, advise, torch("")), 10000, "100 domain"}})
+}
+
 func TestAFleetBorrowsFromTheBuiltInData(t *testing.T) {
 	esmfold := func(r ...recordEdit) quota.Adviser {
 		a := fleetOf(cell(900, 1, append([]recordEdit{ofWorkload(workloads.ESMFold, "recycles=0", "stem=bfloat16"), recorded(700)}, r...)...),
@@ -107,6 +150,7 @@ func TestAFleetBorrowsFromTheBuiltInData(t *testing.T) {
 	}
 	checkAnswers(t, []question{
 		{"a remedy that it has not swept", esmfold(certified(44000)), fold(900, 1, advise, torch("")), ""},
+		{"a rough answer that fits", esmfold(certified(12000)), fold(200, 1, advise, torch("")), ""},
 		{"a size that it knows only roughly", esmfold(certified(44000)), fold(200, 1, advise, torch("")), ""},
 	})
 }
