@@ -3,8 +3,8 @@
 package mutants
 
 import (
+	"path"
 	"regexp"
-	"slices"
 )
 
 // targets matches the files in which faults are planted.
@@ -13,16 +13,17 @@ var targets = regexp.MustCompile(`^(formula/|internal/advice/|internal/job/sandb
 // suite is the tests of a package that `make test` runs, or those of them that Run matches.
 type suite struct{ Package, Run string }
 
-var quotaTests = suite{Package: "coordinator/quota"}
-
-// furtherSuites are the tests of other packages that run if a package's own tests miss a fault.
-var furtherSuites = map[string][]suite{
-	"internal/advice/evidence": {quotaTests},
-}
-
+// listSuites returns the tests that must catch a package's faults, in the order in which they run. Slow tests
+// further up, such as those of coordinator/quota and cmd/fleetctl, are left out, so `make test` catches more.
 func listSuites(pkg string) []suite {
-	if pkg == "allocator" { // its other tests take minutes
+	own, answers := suite{Package: pkg}, suite{Package: "internal/advice/evidence"}
+	switch path.Base(pkg) {
+	case "allocator": // its other tests take minutes
 		return []suite{{pkg, "Torch|TieRules|Releases"}}
+	case "largest":
+		return []suite{answers}
+	case "answer", "esmfold", "model", "remedy", "sizing":
+		return []suite{own, answers}
 	}
-	return slices.Concat([]suite{{Package: pkg}}, furtherSuites[pkg])
+	return []suite{own}
 }
