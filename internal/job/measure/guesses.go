@@ -29,6 +29,8 @@ func (f dryRunFindings) describeGuesses() (phrases []string, effects recording.G
 			addSafe(shortenPath(g.What) + " keeps every element")
 		case virtualgpu.Limit:
 			addSafe(shortenPath(g.What) + " never stops early")
+		case virtualgpu.Best:
+			addSafe(shortenPath(g.What) + " finds a new best score every time")
 		case virtualgpu.Optional:
 			effects.OptionalWorkspaces = true
 			addSafe(g.What + " take their usual workspaces, or none where those do not fit")
@@ -86,10 +88,12 @@ var (
 func (m *Measurement) explainDryFailure(r run) {
 	const blameless = ", so your code may be fine"
 	fault, call := r.findLast(virtualgpu.Fault), r.findLast(virtualgpu.Unsupported)
-	value := r.findLast(virtualgpu.Value, virtualgpu.Most, virtualgpu.Limit, virtualgpu.Output)
+	value := r.findLast(virtualgpu.Value, virtualgpu.Most, virtualgpu.Limit, virtualgpu.Best, virtualgpu.Output)
 	var note string
 	switch {
 	case setupError.MatchString(m.Error):
+	case m.job.isSandboxed() && strings.Contains(m.Error, "kernels-community/"):
+		m.addNotes("a dry run has no network, so transformers cannot download this kernel: set USE_HUB_KERNELS=0, here and for the real job")
 	case m.job.isSandboxed() && networkError.MatchString(m.Error):
 		m.addNotes("a dry run has no network: if the job downloads a model or data, download them first (`hf download NAME`, or start the job once without fleetctl)")
 	case strings.HasPrefix(m.Error, "FileNotFoundError"): // a failed download can end so too

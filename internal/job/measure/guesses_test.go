@@ -22,6 +22,7 @@ func TestDryFailureNamesItsLikelyCause(t *testing.T) {
 		{"ModuleNotFoundError: No module named 'requests_http'", virtualgpu.Value, "", false},
 		{"URLError: <urlopen error [Errno -3] Temporary failure in name resolution>", virtualgpu.Value, "no network", false},
 		{"OSError: We couldn't connect to 'https://huggingface.co' to load the files", virtualgpu.Optional, "no network", false},
+		{"ValueError: Version 2 of 'kernels-community/rotary' is not available in the local cache", virtualgpu.Optional, "USE_HUB_KERNELS=0", false},
 		{"exit code 2", virtualgpu.Optional, "", false},
 	} {
 		m := &Measurement{Outcome: Failed, Error: c.failure, source: source{job: Job{DryRun: &DryRun{}}}}

@@ -102,7 +102,9 @@ func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 		if a.Spread.LargerStepChance > 0 {
 			a.Warnings = append(a.Warnings, a.Spread.describeLargerStep())
 		}
-		a.Warnings = append(a.Warnings, a.Spread.String())
+		if len(r.Guessed()) == 0 { // the text is about the cap, which an estimate lacks
+			a.Warnings = append(a.Warnings, a.Spread.String())
+		}
 	}
 	if a.Evidence.Need() > 0 && r.endsAtFirstUpdate() {
 		a.Warnings = append(a.Warnings, firstUpdateWarning)

@@ -33,7 +33,7 @@ func runPython(t *testing.T, card string, args ...string) []Guess {
 	gpu := openCard(t, card)
 	python := exec.CommandContext(t.Context(), torchtest.CUDAPython(t), args...)
 	python.Env = gpu.Environ(append(os.Environ(), "OMP_NUM_THREADS=1"))
-	if output, err := python.CombinedOutput(); err != nil {
+	if output, err := python.CombinedOutput(); err != nil || strings.Contains(string(output), "Exception ignored") {
 		t.Fatalf("%v: %s", err, output)
 	}
 	guesses, err := gpu.Guesses()
@@ -57,7 +57,11 @@ func TestValuesAreTrueOrReported(t *testing.T) {
 	}
 	want = append(want, Guess{Optional, "cuDNN's convolutions"}, Guess{Fallback, "a convolution"}, Guess{Workspace, "cuDNN's CTC loss"},
 		Guess{Workspace, "cuSOLVER"}, Guess{Workspace, "cuFFT"}, Guess{Unsupported, "cusparseCreateCsr"}, Guess{Unsupported, "an option of nvidia-smi"})
-	if got := runPython(t, "RTX 5090", script); !slices.Equal(got, want) {
+	got := runPython(t, "RTX 5090", script)
+	for _, list := range [][]Guess{got, want} {
+		slices.SortFunc(list, func(a, b Guess) int { return strings.Compare(a.What, b.What) })
+	}
+	if !slices.Equal(got, want) {
 		t.Errorf("guessed\n%v, want\n%v", got, want)
 	}
 }

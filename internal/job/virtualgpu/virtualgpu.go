@@ -155,6 +155,8 @@ const (
 	Most Kind = "most"
 	// Limit is a line that may end a loop early, and was taken not to.
 	Limit Kind = "limit"
+	// Best is a line that tests for a new best score. It was made to find one every time, so training never stops early.
+	Best Kind = "best"
 	// Optional is a library whose workspace was guessed, and which does without it when memory is short.
 	Optional Kind = "optional"
 	// Fallback is an operation that had to do without such a workspace, since the card was full.

@@ -234,7 +234,6 @@ static int create_communicator(Communicator** c, Communicator wanted) {
   if (wanted.size > MAX_CARDS) return refuse("more than 64 ranks", NCCL_INVALID_USAGE);
   *c = malloc(sizeof(Communicator));
   **c = wanted;
-  if (wanted.size == 1) return SUCCESS;
   return add_buffers(*c, created[wanted.device]++ == 0 ? FIRST_COMMUNICATOR_BYTES : COMMUNICATOR_BYTES);
 }
 

@@ -8,18 +8,21 @@ from __future__ import annotations
 
 import ast
 import re
+from collections.abc import Sequence
 
+from .reports import HOST_PACKAGES
 from .source import LOOPS, Module, find_scope, list_ancestors, name_call, walk_header
 
-# Packages, functions and methods that keep nothing on the card.
-HOST_PACKAGES = {"collections", "csv", "cv2", "json", "logging", "math", "matplotlib", "numpy", "os", "pandas", "PIL", "scipy", "shutil", "sklearn", "time", "wandb"}
+# Functions and methods that keep nothing on the card.
 HOST_CALL = re.compile(
     r"print\w*|log(_metrics?|_dict)?|add_(scalar|text)s?|info|debug|warn(ing)?|write(row|lines)?|flush|set_(postfix|description)|save\w*|state_dict|open|mkdir"
     r"|str|int|bool|float|list|dict|set|tuple|len|range|zip|enumerate|round|abs|sum|mean|m(in|ax)|sorted|any|all|\w+Error"
     r"|\w*decode|format|join|split|strip|replace|index|get|keys|values|items?|tolist|numpy|cpu|detach|astype|flatten|squeeze"
 )
 COLLECTING = {"append", "extend", "add", "update"}
-READING = {"item", "tolist", "numpy", "int", "bool"}
+READING = {"item", "tolist", "numpy", "cpu", "int", "float", "bool"}
+# Calls that turn floats into a count or into positions. Pixels become uint8.
+COUNTING = re.compile(r"(int|round|(.*\.)?(ceil|floor|rint|where|argwhere|nonzero|flatnonzero|unique))\(|.*\.astype\(\W*(np\.|numpy\.)?int")
 # Names under which a script keeps its best score, or the state that it saves.
 RECORD = re.compile(r"best|checkpoint|ckpt", re.IGNORECASE)
 ASSIGNMENTS = (ast.Assign, ast.AugAssign, ast.AnnAssign)
@@ -32,21 +35,17 @@ class ReachesCardError(Exception):
 
 
 class Flow:
-    def __init__(self, modules: list[Module], is_library: bool) -> None:
-        """The first module has the line that reads the value. Of a library, the callers are not among the modules."""
-        self.modules, self.is_library = modules, is_library
+    def __init__(self, modules: list[Module], is_library: bool, forced: bool | None = None) -> None:
+        """Of a library, the callers are not among the modules. forced is the result that a test for the best score always gets."""
+        self.modules, self.is_library, self.forced = modules, is_library, forced
         self.affected: set[ast.AST] = set()
         self.checked: set[ast.AST] = set()
         self.kept: set[str] = set()  # names that a branch stores or computes with, which must not hold tensors
+        self.becomes_count = False
         self.may_escape = False  # code that was not read could use the value too
 
-    def classify(self, line: int, outcome: bool | None) -> str:
-        """Returns the kind of guess that a line makes; "" for none. outcome is a comparison's result, or None for other uses."""
-        node = self.modules[0].find_statement(line)
-        if node is None:
-            return "value"
-        if keeps_unknown_number(node, outcome):
-            return ""
+    def classify(self, node: ast.stmt, outcome: bool | None) -> str:
+        """Returns the kind of guess that a statement makes; "" for none. outcome is a comparison's result, or None for other uses."""
         parts, kind = walk_header(node), ""
         reads = [part for part in parts if isinstance(part, ast.Call) and name_call(part) in READING and outcome is None]
         numbers = {"self"}
@@ -54,17 +53,29 @@ class Flow:
             if isinstance(node, ast.If):
                 numbers |= {side.id for part in parts if isinstance(part, ast.Compare) for side in ast.iter_child_nodes(part) if isinstance(side, ast.Name)}
                 self.check_calls(*(value for part in parts if isinstance(part, ast.BoolOp) for value in part.values[1:]))
-                stays = outcome is False and isinstance(node.body[-1], ast.Break) and not node.orelse and not any(isinstance(part, ast.Not) for part in parts)
-                kind = "limit" if stays else ""
-                self.check_branch(node, node.body[:-1] if stays else node.body + node.orelse)
+                kind = self.check_decision(node, outcome)
             else:
-                for read in reads or parts or [node]:
+                for read in reversed(reads or parts or [node]):  # inner ones first
                     self.follow(read)
         except (ReachesCardError, RecursionError):
             return "value"
         if self.kept - numbers - {name.id for name in self.affected if isinstance(name, ast.Name)}:
             return "value"
         return kind or ("output" if self.may_escape else "")
+
+    def check_decision(self, node: ast.If, outcome: bool | None) -> str:
+        """Checks the branches of an `if` that reads the value, and returns the kind of safe guess that it makes."""
+        if self.forced is not None:  # the branch for a better score always runs, so it is recorded
+            better, worse = (node.body, node.orelse) if self.forced else (node.orelse, node.body)
+            for statement in better:
+                if isinstance(statement, ASSIGNMENTS) and not keeps_record(statement):
+                    self.follow_statement(statement)
+            self.check_branch(node, worse)
+            return "best"
+        is_negated = any(isinstance(part, ast.Not) for part in ast.walk(node.test))
+        stays = outcome is False and isinstance(node.body[-1], ast.Break) and not node.orelse and not is_negated
+        self.check_branch(node, node.body[:-1] if stays else node.body + node.orelse)
+        return "limit" if stays else ""
 
     def follow(self, node: ast.AST) -> None:
         """Follows an affected expression outwards, to the statement that uses it."""
@@ -74,12 +85,16 @@ class Flow:
         for outer in list_ancestors(node):
             if isinstance(node, ast.stmt):
                 break
+            if isinstance(outer, ast.Tuple) and isinstance(list_ancestors(outer)[0], ast.Return):
+                self.follow_everywhere(getattr(find_scope(node), "name", ""), [part is node for part in outer.elts])
+                return
             if isinstance(outer, (ast.Lambda, ast.Yield, ast.YieldFrom, ast.NamedExpr)):
                 raise ReachesCardError
             if isinstance(outer, ast.Call) and name_call(outer).endswith("decode"):  # text is taken to be the job's result
                 self.may_escape = True
                 return
             if isinstance(outer, ast.Call):
+                self.becomes_count |= bool(COUNTING.match(ast.unparse(outer)))
                 self.check_call(outer)
             elif isinstance(outer, CONDITIONALS):
                 self.check_calls(*(part for part in ast.iter_child_nodes(outer) if part is not node))
@@ -107,23 +122,29 @@ class Flow:
         elif isinstance(target, ast.Attribute):
             self.follow_everywhere(target.attr)
         elif isinstance(target, (ast.Name, ast.arg)):
-            uses = next(module for module in self.modules if module.tree is list_ancestors(target)[-1]).find_uses(target)
-            if not uses and ast.unparse(target) != "_" and not RECORD.search(ast.unparse(target)):
+            is_record = bool(RECORD.search(ast.unparse(target)))
+            uses = next(module for module in self.modules if module.tree is list_ancestors(target)[-1]).find_uses(target, is_record)
+            if not uses and ast.unparse(target) != "_" and not is_record:
                 raise ReachesCardError
             for use in uses:
                 self.follow(use)
         else:
             raise ReachesCardError
 
-    def follow_everywhere(self, name: str) -> None:
-        """Follows an attribute, or a function's result."""
+    def follow_everywhere(self, name: str, affected: Sequence[bool] = ()) -> None:
+        """Follows an attribute, or a function's result. Of a tuple, affected says which parts hold the value."""
         uses = [use for module in self.modules for use in module.members[name]]
         if not RECORD.search(name):
             self.may_escape = True
             if self.is_library or not uses:
                 raise ReachesCardError
         for use in uses:
-            self.follow(use)
+            targets = getattr(list_ancestors(use)[0], "targets", [])
+            parts = targets[0].elts if affected and len(targets) == 1 and isinstance(targets[0], ast.Tuple) else []
+            if not parts or any(isinstance(part, ast.Starred) for part in parts):
+                self.follow(use)
+            elif len(parts) == len(affected):  # otherwise this caller gets another of the function's results
+                self.follow_target(parts[affected.index(True)])
 
     def check_branch(self, owner: ast.AST, statements: list[ast.stmt]) -> None:
         """Checks statements that run only for some values."""
@@ -133,6 +154,8 @@ class Flow:
         for node in statements:
             self.check_calls(*walk_header(node))
             self.kept |= list_kept_names(node)
+            if isinstance(node, ast.Break) and self.forced is not None:  # early stopping, which a better score prevents
+                continue
             if isinstance(node, (ast.Return, ast.Break, ast.Continue)):  # it skips a part of this function or loop
                 skipped = next(outer for outer in list_ancestors(node) if isinstance(outer, (ast.FunctionDef, ast.Module) if isinstance(node, ast.Return) else LOOPS))
                 self.check_branch(skipped, skipped.body)
@@ -164,12 +187,46 @@ class Flow:
                     self.follow_target(argument)
 
 
+def classify_line(modules: list[Module], is_library: bool, line: int, outcome: bool | None, is_float: bool) -> tuple[str, bool | None]:
+    """Returns the kind of guess that a line of the first module makes, and the result that its comparison is to have.
+
+    outcome is None if the line compares nothing. is_float says that what it reads is, and stays, a float.
+    """
+    node = modules[0].find_statement(line)
+    if node is None:
+        return "output" if is_float and outcome is None else "value", outcome
+    if keeps_unknown_number(node, outcome, is_float):
+        return "", outcome
+    flow = Flow(modules, is_library)
+    kind = flow.classify(node, outcome)
+    if kind == "value" and is_float and outcome is None and not flow.becomes_count:
+        return "output", None  # most floats that leave PyTorch are results, or go back into tensors of a fixed size
+    forced = find_better_branch(node) if kind == "value" and outcome is not None else None
+    if forced is not None and Flow(modules, is_library, forced).classify(node, outcome) == "best":
+        return "best", forced
+    return kind, outcome
+
+
+def find_better_branch(node: ast.stmt) -> bool | None:
+    """Returns the result of a test like `if loss < best` that leads to a new best score; None for any other statement."""
+    if not (isinstance(node, ast.If) and RECORD.search(ast.unparse(node.test))):
+        return None
+    negated = (inner for part in ast.walk(node.test) if isinstance(part, ast.UnaryOp) for inner in ast.walk(part))
+    if any(map(keeps_record, node.body)) and not any(isinstance(part, ast.Compare) for part in negated):
+        return True
+    return False if isinstance(node.test, ast.Compare) and any(map(keeps_record, node.orelse)) else None
+
+
+def keeps_record(node: ast.stmt) -> bool:
+    return isinstance(node, ASSIGNMENTS) and bool(RECORD.search(ast.unparse(node).partition("=")[0]))
+
+
 def list_kept_names(node: ast.stmt) -> set[str]:
     """Returns the names whose values a statement collects, like misclassified pictures, or assigns to anything but a record."""
     values: list[ast.AST] = []
     if isinstance(node, ast.Expr) and isinstance(node.value, ast.Call) and name_call(node.value) in COLLECTING:
         values += node.value.args
-    elif isinstance(node, ASSIGNMENTS) and node.value and not RECORD.search(ast.unparse(node).partition("=")[0]):
+    elif isinstance(node, ASSIGNMENTS) and node.value and not keeps_record(node):
         values.append(node.value)
     names = set()
     while values:
@@ -181,11 +238,13 @@ def list_kept_names(node: ast.stmt) -> set[str]:
     return names
 
 
-def keeps_unknown_number(node: ast.stmt, outcome: bool | None) -> bool:
-    """Returns whether a statement like `x = max(t.item(), 1e-3)` chose the unknown number, whose later uses are then watched."""
+def keeps_unknown_number(node: ast.stmt, outcome: bool | None, is_float: bool) -> bool:
+    """Returns whether a statement like `x = max(t.item(), 1e-3)` or `x = max(losses)` chose an unknown number, whose later uses are then watched."""
     call = node.value if isinstance(node, (ast.Assign, ast.Return)) else None
-    if not (isinstance(call, ast.Call) and ast.unparse(call.func) in ("min", "max") and len(call.args) == 2):
+    if not (isinstance(call, ast.Call) and ast.unparse(call.func) in ("min", "max") and not call.keywords):
         return False
+    if len(call.args) != 2:
+        return is_float and outcome is not None and len(call.args) == 1 and isinstance(call.args[0], (ast.Name, ast.Attribute))
     # Both functions return their second argument if the comparison is true.
     bound, chosen = call.args if outcome else reversed(call.args)
     decides_more = any(isinstance(part, (ast.Compare, ast.BoolOp, ast.IfExp, ast.Not)) or isinstance(part, ast.Call) and isinstance(part.func, ast.Name) for part in ast.walk(chosen))

@@ -50,8 +50,11 @@ class Module:
         """Returns the innermost statement on a line. Of `if done: break`, that is the `if`."""
         return max((node for node in self.statements if spans(node, node, line)), key=lambda node: node.lineno, default=None)
 
-    def find_uses(self, target: ast.Name | ast.arg) -> list[ast.AST]:
-        """Returns the reads of a variable that may see what target stores. Of a caller's list that is changed, there are none."""
+    def find_uses(self, target: ast.Name | ast.arg, runs_once: bool) -> list[ast.AST]:
+        """Returns the reads of a variable that may see what target stores. Of a caller's list that is changed, there are none.
+
+        runs_once leaves out what a later call of the same function reads from a global variable.
+        """
         name = name_of(target)
         writes = [other for other in self.names[name] if not is_read(other)]
         scopes = {scope for scope in map(find_scope, writes) if (scope, name) not in self.shared} | {self.tree}
@@ -61,13 +64,13 @@ class Module:
 
         def is_past(use: ast.Name | ast.arg) -> bool:
             """Returns whether a read comes before the target, and no loop carries the target's value back to it."""
-            if is_read(target) or use.lineno >= target.lineno or not find_scope(use) is find_scope(target) is owner:
+            if is_read(target) or use.lineno >= target.lineno or find_scope(use) is not scope or scope is not owner and not runs_once:
                 return False
             around = list_ancestors(use)
             loop = next((outer for outer in around if isinstance(outer, LOOPS) and outer in list_ancestors(target)), None)
             return loop is None or any(loop.lineno <= write.lineno < use.lineno and replaces_value(write, around) for write in writes)
 
-        owner = find_owner(target)
+        scope, owner = find_scope(target), find_owner(target)
         if is_read(target) and any(isinstance(write, ast.arg) and find_scope(write) is owner for write in writes):
             return []
         return [use for use in self.names[name] if is_read(use) and use is not target and find_owner(use) is owner and not is_past(use)]

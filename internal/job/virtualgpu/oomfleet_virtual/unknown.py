@@ -6,7 +6,10 @@ Deciding something by it is: comparing it, or using it as a size or an index.
 
 from __future__ import annotations
 
+import atexit
 import math
+import sys
+from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
@@ -31,23 +34,38 @@ class UnknownInt(int):
     def __reduce__(self) -> tuple[Any, ...]:
         return int, (int.__int__(self),)
 
-    def __del__(self) -> None:
-        if self.guess:
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        if self.guess and not is_finalizing():
             report(*self.guess)
+
+    def set_guess(self, guess: tuple[str, str] | None) -> None:
+        unused[self.guess] -= 1
+        unused[guess] += 1
+        self.guess = guess
+
+
+# How many integers wait to report each guess. Those that outlive the script could no longer do it themselves.
+unused: Counter[tuple[str, str] | None] = Counter()
+
+
+@atexit.register
+def report_unused() -> None:
+    for guess in filter(None, +unused):
+        report(*guess)
 
 
 def mark(value: Any, guess: tuple[str, str] | None = None) -> Any:
     """Returns a number, or nested lists of numbers, as unknown. A truth value has no other use than to decide."""
     if isinstance(value, list):
-        guess = guess or describe_read()
+        guess = guess or describe_read()[:2]
         return [mark(item, guess) for item in value]
     if isinstance(value, bool):
-        report_read(value)
-    elif isinstance(value, float):
+        return report_read(value)
+    if isinstance(value, float):
         return UnknownFloat(value if math.isfinite(value) else 1.0)
-    elif isinstance(value, int):
+    if isinstance(value, int):
         value = UnknownInt(value)
-        value.guess = guess or describe_read()
+        value.set_guess(guess or describe_read()[:2])
     return value
 
 
@@ -57,12 +75,12 @@ def override(cls: type, name: str) -> Callable[..., Any]:
     def method(self: Any, *others: Any) -> Any:
         for number in (self, *others):
             if isinstance(number, UnknownInt):
-                number.guess = None
+                number.set_guess(None)
         if cls is UnknownInt and others and isinstance(others[0], float):  # float's own method would drop the mark
             return getattr(UnknownFloat(self), f"__{name}__")(*others)
         result = original(self, *others)
         if name in DECISIONS:
-            report_read(result if isinstance(result, bool) else None)
+            return report_read(result, is_float=cls is UnknownFloat and name != "int")
         if name == "radd" or name == "add" and isinstance(others[0], UnknownInt):  # a running total, like that of correct answers
             return UnknownInt(result) if isinstance(result, int) else mark(result)
         return mark(result) if name in CALCULATIONS else result

@@ -282,12 +282,8 @@ class Values(torch.overrides.TorchFunctionMode):
             return result
         if name == "item" or name == "tolist" and inputs[0].numel() <= host.MAX_UNKNOWN_FLOATS:
             return unknown.mark(result)
-        # Python strips the mark from what __float__ returns, and NumPy cannot carry one. Such floats are taken for output.
-        if not (name in ("__float__", "tolist", "numpy", "__array__") and inputs[0].is_floating_point()):
-            report_read(result if isinstance(result, bool) else None)
-        elif name != "__float__":
-            report_value("output")
-        return result
+        # Python strips the mark from what __float__ returns, and NumPy cannot carry one. So only the source tells their use.
+        return report_read(result, is_float=name in ("__float__", "tolist", "numpy", "__array__") and inputs[0].is_floating_point())
 
 
 def count_candidates(name: str, tensor: Tensor) -> int:

@@ -1,8 +1,11 @@
-"""Checks what kind of guess a line makes. `# reads: KIND` marks a line that reads an unknown value, `# true:` and `# false:` one that compares it."""
+"""Checks what kind of guess a line makes.
+
+`# reads: KIND` marks a line that reads unknown integers, `# floats:` one that reads floats, and `# true:` or `# false:` a comparison.
+"""
 
 import re
 
-from oomfleet_virtual.flow import Flow
+from oomfleet_virtual.flow import classify_line
 from oomfleet_virtual.source import Module
 
 SCRIPTS = """
@@ -73,7 +76,7 @@ print(len(wrong))
 ----
 for epoch in range(100):
     train(model)
-    if loss < best:  # true: value
+    if loss < best:  # false: best
         best, waited = loss, 0
     else:
         waited += 1
@@ -130,22 +133,81 @@ while loss.item() > 1:  # false: value
     pass
 ----
 import copy
-if loss < best:  # true: value
+if loss < best:  # false: best
     best_model = copy.deepcopy(model)
+----
+class Stopper:
+    def __call__(self, score):
+        if score < self.best_score:  # true: best
+            self.counter += 1
+            if self.counter >= self.patience:
+                self.stop = True
+        else:
+            self.best_score, self.counter = score, 0
+for epoch in range(100):
+    stopper(train(model))
+    if stopper.stop:
+        break
+----
+for epoch in range(100):
+    if loss < best:  # true: value
+        best = loss
+        improved = epoch
+    if epoch - improved > 3:
+        unfreeze(model)
+----
+if loss < best:  # true: value
+    best = loss
+else:
+    model = widen(model)
+----
+def evaluate():
+    labels = scores.argmax(1).numpy()  # reads: output
+    return labels.mean(), size
+accuracy, size = evaluate()
+print(accuracy, torch.empty(size))
+----
+def evaluate():
+    labels = scores.argmax(1).numpy()  # reads: value
+    return size, labels.max()
+accuracy, size = evaluate()
+print(accuracy, torch.empty(size))
+----
+def main():
+    global best
+    best = best.to(device)
+    best = max(score, best)  # true: none
+    save(best)
+----
+seconds = model(x).exp().cpu().numpy().sum(1).max()  # floats: value
+frames = int(seconds)
+interpolate(x, size=frames)
+----
+keep = np.where(scores.numpy() > 0.5)[0]  # floats: value
+model(x[keep])
+----
+picture = (output.numpy() * 255).astype(np.uint8)  # floats: output
+show(picture)
+----
+print(int(float(loss)))  # floats: none
+----
+longest = max(lengths)  # true: value
+torch.empty(longest)
 """
 
-OUTCOMES = {"reads": None, "true": True, "false": False}
+OUTCOMES = {"reads": None, "floats": None, "true": True, "false": False}
 wrong = []
 for script in SCRIPTS.split("----"):
     for number, line in enumerate(script.split("\n"), 1):
         if mark := re.search(r"# (\w+): (\w+)$", line):
-            kind = Flow([Module(script)], is_library=False).classify(number, OUTCOMES[mark[1]]) or "none"
-            if kind != mark[2]:
+            outcome = OUTCOMES[mark[1]]
+            kind, forced = classify_line([Module(script)], False, number, outcome, mark[1] == "floats")
+            if (kind or "none") != mark[2] or (forced != outcome) != (kind == "best"):
                 wrong.append(f"{line.strip()}, but got {kind}, in:{script}")
 
 # Another file may use what a function returns. Of a library, the users are unknown.
 library, caller = Module("def count(mask):\n    return int(mask.sum())\nprint(count(mask))"), Module("torch.empty(utils.count(mask))")
-assert Flow([library], is_library=False).classify(2, None) == "output"
-assert Flow([library], is_library=True).classify(2, None) == "value"
-assert Flow([library, caller], is_library=False).classify(2, None) == "value"
+assert classify_line([library], False, 2, None, False)[0] == "output"
+assert classify_line([library], True, 2, None, False)[0] == "value"
+assert classify_line([library, caller], False, 2, None, False)[0] == "value"
 assert not wrong, "\n".join(wrong)

@@ -4,6 +4,7 @@ import ctypes
 import json
 import subprocess
 
+import numpy
 import torch
 from torch.utils.checkpoint import checkpoint
 
@@ -72,6 +73,25 @@ for _ in range(2):
 if loss.item() < 0.1:  # guess: value
     batch = 512
 
+# Every epoch finds a better score, so early stopping never sets in.
+lowest_best, waited = 9.0, 0
+for epoch in range(5):
+    scores.relu()
+    if loss < lowest_best:  # guess: best
+        lowest_best, waited = loss.item(), 0
+    else:
+        waited += 1
+    if waited > 1:
+        break
+assert epoch == 4
+
+# The largest of several unknown numbers is still known to be made up. NumPy's reads are blamed on its caller.
+losses = [loss.item(), loss.item()]
+largest = max(losses)
+stop = largest > 2  # guess: value
+print(numpy.unique(scores.argmax(-1).cpu()))
+kinds = numpy.unique(scores.argmax(-1).cpu())  # guess: value
+
 # Scores may be ranked for a log, but not for a size.
 ranking = sorted([loss.item(), 2.0])
 print(json.dumps(ranking, indent=1))
@@ -131,3 +151,7 @@ assert abs(int(subprocess.getoutput("nvidia-smi --query-gpu=memory.free --format
 assert subprocess.getstatusoutput("nvidia-smi -L -i 1")[0] == 6 and subprocess.getstatusoutput("nvidia-smi dmon")[0] == 2
 rates = (ctypes.c_uint * 2)(7, 7)
 assert ctypes.CDLL("libnvidia-ml.so.1").nvmlDeviceGetUtilizationRates(1, rates) == 0 and list(rates) == [0, 0]
+
+# Floats that become a size are reported, and so are integers that last until the script ends.
+torch.empty(int(scores[0, :4].detach().cpu().numpy().sum()) % 8, device="cuda")  # guess: value
+labels = scores.argmax(-1).tolist()  # guess: value
