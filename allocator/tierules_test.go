@@ -1,6 +1,9 @@
 package allocator
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 // If the release of torch is not known, the boundary is that of the release that needs most.
 func TestUnknownTorchGetsTheHighestBoundary(t *testing.T) {
@@ -19,6 +22,18 @@ func TestUnknownTorchGetsTheHighestBoundary(t *testing.T) {
 		both, other := TiesByAddress|TiesBySegmentAge, (TiesByAddress|TiesBySegmentAge)&^worst
 		if boundaries[both] != boundaries[worst] || boundaries[worst] < boundaries[other]+90*mib {
 			t.Errorf("%s: the boundaries are %v, and %s should decide", file, boundaries, worst)
+		}
+	}
+}
+
+func TestTieRulesThatCannotDifferAreReplayedOnce(t *testing.T) {
+	for expandable, want := range map[bool][]TieRules{false: {0, TiesBySegmentAge, TiesByBlockAge}, true: {0, TiesByBlockAge}} {
+		var got []TieRules
+		for _, s := range (Settings{Expandable: expandable, Ties: AllTieRules}).variants() {
+			got = append(got, s.Ties)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("expandable %v: %d, want %d", expandable, got, want)
 		}
 	}
 }

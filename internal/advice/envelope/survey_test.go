@@ -126,3 +126,30 @@ func TestACubicTermIsFound(t *testing.T) {
 		t.Errorf("the formulas are %v", formulas)
 	}
 }
+
+func TestAFailedCapIsOneStepTooLow(t *testing.T) {
+	// The size needs at least 3002 MiB, to which come 24 MiB for addresses and 1 %.
+	g := Group{Swept: sweep(linear, []int{100}, []int{1}), Failed: []Cell{{100, 1, 3000 * mib}}, Replay: linear}
+	if got := Fit(g)[0].Bytes(100, 1).RoundDown(mib); got != 3058*mib {
+		t.Errorf("the cap is %s", got)
+	}
+}
+
+func TestSmallPartsLeaveTheirShareOfReplaysToOthers(t *testing.T) {
+	parts := []part{{domain: proto.Domain{SeqLen: proto.Range{1, 900}, Batch: proto.Range{1, 1}}}, {domain: proto.Domain{SeqLen: proto.Range{1, 800}, Batch: proto.Range{2, 2}}},
+		{domain: proto.Domain{SeqLen: proto.Range{1, 10}, Batch: proto.Range{3, 3}}}}
+	s := newSurvey(Group{Replay: linear})
+	s.sample(&parts[2], 4)
+	if s.spend(parts, 106); len(parts[0].points) != 50 || len(parts[1].points) != 50 || len(parts[2].points) != 10 {
+		t.Errorf("the parts have %d, %d and %d points", len(parts[0].points), len(parts[1].points), len(parts[2].points))
+	}
+}
+
+func TestASampleIsCutOnlyIfBothHalvesKeepEnoughPoints(t *testing.T) {
+	jumps := func(l, b int) proto.Bytes { return linear(l, b) + proto.Bytes(l/5001)*9000*mib }
+	for events, want := range map[int]int{1 << 18: 1, 1 << 16: 2} { // these allow 256 and 1024 replays
+		if formulas := Fit(Group{Swept: sweep(jumps, []int{1, 10000}, []int{1}), Replay: jumps, Events: events, MaxPower: 1}); len(formulas) != want {
+			t.Errorf("%d events: %d formulas, want %d", events, len(formulas), want)
+		}
+	}
+}

@@ -137,11 +137,11 @@ func predicted(need int, edits ...func(*proto.Prediction)) recordEdit {
 
 func byModel(p *proto.Prediction) { p.Program, p.PeakReserved = "model", 1300*mib }
 
-// toyModels are the memory models of the toy job, for single inputs and for batches. It has 300 MiB of weights. For each
-// token it needs 1 MiB that it frees early and a result of 256 KiB, and for each pair of tokens 4 KiB.
+// toyModels are the memory models of the toy job, for single inputs, batches and chunks of 2. It has 300 MiB of weights.
+// For each token it needs 1 MiB that it frees early and a result of 256 KiB, and for each pair of tokens 4 KiB.
 var toyModels = sync.OnceValues(func() (map[proto.Digest]*allocator.Family, error) {
 	families := map[proto.Digest]*allocator.Family{}
-	for digest, batches := range map[proto.Digest][]int{"single": {1}, "batched": {2, 3, 8}} {
+	for digest, batches := range map[proto.Digest][]int{"single": {1}, "batched": {2, 3, 8}, "chunked": {1}} {
 		var runs []allocator.Recording
 		for _, batch := range batches {
 			for _, length := range []int{32, 64, 96, 128, 256, 512} {
@@ -149,7 +149,7 @@ var toyModels = sync.OnceValues(func() (map[proto.Digest]*allocator.Family, erro
 					sizes := []int{300 << 20, batch * length << 20, batch * length * length << 12, batch * length << 18}
 					return allocator.Event{Action: action, Addr: uint64(tensor + 1), Size: int64(sizes[tensor])}
 				}
-				runs = append(runs, allocator.Recording{SeqLen: length, Batch: batch, Events: []allocator.Event{
+				runs = append(runs, allocator.Recording{SeqLen: length, Batch: batch, Chunk: map[proto.Digest]int{"chunked": 2}[digest], Events: []allocator.Event{
 					event(allocator.Alloc, 0), event(allocator.Alloc, 1), event(allocator.Alloc, 2), event(allocator.FreeRequested, 1), event(allocator.FreeCompleted, 1),
 					event(allocator.Alloc, 3), event(allocator.FreeRequested, 2), event(allocator.FreeCompleted, 2)}})
 			}
@@ -194,6 +194,14 @@ func withModels(a quota.Adviser, edits ...func(*registry.Program)) quota.Adviser
 		}
 		a.View.Programs[registry.FamilyOf(proto.OriginMeasured, cell(1, batches[0]).Cell)] = p
 	}
+	return a
+}
+
+// chunkedFleet has a memory model for chunks of 2, which covers only even lengths.
+func chunkedFleet() quota.Adviser {
+	tested := cell(256, 1, inChunks(2), recorded(700), certified(812))
+	a := fleetOf(tested)
+	a.View.Programs[registry.FamilyOf(proto.OriginMeasured, tested.Cell)] = &registry.Program{Digest: "chunked", Domains: []registry.ProgramDomain{{SeqLen: proto.Range{32, 512}, Batch: proto.Range{1, 1}}}}
 	return a
 }
 

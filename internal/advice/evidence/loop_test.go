@@ -55,6 +55,7 @@ func TestManyInputsInOneProcess(t *testing.T) {
 		{"inputs below the model", a, job(0, 1, lengths(2, 256, 127)), ""},
 		{"batches above the model", a, job(0, 1, lengths(40, 256, 54), tokens(520)), ""},
 		{"far more inputs in a batch than were recorded", wide, job(0, 1, lengths(33, 33, 1), tokens(6633), emptying, memory(99000)), ""},
+		{"a length that the model skips", chunkedFleet(), job(0, 1, chunks(2), lengths(127, 256, 129)), ""},
 		{"too large for the card", a, job(0, 1, some, keeping(2), memory(1000)), ""},
 		{"with advice", a, job(0, 1, some, advise), ""},
 		{"kept results, with advice", a, job(0, 4, some, times(2), keeping(5), advise, memory(3000)), ""},

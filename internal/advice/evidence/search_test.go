@@ -83,6 +83,7 @@ func TestLargestSizeOfAFleet(t *testing.T) {
 		{"only measured batches", measured, batch, 5000, "4 domain"},
 		{"a model", withModels(fleetOf(cell(256, 1, recorded(700), certified(812)))), length, 522, "128 quota"},
 		{"a model of batches", withModels(fleetOf(cell(256, 1, recorded(700), certified(812)))), job(128, 0), 716, "2 quota"},
+		{"lengths that a model skips", chunkedFleet(), job(0, 1, chunks(2)), 522, "128 quota"},
 		{"only a recording", fleetOf(cell(100, 1, recorded(700))), length, 9000, "not_covered"},
 		{"a negative limit", measured, length, -1, "bad_request"},
 		{"no change helps", measured, job(0, 1, advise, process), 900, "nothing_fits"},

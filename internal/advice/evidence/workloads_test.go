@@ -73,7 +73,7 @@ func TestBuiltInLoops(t *testing.T) {
 	a := builtIn(t)
 	checkAnswers(t, []question{
 		{"a shorter input may need more", a, fold(0, 1, lengths(383, 384, 1), times(1), chunks(128), emptying), ""},
-		{"too many shorter inputs to replay each", a, fold(0, 1, lengths(250, 256, 1), times(1), chunks(64), emptying), ""},
+		{"too many shorter inputs to replay each", a, fold(0, 1, lengths(507, 512, 1), times(1), chunks(128), emptying), ""},
 		{"batches with an emptied cache", a, fold(0, 4, lengths(60, 60, 1), times(1), emptying), ""},
 	})
 }
@@ -98,7 +98,7 @@ func TestBuiltInSearches(t *testing.T) {
 }
 
 func TestBuiltInChangesThatAllowALargerSize(t *testing.T) {
-	checkSearches(t, []search{{"a length", builtIn(t), fold(0, 1, advise, process), 13000, ""}})
+	checkSearches(t, []search{{"a length", builtIn(t), fold(0, 1, advise, process), 16000, ""}})
 }
 
 func TestOtherLoadingsThatAFleetHasMeasured(t *testing.T) {
@@ -133,6 +133,14 @@ func TestAFleetOfH200sGetsTheBuiltInMarginsForOtherCards(t *testing.T) {
 		{"but never less than none", measuredOn(workloads.GPU, 100), onT4, ""},
 		{"another fleet gets the usual share", measuredOn(ownGPU, 700), onT4, "boundary 9000 9362 10078"},
 	})
+}
+
+func TestAFleetUsesTheBuiltInModelIfItAgrees(t *testing.T) {
+	needing := func(need int) quota.Adviser {
+		tested := cell(100, 1, ofWorkload(workloads.ESMFold, "recycles=0"), recorded(700), certified(need))
+		return withFormulas(fleetOf(tested), 1, linear("cap", 20000, 0, func(c *proto.Coefficients) { c.Group = tested.Group() }))
+	}
+	checkAnswers(t, []question{{"it agrees", needing(8400), fold(200, 1), "program 8824 8938 9654"}, {"it does not", needing(9000), fold(200, 1), "coefficients 20000 20000 20716"}})
 }
 
 func TestAFleetBorrowsALargerSize(t *testing.T) {

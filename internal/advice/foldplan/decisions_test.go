@@ -138,3 +138,26 @@ func TestSkippedRecordsAreCountedAndNoted(t *testing.T) {
 		t.Errorf("only lengths: %v", err)
 	}
 }
+
+func TestLongestWithinIsExact(t *testing.T) {
+	s := must(newSizer(optionsFor("H200", 1)))
+	bytes := s.tensorBytes(shape{leanest, 700})
+	if at, below := s.longestWithin(leanest, bytes), s.longestWithin(leanest, bytes-1); at != 700 || below != 699 {
+		t.Errorf("the tensors of length 700 hold length %d, and one byte less %d", at, below)
+	}
+}
+
+func TestAProteinIsPlannedUpToTheCardsLastByte(t *testing.T) {
+	o := optionsFor("H200", 1)
+	o.Card = cards.Card{Usable: 12 * proto.GiB}
+	n := must(must(newSizer(o)).findNeed(shape{leanest, 600}, o.Card))
+	if n.cap < n.boundary+240*proto.MiB || n.reserve() < n.cap+700*proto.MiB {
+		t.Fatalf("the need is %+v", n)
+	}
+	for usable, want := range map[proto.Bytes]int{n.reserve(): 1, n.reserve() - 1: 0} {
+		o.Card.Usable = usable
+		if p := planOf(fastaOf(600), o); p.Planned() != want || p.FleetChecked || !p.HasSequences() {
+			t.Errorf("%d planned on %s, want %d", p.Planned(), usable, want)
+		}
+	}
+}
