@@ -94,19 +94,10 @@ func revisionAt(v registry.View, key registry.GroupKey, index uint64) int {
 // controls names the first part of a group that holds a control character, which
 // a shell or a manifest would take for something else; empty for none.
 func controls(g proto.Group) string {
-	at := func(text string) bool {
-		return strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
-	}
-	for _, word := range [][2]string{{"workload", g.Workload.Name}, {"gpu", g.GPU}, {"driver", g.Driver}, {"cuda", g.CUDA}, {"torch", g.Torch}} {
-		if at(word[1]) {
-			return word[0]
-		}
-	}
-	for i, set := range []map[string]string{g.Workload.Params, g.Env} {
-		for _, name := range slices.Sorted(maps.Keys(set)) {
-			if at(name) || at(set[name]) {
-				return []string{"params", "env"}[i]
-			}
+	for _, part := range [][2]string{{"workload", g.Workload.Name}, {"gpu", g.GPU}, {"driver", g.Driver}, {"cuda", g.CUDA}, {"torch", g.Torch},
+		{"params", proto.EnvString(g.Workload.Params)}, {"env", proto.EnvString(g.Env)}} {
+		if strings.ContainsFunc(part[1], func(r rune) bool { return !unicode.IsPrint(r) }) {
+			return part[0]
 		}
 	}
 	return ""

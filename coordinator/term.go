@@ -64,8 +64,7 @@ func (c *Coordinator) NewTerm(spawn func(work func())) *Term {
 func (t *Term) run(ctx context.Context) error {
 	defer t.predict.End()
 	defer t.dispatch.End()
-	tick := time.NewTicker(t.c.cfg.AuditEvery)
-	defer tick.Stop()
+	tick := time.Tick(t.c.cfg.AuditEvery)
 	for due := true; ctx.Err() == nil; {
 		seen, failed := t.Round(ctx, due)
 		if stepDown(failed) {
@@ -82,7 +81,7 @@ func (t *Term) run(ctx context.Context) error {
 		case <-t.c.registry.Changed(seen):
 		case ended := <-t.predict.Done():
 			ended()
-		case <-tick.C:
+		case <-tick:
 			due = true
 		}
 	}

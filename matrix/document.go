@@ -92,8 +92,8 @@ var twoColons = regexp.MustCompile(`^[\s-]*[\w.]+:\s+[\w.]+:\s`)
 // syntax reports an error of the YAML reader in the place that it names, with
 // the cure where the mistake is a known one.
 func (r *reader) syntax(err error) {
-	var at *yaml.LoadError
-	if !errors.As(err, &at) {
+	at, ok := errors.AsType[*yaml.LoadError](err)
+	if !ok {
 		r.report(1, 1, fmt.Sprintf("not YAML: %v", err))
 		return
 	}

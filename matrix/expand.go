@@ -1,7 +1,10 @@
 package matrix
 
 import (
+	"cmp"
 	"fmt"
+	"iter"
+	"maps"
 	"slices"
 	"strings"
 
@@ -65,11 +68,11 @@ func (r *reader) leave(spec *Spec) {
 // resolve puts the registered agents' GPU model and drivers in the place of
 // `installed`, and gives notice of what no agent has.
 func (r *reader) resolve(spec *Spec, stacks []proto.Stack) {
-	at := spec.gpuAt
-	if at == nil {
-		at = spec.axes.at
+	at, driversOf := cmp.Or(spec.gpuAt, spec.axes.at), map[string][]string{}
+	for _, s := range stacks {
+		driversOf[s.GPU] = append(driversOf[s.GPU], s.Driver)
 	}
-	models := distinctTexts(stacks, func(s proto.Stack) (string, bool) { return s.GPU, true })
+	models := sortedTexts(maps.Keys(driversOf))
 	switch {
 	case spec.GPU == Installed && len(models) == 0:
 		r.fail(at, "target.gpu is installed, but no agent is registered; start one, or name the model")
@@ -82,7 +85,7 @@ func (r *reader) resolve(spec *Spec, stacks []proto.Stack) {
 	case spec.GPU != "":
 		spec.GPU = r.matchGPU(at, spec.GPU, models)
 	}
-	drivers := distinctTexts(stacks, func(s proto.Stack) (string, bool) { return s.Driver, s.GPU == spec.GPU })
+	drivers := sortedTexts(slices.Values(driversOf[spec.GPU]))
 	r.drivers("axes.driver", spec.GPU, &spec.axes, drivers)
 	for _, rules := range [][]selection{spec.exclude, spec.include} {
 		for i := range rules {
@@ -121,15 +124,9 @@ func (r *reader) drivers(name, gpu string, sel *selection, installed []string) {
 	sel.values[driverAxis] = r.distinct(name, resolved)
 }
 
-func distinctTexts(stacks []proto.Stack, text func(proto.Stack) (string, bool)) []string {
-	var texts []string
-	for _, s := range stacks {
-		if t, ok := text(s); ok && t != "" {
-			texts = append(texts, t)
-		}
-	}
-	slices.Sort(texts)
-	return slices.Compact(texts)
+// sortedTexts returns each text once, without the empty one.
+func sortedTexts(texts iter.Seq[string]) []string {
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(texts)), func(text string) bool { return text == "" })
 }
 
 // judge checks the rules against the axes, and the size of every product before

@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -105,10 +106,7 @@ func (r *reader) mapping(n *yaml.Node, path string) bool {
 	if n.Kind == yaml.MappingNode {
 		return true
 	}
-	what := path
-	if what == "" {
-		what = "the document"
-	}
+	what := cmp.Or(path, "the document")
 	if isNull(n) {
 		r.fail(n, "%s is null; remove the key to leave it unset, or give it keys and values", what)
 	} else {

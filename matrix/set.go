@@ -61,8 +61,13 @@ func excerptOf(set string) string { return "      | --set " + set }
 func (r *reader) overrideValue(path, text, set string) (*yaml.Node, string) {
 	axis, isAxis := strings.CutPrefix(path, "axes.")
 	switch {
-	case path == "axes.env":
-		return r.overrideEnv(text, set), ""
+	case path == "axes.env": // commas belong to the value; the empty text is the default settings
+		list, item := r.made(yaml.SequenceNode, "", set), r.made(yaml.ScalarNode, text, set)
+		if text == "" || text == "{}" {
+			item = r.made(yaml.MappingNode, "", set)
+		}
+		list.Content = []*yaml.Node{item}
+		return list, ""
 	case strings.HasPrefix(path, "env.") || strings.HasPrefix(path, "axes.env."):
 		name := path[strings.LastIndexByte(path, '.')+1:]
 		return nil, fmt.Sprintf("%s cannot be set by itself; set all variables at once: axes.env=%s=%s", path, name, text)
@@ -87,18 +92,6 @@ func (r *reader) overrideValue(path, text, set string) (*yaml.Node, string) {
 		return nil, fmt.Sprintf("there is no key %q to set; did you mean %q?", path, word)
 	}
 	return nil, fmt.Sprintf("there is no key %q to set; valid keys: %s", path, strings.Join(known, ", "))
-}
-
-// overrideEnv makes a list of one environment. Commas belong to the value, the
-// empty text is the default settings.
-func (r *reader) overrideEnv(text, set string) *yaml.Node {
-	list := r.made(yaml.SequenceNode, "", set)
-	item := r.made(yaml.ScalarNode, text, set)
-	if text == "" || text == "{}" {
-		item = r.made(yaml.MappingNode, "", set)
-	}
-	list.Content = []*yaml.Node{item}
-	return list
 }
 
 // settable lists the paths of single values and axes, in the order of File.

@@ -39,7 +39,7 @@ func (s *server) registerBackup(h huma.API, mux *http.ServeMux) {
 		Parameters:  []*huma.Param{{Name: "force", In: "query", Schema: &huma.Schema{Type: huma.TypeBoolean}, Description: "overwrite a database that is not empty"}},
 		RequestBody: &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{backupType: {}}},
 		Responses:   map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{"application/json": {Schema: schema}}}}})
-	mux.HandleFunc("POST "+restorePath, s.restore)
+	mux.HandleFunc("POST "+restorePath, refusing(s.restore))
 }
 
 // backup streams the registry as this replica holds it. What breaks off on the
@@ -56,16 +56,14 @@ func (s *server) backup(w http.ResponseWriter, r *http.Request) {
 }
 
 // restore replaces the registry; the leader alone gets here.
-func (s *server) restore(w http.ResponseWriter, r *http.Request) {
+func (s *server) restore(w http.ResponseWriter, r *http.Request) *Problem {
 	force, err := strconv.ParseBool(r.URL.Query().Get("force"))
 	if err != nil && r.URL.Query().Get("force") != "" {
-		writeProblem(w, problem(http.StatusUnprocessableEntity, CodeBadRequest, "force must be true or false"))
-		return
+		return problem(http.StatusUnprocessableEntity, CodeBadRequest, "force must be true or false")
 	}
 	unpacked, err := gzip.NewReader(r.Body)
 	if err != nil {
-		writeProblem(w, badBackup(err))
-		return
+		return badBackup(err)
 	}
 	// Whoever asked may go; half a restore is none that anybody wants.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), restoreWithin)
@@ -74,17 +72,17 @@ func (s *server) restore(w http.ResponseWriter, r *http.Request) {
 	done, err := s.Registry.Restore(ctx, limited, force)
 	switch {
 	case errors.Is(err, registry.ErrNotEmpty):
-		writeProblem(w, problem(http.StatusConflict, CodeNotEmpty, "the fleet's database already holds sweeps or coefficients: "+
-			"restore into a new cluster, or overwrite them with --force"))
+		return problem(http.StatusConflict, CodeNotEmpty, "the fleet's database already holds sweeps or coefficients: "+
+			"restore into a new cluster, or overwrite them with --force")
 	case errors.Is(err, registry.ErrSnapshotDamaged), errors.Is(err, registry.ErrSnapshotVersion), broken(err):
-		writeProblem(w, badBackup(err))
+		return badBackup(err)
 	case err != nil:
-		writeProblem(w, s.problemOf(err).(*Problem))
-	default:
-		s.Log.Warn("database was restored from a backup", "index", done.Index, "backup_index", done.BackupIndex, "cells", done.Cells, "force", force)
-		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(done)
+		return s.problemOf(err).(*Problem)
 	}
+	s.Log.Warn("database was restored from a backup", "index", done.Index, "backup_index", done.BackupIndex, "cells", done.Cells, "force", force)
+	w.Header().Set("Content-Type", "application/json")
+	json.NewEncoder(w).Encode(done)
+	return nil
 }
 
 // broken reports whether a file could not be read as gzip to its end.

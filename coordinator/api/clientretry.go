@@ -28,19 +28,14 @@ const (
 const headerKey = "Idempotency-Key"
 
 // askOnce posts in under a key, which is made up here unless it is given: however
-// often it is sent, it counts once.
-func askOnce[T any](ctx context.Context, c *Client, key, path string, in any) (T, error) {
+// often it is sent, it counts once. It asks again while nobody knows whether the request
+// has counted, and then also while no leader is there to tell. A request that was
+// refused, or never arrived, is not asked again.
+func askOnce[T any](ctx context.Context, c *Client, key, path string, in any) (out T, err error) {
 	r := request{method: http.MethodPost, path: path, key: cmp.Or(key, rand.Text())}
-	return retry(ctx, func() (T, error) { return exchange[T](ctx, c, r, in) })
-}
-
-// retry asks again while nobody knows whether the request has counted, and then
-// also while no leader is there to tell. The request carries a key, so that all of
-// them are one. A request that was refused, or never arrived, is not asked again.
-func retry[T any](ctx context.Context, ask func() (T, error)) (out T, err error) {
 	began, wait := time.Now(), backoff.Backoff{First: firstAgain, Longest: againWithin}
 	for try, lost := 1, false; ; try++ {
-		out, err = ask()
+		out, err = exchange[T](ctx, c, r, in)
 		lost = lost || answerLost(err)
 		if err == nil || !lost || !temporary(err) || try == mostTries || time.Since(began) > againWithin {
 			return out, err

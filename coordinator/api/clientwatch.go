@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -43,14 +42,15 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions, on func(Event) error
 		last = strconv.FormatUint(*o.Since, 10)
 	}
 	for {
-		err := c.watchOnce(ctx, o, &last, on)
-		var ours *watcherError
+		var failed error // what the watcher itself returned
+		err := c.watchOnce(ctx, o, &last, func(e Event) error {
+			failed = on(e)
+			return failed
+		})
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case errors.As(err, &ours):
-			return ours.error
-		case isRefusal(err):
+		case failed != nil, isRefusal(err):
 			return err
 		}
 		c.first.Add(1) // of another coordinator, if there is one
@@ -61,9 +61,6 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions, on func(Event) error
 		}
 	}
 }
-
-// watcherError is what the watcher itself returned.
-type watcherError struct{ error }
 
 // watchOnce reads one stream to its end. last is the newest id; with the first
 // event of a stream that begins now it becomes the position of now.
@@ -110,7 +107,7 @@ func (c *Client) watchOnce(ctx context.Context, o WatchOptions, last *string, on
 				}
 			}
 			if err := on(e); err != nil {
-				return &watcherError{err}
+				return err
 			}
 			switch {
 			case id != "":

@@ -149,11 +149,10 @@ func (s *server) changeCluster(ctx context.Context, m NewMember, change func(con
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeWithin)
 	defer cancel()
 	err = change(ctx, cluster)
-	var refusal *ClusterRefusal
-	switch {
-	case errors.As(err, &refusal) && refusal.Unknown:
+	switch refusal, refused := errors.AsType[*ClusterRefusal](err); {
+	case refused && refusal.Unknown:
 		return nil, problem(http.StatusNotFound, CodeNotFound, refusal.Why)
-	case errors.As(err, &refusal):
+	case refused:
 		return nil, problem(http.StatusConflict, CodeRefused, refusal.Why)
 	case err != nil:
 		return nil, s.problemOf(err)

@@ -39,18 +39,13 @@ func maxSize(r *http.Request) int64 {
 }
 
 // toLeader passes a request on, unless it was passed on already.
-func (s *server) toLeader(w http.ResponseWriter, r *http.Request) {
+func (s *server) toLeader(w http.ResponseWriter, r *http.Request) *Problem {
 	leader := s.Registry.LeaderID()
 	member, known := s.Registry.View().Members[leader]
 	if leader == "" || !known || r.Header.Get(hopHeader) != "" {
-		writeProblem(w, noLeader())
-	} else if p := s.pass(w, r, member.API); p != nil {
-		writeProblem(w, p)
+		return noLeader()
 	}
-}
-
-// pass answers with what the coordinator at base says, or returns why it cannot.
-func (s *server) pass(w http.ResponseWriter, r *http.Request, base string) *Problem {
+	base := member.API
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxSize(r)))
 	if err != nil {
 		return badBody(err, maxSize(r))
@@ -127,8 +122,8 @@ func badBody(err error, most int64) *Problem {
 
 // refused reports whether a request was not sent at all.
 func refused(err error) bool {
-	var dial *net.OpError
-	return errors.As(err, &dial) && dial.Op == "dial"
+	dial, ok := errors.AsType[*net.OpError](err)
+	return ok && dial.Op == "dial"
 }
 
 func writeProblem(w http.ResponseWriter, p *Problem) {

@@ -34,7 +34,7 @@ func (s *server) handler(next http.Handler) http.Handler {
 		}
 		if !reads(r) {
 			if !s.leads() {
-				s.toLeader(w, r)
+				refusing(s.toLeader)(w, r)
 				return
 			}
 			w.written = true
@@ -60,4 +60,13 @@ func (s *server) recoverPanic(w *response, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	}
 	writeProblem(w, problem(http.StatusInternalServerError, CodeInternal, "internal error; please report it with the coordinator's log"))
+}
+
+// refusing returns the handler of a function that either answers, or returns why it cannot.
+func refusing(serve func(http.ResponseWriter, *http.Request) *Problem) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if p := serve(w, r); p != nil {
+			writeProblem(w, p)
+		}
+	}
 }

@@ -148,12 +148,8 @@ func (f formulaFilter) history(view registry.View, revision int) []CoefficientRe
 }
 
 func revisionOf(set *registry.CoefficientSet, newest bool) CoefficientRevision {
-	out := CoefficientRevision{Origin: set.Key.Origin, QuotaKind: set.Key.QuotaKind, Group: set.Models[0].Group, Revision: set.Revision, Newest: newest,
-		Index: set.Index, Fitted: set.Fitted, Evidence: set.Evidence, Coefficients: set.Items()}
-	if out.Evidence == nil {
-		out.Evidence = []proto.TaskID{}
-	}
-	return out
+	return CoefficientRevision{Origin: set.Key.Origin, QuotaKind: set.Key.QuotaKind, Group: set.Models[0].Group, Revision: set.Revision, Newest: newest,
+		Index: set.Index, Fitted: set.Fitted, Evidence: append([]proto.TaskID{}, set.Evidence...), Coefficients: set.Items()}
 }
 
 // of lists the settled cells that the query selects, by cell.

@@ -62,9 +62,7 @@ func (s *server) registerLifecycle(h huma.API) {
 			if err != nil {
 				return nil, s.problemAt(partQueue, err)
 			}
-			if agent.QuotaKinds == nil {
-				agent.QuotaKinds = []proto.QuotaKind{}
-			}
+			agent.QuotaKinds = append([]proto.QuotaKind{}, agent.QuotaKinds...) // never null
 			return &body[Drained]{Drained{agent}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "collect", Method: http.MethodPost, Path: collectPath, Summary: "Delete or list unused objects in the trace store"},

@@ -5,23 +5,21 @@ import (
 	"net/http"
 )
 
-// unknown answers a request that the mux has no operation for: with the same
-// form as every refusal, where the mux has plain text. It reports whether it
-// did; a redirect to a cleaner path is left to the mux.
-func unknown(w http.ResponseWriter, r *http.Request, mux http.Handler) bool {
+// unknown refuses a request that the mux has no operation for: with the same
+// form as every refusal, where the mux has plain text. It returns nil for a
+// redirect to a cleaner path, which is left to the mux.
+func unknown(w http.ResponseWriter, r *http.Request, mux http.Handler) *Problem {
 	said := verdict{header: http.Header{}}
 	mux.ServeHTTP(&said, r)
 	switch said.status {
 	case http.StatusNotFound:
-		writeProblem(w, problem(said.status, CodeNotFound, "no such path; /openapi.json lists all paths"))
+		return problem(said.status, CodeNotFound, "no such path; /openapi.json lists all paths")
 	case http.StatusMethodNotAllowed:
 		allow := said.header.Get("Allow")
 		w.Header().Set("Allow", allow)
-		writeProblem(w, problem(said.status, CodeMethodNotAllowed, fmt.Sprintf("this path allows %s, not %s", allow, r.Method)))
-	default:
-		return false
+		return problem(said.status, CodeMethodNotAllowed, fmt.Sprintf("this path allows %s, not %s", allow, r.Method))
 	}
-	return true
+	return nil
 }
 
 // verdict is a ResponseWriter that keeps how an answer begins.

@@ -4,20 +4,16 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
-	"net/url"
+	"strings"
 	"sync"
 )
 
 // peerStatus asks another coordinator about itself, with the caller's authorization.
 // The status is empty where it refuses.
 func (s *server) peerStatus(ctx context.Context, base, authorization string) (Status, error) {
-	target, err := url.JoinPath(base, "/v1/status")
-	if err != nil {
-		return Status{}, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, fleetTimeout)
 	defer cancel()
-	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, target+"?hashes=false", nil)
+	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(base, "/")+"/v1/status?hashes=false", nil)
 	if err != nil {
 		return Status{}, err
 	}

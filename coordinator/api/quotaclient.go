@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 )
@@ -17,17 +16,16 @@ func (c *Client) Quota(ctx context.Context, question url.Values) (Recommendation
 // StreamQuota asks for the quota of many inputs in one process, with lengths like
 // "60..384" or "120,200,384"; see streamQuery.
 func (c *Client) StreamQuota(ctx context.Context, lengths string, question url.Values) (Recommendation, error) {
-	return askForLengths[Recommendation](ctx, c, "stream/"+lengths, question)
+	return askForLengths[Recommendation](ctx, c, "stream", lengths, question)
 }
 
 // StreamReplicas is Replicas for jobs with many inputs; see streamQuery.
 func (c *Client) StreamReplicas(ctx context.Context, lengths string, question url.Values) (Replicas, error) {
-	return askForLengths[Replicas](ctx, c, "replicas/"+lengths, question)
+	return askForLengths[Replicas](ctx, c, "replicas", lengths, question)
 }
 
 // askForLengths asks at a path below /v1/quota that ends with lengths.
-func askForLengths[T any](ctx context.Context, c *Client, path string, question url.Values) (none T, _ error) {
-	route, lengths, _ := strings.Cut(path, "/")
+func askForLengths[T any](ctx context.Context, c *Client, route, lengths string, question url.Values) (none T, _ error) {
 	parsed, counts, err := quota.ParseCounts(lengths) // so that nothing but numbers goes into the path
 	if err != nil {
 		return none, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())

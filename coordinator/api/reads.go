@@ -147,67 +147,65 @@ func (q queries) refuse(pattern string, given url.Values) *Problem {
 // check looks at the parameters of a request, and sees to it that a read is
 // answered from a state as new as it asks for.
 func (s *server) check(mux *http.ServeMux, known queries) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return refusing(func(w http.ResponseWriter, r *http.Request) *Problem {
 		given, err := url.ParseQuery(r.URL.RawQuery)
 		if err != nil {
-			writeProblem(w, problem(http.StatusUnprocessableEntity, CodeBadRequest, "the query cannot be read: "+err.Error()))
-			return
+			return problem(http.StatusUnprocessableEntity, CodeBadRequest, "the query cannot be read: "+err.Error())
 		}
 		none, pattern := mux.Handler(r)
-		if pattern == "" && unknown(w, r, none) {
-			return
-		}
 		p := known.refuse(pattern, given)
+		if pattern == "" {
+			p = unknown(w, r, none)
+		}
 		if p == nil {
 			r, p = inBytes(r, given)
 		}
 		if p != nil {
-			writeProblem(w, p)
-			return
+			return p
 		}
 		if slices.Contains(known[pattern].names, paramConsistent) {
-			if !s.fresh(w, r, given) || !s.knows(w, r, pattern) {
-				return
-			}
-			_, at := s.look()
-			w.Header().Set(headerIndex, strconv.FormatUint(at.AppliedIndex, 10))
-			w.Header().Set(headerAge, strconv.FormatFloat(at.AgeSeconds, 'f', -1, 64))
-			w.Header().Set(headerRole, at.Role)
+			return s.serveRead(w, r, mux, pattern)
 		}
 		mux.ServeHTTP(w, r)
+		return nil
 	})
 }
 
-// fresh reports whether this node may answer now. If not, it has answered: with
-// the leader's word, or with why there is none.
-func (s *server) fresh(w http.ResponseWriter, r *http.Request, given url.Values) bool {
-	consistent, limit, p := freshness(given)
+// serveRead answers a read of the registry from a state as new as it asks for: this node's, or the leader's.
+func (s *server) serveRead(w http.ResponseWriter, r *http.Request, mux http.Handler, pattern string) *Problem {
+	consistent, limit, p := freshness(r.URL.Query())
 	switch {
 	case p != nil:
-		writeProblem(w, p)
+		return p
 	case !consistent && limit < 0:
-		return true
 	case s.leads(): // also for a bounded age: only a majority knows that this node still leads
 		ctx, cancel := context.WithTimeout(r.Context(), consistentWithin)
 		defer cancel()
-		err := s.Registry.Consistent(ctx)
-		if err == nil {
-			return true
+		if err := s.Registry.Consistent(ctx); err != nil {
+			s.Log.Info("consistent read was refused", "error", err)
+			return noLeader()
 		}
-		s.Log.Info("consistent read was refused", "error", err)
-		writeProblem(w, noLeader())
 	case consistent:
-		s.toLeader(w, r)
+		return s.toLeader(w, r)
 	default:
-		age, _ := s.Registry.Standing()
-		if age <= limit {
-			return true
+		if age, _ := s.Registry.Standing(); age > limit {
+			return problem(http.StatusServiceUnavailable, CodeTooOld, fmt.Sprintf(
+				"this replica may be %s behind, more than the max_age of %s; ask another coordinator, or use consistent=true",
+				age.Round(time.Millisecond), limit))
 		}
-		writeProblem(w, problem(http.StatusServiceUnavailable, CodeTooOld, fmt.Sprintf(
-			"this replica may be %s behind, more than the max_age of %s; ask another coordinator, or use consistent=true",
-			age.Round(time.Millisecond), limit)))
 	}
-	return false
+	if p := s.awaitWrite(r); p != nil {
+		return p
+	}
+	if s.lacksSweep(r, pattern) {
+		return s.toLeader(w, r)
+	}
+	_, at := s.look()
+	w.Header().Set(headerIndex, strconv.FormatUint(at.AppliedIndex, 10))
+	w.Header().Set(headerAge, strconv.FormatFloat(at.AgeSeconds, 'f', -1, 64))
+	w.Header().Set(headerRole, at.Role)
+	mux.ServeHTTP(w, r)
+	return nil
 }
 
 // freshness reads the two parameters; a limit below 0 is none.

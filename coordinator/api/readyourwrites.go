@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -27,32 +28,29 @@ const (
 // not is better passed over.
 const knownWithin = 2 * time.Second
 
-// knows reports whether this node may answer a reader who has seen a write. If
-// not, it has answered: that it is too far behind, or with the leader's word on
-// a sweep that it has not heard of. Whoever was told of a sweep by somebody else,
-// a shell script's next line for one, has no position to ask from.
-func (s *server) knows(w http.ResponseWriter, r *http.Request, pattern string) bool {
-	if text := r.Header.Get(headerAtLeast); text != "" {
-		index, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			writeProblem(w, problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("%s must be a raft index, not %q", headerAtLeast, text)))
-			return false
-		}
-		if at := s.reach(r.Context(), index); at < index {
-			writeProblem(w, problem(http.StatusServiceUnavailable, CodeTooOld, fmt.Sprintf(
-				"this replica is at raft index %d, behind the requested %d; ask another coordinator", at, index)))
-			return false
-		}
+// awaitWrite waits until this node may answer a reader who has seen a write, or says
+// that it is too far behind.
+func (s *server) awaitWrite(r *http.Request) *Problem {
+	text := r.Header.Get(headerAtLeast)
+	index, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 64)
+	if err != nil {
+		return problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("%s must be a raft index, not %q", headerAtLeast, text))
 	}
+	if at := s.reach(r.Context(), index); at < index {
+		return problem(http.StatusServiceUnavailable, CodeTooOld, fmt.Sprintf(
+			"this replica is at raft index %d, behind the requested %d; ask another coordinator", at, index))
+	}
+	return nil
+}
+
+// lacksSweep reports whether a request is about a sweep that only the leader may know yet. Whoever was
+// told of a sweep by somebody else, a shell script's next line for one, has no position to ask from.
+func (s *server) lacksSweep(r *http.Request, pattern string) bool {
 	if pattern != "GET "+sweepPath && pattern != "GET "+progressPath || s.leads() || r.Header.Get(hopHeader) != "" || s.Registry.LeaderID() == "" {
-		return true
+		return false
 	}
 	id := proto.MatrixID(strings.TrimSuffix(strings.TrimPrefix(r.URL.Path, strings.TrimSuffix(sweepPath, "{id}")), "/progress"))
-	if s.Registry.View().Sweeps[id] != nil {
-		return true
-	}
-	s.toLeader(w, r)
-	return false
+	return s.Registry.View().Sweeps[id] == nil
 }
 
 // reach waits until this node has applied index, for a while, and returns what

@@ -78,9 +78,7 @@ func (s *server) registerStatus(h huma.API) {
 			}
 			out := AgentList{Agents: []proto.AgentInfo{}}
 			for _, a := range agents {
-				if a.QuotaKinds == nil {
-					a.QuotaKinds = []proto.QuotaKind{}
-				}
+				a.QuotaKinds = append([]proto.QuotaKind{}, a.QuotaKinds...) // never null
 				out.Agents = append(out.Agents, a)
 			}
 			return &body[AgentList]{out}, nil

@@ -95,7 +95,7 @@ func (s *server) registerTraces(h huma.API, mux *http.ServeMux) {
 			}
 			return &linkAnswer{Cache: "no-store", Body: TraceURL{Digest: digest, URL: link.Reveal(), Expires: expires, Size: size}}, nil
 		})
-	mux.HandleFunc("GET /v1/traces/{digest}", s.download)
+	mux.HandleFunc("GET /v1/traces/{digest}", refusing(s.download))
 	document(h, plain{"trace", "/v1/traces/{digest}", "Download a trace file", parquetType, []string{"digest"}})
 }
 
@@ -122,16 +122,14 @@ func tracesOf(view registry.View, sweep proto.MatrixID) []TraceEntry {
 
 // download streams a trace file as it is stored; whoever reads it checks it
 // against the digest.
-func (s *server) download(w http.ResponseWriter, r *http.Request) {
+func (s *server) download(w http.ResponseWriter, r *http.Request) *Problem {
 	digest := proto.Digest(r.PathValue("digest"))
 	if !trace.ValidDigest(digest) {
-		writeProblem(w, problem(http.StatusBadRequest, CodeBadRequest, "a trace digest must be 64 lower-case hexadecimal digits"))
-		return
+		return problem(http.StatusBadRequest, CodeBadRequest, "a trace digest must be 64 lower-case hexadecimal digits")
 	}
 	content, size, err := s.Traces.Open(r.Context(), digest)
 	if err != nil {
-		writeProblem(w, s.problemAt(partTraces, err))
-		return
+		return s.problemAt(partTraces, err)
 	}
 	defer content.Close()
 	w.Header().Set("Content-Type", parquetType)
@@ -139,4 +137,5 @@ func (s *server) download(w http.ResponseWriter, r *http.Request) {
 	if _, err := io.Copy(w, content); err != nil {
 		s.Log.Warn("trace download was interrupted", "trace", digest, "error", err)
 	}
+	return nil
 }

@@ -78,25 +78,17 @@ func (s *server) onlineAgents(ctx context.Context) []proto.AgentInfo {
 }
 
 // known is what the leader cannot use; none where nobody says.
-func (w *waits) known(ctx context.Context, authorization string) []coordinator.Trouble {
-	troubled, ok := w.Sweeps.(Troubled)
-	switch {
-	case !w.leads():
-		troubles, _ := w.troubles.get(func() ([]coordinator.Trouble, error) { return w.askLeader(ctx, authorization) })
-		return troubles
-	case ok:
+func (w *waits) known(ctx context.Context, authorization string) (troubles []coordinator.Trouble) {
+	if troubled, ok := w.Sweeps.(Troubled); ok && w.leads() {
 		return troubled.Troubles()
 	}
-	return nil
-}
-
-func (w *waits) askLeader(ctx context.Context, authorization string) ([]coordinator.Trouble, error) {
-	leader, known := w.Registry.View().Members[w.Registry.LeaderID()]
-	if !known {
-		return nil, nil
+	if leader, known := w.Registry.View().Members[w.Registry.LeaderID()]; known && !w.leads() {
+		troubles, _ = w.troubles.get(func() ([]coordinator.Trouble, error) {
+			status, err := w.peerStatus(ctx, leader.API, authorization)
+			return status.Troubles, err
+		})
 	}
-	status, err := w.peerStatus(ctx, leader.API, authorization)
-	return status.Troubles, err
+	return troubles
 }
 
 // recent is an answer that stands for a while. Two that ask at once may both ask.

@@ -69,7 +69,7 @@ const (
 func (s *server) registerWatch(h huma.API, mux *http.ServeMux) {
 	s.Watch = s.Watch.withDefaults()
 	s.watchers = make(chan struct{}, max(0, s.Watch.Most))
-	mux.HandleFunc("GET /v1/watch", s.watch)
+	mux.HandleFunc("GET /v1/watch", refusing(s.watch))
 	document(h, plain{"watch", "/v1/watch", "Watch changes as server-sent events", "text/event-stream", nil})
 	op := h.OpenAPI().Paths["/v1/watch"].Get
 	for name, about := range map[string]string{
@@ -81,31 +81,26 @@ func (s *server) registerWatch(h huma.API, mux *http.ServeMux) {
 }
 
 // watch sends changes until the watcher goes, is too slow, or the process ends.
-func (s *server) watch(w http.ResponseWriter, r *http.Request) {
+func (s *server) watch(w http.ResponseWriter, r *http.Request) *Problem {
 	since, kinds, p := watched(r)
-	if p == nil {
-		select {
-		case s.watchers <- struct{}{}:
-			defer func() { <-s.watchers }()
-		default:
-			p = problem(http.StatusServiceUnavailable, CodeTooMany, fmt.Sprintf("this coordinator has reached its limit of %d watchers: watch another one", s.Watch.Most))
-		}
-	}
 	if p != nil {
-		writeProblem(w, p)
-		return
+		return p
+	}
+	select {
+	case s.watchers <- struct{}{}:
+		defer func() { <-s.watchers }()
+	default:
+		return problem(http.StatusServiceUnavailable, CodeTooMany, fmt.Sprintf("this coordinator has reached its limit of %d watchers: watch another one", s.Watch.Most))
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // proxies that gather would hold events back
-	view := s.Registry.View()
-	if since == nil {
-		since = &view.AppliedIndex
-	}
+	since = cmp.Or(since, new(s.Registry.View().AppliedIndex))
 	stream := &stream{w: w, control: http.NewResponseController(w), limits: s.Watch, tally: &s.tally}
 	if err := s.follow(r.Context(), stream, *since, kinds); err != nil {
 		s.Log.Debug("watch ended", "why", err)
 	}
+	return nil
 }
 
 // watched reads the parameters; a nil index begins now.
@@ -143,8 +138,7 @@ func (s *server) follow(ctx context.Context, to *stream, since uint64, kinds []r
 	if err := to.send(Event{Kind: EventHello, Index: view.AppliedIndex, Role: s.role(), ID: since}); err != nil {
 		return err
 	}
-	beat := time.NewTicker(s.Watch.Heartbeat)
-	defer beat.Stop()
+	beat := time.Tick(s.Watch.Heartbeat)
 	var sent registry.Records // those that the watcher has heard all of
 	if since >= view.AppliedIndex {
 		sent = view.Records
@@ -166,7 +160,7 @@ func (s *server) follow(ctx context.Context, to *stream, since uint64, kinds []r
 			select {
 			case <-ctx.Done():
 				return to.send(Event{Kind: EventEnd, Index: since, Message: "this coordinator is shutting down; reconnect to another one with this id as Last-Event-ID", ID: since})
-			case <-beat.C:
+			case <-beat:
 				if err := to.write(": alive\n\n"); err != nil {
 					return err
 				}

@@ -60,7 +60,6 @@ func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(sweeps.Sweeps, func(a, b registry.Summary) int { return b.Submitted.Compare(a.Submitted) })
 	d := compareData{Asked: url.Values{}, Sweeps: sweeps.Sweeps}
 	if d.Rollouts, err = client.Rollouts(r.Context()); err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 
 	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
 )
@@ -12,7 +13,7 @@ import (
 // protein does not squeeze the others. Positions are percentages.
 type lengthChart struct {
 	Bars    []lengthBar
-	Ticks   []lengthTick
+	Ticks   []tick
 	Methods []foldplan.Method
 	Tallest int // proteins
 }
@@ -20,11 +21,6 @@ type lengthChart struct {
 type lengthBar struct {
 	X, Y, Width, Height float64
 	Kind, Title         string
-}
-
-type lengthTick struct {
-	X      float64
-	Length int
 }
 
 func chartLengths(methods []foldplan.Method) lengthChart {
@@ -60,7 +56,7 @@ func chartLengths(methods []foldplan.Method) lengthChart {
 	for power := 1; power < 1e9; power *= 10 {
 		for _, length := range []int{power, 2 * power, 5 * power} {
 			if x := position(length); x > 0.03 && x < 0.96 && x-last > 0.1 {
-				c.Ticks, last = append(c.Ticks, lengthTick{100 * x, length}), x
+				c.Ticks, last = append(c.Ticks, tick{100 * x, strconv.Itoa(length)}), x
 			}
 		}
 	}

@@ -30,16 +30,14 @@ const usualCard = "RTX 5090"
 
 // askedIn reads the form; what is missing gets a value that makes sense for the
 // subject.
-func askedIn(q url.Values, s subject, drivers []string) asked {
+func askedIn(q url.Values, s subject, others []string) asked {
 	a := asked{Subject: s, SeqLen: number(q.Get("seq_len"), s.Lengths[1]), Batch: number(q.Get("batch"), max(1, s.Batches[0])),
 		Card: cmp.Or(q.Get("card"), usualCard), Driver: q.Get("other")}
 	if number(a.Card, 0) > 0 {
 		a.Card += "GB"
 	}
-	for _, d := range drivers {
-		if a.Driver == "" && d != s.Query.Get("driver") {
-			a.Driver = d
-		}
+	if a.Driver == "" && len(others) > 0 {
+		a.Driver = others[0]
 	}
 	return a
 }

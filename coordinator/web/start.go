@@ -36,7 +36,6 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 			return nil, err
 		}
 	}
-	slices.SortStableFunc(sweeps.Sweeps, func(a, b registry.Summary) int { return b.Submitted.Compare(a.Submitted) })
 	for _, one := range sweeps.Sweeps {
 		switch {
 		case one.State == registry.SweepRunning:

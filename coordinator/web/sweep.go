@@ -13,7 +13,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // heatSteps is how many shades of memory a heatmap has.
@@ -77,11 +76,7 @@ func markOf(state proto.CellState) string {
 	return cmp.Or(marks[state], "…")
 }
 
-func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {
-	list, err := listSweeps(r, client)
-	slices.SortStableFunc(list.Sweeps, func(a, b registry.Summary) int { return b.Submitted.Compare(a.Submitted) })
-	return list, err
-}
+func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) { return listSweeps(r, client) }
 
 func (s *site) sweep(r *http.Request, client *api.Client) (any, error) {
 	report, err := client.Sweep(r.Context(), proto.MatrixID(r.PathValue("id")))

@@ -21,7 +21,7 @@ const defaultSettings = "default settings"
 // words are the functions that templates call.
 func words() template.FuncMap {
 	return template.FuncMap{
-		"asset": asset, "mark": markOf, "state": stateText, "signed": diff.Signed, "basis": basisText, "env": proto.EnvString, "ago": ago, "holders": holdersOf,
+		"asset": asset, "mark": markOf, "state": stateText, "basis": basisText, "env": proto.EnvString, "ago": ago, "holders": holdersOf,
 		"bytes": func(b proto.Bytes) string { return b.String() },
 		"gib": func(b proto.Bytes) string {
 			return fmt.Sprintf("%.1f GiB", math.Ceil(10*float64(b)/float64(proto.GiB))/10)

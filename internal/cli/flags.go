@@ -63,31 +63,24 @@ func KindFlag(c *cobra.Command, into *string, value, usage string) {
 // AmountFlag adds a flag for an amount of memory, which positive reads; what into
 // holds is its default. What there is to say about its unit goes to stderr.
 func AmountFlag(c *cobra.Command, into *string, name, usage string) {
-	c.Flags().Var(&amount{into, name, c}, name, usage)
+	c.Flags().StringVar(into, name, *into, usage)
+	flag := c.Flags().Lookup(name)
+	flag.Value = &amount{flag.Value, name, c}
 }
 
 // amount is the text of an amount.
 type amount struct {
-	text *string
+	pflag.Value
 	name string
 	c    *cobra.Command
 }
 
 // Set implements pflag.Value. Errors are left to positive, which says more.
 func (a *amount) Set(text string) error {
-	*a.text = text
 	if read, err := proto.ParseAmount(text); err == nil && read.Note != "" {
 		fmt.Fprintf(a.c.ErrOrStderr(), "--%s: %s\n", a.name, read.Note)
 	}
-	return nil
-}
-
-// String implements pflag.Value.
-func (a *amount) String() string {
-	if a.text == nil { // pflag asks a zero value for its default
-		return ""
-	}
-	return *a.text
+	return a.Value.Set(text)
 }
 
 // Type implements pflag.Value.

@@ -16,13 +16,12 @@ func ShowProgress(w io.Writer, doing string) (set func(string), stop func()) {
 	done := make(chan struct{})
 	var printer sync.WaitGroup
 	printer.Go(func() {
-		ticker := time.NewTicker(2 * time.Second)
-		defer ticker.Stop()
+		tick := time.Tick(2 * time.Second)
 		for shown := any(nil); ; {
 			select {
 			case <-done:
 				return
-			case <-ticker.C:
+			case <-tick:
 			}
 			if now := current.Load(); now != shown {
 				fmt.Fprintf(w, "working: %s\n", now)

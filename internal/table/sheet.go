@@ -3,6 +3,7 @@ package table
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -99,12 +100,9 @@ func readSheet(book *excelize.File, name string) (*Grid, error) {
 	defer seen.Close()
 	g := &Grid{Loose: true}
 	for line := 1; raw.Next() && seen.Next(); line++ {
-		cells, err := raw.Columns(excelize.Options{RawCellValue: true})
-		if err != nil {
-			return nil, fmt.Errorf("row %d: %w", line, err)
-		}
-		shown, err := seen.Columns()
-		if err != nil {
+		cells, errRaw := raw.Columns(excelize.Options{RawCellValue: true})
+		shown, errShown := seen.Columns()
+		if err := cmp.Or(errRaw, errShown); err != nil {
 			return nil, fmt.Errorf("row %d: %w", line, err)
 		}
 		for i := range min(len(cells), len(shown)) {

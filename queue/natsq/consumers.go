@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -52,17 +53,6 @@ func (q *Queue) Unserved() error {
 	return nil
 }
 
-// unwanted forgets the failures of pools in which no task lies any more.
-func (q *Queue) unwanted(pools map[proto.Pool]uint64) {
-	wanted := map[string]bool{}
-	for pool := range pools {
-		wanted[q.poolSource(pool).durable] = true
-	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	maps.DeleteFunc(q.unserved, func(durable string, _ error) bool { return !wanted[durable] })
-}
-
 // stall is what an audit saw of a consumer that agents wait at while tasks
 // wait too: the last message it delivered, and for how many audits the same.
 type stall struct {
@@ -74,7 +64,12 @@ type stall struct {
 // that are missing, and makes anew those that will never deliver. Without it,
 // agents without the right to do so would wait for ever.
 func (q *Queue) repairConsumers(ctx context.Context, s jetstream.Stream, pools map[proto.Pool]uint64) error {
-	q.unwanted(pools)
+	q.mu.Lock()
+	// Forget the failures of pools in which no task lies any more.
+	maps.DeleteFunc(q.unserved, func(durable string, _ error) bool {
+		return pools[proto.Pool(strings.TrimPrefix(durable, durableOf("")))] == 0
+	})
+	q.mu.Unlock()
 	list := s.ListConsumers(ctx)
 	there := map[string]*jetstream.ConsumerInfo{}
 	for info := range list.Info() {

@@ -61,21 +61,28 @@ func checksum(entry *raft.Log) []byte {
 	return binary.LittleEndian.AppendUint32(nil, crc32.Update(crc32.Checksum(head, table), table, entry.Data))
 }
 
-// checkEntries reads the whole log, which snapshots keep short.
-func (s *store) checkEntries(newest *raft.SnapshotMeta) error {
-	first, err := s.log.FirstIndex()
+// eachEntry reads the whole log, which snapshots keep short, and returns its last index.
+func (l checkedLog) eachEntry(do func(*raft.Log)) (last uint64, err error) {
+	first, err := l.FirstIndex()
 	if err != nil {
-		return err
+		return 0, err
 	}
-	last, err := s.log.LastIndex()
-	if err != nil {
-		return err
-	}
-	var entry raft.Log
-	for index := max(first, 1); index <= last; index++ {
-		if err := s.log.GetLog(index, &entry); err != nil {
-			return err
+	last, err = l.LastIndex()
+	for index := max(first, 1); err == nil && index <= last; index++ {
+		var entry raft.Log
+		if err := l.GetLog(index, &entry); err != nil {
+			return 0, fmt.Errorf("read entry %d: %w", index, err)
 		}
+		do(&entry)
+	}
+	return last, err
+}
+
+// checkEntries fails if an entry of the log has changed, or committed ones are missing.
+func (s *store) checkEntries(newest *raft.SnapshotMeta) error {
+	last, err := s.log.eachEntry(func(*raft.Log) {})
+	if err != nil {
+		return err
 	}
 	if newest != nil {
 		last = max(last, newest.Index)

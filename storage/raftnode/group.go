@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -24,9 +25,9 @@ type contact struct {
 type group struct {
 	raft      atomic.Pointer[raft.Raft] // nil until raft runs
 	addresses *addresses
-	ended     chan struct{} // closed by Close
-	joined    chan struct{} // closed when maintain has ended
-	reached   atomic.Uint64 // what noteReached has noted
+	end       context.CancelFunc // ends maintain
+	joined    chan struct{}      // closed when maintain has ended
+	reached   atomic.Uint64      // what noteReached has noted
 	hashes    hashCache
 	unwritten unwritten
 
@@ -37,7 +38,7 @@ type group struct {
 }
 
 func newGroup(a *addresses, compareEvery time.Duration) *group {
-	return &group{addresses: a, ended: make(chan struct{}), joined: make(chan struct{}), contacts: map[raft.ServerID]contact{}, applies: map[string]int{},
+	return &group{addresses: a, joined: make(chan struct{}), contacts: map[raft.ServerID]contact{}, applies: map[string]int{},
 		hashes: hashCache{sum: registry.View.Hashes, keep: compareEvery / 2}}
 }
 

@@ -31,25 +31,14 @@ type maintainer struct {
 // maintain looks after the cluster as long as this node leads: it gives members that have
 // caught up a vote, removes dead ones where that leaves enough, and holds the
 // members' states against each other. It changes one thing at a look.
-func (n *Node) maintain() {
+func (n *Node) maintain(ctx context.Context) {
 	defer close(n.group.joined)
-	ctx, cancel := context.WithCancel(n.stream.ctx)
-	defer cancel()
-	go func() { // ends with maintain
-		select {
-		case <-n.group.ended:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	tick := time.NewTicker(n.cfg.lookEvery())
-	defer tick.Stop()
 	m := &maintainer{Node: n}
-	for {
+	for tick := time.Tick(n.cfg.lookEvery()); ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-tick:
 			n.noteReached()
 			n.paceSnapshots(n.View().Records.Len())
 			m.look(ctx)

@@ -3,6 +3,8 @@ package raftnode
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,21 +16,18 @@ import (
 // metrics are the node's numbers. The gauges are read when they are asked for.
 type metrics struct {
 	registerer prometheus.Registerer // nil for none
-	node       *Node
-	gauges     map[*prometheus.Desc]func(Stats) float64
-	counters   map[*prometheus.Desc]func(Stats) float64
+	all        []prometheus.Collector
 	proposals  *prometheus.HistogramVec
 }
 
 func newMetrics(n *Node) (*metrics, error) {
-	m := &metrics{registerer: n.cfg.Registerer, node: n, gauges: map[*prometheus.Desc]func(Stats) float64{}, counters: map[*prometheus.Desc]func(Stats) float64{}}
-	gauge := func(name, help string, value func(Stats) float64) {
-		m.gauges[prometheus.NewDesc("oomfleet_raft_"+name, help, nil, nil)] = value
-	}
+	m, values := &metrics{registerer: n.cfg.Registerer}, map[*prometheus.Desc]func(Stats) float64{}
+	gauge := func(name, help string, value func(Stats) float64) { values[metric.Desc("raft_"+name, help)] = value }
 	// A count ends in total; the name without it is a gauge that dashboards use.
 	counter := func(name, help string, value func(Stats) float64) {
 		gauge(name, help+" Use oomfleet_raft_"+name+"_total.", value)
-		m.counters[prometheus.NewDesc("oomfleet_raft_"+name+"_total", help, nil, nil)] = value
+		m.all = append(m.all, prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "oomfleet_raft_" + name + "_total", Help: help},
+			func() float64 { return value(Stats{Group: n.group.stats()}) }))
 	}
 	gauge("leader", "1 while this node leads.", func(s Stats) float64 { return metric.Flag(s.Leading) })
 	gauge("term", "Current term.", func(s Stats) float64 { return float64(s.Term) })
@@ -51,7 +50,13 @@ func newMetrics(n *Node) (*metrics, error) {
 		Help:    "Time of a proposal, by result: ok, not_leader, uncertain or error.",
 		Buckets: prometheus.ExponentialBuckets(0.0005, 4, 8),
 	}, []string{"result"})
-	if err := metric.Register(m.registerer, m); err != nil {
+	m.all = append(m.all, m.proposals, metric.Gauges(func(set metric.Setter) {
+		stats := n.Stats()
+		for desc, value := range values {
+			set(desc, value(stats))
+		}
+	}, slices.Collect(maps.Keys(values))...))
+	if err := metric.Register(m.registerer, m.all...); err != nil {
 		return nil, fmt.Errorf("register metrics of raft: %w", err)
 	}
 	return m, nil
@@ -59,7 +64,9 @@ func newMetrics(n *Node) (*metrics, error) {
 
 func (m *metrics) unregister() {
 	if m != nil && m.registerer != nil {
-		m.registerer.Unregister(m)
+		for _, c := range m.all {
+			m.registerer.Unregister(c)
+		}
 	}
 }
 
@@ -74,27 +81,4 @@ func (m *metrics) observe(took time.Duration, err error) {
 		result = "uncertain"
 	}
 	m.proposals.WithLabelValues(result).Observe(took.Seconds())
-}
-
-// Describe lists the metrics.
-func (m *metrics) Describe(to chan<- *prometheus.Desc) {
-	for desc := range m.gauges {
-		to <- desc
-	}
-	for desc := range m.counters {
-		to <- desc
-	}
-	m.proposals.Describe(to)
-}
-
-// Collect reads them.
-func (m *metrics) Collect(to chan<- prometheus.Metric) {
-	stats := m.node.Stats()
-	for desc, value := range m.gauges {
-		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value(stats))
-	}
-	for desc, value := range m.counters {
-		to <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, value(stats))
-	}
-	m.proposals.Collect(to)
 }

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -104,13 +105,15 @@ func (n *Node) start(logger hclog.Logger) error {
 	n.disk.running.Store(true)
 	n.raft = r
 	n.lead.start(r)
+	maintained, end := context.WithCancel(n.stream.ctx)
+	n.group.end = end
 	if err := n.compareServers(); err != nil {
 		close(n.group.joined) // nothing maintains the cluster
 		return errors.Join(err, n.Close())
 	}
 	status := n.status
 	n.stream.status.Store(&status)
-	go n.maintain() // joined by Close
+	go n.maintain(maintained) // joined by Close
 	return nil
 }
 
@@ -230,7 +233,7 @@ func (n *Node) shutdown() error {
 		n.calls.join()
 	}
 	close(n.disk.ended)
-	close(n.group.ended)
+	n.group.end()
 	if !n.disk.isBroken() { // else raft may never answer it
 		<-n.group.joined
 	}

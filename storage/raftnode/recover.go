@@ -88,23 +88,14 @@ func findState(s *store) (out foundState, err error) {
 	if newest != nil {
 		out.last, out.term, out.members = newest.Index, max(out.term, newest.Term), newest.Configuration.Servers
 	}
-	first, err := s.log.FirstIndex()
-	if err != nil {
-		return out, err
-	}
-	last, err := s.log.LastIndex()
-	if err != nil {
-		return out, err
-	}
-	for index := max(first, 1); index <= last; index++ {
-		var entry raft.Log
-		if err := s.log.GetLog(index, &entry); err != nil {
-			return out, fmt.Errorf("read entry %d: %w", index, err)
-		}
-		if entry.Type == raft.LogConfiguration && index > out.last {
+	last, err := s.log.eachEntry(func(entry *raft.Log) {
+		if entry.Type == raft.LogConfiguration && entry.Index > out.last {
 			out.members = raft.DecodeConfiguration(entry.Data).Servers
 		}
 		out.term = max(out.term, entry.Term)
+	})
+	if err != nil {
+		return out, err
 	}
 	if out.last = max(out.last, last); out.last == 0 {
 		return out, errors.New("the folder is empty, there is nothing to recover")

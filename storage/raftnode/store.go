@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -100,12 +101,9 @@ func (s *store) check() error {
 	if err != nil {
 		return err
 	}
-	first, err := s.log.FirstIndex()
-	if err != nil {
-		return s.damaged(s.logDir(), err)
-	}
-	term, err := s.term()
-	if err != nil {
+	first, errFirst := s.log.FirstIndex()
+	term, errTerm := s.term()
+	if err := cmp.Or(errFirst, errTerm); err != nil {
 		return s.damaged(s.logDir(), err)
 	}
 	if why := mismatch(newest, first, term); why != "" {
@@ -151,12 +149,9 @@ func (s *store) checkMeta() error {
 			continue // a snapshot that was not finished was never relied on
 		}
 		file := filepath.Join(s.snapshotDir(), entry.Name(), "meta.json")
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return s.damaged(file, err)
-		}
 		var meta raft.SnapshotMeta
-		if err := json.Unmarshal(text, &meta); err != nil {
+		text, err := os.ReadFile(file)
+		if err := cmp.Or(err, json.Unmarshal(text, &meta)); err != nil {
 			return s.damaged(file, err)
 		}
 		if meta.Version < raft.SnapshotVersionMin || meta.Version > raft.SnapshotVersionMax {

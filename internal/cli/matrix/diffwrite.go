@@ -113,11 +113,7 @@ const diffLegend = "ALLOCATED, RESERVED and PROCESS are peaks without a cap, wit
 
 // diffEnvironments are those of the cells that set something, in their order.
 func diffEnvironments(d diff.Document) []string {
-	var cells []proto.CellReport
-	for _, c := range d.Cells {
-		cells = append(cells, proto.CellReport{Env: c.Env})
-	}
-	return environments(cells)
+	return distinct(d.Cells, func(c diff.Cell) string { return proto.EnvString(c.Env) })
 }
 
 // withoutEnvironment is a name whose environment has a number in its place.

@@ -159,7 +159,7 @@ same file twice is safe: you get the same sweep, and finished cells do not run a
 			if err != nil || o == proto.OriginImported {
 				return exitcode.Usagef("--origin must be measured or simulated, not %q", origin)
 			}
-			if origin == "" && slices.Equal(onlineOrigins(ctx, client), []proto.Origin{proto.OriginSimulated}) { // measured cells would wait for ever
+			if origin == "" && slices.Equal(onlineOrigins(ctx, client), []string{string(proto.OriginSimulated)}) { // measured cells would wait for ever
 				o = proto.OriginSimulated
 				fmt.Fprintln(a.Err, "note: every agent is simulated, so the results will be simulated too")
 			}

@@ -69,8 +69,11 @@ func reportHead(r proto.Report, pace string) []string {
 		lines = append(lines, line)
 	}
 	if len(r.Cells) > 0 {
-		cell := r.Cells[0]
-		lines = append(lines, cli.Wrapped(fmt.Sprintf("%s on %s, %s, %s quotas", cell.Workload, cell.GPU, driversText(r.Cells), cell.QuotaKind)))
+		cell, all, noun := r.Cells[0], drivers(r.Cells), "driver "
+		if len(all) > 1 {
+			noun = "drivers "
+		}
+		lines = append(lines, cli.Wrapped(fmt.Sprintf("%s on %s, %s, %s quotas", cell.Workload, cell.GPU, noun+strings.Join(all, ", "), cell.QuotaKind)))
 	}
 	for i, env := range environments(r.Cells) {
 		lines = append(lines, fmt.Sprintf("env %d: %s", i+1, env))
@@ -104,29 +107,21 @@ func reasons(cells []proto.CellReport) (lines []string) {
 	return lines
 }
 
-func driversText(cells []proto.CellReport) string {
-	all := drivers(cells)
-	if len(all) == 1 {
-		return "driver " + all[0]
-	}
-	return "drivers " + strings.Join(all, ", ")
-}
-
-func drivers(cells []proto.CellReport) (all []string) {
-	for _, c := range cells {
-		if !slices.Contains(all, c.Driver) {
-			all = append(all, c.Driver)
-		}
-	}
-	return all
-}
-
 // environments are those of a sweep that set something, in the cells' order. A
 // table names them by their number, as one alone can fill half a line.
-func environments(cells []proto.CellReport) (all []string) {
-	for _, c := range cells {
-		if env := proto.EnvString(c.Env); env != "" && !slices.Contains(all, env) {
-			all = append(all, env)
+func environments(cells []proto.CellReport) []string {
+	return distinct(cells, func(c proto.CellReport) string { return proto.EnvString(c.Env) })
+}
+
+func drivers(cells []proto.CellReport) []string {
+	return distinct(cells, func(c proto.CellReport) string { return c.Driver })
+}
+
+// distinct returns each text of the items once, in their order, without the empty one.
+func distinct[T any](items []T, text func(T) string) (all []string) {
+	for _, item := range items {
+		if t := text(item); t != "" && !slices.Contains(all, t) {
+			all = append(all, t)
 		}
 	}
 	return all

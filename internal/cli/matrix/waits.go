@@ -18,19 +18,16 @@ func otherOrigin(ctx context.Context, client *api.Client, origin proto.Origin, e
 		return err
 	}
 	origins := onlineOrigins(ctx, client)
-	if len(origins) == 0 || slices.Contains(origins, origin) {
+	if len(origins) == 0 || slices.Contains(origins, string(origin)) {
 		return err
 	}
 	return exitcode.Usagef("%w\nno online agent is %s; all are %s: pass --origin %[3]s to use them", err, origin, origins[0])
 }
 
 // onlineOrigins returns the origins that online agents have; none if the fleet does not say.
-func onlineOrigins(ctx context.Context, client *api.Client) (origins []proto.Origin) {
+func onlineOrigins(ctx context.Context, client *api.Client) []string {
 	limited, cancel := context.WithTimeout(ctx, cli.RequestTimeout)
 	defer cancel()
 	list, _ := client.Agents(limited)
-	for _, a := range list.Agents {
-		origins = append(origins, a.Origin)
-	}
-	return slices.Compact(origins)
+	return distinct(list.Agents, func(a proto.AgentInfo) string { return string(a.Origin) })
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -136,12 +137,7 @@ func runPreflights(ctx context.Context, all []preflight) []preflightResult {
 }
 
 func (a *app) reportPreflights(results []preflightResult, warnings []warning) error {
-	failed := 0
-	for _, r := range results {
-		if !r.OK {
-			failed++
-		}
-	}
+	failed := len(slices.DeleteFunc(slices.Clone(results), func(r preflightResult) bool { return r.OK }))
 	if err := a.writePreflights(results, warnings, failed == 0); err != nil || failed == 0 {
 		return err
 	}

@@ -175,7 +175,7 @@ func (f *Fleet) startAll(ctx context.Context) error {
 	if err := f.makeGuards(); err != nil {
 		return err
 	}
-	queue := f.supervise(ctx, f.serverSpec("queue", "nats", nil, f.queueFlags()...))
+	queue := f.supervise(ctx, f.serverSpec("queue", "nats", nil, append([]string{"--users", f.keyFile("users.conf")}, f.tlsFlags()...)...))
 	traces, err := f.startTraces(ctx)
 	if err != nil {
 		return err

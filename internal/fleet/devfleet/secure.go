@@ -134,10 +134,6 @@ func (f *Fleet) tlsFlags() []string {
 	return []string{"--cert", f.keyFile("fleet.pem"), "--key", f.keyFile("fleet.key")}
 }
 
-func (f *Fleet) queueFlags() []string {
-	return append([]string{"--users", f.keyFile("users.conf")}, f.tlsFlags()...)
-}
-
 // guardConfig names the keys in the fleet's configuration. An agent's own seed
 // is in its environment, see agentSpec.
 func (f *Fleet) guardConfig() {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -36,13 +37,10 @@ func agentCommands(fleet *config.Fleet, f AgentOptions) (map[string]child.Comman
 	if err != nil || len(flagged)+len(fleet.Commands) == 0 {
 		return nil, err
 	}
-	here, err := os.Getwd()
-	if err != nil {
+	here, errHere := os.Getwd()
+	beside, errBeside := filepath.Abs(filepath.Dir(f.Config))
+	if err := cmp.Or(errHere, errBeside); err != nil {
 		return nil, fmt.Errorf("find the folder that commands run in: %w", err)
-	}
-	beside := filepath.Dir(f.Config)
-	if !filepath.IsAbs(beside) {
-		beside = filepath.Join(here, beside)
 	}
 	commands := map[string]child.Command{}
 	for name, words := range fleet.Commands {

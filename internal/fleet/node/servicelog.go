@@ -18,8 +18,7 @@ func (a *Process) LogStart(role string, facts ...any) {
 // logCluster writes a line for each change of the leader or of the members, until
 // ctx ends. Raft tells a follower of no change of members, so they are looked at.
 func logCluster(ctx context.Context, node *raftnode.Node, log *slog.Logger) error {
-	look := time.NewTicker(time.Second)
-	defer look.Stop()
+	look := time.Tick(time.Second)
 	var leader string
 	var members []string
 	for {
@@ -43,7 +42,7 @@ func logCluster(ctx context.Context, node *raftnode.Node, log *slog.Logger) erro
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-look.C:
+		case <-look:
 		}
 	}
 }

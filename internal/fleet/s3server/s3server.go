@@ -11,6 +11,7 @@
 package s3server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,10 +81,7 @@ func Run(ctx context.Context, config Config) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	if err == nil {
-		err = errors.New("it exited unexpectedly")
-	}
-	return fmt.Errorf("run s3 server in %s: %w", dir, err)
+	return fmt.Errorf("run s3 server in %s: %w", dir, cmp.Or(err, errors.New("it exited unexpectedly")))
 }
 
 // whileTaken runs serve again while another process has its port.
@@ -172,10 +170,7 @@ func choose(addr string) (string, error) {
 	if !anyPort(addr) {
 		return addr, nil
 	}
-	if addr == "" {
-		addr = "127.0.0.1:0"
-	}
-	listener, err := net.Listen("tcp", addr)
+	listener, err := net.Listen("tcp", cmp.Or(addr, "127.0.0.1:0"))
 	if err != nil {
 		return "", err
 	}

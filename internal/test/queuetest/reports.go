@@ -29,6 +29,12 @@ func (b *bench) noReport() {
 	}
 }
 
+func (b *bench) reportMany(n int) {
+	for _, task := range Tasks("1", n) {
+		b.report(NewResult(task, "agent-1"))
+	}
+}
+
 func reportThenNext(b *bench) {
 	b.noReport()
 	for i := range 20 {
@@ -80,9 +86,7 @@ func reportTooLarge(b *bench) {
 }
 
 func fullOfReports(b *bench) {
-	for i := range 3 {
-		b.report(NewResult(NewTask("1", i, 7), "agent-1"))
-	}
+	b.reportMany(3)
 	last := NewResult(NewTask("1", 3, 7), "agent-1")
 	if err := b.q.Report(b.ctx, last); !errors.Is(err, queue.ErrFull) {
 		b.Fatalf("Report into a full queue: %v, want ErrFull", err)
@@ -95,9 +99,7 @@ func fullOfReports(b *bench) {
 
 // reportUnacked is a leader that dies with reports in its hands.
 func reportUnacked(b *bench) {
-	for i := range 3 {
-		b.report(NewResult(NewTask("1", i, 7), "agent-1"))
-	}
+	b.reportMany(3)
 	old := b.open()
 	rep, _ := b.nextReport(old)
 	b.ok("Ack", rep.Ack(b.ctx))
@@ -116,9 +118,7 @@ func reportUnacked(b *bench) {
 }
 
 func reportsInHand(b *bench) {
-	for i := range 30 {
-		b.report(NewResult(NewTask("1", i, 7), "agent-1"))
-	}
+	b.reportMany(30)
 	var inHand []queue.Report
 	for i := range 30 {
 		rep, r := b.nextReport(b.q)

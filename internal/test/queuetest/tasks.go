@@ -107,31 +107,21 @@ func severalBatches(b *bench) {
 			b.Fatalf("task %s is not there", t.ID)
 		}
 	}
-	if len(ids) != len(tasks) {
-		b.Fatalf("%d tasks wait, want %d", len(ids), len(tasks))
-	}
-	n, err := b.q.Publish(b.ctx, nil)
-	if n != 0 || err != nil {
-		b.Fatalf("Publish nothing: %d, %v", n, err)
-	}
+	b.holds(len(tasks))
+	b.publish() // nothing
 }
 
 // fullQueue: nothing is dropped, the call says how many are in, and the
 // rest can be published later.
 func fullQueue(b *bench) {
 	tasks := Tasks("1", 5)
-	n, err := b.q.Publish(b.ctx, tasks)
-	if n != 3 || !errors.Is(err, queue.ErrFull) {
-		b.Fatalf("Publish 5 into 3: %d, %v", n, err)
-	}
+	b.publishUntilFull(tasks, 3)
 	for _, t := range tasks[:3] {
 		if !b.waiting()[t.ID] {
 			b.Fatalf("task %s was dropped", t.ID)
 		}
 	}
-	if n, err := b.q.Publish(b.ctx, tasks[3:]); n != 0 || !errors.Is(err, queue.ErrFull) {
-		b.Fatalf("Publish into a full queue: %d, %v", n, err)
-	}
+	b.publishUntilFull(tasks[3:], 0)
 	for range 2 {
 		b.finish(tasks[0].Pool())
 	}
@@ -143,9 +133,13 @@ func fullQueueKnown(b *bench) {
 	tasks := Tasks("1", 4)
 	b.publish(tasks[:3]...)
 	b.publish(tasks[:3]...) // all known: no room is needed
-	n, err := b.q.Publish(b.ctx, tasks)
-	if n != 3 || !errors.Is(err, queue.ErrFull) {
-		b.Fatalf("Publish 3 known and 1 new into 3: %d, %v", n, err)
+	b.publishUntilFull(tasks, 3)
+}
+
+func (b *bench) publishUntilFull(tasks []proto.Task, taken int) {
+	b.Helper()
+	if n, err := b.q.Publish(b.ctx, tasks); n != taken || !errors.Is(err, queue.ErrFull) {
+		b.Fatalf("Publish of %d tasks: %d, %v, want %d and ErrFull", len(tasks), n, err, taken)
 	}
 }
 

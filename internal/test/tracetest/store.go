@@ -118,18 +118,16 @@ func storeCorrupt(t *testing.T, d trace.Driver) {
 	} {
 		// The label is the right one: only the content tells.
 		info := trace.Info{Size: proto.Bytes(len(content)), SHA256: ref.Digest}
-		must(t, d.Put(t.Context(), traceKey(ref), bytes.NewReader(content), info))
-		if _, _, err := store.GetTrace(t.Context(), ref.Digest); !errors.Is(err, trace.ErrCorrupt) {
-			t.Errorf("%s: get: %v", name, err)
-		}
-		if _, _, err := store.Describe(t.Context(), ref.Digest); !errors.Is(err, trace.ErrCorrupt) {
-			t.Errorf("%s: describe: %v", name, err)
-		}
+		err := d.Put(t.Context(), traceKey(ref), bytes.NewReader(content), info)
+		must(t, err)
+		_, _, err = store.GetTrace(t.Context(), ref.Digest)
+		fails(t, name+": get", err, trace.ErrCorrupt)
+		_, _, err = store.Describe(t.Context(), ref.Digest)
+		fails(t, name+": describe", err, trace.ErrCorrupt)
 		body, _, err := store.Open(t.Context(), ref.Digest)
 		must(t, err)
-		if _, err := io.Copy(io.Discard, body); !errors.Is(err, trace.ErrCorrupt) {
-			t.Errorf("%s: download: %v", name, err)
-		}
+		_, err = io.Copy(io.Discard, body)
+		fails(t, name+": download", err, trace.ErrCorrupt)
 		body.Close()
 		if again := putTrace(t, d, 1); again != ref {
 			t.Errorf("%s: stored again as %+v", name, again)
@@ -157,18 +155,14 @@ func storeForeign(t *testing.T, d trace.Driver) {
 func storeMissing(t *testing.T, d trace.Driver) {
 	store := trace.NewStore(d)
 	for _, digest := range []proto.Digest{trace.DigestOf(nil), "", "../../etc/passwd", "ABC"} {
-		if _, _, err := store.GetTrace(t.Context(), digest); !errors.Is(err, trace.ErrNotFound) {
-			t.Errorf("get %q: %v", digest, err)
-		}
-		if _, _, err := store.Open(t.Context(), digest); !errors.Is(err, trace.ErrNotFound) {
-			t.Errorf("open %q: %v", digest, err)
-		}
-		if _, err := store.GetEvidence(t.Context(), digest); !errors.Is(err, trace.ErrNotFound) {
-			t.Errorf("evidence %q: %v", digest, err)
-		}
-		if _, err := store.GetProgram(t.Context(), digest); !errors.Is(err, trace.ErrNotFound) {
-			t.Errorf("program %q: %v", digest, err)
-		}
+		_, _, err := store.GetTrace(t.Context(), digest)
+		fails(t, "get "+string(digest), err, trace.ErrNotFound)
+		_, _, err = store.Open(t.Context(), digest)
+		fails(t, "open "+string(digest), err, trace.ErrNotFound)
+		_, err = store.GetEvidence(t.Context(), digest)
+		fails(t, "evidence "+string(digest), err, trace.ErrNotFound)
+		_, err = store.GetProgram(t.Context(), digest)
+		fails(t, "program "+string(digest), err, trace.ErrNotFound)
 	}
 }
 

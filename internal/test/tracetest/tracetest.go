@@ -100,17 +100,13 @@ func replace(t *testing.T, d trace.Driver) {
 		t.Errorf("content %q", got)
 	}
 	must(t, d.Delete(t.Context(), "replace/x"))
-	if _, err := d.Stat(t.Context(), "replace/x"); !errors.Is(err, trace.ErrNotFound) {
-		t.Errorf("after deletion: %v", err)
-	}
+	isAbsent(t, d, "replace/x", "after deletion")
 }
 
 func missing(t *testing.T, d trace.Driver) {
 	put(t, d, "missing/there", nil)
 	for _, key := range []string{"missing/gone", "missing", "nowhere/at/all"} {
-		if _, err := d.Stat(t.Context(), key); !errors.Is(err, trace.ErrNotFound) {
-			t.Errorf("stat %s: %v", key, err)
-		}
+		isAbsent(t, d, key, "never stored")
 		if body, _, err := d.Open(t.Context(), key); !errors.Is(err, trace.ErrNotFound) {
 			t.Errorf("open %s: %v", key, err)
 			if err == nil {
@@ -158,9 +154,7 @@ func announcedSize(t *testing.T, d trace.Driver) {
 		if err := d.Put(t.Context(), "announced/x", strings.NewReader("ten bytes."), info); err == nil {
 			t.Errorf("a body that is %s than announced is taken", name)
 		}
-		if _, err := d.Stat(t.Context(), "announced/x"); !errors.Is(err, trace.ErrNotFound) {
-			t.Errorf("a body that is %s than announced: stat says %v", name, err)
-		}
+		isAbsent(t, d, "announced/x", "after a body that is "+name+" than announced")
 	}
 }
 
@@ -251,25 +245,17 @@ func cancelled(t *testing.T, d trace.Driver) {
 	put(t, d, "cancelled/x", []byte("x"))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := d.Put(ctx, "cancelled/y", strings.NewReader("y"), trace.Info{Size: 1}); !errors.Is(err, context.Canceled) {
-		t.Errorf("put: %v", err)
-	}
-	if _, _, err := d.Open(ctx, "cancelled/x"); !errors.Is(err, context.Canceled) {
-		t.Errorf("open: %v", err)
-	}
-	if _, err := d.Stat(ctx, "cancelled/x"); !errors.Is(err, context.Canceled) {
-		t.Errorf("stat: %v", err)
-	}
+	fails(t, "put", d.Put(ctx, "cancelled/y", strings.NewReader("y"), trace.Info{Size: 1}), context.Canceled)
+	_, _, err := d.Open(ctx, "cancelled/x")
+	fails(t, "open", err, context.Canceled)
+	_, err = d.Stat(ctx, "cancelled/x")
+	fails(t, "stat", err, context.Canceled)
 	var last error
 	for _, err := range d.List(ctx, "cancelled/") {
 		last = err
 	}
-	if !errors.Is(last, context.Canceled) {
-		t.Errorf("list: %v", last)
-	}
-	if _, err := d.Stat(t.Context(), "cancelled/y"); !errors.Is(err, trace.ErrNotFound) {
-		t.Errorf("a cancelled put stored something: %v", err)
-	}
+	fails(t, "list", last, context.Canceled)
+	isAbsent(t, d, "cancelled/y", "after a cancelled put")
 }
 
 // must ends the test on an error.
@@ -278,4 +264,18 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// fails reports an operation that did not end with the wanted error.
+func fails(t *testing.T, operation string, err, want error) {
+	t.Helper()
+	if !errors.Is(err, want) {
+		t.Errorf("%s: got error %v, want %v", operation, err, want)
+	}
+}
+
+func isAbsent(t *testing.T, d trace.Driver, key, when string) {
+	t.Helper()
+	_, err := d.Stat(t.Context(), key)
+	fails(t, "stat "+key+", "+when, err, trace.ErrNotFound)
 }

@@ -15,6 +15,7 @@ package wiretest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"flag"
 	"os"
@@ -33,12 +34,8 @@ func Rewriting() bool {
 	return f != nil && f.Value.String() == "true"
 }
 
-// Flag defines -rewrite; for the package's TestMain or a variable of its test.
+// Flag defines -rewrite, for a variable of the package's test.
 func Flag() *bool {
-	if f := flag.Lookup("rewrite"); f != nil {
-		on := f.Value.String() == "true"
-		return &on
-	}
 	return flag.Bool("rewrite", false, "write the golden files of the newest version anew")
 }
 
@@ -61,12 +58,7 @@ func Versions(t *testing.T) []string {
 	if err != nil || len(found) == 0 {
 		t.Fatalf("no golden files in %s (%v)", Root, err)
 	}
-	slices.SortFunc(found, func(a, b string) int {
-		if len(a) != len(b) {
-			return len(a) - len(b)
-		}
-		return bytes.Compare([]byte(a), []byte(b))
-	})
+	slices.SortFunc(found, func(a, b string) int { return cmp.Or(len(a)-len(b), cmp.Compare(a, b)) })
 	return found
 }
 
