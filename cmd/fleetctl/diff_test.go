@@ -178,6 +178,9 @@ func TestDiffExitCodes(t *testing.T) {
 			if !strings.Contains(where, c.says) {
 				t.Errorf("no %q in\n%s", c.says, where)
 			}
+			if code == exitcode.Partial && strings.Contains(out, "Nothing to do") && !strings.Contains(errs, "exit code 3: ") {
+				t.Errorf("nothing to do, and the exit code is not explained: %q", errs)
+			}
 		})
 	}
 }

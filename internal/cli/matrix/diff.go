@@ -130,12 +130,19 @@ func (f diffFlags) options() (diff.Options, error) {
 	return o, nil
 }
 
-// diffCode is the exit code that a verdict ends the command with.
+// diffCode is the exit code that a verdict ends the command with. The code follows the
+// statistics, so it is explained where the report asks for no change.
 func diffCode(d diff.Document, strict bool) error {
-	if d.Verdict == proto.VerdictChanged || d.Verdict == proto.VerdictNeedMore && strict {
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
+	why := ""
+	switch {
+	case d.Verdict == proto.VerdictNeedMore && strict:
+		why = "exit code 3: the statistics are inconclusive, and --strict is set"
+	case d.Verdict != proto.VerdictChanged:
+		return nil
+	case d.Report.Action != diff.ActionChange:
+		why = "exit code 3: memory use changed by more than --margin, although no cap or reserve was found that must change"
 	}
-	return nil
+	return &exitcode.Error{Code: exitcode.Partial, Err: errors.New(why)}
 }
 
 // repeatCells records the undecided cells again and says what that should do.
