@@ -95,6 +95,7 @@ type server struct {
 	missing   missingFormulas
 	denied    denials
 	agentList recent[[]proto.AgentInfo]
+	warnings  recent[[]string]
 }
 
 // New returns the handler of the whole API. It starts nothing.

@@ -30,6 +30,8 @@ type Status struct {
 	// Troubles are the parts of the fleet that this coordinator cannot use; only a
 	// leader has any.
 	Troubles []coordinator.Trouble `json:"troubles,omitempty" doc:"unavailable services that are blocking sweeps; reported only by the leader"`
+	// QueueWarnings are those of `fleetctl config check`; empty where they were not asked for.
+	QueueWarnings []string `json:"queue_warnings,omitempty" doc:"with queue=true: the NATS servers that are down or too old, and what makes the queue depend on one server"`
 }
 
 // Troubled knows what a leader cannot use. Sweeps that have this method are asked.
@@ -54,6 +56,7 @@ func (s *server) registerStatus(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "status", Method: http.MethodGet, Path: "/v1/status", Summary: "Status of this coordinator and its cluster"},
 		func(ctx context.Context, in *struct {
 			Hashes bool `query:"hashes" default:"true" doc:"include the state hashes, which are slow to compute for a large database"`
+			Queue  bool `query:"queue" doc:"include queue_warnings, for which this coordinator connects to each NATS server"`
 		}) (*body[Status], error) {
 			view, at := s.look()
 			out := Status{ID: s.ID, Position: at, Leader: s.Registry.LeaderID(), Version: s.Version,
@@ -65,6 +68,9 @@ func (s *server) registerStatus(h huma.API) {
 			}
 			if troubled, ok := s.Sweeps.(Troubled); ok {
 				out.Troubles = troubled.Troubles()
+			}
+			if in.Queue {
+				out.QueueWarnings = s.queueWarnings(ctx)
 			}
 			out.Members = slices.AppendSeq(out.Members, maps.Values(view.Members))
 			slices.SortFunc(out.Members, func(a, b registry.Member) int { return strings.Compare(a.ID, b.ID) })
@@ -83,4 +89,30 @@ func (s *server) registerStatus(h huma.API) {
 			}
 			return &body[AgentList]{out}, nil
 		})
+}
+
+// queueCheckWithin allows for two NATS servers that do not answer at all.
+const queueCheckWithin = 10 * time.Second
+
+// queueWarnings asks a queue that can check its servers.
+func (s *server) queueWarnings(ctx context.Context) []string {
+	queue, ok := s.Agents.(interface {
+		Warnings(context.Context) []string
+	})
+	if !ok {
+		return nil
+	}
+	warnings, _ := s.warnings.get(func() ([]string, error) {
+		// Other requests share the answer, so it does not end with this one.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), queueCheckWithin)
+		defer cancel()
+		return queue.Warnings(ctx), nil
+	})
+	return warnings
+}
+
+// QueueWarnings asks the answering coordinator which NATS servers are down or too old.
+func (c *Client) QueueWarnings(ctx context.Context) ([]string, error) {
+	status, err := ask[Status](ctx, c, http.MethodGet, "/v1/status?queue=true&hashes=false", nil)
+	return status.QueueWarnings, err
 }

@@ -43,13 +43,13 @@ type node struct {
 }
 
 // newNode is a coordinator that knows nothing.
-func newNode(t *testing.T, guarded bool) *node {
+func newNode(t *testing.T, guarded bool, changes ...func(*api.Deps)) *node {
 	t.Helper()
 	driver, err := dir.New(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return serve(t, registry.New(), trace.NewStore(driver), guarded)
+	return serve(t, registry.New(), trace.NewStore(driver), guarded, changes...)
 }
 
 // store is what API and service read traces from.
@@ -65,7 +65,7 @@ var replays predict.Programs
 
 func (sharingReplays) Programs() *predict.Programs { return &replays }
 
-func serve(t *testing.T, machine *registry.Machine, traces store, guarded bool) *node {
+func serve(t *testing.T, machine *registry.Machine, traces store, guarded bool, changes ...func(*api.Deps)) *node {
 	t.Helper()
 	q, err := memq.New(memq.Config{})
 	if err != nil {
@@ -88,6 +88,9 @@ func serve(t *testing.T, machine *registry.Machine, traces store, guarded bool) 
 			t.Fatal(err)
 		}
 		n.token = token
+	}
+	for _, change := range changes {
+		change(&deps)
 	}
 	handler, err := api.New(deps)
 	if err != nil {

@@ -74,7 +74,16 @@ func (s *site) health(r *http.Request, client *api.Client) (any, error) {
 		d.Waits = append(d.Waits, progress.Waits...)
 	}
 	queue := partHealth{"Queue (NATS)", good, fmt.Sprintf("Cells that wait or run: %d.", queued)}
-	if len(d.Waits) > 0 {
+	var warnings []string
+	if queueErr == nil {
+		if warnings, err = within(r, client.QueueWarnings); err != nil {
+			warnings = []string{"not every NATS server answered in time: run fleetctl config check"}
+		}
+	}
+	for _, warning := range warnings {
+		queue.Detail += " Warning: " + warning + "."
+	}
+	if len(d.Waits)+len(warnings) > 0 {
 		queue.State = doubtful
 	}
 	d.Parts = []partHealth{judgeCluster(cluster).unless(clusterErr), queue.unless(queueErr), store.unless(storeErr), judgeAgents(agents.Agents)}

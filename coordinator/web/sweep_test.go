@@ -1,9 +1,11 @@
 package web_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -100,4 +102,21 @@ func TestSweepSaysHowDriversDiffer(t *testing.T) {
 
 func TestHealthSaysWhatItChecked(t *testing.T) {
 	newNode(t, false).shows("/fleet", "has no cluster", "Queue (NATS)", "good", "wait or run: 0", "Trace store", "not checked")
+}
+
+type agentLister = api.Agents
+
+// clusteredQueue is a queue that can check its servers, as natsq can.
+type clusteredQueue struct {
+	agentLister
+	warnings []string
+}
+
+func (q clusteredQueue) Warnings(context.Context) []string { return q.warnings }
+
+func TestHealthWarnsOfADeadNATSServer(t *testing.T) {
+	for state, warnings := range map[string][]string{"good": nil, "warning": {"queue at nats://b:4222 does not answer"}} {
+		n := newNode(t, false, func(deps *api.Deps) { deps.Agents = clusteredQueue{deps.Agents, warnings} })
+		n.shows("/fleet", append([]string{`Queue (NATS) <span class="badge ` + state + `">`}, warnings...)...)
+	}
 }

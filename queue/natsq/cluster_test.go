@@ -119,6 +119,9 @@ func TestClusteredServer(t *testing.T) {
 			t.Fatal("no canary passes any more")
 		}
 	}
+	if got := q.Warnings(ctx); len(got) == 0 || !strings.Contains(got[0], natsq.ErrNoAnswer.Error()) {
+		t.Errorf("with one of three servers down: %q", got)
+	}
 	delete(servers, info.Cluster.Leader)
 	for _, second := range servers {
 		second.Shutdown()
