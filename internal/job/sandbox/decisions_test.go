@@ -2,6 +2,7 @@ package sandbox
 
 import (
 	"encoding/binary"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -177,5 +178,29 @@ func TestNamespacesAreUsedWhereTheMachineAllowsThem(t *testing.T) {
 	}
 	if allowed && (err != nil || box.plan.Mode == landlockOnly) {
 		t.Errorf("New chose no namespaces: %v", err)
+	}
+}
+
+func TestAJobCannotUndoTheMounts(t *testing.T) {
+	ownNamespace, _ := os.Readlink("/proc/self/ns/user")
+	t.Chdir(makeFolder(t, "/tmp"))
+	for _, m := range []mode{rootNamespaces, userNamespaces, landlockOnly} {
+		p, cmd := plan{Options: Options{Scratch: makeFolder(t, "/tmp")}}, exec.Command("sh", "-c", "grep CapEff /proc/self/status; readlink /proc/self/ns/user")
+		if p.try(m) != nil {
+			continue // this machine does not allow the mode
+		}
+		box, err := p.open([]string{"sh"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		box.Apply(cmd)
+		output, err := cmd.Output()
+		box.Close()
+		var capabilities uint64
+		var namespace string
+		if _, notRead := fmt.Sscanf(string(output), "CapEff: %x\n%s", &capabilities, &namespace); err != nil || notRead != nil ||
+			capabilities&(1<<unix.CAP_SYS_ADMIN) != 0 || (namespace != ownNamespace) != (m == userNamespaces) {
+			t.Errorf("mode %d: %s%v", m, output, err)
+		}
 	}
 }

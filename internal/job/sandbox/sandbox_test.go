@@ -17,7 +17,12 @@ import (
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	if os.Args[0] == helperName { // it would run the tests, which start helpers, without end
+		panic("this process should have become the helper")
+	}
+	goleak.VerifyTestMain(m)
+}
 
 // The long tests make sure that each mode is among those that run here.
 func TestAJobLeavesFilesAndServersAlone(t *testing.T) {
