@@ -53,9 +53,7 @@ func (s *Store) listed(ctx context.Context, key string) error {
 // it stores one small object under the caller's name, the same at every call,
 // and reads it back.
 func (s *Store) CanaryPut(ctx context.Context, who string) error {
-	content := []byte("oomfleet canary of " + who + "\n")
-	digest := DigestOf(content)
-	if err := s.put(ctx, canaryPrefix+string(digest)+".txt", digest, content); err != nil {
+	if _, err := s.put(ctx, KindCanary, []byte("oomfleet canary of "+who+"\n")); err != nil {
 		return fmt.Errorf("write and read back a test object: %w", err)
 	}
 	return nil

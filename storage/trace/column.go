@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
+
+	"github.com/oomfleet/oomfleet/allocator"
 )
 
 // columnSet says where a file keeps the columns of a trace.
@@ -89,124 +91,98 @@ func findColumn(schema *parquet.Schema, name string, kinds ...parquet.Kind) (par
 	if leaf.MaxRepetitionLevel > 0 {
 		return leaf, fmt.Errorf("column %s holds lists", name)
 	}
-	for _, kind := range kinds {
-		if leaf.Node.Type().Kind() == kind {
-			return leaf, nil
-		}
+	if !slices.Contains(kinds, leaf.Node.Type().Kind()) {
+		return leaf, fmt.Errorf("column %s has type %s, want %s", name, leaf.Node.Type(), kinds[0])
 	}
-	return leaf, fmt.Errorf("column %s has type %s, want %s", name, leaf.Node.Type(), kinds[0])
+	return leaf, nil
 }
 
 var errNull = errors.New("a value is missing")
 
-// eachPage hands over every page of a chunk and releases it afterwards.
-func eachPage(chunk parquet.ColumnChunk, use func(parquet.Page) error) error {
-	pages := chunk.Pages()
-	defer pages.Close()
-	for {
+// eachPage hands over the pages of a column in all row groups, each with its first row.
+// It fails unless they have a value for every row of the file.
+func eachPage(file *parquet.File, column int, use func(row int, page parquet.Page) error) error {
+	var rows int64
+	for _, group := range file.RowGroups() {
+		pages := group.ColumnChunks()[column].Pages()
 		page, err := pages.ReadPage()
-		if errors.Is(err, io.EOF) && page == nil {
-			return nil
+		for ; err == nil; page, err = pages.ReadPage() {
+			first := int(rows)
+			if rows += page.NumValues(); rows > file.NumRows() {
+				err = fmt.Errorf("it has more than the %d values that the file declares", file.NumRows())
+			} else {
+				err = use(first, page)
+			}
+			if parquet.Release(page); err != nil {
+				break
+			}
 		}
-		if err != nil {
-			return err
-		}
-		err = use(page)
-		parquet.Release(page)
-		if err != nil {
+		if pages.Close(); !errors.Is(err, io.EOF) {
 			return err
 		}
 	}
+	if rows != file.NumRows() {
+		return fmt.Errorf("it has %d values, but the file declares %d", rows, file.NumRows())
+	}
+	return nil
 }
 
-// readActions reads the action column of a row group of n rows. Names are
-// parsed once for each entry of the dictionary that writers keep for them.
-func readActions(chunk parquet.ColumnChunk, n int64) ([]allocator.Action, error) {
-	actions := make([]allocator.Action, 0, n) // as weighed
-	known := map[string]allocator.Action{}
-	parse := func(name []byte) (allocator.Action, error) {
-		if a, ok := known[string(name)]; ok {
-			return a, nil
-		}
-		a, err := allocator.ParseAction(string(name[:min(len(name), 64)]))
-		if err == nil {
-			known[string(name)] = a
-		}
-		return a, err
+// readActions fills in the actions. Names are parsed once for each entry of the dictionary that writers keep for them.
+func readActions(file *parquet.File, column int, events []allocator.Event) error {
+	parse := func(v parquet.Value) (allocator.Action, error) {
+		name := v.ByteArray()
+		return allocator.ParseAction(string(name[:min(len(name), 64)]))
 	}
-	err := eachPage(chunk, func(page parquet.Page) error {
+	return eachPage(file, column, func(row int, page parquet.Page) (err error) {
 		if page.NumNulls() > 0 {
 			return errNull
 		}
-		if int64(len(actions))+page.NumValues() > n {
-			return fmt.Errorf("the column has more than the %d values that its row group declares", n)
-		}
-		dictionary := page.Dictionary()
-		if dictionary == nil {
-			return eachValue(page, func(v parquet.Value) error {
-				a, err := parse(v.ByteArray())
-				if err != nil {
-					return fmt.Errorf("event %d: %w", len(actions), err)
+		dictionary, data := page.Dictionary(), page.Data()
+		if dictionary == nil || int64(len(data.Int32())) != page.NumValues() {
+			return eachValue(row, page, func(row int, v parquet.Value) error {
+				if events[row].Action, err = parse(v); err != nil {
+					return fmt.Errorf("event %d: %w", row, err)
 				}
-				actions = append(actions, a)
 				return nil
 			})
 		}
 		table := make([]allocator.Action, dictionary.Len())
 		for i := range table {
-			a, err := parse(dictionary.Index(int32(i)).ByteArray())
-			if err != nil {
+			if table[i], err = parse(dictionary.Index(int32(i))); err != nil {
 				return err
 			}
-			table[i] = a
 		}
-		data := page.Data()
-		for _, i := range data.Int32() {
+		for k, i := range data.Int32() {
 			if i < 0 || int(i) >= len(table) {
-				return fmt.Errorf("event %d refers to dictionary entry %d, but there are only %d", len(actions), i, len(table))
+				return fmt.Errorf("event %d refers to dictionary entry %d, but there are only %d", row+k, i, len(table))
 			}
-			actions = append(actions, table[i])
+			events[row+k].Action = table[i]
 		}
 		return nil
 	})
-	if err == nil && int64(len(actions)) != n {
-		err = fmt.Errorf("the column has %d values, but its row group declares %d", len(actions), n)
-	}
-	return actions, err
 }
 
-// readIntegers fills one field of events from a column chunk.
-func readIntegers(chunk parquet.ColumnChunk, events []allocator.Event, column intColumn) error {
-	at := 0
-	err := eachPage(chunk, func(page parquet.Page) error {
-		if page.NumValues() > int64(len(events)-at) {
-			return fmt.Errorf("more than the %d values of the other columns", len(events))
-		}
-		if data := page.Data(); page.NumNulls() == 0 && page.Dictionary() == nil && page.Type().Kind() == parquet.Int64 {
-			for _, v := range data.Int64() {
-				column.set(&events[at], v)
-				at++
+// readIntegers fills one field of events from a column.
+func readIntegers(file *parquet.File, column intColumn, events []allocator.Event) error {
+	return eachPage(file, column.index, func(row int, page parquet.Page) error {
+		if data := page.Data(); page.NumNulls() == 0 && page.Dictionary() == nil && page.Type().Kind() == parquet.Int64 && int64(len(data.Int64())) == page.NumValues() {
+			for k, v := range data.Int64() {
+				column.set(&events[row+k], v)
 			}
 			return nil
 		}
-		return eachValue(page, func(v parquet.Value) error {
-			e := &events[at]
-			at++
+		return eachValue(row, page, func(row int, v parquet.Value) error {
 			if v.IsNull() || v.Kind() == parquet.Double && v.Double() != v.Double() {
-				if column.holes != nil && column.holes(e) {
+				if column.holes != nil && column.holes(&events[row]) {
 					return nil
 				}
 				return errNull
 			}
 			n, err := column.widen(v)
-			column.set(e, n)
+			column.set(&events[row], n)
 			return err
 		})
 	})
-	if err == nil && at != len(events) {
-		err = fmt.Errorf("%d values, other columns have %d", at, len(events))
-	}
-	return err
 }
 
 // widen is a value of an integer column as 64 bits.
@@ -228,21 +204,23 @@ func (c intColumn) widen(v parquet.Value) (int64, error) {
 }
 
 // eachValue hands over the values of a page, whatever its encoding.
-func eachValue(page parquet.Page, use func(parquet.Value) error) error {
+func eachValue(row int, page parquet.Page, use func(row int, v parquet.Value) error) error {
 	values := page.Values()
 	var buf [512]parquet.Value
-	for {
-		n, err := values.ReadValues(buf[:])
-		for _, v := range buf[:n] {
-			if err := use(v); err != nil {
-				return err
-			}
-		}
-		if errors.Is(err, io.EOF) || (err == nil && n == 0) {
-			return nil
-		}
-		if err != nil {
+	for end := row + int(page.NumValues()); row < end; {
+		n, err := values.ReadValues(buf[:min(len(buf), end-row)])
+		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
+		if n == 0 {
+			return errNull
+		}
+		for _, v := range buf[:n] {
+			if err := use(row, v); err != nil {
+				return err
+			}
+			row++
+		}
 	}
+	return nil
 }

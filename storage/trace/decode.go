@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/parquet-go/parquet-go"
+
+	"github.com/oomfleet/oomfleet/allocator"
 )
 
 // MaxFileSize is the largest trace file that is read, in bytes.
@@ -59,24 +61,32 @@ func DecodeMeta(r io.ReaderAt, size int64) (meta Meta, events int64, err error) 
 
 // ReadFile decodes the trace in a file. Errors name the file; those that
 // blame its content wrap ErrFormat.
-func ReadFile(path string) ([]allocator.Event, Meta, error) {
+func ReadFile(path string) (events []allocator.Event, meta Meta, err error) {
+	err = withFile(path, func(f io.ReaderAt, size int64) error {
+		events, meta, err = Decode(f, size)
+		return err
+	})
+	return events, meta, err
+}
+
+// withFile lets read have a regular file, and names it in the error.
+func withFile(path string, read func(f io.ReaderAt, size int64) error) error {
 	st, err := os.Stat(path) // first: opening a pipe would wait for its writer
 	if err != nil {
-		return nil, Meta{}, fmt.Errorf("read trace: %w", err)
+		return fmt.Errorf("read trace: %w", err)
 	}
 	if !st.Mode().IsRegular() {
-		return nil, Meta{}, fmt.Errorf("read trace %s: %w: not a regular file", path, ErrFormat)
+		return fmt.Errorf("read trace %s: %w: not a regular file", path, ErrFormat)
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, Meta{}, fmt.Errorf("read trace: %w", err)
+		return fmt.Errorf("read trace: %w", err)
 	}
 	defer f.Close()
-	events, meta, err := Decode(f, st.Size())
-	if err != nil {
-		return nil, Meta{}, fmt.Errorf("read trace %s: %w", path, err)
+	if err := read(f, st.Size()); err != nil {
+		return fmt.Errorf("read trace %s: %w", path, err)
 	}
-	return events, meta, nil
+	return nil
 }
 
 // refuse ends a decoding that went wrong: it turns a panic into an error and
@@ -157,47 +167,34 @@ func fileMeta(file *parquet.File) (Meta, error) {
 	return metaOf(kv)
 }
 
-// readEvents reads the columns of every row group into events.
+// readEvents reads the columns into events.
 func readEvents(file *parquet.File, r io.ReaderAt, size int64) ([]allocator.Event, error) {
 	columns, err := findColumns(file.Schema())
 	if err != nil {
 		return nil, err
 	}
-	if err := weigh(file, weight{columns: columns.indexes()}, r, size); err != nil {
+	if file, err = prepare(file, weight{columns: columns.indexes()}, r, size); err != nil {
 		return nil, err
 	}
-	if file, err = withoutLZ4(file, columns.indexes(), r); err != nil {
-		return nil, err
+	events := make([]allocator.Event, file.NumRows()) // as weighed
+	if err := readActions(file, columns.action, events); err != nil {
+		return nil, fmt.Errorf("column action: %w", err)
 	}
-	events := make([]allocator.Event, 0, file.NumRows()) // as weighed
-	for i, group := range file.RowGroups() {
-		chunks := group.ColumnChunks()
-		actions, err := readActions(chunks[columns.action], group.NumRows())
-		if err != nil {
-			return nil, fmt.Errorf("row group %d, column action: %w", i, err)
-		}
-		base := len(events)
-		if base+len(actions) > cap(events) {
-			return nil, fmt.Errorf("the file claims %d events and holds more", file.NumRows())
-		}
-		events = events[:base+len(actions)]
-		part := events[base:]
-		for k, a := range actions {
-			part[k].Action = a
-		}
-		for _, column := range columns.integers {
-			if err := readIntegers(chunks[column.index], part, column); err != nil {
-				return nil, fmt.Errorf("row group %d, column %s: %w", i, column.name, err)
-			}
+	for _, column := range columns.integers {
+		if err := readIntegers(file, column, events); err != nil {
+			return nil, fmt.Errorf("column %s: %w", column.name, err)
 		}
 	}
-	if int64(len(events)) != file.NumRows() {
-		return nil, fmt.Errorf("the file claims %d events and holds %d", file.NumRows(), len(events))
-	}
-	for i := range events {
-		if events[i].Size < 0 {
-			return nil, fmt.Errorf("event %d: size %d is negative", i, events[i].Size)
-		}
+	if i := slices.IndexFunc(events, func(e allocator.Event) bool { return e.Size < 0 }); i >= 0 {
+		return nil, fmt.Errorf("event %d: size %d is negative", i, events[i].Size)
 	}
 	return events, nil
+}
+
+// prepare returns the file in a form in which some of its columns are safe to read.
+func prepare(file *parquet.File, w weight, r io.ReaderAt, size int64) (*parquet.File, error) {
+	if err := weigh(file, w, r, size); err != nil {
+		return nil, err
+	}
+	return withoutLZ4(file, w.columns, r)
 }

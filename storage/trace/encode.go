@@ -89,16 +89,11 @@ func encode(w io.Writer, rec *Recording, meta Meta) error {
 // write hands events to w in batches and closes it.
 func write[R any](w *parquet.GenericWriter[R], events []allocator.Event, complete func(allocator.Event, row) R) error {
 	const batchRows = 8192
-	names := map[allocator.Action]string{}
 	batch := make([]R, 0, batchRows)
 	for i, e := range events {
-		name, ok := names[e.Action]
-		if !ok {
-			name = e.Action.String()
-			if _, err := allocator.ParseAction(name); err != nil {
-				return fmt.Errorf("event %d: %w", i, err)
-			}
-			names[e.Action] = name
+		name := e.Action.String()
+		if _, err := allocator.ParseAction(name); err != nil {
+			return fmt.Errorf("event %d: %w", i, err)
 		}
 		if e.Size < 0 {
 			return fmt.Errorf("event %d: size %d is negative", i, e.Size)

@@ -73,28 +73,34 @@ type Uploads interface {
 // over. An error ends the listing.
 func (s *Store) Objects(ctx context.Context) iter.Seq2[StoredObject, error] {
 	return func(yield func(StoredObject, error) bool) {
-		for _, of := range []struct {
-			kind           ObjectKind
-			prefix, suffix string
-		}{{KindTrace, tracePrefix, traceSuffix}, {KindEvidence, evidencePrefix, evidenceSuffix}, {KindProgram, programPrefix, programSuffix}, {KindCanary, canaryPrefix, ".txt"}} {
-			for object, err := range s.driver.List(ctx, of.prefix) {
-				if err != nil {
-					yield(StoredObject{}, fmt.Errorf("list objects: %w", err))
-					return
-				}
-				name, ok := strings.CutSuffix(strings.TrimPrefix(object.Key, of.prefix), of.suffix)
-				found := StoredObject{Kind: of.kind, Key: object.Key, Size: object.Size, Modified: object.Modified}
-				if of.kind != KindCanary {
-					found.Digest = proto.Digest(name)
-					ok = ok && ValidDigest(found.Digest)
-				}
-				if ok && !yield(found, nil) {
-					return
-				}
+		for _, kind := range []ObjectKind{KindTrace, KindEvidence, KindProgram, KindCanary} {
+			if !s.list(ctx, kind, yield) {
+				return
 			}
 		}
 		s.unfinished(ctx, yield)
 	}
+}
+
+// list yields the objects of one kind, and reports whether the listing may go on.
+func (s *Store) list(ctx context.Context, kind ObjectKind, yield func(StoredObject, error) bool) bool {
+	prefix, suffix := affixes[kind][0], affixes[kind][1]
+	for object, err := range s.driver.List(ctx, prefix) {
+		if err != nil {
+			yield(StoredObject{}, fmt.Errorf("list objects: %w", err))
+			return false
+		}
+		name, ok := strings.CutSuffix(strings.TrimPrefix(object.Key, prefix), suffix)
+		found := StoredObject{Kind: kind, Key: object.Key, Size: object.Size, Modified: object.Modified}
+		if kind != KindCanary {
+			found.Digest = proto.Digest(name)
+			ok = ok && ValidDigest(found.Digest)
+		}
+		if ok && !yield(found, nil) {
+			return false
+		}
+	}
+	return true
 }
 
 func (s *Store) unfinished(ctx context.Context, yield func(StoredObject, error) bool) {

@@ -3,41 +3,30 @@ package trace
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-const (
-	tracePrefix    = "traces/"
-	traceSuffix    = ".parquet"
-	evidencePrefix = "evidence/"
-	evidenceSuffix = ".json"
-	programPrefix  = "programs/"
-	programSuffix  = ".json"
-	canaryPrefix   = "canary/"
-)
+const canaryPrefix = "canary/"
+
+// affixes stand before and behind the name of an object of each kind in its key.
+var affixes = map[ObjectKind][2]string{
+	KindTrace: {"traces/", ".parquet"}, KindEvidence: {"evidence/", ".json"}, KindProgram: {"programs/", ".json"}, KindCanary: {canaryPrefix, ".txt"},
+}
+
+func (k ObjectKind) key(name proto.Digest) string {
+	return affixes[k][0] + string(name) + affixes[k][1]
+}
 
 // ValidKey reports whether key is one that every store takes as it is:
 // [a-z0-9._/-], relative, without empty or dotted steps, at most 200 bytes.
 // Names built from axis values would need escaping, which stores do
 // differently; keys here come from hashes.
 func ValidKey(key string) bool {
-	if key == "" || len(key) > 200 {
-		return false
-	}
-	for i := range len(key) {
-		c := key[i]
-		if !('a' <= c && c <= 'z' || '0' <= c && c <= '9' || c == '.' || c == '_' || c == '-' || c == '/') {
-			return false
-		}
-	}
-	for step := range strings.SplitSeq(key, "/") {
-		if step == "" || step[0] == '.' {
-			return false
-		}
-	}
-	return true
+	return len(key) <= 200 && strings.Trim(key, "abcdefghijklmnopqrstuvwxyz0123456789._-/") == "" &&
+		!slices.ContainsFunc(strings.Split(key, "/"), func(step string) bool { return step == "" || step[0] == '.' })
 }
 
 // DigestOf is the digest of an object with this content.
@@ -49,18 +38,4 @@ func DigestOf(content []byte) proto.Digest {
 // ValidDigest reports whether d is 64 lower-case hexadecimal digits.
 func ValidDigest(d proto.Digest) bool {
 	return len(d) == 64 && strings.Trim(string(d), "0123456789abcdef") == ""
-}
-
-func traceKey(d proto.Digest) string    { return tracePrefix + string(d) + traceSuffix }
-func evidenceKey(d proto.Digest) string { return evidencePrefix + string(d) + evidenceSuffix }
-func programKey(d proto.Digest) string  { return programPrefix + string(d) + programSuffix }
-
-// digestOfKey takes a trace's digest out of its key; false for foreign objects.
-func digestOfKey(key string) (proto.Digest, bool) {
-	name, ok := strings.CutPrefix(key, tracePrefix)
-	if !ok {
-		return "", false
-	}
-	name, ok = strings.CutSuffix(name, traceSuffix)
-	return proto.Digest(name), ok && ValidDigest(proto.Digest(name))
 }

@@ -47,34 +47,26 @@ func withoutLZ4(file *parquet.File, columns []int, r io.ReaderAt) (*parquet.File
 // unpackChunk copies the pages of a column chunk, unpacked where they are in LZ4,
 // and makes its metadata that of the copy.
 func unpackChunk(out *bytes.Buffer, chunk *format.ColumnMetaData, r io.ReaderAt) error {
-	base := chunk.DataPageOffset
-	if chunk.DictionaryPageOffset != 0 {
-		base = chunk.DictionaryPageOffset
-	}
 	rest := make([]byte, chunk.TotalCompressedSize)
-	if _, err := r.ReadAt(rest, base); err != nil {
+	if _, err := r.ReadAt(rest, startOf(chunk)); err != nil {
 		return fmt.Errorf("read its pages: %w", err)
 	}
 	start := int64(out.Len())
-	var protocol thrift.CompactProtocol
 	for len(rest) > 0 {
-		reader := protocol.NewReaderFromBytes(rest)
-		var header format.PageHeader
-		if err := thrift.NewDecoder(reader).Decode(&header); err != nil {
-			return fmt.Errorf("page header: %w", err)
+		header, length, err := readHeader(rest)
+		if err != nil {
+			return err
 		}
-		rest = rest[reader.BytesRead():]
-		page := rest[:header.CompressedPageSize]
-		rest = rest[len(page):]
+		page := rest[length:][:header.CompressedPageSize]
+		rest = rest[length+len(page):]
 		if chunk.Codec == format.Lz4Raw {
-			var err error
 			if page, err = unpackPage(&header, page); err != nil {
 				return err
 			}
 			header.CRC = 0 // that of the packed page
 		}
 		at := int64(out.Len())
-		text, err := thrift.Marshal(&protocol, &header)
+		text, err := thrift.Marshal(new(thrift.CompactProtocol), &header)
 		if err != nil {
 			return err
 		}

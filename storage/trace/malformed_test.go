@@ -105,11 +105,11 @@ func TestPagesAreWeighed(t *testing.T) {
 	}
 	var sum weight
 	for range maxPages {
-		if err := sum.add(0, 1); err != nil {
+		if err := sum.add(0); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := sum.add(0, 1); err == nil {
+	if err := sum.add(0); err == nil {
 		t.Error("pages that hold nothing are not counted")
 	}
 	// The widest form that a writer gives events: everything in a dictionary that

@@ -2,6 +2,7 @@ package trace
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -52,17 +53,13 @@ func (m *Meta) amounts() map[string]*proto.Bytes {
 
 // keyValues is m as the metadata of a file; what is not known is left out.
 func (m Meta) keyValues() (map[string]string, error) {
-	kv := maps.Clone(m.Extra)
-	if kv == nil {
-		kv = map[string]string{}
-	}
+	kv := map[string]string{}
+	maps.Copy(kv, m.Extra)
 	cell, errCell := json.Marshal(m.Cell)
 	stack, errStack := json.Marshal(m.Stack)
 	settings, errSettings := json.Marshal(m.Settings)
-	for _, err := range []error{errCell, errStack, errSettings} {
-		if err != nil {
-			return nil, fmt.Errorf("encode trace metadata: %w", err)
-		}
+	if err := cmp.Or(errCell, errStack, errSettings); err != nil {
+		return nil, fmt.Errorf("encode trace metadata: %w", err)
 	}
 	kv[keyVersion] = strconv.Itoa(formatVersion)
 	kv[keyCell] = string(cell)
@@ -81,7 +78,7 @@ func (m Meta) keyValues() (map[string]string, error) {
 		flat[keySeqLen] = strconv.Itoa(m.Cell.SeqLen)
 		flat[keyBatch] = strconv.Itoa(m.Cell.Batch)
 		flat[keyChunk] = strconv.Itoa(m.Cell.ChunkSize)
-		flat[keyModel] = modelOf(m.Cell.Workload)
+		flat[keyModel] = cmp.Or(m.Cell.Workload.Params["model"], m.Cell.Workload.Name)
 	}
 	for key, amount := range m.amounts() {
 		if *amount != 0 {
@@ -94,13 +91,6 @@ func (m Meta) keyValues() (map[string]string, error) {
 		}
 	}
 	return kv, nil
-}
-
-func modelOf(w proto.Workload) string {
-	if model := w.Params["model"]; model != "" {
-		return model
-	}
-	return w.Name
 }
 
 // metaOf reads the metadata of a file. It empties kv of every key that it
@@ -123,14 +113,12 @@ func metaOf(kv map[string]string) (Meta, error) {
 		*amount = proto.Bytes(n)
 	}
 	m.Truncated = take(keyTrunc) == "true"
+	var err error
 	if text := take(keyOrigin); text != "" {
-		origin, err := proto.ParseOrigin(text)
-		if err != nil {
+		if m.Origin, err = proto.ParseOrigin(text); err != nil {
 			return Meta{}, err
 		}
-		m.Origin = origin
 	}
-	var err error
 	if m.Settings, err = settingsOf(take(keySettings)); err != nil {
 		return Meta{}, err
 	}
@@ -138,22 +126,25 @@ func metaOf(kv map[string]string) (Meta, error) {
 	if m.Cell, m.Stack, err = flatCell(take); err != nil {
 		return Meta{}, err
 	}
-	if cell != "" {
-		m.Cell = proto.Cell{}
-		if err := json.Unmarshal([]byte(cell), &m.Cell); err != nil {
-			return Meta{}, fmt.Errorf("metadata key %s: %.300w", keyCell, err)
-		}
-	}
-	if stack != "" {
-		m.Stack = proto.Stack{}
-		if err := json.Unmarshal([]byte(stack), &m.Stack); err != nil {
-			return Meta{}, fmt.Errorf("metadata key %s: %.300w", keyStack, err)
-		}
+	if err := cmp.Or(decodeKey(keyCell, cell, &m.Cell), decodeKey(keyStack, stack, &m.Stack)); err != nil {
+		return Meta{}, err
 	}
 	if len(kv) > 0 {
 		m.Extra = kv
 	}
 	return m, nil
+}
+
+// decodeKey replaces a value by the JSON text of a key, unless that is empty.
+func decodeKey[T any](key, text string, into *T) error {
+	if text == "" {
+		return nil
+	}
+	*into = *new(T)
+	if err := json.Unmarshal([]byte(text), into); err != nil {
+		return fmt.Errorf("metadata key %s: %.300w", key, err)
+	}
+	return nil
 }
 
 // flatCell builds cell and stack from the flat keys of a plain recording. An
@@ -210,12 +201,9 @@ func count(key, text string) (int64, error) {
 // settingsOf reads the allocator's settings: a JSON object. Text stays text,
 // any other value is kept as compact JSON.
 func settingsOf(text string) (map[string]string, error) {
-	if text == "" {
-		return nil, nil
-	}
 	var values map[string]json.RawMessage
-	if err := json.Unmarshal([]byte(text), &values); err != nil {
-		return nil, fmt.Errorf("metadata key %s: %.300w", keySettings, err)
+	if err := decodeKey(keySettings, text, &values); err != nil || text == "" {
+		return nil, err
 	}
 	settings := make(map[string]string, len(values))
 	for key, raw := range values {

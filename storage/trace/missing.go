@@ -1,9 +1,9 @@
 package trace
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
@@ -34,12 +34,8 @@ const keyMissing = "fleet.trace.missing"
 // missingOf is what a trace file says of that.
 func missingOf(meta Meta, events int) (Missing, error) {
 	var m Missing
-	text := meta.Extra[keyMissing]
-	if text == "" {
-		return m, nil
-	}
-	if err := json.Unmarshal([]byte(text), &m); err != nil {
-		return m, fmt.Errorf("metadata key %s: %.300w", keyMissing, err)
+	if err := decodeKey(keyMissing, meta.Extra[keyMissing], &m); err != nil {
+		return m, err
 	}
 	if m.Before < 0 || m.Before > events {
 		return m, fmt.Errorf("its metadata is invalid: it marks %d of its %d events as reconstructed", m.Before, events)
@@ -59,13 +55,7 @@ func beganLate(events []allocator.Event) bool {
 	var segments []place
 	live := map[uint64]bool{}
 	find := func(addr uint64) int {
-		i, _ := slices.BinarySearchFunc(segments, addr, func(p place, addr uint64) int {
-			if p.to <= addr {
-				return -1
-			}
-			return 1
-		})
-		return i
+		return sort.Search(len(segments), func(i int) bool { return segments[i].to > addr })
 	}
 	for _, e := range events[:min(len(events), lateEvents)] {
 		switch e.Action {

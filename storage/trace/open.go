@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -50,24 +49,12 @@ const MostUsed = -1
 // device. Where a snapshot's history began in the middle of the run, events are put
 // in front that lead to what was held then. Errors name the file; those that blame
 // its content wrap ErrFormat.
-func Open(path string, device int) (*Recording, error) {
-	st, err := os.Stat(path) // first: opening a pipe would wait for its writer
-	if err != nil {
-		return nil, fmt.Errorf("read trace: %w", err)
-	}
-	if !st.Mode().IsRegular() {
-		return nil, fmt.Errorf("read trace %s: %w: not a regular file", path, ErrFormat)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("read trace: %w", err)
-	}
-	defer f.Close()
-	r, err := open(f, st.Size(), device)
-	if err != nil {
-		return nil, fmt.Errorf("read trace %s: %w", path, err)
-	}
-	return r, nil
+func Open(path string, device int) (r *Recording, err error) {
+	err = withFile(path, func(f io.ReaderAt, size int64) error {
+		r, err = open(f, size, device)
+		return err
+	})
+	return r, err
 }
 
 // open tells the form by the first bytes.
@@ -124,10 +111,8 @@ func (r *Recording) Encode(w io.Writer) error {
 		if err != nil {
 			return fmt.Errorf("encode trace metadata: %w", err)
 		}
-		meta.Extra = maps.Clone(meta.Extra)
-		if meta.Extra == nil {
-			meta.Extra = map[string]string{}
-		}
+		meta.Extra = map[string]string{}
+		maps.Copy(meta.Extra, r.Meta.Extra)
 		meta.Extra[keyMissing] = string(text)
 	}
 	return encode(w, r, meta)
@@ -183,9 +168,7 @@ func ofSnapshot(in io.Reader, device int) (*Recording, error) {
 	}
 	r.Device, r.Events, r.Segments, r.sites = d.Index, d.Events, d.Segments, d.Sites
 	r.Meta.Settings = map[string]string{}
-	for name, value := range s.Settings {
-		r.Meta.Settings[name] = value
-	}
+	maps.Copy(r.Meta.Settings, s.Settings)
 	r.Meta.Settings[allocator.EnvConf] = s.Conf()
 	missing := &r.Missing
 	missing.Convolutions = s.Convolutions

@@ -66,21 +66,10 @@ func (r *Recording) SitesAtPeak() []SiteUse {
 	if len(r.sites) == 0 {
 		return nil
 	}
-	events := r.Events[:peakEnd(r.Events)]
-	live := map[uint64]int{} // the event that allocated each address
-	for i, e := range events {
-		if e.Action == allocator.Alloc {
-			live[e.Addr] = i
-		} else if e.Action == allocator.FreeRequested {
-			delete(live, e.Addr)
-		}
-	}
+	peak, _ := allocator.FindPeak(r.Events, 0)
 	var out []SiteUse
 	rows := map[[2]snapshot.Frame]int{}
-	for i, e := range events {
-		if at, ok := live[e.Addr]; !ok || at != i {
-			continue
-		}
+	for _, i := range allocator.FindLive(r.Events[:peak]) {
 		var key [2]snapshot.Frame
 		site := r.SiteAt(i)
 		if site != nil {
@@ -90,24 +79,8 @@ func (r *Recording) SitesAtPeak() []SiteUse {
 			rows[key], out = len(out), append(out, SiteUse{Site: site})
 		}
 		out[rows[key]].Blocks++
-		out[rows[key]].Bytes += proto.Bytes(e.Size)
+		out[rows[key]].Bytes += proto.Bytes(r.Events[i].Size)
 	}
 	slices.SortStableFunc(out, func(a, b SiteUse) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	return out
-}
-
-// peakEnd is the number of events after which tensors hold most.
-func peakEnd(events []allocator.Event) (end int) {
-	var held, most int64
-	for i, e := range events {
-		if e.Action == allocator.Alloc {
-			held += e.Size
-		} else if e.Action == allocator.FreeRequested {
-			held -= e.Size
-		}
-		if held > most {
-			most, end = held, i+1
-		}
-	}
-	return end
 }

@@ -87,11 +87,7 @@ func decodeSites(r io.ReaderAt, size int64) (sites []*snapshot.Site, err error) 
 	if noIDs != nil || noTexts != nil {
 		return nil, nil
 	}
-	columns := []int{ids.ColumnIndex, texts.ColumnIndex}
-	if err := weigh(file, weight{columns: columns, spare: maxStackText}, r, size); err != nil {
-		return nil, err
-	}
-	if file, err = withoutLZ4(file, columns, r); err != nil {
+	if file, err = prepare(file, weight{columns: []int{ids.ColumnIndex, texts.ColumnIndex}, spare: maxStackText}, r, size); err != nil {
 		return nil, err
 	}
 	if sites, err = readStacks(file, texts.ColumnIndex); err != nil {
@@ -139,17 +135,5 @@ func readStacks(file *parquet.File, column int) ([]*snapshot.Site, error) {
 
 // eachRow hands over the values of a column in all row groups.
 func eachRow(file *parquet.File, column int, use func(int, parquet.Value) error) error {
-	row := -1
-	for _, group := range file.RowGroups() {
-		err := eachPage(group.ColumnChunks()[column], func(page parquet.Page) error {
-			return eachValue(page, func(v parquet.Value) error {
-				row++
-				return use(row, v)
-			})
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return eachPage(file, column, func(row int, page parquet.Page) error { return eachValue(row, page, use) })
 }

@@ -40,9 +40,9 @@ func (s *Store) PutTrace(ctx context.Context, events []allocator.Event, meta Met
 	if err := Encode(&file, events, meta); err != nil {
 		return proto.TraceRef{}, err
 	}
-	digest := DigestOf(file.Bytes())
-	if err := s.put(ctx, traceKey(digest), digest, file.Bytes()); err != nil {
-		return proto.TraceRef{}, fmt.Errorf("store trace %s: %w", digest, err)
+	digest, err := s.put(ctx, KindTrace, file.Bytes())
+	if err != nil {
+		return proto.TraceRef{}, err
 	}
 	return proto.TraceRef{Digest: digest, Size: proto.Bytes(file.Len()), Events: int64(len(events))}, nil
 }
@@ -54,58 +54,56 @@ func (s *Store) PutEvidence(ctx context.Context, result proto.Result) (proto.Dig
 	if err != nil {
 		return "", fmt.Errorf("store the run details of task %s: %w", result.Task, err)
 	}
-	digest := DigestOf(text)
-	if err := s.put(ctx, evidenceKey(digest), digest, text); err != nil {
-		return "", fmt.Errorf("store evidence %s: %w", digest, err)
-	}
-	return digest, nil
+	return s.put(ctx, KindEvidence, text)
+}
+
+// PutProgram stores an encoded allocation program and returns its digest;
+// otherwise it behaves as PutTrace. What the text says is package allocator's.
+func (s *Store) PutProgram(ctx context.Context, text []byte) (proto.Digest, error) {
+	return s.put(ctx, KindProgram, text)
+}
+
+// GetProgram reads an encoded allocation program. Bytes that are not what the
+// digest says are ErrCorrupt.
+func (s *Store) GetProgram(ctx context.Context, digest proto.Digest) (text []byte, err error) {
+	err = s.get(ctx, KindProgram, digest, func(content []byte) error {
+		text = content
+		return nil
+	})
+	return text, err
 }
 
 // GetTrace reads a trace. A file whose bytes are not what the digest says is
 // ErrCorrupt, one that no writer of ours could have made is ErrFormat.
-func (s *Store) GetTrace(ctx context.Context, digest proto.Digest) ([]allocator.Event, Meta, error) {
-	content, err := s.get(ctx, digest, traceKey(digest))
-	if err != nil {
-		return nil, Meta{}, fmt.Errorf("get trace %s: %w", digest, err)
-	}
-	events, meta, err := Decode(bytes.NewReader(content), int64(len(content)))
-	if err != nil {
-		return nil, Meta{}, fmt.Errorf("get trace %s: %w", digest, err)
-	}
-	return events, meta, nil
+func (s *Store) GetTrace(ctx context.Context, digest proto.Digest) (events []allocator.Event, meta Meta, err error) {
+	err = s.get(ctx, KindTrace, digest, func(content []byte) error {
+		events, meta, err = Decode(bytes.NewReader(content), int64(len(content)))
+		return err
+	})
+	return events, meta, err
 }
 
 // Describe reads what a trace says of its run and leaves the events alone.
-func (s *Store) Describe(ctx context.Context, digest proto.Digest) (proto.TraceRef, Meta, error) {
-	content, err := s.get(ctx, digest, traceKey(digest))
-	if err != nil {
-		return proto.TraceRef{}, Meta{}, fmt.Errorf("describe trace %s: %w", digest, err)
-	}
-	meta, events, err := DecodeMeta(bytes.NewReader(content), int64(len(content)))
-	if err != nil {
-		return proto.TraceRef{}, Meta{}, fmt.Errorf("describe trace %s: %w", digest, err)
-	}
-	return proto.TraceRef{Digest: digest, Size: proto.Bytes(len(content)), Events: events}, meta, nil
+func (s *Store) Describe(ctx context.Context, digest proto.Digest) (ref proto.TraceRef, meta Meta, err error) {
+	err = s.get(ctx, KindTrace, digest, func(content []byte) error {
+		ref = proto.TraceRef{Digest: digest, Size: proto.Bytes(len(content))}
+		meta, ref.Events, err = DecodeMeta(bytes.NewReader(content), int64(len(content)))
+		return err
+	})
+	return ref, meta, err
 }
 
 // GetEvidence reads a result.
-func (s *Store) GetEvidence(ctx context.Context, digest proto.Digest) (proto.Result, error) {
-	content, err := s.get(ctx, digest, evidenceKey(digest))
-	if err != nil {
-		return proto.Result{}, fmt.Errorf("get evidence %s: %w", digest, err)
-	}
-	var result proto.Result
-	if err := json.Unmarshal(content, &result); err != nil {
-		return proto.Result{}, fmt.Errorf("get evidence %s: %w", digest, err)
-	}
-	return result, nil
+func (s *Store) GetEvidence(ctx context.Context, digest proto.Digest) (result proto.Result, err error) {
+	err = s.get(ctx, KindEvidence, digest, func(content []byte) error { return json.Unmarshal(content, &result) })
+	return result, err
 }
 
 // Open streams a trace file as it is stored, for downloads. The content is
 // hashed on the way: the last Read fails with ErrCorrupt, in place of io.EOF,
 // when it is not what the digest says. The caller closes.
 func (s *Store) Open(ctx context.Context, digest proto.Digest) (io.ReadCloser, proto.Bytes, error) {
-	content, info, err := s.open(ctx, digest, traceKey(digest))
+	content, info, err := s.open(ctx, digest, KindTrace.key(digest))
 	if err != nil {
 		return nil, 0, fmt.Errorf("open trace %s: %w", digest, err)
 	}
@@ -116,36 +114,28 @@ func (s *Store) Open(ctx context.Context, digest proto.Digest) (io.ReadCloser, p
 // objects are passed over. An error ends the listing.
 func (s *Store) List(ctx context.Context) iter.Seq2[Stored, error] {
 	return func(yield func(Stored, error) bool) {
-		for object, err := range s.driver.List(ctx, tracePrefix) {
-			if err != nil {
-				yield(Stored{}, fmt.Errorf("list traces: %w", err))
-				return
-			}
-			digest, ok := digestOfKey(object.Key)
-			if ok && !yield(Stored{Digest: digest, Size: object.Size, Modified: object.Modified}, nil) {
-				return
-			}
-		}
+		s.list(ctx, KindTrace, func(o StoredObject, err error) bool {
+			return yield(Stored{Digest: o.Digest, Size: o.Size, Modified: o.Modified}, err)
+		})
 	}
 }
 
 // put stores content unless a good copy is there, which is not old; see
 // RefreshAfter. Only what verify has read
 // back counts: servers have cut objects short and acknowledged them.
-func (s *Store) put(ctx context.Context, key string, digest proto.Digest, content []byte) error {
-	want := Info{Size: proto.Bytes(len(content)), SHA256: digest}
+func (s *Store) put(ctx context.Context, kind ObjectKind, content []byte) (proto.Digest, error) {
+	digest := DigestOf(content)
+	key, want := kind.key(digest), Info{Size: proto.Bytes(len(content)), SHA256: digest}
 	there, err := s.verify(ctx, key, want)
-	switch {
-	case err == nil && s.young(there):
-		return nil
-	case err != nil && !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrCorrupt):
-		return err
+	if err == nil && !s.young(there) || errors.Is(err, ErrNotFound) || errors.Is(err, ErrCorrupt) {
+		if err = s.driver.Put(ctx, key, bytes.NewReader(content), want); err == nil {
+			_, err = s.verify(ctx, key, want)
+		}
 	}
-	if err := s.driver.Put(ctx, key, bytes.NewReader(content), want); err != nil {
-		return err
+	if err != nil {
+		return "", fmt.Errorf("store %s %s: %w", kind, digest, err)
 	}
-	_, err = s.verify(ctx, key, want)
-	return err
+	return digest, nil
 }
 
 // verify compares the stored object's size, recorded digest and content with want.
@@ -168,18 +158,20 @@ func (s *Store) verify(ctx context.Context, key string, want Info) (got Info, er
 	return got, err
 }
 
-// get reads an object whole.
-func (s *Store) get(ctx context.Context, digest proto.Digest, key string) ([]byte, error) {
-	content, info, err := s.open(ctx, digest, key)
+// get reads an object whole, and hands it to decode.
+func (s *Store) get(ctx context.Context, kind ObjectKind, digest proto.Digest, decode func([]byte) error) error {
+	content, info, err := s.open(ctx, digest, kind.key(digest))
+	if err == nil {
+		defer content.Close()
+		file := bytes.NewBuffer(make([]byte, 0, info.Size))
+		if _, err = io.Copy(file, newHashed(content, digest)); err == nil {
+			err = decode(file.Bytes())
+		}
+	}
 	if err != nil {
-		return nil, err
+		return fmt.Errorf("get %s %s: %w", kind, digest, err)
 	}
-	defer content.Close()
-	file := bytes.NewBuffer(make([]byte, 0, info.Size))
-	if _, err := io.Copy(file, newHashed(content, digest)); err != nil {
-		return nil, err
-	}
-	return file.Bytes(), nil
+	return nil
 }
 
 func (s *Store) open(ctx context.Context, digest proto.Digest, key string) (io.ReadCloser, Info, error) {

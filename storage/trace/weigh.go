@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -36,16 +37,17 @@ type weight struct {
 	spare    int64 // bytes that they may take beyond the usual
 	unpacked int64 // bytes of pages
 	pages    int
+	events   int64 // of the file
 }
 
 // add counts a page; it fails where those so far claim too much for a file of so
 // many events.
-func (w *weight) add(unpacked, events int64) error {
+func (w *weight) add(unpacked int64) error {
 	w.pages++
 	w.unpacked += unpacked
-	switch most := eventBytes*events + looseBytes + w.spare; {
+	switch most := eventBytes*w.events + looseBytes + w.spare; {
 	case w.unpacked > most:
-		return fmt.Errorf("its Parquet pages decompress to %d bytes, but the limit for %d events is %d", w.unpacked, events, most)
+		return fmt.Errorf("its Parquet pages decompress to %d bytes, but the limit for %d events is %d", w.unpacked, w.events, most)
 	case w.pages > maxPages:
 		return fmt.Errorf("more than %d pages", maxPages)
 	}
@@ -58,6 +60,7 @@ func (w *weight) add(unpacked, events int64) error {
 // the bytes; running out of memory cannot be recovered from.
 func weigh(file *parquet.File, sum weight, r io.ReaderAt, size int64) error {
 	var rows int64
+	sum.events = file.NumRows()
 	for i := range file.Metadata().RowGroups {
 		group := &file.Metadata().RowGroups[i]
 		if group.NumRows < 0 || group.NumRows > MaxEvents-rows {
@@ -68,7 +71,7 @@ func weigh(file *parquet.File, sum weight, r io.ReaderAt, size int64) error {
 			if column >= len(group.Columns) {
 				return fmt.Errorf("row group %d has %d columns", i, len(group.Columns))
 			}
-			if err := weighChunk(&group.Columns[column].MetaData, ledger{group.NumRows, file.NumRows(), &sum}, r, size); err != nil {
+			if err := sum.addChunk(&group.Columns[column].MetaData, group.NumRows, r, size); err != nil {
 				return fmt.Errorf("row group %d, column %d: %w", i, column, err)
 			}
 		}
@@ -79,24 +82,27 @@ func weigh(file *parquet.File, sum weight, r io.ReaderAt, size int64) error {
 	return nil
 }
 
-// ledger is what a chunk is held against: the events of its row group, those of
-// the file, and what the file's chunks so far claim.
-type ledger struct {
-	rows, events int64
-	sum          *weight
+// startOf returns where a chunk's first page lies.
+func startOf(chunk *format.ColumnMetaData) int64 {
+	return cmp.Or(chunk.DictionaryPageOffset, chunk.DataPageOffset)
 }
 
-func weighChunk(chunk *format.ColumnMetaData, against ledger, r io.ReaderAt, size int64) error {
-	rows := against.rows
-	base := chunk.DataPageOffset
-	if chunk.DictionaryPageOffset != 0 {
-		base = chunk.DictionaryPageOffset
+// readHeader decodes the page header that data begins with, and returns its length.
+func readHeader(data []byte) (header format.PageHeader, length int, err error) {
+	reader := new(thrift.CompactProtocol).NewReaderFromBytes(data)
+	if err := thrift.NewDecoder(reader).Decode(&header); err != nil {
+		return header, 0, fmt.Errorf("page header: %w", err)
 	}
+	return header, reader.BytesRead(), nil
+}
+
+// addChunk counts the pages of a chunk whose row group has so many rows.
+func (w *weight) addChunk(chunk *format.ColumnMetaData, rows int64, r io.ReaderAt, size int64) error {
+	base := startOf(chunk)
 	total := chunk.TotalCompressedSize
 	if base < 0 || total < 0 || base > size || total > size-base {
 		return errors.New("its pages lie outside the file")
 	}
-	var protocol thrift.CompactProtocol
 	window := make([]byte, maxPageHeader)
 	var values int64
 	for at := base; at < base+total; {
@@ -104,18 +110,17 @@ func weighChunk(chunk *format.ColumnMetaData, against ledger, r io.ReaderAt, siz
 		if err != nil && !errors.Is(err, io.EOF) {
 			return fmt.Errorf("page header: %w", err)
 		}
-		reader := protocol.NewReaderFromBytes(window[:n])
-		var header format.PageHeader
-		if err := thrift.NewDecoder(reader).Decode(&header); err != nil {
-			return fmt.Errorf("page header: %w", err)
+		header, length, err := readHeader(window[:n])
+		if err != nil {
+			return err
 		}
-		at += int64(reader.BytesRead())
+		at += int64(length)
 		stored, unpacked := int64(header.CompressedPageSize), int64(header.UncompressedPageSize)
 		if stored < 0 || stored > base+total-at || unpacked < 0 || unpacked > maxPage {
 			return fmt.Errorf("a Parquet page declares an invalid size: %d bytes, %d decompressed", stored, unpacked)
 		}
 		at += stored
-		if err := against.sum.add(unpacked, against.events); err != nil {
+		if err := w.add(unpacked); err != nil {
 			return err
 		}
 		switch {
@@ -127,7 +132,7 @@ func weighChunk(chunk *format.ColumnMetaData, against ledger, r io.ReaderAt, siz
 			return errors.New("its dictionary is too large")
 		}
 		if values < 0 || values > rows {
-			return fmt.Errorf("its Parquet pages declare %d values, but the row group declares %d", values, rows)
+			break
 		}
 	}
 	if values != rows {

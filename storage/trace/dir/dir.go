@@ -74,19 +74,16 @@ func (d *Driver) path(steps ...string) string {
 
 // file is the path of an object. Keys are checked here as well as above: a path
 // that leaves the root must be impossible, whoever calls.
-func (d *Driver) file(key string) (string, error) {
+func (d *Driver) file(ctx context.Context, key string) (string, error) {
 	if !trace.ValidKey(key) {
 		return "", fmt.Errorf("%q is not a key of the trace store", key)
 	}
-	return d.path(filepath.FromSlash(key)), nil
+	return d.path(filepath.FromSlash(key)), ctx.Err()
 }
 
 // Put implements trace.Driver.
 func (d *Driver) Put(ctx context.Context, key string, body io.ReadSeeker, info trace.Info) error {
-	path, err := d.file(key)
-	if err == nil {
-		err = ctx.Err()
-	}
+	path, err := d.file(ctx, key)
 	if err == nil {
 		err = d.write(path, body, info.Size)
 	}
@@ -130,10 +127,7 @@ func flush(folder string) error {
 
 // Open implements trace.Driver.
 func (d *Driver) Open(ctx context.Context, key string) (io.ReadCloser, trace.Info, error) {
-	path, err := d.file(key)
-	if err == nil {
-		err = ctx.Err()
-	}
+	path, err := d.file(ctx, key)
 	if err != nil {
 		return nil, trace.Info{}, fmt.Errorf("open %s: %w", key, err)
 	}
@@ -153,10 +147,7 @@ func (d *Driver) Open(ctx context.Context, key string) (io.ReadCloser, trace.Inf
 
 // Stat implements trace.Driver.
 func (d *Driver) Stat(ctx context.Context, key string) (trace.Info, error) {
-	path, err := d.file(key)
-	if err == nil {
-		err = ctx.Err()
-	}
+	path, err := d.file(ctx, key)
 	var st fs.FileInfo
 	if err == nil {
 		st, err = os.Stat(path)
@@ -172,10 +163,7 @@ func (d *Driver) Stat(ctx context.Context, key string) (trace.Info, error) {
 
 // Delete implements trace.Driver.
 func (d *Driver) Delete(ctx context.Context, key string) error {
-	path, err := d.file(key)
-	if err == nil {
-		err = ctx.Err()
-	}
+	path, err := d.file(ctx, key)
 	if err == nil {
 		err = os.Remove(path)
 	}

@@ -60,16 +60,12 @@ func hint(region string) string {
 
 // classifyConnection names the option behind a connection that can never work.
 func classifyConnection(err error) error {
-	var unknown x509.UnknownAuthorityError
-	var host x509.HostnameError
-	var invalid x509.CertificateInvalidError
-	var record tls.RecordHeaderError
 	switch {
-	case errors.As(err, &unknown):
+	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return refused("the server's certificate is signed by an unknown certificate authority: set the S3 ca file", err)
-	case errors.As(err, &host), errors.As(err, &invalid):
+	case errors.As(err, new(x509.HostnameError)), errors.As(err, new(x509.CertificateInvalidError)):
 		return refused("the S3 url does not match the server's certificate", err)
-	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
+	case errors.As(err, new(tls.RecordHeaderError)), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return refused("the S3 url begins with https, but the server uses http", err)
 	}
 	return err

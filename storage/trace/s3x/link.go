@@ -1,6 +1,7 @@
 package s3x
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -32,9 +33,7 @@ func (d *Driver) Link(ctx context.Context, key string, within time.Duration) (se
 		if err != nil {
 			return secret.Text{}, fmt.Errorf("link %s: %w", key, d.classify(err))
 		}
-		if public.Region = region; region == "" {
-			public.Region = defaultRegion
-		}
+		public.Region = cmp.Or(region, defaultRegion)
 	}
 	core, transport, err := public.client(d.keys)
 	if err != nil {

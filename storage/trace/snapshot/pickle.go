@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/bits"
 )
 
 // The opcodes of a snapshot, by the names that Python gives them. All of them put
@@ -171,16 +172,9 @@ func (m *machine) number(op byte) error {
 		m.push(value{kind: number, n: int64(int32(n))})
 		return err
 	case opFloat:
-		b, err := m.in.take(8)
-		if err != nil {
-			return err
-		}
-		var bits uint64
-		for _, c := range b {
-			bits = bits<<8 | uint64(c)
-		}
-		m.push(value{kind: fraction, n: int64(bits)})
-		return nil
+		n, err := m.in.number(8)
+		m.push(value{kind: fraction, n: int64(bits.ReverseBytes64(n))})
+		return err
 	}
 	length, err := m.in.number(1)
 	if err != nil {
@@ -231,25 +225,18 @@ func (m *machine) text(op byte) error {
 	return nil
 }
 
-// top is the position of the last n values; false where the stack above the last
-// mark has fewer.
-func (m *machine) top(n int) (int, bool) {
-	base := 0
-	if len(m.marks) > 0 {
-		base = m.marks[len(m.marks)-1]
+// operands returns where the values of an instruction begin on the stack: at the last
+// mark, which it takes, or else n values from the top. ok is false where they are missing.
+func (m *machine) operands(marked bool, n int) (at int, ok bool) {
+	base, last := 0, len(m.marks)-1
+	if last >= 0 {
+		base = m.marks[last]
+	}
+	if marked {
+		m.marks = m.marks[:max(last, 0)]
+		return base, last >= 0
 	}
 	return len(m.stack) - n, len(m.stack)-n >= base
-}
-
-// marked takes the last mark and returns where it was put.
-func (m *machine) marked() (int, bool) {
-	n := len(m.marks)
-	if n == 0 {
-		return 0, false
-	}
-	at := m.marks[n-1]
-	m.marks = m.marks[:n-1]
-	return at, true
 }
 
 var (
@@ -259,12 +246,7 @@ var (
 )
 
 func (m *machine) tuple(op byte) error {
-	at, ok := 0, false
-	if op == opTuple {
-		at, ok = m.marked()
-	} else {
-		at, ok = m.top(int(op-opTuple1) + 1)
-	}
+	at, ok := m.operands(op == opTuple, int(op-opTuple1)+1)
 	if !ok {
 		return errShort
 	}

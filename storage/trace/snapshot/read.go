@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
 )
@@ -207,21 +208,15 @@ func (s *Snapshot) Conf() string {
 	if conf, ok := s.Settings[allocator.EnvConf]; ok {
 		return conf
 	}
-	conf := ""
-	add := func(text string) {
-		if conf != "" {
-			conf += ","
-		}
-		conf += text
-	}
+	var options []string
 	if s.Settings["expandable_segments"] == "true" {
-		add("expandable_segments:True")
+		options = append(options, "expandable_segments:True")
 	}
 	if n, err := strconv.ParseInt(s.Settings["max_split_size"], 10, 64); err == nil && n > 0 && n < 1<<50 {
-		add(fmt.Sprintf("max_split_size_mb:%d", n>>20))
+		options = append(options, fmt.Sprintf("max_split_size_mb:%d", n>>20))
 	}
 	if f, err := strconv.ParseFloat(s.Settings["garbage_collection_threshold"], 64); err == nil && f > 0 && f < 1 {
-		add(fmt.Sprintf("garbage_collection_threshold:%g", f))
+		options = append(options, fmt.Sprintf("garbage_collection_threshold:%g", f))
 	}
-	return conf
+	return strings.Join(options, ",")
 }

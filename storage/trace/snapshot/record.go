@@ -48,12 +48,7 @@ func isConvolution(path string) bool { return strings.HasSuffix(path, "torch/nn/
 // fill adds the pairs on top of the stack, or only the last one, to the dict
 // below them.
 func (m *machine) fill(all bool) error {
-	at, ok := 0, false
-	if all {
-		at, ok = m.marked()
-	} else {
-		at, ok = m.top(2)
-	}
+	at, ok := m.operands(all, 2)
 	if !ok || at == 0 || (len(m.stack)-at)%2 != 0 || m.stack[at-1].kind != dict {
 		return errShort
 	}
@@ -229,12 +224,7 @@ func (m *machine) listAsPair(v *value) *value {
 // gather adds the values on top of the stack, or only the last one, to the list
 // below them.
 func (m *machine) gather(all bool) error {
-	at, ok := 0, false
-	if all {
-		at, ok = m.marked()
-	} else {
-		at, ok = m.top(1)
-	}
+	at, ok := m.operands(all, 1)
 	if !ok || at == 0 || m.stack[at-1].kind != list {
 		return errShort
 	}

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -21,65 +20,80 @@ const batch = 1000
 // Write writes a snapshot that PyTorch's own viewer opens: its page as well as
 // torch.cuda._memory_viz.
 func Write(w io.Writer, s *Snapshot) error {
+	var histories []*Device
+	var segments []Segment
+	for i, d := range s.Devices {
+		if d.Index < 0 || d.Index >= maxDevices {
+			return fmt.Errorf("write snapshot: device number %d is not between 0 and %d", d.Index, maxDevices-1)
+		}
+		for len(histories) <= d.Index {
+			histories = append(histories, &Device{})
+		}
+		histories[d.Index] = &s.Devices[i]
+		for _, segment := range d.Segments {
+			segment.Device = d.Index
+			segments = append(segments, segment)
+		}
+	}
 	p := &pickler{w: bufio.NewWriterSize(w, inputBuffer), memo: map[any]uint32{}}
 	p.bytes(opProto, 4)
-	histories := 0
-	for i := range s.Devices {
-		histories = max(histories, s.Devices[i].Index+1)
-	}
-	if histories > maxDevices {
-		return fmt.Errorf("write snapshot: device number %d is above the limit of %d", histories-1, maxDevices-1)
-	}
-	p.bytes(opDict, opMark)
-	p.text(words[wordSegments])
-	p.bytes(opList)
-	for i := range s.Devices {
-		d := &s.Devices[i]
-		p.list(len(d.Segments), func(k int) { p.segment(d.Index, &d.Segments[k]) })
-	}
-	p.text(words[wordTraces])
-	p.bytes(opList)
-	p.list(histories, func(i int) {
-		p.bytes(opList)
-		if at := slices.IndexFunc(s.Devices, func(d Device) bool { return d.Index == i }); at >= 0 {
-			d := &s.Devices[at]
-			p.list(len(d.Events), func(k int) { p.event(d, k) })
-		}
-	})
-	p.text(words[wordSettings])
-	p.settings(s.Settings)
-	p.text("external_annotations")
-	p.bytes(opList, opSetItems, opStop)
-	if err := errors.Join(p.err, p.w.Flush()); err != nil {
+	p.dict(
+		wordSegments, items{len(segments), func(i int) { p.segment(&segments[i]) }},
+		wordTraces, items{len(histories), func(i int) { p.value(items{len(histories[i].Events), func(k int) { p.event(histories[i], k) }}) }},
+		wordSettings, typedSettings(s.Settings),
+		"external_annotations", items{})
+	p.bytes(opStop)
+	if err := p.w.Flush(); err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
 	return nil
 }
 
-// pickler writes values; the first error stays.
+// pickler writes values; the first error stays in w.
 type pickler struct {
 	w    *bufio.Writer
 	memo map[any]uint32 // texts and frames that were written, by their number
-	err  error
 }
 
 func (p *pickler) bytes(b ...byte) {
-	if _, err := p.w.Write(b); err != nil && p.err == nil {
-		p.err = err
-	}
+	p.w.Write(append(p.w.AvailableBuffer(), b...)) //nolint:errcheck // Flush tells
 }
 
-// list adds n things to the list on top, which add puts there one by one.
-func (p *pickler) list(n int, add func(int)) {
-	for i := range n {
+// items is a list of n things, which add writes one by one.
+type items struct {
+	n   int
+	add func(int)
+}
+
+func (p *pickler) list(l items) {
+	p.bytes(opList)
+	for i := range l.n {
 		if i%batch == 0 {
 			p.bytes(opMark)
 		}
-		add(i)
-		if i%batch == batch-1 || i == n-1 {
+		l.add(i)
+		if i%batch == batch-1 || i == l.n-1 {
 			p.bytes(opAppends)
 		}
 	}
+}
+
+// dict writes a dict of keys and values in turn.
+func (p *pickler) dict(pairs ...any) {
+	p.bytes(opDict)
+	p.fill(pairs...)
+}
+
+// fill adds keys and values to the dict on top.
+func (p *pickler) fill(pairs ...any) {
+	if len(pairs) == 0 {
+		return
+	}
+	p.bytes(opMark)
+	for _, v := range pairs {
+		p.value(v)
+	}
+	p.bytes(opSetItems)
 }
 
 // recall refers to a value that was written before, and reports whether it was.
@@ -108,26 +122,13 @@ func (p *pickler) text(s string) {
 	p.remember(s)
 }
 
-// frames writes the key "frames" and a stack. Each event gets a list of its own, as in
-// PyTorch's files, since readers may change it.
-func (p *pickler) frames(site *Site) {
-	p.text(words[wordFrames])
-	p.bytes(opList)
-	frames := site.Frames()
-	p.list(len(frames), func(i int) {
-		f := frames[i]
-		if p.recall(f) {
-			return
-		}
+// frame writes a frame of a stack, or where it stands already.
+func (p *pickler) frame(f Frame) {
+	if !p.recall(f) {
 		p.bytes(opDict)
 		p.remember(f)
-		p.bytes(opMark)
-		for _, text := range []string{words[wordFunction], f.Function, words[wordFile], f.File} {
-			p.text(text)
-		}
-		p.named(wordLine, f.Line)
-		p.bytes(opSetItems)
-	})
+		p.fill(wordFunction, f.Function, wordFile, f.File, wordLine, f.Line)
+	}
 }
 
 func (p *pickler) number(n int64) {
@@ -141,51 +142,24 @@ func (p *pickler) number(n int64) {
 	}
 }
 
-func (p *pickler) truth(b bool) {
-	if b {
-		p.bytes(opTrue)
-	} else {
-		p.bytes(opFalse)
-	}
-}
-
-func (p *pickler) named(key word, n int64) {
-	p.text(words[key])
-	p.number(n)
-}
-
-func (p *pickler) pool(key word, id allocator.PoolID) {
-	graph, user := id.Pair()
-	p.named(key, graph)
-	p.number(user)
-	p.bytes(opTuple2)
-}
-
 func (p *pickler) event(d *Device, i int) {
-	e := &d.Events[i]
-	p.bytes(opDict, opMark)
-	p.text(words[wordAction])
-	p.text(e.Action.String())
+	e, place := &d.Events[i], wordAddr
 	if e.Action == allocator.OOM {
-		p.named(wordFree, int64(e.Addr))
-	} else {
-		p.named(wordAddr, int64(e.Addr))
+		place = wordFree
 	}
-	p.named(wordSize, e.Size)
-	p.named(wordStream, e.Stream)
-	p.named(wordTime, e.TimeUS)
+	pairs := append(make([]any, 0, 14), wordAction, e.Action.String(), place, int64(e.Addr), wordSize, e.Size, wordStream, e.Stream, wordTime, e.TimeUS)
 	if e.Pool != 0 {
-		p.pool(wordEventPool, e.Pool)
+		pairs = append(pairs, wordEventPool, e.Pool)
 	}
-	if i < len(d.Sites) && d.Sites[i] != nil {
-		p.frames(d.Sites[i])
+	if i < len(d.Sites) {
+		pairs = append(pairs, wordFrames, d.Sites[i])
 	} else if len(d.Sites) > 0 {
-		p.frames(nil)
+		pairs = append(pairs, wordFrames, items{})
 	}
-	p.bytes(opSetItems)
+	p.dict(pairs...)
 }
 
-func (p *pickler) segment(device int, s *Segment) {
+func (p *pickler) segment(s *Segment) {
 	var allocated, active, requested int64
 	for _, b := range s.Blocks {
 		if b.State == Free {
@@ -196,87 +170,73 @@ func (p *pickler) segment(device int, s *Segment) {
 			allocated += b.Size
 		}
 	}
-	p.bytes(opDict, opMark)
-	p.named(wordDevice, int64(device))
-	p.named(wordAddress, int64(s.Addr))
-	p.named(wordTotal, s.Size)
-	for _, sum := range []struct {
-		name string
-		n    int64
-	}{{"allocated_size", allocated}, {"active_size", active}, {words[wordRequested], requested}} {
-		p.text(sum.name)
-		p.number(sum.n)
-	}
-	p.named(wordStream, s.Stream)
-	p.text(words[wordType])
+	kind := wordLarge
 	if s.Small {
-		p.text(words[wordSmall])
-	} else {
-		p.text(words[wordLarge])
+		kind = wordSmall
 	}
-	p.pool(wordPool, s.Pool)
-	p.text(words[wordExpandable])
-	p.truth(s.Expandable)
-	p.text("frames")
-	p.bytes(opList)
-	p.text(words[wordBlocks])
-	p.bytes(opList)
-	p.list(len(s.Blocks), func(i int) { p.block(&s.Blocks[i]) })
-	p.bytes(opSetItems)
+	block := func(i int) {
+		b := &s.Blocks[i]
+		state := map[State]word{Free: wordInactive, Used: wordActive, Pending: wordPending}[b.State]
+		p.dict(wordAddress, int64(b.Addr), wordSize, b.Size, wordRequested, b.Requested, wordState, state, wordFrames, b.Site)
+	}
+	p.dict(wordDevice, int64(s.Device), wordAddress, int64(s.Addr), wordTotal, s.Size,
+		"allocated_size", allocated, "active_size", active, wordRequested, requested,
+		wordStream, s.Stream, wordType, kind, wordPool, s.Pool, wordExpandable, s.Expandable,
+		wordFrames, items{}, wordBlocks, items{len(s.Blocks), block})
 }
 
-func (p *pickler) block(b *Block) {
-	p.bytes(opDict, opMark)
-	p.named(wordAddress, int64(b.Addr))
-	p.named(wordSize, b.Size)
-	p.named(wordRequested, b.Requested)
-	p.text(words[wordState])
-	p.text(words[map[State]word{Free: wordInactive, Used: wordActive, Pending: wordPending}[b.State]])
-	p.frames(b.Site)
-	p.bytes(opSetItems)
-}
-
-// settings writes settings as the types that they had: the variable is text, and
-// so is whatever is no JSON.
-func (p *pickler) settings(settings map[string]string) {
-	p.bytes(opDict)
-	if len(settings) == 0 {
-		return
-	}
-	p.bytes(opMark)
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		p.text(name)
+// typedSettings gives settings the types that they had: the variable is text, and
+// so is whatever is no JSON number, boolean or object.
+func typedSettings(settings map[string]string) map[string]any {
+	typed := map[string]any{}
+	for name, text := range settings {
 		var v any
-		if name == allocator.EnvConf || json.Unmarshal([]byte(settings[name]), &v) != nil {
-			v = settings[name]
+		if name != allocator.EnvConf {
+			json.Unmarshal([]byte(text), &v) //nolint:errcheck // v stays nil
 		}
-		p.value(v, settings[name])
+		switch v.(type) {
+		case bool, float64, map[string]any:
+			typed[name] = v
+		default:
+			typed[name] = text
+		}
 	}
-	p.bytes(opSetItems)
+	return typed
 }
 
-func (p *pickler) value(v any, whole string) {
+func (p *pickler) value(v any) {
 	switch v := v.(type) {
+	case word:
+		p.text(words[v])
+	case string:
+		p.text(v)
+	case int64:
+		p.number(v)
 	case bool:
-		p.truth(v)
+		p.bytes(map[bool]byte{true: opTrue, false: opFalse}[v])
 	case float64:
 		if v == math.Trunc(v) && math.Abs(v) < 1<<53 {
 			p.number(int64(v))
 		} else {
-			p.bytes(append([]byte{opFloat}, binary.BigEndian.AppendUint64(nil, math.Float64bits(v))...)...)
+			p.bytes(binary.BigEndian.AppendUint64([]byte{opFloat}, math.Float64bits(v))...)
 		}
+	case allocator.PoolID:
+		graph, user := v.Pair()
+		p.number(graph)
+		p.number(user)
+		p.bytes(opTuple2)
+	case items:
+		p.list(v)
+	case *Site: // each event gets a list of its own, as in PyTorch's files, since readers may change it
+		frames := v.Frames()
+		p.list(items{len(frames), func(i int) { p.frame(frames[i]) }})
 	case map[string]any:
-		p.bytes(opDict)
-		if len(v) == 0 {
-			return
-		}
-		p.bytes(opMark)
+		var pairs []any
 		for _, name := range slices.Sorted(maps.Keys(v)) {
-			p.text(name)
-			p.value(v[name], fmt.Sprint(v[name]))
+			pairs = append(pairs, name, v[name])
 		}
-		p.bytes(opSetItems)
+		p.dict(pairs...)
 	default:
-		p.text(whole)
+		p.text(fmt.Sprint(v))
 	}
 }
