@@ -2,6 +2,7 @@ package runtable
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -165,29 +166,14 @@ func plain(name string) string {
 }
 
 func lookUp(name string) meaning {
-	if name == "" {
-		return meaning{}
-	}
 	for f := unused; f < fields; f++ {
-		rank := 0
-		for word := range strings.FieldsSeq(synonyms(f)) {
-			if word == name {
-				return meaning{field: f, rank: rank, vague: f == reserved && rank >= vagueFrom()}
-			}
-			rank++
+		names := strings.Fields(synonyms(f))
+		if rank := slices.Index(names, name); rank >= 0 {
+			// From "peak" on, the names of a reserved peak could be those of any.
+			return meaning{field: f, rank: rank, vague: f == reserved && rank >= slices.Index(names, "peak")}
 		}
 	}
 	return meaning{}
-}
-
-// vagueFrom is the rank of the first name of a reserved peak that could be any.
-func vagueFrom() int {
-	for rank, word := range strings.Fields(synonyms(reserved)) {
-		if word == "peak" {
-			return rank
-		}
-	}
-	panic("runtable: the reserved peak has no vague names")
 }
 
 // IsLengthColumn reports whether a column of this name holds sequence lengths.

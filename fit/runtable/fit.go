@@ -25,12 +25,7 @@ func (g RunGroup) Fitted() (out []Row) {
 	if !slices.ContainsFunc(g.Rows, func(r Row) bool { return r.LeftOut != "" }) {
 		return g.Rows
 	}
-	for _, r := range g.Rows {
-		if r.LeftOut == "" {
-			out = append(out, r)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(g.Rows), func(r Row) bool { return r.LeftOut != "" })
 }
 
 // SplitGroups sorts the rows by group, in place, and returns the groups.

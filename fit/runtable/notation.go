@@ -1,6 +1,7 @@
 package runtable
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -26,12 +27,6 @@ type notation struct {
 	decimals []int
 	// unit is that of each column whose name has none.
 	units []string
-}
-
-// evidence is what a table's cells say of one decimal mark.
-type evidence struct {
-	against int
-	example string // a cell that speaks against it
 }
 
 // learnNotation reads every number of a table twice, with a decimal point and with
@@ -82,7 +77,7 @@ func learnNotation(g *table.Grid, h header, o Options) (n notation, taken []stri
 // decimalMark finds the decimal mark. The error is for a table that makes sense
 // either way and says something else each time.
 func decimalMark(g *table.Grid, h header, o Options) (mark byte, taken []string, err error) {
-	var point, comma evidence
+	var againstPoint, againstComma int // cells that make no sense with that mark
 	var either struct{ column, text string }
 	err = h.each(g, func(_ int, cells []string, _ string) {
 		for _, c := range h.columns {
@@ -93,10 +88,10 @@ func decimalMark(g *table.Grid, h header, o Options) (mark byte, taken []string,
 			a, okA := c.sensible(text, '.', o.Unit)
 			b, okB := c.sensible(text, ',', o.Unit)
 			if !okA {
-				point.against, point.example = point.against+1, text
+				againstPoint++
 			}
 			if !okB {
-				comma.against, comma.example = comma.against+1, text
+				againstComma++
 			}
 			if okA && okB && a != b && either.text == "" {
 				either.column, either.text = c.name, text
@@ -106,9 +101,9 @@ func decimalMark(g *table.Grid, h header, o Options) (mark byte, taken []string,
 	switch {
 	case err != nil:
 		return 0, nil, err
-	case point.against > comma.against:
+	case againstPoint > againstComma:
 		mark = ','
-	case point.against < comma.against || either.text == "":
+	case againstPoint < againstComma || either.text == "":
 		mark = '.'
 	default:
 		own, other := "point", "comma"
@@ -118,7 +113,7 @@ func decimalMark(g *table.Grid, h header, o Options) (mark byte, taken []string,
 		return 0, nil, fmt.Errorf("%s %s is ambiguous: use --decimal %s if it has decimals, or --decimal %s if it has a thousands separator",
 			shown(either.column), shown(either.text), own, other)
 	}
-	if either.text != "" && min(point.against, comma.against) > 0 { // the cells disagree, and the majority decided
+	if either.text != "" && min(againstPoint, againstComma) > 0 { // the cells disagree, and the majority decided
 		digits, _ := splitUnit(either.text)
 		v, _ := parseNumber(digits, mark)
 		if whole, ok := v.whole(); ok {
@@ -142,11 +137,7 @@ func (c column) sensible(text string, decimal byte, without string) (bytes int64
 		}
 		return n.whole()
 	}
-	for _, other := range []string{c.unit, without, "bytes"} {
-		if unit == "" {
-			unit = other
-		}
-	}
+	unit = cmp.Or(unit, c.unit, without, "bytes")
 	bytes = n.times(unitBytes(unit))
 	switch {
 	case n.digits == 0:

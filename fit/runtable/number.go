@@ -3,8 +3,10 @@ package runtable
 import (
 	"math/bits"
 	"regexp"
+	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/oomfleet/oomfleet/internal/table"
 )
@@ -86,37 +88,20 @@ func parseNumber(text string, decimal byte) (n number, ok bool) {
 		decimal = '.'
 		n.scale = -exponent
 	}
-	at := strings.IndexByte(text, decimal)
-	before, after := text, ""
-	if at >= 0 {
-		before, after = text[:at], text[at+1:]
-	}
+	before, after, _ := strings.Cut(text, string(decimal))
 	if before, ok = ungrouped(before, decimal); !ok || before == "" && after == "" || len(before)+len(after) > 2*maxDigits {
 		return n, false
 	}
-	for _, part := range []string{before, after} {
-		for i := range len(part) {
-			if part[i] < '0' || part[i] > '9' {
-				return n, false
-			}
-		}
+	digits := before + after
+	if strings.Trim(digits, "0123456789") != "" {
+		return n, false
 	}
-	n.scale += len(after)
-	for i := range len(before) + len(after) {
-		if n.digits >= 1e17 { // the 19th digit of an amount is below any byte
-			if i < len(before) {
-				return n, false
-			}
-			n.scale -= len(before) + len(after) - i
-			break
-		}
-		if i < len(before) {
-			n.digits = n.digits*10 + uint64(before[i]-'0')
-		} else {
-			n.digits = n.digits*10 + uint64(after[i-len(before)]-'0')
-		}
+	used := 0
+	for ; used < len(digits) && n.digits < 1e17; used++ { // the 19th digit of an amount is below any byte
+		n.digits = n.digits*10 + uint64(digits[used]-'0')
 	}
-	return n, true
+	n.scale += used - len(before)
+	return n, used >= len(before)
 }
 
 const noExponent = 1 << 20
@@ -132,10 +117,7 @@ func cutExponent(text string) (rest string, exponent int, ok bool) {
 	if at == 0 || len(digits) == 0 || len(digits) > 2 || strings.Trim(digits, "0123456789") != "" {
 		return "", 0, false
 	}
-	for i := range len(digits) {
-		exponent = exponent*10 + int(digits[i]-'0')
-	}
-	if exponent > maxDigits {
+	if exponent, _ = strconv.Atoi(digits); exponent > maxDigits {
 		return "", 0, false
 	}
 	if minus {
@@ -147,21 +129,12 @@ func cutExponent(text string) (rest string, exponent int, ok bool) {
 // ungrouped takes the marks of thousands out of a whole number; ok is false where
 // they stand elsewhere.
 func ungrouped(text string, decimal byte) (string, bool) {
-	mark := rune(0)
-	for _, r := range text {
-		if r < '0' || r > '9' {
-			mark = r
-			break
-		}
-	}
-	if mark == 0 {
+	rest := strings.TrimLeft(text, "0123456789")
+	if rest == "" {
 		return text, true
 	}
-	other := ','
-	if decimal == ',' {
-		other = '.'
-	}
-	if mark != other && !strings.ContainsRune(" \u00a0\u2009\u202f'’_", mark) {
+	mark, _ := utf8.DecodeRuneInString(rest)
+	if mark != rune(otherMark(decimal)) && !strings.ContainsRune(" \u00a0\u2009\u202f'’_", mark) {
 		return text, false
 	}
 	parts := strings.Split(text, string(mark))
@@ -171,6 +144,14 @@ func ungrouped(text string, decimal byte) (string, bool) {
 		}
 	}
 	return strings.Join(parts, ""), true
+}
+
+// otherMark returns the comma for the point, and the point for the comma.
+func otherMark(decimal byte) byte {
+	if decimal == ',' {
+		return '.'
+	}
+	return ','
 }
 
 // remark is what people write around a number: "~12 GB", "12.3 ± 0.1", "2048 (default)", "12 GB ✅".

@@ -1,6 +1,7 @@
 package runtable
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -116,13 +117,10 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 	p.Allocated, p.Reserved, p.Process = amounts[allocated], amounts[reserved], amounts[process]
 	p.Weights, p.Context, p.LoadedReserved = amounts[weights], amounts[context], amounts[loadedReserved]
 	row.Group = r.group(cells, p.Chunk)
-	row.LeftOut = r.leftOut(amounts[capBytes], refusedRun)
-	if row.LeftOut == "" && failed {
-		row.LeftOut = NotPassed
+	if row.LeftOut = r.leftOut(amounts[capBytes], refusedRun); failed {
+		row.LeftOut = cmp.Or(row.LeftOut, NotPassed)
 	}
-	if row.LeftOut == "" {
-		row.LeftOut = unfit(*p, r.all[row.Group].Env)
-	}
+	row.LeftOut = cmp.Or(row.LeftOut, unfit(*p, r.all[row.Group].Env))
 	if p.Reserved > 0 && p.Allocated > p.Reserved+2*p.Rounding {
 		r.problem("%s allocated is more than %s reserved, which is impossible: are the columns swapped?", proto.Bytes(p.Allocated), proto.Bytes(p.Reserved))
 	}
@@ -166,9 +164,7 @@ const maxAxis = 1_000_000
 func (r *rowReader) amount(i int, text string) (bytes, rounding int64) {
 	c := r.columns[i]
 	digits, unit := splitUnit(text)
-	if unit == "" {
-		unit = r.units[i]
-	}
+	unit = cmp.Or(unit, r.units[i])
 	n, ok := parseNumber(digits, r.decimal)
 	size := unitBytes(unit)
 	switch {
@@ -201,11 +197,7 @@ func (r *rowReader) amount(i int, text string) (bytes, rounding int64) {
 
 // otherwise is whether a text is a number with the other decimal mark.
 func (r *rowReader) otherwise(text string) bool {
-	other := byte(',')
-	if r.decimal == ',' {
-		other = '.'
-	}
-	_, ok := parseNumber(text, other)
+	_, ok := parseNumber(text, otherMark(r.decimal))
 	return ok
 }
 
@@ -260,14 +252,11 @@ func (r *rowReader) group(cells []string, chunk int) int {
 	if len(params) > 0 {
 		g.Workload.Params = params
 	}
-	canonical, err := json.Marshal(g) // "64" and "64.0" are one chunk size
-	if err != nil {
-		panic(fmt.Sprintf("runtable: a group is plain data and always marshals: %v", err))
-	}
-	at, ok := r.groups["="+string(canonical)]
+	canonical := fmt.Sprintf("=%#v", g) // "64" and "64.0" are one chunk size
+	at, ok := r.groups[canonical]
 	if !ok {
 		at = len(r.all)
-		r.groups["="+string(canonical)], r.all = at, append(r.all, g)
+		r.groups[canonical], r.all = at, append(r.all, g)
 	}
 	r.groups[string(r.key)] = at
 	return at

@@ -205,7 +205,7 @@ func (d diagnosis) write(w io.Writer) error {
 		{"used by tensors", d.Allocated}, {"held by PyTorch", d.Reserved}, {"allowed", d.Allowed},
 	} {
 		if row.bytes != nil {
-			t.Row(row.name, sizeInText(*row.bytes))
+			t.Row(row.name, row.bytes.InUnits())
 		}
 	}
 	for _, row := range d.rows {
@@ -220,14 +220,6 @@ func (d diagnosis) write(w io.Writer) error {
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", text)
 	return err
-}
-
-// sizeInText is a size with two decimals, as exact as the texts print them.
-func sizeInText(b proto.Bytes) string {
-	if b >= proto.GiB {
-		return fmt.Sprintf("%.2f GiB", float64(b)/float64(proto.GiB))
-	}
-	return fmt.Sprintf("%.2f MiB", float64(b)/float64(proto.MiB))
 }
 
 // doctorKind is a kind as a sentence, without its full stop.

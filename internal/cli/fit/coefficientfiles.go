@@ -128,7 +128,7 @@ coefficients never mix with measured or simulated ones: ask for them with
 				return a.Explain(err)
 			}
 			for _, note := range notesOf(models) {
-				fmt.Fprintln(a.Err, "note: "+printable(note))
+				fmt.Fprintln(a.Err, "note: "+cli.OneLine(note))
 			}
 			if a.JSON {
 				return cli.WriteJSON(a.Out, reply)
@@ -152,9 +152,7 @@ func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients
 	if err != nil {
 		return nil, err
 	}
-	var document struct {
-		Coefficients []proto.Coefficients `json:"coefficients"`
-	}
+	var document CoefficientsDocument
 	if text, err := runtable.Text(data); err == nil && json.Unmarshal([]byte(text), &document) == nil && document.Coefficients != nil {
 		origins := map[string]proto.Origin{}
 		for i := range document.Coefficients {
@@ -181,14 +179,12 @@ func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients
 }
 
 // notesOf are what models say of themselves, each once.
-func notesOf(models []proto.Coefficients) []string {
-	var out []string
+func notesOf(models []proto.Coefficients) (out []string) {
 	seen := map[string]bool{}
 	for _, m := range models {
 		for _, note := range m.Notes {
 			if !seen[note] {
-				seen[note] = true
-				out = append(out, note)
+				seen[note], out = true, append(out, note)
 			}
 		}
 	}

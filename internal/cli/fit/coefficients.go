@@ -52,7 +52,7 @@ func (a *app) tellMissing(missing []proto.MissingFormula) {
 		if m.Group.Workload.Name != "" {
 			m.Message = cli.GroupTitle(m.Group) + ": " + m.Message
 		}
-		fmt.Fprintln(a.Err, cli.Wrapped(printable(m.Message)))
+		fmt.Fprintln(a.Err, cli.Wrapped(cli.OneLine(m.Message)))
 	}
 }
 

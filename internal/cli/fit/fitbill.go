@@ -29,39 +29,24 @@ func billOf(g groupFit) (rows []billRow, more bool) {
 			}
 		}
 	}
-	for _, r := range g.Rows {
-		p := r.Point
-		if r.LeftOut != "" || weights == 0 || p.Allocated == 0 || p.Reserved == 0 || p.Process == 0 {
-			continue
-		}
-		row := billRow{p, weights, p.Allocated - weights, p.Reserved - p.Allocated, p.Process - p.Reserved}
-		at := len(rows)
-		for at > 0 && row.before(rows[at-1]) {
-			at--
-		}
-		if slices.ContainsFunc(rows, row.repeats) {
-			continue
-		}
-		if at == mostBilled {
-			more = true
-			continue
-		}
-		rows = slices.Insert(rows, at, row)
-		if len(rows) > mostBilled {
-			rows, more = rows[:mostBilled], true
+	var runs []*fit.Point
+	for i, r := range g.Rows {
+		if p := r.Point; r.LeftOut == "" && weights != 0 && p.Allocated != 0 && p.Reserved != 0 && p.Process != 0 {
+			runs = append(runs, &g.Rows[i].Point)
 		}
 	}
-	return rows, more
-}
-
-// before is the order in which runs are shown.
-func (r billRow) before(o billRow) bool {
-	return cmp.Or(cmp.Compare(r.run.Batch, o.run.Batch), cmp.Compare(r.run.SeqLen, o.run.SeqLen)) < 0
-}
-
-// repeats is whether two rows show the same to the last digit.
-func (r billRow) repeats(o billRow) bool {
-	return r.run.SeqLen == o.run.SeqLen && r.run.Batch == o.run.Batch && r.shown() == o.shown()
+	slices.SortStableFunc(runs, func(a, b *fit.Point) int { return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen) })
+	seen := map[string]bool{}
+	for _, p := range runs {
+		row := billRow{*p, weights, p.Allocated - weights, p.Reserved - p.Allocated, p.Process - p.Reserved}
+		if shown := row.shown(); !seen[shown] {
+			if len(rows) == mostBilled {
+				return rows, true
+			}
+			rows, seen[shown] = append(rows, row), true
+		}
+	}
+	return rows, false
 }
 
 // shown is all that a table shows of a row, to the last digit.
@@ -100,12 +85,7 @@ func writeBill(w io.Writer, g groupFit) error {
 
 // billText says the account of the run that misses most in words.
 func billText(rows []billRow) string {
-	worst := rows[0]
-	for _, r := range rows {
-		if r.run.Process-r.run.Weights > worst.run.Process-worst.run.Weights {
-			worst = r
-		}
-	}
+	worst := slices.MaxFunc(rows, func(a, b billRow) int { return cmp.Compare(a.run.Process-a.run.Weights, b.run.Process-b.run.Weights) })
 	p := worst.run
 	parts := []string{
 		fmt.Sprintf("%.2f GiB of activations and other tensors", cli.InGiB(worst.activations)),

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"reflect"
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/cli"
@@ -41,7 +42,7 @@ func accountsOf(all []groupFit) ([]account, error) {
 func writeAccounts(w io.Writer, all []account) error {
 	for len(all) > 0 {
 		n := 1
-		for n < len(all) && all[n].Target == all[0].Target && groupKey(all[n].Group) == groupKey(all[0].Group) {
+		for n < len(all) && all[n].Target == all[0].Target && reflect.DeepEqual(all[n].Group, all[0].Group) {
 			n++
 		}
 		fmt.Fprintf(w, "%s, %s: breakdown in bytes\n", GroupLabel(all[0].Group), all[0].Target)

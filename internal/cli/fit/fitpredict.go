@@ -74,7 +74,7 @@ and batches that were fitted it refuses unless told to --extrapolate.`,
 				fmt.Fprintf(a.Err, "extrapolated: %s\n", outside(group, f))
 				for _, note := range notesOf(group) {
 					if runtable.IsOutOfMemoryNote(note) {
-						fmt.Fprintln(a.Err, printable(note))
+						fmt.Fprintln(a.Err, cli.OneLine(note))
 					}
 				}
 			}

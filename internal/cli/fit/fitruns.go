@@ -1,15 +1,12 @@
 package fit
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -148,7 +145,7 @@ func (a *app) fitRuns(name string, groups []runtable.RunGroup) ([]groupFit, erro
 // isInRange reports whether a run went into a fit. A fit that leaves runs out narrows its range.
 func isInRange(p fit.Point, all []proto.Coefficients) bool {
 	return slices.ContainsFunc(all, func(c proto.Coefficients) bool {
-		return fit.Domain{SeqLen: c.Domain.SeqLen, Batch: c.Domain.Batch}.Contains(p.SeqLen, p.Batch)
+		return c.Domain.Contains(p.SeqLen, p.Batch)
 	})
 }
 
@@ -170,15 +167,6 @@ func whatIsLeftOut(leftOut map[string]int) string {
 	return "left out: " + strings.Join(parts, ", ")
 }
 
-// groupKey tells groups apart.
-func groupKey(g proto.Group) string {
-	text, err := json.Marshal(g) // sorts map keys
-	if err != nil {
-		panic(fmt.Sprintf("a group is plain data and always marshals: %v", err))
-	}
-	return string(text)
-}
-
 // GroupLabel is all of a group that is known, for people.
 func GroupLabel(g proto.Group) string {
 	parts := []string{g.Workload.Name}
@@ -194,24 +182,7 @@ func GroupLabel(g proto.Group) string {
 	if env := proto.EnvString(g.Env); env != "" {
 		parts = append(parts, env)
 	}
-	return printable(strings.Join(parts, " "))
-}
-
-// printable is a text of a file as one line on a terminal: what would move its
-// cursor or colour it is written as Go writes it in a string.
-func printable(text string) string {
-	if strings.IndexFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
-		return text
-	}
-	var out strings.Builder
-	for _, r := range text {
-		if unicode.IsPrint(r) {
-			out.WriteRune(r)
-		} else {
-			out.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return out.String()
+	return cli.OneLine(strings.Join(parts, " "))
 }
 
 // writeFits shows a block for each group: a formula a target, where the memory
@@ -220,19 +191,13 @@ func writeFits(w io.Writer, all []groupFit) error {
 	for _, g := range all {
 		fmt.Fprintf(w, "%s (%s)\n", GroupLabel(g.Group), proto.OriginImported)
 		t := cli.NewTable(w, "  TARGET", "WORST RESIDUAL", "LENGTHS", "BATCHES", "POINTS", "BYTES = SUM OF")
-		var notes []string
 		for _, c := range g.coefficients {
 			t.Formula(c, 64, fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel), cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch), fmt.Sprint(c.Points))
-			for _, note := range c.Notes {
-				if !slices.Contains(notes, note) {
-					notes = append(notes, note)
-				}
-			}
 		}
 		if err := errors.Join(t.Flush(), writeBill(w, g)); err != nil {
 			return err
 		}
-		for _, note := range notes {
+		for _, note := range notesOf(g.coefficients) {
 			if err := cli.WriteNote(w, "  ", "note: "+note); err != nil {
 				return err
 			}

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
@@ -17,20 +18,12 @@ import (
 
 // fetchTrace downloads a trace to a temporary name beside out, checks it
 // against its digest and renames it.
-func (a *app) fetchTrace(ctx context.Context, digest proto.Digest, out string) (int64, error) {
-	if !trace.ValidDigest(digest) {
-		return 0, notADigest(digest)
-	}
-	client, err := a.Client()
-	if err != nil {
-		return 0, err
-	}
+func (a *app) fetchTrace(ctx context.Context, client *api.Client, digest proto.Digest, out string) (size int64, err error) {
 	content, err := client.Trace(ctx, digest)
 	if err != nil {
 		return 0, a.Explain(err)
 	}
 	defer content.Close()
-	var size int64
 	err = cli.ReplaceFile(out, func(w io.Writer) error {
 		hash := sha256.New()
 		if size, err = io.Copy(io.MultiWriter(w, hash), content); err != nil {
@@ -41,23 +34,15 @@ func (a *app) fetchTrace(ctx context.Context, digest proto.Digest, out string) (
 		}
 		return nil
 	})
-	if err != nil {
-		return 0, err
-	}
-	return size, nil
+	return size, err
 }
 
-var shortDigest = regexp.MustCompile(`^[0-9a-f]{8,63}$`)
+var digestOrStart = regexp.MustCompile(`^[0-9a-f]{8,64}$`)
 
-// completeDigest returns the digest of the one trace that starts with text. Text that is
-// not a short digest is returned as it is.
-func (a *app) completeDigest(ctx context.Context, text string) (proto.Digest, error) {
-	if !shortDigest.MatchString(text) {
+// completeDigest returns the digest of the one trace that starts with text. A whole digest is returned as it is.
+func (a *app) completeDigest(ctx context.Context, client *api.Client, text string) (proto.Digest, error) {
+	if trace.ValidDigest(proto.Digest(text)) {
 		return proto.Digest(text), nil
-	}
-	client, err := a.Client()
-	if err != nil {
-		return "", err
 	}
 	list, err := client.Traces(ctx, "")
 	if err != nil {

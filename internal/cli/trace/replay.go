@@ -72,10 +72,6 @@ func (f *replayFlags) open(ctx context.Context, path string) (*recording.Run, er
 	return f.Apply(r)
 }
 
-func defaultReplayFlags() replayFlags {
-	return replayFlags{ReplayFlags: cli.ReplayFlags{Kind: string(proto.QuotaAllocator)}}
-}
-
 func (a *app) traceReplayCommand() *cobra.Command {
 	var f replayFlags
 	var amount string

@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -10,7 +11,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 func (a *app) traceCommand() *cobra.Command {
@@ -76,17 +76,22 @@ not on their own machine. The first 8 or more digits of DIGEST are enough.`,
 			if link && out != "" {
 				return exitcode.Usagef("--url prints an address and --output writes a file: give one of them")
 			}
-			digest, err := a.completeDigest(cmd.Context(), args[0])
+			if !digestOrStart.MatchString(args[0]) {
+				return exitcode.Usagef("%q is not a trace: it is named by 64 lower-case hexadecimal digits; trace list shows them", args[0])
+			}
+			client, err := a.Client()
+			if err != nil {
+				return err
+			}
+			digest, err := a.completeDigest(cmd.Context(), client, args[0])
 			if err != nil {
 				return err
 			}
 			if link {
-				return a.traceURL(cmd.Context(), digest)
+				return a.traceURL(cmd.Context(), client, digest)
 			}
-			if out == "" {
-				out = args[0] + ".parquet"
-			}
-			size, err := a.fetchTrace(cmd.Context(), digest, out)
+			out = cmp.Or(out, args[0]+".parquet")
+			size, err := a.fetchTrace(cmd.Context(), client, digest, out)
 			if err != nil {
 				return err
 			}
@@ -102,14 +107,7 @@ not on their own machine. The first 8 or more digits of DIGEST are enough.`,
 }
 
 // traceURL prints an address that a trace can be fetched from.
-func (a *app) traceURL(ctx context.Context, digest proto.Digest) error {
-	if !trace.ValidDigest(digest) {
-		return notADigest(digest)
-	}
-	client, err := a.Client()
-	if err != nil {
-		return err
-	}
+func (a *app) traceURL(ctx context.Context, client *api.Client, digest proto.Digest) error {
 	link, err := client.TraceURL(ctx, digest)
 	if err != nil {
 		return a.Explain(err)
@@ -120,8 +118,4 @@ func (a *app) traceURL(ctx context.Context, digest proto.Digest) error {
 	fmt.Fprintf(a.Err, "valid until %s, for anyone who has the URL\n", link.Expires.Local().Format("2006-01-02 15:04:05"))
 	fmt.Fprintln(a.Out, link.URL)
 	return nil
-}
-
-func notADigest(digest proto.Digest) error {
-	return exitcode.Usagef("%q is not a trace: it is named by 64 lower-case hexadecimal digits; trace list shows them", digest)
 }

@@ -137,11 +137,7 @@ func (a *app) writeRanks(answers []judged) error {
 	if a.JSON {
 		return cli.WriteJSON(a.Out, map[string]any{"traces": answers})
 	}
-	return writeRanks(a.Out, answers)
-}
-
-func writeRanks(w io.Writer, answers []judged) error {
-	t := cli.NewTable(w, "TRACE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "CAP")
+	t := cli.NewTable(a.Out, "TRACE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "CAP")
 	partial := false
 	for _, j := range answers {
 		partial = partial || !j.result.Exact() || !j.result.BandsKnown || len(j.result.Warnings) > 0
@@ -158,5 +154,5 @@ func writeRanks(w io.Writer, answers []judged) error {
 	if err := t.Flush(); err != nil || !partial {
 		return err
 	}
-	return cli.WriteNote(w, "", "note: some of these answers have caveats; name one recording alone to see them")
+	return cli.WriteNote(a.Out, "", "note: some of these answers have caveats; name one recording alone to see them")
 }

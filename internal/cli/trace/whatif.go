@@ -17,7 +17,7 @@ import (
 
 func (a *app) traceWhatIfCommand() *cobra.Command {
 	var extra []string
-	f := defaultReplayFlags()
+	f := replayFlags{ReplayFlags: cli.ReplayFlags{Kind: string(proto.QuotaAllocator)}}
 	c := &cobra.Command{Use: "what-if TRACE", Short: "Compare allocator settings for a recorded run, best first", Args: cobra.ExactArgs(1),
 		Example: "  fleetctl trace what-if L384_B1.parquet --setting garbage_collection_threshold:0.8",
 		RunE: func(cmd *cobra.Command, args []string) error {

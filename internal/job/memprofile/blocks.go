@@ -1,7 +1,6 @@
 package memprofile
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -18,17 +17,10 @@ type block struct {
 
 // liveBlocks returns the blocks that are in use after the first end events, oldest first.
 func liveBlocks(events []allocator.Event, end int) []block {
+	var blocks []block
 	live := map[uint64]int{}
-	for i, e := range events[:end] {
-		if e.Action == allocator.Alloc {
-			live[e.Addr] = i
-		} else if e.Action == allocator.FreeRequested {
-			delete(live, e.Addr)
-		}
-	}
-	blocks := make([]block, len(live))
-	for n, i := range slices.Sorted(maps.Values(live)) {
-		blocks[n], live[events[i].Addr] = block{allocated: i, freed: len(events), size: events[i].Size}, n
+	for n, i := range allocator.FindLive(events[:end]) {
+		blocks, live[events[i].Addr] = append(blocks, block{allocated: i, freed: len(events), size: events[i].Size}), n
 	}
 	for i := end; i < len(events) && len(live) > 0; i++ {
 		if e := &events[i]; e.Action == allocator.FreeRequested {
@@ -39,23 +31,6 @@ func liveBlocks(events []allocator.Event, end int) []block {
 		}
 	}
 	return blocks
-}
-
-// findPeak returns the number of events after which tensors hold most. Events that
-// stand in for the time before the recording count only by their result.
-func findPeak(r *trace.Recording) (end int) {
-	var held, most int64
-	for i, e := range r.Events {
-		if e.Action == allocator.Alloc {
-			held += e.Size
-		} else if e.Action == allocator.FreeRequested {
-			held -= e.Size
-		}
-		if held > most && (i+1 == r.Missing.Before || i >= r.Missing.Before && e.Action == allocator.Alloc) {
-			most, end = held, i+1
-		}
-	}
-	return end
 }
 
 // cleanupAllocations is more than a job allocates while it reports an error and exits.

@@ -104,7 +104,8 @@ func findMoment(r *trace.Recording) (end int, refused bool) {
 	if event, ended := LastRefusal(r); ended {
 		return event, true
 	}
-	return findPeak(r), false
+	end, _ = allocator.FindPeak(r.Events, r.Missing.Before)
+	return end, false
 }
 
 // AtRefusal returns what is in use when the request r.Events[event] runs out of memory.

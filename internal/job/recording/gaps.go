@@ -38,14 +38,14 @@ func findGaps(rec *trace.Recording) gaps {
 	g.idle = true
 	var reserved int64
 	for i, e := range rec.Events {
-		reserved += reservedChange(e)
+		reserved += e.ReservedChange()
 		g.peak = max(g.peak, reserved)
 		g.idle = g.idle && (i < g.Before || e.Action != allocator.Alloc && e.Action != allocator.FreeRequested)
 		if e.Action == allocator.OOM {
 			g.ooms++
 		}
 		g.pools = g.pools || e.Pool != 0
-		g.lostPools = g.lostPools || e.Stream != 0 && e.Pool == 0 && reservedChange(e) < 0
+		g.lostPools = g.lostPools || e.Stream != 0 && e.Pool == 0 && e.ReservedChange() < 0
 	}
 	if g.pools {
 		g.notes = append(g.notes, "the job has private pools (CUDA graphs, MemPool), which are counted in full")
@@ -60,17 +60,6 @@ func findGaps(rec *trace.Recording) gaps {
 		g.notes = append(g.notes, fmt.Sprintf("this is device %d; the file also has %s", rec.Device, strings.Join(others, ", ")))
 	}
 	return g
-}
-
-// reservedChange returns how much an event adds to the allocator's reserved memory.
-func reservedChange(e allocator.Event) int64 {
-	switch e.Action {
-	case allocator.SegmentAlloc, allocator.SegmentMap:
-		return e.Size
-	case allocator.SegmentFree, allocator.SegmentUnmap:
-		return -e.Size
-	}
-	return 0
 }
 
 // RequireWhole fails unless the recording shows a whole run that the model reproduces.

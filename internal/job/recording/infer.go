@@ -57,7 +57,7 @@ func (r *Run) estimateWhole(stop func() bool) (*Run, error) {
 	}
 	var events []allocator.Event
 	for i, e := range r.events {
-		if reservedChange(e) <= 0 && i > lastFreed[e.Addr] {
+		if e.ReservedChange() <= 0 && i > lastFreed[e.Addr] {
 			events = append(events, e)
 		}
 	}

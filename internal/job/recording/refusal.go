@@ -44,7 +44,7 @@ func (r *Run) serveRefused() error {
 	}
 	f := &Refusal{Asked: roundUp(proto.Bytes(events[at].Size)), Free: proto.Bytes(events[at].Addr)}
 	for _, e := range events[:at] {
-		f.Reserved += proto.Bytes(reservedChange(e))
+		f.Reserved += proto.Bytes(e.ReservedChange())
 		f.From = max(f.From, f.Reserved)
 	}
 	f.caught = slices.ContainsFunc(events[at:], func(e allocator.Event) bool { return e.Action == allocator.Alloc })

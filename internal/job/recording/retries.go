@@ -48,13 +48,13 @@ func findReleases(events []allocator.Event, set allocator.Settings) []release {
 	var out []release
 	var reserved int64
 	for i := 0; i < len(events); i++ {
-		if change := reservedChange(events[i]); change >= 0 || events[i].Pool != 0 {
+		if change := events[i].ReservedChange(); change >= 0 || events[i].Pool != 0 {
 			reserved += change
 			continue
 		}
 		r, before := release{from: i, to: i}, reserved
-		for ; r.to < len(events) && (reservedChange(events[r.to]) < 0 || events[r.to].Action == allocator.FreeCompleted); r.to++ {
-			reserved += reservedChange(events[r.to])
+		for ; r.to < len(events) && (events[r.to].ReservedChange() < 0 || events[r.to].Action == allocator.FreeCompleted); r.to++ {
+			reserved += events[r.to].ReservedChange()
 		}
 		if asked := r.forcingRequest(events, set); asked > 0 {
 			r.demand = before + asked
@@ -68,7 +68,7 @@ func findReleases(events []allocator.Event, set allocator.Settings) []release {
 // if nothing was or the cache could have served the request.
 func (r release) forcingRequest(events []allocator.Event, set allocator.Settings) (asked int64) {
 	at := r.to
-	for ; at < len(events) && reservedChange(events[at]) > 0; at++ {
+	for ; at < len(events) && events[at].ReservedChange() > 0; at++ {
 		asked += events[at].Size
 	}
 	if asked == 0 || at == len(events) || events[at].Action != allocator.Alloc || events[at].Pool != 0 {
@@ -95,7 +95,7 @@ func (r release) forcingRequest(events []allocator.Event, set allocator.Settings
 func couldServe(released, request allocator.Event, set allocator.Settings) bool {
 	size := request.Size
 	switch {
-	case reservedChange(released) == 0 || released.Stream != request.Stream || released.Pool != 0:
+	case released.ReservedChange() == 0 || released.Stream != request.Stream || released.Pool != 0:
 		return false
 	case size <= smallRequest:
 		return released.Size == 2*smallRequest
@@ -215,7 +215,7 @@ func dropReleases(events []allocator.Event, releases []release) []allocator.Even
 		if len(releases) > 0 && i >= releases[0].to {
 			releases = releases[1:]
 		}
-		switch change := reservedChange(e); {
+		switch change := e.ReservedChange(); {
 		case change < 0 && e.Pool == 0 && len(releases) > 0 && i >= releases[0].from:
 			diverged = true
 		case change <= 0 || !diverged:
@@ -234,8 +234,11 @@ func (r *Run) rerun(events []allocator.Event, stop func() bool) (*Run, error) {
 	out := *r
 	out.events, out.likeliest, out.gaps.mismatches = make([]allocator.Event, 0, len(events)), nil, 0
 	program.Replay(r.recorded, allocator.ReplayOptions{Stop: stop, Observe: func(e allocator.Event) { out.events = append(out.events, e) }})
-	var report allocator.SelfCheckReport
-	if out.program, report, err = selfCheck(out.events, r.recorded, stop); err != nil {
+	if out.program, err = allocator.Compile(out.events); err != nil {
+		return nil, &UnusableError{err}
+	}
+	report, err := out.program.SelfCheckUntil(r.recorded, stop)
+	if err != nil {
 		return nil, err
 	}
 	if report.Mismatches > 0 {

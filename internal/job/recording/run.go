@@ -222,15 +222,6 @@ func Check(events []allocator.Event, recorded allocator.Settings, stop func() bo
 	return matched, err
 }
 
-func selfCheck(events []allocator.Event, recorded allocator.Settings, stop func() bool) (*allocator.Program, allocator.SelfCheckReport, error) {
-	program, err := allocator.Compile(events)
-	if err != nil {
-		return nil, allocator.SelfCheckReport{}, &UnusableError{err}
-	}
-	report, err := program.SelfCheckUntil(recorded, stop)
-	return program, report, err
-}
-
 func mismatchError(report allocator.SelfCheckReport) error {
 	return unusablef("the recording fails its self-check (%d mismatches): PyTorch's allocator did something that is not modelled: %s", report.Mismatches, report.First)
 }

@@ -135,7 +135,7 @@ func (h *history) sampleSteps(cuts []int32) []int {
 
 // emptiesCache reports whether memory goes back to the driver between two operations.
 func (h *history) emptiesCache(from, to int32) bool {
-	return slices.ContainsFunc(h.events[h.ops[from].event:h.ops[to].event], func(e allocator.Event) bool { return reservedChange(e) < 0 })
+	return slices.ContainsFunc(h.events[h.ops[from].event:h.ops[to].event], func(e allocator.Event) bool { return e.ReservedChange() < 0 })
 }
 
 func (a *actions) addBlock(block action, freed float64) {
