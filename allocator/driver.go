@@ -186,7 +186,7 @@ func noteHidden(segments []recorded, most int64) error {
 			s.hidden = max(0, int64(front)-int64(s.addr)-chunksOf(s.size))
 		}
 	}
-	if err := d.meter.why(); err != nil {
+	if err := d.meter.err; err != nil {
 		return fmt.Errorf("%w: cannot track the addresses of its %d segments", err, len(segments))
 	}
 	return nil

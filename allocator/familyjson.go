@@ -2,6 +2,7 @@ package allocator
 
 import (
 	"bytes"
+	"cmp"
 	"compress/flate"
 	"encoding/binary"
 	"encoding/json"
@@ -186,14 +187,9 @@ func (p *piece) pack() ([]byte, error) {
 		}
 	}
 	var out bytes.Buffer
-	w, err := flate.NewWriter(&out, flate.BestCompression)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := w.Write(raw); err != nil {
-		return nil, err
-	}
-	err = w.Close()
+	w, _ := flate.NewWriter(&out, flate.BestCompression) // only an invalid level fails
+	_, err := w.Write(raw)
+	err = cmp.Or(err, w.Close())
 	return out.Bytes(), err
 }
 
@@ -208,11 +204,14 @@ func (f *Family) UnmarshalJSON(text []byte) error {
 		return fmt.Errorf("read memory model: version %d, this build reads versions %d to %d", doc.Version, familyVersion, variantsVersion)
 	}
 	var pieces, variants []*piece
-	room := maxStepFile
+	room, recordings := maxStepFile, 0
 	for i, d := range doc.Pieces {
 		p, err := d.piece(&room)
 		if err != nil {
 			return fmt.Errorf("read memory model: piece %d: %w", i, err)
+		}
+		if recordings += len(p.own); recordings > maxRecordings { // which bounds the work that each prediction takes
+			return fmt.Errorf("read memory model: it has more than %d recordings", maxRecordings)
 		}
 		if len(p.own) > 0 {
 			variants = append(variants, p)
@@ -220,22 +219,8 @@ func (f *Family) UnmarshalJSON(text []byte) error {
 			pieces = append(pieces, p)
 		}
 	}
-	if err := checkVariants(variants); err != nil {
-		return fmt.Errorf("read memory model: %w", err)
-	}
 	if f.pieces, f.variants, f.ties = pieces, variants, doc.Ties; doc.Ties&^AllTieRules != 0 { // a rule of a later build
 		f.ties = AllTieRules
-	}
-	return nil
-}
-
-// checkVariants bounds the work that each prediction takes.
-func checkVariants(variants []*piece) error {
-	recordings := 0
-	for _, v := range variants {
-		if recordings += len(v.own); recordings > maxRecordings {
-			return fmt.Errorf("it has more than %d recordings", maxRecordings)
-		}
 	}
 	return nil
 }

@@ -1,9 +1,6 @@
 package allocator
 
-import (
-	"maps"
-	"slices"
-)
+import "slices"
 
 // copyFrom makes r a replay that stands where src stands, in r's own memory.
 // Hooks and checks are not copied.
@@ -42,27 +39,13 @@ func (p *placer) copyFrom(src *placer) {
 	p.space.copyFrom(&src.space)
 }
 
+// copyFrom leaves out what RecordStream notes, since no replay calls it.
 func (s *streams) copyFrom(src *streams) {
 	s.lanes = append(s.lanes[:0], src.lanes...)
 	s.order = append(s.order[:0], src.order...)
-	s.unmapped = copyLists(s.unmapped, src.unmapped)
-	s.events = copyLists(s.events, src.events)
-	s.finished = append(s.finished[:0], src.finished...)
-	s.deferred = append(s.deferred[:0], src.deferred...)
-	s.flushes = src.flushes
-	s.waits = maps.Clone(src.waits)
-	s.uses = maps.Clone(src.uses)
-	for id, list := range s.uses {
-		s.uses[id] = slices.Clone(list)
+	s.deferred, s.flushes = append(s.deferred[:0], src.deferred...), src.flushes
+	s.unmapped = slices.Grow(s.unmapped[:0], len(src.unmapped))[:len(src.unmapped)]
+	for i, list := range src.unmapped {
+		s.unmapped[i] = append(s.unmapped[i][:0], list...)
 	}
-}
-
-func copyLists(dst, src [][]int32) [][]int32 {
-	for len(dst) < len(src) {
-		dst = append(dst, nil)
-	}
-	for i := range src {
-		dst[i] = append(dst[i][:0], src[i]...)
-	}
-	return dst[:len(src)]
 }

@@ -77,11 +77,3 @@ func (m *meter) gaveUp(what string) error {
 
 // over is whether the work has to end.
 func (m *meter) over() bool { return m != nil && m.err != nil }
-
-// why is the reason, nil while there is none.
-func (m *meter) why() error {
-	if m == nil {
-		return nil
-	}
-	return m.err
-}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 )
 
 // The two names under which torch reads the allocator's settings.
@@ -70,23 +69,10 @@ type tokens struct {
 // scan splits at , : [ ] and drops white space everywhere, inside words too, as
 // torch does.
 func scan(conf string) *tokens {
-	t := &tokens{words: make([]string, 0, 8)}
-	conf = strings.Map(func(r rune) rune {
-		if unicode.IsSpace(r) {
-			return -1
-		}
-		return r
-	}, conf)
-	for conf != "" {
-		end := strings.IndexAny(conf, ",:[]")
-		if end < 0 {
-			end = len(conf)
-		}
-		end = max(end, 1) // a separator is a word of its own
-		t.words, conf = append(t.words, conf[:end]), conf[end:]
-	}
-	return t
+	return &tokens{words: strings.Fields(spaceSeparators.Replace(strings.Join(strings.Fields(conf), "")))}
 }
+
+var spaceSeparators = strings.NewReplacer(",", " , ", ":", " : ", "[", " [ ", "]", " ] ")
 
 func (t *tokens) peek() string {
 	if t.at < len(t.words) {
@@ -178,10 +164,10 @@ func (t *tokens) skipList(key string) error {
 
 func (s *parsed) setKey(key string, t *tokens) error {
 	s.keys[key] = true
-	if key == "expandable_segments_reserve_by_class" {
+	switch key {
+	case "expandable_segments_reserve_by_class":
 		return t.skipList(key)
-	}
-	if key == "roundup_power2_divisions" {
+	case "roundup_power2_divisions":
 		return s.setDivisions(t)
 	}
 	value := t.next()

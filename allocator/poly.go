@@ -2,7 +2,6 @@ package allocator
 
 import (
 	"fmt"
-	"math"
 	"math/big"
 	"slices"
 )
@@ -44,9 +43,6 @@ type polynomial struct {
 // chunk. A fraction of a byte is rounded up.
 func (p *polynomial) at(c cell) (int64, error) {
 	c = p.padding.apply(c)
-	if size, ok := p.atInIntegers(c); ok {
-		return size, nil
-	}
 	sum := new(big.Rat)
 	for _, t := range p.terms {
 		sum.Add(sum, new(big.Rat).Mul(t.coef, t.monomial.at(c.seqLen, c.batch)))
@@ -62,29 +58,6 @@ func (p *polynomial) at(c cell) (int64, error) {
 		return 0, fmt.Errorf("a size would be %s bytes", sum.RatString())
 	}
 	return sum.Num().Int64(), nil
-}
-
-// atInIntegers is at for the usual size: whole coefficients, and no number so large
-// that a float64 would round it.
-func (p *polynomial) atInIntegers(c cell) (size int64, ok bool) {
-	const exact = 1 << 52
-	for _, t := range p.terms {
-		if p.perRow || !t.coef.IsInt() || !t.coef.Num().IsInt64() {
-			return 0, false
-		}
-		value := float64(t.coef.Num().Int64())
-		for range t.l {
-			value *= float64(c.seqLen)
-		}
-		for range t.b {
-			value *= float64(c.batch)
-		}
-		if math.Abs(value) >= exact {
-			return 0, false
-		}
-		size += int64(value)
-	}
-	return size, size > 0 && size < exact
 }
 
 // basis lists the monomials that a size may hold: L to the given degree, affine

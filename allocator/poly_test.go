@@ -31,19 +31,3 @@ func TestQuickTestOfSolveRefusesNoPolynomialThatFits(t *testing.T) {
 		t.Error("a line may fit three squares")
 	}
 }
-
-// A size per row of a full chunk is the same size, but always computed in fractions.
-func TestIntegersGiveWhatFractionsGive(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var p polynomial
-		for _, m := range basis(3, true) {
-			p.terms = append(p.terms, term{m, big.NewRat(rapid.Int64Range(-1000, 1<<24).Draw(t, "coefficient"), 1)})
-		}
-		c := cell{rapid.IntRange(1, 5000).Draw(t, "length"), rapid.IntRange(1, 500).Draw(t, "batch"), 1}
-		got, err := p.at(c)
-		p.perRow = true
-		if want, errFractions := p.at(c); got != want || (err == nil) != (errFractions == nil) {
-			t.Fatalf("%d, %v; in fractions %d, %v", got, err, want, errFractions)
-		}
-	})
-}

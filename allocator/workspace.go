@@ -63,15 +63,10 @@ func (p *Program) Adaptive(set Settings, runs ...CappedRun) (*Program, bool) {
 	if !caught {
 		return nil, false
 	}
-	return p.withFallbacks(&set, known), true
-}
-
-// withFallbacks makes one op of each workspace's allocation and free.
-func (p *Program) withFallbacks(set *Settings, known fallbacks) *Program {
 	return p.withWorkspaces(known, func(size int64) bool {
 		_, listed := known[set.round(size)]
 		return listed || size > smallSize
-	})
+	}), true
 }
 
 // WithOptionalWorkspaces returns the program of a workload that does without certain workspaces once they have
@@ -80,6 +75,7 @@ func (p *Program) WithOptionalWorkspaces(isOptional func(size int64) bool) *Prog
 	return p.withWorkspaces(fallbacks{}, isOptional)
 }
 
+// withWorkspaces makes one op of each optional workspace's allocation and free.
 func (p *Program) withWorkspaces(known fallbacks, isOptional func(size int64) bool) *Program {
 	out := &Program{slots: p.slots, streams: p.streams, segments: p.segments, ranges: p.ranges, oomAt: -1, synthetic: true, fallbacks: known}
 	for i := 0; i < len(p.ops); i++ {
