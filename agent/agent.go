@@ -6,7 +6,9 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -105,7 +107,7 @@ type Agent struct {
 	metrics *metrics
 	outbox  *outbox
 	self    *presence
-	running current
+	running atomic.Pointer[current] // nil for none
 	drain   drain
 	idle    idleTimer
 	// reported are the runs whose result is with the queue while their task
@@ -134,9 +136,7 @@ func New(cfg Config, deps Deps) (*Agent, error) {
 	if deps.Queue == nil || deps.Prober == nil || deps.Traces == nil {
 		return nil, errors.New("an agent needs a queue, a prober and a trace store")
 	}
-	if deps.Log == nil {
-		deps.Log = slog.New(slog.DiscardHandler)
-	}
+	deps.Log = cmp.Or(deps.Log, slog.New(slog.DiscardHandler))
 	m, err := newMetrics(deps.Metrics)
 	if err != nil {
 		return nil, err
@@ -155,11 +155,8 @@ func (a *Agent) Ready() <-chan struct{} { return a.self.first }
 // IDOf derives an agent's id from its card's UUID: lower case, [a-z0-9-].
 func IDOf(uuid string) proto.AgentID {
 	return proto.AgentID(strings.Map(func(r rune) rune {
-		switch {
-		case r >= 'a' && r <= 'z', r >= '0' && r <= '9', r == '-':
-			return r
-		case r >= 'A' && r <= 'Z':
-			return r + 'a' - 'A'
+		if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' {
+			return unicode.ToLower(r)
 		}
 		return '-'
 	}, uuid))

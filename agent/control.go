@@ -17,35 +17,8 @@ var errCancelled = errors.New("its task was cancelled")
 
 // current is the run in progress, for whoever may end it.
 type current struct {
-	mu   sync.Mutex // guards the rest
 	task proto.Task
-	end  context.CancelCauseFunc // nil for none
-}
-
-// begin makes a task the one in progress; its context ends by stop as well. end
-// must be called.
-func (c *current) begin(ctx context.Context, task proto.Task) (run context.Context, end func()) {
-	run, cancel := context.WithCancelCause(ctx)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.task, c.end = task, cancel
-	return run, func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.end = nil
-		cancel(nil)
-	}
-}
-
-// stop ends the run in progress if this is what was said of it.
-func (c *current) stop(said proto.Control) (task proto.TaskID, stopped bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.end == nil || !said.Stops(c.task) {
-		return "", false
-	}
-	c.end(errCancelled)
-	return c.task.ID, true
+	end  context.CancelCauseFunc
 }
 
 // listen hears what coordinators tell this agent's pool, until the returned
@@ -81,15 +54,12 @@ func inBackground(ctx context.Context, work func(context.Context)) (stop func())
 const drainLimit = 10 * time.Minute
 
 func (a *Agent) heard(id proto.AgentID, c proto.Control) {
-	if task, stopped := a.running.stop(c); stopped {
-		a.log.Info("stopping the run, its task was cancelled", "task", task)
+	if run := a.running.Load(); run != nil && c.Stops(run.task) {
+		run.end(errCancelled)
+		a.log.Info("stopping the run, its task was cancelled", "task", run.task.ID)
 	}
 	if c.Drains(id) {
-		within := time.Duration(c.DrainSeconds) * time.Second
-		if within <= 0 {
-			within = drainLimit
-		}
-		a.Drain("an operator asked it to", within)
+		a.Drain("an operator asked it to", cmp.Or(max(0, time.Duration(c.DrainSeconds)*time.Second), drainLimit))
 	}
 }
 

@@ -43,12 +43,7 @@ func (p *presence) change(f func(*proto.AgentInfo)) {
 }
 
 // drain lets every state from now on be that of draining.
-func (p *presence) drain() {
-	p.mu.Lock()
-	p.draining = true
-	p.mu.Unlock()
-	p.change(func(*proto.AgentInfo) {})
-}
+func (p *presence) drain() { p.change(func(*proto.AgentInfo) { p.draining = true }) }
 
 func (p *presence) now() proto.AgentInfo {
 	p.mu.Lock()

@@ -79,10 +79,12 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 		return ending{} // the next round registers the new stack
 	}
 	a.read = true
-	running, end := a.running.begin(ctx, task)
+	running, end := context.WithCancelCause(ctx)
+	a.running.Store(&current{task, end})
 	seen, err := a.observe(running, task, on)
 	ended := context.Cause(running)
-	end()
+	a.running.Store(nil)
+	end(nil)
 	if err != nil {
 		seen.Evidence.Fault = err.Error()
 	}

@@ -11,7 +11,7 @@ import (
 func markPools(events []allocator.Event, pools *runner.Pools) error {
 	for _, rows := range pools.Rows {
 		if n := uint64(len(events)); rows.Start > n || rows.Length > n-rows.Start {
-			return &violation{fmt.Errorf("the trace is inconsistent: a private pool has %d events from event %d on, but the trace has only %d", rows.Length, rows.Start, n)}
+			return violation(fmt.Errorf("the trace is inconsistent: a private pool has %d events from event %d on, but the trace has only %d", rows.Length, rows.Start, n))
 		}
 		for i := range rows.Length {
 			events[rows.Start+i].Pool = allocator.PoolOf(rows.Pool[0], rows.Pool[1])

@@ -98,7 +98,7 @@ func (p *Prober) describe() (probe.Description, error) {
 	for _, name := range hello.QuotaKinds {
 		kind, err := proto.ParseQuotaKind(name)
 		if err != nil {
-			return probe.Description{}, &violation{err}
+			return probe.Description{}, violation(err)
 		}
 		d.QuotaKinds = append(d.QuotaKinds, kind)
 	}
@@ -174,7 +174,7 @@ func (p *Prober) checkHello(event runner.Event) error {
 		case e.Protocol != runner.Protocol:
 			return fmt.Errorf("runner %s speaks protocol %d and this agent %d: use the runner that came with this build", p.commandLine(), e.Protocol, runner.Protocol)
 		case e.Simulated && (e.GPU == "" || e.Driver == "" || e.UUID == "" || e.TotalBytes <= 0):
-			return &violation{errors.New("a simulated runner's startup message needs gpu, driver, uuid and total_bytes")}
+			return violation(errors.New("a simulated runner's startup message needs gpu, driver, uuid and total_bytes"))
 		case !e.Simulated && p.cfg.Meter == nil:
 			return errors.New("this runner uses a real GPU, but the agent cannot read GPU memory use: start the agent without --sim")
 		}
@@ -183,7 +183,7 @@ func (p *Prober) checkHello(event runner.Event) error {
 	case *runner.Fault:
 		return errors.New(e.Message)
 	default:
-		return &violation{fmt.Errorf("first event is %T, not the startup message", event)}
+		return violation(fmt.Errorf("first event is %T, not the startup message", event))
 	}
 }
 

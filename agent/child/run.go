@@ -172,7 +172,7 @@ func (r *run) drive(ctx context.Context) error {
 			return err
 		}
 		if event.Run() != r.id && event.Run() != "" {
-			return &violation{fmt.Errorf("event for run %q during run %q", event.Run(), r.id)}
+			return violation(fmt.Errorf("event for run %q during run %q", event.Run(), r.id))
 		}
 		over, err := r.take(event)
 		if over || err != nil {
@@ -225,7 +225,7 @@ func (r *run) take(event runner.Event) (over bool, err error) {
 	case *runner.Exited:
 		return true, r.exit(e)
 	case *runner.Hello:
-		return true, &violation{errors.New("it sent its startup message twice")}
+		return true, violation(errors.New("it sent its startup message twice"))
 	}
 	return false, nil
 }
@@ -246,7 +246,7 @@ func (r *run) exit(e *runner.Exited) error {
 
 func (r *run) takeTrace(e *runner.Trace) error {
 	if len(r.seen.Events)+len(e.Actions) > maxTraceRows {
-		return &violation{fmt.Errorf("a trace of more than %d events", maxTraceRows)}
+		return violation(fmt.Errorf("a trace of more than %d events", maxTraceRows))
 	}
 	if free := cap(r.seen.Events) - len(r.seen.Events); free < len(e.Actions) { // append would grow by a quarter, and copy five times as much
 		r.seen.Events = slices.Grow(r.seen.Events, max(len(e.Actions), len(r.seen.Events)))

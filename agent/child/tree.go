@@ -173,7 +173,7 @@ func (t *tree) next(ctx context.Context, timeout <-chan time.Time) (runner.Event
 			return nil, io.EOF
 		}
 		if r.err != nil {
-			return nil, &violation{r.err}
+			return nil, violation(r.err)
 		}
 		return r.event, nil
 	}
@@ -183,10 +183,7 @@ func (t *tree) next(ctx context.Context, timeout <-chan time.Time) (runner.Event
 var errTimeout = errors.New("timed out waiting for the runner")
 
 // violation is a breach of the protocol by the runner.
-type violation struct{ err error }
-
-func (v *violation) Error() string { return "the runner broke the protocol: " + v.err.Error() }
-func (v *violation) Unwrap() error { return v.err }
+func violation(err error) error { return fmt.Errorf("the runner broke the protocol: %w", err) }
 
 // exitReason says how the guard ended and what was written last, for a sentence.
 func (t *tree) exitReason() string {

@@ -166,7 +166,7 @@ func deviceOOM(f folded) bool {
 	if f.has(noSizeWords...) {
 		return true
 	}
-	for before, after := range f.around("outofmemory") {
+	for before, after := range findMentions(f.compact, "outofmemory", maxMentions) {
 		near, far := before[max(0, len(before)-window):], before[max(0, len(before)-farWindow):]
 		if questioned(after) || hedge.MatchString(near) || strings.HasPrefix(after, "error:outofresource") || strings.HasPrefix(after, "happened.#retracted") {
 			continue

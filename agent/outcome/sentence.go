@@ -44,7 +44,8 @@ var (
 // findSentence returns the text's sentence: the first that names the card's
 // total, as later ones are often the aftermath, else the first.
 func findSentence(f folded) (sentence, bool) {
-	var first *sentence
+	var first sentence
+	found := false
 	sought, from := mentions{text: f.compact}, 0
 	for range maxMentions {
 		start, end := sought.next(from)
@@ -55,15 +56,12 @@ func findSentence(f folded) (sentence, bool) {
 		if ok && s.Total != nil {
 			return s, true
 		}
-		if ok && first == nil {
-			first = &s
+		if ok && !found {
+			first, found = s, true
 		}
 		from = end
 	}
-	if first != nil {
-		return *first, true
-	}
-	return sentence{}, false
+	return first, found
 }
 
 // reading is what the sentence says, judged.

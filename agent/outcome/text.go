@@ -178,12 +178,12 @@ func (f folded) has(words ...string) bool {
 	return slices.ContainsFunc(words, func(w string) bool { return f.grams.mayContain(w) && strings.Contains(f.compact, w) })
 }
 
-// around yields the compact text before and after each of the first mentions of a word.
-func (f folded) around(word string) iter.Seq2[string, string] {
+// findMentions yields the text before and after each of the first mentions of a word.
+func findMentions(text, word string, mentions int) iter.Seq2[string, string] {
 	return func(yield func(before, after string) bool) {
-		for n, after := 0, f.compact; n < maxMentions; n++ {
+		for n, after := 0, text; n < mentions; n++ {
 			var found bool
-			if _, after, found = strings.Cut(after, word); !found || !yield(f.compact[:len(f.compact)-len(after)-len(word)], after) {
+			if _, after, found = strings.Cut(after, word); !found || !yield(text[:len(text)-len(after)-len(word)], after) {
 				return
 			}
 		}

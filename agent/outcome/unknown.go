@@ -9,7 +9,7 @@ import (
 // unknownRefusal reports whether an error speaks of memory in words that no other
 // reader knows. To say that nothing was refused would send people away from it.
 func unknownRefusal(f folded) bool {
-	for before, after := range f.around("memory") {
+	for before, after := range findMentions(f.compact, "memory", maxMentions) {
 		before, after = before[max(0, len(before)-72):], after[:min(len(after), 48)]
 		if otherSense.MatchString(after) || questioned(after) || hedge.MatchString(strings.TrimSuffix(strings.TrimSuffix(before, "outof"), "out-of-")) {
 			continue

@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/lazyregexp"
@@ -63,15 +64,9 @@ func readDeviceWording(f folded) (Reading, bool) {
 func readHostWording(f folded) (Reading, bool) { return readWording(f, hostWordings) }
 
 func (w wording) read(text, words string) (Reading, bool) {
-	for at, n := 0, 0; n < maxWordings; n++ {
-		i := strings.Index(text[at:], words)
-		if i < 0 {
-			break
-		}
-		start := at + i
-		at = start + len(words)
+	for before, after := range findMentions(text, words, maxWordings) {
 		r := Reading{Kind: w.kind, says: w.says}
-		found := w.fill(&r, text[max(0, start-beforeWords):min(len(text), at+afterWords)])
+		found := w.fill(&r, before[max(0, len(before)-beforeWords):]+words+after[:min(len(after), afterWords)])
 		if found || !w.needed {
 			return r.settled(), true
 		}
@@ -92,11 +87,7 @@ func (w wording) fill(r *Reading, text string) (found bool) {
 				continue
 			}
 			digits := strings.TrimRight(m[i], "abcdefghijklmnopqrstuvwxyz")
-			unit := m[i][len(digits):]
-			if unit == "" {
-				unit = w.unit
-			}
-			size, huge := parseSize(digits, unit+"bytes")
+			size, huge := parseSize(digits, cmp.Or(m[i][len(digits):], w.unit, "bytes"))
 			if first := *into[name]; first != nil && near(first, size) {
 				continue // the first is as exact or more so
 			}

@@ -107,10 +107,7 @@ const extraAddr = uint64(1) << 62
 
 // withExtra adds the block of DeviateExtra right after the weights.
 func withExtra(events []allocator.Event, loaded int, size proto.Bytes) []allocator.Event {
-	out := make([]allocator.Event, 0, len(events)+1)
-	out = append(out, events[:loaded]...)
-	out = append(out, allocator.Event{Action: allocator.Alloc, Addr: extraAddr, Size: int64(size)})
-	return append(out, events[loaded:]...)
+	return slices.Concat(events[:loaded], []allocator.Event{{Action: allocator.Alloc, Addr: extraAddr, Size: int64(size)}}, events[loaded:])
 }
 
 // thrifty are the events of a forward pass in smaller pieces: every block of at

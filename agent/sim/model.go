@@ -6,7 +6,6 @@ import (
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
-	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // openModel returns the built-in memory model of a request's workload.
@@ -30,11 +29,12 @@ func findRun(m *workloads.Model, req runner.Request) (recording, error) {
 			return r, err
 		}
 	}
-	like, err := loadMeta(640, 1, 0)
+	meta, err := loadMeta(640, 1, 0)
 	if err != nil {
 		return recording{}, err
 	}
-	r := recording{outside: outsideOfAny, meta: trace.Meta{Stack: like.Stack, Settings: like.Settings, Context: like.Context, Weights: m.Weights()}}
+	meta.Weights = m.Weights()
+	r := recording{outside: outsideOfAny, meta: meta}
 	if m.Workload == workloads.ESMFold2 {
 		r.outside = m.Outside()
 	}

@@ -60,15 +60,14 @@ func (r *run) seconds(w world, result allocator.CaughtResult) float64 {
 
 // meters are the run's own counters at its end.
 func (r *run) meters(w world, result allocator.CaughtResult) runner.Meters {
-	n := func(v proto.Bytes) *int64 { i := int64(v); return &i }
 	m := runner.Meters{
-		PeakAllocated: n(proto.Bytes(result.PeakAllocated)), PeakReserved: n(proto.Bytes(result.PeakReserved)),
-		ProcessPeak: n(w.outsideNow + proto.Bytes(result.PeakReserved)), Context: n(w.context),
-		DeviceTotal: n(Total), DeviceFreeBefore: n(Total),
-		NumAllocRetries: n(proto.Bytes(result.Retries)), NumOOMs: n(proto.Bytes(result.OOMs)),
+		PeakAllocated: &result.PeakAllocated, PeakReserved: &result.PeakReserved,
+		ProcessPeak: new(int64(w.outsideNow) + result.PeakReserved), Context: new(int64(w.context)),
+		DeviceTotal: new(int64(Total)), DeviceFreeBefore: new(int64(Total)),
+		NumAllocRetries: new(int64(result.Retries)), NumOOMs: new(int64(result.OOMs)),
 	}
 	if r.Request.QuotaKind == string(proto.QuotaDevice) && r.Request.QuotaBytes > 0 {
-		m.DeviceFreeBefore = n(min(Total, proto.Bytes(r.Request.QuotaBytes)))
+		m.DeviceFreeBefore = new(min(int64(Total), r.Request.QuotaBytes))
 	}
 	return m
 }

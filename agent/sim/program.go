@@ -9,7 +9,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // programText is the allocation programs that the recordings of batch 1 give
@@ -46,15 +45,9 @@ func fromProgram(seqLen, batch, chunk int) (r recording, found bool, err error) 
 	if err != nil {
 		return recording{}, true, fmt.Errorf("program of %s: %w", traceName(seqLen, batch, chunk), err)
 	}
-	like, err := loadMeta(640, 1, chunk)
-	if err != nil {
-		return recording{}, true, err
-	}
-	r.meta = trace.Meta{Cell: like.Cell, Stack: like.Stack, Settings: like.Settings, Context: like.Context,
-		Weights: like.Weights, DeviceTotal: like.DeviceTotal}
-	r.meta.Cell.SeqLen, r.meta.Cell.Batch = seqLen, batch
+	r.meta, err = loadMeta(640, 1, chunk)
 	r.outside = outsideOfAny
-	return r, true, nil
+	return r, true, err
 }
 
 // Programs says for which cells beside the recorded ones a simulated agent has
