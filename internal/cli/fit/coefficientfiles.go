@@ -54,12 +54,8 @@ each term, for spreadsheets.`,
 			if err != nil || file == "-" {
 				return err
 			}
-			done := exported{File: file, Coefficients: len(answer.Coefficients)}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, done)
-			}
-			_, err = fmt.Fprintf(a.Out, "%s: %d coefficients\n", done.File, done.Coefficients)
-			return err
+			n := len(answer.Coefficients)
+			return a.Print(exported{File: file, Coefficients: n}, "%s: %d coefficients\n", file, n)
 		}}
 	read.add(c)
 	read.addRevision(c)
@@ -195,16 +191,12 @@ func (a *app) coefficientHistoryCommand() *cobra.Command {
 	var read reading
 	var revision int
 	c := &cobra.Command{Use: "history", Short: "List the coefficients of each group by revision", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			query := read.query()
 			if revision > 0 {
 				query.Set("revision", strconv.Itoa(revision))
 			}
-			answer, err := client.CoefficientHistory(cmd.Context(), query)
+			answer, err := client.CoefficientHistory(ctx, query)
 			if err != nil {
 				return a.Explain(err)
 			}
@@ -212,7 +204,7 @@ func (a *app) coefficientHistoryCommand() *cobra.Command {
 				return cli.WriteJSON(a.Out, answer)
 			}
 			return historyTable(a.Out, answer.History)
-		}}
+		})}
 	read.add(c)
 	c.Flags().IntVar(&revision, "revision", 0, "only this revision of each group")
 	return c

@@ -1,12 +1,14 @@
 package fit
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/proto"
@@ -20,12 +22,8 @@ func (a *app) coefficientsCommand() *cobra.Command {
 		Long: `Get prints each group's reserve as CUDA context, fixed overhead, activations and slack,
 and how the fleet checked it. --target allocated, reserved or process prints that peak's
 terms instead. --driver all gives formulas that are safe under every driver in service.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			answer, err := client.Coefficients(cmd.Context(), read.query())
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
+			answer, err := client.Coefficients(ctx, read.query())
 			if err != nil {
 				return a.Explain(err)
 			}
@@ -38,7 +36,7 @@ terms instead. --driver all gives formulas that are safe under every driver in s
 				return nil
 			}
 			return cli.WriteFormulas(a.Out, formulaset.Split(answer.Coefficients), writePeakTerms)
-		}}
+		})}
 	read.add(get)
 	read.addRevision(get)
 	read.addSize(get)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/cli"
@@ -84,11 +85,8 @@ func (a account) part(name string) int64 {
 // usedTerms are the terms that come to something in any of the runs.
 func usedTerms(all []account) (names []string) {
 	for _, p := range all[0].Parts {
-		for _, a := range all {
-			if a.part(p.Name) != 0 {
-				names = append(names, p.Name)
-				break
-			}
+		if slices.ContainsFunc(all, func(a account) bool { return a.part(p.Name) != 0 }) {
+			names = append(names, p.Name)
 		}
 	}
 	return names

@@ -1,6 +1,7 @@
 package fit
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 
@@ -16,20 +17,15 @@ func (a *app) watchCommand() *cobra.Command {
 		Long: `Watch prints each change on a line: coefficients, and with --kinds boundaries,
 sweeps and programs. If a coordinator stops, it continues on another without a
 gap. To resume later, pass a line's index to --since.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			options := api.WatchOptions{Kinds: strings.Split(kinds, ",")}
 			if since >= 0 {
-				from := uint64(since)
-				options.Since = &from
+				options.Since = new(uint64(since))
 			}
 			lines := json.NewEncoder(a.Out)
 			lines.SetEscapeHTML(false)
-			return a.Explain(client.Watch(cmd.Context(), options, func(e api.Event) error { return lines.Encode(e) }))
-		}}
+			return a.Explain(client.Watch(ctx, options, func(e api.Event) error { return lines.Encode(e) }))
+		})}
 	c.Flags().Int64Var(&since, "since", -1, "show changes after this log index, 0 for all (default: from now on)")
 	c.Flags().StringVar(&kinds, "kinds", "coefficients", "kinds of changes, separated by commas: coefficients, boundaries, sweeps, programs")
 	return c

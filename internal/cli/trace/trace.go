@@ -24,20 +24,16 @@ func (a *app) traceCommand() *cobra.Command {
 func (a *app) traceListCommand() *cobra.Command {
 	var sweep string
 	c := &cobra.Command{Use: "list", Short: "List the recorded traces", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			id := proto.MatrixID(sweep)
 			if sweep != "" {
-				report, err := a.SweepNamed(cmd.Context(), client, sweep)
+				report, err := a.SweepNamed(ctx, client, sweep)
 				if err != nil {
 					return err
 				}
 				id = report.Matrix.ID
 			}
-			answer, err := client.Traces(cmd.Context(), id)
+			answer, err := client.Traces(ctx, id)
 			if err != nil {
 				return a.Explain(err)
 			}
@@ -49,7 +45,7 @@ func (a *app) traceListCommand() *cobra.Command {
 				t.Row(string(e.Ref.Digest), e.Cell.String(), string(e.Origin), tracedQuota(e), string(e.Outcome), fmt.Sprint(e.Ref.Events), e.Ref.Size.String(), string(e.Agent))
 			}
 			return t.Flush()
-		}}
+		})}
 	c.Flags().StringVar(&sweep, "sweep", "", "only traces of this sweep's cells; its id, or the name of its matrix")
 	return c
 }
@@ -95,11 +91,7 @@ not on their own machine. The first 8 or more digits of DIGEST are enough.`,
 			if err != nil {
 				return err
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, map[string]any{"digest": digest, "size_bytes": size, "file": out})
-			}
-			fmt.Fprintf(a.Out, "%s: %s, content matches its digest\n", out, proto.Bytes(size))
-			return nil
+			return a.Print(map[string]any{"digest": digest, "size_bytes": size, "file": out}, "%s: %s, content matches its digest\n", out, proto.Bytes(size))
 		}}
 	c.Flags().StringVarP(&out, "output", "o", "", "file to write (default DIGEST.parquet)")
 	c.Flags().BoolVar(&link, "url", false, "print a download URL that is valid for 15 minutes")

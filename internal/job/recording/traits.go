@@ -1,6 +1,7 @@
 package recording
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -52,12 +53,7 @@ func showsAutotuning(events []allocator.Event) bool {
 func isBalanced(events []allocator.Event) bool {
 	open := 0
 	for _, e := range events {
-		switch e.Action {
-		case allocator.Alloc:
-			open++
-		case allocator.FreeRequested:
-			open--
-		}
+		open += cmp.Compare(e.HeldChange(), 0)
 	}
 	return open == 0
 }

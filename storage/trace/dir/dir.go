@@ -128,10 +128,10 @@ func flush(folder string) error {
 // Open implements trace.Driver.
 func (d *Driver) Open(ctx context.Context, key string) (io.ReadCloser, trace.Info, error) {
 	path, err := d.file(ctx, key)
-	if err != nil {
-		return nil, trace.Info{}, fmt.Errorf("open %s: %w", key, err)
+	var f *os.File
+	if err == nil {
+		f, err = os.Open(path)
 	}
-	f, err := os.Open(path)
 	if err != nil {
 		return nil, trace.Info{}, fmt.Errorf("open %s: %w", key, classify(err))
 	}
