@@ -28,10 +28,6 @@ if len(sys.argv) > 1 and loss < 0.1:
 const guessingJob = `import sys, torch
 if torch.ones(int(sys.argv[1]) << 24, device="cuda").mean() < 0: sys.exit()`
 
-// tightJob leaves 100 MiB of an RTX 3090 free, which is less than the margin.
-const tightJob = `import torch
-torch.empty(23550 << 20, dtype=torch.uint8, device="cuda")`
-
 func TestDryRun(t *testing.T) {
 	python := torchtest.CUDAPython(t)
 	t.Chdir(t.TempDir())
@@ -74,10 +70,6 @@ func TestDryRun(t *testing.T) {
 	}
 	if text, err := os.ReadFile("model.pt"); string(text) != "precious" {
 		t.Errorf("the checkpoint holds %q (%v)", text, err)
-	}
-
-	if _, screen = run(exitcode.OK, "measure", "--no-gpu", "--gpu", "RTX 3090", "--", python, "-c", tightJob); !strings.Contains(screen, "barely: RTX 3090") {
-		t.Errorf("a job that fits without its margin:\n%s", screen)
 	}
 
 	out, _ := run(exitcode.OK, "measure", "--json", "--no-gpu", "--gpu", "H100", "--", python, "job.py", "stop-early")

@@ -6,7 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
@@ -84,6 +86,18 @@ func (s screen) writeGuesses(label string, guesses []string) {
 func (s screen) doubtTooLarge() string {
 	if d := s.first.Result.DryRun; d.Handler != "" || d.KeepsEverything {
 		return "unknown: the dry run outgrew the card, but a real run may not (see the warning)"
+	}
+	return ""
+}
+
+// describeNearMiss returns what to say in place of "no" if a dry run misses its card by less than it can err.
+// Its CUDA context is an upper estimate, and real workspaces can fragment memory more or less than the guessed ones.
+func (s screen) describeNearMiss(r answer.Recommendation) string {
+	switch excess := r.Survive + r.Outside - r.CardTotal; {
+	case excess <= 0:
+		return "barely: " + s.card.String() + " has room for this run, but not for the margin"
+	case s.first.Result.OptionalWorkspaces && excess <= sizing.SafeGuesses.ShareOf(r.Survive) && s.first.Profile.Bytes+r.Outside <= r.CardTotal:
+		return "unknown: its tensors fit " + s.card.String() + ", and fragmentation decides, which depends on the workspaces of real convolutions"
 	}
 	return ""
 }

@@ -167,12 +167,12 @@ func (s screen) describeFit(r answer.Recommendation) string {
 	switch {
 	case r.OverCard() && s.doubtTooLarge() != "":
 		return s.doubtTooLarge()
+	case r.OverCard() && s.Virtual && s.describeNearMiss(r) != "":
+		return s.describeNearMiss(r)
 	case r.OverCard() && r.Survive+r.Outside > r.CardTotal && (s.Virtual || !s.first.Result.SizedFromCard):
 		return "NO: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"
 	case s.first.Result.SizedFromCard:
 		return "this GPU; on others it is unknown (see the warning)"
-	case r.OverCard() && s.Virtual: // its context is an upper estimate, so "NO" would often be wrong
-		return "barely: " + s.card.String() + " has room for this run, but not for the margin"
 	case r.OverCard():
 		return "NO, not with the margin: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"
 	case r.Card == 0:
