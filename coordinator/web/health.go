@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
@@ -80,6 +82,8 @@ func (s *site) health(r *http.Request, client *api.Client) (any, error) {
 			warnings = []string{"not every NATS server answered in time: run fleetctl config check"}
 		}
 	}
+	// A small fleet has one server by choice. If that kept the page yellow, nobody would notice a fault.
+	warnings = slices.DeleteFunc(warnings, func(warning string) bool { return strings.HasPrefix(warning, "NATS is a single server") })
 	for _, warning := range warnings {
 		queue.Detail += " Warning: " + warning + "."
 	}

@@ -120,3 +120,9 @@ func TestHealthWarnsOfADeadNATSServer(t *testing.T) {
 		n.shows("/fleet", append([]string{`Queue (NATS) <span class="badge ` + state + `">`}, warnings...)...)
 	}
 }
+
+func TestHealthAcceptsASingleNATSServer(t *testing.T) {
+	single := []string{"NATS is a single server, and sweeps wait while it is down: use a cluster of three"}
+	n := newNode(t, false, func(deps *api.Deps) { deps.Agents = clusteredQueue{deps.Agents, single} })
+	n.shows("/fleet", `Queue (NATS) <span class="badge good">`)
+}
