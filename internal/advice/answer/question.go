@@ -110,14 +110,11 @@ func (q Question) Validate() error {
 		return Refusef(BadQuestion, "seq_len is %d, and must be between 1 and %d", q.SeqLen, MaxSeqLen)
 	case q.Batch < 1 || q.Batch > MaxBatch:
 		return Refusef(BadQuestion, "batch is %d, and must be between 1 and %d", q.Batch, MaxBatch)
-	}
-	if q.ChunkSize < 0 {
+	case q.ChunkSize < 0:
 		return Refusef(BadQuestion, "chunk_size is %d, and must be at least 0 (0 is no chunking)", q.ChunkSize)
-	}
-	if q.Margin != nil && (*q.Margin < 0 || *q.Margin > mostMargin) {
+	case q.Margin != nil && (*q.Margin < 0 || *q.Margin > mostMargin):
 		return Refusef(BadQuestion, "margin_bytes is %d, and must be between 0 and %d", int64(*q.Margin), int64(mostMargin))
-	}
-	if q.Risk != 0 && !(q.Risk >= minRisk && q.Risk <= maxRisk) {
+	case q.Risk != 0 && !(q.Risk >= minRisk && q.Risk <= maxRisk):
 		return Refusef(BadQuestion, "risk is %g, and must be a probability between %g and %g", q.Risk, minRisk, maxRisk)
 	}
 	if _, err := proto.ParseQuotaKind(string(q.Kind)); err != nil {

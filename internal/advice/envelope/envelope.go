@@ -75,7 +75,7 @@ func Fit(g Group) []Formula {
 	parts := s.explore(s.findRange())
 	shape := s.chooseShape(parts)
 	parts = s.split(parts, shape)
-	s.sampleAgain(parts)
+	s.spend(parts, s.budget) // so that no final part rests on a few points or lacks its corners
 
 	caps, contexts := make([]Formula, len(parts)), make([]proto.Bytes, len(parts))
 	fixed := math.Inf(1)

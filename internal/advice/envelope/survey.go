@@ -125,7 +125,7 @@ func (s *survey) isSingleProtein(d proto.Domain) bool {
 }
 
 // explore returns the boxes with their points. It replays all sizes if twice the budget is enough for that,
-// because a formula then needs no allowance. Otherwise it spends half of the budget, and leaves the rest to sampleAgain.
+// because a formula then needs no allowance. Otherwise it spends half of the budget, and leaves the rest for the final parts.
 func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 	sizes := 0
 	for _, d := range boxes {
@@ -143,16 +143,12 @@ func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 			sizes += area(d) - len(p.points)
 		}
 	}
-	if sizes <= 2*s.budget {
-		s.spend(parts, sizes)
-	} else {
-		s.spend(parts, s.budget/2)
+	if sizes > 2*s.budget {
+		sizes = s.budget / 2
 	}
+	s.spend(parts, sizes)
 	return parts
 }
-
-// sampleAgain spends the rest of the budget on the final parts, so that none rests on a few points or lacks its corners.
-func (s *survey) sampleAgain(parts []part) { s.spend(parts, s.budget) }
 
 // spend shares a number of replays equally among the parts. What small parts do not need goes to the others.
 func (s *survey) spend(parts []part, replays int) {

@@ -129,11 +129,10 @@ func refuseUncovered(in *query, notes []string, why string) error {
 		}
 	}
 	if len(cells) > 0 {
-		more := ""
+		why += "; measured so far, none at least as large: " + strings.Join(cells, ", ")
 		if n := in.scope.boundaries.summary().count - len(cells); n > 0 {
-			more = fmt.Sprintf(" and %d more", n)
+			why += fmt.Sprintf(" and %d more", n)
 		}
-		why += "; measured so far, none at least as large: " + strings.Join(cells, ", ") + more
 	}
 	if p := in.View.Programs[registry.FamilyOf(in.q.Origin, in.scope.cell(in.q))]; p.Usable() {
 		var spans []string

@@ -16,9 +16,7 @@ func Compare(source Source, one, other answer.Question) (answer.SideBySide, erro
 		return answer.SideBySide{}, answer.Refusef(answer.BadQuestion, "%s and %s quotas cannot be compared: ask both with the same quota_kind", one.Kind, other.Kind)
 	}
 	one = WithOrigin(source, one)
-	if other.Origin == "" {
-		other.Origin = one.Origin
-	}
+	other.Origin = cmp.Or(other.Origin, one.Origin)
 	if one.Origin != other.Origin {
 		return answer.SideBySide{}, answer.Refusef(answer.BadQuestion, "%s and %s numbers cannot be compared: ask for both with the same origin", one.Origin, other.Origin)
 	}

@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,12 +15,9 @@ import (
 // RecommendLoop returns the memory limit for a process that loads its model once and then works through many inputs. It
 // uses Job.Lengths and ignores SeqLen. Every error is a *answer.Refusal.
 func RecommendLoop(source Source, j answer.Job, o Options) (answer.Recommendation, error) {
-	lengths, err := answer.LengthsOf(j.Lengths)
-	if err != nil {
-		return answer.Recommendation{}, err
-	}
-	loop, err := normalizeLoop(j.Loop, j.Batch)
-	if err != nil {
+	lengths, errLengths := answer.LengthsOf(j.Lengths)
+	loop, errLoop := normalizeLoop(j.Loop, j.Batch)
+	if err := cmp.Or(errLengths, errLoop); err != nil {
 		return answer.Recommendation{}, err
 	}
 	j.SeqLen = lengths.Longest()
@@ -38,11 +36,7 @@ func RecommendLoop(source Source, j answer.Job, o Options) (answer.Recommendatio
 		if !in.canReplay() {
 			return answer.Recommendation{}, answer.Refusef(answer.NotCovered, "a job with several inputs cannot be predicted with these environment variables and this kind of quota: record the whole job with fleetctl measure")
 		}
-		f, size, err := replayLoop(in, f, inputs)
-		if err != nil {
-			return answer.Recommendation{}, err
-		}
-		return buildAnswer(in, f, size)
+		return replayLoop(in, f, inputs)
 	}
 	if s.drivers != nil {
 		return s.drivers.answer(q, recommend)
@@ -108,9 +102,9 @@ func findStandIn(in allocator.SeriesInput, chunk int) (allocator.SeriesInput, er
 	return in, err
 }
 
-// replayLoop simulates a job's inputs in many orders. It returns the job's memory need, and the limits for the
-// allocator and the whole process under which all of those orders fit.
-func replayLoop(in *query, f finding, inputs []allocator.SeriesInput) (finding, sizing.Result, error) {
+// replayLoop simulates a job's inputs in many orders. It recommends the limits for the allocator and the whole
+// process under which all of those orders fit.
+func replayLoop(in *query, f finding, inputs []allocator.SeriesInput) (answer.Recommendation, error) {
 	stream := *f.stream
 	if !stream.Counted {
 		inputs = slices.Compact(inputs)
@@ -119,7 +113,7 @@ func replayLoop(in *query, f finding, inputs []allocator.SeriesInput) (finding, 
 	q.SeqLen, q.Batch = largest.SeqLen, largest.Batch
 	alone, err := in.scope.recommend(q, in.options)
 	if err != nil {
-		return f, sizing.Result{}, err
+		return answer.Recommendation{}, err
 	}
 	t := newTrials(in, f, inputs, alone)
 	least := t.findQuota(alone.Survive)
@@ -146,12 +140,12 @@ func replayLoop(in *query, f finding, inputs []allocator.SeriesInput) (finding, 
 		}
 	}
 	if t.err != nil {
-		return f, size, answer.Refusef(answer.NotCovered, "these inputs cannot be replayed (%v): record the whole job with fleetctl measure", t.err)
+		return answer.Recommendation{}, answer.Refusef(answer.NotCovered, "these inputs cannot be replayed (%v): record the whole job with fleetctl measure", t.err)
 	}
 	stream.Alone, stream.Orders, stream.Inputs, stream.Flushes = alone.Survive, len(t.orders), held.inputs, held.flushes
 	f.stream, f.UpperBound, f.notes = &stream, f.UpperBound || alone.UpperBound, slices.Concat(f.notes, leftOut)
 	if t.draws == 0 {
 		f = f.withNote("the largest input alone is too large for the card, so only one order was replayed: other orders may need more")
 	}
-	return f.withNote("replayed from recordings of single inputs: this job was not run on a GPU"), size, nil
+	return buildAnswer(in, f.withNote("replayed from recordings of single inputs: this job was not run on a GPU"), size)
 }

@@ -110,25 +110,18 @@ func (x *Index) narrowLocked(all []*known, q answer.Question) (scope, error) {
 	if err != nil {
 		return scope{}, err
 	}
-	if q.Driver != "" {
-		of := keep(left, func(k *known) bool { return k.group.Driver == q.Driver })
-		if len(of) == 0 {
-			return scope{}, answer.Refusef(answer.UnknownDriver, "driver %s is not known to any %s sweep of %s; drivers covered: %s%s", q.Driver, q.Origin, q.Workload,
-				namesOf(left, driverOf), x.elsewhereLocked(q))
-		}
-		left = of
+	underDriver := keep(left, func(k *known) bool { return q.Driver == "" || k.group.Driver == q.Driver })
+	if len(underDriver) == 0 {
+		return scope{}, answer.Refusef(answer.UnknownDriver, "driver %s is not known to any %s sweep of %s; drivers covered: %s%s", q.Driver, q.Origin, q.Workload,
+			namesOf(left, driverOf), x.elsewhereLocked(q))
 	}
-	if q.GPU != "" {
-		of := ofGPU(left, q.GPU)
-		if len(of) == 0 {
-			hint := x.elsewhereLocked(q)
-			if card, ok := cards.Lookup(q.GPU); ok {
-				hint += fmt.Sprintf("; for an estimate, name one of those and give card_memory %q", card.Name)
-			}
-			return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep covers GPU %q; GPUs covered: %s%s", q.Origin, q.GPU,
-				namesOf(left, func(k *known) string { return k.group.GPU }), hint)
+	if left = ofGPU(underDriver, q.GPU); len(left) == 0 {
+		hint := x.elsewhereLocked(q)
+		if card, ok := cards.Lookup(q.GPU); ok {
+			hint += fmt.Sprintf("; for an estimate, name one of those and give card_memory %q", card.Name)
 		}
-		left = of
+		return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep covers GPU %q; GPUs covered: %s%s", q.Origin, q.GPU,
+			namesOf(underDriver, func(k *known) string { return k.group.GPU }), hint)
 	}
 	env := proto.Cell{Env: q.Env}.ProgramEnv()
 	of := keep(left, func(k *known) bool { return k.group.ChunkSize == q.ChunkSize && maps.Equal(k.group.Env, env) })
@@ -225,9 +218,9 @@ func withEnv(env map[string]string) string {
 	return " with " + proto.EnvString(env)
 }
 
-// ofGPU returns the index entries for the named GPU. An exact match of the name is preferred.
+// ofGPU returns the index entries for the named GPU, or all if none is named. An exact match of the name is preferred.
 func ofGPU(all []*known, name string) []*known {
-	if exact := keep(all, func(k *known) bool { return k.group.GPU == name }); len(exact) > 0 {
+	if exact := keep(all, func(k *known) bool { return name == "" || k.group.GPU == name }); len(exact) > 0 {
 		return exact
 	}
 	return keep(all, func(k *known) bool { return namesGPU(name, k.group.GPU) })

@@ -118,19 +118,14 @@ func origins() []proto.Origin {
 }
 
 // WithOrigin sets Question.Origin if it is empty, to the first of measured, simulated and imported that has results for
-// the workload.
+// the workload, or else to measured.
 func WithOrigin(source Source, q answer.Question) answer.Question {
 	if q.Origin != "" {
 		return q
 	}
 	x := source.data().lockIndex()
 	defer x.mu.Unlock()
-	for _, origin := range origins() {
-		if slices.ContainsFunc(x.listLocked(origin, q.Workload), (*known).answers) {
-			q.Origin = origin
-			return q
-		}
-	}
-	q.Origin = proto.OriginMeasured
+	hasResults := func(o proto.Origin) bool { return slices.ContainsFunc(x.listLocked(o, q.Workload), (*known).answers) }
+	q.Origin = origins()[max(0, slices.IndexFunc(origins(), hasResults))]
 	return q
 }

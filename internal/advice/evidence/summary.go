@@ -61,11 +61,8 @@ func summaryOf(r *registry.Record) summary {
 }
 
 func (s summary) and(o summary) summary {
-	if s.count == 0 {
-		return o
-	}
-	if o.count == 0 {
-		return s
+	if s.count == 0 || o.count == 0 {
+		return cmp.Or(s, o)
 	}
 	around := func(a, b proto.Range) proto.Range { return proto.Range{min(a[0], b[0]), max(a[1], b[1])} }
 	return summary{count: s.count + o.count, usable: max(s.usable, o.usable),

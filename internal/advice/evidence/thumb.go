@@ -19,23 +19,22 @@ const (
 // note, if it needs a number that was not measured, such as the size of the weights.
 func compareRulesOfThumb(in *query, f finding, r answer.Recommendation) (rules []answer.Rule, notes []string) {
 	rules = []answer.Rule{}
+	compare := func(name string, asks proto.Bytes, basis string) {
+		rules = append(rules, answer.Rule{Rule: name, Asks: asks, Basis: basis, Waste: asks - r.Quota, Verdict: judgeQuota(r, asks)})
+	}
 	if peak, basis := findReservedPeak(in, f); peak > 0 {
 		// Multiply by 1.1 and round up in integers, so that all machines get the same result.
-		rules = append(rules, compareRule(r, ruleReserved, peak+(peak+9)/10, fmt.Sprintf("%s %s", basis, peak)))
+		compare(ruleReserved, peak+(peak+9)/10, fmt.Sprintf("%s %s", basis, peak))
 	} else {
 		notes = append(notes, fmt.Sprintf("the rule of thumb %q cannot be compared: the peak of reserved memory is not known", ruleReserved))
 	}
 	if weights := in.weights(); weights > 0 {
 		asks := weights + (proto.Bytes(r.SeqLen)*8*proto.GiB+255)/256 + 8*proto.GiB
-		rules = append(rules, compareRule(r, ruleWeights, asks, fmt.Sprintf("weights %s; in GiB, L is the length; ignores batch size", weights)))
+		compare(ruleWeights, asks, fmt.Sprintf("weights %s; in GiB, L is the length; ignores batch size", weights))
 	} else {
 		notes = append(notes, fmt.Sprintf("the rule of thumb %q cannot be compared: the size of the weights was not measured", ruleWeights))
 	}
 	return rules, notes
-}
-
-func compareRule(r answer.Recommendation, name string, asks proto.Bytes, basis string) answer.Rule {
-	return answer.Rule{Rule: name, Asks: asks, Basis: basis, Waste: asks - r.Quota, Verdict: judgeQuota(r, asks)}
 }
 
 // judgeQuota says whether a job would fit under a memory limit other than the recommended limit, as far as is known.

@@ -192,10 +192,8 @@ func (in *query) evidenceOf(r *registry.Record) answer.Evidence {
 		b := r.Settled.Boundary.Boundary
 		e.Bytes, e.Index, e.Detail = b, r.Settled.Index, r.Settled.Reason
 		for _, run := range r.Runs {
-			if run.Kind != proto.TaskProbe {
-				continue
-			}
 			switch verdict := run.Outcome.Verdict(); {
+			case run.Kind != proto.TaskProbe:
 			case run.Quota == b && verdict == proto.VerdictPass:
 				e.Passes++
 			case run.Quota == b-r.Cell.Step && verdict == proto.VerdictFail:
