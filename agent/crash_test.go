@@ -157,6 +157,8 @@ func TestOutboxTidied(t *testing.T) {
 		}
 		for name, content := range map[string]string{
 			".part-123":            "half",
+			".s-half-1-7.json4711": "half",
+			".keep":                "an operator's file",
 			"s-orphan-1-7.parquet": "a trace whose result was never written",
 			"s-broken-1-7.json":    `{"result": {"task"`,
 			"s-notrace-1-7.json":   strings.ReplaceAll(string(text), string(whole.ID), "s-notrace-1"),
@@ -174,7 +176,7 @@ func TestOutboxTidied(t *testing.T) {
 		}
 		f.wait()
 		f.noReport()
-		want := []string{"s-broken-1-7.json.bad", "s-empty-1-7.json.bad", "s-newer-1-7.json.bad", "s-notrace-1-7.json.bad", "s-other-1-7.json.bad"}
+		want := []string{".keep", "s-broken-1-7.json.bad", "s-empty-1-7.json.bad", "s-newer-1-7.json.bad", "s-notrace-1-7.json.bad", "s-other-1-7.json.bad"}
 		if got := f.outbox(); !slices.Equal(got, want) {
 			t.Errorf("outbox holds %v, want %v", got, want)
 		}

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -24,8 +25,10 @@ const (
 	resultSuffix = ".json"
 	traceSuffix  = ".parquet"
 	badSuffix    = ".bad"
-	partPrefix   = "."
 )
+
+// halfWritten matches the temporary files of package atomicfile, and those of earlier releases.
+var halfWritten = regexp.MustCompile(`^\.(part-|.*\.(json|parquet)\d+$)`)
 
 // entry is one finished run that waits to be delivered.
 type entry struct {
@@ -146,7 +149,7 @@ func (o *outbox) clean(log *slog.Logger) []string {
 	}
 	for _, file := range others {
 		name, isTrace := strings.CutSuffix(file, traceSuffix)
-		if strings.HasPrefix(file, partPrefix) || isTrace && err == nil && !slices.Contains(entries, name) {
+		if halfWritten.MatchString(file) || isTrace && err == nil && !slices.Contains(entries, name) {
 			os.Remove(filepath.Join(o.dir, file))
 		}
 	}
