@@ -30,21 +30,55 @@ type Peak struct {
 }
 
 // Peak finds what held the memory at the peak.
-func (r *Run) Peak(set allocator.Settings, stop func() bool) (p Peak) {
-	ops := make([]allocator.Event, 0, r.ops)
-	r.program.Replay(set, allocator.ReplayOptions{DeviceTotal: r.total, Stop: stop, Observe: func(e allocator.Event) {
-		if isOp(e) {
-			ops = append(ops, e)
-		}
-	}})
-	p.Op, p.Bytes = allocator.FindPeak(ops, 0)
-	sizes := map[int64]Holder{}
-	for _, i := range allocator.FindLive(ops[:p.Op]) {
-		h := sizes[ops[i].Size]
-		sizes[ops[i].Size] = Holder{Size: ops[i].Size, Count: h.Count + 1, First: cmp.Or(h.First, i+1), Last: i + 1}
+func (r *Run) Peak(set allocator.Settings, stop func() bool) Peak {
+	var p Peak
+	var held int64
+	op := 0
+	watch := func(on func(allocator.Event)) {
+		op = 0
+		r.program.Replay(set, allocator.ReplayOptions{DeviceTotal: r.total, Stop: stop, Observe: func(e allocator.Event) {
+			if isOp(e) {
+				op++
+				on(e)
+			}
+		}})
 	}
-	p.Holders = slices.SortedFunc(maps.Values(sizes), func(a, b Holder) int {
-		return cmp.Or(cmp.Compare(b.Bytes(), a.Bytes()), cmp.Compare(a.Size, b.Size))
+	watch(func(e allocator.Event) {
+		if e.Action == allocator.Alloc {
+			held += e.Size
+		} else {
+			held -= e.Size
+		}
+		if held > p.Bytes {
+			p.Bytes, p.Op = held, op
+		}
 	})
+	type block struct {
+		size int64
+		op   int
+	}
+	blocks := map[uint64]block{}
+	watch(func(e allocator.Event) {
+		switch {
+		case op > p.Op:
+		case e.Action == allocator.Alloc:
+			blocks[e.Addr] = block{e.Size, op}
+		default:
+			delete(blocks, e.Addr)
+		}
+	})
+	sizes := map[int64]*Holder{}
+	for _, b := range blocks {
+		h := sizes[b.size]
+		if h == nil {
+			h = &Holder{Size: b.size, First: b.op, Last: b.op}
+			sizes[b.size] = h
+		}
+		h.Count, h.First, h.Last = h.Count+1, min(h.First, b.op), max(h.Last, b.op)
+	}
+	for _, size := range slices.Sorted(maps.Keys(sizes)) {
+		p.Holders = append(p.Holders, *sizes[size])
+	}
+	slices.SortStableFunc(p.Holders, func(a, b Holder) int { return cmp.Compare(b.Bytes(), a.Bytes()) })
 	return p
 }
