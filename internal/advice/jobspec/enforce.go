@@ -59,14 +59,12 @@ func Enforce(r answer.Recommendation, o Options, hook bool) (Spec, error) {
 	if hook {
 		vars[recorder.EnvCap] = fmt.Sprint(int64(r.Quota))
 	}
-	s.Vars = nil
 	s.setVars(vars)
 	return s, nil
 }
 
 func varsForAnyTorch(r answer.Recommendation, fraction string, knownOld, hook bool) (map[string]string, error) {
-	vars := map[string]string{}
-	maps.Copy(vars, r.Env)
+	vars := maps.Collect(maps.All(r.Env))
 	if answer.BeforeTorch210(r.Torch) && fraction != "" { // measured without the new name
 		delete(vars, allocator.EnvConfNew)
 		vars[manualFraction] = fraction

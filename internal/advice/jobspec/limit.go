@@ -28,26 +28,22 @@ func chooseCard(r answer.Recommendation, given cards.Card) cards.Card {
 	return cards.Card{Name: cmp.Or(r.CardName, r.GPU), Usable: r.CardTotal, Source: "the answer"}
 }
 
-// setLimit adds the question's own variables, and those that enforce the quota.
-func (b *builder) setLimit() (err error) {
-	vars := map[string]string{}
-	maps.Copy(vars, b.r.Env)
+// setLimit adds the variables that enforce the quota.
+func (b *builder) setLimit() error {
 	switch {
 	case b.r.QuotaKind == proto.QuotaDevice:
 		return errors.New("a device quota is the GPU's free memory, which no variable can set: ask with --kind allocator or process")
 	case b.r.QuotaKind == proto.QuotaProcess:
-		vars = b.envForJob()
-		vars["CUDA_MPS_PINNED_DEVICE_MEM_LIMIT"] = fmt.Sprintf("0=%dM", wholeMiBUp(b.r.Quota))
+		b.vars["CUDA_MPS_PINNED_DEVICE_MEM_LIMIT"] = fmt.Sprintf("0=%dM", wholeMiBUp(b.r.Quota))
 		b.addNote("the MPS control daemon enforces this for its clients; without the daemon it does nothing")
 	case b.o.Card.Usable == 0 && b.r.IsBuiltIn() && b.r.CardName == "":
-		vars = b.envForJob()
 		b.addNote("NO CAP IS SET: PyTorch takes it as a fraction of one card, so name yours with --gpu or --card-memory,")
 		b.addNote("or, on %s (other cards need a larger cap), start the job with: %s", b.r.GPU, runWithCap(b.r, b.r.Quota))
 	default:
-		err = b.setFraction(vars)
+		b.vars = maps.Collect(maps.All(b.r.Env))
+		return b.setFraction(b.vars)
 	}
-	b.setVars(vars)
-	return err
+	return nil
 }
 
 func (b *builder) addNote(format string, args ...any) {
@@ -122,23 +118,20 @@ func (b *builder) correctTotal() cards.Card {
 func EnvForAnyTorch(r answer.Recommendation) map[string]string {
 	env := maps.Clone(r.Env)
 	if settings, ok := env[allocator.EnvConfNew]; ok {
-		if delete(env, allocator.EnvConfNew); !answer.BeforeTorch210(r.Torch) {
-			if _, hidden := env[allocator.EnvConf]; !hidden {
-				env[allocator.EnvConf] = settings
-			}
+		delete(env, allocator.EnvConfNew)
+		if _, hidden := env[allocator.EnvConf]; !hidden && !answer.BeforeTorch210(r.Torch) {
+			env[allocator.EnvConf] = settings
 		}
 	}
 	return env
 }
 
-// envForJob returns a copy of the answer's variables, under names that the job's torch reads.
-func (b *builder) envForJob() map[string]string {
-	vars, env := map[string]string{}, b.r.Env
-	if answer.BeforeTorch210(b.o.Torch) {
-		env = EnvForAnyTorch(b.r)
+// envForTorch returns a copy of the answer's variables, under names that a version of torch reads.
+func envForTorch(r answer.Recommendation, torch string) map[string]string {
+	if answer.BeforeTorch210(torch) {
+		r.Env = EnvForAnyTorch(r)
 	}
-	maps.Copy(vars, env)
-	return vars
+	return maps.Collect(maps.All(r.Env))
 }
 
 // runWithCap returns the command that starts the answer's job under a cap. The cap holds

@@ -114,7 +114,6 @@ func (b *builder) fillHAMi() error {
 	if b.r.QuotaKind == proto.QuotaAllocator {
 		return errors.New("HAMi's limit includes the CUDA context, which an allocator quota does not count: ask with --kind process or device")
 	}
-	b.setVars(b.envForJob())
 	b.GPUMem = wholeMiBUp(b.r.Quota)
 	b.Comments = append(b.Comments, "requests one virtual GPU; gpumem is its memory in MiB")
 	return nil
@@ -148,7 +147,6 @@ func (b *builder) fillDmem() error {
 	if b.r.QuotaKind == proto.QuotaAllocator {
 		return errors.New("the cgroup's dmem.max includes the CUDA context, which an allocator quota does not count: ask with --kind process or device")
 	}
-	b.setVars(b.envForJob())
 	b.Comments = append(b.Comments, untried, "MPS v3 enforces this: driver 615 and CUDA 13.4 or newer, Linux 6.14 or newer with cgroup v2, no MIG; run it as root before the job starts")
 	return nil
 }
@@ -159,7 +157,6 @@ func (b *builder) fillECS() error {
 	if b.r.QuotaKind != proto.QuotaProcess {
 		return fmt.Errorf("ECS uses MPS, which limits the memory of a whole process, so %s cannot be used: ask with --kind process", quotaOf(b.r.QuotaKind))
 	}
-	b.setVars(b.envForJob())
 	b.GPUMem = wholeMiBUp(b.r.Quota)
 	b.Annotations = append([]Pair{{"note", untried}}, b.Annotations...)
 	return nil

@@ -35,7 +35,6 @@ func (b *builder) fillSlurm() error {
 	}
 	if b.r.QuotaKind == proto.QuotaDevice {
 		b.VarNotes = []string{"Slurm cannot limit GPU memory (--mem-per-gpu is host memory): a device quota needs a MIG slice or a whole card"}
-		b.setVars(b.envForJob())
 		return nil
 	}
 	b.VarNotes = []string{"--mem-per-gpu limits only host memory; to limit GPU memory:"}

@@ -75,6 +75,8 @@ type builder struct {
 	Spec
 	r answer.Recommendation
 	o Options
+	// vars become Vars.
+	vars map[string]string
 }
 
 // New returns the specification of a job. It fails if the job does not fit the card, or
@@ -94,13 +96,14 @@ func build(r answer.Recommendation, o Options) (Spec, error) {
 	if o.Card.Usable > 0 && max(r.Quota, r.Card) > o.Card.Usable {
 		return Spec{}, fmt.Errorf("the run needs %s, and the card has %s: it does not fit%s", r.DescribeNeed(), mib(o.Card.Usable), r.Advice.Hint())
 	}
-	b := &builder{r: r, o: o, Spec: Spec{Format: o.Format, Bytes: int64(r.Quota), Comments: describeAnswer(r), Pod: newPod(r, o)}}
+	b := &builder{r: r, o: o, vars: envForTorch(r, o.Torch), Spec: Spec{Format: o.Format, Bytes: int64(r.Quota), Comments: describeAnswer(r), Pod: newPod(r, o)}}
 	fill := map[string]func() error{Slurm: b.fillSlurm, Kubernetes: b.fillKubernetes, DRA: b.fillDRA, HAMi: b.fillHAMi, MPS: b.fillMPS,
 		Dmem: b.fillDmem, ECS: b.fillECS, Env: b.setLimit}[o.Format]
 	if fill == nil {
 		return Spec{}, fmt.Errorf("the format is %q, and must be one of %s", o.Format, strings.Join(Formats(), ", "))
 	}
 	err := fill()
+	b.setVars(b.vars)
 	return b.Spec, err
 }
 
@@ -113,6 +116,7 @@ func CheckEnforceable(r answer.Recommendation, askedOrigin string) error {
 }
 
 func (s *Spec) setVars(vars map[string]string) {
+	s.Vars = nil
 	for _, name := range slices.Sorted(maps.Keys(vars)) {
 		s.Vars = append(s.Vars, Pair{name, vars[name]})
 	}
