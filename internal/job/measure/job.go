@@ -129,9 +129,7 @@ func (j Job) execute(env []string, reports string) (Exit, error) {
 	}()
 	var up <-chan time.Time
 	if j.Limit > 0 {
-		timer := time.NewTimer(j.Limit)
-		defer timer.Stop()
-		up = timer.C
+		up = time.After(j.Limit)
 	}
 	var end Exit
 	for {

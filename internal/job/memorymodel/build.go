@@ -29,9 +29,8 @@ func Build(inputs []Input, stop func() bool) (*Model, error) {
 		meta := in.Run.Meta
 		m.Workload, m.Stack, m.Origin, m.Total = meta.Cell.Workload, meta.Stack, meta.Origin, meta.DeviceTotal
 		m.Guessed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.Guessed, in.Run.Guessed()))))
-		if outside, known := meta.OutsideAllocator(); known {
-			m.Outside = max(m.Outside, outside)
-		}
+		outside, _ := meta.OutsideAllocator()
+		m.Outside = max(m.Outside, outside)
 	}
 	if err := checkSameJob(inputs); err != nil {
 		return nil, err

@@ -99,8 +99,8 @@ func (m *Model) replay(q Question, p *Prediction, stop func() bool) error {
 	if err != nil {
 		return err
 	}
-	run, err := recording.FromProgram(program, trace.Meta{Stack: m.Stack, DeviceTotal: m.Total}, m.Outside).
-		WithTies(m.Family.TieRules()).With(q.Kind, q.Env)
+	meta := trace.Meta{Stack: m.Stack, DeviceTotal: m.Total}
+	run, err := recording.FromProgram(program, m.Family.TieRules(), meta, m.Outside).With(q.Kind, q.Env)
 	if err != nil {
 		return err
 	}

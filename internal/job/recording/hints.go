@@ -31,10 +31,8 @@ type Hints struct {
 // SetHints stores hints in a trace's metadata.
 func SetHints(meta *trace.Meta, h Hints) {
 	text, _ := json.Marshal(h) // numbers and booleans always encode
-	extra := map[string]string{}
-	maps.Copy(extra, meta.Extra)
-	extra[keyHints] = string(text)
-	meta.Extra = extra
+	meta.Extra = maps.Collect(maps.All(meta.Extra))
+	meta.Extra[keyHints] = string(text)
 }
 
 func readHints(meta trace.Meta) Hints {

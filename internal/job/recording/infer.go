@@ -34,8 +34,7 @@ func (r *Run) inferSettings(stop func() bool) error {
 			return err
 		}
 		if report.Mismatches == 0 || set.Expandable {
-			settings := map[string]string{}
-			maps.Copy(settings, r.Meta.Settings)
+			settings := maps.Collect(maps.All(r.Meta.Settings))
 			settings[allocator.EnvConf] = conf
 			r.Meta.Settings, r.recorded, r.wanted, r.gaps.mismatches = settings, set, set, report.Mismatches
 			r.gaps.notes = append(r.gaps.notes, "the file does not name its allocator settings; its events match "+conf)

@@ -3,7 +3,6 @@ package recording
 import (
 	"cmp"
 	"slices"
-	"sort"
 )
 
 const (
@@ -68,7 +67,7 @@ func isSorted(sizes []int64) bool {
 func countRising(sizes []int64) int {
 	var ends []int64 // the lowest end of a subsequence of each length
 	for _, size := range sizes {
-		if i := sort.Search(len(ends), func(i int) bool { return ends[i] >= size }); i < len(ends) {
+		if i, _ := slices.BinarySearch(ends, size); i < len(ends) {
 			ends[i] = size
 		} else {
 			ends = append(ends, size)

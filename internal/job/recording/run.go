@@ -184,20 +184,13 @@ func (r *Run) compile(stop func() bool) error {
 
 // FromProgram wraps what a memory model predicts. outside is the process's memory
 // outside the allocator, 0 if unknown.
-func FromProgram(p *allocator.Program, meta trace.Meta, outside proto.Bytes) *Run {
-	r := &Run{Meta: meta, program: p, exhaustive: true, question: question{kind: proto.QuotaAllocator}}
+func FromProgram(p *allocator.Program, ties allocator.TieRules, meta trace.Meta, outside proto.Bytes) *Run {
+	settings := allocator.Settings{}.WithTies(ties)
+	r := &Run{Meta: meta, program: p, recorded: settings, exhaustive: true, question: question{kind: proto.QuotaAllocator, wanted: settings}}
 	if outside > 0 {
 		r.outside = &outside
 	}
 	return r
-}
-
-// WithTies returns the run under other tie rules. Call it before With.
-func (r *Run) WithTies(rules allocator.TieRules) *Run {
-	out := *r
-	out.recorded = r.recorded.WithTies(rules)
-	out.wanted = out.recorded
-	return &out
 }
 
 // Events returns the events that are replayed. Callers must not change them.
