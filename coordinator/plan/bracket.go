@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"cmp"
+
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -22,12 +24,7 @@ const (
 )
 
 // gridOf is the cell's step.
-func gridOf(c proto.Cell) proto.Bytes {
-	if c.Step > 0 {
-		return c.Step
-	}
-	return proto.DefaultStep
-}
+func gridOf(c proto.Cell) proto.Bytes { return cmp.Or(max(0, c.Step), proto.DefaultStep) }
 
 // totalOf is the memory of the card that a run was made on.
 func totalOf(run *registry.Run) proto.Bytes {
@@ -42,10 +39,7 @@ func totalOf(run *registry.Run) proto.Bytes {
 func limitsOf(rec *registry.Record, total proto.Bytes) limits {
 	lim := limits{step: gridOf(rec.Cell)}
 	lim.min = max(rec.Search.Min.RoundUp(lim.step), lim.step)
-	if total <= 0 {
-		total = largestCard
-	}
-	lim.max = total
+	lim.max = cmp.Or(max(0, total), largestCard)
 	if rec.Search.Max > 0 {
 		lim.max = min(lim.max, rec.Search.Max)
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"hash/fnv"
 	"slices"
 
@@ -30,7 +31,7 @@ func certify(rec *registry.Record, l ledger, lim limits) (s step, missed miss) {
 		return l.settled(predicted(p)), miss{}
 	}
 	if b < lim.min || b > lim.max {
-		return step{}, miss{why: outOfRange(b, lim)}
+		return step{}, miss{why: fmt.Sprintf("the predicted boundary is %s, outside the range from %s to %s", b, lim.min, lim.max)}
 	}
 	claims := claimsOf(p.Boundary, rec.Search.Certify, lim)
 	if varies(rec) {
@@ -38,13 +39,11 @@ func certify(rec *registry.Record, l ledger, lim limits) (s step, missed miss) {
 	}
 	likeliestWrongFirst(p, claims)
 	var missing []aim
-	first := false
-	for i, c := range claims {
+	for _, c := range claims {
 		a := aim{proto.TaskProbe, c.quota}
 		switch v := l.verdict(a); {
 		case v == unknown, c.says == passes && l.unsure(rec, a):
 			missing = append(missing, a)
-			first = first || i == 0
 		case v != c.says:
 			return step{}, miss{at: a, seen: v, why: c.contradicted(b, l.tallies[a].last)}
 		}
@@ -56,10 +55,10 @@ func certify(rec *registry.Record, l ledger, lim limits) (s step, missed miss) {
 		at := aim{proto.TaskProbe, failed[len(failed)-1]}
 		return step{}, miss{at: at, seen: fails, why: claim{at.quota, passes}.contradicted(b, l.tallies[at].last)}
 	}
-	if first {
-		missing = missing[:1]
-	}
 	if len(missing) > 0 {
+		if missing[0].quota == claims[0].quota {
+			missing = missing[:1]
+		}
 		s := l.wanting(missing...)
 		s.expects = true
 		return s, miss{}
@@ -79,20 +78,14 @@ func searchOn(rec *registry.Record, l ledger, lim limits, why string) step {
 	}
 	around.lo = around.hi - lim.step
 	f := search(l.points(), around, lim)
-	at := aim{proto.TaskProbe, f.boundary}
-	switch {
-	case f.noPass:
-		return l.settled(failed(noPass(lim, why)))
-	case f.found && l.unsure(rec, at):
+	if at := (aim{proto.TaskProbe, f.boundary}); f.found && l.unsure(rec, at) {
 		return l.wanting(at)
-	case f.found:
-		s := bisected(f, lim, why)
-		if adapted(rec, l, f) {
-			s.State = proto.CellAdaptive
-		}
-		return l.settled(s)
 	}
-	return l.wanting(probesAt(f.probes)...)
+	s := l.follow(f, lim, why)
+	if f.found && s.settle != nil && adapted(rec, l, f) {
+		s.settle.State = proto.CellAdaptive
+	}
+	return s
 }
 
 const (

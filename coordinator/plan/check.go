@@ -16,9 +16,6 @@ func decideCheck(rec *registry.Record, l ledger, at place) step {
 	if rec.Search.Strategy == proto.StrategyBisect {
 		run = aim{kind: proto.TaskProbe, quota: rec.Check.Cap}
 	}
-	if reason, ok := l.exhausted(); ok {
-		return l.settled(failed(reason))
-	}
 	switch l.verdict(run) {
 	case unknown:
 		// Some jobs accept only certain sizes, so a crash is not tried again.

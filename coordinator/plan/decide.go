@@ -28,18 +28,18 @@ func decide(rec *registry.Record, at place) step {
 		return step{}
 	}
 	l := readLedger(rec)
-	if rec.IsCheck() {
-		return decideCheck(rec, l, at)
-	}
 	if reason, ok := l.exhausted(); ok {
 		return l.settled(failed(reason))
+	}
+	if rec.IsCheck() {
+		return decideCheck(rec, l, at)
 	}
 	recording := aim{kind: proto.TaskRecord}
 	switch l.verdict(recording) {
 	case unknown:
 		return borrow(rec, l, at)
 	case fails:
-		return l.settled(failed(tooSmallCard(l.tallies[recording].last)))
+		return l.settled(failed("needs more memory than the card has: it ran out of memory without a cap (" + l.tallies[recording].last + ")"))
 	}
 	run := rec.Recording()
 	lim := limitsOf(rec, totalOf(run))
@@ -170,20 +170,20 @@ func missed(rec *registry.Record) bool {
 // bisect searches with probes alone. why says why no prediction leads it; it is
 // empty when the matrix asked for bisection.
 func bisect(l ledger, lim limits, br bracket, why string) step {
-	f := search(l.points(), br, lim)
+	return l.follow(search(l.points(), br, lim), lim, why)
+}
+
+// follow turns what a search has found into the next step: the cell's settlement, or more probes.
+func (l ledger) follow(f finding, lim limits, why string) step {
 	switch {
 	case f.noPass:
-		return l.settled(failed(noPass(lim, why)))
+		return l.settled(failed(sentences(fmt.Sprintf("does not pass at the largest quota of the range, %s (quota.max, or the whole card)", lim.max), why)))
 	case f.found:
 		return l.settled(bisected(f, lim, why))
 	}
-	return l.wanting(probesAt(f.probes)...)
-}
-
-func probesAt(quotas []proto.Bytes) []aim {
-	aims := make([]aim, len(quotas))
-	for i, q := range quotas {
-		aims[i] = aim{kind: proto.TaskProbe, quota: q}
+	var aims []aim
+	for _, q := range f.probes {
+		aims = append(aims, aim{proto.TaskProbe, q})
 	}
-	return aims
+	return l.wanting(aims...)
 }

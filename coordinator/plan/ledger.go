@@ -32,11 +32,9 @@ const (
 	fails
 )
 
-// tally counts the runs of one aim.
+// tally counts the runs of one aim by their verdict.
 type tally struct {
-	passed, failed, outside int
-	repeats, elsewhere      int
-	gaveUp                  bool
+	runs map[proto.Verdict]int
 	// last is the newest run's outcome and reason, for people.
 	last string
 }
@@ -59,11 +57,15 @@ func readLedger(rec *registry.Record) ledger {
 		}
 		t := l.tallies[a]
 		if t == nil {
-			t = &tally{}
+			t = &tally{runs: map[proto.Verdict]int{}}
 			l.tallies[a] = t
 			l.order = append(l.order, a)
 		}
-		t.count(r)
+		t.runs[r.Outcome.Verdict()]++
+		t.last = string(r.Outcome)
+		if r.Why != "" {
+			t.last += ": " + r.Why
+		}
 	}
 	for _, o := range rec.Open {
 		l.open = append(l.open, aim{o.Task.Kind, o.Task.Quota})
@@ -75,34 +77,7 @@ func readLedger(rec *registry.Record) ledger {
 // counts. Edges that probes have seen do; what made a former search give up
 // does not, or the new one would end where the old one did.
 func lasting(a aim, v proto.Verdict) bool {
-	switch v {
-	case proto.VerdictPass:
-		return true
-	case proto.VerdictFail, proto.VerdictConfirm:
-		return a.kind == proto.TaskProbe
-	}
-	return false
-}
-
-func (t *tally) count(r registry.Run) {
-	t.last = string(r.Outcome)
-	if r.Why != "" {
-		t.last += ": " + r.Why
-	}
-	switch r.Outcome.Verdict() {
-	case proto.VerdictPass:
-		t.passed++
-	case proto.VerdictFail:
-		t.failed++
-	case proto.VerdictConfirm:
-		t.outside++
-	case proto.VerdictRepeat:
-		t.repeats++
-	case proto.VerdictElsewhere:
-		t.elsewhere++
-	case proto.VerdictGiveUp:
-		t.gaveUp = true
-	}
+	return v == proto.VerdictPass || a.kind == proto.TaskProbe && (v == proto.VerdictFail || v == proto.VerdictConfirm)
 }
 
 // verdict: a refusal by the quota or the card decides at once. One outside the
@@ -112,9 +87,9 @@ func (l ledger) verdict(a aim) verdict {
 	switch {
 	case t == nil:
 		return unknown
-	case t.failed > 0 || t.outside >= 2:
+	case t.runs[proto.VerdictFail] > 0 || t.runs[proto.VerdictConfirm] >= 2:
 		return fails
-	case t.passed >= 2 || t.passed == 1 && t.outside == 0:
+	case t.runs[proto.VerdictPass] >= 2 || t.runs[proto.VerdictPass] == 1 && t.runs[proto.VerdictConfirm] == 0:
 		return passes
 	}
 	return unknown
@@ -125,13 +100,13 @@ func (l ledger) exhausted() (reason string, ok bool) {
 	for _, a := range l.order {
 		t := l.tallies[a]
 		switch {
-		case t.gaveUp:
+		case t.runs[proto.VerdictGiveUp] > 0:
 			return fmt.Sprintf("no run of this cell can succeed; %s: %s", a, t.last), true
 		case l.verdict(a) != unknown:
-		case t.repeats >= maxRepeats:
-			return fmt.Sprintf("gave up after %d runs that neither passed nor ran out of memory; %s: %s", t.repeats, a, t.last), true
-		case t.elsewhere >= maxElsewhere:
-			return fmt.Sprintf("gave up after %d runs that were disturbed by other processes or a faulty agent; %s: %s", t.elsewhere, a, t.last), true
+		case t.runs[proto.VerdictRepeat] >= maxRepeats:
+			return fmt.Sprintf("gave up after %d runs that neither passed nor ran out of memory; %s: %s", t.runs[proto.VerdictRepeat], a, t.last), true
+		case t.runs[proto.VerdictElsewhere] >= maxElsewhere:
+			return fmt.Sprintf("gave up after %d runs that were disturbed by other processes or a faulty agent; %s: %s", t.runs[proto.VerdictElsewhere], a, t.last), true
 		}
 	}
 	return "", false

@@ -203,7 +203,7 @@ const twice = 2
 // unsure is a quota that has to be probed again: where runs differ, one pass is
 // not enough.
 func (l ledger) unsure(rec *registry.Record, a aim) bool {
-	return varies(rec) && l.verdict(a) == passes && l.tallies[a].passed < twice
+	return varies(rec) && l.verdict(a) == passes && l.tallies[a].runs[proto.VerdictPass] < twice
 }
 
 // caught reports whether a probe passed after a refusal: the workload went on

@@ -28,7 +28,6 @@ type point struct {
 
 // place is what a family says of one of its cells.
 type place struct {
-	shares bool
 	// record: the cell is to make a recording for its family, or for itself
 	// when it does not share.
 	record bool
@@ -75,7 +74,7 @@ func (pt *point) assign(moved *pending[*memo]) {
 	f := pt.family
 	record, inDomain := f.records(pt), f.program.Covers(*pt.cell)
 	for _, m := range pt.members {
-		next := place{shares: m.traits.shares, record: !m.traits.shares || record && m == pt.recorder}
+		next := place{record: !m.traits.shares || record && m == pt.recorder}
 		switch {
 		case !m.traits.waits:
 		case pt.donor != nil:

@@ -166,7 +166,7 @@ func (f *wholeFamily) covers(pt *point) bool {
 func (f *wholeFamily) assign(pt *point, record, trusted bool, total proto.Bytes) {
 	covered := trusted && f.covers(pt)
 	for _, m := range pt.members {
-		next := place{shares: m.traits.shares, record: !m.traits.shares || record && m == pt.recorder}
+		next := place{record: !m.traits.shares || record && m == pt.recorder}
 		switch {
 		case !m.traits.waits:
 		case pt.donor != nil:

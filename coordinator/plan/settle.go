@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -29,9 +30,7 @@ func certified(rec *registry.Record, l ledger, lim limits) registry.Settlement {
 	s := registry.Settlement{State: proto.CellCertified, Boundary: document(p), Reason: taught(p)}
 	if caught(rec) {
 		s.State = proto.CellAdaptive
-		if s.Reason == "" {
-			s.Reason = "the job catches an out-of-memory error and then passes"
-		}
+		s.Reason = cmp.Or(s.Reason, "the job catches an out-of-memory error and then passes")
 	}
 	if s.State == proto.CellCertified && p.Lesson != nil && !varies(rec) {
 		s.Reason = sentences(s.Reason, "the boundary was predicted again from that run and then certified, so there is nothing to do")
@@ -79,18 +78,6 @@ func document(p proto.Prediction) proto.Boundary {
 		b.FailBands = []proto.Band{}
 	}
 	return b
-}
-
-func noPass(lim limits, why string) string {
-	return sentences(fmt.Sprintf("does not pass at the largest quota of the range, %s (quota.max, or the whole card)", lim.max), why)
-}
-
-func tooSmallCard(last string) string {
-	return "needs more memory than the card has: it ran out of memory without a cap (" + last + ")"
-}
-
-func outOfRange(b proto.Bytes, lim limits) string {
-	return fmt.Sprintf("the predicted boundary is %s, outside the range from %s to %s", b, lim.min, lim.max)
 }
 
 // contradicted says what was predicted and what was seen.

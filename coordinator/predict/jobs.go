@@ -30,7 +30,7 @@ type jobs[K comparable] struct {
 	// all, so that none waits for the owner.
 	done chan<- func()
 	wg   sync.WaitGroup
-	// spawn runs work beside the caller; nil is a goroutine, see ended.
+	// spawn runs work beside the caller; nil is a goroutine, which wg counts.
 	spawn func(work func())
 }
 
@@ -88,13 +88,3 @@ func (j *jobs[K]) now() time.Time { return time.Unix(0, j.audits) }
 // audited lets failed keys be started once more, those that failed often not each
 // time.
 func (j *jobs[K]) audited() { j.audits++ }
-
-// ended is closed when all work has ended; no more may be started.
-func (j *jobs[K]) ended() <-chan struct{} {
-	ended := make(chan struct{})
-	go func() { // ends with the work
-		j.wg.Wait()
-		close(ended)
-	}()
-	return ended
-}

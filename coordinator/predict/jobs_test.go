@@ -84,5 +84,5 @@ func TestFailuresBackOff(t *testing.T) {
 	if j.audited(); !try(down) {
 		t.Error("after a success the first failure is not tried again at the next audit")
 	}
-	<-j.ended()
+	j.wg.Wait()
 }

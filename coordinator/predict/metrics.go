@@ -37,7 +37,3 @@ func newMetrics() *metrics {
 		fits: metric.Counters("fits_total", "Memory formulas that this coordinator fitted to measured peaks, by result.", "result", fitCommitted, fitRefused),
 	}
 }
-
-func (m *metrics) register(to prometheus.Registerer) error {
-	return metric.Register(to, m.replays, m.replaySeconds, m.builds, m.fits)
-}

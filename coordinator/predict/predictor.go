@@ -19,6 +19,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -64,7 +65,7 @@ type Predictor struct {
 func New(workers int, deps Deps) (*Predictor, error) {
 	pr := &Predictor{Deps: deps, programs: &Programs{}, gridAnswers: &replay.Answers{}, metrics: newMetrics(), workers: workers,
 		room: make(chan struct{}, workers+1)} // and one that makes a program
-	return pr, pr.metrics.register(deps.Metrics)
+	return pr, metric.Register(deps.Metrics, pr.metrics.replays, pr.metrics.replaySeconds, pr.metrics.builds, pr.metrics.fits)
 }
 
 // Programs are those that were read lately, for others who ask.

@@ -124,14 +124,16 @@ const endTimeout = 5 * time.Second
 // largest that there may be take up to half a minute: what is left behind commits
 // nothing, and no other job takes its room before it has ended.
 func (t *Term) End() {
-	late := time.NewTimer(endTimeout)
-	defer late.Stop()
-	for _, ended := range []<-chan struct{}{t.replays.ended(), t.builds.ended(), t.fits.ended()} {
-		select {
-		case <-ended:
-		case <-late.C:
-			t.Log.Info("stopping without waiting for a recording that is still being read")
-			return
-		}
+	ended := make(chan struct{})
+	go func() { // ends with the work
+		t.replays.wg.Wait()
+		t.builds.wg.Wait()
+		t.fits.wg.Wait()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+	case <-time.After(endTimeout):
+		t.Log.Info("stopping without waiting for a recording that is still being read")
 	}
 }

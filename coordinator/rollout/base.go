@@ -68,16 +68,16 @@ func BaseOf(v registry.View, s *registry.Sweep) (base *registry.Sweep, driver st
 // BaseInService is BaseOf, but among older drivers it prefers the one that most agents
 // still have: that is the change which most nodes face.
 func BaseInService(v registry.View, s *registry.Sweep, agents []proto.AgentInfo) (base *registry.Sweep, driver string, newer bool) {
-	var b bases
-	b.countAgents(agents)
+	b := bases{agents: countAgents(agents)}
 	return b.of(v, s)
 }
 
-func (b *bases) countAgents(agents []proto.AgentInfo) {
-	b.agents = map[proto.Pool]int{}
+func countAgents(agents []proto.AgentInfo) map[proto.Pool]int {
+	perPool := map[proto.Pool]int{}
 	for _, a := range agents {
-		b.agents[a.Stack.Pool(a.Origin)]++
+		perPool[a.Stack.Pool(a.Origin)]++
 	}
+	return perPool
 }
 
 // of is BaseOf.
@@ -147,11 +147,9 @@ func oneIf(condition bool) int {
 // DriversToCompare picks two drivers of one sweep: its newest, and of the others the one
 // that most agents have. ok is false unless it has several.
 func DriversToCompare(r proto.Report, agents []proto.AgentInfo) (before, after string, ok bool) {
-	var b bases
-	b.countAgents(agents)
-	count := map[string]int{}
+	perPool, count := countAgents(agents), map[string]int{}
 	for _, c := range r.Cells {
-		count[c.Driver] = b.agents[proto.PoolOf(c.Origin, c.GPU, c.Driver)]
+		count[c.Driver] = perPool[proto.PoolOf(c.Origin, c.GPU, c.Driver)]
 	}
 	drivers := slices.SortedFunc(maps.Keys(count), func(x, y string) int { return versions(y, x) })
 	if len(drivers) < 2 {

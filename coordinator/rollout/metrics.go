@@ -19,7 +19,7 @@ const (
 
 type metrics struct {
 	sweeps, comparisons *prometheus.CounterVec
-	verdicts            *verdicts
+	verdicts            prometheus.Collector
 }
 
 func newMetrics(reg Registry) *metrics {
@@ -28,41 +28,30 @@ func newMetrics(reg Registry) *metrics {
 			sweepQueued, sweepHeld, sweepRefused),
 		comparisons: metric.Counters("comparisons_total", "Automatic comparisons of a sweep with the previous driver's, by verdict.", "verdict",
 			verdictLabels()...),
-		verdicts: &verdicts{reg, prometheus.NewDesc("oomfleet_sweeps_compared", "Stored comparisons of a sweep with the previous driver's, by origin and verdict.", []string{"origin", "verdict"}, nil)},
+		verdicts: countVerdicts(reg),
 	}
 }
 
-func (m *metrics) register(to prometheus.Registerer) error {
-	return metric.Register(to, m.sweeps, m.comparisons, m.verdicts)
-}
-
-// verdicts reads a gauge off the node's replica when it is collected, so that it
-// is true on every node and after every restart.
-type verdicts struct {
-	registry Registry
-	compared *prometheus.Desc
-}
-
-// Describe implements prometheus.Collector.
-func (c *verdicts) Describe(to chan<- *prometheus.Desc) { to <- c.compared }
-
-// Collect implements prometheus.Collector. It gives every verdict of an origin that has sweeps, so that an alert sees a
-// zero and not a gap.
-func (c *verdicts) Collect(to chan<- prometheus.Metric) {
-	counts := map[proto.Origin]map[string]int{}
-	for _, s := range c.registry.View().Sweeps {
-		if counts[s.Origin] == nil {
-			counts[s.Origin] = map[string]int{}
+// countVerdicts reads a gauge off the node's replica when it is collected, so that it is true on every node and after
+// every restart. It gives every verdict of an origin that has sweeps, so that an alert sees a zero and not a gap.
+func countVerdicts(reg Registry) prometheus.Collector {
+	compared := metric.Desc("sweeps_compared", "Stored comparisons of a sweep with the previous driver's, by origin and verdict.", "origin", "verdict")
+	return metric.Gauges(func(set metric.Setter) {
+		counts := map[proto.Origin]map[string]int{}
+		for _, s := range reg.View().Sweeps {
+			if counts[s.Origin] == nil {
+				counts[s.Origin] = map[string]int{}
+			}
+			if t := Trigger(s); s.Rollout != nil && s.Rollout.Verdict != nil && (t == nil || t.Kind != proto.TriggerRepeat) {
+				counts[s.Origin][verdictLabel(s.Rollout.Verdict.Verdict)]++
+			}
 		}
-		if t := Trigger(s); s.Rollout != nil && s.Rollout.Verdict != nil && (t == nil || t.Kind != proto.TriggerRepeat) {
-			counts[s.Origin][verdictLabel(s.Rollout.Verdict.Verdict)]++
+		for origin, count := range counts {
+			for _, label := range verdictLabels() {
+				set(compared, float64(count[label]), string(origin), label)
+			}
 		}
-	}
-	for origin, count := range counts {
-		for _, label := range verdictLabels() {
-			to <- prometheus.MustNewConstMetric(c.compared, prometheus.GaugeValue, float64(count[label]), string(origin), label)
-		}
-	}
+	}, compared)
 }
 
 func verdictLabels() []string {

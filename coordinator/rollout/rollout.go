@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
+	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -54,7 +55,7 @@ type Rollouts struct {
 // New fails where the metrics are registered already.
 func New(deps Deps) (*Rollouts, error) {
 	r := &Rollouts{Deps: deps, metrics: newMetrics(deps.Registry)}
-	return r, r.metrics.register(deps.Metrics)
+	return r, metric.Register(deps.Metrics, r.metrics.sweeps, r.metrics.comparisons, r.metrics.verdicts)
 }
 
 // Term is what one term of leadership remembers of rollouts. It saves work and
@@ -66,10 +67,10 @@ type Term struct {
 }
 
 // Begin begins a term.
-func (r *Rollouts) Begin() *Term { return &Term{Rollouts: r} }
+func (r *Rollouts) Begin() *Term { return &Term{r, newMemory()} }
 
 // Forget drops what was seen of a registry that a backup has replaced.
-func (t *Term) Forget() { t.memory = memory{} }
+func (t *Term) Forget() { t.memory = newMemory() }
 
 type memory struct {
 	// orders names the orders and stacks of the last look at which nothing was
@@ -86,11 +87,12 @@ type memory struct {
 	expansions   expansions
 }
 
+func newMemory() memory {
+	return memory{told: map[string]bool{}, incomparable: map[proto.MatrixID]bool{}}
+}
+
 // once reports whether this is said for the first time in this term.
 func (m *memory) once(text string) bool {
-	if m.told == nil {
-		m.told = make(map[string]bool)
-	}
 	first := !m.told[text]
 	m.told[text] = true
 	return first

@@ -152,8 +152,7 @@ func known(v registry.View, origin proto.Origin, cells []proto.Cell) bool {
 func startedToday(v registry.View, order *registry.Sweep, now time.Time) int {
 	n := 0
 	for _, s := range v.Sweeps {
-		if s.Rollout != nil && s.Rollout.Trigger != nil && s.Rollout.Trigger.Kind == proto.TriggerNewStack &&
-			s.Name == order.Name && s.Origin == order.Origin && now.Sub(s.Submitted) < rolloutDay {
+		if t := Trigger(s); t != nil && t.Kind == proto.TriggerNewStack && s.Name == order.Name && s.Origin == order.Origin && now.Sub(s.Submitted) < rolloutDay {
 			n++
 		}
 	}

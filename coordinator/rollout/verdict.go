@@ -26,7 +26,7 @@ func (t *Term) Judge(ctx context.Context) error {
 		return nil
 	}
 	if t.Online != nil {
-		t.bases.countAgents(t.Online())
+		t.bases.agents = countAgents(t.Online())
 	}
 	for _, s := range settled {
 		if s.Rollout != nil && s.Rollout.Verdict != nil || t.incomparable[s.ID] {
@@ -54,9 +54,6 @@ func (t *Term) compareSweep(ctx context.Context, v registry.View, s *registry.Sw
 		return err
 	})
 	if err != nil {
-		if t.incomparable == nil {
-			t.incomparable = make(map[proto.MatrixID]bool)
-		}
 		t.incomparable[s.ID] = true
 		t.Log.Warn("sweep cannot be compared with the one before", "sweep", about.ID, "error", err)
 		return nil
@@ -101,13 +98,10 @@ func (t *Term) repeatUndecided(ctx context.Context, v registry.View, s *registry
 	if err != nil {
 		return fmt.Errorf("list the agents that repeat cells: %w", err)
 	}
-	served := make(map[proto.Pool]bool)
-	for _, a := range agents {
-		served[a.Stack.Pool(a.Origin)] = true
-	}
+	served := countAgents(agents)
 	cells = slices.DeleteFunc(cells, func(id proto.CellID) bool {
 		rec := v.Records.Get(registry.Key{Origin: s.Origin, Cell: id})
-		return rec == nil || !served[proto.PoolOf(s.Origin, rec.Cell.GPU, rec.Cell.Driver)]
+		return rec == nil || served[proto.PoolOf(s.Origin, rec.Cell.GPU, rec.Cell.Driver)] == 0
 	})
 	if len(cells) == 0 {
 		t.Log.Warn("inconclusive cells cannot be repeated: no agent with their GPU and driver is online", "sweep", s.ID)

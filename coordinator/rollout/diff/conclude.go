@@ -2,6 +2,7 @@ package diff
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -101,18 +102,13 @@ func fromTo(from, to string) string { return strings.Join(slices.Compact([]strin
 // Signed is a difference for people, to the MiB: "+40 MiB". One of less than
 // half a MiB is shown in bytes.
 func Signed(b proto.Bytes) string {
-	size := max(b, -b)
-	sign := "+"
-	if b < 0 {
-		sign = "-"
-	}
-	if size == 0 {
+	switch {
+	case b == 0:
 		return "0"
+	case max(b, -b) < proto.MiB/2:
+		return fmt.Sprintf("%+d B", int64(b))
 	}
-	if size < proto.MiB/2 {
-		return fmt.Sprintf("%s%d B", sign, int64(size))
-	}
-	return fmt.Sprintf("%s%d MiB", sign, int64((size+proto.MiB/2)/proto.MiB))
+	return fmt.Sprintf("%+.0f MiB", math.Round(float64(b)/float64(proto.MiB)))
 }
 
 func plural(n int, what string) string {
