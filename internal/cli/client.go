@@ -48,9 +48,9 @@ func (a *App) WithClient(run func(ctx context.Context, client *api.Client, args 
 }
 
 // HasCode reports whether a coordinator refused a request with one of the codes.
-func HasCode(err error, codes ...string) bool {
+func HasCode[Code ~string](err error, codes ...Code) bool {
 	p, ok := errors.AsType[*api.Problem](err)
-	return ok && slices.Contains(codes, p.Code)
+	return ok && slices.Contains(codes, Code(p.Code))
 }
 
 // Explain turns an API error into the command's: a bad matrix shows every

@@ -81,6 +81,13 @@ func (t *Table) Field(name, text string) {
 	}
 }
 
+// Fields writes each text as a Field of the same name.
+func (t *Table) Fields(name string, texts []string) {
+	for _, text := range texts {
+		t.Field(name, text)
+	}
+}
+
 // ScreenWidth is how many columns a table or a note may take.
 const ScreenWidth = 120
 
@@ -88,6 +95,14 @@ const ScreenWidth = 120
 // first one indented further.
 func WriteNote(w io.Writer, indent, text string) error {
 	_, err := fmt.Fprintln(w, indent+strings.ReplaceAll(Wrap(text, ScreenWidth-len(indent)-2), "\n", "\n"+indent+"  "))
+	return err
+}
+
+// WriteNotes writes each sentence as WriteNote does, after a label like "note: ".
+func WriteNotes(w io.Writer, indent, label string, texts []string) (err error) {
+	for _, text := range texts {
+		err = cmp.Or(err, WriteNote(w, indent, label+text))
+	}
 	return err
 }
 

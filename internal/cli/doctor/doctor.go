@@ -1,3 +1,6 @@
+// Package doctor holds the command that explains an out-of-memory error. It parses
+// flags and prints; decisions belong to the packages that it calls. Start reading at
+// Commands.
 package doctor
 
 import (
@@ -46,8 +49,12 @@ type diagnosis struct {
 	next    []string // commands
 }
 
-func (a *app) doctorCommand() *cobra.Command {
-	return &cobra.Command{Use: "doctor FILE|-", Short: "Explain an out-of-memory error from a log or snapshot, and what to do", Args: cobra.ExactArgs(1),
+type app struct{ *cli.App }
+
+// Commands returns the command doctor.
+func Commands(shared *cli.App) []*cobra.Command {
+	a := &app{shared}
+	return []*cobra.Command{{Use: "doctor FILE|-", Short: "Explain an out-of-memory error from a log or snapshot, and what to do", Args: cobra.ExactArgs(1),
 		Long: `Doctor reads an error message, a log of any size, a PyTorch memory snapshot or a
 trace. It says which memory ran out, why, and what to try next. Logs and snapshots
 may be gzipped. It needs no fleet and no GPU. See also: fleetctl help logs.`,
@@ -67,7 +74,7 @@ may be gzipped. It needs no fleet and no GPU. See also: fleetctl help logs.`,
 				d.Advice += " Next: " + strings.Join(d.next, ", then ")
 			}
 			return cli.WriteJSON(a.Out, d.DoctorDocument)
-		}}
+		}}}
 }
 
 func (a *app) diagnoseLog(path string) (diagnosis, error) {
@@ -224,7 +231,7 @@ func (d diagnosis) write(w io.Writer) error {
 
 // doctorKind is a kind as a sentence, without its full stop.
 func doctorKind(kind string) string {
-	words := map[string]string{
+	return map[string]string{
 		outcome.KindOOM:              "The GPU ran out of memory",
 		outcome.KindAtCap:            "The job reached its cap on GPU memory",
 		outcome.KindOtherTenant:      "The GPU ran out of memory because other processes are using it",
@@ -244,6 +251,5 @@ func doctorKind(kind string) string {
 		outcome.KindEnvFault:         "The problem is the machine, its driver or a setting",
 		outcome.KindNotOOM:           "No out-of-memory error was found",
 		outcome.KindUnrecognised:     "An unknown error mentions memory",
-	}
-	return words[kind]
+	}[kind]
 }

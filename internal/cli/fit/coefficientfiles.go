@@ -29,18 +29,14 @@ func (a *app) exportCommand() *cobra.Command {
 		Long: `Export writes the newest coefficients. "fit predict" reads the JSON form, and
 "coefficients import" loads it into another fleet. The CSV form has one line for
 each term, for spreadsheets.`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			if format != "json" && format != "csv" {
 				return exitcode.Usagef("--format must be json or csv, not %q", format)
 			}
 			if a.JSON && format == "csv" {
 				return exitcode.Usagef("--json and --format csv exclude each other")
 			}
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			answer, err := client.Coefficients(cmd.Context(), read.query())
+			answer, err := client.Coefficients(ctx, read.query())
 			if err != nil {
 				return a.Explain(err)
 			}
@@ -56,7 +52,7 @@ each term, for spreadsheets.`,
 			}
 			n := len(answer.Coefficients)
 			return a.Print(exported{File: file, Coefficients: n}, "%s: %d coefficients\n", file, n)
-		}}
+		})}
 	read.add(c)
 	read.addRevision(c)
 	c.Flags().StringVar(&format, "format", "json", "json or csv")
@@ -110,16 +106,12 @@ func (a *app) importCommand() *cobra.Command {
 coefficients never mix with measured or simulated ones: ask for them with
 --origin imported. Warnings about the table are printed and stored with them.`,
 		Example: "  fleetctl coefficients import my_runs.csv --gpu 'NVIDIA GeForce RTX 5090' --driver 575.57.08",
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
 			models, err := a.readImport(args[0], labels)
 			if err != nil {
 				return err
 			}
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			reply, err := cli.UntilLeader(cmd.Context(), func(ctx context.Context) (coordinator.ImportReply, error) { return client.Import(ctx, models) })
+			reply, err := cli.UntilLeader(ctx, func(ctx context.Context) (coordinator.ImportReply, error) { return client.Import(ctx, models) })
 			if err != nil {
 				return a.Explain(err)
 			}
@@ -137,7 +129,7 @@ coefficients never mix with measured or simulated ones: ask for them with
 				fmt.Fprintf(a.Out, "%s: %s, revision %d (%s)\n", GroupLabel(g.Group), word, g.Revision, strings.Join(g.Targets, ", "))
 			}
 			return nil
-		}}
+		})}
 	labels.add(c)
 	return c
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/cli"
@@ -87,12 +86,9 @@ func writeBill(w io.Writer, g groupFit) error {
 func billText(rows []billRow) string {
 	worst := slices.MaxFunc(rows, func(a, b billRow) int { return cmp.Compare(a.run.Process-a.run.Weights, b.run.Process-b.run.Weights) })
 	p := worst.run
-	parts := []string{
-		fmt.Sprintf("%.2f GiB of activations and other tensors", cli.InGiB(worst.activations)),
-		fmt.Sprintf("%.2f GiB that PyTorch's allocator keeps cached", cli.InGiB(worst.cache)),
-		fmt.Sprintf("%.2f GiB outside PyTorch (context, modules, libraries)", cli.InGiB(worst.beside)),
-	}
-	text := fmt.Sprintf("at L%d B%d a process takes %.2f GiB: %.2f GiB of weights, %s", p.SeqLen, p.Batch, cli.InGiB(p.Process), cli.InGiB(worst.weights), strings.Join(parts, ", "))
+	text := fmt.Sprintf("at L%d B%d a process takes %s GiB: %s GiB of weights, %s GiB of activations and other tensors, "+
+		"%s GiB that PyTorch's allocator keeps cached, %s GiB outside PyTorch (context, modules, libraries)",
+		p.SeqLen, p.Batch, twoDigits(p.Process), twoDigits(worst.weights), twoDigits(worst.activations), twoDigits(worst.cache), twoDigits(worst.beside))
 	if p.Weights > 0 && p.Weights-worst.weights > p.Weights/100 {
 		text += fmt.Sprintf("; the table states %.2f GiB of weights, %.2f GiB more than the peaks allow", cli.InGiB(p.Weights), cli.InGiB(p.Weights-worst.weights))
 	}

@@ -117,7 +117,8 @@ func (a *app) fitRuns(name string, groups []runtable.RunGroup) ([]groupFit, erro
 			return nil, exitcode.WrongInput(fmt.Errorf("fit %s: %w", GroupLabel(g.Group), err))
 		}
 		for _, r := range rows {
-			if isInRange(r.Point, coefficients) {
+			// A fit that leaves runs out narrows its range.
+			if slices.ContainsFunc(coefficients, func(c proto.Coefficients) bool { return c.Domain.Contains(r.Point.SeqLen, r.Point.Batch) }) {
 				fitted++
 			} else {
 				leftOut["that the formula does not follow"]++
@@ -140,13 +141,6 @@ func (a *app) fitRuns(name string, groups []runtable.RunGroup) ([]groupFit, erro
 		fmt.Fprintln(a.Err, text)
 	}
 	return all, nil
-}
-
-// isInRange reports whether a run went into a fit. A fit that leaves runs out narrows its range.
-func isInRange(p fit.Point, all []proto.Coefficients) bool {
-	return slices.ContainsFunc(all, func(c proto.Coefficients) bool {
-		return c.Domain.Contains(p.SeqLen, p.Batch)
-	})
 }
 
 func describeReason(r runtable.Reason) string {
@@ -194,13 +188,8 @@ func writeFits(w io.Writer, all []groupFit) error {
 		for _, c := range g.coefficients {
 			t.Formula(c, 64, fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel), cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch), fmt.Sprint(c.Points))
 		}
-		if err := errors.Join(t.Flush(), writeBill(w, g)); err != nil {
+		if err := errors.Join(t.Flush(), writeBill(w, g), cli.WriteNotes(w, "  ", "note: ", notesOf(g.coefficients))); err != nil {
 			return err
-		}
-		for _, note := range notesOf(g.coefficients) {
-			if err := cli.WriteNote(w, "  ", "note: "+note); err != nil {
-				return err
-			}
 		}
 		fmt.Fprintln(w)
 	}

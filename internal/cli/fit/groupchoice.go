@@ -1,6 +1,7 @@
 package fit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -113,14 +114,11 @@ func choiceFlags(c proto.Coefficients) []string {
 	add("--cuda", g.CUDA)
 	add("--torch", g.Torch)
 	add("--chunk-size", fmt.Sprint(g.ChunkSize))
-	env := []string{"--env none"}
-	if len(g.Env) > 0 {
-		env = env[:0]
-		for _, name := range slices.Sorted(maps.Keys(g.Env)) {
-			env = append(env, "--env "+cli.Quoted(name+"="+g.Env[name]))
-		}
+	var env []string
+	for _, name := range slices.Sorted(maps.Keys(g.Env)) {
+		env = append(env, "--env "+cli.Quoted(name+"="+g.Env[name]))
 	}
-	out = append(out, strings.Join(env, " "))
+	out = append(out, cmp.Or(strings.Join(env, " "), "--env none"))
 	add("--kind", string(c.QuotaKind))
 	add("--origin", string(c.Origin))
 	return out

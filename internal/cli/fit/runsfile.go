@@ -75,19 +75,16 @@ func (a *app) groupRuns(data []byte, name string, labels importLabels) ([]runtab
 		return nil, err
 	}
 	table, err := runtable.Read(data, options)
-	var bad *runtable.Problems
-	switch {
-	case errors.As(err, &bad):
+	switch bad, isBad := errors.AsType[*runtable.Problems](err); {
+	case isBad:
 		return nil, exitcode.Usagef("%s has errors\n%w", name, bad)
 	case err != nil:
 		return nil, exitcode.WrongInput(fmt.Errorf("%s: %w", name, err))
 	case len(table.Rows) == 0:
 		return nil, exitcode.Usagef("%s has no runs", name)
 	}
-	for _, text := range table.Taken {
-		if err := cli.WriteNote(a.Err, "", text); err != nil {
-			return nil, fmt.Errorf("print a note: %w", err)
-		}
+	if err := cli.WriteNotes(a.Err, "", "", table.Taken); err != nil {
+		return nil, fmt.Errorf("print a note: %w", err)
 	}
 	return table.SplitGroups(), nil
 }

@@ -43,10 +43,7 @@ func (o *options) readInput(paths []string, spool foldplan.Spool) (input *foldpl
 			}
 		}
 	}
-	if err := input.CheckProteins(); err != nil {
-		return nil, nil, exitcode.WrongInput(err)
-	}
-	return input, notes, nil
+	return input, notes, exitcode.WrongInput(input.CheckProteins())
 }
 
 func (o *options) readFile(input *foldplan.Input, path string, needsSequences bool) error {

@@ -43,9 +43,7 @@ func (o *options) print(p *foldplan.Plan) error {
 		label = " "
 	}
 	o.addSkipped(t, p)
-	for _, note := range p.Notes {
-		t.Field("note", note)
-	}
+	t.Fields("note", p.Notes)
 	o.addNextStep(t, p)
 	if err := t.Flush(); err != nil || !o.explain || p.Planned() == 0 {
 		return err

@@ -75,15 +75,11 @@ func (a *app) build(ctx context.Context, o buildOptions, paths []string) error {
 	}
 	t := cli.NewTable(a.Out)
 	t.Field("model", fmt.Sprintf("%s, from %d recordings of %s", o.output, len(paths), cmp.Or(m.Workload.String(), "one job")))
-	for _, line := range m.DescribeRanges() {
-		t.Field("covers", line)
-	}
+	t.Fields("covers", m.DescribeRanges())
 	if m.Limited != nil {
 		t.Field("limit", "larger sizes cannot be predicted: "+m.Limited.Error())
 	} else {
-		for _, line := range memorymodel.DescribeErrors(m.LeftOut) {
-			t.Field("error", line)
-		}
+		t.Fields("error", memorymodel.DescribeErrors(m.LeftOut))
 	}
 	t.Row("next", "fleetctl program predict "+cli.Quoted(o.output)+suggestFlags(m, inputs[len(inputs)-1].Size))
 	return t.Flush()

@@ -99,9 +99,7 @@ func (a *app) writePrediction(p memorymodel.Prediction, o predictOptions, questi
 	t.Row("peak reserved", cli.MiB(proto.Bytes(p.PeakReserved)))
 	t.Row("peak allocated", cli.MiB(proto.Bytes(p.PeakAllocated)))
 	t.Field("for", question)
-	for _, line := range memorymodel.DescribeErrors(p.LeftOut) {
-		t.Field("error", line)
-	}
+	t.Fields("error", memorymodel.DescribeErrors(p.LeftOut))
 	switch {
 	case p.Highest > p.Boundary.Boundary.Boundary:
 		t.Field("note", "an estimate: if kernels take other workspaces at this size, the boundary may reach "+cli.MiB(p.Highest))
@@ -110,8 +108,6 @@ func (a *app) writePrediction(p memorymodel.Prediction, o predictOptions, questi
 	case p.Layout:
 		t.Field("note", "the boundary can move with the addresses that the driver assigns, usually by a few MiB")
 	}
-	for _, note := range p.Notes {
-		t.Field("note", note)
-	}
+	t.Fields("note", p.Notes)
 	return t.Flush()
 }

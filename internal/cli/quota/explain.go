@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -57,26 +58,20 @@ func writeExplanation(w io.Writer, r api.Recommendation) error {
 	if x := r.Translation; x != nil {
 		t.Field("converted", translationText(*x))
 	}
-	if err := t.Flush(); err != nil {
-		return fmt.Errorf("write the answer: %w", err)
-	}
+	err := t.Flush()
 	if len(r.Article) > 0 {
 		fmt.Fprintln(w)
 		t = cli.NewTable(w, "RULE OF THUMB", "ASKS FOR", "AGAINST THE QUOTA", "FROM")
 		for _, rule := range r.Article {
 			t.Row(rule.Rule, gib(rule.Asks), againstText(rule), rule.Basis)
 		}
-		if err := t.Flush(); err != nil {
-			return fmt.Errorf("write the answer: %w", err)
-		}
+		err = cmp.Or(err, t.Flush())
 	}
-	for i, note := range r.Notes {
-		if i == 0 {
-			fmt.Fprintln(w)
-		}
-		if err := cli.WriteNote(w, "", "note: "+note); err != nil {
-			return fmt.Errorf("write the answer: %w", err)
-		}
+	if len(r.Notes) > 0 {
+		fmt.Fprintln(w)
+	}
+	if err := cmp.Or(err, cli.WriteNotes(w, "", "note: ", r.Notes)); err != nil {
+		return fmt.Errorf("write the answer: %w", err)
 	}
 	return nil
 }

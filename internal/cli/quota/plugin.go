@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 )
@@ -61,7 +61,7 @@ func (f *pluginFlags) ask(ctx context.Context, client *api.Client, lengths strin
 		f.question.CardMemory = ""
 		r, err = once(driver)
 	}
-	if isRefusal(err, quota.UnknownDriver) && driver == quota.AllDrivers { // an older coordinator
+	if cli.HasCode(err, quota.UnknownDriver) && driver == quota.AllDrivers { // an older coordinator
 		r, err = once("")
 	}
 	if p, ok := errors.AsType[*api.Problem](err); ok { // a job cannot ask for that
@@ -71,9 +71,4 @@ func (f *pluginFlags) ask(ctx context.Context, client *api.Client, lengths strin
 		return r, err
 	}
 	return r, exitcode.WrongInput(jobspec.CheckEnforceable(r, f.question.Origin))
-}
-
-func isRefusal(err error, codes ...quota.Code) bool {
-	p, ok := errors.AsType[*api.Problem](err)
-	return ok && slices.Contains(codes, quota.Code(p.Code))
 }

@@ -124,7 +124,7 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 	if err != nil {
 		return quotaflags.Explain(a.App, err)
 	}
-	if old, _ := os.ReadFile(f.out); table.ReplacesFleetTable(string(old)) && cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER")) == "" {
+	if old, _ := os.ReadFile(f.out); table.ReplacesFleetTable(string(old)) && !a.NamesServer() {
 		return fmt.Errorf("no coordinator answers on this machine, so %s stays as it is: name one with --server, or give --server none for built-in data", f.out)
 	}
 	for _, file := range [][2]string{{filepath.Join(header.HookDir, "sitecustomize.py"), recorder.CapHook()}, {f.out, table.String()}} {
@@ -170,7 +170,7 @@ func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *j
 	for i := range f.to - f.from + 1 {
 		length := strconv.Itoa(f.from + i)
 		switch r, err := f.ask(ctx, client, length); {
-		case isRefusal(err, quota.OutsideDomain):
+		case cli.HasCode(err, quota.OutsideDomain):
 			table.AddRefusal(length, err)
 		case err != nil:
 			return 0, err // of the fleet or of the question, not of this length
@@ -188,7 +188,7 @@ func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *j
 func (f slurmTable) addRanges(ctx context.Context, client *api.Client, table *jobspec.SlurmTable, ranges []string) (answered int, err error) {
 	for i, lengths := range ranges {
 		r, err := f.ask(ctx, client, lengths)
-		if isRefusal(err, quota.OutsideDomain, quota.NotCovered, quota.BadQuestion) || api.TookTooLong(err) {
+		if cli.HasCode(err, quota.OutsideDomain, quota.NotCovered, quota.BadQuestion) || api.TookTooLong(err) {
 			table.AddRefusal(ranges[len(ranges)-1], err)
 			return i, nil
 		}

@@ -80,10 +80,10 @@ func (a *app) explainRefusal(ctx context.Context, q *request, err error) error {
 	if all := cards.All(); q.GPU == "" && q.CardMemory == "" {
 		memory = all[len(all)-1].Usable
 	}
-	if isRefusal(err, quota.NothingFits) { // its message has a remedy
+	if cli.HasCode(err, quota.NothingFits) { // its message has a remedy
 		return q.addTooLong(quotaflags.Explain(a.App, err), a.describeTooLong(ctx, q, memory, false))
 	}
-	if isRefusal(err, quota.OutsideDomain) {
+	if cli.HasCode(err, quota.OutsideDomain) {
 		if tooLong := a.describeTooLong(ctx, q, memory, true); tooLong != "" {
 			return exitcode.Usagef("%s", strings.TrimSpace("too long: "+tooLong+"\n"+q.suggestPlan()))
 		}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/url"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -51,7 +50,7 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (an
 		q.Del("card_memory")
 		q.Del("torch")
 		return call(client, ctx, q)
-	case slices.Contains([]quota.Code{quota.NotCovered, quota.OutsideDomain, quota.UnknownDriver}, quota.Code(p.Code)) && !q.Has("origin") && !a.UsesBuiltIn(ctx):
+	case cli.HasCode(err, quota.NotCovered, quota.OutsideDomain, quota.UnknownDriver) && !q.Has("origin") && !a.UsesBuiltIn(ctx):
 		if client, errOpen := builtin.Client(); errOpen == nil {
 			other, errOther := call(client, ctx, q)
 			if errOther == nil && !a.NamesServer() && !asksForFleetDrivers(q, p) {

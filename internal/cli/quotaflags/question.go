@@ -75,10 +75,8 @@ func (f *Question) Check(length, batch bool) error {
 	case !(f.Risk >= 0.0001 && f.Risk <= 0.5):
 		return exitcode.Usagef("--risk is %g, and must be a probability between 0.0001 and 0.5", f.Risk)
 	}
-	if f.Kind != "" {
-		if _, err := proto.ParseQuotaKind(f.Kind); err != nil {
-			return exitcode.Usagef("--kind: %w", err)
-		}
+	if _, err := proto.ParseQuotaKind(f.Kind); err != nil && f.Kind != "" {
+		return exitcode.Usagef("--kind: %w", err)
 	}
 	if _, err := proto.ParseOrigin(f.Origin); err != nil && f.Origin != "" {
 		return exitcode.Usagef("--origin: %w", err)
@@ -137,12 +135,8 @@ func Explain(a *cli.App, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return errors.New("interrupted")
 	}
-	var p *api.Problem
-	if !errors.As(err, &p) {
-		return a.Explain(err)
-	}
-	switch p.GetStatus() {
-	case http.StatusBadRequest, http.StatusNotFound, http.StatusUnprocessableEntity:
+	p, refused := errors.AsType[*api.Problem](err)
+	if refused && slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusUnprocessableEntity}, p.GetStatus()) {
 		// The API speaks of parameters; here they are flags.
 		return exitcode.Usagef("%s", strings.NewReplacer(": ask with origin ", ": --origin ", "or ask to extrapolate", "or --extrapolate",
 			"name one with gpu and driver", "name one with --gpu and --driver", "name one with gpu", "name one with --gpu", "name one with param", "name one with --param",

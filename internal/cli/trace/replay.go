@@ -109,9 +109,7 @@ outcome is "undetermined".`,
 			t.Row("peak allocated", cli.MiB(proto.Bytes(d.PeakAlloc)))
 			t.Row("allocator retries", fmt.Sprint(d.Retries))
 			t.Row("refused request", cli.MiB(proto.Bytes(d.TriedBytes)))
-			for _, note := range d.Notes {
-				t.Field("note", note)
-			}
+			t.Fields("note", d.Notes)
 			if d.Note != "" {
 				t.Field("note", d.Note)
 			}

@@ -1,3 +1,6 @@
+// Package trace holds the commands that list, replay, convert and show recordings. They
+// parse flags and print; decisions belong to the packages that they call. Start reading
+// at Commands.
 package trace
 
 import (
@@ -13,12 +16,16 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-func (a *app) traceCommand() *cobra.Command {
+type app struct{ *cli.App }
+
+// Commands returns this package's top-level commands.
+func Commands(shared *cli.App) []*cobra.Command {
+	a := &app{shared}
 	c := &cobra.Command{Use: "trace", Short: "Recorded allocator traces: list, fetch, replay"}
 	a.ServerFlag(c)
 	c.AddCommand(a.traceListCommand(), a.traceGetCommand(), a.traceReplayCommand(), a.traceBoundaryCommand(), a.traceWhatIfCommand(),
 		a.traceTopCommand(), a.traceDiffCommand(), a.traceConvertCommand(), a.traceShowCommand(), a.traceGCCommand())
-	return c
+	return []*cobra.Command{c}
 }
 
 func (a *app) traceListCommand() *cobra.Command {
@@ -68,31 +75,27 @@ the trace store instead, from which whoever has it can fetch this one file for
 comes (sha256sum) with DIGEST. That needs a store that clients can reach:
 traces.public_url in the coordinators' configuration, or an S3 service that is
 not on their own machine. The first 8 or more digits of DIGEST are enough.`,
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
 			if link && out != "" {
 				return exitcode.Usagef("--url prints an address and --output writes a file: give one of them")
 			}
 			if !digestOrStart.MatchString(args[0]) {
 				return exitcode.Usagef("%q is not a trace: it is named by 64 lower-case hexadecimal digits; trace list shows them", args[0])
 			}
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			digest, err := a.completeDigest(cmd.Context(), client, args[0])
+			digest, err := a.completeDigest(ctx, client, args[0])
 			if err != nil {
 				return err
 			}
 			if link {
-				return a.traceURL(cmd.Context(), client, digest)
+				return a.traceURL(ctx, client, digest)
 			}
 			out = cmp.Or(out, args[0]+".parquet")
-			size, err := a.fetchTrace(cmd.Context(), client, digest, out)
+			size, err := a.fetchTrace(ctx, client, digest, out)
 			if err != nil {
 				return err
 			}
 			return a.Print(map[string]any{"digest": digest, "size_bytes": size, "file": out}, "%s: %s, content matches its digest\n", out, proto.Bytes(size))
-		}}
+		})}
 	c.Flags().StringVarP(&out, "output", "o", "", "file to write (default DIGEST.parquet)")
 	c.Flags().BoolVar(&link, "url", false, "print a download URL that is valid for 15 minutes")
 	return c

@@ -119,12 +119,8 @@ func (j *judged) write(w io.Writer) error {
 	for _, guess := range res.Guessed {
 		t.Field("guessed", cli.OneLine(guess))
 	}
-	for _, warning := range res.Warnings {
-		t.Field("warning", warning)
-	}
-	for _, note := range res.Notes {
-		t.Field("note", note)
-	}
+	t.Fields("warning", res.Warnings)
+	t.Fields("note", res.Notes)
 	if !res.Exact() {
 		t.Field("next", b.RecordNext)
 	}

@@ -2,7 +2,6 @@ package trace
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
@@ -45,14 +44,11 @@ func (a *app) traceConvertCommand() *cobra.Command {
 				return err
 			}
 			events := len(rec.Events) - rec.Missing.Before
-			if a.JSON {
-				return cli.WriteJSON(a.Out, map[string]any{"file": out, "events": events})
-			}
-			fmt.Fprintf(a.Out, "%s: %d events\n", out, events)
+			hint := ""
 			if isPprof(out) {
-				fmt.Fprintf(a.Out, "for a flame graph: go tool pprof -http=localhost:8080 %s\n", cli.Quoted(out))
+				hint = "for a flame graph: go tool pprof -http=localhost:8080 " + cli.Quoted(out) + "\n"
 			}
-			return nil
+			return a.Print(map[string]any{"file": out, "events": events}, "%s: %d events\n%s", out, events, hint)
 		}}
 	c.Flags().StringVarP(&out, "output", "o", "", "file to write: .parquet, .pickle or .pprof (required)")
 	f.addDevice(c)

@@ -23,16 +23,12 @@ results that never came or are kept no longer, superseded programs, abandoned up
 With --dry-run it is only listed. A coordinator whose configuration has traces.keep
 does the same by itself every six hours.`,
 		Example: "  fleetctl trace gc --dry-run\n  fleetctl trace gc --keep 336h",
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			if keep < 24*time.Hour {
 				return exitcode.Usagef("--keep %s must be at least 24h, so that uploads outlast a NATS outage", keep)
 			}
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
 			r.KeepSeconds = int(keep.Seconds())
-			got, err := cli.UntilLeader(cmd.Context(), func(ctx context.Context) (coordinator.Collection, error) { return client.Collect(ctx, r) })
+			got, err := cli.UntilLeader(ctx, func(ctx context.Context) (coordinator.Collection, error) { return client.Collect(ctx, r) })
 			if err != nil {
 				return a.Explain(err)
 			}
@@ -54,7 +50,7 @@ does the same by itself every six hours.`,
 			}
 			fmt.Fprintf(a.Out, "%d objects, %s: %d in use, %d too recent to delete, %d unused; %s\n", got.Objects, got.Size, got.Referred, got.Young, got.Found, did)
 			return nil
-		}}
+		})}
 	c.Flags().DurationVar(&keep, "keep", 7*24*time.Hour, "delete only unused objects that are older than this")
 	c.Flags().BoolVar(&r.DryRun, "dry-run", false, "list what would be deleted, and delete nothing")
 	c.Flags().BoolVar(&r.Force, "force", false, "proceed even if most of the store would be deleted")

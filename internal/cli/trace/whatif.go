@@ -91,10 +91,8 @@ func writeComparisons(w io.Writer, file string, rows []recording.Comparison, bou
 		notes = append(notes, "* not searched in full: a larger quota may still fail (--exhaustive searches all)")
 	}
 	fmt.Fprintln(w)
-	for _, note := range notes {
-		if err := cli.WriteNote(w, "", "note: "+note); err != nil {
-			return err
-		}
+	if err := cli.WriteNotes(w, "", "note: ", notes); err != nil {
+		return err
 	}
 	if bounds != nil {
 		return cli.WriteNote(w, "", "next: "+bounds.RecordNext)
