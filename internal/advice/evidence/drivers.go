@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // maxDrivers is how many drivers one question may list.
@@ -119,7 +118,12 @@ func (f *Fleet) sweptScopes(q answer.Question) (swept []scope, err error) {
 	return swept, nil
 }
 
-func (s scope) lastRun() uint64 { return cmp.Or(s.facts.card, &registry.Run{}).Index }
+func (s scope) lastRun() uint64 {
+	if run := s.facts.card; run != nil {
+		return run.Index
+	}
+	return 0
+}
 
 // answer gets a recommendation for each driver from the ask function, and merges them into one that is safe for all.
 func (d *driverScopes) answer(q answer.Question, ask func(scope, answer.Question) (answer.Recommendation, error)) (answer.Recommendation, error) {

@@ -56,7 +56,12 @@ func predictForOtherTorch(in *query, r *registry.Record, tested string) finding 
 }
 
 // torch returns the torch version of the workload's newest run. It is empty if no run reported a version.
-func (s scope) torch() string { return cmp.Or(s.facts.torch, &registry.Run{}).Stack.Torch }
+func (s scope) torch() string {
+	if run := s.facts.torch; run != nil {
+		return run.Stack.Torch
+	}
+	return ""
+}
 
 // jobSettings are a job's allocator settings, with notes on them for the user.
 type jobSettings struct {
