@@ -206,6 +206,7 @@ func TestWhichResultsAJobMeans(t *testing.T) {
 		{"no fleet", fleetOf(), job(100, 1), "not_covered"},
 		{"a sweep has only begun", fleetOf(cell(100, 1)), job(100, 1), "not_covered"},
 		{"another workload", drivers, job(100, 1, workload("other")), "not_covered"},
+		{"formulas count as finished", withFormulas(fleetOf(cell(100, 1, ofWorkload("begun"), recorded(700))), 1, linear("cap", 400, 2)), job(100, 1, workload("other")), "not_covered"},
 		{"several GPUs", gpus, job(100, 1), "ambiguous"},
 		{"a short name", gpus, job(100, 1, gpu("4090")), "boundary 1000 1010 1726"},
 		{"a word of a name", gpus, job(100, 1, gpu("sxm4")), "boundary 2000 2020 2736"},

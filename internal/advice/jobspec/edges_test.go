@@ -145,3 +145,11 @@ func TestSlurmTableRowsAndRanges(t *testing.T) {
 		t.Error("only built-in data in place of a fleet's is a replacement")
 	}
 }
+
+func TestABriefSpecKeepsItsNotesOnlyInAShell(t *testing.T) {
+	for format, kept := range map[string]bool{Env: true, Slurm: false} {
+		if s, err := New(ofCap(), Options{Format: format}); err != nil || (s.Brief().VarNotes != nil) != kept {
+			t.Errorf("%s: %q: %v", format, s.Brief().VarNotes, err)
+		}
+	}
+}

@@ -14,5 +14,8 @@
 //   - Tests see read-only files, empty temporary folders and no network (confine_test.go), because
 //     a faulty sandbox writes where it should not. The machine must allow user namespaces.
 //
+// The run fails if the tests catch fewer than 85 % of all faults. A sample fails only if it falls short
+// by more than chance explains (verdict_test.go). A fault costs about 3.5 s of processor time.
+//
 // Start reading at BenchmarkMutants.
 package mutants
