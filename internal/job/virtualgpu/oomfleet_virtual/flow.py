@@ -22,7 +22,9 @@ HOST_CALL = re.compile(
 COLLECTING = {"append", "extend", "add", "update"}
 READING = {"item", "tolist", "numpy", "cpu", "int", "float", "bool"}
 # Calls that turn floats into a count or into positions. Pixels become uint8.
-COUNTING = re.compile(r"(int|round|(.*\.)?(ceil|floor|rint|where|argwhere|nonzero|flatnonzero|unique))\(|.*\.astype\(\W*(np\.|numpy\.)?int")
+COUNTING = re.compile(r"(int|round|set|(.*\.)?(ceil|floor|rint|where|argwhere|nonzero|flatnonzero|unique))\(|.*\.astype\(\W*(np\.|numpy\.)?int")
+# The functions of json and NumPy that write values, with those that read them back.
+READERS = {"dump": "load", "dumps": "loads", "save": "load", "savez": "load", "savetxt": "loadtxt"}
 # Names under which a script keeps its best score, or the state that it saves.
 RECORD = re.compile(r"best|checkpoint|ckpt", re.IGNORECASE)
 ASSIGNMENTS = (ast.Assign, ast.AugAssign, ast.AnnAssign)
@@ -41,7 +43,8 @@ class Flow:
         self.affected: set[ast.AST] = set()
         self.checked: set[ast.AST] = set()
         self.kept: set[str] = set()  # names that a branch stores or computes with, which must not hold tensors
-        self.becomes_count = False
+        self.is_count = False  # what is being followed has become a count or positions
+        self.reaches_card = self.count_reaches_card = False
         self.may_escape = False  # code that was not read could use the value too
 
     def classify(self, node: ast.stmt, outcome: bool | None) -> str:
@@ -59,7 +62,7 @@ class Flow:
                     self.follow(read)
         except (ReachesCardError, RecursionError):
             return "value"
-        if self.kept - numbers - {name.id for name in self.affected if isinstance(name, ast.Name)}:
+        if self.reaches_card or self.kept - numbers - {name.id for name in self.affected if isinstance(name, ast.Name)}:
             return "value"
         return kind or ("output" if self.may_escape else "")
 
@@ -78,10 +81,19 @@ class Flow:
         return "limit" if stays else ""
 
     def follow(self, node: ast.AST) -> None:
-        """Follows an affected expression outwards, to the statement that uses it."""
+        """Follows an affected expression, and notes whether it reaches the card."""
         if node in self.affected:
             return
         self.affected.add(node)
+        was_count = self.is_count
+        try:
+            self.follow_outwards(node)
+        except ReachesCardError:
+            self.reaches_card = True
+            self.count_reaches_card |= self.is_count
+        self.is_count = was_count
+
+    def follow_outwards(self, node: ast.AST) -> None:
         for outer in list_ancestors(node):
             if isinstance(node, ast.stmt):
                 break
@@ -94,8 +106,8 @@ class Flow:
                 self.may_escape = True
                 return
             if isinstance(outer, ast.Call):
-                self.becomes_count |= bool(COUNTING.match(ast.unparse(outer)))
                 self.check_call(outer)
+                self.follow_file(outer)
             elif isinstance(outer, CONDITIONALS):
                 self.check_calls(*(part for part in ast.iter_child_nodes(outer) if part is not node))
             node = outer
@@ -123,7 +135,7 @@ class Flow:
             self.follow_everywhere(target.attr)
         elif isinstance(target, (ast.Name, ast.arg)):
             is_record = bool(RECORD.search(ast.unparse(target)))
-            uses = next(module for module in self.modules if module.tree is list_ancestors(target)[-1]).find_uses(target, is_record)
+            uses = self.find_module(target).find_uses(target, is_record)
             if not uses and ast.unparse(target) != "_" and not is_record:
                 raise ReachesCardError
             for use in uses:
@@ -145,6 +157,18 @@ class Flow:
                 self.follow(use)
             elif len(parts) == len(affected):  # otherwise this caller gets another of the function's results
                 self.follow_target(parts[affected.index(True)])
+
+    def follow_file(self, call: ast.Call) -> None:
+        """Follows a value that a call writes, to the later lines that may read it back."""
+        package, _, name = ast.unparse(call.func).rpartition(".")
+        module = self.find_module(call)
+        if name in READERS and module.imports.get(package) in HOST_PACKAGES:
+            for reader in module.members[READERS[name]]:
+                if isinstance(reader, ast.Attribute) and ast.unparse(reader.value) == package and reader.lineno >= call.lineno:
+                    self.follow(reader)
+
+    def find_module(self, node: ast.AST) -> Module:
+        return next(module for module in self.modules if module.tree is list_ancestors(node)[-1])
 
     def check_branch(self, owner: ast.AST, statements: list[ast.stmt]) -> None:
         """Checks statements that run only for some values."""
@@ -170,7 +194,8 @@ class Flow:
 
     def check_call(self, call: ast.Call) -> None:
         """Checks a call that is given an affected value, or that runs only for some values."""
-        name, root = name_call(call), ast.unparse(call.func).partition(".")[0]
+        name, root = name_call(call), re.split(r"\W", ast.unparse(call.func))[0]
+        self.is_count |= bool(COUNTING.match(ast.unparse(call)))
         is_host = HOST_CALL.fullmatch(name) or any(module.imports.get(root) in HOST_PACKAGES for module in self.modules)
         if is_host or call in self.checked or name == "tensor" and all(keyword.arg == "dtype" for keyword in call.keywords):
             return
@@ -199,7 +224,7 @@ def classify_line(modules: list[Module], is_library: bool, line: int, outcome: b
         return "", outcome
     flow = Flow(modules, is_library)
     kind = flow.classify(node, outcome)
-    if kind == "value" and is_float and outcome is None and not flow.becomes_count:
+    if kind == "value" and is_float and outcome is None and not flow.count_reaches_card:
         return "output", None  # most floats that leave PyTorch are results, or go back into tensors of a fixed size
     forced = find_better_branch(node) if kind == "value" and outcome is not None else None
     if forced is not None and Flow(modules, is_library, forced).classify(node, outcome) == "best":

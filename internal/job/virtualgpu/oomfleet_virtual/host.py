@@ -23,6 +23,7 @@ MAX_UNKNOWN_FLOATS = 1 << 13
 
 # virtual_is_on_card in memory.c. The library is loaded before this module.
 is_on_card = ctypes.CFUNCTYPE(ctypes.c_bool, ctypes.c_void_p)(("virtual_is_on_card", ctypes.CDLL(None)))
+noise = torch.Generator().manual_seed(0)
 
 
 def storage_of(tensor: Tensor) -> int:
@@ -102,6 +103,18 @@ def fill_placeholder(tensor: Tensor) -> None:
     if tensor.numel() <= MAX_UNKNOWN_FLOATS or not tensor.is_floating_point() and is_small(tensor):
         with contextlib.suppress(RuntimeError, ValueError):
             on_host(tensor).fill_(tensor.is_floating_point())
+
+
+def vary_rows(tensor: Tensor) -> None:
+    """Makes the rows of a made-up CPU matrix differ, since a solver like scikit-learn's SVC may never end on equal ones.
+
+    It writes zeros and ones, which are also valid as labels and masks. A matrix without equal rows is left alone.
+    """
+    values = tensor.data
+    if values.is_floating_point() and not values.is_cuda and values.dim() == 2 and min(values.shape) > 1 and values.numel() <= 16 * MAX_INTEGERS:
+        with contextlib.suppress(RuntimeError):  # an expanded tensor cannot be written
+            if len(values.sum(1).unique()) < len(values):
+                values.bernoulli_(0.5, generator=noise)
 
 
 def select_everything(name: str, args: tuple[Any, ...], is_known: Callable[[Tensor], bool]) -> tuple[Any, ...]:

@@ -21,7 +21,7 @@ LIBRARY_READS = {
     r"/distributed_c10d\.py:": "",  # objects that ranks exchange really travel
     r"/openfold_utils/loss\.py:compute_tm$": "",  # ESMFold picks the best of a protein's scores
     r"/torch/optim/lr_scheduler\.py:": "",
-    r"/(json/encoder|yaml/representer)\.py:": "",  # they test each float for NaN
+    r"/yaml/representer\.py:": "",  # it tests each float for NaN
     r"/timm/utils/checkpoint_saver\.py:": "",  # ranks the files that it keeps
     r"/generation/utils\.py:_beam_search$": "limit",  # no beam ends, since no token counts as the last: see Values.compute
     r"/transformers/(tokenization_\w+\.py:\w*decode|utils/generic\.py:(to_py_obj|<lambda>)|generation/streamers\.py:)": "output",

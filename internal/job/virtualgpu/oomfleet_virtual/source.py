@@ -48,7 +48,8 @@ class Module:
 
     def find_statement(self, line: int) -> ast.stmt | None:
         """Returns the innermost statement on a line. Of `if done: break`, that is the `if`."""
-        return max((node for node in self.statements if spans(node, node, line)), key=lambda node: node.lineno, default=None)
+        around = [node for node in self.statements if spans(node, node, line)]
+        return max(around, key=lambda node: (node.lineno, not isinstance(node, ast.With)), default=None)
 
     def find_uses(self, target: ast.Name | ast.arg, runs_once: bool) -> list[ast.AST]:
         """Returns the reads of a variable that may see what target stores. Of a caller's list that is changed, there are none.

@@ -269,6 +269,8 @@ class Values(torch.overrides.TorchFunctionMode):
     def read(self, name: str, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         """Runs a function that turns a tensor into a Python value."""
         inputs = find_tensors(args, [])
+        if name in ("numpy", "__array__") and not self.knowledge.is_known(inputs[0]):
+            host.vary_rows(inputs[0])
         before, self.answer.count = self.answer.count, FROM_MEMORY
         try:
             result = func(*args, **kwargs)

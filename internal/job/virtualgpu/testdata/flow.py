@@ -191,6 +191,27 @@ show(picture)
 ----
 print(int(float(loss)))  # floats: none
 ----
+import json
+json.dump(durations.tolist(), open("durations.json", "w"))  # reads: value
+frames = x.repeat_interleave(torch.tensor(json.load(open("durations.json"))))
+----
+import json
+with open("durations.json", "w") as file: json.dump(durations.tolist(), file)  # floats: value
+frames = torch.tensor([round(v) for v in json.load(open("durations.json"))], device="cuda")
+----
+import json
+config = json.load(open("config.json"))
+json.dump(build(config)(x).tolist(), open("labels.json", "w"))  # reads: none
+----
+from sklearn.cluster import DBSCAN
+clusters = DBSCAN().fit(features.numpy()).labels_  # floats: value
+head = nn.Linear(64, len(set(clusters)))
+targets = torch.as_tensor(clusters)
+----
+scores = output.numpy()  # floats: output
+print(int(scores.max()))
+plot(scores)
+----
 longest = max(lengths)  # true: value
 torch.empty(longest)
 """

@@ -152,6 +152,10 @@ assert subprocess.getstatusoutput("nvidia-smi -L -i 1")[0] == 6 and subprocess.g
 rates = (ctypes.c_uint * 2)(7, 7)
 assert ctypes.CDLL("libnvidia-ml.so.1").nvmlDeviceGetUtilizationRates(1, rates) == 0 and list(rates) == [0, 0]
 
+# Made-up rows differ when they reach NumPy, and true labels beside them stay.
+assert len(numpy.unique(layer.weight[:15, :64].clone().detach().cpu().numpy(), axis=0)) == 15
+assert torch.cat([scores.detach().cpu() * 0, torch.arange(15.0)[:, None]], 1).numpy()[-1, -1] == 14  # guess: output
+
 # Floats that become a size are reported, and so are integers that last until the script ends.
 torch.empty(int(scores[0, :4].detach().cpu().numpy().sum()) % 8, device="cuda")  # guess: value
 labels = scores.argmax(-1).tolist()  # guess: value
