@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"strconv"
 
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -11,18 +12,11 @@ import (
 // Backup streams the registry as one file; the caller closes it, and looks at it
 // with ReadBackup before trusting it. With consistent it is the leader's.
 func (c *Client) Backup(ctx context.Context, consistent bool) (io.ReadCloser, error) {
-	path := backupPath
-	if consistent {
-		path += "?" + paramConsistent + "=true"
-	}
-	return c.download(ctx, path, backupType)
+	return c.download(ctx, backupPath+"?"+paramConsistent+"="+strconv.FormatBool(consistent), backupType)
 }
 
 // Restore replaces the registry by a backup.
 func (c *Client) Restore(ctx context.Context, file []byte, force bool) (out registry.Restored, err error) {
-	path := restorePath
-	if force {
-		path += "?force=true"
-	}
+	path := restorePath + "?force=" + strconv.FormatBool(force)
 	return exchange[registry.Restored](ctx, c, request{method: http.MethodPost, path: path, body: file, kind: backupType}, nil)
 }

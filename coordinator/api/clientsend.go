@@ -184,10 +184,7 @@ func (c *Client) healthy(ctx context.Context, base string) bool {
 		return false
 	}
 	answer, err := c.http.Do(req)
-	if err != nil {
-		return false
-	}
-	return answer.Body.Close() == nil
+	return err == nil && answer.Body.Close() == nil
 }
 
 // cancelBody ends a request's context with its body.

@@ -96,8 +96,7 @@ func (s *server) registerQuota(h huma.API) {
 			return a.Answer(quota.Job{Question: q})
 		}))
 	d.registerCoefficients(h)
-	d.registerBackward(h)
-	d.registerCompare(h)
+	d.registerSearches(h)
 	d.registerStream(h)
 	s.registerRollout(h, d)
 }

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -49,7 +48,7 @@ type compareQuery struct {
 	With []string `query:"with,explode" required:"true" doc:"FIELD=VALUE in which the second question differs: seq_len, batch, chunk_size, gpu, driver, workload, param=KEY=VALUE, env=KEY=VALUE (env= for none); may be repeated"`
 }
 
-func (d *adviser) registerBackward(h huma.API) {
+func (d *adviser) registerSearches(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "max-seq-len", Method: http.MethodGet, Path: "/v1/quota/max-seq-len", Summary: "The largest length that fits a quota"},
 		questionRoute(d, (*lengthQuery).question, func(a quota.Adviser, q quota.Question, in *lengthQuery) (Largest, error) {
 			q.Batch = in.Batch
@@ -64,23 +63,18 @@ func (d *adviser) registerBackward(h huma.API) {
 		questionRoute(d, (*replicaQuery).question, func(a quota.Adviser, q quota.Question, in *replicaQuery) (Replicas, error) {
 			return a.ReplicasOn(q, proto.Bytes(in.Card))
 		}))
+	huma.Register(h, huma.Operation{OperationID: "compare-quotas", Method: http.MethodGet, Path: "/v1/quota/compare", Summary: "Two quotas side by side"},
+		questionRoute(d, (*compareQuery).questions, func(a quota.Adviser, q [2]quota.Question, _ *compareQuery) (QuotaComparison, error) {
+			return a.Compare(q[0], q[1])
+		}))
 }
 
-func (d *adviser) registerCompare(h huma.API) {
-	huma.Register(h, huma.Operation{OperationID: "compare-quotas", Method: http.MethodGet, Path: "/v1/quota/compare", Summary: "Two quotas side by side"},
-		func(ctx context.Context, in *compareQuery) (*body[QuotaComparison], error) {
-			one, err := in.question()
-			if err != nil {
-				return nil, err
-			}
-			other, err := differing(one, in.With)
-			if err != nil {
-				return nil, err
-			}
-			return answered(ctx, d, func(a quota.Adviser) (QuotaComparison, error) {
-				return a.Compare(one, other)
-			})
-		})
+// questions returns the two questions to compare.
+func (in *compareQuery) questions() (both [2]quota.Question, err error) {
+	if both[0], err = in.question(); err == nil {
+		both[1], err = differing(both[0], in.With)
+	}
+	return both, err
 }
 
 // differing is a question with some fields changed; env and param replace the

@@ -23,10 +23,6 @@ type File struct {
 // OpenFile reads a recording of whatever form and checks that it can be replayed.
 // stop, when not nil, ends the work.
 func OpenFile(path string, log *slog.Logger, stop func() bool) (*File, error) {
-	views, err := parseViews()
-	if err != nil {
-		return nil, err
-	}
 	r, err := openRun(path, stop)
 	if err != nil {
 		return nil, err
@@ -40,7 +36,7 @@ func OpenFile(path string, log *slog.Logger, stop func() bool) (*File, error) {
 		return nil, err
 	}
 	r.File = filepath.Base(path)
-	s := &site{log: log, views: views, cache: newRunCache(0)}
+	s := &site{log: log, views: parseViews(), cache: newRunCache(0)}
 	s.cache.add(r)
 	return &File{s, r}, nil
 }

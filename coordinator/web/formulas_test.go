@@ -37,10 +37,7 @@ func TestChartHasTheFormulaAndTheRunsOfOneBatch(t *testing.T) {
 	if y := d.Chart.Points[0].Y; y <= 0 || math.Abs(100*capY/side-y) > 0.1 {
 		t.Errorf("the cap of 920 MiB does not end at the boundary of 920 MiB: %s, %+v", d.Chart.Cap, d.Chart.Points[0])
 	}
-	views, err := parseViews()
-	if err != nil {
-		t.Fatal(err)
-	}
+	views := parseViews()
 	var page strings.Builder
 	if err := views["coefficients"].Execute(&page, frame{Data: d}); err != nil {
 		t.Fatal(err)

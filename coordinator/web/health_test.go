@@ -10,10 +10,7 @@ import (
 )
 
 func TestHealthShowsFailures(t *testing.T) {
-	views, err := parseViews()
-	if err != nil {
-		t.Fatal(err)
-	}
+	views := parseViews()
 	data := healthData{Members: []api.ClusterMember{{Why: "connection refused"}},
 		Parts: []partHealth{judgeCluster(api.ClusterStatus{Alarm: true}), partHealth{"Queue (NATS)", good, "working"}.unless(errors.New("<timeout>"))}}
 	var page strings.Builder

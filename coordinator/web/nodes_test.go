@@ -15,10 +15,7 @@ func TestNodesByDriver(t *testing.T) {
 	}
 	groups := api.GroupAgents([]proto.AgentInfo{on("b", "570"), on("<c>", "580"), on("a", "570"), on("b", "570")})
 	judged := &registry.Summary{Rollout: &proto.Rollout{Verdict: &proto.SweepVerdict{Summary: "need more: 1 cell to repeat"}}}
-	views, err := parseViews()
-	if err != nil {
-		t.Fatal(err)
-	}
+	views := parseViews()
 	var page strings.Builder
 	if err := views["nodes"].Execute(&page, frame{Data: []driverNodes{{groups[0], nil}, {groups[1], judged}}}); err != nil {
 		t.Fatal(err)

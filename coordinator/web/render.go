@@ -18,30 +18,20 @@ var files embed.FS
 // views are the templates by name, each with the frame around it.
 type views map[string]*template.Template
 
-func parseViews() (views, error) {
-	frame, err := template.New("frame.html").Funcs(words()).ParseFS(files, "templates/frame.html")
-	if err != nil {
-		return nil, fmt.Errorf("read the page's frame: %w", err)
-	}
+// parseViews reads the embedded templates; only a broken build makes it panic.
+func parseViews() views {
+	frame := template.Must(template.New("frame.html").Funcs(words()).ParseFS(files, "templates/frame.html"))
 	entries, err := files.ReadDir("templates")
 	if err != nil {
-		return nil, fmt.Errorf("list the page's templates: %w", err)
+		panic("list the page's templates: " + err.Error())
 	}
 	out := views{}
 	for _, e := range entries {
-		if e.Name() == "frame.html" {
-			continue
+		if name := strings.TrimSuffix(e.Name(), ".html"); name != "frame" {
+			out[name] = template.Must(template.Must(frame.Clone()).ParseFS(files, "templates/"+e.Name()))
 		}
-		view, err := frame.Clone()
-		if err == nil {
-			view, err = view.ParseFS(files, "templates/"+e.Name())
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read the page's template %s: %w", e.Name(), err)
-		}
-		out[strings.TrimSuffix(e.Name(), ".html")] = view
 	}
-	return out, nil
+	return out
 }
 
 // frame is what the template of all pages gets.

@@ -101,15 +101,13 @@ func (s *site) open(r *http.Request, client *api.Client) (*run, error) {
 	return s.cache.take(r.Context(), content, "")
 }
 
-func (s *site) run(r *http.Request, client *api.Client) (any, error) {
+func (s *site) run(r *http.Request, client *api.Client) (any, error) { return s.runData(r, client) }
+
+func (s *site) runData(r *http.Request, client *api.Client) (runData, error) {
 	found, err := s.open(r, client)
 	if err != nil {
-		return nil, err
+		return runData{}, err
 	}
-	return s.runData(r, found)
-}
-
-func (s *site) runData(r *http.Request, found *run) (runData, error) {
 	conf := found.Conf()
 	if q := r.URL.Query(); q.Has("conf") {
 		conf = q.Get("conf")
@@ -117,7 +115,7 @@ func (s *site) runData(r *http.Request, found *run) (runData, error) {
 	quota, _ := strconv.ParseInt(r.URL.Query().Get("quota"), 10, 40) // what is no number is none
 	var p picture
 	_, mapped := found.maps.Get(conf)
-	err := s.cache.replay(r.Context(), found.Events > smallEvents && !mapped, found, func(ctx context.Context) (err error) {
+	err = s.cache.replay(r.Context(), found.Events > smallEvents && !mapped, found, func(ctx context.Context) (err error) {
 		p, err = pictureOf(found, conf, max(0, quota), func() bool { return ctx.Err() != nil })
 		return cmp.Or(err, ctx.Err())
 	})
@@ -157,22 +155,18 @@ func savingsOf(found *run, stop func() bool) ([]saving, error) {
 
 // savings is the view of a run with the comparison of settings, which takes a while.
 func (s *site) savings(r *http.Request, client *api.Client) (any, error) {
-	found, err := s.open(r, client)
+	d, err := s.runData(r, client)
 	if err != nil {
 		return nil, err
 	}
-	d, err := s.runData(r, found)
-	if err != nil {
-		return nil, err
-	}
-	if known := found.savings.Load(); known != nil {
+	if known := d.Run.savings.Load(); known != nil {
 		d.Savings = *known
 		return d, nil
 	}
 	// A dozen searches are much work even for a small run.
-	err = s.cache.replay(r.Context(), true, found, func(ctx context.Context) (err error) {
-		if d.Savings, err = savingsOf(found, func() bool { return ctx.Err() != nil }); err == nil && ctx.Err() == nil {
-			found.savings.Store(new(d.Savings))
+	err = s.cache.replay(r.Context(), true, d.Run, func(ctx context.Context) (err error) {
+		if d.Savings, err = savingsOf(d.Run, func() bool { return ctx.Err() != nil }); err == nil && ctx.Err() == nil {
+			d.Run.savings.Store(new(d.Savings))
 		}
 		return err
 	})

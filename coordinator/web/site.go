@@ -37,11 +37,7 @@ func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Lo
 	if handler == nil || carried == nil || log == nil {
 		return nil, errors.New("the page needs the API's handler, the program's measurements and a log")
 	}
-	views, err := parseViews()
-	if err != nil {
-		return nil, err
-	}
-	s := &site{api: handler, log: log, views: views, cache: newRunCache(pageMemory), carried: sync.OnceValues(carried)}
+	s := &site{api: handler, log: log, views: parseViews(), cache: newRunCache(pageMemory), carried: sync.OnceValues(carried)}
 	pages := http.NewServeMux()
 	pages.HandleFunc("GET /assets/{name}", serveAsset)
 	pages.HandleFunc("GET /sign-in", s.signInForm)

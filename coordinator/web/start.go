@@ -32,8 +32,14 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 	var d startData
 	// An open page that follows the fleet needs no answers, which cost a look at every cell.
 	if !r.URL.Query().Has("live") {
-		if err := s.questions(r, client, &d); err != nil {
+		if d.Asked, d.Subjects, err = askedOf(r, client); err != nil {
 			return nil, err
+		}
+		d.Drivers = otherDrivers(d.Asked.Subject, d.Subjects)
+		for name, into := range map[string]*answered{"need": &d.Need, "fits": &d.Fits, "update": &d.Update} {
+			if *into, err = s.answer(r, client, name, d.Asked); err != nil {
+				return nil, err
+			}
 		}
 	}
 	for _, one := range sweeps.Sweeps {
@@ -50,21 +56,6 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 	d.Rollouts.Rollouts = d.Rollouts.Rollouts[:min(len(d.Rollouts.Rollouts), shortRollouts)]
 	d.Fleet = fleetNow(r, client, d.Running)
 	return d, nil
-}
-
-// questions fills in what can be asked, and the answers.
-func (s *site) questions(r *http.Request, client *api.Client, d *startData) error {
-	var err error
-	if d.Asked, d.Subjects, err = askedOf(r, client); err != nil {
-		return err
-	}
-	d.Drivers = otherDrivers(d.Asked.Subject, d.Subjects)
-	for name, into := range map[string]*answered{"need": &d.Need, "fits": &d.Fits, "update": &d.Update} {
-		if *into, err = s.answer(r, client, name, d.Asked); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // fleet is who works, and what is waited for.

@@ -92,7 +92,10 @@ func (s *site) sweep(r *http.Request, client *api.Client) (any, error) {
 
 func sweepOf(report proto.Report) sweepData {
 	d := sweepData{Report: report, Formulas: fittedOf(report.Coefficients), Beyond: map[string]int{}}
+	groups := map[[2]string][]proto.CellReport{}
 	for _, c := range report.Cells {
+		name := [2]string{c.Driver, gridName(c)}
+		groups[name] = append(groups[name], c)
 		if b := heatOf(c).Bytes; b > 0 {
 			d.Least, d.Most = min(cmp.Or(d.Least, b), b), max(d.Most, b)
 		}
@@ -105,11 +108,6 @@ func sweepOf(report proto.Report) sweepData {
 	}
 	d.MoreFailed = max(0, len(d.Failed)-mostRows)
 	d.Failed = d.Failed[:len(d.Failed)-d.MoreFailed]
-	groups := map[[2]string][]proto.CellReport{}
-	for _, c := range report.Cells {
-		name := [2]string{c.Driver, gridName(c)}
-		groups[name] = append(groups[name], c)
-	}
 	driver := ""
 	for _, name := range slices.SortedFunc(maps.Keys(groups), func(a, b [2]string) int { return cmp.Or(cmp.Compare(a[0], b[0]), cmp.Compare(a[1], b[1])) }) {
 		g := d.grid(cmp.Or(name[1], defaultSettings), groups[name])
