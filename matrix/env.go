@@ -131,18 +131,16 @@ func (r *reader) withoutTails(n *yaml.Node, path string) *yaml.Node {
 // pairs reads KEY=VALUE pairs out of one text.
 func (r *reader) pairs(n *yaml.Node, path string) []pair {
 	text, ok := r.text(n, path)
-	if !ok {
+	switch {
+	case !ok:
 		return nil
-	}
-	if strings.TrimSpace(text) == "" {
+	case strings.TrimSpace(text) == "":
 		r.fail(n, "%s has an empty item; write {} for the default settings", path)
 		return nil
-	}
-	if workspaceForm.MatchString(text) {
+	case workspaceForm.MatchString(text):
 		r.fail(n, `%s: %q names no variable; write "%s=%s"`, path, text, workspaceConf, text)
 		return nil
-	}
-	if isTail(text) {
+	case isTail(text):
 		r.fail(n, `%s: %q names no variable; write "%s=%s"`, path, text, allocator.EnvConf, text)
 		return nil
 	}
@@ -213,15 +211,11 @@ var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 // variable checks one variable: its name, who owns it, and its value.
 func (r *reader) variable(p pair, path string) {
 	name := path + "." + p.name
-	if !variableName.MatchString(p.name) {
+	switch reason := owner(p.name); {
+	case !variableName.MatchString(p.name):
 		r.fail(p.key, "%s: %q is not a valid variable name; names have letters, digits and _ and do not begin with a digit", path, p.name)
-		return
-	}
-	if reason := owner(p.name); reason != "" {
+	case reason != "":
 		r.fail(p.key, "%s: %s cannot be an axis: %s", path, p.name, reason)
-		return
-	}
-	switch {
 	case strings.ContainsAny(p.text, "\n\r"):
 		r.fail(p.value, "%s has a line break in its value; write it on one line", name)
 	case strings.ContainsFunc(p.text, func(c rune) bool { return isControl(c) && c != '\t' }):

@@ -92,9 +92,7 @@ func (r *reader) search(n *yaml.Node, search *proto.Search) {
 	s, _ := r.section(n, "search", reflect.TypeFor[FileSearch]())
 	strategy := r.choice(s, "strategy", string(proto.StrategyPredict), string(proto.StrategyBisect))
 	search.Strategy, search.Certify, search.Checks = cmp.Or(proto.Strategy(strategy), proto.StrategyPredict), proto.CertifyEdges, proto.DefaultChecks
-	if at := s.value("checks"); at != nil {
-		search.Checks, _ = r.number(at, "search.checks", 0, maxChecks)
-	}
+	r.setNumber(&search.Checks, s, "checks", proto.Range{0, maxChecks})
 	at := s.value("certify")
 	if at == nil {
 		return
@@ -127,14 +125,4 @@ func (r *reader) certify(at *yaml.Node, text string, search *proto.Search) {
 	}
 	r.fail(at, "search.certify: %q is not one of edges, all, none, or a share such as \"sample 20%%\"%s",
 		text, suggestion(text, []string{"edges", "all", "none", "sample 20%"}))
-}
-
-func (r *reader) limits(n *yaml.Node) int {
-	s, _ := r.section(n, "limits", reflect.TypeFor[FileLimits]())
-	if s.value("max_cells") != nil {
-		if count, ok := r.number(s.value("max_cells"), "limits.max_cells", 1, HardMaxCells); ok {
-			return count
-		}
-	}
-	return DefaultMaxCells
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // reader walks the nodes of one document and collects what is wrong with them.
@@ -201,6 +203,15 @@ func (r *reader) number(n *yaml.Node, name string, least, most int) (int, bool) 
 		return value, true
 	}
 	return 0, false
+}
+
+// setNumber reads the number under a key into a variable, which keeps its default if the key is unset or wrong.
+func (r *reader) setNumber(into *int, s section, key string, allowed proto.Range) {
+	if n := s.value(key); n != nil {
+		if value, ok := r.number(n, s.name(key), allowed[0], allowed[1]); ok {
+			*into = value
+		}
+	}
 }
 
 // kindOf names what a node is, for the sentence "X is ...".

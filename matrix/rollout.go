@@ -37,9 +37,7 @@ func (r *reader) rollout(n *yaml.Node, spec *Spec) {
 	if r.choice(s, "on", string(proto.TriggerNewStack)); s.value("on") == nil {
 		r.fail(s.node, "rollout.on is missing: write new-stack to sweep again whenever an agent reports a new GPU or driver")
 	}
-	if at := s.value("max_per_day"); at != nil {
-		policy.MaxPerDay, _ = r.number(at, "rollout.max_per_day", 1, HardMaxPerDay)
-	}
+	r.setNumber(&policy.MaxPerDay, s, "max_per_day", proto.Range{1, HardMaxPerDay})
 	if at := s.value("margin"); at != nil {
 		if margin, ok := r.amount(follow(at), "rollout.margin"); ok && margin == 0 {
 			r.fail(follow(at), "rollout.margin is 0, so no two drivers could ever count as the same; try %v or more", spec.Step)
@@ -50,9 +48,7 @@ func (r *reader) rollout(n *yaml.Node, spec *Spec) {
 	if at := s.value("confidence"); at != nil {
 		policy.Confidence = r.confidence(at)
 	}
-	if at := s.value("repeat"); at != nil {
-		policy.Repeats, _ = r.number(at, "rollout.repeat", 0, MaxRepeats)
-	}
+	r.setNumber(&policy.Repeats, s, "repeat", proto.Range{0, MaxRepeats})
 	if spec.axes.hasDriver(Installed) { // an agent that comes later can add cells
 		spec.Rollout = policy
 	} else if drivers := spec.axes.values[driverAxis]; len(drivers) > 0 && !spec.axes.broken[driverAxis] && r.origin[drivers[0].at] == "" {

@@ -112,7 +112,8 @@ func (r *reader) parse(source []byte, options Options) *Spec {
 	r.target(s.value("target"), spec)
 	r.quota(s.value("quota"), spec)
 	r.search(s.value("search"), &spec.Search)
-	spec.MaxCells = r.limits(s.value("limits"))
+	limits, _ := r.section(s.value("limits"), "limits", reflect.TypeFor[FileLimits]())
+	r.setNumber(&spec.MaxCells, limits, "max_cells", proto.Range{1, HardMaxCells})
 	r.rollout(s.value("rollout"), spec)
 	return spec
 }

@@ -292,7 +292,8 @@ func (f *Fleet) Validate() error {
 			bad("simulated[%d]: context_offset requires a driver name that ends in -synthetic, not %q", i, d.Driver)
 		}
 	}
-	return errors.Join(append(errs, f.guards()...)...)
+	f.checkGuards(bad)
+	return errors.Join(errs...)
 }
 
 // Coordinator returns the member of this id; an empty id is the only member.

@@ -45,10 +45,8 @@ type Identity struct {
 // SeedFile is the seed's file: the environment's where it names one.
 func (i Identity) SeedFile() string { return cmp.Or(os.Getenv(EnvQueueKeyFile), i.NKeyFile) }
 
-// guards returns what is wrong with the files that guard the fleet.
-func (f *Fleet) guards() []error {
-	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+// checkGuards reports what is wrong with the files that guard the fleet.
+func (f *Fleet) checkGuards(bad func(format string, args ...any)) {
 	for _, files := range []struct {
 		name string
 		TLSFiles
@@ -71,7 +69,6 @@ func (f *Fleet) guards() []error {
 			bad("coordinators[%d].api is http but api.cert_file is set: write https", i)
 		}
 	}
-	return errs
 }
 
 // ErrExposed is returned for a fleet that others on its network could join.
