@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
@@ -146,7 +145,7 @@ func TestUnreached(t *testing.T) {
 			t.Errorf("%s: exit %d, %s", address, code, stderr)
 		}
 	}
-	if err := cli.AgentsUnknown(fmt.Errorf("ask: %w", context.DeadlineExceeded), clustercmd.AgentsLimit); !strings.Contains(err.Error(), "within 10 s; check that the coordinators can reach NATS") {
+	if err := cli.AgentsUnknown(clustercmd.AgentsLimit); !strings.Contains(err.Error(), "within 10 s; check that the coordinators can reach NATS") {
 		t.Errorf("%v", err)
 	}
 	a := &cli.App{Server: "https://host-a"}

@@ -55,11 +55,6 @@ func decimals(c *cobra.Command) {
 	}
 }
 
-// KindFlag adds --kind, which every question about a quota has.
-func KindFlag(c *cobra.Command, into *string, value, usage string) {
-	c.Flags().StringVar(into, "kind", value, usage)
-}
-
 // AmountFlag adds a flag for an amount of memory, which positive reads; what into
 // holds is its default. What there is to say about its unit goes to stderr.
 func AmountFlag(c *cobra.Command, into *string, name, usage string) {

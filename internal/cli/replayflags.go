@@ -19,7 +19,7 @@ type ReplayFlags struct {
 
 // Add declares the flags.
 func (f *ReplayFlags) Add(c *cobra.Command) {
-	KindFlag(c, &f.Kind, "allocator", "what the quota limits: allocator, device or process")
+	c.Flags().StringVar(&f.Kind, "kind", "allocator", "what the quota limits: allocator, device or process")
 	c.Flags().StringArrayVar(&f.Env, "env", nil, "allocator environment variable to assume, as KEY=VALUE; may be repeated")
 }
 

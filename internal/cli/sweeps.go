@@ -1,8 +1,8 @@
 package cli
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -102,19 +102,13 @@ func TellTroubles(ctx context.Context, w io.Writer, client *api.Client) error {
 		return nil // the status of the leader is not what was asked for
 	}
 	for _, t := range at.Troubles {
-		if err := WriteNote(w, "", WaitText(t.Wait(), time.Now())); err != nil {
-			return err
-		}
+		err = cmp.Or(err, WriteNote(w, "", WaitText(t.Wait(), time.Now())))
 	}
-	return nil
+	return err
 }
 
 // AgentsUnknown is why a list of agents was not had within a limit. Nobody but
 // the queue has it, which each coordinator in turn waits for.
-func AgentsUnknown(err error, limit time.Duration) error {
-	const what = "cannot list the agents: "
-	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%sno answer within %.0f s; check that the coordinators can reach NATS", what, limit.Seconds())
-	}
-	return fmt.Errorf("%s%w", what, err)
+func AgentsUnknown(limit time.Duration) error {
+	return fmt.Errorf("cannot list the agents: no answer within %.0f s; check that the coordinators can reach NATS", limit.Seconds())
 }

@@ -32,7 +32,7 @@ func (a *app) agentsCommand() *cobra.Command {
 			defer cancel()
 			answer, err := client.Agents(ctx)
 			if errors.Is(err, context.DeadlineExceeded) {
-				return cli.AgentsUnknown(err, AgentsLimit)
+				return cli.AgentsUnknown(AgentsLimit)
 			}
 			if err != nil {
 				return a.Explain(err)
@@ -78,10 +78,8 @@ func agentTable(w io.Writer, agents []proto.AgentInfo) error {
 			resting = append(resting, fmt.Sprintf("driver %s on %s (%s): %s on %s", g.Driver, g.GPU, g.Origin, cli.Counted(len(g.Agents), "agent"), cli.Counted(g.Hosts, "host")))
 		}
 	}
-	for _, text := range resting {
-		if err := cli.WriteNote(w, "", text); err != nil {
-			return err
-		}
+	if err := cli.WriteNotes(w, "", "", resting); err != nil {
+		return err
 	}
 	fmt.Fprintln(w)
 	t := cli.NewTable(w, "AGENT", "HOST", "GPU", "DRIVER", "TORCH", "MEMORY", "STATE", "SEEN", "TASK")

@@ -34,7 +34,7 @@ func (g *groupChoice) add(c *cobra.Command) {
 	f.StringVar(&g.driver, "driver", "", "choose the coefficients for this driver")
 	f.StringVar(&g.cuda, "cuda", "", "choose the coefficients for this CUDA version")
 	f.StringVar(&g.torch, "torch", "", "choose the coefficients for this PyTorch version")
-	cli.KindFlag(c, &g.kind, "", "choose the coefficients for this quota kind")
+	f.StringVar(&g.kind, "kind", "", "choose the coefficients for this quota kind")
 	f.StringVar(&g.from, "origin", "", "choose measured, simulated or imported coefficients")
 }
 

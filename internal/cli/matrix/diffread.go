@@ -114,19 +114,16 @@ func (a *app) askFleet(ctx context.Context, sides [2]diffSide, doc diff.Document
 }
 
 // diffSide reads a file, or asks the fleet for a sweep.
-func (a *app) diffSide(ctx context.Context, name string) (diffSide, error) {
-	side := diffSide{Side: diff.Side{Name: name}}
+func (a *app) diffSide(ctx context.Context, name string) (side diffSide, err error) {
+	side.Name = name
 	if name == "-" || looksLikeFile(name) {
-		report, err := a.readReport(name)
-		side.Report = report
+		side.Report, err = a.readReport(name)
 		return side, err
 	}
-	client, err := a.Client()
-	if err != nil {
+	if side.client, err = a.Client(); err != nil {
 		return side, err
 	}
-	side.client = client
-	side.Report, err = a.SweepNamed(ctx, client, name)
+	side.Report, err = a.SweepNamed(ctx, side.client, name)
 	side.Name = cmp.Or(string(side.Report.Matrix.ID), name)
 	return side, err
 }

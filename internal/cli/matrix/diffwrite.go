@@ -40,7 +40,7 @@ func (a *app) diffTable(d diff.Document) error {
 		}
 	}
 	fmt.Fprintln(w)
-	return writeLines(w, "", append(d.Caveats(), "correction for multiple comparisons: "+d.Basis.Correction, diffLegend))
+	return cli.WriteNotes(w, "", "", append(d.Caveats(), "correction for multiple comparisons: "+d.Basis.Correction, diffLegend))
 }
 
 // writeDiffSummary is the report for a terminal, without the tables of statistics.
@@ -57,13 +57,13 @@ func (a *app) writeDiffSummary(d diff.Document) error {
 	if d.Verdict == proto.VerdictNeedMore && len(d.Repeat) > 0 {
 		next += "; in a fleet, --repeat records the inconclusive cells again"
 	}
-	return writeLines(a.Out, "  ", append(notes, next))
+	return cli.WriteNotes(a.Out, "  ", "", append(notes, next))
 }
 
 // writeReport writes the conclusion, at most maxRows of the caps and reserves, the sections, and last the verdict.
 func writeReport(w io.Writer, d diff.Document, maxRows int) error {
 	r, envs := d.Report, diffEnvironments(d)
-	if err := writeLines(w, "", []string{d.Title(), r.Conclusion}); err != nil {
+	if err := cli.WriteNotes(w, "", "", []string{d.Title(), r.Conclusion}); err != nil {
 		return err
 	}
 	var notes []string
@@ -82,10 +82,10 @@ func writeReport(w io.Writer, d diff.Document, maxRows int) error {
 	for i, env := range envs {
 		notes = append(notes, fmt.Sprintf("env %d: %s", i+1, env))
 	}
-	err := writeLines(w, "", append(notes, r.Notes...))
+	err := cli.WriteNotes(w, "", "", append(notes, r.Notes...))
 	for _, section := range append(slices.Clip(r.Sections), diff.Section{Title: "Statistics", Lines: []string{d.VerdictLine()}}) {
 		fmt.Fprintf(w, "\n%s\n", section.Title)
-		err = errors.Join(err, writeLines(w, "  ", section.Lines))
+		err = errors.Join(err, cli.WriteNotes(w, "  ", "", section.Lines))
 	}
 	return err
 }
@@ -98,13 +98,6 @@ func writeRows(w io.Writer, rows [][]string, envs []string) error {
 		t.Row(row...)
 	}
 	return t.Flush()
-}
-
-func writeLines(w io.Writer, indent string, lines []string) (err error) {
-	for _, line := range lines {
-		err = errors.Join(err, cli.WriteNote(w, indent, line))
-	}
-	return err
 }
 
 const diffLegend = "ALLOCATED, RESERVED and PROCESS are peaks without a cap, with the change in brackets. " +

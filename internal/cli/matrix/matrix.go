@@ -221,7 +221,7 @@ and --watch, since this command started.`,
 			for _, w := range report.Waits {
 				fmt.Fprintln(a.Err, cli.WaitText(w, time.Now()))
 			}
-			return a.printReport(report)
+			return a.printStatus(report, true)
 		})}
 	c.Flags().BoolVar(&wait, "wait", false, "wait until the sweep finishes")
 	c.Flags().BoolVar(&watch, "watch", false, "show live progress until the sweep finishes")

@@ -180,7 +180,8 @@ func (p *progress) screen(r proto.Report) {
 func inWork(r proto.Report) (open []string) {
 	envs := environments(r.Cells)
 	for _, c := range r.Cells {
-		if c.State == proto.CellPending || settledState(c, r.State) {
+		unverified := c.State == proto.CellPredicted && r.State == "running"
+		if c.State != proto.CellRunning && c.State != proto.CellRecorded && !unverified {
 			continue
 		}
 		place := cli.CellPlace(c)
@@ -211,17 +212,6 @@ func fitted(text string, columns int) (lines []string) {
 		lines = append(lines, string(runes))
 	}
 	return lines
-}
-
-// settledState is whether a cell of a sweep will not change any more.
-func settledState(c proto.CellReport, sweep string) bool {
-	switch c.State {
-	case proto.CellPending, proto.CellRunning, proto.CellRecorded:
-		return false
-	case proto.CellPredicted:
-		return sweep != "running"
-	}
-	return true
 }
 
 // warn takes what a sweep waits for now, and says it once where there is no

@@ -11,11 +11,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// printReport writes a sweep's status: its document, or a table and
-// the coefficients. Failed cells make the exit code 3 once the sweep is done.
-func (a *app) printReport(r proto.Report) error { return a.printStatus(r, true) }
-
-// printStatus is printReport, with only the cells' states and boundaries unless allColumns is set.
+// printStatus writes a sweep's status: its document, or a table and the coefficients. The table has only states and
+// boundaries unless allColumns is set. Failed cells make the exit code 3 once the sweep is done.
 func (a *app) printStatus(r proto.Report, allColumns bool) error {
 	if err := a.writeReport(r, allColumns); err != nil {
 		return err

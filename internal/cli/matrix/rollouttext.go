@@ -53,7 +53,7 @@ func writeSweepList(w io.Writer, sweeps []registry.Summary, list api.RolloutList
 	for _, b := range list.Blocked {
 		lines = append(lines, b.String(), "")
 	}
-	if err := writeLines(w, "", lines); err != nil {
+	if err := cli.WriteNotes(w, "", "", lines); err != nil {
 		return err
 	}
 	t := cli.NewTable(w, "SWEEP", "ORIGIN", "STATE", "CELLS", "SETTLED", "FAILED", "SUBMITTED", "TRIGGER", "VERDICT")

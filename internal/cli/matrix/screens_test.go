@@ -44,7 +44,7 @@ func TestStatusSaysFirstWhatMatters(t *testing.T) {
 	r := aSweep()
 	r.Submitted = time.Now().Add(-2 * time.Hour)
 	r.Runs = proto.RunProgress{Done: 8, Left: 4, SecondsLeft: 3600}
-	if err := a.printReport(r); err != nil {
+	if err := a.printStatus(r, true); err != nil {
 		t.Fatal(err) // a running sweep with failed cells is no failure yet
 	}
 	text := out.String()
@@ -71,7 +71,7 @@ func TestStatusSaysFirstWhatMatters(t *testing.T) {
 	r = aSweep()
 	r.State = "settled"
 	var coded *exitcode.Error
-	if err := a.printReport(r); !asCoded(err, &coded) || coded.Code != exitcode.Partial {
+	if err := a.printStatus(r, true); !asCoded(err, &coded) || coded.Code != exitcode.Partial {
 		t.Errorf("%v", err)
 	}
 }

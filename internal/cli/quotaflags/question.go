@@ -56,7 +56,7 @@ func (f *Question) Add(c *cobra.Command, length, batch bool) {
 	fl.StringVar(&f.Driver, "driver", "", "driver version, or all for the worst case (needed when the fleet has several)")
 	fl.StringVar(&f.Workload, "workload", "esmfold", "workload")
 	fl.StringArrayVar(&f.Params, "param", nil, "KEY=VALUE of the workload, like stem=float32, may be repeated")
-	cli.KindFlag(c, &f.Kind, "", "kind of quota: allocator, process or device (default allocator)")
+	fl.StringVar(&f.Kind, "kind", "", "kind of quota: allocator, process or device (default allocator)")
 	fl.StringVar(&f.Origin, "origin", "", "measured, simulated or imported (default: measured where there are such numbers)")
 	fl.StringArrayVar(&f.Env, "env", nil, "KEY=VALUE of the job's environment, may be repeated")
 	fl.StringVar(&f.Margin, "margin", "", "memory to add to the boundary, like 64MiB or 0 (default: 1 %, and more for an estimate)")

@@ -71,7 +71,11 @@ message and a test object. It is safe while the fleet runs. Exit code 1: a check
 			warnings := singlePointsOfFailure(fleet)
 			warnOfQueue := func(detail string) { warnings = append(warnings, warning{"queue", detail}) }
 			results := runPreflights(ctx, append(servicePreflights(fleet, own, warnOfQueue), a.coordinatorPreflights(fleet, own)...))
-			return a.reportPreflights(results, warnings)
+			failed := len(slices.DeleteFunc(slices.Clone(results), func(r preflightResult) bool { return r.OK }))
+			if err := a.writePreflights(results, warnings, failed == 0); err != nil || failed == 0 {
+				return err
+			}
+			return fmt.Errorf("%d of %d checks failed", failed, len(results))
 		}}
 	c.Flags().StringVar(&file, "config", config.DefaultFile, "the fleet's configuration file")
 	c.Flags().StringVar(&id, "id", "", "coordinator to check (default: those with an address of this machine)")
@@ -134,14 +138,6 @@ func runPreflights(ctx context.Context, all []preflight) []preflightResult {
 	}
 	wg.Wait()
 	return results
-}
-
-func (a *app) reportPreflights(results []preflightResult, warnings []warning) error {
-	failed := len(slices.DeleteFunc(slices.Clone(results), func(r preflightResult) bool { return r.OK }))
-	if err := a.writePreflights(results, warnings, failed == 0); err != nil || failed == 0 {
-		return err
-	}
-	return fmt.Errorf("%d of %d checks failed", failed, len(results))
 }
 
 func (a *app) writePreflights(results []preflightResult, warnings []warning, ok bool) error {

@@ -148,17 +148,6 @@ func neverReplaced(err error) error {
 	return exitcode.WrongInput(err)
 }
 
-// certifiable refuses what would be signed and match no machine: an address with a
-// port, a URL, nothing.
-func certifiable(hosts []string) error {
-	for _, host := range hosts {
-		if net.ParseIP(host) == nil && (host == "" || strings.ContainsAny(host, ":/[] ")) {
-			return exitcode.Usagef("--host %q must be a host name or IP address without a port, like host-a.example or 10.0.0.1", host)
-		}
-	}
-	return nil
-}
-
 func (a *app) certificateCommand() *cobra.Command {
 	var f certFlags
 	c := &cobra.Command{Use: "certificate", Short: "Sign a certificate for one machine", Args: cobra.NoArgs,
@@ -175,8 +164,10 @@ coordinator's host. NATS and S3 servers need only --server-only.`,
 			if f.name != filepath.Base(f.name) || f.name == "." || f.name == ".." {
 				return exitcode.Usagef("--name %q must be a file name without a folder", f.name)
 			}
-			if err := certifiable(f.hosts); err != nil {
-				return err
+			for _, host := range f.hosts { // an address with a port, a URL or nothing would be signed, and match no machine
+				if net.ParseIP(host) == nil && (host == "" || strings.ContainsAny(host, ":/[] ")) {
+					return exitcode.Usagef("--host %q must be a host name or IP address without a port, like host-a.example or 10.0.0.1", host)
+				}
 			}
 			file := filepath.Join(f.dir, f.name)
 			issue := authority.Issue
