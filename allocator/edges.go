@@ -39,12 +39,7 @@ func (s *sweeper) agrees(v Interval) bool {
 	if s.retried && s.result.NoRetry != s.against.NoRetry {
 		return false
 	}
-	for _, w := range s.against.Map {
-		if w.From < v.To && v.From < w.To && w.Pass != v.Pass {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(s.against.Map, func(w Interval) bool { return w.From < v.To && v.From < w.To && w.Pass != v.Pass })
 }
 
 // finish drops the failing region below the lowest pass, which is no band, and

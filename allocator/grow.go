@@ -1,5 +1,7 @@
 package allocator
 
+import "sort"
+
 // grow asks the driver for a block that serves size; none when a limit refuses.
 func (a *Allocator) grow(set uint16, size int64) int32 {
 	want := a.set.ask(size)
@@ -54,10 +56,7 @@ func (a *Allocator) releaseOversize(set uint16, size int64) bool {
 	key := max(size, a.maxSplit)
 	list := a.all(&a.sets[set], a.scratch[:0])
 	a.scratch = list
-	below := 0
-	for below < len(list) && a.blocks[list[below]].size < key {
-		below++
-	}
+	below := sort.Search(len(list), func(i int) bool { return a.blocks[list[i]].size >= key })
 	for _, id := range list[below:] {
 		if a.blocks[id].whole() {
 			a.release(id)

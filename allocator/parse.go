@@ -1,6 +1,7 @@
 package allocator
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -54,10 +55,7 @@ func confOf(env map[string]string) (string, error) {
 	if hasOld && hasNew && old != conf {
 		return "", ErrConflict
 	}
-	if hasOld {
-		conf = old
-	}
-	return conf, nil
+	return cmp.Or(old, conf), nil
 }
 
 // token is one word of a settings string.

@@ -35,13 +35,11 @@ func ReadCapped(events []Event) (CappedRun, error) {
 	attempts := attemptsOf(events)
 	c := CappedRun{attempts: &attempts}
 	caught, end := -1, len(events) // the last refusal that was caught; the one that ended the run
-	for i, last := 0, -1; i < len(events); i++ {
-		switch events[i].Action {
-		case OOM:
-			last = i
+	for i, e := range events {
+		if e.Action == OOM {
 			end = i
-		case Alloc:
-			caught, end = max(caught, last), len(events)
+		} else if e.Action == Alloc && end < i {
+			caught, end = end, len(events)
 		}
 	}
 	c.Caught = caught >= 0
@@ -176,13 +174,8 @@ func (c CappedRun) spliceAt(whole *Program, set *Settings, j, extra int) (*Progr
 	if set.round(whole.ops[cut].size) != c.Wanted {
 		return nil, Change{}, fmt.Errorf("%w: it failed to allocate %d bytes where %d were predicted", ErrSplice, c.Wanted, whole.ops[cut].size)
 	}
-	have, pendingHave := prefix.liveAt(len(prefix.ops))
-	want, pendingWant := whole.liveAt(cut)
-	if pendingHave+pendingWant > 0 {
-		return nil, Change{}, fmt.Errorf("%w: frees were still pending when it failed", ErrSplice)
-	}
 	reordered := extra == 0 && !sameSteps(prefix, whole, cut)
-	return prefix.join(whole, joint{cut: cut, have: have, want: want, change: Change{Extra: extra, Reordered: reordered}})
+	return prefix.join(whole, cut, Change{Extra: extra, Reordered: reordered})
 }
 
 // nthAlloc is the op of the n-th allocation, from 0; len(ops) without one.
@@ -220,31 +213,28 @@ func (p *Program) liveAt(end int) (live []*op, pending int) {
 	return slices.DeleteFunc(live, func(o *op) bool { return o == nil }), pending
 }
 
-// joint is where the whole goes on behind a prefix.
-type joint struct {
-	cut        int
-	have, want []*op // live blocks of the prefix and of the whole
-	change     Change
-}
-
-// join puts the rest of the whole behind the prefix.
-func (p *Program) join(whole *Program, at joint) (*Program, Change, error) {
-	change := at.change
+// join puts the rest of the whole, from op cut on, behind the prefix.
+func (p *Program) join(whole *Program, cut int, change Change) (*Program, Change, error) {
+	have, pendingHave := p.liveAt(len(p.ops))
+	want, pendingWant := whole.liveAt(cut)
+	if pendingHave+pendingWant > 0 {
+		return nil, Change{}, fmt.Errorf("%w: frees were still pending when it failed", ErrSplice)
+	}
 	slot := make([]int32, whole.slots) // the joined program's, by the whole's
 	for i := range slot {
 		slot[i] = int32(p.slots + i)
 	}
 	var left []*op
 	next := 0
-	for _, h := range at.have {
-		if next < len(at.want) && at.want[next].size == h.size && at.want[next].strm == h.strm {
-			slot[at.want[next].slot] = h.slot
+	for _, h := range have {
+		if next < len(want) && want[next].size == h.size && want[next].strm == h.strm {
+			slot[want[next].slot] = h.slot
 			next++
 			continue
 		}
 		left = append(left, h)
 	}
-	left, err := pairUp(left, at.want[next:], slot)
+	left, err := pairUp(left, want[next:], slot)
 	if err != nil {
 		return nil, change, err
 	}
@@ -256,7 +246,7 @@ func (p *Program) join(whole *Program, at joint) (*Program, Change, error) {
 		out.streams = p.streams
 	}
 	out.ops = slices.Clone(p.ops)
-	for i, o := range whole.ops[at.cut:] {
+	for i, o := range whole.ops[cut:] {
 		if o.kind == opAlloc { // a number that may have stood for another block before
 			slot[o.slot] = int32(p.slots) + o.slot
 		}

@@ -24,19 +24,17 @@ type newKey struct {
 	moves bool
 }
 
-func newKeys() map[string]newKey {
-	return map[string]newKey{
-		"expandable_segments":                  {1, true},
-		"max_non_split_rounding_mb":            {6, true},
-		"per_process_memory_fraction":          {10, true},
-		"large_segment_size_mb":                {11, true},
-		keyThrow:                               {12, true},
-		"pinned_free_catch_all":                {12, false},
-		"pinned_max_round_threshold_mb":        {13, false},
-		"pinned_max_cached_size_mb":            {13, false},
-		"expandable_segments_reserve":          {15, false},
-		"expandable_segments_reserve_by_class": {15, false},
-	}
+var newKeys = map[string]newKey{
+	"expandable_segments":                  {1, true},
+	"max_non_split_rounding_mb":            {6, true},
+	"per_process_memory_fraction":          {10, true},
+	"large_segment_size_mb":                {11, true},
+	keyThrow:                               {12, true},
+	"pinned_free_catch_all":                {12, false},
+	"pinned_max_round_threshold_mb":        {13, false},
+	"pinned_max_cached_size_mb":            {13, false},
+	"expandable_segments_reserve":          {15, false},
+	"expandable_segments_reserve_by_class": {15, false},
 }
 
 const keyThrow = "throw_on_cudamalloc_oom"
@@ -99,7 +97,7 @@ func (r *Reading) note(format string, args ...any) {
 // checkKeys holds the keys against those that a torch knows.
 func (r *Reading) checkKeys(keys map[string]bool, torch string) error {
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		k, isNew := newKeys()[key]
+		k, isNew := newKeys[key]
 		switch refused := isNew && TorchBefore(torch, 2, k.since); {
 		case refused && k.moves:
 			return fmt.Errorf("torch %s does not start with %s, which needs torch 2.%d or later: leave it out", shown(torch), key, k.since)

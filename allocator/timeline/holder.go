@@ -44,11 +44,7 @@ func (r *Run) Peak(set allocator.Settings, stop func() bool) Peak {
 		}})
 	}
 	watch(func(e allocator.Event) {
-		if e.Action == allocator.Alloc {
-			held += e.Size
-		} else {
-			held -= e.Size
-		}
+		held += e.HeldChange()
 		if held > p.Bytes {
 			p.Bytes, p.Op = held, op
 		}
@@ -67,18 +63,14 @@ func (r *Run) Peak(set allocator.Settings, stop func() bool) Peak {
 			delete(blocks, e.Addr)
 		}
 	})
-	sizes := map[int64]*Holder{}
+	sizes := map[int64]Holder{}
 	for _, b := range blocks {
-		h := sizes[b.size]
-		if h == nil {
-			h = &Holder{Size: b.size, First: b.op, Last: b.op}
-			sizes[b.size] = h
-		}
+		h := cmp.Or(sizes[b.size], Holder{Size: b.size, First: b.op})
 		h.Count, h.First, h.Last = h.Count+1, min(h.First, b.op), max(h.Last, b.op)
+		sizes[b.size] = h
 	}
-	for _, size := range slices.Sorted(maps.Keys(sizes)) {
-		p.Holders = append(p.Holders, *sizes[size])
-	}
-	slices.SortStableFunc(p.Holders, func(a, b Holder) int { return cmp.Compare(b.Bytes(), a.Bytes()) })
+	p.Holders = slices.SortedFunc(maps.Values(sizes), func(a, b Holder) int {
+		return cmp.Or(cmp.Compare(b.Bytes(), a.Bytes()), cmp.Compare(a.Size, b.Size))
+	})
 	return p
 }
