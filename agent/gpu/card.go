@@ -141,11 +141,7 @@ func (c *Card) Identify() (probe.Identity, error) {
 // isNoValue tells the words that drivers write where they have no value.
 func isNoValue(text string) bool {
 	text = strings.ToLower(strings.Trim(text, " []"))
-	switch text {
-	case "", "n/a", "err!", "not supported", "unknown error", "insufficient permissions", "gpu is lost", "gpu requires reset":
-		return true
-	}
-	return false
+	return slices.Contains([]string{"", "n/a", "err!", "not supported", "unknown error", "insufficient permissions", "gpu is lost", "gpu requires reset"}, text)
 }
 
 // readMemory refuses numbers that no card has: 0, and NVML's marks for unknown.

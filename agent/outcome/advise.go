@@ -236,9 +236,9 @@ func join(sentences ...string) string { return strings.Join(sentences, " ") }
 
 // full says what was asked for and what was there.
 func full(r Reading) string {
-	parts := []string{"no sizes are known"}
+	var parts []string
 	if r.Tried != nil {
-		parts[0] = r.Tried.InUnits() + " was requested"
+		parts = append(parts, r.Tried.InUnits()+" was requested")
 	}
 	switch {
 	case r.Free != nil && r.Total != nil:
@@ -249,10 +249,7 @@ func full(r Reading) string {
 	if r.Allowed != nil {
 		parts = append(parts, r.Allowed.InUnits()+" was allowed")
 	}
-	if len(parts) > 1 && r.Tried == nil {
-		parts = parts[1:]
-	}
-	return strings.Join(parts, ", ")
+	return cmp.Or(strings.Join(parts, ", "), "no sizes are known")
 }
 
 // sized is the size that was asked for, in brackets.

@@ -8,16 +8,15 @@ import (
 // ReadRefusal reads the out-of-memory that is the last of the allocator's events. They
 // name no cap, so one is assumed where the card had room for the request's segment.
 func ReadRefusal(events []allocator.Event) Reading {
-	r := Reading{Kind: KindNotOOM}
 	if len(events) == 0 || events[len(events)-1].Action != allocator.OOM {
-		return r
+		return Reading{Kind: KindNotOOM}
 	}
 	var reserved proto.Bytes
 	for _, e := range events {
 		reserved += proto.Bytes(e.ReservedChange())
 	}
 	last := events[len(events)-1]
-	r = Reading{Kind: KindOOM, Tried: new(proto.Bytes(last.Size)), Free: new(proto.Bytes(last.Addr)), Reserved: &reserved}
+	r := Reading{Kind: KindOOM, Tried: new(proto.Bytes(last.Size)), Free: new(proto.Bytes(last.Addr)), Reserved: &reserved}
 	if *r.Free >= max(*r.Tried, 20*proto.MiB)+margin {
 		r.Kind = KindAtCap
 	}

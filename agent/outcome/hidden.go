@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -91,10 +92,7 @@ func (c *clues) seeUse(text string, line int) {
 	if m == nil {
 		return
 	}
-	if m[3] == "" {
-		m[3] = m[6]
-	}
-	part, _ := parseSize(m[2], m[3])
+	part, _ := parseSize(m[2], cmp.Or(m[3], m[6]))
 	total, _ := parseSize(m[5], m[6])
 	if part == nil || total == nil {
 		return

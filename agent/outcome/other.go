@@ -65,18 +65,16 @@ func readXLA(f folded) (Reading, bool) {
 	if !exhausted || f.has("oomwhenallocatingtensor") {
 		return Reading{}, false
 	}
-	m := xTried.FindStringSubmatchIndex(f.compact)
-	switch {
-	case m != nil:
-	case f.has("outofmemoryallocating", "outofmemorywhiletrying", "ranoutofmemoryinmemoryspace",
-		"resource_exhausted:outofmemory", "resourceexhausted:outofmemory", "resource_exhausted:failedtoallocate"):
-		return Reading{Kind: KindXLA}, true
-	default:
-		return Reading{}, false
+	if m := xTried.FindStringSubmatchIndex(f.compact); m != nil {
+		r := Reading{Kind: KindXLA}.tried(f.compact, m)
+		r.Free, _ = find(xFree, f.compact)
+		return r, true
 	}
-	r := Reading{Kind: KindXLA}.tried(f.compact, m)
-	r.Free, _ = find(xFree, f.compact)
-	return r, true
+	if f.has("outofmemoryallocating", "outofmemorywhiletrying", "ranoutofmemoryinmemoryspace",
+		"resource_exhausted:outofmemory", "resourceexhausted:outofmemory", "resource_exhausted:failedtoallocate") {
+		return Reading{Kind: KindXLA}, true
+	}
+	return Reading{}, false
 }
 
 func readTF(f folded) (Reading, bool) {

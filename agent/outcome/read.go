@@ -89,10 +89,6 @@ func wordsKind(f folded) (kind string, rank int) {
 
 // killed reports whether a line says so in the shell's words, or a code does.
 func killed(f folded) bool {
-	for _, line := range f.lines {
-		if strings.Contains(line, "Killed") && killLine.MatchString(line) {
-			return true
-		}
-	}
-	return f.has("137", "247", "-9") && killCode.MatchString(f.compact) || f.has("sigkill")
+	isKillLine := func(line string) bool { return strings.Contains(line, "Killed") && killLine.MatchString(line) }
+	return slices.ContainsFunc(f.lines, isKillLine) || f.has("137", "247", "-9") && killCode.MatchString(f.compact) || f.has("sigkill")
 }

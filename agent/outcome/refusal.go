@@ -89,17 +89,12 @@ func (run Run) uncapped(r Reading) (proto.Outcome, string) {
 // underAllocatorQuota judges a refusal under PyTorch's own cap. Old versions do
 // not print the cap, so its arithmetic is done where the text does not tell.
 func (run Run) underAllocatorQuota(r Reading) (proto.Outcome, string) {
-	atQuota := func() (proto.Outcome, string) {
-		return proto.OutcomeOOMQuota, "out of memory at the quota: " + run.numbers(r)
-	}
 	cardHadRoom := r.Free == nil || r.Tried == nil || *r.Free >= *r.Tried
 	switch {
-	case r.Kind == KindAtCap:
-		return atQuota()
 	case r.Kind == KindOtherTenant:
 		return proto.OutcomeCrowded, "other processes filled the GPU before the quota was reached: " + run.numbers(r)
-	case cardHadRoom && !run.wellUnder(r, slack):
-		return atQuota()
+	case r.Kind == KindAtCap, cardHadRoom && !run.wellUnder(r, slack):
+		return proto.OutcomeOOMQuota, "out of memory at the quota: " + run.numbers(r)
 	case r.Kind == KindFreeExceedsTried:
 		return unexplained(run, r)
 	case run.shared(r):
@@ -166,8 +161,5 @@ func (run Run) numbers(r Reading) string {
 	if run.Task.Quota > 0 {
 		add(string(run.Task.Cell.QuotaKind)+" quota", &run.Task.Quota)
 	}
-	if len(parts) == 0 {
-		return "the error message gives no sizes"
-	}
-	return strings.Join(parts, ", ")
+	return cmp.Or(strings.Join(parts, ", "), "the error message gives no sizes")
 }

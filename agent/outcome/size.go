@@ -39,23 +39,18 @@ func parseSize(digits, unit string) (size *proto.Bytes, huge bool) {
 	if n.Cmp(big.NewInt(int64(noSize))) >= 0 {
 		return nil, true
 	}
-	b := proto.Bytes(n.Int64())
-	return &b, false
+	return new(proto.Bytes(n.Int64())), false
 }
 
 // unitBytes takes "bytes", "b", or a unit that begins with k, m, g or t.
 func unitBytes(unit string) int64 { return 1 << (10 * (1 + strings.IndexByte("kmgt", unit[0]))) }
 
 // sum adds sizes; nil if one of them is not known.
-func sum(sizes ...*proto.Bytes) *proto.Bytes {
-	var total proto.Bytes
-	for _, s := range sizes {
-		if s == nil {
-			return nil
-		}
-		total += *s
+func sum(a, b *proto.Bytes) *proto.Bytes {
+	if a == nil || b == nil {
+		return nil
 	}
-	return &total
+	return new(*a + *b)
 }
 
 // orZero is the size, or 0 where it is not known.

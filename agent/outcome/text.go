@@ -150,17 +150,11 @@ func (f *folding) add(text string, continued bool) {
 
 func trimPrefixes(line string) string {
 	line = strings.TrimSpace(line)
-	for range maxPrefixes {
-		if line == "" {
-			break
-		}
+	for n := 0; n < maxPrefixes && line != ""; n++ {
 		end := prefix(line)
-		if end == 0 {
-			break
-		}
 		rest := strings.TrimSpace(line[end:])
-		if rest == "" && line[0] == '[' {
-			break // "[GPU is lost]" is all that the line says
+		if end == 0 || rest == "" && line[0] == '[' {
+			break // "[GPU is lost]" is no prefix where it is all that the line says
 		}
 		line = rest
 	}

@@ -24,11 +24,14 @@ var (
 // Without one nothing is said: a log mentions loading in many other places.
 func whereSentence(before string) Where {
 	before = before[max(0, len(before)-maxTraceback):]
-	_, frames, ok := cutLast(before, "traceback(mostrecentcalllast)")
-	if !ok {
+	start := strings.LastIndex(before, "traceback(mostrecentcalllast)")
+	if start < 0 {
 		return ""
 	}
-	_, innermost, _ := cutLast(frames, `file"`)
+	frames, innermost := before[start:], ""
+	if i := strings.LastIndex(frames, `file"`); i >= 0 {
+		innermost = frames[i:]
+	}
 	switch {
 	case loading.MatchString(frames):
 		return AtLoading
@@ -59,13 +62,4 @@ func whereKind(kind string, f folded) Where {
 		return InDriver
 	}
 	return ""
-}
-
-// cutLast cuts a text around the last separator in it.
-func cutLast(text, separator string) (before, after string, found bool) {
-	i := strings.LastIndex(text, separator)
-	if i < 0 {
-		return text, "", false
-	}
-	return text[:i], text[i+len(separator):], true
 }

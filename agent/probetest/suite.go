@@ -1,7 +1,6 @@
 package probetest
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -107,9 +106,10 @@ func (s *suite) run(t *testing.T, task proto.Task) probe.Observation {
 	return o
 }
 
-// pass checks that a run ended well.
-func (s *suite) pass(t *testing.T, o probe.Observation) {
+// pass runs a cell and checks that it ended well.
+func (s *suite) pass(t *testing.T, cell proto.Cell, quota proto.Bytes) probe.Observation {
 	t.Helper()
+	o := s.run(t, s.task(cell, quota))
 	e := o.Evidence
 	if e.ExitCode == nil || *e.ExitCode != 0 || e.Phase != "done" || e.OutputFinite == nil || !*e.OutputFinite || e.Exception != "" || e.TimedOut {
 		t.Fatalf("the run did not pass: %+v", e)
@@ -117,11 +117,13 @@ func (s *suite) pass(t *testing.T, o probe.Observation) {
 	if e.Seconds <= 0 {
 		t.Errorf("seconds %v", e.Seconds)
 	}
+	return o
 }
 
-// oom checks that the allocator refused.
-func (s *suite) oom(t *testing.T, o probe.Observation) {
+// oom runs a cell and checks that the allocator refused.
+func (s *suite) oom(t *testing.T, cell proto.Cell, quota proto.Bytes) probe.Observation {
 	t.Helper()
+	o := s.run(t, s.task(cell, quota))
 	e := o.Evidence
 	if !strings.Contains(e.Exception, "OutOfMemoryError") || !strings.Contains(e.Message, "Tried to allocate") || e.ExitCode == nil || *e.ExitCode == 0 {
 		t.Fatalf("the run was not refused: %+v", e)
@@ -129,6 +131,7 @@ func (s *suite) oom(t *testing.T, o probe.Observation) {
 	if e.Meters.NumOOMs == nil || *e.Meters.NumOOMs == 0 {
 		t.Errorf("the allocator's counter of refusals is %v", e.Meters.NumOOMs)
 	}
+	return o
 }
 
 func describes(t *testing.T, s *suite) {
@@ -146,8 +149,7 @@ func describes(t *testing.T, s *suite) {
 }
 
 func passes(t *testing.T, s *suite) {
-	o := s.run(t, s.task(s.Cell, s.description.Card.Total))
-	s.pass(t, o)
+	o := s.pass(t, s.Cell, s.description.Card.Total)
 	m := o.Evidence.Meters
 	for name, v := range map[string]*proto.Bytes{"peak allocated": m.PeakAllocated, "peak reserved": m.PeakReserved, "loaded allocated": m.LoadedAllocated,
 		"loaded reserved": m.LoadedReserved, "weights": m.Weights, "process peak": m.ProcessPeak, "context": m.Context} {
@@ -170,8 +172,7 @@ func passes(t *testing.T, s *suite) {
 }
 
 func refused(t *testing.T, s *suite) {
-	o := s.run(t, s.task(s.Cell, s.Tiny))
-	s.oom(t, o)
+	o := s.oom(t, s.Cell, s.Tiny)
 	if *o.Evidence.Meters.PeakReserved > s.Tiny {
 		t.Errorf("%v reserved under a quota of %v", *o.Evidence.Meters.PeakReserved, s.Tiny)
 	}
@@ -181,17 +182,15 @@ func refused(t *testing.T, s *suite) {
 }
 
 func boundaryPair(t *testing.T, s *suite) {
-	at := s.run(t, s.task(s.Cell, s.Boundary))
-	s.pass(t, at)
+	at := s.pass(t, s.Cell, s.Boundary)
 	if *at.Evidence.Meters.PeakReserved > s.Boundary {
 		t.Errorf("%v reserved under a quota of %v", *at.Evidence.Meters.PeakReserved, s.Boundary)
 	}
-	s.oom(t, s.run(t, s.task(s.Cell, s.Boundary-s.Cell.Step)))
+	s.oom(t, s.Cell, s.Boundary-s.Cell.Step)
 }
 
 func records(t *testing.T, s *suite) {
-	o := s.run(t, s.task(s.Cell, 0))
-	s.pass(t, o)
+	o := s.pass(t, s.Cell, 0)
 	if o.Evidence.TraceTruncated || len(o.Events) == 0 {
 		t.Fatalf("%d events, truncated %v", len(o.Events), o.Evidence.TraceTruncated)
 	}
@@ -221,7 +220,7 @@ func rejects(t *testing.T, s *suite) {
 	if !o.BadCell || o.Evidence.Exception == "" || o.Evidence.Message == "" || o.Evidence.Phase != "start" {
 		t.Errorf("bad cell %v, %+v", o.BadCell, o.Evidence)
 	}
-	s.pass(t, s.run(t, s.task(s.Cell, s.Boundary)))
+	s.pass(t, s.Cell, s.Boundary)
 }
 
 func timesOut(t *testing.T, s *suite) {
@@ -236,7 +235,7 @@ func timesOut(t *testing.T, s *suite) {
 			mustBeGone(t, grandchildOf(t, o.Evidence.StderrTail))
 		}
 	}
-	s.pass(t, s.run(t, s.task(s.Cell, s.Boundary)))
+	s.pass(t, s.Cell, s.Boundary)
 }
 
 func cancelled(t *testing.T, s *suite) {
@@ -249,12 +248,11 @@ func cancelled(t *testing.T, s *suite) {
 	if _, err := s.prober.Run(ctx, s.task(s.Fork, s.Boundary)); !errors.Is(err, stop) {
 		t.Errorf("got %v, want the cause of the cancellation", err)
 	}
-	s.pass(t, s.run(t, s.task(s.Cell, s.Boundary)))
+	s.pass(t, s.Cell, s.Boundary)
 }
 
 func leaves(t *testing.T, s *suite) {
-	o := s.run(t, s.task(s.Leave, s.Boundary))
-	s.pass(t, o)
+	o := s.pass(t, s.Leave, s.Boundary)
 	mustBeGone(t, grandchildOf(t, o.Evidence.StderrTail))
 }
 
@@ -263,16 +261,14 @@ func crashes(t *testing.T, s *suite) {
 	if o.Evidence.Signal != "segmentation fault" || o.Evidence.ExitCode != nil || o.Evidence.OutputFinite != nil {
 		t.Errorf("%+v", o.Evidence)
 	}
-	s.pass(t, s.run(t, s.task(s.Cell, s.Boundary)))
+	s.pass(t, s.Cell, s.Boundary)
 }
 
 // independent: a refusal does not poison the run behind it, nor does a quota.
 func independent(t *testing.T, s *suite) {
-	first := s.run(t, s.task(s.Cell, 0))
-	s.pass(t, first)
-	s.oom(t, s.run(t, s.task(s.Cell, s.Tiny)))
-	second := s.run(t, s.task(s.Cell, 0))
-	s.pass(t, second)
+	first := s.pass(t, s.Cell, 0)
+	s.oom(t, s.Cell, s.Tiny)
+	second := s.pass(t, s.Cell, 0)
 	a, b := first.Evidence.Meters, second.Evidence.Meters
 	if *a.PeakReserved != *b.PeakReserved || *a.PeakAllocated != *b.PeakAllocated || len(first.Events) != len(second.Events) {
 		t.Errorf("peaks %v and %v, %d and %d events", *a.PeakReserved, *b.PeakReserved, len(first.Events), len(second.Events))
@@ -289,13 +285,11 @@ func checks(t *testing.T, s *suite) {
 		}
 	}
 	check()
-	before := s.run(t, s.task(s.Cell, s.Boundary))
-	s.pass(t, before)
+	before := s.pass(t, s.Cell, s.Boundary)
 	s.run(t, s.task(s.Crash, s.Boundary))
 	check()
 	check()
-	after := s.run(t, s.task(s.Cell, s.Boundary))
-	s.pass(t, after)
+	after := s.pass(t, s.Cell, s.Boundary)
 	if a, b := before.Evidence.Meters.PeakReserved, after.Evidence.Meters.PeakReserved; *a != *b {
 		t.Errorf("%v reserved before a check, %v behind it", *a, *b)
 	}
@@ -322,17 +316,13 @@ func closed(t *testing.T, s *suite) {
 
 func grandchildOf(t *testing.T, stderr string) int {
 	t.Helper()
-	for lines := bufio.NewScanner(strings.NewReader(stderr)); lines.Scan(); {
-		if number, ok := strings.CutPrefix(lines.Text(), "grandchild "); ok {
-			pid, err := strconv.Atoi(number)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return pid
-		}
+	_, rest, _ := strings.Cut("\n"+stderr, "\ngrandchild ")
+	number, _, _ := strings.Cut(rest, "\n")
+	pid, err := strconv.Atoi(number)
+	if err != nil {
+		t.Fatalf("the run named no grandchild: %q", stderr)
 	}
-	t.Fatalf("the run named no grandchild: %q", stderr)
-	return 0
+	return pid
 }
 
 // mustBeGone takes a process that has ended and only waits to be reaped, which

@@ -23,21 +23,19 @@ type effect struct {
 	seconds          float64
 }
 
-func effects() []effect {
-	return []effect{
-		{name: "CUDA_MODULE_LOADING", value: "LAZY"}, // torch's own default
-		// Outside at L256 and L384: 1,863,122,944 bytes; context 1,319,960,576
-		// and 1,322,057,728, of which the smaller is taken.
-		{name: "CUDA_MODULE_LOADING", value: "EAGER",
-			context: 1_319_960_576 - 648_871_936, outside: 1_863_122_944 - 722_272_256, seconds: 2.4},
-		// Recorded at L256. The variable only forbids TF32, which PyTorch does not
-		// use for matrix products by default.
-		{name: "NVIDIA_TF32_OVERRIDE", value: "0"},
-		// Recorded at L256. 32 MiB is PyTorch's default workspace on an H200, so the allocator
-		// sees the same requests. The saving is cuBLAS's own, and does not depend on the input:
-		// smaller workspaces saved the same 64 MiB at L256 (:0:0) and at L384 (:16:8).
-		{name: "CUBLAS_WORKSPACE_CONFIG", value: ":4096:8", outside: -32 * proto.MiB},
-	}
+var effects = []effect{
+	{name: "CUDA_MODULE_LOADING", value: "LAZY"}, // torch's own default
+	// Outside at L256 and L384: 1,863,122,944 bytes; context 1,319,960,576
+	// and 1,322,057,728, of which the smaller is taken.
+	{name: "CUDA_MODULE_LOADING", value: "EAGER",
+		context: 1_319_960_576 - 648_871_936, outside: 1_863_122_944 - 722_272_256, seconds: 2.4},
+	// Recorded at L256. The variable only forbids TF32, which PyTorch does not
+	// use for matrix products by default.
+	{name: "NVIDIA_TF32_OVERRIDE", value: "0"},
+	// Recorded at L256. 32 MiB is PyTorch's default workspace on an H200, so the allocator
+	// sees the same requests. The saving is cuBLAS's own, and does not depend on the input:
+	// smaller workspaces saved the same 64 MiB at L256 (:0:0) and at L384 (:16:8).
+	{name: "CUBLAS_WORKSPACE_CONFIG", value: ":4096:8", outside: -32 * proto.MiB},
 }
 
 // environment is a run's environment, understood.
@@ -69,15 +67,14 @@ func understand(req runner.Request) (environment, *rejection) {
 			conf[name], e.conf = value, value
 			continue
 		}
-		known := effects()
-		i := slices.IndexFunc(known, func(k effect) bool { return k.name == name && k.value == value })
+		i := slices.IndexFunc(effects, func(k effect) bool { return k.name == name && k.value == value })
 		if i < 0 {
 			return e, unsupported("the effect of %s=%s was not recorded: a simulated agent supports only the allocator's own variables, and %s",
 				name, value, knownEffects())
 		}
-		e.effect.context += known[i].context
-		e.effect.outside += known[i].outside
-		e.effect.seconds += known[i].seconds
+		e.effect.context += effects[i].context
+		e.effect.outside += effects[i].outside
+		e.effect.seconds += effects[i].seconds
 	}
 	settings, err := allocator.SettingsFromEnv(conf)
 	switch {
@@ -92,7 +89,7 @@ func understand(req runner.Request) (environment, *rejection) {
 
 func knownEffects() string {
 	var known []string
-	for _, k := range effects() {
+	for _, k := range effects {
 		known = append(known, k.name+"="+k.value)
 	}
 	return strings.Join(known, ", ")

@@ -48,19 +48,18 @@ func (f Fault) validate() error {
 	kind, path, _ := strings.Cut(string(f), "=")
 	switch Fault(kind) {
 	case FaultHang, FaultFork, FaultBroken:
-		return nil
 	case "", FaultCrash, FaultGarbage, FaultLeave, FaultFlood, FaultDie:
 		if path != "" {
 			return fmt.Errorf("fault %q takes no value", kind)
 		}
-		return nil
 	case FaultSlow:
 		if path == "" {
 			return fmt.Errorf("fault slow needs the path of a FIFO: slow=PATH")
 		}
-		return nil
+	default:
+		return fmt.Errorf("fault %q is not one of hang[=PATH], crash, garbage, fork[=PATH], leave, flood, die, broken[=PATH], slow=PATH", string(f))
 	}
-	return fmt.Errorf("fault %q is not one of hang[=PATH], crash, garbage, fork[=PATH], leave, flood, die, broken[=PATH], slow=PATH", string(f))
+	return nil
 }
 
 // now is the fault without its path, and whether a run is to suffer from it.

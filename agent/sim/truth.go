@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/allocator"
@@ -194,7 +195,8 @@ func (t Truth) Boundary() proto.Bytes {
 func (t Truth) FailBands() []proto.Band {
 	var bands []proto.Band
 	open, passed := false, false
-	for q := t.floor(); q < t.Boundary(); q += t.step {
+	lowest := slices.MinFunc(t.ways, func(a, b way) int { return cmp.Compare(a.floor, b.floor) })
+	for q := lowest.floor; q < t.Boundary(); q += t.step {
 		every, _ := t.Passes(q)
 		switch {
 		case every:
@@ -207,12 +209,4 @@ func (t Truth) FailBands() []proto.Band {
 		}
 	}
 	return bands
-}
-
-func (t Truth) floor() proto.Bytes {
-	lowest := t.ways[0].floor
-	for _, f := range t.ways {
-		lowest = min(lowest, f.floor)
-	}
-	return lowest
 }
