@@ -37,7 +37,6 @@ func (g *group) assess(m *Model) {
 		}
 	}
 	m.Points = len(gather(g.points, direct(m.Target, "").read))
-	m.RunToRun = 0
 	for _, w := range repeatNoise(g.points, direct(m.Target, "").read) {
 		m.RunToRun = w.spread((1 + g.confidence) / 2)
 	}

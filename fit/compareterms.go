@@ -64,17 +64,14 @@ func (c *comparer) resolution(grain float64) float64 {
 }
 
 // has reports whether both sides read a measure somewhere.
-func has(samples []sample) bool {
-	b, a := sides(samples)
-	return len(b) > 0 && len(a) > 0
-}
+func has(samples []sample) bool { return merge(samples).paired() }
 
-// sides are all readings of each side, whatever their cell.
-func sides(samples []sample) (before, after []float64) {
+// merge puts all readings of each side together, whatever their cell.
+func merge(samples []sample) (all sample) {
 	for _, s := range samples {
-		before, after = append(before, s.before...), append(after, s.after...)
+		all.before, all.after = append(all.before, s.before...), append(all.after, s.after...)
 	}
-	return before, after
+	return all
 }
 
 func weightsOf(p Point) (y, scale int64, ok bool) { return p.Weights, p.Weights, p.Weights > 0 }
@@ -130,9 +127,8 @@ func (c *comparer) base() Target {
 // level claims the change of what no length or batch can move; every run of a
 // side tells it.
 func (c *comparer) level(name string, samples []sample, grain float64) estimate {
-	before, after := sides(samples)
-	n := leveled(before, after, c.resolution(grain))
-	all := sample{before: before, after: after}
+	all := merge(samples)
+	n := noiseOf([]sample{all}, c.resolution(grain))
 	e := n.estimate(all.diff(), all.factor())
 	cheapest := append(pairs(samples), samples[0])[0]
 	c.claimTerm(TermChange{Term: name}, e, n, cheapest)

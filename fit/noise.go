@@ -107,15 +107,11 @@ func pairs(samples []sample) []sample { return filter(samples, sample.paired) }
 // around a smooth one. A change that is not smooth then counts as noise, which
 // errs on the side of asking for repeats.
 func noiseOf(samples []sample, resolution float64) noise {
-	n := noise{resolution: resolution}
+	n := noise{resolution: resolution, dof: float64(repeats(samples))}
 	ss := 0.0
 	for _, s := range samples {
-		for _, side := range [][]float64{s.before, s.after} {
-			if len(side) > 1 {
-				ss += scatter(side)
-				n.dof += float64(len(side) - 1)
-			}
-		}
+		ss += scatter(s.before)
+		ss += scatter(s.after)
 	}
 	if n.dof < enoughRepeats {
 		rest := pairs(samples)
@@ -146,14 +142,4 @@ func (t Target) grain() float64 {
 		return blockGrain
 	}
 	return driverGrain
-}
-
-// leveled is the noise of a measure that no cell can move, from all runs of
-// each side around that side's mean.
-func leveled(before, after []float64, resolution float64) noise {
-	n := noise{resolution: resolution, dof: float64(max(0, len(before)-1) + max(0, len(after)-1))}
-	if n.dof > 0 {
-		n.variance = (scatter(before) + scatter(after)) / n.dof
-	}
-	return n
 }

@@ -73,20 +73,13 @@ func (g *group) chunked() bool { return len(g.points) > 0 && g.points[0].Chunk >
 // tellsChunks reports whether the points can tell what a chunk's rows hold from
 // the rest: two batches, of two lengths each.
 func (g *group) tellsChunks() bool {
-	lengths := map[int]map[int]bool{}
-	for _, p := range g.points {
-		if lengths[p.Batch] == nil {
-			lengths[p.Batch] = map[int]bool{}
-		}
-		lengths[p.Batch][p.SeqLen] = true
-	}
-	rich := 0
-	for _, l := range lengths {
-		if len(l) > 1 {
-			rich++
+	rich := map[int]bool{} // batches of several lengths
+	for i := 1; i < len(g.points); i++ {
+		if a, b := g.points[i-1], g.points[i]; a.Batch == b.Batch && a.SeqLen != b.SeqLen {
+			rich[a.Batch] = true
 		}
 	}
-	return rich > 1
+	return len(rich) > 1
 }
 
 // whole is direct without regard to chunks.

@@ -15,9 +15,7 @@ var ErrBadModel = errors.New("the fitted formula is invalid")
 const maxAxis, maxDOF = 1_000_000, 1_000_000
 
 // termNames are the terms that a model may have; see Variable.
-func termNames() []string {
-	return []string{"weights", "context", "modules", "workspaces", "slack", "BL", "BL2", "BL3", "CL", "CL2"}
-}
+var termNames = []string{"weights", "context", "modules", "workspaces", "slack", "BL", "BL2", "BL3", "CL", "CL2"}
 
 // Validate says what is wrong with a model that came from outside; nil for one
 // that Predict and QuotaFor can answer from. The error satisfies ErrBadModel.
@@ -67,7 +65,7 @@ func badTerms(terms []Term) string {
 	seen := map[string]bool{}
 	for _, t := range terms {
 		switch {
-		case !slices.Contains(termNames(), t.Name):
+		case !slices.Contains(termNames, t.Name):
 			return fmt.Sprintf("it has the unknown term %.80q", t.Name)
 		case seen[t.Name]:
 			return fmt.Sprintf("the term %s appears twice", t.Name)
@@ -106,7 +104,7 @@ func (s Set) wrong() string {
 	}
 	for i, name := range s.Names {
 		switch {
-		case !slices.Contains(termNames(), name):
+		case !slices.Contains(termNames, name):
 			return fmt.Sprintf("it has the unknown term %.80q", name)
 		case slices.Contains(s.Names[:i], name):
 			return fmt.Sprintf("the term %s appears twice", name)

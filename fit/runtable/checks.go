@@ -144,11 +144,7 @@ func outOfCard(rows []Row, models []fit.Model) []string {
 	if len(places) == 0 {
 		return nil
 	}
-	text := didNotFit + strings.Join(places[:min(len(places), maxExamples)], ", ")
-	if n := len(places) - maxExamples; n > 0 {
-		text += fmt.Sprintf(" and %d more", n)
-	}
-	return []string{text + odd}
+	return []string{didNotFit + joinFirst(places[:min(len(places), maxExamples)], len(places)) + odd}
 }
 
 // IsOutOfMemoryNote reports whether a note of a fit lists the runs that ran out of memory.

@@ -58,34 +58,32 @@ func (f field) name() string {
 // synonyms are the names that people and tools give each field, without case, white
 // space and marks. The first is ours. Of two columns for one field the one that
 // stands further to the left here is taken.
-func synonyms(f field) string {
-	return [fields]string{
-		unused:         "source phase seconds message index unnamed0 loadedallocated",
-		seqLen:         "seqlen sequencelength seqlength length maxseqlen maxlength maxlen inputlength inputlen proteinlength residues nresidues numresidues aminoacids contextlength contextlen ctxlen tokens ntokens numtokens seqlens len l seq",
-		batch:          "batch batchsize batchsz nbatch bs b",
-		chunkSize:      "chunksize chunk trunkchunksize",
-		environment:    "env environment",
-		weights:        "weights weight weightsmemory modelweights",
-		context:        "context cudacontext",
-		loadedReserved: "loadedreserved",
-		allocated:      "peakallocated maxmemoryallocated allocatedpeak peakmemoryallocated peakallocatedmemory maxallocated memoryallocated torchallocated peakalloc allocated alloc",
-		reserved: "peakreserved maxmemoryreserved reservedpeak peakmemoryreserved peakreservedmemory maxreserved memoryreserved torchreserved maxmemorycached reserved cached " +
-			"peak peakmemory peakmem maxmemory maxmem memorypeak mempeak memory mem",
-		process: "process processpeak processmemory peakprocess memoryused usedmemory usedgpumemory memused gpumemoryused nvidiasmi peakvram maxvram vramused vram " +
-			"peakgpumemory peakgpumem gpumemory gpumem gpumemused",
-		capBytes: "cap",
-		workload: "workload",
-		gpu:      "gpu gpuname gputype gpumodel devicename device card",
-		driver:   "driver driverversion nvidiadriver",
-		cuda:     "cuda cudaversion",
-		torch:    "torch torchversion pytorch pytorchversion",
-		param:    "model stem trunk recycles dtype precision attention attnimplementation modelname modelid quantization quant numrecycles",
-		outcome:  "outcome status result state success passed ok",
-		refused:  "oom outofmemory oomed",
-		capKind:  "capkind",
-		retries:  "numallocretries allocretries",
-		rowUnit:  "unit units metricunit",
-	}[f]
+var synonyms = [fields]string{
+	unused:         "source phase seconds message index unnamed0 loadedallocated",
+	seqLen:         "seqlen sequencelength seqlength length maxseqlen maxlength maxlen inputlength inputlen proteinlength residues nresidues numresidues aminoacids contextlength contextlen ctxlen tokens ntokens numtokens seqlens len l seq",
+	batch:          "batch batchsize batchsz nbatch bs b",
+	chunkSize:      "chunksize chunk trunkchunksize",
+	environment:    "env environment",
+	weights:        "weights weight weightsmemory modelweights",
+	context:        "context cudacontext",
+	loadedReserved: "loadedreserved",
+	allocated:      "peakallocated maxmemoryallocated allocatedpeak peakmemoryallocated peakallocatedmemory maxallocated memoryallocated torchallocated peakalloc allocated alloc",
+	reserved: "peakreserved maxmemoryreserved reservedpeak peakmemoryreserved peakreservedmemory maxreserved memoryreserved torchreserved maxmemorycached reserved cached " +
+		"peak peakmemory peakmem maxmemory maxmem memorypeak mempeak memory mem",
+	process: "process processpeak processmemory peakprocess memoryused usedmemory usedgpumemory memused gpumemoryused nvidiasmi peakvram maxvram vramused vram " +
+		"peakgpumemory peakgpumem gpumemory gpumem gpumemused",
+	capBytes: "cap",
+	workload: "workload",
+	gpu:      "gpu gpuname gputype gpumodel devicename device card",
+	driver:   "driver driverversion nvidiadriver",
+	cuda:     "cuda cudaversion",
+	torch:    "torch torchversion pytorch pytorchversion",
+	param:    "model stem trunk recycles dtype precision attention attnimplementation modelname modelid quantization quant numrecycles",
+	outcome:  "outcome status result state success passed ok",
+	refused:  "oom outofmemory oomed",
+	capKind:  "capkind",
+	retries:  "numallocretries allocretries",
+	rowUnit:  "unit units metricunit",
 }
 
 // meaning is what the name of a column says.
@@ -167,7 +165,7 @@ func plain(name string) string {
 
 func lookUp(name string) meaning {
 	for f := unused; f < fields; f++ {
-		names := strings.Fields(synonyms(f))
+		names := strings.Fields(synonyms[f])
 		if rank := slices.Index(names, name); rank >= 0 {
 			// From "peak" on, the names of a reserved peak could be those of any.
 			return meaning{field: f, rank: rank, vague: f == reserved && rank >= slices.Index(names, "peak")}

@@ -33,9 +33,5 @@ func (e errorCells) notes() []string {
 	if e.count == 0 {
 		return nil
 	}
-	text := strings.Join(e.first, ", ")
-	if e.count > mostErrorCells {
-		text += fmt.Sprintf(" and %d more", e.count-mostErrorCells)
-	}
-	return []string{"not used: " + text + " (read as empty; correct such cells to have them fitted)"}
+	return []string{"not used: " + joinFirst(e.first, e.count) + " (read as empty; correct such cells to have them fitted)"}
 }

@@ -68,12 +68,13 @@ func findHeader(g *table.Grid, n named) (header, error) {
 
 func isNumber(text string) bool { return text != "" && strings.Trim(text, "0123456789.,") == "" }
 
+// isValue reports whether a cell holds more than a unit.
+func isValue(cell string) bool { return !blank(cell) && unitBytes(strings.Trim(cell, "[]()")) == 0 }
+
 // unitsBelow takes the units from a row of their own below the names.
 func (h header) unitsBelow(cells []string) {
-	for _, c := range cells {
-		if !blank(c) && unitBytes(strings.Trim(c, "[]()")) == 0 {
-			return
-		}
+	if slices.ContainsFunc(cells, isValue) {
+		return
 	}
 	for i, c := range h.columns {
 		if c.unit == "" && c.field.amount() && c.at < len(cells) {
@@ -277,17 +278,14 @@ func (h header) each(g *table.Grid, do func(line int, cells []string, problem st
 // skips is whether a row holds nothing but units, or one text and nothing else: a
 // note.
 func (h header) skips(cells []string) bool {
-	filled, values, last := 0, 0, ""
+	filled, last := 0, ""
 	for _, c := range cells {
 		if c != "" {
 			filled++
 			last = c
 		}
-		if !blank(c) && unitBytes(strings.Trim(c, "[]()")) == 0 {
-			values++
-		}
 	}
-	return values == 0 || filled == 1 && h.size > 1 && !strings.ContainsAny(last[:1], "0123456789+-.,{[") && !outOfMemory(last)
+	return !slices.ContainsFunc(cells, isValue) || filled == 1 && h.size > 1 && !strings.ContainsAny(last[:1], "0123456789+-.,{[") && !outOfMemory(last)
 }
 
 // sumsUp is whether a row is a spreadsheet's total or mean of the others.
@@ -330,11 +328,15 @@ func listed(all []string) string {
 	for i := range names {
 		names[i] = shown(all[i])
 	}
-	text := strings.Join(names, ", ")
-	if more := len(all) - len(names); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
+	return joinFirst(names, len(all))
+}
+
+// joinFirst lists the first of so many items, and counts the others.
+func joinFirst(first []string, count int) string {
+	if count > len(first) {
+		return fmt.Sprintf("%s and %d more", strings.Join(first, ", "), count-len(first))
 	}
-	return text
+	return strings.Join(first, ", ")
 }
 
 // maxIdle is how many unused columns are named.

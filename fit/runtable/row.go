@@ -96,22 +96,18 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 	var amounts [fields]int64
 	refusedRun, failed := r.remarked(cells)
 	for i, c := range r.columns {
-		text := cells[c.at]
-		if !c.field.amount() || blank(text) {
-			continue
-		}
-		if outOfMemory(text) {
+		switch text := cells[c.at]; {
+		case !c.field.amount() || blank(text):
+		case outOfMemory(text):
 			refusedRun = true
-			continue
-		}
-		if failedAmount(text) {
+		case failedAmount(text):
 			failed = true
-			continue
-		}
-		var rounding int64
-		amounts[c.field], rounding = r.amount(i, text)
-		if c.field.peak() && amounts[c.field] > 0 {
-			row.Point.Rounding = max(row.Point.Rounding, rounding)
+		default:
+			var rounding int64
+			amounts[c.field], rounding = r.amount(i, text)
+			if c.field.peak() && amounts[c.field] > 0 {
+				p.Rounding = max(p.Rounding, rounding)
+			}
 		}
 	}
 	p.Allocated, p.Reserved, p.Process = amounts[allocated], amounts[reserved], amounts[process]
@@ -167,32 +163,26 @@ func (r *rowReader) amount(i int, text string) (bytes, rounding int64) {
 	unit = cmp.Or(unit, r.units[i])
 	n, ok := parseNumber(digits, r.decimal)
 	size := unitBytes(unit)
+	bytes = n.times(size)
 	switch {
 	case strings.HasPrefix(digits, "-") && len(digits) > 1:
 		r.problem("%s is %s, and must not be negative", shown(c.name), shown(text))
-		return 0, 0
 	case !ok && size > 0 && r.otherwise(digits):
 		r.problem("%s is %s, with another decimal mark than the rest of the table: write all numbers in one way", shown(c.name), quote(text))
-		return 0, 0
 	case ok && n.digits == 0 && unit == "":
-		return 0, 0
 	case !ok || size == 0:
 		r.problem("%s is %s, and must be an amount, like 18.7 GiB", shown(c.name), quote(text))
-		return 0, 0
-	}
-	bytes = n.times(size)
-	switch {
 	case bytes >= mostMemory:
 		r.problem("%s is %s, more than any card has: is it in another unit?", shown(c.name), shown(text))
-		return 0, 0
 	case bytes > 0 && bytes < int64(proto.MiB) && c.field != capBytes:
 		r.problem("%s is %s, too little for a GPU run: is it in another unit?", shown(c.name), shown(text))
-		return 0, 0
+	default:
+		if u := strings.ToLower(unit); (u == "gb" || u == "mb" || u == "kb") && !slices.Contains(r.shared, u) {
+			r.shared = append(r.shared, u)
+		}
+		return bytes, number{digits: 5, scale: r.decimals[i] + 1}.times(size)
 	}
-	if u := strings.ToLower(unit); (u == "gb" || u == "mb" || u == "kb") && !slices.Contains(r.shared, u) {
-		r.shared = append(r.shared, u)
-	}
-	return bytes, number{digits: 5, scale: r.decimals[i] + 1}.times(size)
+	return 0, 0
 }
 
 // otherwise is whether a text is a number with the other decimal mark.

@@ -139,13 +139,10 @@ func (m *machine) set(r *record, key word, v *value) error {
 			return fmt.Errorf("%.40q is unknown to this version", v.text)
 		}
 		r.event.Action = allocator.Alloc + allocator.Action(v.word-wordFirstAction)
-		return nil
 	case wordFrames, wordHistory, wordFile, wordLine, wordFunction:
 		m.setStack(r, key, v)
-		return nil
 	case wordState, wordType:
 		r.state = v.word
-		return nil
 	case wordPool, wordEventPool:
 		if v.kind == list {
 			v = m.listAsPair(v)
@@ -155,15 +152,12 @@ func (m *machine) set(r *record, key word, v *value) error {
 		}
 		r.segment.Pool = allocator.PoolOf(v.n, v.m)
 		r.event.Pool = r.segment.Pool
-		return nil
 	case wordExpandable:
 		r.segment.Expandable = v.n != 0
-		return nil
 	case wordSettings:
 		if v.kind == dict {
 			r.settings = m.records[v.n].plain
 		}
-		return nil
 	case wordBlocks, wordSegments, wordTraces:
 		if v.kind != list {
 			return errors.New("not a list")
@@ -177,8 +171,13 @@ func (m *machine) set(r *record, key word, v *value) error {
 		default:
 			r.traces = &c
 		}
-		return nil
+	default:
+		return r.setNumber(key, v)
 	}
+	return nil
+}
+
+func (r *record) setNumber(key word, v *value) error {
 	if v.kind != number {
 		if key == wordSize || key == wordAddr || key == wordAddress || key == wordTotal {
 			return errNumber

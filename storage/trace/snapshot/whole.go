@@ -71,17 +71,16 @@ func (w *way) free(e allocator.Event) {
 // segment asks for a segment and fills it.
 func (w *way) segment(s Segment) {
 	at, end := s.Addr, s.Addr+uint64(s.Size)
-	mapped := s.Addr
+	mapped := end
 	switch {
 	case s.Expandable && s.Small: // two MiB at a time, as blocks need them
+		mapped = s.Addr
 	case s.Expandable:
 		w.events = append(w.events, allocator.Event{Action: allocator.SegmentMap, Addr: s.Addr, Size: s.Size, Stream: s.Stream})
 		w.free(w.alloc(s.Addr, s.Size, s.Stream))
-		mapped = end
 	default:
 		w.events = append(w.events, allocator.Event{Action: allocator.SegmentAlloc, Addr: s.Addr, Size: s.Size, Stream: s.Stream})
 		w.free(w.alloc(s.Addr, opening(&s), s.Stream))
-		mapped = end
 	}
 	need := func(to uint64) {
 		for ; mapped < to; mapped += smallSegment {
