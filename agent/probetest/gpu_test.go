@@ -69,6 +69,6 @@ func TestRealProber(t *testing.T) {
 		if s.description, err = p.Describe(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		s.pass(t, s.run(t, s.task(test("train"), 0)))
+		s.pass(t, test("train"), 0)
 	})
 }
