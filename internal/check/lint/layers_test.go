@@ -92,7 +92,7 @@ var places = map[string]place{
 	"coordinator":     {layer: service, also: []string{"coordinator/dispatch", "coordinator/predict", "coordinator/rollout"}, why: "its loop hands each kind of action to one of these parts"},
 	"coordinator/api": {layer: service, also: []string{"coordinator", "coordinator/predict", "coordinator/rollout"}, why: "it is the HTTP face of this service alone, and errors are the service's"},
 	"coordinator/web": {layer: service, also: []string{"coordinator/api"}, why: "the page is a client of the API in the same process"},
-	"agent": {layer: service},
+	"agent":           {layer: service},
 
 	"queue/natsq":            {layer: adapter},
 	"storage/raftnode":       {layer: adapter},
