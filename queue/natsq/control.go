@@ -9,7 +9,6 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 // Tell implements queue.Queue.
@@ -50,8 +49,6 @@ func (q *Queue) Listen(ctx context.Context, pool proto.Pool, heard func(proto.Co
 			return nil
 		case errors.Is(err, nats.ErrSlowConsumer):
 			continue // some were dropped; they are said again
-		case errors.Is(context.Cause(scoped), queue.ErrClosed):
-			return fmt.Errorf("listen to coordinators: %w", queue.ErrClosed)
 		case err != nil:
 			return fmt.Errorf("listen to coordinators: %w", q.explain(scoped, err))
 		}

@@ -19,18 +19,20 @@ import (
 // The server's error codes that this package tells apart and that the client
 // does not name. Source: nats-server, server/errors.json.
 const (
-	codeAccountFull     jetstream.ErrorCode = 10002 // resource limits exceeded for account
-	codeUnavailable     jetstream.ErrorCode = 10008 // JetStream system temporarily unavailable
-	codeNotLeader       jetstream.ErrorCode = 10009 // JetStream cluster can not handle request
-	codeServerFull      jetstream.ErrorCode = 10023 // insufficient resources
-	codeStorageFull     jetstream.ErrorCode = 10047 // insufficient storage resources available
-	codeStoreFailed     jetstream.ErrorCode = 10077 // among others: maximum messages exceeded
-	codeFilterNotUnique jetstream.ErrorCode = 10100 // filtered consumer not unique on workqueue stream
-	codeStreamOffline   jetstream.ErrorCode = 10118 // stream is offline
-	codeConsumerOffline jetstream.ErrorCode = 10119 // consumer is offline
-	codeUnackedLimit    jetstream.ErrorCode = 10121 // consumer max ack pending exceeds system limit of {limit}
-	codeIncomplete      jetstream.ErrorCode = 10176 // atomic publish batch is incomplete: among others, it could not be written
-	codeBatchLimit      jetstream.ErrorCode = 10199 // atomic publish batch is too large: {limit}
+	codeAccountFull      jetstream.ErrorCode = 10002 // resource limits exceeded for account
+	codeUnavailable      jetstream.ErrorCode = 10008 // JetStream system temporarily unavailable
+	codeNotLeader        jetstream.ErrorCode = 10009 // JetStream cluster can not handle request
+	codeServerFull       jetstream.ErrorCode = 10023 // insufficient resources
+	codeStorageFull      jetstream.ErrorCode = 10047 // insufficient storage resources available
+	codeInvalidStream    jetstream.ErrorCode = 10052 // the stream's configuration is refused
+	codeStoreFailed      jetstream.ErrorCode = 10077 // among others: maximum messages exceeded
+	codeFilterNotUnique  jetstream.ErrorCode = 10100 // filtered consumer not unique on workqueue stream
+	codeMaxBytesRequired jetstream.ErrorCode = 10113 // the account requires streams to have max bytes
+	codeStreamOffline    jetstream.ErrorCode = 10118 // stream is offline
+	codeConsumerOffline  jetstream.ErrorCode = 10119 // consumer is offline
+	codeUnackedLimit     jetstream.ErrorCode = 10121 // consumer max ack pending exceeds system limit of {limit}
+	codeIncomplete       jetstream.ErrorCode = 10176 // atomic publish batch is incomplete: among others, it could not be written
+	codeBatchLimit       jetstream.ErrorCode = 10199 // atomic publish batch is too large: {limit}
 )
 
 // allowed is the limit that a refusal of this code names, which is its last word;

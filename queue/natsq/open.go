@@ -199,31 +199,24 @@ func (q *Queue) scope(ctx context.Context, pull bool, subjects ...string) (scope
 // call runs one operation under a scope and the limit of one request. subjects
 // are what it publishes to.
 func (q *Queue) call(ctx context.Context, op string, do func(context.Context) error, subjects ...string) error {
-	return q.within(ctx, work{op, requestLimit, subjects}, do)
-}
-
-// work is an operation's name, its limit and the subjects it publishes to.
-type work struct {
-	op       string
-	limit    time.Duration
-	subjects []string
+	return q.within(ctx, op, requestLimit, do, subjects...)
 }
 
 // within runs one operation under a scope and a limit, and names the operation
 // and the reason that a caller can act on in its error.
-func (q *Queue) within(ctx context.Context, w work, do func(context.Context) error) error {
+func (q *Queue) within(ctx context.Context, op string, limit time.Duration, do func(context.Context) error, subjects ...string) error {
 	if q.nc.MaxPayload() == 0 && !q.nc.IsClosed() { // never connected yet
-		return fmt.Errorf("%s: queue at %s %w", w.op, q.cfg.shownURL(), ErrNoAnswer)
+		return fmt.Errorf("%s: queue at %s %w", op, q.cfg.shownURL(), ErrNoAnswer)
 	}
-	scoped, end := q.scope(ctx, false, w.subjects...)
+	scoped, end := q.scope(ctx, false, subjects...)
 	defer end()
-	limited, cancel := context.WithTimeout(scoped, w.limit)
+	limited, cancel := context.WithTimeout(scoped, limit)
 	defer cancel()
 	if err := do(limited); err != nil {
 		if errors.Is(err, queue.ErrNoRoom) {
 			q.wasFull.Store(true)
 		}
-		return fmt.Errorf("%s: %w", w.op, q.explain(scoped, err))
+		return fmt.Errorf("%s: %w", op, q.explain(scoped, err))
 	}
 	return nil
 }

@@ -31,12 +31,6 @@ const (
 // repeated later is stored twice, and the registry counts it as late.
 const resultWindow = time.Hour
 
-// Errors of nats-server that its client has no names for.
-const (
-	codeInvalidStream    jetstream.ErrorCode = 10052
-	codeMaxBytesRequired jetstream.ErrorCode = 10113
-)
-
 func (q *Queue) tasksConfig() jetstream.StreamConfig {
 	c := q.workQueue(TasksStream, taskPrefix+">", "what agents have to run; a task is gone once acked")
 	c.AllowAtomicPublish = true
@@ -86,7 +80,7 @@ func (q *Queue) ensureStream(ctx context.Context, want jetstream.StreamConfig) e
 		err = q.createReplicated(func(replicas int) (err error) {
 			want.Replicas = replicas
 			s, err = q.js.CreateStream(ctx, want)
-			if want.Duplicates > 0 && errors.Is(err, &jetstream.APIError{ErrorCode: codeInvalidStream}) {
+			if want.Duplicates > 0 && hasCode(err, codeInvalidStream) {
 				want.Duplicates = 0 // the server allows no such window, and takes its own
 				s, err = q.js.CreateStream(ctx, want)
 			}
@@ -176,7 +170,7 @@ func explainServer(err error) error {
 	switch {
 	case errors.Is(err, jetstream.ErrJetStreamNotEnabled), errors.Is(err, jetstream.ErrJetStreamNotEnabledForAccount):
 		return fmt.Errorf("start the server with JetStream (-js): %w", err)
-	case errors.Is(err, &jetstream.APIError{ErrorCode: codeMaxBytesRequired}):
+	case hasCode(err, codeMaxBytesRequired):
 		return fmt.Errorf("remove max_bytes_required from the NATS account, and limit it with max_file: a stream with limits on both messages and bytes can lose tasks: %w", err)
 	case errors.Is(err, nats.ErrNoResponders):
 		return fmt.Errorf("the server has no JetStream (start it with -js): %w", err)
