@@ -53,10 +53,8 @@ func (l checkedLog) GetLog(index uint64, out *raft.Log) error {
 
 // checksum is over all of an entry but its extensions.
 func checksum(entry *raft.Log) []byte {
-	head := make([]byte, 0, 32)
-	for _, part := range []uint64{entry.Index, entry.Term, uint64(entry.Type), uint64(entry.AppendedAt.UnixNano())} {
-		head = binary.LittleEndian.AppendUint64(head, part)
-	}
+	numbers := []uint64{entry.Index, entry.Term, uint64(entry.Type), uint64(entry.AppendedAt.UnixNano())}
+	head, _ := binary.Append(nil, binary.LittleEndian, numbers) // integers always encode
 	table := crc32.MakeTable(crc32.Castagnoli)
 	return binary.LittleEndian.AppendUint32(nil, crc32.Update(crc32.Checksum(head, table), table, entry.Data))
 }

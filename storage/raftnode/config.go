@@ -136,18 +136,15 @@ func (c Config) Validate() error {
 
 // listenAddr is where to listen.
 func (c Config) listenAddr() string {
-	if own := c.own(); c.RaftAddr == "" && own != nil {
-		return own.RaftAddr
-	}
-	return cmp.Or(c.RaftAddr, "127.0.0.1:0")
+	return cmp.Or(c.RaftAddr, c.own().RaftAddr, "127.0.0.1:0")
 }
 
-// own is this node's entry of Servers, nil for a cluster of one.
-func (c Config) own() *Server {
+// own is this node's entry of Servers, zero for a cluster of one.
+func (c Config) own() Server {
 	if i := slices.IndexFunc(c.Servers, func(s Server) bool { return s.ID == c.ID }); i >= 0 {
-		return &c.Servers[i]
+		return c.Servers[i]
 	}
-	return nil
+	return Server{}
 }
 
 // cluster is the configuration to form, addr being this node's real address.
@@ -158,18 +155,11 @@ func (c Config) cluster(addr string) raft.Configuration {
 	}
 	var out raft.Configuration
 	for _, s := range servers {
-		if s.Join {
-			continue
+		if !s.Join {
+			out.Servers = append(out.Servers, raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.RaftAddr)})
 		}
-		out.Servers = append(out.Servers, raft.Server{ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.RaftAddr)})
 	}
 	return out
-}
-
-// joins is whether this node waits to be added to a cluster.
-func (c Config) joins() bool {
-	own := c.own()
-	return own != nil && own.Join
 }
 
 func (c Config) applies() int { return cmp.Or(c.forTests.build, registry.NewestCommandVersion()) }

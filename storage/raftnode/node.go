@@ -124,7 +124,7 @@ func (n *Node) bootstrap(config *raft.Config, transport raft.Transport, cluster 
 	if err != nil {
 		return fmt.Errorf("look for an existing cluster: %w", err)
 	}
-	if n.cfg.joins() {
+	if n.cfg.own().Join { // it waits to be added to a cluster
 		return nil
 	}
 	if !has {

@@ -59,12 +59,8 @@ func (n *Node) status(ctx context.Context, atLeast uint64) nodeStatus {
 	defer cancel()
 	hash, _ := n.Hashes(hashCtx, view)
 	age, ready := n.Standing()
-	out := nodeStatus{ID: n.cfg.ID, State: n.raft.State().String(), Leader: n.LeaderID(), Applied: view.AppliedIndex, Hash: hash, Age: age, Ready: ready, Applies: n.cfg.applies(),
-		Trouble: n.group.unwritten.trouble(n.cfg.DataDir)}
-	if future := n.raft.GetConfiguration(); future.Error() == nil {
-		out.Formed = len(future.Configuration().Servers) > 0
-	}
-	return out
+	return nodeStatus{ID: n.cfg.ID, State: n.raft.State().String(), Leader: n.LeaderID(), Applied: view.AppliedIndex, Hash: hash, Age: age, Ready: ready, Applies: n.cfg.applies(),
+		Formed: len(n.Servers()) > 0, Trouble: n.group.unwritten.trouble(n.cfg.DataDir)}
 }
 
 // answer reads one request and answers it; begun is what of it was read.
@@ -91,10 +87,9 @@ func (n *Node) askStatus(ctx context.Context, at raft.ServerAddress, atLeast uin
 		return out, err
 	}
 	defer conn.Close()
-	end, ok := ctx.Deadline()
-	if limit := time.Now().Add(statusTimeout); !ok || end.After(limit) {
-		end = limit
-	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	end, _ := ctx.Deadline()
 	if err := conn.SetDeadline(end); err != nil {
 		return out, err
 	}

@@ -36,11 +36,10 @@ func (n *Node) propose(ctx context.Context, cmd registry.Command) (registry.Repl
 		return registry.Reply{}, err
 	}
 	if cmd.Version == 0 {
-		version, err := n.version(cmd)
-		if err != nil {
+		var err error
+		if cmd.Version, err = n.version(cmd); err != nil {
 			return registry.Reply{}, err
 		}
-		cmd.Version = version
 	}
 	entry, err := n.fsm.packer.pack(cmd)
 	if err != nil {

@@ -43,7 +43,7 @@ func listen(cfg Config) (*stream, error) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s := &stream{Listener: listener, advertised: listener.Addr(), tls: cfg.TLS, ctx: ctx, stop: stop, conns: map[net.Conn]bool{}}
-	if own := cfg.own(); own != nil {
+	if own := cfg.own(); own.RaftAddr != "" {
 		s.advertised = address(own.RaftAddr)
 	}
 	s.accept = serverTLS(cfg.TLS, func() []string {
