@@ -11,15 +11,11 @@ import (
 // Everything else stays behind: a stray allocator setting or CUDA_* variable
 // would change what a cell measures without being part of the cell.
 func inherited(name string) bool {
-	switch name {
-	case "PATH", "HOME", "USER", "LANG", "LC_ALL", "TZ", "TMPDIR", "SSL_CERT_FILE", "GOCOVERDIR",
+	return slices.Contains([]string{"PATH", "HOME", "USER", "LANG", "LC_ALL", "TZ", "TMPDIR", "SSL_CERT_FILE", "GOCOVERDIR",
 		"HF_HOME", "HF_HUB_CACHE", "HF_HUB_OFFLINE", "TRANSFORMERS_OFFLINE", "TORCH_HOME", "XDG_CACHE_HOME",
 		"PYTHONPATH", "PYTHONHOME", "VIRTUAL_ENV", "CONDA_PREFIX", "LD_LIBRARY_PATH",
 		"CUDA_HOME", "CUDA_PATH", "CUDA_VISIBLE_DEVICES", "CUDA_DEVICE_ORDER",
-		"NVIDIA_VISIBLE_DEVICES", "NVIDIA_DRIVER_CAPABILITIES":
-		return true
-	}
-	return false
+		"NVIDIA_VISIBLE_DEVICES", "NVIDIA_DRIVER_CAPABILITIES"}, name)
 }
 
 // runnerEnv filters an environment down to the allowed names and adds extra.
@@ -38,16 +34,10 @@ func runnerEnv(environ, extra []string) []string {
 // agent. A matrix that sets one is refused when it is submitted; this is for a
 // task that came another way.
 func agentsOwn(name string) bool {
-	if hasPrefix(name, "LD_", "PYTHON", "OPENSSL_", "OOMFLEET_", "NATS_", "AWS_", "CUDA_MPS_") {
-		return true
-	}
-	switch name {
-	case "PATH", "HOME", "TMPDIR", "SHELL", "BASH_ENV", "ENV", "IFS", "GCONV_PATH", "GLIBC_TUNABLES", "VIRTUAL_ENV",
-		"CUDA_INJECTION64_PATH", "NVTX_INJECTION64_PATH", "CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "NCCL_NET_PLUGIN",
-		"TORCH_EXTENSIONS_DIR", "TORCHINDUCTOR_CACHE_DIR", "TRITON_CACHE_DIR", "CUDA_COREDUMP_FILE":
-		return true
-	}
-	return false
+	return hasPrefix(name, "LD_", "PYTHON", "OPENSSL_", "OOMFLEET_", "NATS_", "AWS_", "CUDA_MPS_") ||
+		slices.Contains([]string{"PATH", "HOME", "TMPDIR", "SHELL", "BASH_ENV", "ENV", "IFS", "GCONV_PATH", "GLIBC_TUNABLES", "VIRTUAL_ENV",
+			"CUDA_INJECTION64_PATH", "NVTX_INJECTION64_PATH", "CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "NCCL_NET_PLUGIN",
+			"TORCH_EXTENSIONS_DIR", "TORCHINDUCTOR_CACHE_DIR", "TRITON_CACHE_DIR", "CUDA_COREDUMP_FILE"}, name)
 }
 
 // steersCommand reports whether a variable makes a shell, a launcher or a compiler

@@ -132,10 +132,7 @@ func (s *sampler) add(seen *sampled, sample probe.Sample, pid int, own map[int]b
 	var sum proto.Bytes
 	var untold []proto.Bytes
 	for _, p := range sample.Processes {
-		used := proto.Bytes(0)
-		if p.Used != nil {
-			used = *p.Used
-		}
+		used := *cmp.Or(p.Used, new(proto.Bytes))
 		if ofRun(p) && p.Used != nil && (seen.ownPeak == nil || used > *seen.ownPeak) {
 			seen.ownPeak = &used
 		}

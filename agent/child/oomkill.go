@@ -1,8 +1,6 @@
 package child
 
 import (
-	"bufio"
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -57,8 +55,8 @@ func oomKillsUnder(proc, root string) (int64, error) {
 }
 
 func oomKillField(text []byte) (int64, bool) {
-	for lines := bufio.NewScanner(bytes.NewReader(text)); lines.Scan(); {
-		if value, ok := strings.CutPrefix(lines.Text(), "oom_kill "); ok {
+	for line := range strings.Lines(string(text)) {
+		if value, ok := strings.CutPrefix(line, "oom_kill "); ok {
 			n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
 			return n, err == nil
 		}

@@ -90,11 +90,8 @@ func (p *Prober) explainFailure(r *run, cause error) error {
 	}
 	evidence := &r.seen.Evidence
 	switch {
-	case errors.Is(cause, errOverdue):
-		evidence.Signal = signalName("SIGKILL")
-		return nil
-	case errors.Is(cause, io.EOF) && evidence.HostOOMKills > 0:
-		// The kernel chose the runner itself: that is host memory, not us.
+	case errors.Is(cause, errOverdue), errors.Is(cause, io.EOF) && evidence.HostOOMKills > 0:
+		// Where the kernel chose the runner itself, that is host memory, not us.
 		evidence.Signal = signalName("SIGKILL")
 		return nil
 	case errors.Is(cause, io.EOF):

@@ -66,10 +66,10 @@ type Dispatcher struct {
 // New returns a Dispatcher that keeps at most so many tasks of one pool in the
 // queue, where few agents serve it. It fails where its metrics are registered
 // already.
-func New(tasksPerPool int, deps Deps) (*Dispatcher, error) {
-	d := &Dispatcher{Deps: deps, tasksPerPool: tasksPerPool}
-	d.metrics = newMetrics(d.agents.list)
-	return d, d.metrics.register(deps.Metrics)
+func New(tasksPerPool int, deps Deps) (d *Dispatcher, err error) {
+	d = &Dispatcher{Deps: deps, tasksPerPool: tasksPerPool}
+	d.metrics, err = newMetrics(deps.Metrics, d.agents.list)
+	return d, err
 }
 
 // ReportsTaken is when the leader last saw that every report was taken in; zero

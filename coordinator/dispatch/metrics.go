@@ -11,11 +11,10 @@ type metrics struct {
 	issued                        *prometheus.CounterVec
 	republished, removed, stopped prometheus.Counter
 	held                          prometheus.Gauge
-	announced                     prometheus.Collector
 }
 
-func newMetrics(agents func() []proto.AgentInfo) *metrics {
-	return &metrics{
+func newMetrics(reg prometheus.Registerer, agents func() []proto.AgentInfo) (*metrics, error) {
+	m := &metrics{
 		issued: metric.Counters("tasks_issued_total", "Tasks issued by this node as the leader, by kind.", "kind",
 			string(proto.TaskRecord), string(proto.TaskProbe)),
 		republished: metric.Counter("audit_republished_total", "Unfinished tasks that were missing from the queue and were published again."),
@@ -23,12 +22,8 @@ func newMetrics(agents func() []proto.AgentInfo) *metrics {
 		stopped:     metric.Counter("tasks_stopped_total", "Cancelled tasks that agents were told to stop."),
 		held: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: metric.Namespace, Name: "tasks_held",
 			Help: "Tasks that the leader holds back until the queue for their GPU and driver has room."}),
-		announced: agentGauges(agents),
 	}
-}
-
-func (m *metrics) register(to prometheus.Registerer) error {
-	return metric.Register(to, m.issued, m.republished, m.removed, m.stopped, m.held, m.announced)
+	return m, metric.Register(reg, m.issued, m.republished, m.removed, m.stopped, m.held, agentGauges(agents))
 }
 
 // agentGauges shows the agents that the leader's last audit found announced: when

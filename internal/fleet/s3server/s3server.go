@@ -153,10 +153,7 @@ func open(dir string) (*posix.Posix, error) {
 // the question and refuse the deed.
 func attributesWork(folder string) bool {
 	const name = "user.oomfleet-probe"
-	if unix.Setxattr(folder, name, []byte("1"), 0) != nil {
-		return false
-	}
-	return unix.Removexattr(folder, name) == nil
+	return unix.Setxattr(folder, name, []byte("1"), 0) == nil && unix.Removexattr(folder, name) == nil
 }
 
 func anyPort(addr string) bool {

@@ -61,14 +61,11 @@ type Config struct {
 
 // Validate returns every problem of c at once. It reads CAFile.
 func (c Config) Validate() error {
-	var errs []error
-	if _, err := c.endpoint(); err != nil {
-		errs = append(errs, err)
-	}
+	_, badURL := c.endpoint()
+	errs := []error{badURL}
 	if c.PublicURL != "" {
-		if _, err := endpointOf("public url", c.PublicURL); err != nil {
-			errs = append(errs, err)
-		}
+		_, err := endpointOf("public url", c.PublicURL)
+		errs = append(errs, err)
 	}
 	if err := s3utils.CheckValidBucketNameStrict(c.Bucket); err != nil {
 		errs = append(errs, fmt.Errorf("the S3 bucket name %q is invalid: %w", c.Bucket, err))
@@ -156,10 +153,7 @@ func (c Config) client(keys *credentials.Credentials) (*minio.Core, *http.Transp
 	if err := c.Validate(); err != nil {
 		return nil, nil, err
 	}
-	u, err := c.endpoint()
-	if err != nil {
-		return nil, nil, err
-	}
+	u, _ := c.endpoint() // Validate has seen it
 	secure := u.Scheme == "https"
 	transport, err := minio.DefaultTransport(secure)
 	if err != nil {

@@ -37,7 +37,7 @@ func (d *Driver) classify(err error) error {
 	case minio.AccessDenied, "AllAccessDisabled", "AccountProblem":
 		return refused(fmt.Sprintf("the S3 access key %s is denied access to bucket %s", d.config.who(), d.config.Bucket), err)
 	case "AuthorizationHeaderMalformed", "PermanentRedirect", "IllegalLocationConstraintException", minio.InvalidRegion:
-		return refused("the S3 region is wrong for this bucket"+hint(answer.Region), err)
+		return refused(strings.TrimSuffix("the S3 region is wrong for this bucket: "+answer.Region, ": "), err)
 	case "NotImplemented", "InvalidDigest", "XAmzContentSHA256Mismatch":
 		return refused("the S3 checksum type is not supported by this service: try "+ChecksumMD5, err)
 	case "RequestTimeTooSkewed":
@@ -49,13 +49,6 @@ func (d *Driver) classify(err error) error {
 		return fmt.Errorf("%w: %w", trace.ErrFull, err)
 	}
 	return err
-}
-
-func hint(region string) string {
-	if region == "" {
-		return ""
-	}
-	return ": " + region
 }
 
 // classifyConnection names the option behind a connection that can never work.

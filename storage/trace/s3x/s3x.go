@@ -11,13 +11,14 @@
 package s3x
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
 	"net/http"
-	"strings"
+	"path"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -99,7 +100,7 @@ func (d *Driver) Put(ctx context.Context, key string, body io.ReadSeeker, info t
 	}
 	options := minio.PutObjectOptions{
 		UserMetadata:     map[string]string{digestKey: string(info.SHA256)},
-		ContentType:      contentType(key),
+		ContentType:      cmp.Or(contentTypes[path.Ext(key)], "application/octet-stream"),
 		DisableMultipart: true,
 		// The client signs either each chunk of the body or none. Over plain
 		// HTTP some servers mistake signed chunks with a checksum behind them
@@ -141,15 +142,8 @@ func checkPut(key string, body io.Seeker, size proto.Bytes) error {
 	return err
 }
 
-func contentType(key string) string {
-	switch {
-	case strings.HasSuffix(key, ".json"):
-		return "application/json"
-	case strings.HasSuffix(key, ".parquet"):
-		return "application/vnd.apache.parquet"
-	}
-	return "application/octet-stream"
-}
+// contentTypes are those of objects, by the extension of their keys.
+var contentTypes = map[string]string{".json": "application/json", ".parquet": "application/vnd.apache.parquet"}
 
 // Open implements trace.Driver.
 func (d *Driver) Open(ctx context.Context, key string) (io.ReadCloser, trace.Info, error) {
