@@ -49,11 +49,13 @@ func (t *Term) compareSweep(ctx context.Context, v registry.View, s *registry.Sw
 	}
 	var doc diff.Document
 	var ok bool
-	err := t.Panics.Do(recovery.Compare, "matrix status "+string(about.ID)+" --json", func() (err error) {
-		doc, ok, err = t.bases.difference(v, about)
-		return err
-	})
-	if err != nil {
+	compare := func(v registry.View) error {
+		return t.Panics.Do(recovery.Compare, "matrix status "+string(about.ID)+" --json", func() (err error) {
+			doc, ok, err = t.bases.difference(v, about)
+			return err
+		})
+	}
+	if err := compare(v); err != nil {
 		t.incomparable[s.ID] = true
 		t.Log.Warn("sweep cannot be compared with the one before", "sweep", about.ID, "error", err)
 		return nil
@@ -69,6 +71,9 @@ func (t *Term) compareSweep(ctx context.Context, v registry.View, s *registry.Sw
 		// Before the verdict: a sweep that has one is not looked at again.
 		if err := t.repeatUndecided(ctx, v, about, doc); err != nil {
 			return err
+		}
+		if now := t.Registry.View(); now.Restored == v.Restored && compare(now) == nil && ok { // results may have come in meanwhile
+			verdict = doc.Short()
 		}
 	}
 	for _, id := range slices.Compact([]proto.MatrixID{about.ID, s.ID}) {

@@ -36,6 +36,13 @@ const workers = 2
 // back; a lease is the queue's, and a result counts by its fence.
 func TestHistories(t *testing.T) { play(t, *nFlag) }
 
+// In this history, a result arrives while the leader asks which agents can repeat a comparison's cells.
+func TestVerdictCountsALateResult(t *testing.T) {
+	if h, err := Run(t.Context(), Config{Seed: 1146, Faults: Faults()}); err != nil || h.Violation != nil {
+		t.Errorf("%v: %+v", err, h.Violation)
+	}
+}
+
 func play(t *testing.T, n int) {
 	t.Helper()
 	faults, err := ParseFaults(*faultsFlag)
