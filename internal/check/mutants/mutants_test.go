@@ -46,6 +46,7 @@ type fault struct {
 func TestMain(m *testing.M) {
 	switch path.Base(os.Args[0]) {
 	case "go":
+		os.Setenv("GOGC", "400") // as in .ci/env; only gremlins needs the low value
 		os.Exit(actAsGo(os.Args[1:]))
 	case confinerName:
 		os.Exit(confine(os.Args[1:]))
@@ -118,7 +119,8 @@ func (s setup) runGremlins(b *testing.B) (faults []fault) {
 	// Every inverted negative is also an arithmetic fault. The coefficient switches off gremlins' own time limit.
 	cmd := exec.Command(s.Folder+"/gremlins", "unleash", "--invert-negatives=false", "--timeout-coefficient=10000000",
 		"--output-statuses=lkt", "--output="+s.Folder+"/report.json")
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "PATH="+s.Folder+":"+s.Path, "TMPDIR="+s.Folder, setupVariable+"="+s.Folder+"/setup.json")
+	// Gremlins copies the whole clone and leaves closing the files to the garbage collector, so that must run often.
+	cmd.Dir, cmd.Env = root, append(os.Environ(), "GOGC=5", "PATH="+s.Folder+":"+s.Path, "TMPDIR="+s.Folder, setupVariable+"="+s.Folder+"/setup.json")
 	if err := errors.Join(err, os.WriteFile(s.Folder+"/setup.json", settings, 0o600)); err != nil {
 		b.Fatal(err)
 	}
