@@ -22,7 +22,7 @@ const (
 		cuGetErrorName cuGetErrorString cuKernelGetAttribute cuKernelSetAttribute cuLaunchCooperativeKernel cuLaunchKernel cuLaunchKernelEx
 		cuLibraryLoadFromFile cuLibraryUnload cuLinkAddData cuLinkAddData_v2 cuLinkAddFile_v2 cuLinkComplete cuLinkCreate cuLinkCreate_v2
 		cuLinkDestroy cuMemcpyDtoH_v2 cuModuleGetGlobal_v2 cuModuleLoadFatBinary cuModuleUnload cuOccupancyMaxActiveBlocksPerMultiprocessor
-		cuOccupancyMaxPotentialClusterSize cuStreamGetCtx cuStreamGetGreenCtx cuStreamSynchronize cuTensorMapEncodeTiled cuThreadExchangeStreamCaptureMode`
+		cuOccupancyMaxPotentialClusterSize cuStreamGetCtx cuStreamGetGreenCtx cuStreamSynchronize cuTensorMapEncodeIm2col cuTensorMapEncodeTiled cuThreadExchangeStreamCaptureMode`
 	// The driver has no device, so that cuDNN goes by the description.
 	driverStart = `#include <dlfcn.h>
 int cuInit(void) { return 100; }

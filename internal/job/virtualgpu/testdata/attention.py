@@ -17,7 +17,7 @@ H100 = {
     "regsPerBlock": 65536, "warpSize": 32, "maxSharedMemoryPerBlock": 49152, "maxSharedMemoryPerBlockOptin": 232448, "oversizedSharedMemoryPerBlock": 0,
     "reservedSharedMemoryPerBlock": 1024, "maxRegistersPerSM": 65536, "maxCtasPerSM": 32, "maxThreadsPerBlock": 1024, "maxThreadsPerSM": 2048,
     "totalGlobalMem": 85 * 10**9, "pciDeviceId": 0, "isTccDriver": 0, "supportCoopLaunch": 1, "smClockRateKHz": 1980000, "memClockRateKHz": 2619000,
-    "l2CacheSize": 50 << 20, "cudaDeviceId": 0, "deviceName": "NVIDIA H100 80GB HBM3",
+    "smCountOrigin": 0, "memoryBusWidth": 5120, "l2CacheSize": 50 << 20, "cudaDeviceId": 0, "deviceName": "NVIDIA H100 80GB HBM3",
 }  # fmt: skip
 
 
