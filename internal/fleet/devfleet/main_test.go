@@ -13,7 +13,12 @@ import (
 
 // patience bounds every wait of these tests; a fleet that needs it is broken,
 // even on a machine that is busy with something else.
-const patience = 5 * time.Minute
+var patience = func() time.Duration {
+	if underRace() { // the detector makes the replays that fit a formula ten times slower
+		return 20 * time.Minute
+	}
+	return 5 * time.Minute
+}()
 
 // Most of these tests wait for processes most of the time, so they share the
 // machine: each has a fleet, a program file and folders of its own. Those that
