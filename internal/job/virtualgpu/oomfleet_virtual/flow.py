@@ -1,7 +1,8 @@
 """Follows a value that was not computed through the job's source, to tell whether it can change the job's allocations.
 
 It cannot if it only reaches logs, files and metrics. A name is affected if it is given the value, or if it is
-assigned in a branch that the value chooses. Whatever cannot be followed is taken to reach the card.
+assigned in a branch that the value chooses. Whatever cannot be followed is taken to reach the card, except for a float
+that was neither compared nor turned into a count: that only gets a note.
 """
 
 from __future__ import annotations
