@@ -2,7 +2,7 @@
 
 It cannot if it only reaches logs, files and metrics. A name is affected if it is given the value, or if it is
 assigned in a branch that the value chooses. Whatever cannot be followed is taken to reach the card, except for a float
-that was neither compared nor turned into a count: that only gets a note.
+that was neither compared nor turned into a count: that only gets a note. So does a best score that NumPy holds.
 """
 
 from __future__ import annotations
@@ -24,6 +24,8 @@ COLLECTING = {"append", "extend", "add", "update"}
 READING = {"item", "tolist", "numpy", "cpu", "int", "float", "bool"}
 # Calls that turn floats into a count or into positions. Pixels become uint8.
 COUNTING = re.compile(r"(int|round|set|(.*\.)?(ceil|floor|rint|where|argwhere|nonzero|flatnonzero|unique))\(|.*\.astype\(\W*(np\.|numpy\.)?int")
+# Calls that take an integer as a size, without calling any of its methods.
+SIZING = re.compile(r"a?range|islice|repeat|tile|pad|zeros|ones|empty|full|linspace|randn?|sample")
 # The functions of json and NumPy that write values, with those that read them back.
 READERS = {"dump": "load", "dumps": "loads", "save": "load", "savez": "load", "savetxt": "loadtxt"}
 # Names under which a script keeps its best score, or the state that it saves.
@@ -38,13 +40,13 @@ class ReachesCardError(Exception):
 
 
 class Flow:
-    def __init__(self, modules: list[Module], is_library: bool, forced: bool | None = None) -> None:
+    def __init__(self, modules: list[Module], is_library: bool, is_float: bool, forced: bool | None = None) -> None:
         """Of a library, the callers are not among the modules. forced is the result that a test for the best score always gets."""
-        self.modules, self.is_library, self.forced = modules, is_library, forced
+        self.modules, self.is_library, self.is_float, self.forced = modules, is_library, is_float, forced
         self.affected: set[ast.AST] = set()
         self.checked: set[ast.AST] = set()
         self.kept: set[str] = set()  # names that a branch stores or computes with, which must not hold tensors
-        self.is_count = False  # what is being followed has become a count or positions
+        self.is_count = False  # what is being followed has become a count, a mask or positions
         self.reaches_card = self.count_reaches_card = False
         self.may_escape = False  # code that was not read could use the value too
 
@@ -98,6 +100,8 @@ class Flow:
         for outer in list_ancestors(node):
             if isinstance(node, ast.stmt):
                 break
+            users = ast.walk(outer) if isinstance(node, ast.comprehension) else [outer]
+            self.is_count |= any(map(counts_floats if self.is_float else takes_size, users))
             if isinstance(outer, ast.Tuple) and isinstance(list_ancestors(outer)[0], ast.Return):
                 self.follow_everywhere(getattr(find_scope(node), "name", ""), [part is node for part in outer.elts])
                 return
@@ -196,7 +200,6 @@ class Flow:
     def check_call(self, call: ast.Call) -> None:
         """Checks a call that is given an affected value, or that runs only for some values."""
         name, root = name_call(call), re.split(r"\W", ast.unparse(call.func))[0]
-        self.is_count |= bool(COUNTING.match(ast.unparse(call)))
         is_host = HOST_CALL.fullmatch(name) or any(module.imports.get(root) in HOST_PACKAGES for module in self.modules)
         if is_host or call in self.checked or name == "tensor" and all(keyword.arg == "dtype" for keyword in call.keywords):
             return
@@ -217,20 +220,39 @@ def classify_line(modules: list[Module], is_library: bool, line: int, outcome: b
     """Returns the kind of guess that a line of the first module makes, and the result that its comparison is to have.
 
     outcome is None if the line compares nothing. is_float says that what it reads is, and stays, a float.
+    The kind "size" is a "value" of an integer whose use cannot be watched, as in range(n).
     """
     node = modules[0].find_statement(line)
     if node is None:
         return "output" if is_float and outcome is None else "value", outcome
     if keeps_unknown_number(node, outcome, is_float):
         return "", outcome
-    flow = Flow(modules, is_library)
+    flow = Flow(modules, is_library, is_float)
     kind = flow.classify(node, outcome)
-    if kind == "value" and is_float and outcome is None and not flow.count_reaches_card:
+    if kind == "value" and outcome is None and not is_float and flow.count_reaches_card:
+        return "size", None
+    if kind == "value" and outcome is None and is_float and not flow.count_reaches_card:
         return "output", None  # most floats that leave PyTorch are results, or go back into tensors of a fixed size
     forced = find_better_branch(node) if kind == "value" and outcome is not None else None
-    if forced is not None and Flow(modules, is_library, forced).classify(node, outcome) == "best":
+    if forced is not None and Flow(modules, is_library, is_float, forced).classify(node, outcome) == "best":
         return "best", forced
     return kind, outcome
+
+
+def counts_floats(node: ast.AST) -> bool:
+    """Returns whether an expression turns floats into a count, a mask or a decision."""
+    if isinstance(node, ast.Compare):
+        statement = next(outer for outer in list_ancestors(node) if isinstance(outer, ast.stmt))
+        return not isinstance(node.ops[0], (ast.Is, ast.IsNot)) and find_better_branch(statement) is None
+    return isinstance(node, ast.Call) and bool(COUNTING.match(ast.unparse(node)))
+
+
+def takes_size(node: ast.AST) -> bool:
+    """Returns whether an expression like rows[:n], [0] * n or range(n) uses an integer as a size."""
+    if isinstance(node, ast.BinOp):
+        return isinstance(node.op, ast.Mult) and any(isinstance(side, (ast.List, ast.Tuple)) for side in (node.left, node.right))
+    is_sized = isinstance(node, ast.Slice) or isinstance(node, ast.Call) and bool(SIZING.fullmatch(name_call(node)))
+    return is_sized and "len(" not in ast.unparse(node)  # the length of a list of results is known
 
 
 def find_better_branch(node: ast.stmt) -> bool | None:

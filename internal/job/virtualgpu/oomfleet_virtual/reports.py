@@ -33,7 +33,7 @@ LIBRARY_READ = re.compile("|".join(LIBRARY_READS))
 
 
 def report(kind: str, what: str) -> None:
-    entry = (kind, " ".join(what.split()))
+    entry = ("value" if kind == "size" else kind, " ".join(what.split()))
     if kind and entry not in reported:
         reported.add(entry)
         with open(os.path.join(os.environ["OOMFLEET_VIRTUAL_FOLDER"], "guesses"), "a", encoding="utf-8", errors="replace") as file:

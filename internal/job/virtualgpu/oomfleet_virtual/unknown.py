@@ -54,10 +54,19 @@ def report_unused() -> None:
         report(*guess)
 
 
+def mark_read(value: Any, is_float: bool) -> Any:
+    """Marks what a line took from a tensor. A use as a size is reported now, since logging the number would clear its guess."""
+    if is_float or isinstance(value, bool):
+        return mark(value)
+    guess = describe_read()[:2]
+    if guess[0] == "size":
+        report(*guess)
+    return mark(value, guess)
+
+
 def mark(value: Any, guess: tuple[str, str] | None = None) -> Any:
     """Returns a number, or nested lists of numbers, as unknown. A truth value has no other use than to decide."""
     if isinstance(value, list):
-        guess = guess or describe_read()[:2]
         return [mark(item, guess) for item in value]
     if isinstance(value, bool):
         return report_read(value)

@@ -283,7 +283,7 @@ class Values(torch.overrides.TorchFunctionMode):
         if all(map(self.knowledge.is_known, inputs)):
             return result
         if name == "item" or name == "tolist" and inputs[0].numel() <= host.MAX_UNKNOWN_FLOATS:
-            return unknown.mark(result)
+            return unknown.mark_read(result, inputs[0].is_floating_point())
         # Python strips the mark from what __float__ returns, and NumPy cannot carry one. So only the source tells their use.
         return report_read(result, is_float=name in ("__float__", "tolist", "numpy", "__array__") and inputs[0].is_floating_point())
 

@@ -51,18 +51,18 @@ for p in pred.tolist():  # reads: none
 n = 8
 while True:
     model(torch.ones(n))
-    n = int(model.size)  # reads: value
+    n = int(model.size)  # reads: size
     print(n)
 ----
 for x in loader:
     if first:
         n = 8
     model(x[:n])
-    n = int(model.size)  # reads: value
+    n = int(model.size)  # reads: size
     print(n)
 ----
 import numpy as np
-lengths = mask.sum(1).tolist()  # reads: value
+lengths = mask.sum(1).tolist()  # reads: size
 x = torch.from_numpy(np.zeros(max(lengths))).cuda()
 ----
 for i in range(len(x)):
@@ -94,14 +94,14 @@ for x in loader:
         continue
     model(x)
 ----
-best_size = int(sizes.max())  # reads: value
+best_size = int(sizes.max())  # reads: size
 x = torch.empty(best_size, device="cuda")
 ----
 def count(mask):
     return int(mask.sum())  # reads: value
 ----
 def count(mask):
-    return int(mask.sum())  # reads: value
+    return int(mask.sum())  # reads: size
 buffer = torch.empty(count(mask))
 ----
 def note(sizes):
@@ -120,7 +120,7 @@ def update():
 ----
 class Model:
     def tune(self):
-        self.width = int(mask.sum())  # reads: value
+        self.width = int(mask.sum())  # reads: size
         print(self.width)
     def forward(self):
         return torch.zeros(self.width)
@@ -168,7 +168,7 @@ accuracy, size = evaluate()
 print(accuracy, torch.empty(size))
 ----
 def evaluate():
-    labels = scores.argmax(1).numpy()  # reads: value
+    labels = scores.argmax(1).numpy()  # reads: size
     return size, labels.max()
 accuracy, size = evaluate()
 print(accuracy, torch.empty(size))
@@ -212,6 +212,50 @@ scores = output.numpy()  # floats: output
 print(int(scores.max()))
 plot(scores)
 ----
+scores = output.numpy()  # floats: value
+model(x[scores > 0.5])
+----
+scores = output.numpy()  # floats: value
+if scores.max() < 0.9:
+    larger_model(x)
+----
+scores = output.numpy()  # floats: none
+print(((scores > 0.5) == labels).mean())
+----
+scores = output.numpy()  # floats: output
+if scores is not None:
+    plot(scores)
+----
+import copy
+score = output.numpy().mean()  # floats: output
+if score > best:
+    best, best_model = score, copy.deepcopy(model)
+----
+for x in loader:
+    n = mask.sum().item()  # reads: size
+    if n > best_len:
+        best_len = n
+for _ in range(best_len):
+    model(x)
+----
+n = mask.sum().item()  # reads: size
+print(n)
+model(collate(rows[:n]))
+----
+n = mask.sum().item()  # reads: size
+model(tokenizer([text] * n))
+----
+n = mask.sum().item()  # reads: none
+for row in rows[:n]:
+    print(row)
+----
+labels = scores.argmax(1).tolist()  # reads: value
+for i in range(len(labels)):
+    draw(labels[i])
+----
+scores = output.numpy()  # floats: value
+model(torch.stack([row for row, score in zip(x, scores) if score > 0.5]))
+----
 longest = max(lengths)  # true: value
 torch.empty(longest)
 """
@@ -230,5 +274,5 @@ for script in SCRIPTS.split("----"):
 library, caller = Module("def count(mask):\n    return int(mask.sum())\nprint(count(mask))"), Module("torch.empty(utils.count(mask))")
 assert classify_line([library], False, 2, None, False)[0] == "output"
 assert classify_line([library], True, 2, None, False)[0] == "value"
-assert classify_line([library, caller], False, 2, None, False)[0] == "value"
+assert classify_line([library, caller], False, 2, None, False)[0] == "size"
 assert not wrong, "\n".join(wrong)

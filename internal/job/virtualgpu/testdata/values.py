@@ -85,6 +85,16 @@ for epoch in range(5):
         break
 assert epoch == 4
 
+# Python reads an integer unseen in a slice, also one that was logged or kept as the best.
+longest_best, found = -1, scores.argmin().item()  # guess: value
+print(found)
+if found > longest_best:  # guess: best
+    longest_best = found
+for _ in [1, 2][:longest_best]:
+    scores.relu()
+chosen = scores[:, 0].detach().cpu().numpy()  # guess: value
+layer(torch.ones(15, 4096)[chosen > 0.5].cuda())
+
 # The largest of several unknown numbers is still known to be made up. NumPy's reads are blamed on its caller.
 losses = [loss.item(), loss.item()]
 largest = max(losses)
