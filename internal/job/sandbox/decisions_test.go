@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"testing"
 
+	ll "github.com/landlock-lsm/go-landlock/landlock/syscall"
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 )
 
@@ -139,21 +141,23 @@ func TestFoldersThatAJobMayWriteTo(t *testing.T) {
 
 func TestACopyReplacesOnlyTheLinksThatAWriteNeeds(t *testing.T) {
 	users, c := makeFolder(t, "/tmp"), plan{Options: Options{Scratch: makeFolder(t, "/tmp")}, Mode: landlockOnly}.fileCopy()
-	for _, name := range []string{"runs/deep/last.pt", ".git/HEAD", "env/pyvenv.cfg", "kept", "emptied", "renamed", "target"} {
+	for _, name := range []string{"runs/deep/last.pt", ".git/HEAD", "env/pyvenv.cfg", "linked/pyvenv.cfg", "kept", "emptied", "renamed", "target"} {
 		write(t, users+"/"+name, "precious")
 	}
-	for _, err := range []error{os.Symlink("target", users+"/relative"), os.Symlink("loop", users+"/loop"), os.Symlink("/", c.originals), c.add(folder{Path: users, Named: true})} {
+	for _, err := range []error{os.Symlink("target", users+"/relative"), os.Symlink("loop", users+"/loop"),
+		os.Symlink("linked", users+"/to-folder"), os.Symlink(".git", users+"/removed"), os.Symlink("/", c.originals), c.add(folder{Path: users, Named: true})} {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, err := range []error{c.prepareWrite(users+"/kept", true, true), c.prepareWrite(users+"/emptied", true, false), c.prepareWrite(users+"/renamed", false, true),
-		c.prepareWrite(users+"/relative", true, true), c.prepareWrite(users+"/loop", true, true)} {
+		c.prepareWrite(users+"/relative", true, true), c.prepareWrite(users+"/loop", true, true),
+		c.prepareWrite(users+"/to-folder/new", false, true), c.prepareWrite(users+"/removed", false, true)} {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	for name, want := range map[string]string{"runs/deep": "", "runs/deep/last.pt": "a link", ".git": "a link", "env": "a link",
+	for name, want := range map[string]string{"runs/deep": "", "runs/deep/last.pt": "a link", ".git": "a link", "env": "a link", "linked": "",
 		"kept": "precious", "emptied": "", "renamed": "a link", "target": "precious", "relative": "a link"} {
 		text, _ := os.ReadFile(c.root + users + "/" + name) // a folder has none
 		if _, err := os.Readlink(c.root + users + "/" + name); err == nil {
@@ -181,13 +185,15 @@ func TestNamespacesAreUsedWhereTheMachineAllowsThem(t *testing.T) {
 	}
 }
 
-func TestAJobCannotUndoTheMounts(t *testing.T) {
-	ownNamespace, _ := os.Readlink("/proc/self/ns/user")
+// runInEachMode returns what a shell script prints in each mode that this machine allows.
+func runInEachMode(t *testing.T, script string) map[mode]string {
+	t.Helper()
 	t.Chdir(makeFolder(t, "/tmp"))
+	outputs := map[mode]string{}
 	for _, m := range []mode{rootNamespaces, userNamespaces, landlockOnly} {
-		p, cmd := plan{Options: Options{Scratch: makeFolder(t, "/tmp")}}, exec.Command("sh", "-c", "grep CapEff /proc/self/status; readlink /proc/self/ns/user")
+		p, cmd := plan{Options: Options{Scratch: makeFolder(t, "/tmp")}}, exec.Command("sh", "-c", script)
 		if p.try(m) != nil {
-			continue // this machine does not allow the mode
+			continue
 		}
 		box, err := p.open([]string{"sh"})
 		if err != nil {
@@ -196,11 +202,68 @@ func TestAJobCannotUndoTheMounts(t *testing.T) {
 		box.Apply(cmd)
 		output, err := cmd.Output()
 		box.Close()
+		if err != nil {
+			t.Fatalf("mode %d: %s%v", m, output, err)
+		}
+		outputs[m] = string(output)
+	}
+	return outputs
+}
+
+func TestAJobCannotUndoTheMounts(t *testing.T) {
+	ownNamespace, _ := os.Readlink("/proc/self/ns/user")
+	for m, output := range runInEachMode(t, "grep CapEff /proc/self/status; readlink /proc/self/ns/user") {
 		var capabilities uint64
 		var namespace string
-		if _, notRead := fmt.Sscanf(string(output), "CapEff: %x\n%s", &capabilities, &namespace); err != nil || notRead != nil ||
+		if _, err := fmt.Sscanf(output, "CapEff: %x\n%s", &capabilities, &namespace); err != nil ||
 			capabilities&(1<<unix.CAP_SYS_ADMIN) != 0 || (namespace != ownNamespace) != (m == userNamespaces) {
-			t.Errorf("mode %d: %s%v", m, output, err)
+			t.Errorf("mode %d: %s", m, output)
+		}
+	}
+}
+
+// A read-only mount does not protect devices. Everyone may write to these two, and the test only opens them.
+func TestLandlockGuardsDevicesInEachMode(t *testing.T) {
+	version, _ := ll.LandlockGetABIVersion()
+	for m, output := range runInEachMode(t, `for d in null urandom; do if (: >>/dev/$d) 2>/dev/null; then echo $d; fi; done`) {
+		if isGuarded := m == landlockOnly || version >= 2; (output == "null\n") != isGuarded {
+			t.Errorf("mode %d with Landlock %d: the job could open %q for writing", m, version, output)
+		}
+	}
+}
+
+func TestTheFilterStopsOnlyCallsThatNeedADecision(t *testing.T) {
+	for _, c := range []struct {
+		name             string
+		number           uint32
+		argument, value  int
+		withFiles, stops bool
+	}{
+		{"socket", unix.SYS_SOCKET, 0, 0, false, true},
+		{"bind", unix.SYS_BIND, 0, 0, false, true},
+		{"connect", unix.SYS_CONNECT, 2, 16, false, true},
+		{"sending to an address", unix.SYS_SENDTO, 5, 16, false, true},
+		{"sending without one", unix.SYS_SENDTO, 2, 16, false, false},
+		{"opening to write", unix.SYS_OPENAT, 2, unix.O_WRONLY, true, true},
+		{"opening to read", unix.SYS_OPENAT, 2, unix.O_CLOEXEC, true, false},
+		{"opening to write, with overlays", unix.SYS_OPENAT, 2, unix.O_WRONLY, false, false},
+		{"unlink", unix.SYS_UNLINKAT, 0, 0, true, true},
+		{"read", unix.SYS_READ, 2, 16, true, false},
+	} {
+		var program []bpf.Instruction
+		for _, f := range buildFilter(c.withFiles) {
+			program = append(program, bpf.RawInstruction{Op: f.Code, Jt: f.Jt, Jf: f.Jf, K: f.K}.Disassemble())
+		}
+		machine, err := bpf.NewVM(program)
+		if err != nil {
+			t.Fatal(err)
+		}
+		data := make([]byte, 64) // struct seccomp_data, in the byte order of this interpreter
+		binary.BigEndian.PutUint32(data, c.number)
+		binary.BigEndian.PutUint32(data[16+8*c.argument:], uint32(c.value))
+		want := map[bool]int{true: unix.SECCOMP_RET_USER_NOTIF, false: unix.SECCOMP_RET_ALLOW}[c.stops]
+		if got, err := machine.Run(data); err != nil || got != want {
+			t.Errorf("%s: the filter returns %#x, want %#x: %v", c.name, got, want, err)
 		}
 	}
 }

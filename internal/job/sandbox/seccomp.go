@@ -58,8 +58,8 @@ func listCalls() []call {
 	return slices.Concat(calls, listOlderCalls())
 }
 
-// installFilter makes this thread's supervised calls wait for an answer on the returned descriptor.
-func installFilter(withFiles bool) (listener int, err error) {
+// buildFilter returns the BPF program that picks the system calls which the supervisor must see.
+func buildFilter(withFiles bool) []unix.SockFilter {
 	// A call's number is at offset 0 of struct seccomp_data, and its arguments start at 16.
 	const arguments = 16
 	load := func(offset int) unix.SockFilter {
@@ -79,7 +79,12 @@ func installFilter(withFiles bool) (listener int, err error) {
 		}
 		filter = append(append(filter, unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ, K: c.number, Jf: uint8(len(body))}), body...)
 	}
-	filter = append(filter, allow)
+	return append(filter, allow)
+}
+
+// installFilter makes this thread's supervised calls wait for an answer on the returned descriptor.
+func installFilter(withFiles bool) (listener int, err error) {
+	filter := buildFilter(withFiles)
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	// TSYNC_ESRCH has no effect here, but fails before Linux 5.7, where a call may not be able to continue.
 	// WAIT_KILLABLE_RECV (5.19) keeps signals from interrupting a call that we work on.
