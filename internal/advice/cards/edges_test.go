@@ -44,3 +44,11 @@ func TestAReserveFitsUpToTheLastByte(t *testing.T) {
 		}
 	}
 }
+
+func TestAPartOfACardNeedsASize(t *testing.T) {
+	for _, name := range []string{"GRID X1-0Q", "X1 MIG 1g.0gb"} {
+		if card, found := Lookup(name); found {
+			t.Errorf("%s is %s", name, card)
+		}
+	}
+}

@@ -190,11 +190,6 @@ func (s *survey) sample(p *part, n int) {
 	for i := range 2 * edges {
 		add(size{d.SeqLen[i%2], d.Batch[0] + i/2*(width(d.Batch)-1)/max(1, edges-1)})
 	}
-	if n >= area(d) {
-		for i := range area(d) {
-			add(size{d.SeqLen[0] + i%width(d.SeqLen), d.Batch[0] + i/width(d.SeqLen)})
-		}
-	}
 	// Irrational steps spread the sizes evenly. Whole steps could meet only round lengths, which often need less.
 	for i := 1.0; len(seen) < min(n, area(d)); i++ {
 		add(size{pick(d.SeqLen, i*math.Phi), pick(d.Batch, i*math.Sqrt2)})

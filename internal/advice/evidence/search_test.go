@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // search asks for the largest length, or for the largest batch if the job has none, that fits so many MiB.
@@ -88,6 +89,25 @@ func TestLargestSizeOfAFleet(t *testing.T) {
 		{"a negative limit", measured, length, -1, "bad_request"},
 		{"no change helps", measured, job(0, 1, advise, process), 900, "nothing_fits"},
 	})
+}
+
+func TestASearchSkipsLengthsThatOnlyAFormulaCovers(t *testing.T) {
+	group := cell(256, 1, inChunks(2), recorded(700)).Group()
+	a := withFormulas(chunkedFleet(), 1, linear("cap", 2000, 2, func(c *proto.Coefficients) { c.Group = group }))
+	if r, err := a.Answer(job(127, 1, chunks(2))); err != nil || r.Basis != quota.BasisCoefficients && r.Basis != quota.BasisNeighbour {
+		t.Fatalf("an odd length has the basis %q: %v", r.Basis, err)
+	}
+	if l, err := a.FindLargest(job(0, 1, chunks(2)).Question, 522*mib); err != nil || l.Value != 128 {
+		t.Errorf("the longest input is %d, want 128: %v", l.Value, err)
+	}
+}
+
+func TestARemedyListsItsMargins(t *testing.T) {
+	a := fleetOf(cell(100, 1, recorded(700), certified(9000)), cell(100, 1, withConf(expands), certified(5000)))
+	r, err := a.Answer(job(100, 1, advise))
+	if remedies := r.Advice.Remedies; err != nil || len(remedies) != 1 || remedies[0].Margins == nil || (*remedies[0].Margins)[0].Bytes != 50*mib {
+		t.Errorf("got %+v, want one remedy with a margin of 1 %%: %v", remedies, err)
+	}
 }
 
 func TestRemediesOfAFleet(t *testing.T) {

@@ -1,6 +1,8 @@
 package evidence_test
 
 import (
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -67,6 +69,15 @@ func TestBuiltInMarginsForOtherScripts(t *testing.T) {
 		{"padded batches", a, fold(200, 2), ""},
 		{"real proteins", a, fold(256, 1, chunks(64), params(), torch("2.15"), process), ""},
 	})
+}
+
+// With real proteins, this job runs out of memory under caps from 69,390 to 75,030 MiB.
+func TestOneBatchSizeGetsACapBelowAFailBand(t *testing.T) {
+	r, err := builtIn(t).Answer(fold(128, 363, chunks(64), params()))
+	warns := slices.ContainsFunc(r.Notes, func(note string) bool { return strings.HasPrefix(note, "set exactly this cap") })
+	if err != nil || r.Quota >= 69390*mib || !warns {
+		t.Errorf("one batch size gets %s, and the notes %q: %v", r.Quota, r.Notes, err)
+	}
 }
 
 func TestBuiltInLoops(t *testing.T) {
@@ -147,6 +158,18 @@ func TestAFleetBorrowsALargerSize(t *testing.T) {
 	a := fleetOf(cell(100, 1, ofWorkload(workloads.ESMFold, "recycles=0", "model=esmfold_v1"), from(proto.OriginSimulated), recorded(700), certified(8400)))
 	a.BuiltIn = openBuiltIn
 	checkSearches(t, []search{{"beyond its sweep", a, fold(0, 1, advise, torch("")), 10000, "100 domain"}})
+}
+
+func TestAFleetsOwnRemedyComesBeforeABorrowedOne(t *testing.T) {
+	swept := func(length, need int, edits ...recordEdit) *registry.Record {
+		return cell(length, 1, append(edits, ofWorkload(workloads.ESMFold, "recycles=0", "model=esmfold_v1"), recorded(700), certified(need))...)
+	}
+	a := fleetOf(swept(100, 8400), swept(900, 44000), swept(300, 9000, withConf(expands)))
+	a.BuiltIn = openBuiltIn
+	l, err := a.FindLargest(fold(0, 1, advise, torch("")).Question, 10000*mib)
+	if remedies := l.At.Advice.Remedies; err != nil || l.LimitedBy != "quota" || len(remedies) != 1 || remedies[0].Value != 300 {
+		t.Errorf("the fleet has run length 300 with expandable segments, but suggests %+v: %v", remedies, err)
+	}
 }
 
 func TestAFleetBorrowsFromTheBuiltInData(t *testing.T) {

@@ -57,3 +57,12 @@ func TestAChangedJobKeepsItsCountsOnlyIfFleetctlWouldSendThem(t *testing.T) {
 		}
 	}
 }
+
+func TestExpandableSegmentsMayBeTheOnlyCandidate(t *testing.T) {
+	try := func(int, ...change) (answer.Alternative, error) {
+		return answer.Alternative{Change: expandableSegments, Value: 120}, nil
+	}
+	if got := chooseRemedy([][]change{{{name: expandableSegments}}}, 111, try); len(got) != 1 || got[0].Value != 120 {
+		t.Errorf("got %+v", got)
+	}
+}
