@@ -28,10 +28,15 @@ func (b Bytes) String() string {
 	case b > -MiB && b < MiB:
 		return fmt.Sprintf("%d B", int64(b))
 	case b > -100*GiB && b < 100*GiB:
-		return trimZeros(fmt.Sprintf("%.2f", float64(b)/float64(MiB))) + " MiB"
+		return b.InMiB()
 	default:
 		return trimZeros(fmt.Sprintf("%.2f", float64(b)/float64(GiB))) + " GiB"
 	}
+}
+
+// InMiB shows b in MiB with up to two decimals, however large it is.
+func (b Bytes) InMiB() string {
+	return trimZeros(fmt.Sprintf("%.2f", float64(b)/float64(MiB))) + " MiB"
 }
 
 // InUnits shows b much as PyTorch's messages do: with two decimals, in the largest unit that fits.

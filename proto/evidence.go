@@ -39,6 +39,15 @@ type Meters struct {
 	Missing map[string]string `json:"missing,omitempty"`
 }
 
+// OutsideAllocator returns the GPU memory that the run held outside PyTorch's allocator. It returns 0 and false
+// if a measurement is missing, or if the process peak is below the reserved peak.
+func (m Meters) OutsideAllocator() (Bytes, bool) {
+	if m.ProcessPeak == nil || m.PeakReserved == nil || *m.ProcessPeak < *m.PeakReserved {
+		return 0, false
+	}
+	return *m.ProcessPeak - *m.PeakReserved, true
+}
+
 // Evidence is what an agent saw of one run. It holds no judgement: package
 // outcome names the Outcome.
 type Evidence struct {

@@ -18,3 +18,12 @@ func TestTaskErrorsAreShort(t *testing.T) {
 		t.Errorf("%.300v", err)
 	}
 }
+
+func TestMemoryOutsideMayBeZeroButNotLess(t *testing.T) {
+	for process, want := range map[proto.Bytes]bool{9: false, 10: true, 17: true} {
+		meters := proto.Meters{ProcessPeak: &process, PeakReserved: new(proto.Bytes(10))}
+		if outside, known := meters.OutsideAllocator(); known != want || outside != max(0, process-10) {
+			t.Errorf("a process peak of %d: %d outside, and known is %v", process, outside, known)
+		}
+	}
+}

@@ -3,7 +3,6 @@ package plan
 import (
 	"cmp"
 
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -56,7 +55,7 @@ func bracketOf(c proto.Cell, run *registry.Run, lim limits) bracket {
 	if c.QuotaKind != proto.QuotaAllocator {
 		margin = overheadMargin
 		var metered bool
-		if overhead, metered = sizing.OutsideOf(run.Meters); !metered {
+		if overhead, metered = run.Meters.OutsideAllocator(); !metered {
 			margin = overheadUnknown
 		}
 	}

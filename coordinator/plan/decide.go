@@ -3,7 +3,6 @@ package plan
 import (
 	"fmt"
 
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -133,7 +132,7 @@ func unpredictable(rec *registry.Record, run *registry.Run) string {
 	if run.Trace == nil {
 		return "the recording run saved no trace file"
 	}
-	if _, metered := sizing.OutsideOf(run.Meters); !metered && rec.Cell.QuotaKind != proto.QuotaAllocator {
+	if _, metered := run.Meters.OutsideAllocator(); !metered && rec.Cell.QuotaKind != proto.QuotaAllocator {
 		return fmt.Sprintf("the peak GPU memory of the process was not measured, and a %s quota depends on it", rec.Cell.QuotaKind)
 	}
 	return ""
@@ -141,7 +140,7 @@ func unpredictable(rec *registry.Record, run *registry.Run) string {
 
 // replayOf asks for the cell's own recording, held against the program check.
 func replayOf(rec *registry.Record, run *registry.Run, check proto.Digest) *Replay {
-	overhead, _ := sizing.OutsideOf(run.Meters)
+	overhead, _ := run.Meters.OutsideAllocator()
 	var against proto.Digest
 	if p := rec.Prediction; p != nil && p.Lesson != nil && p.Lesson.Kind == proto.LessonOrder {
 		against = p.Trace

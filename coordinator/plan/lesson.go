@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -53,7 +52,7 @@ func learn(rec *registry.Record, m miss) *Replay {
 	r := &Replay{Key: rec.Key, Cell: rec.Cell, Trace: *run.Trace, Recorded: rec.Cell.AllocatorEnv(), Step: gridOf(rec.Cell), Varies: varies(rec), Lesson: next}
 	r.Torch = run.Stack.Torch
 	if recording := rec.Recording(); recording != nil {
-		r.Overhead, _ = sizing.OutsideOf(recording.Meters)
+		r.Overhead, _ = recording.Meters.OutsideAllocator()
 		r.Lesson.Own = recording.Trace != nil && recording.Trace.Digest == next.Trace
 	}
 	return r

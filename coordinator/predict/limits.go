@@ -122,6 +122,6 @@ func fixedMemory(f plan.Fit) (weights, outside proto.Bytes) {
 
 // outsideOf returns what a recorded cell's process held beside the allocator; 0 is not known.
 func outsideOf(rec *registry.Record) proto.Bytes {
-	outside, _ := sizing.OutsideOf(rec.Recording().Meters)
+	outside, _ := rec.Recording().Meters.OutsideAllocator()
 	return outside
 }

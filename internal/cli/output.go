@@ -116,8 +116,7 @@ func MiB(b proto.Bytes) string {
 	if b == 0 {
 		return "-"
 	}
-	text := fmt.Sprintf("%.2f", float64(b)/float64(proto.MiB))
-	return strings.TrimSuffix(strings.TrimRight(text, "0"), ".") + " MiB"
+	return b.InMiB()
 }
 
 // AddEdges adds what is known of the other quotas of a mapped run.

@@ -39,10 +39,10 @@ type Meta struct {
 // its peak (context, modules, libraries): process peak less reserved peak.
 // False when one of the two is not known.
 func (m Meta) OutsideAllocator() (proto.Bytes, bool) {
-	if m.ProcessPeak == 0 || m.PeakReserved == 0 || m.ProcessPeak < m.PeakReserved {
+	if m.PeakReserved == 0 {
 		return 0, false
 	}
-	return m.ProcessPeak - m.PeakReserved, true
+	return proto.Meters{ProcessPeak: &m.ProcessPeak, PeakReserved: &m.PeakReserved}.OutsideAllocator()
 }
 
 // AllocatorConf is the value of PYTORCH_CUDA_ALLOC_CONF that the run was recorded under.

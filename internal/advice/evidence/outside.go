@@ -45,7 +45,7 @@ func outsideOf(run *registry.Run) outside {
 	if run == nil {
 		return outside{}
 	}
-	bytes, measured := sizing.OutsideOf(run.Meters)
+	bytes, measured := run.Meters.OutsideAllocator()
 	if !measured {
 		return outside{}
 	}

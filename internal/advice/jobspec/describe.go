@@ -14,7 +14,7 @@ import (
 // describeAnswer returns the comments that every format begins with.
 func describeAnswer(r answer.Recommendation) (out []string) {
 	if r.Card > 0 && r.AllocatorCap > 0 {
-		out = append(out, fmt.Sprintf("reserve %s of GPU memory; holds only while a limit is set (PyTorch's cap is %s)", mib(r.Card), mib(r.AllocatorCap)))
+		out = append(out, fmt.Sprintf("reserve %s of GPU memory; holds only while a limit is set (PyTorch's cap is %s)", r.Card.InMiB(), r.AllocatorCap.InMiB()))
 	}
 	return append(append(out, Summary(r)), ListAssumptions(r)...)
 }
@@ -32,7 +32,7 @@ func ListAssumptions(r answer.Recommendation) (out []string) {
 
 // Summary is the answer in a line, for a comment.
 func Summary(r answer.Recommendation) string {
-	text := fmt.Sprintf("%s quota %s for %s (%s data; %s)", r.QuotaKind, mib(r.Quota), DescribeJob(r), r.Origin, DescribeBasis(r))
+	text := fmt.Sprintf("%s quota %s for %s (%s data; %s)", r.QuotaKind, r.Quota.InMiB(), DescribeJob(r), r.Origin, DescribeBasis(r))
 	if drivers := r.DriverSummary(); drivers != r.Driver {
 		text += " for drivers " + drivers
 	}
@@ -126,7 +126,3 @@ func QuoteShell(word string) string {
 
 // wholeMiBUp never rounds down: a limit below the quota would fail.
 func wholeMiBUp(b proto.Bytes) int64 { return int64(b.RoundUp(proto.MiB) / proto.MiB) }
-
-func mib(b proto.Bytes) string {
-	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.2f", float64(b)/float64(proto.MiB)), "0"), ".") + " MiB"
-}

@@ -98,7 +98,7 @@ func (b *builder) correctTotal() cards.Card {
 	if b.r.BorrowedFor != "" {
 		named, _ := cards.Lookup(card.Name)
 		if card.Usable < named.Usable { // a MIG slice, or what a desktop leaves free: the higher cap is the safe one
-			b.addNote("WARNING: the fraction takes %s as the GPU's total; on a whole %s it sets a higher cap than the reserve allows for", mib(card.Usable), named.Name)
+			b.addNote("WARNING: the fraction takes %s as the GPU's total; on a whole %s it sets a higher cap than the reserve allows for", card.Usable.InMiB(), named.Name)
 			return card
 		}
 		if total = named.Usable; card.Warning() == "" {

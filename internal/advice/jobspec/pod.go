@@ -135,7 +135,7 @@ func (b *builder) fillMPS() error {
 	if b.Replicas = min(int64(b.o.Card.Usable/b.r.Quota), maxReplicas); b.Replicas < minReplicas {
 		return fmt.Errorf("the run needs %s, more than half of the card's %s, so MPS cannot share the card: give it a whole card, with --format kubernetes", b.r.Quota, b.o.Card.Usable)
 	}
-	b.Part = mib((b.o.Card.Usable / proto.Bytes(b.Replicas)).RoundDown(proto.MiB))
+	b.Part = (b.o.Card.Usable / proto.Bytes(b.Replicas)).RoundDown(proto.MiB).InMiB()
 	return b.setLimit()
 }
 

@@ -22,7 +22,7 @@ func (b *builder) fillSlurm() error {
 		if b.o.Card.Usable == 0 {
 			return errors.New("the card's total memory is not known: give --card-memory")
 		}
-		b.Comments = append(b.Comments, fmt.Sprintf("%s of the card's %s, CUDA context included; Slurm counts shards but does not enforce them", mib(bytes), mib(b.o.Card.Usable)))
+		b.Comments = append(b.Comments, fmt.Sprintf("%s of the card's %s, CUDA context included; Slurm counts shards but does not enforce them", bytes.InMiB(), b.o.Card.Usable.InMiB()))
 		b.Gres = fmt.Sprintf("shard:%d", countParts(bytes, b.o.Card.Usable, b.o.Shards))
 	case b.r.QuotaKind == proto.QuotaProcess:
 		if b.o.Card.Usable == 0 {

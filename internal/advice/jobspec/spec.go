@@ -94,7 +94,7 @@ func build(r answer.Recommendation, o Options) (Spec, error) {
 	}
 	o.Card = chooseCard(r, o.Card)
 	if o.Card.Usable > 0 && max(r.Quota, r.Card) > o.Card.Usable {
-		return Spec{}, fmt.Errorf("the run needs %s, and the card has %s: it does not fit%s", r.DescribeNeed(), mib(o.Card.Usable), r.Advice.Hint())
+		return Spec{}, fmt.Errorf("the run needs %s, and the card has %s: it does not fit%s", r.DescribeNeed(), o.Card.Usable.InMiB(), r.Advice.Hint())
 	}
 	b := &builder{r: r, o: o, vars: envForTorch(r, o.Torch), Spec: Spec{Format: o.Format, Bytes: int64(r.Quota), Comments: describeAnswer(r), Pod: newPod(r, o)}}
 	fill := map[string]func() error{Slurm: b.fillSlurm, Kubernetes: b.fillKubernetes, DRA: b.fillDRA, HAMi: b.fillHAMi, MPS: b.fillMPS,

@@ -32,11 +32,3 @@ func TestFittingCardsTakeEachCardsOwnReserve(t *testing.T) {
 		t.Error(got)
 	}
 }
-
-func TestMemoryOutsideMayBeZeroButNotLess(t *testing.T) {
-	for process, want := range map[proto.Bytes]bool{9: false, 10: true} {
-		if _, known := OutsideOf(proto.Meters{ProcessPeak: &process, PeakReserved: new(proto.Bytes(10))}); known != want {
-			t.Errorf("a process peak of %d: known is %v", process, known)
-		}
-	}
-}

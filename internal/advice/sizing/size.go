@@ -74,15 +74,6 @@ type Evidence struct {
 	covered, added Margins
 }
 
-// OutsideOf returns the GPU memory that a run held outside PyTorch's allocator. It returns 0 and false
-// if a measurement is missing, or if the process peak is below the reserved peak.
-func OutsideOf(m proto.Meters) (proto.Bytes, bool) {
-	if m.ProcessPeak == nil || m.PeakReserved == nil || *m.ProcessPeak < *m.PeakReserved {
-		return 0, false
-	}
-	return *m.ProcessPeak - *m.PeakReserved, true
-}
-
 // FromReplay returns the evidence of a boundary that a replay found.
 func FromReplay(b proto.Boundary) Evidence {
 	e := Evidence{Boundary: b.Boundary, FailBands: b.FailBands}
