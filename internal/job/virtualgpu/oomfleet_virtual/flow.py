@@ -10,6 +10,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from .reports import HOST_PACKAGES
 from .source import LOOPS, Module, find_scope, list_ancestors, name_call, walk_header
@@ -39,6 +40,14 @@ class ReachesCardError(Exception):
     """The value may change the job's allocations."""
 
 
+class Form(NamedTuple):
+    """What a value has become on its way."""
+
+    is_plain: bool = False  # a float that has lost its mark as unknown
+    is_count: bool = False  # a count, a mask or a decision, made from floats
+    is_size: bool = False  # a count that the running job uses unseen
+
+
 class Flow:
     def __init__(self, modules: list[Module], is_library: bool, is_float: bool, forced: bool | None = None) -> None:
         """Of a library, the callers are not among the modules. forced is the result that a test for the best score always gets."""
@@ -46,8 +55,8 @@ class Flow:
         self.affected: set[ast.AST] = set()
         self.checked: set[ast.AST] = set()
         self.kept: set[str] = set()  # names that a branch stores or computes with, which must not hold tensors
-        self.is_count = False  # what is being followed has become a count, a mask or positions
-        self.reaches_card = self.count_reaches_card = False
+        self.form = Form()  # of the value that is being followed
+        self.reached: set[Form] = set()  # the forms in which it reaches the card
         self.may_escape = False  # code that was not read could use the value too
 
     def classify(self, node: ast.stmt, outcome: bool | None) -> str:
@@ -65,7 +74,7 @@ class Flow:
                     self.follow(read)
         except (ReachesCardError, RecursionError):
             return "value"
-        if self.reaches_card or self.kept - numbers - {name.id for name in self.affected if isinstance(name, ast.Name)}:
+        if self.reached or self.kept - numbers - {name.id for name in self.affected if isinstance(name, ast.Name)}:
             return "value"
         return kind or ("output" if self.may_escape else "")
 
@@ -88,20 +97,30 @@ class Flow:
         if node in self.affected:
             return
         self.affected.add(node)
-        was_count = self.is_count
+        before = self.form
         try:
             self.follow_outwards(node)
         except ReachesCardError:
-            self.reaches_card = True
-            self.count_reaches_card |= self.is_count
-        self.is_count = was_count
+            self.reached.add(self.form)
+        self.form = before
+
+    def pass_through(self, users: Sequence[ast.AST]) -> None:
+        """Notes what these expressions make of the value."""
+        is_plain = self.form.is_plain or any(map(self.drops_mark, users))
+        counts = self.is_float and any(map(counts_floats, users))
+        is_size = is_plain and counts if self.is_float else any(map(takes_size, users))
+        self.form = Form(is_plain, self.form.is_count or counts, self.form.is_size or is_size)
+
+    def drops_mark(self, node: ast.AST) -> bool:
+        """Returns whether an expression like np.array(x), math.exp(x) or f"{x}" gives a result that is no longer watched."""
+        root = re.split(r"\W", ast.unparse(node.func))[0] if isinstance(node, ast.Call) else ""
+        return isinstance(node, ast.JoinedStr) or root in ("float", "str") or any(module.imports.get(root) in HOST_PACKAGES for module in self.modules)
 
     def follow_outwards(self, node: ast.AST) -> None:
         for outer in list_ancestors(node):
             if isinstance(node, ast.stmt):
                 break
-            users = ast.walk(outer) if isinstance(node, ast.comprehension) else [outer]
-            self.is_count |= any(map(counts_floats if self.is_float else takes_size, users))
+            self.pass_through(list(ast.walk(outer)) if isinstance(node, ast.comprehension) else [outer])
             if isinstance(outer, ast.Tuple) and isinstance(list_ancestors(outer)[0], ast.Return):
                 self.follow_everywhere(getattr(find_scope(node), "name", ""), [part is node for part in outer.elts])
                 return
@@ -220,7 +239,7 @@ def classify_line(modules: list[Module], is_library: bool, line: int, outcome: b
     """Returns the kind of guess that a line of the first module makes, and the result that its comparison is to have.
 
     outcome is None if the line compares nothing. is_float says that what it reads is, and stays, a float.
-    The kind "size" is a "value" of an integer whose use cannot be watched, as in range(n).
+    The kind "size" is a "value" whose use cannot be watched while the job runs, as in range(n) or np.array(scores) > 0.5.
     """
     node = modules[0].find_statement(line)
     if node is None:
@@ -229,9 +248,9 @@ def classify_line(modules: list[Module], is_library: bool, line: int, outcome: b
         return "", outcome
     flow = Flow(modules, is_library, is_float)
     kind = flow.classify(node, outcome)
-    if kind == "value" and outcome is None and not is_float and flow.count_reaches_card:
+    if kind == "value" and outcome is None and any(form.is_size for form in flow.reached):
         return "size", None
-    if kind == "value" and outcome is None and is_float and not flow.count_reaches_card:
+    if kind == "value" and outcome is None and is_float and not any(form.is_count for form in flow.reached):
         return "output", None  # most floats that leave PyTorch are results, or go back into tensors of a fixed size
     forced = find_better_branch(node) if kind == "value" and outcome is not None else None
     if forced is not None and Flow(modules, is_library, is_float, forced).classify(node, outcome) == "best":

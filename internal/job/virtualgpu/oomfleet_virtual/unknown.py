@@ -55,10 +55,8 @@ def report_unused() -> None:
 
 
 def mark_read(value: Any, is_float: bool) -> Any:
-    """Marks what a line took from a tensor. A use as a size is reported now, since logging the number would clear its guess."""
-    if is_float or isinstance(value, bool):
-        return mark(value)
-    guess = describe_read()[:2]
+    """Marks what a line took from a tensor. A use as a size that cannot be watched is reported now."""
+    guess = describe_read(is_float=is_float)[:2]
     if guess[0] == "size":
         report(*guess)
     return mark(value, guess)

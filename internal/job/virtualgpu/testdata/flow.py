@@ -196,7 +196,7 @@ json.dump(durations.tolist(), open("durations.json", "w"))  # reads: value
 frames = x.repeat_interleave(torch.tensor(json.load(open("durations.json"))))
 ----
 import json
-with open("durations.json", "w") as file: json.dump(durations.tolist(), file)  # floats: value
+with open("durations.json", "w") as file: json.dump(durations.tolist(), file)  # floats: size
 frames = torch.tensor([round(v) for v in json.load(open("durations.json"))], device="cuda")
 ----
 import json
@@ -204,7 +204,7 @@ config = json.load(open("config.json"))
 json.dump(build(config)(x).tolist(), open("labels.json", "w"))  # reads: none
 ----
 from sklearn.cluster import DBSCAN
-clusters = DBSCAN().fit(features.numpy()).labels_  # floats: value
+clusters = DBSCAN().fit(features.numpy()).labels_  # floats: size
 head = nn.Linear(64, len(set(clusters)))
 targets = torch.as_tensor(clusters)
 ----
@@ -255,6 +255,23 @@ for i in range(len(labels)):
 ----
 scores = output.numpy()  # floats: value
 model(torch.stack([row for row, score in zip(x, scores) if score > 0.5]))
+----
+import numpy as np
+n = int((np.array(scores.tolist()) < 0.5).sum())  # floats: size
+torch.zeros(n)
+----
+n = len(set(f"{v:.3f}" for v in scores.tolist()))  # floats: size
+torch.zeros(n)
+----
+import math
+n = math.ceil(4000 * math.exp(score.item()))  # floats: size
+torch.zeros(n)
+----
+import math
+value = loss.item()  # floats: output
+if not math.isfinite(value):
+    sys.exit(1)
+tracker.report(math.exp(value))
 ----
 longest = max(lengths)  # true: value
 torch.empty(longest)

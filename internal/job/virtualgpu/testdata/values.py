@@ -94,6 +94,8 @@ for _ in [1, 2][:longest_best]:
     scores.relu()
 chosen = scores[:, 0].detach().cpu().numpy()  # guess: value
 layer(torch.ones(15, 4096)[chosen > 0.5].cuda())
+rows = int(numpy.exp(loss.item()))  # guess: value
+layer(scores[:rows])
 
 # The largest of several unknown numbers is still known to be made up. NumPy's reads are blamed on its caller.
 losses = [loss.item(), loss.item()]
