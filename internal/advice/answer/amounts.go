@@ -134,7 +134,7 @@ func (r Recommendation) DescribeChecks() string {
 	case r.Checked == nil || r.Checked.Runs == 0:
 		return text + ", not checked"
 	case r.Checked.Runs == 1:
-		return text + ", checked by 1 run"
+		return text + ", a method checked by 1 run"
 	}
-	return fmt.Sprintf("%s, checked by %d runs", text, r.Checked.Runs)
+	return fmt.Sprintf("%s, a method checked by %d runs", text, r.Checked.Runs)
 }

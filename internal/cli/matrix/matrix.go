@@ -188,7 +188,7 @@ same file twice is safe: you get the same sweep, and finished cells do not run a
 	f := c.Flags()
 	f.StringArrayVar(&set, "set", nil, "override a key, like axes.seq_len=128,256; may be repeated")
 	f.StringVar(&origin, "origin", "", "measured (real GPUs) or simulated (default: measured, unless all agents are simulated)")
-	f.BoolVar(&again, "again", false, "retry failed cells, in a new sweep")
+	f.BoolVar(&again, "again", false, "start a new sweep: retry failed cells, and update and test outdated formulas")
 	f.BoolVar(&wait, "wait", false, "wait until the sweep finishes, then print its status")
 	return c
 }
