@@ -175,6 +175,9 @@ class Flow:
             if self.is_library or not uses:
                 raise ReachesCardError
         for use in uses:
+            parent = list_ancestors(use)[0]
+            if isinstance(parent, ast.Call) and parent.func is use and any(module.functions[name] for module in self.modules):
+                use = parent  # a method's result is affected, and its arguments are not
             targets = getattr(list_ancestors(use)[0], "targets", [])
             parts = targets[0].elts if affected and len(targets) == 1 and isinstance(targets[0], ast.Tuple) else []
             if not parts or any(isinstance(part, ast.Starred) for part in parts):

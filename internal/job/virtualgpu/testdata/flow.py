@@ -273,6 +273,18 @@ if not math.isfinite(value):
     sys.exit(1)
 tracker.report(math.exp(value))
 ----
+class Encoder:
+    def encode(self, x, window):
+        if window > 0:
+            x = pool(x)
+        return self.net(x).numpy()  # floats: output
+plot(encoder.encode(x, 3))
+----
+class Encoder:
+    def score(self, x):
+        return self.net(x).numpy()  # floats: value
+model(x[encoder.score(x) > 0.5])
+----
 longest = max(lengths)  # true: value
 torch.empty(longest)
 """
