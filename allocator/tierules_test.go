@@ -1,6 +1,7 @@
 package allocator
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 )
@@ -34,6 +35,31 @@ func TestTieRulesThatCannotDifferAreReplayedOnce(t *testing.T) {
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("expandable %v: %d, want %d", expandable, got, want)
+		}
+	}
+}
+
+func TestRecordingsOfReleasesThatDifferKeepAllTheirTieRules(t *testing.T) {
+	for _, c := range []struct {
+		ofEach []TieRules
+		want   TieRules
+	}{
+		{[]TieRules{AllTieRules, TiesByBlockAge}, TiesByBlockAge},
+		{[]TieRules{AllTieRules, 0}, TiesByAddress},
+		{[]TieRules{0, TiesBySegmentAge}, TiesByAddress | TiesBySegmentAge},
+		{[]TieRules{TiesByBlockAge, TiesBySegmentAge, TiesByBlockAge}, TiesBySegmentAge | TiesByBlockAge},
+	} {
+		if got := SharedTieRules(c.ofEach); got != c.want {
+			t.Errorf("recordings with the rules %03b share %03b, want %03b", c.ofEach, got, c.want)
+		}
+	}
+}
+
+func TestNewerTorchBeginsAfterTheNewestComparedRelease(t *testing.T) {
+	minor := func(n int) string { return fmt.Sprintf("2.%d.1+cu130", n) }
+	for torch, want := range map[string]bool{minor(newestMinor - 1): false, minor(newestMinor): false, minor(newestMinor + 1): true, "3.0": true, "": false} {
+		if got := IsNewerTorch(torch); got != want {
+			t.Errorf("torch %q is newer than the model: %v, want %v", torch, got, want)
 		}
 	}
 }
