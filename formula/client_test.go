@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 const oneItem = `{"coefficients": [{"group": {"driver": "1-virtual"}, "revision": 2, "terms": [{"name": "fixed", "value": 5}]}]}`
@@ -89,5 +90,18 @@ func TestZeroClientReadsTheEnvironment(t *testing.T) {
 	t.Setenv("OOMFLEET_CA", file)
 	if _, err := (Client{}).Fetch(t.Context(), Query{}); err == nil || !strings.Contains(err.Error(), "no PEM certificate") {
 		t.Errorf("with a wrong CA file: %v", err)
+	}
+}
+
+func TestACoordinatorGetsTenSecondsToAnswer(t *testing.T) {
+	var deadline time.Time
+	c := Client{Servers: "https://coordinator.invalid", Token: "secret", Transport: inProcess(func(w http.ResponseWriter, r *http.Request) {
+		deadline, _ = r.Context().Deadline()
+		io.WriteString(w, oneItem)
+	})}
+	start := time.Now()
+	_, err := c.Fetch(t.Context(), Query{Origin: "simulated"})
+	if asked := deadline.Add(-10 * time.Second); err != nil || asked.Before(start) || asked.After(time.Now()) {
+		t.Errorf("a request at %v has the deadline %v: %v", start, deadline, err)
 	}
 }
