@@ -2,6 +2,7 @@ package sandbox
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	ll "github.com/landlock-lsm/go-landlock/landlock/syscall"
@@ -264,6 +266,84 @@ func TestTheFilterStopsOnlyCallsThatNeedADecision(t *testing.T) {
 		want := map[bool]int{true: unix.SECCOMP_RET_USER_NOTIF, false: unix.SECCOMP_RET_ALLOW}[c.stops]
 		if got, err := machine.Run(data); err != nil || got != want {
 			t.Errorf("%s: the filter returns %#x, want %#x: %v", c.name, got, want, err)
+		}
+	}
+}
+
+// Landlock hides a writable mount from most writes, but not from chmod. /dev is a mount of its own on every machine.
+func TestMountsBelowTheRootAreReadOnlyToo(t *testing.T) {
+	for m, output := range runInEachMode(t, "cat /proc/self/mountinfo") {
+		var options string
+		for line := range strings.Lines(output) {
+			if fields := strings.Fields(line); fields[4] == "/dev" {
+				options = fields[5] // the last mount hides the others
+			}
+		}
+		if m != landlockOnly && !strings.HasPrefix(options, "ro,") {
+			t.Errorf("mode %d: /dev is mounted with %q, want it read-only", m, options)
+		}
+	}
+}
+
+// obeyPermissions makes file permissions apply to the test's goroutine, even for root, until the test ends.
+func obeyPermissions(t *testing.T) {
+	t.Helper()
+	runtime.LockOSThread() // capabilities belong to a thread
+	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	var usual [2]unix.CapUserData
+	if err := unix.Capget(&header, &usual[0]); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := unix.Capset(&header, &usual[0]); err != nil {
+			t.Fatal(err)
+		}
+		runtime.UnlockOSThread()
+	})
+	fewer := usual
+	fewer[0].Effective &^= 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_DAC_READ_SEARCH
+	if err := unix.Capset(&header, &fewer[0]); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRemoveDeletesFoldersWithoutPermissions(t *testing.T) {
+	scratch := makeFolder(t, "/tmp")
+	write(t, scratch+"/closed/read-only/file", "")
+	if err := errors.Join(os.Chmod(scratch+"/closed/read-only", 0o500), os.Chmod(scratch+"/closed", 0)); err != nil {
+		t.Fatal(err)
+	}
+	obeyPermissions(t)
+	if err := Remove(scratch); err != nil || exists(scratch) {
+		t.Errorf("the folder should be gone: %v", err)
+	}
+}
+
+func TestNewFailsIfNoModeWorks(t *testing.T) {
+	scratch := makeFolder(t, "/tmp")
+	if err := os.Chmod(scratch, 0o500); err != nil { // every mode needs to write there
+		t.Fatal(err)
+	}
+	obeyPermissions(t)
+	box, err := New([]string{"true"}, Options{Scratch: scratch})
+	if err == nil {
+		box.Close()
+	}
+	if !errors.Is(err, os.ErrPermission) {
+		t.Errorf("got %v, want the reason why the modes failed", err)
+	}
+}
+
+func TestWithoutNamespacesEachOfTheUsersEntriesInSharedMemoryIsGuarded(t *testing.T) {
+	first, second := makeFolder(t, sharedMemory), makeFolder(t, sharedMemory)
+	s, err := startSupervisor(plan{Options: Options{Scratch: makeFolder(t, "/tmp")}, Mode: landlockOnly})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.stop() // it still decides when it is asked
+	for path, want := range map[string]unix.Errno{first: unix.EROFS, second: unix.EROFS, makeFolder(t, sharedMemory): 0} {
+		if got := ask(s, unix.SYS_FCHMODAT, unix.AT_FDCWD, []byte(path+"\x00"), 0); got != want {
+			t.Errorf("chmod of %s: error %d, want %d", path, got, want)
 		}
 	}
 }
