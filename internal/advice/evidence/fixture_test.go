@@ -137,19 +137,21 @@ func predicted(need int, edits ...func(*proto.Prediction)) recordEdit {
 
 func byModel(p *proto.Prediction) { p.Program, p.PeakReserved = "model", 1300*mib }
 
-// toyModels are the memory models of the toy job, for single inputs, batches and chunks of 2. It has 300 MiB of weights.
-// For each token it needs 1 MiB that it frees early and a result of 256 KiB, and for each pair of tokens 4 KiB.
+// toyModels are the memory models of the toy job, for single inputs, batches and chunks of 2 and of 256. It has 300 MiB
+// of weights. For each token it needs 1 MiB that it frees early and a result of 256 KiB, and for each pair of tokens 4 KiB.
 var toyModels = sync.OnceValues(func() (map[proto.Digest]*allocator.Family, error) {
 	families := map[proto.Digest]*allocator.Family{}
-	for digest, batches := range map[proto.Digest][]int{"single": {1}, "batched": {2, 3, 8}, "chunked": {1}} {
+	for digest, batches := range map[proto.Digest][]int{"single": {1}, "batched": {2, 3, 8}, "chunked": {1}, "wide": {1}} {
+		chunk := map[proto.Digest]int{"chunked": 2, "wide": 256}[digest]
 		var runs []allocator.Recording
 		for _, batch := range batches {
 			for _, length := range []int{32, 64, 96, 128, 256, 512} {
+				length *= max(1, chunk/32) // a multiple of the chunk size
 				event := func(action allocator.Action, tensor int) allocator.Event {
 					sizes := []int{300 << 20, batch * length << 20, batch * length * length << 12, batch * length << 18}
 					return allocator.Event{Action: action, Addr: uint64(tensor + 1), Size: int64(sizes[tensor])}
 				}
-				runs = append(runs, allocator.Recording{SeqLen: length, Batch: batch, Chunk: map[proto.Digest]int{"chunked": 2}[digest], Events: []allocator.Event{
+				runs = append(runs, allocator.Recording{SeqLen: length, Batch: batch, Chunk: chunk, Events: []allocator.Event{
 					event(allocator.Alloc, 0), event(allocator.Alloc, 1), event(allocator.Alloc, 2), event(allocator.FreeRequested, 1), event(allocator.FreeCompleted, 1),
 					event(allocator.Alloc, 3), event(allocator.FreeRequested, 2), event(allocator.FreeCompleted, 2)}})
 			}

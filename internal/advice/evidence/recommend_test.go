@@ -234,6 +234,9 @@ func TestSeveralDrivers(t *testing.T) {
 	beside := func(newer ...*registry.Record) quota.Adviser { return fleetOf(slices.Concat(old, newer)...) }
 	next := underDriver("590.1")
 	rollout := beside(cell(100, 1, next, recorded(740), onTorch("2.9.0"), certified(1320), noRetryFrom(1500), lastRun(func(r *registry.Run) { r.Meters.DeviceTotal = new(23950 * mib) })))
+	between := func(at50, at100 int) quota.Adviser {
+		return beside(cell(70, 1, certified(1000)), cell(50, 1, next, recorded(700), certified(at50)), cell(100, 1, next, recorded(700), certified(at100)))
+	}
 	online := rollout
 	online.Agents = func() []proto.AgentInfo {
 		return []proto.AgentInfo{{Origin: proto.OriginMeasured, Stack: proto.Stack{GPU: ownGPU, Driver: "580.1"}},
@@ -251,6 +254,9 @@ func TestSeveralDrivers(t *testing.T) {
 		{"one needs more inside, the other outside", beside(cell(100, 1, next, recorded(800), certified(1200))), job(100, 1, all), "boundary 1300 1314 2130"},
 		{"a saving is not passed on", beside(cell(100, 1, next, recorded(600), certified(1200))), job(200, 1, driver("590")), "boundary 3300 3334 4050"},
 		{"the largest pair gives the scale", beside(cell(50, 1, next, recorded(700), certified(830)), cell(100, 1, next, recorded(700), certified(1320))), job(200, 1, driver("590")), "boundary 3300 3394 4110"},
+		{"a size between two pairs gets the larger pair's change", between(810, 1340), job(70, 1, driver("590")), "boundary 1000 1050 1766"},
+		{"or the smaller pair's, if that is more", between(840, 1310), job(70, 1, driver("590")), "boundary 1000 1050 1766"},
+		{"a pair that needs only the weights", fleetOf(cell(1, 1, recorded(700), certified(300)), cell(200, 1, certified(3300)), cell(1, 1, next, recorded(700), certified(320))), job(200, 1, driver("590")), "boundary 3300 3554 4270"},
 		{"only the context is known", beside(cell(70, 1, next, recorded(740))), job(200, 1, driver("590")), "boundary 3300 3334 4090"},
 		{"pairs of process limits", fleetOf(cell(100, 1, ofProcess, recorded(700), certified(2000)), cell(50, 1, ofProcess, recorded(700), certified(1500)),
 			cell(100, 1, ofProcess, next, recorded(740), certified(2060))), job(50, 1, driver("590"), process), "boundary 1500 828 1584"},
@@ -340,6 +346,29 @@ func TestCompareGivesDifferencesAndTerms(t *testing.T) {
 		if got, err := a.Compare(pair[0], pair[1]); err != nil || got.Outside != 0 || len(got.Terms) != 0 {
 			t.Errorf("without a recording, the difference outside is %s, with terms %v: %v", got.Outside, got.Terms, err)
 		}
+	}
+}
+
+func TestTermsAreApartOnlyIfTheirIntervalsAre(t *testing.T) {
+	within := func(version string, lo, hi int) proto.Coefficients {
+		return linear("reserved", 400, (lo+hi)/2, func(c *proto.Coefficients) {
+			c.Group.Driver, c.Terms[1].Lo, c.Terms[1].Hi = version, float64(bytesOf(lo)), float64(bytesOf(hi))
+		})
+	}
+	for other, want := range map[[2]int]bool{{1, 3}: true, {2, 4}: false, {5, 7}: false, {6, 8}: false, {7, 9}: true} {
+		a := fleetOf(cell(100, 1, certified(1000)), cell(100, 1, underDriver("590.1"), certified(1000)))
+		a = withFormulas(withFormulas(a, 1, within("580.1", 4, 6)), 2, within("590.1", other[0], other[1]))
+		got, err := a.Compare(job(100, 1, driver("580.1")).Question, job(100, 1, driver("590.1")).Question)
+		if err != nil || len(got.Terms) != 2 || got.Terms[1].Apart != want {
+			t.Errorf("[4 6] and %v MiB for each token: %v, want apart to be %v: %v", other, got.Terms, want, err)
+		}
+	}
+}
+
+func TestAPredictionCitesTheLastChangeOfItsRecord(t *testing.T) {
+	r, err := one(predicted(1000), func(r *registry.Record) { r.LastIndex = 42 }).Answer(job(100, 1))
+	if err != nil || len(r.Evidence) == 0 || r.Evidence[0].Index != 42 {
+		t.Errorf("the evidence is %+v, want the index 42: %v", r.Evidence, err)
 	}
 }
 

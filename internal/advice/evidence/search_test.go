@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // search asks for the largest length, or for the largest batch if the job has none, that fits so many MiB.
@@ -99,6 +100,17 @@ func TestASearchSkipsLengthsThatOnlyAFormulaCovers(t *testing.T) {
 	}
 	if l, err := a.FindLargest(job(0, 1, chunks(2)).Question, 522*mib); err != nil || l.Value != 128 {
 		t.Errorf("the longest input is %d, want 128: %v", l.Value, err)
+	}
+}
+
+// The model covers only multiples of 256, so the first 255 lengths of its domain have no answer.
+func TestASearchCrossesTheGapsOfLargeChunks(t *testing.T) {
+	tested := cell(256, 1, inChunks(256), recorded(700), certified(812))
+	a := fleetOf(tested)
+	a.View.Programs[registry.FamilyOf(proto.OriginMeasured, tested.Cell)] = &registry.Program{Digest: "wide", Domains: []registry.ProgramDomain{{SeqLen: proto.Range{257, 1024}, Batch: proto.Range{1, 1}}}}
+	// Length 512 needs 300 + 512 + 1024 = 1836 MiB, and length 768 needs 3372 MiB.
+	if l, err := a.FindLargest(job(0, 1, chunks(256)).Question, 2000*mib); err != nil || l.Value != 512 {
+		t.Errorf("the longest input is %d, want 512: %v", l.Value, err)
 	}
 }
 

@@ -97,6 +97,13 @@ func TestBuiltInRemedies(t *testing.T) {
 	})
 }
 
+func TestIfNoBuiltInRemedyFitsTheClosestIsNamed(t *testing.T) {
+	r, err := builtIn(t).Answer(fold(300, 1, memory(6000), advise)) // less than the weights
+	if remedies := r.Advice.Remedies; err != nil || len(remedies) != 1 || !remedies[0].TooLarge || !strings.Contains(remedies[0].Flags, "--chunk-size 64") {
+		t.Errorf("got %+v, want one remedy with chunks of 64 that is still too large: %v", remedies, err)
+	}
+}
+
 func TestBuiltInSearches(t *testing.T) {
 	a := builtIn(t)
 	checkSearches(t, []search{
@@ -125,6 +132,16 @@ func TestOtherLoadingsThatAFleetHasMeasured(t *testing.T) {
 		{"float32", a, ask(100, params("stem=float32")), "boundary 3000 3030 3746"},
 		{"halved on the GPU", a, ask(100, params("stem=bfloat16", "convert=gpu")), "boundary 2000 2020 2736"},
 	})
+}
+
+func TestOtherLoadingsAreEstimatedOnlyFromAKnownReserve(t *testing.T) {
+	esmfold := ofWorkload(workloads.ESMFold, "recycles=0", "stem=float32")
+	for tested, want := range map[*registry.Record]int{cell(20, 1, esmfold, recorded(700), certified(14000)): 2, cell(20, 1, esmfold, certified(14000)): 0} {
+		r, err := fleetOf(tested).Answer(fold(20, 1, torch(""), advise))
+		if err != nil || len(r.Advice.OtherLoadings) != want {
+			t.Errorf("with a reserve of %s: %+v, want %d other loadings: %v", r.Card, r.Advice.OtherLoadings, want, err)
+		}
+	}
 }
 
 func TestOtherLoadingsOfALoopAreEstimatedFromItsLongestInput(t *testing.T) {

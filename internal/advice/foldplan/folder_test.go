@@ -75,3 +75,12 @@ func TestESMFoldCommandCannotFormALargerBatch(t *testing.T) {
 		t.Errorf("%d tokens", got)
 	}
 }
+
+func TestFolderListsSkippedRecordsOnlyIfThereAreAny(t *testing.T) {
+	for more, want := range map[string]bool{"": false, ">bad\nXXX\n": true} {
+		files := must(planOf(fastaOf(20)+more, optionsFor("H200", 1)).Files())
+		if got := slices.ContainsFunc(files, func(f File) bool { return f.Name == "skipped.csv" }); got != want {
+			t.Errorf("with %q, the folder has skipped.csv: %v, want %v", more, got, want)
+		}
+	}
+}

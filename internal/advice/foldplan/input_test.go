@@ -71,3 +71,16 @@ func TestDecomposedAccentsStayInFileNames(t *testing.T) {
 		t.Errorf("%q", safeStem(name))
 	}
 }
+
+func TestManyFilesGetOnlyFiveNotes(t *testing.T) {
+	in := NewInput(nil, 100)
+	for i := range 7 { // each note names another column
+		table := fmt.Sprintf("heavy,light,Antigen%d\nEVQL,DIQ,%s\n", i, strings.Repeat("MKVLE", 8))
+		if err := in.Read(fmt.Sprint(i, ".csv"), strings.NewReader(table)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(in.notes) != 5 {
+		t.Errorf("got %d notes, want 5: %q", len(in.notes), in.notes)
+	}
+}

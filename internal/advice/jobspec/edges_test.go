@@ -153,3 +153,15 @@ func TestABriefSpecKeepsItsNotesOnlyInAShell(t *testing.T) {
 		}
 	}
 }
+
+// Versions of torch disagree on which of the two variables wins.
+func TestBothNamesOfTheAllocatorSettingsGetTheCap(t *testing.T) {
+	const want = "expandable_segments:True,per_process_memory_fraction:0.25"
+	r := ofCap(func(r *result) {
+		r.Env = map[string]string{allocator.EnvConf: "expandable_segments:True", allocator.EnvConfNew: "max_split_size_mb:64"}
+	})
+	s, err := New(r, Options{Format: Env})
+	if err != nil || !slices.Contains(s.Vars, Pair{allocator.EnvConf, want}) || !slices.Contains(s.Vars, Pair{allocator.EnvConfNew, want}) {
+		t.Errorf("got %v, want %s under both names: %v", s.Vars, want, err)
+	}
+}
