@@ -55,3 +55,10 @@ func TestOnlyAWastefulFormulaShowsItsNotes(t *testing.T) {
 		}
 	}
 }
+
+func TestOfEquallyCheckedFormulasTheOneWithMoreMissesCounts(t *testing.T) {
+	clean, missed := &proto.Checked{Runs: 3}, &proto.Checked{Runs: 3, Misses: 2}
+	if a, b := leastChecked(clean, missed), leastChecked(missed, clean); a.Misses != 2 || b.Misses != 2 {
+		t.Errorf("got %+v and %+v, want 2 misses in both orders", a, b)
+	}
+}

@@ -98,7 +98,7 @@ func shortfall(c, other proto.Coefficients, d proto.Domain) (most float64) {
 
 func leastChecked(a, b *proto.Checked) *proto.Checked {
 	x, y := cmp.Or(a, &proto.Checked{}), cmp.Or(b, &proto.Checked{})
-	if x.Runs > y.Runs {
+	if cmp.Or(x.Runs-y.Runs, y.Misses-x.Misses) > 0 {
 		x, y = y, x
 	}
 	return &proto.Checked{Runs: x.Runs, Misses: x.Misses, Replays: min(x.Replays, y.Replays)}
