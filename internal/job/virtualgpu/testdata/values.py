@@ -90,6 +90,7 @@ longest_best, found = -1, scores.argmin().item()  # guess: value
 print(found)
 if found > longest_best:  # guess: best
     longest_best = found
+    print("the longest so far")
 for _ in [1, 2][:longest_best]:
     scores.relu()
 chosen = scores[:, 0].detach().cpu().numpy()  # guess: value
