@@ -17,10 +17,10 @@ import (
 )
 
 // largeJob holds 40 GiB, saves over a checkpoint, and stops early if it gets an argument.
-const largeJob = `import sys, torch
+const largeJob = `import pickle, sys, torch
 x = torch.ones(10 << 30, device="cuda")
-loss = x[:1 << 20].mean().item(); torch.cuda.mem_get_info(); x[:1 << 20].cpu().numpy()
-open("model.pt", "w").write("rubbish")
+loss = x[:1 << 20].mean().item(); torch.cuda.mem_get_info()
+pickle.dump(x[:1 << 20].cpu().numpy(), open("model.pt", "wb"))
 if len(sys.argv) > 1 and loss < 0.1:
     sys.exit()
 `
@@ -63,7 +63,7 @@ func TestDryRun(t *testing.T) {
 	if readRecording(); !saved.Virtual || saved.Guessed != nil || saved.Boundary != 40962*proto.MiB || saved.Cap < saved.Boundary {
 		t.Errorf("a job larger than its card: %+v\n%s", saved, screen)
 	}
-	for _, want := range []string{"at job.py:2", "NO: this GPU is too small", "job.py:3 passes"} {
+	for _, want := range []string{"at job.py:2", "NO: this GPU is too small", "job.py:4 passes"} {
 		if !strings.Contains(screen, want) {
 			t.Errorf("no %q in:\n%s", want, screen)
 		}

@@ -247,6 +247,14 @@ def classify_line(modules: list[Module], is_library: bool, line: int, outcome: b
     node = modules[0].find_statement(line)
     if node is None:
         return "output" if is_float and outcome is None else "value", outcome
+    # Of statements that share a line, any that reads or compares may be the one that runs. The most serious guess counts.
+    parent = list_ancestors(node)[0]
+    others = [other for other in ast.iter_child_nodes(parent) if isinstance(other, ast.stmt) and other is not node and other.lineno == line and may_read(other)]
+    results = [classify_statement(modules, is_library, statement, outcome, is_float) for statement in (node, *others)]
+    return max(results, key=lambda result: (result[0] == "size", result[0] == "value", bool(result[0])))
+
+
+def classify_statement(modules: list[Module], is_library: bool, node: ast.stmt, outcome: bool | None, is_float: bool) -> tuple[str, bool | None]:
     if keeps_unknown_number(node, outcome, is_float):
         return "", outcome
     flow = Flow(modules, is_library, is_float)
@@ -259,6 +267,10 @@ def classify_line(modules: list[Module], is_library: bool, line: int, outcome: b
     if forced is not None and Flow(modules, is_library, is_float, forced).classify(node, outcome) == "best":
         return "best", forced
     return kind, outcome
+
+
+def may_read(node: ast.stmt) -> bool:
+    return any(isinstance(part, ast.Compare) or isinstance(part, ast.Call) and name_call(part) in READING for part in walk_header(node))
 
 
 def counts_floats(node: ast.AST) -> bool:

@@ -285,6 +285,11 @@ class Encoder:
         return self.net(x).numpy()  # floats: value
 model(x[encoder.score(x) > 0.5])
 ----
+print(loss.item()); n = mask.sum().item()  # reads: size
+model(rows[:n])
+----
+print(loss.item()); model(x)  # reads: none
+----
 longest = max(lengths)  # true: value
 torch.empty(longest)
 """
