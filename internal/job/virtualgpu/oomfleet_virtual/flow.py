@@ -25,6 +25,8 @@ COLLECTING = {"append", "extend", "add", "update"}
 READING = {"item", "tolist", "numpy", "cpu", "int", "float", "bool"}
 # Calls that turn floats into a count or into positions. Pixels become uint8.
 COUNTING = re.compile(r"(int|round|set|(.*\.)?(ceil|floor|rint|where|argwhere|nonzero|flatnonzero|unique))\(|.*\.astype\(\W*(np\.|numpy\.)?int")
+# Calls whose arguments are counts, whichever function made them from floats.
+NEEDING_COUNTS = re.compile(r"(range|torch\.(zeros|ones|empty|randn?|randperm))\((?!.*(len\(|\.shape))")
 # Calls that take an integer as a size, without calling any of its methods.
 SIZING = re.compile(r"a?range|islice|repeat|tile|pad|zeros|ones|empty|full|linspace|randn?|sample")
 # The functions of json and NumPy that write values, with those that read them back.
@@ -278,7 +280,7 @@ def counts_floats(node: ast.AST) -> bool:
     if isinstance(node, ast.Compare):
         statement = next(outer for outer in list_ancestors(node) if isinstance(outer, ast.stmt))
         return not isinstance(node.ops[0], (ast.Is, ast.IsNot)) and find_better_branch(statement) is None
-    return isinstance(node, ast.Call) and bool(COUNTING.match(ast.unparse(node)))
+    return isinstance(node, ast.Call) and any(pattern.match(ast.unparse(node)) for pattern in (COUNTING, NEEDING_COUNTS))
 
 
 def takes_size(node: ast.AST) -> bool:

@@ -290,6 +290,18 @@ model(rows[:n])
 ----
 print(loss.item()); model(x)  # reads: none
 ----
+import numpy as np
+n = np.searchsorted(np.sort(scores.numpy()), 0.5)  # floats: size
+torch.zeros(n, 64)
+----
+import numpy as np
+n = np.count_nonzero(np.less(scores.tolist(), 0.5))  # floats: size
+for _ in range(n):
+    model(x)
+----
+picture = output.numpy()  # floats: output
+model(torch.zeros(picture.shape))
+----
 longest = max(lengths)  # true: value
 torch.empty(longest)
 """
