@@ -45,6 +45,10 @@ type SubmitRequest struct {
 	// none. The same again counts once, also with Again; see registry.Submission.
 	// Without one, each request with Again is a sweep of its own.
 	Request string
+	// Remeasure makes a sweep of its own that runs finished cells again.
+	Remeasure bool
+	// By is the name of the submitter's token, if there is one.
+	By string
 }
 
 // SubmitReply says what a submission came to.
@@ -97,14 +101,14 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	}
 	expansion.Cells = rollout.ForInstalledTorch(c.registry.View(), r.Origin, expansion.Cells, agents)
 	sweep := registry.AddSweep{
-		ID: rollout.SweepID(r.Origin, expansion), Name: expansion.Name, Origin: r.Origin, Request: r.Request,
+		ID: rollout.SweepID(r.Origin, expansion), Name: expansion.Name, Origin: r.Origin, Request: r.Request, By: r.By, Remeasure: r.Remeasure,
 		Search: expansion.Search, Source: r.Source, Set: slices.Clone(r.Set), Cells: expansion.Cells,
 	}
 	if expansion.Rollout != nil {
 		sweep.Rollout = &proto.Rollout{Policy: expansion.Rollout}
 	}
 	c.awaitVersions(ctx)
-	reply, err := c.add(ctx, sweep, r.Again)
+	reply, err := c.add(ctx, sweep, r.Again || r.Remeasure)
 	if err != nil {
 		return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)
 	}

@@ -1,6 +1,9 @@
 package proto
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Control is what a coordinator says to the agents of a pool. It is heard by
 // those that listen at that moment and kept by nobody: whoever says it looks at
@@ -16,7 +19,31 @@ type Control struct {
 	// go on for DrainSeconds, 0 for as long as an agent thinks right.
 	Drain        []AgentID `json:"drain,omitempty"`
 	DrainSeconds int       `json:"drain_seconds,omitempty"`
+	// Runs are tasks for particular GPUs. They do not go through the work queue.
+	Runs []DirectRun `json:"runs,omitempty"`
+	// SetAside are agents that must take nothing from the work queue for SetAsideFor, because their
+	// results would not hold for the other GPUs of their model. They still run the tasks of Runs.
+	SetAside []SetAside `json:"set_aside,omitempty"`
 }
+
+// DirectRun asks each of some agents to run a task once, before any task from the work queue.
+// The coordinator repeats it until the results have arrived.
+type DirectRun struct {
+	Task   Task      `json:"task"`
+	Agents []AgentID `json:"agents"`
+}
+
+// SetAside tells one agent to leave the work queue to the others.
+type SetAside struct {
+	Agent AgentID `json:"agent"`
+	// Reason is what the agent announces while it waits.
+	Reason string `json:"reason"`
+	// OwnTorch allows the agent to go on with cells that name its version of torch.
+	OwnTorch bool `json:"own_torch,omitempty"`
+}
+
+// SetAsideFor is how long a SetAside holds unless it is repeated. It outlasts an election and several audits.
+const SetAsideFor = 30 * time.Second
 
 // Stops reports whether a run of t is to end.
 func (c Control) Stops(t Task) bool { return t.Fence <= c.Seen && slices.Contains(c.Stop, t.ID) }

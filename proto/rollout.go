@@ -1,5 +1,7 @@
 package proto
 
+import "time"
+
 // Rollout is what a sweep has to do with a new stack: what its matrix file asks
 // for, what made the coordinator submit it, and what came of comparing it.
 type Rollout struct {
@@ -13,6 +15,16 @@ type Rollout struct {
 	Trigger *RolloutTrigger `json:"trigger,omitempty"`
 	// Verdict is nil until the sweep has settled and was compared.
 	Verdict *SweepVerdict `json:"verdict,omitempty"`
+	// Acknowledged is nil until an operator has closed the rollout.
+	Acknowledged *Acknowledgement `json:"acknowledged,omitempty"`
+}
+
+// Acknowledgement records that an operator has dealt with a rollout.
+type Acknowledgement struct {
+	// By is the name of the operator's token, if the fleet has tokens.
+	By string `json:"by,omitempty"`
+	// At is the time of the log entry.
+	At time.Time `json:"at"`
 }
 
 // RolloutPolicy is the rollout section of a matrix file.

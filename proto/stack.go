@@ -53,6 +53,8 @@ type AgentInfo struct {
 	QuotaKinds []QuotaKind `json:"quota_kinds"`
 	// Commands are the texts of the commands that it may run, by name.
 	Commands map[string]string `json:"commands,omitempty"`
+	// TakesChecks says that it runs the tasks of Control.Runs. Agents before 0.6.0 do not.
+	TakesChecks bool `json:"takes_checks,omitempty"`
 	// State is what it does; Reason says why, Task what it runs.
 	State  AgentState `json:"state"`
 	Reason string     `json:"reason,omitempty"`
@@ -71,4 +73,8 @@ const (
 	AgentQuarantined AgentState = "quarantined"
 	// AgentDraining: it finishes what it runs, takes no more, and ends.
 	AgentDraining AgentState = "draining"
+	// AgentWaiting means that it is healthy but takes no work for now, for example while another process uses its GPU.
+	AgentWaiting AgentState = "waiting"
+	// AgentOffline is never announced. It marks a GPU that the fleet remembers, and whose agent is not running.
+	AgentOffline AgentState = "offline"
 )

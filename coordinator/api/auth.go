@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -106,6 +107,15 @@ func (s *server) authenticate(w http.ResponseWriter, r *http.Request) bool {
 	}
 	writeProblem(w, p)
 	return false
+}
+
+// tokenNameKey is the key under which a request's context holds the name of its token.
+type tokenNameKey struct{}
+
+// tokenName returns the name of the token that a request showed, or "" in a fleet without tokens.
+func tokenName(ctx context.Context) string {
+	name, _ := ctx.Value(tokenNameKey{}).(string)
+	return name
 }
 
 // bearer reads the one token of a request. Two are none: what stands between may

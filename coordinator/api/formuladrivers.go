@@ -31,7 +31,7 @@ func (d *adviser) acrossDrivers(ctx context.Context, q FormulaQuery, sets []form
 		families[key] = append(families[key], set)
 	}
 	view, _ := d.look()
-	fleet := quota.Adviser{View: view, Index: &d.subjects, Agents: func() []proto.AgentInfo { return d.onlineAgents(ctx) }}
+	fleet := quota.Adviser{View: view, Index: &d.subjects, Agents: func() []proto.AgentInfo { return d.knownAgents(ctx) }}
 	for _, key := range order {
 		drivers := fleet.ListDrivers(q.driverNames(), key.Origin, families[key][0][0].Group.GPU)
 		merged, gaps := d.mergeDrivers(ctx, families[key], drivers)

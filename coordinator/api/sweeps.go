@@ -23,6 +23,8 @@ type Submission struct {
 	Origin proto.Origin `json:"origin" enum:"measured,simulated"`
 	// Again makes a sweep of its own of a matrix that was submitted before.
 	Again bool `json:"again,omitempty"`
+	// Remeasure makes a sweep of its own that runs finished cells again.
+	Remeasure bool `json:"remeasure,omitempty" doc:"run finished cells again; earlier sweeps keep their results"`
 	// Request makes the same again harmless also with Again. It travels as the
 	// header Idempotency-Key, which a coordinator that does not know it passes over.
 	Request string `json:"-"`
@@ -61,7 +63,8 @@ func (s *server) registerSweeps(h huma.API) {
 			Key  string `header:"Idempotency-Key" maxLength:"64" pattern:"^[A-Za-z0-9_-]+$" doc:"unique key chosen by the client; retries with the same key take effect once"`
 			Body Submission
 		}) (*body[coordinator.SubmitReply], error) {
-			reply, err := s.Sweeps.Submit(ctx, coordinator.SubmitRequest{Source: in.Body.Source, Set: in.Body.Set, Origin: in.Body.Origin, Again: in.Body.Again, Request: in.Key})
+			reply, err := s.Sweeps.Submit(ctx, coordinator.SubmitRequest{Source: in.Body.Source, Set: in.Body.Set, Origin: in.Body.Origin,
+				Again: in.Body.Again, Remeasure: in.Body.Remeasure, Request: in.Key, By: tokenName(ctx)})
 			if errors.Is(err, coordinator.ErrAgentsUnknown) {
 				return nil, s.problemAt(partQueue, err)
 			}

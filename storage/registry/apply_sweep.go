@@ -28,7 +28,7 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 		return reply
 	}
 	m.sweeps.put(cmd.ID, &Sweep{ID: cmd.ID, Name: cmd.Name, Origin: cmd.Origin, Search: cmd.Search, Source: cmd.Source,
-		Set: cmd.Set, Cells: ids, Submission: Submission{m.appliedTime, m.appliedIndex, cmd.Request}, Rollout: cmd.Rollout})
+		Set: cmd.Set, Cells: ids, Submission: Submission{m.appliedTime, m.appliedIndex, cmd.Request, cmd.By, cmd.Remeasure}, Rollout: cmd.Rollout})
 	created := make(map[proto.CellID]bool)
 	for i, cell := range cells {
 		key := Key{Origin: cmd.Origin, Cell: ids[i]}

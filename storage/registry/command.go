@@ -19,6 +19,7 @@ type Command struct {
 	SetCoefficients *SetCoefficients `json:"set_coefficients,omitempty"`
 	SetMember       *SetMember       `json:"set_member,omitempty"`
 	SetVerdict      *SetVerdict      `json:"set_verdict,omitempty"`
+	Acknowledge     *Acknowledge     `json:"acknowledge,omitempty"`
 }
 
 // CommandVersion is the command version that every build applies.
@@ -26,7 +27,11 @@ const CommandVersion = 1
 
 // NewestCommandVersion returns the newest command version that this build applies. Needs
 // says what raises it.
-func NewestCommandVersion() int { return checkRunVersion }
+func NewestCommandVersion() int { return inventoryVersion }
+
+// inventoryVersion is the version of commands and snapshots with an inventory of GPUs, cells that were measured
+// again, acknowledged rollouts or the names of submitters.
+const inventoryVersion = 5
 
 // checkRunVersion is the version of commands and snapshots with check runs.
 const checkRunVersion = 4
@@ -63,6 +68,10 @@ type AddSweep struct {
 	// Request is the key of a client's request, empty for none. The same again
 	// is the sweep that it has made, whatever ID it comes under; see Submission.
 	Request string `json:"request,omitempty"`
+	// By is the name of the submitter's token, if there is one.
+	By string `json:"by,omitempty"`
+	// Remeasure runs finished cells again from the start. Earlier sweeps keep the results that they had.
+	Remeasure bool `json:"remeasure,omitempty"`
 }
 
 // CancelSweep stops a sweep: cells that no other live sweep wants are settled

@@ -18,6 +18,9 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
+	if add := c.AddSweep; c.Acknowledge != nil || add != nil && (add.By != "" || add.Remeasure || hasVersion5Fields(add.Rollout)) {
+		return inventoryVersion
+	}
 	if c.AddSweep != nil && c.AddSweep.Search.Checks != 0 || c.SetCoefficients != nil && len(c.SetCoefficients.Checks) > 0 {
 		return checkRunVersion
 	}
@@ -45,7 +48,10 @@ func (c Command) TrimFor(members map[string]Member) Command {
 	}
 	if c.AddSweep != nil {
 		c.AddSweep = new(*c.AddSweep)
-		c.AddSweep.Search.Checks = 0
+		c.AddSweep.By = ""
+		if _, err := gate(checkRunVersion, members); err != nil {
+			c.AddSweep.Search.Checks = 0
+		}
 	}
 	if c.SetCoefficients != nil {
 		_, err := gate(keepAllVersion, members)

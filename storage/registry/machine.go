@@ -90,6 +90,8 @@ func (m *Machine) dispatchLocked(cmd Command) Reply {
 		return m.setMemberLocked(cmd.SetMember)
 	case cmd.SetVerdict != nil:
 		return m.setVerdictLocked(cmd.SetVerdict)
+	case cmd.Acknowledge != nil:
+		return m.acknowledgeLocked(cmd.Acknowledge)
 	}
 	panic("registry: Validate let a command pass that has no case in dispatchLocked")
 }

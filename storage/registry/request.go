@@ -22,6 +22,10 @@ type Submission struct {
 	// same request again, after an answer that was lost, is that sweep and not
 	// another one.
 	Request string `json:"request,omitempty"`
+	// By is the name of the submitter's token. It is empty without tokens, and for a sweep that the fleet started.
+	By string `json:"by,omitempty"`
+	// Remeasured says that the sweep ran its finished cells again.
+	Remeasured bool `json:"remeasured,omitempty"`
 }
 
 // Requested is the sweep that a request made; nil for none. It walks through all

@@ -40,6 +40,35 @@ func (m *Machine) setVerdictLocked(cmd *SetVerdict) Reply {
 	return Reply{Accepted: true}
 }
 
+// Acknowledge closes the rollout of a sweep. The registry fills in the time.
+type Acknowledge struct {
+	ID              proto.MatrixID        `json:"id"`
+	Acknowledgement proto.Acknowledgement `json:"acknowledgement"`
+}
+
+func (m *Machine) acknowledgeLocked(cmd *Acknowledge) Reply {
+	known := m.sweeps.m[cmd.ID]
+	if known == nil {
+		return Reply{Refused: fmt.Sprintf("there is no sweep %q", cmd.ID)}
+	}
+	var rollout proto.Rollout
+	if known.Rollout != nil {
+		rollout = *known.Rollout
+	}
+	if rollout.Acknowledged != nil {
+		return Reply{}
+	}
+	rollout.Acknowledged = new(cmd.Acknowledgement)
+	rollout.Acknowledged.At = m.appliedTime
+	sweep := *known
+	sweep.Rollout = &rollout
+	m.sweeps.put(sweep.ID, &sweep)
+	return Reply{Accepted: true}
+}
+
+// hasVersion5Fields reports whether a rollout holds something that builds before 0.6.0 cannot read. It may be nil.
+func hasVersion5Fields(r *proto.Rollout) bool { return r != nil && r.Acknowledged != nil }
+
 // Standing reports whether the sweep is a standing order for stacks to come.
 func (s *Sweep) Standing() bool {
 	return s.Rollout != nil && s.Rollout.Policy != nil && !s.Rollout.Ended && !s.Cancelled

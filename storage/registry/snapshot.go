@@ -102,6 +102,11 @@ func (v View) Hashes() (hash, content string) {
 // snapshotVersion returns the lowest version that the view can be written in.
 func (v View) snapshotVersion() int {
 	for _, sweep := range v.Sweeps {
+		if sweep.By != "" || sweep.Remeasured || hasVersion5Fields(sweep.Rollout) {
+			return inventoryVersion
+		}
+	}
+	for _, sweep := range v.Sweeps {
 		if sweep.Search.Checks != 0 || len(sweep.Checks) > 0 {
 			return checkRunVersion
 		}

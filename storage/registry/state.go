@@ -84,6 +84,8 @@ type Record struct {
 	// Settled is set once and stays, unless a new sweep reopens the record
 	// (see AddSweep); nil while the cell is in work.
 	Settled *Settlement `json:"settled,omitempty"`
+	// Earlier are the finished measurements that later sweeps replaced, oldest first; see AddSweep.Remeasure.
+	Earlier []*Record `json:"earlier,omitempty"`
 	// Lateness is what came without a matching open task.
 	Lateness
 	// LastIndex is the raft index of the last entry that changed what a plan
