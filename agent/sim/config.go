@@ -37,6 +37,8 @@ type Config struct {
 	// Card tells the simulated cards of a fleet apart; the UUID follows from it
 	// and from the driver, and is the same at every start.
 	Card int
+	// Odd is how this card differs from the others.
+	Odd Oddities
 	// Fault makes every run misbehave (see Fault); TestWorkloads lets a single
 	// run choose one by its workload's name, "sim:<fault>".
 	Fault         Fault
@@ -65,7 +67,7 @@ func (c Config) Validate() error {
 	if offset := c.ContextOffset; offset < -512*proto.MiB || offset > 16*proto.GiB {
 		errs = append(errs, fmt.Errorf("context offset %v is not between -512 MiB and 16 GiB", offset))
 	}
-	return errors.Join(append(errs, c.Fault.validate(), c.Deviations.validate())...)
+	return errors.Join(append(errs, c.Odd.validate(), c.Fault.validate(), c.Deviations.validate())...)
 }
 
 // Flags are the arguments from which ParseFlags makes c again.
@@ -79,6 +81,9 @@ func (c Config) Flags() []string {
 	add("driver", c.Driver)
 	if c.ContextOffset != 0 {
 		add("context-offset", fmt.Sprint(int64(c.ContextOffset)))
+	}
+	for _, odd := range c.Odd.settings() {
+		add("odd", odd)
 	}
 	add("fault", string(c.Fault))
 	if c.TestWorkloads {
@@ -111,6 +116,7 @@ func ParseFlags(args []string) (Config, error) {
 		return err
 	})
 	flags.IntVar(&c.Card, "card", 0, "number of the simulated card")
+	flags.Func("odd", "how this card differs from the others: "+OddUsage, c.Odd.Set)
 	flags.StringVar((*string)(&c.Fault), "fault", "", "make every run misbehave (tests)")
 	flags.BoolVar(&c.TestWorkloads, "test-workloads", false, "let workloads named sim:<fault> misbehave (tests)")
 	flags.Float64Var(&c.Deviations.Share, "deviate", 0, "share of cells that deviate from the allocator's model (tests)")

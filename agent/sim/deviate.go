@@ -103,11 +103,14 @@ func (d Deviations) random(req runner.Request, what string) *rand.Rand {
 }
 
 // Addresses that no recording holds.
-const extraAddr = uint64(1) << 62
+const (
+	extraAddr      = uint64(1) << 62
+	otherTorchAddr = uint64(1) << 61
+)
 
-// withExtra adds the block of DeviateExtra right after the weights.
-func withExtra(events []allocator.Event, loaded int, size proto.Bytes) []allocator.Event {
-	return slices.Concat(events[:loaded], []allocator.Event{{Action: allocator.Alloc, Addr: extraAddr, Size: int64(size)}}, events[loaded:])
+// withExtra adds a block that is never freed right after the weights.
+func withExtra(events []allocator.Event, loaded int, addr uint64, size proto.Bytes) []allocator.Event {
+	return slices.Concat(events[:loaded], []allocator.Event{{Action: allocator.Alloc, Addr: addr, Size: int64(size)}}, events[loaded:])
 }
 
 // thrifty are the events of a forward pass in smaller pieces: every block of at

@@ -21,6 +21,8 @@
 //   - Seconds are a model that was fitted to the recorded runs (modelSeconds);
 //     nothing waits for them.
 //
+// Oddities make one card differ from the others of its model, in all its runs.
+//
 // Deviations plant what no predictor knows of, in a share of the cells:
 //
 //   - adaptive: refused in its forward pass under a quota, the workload catches

@@ -41,7 +41,7 @@ func (r *run) play(w world) (ok bool, err error) {
 
 // replay is the run itself, and what was seen of it when it is to be recorded.
 func (r *run) replay(w world) (result allocator.CaughtResult, seen []allocator.Event, err error) {
-	options := allocator.ReplayOptions{Limit: w.limit, DeviceTotal: int64(Total)}
+	options := allocator.ReplayOptions{Limit: w.limit, DeviceTotal: int64(w.total)}
 	if r.Request.Record {
 		seen = make([]allocator.Event, 0, len(w.events)+len(w.events)/4)
 		options.Observe = func(e allocator.Event) { seen = append(seen, e) }
@@ -63,11 +63,11 @@ func (r *run) meters(w world, result allocator.CaughtResult) runner.Meters {
 	m := runner.Meters{
 		PeakAllocated: &result.PeakAllocated, PeakReserved: &result.PeakReserved,
 		ProcessPeak: new(int64(w.outsideNow) + result.PeakReserved), Context: new(int64(w.context)),
-		DeviceTotal: new(int64(Total)), DeviceFreeBefore: new(int64(Total)),
+		DeviceTotal: new(int64(w.total)), DeviceFreeBefore: new(int64(w.free)),
 		NumAllocRetries: new(int64(result.Retries)), NumOOMs: new(int64(result.OOMs)),
 	}
 	if r.Request.QuotaKind == string(proto.QuotaDevice) && r.Request.QuotaBytes > 0 {
-		m.DeviceFreeBefore = new(min(int64(Total), r.Request.QuotaBytes))
+		m.DeviceFreeBefore = new(min(int64(w.free), r.Request.QuotaBytes))
 	}
 	return m
 }
@@ -121,16 +121,17 @@ func (r *run) refused(w world, result allocator.CaughtResult, m runner.Meters) e
 	}
 	process := w.outsideNow + proto.Bytes(result.Reserved)
 	text := refusal{
-		tried: proto.Bytes(result.Tried), total: Total, free: Total - process, process: process, allowed: proto.Bytes(w.limit.Cap),
+		tried: proto.Bytes(result.Tried), total: w.total, free: w.free - process, process: process, allowed: proto.Bytes(w.limit.Cap),
 		allocated: proto.Bytes(result.Allocated), reserved: proto.Bytes(result.Reserved),
+		other: w.total - w.free, otherPID: os.Getppid(),
 	}
 	switch quota := proto.Bytes(r.Request.QuotaBytes); {
 	case quota == 0:
 	case r.Request.QuotaKind == string(proto.QuotaDevice):
 		// The runner plays the ballast.
-		text.free, text.other, text.otherPID = quota-process, Total-quota, os.Getppid()
+		text.free, text.other, text.otherPID = min(quota, w.free)-process, w.total-min(quota, w.free), os.Getppid()
 	case r.Request.QuotaKind == string(proto.QuotaProcess):
-		text.free = quota - process
+		text.free = min(quota, w.free) - process
 	}
 	text.free = max(0, text.free)
 	message := text.text()

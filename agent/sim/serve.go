@@ -75,8 +75,8 @@ func (s Server) hello() *runner.Hello {
 		kinds = append(kinds, string(k))
 	}
 	return &runner.Hello{
-		Protocol: runner.Protocol, PID: os.Getpid(), Torch: Torch, Transformers: Transformers, CUDA: CUDA, QuotaKinds: kinds,
-		Sim: runner.Sim{Simulated: true, GPU: GPU, Driver: s.Config.driver(), UUID: s.Config.UUID(), TotalBytes: int64(Total)},
+		Protocol: runner.Protocol, PID: os.Getpid(), Torch: s.Config.Torch(), Transformers: Transformers, CUDA: CUDA, QuotaKinds: kinds,
+		Sim: runner.Sim{Simulated: true, GPU: GPU, Driver: s.Config.driver(), UUID: s.Config.UUID(), TotalBytes: int64(s.Config.Total())},
 	}
 }
 

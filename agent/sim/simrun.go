@@ -69,6 +69,8 @@ type world struct {
 	// context and outsideNow are the bytes outside the allocator: at the start
 	// and at the peak, with the driver's and the environment's part.
 	context, outsideNow proto.Bytes
+	// total is the card's memory, and free what other processes leave of it.
+	total, free proto.Bytes
 }
 
 // answer runs the job; ok is whether the workload came to its end.
@@ -136,6 +138,7 @@ func worldOf(cfg Config, req runner.Request) (w world, rejected *rejection, err 
 	}
 	w.context = w.meta.Context + cfg.ContextOffset + w.effect.context
 	w.outsideNow = w.outside + cfg.ContextOffset + w.effect.outside
+	w.applyOddities(cfg)
 	w.deviation = cfg.Deviations.of(req)
 	return w, nil, nil
 }
@@ -149,7 +152,7 @@ func (w *world) deviate(d Deviations, req runner.Request, variant int) {
 	case w.deviation.Kind == DeviateOrder:
 		w.events, w.compiled = reordered(w.events, w.loaded, d.random(req, fmt.Sprintf("variant %d", variant))), nil
 	case w.deviation.Kind == DeviateExtra && req.QuotaBytes > 0:
-		w.events, w.compiled = withExtra(w.events, w.loaded, w.deviation.Bytes), nil
+		w.events, w.compiled = withExtra(w.events, w.loaded, extraAddr, w.deviation.Bytes), nil
 	}
 }
 
@@ -165,13 +168,13 @@ func (r *run) name() string {
 
 // limitOf is the limit on the allocator's reserved bytes under a quota.
 func (w *world) limitOf(req runner.Request, quota proto.Bytes) (allocator.Limit, *rejection) {
-	limit := allocator.Limit{Device: int64(Total - w.outsideNow)}
+	limit := allocator.Limit{Device: int64(w.free - w.outsideNow)}
 	kind, err := proto.ParseQuotaKind(req.QuotaKind)
 	if err != nil && quota > 0 {
 		return limit, unsupported("%v", err)
 	}
 	if f := w.settings.Fraction; f > 0 && f < 1 {
-		limit.Cap = int64(f * float64(Total))
+		limit.Cap = int64(f * float64(w.total))
 	}
 	switch {
 	case quota == 0:
@@ -185,7 +188,7 @@ func (w *world) limitOf(req runner.Request, quota proto.Bytes) (allocator.Limit,
 		return limit, &rejection{exception: "AcceleratorError", message: "CUDA error: out of memory\nCUDA kernel errors might be asynchronously reported at some other API call, so the stacktrace below might be incorrect."}
 	default:
 		// No less than one byte: nothing would mean no limit.
-		limit.Device = max(1, int64(min(quota, Total)-w.outsideNow))
+		limit.Device = max(1, int64(min(quota, w.free)-w.outsideNow))
 	}
 	return limit, nil
 }

@@ -91,10 +91,10 @@ func (w *world) walk(req runner.Request, step proto.Bytes) (way, error) {
 	if rejected != nil {
 		return way{}, fmt.Errorf("without a quota: %s", rejected.message)
 	}
-	options := allocator.ReplayOptions{Limit: whole, DeviceTotal: int64(Total)}
+	options := allocator.ReplayOptions{Limit: whole, DeviceTotal: int64(w.total)}
 	uncapped := plays.program.Replay(w.settings, options)
 	if uncapped.OOM {
-		return way{}, fmt.Errorf("needs more than the card's %v", Total)
+		return way{}, fmt.Errorf("needs more than the card's %v", w.free)
 	}
 	var overhead proto.Bytes
 	if req.QuotaKind != string(proto.QuotaAllocator) {
@@ -121,7 +121,7 @@ func (w *world) walk(req runner.Request, step proto.Bytes) (way, error) {
 		if rejected != nil {
 			return way{}, fmt.Errorf("at %v: %s", q, rejected.message)
 		}
-		result := plays.replay(w.settings, allocator.ReplayOptions{Limit: limit, DeviceTotal: int64(Total)})
+		result := plays.replay(w.settings, allocator.ReplayOptions{Limit: limit, DeviceTotal: int64(w.total)})
 		low := (proto.Bytes(result.PeakReserved) + overhead).RoundUp(step)
 		if low > q || w.settings.Expandable || w.settings.GCThreshold > 0 {
 			low = q

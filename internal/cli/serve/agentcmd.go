@@ -1,11 +1,14 @@
 package serve
 
 import (
+	"regexp"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/node"
 )
 
@@ -13,6 +16,7 @@ func (a *app) agentCommand() *cobra.Command {
 	f := node.AgentOptions{Ready: a.ready}
 	var virtual bool
 	var model string
+	var oddities []string
 	c := &cobra.Command{Use: "agent", Short: "Run an agent for one GPU", Args: cobra.NoArgs,
 		Long: `Run an agent. It uses one GPU (--card) and takes the tasks for that GPU model and
 driver. It needs a Python with torch, and with transformers for ESMFold.
@@ -33,6 +37,12 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 			if f.Virtual, err = node.FindVirtualCard(model, "--virtual", virtual); err != nil {
 				return err
 			}
+			if err := checkHost(f.Host); err != nil {
+				return err
+			}
+			if f.SimOdd, err = parseOddities(oddities, f.Sim); err != nil {
+				return err
+			}
 			fleet, err := cli.ReadProtected(f.Config)
 			if err != nil {
 				return err
@@ -46,6 +56,7 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 	fl := c.Flags()
 	fl.StringVar(&f.Config, "config", "", "the fleet's configuration file (required)")
 	fl.StringVar(&f.WorkDir, "work-dir", "", "the agent's working folder (default: in the user's cache folder)")
+	fl.StringVar(&f.Host, "host", "", "host name to report, such as a pod's node (default: this machine's)")
 	fl.StringVar(&f.MetricsAddr, "metrics-addr", "127.0.0.1:0", "host:port for /metrics and /healthz")
 	fl.StringVar(&f.Python, "python", "python3", "Python interpreter that runs the jobs")
 	fl.StringVar(&f.PythonPath, "python-path", "", "folder with your own workload's module")
@@ -56,6 +67,7 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 	fl.BoolVar(&f.Sim, "sim", false, "simulate the GPU; all results are marked simulated")
 	fl.StringVar(&f.SimDriver, "sim-driver", "", "driver to simulate, from the configuration's simulated list (default: the first)")
 	fl.IntVar(&f.SimCard, "sim-card", 0, "index of the simulated GPU")
+	fl.StringArrayVar(&oddities, "sim-odd", nil, "make the simulated GPU differ from the others: "+sim.OddUsage+"; may be repeated")
 	fl.StringArrayVar(&f.SimArgs, "sim-arg", nil, "argument for the simulated runner; may be repeated (tests)")
 	fl.DurationVar(&f.Drain, "drain-time", 20*time.Second, "how long to wait for the current run after SIGTERM or Ctrl-C")
 	fl.DurationVar(&f.Idle, "idle-timeout", 0, "exit with 0 after this long without a task, like 5m; useful in a batch job (default: never)")
@@ -66,4 +78,28 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 	c.MarkFlagsMutuallyExclusive("virtual", "sim")
 	c.MarkFlagsMutuallyExclusive("virtual", "card")
 	return c
+}
+
+// hostName matches the names of machines and of Kubernetes nodes.
+var hostName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$`)
+
+func checkHost(host string) error {
+	if host != "" && !hostName.MatchString(host) {
+		return exitcode.Usagef("--host %.80q is not a host name: use letters, digits, dots, dashes and underscores", host)
+	}
+	return nil
+}
+
+// parseOddities reads the values of --sim-odd.
+func parseOddities(values []string, simulated bool) (sim.Oddities, error) {
+	var odd sim.Oddities
+	if len(values) > 0 && !simulated {
+		return odd, exitcode.Usagef("--sim-odd changes a simulated GPU: add --sim, or leave it out")
+	}
+	for _, value := range values {
+		if err := odd.Set(value); err != nil {
+			return odd, exitcode.Usagef("--sim-odd %s: %w", value, err)
+		}
+	}
+	return odd, nil
 }

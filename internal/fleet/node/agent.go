@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,14 +27,22 @@ import (
 // AgentOptions are how one agent runs.
 type AgentOptions struct {
 	Config, WorkDir, MetricsAddr string
+	// Host is the name that the agent reports; empty for the machine's own.
+	Host string
 	GPUOptions
+	SimOptions
+	Child bool
+	Ready func(address string) // called when a Child can take work
+	AgentTimes
+}
+
+// SimOptions are those of an agent on a simulated card.
+type SimOptions struct {
 	Sim       bool
 	SimDriver string
 	SimCard   int
+	SimOdd    sim.Oddities
 	SimArgs   []string
-	Child     bool
-	Ready     func(address string) // called when a Child can take work
-	AgentTimes
 }
 
 // AgentTimes say when an agent ends.
@@ -94,7 +103,7 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 	}
 	defer q.Close()
 	reg := NewMetrics()
-	service, err := agent.New(agent.Config{WorkDir: f.WorkDir, Host: host, PID: os.Getpid(), Version: a.Version, IdleTimeout: f.Idle},
+	service, err := agent.New(agent.Config{WorkDir: f.WorkDir, Host: cmp.Or(f.Host, host), PID: os.Getpid(), Version: a.Version, IdleTimeout: f.Idle},
 		agent.Deps{Queue: q, Prober: prober, Traces: store, Log: log, Metrics: reg})
 	if err != nil {
 		return err
@@ -160,7 +169,7 @@ func proberConfig(ctx context.Context, fleet *config.Fleet, f AgentOptions, log 
 		if err != nil {
 			return cfg, nil, exitcode.WrongInput(err)
 		}
-		card := sim.Config{Driver: driver.Driver, ContextOffset: offset, Card: f.SimCard}
+		card := sim.Config{Driver: driver.Driver, ContextOffset: offset, Card: f.SimCard, Odd: f.SimOdd}
 		cfg.Command = append([]string{self, "internal", "simrunner"}, append(card.Flags(), f.SimArgs...)...)
 		return cfg, func() {}, nil
 	}
