@@ -129,6 +129,9 @@ func takeReport(seen *probe.Observation, r recorder.Report, well bool) {
 	e, d := &seen.Evidence, r.Devices[0]
 	seen.Libraries = proto.Stack{CUDA: r.CUDA, Torch: r.Torch, Python: r.Python}
 	meters := runner.Meters{PeakAllocated: &d.PeakAllocated, PeakReserved: &d.PeakReserved, NumAllocRetries: &d.Retries, NumOOMs: &d.OOMs}
+	if d.Total > 0 {
+		meters.DeviceTotal = &d.Total // torch's, as for a built-in workload: NVML's total is larger
+	}
 	if d.Outside != nil {
 		if peak := d.PeakReserved + *d.Outside; e.Meters.ProcessPeak == nil || peak > int64(*e.Meters.ProcessPeak) {
 			meters.ProcessPeak = &peak

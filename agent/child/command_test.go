@@ -20,7 +20,7 @@ func (emptyCard) Identify() (probe.Identity, error) {
 }
 
 func (emptyCard) Sample() (probe.Sample, error) {
-	return probe.Sample{Free: 24 * proto.GiB, Total: 24 * proto.GiB}, nil
+	return probe.Sample{Free: 24 * proto.GiB, Total: 24*proto.GiB + 500*proto.MiB}, nil // NVML's total is larger than torch's
 }
 
 // job needs 300 MiB and one more for each residue.
@@ -104,6 +104,10 @@ func TestCommands(t *testing.T) {
 	}
 	if seen := try("fold", 0, proto.OutcomePass, ""); len(seen.Events) != 6 || *seen.Evidence.Meters.PeakReserved != 364*proto.MiB || seen.Evidence.Seconds <= 0 {
 		t.Errorf("the recording: %+v", seen)
+	}
+	m := try("fold", 364, proto.OutcomePass, "").Evidence.Meters
+	if *m.PeakReserved != 364*proto.MiB || *m.DeviceFreeBefore != 24*proto.GiB || *m.DeviceTotal != 24*proto.GiB {
+		t.Errorf("a passing probe reserved %v, with %v of %v free", *m.PeakReserved, *m.DeviceFreeBefore, *m.DeviceTotal)
 	}
 	try("fold", 362, proto.OutcomeOOMQuota, "tried to allocate 64")
 	try("skips", 362, proto.OutcomeOOMQuota, "caught")
