@@ -110,15 +110,21 @@ type Agent struct {
 	running atomic.Pointer[current] // nil for none
 	drain   drain
 	idle    idleTimer
+	orders  orders
 	// reported are the runs whose result is with the queue while their task
 	// still lies there: when it comes it is acked, once, and not run again.
 	// Only Run's own goroutine uses it.
 	reported map[run]bool
+	card     cardState // likewise Run's own
+}
+
+// cardState is what the agent remembers of its card from one task to the next.
+type cardState struct {
 	// suspect says that the last run was a fault of the agent's own, and the card
-	// has passed no check since; likewise Run's own.
+	// has passed no check since.
 	suspect bool
 	// read says that the card was read since the last wait for a task, so that it
-	// is read once for each; likewise Run's own.
+	// is read once for each.
 	read bool
 }
 

@@ -54,6 +54,7 @@ func inBackground(ctx context.Context, work func(context.Context)) (stop func())
 const drainLimit = 10 * time.Minute
 
 func (a *Agent) heard(id proto.AgentID, c proto.Control) {
+	a.orders.hear(id, c)
 	if run := a.running.Load(); run != nil && c.Stops(run.task) {
 		run.end(errCancelled)
 		a.log.Info("stopping the run, its task was cancelled", "task", run.task.ID)

@@ -13,5 +13,8 @@
 // After a run that was a fault of its own an agent is suspect: it takes no task
 // until its card passes a check (Agent.clear).
 //
+// Coordinators may also send a task to this very GPU, which goes before the queue's
+// tasks, or set the agent aside from the queue for a while (orders).
+//
 // Start reading at Agent.Run (loop.go), then Agent.work.
 package agent

@@ -35,7 +35,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		return err
 	}
 	a.self.set(a.info(seen))
-	a.read = true
+	a.card.read = true
 	ctx, cancel := context.WithCancel(ctx)
 	idle, takeNoMore := context.WithCancel(ctx) // ends with ctx, and when there is to be no more work
 	defer cancel()
@@ -67,7 +67,7 @@ func (a *Agent) loop(ctx, idle context.Context, seen probe.Description) error {
 			return err
 		default:
 			a.quarantine(idle, err, faults.Next())
-			a.read = false
+			a.card.read = false
 		}
 	}
 	return nil
@@ -86,7 +86,7 @@ func (a *Agent) describe(ctx context.Context) (probe.Description, error) {
 func (a *Agent) info(d probe.Description) proto.AgentInfo {
 	kinds := append([]proto.QuotaKind{}, d.QuotaKinds...) // never null in JSON
 	return proto.AgentInfo{ID: IDOf(d.Card.UUID), Origin: d.Origin(), Stack: d.Stack, Card: d.Card, Host: a.cfg.Host, PID: a.cfg.PID,
-		Version: a.cfg.Version, QuotaKinds: kinds, Commands: d.Commands, State: proto.AgentIdle}
+		Version: a.cfg.Version, QuotaKinds: kinds, Commands: d.Commands, TakesChecks: true, State: proto.AgentIdle}
 }
 
 // quarantine stops taking work for a while and says why; the agent describes
@@ -119,7 +119,7 @@ func wait(ctx context.Context, d time.Duration) {
 // No check is made at the start, which is to be fast: a new agent on a broken
 // card costs one attempt.
 func (a *Agent) clear(ctx context.Context) error {
-	if !a.suspect {
+	if !a.card.suspect {
 		return nil
 	}
 	err := a.deps.Prober.Check(ctx)
@@ -129,7 +129,7 @@ func (a *Agent) clear(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("the GPU failed its health check: %w", err)
 	}
-	a.suspect = false
+	a.card.suspect = false
 	a.log.Info("the GPU passed its health check")
 	return nil
 }
@@ -137,7 +137,7 @@ func (a *Agent) clear(ctx context.Context) error {
 // look reads the card, unless that was done for the last task, and announces what
 // has changed.
 func (a *Agent) look(ctx context.Context, seen *probe.Description) error {
-	if a.read {
+	if a.card.read {
 		return nil
 	}
 	now, err := a.describe(ctx)
@@ -152,8 +152,9 @@ func (a *Agent) look(ctx context.Context, seen *probe.Description) error {
 	return nil
 }
 
-// once delivers what lies in the outbox, then takes and works on one task,
-// which it waits for until idle ends. An error is a fault of the agent's own.
+// once delivers what lies in the outbox, then works on a direct run or on one task
+// from the queue, which it waits for until idle ends or its orders change. An
+// error is a fault of the agent's own.
 func (a *Agent) once(ctx, idle context.Context, seen *probe.Description) error {
 	if err := a.deliverLeftovers(ctx); err != nil {
 		return err
@@ -167,18 +168,34 @@ func (a *Agent) once(ctx, idle context.Context, seen *probe.Description) error {
 	if idle.Err() != nil {
 		return nil
 	}
+	waiting, cancel := a.orders.untilChange(idle)
+	defer cancel()
+	if task, ok := a.orders.takeDirectRun(); ok {
+		return a.runDirect(ctx, task, *seen)
+	}
+	a.card.read = false // it may change while the agent waits
+	if aside, left := a.orders.aside(); left > 0 && !aside.OwnTorch {
+		a.self.state(proto.AgentWaiting, aside.Reason, "")
+		wait(waiting, left)
+		return nil
+	}
 	a.self.state(proto.AgentIdle, "", "")
-	a.read = false // it may change while the agent waits
-	waiting, cancel := context.WithTimeout(idle, a.cfg.LookAgain)
-	d, err := a.deps.Queue.Next(waiting, seen.Pool())
-	cancel()
+	return a.pull(ctx, waiting, *seen)
+}
+
+// pull waits for a task from the work queue, until waiting ends or it is time to look at the
+// card again, and works on it.
+func (a *Agent) pull(ctx, waiting context.Context, on probe.Description) error {
+	limited, cancel := context.WithTimeout(waiting, a.cfg.LookAgain)
+	defer cancel()
+	d, err := a.deps.Queue.Next(limited, on.Pool())
 	switch {
-	case err == nil && idle.Err() != nil: // it came as the wait ended
+	case err == nil && waiting.Err() != nil: // it came as the wait ended
 		a.settle(ctx, d, run{}, ending{})
 		return nil
 	case err == nil:
-		return a.work(ctx, d, *seen)
-	case idle.Err() != nil, waiting.Err() != nil && errors.Is(err, context.DeadlineExceeded):
+		return a.work(ctx, d, on)
+	case waiting.Err() != nil, limited.Err() != nil && errors.Is(err, context.DeadlineExceeded):
 		return nil
 	}
 	return fmt.Errorf("take a task: %w", err)

@@ -45,13 +45,14 @@ func (a *Agent) work(ctx context.Context, d queue.Delivery, on probe.Description
 		}
 		return nil
 	}
-	this := run{task.ID, task.Fence}
+	this := runOf(task)
 	if a.reported[this] {
 		delete(a.reported, this)
 		a.settle(ctx, d, this, ending{delivered: true})
 		return nil
 	}
-	if !task.Cell.RunsOn(on.Stack) { // agents of all versions of torch share one queue
+	// Agents of all versions of torch share one queue.
+	if aside, _ := a.orders.aside(); !task.Cell.RunsOn(on.Stack) || aside.OwnTorch && task.Cell.Torch == "" {
 		a.settle(ctx, d, this, ending{delay: otherTorchDelay})
 		return nil
 	}
@@ -62,6 +63,28 @@ func (a *Agent) work(ctx context.Context, d queue.Delivery, on probe.Description
 	end := a.attempt(ctx, task, on)
 	stop() // before the last word: a renewal after it would hold back a task that was handed back
 	a.settle(ctx, d, this, end)
+	return end.fault
+}
+
+// runDirect runs a task that a coordinator sent to this very GPU, whatever torch its cell
+// names. An error is a fault of the agent's own.
+func (a *Agent) runDirect(ctx context.Context, task proto.Task, on probe.Description) error {
+	if err := task.Validate(); err != nil {
+		a.log.Error("task dropped", "error", err)
+		return nil
+	}
+	this := runOf(task)
+	if a.reported[this] { // from the outbox, after a restart
+		delete(a.reported, this)
+		return nil
+	}
+	a.idle.stop()
+	defer a.idle.start(a)
+	a.self.state(proto.AgentBusy, "", task.ID)
+	end := a.attempt(ctx, task, on)
+	if !end.delivered {
+		a.orders.forget(this)
+	}
 	return end.fault
 }
 
@@ -76,9 +99,10 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 	case err != nil:
 		return ending{delay: a.cfg.Pause, fault: err}
 	case !fresh.Equal(on):
+		a.card.read = false
 		return ending{} // the next round registers the new stack
 	}
-	a.read = true
+	a.card.read = true
 	running, end := context.WithCancelCause(ctx)
 	a.running.Store(&current{task, end})
 	seen, err := a.observe(running, task, on)
@@ -110,7 +134,7 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 		return ending{delay: a.cfg.Pause, fault: err}
 	}
 	if r.Outcome == proto.OutcomeAgentFault {
-		a.suspect = true
+		a.card.suspect = true
 		return ending{delivered: true, fault: errors.New(r.Why)}
 	}
 	return ending{delivered: true}
