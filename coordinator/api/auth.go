@@ -41,9 +41,9 @@ func (r Role) may(other Role) bool {
 	return slices.Index(roles, r) >= slices.Index(roles, other)
 }
 
-// adminPaths begin the paths whose writes change the cluster itself.
+// adminPaths begin the paths whose writes change the cluster itself, or delete data.
 func adminPaths() []string {
-	return []string{"/v1/cluster", "/v1/backup", "/v1/restore", "/v1/registry", collectPath}
+	return []string{"/v1/cluster", "/v1/backup", "/v1/restore", "/v1/registry", "/v1/retract", collectPath}
 }
 
 // roleFor is what a request needs; "" for what everybody may ask: whether the
@@ -74,13 +74,13 @@ func describeTokens(config *huma.Config) {
 	config.Security = []map[string][]string{{"token": {}}, {}}
 }
 
-// authenticate reports whether a request shows a token whose role is enough; if
+// authenticate returns the holder of a request's token, and whether their role is enough; if
 // not, it has answered. Each coordinator asks for itself: what a follower passes on
 // carries the caller's own token, and the leader judges it again.
-func (s *server) authenticate(w http.ResponseWriter, r *http.Request) bool {
+func (s *server) authenticate(w http.ResponseWriter, r *http.Request) (Holder, bool) {
 	need := roleFor(r.Method, r.URL.Path)
 	if s.Tokens == nil || need == "" {
-		return true
+		return Holder{}, true
 	}
 	var holder Holder
 	var p *Problem
@@ -95,18 +95,18 @@ func (s *server) authenticate(w http.ResponseWriter, r *http.Request) bool {
 	case errors.Is(err, ErrStaleToken):
 		p = problem(http.StatusUnauthorized, CodeStaleToken, "this token has expired; make a new one with fleetctl token new")
 	case err != nil:
-		p = problem(http.StatusUnauthorized, CodeBadToken, "this token is unknown; it may have been revoked")
+		p = problem(http.StatusUnauthorized, CodeBadToken, "this token is unknown to coordinator "+s.ID+": it was revoked, or its line is missing from this coordinator's api.tokens_file")
 	case !holder.Role.may(need):
 		p = problem(http.StatusForbidden, CodeForbidden, "a token with the role "+string(holder.Role)+" may not do this; it needs the role "+string(need))
 	default:
-		return true
+		return holder, true
 	}
 	s.denied.note(r, p, holder)
 	if p.status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="oomfleet"`)
 	}
 	writeProblem(w, p)
-	return false
+	return Holder{}, false
 }
 
 // tokenNameKey is the key under which a request's context holds the name of its token.

@@ -157,7 +157,6 @@ func (s *server) changeCluster(ctx context.Context, m NewMember, change func(con
 	case err != nil:
 		return nil, s.problemOf(err)
 	}
-	s.Log.Warn("cluster was changed", "member", m.ID, "address", m.RaftAddr)
 	return &body[NewMember]{m}, nil
 }
 

@@ -40,6 +40,7 @@ func maxSize(r *http.Request) int64 {
 
 // toLeader passes a request on, unless it was passed on already.
 func (s *server) toLeader(w http.ResponseWriter, r *http.Request) *Problem {
+	setForwarded(r.Context(), true)
 	leader := s.Registry.LeaderID()
 	member, known := s.Registry.View().Members[leader]
 	if leader == "" || !known || r.Header.Get(hopHeader) != "" {
@@ -61,6 +62,7 @@ func (s *server) toLeader(w http.ResponseWriter, r *http.Request) *Problem {
 	out.URL.RawQuery = r.URL.RawQuery
 	out.Header.Set("Content-Type", r.Header.Get("Content-Type"))
 	out.Header.Set(hopHeader, s.ID)
+	out.Header.Set(clientHeader, remoteHost(r))
 	out.Header["If-None-Match"] = r.Header["If-None-Match"]
 	// With a key net/http sends a request once more where a connection that it had
 	// kept ends without an answer; an empty list says that and sends no key.
@@ -87,7 +89,8 @@ func (s *server) toLeader(w http.ResponseWriter, r *http.Request) *Problem {
 	if err != nil {
 		s.Log.Warn("leader could not be reached", "leader", base, "error", err)
 		if !reads(r) && !refused(err) {
-			return uncertain() // it may have got that far
+			setForwarded(r.Context(), false) // the leader may have died between the change and its audit line
+			return uncertain()
 		}
 		return problem(http.StatusServiceUnavailable, CodeNoLeader, "the leader does not answer; try again in a second")
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"runtime/debug"
@@ -16,16 +17,23 @@ const (
 	backupBodyTimeout    = 15 * time.Minute
 )
 
-// handler takes each request the way to its operation: time limits, the token,
+// handler takes each request the way to its operation: time limits, the token, the audit line,
 // and the leader for what only the leader can do. next answers the rest.
 func (s *server) handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(to http.ResponseWriter, r *http.Request) {
 		w := newResponse(s, to)
+		finishAudit := func() {}
+		defer func() { finishAudit() }() // after the answer to a panic
 		defer s.recoverPanic(w, r)
 		body := limitBody(w, r)
 		body.timeout(anonymousBodyTimeout)
-		if !s.authenticate(w, r) {
+		holder, ok := s.authenticate(w, r)
+		if !ok {
 			return
+		}
+		r = r.WithContext(context.WithValue(r.Context(), tokenNameKey{}, holder.Name))
+		if needsAudit(r) {
+			r, finishAudit = s.startAudit(w, r)
 		}
 		if r.URL.Path == restorePath {
 			body.timeout(backupBodyTimeout)

@@ -2,7 +2,6 @@ package api
 
 import (
 	"log/slog"
-	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -47,12 +46,8 @@ func (d *denials) note(r *http.Request, p *Problem, holder Holder) {
 	if full {
 		return
 	}
-	host, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil {
-		host = r.RemoteAddr
-	}
 	path := r.URL.Path // never the query: somebody may have put a token there
-	args := []any{"code", p.Code, "from", host, "method", r.Method, "path", path[:min(deniedPath, len(path))]}
+	args := []any{"code", p.Code, "from", remoteHost(r), "method", r.Method, "path", path[:min(deniedPath, len(path))]}
 	if holder.Name != "" {
 		args = append(args, "holder", holder.Name, "role", holder.Role)
 	}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"io"
 	"net/http"
 	"strconv"
 	"time"
@@ -30,6 +31,8 @@ type response struct {
 	begun    bool
 	replaced bool // by a Problem; what the handler writes is dropped
 	broken   bool // a write has failed, as when the client has left
+	status   int
+	copyTo   io.Writer // gets the body too, unless it is nil
 }
 
 func newResponse(s *server, w http.ResponseWriter) *response {
@@ -61,7 +64,7 @@ func (w *response) WriteHeader(status int) {
 	if status == http.StatusServiceUnavailable && w.Header().Get("Retry-After") == "" {
 		w.Header().Set("Retry-After", "5")
 	}
-	w.begun = true
+	w.begun, w.status = true, status
 	w.ResponseWriter.WriteHeader(status)
 }
 
@@ -72,6 +75,9 @@ func (w *response) Write(text []byte) (written int, err error) {
 	}
 	if !w.begun {
 		w.WriteHeader(http.StatusOK)
+	}
+	if w.copyTo != nil {
+		w.copyTo.Write(text)
 	}
 	for first := true; first || len(text) > 0; first = false {
 		if !w.ownDeadlines {
