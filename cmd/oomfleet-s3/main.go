@@ -14,9 +14,11 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 
 	"github.com/oomfleet/oomfleet/deploy"
+	"github.com/oomfleet/oomfleet/internal/fleet/certs"
 	"github.com/oomfleet/oomfleet/internal/fleet/s3server"
 )
 
@@ -32,6 +34,8 @@ func main() {
 	flag.StringVar(&cfg.Region, "region", "", "S3 region (default us-east-1)")
 	flag.StringVar(&cfg.CertFile, "cert", "", "PEM file of the certificate, for TLS")
 	flag.StringVar(&cfg.KeyFile, "key", "", "PEM file of the certificate's private key")
+	ca := flag.String("ca", "", "PEM file of the authority that must have signed a renewed certificate")
+	host := flag.String("host", "", "host name that a renewed certificate must have")
 	child := flag.Bool("child", false, "print only the address, and exit when stdin closes")
 	tell := flag.Bool("version", false, "print the version of this build")
 	flag.Parse()
@@ -44,8 +48,14 @@ func main() {
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
+	if cfg.CertFile != "" {
+		if err := followCertificate(ctx, &cfg, *ca, certs.Options{Host: *host, Log: log}); err != nil {
+			log.Warn("a renewed certificate will need a restart", "error", err)
+		}
+	}
 	cfg.Ready = func(addr string) {
-		slog.New(slog.NewTextHandler(os.Stderr, nil)).Info("started", "role", "store", "version", thisVersion(), "address", addr, "data_dir", cfg.Dir)
+		log.Info("started", "role", "store", "version", thisVersion(), "address", addr, "data_dir", cfg.Dir)
 	}
 	if *child {
 		stdout := os.Stdout // Run turns it to stderr
@@ -61,4 +71,21 @@ func main() {
 		fmt.Fprintln(os.Stderr, "oomfleet-s3:", err)
 		os.Exit(1)
 	}
+}
+
+// followCertificate tells the server to read its certificate again whenever a good new one is in place.
+func followCertificate(ctx context.Context, cfg *s3server.Config, ca string, options certs.Options) error {
+	for _, path := range []*string{&cfg.CertFile, &cfg.KeyFile, &ca} { // the server changes the working directory
+		if absolute, err := filepath.Abs(*path); err == nil && *path != "" {
+			*path = absolute
+		}
+	}
+	certificate, err := certs.Files{CA: ca, Cert: cfg.CertFile, Key: cfg.KeyFile}.Watch(options)
+	if err != nil {
+		return err
+	}
+	reload := make(chan struct{})
+	cfg.Reload = reload
+	go certificate.Run(ctx, func() { reload <- struct{}{} }) // ends with the process
+	return nil
 }

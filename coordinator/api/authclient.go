@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/certs"
 	"github.com/oomfleet/oomfleet/internal/secret"
 )
 
@@ -21,6 +22,9 @@ type Access struct {
 	Token Token
 	// TLS says whom to trust; nil is the system's authorities.
 	TLS *tls.Config
+	// CurrentTLS, if not nil, is asked before each request in place of TLS, so that the trusted
+	// authorities can change. It must return the same pointer until they do.
+	CurrentTLS interface{ Client() *tls.Config }
 	// Insecure sends the token over plain HTTP all the same.
 	Insecure bool
 }
@@ -31,11 +35,11 @@ var errPlain = errors.New("the token would be sent over the network unencrypted:
 // With returns a client that asks the same coordinators with this access. It
 // fails when one of them could only be shown the token in plain text.
 func (c *Client) With(a Access) (*Client, error) {
-	transport := c.http.Transport.(*http.Transport).Clone()
-	transport.TLSClientConfig = a.TLS
-	if a.TLS != nil {
-		transport.ForceAttemptHTTP2 = true
+	inner := c.http.Transport
+	if reloading, ok := inner.(*certs.Transport); ok {
+		inner = reloading.Base()
 	}
+	transport := a.secure(inner.(*http.Transport).Clone())
 	for _, base := range c.bases {
 		u, err := url.Parse(base)
 		if err != nil {
@@ -71,6 +75,18 @@ func setToken(r *http.Request, token secret.Text) {
 
 // peerTransport is how a follower reaches its leader. It uses no proxy: the
 // coordinators know one another by their own addresses.
-func peerTransport(a Access) *http.Transport {
-	return &http.Transport{TLSClientConfig: a.TLS, ForceAttemptHTTP2: a.TLS != nil, IdleConnTimeout: time.Minute}
+func peerTransport(a Access) http.RoundTripper {
+	return a.secure(&http.Transport{IdleConnTimeout: time.Minute})
+}
+
+// secure gives a transport these TLS settings.
+func (a Access) secure(transport *http.Transport) http.RoundTripper {
+	transport.TLSClientConfig = a.TLS
+	if a.TLS != nil || a.CurrentTLS != nil {
+		transport.ForceAttemptHTTP2 = true
+	}
+	if a.CurrentTLS == nil {
+		return transport
+	}
+	return certs.NewTransport(transport, a.CurrentTLS.Client)
 }

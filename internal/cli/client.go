@@ -151,9 +151,10 @@ func (a *App) access() (api.Access, error) {
 	if ca == "" {
 		return access, nil
 	}
-	var err error
-	if access.TLS, err = (certs.Files{CA: ca}).Client(); err != nil {
+	trusted, err := certs.Files{CA: ca}.Watch(certs.Options{Log: a.Logger()}) // the webhook keeps its client for months
+	if err != nil {
 		return access, fmt.Errorf("load the certificate authority (--ca): %w", err)
 	}
+	access.TLS, access.CurrentTLS = trusted.Client(), trusted
 	return access, nil
 }

@@ -2,11 +2,14 @@ package natsq
 
 import (
 	"cmp"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/certs"
 	"github.com/oomfleet/oomfleet/internal/secret"
 )
 
@@ -20,7 +23,7 @@ type Identity struct {
 	// name one; empty is _INBOX.<public key> for an nkey, else _INBOX.
 	Inbox string
 	// CAFile, CertFile and KeyFile are PEM files for TLS: whom to trust, and
-	// the client's own certificate.
+	// the client's own certificate. They are read again for each connection.
 	CAFile, CertFile, KeyFile string
 }
 
@@ -44,7 +47,7 @@ func inboxOf(nkey string) string { return "_INBOX." + nkey }
 func (i Identity) identity() ([]nats.Option, error) {
 	var opts []nats.Option
 	inbox := i.Inbox
-	for _, path := range []string{i.NKeyFile, i.CredsFile, i.KeyFile} {
+	for _, path := range []string{i.NKeyFile, i.CredsFile} {
 		if path == "" {
 			continue
 		}
@@ -70,11 +73,17 @@ func (i Identity) identity() ([]nats.Option, error) {
 	if inbox != "" {
 		opts = append(opts, nats.CustomInboxPrefix(inbox))
 	}
-	if i.CAFile != "" {
-		opts = append(opts, nats.RootCAs(i.CAFile))
+	if i.CAFile == "" && i.CertFile == "" {
+		return opts, nil
 	}
+	files, err := certs.Files{CA: i.CAFile, Cert: i.CertFile, Key: i.KeyFile}.Watch(certs.Options{})
+	if err != nil {
+		return nil, err
+	}
+	var certificate nats.TLSCertHandler
 	if i.CertFile != "" {
-		opts = append(opts, nats.ClientCert(i.CertFile, i.KeyFile))
+		certificate = func() (tls.Certificate, error) { return files.Client().Certificates[0], nil }
 	}
-	return opts, nil
+	authorities := func() (*x509.CertPool, error) { return files.Client().RootCAs, nil }
+	return append(opts, nats.ClientTLSConfig(certificate, authorities)), nil
 }

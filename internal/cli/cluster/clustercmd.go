@@ -173,11 +173,7 @@ configuration, start it and run cluster join. Never start one with its old data.
 			if !sure {
 				return exitcode.Usagef("this makes %s the only coordinator, and the others must never start with their old data again: confirm with --yes", me.ID)
 			}
-			cfg, err := node.RaftConfig(fleet, me, a.Logger(), nil)
-			if err != nil {
-				return err
-			}
-			done, err := raftnode.Recover(cfg)
+			done, err := raftnode.Recover(node.RaftConfig(fleet, me, a.Logger(), nil))
 			if err != nil {
 				return err
 			}

@@ -3,6 +3,7 @@ package serve
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"os"
 	"os/exec"
@@ -18,6 +19,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/fleet/certs"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
 	"github.com/oomfleet/oomfleet/internal/fleet/natsserver"
+	"github.com/oomfleet/oomfleet/internal/fleet/node"
 	"github.com/oomfleet/oomfleet/internal/fleet/provision"
 )
 
@@ -42,7 +44,7 @@ func execS3(args, env []string) error {
 }
 
 // serverFlags are those of the two servers that a fleet can bring itself.
-type serverFlags struct{ config, dir, listen, cert, key string }
+type serverFlags struct{ config, dir, listen, cert, key, ca string }
 
 func (f *serverFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.config, "config", config.DefaultFile, "the fleet's configuration file")
@@ -53,23 +55,39 @@ func (f *serverFlags) add(c *cobra.Command) {
 	c.MarkFlagRequired("data-dir")
 }
 
-// complete takes what no flag says from the URL under a key of the configuration.
-func (f *serverFlags) complete(fleet *config.Fleet, key, address string, secure bool) error {
+// service is what the configuration says of the queue or the store.
+type service struct {
+	key, url string // key is that of the URL
+	secure   bool
+	caFile   string // what its clients trust
+}
+
+// complete takes what no flag says from the configuration, and reads the certificate. That is nil without TLS.
+func (f *serverFlags) complete(fleet *config.Fleet, s service, log *slog.Logger) (*certs.Reloader, error) {
 	if f.listen == "" {
-		u, err := url.Parse(address)
-		if err != nil || u.Port() == "" || strings.Contains(address, ",") {
-			return exitcode.Usagef("%s in the configuration is not one URL with a port: correct it, or pass host:port with --listen", key)
+		u, err := url.Parse(s.url)
+		if err != nil || u.Port() == "" || strings.Contains(s.url, ",") {
+			return nil, exitcode.Usagef("%s in the configuration is not one URL with a port: correct it, or pass host:port with --listen", s.key)
 		}
 		f.listen = u.Host
 	}
-	if !secure {
-		return nil
+	if s.secure {
+		f.cert, f.key = cmp.Or(f.cert, fleet.API.CertFile), cmp.Or(f.key, fleet.API.KeyFile)
 	}
-	f.cert, f.key = cmp.Or(f.cert, fleet.API.CertFile), cmp.Or(f.key, fleet.API.KeyFile)
-	if _, err := (certs.Files{Cert: f.cert, Key: f.key}).Server(); err != nil {
-		return exitcode.Usagef("%s requires TLS: %w; pass --cert and --key", key, err)
+	switch {
+	case f.cert == "" && s.secure:
+		return nil, exitcode.Usagef("%s requires TLS: pass --cert and --key", s.key)
+	case f.cert == "":
+		return nil, nil
 	}
-	return nil
+	if _, err := os.Stat(s.caFile); err == nil { // only clients must have the file
+		f.ca = s.caFile
+	}
+	certificate, err := certs.Files{CA: f.ca, Cert: f.cert, Key: f.key}.Watch(certs.Options{Host: node.HostOf(s.url), Log: log})
+	if err != nil {
+		return nil, exitcode.Usagef("%s requires TLS: %w; pass --cert and --key", s.key, err)
+	}
+	return certificate, nil
 }
 
 func (a *app) queueCommand() *cobra.Command {
@@ -85,14 +103,20 @@ users. For high availability, run a NATS cluster and list its URLs in queue.url.
 				return err
 			}
 			q := fleet.Queue
-			if err := f.complete(fleet, "queue.url", q.URL, q.CAFile != "" || strings.HasPrefix(q.URL, "tls://")); err != nil {
+			certificate, err := f.complete(fleet, service{"queue.url", q.URL, q.CAFile != "" || strings.HasPrefix(q.URL, "tls://"), q.CAFile}, a.EventLog())
+			if err != nil {
 				return err
 			}
 			if users == "" && q.SeedFile() != "" {
 				users = filepath.Join(filepath.Dir(f.config), provision.UsersFile)
 			}
-			return natsserver.Run(cmd.Context(), natsserver.Config{Dir: f.dir, Addr: f.listen, UsersFile: users, CertFile: f.cert, KeyFile: f.key,
-				Log: a.Logger(), Ready: func(address string) { a.process().LogStart("queue", "url", address, "data_dir", f.dir) }})
+			cfg := natsserver.Config{Dir: f.dir, Addr: f.listen, UsersFile: users, CertFile: f.cert, KeyFile: f.key,
+				Log: a.Logger(), Ready: func(address string) { a.process().LogStart("queue", "url", address, "data_dir", f.dir) }}
+			if certificate != nil {
+				cfg.GetCertificate = certificate.Server().GetCertificate
+				go certificate.Run(cmd.Context(), nil) // ends with the process
+			}
+			return natsserver.Run(cmd.Context(), cfg)
 		}}
 	f.add(c)
 	c.Flags().StringVar(&users, "users", "", "file with nats-server's authorization block (default: users.conf beside the configuration)")
@@ -115,7 +139,7 @@ them. Prefer your own S3 service if you have one.`,
 			if t.Dir != "" {
 				return exitcode.Usagef("this fleet keeps traces in the folder %s, and needs no S3 server", t.Dir)
 			}
-			if err := f.complete(fleet, "traces.url", t.URL, strings.HasPrefix(t.URL, "https://")); err != nil {
+			if _, err := f.complete(fleet, service{"traces.url", t.URL, strings.HasPrefix(t.URL, "https://"), t.CAFile}, nil); err != nil {
 				return err
 			}
 			access, key, err := t.Keys()
@@ -126,7 +150,7 @@ them. Prefer your own S3 service if you have one.`,
 				return exitcode.Usagef("the S3 server has no keys: set traces.keys_file, or $%s and $%s", config.EnvAccessKey, config.EnvSecretKey)
 			}
 			env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "OOMFLEET_S3_") })
-			return execS3([]string{"--dir", f.dir, "--addr", f.listen, "--region", t.Region, "--cert", f.cert, "--key", f.key},
+			return execS3([]string{"--dir", f.dir, "--addr", f.listen, "--region", t.Region, "--cert", f.cert, "--key", f.key, "--ca", f.ca, "--host", node.HostOf(t.URL)},
 				append(env, config.EnvAccessKey+"="+access, config.EnvSecretKey+"="+key.Reveal()))
 		}}
 	f.add(c)

@@ -26,9 +26,9 @@ func (a *app) coordinatorPreflights(fleet *config.Fleet, own []config.Coordinato
 	if len(own) == 0 {
 		return nil
 	}
-	guards, errAPI := (&node.Process{Version: a.Version, Log: a.Logger(), Events: a.EventLog()}).GuardAPI(fleet)
-	mutual, errRaft := node.RaftTLS(fleet)
-	unreadable := errors.Join(errAPI, errRaft)
+	_, errTokens := node.OpenTokens(fleet, nil)
+	certificates, errFiles := node.WatchCertificates(fleet, &own[0], nil)
+	unreadable := errors.Join(errTokens, errFiles)
 	all := []preflight{{"keys", func(context.Context) (string, error) {
 		return "all key, certificate and token files are readable", unreadable
 	}}}
@@ -45,8 +45,8 @@ func (a *app) coordinatorPreflights(fleet *config.Fleet, own []config.Coordinato
 			if slices.Contains(own, c) {
 				fit, err = canRunHere(fleet, c, api.Host)
 			}
-			raftUp, errRaft := portAnswers(ctx, c.Raft, mutual)
-			apiUp, errAPI := portAnswers(ctx, api.Host, guards.Peers.TLS)
+			raftUp, errRaft := portAnswers(ctx, c.Raft, certificates.RaftTLS())
+			apiUp, errAPI := portAnswers(ctx, api.Host, certificates.PeerTLS())
 			if errRaft == nil && errAPI == nil && raftUp != apiUp {
 				errAPI = fmt.Errorf("only one of %s and %s answers: another program uses that port, or a firewall blocks the other", c.Raft, api.Host)
 			}

@@ -4,7 +4,7 @@
 // (API, raft, queue), signed by one key that stays with the operator. Whoever has
 // an authority already uses its files; nothing here is required.
 //
-// Start reading at NewAuthority, then Server and Mutual.
+// Start reading at NewAuthority, then Reloader.
 package certs
 
 import (

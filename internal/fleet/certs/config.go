@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/secret"
@@ -16,48 +17,26 @@ type Files struct {
 	CA, Cert, Key string
 }
 
-// Server returns the settings of a server that shows Cert. With a CA it also asks
-// every client for a certificate of that authority.
+// Server returns the settings of a server that shows Cert; see Reloader.Server.
 func (f Files) Server() (*tls.Config, error) {
-	cert, err := f.pair()
+	if _, err := f.pair(); err != nil {
+		return nil, err
+	}
+	r, err := f.Watch(Options{})
 	if err != nil {
 		return nil, err
 	}
-	cfg := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{cert}}
-	if f.CA != "" {
-		if cfg.ClientCAs, err = f.Pool(); err != nil {
-			return nil, err
-		}
-		cfg.ClientAuth = tls.RequireAndVerifyClientCert
-	}
-	return cfg, nil
+	return r.Server(), nil
 }
 
-// Client returns the settings of a client that trusts CA alone; without a CA it
+// Client returns the settings of a client that trusts what CA holds now; without a CA it
 // trusts what the system does.
 func (f Files) Client() (*tls.Config, error) {
-	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
-	if f.CA == "" {
-		return cfg, nil
-	}
-	var err error
-	cfg.RootCAs, err = f.Pool()
-	return cfg, err
-}
-
-// Mutual returns settings for a port where both sides show a certificate of CA:
-// as a server and as a client in one.
-func (f Files) Mutual() (*tls.Config, error) {
-	if f.CA == "" {
-		return nil, errors.New("mutual TLS needs a certificate authority: set ca_file")
-	}
-	cfg, err := f.Server()
+	r, err := Files{CA: f.CA}.Watch(Options{})
 	if err != nil {
 		return nil, err
 	}
-	cfg.MinVersion = tls.VersionTLS13
-	cfg.RootCAs = cfg.ClientCAs
-	return cfg, nil
+	return r.Client(), nil
 }
 
 func (f Files) pair() (tls.Certificate, error) {
@@ -74,17 +53,16 @@ func (f Files) pair() (tls.Certificate, error) {
 	return cert, nil
 }
 
-// Pool reads CA as a pool that holds nothing else.
-func (f Files) Pool() (*x509.CertPool, error) {
+// addAuthorities adds the certificates in CA to a pool, and returns the file's text.
+func (f Files) addAuthorities(pool *x509.CertPool) ([]byte, error) {
 	text, err := os.ReadFile(f.CA)
 	if err != nil {
 		return nil, fmt.Errorf("read the certificate authority: %w", err)
 	}
-	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
 		return nil, fmt.Errorf("%s holds no certificate in PEM form", f.CA)
 	}
-	return pool, nil
+	return text, nil
 }
 
 // Verify returns when Cert expires, or why a client that trusts CA would refuse it
@@ -98,16 +76,30 @@ func (f Files) Verify(host string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	between := x509.NewCertPool()
-	for _, der := range pair.Certificate[1:] {
-		cert, err := x509.ParseCertificate(der)
-		if err != nil {
-			return time.Time{}, fmt.Errorf("%s: %w", f.Cert, err)
-		}
-		between.AddCert(cert)
-	}
-	if _, err := pair.Leaf.Verify(x509.VerifyOptions{DNSName: host, Roots: trust.RootCAs, Intermediates: between}); err != nil {
+	if _, err := verify(pair, x509.VerifyOptions{DNSName: host, Roots: trust.RootCAs}); err != nil {
 		return time.Time{}, fmt.Errorf("%s: %w", f.Cert, err)
 	}
 	return pair.Leaf.NotAfter, nil
+}
+
+// verify returns the chain from a certificate to its root.
+func verify(pair tls.Certificate, options x509.VerifyOptions) ([]*x509.Certificate, error) {
+	options.Intermediates = x509.NewCertPool()
+	for _, der := range pair.Certificate[1:] {
+		cert, err := x509.ParseCertificate(der)
+		if err != nil {
+			return nil, err
+		}
+		options.Intermediates.AddCert(cert)
+	}
+	chains, err := pair.Leaf.Verify(options)
+	return LongestLived(chains), err
+}
+
+// LongestLived returns the chain that stays valid longest. There are several while a bundle holds an authority and its renewal.
+func LongestLived(chains [][]*x509.Certificate) []*x509.Certificate {
+	if len(chains) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(chains, func(a, b []*x509.Certificate) int { return a[len(a)-1].NotAfter.Compare(b[len(b)-1].NotAfter) })
 }

@@ -10,6 +10,7 @@ package natsserver
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -41,6 +42,8 @@ type Config struct {
 	UsersFile string
 	// CertFile and KeyFile are PEM files; with them only TLS is spoken.
 	CertFile, KeyFile string
+	// GetCertificate, if not nil, replaces those files for each connection.
+	GetCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	// Ready is called once with the server's URL ("nats://127.0.0.1:41234")
 	// when clients can connect and JetStream is up. nil: not called.
 	Ready func(url string)

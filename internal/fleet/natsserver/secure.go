@@ -17,6 +17,9 @@ func secure(cfg Config, opts *server.Options) error {
 		if err != nil {
 			return fmt.Errorf("read the certificate: %w", err)
 		}
+		if cfg.GetCertificate != nil {
+			tls.Certificates, tls.GetCertificate = nil, cfg.GetCertificate
+		}
 		opts.TLS, opts.TLSConfig, opts.TLSTimeout = true, tls, handshake
 	}
 	if cfg.UsersFile == "" {

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"net/url"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -17,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 )
 
@@ -42,7 +41,11 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	if err != nil {
 		return err
 	}
-	guards, err := a.GuardAPI(fleet)
+	tokens, err := OpenTokens(fleet, a.Log.With("component", "api"))
+	if err != nil {
+		return err
+	}
+	certificates, err := WatchCertificates(fleet, &me, a.Events.With("id", me.ID))
 	if err != nil {
 		return err
 	}
@@ -53,13 +56,11 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 		return err
 	}
 	defer q.Close()
-	if err := reg.Register(newFullness(ctx, q.Stats)); err != nil {
-		return fmt.Errorf("register metrics of the queue: %w", err)
+	if err := metric.Register(reg, newFullness(ctx, q.Stats), certificates.expiryMetric()); err != nil {
+		return fmt.Errorf("register metrics: %w", err)
 	}
-	nodeCfg, err := RaftConfig(fleet, me, log, reg)
-	if err != nil {
-		return err
-	}
+	nodeCfg := RaftConfig(fleet, me, log, reg)
+	nodeCfg.TLS = certificates.RaftTLS()
 	node, err := raftnode.Open(nodeCfg)
 	if err != nil {
 		return fmt.Errorf("open the database of coordinator %s (check raft and data_dir in the configuration): %w", me.ID, err)
@@ -72,27 +73,24 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 		return err
 	}
 	handler, err := api.New(api.Deps{ID: me.ID, Version: a.Version, Sweeps: service, Registry: local, Traces: store, Agents: q, Imports: service,
-		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Tokens: guards.tokens, Peers: guards.Peers, Log: log})
+		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Tokens: tokens, Peers: certificates.peerAccess(fleet.Insecure), Log: log})
 	if err != nil {
 		return err
 	}
 	if handler, err = web.New(handler, builtin.Client, log); err != nil {
 		return err
 	}
-	address, err := url.Parse(me.API)
+	listener, err := certificates.listenForAPI(me)
 	if err != nil {
-		return fmt.Errorf("the API's address: %w", err)
-	}
-	listener, err := net.Listen("tcp", address.Host)
-	if err != nil {
-		return fmt.Errorf("listen for the API: %w: stop the program that uses the address, or change api of coordinator %s in the configuration", err, me.ID)
+		return err
 	}
 	a.LogStart("coordinator", "id", me.ID, "api", me.API, "raft", me.Raft, "data_dir", me.DataDir)
 	return runAll(ctx,
 		func(ctx context.Context) error { return logCluster(ctx, node, a.Events.With("id", me.ID)) },
 		service.Run,
 		backends.checkWhenUp,
-		func(ctx context.Context) error { return ServeHTTP(ctx, guards.wrap(listener), handler) },
+		func(ctx context.Context) error { return ServeHTTP(ctx, listener, handler) },
+		certificates.Run,
 		local.run,
 		local.syncMembers,
 		node.Wait,
@@ -100,12 +98,12 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	)
 }
 
-func RaftConfig(fleet *config.Fleet, me config.Coordinator, log *slog.Logger, reg prometheus.Registerer) (raftnode.Config, error) {
-	secure, err := RaftTLS(fleet)
-	cfg := raftnode.Config{ID: me.ID, RaftAddr: me.Raft, DataDir: me.DataDir, TLS: secure, Logger: log, Registerer: reg,
+// RaftConfig returns the settings of a raft node, without TLS.
+func RaftConfig(fleet *config.Fleet, me config.Coordinator, log *slog.Logger, reg prometheus.Registerer) raftnode.Config {
+	cfg := raftnode.Config{ID: me.ID, RaftAddr: me.Raft, DataDir: me.DataDir, Logger: log, Registerer: reg,
 		Heartbeat: fleet.Cluster.Heartbeat, RemoveDeadAfter: fleet.Cluster.RemoveDeadAfter}
 	for _, c := range fleet.Coordinators {
 		cfg.Servers = append(cfg.Servers, raftnode.Server{ID: c.ID, RaftAddr: c.Raft, Join: c.Join})
 	}
-	return cfg, err
+	return cfg
 }

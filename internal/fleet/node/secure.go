@@ -4,7 +4,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
+	"net/url"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
@@ -42,55 +44,41 @@ func QueueRefused(err error) error {
 	return fmt.Errorf("connect to NATS: %w: %s", err, what)
 }
 
-// APIGuards are the parts of a coordinator's API that keep strangers out.
-type APIGuards struct {
-	tokens *api.Tokens
-	Peers  api.Access
-	tls    *tls.Config // nil for plain http
-}
-
-// GuardAPI reads the API's guards. A follower trusts the same authority as the
-// API's clients; without one, what the system trusts.
-func (a *Process) GuardAPI(fleet *config.Fleet) (APIGuards, error) {
-	g := APIGuards{Peers: api.Access{Insecure: fleet.Insecure}}
-	files := CertFiles(fleet.API.TLSFiles)
-	var err error
-	if fleet.API.TokensFile != "" {
-		if g.tokens, err = api.OpenTokens(fleet.API.TokensFile, a.Log.With("component", "api")); err != nil {
-			return g, exitcode.WrongInput(err)
-		}
-	}
-	if files.Cert == "" {
-		return g, nil
-	}
-	if g.Peers.TLS, err = files.Client(); err != nil {
-		return g, exitcode.WrongInput(fmt.Errorf("api: %w", err))
-	}
-	files.CA = "" // clients show a token, not a certificate
-	if g.tls, err = files.Server(); err != nil {
-		return g, exitcode.WrongInput(fmt.Errorf("api: %w", err))
-	}
-	return g, nil
-}
-
-// wrap makes a listener speak TLS if the API does.
-func (g APIGuards) wrap(l net.Listener) net.Listener {
-	if g.tls == nil {
-		return l
-	}
-	secure := g.tls.Clone()
-	secure.NextProtos = []string{"h2", "http/1.1"}
-	return tls.NewListener(l, secure)
-}
-
-// RaftTLS is the raft port's mutual TLS; nil where the configuration has none.
-func RaftTLS(fleet *config.Fleet) (*tls.Config, error) {
-	if fleet.Raft == (config.TLSFiles{}) {
+// OpenTokens reads the API's token file. It returns nil if the fleet has none.
+func OpenTokens(fleet *config.Fleet, log *slog.Logger) (*api.Tokens, error) {
+	if fleet.API.TokensFile == "" {
 		return nil, nil
 	}
-	cfg, err := CertFiles(fleet.Raft).Mutual()
+	tokens, err := api.OpenTokens(fleet.API.TokensFile, log)
 	if err != nil {
-		return nil, exitcode.WrongInput(fmt.Errorf("raft: %w", err))
+		return nil, exitcode.WrongInput(err)
 	}
-	return cfg, nil
+	return tokens, nil
+}
+
+// peerAccess is how a coordinator reaches the API of another.
+func (c Certificates) peerAccess(insecure bool) api.Access {
+	access := api.Access{Insecure: insecure}
+	if c[useAPI] != nil {
+		access.CurrentTLS = c[useAPI]
+	}
+	return access
+}
+
+// listenForAPI opens a coordinator's API port, with TLS if the API has a certificate.
+func (c Certificates) listenForAPI(me config.Coordinator) (net.Listener, error) {
+	address, err := url.Parse(me.API)
+	if err != nil {
+		return nil, fmt.Errorf("the API's address: %w", err)
+	}
+	listener, err := net.Listen("tcp", address.Host)
+	if err != nil {
+		return nil, fmt.Errorf("listen for the API: %w: stop the program that uses the address, or change api of coordinator %s in the configuration", err, me.ID)
+	}
+	if c[useAPI] == nil {
+		return listener, nil
+	}
+	secure := c[useAPI].Server()
+	secure.NextProtos = []string{"h2", "http/1.1"}
+	return tls.NewListener(listener, secure), nil
 }

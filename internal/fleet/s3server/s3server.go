@@ -47,6 +47,8 @@ type Config struct {
 	SecretKey string
 	// CertFile and KeyFile are PEM files; with them only TLS is spoken.
 	CertFile, KeyFile string
+	// Reload makes the server read those files again for each value that it receives.
+	Reload <-chan struct{}
 	// AccountsDir, if not empty, keeps further accounts, whom the policy of a
 	// bucket may let do some of what the keys above can.
 	AccountsDir string
@@ -110,6 +112,7 @@ func serve(ctx context.Context, config Config, dir string) error {
 		Region:            config.Region,
 		CertFile:          config.CertFile,
 		KeyFile:           config.KeyFile,
+		SigHup:            config.Reload,
 		IAMDir:            config.AccountsDir,
 		Ports:             []string{addr},
 		MaxConnections:    1024,

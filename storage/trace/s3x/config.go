@@ -3,18 +3,17 @@ package s3x
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"net/url"
-	"os"
 	"strconv"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/oomfleet/oomfleet/internal/fleet/certs"
 )
 
 // Checksums that guard a transfer.
@@ -120,23 +119,16 @@ func endpointOf(option, text string) (*url.URL, error) {
 	return u, nil
 }
 
-// authorities is the system's pool with CAFile added; nil without a CAFile.
-func (c Config) authorities() (*x509.CertPool, error) {
+// authorities follows CAFile, which is trusted beside the system's; nil without a CAFile.
+func (c Config) authorities() (*certs.Reloader, error) {
 	if c.CAFile == "" {
 		return nil, nil
 	}
-	pem, err := os.ReadFile(c.CAFile)
+	authorities, err := certs.Files{CA: c.CAFile}.Watch(certs.Options{SystemRoots: true})
 	if err != nil {
-		return nil, fmt.Errorf("read the S3 ca file: %w", err)
+		return nil, fmt.Errorf("the S3 ca file: %w", err)
 	}
-	pool, err := x509.SystemCertPool()
-	if err != nil {
-		pool = x509.NewCertPool()
-	}
-	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("the S3 ca file %s holds no certificate in PEM form", c.CAFile)
-	}
-	return pool, nil
+	return authorities, nil
 }
 
 // checksum is Checksum, or the one that the store is known to take. The client
@@ -149,7 +141,7 @@ func (c Config) checksum() string {
 }
 
 // client builds the connection's parts; nothing is sent yet.
-func (c Config) client(keys *credentials.Credentials) (*minio.Core, *http.Transport, error) {
+func (c Config) client(keys *credentials.Credentials) (*minio.Core, *certs.Transport, error) {
 	if err := c.Validate(); err != nil {
 		return nil, nil, err
 	}
@@ -164,9 +156,11 @@ func (c Config) client(keys *credentials.Credentials) (*minio.Core, *http.Transp
 	if err != nil {
 		return nil, nil, err
 	}
+	currentTLS := func() *tls.Config { return nil } // leaves the transport as it is
 	if authorities != nil {
-		transport.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities}
+		currentTLS = authorities.Client
 	}
+	reloading := certs.NewTransport(transport, currentTLS)
 	lookup := minio.BucketLookupAuto
 	if c.PathStyle {
 		lookup = minio.BucketLookupPath
@@ -174,7 +168,7 @@ func (c Config) client(keys *credentials.Credentials) (*minio.Core, *http.Transp
 	core, err := minio.NewCore(u.Host, &minio.Options{
 		Creds:           keys,
 		Secure:          secure,
-		Transport:       transport,
+		Transport:       reloading,
 		Region:          c.Region,
 		BucketLookup:    lookup,
 		TrailingHeaders: c.checksum() != ChecksumMD5,
@@ -183,7 +177,7 @@ func (c Config) client(keys *credentials.Credentials) (*minio.Core, *http.Transp
 	if err != nil {
 		return nil, nil, fmt.Errorf("the S3 url is invalid: %w", err)
 	}
-	return core, transport, nil
+	return core, reloading, nil
 }
 
 // String shows c without its secret key. A URL that holds a password is not

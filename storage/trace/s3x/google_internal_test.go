@@ -25,8 +25,8 @@ func TestGoogle(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	d.transport.Proxy = nil
-	d.transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+	d.transport.Base().Proxy = nil
+	d.transport.Base().DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", stand.Listener.Addr().String())
 	}
 	if err := d.Put(t.Context(), "traces/one", bytes.NewReader([]byte("a trace")), trace.Info{Size: 7}); err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/certs"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -36,7 +37,7 @@ type Driver struct {
 	config    Config
 	keys      *credentials.Credentials
 	core      *minio.Core
-	transport *http.Transport
+	transport *certs.Transport
 }
 
 // New returns a driver; it checks the configuration and connects to nothing.

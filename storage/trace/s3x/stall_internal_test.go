@@ -95,7 +95,7 @@ func TestClientIsRestless(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := d.transport.DialContext(t.Context(), "tcp", listener.Addr().String())
+	conn, err := d.transport.Base().DialContext(t.Context(), "tcp", listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
