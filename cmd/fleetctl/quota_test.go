@@ -121,6 +121,15 @@ func TestWrongQuotaQuestions(t *testing.T) {
 	}
 }
 
+func TestSchedulerLinesWithoutADriverHoldUnderEach(t *testing.T) {
+	serveWorld(t, traceDir)
+	args := []string{"quota", "recommend", "--seq-len=384", "--gpu=H200", "--format=dra"}
+	want, _, _ := fleetctl(t, append(args, "--driver=all")...)
+	if got, errs, code := fleetctl(t, args...); code != 0 || got != want || !strings.Contains(got, "ResourceClaimTemplate") {
+		t.Errorf("exit code %d, %s%s", code, got, errs)
+	}
+}
+
 // TestQuotaDocuments: with --json each question prints one document.
 func TestQuotaDocuments(t *testing.T) {
 	serveWorld(t, traceDir)

@@ -100,7 +100,7 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 	view, at := d.look()
 	answer, err := ask(quota.Adviser{View: view, At: quota.Stamp(at), Library: d.library(ctx, abort, takeSlot), Index: &d.subjects, Now: time.Now(), Carried: builtin,
 		BuiltIn: d.builtIn,
-		Agents:  func() []proto.AgentInfo { return d.knownAgents(ctx) },
+		Agents:  sync.OnceValue(func() []proto.AgentInfo { return d.knownAgents(ctx) }),
 		Stop: func() bool { // every replay asks this, and nothing else does
 			takeSlot()
 			return ctx.Err() != nil

@@ -3,8 +3,10 @@ package api
 import (
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -30,5 +32,25 @@ func TestCachedAnswersNeedNoSlot(t *testing.T) {
 		if cached, fresh := ask(200), ask(210); cached != nil || !IsBusy(fresh) {
 			t.Errorf("streams %v: the same again: %v; a new question: %v", d.streams, cached, fresh)
 		}
+	}
+}
+
+func TestFormulasForSeveralDriversFailIfAPartCannotBeComputed(t *testing.T) {
+	w := quotatest.New(t, "../../agent/sim/traces")
+	view := w.View()
+	d := newAdviser(&server{Deps: Deps{Registry: struct{ carried }{carried{view}}, Agents: carried{}, Traces: w, Log: slog.New(slog.DiscardHandler)}})
+	cell := quotatest.Cell(300, 1, 0) // which was not run, so the other driver's estimate needs a replay
+	sets := []formulaset.Set{{{Group: proto.Group{Workload: cell.Workload, GPU: cell.GPU, Driver: cell.Driver}, Origin: proto.OriginSimulated,
+		Target: proto.TargetCap, Domain: proto.Domain{SeqLen: proto.Range{128, 300}, Batch: proto.Range{1, 1}}}}}
+	var q coefficientsRequest
+	q.Driver = quotatest.Driver + ",600.1"
+	slots := d.slots
+	d.slots, d.slotWait = nil, 0
+	if _, err := d.shareFormulas(t.Context(), view, &q, sets); !IsBusy(err) {
+		t.Errorf("a busy coordinator answered: %v", err)
+	}
+	d.slots, d.slotWait = slots, time.Minute
+	if shared, err := d.shareFormulas(t.Context(), view, &q, sets); err != nil || len(shared.sets[0]) != 1 {
+		t.Errorf("%+v, %v", shared, err)
 	}
 }

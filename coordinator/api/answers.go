@@ -13,6 +13,8 @@ type CoefficientList struct {
 	Coefficients []proto.Coefficients `json:"coefficients"`
 	// Missing lists the groups that lack a formula, and says why an answer is empty.
 	Missing []proto.MissingFormula `json:"missing,omitempty"`
+	// Notes say which offline GPUs keep a driver in an answer for all drivers. The ETag does not depend on them.
+	Notes []string `json:"notes,omitempty"`
 	Position
 }
 

@@ -119,15 +119,17 @@ func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) 
 			return filter.matchesGroup(m.Group, m.Origin, m.QuotaKind) && slices.ContainsFunc(m.Targets, filter.matchesTarget)
 		})
 	}
-	groups, sets := q.findSets(view, filter)
+	anyRevision := *q
+	anyRevision.Revision = 0
+	groups, sets := anyRevision.findSets(view, filter)
 	if q.Driver != "" && slices.ContainsFunc(sets, func(s formulaset.Set) bool { return s[0].Group.Driver != q.Driver }) {
-		if names := q.driverNames(); len(names) == 0 || len(names) > maxDrivers || q.Revision > 0 {
-			return nil, problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf("driver must be a version, up to %d versions between "+
-				"commas, or all; revision needs one full version, so pin several drivers with as_of", maxDrivers))
+		shared, err := d.shareFormulas(ctx, view, q, sets)
+		if err != nil {
+			return nil, err
 		}
-		var estimated []proto.MissingFormula
-		sets, estimated = d.acrossDrivers(ctx, q.FormulaQuery, sets)
-		out.Missing = append(out.Missing, estimated...)
+		sets, out.Missing, out.Notes = shared.sets, append(out.Missing, shared.missing...), shared.notes
+	} else if q.Revision > 0 {
+		groups, sets = q.findSets(view, filter)
 	}
 	items := slices.Concat(sets...)
 	out.Coefficients = append(out.Coefficients, filter.selectItems(items)...)
@@ -149,6 +151,25 @@ func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) 
 			Targets: append([]string{}, q.Target...), Reason: string(reason), Message: message})
 	}
 	return withETag(out, q.IfNoneMatch)
+}
+
+// shareFormulas answers a request for several drivers. It fails, as a quota does, if a part could not be computed in time.
+func (d *adviser) shareFormulas(ctx context.Context, view registry.View, q *coefficientsRequest, sets []formulaset.Set) (sharedFormulas, error) {
+	if names := q.driverNames(); len(names) == 0 || len(names) > maxDrivers {
+		return sharedFormulas{}, problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf("driver must be a version, up to %d versions between commas, or all", maxDrivers))
+	}
+	shared, err := answered(ctx, d, func(a quota.Adviser) (sharedFormulas, error) {
+		a.View = view
+		return acrossDrivers(a, q, sets), nil
+	})
+	switch {
+	case err != nil:
+		return sharedFormulas{}, err
+	case q.Revision > 0 && len(shared.Body.sets) == 0:
+		return sharedFormulas{}, problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf("these drivers never shared a formula of revision %d, which would be "+
+			"the sum of their own revisions: take the revision and the drivers from an earlier answer, or pin with as_of", q.Revision))
+	}
+	return shared.Body, nil
 }
 
 // findSets returns one formula of every group, and all formulas of the groups that the filter selects.

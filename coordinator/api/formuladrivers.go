@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,9 +15,17 @@ import (
 // maxDrivers bounds the work of one request, as it does for quotas.
 const maxDrivers = 32
 
+// sharedFormulas are formulas that hold under several drivers.
+type sharedFormulas struct {
+	sets []formulaset.Set
+	// missing lists the drivers that only an estimate covers, or nothing does.
+	missing []proto.MissingFormula
+	notes   []string
+}
+
 // acrossDrivers returns one cap and one reserve for each workload, GPU and settings, which hold under every driver
-// that the query names. Its second result lists the drivers that only an estimate covers, or nothing does.
-func (d *adviser) acrossDrivers(ctx context.Context, q FormulaQuery, sets []formulaset.Set) (out []formulaset.Set, missing []proto.MissingFormula) {
+// that the query names. The result must be thrown away if the adviser was stopped.
+func acrossDrivers(a quota.Adviser, q *coefficientsRequest, sets []formulaset.Set) (out sharedFormulas) {
 	var order []registry.GroupKey
 	families := map[registry.GroupKey][]formulaset.Set{}
 	for _, set := range sets {
@@ -30,20 +37,56 @@ func (d *adviser) acrossDrivers(ctx context.Context, q FormulaQuery, sets []form
 		}
 		families[key] = append(families[key], set)
 	}
-	view, _ := d.look()
-	fleet := quota.Adviser{View: view, Index: &d.subjects, Agents: func() []proto.AgentInfo { return d.knownAgents(ctx) }}
+	listDrivers := a.DriverLister()
 	for _, key := range order {
-		drivers := fleet.ListDrivers(q.driverNames(), key.Origin, families[key][0][0].Group.GPU)
-		merged, gaps := d.mergeDrivers(ctx, families[key], drivers)
-		out, missing = append(out, merged), append(missing, gaps...)
+		var drivers []string
+		for _, d := range listDrivers(q.driverNames(), key.Origin, families[key][0][0].Group.GPU) {
+			drivers = append(drivers, d.Version)
+			if d.KeptBy != "" && !slices.Contains(out.notes, d.KeptBy) {
+				out.notes = append(out.notes, d.KeptBy)
+			}
+		}
+		named := slices.DeleteFunc(slices.Clone(families[key]), func(s formulaset.Set) bool { return !slices.Contains(drivers, s[0].Group.Driver) })
+		if q.Revision > 0 && !rewind(a.View, named, q.Revision) {
+			continue
+		}
+		merged, gaps := mergeDrivers(a, families[key], named, drivers)
+		out.sets, out.missing = append(out.sets, merged), append(out.missing, gaps...)
 	}
-	return out, missing
+	return out
+}
+
+// rewind replaces the groups' formulas by earlier ones, undoing the latest fit first, until their revisions add up to
+// the given one. It returns false if there was no such moment.
+func rewind(view registry.View, sets []formulaset.Set, revision int) bool {
+	var fits []*registry.CoefficientSet
+	places, sum := map[registry.GroupKey]int{}, 0
+	for i, set := range sets {
+		key := registry.KeyOf(set[0])
+		places[key], sum = i, sum+set[0].Revision
+		fits = append(append(fits, view.History[key]...), view.Coefficients[key])
+	}
+	slices.SortFunc(fits, func(x, y *registry.CoefficientSet) int { return cmp.Compare(y.Index, x.Index) })
+	for i, fit := range fits {
+		if sum <= revision {
+			break
+		}
+		if sets[places[fit.Key]][0].Revision != fit.Revision {
+			continue // it is later than as_of
+		}
+		before := slices.IndexFunc(fits[i+1:], func(s *registry.CoefficientSet) bool { return s.Key == fit.Key })
+		if before < 0 {
+			return false
+		}
+		earlier := fits[i+1+before]
+		sets[places[fit.Key]], sum = earlier.Items(), sum-fit.Revision+earlier.Revision
+	}
+	return sum == revision
 }
 
 // mergeDrivers raises the formulas of the group that covers most sizes until they hold under each of the drivers.
-// It leaves out a formula for which that cannot be shown.
-func (d *adviser) mergeDrivers(ctx context.Context, family []formulaset.Set, drivers []string) (out formulaset.Set, missing []proto.MissingFormula) {
-	named := slices.DeleteFunc(slices.Clone(family), func(s formulaset.Set) bool { return !slices.Contains(drivers, s[0].Group.Driver) })
+// It leaves out a formula for which that cannot be shown. named are the groups of the family that have one of the drivers.
+func mergeDrivers(a quota.Adviser, family, named []formulaset.Set, drivers []string) (out formulaset.Set, missing []proto.MissingFormula) {
 	base := widest(named)
 	if base == nil {
 		base = widest(family)
@@ -68,7 +111,7 @@ func (d *adviser) mergeDrivers(ctx context.Context, family []formulaset.Set, dri
 				Targets: []string{proto.TargetCap, proto.TargetReserve}, Message: fmt.Sprintf("driver %s has no formulas of its own for "+
 					"some or all sizes, so those are unchecked estimates or are left out: sweep these settings under it", driver)}
 			gap.Group.Driver, gap.Group.CUDA, gap.Group.Torch = driver, "", ""
-			out[i] = d.carryOver(ctx, out[i], driver)
+			out[i] = carryOver(a, out[i], driver)
 		}
 		if gap != nil {
 			missing = append(missing, *gap)
@@ -96,17 +139,17 @@ func widest(sets []formulaset.Set) (best formulaset.Set) {
 
 // carryOver adds to a formula what the quota for its largest size grows by under another driver, and marks it
 // as unchecked. Without such a quota it returns an item that has no target.
-func (d *adviser) carryOver(ctx context.Context, c proto.Coefficients, driver string) proto.Coefficients {
+func carryOver(a quota.Adviser, c proto.Coefficients, driver string) proto.Coefficients {
 	g := c.Group
 	var answers []Recommendation
 	for _, drivers := range []string{g.Driver, g.Driver + "," + driver} {
 		q := quota.Question{SeqLen: c.Domain.SeqLen[1], Batch: c.Domain.Batch[1], Kind: proto.QuotaAllocator, Origin: c.Origin,
 			Subject: quota.Subject{Workload: g.Workload.Name, Params: g.Workload.Params, GPU: g.GPU, Driver: drivers, ChunkSize: g.ChunkSize, Env: g.Env}}
-		answer, err := answered(ctx, d, func(a quota.Adviser) (Recommendation, error) { return a.Answer(quota.Job{Question: q}) })
+		answer, err := a.Answer(quota.Job{Question: q})
 		if err != nil {
 			return proto.Coefficients{}
 		}
-		answers = append(answers, answer.Body)
+		answers = append(answers, answer)
 	}
 	inside := answers[1].AllocatorCap - answers[0].AllocatorCap
 	c = formulaset.Add(c, "slack", float64(inside))

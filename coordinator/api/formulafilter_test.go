@@ -80,8 +80,10 @@ func TestFormulasForSeveralDrivers(t *testing.T) {
 	c.commitLimits("580.1", 128, 2000, 100)
 	c.commitLimits("580.2", 128, 1000, 300)
 	c.commitLimits("5800.1", 128, 5000, 0)
+	query := url.Values{}
 	describe := func(driver string) (text string) {
-		list, err := c.client(server).Coefficients(t.Context(), url.Values{"driver": {driver}})
+		query.Set("driver", driver)
+		list, err := c.client(server).Coefficients(t.Context(), query)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,6 +108,17 @@ func TestFormulasForSeveralDrivers(t *testing.T) {
 		}
 	}
 	c.request("GET", server.URL+"/v1/coefficients?driver=all&revision=1", "").wantProblem(t, http.StatusBadRequest, api.CodeBadRequest, "as_of")
+
+	// The revision of a shared formula pins it, whichever driver is fitted later.
+	first := describe("all")
+	c.commitLimits("580.2", 128, 6000, 300)
+	second := describe("all")
+	c.commitLimits("580.1", 128, 7000, 100)
+	for revision, want := range map[string]string{"3": first, "4": second, "5": describe("all")} {
+		if query.Set("revision", revision); describe("all") != want || first == second {
+			t.Errorf("revision %s:\n got %s\nwant %s", revision, describe("all"), want)
+		}
+	}
 }
 
 // The Go client's tests read the same file.

@@ -156,6 +156,7 @@ func revisionOf(set *registry.CoefficientSet, newest bool) CoefficientRevision {
 func (q boundaryQuery) of(view registry.View) []BoundaryEntry {
 	out := []BoundaryEntry{}
 	for key, r := range view.Records.All() {
+		r = r.InForce()
 		c := &r.Cell
 		if r.Settled != nil && (q.SeqLen == 0 || q.SeqLen == c.SeqLen) && (q.Batch == 0 || q.Batch == c.Batch) &&
 			(q.GPU == "" || cards.SameGPU(q.GPU, c.GPU)) && (q.Driver == "" || q.Driver == c.Driver) && (q.Workload == "" || q.Workload == c.Workload.Name) &&

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 
@@ -30,7 +31,10 @@ type family struct {
 	key, also registry.FamilyKey // see Build.Also
 	chunkSize int
 	points    map[[2]int]*point // by length and batch
-	program   *registry.Program
+	// stored is the registry's program. program is the same, or nil if a recording that it was made from is gone.
+	stored, program *registry.Program
+	// traces counts the recordings of the family's cells.
+	traces multiset[proto.Digest]
 	census
 	// changed are the points that arrange has to read again.
 	changed pending[*point]
@@ -79,7 +83,7 @@ func (c *census) variesBatch() bool {
 }
 
 func newFamily(key registry.FamilyKey, chunkSize int, program *registry.Program) *family {
-	return &family{key: key, chunkSize: chunkSize, program: program, points: make(map[[2]int]*point),
+	return &family{key: key, chunkSize: chunkSize, stored: program, points: make(map[[2]int]*point),
 		census: census{recorded: newOrdered(byCost), open: newOrdered(byCost), uncovered: newOrdered(byCost)}}
 }
 
@@ -127,6 +131,14 @@ func (f *family) changeAll() {
 // from, and notes the members for which that has changed. It returns how many
 // points it has looked at.
 func (f *family) arrange(moved *pending[*memo]) int {
+	program := f.stored
+	if program != nil && slices.ContainsFunc(program.Inputs, func(d proto.Digest) bool { return f.traces[d] <= 0 }) {
+		program = nil
+	}
+	if program != f.program {
+		f.program = program
+		f.changeAll()
+	}
 	for pt := range f.changed {
 		f.count(pt, -1)
 		pt.read(f.program)
@@ -185,6 +197,9 @@ func (f *family) choose() {
 	case open == 0 && f.checking == 0 && f.rule.trusted:
 		f.build = f.finalBuild(inputs)
 	}
+	if f.build == nil && open == 0 && f.checking == 0 && recorded > 0 && p != f.stored {
+		f.build = f.replacingBuild()
+	}
 	f.rule.building = f.build != nil
 }
 
@@ -206,6 +221,18 @@ func (f *family) finalBuild(cheapest []Input) *Build {
 		return f.newBuild(all, true)
 	}
 	return nil
+}
+
+// replacingBuild returns a build from whatever the newest CUDA and torch have recorded. Even if that gives no model, it
+// replaces the one whose recordings are gone.
+func (f *family) replacingBuild() *Build {
+	points := slices.Collect(f.recorded.all)
+	newest := slices.MaxFunc(points, func(a, b *point) int { return cmp.Compare(a.donor.traits.index, b.donor.traits.index) })
+	points = slices.DeleteFunc(points, func(pt *point) bool { return pt.stack != newest.stack })
+	if f.estimated {
+		return f.newBuild(spreadInputs(slices.Values(points)), true)
+	}
+	return f.newBuild(inputsOf(slices.Values(points)), false)
 }
 
 // isChanging reports whether the family's memory model is about to be built, or waits for recordings.

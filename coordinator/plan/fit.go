@@ -208,13 +208,19 @@ func (g *group) compareWith(v registry.View) {
 	g.models = g.findModels(v)
 	g.chooseSponsor(v.Sweeps)
 	var tasks []string
-	sizes, inputs := map[[2]int]bool{}, sha256.New()
+	sizes, inputs, recordings := map[[2]int]bool{}, sha256.New(), 0
 	fmt.Fprintln(inputs, g.models, g.fit.Sizes)
 	if g.fit.Sweep != nil {
 		fmt.Fprintln(inputs, g.fit.Sweep.ID)
 	}
 	for _, rec := range slices.Concat(g.fit.Records, g.fit.Checks, g.fit.Failed) {
 		fmt.Fprintln(inputs, rec.Key.Cell, rec.IsCheck(), int64(rec.Settled.Boundary.Boundary), int64(rec.LeastNeed()))
+		if len(rec.Earlier) > 0 { // a new measurement may have the same boundary and another CUDA context
+			fmt.Fprintln(inputs, rec.Settled.Index)
+		}
+		if rec.Recording() != nil {
+			recordings++
+		}
 	}
 	for _, rec := range g.fit.Records {
 		if run := rec.Recording(); run != nil {
@@ -226,7 +232,8 @@ func (g *group) compareWith(v registry.View) {
 		}
 	}
 	g.committed, g.bounded, g.fit.Recordings = set, len(sizes), strings.Join(tasks, " ")
-	if g.bounded >= fewestCells {
+	g.outdated = g.outdated || set != nil && len(set.Evidence) > recordings
+	if g.bounded >= fewestCells || g.bounded > 0 && set != nil && limitInputsOf(set) != "" { // formulas shrink with their evidence
 		g.fit.Inputs = fmt.Sprintf("%x", inputs.Sum(nil)[:16])
 		g.inherited = !g.outdated && g.isInherited(v)
 		g.outdated = !g.inherited && (g.outdated || set == nil || limitInputsOf(set) != g.fit.Inputs)

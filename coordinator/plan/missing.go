@@ -53,13 +53,13 @@ func (c *cohort) countIn(state proto.CellState) (n int) {
 	return n
 }
 
-// follow takes what has changed. It returns false where a record is gone: a backup has replaced the registry.
+// follow takes what has changed. It returns false where a record is gone.
 func (f *Groups) follow(records registry.Records) bool {
 	for before, rec := range records.Since(f.records) {
 		if rec == nil {
 			return false
 		}
-		f.see(f.cohortOf(rec), before, rec)
+		f.see(f.cohortOf(rec), counted(before), counted(rec))
 	}
 	f.records = records
 	return true

@@ -97,12 +97,13 @@ func (p *Planner) reset() {
 }
 
 // seeRecords takes what has changed. It gives up, with false, where a record is gone:
-// a backup has replaced the registry.
+// it was retracted, or a backup has replaced the registry.
 func (p *Planner) seeRecords(records registry.Records) bool {
 	for before, rec := range records.Since(p.records) {
 		if rec == nil {
 			return false
 		}
+		before, rec = counted(before), counted(rec)
 		m := p.cells[rec.Key]
 		if before == nil {
 			m = p.join(rec)
@@ -111,6 +112,8 @@ func (p *Planner) seeRecords(records registry.Records) bool {
 		p.fits.see(m.cohort, before, rec)
 		p.undecided.add(m)
 		if next := traitsOf(rec); before == nil || next != m.traits {
+			m.point.family.traces.add(m.traits.trace.Digest, -1)
+			m.point.family.traces.add(next.trace.Digest, 1)
 			m.traits = next
 			m.point.family.changed.add(m.point)
 			p.unarranged.add(m.point.family)
@@ -120,15 +123,22 @@ func (p *Planner) seeRecords(records registry.Records) bool {
 	return true
 }
 
+// counted returns the measurement of a cell that plans and fits go by: the one in work, or else the one in force.
+func counted(rec *registry.Record) *registry.Record {
+	if rec == nil || rec.Settled == nil {
+		return rec
+	}
+	return rec.InForce()
+}
+
 func (p *Planner) seePrograms(programs map[registry.FamilyKey]*registry.Program) {
 	if registry.Same(p.programs, programs) {
 		return
 	}
 	p.programs = programs
 	for key, f := range p.families {
-		if f.program != programs[key] {
-			f.program = programs[key]
-			f.changeAll()
+		if f.stored != programs[key] {
+			f.stored = programs[key]
 			p.unarranged.add(f)
 		}
 	}

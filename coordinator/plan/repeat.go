@@ -33,7 +33,9 @@ func (r *repeats) update(sweeps map[proto.MatrixID]*registry.Sweep, cells map[re
 	for id, s := range sweeps {
 		if s != before[id] && (repeating(s) || repeating(before[id])) {
 			for _, cell := range s.Cells {
-				r.see(cells[registry.Key{Origin: s.Origin, Cell: cell}])
+				if m := cells[registry.Key{Origin: s.Origin, Cell: cell}]; m != nil {
+					r.see(m)
+				}
 			}
 		}
 	}

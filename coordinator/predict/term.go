@@ -72,20 +72,15 @@ func (t *Term) startFit(ctx context.Context, f plan.Fit) {
 	// Groups that differ only in driver or card need the same replays, so they are fitted one after another.
 	alike := proto.Coefficients{Group: f.Group}
 	alike.Group.Driver, alike.Group.GPU = "", ""
+	before := t.Registry.View().Coefficients[f.Key]
 	began := t.fits.start(registry.KeyOf(alike), func() error { return t.Fit(ctx, f) }, func(err error) {
-		if err != nil || f.Inputs != "" && t.committed(f) { // it is asked for again only if it is outdated again
+		if err != nil || t.Registry.View().Coefficients[f.Key] != before { // it is asked for again only if it is outdated again
 			delete(t.fitted, f.Key)
 		}
 	})
 	if began {
 		t.fitted[f.Key] = f.Recordings + f.Inputs
 	}
-}
-
-// committed reports whether the registry has the formulas of this fit.
-func (t *Term) committed(f plan.Fit) bool {
-	set := t.Registry.View().Coefficients[f.Key]
-	return set != nil && set.Models[len(set.Models)-1].LimitModel().Inputs == f.Inputs
 }
 
 // note logs a replay or a build that failed: the first since the last audit as a

@@ -40,7 +40,7 @@ type Adviser struct {
 	Carried bool
 	// Stop, if set, is called during replays. Once it returns true they end, and the answer must be thrown away.
 	Stop func() bool
-	// Agents, if set, lists the online agents; see AllDrivers.
+	// Agents, if set, lists the GPUs that the fleet knows, online or not; see AllDrivers.
 	Agents func() []proto.AgentInfo
 	// BuiltIn, if set, returns an Adviser for the built-in measurements. It supplies remedies that the fleet has not measured.
 	BuiltIn func() (Adviser, error)
@@ -64,9 +64,18 @@ func (a Adviser) finder() remedy.Finder {
 }
 
 // ListDrivers returns the fleet's drivers for a GPU model that these full or shortened versions, or AllDrivers, mean.
-func (a Adviser) ListDrivers(names []string, origin proto.Origin, gpu string) []string {
+func (a Adviser) ListDrivers(names []string, origin proto.Origin, gpu string) (versions []string) {
+	for _, d := range a.DriverLister()(names, origin, gpu) {
+		versions = append(versions, d.Version)
+	}
+	return versions
+}
+
+// DriverLister returns a ListDrivers that also names the offline GPUs that keep a driver in the list.
+// It calls Agents at most once, and serves one goroutine.
+func (a Adviser) DriverLister() func(names []string, origin proto.Origin, gpu string) []Driver {
 	fleet := evidence.Fleet{Data: evidence.Data{View: a.View, Index: &cmp.Or(a.Index, &Index{}).index}, Agents: a.Agents}
-	return fleet.ListDrivers(names, origin, gpu)
+	return fleet.ListDrivers
 }
 
 // Recommend returns the quota for one run, from the best evidence that there is.

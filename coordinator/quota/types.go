@@ -16,6 +16,7 @@ type (
 	Asked          = answer.Asked
 	Basis          = answer.Basis
 	Code           = answer.Code
+	Driver         = evidence.Driver
 	DriverQuota    = answer.DriverQuota
 	Evidence       = answer.Evidence
 	Grounds        = answer.Grounds

@@ -58,6 +58,21 @@ func (r *Record) FailedQuota() (largest proto.Bytes) {
 	return largest
 }
 
+// FilledCard returns the run that shows that the cell does not fit its card, or nil. That run had no quota and ran
+// out of memory, and the cell has failed without a recording.
+func (r *Record) FilledCard() *Run {
+	if r.State() != proto.CellFailed || r.Recording() != nil {
+		return nil
+	}
+	for i := len(r.Runs) - 1; i >= 0; i-- {
+		run := &r.Runs[i]
+		if v := run.Outcome.Verdict(); run.Quota == 0 && (v == proto.VerdictFail || v == proto.VerdictConfirm) {
+			return run
+		}
+	}
+	return nil
+}
+
 // LeastNeed returns a quota that the cell is known to need at least, or 0. That is its boundary, the boundary
 // that a recording shows if a search ended below it, or one step above a quota that failed.
 func (r *Record) LeastNeed() (need proto.Bytes) {
@@ -86,6 +101,7 @@ func (v View) CheckProgress(sweep *Sweep) (p proto.CheckProgress, left []StackCe
 	for _, id := range sweep.Checks {
 		r := v.Records.Get(Key{Origin: sweep.Origin, Cell: id})
 		switch {
+		case r == nil: // retracted
 		case r.Settled == nil && r.IsCheck():
 			p.Left++
 			at := slices.IndexFunc(left, func(s StackCells) bool { return s.GPU == r.Cell.GPU && s.Driver == r.Cell.Driver })

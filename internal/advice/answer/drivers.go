@@ -8,9 +8,9 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// AllDrivers, given in place of a driver version, asks for a memory limit that is safe under the driver of every online
-// machine with the job's GPU model or, if none is online, under every measured driver. A question may also list
-// versions between commas, with or without AllDrivers.
+// AllDrivers, given in place of a driver version, asks for a quota that is safe under the driver of every GPU of the
+// job's model that the fleet remembers, online or not. If it remembers none, that is every measured driver. A question
+// may also list versions between commas, with or without AllDrivers.
 const AllDrivers = "all"
 
 // DriverQuota is the GPU memory that a job needs under one NVIDIA driver version.
@@ -23,6 +23,8 @@ type DriverQuota struct {
 	CarriedFrom string      `json:"carried_from,omitempty"`
 	Change      proto.Bytes `json:"change_bytes,omitempty"`
 	Unmeasured  bool        `json:"unmeasured,omitempty"`
+	// KeptBy is set if only offline GPUs have this driver. It names them, and says how to remove them.
+	KeptBy string `json:"kept_by,omitempty"`
 }
 
 // String returns the driver version, with a remark if its memory limit was estimated from another driver.

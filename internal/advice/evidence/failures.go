@@ -1,6 +1,8 @@
 package evidence
 
 import (
+	"cmp"
+
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -52,4 +54,24 @@ func raiseAboveFailures(in *query, f finding) finding {
 		f.allowances, f.BandsKnown = f.allowances.Allow(sizing.FailedRun, ""), false
 	}
 	return f.withNote("a run of this size ran out of memory under %s, so the answer was raised above that", failed)
+}
+
+// refuseMisfit returns an error if the job ran out of memory on the whole card at this size. It returns nil if the
+// finding is a replay that agrees, since that tells how much more the job needs.
+func refuseMisfit(in *query, f finding) error {
+	for r := range in.scope.failures.in(atSize(in.q.SeqLen, in.q.Batch)) {
+		run := r.FilledCard()
+		if run == nil || !in.sameSettings(r) || !isTorch(run.Stack.Torch, in.q.Torch) || f.Basis == answer.BasisBoundary {
+			continue
+		}
+		card, need := cmp.Or(in.scope.cardTotal(), run.Card.Total), f.Survive
+		if !in.q.LimitsProcess() {
+			need += in.outside.most
+		}
+		if f.UpperBound || need <= card {
+			return answer.Refusef(answer.NothingFits, "length %d at batch %d does not fit the %s (%s): it ran out of memory there without a cap; "+
+				"use a smaller input, or sweep it on a larger card", in.q.SeqLen, in.q.Batch, r.Cell.GPU, card)
+		}
+	}
+	return nil
 }

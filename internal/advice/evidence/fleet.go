@@ -17,8 +17,11 @@ import (
 // Fleet recommends memory limits from a fleet's own measurements. It refuses a GPU or driver that it has not measured.
 type Fleet struct {
 	Data
-	// Agents, if set, lists the fleet's online GPU workers. Asking for all drivers means the drivers that they run.
+	// Agents, if set, lists the GPUs that the fleet knows, online or not. Asking for all drivers means their drivers.
 	Agents func() []proto.AgentInfo
+
+	// service summarizes Agents. It is made on first use, so a Fleet serves one goroutine.
+	service map[gpuModel]map[string]*driverUse
 }
 
 // Model returns nil, because a fleet answers from its own measurements.

@@ -62,7 +62,7 @@ type known struct {
 	cells      *cells
 	boundaries map[settingsKey]*cells
 	waiting    int
-	failures   *cells                 // the records in which a run exceeded its memory limit
+	failures   *cells                 // the records in which a run ran out of memory
 	inWork     int                    // counts the unfinished records
 	sweeps     map[proto.MatrixID]int // counts the records by the sweep (batch of measurements) that asked for them
 	sets       map[registry.GroupKey][]*formula
@@ -80,6 +80,12 @@ func (x *Index) followLocked(view registry.View) {
 		x.subjects = map[workloadKey]map[variantKey]*known{}
 	}
 	for before, after := range view.Records.Since(x.records) {
+		if before != nil {
+			before = before.InForce()
+		}
+		if after != nil {
+			after = after.InForce()
+		}
 		r := cmp.Or(after, before)
 		x.changeLocked(r.Key.Origin, r.Group(), func(k *known) {
 			k.file(before, -1, (*cells).without)
@@ -129,7 +135,7 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, *registry.Rec
 	if r.Settled == nil {
 		k.inWork += by
 	}
-	if highestFailureOf(r, "") > 0 {
+	if highestFailureOf(r, "") > 0 || r.FilledCard() != nil {
 		k.failures = move(k.failures, r)
 	}
 	settled := boundaryOf(r) > 0

@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"iter"
+	"maps"
 	"math"
 	"slices"
 
@@ -151,10 +152,13 @@ func (l *Line) TestedAbove(n int, quota proto.Bytes) iter.Seq[int] {
 	withLeastMargins := func(boundary proto.Bytes) sizing.Evidence {
 		return sizing.Evidence{Boundary: boundary, WholeProcess: l.q.LimitsProcess(), Outside: new(l.scope.facts.outside.most), Asked: l.q.Margin}
 	}
-	most := sizing.LargestBoundary(withLeastMargins, cards.Card{}, quota) + proto.DefaultStep
+	most, records := sizing.LargestBoundary(withLeastMargins, cards.Card{}, quota)+proto.DefaultStep, l.scope.boundaries
+	if records == nil && l.q.LimitsProcess() { // tested caps also say what fits a whole card
+		most, records = most-l.scope.facts.outside.least, l.scope.reference
+	}
 	return func(yield func(int) bool) {
-		for size, r := range l.sizesOf(l.scope.boundaries, from(n+1), selection{atMost: &most, backward: true}) {
-			if isTested(r) && !yield(size) {
+		for size, r := range l.sizesOf(records, from(n+1), selection{atMost: &most, backward: true}) {
+			if isTested(r) && maps.Equal(r.Cell.Env, l.q.Env) && !yield(size) {
 				return
 			}
 		}

@@ -41,7 +41,7 @@ type results struct {
 	// cells holds all results that say anything about the job's memory. boundaries holds only the final results that were
 	// measured with the job's own environment variables and kind of memory limit.
 	cells, boundaries *cells
-	// failures holds every record in which a run ran out of memory under a memory limit.
+	// failures holds every record in which a run ran out of memory, under a quota or on the whole card.
 	failures *cells
 	// reference holds the finished measurements of allocator limits that memory models are checked against. They have the
 	// job's allocator settings or, if no such measurements exist, the default settings.
@@ -66,9 +66,16 @@ func (d *Data) selectScope(q answer.Question) (scope, error) {
 	x := d.lockIndex()
 	defer x.mu.Unlock()
 	all := x.listLocked(q.Origin, q.Workload)
-	s, err := x.narrowLocked(keep(all, (*known).answers), q)
+	find := func(among []*known) (scope, error) {
+		matches, err := x.narrowLocked(among, q)
+		if err != nil {
+			return scope{}, err
+		}
+		return oneOf(x.currentLocked(matches), q)
+	}
+	s, err := find(keep(all, (*known).answers))
 	if err != nil {
-		if waiting, none := x.narrowLocked(all, q); none == nil {
+		if waiting, none := find(all); none == nil {
 			return waiting, nil
 		}
 	}
@@ -98,21 +105,21 @@ func (x *Index) currentLocked(all []*known) []*known {
 
 // narrowLocked filters a workload's index entries by the job's parameters, driver, GPU and settings in turn. If no entry
 // is left, the error names the field that did not match and lists the measured values.
-func (x *Index) narrowLocked(all []*known, q answer.Question) (scope, error) {
+func (x *Index) narrowLocked(all []*known, q answer.Question) ([]*known, error) {
 	if len(all) == 0 {
 		if all = keep(x.allLocked(q.Origin), (*known).answers); len(all) == 0 {
-			return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep has run: submit a matrix first%s", q.Origin, x.elsewhereLocked(q))
+			return nil, answer.Refusef(answer.NotCovered, "no %s sweep has run: submit a matrix first%s", q.Origin, x.elsewhereLocked(q))
 		}
-		return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep covers workload %s; workloads covered: %s%s", q.Origin,
+		return nil, answer.Refusef(answer.NotCovered, "no %s sweep covers workload %s; workloads covered: %s%s", q.Origin,
 			q.Workload, namesOf(all, func(k *known) string { return k.group.Workload.Name }), x.elsewhereLocked(q))
 	}
 	left, err := withParams(all, q)
 	if err != nil {
-		return scope{}, err
+		return nil, err
 	}
 	underDriver := keep(left, func(k *known) bool { return q.Driver == "" || k.group.Driver == q.Driver })
 	if len(underDriver) == 0 {
-		return scope{}, answer.Refusef(answer.UnknownDriver, "driver %s is not known to any %s sweep of %s; drivers covered: %s%s", q.Driver, q.Origin, q.Workload,
+		return nil, answer.Refusef(answer.UnknownDriver, "driver %s is not known to any %s sweep of %s; drivers covered: %s%s", q.Driver, q.Origin, q.Workload,
 			namesOf(left, driverOf), x.elsewhereLocked(q))
 	}
 	if left = ofGPU(underDriver, q.GPU); len(left) == 0 {
@@ -120,24 +127,24 @@ func (x *Index) narrowLocked(all []*known, q answer.Question) (scope, error) {
 		if card, ok := cards.Lookup(q.GPU); ok {
 			hint += fmt.Sprintf("; for an estimate, name one of those and give card_memory %q", card.Name)
 		}
-		return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep covers GPU %q; GPUs covered: %s%s", q.Origin, q.GPU,
-			namesOf(underDriver, func(k *known) string { return k.group.GPU }), hint)
+		return nil, answer.Refusef(answer.NotCovered, "no %s sweep covers GPU %q; GPUs covered: %s%s", q.Origin, q.GPU,
+			namesOf(underDriver, gpuOf), hint)
 	}
 	env := proto.Cell{Env: q.Env}.ProgramEnv()
 	of := keep(left, func(k *known) bool { return k.group.ChunkSize == q.ChunkSize && maps.Equal(k.group.Env, env) })
 	if len(of) == 0 {
-		return scope{}, answer.Refusef(answer.NotCovered, "no %s sweep covers chunk size %d%s; covered: %s%s", q.Origin, q.ChunkSize, withEnv(env),
+		return nil, answer.Refusef(answer.NotCovered, "no %s sweep covers chunk size %d%s; covered: %s%s", q.Origin, q.ChunkSize, withEnv(env),
 			namesOf(left, func(k *known) string {
 				return fmt.Sprintf("chunk size %d%s", k.group.ChunkSize, withEnv(k.group.Env))
 			}), x.elsewhereLocked(q))
 	}
-	return oneOf(x.currentLocked(of), q)
+	return of, nil
 }
 
 // oneOf returns the results of the only matching index entry, or an error if several GPUs, drivers or variants match.
 func oneOf(left []*known, q answer.Question) (scope, error) {
-	if gpus := distinct(left, func(k *known) string { return k.group.GPU }); len(gpus) > 1 {
-		return scope{}, refuseSeveralGPUs(gpus...)
+	if gpus := distinct(left, gpuOf); len(gpus) > 1 {
+		return scope{}, refuseSeveralGPUs(gpus)
 	}
 	if stacks := distinct(left, func(k *known) string { return k.group.GPU + " under driver " + k.group.Driver }); len(stacks) > 1 {
 		return scope{}, answer.Refusef(answer.Ambiguous, "several GPUs or drivers are known (%s): name one with gpu and driver; the driver \"all\" gives a quota that is safe under each", strings.Join(stacks, "; "))
@@ -150,7 +157,7 @@ func oneOf(left []*known, q answer.Question) (scope, error) {
 	return usual[0].scope(q), nil
 }
 
-func refuseSeveralGPUs(names ...string) error {
+func refuseSeveralGPUs(names []string) error {
 	return answer.Refusef(answer.Ambiguous, "several GPU models are known (%s), and a quota is for one model: name one with gpu", strings.Join(names, "; "))
 }
 
@@ -188,6 +195,7 @@ func distinct(all []*known, property func(*known) string) (values []string) {
 	return slices.Compact(values)
 }
 
+func gpuOf(k *known) string    { return k.group.GPU }
 func driverOf(k *known) string { return k.group.Driver }
 
 // elsewhere returns a hint for an error message if the workload has results of another origin, for example simulated

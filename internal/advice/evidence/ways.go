@@ -21,7 +21,7 @@ func (s scope) recommend(q answer.Question, o Options) (answer.Recommendation, e
 	}
 	in := s.newQuery(q, o)
 	f, err := findBoundary(in)
-	if err != nil {
+	if err := cmp.Or(refuseMisfit(in, f), err); err != nil {
 		return answer.Recommendation{}, err
 	}
 	f.Survive = f.Survive.RoundUp(f.Step)

@@ -31,6 +31,9 @@ terms instead. --driver all gives formulas that are safe under every driver in s
 				return cli.WriteJSON(a.Out, answer)
 			}
 			a.tellMissing(answer.Missing)
+			for _, note := range answer.Notes {
+				fmt.Fprintln(a.Err, cli.Wrapped(cli.OneLine(note)))
+			}
 			if len(answer.Coefficients) == 0 {
 				fmt.Fprintln(a.Out, "no coefficients match")
 				return nil

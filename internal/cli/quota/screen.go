@@ -91,6 +91,9 @@ func (s *screen) addAmounts() {
 	} else if r.QuotaKind != proto.QuotaAllocator {
 		label, what = "minimum", "for the whole process, with the CUDA context"
 	}
+	if r.Basis == quota.BasisCoefficients || r.Basis == quota.BasisNeighbour {
+		label, what = "estimate", "which may be far from the boundary"
+	}
 	s.Field(label, fmt.Sprintf("%s, %s; %s", cli.MiB(least), what, jobspec.DescribeBasis(r)))
 	if s.q.Margin != "" && !s.q.explain {
 		s.Field("margin", r.MarginWhy)
@@ -234,6 +237,11 @@ func (s *screen) finish() error {
 		source += " (details: --explain)"
 	}
 	s.Field("source", source)
+	for _, d := range s.r.Drivers {
+		if d.KeptBy != "" {
+			s.Field("note", cli.OneLine(d.KeptBy))
+		}
+	}
 	switch command := jobspec.RunCommand(s.r); {
 	case command != "":
 		s.addRunCommand(command)

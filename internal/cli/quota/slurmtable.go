@@ -170,7 +170,7 @@ func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *j
 	for i := range f.to - f.from + 1 {
 		length := strconv.Itoa(f.from + i)
 		switch r, err := f.ask(ctx, client, length); {
-		case cli.HasCode(err, quota.OutsideDomain):
+		case cli.HasCode(err, quota.OutsideDomain, quota.NothingFits):
 			table.AddRefusal(length, err)
 		case err != nil:
 			return 0, err // of the fleet or of the question, not of this length
@@ -188,7 +188,7 @@ func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *j
 func (f slurmTable) addRanges(ctx context.Context, client *api.Client, table *jobspec.SlurmTable, ranges []string) (answered int, err error) {
 	for i, lengths := range ranges {
 		r, err := f.ask(ctx, client, lengths)
-		if cli.HasCode(err, quota.OutsideDomain, quota.NotCovered, quota.BadQuestion) || api.TookTooLong(err) {
+		if cli.HasCode(err, quota.OutsideDomain, quota.NothingFits, quota.NotCovered, quota.BadQuestion) || api.TookTooLong(err) {
 			table.AddRefusal(ranges[len(ranges)-1], err)
 			return i, nil
 		}

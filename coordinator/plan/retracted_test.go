@@ -1,0 +1,70 @@
+package plan
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// finishedView returns five recorded and certified lengths, with a memory model and formulas that were made from them.
+func finishedView(workload string) (v registry.View, records []*registry.Record) {
+	for length := 100; length <= 500; length += 100 {
+		cell := proto.Cell{Workload: proto.Workload{Name: workload}, GPU: "g", Driver: "d", SeqLen: length, Batch: 2, QuotaKind: proto.QuotaAllocator}
+		records = append(records, &registry.Record{Key: registry.Key{Origin: proto.OriginMeasured, Cell: cell.ID()}, Cell: cell, Search: proto.Search{Strategy: proto.StrategyPredict},
+			Runs:    []registry.Run{{Task: proto.TaskID(nameOf(cell)), Kind: proto.TaskRecord, Outcome: proto.OutcomePass, Trace: &proto.TraceRef{Digest: traceOf(cell), Events: 1}}},
+			Settled: &registry.Settlement{State: proto.CellCertified, Boundary: proto.Boundary{Boundary: proto.Bytes(length) * proto.MiB}}})
+	}
+	v.Records = v.Records.With(records...)
+	build := Next(v).Build[0]
+	v.Programs = map[registry.FamilyKey]*registry.Program{build.Family: {Digest: "model", Inputs: digestsOf(build.Inputs),
+		Domains: []registry.ProgramDomain{{SeqLen: proto.Range{1, 1000}, Batch: proto.Range{2, 2}}}}}
+	fit := Next(v).Fit[0]
+	set := &registry.CoefficientSet{Models: []proto.Coefficients{{Target: proto.TargetCap, Model: []byte(`{"checked":{},"inputs":"` + fit.Inputs + `"}`)}}}
+	for _, rec := range records {
+		set.Evidence = append(set.Evidence, rec.Runs[0].Task)
+	}
+	v.Coefficients = map[registry.GroupKey]*registry.CoefficientSet{fit.Key: set}
+	return v, records
+}
+
+func TestPlannerFollowsEvidenceThatIsReplacedOrGone(t *testing.T) {
+	for _, workload := range []string{"esmfold", "my:job"} {
+		finished, records := finishedView(workload)
+		var planner Planner
+		next := func(records ...*registry.Record) Actions {
+			if a := planner.Next(finished); !a.Empty() {
+				t.Fatalf("%s: a finished sweep wants %+v", workload, a)
+			}
+			v := finished
+			v.Records = registry.Records{}.With(records...)
+			return planner.Next(v)
+		}
+		again := func(change func(*registry.Record)) []*registry.Record {
+			first := *records[0]
+			first.Earlier = records[:1]
+			change(&first)
+			return slices.Concat([]*registry.Record{&first}, records[1:])
+		}
+		for _, left := range []int{4, 1} {
+			if a := next(records[:left]...); len(a.Build) != 1 || len(a.Build[0].Inputs) != left || len(a.Fit) > 0 {
+				t.Errorf("%s with %d recordings left: %+v", workload, left, a)
+			}
+		}
+		if a := next(again(func(r *registry.Record) { r.Runs, r.Settled = nil, nil })...); len(a.Issue)+len(a.Build) != 1 || len(a.Predict)+len(a.Fit) > 0 {
+			t.Errorf("%s, started afresh, must not be predicted from the old model: %+v", workload, a)
+		}
+		if a := next(again(func(r *registry.Record) { r.Runs, r.Settled = nil, &registry.Settlement{State: proto.CellCancelled} })...); !a.Empty() {
+			t.Errorf("%s, measured again and cancelled: %+v", workload, a)
+		}
+		if a := next(again(func(r *registry.Record) { r.Settled = new(*r.Settled) })...); len(a.Fit) != 1 {
+			t.Errorf("%s, measured again with the same boundary: %+v", workload, a)
+		}
+		withoutFormulas := finished
+		withoutFormulas.Coefficients = nil
+		if a := planner.Next(withoutFormulas); len(a.Fit) != 1 {
+			t.Errorf("%s, without its coefficients: %+v", workload, a)
+		}
+	}
+}
