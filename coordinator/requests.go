@@ -13,9 +13,9 @@ import (
 // sweeps all the same, where each is to have its own. It fails with a RefusedError
 // and as Registry.Propose does.
 func (c *Coordinator) add(ctx context.Context, sweep registry.AddSweep, own bool) (SubmitReply, error) {
-	for base := sweep.ID; ; {
+	for {
 		try := sweep
-		try.ID = freeID(c.registry.View(), base, own)
+		try.ID = freeID(c.registry.View(), sweep, own)
 		reply, err := c.registry.Propose(ctx, registry.Command{AddSweep: &try})
 		if err != nil {
 			return SubmitReply{}, err

@@ -61,6 +61,8 @@ type SubmitReply struct {
 	Settled int `json:"settled"`
 	// Notices are remarks on the file; they stop nothing.
 	Notices matrix.Problems `json:"notices,omitempty"`
+	// Replaced is the sweep whose rollout policy this submission has ended. A notice says so too.
+	Replaced proto.MatrixID `json:"replaced,omitempty" doc:"The sweep whose rollout policy this submission has ended."`
 	// Index is the raft index at which all this holds.
 	Index uint64 `json:"index"`
 }
@@ -100,6 +102,12 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 		return SubmitReply{}, err
 	}
 	expansion.Cells = rollout.ForInstalledTorch(c.registry.View(), r.Origin, expansion.Cells, agents)
+	previous := rollout.PolicyNamed(c.registry.View(), r.Origin, expansion.Name)
+	if r.Remeasure && previous != nil && expansion.Rollout != nil {
+		// Such a submission is often limited to one model with --set, which must not narrow the policy.
+		expansion.Rollout = nil
+		expansion.Notices = append(expansion.Notices, matrix.Problem{Message: fmt.Sprintf("the rollout policy %s stays as it is", previous.ID)})
+	}
 	sweep := registry.AddSweep{
 		ID: rollout.SweepID(r.Origin, expansion), Name: expansion.Name, Origin: r.Origin, Request: r.Request, By: r.By, Remeasure: r.Remeasure,
 		Search: expansion.Search, Source: r.Source, Set: slices.Clone(r.Set), Cells: expansion.Cells,
@@ -113,6 +121,10 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 		return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)
 	}
 	reply.Notices = expansion.Notices
+	if sweep.Rollout != nil && previous != nil && previous.ID != reply.Matrix.ID {
+		reply.Replaced = previous.ID
+		reply.Notices = append(reply.Notices, matrix.Problem{Message: describeReplacement(rollout.DescribePolicy(previous), policyOf(sweep))})
+	}
 	if made := c.registry.View().Sweeps[reply.Matrix.ID]; made != nil && made.Search.Checks < sweep.Search.Checks {
 		reply.Notices = append(reply.Notices, matrix.Problem{Message: "this sweep has no check runs, because a coordinator was older than 0.5.0 or had never been online " +
 			"when it was submitted: once all are upgraded and running, submit the matrix with --again to have its formulas checked"})
@@ -140,17 +152,36 @@ func (c *Coordinator) awaitVersions(ctx context.Context) {
 	}
 }
 
-// freeID is id, or the first of id-2, id-3, ... that is not used up: a
-// cancelled sweep stays cancelled, an order that has ended stays ended, and with
-// again every sweep stays as it is.
-func freeID(v registry.View, id proto.MatrixID, again bool) proto.MatrixID {
-	for n, try := 2, id; ; n++ {
-		sweep := v.Sweeps[try]
-		if sweep == nil || !sweep.Cancelled && !again && (sweep.Rollout == nil || !sweep.Rollout.Ended) {
-			return try
-		}
-		try = proto.MatrixID(fmt.Sprintf("%s-%d", id, n))
+// policyOf returns the rollout policy of a submission that has one.
+func policyOf(add registry.AddSweep) rollout.Policy {
+	return rollout.DescribePolicy(&registry.Sweep{Name: add.Name, Origin: add.Origin, Source: add.Source, Set: add.Set, Rollout: add.Rollout})
+}
+
+func describeReplacement(old, next rollout.Policy) string {
+	text := fmt.Sprintf("this replaces the rollout policy %s", old.Sweep.ID)
+	if old.GPU == next.GPU {
+		return text
 	}
+	return fmt.Sprintf("%s, which covered %s; the new one covers %s (to keep both, give them different names)",
+		text, rollout.DescribeCoverage(old.GPU), rollout.DescribeCoverage(next.GPU))
+}
+
+// freeID is the submission's id, or the first of id-2, id-3, ... that is not used up. A cancelled sweep stays
+// cancelled, a policy that has ended or was replaced stays so, and with again every sweep stays as it is.
+func freeID(v registry.View, add registry.AddSweep, again bool) proto.MatrixID {
+	usedUp := func(s *registry.Sweep) bool {
+		r := v.RolloutOf(s)
+		if again || s.Cancelled || r != nil && r.Ended {
+			return true
+		}
+		// On a fleet with one model, a policy for that model and one for all have the same cells.
+		return s.Standing() && add.Rollout != nil && add.Rollout.Policy != nil && rollout.DescribePolicy(s).GPU != policyOf(add).GPU
+	}
+	id := add.ID
+	for n := 2; v.Sweeps[id] != nil && usedUp(v.Sweeps[id]); n++ {
+		id = proto.MatrixID(fmt.Sprintf("%s-%d", add.ID, n))
+	}
+	return id
 }
 
 // Cancel stops a sweep and takes the tasks of cells that nobody else wants out

@@ -14,7 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Installed stands for what the registered agents have: the GPU model in
+// Installed stands for what the registered agents have: the GPU models in
 // target.gpu, the driver versions in the axis driver.
 const Installed = "installed"
 
@@ -166,8 +166,18 @@ func (s *Spec) product(sel selection, yield func(proto.Cell, combination)) {
 	for axis, values := range sel.values {
 		sel.values[axis] = slices.SortedFunc(slices.Values(values), func(a, b entry) int { return cmp.Or(a.number-b.number, strings.Compare(a.text, b.text)) })
 	}
-	cell := proto.Cell{Workload: s.Workload, GPU: s.GPU, QuotaKind: s.QuotaKind, Step: s.Step}
+	for _, t := range s.targets {
+		s.productOn(t, sel, yield)
+	}
+}
+
+// productOn is product for one GPU model. The selection's values are sorted.
+func (s *Spec) productOn(t target, sel selection, yield func(proto.Cell, combination)) {
+	cell := proto.Cell{Workload: t.workload, GPU: t.gpu, QuotaKind: s.QuotaKind, Step: s.Step}
 	for _, driver := range sel.values[driverAxis] {
+		if !t.hasDriver(driver.text) {
+			continue
+		}
 		for _, chunk := range sel.values[chunkAxis] {
 			for _, batch := range sel.values[batchAxis] {
 				for _, seqLen := range sel.values[seqLenAxis] {

@@ -33,16 +33,15 @@ func (r *reader) command(s section, at *yaml.Node) proto.Workload {
 	return proto.Workload{Name: name, Params: map[string]string{proto.ParamCommand: Installed}}
 }
 
-// resolveCommand puts the text of the command into the workload. Any agent of a GPU
-// and driver may take a task of theirs, so all of them must have the same text.
-func (r *reader) resolveCommand(spec *Spec, agents []proto.AgentInfo) {
-	if _, ok := spec.Workload.Command(); !ok {
-		return
+// resolveCommand returns the workload with the text of its command, or why there is none. Any agent of a GPU
+// and driver may take a task of theirs, so all that are asked must have the same text.
+func resolveCommand(w proto.Workload, asked, all []proto.AgentInfo) (resolved proto.Workload, why string) {
+	if _, ok := w.Command(); !ok {
+		return w, ""
 	}
-	name := spec.Workload.Name
-	asked := slices.DeleteFunc(slices.Clone(agents), func(a proto.AgentInfo) bool { return a.State == proto.AgentDraining || !spec.runsOn(a.Stack) })
+	name, others := w.Name, asked
 	if len(asked) == 0 { // its cells wait for agents to come, which will be like these
-		asked = slices.DeleteFunc(slices.Clone(agents), func(a proto.AgentInfo) bool { return a.Commands[name] == "" })
+		asked, others = slices.DeleteFunc(slices.Clone(all), func(a proto.AgentInfo) bool { return a.Commands[name] == "" }), all
 	}
 	who := map[string][]string{} // by text
 	for _, a := range asked {
@@ -53,12 +52,11 @@ func (r *reader) resolveCommand(spec *Spec, agents []proto.AgentInfo) {
 		for i, text := range texts {
 			texts[i] = fmt.Sprintf("%s has %.200s", slices.Min(who[text]), cmp.Or(text, "none"))
 		}
-		r.fail(spec.commandAt, "agents differ in the command %s (%s): start them all with the same configuration", name, strings.Join(texts[:min(3, len(texts))], "; "))
+		return w, fmt.Sprintf("agents differ in the command %s (%s): start them all with the same configuration", name, strings.Join(texts[:min(3, len(texts))], "; "))
 	case len(texts) == 0 || texts[0] == "":
-		r.fail(spec.commandAt, "no agent for these cells has the command %s: %s", name, commandAdvice(name, agents))
+		return w, fmt.Sprintf("no agent for these cells has the command %s: %s", name, commandAdvice(name, others))
 	default:
-		spec.Workload.Params[proto.ParamCommand] = texts[0]
-		r.idleAxes(spec, texts[0])
+		return proto.Workload{Name: name, Params: map[string]string{proto.ParamCommand: texts[0]}}, ""
 	}
 }
 
@@ -78,21 +76,19 @@ func commandAdvice(name string, agents []proto.AgentInfo) string {
 	return "add it under commands in their configuration, and start them again" + suggestion(name, slices.Sorted(maps.Keys(known)))
 }
 
-// runsOn reports whether the spec has cells for a stack; its drivers are resolved.
-func (s *Spec) runsOn(stack proto.Stack) bool {
-	return stack.GPU == s.GPU && slices.ContainsFunc(append([]selection{s.axes}, s.include...), func(sel selection) bool { return sel.hasDriver(stack.Driver) })
-}
-
 // idleAxes refuses several values of an axis that the command is not told: the answer
 // would be that memory does not grow with it.
-func (r *reader) idleAxes(spec *Spec, text string) {
+func (r *reader) idleAxes(spec *Spec) {
 	for axis, name := range axisNames()[:driverAxis] {
 		var values []entry
 		for _, sel := range append([]selection{spec.axes}, spec.include...) {
 			values = append(values, sel.values[axis]...)
 		}
 		other := slices.IndexFunc(values, func(e entry) bool { return e.number != values[0].number })
-		if other >= 0 && !strings.Contains(text, "{"+name+"}") {
+		if other >= 0 && slices.ContainsFunc(spec.targets, func(t target) bool {
+			text, isCommand := t.workload.Command()
+			return isCommand && !strings.Contains(text, "{"+name+"}")
+		}) {
 			r.fail(values[other].at, "%s has several values, and the command %s has no {%[1]s}: keep one value, or add it to the command", name, spec.Workload.Name)
 		}
 	}

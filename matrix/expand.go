@@ -1,12 +1,9 @@
 package matrix
 
 import (
-	"cmp"
 	"fmt"
 	"iter"
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -36,7 +33,10 @@ func Expand(source []byte, options Options) (*Expansion, error) {
 			r.leave(spec)
 		} else {
 			r.resolve(spec, options.Installed)
-			r.resolveCommand(spec, options.Agents)
+			r.dropUnusableTargets(spec, options)
+		}
+		if options.Automatic {
+			spec.allowUnknownDrivers()
 		}
 		r.judge(spec)
 	}
@@ -58,70 +58,17 @@ func (r *reader) leave(spec *Spec) {
 		r.notice(spec.commandAt, "cell ids depend on the command line in the agents' configuration, which only a fleet knows")
 	}
 	if spec.saysInstalled() {
-		r.notice(spec.axes.at, "installed stands for the GPU and the drivers of the registered agents, which only a fleet knows; each driver gets cells of its own")
+		r.notice(spec.axes.at, "installed stands for the GPU models and drivers of the registered agents, which only a fleet knows; each pair gets cells of its own")
+		spec.allowUnknownDrivers()
 	}
-	for i := range spec.exclude { // versions that the word may come to
-		spec.exclude[i].broken[driverAxis] = spec.exclude[i].broken[driverAxis] || spec.saysInstalled()
-	}
+	spec.targets = []target{{gpu: spec.GPU, workload: spec.Workload}}
 }
 
-// resolve puts the registered agents' GPU model and drivers in the place of
-// `installed`, and gives notice of what no agent has.
-func (r *reader) resolve(spec *Spec, stacks []proto.Stack) {
-	at, driversOf := cmp.Or(spec.gpuAt, spec.axes.at), map[string][]string{}
-	for _, s := range stacks {
-		driversOf[s.GPU] = append(driversOf[s.GPU], s.Driver)
+// allowUnknownDrivers lets exclude rules name drivers that the axis does not have now.
+func (s *Spec) allowUnknownDrivers() {
+	for i := range s.exclude {
+		s.exclude[i].broken[driverAxis] = true
 	}
-	models := sortedTexts(maps.Keys(driversOf))
-	switch {
-	case spec.GPU == Installed && len(models) == 0:
-		r.fail(at, "target.gpu is installed, but no agent is registered; start one, or name the model")
-		spec.GPU = ""
-	case spec.GPU == Installed && len(models) > 1:
-		r.fail(at, "target.gpu is installed, but agents have %d models; name one of %s", len(models), strings.Join(models, ", "))
-		spec.GPU = ""
-	case spec.GPU == Installed:
-		spec.GPU = models[0]
-	case spec.GPU != "":
-		spec.GPU = r.matchGPU(at, spec.GPU, models)
-	}
-	drivers := sortedTexts(slices.Values(driversOf[spec.GPU]))
-	r.drivers("axes.driver", spec.GPU, &spec.axes, drivers)
-	for _, rules := range [][]selection{spec.exclude, spec.include} {
-		for i := range rules {
-			r.drivers("driver", spec.GPU, &rules[i], drivers)
-		}
-	}
-}
-
-// drivers resolves the driver versions of one selection. An unknown GPU leaves
-// them unresolved.
-func (r *reader) drivers(name, gpu string, sel *selection, installed []string) {
-	if gpu == "" {
-		sel.broken[driverAxis] = true
-	}
-	if sel.values[driverAxis] == nil || sel.broken[driverAxis] {
-		return
-	}
-	var resolved []entry
-	for _, e := range sel.values[driverAxis] {
-		switch {
-		case e.text == Installed && len(installed) == 0:
-			r.fail(e.at, "%s is installed, but no registered agent has the GPU %s; start one, or name the version", name, gpu)
-			sel.broken[driverAxis] = true
-		case e.text == Installed:
-			for _, version := range installed {
-				resolved = append(resolved, entry{at: e.at, text: version})
-			}
-		default:
-			if len(installed) > 0 && !slices.Contains(installed, e.text) {
-				r.notice(e.at, "no registered agent has driver %s on the GPU %s (there is %s); its cells wait until one comes online",
-					e.text, gpu, strings.Join(installed, ", "))
-			}
-			resolved = append(resolved, e)
-		}
-	}
-	sel.values[driverAxis] = r.distinct(name, resolved)
 }
 
 // sortedTexts returns each text once, without the empty one.
@@ -191,12 +138,17 @@ func (r *reader) combine(spec *Spec) []proto.Cell {
 // within returns total plus the size of a product, and reports the step over
 // the limit.
 func (r *reader) within(spec *Spec, sel selection, total int, what string) int {
-	size := 1
-	for _, values := range sel.values {
+	size := spec.countStacks(sel)
+	if len(spec.targets) == 0 { // that is an error already, and the size may be another
+		size = len(sel.values[driverAxis])
+	}
+	for axis, values := range sel.values {
 		if size > HardMaxCells {
 			break // more than any limit already; multiplying on could overflow
 		}
-		size *= max(len(values), 1)
+		if axis != driverAxis {
+			size *= max(len(values), 1)
+		}
 	}
 	if total += size; total > spec.MaxCells {
 		more := fmt.Sprint(total)

@@ -89,7 +89,7 @@ type FileESMFold2 struct {
 
 // FileTarget is the hardware that the sweep is for.
 type FileTarget struct {
-	// The GPU model as NVML names it, for example NVIDIA H200; default installed, the one model that the registered agents have.
+	// The GPU model as NVML names it, for example NVIDIA H200; default installed, every model that the registered agents have.
 	GPU string `json:"gpu,omitempty"`
 }
 

@@ -25,6 +25,9 @@ type Options struct {
 	Set []string
 	// Agents are the registered agents, which have the text of a workload.command.
 	Agents []proto.AgentInfo
+	// Automatic is set when a rollout policy expands its matrix for one GPU model. Exclude rules may then name
+	// drivers that this model lacks, and the agents must be able to enforce the quota.
+	Automatic bool
 }
 
 // Spec is a matrix file that was read and found good, before `installed` is
@@ -56,6 +59,7 @@ type layout struct {
 	axes      selection
 	exclude   []selection
 	include   []selection
+	targets   []target
 }
 
 // NeedsInstalled reports whether cells of the spec depend on which agents are

@@ -7,9 +7,13 @@ const maxText = 64 << 20
 
 // weigh reports a sweep whose cells carry more text than coordinators keep.
 func (r *reader) weigh(spec *Spec, cells int) {
-	each := len(spec.Workload.Name)
-	for name, value := range spec.Workload.Params {
-		each += len(name) + len(value)
+	each := 0
+	for _, t := range spec.targets {
+		size := len(t.workload.Name)
+		for name, value := range t.workload.Params {
+			size += len(name) + len(value)
+		}
+		each = max(each, size)
 	}
 	variables := 0
 	for _, sel := range append([]selection{spec.axes}, spec.include...) {

@@ -68,6 +68,10 @@ type Report struct {
 	// running one from going on; the coordinator that answers fills them in.
 	Submitted time.Time `json:"submitted,omitzero"`
 	Waits     []Wait    `json:"waits,omitempty"`
+	// By is the name of the submitter's token, and PolicyGPU the one GPU model that the sweep's rollout policy is
+	// limited to, if any. The coordinator that answers fills them in.
+	By        string `json:"by,omitempty" doc:"The name of the submitter's token."`
+	PolicyGPU string `json:"policy_gpu,omitempty" doc:"The one GPU model that the sweep's rollout policy covers; absent if it covers all."`
 	// Runs is absent unless the sweep is running.
 	Runs RunProgress `json:"runs,omitzero"`
 	// Checks counts the check runs, which follow the cells and are not among them.

@@ -11,26 +11,29 @@ type Rollout struct {
 	// Ended is whether the standing order was cancelled after its own cells had
 	// settled; their results stay.
 	Ended bool `json:"ended,omitempty"`
+	// ReplacedBy is the later submission of the same name whose policy took this one's place. It is not stored:
+	// answers fill it in, and set Ended with it.
+	ReplacedBy MatrixID `json:"replaced_by,omitempty" doc:"The later sweep whose policy took the place of this one."`
 	// Trigger is nil for a sweep that a person submitted.
 	Trigger *RolloutTrigger `json:"trigger,omitempty"`
 	// Verdict is nil until the sweep has settled and was compared.
 	Verdict *SweepVerdict `json:"verdict,omitempty"`
 	// Acknowledged is nil until an operator has closed the rollout.
-	Acknowledged *Acknowledgement `json:"acknowledged,omitempty"`
+	Acknowledged *Acknowledgement `json:"acknowledged,omitempty" doc:"Absent until an operator has acknowledged the rollout."`
 }
 
 // Acknowledgement records that an operator has dealt with a rollout.
 type Acknowledgement struct {
 	// By is the name of the operator's token, if the fleet has tokens.
-	By string `json:"by,omitempty"`
+	By string `json:"by,omitempty" doc:"The name of the operator's token."`
 	// At is the time of the log entry.
-	At time.Time `json:"at"`
+	At time.Time `json:"at" doc:"When the rollout was acknowledged."`
 }
 
 // RolloutPolicy is the rollout section of a matrix file.
 type RolloutPolicy struct {
 	// MaxPerDay is how many sweeps the coordinator may submit by itself for
-	// this matrix within 24 hours.
+	// this matrix on one GPU model within 24 hours.
 	MaxPerDay int `json:"max_per_day"`
 	// Margin is the difference that does not matter, Confidence the rate at
 	// which verdicts should hold.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -87,13 +88,17 @@ func (s *server) registerSweeps(h huma.API) {
 			if !ok {
 				return nil, s.problemOf(coordinator.ErrUnknownSweep)
 			}
-			report.Role, report.Submitted = at.Role, view.Sweeps[report.Matrix.ID].Submitted
+			sweep := view.Sweeps[report.Matrix.ID]
+			report.Role, report.Submitted, report.By, report.Rollout = at.Role, sweep.Submitted, sweep.By, view.RolloutOf(sweep)
+			if sweep.Standing() {
+				report.PolicyGPU = rollout.DescribePolicy(sweep).GPU
+			}
 			report.Missing = s.missing.ofSweep(view, report)
 			quota.Adviser{View: view, Index: &s.subjects}.Remark(report.Cells)
 			if report.State == registry.SweepRunning {
-				report.Runs = s.tally.Runs(view, view.Sweeps[report.Matrix.ID], time.Now())
+				report.Runs = s.tally.Runs(view, sweep, time.Now())
 			}
-			_, checks := view.CheckProgress(view.Sweeps[report.Matrix.ID])
+			_, checks := view.CheckProgress(sweep)
 			report.Waits = waits.of(ctx, report.State == registry.SweepRunning || len(checks) > 0, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
 				if report.State != registry.SweepRunning {
 					return coordinator.Unserved(report.Origin, checks, agents)

@@ -74,8 +74,9 @@ func (t *Term) Forget() { t.memory = newMemory() }
 
 type memory struct {
 	// orders names the orders and stacks of the last look at which nothing was
-	// left to be done.
+	// left to be done, and sweeps are those of that look.
 	orders string
+	sweeps map[proto.MatrixID]*registry.Sweep
 	// told are the refusals and delays that the log has.
 	told map[string]bool
 	// judged are the sweeps that had settled at the last comparison.
@@ -117,12 +118,12 @@ func (t *Term) StartSweeps(ctx context.Context) error {
 	byOrder := make([][]newStack, len(orders))
 	for i, order := range orders {
 		byOrder[i] = newStacks(order.Origin, agents)
-		fmt.Fprintln(&seen, order.ID, len(view.Sweeps))
+		fmt.Fprintln(&seen, order.ID)
 		for _, n := range byOrder[i] {
 			fmt.Fprintln(&seen, n.stack.GPU, n.stack.Driver, n.stack.CUDA, n.stack.Torch, n.commands())
 		}
 	}
-	if seen.String() == t.orders {
+	if seen.String() == t.orders && registry.Same(view.Sweeps, t.sweeps) {
 		return nil
 	}
 	for i, order := range orders {
@@ -136,7 +137,7 @@ func (t *Term) StartSweeps(ctx context.Context) error {
 	}
 	t.orders = ""
 	if done {
-		t.orders = seen.String()
+		t.orders, t.sweeps = seen.String(), view.Sweeps
 	}
 	return nil
 }
@@ -161,12 +162,14 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 		return err
 	})
 	switch {
+	case errors.Is(err, errCancelled):
+		return true, nil
 	case err != nil:
 		return refuse(err)
 	case add == nil:
 		return !waits, nil
 	}
-	if most := order.Rollout.Policy.MaxPerDay; startedToday(view, order, t.Now()) >= most {
+	if most := order.Rollout.Policy.MaxPerDay; startedToday(view, order, n.stack.GPU, t.Now()) >= most {
 		if t.once("held" + text) {
 			t.metrics.sweeps.WithLabelValues(sweepHeld).Inc()
 			log.Warn("automatic sweep postponed: the rollout policy has reached its daily limit", "max_per_day", most)

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -39,8 +40,8 @@ func standingOrders(v registry.View) []*registry.Sweep {
 type newStack struct {
 	stack proto.Stack
 	agent proto.AgentID
-	// peers are the agents of its GPU and driver: one for each set of commands, by
-	// that set as text.
+	// peers are the agents of its GPU and driver: one for each set of commands and
+	// kinds of quota, by that set as text.
 	peers map[string]proto.AgentInfo
 }
 
@@ -59,7 +60,7 @@ func newStacks(origin proto.Origin, agents []proto.AgentInfo) []newStack {
 				peers[pool] = map[string]proto.AgentInfo{}
 			}
 			if a.State != proto.AgentDraining {
-				peers[pool][fmt.Sprintf("%q", a.Commands)] = a
+				peers[pool][fmt.Sprintf("%q %q", a.Commands, a.QuotaKinds)] = a
 			}
 			out = append(out, newStack{a.Stack, a.ID, peers[pool]})
 		}
@@ -83,7 +84,7 @@ const mostExpansions = 64
 // of is an order's matrix with the cells of one stack alone; they are none where
 // the order is about another GPU. Nobody may change it.
 func (x *expansions) of(order *registry.Sweep, n newStack, all []newStack) (*matrix.Expansion, error) {
-	options := matrix.Options{Set: order.Set, Agents: slices.Collect(maps.Values(n.peers))}
+	options := matrix.Options{Set: order.Set, Automatic: true, Agents: slices.Collect(maps.Values(n.peers))}
 	for _, other := range all {
 		if other.stack.GPU == n.stack.GPU { // the model may be `installed` too
 			options.Installed = append(options.Installed, other.stack)
@@ -110,8 +111,8 @@ func (x *expansions) of(order *registry.Sweep, n newStack, all []newStack) (*mat
 }
 
 // due is the sweep that a standing order asks for on a new stack; nil when the
-// order has nothing for that stack, or everything was asked for already: by
-// this order or by anybody, and also when that was cancelled. Which other agents
+// order has nothing for that stack, or everything was asked for already. Cells that were
+// cancelled are asked for again, unless their sweep had the order's name. Which other agents
 // are there changes neither its cells nor its id. waits is whether that may
 // change without a new stack: cells are still in work.
 func (x *expansions) due(v registry.View, order *registry.Sweep, n newStack, all []newStack) (add *registry.AddSweep, waits bool, err error) {
@@ -126,14 +127,40 @@ func (x *expansions) due(v registry.View, order *registry.Sweep, n newStack, all
 		return nil, true, nil
 	}
 	cells, newTorch := tieToTorch(v, order.Origin, e.Cells, n.stack)
-	if known(v, order.Origin, cells) {
+	switch missing, cancelled := findMissing(v, order, cells); {
+	case !missing && cancelled == "":
 		return nil, false, nil
+	case !missing:
+		return nil, false, fmt.Errorf("the sweep %s %w; to run it after all, submit the matrix again", cancelled, errCancelled)
 	}
 	trigger := &proto.RolloutTrigger{Kind: proto.TriggerNewStack, Of: order.ID, Stack: &n.stack, Agent: n.agent, NewTorch: newTorch}
 	add = &registry.AddSweep{Name: order.Name, Origin: order.Origin, Search: e.Search, Source: order.Source,
 		Set: append(slices.Clone(order.Set), "target.gpu="+n.stack.GPU, "axes.driver="+n.stack.Driver), Cells: cells, Rollout: &proto.Rollout{Trigger: trigger}}
 	add.ID = SweepID(order.Origin, &matrix.Expansion{Name: e.Name, Search: e.Search, Cells: cells})
 	return add, false, nil
+}
+
+// errCancelled is returned for a stack whose sweep an operator has stopped.
+var errCancelled = errors.New("was cancelled")
+
+// findMissing reports whether a cell has no result and nobody is working on it. Cells that were cancelled in a
+// sweep of the order's name do not count, and cancelled names such a sweep.
+func findMissing(v registry.View, order *registry.Sweep, cells []proto.Cell) (missing bool, cancelled proto.MatrixID) {
+	for _, c := range cells {
+		record := v.Records.Get(registry.Key{Origin: order.Origin, Cell: c.ID()})
+		if record == nil {
+			return true, ""
+		}
+		if settled := record.InForce().Settled; settled == nil || settled.State != proto.CellCancelled {
+			continue
+		}
+		own := slices.IndexFunc(record.Sweeps, func(id proto.MatrixID) bool { return v.Sweeps[id] != nil && v.Sweeps[id].Name == order.Name })
+		if own < 0 {
+			return true, ""
+		}
+		cancelled = record.Sweeps[own]
+	}
+	return false, cancelled
 }
 
 // inWork reports whether a cell has not settled yet; all must be known.
@@ -148,11 +175,16 @@ func known(v registry.View, origin proto.Origin, cells []proto.Cell) bool {
 	return !slices.ContainsFunc(cells, func(c proto.Cell) bool { return v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}) == nil })
 }
 
-// startedToday counts the sweeps that an order has started within a day.
-func startedToday(v registry.View, order *registry.Sweep, now time.Time) int {
+// startedToday counts the sweeps that an order has started on a GPU model within a day. Each model has GPUs of
+// its own, so a driver that reaches many models at once holds none of them back.
+func startedToday(v registry.View, order *registry.Sweep, gpu string, now time.Time) int {
 	n := 0
 	for _, s := range v.Sweeps {
-		if t := Trigger(s); t != nil && t.Kind == proto.TriggerNewStack && s.Name == order.Name && s.Origin == order.Origin && now.Sub(s.Submitted) < rolloutDay {
+		t := Trigger(s)
+		if t == nil || t.Kind != proto.TriggerNewStack || t.Stack == nil || t.Stack.GPU != gpu {
+			continue
+		}
+		if s.Name == order.Name && s.Origin == order.Origin && now.Sub(s.Submitted) < rolloutDay {
 			n++
 		}
 	}

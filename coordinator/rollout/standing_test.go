@@ -98,12 +98,15 @@ func TestStartedToday(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	order := &registry.Sweep{Name: "nightly", Origin: proto.OriginMeasured, Rollout: &proto.Rollout{Policy: &proto.RolloutPolicy{}}}
 	started := *order
-	started.Submitted, started.Rollout = now.Add(-time.Hour), &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: proto.TriggerNewStack}}
+	started.Submitted, started.Rollout = now.Add(-time.Hour), &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: proto.TriggerNewStack, Stack: &proto.Stack{GPU: gpu}}}
 	v := registry.View{Sweeps: map[proto.MatrixID]*registry.Sweep{"order": order, "started": &started}}
-	if n := startedToday(v, order, now); n != 1 {
+	if n := startedToday(v, order, gpu, now); n != 1 {
 		t.Errorf("%d started today", n)
 	}
-	if n := startedToday(v, order, now.Add(25*time.Hour)); n != 0 {
+	if n := startedToday(v, order, gpu, now.Add(25*time.Hour)); n != 0 {
 		t.Errorf("%d started today, tomorrow", n)
+	}
+	if n := startedToday(v, order, "NVIDIA L4", now); n != 0 {
+		t.Errorf("%d started today on another model", n)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -20,6 +21,12 @@ type Summary struct {
 	Rollout   *proto.Rollout  `json:"rollout,omitempty"`
 	// GPU is the model that the cells run on. Several are separated by commas.
 	GPU string `json:"gpu,omitempty"`
+	// Driver lists the cells' drivers in the same way. It and the rest are set only in a SweepList.
+	Driver string `json:"driver,omitempty"`
+	// Trigger says in a few words why the sweep ran, like "new driver 590.44". It is empty for a plain submission.
+	Trigger string `json:"trigger,omitempty" doc:"Why the sweep ran, in a few words."`
+	// By is the name of the submitter's token. It is empty without tokens, and for a sweep that the fleet started.
+	By string `json:"by,omitempty" doc:"The name of the submitter's token."`
 }
 
 // SweepList is every sweep, the newest first; empty, never nil, for none.
@@ -31,8 +38,64 @@ func (t *Tally) SweepList(v View) []Summary {
 		return cmp.Or(cmp.Compare(b.Index, a.Index), strings.Compare(string(a.ID), string(b.ID)))
 	})
 	list := make([]Summary, 0, len(sweeps))
+	next := map[policyName]proto.MatrixID{}
 	for _, sweep := range sweeps {
-		list = append(list, t.Summary(v, sweep))
+		s := t.Summary(v, sweep)
+		if sweep.hasPolicy() {
+			s.Rollout = sweep.rolloutBefore(next[sweep.policyName()])
+			next[sweep.policyName()] = sweep.ID
+		}
+		var drivers []string
+		for _, on := range v.StacksOf(sweep) {
+			drivers = append(drivers, on.Driver)
+		}
+		slices.Sort(drivers)
+		s.Driver, s.By = strings.Join(slices.Compact(drivers), ", "), sweep.By
+		if s.Trigger = s.DescribeTrigger(); sweep.Remeasured && s.Trigger == "" {
+			s.Trigger = "measured again"
+		}
+		list = append(list, s)
 	}
 	return list
+}
+
+// StacksOf counts a sweep's cells by GPU model and driver. The cells are sorted, so it reads only a few of them.
+func (v View) StacksOf(s *Sweep) (stacks []StackCells) {
+	cell := func(id proto.CellID) proto.Cell { return v.Records.Get(Key{Origin: s.Origin, Cell: id}).Cell }
+	for rest := s.Cells; len(rest) > 0; {
+		first := cell(rest[0])
+		n := sort.Search(len(rest), func(i int) bool {
+			c := cell(rest[i])
+			return c.GPU != first.GPU || c.Driver != first.Driver
+		})
+		stacks, rest = append(stacks, StackCells{first.GPU, first.Driver, n}), rest[n:]
+	}
+	return stacks
+}
+
+// DescribeTrigger says what the sweep has to do with a rollout: it set a policy, or a new stack started it.
+func (s Summary) DescribeTrigger() string {
+	r := s.Rollout
+	if r == nil {
+		return ""
+	}
+	switch t := r.Trigger; {
+	case r.ReplacedBy != "":
+		return "policy, replaced"
+	case r.Policy != nil && (r.Ended || s.State == SweepCancelled):
+		return "policy, ended"
+	case r.Policy != nil:
+		return "rollout policy"
+	case t == nil:
+		return ""
+	case t.Kind != proto.TriggerNewStack || t.Stack == nil:
+		return "repeat of " + string(t.Of)
+	case t.NewTorch || t.Repeats > 0:
+		return "new torch " + t.Stack.Torch
+	case r.Verdict == nil:
+		return "driver " + t.Stack.Driver
+	case r.Verdict.From.GPU == r.Verdict.To.GPU:
+		return "new driver " + t.Stack.Driver
+	}
+	return "new card"
 }

@@ -74,6 +74,43 @@ func (s *Sweep) Standing() bool {
 	return s.Rollout != nil && s.Rollout.Policy != nil && !s.Rollout.Ended && !s.Cancelled
 }
 
+// policyName is what a policy has in common with those that it replaces.
+type policyName struct {
+	origin proto.Origin
+	name   string
+}
+
+func (s *Sweep) policyName() policyName { return policyName{s.Origin, s.Name} }
+
+func (s *Sweep) hasPolicy() bool { return s.Rollout != nil && s.Rollout.Policy != nil }
+
+// RolloutOf returns a sweep's Rollout as answers show it: a policy that a later one has replaced is marked as ended.
+func (v View) RolloutOf(s *Sweep) *proto.Rollout {
+	if !s.Standing() {
+		return s.Rollout
+	}
+	var next *Sweep
+	for _, t := range v.Sweeps {
+		if t.hasPolicy() && t.policyName() == s.policyName() && t.Index > s.Index && (next == nil || t.Index < next.Index) {
+			next = t
+		}
+	}
+	if next == nil {
+		return s.Rollout
+	}
+	return s.rolloutBefore(next.ID)
+}
+
+// rolloutBefore is RolloutOf, given the next sweep of the same name that has a policy, or "".
+func (s *Sweep) rolloutBefore(next proto.MatrixID) *proto.Rollout {
+	if next == "" || !s.Standing() {
+		return s.Rollout
+	}
+	rollout := *s.Rollout
+	rollout.Ended, rollout.ReplacedBy = true, next
+	return &rollout
+}
+
 // endOrderLocked ends the standing order of a sweep that has settled.
 func (m *Machine) endOrderLocked(known *Sweep) {
 	rollout := *known.Rollout

@@ -1,0 +1,152 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/matrix"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Policy is a rollout policy that is in force.
+type Policy struct {
+	// Sweep is the submission that set the policy. Cancelling it ends the policy.
+	Sweep    proto.MatrixRef `json:"sweep" doc:"The submission that set the policy."`
+	Origin   proto.Origin    `json:"origin"`
+	Workload string          `json:"workload"`
+	// GPU is the matrix's target.gpu. It is empty if the policy covers every model, also those that come later.
+	GPU string `json:"gpu,omitempty" doc:"The one GPU model that the policy covers; absent if it covers all."`
+	proto.RolloutPolicy
+	Submitted time.Time `json:"submitted"`
+	By        string    `json:"by,omitempty" doc:"The name of the submitter's token."`
+}
+
+// DescribePolicy returns the policy that a sweep was submitted with. The sweep must have one.
+func DescribePolicy(s *registry.Sweep) Policy {
+	p := Policy{Sweep: proto.MatrixRef{Name: s.Name, ID: s.ID}, Origin: s.Origin, RolloutPolicy: *s.Rollout.Policy, Submitted: s.Submitted, By: s.By}
+	// A file that this build cannot read is listed among the blocked sweeps, with the reason.
+	if spec, err := matrix.Parse([]byte(s.Source), matrix.Options{Set: s.Set}); err == nil {
+		p.Workload = spec.Workload.Name
+		if spec.GPU != matrix.Installed {
+			p.GPU = spec.GPU
+		}
+	}
+	return p
+}
+
+// Covers reports whether the policy applies to a GPU model, named as its driver names it.
+func (p Policy) Covers(origin proto.Origin, gpu string) bool {
+	return p.Origin == origin && (p.GPU == "" || cards.SameGPU(p.GPU, gpu))
+}
+
+// DescribeCoverage names the GPU models that a policy with this target covers.
+func DescribeCoverage(gpu string) string {
+	if gpu == "" {
+		return "every GPU model"
+	}
+	return "only the " + gpu
+}
+
+// PolicyNamed returns the sweep whose policy is in force for a matrix name, or nil.
+func PolicyNamed(v registry.View, origin proto.Origin, name string) *registry.Sweep {
+	for _, s := range standingOrders(v) {
+		if s.Origin == origin && s.Name == name {
+			return s
+		}
+	}
+	return nil
+}
+
+// Policies lists the rollout policies and their blocked sweeps. It repeats the leader's checks on a view, so every
+// coordinator gives the same answer. The zero value is ready, and is safe for concurrent use.
+type Policies struct {
+	mu         sync.Mutex // guards the rest
+	expansions expansions
+	// inForce and covered hold for these sweeps.
+	sweeps  map[proto.MatrixID]*registry.Sweep
+	inForce []Policy
+	covered map[model]bool
+}
+
+// model is a GPU model of one origin.
+type model struct {
+	origin proto.Origin
+	gpu    string
+}
+
+// InForce lists the policies that are in force, the oldest first.
+func (p *Policies) InForce(v registry.View) []Policy {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.updateLocked(v)
+	return slices.Clone(p.inForce)
+}
+
+// Covers reports whether a policy in force covers a GPU model. It takes one look-up while the sweeps stay the same.
+func (p *Policies) Covers(v registry.View, origin proto.Origin, gpu string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.updateLocked(v)
+	covered, known := p.covered[model{origin, gpu}]
+	if !known {
+		covered = slices.ContainsFunc(p.inForce, func(policy Policy) bool { return policy.Covers(origin, gpu) })
+		p.covered[model{origin, gpu}] = covered
+	}
+	return covered
+}
+
+func (p *Policies) updateLocked(v registry.View) {
+	if p.covered != nil && registry.Same(p.sweeps, v.Sweeps) {
+		return
+	}
+	p.sweeps, p.inForce, p.covered = v.Sweeps, []Policy{}, map[model]bool{}
+	for _, s := range standingOrders(v) {
+		p.inForce = append(p.inForce, DescribePolicy(s))
+	}
+}
+
+// Blocked is a sweep that a rollout policy should start, but has not.
+type Blocked struct {
+	Policy proto.MatrixID `json:"policy"`
+	Stack  proto.Stack    `json:"stack"`
+	Reason string         `json:"reason"`
+}
+
+// String says which policy is blocked on which stack, and why.
+func (b Blocked) String() string {
+	return fmt.Sprintf("The rollout policy %s has not swept the %s (driver %s, torch %s): %s.",
+		b.Policy, b.Stack.GPU, b.Stack.Driver, cmp.Or(b.Stack.Torch, "unknown"), b.Reason)
+}
+
+// Blocked lists the sweeps that are due on the stacks of these agents.
+func (p *Policies) Blocked(v registry.View, agents []proto.AgentInfo, now time.Time) []Blocked {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	out := []Blocked{}
+	for _, order := range standingOrders(v) {
+		stacks := newStacks(order.Origin, agents)
+		for _, n := range stacks {
+			add, _, err := p.expansions.due(v, order, n, stacks)
+			if err == nil && add == nil {
+				continue
+			}
+			if err == nil {
+				_, err = registry.Gate(registry.Command{AddSweep: add}, v.Members)
+			}
+			reason := "the sweep should start within a minute; if it does not, the leader's log says why"
+			if most := order.Rollout.Policy.MaxPerDay; err != nil {
+				reason = strings.Join(strings.Fields(err.Error()), " ")
+			} else if startedToday(v, order, n.stack.GPU, now) >= most {
+				reason = fmt.Sprintf("it has reached its max_per_day of %d for this model; wait, or submit the matrix yourself", most)
+			}
+			out = append(out, Blocked{order.ID, n.stack, reason})
+		}
+	}
+	return out
+}
