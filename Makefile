@@ -23,7 +23,6 @@ FUZZJOBS  ?= 2
 PYTHON    ?= python3
 SEED      ?= 1
 N         ?= 10000
-MUTANTS   ?= 200
 ARCH      ?= $(shell go env GOHOSTARCH)
 NFPM      ?= go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.43.0
 GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
@@ -53,19 +52,19 @@ wheel: build ## only the wheel, with both programs and the Python client, in dis
 	python3 deploy/package/wheel.py dist/root/usr/bin dist "$$(deploy/package/version "$$(bin/fleetctl version | cut -d ' ' -f 2)")" $(ARCH)
 
 # The packages that take longest start first, so that the others run meanwhile.
-test: ## vet, and every test but the long ones, whole fleets included; no GPU, no Docker
-	$(FASTGC) go vet -tags long,nightly,gpu ./...
+test: ## every test but the long ones, whole fleets included; no GPU, no Docker
 	. .ci/env; go test -vet=off $(TESTFLAGS) ./cmd/fleetctl ./internal/fleet/devfleet ./queue/natsq ./...
 
 test-long: ## the long tests: fleets while their parts die, the web UI in Chromium, real torch
 	@.ci/long long $(TESTFLAGS)
 
-nightly: ## the random and the very slow checks: fuzzing, chaos, planted faults, thousands of simulated fleets, the race detector, old torch; also STAGES="fuzz race"
+nightly: ## the random and the very slow checks: fuzzing, chaos, thousands of simulated fleets, the race detector, old torch; also STAGES="fuzz race"
 	@.ci/nightly $(STAGES)
 
-mutants: ## plant MUTANTS (200, or all) faults in the code that decides a cap, and count those that the tests catch; also SEED=n ONLY=path
-	@. .ci/env; go test -vet=off -tags long -run '^TestConfined' -bench Mutants -benchtime 1x -timeout 0 ./internal/check/mutants \
-		-args -seed $(SEED) -faults $(MUTANTS:all=0) -only '$(ONLY)'
+# Gremlins limits each test run to a multiple of the first one's time, so that one must not come from the cache.
+mutants: ## plant faults in the package PKG=./dir with gremlins, and list those that its tests miss
+	. .ci/env; GOFLAGS="$$GOFLAGS -count=1" go run github.com/go-gremlins/gremlins/cmd/gremlins@v0.6.0 \
+		unleash --timeout-coefficient 20 --output-statuses lct '$(or $(PKG),$(error name a package, as in PKG=./internal/backoff))'
 
 vulncheck: ## look for known vulnerabilities with govulncheck; needs its database, or a copy as VULNDB=url
 	$(FASTGC) go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 $(if $(VULNDB),-db '$(VULNDB)') ./cmd/...
@@ -73,9 +72,7 @@ vulncheck: ## look for known vulnerabilities with govulncheck; needs its databas
 test-gpu: ## the tests that need this machine's GPU; PYTHON needs torch and transformers
 	PYTHON='$(PYTHON)' go test -tags gpu -count=1 -p 1 -timeout 30m $$(grep -rl '^//go:build gpu' --include='*_test.go' . | xargs dirname | sort -u)
 
-check: ## formatting, then `test`
-	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "run gofmt -w on:" $$unformatted >&2; exit 1; fi
-	@$(MAKE) --no-print-directory test
+check: lint test ## `lint`, then `test`
 
 race: ## the tests of concurrent code, and each process that they start, under the race detector; needs a C compiler
 	@.ci/race $(RACEFLAGS)
@@ -142,10 +139,10 @@ chaos: ## 200 cells while processes are killed, paused and cut off at random, an
 	@go test -tags long,nightly -count=1 -timeout 10m -v -run '^(TestChaos|TestFailover)$$' ./internal/fleet/devfleet \
 		-args -chaos $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) | grep -v '^=== '
 
-lint: ## the house rules alone, with what they counted
-	go test -v ./internal/check/lint
+lint: ## golangci-lint, which includes gofmt, vet and staticcheck; also PKG=./dir/...
+	@.ci/golangci-lint $(PKG)
 
-linters: ## staticcheck, ruff, mypy, C warnings, clang-format and actionlint, in the versions that .ci/linters installs; promtool
+linters: ## `lint`, ruff, mypy, C warnings, clang-format and actionlint, in the versions that .ci/linters installs; promtool
 	@.ci/linters
 	@.ci/alerts
 

@@ -1,9 +1,5 @@
-// Package lint owns the house rules as tests: layers, who may import which
-// module, sizes, documentation, and what product code never does. It holds no
-// product code and refuses taste; a rule that a machine cannot decide belongs
-// in a review.
-//
-// A finding that has to stay is a line with its reason in exceptions_test.go,
-// and a line that no longer excuses anything fails as well. Start reading at
-// tree_test.go (what is read), then the rule that failed.
+// Package lint holds the checks of the repository that no linter has: that the
+// manual's links, names and quotes are true, that each dependency has a reason,
+// and that packages with goroutines look for leaks. It has only tests. The other
+// rules for Go code are in .golangci.yml.
 package lint

@@ -24,16 +24,12 @@ func TestPagesAreShort(t *testing.T) {
 func TestNamedPagesExist(t *testing.T) {
 	tree := load(t)
 	named := regexp.MustCompile(`(?:^|[^\w/])(docs/[\w/-]+\.md)`)
-	look := func(file, text string) {
+	for file, text := range tree.texts {
 		for _, m := range named.FindAllStringSubmatch(text, -1) {
 			if tree.texts[m[1]] == "" {
 				t.Errorf("%s names %s, which is not there", file, m[1])
 			}
 		}
-	}
-	tree.each(func(_ *pkg, s *source) { look(s.path, string(s.text)) })
-	for file, text := range tree.texts {
-		look(file, text)
 	}
 }
 
@@ -62,11 +58,9 @@ func TestLinkedHeadingsExist(t *testing.T) {
 func TestStandstillsAreQuoted(t *testing.T) {
 	tree := load(t)
 	var product strings.Builder
-	tree.each(func(_ *pkg, s *source) {
-		if !s.test {
-			product.Write(s.text)
-		}
-	})
+	for _, text := range tree.product() {
+		product.WriteString(text)
+	}
 	rows := regexp.MustCompile("(?m)^\\| `([^|]+)` \\|").FindAllStringSubmatch(tree.texts["docs/operate.md"], -1)
 	if len(rows) < 5 {
 		t.Fatalf("only %d rows", len(rows))

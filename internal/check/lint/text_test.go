@@ -17,30 +17,22 @@ var unwanted = []struct {
 }{
 	{regexp.MustCompile(`(^|[^\w./~-])/(work|home|Users|root|mnt)/\w`), "a path of somebody's machine"},
 	{regexp.MustCompile(`(?i)\bGOPROXY *[:?]?= *['"]?https?://|\bGONOSUMDB\b|--?index-url|\b(artifactory|nexus)[.-]\w+\.\w`), "a package registry's address; the defaults are public"},
-	{regexp.MustCompile(`\b(TODO|FIXME|XXX|HACK)\b`), "a note to do something; do it, or open an issue"},
+	{regexp.MustCompile(`(^|[^\w|])(TODO|FIXME|XXX|HACK)\b`), "a note to do something; do it, or open an issue"},
 	{regexp.MustCompile(`(?m)^(<<<<<<<|>>>>>>>) `), "a merge conflict"},
 }
 
 func TestTexts(t *testing.T) {
-	var found []finding
-	look := func(file, text string) {
+	for file, text := range load(t).texts {
+		if path.Dir(file) == "internal/check/lint" {
+			continue
+		}
 		for _, u := range unwanted {
 			if at := u.pattern.FindStringIndex(text); at != nil {
 				line := 1 + strings.Count(text[:at[0]], "\n")
-				found = append(found, finding{file, file + ":" + itoa(line), u.what + ": " + strings.TrimSpace(text[at[0]:at[1]])})
+				t.Errorf("%s:%d: %s: %s", file, line, u.what, strings.TrimSpace(text[at[0]:at[1]]))
 			}
 		}
 	}
-	tree := load(t)
-	tree.each(func(p *pkg, s *source) {
-		if p.dir != "internal/check/lint" {
-			look(s.path, string(s.text))
-		}
-	})
-	for file, text := range tree.texts {
-		look(file, text)
-	}
-	judge(t, ruleText, found)
 }
 
 var (
@@ -52,16 +44,6 @@ var (
 	closedSet  = regexp.MustCompile(`(?m)^\t(?:Outcome|Cell|Origin|Quota)\w+ +(Outcome|CellState|Origin|QuotaKind) += "(\w+)"`)
 	quotedPath = regexp.MustCompile("`([\\w.-]+(?:/[\\w.<>*-]*)+)`")
 )
-
-func (t *tree) documents() map[string]string {
-	docs := make(map[string]string)
-	for file, text := range t.texts {
-		if path.Ext(file) == ".md" {
-			docs[file] = text
-		}
-	}
-	return docs
-}
 
 // TestDocumentLinks: a link to a file of ours leads to a file, and nothing
 // points to a line, which moves.
@@ -128,17 +110,17 @@ func TestGlossary(t *testing.T) {
 	tree := load(t)
 	glossary := tree.texts["docs/glossary.md"]
 	members := 0
-	tree.each(func(p *pkg, s *source) {
-		if p.dir != "proto" || s.test {
-			return
+	for file, text := range tree.product() {
+		if path.Dir(file) != "proto" {
+			continue
 		}
-		for _, m := range closedSet.FindAllStringSubmatch(string(s.text), -1) {
+		for _, m := range closedSet.FindAllStringSubmatch(text, -1) {
 			members++
 			if !strings.Contains(glossary, "`"+m[2]+"`") {
 				t.Errorf("docs/glossary.md does not explain %s %q", strings.ToLower(m[1]), m[2])
 			}
 		}
-	})
+	}
 	if members < 25 {
 		t.Errorf("found only %d members of closed sets in proto", members)
 	}

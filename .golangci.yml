@@ -1,0 +1,208 @@
+# The rules for Go code. `make lint` runs them on everything, and `.ci/golangci-lint ./agent/...` on some packages.
+# For an exception, end the line with `//nolint:LINTER // the reason`, or add it to the list at the end of this file.
+version: "2"
+
+run:
+  build-tags: [long, nightly, gpu]
+  allow-parallel-runners: true
+
+issues:
+  max-issues-per-linter: 0
+  max-same-issues: 0
+  uniq-by-line: false
+
+formatters:
+  enable: [gofmt]
+
+linters:
+  default: none
+  enable: [depguard, forbidigo, funlen, gochecknoinits, govet, nolintlint, reassign, revive, sloglint, staticcheck, unused]
+
+  settings:
+    # Every rule whose `files` match a file applies to it. A `pkg` is a prefix, unless it ends in $.
+    # Within one list, no prefix may contain another: depguard would check only the longer one.
+    depguard:
+      rules:
+        # The layers, from the bottom: base packages, other pure packages, services and adapters, wiring.
+        base:
+          list-mode: lax
+          files: ["${base-path}/{proto,allocator,fit,deploy}/*.go", "!$test"]
+          allow: [github.com/oomfleet/oomfleet/proto, github.com/oomfleet/oomfleet/internal/cache]
+          deny:
+            - {pkg: github.com/oomfleet/oomfleet/, desc: nearly every package imports this one}
+        pure:
+          files:
+            - "${base-path}/{proto,allocator,fit,matrix}/**"
+            - "${base-path}/storage/{registry,trace/snapshot}/**"
+            - "${base-path}/agent/{outcome,probe,recorder,runner}/**"
+            - "${base-path}/coordinator/{diff,measured,plan,quota,replay,rollout/diff}/*.go"
+            - "${base-path}/internal/{advice,backoff,cache,lazyregexp,plaintext,table}/**"
+            - "${base-path}/internal/job/{memorymodel,memprofile,recording}/**"
+            - "!${base-path}/internal/advice/builtin/*.go"
+            - "!$test"
+          deny:
+            - {pkg: context, desc: &io "a pure package does no I/O; take the data as an argument"}
+            - {pkg: log/slog, desc: *io}
+            - {pkg: net$, desc: *io}
+            - {pkg: net/http$, desc: *io}
+            - {pkg: os$, desc: *io}
+            - {pkg: os/exec, desc: *io}
+            - {pkg: syscall, desc: *io}
+            - {pkg: github.com/oomfleet/oomfleet/coordinator$, desc: &service a pure package imports no service}
+            - {pkg: github.com/oomfleet/oomfleet/coordinator/api, desc: *service}
+            - {pkg: github.com/oomfleet/oomfleet/coordinator/dispatch, desc: *service}
+            - {pkg: github.com/oomfleet/oomfleet/coordinator/predict, desc: *service}
+            - {pkg: github.com/oomfleet/oomfleet/coordinator/rollout$, desc: *service}
+            - {pkg: github.com/oomfleet/oomfleet/coordinator/web, desc: *service}
+        below-coordinator:
+          files: ["${base-path}/{agent,allocator,fit,matrix,queue,storage}/**", "!$test"]
+          deny:
+            - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: "the coordinator imports this package, or talks to it through the queue"}
+        job:
+          list-mode: lax
+          files: ["${base-path}/internal/job/**", "!$test"]
+          allow: [github.com/oomfleet/oomfleet/coordinator/replay]
+          deny:
+            - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: measuring one job needs no fleet; import internal/advice}
+        # Only wiring chooses adapters and starts things. Services and adapters know each other through interfaces.
+        not-wiring:
+          list-mode: lax
+          files:
+            - $all
+            - "!${base-path}/{cmd,internal/check,internal/cli,internal/fleet,internal/test}/**"
+            - "!${base-path}/internal/{advice/builtin,job/measure,job/vary}/*.go"
+            - "!$test"
+          allow: [github.com/oomfleet/oomfleet/internal/fleet/metric]
+          deny:
+            - {pkg: github.com/oomfleet/oomfleet/agent$, desc: &wiring "only commands and internal/fleet import this; declare an interface"}
+            - {pkg: github.com/oomfleet/oomfleet/agent/child, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/agent/gpu, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/agent/sim, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/internal/advice/builtin, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/internal/fleet/, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/internal/job/measure, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/internal/job/sandbox, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/internal/job/vary, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/internal/job/virtualgpu, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/queue/natsq, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/storage/raftnode, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/storage/trace/dir, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/storage/trace/s3x, desc: *wiring}
+        not-commands:
+          list-mode: lax
+          files: [$all, "!${base-path}/{cmd,internal/check,internal/cli,internal/test}/**", "!$test"]
+          allow: [github.com/oomfleet/oomfleet/internal/cli/exitcode]
+          deny:
+            - {pkg: github.com/oomfleet/oomfleet/internal/cli, desc: &cli move what you need out of the command line}
+            - {pkg: github.com/spf13/, desc: *cli}
+            - {pkg: github.com/vbauerster/mpb, desc: *cli}
+        commands:
+          list-mode: lax
+          files: ["${base-path}/internal/cli/**", "!$test"]
+          allow: [github.com/oomfleet/oomfleet/internal/cli/exitcode, github.com/oomfleet/oomfleet/internal/cli/quotaflags]
+          deny:
+            - {pkg: github.com/oomfleet/oomfleet/internal/cli/, desc: only main imports a group of commands}
+        product:
+          files: [$all, "!${base-path}/internal/{check,test}/**", "!${base-path}/**test/*.go", "!${base-path}/queue/memq/*.go", "!$test"]
+          deny:
+            - {pkg: testing, desc: &tests only tests import this}
+            - {pkg: github.com/oomfleet/oomfleet/internal/check/, desc: *tests}
+            - {pkg: github.com/oomfleet/oomfleet/internal/test/, desc: *tests}
+            - {pkg: github.com/anishathalye/porcupine, desc: *tests}
+            - {pkg: github.com/chromedp/, desc: *tests}
+            - {pkg: go.uber.org/goleak, desc: *tests}
+            - {pkg: pgregory.net/rapid, desc: *tests}
+        # Each of these libraries stays behind one package, so that it can be replaced in one place.
+        libraries:
+          files:
+            - $all
+            - "!${base-path}/{agent/gpu,coordinator/api,fit,queue/natsq,storage/raftnode,storage/trace,storage/trace/s3x}/*.go"
+            - "!${base-path}/internal/{atomicfile,fleet/natsserver,fleet/s3server,job/sandbox,table}/*.go"
+            - "!${base-path}/internal/{check,test}/**"
+            - "!$test"
+          deny:
+            - {pkg: github.com/danielgtaylor/huma, desc: use coordinator/api}
+            - {pkg: github.com/ebitengine/purego, desc: use agent/gpu}
+            - {pkg: github.com/google/renameio, desc: use internal/atomicfile}
+            - {pkg: github.com/hashicorp/, desc: use storage/raftnode}
+            - {pkg: github.com/landlock-lsm/, desc: use internal/job/sandbox}
+            - {pkg: github.com/minio/, desc: use storage/trace/s3x}
+            - {pkg: github.com/nats-io/nats-server, desc: use internal/fleet/natsserver}
+            - {pkg: github.com/nats-io/nats.go, desc: use queue/natsq}
+            - {pkg: github.com/parquet-go/, desc: use storage/trace}
+            - {pkg: github.com/versity/, desc: use internal/fleet/s3server}
+            - {pkg: github.com/xuri/excelize, desc: use internal/table}
+            - {pkg: gonum.org/, desc: use fit}
+        everywhere:
+          files: [$all]
+          deny:
+            - {pkg: expvar, desc: use the Prometheus registry that is passed in}
+            - {pkg: io/ioutil, desc: use io and os}
+            - {pkg: log$, desc: use the slog.Logger that is passed in}
+            - {pkg: plugin, desc: it needs cgo}
+            - {pkg: unsafe, desc: only bindings to C and to the kernel need it}
+
+    forbidigo:
+      analyze-types: true
+      forbid:
+        - {pattern: '^time\.Sleep$', msg: "wait for an event, a timer with a context, or a virtual clock"}
+        - {pattern: '^testing\.\w+\.Skip(f|Now)?$', msg: a test that cannot run must fail}
+        - {pattern: '^context\.(Background|TODO)$', msg: "take the caller's context, or context.WithoutCancel of it"}
+        - {pattern: '^fmt\.Print(f|ln)?$', msg: write to the writer that is passed in}
+        - {pattern: '^time\.(Now|Since|After|NewTimer|NewTicker)$', msg: a pure package takes the time as an argument}
+        - {pattern: '^rand\.(N$|Int|Uint|Float|Norm|Exp|Perm|Shuffle|Read)', msg: a pure package draws from a fixed seed}
+
+    funlen: {lines: 80, statements: -1}
+
+    nolintlint: {require-explanation: true, require-specific: true}
+
+    reassign: {patterns: [".*"]}
+
+    revive:
+      rules:
+        - {name: argument-limit, arguments: [5], exclude: [TEST]} # four, and a context
+        - {name: file-length-limit, arguments: [{max: 400}], exclude: [TEST]}
+        - name: exported # types and variables
+          arguments: [disable-stuttering-check, disable-checks-on-constants, disable-checks-on-functions, disable-checks-on-methods]
+        - {name: package-comments}
+        - {name: package-naming, arguments: [{skip-collision-with-go-std: true}]}
+
+    sloglint: {static-msg: true, msg-style: lowercased, no-mixed-args: false}
+
+    # What the staticcheck program checks by default.
+    staticcheck:
+      checks: [all, -QF*, -ST1000, -ST1003, -ST1016, -ST1020, -ST1021, -ST1022, -ST1023]
+
+  exclusions:
+    rules:
+      # Where the rules do not apply.
+      - {linters: [funlen, reassign], path: '_test\.go$'}
+      - {linters: [forbidigo], path: '_test\.go$|test/|^internal/check/', text: 'context\.|fmt\.Print|a pure package'}
+      - {linters: [forbidigo], path: ^cmd/, text: 'context\.'}
+      - linters: [forbidigo]
+        path-except: ^(proto|allocator|fit|matrix|storage/registry|agent/outcome|coordinator/(measured|plan|quota|replay|rollout/diff)|internal/advice|internal/job/(memorymodel|memprofile|recording))/
+        text: a pure package
+      - {linters: [revive], text: should be of the form} # one comment may describe a group of names
+
+      # These files bind to NVML and to seccomp, for which x/sys has no wrappers.
+      - {linters: [depguard], path: ^(agent/gpu/gpu_test|internal/job/sandbox/seccomp)\.go, text: "'unsafe'"}
+      # The NVML structs need all fields of the C ones.
+      - {linters: [unused], path: ^agent/gpu/nvml\.go, text: field}
+      # net/http takes no other logger for its server's errors.
+      - {linters: [depguard], path: ^storage/trace/s3x/s3x_test\.go, text: "'log'"}
+      # A bad pattern must fail the tests, even if no test uses it.
+      - {linters: [depguard], path: ^internal/lazyregexp/, text: "'testing'"}
+      # nats-server's logger and raft's Dial pass no context.
+      - {linters: [forbidigo], path: ^(internal/fleet/natsserver/logger|storage/raftnode/stream)\.go, text: 'context\.'}
+      # It hands on the raft library's own messages.
+      - {linters: [sloglint], path: ^storage/raftnode/logger\.go}
+      # Every program that makes a sandbox must also be its helper, on the main thread.
+      - {linters: [gochecknoinits], path: ^internal/job/sandbox/helper\.go}
+      # The S3 server prints a banner that no option turns off.
+      - {linters: [reassign], path: ^internal/fleet/s3server/, text: Stdout}
+
+      # Findings in files that are older than these checks.
+      - {linters: [staticcheck], path: ^coordinator/(plan/lesson|window_test)\.go, text: SA4006}
+      - {linters: [staticcheck], path: ^internal/fleet/devfleet/failover_test\.go, text: SA1026}
+      - {linters: [staticcheck], path: ^storage/trace/s3x/stall_internal_test\.go, text: ST1008}
+      - {linters: [unused], path: ^(fit/compare|internal/fleet/devfleet/world)_test\.go, text: rounding|logged}
