@@ -72,7 +72,10 @@ linters:
             - "!${base-path}/{cmd,internal/check,internal/cli,internal/fleet,internal/test}/**"
             - "!${base-path}/internal/{advice/builtin,job/measure,job/vary}/*.go"
             - "!$test"
-          allow: [github.com/oomfleet/oomfleet/internal/fleet/metric]
+          allow:
+            - github.com/oomfleet/oomfleet/internal/fleet/certs
+            - github.com/oomfleet/oomfleet/internal/fleet/health
+            - github.com/oomfleet/oomfleet/internal/fleet/metric
           deny:
             - {pkg: github.com/oomfleet/oomfleet/agent$, desc: &wiring "only commands and internal/fleet import this; declare an interface"}
             - {pkg: github.com/oomfleet/oomfleet/agent/child, desc: *wiring}
