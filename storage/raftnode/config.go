@@ -54,6 +54,9 @@ type Config struct {
 	// member's is refused. Without TLS, whoever reaches the port can write to
 	// the registry.
 	TLS *tls.Config
+	// CurrentTLS, if not nil, is asked for each new connection in place of TLS, so that
+	// certificates can be replaced.
+	CurrentTLS func() *tls.Config
 	// Heartbeat is how long a follower waits for its leader before it calls
 	// an election; 0 is 250 ms, at which a crashed leader is replaced within
 	// about half a second. Slow disks or far machines want more.

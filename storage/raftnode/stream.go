@@ -19,9 +19,9 @@ import (
 // leave some open, with a goroutine each, until the other side goes away.
 type stream struct {
 	net.Listener
-	advertised net.Addr    // what the others know this server by
-	tls        *tls.Config // for dialing; nil for none
-	accept     *tls.Config // the same for accepting, see serverTLS
+	advertised net.Addr           // what the others know this server by
+	tls        func() *tls.Config // for dialing; returns nil for none
+	accept     func() *tls.Config // the same for accepting, see serverTLS
 	ctx        context.Context
 	stop       context.CancelFunc
 	status     atomic.Pointer[func(context.Context, uint64) nodeStatus] // nil until the node is open
@@ -42,16 +42,20 @@ func listen(cfg Config) (*stream, error) {
 		}
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s := &stream{Listener: listener, advertised: listener.Addr(), tls: cfg.TLS, ctx: ctx, stop: stop, conns: map[net.Conn]bool{}}
+	s := &stream{Listener: listener, advertised: listener.Addr(), tls: cfg.CurrentTLS, ctx: ctx, stop: stop, conns: map[net.Conn]bool{}}
 	if own := cfg.own(); own.RaftAddr != "" {
 		s.advertised = address(own.RaftAddr)
 	}
-	s.accept = serverTLS(cfg.TLS, func() []string {
+	if s.tls == nil {
+		s.tls = func() *tls.Config { return cfg.TLS }
+	}
+	memberHosts := func() []string {
 		if hosts := s.hosts.Load(); hosts != nil {
 			return (*hosts)()
 		}
 		return hostsOf(cfg, s.advertised)
-	})
+	}
+	s.accept = func() *tls.Config { return serverTLS(s.tls(), memberHosts) }
 	return s, nil
 }
 
@@ -74,8 +78,8 @@ func (s *stream) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	_ = conn.SetDeadline(time.Now().Add(ioTimeout)) // on a connection that has ended already its reader sees that
-	if s.accept != nil {
-		conn = tls.Server(conn, s.accept)
+	if secure := s.accept(); secure != nil {
+		conn = tls.Server(conn, secure)
 	}
 	return s.track(conn, true)
 }
@@ -86,8 +90,8 @@ func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 	defer cancel()
 	var dialer net.Dialer
 	dial := dialer.DialContext
-	if s.tls != nil {
-		dial = (&tls.Dialer{NetDialer: &dialer, Config: s.tls}).DialContext
+	if secure := s.tls(); secure != nil {
+		dial = (&tls.Dialer{NetDialer: &dialer, Config: secure}).DialContext
 	}
 	conn, err := dial(ctx, "tcp", string(address))
 	if err != nil {
