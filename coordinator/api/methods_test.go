@@ -73,6 +73,7 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 		},
 		"Status":             func(ctx context.Context) error { return only(client.Status(ctx)) },
 		"LeaderStatus":       func(ctx context.Context) error { return only(client.LeaderStatus(ctx)) },
+		"Health":             func(ctx context.Context) error { return only(client.Health(ctx)) },
 		"QueueWarnings":      func(ctx context.Context) error { return only(client.QueueWarnings(ctx)) },
 		"Coefficients":       func(ctx context.Context) error { return only(client.Coefficients(ctx, q("origin=measured"))) },
 		"CoefficientHistory": func(ctx context.Context) error { return only(client.CoefficientHistory(ctx, q("revision=1"))) },

@@ -3,19 +3,17 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"strings"
 	"sync"
 )
 
-// peerStatus asks another coordinator about itself, with the caller's authorization.
-// The status is empty where it refuses.
-func (s *server) peerStatus(ctx context.Context, base, authorization string) (Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, fleetTimeout)
-	defer cancel()
-	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(base, "/")+"/v1/status?hashes=false", nil)
+// askPeer reads a document from another coordinator, with the caller's authorization.
+func (s *server) askPeer(ctx context.Context, base, path, authorization string, document any) error {
+	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(base, "/")+path, nil)
 	if err != nil {
-		return Status{}, err
+		return err
 	}
 	ask.Header.Set(hopHeader, s.ID)
 	if authorization != "" && (s.Peers.Insecure || private(ask.URL)) {
@@ -23,14 +21,28 @@ func (s *server) peerStatus(ctx context.Context, base, authorization string) (St
 	}
 	answer, err := s.proxy.Do(ask)
 	if err != nil {
-		return Status{}, err
+		return err
 	}
 	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
+	if answer.StatusCode == http.StatusOK {
+		return json.NewDecoder(answer.Body).Decode(document)
+	}
+	refusal := &Problem{Message: answer.Status}
+	if answer.StatusCode == http.StatusNotFound {
+		refusal.Message = "it runs an older version"
+		return refusal
+	}
+	_ = json.NewDecoder(answer.Body).Decode(refusal) // else the status says it
+	return refusal
+}
+
+// peerStatus asks another coordinator about itself. The status is empty where it refuses.
+func (s *server) peerStatus(ctx context.Context, base, authorization string) (status Status, err error) {
+	ctx, cancel := context.WithTimeout(ctx, fleetTimeout)
+	defer cancel()
+	if err = s.askPeer(ctx, base, "/v1/status?hashes=false", authorization, &status); errors.As(err, new(*Problem)) {
 		return Status{}, nil
 	}
-	var status Status
-	err = json.NewDecoder(answer.Body).Decode(&status)
 	return status, err
 }
 

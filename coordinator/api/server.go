@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -77,6 +78,9 @@ type Deps struct {
 	Watch WatchLimits
 	// Metrics is served at /metrics.
 	Metrics http.Handler
+	// Monitor has the checks of NATS, the trace store and the certificates. New adds the
+	// API's own to it. It may be nil.
+	Monitor *health.Monitor
 	// Tokens say who may ask; nil lets everybody.
 	Tokens *Tokens
 	// Peers is how this coordinator reaches the leader; its token is not used,
@@ -115,6 +119,7 @@ func New(deps Deps) (http.Handler, error) {
 	describeTokens(&config)
 	h := humago.New(mux, config)
 	s.registerStatus(h)
+	s.registerHealth(h)
 	s.registerSweeps(h)
 	s.registerQuota(h)
 	s.registerTraces(h, mux)

@@ -5,136 +5,83 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
-	"time"
+	"sync"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// healthTimeout limits each check, so that a broken service does not hold up the page.
-const healthTimeout = 4 * time.Second
-
-// The states of a part of the fleet. The page shows each as a word and a colour.
+// The states of a part of the fleet, beside the severities of findings.
 const (
-	good     = "good"
-	doubtful = "warning"
-	failing  = "failing"
+	good    = "good"
+	unknown = "unknown"
 )
 
-// healthData is the state of the coordinators, of the services that they use, and of the work.
+// healthData is the fleet's findings, and a tile for each of its parts.
 type healthData struct {
+	api.Health
 	Parts   []partHealth
 	Members []api.ClusterMember
-	Waits   []proto.Wait
 }
 
 type partHealth struct{ Name, State, Detail string }
 
-func (p partHealth) unless(err error) partHealth {
-	if err != nil {
-		p.State, p.Detail = failing, err.Error()
-	}
-	return p
-}
-
-// within calls ask with a time limit of its own.
-func within[T any](r *http.Request, ask func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), healthTimeout)
-	defer cancel()
-	return ask(ctx)
-}
-
 func (s *site) health(r *http.Request, client *api.Client) (any, error) {
-	sweeps, err := client.Sweeps(r.Context())
+	ctx, cancel := context.WithTimeout(r.Context(), api.HealthTimeout)
+	defer cancel()
+	sweeps, err := client.Sweeps(ctx)
 	if err != nil { // sends a caller without a token to the sign-in form
 		return nil, err
 	}
-	cluster, clusterErr := within(r, client.Cluster)
-	agents, queueErr := within(r, client.Agents)
-	store, storeErr := within(r, func(ctx context.Context) (partHealth, error) { return checkStore(ctx, client) })
-
-	// Only the leader writes, so only it knows of a service that answers but refuses data.
-	status, _ := within(r, client.LeaderStatus) // the coordinators' part shows a missing leader
-	for _, trouble := range status.Troubles {
-		wait := trouble.Wait()
-		if err := fmt.Errorf("%s: %s; %s", wait.Message, wait.Detail, wait.Advice); trouble.Part == "queue" {
-			queueErr = err
-		} else {
-			storeErr = err
-		}
+	// These two only add figures. If they fail, a finding says why.
+	var cluster api.ClusterStatus
+	var agents api.AgentList
+	var asking sync.WaitGroup
+	figures, stop := context.WithTimeout(ctx, health.CheckTimeout)
+	defer stop()
+	asking.Go(func() { cluster, _ = client.Cluster(figures) })
+	asking.Go(func() { agents, _ = client.Agents(figures) })
+	found, err := client.Health(ctx)
+	asking.Wait()
+	if err != nil {
+		return nil, err
 	}
-	d := healthData{Members: cluster.Members}
-	queued := 0
-	for _, sweep := range sweeps.Sweeps {
-		if sweep.State != registry.SweepRunning {
-			continue
-		}
-		queued += sweep.Counts.Running + sweep.Counts.Pending
-		progress, _ := within(r, func(ctx context.Context) (api.SweepProgress, error) { return client.Progress(ctx, sweep.Matrix.ID) })
-		d.Waits = append(d.Waits, progress.Waits...)
-	}
-	queue := partHealth{"Queue (NATS)", good, fmt.Sprintf("Cells that wait or run: %d.", queued)}
-	var warnings []string
-	if queueErr == nil {
-		if warnings, err = within(r, client.QueueWarnings); err != nil {
-			warnings = []string{"not every NATS server answered in time: run fleetctl config check"}
-		}
-	}
-	// A small fleet has one server by choice. If that kept the page yellow, nobody would notice a fault.
-	warnings = slices.DeleteFunc(warnings, func(warning string) bool { return strings.HasPrefix(warning, "NATS is a single server") })
-	for _, warning := range warnings {
-		queue.Detail += " Warning: " + warning + "."
-	}
-	if len(d.Waits)+len(warnings) > 0 {
-		queue.State = doubtful
-	}
-	d.Parts = []partHealth{judgeCluster(cluster).unless(clusterErr), queue.unless(queueErr), store.unless(storeErr), judgeAgents(agents.Agents)}
-	return d, nil
+	return healthData{found, healthTiles(found.Findings, cluster, agents.Agents, sweeps.Sweeps), cluster.Members}, nil
 }
 
-func judgeCluster(c api.ClusterStatus) partHealth {
-	p := partHealth{"Coordinators", good, fmt.Sprintf("%d of %d answer. The registry accepts writes, and can lose %d more.", c.Answering, c.Voters, c.MayLose)}
-	switch {
-	case c.Leader == "":
-		p.State, p.Detail = failing, "There is no leader, so the registry accepts no writes."
-	case c.MayLose == 0:
-		p.State, p.Detail = doubtful, fmt.Sprintf("%d of %d answer. If one more fails, the registry accepts no writes.", c.Answering, c.Voters)
-	case c.Answering < c.Voters:
-		p.State = doubtful
+// healthTiles gives each part the state of its worst finding. The findings' words stand in the list only.
+func healthTiles(findings []api.Finding, cluster api.ClusterStatus, agents []proto.AgentInfo, sweeps []registry.Summary) []partHealth {
+	tile := func(part, name, figures, whenGood string) partHealth {
+		for _, f := range findings { // failures come first
+			if f.Part == part {
+				return partHealth{name, f.Severity, figures}
+			}
+		}
+		return partHealth{name, good, figures + whenGood}
 	}
-	if c.Alarm {
-		p.State, p.Detail = failing, p.Detail+" The copies of the registry differ: run fleetctl cluster status."
-	}
-	return p
-}
-
-func judgeAgents(agents []proto.AgentInfo) partHealth {
-	count := map[proto.AgentState]int{}
+	states := map[proto.AgentState]int{}
 	for _, a := range agents {
-		count[a.State]++
+		states[a.State]++
 	}
-	p := partHealth{"Agents", good, fmt.Sprintf("%d busy, %d idle, %d draining, %d in quarantine.",
-		count[proto.AgentBusy], count[proto.AgentIdle], count[proto.AgentDraining], count[proto.AgentQuarantined])}
-	switch {
-	case count[proto.AgentBusy]+count[proto.AgentIdle] == 0:
-		p.State, p.Detail = failing, "No agent takes work. "+p.Detail
-	case count[proto.AgentQuarantined] > 0:
-		p.State = doubtful
+	unfinished := 0
+	for _, sweep := range sweeps {
+		if sweep.State == registry.SweepRunning {
+			unfinished += sweep.Counts.Running + sweep.Counts.Pending
+		}
 	}
-	return p
-}
-
-func checkStore(ctx context.Context, client *api.Client) (partHealth, error) {
-	const name = "Trace store"
-	list, err := client.Traces(ctx, "")
-	if err != nil || len(list.Traces) == 0 {
-		return partHealth{name, doubtful, "It was not checked, as it holds no trace yet."}, err
+	agentsTile := tile(health.PartAgents, "Agents", fmt.Sprintf("%d online: %d busy, %d idle.", len(agents), states[proto.AgentBusy], states[proto.AgentIdle]), "")
+	if slices.ContainsFunc(findings, func(f api.Finding) bool { return f.Kind == health.QueueDown }) {
+		agentsTile.State, agentsTile.Detail = unknown, "They are listed through NATS."
 	}
-	content, err := client.Trace(ctx, list.Traces[0].Ref.Digest)
-	if err == nil {
-		err = content.Close()
+	return []partHealth{
+		tile(health.PartCoordinators, "Coordinators", fmt.Sprintf("%d of %d answer, and %d more can fail.", cluster.Answering, cluster.Voters, cluster.MayLose), ""),
+		tile(health.PartQueue, "Queue (NATS)", "", "Every server answers."),
+		tile(health.PartTraces, "Trace store", "", "It answers."),
+		agentsTile,
+		tile(health.PartSweeps, "Sweeps", fmt.Sprintf("Cells that wait or run: %d.", unfinished), ""),
+		tile(health.PartCertificates, "Certificates", "", "None expires soon."),
+		tile(health.PartBackups, "Backups", "", "None is overdue."),
 	}
-	return partHealth{name, good, "A trace was opened just now."}, err
 }

@@ -1,41 +1,35 @@
-package web
+package web_test
 
 import (
-	"errors"
+	"context"
 	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 )
 
-func TestHealthShowsFailures(t *testing.T) {
-	views := parseViews()
-	data := healthData{Members: []api.ClusterMember{{Why: "connection refused"}},
-		Parts: []partHealth{judgeCluster(api.ClusterStatus{Alarm: true}), partHealth{"Queue (NATS)", good, "working"}.unless(errors.New("<timeout>"))}}
-	var page strings.Builder
-	if err := views["health"].Execute(&page, frame{Data: data}); err != nil {
-		t.Fatal(err)
-	}
-	for text, want := range map[string]bool{"There is no leader": true, "copies of the registry differ": true,
-		"no answer: connection refused": true, "failing</span></h2><p>&lt;timeout&gt;": true, "working": false, "good": false} {
-		if strings.Contains(page.String(), text) != want {
-			t.Errorf("the page has %q: %t", text, !want)
-		}
+func nodeWithFindings(t *testing.T, findings ...health.Finding) *node {
+	return newNode(t, false, func(deps *api.Deps) {
+		deps.Monitor = &health.Monitor{}
+		deps.Monitor.Add(func(context.Context) health.Report { return health.Report{Findings: findings} })
+	})
+}
+
+func TestHealthOfAHealthyFleet(t *testing.T) {
+	nodeWithFindings(t).shows("/fleet", "Nothing needs attention", `Queue (NATS) <span class="badge good">`, "wait or run: 0")
+}
+
+func TestHealthListsEachFindingOnce(t *testing.T) {
+	dead := health.New(health.QueueServerDown, "b", "queue at <b> does not answer", "start it")
+	n := nodeWithFindings(t, dead, dead, health.New(health.StoreDown, "", "the store is full", ""))
+	n.shows("/fleet", `Queue (NATS) <span class="badge warning">`, `Trace store <span class="badge failing">`, `Backups <span class="badge good">`)
+	page := n.ask("GET", "/fleet", "", nil).body
+	if strings.Count(page, "queue at &lt;b&gt; does not answer") != 1 || strings.Index(page, "the store is full") > strings.Index(page, "queue at") {
+		t.Errorf("want the failure first, and the dead server once:\n%s", page)
 	}
 }
 
-func TestHealthWarnsBeforeItFails(t *testing.T) {
-	idle, sick := proto.AgentInfo{State: proto.AgentIdle}, proto.AgentInfo{State: proto.AgentQuarantined}
-	for want, parts := range map[string][]partHealth{
-		good:     {judgeAgents([]proto.AgentInfo{idle}), judgeCluster(api.ClusterStatus{Leader: "a", Voters: 3, Answering: 3, MayLose: 1})},
-		doubtful: {judgeAgents([]proto.AgentInfo{idle, sick}), judgeCluster(api.ClusterStatus{Leader: "a", Voters: 3, Answering: 2})},
-		failing:  {judgeAgents([]proto.AgentInfo{sick}), judgeAgents(nil), judgeCluster(api.ClusterStatus{Voters: 3, Answering: 1})},
-	} {
-		for _, p := range parts {
-			if p.State != want {
-				t.Errorf("%+v, want %s", p, want)
-			}
-		}
-	}
+func TestHealthDoesNotCallAgentsGoodWithoutNATS(t *testing.T) {
+	nodeWithFindings(t, health.New(health.QueueDown, "", "NATS is down", "")).shows("/fleet", `Agents <span class="badge unknown">`)
 }

@@ -1,11 +1,9 @@
 package web_test
 
 import (
-	"context"
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -98,31 +96,4 @@ func TestSweepSaysHowDriversDiffer(t *testing.T) {
 	n.settle(before, proto.GiB)
 	n.settle(after, proto.GiB+2*proto.MiB)
 	n.shows("/sweeps/s1", "against 580.1: boundaries &#43;2 MiB, whole process not compared", "1026 MiB")
-}
-
-func TestHealthSaysWhatItChecked(t *testing.T) {
-	newNode(t, false).shows("/fleet", "has no cluster", "Queue (NATS)", "good", "wait or run: 0", "Trace store", "not checked")
-}
-
-type agentLister = api.Agents
-
-// clusteredQueue is a queue that can check its servers, as natsq can.
-type clusteredQueue struct {
-	agentLister
-	warnings []string
-}
-
-func (q clusteredQueue) Warnings(context.Context) []string { return q.warnings }
-
-func TestHealthWarnsOfADeadNATSServer(t *testing.T) {
-	for state, warnings := range map[string][]string{"good": nil, "warning": {"queue at nats://b:4222 does not answer"}} {
-		n := newNode(t, false, func(deps *api.Deps) { deps.Agents = clusteredQueue{deps.Agents, warnings} })
-		n.shows("/fleet", append([]string{`Queue (NATS) <span class="badge ` + state + `">`}, warnings...)...)
-	}
-}
-
-func TestHealthAcceptsASingleNATSServer(t *testing.T) {
-	single := []string{"NATS is a single server, and sweeps wait while it is down: use a cluster of three"}
-	n := newNode(t, false, func(deps *api.Deps) { deps.Agents = clusteredQueue{deps.Agents, single} })
-	n.shows("/fleet", `Queue (NATS) <span class="badge good">`)
 }

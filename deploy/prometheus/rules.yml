@@ -1,9 +1,17 @@
 # Alerts on an OOMFleet, one for each thing that a person must look at. Load it
 # with rule_files in prometheus.yml; the coordinators and agents serve /metrics
-# (docs/operate.md). Checked by: promtool check rules, promtool test rules.
+# (docs/operate.md). fleetctl cluster status describes each finding in words.
+# The rules expect one fleet in a Prometheus. Checked by: promtool check rules, promtool test rules.
 groups:
   - name: oomfleet
     rules:
+      - alert: OOMFleetUnreachable
+        expr: absent(oomfleet_leader)
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: Prometheus reaches no coordinator, so no other alert can fire
+          do: check the coordinators, their certificates and the token of Prometheus
       - alert: OOMFleetNoLeader
         expr: sum(oomfleet_leader) < 1
         for: 1m
@@ -12,14 +20,14 @@ groups:
           summary: The cluster has no leader, so sweeps are paused
           do: fleetctl cluster status shows which coordinators are unreachable
       - alert: OOMFleetQueueGone
-        expr: min(oomfleet_queue_answers) == 0
+        expr: min(oomfleet_queue_answers) == 0 or max(oomfleet_findings{kind="queue_down"}) > 0
         for: 2m
         labels: {severity: page}
         annotations:
           summary: A coordinator cannot reach NATS
           do: check that NATS is running; agents keep their results until it is back
       - alert: OOMFleetPartRefuses
-        expr: max by (part) (oomfleet_part_refuses) == 1
+        expr: max by (part) (oomfleet_part_refuses) == 1 unless on () max(oomfleet_findings{kind=~"queue_down|store_down"}) > 0
         for: 5m
         labels: {severity: page}
         annotations:
@@ -45,16 +53,115 @@ groups:
         annotations:
           summary: A coordinator is unreachable; another failure may cost the quorum
           do: restart it, or replace it
-      - alert: OOMFleetRolloutChanged
-        expr: max by (origin) (oomfleet_sweeps_compared{verdict="changed"} - oomfleet_sweeps_compared{verdict="changed"} offset 1h) > 0
+      - alert: OOMFleetQueueServerDown
+        expr: max(oomfleet_findings{kind="queue_server_down"}) > 0
+        for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: A new driver or torch version changed GPU memory use
-          do: run fleetctl matrix diff NAME to see by how much, and which jobs no longer fit
+          summary: A NATS server is down; another failure may stop sweeps
+          do: start it; fleetctl cluster status names it
+      - alert: OOMFleetQueueWeak
+        expr: max(oomfleet_findings{kind="queue_weak"}) > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: The NATS streams lack copies, or a server is too old
+          do: fleetctl cluster status says which
+      - alert: OOMFleetStoreDown
+        expr: max(oomfleet_findings{kind="store_down"}) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: A coordinator cannot use the trace store
+          do: run fleetctl cluster status to see the error; agents keep their recordings until it is back
+      - alert: OOMFleetTracesMissing
+        expr: max(oomfleet_findings{kind="traces_missing"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Traces are missing from the store: {{ $value }}'
+          do: restore the bucket, or record them again with fleetctl trace heal
+      - alert: OOMFleetAgentsMissing
+        expr: max(oomfleet_findings{kind="agents_missing"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Agents that vanished without signing off: {{ $value }}'
+          do: fleetctl agents list --all shows them; restart each, or remove it with fleetctl agents forget
+      - alert: OOMFleetAgentsQuarantined
+        expr: max(oomfleet_findings{kind="agents_quarantined"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Agents in quarantine: {{ $value }}'
+          do: fleetctl agents list gives each reason
+      - alert: OOMFleetGPUsDiffer
+        expr: max(oomfleet_findings{kind="gpus_differ"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'GPUs that differ from the others of their model: {{ $value }}'
+          do: fleetctl agents list --all says how; repair each, then run fleetctl agents check
+      - alert: OOMFleetCellsWaiting
+        expr: max(oomfleet_findings{kind="cells_waiting"}) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Cells that wait for an agent with their GPU and driver: {{ $value }}'
+          do: start such an agent, or cancel the sweep; fleetctl cluster status names the GPU
+      - alert: OOMFleetCellsFailed
+        expr: max(oomfleet_findings{kind="cells_failed"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Cells that failed in the last three days: {{ $value }}'
+          do: fleetctl cluster status names the sweeps; fix the cause and submit them with --again
+      - alert: OOMFleetCertificateExpires
+        expr: max(oomfleet_findings{kind="certificate_expires"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: A certificate expires soon
+          do: fleetctl cluster status names it; replace its files
+      - alert: OOMFleetCertificateRefused
+        expr: max(oomfleet_findings{kind="certificate_refused"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: New certificate files are broken, and the previous ones are still in use
+          do: correct them before the next restart; fleetctl cluster status says what is wrong
+      - alert: OOMFleetBackupOld
+        expr: max(oomfleet_findings{kind="backup_old"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: The last backup is too old
+          do: run fleetctl cluster backup, and check its schedule
+      - alert: OOMFleetCertificateAboutToExpire
+        expr: min(oomfleet_certificate_expiry_timestamp_seconds) - time() < 86400 and max(oomfleet_findings{kind="certificate_expires"}) > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: A certificate expires within a day
+          do: fleetctl cluster status names it; replace its files
+      - alert: OOMFleetRolloutChanged
+        expr: max(oomfleet_rollouts_open{action="change"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: After a new card, driver or torch version, a cap or reserve must change, or a node differs
+          do: run fleetctl matrix list --open, follow the report of fleetctl matrix diff, then close it with fleetctl matrix acknowledge
+      - alert: OOMFleetRolloutUnclear
+        expr: max(oomfleet_rollouts_open{action="unknown"}) > 0
+        for: 6h
+        labels: {severity: ticket}
+        annotations:
+          summary: A rollout could not be checked in full
+          do: run fleetctl matrix list --open; fleetctl matrix diff says what is missing, and fleetctl matrix acknowledge closes it
       - alert: OOMFleetStandsStill
-        expr: sum(oomfleet_tasks_open) > 0 and sum(increase(oomfleet_results_total[1h])) == 0
+        expr: sum(oomfleet_tasks_open) > 0 and sum(increase(oomfleet_results_total[1h])) == 0 unless max(oomfleet_findings{kind="cells_waiting"}) > 0
         for: 30m
         labels: {severity: ticket}
         annotations:
           summary: Tasks are waiting, but none has finished for an hour
-          do: fleetctl matrix status NAME says why; usually no agent with that driver is online
+          do: fleetctl matrix status NAME says why

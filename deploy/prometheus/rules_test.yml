@@ -7,7 +7,7 @@ tests:
       - {series: 'oomfleet_leader{instance="a"}', values: '1x10 0x20'}
       - {series: 'oomfleet_leader{instance="b"}', values: '0x30'}
       - {series: 'oomfleet_part_refuses{instance="a",part="queue"}', values: '0x5 1x25'}
-      - {series: 'oomfleet_sweeps_compared{instance="a",origin="measured",verdict="changed"}', values: '0x70 1x20'}
+      - {series: 'oomfleet_rollouts_open{instance="a",action="change"}', values: '0x68 1x20'}
       - {series: 'oomfleet_tasks_open{origin="measured"}', values: '4x100'}
       - {series: 'oomfleet_results_total{outcome="pass"}', values: '0+1x5 5x100'}
     alert_rule_test:
@@ -26,11 +26,30 @@ tests:
       - eval_time: 75m
         alertname: OOMFleetRolloutChanged
         exp_alerts:
-          - exp_labels: {severity: ticket, origin: measured}
-            exp_annotations: {summary: A new driver or torch version changed GPU memory use, do: 'run fleetctl matrix diff NAME to see by how much, and which jobs no longer fit'}
+          - exp_labels: {severity: ticket}
+            exp_annotations:
+              summary: After a new card, driver or torch version, a cap or reserve must change, or a node differs
+              do: run fleetctl matrix list --open, follow the report of fleetctl matrix diff, then close it with fleetctl matrix acknowledge
       - {eval_time: 60m, alertname: OOMFleetStandsStill, exp_alerts: []}
       - eval_time: 100m
         alertname: OOMFleetStandsStill
         exp_alerts:
           - exp_labels: {severity: ticket}
-            exp_annotations: {summary: 'Tasks are waiting, but none has finished for an hour', do: 'fleetctl matrix status NAME says why; usually no agent with that driver is online'}
+            exp_annotations: {summary: 'Tasks are waiting, but none has finished for an hour', do: 'fleetctl matrix status NAME says why'}
+  # One fault is one alert, and a short one is none. The last coordinator's end is noticed too.
+  - interval: 1m
+    input_series:
+      - {series: 'oomfleet_leader{instance="a"}', values: '1x30 stale'}
+      - {series: 'oomfleet_part_refuses{instance="a",part="traces"}', values: '0x9 1x10 0x9'}
+      - {series: 'oomfleet_findings{instance="a",kind="store_down"}', values: '0x9 1x10 0x9'}
+      - {series: 'oomfleet_findings{instance="b",kind="store_down"}', values: '0x9 1x10 0x9'}
+      - {series: 'oomfleet_findings{instance="a",kind="queue_server_down"}', values: '0 1x3 0x25'}
+    promql_expr_test:
+      - {eval_time: 4m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 18m
+        expr: count by (alertname) (ALERTS)
+        exp_samples: [{labels: '{alertname="OOMFleetStoreDown"}', value: 1}]
+      - {eval_time: 25m, expr: ALERTS, exp_samples: []}
+      - eval_time: 40m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: [{labels: '{alertname="OOMFleetUnreachable"}', value: 1}]

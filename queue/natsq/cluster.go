@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -139,67 +137,4 @@ func (q *Queue) staysLeaderless(name string, leaderless bool) bool {
 		q.leaderless[name] = time.Now()
 	}
 	return overdue
-}
-
-// Warnings lists the servers that are down or too old, and whatever makes the queue depend
-// on a single server. An agent may not look at streams, so its list leaves them out.
-func (q *Queue) Warnings(ctx context.Context) (warnings []string) {
-	urls := strings.Split(q.cfg.URL, ",")
-	for _, url := range urls {
-		if err := q.checkServer(ctx, url); err != nil {
-			warnings = append(warnings, err.Error())
-		}
-	}
-	if !q.clustered() {
-		return append(warnings, "NATS is a single server, and sweeps wait while it is down: use a cluster of three")
-	}
-	if len(urls) == 1 {
-		warnings = append(warnings, "queue.url has only one address, so nothing can connect while it is down: list all servers of the cluster")
-	}
-	if q.cfg.Agent {
-		return warnings
-	}
-	for _, name := range streamNames() {
-		if err := q.checkCopies(ctx, name); err != nil {
-			warnings = append(warnings, fmt.Sprintf("stream %s: %v", name, err))
-		}
-	}
-	return warnings
-}
-
-func (q *Queue) checkServer(ctx context.Context, url string) error {
-	cfg := q.cfg
-	cfg.URL = url
-	one, err := connect(ctx, cfg, false)
-	if err != nil {
-		return err
-	}
-	defer one.Close()
-	if v := one.nc.ConnectedServerVersion(); oldServer.MatchString(v) {
-		return fmt.Errorf("%s is nats-server %s: upgrade it to 2.12 or later", cfg.shownURL(), v)
-	}
-	return nil
-}
-
-func (q *Queue) checkCopies(ctx context.Context, name string) error {
-	s, err := q.js.Stream(ctx, name)
-	if err != nil {
-		return err
-	}
-	info := s.CachedInfo()
-	if info.Cluster == nil || info.Config.Replicas < safeReplicas {
-		return fmt.Errorf("with %d of 3 copies, losing one server can stop sweeps: run three servers, and set queue.replicas to 3", info.Config.Replicas)
-	}
-	copying := info.Cluster.Desired != nil || len(info.Cluster.Replicas)+1 < safeReplicas
-	for _, peer := range info.Cluster.Replicas {
-		// NATS takes minutes to call a killed server offline. Active is 0 if the leader has never heard from it.
-		silent := peer.Active > requestLimit || peer.Active == 0 && !peer.Current && !copying
-		if peer.Offline || silent {
-			return fmt.Errorf("its copy on %s is offline: start that server", peer.Name)
-		}
-	}
-	if copying {
-		return errors.New("NATS is still copying it: check again before you stop a server")
-	}
-	return nil
 }

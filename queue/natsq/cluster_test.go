@@ -84,7 +84,7 @@ func TestClusteredServer(t *testing.T) {
 	if n, err := old.Publish(ctx, []proto.Task{task}); n != 1 || err != nil {
 		t.Fatalf("%d, %v", n, err)
 	}
-	if got := old.Warnings(ctx); len(got) != 3 || !strings.Contains(got[2], "1 of 3 copies") {
+	if got := old.Warnings(ctx); len(got) != 1 || !strings.Contains(got[0], "1 of 3 copies") {
 		t.Errorf("with one copy of each stream: %q", got)
 	}
 	q := open(t, natsq.Config{URL: urls})
@@ -119,7 +119,7 @@ func TestClusteredServer(t *testing.T) {
 			t.Fatal("no canary passes any more")
 		}
 	}
-	if got := q.Warnings(ctx); len(got) == 0 || !strings.Contains(got[0], natsq.ErrNoAnswer.Error()) {
+	if got := q.Warnings(ctx); len(got) != 1 || !strings.Contains(got[0], natsq.ErrNoAnswer.Error()) {
 		t.Errorf("with one of three servers down: %q", got)
 	}
 	delete(servers, info.Cluster.Leader)

@@ -43,6 +43,8 @@ type Queue struct {
 	cfg Config
 	nc  *nats.Conn
 	js  jetstream.JetStream
+	// identity is kept for further connections, so that they fall back on the same certificates.
+	identity []nats.Option
 
 	// wasFull is set when a write found no room, until Room has tried every stream.
 	wasFull atomic.Bool
@@ -101,14 +103,18 @@ func connect(ctx context.Context, cfg Config, inBackground bool) (*Queue, error)
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("open queue: %w", err)
 	}
-	q := &Queue{cfg: cfg.withDefaults(), waits: map[*wait]bool{}, pulls: map[string]pullConsumer{},
-		stalls: map[string]stall{}, stranded: map[string]strandedSince{}, unserved: map[string]error{}}
-	q.leaderless = map[string]time.Time{}
-	opts, err := q.options(ctx)
+	identity, err := cfg.identity()
 	if err != nil {
 		return nil, fmt.Errorf("open queue: %w", err)
 	}
-	nc, err := nats.Connect(cfg.URL, append(opts, nats.RetryOnFailedConnect(inBackground))...)
+	return connectAs(ctx, cfg, identity, inBackground)
+}
+
+func connectAs(ctx context.Context, cfg Config, identity []nats.Option, inBackground bool) (*Queue, error) {
+	q := &Queue{cfg: cfg.withDefaults(), identity: identity, waits: map[*wait]bool{}, pulls: map[string]pullConsumer{},
+		stalls: map[string]stall{}, stranded: map[string]strandedSince{}, unserved: map[string]error{}}
+	q.leaderless = map[string]time.Time{}
+	nc, err := nats.Connect(cfg.URL, append(q.options(ctx), nats.RetryOnFailedConnect(inBackground))...)
 	switch {
 	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrNkeysNotSupported):
 		return nil, fmt.Errorf("queue at %s %w: %w", cfg.shownURL(), ErrCredentials, err)
@@ -126,8 +132,8 @@ func connect(ctx context.Context, cfg Config, inBackground bool) (*Queue, error)
 	return q, nil
 }
 
-// options are the connection's. They refuse a seed file that others may read.
-func (q *Queue) options(ctx context.Context) ([]nats.Option, error) {
+// options are the connection's.
+func (q *Queue) options(ctx context.Context) []nats.Option {
 	timeout := 3 * time.Second
 	if end, ok := ctx.Deadline(); ok {
 		timeout = max(min(timeout, time.Until(end)), time.Millisecond)
@@ -150,8 +156,7 @@ func (q *Queue) options(ctx context.Context) ([]nats.Option, error) {
 			q.endWaits(errReconnected)
 		}),
 	}
-	who, err := q.cfg.identity()
-	return append(opts, who...), err
+	return append(opts, q.identity...)
 }
 
 // Close ends all waits with queue.ErrClosed and releases the connection. What

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/node"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 )
@@ -26,30 +29,75 @@ func (a *app) clusterCommand() *cobra.Command {
 }
 
 func (a *app) clusterStatusCommand() *cobra.Command {
-	return &cobra.Command{Use: "status", Short: "Show each coordinator's role, raft index and health", Args: cobra.NoArgs,
+	return &cobra.Command{Use: "status", Short: "Show the coordinators, and whatever is wrong with the fleet", Args: cobra.NoArgs,
 		Long: `Status asks one coordinator, which asks the others on their raft port. LAG is the
 number of log entries that a member is behind, AGE how stale its state may be, and
 HASH the start of its state's hash. If two members have different hashes at the same
-INDEX, the command says what to do and exits with 1.`,
+INDEX, the command says what to do and exits with 1.
+
+Below the table it lists each weakness of the fleet, as the Health page does (fleetctl
+help metrics). These lines do not change the exit code.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			status, err := client.Cluster(ctx)
 			if err != nil {
 				return a.Explain(err)
 			}
+			report := clusterReport{status, askHealth(ctx, client, status)}
 			if a.JSON {
-				err = cli.WriteJSON(a.Out, status)
+				err = cli.WriteJSON(a.Out, report)
 			} else {
-				err = writeCluster(a.Out, status)
+				err = errors.Join(writeCluster(a.Out, status), writeFindings(a.Out, report.Health))
 			}
-			if err == nil && status.Leader != "" {
+			if err == nil && status.Leader != "" && len(report.Notes) > 0 { // all that a leader before 0.6.0 can tell
 				err = cli.TellTroubles(ctx, a.Err, client)
 			}
-			if err == nil && status.Alarm {
-				err = errors.New("coordinators have different states at the same raft index: stop the one that differs, " +
-					"keep a copy of its data_dir, empty it and restart it; it then copies the leader's state (docs/operate.md)")
+			if i := slices.IndexFunc(report.Health.Findings, isAlarm); err == nil && i >= 0 {
+				err = errors.New(report.Health.Findings[i].String())
 			}
 			return err
 		})}
+}
+
+// clusterReport is the JSON document of `cluster status`.
+type clusterReport struct {
+	api.ClusterStatus
+	api.Health
+}
+
+// askHealth returns the fleet's findings. Those about the coordinators come from status, so that they agree with its table.
+func askHealth(ctx context.Context, client *api.Client, status api.ClusterStatus) api.Health {
+	ctx, cancel := context.WithTimeout(ctx, api.HealthTimeout)
+	defer cancel()
+	found, err := client.Health(ctx)
+	if cli.HasCode(err, api.CodeNotFound) {
+		err = errors.New("coordinator " + status.Asked + " runs an older version")
+	}
+	if err != nil {
+		found.Notes = []string{"only the coordinators were checked: " + err.Error()}
+	}
+	others := slices.DeleteFunc(found.Findings, func(f api.Finding) bool { return f.Part == health.PartCoordinators })
+	found.Findings = health.Merge(status.Findings(), others)
+	return found
+}
+
+// isAlarm picks the finding that is the command's error.
+func isAlarm(f api.Finding) bool { return f.Kind == health.RegistryDiffers }
+
+func writeFindings(w io.Writer, h api.Health) error {
+	var text strings.Builder
+	for _, f := range h.Findings {
+		if !isAlarm(f) {
+			fmt.Fprintf(&text, "%s: %s\n", f.Severity, f)
+		}
+	}
+	for _, note := range h.Notes {
+		fmt.Fprintf(&text, "note: %s\n", note)
+	}
+	if len(h.Findings)+len(h.Notes) == 0 {
+		text.WriteString("nothing needs attention\n")
+	}
+	_, err := io.WriteString(w, text.String())
+	return err
 }
 
 func writeCluster(w io.Writer, s api.ClusterStatus) error {
@@ -66,14 +114,6 @@ func writeCluster(w io.Writer, s api.ClusterStatus) error {
 	}
 	if err := t.Flush(); err != nil {
 		return err
-	}
-	for _, m := range s.Members {
-		if m.Role == "" && m.Why != "" {
-			fmt.Fprintf(w, "%s is unreachable: %s\n", m.ID, m.Why)
-		}
-		if m.Trouble != "" {
-			fmt.Fprintf(w, "%s needs help: %s\n", m.ID, m.Trouble)
-		}
 	}
 	_, err := fmt.Fprintf(w, "%s; %s\n", leadText(s), answerText(s))
 	return err

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"errors"
 	"strings"
 	"testing"
 
@@ -21,16 +22,16 @@ func TestClusterInWords(t *testing.T) {
 		return out
 	}
 	for says, s := range map[string]api.ClusterStatus{
-		"\na leads; 3 of 3 voters answer, 1 more can fail without losing quorum\n":                                {Leader: "a", Voters: 3, Answering: 3, MayLose: 1, Members: members("leader", "follower", "follower")},
-		"a is unreachable: connection refused\na was the leader and is unreachable; 2 of 3 voters answer, 0 more": {Leader: "a", Voters: 3, Answering: 2, Members: members("", "follower", "follower")},
-		"no leader; 1 of 3 voters answer, so there is no quorum":                                                  {Voters: 3, Answering: 1, Members: members("", "", "candidate")},
+		"\na leads; 3 of 3 voters answer, 1 more can fail without losing quorum\n":                                                                                    {Leader: "a", Voters: 3, Answering: 3, MayLose: 1, Members: members("leader", "follower", "follower")},
+		"a was the leader and is unreachable; 2 of 3 voters answer, 0 more can fail without losing quorum\nwarning: coordinator a is unreachable: connection refused": {Leader: "a", Voters: 3, Answering: 2, Members: members("", "follower", "follower")},
+		"no leader; 1 of 3 voters answer, so there is no quorum":                                                                                                      {Voters: 3, Answering: 1, Members: members("", "", "candidate")},
 		"Start 1 more": {Voters: 3, Answering: 1, Members: members("", "", "candidate")},
 	} {
 		if s.Leader == "a" && s.MayLose > 0 {
-			s.Members[1].Trouble, says = "its disk is full", "\nb needs help: its disk is full"+says
+			s.Members[1].Trouble, says = "its disk is full", says+"failing: coordinator b needs help: its disk is full\n"
 		}
 		var out bytes.Buffer
-		if err := writeCluster(&out, s); err != nil || !strings.Contains(out.String(), says) {
+		if err := errors.Join(writeCluster(&out, s), writeFindings(&out, api.Health{Findings: s.Findings()})); err != nil || !strings.Contains(out.String(), says) {
 			t.Errorf("%v\n%s\nlacks %q", err, out.String(), says)
 		}
 	}

@@ -115,7 +115,8 @@ func (a *app) webhookCommand() *cobra.Command {
 }
 
 func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
-	if _, err := f.files.Server(); err != nil {
+	certificate, err := f.files.Watch(certs.Options{Log: a.EventLog()})
+	if err != nil {
 		return exitcode.WrongInput(err)
 	}
 	if f.kaiAccount != "" {
@@ -132,7 +133,8 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 	}
 	log, reg := a.Logger().With("component", "webhook"), node.NewMetrics()
 	pods := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "oomfleet_webhook_pods_total", Help: "Pods that asked for a quota: filled or skipped."}, []string{"result"})
-	reg.MustRegister(pods)
+	certificates := node.Certificates{"webhook": certificate}
+	reg.MustRegister(pods, certificates.Metrics(ctx, "the webhook"))
 	mux := http.NewServeMux()
 	mux.Handle("/", node.MetricsHandler(promhttp.HandlerFor(reg, promhttp.HandlerOpts{})))
 	h := f.handler
@@ -154,9 +156,7 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 	if h.Format == webhook.KAI && h.KAI == nil {
 		log.Warn("KAI denies the patched pods unless it was installed with global.gpuSharing=true; give --kai-account to have that checked")
 	}
-	// API servers keep their connections, so the files are read for each new one.
-	current := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return f.files.Server() }}
-	return node.ServeHTTP(ctx, tls.NewListener(listener, current), mux)
+	return node.ServeHTTP(ctx, tls.NewListener(listener, certificate.Server()), mux)
 }
 
 // answer asks a pod's question. It changes only its own copy of the flags.

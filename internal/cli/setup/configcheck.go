@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/node"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 )
@@ -42,8 +44,10 @@ as the service's user. On a coordinator's machine it also tests tokens, certific
 the data folder and the connection to each peer; a peer that is not started yet is not
 an error. Any other machine is checked for an agent.
 
-It warns of single points of failure, and of NATS servers that are down or too old.
-It cannot see whether an S3 service on other machines is replicated.
+It warns of single points of failure, of NATS servers that are down or too old, and of
+certificates that expire soon. With $OOMFLEET_SERVER and a token it also lists the running
+fleet's other weaknesses, as cluster status does. It cannot see whether an S3 service
+on other machines is replicated.
 
 It creates missing NATS streams and the bucket, applies queue.replicas, and sends a test
 message and a test object. It is safe while the fleet runs. Exit code 1: a check failed;
@@ -68,15 +72,19 @@ message and a test object. It is safe while the fleet runs. Exit code 1: a check
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), limit)
 			defer cancel()
-			warnings := singlePointsOfFailure(fleet)
-			warnOfQueue := func(detail string) { warnings = append(warnings, warning{"queue", detail}) }
-			results := runPreflights(ctx, append(servicePreflights(fleet, own, warnOfQueue), a.coordinatorPreflights(fleet, own)...))
+			var queue queueState
+			results := runPreflights(ctx, append(servicePreflights(fleet, own, &queue), a.coordinatorPreflights(fleet, own)...))
+			warnings := slices.Concat(a.healthWarnings(cmd.Context(), fleet, own, queue.report, results), singlePointsOfFailure(fleet))
+			for _, detail := range queue.singlePoints {
+				warnings = append(warnings, warning{Name: health.PartQueue, Detail: detail})
+			}
 			failed := len(slices.DeleteFunc(slices.Clone(results), func(r preflightResult) bool { return r.OK }))
 			if err := a.writePreflights(results, warnings, failed == 0); err != nil || failed == 0 {
 				return err
 			}
 			return fmt.Errorf("%d of %d checks failed", failed, len(results))
 		}}
+	a.ServerFlag(c)
 	c.Flags().StringVar(&file, "config", config.DefaultFile, "the fleet's configuration file")
 	c.Flags().StringVar(&id, "id", "", "coordinator to check (default: those with an address of this machine)")
 	c.Flags().BoolVar(&agent, "agent", false, "check only what an agent needs")
@@ -84,8 +92,14 @@ message and a test object. It is safe while the fleet runs. Exit code 1: a check
 	return c
 }
 
+// queueState is what the check of the queue saw beside its result.
+type queueState struct {
+	report       health.Report
+	singlePoints []string
+}
+
 // servicePreflights try queue and store as these coordinators do, without any as an agent does.
-func servicePreflights(fleet *config.Fleet, own []config.Coordinator, warnOfQueue func(string)) []preflight {
+func servicePreflights(fleet *config.Fleet, own []config.Coordinator, queue *queueState) []preflight {
 	host, _ := os.Hostname() // it keeps the canaries of machines apart
 	name, agent := "check "+host, len(own) == 0
 	return []preflight{
@@ -107,9 +121,7 @@ func servicePreflights(fleet *config.Fleet, own []config.Coordinator, warnOfQueu
 			if !agent {
 				found, err = "streams, batches and consumers work", q.Canary(ctx)
 			}
-			for _, detail := range q.Warnings(ctx) {
-				warnOfQueue(detail)
-			}
+			*queue = queueState{q.Inspect(ctx), q.SinglePointsOfFailure()}
 			return found, err
 		}},
 		{"traces", func(ctx context.Context) (string, error) {
@@ -149,7 +161,7 @@ func (a *app) writePreflights(results []preflightResult, warnings []warning, ok 
 		fmt.Fprintf(t, "%s\t%s\t%s\n", map[bool]string{true: "ok", false: "FAILED"}[r.OK], r.Name, r.Detail)
 	}
 	for _, w := range warnings {
-		fmt.Fprintf(t, "warning\t%s\t%s\n", w.Name, w.Detail)
+		fmt.Fprintf(t, "%s\t%s\t%s\n", cmp.Or(w.Severity, health.Warning), w.Name, w.Detail)
 	}
 	return t.Flush()
 }

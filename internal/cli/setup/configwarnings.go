@@ -8,18 +8,22 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 )
 
 // warning is a line of `config check` about something that works now, but may stop the fleet later.
 type warning struct {
 	Name   string `json:"name"`
 	Detail string `json:"detail"`
+	// Kind and Severity are those of a finding. A remark on what was not checked has the severity "note".
+	Kind     health.Kind `json:"kind,omitempty"`
+	Severity string      `json:"severity,omitempty"`
 }
 
 // singlePointsOfFailure lists those that the configuration shows. NATS is asked for its own.
 func singlePointsOfFailure(fleet *config.Fleet) (found []warning) {
 	add := func(name, format string, args ...any) {
-		found = append(found, warning{name, fmt.Sprintf(format, args...)})
+		found = append(found, warning{Name: name, Detail: fmt.Sprintf(format, args...)})
 	}
 	var coordinators, servers []string
 	for _, c := range fleet.Coordinators {

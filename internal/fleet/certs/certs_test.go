@@ -42,6 +42,14 @@ func mutual(f certs.Files) (*tls.Config, error) {
 	return r.Mutual(), nil
 }
 
+func serverAlone(f certs.Files) (*tls.Config, error) {
+	r, err := f.Watch(certs.Options{})
+	if err != nil {
+		return nil, err
+	}
+	return r.Server(), nil
+}
+
 // greet serves one greeting and returns what a client with cfg gets.
 func greet(t *testing.T, server, client *tls.Config) error {
 	t.Helper()
@@ -130,7 +138,7 @@ func TestMutual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	plain, err := certs.Files{Cert: one.Cert, Key: one.Key}.Server()
+	plain, err := serverAlone(one)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +174,7 @@ func TestServersAlone(t *testing.T) {
 	if err := greet(t, server, asClient); err == nil {
 		t.Error("a server's certificate was served as a client's")
 	}
-	asServer, err := certs.Files{Cert: queue.Cert, Key: queue.Key}.Server()
+	asServer, err := serverAlone(queue)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +192,7 @@ func TestFilesAreRefused(t *testing.T) {
 	if _, err := mutual(f); err == nil || !strings.Contains(err.Error(), "chmod 600") {
 		t.Errorf("a key that all may read: %v", err)
 	}
-	if _, err := (certs.Files{}).Server(); err == nil || !strings.Contains(err.Error(), "cert_file") {
+	if _, err := serverAlone(certs.Files{Key: f.Key}); err == nil || !strings.Contains(err.Error(), "cert_file") {
 		t.Errorf("no certificate: %v", err)
 	}
 	if _, err := (certs.Files{CA: f.Key}).Client(); err == nil || !strings.Contains(err.Error(), "no certificate") {

@@ -17,18 +17,6 @@ type Files struct {
 	CA, Cert, Key string
 }
 
-// Server returns the settings of a server that shows Cert; see Reloader.Server.
-func (f Files) Server() (*tls.Config, error) {
-	if _, err := f.pair(); err != nil {
-		return nil, err
-	}
-	r, err := f.Watch(Options{})
-	if err != nil {
-		return nil, err
-	}
-	return r.Server(), nil
-}
-
 // Client returns the settings of a client that trusts what CA holds now; without a CA it
 // trusts what the system does.
 func (f Files) Client() (*tls.Config, error) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -62,7 +63,10 @@ func (f Files) Watch(options Options) (*Reloader, error) {
 // Server returns settings that always show the current certificate, and ask clients for none.
 func (r *Reloader) Server() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-		return &r.Client().Certificates[0], nil
+		if shown := r.Client().Certificates; len(shown) > 0 {
+			return &shown[0], nil
+		}
+		return nil, errors.New("the server has no certificate")
 	}}
 }
 

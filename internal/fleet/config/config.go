@@ -21,6 +21,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/plaintext"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -48,6 +49,8 @@ type Fleet struct {
 	// more, odd), the same list for each of them.
 	Coordinators []Coordinator `yaml:"coordinators"`
 	Cluster      Cluster       `yaml:"cluster,omitempty"`
+	// Health says when a certificate or a backup counts as a weakness.
+	Health health.Limits `yaml:"health,omitempty"`
 	// Simulated are the drivers that simulated agents may present; empty for
 	// a fleet without any.
 	Simulated []SimulatedDriver `yaml:"simulated,omitempty"`

@@ -14,7 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/certs"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
-	"github.com/oomfleet/oomfleet/internal/fleet/metric"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 )
 
 // The sections of the configuration that name certificate files.
@@ -95,13 +95,9 @@ func (c Certificates) PeerTLS() *tls.Config {
 	return c[useAPI].Client()
 }
 
-func (c Certificates) expiryMetric() prometheus.Collector {
-	desc := metric.Desc("certificate_expiry_timestamp_seconds", "When a certificate in use expires, in Unix time.", "use")
-	return metric.Gauges(func(set metric.Setter) {
-		for use, files := range c {
-			if chain, _ := files.Status(); len(chain) > 0 {
-				set(desc, float64(chain[0].NotAfter.Unix()), use)
-			}
-		}
-	}, desc)
+// Metrics is for a process whose only health checks are those of its certificates.
+func (c Certificates) Metrics(ctx context.Context, who string) prometheus.Collector {
+	monitor := &health.Monitor{}
+	monitor.Add(c.Check(who))
+	return monitor.Metrics(ctx)
 }

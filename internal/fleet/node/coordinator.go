@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 )
@@ -56,11 +57,13 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 		return err
 	}
 	defer q.Close()
-	if err := metric.Register(reg, newFullness(ctx, q.Stats), certificates.expiryMetric()); err != nil {
+	monitor := &health.Monitor{Limits: fleet.Health}
+	monitor.Add(q.Inspect, newStoreCheck(store, fleet.Traces), certificates.Check("coordinator "+me.ID), certificates.CheckStore(fleet.Traces))
+	if err := metric.Register(reg, newFullness(ctx, q.Stats), monitor.Metrics(ctx)); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}
 	nodeCfg := RaftConfig(fleet, me, log, reg)
-	nodeCfg.TLS = certificates.RaftTLS()
+	nodeCfg.TLS, nodeCfg.CurrentTLS = certificates.RaftTLS(), certificates.RaftTLS
 	node, err := raftnode.Open(nodeCfg)
 	if err != nil {
 		return fmt.Errorf("open the database of coordinator %s (check raft and data_dir in the configuration): %w", me.ID, err)
@@ -73,7 +76,7 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 		return err
 	}
 	handler, err := api.New(api.Deps{ID: me.ID, Version: a.Version, Sweeps: service, Registry: local, Traces: store, Agents: q, Imports: service,
-		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Tokens: tokens, Peers: certificates.peerAccess(fleet.Insecure), Log: log})
+		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Monitor: monitor, Tokens: tokens, Peers: certificates.peerAccess(fleet.Insecure), Log: log})
 	if err != nil {
 		return err
 	}

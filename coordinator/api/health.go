@@ -1,0 +1,136 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+)
+
+const healthPath = "/v1/health"
+
+// peerHealthTimeout is how long another coordinator has for its checks and its answer.
+const peerHealthTimeout = health.CheckTimeout + 2*time.Second
+
+// HealthTimeout is how long to wait for Client.Health when parts of the fleet do not answer.
+const HealthTimeout = peerHealthTimeout + 2*time.Second
+
+// Finding is one thing that is wrong with the fleet.
+type Finding = health.Finding
+
+// Health is what the coordinators find wrong with the fleet.
+type Health struct {
+	Findings []Finding `json:"findings" doc:"what is wrong, failures first; empty for a healthy fleet"`
+	Notes    []string  `json:"notes,omitempty" doc:"what could not be checked"`
+}
+
+func (s *server) registerHealth(h huma.API) {
+	monitor := cmp.Or(s.Monitor, &health.Monitor{})
+	monitor.Add(s.checkCluster, s.checkTroubles, s.checkWork, func(context.Context) health.Report { return s.checkBackup(monitor.Limits) })
+	huma.Register(h, huma.Operation{OperationID: "findings", Method: http.MethodGet, Path: healthPath, Summary: "What is wrong with the fleet"},
+		func(ctx context.Context, in *struct {
+			Own           bool   `query:"own" doc:"only what this coordinator sees, without asking the others"`
+			Authorization string `header:"Authorization" hidden:"true"`
+		}) (*body[Health], error) {
+			if in.Own {
+				return &body[Health]{Health{Findings: monitor.Report(ctx).Findings}}, nil
+			}
+			return &body[Health]{s.fleetHealth(ctx, monitor, in.Authorization)}, nil
+		})
+}
+
+// fleetHealth merges what all coordinators see. The leader's words come first, so the list is
+// the same whoever is asked.
+func (s *server) fleetHealth(ctx context.Context, monitor *health.Monitor, authorization string) Health {
+	members, leader := s.Registry.View().Members, s.Registry.LeaderID()
+	ids := []string{s.ID}
+	for id := range members {
+		if id != s.ID {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	if i := slices.Index(ids, leader); i > 0 {
+		ids = slices.Concat(ids[i:], ids[:i])
+	}
+	lists, errs := make([][]Finding, len(ids)), make([]error, len(ids))
+	var asking sync.WaitGroup
+	for i, id := range ids {
+		asking.Go(func() {
+			if id == s.ID {
+				lists[i] = monitor.Report(ctx).Findings
+				return
+			}
+			ctx, cancel := context.WithTimeout(ctx, peerHealthTimeout)
+			defer cancel()
+			var theirs Health
+			errs[i] = s.askPeer(ctx, members[id].API, healthPath+"?own=true", authorization, &theirs)
+			lists[i] = theirs.Findings
+		})
+	}
+	asking.Wait()
+	out := Health{Findings: health.Merge(lists...)}
+	for i, f := range out.Findings {
+		out.Findings[i].Message += seenOnlyBy(f, ids, lists, errs)
+	}
+	for i, id := range ids {
+		knownDown := slices.ContainsFunc(out.Findings, func(f Finding) bool { return f.Kind == health.CoordinatorDown && f.Subject == id })
+		if errs[i] != nil && !knownDown {
+			out.Notes = append(out.Notes, fmt.Sprintf("the checks of coordinator %s are missing: %v", id, errs[i]))
+		}
+	}
+	return out
+}
+
+// seenOnlyBy names the coordinators that cannot reach a service, if others can.
+func seenOnlyBy(f Finding, ids []string, lists [][]Finding, errs []error) string {
+	if f.Kind != health.QueueDown && f.Kind != health.QueueServerDown && f.Kind != health.StoreDown {
+		return ""
+	}
+	var seeing []string
+	unanimous := true
+	for i, id := range ids {
+		if slices.ContainsFunc(lists[i], func(g Finding) bool { return g.Kind == f.Kind && g.Subject == f.Subject }) {
+			seeing = append(seeing, id)
+		} else if errs[i] == nil {
+			unanimous = false
+		}
+	}
+	if unanimous {
+		return ""
+	}
+	return " (seen only by coordinator " + strings.Join(seeing, " and ") + ")"
+}
+
+// Findings returns what is wrong with the coordinators themselves.
+func (c ClusterStatus) Findings() (found []Finding) {
+	if c.Leader == "" {
+		found = append(found, health.New(health.NoLeader, "", "the cluster has no leader, so sweeps are paused", "start the coordinators that are unreachable"))
+	}
+	if c.Alarm {
+		found = append(found, health.New(health.RegistryDiffers, "", "coordinators have different states at the same raft index",
+			"stop the one that fleetctl cluster status marks as differing, keep a copy of its data_dir, empty it and restart it; it then copies the leader's state"))
+	}
+	for _, m := range c.Members {
+		if m.Role == "" {
+			found = append(found, health.New(health.CoordinatorDown, m.ID, "coordinator "+m.ID+" is unreachable: "+cmp.Or(m.Why, "no answer"), "restart it, or replace it"))
+		}
+		if m.Trouble != "" {
+			found = append(found, health.New(health.CoordinatorDisk, m.ID, "coordinator "+m.ID+" needs help: "+m.Trouble, ""))
+		}
+	}
+	return found
+}
+
+// Health asks what is wrong with the fleet. Coordinators before 0.6.0 answer with CodeNotFound.
+func (c *Client) Health(ctx context.Context) (Health, error) {
+	return ask[Health](ctx, c, http.MethodGet, healthPath, nil)
+}

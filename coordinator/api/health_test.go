@@ -1,0 +1,94 @@
+package api_test
+
+import (
+	"context"
+	"net/http/httptest"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// serveSeeing starts a node whose own checks have these findings.
+func (c *cluster) serveSeeing(id string, findings ...api.Finding) *httptest.Server {
+	c.Helper()
+	node, monitor := replica{c, id}, &health.Monitor{}
+	monitor.Add(func(context.Context) health.Report { return health.Report{Findings: findings} })
+	service, err := coordinator.New(coordinator.Config{}, coordinator.Deps{Registry: node, Queue: c.queue, Traces: c.traces})
+	if err != nil {
+		c.Fatal(err)
+	}
+	handler, err := api.New(api.Deps{ID: id, Sweeps: service, Registry: node, Traces: c.traces, Agents: c.queue, Monitor: monitor})
+	if err != nil {
+		c.Fatal(err)
+	}
+	server := httptest.NewServer(handler)
+	c.Cleanup(server.Close)
+	c.apply(registry.Command{SetMember: &registry.SetMember{Member: registry.Member{ID: id, API: server.URL, CommandVersion: registry.CommandVersion}}})
+	return server
+}
+
+func (c *cluster) health(server *httptest.Server) (found api.Health, messages string) {
+	c.Helper()
+	found, err := c.client(server).Health(c.Context())
+	if err != nil {
+		c.Fatal(err)
+	}
+	for _, f := range found.Findings {
+		messages += f.Message + "\n"
+	}
+	return found, messages
+}
+
+func TestEveryCoordinatorGivesTheSameFindings(t *testing.T) {
+	c := newCluster(t)
+	dead := func(words string) api.Finding { return health.New(health.QueueServerDown, "nats-2", words, "") }
+	leader := c.serveSeeing("n1", dead("as the leader says it"))
+	follower := c.serveSeeing("n0", dead("in other words"), health.New(health.StoreDown, "", "no route", ""))
+	c.serveSeeing("n2").Close()
+	first, messages := c.health(leader)
+	if second, _ := c.health(follower); !reflect.DeepEqual(first, second) {
+		t.Errorf("the leader says %+v, and a follower %+v", first, second)
+	}
+	if want := "no route (seen only by coordinator n0)\nas the leader says it\n"; messages != want {
+		t.Errorf("got %q, want %q", messages, want)
+	}
+	if len(first.Notes) != 1 || !strings.Contains(first.Notes[0], "coordinator n2 are missing") {
+		t.Errorf("notes: %q", first.Notes)
+	}
+}
+
+func TestFindingsOfAgentsAndCells(t *testing.T) {
+	c := newCluster(t)
+	c.addSweep("s1", proto.OriginMeasured, cell(64), cell(128))
+	sick := proto.AgentInfo{ID: "gpu-1", Host: "node-7", State: proto.AgentQuarantined, Reason: "ECC errors"}
+	if err := c.queue.Announce(t.Context(), sick, time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	_, messages := c.health(c.serveSeeing("n1"))
+	for _, want := range []string{"1 agent is quarantined on node-7 (ECC errors)", "2 cells wait for an agent with NVIDIA H200, driver 580.1"} {
+		if strings.Count(messages, want) != 1 {
+			t.Errorf("want %q once in\n%s", want, messages)
+		}
+	}
+}
+
+func TestFindingsOfTheCluster(t *testing.T) {
+	well := api.ClusterMember{Role: "follower"}
+	if found := (api.ClusterStatus{Leader: "a", Members: []api.ClusterMember{well}}).Findings(); len(found) > 0 {
+		t.Errorf("a healthy cluster has %v", found)
+	}
+	var kinds []health.Kind
+	for _, f := range (api.ClusterStatus{Alarm: true, Members: []api.ClusterMember{well, {Why: "refused"}, {Role: "follower", Trouble: "full"}}}).Findings() {
+		kinds = append(kinds, f.Kind)
+	}
+	if want := []health.Kind{health.NoLeader, health.RegistryDiffers, health.CoordinatorDown, health.CoordinatorDisk}; !reflect.DeepEqual(kinds, want) {
+		t.Errorf("got %v, want %v", kinds, want)
+	}
+}

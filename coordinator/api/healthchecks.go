@@ -1,0 +1,102 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/queue"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+func (s *server) checkCluster(ctx context.Context) health.Report {
+	cluster, ok := s.Registry.(Cluster)
+	if !ok {
+		return health.Report{}
+	}
+	return health.Report{Findings: clusterStatus(s.ID, s.Registry.LeaderID(), cluster.ClusterMembers(ctx)).Findings()}
+}
+
+// checkTroubles reports what the leader learned from its work, such as a service that answers but is full.
+func (s *server) checkTroubles(context.Context) (report health.Report) {
+	troubled, ok := s.Sweeps.(Troubled)
+	if !ok {
+		return report
+	}
+	for _, t := range troubled.Troubles() {
+		kind := health.StoreDown
+		if t.Part == coordinator.PartQueue {
+			kind = health.QueueRefuses
+			if t.Silent || strings.Contains(t.Message, queue.ErrNoLeader.Error()) {
+				kind = health.QueueDown
+			}
+		}
+		wait := t.Wait()
+		report.Findings = append(report.Findings, health.New(kind, "", wait.Message+": "+wait.Detail, wait.Advice))
+	}
+	return report
+}
+
+// currentView returns the registry, unless this coordinator is so far behind that it would report old faults.
+func (s *server) currentView() (registry.View, bool) {
+	view, at := s.look()
+	return view, at.Role != roleCatchingUp
+}
+
+// checkWork reports the agents and cells that need a person.
+func (s *server) checkWork(ctx context.Context) (report health.Report) {
+	view, ok := s.currentView()
+	if !ok {
+		return report
+	}
+	report.Findings = health.FailedCells(failedCells(view), time.Now())
+	online, err := s.recentAgents(ctx)
+	if err != nil {
+		return report // without NATS every agent would look missing
+	}
+	report.Findings = slices.Concat(report.Findings, health.Agents(s.knownAgents(ctx)), waitingCells(view, online))
+	return report
+}
+
+// failedCells leaves out the cells that are too large for their card, because that is a result.
+func failedCells(view registry.View) (failed []health.FailedCell) {
+	for _, r := range view.Records.All() {
+		if r.State() != proto.CellFailed || r.IsCheck() || r.FilledCard() != nil || len(r.Runs) == 0 || len(r.Sweeps) == 0 {
+			continue
+		}
+		last := r.Runs[len(r.Runs)-1]
+		failed = append(failed, health.FailedCell{Sweep: string(r.Sweeps[len(r.Sweeps)-1]), Reason: r.Settled.Reason, At: last.AppliedTime})
+	}
+	return failed
+}
+
+// waitingCells reports each GPU model and driver that has open tasks and no agent that takes them.
+func waitingCells(view registry.View, online []proto.AgentInfo) (found []Finding) {
+	type stack struct {
+		origin      proto.Origin
+		gpu, driver string
+	}
+	cells := map[stack]int{}
+	for key, r := range view.Records.All() {
+		if r.Settled == nil || len(r.Open) > 0 {
+			cells[stack{key.Origin, r.Cell.GPU, r.Cell.Driver}]++
+		}
+	}
+	for s, n := range cells {
+		for _, wait := range coordinator.Unserved(s.origin, []registry.StackCells{{GPU: s.gpu, Driver: s.driver, Cells: n}}, online) {
+			if wait.Reason == proto.WaitNoAgent { // quarantined agents have their own finding
+				subject := string(proto.PoolOf(s.origin, s.gpu, s.driver))
+				found = append(found, health.New(health.CellsWaiting, subject, wait.Message, wait.Advice).Of(n))
+			}
+		}
+	}
+	return found
+}
+
+func (s *server) checkBackup(limits health.Limits) health.Report {
+	return health.Report{}
+}

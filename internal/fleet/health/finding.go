@@ -1,0 +1,174 @@
+// Package health owns the list of what is wrong with a fleet. The metrics, `cluster status`,
+// `config check` and the Health page all show this one list. The package words and merges
+// findings; those who know NATS, S3 or the registry supply the facts as checks.
+//
+// Start reading at Finding, then Monitor.
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Kind is a kind of weakness. Each has an alert in deploy/prometheus/rules.yml.
+type Kind string
+
+// The kinds of findings.
+const (
+	NoLeader           Kind = "no_leader"
+	RegistryDiffers    Kind = "registry_differs"
+	CoordinatorDisk    Kind = "coordinator_disk"
+	CoordinatorDown    Kind = "coordinator_down"
+	QueueDown          Kind = "queue_down"
+	QueueRefuses       Kind = "queue_refuses"
+	QueueServerDown    Kind = "queue_server_down"
+	QueueWeak          Kind = "queue_weak"
+	StoreDown          Kind = "store_down"
+	TracesMissing      Kind = "traces_missing"
+	AgentsMissing      Kind = "agents_missing"
+	AgentsQuarantined  Kind = "agents_quarantined"
+	GPUsDiffer         Kind = "gpus_differ"
+	CellsWaiting       Kind = "cells_waiting"
+	CellsFailed        Kind = "cells_failed"
+	CertificateExpires Kind = "certificate_expires"
+	CertificateRefused Kind = "certificate_refused"
+	BackupOld          Kind = "backup_old"
+)
+
+// The parts of a fleet that findings are about.
+const (
+	PartCoordinators = "coordinators"
+	PartQueue        = "queue"
+	PartTraces       = "traces"
+	PartAgents       = "agents"
+	PartSweeps       = "sweeps"
+	PartCertificates = "certificates"
+	PartBackups      = "backups"
+)
+
+// The severities of a finding.
+const (
+	// Failing means that the fleet cannot do its work.
+	Failing = "failing"
+	// Warning means that it works, but somebody should look.
+	Warning = "warning"
+)
+
+type kindInfo struct {
+	kind           Kind
+	part, severity string
+}
+
+// kinds is in the order in which findings of one severity are listed.
+func kinds() []kindInfo {
+	return []kindInfo{
+		{NoLeader, PartCoordinators, Failing},
+		{RegistryDiffers, PartCoordinators, Failing},
+		{CoordinatorDisk, PartCoordinators, Failing},
+		{CoordinatorDown, PartCoordinators, Warning},
+		{QueueDown, PartQueue, Failing},
+		{QueueRefuses, PartQueue, Failing},
+		{QueueServerDown, PartQueue, Warning},
+		{QueueWeak, PartQueue, Warning},
+		{StoreDown, PartTraces, Failing},
+		{TracesMissing, PartTraces, Warning},
+		{AgentsMissing, PartAgents, Warning},
+		{AgentsQuarantined, PartAgents, Warning},
+		{GPUsDiffer, PartAgents, Warning},
+		{CellsWaiting, PartSweeps, Warning},
+		{CellsFailed, PartSweeps, Warning},
+		{CertificateExpires, PartCertificates, Warning},
+		{CertificateRefused, PartCertificates, Warning},
+		{BackupOld, PartBackups, Warning},
+	}
+}
+
+// Kinds lists every kind.
+func Kinds() (all []Kind) {
+	for _, info := range kinds() {
+		all = append(all, info.kind)
+	}
+	return all
+}
+
+// Finding is one thing that is wrong with a fleet.
+type Finding struct {
+	Kind     Kind   `json:"kind" doc:"the kind of weakness, as in the metric oomfleet_findings"`
+	Part     string `json:"part" doc:"coordinators, queue, traces, agents, sweeps, certificates or backups"`
+	Severity string `json:"severity" doc:"failing if the fleet cannot do its work, else warning"`
+	Subject  string `json:"subject,omitempty" doc:"tells findings of one kind apart, such as a server's address"`
+	Count    int    `json:"count" doc:"how many servers, agents, cells or traces are affected"`
+	Message  string `json:"message" doc:"what is wrong"`
+	Advice   string `json:"advice,omitempty" doc:"what to do"`
+}
+
+// New returns a finding about one thing.
+func New(kind Kind, subject, message, advice string) Finding {
+	info := kinds()[slices.Index(Kinds(), kind)]
+	return Finding{Kind: kind, Part: info.part, Severity: info.severity, Subject: subject, Count: 1, Message: oneLine(message), Advice: advice}
+}
+
+// Of returns the finding with another count.
+func (f Finding) Of(count int) Finding {
+	f.Count = count
+	return f
+}
+
+// String is the message with its advice.
+func (f Finding) String() string {
+	if f.Advice == "" {
+		return f.Message
+	}
+	return f.Message + "; " + f.Advice
+}
+
+// Merge joins lists, with the failures first. Of the findings with one kind and subject it
+// keeps the first. The result is never nil.
+func Merge(lists ...[]Finding) []Finding {
+	merged, seen := []Finding{}, map[[2]string]bool{}
+	for _, f := range slices.Concat(lists...) {
+		if key := [2]string{string(f.Kind), f.Subject}; !seen[key] {
+			merged, seen[key] = append(merged, f), true
+		}
+	}
+	order := Kinds()
+	slices.SortStableFunc(merged, func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(a.Severity, b.Severity), // "failing" sorts before "warning"
+			cmp.Compare(slices.Index(order, a.Kind), slices.Index(order, b.Kind)), cmp.Compare(a.Subject, b.Subject))
+	})
+	return merged
+}
+
+// messageLimit bounds a message, which may quote a server's error or a job's output.
+const messageLimit = 600
+
+// oneLine makes foreign text safe to print as one line of a terminal.
+func oneLine(text string) string {
+	if len(text) > messageLimit {
+		text = strings.ToValidUTF8(text[:messageLimit], "") + "..."
+	}
+	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }), " ")
+}
+
+// counted returns "1 cell has" or "3 cells have".
+func counted(n int, one, several string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, several)
+}
+
+// namedLimit is how many hosts or sweeps a message names.
+const namedLimit = 5
+
+// listed joins the first distinct names, in order.
+func listed(names []string) string {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if len(names) > namedLimit {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:namedLimit], ", "), len(names)-namedLimit)
+	}
+	return strings.Join(names, ", ")
+}

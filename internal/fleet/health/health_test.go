@@ -1,0 +1,110 @@
+package health_test
+
+import (
+	"context"
+	"crypto/x509"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+)
+
+const day = 24 * time.Hour
+
+var now = time.Date(2030, 1, 31, 0, 0, 0, 0, time.UTC)
+
+// expect checks that there is one finding with these words, or none if there are no words.
+func expect(t *testing.T, found []health.Finding, words string) {
+	t.Helper()
+	if len(found) != min(1, len(words)) || words != "" && !strings.Contains(found[0].Severity+": "+found[0].String(), words) {
+		t.Errorf("got %v, want %q", found, words)
+	}
+}
+
+func TestEveryKindHasAnAlertAndIsExplained(t *testing.T) {
+	rules, err := os.ReadFile("../../../deploy/prometheus/rules.yml")
+	help, errHelp := os.ReadFile("../../cli/help/metrics.txt")
+	if err != nil || errHelp != nil {
+		t.Fatal(err, errHelp)
+	}
+	// These alerts use metrics that older coordinators have too.
+	older := map[health.Kind]string{health.NoLeader: "oomfleet_leader", health.RegistryDiffers: "raft_states_differing",
+		health.CoordinatorDisk: "raft_unwritable", health.CoordinatorDown: "raft_members_silent", health.QueueRefuses: "part_refuses"}
+	for _, kind := range health.Kinds() {
+		metric, ok := older[kind]
+		if !ok {
+			metric = `findings{kind="` + string(kind) + `"}`
+		}
+		if !strings.Contains(string(rules), metric) || !strings.Contains(string(help), string(kind)) {
+			t.Errorf("%s has no alert, or is not in fleetctl help metrics", kind)
+		}
+	}
+}
+
+func TestExpiringCertificates(t *testing.T) {
+	for _, c := range []struct {
+		left, notice time.Duration
+		want         string
+	}{
+		{29 * day, 0, ""},
+		{3 * day, 0, "warning: the certificate of a.example expires on 2030-02-03"},
+		{-time.Hour, 0, "failing: the certificate of a.example expired on 2030-01-30"},
+		{3 * day, day, ""},
+		{-time.Hour, -1, ""},
+	} {
+		chain := []*x509.Certificate{{Raw: []byte("a"), DNSNames: []string{"a.example"}, NotAfter: now.Add(c.left)}}
+		expect(t, health.Limits{CertificateNotice: c.notice}.Expiring(append(health.Chain("api", chain), health.Chain("raft", chain)...), now), c.want)
+	}
+	authority := &x509.Certificate{IsCA: true, NotAfter: now.Add(day)}
+	expect(t, health.Limits{}.Expiring(health.Chain("api", []*x509.Certificate{authority}), now), "add a new authority")
+}
+
+func TestOldBackup(t *testing.T) {
+	var never time.Time
+	ago := func(days time.Duration) time.Time { return now.Add(-days * day) }
+	expect(t, health.Limits{}.OldBackup(never, never, now), "")
+	expect(t, health.Limits{}.OldBackup(never, ago(2), now), "")
+	expect(t, health.Limits{}.OldBackup(never, ago(9), now), "no backup is known")
+	expect(t, health.Limits{}.OldBackup(ago(7), ago(90), now), "")
+	expect(t, health.Limits{}.OldBackup(ago(9), ago(90), now), "the last backup is from 2030-01-22")
+	expect(t, health.Limits{MaxBackupAge: -1}.OldBackup(ago(9), ago(90), now), "")
+}
+
+func TestFailedCells(t *testing.T) {
+	cells := []health.FailedCell{{Sweep: "old", At: now.Add(-4 * day)}}
+	expect(t, health.FailedCells(cells, now), "")
+	for i, sweep := range strings.Fields("a a b c d e f g") {
+		cells = append(cells, health.FailedCell{Sweep: sweep, Reason: "crash\n\x1b[2J" + sweep, At: now.Add(time.Duration(i) - day)})
+	}
+	expect(t, health.FailedCells(cells, now), "8 cells failed in the last three days, in a, b, c, d, e and 2 more (latest: crash [2Jg)")
+}
+
+func TestMetrics(t *testing.T) {
+	checked := 0
+	monitor := &health.Monitor{Limits: health.Limits{CertificateNotice: -1}}
+	monitor.Add(func(context.Context) health.Report {
+		checked++
+		dead := func(server string) health.Finding { return health.New(health.QueueServerDown, server, "", "") }
+		return health.Report{Findings: []health.Finding{dead("a"), dead("b"), dead("a")},
+			Certificates: health.Chain("api", []*x509.Certificate{{NotAfter: time.Unix(200, 0)}, {NotAfter: time.Unix(100, 0)}})}
+	})
+	registry := prometheus.NewPedanticRegistry()
+	registry.MustRegister(monitor.Metrics(t.Context()))
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	values := map[string]float64{}
+	for _, family := range families {
+		for _, m := range family.GetMetric() {
+			values[m.GetLabel()[0].GetValue()] = m.GetGauge().GetValue()
+		}
+	}
+	if len(values) != len(health.Kinds())+1 || values["queue_server_down"] != 2 || values["api"] != 100 || checked != 1 {
+		t.Errorf("%v after %d checks", values, checked)
+	}
+}

@@ -1,0 +1,92 @@
+package health
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Certificate is one that the fleet depends on.
+type Certificate struct {
+	// Use is the section of the configuration that it belongs to: api, raft, queue or traces.
+	Use string
+	*x509.Certificate
+}
+
+// Chain returns the certificates of a chain for one use.
+func Chain(use string, chain []*x509.Certificate) (all []Certificate) {
+	for _, c := range chain {
+		all = append(all, Certificate{use, c})
+	}
+	return all
+}
+
+// Expiring reports the certificates that end soon. The words do not depend on who looks or on
+// the use, so a certificate that serves the API, raft and NATS is one finding.
+func (l Limits) Expiring(certificates []Certificate, now time.Time) (found []Finding) {
+	for _, c := range certificates {
+		left := c.NotAfter.Sub(now)
+		if l.certificateNotice() < 0 || left > l.certificateNotice() {
+			continue
+		}
+		hosts := slices.Clone(c.DNSNames)
+		for _, ip := range c.IPAddresses {
+			hosts = append(hosts, ip.String())
+		}
+		name := "the certificate of " + cmp.Or(listed(hosts), c.Subject.CommonName)
+		advice := "issue a new one (fleetctl secure certificate) and replace its files; fleetctl's services need no restart"
+		if c.IsCA && len(hosts) == 0 {
+			name = "the certificate authority " + c.Subject.CommonName
+			advice = "add a new authority to every ca.pem, then replace the certificates that this one signed"
+		}
+		end := c.NotAfter.UTC().Format("2006-01-02 15:04 UTC")
+		fingerprint := sha256.Sum256(c.Raw)
+		f := New(CertificateExpires, fmt.Sprintf("%x", fingerprint[:8]), name+" expires on "+end, advice)
+		if left <= 0 {
+			f.Severity, f.Message = Failing, oneLine(name+" expired on "+end)
+		}
+		found = append(found, f)
+	}
+	return Merge(found)
+}
+
+// OldBackup reports a backup that is overdue. last is zero if there has been none, and oldestData
+// is zero if the registry holds nothing that could be lost.
+func (l Limits) OldBackup(last, oldestData, now time.Time) []Finding {
+	since, message := last, "the last backup is from "+last.UTC().Format(time.DateOnly)
+	if last.IsZero() {
+		since, message = oldestData, "no backup is known, and the registry has results since "+oldestData.UTC().Format(time.DateOnly)
+	}
+	if oldestData.IsZero() || l.maxBackupAge() < 0 || now.Sub(since) <= l.maxBackupAge() {
+		return nil
+	}
+	return []Finding{New(BackupOld, "", message, "run fleetctl cluster backup regularly")}
+}
+
+// FailureWindow is how long a failed cell is reported. It outlasts a weekend, and it ends so
+// that a matrix which nobody repairs does not hide the next failure.
+const FailureWindow = 3 * day
+
+// FailedCell is a cell that the fleet gave up on.
+type FailedCell struct {
+	Sweep, Reason string
+	At            time.Time
+}
+
+// FailedCells reports recent failures as one finding.
+func FailedCells(cells []FailedCell, now time.Time) []Finding {
+	cells = slices.DeleteFunc(slices.Clone(cells), func(c FailedCell) bool { return now.Sub(c.At) > FailureWindow })
+	if len(cells) == 0 {
+		return nil
+	}
+	var sweeps []string
+	for _, c := range cells {
+		sweeps = append(sweeps, c.Sweep)
+	}
+	last := slices.MaxFunc(cells, func(a, b FailedCell) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Reason, b.Reason)) })
+	message := fmt.Sprintf("%s failed in the last three days, in %s (latest: %s)", counted(len(cells), "cell", "cells"), listed(sweeps), last.Reason)
+	return []Finding{New(CellsFailed, "", message, "fleetctl matrix status says why; fix the cause and submit the matrix with --again").Of(len(cells))}
+}

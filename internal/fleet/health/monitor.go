@@ -1,0 +1,113 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/oomfleet/oomfleet/internal/fleet/metric"
+)
+
+const (
+	// CheckTimeout is how long a check may wait. With an answer's way back it stays below
+	// Prometheus's default scrape timeout of 10 seconds.
+	CheckTimeout = 5 * time.Second
+	// reuseFor is how long a report stands, so that many readers cause few checks.
+	reuseFor = time.Second
+)
+
+// Limits say from when something counts as a weakness. Zero is the default, and a negative limit is never reached.
+type Limits struct {
+	// CertificateNotice is how long before its end a certificate is reported.
+	CertificateNotice time.Duration `yaml:"certificate_notice,omitempty"`
+	// MaxBackupAge is how old the last backup may be.
+	MaxBackupAge time.Duration `yaml:"max_backup_age,omitempty"`
+}
+
+const day = 24 * time.Hour
+
+// certificateNotice is by default just below the 30 days at which cert-manager and certbot renew.
+func (l Limits) certificateNotice() time.Duration { return cmp.Or(l.CertificateNotice, 28*day) }
+
+// maxBackupAge by default allows for a weekly backup that runs late.
+func (l Limits) maxBackupAge() time.Duration { return cmp.Or(l.MaxBackupAge, 8*day) }
+
+// Report is what checks have seen.
+type Report struct {
+	Findings     []Finding
+	Certificates []Certificate
+}
+
+// Check looks at one part of the fleet. It must return soon after ctx ends.
+type Check func(ctx context.Context) Report
+
+// Monitor runs checks whenever somebody asks, so it sees an idle fleet's faults too.
+// It is safe for concurrent use, and the zero value has no checks.
+type Monitor struct {
+	Limits Limits
+
+	mu      sync.Mutex // guards the rest, and lets one round of checks run at a time
+	checks  []Check
+	last    Report
+	expires time.Time
+}
+
+// Add adds checks.
+func (m *Monitor) Add(checks ...Check) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.checks = append(m.checks, checks...)
+}
+
+// Report runs all checks at once, unless that has just been done. The caller must not change the result.
+func (m *Monitor) Report(ctx context.Context) Report {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if time.Now().Before(m.expires) {
+		return m.last
+	}
+	// Others get the report too, so it does not end with this caller.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), CheckTimeout)
+	defer cancel()
+	reports := make([]Report, len(m.checks))
+	var running sync.WaitGroup
+	for i, check := range m.checks {
+		running.Go(func() { reports[i] = check(ctx) })
+	}
+	running.Wait()
+	var all Report
+	for _, r := range reports {
+		all.Findings = append(all.Findings, r.Findings...)
+		all.Certificates = append(all.Certificates, r.Certificates...)
+	}
+	all.Findings = Merge(all.Findings, m.Limits.Expiring(all.Certificates, time.Now()))
+	m.last, m.expires = all, time.Now().Add(reuseFor)
+	return all
+}
+
+// Metrics returns gauges of the findings and of the certificates' ends.
+func (m *Monitor) Metrics(ctx context.Context) prometheus.Collector {
+	findings := metric.Desc("findings", "Servers, agents, cells or traces with this kind of weakness, as this coordinator sees it; fleetctl cluster status describes them.", "kind")
+	expiry := metric.Desc("certificate_expiry_timestamp_seconds", "When the first certificate in the chain of this use expires, in Unix time.", "use")
+	return metric.Gauges(func(set metric.Setter) {
+		report := m.Report(ctx)
+		counts := map[Kind]int{}
+		for _, f := range report.Findings {
+			counts[f.Kind] += f.Count
+		}
+		for _, kind := range Kinds() {
+			set(findings, float64(counts[kind]), string(kind))
+		}
+		seen := map[string]bool{}
+		for _, c := range slices.SortedFunc(slices.Values(report.Certificates), func(a, b Certificate) int { return a.NotAfter.Compare(b.NotAfter) }) {
+			if !seen[c.Use] {
+				seen[c.Use] = true
+				set(expiry, float64(c.NotAfter.Unix()), c.Use)
+			}
+		}
+	}, findings, expiry)
+}

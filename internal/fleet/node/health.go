@@ -1,0 +1,113 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/fleet/certs"
+	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// writeTestInterval is how often the check of an S3 service also writes. Writes cost more than
+// reads, and a versioned bucket keeps each one.
+const writeTestInterval = 5 * time.Minute
+
+// storeCheck tries the trace store.
+type storeCheck struct {
+	store  *trace.Store
+	config config.Traces
+	// busy is full while a try is under way, and guards lastWrite. A dead network
+	// file system can block a try for ever, and the next ones must not pile up.
+	busy      chan struct{}
+	lastWrite time.Time
+}
+
+func newStoreCheck(store *trace.Store, cfg config.Traces) health.Check {
+	return (&storeCheck{store: store, config: cfg, busy: make(chan struct{}, 1)}).run
+}
+
+func (c *storeCheck) run(ctx context.Context) health.Report {
+	result := make(chan error, 1)
+	select {
+	case c.busy <- struct{}{}:
+		go func() {
+			defer func() { <-c.busy }()
+			result <- c.try(ctx)
+		}()
+	case <-ctx.Done():
+	}
+	var err error
+	select {
+	case err = <-result:
+	case <-ctx.Done():
+	}
+	if ctx.Err() != nil {
+		err = fmt.Errorf("no answer within %s", health.CheckTimeout)
+	}
+	if err == nil {
+		return health.Report{}
+	}
+	advice := storeAdvice(c.config, err)
+	if c.config.Dir != "" || errors.Is(err, trace.ErrFull) {
+		advice = "check its disk"
+	}
+	message := fmt.Sprintf("cannot use the trace store at %s, so sweeps wait: %v", cmp.Or(c.config.Dir, c.config.URL), err)
+	return health.Report{Findings: []health.Finding{health.New(health.StoreDown, "", message, advice)}}
+}
+
+func (c *storeCheck) try(ctx context.Context) error {
+	if c.config.Dir == "" && time.Since(c.lastWrite) < writeTestInterval {
+		_, err := c.store.GetProgram(ctx, trace.DigestOf(nil))
+		if errors.Is(err, trace.ErrNotFound) {
+			return nil
+		}
+		return err
+	}
+	err := c.store.Canary(ctx)
+	if err == nil {
+		c.lastWrite = time.Now()
+	}
+	return err
+}
+
+// Check reports a process's own certificates, and the files that it refused. who names the process.
+func (c Certificates) Check(who string) health.Check {
+	return func(context.Context) (report health.Report) {
+		for _, use := range slices.Sorted(maps.Keys(c)) {
+			chain, refusal := c[use].Status()
+			report.Certificates = append(report.Certificates, health.Chain(use, chain)...)
+			if refusal != nil { // one file often has several uses, so the subject is only the process
+				report.Findings = append(report.Findings, health.New(health.CertificateRefused, who,
+					who+" cannot use its new certificate files, and still uses the previous ones: "+refusal.Error(), "correct the files before it restarts"))
+			}
+		}
+		return report
+	}
+}
+
+// CheckStore reports the certificate of an S3 service that has a private authority. A public
+// service renews its own, often shortly before the end.
+func (c Certificates) CheckStore(cfg config.Traces) health.Check {
+	return func(ctx context.Context) health.Report {
+		u, err := url.Parse(cfg.URL)
+		if err != nil || u.Scheme != "https" || c[useTraces] == nil {
+			return health.Report{}
+		}
+		conn, err := (&tls.Dialer{Config: c[useTraces].Client()}).DialContext(ctx, "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")))
+		if err != nil {
+			return health.Report{} // the check of the store says why
+		}
+		defer conn.Close()
+		return health.Report{Certificates: health.Chain(useTraces, certs.LongestLived(conn.(*tls.Conn).ConnectionState().VerifiedChains))}
+	}
+}
