@@ -38,7 +38,6 @@ linters:
             - "${base-path}/coordinator/{diff,measured,plan,quota,replay,rollout/diff}/*.go"
             - "${base-path}/internal/{advice,backoff,cache,lazyregexp,plaintext,table}/**"
             - "${base-path}/internal/job/{memorymodel,memprofile,recording}/**"
-            - "!${base-path}/internal/advice/builtin/*.go"
             - "!$test"
           deny:
             - {pkg: context, desc: &io "a pure package does no I/O; take the data as an argument"}
@@ -58,10 +57,12 @@ linters:
           files: ["${base-path}/{agent,allocator,fit,matrix,queue,storage}/**", "!$test"]
           deny:
             - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: "the coordinator imports this package, or talks to it through the queue"}
+        advice:
+          files: ["${base-path}/internal/advice/**", "!$test"]
+          deny:
+            - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: the coordinator imports internal/advice}
         job:
-          list-mode: lax
           files: ["${base-path}/internal/job/**", "!$test"]
-          allow: [github.com/oomfleet/oomfleet/coordinator/replay]
           deny:
             - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: measuring one job needs no fleet; import internal/advice}
         # Only wiring chooses adapters and starts things. Services and adapters know each other through interfaces.
@@ -70,7 +71,7 @@ linters:
           files:
             - $all
             - "!${base-path}/{cmd,internal/check,internal/cli,internal/fleet,internal/test}/**"
-            - "!${base-path}/internal/{advice/builtin,job/measure,job/vary}/*.go"
+            - "!${base-path}/internal/job/{measure,vary}/*.go"
             - "!$test"
           allow:
             - github.com/oomfleet/oomfleet/internal/fleet/certs
@@ -81,7 +82,6 @@ linters:
             - {pkg: github.com/oomfleet/oomfleet/agent/child, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/agent/gpu, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/agent/sim, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/internal/advice/builtin, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/internal/fleet/, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/internal/job/measure, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/internal/job/sandbox, desc: *wiring}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
-	"github.com/oomfleet/oomfleet/coordinator/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/model"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )

@@ -18,7 +18,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
-	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	answers "github.com/oomfleet/oomfleet/coordinator/replay"
+	answers "github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"

@@ -1,118 +1,29 @@
-// Package replay owns what a program says of a cell: the one step from the
-// allocator's sweep over all quotas to a proto.Boundary and a proto.Prediction.
-// It is a pure function of the program, the cell's settings, its kind of quota and
-// its grid; whoever has the same of these has the same answer.
+// Package replay publishes the step from a program's allocations to a boundary. Package internal/advice/replay
+// implements and documents it.
 package replay
 
 import (
-	"fmt"
-
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Question is what a program is asked.
-type Question struct {
-	// Cell gives the allocator's settings and the kind of quota; its length and
-	// batch are the program's already.
-	Cell proto.Cell
-	// Settings, if set, stand in for the cell's: as a version of torch reads them.
-	Settings *allocator.Settings
-	// Recorded are the settings that the program was recorded under; those of a
-	// program that was made from several recordings are the default.
-	Recorded allocator.Settings
-	// Ties are the tie rules that the cell's torch is expected to follow. A recording
-	// that shows other rules overrides them. They do not apply to Settings.
-	Ties allocator.TieRules
-	// Overhead is what a device or process quota pays beside the allocator, Step
-	// the grid of quotas.
-	Overhead, Step proto.Bytes
-	Shortcuts
-}
+// A question to a program, and the cache of answers with its keys.
+type (
+	Question  = replay.Question
+	Shortcuts = replay.Shortcuts
+	Answers   = replay.Answers
+	Key       = replay.Key
+	Source    = replay.Source
+)
 
-// Shortcuts leave out work whose result the caller does not need.
-type Shortcuts struct {
-	// EdgesOnly leaves LayoutSensitive and RefusedPeak unknown.
-	EdgesOnly bool
-	// Floor and Ceiling, if not 0, are the lowest and highest quota to look at.
-	Floor, Ceiling proto.Bytes
-	// Replays, if not 0, is about how many quotas are tried. Narrow fail bands may then be missed.
-	Replays int
-}
+// Boundary converts the result of a sweep over quotas.
+func Boundary(r allocator.SweepResult) proto.Boundary { return replay.Boundary(r) }
 
-func (q Question) settings() (allocator.Settings, error) {
-	if q.Settings != nil {
-		return *q.Settings, nil
-	}
-	settings, err := allocator.SettingsFromEnv(q.Cell.AllocatorEnv())
-	return settings.WithTies(q.Ties), err
-}
-
-// Boundary is what a sweep over quotas comes to.
-func Boundary(r allocator.SweepResult) proto.Boundary {
-	b := proto.Boundary{
-		Boundary: proto.Bytes(r.Boundary), LowestPass: proto.Bytes(r.LowestPass), NoRetry: proto.Bytes(r.NoRetry),
-		FailBands: make([]proto.Band, 0, len(r.FailBands)), BandsKnown: true, LayoutSensitive: r.LayoutSensitive,
-	}
-	for _, band := range r.FailBands {
-		b.FailBands = append(b.FailBands, proto.Band{From: proto.Bytes(band.From), To: proto.Bytes(band.To)})
-	}
-	return b
-}
-
-// Predict sweeps a program over all quotas. What it cannot say for good is in
-// the prediction's Refused. It fails with allocator.ErrStopped alone, once stop
-// says so.
+// Predict replays a program under all quotas. It fails only with allocator.ErrStopped, once stop returns true.
 func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Prediction, error) {
-	settings, err := q.settings()
-	if err != nil {
-		return proto.Prediction{Refused: Unmodelled(err)}, nil
-	}
-	recorded, _, err := program.MatchTieRules(q.Recorded.WithTies(settings.Ties), stop)
-	switch {
-	case stop():
-		return proto.Prediction{}, allocator.ErrStopped
-	case err != nil:
-		return proto.Prediction{Refused: err.Error()}, nil
-	case q.Settings == nil:
-		settings.Ties = recorded.Ties
-	}
-	o := allocator.SweepOptions{Settings: settings, Recorded: recorded, Step: int64(q.Step), OneLayout: q.EdgesOnly, Floor: int64(q.Floor), Ceiling: int64(q.Ceiling), Stop: stop}
-	if q.Cell.QuotaKind != proto.QuotaAllocator {
-		o.Kind, o.Overhead = allocator.SweepDevice, int64(q.Overhead)
-	}
-	var result allocator.SearchResult
-	if q.Replays > 0 {
-		result, err = program.Search(o, allocator.Budget{Replays: q.Replays})
-	} else {
-		result.SweepResult, err = program.Sweep(o)
-	}
-	switch {
-	case stop():
-		return proto.Prediction{}, allocator.ErrStopped
-	case err != nil:
-		return proto.Prediction{Refused: err.Error()}, nil
-	}
-	if n := result.SelfCheckMismatches; n > 0 {
-		return proto.Prediction{Refused: fmt.Sprintf("the replay does not match the recording: %d allocations got other addresses", n)}, nil
-	}
-	p := proto.Prediction{Boundary: Boundary(result.SweepResult),
-		PeakAllocated: proto.Bytes(result.Uncapped.PeakAllocated), PeakReserved: proto.Bytes(result.Uncapped.PeakReserved)}
-	p.BandsKnown = q.Ceiling == 0 && len(result.Skipped) == 0
-	if o.Kind != allocator.SweepDevice && !q.EdgesOnly { // under others a run's own limit is not exactly known
-		refused := program.Replay(settings, allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(p.Boundary.Boundary - q.Step)}, Stop: stop})
-		switch {
-		case refused.Stopped:
-			return proto.Prediction{}, allocator.ErrStopped
-		case refused.OOM:
-			p.RefusedPeak = proto.Bytes(refused.PeakAllocated)
-		}
-	}
-	return p, nil
+	return replay.Predict(program, q, stop)
 }
 
-// Unmodelled is the refusal where the allocator's settings are not known to the
-// model.
-func Unmodelled(err error) string {
-	return fmt.Sprintf("the allocator's settings are not modelled: %v", err)
-}
+// Unmodelled words the refusal for allocator settings that cannot be replayed.
+func Unmodelled(err error) string { return replay.Unmodelled(err) }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/allocator/timeline"
-	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"

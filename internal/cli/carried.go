@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/advice/builtin"
+	"github.com/oomfleet/oomfleet/internal/fleet/builtin"
 )
 
 // noServer asks no fleet, where a server is named.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/model"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

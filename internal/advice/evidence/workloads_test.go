@@ -8,7 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/measured"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

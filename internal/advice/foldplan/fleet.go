@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -17,11 +17,11 @@ type Fleet struct {
 	// Swept lists what the fleet has measured, as GET /v1/coefficients returns it.
 	Swept []proto.Coefficients
 	// Quota sends a query to GET /v1/quota.
-	Quota func(url.Values) (quota.Recommendation, error)
+	Quota func(url.Values) (answer.Recommendation, error)
 }
 
 // ask returns the answers, under each driver, that rest on runs or replays of this very batch.
-func (f Fleet) ask(q quota.Question, card cards.Card) (answers []quota.Recommendation, err error) {
+func (f Fleet) ask(q answer.Question, card cards.Card) (answers []answer.Recommendation, err error) {
 	asked := map[string]bool{}
 	for _, c := range f.Swept {
 		g := c.Group
@@ -42,7 +42,7 @@ func (f Fleet) ask(q quota.Question, card cards.Card) (answers []quota.Recommend
 		case errors.As(err, &refusal) && (refusal.GetStatus() == 404 || refusal.GetStatus() == 422): // not covered
 		case err != nil:
 			return nil, err
-		case !r.IsBuiltIn() && r.Basis != quota.BasisNeighbour && r.Basis != quota.BasisCoefficients:
+		case !r.IsBuiltIn() && r.Basis != answer.BasisNeighbour && r.Basis != answer.BasisCoefficients:
 			answers = append(answers, r)
 		}
 	}
@@ -56,7 +56,7 @@ func isCard(gpu string, card cards.Card) bool {
 
 // needsSameMemory reports whether a swept workload is the planned one, apart from its
 // recycles and its kind of 16-bit numbers, which hardly change the memory.
-func needsSameMemory(w proto.Workload, planned quota.Subject) bool {
+func needsSameMemory(w proto.Workload, planned answer.Subject) bool {
 	same := func(name string) bool { return cmp.Or(w.Params[name], planned.Params[name]) == planned.Params[name] }
 	return w.Name == planned.Workload && same("model") && same("trunk") && w.Params["convert"] != "gpu" &&
 		(w.Params["stem"] == "float32") == (planned.Params["stem"] == "float32")

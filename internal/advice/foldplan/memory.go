@@ -7,9 +7,10 @@ import (
 	"sort"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/measured"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/measured"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
@@ -60,7 +61,7 @@ type need struct {
 func (n need) reserve() proto.Bytes { return n.cap + n.outside }
 
 // cover raises the need to that of an answer.
-func (n *need) cover(r quota.Recommendation) {
+func (n *need) cover(r answer.Recommendation) {
 	size := sizing.Sum(sizing.Evidence{Boundary: r.Survive}, r.Margins).
 		RaiseTo(sizing.LargestRecording, r.AllocatorCap, "to reach the cap that the fleet recommends").
 		RaiseTo(sizing.PlanPages, r.Survive+sizing.PlanPages.Fixed(), "")
@@ -77,7 +78,7 @@ func (n *need) cover(r quota.Recommendation) {
 type sizer struct {
 	Options
 	model   *workloads.Model
-	builtin quota.Adviser
+	builtin evidence.Source
 	tensors map[shape]proto.Bytes
 	needs   map[shape]need // on the plan's card
 }
@@ -87,8 +88,8 @@ func newSizer(o Options) (*sizer, error) {
 	if err != nil {
 		return nil, err
 	}
-	view, err := measured.Open(nil)
-	return &sizer{Options: o, model: model, builtin: quota.Adviser{View: view, Carried: true, Index: &quota.Index{}, Stop: o.Stop},
+	view, err := measured.Open()
+	return &sizer{Options: o, model: model, builtin: &evidence.BuiltIn{Data: evidence.Data{View: view, Index: &evidence.Index{}, Stop: o.Stop}},
 		tensors: map[shape]proto.Bytes{}, needs: map[shape]need{}}, err
 }
 
@@ -104,12 +105,12 @@ func (s *sizer) findNeed(b shape, card cards.Card) (need, error) {
 	if n, ok := s.needs[b]; ok && card == s.Card {
 		return n, nil
 	}
-	q := quota.Question{SeqLen: b.length, Batch: b.Batch, Kind: proto.QuotaAllocator, CardMemory: card.Usable, CardName: card.Name,
-		Subject: quota.Subject{Workload: workloads.ESMFold, Params: s.model.Params, ChunkSize: b.Chunk, Env: allocatorEnv()}}
+	q := answer.Question{SeqLen: b.length, Batch: b.Batch, Kind: proto.QuotaAllocator, CardMemory: card.Usable, CardName: card.Name,
+		Subject: answer.Subject{Workload: workloads.ESMFold, Params: s.model.Params, ChunkSize: b.Chunk, Env: allocatorEnv()}}
 	if _, known := cards.Lookup(card.Name); known {
 		q.GPU = card.Name
 	}
-	r, err := s.builtin.Recommend(q)
+	r, err := evidence.Recommend(s.builtin, q, evidence.Options{})
 	if s.Stop != nil && s.Stop() {
 		err = allocator.ErrStopped
 	}

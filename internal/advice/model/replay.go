@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

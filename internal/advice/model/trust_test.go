@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

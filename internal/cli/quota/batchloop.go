@@ -6,9 +6,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
+	"github.com/oomfleet/oomfleet/internal/fleet/builtin"
 )
 
 // mostLoopTries bounds the search for a loop's batch size. Each try takes about a second.

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/advice/builtin"
+	"github.com/oomfleet/oomfleet/internal/fleet/builtin"
 )
 
 // quotaSource chooses whom a service asks. It may start before this machine's coordinator,

@@ -15,10 +15,10 @@ import (
 	"github.com/oomfleet/oomfleet/agent/gpu"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/builtin"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

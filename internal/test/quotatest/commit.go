@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/replay"
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
