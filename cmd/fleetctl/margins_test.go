@@ -136,7 +136,7 @@ func TestFewVaryingBatchesAreNotSafe(t *testing.T) {
 	})
 	_, out, _ := measureScript(t, script, "--json")
 	whole, quota := readSized(t, out, "needs.0"), readSized(t, out, "needs.0.quota")
-	if orders := whole.Margins.Total(sizing.StepOrders); orders == 0 || quota.Survive != whole.Boundary+orders {
+	if orders := whole.Margins.Total(sizing.InputOrders); orders == 0 || quota.Survive != whole.Boundary+orders {
 		t.Errorf("survive_bytes must cover other orders: %+v, %+v", whole, quota)
 	}
 }
@@ -147,7 +147,7 @@ func TestAnswersForOtherTorches(t *testing.T) {
 	for _, torch := range []string{"2.11", "2.12", "2.15"} {
 		most = max(most, readSized(t, askText(t, question+"--json --margin 0 --torch "+torch), "").Cap)
 	}
-	if a := readSized(t, askText(t, question+"--json --margin 0"), ""); a.Cap != most || a.Margins.Total(sizing.OtherTorch) == 0 {
+	if a := readSized(t, askText(t, question+"--json --margin 0"), ""); a.Cap != most || a.Margins.Total(sizing.OtherVersion) == 0 {
 		t.Errorf("without --torch: %+v; one release needs %s", a, most)
 	}
 	if screen := askText(t, question+"--torch 2.99"); !strings.Contains(screen, "not verified on torch 2.99") {
@@ -158,7 +158,7 @@ func TestAnswersForOtherTorches(t *testing.T) {
 func TestMarginsOfBuiltInAnswers(t *testing.T) {
 	readSized(t, askText(t, "quota recommend --json --seq-len 600 --gpu T4"), "advice.remedies.0")
 	plan := readSized(t, askText(t, "plan --json --gpu H200 "+writeProtein(t, 90)), "groups.0")
-	if plan.Cap-plan.Boundary-plan.Margins.Total(sizing.PlanRetries) != 240*proto.MiB {
+	if plan.Cap-plan.Boundary-plan.Margins.Total(sizing.Retries) != 240*proto.MiB {
 		t.Errorf("plan: %+v", plan)
 	}
 	doubtful := readSized(t, askText(t, "quota recommend --json --seq-len 8 --chunk-size 1"), "")

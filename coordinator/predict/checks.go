@@ -82,7 +82,7 @@ func (c checker) modelCap(s checkruns.Size, missShare float64) proto.Bytes {
 	if boundary == 0 {
 		return 0
 	}
-	e := sizing.Evidence{Boundary: boundary}.Allow(sizing.Addresses, "").Add(sizing.MissedChecks, proto.Bytes(missShare*float64(boundary)), "")
+	e := sizing.Evidence{Boundary: boundary}.Allow(sizing.Addresses, "").Add(sizing.FailedRun, proto.Bytes(missShare*float64(boundary)), "")
 	return sizing.Size(e, cards.Card{}).Cap
 }
 

@@ -130,7 +130,7 @@ func TestPredictableJobCostsFewCheckRuns(t *testing.T) {
 
 func TestMissThatCannotBeRetestedRaisesTheMargin(t *testing.T) {
 	caps := fleetOf(t, padded).sweep("s", checks(2), 64, 96, 128, 192)
-	saysSo := slices.ContainsFunc(caps[0].Margins, func(m proto.Margin) bool { return m.Rule == "missed-checks" })
+	saysSo := slices.ContainsFunc(caps[0].Margins, func(m proto.Margin) bool { return m.Rule == "failed-run" })
 	if c := caps[0].Checked; c.Runs != 2 || c.Misses == 0 || caps[0].LimitModel().MissShare < 0.1 || !saysSo {
 		t.Errorf("%+v, margins %+v", c, caps[0].Margins)
 	}

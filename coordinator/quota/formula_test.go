@@ -85,7 +85,7 @@ func TestQuotaAndFormulaAgree(t *testing.T) {
 			t.Errorf("%s: the reserve is %s, but a device quota %s", name, r.Card, whole.Card)
 		}
 	}
-	if r := mustRecommend(t, withFormula(a, roomy, missed), question(256, 1)); sizing.Margins(r.Margins).Total(sizing.MissedChecks) > 0 {
+	if r := mustRecommend(t, withFormula(a, roomy, missed), question(256, 1)); sizing.Margins(r.Margins).Total(sizing.FailedRun) > 0 {
 		t.Errorf("a recorded size got the margin for missed checks: %s", r.MarginWhy)
 	}
 	// The fleet has no memory model for batches, and length 256 at batch 2 would be the neighbour.

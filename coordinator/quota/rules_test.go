@@ -31,7 +31,7 @@ func TestMarginsCoverOtherScripts(t *testing.T) {
 		length     int
 		gpu, torch string
 	}{
-		{sizing.RealProteins, model, 256, "", "2.15"},
+		{sizing.OtherInputs, model, 256, "", "2.15"},
 		{sizing.Workspaces, model.WithSmallWorkspace(), 554, "T4", "2.11"},
 	} {
 		r := askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold, GPU: c.gpu, ChunkSize: 64}, c.length, c.torch)
@@ -57,7 +57,7 @@ func TestReplayedAnswerCoversRealRuns(t *testing.T) {
 		t.Fatal(err, errMeasured)
 	}
 	const worstPrediction = 22 * proto.MiB // on an H200
-	if margins := sizing.Margins(r.Margins); r.Survive+margins.Total(sizing.LargestRecording) < measured.Survive || margins.Total(sizing.Addresses) < worstPrediction {
+	if margins := sizing.Margins(r.Margins); r.Survive+margins.Total(sizing.OtherRuns) < measured.Survive || margins.Total(sizing.Addresses) < worstPrediction {
 		t.Errorf("real runs needed %s; the boundary is %s, with %s", measured.Survive, r.Survive, margins)
 	}
 }
@@ -79,7 +79,7 @@ func TestHopperGPUsGetNoMarginForASmallerWorkspace(t *testing.T) {
 func TestUpperBoundsLeaveRoom(t *testing.T) {
 	folder, _ := workloads.Open(workloads.ESMFold2, nil)
 	r := askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold2}, 60, "2.11")
-	if got := sizing.Margins(r.Margins).Total(sizing.Residues); got != folder.ResidueMargin(60, 1) {
+	if got := sizing.Margins(r.Margins).Total(sizing.OtherInputs); got != folder.ResidueMargin(60, 1) {
 		t.Errorf("any protein gets %s more than tryptophans", got)
 	}
 	model, _ := workloads.Open(workloads.ESMFold, nil)

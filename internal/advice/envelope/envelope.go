@@ -124,7 +124,7 @@ func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context p
 		} else if f.Replays > 0 {
 			e = unseen(e).Allow(sizing.Addresses, "")
 		}
-		sized := sizing.Size(e.Add(sizing.MissedChecks, share(s.MissShare, pt.Boundary).RoundUp(proto.DefaultStep), ""), cards.Card{})
+		sized := sizing.Size(e.Add(sizing.FailedRun, share(s.MissShare, pt.Boundary).RoundUp(proto.DefaultStep), ""), cards.Card{})
 		bounds[i].Bytes, context = int64(sized.Cap), max(context, sized.Reserve-sized.Cap)
 		if sized.Cap > largest.Cap {
 			largest = sized
@@ -177,7 +177,7 @@ func (s *survey) allowForEstimate(e sizing.Evidence) sizing.Evidence {
 	e = e.Add(sizing.BetweenSweptCells, allowance, "")
 	switch {
 	case s.settings.Expandable:
-		return e.Allow(sizing.ExpandablePages, "pages of expandable segments may be partly used")
+		return e.Allow(sizing.Pages, "pages of expandable segments may be partly used")
 	case s.Cell.Workload.Name != workloads.ESMFold:
 		return e.Add(sizing.Fragmentation, sizing.Fragmentation.ShareOf(growing)-allowance, "")
 	case s.hasSpikes():

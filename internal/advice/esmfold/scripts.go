@@ -30,7 +30,7 @@ func ListScripts(m *workloads.Model, q answer.Question, otherGPU string) (script
 	}
 	if q.Params["recycles"] == "" || q.Batch > 1 {
 		m = onRealProteins(m, q, q.Batch > 1)
-		scripts = append(scripts, Script{Model: m, Reason: sizing.RealProteins, Name: "a call of infer() on real proteins"})
+		scripts = append(scripts, Script{Model: m, Reason: sizing.OtherInputs, Name: "a call of infer() on real proteins"})
 	}
 	if hasSmallWorkspace(otherGPU) {
 		scripts = append(scripts, Script{Model: m.WithSmallWorkspace(), Reason: sizing.Workspaces, Name: "a GPU with a smaller cuBLAS workspace"})

@@ -119,7 +119,7 @@ func boundWithoutReplay(in *query) finding {
 	if peak >= mostBytes {
 		return finding{}
 	}
-	f := newFinding(answer.BasisProgram, proto.Boundary{Boundary: peak + sizing.NotReplayed.ShareOf(peak)})
+	f := newFinding(answer.BasisProgram, proto.Boundary{Boundary: peak + peak/3})
 	if in.q.LimitsProcess() {
 		f.Survive += in.outside.most
 	}

@@ -40,7 +40,7 @@ func estimateForDriver(r answer.Recommendation, from scope, driver string) answe
 	if r.Card > 0 {
 		r.Outside += outside
 	}
-	margins := sizing.Margins(r.Margins).With(sizing.DriverChange, more, "the change measured under driver "+driver)
+	margins := sizing.Margins(r.Margins).With(sizing.OtherVersion, more, "the change measured under driver "+driver)
 	r.SetSize(sizing.Sum(r.SizingEvidence(), margins))
 	r.Drivers = []answer.DriverQuota{{Driver: driver, Quota: r.Quota, Card: r.Card, CarriedFrom: from.subject.Driver, Change: inside + outside, Unmeasured: c.pairs == 0}}
 	return r

@@ -105,8 +105,8 @@ func limitToFormula(in *query, f finding, size sizing.Result) (finding, sizing.R
 		return f, size
 	}
 	// The formula holds for the measured GPU and script, so the margins for another GPU or script are added to it.
-	limit := in.formula.capAt(in.q) + size.Margins.Total(sizing.OtherGPU, sizing.Workspaces, sizing.RealProteins, sizing.Residues)
-	lowered, ok := size.Lower(size.Cap-limit, sizing.Script, sizing.Addresses, sizing.MissedChecks, sizing.FailedRun)
+	limit := in.formula.capAt(in.q) + size.Margins.Total(sizing.OtherGPU, sizing.Workspaces, sizing.OtherInputs)
+	lowered, ok := size.Lower(size.Cap-limit, sizing.Script, sizing.Addresses, sizing.FailedRun)
 	if !ok {
 		return f.withNote("the cap formula gives only %s for this size, which may be too low: use this answer, and sweep this size to correct the formula", limit), size
 	}
@@ -120,5 +120,5 @@ func allowForMisses(in *query, f finding, e sizing.Evidence) sizing.Evidence {
 	if in.formula == nil || f.isFormula() || wasRun && f.stream == nil {
 		return e
 	}
-	return e.Add(sizing.MissedChecks, proto.Bytes(in.formula.limit().MissShare*float64(f.Survive)).RoundUp(f.Step), "")
+	return e.Add(sizing.FailedRun, proto.Bytes(in.formula.limit().MissShare*float64(f.Survive)).RoundUp(f.Step), "check runs of this job kept needing more than was predicted")
 }

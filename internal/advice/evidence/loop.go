@@ -124,14 +124,14 @@ func replayLoop(in *query, f finding, inputs []allocator.SeriesInput) (answer.Re
 		more := sizing.InputOrders.ShareOf(f.Survive - alone.Survive - least.results).RoundUp(f.Step)
 		size = size.RaiseTo(sizing.InputOrders, size.Quota+more, "")
 	}
-	size = coverSmallerInputs(in, inputs, alone, size.RaiseTo(sizing.LargestInput, alone.Quota, ""))
+	size = coverSmallerInputs(in, inputs, alone, size.RaiseTo(sizing.OtherInputs, alone.Quota, "to reach the cap recommended for the largest input alone"))
 	leftOut := t.addNearBatches(in)
 	held := t.findQuota(size.Quota)
 	if held.quota > size.Quota {
 		if q.Margin == nil { // add the usual safety margin, so that the order that failed has room to spare
 			held = t.findQuota((held.quota + sizing.Script.ShareOf(held.quota)).RoundUp(f.Step))
 		}
-		size = size.RaiseTo(sizing.FailingOrder, held.quota, fmt.Sprintf("one order runs out of memory at %s", size.Quota))
+		size = size.RaiseTo(sizing.InputOrders, held.quota, fmt.Sprintf("one order runs out of memory at %s", size.Quota))
 	}
 	// Finding the limit at which the allocator never retries means simulating every input, which is the slowest step.
 	if !in.options.SkipNoRetry && leftOut == nil && (!q.Advise || len(inputs) <= drawnOrders) {

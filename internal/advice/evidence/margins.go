@@ -28,7 +28,7 @@ func addMargins(in *query, f finding) sizing.Result {
 	e := allowForMisses(in, f, f.allowances)
 	if in.q.Margin == nil && f.Basis != answer.BasisCoefficients {
 		widest, of := in.findHighestBoundary(f.Step)
-		e = e.Add(sizing.LargestRecording, widest-f.Survive, fmt.Sprintf("the largest of %d recordings of this cell needs %s", of, widest))
+		e = e.Add(sizing.OtherRuns, widest-f.Survive, fmt.Sprintf("the largest of %d recordings of this cell needs %s", of, widest))
 	}
 	e.Boundary, e.Step, e.WholeProcess, e.Asked = f.Survive, f.Step, in.q.LimitsProcess(), in.q.Margin
 	e.MeasuredOn = cards.Card{Name: in.scope.subject.GPU, Usable: in.scope.cardTotal()}
@@ -103,5 +103,5 @@ func coverOtherTorches(in *query, f finding, size sizing.Result) sizing.Result {
 	if in.scope.model == nil || in.q.Torch != "" || in.q.Margin == nil || f.CellID == "" {
 		return size
 	}
-	return size.RaiseTo(sizing.OtherTorch, in.scope.source.replayModel(in).Survive, "")
+	return size.RaiseTo(sizing.OtherVersion, in.scope.source.replayModel(in).Survive, "another release of torch needs more; name yours with --torch")
 }

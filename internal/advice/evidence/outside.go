@@ -114,7 +114,7 @@ func translateOtherKind(in *query) finding {
 		f.FailBands[i] = proto.Band{From: band.From + by, To: band.To + by}
 	}
 	if in.scope.settings.Expandable {
-		f.allowances = f.allowances.Allow(sizing.ExpandablePages, "")
+		f.allowances = f.allowances.Allow(sizing.Pages, "expandable segments may reserve beyond an allocator quota")
 	}
 	return f.withNote("converted from the %s quota of the same cell, using the measured memory outside the allocator; not verified under a %s quota", best.Cell.QuotaKind, in.q.Kind)
 }

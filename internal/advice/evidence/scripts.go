@@ -63,7 +63,7 @@ func coverResidues(in *query, f finding) finding {
 		return f
 	}
 	f.UpperBound = true
-	f.allowances = f.allowances.Add(sizing.Residues, m.ResidueMargin(in.q.SeqLen, in.q.Batch), "")
+	f.allowances = f.allowances.Add(sizing.OtherInputs, m.ResidueMargin(in.q.SeqLen, in.q.Batch), "the need depends on the protein's residues")
 	f = f.withNote("an upper bound for any single chain of this length, without an alignment. The batch is num_diffusion_samples, which the published checkpoint sets to 32")
 	if in.scope.model != nil {
 		f = f.withNote("ESMFold2 was measured with random weights, in the sizes that public copies of its configuration give; the checkpoint itself was not tried")
@@ -108,7 +108,7 @@ func coverSmallerInputs(in *query, inputs []allocator.SeriesInput, largest answe
 				need, why = alone.Quota, fmt.Sprintf("to reach the cap recommended for length %d alone", q.SeqLen)
 			}
 		}
-		size = size.RaiseTo(sizing.LargestInput, need, why)
+		size = size.RaiseTo(sizing.OtherInputs, need, why)
 	}
 	return size
 }

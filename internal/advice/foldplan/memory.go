@@ -18,6 +18,8 @@ import (
 
 const (
 	timedOn = workloads.GPU
+	// partPages is how many pages of expandable segments other batches of a group may leave partly used.
+	partPages = 12
 	// maxLength is more than any card holds.
 	maxLength = 8192
 	// leastOutside is less than any answer adds to the tensors for the CUDA context and margins.
@@ -62,15 +64,16 @@ func (n need) reserve() proto.Bytes { return n.cap + n.outside }
 
 // cover raises the need to that of an answer.
 func (n *need) cover(r answer.Recommendation) {
+	pageRoom := partPages * sizing.Pages.Fixed()
 	size := sizing.Sum(sizing.Evidence{Boundary: r.Survive}, r.Margins).
-		RaiseTo(sizing.LargestRecording, r.AllocatorCap, "to reach the cap that the fleet recommends").
-		RaiseTo(sizing.PlanPages, r.Survive+sizing.PlanPages.Fixed(), "")
+		RaiseTo(sizing.OtherRuns, r.AllocatorCap, "to reach the cap that the fleet recommends").
+		RaiseTo(sizing.Pages, r.Survive+pageRoom, "")
 	if size.Cap > n.cap {
 		n.cap, n.boundary, n.margins = size.Cap, r.Survive, size.Margins
 	}
 	n.outside = max(n.outside, r.Card-r.AllocatorCap)
 	if r.NoRetry != nil {
-		n.noRetry = max(n.noRetry, *r.NoRetry+sizing.PlanPages.Fixed())
+		n.noRetry = max(n.noRetry, *r.NoRetry+pageRoom)
 	}
 }
 
@@ -137,7 +140,7 @@ func (s *sizer) sizeGroup(g *Group, longest need) {
 	room := max(0, longest.noRetry-longest.cap) * proto.Bytes(g.SeqLen[1]*g.SeqLen[1]) / proto.Bytes(longest.length*longest.length)
 	limit := min((longest.cap - smaller + room).RoundUp(proto.DefaultStep), (s.Card.Usable - longest.outside).RoundDown(proto.DefaultStep))
 	g.Boundary = (longest.boundary - smaller).RoundUp(proto.DefaultStep)
-	size := sizing.Sum(sizing.Evidence{Boundary: g.Boundary}, longest.margins).RaiseTo(sizing.PlanRetries, limit, "")
+	size := sizing.Sum(sizing.Evidence{Boundary: g.Boundary}, longest.margins).RaiseTo(sizing.Retries, limit, "")
 	g.Cap, g.Reserve, g.Margins = size.Cap, size.Cap+longest.outside, size.Margins
 }
 

@@ -43,8 +43,8 @@ func TestSize(t *testing.T) {
 		{"a compared GPU", with(func(e *Evidence) { e.Compared = map[string]Margin{"T4": {Bytes: 40 * mib}} }), t4, 10140, 10856},
 		{"a GPU that was not compared", with(func(e *Evidence) { e.Compared = map[string]Margin{"L4": {}} }), t4, 10400, 11116},
 		{"an allowance gets no share", plain.Allow(DoubtfulModel, ""), cards.Card{}, 10500, 11216},
-		{"a covered need does", plain.Cover(StepOrders, 12000*mib, ""), cards.Card{}, 12120, 12836},
-		{"a lower need changes nothing", plain.Cover(StepOrders, 9000*mib, ""), cards.Card{}, 10100, 10816},
+		{"a covered need does", plain.Cover(InputOrders, 12000*mib, ""), cards.Card{}, 12120, 12836},
+		{"a lower need changes nothing", plain.Cover(InputOrders, 9000*mib, ""), cards.Card{}, 10100, 10816},
 		{"the whole process", with(func(e *Evidence) { e.Boundary, e.WholeProcess = 10700*mib, true }), t4, 10400, 11116},
 		{"a fitted bound", with(func(e *Evidence) { e.IncludesRisk = true }), t4, 10300, 11016},
 		{"a fail band", with(func(e *Evidence) { e.FailBands = []proto.Band{{From: 10102 * mib, To: 10120 * mib}} }), cards.Card{}, 10124, 10840},
@@ -79,7 +79,7 @@ func TestBoundaryPlusMarginsIsTheQuota(t *testing.T) {
 			t.Fatalf("%s lies in %v", r.Quota, band)
 		}
 		least := upTo(2 * e.Boundary).RoundUp(step)
-		r = r.RaiseTo(FailingOrder, least, "")
+		r = r.RaiseTo(InputOrders, least, "")
 		if (e.Boundary+r.Margins.Total()).RoundUp(step) != r.Quota || r.Quota < max(least, e.Need()) || r.Cap > 0 && r.Reserve < r.Cap+*e.Outside {
 			t.Fatalf("%+v", r)
 		}

@@ -96,7 +96,7 @@ func (s screen) describeNearMiss(r answer.Recommendation) string {
 	switch excess := r.Survive + r.Outside - r.CardTotal; {
 	case excess <= 0:
 		return "barely: " + s.card.String() + " has room for this run, but not for the margin"
-	case s.first.Result.OptionalWorkspaces && excess <= sizing.SafeGuesses.ShareOf(r.Survive) && s.first.Profile.Bytes+r.Outside <= r.CardTotal:
+	case s.first.Result.OptionalWorkspaces && excess <= sizing.Workspaces.ShareOf(r.Survive) && s.first.Profile.Bytes+r.Outside <= r.CardTotal:
 		return "unknown: its tensors fit " + s.card.String() + ", and fragmentation decides, which depends on the workspaces of real convolutions"
 	}
 	return ""

@@ -145,7 +145,7 @@ func (n *Need) Evidence() sizing.Evidence {
 		e = sizing.Evidence{Boundary: toCover, MeasuredOn: e.MeasuredOn}
 	}
 	e.Outside = n.recorded.Outside
-	return e.Cover(sizing.FailedRun, toCover, "")
+	return e.Cover(sizing.FailedRun, toCover, "a real run ran out of memory under a lower cap")
 }
 
 // recommendOn returns the answer for this process alone on a card. Its Survive is what later

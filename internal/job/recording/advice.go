@@ -61,7 +61,7 @@ func (r *Run) advise(res *Result, stop func() bool) (Advice, error) {
 		a.Evidence = sizing.FromReplay(res.Boundary.Boundary)
 	case res.Bounds.AtMost != nil:
 		least := min(res.Bounds.AtLeast, *res.Bounds.AtMost)
-		a.Evidence = sizing.Evidence{Boundary: least}.Cover(sizing.PartialRecording, *res.Bounds.AtMost, "")
+		a.Evidence = sizing.Evidence{Boundary: least}.Cover(sizing.OtherRuns, *res.Bounds.AtMost, "the recording cannot be replayed as a whole, so the cap covers its upper bound")
 	}
 	a.Evidence.MeasuredOn = cards.Card{Name: r.Meta.Stack.GPU, Usable: r.Meta.DeviceTotal}
 	if outside, known := r.Meta.OutsideAllocator(); known {

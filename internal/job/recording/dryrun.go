@@ -88,8 +88,8 @@ func (r *Run) coverGuesses(a *Advice, stop func() bool) (err error) {
 	}
 	need, room := a.Evidence.Need(), findRoom(a.Evidence)
 	usual := max(need, a.FastBoundary)
-	a.Evidence = a.Evidence.Cover(sizing.Convolutions, min(usual, room), "").
-		Cover(sizing.SafeGuesses, min(usual+sizing.SafeGuesses.ShareOf(usual), room), "")
+	a.Evidence = a.Evidence.Cover(sizing.Workspaces, min(usual, room), "room for the usual workspaces of convolutions, without which the job is slower").
+		Cover(sizing.Workspaces, min(usual+sizing.Workspaces.ShareOf(usual), room), "a real run may take other workspaces or smaller sizes than the dry run guessed")
 	a.Slower = need <= room && (a.Slower || usual > room)
 	return nil
 }
@@ -97,7 +97,7 @@ func (r *Run) coverGuesses(a *Advice, stop func() bool) (err error) {
 // findRoom returns the largest need whose reserve fits the card that the job ran on.
 func findRoom(e sizing.Evidence) proto.Bytes {
 	total := e.MeasuredOn.Usable.RoundDown(proto.DefaultStep)
-	full := sizing.Size(e.Cover(sizing.SafeGuesses, total, ""), e.MeasuredOn)
+	full := sizing.Size(e.Cover(sizing.Workspaces, total, ""), e.MeasuredOn)
 	return total - (max(full.Reserve, full.Cap) - total)
 }
 

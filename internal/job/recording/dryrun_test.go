@@ -29,7 +29,7 @@ func TestConvolutionsGetACap(t *testing.T) {
 	hints := Hints{Guessed: guess, GuessEffects: GuessEffects{SafeGuesses: guess, OptionalWorkspaces: true}}
 
 	roomy := dryRun(t, workspace, 8000*mib, hints)
-	if roomy.Least() != 1000*mib || roomy.WithWorkspaces() != 2000*mib || roomy.Margins.Total(sizing.Convolutions) != 1000*mib || roomy.Cap < 2100*mib || roomy.Slower {
+	if roomy.Least() != 1000*mib || roomy.WithWorkspaces() != 2000*mib || roomy.Margins.Total(sizing.Workspaces) != 1100*mib || roomy.Cap < 2100*mib || roomy.Slower {
 		t.Errorf("on a large card: boundary %v, %+v", roomy.Least(), roomy.Advice)
 	}
 	for total := 1700 * mib; total < 2800*mib; total += 37 * mib {

@@ -92,7 +92,7 @@ func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func()
 			limit, passes = roundUp(limit+raise+1), 0
 		}
 	}
-	allowance := sizing.StepOrders.ShareOf(max(0, limit-proto.Bytes(s.peak)))
+	allowance := sizing.InputOrders.ShareOf(max(0, limit-proto.Bytes(s.peak))) / 2
 	// Few steps have few orders, and accumulating steps are moved only approximately.
 	if len(s.steps) < enoughSteps || s.accumulates {
 		allowance *= 2
@@ -114,7 +114,7 @@ func (r *Run) coverOtherOrders(a *Advice, h *history, least proto.Bytes, stop fu
 			var needed proto.Bytes
 			shufflers = append(shufflers, h.newShuffler(l))
 			needed, spread.Orders = shufflers[len(shufflers)-1].findCap(r.wanted, least, stop)
-			a.Evidence = a.Evidence.Cover(sizing.StepOrders, needed, "")
+			a.Evidence = a.Evidence.Cover(sizing.InputOrders, needed, "the job's steps differ in size, and may come in another order")
 		}
 		if a.Spread == nil || a.Spread.Sorted || spread.LargerStepChance > a.Spread.LargerStepChance {
 			a.Spread = spread

@@ -59,7 +59,7 @@ func (p predictor) recommendCap(value int) (proto.Bytes, error) {
 // fits replays a value under a cap, and under a few caps around it: those below
 // are the margin, and those above find fail bands that a larger GPU would meet.
 func (p predictor) fits(of process, value int, limit proto.Bytes, c model.Certainty) (bool, error) {
-	higher := sizing.HigherCaps.ShareOf(limit)
+	higher := limit / 33 // 3 %
 	caps := []proto.Bytes{sizing.LargestBoundary(of.evidenceAt, p.card, limit), limit, limit + higher/2, limit + higher}
 	if c == model.AnyScenario { // without a margin
 		caps = caps[1:2]
@@ -135,7 +135,7 @@ func (s *Study) readSettings() (conf string, ownCap proto.Bytes) {
 func (s *Study) overhead() (most proto.Bytes) {
 	for _, p := range s.processes {
 		size := sizing.Size(p.model.EvidenceAt(proto.GiB), cards.Card{})
-		most = max(most, cmp.Or(size.Reserve, size.Cap+sizing.AssumedContext.Fixed())-size.Cap)
+		most = max(most, cmp.Or(size.Reserve, size.Cap+assumedContext)-size.Cap)
 	}
 	return most
 }

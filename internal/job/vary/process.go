@@ -16,6 +16,9 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// assumedContext stands in for a CUDA context whose size the driver does not report. On an H200, ESMFold's is 689 MiB.
+const assumedContext = proto.GiB
+
 // process is the model of one of the job's processes on one GPU.
 type process struct {
 	model *memorymodel.Model
@@ -30,7 +33,7 @@ type process struct {
 
 // evidenceAt returns the evidence of a predicted boundary.
 func (p process) evidenceAt(boundary proto.Bytes) sizing.Evidence {
-	return p.model.EvidenceAt(boundary).Cover(sizing.VaryingRuns, proto.Bytes(p.headroom*float64(boundary)), "")
+	return p.model.EvidenceAt(boundary).Cover(sizing.OtherRuns, proto.Bytes(p.headroom*float64(boundary)), "the job's steps vary in size, or its first run compiles")
 }
 
 // modelProcesses builds a model for each process. Ranks that behave alike share one.
@@ -61,7 +64,7 @@ func (s *Study) modelProcesses(ctx context.Context) error {
 		return exitcode.Usagef("no allocation changes with the %s; check that the job uses the value of {%s}", s.Noun(), s.Name)
 	}
 	if s.Model().Outside == 0 {
-		s.notes = append(s.notes, fmt.Sprintf("the driver does not report the size of the CUDA context; %d MiB is assumed", sizing.AssumedContext.Fixed()/proto.MiB))
+		s.notes = append(s.notes, fmt.Sprintf("the driver does not report the size of the CUDA context; %d MiB is assumed", assumedContext/proto.MiB))
 	}
 	return nil
 }
@@ -114,7 +117,7 @@ func (s *Study) noteUse(n measure.Need, constant bool) {
 	name := cmp.Or(n.UUID, fmt.Sprint(n.Device))
 	use := s.gpus[name]
 	if constant {
-		use.fixed += cmp.Or(n.Card, n.AllocatorCap+sizing.AssumedContext.Fixed())
+		use.fixed += cmp.Or(n.Card, n.AllocatorCap+assumedContext)
 		use.constant = append(use.constant, n.Evidence())
 		s.leastCap = max(s.leastCap, n.AllocatorCap)
 	} else if use.growing++; use.growing == 2 {
