@@ -53,6 +53,7 @@ func (b *builder) addNote(format string, args ...any) {
 // setFraction puts the cap into the variable that the job's torch reads.
 func (b *builder) setFraction(vars map[string]string) error {
 	card := b.correctTotal()
+	b.Device = deviceOf(card)
 	share, err := Fraction(b.r.Quota, card.Usable)
 	if err != nil {
 		return err

@@ -21,6 +21,8 @@ type Pod struct {
 	GPUs, GPUMem int64
 	// Reserve is how many MiB of a card the job takes; 0 where that is not known.
 	Reserve int64
+	// Device is the card that a resource claim selects.
+	Device Device
 	// Replicas is how many parts MPS divides a card into, Part the size of each.
 	Replicas int64
 	Part     string
@@ -79,10 +81,11 @@ func (b *builder) fillDRA() error {
 
 // Claim names the ResourceClaimTemplate. A template cannot be changed, so its name holds what it requests.
 func (p Pod) Claim() string {
+	name := p.Container + p.Device.nameSuffix()
 	if p.GPUs > 1 {
-		return fmt.Sprintf("%s-%dgpus-%dmi", p.Container, p.GPUs, p.Reserve)
+		name += fmt.Sprintf("-%dgpus", p.GPUs)
 	}
-	return fmt.Sprintf("%s-%dmi", p.Container, p.Reserve)
+	return fmt.Sprintf("%s-%dmi", name, p.Reserve)
 }
 
 // ClaimedMiB returns the memory in a name that Claim made; 0 for any other name.

@@ -137,8 +137,11 @@ var forms embed.FS
 // Text returns the lines that a shell or scheduler takes.
 func (s Spec) Text() (string, error) {
 	quote := func(s string) (string, error) { // YAML reads JSON's strings too
-		out, err := json.Marshal(s)
-		return string(out), err
+		var out strings.Builder
+		encoder := json.NewEncoder(&out)
+		encoder.SetEscapeHTML(false)
+		err := encoder.Encode(s)
+		return strings.TrimSuffix(out.String(), "\n"), err
 	}
 	t, err := template.New("").Funcs(template.FuncMap{"line": OneLine, "shell": QuoteShell, "text": quote, "name": quoteName}).ParseFS(forms, "forms/common.tmpl", "forms/"+s.Format+".tmpl")
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// testGPU is a node with one 32 GiB GPU, published as NVIDIA's DRA driver does with --consumable-shares=memory.
-const testGPU = `apiVersion: v1
+// testGPU is a node with an RTX 5090 between GPUs that also have room for the job, published as NVIDIA's DRA driver does with --consumable-shares=memory.
+var testGPU = `apiVersion: v1
 kind: Node
 metadata: {name: gpu-node}
 status:
@@ -29,13 +29,19 @@ spec:
   nodeName: gpu-node
   pool: {name: gpu-node, generation: 1, resourceSliceCount: 1}
   devices:
-    - name: gpu-0
+` + sharedGPU("gpu-0", "NVIDIA L4", 23034) + sharedGPU("gpu-1", "NVIDIA GeForce RTX 5090 Laptop GPU", 24463) + sharedGPU("gpu-2", "Tesla V100-SXM2-32GB", 32768) +
+	sharedGPU("gpu-3", "NVIDIA GeForce RTX 5090", 32607) + sharedGPU("gpu-4", "NVIDIA H200", 143771)
+
+func sharedGPU(name, product string, mib int) string {
+	return fmt.Sprintf(`    - name: %s
       allowMultipleAllocations: true
+      attributes: {productName: {string: %s}}
       capacity:
         memory:
-          value: 32Gi
-          requestPolicy: {default: 32Gi, validRange: {min: 1Mi, max: 32Gi, step: 1Mi}}
-`
+          value: %[3]dMi
+          requestPolicy: {default: %[3]dMi, validRange: {min: 1Mi, max: %[3]dMi, step: 1Mi}}
+`, name, product, mib)
+}
 
 // claimsShareAGPU applies the output of --format dra, and makes three pods from its commented lines.
 func claimsShareAGPU(t *testing.T, m *machine) {
@@ -43,12 +49,12 @@ func claimsShareAGPU(t *testing.T, m *machine) {
 	m.start(t, "kube-scheduler", "--kubeconfig=.kube/config", "--leader-elect=false", "--secure-port=0", gate)
 	m.start(t, "kube-controller-manager", "--kubeconfig=.kube/config", "--leader-elect=false", "--secure-port=0", gate,
 		"--controllers=resourceclaim-controller")
-	startPod(t, m, "deployment/webhook", "for-dra", "--format=dra", "--origin=simulated", "--timeout=25s", "--torch=2.11")
+	startPod(t, m, "deployment/webhook", "for-dra", "--format=dra", "--origin=simulated", "--timeout=25s", "--torch=2.11", "--gpu=RTX 5090")
 	m.write(t, "gpu.yaml", testGPU, 0o644)
 	m.run(t, "kubectl", "create", "-f", "gpu.yaml")
 	m.run(t, "kubectl", "taint", "node", "gpu-node", "node.kubernetes.io/not-ready-")
 
-	printed, err := m.command(t.Context(), t, "fleetctl", "quota", "recommend", "--seq-len=384", "--format=dra").Output()
+	printed, err := m.command(t.Context(), t, "fleetctl", "quota", "recommend", "--seq-len=384", "--format=dra", "--gpu=RTX 5090").Output()
 	check(t, err)
 	m.write(t, "claim.yaml", string(printed), 0o644)
 	m.run(t, "kubectl", "apply", "-f", "claim.yaml")
