@@ -58,7 +58,7 @@ func (b *backends) openTraces(ctx context.Context, t config.Traces) (*trace.Stor
 	b.log.Warn("starting without the trace store; requests that need it fail until it is back", "error", failure)
 	store = trace.NewStore(driver).WithClock(time.Now)
 	b.postponed = append(b.postponed, func(ctx context.Context) error {
-		if err := driver.EnsureBucket(ctx); err != nil {
+		if err := ensureBucket(ctx, driver); err != nil {
 			return err
 		}
 		return store.Canary(ctx)

@@ -36,8 +36,18 @@ func s3Config(t config.Traces) (s3x.Config, error) {
 	return c, nil
 }
 
-// traceDriver opens the store itself. An agent makes no bucket.
-func traceDriver(ctx context.Context, t config.Traces, agent bool) (trace.Driver, error) {
+// ensureBucket makes the bucket if it may. Keys with rights on objects only, like an agent's or those
+// of Google's Storage Object User, may not even ask for it. A test object then shows whether they do.
+func ensureBucket(ctx context.Context, driver *s3x.Driver) error {
+	err := driver.EnsureBucket(ctx)
+	if errors.Is(err, s3x.ErrDenied) {
+		return nil
+	}
+	return err
+}
+
+// traceDriver opens the store itself.
+func traceDriver(ctx context.Context, t config.Traces) (trace.Driver, error) {
 	if t.Dir != "" {
 		driver, err := dir.New(t.Dir)
 		if err != nil {
@@ -51,14 +61,14 @@ func traceDriver(ctx context.Context, t config.Traces, agent bool) (trace.Driver
 	}
 	driver, err := s3x.New(cfg)
 	if err == nil {
-		err = driver.EnsureBucket(ctx)
+		err = ensureBucket(ctx, driver)
 	}
 	switch {
 	case errors.Is(err, s3x.ErrNoKeys):
 		return nil, exitcode.Usagef("the trace store's keys are missing: set traces.keys_file to a file with ACCESS_KEY:SECRET_KEY, set $%s and $%s, use the standard AWS credentials, or set traces.role: true to use this machine's IAM role: %w",
 			config.EnvAccessKey, config.EnvSecretKey, err)
-	case agent && errors.Is(err, trace.ErrRefused) && driver != nil:
-		return driver, nil // it may not make buckets; whether it may do its own part, its canary says
+	case errors.Is(err, s3x.ErrAssumedRole):
+		return nil, exitcode.WrongInput(err)
 	case err != nil:
 		return nil, fmt.Errorf("open the trace store: %w: %s", err, storeAdvice(t, err))
 	}
@@ -85,7 +95,7 @@ func storeAdvice(t config.Traces, err error) string {
 // not empty, is the name of one: its keys may do no more than put and read
 // traces, so it lists and deletes nothing.
 func OpenTraces(ctx context.Context, t config.Traces, agent string) (*trace.Store, error) {
-	driver, err := traceDriver(ctx, t, agent != "")
+	driver, err := traceDriver(ctx, t)
 	if err != nil {
 		return nil, err
 	}
@@ -94,6 +104,9 @@ func OpenTraces(ctx context.Context, t config.Traces, agent string) (*trace.Stor
 		err = store.CanaryPut(ctx, agent)
 	} else {
 		err = store.Canary(ctx)
+	}
+	if errors.Is(err, trace.ErrRefused) && t.Dir == "" {
+		return nil, fmt.Errorf("test the trace store: %w: %s", err, storeAdvice(t, err))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("test the trace store: %w", err)

@@ -13,6 +13,9 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
+// ErrDenied is returned, with trace.ErrRefused, when the keys lack the right to a request.
+var ErrDenied = errors.New("denied access")
+
 // classify puts the sentinel and the option to change in front of an error of
 // the client. Errors that fit no sentinel (no connection, the store's own
 // trouble) pass unchanged: they may be gone on the next try.
@@ -35,7 +38,7 @@ func (d *Driver) classify(err error) error {
 	case "SignatureDoesNotMatch":
 		return refused("the S3 secret key does not belong to access key "+d.config.who(), err)
 	case minio.AccessDenied, "AllAccessDisabled", "AccountProblem":
-		return refused(fmt.Sprintf("the S3 access key %s is denied access to bucket %s", d.config.who(), d.config.Bucket), err)
+		return fmt.Errorf("%w: the S3 access key %s is %w to bucket %s: %w", trace.ErrRefused, d.config.who(), ErrDenied, d.config.Bucket, err)
 	case "AuthorizationHeaderMalformed", "PermanentRedirect", "IllegalLocationConstraintException", minio.InvalidRegion:
 		return refused(strings.TrimSuffix("the S3 region is wrong for this bucket: "+answer.Region, ": "), err)
 	case "NotImplemented", "InvalidDigest", "XAmzContentSHA256Mismatch":

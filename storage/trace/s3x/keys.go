@@ -14,7 +14,7 @@ import (
 const (
 	// KeysFromAWS is where AWS's own tools look without asking anybody: the
 	// variables $AWS_ACCESS_KEY_ID, $AWS_SECRET_ACCESS_KEY and $AWS_SESSION_TOKEN,
-	// then the profile $AWS_PROFILE of ~/.aws/credentials and ~/.aws/config.
+	// then the profile $AWS_PROFILE of ~/.aws/credentials and ~/.aws/config, unless it assumes a role.
 	KeysFromAWS = "aws"
 	// KeysFromRole is KeysFromAWS, then the role of this machine, container or pod.
 	// It asks an address of AWS, or Config.RoleURL.
@@ -60,6 +60,11 @@ var errNone = errors.New("not found")
 func (s *sources) RetrieveWithCredContext(with *credentials.CredContext) (credentials.Value, error) {
 	var why []string
 	for _, from := range s.all {
+		if _, ok := from.Provider.(*credentials.FileAWSCredentials); ok {
+			if err := refuseAssumedRole(); err != nil {
+				return credentials.Value{}, err
+			}
+		}
 		found, err := from.RetrieveWithCredContext(with)
 		if err == nil && (found.AccessKeyID == "" || found.SecretAccessKey == "") {
 			err = errNone

@@ -181,3 +181,34 @@ func TestKeysAreRenewed(t *testing.T) {
 		})
 	}
 }
+
+// TestProfileThatAssumesARole: nobody else's keys stand in for the role's, and the manual's way works.
+func TestProfileThatAssumesARole(t *testing.T) {
+	var seen atomic.Value
+	store := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { seen.Store(r.Header.Get("X-Amz-Security-Token")) }))
+	defer store.Close()
+	withoutAWS(t)
+	roleURL, asked := role(t, "ASIA1", "hush", "of the machine")
+	exported := filepath.Join(t.TempDir(), "exported.json")
+	profiles := "[default]\naws_access_key_id = AKIA\naws_secret_access_key = hush\n" +
+		"[profile team]\nrole_arn=arn:aws:iam::123456789012:role/fleet\nsource_profile = default\n" +
+		"[profile fleet]\ncredential_process = cat " + exported + "\n"
+	if err := errors.Join(os.WriteFile(os.Getenv("AWS_CONFIG_FILE"), []byte(profiles), 0o600),
+		os.WriteFile(exported, []byte(`{"Version": 1, "AccessKeyId": "ASIA2", "SecretAccessKey": "hush", "SessionToken": "of the role"}`), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	config := s3x.Config{URL: store.URL, Bucket: "traces", Region: "us-east-1", KeysFrom: s3x.KeysFromRole, RoleURL: roleURL}
+	t.Setenv("AWS_PROFILE", "team")
+	if _, err := s3x.Open(t.Context(), config); !errors.Is(err, s3x.ErrAssumedRole) || seen.Load() != nil {
+		t.Errorf("a profile with role_arn: %v", err)
+	}
+	t.Setenv("AWS_PROFILE", "fleet")
+	d, err := s3x.Open(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.Close()
+	if seen.Load() != "of the role" || asked.Load() > 0 {
+		t.Errorf("signed with %q; the machine's role was asked %d times", seen.Load(), asked.Load())
+	}
+}

@@ -1,0 +1,49 @@
+package node
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/test/s3servertest"
+)
+
+// Google's role Storage Object User may use and list objects, and has no right on the bucket itself.
+func TestRightsOnObjectsAreEnough(t *testing.T) {
+	t.Setenv(config.EnvAccessKey, s3servertest.AccessKey) // so no other source of keys is asked
+	t.Setenv(config.EnvSecretKey, s3servertest.SecretKey)
+	server := s3servertest.Start(t, s3servertest.Options{})
+	if _, err := OpenTraces(t.Context(), config.Traces{URL: server.URL(), Bucket: "existing"}, ""); err != nil {
+		t.Fatal(err)
+	}
+	target, err := url.Parse(server.URL())
+	if err != nil {
+		t.Fatal(err)
+	}
+	objects := httputil.NewSingleHostReverseProxy(target)
+	google := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		onBucket := !strings.Contains(strings.Trim(r.URL.Path, "/"), "/")
+		if onBucket && !r.URL.Query().Has("list-type") || strings.HasPrefix(r.URL.Path, "/foreign") {
+			w.WriteHeader(http.StatusForbidden)
+			fmt.Fprint(w, "<Error><Code>AccessDenied</Code><Message>Access denied.</Message></Error>")
+			return
+		}
+		objects.ServeHTTP(w, r)
+	}))
+	defer google.Close()
+	for bucket, want := range map[string]string{"existing": "<nil>", "missing": "bucket missing does not exist", "foreign": "is denied access to bucket foreign"} {
+		if _, err := OpenTraces(t.Context(), config.Traces{URL: google.URL, Bucket: bucket}, ""); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", bucket, err, want)
+		}
+	}
+}
+
+func TestMain(m *testing.M) {
+	s3servertest.Main()
+	m.Run()
+}
