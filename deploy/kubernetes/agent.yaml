@@ -24,8 +24,10 @@ spec:
       containers:
         - name: agent
           image: oomfleet-agent
-          args: [agent, --config=/etc/oomfleet/fleet.yaml, --work-dir=/var/lib/oomfleet/agent, "--metrics-addr=:7401"]
-          env: [{name: HOME, value: /var/lib/oomfleet}]
+          args: [agent, --config=/etc/oomfleet/fleet.yaml, --work-dir=/var/lib/oomfleet/agent, "--metrics-addr=:7401", "--host=$(NODE_NAME)"]
+          env:
+            - {name: HOME, value: /var/lib/oomfleet}
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
           envFrom: [{secretRef: {name: agent-s3}}]
           ports: [{name: metrics, containerPort: 7401}]
           readinessProbe: {httpGet: {path: /healthz, port: metrics}}

@@ -48,7 +48,7 @@ func startPod(t *testing.T, m *machine, workload, name string, more ...string) d
 		}
 		check(t, os.Chmod(m.at(file), mode))
 	}
-	oldNew := []string{"$(POD_NAME)", name, m.dir, m.dir}
+	oldNew := []string{"$(POD_NAME)", name, "$(NODE_NAME)", "node-of-" + name, m.dir, m.dir}
 	for _, mount := range container.VolumeMounts {
 		folder := name + "/" + mount.Name
 		check(t, os.MkdirAll(m.at(folder), 0o755))
