@@ -76,6 +76,7 @@ func (a *app) makeToken(f newToken) error {
 			return fmt.Errorf("append to the token file: %w", err)
 		}
 	}
+	fmt.Fprintln(a.Err, "Each coordinator reads its own api.tokens_file, so add the line to that file on every coordinator's machine.")
 	if a.JSON {
 		return json.NewEncoder(a.Out).Encode(struct {
 			Token string `json:"token,omitempty"`
