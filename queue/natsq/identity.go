@@ -19,6 +19,8 @@ type Identity struct {
 	// NKeyFile holds the seed of an nkey, CredsFile NATS credentials (a JWT
 	// and its seed): at most one of them. Only their owner may read them.
 	NKeyFile, CredsFile string
+	// AgentNKeyFile, if set, replaces NKeyFile for an agent, which may share its machine with a coordinator.
+	AgentNKeyFile string
 	// Inbox begins the subjects that answers come to, where the permissions
 	// name one; empty is _INBOX.<public key> for an nkey, else _INBOX.
 	Inbox string

@@ -30,6 +30,8 @@ var (
 	ErrNoAnswer = queue.ErrNoAnswer
 	// ErrCredentials is returned where the server does not let this user in.
 	ErrCredentials = errors.New("refuses these credentials")
+	// ErrNotCoordinator is returned where a coordinator's user may not manage the streams.
+	ErrNotCoordinator = errors.New("the server refuses this key a coordinator's rights")
 	// ErrUntrusted is returned for a server's certificate of another authority, host or time.
 	ErrUntrusted = errors.New("has a certificate that is not trusted here")
 )
@@ -80,8 +82,12 @@ func Open(ctx context.Context, cfg Config) (*Queue, error) {
 	if err != nil || cfg.Agent {
 		return q, err
 	}
-	if err := q.ensure(ctx); err != nil {
-		if q.hasNoLeader(err) {
+	scoped, end := q.scope(ctx, false)
+	defer end()
+	if err := q.ensure(scoped); err != nil {
+		if cause := context.Cause(scoped); errors.As(cause, new(refused)) {
+			err = cause
+		} else if q.hasNoLeader(err) {
 			err = fmt.Errorf("%w: %w", queue.ErrNoLeader, err)
 		}
 		q.nc.Close()
@@ -102,6 +108,9 @@ func (q *Queue) Prepare(ctx context.Context) error { return q.call(ctx, "prepare
 func connect(ctx context.Context, cfg Config, inBackground bool) (*Queue, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("open queue: %w", err)
+	}
+	if cfg.Agent && cfg.AgentNKeyFile != "" {
+		cfg.NKeyFile = cfg.AgentNKeyFile
 	}
 	identity, err := cfg.identity()
 	if err != nil {

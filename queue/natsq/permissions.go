@@ -118,11 +118,14 @@ func (q *Queue) refuse(err error) {
 		return
 	}
 	cause := refused{fmt.Errorf("these NATS credentials may not use %s: use those for this agent's GPU and driver, or add the permission (fleetctl secure nkey prints it)", subject)}
-	listening := strings.Contains(err.Error(), "Subscription")
+	endsAll := strings.Contains(err.Error(), "Subscription")
+	if !q.cfg.Agent && strings.HasPrefix(subject, "$JS.API.STREAM.INFO.") { // the first thing that a coordinator asks
+		cause, endsAll = refused{fmt.Errorf("%w (it may not use %s)", ErrNotCoordinator, subject)}, true
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for w := range q.waits {
-		if listening || slices.Contains(w.subjects, subject) {
+		if endsAll || slices.Contains(w.subjects, subject) {
 			w.cancel(cause)
 		}
 	}

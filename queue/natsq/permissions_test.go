@@ -492,3 +492,21 @@ func TestCoordinatorTendsConsumers(t *testing.T) {
 		audit(next())
 	})
 }
+
+func TestCoordinatorAndAgentOnOneMachine(t *testing.T) {
+	ctx := within(t, patience)
+	w := newTwoStacks(ctx, t)
+	both := w.as("coordinator")
+	both.AgentNKeyFile = w.seed("mine")
+	if err := open(t, both).Canary(ctx); err != nil {
+		t.Errorf("the coordinator: %v", err)
+	}
+	both.Agent = true
+	if _, err := open(t, both).Next(ctx, w.theirs.Pool()); err == nil {
+		t.Error("the agent has the coordinator's rights")
+	}
+	both.Agent, both.NKeyFile = false, both.AgentNKeyFile
+	if _, err := natsq.Open(ctx, both); !errors.Is(err, natsq.ErrNotCoordinator) || natsq.Unavailable(err) {
+		t.Errorf("a coordinator with the agent's key: %v", err)
+	}
+}

@@ -37,9 +37,9 @@ type nkeyFlags struct {
 func (a *app) nkeyCommand() *cobra.Command {
 	var f nkeyFlags
 	c := &cobra.Command{Use: "nkey", Short: "Create NATS credentials", Args: cobra.NoArgs,
-		Long: `Create NATS credentials. The secret seed is written to a new file; set queue.nkey_file
-to it on the coordinator or agent. The user entry is printed: add it to the
-authorization block of the nats-server configuration.
+		Long: `Create NATS credentials. The secret seed is written to a new file; name it in
+queue.nkey_file, or for an agent in queue.agent_nkey_file. The user entry is printed: add it
+to the authorization block of the nats-server configuration.
 
 An agent's user can only take tasks and report results for the given GPU model and
 drivers. To add a driver, run this again with the same --output and all drivers, and

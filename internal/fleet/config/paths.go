@@ -10,7 +10,7 @@ import (
 // atHome puts this machine's home folder in the place of ~ and $HOME, with which
 // people begin a path; without a shell nobody else does.
 func (f *Fleet) atHome() error {
-	paths := []*string{&f.Traces.Dir, &f.Traces.CAFile, &f.Traces.KeysFile, &f.Queue.NKeyFile, &f.Queue.CredsFile, &f.API.TokensFile}
+	paths := []*string{&f.Traces.Dir, &f.Traces.CAFile, &f.Traces.KeysFile, &f.Queue.NKeyFile, &f.Queue.AgentNKeyFile, &f.Queue.CredsFile, &f.API.TokensFile}
 	for _, files := range []*TLSFiles{&f.Queue.TLSFiles, &f.API.TLSFiles, &f.Raft} {
 		paths = append(paths, &files.CAFile, &files.CertFile, &files.KeyFile)
 	}

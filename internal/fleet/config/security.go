@@ -38,12 +38,19 @@ type Identity struct {
 	// one of them.
 	NKeyFile  string `yaml:"nkey_file,omitempty"`
 	CredsFile string `yaml:"creds_file,omitempty"`
+	// AgentNKeyFile replaces NKeyFile for agents, so that one machine can have both keys.
+	AgentNKeyFile string `yaml:"agent_nkey_file,omitempty"`
 	// Inbox begins the subjects for answers, where credentials name one.
 	Inbox string `yaml:"inbox,omitempty"`
 }
 
 // SeedFile is the seed's file: the environment's where it names one.
 func (i Identity) SeedFile() string { return cmp.Or(os.Getenv(EnvQueueKeyFile), i.NKeyFile) }
+
+// AgentSeedFile is SeedFile for an agent.
+func (i Identity) AgentSeedFile() string {
+	return cmp.Or(os.Getenv(EnvQueueKeyFile), i.AgentNKeyFile, i.NKeyFile)
+}
 
 // checkGuards reports what is wrong with the files that guard the fleet.
 func (f *Fleet) checkGuards(bad func(format string, args ...any)) {
@@ -60,6 +67,9 @@ func (f *Fleet) checkGuards(bad func(format string, args ...any)) {
 	}
 	if f.Queue.NKeyFile != "" && f.Queue.CredsFile != "" {
 		bad("queue has both nkey_file and creds_file: keep one")
+	}
+	if f.Queue.AgentNKeyFile != "" && f.Queue.NKeyFile == "" {
+		bad("queue.agent_nkey_file needs queue.nkey_file, which names the coordinators' key")
 	}
 	for i, c := range f.Coordinators {
 		if strings.HasPrefix(c.API, "https://") && f.API.CertFile == "" {

@@ -22,7 +22,7 @@ func CertFiles(f config.TLSFiles) certs.Files {
 
 // QueueConfig is how a process of the fleet reaches the queue.
 func QueueConfig(q config.Queue, name string) natsq.Config {
-	return natsq.Config{URL: q.URL, Name: name, Lease: q.Lease, Replicas: q.Replicas, Identity: natsq.Identity{NKeyFile: q.SeedFile(), CredsFile: q.CredsFile,
+	return natsq.Config{URL: q.URL, Name: name, Lease: q.Lease, Replicas: q.Replicas, Identity: natsq.Identity{NKeyFile: q.SeedFile(), AgentNKeyFile: q.AgentSeedFile(), CredsFile: q.CredsFile,
 		Inbox: q.Inbox, CAFile: q.CAFile, CertFile: q.CertFile, KeyFile: q.KeyFile}}
 }
 
@@ -36,6 +36,8 @@ func QueueRefused(err error) error {
 		what = "start it, or correct queue.url in the configuration"
 	case errors.Is(err, natsq.ErrCredentials):
 		what = "queue.nkey_file or queue.creds_file must belong to a user of this NATS server; leave both out if it has no users (fleetctl help services)"
+	case errors.Is(err, natsq.ErrNotCoordinator):
+		what = "queue.nkey_file or queue.creds_file probably holds an agent's key: put the coordinator's back, and name the agent's in queue.agent_nkey_file"
 	case errors.Is(err, natsq.ErrUntrusted):
 		what = "set queue.ca_file to its certificate authority, and use a host in queue.url that the certificate lists"
 	case natsq.Answered(err):

@@ -32,6 +32,12 @@ const (
 // runs the queue.
 const UsersFile = "users.conf"
 
+// The NATS keys have different names, so a server with a GPU can hold its own folder's files and the agents'.
+const (
+	coordinatorKeyFile = "queue.nk"
+	agentKeyFile       = "agent.nk"
+)
+
 // Plan says which fleet to write.
 type Plan struct {
 	// Dir is the absolute path of the folder to write; it must be new or empty.
@@ -108,7 +114,10 @@ func (p Plan) Fleet() *config.Fleet {
 		Queue: config.Queue{URL: p.Queue, Replicas: p.Replicas}, Insecure: p.Insecure}
 	f.Queue.CAFile, f.Queue.CredsFile = copyOf(p.QueueCA, queueCAFile), copyOf(p.QueueCreds, queueCredsFile)
 	if p.UsesNKeys() {
-		f.Queue.NKeyFile = in("queue.nk")
+		f.Queue.NKeyFile = in(coordinatorKeyFile)
+	}
+	if p.UsesNKeys() && !p.local() {
+		f.Queue.AgentNKeyFile = in(agentKeyFile)
 	}
 	f.Cluster.Heartbeat = time.Second // a busy machine stalls for longer than the default
 	if p.Queue == "" {

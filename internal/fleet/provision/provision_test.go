@@ -20,7 +20,7 @@ func TestEachMachineGetsItsOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	const coordinator = "ca.pem fleet.yaml host.key host.pem queue.nk s3.keys tokens"
-	for i, want := range []string{coordinator + " users.conf", coordinator, coordinator, "ca.pem fleet.yaml queue.nk s3.keys"} {
+	for i, want := range []string{coordinator + " users.conf", coordinator, coordinator, "agent.nk ca.pem fleet.yaml s3.keys"} {
 		m := p.Machines()[i]
 		entries, err := os.ReadDir(m.Folder)
 		var names []string

@@ -95,8 +95,12 @@ func (p Plan) writeMachine(m Machine, common shared) (natsq.User, error) {
 	in := func(name string) string { return filepath.Join(m.Folder, name) }
 	var public string
 	var err error
+	keyFile := coordinatorKeyFile
+	if m.Host == "" {
+		keyFile = agentKeyFile
+	}
 	if p.UsesNKeys() {
-		public, err = natsq.EnsureSeed(in("queue.nk"))
+		public, err = natsq.EnsureSeed(in(keyFile))
 	}
 	err = errors.Join(err, p.Fleet().Write(in("fleet.yaml")), write(in("ca.pem"), common.ca))
 	for name, text := range common.files {
