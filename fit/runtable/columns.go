@@ -78,7 +78,7 @@ var synonyms = [fields]string{
 	driver:   "driver driverversion nvidiadriver",
 	cuda:     "cuda cudaversion",
 	torch:    "torch torchversion pytorch pytorchversion",
-	param:    "model stem trunk recycles dtype precision attention attnimplementation modelname modelid quantization quant numrecycles",
+	param:    "model engine stem trunk recycles dtype precision attention attnimplementation modelname modelid quantization quant numrecycles",
 	outcome:  "outcome status result state success passed ok",
 	refused:  "oom outofmemory oomed",
 	capKind:  "capkind",

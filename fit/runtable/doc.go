@@ -10,5 +10,5 @@
 // Package table turns the file into a grid of texts first;
 // header.go finds the columns (columns.go and phrase.go know their
 // names), notation.go how numbers are written, and
-// row.go makes a run of a row. Start reading at Read.
+// row.go makes a run of a row, and peaks.go drops peaks that are less than the need. Start reading at Read.
 package runtable

@@ -28,7 +28,8 @@ func (g RunGroup) Fitted() (out []Row) {
 	return slices.DeleteFunc(slices.Clone(g.Rows), func(r Row) bool { return r.LeftOut != "" })
 }
 
-// SplitGroups sorts the rows by group, in place, and returns the groups.
+// SplitGroups sorts the rows by group, in place, and returns the groups. It drops the
+// peaks that the other runs of a group show to be too low.
 func (t Table) SplitGroups() []RunGroup {
 	slices.SortStableFunc(t.Rows, func(a, b Row) int { return a.Group - b.Group })
 	var groups []RunGroup
@@ -37,7 +38,9 @@ func (t Table) SplitGroups() []RunGroup {
 		for n < len(rest) && rest[n].Group == rest[0].Group {
 			n++
 		}
-		groups = append(groups, RunGroup{Group: t.Groups[rest[0].Group], Rows: rest[:n], check: !t.JSON, notes: t.Notes})
+		g := RunGroup{Group: t.Groups[rest[0].Group], Rows: rest[:n], check: !t.JSON}
+		g.notes = slices.Concat(dropMissedPeaks(g.Rows), dropPeaksAtCardSize(g.Rows, g.GPU), t.Notes)
+		groups = append(groups, g)
 		rest = rest[n:]
 	}
 	return groups

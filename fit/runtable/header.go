@@ -1,6 +1,7 @@
 package runtable
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -42,6 +43,7 @@ func findHeader(g *table.Grid, n named) (header, error) {
 		return h, err
 	}
 	var nearest header
+	var withoutRuns *header
 	why := errors.New("there is no header: the first line must name the columns, as in seq_len,batch,peak_reserved_gib; " + nameThem)
 	var cells []string
 	for i := range min(g.Len(), preamble) {
@@ -57,11 +59,18 @@ func findHeader(g *table.Grid, n named) (header, error) {
 			if i+1 < g.Len() {
 				h.unitsBelow(g.Cells(i+1, nil))
 			}
-			return h, nil
+			if !g.IsHeader(i) || h.hasRuns(g) {
+				return h, nil
+			}
+			withoutRuns = cmp.Or(withoutRuns, &h)
+			continue
 		}
 		if len(h.columns) > len(nearest.columns) {
 			nearest, why = h, fmt.Errorf("line %d: %w", g.Line(i), err)
 		}
+	}
+	if withoutRuns != nil {
+		return *withoutRuns, nil
 	}
 	return nearest, why
 }
@@ -237,20 +246,27 @@ func (h header) of(f field) (column, bool) {
 	return h.columns[i], true
 }
 
-// each calls do for every row of the table, with what is wrong with its form.
-func (h header) each(g *table.Grid, do func(line int, cells []string, problem string)) error {
+// each calls do for every row of the table, with what is wrong with its form. It returns
+// the rows where other tables begin.
+func (h header) each(g *table.Grid, do func(line int, cells []string, problem string)) (otherTables []int, err error) {
 	var buffer []string
+	inOtherTable := false
 	for i := h.row + 1; i < g.Len(); i++ {
 		buffer = g.Cells(i, buffer[:0])
-		cells := buffer
-		if g.RowNames && len(cells) == h.size+1 && (!g.MayBeComment(cells[0]) || table.IsNumberLabel(cells[0])) {
-			cells = cells[1:] // the row's name, which has none itself
+		cells := h.trim(g, buffer)
+		if h.isComment(g, cells) || !g.IsHeader(i) && (h.skips(cells) || h.sumsUp(cells)) {
+			continue
 		}
-		// In a sheet no cell can slip into another column: what stands beside the table is a note.
-		for len(cells) > h.size && (cells[len(cells)-1] == "" || g.Loose && !g.RowNames) {
-			cells = cells[:len(cells)-1]
+		if h.beginsTable(g, i, cells) {
+			if inOtherTable = !h.isSameHeader(cells); inOtherTable {
+				if err := h.checkOtherTable(g, i); err != nil {
+					return nil, err
+				}
+				otherTables = append(otherTables, i)
+			}
+			continue
 		}
-		if h.isComment(g, cells) || h.skips(cells) || h.sumsUp(cells) {
+		if inOtherTable {
 			continue
 		}
 		problem := ""
@@ -263,16 +279,22 @@ func (h header) each(g *table.Grid, do func(line int, cells []string, problem st
 		for len(cells) < h.size {
 			cells = append(cells, "")
 		}
-		if h.again(cells) {
-			if !slices.Equal(cells, h.names) {
-				return fmt.Errorf("line %d: another table begins here, with other columns: put each table in its own file", g.Line(i))
-			}
-			continue
-		}
 		h.applyRowUnit(cells)
 		do(g.Line(i), cells, problem)
 	}
-	return nil
+	return otherTables, nil
+}
+
+// trim cuts the cells off a row that stand beside the table.
+func (h header) trim(g *table.Grid, cells []string) []string {
+	if g.RowNames && len(cells) == h.size+1 && (!g.MayBeComment(cells[0]) || table.IsNumberLabel(cells[0])) {
+		cells = cells[1:] // the row's name, which has none itself
+	}
+	// In a sheet no cell can slip into another column: what stands beside the table is a note.
+	for len(cells) > h.size && (cells[len(cells)-1] == "" || g.Loose && !g.RowNames) {
+		cells = cells[:len(cells)-1]
+	}
+	return cells
 }
 
 // skips is whether a row holds nothing but units, or one text and nothing else: a

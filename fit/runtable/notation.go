@@ -43,7 +43,7 @@ func learnNotation(g *table.Grid, h header, o Options) (n notation, taken []stri
 	for i := range n.decimals {
 		n.decimals[i], least[i] = -maxDigits, math.MaxInt64
 	}
-	err = h.each(g, func(_ int, cells []string, _ string) {
+	_, err = h.each(g, func(_ int, cells []string, _ string) {
 		for i, c := range h.columns {
 			if !c.field.amount() || cells[c.at] == "" {
 				continue
@@ -79,7 +79,7 @@ func learnNotation(g *table.Grid, h header, o Options) (n notation, taken []stri
 func decimalMark(g *table.Grid, h header, o Options) (mark byte, taken []string, err error) {
 	var againstPoint, againstComma int // cells that make no sense with that mark
 	var either struct{ column, text string }
-	err = h.each(g, func(_ int, cells []string, _ string) {
+	_, err = h.each(g, func(_ int, cells []string, _ string) {
 		for _, c := range h.columns {
 			text := cells[c.at]
 			if c.field > capBytes || c.field == environment || !strings.ContainsAny(text, ".,") || outOfMemory(text) {

@@ -189,7 +189,8 @@ func outOfMemory(text string) bool {
 		return false
 	}
 	text = plain(text)
-	if strings.HasSuffix(text, "nooom") || strings.HasSuffix(text, "nearoom") || strings.HasSuffix(text, "headroom") {
+	if strings.HasSuffix(text, "nooom") || strings.HasSuffix(text, "notoom") || strings.HasSuffix(text, "withoutoom") ||
+		strings.HasSuffix(text, "nearoom") || strings.HasSuffix(text, "headroom") {
 		return false
 	}
 	return strings.HasPrefix(text, "oom") || strings.HasSuffix(text, "oom") || strings.Contains(text, "outofmemory")

@@ -17,7 +17,7 @@ const Limit = table.Limit
 type Options struct {
 	// Workload, GPU and Driver name the runs that do not name their own.
 	Workload, GPU, Driver string
-	// File is the workload of a table that people wrote, where nothing names one.
+	// File is the workload of runs that name none, unless they are ESMFold's in JSON.
 	File string
 	// Decimal is '.' or ',', or 0 to find it out.
 	Decimal byte
@@ -35,6 +35,9 @@ type Row struct {
 	Point fit.Point
 	// LeftOut says why the run is not one to fit; empty for those that are.
 	LeftOut Reason
+
+	cardSize     int64 // as the row states it, or 0
+	hadNoRetries bool  // the row says so
 }
 
 // Reason is the end of a sentence that begins with "runs".
@@ -48,6 +51,9 @@ const (
 	OutOfCard  Reason = "that ran out of memory"
 	MetTheEnd  Reason = "whose allocator met the end of the card"
 	WithNoPeak Reason = "with no peak"
+
+	UnknownOutcome Reason = "with an unknown outcome"
+	FilledCard     Reason = "that filled the card"
 )
 
 // Table is a whole file of runs.
@@ -112,6 +118,7 @@ func appendNew(texts, more []string) []string {
 }
 
 func readRows(g *table.Grid, h header, o Options) (Table, error) {
+	h, settings := h.withTextColumns(g)
 	r, err := newRowReader(g, h, o)
 	if err != nil {
 		return Table{}, err
@@ -119,7 +126,7 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 	runs, bad := Table{JSON: g.JSON, Rows: make([]Row, 0, g.Len())}, g.Bad
 	mixed := mixture{first: map[[3]int]seenRun{}}
 	var failedCells errorCells
-	err = h.each(g, func(line int, cells []string, problem string) {
+	otherTables, err := h.each(g, func(line int, cells []string, problem string) {
 		var row Row
 		if problem == "" {
 			row, problem = r.row(cells)
@@ -140,14 +147,15 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 		return Table{}, &Problems{bad}
 	}
 	runs.Groups, runs.Notes = r.all, r.notes()
-	if taken := append(h.taken(), r.taken...); len(taken) > 0 {
+	if taken := slices.Concat(h.taken(), settings, r.taken); len(taken) > 0 {
 		runs.Taken = append(runs.Taken, "taken: "+strings.Join(taken, ", "))
 	}
 	if len(r.idle) > 0 {
 		runs.Taken = append(runs.Taken, "not used: "+listed(r.idle))
 	}
-	runs.Taken = append(runs.Taken, failedCells.notes()...)
-	runs.Taken = append(runs.Taken, h.noteCommentedRuns(g)...)
+	status, _ := h.of(outcome)
+	runs.Taken = slices.Concat(runs.Taken, r.statuses.resolve(status.name, runs.Rows),
+		failedCells.notes(), h.noteCommentedRuns(g), h.noteOtherTables(g, otherTables))
 	if runs.Taken = append(runs.Taken, g.Notes...); mixed.note != "" {
 		runs.Taken = append(runs.Taken, mixed.note)
 	}

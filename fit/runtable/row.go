@@ -26,8 +26,13 @@ type rowReader struct {
 	shared    []string       // units of 1000 by name, read as 1024
 	above     map[int]string // the last text of each column that fillDown fills
 	remarksAt []int
+	totalAt   column // the card's memory
+	statuses  outcomeWords
+
+	isJSON, hasESMFoldForm bool
 	// Of the row that is read:
 	text     [fields]string
+	ended    Reason // what its status says
 	problems []string
 	key      []byte
 }
@@ -37,18 +42,14 @@ func newRowReader(g *table.Grid, h header, o Options) (*rowReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Workload == "" {
-		if o.Workload = o.File; g.JSON {
-			o.Workload = "esmfold"
-		}
-	}
 	above := map[int]string{}
 	for i, c := range h.columns {
 		if !g.JSON && (c.field == gpu && o.GPU == "" || c.field == param && strings.HasPrefix(plain(c.name), "model")) {
 			above[i] = ""
 		}
 	}
-	return &rowReader{above: above, remarksAt: h.remarks(), header: h, notation: n, options: o, groups: map[string]int{}, taken: taken}, nil
+	return &rowReader{above: above, remarksAt: h.remarks(), header: h, notation: n, options: o, groups: map[string]int{}, taken: taken,
+		totalAt: h.findSizeColumn(), isJSON: g.JSON, hasESMFoldForm: o.Workload == "" && hasESMFoldForm(g, h)}, nil
 }
 
 func (r *rowReader) problem(format string, args ...any) {
@@ -116,7 +117,14 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 	if row.LeftOut = r.leftOut(amounts[capBytes], refusedRun); failed {
 		row.LeftOut = cmp.Or(row.LeftOut, NotPassed)
 	}
-	row.LeftOut = cmp.Or(row.LeftOut, unfit(*p, r.all[row.Group].Env))
+	if row.LeftOut = cmp.Or(row.LeftOut, unfit(*p, r.all[row.Group].Env)); row.LeftOut == "" {
+		row.LeftOut = r.ended // a pass, or an unknown word, which matters only for a run that could be fitted
+		r.statuses.see(r.text[outcome], r.ended)
+	}
+	row.hadNoRetries = !blank(r.text[retries])
+	if r.totalAt.at >= 0 {
+		row.cardSize = readSize(cells[r.totalAt.at], r.totalAt.unit, r.decimal)
+	}
 	if p.Reserved > 0 && p.Allocated > p.Reserved+2*p.Rounding {
 		r.problem("%s allocated is more than %s reserved, which is impossible: are the columns swapped?", proto.Bytes(p.Allocated), proto.Bytes(p.Reserved))
 	}
@@ -170,6 +178,8 @@ func (r *rowReader) amount(i int, text string) (bytes, rounding int64) {
 	case !ok && size > 0 && r.otherwise(digits):
 		r.problem("%s is %s, with another decimal mark than the rest of the table: write all numbers in one way", shown(c.name), quote(text))
 	case ok && n.digits == 0 && unit == "":
+	case (!ok || size == 0) && !c.field.peak():
+		r.problem("%s is %s, and must be an amount, like 18.7 GiB, unless you give --column ignore=%s", shown(c.name), quote(text), shown(c.name))
 	case !ok || size == 0:
 		r.problem("%s is %s, and must be an amount, like 18.7 GiB", shown(c.name), quote(text))
 	case bytes >= mostMemory:
@@ -214,7 +224,7 @@ func (r *rowReader) group(cells []string, chunk int) int {
 		if blank(r.text[f]) {
 			return otherwise
 		}
-		return written(r.text[f])
+		return strings.ReplaceAll(written(r.text[f]), "\u00a0", " ") // as pasted from a web page
 	}
 	env, err := parseEnv(r.text[environment])
 	if err != nil {
@@ -237,7 +247,11 @@ func (r *rowReader) group(cells []string, chunk int) int {
 	if r.variant != "" {
 		params["variant"] = r.variant
 	}
-	g := proto.Group{Workload: proto.Workload{Name: text(workload, r.options.Workload)}, GPU: text(gpu, r.options.GPU), Driver: text(driver, r.options.Driver),
+	name := text(workload, "")
+	if name == "" {
+		name = r.defaultWorkload(params)
+	}
+	g := proto.Group{Workload: proto.Workload{Name: name}, GPU: text(gpu, r.options.GPU), Driver: text(driver, r.options.Driver),
 		CUDA: text(cuda, ""), Torch: text(torch, ""), ChunkSize: chunk, Env: env}
 	if len(params) > 0 {
 		g.Workload.Params = params
@@ -254,7 +268,9 @@ func (r *rowReader) group(cells []string, chunk int) int {
 
 // leftOut says why a run's peak is not its need, empty where it is.
 func (r *rowReader) leftOut(cap int64, refusedRun bool) Reason {
-	kind, how := strings.ToLower(r.text[capKind]), strings.ToLower(r.text[outcome])
+	kind := strings.ToLower(r.text[capKind])
+	status, _ := r.of(outcome)
+	r.ended = status.readOutcome(r.text[outcome])
 	capped := !blank(kind)
 	if _, err := proto.ParseQuotaKind(kind); capped && err != nil {
 		r.problem("cap_kind is %s, and must be none, allocator, process or device", quote(kind))
@@ -269,23 +285,14 @@ func (r *rowReader) leftOut(cap int64, refusedRun bool) Reason {
 	switch {
 	case capped || cap > 0:
 		return Capped
-	case refusedRun, outOfMemory(how), says(written(r.text[refused]), yes+" x oom"):
+	case refusedRun, says(written(r.text[refused]), yes+" x oom"):
 		return OutOfCard
-	case !blank(how) && !passed(how):
-		return NotPassed
+	case r.ended != "" && r.ended != UnknownOutcome:
+		return r.ended
 	case tries > 0:
 		return MetTheEnd
 	}
 	return ""
-}
-
-// yes is how people, pandas and spreadsheets of several languages write true.
-const yes = "true yes y 1 1.0 wahr vrai verdadero ja oui ✓ ✔ ✅"
-
-// passed is whether a status says that a run came to its end.
-func passed(status string) bool {
-	return says(written(status), yes) || strings.ContainsAny(status, "✓✔✅") ||
-		says(plain(status), "ok pass passed success successful succeeded done finished complete completed fits works nooom")
 }
 
 // says is whether a text is one of the words, in any case.

@@ -142,11 +142,12 @@ var boxLines = strings.NewReplacer("│", "|", "┃", "|")
 
 // markdownGrid reads rows with a | between cells, as Markdown has them, and leaves out the text around it.
 func markdownGrid(text string) (*Grid, error) {
-	g, line := &Grid{}, 0
+	g, line, lastText := &Grid{}, 0, 0
 	for row := range strings.Lines(text) {
 		line++
 		row = Trim(boxLines.Replace(row))
 		if !strings.Contains(row, "|") {
+			lastText = line
 			continue
 		}
 		row = strings.TrimSuffix(strings.TrimPrefix(row, "|"), "|")
@@ -158,6 +159,8 @@ func markdownGrid(text string) (*Grid, error) {
 		}
 		if !rule {
 			g.add(line, cells)
+		} else if line == lastText+2 && g.Len() > 0 && g.Line(g.Len()-1) == line-1 {
+			g.headers = append(g.headers, g.Len()-1)
 		}
 	}
 	return g, nil

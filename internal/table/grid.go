@@ -1,6 +1,9 @@
 package table
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Grid is a file's cells, all in one text: a table of 500,000 rows is a few large
 // objects, not millions of small ones.
@@ -8,6 +11,8 @@ type Grid struct {
 	text strings.Builder
 	ends []uint32 // of each cell in text
 	rows []gridRow
+	// headers are the rows that begin a Markdown table, in order.
+	headers []int
 	// Names are those of JSON's fields; nil where a row has them.
 	Names []string
 	// JSON is set for objects; Loose where a row may have fewer cells than the
@@ -27,6 +32,12 @@ func (g *Grid) Len() int { return len(g.rows) }
 
 // Line returns the line of the file on which a row begins.
 func (g *Grid) Line(i int) int { return int(g.rows[i].line) }
+
+// IsHeader reports whether the file's format marks a row as the first of a table, as Markdown does.
+func (g *Grid) IsHeader(i int) bool {
+	_, found := slices.BinarySearch(g.headers, i)
+	return found
+}
 
 // add appends a row of trimmed cells.
 func (g *Grid) add(line int, cells []string) {

@@ -26,7 +26,7 @@ type importLabels struct {
 
 func (l *importLabels) add(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&l.workload, "workload", "", "workload of the runs (default esmfold for JSON, the file's name for a table)")
+	f.StringVar(&l.workload, "workload", "", "workload of the runs (default: the file's name, or esmfold for JSON that shows it is ESMFold's)")
 	f.StringVar(&l.gpu, "gpu", "", "GPU model of the runs")
 	f.StringVar(&l.driver, "driver", "", "driver of the runs")
 	f.StringVar(&l.decimal, "decimal", "", "decimal mark of the numbers, point or comma, if the file is ambiguous")
