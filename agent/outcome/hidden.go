@@ -63,6 +63,7 @@ type clues struct {
 	// useLine is the last line that shows the GPU's use, and mostlyFree what it shows.
 	useLine    int
 	mostlyFree bool
+	hami       hamiRefusal
 }
 
 func (c *clues) see(text string, line int, l *life) {
@@ -72,6 +73,7 @@ func (c *clues) see(text string, line int, l *life) {
 	}
 	text = text[:min(len(text), maxSign)]
 	c.seeUse(text, line)
+	c.hami.see(text, line)
 	switch w := &c.latest; {
 	case w.line == 0 || w.errorLine > 0:
 	case hasAny(text, []string{"Error", "Exception", "what()", "fault", "Interrupt"}) && errorLine.MatchString(text):

@@ -21,6 +21,8 @@ type life struct {
 	// tells of an error, mentioned the last about memory; warnings are the lines of that level.
 	finished, failed, mentioned int
 	warnings                    []int
+	// killed is the last line in which a shell or the kernel reports a kill.
+	killed int
 	past
 }
 
@@ -38,7 +40,7 @@ type past struct {
 func (p past) cleansUpAfter(refusal int) bool { return p.lastStep <= refusal && refusal < p.closing }
 
 var (
-	handles = lazyregexp.New(`\b(?:re-?try(?:ing)?|try(?:ing)? again|falling back|fall back to|skipping|continuing|reduc(?:ed|ing) (?:the )?batch|halving|recovered|using batch.size)\b`)
+	handles = lazyregexp.New(`\b(?:re-?try(?:ing)?|try(?:ing)? again|falling back|fall back to|(?:switching|moving) (?:\w+ ){0,2}to (?:the )?cpu|skipping|continuing|reduc(?:ed|ing) (?:the )?batch|halving|recovered|using batch.size)\b`)
 	ends    = lazyregexp.New(`traceback \(most|\b(?:aborted|core dumped|killed|exited|exit code|terminat(?:e|ed|ing)|giving up|shutting down|error loading|failed to (?:load|start)|cancelled at)\b`)
 	steps   = lazyregexp.New(`\b(?:epoch|step|iter(?:ation)?|batch)\b\W{0,3}[0-9]|[0-9]%\|.*\||\b(?:it/s|s/it)\b|\b(?:server|service) (?:is )?(?:listening|started|ready)|listening on\b|\binitializing\b`)
 )
@@ -47,7 +49,7 @@ var (
 // ten times faster.
 var (
 	refusalWords = []string{"of memory", "nough memory", "alloc", "OOM", "hared memory", "KV cache", "offloaded", "rematerialization"}
-	handleWords  = []string{"try", "fall", "skipping", "continuing", "reduc", "halving", "recovered", "using batch"}
+	handleWords  = []string{"try", "fall", "skipping", "continuing", "reduc", "halving", "recovered", "using batch", "cpu"}
 	endWords     = []string{"traceback", "abort", "dumped", "killed", "exit", "terminat", "giving", "shutting", "error loading", "failed to", "cancelled"}
 	closeWords   = []string{"exception ignored in", "error in atexit", "emergency checkpoint", "checkpoint on exception", "before exit"}
 	stepWords    = []string{"epoch", "step", "iter", "batch", "%|", "it/s", "s/it", "server", "service", "listening", "initializing"}
@@ -70,6 +72,9 @@ func (l *life) see(line string, number int) {
 	l.seeLevel(low, number, warning)
 	if saysFinished(low) {
 		l.finished = number
+	}
+	if strings.Contains(line, "Killed") && (killLine.MatchString(strings.TrimSpace(line)) || strings.Contains(line, "Killed process")) {
+		l.killed = number
 	}
 	switch {
 	case hasAny(low, closeWords):

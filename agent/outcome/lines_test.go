@@ -58,11 +58,52 @@ func TestTheFailureThatEndedTheRunCounts(t *testing.T) {
 		{refusal + goesOn + kill, KindHostOOMKill, 5, 1},
 		{strings.Join(strings.Split(refusal+goesOn+kill, ""), "\x00"), KindHostOOMKill, 5, 1},
 		{refusal + kill, KindOOM, 1, 0},
+		{refusal + "step 1\nstep 2\nstep 3\nKilled\n", KindHostOOMKill, 5, 1},
+		{refusal + "falling back to the CPU\n" + kill, KindHostOOMKill, 3, 1},
+		{refusal + "Moving the model to CPU\nrun.sh: line 4: 77 Killed   python a.py\n", KindHostOOMKill, 3, 1},
+		{refusal + "continuing without the GPU\nOut of memory: Killed process 77 (python)\n", KindHostOOMKill, 3, 1},
+		{refusal + "skipping it\nRuntimeError: DefaultCPUAllocator: not enough memory: you tried to allocate 9000000000 bytes.\n", KindHostOOM, 3, 1},
+		{refusal + "skipping it\nJOB 7 CANCELLED AT 10:00 DUE TO TIME LIMIT\nKilled\n", KindOOM, 1, 0},
+		{refusal + "retrying\n" + strings.Replace(refusal, "2.00", "1.50", 1) + "Killed\n", KindOOM, 3, 0},
 		{"RuntimeError: CUDA error: out of memory\nrank 1: Signal 9 (SIGKILL) received\n", KindNoSize, 1, 0},
 		{"start\nstep 1\nworker failed: too little VRAM\n", KindUnrecognised, 3, 0},
 	} {
 		if log := logOf(t, c.text); log.Reading.Kind != c.kind || log.Line != c.line || log.LivedThrough != c.through {
 			t.Errorf("%q: %+v", c.text, log)
+		}
+	}
+}
+
+func TestKillAfterAnErrorIsNoted(t *testing.T) {
+	log := logOf(t, "CUDA out of memory. Tried to allocate 2.00 GiB\nwriting a report\nslurmstepd: error: Detected 1 oom_kill event in StepId=7.0.\n")
+	if log.Reading.Kind != KindTruncated || log.HostKill != 3 {
+		t.Errorf("%+v", log)
+	}
+}
+
+func TestHAMiLimitExplainsAFullCard(t *testing.T) {
+	const (
+		newer = "[HAMI-core ERROR (pid:7 thread=1 allocator.c:53)]: Device 1 OOM 9000000000 / 8589934592\n"
+		older = "[4pdvGPU ERROR (pid:7 thread=1 limit.c:277)]: device OOM encountered: usage=9500000000 limit=8589934592\n"
+		full  = "CUDA out of memory. Tried to allocate 2.00 GiB (GPU 0; 8.00 GiB total capacity; 7.00 GiB already allocated; 0 bytes free; 7.50 GiB reserved in total by PyTorch)\n"
+	)
+	later := strings.Repeat("working\n", 1000)
+	for i, c := range []struct {
+		text   string
+		isHAMi bool
+	}{
+		{older + "Killed\n", true},
+		{newer + full, true},
+		{full + older, true},
+		{newer + later + full, true},
+		{newer + "RuntimeError: CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate(handle)`\n", true},
+		{newer + "RESOURCE_EXHAUSTED: Out of memory while trying to allocate 2147483648 bytes.\n", true},
+		{newer + later + strings.Replace(full, "8.00", "9.00", 1), false},
+		{newer + "[HAMI-core ERROR (pid:7)]: cuMemoryAllocate failed res=2\n" + full, false},
+	} {
+		r := logOf(t, c.text).Reading
+		if got := r.Kind == KindAtCap && orZero(r.Allowed) == 8<<30 && strings.Contains(Advise(r), "gpumem"); got != c.isHAMi {
+			t.Errorf("log %d: %s: %s", i, brief(r), Advise(r))
 		}
 	}
 }

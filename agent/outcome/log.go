@@ -37,6 +37,9 @@ type Log struct {
 	// EndedLater is the line of an end that names no refusal, after the run had lived
 	// through this one; 0 for none.
 	EndedLater int
+	// HostKill is the line of a kill for host memory after this refusal, if the log leaves
+	// open which of the two ended the job; 0 for none.
+	HostKill int
 	// Warning is the line of a warning about memory in a log without a failure, or of
 	// the one that Reading comes from where the error in Line gives no reason; 0 for none.
 	Warning int
@@ -92,9 +95,10 @@ func (s *logScan) finish() {
 	case s.rank == 0 && s.around.complaint > 0:
 		s.log.Reading, s.log.Line = Reading{Kind: KindUnrecognised}, s.around.complaint
 	case s.rank > 0 && s.rank < rankSentence:
-		s.log.Line = s.lineOfWords()
+		s.log.Line = findWords(s.log.Reading.Kind, s.window, s.windowStarts)
 	}
 	s.explainUnclearError()
+	s.blameHAMi()
 	if r := s.log.Reading; r.refused() || r.warning {
 		s.endedByHost()
 		s.endedLater()
@@ -105,49 +109,6 @@ func (s *logScan) finish() {
 	}
 	s.dismissWarning()
 	s.log.Reading.vendor = s.around.vendor
-}
-
-// endedByHost lets the host's refusal count where the run had lived through the GPU's.
-func (s *logScan) endedByHost() {
-	before := s.around.life
-	before.ended = 0
-	i := slices.IndexFunc(s.starts, func(start lineStart) bool { return start.line >= before.steps[2] })
-	if i < 0 || before.wentOn(s.log.Line) == 0 {
-		return
-	}
-	text := string(s.text.compact)
-	for _, reader := range []func(folded) (Reading, bool){readHostWording, readHostAllocation} {
-		if r, ok := reader(folded{compact: text[s.starts[i].at:]}); ok {
-			s.endedBy(r, text, s.starts[i:])
-			return
-		}
-	}
-}
-
-// endedLater looks at what ended a run that had recovered from every sentence.
-func (s *logScan) endedLater() {
-	life := s.around.life
-	if s.rank != rankSentence || s.log.LivedThrough > 0 || life.recovered < s.around.latest || life.ended <= life.steps[2] {
-		return
-	}
-	i := slices.IndexFunc(s.starts, func(start lineStart) bool { return start.line > life.steps[2] })
-	if i < 0 {
-		return
-	}
-	text := string(s.text.compact)
-	r, _ := readOthers(folded{compact: text[s.starts[i].at:]})
-	if !r.refused() {
-		s.log.EndedLater = life.ended
-		return
-	}
-	s.endedBy(r, text, s.starts[i:])
-}
-
-// endedBy lets words in the last lines count in place of an earlier refusal.
-func (s *logScan) endedBy(r Reading, text string, lines []lineStart) {
-	s.log.Reading, s.log.LivedThrough = r, s.log.Line
-	s.window, s.windowStarts = text, lines
-	s.log.Line = s.lineOfWords()
 }
 
 // logScan is a log on its way through ReadLog.
@@ -335,19 +296,19 @@ func (s *logScan) startAt(at int) lineStart {
 	return lineStart{line: 1}
 }
 
-// lineOfWords is near where words that are no sentence stand: the first line of
-// their window that reads as the window does, or else its first line.
-func (s *logScan) lineOfWords() int {
-	for i, start := range s.windowStarts {
-		end := len(s.window)
-		if i+1 < len(s.windowStarts) {
-			end = s.windowStarts[i+1].at
+// findWords is near where words that are no sentence stand: the first line of
+// their window that reads as that kind, or else its first line.
+func findWords(kind, window string, starts []lineStart) int {
+	for i, start := range starts {
+		end := len(window)
+		if i+1 < len(starts) {
+			end = starts[i+1].at
 		}
-		if r, rank := readOthers(folded{compact: s.window[start.at:end]}); rank > 0 && r.Kind == s.log.Reading.Kind {
+		if r, rank := readOthers(folded{compact: window[start.at:end]}); rank > 0 && r.Kind == kind {
 			return start.line
 		}
 	}
-	return s.windowStarts[0].line
+	return starts[0].line
 }
 
 func sameNumbers(a, b Reading) bool {

@@ -92,7 +92,7 @@ func TestReadLogOfSeveral(t *testing.T) {
 		{"a new traceback after a chain", tracebackHead + sentenceOf(5) + handling + tracebackHead + "KeyError: 'x'\n" + pad + tracebackHead + sentenceOf(6), 6, 2, 60015, 4},
 		{"the cause that says more", tracebackHead + truncated + handling + tracebackHead + sentenceOf(6), 6, 1, 11, 4},
 		{"a cut one after a whole one", sentenceOf(1) + "\n" + truncated, 1, 2, 1, 1},
-		{"then killed", sentenceOf(1) + "\n" + pad + "Killed\n", 1, 1, 1, 1},
+		{"then killed", sentenceOf(1) + "\n" + strings.Repeat("waiting\n", 100000) + "Killed\n", 1, 1, 1, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			l := readLog(t, c.text)

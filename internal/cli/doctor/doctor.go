@@ -98,6 +98,9 @@ func (a *app) diagnoseLog(path string) (diagnosis, error) {
 	case log.WentOn > 0:
 		d.Advice = fmt.Sprintf("The job went on after this (line %d), so first check that its results are complete. ", log.WentOn)
 	}
+	if log.HostKill > 0 {
+		d.Advice += fmt.Sprintf("The job was also killed for using too much host RAM (line %d), so request more of that too. ", log.HostKill)
+	}
 	d.Advice += outcome.Advise(r)
 	switch next := outcome.NextCommand(r); next {
 	case "":
