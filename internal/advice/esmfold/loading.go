@@ -48,7 +48,9 @@ func LoadingOf(a answer.Asked) *answer.Loading {
 		if a.ChunkSize > 0 {
 			chunk = fmt.Sprint(a.ChunkSize)
 		}
-		return &answer.Loading{Description: fmt.Sprintf("%s and num_diffusion_samples=%d (the batch size; the checkpoint has 32)", dtype, a.Batch),
+		// On an H100, the esm package took 24.65 GiB while loading, and more than our cap at length 1,536 (liuhlab/liulab-protein#43 and #46).
+		const model = "ESMFold2 from transformers (Biohub's esm package can need more)"
+		return &answer.Loading{Description: fmt.Sprintf("%s, %s and num_diffusion_samples=%d (the batch size; the checkpoint has 32)", model, dtype, a.Batch),
 			Python: fmt.Sprintf("from_pretrained(..., dtype=torch.%s, chunk_size=%s).cuda()", dtype, chunk)}
 	}
 	mode := LoadModeOf(a)
