@@ -57,6 +57,8 @@ func (q *Queue) workQueue(name, subjects, about string) jetstream.StreamConfig {
 // refused is an error that no waiting can heal.
 type refused struct{ error }
 
+func (r refused) Unwrap() error { return r.error }
+
 // ensure makes what is missing on the server and checks what is there.
 func (q *Queue) ensure(ctx context.Context) error {
 	if v := q.nc.ConnectedServerVersion(); oldServer.MatchString(v) { // which would make the stream, without batches
