@@ -196,10 +196,18 @@ func adviseFull(r Reading) string {
 		return join("This one request is larger than the card: "+full(r)+".",
 			"No allocator setting helps: check the shapes at the failing line, and use a smaller chunk or batch, a shorter input or a larger card.")
 	case scattered(r):
-		return join("The card is full: "+full(r)+", and "+unusedPart(r).InUnits()+" is reserved but unused because of fragmentation"+together(r)+".",
+		return join("The card is full: "+full(r)+lastFree(r)+", and "+unusedPart(r).InUnits()+" is reserved but unused because of fragmentation"+together(r)+".",
 			"Try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone (never together with max_split_size_mb) before you change the job.", suggestRemedy(r))
 	}
-	return join("The card is full: "+full(r)+"."+held(r), suggestRemedy(r))
+	return join("The card is full: "+full(r)+lastFree(r)+"."+held(r), suggestRemedy(r))
+}
+
+// lastFree explains a refusal of less than was free.
+func lastFree(r Reading) string {
+	if r.Free == nil || r.Tried == nil || *r.Free < *r.Tried {
+		return ""
+	}
+	return " (the driver cannot hand out its last free memory)"
 }
 
 // scattered reports whether what PyTorch holds unused, with what is free beside it,
@@ -210,6 +218,9 @@ func scattered(r Reading) bool {
 		return false
 	}
 	free := orZero(r.Free)
+	if r.Kind == KindOOM && free >= *r.Tried { // the request missed by an unknown part of it
+		free = max(0, *r.Tried-r.unusableFree())
+	}
 	if r.Allowed != nil && r.Reserved != nil {
 		free = min(free, max(0, *r.Allowed-*r.Reserved))
 	}

@@ -17,7 +17,7 @@ func ReadRefusal(events []allocator.Event) Reading {
 	}
 	last := events[len(events)-1]
 	r := Reading{Kind: KindOOM, Tried: new(proto.Bytes(last.Size)), Free: new(proto.Bytes(last.Addr)), Reserved: &reserved}
-	if *r.Free >= max(*r.Tried, 20*proto.MiB)+margin {
+	if *r.Free >= *r.Tried+r.unusableFree() {
 		r.Kind = KindAtCap
 	}
 	return r

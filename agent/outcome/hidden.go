@@ -130,7 +130,7 @@ func (s *logScan) explainUnclearError() {
 		s.log.Reading = Reading{Kind: KindOOM, Tried: sizes.Tried, Free: sizes.Free, Total: sizes.Total}
 		if sizes.Tried == nil {
 			s.log.Reading.Kind = KindNoSize
-		} else if s.log.Reading.hadRoom(margin) {
+		} else if s.log.Reading.hadRoom(s.log.Reading.unusableFree()) {
 			s.log.Reading.Kind = KindFreeExceedsTried
 		}
 		s.log.Line, s.log.Warning = w.errorLine, w.line

@@ -11,9 +11,6 @@ const (
 	// it". Sums of printed numbers are off by several roundings (5.4 MB each
 	// for GiB), and the allocator asks for whole segments of 2 or 20 MiB.
 	slack = 64 * proto.MiB
-	// margin is how much free memory the driver may keep to itself: a request
-	// that misses by less was refused for want of memory.
-	margin = 16 * proto.MiB
 	// maxContext is more than any context with its libraries was seen to take
 	// (1.7 GiB): memory beyond it that nobody is named for is someone else's.
 	maxContext = 2 * proto.GiB
@@ -32,7 +29,7 @@ func (s sentence) kind() string {
 		return KindHostSpill
 	case s.Allocated == nil:
 		return KindTruncated
-	case s.hadRoom(margin):
+	case s.hadRoom(s.unusableFree()):
 		return KindFreeExceedsTried
 	case s.fitsWithoutOthers():
 		return KindOtherTenant
@@ -58,7 +55,7 @@ func (r Reading) hadRoom(spare proto.Bytes) bool {
 // had room, and when the sum reaches it; only a sum well under it, on a card
 // without room, is the fault of others.
 func (s sentence) cappedKind() string {
-	if s.Free == nil || s.hadRoom(0) {
+	if s.Free == nil || s.hadRoom(s.unusableFree()) {
 		return KindAtCap
 	}
 	held := orZero(cmp.Or(s.Reserved, s.Allocated))

@@ -12,8 +12,8 @@ func TestRoundedSizesDoNotProveThatTheCardHadRoom(t *testing.T) {
 	for _, c := range []struct{ tried, free, cap, want string }{
 		{"1.20 GiB", "1.22 GiB", "", KindOOM},
 		{"1020.00 MiB", "1.01 GiB", "", KindOOM},
-		{"1.20 GiB", "1.30 GiB", "", KindFreeExceedsTried},
-		{"200.00 MiB", "221.00 MiB", "", KindFreeExceedsTried},
+		{"1.20 GiB", "1.40 GiB", "", KindFreeExceedsTried},
+		{"200.00 MiB", "221.00 MiB", "", KindOOM},
 		{"1.20 GiB", "1.20 GiB", "47.00 GiB allowed; ", KindOOM},
 		{"1.20 GiB", "1.20 GiB", "45.00 GiB allowed; ", KindAtCap},
 	} {
