@@ -146,6 +146,8 @@ type CellReport struct {
 	// Torch and CUDA are those of Cell: set where it is run again after an upgrade.
 	Torch string `json:"torch,omitempty"`
 	CUDA  string `json:"cuda,omitempty"`
+	// Measurement is 0 for a cell's first measurement, 1 for the one that replaced it, and so on.
+	Measurement int `json:"measurement,omitempty"`
 	// Check is set where the fleet chose this size to test its own answer.
 	Check *Check `json:"check,omitempty"`
 }

@@ -62,6 +62,10 @@ type AgentInfo struct {
 	// SeenUnixMS is the agent's own clock at the announcement. It is shown
 	// and compared for skew only; nothing is ordered by it.
 	SeenUnixMS int64 `json:"seen_unix_ms,omitempty"`
+	// Missing and Check are not announced: the coordinator adds them from its inventory. Missing marks an offline agent
+	// that vanished without signing off. Check is nil for a GPU that is not in the inventory yet.
+	Missing bool      `json:"missing,omitempty"`
+	Check   *GPUCheck `json:"check,omitempty"`
 }
 
 // AgentState is what an agent is doing.

@@ -45,7 +45,10 @@ func (m *Machine) settleLocked(cmd *Settle) Reply {
 	settlement := cmd.Settlement
 	settlement.Index, settlement.Revision = m.appliedIndex, m.revisionLocked(cmd.Key)
 	settlement.Boundary.FailBands = notNil(settlement.Boundary.FailBands)
-	m.updateLocked(record, func(r *Record) { r.Settled = &settlement })
+	m.updateLocked(record, func(r *Record) {
+		r.Settled = &settlement
+		r.dropStandIn()
+	})
 	return Reply{Accepted: true}
 }
 
@@ -78,6 +81,12 @@ func (m *Machine) setCoefficientsLocked(cmd *SetCoefficients) Reply {
 	evidence = slices.Compact(evidence)
 	set := &CoefficientSet{Key: cmd.Key, Models: cmd.Models, Evidence: evidence, Revision: 1,
 		Index: m.appliedIndex, Fitted: m.appliedTime}
+	if history := m.history.m[cmd.Key]; m.coefficients.m[cmd.Key] == nil && len(history) > 0 {
+		if slices.ContainsFunc(evidence, m.isDiscardedLocked) {
+			return Reply{Refused: "a result that these coefficients were fitted to has been retracted"}
+		}
+		set.Revision = history[len(history)-1].Revision + 1
+	}
 	added := m.addChecksLocked(cmd.Key.Origin, cmd.Checks)
 	if before := m.coefficients.m[cmd.Key]; before != nil {
 		if slices.Equal(before.Evidence, evidence) && canonical(before.Models) == canonical(set.Models) {

@@ -29,6 +29,9 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 	}
 	m.sweeps.put(cmd.ID, &Sweep{ID: cmd.ID, Name: cmd.Name, Origin: cmd.Origin, Search: cmd.Search, Source: cmd.Source,
 		Set: cmd.Set, Cells: ids, Submission: Submission{m.appliedTime, m.appliedIndex, cmd.Request, cmd.By, cmd.Remeasure}, Rollout: cmd.Rollout})
+	if cmd.Remeasure {
+		m.remeasureLocked(cmd.Origin, ids)
+	}
 	created := make(map[proto.CellID]bool)
 	for i, cell := range cells {
 		key := Key{Origin: cmd.Origin, Cell: ids[i]}
@@ -160,13 +163,7 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 	if known.Cancelled {
 		return Reply{}
 	}
-	cells := slices.Concat(known.Cells, slices.DeleteFunc(slices.Clone(known.Checks), func(id proto.CellID) bool {
-		return !m.records.Get(Key{Origin: known.Origin, Cell: id}).IsCheck()
-	}))
-	if !slices.ContainsFunc(cells, func(id proto.CellID) bool {
-		record := m.records.Get(Key{Origin: known.Origin, Cell: id})
-		return record.Settled == nil || known.Missing(record) > 0
-	}) {
+	if !m.hasWorkLocked(known) {
 		if known.Standing() {
 			m.endOrderLocked(known)
 			return Reply{Accepted: true}
@@ -177,7 +174,7 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 	sweep.Cancelled, sweep.CancelledIndex = true, m.appliedIndex
 	m.sweeps.put(sweep.ID, &sweep)
 	reply := Reply{Accepted: true}
-	for _, id := range cells {
+	for _, id := range m.cellsAndChecksLocked(known) {
 		record := m.records.Get(Key{Origin: sweep.Origin, Cell: id})
 		if record.Settled != nil {
 			reply.Closed = append(reply.Closed, m.closeRepeatsLocked(record)...)
@@ -189,8 +186,13 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 		for _, open := range record.Open {
 			reply.Closed = append(reply.Closed, open.Task)
 		}
+		if record.InForce().Replaced > 0 {
+			m.revertLocked(record)
+			continue
+		}
 		m.updateLocked(record, func(r *Record) {
 			r.Open = nil
+			r.dropStandIn()
 			r.Settled = &Settlement{State: proto.CellCancelled, Reason: "every sweep that wanted this cell was cancelled",
 				Boundary: proto.Boundary{FailBands: []proto.Band{}}, Index: m.appliedIndex, Revision: m.revisionLocked(r.Key)}
 		})
@@ -198,7 +200,24 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 	return reply
 }
 
+func (m *Machine) cellsAndChecksLocked(sweep *Sweep) []proto.CellID {
+	return slices.Concat(sweep.Cells, slices.DeleteFunc(slices.Clone(sweep.Checks), func(id proto.CellID) bool {
+		return !m.records.Get(Key{Origin: sweep.Origin, Cell: id}).IsCheck()
+	}))
+}
+
+// hasWorkLocked reports whether a sweep waits for a cell, a check run or a repeated recording.
+func (m *Machine) hasWorkLocked(sweep *Sweep) bool {
+	return !sweep.Cancelled && slices.ContainsFunc(m.cellsAndChecksLocked(sweep), func(id proto.CellID) bool {
+		record := m.records.Get(Key{Origin: sweep.Origin, Cell: id}).seenBy(sweep)
+		return record.Settled == nil || sweep.Missing(record) > 0
+	})
+}
+
 // wantedLocked reports whether a live sweep wants the record.
 func (m *Machine) wantedLocked(record *Record) bool {
-	return slices.ContainsFunc(record.Sweeps, func(id proto.MatrixID) bool { return !m.sweeps.m[id].Cancelled })
+	return slices.ContainsFunc(record.Sweeps, func(id proto.MatrixID) bool {
+		sweep := m.sweeps.m[id]
+		return !sweep.Cancelled && record.seenBy(sweep) == record && (repeats(sweep.Rollout) == 0 || !record.MustRecord())
+	})
 }

@@ -3,6 +3,7 @@ package registry
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -66,6 +67,14 @@ func newTask(record *Record, request IssueRequest, fence proto.Fence) proto.Task
 // taskID is <m|s>-<cell id>-<running number>.
 func taskID(key Key, number int) proto.TaskID {
 	return proto.TaskID(fmt.Sprintf("%s%s-%d", originPrefix(key.Origin), key.Cell, number))
+}
+
+// KeyOfTask returns the key of the record that a task id names. For any other id, it is a key that no record has.
+func KeyOfTask(id proto.TaskID) Key {
+	letter, rest, _ := strings.Cut(string(id), "-")
+	cell, _, _ := strings.Cut(rest, "-")
+	origins := map[string]proto.Origin{"m": proto.OriginMeasured, "s": proto.OriginSimulated}
+	return Key{Origin: origins[letter], Cell: proto.CellID(cell)}
 }
 
 // originPrefix begins the ids of an origin's tasks; imported numbers have none.

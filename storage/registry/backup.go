@@ -1,6 +1,9 @@
 package registry
 
-import "io"
+import (
+	"io"
+	"time"
+)
 
 // Restored says what a backup brought back.
 type Restored struct {
@@ -17,16 +20,19 @@ type Restored struct {
 	Content string `json:"content_hash"`
 }
 
+// NoteBackup records that a backup was taken; see View.LastBackup.
+type NoteBackup struct{}
+
 // WriteBackup writes all but the cluster itself: a backup may be restored into
 // a cluster of other coordinators. The form is a snapshot's, so that it has a
 // version and a checksum.
 func (v View) WriteBackup(w io.Writer) error {
-	v.Members = nil
+	v.Members, v.LastBackup = nil, time.Time{}
 	return v.WriteSnapshot(w)
 }
 
-// Content is a hash of what a backup holds: like Hash, without the log position
-// and the members. A registry and the one restored from its backup have the
+// Content is a hash of the results that a backup holds: like Hash, without the log position,
+// the members and the inventory, which changes as agents come and go. A registry and the one restored from its backup have the
 // same.
 func (v View) Content() string {
 	_, content := v.Hashes()
@@ -34,7 +40,7 @@ func (v View) Content() string {
 }
 
 // Empty reports whether nothing would be lost if v were replaced. Members do
-// not count: they stay.
+// not count, since they stay, and neither does the inventory, which the agents fill again.
 func (v View) Empty() bool {
 	return len(v.Sweeps) == 0 && v.Records.Len() == 0 && len(v.Coefficients) == 0 && len(v.Programs) == 0
 }
@@ -52,6 +58,9 @@ func ReadBackup(r io.Reader) (View, error) {
 // is above both. The cluster's members stay, and log time does not run backward.
 func (v View) Replacing(now View, at uint64) View {
 	v.AppliedIndex, v.Restored, v.Members = at, at, now.Members
+	if v.LastBackup = now.LastBackup; v.Inventory.Index > 0 && v.AppliedTime.After(now.LastBackup) {
+		v.LastBackup = v.AppliedTime // only for a backup that needs version 5 anyway
+	}
 	if now.AppliedTime.After(v.AppliedTime) {
 		v.AppliedTime = now.AppliedTime
 	}

@@ -58,6 +58,9 @@ func (t *Tally) Changes(v View, since uint64, known Records) (out []Change) {
 		}
 		add(Change{Index: record.Settled.Index, Kind: ChangeBoundary, Record: record})
 		for _, id := range record.Sweeps {
+			if record.seenBy(v.Sweeps[id]) != record {
+				continue
+			}
 			ended[id] = max(ended[id], record.Settled.Index)
 			if n := len(record.Runs); n > 0 && repeats(v.Sweeps[id].Rollout) > 0 {
 				ended[id] = max(ended[id], record.Runs[n-1].Index)

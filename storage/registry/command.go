@@ -20,6 +20,9 @@ type Command struct {
 	SetMember       *SetMember       `json:"set_member,omitempty"`
 	SetVerdict      *SetVerdict      `json:"set_verdict,omitempty"`
 	Acknowledge     *Acknowledge     `json:"acknowledge,omitempty"`
+	UpdateInventory *UpdateInventory `json:"update_inventory,omitempty"`
+	Retract         *Retract         `json:"retract,omitempty"`
+	NoteBackup      *NoteBackup      `json:"note_backup,omitempty"`
 }
 
 // CommandVersion is the command version that every build applies.
@@ -30,7 +33,7 @@ const CommandVersion = 1
 func NewestCommandVersion() int { return inventoryVersion }
 
 // inventoryVersion is the version of commands and snapshots with an inventory of GPUs, cells that were measured
-// again, acknowledged rollouts or the names of submitters.
+// again, retractions, acknowledged rollouts or the names of submitters.
 const inventoryVersion = 5
 
 // checkRunVersion is the version of commands and snapshots with check runs.

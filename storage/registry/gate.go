@@ -18,7 +18,10 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
-	if add := c.AddSweep; c.Acknowledge != nil || add != nil && (add.By != "" || add.Remeasure || hasVersion5Fields(add.Rollout)) {
+	if c.Acknowledge != nil || c.UpdateInventory != nil || c.Retract != nil || c.NoteBackup != nil {
+		return inventoryVersion
+	}
+	if add := c.AddSweep; add != nil && (add.By != "" || add.Remeasure || hasVersion5Fields(add.Rollout)) {
 		return inventoryVersion
 	}
 	if c.AddSweep != nil && c.AddSweep.Search.Checks != 0 || c.SetCoefficients != nil && len(c.SetCoefficients.Checks) > 0 {

@@ -18,11 +18,13 @@ const HistoryLimit = 16
 // order; View by any number of goroutines at any time. The same commands with
 // the same indices and times give the same state on every node.
 type Machine struct {
-	mu           sync.Mutex // guards all below
-	appliedIndex uint64
-	appliedTime  time.Time
-	late         int
-	restored     uint64
+	mu sync.Mutex // guards state
+	state
+}
+
+// state is everything that a snapshot holds.
+type state struct {
+	position
 	sweeps       cow[proto.MatrixID, *Sweep]
 	records      Records
 	coefficients cow[GroupKey, *CoefficientSet]
@@ -30,6 +32,17 @@ type Machine struct {
 	settlements  cow[Key, []*Settlement]
 	programs     cow[FamilyKey, *Program]
 	members      cow[string, Member]
+	gpus         cow[proto.AgentID, *GPU]
+}
+
+// position is where the log stands, and when some things last happened in it.
+type position struct {
+	appliedIndex   uint64
+	appliedTime    time.Time
+	late           int
+	restored       uint64
+	inventoryIndex uint64
+	lastBackup     time.Time
 }
 
 // New returns an empty machine at index 0.
@@ -92,6 +105,13 @@ func (m *Machine) dispatchLocked(cmd Command) Reply {
 		return m.setVerdictLocked(cmd.SetVerdict)
 	case cmd.Acknowledge != nil:
 		return m.acknowledgeLocked(cmd.Acknowledge)
+	case cmd.UpdateInventory != nil:
+		return m.updateInventoryLocked(cmd.UpdateInventory)
+	case cmd.Retract != nil:
+		return m.retractLocked(cmd.Retract)
+	case cmd.NoteBackup != nil:
+		m.lastBackup = m.appliedTime
+		return Reply{Accepted: true}
 	}
 	panic("registry: Validate let a command pass that has no case in dispatchLocked")
 }
@@ -114,6 +134,8 @@ func (m *Machine) View() View {
 		Members:      m.members.share(),
 		Late:         m.late,
 		Restored:     m.restored,
+		Inventory:    Inventory{GPUs: m.gpus.share(), Index: m.inventoryIndex},
+		LastBackup:   m.lastBackup,
 	}
 }
 
@@ -133,6 +155,9 @@ type cow[K comparable, V any] struct {
 	m      map[K]V
 	shared bool
 }
+
+// shared returns a cow for a map that a view holds.
+func shared[K comparable, V any](m map[K]V) cow[K, V] { return cow[K, V]{m, true} }
 
 func (c *cow[K, V]) share() map[K]V {
 	if c.m == nil {

@@ -73,6 +73,15 @@ func (rs Records) With(records ...*Record) Records {
 	return rs
 }
 
+// Without is rs without the record of a key.
+func (rs Records) Without(key Key) Records {
+	if rs.root.find(key, 0) != nil {
+		rs.root = rs.root.without(key, hashOf(key), 0)
+		rs.count--
+	}
+	return rs
+}
+
 // Since gives each record that is another one than in old, as it was there and as
 // it is here; nil where it is missing. That holds for any two. Where one came of
 // the other, it takes time by their difference alone.
@@ -146,6 +155,23 @@ func (n *node) with(r *Record, hash uint64, depth int) (next *node, added bool) 
 		next, _ = next.with(r, hashOf(r.Key), depth)
 	}
 	return next, true
+}
+
+// without removes a key that is there. A branch that gets small becomes a leaf again, so
+// that the order of All depends on the keys alone.
+func (n *node) without(key Key, hash uint64, depth int) *node {
+	if !n.branches() {
+		return &node{records: slices.DeleteFunc(slices.Clone(n.records), func(r *Record) bool { return r.Key == key })}
+	}
+	children, at := *n.children, branchOf(hash, depth)
+	children[at] = children[at].without(key, hash, depth+1)
+	next := &node{children: &children}
+	var records []*Record
+	if !next.each(func(r *Record) bool { records = append(records, r); return len(records) <= leafSize }) {
+		return next
+	}
+	slices.SortFunc(records, func(a, b *Record) int { return a.Key.Compare(b.Key) })
+	return &node{records: records}
 }
 
 // differences reports whether yield took all.

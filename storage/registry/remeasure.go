@@ -1,12 +1,96 @@
 package registry
 
-import "github.com/oomfleet/oomfleet/proto"
+import (
+	"slices"
 
-// InForce returns the record that answers should rest on. While a cell is measured again, and if that
-// is cancelled, this is its previous measurement.
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// InForce returns the record that answers should rest on. While a cell is measured again, this is its previous measurement.
 func (r *Record) InForce() *Record {
-	if len(r.Earlier) > 0 && (r.Settled == nil || r.Settled.State == proto.CellCancelled) {
+	if len(r.Earlier) > 0 && r.Settled == nil {
 		return r.Earlier[len(r.Earlier)-1]
 	}
 	return r
+}
+
+// MustRecord reports whether somebody asked for the cell to be measured again, so that it may not be predicted from other cells.
+func (r *Record) MustRecord() bool { return len(r.Earlier) > 0 && r.Earlier[0].Replaced > 0 }
+
+// RecordOf returns a cell's record as a sweep sees it: without the measurements that later sweeps made again.
+func (v View) RecordOf(sweep *Sweep, id proto.CellID) *Record {
+	return v.Records.Get(Key{Origin: sweep.Origin, Cell: id}).seenBy(sweep)
+}
+
+// seenBy returns the measurement that belongs to a sweep. The record may be nil.
+func (r *Record) seenBy(sweep *Sweep) *Record {
+	if r == nil || repeats(sweep.Rollout) > 0 { // a repeat adds recordings to the newest measurement
+		return r
+	}
+	for _, earlier := range r.Earlier {
+		if earlier.Replaced > sweep.Index {
+			return earlier
+		}
+	}
+	return r
+}
+
+// hasResult reports whether a record has settled on something that it measured or predicted.
+func (r *Record) hasResult() bool { return r.Settled != nil && r.Settled.State != proto.CellCancelled }
+
+// restartLocked empties a settled record, so that the cell is measured from the start. The present measurement
+// answers questions until then. With keep, it also stays with the sweeps that came before this entry.
+func (m *Machine) restartLocked(record *Record, keep bool) {
+	old := *record
+	old.Earlier, old.Open, old.Sweeps = nil, nil, slices.Clip(record.Sweeps)
+	if keep {
+		old.Replaced = m.appliedIndex
+	}
+	m.reopenLocked(record.Key, record.Settled)
+	m.updateLocked(record, func(r *Record) {
+		r.clearResults()
+		r.Earlier = append(slices.Clip(r.Earlier), &old)
+	})
+}
+
+func (r *Record) clearResults() {
+	r.Runs, r.Open, r.RunsBefore, r.Prediction, r.Settled, r.Lateness = nil, nil, 0, nil, nil, Lateness{}
+}
+
+// dropStandIn removes a discarded measurement that answered questions while the cell ran again.
+func (r *Record) dropStandIn() {
+	if n := len(r.Earlier); n > 0 && r.Earlier[n-1].Replaced == 0 {
+		r.Earlier = slices.Clone(r.Earlier[:n-1])
+	}
+}
+
+// revertLocked throws a record's newest measurement away, and puts the previous one back in force.
+func (m *Machine) revertLocked(record *Record) {
+	if record.Settled != nil {
+		m.reopenLocked(record.Key, record.Settled)
+	}
+	m.updateLocked(record, func(r *Record) {
+		last := len(r.Earlier) - 1
+		old := r.Earlier[last]
+		r.clearResults()
+		r.Runs, r.RunsBefore, r.Prediction, r.Earlier = old.Runs, old.RunsBefore, old.Prediction, slices.Clone(r.Earlier[:last])
+		r.Settled = new(*old.Settled)
+		r.Settled.Index, r.Settled.Revision = m.appliedIndex, m.revisionLocked(r.Key)
+	})
+}
+
+// remeasureLocked restarts the cells that have a result, and the check runs of their groups, which are as old as they are.
+func (m *Machine) remeasureLocked(origin proto.Origin, ids []proto.CellID) {
+	groups := map[GroupKey]bool{}
+	for _, id := range ids {
+		if record := m.records.Get(Key{Origin: origin, Cell: id}); record != nil && record.hasResult() {
+			groups[AwaitedGroupOf(record)] = true
+			m.restartLocked(record, true)
+		}
+	}
+	for _, record := range m.records.All() {
+		if record.IsCheck() && record.hasResult() && groups[AwaitedGroupOf(record)] {
+			m.restartLocked(record, false)
+		}
+	}
 }

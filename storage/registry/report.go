@@ -3,6 +3,7 @@ package registry
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -28,10 +29,14 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 		Cells:        make([]proto.CellReport, 0, len(sweep.Cells)),
 		AppliedIndex: v.AppliedIndex, Rollout: sweep.Rollout,
 	}
-	groups := make(map[GroupKey]bool)
+	groups, replaced := make(map[GroupKey]bool), uint64(math.MaxUint64)
 	for _, cell := range sweep.Cells {
-		record := v.Records.Get(Key{Origin: sweep.Origin, Cell: cell})
+		record := v.RecordOf(sweep, cell)
 		row := record.Report()
+		if record.Replaced > 0 {
+			row.Measurement = slices.Index(v.Records.Get(record.Key).Earlier, record)
+			replaced = min(replaced, record.Replaced)
+		}
 		if sweep.Cancelled && record.Settled == nil {
 			row.State, row.Reason = proto.CellCancelled, "this sweep was cancelled; the cell keeps running for another sweep"
 		}
@@ -47,21 +52,27 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 	default:
 		report.State, report.Open = SweepRunning, v.open(sweep)
 	}
-	report.Coefficients = v.coefficientsOf(groups)
+	report.Coefficients = v.coefficientsOf(groups, replaced)
 	report.Checks, _ = v.CheckProgress(sweep)
 	return report, true
 }
 
-// coefficientsOf returns the newest formulas of these groups. A cell that was only predicted
+// coefficientsOf returns the newest formulas that these groups had before a raft index. A cell that was only predicted
 // has no version of torch, so its key stands for every version.
-func (v View) coefficientsOf(groups map[GroupKey]bool) []proto.Coefficients {
+func (v View) coefficientsOf(groups map[GroupKey]bool, before uint64) []proto.Coefficients {
 	out := []proto.Coefficients{}
 	for _, key := range slices.SortedFunc(maps.Keys(v.Coefficients), GroupKey.Compare) {
 		set := v.Coefficients[key]
 		anyVersion := set.Models[0]
 		anyVersion.Group.CUDA, anyVersion.Group.Torch = "", ""
-		if groups[key] || groups[KeyOf(anyVersion)] {
-			out = append(out, set.Items()...)
+		if !groups[key] && !groups[KeyOf(anyVersion)] {
+			continue
+		}
+		for _, set := range slices.Backward(v.Revisions(key)) {
+			if set.Index < before {
+				out = append(out, set.Items()...)
+				break
+			}
 		}
 	}
 	return out
@@ -72,7 +83,7 @@ func (v View) coefficientsOf(groups map[GroupKey]bool) []proto.Coefficients {
 func (v View) open(sweep *Sweep) []proto.OpenCells {
 	var out []proto.OpenCells
 	for _, id := range sweep.Cells {
-		r := v.Records.Get(Key{Origin: sweep.Origin, Cell: id})
+		r := v.RecordOf(sweep, id)
 		if len(r.Open) == 0 || r.Settled != nil && sweep.Missing(r) == 0 {
 			continue
 		}
@@ -118,6 +129,11 @@ func (r *Record) Report() proto.CellReport {
 		SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, ChunkSize: r.Cell.ChunkSize, Env: r.Cell.Env,
 		QuotaKind: r.Cell.QuotaKind, Step: r.Cell.Step, Origin: r.Key.Origin, State: r.State(), LateResults: r.Late,
 		Recordings: r.recordings(), Torch: r.Cell.Torch, CUDA: r.Cell.CUDA,
+	}
+	for _, earlier := range r.Earlier {
+		if earlier.Replaced > 0 {
+			row.Measurement++
+		}
 	}
 	if row.Env == nil {
 		row.Env = map[string]string{}

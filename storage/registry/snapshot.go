@@ -31,6 +31,8 @@ type snapshotHeader struct {
 	AppliedTime  time.Time `json:"applied_time"`
 	Late         int       `json:"late"`
 	Restored     uint64    `json:"restored_index,omitempty"`
+	Inventory    uint64    `json:"inventory_index,omitempty"`
+	LastBackup   time.Time `json:"last_backup,omitzero"`
 }
 
 // snapshotLine is one line after the header; exactly one field is set.
@@ -42,6 +44,7 @@ type snapshotLine struct {
 	Settlement   *earlierSettled `json:"settlement,omitempty"`
 	Program      *Program        `json:"program,omitempty"`
 	Member       *Member         `json:"member,omitempty"`
+	GPU          *GPU            `json:"gpu,omitempty"`
 	End          *snapshotEnd    `json:"end,omitempty"`
 }
 
@@ -65,6 +68,7 @@ func (v View) WriteSnapshot(w io.Writer) error {
 	s := newSnapshotWriter(w)
 	s.line(v.header())
 	v.writeItems(s)
+	v.writeGPUs(s)
 	v.writeMembers(s)
 	sum := hex.EncodeToString(s.sum.Sum(nil))
 	s.line(snapshotLine{End: &snapshotEnd{SHA256: sum, Lines: s.lines}})
@@ -92,6 +96,7 @@ func (v View) Hashes() (hash, content string) {
 	all.also = backup.sum
 	v.writeItems(all)
 	all.also = nil
+	v.writeGPUs(all)
 	v.writeMembers(all)
 	if err := cmp.Or(all.err, backup.err); err != nil {
 		panic(fmt.Sprintf("registry: plain data always marshals once it came through the log: %v", err))
@@ -101,10 +106,8 @@ func (v View) Hashes() (hash, content string) {
 
 // snapshotVersion returns the lowest version that the view can be written in.
 func (v View) snapshotVersion() int {
-	for _, sweep := range v.Sweeps {
-		if sweep.By != "" || sweep.Remeasured || hasVersion5Fields(sweep.Rollout) {
-			return inventoryVersion
-		}
+	if v.hasVersion5Fields() {
+		return inventoryVersion
 	}
 	for _, sweep := range v.Sweeps {
 		if sweep.Search.Checks != 0 || len(sweep.Checks) > 0 {
@@ -125,12 +128,34 @@ func (v View) snapshotVersion() int {
 	return version
 }
 
-func (v View) header() snapshotHeader {
-	return snapshotHeader{Format: snapshotFormat, Version: v.snapshotVersion(), AppliedIndex: v.AppliedIndex, AppliedTime: v.AppliedTime, Late: v.Late,
-		Restored: v.Restored}
+func (v View) hasVersion5Fields() bool {
+	if v.Inventory.Index > 0 || !v.LastBackup.IsZero() {
+		return true
+	}
+	for _, sweep := range v.Sweeps {
+		if sweep.By != "" || sweep.Remeasured || hasVersion5Fields(sweep.Rollout) {
+			return true
+		}
+	}
+	for _, history := range v.History {
+		if slices.ContainsFunc(history, func(set *CoefficientSet) bool { return set.Retracted > 0 }) {
+			return true
+		}
+	}
+	for _, r := range v.Records.All() {
+		if len(r.Earlier) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
-// writeItems writes what a backup holds.
+func (v View) header() snapshotHeader {
+	return snapshotHeader{Format: snapshotFormat, Version: v.snapshotVersion(), AppliedIndex: v.AppliedIndex, AppliedTime: v.AppliedTime, Late: v.Late,
+		Restored: v.Restored, Inventory: v.Inventory.Index, LastBackup: v.LastBackup}
+}
+
+// writeItems writes the results that a backup holds.
 func (v View) writeItems(s *snapshotWriter) {
 	for _, id := range slices.Sorted(maps.Keys(v.Sweeps)) {
 		s.line(snapshotLine{Sweep: v.Sweeps[id]})
@@ -148,14 +173,22 @@ func (v View) writeItems(s *snapshotWriter) {
 			s.line(snapshotLine{Settlement: &earlierSettled{key, *earlier}})
 		}
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(v.Coefficients), GroupKey.Compare) {
+	for _, key := range v.GroupKeys() {
 		for _, set := range v.History[key] {
 			s.line(snapshotLine{History: set})
 		}
-		s.line(snapshotLine{Coefficients: v.Coefficients[key]})
+		if set := v.Coefficients[key]; set != nil {
+			s.line(snapshotLine{Coefficients: set})
+		}
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(v.Programs), FamilyKey.Compare) {
 		s.line(snapshotLine{Program: v.Programs[key]})
+	}
+}
+
+func (v View) writeGPUs(s *snapshotWriter) {
+	for _, id := range slices.Sorted(maps.Keys(v.Inventory.GPUs)) {
+		s.line(snapshotLine{GPU: v.Inventory.GPUs[id]})
 	}
 }
 
@@ -216,10 +249,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.appliedIndex, m.appliedTime, m.late = next.appliedIndex, next.appliedTime, next.late
-	m.sweeps, m.records, m.members = next.sweeps, next.records, next.members
-	m.coefficients, m.history, m.programs = next.coefficients, next.history, next.programs
-	m.settlements, m.restored = next.settlements, next.restored
+	m.state = next.state
 	return nil
 }
 
@@ -285,7 +315,7 @@ func (m *Machine) readHeader(text []byte) error {
 	if err := decodeStrict(text, &header); err != nil {
 		return damaged(1, fmt.Sprintf("%.300v", err))
 	}
-	m.appliedIndex, m.appliedTime, m.late, m.restored = header.AppliedIndex, header.AppliedTime, header.Late, header.Restored
+	m.position = position{header.AppliedIndex, header.AppliedTime, header.Late, header.Restored, header.Inventory, header.LastBackup}
 	return nil
 }
 
@@ -306,6 +336,8 @@ func (m *Machine) readLine(line snapshotLine) bool {
 		m.programs.put(line.Program.Family, line.Program)
 	case line.Member != nil:
 		m.members.put(line.Member.ID, *line.Member)
+	case line.GPU != nil:
+		m.gpus.put(line.GPU.ID, line.GPU)
 	default:
 		return false
 	}

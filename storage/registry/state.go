@@ -86,6 +86,9 @@ type Record struct {
 	Settled *Settlement `json:"settled,omitempty"`
 	// Earlier are the finished measurements that later sweeps replaced, oldest first; see AddSweep.Remeasure.
 	Earlier []*Record `json:"earlier,omitempty"`
+	// Replaced is set in those: the raft index of the sweep that replaced them. It is 0 in a discarded
+	// measurement, which belongs to no sweep and stays only until the cell has settled again.
+	Replaced uint64 `json:"replaced_index,omitempty"`
 	// Lateness is what came without a matching open task.
 	Lateness
 	// LastIndex is the raft index of the last entry that changed what a plan
@@ -122,6 +125,8 @@ type CoefficientSet struct {
 	Revision int       `json:"revision"`
 	Index    uint64    `json:"index"`
 	Fitted   time.Time `json:"fitted"`
+	// Retracted is the raft index at which the set was withdrawn, or 0.
+	Retracted uint64 `json:"retracted_index,omitempty"`
 }
 
 // Items returns the set's formulas as answers show them, with their revision, margins and checks.
@@ -166,5 +171,8 @@ type View struct {
 	Late int
 	// Restored is the position at which a backup replaced all that was there
 	// before; 0 when that never happened.
-	Restored uint64
+	Restored  uint64
+	Inventory Inventory
+	// LastBackup is when the newest backup was taken, or zero. Backups do not hold it.
+	LastBackup time.Time
 }

@@ -101,6 +101,7 @@ func (t *Tally) countLocked(r *Record, by int) {
 
 // count adds a record (1) or takes it out (-1).
 func (s *sweepTally) count(r *Record, by int) {
+	r = r.seenBy(s.sweep)
 	s.runs.count(s.sweep, r, by)
 	state := r.State()
 	if s.sweep.Cancelled && r.Settled == nil {

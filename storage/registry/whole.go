@@ -45,14 +45,22 @@ func (v View) broken() string {
 		if s := record.Settled; s != nil && s.State != proto.CellCancelled && !slices.Contains(settledStates(), s.State) {
 			return fmt.Sprintf("the record of cell %.80q has the invalid final state %.80q", key.Cell, s.State)
 		}
+		if slices.ContainsFunc(record.Earlier, func(r *Record) bool { return r == nil || !r.hasResult() }) {
+			return fmt.Sprintf("an earlier measurement of cell %.80q has no result", key.Cell)
+		}
 		for _, run := range record.Runs {
 			if !run.Outcome.Known() {
 				return fmt.Sprintf("a run of cell %.80q has the unknown outcome %.80q", key.Cell, run.Outcome)
 			}
 		}
 	}
-	for key := range v.History {
-		if v.Coefficients[key] == nil {
+	for _, gpu := range v.Inventory.GPUs {
+		if c := gpu.Check; c != nil && slices.ContainsFunc(c.Runs, func(run CheckedRun) bool { return !run.Outcome.Known() }) {
+			return fmt.Sprintf("the check of GPU %.80q has an unknown outcome", gpu.ID)
+		}
+	}
+	for key, history := range v.History {
+		if v.Coefficients[key] == nil && history[len(history)-1].Retracted == 0 {
 			return fmt.Sprintf("coefficients of %.80q have a history but no current revision", key.Group)
 		}
 	}

@@ -17,7 +17,7 @@ func Word[T ~string](w Words, value T) { w[reflect.TypeFor[T]()] = string(value)
 // type leaves a choice, the same at every call.
 func Full[T any](words Words) T {
 	var v T
-	(&filler{words: words}).fill(reflect.ValueOf(&v).Elem(), 0)
+	(&filler{words: words, inside: map[reflect.Type]bool{}}).fill(reflect.ValueOf(&v).Elem(), 0)
 	return v
 }
 
@@ -44,6 +44,8 @@ func Lenient[T any](name string, words Words) Document {
 type filler struct {
 	words Words
 	n     int64
+	// inside are the lists being filled, so that a type which lists itself does so once.
+	inside map[reflect.Type]bool
 }
 
 const deepest = 16 // types that hold themselves end there
@@ -80,6 +82,11 @@ func (f *filler) fill(v reflect.Value, depth int) {
 		v.Set(reflect.New(v.Type().Elem()))
 		f.fill(v.Elem(), depth+1)
 	case reflect.Slice:
+		if f.inside[v.Type()] {
+			return
+		}
+		f.inside[v.Type()] = true
+		defer delete(f.inside, v.Type())
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		f.fill(v.Index(0), depth+1)
 	case reflect.Array:

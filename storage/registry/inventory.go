@@ -1,0 +1,156 @@
+package registry
+
+import (
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Inventory lists the GPUs that the fleet has seen and not forgotten.
+type Inventory struct {
+	GPUs map[proto.AgentID]*GPU
+	// Index is the raft index of the last UpdateInventory, or 0.
+	Index uint64
+}
+
+// GPU is one card of the inventory. Heartbeats do not change it: it is written when its agent
+// comes, goes or changes, and when it is checked.
+type GPU struct {
+	Sighting
+	// Check is the newest check, or nil.
+	Check *GPUCheck `json:"check,omitempty"`
+}
+
+// Sighting is what the leader has seen of a GPU.
+type Sighting struct {
+	ID     proto.AgentID `json:"id"`
+	Origin proto.Origin  `json:"origin"`
+	Host   string        `json:"host,omitempty"`
+	Stack  proto.Stack   `json:"stack"`
+	Card   proto.Card    `json:"card"`
+	Online bool          `json:"online,omitempty"`
+	// Missing says that its agent went offline without signing off.
+	Missing bool `json:"missing,omitempty"`
+	// Seen is when an offline GPU was last seen, and when an online one was written.
+	Seen time.Time `json:"seen"`
+}
+
+// GPUCheck is a few runs of certified cells on one GPU.
+type GPUCheck struct {
+	// Index is the raft index at which the check began, and the fence of its tasks.
+	Index uint64 `json:"index"`
+	// Stack and Card are what the GPU had then.
+	Stack proto.Stack   `json:"stack"`
+	Card  proto.Card    `json:"card"`
+	Cells []CheckedCell `json:"cells,omitempty"`
+	Runs  []CheckedRun  `json:"runs,omitempty"`
+	// Ended is zero while the check is under way.
+	Ended time.Time `json:"ended,omitzero"`
+	// Problem says why the check could not be completed.
+	Problem string `json:"problem,omitempty"`
+}
+
+// IsRunning reports whether the check is under way. It may be nil.
+func (c *GPUCheck) IsRunning() bool { return c != nil && c.Ended.IsZero() }
+
+// CheckedCell is a certified cell, with the boundary that it had when a check began.
+type CheckedCell struct {
+	ID       proto.CellID `json:"id"`
+	Cell     proto.Cell   `json:"cell"`
+	Boundary proto.Bytes  `json:"boundary_bytes"`
+}
+
+// CheckedRun is what one run showed. An amount that could not be read is 0.
+type CheckedRun struct {
+	Cell    proto.CellID  `json:"cell"`
+	Quota   proto.Bytes   `json:"quota_bytes"`
+	Outcome proto.Outcome `json:"outcome"`
+	Why     string        `json:"why,omitempty"`
+	Torch   string        `json:"torch,omitempty"`
+	// Allocated is the allocator's peak, and Context what the process held beside the allocator.
+	Allocated proto.Bytes `json:"peak_allocated_bytes,omitempty"`
+	Context   proto.Bytes `json:"context_bytes,omitempty"`
+	// Occupied is the card's memory that was in use before the run.
+	Occupied proto.Bytes `json:"occupied_bytes,omitempty"`
+}
+
+// UpdateInventory changes the inventory. Its parts are applied in the order of the fields.
+type UpdateInventory struct {
+	Seen []Sighting `json:"seen,omitempty"`
+	// Forget removes GPUs, with their checks.
+	Forget []proto.AgentID `json:"forget,omitempty"`
+	// Start begins checks. A GPU whose check is under way keeps that one.
+	Start []StartCheck `json:"start,omitempty"`
+	Runs  []AddRun     `json:"runs,omitempty"`
+	End   []EndCheck   `json:"end,omitempty"`
+}
+
+// StartCheck begins a check with the same cells on each of some GPUs.
+type StartCheck struct {
+	GPUs  []proto.AgentID `json:"gpus"`
+	Cells []CheckedCell   `json:"cells,omitempty"`
+}
+
+// AddRun adds a run to the check that began at Index, if that check has exactly Number runs so far.
+type AddRun struct {
+	GPU    proto.AgentID `json:"gpu"`
+	Index  uint64        `json:"index"`
+	Number int           `json:"number"`
+	Run    CheckedRun    `json:"run"`
+}
+
+// EndCheck ends the check that began at Index.
+type EndCheck struct {
+	GPU     proto.AgentID `json:"gpu"`
+	Index   uint64        `json:"index"`
+	Problem string        `json:"problem,omitempty"`
+}
+
+func (m *Machine) updateInventoryLocked(cmd *UpdateInventory) (reply Reply) {
+	m.inventoryIndex = m.appliedIndex
+	put := func(gpu GPU) {
+		m.gpus.put(gpu.ID, &gpu)
+		reply.Accepted = true
+	}
+	for _, seen := range cmd.Seen {
+		gpu := GPU{Sighting: seen}
+		if known := m.gpus.m[seen.ID]; known != nil {
+			gpu.Check = known.Check
+		}
+		put(gpu)
+	}
+	for _, id := range cmd.Forget {
+		reply.Accepted = reply.Accepted || m.gpus.m[id] != nil
+		m.gpus.remove(id)
+	}
+	for _, start := range cmd.Start {
+		for _, id := range start.GPUs {
+			if gpu := m.gpus.m[id]; gpu != nil && !gpu.Check.IsRunning() {
+				put(GPU{gpu.Sighting, &GPUCheck{Index: m.appliedIndex, Stack: gpu.Stack, Card: gpu.Card, Cells: start.Cells}})
+			}
+		}
+	}
+	for _, add := range cmd.Runs {
+		if gpu, ok := m.checkingLocked(add.GPU, add.Index); ok && len(gpu.Check.Runs) == add.Number && add.Run.Outcome.Known() {
+			gpu.Check.Runs = append(slices.Clip(gpu.Check.Runs), add.Run)
+			put(gpu)
+		}
+	}
+	for _, end := range cmd.End {
+		if gpu, ok := m.checkingLocked(end.GPU, end.Index); ok {
+			gpu.Check.Ended, gpu.Check.Problem = m.appliedTime, end.Problem
+			put(gpu)
+		}
+	}
+	return reply
+}
+
+// checkingLocked returns copies of a GPU and its check, if the check that began at index is under way.
+func (m *Machine) checkingLocked(id proto.AgentID, index uint64) (GPU, bool) {
+	gpu := m.gpus.m[id]
+	if gpu == nil || !gpu.Check.IsRunning() || gpu.Check.Index != index {
+		return GPU{}, false
+	}
+	return GPU{gpu.Sighting, new(*gpu.Check)}, true
+}

@@ -1,0 +1,108 @@
+package registry
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// removeSweepLocked removes a sweep that has ended, the sweeps that repeat its cells, and the measurements that no other sweep sees.
+func (m *Machine) removeSweepLocked(id proto.MatrixID) {
+	sweep := m.sweeps.m[id]
+	if sweep == nil {
+		return // it went with the sweep that it repeats
+	}
+	m.sweeps.remove(id)
+	for _, otherID := range slices.Sorted(maps.Keys(m.sweeps.m)) {
+		other := m.sweeps.m[otherID]
+		switch {
+		case other == nil || other.Rollout == nil:
+		case other.Rollout.Trigger != nil && other.Rollout.Trigger.Kind == proto.TriggerRepeat && other.Rollout.Trigger.Of == id:
+			m.removeSweepLocked(otherID)
+		case other.Standing() && sweep.Replaces(other):
+			m.endOrderLocked(other) // or it would be in force again
+		}
+	}
+	m.dropVerdictsLocked(map[proto.MatrixID]bool{id: true})
+	for _, cell := range sweep.Cells {
+		m.leaveLocked(m.records.Get(Key{Origin: sweep.Origin, Cell: cell}), id)
+	}
+	m.handOverChecksLocked(sweep)
+}
+
+// Replaces reports whether s has a rollout policy that took the place of another sweep's.
+func (s *Sweep) Replaces(other *Sweep) bool {
+	return s.Rollout != nil && s.Rollout.Policy != nil && s.Name == other.Name && s.Origin == other.Origin && s.Index > other.Index
+}
+
+// leaveLocked takes a removed sweep out of a record, with the measurements that only this sweep saw.
+func (m *Machine) leaveLocked(record *Record, id proto.MatrixID) {
+	next := *record
+	next.Sweeps = slices.DeleteFunc(slices.Clone(record.Sweeps), func(other proto.MatrixID) bool { return other == id })
+	if len(next.Sweeps) == 0 && !m.isCheckOfLiveSweepLocked(record) {
+		m.removeRecordLocked(record.Key)
+		return
+	}
+	seen := map[*Record]bool{}
+	for _, other := range next.Sweeps {
+		if sweep := m.sweeps.m[other]; sweep != nil {
+			seen[record.seenBy(sweep)] = true
+		}
+	}
+	next.Earlier = slices.DeleteFunc(slices.Clone(record.Earlier), func(r *Record) bool { return r.Replaced > 0 && !seen[r] })
+	if len(next.Earlier) > 0 && !seen[record] && next.Settled != nil {
+		m.revertLocked(&next)
+		return
+	}
+	m.updateLocked(&next, func(*Record) {})
+}
+
+// isCheckOfLiveSweepLocked reports whether a record began as a check run of a sweep that still exists.
+func (m *Machine) isCheckOfLiveSweepLocked(r *Record) bool {
+	if r.Check == nil {
+		return false
+	}
+	sweep := m.sweeps.m[r.Check.Sweep]
+	return sweep != nil && slices.Contains(sweep.Checks, r.Key.Cell)
+}
+
+// handOverChecksLocked gives a removed sweep's check runs to the newest sweep with cells in their group, whose
+// formulas they have tested. The check runs of a group that has no cells left are removed.
+func (m *Machine) handOverChecksLocked(removed *Sweep) {
+	if len(removed.Checks) == 0 {
+		return
+	}
+	heirs := map[GroupKey]*Sweep{}
+	for _, record := range m.records.All() {
+		group := AwaitedGroupOf(record)
+		for _, id := range record.Sweeps {
+			if sweep := m.sweeps.m[id]; sweep != nil && (heirs[group] == nil || sweep.Index > heirs[group].Index) {
+				heirs[group] = sweep
+			}
+		}
+	}
+	for _, cell := range removed.Checks {
+		record := m.records.Get(Key{Origin: removed.Origin, Cell: cell})
+		if record == nil {
+			continue
+		}
+		heir := heirs[AwaitedGroupOf(record)]
+		if heir == nil {
+			m.removeRecordLocked(record.Key)
+			continue
+		}
+		sweep := *m.sweeps.m[heir.ID]
+		sweep.Checks = append(slices.Clip(sweep.Checks), cell)
+		m.sweeps.put(sweep.ID, &sweep)
+		m.updateLocked(record, func(r *Record) {
+			r.Check = new(*r.Check)
+			r.Check.Sweep = sweep.ID
+		})
+	}
+}
+
+func (m *Machine) removeRecordLocked(key Key) {
+	m.records = m.records.Without(key)
+	m.settlements.remove(key)
+}

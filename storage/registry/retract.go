@@ -1,0 +1,265 @@
+package registry
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Retract takes results out of the registry, all of them or none. The formulas that rested on them are
+// fitted again, or withdrawn if no cell is left. Earlier revisions stay readable.
+type Retract struct {
+	// Seen is the applied index of the view from which the command was made. If a result or import
+	// that it names is newer, it is refused, so a retry cannot take back more than was meant.
+	Seen uint64 `json:"seen"`
+	// Cells lose their result. One that was measured again gets its previous result back.
+	Cells []Key `json:"cells,omitempty"`
+	// Rerun are cells that start again. Their present results answer questions until they have new ones.
+	Rerun []Key `json:"rerun,omitempty"`
+	// Sweeps are removed, with the cells that no other sweep has.
+	Sweeps []proto.MatrixID `json:"sweeps,omitempty"`
+	// Imports are groups whose newest imported coefficients are replaced by the ones before, or withdrawn.
+	Imports []GroupKey `json:"imports,omitempty"`
+	// Programs are families whose memory model is built again.
+	Programs []FamilyKey `json:"programs,omitempty"`
+}
+
+// After returns the view that a command would lead to, and changes nothing.
+func (v View) After(cmd Command) (View, Reply) {
+	m := &Machine{state: state{position: position{v.AppliedIndex, v.AppliedTime, v.Late, v.Restored, v.Inventory.Index, v.LastBackup}, records: v.Records,
+		sweeps: shared(v.Sweeps), coefficients: shared(v.Coefficients), history: shared(v.History), settlements: shared(v.Settlements),
+		programs: shared(v.Programs), members: shared(v.Members), gpus: shared(v.Inventory.GPUs)}}
+	cmd.Version = cmd.Needs()
+	reply := m.Apply(v.AppliedIndex+1, v.AppliedTime, cmd)
+	return m.View(), reply
+}
+
+func (m *Machine) retractLocked(cmd *Retract) Reply {
+	if why := m.refuseRetractLocked(cmd); why != "" {
+		return Reply{Refused: why}
+	}
+	before := m.records
+	m.discardLocked(cmd)
+	m.reopenVerdictsLocked(before)
+	for _, id := range cmd.Sweeps {
+		m.removeSweepLocked(id)
+	}
+	for _, key := range cmd.Imports {
+		m.retractImportLocked(key)
+	}
+	m.dropUnsupportedLocked(before)
+	return Reply{Accepted: true}
+}
+
+func (m *Machine) refuseRetractLocked(cmd *Retract) string {
+	const changed = "%s has changed in the meantime: look at it, and ask again"
+	for _, key := range slices.Concat(cmd.Cells, cmd.Rerun) {
+		switch record := m.records.Get(key); {
+		case record == nil || !record.hasResult():
+			return fmt.Sprintf("cell %s has no result", key.Cell)
+		case record.Settled.Index > cmd.Seen:
+			return fmt.Sprintf(changed, "cell "+key.Cell)
+		}
+	}
+	for _, id := range cmd.Sweeps {
+		sweep := m.sweeps.m[id]
+		switch {
+		case sweep == nil:
+			return fmt.Sprintf("there is no sweep %q", id)
+		case sweep.Index > cmd.Seen:
+			return fmt.Sprintf(changed, "sweep "+id)
+		case m.hasWorkLocked(sweep):
+			return fmt.Sprintf("sweep %s is still running: cancel it first, or wait", id)
+		}
+	}
+	for _, key := range cmd.Imports {
+		switch set := m.coefficients.m[key]; {
+		case set == nil || key.Origin != proto.OriginImported:
+			return "there are no such imported coefficients"
+		case set.Index > cmd.Seen:
+			return fmt.Sprintf(changed, "the import")
+		}
+	}
+	return ""
+}
+
+// discardLocked throws away the results of Cells and Rerun, the memory models that were built from their
+// recordings, and the predictions from either that no run has confirmed.
+func (m *Machine) discardLocked(cmd *Retract) {
+	bad := map[proto.Digest]bool{}
+	for _, key := range slices.Concat(cmd.Cells, cmd.Rerun) {
+		for _, run := range m.records.Get(key).Runs {
+			if run.Trace != nil {
+				bad[run.Trace.Digest] = true
+			}
+		}
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(m.programs.m), FamilyKey.Compare) {
+		p := m.programs.m[key]
+		if slices.Contains(cmd.Programs, key) || slices.ContainsFunc(p.Inputs, func(d proto.Digest) bool { return bad[d] }) {
+			for _, digest := range append(slices.Clip(p.Earlier), p.Digest) {
+				bad[digest] = true
+			}
+			m.programs.remove(key)
+		}
+	}
+	delete(bad, "")
+	retracted, rerun := setOf(cmd.Cells), setOf(cmd.Rerun)
+	for key, record := range m.records.All() {
+		p := record.Prediction
+		misled := p != nil && (bad[p.Trace] || bad[p.Program])
+		switch {
+		case retracted[key]:
+			m.retractCellLocked(record)
+		case rerun[key] || misled && record.Settled != nil && record.Settled.State == proto.CellPredicted:
+			m.restartLocked(record, false)
+		case misled && record.Settled == nil:
+			m.updateLocked(record, func(r *Record) { r.Prediction = nil })
+		}
+	}
+}
+
+func setOf(keys []Key) map[Key]bool {
+	set := make(map[Key]bool, len(keys))
+	for _, key := range keys {
+		set[key] = true
+	}
+	return set
+}
+
+func (m *Machine) retractCellLocked(record *Record) {
+	if len(record.Earlier) > 0 {
+		m.revertLocked(record)
+		return
+	}
+	m.reopenLocked(record.Key, record.Settled)
+	m.updateLocked(record, func(r *Record) {
+		r.clearResults()
+		r.Settled = &Settlement{State: proto.CellCancelled, Reason: "its result was retracted; submit the matrix with --again to measure it anew",
+			Boundary: proto.Boundary{FailBands: []proto.Band{}}, Index: m.appliedIndex, Revision: m.revisionLocked(r.Key)}
+	})
+}
+
+// reopenVerdictsLocked drops the comparisons of sweeps whose records have changed, so that they are made again.
+func (m *Machine) reopenVerdictsLocked(before Records) {
+	changed := map[proto.MatrixID]bool{}
+	for old := range m.records.Since(before) {
+		for _, id := range old.Sweeps {
+			changed[id] = changed[id] || old.seenBy(m.sweeps.m[id]) == old
+		}
+	}
+	m.dropVerdictsLocked(changed)
+}
+
+// dropVerdictsLocked drops the comparisons in which one of these sweeps takes part.
+func (m *Machine) dropVerdictsLocked(sweeps map[proto.MatrixID]bool) {
+	for _, id := range slices.Sorted(maps.Keys(m.sweeps.m)) {
+		known := m.sweeps.m[id]
+		if r := known.Rollout; r != nil && r.Verdict != nil && (sweeps[id] || sweeps[r.Verdict.Base]) {
+			sweep := *known
+			sweep.Rollout = new(*r)
+			sweep.Rollout.Verdict = nil
+			m.sweeps.put(id, &sweep)
+		}
+	}
+}
+
+// dropUnsupportedLocked withdraws the formulas and memory models that cannot be made again from the records that are left.
+func (m *Machine) dropUnsupportedLocked(before Records) {
+	cohorts, families := map[GroupKey]bool{}, map[FamilyKey]bool{}
+	for old, now := range m.records.Since(before) {
+		if now == nil || now.Settled != nil && now.Settled != old.Settled {
+			cohorts[AwaitedGroupOf(old)] = true
+			for _, key := range familiesOf(old) {
+				families[key] = true
+			}
+		}
+	}
+	if len(cohorts) == 0 {
+		return
+	}
+	sizes := map[GroupKey]int{}
+	for _, record := range m.records.All() {
+		for _, key := range familiesOf(record) {
+			delete(families, key)
+		}
+		if r := record.InForce(); !r.IsCheck() && r.Settled != nil && r.Settled.Boundary.Boundary > 0 {
+			sizes[GroupOf(r)]++
+		}
+	}
+	for key := range families {
+		m.programs.remove(key)
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(m.coefficients.m), GroupKey.Compare) {
+		models := m.coefficients.m[key].Models
+		anyVersion := models[0]
+		anyVersion.Group.CUDA, anyVersion.Group.Torch = "", ""
+		cohort, left := KeyOf(anyVersion), sizes[key]
+		if cohort != key {
+			left += sizes[cohort] // cells that were only predicted have no version of torch
+		}
+		// The planner leaves a fit of an older build as it is, unless it is withdrawn.
+		if cohorts[cohort] && (left == 0 || models[len(models)-1].LimitModel().Checked == nil) {
+			m.withdrawLocked(key)
+		}
+	}
+}
+
+// familiesOf returns a record's families at batch 1 and above. A user's job has one memory model for both.
+func familiesOf(r *Record) [2]FamilyKey {
+	one, several := r.Cell, r.Cell
+	one.Batch, several.Batch = 1, 2
+	return [2]FamilyKey{FamilyOf(r.Key.Origin, one), FamilyOf(r.Key.Origin, several)}
+}
+
+// withdrawLocked moves a group's coefficients into its history, where pinned revisions find them.
+func (m *Machine) withdrawLocked(key GroupKey) {
+	set := *m.coefficients.m[key]
+	set.Retracted = m.appliedIndex
+	m.history.put(key, append(slices.Clip(m.history.m[key]), &set))
+	m.coefficients.remove(key)
+}
+
+// isDiscardedLocked reports whether no record holds the run of a task any more.
+func (m *Machine) isDiscardedLocked(task proto.TaskID) bool {
+	record := m.records.Get(KeyOfTask(task))
+	return record == nil || !slices.ContainsFunc(record.Runs, func(run Run) bool { return run.Task == task })
+}
+
+// retractImportLocked withdraws an import, and makes the one before it the newest revision.
+func (m *Machine) retractImportLocked(key GroupKey) {
+	if m.coefficients.m[key] == nil {
+		return // it was named twice
+	}
+	m.withdrawLocked(key)
+	history, wrong := m.history.m[key], map[string]bool{}
+	for _, set := range slices.Backward(history) {
+		models := canonical(set.Models)
+		if set.Retracted > 0 {
+			wrong[models] = true
+		}
+		if !wrong[models] {
+			m.coefficients.put(key, &CoefficientSet{Key: key, Models: set.Models, Evidence: set.Evidence,
+				Revision: history[len(history)-1].Revision + 1, Index: m.appliedIndex, Fitted: m.appliedTime})
+			return
+		}
+	}
+}
+
+// Revisions returns every stored revision of a group's coefficients, oldest first. If the group has
+// been withdrawn, they are all in its history, and Coefficients lacks the group.
+func (v View) Revisions(key GroupKey) []*CoefficientSet {
+	if newest := v.Coefficients[key]; newest != nil {
+		return append(slices.Clip(v.History[key]), newest)
+	}
+	return v.History[key]
+}
+
+// GroupKeys lists the groups that have or had coefficients, in order.
+func (v View) GroupKeys() []GroupKey {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(v.Coefficients)), maps.Keys(v.History))
+	slices.SortFunc(keys, GroupKey.Compare)
+	return slices.Compact(keys)
+}
