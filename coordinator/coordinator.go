@@ -10,8 +10,10 @@
 //	quota     answers how much memory a run needs
 //	api       is what people and programs ask
 //
-// Beside the loop are the entry points for people: Submit, Cancel, Repeat, Import,
-// Drain and Collect. Nothing here remembers what a new leader would miss; what is
+// The loop also keeps the inventory and checks GPUs (inventory.go, gpucheck.go), as internal/inventory decides.
+//
+// Beside the loop are the entry points for people: Submit, Cancel, Repeat, Import, Retract,
+// CheckGPUs, Forget, Drain, Heal and Collect. Nothing here remembers what a new leader would miss; what is
 // remembered only saves work.
 //
 // Every node runs a Coordinator. Its duties run while the node leads, and end
@@ -25,6 +27,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -152,6 +155,8 @@ type parts struct {
 	dispatch *dispatch.Dispatcher
 	predict  *predict.Predictor
 	rollout  *rollout.Rollouts
+	// setAside are the agents whose results do not count, as of the leader's last audit.
+	setAside atomic.Pointer[map[proto.AgentID]proto.SetAside]
 }
 
 // New returns a coordinator and starts nothing. It fails on a bad
@@ -190,7 +195,7 @@ func (c *Coordinator) makeParts(deps Deps) (err error) {
 	if err != nil {
 		return err
 	}
-	c.rollout, err = rollout.New(rollout.Deps{Registry: c.registry, Agents: c.queue, Online: c.dispatch.Online, Panics: c.panics, Log: c.log, Metrics: deps.Metrics, Now: c.now})
+	c.rollout, err = rollout.New(rollout.Deps{Registry: c.registry, Agents: c.queue, Online: c.knownAgents, Panics: c.panics, Log: c.log, Metrics: deps.Metrics, Now: c.now})
 	return err
 }
 
@@ -237,7 +242,7 @@ func (c *Coordinator) lead(parent context.Context) error {
 	duties, ctx := errgroup.WithContext(parent)
 	defer c.troubles.over(allParts()...) // another leader knows its own
 	term := c.begin(nil)
-	for _, run := range []func(context.Context) error{term.run, c.intake, c.retain, c.watch} {
+	for _, run := range []func(context.Context) error{term.run, c.intake, c.retain, c.watchStore, c.watch} {
 		duties.Go(func() error { return run(ctx) })
 	}
 	_ = duties.Wait() // its error is the cause, unless parent ended first

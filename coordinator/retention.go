@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -84,10 +85,11 @@ const MostGarbage = 10_000
 
 // retention is what the collector works on, and what it knows of restores.
 type retention struct {
-	garbage  Garbage    // nil where there is none to be removed
-	mu       sync.Mutex // guards the rest
-	restored uint64     // View.Restored as it was seen last
-	since    time.Time  // when it was first seen like that, if it was restored
+	garbage  Garbage      // nil where there is none to be removed
+	missing  atomic.Int64 // see MissingTraces
+	mu       sync.Mutex   // guards the rest
+	restored uint64       // View.Restored as it was seen last
+	since    time.Time    // when it was first seen like that, if it was restored
 }
 
 // restoredFor is for how long this node has known the restore that the view
@@ -252,20 +254,14 @@ func (c *Coordinator) sweepOut(ctx context.Context, got *Collection) error {
 func referred(v registry.View) map[proto.Digest]bool {
 	out := make(map[proto.Digest]bool)
 	for _, rec := range v.Records.All() {
-		for i := range rec.Runs {
-			if t := rec.Runs[i].Trace; t != nil {
-				out[t.Digest] = true
+		for _, measurement := range append(slices.Clip(rec.Earlier), rec) {
+			for _, d := range objectsOf(measurement) {
+				out[d] = true
 			}
-		}
-		for _, late := range rec.LateRuns {
-			if late.Trace != nil {
-				out[late.Trace.Digest] = true
-			}
-		}
-		if p := rec.Prediction; p != nil {
-			out[p.Trace], out[p.Program] = true, true
-			if l := p.Lesson; l != nil {
-				out[l.Trace], out[l.Program] = true, true
+			for _, late := range measurement.LateRuns {
+				if late.Trace != nil {
+					out[late.Trace.Digest] = true
+				}
 			}
 		}
 	}
@@ -276,4 +272,20 @@ func referred(v registry.View) map[proto.Digest]bool {
 		}
 	}
 	return out
+}
+
+// objectsOf returns the digests of a record's traces, and of what it was predicted from. Some may be empty.
+func objectsOf(rec *registry.Record) (digests []proto.Digest) {
+	for i := range rec.Runs {
+		if t := rec.Runs[i].Trace; t != nil {
+			digests = append(digests, t.Digest)
+		}
+	}
+	if p := rec.Prediction; p != nil {
+		digests = append(digests, p.Trace, p.Program)
+		if l := p.Lesson; l != nil {
+			digests = append(digests, l.Trace, l.Program)
+		}
+	}
+	return digests
 }

@@ -330,6 +330,9 @@ func fillDigests(v reflect.Value, n *int, depth int) {
 		}
 	case reflect.Struct:
 		for i := range v.NumField() {
+			if v.Type() == reflect.TypeFor[registry.Record]() && v.Type().Field(i).Name == "Earlier" && depth > 0 {
+				continue // an earlier measurement has none of its own
+			}
 			fillDigests(v.Field(i), n, depth+1)
 		}
 	}

@@ -30,6 +30,7 @@ type Term struct {
 	dispatch    *dispatch.Term
 	predict     *predict.Term
 	rollout     *rollout.Term
+	gpus        *gpuTerm
 	// unjudged: cells have settled since sweeps were compared last.
 	unjudged bool
 	// restored is View.Restored of the registry that all this is about.
@@ -44,9 +45,10 @@ const longestPlanBackoff = 2 * time.Minute
 
 // begin begins a term; spawn is as for predict.Predictor.Begin.
 func (c *Coordinator) begin(spawn func(work func())) *Term {
+	c.setAside.Store(nil)
 	return &Term{
 		c: c, planner: &plan.Planner{}, planBackoff: backoff.Backoff{First: c.cfg.Pause, Longest: longestPlanBackoff},
-		dispatch: c.dispatch.Begin(), predict: c.predict.Begin(spawn), rollout: c.rollout.Begin(),
+		dispatch: c.dispatch.Begin(), predict: c.predict.Begin(spawn), rollout: c.rollout.Begin(), gpus: &gpuTerm{Coordinator: c},
 	}
 }
 
@@ -111,6 +113,11 @@ func (t *Term) Round(ctx context.Context, auditDue bool) (seen uint64, err error
 			err = t.rollout.StartSweeps(ctx)
 		}
 	}
+	if online, listed := t.dispatch.Listed(); err == nil && listed && auditDue {
+		err = t.gpus.audit(ctx, online)
+	} else if err == nil {
+		err = t.gpus.advanceChecks(ctx, online, false)
+	}
 	view := t.c.registry.View()
 	if err == nil {
 		err = t.carryOut(ctx, view)
@@ -138,6 +145,7 @@ func (t *Term) forget(v registry.View) {
 	t.restored = v.Restored
 	t.predict.Forget()
 	t.rollout.Forget()
+	t.gpus = &gpuTerm{Coordinator: t.c}
 }
 
 // carryOut does what the plan for this view wants. Settlements come first, so

@@ -36,11 +36,14 @@ func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.Agen
 	for _, a := range agents {
 		pool := a.Stack.Pool(a.Origin)
 		announced[pool] = true
-		if a.State != proto.AgentQuarantined && a.State != proto.AgentDraining {
+		if a.State != proto.AgentQuarantined && a.State != proto.AgentDraining && a.State != proto.AgentWaiting {
 			working[pool] = true
 			continue
 		}
 		text := fmt.Sprintf("%s is %s", a.ID, a.State)
+		if a.Host != "" {
+			text = fmt.Sprintf("%s on %s is %s", a.ID, a.Host, a.State)
+		}
 		if a.Reason != "" {
 			text += " (" + a.Reason + ")"
 		}
@@ -57,7 +60,7 @@ func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.Agen
 			why = "no such agent is online"
 		}
 		if announced[pool] {
-			w.Reason, why = proto.WaitNoWorkingAgent, strings.Join(reasons[pool], ", ")
+			w.Reason, why = proto.WaitNoWorkingAgent, listReasons(reasons[pool])
 		} else {
 			w.Advice = startAgent(origin, w, announced[proto.PoolOf(proto.OriginSimulated, w.GPU, w.Driver)])
 		}
@@ -69,6 +72,15 @@ func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.Agen
 		out = append(out, w)
 	}
 	return out
+}
+
+// listReasons joins the first few agents' reasons. On a fleet that is shared with production, hundreds may wait.
+func listReasons(reasons []string) string {
+	const most = 3
+	if len(reasons) <= most {
+		return strings.Join(reasons, ", ")
+	}
+	return fmt.Sprintf("%s, and %d more take no work", strings.Join(reasons[:most], ", "), len(reasons)-most)
 }
 
 // startAgent is what ends the wait for an agent; simulated is whether there are

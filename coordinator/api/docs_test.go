@@ -146,7 +146,7 @@ func TestAnswersSayWhereTheyStand(t *testing.T) {
 			switch {
 			case method != "get":
 				want = want[1:2]
-			case !strings.HasPrefix(path, "/v1/"), slices.Contains([]string{"agents", "cluster", "trace", "watch"}, op.OperationID):
+			case !strings.HasPrefix(path, "/v1/"), slices.Contains([]string{"cluster", "findings", "trace", "watch"}, op.OperationID):
 				want = nil
 			case op.OperationID == "coefficients":
 				reads++

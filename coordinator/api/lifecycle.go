@@ -44,8 +44,11 @@ type Collect struct {
 	Force       bool `json:"force,omitempty" doc:"proceed even if most objects would be deleted"`
 }
 
+func unsupported() *Problem {
+	return problem(http.StatusConflict, CodeRefused, "this coordinator does not support this operation")
+}
+
 func (s *server) registerLifecycle(h huma.API) {
-	refusal := problem(http.StatusConflict, CodeRefused, "this coordinator does not support this operation")
 	keeper, supported := s.Sweeps.(Keeper)
 	huma.Register(h, huma.Operation{OperationID: "drain", Method: http.MethodPost, Path: "/v1/agents/{id}/drain", Summary: "Drain an agent: it finishes its run and exits"},
 		func(ctx context.Context, in *struct {
@@ -53,7 +56,7 @@ func (s *server) registerLifecycle(h huma.API) {
 			Body Drain
 		}) (*body[Drained], error) {
 			if !supported {
-				return nil, refusal
+				return nil, unsupported()
 			}
 			agent, err := keeper.Drain(ctx, proto.AgentID(in.ID), min(time.Duration(in.Body.WithinSeconds)*time.Second, longestDrain))
 			if errors.Is(err, coordinator.ErrUnknownAgent) {
@@ -68,7 +71,7 @@ func (s *server) registerLifecycle(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "collect", Method: http.MethodPost, Path: collectPath, Summary: "Delete or list unused objects in the trace store"},
 		func(ctx context.Context, in *struct{ Body Collect }) (*body[coordinator.Collection], error) {
 			if !supported {
-				return nil, refusal
+				return nil, unsupported()
 			}
 			got, err := keeper.Collect(ctx, coordinator.CollectRequest{Keep: time.Duration(in.Body.KeepSeconds) * time.Second, DryRun: in.Body.DryRun, Force: in.Body.Force})
 			if err != nil {

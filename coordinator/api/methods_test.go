@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -62,6 +63,17 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 				return err
 			}
 			return only(client.Drain(ctx, "gpu-1", api.Drain{WithinSeconds: 60}))
+		},
+		"AllAgents": func(ctx context.Context) error { return only(client.AllAgents(ctx)) },
+		"CheckGPUs": func(ctx context.Context) error {
+			return refusedWith(api.CodeNotFound, only(client.CheckGPUs(ctx, []proto.AgentID{"gpu-9"})))
+		},
+		"Forget": func(ctx context.Context) error { return only(client.Forget(ctx, []proto.AgentID{"gpu-9"})) },
+		"Heal": func(ctx context.Context) error {
+			return refusedWith(api.CodeRefused, only(client.Heal(ctx, api.Heal{DryRun: true})))
+		},
+		"Retract": func(ctx context.Context) error {
+			return refusedWith(api.CodeNotFound, only(client.Retract(ctx, coordinator.RetractRequest{Sweep: "none", Remove: true})))
 		},
 		"Collect": func(ctx context.Context) error {
 			_, err := client.Collect(ctx, api.Collect{KeepSeconds: 86400, DryRun: true})
@@ -156,4 +168,12 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 			}
 		}
 	}
+}
+
+// refusedWith returns nil if err is a refusal with that code.
+func refusedWith(code string, err error) error {
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == code {
+		return nil
+	}
+	return errors.Join(errors.New("it was not refused with "+code), err)
 }

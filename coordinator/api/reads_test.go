@@ -26,7 +26,7 @@ func TestUnknownParametersAreNamed(t *testing.T) {
 		"/v1/coefficients?drvier=580.1":                  `unknown query parameter "drvier"; known here: as_of, batch, chunk_size, compact, consistent,`,
 		"/v1/sweeps?limit=3":                             `"limit"; known here: consistent, max_age`,
 		"/v1/quota?seq_len=1&seqlen=2&bach=1":            `"bach", "seqlen"; known here: advice, batch,`,
-		"/v1/agents?origin=measured":                     `"origin"; known here: none`,
+		"/v1/agents?origin=measured":                     `"origin"; known here: all, consistent, max_age`,
 		"/v1/status?verbose=1":                           `"verbose"`,
 		"/v1/watch?form=3":                               `"form"; known here: kinds, since`,
 		"/v1/backup?force=true":                          `"force"; known here: consistent, max_age`,

@@ -99,6 +99,7 @@ type server struct {
 	missing   missingFormulas
 	denied    denials
 	agentList recent[[]proto.AgentInfo]
+	gpus      knownGPUs
 	warnings  recent[[]string]
 }
 
@@ -129,6 +130,8 @@ func New(deps Deps) (http.Handler, error) {
 	s.registerBackup(h, mux)
 	s.registerCluster(h)
 	s.registerLifecycle(h)
+	s.registerAgents(h)
+	s.registerRetract(h)
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok\n") })
 	document(h, plain{"health", "/healthz", "Liveness check", "text/plain", nil})
 	mux.HandleFunc("GET /readyz", s.readyz)

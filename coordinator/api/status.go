@@ -11,7 +11,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -37,11 +36,6 @@ type Status struct {
 // Troubled knows what a leader cannot use. Sweeps that have this method are asked.
 type Troubled interface {
 	Troubles() []coordinator.Trouble
-}
-
-// AgentList is the answer of the list of agents.
-type AgentList struct {
-	Agents []proto.AgentInfo `json:"agents"`
 }
 
 // Hasher keeps the hashes of its newest state: of a large one they take seconds, and
@@ -75,19 +69,6 @@ func (s *server) registerStatus(h huma.API) {
 			out.Members = slices.AppendSeq(out.Members, maps.Values(view.Members))
 			slices.SortFunc(out.Members, func(a, b registry.Member) int { return strings.Compare(a.ID, b.ID) })
 			return &body[Status]{out}, nil
-		})
-	huma.Register(h, huma.Operation{OperationID: "agents", Method: http.MethodGet, Path: "/v1/agents", Summary: "List the online agents"},
-		func(ctx context.Context, _ *struct{}) (*body[AgentList], error) {
-			agents, err := s.Agents.Agents(ctx)
-			if err != nil {
-				return nil, s.problemAt(partQueue, err)
-			}
-			out := AgentList{Agents: []proto.AgentInfo{}}
-			for _, a := range agents {
-				a.QuotaKinds = append([]proto.QuotaKind{}, a.QuotaKinds...) // never null
-				out.Agents = append(out.Agents, a)
-			}
-			return &body[AgentList]{out}, nil
 		})
 }
 

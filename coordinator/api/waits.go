@@ -77,9 +77,6 @@ func (s *server) onlineAgents(ctx context.Context) []proto.AgentInfo {
 	return agents
 }
 
-// knownAgents lists every GPU that the fleet knows, online or not.
-func (s *server) knownAgents(ctx context.Context) []proto.AgentInfo { return s.onlineAgents(ctx) }
-
 // known is what the leader cannot use; none where nobody says.
 func (w *waits) known(ctx context.Context, authorization string) (troubles []coordinator.Trouble) {
 	if troubled, ok := w.Sweeps.(Troubled); ok && w.leads() {

@@ -72,7 +72,7 @@ func (d *Dispatcher) Online() []proto.AgentInfo { return d.agents.list() }
 // that cannot say is no reason to end the round.
 func (t *Term) auditAgents(ctx context.Context) {
 	agents, err := t.Queue.Agents(ctx)
-	if err != nil {
+	if t.listed = err == nil; !t.listed {
 		t.Log.Warn("cannot list the agents, will retry", "error", err)
 		return
 	}
@@ -96,7 +96,7 @@ func unwanted(v registry.View, agents []proto.AgentInfo) map[proto.Pool][]proto.
 		if a.Task == "" {
 			continue
 		}
-		rec := recordOf(v, a.Task)
+		rec := v.Records.Get(registry.KeyOfTask(a.Task))
 		if rec == nil || slices.ContainsFunc(rec.Open, func(o registry.OpenTask) bool { return o.Task.ID == a.Task }) {
 			continue
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -92,7 +91,7 @@ func compare(v registry.View, waiting map[proto.TaskID]bool, open map[proto.Task
 		if open[id] != nil {
 			continue
 		}
-		rec := recordOf(v, id)
+		rec := v.Records.Get(registry.KeyOfTask(id))
 		if rec == nil {
 			strangers++
 			continue
@@ -101,12 +100,4 @@ func compare(v registry.View, waiting map[proto.TaskID]bool, open map[proto.Task
 		stale[pool] = append(stale[pool], id)
 	}
 	return stale, strangers
-}
-
-// recordOf finds the record of a task id, <m|s>-<cell>-<number>; nil for none.
-func recordOf(v registry.View, id proto.TaskID) *registry.Record {
-	letter, rest, _ := strings.Cut(string(id), "-")
-	cell, _, _ := strings.Cut(rest, "-")
-	origins := map[string]proto.Origin{"m": proto.OriginMeasured, "s": proto.OriginSimulated}
-	return v.Records.Get(registry.Key{Origin: origins[letter], Cell: proto.CellID(cell)})
 }

@@ -93,7 +93,12 @@ type Term struct {
 	windows *windows
 	// strangers is how many tasks of other registries the last audit saw.
 	strangers int
+	// listed says that the last audit could list the agents.
+	listed bool
 }
+
+// Listed returns the agents that an audit saw last, and whether that was the newest audit.
+func (t *Term) Listed() ([]proto.AgentInfo, bool) { return t.Online(), t.listed }
 
 // Begin begins a term.
 func (d *Dispatcher) Begin() *Term {

@@ -47,7 +47,7 @@ func agentGauges(agents func() []proto.AgentInfo) prometheus.Collector {
 // knownState keeps the set of a label's values closed.
 func knownState(s proto.AgentState) proto.AgentState {
 	switch s {
-	case proto.AgentIdle, proto.AgentBusy, proto.AgentQuarantined, proto.AgentDraining:
+	case proto.AgentIdle, proto.AgentBusy, proto.AgentQuarantined, proto.AgentDraining, proto.AgentWaiting:
 		return s
 	}
 	return "other" // of a newer build

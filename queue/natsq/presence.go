@@ -62,10 +62,12 @@ func (q *Queue) Announce(ctx context.Context, a proto.AgentInfo, ttl time.Durati
 	return q.tellPresence(ctx, "send the heartbeat of agent "+string(a.ID), a.ID, &nats.Msg{Data: data}, max(ttl, time.Second))
 }
 
-// Retire implements queue.Queue.
+// signOffTTL is how long the bucket keeps the marker of an agent that signed off: long enough for a new leader to see it.
+const signOffTTL = 10 * time.Minute
+
+// Retire implements queue.Queue. It deletes the key, whereas the server's marker for an expired key reads as a purge.
 func (q *Queue) Retire(ctx context.Context, id proto.AgentID) error {
-	purge := &nats.Msg{Header: nats.Header{"KV-Operation": {"PURGE"}, jetstream.MsgRollup: {jetstream.MsgRollupSubject}}}
-	return q.tellPresence(ctx, "deregister agent "+string(id), id, purge, markerTTL)
+	return q.tellPresence(ctx, "deregister agent "+string(id), id, &nats.Msg{Header: nats.Header{"KV-Operation": {"DEL"}}}, signOffTTL)
 }
 
 // tellPresence writes one entry under an agent's key, which is gone after ttl.
@@ -82,7 +84,36 @@ func (q *Queue) tellPresence(ctx context.Context, op string, id proto.AgentID, m
 // Agents implements queue.Queue. An announcement that cannot be read is left
 // out and logged.
 func (q *Queue) Agents(ctx context.Context) (agents []proto.AgentInfo, err error) {
-	err = q.call(ctx, "list agents", func(ctx context.Context) error {
+	err = q.readPresence(ctx, jetstream.IgnoreDeletes(), func(entry jetstream.KeyValueEntry) {
+		var a proto.AgentInfo
+		err := json.Unmarshal(entry.Value(), &a)
+		if err == nil && string(a.ID) != entry.Key() {
+			err = fmt.Errorf("it names another agent, %q", a.ID)
+		}
+		if err != nil {
+			q.cfg.Log.Warn("cannot decode an agent's heartbeat", "agent", entry.Key(), "error", err)
+			return
+		}
+		agents = append(agents, a)
+	})
+	slices.SortFunc(agents, func(a, b proto.AgentInfo) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	return agents, err
+}
+
+// SignedOff lists the agents that have retired in the last minutes, sorted by id.
+func (q *Queue) SignedOff(ctx context.Context) (ids []proto.AgentID, err error) {
+	err = q.readPresence(ctx, jetstream.MetaOnly(), func(entry jetstream.KeyValueEntry) {
+		if entry.Operation() == jetstream.KeyValueDelete {
+			ids = append(ids, proto.AgentID(entry.Key()))
+		}
+	})
+	slices.Sort(ids)
+	return ids, err
+}
+
+// readPresence calls each for every entry of the bucket.
+func (q *Queue) readPresence(ctx context.Context, option jetstream.WatchOpt, each func(jetstream.KeyValueEntry)) error {
+	return q.call(ctx, "list agents", func(ctx context.Context) error {
 		kv, err := q.js.KeyValue(ctx, PresenceBucket)
 		if errors.Is(err, jetstream.ErrBucketNotFound) { // the server lost it
 			if err = q.ensurePresence(ctx); err == nil {
@@ -92,7 +123,7 @@ func (q *Queue) Agents(ctx context.Context) (agents []proto.AgentInfo, err error
 		if err != nil {
 			return err
 		}
-		keys, err := kv.WatchAll(ctx, jetstream.IgnoreDeletes())
+		keys, err := kv.WatchAll(ctx, option)
 		if err != nil {
 			return err
 		}
@@ -105,19 +136,8 @@ func (q *Queue) Agents(ctx context.Context) (agents []proto.AgentInfo, err error
 				if entry == nil { // all that was there has come
 					return nil
 				}
-				var a proto.AgentInfo
-				err := json.Unmarshal(entry.Value(), &a)
-				if err == nil && string(a.ID) != entry.Key() {
-					err = fmt.Errorf("it names another agent, %q", a.ID)
-				}
-				if err != nil {
-					q.cfg.Log.Warn("cannot decode an agent's heartbeat", "agent", entry.Key(), "error", err)
-					continue
-				}
-				agents = append(agents, a)
+				each(entry)
 			}
 		}
 	})
-	slices.SortFunc(agents, func(a, b proto.AgentInfo) int { return strings.Compare(string(a.ID), string(b.ID)) })
-	return agents, err
 }

@@ -24,48 +24,73 @@ import (
 const AgentsLimit = 10 * time.Second
 
 func (a *app) agentsCommand() *cobra.Command {
-	c := &cobra.Command{Use: "agents", Short: "List and drain the agents on GPU nodes"}
+	c := &cobra.Command{Use: "agents", Short: "List, check, drain and forget the agents on GPU nodes"}
 	a.ServerFlag(c)
-	list := &cobra.Command{Use: "list [HOST]", Short: "List the online agents, by host", Args: cobra.MaximumNArgs(1),
+	c.AddCommand(a.agentsListCommand(), a.agentsCheckCommand(), a.agentsDrainCommand(), a.agentsForgetCommand())
+	return c
+}
+
+func (a *app) agentsListCommand() *cobra.Command {
+	var all bool
+	c := &cobra.Command{Use: "list [HOST]", Short: "List the agents by host, with the verdict on each GPU", Args: cobra.MaximumNArgs(1),
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
-			ctx, cancel := context.WithTimeout(ctx, AgentsLimit)
-			defer cancel()
-			answer, err := client.Agents(ctx)
-			if errors.Is(err, context.DeadlineExceeded) {
-				return cli.AgentsUnknown(AgentsLimit)
+			list, which := client.Agents, "online"
+			if all {
+				list, which = client.AllAgents, "known"
 			}
+			agents, err := a.listAgents(ctx, list)
 			if err != nil {
-				return a.Explain(err)
+				return err
 			}
 			if err := cli.TellTroubles(ctx, a.Err, client); err != nil {
 				return err
 			}
 			if len(args) > 0 {
-				if answer.Agents, err = selectAgents(answer.Agents, args[0]); err != nil {
+				if agents, err = selectAgents(agents, args[0], which); err != nil {
 					return err
 				}
 			}
 			if a.JSON {
-				return cli.WriteJSON(a.Out, answer)
+				return cli.WriteJSON(a.Out, api.AgentList{Agents: agents})
 			}
-			if len(answer.Agents) == 0 {
-				fmt.Fprintln(a.Out, "no agent is online; start one with `fleetctl agent --config FILE`\nan agent that is starting is listed once it has loaded PyTorch")
+			if len(agents) == 0 {
+				fmt.Fprintf(a.Out, "no agent is %s; start one with `fleetctl agent --config FILE`\nan agent that is starting is listed once it has loaded PyTorch\n", which)
 				return nil
 			}
-			return agentTable(a.Out, answer.Agents)
+			return agentTable(a.Out, agents, len(args) > 0)
 		})}
-	c.AddCommand(list, a.agentsDrainCommand())
+	c.Flags().BoolVar(&all, "all", false, "also list the GPUs that the fleet remembers, and whose agent is offline")
 	return c
 }
 
-// agentTable shows first how many do what, and which take no work and why.
-func agentTable(w io.Writer, agents []proto.AgentInfo) error {
+// listAgents asks for a list of agents, for at most AgentsLimit.
+func (a *app) listAgents(ctx context.Context, list func(context.Context) (api.AgentList, error)) ([]proto.AgentInfo, error) {
+	limited, cancel := context.WithTimeout(ctx, AgentsLimit)
+	defer cancel()
+	answer, err := list(limited)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return nil, cli.AgentsUnknown(AgentsLimit)
+	}
+	return answer.Agents, a.Explain(err)
+}
+
+// agentTable shows first how many do what, which take no work and why, and which differ. With everyVerdict, it explains the other verdicts too.
+func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) error {
+	agents = slices.SortedStableFunc(slices.Values(agents), func(a, b proto.AgentInfo) int { return cmp.Compare(a.Host, b.Host) })
 	states := map[proto.AgentState]int{}
-	var resting []string
+	var notes []string
 	for _, g := range agents {
 		states[g.State]++
-		if g.State != proto.AgentIdle && g.State != proto.AgentBusy {
-			resting = append(resting, fmt.Sprintf("%s on %s is %s: %s", g.ID, cmp.Or(g.Host, "an unknown host"), g.State, cmp.Or(g.Reason, "no reason given")))
+		check := checkOf(g)
+		switch {
+		case g.Missing:
+			notes = append(notes, nameOf(g)+" vanished without signing off")
+		case g.State == proto.AgentIdle || g.State == proto.AgentBusy || g.State == proto.AgentOffline:
+		case !check.SetAside || g.State != proto.AgentWaiting:
+			notes = append(notes, fmt.Sprintf("%s is %s: %s", nameOf(g), g.State, cmp.Or(g.Reason, "no reason given")))
+		}
+		if everyVerdict || check.Verdict == proto.GPUDiffers {
+			notes = append(notes, explainVerdict(g))
 		}
 	}
 	var counts []string
@@ -75,33 +100,54 @@ func agentTable(w io.Writer, agents []proto.AgentInfo) error {
 	fmt.Fprintf(w, "%s: %s\n", cli.Counted(len(agents), "agent"), strings.Join(counts, ", "))
 	for _, g := range api.GroupAgents(agents) {
 		if g.Driver != "" {
-			resting = append(resting, fmt.Sprintf("driver %s on %s (%s): %s on %s", g.Driver, g.GPU, g.Origin, cli.Counted(len(g.Agents), "agent"), cli.Counted(g.Hosts, "host")))
+			notes = append(notes, fmt.Sprintf("driver %s on %s (%s): %s on %s", g.Driver, g.GPU, g.Origin, cli.Counted(len(g.Agents), "agent"), cli.Counted(g.Hosts, "host")))
 		}
 	}
-	if err := cli.WriteNotes(w, "", "", resting); err != nil {
+	if err := writeNotes(w, notes); err != nil {
 		return err
 	}
 	fmt.Fprintln(w)
-	t := cli.NewTable(w, "AGENT", "HOST", "GPU", "DRIVER", "TORCH", "MEMORY", "STATE", "SEEN", "TASK")
-	agents = slices.SortedStableFunc(slices.Values(agents), func(a, b proto.AgentInfo) int { return cmp.Compare(a.Host, b.Host) })
+	t := cli.NewTable(w, "AGENT", "HOST", "GPU", "DRIVER", "TORCH", "MEMORY", "STATE", "VERDICT", "SEEN")
 	for _, g := range agents {
 		seen := ""
 		if g.SeenUnixMS > 0 {
-			seen = time.Since(time.UnixMilli(g.SeenUnixMS)).Round(time.Second).String()
+			seen = cli.Roughly(time.Since(time.UnixMilli(g.SeenUnixMS)))
 		}
-		task := fmt.Sprintf("%.*s", shortTask, g.Task)
-		t.Row(string(g.ID), g.Host, g.Stack.GPU, g.Stack.Driver, g.Stack.Torch, fmt.Sprintf("%.0f GiB", cli.InGiB(int64(g.Card.Total))), string(g.State), seen, task)
+		t.Row(string(g.ID), g.Host, g.Stack.GPU, g.Stack.Driver, g.Stack.Torch, fmt.Sprintf("%.0f GiB", cli.InGiB(int64(g.Card.Total))),
+			string(g.State), string(checkOf(g).Verdict), seen)
 	}
 	return t.Flush()
 }
 
-// shortTask is how much of a task's id a line has room for: as a prefix of what
-// the logs say, it is enough to find it there.
-const shortTask = 10
+// writeNotes prints sentences that hold what agents announced, which must not steer the terminal.
+func writeNotes(w io.Writer, notes []string) error {
+	for i, note := range notes {
+		notes[i] = cli.OneLine(note)
+	}
+	return cli.WriteNotes(w, "", "", notes)
+}
+
+func nameOf(g proto.AgentInfo) string {
+	return fmt.Sprintf("%s on %s", g.ID, cmp.Or(g.Host, "an unknown host"))
+}
+
+// checkOf returns a GPU's verdict, also before it is in the inventory.
+func checkOf(g proto.AgentInfo) proto.GPUCheck {
+	return *cmp.Or(g.Check, &proto.GPUCheck{Verdict: proto.GPUUnknown, Why: "It has not been checked."})
+}
+
+func explainVerdict(g proto.AgentInfo) string {
+	check := checkOf(g)
+	text := fmt.Sprintf("%s: %s. %s", nameOf(g), check.Verdict, check.Why)
+	if check.SetAside {
+		text += " It is set aside, so that its results stay out of the formulas. Once it is repaired, check it again."
+	}
+	return text
+}
 
 // selectAgents returns the agent with that id, or all agents of that host. The host's
-// domain may be left out where that is unambiguous.
-func selectAgents(all []proto.AgentInfo, name string) ([]proto.AgentInfo, error) {
+// domain may be left out where that is unambiguous. which says what the list holds: online or known.
+func selectAgents(all []proto.AgentInfo, name, which string) ([]proto.AgentInfo, error) {
 	for _, matches := range []func(proto.AgentInfo) bool{
 		func(g proto.AgentInfo) bool { return string(g.ID) == name },
 		func(g proto.AgentInfo) bool { return g.Host != "" && strings.EqualFold(g.Host, name) },
@@ -117,5 +163,5 @@ func selectAgents(all []proto.AgentInfo, name string) ([]proto.AgentInfo, error)
 			return found, nil
 		}
 	}
-	return nil, exitcode.Usagef("no such agent or host is online: %q; fleetctl agents list shows them", name)
+	return nil, exitcode.Usagef("no such agent or host is %s: %q; fleetctl agents list --all shows them", which, name)
 }

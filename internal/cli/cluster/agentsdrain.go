@@ -52,7 +52,7 @@ func (a *app) drainAll(ctx context.Context, client *api.Client, name string, wit
 	if err != nil {
 		return a.Explain(err)
 	}
-	agents, err := selectAgents(list.Agents, name)
+	agents, err := selectAgents(list.Agents, name, "online")
 	if err != nil {
 		return err
 	}

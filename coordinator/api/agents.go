@@ -1,0 +1,114 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// AgentList is the answer of the list of agents.
+type AgentList struct {
+	Agents []proto.AgentInfo `json:"agents"`
+}
+
+// AgentIDs names some agents, in a request or in its answer.
+type AgentIDs struct {
+	Agents []proto.AgentID `json:"agents" maxItems:"10000" doc:"the agents' ids"`
+}
+
+// Inventory changes what the fleet knows of its GPUs; only the leader can. Sweeps that have these methods are asked.
+type Inventory interface {
+	CheckGPUs(ctx context.Context, ids []proto.AgentID) error
+	Forget(ctx context.Context, ids []proto.AgentID) ([]proto.AgentID, error)
+}
+
+func (s *server) registerAgents(h huma.API) {
+	huma.Register(h, huma.Operation{OperationID: "agents", Method: http.MethodGet, Path: "/v1/agents", Summary: "List the agents, with the verdicts of their GPUs"},
+		func(ctx context.Context, in *struct {
+			All bool `query:"all" doc:"also list the GPUs whose agent is offline"`
+		}) (*body[AgentList], error) {
+			online, err := s.Agents.Agents(ctx)
+			if err != nil {
+				return nil, s.problemAt(partQueue, err)
+			}
+			agents := inventory.List(s.Registry.View(), online, time.Now())
+			agents = slices.DeleteFunc(agents, func(a proto.AgentInfo) bool { return !in.All && a.State == proto.AgentOffline })
+			for i := range agents {
+				agents[i].QuotaKinds = append([]proto.QuotaKind{}, agents[i].QuotaKinds...) // never null
+			}
+			return &body[AgentList]{AgentList{agents}}, nil
+		})
+	gpus, supported := s.Sweeps.(Inventory)
+	huma.Register(h, huma.Operation{OperationID: "check-gpus", Method: http.MethodPost, Path: "/v1/checks", Summary: "Start a check on the GPUs of some agents"},
+		func(ctx context.Context, in *struct{ Body AgentIDs }) (*body[AgentIDs], error) {
+			if !supported {
+				return nil, unsupported()
+			}
+			if len(in.Body.Agents) == 0 {
+				return nil, problem(http.StatusUnprocessableEntity, CodeBadRequest, "name at least one agent")
+			}
+			return s.respondAboutAgents(in.Body.Agents, gpus.CheckGPUs(ctx, in.Body.Agents))
+		})
+	huma.Register(h, huma.Operation{OperationID: "forget", Method: http.MethodPost, Path: "/v1/agents/forget", Summary: "Remove offline GPUs from the inventory"},
+		func(ctx context.Context, in *struct{ Body AgentIDs }) (*body[AgentIDs], error) {
+			if !supported {
+				return nil, unsupported()
+			}
+			return s.respondAboutAgents(gpus.Forget(ctx, in.Body.Agents))
+		})
+}
+
+func (s *server) respondAboutAgents(ids []proto.AgentID, err error) (*body[AgentIDs], error) {
+	switch {
+	case errors.Is(err, coordinator.ErrUnknownAgent):
+		return nil, problem(http.StatusNotFound, CodeNotFound, err.Error()+"; agents list shows them")
+	case errors.Is(err, coordinator.ErrAgentsUnknown):
+		return nil, s.problemAt(partQueue, err)
+	}
+	return respond(s, AgentIDs{ids}, err)
+}
+
+// knownGPUs keeps the list of all GPUs for a moment, because every question about all drivers needs it.
+type knownGPUs struct {
+	mu    sync.Mutex // guards the rest
+	list  []proto.AgentInfo
+	index uint64
+	until time.Time
+}
+
+// knownAgents lists every GPU that the fleet knows, online or not, with its verdict. While NATS
+// is down, all are offline. The caller must not change the list.
+func (s *server) knownAgents(ctx context.Context) []proto.AgentInfo {
+	online, view, now := s.onlineAgents(ctx), s.Registry.View(), time.Now()
+	k := &s.gpus
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.index != view.Inventory.Index || now.After(k.until) {
+		k.list, k.index, k.until = inventory.List(view, online, now), view.Inventory.Index, now.Add(fleetAge)
+	}
+	return k.list
+}
+
+// AllAgents lists the online agents and the GPUs whose agent is offline.
+func (c *Client) AllAgents(ctx context.Context) (AgentList, error) {
+	return ask[AgentList](ctx, c, http.MethodGet, "/v1/agents?all=true", nil)
+}
+
+// CheckGPUs starts a check on the GPUs of some online agents. The list of agents shows how it goes.
+func (c *Client) CheckGPUs(ctx context.Context, ids []proto.AgentID) (AgentIDs, error) {
+	return ask[AgentIDs](ctx, c, http.MethodPost, "/v1/checks", AgentIDs{ids})
+}
+
+// Forget removes offline GPUs from the inventory, and returns those that it had.
+func (c *Client) Forget(ctx context.Context, ids []proto.AgentID) (AgentIDs, error) {
+	return ask[AgentIDs](ctx, c, http.MethodPost, "/v1/agents/forget", AgentIDs{ids})
+}

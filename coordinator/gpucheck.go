@@ -1,0 +1,193 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+const (
+	// checkPatience is how long a check waits for an agent that is offline or takes no work. It allows for a restart.
+	checkPatience = time.Minute
+	// fewChecks is up to how many running checks get their next run at once. Every agent of a pool hears
+	// every message, so more than these get theirs together, at the next audit.
+	fewChecks = 64
+)
+
+// CheckGPUs starts a check on each of these agents' GPUs; one that is being checked keeps that check. It fails with ErrUnknownAgent
+// if one is not online, with ErrAgentsUnknown, and as Registry.Propose does.
+func (c *Coordinator) CheckGPUs(ctx context.Context, ids []proto.AgentID) error {
+	online, err := c.onlineByID(ctx)
+	if err != nil {
+		return err
+	}
+	var agents []proto.AgentInfo
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		a, ok := online[id]
+		if !ok {
+			return fmt.Errorf("check %q: %w", id, ErrUnknownAgent)
+		}
+		agents = append(agents, a)
+	}
+	view := c.registry.View()
+	_, err = c.updateInventory(ctx, registry.UpdateInventory{Seen: inventory.Sightings(view, agents, c.now().UTC()), Start: inventory.StartChecks(view, agents, false)})
+	return err
+}
+
+// startDueChecks checks the GPUs that a rollout policy covers, and that are new or have changed.
+func (t *gpuTerm) startDueChecks(ctx context.Context, online []proto.AgentInfo) error {
+	view, now := t.registry.View(), t.now()
+	var due []proto.AgentInfo
+	for _, a := range online {
+		gpu := view.Inventory.GPUs[a.ID]
+		if gpu != nil && whyNotRunning(a) == "" && inventory.IsDue(gpu, now) && t.policies.Covers(view, a.Origin, a.Stack.GPU) {
+			due = append(due, a)
+		}
+	}
+	if len(due) == 0 {
+		return nil
+	}
+	starts := inventory.StartChecks(view, due, true)
+	if len(starts) == 0 {
+		return nil
+	}
+	_, err := t.updateInventory(ctx, registry.UpdateInventory{Start: starts})
+	return err
+}
+
+// whyNotRunning says why an agent would not run a check's task now, or returns "".
+func whyNotRunning(a proto.AgentInfo) string {
+	switch {
+	case a.ID == "":
+		return "its agent went offline"
+	case !a.TakesChecks:
+		return "its agent is older than 0.6.0, so upgrade it"
+	case a.State == proto.AgentIdle || a.State == proto.AgentBusy || a.State == proto.AgentWaiting && a.Reason == inventory.SetAsideReason:
+		return ""
+	}
+	return fmt.Sprintf("its agent is %s (%.300s)", a.State, cmp.Or(a.Reason, "no reason given"))
+}
+
+// checkProgress is how a check's present run is going.
+type checkProgress struct {
+	task proto.Task
+	// asked is when the run was first asked for in this term, and busy when its agent was last seen at work.
+	asked, busy time.Time
+}
+
+// advanceChecks asks for the next run of each check, and ends the checks that are complete or make no progress.
+// After an audit it asks again for all runs that have not begun, since nothing keeps a message to the agents.
+func (t *gpuTerm) advanceChecks(ctx context.Context, online []proto.AgentInfo, audited bool) error {
+	view := t.registry.View()
+	if !audited && (view.Inventory.Index == t.advanced || len(t.checks) > fewChecks) {
+		return nil
+	}
+	t.advanced = view.Inventory.Index
+	var agents map[proto.AgentID]proto.AgentInfo
+	var ends []registry.EndCheck
+	var runs directRuns
+	before, now := t.checks, t.now()
+	t.checks = map[proto.AgentID]*checkProgress{}
+	for _, id := range runningChecks(view) {
+		if agents == nil {
+			agents = indexAgents(online)
+		}
+		gpu := view.Inventory.GPUs[id]
+		next, problem := inventory.NextRun(gpu)
+		if next == nil {
+			ends = append(ends, registry.EndCheck{GPU: id, Index: gpu.Check.Index, Problem: problem})
+			continue
+		}
+		task, p := next.Task(gpu, plan.TimeoutSeconds(next.Cell)), before[id]
+		isNew := p == nil || p.task.ID != task.ID || p.task.Fence != task.Fence
+		if isNew {
+			p = &checkProgress{task, now, now}
+		}
+		if t.checks[id] = p; audited {
+			problem = p.whyStuck(agents[id], now)
+		}
+		switch {
+		case problem != "":
+			ends = append(ends, registry.EndCheck{GPU: id, Index: gpu.Check.Index, Problem: problem})
+		case isNew || audited && agents[id].Task != task.ID:
+			runs.add(task, id)
+		}
+	}
+	t.tell(ctx, runs.orders)
+	if len(ends) == 0 {
+		return nil
+	}
+	_, err := t.updateInventory(ctx, registry.UpdateInventory{End: ends})
+	return err
+}
+
+func runningChecks(v registry.View) (ids []proto.AgentID) {
+	for _, gpu := range v.Inventory.GPUs {
+		if gpu.Check.IsRunning() {
+			ids = append(ids, gpu.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// whyStuck says why a check should be given up, or returns "".
+func (p *checkProgress) whyStuck(a proto.AgentInfo, now time.Time) string {
+	if a.State == proto.AgentBusy {
+		p.busy = now
+	}
+	// The agent first finishes the run that it has.
+	longest := 2*time.Duration(p.task.TimeoutSeconds)*time.Second + checkPatience
+	switch {
+	case a.ID != "" && !a.TakesChecks || now.Sub(p.busy) > checkPatience:
+		return cmp.Or(whyNotRunning(a), "its agent does not take the runs; its NATS credentials must allow control messages")
+	case now.Sub(p.asked) > longest:
+		return fmt.Sprintf("its agent was busy for over %s", longest)
+	}
+	return ""
+}
+
+// directRuns gathers tasks into one message for each pool. Agents with the same task share one copy of it.
+type directRuns struct {
+	orders map[proto.Pool]proto.Control
+	at     map[directRunKey]int
+}
+
+type directRunKey struct {
+	id    proto.TaskID
+	fence proto.Fence
+	quota proto.Bytes
+	pool  proto.Pool
+}
+
+func (d *directRuns) add(task proto.Task, agent proto.AgentID) {
+	if d.orders == nil {
+		d.orders, d.at = map[proto.Pool]proto.Control{}, map[directRunKey]int{}
+	}
+	key := directRunKey{task.ID, task.Fence, task.Quota, task.Pool()}
+	runs := d.orders[key.pool].Runs
+	at, known := d.at[key]
+	if !known {
+		at, d.at[key], runs = len(runs), len(runs), append(runs, proto.DirectRun{Task: task})
+	}
+	runs[at].Agents = append(runs[at].Agents, agent)
+	d.orders[key.pool] = proto.Control{Runs: runs}
+}
+
+// commitCheckRun adds a result to its GPU's check, if that is waiting for it.
+func (c *Coordinator) commitCheckRun(ctx context.Context, result proto.Result) error {
+	add, wanted := inventory.AddRun(c.registry.View(), result)
+	if !wanted {
+		c.metrics.late.Inc()
+		return nil
+	}
+	_, err := c.updateInventory(ctx, registry.UpdateInventory{Runs: []registry.AddRun{add}})
+	return err
+}

@@ -1,0 +1,139 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Healing lists what the trace store has lost, and what is done about it.
+type Healing struct {
+	DryRun bool `json:"dry_run"`
+	// Missing counts objects, and Cells lists the cells that need them.
+	Missing int          `json:"missing_objects" doc:"traces and memory models that answers need, and that the trace store lacks"`
+	Cells   []HealedCell `json:"cells" doc:"the finished cells that need them"`
+	Index   uint64       `json:"index"`
+}
+
+// HealedCell is a cell whose trace, or the one that it was predicted from, is missing.
+type HealedCell struct {
+	ID      proto.CellID   `json:"id"`
+	Origin  proto.Origin   `json:"origin"`
+	Cell    proto.Cell     `json:"cell" doc:"the cell's workload, GPU, driver and sizes"`
+	Missing []proto.Digest `json:"missing" doc:"the digests of its missing objects"`
+	Rerun   bool           `json:"rerun" doc:"whether it is measured again; if not, no online agent can run it"`
+}
+
+// Heal finds the traces and memory models that the store has lost. Unless dryRun is set, it has their cells measured again
+// where an online agent can run them; until then, their present results answer questions. It fails as the store,
+// the queue and Registry.Propose do.
+func (c *Coordinator) Heal(ctx context.Context, dryRun bool) (Healing, error) {
+	view, stored, err := c.listStore(ctx)
+	if err != nil {
+		return Healing{}, err
+	}
+	agents, err := c.queue.Agents(ctx)
+	if err != nil {
+		return Healing{}, fmt.Errorf("%w: %w", ErrAgentsUnknown, err)
+	}
+	out, programs := findMissing(view, stored)
+	out.DryRun, out.Index = dryRun, view.AppliedIndex
+	var keys []registry.Key
+	canRun := inventory.Runners(agents)
+	for i, cell := range out.Cells {
+		if out.Cells[i].Rerun = len(keys) < maxRetracted && canRun(cell.Origin, cell.Cell); out.Cells[i].Rerun {
+			keys = append(keys, registry.Key{Origin: cell.Origin, Cell: cell.ID})
+		}
+	}
+	c.retention.missing.Store(int64(out.Missing))
+	if dryRun || len(keys)+len(programs) == 0 {
+		return out, nil
+	}
+	reply, err := c.registry.Propose(ctx, registry.Command{Retract: &registry.Retract{Seen: view.AppliedIndex, Rerun: keys, Programs: programs}})
+	switch {
+	case err != nil:
+		return Healing{}, fmt.Errorf("record the missing traces again: %w", err)
+	case reply.Refused != "":
+		return Healing{}, &RefusedError{Why: reply.Refused}
+	}
+	out.Index = reply.Index
+	return out, c.countMissing(ctx)
+}
+
+// listStore returns the objects of the trace store, and a view that refers only to what was stored before the listing began.
+func (c *Coordinator) listStore(ctx context.Context) (registry.View, map[proto.Digest]bool, error) {
+	view, stored := c.registry.View(), map[proto.Digest]bool{"": true}
+	if c.retention.garbage == nil {
+		return view, nil, &RefusedError{Why: "this coordinator cannot list its trace store"}
+	}
+	for o, err := range c.retention.garbage.Objects(ctx) {
+		if err != nil {
+			return view, nil, fmt.Errorf("look for missing traces: %w", err)
+		}
+		stored[o.Digest] = true
+	}
+	return view, stored, nil
+}
+
+// findMissing returns the finished cells that need an object which is not stored, and the families whose memory model is not.
+// Earlier measurements and late results are left out, since no answer needs their traces.
+func findMissing(v registry.View, stored map[proto.Digest]bool) (out Healing, programs []registry.FamilyKey) {
+	missing := map[proto.Digest]bool{}
+	out.Cells = []HealedCell{}
+	for key, record := range v.Records.All() {
+		if record.Settled == nil || record.Settled.State == proto.CellCancelled {
+			continue
+		}
+		if lost := slices.DeleteFunc(objectsOf(record), func(d proto.Digest) bool { return stored[d] }); len(lost) > 0 {
+			slices.Sort(lost)
+			out.Cells = append(out.Cells, HealedCell{ID: key.Cell, Origin: key.Origin, Cell: record.Cell, Missing: slices.Compact(lost)})
+			for _, d := range lost {
+				missing[d] = true
+			}
+		}
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(v.Programs), registry.FamilyKey.Compare) {
+		if p := v.Programs[key]; !stored[p.Digest] {
+			programs, missing[p.Digest] = append(programs, key), true
+		}
+	}
+	slices.SortFunc(out.Cells, func(a, b HealedCell) int { return cmp.Or(cmp.Compare(a.Origin, b.Origin), a.Cell.Compare(b.Cell)) })
+	out.Missing = len(missing)
+	return out, programs
+}
+
+func (c *Coordinator) countMissing(ctx context.Context) error {
+	view, stored, err := c.listStore(ctx)
+	if err == nil {
+		found, _ := findMissing(view, stored)
+		c.retention.missing.Store(int64(found.Missing))
+	}
+	return err
+}
+
+// MissingTraces returns how many needed objects the trace store lacked at the leader's last look. It is 0 on a follower.
+func (c *Coordinator) MissingTraces() int { return int(c.retention.missing.Load()) }
+
+// watchStore counts the missing objects at intervals, until ctx ends. Listing a large store takes at most a hundredth of the time.
+func (c *Coordinator) watchStore(ctx context.Context) error {
+	const auditsBetweenLooks = 12
+	defer c.retention.missing.Store(0)
+	for wait := c.cfg.AuditEvery; c.retention.garbage != nil; {
+		if pause(ctx, wait, nil); ctx.Err() != nil {
+			break
+		}
+		began := time.Now()
+		if err := c.countMissing(ctx); err != nil {
+			c.log.Debug("cannot look for missing traces, will retry", "error", err) // the store's health has its own alert
+		}
+		wait = max(auditsBetweenLooks*c.cfg.AuditEvery, 100*min(time.Since(began), time.Minute))
+	}
+	return nil
+}

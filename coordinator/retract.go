@@ -1,0 +1,152 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// maxRetracted is how many cells one log entry retracts. Their keys take about 700 kB.
+const maxRetracted = 10_000
+
+// RetractRequest names what an operator takes back: results of a sweep, a whole sweep, or imports.
+type RetractRequest struct {
+	Sweep   proto.MatrixID `json:"sweep,omitempty" doc:"the sweep to remove, or whose cells are retracted"`
+	Cells   []proto.CellID `json:"cells,omitempty" doc:"cells of the sweep whose results are wrong"`
+	Remove  bool           `json:"remove,omitempty" doc:"remove the sweep, and the cells that no other sweep has"`
+	Imports []FormulaGroup `json:"imports,omitempty" doc:"groups whose newest import is wrong"`
+	DryRun  bool           `json:"dry_run,omitempty" doc:"only say what would change"`
+	Seen    uint64         `json:"seen_index,omitempty" doc:"the index of a dry run's answer; the request is refused if what it names has changed since"`
+}
+
+// FormulaGroup names one set of coefficients.
+type FormulaGroup struct {
+	Group     proto.Group     `json:"group"`
+	QuotaKind proto.QuotaKind `json:"quota_kind"`
+}
+
+// Retraction says what a RetractRequest changes.
+type Retraction struct {
+	DryRun bool             `json:"dry_run"`
+	Sweeps []proto.MatrixID `json:"removed_sweeps" doc:"the sweeps that are removed"`
+	// The cells are counted by what becomes of them.
+	Lost      int            `json:"cells_lost" doc:"cells that no longer have a result"`
+	Reverted  int            `json:"cells_reverted" doc:"cells that get their previous result back"`
+	Rerun     int            `json:"cells_rerun" doc:"cells that were only predicted from a retracted recording, and run again"`
+	Refitted  []FormulaGroup `json:"refitted" doc:"groups whose formulas are fitted again"`
+	Restored  []FormulaGroup `json:"restored" doc:"groups that get their previous import back, as a new revision"`
+	Withdrawn []FormulaGroup `json:"withdrawn" doc:"groups whose formulas are no longer served, except by revision or as_of"`
+	Traces    int            `json:"unused_objects" doc:"traces and memory models that trace gc can then delete"`
+	Index     uint64         `json:"index"`
+}
+
+// Retract takes results or imports back, or removes a sweep. It fails with ErrUnknownSweep,
+// a RefusedError, and as Registry.Propose does.
+func (c *Coordinator) Retract(ctx context.Context, r RetractRequest) (Retraction, error) {
+	view := c.registry.View()
+	retract, err := r.command(view)
+	if err != nil {
+		return Retraction{}, err
+	}
+	cmd := registry.Command{Retract: retract}
+	after, reply := view.After(cmd)
+	out := describeRetraction(view, after)
+	if out.DryRun, out.Index = r.DryRun, view.AppliedIndex; reply.Refused == "" && !r.DryRun {
+		if reply, err = c.registry.Propose(ctx, cmd); err != nil {
+			return Retraction{}, fmt.Errorf("retract: %w", err)
+		}
+		out.Index = reply.Index
+	}
+	if reply.Refused != "" {
+		return Retraction{}, &RefusedError{Why: reply.Refused}
+	}
+	return out, nil
+}
+
+func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
+	cmd, sweep := &registry.Retract{Seen: cmp.Or(r.Seen, v.AppliedIndex)}, v.Sweeps[r.Sweep]
+	switch hasImports, hasCells := len(r.Imports) > 0, len(r.Cells) > 0; {
+	case hasImports && r.Sweep == "" && !hasCells && !r.Remove:
+		for _, g := range r.Imports {
+			cmd.Imports = append(cmd.Imports, registry.KeyOf(proto.Coefficients{Origin: proto.OriginImported, QuotaKind: g.QuotaKind, Group: g.Group}))
+		}
+		slices.SortFunc(cmd.Imports, registry.GroupKey.Compare)
+		cmd.Imports = slices.Compact(cmd.Imports)
+		return cmd, nil
+	case hasImports || r.Sweep == "" || hasCells == r.Remove:
+		return nil, &RefusedError{Why: "name one of: imports, a sweep and some of its cells, or a sweep to remove"}
+	case len(r.Cells) > maxRetracted:
+		return nil, &RefusedError{Why: fmt.Sprintf("at most %d cells can be retracted at once: narrow them down, or remove the sweep", maxRetracted)}
+	case sweep == nil:
+		return nil, fmt.Errorf("retract %q: %w", r.Sweep, ErrUnknownSweep)
+	case r.Remove && sweep.Standing() && !hasNewerPolicy(v, sweep):
+		return nil, &RefusedError{Why: fmt.Sprintf("sweep %s is a rollout policy in force: end that first, with fleetctl matrix cancel %[1]s", sweep.ID)}
+	case r.Remove:
+		cmd.Sweeps = []proto.MatrixID{sweep.ID}
+	}
+	for _, id := range r.Cells {
+		key := registry.Key{Origin: sweep.Origin, Cell: id}
+		record := v.Records.Get(key)
+		switch {
+		case record == nil || !slices.Contains(record.Sweeps, sweep.ID) && !slices.Contains(sweep.Checks, id):
+			return nil, &RefusedError{Why: fmt.Sprintf("sweep %s has no cell %.80q", sweep.ID, id)}
+		case v.RecordOf(sweep, id) != record:
+			return nil, &RefusedError{Why: fmt.Sprintf("a later sweep has measured %s again, so no answer rests on this result: remove sweep %s to be rid of it", record.Cell, sweep.ID)}
+		}
+		cmd.Cells = append(cmd.Cells, key)
+	}
+	return cmd, nil
+}
+
+func hasNewerPolicy(v registry.View, sweep *registry.Sweep) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(v.Sweeps)), func(other *registry.Sweep) bool { return other.Replaces(sweep) })
+}
+
+// describeRetraction compares the views before and after a retraction.
+func describeRetraction(before, after registry.View) Retraction {
+	out := Retraction{Sweeps: []proto.MatrixID{}, Refitted: []FormulaGroup{}, Restored: []FormulaGroup{}, Withdrawn: []FormulaGroup{}}
+	for _, id := range slices.Sorted(maps.Keys(before.Sweeps)) {
+		if after.Sweeps[id] == nil {
+			out.Sweeps = append(out.Sweeps, id)
+		}
+	}
+	changed := map[registry.GroupKey]bool{}
+	for old, now := range after.Records.Since(before.Records) {
+		if now != nil && now.Settled == old.Settled {
+			continue
+		}
+		changed[registry.GroupOf(old)] = true
+		switch {
+		case old.IsCheck() || old.State() == proto.CellCancelled:
+		case now == nil || now.State() == proto.CellCancelled:
+			out.Lost++
+		case now.Settled == nil:
+			out.Rerun++
+		default:
+			out.Reverted++
+		}
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(before.Coefficients), registry.GroupKey.Compare) {
+		old, now := before.Coefficients[key], after.Coefficients[key]
+		switch group := (FormulaGroup{old.Models[0].Group, key.QuotaKind}); {
+		case now == nil:
+			out.Withdrawn = append(out.Withdrawn, group)
+		case now != old:
+			out.Restored = append(out.Restored, group)
+		case changed[key]:
+			out.Refitted = append(out.Refitted, group)
+		}
+	}
+	stillUsed := referred(after)
+	for digest := range referred(before) {
+		if digest != "" && !stillUsed[digest] {
+			out.Traces++
+		}
+	}
+	return out
+}

@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+)
+
+// YesFlag adds --yes to a command that takes something back.
+func YesFlag(c *cobra.Command) *bool {
+	return c.Flags().Bool("yes", false, "do it; without this, only show what would change")
+}
+
+// Retract shows what a request would change, and carries it out if yes is set.
+func (a *App) Retract(ctx context.Context, client *api.Client, r coordinator.RetractRequest, yes bool) error {
+	ask := func(ctx context.Context) (coordinator.Retraction, error) { return client.Retract(ctx, r) }
+	r.DryRun = true
+	result, err := UntilLeader(ctx, ask)
+	if HasCode(err, api.CodeRefused) {
+		return exitcode.WrongInput(err)
+	}
+	if err != nil {
+		return a.Explain(err)
+	}
+	if !a.JSON {
+		if err := WriteNotes(a.Out, "", "", describeRetraction(result)); err != nil {
+			return err
+		}
+	}
+	if !yes {
+		return a.Print(result, "Nothing was changed. To do it, add --yes.\n")
+	}
+	r.DryRun, r.Seen = false, result.Index
+	if result, err = UntilLeader(ctx, ask); err != nil {
+		return a.Explain(err)
+	}
+	return a.Print(result, "Done.\n")
+}
+
+func describeRetraction(r coordinator.Retraction) (lines []string) {
+	for _, id := range r.Sweeps {
+		lines = append(lines, "remove the sweep "+string(id))
+	}
+	for _, count := range []struct {
+		n      int
+		format string
+	}{
+		{r.Lost, "discard the result of %s"}, {r.Reverted, "go back to the previous result of %s"},
+		{r.Rerun, "predict or measure %s again, since a retracted recording was used"},
+	} {
+		if count.n > 0 {
+			lines = append(lines, fmt.Sprintf(count.format, Counted(count.n, "cell")))
+		}
+	}
+	for _, list := range []struct {
+		groups []coordinator.FormulaGroup
+		verb   string
+	}{{r.Refitted, "refit the formulas for "}, {r.Restored, "go back to the previous import for "}, {r.Withdrawn, "withdraw the formulas for "}} {
+		for _, g := range list.groups {
+			lines = append(lines, list.verb+OneLine(GroupTitle(g.Group)))
+		}
+	}
+	if len(r.Refitted)+len(r.Restored)+len(r.Withdrawn) > 0 {
+		lines = append(lines, "keep the earlier revisions, for clients that pinned them")
+	}
+	if r.Traces > 0 {
+		lines = append(lines, fmt.Sprintf("leave %s in the trace store unused, for fleetctl trace gc to delete", Counted(r.Traces, "object")))
+	}
+	return lines
+}

@@ -1,0 +1,72 @@
+package trace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+)
+
+func (a *app) traceHealCommand() *cobra.Command {
+	var r api.Heal
+	c := &cobra.Command{Use: "heal", Short: "Record the traces again that the trace store has lost", Args: cobra.NoArgs,
+		Long: `Heal lists the cells whose traces or memory models are missing from the trace store, and
+measures them again. Their sweeps run until then, and their present results go on
+answering questions. A cell needs an online agent with its GPU model and driver; if that
+driver is gone for good, remove its sweep instead. The exit code is 3 if a cell is left.`,
+		Example: "  fleetctl trace heal --dry-run\n  fleetctl trace heal",
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
+			got, err := cli.UntilLeader(ctx, func(ctx context.Context) (coordinator.Healing, error) { return client.Heal(ctx, r) })
+			if err != nil {
+				return a.Explain(err)
+			}
+			rerun := 0
+			for _, cell := range got.Cells {
+				if cell.Rerun {
+					rerun++
+				}
+			}
+			if a.JSON {
+				err = cli.WriteJSON(a.Out, got)
+			} else {
+				err = a.printHealing(got, rerun)
+			}
+			if left := len(got.Cells); err == nil && (left > rerun || left > 0 && r.DryRun) {
+				return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
+			}
+			return err
+		})}
+	c.Flags().BoolVar(&r.DryRun, "dry-run", false, "only list what is missing")
+	return c
+}
+
+func (a *app) printHealing(got coordinator.Healing, rerun int) error {
+	if got.Missing == 0 {
+		fmt.Fprintln(a.Out, "the trace store has every trace and memory model that the answers need")
+		return nil
+	}
+	t := cli.NewTable(a.Out, "WORKLOAD", "GPU", "CELL", "MISSING", "AGENT")
+	for _, c := range got.Cells {
+		t.Row(c.Cell.Workload.String(), c.Cell.GPU, c.Cell.String(), fmt.Sprintf("%.12s", c.Missing[0]), map[bool]string{true: "online", false: "none"}[c.Rerun])
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	fmt.Fprintf(a.Out, "\nmissing from the trace store: %s, for %s\n", cli.Counted(got.Missing, "object"), cli.Counted(len(got.Cells), "cell"))
+	switch {
+	case got.DryRun && (rerun > 0 || len(got.Cells) == 0):
+		fmt.Fprintln(a.Out, "to record them again, run fleetctl trace heal")
+	case rerun > 0:
+		fmt.Fprintf(a.Out, "measuring %s again; fleetctl matrix list shows the progress\n", cli.Counted(rerun, "cell"))
+	}
+	if left := len(got.Cells) - rerun; left > 0 {
+		fmt.Fprintf(a.Out, "no online agent can run %s: start one and heal again, or remove the sweep with fleetctl matrix remove\n", cli.Counted(left, "cell"))
+	}
+	return nil
+}

@@ -1,0 +1,137 @@
+package inventory
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// cellsPerCheck is how many cells a check runs. Each takes two runs, which leaves two of MaxRuns for repeats.
+const cellsPerCheck = 2
+
+// candidate is a cell that a check could run.
+type candidate struct {
+	record *registry.Record
+	// rank holds the reasons against it, the strongest first.
+	rank [3]float64
+}
+
+// catalog is what the registry offers for checking the GPUs of one model and driver.
+type catalog struct {
+	candidates []candidate
+	// inWork says that a sweep is still adding to them.
+	inWork bool
+}
+
+// StartChecks returns the checks of some agents' GPUs. Those with the same model and driver get the same cells as far as
+// they can run them. A GPU that can run none gets a check without cells, unless onlyReady is set: then it is left
+// out, and so is one that will soon have more cells to choose from.
+func StartChecks(v registry.View, agents []proto.AgentInfo, onlyReady bool) (starts []registry.StartCheck) {
+	catalogs, startOf := findCandidates(v, agents), map[string]int{}
+	for _, a := range agents {
+		pool := poolOf(a.Origin, a.Stack)
+		alike := fmt.Sprintf("%q %q %q", pool, a.Commands, a.Stack.Transformers)
+		at, known := startOf[alike]
+		if !known {
+			at, startOf[alike] = len(starts), len(starts)
+			starts = append(starts, registry.StartCheck{Cells: catalogs[pool].choose(a)})
+		}
+		if n := len(starts[at].Cells); !onlyReady || n == cellsPerCheck || n > 0 && !catalogs[pool].inWork {
+			starts[at].GPUs = append(starts[at].GPUs, a.ID)
+		}
+	}
+	return slices.DeleteFunc(starts, func(s registry.StartCheck) bool { return len(s.GPUs) == 0 })
+}
+
+func (c *catalog) choose(a proto.AgentInfo) (cells []registry.CheckedCell) {
+	for _, next := range c.candidates {
+		if len(cells) == cellsPerCheck {
+			break
+		}
+		if r := next.record; canRun(a, r.Cell) {
+			cells = append(cells, registry.CheckedCell{ID: r.Key.Cell, Cell: r.Cell, Boundary: r.Settled.Boundary.Boundary})
+		}
+	}
+	return cells
+}
+
+// canRun reports whether an agent has what a cell's workload needs.
+func canRun(a proto.AgentInfo, c proto.Cell) bool {
+	if text, isCommand := c.Workload.Command(); isCommand {
+		return a.Commands[c.Workload.Name] == text
+	}
+	return c.Workload.Name != workloads.ESMFold || a.Stack.Transformers != ""
+}
+
+// findCandidates lists the certified cells for each model and driver of these agents, the best first. The best ran under the
+// torch that most of those GPUs have, were used by their other checks, so that the readings can be compared, and are quick.
+func findCandidates(v registry.View, agents []proto.AgentInfo) map[poolKey]*catalog {
+	catalogs := map[poolKey]*catalog{}
+	for _, a := range agents {
+		catalogs[poolOf(a.Origin, a.Stack)] = &catalog{}
+	}
+	torches, used := map[poolKey]map[string]int{}, map[proto.CellID]int{}
+	for _, gpu := range v.Inventory.GPUs {
+		pool := poolOf(gpu.Origin, gpu.Stack)
+		if catalogs[pool] == nil {
+			continue
+		}
+		if torches[pool] == nil {
+			torches[pool] = map[string]int{}
+		}
+		torches[pool][gpu.Stack.Torch]++
+		if check := currentCheck(gpu); check != nil {
+			for _, c := range check.Cells {
+				used[c.ID]++
+			}
+		}
+	}
+	for _, record := range v.Records.All() {
+		pool := poolOfRecord(record)
+		c := catalogs[pool]
+		if c == nil || record.IsCheck() {
+			continue
+		}
+		c.inWork = c.inWork || record.Settled == nil
+		if run := certifyingRun(record); run != nil {
+			rank := [3]float64{-float64(torches[pool][run.Stack.Torch]), -float64(used[record.Key.Cell]), run.Seconds}
+			c.candidates = append(c.candidates, candidate{record, rank})
+		}
+	}
+	for _, c := range catalogs {
+		slices.SortFunc(c.candidates, func(a, b candidate) int {
+			return cmp.Or(slices.Compare(a.rank[:], b.rank[:]), a.record.Key.Compare(b.record.Key))
+		})
+	}
+	return catalogs
+}
+
+// certifyingRun returns the run that passed at a cell's boundary, or nil if the cell is no good for a check. It must be
+// certified without a remark, which a job that varies from run to run has, and its quota must be the allocator's,
+// because the other kinds are not exact to the step. The record may be nil.
+func certifyingRun(r *registry.Record) *registry.Run {
+	if r == nil || r.Settled == nil || r.Settled.State != proto.CellCertified || r.Settled.Reason != "" ||
+		r.Cell.QuotaKind != proto.QuotaAllocator || r.Settled.Boundary.Boundary <= r.Cell.Step {
+		return nil
+	}
+	for i := range r.Runs {
+		if run := &r.Runs[i]; run.Quota == r.Settled.Boundary.Boundary && run.Outcome.Verdict() == proto.VerdictPass {
+			return run
+		}
+	}
+	return nil
+}
+
+// currentCheck returns a GPU's check, or nil if it has none with its present driver, torch and memory.
+func currentCheck(gpu *registry.GPU) *registry.GPUCheck {
+	c := gpu.Check
+	if c == nil || c.Card != gpu.Card || c.Stack.GPU != gpu.Stack.GPU || c.Stack.Driver != gpu.Stack.Driver ||
+		c.Stack.Torch != gpu.Stack.Torch || c.Stack.CUDA != gpu.Stack.CUDA {
+		return nil
+	}
+	return c
+}
