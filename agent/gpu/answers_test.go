@@ -128,8 +128,24 @@ func TestADesktopIsAmongTheProcesses(t *testing.T) {
 		graphics.list = answer
 		card := compute.card()
 		card.lib.graphicsProc = graphics.card().lib.computeProc
-		if sample, err := card.Sample(); err != nil || len(sample.Processes) != want || sample.Processes[want-1].PID != want {
+		if sample, err := card.Sample(); err != nil || len(sample.Processes) != want || sample.Processes[want-1].PID != want ||
+			sample.Processes[0].Graphics != (answer == statusOK) {
 			t.Errorf("status %d: %+v, %v", answer, sample, err)
+		}
+	}
+}
+
+func TestTheDriversPartIsNobodys(t *testing.T) {
+	a := healthy()
+	a.processes = []processInfo{{pid: 1, used: 30 << 30}}
+	for answer, want := range map[status]proto.Bytes{statusOK: 9 * proto.GiB, statusNotSupported: 10*proto.GiB - unknownReserve} {
+		card := a.card()
+		card.lib.memoryV2 = func(_ uintptr, to *memoryInfoV2) status {
+			to.total, to.reserved = a.memory.total, 1<<30
+			return answer
+		}
+		if sample, err := card.Sample(); err != nil || sample.Unlisted() != want {
+			t.Errorf("status %d: %v unlisted, %v", answer, sample.Unlisted(), err)
 		}
 	}
 }

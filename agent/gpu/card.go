@@ -157,23 +157,56 @@ func (c *Card) readMemory() (probe.Sample, error) {
 	return probe.Sample{Total: proto.Bytes(m.total), Free: proto.Bytes(m.free), Used: proto.Bytes(m.used)}, nil
 }
 
-// Sample reads the memory in use and the processes that hold it.
+// unknownReserve stands for the driver's part where it does not tell. No known card's is larger.
+const unknownReserve = 1536 * proto.MiB
+
+// readReserved returns the part of the used memory that driver and firmware keep.
+func (c *Card) readReserved() proto.Bytes {
+	m := memoryInfoV2{version: memoryVersion2}
+	if c.lib.memoryV2 == nil || c.lib.memoryV2(c.handle, &m) != statusOK || m.reserved > m.total {
+		return unknownReserve
+	}
+	return proto.Bytes(m.reserved)
+}
+
+// Utilization returns the percentage of about the last second in which a kernel ran, or 0 if
+// the driver does not tell.
+func (c *Card) Utilization() int {
+	var u utilizationInfo
+	if c.lib.utilization == nil || c.lib.utilization(c.handle, &u) != statusOK || u.gpu > 100 {
+		return 0
+	}
+	return int(u.gpu)
+}
+
+// Sample reads the memory in use and the processes that hold it. If only the processes cannot
+// be read, it returns the memory with the error.
 func (c *Card) Sample() (probe.Sample, error) {
 	out, err := c.readMemory()
 	if err != nil {
 		return out, err
 	}
-	if out.Processes, err = c.addProcesses(nil, c.lib.computeProc); err == nil && c.lib.graphicsProc != nil {
-		// A desktop is only in the second list. Cards without graphics may refuse it.
-		out.Processes, _ = c.addProcesses(out.Processes, c.lib.graphicsProc)
+	out.Reserved = min(c.readReserved(), out.Used)
+	out.Processes, err = c.listProcesses(c.lib.computeProc)
+	if err != nil || c.lib.graphicsProc == nil {
+		return out, err
 	}
-	return out, err
+	drawing, _ := c.listProcesses(c.lib.graphicsProc) // cards without graphics may refuse it
+	for _, p := range drawing {
+		p.Graphics = true
+		// A process that both computes and draws is in both lists.
+		if at := slices.IndexFunc(out.Processes, func(o probe.Process) bool { return o.PID == p.PID }); at >= 0 {
+			out.Processes[at].Graphics = true
+		} else {
+			out.Processes = append(out.Processes, p)
+		}
+	}
+	return out, nil
 }
 
-// addProcesses appends one of NVML's lists. A process that both computes and draws is in
-// both lists, and is added once.
-func (c *Card) addProcesses(out []probe.Process, list func(uintptr, *uint32, *processInfo) status) ([]probe.Process, error) {
-	earlier, infos := out, make([]processInfo, 64)
+// listProcesses reads one of NVML's lists.
+func (c *Card) listProcesses(list func(uintptr, *uint32, *processInfo) status) (out []probe.Process, err error) {
+	infos := make([]processInfo, 64)
 	for {
 		n := uint32(len(infos))
 		s := list(c.handle, &n, &infos[0])
@@ -190,9 +223,7 @@ func (c *Card) addProcesses(out []probe.Process, list func(uintptr, *uint32, *pr
 				used := proto.Bytes(p.used)
 				seen.Used = &used
 			}
-			if !slices.ContainsFunc(earlier, func(o probe.Process) bool { return o.PID == seen.PID }) {
-				out = append(out, seen)
-			}
+			out = append(out, seen)
 		}
 		return out, nil
 	}

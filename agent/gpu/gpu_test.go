@@ -49,6 +49,9 @@ func TestLayout(t *testing.T) {
 	if n := unsafe.Sizeof(memoryInfo{}); n != 24 {
 		t.Errorf("nvmlMemory_t is 24 bytes, not %d", n)
 	}
+	if n := unsafe.Sizeof(memoryInfoV2{}); n != memoryVersion2&0xffffff {
+		t.Errorf("nvmlMemory_v2_t is 40 bytes, not %d", n)
+	}
 	if n := unsafe.Sizeof(processInfo{}); n != 24 {
 		t.Errorf("nvmlProcessInfo_t is 24 bytes, not %d", n)
 	}

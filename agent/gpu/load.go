@@ -41,8 +41,11 @@ func load() (*nvml, error) {
 		}
 		purego.RegisterFunc(b.to, at)
 	}
-	if at, err := purego.Dlsym(handle, "nvmlDeviceGetGraphicsRunningProcesses_v3"); err == nil {
-		purego.RegisterFunc(&n.graphicsProc, at)
+	for symbol, to := range map[string]any{"nvmlDeviceGetGraphicsRunningProcesses_v3": &n.graphicsProc,
+		"nvmlDeviceGetMemoryInfo_v2": &n.memoryV2, "nvmlDeviceGetUtilizationRates": &n.utilization} {
+		if at, err := purego.Dlsym(handle, symbol); err == nil {
+			purego.RegisterFunc(to, at)
+		}
 	}
 	return n, nil
 }

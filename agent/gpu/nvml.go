@@ -42,6 +42,20 @@ func (s status) explain() string {
 // memoryInfo is nvmlMemory_t.
 type memoryInfo struct{ total, free, used uint64 }
 
+// memoryInfoV2 is nvmlMemory_v2_t. Only reserved is read: NVIDIA's headers disagree on
+// whether used includes it.
+type memoryInfoV2 struct {
+	version                     uint32
+	_                           uint32
+	total, reserved, free, used uint64
+}
+
+// memoryVersion2 is nvmlMemory_v2: the struct's size, and its version in the top byte.
+const memoryVersion2 = 40 | 2<<24
+
+// utilizationInfo is nvmlUtilization_t, in percent.
+type utilizationInfo struct{ gpu, memory uint32 }
+
 // processInfo is nvmlProcessInfo_t (v2 and v3 of the call).
 type processInfo struct {
 	pid           uint32
@@ -66,6 +80,12 @@ type nvml struct {
 	driver      func(*byte, uint32) status
 	memory      func(uintptr, *memoryInfo) status
 	computeProc func(uintptr, *uint32, *processInfo) status
-	// graphicsProc is nil where the library lacks it.
+	optionalCalls
+}
+
+// optionalCalls are nil where the library lacks them.
+type optionalCalls struct {
 	graphicsProc func(uintptr, *uint32, *processInfo) status
+	memoryV2     func(uintptr, *memoryInfoV2) status
+	utilization  func(uintptr, *utilizationInfo) status
 }

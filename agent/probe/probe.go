@@ -83,8 +83,10 @@ type Sample struct {
 	Used  proto.Bytes
 	Free  proto.Bytes
 	Total proto.Bytes
+	// Reserved is the driver's own part of Used.
+	Reserved proto.Bytes
 	// Processes are those that hold memory on the card, ours and others', with
-	// the ids that NVML gives (inside a pid namespace they may be unknown here).
+	// the ids that NVML gives (inside a pid namespace they may be unknown here, or left out).
 	Processes []Process
 }
 
@@ -93,6 +95,8 @@ type Sample struct {
 type Process struct {
 	PID  int
 	Used *proto.Bytes
+	// Graphics says that it draws, as a desktop's programs do. It may compute too.
+	Graphics bool
 }
 
 // Silent is the error of a driver that hangs: what was asked of it for so long

@@ -1,0 +1,42 @@
+package probe
+
+import "github.com/oomfleet/oomfleet/proto"
+
+// Others is who uses the card besides the agent.
+type Others struct {
+	// Jobs are the listed processes that compute.
+	Jobs []Job
+	// Desktop is what the other listed processes hold: those that draw, and an MPS server.
+	Desktop proto.Bytes
+	// Unlisted is what is in use beyond the driver's part and the listed processes.
+	Unlisted proto.Bytes
+	// Utilization is how busy the card is, in percent. It is read only between the agent's runs.
+	Utilization int
+	// DuringRun says that a run of the agent's was on the card, and may have been mistaken for another process.
+	DuringRun bool
+}
+
+// Job is a process of somebody else that computes on the card.
+type Job struct {
+	Process
+	// Name is that of its program; empty if unknown.
+	Name string
+}
+
+// Unlisted returns the memory in use that neither the driver nor a listed process accounts for.
+// In a container, NVML leaves out the processes of the host and of other containers.
+func (s Sample) Unlisted() proto.Bytes {
+	rest := s.Used - s.Reserved
+	for _, p := range s.Processes {
+		rest -= p.Held()
+	}
+	return max(0, rest)
+}
+
+// Held returns what the process holds, or 0 if NVML does not tell.
+func (p Process) Held() proto.Bytes {
+	if p.Used == nil {
+		return 0
+	}
+	return *p.Used
+}
