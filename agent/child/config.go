@@ -39,8 +39,11 @@ type Config struct {
 	// Virtual says that Extra and Meter are those of a virtual GPU. Results are then
 	// simulated and have no timings, and the runner checks no values.
 	Virtual bool
-	Timing  Timing
-	Log     *slog.Logger
+	// Shared prepares for Prober.Others, which needs Meter and WorkDir. The runner then keeps
+	// nothing on the card between runs.
+	Shared bool
+	Timing Timing
+	Log    *slog.Logger
 }
 
 // Validate reports everything that is missing, at once.
@@ -54,6 +57,9 @@ func (c Config) Validate() error {
 	}
 	if len(c.Commands) > 0 && c.WorkDir == "" {
 		errs = append(errs, errors.New("commands, and no work folder"))
+	}
+	if c.Shared && (c.Meter == nil || c.WorkDir == "") {
+		errs = append(errs, errors.New("a shared card needs a meter and a work folder"))
 	}
 	if c.Log == nil {
 		errs = append(errs, errors.New("no logger"))

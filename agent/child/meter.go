@@ -2,6 +2,7 @@ package child
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -74,9 +75,7 @@ func newSampler(meter Meter, guard int, timing Timing) *sampler {
 	for _, p := range sample.Processes {
 		if !isBelow(p.PID, guard) {
 			s.strangers[p.PID] = true
-			if p.Used != nil {
-				s.beforeSum += *p.Used
-			}
+			s.beforeSum += p.Held()
 		}
 	}
 	return s
@@ -132,7 +131,7 @@ func (s *sampler) add(seen *sampled, sample probe.Sample, pid int, own map[int]b
 	var sum proto.Bytes
 	var untold []proto.Bytes
 	for _, p := range sample.Processes {
-		used := *cmp.Or(p.Used, new(proto.Bytes))
+		used := p.Held()
 		if ofRun(p) && p.Used != nil && (seen.ownPeak == nil || used > *seen.ownPeak) {
 			seen.ownPeak = &used
 		}
@@ -206,6 +205,43 @@ func (s *sampler) finish(e *proto.Evidence) {
 	}
 	if e.Meters.ProcessPeak == nil && s.started {
 		noteMissing(&e.Meters, "process_peak_bytes", errors.New("neither the driver nor the job reported how much GPU memory the process used"))
+	}
+}
+
+const (
+	// unlistedNoise is the most unlisted memory that is nobody's. An empty card has a few MiB in
+	// use beyond the driver's part, and each process adds about 10 MiB more than it is charged.
+	unlistedNoise = 96 * proto.MiB
+	// releaseTime is how long the driver may take to free the memory of a process that has exited.
+	releaseTime = 2 * time.Second
+)
+
+// countUnlisted adds the neighbours that NVML does not list, as in a container, to the evidence
+// of a run that has ended. It compares the card before and after the run: in between, unlisted
+// memory may be the run's own, like managed memory or that of an MPS client.
+func (s *sampler) countUnlisted(ctx context.Context, e *proto.Evidence) {
+	if s == nil || s.before == nil {
+		return
+	}
+	after, err := s.meter.Sample()
+	for deadline := time.Now().Add(releaseTime); err == nil && after.Used > s.before.Used+unlistedNoise && time.Now().Before(deadline); {
+		select {
+		case <-ctx.Done():
+			deadline = time.Time{}
+		case <-time.After(s.timing.Sample):
+			after, err = s.meter.Sample()
+		}
+	}
+	unsized := func(p probe.Process) bool { return p.Used == nil } // its memory would count twice
+	if err != nil || slices.ContainsFunc(s.before.Processes, unsized) || slices.ContainsFunc(after.Processes, unsized) {
+		return
+	}
+	low, high := min(s.before.Unlisted(), after.Unlisted()), max(s.before.Unlisted(), after.Unlisted())
+	if high > unlistedNoise {
+		e.Neighbours++
+	}
+	if high-low > unlistedNoise {
+		e.NeighbourMoved += high - low
 	}
 }
 

@@ -25,6 +25,16 @@ func (p *timeoutMeter) Identify() (probe.Identity, error) { return callWithin(p,
 // Sample implements Meter.
 func (p *timeoutMeter) Sample() (probe.Sample, error) { return callWithin(p, p.meter.Sample) }
 
+// utilization is 0 for a meter that does not tell.
+func (p *timeoutMeter) utilization() int {
+	meter, ok := p.meter.(interface{ Utilization() int })
+	if !ok {
+		return 0
+	}
+	percent, _ := callWithin(p, func() (int, error) { return meter.Utilization(), nil }) // the next sample tells of a hang
+	return percent
+}
+
 func callWithin[T any](p *timeoutMeter, call func() (T, error)) (T, error) {
 	type answer struct {
 		value T

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,8 @@ var ErrClosed = errors.New("prober is closed")
 // is one sentence that says what to do. What a run itself did wrong is evidence.
 type Prober struct {
 	cfg Config
+	// shared is nil unless Config.Shared is set.
+	shared *sharedCard
 	// busy holds the right to use what follows; capacity 1.
 	busy chan struct{}
 	tree *tree
@@ -44,13 +47,23 @@ func New(cfg Config) (*Prober, error) {
 		return nil, fmt.Errorf("prober: %w", err)
 	}
 	cfg.Timing = cfg.Timing.withDefaults()
+	meter := withTimeout(cfg.Meter, cfg.Timing.Meter)
 	if cfg.Meter != nil {
-		cfg.Meter = withTimeout(cfg.Meter, cfg.Timing.Meter)
+		cfg.Meter = meter
+	}
+	var shared *sharedCard
+	if cfg.Shared {
+		report, err := filepath.Abs(filepath.Join(cfg.WorkDir, "outside-allocator")) // a command runs elsewhere
+		if err != nil {
+			return nil, fmt.Errorf("prober: %w", err)
+		}
+		shared = &sharedCard{meter: meter, report: report}
+		cfg.Extra = append(slices.Clip(cfg.Extra), runner.SharedOption+report)
 	}
 	if cfg.Virtual {
 		cfg.Extra = append(slices.Clip(cfg.Extra), runner.VirtualOption)
 	}
-	return &Prober{cfg: cfg, busy: make(chan struct{}, 1)}, nil
+	return &Prober{cfg: cfg, shared: shared, busy: make(chan struct{}, 1)}, nil
 }
 
 func (p *Prober) acquire(ctx context.Context) error {

@@ -59,9 +59,19 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	if p.cfg.Meter != nil {
 		r.sampler = newSampler(p.cfg.Meter, p.tree.cmd.Process.Pid, p.cfg.Timing)
 	}
+	if p.shared != nil && !p.tree.hello.Simulated {
+		defer p.shared.beginRun(p.tree.cmd.Process.Pid, task.Cell.QuotaKind)()
+	}
 
 	err = r.drive(ctx)
+	if err != nil && ctx.Err() != nil { // kill at once: another process may need the memory
+		r.sampler.stop()
+		return probe.Observation{}, cmp.Or(p.kill(), err)
+	}
 	r.sampler.finish(&r.seen.Evidence)
+	if err == nil {
+		r.sampler.countUnlisted(ctx, &r.seen.Evidence)
+	}
 	if kills, err := oomKills(); err == nil && killsErr == nil {
 		r.seen.Evidence.HostOOMKills = kills - killsBefore
 	} else {

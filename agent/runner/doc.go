@@ -80,6 +80,11 @@ import (
 // VirtualOption is the environment entry that tells the Python runner that its GPU is virtual.
 const VirtualOption = "OOMFLEET_VIRTUAL_AGENT=1"
 
+// SharedOption, followed by a path, is the environment entry that tells the Python runner that
+// other processes may need its GPU. It then stops its MPS server after each run, and a run
+// keeps writing to that file how many bytes of the GPU are in use outside its allocator.
+const SharedOption = "OOMFLEET_SHARED_GPU="
+
 //go:embed runner.py
 var script string
 

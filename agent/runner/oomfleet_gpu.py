@@ -1,8 +1,12 @@
 # What runner.py and recorder.py share: NVML, the memory fraction and the allocator's counters.
 # InlineShared puts this text in the place of their import of it, so that each ships as one file.
 
+import contextlib
 import ctypes
 import os
+import threading
+import time
+from collections.abc import Callable
 from typing import Any
 
 # The counters that a run reports, and their names in torch.cuda.memory_stats.
@@ -82,6 +86,32 @@ def list_cards() -> "dict[str, Card]":
 def driver_version() -> str:
     lib, text = load_nvml(), ctypes.create_string_buffer(96)
     return text.value.decode() if lib is not None and lib.nvmlSystemGetDriverVersion(text, len(text)) == 0 else ""
+
+
+# Set by an agent that works only while its GPU is idle: the file for report_to_agent.
+SHARED_GPU_REPORT = os.environ.get("OOMFLEET_SHARED_GPU", "")
+
+
+def report_to_agent(cuda: Any, read_used: "Callable[[], int | None]") -> None:
+    """Keeps telling an agent that shares its GPU how much of it is in use outside this process's allocator. Where NVML does not
+    list our processes, that is how the agent sees another one arrive. Call it only with the native allocator."""
+
+    def read_reserved() -> "list[int]":
+        stats = cuda.memory_stats(0) if cuda.is_initialized() else {}
+        return [stats.get(key, 0) for key in ("reserved_bytes.all.current", "reserved_bytes.all.allocated")]
+
+    def report() -> None:
+        while True:
+            time.sleep(0.1)
+            with contextlib.suppress(Exception):  # the run must not notice; the agent looks again when it has ended
+                before, used, after = read_reserved(), read_used(), read_reserved()
+                if used is not None and before == after and after[0] > 0:
+                    with open(SHARED_GPU_REPORT + ".new", "w", encoding="ascii") as file:
+                        file.write(str(used - after[0]))
+                    os.replace(SHARED_GPU_REPORT + ".new", SHARED_GPU_REPORT)
+
+    if SHARED_GPU_REPORT:
+        threading.Thread(target=report, daemon=True).start()
 
 
 class RaisedOOMs:

@@ -29,7 +29,7 @@ import traceback
 import warnings
 from typing import Any
 
-from oomfleet_gpu import Card, RaisedOOMs, cap_fraction, read_counters
+from oomfleet_gpu import SHARED_GPU_REPORT, Card, RaisedOOMs, cap_fraction, read_counters, report_to_agent
 
 PROTOCOL = 1
 EVENTS_FD = int(os.environ.get("OOMFLEET_EVENTS_FD", "3"))
@@ -469,6 +469,8 @@ def guarded_run(request, run, torch, began):
     torch.zeros(0, device=run.device)  # makes the context; zero bytes never reach the allocator
     torch.cuda.synchronize()
     run.phase("start")
+    if torch.cuda.get_allocator_backend() == "native":
+        report_to_agent(torch.cuda, run._card.used)
     if request.get("record") and torch.cuda.get_allocator_backend() == "native":  # any other raises an error here
         torch.cuda.memory._record_memory_history(enabled="all", context=None, stacks="python", max_entries=MAX_TRACE_ENTRIES)
     if request.get("quota_kind") == "allocator" and request.get("quota_bytes"):
@@ -633,6 +635,7 @@ class Mps:
         subprocess.run(["nvidia-cuda-mps-control"], input=b"quit\n", env=self._own(), timeout=30, check=False,
                        stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         shutil.rmtree(self.folder, ignore_errors=True)
+        self.folder = None
 
 
 # --- the warm parent ----------------------------------------------------------------------------------------------
@@ -748,6 +751,8 @@ class Parent:
             os.killpg(self.ballast_pid, signal.SIGKILL)
             os.waitpid(self.ballast_pid, 0)
             self.ballast_pid = None
+        if SHARED_GPU_REPORT:
+            self.mps.stop()
         if status is not None and os.WIFSIGNALED(status):
             emit("exited", id=self.run_id, signal=signal.Signals(os.WTERMSIG(status)).name)
         else:
