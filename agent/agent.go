@@ -68,7 +68,13 @@ type Config struct {
 	LookAgain time.Duration
 	// IdleTimeout drains an agent that has had no task for so long; 0 is never.
 	IdleTimeout time.Duration
+	// ResumeAfter is how long no other process must have used the GPU before an agent
+	// with Deps.Neighbours works again; 0 is DefaultResumeAfter.
+	ResumeAfter time.Duration
 }
+
+// DefaultResumeAfter is longer than the usual gap between two jobs, in which the second one imports its libraries.
+const DefaultResumeAfter = 30 * time.Second
 
 // Validate returns every problem of c at once.
 func (c Config) Validate() error {
@@ -76,7 +82,7 @@ func (c Config) Validate() error {
 	if c.WorkDir == "" {
 		errs = append(errs, errors.New("an agent needs a work folder of its own: name one with --work-dir"))
 	}
-	if c.Presence < 0 || c.Pause < 0 || c.LongestPause < 0 || c.LookAgain < 0 || c.IdleTimeout < 0 {
+	if c.Presence < 0 || c.Pause < 0 || c.LongestPause < 0 || c.LookAgain < 0 || c.IdleTimeout < 0 || c.ResumeAfter < 0 {
 		errs = append(errs, errors.New("an agent's timeouts cannot be negative"))
 	}
 	return errors.Join(errs...)
@@ -87,6 +93,7 @@ func (c Config) withDefaults() Config {
 	c.Pause = cmp.Or(c.Pause, 5*time.Second)
 	c.LongestPause = cmp.Or(c.LongestPause, 5*time.Minute)
 	c.LookAgain = cmp.Or(c.LookAgain, time.Minute)
+	c.ResumeAfter = cmp.Or(c.ResumeAfter, DefaultResumeAfter)
 	return c
 }
 
@@ -97,6 +104,8 @@ type Deps struct {
 	Traces  Traces
 	Log     *slog.Logger
 	Metrics prometheus.Registerer
+	// Neighbours, if not nil, makes the agent work only while no other process uses the card.
+	Neighbours Neighbours
 }
 
 // Agent works for one card. Run is called once.
@@ -111,15 +120,16 @@ type Agent struct {
 	drain   drain
 	idle    idleTimer
 	orders  orders
-	// reported are the runs whose result is with the queue while their task
-	// still lies there: when it comes it is acked, once, and not run again.
-	// Only Run's own goroutine uses it.
-	reported map[run]bool
-	card     cardState // likewise Run's own
+	sharing sharing
+	loopState
 }
 
-// cardState is what the agent remembers of its card from one task to the next.
-type cardState struct {
+// loopState is what the agent remembers from one task to the next. Only Run's own
+// goroutine uses it.
+type loopState struct {
+	// reported are the runs whose result is with the queue while their task
+	// still lies there: when it comes it is acked, once, and not run again.
+	reported map[run]bool
 	// suspect says that the last run was a fault of the agent's own, and the card
 	// has passed no check since.
 	suspect bool
@@ -151,8 +161,10 @@ func New(cfg Config, deps Deps) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Agent{cfg: cfg.withDefaults(), deps: deps, log: deps.Log, metrics: m, outbox: box, self: newPresence(),
-		drain: drain{wake: make(chan struct{}, 1)}, reported: map[run]bool{}}, nil
+	cfg = cfg.withDefaults()
+	return &Agent{cfg: cfg, deps: deps, log: deps.Log, metrics: m, outbox: box, self: newPresence(),
+		drain: drain{wake: make(chan struct{}, 1)}, loopState: loopState{reported: map[run]bool{}},
+		sharing: sharing{turn: make(chan struct{}, 1), occupancy: occupancy{resumeAfter: cfg.ResumeAfter}}}, nil
 }
 
 // Ready is closed when the agent has announced itself for the first time.

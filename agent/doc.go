@@ -16,5 +16,8 @@
 // Coordinators may also send a task to this very GPU, which goes before the queue's
 // tasks, or set the agent aside from the queue for a while (orders).
 //
+// An agent that shares its GPU watches who else uses it (sharing.go, busy.go), ends
+// its run for them, and waits until they have gone.
+//
 // Start reading at Agent.Run (loop.go), then Agent.work.
 package agent

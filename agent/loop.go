@@ -35,10 +35,11 @@ func (a *Agent) Run(ctx context.Context) error {
 		return err
 	}
 	a.self.set(a.info(seen))
-	a.card.read = true
+	a.read = true
 	ctx, cancel := context.WithCancel(ctx)
 	idle, takeNoMore := context.WithCancel(ctx) // ends with ctx, and when there is to be no more work
 	defer cancel()
+	defer a.watchNeighbours(ctx)()
 	defer inBackground(ctx, a.announce)()
 	defer inBackground(ctx, func(ctx context.Context) { a.awaitDrain(ctx, takeNoMore, cancel) })()
 	a.idle.start(a)
@@ -67,7 +68,7 @@ func (a *Agent) loop(ctx, idle context.Context, seen probe.Description) error {
 			return err
 		default:
 			a.quarantine(idle, err, faults.Next())
-			a.card.read = false
+			a.read = false
 		}
 	}
 	return nil
@@ -119,17 +120,18 @@ func wait(ctx context.Context, d time.Duration) {
 // No check is made at the start, which is to be fast: a new agent on a broken
 // card costs one attempt.
 func (a *Agent) clear(ctx context.Context) error {
-	if !a.card.suspect {
+	if !a.suspect {
 		return nil
 	}
-	err := a.deps.Prober.Check(ctx)
+	var err error
+	ended := a.useGPU(ctx, proto.Task{}, func(ctx context.Context) { err = a.deps.Prober.Check(ctx) })
 	switch {
-	case ctx.Err() != nil:
+	case ended != nil:
 		return nil
 	case err != nil:
 		return fmt.Errorf("the GPU failed its health check: %w", err)
 	}
-	a.card.suspect = false
+	a.suspect = false
 	a.log.Info("the GPU passed its health check")
 	return nil
 }
@@ -137,7 +139,7 @@ func (a *Agent) clear(ctx context.Context) error {
 // look reads the card, unless that was done for the last task, and announces what
 // has changed.
 func (a *Agent) look(ctx context.Context, seen *probe.Description) error {
-	if a.card.read {
+	if a.read {
 		return nil
 	}
 	now, err := a.describe(ctx)
@@ -162,18 +164,21 @@ func (a *Agent) once(ctx, idle context.Context, seen *probe.Description) error {
 	if err := a.look(ctx, seen); err != nil {
 		return err
 	}
-	if err := a.clear(idle); err != nil {
-		return err
-	}
-	if idle.Err() != nil {
-		return nil
-	}
 	waiting, cancel := a.orders.untilChange(idle)
 	defer cancel()
+	if a.orders.isGPUBusy() {
+		a.self.state(proto.AgentIdle, "", "") // announced as waiting
+		a.read = false
+		wait(waiting, a.cfg.LookAgain)
+		return nil
+	}
+	if err := a.clear(idle); err != nil || a.suspect || waiting.Err() != nil {
+		return err
+	}
 	if task, ok := a.orders.takeDirectRun(); ok {
 		return a.runDirect(ctx, task, *seen)
 	}
-	a.card.read = false // it may change while the agent waits
+	a.read = false // it may change while the agent waits
 	if aside, left := a.orders.aside(); left > 0 && !aside.OwnTorch {
 		a.self.state(proto.AgentWaiting, aside.Reason, "")
 		wait(waiting, left)

@@ -19,7 +19,7 @@ const (
 )
 
 // orders holds what decides the agent's next step besides the work queue: the runs that
-// coordinators sent to this very GPU, and whether they set it aside.
+// coordinators sent to this very GPU, whether they set it aside, and whether another process uses it.
 type orders struct {
 	mu      sync.Mutex // guards the rest
 	waiting []directRun
@@ -27,6 +27,7 @@ type orders struct {
 	taken      []run
 	setAside   proto.SetAside
 	asideUntil time.Time
+	gpuBusy    bool
 	// interrupt ends the context of untilChange; nil before the first.
 	interrupt context.CancelFunc
 }
@@ -112,6 +113,27 @@ func (o *orders) forget(this run) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.taken = slices.DeleteFunc(o.taken, func(r run) bool { return r == this })
+}
+
+// setGPUBusy notes whether another process uses the GPU, and reports whether that has changed.
+// Meanwhile only the newest direct run is kept; coordinators repeat the others if they still want them.
+func (o *orders) setGPUBusy(busy bool) (changed bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if busy {
+		o.waiting = o.waiting[max(0, len(o.waiting)-1):]
+	}
+	changed, o.gpuBusy = o.gpuBusy != busy, busy
+	if changed {
+		o.changedLocked()
+	}
+	return changed
+}
+
+func (o *orders) isGPUBusy() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.gpuBusy
 }
 
 // aside returns the order that sets the agent aside, and for how long it still holds.

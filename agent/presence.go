@@ -16,6 +16,8 @@ type presence struct {
 	mu       sync.Mutex // guards the rest
 	info     proto.AgentInfo
 	draining bool
+	// gpuBusy says who else uses the GPU, while the agent waits for that to end.
+	gpuBusy string
 }
 
 func newPresence() *presence {
@@ -45,10 +47,25 @@ func (p *presence) change(f func(*proto.AgentInfo)) {
 // drain lets every state from now on be that of draining.
 func (p *presence) drain() { p.change(func(*proto.AgentInfo) { p.draining = true }) }
 
+// waitForGPU makes an agent without a task announce that it waits, until the reason is "". A
+// reason that only changes goes out with the next renewal: it has an amount, which may change often.
+func (p *presence) waitForGPU(reason string) {
+	p.mu.Lock()
+	toggled := (p.gpuBusy == "") != (reason == "")
+	p.gpuBusy = reason
+	p.mu.Unlock()
+	if toggled {
+		p.change(func(*proto.AgentInfo) {})
+	}
+}
+
 func (p *presence) now() proto.AgentInfo {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	info := p.info
+	if p.gpuBusy != "" && (info.State == proto.AgentIdle || info.State == proto.AgentWaiting) {
+		info.State, info.Reason = proto.AgentWaiting, p.gpuBusy
+	}
 	if p.draining {
 		info.State = proto.AgentDraining
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -99,16 +100,12 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 	case err != nil:
 		return ending{delay: a.cfg.Pause, fault: err}
 	case !fresh.Equal(on):
-		a.card.read = false
+		a.read = false
 		return ending{} // the next round registers the new stack
 	}
-	a.card.read = true
-	running, end := context.WithCancelCause(ctx)
-	a.running.Store(&current{task, end})
-	seen, err := a.observe(running, task, on)
-	ended := context.Cause(running)
-	a.running.Store(nil)
-	end(nil)
+	a.read = true
+	var seen probe.Observation
+	ended := a.useGPU(ctx, task, func(ctx context.Context) { seen, err = a.observe(ctx, task, on) })
 	if err != nil {
 		seen.Evidence.Fault = err.Error()
 	}
@@ -116,12 +113,7 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 	p := entry{Result: a.result(task, on, seen)}
 	if verdict := p.Result.Outcome.Verdict(); ended != nil && verdict != proto.VerdictPass && verdict != proto.VerdictFail {
 		// Whatever ended the agent, or the task, may have ended the run too.
-		if errors.Is(ended, errCancelled) {
-			a.metrics.cancelled.Inc()
-			return ending{delivered: true}
-		}
-		log.Info("agent is stopping, task handed back to the queue")
-		return ending{}
+		return a.interrupted(log, ended)
 	}
 	if len(seen.Events) > 0 && task.Keeps(p.Result.Outcome, p.Result.Evidence.Meters) {
 		p.events, p.meta = seen.Events, metaOf(task, on, seen.Evidence)
@@ -134,10 +126,25 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 		return ending{delay: a.cfg.Pause, fault: err}
 	}
 	if r.Outcome == proto.OutcomeAgentFault {
-		a.card.suspect = true
+		a.suspect = true
 		return ending{delivered: true, fault: errors.New(r.Why)}
 	}
 	return ending{delivered: true}
+}
+
+// interrupted is the ending of a run that was ended from outside. It gives no result, and so costs no attempt.
+func (a *Agent) interrupted(log *slog.Logger, cause error) ending {
+	switch {
+	case errors.Is(cause, errCancelled):
+		a.metrics.cancelled.Inc()
+		return ending{delivered: true}
+	case errors.Is(cause, errYield):
+		log.Info("run ended for another process, task handed back")
+		a.self.state(proto.AgentIdle, "", "") // now: starting a new runner takes a while
+	default:
+		log.Info("agent is stopping, task handed back to the queue")
+	}
+	return ending{}
 }
 
 // observe runs the task, unless this agent cannot enforce its quota.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/agent"
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
@@ -30,6 +31,14 @@ With --virtual --gpu NAME it needs no GPU, but a C compiler and a CUDA build of 
 Jobs allocate as on that card and compute nothing. Results are marked simulated and have
 no timings. It runs only the commands of --command; what they save is rubbish.
 
+With --only-when-idle it shares the GPU. When another process appears, the agent ends its
+run and frees its memory within 2 s, and the task goes back without costing an attempt.
+A job that needs that memory sooner can still fail, above all beside a device quota, which
+fills the card. Any computing process counts as busy, but a desktop's steady use of up to
+2 GiB does not. In a container the driver hides other processes, so the agent goes by the
+card's used memory: up to 1 GiB counts as a desktop if the GPU is not computing, and if it
+was there at the start or has been steady for 5 minutes.
+
 On SIGTERM or Ctrl-C the agent takes no more work and waits up to --drain-time for the
 current run. Then it stops the run, requeues the task and exits with 0.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -42,6 +51,9 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 			}
 			if f.SimOdd, err = parseOddities(oddities, f.Sim); err != nil {
 				return err
+			}
+			if cmd.Flags().Changed("resume-after") && (!f.OnlyWhenIdle || f.ResumeAfter <= 0) {
+				return exitcode.Usagef("--resume-after needs --only-when-idle and a time above zero, like 2m")
 			}
 			fleet, err := cli.ReadProtected(f.Config)
 			if err != nil {
@@ -71,6 +83,10 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 	fl.StringArrayVar(&f.SimArgs, "sim-arg", nil, "argument for the simulated runner; may be repeated (tests)")
 	fl.DurationVar(&f.Drain, "drain-time", 20*time.Second, "how long to wait for the current run after SIGTERM or Ctrl-C")
 	fl.DurationVar(&f.Idle, "idle-timeout", 0, "exit with 0 after this long without a task, like 5m; useful in a batch job (default: never)")
+	fl.BoolVar(&f.OnlyWhenIdle, "only-when-idle", false, "work only while no other process uses the GPU")
+	fl.DurationVar(&f.ResumeAfter, "resume-after", agent.DefaultResumeAfter, "with --only-when-idle: how long the GPU must be idle before work resumes")
+	fl.StringVar(&f.SimNeighbour, "sim-neighbour", "", "file that says what another process holds of the simulated GPU (tests)")
+	fl.MarkHidden("sim-neighbour")
 	fl.BoolVar(&f.Child, "child", false, "")
 	fl.MarkHidden("child")
 	fl.MarkHidden("sim-arg")

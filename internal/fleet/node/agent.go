@@ -43,10 +43,16 @@ type SimOptions struct {
 	SimCard   int
 	SimOdd    sim.Oddities
 	SimArgs   []string
+	// SimNeighbour is sim.Meter.Neighbour.
+	SimNeighbour string
 }
 
-// AgentTimes say when an agent ends.
-type AgentTimes struct{ Drain, Idle time.Duration }
+// AgentTimes say when an agent works, and when it ends.
+type AgentTimes struct {
+	Drain, Idle  time.Duration
+	OnlyWhenIdle bool
+	ResumeAfter  time.Duration
+}
 
 // GPUOptions are those of an agent on a real or a virtual card.
 type GPUOptions struct {
@@ -90,6 +96,10 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 		return err
 	}
 	defer func() { err = errors.Join(err, prober.Close()) }()
+	certificates, err := WatchCertificates(fleet, nil, a.Events)
+	if err != nil {
+		return err
+	}
 	host, _ := os.Hostname() // shown only; an agent without a name is one all the same
 	store, err := OpenTraces(ctx, fleet.Traces, "agent "+host+" "+f.WorkDir)
 	if err != nil {
@@ -103,8 +113,12 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 	}
 	defer q.Close()
 	reg := NewMetrics()
-	service, err := agent.New(agent.Config{WorkDir: f.WorkDir, Host: cmp.Or(f.Host, host), PID: os.Getpid(), Version: a.Version, IdleTimeout: f.Idle},
-		agent.Deps{Queue: q, Prober: prober, Traces: store, Log: log, Metrics: reg})
+	deps := agent.Deps{Queue: q, Prober: prober, Traces: store, Log: log, Metrics: reg}
+	if f.OnlyWhenIdle {
+		deps.Neighbours = prober
+	}
+	service, err := agent.New(agent.Config{WorkDir: f.WorkDir, Host: cmp.Or(f.Host, host), PID: os.Getpid(), Version: a.Version,
+		IdleTimeout: f.Idle, ResumeAfter: f.ResumeAfter}, deps)
 	if err != nil {
 		return err
 	}
@@ -117,19 +131,8 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 	}
 	// The parts outlive ctx: they end with the service, which ends drained.
 	return runAll(context.WithoutCancel(ctx),
-		func(parts context.Context) error {
-			parts, end := context.WithCancel(parts)
-			defer end()
-			defer context.AfterFunc(ctx, func() {
-				select {
-				case <-service.Ready():
-					service.Drain("its process received a stop signal", f.Drain)
-				default: // it has nothing to finish
-					end()
-				}
-			})()
-			return service.Run(parts)
-		},
+		runUntilDrained(ctx, service, f.Drain),
+		certificates.Run,
 		func(ctx context.Context) error {
 			return ServeHTTP(ctx, listener, MetricsHandler(promhttp.HandlerFor(reg, promhttp.HandlerOpts{})))
 		},
@@ -148,6 +151,23 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 	)
 }
 
+// runUntilDrained returns the part that runs an agent, and drains it when signalled ends.
+func runUntilDrained(signalled context.Context, service *agent.Agent, within time.Duration) func(context.Context) error {
+	return func(ctx context.Context) error {
+		ctx, end := context.WithCancel(ctx)
+		defer end()
+		defer context.AfterFunc(signalled, func() {
+			select {
+			case <-service.Ready():
+				service.Drain("its process received a stop signal", within)
+			default: // it has nothing to finish
+				end()
+			}
+		})()
+		return service.Run(ctx)
+	}
+}
+
 // proberConfig says which runner to start: this binary's simulated GPU, or
 // Python on a real or a virtual card.
 func proberConfig(ctx context.Context, fleet *config.Fleet, f AgentOptions, log *slog.Logger) (child.Config, func(), error) {
@@ -155,7 +175,8 @@ func proberConfig(ctx context.Context, fleet *config.Fleet, f AgentOptions, log 
 	if err != nil {
 		return child.Config{}, nil, fmt.Errorf("find the fleetctl executable: %w", err)
 	}
-	cfg := child.Config{Guard: []string{self, "internal", "guard"}, Environ: os.Environ(), Log: log}
+	cfg := child.Config{Guard: []string{self, "internal", "guard"}, Environ: os.Environ(), Log: log,
+		WorkDir: f.WorkDir, Shared: f.OnlyWhenIdle}
 	if f.Virtual.Name != "" {
 		remove, err := useVirtualGPU(ctx, &cfg, f)
 		return cfg, remove, err
@@ -171,6 +192,9 @@ func proberConfig(ctx context.Context, fleet *config.Fleet, f AgentOptions, log 
 		}
 		card := sim.Config{Driver: driver.Driver, ContextOffset: offset, Card: f.SimCard, Odd: f.SimOdd}
 		cfg.Command = append([]string{self, "internal", "simrunner"}, append(card.Flags(), f.SimArgs...)...)
+		if f.OnlyWhenIdle || f.SimOdd.Display > 0 || f.SimNeighbour != "" {
+			cfg.Meter = sim.Meter{Config: card, Neighbour: f.SimNeighbour}
+		}
 		return cfg, func() {}, nil
 	}
 	if cfg.Commands, err = agentCommands(fleet, f); err != nil {
@@ -184,7 +208,7 @@ func proberConfig(ctx context.Context, fleet *config.Fleet, f AgentOptions, log 
 		card.Close()
 		return cfg, nil, err
 	}
-	cfg.Meter, cfg.WorkDir = card, f.WorkDir
+	cfg.Meter = card
 	// The runner sees this card alone, as device 0.
 	cfg.Extra = []string{"CUDA_VISIBLE_DEVICES=" + id.UUID, "OOMFLEET_CARD=" + id.UUID, "OOMFLEET_WORKLOADS=" + f.PythonPath}
 	if f.PythonPath != "" {

@@ -60,7 +60,7 @@ func useVirtualGPU(ctx context.Context, cfg *child.Config, f AgentOptions) (remo
 		"LD_LIBRARY_PATH=" + os.Getenv("LD_LIBRARY_PATH"), "PYTHONPATH=" + cmp.Or(f.PythonPath, os.Getenv("PYTHONPATH"))}
 	cfg.Extra = append(gpu.Environ(own), "CUDA_VISIBLE_DEVICES=0")
 	cfg.Meter = &virtualMeter{gpu: gpu, card: f.Virtual, uuid: virtualUUID(f.WorkDir), log: cfg.Log}
-	cfg.Virtual, cfg.WorkDir = true, f.WorkDir
+	cfg.Virtual = true
 	return remove, nil
 }
 
