@@ -28,6 +28,19 @@ type Acknowledgement struct {
 	By string `json:"by,omitempty" doc:"The name of the operator's token."`
 	// At is the time of the log entry.
 	At time.Time `json:"at" doc:"When the rollout was acknowledged."`
+	// Seen has the sweep's rollouts as they stood then. One that gets worse opens again.
+	Seen []Severity `json:"seen,omitempty" doc:"What each rollout of the sweep asked for when it was acknowledged."`
+}
+
+// Severity is how much the report on a rollout to one GPU model and driver asks of an operator.
+type Severity struct {
+	GPU       string    `json:"gpu"`
+	Driver    string    `json:"driver"`
+	Action    string    `json:"action" doc:"none, change or unknown."`
+	Lost      int       `json:"lost,omitempty" doc:"How many cells no longer run."`
+	Changes   int       `json:"changes,omitempty" doc:"How many caps, reserves and formulas must change."`
+	Bytes     Bytes     `json:"new_bytes,omitempty" doc:"The sum of the new caps and reserves."`
+	Different []AgentID `json:"different,omitempty" doc:"The GPUs that differ from the others."`
 }
 
 // RolloutPolicy is the rollout section of a matrix file.
@@ -37,11 +50,11 @@ type RolloutPolicy struct {
 	MaxPerDay int `json:"max_per_day"`
 	// Margin is the difference that does not matter, Confidence the rate at
 	// which verdicts should hold.
-	Margin     Bytes   `json:"margin_bytes"`
+	Margin     Bytes   `json:"margin_bytes" doc:"Differences up to this size count as the same."`
 	Confidence float64 `json:"confidence"`
 	// Repeats is how many more recordings a cell gets of which a comparison
 	// says that it needs more; 0 is none.
-	Repeats int `json:"repeats,omitempty"`
+	Repeats int `json:"repeats,omitempty" doc:"How many more recordings a cell gets if a comparison needs more."`
 }
 
 // TriggerKind says why a sweep was submitted by no person, or beside a matrix.

@@ -64,13 +64,14 @@ func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 	if d.Rollouts, err = client.Rollouts(r.Context()); err != nil {
 		return nil, err
 	}
-	for _, name := range []string{"after", "before", "after_driver", "before_driver"} {
+	for _, name := range []string{"after", "before", "after_gpu", "before_gpu", "after_driver", "before_driver"} {
 		if v := r.URL.Query().Get(name); v != "" {
 			d.Asked.Set(name, v)
 		}
 	}
 	if newest := d.Rollouts.Rollouts; len(d.Asked) == 0 && len(newest) > 0 {
-		d.Asked = url.Values{"after": {string(newest[0].Sweep.ID)}, "before": {string(newest[0].Before)}, "before_driver": {newest[0].BeforeDriver}}
+		d.Asked = url.Values{"after": {string(newest[0].Sweep.ID)}, "before": {string(newest[0].Before)}, "before_driver": {newest[0].BeforeDriver},
+			"before_gpu": {newest[0].BeforeGPU}, "after_gpu": {newest[0].GPU}, "after_driver": {newest[0].Driver}}
 	}
 	if d.Asked.Get("after") == "" {
 		if err := d.choose(r, client); err != nil {
@@ -91,7 +92,7 @@ func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 	}
 	table := found.Report.Table()
 	d.Found, d.Header = &found, table[0]
-	for i, l := range found.Report.Limits {
+	for i, l := range found.Report.Rows() {
 		d.Rows = append(d.Rows, limitRow{l, table[i+1]})
 	}
 	return d, nil

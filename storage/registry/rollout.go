@@ -2,6 +2,7 @@ package registry
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -40,7 +41,8 @@ func (m *Machine) setVerdictLocked(cmd *SetVerdict) Reply {
 	return Reply{Accepted: true}
 }
 
-// Acknowledge closes the rollout of a sweep. The registry fills in the time.
+// Acknowledge closes the rollout of a sweep. The registry fills in the time. The same again changes
+// nothing, and one that has seen another conclusion takes the place of the earlier one.
 type Acknowledge struct {
 	ID              proto.MatrixID        `json:"id"`
 	Acknowledgement proto.Acknowledgement `json:"acknowledgement"`
@@ -55,7 +57,7 @@ func (m *Machine) acknowledgeLocked(cmd *Acknowledge) Reply {
 	if known.Rollout != nil {
 		rollout = *known.Rollout
 	}
-	if rollout.Acknowledged != nil {
+	if rollout.Acknowledged != nil && reflect.DeepEqual(rollout.Acknowledged.Seen, cmd.Acknowledgement.Seen) {
 		return Reply{}
 	}
 	rollout.Acknowledged = new(cmd.Acknowledgement)

@@ -22,13 +22,18 @@ func listNames(names []string) string {
 
 // describeLosses adds which jobs fail with their old settings to the lines on those that no longer run.
 func describeLosses(r Report, lines []string) []string {
-	var caps, reserves []string
+	var caps, reserves, aboveCard []string
 	for _, l := range r.Limits {
+		if l.outgrowsCard() {
+			continue
+		}
 		if l.CapFails {
 			caps = append(caps, l.Cell)
 		}
-		if l.ChangeReserve {
+		if l.ChangeReserve && l.After.Reserve > l.Before.Reserve {
 			reserves = append(reserves, l.Cell)
+		} else if l.ChangeReserve {
+			aboveCard = append(aboveCard, l.Cell)
 		}
 	}
 	if len(caps) > 0 {
@@ -36,6 +41,9 @@ func describeLosses(r Report, lines []string) []string {
 	}
 	if len(reserves) > 0 {
 		lines = append(lines, "These can take more of the card than their old reserve: "+listNames(reserves)+".")
+	}
+	if len(aboveCard) > 0 {
+		lines = append(lines, "The old reserve is more than the new card has, so a scheduler cannot place these until it is lowered: "+listNames(aboveCard)+".")
 	}
 	if len(lines) == 0 && len(r.Limits) > 0 {
 		lines = append(lines, "No compared cell runs out of memory under its old cap.")
@@ -45,12 +53,16 @@ func describeLosses(r Report, lines []string) []string {
 
 func describeFormulas(checks []FormulaCheck) (lines []string) {
 	for _, f := range checks {
-		if len(f.TooLow) == 0 {
-			lines = append(lines, fmt.Sprintf("The old stack's %s formula still covers the %s compared. Sizes between them were not checked.", f.Target, plural(f.Cells, "cell")))
-			continue
+		if len(f.TooLow) > 0 {
+			lines = append(lines, fmt.Sprintf("The old stack's %s formula is too low for %d of %s, by up to %s MiB: %s. Use the new stack's formula.",
+				f.Target, len(f.TooLow), plural(f.Cells, "cell"), inMiB(f.Shortfall), listNames(f.TooLow)))
 		}
-		lines = append(lines, fmt.Sprintf("The old stack's %s formula is too low for %d of %s, by up to %s MiB: %s. Use the new stack's formula.",
-			f.Target, len(f.TooLow), plural(f.Cells, "cell"), inMiB(f.Shortfall), listNames(f.TooLow)))
+		if len(f.AboveCard) > 0 {
+			lines = append(lines, fmt.Sprintf("The old stack's %s formula gives more than the new card has for %s. Use the new stack's formula.", f.Target, listNames(f.AboveCard)))
+		}
+		if len(f.TooLow)+len(f.AboveCard) == 0 {
+			lines = append(lines, fmt.Sprintf("The old stack's %s formula still covers the %s compared. Sizes between them were not checked.", f.Target, plural(f.Cells, "cell")))
+		}
 	}
 	return lines
 }
@@ -59,13 +71,20 @@ func (l Limit) countsJobs() bool {
 	return l.Before.Card > 0 && l.After.Card > 0 && l.Before.Reserve > 0 && l.After.Reserve > 0
 }
 
+// capacity has sentences on what the new stack holds less and more of.
+type capacity struct {
+	losses, gains []string
+	// shorter is a clause on the first longest input that falls.
+	shorter string
+}
+
 // describeCapacity compares what the two cards hold: memory, jobs at once, and the longest input.
-func describeCapacity(r Report, before, after side, groups [][]pair) (losses, gains []string) {
+func describeCapacity(r Report, before, after side, groups [][]pair) (c capacity) {
 	add := func(gain bool, format string, args ...any) {
 		if gain {
-			gains = append(gains, fmt.Sprintf(format, args...))
+			c.gains = append(c.gains, fmt.Sprintf(format, args...))
 		} else {
-			losses = append(losses, fmt.Sprintf(format, args...))
+			c.losses = append(c.losses, fmt.Sprintf(format, args...))
 		}
 	}
 	counted := slices.DeleteFunc(slices.Clone(r.Limits), func(l Limit) bool { return !l.countsJobs() })
@@ -84,6 +103,9 @@ func describeCapacity(r Report, before, after side, groups [][]pair) (losses, ga
 				settings := strings.TrimPrefix(l.Cell, fmt.Sprintf("L%d ", p.before.SeqLen))
 				add(to >= from, "The longest input at %s goes from %s to %s.", settings, aText, bText)
 				estimated = estimated || strings.Contains(aText+bText, "about")
+				if b < a && to < from && c.shorter == "" {
+					c.shorter = fmt.Sprintf("the longest input of %s with batch size %d falls from %s to %s", p.after.Workload.Name, p.after.Batch, aText, bText)
+				}
 			}
 		}
 		if estimated {
@@ -101,7 +123,7 @@ func describeCapacity(r Report, before, after side, groups [][]pair) (losses, ga
 			add(more, "Jobs per card %s: %s.", map[bool]string{true: "rise", false: "fall"}[more], listNames(names))
 		}
 	}
-	return losses, gains
+	return c
 }
 
 // longestCompared returns the longest cell of a group's smallest batch size that has limits.
@@ -138,5 +160,8 @@ func (s side) longest(c proto.CellReport, size Size, old formulaIndex) (length i
 		return 0, ""
 	}
 	unit := max(1, int(math.Pow10(int(math.Log10(float64(length)))-1))) // two significant digits
+	if length/unit*unit < c.SeqLen && size.Reserve <= size.Card {       // an estimate must not fall below what was measured
+		return c.SeqLen, fmt.Sprint(c.SeqLen)
+	}
 	return length, fmt.Sprint("about ", length/unit*unit)
 }

@@ -72,7 +72,9 @@ func decide(name string, before, after Size, kind proto.QuotaKind) Limit {
 	if before.Reserve == 0 || after.Reserve == 0 {
 		return l
 	}
-	l.ChangeReserve = after.Reserve-before.Reserve > spare
+	// A scheduler cannot place a job whose reserve is larger than the card.
+	aboveCard := after.Card > 0 && before.Reserve > after.Card && after.Reserve <= after.Card
+	l.ChangeReserve = aboveCard || after.Reserve-before.Reserve > spare
 	// PyTorch's cache can fill the whole cap, so an old cap that is too generous can overflow the reserve.
 	if after.Reserve+keptCap-after.Cap > l.reserve()+spare || l.ChangeReserve && keptCap > after.Cap {
 		l.ChangeCap = true
@@ -92,6 +94,9 @@ func (l Limit) reserve() proto.Bytes {
 func (l Limit) outgrowsCard() bool {
 	return l.After.Card > 0 && l.After.Reserve > l.After.Card && (l.Before.Card == 0 || l.Before.Reserve <= l.Before.Card)
 }
+
+// runs reports whether the job can run on the new stack.
+func (l Limit) runs() bool { return l.After.Boundary > 0 && !l.outgrowsCard() }
 
 // formulaIndex holds the formulas of one side by their group.
 type formulaIndex map[key][]proto.Coefficients
@@ -127,18 +132,27 @@ type FormulaCheck struct {
 	// TooLow names the cells that need more than the formula gives, and Shortfall is the largest difference.
 	TooLow    []string    `json:"too_low"`
 	Shortfall proto.Bytes `json:"shortfall_bytes"`
+	// AboveCard names the cells that fit the new card, although the formula gives more than the card has.
+	AboveCard []string `json:"above_card,omitempty" doc:"The cells that fit the later card, but for which the formula gives more than that card has."`
 }
 
 // checkFormulas compares the old formulas with the new boundaries. A reserve must hold the old
 // formula's cap too, because PyTorch may fill that cap.
-func checkFormulas(d *Document, old formulaIndex, pairs []pair) []FormulaCheck {
+func checkFormulas(d *Document, old formulaIndex, pairs []pair, limits []Limit) []FormulaCheck {
+	running := map[proto.CellID]Size{}
+	for _, l := range limits {
+		if l.runs() {
+			running[l.ID] = l.After
+		}
+	}
 	checks := []FormulaCheck{}
 	for _, target := range []string{proto.TargetCap, proto.TargetReserve} {
 		check := FormulaCheck{Target: target, TooLow: []string{}}
 		for i, p := range pairs {
 			c, job := p.after, d.Cells[i].Job
 			formula, ok := old.find(target, c)
-			if !ok || job == nil {
+			size, runs := running[c.ID]
+			if !ok || job == nil || !runs {
 				continue
 			}
 			need := job.NeedAfter
@@ -153,6 +167,9 @@ func checkFormulas(d *Document, old formulaIndex, pairs []pair) []FormulaCheck {
 			check.Cells++
 			if short := need - formula.Bytes(c.SeqLen, c.Batch); short > 0 {
 				check.TooLow, check.Shortfall = append(check.TooLow, nameOf(c)), max(check.Shortfall, short)
+			}
+			if size.Card > 0 && size.Reserve <= size.Card && formula.Bytes(c.SeqLen, c.Batch) > size.Card {
+				check.AboveCard = append(check.AboveCard, nameOf(c))
 			}
 		}
 		if check.Cells > 0 {

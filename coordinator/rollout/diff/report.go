@@ -32,8 +32,12 @@ const (
 type Report struct {
 	Lead
 	// Limits has the cells with a boundary on both sides. Those that must change come first.
-	Limits   []Limit        `json:"limits"`
+	Limits []Limit `json:"limits"`
+	// Lost has the cells that had a boundary, and failed on the new stack.
+	Lost     []Limit        `json:"lost,omitempty" doc:"The cells that ran on the earlier stack and failed on the later one."`
 	Formulas []FormulaCheck `json:"formulas"`
+	// Nodes is nil unless a fleet was asked, and knows GPUs of the new stack's model.
+	Nodes *Nodes `json:"nodes,omitempty" doc:"How many nodes are upgraded, checked and different."`
 	// Notes explain the table of limits.
 	Notes    []string  `json:"notes"`
 	Sections []Section `json:"sections"`
@@ -45,42 +49,79 @@ type Section struct {
 	Lines []string `json:"lines"`
 }
 
-// findings are the cells that have a result on one side only, or on neither.
+// findings are what the conclusion needs beside the report's limits.
 type findings struct {
-	// lost and gained name the cells that run only on the old or the new stack. whyLost has a sentence for each lost one.
-	lost, gained, whyLost []string
-	unchecked, failedBoth int
+	// lost are the cells that run only on the old stack, and whyLost has a sentence for each.
+	lost    []proto.CellReport
+	whyLost []string
+	// gained names the cells that run only on the new stack.
+	gained []string
+	// pairs counts the cells of both sides, and shared those where both have one and the same measurement.
+	pairs, shared, unchecked, failedBoth int
+	// place names the new stack, and shorter says which longest input falls, if one does.
+	place, shorter string
+	// noisy is set if the statistics have no verdict.
+	noisy bool
+}
+
+func (f *findings) lose(c proto.CellReport, why string) {
+	f.lost = append(f.lost, c)
+	f.whyLost = append(f.whyLost, fmt.Sprintf("%s no longer runs: %s.", nameOf(c), strings.TrimSuffix(why, ".")))
 }
 
 // writeReport fills in d.Report. groups are in the order of d.Cells.
 func (d *Document) writeReport(before, after side, groups [][]pair) {
-	r := Report{Limits: []Limit{}, Formulas: checkFormulas(d, before.formulas(), slices.Concat(groups...))}
-	r.Forecast, r.Change = isForecast(before, after), DescribeChange(d.Short().From, d.Short().To)
-	var found findings
-	lose := func(name, why string) {
-		found.lost = append(found.lost, name)
-		found.whyLost = append(found.whyLost, fmt.Sprintf("%s no longer runs: %s.", name, strings.TrimSuffix(why, ".")))
+	from, to := d.Short().From, d.Short().To
+	r := Report{Lead: Lead{Change: DescribeChange(from, to), Forecast: isForecast(before, after)}, Limits: []Limit{}}
+	if !r.Forecast {
+		r.Nodes = CountNodes(after.Agents, after.origin, from, to)
 	}
+	found := r.addLimits(before, after, groups)
+	r.Formulas = checkFormulas(d, before.formulas(), slices.Concat(groups...), r.Limits)
 	for _, u := range d.Unpaired {
 		if u.Only == "before" {
 			found.unchecked++
 		}
 	}
+	capacity := describeCapacity(r, before, after, groups)
+	found.place, found.shorter, found.noisy = describePlace(d.Before, d.After), capacity.shorter, d.Verdict == proto.VerdictNeedMore
+	r.conclude(found)
+	r.Notes = listNotes(r, before, after)
+	if len(found.gained) > 0 {
+		capacity.gains = append(capacity.gains, "These failed before, and run now: "+listNames(found.gained)+".")
+	}
+	d.Jobs.Sentences = slices.Concat(describeLosses(r, found.whyLost), capacity.losses, d.Jobs.Sentences)
+	r.Sections = slices.DeleteFunc([]Section{
+		{"Nodes", r.Nodes.describe(to.GPU)},
+		{"What no longer fits", d.Jobs.Sentences},
+		{"Pinned formulas", describeFormulas(r.Formulas)},
+		{"What you gain", capacity.gains},
+		{"Hosts and dates", []string{before.describe("Before"), after.describe("After")}},
+	}, func(s Section) bool { return len(s.Lines) == 0 })
+	d.Report = r
+}
+
+// addLimits fills in r.Limits and r.Lost, and returns what it found of the other cells.
+func (r *Report) addLimits(before, after side, groups [][]pair) (found findings) {
 	anyGroup := outsideOf(slices.Concat(groups...))
 	for _, pairs := range groups {
 		outside := outsideOf(pairs)
 		outside = [2]proto.Bytes{cmp.Or(outside[0], anyGroup[0]), cmp.Or(outside[1], anyGroup[1])}
 		for _, p := range pairs {
+			found.pairs++
 			switch had, has := p.before.Boundary.Boundary > 0, p.after.Boundary.Boundary > 0; {
+			case before.Torch == "" && p.sharesMeasurement():
+				found.shared++
 			case had && has:
-				l := decide(nameOf(p.before), before.size(p.before, outside[0]), after.size(p.after, outside[1]), d.Basis.QuotaKind)
+				l := decide(nameOf(p.before), before.size(p.before, outside[0]), after.size(p.after, outside[1]), after.kind)
 				l.ID = p.after.ID
 				r.Limits = append(r.Limits, l)
 				if l.outgrowsCard() {
-					lose(l.Cell, fmt.Sprintf("its reserve of %s MiB is more than the card's %s MiB", inMiB(l.After.Reserve), inMiB(l.After.Card)))
+					found.lose(p.after, fmt.Sprintf("its reserve of %s MiB is more than the card's %s MiB", inMiB(l.After.Reserve), inMiB(l.After.Card)))
 				}
 			case had && p.after.State == proto.CellFailed:
-				lose(nameOf(p.after), p.after.Reason)
+				r.Lost = append(r.Lost, Limit{Cell: nameOf(p.before), ID: p.after.ID, Before: before.size(p.before, outside[0])})
+				found.lose(p.after, cmp.Or(p.after.Reason, "it failed"))
 			case has && p.before.State == proto.CellFailed:
 				found.gained = append(found.gained, nameOf(p.after))
 			case p.before.State == proto.CellFailed && p.after.State == proto.CellFailed:
@@ -91,24 +132,13 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 		}
 	}
 	slices.SortStableFunc(r.Limits, func(a, b Limit) int { return b.urgency() - a.urgency() })
-	r.conclude(found, d.Verdict == proto.VerdictNeedMore)
-	r.Notes = listNotes(r, before, after)
-	losses, gains := describeCapacity(r, before, after, groups)
-	if len(found.gained) > 0 {
-		gains = append(gains, "These failed before, and run now: "+listNames(found.gained)+".")
-	}
-	d.Jobs.Sentences = slices.Concat(describeLosses(r, found.whyLost), losses, d.Jobs.Sentences)
-	r.Sections = slices.DeleteFunc([]Section{
-		{"What no longer fits", d.Jobs.Sentences},
-		{"Pinned formulas", describeFormulas(r.Formulas)},
-		{"What you gain", gains},
-		{"Hosts and dates", []string{before.describe("Before"), after.describe("After")}},
-	}, func(s Section) bool { return len(s.Lines) == 0 })
-	d.Report = r
+	return found
 }
 
 func (l Limit) urgency() int {
 	switch {
+	case l.outgrowsCard():
+		return 3
 	case l.CapFails:
 		return 2
 	case l.ChangeCap || l.ChangeReserve:
@@ -144,86 +174,10 @@ func ShortGPU(name string) string {
 
 func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 
-// conclude sets the conclusion and the action. noisy is set if the statistics have no verdict.
-func (r *Report) conclude(found findings, noisy bool) {
-	var steps, remarks []string
-	if len(found.lost) > 0 {
-		steps = append(steps, "keep "+listNames(found.lost)+" off the new stack")
-	}
-	caps := func(l Limit) (bool, proto.Bytes, proto.Bytes) { return l.ChangeCap, l.Before.Cap, l.After.Cap }
-	reserves := func(l Limit) (bool, proto.Bytes, proto.Bytes) {
-		return l.ChangeReserve, l.Before.Reserve, l.After.Reserve
-	}
-	capSteps := slices.Concat(r.describeStep("raise", "cap", 1, caps), r.describeStep("lower", "cap", -1, caps))
-	reserveSteps := r.describeStep("raise", "reserve", 1, reserves)
-	steps = slices.Concat(steps, capSteps, reserveSteps)
-	if slices.ContainsFunc(r.Formulas, func(f FormulaCheck) bool { return len(f.TooLow) > 0 }) {
-		steps = append(steps, "pull the new formulas where tools use the old ones")
-	}
-	unknown := slices.ContainsFunc(r.Limits, func(l Limit) bool { return l.Before.Reserve == 0 || l.After.Reserve == 0 })
-	switch {
-	case unknown:
-		remarks = append(remarks, "Reserves without recordings could not be checked.")
-	case len(capSteps) > 0 && len(reserveSteps) == 0:
-		remarks = append(remarks, "The reserves can stay.")
-	case len(capSteps) == 0 && len(reserveSteps) > 0:
-		remarks = append(remarks, "The caps can stay.")
-	}
-	if found.unchecked > 0 {
-		remarks = append(remarks, plural(found.unchecked, "cell")+" could not be checked.")
-	}
-	if found.failedBoth > 0 {
-		remarks = append(remarks, plural(found.failedBoth, "cell")+" failed on both stacks.")
-	}
-	switch {
-	case len(steps) > 0:
-		r.Action, r.Conclusion = ActionChange, strings.Join(steps, "; ")+"."
-	case len(r.Limits) == 0:
-		r.Action, r.Conclusion, remarks = ActionUnknown, "not known: no cell has a boundary on both stacks.", nil
-	case len(remarks) > 0:
-		r.Action, r.Conclusion = ActionUnknown, "nothing to do so far."
-	case noisy:
-		r.Action, r.Conclusion = ActionUnknown, "nothing to do so far, but more runs are needed to be sure."
-	default:
-		r.Action, r.Conclusion = ActionNone, "nothing to do: every cap and reserve can stay."
-	}
-	if slices.ContainsFunc(r.Limits, func(l Limit) bool {
-		return l.countsJobs() && l.After.Card < l.Before.Card && l.After.JobsPerCard < l.Before.JobsPerCard
-	}) {
-		remarks = append(remarks, "The new card is smaller, and holds fewer jobs.")
-	}
-	if r.Forecast {
-		r.Conclusion = "forecast: " + r.Conclusion
-	}
-	r.Conclusion = capitalize(strings.Join(append([]string{r.Conclusion}, remarks...), " "))
-}
+// Rows returns the cells of the table: the lost ones, and then the limits.
+func (r Report) Rows() []Limit { return slices.Concat(r.Lost, r.Limits) }
 
-// describeStep returns a step like "raise 2 of 6 caps by 8 to 22 MiB (L256 B4 from 592 to 600 MiB)", or
-// none. sign is 1 for the amounts that grow, and -1 for those that shrink.
-func (r *Report) describeStep(verb, noun string, sign proto.Bytes, amounts func(Limit) (change bool, from, to proto.Bytes)) []string {
-	var by []proto.Bytes
-	var cell, example string
-	for _, l := range r.Limits {
-		if change, from, to := amounts(l); change && sign*(to-from) > 0 {
-			if by = append(by, sign*(to-from)); len(by) == 1 {
-				cell, example = l.Cell, fmt.Sprintf("from %s to %s MiB", inMiB(from), inMiB(to))
-			}
-		}
-	}
-	which := fmt.Sprintf("%d of %d", len(by), len(r.Limits))
-	switch len(by) {
-	case 0:
-		return nil
-	case 1:
-		return []string{fmt.Sprintf("%s the %s of %s %s", verb, noun, cell, example)}
-	case len(r.Limits):
-		which = fmt.Sprintf("all %d", len(by))
-	}
-	amount := fromTo(inMiB(slices.Min(by)), inMiB(slices.Max(by)))
-	return []string{fmt.Sprintf("%s %s %ss by %s MiB (%s %s)", verb, which, noun, amount, cell, example)}
-}
-
-// Table returns the limits as text, with a header row.
+// Table returns the Rows as text, with a header row.
 func (r Report) Table() [][]string {
 	setting := func(change bool, from, to proto.Bytes) string {
 		switch {
@@ -239,13 +193,20 @@ func (r Report) Table() [][]string {
 		return "keep " + inMiB(from)
 	}
 	rows := [][]string{{"Cell", "Cap, MiB", "Reserve, MiB", "Boundary, MiB", "Jobs per card"}}
-	for _, l := range r.Limits {
-		a, b, jobs := l.Before, l.After, "not known"
-		if l.countsJobs() {
+	for _, l := range r.Rows() {
+		a, b := l.Before, l.After
+		limit, reserve := setting(l.ChangeCap, a.Cap, b.Cap), setting(l.ChangeReserve, a.Reserve, b.Reserve)
+		boundary, jobs := fromTo(inMiB(a.Boundary), inMiB(b.Boundary)), "not known"
+		if l.countsJobs() || !l.runs() && a.JobsPerCard > 0 {
 			jobs = fromTo(fmt.Sprint(a.JobsPerCard), fmt.Sprint(b.JobsPerCard))
 		}
-		rows = append(rows, []string{l.Cell, setting(l.ChangeCap, a.Cap, b.Cap), setting(l.ChangeReserve, a.Reserve, b.Reserve),
-			fromTo(inMiB(a.Boundary), inMiB(b.Boundary)), jobs})
+		switch {
+		case b.Boundary == 0:
+			limit, reserve, boundary = "fails", "fails", "was "+inMiB(a.Boundary)
+		case l.outgrowsCard():
+			limit, reserve = "does not fit", "does not fit ("+inMiB(b.Reserve)+")"
+		}
+		rows = append(rows, []string{l.Cell, limit, reserve, boundary, jobs})
 	}
 	return rows
 }
@@ -278,7 +239,7 @@ func (s side) describe(when string) string {
 		text += " of " + date.UTC().Format(time.DateOnly+" 15:04 MST")
 	}
 	if len(s.Hosts) > 0 {
-		text += ", on " + strings.Join(s.Hosts, ", ")
+		text += ", on " + listNames(s.Hosts)
 	}
 	return text + "."
 }

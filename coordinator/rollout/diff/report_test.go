@@ -42,7 +42,7 @@ func TestConclusions(t *testing.T) {
 			}
 		}, ActionChange, "Lower all 4 caps by 100 to 102 MiB (L128 B1 from 8390 to 8290 MiB). The reserves can stay."},
 		"a cell fails": {600 * mib, func(cells []proto.CellReport) { cells[3].State, cells[3].Boundary = proto.CellFailed, proto.Boundary{} }, ActionChange,
-			"Keep L320 B1 off the new stack."},
+			"Keep esmfold off driver 590 at length 320 with batch size 1 (L320 B1)."},
 		"a cell was cancelled": {600 * mib, func(cells []proto.CellReport) {
 			cells[3].State, cells[3].Boundary = proto.CellCancelled, proto.Boundary{}
 		}, ActionUnknown, "Nothing to do so far. 1 cell could not be checked."},
@@ -129,7 +129,7 @@ func TestForecast(t *testing.T) {
 		t.Error("a virtual card was the baseline of a real one")
 	}
 	each(&after, func(c *proto.CellReport) { c.GPU = "NVIDIA GeForce RTX 3070" })
-	if d, _ := Sweeps(before, after, Options{}); !strings.HasPrefix(d.Report.Conclusion, "Forecast: keep L128 B1, L192 B1, L256 B1, L320 B1 off the new stack") {
+	if d, _ := Sweeps(before, after, Options{}); !strings.HasPrefix(d.Report.Conclusion, "Forecast: keep esmfold off the RTX 3070 at length 128 with batch size 1 (L128 B1) and in 3 more cells.") {
 		t.Errorf("on a card that is too small: %s", d.Report.Conclusion)
 	}
 }

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -20,11 +22,13 @@ func refuse(format string, args ...any) error {
 }
 
 // Side is one of two sweeps: its status document and, where it has several
-// drivers, the one that is meant.
+// GPU models or drivers, the one that is meant.
 type Side struct {
 	// Name is what people call it: a sweep's id, or a file.
 	Name   string
 	Report proto.Report
+	// GPU may be a short name, like H200.
+	GPU    string
 	Driver string
 	// Torch chooses the recordings of one torch among those of the same cells;
 	// empty is all. A cell's boundary is then left out: it is not told apart by
@@ -36,6 +40,8 @@ type Side struct {
 	Longest  func(proto.CellReport) int
 	Hosts    []string
 	Finished time.Time
+	// Agents are all GPUs that the fleet knows, online or not.
+	Agents []proto.AgentInfo
 }
 
 // key is what pairs a cell with one of another stack.
@@ -63,27 +69,9 @@ type side struct {
 // anything that must not be mixed.
 func check(s Side) (side, error) {
 	out := side{Side: s, cells: map[key]proto.CellReport{}}
-	if s.Report.State == "running" {
-		c := s.Report.Counts
-		return out, refuse("%s has not finished yet (%d of %d cells); wait for it with: fleetctl matrix status %s --wait", s.Name, c.Settled(), c.Total, s.Name)
-	}
-	stacks := map[[2]string]bool{}
-	var chosen []proto.CellReport
-	for _, c := range s.Report.Cells {
-		if s.Driver == "" || c.Driver == s.Driver {
-			stacks[[2]string{c.GPU, c.Driver}] = true
-			chosen = append(chosen, c)
-		}
-	}
-	switch {
-	case len(s.Report.Cells) == 0:
-		return out, refuse("%s has no cells", s.Name)
-	case len(chosen) == 0:
-		return out, refuse("%s has no driver %s; it has %s", s.Name, s.Driver, strings.Join(Drivers(s.Report), ", "))
-	case len(stacks) > 1 && len(Drivers(s.Report)) > 1 && s.Driver == "":
-		return out, refuse("%s has cells of the drivers %s; name the ones to compare: --driver X --driver Y", s.Name, strings.Join(Drivers(s.Report), ", "))
-	case len(stacks) > 1:
-		return out, refuse("%s has cells of several GPU models", s.Name)
+	chosen, err := s.choose()
+	if err != nil {
+		return out, err
 	}
 	for _, c := range chosen {
 		if err := out.take(c); err != nil {
@@ -96,6 +84,57 @@ func check(s Side) (side, error) {
 	first := chosen[0]
 	out.stack.Sweep, out.stack.GPU, out.stack.Driver = s.Report.Matrix, first.GPU, first.Driver
 	return out, nil
+}
+
+// choose returns the cells of the side's GPU model and driver.
+func (s Side) choose() ([]proto.CellReport, error) {
+	r, models := s.Report, GPUs(s.Report)
+	if s.GPU != "" {
+		r = OnGPU(r, s.GPU)
+	}
+	drivers := Drivers(r)
+	if s.Driver != "" {
+		r.Cells = slices.DeleteFunc(slices.Clone(r.Cells), func(c proto.CellReport) bool { return c.Driver != s.Driver })
+	}
+	// One model of a sweep can be compared while the others still run.
+	inWork := func(c proto.CellReport) bool {
+		return !settled(c.State) || c.State == proto.CellPredicted && c.Boundary.Boundary == 0
+	}
+	switch {
+	case r.State == "running" && (len(models) < 2 || slices.ContainsFunc(r.Cells, inWork)):
+		return nil, refuse("%s has not finished yet (%d of %d cells); wait for it with: fleetctl matrix status %s --wait", s.Name, r.Counts.Settled(), r.Counts.Total, s.Name)
+	case len(models) == 0:
+		return nil, refuse("%s has no cells", s.Name)
+	case len(drivers) == 0:
+		return nil, refuse("%s has no GPU %s; it has %s", s.Name, s.GPU, strings.Join(models, ", "))
+	case len(r.Cells) == 0:
+		return nil, refuse("%s has no driver %s; it has %s", s.Name, s.Driver, strings.Join(drivers, ", "))
+	case len(GPUs(r)) > 1:
+		return nil, refuse("%s has cells of several GPU models (%s); name the one to compare with --gpu", s.Name, strings.Join(GPUs(r), ", "))
+	case len(Drivers(r)) > 1:
+		return nil, refuse("%s has cells of the drivers %s; name the ones to compare: --driver X --driver Y", s.Name, strings.Join(drivers, ", "))
+	}
+	return r.Cells, nil
+}
+
+// GPUs are the GPU models of a report, sorted.
+func GPUs(r proto.Report) []string {
+	models := map[string]bool{}
+	for _, c := range r.Cells {
+		models[c.GPU] = true
+	}
+	return slices.Sorted(maps.Keys(models))
+}
+
+// OnGPU returns a report with only the cells of one GPU model, which may have a short name.
+func OnGPU(r proto.Report, gpu string) proto.Report {
+	models := GPUs(r)
+	if slices.Contains(models, gpu) {
+		models = []string{gpu}
+	}
+	models = slices.DeleteFunc(models, func(model string) bool { return !cards.SameGPU(gpu, model) })
+	r.Cells = slices.DeleteFunc(slices.Clone(r.Cells), func(c proto.CellReport) bool { return !slices.Contains(models, c.GPU) })
+	return r
 }
 
 // take adds a cell to a side.

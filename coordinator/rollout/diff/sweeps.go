@@ -127,6 +127,12 @@ func shared(confidence float64, groups [][]pair, basis *Basis) float64 {
 	return each
 }
 
+// sharesMeasurement reports whether both sides show the same runs. Those of two fleets differ at least in their times.
+func (p pair) sharesMeasurement() bool {
+	return p.before.ID != "" && p.before.ID == p.after.ID && p.before.Measurement == p.after.Measurement && p.before.GPUSeconds == p.after.GPUSeconds &&
+		p.before.Boundary.Boundary == p.after.Boundary.Boundary && slices.Equal(p.before.Recordings, p.after.Recordings)
+}
+
 // recorded reports whether both sides of a pair have recordings.
 func (p pair) recorded() bool { return len(points(p.before)) > 0 && len(points(p.after)) > 0 }
 
