@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -38,7 +39,7 @@ func (c *Coordinator) made(s *registry.Sweep) (SubmitReply, error) {
 	c.log.Info("duplicate request, returning the existing sweep", "sweep", s.ID)
 	reply := SubmitReply{Matrix: proto.MatrixRef{Name: s.Name, ID: s.ID}, Index: v.AppliedIndex}
 	for _, id := range s.Cells {
-		if v.Records.Get(registry.Key{Origin: s.Origin, Cell: id}).Settled != nil {
+		if v.RecordOf(s, id).Settled != nil {
 			reply.Settled++
 		} else {
 			reply.Known++
@@ -50,3 +51,20 @@ func (c *Coordinator) made(s *registry.Sweep) (SubmitReply, error) {
 func otherRequest(made *registry.Sweep) error {
 	return &RefusedError{Why: fmt.Sprintf("idempotency key %s was already used for a different sweep, %s: use a key for one request only", made.Request, made.ID)}
 }
+
+// Acknowledge closes the rollouts of a sweep, as they stand in seen. by is the name of the operator's token, if there
+// is one. It fails with a RefusedError and as Registry.Propose does; only the leader can do it.
+func (c *Coordinator) Acknowledge(ctx context.Context, id proto.MatrixID, by string, seen []proto.Severity) error {
+	reply, err := c.registry.Propose(ctx, registry.Command{Acknowledge: &registry.Acknowledge{ID: id, Acknowledgement: proto.Acknowledgement{By: by, Seen: seen}}})
+	if err != nil {
+		return fmt.Errorf("acknowledge %s: %w", id, err)
+	}
+	if reply.Refused != "" {
+		return &RefusedError{Why: reply.Refused}
+	}
+	c.log.Info("rollout acknowledged", "sweep", id)
+	return nil
+}
+
+// CountOpenRolloutsWith gives the metric of open rollouts its source; see rollout.CountOpen.
+func (c *Coordinator) CountOpenRolloutsWith(count rollout.CountOpen) { c.rollout.CountOpenWith(count) }

@@ -130,6 +130,13 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 		},
 		"CompareSweeps": func(ctx context.Context) error { return only(client.CompareSweeps(ctx, q("after=new"))) },
 		"Rollouts":      func(ctx context.Context) error { return only(client.Rollouts(ctx)) },
+		"Acknowledge": func(ctx context.Context) error { // this sweep was compared with none
+			_, err := client.Acknowledge(ctx, "all")
+			if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == api.CodeRefused {
+				return nil
+			}
+			return errors.Join(errors.New("it was not refused"), err)
+		},
 		"Repeat": func(ctx context.Context) error {
 			return only(client.Repeat(ctx, "all", api.Repetition{Cells: []proto.CellID{cell(64).ID()}, Repeats: 1}))
 		},

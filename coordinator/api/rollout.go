@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -13,7 +15,9 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Repeater records settled cells again; only the leader can.
@@ -39,6 +43,8 @@ type SweepComparison struct {
 type compareSweepsQuery struct {
 	After        string  `query:"after" required:"true" doc:"id of the newer sweep"`
 	Before       string  `query:"before" doc:"id of the baseline sweep; by default, the same cells on the older driver that most agents have"`
+	BeforeGPU    string  `query:"before_gpu" doc:"GPU model; by default that of the newer sweep, if the baseline has several"`
+	AfterGPU     string  `query:"after_gpu" doc:"GPU model; required if the sweep has several and before is given"`
 	BeforeDriver string  `query:"before_driver" doc:"driver version; required if the sweep has several"`
 	AfterDriver  string  `query:"after_driver" doc:"driver version; required if the sweep has several"`
 	Margin       int64   `query:"margin_bytes" minimum:"1" default:"16777216" doc:"largest difference in memory that counts as the same"`
@@ -47,15 +53,25 @@ type compareSweepsQuery struct {
 }
 
 func (s *server) registerRollout(h huma.API, quotas *adviser) {
-	r := &rollouts{adviser: quotas}
+	r := &rollouts{adviser: quotas, conclusions: map[rolloutKey]conclusion{}}
+	if keeper, ok := s.Sweeps.(rolloutKeeper); ok {
+		keeper.CountOpenRolloutsWith(r.countOpen)
+	}
 	huma.Register(h, huma.Operation{OperationID: "compare-sweeps", Method: http.MethodGet, Path: "/v1/compare", Summary: "Compare the memory use of two sweeps"},
 		func(ctx context.Context, q *compareSweepsQuery) (*body[SweepComparison], error) {
-			found, err := r.compare(ctx, *q, true)
+			found, err := r.compare(ctx, *q)
 			return &body[SweepComparison]{found}, err
 		})
-	huma.Register(h, huma.Operation{OperationID: "rollouts", Method: http.MethodGet, Path: "/v1/rollouts", Summary: "What to do after each rollout, and the policies that cannot start a sweep"},
+	huma.Register(h, huma.Operation{OperationID: "rollouts", Method: http.MethodGet, Path: "/v1/rollouts", Summary: "What to do after each rollout, the policies in force, and the sweeps that they cannot start"},
 		func(ctx context.Context, _ *struct{}) (*body[RolloutList], error) {
 			return &body[RolloutList]{r.list(ctx)}, nil
+		})
+	huma.Register(h, huma.Operation{OperationID: "acknowledge", Method: http.MethodPost, Path: "/v1/sweeps/{id}/acknowledge", Summary: "Close a sweep's rollout until its conclusion gets worse"},
+		func(ctx context.Context, in *struct {
+			ID string `path:"id"`
+		}) (*body[Acknowledged], error) {
+			reply, err := r.acknowledge(ctx, proto.MatrixID(in.ID))
+			return respond(s, reply, err)
 		})
 	huma.Register(h, huma.Operation{OperationID: "repeat", Method: http.MethodPost, Path: "/v1/sweeps/{id}/repeat", Summary: "Record finished cells again"},
 		func(ctx context.Context, in *struct {
@@ -72,12 +88,12 @@ func (s *server) registerRollout(h huma.API, quotas *adviser) {
 		})
 }
 
-// compare compares two sweeps. findLongest also searches for the longest input, which the conclusion does not need.
-func (r *rollouts) compare(ctx context.Context, q compareSweepsQuery, findLongest bool) (SweepComparison, error) {
+// compare compares two sweeps.
+func (r *rollouts) compare(ctx context.Context, q compareSweepsQuery) (SweepComparison, error) {
 	var refused error
 	found, err := answered(ctx, r.adviser, func(a quota.Adviser) (found SweepComparison, _ error) {
 		found.Position = Position(a.At)
-		found.Document, refused = compareSweeps(a, q, findLongest)
+		found.Document, refused = compareSweeps(a, q)
 		return found, nil
 	})
 	switch {
@@ -91,33 +107,63 @@ func (r *rollouts) compare(ctx context.Context, q compareSweepsQuery, findLonges
 	return found.Body, nil
 }
 
-func compareSweeps(a quota.Adviser, q compareSweepsQuery, findLongest bool) (diff.Document, error) {
-	v, agents := a.View, a.Agents()
+func compareSweeps(a quota.Adviser, q compareSweepsQuery) (diff.Document, error) {
+	if q.Before == "" {
+		if err := chooseBaseline(a.View, &q, a.Agents()); err != nil {
+			return diff.Document{}, err
+		}
+	}
+	after, err := fleetSide(a, proto.MatrixID(q.After), q.AfterGPU, q.AfterDriver)
+	if err != nil {
+		return diff.Document{}, err
+	}
+	if s := a.View.Sweeps[proto.MatrixID(q.Before)]; s != nil && q.BeforeGPU == "" {
+		q.BeforeGPU = sameModel(a.View.StacksOf(s), after)
+	}
+	before, err := fleetSide(a, proto.MatrixID(q.Before), q.BeforeGPU, q.BeforeDriver)
+	if err != nil {
+		return diff.Document{}, err
+	}
+	return diff.Sweeps(before, after, diff.Options{Margin: proto.Bytes(q.Margin), Confidence: q.Confidence, Card: proto.Bytes(q.Card)})
+}
+
+// sameModel returns the GPU model of a side if one of these stacks has it, and "" otherwise.
+func sameModel(stacks []registry.StackCells, side diff.Side) string {
+	if side.GPU != "" {
+		side.Report = diff.OnGPU(side.Report, side.GPU)
+	}
+	models := diff.GPUs(side.Report)
+	if len(models) == 1 && slices.ContainsFunc(stacks, func(on registry.StackCells) bool { return on.GPU == models[0] }) {
+		return models[0]
+	}
+	return ""
+}
+
+// chooseBaseline completes a query that names only the newer sweep.
+func chooseBaseline(v registry.View, q *compareSweepsQuery, agents []proto.AgentInfo) error {
 	after := v.Sweeps[proto.MatrixID(q.After)]
 	if after == nil {
-		return diff.Document{}, fmt.Errorf("compare %q: %w", q.After, coordinator.ErrUnknownSweep)
+		return fmt.Errorf("compare %q: %w", q.After, coordinator.ErrUnknownSweep)
 	}
-	if q.Before == "" {
-		before, driver, newer := rollout.BaseInService(v, after, agents)
-		if newer {
-			return diff.Document{}, fmt.Errorf("%w: all sweeps that finished before %s used newer drivers; name the sweep to compare it with", diff.ErrInput, q.After)
+	for _, c := range rollout.DefaultComparisons(v, after, agents) {
+		if (q.AfterGPU == "" || cards.SameGPU(q.AfterGPU, c.To.GPU)) && (q.AfterDriver == "" || q.AfterDriver == c.To.Driver) {
+			q.Before, q.BeforeGPU, q.BeforeDriver, q.AfterGPU, q.AfterDriver = string(c.Before), c.From.GPU, c.From.Driver, c.To.GPU, c.To.Driver
+			return nil
 		}
-		if before == nil {
-			return diff.Document{}, fmt.Errorf("%w: no sweep that finished before %s ran the same cells with another driver or torch version; name the sweep to compare it with", diff.ErrInput, q.After)
-		}
-		q.Before, q.BeforeDriver = string(before.ID), driver
-	}
-	before, ok := v.Report(proto.MatrixID(q.Before))
-	if !ok {
-		return diff.Document{}, fmt.Errorf("compare %q: %w", q.Before, coordinator.ErrUnknownSweep)
 	}
 	report, _ := v.Report(after.ID)
-	sides := []diff.Side{{Name: q.Before, Report: before, Driver: q.BeforeDriver}, {Name: q.After, Report: report, Driver: q.AfterDriver}}
-	for i := range sides {
-		askFleet(a, &sides[i], findLongest)
-		addHosts(v, &sides[i], agents)
+	_, _, newer := rollout.BaseInService(v, after, agents)
+	why := fmt.Sprintf("no sweep that finished before %s ran the same cells with another card, driver or torch version; name the sweep to compare it with", q.After)
+	switch {
+	case report.State == registry.SweepRunning:
+		why = fmt.Sprintf("%s has not finished yet (%d of %d cells); wait for it with: fleetctl matrix status %[1]s --wait", q.After, report.Counts.Settled(), report.Counts.Total)
+	case newer:
+		why = fmt.Sprintf("all sweeps that finished before %s used newer drivers; name the sweep to compare it with", q.After)
+	case len(diff.GPUs(report)) > 1:
+		why = fmt.Sprintf("no GPU model of %s has results from an earlier driver or torch version; to compare two of its models (%s), give --gpu twice",
+			q.After, strings.Join(diff.GPUs(report), ", "))
 	}
-	return diff.Sweeps(sides[0], sides[1], diff.Options{Margin: proto.Bytes(q.Margin), Confidence: q.Confidence, Card: proto.Bytes(q.Card)})
+	return fmt.Errorf("%w: %s", diff.ErrInput, why)
 }
 
 // CompareSweeps compares two sweeps; see compareSweepsQuery for the parameters.

@@ -2,95 +2,64 @@ package api
 
 import (
 	"cmp"
-	"context"
+	"fmt"
 	"maps"
-	"net/http"
+	"math"
 	"slices"
-	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
-	"github.com/oomfleet/oomfleet/internal/cache"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// RolloutList is the answer of the list of rollouts.
-type RolloutList struct {
-	Rollouts []RolloutSummary  `json:"rollouts"`
-	Blocked  []rollout.Blocked `json:"blocked"`
-	Position
+// fleetSide returns one side of a comparison, with what only the fleet knows of it.
+func fleetSide(a quota.Adviser, id proto.MatrixID, gpu, driver string) (diff.Side, error) {
+	sweep := a.View.Sweeps[id]
+	if sweep == nil {
+		return diff.Side{}, fmt.Errorf("compare %q: %w", id, coordinator.ErrUnknownSweep)
+	}
+	side := diff.Side{Name: string(id), GPU: gpu, Driver: driver, Agents: a.Agents()}
+	side.Report, _ = a.View.Report(id)
+	cells := side.Report.Cells
+	if gpu != "" {
+		cells = diff.OnGPU(side.Report, gpu).Cells
+	}
+	cells = slices.DeleteFunc(slices.Clone(cells), func(c proto.CellReport) bool { return driver != "" && c.Driver != driver })
+	if earlier, replaced := viewBeforeRemeasuring(a.View, sweep, cells); replaced {
+		a.View, a.Index = earlier, &quota.Index{}
+	}
+	askFleet(a, &side)
+	addHosts(a.View, &side, cells)
+	return side, nil
 }
 
-// RolloutSummary is the beginning of the report on one sweep.
-type RolloutSummary struct {
-	diff.Lead
-	Sweep        proto.MatrixRef `json:"sweep"`
-	Origin       proto.Origin    `json:"origin"`
-	Submitted    time.Time       `json:"submitted"`
-	Before       proto.MatrixID  `json:"before"`
-	BeforeDriver string          `json:"before_driver"`
-}
-
-// Rollouts lists the conclusions of all rollouts, the newest first, and the policies that cannot start a sweep.
-func (c *Client) Rollouts(ctx context.Context) (RolloutList, error) {
-	return ask[RolloutList](ctx, c, http.MethodGet, "/v1/rollouts", nil)
-}
-
-// rollouts keeps what the list of rollouts needs between requests.
-type rollouts struct {
-	*adviser
-	policies rollout.Policies
-	leads    cache.Cache[leadKey, diff.Lead]
-}
-
-// leadKey changes whenever a conclusion can: with the verdict, or with a new fit on one of its two stacks.
-type leadKey struct {
-	sweep            proto.MatrixID
-	verdict          proto.SweepVerdict
-	restored, fitted uint64
-}
-
-// listWithin bounds the time that one list spends on new conclusions. The next list continues the work.
-const listWithin = 15 * time.Second
-
-func (r *rollouts) list(ctx context.Context) RolloutList {
-	view, at := r.look()
-	out := RolloutList{Rollouts: []RolloutSummary{}, Blocked: r.policies.Blocked(view, r.onlineAgents(ctx), time.Now()), Position: at}
-	fitted := map[[2]string]uint64{}
-	for _, set := range view.Coefficients {
-		if len(set.Models) > 0 {
-			fitted[[2]string{set.Models[0].Group.GPU, set.Models[0].Group.Driver}] += set.Index
+// viewBeforeRemeasuring returns the view with the results and formulas that some cells of a sweep had until a
+// later sweep measured them again. replaced is false if none did.
+func viewBeforeRemeasuring(v registry.View, sweep *registry.Sweep, cells []proto.CellReport) (earlier registry.View, replaced bool) {
+	earlier, until := v, uint64(math.MaxUint64)
+	for _, c := range cells {
+		if record := v.RecordOf(sweep, c.ID); record.Replaced > 0 {
+			earlier.Records, until, replaced = earlier.Records.With(record), min(until, record.Replaced), true
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, listWithin)
-	defer cancel()
-	for _, s := range r.tally.SweepList(view) {
-		if s.Rollout == nil || s.Rollout.Verdict == nil || s.Rollout.Trigger != nil && s.Rollout.Trigger.Repeats > 0 {
-			continue
-		}
-		v := *s.Rollout.Verdict
-		key := leadKey{s.Matrix.ID, v, view.Restored, fitted[[2]string{v.From.GPU, v.From.Driver}] + fitted[[2]string{v.To.GPU, v.To.Driver}]}
-		lead, err := r.leads.Load(key, cache.Limit{Values: 4096, Weight: 4096}, func() (diff.Lead, int, error) {
-			if ctx.Err() != nil {
-				return diff.Lead{}, 0, ctx.Err()
+	if !replaced {
+		return v, false
+	}
+	earlier.Coefficients = map[registry.GroupKey]*registry.CoefficientSet{}
+	for key := range v.Coefficients {
+		for _, set := range v.Revisions(key) {
+			if set.Index < until {
+				earlier.Coefficients[key] = set
 			}
-			q := compareSweepsQuery{After: string(s.Matrix.ID), Before: string(v.Base), BeforeDriver: v.From.Driver, Margin: int64(v.Margin), Confidence: v.Confidence}
-			found, err := r.compare(ctx, q, false)
-			return found.Report.Lead, 1, err
-		})
-		if err != nil {
-			lead = diff.Lead{Change: diff.DescribeChange(v.From, v.To), Action: diff.ActionUnknown,
-				Conclusion: "No conclusion yet: run fleetctl matrix diff " + string(s.Matrix.ID)}
 		}
-		out.Rollouts = append(out.Rollouts, RolloutSummary{lead, s.Matrix, s.Origin, s.Submitted, v.Base, v.From.Driver})
 	}
-	return out
+	return earlier, true
 }
 
 // askFleet makes one side of a comparison use the same answers as /v1/quota.
-func askFleet(a quota.Adviser, side *diff.Side, findLongest bool) {
+func askFleet(a quota.Adviser, side *diff.Side) {
 	question := func(c proto.CellReport) quota.Question {
 		subject := quota.Subject{Workload: c.Workload.Name, Params: c.Workload.Params, GPU: c.GPU, Driver: c.Driver, ChunkSize: c.ChunkSize, Env: c.Env}
 		q := quota.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind, Origin: c.Origin, Torch: c.Torch}
@@ -108,9 +77,6 @@ func askFleet(a quota.Adviser, side *diff.Side, findLongest bool) {
 		return diff.Size{Cap: answer.AllocatorCap, Reserve: answer.Card, Card: answer.CardTotal, JobsPerCard: replicas.Replicas}, err == nil
 	}
 	side.Longest = func(c proto.CellReport) int {
-		if !findLongest {
-			return 0
-		}
 		if largest, err := a.FindLargest(question(c), 0); err == nil && largest.LimitedBy != "domain" {
 			return largest.Value
 		}
@@ -118,17 +84,13 @@ func askFleet(a quota.Adviser, side *diff.Side, findLongest bool) {
 	}
 }
 
-// addHosts adds where and when a side's cells ran. The registry stores only the ids of agents, so an agent
-// that is no longer online is named by its id.
-func addHosts(v registry.View, side *diff.Side, online []proto.AgentInfo) {
+// addHosts adds where and when a side's cells ran. An agent that the fleet has forgotten is named by its id.
+func addHosts(v registry.View, side *diff.Side, cells []proto.CellReport) {
 	hostOf, hosts := map[proto.AgentID]string{}, map[string]bool{}
-	for _, a := range online {
+	for _, a := range side.Agents {
 		hostOf[a.ID] = a.Host
 	}
-	for _, c := range side.Report.Cells {
-		if side.Driver != "" && c.Driver != side.Driver {
-			continue
-		}
+	for _, c := range cells {
 		for _, run := range v.Records.Get(registry.Key{Origin: c.Origin, Cell: c.ID}).Runs {
 			hosts[cmp.Or(hostOf[run.Agent], "agent "+string(run.Agent))] = true
 			if run.AppliedTime.After(side.Finished) {

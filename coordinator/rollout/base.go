@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -14,6 +15,10 @@ import (
 
 // hardware is the part of a stack that is part of a cell.
 type hardware struct{ gpu, driver, torch, cuda string }
+
+func (h hardware) stack() proto.Stack {
+	return proto.Stack{GPU: h.gpu, Driver: h.driver, Torch: h.torch, CUDA: h.cuda}
+}
 
 // cellsOf are a sweep's cells by what they have in common with cells of another
 // stack, for each stack of the sweep.
@@ -39,6 +44,23 @@ type bases struct {
 	agents   map[proto.Pool]int
 	restored uint64 // View.Restored: behind another one the same id may be another sweep
 	known    map[proto.MatrixID]map[hardware]map[proto.CellID]bool
+	tally    registry.Tally
+	// ordered are these sweeps in the order of their submission.
+	sweeps  map[proto.MatrixID]*registry.Sweep
+	ordered []*registry.Sweep
+}
+
+// inOrder is byIndex, sorted once for each set of sweeps.
+func (b *bases) inOrder(v registry.View) []*registry.Sweep {
+	if !registry.Same(b.sweeps, v.Sweeps) {
+		b.sweeps, b.ordered = v.Sweeps, byIndex(v)
+	}
+	return b.ordered
+}
+
+// settled reports whether nothing of a sweep is in work on a GPU model.
+func (b *bases) settled(v registry.View, s *registry.Sweep, gpu string) bool {
+	return !slices.ContainsFunc(b.tally.InWork(v, s), func(on registry.StackCells) bool { return on.GPU == gpu })
 }
 
 // cells is cellsOf, made once for each sweep.
@@ -60,7 +82,9 @@ func (b *bases) cells(v registry.View, s *registry.Sweep) map[hardware]map[proto
 // A driver is held against an older one, whatever the order in which the two were
 // swept: who sweeps an old driver late (to go back to it, or to fill a gap) did not
 // roll it out over a newer one. Where its card's other drivers are all newer there
-// is nothing to compare with, and newer says so.
+// is nothing to compare with, and newer says so. A card is held only against one that was swept before it.
+//
+// A sweep that measured its cells again is compared with their previous measurement.
 func BaseOf(v registry.View, s *registry.Sweep) (base *registry.Sweep, driver string, newer bool) {
 	return BaseInService(v, s, nil)
 }
@@ -82,45 +106,98 @@ func countAgents(agents []proto.AgentInfo) map[proto.Pool]int {
 
 // of is BaseOf.
 func (b *bases) of(v registry.View, s *registry.Sweep) (base *registry.Sweep, driver string, newer bool) {
-	own := b.cells(v, s)
+	best, newer := b.choose(v, s)
+	return best.sweep, best.on.driver, newer
+}
+
+// choose returns the base of a sweep that has one stack. The candidate's sweep is nil if there is none.
+func (b *bases) choose(v registry.View, s *registry.Sweep) (best candidate, newer bool) {
+	own := slices.Collect(maps.Keys(b.cells(v, s)))
 	if len(own) != 1 {
-		return nil, "", false
+		return candidate{}, false
 	}
-	var on hardware
-	for on = range own {
+	if best = b.previousMeasurement(v, s, own[0]); best.sweep != nil {
+		return best, false
 	}
-	var best candidate
-	for _, t := range byIndex(v) {
-		if tr := Trigger(t); t.Index >= s.Index || t.Cancelled || tr != nil && tr.Repeats > 0 {
-			continue
-		}
-		forecast := t.Origin == proto.OriginMeasured && s.Origin == proto.OriginSimulated && diff.IsVirtual(on.driver)
-		if t.Origin != s.Origin && !forecast {
-			continue
-		}
-		for h, cells := range b.cells(v, t) {
-			switch {
-			case h == on || !overlap(cells, own[on]) || !settledWhole(v, t):
-			case !forecast && h.gpu == on.gpu && versions(h.driver, on.driver) > 0:
-				newer = true
-			default:
-				judged := s.Rollout != nil && s.Rollout.Verdict != nil && s.Rollout.Verdict.From.Driver == h.driver
-				c := candidate{t, h, []int{
-					oneIf(h.gpu == on.gpu && h.driver == on.driver), // it differs in torch or CUDA alone
-					oneIf(forecast), oneIf(h.gpu == on.gpu), oneIf(t.Name == s.Name),
-					b.agents[proto.PoolOf(t.Origin, h.gpu, h.driver)],
-					oneIf(judged), // the base of the verdict stays the base once all nodes have moved
-				}}
-				if best.sweep == nil || c.compare(best) > 0 {
-					best = c
+	return b.earlierStack(v, s, own[0])
+}
+
+// earlier yields each stack of the sweeps before s that has a cell in common with the cells of s on one stack.
+func (b *bases) earlier(v registry.View, s *registry.Sweep, on hardware) iter.Seq2[*registry.Sweep, hardware] {
+	return func(yield func(*registry.Sweep, hardware) bool) {
+		own := b.cells(v, s)[on]
+		for _, t := range b.inOrder(v) {
+			if tr := Trigger(t); t.Index >= s.Index || t.Cancelled || tr != nil && tr.Repeats > 0 {
+				continue
+			}
+			for h, cells := range b.cells(v, t) {
+				if overlap(cells, own) && !yield(t, h) {
+					return
 				}
 			}
 		}
 	}
-	if best.sweep == nil || newer && best.on.gpu != on.gpu { // another card's driver is no predecessor
-		return nil, "", newer
+}
+
+// previousMeasurement returns the sweep that has the results which s replaced on a stack: the one with most of its
+// cells, and then the newest. The candidate's sweep is nil unless s measured cells again.
+func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on hardware) (best candidate) {
+	if !s.Remeasured {
+		return best
 	}
-	return best.sweep, best.on.driver, false
+	own := b.cells(v, s)[on]
+	for _, t := range slices.Backward(b.inOrder(v)) {
+		if tr := Trigger(t); t.Index >= s.Index || t.Origin != s.Origin || t.Cancelled || tr != nil && tr.Repeats > 0 {
+			continue
+		}
+		shared := 0
+		for id := range b.cells(v, t)[on] {
+			shared += oneIf(own[id])
+		}
+		if shared > 0 && (best.sweep == nil || shared > best.merits[0]) && b.settled(v, t, on.gpu) {
+			best = candidate{t, on, []int{shared}}
+		}
+		if best.sweep != nil && best.merits[0] == len(own) {
+			break
+		}
+	}
+	return best
+}
+
+// earlierStack returns the stack that one stack of s replaces; see BaseOf.
+func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on hardware) (best candidate, newer bool) {
+	firstSwept := map[string]uint64{}
+	var candidates []candidate
+	for t, h := range b.earlier(v, s, on) {
+		forecast := t.Origin == proto.OriginMeasured && s.Origin == proto.OriginSimulated && diff.IsVirtual(on.driver)
+		if t.Origin == s.Origin && firstSwept[h.gpu] == 0 {
+			firstSwept[h.gpu] = t.Index
+		}
+		switch {
+		case t.Origin != s.Origin && !forecast || h == on || !b.settled(v, t, h.gpu):
+		case !forecast && h.gpu == on.gpu && versions(h.driver, on.driver) > 0:
+			newer = true
+		default:
+			verdict := cmp.Or(s.Rollout, &proto.Rollout{}).Verdict
+			candidates = append(candidates, candidate{t, h, []int{
+				oneIf(h.gpu == on.gpu && h.driver == on.driver), // it differs in torch or CUDA alone
+				oneIf(forecast), oneIf(h.gpu == on.gpu), oneIf(t.Name == s.Name),
+				b.agents[proto.PoolOf(t.Origin, h.gpu, h.driver)],
+				// The base of the verdict stays the base once all nodes have moved.
+				oneIf(verdict != nil && verdict.From.GPU == h.gpu && verdict.From.Driver == h.driver),
+			}})
+		}
+	}
+	for _, c := range candidates {
+		laterCard := c.sweep.Origin == s.Origin && c.on.gpu != on.gpu && firstSwept[c.on.gpu] >= cmp.Or(firstSwept[on.gpu], s.Index)
+		if !laterCard && (best.sweep == nil || c.compare(best) > 0) {
+			best = c
+		}
+	}
+	if best.sweep == nil || newer && best.on.gpu != on.gpu { // another card's driver is no predecessor
+		return candidate{}, newer
+	}
+	return best, false
 }
 
 // candidate is a stack that a sweep may be compared with.

@@ -38,7 +38,7 @@ type Agents interface {
 type Deps struct {
 	Registry Registry
 	Agents   Agents
-	// Online returns the agents that the last audit saw.
+	// Online returns the GPUs that count when a baseline is chosen: those that the fleet knows, online or not.
 	Online  func() []proto.AgentInfo
 	Panics  *recovery.Catcher
 	Log     *slog.Logger
@@ -50,12 +50,13 @@ type Deps struct {
 type Rollouts struct {
 	Deps
 	metrics *metrics
+	open    openCounts
 }
 
 // New fails where the metrics are registered already.
 func New(deps Deps) (*Rollouts, error) {
 	r := &Rollouts{Deps: deps, metrics: newMetrics(deps.Registry)}
-	return r, metric.Register(deps.Metrics, r.metrics.sweeps, r.metrics.comparisons, r.metrics.verdicts)
+	return r, metric.Register(deps.Metrics, r.metrics.sweeps, r.metrics.comparisons, r.metrics.verdicts, r.openGauge())
 }
 
 // Term is what one term of leadership remembers of rollouts. It saves work and

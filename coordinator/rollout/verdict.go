@@ -47,6 +47,9 @@ func (t *Term) compareSweep(ctx context.Context, v registry.View, s *registry.Sw
 	if cause := Trigger(s); cause != nil && cause.Kind == proto.TriggerRepeat {
 		about = v.Sweeps[cause.Of]
 	}
+	if about == nil { // it was removed
+		return nil
+	}
 	var doc diff.Document
 	var ok bool
 	compare := func(v registry.View) error {
@@ -137,8 +140,8 @@ func (b *bases) difference(v registry.View, s *registry.Sweep) (doc diff.Documen
 		before.Torch, after.Torch = torchBefore(v, s, t.Stack.Torch), t.Stack.Torch
 		ok = before.Torch != ""
 	} else {
-		base, before.Driver, _ = b.of(v, s)
-		ok = base != nil
+		best, _ := b.choose(v, s)
+		base, before.GPU, before.Driver, ok = best.sweep, best.on.gpu, best.on.driver, best.sweep != nil
 	}
 	if !ok {
 		return doc, false, nil
@@ -169,6 +172,11 @@ func torchBefore(v registry.View, s *registry.Sweep, torch string) (old string) 
 
 // policyOf is the standing order that a sweep belongs to; nil for none.
 func policyOf(v registry.View, s *registry.Sweep) *proto.RolloutPolicy {
+	if s.Remeasured {
+		if order := PolicyNamed(v, s.Origin, s.Name); order != nil {
+			return order.Rollout.Policy
+		}
+	}
 	if s.Rollout == nil {
 		return nil
 	}
@@ -187,14 +195,6 @@ func Trigger(s *registry.Sweep) *proto.RolloutTrigger {
 		return nil
 	}
 	return s.Rollout.Trigger
-}
-
-// settledWhole reports whether nothing of a sweep is in work.
-func settledWhole(v registry.View, s *registry.Sweep) bool {
-	return !slices.ContainsFunc(s.Cells, func(id proto.CellID) bool {
-		rec := v.Records.Get(registry.Key{Origin: s.Origin, Cell: id})
-		return rec.Settled == nil || s.Missing(rec) > 0
-	})
 }
 
 // byIndex are the sweeps in the order of their submission.

@@ -1,0 +1,285 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// RolloutList is the answer of the list of rollouts.
+type RolloutList struct {
+	Rollouts []RolloutSummary  `json:"rollouts"`
+	Policies []rollout.Policy  `json:"policies" doc:"The rollout policies that are in force."`
+	Blocked  []rollout.Blocked `json:"blocked"`
+	Position
+}
+
+// RolloutSummary is the beginning of the report on one GPU model of a sweep.
+type RolloutSummary struct {
+	diff.Lead
+	Sweep        proto.MatrixRef `json:"sweep"`
+	Origin       proto.Origin    `json:"origin"`
+	Submitted    time.Time       `json:"submitted"`
+	GPU          string          `json:"gpu"`
+	Driver       string          `json:"driver"`
+	Before       proto.MatrixID  `json:"before"`
+	BeforeGPU    string          `json:"before_gpu" doc:"The GPU model that it was compared with."`
+	BeforeDriver string          `json:"before_driver"`
+	Open         bool            `json:"open" doc:"Whether the rollout waits for an operator: its action is not none, and it is no forecast, no duplicate and not acknowledged."`
+	// Acknowledged stays set when a rollout opens again.
+	Acknowledged *proto.Acknowledgement `json:"acknowledged,omitempty" doc:"The last acknowledgement. If the rollout is open, its conclusion has become worse since."`
+	SameAs       proto.MatrixID         `json:"same_as,omitempty" doc:"An earlier sweep whose rollout has the same results."`
+}
+
+// Rollouts lists the conclusions of all rollouts, the newest first, the policies, and the sweeps that they cannot start.
+func (c *Client) Rollouts(ctx context.Context) (RolloutList, error) {
+	return ask[RolloutList](ctx, c, http.MethodGet, "/v1/rollouts", nil)
+}
+
+// Acknowledged is the answer of an acknowledgement.
+type Acknowledged struct {
+	Rollouts []RolloutSummary `json:"rollouts" doc:"The sweep's rollouts, as they were acknowledged."`
+}
+
+// Acknowledge closes the rollouts of a sweep until their conclusions get worse. Doing it twice is harmless.
+func (c *Client) Acknowledge(ctx context.Context, id proto.MatrixID) (Acknowledged, error) {
+	return ask[Acknowledged](ctx, c, http.MethodPost, "/v1/sweeps/"+url.PathEscape(string(id))+"/acknowledge", nil)
+}
+
+// rolloutKeeper stores acknowledgements and serves the metric of open rollouts; see coordinator.Coordinator.
+type rolloutKeeper interface {
+	Acknowledge(ctx context.Context, id proto.MatrixID, by string, seen []proto.Severity) error
+	CountOpenRolloutsWith(count rollout.CountOpen)
+}
+
+// rollouts keeps what the list of rollouts needs between requests.
+type rollouts struct {
+	*adviser
+	policies rollout.Policies
+	history  rollout.History
+
+	mu          sync.Mutex // guards conclusions
+	conclusions map[rolloutKey]conclusion
+}
+
+// rolloutKey identifies a rollout.
+type rolloutKey struct {
+	sweep       proto.MatrixID
+	gpu, driver string
+}
+
+// conclusion is what a comparison came to, and what that rested on.
+type conclusion struct {
+	basis    conclusionBasis
+	lead     diff.Lead
+	severity proto.Severity
+	// refused is set if the two sides cannot be compared.
+	refused bool
+}
+
+// conclusionBasis changes whenever a conclusion can: with a result or a fit on one of its stacks, or with a GPU that differs.
+type conclusionBasis struct {
+	comparison                rollout.Comparison
+	restored, results, fitted uint64
+	differing                 string
+}
+
+// concludedRollout is a rollout with its present severity, which is nil while there is no conclusion.
+type concludedRollout struct {
+	RolloutSummary
+	severity *proto.Severity
+}
+
+// listWithin bounds the time that one list spends on new conclusions. The next list continues the work.
+const listWithin = 15 * time.Second
+
+func (r *rollouts) list(ctx context.Context) RolloutList {
+	view, at := r.look()
+	out := RolloutList{Rollouts: []RolloutSummary{}, Policies: r.policies.InForce(view), Blocked: r.policies.Blocked(view, r.onlineAgents(ctx), time.Now()), Position: at}
+	ctx, cancel := context.WithTimeout(ctx, listWithin)
+	defer cancel()
+	for _, found := range r.concludeAll(ctx, view, "") {
+		out.Rollouts = append(out.Rollouts, found.RolloutSummary)
+	}
+	return out
+}
+
+// concludeAll returns the rollouts of one sweep, or of all for "", the newest first.
+func (r *rollouts) concludeAll(ctx context.Context, view registry.View, only proto.MatrixID) (all []concludedRollout) {
+	agents := r.knownAgents(ctx)
+	comparisons, stacks := r.history.List(view, agents), summarizeStacks(view, agents)
+	originals := map[rolloutKey]rollout.Comparison{}
+	for _, c := range comparisons {
+		originals[rolloutKey{c.After, c.To.GPU, c.To.Driver}] = c
+	}
+	for _, c := range slices.Backward(comparisons) {
+		if only != "" && c.After != only {
+			continue
+		}
+		s, original := view.Sweeps[c.After], c
+		if first, ok := originals[rolloutKey{c.SameAs, c.To.GPU, c.To.Driver}]; ok {
+			original = first
+		}
+		found, known := r.conclude(ctx, view, original, stacks)
+		if found.refused {
+			continue
+		}
+		one := concludedRollout{RolloutSummary: RolloutSummary{Lead: found.lead, Sweep: proto.MatrixRef{Name: s.Name, ID: s.ID}, Origin: s.Origin, Submitted: s.Submitted,
+			GPU: c.To.GPU, Driver: c.To.Driver, Before: c.Before, BeforeGPU: c.From.GPU, BeforeDriver: c.From.Driver, SameAs: c.SameAs}}
+		if known {
+			one.severity = &found.severity
+		} else {
+			one.Lead = diff.Lead{Change: diff.DescribeChange(c.From, c.To), Action: diff.ActionUnknown, Forecast: view.Sweeps[c.Before].Origin != s.Origin,
+				Conclusion: "No conclusion yet: run fleetctl matrix diff " + string(s.ID)}
+		}
+		if s.Rollout != nil {
+			one.Acknowledged = s.Rollout.Acknowledged
+		}
+		one.Open = one.isOpen()
+		all = append(all, one)
+	}
+	return all
+}
+
+func (o concludedRollout) isOpen() bool {
+	switch {
+	case o.Action == diff.ActionNone || o.Forecast || o.SameAs != "":
+		return false
+	case o.Acknowledged == nil:
+		return true
+	}
+	return o.severity != nil && !slices.ContainsFunc(o.Acknowledged.Seen, func(seen proto.Severity) bool {
+		return seen.GPU == o.GPU && seen.Driver == o.Driver && !diff.Worse(*o.severity, seen)
+	})
+}
+
+// stackSummary changes with each fit on a GPU model and driver, and with the GPUs that differ there.
+type stackSummary struct {
+	fitted    uint64
+	differing string
+}
+
+func summarizeStacks(view registry.View, agents []proto.AgentInfo) map[[2]string]stackSummary {
+	stacks := map[[2]string]stackSummary{}
+	for _, set := range view.Coefficients {
+		if len(set.Models) > 0 {
+			key := [2]string{set.Models[0].Group.GPU, set.Models[0].Group.Driver}
+			stacks[key] = stackSummary{fitted: stacks[key].fitted + set.Index}
+		}
+	}
+	for _, a := range agents {
+		if key := [2]string{a.Stack.GPU, a.Stack.Driver}; a.Check != nil && a.Check.Verdict == proto.GPUDiffers {
+			stacks[key] = stackSummary{stacks[key].fitted, stacks[key].differing + fmt.Sprintln(a.ID, a.Host, a.Stack.Torch)}
+		}
+	}
+	return stacks
+}
+
+// basisOf returns what the conclusion of a comparison rests on.
+func basisOf(view registry.View, c rollout.Comparison, stacks map[[2]string]stackSummary) conclusionBasis {
+	basis := conclusionBasis{comparison: c, restored: view.Restored, differing: stacks[[2]string{c.To.GPU, c.To.Driver}].differing}
+	add := func(sweep *registry.Sweep, on proto.Stack) {
+		fitted := stacks[[2]string{on.GPU, on.Driver}].fitted
+		for _, id := range sweep.Cells {
+			record := view.RecordOf(sweep, id)
+			basis.results += uint64(len(record.Runs))
+			if record.Settled != nil {
+				basis.results += record.Settled.Index
+			}
+			if record.Replaced > 0 && record.Cell.GPU == on.GPU && record.Cell.Driver == on.Driver {
+				fitted = 0 // the sweep keeps the formulas that it had
+			}
+		}
+		basis.fitted += fitted
+	}
+	add(view.Sweeps[c.Before], c.From)
+	add(view.Sweeps[c.After], c.To)
+	return basis
+}
+
+// conclude returns the conclusion of a comparison. If it cannot be made now, the last one stands.
+func (r *rollouts) conclude(ctx context.Context, view registry.View, c rollout.Comparison, stacks map[[2]string]stackSummary) (_ conclusion, known bool) {
+	basis := basisOf(view, c, stacks)
+	key := rolloutKey{c.After, c.To.GPU, c.To.Driver}
+	r.mu.Lock()
+	last, known := r.conclusions[key]
+	r.mu.Unlock()
+	if known && last.basis == basis || ctx.Err() != nil {
+		return last, known
+	}
+	found, err := r.compare(ctx, compareSweepsQuery{After: string(c.After), AfterGPU: c.To.GPU, AfterDriver: c.To.Driver,
+		Before: string(c.Before), BeforeGPU: c.From.GPU, BeforeDriver: c.From.Driver, Margin: int64(c.Margin), Confidence: c.Confidence})
+	refusal, isProblem := errors.AsType[*Problem](err)
+	stored := view.Sweeps[c.After].Rollout
+	switch {
+	case err == nil:
+		last = conclusion{basis: basis, lead: found.Report.Lead, severity: found.Severity()}
+	case isProblem && refusal.Code == CodeBadRequest && (stored == nil || stored.Verdict == nil):
+		last = conclusion{basis: basis, refused: true}
+	default:
+		return last, known
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.conclusions[key] = last
+	return last, true
+}
+
+// countOpen is a rollout.CountOpen.
+func (r *rollouts) countOpen(ctx context.Context, view registry.View) (open map[string]int, complete bool) {
+	open, complete = map[string]int{}, true
+	for _, found := range r.concludeAll(ctx, view, "") {
+		if found.Open {
+			open[found.Action]++
+		}
+		complete = complete && found.severity != nil
+	}
+	return open, complete
+}
+
+// acknowledge closes the rollouts of a sweep, and returns them.
+func (r *rollouts) acknowledge(ctx context.Context, id proto.MatrixID) (Acknowledged, error) {
+	keeper, ok := r.Sweeps.(rolloutKeeper)
+	if !ok {
+		return Acknowledged{}, unavailable("this coordinator does not support acknowledging a rollout")
+	}
+	view, _ := r.look()
+	if view.Sweeps[id] == nil {
+		return Acknowledged{}, coordinator.ErrUnknownSweep
+	}
+	var seen []proto.Severity
+	for _, found := range r.concludeAll(ctx, view, id) {
+		switch {
+		case found.SameAs != "":
+		case found.severity == nil:
+			seen = append(seen, proto.Severity{GPU: found.GPU, Driver: found.Driver, Action: diff.ActionUnknown})
+		default:
+			seen = append(seen, *found.severity)
+		}
+	}
+	if len(seen) == 0 {
+		return Acknowledged{}, &coordinator.RefusedError{Why: fmt.Sprintf("sweep %s has no rollout of its own to acknowledge; fleetctl matrix list --open shows those that do", id)}
+	}
+	if err := keeper.Acknowledge(ctx, id, tokenName(ctx), seen); err != nil {
+		return Acknowledged{}, err
+	}
+	view, _ = r.look()
+	out := Acknowledged{Rollouts: []RolloutSummary{}}
+	for _, found := range r.concludeAll(ctx, view, id) {
+		if found.SameAs == "" {
+			out.Rollouts = append(out.Rollouts, found.RolloutSummary)
+		}
+	}
+	return out, nil
+}

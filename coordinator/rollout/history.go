@@ -1,0 +1,167 @@
+package rollout
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Comparison names the two sides of one rollout. Both can be in the same sweep.
+type Comparison struct {
+	Before, After proto.MatrixID
+	From, To      proto.Stack
+	// Margin and Confidence are 0 for the defaults.
+	Margin     proto.Bytes
+	Confidence float64
+	// SameAs is an earlier sweep whose rollout already covers these results, as when a matrix is submitted twice.
+	SameAs proto.MatrixID
+}
+
+// History finds the rollouts among the sweeps. It needs only a view, so every coordinator finds the same.
+// The zero value is ready, and is safe for concurrent use.
+type History struct {
+	mu    sync.Mutex // guards the rest
+	bases bases
+	known map[*registry.Sweep]sweepRollouts
+}
+
+// sweepRollouts are the rollouts of one sweep. They hold until a sweep up to this one ends, restarts, is judged or is removed.
+type sweepRollouts struct {
+	comparisons []Comparison
+	upTo        sweepCounts
+}
+
+type sweepCounts struct{ sweeps, cancelled, judged, stacksInWork int }
+
+// List returns every rollout, the oldest first. A sweep on one GPU model and driver has the rollout of its
+// stored verdict. Any other has one for each model that changed; agents decide between several older drivers.
+func (h *History) List(v registry.View, agents []proto.AgentInfo) (all []Comparison) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if counts := countAgents(agents); !maps.Equal(counts, h.bases.agents) {
+		h.bases.agents, h.known = counts, nil
+	}
+	known, originals := make(map[*registry.Sweep]sweepRollouts, len(v.Sweeps)), map[model][]Comparison{}
+	var upTo sweepCounts
+	for _, s := range h.bases.inOrder(v) {
+		upTo.sweeps++
+		upTo.cancelled += oneIf(s.Cancelled)
+		upTo.judged += oneIf(s.Rollout != nil && s.Rollout.Verdict != nil)
+		upTo.stacksInWork += len(h.bases.tally.InWork(v, s))
+		found, ok := h.known[s]
+		if !ok || found.upTo != upTo {
+			found = sweepRollouts{h.bases.rolloutsOf(v, s), upTo}
+			for i, c := range found.comparisons {
+				found.comparisons[i].SameAs = h.bases.findOriginal(v, c, originals[model{s.Origin, c.To.GPU}])
+			}
+		}
+		known[s] = found
+		for _, c := range found.comparisons {
+			if key := (model{s.Origin, c.To.GPU}); c.SameAs == "" && !s.Remeasured {
+				originals[key] = append(originals[key], c)
+			}
+		}
+		all = append(all, found.comparisons...)
+	}
+	h.known = known
+	return all
+}
+
+// rolloutsOf returns the rollouts of one sweep.
+func (b *bases) rolloutsOf(v registry.View, s *registry.Sweep) []Comparison {
+	if t := Trigger(s); t != nil && t.Repeats > 0 {
+		return nil
+	}
+	if s.Rollout != nil && s.Rollout.Verdict != nil {
+		verdict := s.Rollout.Verdict
+		if v.Sweeps[verdict.Base] == nil {
+			return nil
+		}
+		return []Comparison{{Before: verdict.Base, After: s.ID, From: verdict.From, To: verdict.To, Margin: verdict.Margin, Confidence: verdict.Confidence}}
+	}
+	if s.Cancelled || len(v.StacksOf(s)) == 1 {
+		return nil
+	}
+	return b.comparisons(v, s)
+}
+
+// DefaultComparisons returns what each GPU model of a sweep is compared with unless somebody says otherwise.
+// Models that are still running, and those with nothing to compare, are left out.
+func DefaultComparisons(v registry.View, s *registry.Sweep, agents []proto.AgentInfo) []Comparison {
+	b := bases{agents: countAgents(agents)}
+	return b.comparisons(v, s)
+}
+
+func (b *bases) comparisons(v registry.View, s *registry.Sweep) (out []Comparison) {
+	byModel := map[string][]hardware{}
+	for on := range b.cells(v, s) {
+		byModel[on.gpu] = append(byModel[on.gpu], on)
+	}
+	add := func(base candidate, on hardware) {
+		c := Comparison{Before: base.sweep.ID, After: s.ID, From: base.on.stack(), To: on.stack()}
+		if p := policyOf(v, s); p != nil {
+			c.Margin, c.Confidence = p.Margin, p.Confidence
+		}
+		out = append(out, c)
+	}
+	for _, gpu := range slices.Sorted(maps.Keys(byModel)) {
+		if !b.settled(v, s, gpu) {
+			continue
+		}
+		stacks, found := byModel[gpu], len(out)
+		slices.SortFunc(stacks, func(x, y hardware) int { return versions(y.driver, x.driver) })
+		for _, on := range stacks {
+			if base := b.previousMeasurement(v, s, on); base.sweep != nil {
+				add(base, on)
+			}
+		}
+		switch {
+		case len(out) > found:
+		case len(stacks) > 1:
+			count := func(h hardware) int { return b.agents[proto.PoolOf(s.Origin, h.gpu, h.driver)] }
+			add(candidate{sweep: s, on: slices.MaxFunc(stacks[1:], func(x, y hardware) int { return count(x) - count(y) })}, stacks[0])
+		default:
+			if base, _ := b.earlierStack(v, s, stacks[0]); base.sweep != nil {
+				add(base, stacks[0])
+			}
+		}
+	}
+	return out
+}
+
+// findOriginal returns the first of these earlier rollouts that has compared every result that c does, or "".
+func (b *bases) findOriginal(v registry.View, c Comparison, earlier []Comparison) proto.MatrixID {
+	if v.Sweeps[c.After].Remeasured {
+		return ""
+	}
+	for _, e := range earlier {
+		if e.To.Driver != c.To.Driver {
+			continue
+		}
+		on, after := b.cellsOn(v, c.After, c.To)
+		earlierOn, earlierAfter := b.cellsOn(v, e.After, e.To)
+		_, before := b.cellsOn(v, c.Before, c.From)
+		_, earlierBefore := b.cellsOn(v, e.Before, e.From)
+		covered := on == earlierOn
+		for id := range after {
+			covered = covered && (!before[id] || earlierAfter[id] && earlierBefore[id])
+		}
+		if covered {
+			return e.After
+		}
+	}
+	return ""
+}
+
+// cellsOn returns a sweep's cells on one GPU model and driver, as cellsOf does.
+func (b *bases) cellsOn(v registry.View, id proto.MatrixID, stack proto.Stack) (hardware, map[proto.CellID]bool) {
+	for on, cells := range b.cells(v, v.Sweeps[id]) {
+		if on.gpu == stack.GPU && on.driver == stack.Driver {
+			return on, cells
+		}
+	}
+	return hardware{}, nil
+}
