@@ -14,6 +14,8 @@ func namedTests() map[string][3]string {
 		"fleetctl slurm table":        {".", "TestSlurmTable", `"slurm", "table"`},
 		"fleetctl quota recommend":    {"../../internal/check/schedulertest", "TestSchedulers", "testSlurm"},
 		"fleetctl matrix submit":      {fleet, "TestRollout", `"matrix", "submit", nightlyMatrix`},
+		"fleetctl matrix list":        {fleet, "TestRollout", `"matrix", "list", "--open"`},
+		"fleetctl matrix acknowledge": {fleet, "TestRollout", `"matrix", "acknowledge"`},
 		"fleetctl config init":        {fleet, "TestInstallPage", "docs/install.md"},
 		"fleetctl matrix example":     {fleet, "TestInstallPage", "docs/install.md"},
 		"make chaos":                  {fleet, "TestChaos", `*chaos`},

@@ -30,7 +30,7 @@ func (a *App) completions(root *cobra.Command) {
 			}
 		}
 		switch c.CommandPath() {
-		case "fleetctl matrix status", "fleetctl matrix cancel":
+		case "fleetctl matrix status", "fleetctl matrix cancel", "fleetctl matrix acknowledge":
 			c.ValidArgsFunction = a.complete(sweepNames, cobra.ShellCompDirectiveNoFileComp)
 		case "fleetctl matrix diff": // which takes files as well
 			c.ValidArgsFunction = a.complete(sweepNames, cobra.ShellCompDirectiveDefault)

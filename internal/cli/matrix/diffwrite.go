@@ -12,17 +12,75 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-func (a *app) diffJSON(d diff.Document) error { return cli.WriteJSON(a.Out, d) }
+// chooseDiffWriter returns the function that writes comparisons in the format that the flags ask for.
+func (a *app) chooseDiffWriter(f diffFlags, formatGiven bool) (func([]diff.Document) error, error) {
+	switch {
+	case a.JSON && f.format != "table" && f.format != "json":
+		return nil, exitcode.Usagef("--json and --format %s exclude each other", f.format)
+	case a.JSON || f.format == "json":
+		return a.diffJSON, nil
+	case f.format == "csv":
+		return a.diffCSV, nil
+	case f.format == "markdown":
+		return a.writeEach(a.diffMarkdown, "# "), nil
+	case f.format != "table":
+		return nil, exitcode.Usagef("--format must be table, json, markdown or csv, not %q", f.format)
+	case f.explain || formatGiven:
+		return a.writeEach(a.diffTable, "== "), nil
+	}
+	return a.writeEach(a.writeDiffSummary, "== "), nil
+}
 
-func (a *app) diffCSV(d diff.Document) error { return csv.NewWriter(a.Out).WriteAll(d.Values()) }
+// writeEach writes one comparison as it is. Several get an overview, and each a heading with its GPU model.
+func (a *app) writeEach(write func(diff.Document) error, heading string) func([]diff.Document) error {
+	return func(docs []diff.Document) (err error) {
+		if len(docs) == 1 {
+			return write(docs[0])
+		}
+		text := cli.Wrapped
+		if heading == "# " {
+			text = markdownCell
+		}
+		for _, d := range docs {
+			fmt.Fprintln(a.Out, text("- "+diff.ShortGPU(d.After.GPU)+": "+d.Report.Conclusion))
+		}
+		for _, d := range docs {
+			fmt.Fprintf(a.Out, "\n%s%s\n\n", heading, text(diff.ShortGPU(d.After.GPU)))
+			err = errors.Join(err, write(d))
+		}
+		return err
+	}
+}
+
+func (a *app) diffJSON(docs []diff.Document) error {
+	return cli.WriteJSON(a.Out, struct {
+		diff.Document
+		Others []diff.Document `json:"others,omitempty"`
+	}{docs[0], docs[1:]})
+}
+
+// diffCSV writes one table. For several comparisons, two more columns tell them apart.
+func (a *app) diffCSV(docs []diff.Document) error {
+	rows := docs[0].Values()
+	if len(docs) > 1 {
+		rows = [][]string{append(rows[0], "gpu", "driver")}
+		for _, d := range docs {
+			for _, row := range d.Values()[1:] {
+				rows = append(rows, append(row, d.After.GPU, d.After.Driver))
+			}
+		}
+	}
+	return csv.NewWriter(a.Out).WriteAll(rows)
+}
 
 // diffTable is the whole report for a terminal, with the statistics of every term and cell.
 func (a *app) diffTable(d diff.Document) error {
 	w := a.Out
-	if err := writeReport(w, d, len(d.Report.Limits)); err != nil {
+	if err := writeReport(w, d, len(d.Report.Rows())); err != nil {
 		return err
 	}
 	envs := diffEnvironments(d)
@@ -75,7 +133,7 @@ func writeReport(w io.Writer, d diff.Document, maxRows int) error {
 		if err := writeRows(w, rows[:min(len(rows), 1+maxRows)], envs); err != nil {
 			return err
 		}
-		if more := len(r.Limits) - maxRows; more > 0 {
+		if more := len(rows) - 1 - maxRows; more > 0 {
 			notes = append(notes, fmt.Sprintf("... and %s; --explain lists all.", cli.Counted(more, "more cell")))
 		}
 	}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/matrix"
@@ -26,7 +25,8 @@ import (
 func (a *app) matrixCommand() *cobra.Command {
 	c := &cobra.Command{Use: "matrix", Short: "Run and compare sweeps over lengths, batch sizes and drivers"}
 	a.ServerFlag(c)
-	c.AddCommand(a.matrixExpandCommand(), a.matrixSubmitCommand(), a.matrixStatusCommand(), a.matrixListCommand(), a.matrixCancelCommand(), a.matrixSchemaCommand(), a.matrixDiffCommand(), a.matrixExampleCommand())
+	c.AddCommand(a.matrixExpandCommand(), a.matrixSubmitCommand(), a.matrixStatusCommand(), a.matrixListCommand(), a.matrixCancelCommand(), a.matrixSchemaCommand(),
+		a.matrixDiffCommand(), a.matrixAcknowledgeCommand(), a.retractCommand(), a.removeCommand(), a.matrixExampleCommand())
 	return c
 }
 
@@ -143,10 +143,14 @@ func (a *app) matrixSchemaCommand() *cobra.Command {
 func (a *app) matrixSubmitCommand() *cobra.Command {
 	var set []string
 	var origin string
-	var again, wait bool
+	var again, remeasure, wait bool
 	c := &cobra.Command{Use: "submit FILE", Short: "Submit a matrix to the fleet", Args: cobra.ExactArgs(1),
 		Long: `Submit sends a matrix file to the coordinators, which start a sweep. Submitting the
-same file twice is safe: you get the same sweep, and finished cells do not run again.`,
+same file twice is safe: you get the same sweep, and finished cells do not run again.
+
+With --remeasure they do, as after a firmware change. Earlier sweeps keep their results,
+and matrix diff compares the new ones with them. A matrix without target.gpu runs on
+every GPU model that has an agent.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
 			source, err := a.readMatrix(args[0])
 			if err != nil {
@@ -163,10 +167,13 @@ same file twice is safe: you get the same sweep, and finished cells do not run a
 				o = proto.OriginSimulated
 				fmt.Fprintln(a.Err, "note: every agent is simulated, so the results will be simulated too")
 			}
-			s := api.Submission{Source: string(source), Set: set, Origin: o, Again: again, Request: rand.Text()}
+			s := api.Submission{Source: string(source), Set: set, Origin: o, Again: again, Remeasure: remeasure, Request: rand.Text()}
 			reply, err := cli.UntilLeader(ctx, func(ctx context.Context) (coordinator.SubmitReply, error) { return client.Submit(ctx, s) })
 			if err != nil {
 				return otherOrigin(ctx, client, o, a.Explain(err))
+			}
+			if reply.New+reply.Known == 0 && !remeasure {
+				fmt.Fprintln(a.Err, "note: every cell has a result already, so none runs; --remeasure runs them again")
 			}
 			if wait {
 				a.submitted(a.Err, reply)
@@ -179,6 +186,7 @@ same file twice is safe: you get the same sweep, and finished cells do not run a
 				}
 			}
 			if a.JSON {
+				a.notices(reply.Notices)
 				return cli.WriteJSON(a.Out, reply)
 			}
 			a.submitted(a.Out, reply)
@@ -189,6 +197,7 @@ same file twice is safe: you get the same sweep, and finished cells do not run a
 	f.StringArrayVar(&set, "set", nil, "override a key, like axes.seq_len=128,256; may be repeated")
 	f.StringVar(&origin, "origin", "", "measured (real GPUs) or simulated (default: measured, unless all agents are simulated)")
 	f.BoolVar(&again, "again", false, "start a new sweep: retry failed cells, and update and test outdated formulas")
+	f.BoolVar(&remeasure, "remeasure", false, "start a new sweep that runs finished cells again")
 	f.BoolVar(&wait, "wait", false, "wait until the sweep finishes, then print its status")
 	return c
 }
@@ -248,32 +257,6 @@ func (a *app) sweepAwaited(ctx context.Context, client *api.Client, name string)
 		case <-tick:
 		}
 	}
-}
-
-func (a *app) matrixListCommand() *cobra.Command {
-	return &cobra.Command{Use: "list", Short: "List the sweeps, and what to do after each rollout", Args: cobra.NoArgs,
-		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
-			answer, err := client.Sweeps(ctx)
-			if err != nil {
-				return a.Explain(err)
-			}
-			list, err := client.Rollouts(ctx)
-			if err != nil && !cli.HasCode(err, api.CodeNotFound) { // an older coordinator lacks the route
-				return a.Explain(err)
-			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, struct {
-					api.SweepList
-					Rollouts []api.RolloutSummary `json:"rollouts,omitempty"`
-					Blocked  []rollout.Blocked    `json:"blocked,omitempty"`
-				}{answer, list.Rollouts, list.Blocked})
-			}
-			if len(answer.Sweeps) == 0 {
-				fmt.Fprintln(a.Out, "no sweep yet; submit one with `fleetctl matrix submit FILE`")
-				return nil
-			}
-			return writeSweepList(a.Out, answer.Sweeps, list)
-		})}
 }
 
 func (a *app) matrixCancelCommand() *cobra.Command {

@@ -178,7 +178,7 @@ func (p *progress) screen(r proto.Report) {
 
 // inWork lists the cells that are queued or run.
 func inWork(r proto.Report) (open []string) {
-	envs := environments(r.Cells)
+	envs, where := environments(r.Cells), stackNamer(r.Cells)
 	for _, c := range r.Cells {
 		unverified := c.State == proto.CellPredicted && r.State == "running"
 		if c.State != proto.CellRunning && c.State != proto.CellRecorded && !unverified {
@@ -188,7 +188,7 @@ func inWork(r proto.Report) (open []string) {
 		if i := slices.Index(envs, proto.EnvString(c.Env)); i >= 0 {
 			place += fmt.Sprintf(" env %d", i+1)
 		}
-		open = append(open, fmt.Sprintf("  %-20s %-21s %-10s %s", place, c.Driver, c.State, cli.Counted(c.Probes, "probe")))
+		open = append(open, fmt.Sprintf("  %-20s %-21s %-10s %s", place, where(c), c.State, cli.Counted(c.Probes, "probe")))
 	}
 	return open
 }

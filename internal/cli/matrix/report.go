@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
@@ -51,7 +52,7 @@ func reportHead(r proto.Report, pace string) []string {
 	if r.State == "running" && c.Total > 0 {
 		head += fmt.Sprintf(" (%d %%), %d queued or running, %d pending", 100*c.Settled()/c.Total, c.Running, c.Pending)
 	}
-	lines := []string{head + fmt.Sprintf(", %d failed", c.Failed)}
+	lines := []string{head + fmt.Sprintf(", %d failed", c.Failed) + prefixed("; submitted by ", r.By)}
 	if pace != "" {
 		lines = append(lines, pace)
 	}
@@ -65,8 +66,9 @@ func reportHead(r proto.Report, pace string) []string {
 		}
 		lines = append(lines, line)
 	}
-	if len(r.Cells) > 0 {
-		cell, all, noun := r.Cells[0], drivers(r.Cells), "driver "
+	for _, gpu := range diff.GPUs(r) {
+		cells := diff.OnGPU(r, gpu).Cells
+		cell, all, noun := cells[0], drivers(cells), "driver "
 		if len(all) > 1 {
 			noun = "drivers "
 		}
@@ -82,7 +84,7 @@ func reportHead(r proto.Report, pace string) []string {
 func reasons(cells []proto.CellReport) (lines []string) {
 	const named = 3
 	var order []string
-	places := map[string][]string{}
+	places, where := map[string][]string{}, stackNamer(cells)
 	for _, c := range cells {
 		if c.Reason == "" {
 			continue
@@ -91,17 +93,25 @@ func reasons(cells []proto.CellReport) (lines []string) {
 		if places[key] == nil {
 			order = append(order, key)
 		}
-		places[key] = append(places[key], fmt.Sprintf("%s %s", cli.CellPlace(c), c.Driver))
+		places[key] = append(places[key], fmt.Sprintf("%s %s", cli.CellPlace(c), where(c)))
 	}
 	for _, key := range order {
-		where := places[key]
-		text := strings.Join(where[:min(len(where), named)], ", ")
-		if more := len(where) - named; more > 0 {
+		names := places[key]
+		text := strings.Join(names[:min(len(names), named)], ", ")
+		if more := len(names) - named; more > 0 {
 			text += fmt.Sprintf(" and %d more", more)
 		}
 		lines = append(lines, cli.Wrapped(text+": "+key))
 	}
 	return lines
+}
+
+// stackNamer returns a function that names a cell's driver and, if these cells have several, its GPU model.
+func stackNamer(cells []proto.CellReport) func(proto.CellReport) string {
+	if len(diff.GPUs(proto.Report{Cells: cells})) < 2 {
+		return func(c proto.CellReport) string { return c.Driver }
+	}
+	return func(c proto.CellReport) string { return diff.ShortGPU(c.GPU) + " " + c.Driver }
 }
 
 // environments are those of a sweep that set something, in the cells' order. A
@@ -140,8 +150,12 @@ func describeState(c proto.CellReport, waits []proto.Wait) string {
 // in the head instead.
 func cellTable(w io.Writer, r proto.Report, allColumns bool) error {
 	several, envs := len(drivers(r.Cells)) > 1, environments(r.Cells)
-	row := func(cell, env, driver string, rest ...string) []string {
+	models := len(diff.GPUs(r)) > 1
+	row := func(cell, gpu, env, driver string, rest ...string) []string {
 		out := []string{cell}
+		if models {
+			out = append(out, gpu)
+		}
 		if len(envs) > 0 {
 			out = append(out, env)
 		}
@@ -153,7 +167,7 @@ func cellTable(w io.Writer, r proto.Report, allColumns bool) error {
 		}
 		return append(out, rest...)
 	}
-	t := cli.NewTable(w, row("CELL", "ENV", "DRIVER", "STATE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "RESERVED", "TESTS", "FORWARD S")...)
+	t := cli.NewTable(w, row("CELL", "GPU", "ENV", "DRIVER", "STATE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "RESERVED", "TESTS", "FORWARD S")...)
 	for _, c := range r.Cells {
 		env, failBands, forward := "", "", ""
 		if c.ForwardSeconds > 0 {
@@ -165,7 +179,7 @@ func cellTable(w io.Writer, r proto.Report, allColumns bool) error {
 		if c.Boundary.Boundary > 0 {
 			failBands = cli.ShortBands(c.Boundary)
 		}
-		t.Row(row(cli.CellPlace(c), env, c.Driver, describeState(c, r.Waits), cli.MiB(c.Boundary.Boundary), cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved),
+		t.Row(row(cli.CellPlace(c), diff.ShortGPU(c.GPU), env, c.Driver, describeState(c, r.Waits), cli.MiB(c.Boundary.Boundary), cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved),
 			fmt.Sprint(c.Probes), forward)...)
 	}
 	return t.Flush()

@@ -18,6 +18,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -45,7 +46,7 @@ func TestCommands(t *testing.T) {
 		if again.Matrix.ID != id || again.New != 0 || again.Known != 0 || again.Settled != smallCells {
 			t.Errorf("the same matrix again gave %+v", again)
 		}
-		if list := ask[api.SweepList](w, "matrix", "list"); len(list.Sweeps) != 1 {
+		if list := ask[sweepList](w, "matrix", "list"); len(list.Sweeps) != 1 {
 			t.Errorf("there are %d sweeps", len(list.Sweeps))
 		}
 		now := ask[proto.Report](w, "matrix", "status", string(id))
@@ -54,7 +55,7 @@ func TestCommands(t *testing.T) {
 		}
 	})
 	sub("matrix list", func(t *testing.T, w *world) {
-		list := ask[api.SweepList](w, "matrix", "list")
+		list := ask[sweepList](w, "matrix", "list")
 		s := list.Sweeps[0]
 		if s.Matrix.ID != id || s.State != "settled" || s.Counts != report.Counts || s.Origin != proto.OriginSimulated {
 			t.Errorf("the list says %+v", s)
@@ -252,4 +253,12 @@ func formulaForOneSize(t *testing.T, w *world) {
 			t.Errorf("length %s has %d formulas, want %d", length, len(list.Coefficients), want)
 		}
 	}
+}
+
+// sweepList is what matrix list --json prints.
+type sweepList struct {
+	api.SweepList
+	Rollouts []api.RolloutSummary `json:"rollouts"`
+	Policies []rollout.Policy     `json:"policies"`
+	Blocked  []rollout.Blocked    `json:"blocked"`
 }

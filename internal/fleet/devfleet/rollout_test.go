@@ -4,12 +4,14 @@ package devfleet
 
 import (
 	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
 	"github.com/oomfleet/oomfleet/proto"
@@ -56,13 +58,6 @@ func (w *world) verdictOf(driver string) (s proto.SweepVerdict, id proto.MatrixI
 		return id != ""
 	})
 	return s, id
-}
-
-// sweepList is what matrix list --json prints once there are rollouts.
-type sweepList struct {
-	api.SweepList
-	Rollouts []api.RolloutSummary `json:"rollouts"`
-	Blocked  []json.RawMessage    `json:"blocked"`
 }
 
 // TestRollout is a driver's rollout, from the standing order to the verdict: an
@@ -136,6 +131,55 @@ func TestRollout(t *testing.T) {
 			t.Errorf("there were %d sweeps, and now there are %d", before, len(after.Sweeps))
 		}
 	})
+	sub("acknowledge", func(t *testing.T, w *world) { rolloutAcknowledge(t, w, heavier) })
+	sub("measure again", func(t *testing.T, w *world) { rolloutRemeasure(t, w, first) })
+}
+
+// awaitOpen waits until the metric counts so many rollouts that need a change.
+func (w *world) awaitOpen(n int) {
+	w.t.Helper()
+	want := fmt.Sprintf("\noomfleet_rollouts_open{action=\"change\"} %d\n", n)
+	await(w.t, "the metrics have "+want, func() bool {
+		response, err := http.Get(w.API() + "/metrics")
+		if err != nil {
+			return false
+		}
+		defer response.Body.Close()
+		text, err := io.ReadAll(response.Body)
+		return err == nil && strings.Contains(string(text), want)
+	})
+}
+
+func rolloutAcknowledge(t *testing.T, w *world, heavier proto.MatrixID) {
+	w.awaitOpen(1)
+	if list := ask[sweepList](w, "matrix", "list", "--open"); len(list.Sweeps) != 1 || list.Sweeps[0].Matrix.ID != heavier || len(list.Policies) != 1 {
+		t.Errorf("%+v", list)
+	}
+	if s := w.cli("matrix", "acknowledge", "nightly"); s.code != 0 || !strings.HasPrefix(s.out, string(heavier)+" acknowledged") {
+		t.Errorf("exit code %d: %s%s", s.code, s.out, s.errors)
+	}
+	w.awaitOpen(0)
+	if s := w.cli("matrix", "list", "--open"); s.out != "no rollout is open\n" {
+		t.Errorf("%s%s", s.out, s.errors)
+	}
+}
+
+func rolloutRemeasure(t *testing.T, w *world, first proto.MatrixID) {
+	submit := []string{"matrix", "submit", nightlyMatrix, "--origin", "simulated", "--set", "axes.driver=" + RecordedDriver, "--set", "axes.seq_len=128"}
+	s := w.cli(append(submit, "--json")...)
+	if !strings.Contains(s.errors, "--remeasure runs them again") {
+		t.Errorf("a submission that runs nothing says %q", s.errors)
+	}
+	same := decode[coordinator.SubmitReply](t, s.out).Matrix.ID
+	if s := w.cli("matrix", "diff", string(first), string(same)); !strings.Contains(s.out, "Nothing was compared") {
+		t.Errorf("%s%s", s.out, s.errors)
+	}
+	again := ask[coordinator.SubmitReply](w, append(submit, "--remeasure")...).Matrix.ID
+	w.finish(again)
+	doc := ask[diff.Document](w, "matrix", "diff", "nightly")
+	if doc.Before.Sweep.ID != same || doc.After.Sweep.ID != again || len(doc.Report.Limits) != 1 {
+		t.Errorf("%s against %s: %+v", doc.After.Sweep.ID, doc.Before.Sweep.ID, doc.Report)
+	}
 }
 
 func rolloutDiff(t *testing.T, w *world, first, renamed, heavier proto.MatrixID) {

@@ -296,7 +296,7 @@ func (w *world) leader() string {
 // settleAll waits until all sweeps and their check runs have finished.
 func (w *world) settleAll(server string) {
 	w.t.Helper()
-	for _, s := range ask[api.SweepList](w, "matrix", "list", "--server", server).Sweeps {
+	for _, s := range ask[sweepList](w, "matrix", "list", "--server", server).Sweeps {
 		w.finish(s.Matrix.ID)
 	}
 }
