@@ -41,13 +41,12 @@ func (c *Coordinator) CheckGPUs(ctx context.Context, ids []proto.AgentID) error 
 	return err
 }
 
-// startDueChecks checks the GPUs that a rollout policy covers, and that are new or have changed.
-func (t *gpuTerm) startDueChecks(ctx context.Context, online []proto.AgentInfo) error {
+// startDueChecks starts the checks that nobody has to ask for.
+func (t *gpuTerm) startDueChecks(ctx context.Context, verdicts inventory.Verdicts, online []proto.AgentInfo) error {
 	view, now := t.registry.View(), t.now()
 	var due []proto.AgentInfo
 	for _, a := range online {
-		gpu := view.Inventory.GPUs[a.ID]
-		if gpu != nil && whyNotRunning(a) == "" && inventory.IsDue(gpu, now) && t.policies.Covers(view, a.Origin, a.Stack.GPU) {
+		if m := verdicts[a.ID]; m != nil && whyNotRunning(a) == "" && m.IsDue(t.policies.Covers(view, a.Origin, a.Stack.GPU), now) {
 			due = append(due, a)
 		}
 	}
@@ -147,7 +146,7 @@ func (p *checkProgress) whyStuck(a proto.AgentInfo, now time.Time) string {
 	longest := 2*time.Duration(p.task.TimeoutSeconds)*time.Second + checkPatience
 	switch {
 	case a.ID != "" && !a.TakesChecks || now.Sub(p.busy) > checkPatience:
-		return cmp.Or(whyNotRunning(a), "its agent does not take the runs; its NATS credentials must allow control messages")
+		return cmp.Or(whyNotRunning(a), "its agent reported no result; if that happens again, see whether its NATS credentials allow control messages")
 	case now.Sub(p.asked) > longest:
 		return fmt.Sprintf("its agent was busy for over %s", longest)
 	}

@@ -27,46 +27,40 @@ type gpuTerm struct {
 // audit brings the inventory up to date, starts the checks that are due, and keeps odd GPUs out of the results.
 // While a coordinator is older than 0.6.0 there is no inventory, and it does nothing.
 func (t *gpuTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
+	if _, err := registry.Gate(registry.Command{UpdateInventory: &registry.UpdateInventory{}}, t.registry.View().Members); err != nil {
+		return nil
+	}
 	err := t.noteAgents(ctx, online)
-	if err == nil {
-		err = t.startDueChecks(ctx, online)
+	if errors.Is(err, registry.ErrTooLarge) { // sweeps must go on
+		t.log.Error("cannot store the inventory: too many GPUs have changed at once", "error", err)
+		return nil
 	}
 	if err == nil {
 		err = t.advanceChecks(ctx, online, true)
 	}
 	if err == nil {
-		err = t.isolateOddGPUs(ctx, online)
-	}
-	if errors.Is(err, registry.ErrOldMember) {
-		return nil
+		err = t.judgeGPUs(ctx, online)
 	}
 	return err
 }
 
-// signOffLister is a queue that knows which agents have lately ended in good order.
+// signOffLister is a queue that knows which agents had lately ended in good order when it last listed the online ones.
 type signOffLister interface {
-	SignedOff(ctx context.Context) ([]proto.AgentID, error)
+	SignedOff() []proto.AgentInfo
 }
 
 func (t *gpuTerm) noteAgents(ctx context.Context, online []proto.AgentInfo) error {
-	update, changed := t.tracker.Changes(t.registry.View(), online, t.now().UTC())
-	if !changed {
-		return nil
+	var signedOff []proto.AgentInfo
+	if q, ok := t.queue.Queue.(signOffLister); ok {
+		signedOff = q.SignedOff()
 	}
-	if q, ok := t.queue.Queue.(signOffLister); ok && slices.ContainsFunc(update.Seen, func(s registry.Sighting) bool { return s.Missing }) {
-		signedOff, err := q.SignedOff(ctx)
-		if err != nil {
-			return fmt.Errorf("list the agents that signed off: %w", err)
-		}
-		for i, s := range update.Seen {
-			_, found := slices.BinarySearch(signedOff, s.ID)
-			update.Seen[i].Missing = s.Missing && !found
-		}
+	update := t.tracker.Changes(t.registry.View(), online, signedOff, t.now().UTC())
+	if len(update.Seen) == 0 {
+		return nil
 	}
 	if _, err := t.updateInventory(ctx, update); err != nil {
 		return err
 	}
-	t.tracker.Committed()
 	for _, s := range update.Seen {
 		if s.Missing {
 			t.log.Warn("an agent vanished without signing off", "agent", s.ID, "host", s.Host)
@@ -83,11 +77,19 @@ func (c *Coordinator) updateInventory(ctx context.Context, update registry.Updat
 	return reply, nil
 }
 
-// isolateOddGPUs tells the GPUs that differ to run no cells, and has the cells that they ran measured again.
-func (t *gpuTerm) isolateOddGPUs(ctx context.Context, online []proto.AgentInfo) error {
+// judgeGPUs acts on the verdicts.
+func (t *gpuTerm) judgeGPUs(ctx context.Context, online []proto.AgentInfo) error {
 	view := t.registry.View()
 	verdicts := inventory.Judge(view)
-	aside := inventory.SetAside(verdicts, online)
+	if err := t.isolateOddGPUs(ctx, view, verdicts, online); err != nil {
+		return err
+	}
+	return t.startDueChecks(ctx, verdicts, online)
+}
+
+// isolateOddGPUs tells the GPUs that differ to run no cells, and has the cells that they ran measured again.
+func (t *gpuTerm) isolateOddGPUs(ctx context.Context, view registry.View, verdicts inventory.Verdicts, online []proto.AgentInfo) error {
+	aside := verdicts.SetAside(online)
 	t.setAside.Store(&aside)
 	orders := map[proto.Pool]proto.Control{}
 	for _, a := range online {
@@ -97,7 +99,7 @@ func (t *gpuTerm) isolateOddGPUs(ctx context.Context, online []proto.AgentInfo) 
 		}
 	}
 	t.tell(ctx, orders)
-	spoiled := inventory.Spoiled(view, verdicts, online)
+	spoiled := verdicts.Spoiled(view, online)
 	if len(spoiled) == 0 {
 		return nil
 	}

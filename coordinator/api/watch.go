@@ -41,7 +41,7 @@ func (l WatchLimits) withDefaults() WatchLimits {
 // Event is one message of a watch.
 type Event struct {
 	// Kind is coefficients, boundaries, sweeps or programs; or hello (the
-	// stream begins), reset (a backup was restored: forget what you know, all
+	// stream begins), reset (a backup was restored, or something was removed: forget what you know, all
 	// that is there follows), dropped (you were too slow) or end (this
 	// coordinator stops).
 	Kind string `json:"kind"`
@@ -146,8 +146,12 @@ func (s *server) follow(ctx context.Context, to *stream, since uint64, kinds []r
 	for {
 		view := s.Registry.View()
 		changed := s.Registry.Changed(view.AppliedIndex)
-		if view.Restored > since && since > 0 {
-			if err := to.send(Event{Kind: EventReset, Index: view.Restored, Message: "a backup was restored: discard cached state; the full state follows"}); err != nil {
+		if reset := max(view.Restored, view.Removed); reset > since && since > 0 {
+			why := "a backup was restored"
+			if reset > view.Restored {
+				why = "results or formulas were taken back"
+			}
+			if err := to.send(Event{Kind: EventReset, Index: reset, Message: why + ": discard cached state; the full state follows"}); err != nil {
 				return err
 			}
 			since, sent = 0, registry.Records{}

@@ -204,6 +204,21 @@ func TestWatchSeesARestore(t *testing.T) {
 	}
 }
 
+func TestAWatcherThatWasAwayLearnsOfARemoval(t *testing.T) {
+	c := newCluster(t)
+	c.watch = quick()
+	client := c.client(c.serve("n1", nil))
+	c.addSweep("kept", proto.OriginMeasured, cell(64))
+	c.addSweep("removed", proto.OriginMeasured, cell(128))
+	c.apply(registry.Command{CancelSweep: &registry.CancelSweep{ID: "removed"}})
+	since := c.machine.View().AppliedIndex
+	c.apply(registry.Command{Retract: &registry.Retract{Seen: since, Sweeps: []proto.MatrixID{"removed"}}})
+	events := collect(t, client, api.WatchOptions{Since: &since}, 2)
+	if events[0].Kind != api.EventReset || !strings.Contains(events[0].Message, "taken back") || events[1].Sweep.Matrix.ID != "kept" {
+		t.Errorf("%+v", events)
+	}
+}
+
 // overdue is the connection of a watcher. It says when a write to it has taken
 // a tenth longer than the patience; it may take twice as long.
 type overdue struct {

@@ -17,7 +17,7 @@ const cellsPerCheck = 2
 type candidate struct {
 	record *registry.Record
 	// rank holds the reasons against it, the strongest first.
-	rank [3]float64
+	rank [4]float64
 }
 
 // catalog is what the registry offers for checking the GPUs of one model and driver.
@@ -53,7 +53,7 @@ func (c *catalog) choose(a proto.AgentInfo) (cells []registry.CheckedCell) {
 			break
 		}
 		if r := next.record; canRun(a, r.Cell) {
-			cells = append(cells, registry.CheckedCell{ID: r.Key.Cell, Cell: r.Cell, Boundary: r.Settled.Boundary.Boundary})
+			cells = append(cells, registry.CheckedCell{ID: r.Key.Cell, Cell: r.Cell, Boundary: r.Settled.Boundary.Boundary, Inexact: !isExact(r)})
 		}
 	}
 	return cells
@@ -67,8 +67,8 @@ func canRun(a proto.AgentInfo, c proto.Cell) bool {
 	return c.Workload.Name != workloads.ESMFold || a.Stack.Transformers != ""
 }
 
-// findCandidates lists the certified cells for each model and driver of these agents, the best first. The best ran under the
-// torch that most of those GPUs have, were used by their other checks, so that the readings can be compared, and are quick.
+// findCandidates lists the tested cells for each model and driver of these agents, the best first. The best are exact, ran under
+// the torch that most of those GPUs have, were used by their other checks, so that the readings can be compared, and are quick.
 func findCandidates(v registry.View, agents []proto.AgentInfo) map[poolKey]*catalog {
 	catalogs := map[poolKey]*catalog{}
 	for _, a := range agents {
@@ -84,8 +84,8 @@ func findCandidates(v registry.View, agents []proto.AgentInfo) map[poolKey]*cata
 			torches[pool] = map[string]int{}
 		}
 		torches[pool][gpu.Stack.Torch]++
-		if check := currentCheck(gpu); check != nil {
-			for _, c := range check.Cells {
+		if gpu.IsCurrent(gpu.Check) {
+			for _, c := range gpu.Check.Cells {
 				used[c.ID]++
 			}
 		}
@@ -97,8 +97,9 @@ func findCandidates(v registry.View, agents []proto.AgentInfo) map[poolKey]*cata
 			continue
 		}
 		c.inWork = c.inWork || record.Settled == nil
+		record = record.InForce()
 		if run := certifyingRun(record); run != nil {
-			rank := [3]float64{-float64(torches[pool][run.Stack.Torch]), -float64(used[record.Key.Cell]), run.Seconds}
+			rank := [4]float64{choose(isExact(record), 0.0, 1), -float64(torches[pool][run.Stack.Torch]), -float64(used[record.Key.Cell]), run.Seconds}
 			c.candidates = append(c.candidates, candidate{record, rank})
 		}
 	}
@@ -110,12 +111,16 @@ func findCandidates(v registry.View, agents []proto.AgentInfo) map[poolKey]*cata
 	return catalogs
 }
 
-// certifyingRun returns the run that passed at a cell's boundary, or nil if the cell is no good for a check. It must be
-// certified without a remark, which a job that varies from run to run has, and its quota must be the allocator's,
-// because the other kinds are not exact to the step. The record may be nil.
+// isExact reports whether a settled cell was certified without a remark. A job that varies from run to run
+// is not, and neither is a cell whose runs were shared between an odd GPU and others.
+func isExact(r *registry.Record) bool {
+	return r.Settled.State == proto.CellCertified && r.Settled.Reason == ""
+}
+
+// certifyingRun returns the run that passed at a cell's boundary, or nil if the cell is no good for a check.
+// Its quota must be the allocator's, because the other kinds are not exact to the step.
 func certifyingRun(r *registry.Record) *registry.Run {
-	if r == nil || r.Settled == nil || r.Settled.State != proto.CellCertified || r.Settled.Reason != "" ||
-		r.Cell.QuotaKind != proto.QuotaAllocator || r.Settled.Boundary.Boundary <= r.Cell.Step {
+	if r.Settled == nil || r.Cell.QuotaKind != proto.QuotaAllocator || r.Settled.Boundary.Boundary <= r.Cell.Step {
 		return nil
 	}
 	for i := range r.Runs {
@@ -124,14 +129,4 @@ func certifyingRun(r *registry.Record) *registry.Run {
 		}
 	}
 	return nil
-}
-
-// currentCheck returns a GPU's check, or nil if it has none with its present driver, torch and memory.
-func currentCheck(gpu *registry.GPU) *registry.GPUCheck {
-	c := gpu.Check
-	if c == nil || c.Card != gpu.Card || c.Stack.GPU != gpu.Stack.GPU || c.Stack.Driver != gpu.Stack.Driver ||
-		c.Stack.Torch != gpu.Stack.Torch || c.Stack.CUDA != gpu.Stack.CUDA {
-		return nil
-	}
-	return c
 }

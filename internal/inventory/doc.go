@@ -15,7 +15,7 @@
 // that leaves jobs more memory is. The run that certified a cell has a vote too, so that a single GPU is
 // compared with something, and a change on all GPUs at once is noticed.
 //
-// A GPU that a majority contradicts is set aside, and the cells that it ran are measured again (Spoiled).
+// A GPU that a majority contradicts is set aside, and the cells that it ran are measured again (Verdicts.Spoiled).
 //
 // Start reading at Judge.
 package inventory

@@ -14,20 +14,28 @@ import (
 // MaxRuns is the most runs that one check makes on a GPU.
 const MaxRuns = 6
 
-// retryAfter is how long a GPU whose check could not be completed is left alone by the automatic checks.
-const retryAfter = time.Hour
+// These are how long a rollout policy waits before it repeats a check that could not
+// be completed, and one that found memory in use, which often passes by itself.
+const (
+	retryAfter         = time.Hour
+	retryOccupiedAfter = 6 * time.Hour
+)
 
-// IsDue reports whether a GPU should be checked without being asked: it is new, has another driver,
-// torch or memory than at its last check, or that check could not be completed.
-func IsDue(gpu *registry.GPU, now time.Time) bool {
-	c := currentCheck(gpu)
+// IsDue reports whether a GPU should be checked without being asked. Any GPU is if a change has outdated its check,
+// so that a known difference is not forgotten. One that a rollout policy covers also is if it is new, and to repeat a check.
+func (m *Verdict) IsDue(covered bool, now time.Time) bool {
+	c := m.gpu.Check
 	switch {
-	case gpu.Check.IsRunning():
+	case c.IsRunning():
 		return false
-	case c == nil || len(c.Cells) == 0:
+	case c == nil || len(c.Cells) == 0 && m.gpu.Previous == nil:
+		return covered
+	case !m.gpu.IsCurrent(c) || m.readings == nil && c.Problem == "":
 		return true
+	case c.Problem != "":
+		return covered && now.Sub(c.Ended) > retryAfter
 	}
-	return c.Problem != "" && now.Sub(c.Ended) > retryAfter
+	return covered && m.has(proto.ReadingOccupied) && now.Sub(c.Ended) > retryOccupiedAfter
 }
 
 // Probe is a run that a check asks for.
@@ -39,12 +47,12 @@ type Probe struct {
 // NextRun returns the next run of a GPU's check. If there is none, it returns nil, and says
 // why if the check is incomplete.
 func NextRun(gpu *registry.GPU) (next *Probe, problem string) {
-	check := currentCheck(gpu)
+	check := gpu.Check
 	switch {
-	case check == nil:
+	case !gpu.IsCurrent(check):
 		return nil, "its driver, torch or memory changed during the check"
 	case len(check.Cells) == 0:
-		return nil, "no cell that its agent can run is certified for this model and driver: submit a matrix, and check again"
+		return nil, "no cell that its agent can run is certified for this model and driver under an allocator quota: submit a matrix, and check again"
 	}
 	var needed, extra []Probe
 	for _, c := range check.Cells {

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -15,11 +16,17 @@ func (m *Verdict) onlyTorch() bool {
 	return !slices.ContainsFunc(m.findings, func(f finding) bool { return f.outvoted && !f.isOfTorch() })
 }
 
+// misleads reports whether a GPU's results would be wrong for the others. Those of another torch are not, since formulas
+// are kept apart by torch, and memory in use only makes the card look smaller.
+func (m *Verdict) misleads() bool {
+	return slices.ContainsFunc(m.findings, func(f finding) bool { return f.outvoted && !f.isOfTorch() && f.Reading != proto.ReadingOccupied })
+}
+
 // findStandIns returns the online agents that can take over the work of those that are set aside.
-func findStandIns(verdicts map[proto.AgentID]*Verdict, online []proto.AgentInfo) map[poolKey][]proto.AgentInfo {
+func (vs Verdicts) findStandIns(online []proto.AgentInfo) map[poolKey][]proto.AgentInfo {
 	pools := map[poolKey][]proto.AgentInfo{}
 	for _, a := range online {
-		if m := verdicts[a.ID]; m != nil && !m.SetAside && (a.State == proto.AgentIdle || a.State == proto.AgentBusy) {
+		if m := vs[a.ID]; m != nil && !m.SetAside && (a.State == proto.AgentIdle || a.State == proto.AgentBusy) {
 			pool := poolOf(a.Origin, a.Stack)
 			pools[pool] = append(pools[pool], a)
 		}
@@ -27,63 +34,93 @@ func findStandIns(verdicts map[proto.AgentID]*Verdict, online []proto.AgentInfo)
 	return pools
 }
 
-// SetAside returns the online agents that must leave the work queue to others. One that only has another torch
-// goes on with the cells of that version, and with all cells while no other agent can run them, since
-// formulas are kept apart by torch.
-func SetAside(verdicts map[proto.AgentID]*Verdict, online []proto.AgentInfo) map[proto.AgentID]proto.SetAside {
-	out, others := map[proto.AgentID]proto.SetAside{}, findStandIns(verdicts, online)
+// mustStop reports whether an agent is set aside even if no other can do the work. An agent before 0.6.0 never
+// is: it does not hear the order, and would run the same task for ever while its results are ignored.
+func (vs Verdicts) mustStop(a proto.AgentInfo) bool {
+	return vs[a.ID] != nil && vs[a.ID].misleads() && a.TakesChecks
+}
+
+// SetAside returns the online agents that must leave the work queue to others.
+func (vs Verdicts) SetAside(online []proto.AgentInfo) map[proto.AgentID]proto.SetAside {
+	out, others := map[proto.AgentID]proto.SetAside{}, vs.findStandIns(online)
 	for _, a := range online {
-		if m := verdicts[a.ID]; m != nil && m.SetAside && (!m.onlyTorch() || len(others[poolOf(a.Origin, a.Stack)]) > 0) {
+		if m := vs[a.ID]; m != nil && m.SetAside && (vs.mustStop(a) || len(others[poolOf(a.Origin, a.Stack)]) > 0) {
 			out[a.ID] = proto.SetAside{Agent: a.ID, Reason: SetAsideReason, OwnTorch: m.onlyTorch()}
 		}
 	}
 	return out
 }
 
-// Spoiled returns the finished cells whose result rests on a GPU that is set aside, and that another agent can run again.
-// It waits until the checks of a model and driver have ended, because their verdicts can change until then.
-func Spoiled(v registry.View, verdicts map[proto.AgentID]*Verdict, online []proto.AgentInfo) (keys []registry.Key) {
-	others, odd := findStandIns(verdicts, online), map[poolKey]bool{}
-	for _, m := range verdicts {
-		pool := poolOf(m.gpu.Origin, m.gpu.Stack)
-		if m.Running {
-			delete(others, pool)
+// Spoiled returns the finished cells whose result rests on a GPU that is set aside. It waits until the checks of a model
+// and driver have ended, because their verdicts can change until then, and until an agent that could run the cell is online.
+// That may be the odd one itself: the cell then waits for another, and is not overlooked once the GPU is repaired or forgotten.
+func (vs Verdicts) Spoiled(v registry.View, online []proto.AgentInfo) (keys []registry.Key) {
+	runners, odd := vs.findStandIns(online), map[poolKey]bool{}
+	for _, a := range online {
+		if pool := poolOf(a.Origin, a.Stack); vs.mustStop(a) {
+			runners[pool] = append(runners[pool], a)
 		}
-		if m.SetAside {
+	}
+	for _, m := range vs {
+		if pool := poolOf(m.gpu.Origin, m.gpu.Stack); m.Running {
+			delete(runners, pool)
+		} else if m.SetAside {
 			odd[pool] = true
 		}
 	}
+	maps.DeleteFunc(odd, func(pool poolKey, _ bool) bool { return runners[pool] == nil })
 	if len(odd) == 0 {
 		return nil
 	}
 	var records []*registry.Record
-	torches := map[poolKey]map[string]int{}
+	used := map[torchUse]bool{}
 	for _, r := range v.Records.All() {
-		pool := poolOfRecord(r)
-		if !odd[pool] || r.Settled == nil || r.Settled.State == proto.CellCancelled {
+		if !odd[poolOfRecord(r)] || r.Settled == nil || r.Settled.State == proto.CellCancelled {
 			continue
 		}
-		if records = append(records, r); torches[pool] == nil {
-			torches[pool] = map[string]int{}
-		}
-		if torch := r.Group().Torch; r.Cell.Torch == "" && torch != "" {
-			torches[pool][torch]++
+		records = append(records, r)
+		for i := range r.Runs {
+			used[torchUseOf(v, r, &r.Runs[i], r.Runs[i].Stack.Torch)] = true
 		}
 	}
 	for _, r := range records {
-		pool := poolOfRecord(r)
-		spoils := func(run registry.Run) bool { return verdicts[run.Agent].spoils(r, run, torches[pool]) }
-		if slices.ContainsFunc(r.Runs, spoils) && anyRuns(others[pool], r.Cell) {
-			keys = append(keys, r.Key)
+		for i := range r.Runs {
+			run := &r.Runs[i]
+			hasUsed := func(torch string) bool { return used[torchUseOf(v, r, run, torch)] }
+			if vs[run.Agent].spoils(r, run, hasUsed) && anyRuns(runners[poolOfRecord(r)], r.Cell) {
+				keys = append(keys, r.Key)
+				break
+			}
 		}
 	}
 	slices.SortFunc(keys, registry.Key.Compare)
 	return keys
 }
 
+// torchUse says that a sweep ran a workload under a version of torch.
+type torchUse struct {
+	pool            poolKey
+	sweep           proto.MatrixID
+	workload, torch string
+}
+
+// torchUseOf names the use of a version of torch by the sweep that asked for a run.
+func torchUseOf(v registry.View, r *registry.Record, run *registry.Run, torch string) torchUse {
+	use := torchUse{pool: poolOfRecord(r), workload: r.Cell.Workload.Name, torch: torch}
+	if r.Check != nil {
+		use.sweep = r.Check.Sweep
+	}
+	for _, id := range r.Sweeps {
+		if use.sweep == "" || v.Sweeps[id].Index < run.Index {
+			use.sweep = id
+		}
+	}
+	return use
+}
+
 // spoils reports whether a run was made on a GPU in the state in which it differs. The verdict may be nil.
-// torches counts the model's cells that name no torch, by the version that they ran under.
-func (m *Verdict) spoils(r *registry.Record, run registry.Run, torches map[string]int) bool {
+// hasUsed reports whether the run's sweep also ran under a version of torch.
+func (m *Verdict) spoils(r *registry.Record, run *registry.Run, hasUsed func(torch string) bool) bool {
 	verdict := run.Outcome.Verdict()
 	if m == nil || !m.SetAside || poolOf(m.gpu.Origin, m.gpu.Stack) != poolOfRecord(r) || verdict != proto.VerdictPass && verdict != proto.VerdictFail {
 		return false
@@ -94,8 +131,11 @@ func (m *Verdict) spoils(r *registry.Record, run registry.Run, torches map[strin
 			return false
 		case f.Reading == proto.ReadingUsable:
 			return run.Card.Total == m.gpu.Card.Total
-		case f.isOfTorch(): // the last nodes of a torch rollout are outvoted too, and their results stay
-			return r.Cell.Torch == "" && run.Stack.Torch == f.torch && torches[f.normalTorch] >= torches[f.torch]
+		case f.Reading == proto.ReadingOccupied: // only recordings count, because a device quota takes memory on purpose
+			usual, _ := occupiedOf(m.gpu)
+			return run.Kind == proto.TaskRecord && readMeters(run.Meters).Occupied > usual-f.Bytes+tolerance
+		case f.isOfTorch(): // the last nodes of a torch rollout are outvoted too, and their sweeps of before it stay
+			return r.Cell.Torch == "" && run.Stack.Torch == f.torch && hasUsed(f.normalTorch)
 		}
 		return true
 	})

@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -15,16 +16,18 @@ const (
 	// maxOffline is how many offline GPUs of one model and driver are remembered. Those seen longest ago go first.
 	maxOffline = 2048
 	// maxOfflineVirtual is the same for virtual GPUs, which have no hardware behind them and get a new id in each pod.
-	maxOfflineVirtual = 4
+	maxOfflineVirtual = 8
 )
+
+// maxNames bounds the bytes of an announcement's names. Real ones have about 150.
+const maxNames = 2048
 
 // Tracker compares the inventory with the agents that are online. The zero value is ready.
 // One goroutine at a time may use it.
 type Tracker struct {
-	records registry.Records
-	// ran is the newest run of each GPU that the inventory may lack.
-	ran  map[proto.AgentID]registry.Sighting
-	last map[proto.AgentID]heartbeat
+	// seeded says that the inventory has every GPU that ran a cell.
+	seeded bool
+	last   map[proto.AgentID]heartbeat
 }
 
 type heartbeat struct {
@@ -33,84 +36,91 @@ type heartbeat struct {
 	signsOff bool
 }
 
-// Changes returns what the inventory lacks, or false if it is up to date. A GPU that has gone offline
-// is marked as missing; the caller clears that for those that signed off.
-func (t *Tracker) Changes(v registry.View, online []proto.AgentInfo, now time.Time) (registry.UpdateInventory, bool) {
-	gpus, seen := v.Inventory.GPUs, t.findUnseenRuns(v)
-	beats := make(map[proto.AgentID]heartbeat, len(online))
-	for _, a := range online {
-		beats[a.ID] = heartbeat{now, a.TakesChecks}
-		delete(seen, a.ID)
-	}
-	for _, s := range Sightings(v, online, now) {
-		seen[s.ID] = s
+// Changes returns what the inventory lacks, given the agents that are online and those that have lately signed off.
+func (t *Tracker) Changes(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) registry.UpdateInventory {
+	gpus, seen := v.Inventory.GPUs, map[proto.AgentID]registry.Sighting{}
+	if !t.seeded {
+		seen = findInRuns(v)
+		t.seeded = len(seen) == 0
 	}
 	for id, gpu := range gpus {
-		if _, isOnline := beats[id]; isOnline || !gpu.Online {
-			continue
+		if gpu.Online {
+			seen[id] = t.vanished(gpu.Sighting, now)
 		}
-		gone := gpu.Sighting
-		gone.Online, gone.Missing, gone.Seen = false, true, now // it went while there was no leader to see it
-		if beat, ok := t.last[id]; ok {
-			gone.Missing, gone.Seen = beat.signsOff, beat.at
-			beats[id] = beat // kept until the change is committed
-		}
-		seen[id] = gone
 	}
-	t.last = beats
-	if len(seen) == 0 {
-		return registry.UpdateInventory{}, false
+	for _, a := range signedOff {
+		seen[a.ID] = sightingOf(a, false, time.UnixMilli(a.SeenUnixMS).UTC())
 	}
-	update := registry.UpdateInventory{Forget: findSurplus(gpus, seen)}
+	for _, a := range online {
+		seen[a.ID] = sightingOf(a, true, now)
+	}
+	maps.DeleteFunc(t.last, func(id proto.AgentID, _ heartbeat) bool { return gpus[id] == nil || !gpus[id].Online })
+	if t.last == nil {
+		t.last = make(map[proto.AgentID]heartbeat, len(online))
+	}
+	for _, a := range online {
+		t.last[a.ID] = heartbeat{now, a.TakesChecks}
+	}
+	maps.DeleteFunc(seen, func(_ proto.AgentID, s registry.Sighting) bool { return !isNews(v.Inventory, s) })
+	var update registry.UpdateInventory
 	for _, id := range slices.Sorted(maps.Keys(seen)) {
 		update.Seen = append(update.Seen, seen[id])
 	}
-	return update, true
+	if len(seen) > 0 {
+		update.Forget = findSurplus(gpus, seen)
+	}
+	return update
+}
+
+// vanished returns a GPU's entry for the case that its agent is gone without a word.
+func (t *Tracker) vanished(s registry.Sighting, now time.Time) registry.Sighting {
+	s.Online, s.Missing, s.Seen = false, true, now // it went while there was no leader to see it
+	if beat, ok := t.last[s.ID]; ok {
+		s.Missing, s.Seen = beat.signsOff, beat.at
+	}
+	return s
+}
+
+func sightingOf(a proto.AgentInfo, online bool, at time.Time) registry.Sighting {
+	return registry.Sighting{ID: a.ID, Origin: a.Origin, Host: a.Host, Stack: a.Stack, Card: a.Card, Online: online, Seen: at}
+}
+
+// isNews reports whether a sighting belongs in the inventory, and is not there yet.
+func isNews(inv registry.Inventory, s registry.Sighting) bool {
+	if known := inv.GPUs[s.ID]; known != nil {
+		same := known.Sighting
+		if same.Seen = s.Seen; same == s && (s.Online || known.Seen.Equal(s.Seen)) {
+			return false
+		}
+	}
+	return s.ID != "" && s.Stack.GPU != "" && len(fmt.Sprint(s.ID, s.Origin, s.Host, s.Stack, s.Card.UUID)) <= maxNames && inv.Takes(s)
 }
 
 // Sightings returns the entries of those online agents that the inventory lacks, or describes otherwise.
 func Sightings(v registry.View, online []proto.AgentInfo, now time.Time) (out []registry.Sighting) {
 	for _, a := range online {
-		if gpu := v.Inventory.GPUs[a.ID]; gpu == nil || !gpu.Online || gpu.Origin != a.Origin || gpu.Host != a.Host || gpu.Stack != a.Stack || gpu.Card != a.Card {
-			out = append(out, registry.Sighting{ID: a.ID, Origin: a.Origin, Host: a.Host, Stack: a.Stack, Card: a.Card, Online: true, Seen: now})
+		if s := sightingOf(a, true, now); isNews(v.Inventory, s) {
+			out = append(out, s)
 		}
 	}
 	return out
 }
 
-// findUnseenRuns returns the GPUs that ran a cell since the inventory was last written, and that it lacks or has under
-// another driver. That covers agents that lived between two audits, and fills the inventory after an upgrade.
-func (t *Tracker) findUnseenRuns(v registry.View) map[proto.AgentID]registry.Sighting {
-	if t.ran == nil {
-		t.ran = map[proto.AgentID]registry.Sighting{}
-	}
-	for _, record := range v.Records.Since(t.records) {
-		if record == nil {
-			continue
-		}
+// findInRuns returns the GPUs that ran a cell and that the inventory lacks, each as of its newest run.
+// That fills the inventory after an upgrade, and after an older build's backup was restored.
+func findInRuns(v registry.View) map[proto.AgentID]registry.Sighting {
+	seen, newest := map[proto.AgentID]registry.Sighting{}, map[proto.AgentID]uint64{}
+	for key, record := range v.Records.All() {
 		for i := range record.Runs {
-			run := &record.Runs[i]
-			if run.Index > v.Inventory.Index && run.Agent != "" && run.Stack.GPU != "" && !run.AppliedTime.Before(t.ran[run.Agent].Seen) {
-				t.ran[run.Agent] = registry.Sighting{ID: run.Agent, Origin: record.Key.Origin, Stack: run.Stack, Card: run.Card, Seen: run.AppliedTime}
+			if run := &record.Runs[i]; v.Inventory.GPUs[run.Agent] == nil && run.Index > newest[run.Agent] {
+				newest[run.Agent] = run.Index
+				seen[run.Agent] = registry.Sighting{ID: run.Agent, Origin: key.Origin, Stack: run.Stack, Card: run.Card, Seen: run.AppliedTime}
 			}
 		}
 	}
-	t.records = v.Records
-	for id, run := range t.ran {
-		switch known := v.Inventory.GPUs[id]; {
-		case known == nil:
-		case known.Online || known.Stack.Driver == run.Stack.Driver || known.Seen.After(run.Seen):
-			delete(t.ran, id)
-		default:
-			run.Host = known.Host
-			t.ran[id] = run
-		}
-	}
-	return maps.Clone(t.ran)
+	maps.DeleteFunc(seen, func(_ proto.AgentID, s registry.Sighting) bool { return !isNews(v.Inventory, s) })
+	return seen
 }
-
-// Committed tells the tracker that the last changes are in the registry.
-func (t *Tracker) Committed() { clear(t.ran) }
 
 // findSurplus returns the offline GPUs beyond the limit of their model and driver.
 func findSurplus(gpus map[proto.AgentID]*registry.GPU, seen map[proto.AgentID]registry.Sighting) (surplus []proto.AgentID) {

@@ -49,7 +49,8 @@ type Queue struct {
 	identity []nats.Option
 
 	// wasFull is set when a write found no room, until Room has tried every stream.
-	wasFull atomic.Bool
+	wasFull  atomic.Bool
+	presence presence
 
 	// mu guards all below.
 	mu     sync.Mutex

@@ -1,12 +1,15 @@
 package natsq
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -52,12 +55,21 @@ func (q *Queue) ensurePresence(ctx context.Context) error {
 // begin with: an agent may not ask about streams.
 const presencePrefix = "$KV." + PresenceBucket + "."
 
+// presence is what a connection remembers of the bucket.
+type presence struct {
+	// announced has the last announcement of each agent that uses this connection.
+	announced sync.Map
+	// signedOff is what the last call of Agents saw.
+	signedOff atomic.Pointer[[]proto.AgentInfo]
+}
+
 // Announce implements queue.Queue. The time to live is rounded up to a second.
 func (q *Queue) Announce(ctx context.Context, a proto.AgentInfo, ttl time.Duration) error {
 	data, err := json.Marshal(a)
 	if err != nil {
 		return fmt.Errorf("send the heartbeat of agent %s: %w", a.ID, err)
 	}
+	q.presence.announced.Store(a.ID, data)
 	ttl = (ttl + time.Second - 1).Truncate(time.Second)
 	return q.tellPresence(ctx, "send the heartbeat of agent "+string(a.ID), a.ID, &nats.Msg{Data: data}, max(ttl, time.Second))
 }
@@ -66,8 +78,11 @@ func (q *Queue) Announce(ctx context.Context, a proto.AgentInfo, ttl time.Durati
 const signOffTTL = 10 * time.Minute
 
 // Retire implements queue.Queue. It deletes the key, whereas the server's marker for an expired key reads as a purge.
+// The delete marker holds the agent's last announcement, so that the leader also learns of an agent that it never saw online.
 func (q *Queue) Retire(ctx context.Context, id proto.AgentID) error {
-	return q.tellPresence(ctx, "deregister agent "+string(id), id, &nats.Msg{Header: nats.Header{"KV-Operation": {"DEL"}}}, signOffTTL)
+	last, _ := q.presence.announced.Load(id)
+	data, _ := last.([]byte)
+	return q.tellPresence(ctx, "deregister agent "+string(id), id, &nats.Msg{Header: nats.Header{"KV-Operation": {"DEL"}}, Data: data}, signOffTTL)
 }
 
 // tellPresence writes one entry under an agent's key, which is gone after ttl.
@@ -83,36 +98,43 @@ func (q *Queue) tellPresence(ctx context.Context, op string, id proto.AgentID, m
 
 // Agents implements queue.Queue. An announcement that cannot be read is left
 // out and logged.
-func (q *Queue) Agents(ctx context.Context) (agents []proto.AgentInfo, err error) {
-	err = q.readPresence(ctx, jetstream.IgnoreDeletes(), func(entry jetstream.KeyValueEntry) {
+func (q *Queue) Agents(ctx context.Context) ([]proto.AgentInfo, error) {
+	var online, signedOff []proto.AgentInfo
+	err := q.readPresence(ctx, func(entry jetstream.KeyValueEntry) {
 		var a proto.AgentInfo
 		err := json.Unmarshal(entry.Value(), &a)
 		if err == nil && string(a.ID) != entry.Key() {
 			err = fmt.Errorf("it names another agent, %q", a.ID)
 		}
-		if err != nil {
+		switch op := entry.Operation(); {
+		case op == jetstream.KeyValuePut && err != nil:
 			q.cfg.Log.Warn("cannot decode an agent's heartbeat", "agent", entry.Key(), "error", err)
-			return
+		case op == jetstream.KeyValuePut:
+			online = append(online, a)
+		case op == jetstream.KeyValueDelete && err == nil:
+			a.SeenUnixMS = entry.Created().UnixMilli()
+			signedOff = append(signedOff, a)
 		}
-		agents = append(agents, a)
 	})
-	slices.SortFunc(agents, func(a, b proto.AgentInfo) int { return strings.Compare(string(a.ID), string(b.ID)) })
-	return agents, err
+	if err != nil {
+		return nil, err
+	}
+	q.presence.signedOff.Store(&signedOff)
+	slices.SortFunc(online, func(a, b proto.AgentInfo) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	return online, nil
 }
 
-// SignedOff lists the agents that have retired in the last minutes, sorted by id.
-func (q *Queue) SignedOff(ctx context.Context) (ids []proto.AgentID, err error) {
-	err = q.readPresence(ctx, jetstream.MetaOnly(), func(entry jetstream.KeyValueEntry) {
-		if entry.Operation() == jetstream.KeyValueDelete {
-			ids = append(ids, proto.AgentID(entry.Key()))
-		}
-	})
-	slices.Sort(ids)
-	return ids, err
+// SignedOff returns the agents that had retired in the minutes before the last call of Agents. SeenUnixMS is
+// when they did, by the server's clock. The caller must not change the list.
+func (q *Queue) SignedOff() []proto.AgentInfo {
+	if agents := q.presence.signedOff.Load(); agents != nil {
+		return *agents
+	}
+	return nil
 }
 
 // readPresence calls each for every entry of the bucket.
-func (q *Queue) readPresence(ctx context.Context, option jetstream.WatchOpt, each func(jetstream.KeyValueEntry)) error {
+func (q *Queue) readPresence(ctx context.Context, each func(jetstream.KeyValueEntry)) error {
 	return q.call(ctx, "list agents", func(ctx context.Context) error {
 		kv, err := q.js.KeyValue(ctx, PresenceBucket)
 		if errors.Is(err, jetstream.ErrBucketNotFound) { // the server lost it
@@ -123,7 +145,7 @@ func (q *Queue) readPresence(ctx context.Context, option jetstream.WatchOpt, eac
 		if err != nil {
 			return err
 		}
-		keys, err := kv.WatchAll(ctx, option)
+		keys, err := kv.WatchAll(ctx)
 		if err != nil {
 			return err
 		}
@@ -132,7 +154,10 @@ func (q *Queue) readPresence(ctx context.Context, option jetstream.WatchOpt, eac
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
-			case entry := <-keys.Updates():
+			case entry, open := <-keys.Updates():
+				if !open { // or a part of the list would pass for all of it
+					return cmp.Or(ctx.Err(), nats.ErrConnectionClosed)
+				}
 				if entry == nil { // all that was there has come
 					return nil
 				}

@@ -49,6 +49,7 @@ func (m *Machine) settleLocked(cmd *Settle) Reply {
 		r.Settled = &settlement
 		r.dropStandIn()
 	})
+	m.withdrawAbandonedLocked(record)
 	return Reply{Accepted: true}
 }
 

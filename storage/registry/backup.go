@@ -39,8 +39,8 @@ func (v View) Content() string {
 	return content
 }
 
-// Empty reports whether nothing would be lost if v were replaced. Members do
-// not count, since they stay, and neither does the inventory, which the agents fill again.
+// Empty reports whether nothing would be lost if v were replaced. Members and
+// the inventory do not count, since they stay.
 func (v View) Empty() bool {
 	return len(v.Sweeps) == 0 && v.Records.Len() == 0 && len(v.Coefficients) == 0 && len(v.Programs) == 0
 }
@@ -58,6 +58,7 @@ func ReadBackup(r io.Reader) (View, error) {
 // is above both. The cluster's members stay, and log time does not run backward.
 func (v View) Replacing(now View, at uint64) View {
 	v.AppliedIndex, v.Restored, v.Members = at, at, now.Members
+	v.Inventory = v.Inventory.mergedWith(now.Inventory)
 	if v.LastBackup = now.LastBackup; v.Inventory.Index > 0 && v.AppliedTime.After(now.LastBackup) {
 		v.LastBackup = v.AppliedTime // only for a backup that needs version 5 anyway
 	}

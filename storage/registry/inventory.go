@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +13,29 @@ type Inventory struct {
 	GPUs map[proto.AgentID]*GPU
 	// Index is the raft index of the last UpdateInventory, or 0.
 	Index uint64
+	// Forgot is when GPUs were last removed. One that was only seen before then is not added, or old news would undo the removal.
+	Forgot time.Time
+}
+
+// Takes reports whether a sighting would be stored.
+func (i Inventory) Takes(s Sighting) bool {
+	return s.Online || i.GPUs[s.ID] != nil || s.Seen.After(i.Forgot)
+}
+
+// mergedWith adds what another inventory has seen later, so that restoring a backup makes no driver disappear.
+func (i Inventory) mergedWith(other Inventory) Inventory {
+	gpus := map[proto.AgentID]*GPU{}
+	maps.Copy(gpus, i.GPUs)
+	for id, gpu := range other.GPUs {
+		switch known := gpus[id]; {
+		case known == nil:
+			gpus[id] = &GPU{Sighting: gpu.Sighting}
+		case gpu.Seen.After(known.Seen):
+			gpus[id] = &GPU{gpu.Sighting, known.Check, known.Previous}
+		}
+	}
+	i.GPUs = gpus
+	return i
 }
 
 // GPU is one card of the inventory. Heartbeats do not change it: it is written when its agent
@@ -20,6 +44,22 @@ type GPU struct {
 	Sighting
 	// Check is the newest check, or nil.
 	Check *GPUCheck `json:"check,omitempty"`
+	// Previous is the check before it. It is kept until a newer one is complete, so that checking a GPU again hides nothing.
+	Previous *GPUCheck `json:"previous,omitempty"`
+}
+
+// IsCurrent reports whether a check began with the GPU's present software and memory. The check may be nil.
+func (g *GPU) IsCurrent(c *GPUCheck) bool { return c != nil && c.Stack == g.Stack && c.Card == g.Card }
+
+// Readings returns the current check that has ended and says the most about the GPU, or nil.
+func (g *GPU) Readings() *GPUCheck {
+	switch {
+	case g.IsCurrent(g.Previous):
+		return g.Previous
+	case g.IsCurrent(g.Check) && !g.Check.IsRunning():
+		return g.Check
+	}
+	return nil
 }
 
 // Sighting is what the leader has seen of a GPU.
@@ -59,6 +99,8 @@ type CheckedCell struct {
 	ID       proto.CellID `json:"id"`
 	Cell     proto.Cell   `json:"cell"`
 	Boundary proto.Bytes  `json:"boundary_bytes"`
+	// Inexact says that its runs did not simply confirm the prediction, so its boundary may vary from run to run.
+	Inexact bool `json:"inexact,omitempty"`
 }
 
 // CheckedRun is what one run showed. An amount that could not be read is 0.
@@ -114,20 +156,22 @@ func (m *Machine) updateInventoryLocked(cmd *UpdateInventory) (reply Reply) {
 		reply.Accepted = true
 	}
 	for _, seen := range cmd.Seen {
-		gpu := GPU{Sighting: seen}
 		if known := m.gpus.m[seen.ID]; known != nil {
-			gpu.Check = known.Check
+			put(GPU{seen, known.Check, known.Previous})
+		} else if (Inventory{Forgot: m.forgot}).Takes(seen) {
+			put(GPU{Sighting: seen})
 		}
-		put(gpu)
 	}
 	for _, id := range cmd.Forget {
-		reply.Accepted = reply.Accepted || m.gpus.m[id] != nil
-		m.gpus.remove(id)
+		if m.gpus.m[id] != nil {
+			m.gpus.remove(id)
+			m.forgot, reply.Accepted = m.appliedTime, true
+		}
 	}
 	for _, start := range cmd.Start {
 		for _, id := range start.GPUs {
 			if gpu := m.gpus.m[id]; gpu != nil && !gpu.Check.IsRunning() {
-				put(GPU{gpu.Sighting, &GPUCheck{Index: m.appliedIndex, Stack: gpu.Stack, Card: gpu.Card, Cells: start.Cells}})
+				put(GPU{gpu.Sighting, &GPUCheck{Index: m.appliedIndex, Stack: gpu.Stack, Card: gpu.Card, Cells: start.Cells}, gpu.Readings()})
 			}
 		}
 	}
@@ -140,6 +184,9 @@ func (m *Machine) updateInventoryLocked(cmd *UpdateInventory) (reply Reply) {
 	for _, end := range cmd.End {
 		if gpu, ok := m.checkingLocked(end.GPU, end.Index); ok {
 			gpu.Check.Ended, gpu.Check.Problem = m.appliedTime, end.Problem
+			if end.Problem == "" || gpu.Previous != nil && len(gpu.Previous.Runs) == 0 {
+				gpu.Previous = nil
+			}
 			put(gpu)
 		}
 	}
@@ -152,5 +199,5 @@ func (m *Machine) checkingLocked(id proto.AgentID, index uint64) (GPU, bool) {
 	if gpu == nil || !gpu.Check.IsRunning() || gpu.Check.Index != index {
 		return GPU{}, false
 	}
-	return GPU{gpu.Sighting, new(*gpu.Check)}, true
+	return GPU{gpu.Sighting, new(*gpu.Check), gpu.Previous}, true
 }

@@ -41,7 +41,9 @@ type position struct {
 	appliedTime    time.Time
 	late           int
 	restored       uint64
+	removed        uint64
 	inventoryIndex uint64
+	forgot         time.Time
 	lastBackup     time.Time
 }
 
@@ -134,7 +136,8 @@ func (m *Machine) View() View {
 		Members:      m.members.share(),
 		Late:         m.late,
 		Restored:     m.restored,
-		Inventory:    Inventory{GPUs: m.gpus.share(), Index: m.inventoryIndex},
+		Inventory:    Inventory{GPUs: m.gpus.share(), Index: m.inventoryIndex, Forgot: m.forgot},
+		Removed:      m.removed,
 		LastBackup:   m.lastBackup,
 	}
 }

@@ -64,6 +64,19 @@ func (r *Record) dropStandIn() {
 	}
 }
 
+// withdrawAbandonedLocked withdraws the formulas of a discarded measurement's group, if the cell has now run under
+// another torch and none of their recordings is left. Nothing would ever fit them again.
+func (m *Machine) withdrawAbandonedLocked(rerun *Record) {
+	standIn := rerun.InForce()
+	if standIn == rerun || standIn.Replaced > 0 || len(rerun.Runs) == 0 {
+		return
+	}
+	key, isKept := GroupOf(standIn), func(task proto.TaskID) bool { return !m.isDiscardedLocked(task) }
+	if set := m.coefficients.m[key]; set != nil && key != GroupOf(rerun) && !slices.ContainsFunc(set.Evidence, isKept) {
+		m.withdrawLocked(key)
+	}
+}
+
 // revertLocked throws a record's newest measurement away, and puts the previous one back in force.
 func (m *Machine) revertLocked(record *Record) {
 	if record.Settled != nil {

@@ -28,7 +28,8 @@ type Retract struct {
 
 // After returns the view that a command would lead to, and changes nothing.
 func (v View) After(cmd Command) (View, Reply) {
-	m := &Machine{state: state{position: position{v.AppliedIndex, v.AppliedTime, v.Late, v.Restored, v.Inventory.Index, v.LastBackup}, records: v.Records,
+	at := position{v.AppliedIndex, v.AppliedTime, v.Late, v.Restored, v.Removed, v.Inventory.Index, v.Inventory.Forgot, v.LastBackup}
+	m := &Machine{state: state{position: at, records: v.Records,
 		sweeps: shared(v.Sweeps), coefficients: shared(v.Coefficients), history: shared(v.History), settlements: shared(v.Settlements),
 		programs: shared(v.Programs), members: shared(v.Members), gpus: shared(v.Inventory.GPUs)}}
 	cmd.Version = cmd.Needs()
@@ -50,6 +51,9 @@ func (m *Machine) retractLocked(cmd *Retract) Reply {
 		m.retractImportLocked(key)
 	}
 	m.dropUnsupportedLocked(before)
+	if len(cmd.Cells)+len(cmd.Sweeps)+len(cmd.Imports) > 0 {
+		m.removed = m.appliedIndex
+	}
 	return Reply{Accepted: true}
 }
 
@@ -217,7 +221,7 @@ func familiesOf(r *Record) [2]FamilyKey {
 // withdrawLocked moves a group's coefficients into its history, where pinned revisions find them.
 func (m *Machine) withdrawLocked(key GroupKey) {
 	set := *m.coefficients.m[key]
-	set.Retracted = m.appliedIndex
+	set.Retracted, m.removed = m.appliedIndex, m.appliedIndex
 	m.history.put(key, append(slices.Clip(m.history.m[key]), &set))
 	m.coefficients.remove(key)
 }

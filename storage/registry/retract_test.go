@@ -304,3 +304,13 @@ func TestRecordsWithout(t *testing.T) {
 		t.Errorf("%d left, %d removed, want %d left in the same order", left.Len(), removed, kept.Len())
 	}
 }
+
+func TestCancellingARerunKeepsTheOldResult(t *testing.T) {
+	l := twoCells(t)
+	l.retract(Retract{Rerun: []Key{keyOf(64)}})
+	l.apply(Command{CancelSweep: &CancelSweep{ID: "old"}})
+	l.wantReport("old", SweepCancelled, 100, 200)
+	if removed := l.View().Removed; removed != 0 {
+		t.Errorf("watchers are reset at %d, although nothing was taken out", removed)
+	}
+}

@@ -31,7 +31,9 @@ type snapshotHeader struct {
 	AppliedTime  time.Time `json:"applied_time"`
 	Late         int       `json:"late"`
 	Restored     uint64    `json:"restored_index,omitempty"`
+	Removed      uint64    `json:"removed_index,omitempty"`
 	Inventory    uint64    `json:"inventory_index,omitempty"`
+	Forgot       time.Time `json:"forgot,omitzero"`
 	LastBackup   time.Time `json:"last_backup,omitzero"`
 }
 
@@ -129,16 +131,11 @@ func (v View) snapshotVersion() int {
 }
 
 func (v View) hasVersion5Fields() bool {
-	if v.Inventory.Index > 0 || !v.LastBackup.IsZero() {
+	if v.Inventory.Index > 0 || len(v.Inventory.GPUs) > 0 || v.Removed > 0 || !v.LastBackup.IsZero() {
 		return true
 	}
 	for _, sweep := range v.Sweeps {
 		if sweep.By != "" || sweep.Remeasured || hasVersion5Fields(sweep.Rollout) {
-			return true
-		}
-	}
-	for _, history := range v.History {
-		if slices.ContainsFunc(history, func(set *CoefficientSet) bool { return set.Retracted > 0 }) {
 			return true
 		}
 	}
@@ -152,7 +149,7 @@ func (v View) hasVersion5Fields() bool {
 
 func (v View) header() snapshotHeader {
 	return snapshotHeader{Format: snapshotFormat, Version: v.snapshotVersion(), AppliedIndex: v.AppliedIndex, AppliedTime: v.AppliedTime, Late: v.Late,
-		Restored: v.Restored, Inventory: v.Inventory.Index, LastBackup: v.LastBackup}
+		Restored: v.Restored, Removed: v.Removed, Inventory: v.Inventory.Index, Forgot: v.Inventory.Forgot, LastBackup: v.LastBackup}
 }
 
 // writeItems writes the results that a backup holds.
@@ -315,7 +312,7 @@ func (m *Machine) readHeader(text []byte) error {
 	if err := decodeStrict(text, &header); err != nil {
 		return damaged(1, fmt.Sprintf("%.300v", err))
 	}
-	m.position = position{header.AppliedIndex, header.AppliedTime, header.Late, header.Restored, header.Inventory, header.LastBackup}
+	m.position = position{header.AppliedIndex, header.AppliedTime, header.Late, header.Restored, header.Removed, header.Inventory, header.Forgot, header.LastBackup}
 	return nil
 }
 

@@ -171,7 +171,9 @@ type View struct {
 	Late int
 	// Restored is the position at which a backup replaced all that was there
 	// before; 0 when that never happened.
-	Restored  uint64
+	Restored uint64
+	// Removed is the position at which a sweep, a result or a formula was last taken out, or 0.
+	Removed   uint64
 	Inventory Inventory
 	// LastBackup is when the newest backup was taken, or zero. Backups do not hold it.
 	LastBackup time.Time

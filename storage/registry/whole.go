@@ -55,8 +55,10 @@ func (v View) broken() string {
 		}
 	}
 	for _, gpu := range v.Inventory.GPUs {
-		if c := gpu.Check; c != nil && slices.ContainsFunc(c.Runs, func(run CheckedRun) bool { return !run.Outcome.Known() }) {
-			return fmt.Sprintf("the check of GPU %.80q has an unknown outcome", gpu.ID)
+		for _, c := range []*GPUCheck{gpu.Check, gpu.Previous} {
+			if c != nil && slices.ContainsFunc(c.Runs, func(run CheckedRun) bool { return !run.Outcome.Known() }) {
+				return fmt.Sprintf("the check of GPU %.80q has an unknown outcome", gpu.ID)
+			}
 		}
 	}
 	for key, history := range v.History {

@@ -24,6 +24,7 @@ type agent struct {
 	hands
 	presence
 	drain
+	agentOrders
 }
 
 // rig is the card and what drives it.
@@ -33,6 +34,7 @@ type rig struct {
 	stack, home proto.Stack
 	// wrong and lost are until when the card has another driver, or is gone.
 	wrong, lost time.Duration
+	odd         oddity
 }
 
 // hands are what an agent holds.
@@ -99,6 +101,9 @@ func (a *agent) next() {
 	}
 	if a.lost > a.now {
 		a.later(10*time.Second, a.next) // in quarantine
+		return
+	}
+	if a.followOrders() {
 		return
 	}
 	m := a.queue.pull(a.stack.Pool(proto.OriginSimulated))
@@ -231,7 +236,7 @@ func (a *agent) ends() {
 
 // begin is the start of a process.
 func (a *agent) begin() {
-	a.down = false
+	a.down, a.agentOrders = false, agentOrders{taken: map[run]bool{}}
 	a.next()
 }
 

@@ -73,7 +73,7 @@ func (c *checker) asked(a aim) bool {
 // are asked for nothing but what is committed.
 func (c *checker) published(t proto.Task) {
 	known, ok := c.books.issued[run{t.ID, t.Fence}]
-	if !ok || aimOf(known) != aimOf(t) || known.Expect != t.Expect || known.Cell.ID() != t.Cell.ID() {
+	if c.upkeep == nil && (!ok || aimOf(known) != aimOf(t) || known.Expect != t.Expect || known.Cell.ID() != t.Cell.ID()) {
 		c.fail("unissued", fmt.Sprintf("task %s under fence %d, %s at %s, is published and was never issued so", t.ID, t.Fence, t.Kind, t.Quota))
 	}
 }
@@ -83,7 +83,7 @@ func (c *checker) published(t proto.Task) {
 func (c *checker) acked(r proto.Result) {
 	t := c.town.truths[registry.Key{Origin: r.Origin, Cell: r.CellID}]
 	foreign := t != nil && r.Stack.Pool(r.Origin) != proto.PoolOf(r.Origin, t.cell.GPU, t.cell.Driver)
-	if !c.books.offered[run{r.Task, r.Fence}] && !foreign {
+	if !c.books.offered[run{r.Task, r.Fence}] && !foreign && c.upkeep == nil {
 		c.fail("lost", fmt.Sprintf("the report of %s is acked and never came to the log", r.Task))
 	}
 }

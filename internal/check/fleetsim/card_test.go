@@ -20,6 +20,9 @@ func (a *agent) finish(task proto.Task, took time.Duration) *parcel {
 	p := &parcel{}
 	e := a.observe(task, p)
 	e.Seconds = took.Seconds()
+	if a.upkeep != nil {
+		a.odd.apply(&e.Meters)
+	}
 	p.result = proto.Result{Task: task.ID, Protocol: proto.Version, Fence: task.Fence, CellID: task.CellID, Origin: task.Origin, Kind: task.Kind,
 		Quota: task.Quota, Agent: a.id, Stack: stack, Card: a.card(), Evidence: e}
 	p.result.Outcome, p.result.Why = outcome.Classify(outcome.Run{Task: task, Stack: stack, Evidence: e})

@@ -71,6 +71,8 @@ func (c *checker) disturb(task proto.Task, how string) {
 // committed checks one entry; before and after are the leader's state.
 func (c *checker) committed(before, after registry.View, p *proposal) {
 	switch cmd := p.cmd; {
+	case c.upkeep != nil:
+		c.checkUpkeep(before, after, p)
 	case cmd.SetCoefficients != nil:
 		c.town.learnChecks(cmd.SetCoefficients.Checks)
 	case cmd.SetVerdict != nil:

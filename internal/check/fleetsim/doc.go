@@ -49,6 +49,9 @@
 // older view, a second Settle, how many crowded runs are too many, closed tasks that stay in
 // the queue, a recording whose trace is lost, a fit that is made too early.
 //
+// TestGPUHistories goes on after a town's sweeps, under the same faults: a card goes odd, an operator
+// checks all GPUs, measures again and retracts a cell, and the leader dies during the check.
+//
 // Not played: another torch or CUDA under one driver, repeats that a person asks for, a bucket that others
 // remove from, bugs of raft, NATS and S3 themselves, data races, files and processes.
 //

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -39,7 +40,8 @@ func (q *stream) present() []proto.AgentInfo {
 }
 
 func (a *agent) info() proto.AgentInfo {
-	i := proto.AgentInfo{ID: a.id, Origin: proto.OriginSimulated, Stack: a.stack, Card: a.card(), QuotaKinds: proto.QuotaKinds(), State: proto.AgentIdle}
+	i := proto.AgentInfo{ID: a.id, Origin: proto.OriginSimulated, Stack: a.stack, Card: a.card(), QuotaKinds: proto.QuotaKinds(), State: proto.AgentIdle,
+		TakesChecks: a.upkeep != nil}
 	switch {
 	case a.draining():
 		i.State = proto.AgentDraining
@@ -47,11 +49,15 @@ func (a *agent) info() proto.AgentInfo {
 		i.State, i.Reason = proto.AgentQuarantined, "the card is lost"
 	case a.running != nil:
 		i.State, i.Task = proto.AgentBusy, a.running.ID
+	case a.asideUntil > a.now:
+		i.State, i.Reason = proto.AgentWaiting, inventory.SetAsideReason
 	}
 	return i
 }
 
-func (a *agent) card() proto.Card { return proto.Card{UUID: "GPU-" + string(a.id), Total: cardTotal} }
+func (a *agent) card() proto.Card {
+	return proto.Card{UUID: "GPU-" + string(a.id), Total: cardTotal - a.odd.ecc}
+}
 
 // tell says something to the agents of a pool; those that stand still or are not
 // there do not hear it.
@@ -64,6 +70,7 @@ func (q *stream) tell(pool proto.Pool, c proto.Control) {
 }
 
 func (a *agent) hears(c proto.Control) {
+	a.hearOrders(c)
 	if a.running != nil && c.Stops(*a.running) {
 		a.check.stopped(*a.running, c)
 		a.noteTask(*a.running, "%s is told to end its run of %s", a.id, a.running.ID)
@@ -137,7 +144,7 @@ type ended struct {
 
 // stopped checks a run that coordinators end: its task is not open.
 func (c *checker) stopped(t proto.Task, said proto.Control) {
-	if _, open := c.open[run{t.ID, t.Fence}]; open && uint64(said.Seen) > c.books.restored {
+	if _, open := c.open[run{t.ID, t.Fence}]; open && uint64(said.Seen) > c.books.restored && c.upkeep == nil {
 		c.fail("lost", fmt.Sprintf("the run of %s under fence %d is ended as of entry %d, and its task is open", t.ID, t.Fence, said.Seen))
 	}
 }

@@ -29,6 +29,8 @@ type sim struct {
 	story   *story
 	// waylaid are the sweeps that wait for a settlement of theirs; see sweep.ambush.
 	waylaid []sweep
+	// upkeep is nil before the second part of a GPU history.
+	upkeep *upkeep
 }
 
 // size is how large a fleet is.
@@ -108,6 +110,9 @@ func (s *sim) ambush(fits func(sweep) bool) {
 // submit proposes a person's command until it is committed.
 func (s *sim) submit(cmd registry.Command) {
 	cmd.Version = registry.CommandVersion
+	if s.upkeep != nil {
+		cmd.Version = cmd.Needs()
+	}
 	again := func() { s.after(time.Second, func() { s.submit(cmd) }) }
 	if s.cluster.leader == nil {
 		again()
@@ -219,6 +224,12 @@ const (
 
 // play runs the history to its end.
 func (s *sim) play() {
+	s.sweep()
+	s.kernel.end()
+}
+
+// sweep runs the town's sweeps, and checks how they end.
+func (s *sim) sweep() {
 	s.begin()
 	tries := make(map[proto.CellID]int)
 	for s.check.first == nil && s.step() {
@@ -247,7 +258,6 @@ func (s *sim) play() {
 	if s.check.first == nil {
 		s.checkEnd()
 	}
-	s.kernel.end()
 }
 
 // submitAgain submits cells as before and waits until that is committed.

@@ -50,6 +50,11 @@ func nameOfCommand(c registry.Command) string {
 		return fmt.Sprintf("verdict on %s against %s: %s", c.SetVerdict.ID, c.SetVerdict.Verdict.Base, c.SetVerdict.Verdict.Summary)
 	case c.SetCoefficients != nil:
 		return "coefficients"
+	case c.UpdateInventory != nil:
+		u := c.UpdateInventory
+		return fmt.Sprintf("inventory: %d seen, %d checks begin, runs %+v, ends %+v", len(u.Seen), len(u.Start), u.Runs, u.End)
+	case c.Retract != nil:
+		return fmt.Sprintf("retract %v, run %v again", c.Retract.Cells, c.Retract.Rerun)
 	}
 	return "command"
 }

@@ -1,0 +1,344 @@
+package coordinator
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/internal/test/coordinatortest"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/queue"
+	"github.com/oomfleet/oomfleet/storage/registry"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+const nextDriver = sim.Driver + sim.SyntheticSuffix
+
+// rigGPU is a simulated card with its agent.
+type rigGPU struct {
+	sim.Config
+	id proto.AgentID
+	// An old agent takes no checks and hears no orders. A deaf one is new, but hears nothing either.
+	offline, old, deaf, crashes bool
+	direct                      []proto.Task
+	taken                       map[string]bool
+	aside                       proto.SetAside
+	asideUntil                  time.Time
+	cellRuns, checkRuns         int
+}
+
+func (g *rigGPU) info() proto.AgentInfo {
+	return proto.AgentInfo{ID: g.id, Origin: proto.OriginSimulated, Host: "host-" + string(g.id), State: proto.AgentIdle, TakesChecks: !g.old,
+		QuotaKinds: []proto.QuotaKind{proto.QuotaAllocator}, Card: proto.Card{UUID: string(g.id), Total: g.Total()},
+		Stack: proto.Stack{GPU: sim.GPU, Driver: g.Driver, CUDA: sim.CUDA, Torch: g.Torch(), Transformers: sim.Transformers}}
+}
+
+// cardMemory keeps the simulated card's runs, and is the trace store. Rigs can share one.
+type cardMemory struct {
+	coordinatortest.Recordings
+	trials map[string]sim.Trial
+	events map[proto.Digest][]allocator.Event
+}
+
+func newCardMemory() *cardMemory {
+	return &cardMemory{trials: map[string]sim.Trial{}, events: map[proto.Digest][]allocator.Event{}}
+}
+
+func (m *cardMemory) GetTrace(_ context.Context, d proto.Digest) ([]allocator.Event, trace.Meta, error) {
+	return m.events[d], trace.Meta{}, nil
+}
+
+// rig is the real coordinator with simulated cards, on one goroutine and with a clock of its own. It is also their queue.
+type rig struct {
+	Queue
+	t       *testing.T
+	replica *coordinatortest.Replica
+	c       *Coordinator
+	term    *Term
+	now     time.Time
+	random  *rand.Rand
+	// noise is the most by which a run's context is larger than the card's.
+	noise     proto.Bytes
+	memory    *cardMemory
+	gpus      []*rigGPU
+	tasks     []proto.Task
+	signedOff []proto.AgentInfo
+}
+
+func newRig(t *testing.T, memory *cardMemory, drivers ...string) *rig {
+	r := &rig{t: t, replica: coordinatortest.NewReplica(), now: time.Unix(1_800_000_000, 0), random: rand.New(rand.NewPCG(1, 1)), memory: memory}
+	for _, driver := range drivers {
+		r.add(driver)
+	}
+	r.elect()
+	return r
+}
+
+func (r *rig) add(driver string) *rigGPU {
+	g := &rigGPU{Config: sim.Config{Driver: driver}, id: proto.AgentID(fmt.Sprintf("gpu-%03d", len(r.gpus))), taken: map[string]bool{}}
+	if driver != sim.Driver {
+		g.ContextOffset = 48 * proto.MiB
+	}
+	r.gpus = append(r.gpus, g)
+	return g
+}
+
+// elect replaces the leader by one that remembers nothing.
+func (r *rig) elect() {
+	var err error
+	r.c, err = New(Config{}, Deps{Registry: r.replica, Queue: r, Traces: r.memory, Now: func() time.Time { return r.now }})
+	r.must(err)
+	r.term = r.c.NewTerm(func(work func()) { work() })
+}
+
+func (r *rig) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *rig) Publish(_ context.Context, tasks []proto.Task) (int, error) {
+	r.tasks = append(r.tasks, tasks...)
+	return len(tasks), nil
+}
+
+func (r *rig) Waiting(context.Context) (map[proto.TaskID]bool, error) {
+	ids := map[proto.TaskID]bool{}
+	for _, task := range r.tasks {
+		ids[task.ID] = true
+	}
+	return ids, nil
+}
+
+func (r *rig) Remove(_ context.Context, _ proto.Pool, ids []proto.TaskID) error {
+	r.tasks = slices.DeleteFunc(r.tasks, func(task proto.Task) bool { return slices.Contains(ids, task.ID) })
+	return nil
+}
+
+func (r *rig) NextReport(context.Context) (queue.Report, error) { return nil, queue.ErrClosed }
+func (r *rig) ReportsPending(context.Context) (int, error)      { return 0, nil }
+func (r *rig) SignedOff() []proto.AgentInfo                     { return r.signedOff }
+
+func (r *rig) Agents(context.Context) (online []proto.AgentInfo, _ error) {
+	for _, g := range r.gpus {
+		a := g.info()
+		if r.now.Before(g.asideUntil) && !g.aside.OwnTorch {
+			a.State, a.Reason = proto.AgentWaiting, g.aside.Reason
+		}
+		if !g.offline {
+			online = append(online, a)
+		}
+	}
+	return online, nil
+}
+
+func (r *rig) Tell(_ context.Context, pool proto.Pool, c proto.Control) error {
+	for _, g := range r.gpus {
+		if g.offline || g.old || g.deaf || g.info().Stack.Pool(proto.OriginSimulated) != pool {
+			continue
+		}
+		for _, run := range c.Runs {
+			if key := fmt.Sprint(run.Task.ID, " ", run.Task.Fence); slices.Contains(run.Agents, g.id) && !g.taken[key] {
+				g.direct, g.taken[key] = append(g.direct, run.Task), true
+			}
+		}
+		for _, order := range c.SetAside {
+			if order.Agent == g.id {
+				g.aside, g.asideUntil = order, r.now.Add(proto.SetAsideFor)
+			}
+		}
+	}
+	return nil
+}
+
+// signOff ends an agent in good order.
+func (r *rig) signOff(g *rigGPU) {
+	a := g.info()
+	g.offline, a.SeenUnixMS = true, r.now.UnixMilli()
+	r.signedOff = append(r.signedOff, a)
+}
+
+// wait moves the clock, and the log's with it.
+func (r *rig) wait(d time.Duration) {
+	r.now = r.now.Add(d)
+	r.replica.From(r.now.Add(-time.Duration(r.replica.Index) * time.Second))
+}
+
+// step is five seconds: an audit, and at most one run on each GPU. It reports whether anything happened.
+func (r *rig) step() bool {
+	r.t.Helper()
+	began, ran := r.replica.Index, false
+	r.wait(5 * time.Second)
+	for audit, before := true, uint64(0); audit || before != r.replica.Index; audit = false {
+		before = r.replica.Index
+		_, err := r.term.Round(r.t.Context(), audit)
+		r.must(err)
+	}
+	for _, g := range r.inPullOrder() {
+		if task, ok := r.pull(g); ok {
+			r.must(r.c.commit(r.t.Context(), fitForLog(r.run(g, task))))
+			ran = true
+		}
+	}
+	return ran || r.replica.Index != began
+}
+
+// inPullOrder lets the odd GPUs pull first in every other step, so that they do get cells.
+func (r *rig) inPullOrder() []*rigGPU {
+	gpus := slices.Clone(r.gpus)
+	r.random.Shuffle(len(gpus), func(i, j int) { gpus[i], gpus[j] = gpus[j], gpus[i] })
+	if r.random.IntN(2) == 0 {
+		for i, g := range gpus {
+			if g.Odd != (sim.Oddities{}) {
+				gpus = slices.Insert(slices.Delete(gpus, i, i+1), 0, g)
+			}
+		}
+	}
+	return gpus
+}
+
+func (r *rig) pull(g *rigGPU) (task proto.Task, ok bool) {
+	if g.offline {
+		return task, false
+	}
+	if len(g.direct) > 0 {
+		task, g.direct = g.direct[0], g.direct[1:]
+		g.checkRuns++
+		return task, true
+	}
+	stack, aside := g.info().Stack, r.now.Before(g.asideUntil)
+	at := slices.IndexFunc(r.tasks, func(task proto.Task) bool {
+		return task.Cell.Driver == g.Driver && task.Cell.RunsOn(stack) && (!aside || g.aside.OwnTorch && task.Cell.Torch != "")
+	})
+	if at < 0 {
+		return task, false
+	}
+	task = r.tasks[at]
+	r.tasks = slices.Delete(r.tasks, at, at+1)
+	g.cellRuns++
+	return task, true
+}
+
+func (r *rig) run(g *rigGPU, task proto.Task) proto.Result {
+	r.must(task.Validate())
+	c, a := task.Cell, g.info()
+	result := proto.Result{Task: task.ID, Protocol: task.Protocol, Fence: task.Fence, CellID: task.CellID, Origin: task.Origin, Kind: task.Kind,
+		Quota: task.Quota, Agent: a.ID, Stack: a.Stack, Card: a.Card, Outcome: proto.OutcomePass}
+	if g.crashes {
+		result.Outcome, result.Why = proto.OutcomeCrash, "segmentation fault"
+		return result
+	}
+	key := fmt.Sprint(g.Config, task.CellID, int64(task.Quota), task.Watched())
+	trial, known := r.memory.trials[key]
+	if !known {
+		var err error
+		trial, err = sim.Try(g.Config, runner.Request{Op: runner.OpRun, ID: "run", Workload: runner.Workload{Name: c.Workload.Name, Params: c.Workload.Params},
+			SeqLen: c.SeqLen, Batch: c.Batch, QuotaKind: string(c.QuotaKind), QuotaBytes: int64(task.Quota), Record: task.Watched()})
+		r.must(err)
+		r.memory.trials[key] = trial
+	}
+	text, err := json.Marshal(trial.Meters)
+	r.must(err)
+	m := &result.Evidence.Meters
+	r.must(json.Unmarshal(text, m))
+	*m.ProcessPeak += proto.Bytes(r.random.Int64N(int64(r.noise/proto.MiB)+1)) * proto.MiB
+	if result.Evidence.Seconds = trial.Seconds; !trial.Passed {
+		result.Outcome = proto.OutcomeOOMQuota
+	}
+	if task.Keeps(result.Outcome, *m) {
+		digest := trace.DigestOf([]byte(key))
+		r.memory.events[digest], result.Evidence.Trace = trial.Events, &proto.TraceRef{Digest: digest, Size: 1, Events: int64(len(trial.Events))}
+	}
+	return result
+}
+
+// settle steps until nothing happens any more.
+func (r *rig) settle() {
+	r.t.Helper()
+	for steps, quiet := 0, 0; quiet < 2; steps++ {
+		if quiet++; r.step() {
+			quiet = 0
+		}
+		if steps > 300 {
+			r.t.Fatalf("the fleet does not come to rest: %+v", r.replica.View().SweepList())
+		}
+	}
+}
+
+const withPolicy = "rollout: {on: new-stack}"
+
+// submit submits two short lengths for every installed driver, with further lines.
+func (r *rig) submit(remeasure bool, more string) proto.MatrixID {
+	r.t.Helper()
+	source := "apiVersion: oomfleet/v1\nname: rig\nworkload: {name: esmfold}\nsearch: {checks: 0}\naxes: {seq_len: [64, 65], driver: installed}\n" + more
+	reply, err := r.c.Submit(r.t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated, Remeasure: remeasure})
+	r.must(err)
+	return reply.Matrix.ID
+}
+
+// sweep submits the matrix and runs it.
+func (r *rig) sweep(more string) proto.MatrixID {
+	r.t.Helper()
+	id := r.submit(false, more)
+	r.settle()
+	return id
+}
+
+// startCheck starts a check on these GPUs, or on all that are online.
+func (r *rig) startCheck(gpus ...*rigGPU) {
+	r.t.Helper()
+	var ids []proto.AgentID
+	for _, g := range r.gpus {
+		if !g.offline && (len(gpus) == 0 || slices.Contains(gpus, g)) {
+			ids = append(ids, g.id)
+		}
+	}
+	r.must(r.c.CheckGPUs(r.t.Context(), ids))
+}
+
+func (r *rig) check(gpus ...*rigGPU) {
+	r.t.Helper()
+	r.startCheck(gpus...)
+	r.settle()
+}
+
+func (r *rig) known() []proto.AgentInfo {
+	online, _ := r.Agents(r.t.Context())
+	return inventory.List(r.replica.View(), online, r.now)
+}
+
+func (r *rig) verdict(g *rigGPU) proto.GPUCheck {
+	return inventory.Judge(r.replica.View())[g.id].GPUCheck
+}
+
+// answers returns the quotas of both lengths under a driver, and the formulas in force, as text.
+func (r *rig) answers(driver string) (text string) {
+	r.t.Helper()
+	view := r.replica.View()
+	adviser := quota.Adviser{View: view, Now: r.now, Agents: r.known}
+	for _, length := range []int{64, 65} {
+		q := quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: driver}, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator, Origin: proto.OriginSimulated}
+		a, err := adviser.Recommend(q)
+		r.must(err)
+		replicas, err := adviser.ReplicasOn(q, 0)
+		r.must(err)
+		text += fmt.Sprintf("L%d: cap %s, reserve %s, card %s, taken %s\n", length, a.AllocatorCap.InMiB(), a.Card.InMiB(), a.CardTotal.InMiB(), replicas.Taken.InMiB())
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
+		for _, c := range view.Coefficients[key].Models {
+			text += fmt.Sprintln(c.Group.Driver, c.Group.Torch, c.Target, c.Domain, c.Terms)
+		}
+	}
+	return text
+}
