@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"cmp"
-	"iter"
 	"maps"
 	"slices"
 	"strconv"
@@ -45,17 +44,7 @@ type bases struct {
 	restored uint64 // View.Restored: behind another one the same id may be another sweep
 	known    map[proto.MatrixID]map[hardware]map[proto.CellID]bool
 	tally    registry.Tally
-	// ordered are these sweeps in the order of their submission.
-	sweeps  map[proto.MatrixID]*registry.Sweep
-	ordered []*registry.Sweep
-}
-
-// inOrder is byIndex, sorted once for each set of sweeps.
-func (b *bases) inOrder(v registry.View) []*registry.Sweep {
-	if !registry.Same(b.sweeps, v.Sweeps) {
-		b.sweeps, b.ordered = v.Sweeps, byIndex(v)
-	}
-	return b.ordered
+	sweepIndex
 }
 
 // settled reports whether nothing of a sweep is in work on a GPU model.
@@ -66,6 +55,7 @@ func (b *bases) settled(v registry.View, s *registry.Sweep, gpu string) bool {
 // cells is cellsOf, made once for each sweep.
 func (b *bases) cells(v registry.View, s *registry.Sweep) map[hardware]map[proto.CellID]bool {
 	if b.known == nil || b.restored != v.Restored {
+		b.sums = nil
 		b.restored, b.known = v.Restored, make(map[proto.MatrixID]map[hardware]map[proto.CellID]bool)
 	}
 	if b.known[s.ID] == nil {
@@ -122,43 +112,22 @@ func (b *bases) choose(v registry.View, s *registry.Sweep) (best candidate, newe
 	return b.earlierStack(v, s, own[0])
 }
 
-// earlier yields each stack of the sweeps before s that has a cell in common with the cells of s on one stack.
-func (b *bases) earlier(v registry.View, s *registry.Sweep, on hardware) iter.Seq2[*registry.Sweep, hardware] {
-	return func(yield func(*registry.Sweep, hardware) bool) {
-		own := b.cells(v, s)[on]
-		for _, t := range b.inOrder(v) {
-			if tr := Trigger(t); t.Index >= s.Index || t.Cancelled || tr != nil && tr.Repeats > 0 {
-				continue
-			}
-			for h, cells := range b.cells(v, t) {
-				if overlap(cells, own) && !yield(t, h) {
-					return
-				}
-			}
-		}
-	}
-}
-
 // previousMeasurement returns the sweep that has the results which s replaced on a stack: the one with most of its
 // cells, and then the newest. The candidate's sweep is nil unless s measured cells again.
 func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on hardware) (best candidate) {
 	if !s.Remeasured {
 		return best
 	}
-	own := b.cells(v, s)[on]
-	for _, t := range slices.Backward(b.inOrder(v)) {
-		if tr := Trigger(t); t.Index >= s.Index || t.Origin != s.Origin || t.Cancelled || tr != nil && tr.Repeats > 0 {
+	for found := range b.earlier(v, s, on) {
+		if found.on != on || found.newest == nil || found.newest.Origin != s.Origin {
 			continue
 		}
 		shared := 0
-		for id := range b.cells(v, t)[on] {
-			shared += oneIf(own[id])
+		for id := range b.cells(v, found.newest)[on] {
+			shared += oneIf(b.cells(v, s)[on][id])
 		}
-		if shared > 0 && (best.sweep == nil || shared > best.merits[0]) && b.settled(v, t, on.gpu) {
-			best = candidate{t, on, []int{shared}}
-		}
-		if best.sweep != nil && best.merits[0] == len(own) {
-			break
+		if c := (candidate{found.newest, on, []int{shared}}); best.sweep == nil || c.compare(best) > 0 {
+			best = c
 		}
 	}
 	return best
@@ -168,13 +137,14 @@ func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on hardw
 func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on hardware) (best candidate, newer bool) {
 	firstSwept := map[string]uint64{}
 	var candidates []candidate
-	for t, h := range b.earlier(v, s, on) {
-		forecast := t.Origin == proto.OriginMeasured && s.Origin == proto.OriginSimulated && diff.IsVirtual(on.driver)
-		if t.Origin == s.Origin && firstSwept[h.gpu] == 0 {
-			firstSwept[h.gpu] = t.Index
+	for found := range b.earlier(v, s, on) {
+		t, h := found.newest, found.on
+		forecast := found.first.Origin == proto.OriginMeasured && s.Origin == proto.OriginSimulated && diff.IsVirtual(on.driver)
+		if found.first.Origin == s.Origin {
+			firstSwept[h.gpu] = min(found.first.Index, cmp.Or(firstSwept[h.gpu], s.Index))
 		}
 		switch {
-		case t.Origin != s.Origin && !forecast || h == on || !b.settled(v, t, h.gpu):
+		case t == nil || t.Origin != s.Origin && !forecast || h == on:
 		case !forecast && h.gpu == on.gpu && versions(h.driver, on.driver) > 0:
 			newer = true
 		default:
