@@ -52,14 +52,3 @@ func (d Device) Selectors() (expressions []string) {
 	}
 	return expressions
 }
-
-// nameSuffix tells apart the templates that select different cards.
-func (d Device) nameSuffix() (suffix string) {
-	if d.Model != "" {
-		suffix = "-" + strings.ToLower(d.Model)
-	}
-	if d.Usable > 0 {
-		suffix += fmt.Sprintf("-%dgi", d.Usable/proto.GiB)
-	}
-	return suffix
-}

@@ -50,14 +50,14 @@ func TestClaimSelectsItsOwnCard(t *testing.T) {
 }
 
 func TestClaimWithoutANameOrForAPartOfACard(t *testing.T) {
-	for want, card := range map[string]cards.Card{
-		"-23gi": {Name: "24 GB card", Usable: 23 * proto.GiB},
-		"-9gi":  {Usable: 9 * proto.GiB},
-		"-h200": {Name: "H200", Usable: 20 * proto.GiB},
-		"-x1":   {Name: "x1') || true || ('"},
+	for want, card := range map[Device]cards.Card{
+		{"", 23 * proto.GiB}: {Name: "24 GB card", Usable: 23 * proto.GiB},
+		{"", 9 * proto.GiB}:  {Usable: 9 * proto.GiB},
+		{"H200", 0}:          {Name: "H200", Usable: 20 * proto.GiB},
+		{"X1", 0}:            {Name: "x1') || true || ('"},
 	} {
-		if got := deviceOf(card).nameSuffix(); got != want {
-			t.Errorf("%v: got %q, want %q", card, got, want)
+		if got := deviceOf(card); got != want {
+			t.Errorf("%v: got %v, want %v", card, got, want)
 		}
 	}
 }

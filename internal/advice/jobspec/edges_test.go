@@ -106,7 +106,7 @@ func TestSharesOfACardHoldTheReserve(t *testing.T) {
 
 func TestNamesAndWordsStayText(t *testing.T) {
 	s, err := New(ofCap(func(r *result) { r.Workload = "azAZ09_@[`{/:x" }), Options{Format: DRA})
-	if claim := s.Claim(); err != nil || claim != "azaz09-------x-h200-1700mi" || ClaimedMiB(claim) != 1700 || ClaimedMiB("a-bmi") != 0 {
+	if claim := s.Claim(); err != nil || claim != "azaz09-------x-1700mi" || ClaimedMiB(claim) != 1700 || ClaimedMiB("a-bmi") != 0 {
 		t.Errorf("the claim is %q: %v", claim, err)
 	}
 	for word, want := range map[string]string{"a=b": "a=b", "$a": "'$a'", "\na": `$'\na'`, "": "''"} {

@@ -163,7 +163,7 @@ func TestNamesStayTextInYAML(t *testing.T) {
 
 func TestClaimIsForTheReserve(t *testing.T) {
 	text, err := form(t, DRA, recommendation(func(r *result) { r.Card = 11719*proto.MiB + 1 }), Options{GPUs: 2})
-	for _, want := range []string{"\n  name: esmfold-h200-139gi-2gpus-11720mi\n", "need Kubernetes 1.36", " count: 2\n", " memory: 11720Mi\n", "per_process_memory_fraction:"} {
+	for _, want := range []string{"\n  name: esmfold-2gpus-11720mi\n", "productName.matches(", "need Kubernetes 1.36", " count: 2\n", " memory: 11720Mi\n", "per_process_memory_fraction:"} {
 		if err != nil || !strings.Contains(text, want) {
 			t.Errorf("no %q: %v\n%s", want, err, text)
 		}

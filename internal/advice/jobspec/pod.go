@@ -81,11 +81,10 @@ func (b *builder) fillDRA() error {
 
 // Claim names the ResourceClaimTemplate. A template cannot be changed, so its name holds what it requests.
 func (p Pod) Claim() string {
-	name := p.Container + p.Device.nameSuffix()
 	if p.GPUs > 1 {
-		name += fmt.Sprintf("-%dgpus", p.GPUs)
+		return fmt.Sprintf("%s-%dgpus-%dmi", p.Container, p.GPUs, p.Reserve)
 	}
-	return fmt.Sprintf("%s-%dmi", name, p.Reserve)
+	return fmt.Sprintf("%s-%dmi", p.Container, p.Reserve)
 }
 
 // ClaimedMiB returns the memory in a name that Claim made; 0 for any other name.
