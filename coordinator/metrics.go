@@ -56,6 +56,7 @@ func replicaGauges(reg Registry) prometheus.Collector {
 	open := metric.Desc("tasks_open", "Tasks that were issued and have no result yet, by origin.", "origin")
 	index := metric.Desc("applied_index", "Raft index up to which this node has applied the log.")
 	leader := metric.Desc("leader", "1 while this node leads, else 0.")
+	backup := metric.Desc("last_backup_timestamp_seconds", "When the leader last served a backup, in Unix time; 0 if it never has.")
 	return metric.Gauges(func(set metric.Setter) {
 		v, byState, byOrigin := reg.View(), map[[2]string]int{}, map[proto.Origin]int{}
 		for key, rec := range v.Records.All() {
@@ -73,5 +74,6 @@ func replicaGauges(reg Registry) prometheus.Collector {
 		leading, _ := reg.Leadership()
 		set(leader, metric.Flag(leading))
 		set(index, float64(v.AppliedIndex))
-	}, cells, open, index, leader)
+		set(backup, float64(max(0, v.LastBackup.Unix())))
+	}, cells, open, index, leader, backup)
 }

@@ -52,6 +52,23 @@ func (s *server) backup(w http.ResponseWriter, r *http.Request) {
 	packed := gzip.NewWriter(w)
 	if err := errors.Join(view.WriteBackup(packed), packed.Close()); err != nil {
 		s.Log.Warn("backup was interrupted", "error", err)
+		return
+	}
+	s.noteBackup(r.Context())
+}
+
+// noteBackup stores the time of a backup for the health check. Only the leader can, and only once all members are upgraded.
+func (s *server) noteBackup(ctx context.Context) {
+	log, ok := s.Registry.(interface {
+		Propose(context.Context, registry.Command) (registry.Reply, error)
+	})
+	if !ok || !s.leads() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, consistentWithin)
+	defer cancel()
+	if _, err := log.Propose(ctx, registry.Command{NoteBackup: &registry.NoteBackup{}}); err != nil && !errors.Is(err, registry.ErrOldMember) {
+		s.Log.Warn("cannot store the time of this backup", "error", err)
 	}
 }
 

@@ -79,6 +79,26 @@ func TestFindingsOfAgentsAndCells(t *testing.T) {
 	}
 }
 
+// The test log's clock is in 1970, so every backup is old.
+func TestBackupIsRemembered(t *testing.T) {
+	c := newCluster(t)
+	if _, messages := c.health(c.serveSeeing("n1")); messages != "" {
+		t.Errorf("an empty fleet has %q", messages)
+	}
+	c.addSweep("s1", proto.OriginMeasured, cell(64))
+	c.serveSeeing("n1")
+	follower := c.serveSeeing("n2")
+	if _, messages := c.health(follower); !strings.Contains(messages, "no backup is known") {
+		t.Errorf("before a backup: %q", messages)
+	}
+	if err := closing(c.client(follower).Backup(t.Context(), true)); err != nil {
+		t.Fatal(err)
+	}
+	if _, messages := c.health(c.serveSeeing("n1")); !strings.Contains(messages, "the last backup is from 1970-01-01") {
+		t.Errorf("after a backup and a restart: %q", messages)
+	}
+}
+
 func TestFindingsOfTheCluster(t *testing.T) {
 	well := api.ClusterMember{Role: "follower"}
 	if found := (api.ClusterStatus{Leader: "a", Members: []api.ClusterMember{well}}).Findings(); len(found) > 0 {

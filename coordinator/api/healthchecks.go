@@ -23,6 +23,9 @@ func (s *server) checkCluster(ctx context.Context) health.Report {
 
 // checkTroubles reports what the leader learned from its work, such as a service that answers but is full.
 func (s *server) checkTroubles(context.Context) (report health.Report) {
+	if store, ok := s.Sweeps.(interface{ MissingTraces() int }); ok {
+		report.Findings = health.MissingTraces(store.MissingTraces())
+	}
 	troubled, ok := s.Sweeps.(Troubled)
 	if !ok {
 		return report
@@ -98,5 +101,19 @@ func waitingCells(view registry.View, online []proto.AgentInfo) (found []Finding
 }
 
 func (s *server) checkBackup(limits health.Limits) health.Report {
-	return health.Report{}
+	view, ok := s.currentView()
+	if !ok {
+		return health.Report{}
+	}
+	var times []time.Time
+	for _, sweep := range view.Sweeps {
+		times = append(times, sweep.Submitted)
+	}
+	for _, set := range view.Coefficients { // imported ones have no sweep
+		times = append(times, set.Fitted)
+	}
+	if times = slices.DeleteFunc(times, time.Time.IsZero); len(times) == 0 {
+		return health.Report{}
+	}
+	return health.Report{Findings: limits.OldBackup(view.LastBackup, slices.MinFunc(times, time.Time.Compare), time.Now())}
 }

@@ -3,22 +3,52 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Agents reports the agents that need a person, with one finding for each kind.
+// Agents reports the GPUs of the inventory that need a person, with one finding for each kind. An
+// agent that signed off is none of them, so a fleet may run its agents only when it has work.
 func Agents(agents []proto.AgentInfo) (found []Finding) {
-	var quarantined []string
-	var reason string
+	var missing, quarantined, differing []proto.AgentInfo
 	for _, a := range agents {
-		if a.State == proto.AgentQuarantined {
-			quarantined, reason = append(quarantined, cmp.Or(a.Host, string(a.ID))), max(reason, a.Reason)
+		switch {
+		case a.State == proto.AgentOffline && a.Missing:
+			missing = append(missing, a)
+		case a.State == proto.AgentQuarantined:
+			quarantined = append(quarantined, a)
+		}
+		if a.Check != nil && a.Check.Verdict == proto.GPUDiffers {
+			differing = append(differing, a)
 		}
 	}
+	add := func(kind Kind, group []proto.AgentInfo, what, detail, advice string) {
+		var hosts []string
+		for _, a := range group {
+			hosts = append(hosts, cmp.Or(a.Host, string(a.ID)))
+		}
+		found = append(found, New(kind, "", fmt.Sprintf("%s on %s (%s)", what, listed(hosts), detail), advice).Of(len(group)))
+	}
+	example := func(group []proto.AgentInfo, reason string) string {
+		if len(group) > 1 {
+			return "for example: " + reason
+		}
+		return reason
+	}
+	if n := len(missing); n > 0 {
+		last := slices.MaxFunc(missing, func(a, b proto.AgentInfo) int { return cmp.Compare(a.SeenUnixMS, b.SeenUnixMS) })
+		add(AgentsMissing, missing, counted(n, "agent", "agents")+" vanished", "last seen "+time.UnixMilli(last.SeenUnixMS).UTC().Format(minuteLayout),
+			"start each again, or remove it with fleetctl agents forget HOST")
+	}
 	if n := len(quarantined); n > 0 {
-		message := fmt.Sprintf("%s quarantined on %s (%s)", counted(n, "agent is", "agents are"), listed(quarantined), reason)
-		found = append(found, New(AgentsQuarantined, "", message, "fleetctl agents list gives each reason; an agent resumes once the cause is gone").Of(n))
+		add(AgentsQuarantined, quarantined, counted(n, "agent is", "agents are")+" quarantined", example(quarantined, quarantined[0].Reason),
+			"fleetctl agents list gives each reason; an agent resumes once the cause is gone")
+	}
+	if n := len(differing); n > 0 {
+		add(GPUsDiffer, differing, counted(n, "GPU differs from the rest of its model", "GPUs differ from the rest of their model"), example(differing, differing[0].Check.Why),
+			"fix the cause, then run fleetctl agents check HOST")
 	}
 	return found
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 const day = 24 * time.Hour
@@ -66,7 +68,6 @@ func TestExpiringCertificates(t *testing.T) {
 func TestOldBackup(t *testing.T) {
 	var never time.Time
 	ago := func(days time.Duration) time.Time { return now.Add(-days * day) }
-	expect(t, health.Limits{}.OldBackup(never, never, now), "")
 	expect(t, health.Limits{}.OldBackup(never, ago(2), now), "")
 	expect(t, health.Limits{}.OldBackup(never, ago(9), now), "no backup is known")
 	expect(t, health.Limits{}.OldBackup(ago(7), ago(90), now), "")
@@ -81,6 +82,16 @@ func TestFailedCells(t *testing.T) {
 		cells = append(cells, health.FailedCell{Sweep: sweep, Reason: "crash\n\x1b[2J" + sweep, At: now.Add(time.Duration(i) - day)})
 	}
 	expect(t, health.FailedCells(cells, now), "8 cells failed in the last three days, in a, b, c, d, e and 2 more (latest: crash [2Jg)")
+}
+
+func TestAgents(t *testing.T) {
+	fine := []proto.AgentInfo{{State: proto.AgentIdle, Check: &proto.GPUCheck{Verdict: proto.GPUUnknown}}, {State: proto.AgentOffline}, {State: proto.AgentWaiting}}
+	with := func(more ...proto.AgentInfo) []health.Finding { return health.Agents(slices.Concat(fine, more)) }
+	expect(t, with(), "")
+	gone := proto.AgentInfo{Host: "n7", State: proto.AgentOffline, Missing: true, SeenUnixMS: now.UnixMilli()}
+	expect(t, with(gone, gone), "2 agents vanished on n7 (last seen 2030-01-31 00:00 UTC)")
+	expect(t, with(proto.AgentInfo{ID: "gpu-1", State: proto.AgentQuarantined, Reason: "ECC"}), "1 agent is quarantined on gpu-1 (ECC)")
+	expect(t, with(proto.AgentInfo{Host: "n8", Check: &proto.GPUCheck{Verdict: proto.GPUDiffers, Why: "less memory"}}), "1 GPU differs from the rest of its model on n8 (less memory)")
 }
 
 func TestMetrics(t *testing.T) {

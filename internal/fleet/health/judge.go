@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+const minuteLayout = "2006-01-02 15:04 UTC"
+
 // Certificate is one that the fleet depends on.
 type Certificate struct {
 	// Use is the section of the configuration that it belongs to: api, raft, queue or traces.
@@ -42,7 +44,7 @@ func (l Limits) Expiring(certificates []Certificate, now time.Time) (found []Fin
 			name = "the certificate authority " + c.Subject.CommonName
 			advice = "add a new authority to every ca.pem, then replace the certificates that this one signed"
 		}
-		end := c.NotAfter.UTC().Format("2006-01-02 15:04 UTC")
+		end := c.NotAfter.UTC().Format(minuteLayout)
 		fingerprint := sha256.Sum256(c.Raw)
 		f := New(CertificateExpires, fmt.Sprintf("%x", fingerprint[:8]), name+" expires on "+end, advice)
 		if left <= 0 {
@@ -53,17 +55,26 @@ func (l Limits) Expiring(certificates []Certificate, now time.Time) (found []Fin
 	return Merge(found)
 }
 
-// OldBackup reports a backup that is overdue. last is zero if there has been none, and oldestData
-// is zero if the registry holds nothing that could be lost.
+// OldBackup reports a backup that is overdue. last is zero if there has been none, and the time
+// then runs from the oldest data in the registry.
 func (l Limits) OldBackup(last, oldestData, now time.Time) []Finding {
 	since, message := last, "the last backup is from "+last.UTC().Format(time.DateOnly)
 	if last.IsZero() {
 		since, message = oldestData, "no backup is known, and the registry has results since "+oldestData.UTC().Format(time.DateOnly)
 	}
-	if oldestData.IsZero() || l.maxBackupAge() < 0 || now.Sub(since) <= l.maxBackupAge() {
+	if l.maxBackupAge() < 0 || now.Sub(since) <= l.maxBackupAge() {
 		return nil
 	}
 	return []Finding{New(BackupOld, "", message, "run fleetctl cluster backup regularly")}
+}
+
+// MissingTraces reports objects that the registry needs and the store does not have.
+func MissingTraces(n int) []Finding {
+	if n == 0 {
+		return nil
+	}
+	message := counted(n, "trace or memory model is", "traces or memory models are") + " missing from the store"
+	return []Finding{New(TracesMissing, "", message, "restore the bucket, or record them again with fleetctl trace heal").Of(n)}
 }
 
 // FailureWindow is how long a failed cell is reported. It outlasts a weekend, and it ends so

@@ -61,6 +61,9 @@ func (c *storeCheck) run(ctx context.Context) health.Report {
 	if c.config.Dir != "" || errors.Is(err, trace.ErrFull) {
 		advice = "check its disk"
 	}
+	if request, ok := errors.AsType[*url.Error](err); ok {
+		err = request.Err // the test object's long name would only hide the cause
+	}
 	message := fmt.Sprintf("cannot use the trace store at %s, so sweeps wait: %v", cmp.Or(c.config.Dir, c.config.URL), err)
 	return health.Report{Findings: []health.Finding{health.New(health.StoreDown, "", message, advice)}}
 }
