@@ -1,0 +1,51 @@
+#!/usr/bin/env bash
+# What .ci/systemd runs inside its container.
+set -euxo pipefail
+trap '[ -e passed ] || journalctl --no-pager -n 80 -u "oomfleet-*"' EXIT
+soon() { for _ in $(seq 150); do "$@" && return; sleep 2; done; return 1; }
+says() { grep -E "$1" <("${@:2}" 2>&1); }
+certifies() { fleetctl matrix submit "$1" --origin simulated --wait | tee table && [ "$(grep -c ' certified ' table)" = "$2" ]; }
+
+dpkg -i oomfleet.deb
+fleetctl config init fleet --hosts 127.0.1.1
+# shellcheck disable=SC1091 # just written
+. fleet/admin/env
+
+# The manual's steps for the first server, and then those for a GPU machine.
+install -o oomfleet -m 600 fleet/a/* /etc/oomfleet/
+systemctl enable --now oomfleet-queue oomfleet-store
+soon runuser -u oomfleet fleetctl config check
+systemctl enable --now oomfleet-coordinator@a
+install -o oomfleet -m 600 fleet/agent/* /etc/oomfleet/
+echo OOMFLEET_AGENT_FLAGS=--sim >/etc/oomfleet/env
+systemctl enable --now oomfleet-agent@0
+systemctl restart oomfleet-coordinator@a
+soon says H200 fleetctl agents list
+certifies simulated.yaml 2
+
+# A virtual card has no index, so the unit's --card is the one thing that has to go.
+echo /opt/torch >"$(python3 -c 'import site; print(site.getsitepackages()[0])')/torch.pth"
+mkdir /etc/systemd/system/oomfleet-agent@1.service.d
+cat >/etc/systemd/system/oomfleet-agent@1.service.d/virtual.conf <<'END'
+[Service]
+ExecStart=
+ExecStart=fleetctl agent --config /etc/oomfleet/fleet.yaml --work-dir /var/lib/oomfleet/agent-%i --only-when-idle --virtual --gpu "RTX 4090" --command "job=python /opt/test/job.py {seq_len}"
+END
+systemctl daemon-reload
+systemctl enable --now oomfleet-agent@1
+soon says 4090 fleetctl agents list
+certifies job.yaml 1
+says 'nothing needs attention' fleetctl cluster status
+for unit in queue store coordinator@a agent@0 agent@1; do
+	[ "$(systemctl show --value -p NRestarts -p SubState oomfleet-$unit | sort | xargs)" = '0 running' ]
+done
+says 'msg=audit .*token=admin' journalctl -u oomfleet-coordinator@a
+
+# With the agent's key in place of its own, the coordinator names the cause.
+install -o oomfleet -m 600 fleet/agent/agent.nk /etc/oomfleet/queue.nk
+systemctl restart oomfleet-coordinator@a
+soon says "holds an agent's key" journalctl -u oomfleet-coordinator@a
+
+dpkg -r oomfleet
+[ -z "$(systemctl list-units --plain --no-legend --state=active,activating 'oomfleet-*')" ]
+touch passed
