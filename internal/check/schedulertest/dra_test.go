@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// testGPU is a node with an RTX 5090 between GPUs that also have room for the job, published as NVIDIA's DRA driver does with --consumable-shares=memory.
+// testGPU is a node with an H200 behind other GPUs that also have room for the job, published as NVIDIA's DRA driver does with --consumable-shares=memory.
+// The largest comes first, because Kubernetes 1.34.3 also wants room for each claim on the first GPU.
 var testGPU = `apiVersion: v1
 kind: Node
 metadata: {name: gpu-node}
@@ -29,8 +30,29 @@ spec:
   nodeName: gpu-node
   pool: {name: gpu-node, generation: 1, resourceSliceCount: 1}
   devices:
-` + sharedGPU("gpu-0", "NVIDIA L4", 23034) + sharedGPU("gpu-1", "NVIDIA GeForce RTX 5090 Laptop GPU", 24463) + sharedGPU("gpu-2", "Tesla V100-SXM2-32GB", 32768) +
-	sharedGPU("gpu-3", "NVIDIA GeForce RTX 5090", 32607) + sharedGPU("gpu-4", "NVIDIA H200", 143771)
+` + sharedGPU("gpu-0", "NVIDIA GH200 144G HBM3e", 146831) + sharedGPU("gpu-1", "NVIDIA L4", 23034) + sharedGPU("gpu-2", "NVIDIA H200", 71000) +
+	sharedGPU("gpu-3", "NVIDIA H200", 143771)
+
+// neighbour leaves room for two jobs on the whole H200.
+const neighbour = `apiVersion: resource.k8s.io/v1
+kind: ResourceClaim
+metadata: {name: neighbour}
+spec:
+  devices:
+    requests:
+      - name: gpu
+        exactly:
+          deviceClassName: gpu.nvidia.com
+          selectors: [{cel: {expression: "device.attributes['gpu.nvidia.com'].productName == 'NVIDIA H200'"}}]
+          capacity: {requests: {memory: 112000Mi}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: neighbour}
+spec:
+  resourceClaims: [{name: gpu, resourceClaimName: neighbour}]
+  containers: [{name: other, image: other}]
+`
 
 func sharedGPU(name, product string, mib int) string {
 	return fmt.Sprintf(`    - name: %s
@@ -49,12 +71,15 @@ func claimsShareAGPU(t *testing.T, m *machine) {
 	m.start(t, "kube-scheduler", "--kubeconfig=.kube/config", "--leader-elect=false", "--secure-port=0", gate)
 	m.start(t, "kube-controller-manager", "--kubeconfig=.kube/config", "--leader-elect=false", "--secure-port=0", gate,
 		"--controllers=resourceclaim-controller")
-	startPod(t, m, "deployment/webhook", "for-dra", "--format=dra", "--origin=simulated", "--timeout=25s", "--torch=2.11", "--gpu=RTX 5090")
+	startPod(t, m, "deployment/webhook", "for-dra", "--format=dra", "--origin=simulated", "--timeout=25s", "--torch=2.11")
 	m.write(t, "gpu.yaml", testGPU, 0o644)
 	m.run(t, "kubectl", "create", "-f", "gpu.yaml")
 	m.run(t, "kubectl", "taint", "node", "gpu-node", "node.kubernetes.io/not-ready-")
+	m.write(t, "neighbour.yaml", neighbour, 0o644)
+	m.run(t, "kubectl", "create", "-f", "neighbour.yaml")
+	m.await(t, "gpu-node", "kubectl", "get", "pod", "neighbour", "-o=jsonpath={.spec.nodeName}{.status.conditions}")
 
-	printed, err := m.command(t.Context(), t, "fleetctl", "quota", "recommend", "--seq-len=384", "--format=dra", "--gpu=RTX 5090").Output()
+	printed, err := m.command(t.Context(), t, "fleetctl", "quota", "recommend", "--seq-len=384", "--format=dra").Output()
 	check(t, err)
 	m.write(t, "claim.yaml", string(printed), 0o644)
 	m.run(t, "kubectl", "apply", "-f", "claim.yaml")
@@ -81,7 +106,7 @@ func claimsShareAGPU(t *testing.T, m *machine) {
 	m.await(t, "cannot allocate all claims", "kubectl", "get", "pod", "claims-2", "-o=jsonpath={.status.conditions}")
 	shares := m.run(t, "kubectl", "get", "resourceclaims",
 		"-o=jsonpath={range .items[*].status.allocation.devices.results[*]}{.device}={.consumedCapacity.memory} {end}")
-	if shares != "gpu-0=11832Mi gpu-0=11832Mi " {
+	if shares != "gpu-3=11832Mi gpu-3=11832Mi gpu-3=112000Mi " {
 		t.Errorf("the claims got %q", shares)
 	}
 }

@@ -138,6 +138,8 @@ func testKubernetes(t *testing.T, m *machine) {
 		startPod(t, m, "deployment/webhook", "renewed", "--origin=simulated")
 		m.await(t, "oomfleet/quota-bytes", create("pod.yaml")...)
 		m.write(t, "renewed/keys/webhook.pem", m.read("kube.pem"), 0o600) // of another authority
+		contains(t, m.run(t, create("pod.yaml")...), "oomfleet/quota-bytes")
+		contains(t, m.run(t, "kubectl", "--server=https://"+hook, "--insecure-skip-tls-verify", "get", "--raw=/metrics"), `oomfleet_findings{kind="certificate_refused"} 1`)
 		m.write(t, "renewed/keys/webhook.key", m.read("kube.key"), 0o600)
 		contains(t, m.run(t, "kubectl", "--server=https://"+hook, "get", "--raw=/metrics"), `oomfleet_webhook_pods_total{result="filled"}`)
 	})
