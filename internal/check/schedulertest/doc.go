@@ -5,5 +5,6 @@
 //	.ci/schedulers
 //	go test -tags long -v ./internal/check/schedulertest
 //
-// A nightly test runs a fleet on deploy/nats and MinIO. It needs .ci/services and the tags long,nightly.
+// Nightly tests run a fleet on deploy/nats and MinIO, with the alerts of deploy/prometheus, and replace
+// its certificates. They need .ci/services and the tags long,nightly.
 package schedulertest

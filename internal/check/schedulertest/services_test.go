@@ -13,16 +13,19 @@ import (
 
 var oldFleetctl = flag.String("old-fleetctl", "", "path of an older fleetctl that creates the fleet (default: this one, with queue.replicas: 1)")
 
-// startServices starts MinIO, writes a fleet for it, and returns how to start each NATS server of deploy/nats.
-func startServices(t *testing.T, m *machine) (startNATS func(int) daemon) {
+// startServices starts MinIO, writes a fleet for it, and returns how to start each NATS server of deploy/nats, and MinIO again.
+func startServices(t *testing.T, m *machine) (startNATS func(int) daemon, startS3 func() daemon, minio daemon) {
 	m.run(t, "fleetctl", "secure", "authority")
 	m.run(t, "fleetctl", "secure", "certificate", "--name=server", "--host=127.0.0.1")
 	s3, secret := "127.0.0.1:"+m.port(t), rand.Text()
 	m.write(t, "s3.keys", "fleet:"+secret+"\n", 0o600)
 	m.write(t, "certs/public.crt", m.read("server.pem"), 0o600)
 	m.write(t, "certs/private.key", m.read("server.key"), 0o600)
-	m.start(t, "env", "MINIO_ROOT_USER=fleet", "MINIO_ROOT_PASSWORD="+secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off",
-		"minio", "server", "--address="+s3, "--certs-dir=certs", "objects")
+	startS3 = func() daemon {
+		return m.start(t, "env", "MINIO_ROOT_USER=fleet", "MINIO_ROOT_PASSWORD="+secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off",
+			"minio", "server", "--address="+s3, "--certs-dir=certs", "objects")
+	}
+	minio = startS3()
 
 	var urls, routes []string
 	for i := range 3 {
@@ -46,7 +49,7 @@ func startServices(t *testing.T, m *machine) (startNATS func(int) daemon) {
 	return func(i int) daemon {
 		name := fmt.Sprint("nats-", i)
 		return m.start(t, "nats-server", "-c", name+".conf", "--name", name, "--routes", strings.Join(routes, ","))
-	}
+	}, startS3, minio
 }
 
 func startFleet(t *testing.T, m *machine, program, file string) (all []daemon) {
@@ -63,7 +66,7 @@ func startFleet(t *testing.T, m *machine, program, file string) (all []daemon) {
 // Then it kills each NATS server in turn during a sweep.
 func TestFleetOnNATSClusterAndMinIO(t *testing.T) {
 	m := newMachine(t, buildPrograms(t, "github.com/nats-io/nats-server/v2"), 12000)
-	startNATS := startServices(t, m)
+	startNATS, _, _ := startServices(t, m)
 	servers := []daemon{startNATS(0), startNATS(1), startNATS(2)}
 	file, first := "fleet.yaml", oneCell
 	if *oldFleetctl == "" {
