@@ -40,6 +40,9 @@ type RolloutSummary struct {
 	// Acknowledged stays set when a rollout opens again.
 	Acknowledged *proto.Acknowledgement `json:"acknowledged,omitempty" doc:"The last acknowledgement. If the rollout is open, its conclusion has become worse since."`
 	SameAs       proto.MatrixID         `json:"same_as,omitempty" doc:"An earlier sweep whose rollout has the same results."`
+	// Margin and Confidence are 0 for the defaults.
+	Margin     proto.Bytes `json:"margin_bytes,omitempty" doc:"The margin with which /v1/compare comes to this conclusion; absent for the default."`
+	Confidence float64     `json:"confidence,omitempty" doc:"The confidence with which /v1/compare comes to this conclusion; absent for the default."`
 }
 
 // Rollouts lists the conclusions of all rollouts, the newest first, the policies, and the sweeps that they cannot start.
@@ -136,7 +139,8 @@ func (r *rollouts) concludeAll(ctx context.Context, view registry.View, only pro
 			continue
 		}
 		one := concludedRollout{RolloutSummary: RolloutSummary{Lead: found.lead, Sweep: proto.MatrixRef{Name: s.Name, ID: s.ID}, Origin: s.Origin, Submitted: s.Submitted,
-			GPU: c.To.GPU, Driver: c.To.Driver, Before: c.Before, BeforeGPU: c.From.GPU, BeforeDriver: c.From.Driver, SameAs: c.SameAs}}
+			GPU: c.To.GPU, Driver: c.To.Driver, Before: c.Before, BeforeGPU: c.From.GPU, BeforeDriver: c.From.Driver, SameAs: c.SameAs,
+			Margin: original.Margin, Confidence: original.Confidence}}
 		if known {
 			one.severity = &found.severity
 		} else {
