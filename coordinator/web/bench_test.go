@@ -7,7 +7,9 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 
@@ -47,6 +49,39 @@ func BenchmarkQuotaLine(b *testing.B) {
 			b.Fatal(moved, err)
 		}
 	})
+}
+
+// BenchmarkLists compares Nodes and Sweeps at 2,000 rows with the same pages at 200. "serve" is the coordinator's
+// share, with its processor time, and "open" is the whole load in a browser.
+func BenchmarkLists(b *testing.B) {
+	browser := openBrowser(b)
+	processorTime := func() time.Duration {
+		var used syscall.Rusage
+		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
+			b.Fatal(err)
+		}
+		return time.Duration(used.Utime.Nano() + used.Stime.Nano())
+	}
+	for _, rows := range []int{200, 2000} {
+		f := newLargeFleet(b, rows, rows)
+		for _, path := range []string{"/nodes", "/nodes?q=gpu&sort=-driver", "/sweeps", "/sweeps?q=sub&sort=-driver"} {
+			f.shows(path, "<tbody><tr")
+			b.Run(fmt.Sprintf("serve%s/rows=%d", path, rows), func(b *testing.B) {
+				began := processorTime()
+				for b.Loop() {
+					f.ask("GET", path, "", nil)
+				}
+				b.ReportMetric(float64((processorTime()-began).Microseconds())/1000/float64(b.N), "cpu-ms/op")
+			})
+			b.Run(fmt.Sprintf("open%s/rows=%d", path, rows), func(b *testing.B) {
+				for b.Loop() {
+					if err := chromedp.Do(browser, chromedp.Navigate(f.server.URL+path), chromedp.Navigate("about:blank")); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+	}
 }
 
 // writeRun writes the page of a recording and returns where it is.

@@ -17,6 +17,7 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 )
 
 // patience is for a browser on a machine that has other work.
@@ -102,6 +103,18 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	if err := chromedp.Do(b.ctx, steps...); err != nil {
 		b.Fatal(err)
 	}
+}
+
+// tabTo presses Tab until an element with this text has the focus.
+func (b *browser) tabTo(what string) {
+	b.Helper()
+	for range 60 {
+		b.do(chromedp.KeyEvent(kb.Tab))
+		if strings.Contains(b.text("document.activeElement.innerText"), what) {
+			return
+		}
+	}
+	b.Fatalf("the keyboard does not reach %q on:\n%s", what, b.text("document.body.innerText"))
 }
 
 // noErrors fails for everything that was noted since.

@@ -35,7 +35,8 @@ type coefficientsData struct {
 type fitted struct {
 	Key, Name string
 	proto.Coefficients
-	all formulaset.Set
+	all   formulaset.Set
+	about subject
 }
 
 // IsChecked reports whether the group has a cap, and check runs have tested all its formulas.
@@ -91,7 +92,7 @@ func groupKey(c proto.Coefficients) string {
 		"t": {c.Group.Torch}, "c": {strconv.Itoa(c.Group.ChunkSize)}, "e": {proto.EnvString(c.Group.Env)}, "k": {string(c.QuotaKind)}}.Encode()
 }
 
-// fittedOf lists the groups, those with default settings first.
+// fittedOf lists the groups, in the order of compareSubjects.
 func fittedOf(all []proto.Coefficients) (groups []fitted) {
 	var names []subject
 	rank := func(c proto.Coefficients) int {
@@ -106,8 +107,9 @@ func fittedOf(all []proto.Coefficients) (groups []fitted) {
 	}
 	tellApart(names)
 	for i := range groups {
-		groups[i].Name = names[i].Name
+		groups[i].Name, groups[i].about = names[i].Name, names[i]
 	}
+	slices.SortStableFunc(groups, func(a, b fitted) int { return compareSubjects(a.about, b.about) })
 	return groups
 }
 

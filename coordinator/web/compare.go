@@ -1,30 +1,31 @@
 package web
 
 import (
-	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// searched is how many settled sweeps are looked through for two drivers.
-const searched = 30
-
 // compareData is what the view of a rollout shows.
 type compareData struct {
 	// Asked are the parameters of the question, for the form.
-	Asked  url.Values
-	Sweeps []registry.Summary
-	// Rollouts are all conclusions, and the policies that cannot start a sweep.
-	Rollouts api.RolloutList
-	Refused  string
-	Found    *api.SweepComparison
+	Asked   url.Values
+	Sweeps  []registry.Summary
+	Refused string
+	Found   *api.SweepComparison
+	// Rollout is nil if the two sides are not a rollout, but somebody's own choice.
+	Rollout *rolloutRow
+	Chart   changeChart
+	Hosts   []hostGroup
 	// Header and Rows are the table of caps and reserves.
 	Header []string
 	Rows   []limitRow
@@ -36,112 +37,137 @@ type limitRow struct {
 	Texts []string
 }
 
-// listSweeps lists the sweeps, with each rollout's conclusion in the place of its statistical summary.
-func listSweeps(r *http.Request, client *api.Client) (api.SweepList, error) {
-	sweeps, err := client.Sweeps(r.Context())
-	if err != nil {
-		return sweeps, err
-	}
-	list, err := client.Rollouts(r.Context())
-	conclusions := map[proto.MatrixID]string{}
-	for _, one := range list.Rollouts {
-		conclusions[one.Sweep.ID] = one.Conclusion
-	}
-	for _, s := range sweeps.Sweeps {
-		if text := conclusions[s.Matrix.ID]; text != "" && s.Rollout != nil && s.Rollout.Verdict != nil {
-			s.Rollout.Verdict.Summary = text
-		}
-	}
-	return sweeps, err
+// IsLost reports whether the cell fails on the new stack, or does not fit its card.
+func (l limitRow) IsLost() bool {
+	return l.After.Boundary == 0 || l.After.Card > 0 && l.After.Reserve > l.After.Card
 }
+
+// CSV returns the address of the comparison as a table.
+func (d compareData) CSV() string { return "/compare?" + d.Asked.Encode() + "&format=csv" }
 
 func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 	sweeps, err := client.Sweeps(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	d := compareData{Asked: url.Values{}, Sweeps: sweeps.Sweeps}
-	if d.Rollouts, err = client.Rollouts(r.Context()); err != nil {
+	rollouts, err := listRollouts(r, client)
+	if err != nil {
 		return nil, err
 	}
+	d := compareData{Asked: url.Values{}, Sweeps: sweeps.Sweeps}
 	for _, name := range []string{"after", "before", "after_gpu", "before_gpu", "after_driver", "before_driver"} {
 		if v := r.URL.Query().Get(name); v != "" {
 			d.Asked.Set(name, v)
 		}
 	}
-	if newest := d.Rollouts.Rollouts; len(d.Asked) == 0 && len(newest) > 0 {
-		d.Asked = url.Values{"after": {string(newest[0].Sweep.ID)}, "before": {string(newest[0].Before)}, "before_driver": {newest[0].BeforeDriver},
-			"before_gpu": {newest[0].BeforeGPU}, "after_gpu": {newest[0].GPU}, "after_driver": {newest[0].Driver}}
-	}
-	if d.Asked.Get("after") == "" {
-		if err := d.choose(r, client); err != nil {
-			return nil, err
-		}
-	}
-	if d.Asked.Get("after") == "" {
+	if i := slices.IndexFunc(rollouts.Rows, d.isAsked); i >= 0 {
+		d.Rollout, d.Asked = &rollouts.Rows[i], rollouts.Rows[i].sides()
+	} else if !d.Asked.Has("after") && !d.chooseSweeps() {
 		d.Refused = "No matrix was swept on two cards, drivers or versions of torch yet. Submit one again on the new stack, and compare the two sweeps here."
 		return d, nil
 	}
-	found, err := client.CompareSweeps(r.Context(), d.Asked)
-	if p := (*api.Problem)(nil); errors.As(err, &p) && p.GetStatus() != http.StatusUnauthorized {
-		d.Refused = p.Message
-		return d, nil
-	}
+	found, err := client.CompareSweeps(r.Context(), d.question())
 	if err != nil {
-		return nil, err
+		d.Refused, err = refusal(err)
+		return d, err
 	}
 	table := found.Report.Table()
-	d.Found, d.Header = &found, table[0]
+	d.Found, d.Header, d.Chart = &found, table[0], drawChanges(found.Report.Rows())
 	for i, l := range found.Report.Rows() {
 		d.Rows = append(d.Rows, limitRow{l, table[i+1]})
+	}
+	if found.Report.Nodes != nil {
+		gpus, _ := listGPUs(r, client) // without NATS, the report still has the counts
+		d.Hosts = groupHosts(gpus, found.Document)
 	}
 	return d, nil
 }
 
-// choose finds the newest sweeps that have the drivers which were asked for. Where
-// none were, it takes a matrix that was swept under two.
-func (d *compareData) choose(r *http.Request, client *api.Client) error {
-	newest := map[string]proto.MatrixID{}
-	before, after := d.Asked.Get("before_driver"), d.Asked.Get("after_driver")
-	open := before == "" && after == ""
-	later := map[string]url.Values{} // by name, the newest sweep as the side "after"
-	looked := 0
-	for _, one := range d.Sweeps {
-		if one.State != registry.SweepSettled || looked >= searched {
+// isAsked reports whether a rollout has everything that the address names.
+func (d compareData) isAsked(r rolloutRow) bool {
+	for name, values := range r.sides() {
+		if want := d.Asked.Get(name); want != "" && want != values[0] {
+			return false
+		}
+	}
+	return true
+}
+
+// question adds the margin and confidence by which the list judged the rollout, so that both say the same.
+func (d compareData) question() url.Values {
+	q := maps.Clone(d.Asked)
+	if r := d.Rollout; r != nil && r.Margin > 0 && r.Confidence > 0 {
+		q.Set("margin_bytes", fmt.Sprint(int64(r.Margin)))
+		q.Set("confidence", fmt.Sprint(r.Confidence))
+	}
+	return q
+}
+
+// chooseSweeps completes an address that names no rollout and no sweep. It takes the newest matrix that was swept
+// under both drivers of the address, or under any two. Failing that, it takes the newest sweep of each driver.
+func (d *compareData) chooseSweeps() bool {
+	type side struct{ name, sweep, driver string }
+	sidesOf := func(which string) (sides []side) {
+		gpu, want := d.Asked.Get(which+"_gpu"), d.Asked.Get(which+"_driver")
+		for _, s := range d.Sweeps {
+			hasGPU := gpu == "" || slices.ContainsFunc(strings.Split(s.GPU, ", "), func(model string) bool { return cards.SameGPU(gpu, model) })
+			for _, driver := range slices.Backward(strings.Split(s.Driver, ", ")) {
+				if s.State == registry.SweepSettled && hasGPU && (want == "" || want == driver) {
+					sides = append(sides, side{s.Matrix.Name, string(s.Matrix.ID), driver})
+				}
+			}
+		}
+		return sides
+	}
+	take := func(before, after side) bool {
+		maps.Copy(d.Asked, url.Values{"before": {before.sweep}, "before_driver": {before.driver}, "after": {after.sweep}, "after_driver": {after.driver}})
+		return true
+	}
+	befores, afters, newest := sidesOf("before"), sidesOf("after"), map[string]side{}
+	for _, after := range slices.Backward(afters) {
+		newest[after.name] = after
+	}
+	for _, before := range befores {
+		if after, ok := newest[before.name]; ok && after.driver != before.driver {
+			return take(before, after)
+		}
+	}
+	return d.Asked.Has("before_driver") && d.Asked.Has("after_driver") && len(befores) > 0 && len(afters) > 0 && take(befores[0], afters[0])
+}
+
+// hostGroup has the nodes that have come equally far in a rollout. More counts those that are not named.
+type hostGroup struct {
+	Title, Class string
+	Hosts        []string
+	More         int
+}
+
+// namedHosts is how many nodes a hostGroup names.
+const namedHosts = 200
+
+// groupHosts sorts the nodes of a rollout by its own counting. gpus must be sorted by host.
+func groupHosts(gpus []gpuRow, d diff.Document) []hostGroup {
+	groups := []hostGroup{{Title: "Different", Class: "failing"}, {Title: "Upgraded, not checked", Class: "warning"},
+		{Title: "Upgraded and good", Class: good}, {Title: "Not upgraded", Class: unknown}}
+	stacks := d.Short()
+	for len(gpus) > 0 {
+		var agents []proto.AgentInfo
+		host := gpus[0].Name()
+		for ; len(gpus) > 0 && gpus[0].Name() == host; gpus = gpus[1:] {
+			agents = append(agents, gpus[0].AgentInfo)
+		}
+		n := diff.CountNodes(agents, d.Basis.Origin, stacks.From, stacks.To)
+		if n == nil {
 			continue
 		}
-		looked++
-		report, err := client.Sweep(r.Context(), one.Matrix.ID)
-		if err != nil {
-			return err
-		}
-		drivers := diff.Drivers(report)
-		if open && len(drivers) == 1 {
-			if q := later[one.Matrix.Name]; q == nil {
-				later[one.Matrix.Name] = url.Values{"after": {string(one.Matrix.ID)}, "after_driver": drivers}
-			} else if q.Get("after_driver") != drivers[0] {
-				q["before"], q["before_driver"] = []string{string(one.Matrix.ID)}, drivers
-				d.Asked = q
-				return nil
-			}
-		}
-		if open && len(drivers) > 1 {
-			before, after = drivers[0], drivers[1]
-		}
-		if before != "" && slices.Contains(drivers, before) && slices.Contains(drivers, after) {
-			newest[before], newest[after] = one.Matrix.ID, one.Matrix.ID
-			break
-		}
-		for _, driver := range drivers {
-			if newest[driver] == "" {
-				newest[driver] = one.Matrix.ID
-			}
+		group := &groups[slices.Index([]bool{n.Different > 0, n.Upgraded > n.Checked, n.Checked > 0, true}, true)]
+		if len(group.Hosts) < namedHosts {
+			group.Hosts = append(group.Hosts, host)
+		} else {
+			group.More++
 		}
 	}
-	if newest[before] != "" && newest[after] != "" {
-		d.Asked = url.Values{"before": {string(newest[before])}, "after": {string(newest[after])}, "before_driver": {before}, "after_driver": {after}}
-	}
-	return nil
+	return slices.DeleteFunc(groups, func(g hostGroup) bool { return len(g.Hosts) == 0 })
 }
 
 func (d compareData) table() [][]string {

@@ -9,5 +9,6 @@
 // why no plotting library draws them: theirs bring their own colours and fonts.
 //
 // Start reading at New, then the view that you look for: each has a file and a
-// template of its name.
+// template of its name. The lists of nodes, sweeps and rollouts share list.go and
+// templates/parts.html.
 package web

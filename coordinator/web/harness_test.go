@@ -1,6 +1,7 @@
 package web_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -32,13 +33,14 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // node is a registry that always leads, under one coordinator's real API.
 type node struct {
-	*testing.T
+	testing.TB
 	machine *registry.Machine
 	server  *httptest.Server
 	token   secret.Text // a reader's; empty where none is wanted
 
 	mu      sync.Mutex // guards the rest
 	index   uint64
+	now     time.Time     // of the next log entries; by default, their index in seconds
 	changed chan struct{} // closed at the next entry
 }
 
@@ -65,13 +67,13 @@ var replays predict.Programs
 
 func (sharingReplays) Programs() *predict.Programs { return &replays }
 
-func serve(t *testing.T, machine *registry.Machine, traces store, guarded bool, changes ...func(*api.Deps)) *node {
+func serve(t testing.TB, machine *registry.Machine, traces store, guarded bool, changes ...func(*api.Deps)) *node {
 	t.Helper()
 	q, err := memq.New(memq.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &node{T: t, machine: machine, index: machine.View().AppliedIndex, changed: make(chan struct{})}
+	n := &node{TB: t, machine: machine, index: machine.View().AppliedIndex, changed: make(chan struct{})}
 	deps := api.Deps{ID: "n1", Version: "v1", Registry: n, Traces: traces, Agents: q}
 	service, err := coordinator.New(coordinator.Config{}, coordinator.Deps{Registry: n, Queue: q, Traces: traces})
 	if err != nil {
@@ -130,7 +132,7 @@ func (n *node) Propose(_ context.Context, cmd registry.Command) (registry.Reply,
 	defer n.mu.Unlock()
 	n.index++
 	cmd.Version = registry.CommandVersion
-	reply := n.machine.Apply(n.index, time.Unix(int64(n.index), 0), cmd)
+	reply := n.machine.Apply(n.index, cmp.Or(n.now, time.Unix(int64(n.index), 0)), cmd)
 	close(n.changed)
 	n.changed = make(chan struct{})
 	return reply, nil

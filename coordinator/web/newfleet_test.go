@@ -3,12 +3,17 @@ package web_test
 import (
 	"context"
 	"errors"
+	"net/url"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
+
+// oldDriver asks for newFleet's driver with the most results. Pages open on the newer one.
+var oldDriver = "&subject=" + url.QueryEscape(url.Values{"gpu": {quotatest.GPU}, "driver": {quotatest.Driver}, "workload": {"esmfold"}, "origin": {"simulated"},
+	"param": {"model=esmfold_v1", "recycles=1", "stem=bfloat16", "trunk=float32", "weights=random"}}.Encode())
 
 // readOnly is a world's store for a coordinator that makes no programs.
 type readOnly struct{ *quotatest.World }

@@ -1,42 +1,109 @@
 package web
 
 import (
+	"cmp"
 	"net/http"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// driverNodes are the agents of one driver, and the newest sweep with a verdict on it.
-type driverNodes struct {
-	api.AgentGroup
-	Judged *registry.Summary
+// gpuRow is one GPU of the inventory. Its Check is never nil.
+type gpuRow struct{ proto.AgentInfo }
+
+// Name returns the GPU's host, or its agent if that announced none.
+func (g gpuRow) Name() string { return cmp.Or(g.Host, string(g.ID)) }
+
+// Status returns the agent's state, or "missing" if it vanished without signing off.
+func (g gpuRow) Status() string {
+	if g.Missing {
+		return "missing"
+	}
+	return string(g.State)
+}
+
+// IsBroken reports whether the agent will not work again until somebody helps.
+func (g gpuRow) IsBroken() bool { return g.Missing || g.State == proto.AgentQuarantined }
+
+// Differs reports whether the GPU's check found it unlike the others.
+func (g gpuRow) Differs() bool { return g.Check.Verdict == proto.GPUDiffers }
+
+// NeedsAction implements listed.
+func (g gpuRow) NeedsAction() bool { return g.Differs() || g.IsBroken() }
+
+// Seen returns when the agent last announced itself. It is zero if that is not known.
+func (g gpuRow) Seen() time.Time {
+	if g.SeenUnixMS <= 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(g.SeenUnixMS)
+}
+
+// listGPUs returns every GPU that the fleet remembers, sorted by host.
+func listGPUs(r *http.Request, client *api.Client) ([]gpuRow, error) {
+	all, err := client.AllAgents(r.Context())
+	rows := make([]gpuRow, len(all.Agents))
+	for i, a := range all.Agents {
+		if a.Check == nil {
+			a.Check = &proto.GPUCheck{Verdict: proto.GPUUnknown, Why: "It has not been checked."}
+		}
+		rows[i] = gpuRow{a}
+	}
+	slices.SortStableFunc(rows, func(a, b gpuRow) int { return compareNatural(a.Name(), b.Name()) })
+	return rows, err
+}
+
+// gpuCounts sums up the inventory. Verdicts and States are by their words.
+type gpuCounts struct {
+	GPUs, Hosts      int
+	Verdicts, States map[string]int
+}
+
+func countGPUs(rows []gpuRow) gpuCounts {
+	counts, hosts := gpuCounts{GPUs: len(rows), Verdicts: map[string]int{}, States: map[string]int{}}, map[string]bool{}
+	for _, g := range rows {
+		hosts[g.Name()] = true
+		counts.Verdicts[string(g.Check.Verdict)]++
+		counts.States[g.Status()]++
+	}
+	counts.Hosts = len(hosts)
+	return counts
+}
+
+// nodesData is what the page of nodes shows.
+type nodesData struct {
+	list[gpuRow]
+	Counts gpuCounts
 }
 
 func (s *site) nodes(r *http.Request, client *api.Client) (any, error) {
-	sweeps, err := listSweeps(r, client)
+	rows, err := listGPUs(r, client)
 	if err != nil {
 		return nil, err
 	}
-	list, err := client.Agents(r.Context())
-	var out []driverNodes
-	for _, group := range api.GroupAgents(list.Agents) {
-		nodes := driverNodes{AgentGroup: group}
-		for _, sweep := range sweeps.Sweeps {
-			if sweep.Origin != group.Origin || sweep.Rollout == nil || sweep.Rollout.Verdict == nil || sweep.Rollout.Trigger != nil && sweep.Rollout.Trigger.Repeats > 0 {
-				continue
-			}
-			if to := sweep.Rollout.Verdict.To; to.GPU == group.GPU && to.Driver == group.Driver && !isTorchUpgrade(*sweep.Rollout.Verdict) {
-				nodes.Judged = &sweep
-				break
-			}
-		}
-		out = append(out, nodes)
-	}
-	return out, err
+	return nodesData{newList(rows, []column[gpuRow]{
+		{key: "host", title: "Host", text: gpuRow.Name},
+		{key: "agent", title: "Agent", text: func(g gpuRow) string { return string(g.ID) }},
+		{key: "gpu", title: "Card", menu: true, text: func(g gpuRow) string { return diff.ShortGPU(g.Stack.GPU) }},
+		{key: "memory", title: "Memory", text: func(g gpuRow) string { return mibText(g.Card.Total) },
+			compare: func(a, b gpuRow) int { return cmp.Compare(a.Card.Total, b.Card.Total) }},
+		{key: "driver", title: "Driver", menu: true, text: func(g gpuRow) string { return g.Stack.Driver }},
+		{key: "torch", title: "Torch", menu: true, text: func(g gpuRow) string { return g.Stack.Torch }},
+		{key: "state", title: "State", menu: true, text: gpuRow.Status},
+		{key: "verdict", title: "Verdict", menu: true, text: func(g gpuRow) string { return string(g.Check.Verdict) }},
+		{key: "origin", title: "Origin", menu: true, hidden: true, text: func(g gpuRow) string { return string(g.Origin) }},
+		{key: "why", title: "Why", hidden: true, text: explainGPU},
+	}, r.URL.Query()), countGPUs(rows)}, nil
 }
 
-func isTorchUpgrade(v proto.SweepVerdict) bool {
-	return v.From.GPU == v.To.GPU && v.From.Driver == v.To.Driver
+// explainGPU returns the reasons that a GPU's row shows. A good GPU's would match every search for a cause.
+func explainGPU(g gpuRow) string {
+	if g.Check.Verdict == proto.GPUGood {
+		return g.Reason
+	}
+	return strings.TrimSpace(g.Check.Why + " " + g.Reason)
 }

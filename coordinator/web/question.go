@@ -180,6 +180,9 @@ func update(r *http.Request, client *api.Client, a asked) (answered, error) {
 	q := a.point()
 	q.Set("with", "driver="+a.Driver)
 	answer, err := client.CompareQuotas(r.Context(), q)
+	if compareNatural(answer.A.Driver, answer.B.Driver) > 0 { // the page calls them before and after
+		answer.A, answer.B = answer.B, answer.A
+	}
 	return answered{asked: a, Both: &answer}, err
 }
 

@@ -20,14 +20,14 @@ type views map[string]*template.Template
 
 // parseViews reads the embedded templates; only a broken build makes it panic.
 func parseViews() views {
-	frame := template.Must(template.New("frame.html").Funcs(words()).ParseFS(files, "templates/frame.html"))
+	frame := template.Must(template.New("frame.html").Funcs(words()).ParseFS(files, "templates/frame.html", "templates/parts.html"))
 	entries, err := files.ReadDir("templates")
 	if err != nil {
 		panic("list the page's templates: " + err.Error())
 	}
 	out := views{}
 	for _, e := range entries {
-		if name := strings.TrimSuffix(e.Name(), ".html"); name != "frame" {
+		if name := strings.TrimSuffix(e.Name(), ".html"); name != "frame" && name != "parts" {
 			out[name] = template.Must(template.Must(frame.Clone()).ParseFS(files, "templates/"+e.Name()))
 		}
 	}

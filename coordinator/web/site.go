@@ -53,6 +53,7 @@ func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Lo
 	pages.HandleFunc("GET /cells/{id}", s.page("cell", s.cell))
 	pages.HandleFunc("GET /nodes", s.page("nodes", s.nodes))
 	pages.HandleFunc("GET /fleet", s.page("health", s.health))
+	pages.HandleFunc("GET /rollouts", s.page("rollouts", s.rollouts))
 	pages.HandleFunc("GET /compare", s.page("compare", s.compare))
 	pages.HandleFunc("GET /coefficients", s.page("coefficients", s.coefficients))
 	pages.HandleFunc("GET /runs", s.page("runs", s.runs))

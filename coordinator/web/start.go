@@ -2,14 +2,16 @@ package web
 
 import (
 	"net/http"
+	"net/url"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// startData is what the start page shows: questions with their answers, and what
+// startData is what the start page shows: what needs action, questions with their answers, and what
 // the fleet does.
 type startData struct {
 	Asked              asked
@@ -17,12 +19,13 @@ type startData struct {
 	Drivers            []string
 	Need, Fits, Update answered
 	Running, Done      []registry.Summary
-	Rollouts           api.RolloutList
-	Fleet              fleet
+	// Rollouts has every open rollout, and the newest others.
+	Rollouts rolloutList
+	Fleet    fleet
 }
 
-// How many settled sweeps and rollouts the start page has.
-const shortList, shortRollouts = 6, 2
+// How many settled sweeps, closed rollouts and GPUs that need action the start page names.
+const shortList, shortRollouts, shortGPUs = 5, 3, 3
 
 func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 	sweeps, err := client.Sweeps(r.Context())
@@ -31,7 +34,9 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 	}
 	var d startData
 	// An open page that follows the fleet needs no answers, which cost a look at every cell.
-	if !r.URL.Query().Has("live") {
+	if r.URL.Query().Has("live") {
+		d.Asked.Subject.Query, _ = url.ParseQuery(r.URL.Query().Get("subject"))
+	} else {
 		if d.Asked, d.Subjects, err = askedOf(r, client); err != nil {
 			return nil, err
 		}
@@ -50,28 +55,35 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 			d.Done = append(d.Done, one)
 		}
 	}
-	if d.Rollouts, err = client.Rollouts(r.Context()); err != nil {
+	if d.Rollouts, err = listRollouts(r, client); err != nil {
 		return nil, err
 	}
-	d.Rollouts.Rollouts = d.Rollouts.Rollouts[:min(len(d.Rollouts.Rollouts), shortRollouts)]
+	if closed := slices.IndexFunc(d.Rollouts.Rows, func(r rolloutRow) bool { return !r.Open }); closed >= 0 {
+		d.Rollouts.Rows = d.Rollouts.Rows[:min(len(d.Rollouts.Rows), closed+shortRollouts)]
+	}
 	d.Fleet = fleetNow(r, client, d.Running)
 	return d, nil
 }
 
-// fleet is who works, and what is waited for.
-type fleet struct {
-	Agents []proto.AgentInfo
-	Waits  []proto.Wait
-}
-
-// Busy is how many agents run something.
-func (f fleet) Busy() (n int) {
-	for _, a := range f.Agents {
-		if a.State == proto.AgentBusy {
-			n++
+// Outdating returns the open rollouts that change the amounts of the stack that was asked about.
+func (d startData) Outdating() (found []rolloutRow) {
+	q := d.Asked.Subject.Query
+	for _, r := range d.Rollouts.Rows {
+		fromHere := string(r.Origin) == q.Get("origin") && r.BeforeGPU == q.Get("gpu") && r.BeforeDriver == q.Get("driver")
+		if fromHere && r.Open && r.Action == diff.ActionChange && r.GPU == r.BeforeGPU && r.Driver != r.BeforeDriver {
+			found = append(found, r)
 		}
 	}
-	return n
+	return found
+}
+
+// fleet is who works, and what is waited for.
+type fleet struct {
+	Counts gpuCounts
+	// Urgent are the first of the GPUs that need action, and MoreUrgent counts the rest.
+	Urgent     []gpuRow
+	MoreUrgent int
+	Waits      []proto.Wait
 }
 
 // asksWaits is how many running sweeps are asked what they wait for.
@@ -104,15 +116,13 @@ func fleetNow(r *http.Request, client *api.Client, running []registry.Summary) f
 			add(proto.Wait{Message: string(t.Part) + ": " + t.Message, Since: t.Since})
 		}
 	}
-	agents, err := client.Agents(r.Context())
+	gpus, err := listGPUs(r, client)
 	if err != nil {
 		add(proto.Wait{Message: "cannot list the agents: " + err.Error()})
 	}
-	f.Agents = agents.Agents
-	for _, a := range f.Agents {
-		if a.Reason != "" {
-			add(proto.Wait{Message: "agent " + string(a.ID) + " is " + string(a.State), Detail: a.Reason})
-		}
-	}
+	f.Counts = countGPUs(gpus)
+	urgent := slices.DeleteFunc(gpus, func(g gpuRow) bool { return !g.NeedsAction() })
+	slices.SortStableFunc(urgent, func(a, b gpuRow) int { return trueFirst(a.Differs(), b.Differs()) })
+	f.Urgent, f.MoreUrgent = urgent[:min(len(urgent), shortGPUs)], max(0, len(urgent)-shortGPUs)
 	return f
 }

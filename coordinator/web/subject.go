@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -58,7 +59,7 @@ func importedSubjects(curves []proto.Coefficients) map[string]*subject {
 	return found
 }
 
-// subjectsOf lists what boundaries and imported curves tell of, measured ones first.
+// subjectsOf lists what boundaries and imported curves tell of, in the order of compareSubjects.
 func subjectsOf(cells []api.BoundaryEntry, imported []proto.Coefficients) []subject {
 	found := importedSubjects(imported)
 	for _, c := range cells {
@@ -79,11 +80,19 @@ func subjectsOf(cells []api.BoundaryEntry, imported []proto.Coefficients) []subj
 		out = append(out, *found[key])
 	}
 	tellApart(out)
-	rank := map[string]int{string(proto.OriginImported): 1, string(proto.OriginSimulated): 2}
-	slices.SortStableFunc(out, func(a, b subject) int {
-		return cmp.Or(cmp.Compare(rank[a.Query.Get("origin")], rank[b.Query.Get("origin")]), cmp.Compare(len(a.Query["env"]), len(b.Query["env"])), cmp.Compare(a.Name, b.Name))
-	})
+	slices.SortStableFunc(out, compareSubjects)
 	return out
+}
+
+// compareSubjects puts first what a page should open on: measured results, a real card, its newest driver,
+// and default settings.
+func compareSubjects(a, b subject) int {
+	x, y := a.Query, b.Query
+	origins := []string{string(proto.OriginMeasured), string(proto.OriginImported), string(proto.OriginSimulated)}
+	return cmp.Or(slices.Index(origins, x.Get("origin"))-slices.Index(origins, y.Get("origin")),
+		trueFirst(!diff.IsVirtual(x.Get("driver")), !diff.IsVirtual(y.Get("driver"))),
+		cmp.Compare(x.Get("gpu"), y.Get("gpu")), compareNatural(y.Get("driver"), x.Get("driver")),
+		len(x["env"])-len(y["env"]), trueFirst(!x.Has("chunk_size"), !y.Has("chunk_size")), cmp.Compare(a.Name, b.Name))
 }
 
 // tellApart adds to equal names the parameters in which their subjects differ.
@@ -140,7 +149,7 @@ func subjectName(c proto.CellReport) string {
 }
 
 // errNoSubject keeps a shared address from being answered for another workload.
-var errNoSubject = errors.New("this fleet does not know the workload in this URL: choose one under Questions")
+var errNoSubject = errors.New("this fleet does not know the workload in this URL: choose one on the Home page")
 
 // chosen is the subject that an address names, or the first if it names none.
 func chosen(all []subject, key string) (subject, error) {

@@ -21,6 +21,7 @@ const heatSteps = 8
 // sweepData is what the view of a sweep shows.
 type sweepData struct {
 	Report   proto.Report
+	Rollouts []rolloutRow
 	Grids    []grid
 	Formulas []fitted
 	Failed   []proto.CellReport
@@ -34,12 +35,12 @@ type sweepData struct {
 	Least, Most proto.Bytes
 }
 
-// grid is the heatmap of one setting on one driver: a row for each length, a column
+// grid is the heatmap of one setting on one card and driver: a row for each length, a column
 // for each batch.
 type grid struct {
-	// Driver is set on the first grid of each.
-	Driver, Name string
-	// Change says how the driver differs from the sweep's first one.
+	// GPU and Driver are set on the first grid of each stack.
+	GPU, Driver, Name string
+	// Change says how the driver differs from the card's oldest one in the sweep.
 	Change  string
 	Batches []int
 	Rows    []gridRow
@@ -76,8 +77,6 @@ func markOf(state proto.CellState) string {
 	return cmp.Or(marks[state], "…")
 }
 
-func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) { return listSweeps(r, client) }
-
 func (s *site) sweep(r *http.Request, client *api.Client) (any, error) {
 	report, err := client.Sweep(r.Context(), proto.MatrixID(r.PathValue("id")))
 	if err != nil {
@@ -87,14 +86,16 @@ func (s *site) sweep(r *http.Request, client *api.Client) (any, error) {
 	report.Cells = slices.DeleteFunc(report.Cells, func(c proto.CellReport) bool { return c.SeqLen < from || c.SeqLen > to })
 	d := sweepOf(report)
 	d.Part = len(report.Cells) < all
-	return d, nil
+	rollouts, err := listRollouts(r, client)
+	d.Rollouts = slices.DeleteFunc(rollouts.Rows, func(one rolloutRow) bool { return one.Sweep.ID != report.Matrix.ID })
+	return d, err
 }
 
 func sweepOf(report proto.Report) sweepData {
 	d := sweepData{Report: report, Formulas: fittedOf(report.Coefficients), Beyond: map[string]int{}}
-	groups := map[[2]string][]proto.CellReport{}
+	groups := map[[3]string][]proto.CellReport{}
 	for _, c := range report.Cells {
-		name := [2]string{c.Driver, gridName(c)}
+		name := [3]string{c.GPU, c.Driver, gridName(c)}
 		groups[name] = append(groups[name], c)
 		if b := heatOf(c).Bytes; b > 0 {
 			d.Least, d.Most = min(cmp.Or(d.Least, b), b), max(d.Most, b)
@@ -108,15 +109,16 @@ func sweepOf(report proto.Report) sweepData {
 	}
 	d.MoreFailed = max(0, len(d.Failed)-mostRows)
 	d.Failed = d.Failed[:len(d.Failed)-d.MoreFailed]
-	driver := ""
-	for _, name := range slices.SortedFunc(maps.Keys(groups), func(a, b [2]string) int { return cmp.Or(cmp.Compare(a[0], b[0]), cmp.Compare(a[1], b[1])) }) {
-		g := d.grid(cmp.Or(name[1], defaultSettings), groups[name])
-		if name[0] != driver {
-			driver, g.Driver = name[0], name[0]
-			if len(d.Grids) > 0 {
-				g.Change = describeChange(report.Cells, d.Grids[0].Driver, driver)
-			}
+	var gpu, driver, oldest string
+	for _, name := range slices.SortedFunc(maps.Keys(groups), func(a, b [3]string) int { return slices.CompareFunc(a[:], b[:], compareNatural) }) {
+		g := d.grid(cmp.Or(name[2], defaultSettings), groups[name])
+		switch {
+		case name[0] != gpu:
+			g.GPU, g.Driver, oldest = name[0], name[1], name[1]
+		case name[1] != driver:
+			g.GPU, g.Driver, g.Change = name[0], name[1], describeChange(report.Cells, gpu, oldest, name[1])
 		}
+		gpu, driver = name[0], name[1]
 		d.Grids = append(d.Grids, g)
 	}
 	return d
@@ -124,17 +126,17 @@ func sweepOf(report proto.Report) sweepData {
 
 // describeChange compares the cells that two drivers share. The heatmap cannot show a change
 // outside the allocator, such as a larger CUDA context.
-func describeChange(cells []proto.CellReport, first, other string) string {
+func describeChange(cells []proto.CellReport, gpu, first, other string) string {
 	key := func(c proto.CellReport) string { return fmt.Sprintf("%d %d %s", c.SeqLen, c.Batch, gridName(c)) }
 	base := map[string]proto.CellReport{}
 	for _, c := range cells {
-		if c.Driver == first {
+		if c.GPU == gpu && c.Driver == first {
 			base[key(c)] = c
 		}
 	}
 	var boundaries, peaks []proto.Bytes
 	for _, c := range cells {
-		if c.Driver != other {
+		if c.GPU != gpu || c.Driver != other {
 			continue
 		}
 		b := base[key(c)]

@@ -45,6 +45,8 @@ func testViews(b *browser, n *node, w *quotatest.World) {
 	for path, words := range map[string]string{
 		"/":                   "How much memory does this run need?",
 		"/sweeps":             "rollout",
+		"/nodes":              "knows no GPU",
+		"/rollouts":           "action needed",
 		"/sweeps/rollout":     "The quota that each run needs",
 		"/sweeps/large":       "2000–2002",
 		"/saves":              "What saves memory at length",
@@ -77,7 +79,7 @@ func testAnswers(b *browser, n *node) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.do(chromedp.Navigate(n.server.URL+"/?seq_len=300"), chromedp.Focus("#seq_len"), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight))
+	b.do(chromedp.Navigate(n.server.URL+"/?seq_len=300"+oldDriver), chromedp.Focus("#seq_len"), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight))
 	b.until("two steps to the right", `location.search.includes("seq_len=302")`)
 	question := url.Values{"driver": {quotatest.Driver}, "origin": {"simulated"}, "seq_len": {"302"}, "batch": {"1"}}
 	want, err := client.Quota(b.Context(), question)
@@ -112,7 +114,7 @@ func testStream(b *browser, n *node) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.do(chromedp.Navigate(n.server.URL + "/?seq_len=130"))
+	b.do(chromedp.Navigate(n.server.URL + "/?seq_len=130" + oldDriver))
 	if said := b.text(`document.querySelector("#need").innerText`); !strings.Contains(said, "one input per process") {
 		b.Errorf("the answer does not say what it is for: %s", said)
 	}
@@ -125,20 +127,10 @@ func testStream(b *browser, n *node) {
 // with the keyboard alone.
 func testCompareByKeyboard(b *browser, n *node) {
 	b.do(chromedp.Navigate(n.server.URL))
-	reach := func(what string) {
-		b.Helper()
-		for range 60 {
-			b.do(chromedp.KeyEvent(kb.Tab))
-			if strings.Contains(b.text("document.activeElement.innerText"), what) {
-				return
-			}
-		}
-		b.Fatalf("the keyboard does not reach %q on:\n%s", what, b.text("document.body.innerText"))
-	}
-	reach("Which caps and reserves to change")
+	b.tabTo("Which caps and reserves to change")
 	b.do(chromedp.KeyEvent(kb.Enter))
 	b.until("the comparison", `document.querySelector("#conclusion")?.innerText.includes("reserves by 40 MiB")`)
-	reach("L384 B1")
+	b.tabTo("L384 B1")
 	b.do(chromedp.KeyEvent(kb.Enter))
 	b.until("the cell", `document.querySelector("h1").innerText.includes("length 384, batch 1")`)
 	b.noErrors("comparing")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
@@ -26,7 +27,7 @@ func words() template.FuncMap {
 		"gib": func(b proto.Bytes) string {
 			return fmt.Sprintf("%.1f GiB", math.Ceil(10*float64(b)/float64(proto.GiB))/10)
 		},
-		"mib":       func(b proto.Bytes) string { return fmt.Sprintf("%.0f MiB", math.Ceil(float64(b)/float64(proto.MiB))) },
+		"mib": mibText, "counted": counted, "shortGPU": diff.ShortGPU, "coverage": rollout.DescribeCoverage,
 		"termValue": termValue, "sizes": describeSizes, "stateName": stateName,
 		"term": termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
 		"isChecked": formulaset.IsChecked, "describeCheck": formulaset.DescribeCheck,
@@ -34,8 +35,20 @@ func words() template.FuncMap {
 		"minus":      func(b proto.Bytes) proto.Bytes { return -b },
 		"finished":   func(c proto.Counts) int { return c.Settled() - c.Cancelled },
 		"jobFlags":   dropServerFlags,
-		"reword":     diff.Reword,
 	}
+}
+
+// mibText returns an amount in whole MiB, rounded up.
+func mibText(b proto.Bytes) string {
+	return fmt.Sprintf("%.0f MiB", math.Ceil(float64(b)/float64(proto.MiB)))
+}
+
+// counted returns a number with its noun, like "1 GPU" or "2 GPUs".
+func counted(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // dropServerFlags removes the flags that only tell the command line where to ask.

@@ -82,24 +82,54 @@ function renew(region, now) {
   same(href)[nth]?.focus({ preventScroll: true });
 }
 
-// Regions that show what the fleet does follow its stream of changes.
+// Regions that show what the fleet does follow its stream of changes, and a list's form.
 const live = [...document.querySelectorAll('[data-live]')];
+let shown = location.search; // the address can lag behind, see remember
+const stale = Object.assign(document.createElement('p'), { id: 'stale', className: 'notice', role: 'alert' });
+const update = latest(async () => {
+  const query = new URLSearchParams(shown), subject = document.getElementById('subject');
+  query.set('live', '');
+  if (subject) query.set('subject', subject.value);
+  const fresh = parsed(await text(location.pathname + '?' + query).catch(() => ''));
+  if (!fresh.getElementById(live[0].id)) {
+    const why = 'This page may be out of date: ' + (fresh.querySelector('[role=alert]')?.textContent || 'the coordinator does not answer.');
+    if (stale.textContent !== why) stale.textContent = why;
+    if (!stale.isConnected) document.querySelector('main').prepend(stale);
+    return;
+  }
+  stale.remove();
+  for (const region of live) {
+    const now = fresh.getElementById(region.id);
+    if (now && !now.isEqualNode(region)) renew(region, now);
+  }
+});
 if (live.length > 0) {
   const refresh = latest(async () => {
-    const url = new URL(location), began = performance.now();
-    url.searchParams.set('live', '');
-    const fresh = parsed(await text(url));
-    for (const region of live) {
-      const now = fresh.getElementById(region.id);
-      if (now && !now.isEqualNode(region)) renew(region, now);
-    }
+    const began = performance.now();
+    await update();
     // However fast cells settle and however many there are, a page takes a tenth of a core at most.
     await new Promise(done => setTimeout(done, Math.max(1000, 10 * (performance.now() - began))));
   });
-  const stream = new EventSource('/live');
-  for (const kind of ['hello', 'sweeps', 'reset']) stream.addEventListener(kind, refresh);
+  let stream;
+  const follow = () => { // only while it is seen, because a browser has just six connections for all its tabs
+    stream?.close();
+    if (document.hidden) return;
+    stream = new EventSource('/live');
+    for (const kind of ['hello', 'sweeps', 'reset', 'error']) stream.addEventListener(kind, refresh);
+  };
+  follow();
+  document.addEventListener('visibilitychange', follow);
   setInterval(() => document.hidden || refresh(), 15000); // agents come and go without an event
-  addEventListener('pagehide', () => stream.close());
+}
+
+for (const form of document.querySelectorAll('form.filters')) {
+  for (const kind of ['input', 'submit']) form.addEventListener(kind, event => {
+    event.preventDefault();
+    const query = new URLSearchParams([...new FormData(form)].filter(([, value]) => value)).toString();
+    shown = query && '?' + query;
+    remember(location.pathname + shown);
+    update();
+  });
 }
 
 // Parts that take a while come after the page.

@@ -1,0 +1,111 @@
+package web
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+)
+
+// rolloutRow is the rollout of one GPU model and driver.
+type rolloutRow struct{ api.RolloutSummary }
+
+// NeedsAction implements listed.
+func (r rolloutRow) NeedsAction() bool { return r.Open }
+
+// Title says what changed, and on which GPU model.
+func (r rolloutRow) Title() string {
+	if r.GPU != r.BeforeGPU {
+		return r.Change
+	}
+	return r.Change + " on the " + diff.ShortGPU(r.GPU)
+}
+
+// Status says in the words of `matrix list` where the rollout stands.
+func (r rolloutRow) Status() string {
+	text := map[string]string{diff.ActionNone: "nothing to do", diff.ActionChange: "action needed", diff.ActionUnknown: "not sure yet"}[r.Action]
+	switch {
+	case r.Forecast:
+		return "forecast"
+	case r.Acknowledged != nil && r.Open:
+		return text + " again"
+	case r.Acknowledged != nil:
+		return "acknowledged"
+	}
+	return text
+}
+
+// Class returns the style of the rollout's badge.
+func (r rolloutRow) Class() string {
+	switch {
+	case r.Open && r.Action == diff.ActionChange:
+		return "failing"
+	case r.Open:
+		return "warning"
+	case r.Action == diff.ActionNone:
+		return good
+	}
+	return unknown
+}
+
+// sides returns the parameters that name the two sides of the comparison.
+func (r rolloutRow) sides() url.Values {
+	return url.Values{"after": {string(r.Sweep.ID)}, "after_gpu": {r.GPU}, "after_driver": {r.Driver},
+		"before": {string(r.Before)}, "before_gpu": {r.BeforeGPU}, "before_driver": {r.BeforeDriver}}
+}
+
+// Address returns the address of the rollout's page.
+func (r rolloutRow) Address() string { return "/compare?" + r.sides().Encode() }
+
+// compareUrgency puts open rollouts first, and among them those that need a change.
+func compareUrgency(a, b rolloutRow) int {
+	return cmp.Or(trueFirst(a.Open, b.Open), trueFirst(a.Open && a.Action == diff.ActionChange, b.Open && b.Action == diff.ActionChange))
+}
+
+// rolloutList has the rollouts, the most urgent first and otherwise the newest, and the policies.
+type rolloutList struct {
+	Rows     []rolloutRow
+	Policies []rollout.Policy
+	Blocked  []rollout.Blocked
+}
+
+// listRollouts leaves out the rollouts that only repeat an earlier one, as when a matrix is submitted every night.
+func listRollouts(r *http.Request, client *api.Client) (rolloutList, error) {
+	all, err := client.Rollouts(r.Context())
+	found := rolloutList{Policies: all.Policies, Blocked: all.Blocked}
+	for _, one := range all.Rollouts {
+		if one.SameAs == "" {
+			found.Rows = append(found.Rows, rolloutRow{one})
+		}
+	}
+	slices.SortStableFunc(found.Rows, compareUrgency)
+	return found, err
+}
+
+// rolloutsData is what the list of rollouts shows.
+type rolloutsData struct {
+	list[rolloutRow]
+	Policies []rollout.Policy
+	Blocked  []rollout.Blocked
+}
+
+func (s *site) rollouts(r *http.Request, client *api.Client) (any, error) {
+	all, err := listRollouts(r, client)
+	if err != nil {
+		return nil, err
+	}
+	return rolloutsData{newList(all.Rows, []column[rolloutRow]{
+		{key: "change", title: "Change", text: func(r rolloutRow) string { return r.Change }},
+		{key: "gpu", title: "Card", menu: true, text: func(r rolloutRow) string { return diff.ShortGPU(r.GPU) }},
+		{key: "id", title: "Sweep", text: func(r rolloutRow) string { return string(r.Sweep.ID) }},
+		{key: "submitted", title: "Submitted", text: func(r rolloutRow) string { return r.Submitted.UTC().Format(time.RFC3339) }},
+		{key: "status", title: "Status", menu: true, text: rolloutRow.Status},
+		{key: "conclusion", title: "Conclusion", text: func(r rolloutRow) string { return r.Conclusion }},
+		{key: "origin", title: "Origin", menu: true, hidden: true, text: func(r rolloutRow) string { return string(r.Origin) }},
+	}, r.URL.Query()), all.Policies, all.Blocked}, nil
+}

@@ -1,0 +1,124 @@
+package web
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// sweepRow is a sweep with its rollouts, the most urgent first.
+type sweepRow struct {
+	registry.Summary
+	Rollouts []rolloutRow
+}
+
+// NeedsAction implements listed. Failed cells do not count, because nobody can acknowledge them.
+func (s sweepRow) NeedsAction() bool { return len(s.Rollouts) > 0 && s.Rollouts[0].Open }
+
+// Cards lists the sweep's GPU models without their brand.
+func (s sweepRow) Cards() string {
+	models := strings.Split(s.GPU, ", ")
+	for i, model := range models {
+		models[i] = diff.ShortGPU(model)
+	}
+	return strings.Join(models, ", ")
+}
+
+// Cause says why the sweep ran.
+func (s sweepRow) Cause() string { return cmp.Or(s.Trigger, "submission") }
+
+// Submitter returns the name of the submitter's token, which is empty in a fleet without tokens.
+func (s sweepRow) Submitter() string {
+	if s.By == "" && s.Rollout != nil && s.Rollout.Trigger != nil && s.Rollout.Trigger.Kind == proto.TriggerNewStack {
+		return "the fleet"
+	}
+	return s.By
+}
+
+// causeKind is Cause without the version or id that makes it unique.
+func (s sweepRow) causeKind() []string {
+	for _, kind := range []string{"new driver", "new torch", "driver", "repeat"} {
+		if strings.HasPrefix(s.Trigger, kind) {
+			return []string{kind}
+		}
+	}
+	return []string{s.Cause()}
+}
+
+func (s sweepRow) describeCells() string {
+	text := fmt.Sprintf("%d of %d", s.Counts.Settled()-s.Counts.Cancelled, s.Counts.Total)
+	if s.Counts.Failed > 0 {
+		text += fmt.Sprintf(", %d failed", s.Counts.Failed)
+	}
+	return text
+}
+
+func (s sweepRow) describeRollouts() string {
+	var texts []string
+	for _, r := range s.Rollouts {
+		texts = append(texts, r.Status()+": "+r.Conclusion)
+	}
+	return strings.Join(texts, " ")
+}
+
+// sweepsData is what the list of sweeps shows.
+type sweepsData struct {
+	list[sweepRow]
+	Policies []rollout.Policy
+	Blocked  []rollout.Blocked
+}
+
+func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {
+	sweeps, err := client.Sweeps(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	rollouts, err := listRollouts(r, client)
+	if err != nil {
+		return nil, err
+	}
+	bySweep := map[proto.MatrixID][]rolloutRow{}
+	for _, one := range rollouts.Rows {
+		bySweep[one.Sweep.ID] = append(bySweep[one.Sweep.ID], one)
+	}
+	rows := make([]sweepRow, len(sweeps.Sweeps))
+	for i, one := range sweeps.Sweeps {
+		rows[i] = sweepRow{one, bySweep[one.Matrix.ID]}
+	}
+	return sweepsData{newList(rows, sweepColumns(), r.URL.Query()), rollouts.Policies, rollouts.Blocked}, nil
+}
+
+func sweepColumns() []column[sweepRow] {
+	states := func(s sweepRow) []string {
+		if s.Counts.Failed > 0 {
+			return []string{s.State, "with failed cells"}
+		}
+		return []string{s.State}
+	}
+	return []column[sweepRow]{
+		{key: "id", title: "Sweep", text: func(s sweepRow) string { return string(s.Matrix.ID) }},
+		{key: "name", title: "Matrix", hidden: true, text: func(s sweepRow) string { return s.Matrix.Name }},
+		{key: "gpu", title: "Card", menu: true, text: sweepRow.Cards, values: func(s sweepRow) []string { return strings.Split(s.Cards(), ", ") }},
+		{key: "driver", title: "Driver", menu: true, text: func(s sweepRow) string { return s.Driver },
+			values: func(s sweepRow) []string { return strings.Split(s.Driver, ", ") }},
+		{key: "trigger", title: "Trigger", menu: true, text: sweepRow.Cause, values: sweepRow.causeKind},
+		{key: "by", title: "By", menu: true, text: sweepRow.Submitter},
+		{key: "submitted", title: "Submitted", text: func(s sweepRow) string { return s.Submitted.UTC().Format(time.RFC3339) },
+			compare: func(a, b sweepRow) int { return a.Submitted.Compare(b.Submitted) }},
+		{key: "state", title: "State", menu: true, text: func(s sweepRow) string { return s.State }, values: states},
+		{key: "cells", title: "Cells", text: sweepRow.describeCells, compare: func(a, b sweepRow) int { return a.Counts.Total - b.Counts.Total }},
+		{key: "rollout", title: "Rollout", text: sweepRow.describeRollouts, compare: func(a, b sweepRow) int {
+			return cmp.Or(trueFirst(len(a.Rollouts) > 0, len(b.Rollouts) > 0), slices.CompareFunc(a.Rollouts, b.Rollouts, compareUrgency))
+		}},
+		{key: "origin", title: "Origin", menu: true, hidden: true, text: func(s sweepRow) string { return string(s.Origin) }},
+	}
+}
