@@ -36,7 +36,7 @@ linters:
             - "${base-path}/storage/{registry,trace/snapshot}/**"
             - "${base-path}/agent/{outcome,probe,recorder,runner}/**"
             - "${base-path}/coordinator/{diff,measured,plan,quota,replay,rollout/diff}/*.go"
-            - "${base-path}/internal/{advice,backoff,cache,lazyregexp,plaintext,table}/**"
+            - "${base-path}/internal/{advice,backoff,cache,inventory,lazyregexp,plaintext,table}/**"
             - "${base-path}/internal/job/{memorymodel,memprofile,recording}/**"
             - "!$test"
           deny:
@@ -183,7 +183,7 @@ linters:
       - {linters: [forbidigo], path: '_test\.go$|test/|^internal/check/', text: 'context\.|fmt\.Print|a pure package'}
       - {linters: [forbidigo], path: ^cmd/, text: 'context\.'}
       - linters: [forbidigo]
-        path-except: ^(proto|allocator|fit|matrix|storage/registry|agent/outcome|coordinator/(measured|plan|quota|replay|rollout/diff)|internal/advice|internal/job/(memorymodel|memprofile|recording))/
+        path-except: ^(proto|allocator|fit|matrix|storage/registry|agent/outcome|coordinator/(measured|plan|quota|replay|rollout/diff)|internal/(advice|inventory)|internal/job/(memorymodel|memprofile|recording))/
         text: a pure package
       - {linters: [revive], text: should be of the form} # one comment may describe a group of names
 

@@ -384,6 +384,13 @@ func TestAllDriversRestsOnTheInventory(t *testing.T) {
 	forgotten := r.replica.View()
 
 	r.signOff(upgraded)
+	if got := r.answers(quota.AllDrivers); got != high {
+		t.Errorf("before the leader has stored the sign-off:\n%s", got)
+	}
+	forget()
+	wantAll(low, "after it was forgotten before the leader had stored it")
+	r.signedOff = nil
+	r.signOff(upgraded)
 	wantAll(high, "after its agent came and went between two audits")
 	r.must(r.replica.Restore(forgotten))
 	r.signedOff = nil

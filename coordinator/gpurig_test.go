@@ -315,7 +315,7 @@ func (r *rig) check(gpus ...*rigGPU) {
 
 func (r *rig) known() []proto.AgentInfo {
 	online, _ := r.Agents(r.t.Context())
-	return inventory.List(r.replica.View(), online, r.now)
+	return inventory.List(r.replica.View(), online, r.signedOff, r.now)
 }
 
 func (r *rig) verdict(g *rigGPU) proto.GPUCheck {

@@ -44,17 +44,8 @@ func (t *gpuTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
 	return err
 }
 
-// signOffLister is a queue that knows which agents had lately ended in good order when it last listed the online ones.
-type signOffLister interface {
-	SignedOff() []proto.AgentInfo
-}
-
 func (t *gpuTerm) noteAgents(ctx context.Context, online []proto.AgentInfo) error {
-	var signedOff []proto.AgentInfo
-	if q, ok := t.queue.Queue.(signOffLister); ok {
-		signedOff = q.SignedOff()
-	}
-	update := t.tracker.Changes(t.registry.View(), online, signedOff, t.now().UTC())
+	update := t.tracker.Changes(t.registry.View(), online, inventory.SignedOff(t.queue.Queue), t.now().UTC())
 	if len(update.Seen) == 0 {
 		return nil
 	}
@@ -142,17 +133,18 @@ func (c *Coordinator) Forget(ctx context.Context, ids []proto.AgentID) ([]proto.
 	if err != nil {
 		return nil, err
 	}
-	gpus, known := c.registry.View().Inventory.GPUs, []proto.AgentID{}
+	view, known := c.registry.View(), []proto.AgentID{}
+	unstored := inventory.SignOffs(view, inventory.SignedOff(c.queue.Queue))
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		if _, ok := online[id]; ok {
 			return nil, &RefusedError{Why: fmt.Sprintf("agent %s is online: stop it first, for example with fleetctl agents drain", id)}
 		}
-		if gpus[id] != nil {
+		if view.Inventory.GPUs[id] != nil || slices.ContainsFunc(unstored, func(s registry.Sighting) bool { return s.ID == id }) {
 			known = append(known, id)
 		}
 	}
 	if len(known) > 0 {
-		_, err = c.updateInventory(ctx, registry.UpdateInventory{Forget: known})
+		_, err = c.updateInventory(ctx, registry.UpdateInventory{Seen: unstored, Forget: known})
 	}
 	return known, err
 }
@@ -175,5 +167,5 @@ func indexAgents(agents []proto.AgentInfo) map[proto.AgentID]proto.AgentInfo {
 
 // knownAgents returns the agents that the last audit saw, and the GPUs that the inventory has beside them.
 func (c *Coordinator) knownAgents() []proto.AgentInfo {
-	return inventory.List(c.registry.View(), c.dispatch.Online(), c.now())
+	return inventory.List(c.registry.View(), c.dispatch.Online(), inventory.SignedOff(c.queue.Queue), c.now())
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -40,7 +41,7 @@ func (s *server) registerAgents(h huma.API) {
 			if err != nil {
 				return nil, s.problemAt(partQueue, err)
 			}
-			agents := inventory.List(s.Registry.View(), online, time.Now())
+			agents := inventory.List(s.Registry.View(), online, inventory.SignedOff(s.Agents), time.Now())
 			agents = slices.DeleteFunc(agents, func(a proto.AgentInfo) bool { return !in.All && a.State == proto.AgentOffline })
 			for i := range agents {
 				agents[i].QuotaKinds = append([]proto.QuotaKind{}, agents[i].QuotaKinds...) // never null
@@ -93,22 +94,31 @@ func (s *server) knownAgents(ctx context.Context) []proto.AgentInfo {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.index != view.Inventory.Index || now.After(k.until) {
-		k.list, k.index, k.until = inventory.List(view, online, now), view.Inventory.Index, now.Add(fleetAge)
+		k.list, k.index, k.until = inventory.List(view, online, inventory.SignedOff(s.Agents), now), view.Inventory.Index, now.Add(fleetAge)
 	}
 	return k.list
 }
 
 // AllAgents lists the online agents and the GPUs whose agent is offline.
 func (c *Client) AllAgents(ctx context.Context) (AgentList, error) {
-	return ask[AgentList](ctx, c, http.MethodGet, "/v1/agents?all=true", nil)
+	return askNewRoute[AgentList](ctx, c, http.MethodGet, "/v1/agents?all=true", nil)
 }
 
 // CheckGPUs starts a check on the GPUs of some online agents. The list of agents shows how it goes.
 func (c *Client) CheckGPUs(ctx context.Context, ids []proto.AgentID) (AgentIDs, error) {
-	return ask[AgentIDs](ctx, c, http.MethodPost, "/v1/checks", AgentIDs{ids})
+	return askNewRoute[AgentIDs](ctx, c, http.MethodPost, "/v1/checks", AgentIDs{ids})
 }
 
 // Forget removes offline GPUs from the inventory, and returns those that it had.
 func (c *Client) Forget(ctx context.Context, ids []proto.AgentID) (AgentIDs, error) {
-	return ask[AgentIDs](ctx, c, http.MethodPost, "/v1/agents/forget", AgentIDs{ids})
+	return askNewRoute[AgentIDs](ctx, c, http.MethodPost, "/v1/agents/forget", AgentIDs{ids})
+}
+
+// askNewRoute is ask for a request that coordinators before 0.6.0 do not know, and says so if one of them answers.
+func askNewRoute[T any](ctx context.Context, c *Client, method, path string, body any) (T, error) {
+	answer, err := ask[T](ctx, c, method, path, body)
+	if p, ok := errors.AsType[*Problem](err); ok && (strings.HasPrefix(p.Message, "no such path") || strings.HasPrefix(p.Message, "unknown query parameter")) {
+		err = errors.New("a coordinator runs a version before 0.6.0, which cannot do this: upgrade all of them; fleetctl cluster status shows their versions")
+	}
+	return answer, err
 }

@@ -49,10 +49,10 @@ func (s *server) registerRetract(h huma.API) {
 
 // Retract takes results or imports back, or removes a sweep.
 func (c *Client) Retract(ctx context.Context, r coordinator.RetractRequest) (coordinator.Retraction, error) {
-	return ask[coordinator.Retraction](ctx, c, http.MethodPost, "/v1/retract", r)
+	return askNewRoute[coordinator.Retraction](ctx, c, http.MethodPost, "/v1/retract", r)
 }
 
 // Heal lists the traces that the store has lost, and records them again.
 func (c *Client) Heal(ctx context.Context, r Heal) (coordinator.Healing, error) {
-	return ask[coordinator.Healing](ctx, c, http.MethodPost, "/v1/traces/heal", r)
+	return askNewRoute[coordinator.Healing](ctx, c, http.MethodPost, "/v1/traces/heal", r)
 }

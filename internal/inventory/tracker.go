@@ -49,7 +49,7 @@ func (t *Tracker) Changes(v registry.View, online, signedOff []proto.AgentInfo, 
 		}
 	}
 	for _, a := range signedOff {
-		seen[a.ID] = sightingOf(a, false, time.UnixMilli(a.SeenUnixMS).UTC())
+		seen[a.ID] = signOffOf(a)
 	}
 	for _, a := range online {
 		seen[a.ID] = sightingOf(a, true, now)
@@ -164,28 +164,54 @@ func poolOfRecord(r *registry.Record) poolKey {
 	return poolKey{r.Key.Origin, r.Cell.GPU, r.Cell.Driver}
 }
 
-// List returns the online agents and the remembered GPUs that have none, each with its verdict, sorted by id.
-func List(v registry.View, online []proto.AgentInfo, now time.Time) []proto.AgentInfo {
-	verdicts, isOnline := Judge(v), make(map[proto.AgentID]bool, len(online))
-	list := make([]proto.AgentInfo, 0, max(len(online), len(v.Inventory.GPUs)))
-	for _, a := range online {
-		isOnline[a.ID] = true
-		a.Missing, a.Check = false, nil
-		if gpu := v.Inventory.GPUs[a.ID]; gpu != nil && gpu.Stack == a.Stack && gpu.Card == a.Card {
-			a.Check = &verdicts[a.ID].GPUCheck
-		}
-		list = append(list, a)
+// SignedOff returns the agents that had lately ended in good order when a queue last listed the online ones, if it knows.
+func SignedOff(queue any) []proto.AgentInfo {
+	if q, ok := queue.(interface{ SignedOff() []proto.AgentInfo }); ok {
+		return q.SignedOff()
 	}
+	return nil
+}
+
+// SignOffs returns the entries of those agents that have signed off, and that the inventory lacks or describes otherwise.
+func SignOffs(v registry.View, signedOff []proto.AgentInfo) (out []registry.Sighting) {
+	for _, a := range signedOff {
+		if s := signOffOf(a); isNews(v.Inventory, s) {
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+func signOffOf(a proto.AgentInfo) registry.Sighting {
+	return sightingOf(a, false, time.UnixMilli(a.SeenUnixMS).UTC())
+}
+
+// List returns the online agents and the known GPUs that have none, each with its verdict, sorted by id.
+// It includes the sign-offs that the leader has yet to store, so that no GPU is out of the list for a moment.
+func List(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) []proto.AgentInfo {
+	offline := make(map[proto.AgentID]registry.Sighting, len(v.Inventory.GPUs))
 	for id, gpu := range v.Inventory.GPUs {
-		if isOnline[id] {
-			continue
+		s := gpu.Sighting
+		s.Seen = choose(s.Online, now, s.Seen) // it has only just gone
+		offline[id] = s
+	}
+	for _, s := range SignOffs(v, signedOff) {
+		offline[s.ID] = s
+	}
+	list := append([]proto.AgentInfo{}, online...)
+	for i, a := range list {
+		list[i].Missing, list[i].Check = false, nil
+		delete(offline, a.ID)
+	}
+	for id, s := range offline {
+		list = append(list, proto.AgentInfo{ID: id, Origin: s.Origin, Stack: s.Stack, Card: s.Card, Host: s.Host, State: proto.AgentOffline,
+			SeenUnixMS: s.Seen.UnixMilli(), Missing: s.Missing})
+	}
+	verdicts := Judge(v)
+	for i, a := range list {
+		if gpu := v.Inventory.GPUs[a.ID]; gpu != nil && gpu.Stack == a.Stack && gpu.Card == a.Card {
+			list[i].Check = new(verdicts[a.ID].GPUCheck)
 		}
-		seen := gpu.Seen
-		if gpu.Online { // it has only just gone
-			seen = now
-		}
-		list = append(list, proto.AgentInfo{ID: id, Origin: gpu.Origin, Stack: gpu.Stack, Card: gpu.Card, Host: gpu.Host, State: proto.AgentOffline,
-			SeenUnixMS: seen.UnixMilli(), Missing: gpu.Missing, Check: &verdicts[id].GPUCheck})
 	}
 	slices.SortFunc(list, func(a, b proto.AgentInfo) int { return cmp.Compare(a.ID, b.ID) })
 	return list

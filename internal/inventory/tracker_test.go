@@ -54,7 +54,7 @@ func TestOnlyChangesAreWritten(t *testing.T) {
 	l.audit(online[:1], signedOff)
 	l.audit(online[:1], nil)
 	var got []string
-	for _, a := range List(l.machine.View(), online[:1], l.now)[1:] {
+	for _, a := range List(l.machine.View(), online[:1], nil, l.now)[1:] {
 		got = append(got, fmt.Sprint(a.State, " ", a.Missing, " ", time.UnixMilli(a.SeenUnixMS).Sub(lastSeen)))
 	}
 	// One signed off, one vanished, and an old one cannot be told from either.

@@ -42,7 +42,9 @@ amounts that are within 16 MiB agree, and boundaries must be equal.
 
 The verdict is good, differs or unknown. A GPU that a majority contradicts is set aside:
 it runs no cells, and the cells that it ran are measured again on the others. After a
-repair, check it again. A rollout policy checks new and changed GPUs by itself.
+repair, check it again; if the others have changed too, check them all. Offline GPUs keep
+their vote until they are forgotten. A rollout policy checks new GPUs by itself, and any
+GPU that was checked once is checked again when its software or memory changes.
 
 The exit code is 3 unless every GPU is good, so scripts should pass --wait. Without it,
 fleetctl agents list shows the verdicts later. A check gives up after a minute in which
@@ -75,7 +77,7 @@ func (a *app) checkGPUs(ctx context.Context, client *api.Client, names []string,
 	var ids []proto.AgentID
 	for i, g := range gpus {
 		if g.State == proto.AgentOffline {
-			gpus[i].Check = &proto.GPUCheck{Verdict: proto.GPUUnknown, Why: "Its agent is offline, so it was not checked."}
+			gpus[i].Check = &proto.GPUCheck{Verdict: proto.GPUUnknown, Why: "Its agent is offline. If the card is gone for good, remove it with fleetctl agents forget."}
 		} else {
 			ids, gpus[i].Check = append(ids, g.ID), &proto.GPUCheck{Verdict: proto.GPUUnknown, Why: "Its check is running.", Running: true}
 		}
