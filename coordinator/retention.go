@@ -218,7 +218,7 @@ func (c *Coordinator) brake(got Collection, v registry.View, r CollectRequest, n
 	switch age, restored := c.retention.restoredFor(v, now); {
 	case r.Force || got.Found == 0:
 		return ""
-	case v.Empty():
+	case v.Empty() && v.Removed == 0:
 		return "the fleet's database is empty, so every object in the trace store looks unused; restore its backup first"
 	case restored && age < r.Keep:
 		return fmt.Sprintf("the fleet's database was restored from a backup, so objects that it does not list are kept for another %s", (r.Keep - age).Round(time.Minute))

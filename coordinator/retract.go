@@ -42,6 +42,7 @@ type Retraction struct {
 	Restored  []FormulaGroup `json:"restored" doc:"groups that get their previous import back, as a new revision"`
 	Withdrawn []FormulaGroup `json:"withdrawn" doc:"groups whose formulas are no longer served, except by revision or as_of"`
 	Traces    int            `json:"unused_objects" doc:"traces and memory models that trace gc can then delete"`
+	StillUsed []string       `json:"drivers_in_use" doc:"drivers of withdrawn formulas that a remembered GPU of that model still has"`
 	Index     uint64         `json:"index"`
 }
 
@@ -109,7 +110,7 @@ func hasNewerPolicy(v registry.View, sweep *registry.Sweep) bool {
 
 // describeRetraction compares the views before and after a retraction.
 func describeRetraction(before, after registry.View) Retraction {
-	out := Retraction{Sweeps: []proto.MatrixID{}, Refitted: []FormulaGroup{}, Restored: []FormulaGroup{}, Withdrawn: []FormulaGroup{}}
+	out := Retraction{Sweeps: []proto.MatrixID{}, Refitted: []FormulaGroup{}, Restored: []FormulaGroup{}, Withdrawn: []FormulaGroup{}, StillUsed: []string{}}
 	for _, id := range slices.Sorted(maps.Keys(before.Sweeps)) {
 		if after.Sweeps[id] == nil {
 			out.Sweeps = append(out.Sweeps, id)
@@ -131,11 +132,18 @@ func describeRetraction(before, after registry.View) Retraction {
 			out.Reverted++
 		}
 	}
+	inUse := map[proto.Pool]bool{}
+	for _, gpu := range before.Inventory.GPUs {
+		inUse[gpu.Stack.Pool(gpu.Origin)] = true
+	}
 	for _, key := range slices.SortedFunc(maps.Keys(before.Coefficients), registry.GroupKey.Compare) {
 		old, now := before.Coefficients[key], after.Coefficients[key]
 		switch group := (FormulaGroup{old.Models[0].Group, key.QuotaKind}); {
 		case now == nil:
 			out.Withdrawn = append(out.Withdrawn, group)
+			if driver := group.Group.Driver; inUse[proto.PoolOf(key.Origin, group.Group.GPU, driver)] && !slices.Contains(out.StillUsed, driver) {
+				out.StillUsed = append(out.StillUsed, driver)
+			}
 		case now != old:
 			out.Restored = append(out.Restored, group)
 		case changed[key]:

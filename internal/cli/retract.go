@@ -68,6 +68,9 @@ func describeRetraction(r coordinator.Retraction) (lines []string) {
 	if len(r.Refitted)+len(r.Restored)+len(r.Withdrawn) > 0 {
 		lines = append(lines, "keep the earlier revisions, for clients that pinned them")
 	}
+	for _, driver := range r.StillUsed {
+		lines = append(lines, fmt.Sprintf("warning: GPUs still have driver %s, so driver=all can only estimate it from other drivers, and may fall", OneLine(driver)))
+	}
 	if r.Traces > 0 {
 		lines = append(lines, fmt.Sprintf("leave %s in the trace store unused, for fleetctl trace gc to delete", Counted(r.Traces, "object")))
 	}

@@ -42,7 +42,7 @@ func (v View) Content() string {
 // Empty reports whether nothing would be lost if v were replaced. Members and
 // the inventory do not count, since they stay.
 func (v View) Empty() bool {
-	return len(v.Sweeps) == 0 && v.Records.Len() == 0 && len(v.Coefficients) == 0 && len(v.Programs) == 0
+	return len(v.Sweeps) == 0 && v.Records.Len() == 0 && len(v.Coefficients) == 0 && len(v.History) == 0 && len(v.Programs) == 0
 }
 
 // ReadBackup reads what WriteBackup wrote. It fails as Machine.Restore does.
