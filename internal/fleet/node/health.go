@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"time"
 
@@ -21,6 +22,9 @@ import (
 // writeTestInterval is how often the check of an S3 service also writes. Writes cost more than
 // reads, and a versioned bucket keeps each one.
 const writeTestInterval = 5 * time.Minute
+
+// testObjectStep matches the parts of an error that name the test object. The name is long, and new at each try.
+var testObjectStep = regexp.MustCompile(`(get program|\w+) \S*[0-9a-f]{32}\S*: `)
 
 // storeCheck tries the trace store.
 type storeCheck struct {
@@ -61,10 +65,8 @@ func (c *storeCheck) run(ctx context.Context) health.Report {
 	if c.config.Dir != "" || errors.Is(err, trace.ErrFull) {
 		advice = "check its disk"
 	}
-	if request, ok := errors.AsType[*url.Error](err); ok {
-		err = request.Err // the test object's long name would only hide the cause
-	}
-	message := fmt.Sprintf("cannot use the trace store at %s, so sweeps wait: %v", cmp.Or(c.config.Dir, c.config.URL), err)
+	message := fmt.Sprintf("cannot use the trace store at %s, so sweeps wait: %s",
+		cmp.Or(c.config.Dir, c.config.URL), testObjectStep.ReplaceAllString(err.Error(), ""))
 	return health.Report{Findings: []health.Finding{health.New(health.StoreDown, "", message, advice)}}
 }
 

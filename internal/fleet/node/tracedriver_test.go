@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -40,6 +42,25 @@ func TestRightsOnObjectsAreEnough(t *testing.T) {
 		if _, err := OpenTraces(t.Context(), config.Traces{URL: google.URL, Bucket: bucket}, ""); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %q", bucket, err, want)
 		}
+	}
+}
+
+func TestStoreCheckSaysTheSameEachTime(t *testing.T) {
+	cfg := config.Traces{Dir: filepath.Join(t.TempDir(), "traces")}
+	store, err := OpenTraces(t.Context(), cfg, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	check := newStoreCheck(store, cfg)
+	if found := check(t.Context()).Findings; len(found) > 0 {
+		t.Errorf("a good store: %v", found)
+	}
+	if err := os.RemoveAll(cfg.Dir); err != nil {
+		t.Fatal(err)
+	}
+	first, second := fmt.Sprint(check(t.Context()).Findings), fmt.Sprint(check(t.Context()).Findings)
+	if first != second || !strings.Contains(first, "no longer exists") {
+		t.Errorf("a lost folder:\n%s\n%s", first, second)
 	}
 }
 
