@@ -1,4 +1,4 @@
-# UNTRIED: this image has been neither built nor run on a GPU. After `make dist`:
+# UNTRIED with the default BASE and PACKAGES, and on a real GPU. After `make dist`:
 #
 #   buildah build -f deploy/docker/agent.Dockerfile -t oomfleet-agent dist
 #

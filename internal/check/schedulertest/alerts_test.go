@@ -32,7 +32,9 @@ type monitoredFleet struct {
 	client     *http.Client
 }
 
-func (f *monitoredFleet) get(t *testing.T, url string) []byte { return f.send(t, http.MethodGet, url, "") }
+func (f *monitoredFleet) get(t *testing.T, url string) []byte {
+	return f.send(t, http.MethodGet, url, "")
+}
 
 func (f *monitoredFleet) send(t *testing.T, method, url, body string) []byte {
 	request, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))

@@ -18,7 +18,10 @@ import (
 // status is what `cluster status` says of a fleet.
 func (w *world) status() api.ClusterStatus {
 	w.t.Helper()
-	return ask[api.ClusterStatus](w, "cluster", "status")
+	return ask[struct {
+		api.ClusterStatus
+		api.Health
+	}](w, "cluster", "status").ClusterStatus
 }
 
 // member is one line of the status; nil for none.
