@@ -207,11 +207,41 @@ func TestAJobThatVariesFromRunToRunNamesNobody(t *testing.T) {
 
 func TestReadingsOutliveTheBoundaryOfAnOddGPU(t *testing.T) {
 	odd := card{boundary: 100 * mib}
-	f := newFleet(t, 2, odd, card{}, card{}, odd)
+	f := newFleet(t, 3, odd, card{}, card{}, card{}, odd)
 	f.certify(0, card{}, false)
-	f.check(3, odd)
-	f.check(4, card{})
-	f.want("good good boundary+100! boundary+100! good")
+	f.check(4, odd)
+	f.want("good good good boundary+100! boundary+100!")
+}
+
+func TestReadingsAreNotComparedWithLaterResults(t *testing.T) {
+	f := newFleet(t, 0, card{}, card{}, card{})
+	f.certify(0, card{context: -64 * mib}, false) // as when a lost trace is recorded again after the job has changed
+	f.want("good good")
+}
+
+func TestWhichCellsOfAnotherTorchRunAgain(t *testing.T) {
+	behind := card{boundary: 100 * mib, torch: "2.10"}
+	f := newFleet(t, 2, behind, card{}, card{}, behind)
+	spoiled := func() int {
+		online := agentsOf(proto.OriginMeasured, "580", 0, 3)
+		online[0].State = proto.AgentIdle
+		return len(Judge(f.View).Spoiled(f.View, online))
+	}
+	if f.want("good good boundary+100!"); spoiled() != 0 {
+		t.Error("a sweep of before the others were upgraded is run again")
+	}
+	for _, r := range f.Records.All() {
+		r.Runs = append(r.Runs, registry.Run{Agent: idOf(0), Stack: card{}.sighting(0).Stack, Outcome: proto.OutcomePass})
+		break
+	}
+	if n := spoiled(); n != 2 {
+		t.Errorf("%d cells run again of a sweep that both versions shared, want 2", n)
+	}
+	gpu := f.Inventory.GPUs[idOf(1)]
+	gpu.Previous, gpu.Check = gpu.Check, &registry.GPUCheck{Stack: gpu.Stack, Card: gpu.Card}
+	if spoiled() != 0 {
+		t.Error("cells run again while a check could still change the majority")
+	}
 }
 
 func TestOldReadingsDoNotOutvoteTheNewNormal(t *testing.T) {
