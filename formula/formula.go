@@ -52,12 +52,14 @@ type Domain struct {
 
 // Checked says how the fleet tested a piece at sizes that it was not fitted to.
 type Checked struct {
-	// Runs counts the check runs. A piece without any is unchecked.
+	// Runs counts the check runs in the piece's domain.
 	Runs int `json:"runs"`
-	// Misses counts the check runs that needed more than the fit said, before it was corrected.
+	// Misses counts those of them that needed more than the fleet had said.
 	Misses int `json:"misses"`
 	// Replays counts the sizes that were checked by replaying a memory model.
 	Replays int `json:"replays"`
+	// Verdict is "passed" or "missed" for the formula's last round of check runs, or "untested". Fleets before 0.6.0 give none.
+	Verdict string `json:"verdict,omitempty"`
 }
 
 // Piece is a sum of terms and the domain in which it holds.
@@ -79,9 +81,13 @@ type Formula struct {
 	Pieces []Piece `json:"pieces"`
 }
 
-// IsChecked reports whether check runs have tested every piece. If not, a job between the swept sizes may need more.
+// IsChecked reports whether the formula's last round of check runs had no miss. If not, a job between the swept sizes
+// may need more. A formula without a verdict must have runs, and no miss in any round.
 func (f Formula) IsChecked() bool {
-	return len(f.Pieces) > 0 && !slices.ContainsFunc(f.Pieces, func(p Piece) bool { return p.Checked.Runs == 0 })
+	return len(f.Pieces) > 0 && !slices.ContainsFunc(f.Pieces, func(p Piece) bool {
+		c := p.Checked
+		return c.Verdict != "passed" && (c.Verdict != "" || c.Runs == 0 || c.Misses > 0)
+	})
 }
 
 // Bytes evaluates the formula, rounded up. It fails with ErrOutsideDomain, and never extrapolates.

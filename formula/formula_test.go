@@ -33,9 +33,20 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-func TestOneUncheckedPieceMakesTheFormulaUnchecked(t *testing.T) {
-	run, replayed := Piece{Checked: Checked{Runs: 1}}, Piece{Checked: Checked{Replays: 99}}
-	if !(Formula{Pieces: []Piece{run}}).IsChecked() || (Formula{Pieces: []Piece{run, replayed}}).IsChecked() || (Formula{}).IsChecked() {
-		t.Error("a formula is checked exactly if each of its pieces has a run")
+// The server's and the Python client's tests read this file too.
+func TestAFormulaIsCheckedIfItsLastRoundHadNoMiss(t *testing.T) {
+	text, err := os.ReadFile("testdata/checked.json")
+	var cases []struct {
+		Name    string
+		Checked Checked
+		Want    bool
+	}
+	if err := errors.Join(err, json.Unmarshal(text, &cases)); err != nil || len(cases) == 0 || (Formula{}).IsChecked() {
+		t.Fatalf("no cases, or an empty formula is checked: %v", err)
+	}
+	for _, c := range cases {
+		if got := (Formula{Pieces: []Piece{{Checked: Checked{Verdict: "passed"}}, {Checked: c.Checked}}}).IsChecked(); got != c.Want {
+			t.Errorf("%s: got %t", c.Name, got)
+		}
 	}
 }

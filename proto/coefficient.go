@@ -68,20 +68,37 @@ type LimitModel struct {
 	Inputs string `json:"inputs"`
 	// Checked is nil in formulas that a build before 0.5.0 stored.
 	Checked *Checked `json:"checked,omitempty"`
-	// Trusted lists the memory models that the formula was made from. Quotas replay the same models.
+	// Trusted lists the memory models that a formula of version 0.5.0 was made from.
+	//
+	// Deprecated: quotas and formulas now decide trust in one place, from the measurements.
 	Trusted []Digest `json:"trusted,omitempty"`
-	// MissShare is the part of a boundary that is added to every answer because check runs kept missing.
+	// MissShare is the largest part of a boundary that was added in this formula because check runs missed.
 	MissShare float64 `json:"miss_share,omitempty"`
 }
 
-// Checked says how a formula was tested at sizes outside its matrix. A formula without runs is unchecked.
+// Checked says how a formula was tested at sizes outside its matrix.
 type Checked struct {
-	// Runs counts the check runs: runs at sizes that the fit had not seen.
+	// Runs counts the check runs in the formula's domain: runs at sizes that the fit had not seen.
 	Runs int `json:"runs"`
-	// Misses counts the check runs that needed more than the fit said, before it was corrected.
+	// Misses counts those of them that needed more than the fleet had said.
 	Misses int `json:"misses"`
 	// Replays counts the sizes in the formula's domain that were checked by replaying a memory model.
 	Replays int `json:"replays"`
+	// Verdict says how the group's last round of check runs ended. Builds before 0.6.0 stored none.
+	Verdict string `json:"verdict,omitempty"`
+}
+
+// The values of Checked.Verdict.
+const (
+	CheckPassed   = "passed"   // no run of the last round missed
+	CheckMissed   = "missed"   // one did, and the correction has not been tested
+	CheckUntested = "untested" // no check run was made, or none for this range of sizes
+)
+
+// Passed reports whether the last round of check runs had no miss. Without a verdict, no round may have had one.
+// The Go and Python clients repeat this rule.
+func (c *Checked) Passed() bool {
+	return c != nil && (c.Verdict == CheckPassed || c.Verdict == "" && c.Runs > 0 && c.Misses == 0)
 }
 
 // Coefficients are the fitted terms of one target of one group.

@@ -146,7 +146,7 @@ func TestQuotaOfAFleetNamesRemediesThatItHasNotSwept(t *testing.T) {
 		"max-batch --card-memory 12GB --seq-len 450":                `no batch fits.*chunks of \d+ \(from the built-in data\)`,
 		"replicas --card-memory T4 --seq-len 610":                   `no run fits.*12\d{3} MiB with chunks of 128 \(from the built-in data\)`,
 		"max-batch --card-memory 24GB --seq-len 210":                `largest batch +1,.*about 2\d with the built-in data, as the fleet has not swept this \(--server none\)`,
-		"replicas --card-memory 32GB --seq-len 150 --chunk-size 64": `upper bound.*3 replicas of about 9\d{3} MiB with the built-in data`,
+		"replicas --card-memory 32GB --seq-len 150 --chunk-size 64": `replicas +3\n.*predicted from recordings of other lengths`,
 		job + " --json":                               `"change": "chunks of 128 \(from the built-in data\)"`,
 		job + " --origin simulated":                   `next .*--card-memory 24GB --driver \S+ --seq-len 900 --chunk-size 128 --server none --origin measured`,
 		"recommend --seq-len 1000 --card-memory 16GB": `remedy +about 1\d{4} MiB \(does not fit\).*from the built-in data.*fits cards of 24 GB`,

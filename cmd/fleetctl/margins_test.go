@@ -162,7 +162,7 @@ func TestMarginsOfBuiltInAnswers(t *testing.T) {
 		t.Errorf("plan: %+v", plan)
 	}
 	doubtful := readSized(t, askText(t, "quota recommend --json --seq-len 8 --chunk-size 1"), "")
-	if doubtful.Margins.Total(sizing.DoubtfulModel) != (doubtful.Boundary / 25).RoundUp(proto.DefaultStep) {
+	if doubtful.Margins.Total(sizing.Fragmentation) != (doubtful.Boundary / 20).RoundUp(proto.DefaultStep) {
 		t.Errorf("chunks of one row: %+v", doubtful)
 	}
 	if screen := strings.Join(strings.Fields(askText(t, "quota recommend --seq-len 384 --gpu V100 --margin 200MiB")), " "); !strings.Contains(screen, "measured on another GPU") {

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 func TestCachedAnswersNeedNoSlot(t *testing.T) {
@@ -52,5 +53,24 @@ func TestFormulasForSeveralDriversFailIfAPartCannotBeComputed(t *testing.T) {
 	d.slots, d.slotWait = slots, time.Minute
 	if shared, err := d.shareFormulas(t.Context(), view, &q, sets); err != nil || len(shared.sets[0]) != 1 {
 		t.Errorf("%+v, %v", shared, err)
+	}
+}
+
+func TestARetractedRevisionCanOnlyBePinned(t *testing.T) {
+	key := registry.GroupKey{Group: "g"}
+	models := []proto.Coefficients{{}}
+	view := registry.View{History: map[registry.GroupKey][]*registry.CoefficientSet{key: {
+		{Key: key, Models: models, Revision: 1, Index: 10}, {Key: key, Models: models, Revision: 2, Index: 20, Retracted: 30}}}}
+	for _, c := range []struct{ revision, asOf, want int }{{0, 0, 0}, {2, 0, 2}, {0, 19, 1}, {0, 29, 2}, {0, 30, 0}} {
+		got := 0
+		if _, sets := (&coefficientsRequest{Revision: c.revision, AsOf: uint64(c.asOf)}).findSets(view, formulaFilter{}); len(sets) > 0 {
+			got = sets[0][0].Revision
+		}
+		if got != c.want {
+			t.Errorf("%+v: got revision %d", c, got)
+		}
+	}
+	if all := (formulaFilter{}).history(view, 0); len(all) != 2 || all[0].Retracted || !all[1].Retracted || all[1].Newest {
+		t.Errorf("the history is %+v", all)
 	}
 }

@@ -83,14 +83,14 @@ func PinQuery(c proto.Coefficients) url.Values {
 
 // findSet returns the group's revision that the request asks for, or nil.
 func (q *coefficientsRequest) findSet(view registry.View, key registry.GroupKey) *registry.CoefficientSet {
-	wanted := func(set *registry.CoefficientSet) bool {
-		return (q.Revision == 0 || set.Revision == q.Revision) && (q.AsOf == 0 || set.Index <= q.AsOf)
+	if q.Revision == 0 && q.AsOf == 0 {
+		return view.Coefficients[key]
 	}
-	if newest := view.Coefficients[key]; wanted(newest) {
-		return newest
-	}
-	for _, set := range slices.Backward(view.History[key]) {
-		if wanted(set) {
+	for _, set := range slices.Backward(view.Revisions(key)) {
+		if (q.Revision == 0 || set.Revision == q.Revision) && (q.AsOf == 0 || set.Index <= q.AsOf) {
+			if q.AsOf > 0 && set.Retracted > 0 && set.Retracted <= q.AsOf {
+				break
+			}
 			return set
 		}
 	}
@@ -174,7 +174,7 @@ func (d *adviser) shareFormulas(ctx context.Context, view registry.View, q *coef
 
 // findSets returns one formula of every group, and all formulas of the groups that the filter selects.
 func (q *coefficientsRequest) findSets(view registry.View, filter formulaFilter) (groups []proto.Coefficients, sets []formulaset.Set) {
-	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
+	for _, key := range view.GroupKeys() {
 		if set := q.findSet(view, key); set != nil && len(set.Models) > 0 {
 			groups = append(groups, set.Models[0])
 			if filter.matchesSet(set) {

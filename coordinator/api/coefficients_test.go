@@ -23,7 +23,7 @@ func (c *cluster) commitReserve(fixed float64, env map[string]string) (index uin
 	for i, batches := range []proto.Range{{1, 1}, {2, 4}} {
 		items = append(items, proto.Coefficients{Group: group, QuotaKind: like.QuotaKind, Origin: proto.OriginMeasured, Target: proto.TargetReserve,
 			Terms:  []proto.Term{{Name: "fixed", Value: fixed}, {Name: "BL2", Value: 0.5 * float64(i+1)}},
-			Domain: proto.Domain{SeqLen: proto.Range{10, 100}, Batch: batches}, Model: []byte(`{"margins":[{"rule":"script","bytes":1}],"checked":{"runs":3,"misses":1,"replays":7}}`)})
+			Domain: proto.Domain{SeqLen: proto.Range{10, 100}, Batch: batches}, Model: []byte(`{"margins":[{"rule":"script","bytes":1}],"checked":{"runs":3,"misses":1,"replays":7,"verdict":"passed"}}`)})
 	}
 	return c.apply(registry.Command{SetCoefficients: &registry.SetCoefficients{Key: registry.KeyOf(items[0]), Models: items}}).Index
 }
@@ -68,7 +68,7 @@ func TestSelectAndPinCoefficients(t *testing.T) {
 		}
 	}
 	if list, _, _ := get("compact=true", ""); list.Coefficients[0].Model != nil || list.Coefficients[0].Revision != 2 || len(list.Coefficients[0].Margins) != 1 ||
-		*list.Coefficients[0].Checked != (proto.Checked{Runs: 3, Misses: 1, Replays: 7}) {
+		*list.Coefficients[0].Checked != (proto.Checked{Runs: 3, Misses: 1, Replays: 7, Verdict: proto.CheckPassed}) {
 		t.Errorf("compact: %+v", list.Coefficients[0])
 	}
 	c.request("GET", server.URL+"/v1/coefficients?revision=3", "").wantProblem(t, http.StatusNotFound, api.CodeNotFound, "revision 3")

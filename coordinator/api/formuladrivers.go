@@ -64,7 +64,7 @@ func rewind(view registry.View, sets []formulaset.Set, revision int) bool {
 	for i, set := range sets {
 		key := registry.KeyOf(set[0])
 		places[key], sum = i, sum+set[0].Revision
-		fits = append(append(fits, view.History[key]...), view.Coefficients[key])
+		fits = append(fits, view.Revisions(key)...)
 	}
 	slices.SortFunc(fits, func(x, y *registry.CoefficientSet) int { return cmp.Compare(y.Index, x.Index) })
 	for i, fit := range fits {
@@ -156,7 +156,7 @@ func carryOver(a quota.Adviser, c proto.Coefficients, driver string) proto.Coeff
 	if c.Target == proto.TargetReserve {
 		c = formulaset.Add(c, "context", float64(answers[1].Card-answers[0].Card-inside))
 	}
-	c.Checked = &proto.Checked{}
+	c.Checked = &proto.Checked{Verdict: proto.CheckUntested}
 	c.Notes = append(slices.Clip(c.Notes), fmt.Sprintf("NOT MEASURED yet under driver %s: estimated from driver %s", driver, g.Driver))
 	return c
 }

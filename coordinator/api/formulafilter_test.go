@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -152,6 +153,33 @@ for v in json.load(open(sys.argv[1])):
 		}
 		if len(v.Terms) == 1 && v.Terms[0].Value == 2 && 2*fit.Variable(v.Terms[0].Name, v.SeqLen, v.Batch) != float64(v.Bytes) {
 			t.Errorf("%s: package fit has another variable", v.Name)
+		}
+	}
+}
+
+func TestServerAndPythonAgreeOnWhatIsChecked(t *testing.T) {
+	file, err := filepath.Abs("../../formula/testdata/checked.json")
+	text, _ := os.ReadFile(file)
+	var cases []struct {
+		Name    string
+		Checked proto.Checked
+		Want    bool
+	}
+	if err := errors.Join(err, json.Unmarshal(text, &cases)); err != nil {
+		t.Fatal(err)
+	}
+	out, err := python(t, "-c", `
+import json, sys, oomfleet
+for c in json.load(open(sys.argv[1])):
+    piece = {"group": {}, "origin": "", "target": "", "revision": 1, "checked": {"verdict": "passed"}}
+    print(json.dumps(oomfleet.Formula([piece, {**piece, "checked": c["checked"]}]).is_checked))`, file).Output()
+	fromPython := strings.Fields(string(out))
+	if err != nil || len(fromPython) != len(cases) {
+		t.Fatalf("Python says %q: %v", out, err)
+	}
+	for i, c := range cases {
+		if c.Checked.Passed() != c.Want || fromPython[i] != fmt.Sprint(c.Want) {
+			t.Errorf("%s: the server says %t, and Python %s", c.Name, c.Checked.Passed(), fromPython[i])
 		}
 	}
 }

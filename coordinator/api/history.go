@@ -24,6 +24,7 @@ type CoefficientRevision struct {
 	// that answers come from.
 	Revision     int                  `json:"revision"`
 	Newest       bool                 `json:"newest"`
+	Retracted    bool                 `json:"retracted,omitempty" doc:"Whether an operator withdrew this revision. It can still be pinned."`
 	Index        uint64               `json:"index"`
 	Fitted       time.Time            `json:"fitted"`
 	Evidence     []proto.TaskID       `json:"evidence"`
@@ -132,8 +133,8 @@ func (s *server) registerHistory(h huma.API) {
 // history lists what the filter selects, by group and revision. Revision 0 is all.
 func (f formulaFilter) history(view registry.View, revision int) []CoefficientRevision {
 	out := []CoefficientRevision{}
-	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
-		for _, set := range append(slices.Clip(view.History[key]), view.Coefficients[key]) {
+	for _, key := range view.GroupKeys() {
+		for _, set := range view.Revisions(key) {
 			if revision != 0 && revision != set.Revision || !f.matchesSet(set) {
 				continue
 			}
@@ -148,7 +149,7 @@ func (f formulaFilter) history(view registry.View, revision int) []CoefficientRe
 }
 
 func revisionOf(set *registry.CoefficientSet, newest bool) CoefficientRevision {
-	return CoefficientRevision{Origin: set.Key.Origin, QuotaKind: set.Key.QuotaKind, Group: set.Models[0].Group, Revision: set.Revision, Newest: newest,
+	return CoefficientRevision{Origin: set.Key.Origin, QuotaKind: set.Key.QuotaKind, Group: set.Models[0].Group, Revision: set.Revision, Newest: newest, Retracted: set.Retracted > 0,
 		Index: set.Index, Fitted: set.Fitted, Evidence: append([]proto.TaskID{}, set.Evidence...), Coefficients: set.Items()}
 }
 

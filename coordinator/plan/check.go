@@ -9,35 +9,31 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// decideCheck says what a check run needs next. It is a single run: a recording, whose replay gives the
-// boundary, or, for a job that cannot be replayed, a run under the cap that is being tested.
-func decideCheck(rec *registry.Record, l ledger, at place) step {
-	run := aim{kind: proto.TaskRecord}
-	if rec.Search.Strategy == proto.StrategyBisect {
+// decideCheck says what a check run needs next. As a rule it is a single run: a recording, whose replay gives the
+// boundary, or, where that cannot be replayed, a run under the cap that is being tested. It returns false once a run
+// has failed. The size then goes on as any cell, whose boundary is searched for.
+func decideCheck(rec *registry.Record, l ledger, at place) (step, bool) {
+	run, recording := aim{kind: proto.TaskRecord}, rec.Recording()
+	if rec.Search.Strategy == proto.StrategyBisect || recording != nil && unpredictable(rec, recording) != "" {
 		run = aim{kind: proto.TaskProbe, quota: rec.Check.Cap}
 	}
-	switch l.verdict(run) {
-	case unknown:
-		// Some jobs accept only certain sizes, so a crash is not tried again.
-		if slices.ContainsFunc(rec.Runs, func(r registry.Run) bool { return r.Outcome == proto.OutcomeCrash || r.Outcome == proto.OutcomeHang }) {
-			return l.settled(failed("the job did not run at this size: " + l.tallies[run].last))
-		}
-		return l.wanting(run)
-	case fails:
-		return l.settled(failed(fmt.Sprintf("the %s ran out of memory: %s", run, l.tallies[run].last)))
+	crashed := func(r registry.Run) bool {
+		return r.Kind == run.kind && (r.Outcome == proto.OutcomeCrash || r.Outcome == proto.OutcomeHang)
 	}
-	if run.kind == proto.TaskProbe {
+	switch verdict := l.verdict(run); {
+	case verdict == fails:
+		return step{}, false
+	case verdict == unknown && slices.ContainsFunc(rec.Runs, crashed): // some jobs accept only certain sizes, so it is not tried again
+		return l.settled(failed("the job did not run at this size: " + l.tallies[run].last)), true
+	case verdict == unknown:
+		return l.wanting(run), true
+	case run.kind == proto.TaskProbe:
 		return l.settled(registry.Settlement{State: proto.CellPredicted, Boundary: proto.Boundary{FailBands: []proto.Band{}},
-			Reason: fmt.Sprintf("the job fits under %s; its boundary was not searched for", run.quota)})
+			Reason: fmt.Sprintf("the job fits under %s; its boundary was not searched for", run.quota)}), true
+	case !own(rec, recording):
+		return step{replay: replayOf(rec, recording, at.check)}, true
 	}
-	recording := rec.Recording()
-	if why := unpredictable(rec, recording); why != "" {
-		return l.settled(failed(why))
-	}
-	if !own(rec, recording) {
-		return step{replay: replayOf(rec, recording, at.check)}
-	}
-	return l.settled(predicted(*rec.Prediction))
+	return l.settled(predicted(*rec.Prediction)), true
 }
 
 // chooseSponsor sets the sweep that pays for the group's check runs: the newest of those that were the

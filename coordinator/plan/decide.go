@@ -31,7 +31,9 @@ func decide(rec *registry.Record, at place) step {
 		return l.settled(failed(reason))
 	}
 	if rec.IsCheck() {
-		return decideCheck(rec, l, at)
+		if s, decided := decideCheck(rec, l, at); decided {
+			return s
+		}
 	}
 	recording := aim{kind: proto.TaskRecord}
 	switch l.verdict(recording) {

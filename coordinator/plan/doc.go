@@ -55,7 +55,8 @@
 //
 // When a group's cells have finished and the memory model is built from all recordings, the
 // group is fitted. The fit is committed together with check runs: records at sizes outside the
-// matrix that belong to no sweep's cells. Each is recorded once and replayed. Their recordings go into
+// matrix that belong to no sweep's cells. Each is recorded once and replayed or, if that is
+// not possible, run under the fleet's cap; if it fails there, it is bisected like any cell. Their recordings go into
 // the model, and the group is fitted again, until a fit asks for no more. Package checkruns chooses the sizes.
 //
 // # Probes that teach

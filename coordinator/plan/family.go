@@ -5,7 +5,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -67,14 +67,14 @@ type census struct {
 	stacks                            multiset[[2]string]
 	// estimated is whether the workload's model may be an estimate.
 	estimated bool
-	// checking is how many points a check run is about to record.
+	// checking is how many points are about to be recorded by a check run, or again.
 	checking int
 	// swept is how many points a matrix has asked for.
 	swept int
 }
 
-// mayEstimate reports whether a workload cannot be expected to have an exact model. Only ESMFold is known to have one.
-func mayEstimate(w proto.Workload) bool { return w.Name != workloads.ESMFold }
+// mayEstimate reports whether a workload cannot be expected to have an exact model.
+func mayEstimate(w proto.Workload) bool { return !esmfold.TraitsOf(w.Name).ExactModel }
 
 // variesBatch reports whether batches take the place of lengths in the design:
 // a training script is usually swept over batches at one or two lengths.

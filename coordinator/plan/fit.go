@@ -215,7 +215,8 @@ func (g *group) compareWith(v registry.View) {
 	}
 	for _, rec := range slices.Concat(g.fit.Records, g.fit.Checks, g.fit.Failed) {
 		fmt.Fprintln(inputs, rec.Key.Cell, rec.IsCheck(), int64(rec.Settled.Boundary.Boundary), int64(rec.LeastNeed()))
-		if len(rec.Earlier) > 0 { // a new measurement may have the same boundary and another CUDA context
+		// A new measurement may have the same boundary and another CUDA context. And what 0.5.0 made of a miss is not kept.
+		if len(rec.Earlier) > 0 || rec.Missed() || rec.FilledCard() != nil {
 			fmt.Fprintln(inputs, rec.Settled.Index)
 		}
 		if rec.Recording() != nil {

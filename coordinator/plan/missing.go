@@ -59,7 +59,7 @@ func (f *Groups) follow(records registry.Records) bool {
 		if rec == nil {
 			return false
 		}
-		f.see(f.cohortOf(rec), counted(before), counted(rec))
+		f.see(f.cohortOf(rec), before, rec)
 	}
 	f.records = records
 	return true

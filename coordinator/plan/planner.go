@@ -103,7 +103,6 @@ func (p *Planner) seeRecords(records registry.Records) bool {
 		if rec == nil {
 			return false
 		}
-		before, rec = counted(before), counted(rec)
 		m := p.cells[rec.Key]
 		if before == nil {
 			m = p.join(rec)
@@ -121,14 +120,6 @@ func (p *Planner) seeRecords(records registry.Records) bool {
 	}
 	p.records = records
 	return true
-}
-
-// counted returns the measurement of a cell that plans and fits go by: the one in work, or else the one in force.
-func counted(rec *registry.Record) *registry.Record {
-	if rec == nil || rec.Settled == nil {
-		return rec
-	}
-	return rec.InForce()
 }
 
 func (p *Planner) seePrograms(programs map[registry.FamilyKey]*registry.Program) {

@@ -22,7 +22,8 @@ type point struct {
 	// waits: a member needs a recording. covered: the family's program may be asked
 	// for the point; one that has refused any cell of it is not asked again.
 	waits, covered bool
-	// checking: a check run is about to record the point. swept: a matrix has asked for it.
+	// checking: a check run, or a cell that is measured again, is about to record the point.
+	// swept: a matrix has asked for it.
 	checking, swept bool
 }
 
@@ -60,7 +61,7 @@ func (pt *point) read(program *registry.Program) {
 			pt.recorder = m
 		}
 		pt.waits = pt.waits || m.traits.waits
-		pt.checking = pt.checking || m.traits.isCheck && m.traits.able
+		pt.checking = pt.checking || m.traits.isCheck && m.traits.able || m.traits.again
 		pt.swept = pt.swept || !m.traits.isCheck
 		pt.covered = pt.covered && m.traits.refusedBy != program.Digest
 	}

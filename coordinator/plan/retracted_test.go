@@ -55,8 +55,9 @@ func TestPlannerFollowsEvidenceThatIsReplacedOrGone(t *testing.T) {
 		if a := next(again(func(r *registry.Record) { r.Runs, r.Settled = nil, nil })...); len(a.Issue)+len(a.Build) != 1 || len(a.Predict)+len(a.Fit) > 0 {
 			t.Errorf("%s, started afresh, must not be predicted from the old model: %+v", workload, a)
 		}
-		if a := next(again(func(r *registry.Record) { r.Runs, r.Settled = nil, &registry.Settlement{State: proto.CellCancelled} })...); !a.Empty() {
-			t.Errorf("%s, measured again and cancelled: %+v", workload, a)
+		remeasured := func(r *registry.Record) { r.Runs, r.Settled, r.Earlier = nil, nil, []*registry.Record{{Replaced: 1}} }
+		if a := next(again(remeasured)...); len(a.Issue) != 1 || a.Issue[0].Kind != proto.TaskRecord || len(a.Build)+len(a.Predict)+len(a.Fit) > 0 {
+			t.Errorf("%s, measured again, must be recorded before its model is built: %+v", workload, a)
 		}
 		if a := next(again(func(r *registry.Record) { r.Settled = new(*r.Settled) })...); len(a.Fit) != 1 {
 			t.Errorf("%s, measured again with the same boundary: %+v", workload, a)

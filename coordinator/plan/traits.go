@@ -18,6 +18,8 @@ type traits struct {
 	// been asked for one.
 	able, out bool
 	isCheck   bool
+	// again: it is measured again, and its recording is still to come.
+	again bool
 	// trace is its own recording, made at the log's index on this stack and
 	// card; empty without one.
 	trace       proto.TraceRef
@@ -32,12 +34,13 @@ func traitsOf(rec *registry.Record) traits {
 	modelled := modelled(rec.Cell)
 	run := rec.Recording()
 	f := traits{
-		shares: modelled && !rec.IsCheck() && rec.Search.Strategy == proto.StrategyPredict && rec.Cell.QuotaKind == proto.QuotaAllocator,
+		shares: modelled && !rec.IsCheck() && !rec.MustRecord() && rec.Search.Strategy == proto.StrategyPredict && rec.Cell.QuotaKind == proto.QuotaAllocator,
 		able:   modelled && rec.Settled == nil && run == nil,
 	}
 	if f.isCheck = rec.IsCheck(); f.isCheck {
 		f.able = f.able && rec.Search.Strategy == proto.StrategyPredict
 	}
+	f.again = f.able && rec.MustRecord()
 	f.waits = f.shares && rec.Settled == nil && run == nil
 	for _, o := range rec.Open {
 		f.out = f.out || o.Task.Kind == proto.TaskRecord

@@ -1,6 +1,8 @@
 package predict
 
 import (
+	"context"
+	"errors"
 	"reflect"
 	"slices"
 	"testing"
@@ -10,6 +12,8 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/envelope"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/test/coordinatortest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -67,22 +71,40 @@ func (f *simFleet) sweep(id proto.MatrixID, search proto.Search, lengths ...int)
 			if err := f.predict.Fit(f.t.Context(), fit); err != nil {
 				f.t.Fatal(err)
 			}
+			for _, rec := range f.replica.View().Records.All() {
+				if rec.IsCheck() && rec.Settled == nil && rec.Check.Cap != f.quota(rec.Cell.SeqLen, rec.Cell.Batch) {
+					f.t.Fatalf("the check run of %s tests %s, which is not its quota", rec.Cell, rec.Check.Cap)
+				}
+			}
 		}
 	}
 	report, _ := f.replica.View().Report(id)
 	return slices.DeleteFunc(report.Coefficients, func(c proto.Coefficients) bool { return c.Target != proto.TargetCap })
 }
 
-func (f *simFleet) quota(seqLen, batch int) proto.Bytes {
+func (f *simFleet) ask(seqLen, batch int) (quota.Recommendation, error) {
 	family := func(d proto.Digest) (*allocator.Family, error) {
 		return f.predict.programs.Family(f.t.Context(), f.memory, d)
 	}
-	answer, err := quota.Adviser{View: f.replica.View(), Library: quota.Library{Family: family}}.Recommend(
+	return quota.Adviser{View: f.replica.View(), Index: &f.index, Library: quota.Library{Family: family}}.Recommend(
 		quota.Question{Subject: quota.Subject{Workload: "my:job"}, SeqLen: seqLen, Batch: batch, Kind: proto.QuotaAllocator})
+}
+
+func (f *simFleet) quota(seqLen, batch int) proto.Bytes {
+	answer, err := f.ask(seqLen, batch)
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	return answer.Quota
+}
+
+// countChecks adds up the check runs of a formula's pieces, and reports whether all pieces count as checked.
+func countChecks(caps []proto.Coefficients) (sum proto.Checked, passed bool) {
+	passed = true
+	for _, c := range caps {
+		sum.Runs, sum.Misses, passed = sum.Runs+c.Checked.Runs, sum.Misses+c.Checked.Misses, passed && formulaset.IsChecked(c)
+	}
+	return sum, passed
 }
 
 func checks(n int) proto.Search {
@@ -94,13 +116,14 @@ func padded(seqLen, batch int) int { return min(seqLen%32, 1) * seqLen * batch /
 
 func TestCheckRunsCorrectAModelThatTheMatrixMisled(t *testing.T) {
 	unchecked := fleetOf(t, padded).sweep("s", checks(0), 64, 96, 128, 192)
-	if limit, _ := capAt(unchecked, 151, 3); *unchecked[0].Checked != (proto.Checked{Replays: unchecked[0].Checked.Replays}) || job(padded).fits(151, 3, limit) {
+	if limit, _ := capAt(unchecked, 151, 3); *unchecked[0].Checked != (proto.Checked{Replays: unchecked[0].Checked.Replays, Verdict: proto.CheckUntested}) || job(padded).fits(151, 3, limit) {
 		t.Fatalf("without check runs the cap of %s should be too low, and unchecked: %+v", limit, unchecked[0].Checked)
 	}
 	f := fleetOf(t, padded)
 	caps := f.sweep("s", checks(24), 64, 96, 128, 192)
-	if c := caps[0].Checked; c.Misses == 0 || c.Runs <= c.Misses || c.Runs > 24 {
-		t.Errorf("want misses, then more runs: %+v", c)
+	report, _ := f.replica.View().Report("s")
+	if c, passed := countChecks(caps); c.Misses == 0 || c.Runs <= c.Misses || c.Runs > 24 || !passed || c.Runs != report.Checks.Runs {
+		t.Errorf("want misses, then runs that pass: %+v in %d pieces, passed: %t, reported: %+v", c, len(caps), passed, report.Checks)
 	}
 	for length := 64; length <= 192; length++ {
 		for batch := 2; batch <= 4; batch++ {
@@ -116,14 +139,15 @@ func TestCheckRunsCorrectAModelThatTheMatrixMisled(t *testing.T) {
 	if renamed := f.sweep("renamed", checks(24), 64, 96, 128, 192); !reflect.DeepEqual(renamed, caps) {
 		t.Error("submitting the same cells again changed the formulas")
 	}
-	if wider := f.sweep("wider", checks(0), 256); wider[len(wider)-1].Checked.Runs > 0 {
+	if wider := f.sweep("wider", checks(0), 256); formulaset.IsChecked(wider[len(wider)-1]) {
 		t.Error("a range that had no check runs looks checked")
 	}
 }
 
 func TestPredictableJobCostsFewCheckRuns(t *testing.T) {
 	caps := fleetOf(t, func(int, int) int { return 30 }).sweep("s", checks(24), 64, 96, 128, 192)
-	if c, own := caps[0].Checked, 8*runsPerCertifiedCell; c.Misses > 0 || c.Runs < 3 || c.Runs > own*6/10 || caps[0].LimitModel().MissShare > 0 {
+	c, passed := countChecks(caps)
+	if own := 8 * runsPerCertifiedCell; !passed || c.Misses > 0 || c.Runs < 3 || c.Runs > own*6/10 || caps[0].LimitModel().MissShare > 0 {
 		t.Errorf("after %d runs of its own: %+v", own, c)
 	}
 }
@@ -131,7 +155,7 @@ func TestPredictableJobCostsFewCheckRuns(t *testing.T) {
 func TestMissThatCannotBeRetestedRaisesTheMargin(t *testing.T) {
 	caps := fleetOf(t, padded).sweep("s", checks(2), 64, 96, 128, 192)
 	saysSo := slices.ContainsFunc(caps[0].Margins, func(m proto.Margin) bool { return m.Rule == "failed-run" })
-	if c := caps[0].Checked; c.Runs != 2 || c.Misses == 0 || caps[0].LimitModel().MissShare < 0.1 || !saysSo {
+	if c, passed := countChecks(caps); passed || c.Runs != 2 || c.Misses == 0 || caps[0].LimitModel().MissShare < 0.1 || !saysSo {
 		t.Errorf("%+v, margins %+v", c, caps[0].Margins)
 	}
 }
@@ -143,5 +167,116 @@ func TestFailureUnderTheCapRaisesTheNextRevision(t *testing.T) {
 	after, _ := capAt(f.sweep("capped", capped, 151), 151, 4)
 	if q := f.quota(151, 4); after <= capped.Max || q <= capped.Max {
 		t.Errorf("the job failed under %s, and now gets a formula of %s and a quota of %s", capped.Max, after, q)
+	}
+}
+
+// withoutTraces makes a job one that cannot be replayed.
+func (f *simFleet) withoutTraces() {
+	try := f.try
+	f.try = func(c sim.Config, r runner.Request) (sim.Trial, error) {
+		trial, err := try(c, r)
+		trial.Events = nil
+		return trial, err
+	}
+}
+
+func TestFailedCheckRunsAreBisectedAndRaiseTheOtherSizes(t *testing.T) {
+	for _, c := range []struct{ copies, checks int }{{1, 24}, {2, 24}, {6, 24}, {6, 3}} {
+		j := job(func(l, b int) int { return min(l%32, 1) * l * b * c.copies })
+		f := fleetOf(t, j)
+		f.withoutTraces()
+		caps := f.sweep("s", proto.Search{Strategy: proto.StrategyBisect, Certify: proto.CertifyEdges, Checks: c.checks}, 64, 96, 128, 192)
+		if sum, passed := countChecks(caps); sum.Misses == 0 || passed != (c.checks == 24) {
+			t.Errorf("%+v: %+v, checked %t", c, sum, passed)
+		}
+		for _, rec := range f.replica.View().Records.All() {
+			l, b, boundary := rec.Cell.SeqLen, rec.Cell.Batch, rec.Settled.Boundary.Boundary
+			if rec.Missed() && (rec.State() != proto.CellBisected || !j.fits(l, b, boundary) || j.fits(l, b, boundary-proto.DefaultStep)) {
+				t.Errorf("%+v: the check run of %s ended as %+v", c, rec.Cell, rec.Settled)
+			}
+		}
+		for l := 40; l <= 192; l++ {
+			for b := 2; b <= 4; b++ {
+				if formula, covered := capAt(caps, l, b); !j.fits(l, b, f.quota(l, b)) || l >= 64 && !(covered && j.fits(l, b, formula)) {
+					t.Fatalf("%+v: length %d at batch %d gets a quota of %s and a formula of %s", c, l, b, f.quota(l, b), formula)
+				}
+			}
+		}
+		if limit := f.quota(64, 2); limit > 340*proto.MiB {
+			t.Errorf("%+v: a swept size that needs 328 MiB gets %s", c, limit)
+		}
+	}
+}
+
+func TestSizesThatFillTheCardLeaveTheDomainAndRaiseNoOther(t *testing.T) {
+	j := job(func(int, int) int { return 30 })
+	before, _ := capAt(fleetOf(t, j).sweep("s", checks(24), 64, 96, 128, 192), 64, 2)
+	f, tooLarge := fleetOf(t, j), func(seqLen int) bool { return seqLen > 135 && seqLen < 192 }
+	f.try = func(c sim.Config, r runner.Request) (sim.Trial, error) {
+		if tooLarge(r.SeqLen) {
+			return sim.Trial{}, nil
+		}
+		return j.try(c, r)
+	}
+	caps := f.sweep("s", checks(24), 64, 96, 128, 192)
+	report, _ := f.replica.View().Report("s")
+	after, _ := capAt(caps, 64, 2)
+	if _, passed := countChecks(caps); after > before+before/50 || report.Checks.Misses == 0 || !passed {
+		t.Errorf("the cap of a swept size went from %s to %s; %+v, checked %t", before, after, report.Checks, passed)
+	}
+	for _, c := range caps {
+		own := 0
+		for _, rec := range f.replica.View().Records.All() {
+			if rec.IsCheck() && c.Domain.Contains(rec.Cell.SeqLen, rec.Cell.Batch) {
+				own++
+			}
+		}
+		if c.Checked.Runs != own || own == report.Checks.Runs {
+			t.Errorf("the piece for %v shows %d check runs, and has %d of %d", c.Domain, c.Checked.Runs, own, report.Checks.Runs)
+		}
+	}
+	for l := 64; l <= 192; l++ {
+		for b := 2; b <= 4; b++ {
+			_, covered := capAt(caps, l, b)
+			r, err := f.ask(l, b)
+			refusal, _ := errors.AsType[*quota.Refusal](err)
+			if tooLarge(l) && (covered || refusal == nil || refusal.Code != quota.NothingFits) || (l <= 128 || l == 192) && (!covered || r.Quota > r.Survive*11/10) {
+				t.Fatalf("length %d at batch %d: a formula %t, a quota of %s, %v", l, b, covered, r.Quota, err)
+			}
+		}
+	}
+}
+
+// A bisection can end below a fail band that the replay knows. A formula may lie anywhere above its points.
+func TestFormulaCoversThePredictedBoundaryOfABisectedCell(t *testing.T) {
+	pr, size := newBench(t).predictor(), func(l int) envelope.Size { return envelope.Size{SeqLen: l, Batch: 1} }
+	_, fleet := fitBoundaries(t, pr, proto.Cell{Workload: proto.Workload{Name: "my:job"}}, map[envelope.Size]proto.Bytes{size(100): proto.GiB, size(101): proto.GiB}, 0)
+	for _, rec := range fleet.View.Records.All() {
+		bisected := *rec
+		bisected.Settled = &registry.Settlement{State: proto.CellBisected, Boundary: rec.Settled.Boundary}
+		bisected.Prediction = &proto.Prediction{Program: "model", Boundary: proto.Boundary{Boundary: 2 * proto.GiB}}
+		fleet.View.Records = fleet.View.Records.With(&bisected)
+	}
+	pr.Registry = fixedView{view: fleet.View}
+	formulas, _, err := pr.fitLimits(t.Context(), plan.Next(fleet.View).Fit[0])
+	if limit, _ := capAt(formulas, 100, 1); err != nil || limit < 2*proto.GiB {
+		t.Errorf("the cap is %s: %v", limit, err)
+	}
+}
+
+// unreachable is a trace store that cannot read memory models for now.
+type unreachable struct{ Traces }
+
+func (unreachable) GetProgram(context.Context, proto.Digest) ([]byte, error) {
+	return nil, errors.New("connection refused")
+}
+
+func TestNoFormulaIsFittedWhileItsModelCannotBeRead(t *testing.T) {
+	f := fleetOf(t, padded)
+	f.sweep("s", checks(0), 64, 96, 128, 192)
+	view := f.replica.View()
+	view.Coefficients = nil
+	if err := newBench(t).with(f.replica, unreachable{f.memory}).Fit(t.Context(), plan.Next(view).Fit[0]); err == nil {
+		t.Error("the fit fell back on estimates")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/test/coordinatortest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -69,6 +70,7 @@ type simFleet struct {
 	replica *coordinatortest.Replica
 	planner plan.Planner
 	predict *Predictor
+	index   quota.Index
 	try     func(sim.Config, runner.Request) (sim.Trial, error)
 }
 

@@ -1,14 +1,16 @@
 package predict
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/envelope"
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -16,46 +18,66 @@ import (
 // fitLimits returns the formulas for cap and reserve, and the check runs that test them next.
 // An error means that the store could not be read.
 func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit) (items []proto.Coefficients, checks []registry.AddCheck, err error) {
-	g := describeGroup(f)
-	models, err := pr.findTrustedModels(ctx, f, g.Swept)
-	if err != nil {
-		return nil, nil, err
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	answers, ok := pr.openFleet(ctx, abort).OpenGroup(f.Key, f.Group)
+	if !ok {
+		return nil, nil, errors.New("the group's cells were retracted meanwhile")
 	}
-	checker := newChecker(f, models)
-	models.describe(&g)
-	g.MissShare = checker.missShare()
+	growth := answers.Growth()
+	g := envelope.Group{Cell: f.Records[0].Cell, Find: answers.Evidence, Holes: answers.Holes(), Fixed: growth.Fixed, MaxPower: growth.MaxPower, Events: growth.Events()}
+	for i, rec := range slices.Concat(f.Records, f.Checks, f.Failed, f.Related) {
+		if i < len(f.Records) && plan.HasBoundary(rec) {
+			g.Swept = append(g.Swept, sizeOf(rec))
+		} else {
+			g.Others = append(g.Others, sizeOf(rec))
+		}
+	}
+	var formulas []envelope.Formula
 	if g.Draft = f.Sweep != nil; g.Draft { // check runs change the model, so the costly fit comes after the last of them
-		if items, err = encodeFormulas(envelope.Fit(g), checker); err != nil {
-			return nil, nil, err
-		}
-		if checks = checker.nextRound(items); len(checks) > 0 {
-			return items, checks, ctx.Err()
-		}
+		formulas = envelope.Fit(g)
+		checks = planChecks(f, answers, formulas)
 	}
-	g.Draft = false
-	items, err = encodeFormulas(envelope.Fit(g), checker)
-	return items, nil, cmp.Or(err, ctx.Err())
-}
-
-// encodeFormulas returns formulas as the registry stores them, with their group and how they were checked.
-func encodeFormulas(formulas []envelope.Formula, checker checker) (items []proto.Coefficients, err error) {
-	f := checker.Fit
+	if g.Draft = false; len(checks) == 0 {
+		formulas = envelope.Fit(g)
+	}
 	for _, formula := range formulas {
-		var checked proto.Checked
-		if wasChecked(f, formula.Domain) {
-			checked = checker.count()
+		c, checked := formula.Coefficients, answers.Checked(formula.Domain)
+		if checked.Replays = formula.Replays; checked.Passed() && !wasChecked(f, formula.Domain) {
+			checked.Verdict = proto.CheckUntested
 		}
-		checked.Replays = formula.Replays
-		c := formula.Coefficients
 		c.Group, c.QuotaKind, c.Origin = f.Group, f.Key.QuotaKind, f.Key.Origin
-		c.Model, err = json.Marshal(proto.LimitModel{Margins: formula.Margins, Inputs: f.Inputs, Checked: &checked,
-			Trusted: checker.models.digests(), MissShare: checker.missShare()})
-		if err != nil {
-			return nil, fmt.Errorf("encode the formula for the %s: %w", c.Target, err)
+		if c.Model, err = json.Marshal(proto.LimitModel{Margins: formula.Margins, Inputs: f.Inputs, Checked: checked, MissShare: formula.MissShare}); err != nil {
+			return nil, nil, fmt.Errorf("encode the formula for the %s: %w", c.Target, err)
 		}
 		items = append(items, c)
 	}
-	return items, nil
+	return items, checks, context.Cause(ctx)
+}
+
+// openFleet returns the source of the fleet's answers. It calls abort if the store cannot be read for now,
+// because the answers would then rest on worse evidence than there is.
+func (pr *Predictor) openFleet(ctx context.Context, abort context.CancelCauseFunc) *evidence.Fleet {
+	watch := func(err error) error {
+		if err != nil && !isLasting(err) {
+			abort(err)
+		}
+		return err
+	}
+	library := evidence.Library{Answers: pr.gridAnswers,
+		Family: func(digest proto.Digest) (*allocator.Family, error) {
+			family, err := pr.programs.Family(ctx, pr.Traces, digest)
+			return family, watch(err)
+		},
+		Recording: func(digest proto.Digest) (*allocator.Program, error) {
+			program, err := pr.programs.Recording(ctx, pr.Traces, digest)
+			return program, watch(err)
+		}}
+	return &evidence.Fleet{Data: evidence.Data{View: pr.Registry.View(), Library: library, Index: &pr.index, Stop: stopOf(ctx), Slots: pr.room}}
+}
+
+func sizeOf(rec *registry.Record) envelope.Size {
+	return envelope.Size{SeqLen: rec.Cell.SeqLen, Batch: rec.Cell.Batch}
 }
 
 // wasChecked reports whether a domain lies in the range of the sweeps that had check runs. A sweep without any can widen a group.
@@ -67,60 +89,16 @@ func wasChecked(f plan.Fit, d proto.Domain) bool {
 		reaches(func(c proto.Cell) bool { return c.Batch <= d.Batch[0] }) && reaches(func(c proto.Cell) bool { return c.Batch >= d.Batch[1] })
 }
 
-// describeGroup collects what the fleet has seen of a group's sizes, in terms of the allocator's cap.
-func describeGroup(f plan.Fit) envelope.Group {
-	g := envelope.Group{Cell: f.Records[0].Cell}
-	for _, rec := range slices.Concat(f.Records, f.Checks, f.Failed) {
-		need := rec.LeastNeed()
-		if p := rec.Prediction; p != nil && plan.HasBoundary(rec) {
-			need = max(need, p.Boundary.Boundary) // a bisection can end below a fail band that replay knows
-		}
-		cell := envelope.Cell{SeqLen: rec.Cell.SeqLen, Batch: rec.Cell.Batch, Boundary: allocatorNeed(f, rec, need)}
-		switch {
-		case need == 0:
-		case !plan.HasBoundary(rec):
-			cell.Boundary -= proto.DefaultStep
-			g.Failed = append(g.Failed, cell)
-		case rec.IsCheck():
-			g.Checks = append(g.Checks, cell)
-		default:
-			g.Swept = append(g.Swept, cell)
-		}
-	}
-	weights, outside := fixedMemory(f)
-	if g.Fixed = weights; outside > 0 {
-		g.Outside = &outside
-	}
-	return g
-}
-
-// allocatorNeed returns the allocator's part of an amount of a cell's quota kind.
-func allocatorNeed(f plan.Fit, rec *registry.Record, need proto.Bytes) proto.Bytes {
-	switch {
-	case rec.Cell.QuotaKind == proto.QuotaAllocator:
-		return need
-	case rec.Recording() != nil:
-		return max(proto.DefaultStep, need-outsideOf(rec))
-	}
-	_, outside := fixedMemory(f)
-	return max(proto.DefaultStep, need-outside)
-}
-
 // fixedMemory returns the smallest weights and the most memory outside the allocator among a fit's recordings; 0 is not known.
 func fixedMemory(f plan.Fit) (weights, outside proto.Bytes) {
 	for _, rec := range slices.Concat(f.Records, f.Related) {
 		if run := rec.Recording(); run != nil {
-			outside = max(outside, outsideOf(rec))
+			held, _ := run.Meters.OutsideAllocator()
+			outside = max(outside, held)
 			if w := proto.Bytes(metered(run.Meters.Weights)); w > 0 && (weights == 0 || w < weights) {
 				weights = w
 			}
 		}
 	}
 	return weights, outside
-}
-
-// outsideOf returns what a recorded cell's process held beside the allocator; 0 is not known.
-func outsideOf(rec *registry.Record) proto.Bytes {
-	outside, _ := rec.Recording().Meters.OutsideAllocator()
-	return outside
 }

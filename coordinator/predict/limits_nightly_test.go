@@ -24,12 +24,11 @@ func TestFormulasUnderMaxSplitSize(t *testing.T) {
 }
 
 func TestFormulasOfRealSweeps(t *testing.T) {
-	pr := newBench(t).predictor()
 	for _, file := range []string{"esmfold-24", "longest-short", "esmfold-gpu", "esmfold-gpu-580.178.04"} {
-		checkLeftOut(t, pr, "h200-esmfold/"+file+".json", 0)
+		checkLeftOut(t, "h200-esmfold/"+file+".json", 0)
 	}
-	checkLeftOut(t, pr, "h200-esmfold/esmfold-24.json", 64)
-	checkLeftOut(t, pr, "h200-esmfold/longest-short.json", 64)
-	checkLeftOut(t, pr, "h200-others/train.json", 0)
-	checkLeftOut(t, pr, "h200-others/write.json", 0)
+	checkLeftOut(t, "h200-esmfold/esmfold-24.json", 64)
+	checkLeftOut(t, "h200-esmfold/longest-short.json", 64)
+	checkLeftOut(t, "h200-others/train.json", 0)
+	checkLeftOut(t, "h200-others/write.json", 0)
 }

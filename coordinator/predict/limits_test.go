@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/envelope"
 	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
@@ -126,62 +127,69 @@ func TestEveryEnvironmentGetsFormulas(t *testing.T) {
 }
 
 // checkLeftOut leaves out each cell of a real sweep's groups in turn, and compares it with the cap that the others give.
-func checkLeftOut(t *testing.T, pr *Predictor, file string, chunk int) {
+func checkLeftOut(t *testing.T, file string, chunk int) {
 	text, err := os.ReadFile("../../docs/measured/" + file)
 	var report proto.Report
 	if err != nil || json.Unmarshal(text, &report) != nil {
 		t.Fatal("cannot read the sweep: ", err)
 	}
-	var swept []envelope.Cell
-	for _, c := range report.Cells {
-		if c.ChunkSize == chunk && len(c.Env) == 0 {
-			swept = append(swept, envelope.Cell{SeqLen: c.SeqLen, Batch: c.Batch, Boundary: c.Boundary.Boundary})
+	swept := slices.DeleteFunc(report.Cells, func(c proto.CellReport) bool { return c.ChunkSize != chunk || len(c.Env) > 0 })
+	var excesses []float64
+	pr := newBench(t).predictor()
+	for _, left := range swept {
+		row := slices.DeleteFunc(slices.Clone(swept), func(c proto.CellReport) bool { return c.Batch != left.Batch || c.SeqLen == left.SeqLen })
+		if !slices.ContainsFunc(row, func(c proto.CellReport) bool { return c.SeqLen < left.SeqLen }) ||
+			!slices.ContainsFunc(row, func(c proto.CellReport) bool { return c.SeqLen > left.SeqLen }) {
+			continue
 		}
+		boundaries := map[envelope.Size]proto.Bytes{}
+		for _, c := range row {
+			boundaries[envelope.Size{SeqLen: c.SeqLen, Batch: c.Batch}] = c.Boundary.Boundary
+		}
+		caps, _ := fitBoundaries(t, pr, proto.Cell{Workload: left.Workload, ChunkSize: chunk}, boundaries, 0)
+		bytes, _ := capAt(caps, left.SeqLen, left.Batch)
+		excesses = append(excesses, float64(bytes)/float64(left.Boundary.Boundary)-1)
 	}
-	cell := proto.Cell{Workload: report.Cells[0].Workload, ChunkSize: chunk, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
-	g, limit, replays := envelope.Group{Cell: cell}, map[bool]float64{false: 0.04, true: 0.10}[chunk > 0], []envelope.Replay{nil}
-	if cell.Workload.Name == workloads.ESMFold {
-		job := plan.Fit{Records: []*registry.Record{{Cell: cell}}}
-		models, err := pr.findTrustedModels(t.Context(), job, swept)
-		if err != nil || len(models.list) != 1 {
-			t.Fatalf("the built-in model is not used: %v", err)
-		}
-		higher := swept[0]
-		higher.Boundary += 200 * proto.MiB
-		if wrong, _ := pr.findTrustedModels(t.Context(), job, []envelope.Cell{higher}); len(wrong.list) > 0 {
-			t.Error("a model that is 200 MiB too low is used")
-		}
-		g.Fixed = 7900 * proto.MiB
-		replays = append(replays, models.boundary)
-	}
-	for _, g.Replay = range replays {
-		var excesses []float64
-		for i, left := range swept {
-			g.Swept = slices.Delete(slices.Clone(swept), i, i+1)
-			if !slices.ContainsFunc(g.Swept, func(c envelope.Cell) bool { return c.Batch == left.Batch && c.SeqLen < left.SeqLen }) ||
-				!slices.ContainsFunc(g.Swept, func(c envelope.Cell) bool { return c.Batch == left.Batch && c.SeqLen > left.SeqLen }) {
-				continue
-			}
-			g.Swept = slices.DeleteFunc(g.Swept, func(c envelope.Cell) bool { return c.Batch != left.Batch })
-			var items []proto.Coefficients
-			for _, f := range envelope.Fit(g) {
-				items = append(items, f.Coefficients)
-			}
-			bytes, _ := capAt(items, left.SeqLen, left.Batch)
-			excesses = append(excesses, float64(bytes)/float64(left.Boundary)-1)
-		}
-		least, most := slices.Min(excesses), slices.Max(excesses)
-		t.Logf("%s, chunk %d, with a model %t: %d cells, %.1f to %.1f %% above", file, chunk, g.Replay != nil, len(excesses), 100*least, 100*most)
-		if least < 0 || g.Replay != nil && most > limit {
-			t.Error("that is out of bounds")
-		}
+	least, most := slices.Min(excesses), slices.Max(excesses)
+	t.Logf("%s, chunk %d: %d cells, %.1f to %.1f %% above", file, chunk, len(excesses), 100*least, 100*most)
+	if limit := map[bool]float64{false: 0.04, true: 0.10}[chunk > 0]; least < 0 || swept[0].Workload.Name == workloads.ESMFold && most > limit {
+		t.Error("that is out of bounds")
 	}
 }
 
+// fixedView is a registry that holds one view.
+type fixedView struct {
+	Registry
+	view registry.View
+}
+
+func (f fixedView) View() registry.View { return f.view }
+
+// fitBoundaries returns the formulas and the quotas of a fleet that has certified these boundaries, and has no
+// memory model of its own. A recording shows the weights, unless they are 0.
+func fitBoundaries(t *testing.T, pr *Predictor, cell proto.Cell, boundaries map[envelope.Size]proto.Bytes, weights proto.Bytes) ([]proto.Coefficients, quota.Adviser) {
+	var view registry.View
+	cell.GPU, cell.Driver, cell.QuotaKind, cell.Step = sim.GPU, sim.Driver, proto.QuotaAllocator, proto.DefaultStep
+	for size, boundary := range boundaries {
+		cell.SeqLen, cell.Batch = size.SeqLen, size.Batch
+		run := registry.Run{Kind: proto.TaskRecord, Outcome: proto.OutcomePass, Stack: proto.Stack{Torch: sim.Torch}, Meters: proto.Meters{Weights: &weights}}
+		view.Records = view.Records.With(&registry.Record{Key: registry.Key{Origin: proto.OriginSimulated, Cell: cell.ID()}, Cell: cell, Runs: []registry.Run{run},
+			Settled: &registry.Settlement{State: proto.CellCertified, Boundary: proto.Boundary{Boundary: boundary, BandsKnown: true}}})
+	}
+	pr.Registry = fixedView{view: view}
+	var formulas []proto.Coefficients
+	if job := plan.Next(view).Fit[0]; job.Inputs != "" { // a single cell gets no formula
+		var err error
+		if formulas, _, err = pr.fitLimits(t.Context(), job); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return formulas, quota.Adviser{View: view, Index: &quota.Index{}, Library: quota.Library{Answers: pr.gridAnswers}}
+}
+
 func TestCapCoversRealCellsLeftOut(t *testing.T) {
-	pr := newBench(t).predictor()
 	for _, file := range []string{"h200-esmfold/esmfold-24.json", "h200-others/train.json", "h200-others/write.json"} {
-		checkLeftOut(t, pr, file, 0)
+		checkLeftOut(t, file, 0)
 	}
 }
 

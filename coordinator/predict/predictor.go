@@ -18,6 +18,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
@@ -54,8 +55,10 @@ type Predictor struct {
 	programs *Programs
 	// gridAnswers are the replays that formulas were checked with.
 	gridAnswers *replay.Answers
-	metrics     *metrics
-	workers     int
+	// index is kept from one fit to the next.
+	index   evidence.Index
+	metrics *metrics
+	workers int
 	// room is for the jobs that hold recordings in memory, of all terms together.
 	room chan struct{}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
@@ -29,13 +30,18 @@ func unusable(err error) error {
 	return unusableError(err.Error())
 }
 
+// isLasting reports whether a read from the store failed in a way that another try would not cure.
+func isLasting(err error) bool {
+	return slices.ContainsFunc([]error{trace.ErrNotFound, trace.ErrCorrupt, trace.ErrFormat, ErrUnreadable, ErrTruncated}, func(e error) bool { return errors.Is(err, e) })
+}
+
 // stopOf returns the function that ends a replay when the context ends.
 func stopOf(ctx context.Context) func() bool { return func() bool { return ctx.Err() != nil } }
 
 // readTrace returns a trace as it was recorded.
 func (pr *Predictor) readTrace(ctx context.Context, digest proto.Digest) (rec trace.Recording, err error) {
 	switch rec.Events, rec.Meta, err = pr.Traces.GetTrace(ctx, digest); {
-	case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, trace.ErrFormat):
+	case isLasting(err):
 		return rec, unusableError("the recording cannot be read: " + err.Error())
 	case err != nil:
 		return rec, fmt.Errorf("read trace %s: %w", digest, err)
@@ -57,7 +63,7 @@ func (pr *Predictor) readUncapped(ctx context.Context, digest proto.Digest) (tra
 func (pr *Predictor) readModel(ctx context.Context, digest proto.Digest) (m model.Model, err error) {
 	family, err := pr.programs.Family(ctx, pr.Traces, digest)
 	switch {
-	case errors.Is(err, trace.ErrNotFound), errors.Is(err, trace.ErrCorrupt), errors.Is(err, ErrUnreadable):
+	case isLasting(err):
 		return m, unusableError("the memory model cannot be read: " + err.Error())
 	case err != nil:
 		return m, fmt.Errorf("read memory model %s: %w", digest, err)

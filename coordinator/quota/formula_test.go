@@ -10,7 +10,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	answers "github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -49,47 +48,19 @@ func hasNote(r quota.Recommendation, text string) bool {
 	return slices.ContainsFunc(r.Notes, func(note string) bool { return strings.Contains(note, text) })
 }
 
-func TestQuotaAndFormulaAgree(t *testing.T) {
+// A formula is made from the quotas, so no quota depends on one.
+func TestAQuotaOnlyWarnsOfAFormulaBelowItsBoundary(t *testing.T) {
 	a := adviser(quotatest.New(t, traces))
 	a.Library.Answers = &answers.Answers{}
 	plain := mustRecommend(t, a, question(300, 1))
-	builtIn, _ := workloads.Open(workloads.ESMFold, nil)
-	own, roomy, checked := plain.Evidence[0].Program, plain.Quota+proto.GiB, &proto.Checked{Runs: 5}
-	trusting := func(digest proto.Digest) proto.LimitModel {
-		return proto.LimitModel{Checked: checked, Trusted: []proto.Digest{digest}}
-	}
-	missed := trusting(own)
-	missed.MissShare = 0.05
-	for name, c := range map[string]struct {
-		limit proto.Bytes
-		model proto.LimitModel
-		basis quota.Basis
-		want  proto.Bytes
-		note  string
-	}{
-		"a trusted model":                {roomy, trusting(own), quota.BasisProgram, plain.Quota, ""},
-		"the built-in model":             {roomy, trusting(builtIn.Digest()), quota.BasisProgram, plain.Quota, "was not used"},
-		"no trusted model":               {roomy, proto.LimitModel{Checked: checked}, quota.BasisCoefficients, roomy, "was not used"},
-		"a formula of an older build":    {roomy, proto.LimitModel{}, quota.BasisProgram, plain.Quota, "NOT CHECKED"},
-		"a formula within the margins":   {plain.Survive + 10*proto.MiB, trusting(own), quota.BasisProgram, plain.Survive + 10*proto.MiB, ""},
-		"a formula below the boundary":   {plain.Survive - 10*proto.MiB, trusting(own), quota.BasisProgram, plain.Quota, "may be too low"},
-		"check runs that kept missing":   {roomy, missed, quota.BasisProgram, plain.Quota + (plain.Survive / 20).RoundUp(proto.DefaultStep), ""},
-		"misses that the formula covers": {roomy, proto.LimitModel{Checked: checked, MissShare: 0.05}, quota.BasisCoefficients, roomy, "5 %"},
-	} {
-		b := withFormula(a, c.limit, c.model)
-		r := mustRecommend(t, b, question(300, 1))
-		if r.Basis != c.basis || r.AllocatorCap != c.want || !hasNote(r, c.note) || hasNote(r, "NOT CHECKED") != (c.model.Checked == nil) {
-			t.Errorf("%s: %s from %s, want %s from %s; %q", name, r.AllocatorCap, r.Basis, c.want, c.basis, r.Notes)
-		}
-		if whole := mustRecommend(t, b, question(300, 1, device)); c.basis == quota.BasisCoefficients && whole.Card != r.Card {
-			t.Errorf("%s: the reserve is %s, but a device quota %s", name, r.Card, whole.Card)
+	for _, limit := range []proto.Bytes{plain.Quota + proto.GiB, plain.Survive, plain.Survive - proto.MiB} {
+		r := mustRecommend(t, withFormula(a, limit, proto.LimitModel{Checked: &proto.Checked{Replays: 7}, MissShare: 277}), question(300, 1))
+		if r.Quota != plain.Quota || hasNote(r, "may be too low") != (limit < plain.Survive) || r.Checked.Replays != 7 {
+			t.Errorf("with a formula of %s: %s, want %s; %q", limit, r.Quota, plain.Quota, r.Notes)
 		}
 	}
-	if r := mustRecommend(t, withFormula(a, roomy, missed), question(256, 1)); sizing.Margins(r.Margins).Total(sizing.FailedRun) > 0 {
-		t.Errorf("a recorded size got the margin for missed checks: %s", r.MarginWhy)
-	}
-	// The fleet has no memory model for batches, and length 256 at batch 2 would be the neighbour.
-	if r := mustRecommend(t, withFormula(a, roomy, trusting(builtIn.Digest())), question(130, 2)); r.Basis != quota.BasisProgram || r.Quota > plain.Quota {
+	// The fleet has no memory model of its own for batches.
+	if r := mustRecommend(t, a, question(130, 2)); r.Basis != quota.BasisProgram || r.Quota > plain.Quota {
 		t.Errorf("a batch: %s from %s", r.Quota, r.Basis)
 	}
 }

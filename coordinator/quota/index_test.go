@@ -58,20 +58,19 @@ func history(random *rand.Rand) []registry.View {
 	return views
 }
 
-// scanned is the boundary that answers a question, by a look at every record: the
-// cell's own, else the smallest of a larger run; 0 for none.
-func scanned(view registry.View, q quota.Question) (boundary proto.Bytes) {
+// scanned looks at every record. It returns the boundary of the question's own cell or 0, and whether a larger cell has one.
+func scanned(view registry.View, q quota.Question) (own proto.Bytes, larger bool) {
 	for _, r := range view.Records.All() {
 		c := r.Cell
 		switch {
 		case r.Settled == nil || c.Driver != q.Driver || len(c.Env) > 0 || c.SeqLen < q.SeqLen || c.Batch < q.Batch:
 		case c.SeqLen == q.SeqLen && c.Batch == q.Batch:
-			return r.Settled.Boundary.Boundary
-		case boundary == 0 || r.Settled.Boundary.Boundary < boundary:
-			boundary = r.Settled.Boundary.Boundary
+			own = r.Settled.Boundary.Boundary
+		default:
+			larger = true
 		}
 	}
-	return boundary
+	return own, larger
 }
 
 // TestIndexChangesNoAnswer: one index that several ask about older and newer views
@@ -79,17 +78,19 @@ func scanned(view registry.View, q quota.Question) (boundary proto.Bytes) {
 func TestIndexChangesNoAnswer(t *testing.T) {
 	views := append(history(rand.New(rand.NewPCG(1, 1))), quotatest.New(t, traces).View())
 	var index quota.Index
+	library := quota.Library{Answers: &replays.Answers{}}
 	var all sync.WaitGroup
 	for seed := range uint64(3) {
 		all.Go(func() {
 			random := rand.New(rand.NewPCG(seed, 2))
 			for range 200 {
 				view := views[min(random.IntN(len(views)+20), len(views)-1)]
-				kept, fresh := quota.Adviser{View: view, Index: &index}, quota.Adviser{View: view}
+				kept, fresh := quota.Adviser{View: view, Index: &index, Library: library}, quota.Adviser{View: view, Library: library}
 				q, given := question(1+random.IntN(42), 1+random.IntN(3)), proto.Bytes(1000+random.IntN(9000))*proto.MiB
 				got, err := kept.Recommend(q)
-				if want, wantErr := fresh.Recommend(q); !reflect.DeepEqual(got, want) || !reflect.DeepEqual(err, wantErr) || got.Survive != scanned(view, q) {
-					t.Errorf("%+v: %+v, %v; want %+v, %v, a boundary of %s", q, got, err, want, wantErr, scanned(view, q))
+				own, larger := scanned(view, q)
+				if want, wantErr := fresh.Recommend(q); !reflect.DeepEqual(got, want) || !reflect.DeepEqual(err, wantErr) || own > 0 && got.Survive != own || larger && err != nil {
+					t.Errorf("%+v: %+v, %v; want %+v, %v, a boundary of %s", q, got, err, want, wantErr, own)
 				}
 				longest, err := kept.MaxSeqLen(q, given)
 				if want, wantErr := fresh.MaxSeqLen(q, given); !reflect.DeepEqual(longest, want) || !reflect.DeepEqual(err, wantErr) || longest.At.Quota > given {

@@ -84,7 +84,7 @@ func TestAnswersRestOnTheEarlierMeasurementUntilTheNewOneSettles(t *testing.T) {
 	for i, step := range []struct {
 		settled *registry.Settlement
 		want    proto.Bytes
-	}{{nil, 9}, {&registry.Settlement{State: proto.CellCancelled}, 9}, {bisected(10 * proto.GiB).Settled, 10}, {nil, 9}} {
+	}{{nil, 9}, {bisected(10 * proto.GiB).Settled, 10}, {nil, 9}} {
 		a = withRecord(a, cell, registry.Record{Earlier: earlier, Settled: step.settled})
 		if r := mustRecommend(t, a, question(100, 3)); r.Survive != step.want*proto.GiB || r.Basis != quota.BasisBoundary {
 			t.Errorf("step %d: %s from %s", i, r.Survive, r.Basis)

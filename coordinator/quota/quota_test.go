@@ -135,7 +135,12 @@ func TestLadder(t *testing.T) {
 	w := quotatest.New(t, traces)
 	a := adviser(w)
 	a.Library = lost()
-	fitted, err := a.Recommend(question(300, 1))
+	if r, err := a.Recommend(question(300, 1)); err != nil || !strings.HasPrefix(r.Evidence[0].Detail, "the built-in memory model") {
+		t.Errorf("%+v, %v", r, err)
+	}
+	curves := a
+	curves.View.Records = registry.Records{}
+	fitted, err := curves.Recommend(question(300, 1))
 	if err != nil || fitted.Basis != quota.BasisCoefficients || fitted.Risk == nil || *fitted.Risk != quota.DefaultRisk || fitted.Domain == nil ||
 		!has(fitted.Notes, "could not be read: the trace store does not answer") || fitted.NoRetry != nil || fitted.Predicted >= fitted.Quota {
 		t.Fatalf("%+v, %v", fitted, err)
@@ -143,7 +148,7 @@ func TestLadder(t *testing.T) {
 	if truth := replayPeak(w, 300); fitted.Quota < truth {
 		t.Errorf("the bound at risk 0.01 is %s, the recorded peak %s", fitted.Quota, truth)
 	}
-	safer, err := a.Recommend(question(300, 1, func(q *quota.Question) { q.Risk = 0.001 }))
+	safer, err := curves.Recommend(question(300, 1, func(q *quota.Question) { q.Risk = 0.001 }))
 	if err != nil || safer.Quota < fitted.Quota || *safer.Risk != 0.001 {
 		t.Errorf("at risk 0.001 %s, at 0.01 %s: %v", safer.Quota, fitted.Quota, err)
 	}
@@ -164,11 +169,7 @@ func TestLadder(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 	r, err = a.Recommend(question(500, 1, bare))
-	if err != nil || r.Basis != quota.BasisNeighbour || r.Quota != 20*proto.GiB || r.CellID != "" || !has(r.Notes, "an upper bound") {
-		t.Errorf("%+v, %v", r, err)
-	}
-	// The fit bounds a length inside its domain closer than that neighbour.
-	if r, err = a.Recommend(question(300, 1)); err != nil || r.Basis != quota.BasisCoefficients {
+	if err != nil || r.Basis != quota.BasisNeighbour || r.Survive <= 11014*proto.MiB || r.Quota <= r.Survive || r.CellID != "" || r.UpperBound {
 		t.Errorf("%+v, %v", r, err)
 	}
 	// Without replay, another kind's boundary is translated.

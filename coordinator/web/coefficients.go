@@ -142,7 +142,7 @@ func formatCurl(r *http.Request, c proto.Coefficients) string {
 }
 
 func (d coefficientsData) table() [][]string {
-	out := [][]string{{"group", "term", "value", "unit", "lo", "hi", "target", "seq_len_from", "seq_len_to", "batch_from", "batch_to", "check_runs"}}
+	out := [][]string{{"group", "term", "value", "unit", "lo", "hi", "target", "seq_len_from", "seq_len_to", "batch_from", "batch_to", "check_runs", "check_verdict"}}
 	if d.Chosen == nil {
 		return out
 	}
@@ -150,7 +150,7 @@ func (d coefficientsData) table() [][]string {
 		lengths, batches, checked := c.Domain.SeqLen, c.Domain.Batch, cmp.Or(c.Checked, &proto.Checked{})
 		for _, t := range c.Terms {
 			out = append(out, []string{d.Chosen.Name, t.Name, fmt.Sprint(t.Value), t.Unit, fmt.Sprint(t.Lo), fmt.Sprint(t.Hi), c.Target,
-				fmt.Sprint(lengths[0]), fmt.Sprint(lengths[1]), fmt.Sprint(batches[0]), fmt.Sprint(batches[1]), fmt.Sprint(checked.Runs)})
+				fmt.Sprint(lengths[0]), fmt.Sprint(lengths[1]), fmt.Sprint(batches[0]), fmt.Sprint(batches[1]), fmt.Sprint(checked.Runs), checked.Verdict})
 		}
 	}
 	return out

@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/measured"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // carried asks the measurements that come with the program.
@@ -123,7 +124,9 @@ func TestImportedRunsAnswer(t *testing.T) {
 }
 
 func TestUnlikeEvidenceIsNotBlamedOnTheDriver(t *testing.T) {
-	n, _ := newFleet(t)
+	n, w := newFleet(t)
+	w.Add("one-driver", quotatest.Cell(301, 1, 0))
+	w.Settle(quotatest.Cell(301, 1, 0), registry.Settlement{State: proto.CellCertified, Boundary: proto.Boundary{Boundary: 9650 * proto.MiB, BandsKnown: true}})
 	n.shows("/?seq_len=301", "different kinds of evidence")
 	if strings.Contains(n.shows("/?seq_len=384", "Reserve after"), "different kinds of evidence") {
 		t.Error("a cell that both drivers ran is doubted")

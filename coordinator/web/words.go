@@ -68,7 +68,7 @@ func basisText(b quota.Basis, origin proto.Origin) string {
 		quota.BasisRecording:    "A recording of this length was replayed just now.",
 		quota.BasisProgram:      "Predicted from recordings of other lengths.",
 		quota.BasisTranslated:   "The same run was tested under another kind of quota.",
-		quota.BasisNeighbour:    "This is what a larger run needs: an upper bound.",
+		quota.BasisNeighbour:    "Estimated from the swept cells around this size.",
 		quota.BasisCoefficients: "The upper bound of the fitted curves.",
 	}[b], string(b))
 }

@@ -32,8 +32,18 @@ func describeMargins() string {
 
 The boundary is the least that PyTorch's allocator needs. The cap is the boundary plus the
 margins below that apply, rounded up to 2 MiB. The reserve adds the memory outside PyTorch.
-JSON answers list their margins under these names. Each amount is measured or chosen.
+
+The kind of evidence for a boundary decides its margin for addresses and for fragmentation.
+The latter is the larger of a share of the boundary and a share of its part that grows with
+the input. A formula gives each size at least what a quota does.
+
+  KIND         ADDRESSES  BOUNDARY  GROWING  MEANING
 `
+	for _, k := range sizing.Kinds() {
+		addresses := map[bool]string{true: "yes", false: "no"}[k.Addresses]
+		text += fmt.Sprintf("  %-12s %-9s %7.3g %% %6.3g %%  %s\n", k.Name, addresses, 100*k.OfBoundary, 100*k.OfGrowing, k.Meaning)
+	}
+	text += "\nJSON answers list their margins under these names. Each amount is measured or chosen.\n"
 	for _, d := range sizing.Rules() {
 		amount, origin := "worked out for each job", "chosen"
 		if d.Fixed > 0 {

@@ -11,7 +11,7 @@ import (
 type AddCheck struct {
 	Cell  proto.Cell  `json:"cell"`
 	Check proto.Check `json:"check"`
-	// Strategy is predict for a recording that is replayed, and bisect for one run under Check.Cap.
+	// Strategy is predict for a recording that is replayed, and bisect for a run under Check.Cap.
 	Strategy proto.Strategy `json:"strategy"`
 }
 
@@ -50,8 +50,9 @@ func (v View) CountCells() (n int) {
 // FailedQuota returns the largest quota under which a run of the cell ran out of memory, or 0.
 // A run without a quota counts with the memory of its card.
 func (r *Record) FailedQuota() (largest proto.Bytes) {
+	filled := r.FilledCard()
 	for i := range r.Runs {
-		if run := &r.Runs[i]; run.Outcome.Verdict() == proto.VerdictFail {
+		if run := &r.Runs[i]; run.Outcome.Verdict() == proto.VerdictFail || run == filled {
 			largest = max(largest, cmp.Or(run.Quota, run.Card.Total))
 		}
 	}

@@ -41,7 +41,7 @@ func (s side) size(c proto.CellReport, outside proto.Bytes) Size {
 	}
 	e := sizing.Evidence{Boundary: c.Boundary.Boundary, FailBands: c.FailBands}
 	if c.State == proto.CellPredicted {
-		e = e.Allow(sizing.Addresses, "")
+		e.Kind = sizing.Predicted
 	}
 	e.Step, e.WholeProcess = s.step, s.kind != proto.QuotaAllocator
 	if outside = cmp.Or(beside(c), outside); outside > 0 {

@@ -19,7 +19,7 @@ func (r Recommendation) Total() proto.Bytes { return max(r.Card, r.Quota) }
 // OverCard reports whether the job needs more memory than its card has.
 func (r Recommendation) OverCard() bool { return r.CardTotal > 0 && r.Total() > r.CardTotal }
 
-// IsLoose reports whether the recommendation is rough: it is only an upper bound from a larger run or from a fitted
+// IsLoose reports whether the recommendation is rough: it is only an estimate from other cells or from a fitted
 // curve, or the GPU memory of the whole process is unknown.
 func (r Recommendation) IsLoose() bool {
 	return r.Basis == BasisNeighbour || r.Basis == BasisCoefficients && r.Checked == nil || r.Card == 0
@@ -127,11 +127,16 @@ const MostDriverReserve = proto.GiB
 // lengths, or by a formula), and how many real runs have checked such predictions.
 func (r Recommendation) DescribeChecks() string {
 	text := "predicted from recordings of other lengths"
-	if r.Basis == BasisCoefficients {
+	switch r.Basis {
+	case BasisCoefficients:
 		text = "an upper bound from the cap formula"
+	case BasisNeighbour:
+		text = "estimated from the swept cells"
 	}
 	switch {
-	case r.Checked == nil || r.Checked.Runs == 0:
+	case r.Checked != nil && !r.Checked.Passed() && r.Checked.Misses > 0:
+		return text + ", not checked: the last check runs needed more"
+	case !r.Checked.Passed() || r.Checked.Runs == 0:
 		return text + ", not checked"
 	case r.Checked.Runs == 1:
 		return text + ", a method checked by 1 run"

@@ -21,7 +21,7 @@ const (
 	// BasisTranslated means that one kind of memory limit was converted to another, such as a limit on PyTorch's allocator
 	// to a limit on the whole process.
 	BasisTranslated Basis = "translated"
-	// BasisNeighbour means that the memory need of a longer input or larger batch serves as an upper bound.
+	// BasisNeighbour means that the boundary is estimated from the swept cells around the size, or from a larger one.
 	BasisNeighbour Basis = "neighbour"
 	// BasisCoefficients means that the memory need comes from a formula in sequence length and batch size.
 	BasisCoefficients Basis = "coefficients"
@@ -105,7 +105,7 @@ type Grounds struct {
 	// such probability.
 	Risk *float64 `json:"risk,omitempty"`
 	// Checked counts the real runs that tested the fleet's predictions at input sizes that were not measured before. It is
-	// set only if the recommendation comes from such a prediction. With 0 runs, the prediction is untested.
+	// set only if the recommendation comes from such a prediction. Its verdict says whether they passed.
 	Checked *proto.Checked `json:"checked,omitempty"`
 	// Translation is set if a limit on PyTorch's allocator, on the process or on the GPU was converted to another kind.
 	Translation *Translation `json:"translation,omitempty"`

@@ -34,6 +34,8 @@ type Run struct {
 	Round int
 	// Rejected means that the run tested nothing, usually because the job does not accept this input size.
 	Rejected bool
+	// Misfit means that the run filled the card. That is a miss, but it says nothing about other sizes' margins.
+	Misfit bool
 	// Shortfall is the fraction by which the job's memory need exceeded the recommended limit, or 0 if the job fit.
 	Shortfall float64
 	// Used is the job's memory need as a fraction of the recommended limit, or 0 if the run did not measure it.
@@ -105,7 +107,7 @@ func countRuns(g Group) int {
 func lastMisses(runs []Run) (misses []Run) {
 	last := LastRound(runs)
 	for _, r := range runs {
-		if r.Round == last && r.Shortfall > 0 {
+		if r.Round == last && (r.Shortfall > 0 || r.Misfit) {
 			misses = append(misses, r)
 		}
 	}
@@ -138,7 +140,7 @@ func MissShare(runs []Run, more bool) (share float64) {
 		case !forgiven && !unexplained[round] && (round < last || more):
 			forgiven = true
 		default:
-			share += largest[round]
+			share += float64((1 + share) * largest[round]) // that round's caps included the share so far
 		}
 	}
 	if share == 0 {

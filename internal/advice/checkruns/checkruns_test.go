@@ -113,7 +113,7 @@ func TestMissShare(t *testing.T) {
 		"no runs left":           {[]Run{{Round: 1, Shortfall: 0.1}, {Round: 1, Shortfall: 0.02}}, false, 0.1},
 		"nothing to learn from":  {[]Run{{Round: 1, Shortfall: 0.1, Unexplained: true}, {Round: 2}}, false, 0.1},
 		"scatters widely":        {[]Run{{Round: 1, Used: 0.7}, {Round: 1, Used: 0.7}, {Round: 1, Used: 0.85}, {Round: 1, Used: 1}, {Round: 1, Used: 1, Shortfall: 0.001}}, false, 0.3},
-		"keeps missing":          {[]Run{{Round: 1, Shortfall: 0.1}, {Round: 2, Shortfall: 0.04}, {Round: 3, Shortfall: 0.01}, {Round: 4}}, false, 0.05},
+		"keeps missing":          {[]Run{{Round: 1, Shortfall: 0.1}, {Round: 2, Shortfall: 0.04}, {Round: 3, Shortfall: 0.01}, {Round: 4}}, false, 0.0504},
 	} {
 		if got := MissShare(c.runs, c.more); math.Abs(got-c.want) > 1e-9 {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)

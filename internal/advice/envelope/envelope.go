@@ -1,11 +1,11 @@
-// Package envelope makes the formulas for cap and reserve of one group of cells: upper envelopes of its
-// boundaries, with the margins of package sizing. It replays nothing itself; the caller passes a Replay.
+// Package envelope makes the formulas for cap and reserve of one group of cells: upper envelopes of the caps that its
+// sizes get as quotas. It finds no boundary and picks no margin; the caller passes the function that quotas use.
 //
-// Fragmentation makes the boundary jump between nearby sizes, so every size in the group's range is replayed if
-// the budget allows it. Otherwise a sample is replayed, and an allowance covers the other sizes. Sizes that no
-// memory model covers are estimated from the swept cells. The range is then split where that saves most memory.
+// Fragmentation makes the boundary jump between nearby sizes, so every size in the group's range is asked about if
+// the budget allows it. Otherwise each size of a sample stands for its neighbours, which is a weaker kind of
+// evidence. The range is then split where that saves most memory.
 //
-// Start reading at Fit. swept.go finds the range, survey.go the boundaries in it, and split.go the domains.
+// Start reading at Fit. range.go finds the range, survey.go the boundaries in it, and split.go the domains.
 package envelope
 
 import (
@@ -16,46 +16,36 @@ import (
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // wasteful is the excess over a boundary above which a formula's notes say how to save memory.
 const wasteful = 0.10
 
-// Cell is a length and batch size with its boundary for the allocator.
-type Cell struct {
-	SeqLen, Batch int
-	Boundary      proto.Bytes
-}
-
-// Replay returns a size's boundary by a memory model, or 0 if no model covers the size.
-// It is called from several goroutines.
-type Replay func(seqLen, batch int) proto.Bytes
+// Size is a length and a batch size.
+type Size struct{ SeqLen, Batch int }
 
 // Group is what formulas are made from.
 type Group struct {
 	// Cell is any cell of the group. It gives the workload, the chunk size and the allocator's settings.
 	Cell proto.Cell
-	// Swept are the cells of the matrix, which set the range. Checks are runs at other sizes: the
-	// formulas cover their boundaries, but the range does not grow for them.
-	Swept, Checks []Cell
-	// Failed are runs that ran out of memory. Their Boundary is the cap that they had.
-	Failed []Cell
-	// Replay is nil if there is no memory model.
-	Replay Replay
-	// Events is how many allocations and frees the model has at the largest swept size, or 0 if that is not known.
+	// Swept are the sizes of the matrix that have a boundary, and set the range. Others are the other sizes that
+	// were run. Every sample includes both.
+	Swept, Others []Size
+	// Holes are left out of the range.
+	Holes []proto.Domain
+	// Find returns a size's evidence, whose boundary is 0 if there is none, and whether a memory model covers the
+	// size. Sizes that were run are asked for one at a time, since their recordings may have to be read.
+	// The others are asked for from several goroutines.
+	Find func(seqLen, batch int) (e sizing.Evidence, replayed bool)
+	// Events is how many allocations and frees the memory model has at the largest swept size, or 0 without a model.
 	Events int
 	// Fixed is the memory that does not grow with the input, or 0 if it is not known.
 	Fixed proto.Bytes
 	// MaxPower is the highest power of the length in the job's tensors, or 0 if it is not known.
 	MaxPower int
-	// MissShare is the part of a boundary that is added because check runs kept missing.
-	MissShare float64
 	// Draft asks for quick formulas from few replays, which get a larger allowance.
 	Draft bool
-	// Outside is what a process holds beside the allocator. Without it there are no formulas for the reserve.
-	Outside *proto.Bytes
 }
 
 // Formula is a formula with its margins. Group, kind and origin are left to the caller.
@@ -64,6 +54,8 @@ type Formula struct {
 	Margins []proto.Margin
 	// Replays is how many sizes of the domain were replayed.
 	Replays int
+	// MissShare is the most that a size was raised by because check runs missed.
+	MissShare float64
 }
 
 // Fit returns the formulas for the cap, then those for the reserve. The same group always gets the same formulas.
@@ -73,24 +65,31 @@ func Fit(g Group) []Formula {
 	}
 	s := newSurvey(g)
 	parts := s.explore(s.findRange())
+	if len(parts) == 0 {
+		return nil
+	}
 	shape := s.chooseShape(parts)
 	parts = s.split(parts, shape)
 	s.spend(parts, s.budget) // so that no final part rests on a few points or lacks its corners
+	parts = slices.DeleteFunc(parts, func(p part) bool { return len(p.points) == 0 })
 
 	caps, contexts := make([]Formula, len(parts)), make([]proto.Bytes, len(parts))
 	fixed := math.Inf(1)
 	for i, p := range parts {
+		if s.kindOfUnseen(p) > sizing.Smooth && !g.Draft {
+			s.climb(&p, shape)
+		}
 		caps[i], contexts[i] = s.fitCap(p, shape)
 		fixed = min(fixed, caps[i].Terms[0].Value)
 	}
-	if shape.LeastFixed > 0 {
-		fixed = float64(shape.LeastFixed)
+	if g.Fixed > 0 {
+		fixed = float64(g.Fixed)
 	}
 	var reserves []Formula
 	for i := range caps {
 		terms := caps[i].Terms
 		caps[i].Terms = append([]proto.Term{constant(fit.FixedTerm, fixed), constant("slack", terms[0].Value-fixed)}, terms[1:]...)
-		if g.Outside != nil {
+		if slices.Max(contexts) > 0 {
 			reserve := caps[i]
 			reserve.Target = proto.TargetReserve
 			reserve.Terms = slices.Insert(slices.Clone(reserve.Terms), 1, constant("context", float64(slices.Max(contexts))))
@@ -107,28 +106,31 @@ func constant(name string, bytes float64) proto.Term {
 // fitCap returns a part's formula for the cap, with a single constant, and what the reserve adds to it.
 func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context proto.Bytes) {
 	f.Target, f.Domain = proto.TargetCap, p.domain
-	for _, pt := range p.points {
+	var largest sizing.Result
+	bounds, unseen, least := p.bounds(), s.kindOfUnseen(p), sizing.Estimated
+	for i, pt := range p.points {
 		if pt.replayed {
 			f.Replays++
 		}
-		if !pt.estimated {
+		if !pt.isEstimate() {
 			f.Points++
 		}
-	}
-	var largest sizing.Result
-	bounds, unseen := p.bounds(), s.allowForUnseen(p, shape)
-	for i, pt := range p.points {
-		e := sizing.Evidence{Boundary: pt.Boundary, Outside: s.Outside}
-		if pt.estimated {
-			e = s.allowForEstimate(e)
-		} else if f.Replays > 0 {
-			e = unseen(e).Allow(sizing.Addresses, "")
+		e := pt.evidence
+		e.Kind, e.Fixed = max(e.Kind, unseen), s.Fixed
+		if e.Kind > sizing.Measured {
+			least = min(least, e.Kind)
 		}
-		sized := sizing.Size(e.Add(sizing.FailedRun, share(s.MissShare, pt.Boundary).RoundUp(proto.DefaultStep), ""), cards.Card{})
-		bounds[i].Bytes, context = int64(sized.Cap), max(context, sized.Reserve-sized.Cap)
+		sized := sizing.Size(e, cards.Card{})
+		bounds[i].Bytes, context, f.MissShare = int64(sized.Cap), max(context, sized.Reserve-sized.Cap), max(f.MissShare, e.Missed)
 		if sized.Cap > largest.Cap {
 			largest = sized
 		}
+	}
+	if s.Fixed > 0 { // the margins of the fixed memory do not grow, so they belong to the constant
+		if f.Points == area(p.domain) && f.Replays == 0 {
+			least = sizing.Measured
+		}
+		shape.LeastFixed = int64(sizing.Size(sizing.Evidence{Boundary: s.Fixed, Fixed: s.Fixed, Kind: least}, cards.Card{}).Cap)
 	}
 	for _, m := range largest.Margins {
 		f.Margins = append(f.Margins, proto.Margin{Rule: string(m.Rule), Bytes: m.Bytes, Why: m.Why})
@@ -138,52 +140,23 @@ func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context p
 		f.Terms = append(f.Terms, proto.Term(t))
 	}
 	for _, pt := range p.points {
-		f.ResidualMaxRel = max(f.ResidualMaxRel, float64(f.Bytes(pt.SeqLen, pt.Batch))/float64(pt.Boundary)-1)
+		f.ResidualMaxRel = max(f.ResidualMaxRel, float64(f.Bytes(pt.SeqLen, pt.Batch))/float64(pt.boundary)-1)
 	}
 	f.Notes = s.describe(f, p)
 	return f, context
 }
 
-func share(part float64, of proto.Bytes) proto.Bytes {
-	return proto.Bytes(math.Ceil(part * float64(of)))
-}
-
-// allowForUnseen returns the function that adds the allowance for the sizes of a part that were not replayed.
-func (s *survey) allowForUnseen(p part, shape fit.EnvelopeOptions) func(sizing.Evidence) sizing.Evidence {
-	if p.complete() {
-		return func(e sizing.Evidence) sizing.Evidence { return e }
-	}
-	_, scatter, _ := shape.Fit(p.bounds())
-	return func(e sizing.Evidence) sizing.Evidence {
-		allowance := sizing.BetweenReplays.ShareOf(e.Boundary)
-		if p.smooth {
-			allowance = share(scatter/3, e.Boundary)
-		}
-		e, spike := e.Add(sizing.BetweenReplays, allowance, ""), sizing.ChunkSpikes.ShareOf(e.Boundary-s.Fixed)-allowance
-		switch {
-		case s.hasSpikes():
-			return e.Add(sizing.ChunkSpikes, spike, "")
-		case len(p.points) < 2*fewestNoisyPoints && !s.expectsSmooth(p.domain) && s.Cell.Workload.Name != workloads.ESMFold:
-			return e.Add(sizing.Fragmentation, spike, "few sizes were replayed, and others may lose more to fragmentation")
-		}
-		return e
-	}
-}
-
-// allowForEstimate adds the allowance for a size that no memory model covers. An estimate is at least what the
-// size's tensors need, but tells nothing about its fragmentation, which is only known for ESMFold.
-func (s *survey) allowForEstimate(e sizing.Evidence) sizing.Evidence {
-	allowance, growing := sizing.BetweenSweptCells.ShareOf(e.Boundary), e.Boundary-s.Fixed
-	e = e.Add(sizing.BetweenSweptCells, allowance, "")
+// kindOfUnseen returns what the replayed sizes of a part are worth as evidence for its other sizes.
+func (s *survey) kindOfUnseen(p part) sizing.Kind {
 	switch {
-	case s.settings.Expandable:
-		return e.Allow(sizing.Pages, "pages of expandable segments may be partly used")
-	case s.Cell.Workload.Name != workloads.ESMFold:
-		return e.Add(sizing.Fragmentation, sizing.Fragmentation.ShareOf(growing)-allowance, "")
-	case s.hasSpikes():
-		return e.Add(sizing.ChunkSpikes, sizing.ChunkSpikes.ShareOf(growing)-allowance, "")
+	case p.complete() || !slices.ContainsFunc(p.points, func(pt point) bool { return pt.replayed }):
+		return sizing.Measured // estimates have their own allowance
+	case p.smooth:
+		return sizing.Smooth
+	case s.hasSpikes() || len(p.points) < 2*fewestNoisyPoints && !s.expectsSmooth(p.domain) && !s.traits.SmoothWithoutChunks:
+		return sizing.Sparse
 	}
-	return e
+	return sizing.Approximate
 }
 
 // describe returns a formula's notes: how it was checked, and how to save memory if it wastes much.

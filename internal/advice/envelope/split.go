@@ -19,10 +19,10 @@ const (
 	fewestPoints, fewestNoisyPoints = 16, 150
 	// A cut must lower the excess by leastGain in the part that it cuts, and by a tenth of that over the whole range.
 	leastGain = 0.004
-	// ESMFold at batch size 1 is cut first while its excess is above these. With the margins, they make 4 % and 10 %.
-	proteinExcess, proteinExcessInChunks = 0.025, 0.08
+	// The most used domain is cut first while its excess is above these. With the margins, they make 4 % and 10 %.
+	mostUsedExcess, mostUsedExcessInChunks = 0.025, 0.08
 	// meanWeight is how much a formula's mean excess counts, where its largest excess counts 1.
-	meanWeight = 2
+	meanWeight = 10
 )
 
 // chooseShape returns the terms that all formulas of the group may have. If the job's tensors are not known,
@@ -87,7 +87,7 @@ func (s *survey) split(parts []part, shape fit.EnvelopeOptions) []part {
 // bestCut returns the cut of a part that saves most, or the zero cut if none saves enough.
 func (s *survey) bestCut(p part, shape fit.EnvelopeOptions) (best cut) {
 	whole, fewest := excess(p, shape), fewestNoisyPoints
-	if s.Replay == nil || s.expectsSmooth(p.domain) {
+	if s.Events == 0 || s.expectsSmooth(p.domain) {
 		fewest = fewestPoints
 	}
 	for _, low := range lowerHalves(p.domain) {
@@ -111,8 +111,8 @@ func (s *survey) bestCut(p part, shape fit.EnvelopeOptions) (best cut) {
 			best = cut{halves, gain}
 		}
 	}
-	if s.isSingleProtein(p.domain) && p.complete() {
-		if _, worst, _ := shape.Fit(p.bounds()); worst > proteinExcess && s.Cell.ChunkSize == 0 || worst > proteinExcessInChunks {
+	if s.isMostUsed(p.domain) && p.complete() {
+		if _, worst, _ := shape.Fit(p.bounds()); worst > mostUsedExcess && s.Cell.ChunkSize == 0 || worst > mostUsedExcessInChunks {
 			best.gain *= 100
 		}
 	}

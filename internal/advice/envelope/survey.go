@@ -2,46 +2,51 @@ package envelope
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 const (
 	// eventBudget is how many events a group may replay, summed over its sizes: about 15 seconds of one core.
 	eventBudget = 1 << 26
-	// Setting up a size costs as much as fewestEvents. usualEvents, about those of ESMFold, stand in for an unknown number.
-	fewestEvents, usualEvents = 1 << 13, 1 << 16
+	// budgetsForAll is how many budgets a group may take to replay every size. A job known to be smooth gains less, and gets half.
+	budgetsForAll = 4
+	// Setting up a size costs as much as fewestEvents.
+	fewestEvents = 1 << 13
 	// Under garbage collection, each eventsPerCap events add one more cap to replay.
 	eventsPerCap = 1 << 11
 	// firstSample is how many sizes of each box are replayed to see whether memory grows smoothly in it.
 	firstSample = 48
+	// climbs is how many rounds of neighbours are added to a sample.
+	climbs = 4
 	// estimatedSizes is the budget of a group without a memory model.
 	estimatedSizes = 128
 	// smoothScatter is how far the envelope may lie above a boundary where memory counts as growing smoothly.
 	smoothScatter = 0.02
 )
 
-type size struct{ seqLen, batch int }
-
-// runs is the least that a size needs according to its runs. Unless one of them passed, it may need much more.
-type runs struct {
-	need   proto.Bytes
-	passed bool
-}
-
-// point is a size with the largest boundary that runs and replays gave it, or else with an estimate.
+// point is a size with the evidence that its quota rests on.
 type point struct {
-	Cell
-	replayed, estimated bool
+	Size
+	evidence sizing.Evidence
+	// boundary is the allocator's part of the need, and cap is the quota's.
+	boundary, cap proto.Bytes
+	replayed      bool
 }
+
+func (pt point) isEstimate() bool { return !pt.replayed && pt.evidence.Kind >= sizing.Approximate }
 
 // part is a box of sizes, with the points that lie in it.
 type part struct {
@@ -57,10 +62,18 @@ func area(d proto.Domain) int { return width(d.SeqLen) * width(d.Batch) }
 
 func (p part) complete() bool { return len(p.points) == area(p.domain) }
 
+func (p part) sizes() map[Size]bool {
+	sizes := map[Size]bool{}
+	for _, pt := range p.points {
+		sizes[pt.Size] = true
+	}
+	return sizes
+}
+
 func (p part) bounds() []fit.Bound {
 	bounds := make([]fit.Bound, len(p.points))
 	for i, pt := range p.points {
-		bounds[i] = fit.Bound{SeqLen: pt.SeqLen, Batch: pt.Batch, Bytes: int64(pt.Boundary)}
+		bounds[i] = fit.Bound{SeqLen: pt.SeqLen, Batch: pt.Batch, Bytes: int64(pt.cap)}
 	}
 	return bounds
 }
@@ -69,27 +82,25 @@ func (p part) bounds() []fit.Bound {
 type survey struct {
 	Group
 	settings allocator.Settings
-	// rows are the cells that estimates rest on.
-	rows rows
-	ran  map[size]runs
+	traits   esmfold.Traits
 	// budget is how many more sizes may be replayed.
 	budget int
+	// ran has the points of the sizes that were run.
+	ran map[Size]point
 }
 
 func newSurvey(g Group) *survey {
-	s := &survey{Group: g, rows: rowsOf(g.Swept), ran: map[size]runs{}}
+	s := &survey{Group: g, traits: esmfold.TraitsOf(g.Cell.Workload.Name)}
+	ran := map[Size]point{}
+	for _, at := range slices.Concat(g.Swept, g.Others) {
+		if _, found := ran[at]; !found {
+			ran[at] = s.find(at)
+		}
+	}
+	s.ran = ran
 	s.settings, _ = allocator.SettingsFromEnv(g.Cell.AllocatorEnv()) // nothing is replayed under unknown settings
-	for _, c := range slices.Concat(slices.Concat(s.rows...), g.Checks) {
-		at := size{c.SeqLen, c.Batch}
-		s.ran[at] = runs{max(s.ran[at].need, c.Boundary), true}
-		s.Fixed = min(s.Fixed, c.Boundary)
-	}
-	for _, c := range g.Failed {
-		at := size{c.SeqLen, c.Batch}
-		s.ran[at] = runs{max(s.ran[at].need, c.Boundary+proto.DefaultStep), s.ran[at].passed}
-	}
 	switch s.budget = eventBudget / s.costOfSize(); {
-	case g.Replay == nil:
+	case g.Events == 0:
 		s.budget = estimatedSizes
 	case g.Draft:
 		s.budget = min(s.budget, firstSample)
@@ -99,7 +110,7 @@ func newSurvey(g Group) *survey {
 
 // costOfSize returns the work of finding one boundary, in events under the default settings.
 func (s *survey) costOfSize() int {
-	events := cmp.Or(s.Events, usualEvents)
+	events := s.Events
 	switch {
 	case s.settings.GCThreshold > 0: // the number of caps to replay grows with the job, to 200 for ESMFold
 		events *= min(1+events/eventsPerCap, 16)
@@ -112,7 +123,7 @@ func (s *survey) costOfSize() int {
 // expectsSmooth reports whether neighbouring sizes usually need about the same. Single sizes stand out where
 // large segments are split, which expandable segments and max_split_size_mb prevent, and under garbage collection.
 func (s *survey) expectsSmooth(d proto.Domain) bool {
-	return s.settings.GCThreshold == 0 && (s.settings.Expandable || s.settings.MaxSplit > 0 || s.isSingleProtein(d) && s.Cell.ChunkSize == 0)
+	return s.settings.GCThreshold == 0 && (s.settings.Expandable || s.settings.MaxSplit > 0 || s.traits.SmoothWithoutChunks && d.Batch[1] == 1 && s.Cell.ChunkSize == 0)
 }
 
 // hasSpikes reports whether rare sizes may need much more than any in a sample.
@@ -120,22 +131,23 @@ func (s *survey) hasSpikes() bool {
 	return s.settings.GCThreshold > 0 || s.Cell.ChunkSize > 0 && !s.settings.Expandable && s.settings.MaxSplit == 0
 }
 
-func (s *survey) isSingleProtein(d proto.Domain) bool {
-	return s.Cell.Workload.Name == workloads.ESMFold && d.Batch[1] == 1
-}
+// isMostUsed reports whether a domain is the one that most users of the workload need.
+func (s *survey) isMostUsed(d proto.Domain) bool { return s.traits.MostlyBatchOne && d.Batch[1] == 1 }
 
-// explore returns the boxes with their points. It replays all sizes if twice the budget is enough for that,
-// because a formula then needs no allowance. Otherwise it spends half of the budget, and leaves the rest for the final parts.
+// explore returns the boxes with their points. It replays all sizes if a few budgets are enough for that,
+// because a formula then needs no allowance and misses no spike. Otherwise it spends half of the budget, and leaves the rest for the final parts.
 func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 	sizes := 0
 	for _, d := range boxes {
 		p := part{domain: d}
-		s.sample(&p, firstSample)
+		if s.sample(&p, firstSample); len(p.points) == 0 {
+			continue
+		}
 		_, scatter, _ := fit.EnvelopeOptions{MaxPower: 3, MeanWeight: 1}.Fit(p.bounds())
 		cost := area(d) * s.costOfSize()
 		p.smooth = s.expectsSmooth(d) && scatter <= smoothScatter && cost > eventBudget/8
-		if s.Replay != nil && !s.Draft && !p.smooth && s.isSingleProtein(d) && s.settings.GCThreshold == 0 && cost <= 8*eventBudget {
-			budget := s.budget // most proteins are folded one at a time, so this formula has a budget of its own
+		if s.Events > 0 && !s.Draft && !p.smooth && s.isMostUsed(d) && s.settings.GCThreshold == 0 && cost <= 8*eventBudget {
+			budget := s.budget // this formula has a budget of its own
 			s.sample(&p, area(d))
 			s.budget = budget
 		}
@@ -143,7 +155,11 @@ func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 			sizes += area(d) - len(p.points)
 		}
 	}
-	if sizes > 2*s.budget {
+	budgets := budgetsForAll
+	if s.traits.SmoothWithoutChunks {
+		budgets /= 2
+	}
+	if sizes > budgets*s.budget {
 		sizes = s.budget / 2
 	}
 	s.spend(parts, sizes)
@@ -171,36 +187,57 @@ func (s *survey) spend(parts []part, replays int) {
 
 // sample adds to a part the sizes in it that were run, and n sizes more. It always adds the corners.
 func (s *survey) sample(p *part, n int) {
-	d, seen := p.domain, map[size]bool{}
-	for _, pt := range p.points {
-		seen[size{pt.SeqLen, pt.Batch}] = true
-	}
-	var sizes []size
-	add := func(at size) {
-		if !seen[at] && d.Contains(at.seqLen, at.batch) {
+	d, seen := p.domain, p.sizes()
+	var sizes []Size
+	add := func(at Size) {
+		if !seen[at] && d.Contains(at.SeqLen, at.Batch) {
 			sizes, seen[at] = append(sizes, at), true
 		}
 	}
-	for at := range s.ran {
+	for _, at := range slices.Concat(s.Swept, s.Others) {
 		add(at)
 	}
 	// Sizes that need more come in runs of lengths. The part may hold just the end of such a run.
 	edges := min(width(d.Batch), max(2, n/8))
 	n += len(seen)
 	for i := range 2 * edges {
-		add(size{d.SeqLen[i%2], d.Batch[0] + i/2*(width(d.Batch)-1)/max(1, edges-1)})
+		add(Size{d.SeqLen[i%2], d.Batch[0] + i/2*(width(d.Batch)-1)/max(1, edges-1)})
 	}
 	// Irrational steps spread the sizes evenly. Whole steps could meet only round lengths, which often need less.
 	for i := 1.0; len(seen) < min(n, area(d)); i++ {
-		add(size{pick(d.SeqLen, i*math.Phi), pick(d.Batch, i*math.Sqrt2)})
+		add(Size{pick(d.SeqLen, i*math.Phi), pick(d.Batch, i*math.Sqrt2)})
 	}
-	slices.SortFunc(sizes, func(a, b size) int { return cmp.Or(a.batch-b.batch, a.seqLen-b.seqLen) })
-	for _, pt := range s.replayAll(sizes) {
-		if at := (size{pt.SeqLen, pt.Batch}); !pt.replayed && !s.ran[at].passed {
-			pt.Boundary, pt.estimated = max(pt.Boundary, s.rows.estimate(at, s.Fixed)), true
+	s.addPoints(p, sizes)
+}
+
+// climb replays the neighbours of the points that lie closest to a sample's envelope, again and again, because a size
+// that needs much has neighbours that need more. It adds a quarter to the sample.
+func (s *survey) climb(p *part, shape fit.EnvelopeOptions) {
+	seen := p.sizes()
+	for range climbs {
+		var envelope proto.Coefficients
+		terms, _, _ := shape.Fit(p.bounds())
+		for _, t := range terms {
+			envelope.Terms = append(envelope.Terms, proto.Term(t))
 		}
-		p.points = append(p.points, pt)
+		room := func(pt point) float64 { return float64(envelope.Bytes(pt.SeqLen, pt.Batch)) / float64(pt.cap) }
+		var sizes []Size
+		for _, pt := range slices.SortedStableFunc(slices.Values(p.points), func(a, b point) int { return cmp.Compare(room(a), room(b)) }) {
+			// Sizes with as many tokens have tensors of the same sizes.
+			tokens := pt.SeqLen * pt.Batch
+			for _, at := range []Size{{pt.SeqLen - 1, pt.Batch}, {pt.SeqLen + 1, pt.Batch}, {tokens / (pt.Batch + 1), pt.Batch + 1}, {tokens / max(1, pt.Batch-1), pt.Batch - 1}} {
+				if !seen[at] && p.domain.Contains(at.SeqLen, at.Batch) && len(sizes) < len(p.points)/4/climbs {
+					sizes, seen[at] = append(sizes, at), true
+				}
+			}
+		}
+		s.addPoints(p, sizes)
 	}
+}
+
+func (s *survey) addPoints(p *part, sizes []Size) {
+	slices.SortFunc(sizes, func(a, b Size) int { return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen) })
+	p.points = append(p.points, slices.DeleteFunc(s.findAll(sizes), func(pt point) bool { return pt.boundary <= 0 })...)
 }
 
 // pick returns the value of a range that the fractional part of x stands for.
@@ -209,27 +246,42 @@ func pick(r proto.Range, x float64) int {
 	return r[0] + int(fraction*float64(width(r)))
 }
 
-// replayAll returns the points of the sizes, in their order.
-func (s *survey) replayAll(sizes []size) []point {
+// findAll returns the points of the sizes, in their order. A panic in a worker is raised again in the caller, who may recover.
+func (s *survey) findAll(sizes []Size) []point {
 	points := make([]point, len(sizes))
 	var workers sync.WaitGroup
 	var next atomic.Int64
+	var panicked atomic.Pointer[string]
 	for range min(len(sizes), runtime.GOMAXPROCS(0)) {
 		workers.Go(func() {
-			for i := int(next.Add(1)) - 1; i < len(sizes); i = int(next.Add(1)) - 1 {
-				points[i] = s.replay(sizes[i])
+			defer func() {
+				if value := recover(); value != nil {
+					panicked.CompareAndSwap(nil, new(fmt.Sprintf("%v\n%s", value, debug.Stack())))
+				}
+			}()
+			for i := int(next.Add(1)) - 1; i < len(sizes) && panicked.Load() == nil; i = int(next.Add(1)) - 1 {
+				points[i] = s.find(sizes[i])
 			}
 		})
 	}
-	workers.Wait()
+	if workers.Wait(); panicked.Load() != nil {
+		panic(*panicked.Load())
+	}
 	s.budget -= len(sizes)
 	return points
 }
 
-func (s *survey) replay(at size) point {
-	var boundary proto.Bytes
-	if s.Replay != nil {
-		boundary = s.Replay(at.seqLen, at.batch)
+func (s *survey) find(at Size) point {
+	if pt, found := s.ran[at]; found {
+		return pt
 	}
-	return point{Cell: Cell{at.seqLen, at.batch, max(boundary, s.ran[at].need)}, replayed: boundary > 0}
+	pt := point{Size: at}
+	if pt.evidence, pt.replayed = s.Find(at.SeqLen, at.Batch); pt.evidence.Boundary > 0 {
+		sized := sizing.Size(pt.evidence, cards.Card{})
+		pt.boundary, pt.cap = pt.evidence.AllocatorNeed(), sized.Cap
+	}
+	if pt.cap == 0 { // the allocator's part of a whole process is not known
+		return point{}
+	}
+	return pt
 }

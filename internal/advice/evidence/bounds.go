@@ -10,48 +10,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
-
-// findUpperBound is the last resort for sizing a job. It takes the lower of two upper bounds: the memory need of a
-// larger input, and a fitted curve. The notes say why the exact methods failed. The error is a *answer.Refusal.
-func findUpperBound(in *query, notes []string) (finding, error) {
-	f, err := findFittedBound(in, notes)
-	switch neighbour := in.neighbour(); {
-	case neighbour != nil && (err != nil || f.Extrapolated || f.Survive >= boundaryOf(neighbour)):
-		f = useNeighbour(in, neighbour)
-	case err != nil && in.scope.model != nil:
-		return f, refuseBuiltIn(in)
-	case err != nil:
-		return f, err
-	}
-	f.UpperBound, f.notes = true, slices.Concat(notes, f.notes)
-	return f, nil
-}
-
-// neighbour looks among the finished measurements with the job's settings and a larger length or batch size (and
-// neither smaller). It returns the measurement that needs the least memory, or nil.
-func (in *query) neighbour() *registry.Record {
-	var best *registry.Record
-	most := proto.Bytes(mostBytes)
-	for r := range in.scope.boundaries.in(selection{Domain: proto.Domain{SeqLen: from(in.q.SeqLen), Batch: from(in.q.Batch)}, atMost: &most}) {
-		if r.Cell.SeqLen != in.q.SeqLen || r.Cell.Batch != in.q.Batch {
-			best, most = r, boundaryOf(r)-1
-		}
-	}
-	return best
-}
-
-// useNeighbour takes the memory need of a larger input as an upper bound for the job.
-func useNeighbour(in *query, r *registry.Record) finding {
-	f := citeRecord(in, r, answer.BasisNeighbour, r.Settled.Boundary)
-	f.NoRetry, f.CellID, f.CellState, f.FailBands = nil, "", "", []proto.Band{}
-	if !isTested(r) {
-		f.allowances = allowForAddresses(r.Prediction != nil && r.Prediction.Program != "", r.Settled.Boundary.LayoutSensitive)
-	}
-	return f.withNote("an upper bound: this is what a larger run needs (length %d at batch %d)", r.Cell.SeqLen, r.Cell.Batch)
-}
 
 // useFittedBound takes the upper bound of a fitted curve as the job's memory need.
 func useFittedBound(in *query, c *formula, b fit.Quota, extrapolated bool) finding {
@@ -61,9 +22,10 @@ func useFittedBound(in *query, c *formula, b fit.Quota, extrapolated bool) findi
 		Detail: fmt.Sprintf("%s peak fitted to %d recordings, lengths %d to %d, batches %d to %d; worst residual %.2f %%", c.Target, c.Points,
 			c.Domain.SeqLen[0], c.Domain.SeqLen[1], c.Domain.Batch[0], c.Domain.Batch[1], 100*c.ResidualMaxRel)}}
 	if extrapolated {
+		f.allowances.Kind = sizing.Estimated
 		return f.withNote("EXTRAPOLATED: %s; the formula may be wrong there, and the risk of running out of memory is not known", in.outsideOf(c.Domain))
 	}
-	f.Risk = &b.Risk
+	f.UpperBound, f.Risk, f.allowances.Kind = true, &b.Risk, sizing.Bound
 	if room := f.Survive - f.Predicted; room > f.Predicted/10 {
 		f = f.withNote("the upper bound is %s above the best estimate, because few runs are near this size; measure this length and batch to narrow it", room.RoundDown(proto.MiB))
 	}
@@ -80,6 +42,9 @@ func findFittedBound(in *query, notes []string) (finding, error) {
 	if c == nil && len(in.scope.formulas) > 0 && in.q.LimitsProcess() && in.q.Origin == proto.OriginImported {
 		return finding{}, answer.Refusef(answer.NotCovered, "the imported runs show only PyTorch's memory, not that of the whole process: import process peaks too, or ask for an allocator quota and leave room for the CUDA context")
 	}
+	if c == nil && len(in.rankFormulas(string(fit.Process))) > 0 && in.q.Origin == proto.OriginImported {
+		return finding{}, answer.Refusef(answer.NotCovered, "the imported runs show only the memory of the whole process, not PyTorch's: ask with quota_kind process, or import reserved peaks too")
+	}
 	if c == nil {
 		return finding{}, refuseUncovered(in, notes, "")
 	}
@@ -94,10 +59,14 @@ func findFittedBound(in *query, notes []string) (finding, error) {
 		return finding{}, refuseUncovered(in, notes, in.outsideOf(c.Domain))
 	case err != nil && !outside:
 		return finding{}, answer.Refusef(answer.BadQuestion, "the fitted formula cannot be used: %v", err)
+	case q.Bytes >= mostBytes && in.scope.model != nil:
+		return finding{}, refuseBuiltIn(in)
 	case q.Bytes >= mostBytes:
 		return finding{}, answer.Refusef(answer.OutsideDomain, "at length %d and batch %d the estimate is more than any card has (over %s)", in.q.SeqLen, in.q.Batch, proto.Bytes(mostBytes))
 	}
-	return useFittedBound(in, c, q, outside), nil
+	f := useFittedBound(in, c, q, outside)
+	f.notes = slices.Concat(notes, f.notes)
+	return f, nil
 }
 
 // findPeakFormula returns the best fitted curve of peak memory: that of the whole process if the limit is on the
@@ -118,12 +87,15 @@ func (in *query) outsideOf(domain proto.Domain) string {
 // refuseUncovered returns the error for an input size whose memory cannot be predicted. The error says why the fitted
 // curve does not apply, and which sizes were measured.
 func refuseUncovered(in *query, notes []string, why string) error {
+	if in.scope.model != nil {
+		return refuseBuiltIn(in)
+	}
 	code, cure := answer.OutsideDomain, "add it to the matrix, or ask to extrapolate"
 	if why == "" {
 		code, why, cure = answer.NotCovered, "this length and batch have not been measured, and there are too few other runs for an estimate", in.scope.suggestSweep(in.q.Origin)+in.elsewhere(in.q)
 	}
 	var cells []string
-	for r := range in.scope.boundaries.in(selection{Domain: proto.Domain{SeqLen: from(0), Batch: from(0)}, backward: true}) {
+	for r := range in.scope.boundaries.in(selection{Domain: everywhere().Domain, backward: true}) {
 		if cells = slices.Insert(cells, 0, fmt.Sprintf("L%d B%d", r.Cell.SeqLen, r.Cell.Batch)); len(cells) == 3 {
 			break
 		}
@@ -134,7 +106,7 @@ func refuseUncovered(in *query, notes []string, why string) error {
 			why += fmt.Sprintf(" and %d more", n)
 		}
 	}
-	if p := in.View.Programs[registry.FamilyOf(in.q.Origin, in.scope.cell(in.q))]; p.Usable() {
+	if p := in.findProgram(in.q.Batch); p.Usable() {
 		var spans []string
 		for _, piece := range p.Domains {
 			spans = append(spans, fmt.Sprintf("lengths %d to %d, batches %d to %d", piece.SeqLen[0], piece.SeqLen[1], piece.Batch[0], piece.Batch[1]))

@@ -105,8 +105,7 @@ func (*BuiltIn) replayModel(in *query) finding {
 			ceiling.RoundDown(proto.DefaultStep))
 	}
 	if doubt := m.Doubt(q.SeqLen, q.Batch, q.ChunkSize); doubt != "" && f.found() {
-		f.UpperBound, f.allowances.Boundary = true, f.Survive
-		f.allowances = f.allowances.Allow(sizing.DoubtfulModel, doubt)
+		f.UpperBound, f.allowances.Kind = true, sizing.Approximate
 		f = f.withNote("an upper bound: %s", doubt)
 	}
 	return f

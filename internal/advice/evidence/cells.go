@@ -108,6 +108,8 @@ func from(n int) proto.Range { return proto.Range{n, math.MaxInt} }
 
 func only(n int) proto.Range { return proto.Range{n, n} }
 
+func everywhere() selection { return selection{Domain: proto.Domain{SeqLen: from(0), Batch: from(0)}} }
+
 func atSize(seqLen, batch int) selection {
 	return selection{Domain: proto.Domain{SeqLen: only(seqLen), Batch: only(batch)}}
 }

@@ -1,8 +1,6 @@
 package evidence
 
 import (
-	"cmp"
-
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -33,7 +31,7 @@ func raiseAboveFailures(in *query, f finding) finding {
 		case quota == 0 || !in.sameSettings(r):
 		case r.Cell.QuotaKind == in.q.Kind || convert && !ofAllocator && in.q.LimitsProcess():
 			failed = max(failed, quota)
-		case convert && ofAllocator && f.isFormula():
+		case convert && ofAllocator && f.allowances.Kind == sizing.Bound && f.Checked != nil:
 			// The formula's limit includes a margin for memory outside PyTorch, so add it here too.
 			failed = max(failed, (quota + in.outside.most + sizing.OutsidePyTorch.Fixed()).RoundUp(f.Step))
 		case convert && ofAllocator:
@@ -46,32 +44,17 @@ func raiseAboveFailures(in *query, f finding) finding {
 		return f
 	}
 	f.Survive = (failed + 1).RoundUp(f.Step)
+	for _, r := range in.here { // the failure says only what is too little, but a recording's peak is enough
+		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && in.sameSettings(r) && f.Basis != answer.BasisBoundary && !in.q.LimitsProcess() {
+			f.Survive = max(f.Survive, run.Meters.PeakReserved.RoundUp(f.Step))
+		}
+	}
 	if f.NoRetry != nil && *f.NoRetry < f.Survive {
 		f.NoRetry = nil
 	}
 	if f.Basis != answer.BasisBoundary {
 		f.allowances.Boundary = f.Survive
-		f.allowances, f.BandsKnown = f.allowances.Allow(sizing.FailedRun, ""), false
+		f.allowances, f.BandsKnown = f.allowances.Allow(sizing.FailedRun, "a real run ran out of memory under a lower cap"), false
 	}
 	return f.withNote("a run of this size ran out of memory under %s, so the answer was raised above that", failed)
-}
-
-// refuseMisfit returns an error if the job ran out of memory on the whole card at this size. It returns nil if the
-// finding is a replay that agrees, since that tells how much more the job needs.
-func refuseMisfit(in *query, f finding) error {
-	for r := range in.scope.failures.in(atSize(in.q.SeqLen, in.q.Batch)) {
-		run := r.FilledCard()
-		if run == nil || !in.sameSettings(r) || !isTorch(run.Stack.Torch, in.q.Torch) || f.Basis == answer.BasisBoundary {
-			continue
-		}
-		card, need := cmp.Or(in.scope.cardTotal(), run.Card.Total), f.Survive
-		if !in.q.LimitsProcess() {
-			need += in.outside.most
-		}
-		if f.UpperBound || need <= card {
-			return answer.Refusef(answer.NothingFits, "length %d at batch %d does not fit the %s (%s): it ran out of memory there without a cap; "+
-				"use a smaller input, or sweep it on a larger card", in.q.SeqLen, in.q.Batch, r.Cell.GPU, card)
-		}
-	}
-	return nil
 }

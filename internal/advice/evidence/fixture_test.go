@@ -122,6 +122,18 @@ func settled(state proto.CellState, need int) recordEdit {
 
 func certified(need int) recordEdit { return settled(proto.CellCertified, need) }
 
+// checked makes the record a check run of some round, which tested a cap.
+func checked(round, limit int) recordEdit {
+	return func(r *registry.Record) { r.Check = &proto.Check{Sweep: "s", Round: round, Cap: bytesOf(limit)} }
+}
+
+// filledCard makes the cell fail, after a run without a cap that ran out of memory.
+func filledCard(r *registry.Record) {
+	ran(proto.TaskRecord, 0, proto.OutcomeOOMDevice)(r)
+	r.Runs[0].Card.Total = 24500 * mib
+	settled(proto.CellFailed, 0)(r)
+}
+
 func noRetryFrom(limit int) recordEdit {
 	return func(r *registry.Record) { r.Settled.Boundary.NoRetry = bytesOf(limit) }
 }

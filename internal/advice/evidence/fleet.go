@@ -1,7 +1,6 @@
 package evidence
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -49,73 +48,13 @@ func (f *Fleet) findDriverScope(q answer.Question) (scope, error) {
 	return s.forJob(f, q)
 }
 
-// findProgram returns the stored memory model for the job at a batch size, or nil. After a torch upgrade it prefers the
-// new version's model, if that covers the input size and the user named no other version.
-func (f *Fleet) findProgram(in *query, batch int) *registry.Program {
-	if f.Library.Family == nil {
-		return nil
-	}
-	cell := in.scope.cell(in.q)
-	cell.Batch = batch
-	if run := in.scope.facts.torch; run != nil && isTorch(run.Stack.Torch, in.q.Torch) {
-		upgraded := cell
-		upgraded.Torch, upgraded.CUDA = run.Stack.Torch, run.Stack.CUDA
-		if p := f.View.Programs[registry.FamilyOf(in.q.Origin, upgraded)]; p.Covers(cell) {
-			return p
-		}
-	}
-	return f.View.Programs[registry.FamilyOf(in.q.Origin, cell)]
-}
-
-func (f *Fleet) replayModel(in *query) finding { return findFirst(in, f.replayOwnModel, replayESMFold) }
-
-// replayOwnModel predicts the job's memory from the memory model built from the fleet's runs, if that model is trusted.
-func (f *Fleet) replayOwnModel(in *query) finding {
-	cell, p := in.scope.cell(in.q), f.findProgram(in, in.q.Batch)
-	switch {
-	case p != nil && p.Stale != "":
-		return finding{}.withNote("the memory model is stale (%s) and was not used", p.Stale)
-	case !p.Covers(cell):
-		return finding{}
-	case !in.canReplay():
-		return explainNoReplay(in)
-	}
-	var predicted proto.Prediction
-	m := f.openModel(p, in.q.Batch)
-	trusted, err := in.trusts(m, p.Index)
-	if trusted {
-		predicted, err = in.replayer().Predict(m, in.replayQuestion())
-	} else if err == nil {
-		return finding{}.withNote("the fleet's memory model does not predict its measured boundaries, and was not used")
-	}
-	if errors.Is(err, allocator.ErrOutOfDomain) {
-		return finding{}
-	} else if err != nil {
-		return finding{}.withNote("the memory model could not be read: %v", err)
-	}
-	found := useReplay(in, predicted, answer.Evidence{What: string(answer.BasisProgram), Program: p.Digest, Index: p.Index, AgeSeconds: in.age(p.Set),
-		Detail: fmt.Sprintf("built from %s, replayed with these settings", countRecordings(p))})
-	found.Checked = in.formula.checks()
-	for _, piece := range p.Domains {
-		if piece.Holds(cell) {
-			found.Domain = &proto.Domain{SeqLen: piece.SeqLen, Batch: piece.Batch}
-		}
-	}
-	return found
-}
-
-// countRecordings says how many recordings a memory model was built from, like "5 recordings". Old models lack the number.
-func countRecordings(p *registry.Program) string {
-	return strings.TrimPrefix(fmt.Sprintf("%d recordings", len(p.Inputs)), "0 ")
-}
-
 func (f *Fleet) findLoopModel(in *query, batch int) (*allocator.Family, answer.Evidence, error) {
-	p := f.findProgram(in, batch)
+	p := in.findProgram(batch)
 	if !p.Usable() {
 		return nil, answer.Evidence{}, answer.Refusef(answer.NotCovered, "predicting a job with several inputs needs a memory model, and %s has none at batch %d: sweep four or more lengths, or record the whole job with fleetctl measure", in.q.Workload, batch)
 	}
 	var family *allocator.Family
-	trusted, err := in.trusts(f.openModel(p, batch), p.Index)
+	trusted, err := in.trusts(in.openProgram(p, batch))
 	if trusted {
 		family, err = f.Library.Family(p.Digest)
 	} else if err == nil {
@@ -129,11 +68,7 @@ func (f *Fleet) findLoopModel(in *query, batch int) (*allocator.Family, answer.E
 
 func (f *Fleet) listSpans(l *Line, _ proto.Bytes) (spans [][2]int) {
 	add := func(d proto.Domain) {
-		along, across, fixed := d.SeqLen, d.Batch, l.q.Batch
-		if l.Axis == Batch {
-			along, across, fixed = d.Batch, d.SeqLen, l.q.SeqLen
-		}
-		if fixed >= across[0] && fixed <= across[1] && along[0] <= along[1] {
+		if along, crosses := l.cross(d); crosses {
 			spans = append(spans, [2]int{max(1, along[0]), min(along[1], math.MaxInt32)})
 		}
 	}
@@ -141,7 +76,7 @@ func (f *Fleet) listSpans(l *Line, _ proto.Bytes) (spans [][2]int) {
 		add(c.Domain)
 	}
 	for _, size := range []int{1, 2} { // single inputs and batches have separate memory models
-		if p := f.View.Programs[registry.FamilyOf(l.q.Origin, l.scope.cell(l.question(size)))]; p.Usable() {
+		if p := l.scope.newQuery(l.q, Options{}).findProgram(l.question(size).Batch); p.Usable() {
 			for _, piece := range p.Domains {
 				add(proto.Domain{SeqLen: piece.SeqLen, Batch: piece.Batch})
 			}

@@ -29,14 +29,14 @@ func formulasOf(set *registry.CoefficientSet) (formulas []*formula) {
 	return formulas
 }
 
-// findFormula returns the memory limit formula whose range includes the job's input size. Failing that, it returns the
-// job's formula for another range, which still holds the results of check runs, or nil if there is none.
+// findFormula returns the job's cap formula for its size, or nil.
 func (in *query) findFormula() *formula {
-	caps := in.rankFormulas(proto.TargetCap)
-	if len(caps) == 0 {
-		return nil
+	for _, c := range in.rankFormulas(proto.TargetCap) {
+		if c.Domain.Contains(in.q.SeqLen, in.q.Batch) {
+			return c
+		}
 	}
-	return caps[max(0, slices.IndexFunc(caps, func(c *formula) bool { return c.covers(in.q) }))]
+	return nil
 }
 
 // rankFormulas returns the job's formulas for a target by preference: those for the job's torch version first, then
@@ -61,64 +61,38 @@ func (in *query) usesTorch(version string) bool {
 	return isTorch(version, cmp.Or(in.q.Torch, in.scope.torch()))
 }
 
-// covers reports whether the formula is valid for the job's length and batch size. A nil formula is valid for none.
-func (c *formula) covers(q answer.Question) bool {
-	return c != nil && c.Domain.Contains(q.SeqLen, q.Batch)
-}
-
-func (c *formula) capAt(q answer.Question) proto.Bytes {
-	return c.Bytes(q.SeqLen, q.Batch).RoundUp(proto.DefaultStep)
-}
-
-// checks returns the counts of real runs that tested the formula at new input sizes. They are 0 if it is untested.
-func (c *formula) checks() *proto.Checked {
-	if c == nil || c.limit().Checked == nil {
-		return &proto.Checked{}
-	}
-	return new(*c.limit().Checked)
-}
-
-// useFormula takes the job's memory need from the fleet's memory limit formula, which already includes safety margins.
-func useFormula(in *query) finding {
-	c := in.formula
-	if !c.covers(in.q) || in.q.LimitsProcess() && in.outside.recordings == 0 {
+// useStoredFormula takes the job's cap from a formula whose cells and models are not at hand, as after an import.
+func useStoredFormula(in *query) finding {
+	c := in.findFormula()
+	if c == nil || in.q.LimitsProcess() && in.outside.recordings == 0 {
 		return finding{}
 	}
-	f := newFinding(answer.BasisCoefficients, proto.Boundary{Boundary: c.capAt(in.q), BandsKnown: true})
-	f.UpperBound, f.Torch, f.Domain, f.Checked = true, c.Group.Torch, new(c.Domain), c.checks()
-	f.Evidence = []answer.Evidence{{What: "coefficients", Bytes: f.Survive, Index: c.set.Index, AgeSeconds: in.age(c.set.Fitted),
+	f := newFinding(answer.BasisCoefficients, proto.Boundary{Boundary: c.Bytes(in.q.SeqLen, in.q.Batch), BandsKnown: true})
+	f.UpperBound, f.Torch, f.Domain, f.Checked = true, c.Group.Torch, new(c.Domain), new(*cmp.Or(c.limit().Checked, &proto.Checked{}))
+	f.allowances.Kind = sizing.Bound
+	f.Evidence = []answer.Evidence{{What: "coefficients", Bytes: f.Survive.RoundUp(f.Step), Index: c.set.Index, AgeSeconds: in.age(c.set.Fitted),
 		Detail: fmt.Sprintf("revision %d of the cap formula, which includes its margins", c.set.Revision)}}
 	if in.q.LimitsProcess() {
 		f.Survive += in.outside.most + sizing.OutsidePyTorch.Fixed()
 		f.Evidence = append(f.Evidence, citeOverhead(in))
 	}
-	if share := c.limit().MissShare; share > 0 {
-		f = f.withNote("the formula includes a margin of %.3g %%, because check runs of this job kept needing more than was predicted", 100*share)
-	}
 	return f
 }
 
-// limitToFormula reduces the safety margins of a predicted memory limit until it is no higher than the fleet's
-// published formula gives, so that the two agree. If reducing the margins is not enough, it keeps them and warns.
-func limitToFormula(in *query, f finding, size sizing.Result) (finding, sizing.Result) {
-	if !in.formula.covers(in.q) || !in.usesTorch(in.formula.Group.Torch) || f.Basis == answer.BasisBoundary || f.isFormula() || in.q.Margin != nil {
-		return f, size
+// compareWithFormula adds the counts of check runs to a fleet's prediction or estimate, and a warning if the
+// published formula is lower than its boundary.
+func compareWithFormula(in *query, f finding) finding {
+	if in.scope.model != nil || f.Basis != answer.BasisProgram && f.Basis != answer.BasisNeighbour {
+		return f
 	}
-	// The formula holds for the measured GPU and script, so the margins for another GPU or script are added to it.
-	limit := in.formula.capAt(in.q) + size.Margins.Total(sizing.OtherGPU, sizing.Workspaces, sizing.OtherInputs)
-	lowered, ok := size.Lower(size.Cap-limit, sizing.Script, sizing.Addresses, sizing.FailedRun)
-	if !ok {
-		return f.withNote("the cap formula gives only %s for this size, which may be too low: use this answer, and sweep this size to correct the formula", limit), size
+	f.Checked = countChecks(in.scope.learned.checks(), everywhere().Domain)
+	c := in.findFormula()
+	if c == nil || !in.usesTorch(c.Group.Torch) {
+		return f
 	}
-	return f, lowered
-}
-
-// allowForMisses adds a safety margin if real runs of the job kept needing more memory than predicted. It adds none for
-// an input size that was itself run, or for a limit from the formula, which includes that margin.
-func allowForMisses(in *query, f finding, e sizing.Evidence) sizing.Evidence {
-	wasRun := slices.ContainsFunc(in.here, func(r *registry.Record) bool { return r.Recording() != nil || isTested(r) })
-	if in.formula == nil || f.isFormula() || wasRun && f.stream == nil {
-		return e
+	f.Domain, f.Checked.Replays = cmp.Or(f.Domain, new(c.Domain)), cmp.Or(c.limit().Checked, &proto.Checked{}).Replays
+	if limit := c.Bytes(in.q.SeqLen, in.q.Batch); limit < f.Survive && !in.q.LimitsProcess() {
+		return f.withNote("the cap formula gives only %s for this size, which may be too low: use this answer, and sweep this size to correct the formula", limit.RoundUp(f.Step))
 	}
-	return e.Add(sizing.FailedRun, proto.Bytes(in.formula.limit().MissShare*float64(f.Survive)).RoundUp(f.Step), "check runs of this job kept needing more than was predicted")
+	return f
 }

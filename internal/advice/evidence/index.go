@@ -62,11 +62,16 @@ type known struct {
 	cells      *cells
 	boundaries map[settingsKey]*cells
 	waiting    int
-	failures   *cells                 // the records in which a run ran out of memory
+	failures   *cells                 // the records in which a run exceeded its quota
+	unusual    *cells                 // the finished check runs, and the cells that do not fit the card
+	stacks     map[stack]int          // counts the finished measurements
 	inWork     int                    // counts the unfinished records
 	sweeps     map[proto.MatrixID]int // counts the records by the sweep (batch of measurements) that asked for them
 	sets       map[registry.GroupKey][]*formula
 }
+
+// stack is the torch and CUDA of some cells, and their allocator settings.
+type stack struct{ torch, cuda, env string }
 
 // settled reports whether the entry has a finished measurement or a formula. Error messages list only such entries.
 func (k *known) settled() bool { return len(k.sets) > 0 || len(k.boundaries) > 0 }
@@ -108,17 +113,21 @@ func (x *Index) followLocked(view registry.View) {
 	x.coefficients = view.Coefficients
 }
 
+func keysOf(origin proto.Origin, g proto.Group) (workloadKey, variantKey) {
+	return workloadKey{origin, g.Workload.Name}, variantKey{g.GPU, g.Driver, keyOf(g.Workload.Params), keyOf(proto.Cell{Env: g.Env}.ProgramEnv()), g.ChunkSize}
+}
+
 // changeLocked applies a change to the index entry for a workload, GPU and driver. It creates the entry if needed, and
 // deletes the entry once it is empty.
 func (x *Index) changeLocked(origin proto.Origin, g proto.Group, change func(*known)) {
-	g.Env, g.CUDA, g.Torch = proto.Cell{Env: g.Env}.ProgramEnv(), "", ""
-	workload, variant := workloadKey{origin, g.Workload.Name}, variantKey{g.GPU, g.Driver, keyOf(g.Workload.Params), keyOf(g.Env), g.ChunkSize}
+	workload, variant := keysOf(origin, g)
 	if x.subjects[workload] == nil {
 		x.subjects[workload] = map[variantKey]*known{}
 	}
 	k := x.subjects[workload][variant]
 	if k == nil {
-		k = &known{group: g, sweeps: map[proto.MatrixID]int{}, boundaries: map[settingsKey]*cells{}, sets: map[registry.GroupKey][]*formula{}}
+		g.Env, g.CUDA, g.Torch = proto.Cell{Env: g.Env}.ProgramEnv(), "", ""
+		k = &known{group: g, stacks: map[stack]int{}, sweeps: map[proto.MatrixID]int{}, boundaries: map[settingsKey]*cells{}, sets: map[registry.GroupKey][]*formula{}}
 		x.subjects[workload][variant] = k
 	}
 	if change(k); !k.answers() && k.waiting == 0 {
@@ -135,8 +144,11 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, *registry.Rec
 	if r.Settled == nil {
 		k.inWork += by
 	}
-	if highestFailureOf(r, "") > 0 || r.FilledCard() != nil {
+	if highestFailureOf(r, "") > 0 {
 		k.failures = move(k.failures, r)
+	}
+	if r.Check != nil && r.Settled != nil || r.FilledCard() != nil {
+		k.unusual = move(k.unusual, r)
 	}
 	settled := boundaryOf(r) > 0
 	if !settled && r.Recording() == nil && (r.Prediction == nil || r.Prediction.Refused != "") {
@@ -152,6 +164,11 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, *registry.Rec
 		key := settingsKey{keyOf(r.Cell.Env), r.Cell.QuotaKind}
 		if k.boundaries[key] = move(k.boundaries[key], r); k.boundaries[key] == nil {
 			delete(k.boundaries, key)
+		}
+		g := r.Group()
+		at := stack{g.Torch, g.CUDA, key.env}
+		if k.stacks[at] += by; k.stacks[at] == 0 {
+			delete(k.stacks, at)
 		}
 	}
 }
@@ -176,8 +193,14 @@ func (x *Index) listLocked(origin proto.Origin, workload string) []*known {
 func (k *known) scope(q answer.Question) scope {
 	s := scope{subject: q.Subject, facts: k.cells.seal().summary()}
 	s.results = results{inWork: k.inWork > 0, cells: k.cells, boundaries: k.boundaries[settingsKey{keyOf(q.Env), q.Kind}].seal()}
-	defaults := settingsKey{keyOf(k.group.Env), proto.QuotaAllocator}
-	s.failures, s.reference = k.failures.seal(), cmp.Or(k.boundaries[settingsKey{keyOf(q.Env), proto.QuotaAllocator}], k.boundaries[defaults]).seal()
+	env := keyOf(q.Env)
+	for _, kind := range append([]proto.QuotaKind{q.Kind}, proto.QuotaKinds()...) {
+		s.measured = cmp.Or(s.measured, k.boundaries[settingsKey{env, kind}].seal())
+	}
+	s.reference = cmp.Or(k.boundaries[settingsKey{env, proto.QuotaAllocator}], k.boundaries[settingsKey{keyOf(k.group.Env), proto.QuotaAllocator}], s.measured).seal()
+	s.failures, s.unusual = k.failures.seal(), k.unusual.seal()
+	s.stacks = slices.SortedFunc(maps.Keys(k.stacks), func(a, b stack) int { return cmp.Or(cmp.Compare(b.torch, a.torch), cmp.Compare(b.cuda, a.cuda)) })
+	s.hasOwnTorch = slices.ContainsFunc(s.stacks, func(at stack) bool { return at.env == env && isTorch(at.torch, cmp.Or(q.Torch, s.torch())) })
 	if run := s.facts.weights; run != nil {
 		s.weights = *run.Meters.Weights
 	}

@@ -37,6 +37,8 @@ type Line struct {
 	// spans lists the ranges of lengths or batch sizes that a memory model or formula covers. Outside these ranges, only
 	// the measured sizes are known.
 	spans [][2]int
+	// end is the largest size to search. Every size below a result must fit, so the search ends where a hole begins.
+	end int
 }
 
 // NewLine prepares a search over a job's length or batch size under a memory limit. Every error is a *answer.Refusal.
@@ -45,8 +47,22 @@ func NewLine(source Source, q answer.Question, axis Axis, quota proto.Bytes) (_ 
 	if l.q, l.scope, err = resolve(source, l.question(1)); err != nil {
 		return nil, err
 	}
-	l.spans = source.listSpans(l, quota)
+	l.spans, l.end = source.listSpans(l, quota), NoSize
+	for _, h := range l.scope.learned.holes() {
+		if along, crosses := l.cross(h.around); crosses && !h.foreseen() {
+			l.end = min(l.end, along[0]-1)
+		}
+	}
 	return l, nil
+}
+
+// cross returns the sizes of a domain that lie on the line, and whether there are any.
+func (l *Line) cross(d proto.Domain) (proto.Range, bool) {
+	along, across, fixed := d.SeqLen, d.Batch, l.q.Batch
+	if l.Axis == Batch {
+		along, across, fixed = d.Batch, d.SeqLen, l.q.SeqLen
+	}
+	return along, fixed >= across[0] && fixed <= across[1] && along[0] <= along[1]
 }
 
 func (l *Line) question(size int) answer.Question {
@@ -66,7 +82,9 @@ func (l *Line) Recommend(size int, o Options) (answer.Recommendation, error) {
 
 // Refuse returns the error for a search in which memory cannot be predicted for any length or batch size.
 func (l *Line) Refuse() error {
-	if first := l.Next(1); first == NoSize {
+	if first := l.Next(1); first == NoSize && l.end != NoSize {
+		return answer.Refusef(answer.NothingFits, "no %s is known to fit the card: a run ran out of memory without a cap, and no smaller size has run", l.Axis)
+	} else if first == NoSize {
 		return answer.Refusef(answer.NotCovered, "these settings have not been measured yet, at any %s; %s%s", l.Axis, l.scope.suggestSweep(l.q.Origin), l.scope.source.data().elsewhere(l.q))
 	} else if _, err := l.Recommend(first, Options{}); err != nil {
 		return err
@@ -101,6 +119,7 @@ func (l *Line) FitsCap(size int, limit proto.Bytes) bool {
 // sizesOf iterates over the records that match the filter and the job's fixed dimension, within a range of the
 // dimension that varies. It yields each record with its length or batch size.
 func (l *Line) sizesOf(records *cells, sizes proto.Range, s selection) iter.Seq2[int, *registry.Record] {
+	sizes[1] = min(sizes[1], l.end)
 	if s.Domain = (proto.Domain{SeqLen: sizes, Batch: only(l.q.Batch)}); l.Axis == Batch {
 		s.Domain = proto.Domain{SeqLen: only(l.q.SeqLen), Batch: sizes}
 	}
@@ -117,7 +136,7 @@ func (l *Line) sizesOf(records *cells, sizes proto.Range, s selection) iter.Seq2
 // Next returns the smallest length or batch size, n or larger, for which a prediction or measurement exists.
 func (l *Line) Next(n int) int {
 	first := NoSize
-	if i := slices.IndexFunc(l.spans, func(s [2]int) bool { return s[1] >= n }); i >= 0 {
+	if i := slices.IndexFunc(l.spans, func(s [2]int) bool { return s[1] >= n }); i >= 0 && max(n, l.spans[i][0]) <= l.end {
 		first = max(n, l.spans[i][0])
 	}
 	if first > n {
@@ -139,6 +158,9 @@ func (l *Line) Stretches() (out [][2]int) {
 		}
 	}
 	for _, span := range l.spans {
+		if span[1] = min(span[1], l.end); span[0] > span[1] {
+			break
+		}
 		addCellsUpTo(span[0] - 1)
 		out, n = append(out, span), span[1]+1
 	}

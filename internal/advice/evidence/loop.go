@@ -51,6 +51,9 @@ func findLoopModels(in *query, asked []allocator.SeriesInput, stream answer.Stre
 	f.stream, f.Torch = &stream, in.scope.torch()
 	families := map[bool]*allocator.Family{} // single inputs and batches have separate memory models
 	for _, input := range asked {
+		if err := in.refuseSurprise(input.SeqLen, input.Batch); err != nil {
+			return nil, f, err
+		}
 		batched := input.Batch > 1
 		if families[batched] == nil {
 			var e answer.Evidence

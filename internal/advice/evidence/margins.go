@@ -10,39 +10,48 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// allowForAddresses returns the safety margin for not knowing which addresses the driver will assign. It applies to an
-// untested prediction that comes from a memory model, or that is sensitive to the memory layout.
-func allowForAddresses(program, layout bool) (e sizing.Evidence) {
-	if program {
-		return e.Allow(sizing.Addresses, "the addresses that the driver will assign are unknown")
-	} else if layout {
-		return e.Allow(sizing.Addresses, "")
+// kindOfReplay returns the kind of evidence that an untested replay is. That of a recording is as good as a run,
+// unless it depends on the addresses that the driver assigns.
+func kindOfReplay(ofModel, layoutSensitive bool) sizing.Kind {
+	if ofModel || layoutSensitive {
+		return sizing.Predicted
 	}
-	return e
+	return sizing.Measured
 }
 
-// addMargins adds safety margins to a job's memory need, and returns the limits for the allocator and the process.
+// addMargins returns the cap and the reserve for a finding.
 func addMargins(in *query, f finding) sizing.Result {
-	e := allowForMisses(in, f, f.allowances)
+	return sizing.Size(describeEvidence(in, f), in.findTarget().asked)
+}
+
+// describeEvidence returns all that decides the margins of a finding.
+func describeEvidence(in *query, f finding) sizing.Evidence {
+	e := f.allowances
+	switch {
+	case f.Basis == answer.BasisNeighbour || f.Extrapolated:
+		e.Fixed, e.Missed = in.scope.learned.growth().Fixed, in.scope.learned.estimateShare()
+	case e.Kind != sizing.Bound && (f.stream != nil || !slices.ContainsFunc(in.here, func(r *registry.Record) bool { return r.Recording() != nil || isTested(r) })):
+		e.Missed = in.scope.learned.modelShare()
+	}
 	if in.q.Margin == nil && f.Basis != answer.BasisCoefficients {
 		widest, of := in.findHighestBoundary(f.Step)
 		e = e.Add(sizing.OtherRuns, widest-f.Survive, fmt.Sprintf("the largest of %d recordings of this cell needs %s", of, widest))
 	}
 	e.Boundary, e.Step, e.WholeProcess, e.Asked = f.Survive, f.Step, in.q.LimitsProcess(), in.q.Margin
 	e.MeasuredOn = cards.Card{Name: in.scope.subject.GPU, Usable: in.scope.cardTotal()}
-	if e.IncludesRisk = f.Basis == answer.BasisCoefficients; !e.IncludesRisk {
+	if e.Kind != sizing.Bound {
 		e.FailBands = slices.Concat(f.FailBands, in.predictedBands())
 	}
 	if in.outside.recordings > 0 {
 		e.Outside = &in.outside.most
 	}
-	card := in.findTarget().asked
 	if in.twin != nil {
-		e.Compared = findAllowance(in.q.Workload, card, f.Survive)
+		e.Compared = findAllowance(in.q.Workload, in.findTarget().asked, f.Survive)
 	}
-	return sizing.Size(e, card)
+	return e
 }
 
 // findAllowance returns how much more memory a built-in workload needed on an emulation of the given GPU than on an

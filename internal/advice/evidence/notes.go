@@ -19,6 +19,7 @@ func buildAnswer(in *query, f finding, size sizing.Result) (answer.Recommendatio
 	if f.Survive <= 0 || size.Quota <= 0 {
 		return answer.Recommendation{}, answer.Refusef(answer.NotCovered, "the stored data (%s) gives an impossible quota of %d bytes: record the cell again", f.Basis, int64(size.Quota))
 	}
+	f = compareWithFormula(in, f)
 	r := answer.Recommendation{Amounts: f.Amounts, Grounds: f.Grounds, Stream: f.stream, Article: []answer.Rule{}, Stamp: in.At}
 	r.Asked = answer.Asked{Subject: in.scope.subject, SeqLen: in.q.SeqLen, Batch: in.q.Batch, QuotaKind: in.q.Kind, Origin: in.q.Origin}
 	r.SetSize(size)
@@ -43,7 +44,11 @@ func listCaveats(in *query, r answer.Recommendation) (notes []string) {
 	if c := in.findPeakFormula(); c != nil && r.Basis != answer.BasisCoefficients && r.Stream == nil && !c.Domain.Contains(in.q.SeqLen, in.q.Batch) {
 		note("%s; the answer uses other data instead (%s)", in.outsideOf(c.Domain), r.Basis)
 	}
-	if r.Checked != nil && r.Checked.Runs == 0 {
+	switch {
+	case r.Checked == nil || r.Checked.Passed():
+	case r.Checked.Misses > 0:
+		note("NOT CHECKED: the last check runs needed more than was predicted, and the correction is untested; submit the matrix again, with a higher search.checks")
+	default:
 		note("NOT CHECKED: no run has tested this prediction at a size outside the matrix; submit the matrix again, with search.checks above 0")
 	}
 	if r.Card == 0 {

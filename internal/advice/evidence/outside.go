@@ -106,7 +106,9 @@ func translateOtherKind(in *query) finding {
 		by = -in.outside.least
 		f.allowances = f.allowances.Allow(sizing.OutsidePyTorch, "")
 	}
-	f.Survive += by
+	if f.Survive += by; !isTested(best) {
+		f.allowances.Kind = kindOfReplay(best.PredictedFrom() == proto.FromProgram, best.Settled.Boundary.LayoutSensitive)
+	}
 	if f.NoRetry != nil {
 		*f.NoRetry += by
 	}

@@ -99,14 +99,15 @@ func TestReplays(t *testing.T) {
 		{"a recording without the process's peak", traceOf128(lastRun(func(r *registry.Run) { r.Meters.ProcessPeak = nil })), job(128, 1, process), "not_covered"},
 		{"a lost recording", traceOf128(traced(0)), job(128, 1), "not_covered"},
 		{"a second recording needs more", traceOf128(recorded(700), traced(256), certified(492)), job(128, 1), "boundary 492 818 1534"},
-		{"a model", withModels(agreeing()), job(128, 1), "program 492 522 1238"},
-		{"a model of batches", withModels(agreeing()), job(128, 2), "program 684 716 1432"},
-		{"a model after an upgrade", upgraded, job(128, 1), "program 492 522 1238"},
-		{"a model that misses a test", withModels(fleetOf(cell(256, 1, recorded(700), certified(1000)))), job(128, 1), "neighbour 1000 1010 1726"},
-		{"a model that misses a prediction", withModels(fleetOf(cell(256, 1, recorded(700), predicted(1000), certified(812)))), job(128, 1), "neighbour 812 822 1538"},
-		{"a model that misses a recorded size", withModels(fleetOf(cell(256, 1, recorded(700), settled(proto.CellPredicted, 1000)))), job(128, 1), "neighbour 1000 1010 1726"},
-		{"a stale model", withModels(agreeing(), func(p *registry.Program) { p.Stale = "changed" }), job(128, 1), "neighbour 812 822 1538"},
-		{"a lost model", withModels(agreeing(), func(p *registry.Program) { p.Digest = "lost" }), job(128, 1), "neighbour 812 822 1538"},
+		{"a model", withModels(fleetOf(cell(64, 1, recorded(700)), cell(256, 1, recorded(700), certified(812)))), job(128, 1), "program 492 522 1238"},
+		{"a model below the swept range", withModels(agreeing()), job(128, 1), "program 492 548 1264"},
+		{"a model of batches", withModels(agreeing()), job(128, 2), "program 684 752 1468"},
+		{"a model after an upgrade", upgraded, job(128, 1), "program 492 548 1264"},
+		{"a model that misses a test", withModels(fleetOf(cell(256, 1, recorded(700), certified(1000)))), job(128, 1), "neighbour 1000 1384 2100"},
+		{"a model that misses a prediction", withModels(fleetOf(cell(256, 1, recorded(700), predicted(1000), certified(812)))), job(128, 1), "neighbour 1000 1384 2100"},
+		{"a model that misses a recorded size", withModels(fleetOf(cell(256, 1, recorded(700), settled(proto.CellPredicted, 1000)))), job(128, 1), "neighbour 1000 1384 2100"},
+		{"a stale model", withModels(agreeing(), func(p *registry.Program) { p.Stale = "changed" }), job(128, 1), "neighbour 812 1102 1818"},
+		{"a lost model", withModels(agreeing(), func(p *registry.Program) { p.Digest = "lost" }), job(128, 1), "neighbour 812 1102 1818"},
 		{"beyond the model", withModels(agreeing()), job(600, 1), "not_covered"},
 	})
 }
@@ -145,47 +146,35 @@ func TestFormulasAndUpperBounds(t *testing.T) {
 	fitted := func(formulas ...proto.Coefficients) quota.Adviser {
 		return withFormulas(fleetOf(cell(256, 1, recorded(700), certified(812))), 5, formulas...)
 	}
-	runs := &proto.Checked{Runs: 12}
-	trusting := checkedBy(proto.LimitModel{Checked: runs, Trusted: []proto.Digest{"single"}})
-	missing := checkedBy(proto.LimitModel{Checked: runs, Trusted: []proto.Digest{"single"}, MissShare: 0.25})
+	stored := func(formulas ...proto.Coefficients) quota.Adviser {
+		return withFormulas(fleetOf(cell(256, 1, recorded(700))), 5, formulas...)
+	}
 	otherTorch := func(c *proto.Coefficients) { c.Group.Torch = "2.15.0" }
 	forProcess := func(c *proto.Coefficients) { c.QuotaKind = proto.QuotaProcess }
 	extrapolate := func(j *quota.Job) { j.Extrapolate = true }
-	larger := records{cell(50, 1, recorded(700), certified(500)), cell(200, 1, certified(2000)), cell(300, 1, certified(1000), noRetryFrom(1100)), cell(300, 2, certified(3000)),
-		cell(400, 2, predicted(2800, byModel), settled(proto.CellPredicted, 2800))}
 	checkAnswers(t, []question{
-		{"a cap formula has its margins", fitted(linear("cap", 400, 2)), job(128, 1), "coefficients 656 656 1372"},
-		{"a cap formula, for the process", fitted(linear("cap", 400, 2, missing)), job(128, 1, process), "coefficients 1372 656 1372"},
+		{"a stored cap formula has its margins", stored(linear("cap", 400, 2)), job(128, 1), "coefficients 656 656 1372"},
+		{"a cap formula, for the process", stored(linear("cap", 400, 2, checkedBy(proto.LimitModel{Checked: &proto.Checked{Runs: 12}}))), job(128, 1, process), "coefficients 1372 656 1372"},
 		{"a cap formula without a recording", withFormulas(fleetOf(), 5, linear("cap", 400, 2)), job(128, 1, process), "not_covered"},
 		{"a failure above a cap formula", withFormulas(fleetOf(cell(256, 1, recorded(700)), cell(128, 1, failedAt(1282))), 5, linear("cap", 400, 2)), job(128, 1, process), "coefficients 2000 1384 2100"},
-		{"the formula of the job's torch", withFormulas(fitted(linear("cap", 400, 2)), 9, linear("cap", 500, 2, otherTorch)), job(128, 1), "coefficients 656 656 1372"},
-		{"the formula of the named torch", withFormulas(fitted(linear("cap", 400, 2)), 1, linear("cap", 500, 2, otherTorch)), job(128, 1, torch("2.15")), "coefficients 756 756 1472"},
-		{"the formula of the job's kind", withFormulas(fitted(linear("cap", 400, 2)), 9, linear("cap", 500, 2, forProcess)), job(128, 1), "coefficients 656 656 1372"},
-		{"a formula lowers a model's margins", withModels(fitted(linear("cap", 372, 1, trusting))), job(128, 1), "program 492 500 1216"},
-		{"but not an asked margin", withModels(fitted(linear("cap", 372, 1, trusting))), job(128, 1, margin(100)), "program 492 592 1308"},
-		{"nor the margin for another GPU", withModels(fitted(linear("cap", 372, 1, trusting))), job(128, 1, func(j *quota.Job) { j.CardName, j.CardMemory = "T4", 14000*mib }), "program 492 534 1250"},
-		{"nor the need", withModels(fitted(linear("cap", 300, 1, trusting))), job(128, 1), "program 492 522 1238"},
-		{"nor a tested size", fitted(linear("cap", 300, 2, missing)), job(256, 1), "boundary 812 822 1538"},
-		{"missed checks raise a model", withModels(fitted(linear("cap", 900, 2, missing))), job(128, 1), "program 492 646 1362"},
-		{"but not a size that was run", withFormulas(fleetOf(cell(128, 1, recorded(700), predicted(492))), 5, linear("cap", 900, 2, missing)), job(128, 1), "prediction 492 498 1214"},
-		{"a model that the fit rejected", withModels(fitted(linear("cap", 400, 2, checkedBy(proto.LimitModel{Checked: runs})))), job(128, 1), "coefficients 656 656 1372"},
-		{"a model newer than the fit", withModels(fitted(linear("cap", 400, 2, checkedBy(proto.LimitModel{Checked: runs}))), func(p *registry.Program) { p.Index = 6 }), job(128, 1), "program 492 522 1238"},
-		{"an untested model loses to a formula", withModels(fitted(linear("cap", 400, 2))), job(128, 2), "coefficients 912 912 1628"},
+		{"the formula of the job's torch", withFormulas(stored(linear("cap", 400, 2)), 9, linear("cap", 500, 2, otherTorch)), job(128, 1), "coefficients 656 656 1372"},
+		{"the formula of the named torch", withFormulas(stored(linear("cap", 400, 2)), 1, linear("cap", 500, 2, otherTorch)), job(128, 1, torch("2.15")), "coefficients 756 756 1472"},
+		{"the formula of the job's kind", withFormulas(stored(linear("cap", 400, 2)), 9, linear("cap", 500, 2, forProcess)), job(128, 1), "coefficients 656 656 1372"},
+		{"a formula does not change an estimate", fitted(linear("cap", 400, 2)), job(128, 1), "neighbour 812 1102 1818"},
+		{"nor a model's margins", withModels(fitted(linear("cap", 372, 1))), job(128, 1), "program 492 548 1264"},
+		{"a formula below a model's boundary gets a warning", withModels(fitted(linear("cap", 300, 1))), job(128, 1), "program 492 548 1264"},
 
-		{"the larger size that needs least", fleetOf(larger...), job(100, 1), "neighbour 1000 1010 1726"},
-		{"a predicted larger size", fleetOf(larger...), job(100, 2), "neighbour 2800 2852 3568"},
-		{"a larger batch of the same length", fleetOf(larger...), job(400, 1), "neighbour 2800 2852 3568"},
-		{"no larger size", fleetOf(larger...), job(500, 1), "not_covered"},
-		{"a curve below the larger size", fitted(low...), job(128, 1), ""},
-		{"a curve above the larger size", fitted(high...), job(128, 1), "neighbour 812 822 1538"},
+		{"an estimate comes before a curve", fitted(low...), job(128, 1), "neighbour 812 1102 1818"},
+		{"a curve above the largest cell", fitted(high...), job(300, 1), ""},
 		{"a curve of the process", fitted(low...), job(300, 1, process), ""},
 		{"beyond a curve", fitted(low...), job(600, 1), "outside_domain"},
 		{"beyond a curve, on request", fitted(low...), job(600, 1, extrapolate), ""},
-		{"below a curve, on request", fitted(low...), job(10, 1, extrapolate), "neighbour 812 822 1538"},
+		{"below a curve, on request", fitted(low...), job(10, 1, extrapolate), "neighbour 812 1102 1818"},
 		{"far beyond a curve", fitted(low...), job(1e6, 1e5, extrapolate), "outside_domain"},
 		{"a curve without error estimates", fitted(linear("reserved", 400, 2)), job(300, 1), "bad_request"},
 		{"a curve without terms", fitted(linear("reserved", 400, 2, func(c *proto.Coefficients) { c.Terms = nil })), job(300, 1), "outside_domain"},
 		{"imported curves", imported, job(128, 1), ""},
+		{"an imported curve of the process alone", withFormulas(fleetOf(), 1, curves(t, proto.OriginImported, 400, fit.Process)...), job(128, 1), "not_covered"},
 		{"imported curves, for the process", imported, job(128, 1, process), "not_covered"},
 	})
 }
@@ -261,9 +250,9 @@ func TestSeveralDrivers(t *testing.T) {
 		{"pairs of process limits", fleetOf(cell(100, 1, ofProcess, recorded(700), certified(2000)), cell(50, 1, ofProcess, recorded(700), certified(1500)),
 			cell(100, 1, ofProcess, next, recorded(740), certified(2060))), job(50, 1, driver("590"), process), "boundary 1500 828 1584"},
 		{"another workload's change is not scaled", beside(cell(9, 1, ofWorkload("other"), certified(500)), cell(9, 1, ofWorkload("other"), next, certified(520))), job(200, 1, all), "boundary 3300 3354 4070"},
-		{"a loose answer of its own that is lower", beside(cell(300, 1, next, recorded(700), certified(2000))), job(200, 1, driver("590")), "neighbour 2000 2020 2736"},
+		{"a loose answer of its own that is lower", beside(cell(300, 1, next, recorded(700), certified(2000))), job(200, 1, driver("590")), "neighbour 2000 2894 3610"},
 		{"a loose answer of its own that is higher", beside(cell(300, 1, next, recorded(700), certified(9000))), job(200, 1, driver("590")), "boundary 3300 3334 4050"},
-		{"a failure of its own", beside(cell(300, 1, next, recorded(700), certified(9000)), cell(200, 1, next, failedAt(9998))), job(200, 1, driver("590")), "neighbour 10000 10600 11316"},
+		{"a failure of its own", beside(cell(300, 1, next, recorded(700), certified(9000)), cell(200, 1, next, failedAt(9998))), job(200, 1, driver("590")), "neighbour 10000 15474 16190"},
 		{"the older driver lacks a recording", fleetOf(cell(100, 1, certified(1300)), cell(200, 1, certified(3300)), cell(100, 1, next, recorded(740), certified(1320))), job(200, 1, all), "boundary 3300 3386 0"},
 		{"the newer driver lacks a recording", beside(cell(100, 1, next, certified(1320))), job(100, 1, all), "boundary 1300 1334 2050"},
 		{"the larger of two changes at one size", beside(cell(50, 2, certified(1300)), cell(50, 2, next, certified(1310)), cell(100, 1, next, certified(1320))), job(200, 1, driver("590")), "boundary 3300 3394 4110"},

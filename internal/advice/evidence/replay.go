@@ -55,12 +55,21 @@ func replayRun(in *query, r *registry.Record, run *registry.Run) finding {
 }
 
 func (in *query) replayer() model.Replayer {
-	return model.Replayer{Answers: in.Library.Answers, Stop: in.Stop}
+	return model.Replayer{Answers: in.Library.Answers, Stop: in.Stop, Slots: in.Slots}
 }
 
 // replayQuestion builds the request to simulate the job, with memory limits tried at the default spacing.
 func (in *query) replayQuestion() replay.Question {
 	return replay.Question{Cell: in.scope.cell(in.q), Settings: &in.scope.settings.Settings, Overhead: in.outside.most, Step: proto.DefaultStep}
+}
+
+// modelQuestion is replayQuestion for a memory model, with the shortcuts that the options allow.
+func (in *query) modelQuestion() replay.Question {
+	q := in.replayQuestion()
+	if in.options.Quick {
+		q.Shortcuts = model.QuickShortcuts(in.scope.settings.Settings)
+	}
+	return q
 }
 
 // replayRecording finds the memory that a stored allocation trace needs, trying limits that are step bytes apart.
@@ -72,8 +81,8 @@ func (in *query) replayRecording(digest proto.Digest, recorded allocator.Setting
 
 // replayBuiltIn predicts the job's memory need from a built-in memory model, skipping limits below the given floor.
 func (in *query) replayBuiltIn(m *workloads.Model, floor proto.Bytes) (proto.Prediction, error) {
-	q := in.replayQuestion()
-	q.Shortcuts = replay.Shortcuts{EdgesOnly: true, Floor: floor, Ceiling: cmp.Or(findCeiling(in, m), in.options.Ceiling)}
+	q := in.modelQuestion()
+	q.EdgesOnly, q.Floor, q.Ceiling = true, floor, cmp.Or(findCeiling(in, m), in.options.Ceiling)
 	return in.replayer().Predict(model.Model{Digest: m.Digest(), Family: m.Family()}, q)
 }
 
@@ -86,7 +95,7 @@ func useReplay(in *query, p proto.Prediction, source answer.Evidence) finding {
 	f := newFinding(answer.Basis(source.What), p.Boundary)
 	switch in.certifiedWhole() {
 	case 0:
-		f.allowances = allowForAddresses(f.Basis == answer.BasisProgram, p.LayoutSensitive)
+		f.allowances.Kind = kindOfReplay(f.Basis == answer.BasisProgram, p.LayoutSensitive)
 	case p.Boundary.Boundary: // real runs confirm the simulation, so no extra margin is needed
 	default:
 		return finding{} // real runs contradict the simulation, so a later step uses their result

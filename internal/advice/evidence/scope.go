@@ -34,6 +34,7 @@ type scope struct {
 	// model is the workload's built-in memory model. It is nil if the results come from a fleet.
 	model    *workloads.Model
 	settings jobSettings
+	learned  *learned
 }
 
 // results holds the stored measurements and memory formulas of one workload on one GPU model and driver.
@@ -41,8 +42,14 @@ type results struct {
 	// cells holds all results that say anything about the job's memory. boundaries holds only the final results that were
 	// measured with the job's own environment variables and kind of memory limit.
 	cells, boundaries *cells
-	// failures holds every record in which a run ran out of memory, under a quota or on the whole card.
-	failures *cells
+	// measured is boundaries or, if there are none, the final results for another kind of quota.
+	measured *cells
+	// failures holds the records in which a run exceeded its quota. unusual holds the finished check runs, and the
+	// cells that do not fit the card.
+	failures, unusual *cells
+	// stacks lists the versions that have final results. hasOwnTorch says that the job's version and settings are among them.
+	stacks      []stack
+	hasOwnTorch bool
 	// reference holds the finished measurements of allocator limits that memory models are checked against. They have the
 	// job's allocator settings or, if no such measurements exist, the default settings.
 	reference *cells
@@ -56,7 +63,8 @@ type results struct {
 // version rejects those settings.
 func (s scope) forJob(source Source, q answer.Question) (scope, error) {
 	settings, err := s.readSettings(q)
-	s.source, s.settings = source, settings
+	s.source, s.settings, s.learned = source, settings, &learned{}
+	s.learned.start(s, q)
 	return s, answer.RefuseSettings(err)
 }
 

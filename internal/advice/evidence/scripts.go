@@ -29,7 +29,7 @@ func (in *query) findTwin() *workloads.Model {
 func coverScripts(in *query, f finding) finding {
 	m, q := in.twin, in.q
 	switch {
-	case q.Margin != nil || f.Basis == answer.BasisCoefficients && !f.isFormula():
+	case q.Margin != nil || f.Basis == answer.BasisCoefficients && f.Checked == nil:
 		return f
 	case q.Workload == workloads.ESMFold2:
 		return coverResidues(in, f)

@@ -51,7 +51,7 @@ func TestLargestSizeOfAFleet(t *testing.T) {
 	fitted := func(tested ...recordAt) quota.Adviser {
 		all := records{cell(20, 2, recorded(700))}
 		for _, r := range tested {
-			all = append(all, cell(r.length, 1, certified(r.need)))
+			all = append(all, cell(r.length, 1, certified(r.need), checked(1, 9000)))
 		}
 		return withFormulas(fleetOf(all...), 1, linear("cap", 400, 2))
 	}
@@ -83,9 +83,11 @@ func TestLargestSizeOfAFleet(t *testing.T) {
 		{"only measured sizes", measured, length, 2020, "200 quota"},
 		{"beyond the measured sizes", measured, length, 9000, "300 domain"},
 		{"only measured batches", measured, batch, 5000, "4 domain"},
-		{"a model", withModels(fleetOf(cell(256, 1, recorded(700), certified(812)))), length, 522, "128 quota"},
-		{"a model of batches", withModels(fleetOf(cell(256, 1, recorded(700), certified(812)))), job(128, 0), 716, "2 quota"},
-		{"lengths that a model skips", chunkedFleet(), job(0, 1, chunks(2)), 522, "128 quota"},
+		{"a model", withModels(fleetOf(cell(256, 1, recorded(700), certified(812)))), length, 548, "128 quota"},
+		{"a model of batches", withModels(fleetOf(cell(256, 1, recorded(700), certified(812)))), job(128, 0), 752, "2 quota"},
+		{"lengths that a model skips", chunkedFleet(), job(0, 1, chunks(2)), 548, "128 quota"},
+		{"sizes above a surprising misfit are left out", withModels(fleetOf(cell(256, 1, recorded(700), certified(812)), cell(300, 1, filledCard), cell(512, 1, certified(1836)))), length, 9000, "256 domain"},
+		{"nothing ran below a misfit", fleetOf(cell(100, 1, filledCard), cell(512, 1, certified(1836))), length, 9000, "nothing_fits"},
 		{"only a recording", fleetOf(cell(100, 1, recorded(700))), length, 9000, "not_covered"},
 		{"a negative limit", measured, length, -1, "bad_request"},
 		{"no change helps", measured, job(0, 1, advise, process), 900, "nothing_fits"},
@@ -98,7 +100,7 @@ func TestASearchSkipsLengthsThatOnlyAFormulaCovers(t *testing.T) {
 	if r, err := a.Answer(job(127, 1, chunks(2))); err != nil || r.Basis != quota.BasisCoefficients && r.Basis != quota.BasisNeighbour {
 		t.Fatalf("an odd length has the basis %q: %v", r.Basis, err)
 	}
-	if l, err := a.FindLargest(job(0, 1, chunks(2)).Question, 522*mib); err != nil || l.Value != 128 {
+	if l, err := a.FindLargest(job(0, 1, chunks(2)).Question, 548*mib); err != nil || l.Value != 128 {
 		t.Errorf("the longest input is %d, want 128: %v", l.Value, err)
 	}
 }

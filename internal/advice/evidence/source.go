@@ -3,11 +3,12 @@
 // It takes four steps:
 //
 //  1. A Source (a Fleet or the BuiltIn data) looks up all results for the job's workload, GPU and driver.
-//  2. findBoundary tries several methods, most exact first, to find the lowest limit from which the job always fits.
-//  3. Package sizing adds the safety margins that the successful method needs.
+//  2. findBoundary tries several methods, most exact first, and returns a boundary with its kind of evidence.
+//  3. Package sizing turns that kind into margins.
 //  4. buildAnswer adds warnings for the user.
 //
-// Start reading at Recommend, then findBoundary. RecommendLoop handles many inputs in one process.
+// Start reading at Recommend, then findBoundary. RecommendLoop handles many inputs in one process, and Group gives
+// the same answers to a fleet's formulas and check runs.
 package evidence
 
 import (
@@ -51,6 +52,8 @@ type Data struct {
 	Now time.Time
 	// Stop, if set, is polled during simulations. Once it returns true they end, and the result must be discarded.
 	Stop func() bool
+	// Slots, if set, is a semaphore that limits how many replays run at once.
+	Slots chan struct{}
 }
 
 func (d *Data) data() *Data { return d }
@@ -82,6 +85,8 @@ type Options struct {
 	// SkipOtherScripts simulates only the recorded way of calling ESMFold. The result may be too low, so it is only good
 	// for guiding a search.
 	SkipOtherScripts bool
+	// Quick tries only a sample of the caps where an exact replay of a memory model would try thousands.
+	Quick bool
 	// Ceiling, if not 0, is the highest memory limit that is simulated for a built-in workload.
 	Ceiling proto.Bytes
 }

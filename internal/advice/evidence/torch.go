@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -33,6 +34,12 @@ func verifiedOn(r *registry.Record, named string) string {
 	return cmp.Or(found, r.Group().Torch)
 }
 
+// isOfTorch reports whether a record speaks for the job's version of torch. All do if that version has no results.
+func (in *query) isOfTorch(r *registry.Record) bool {
+	torch := r.Group().Torch
+	return !in.scope.hasOwnTorch || torch == "" || in.usesTorch(torch)
+}
+
 // dropOtherTorches discards the results from other torch versions, if the job was verified on the requested version.
 func (in *query) dropOtherTorches() {
 	other := func(r *registry.Record) bool { return !isTorch(verifiedOn(r, in.q.Torch), in.q.Torch) }
@@ -46,7 +53,7 @@ func (in *query) dropOtherTorches() {
 func predictForOtherTorch(in *query, r *registry.Record, tested string) finding {
 	reuse := func(in *query) finding {
 		f := citeRecord(in, r, answer.BasisPrediction, r.Settled.Boundary)
-		f.allowances = allowForAddresses(false, true)
+		f.allowances.Kind = sizing.Predicted
 		return f
 	}
 	f := findFirst(in, replayRecordings, in.scope.source.replayModel, reuse)

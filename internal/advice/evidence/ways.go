@@ -21,23 +21,24 @@ func (s scope) recommend(q answer.Question, o Options) (answer.Recommendation, e
 	}
 	in := s.newQuery(q, o)
 	f, err := findBoundary(in)
-	if err := cmp.Or(refuseMisfit(in, f), err); err != nil {
+	if err != nil {
 		return answer.Recommendation{}, err
 	}
-	f.Survive = f.Survive.RoundUp(f.Step)
-	f = coverScripts(in, raiseAboveFailures(in, f))
-	f, size := limitToFormula(in, f, coverOtherTorches(in, f, addMargins(in, f)))
-	return buildAnswer(in, f, size)
+	return buildAnswer(in, f, coverOtherTorches(in, f, addMargins(in, f)))
 }
 
-// findBoundary finds the lowest memory limit from which the job always fits. It tries the available methods in order,
-// from real measurements down to rough upper bounds. The error is a *answer.Refusal.
-func findBoundary(in *query) (finding, error) {
-	f := findFirst(in, findTested, findPrediction, replayRecordings, in.scope.source.replayModel, translateOtherKind, useFormula)
-	if f.found() {
-		return f, nil
+// findBoundary is the one way from a size to its boundary and the kind of evidence for it. Quotas, formulas and check
+// runs all use it. It tries the methods in order, from real runs down to estimates. The error is a *answer.Refusal.
+func findBoundary(in *query) (f finding, err error) {
+	f = findFirst(in, findTested, findPrediction, replayRecordings, in.scope.source.replayModel, translateOtherKind, estimateFromCells, useStoredFormula)
+	if !f.found() {
+		f, err = findFittedBound(in, f.notes)
 	}
-	return findUpperBound(in, f.notes)
+	if err = cmp.Or(refuseMisfit(in, f), err); err != nil {
+		return finding{}, err
+	}
+	f.Survive = f.Survive.RoundUp(f.Step)
+	return coverScripts(in, raiseAboveFailures(in, f)), nil
 }
 
 // findFirst tries methods of finding a job's memory need until one succeeds. It keeps the notes of those that failed.
@@ -61,8 +62,6 @@ type query struct {
 	here []*registry.Record
 	// twin is the built-in memory model used to compute safety margins for other GPUs and calling code, or nil.
 	twin *workloads.Model
-	// formula computes the job's allocator limit from length and batch size. It is nil until a formula has been fitted to the measurements.
-	formula *formula
 }
 
 func (s scope) newQuery(q answer.Question, o Options) *query {
@@ -70,8 +69,15 @@ func (s scope) newQuery(q answer.Question, o Options) *query {
 	in.here = slices.Collect(s.cells.in(atSize(q.SeqLen, q.Batch)))
 	in.dropOtherTorches()
 	in.twin = in.findTwin()
-	in.outside, in.formula = in.findOutside(in.here), in.findFormula()
+	in.outside = in.findOutside(in.here)
 	return in
+}
+
+// at returns the same question for another size.
+func (in *query) at(seqLen, batch int, o Options) *query {
+	q := in.q
+	q.SeqLen, q.Batch = seqLen, batch
+	return in.scope.newQuery(q, o)
 }
 
 // finding is a job's memory need before safety margins, with the evidence for it. If a method cannot determine the
@@ -84,7 +90,7 @@ type finding struct {
 	// peak is PyTorch's peak reserved memory in a run without a limit, and peakBasis says how it was found.
 	peak      proto.Bytes
 	peakBasis string
-	// allowances holds the extra safety margins that make up for the uncertainty of the method used.
+	// allowances holds the kind of evidence, and the margins whose amounts the method has worked out.
 	allowances sizing.Evidence
 }
 
@@ -93,9 +99,6 @@ func newFinding(basis answer.Basis, b proto.Boundary) finding {
 }
 
 func (f finding) found() bool { return f.Basis != "" }
-
-// isFormula reports whether the memory need comes from the fleet's formula for allocator limits, margins included.
-func (f finding) isFormula() bool { return f.Basis == answer.BasisCoefficients && f.Checked != nil }
 
 func (f finding) withNote(format string, args ...any) finding {
 	f.notes = append(slices.Clip(f.notes), fmt.Sprintf(format, args...))
@@ -161,7 +164,7 @@ func findPrediction(in *query) finding {
 	e := &f.Evidence[0]
 	e.What, e.Trace, e.Program, e.Bytes = "prediction", p.Trace, p.Program, p.Boundary.Boundary
 	e.Detail = "predicted from a " + string(r.PredictedFrom()) + "; not verified by real runs yet"
-	f.allowances = allowForAddresses(p.Program != "", p.LayoutSensitive)
+	f.allowances.Kind = kindOfReplay(p.Program != "", p.LayoutSensitive)
 	f.peak, f.peakBasis = p.PeakReserved, "predicted reserved peak"
 	return f
 }

@@ -165,10 +165,13 @@ func TestAFleetOfH200sGetsTheBuiltInMarginsForOtherCards(t *testing.T) {
 
 func TestAFleetUsesTheBuiltInModelIfItAgrees(t *testing.T) {
 	needing := func(need int) quota.Adviser {
-		tested := cell(100, 1, ofWorkload(workloads.ESMFold, "recycles=0"), recorded(700), certified(need))
-		return withFormulas(fleetOf(tested), 1, linear("cap", 20000, 0, func(c *proto.Coefficients) { c.Group = tested.Group() }))
+		return fleetOf(cell(200, 1, ofWorkload(workloads.ESMFold, "recycles=0"), recorded(700), certified(need)))
 	}
-	checkAnswers(t, []question{{"it agrees", needing(8400), fold(200, 1), "program 8824 8938 9654"}, {"it does not", needing(9000), fold(200, 1), "coefficients 20000 20000 20716"}})
+	checkAnswers(t, []question{
+		{"it agrees", needing(8824), fold(100, 1), "program 8400 8508 9224"},
+		{"it does not", needing(9400), fold(100, 1), "neighbour 9400 9988 10704"},
+		{"above the swept range", needing(8824), fold(201, 1), "not_covered"},
+	})
 }
 
 func TestAFleetBorrowsALargerSize(t *testing.T) {
@@ -191,8 +194,7 @@ func TestAFleetsOwnRemedyComesBeforeABorrowedOne(t *testing.T) {
 
 func TestAFleetBorrowsFromTheBuiltInData(t *testing.T) {
 	esmfold := func(r ...recordEdit) quota.Adviser {
-		a := fleetOf(cell(900, 1, append([]recordEdit{ofWorkload(workloads.ESMFold, "recycles=0", "stem=bfloat16"), recorded(700)}, r...)...),
-			cell(100, 1, ofWorkload(workloads.ESMFold, "recycles=0", "stem=bfloat16"), certified(8400)))
+		a := fleetOf(cell(900, 1, append([]recordEdit{ofWorkload(workloads.ESMFold, "recycles=0", "stem=bfloat16"), recorded(700)}, r...)...))
 		a.BuiltIn = openBuiltIn
 		return a
 	}

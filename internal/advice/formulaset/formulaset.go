@@ -19,7 +19,7 @@ import (
 const wasteful = 0.10
 
 // UncheckedNote is among the notes of a breakdown with an unchecked formula.
-const UncheckedNote = "UNCHECKED means that no run has tested the formula between the swept sizes, so a job may need more there"
+const UncheckedNote = "UNCHECKED means that no check run has tested the formula, or that the last ones missed, so a job between the swept sizes may need more"
 
 // Set is the formulas of one group, quota kind and origin. It is never empty.
 type Set []proto.Coefficients
@@ -84,8 +84,9 @@ func (s Set) Breakdown() (b Breakdown) {
 	if slices.ContainsFunc(items, func(c proto.Coefficients) bool { return !IsChecked(c) }) {
 		b.Notes = append(b.Notes, UncheckedNote)
 	}
-	if share := items[0].LimitModel().MissShare; share > 0 {
-		b.Notes = append(b.Notes, fmt.Sprintf("check runs kept needing more than predicted, so every limit of this job has a margin of %.1f %% more", 100*share))
+	missShare := func(c proto.Coefficients) float64 { return c.LimitModel().MissShare }
+	if share := missShare(slices.MaxFunc(items, func(x, y proto.Coefficients) int { return cmp.Compare(missShare(x), missShare(y)) })); share > 0 {
+		b.Notes = append(b.Notes, fmt.Sprintf("check runs needed more than predicted, so sizes that were not run have a margin of %.1f %% more", 100*share))
 	}
 	worst := slices.MaxFunc(items, func(x, y proto.Coefficients) int { return cmp.Compare(x.ResidualMaxRel, y.ResidualMaxRel) })
 	if worst.ResidualMaxRel > wasteful {
@@ -123,14 +124,16 @@ func (r Row) Activations() string {
 	return cmp.Or(strings.Join(parts, " + "), "0")
 }
 
-// IsChecked reports whether the fleet has run sizes that the formula was not fitted to.
-func IsChecked(c proto.Coefficients) bool { return c.Checked != nil && c.Checked.Runs > 0 }
+// IsChecked reports whether the last round of check runs for the formula's group had no miss.
+func IsChecked(c proto.Coefficients) bool { return c.Checked.Passed() }
 
 // DescribeCheck says in a few words how a cap or reserve formula was tested.
 func DescribeCheck(c proto.Coefficients) string {
 	text := "UNCHECKED"
 	if IsChecked(c) {
 		text = fmt.Sprintf("%s, %d missed", counted(c.Checked.Runs, "run"), c.Checked.Misses)
+	} else if c.Checked != nil && c.Checked.Misses > 0 {
+		text += fmt.Sprintf(": %s, %d missed", counted(c.Checked.Runs, "run"), c.Checked.Misses)
 	}
 	if c.Checked != nil && c.Checked.Replays > 0 {
 		text += ", " + counted(c.Checked.Replays, "replay")

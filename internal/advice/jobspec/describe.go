@@ -66,7 +66,7 @@ func DescribeBasis(r answer.Recommendation) string {
 		answer.BasisRecording:    "from a replay of this run's recording",
 		answer.BasisProgram:      "predicted from recordings of other lengths",
 		answer.BasisTranslated:   "derived from test runs with another --kind of quota, and not tested with this one",
-		answer.BasisNeighbour:    "an upper bound, taken from a larger run",
+		answer.BasisNeighbour:    "estimated from larger runs",
 		answer.BasisCoefficients: "an upper bound from a fitted curve",
 	}[r.Basis], string(r.Basis)) // of a newer coordinator
 }

@@ -41,8 +41,6 @@ type search struct {
 	answers map[int]*answer.Recommendation
 	// quick holds cheaper estimates that simulate only one way of calling the model. It is nil if they are not used.
 	quick map[int]*answer.Recommendation
-	// misfits are the sizes tried that have no recommendation because they do not fit the measured card.
-	misfits []int
 	// ceiling, if not 0, is the highest memory limit that is simulated.
 	ceiling proto.Bytes
 }
@@ -131,11 +129,8 @@ func (s *search) fits(r *answer.Recommendation) bool { return r != nil && r.Quot
 func (s *search) ask(n int) *answer.Recommendation {
 	r, seen := s.answers[n]
 	if !seen {
-		got, err := s.line.Recommend(n, evidence.Options{Ceiling: s.ceiling})
-		if err == nil && !s.isModelGap(got, n) {
+		if got, err := s.line.Recommend(n, evidence.Options{Ceiling: s.ceiling}); err == nil && !s.isModelGap(got, n) {
 			r = &got
-		} else if answer.IsRefusal(err, answer.NothingFits) {
-			s.misfits = append(s.misfits, n)
 		}
 		s.answers[n] = r
 	}
@@ -178,8 +173,6 @@ func (s *search) findAnswered(n, end int) (int, *answer.Recommendation) {
 		}
 		if r := s.askQuickly(n); r != nil {
 			return n, r
-		} else if slices.Contains(s.misfits, n) {
-			break
 		}
 		n++
 	}
@@ -254,11 +247,9 @@ func (s *search) describe(n int) answer.Largest {
 	}
 	after := n + 1
 	for ; out.Next == nil && after <= n+1+longestGap && s.line.Next(after) == after; after++ {
-		if out.Next = s.ask(after); slices.Contains(s.misfits, after) {
-			break
-		}
+		out.Next = s.ask(after)
 	}
-	if further := s.line.Next(after); out.Next == nil && !slices.Contains(s.misfits, after) && (further == after || further == evidence.NoSize) {
+	if further := s.line.Next(after); out.Next == nil && (further == after || further == evidence.NoSize) {
 		out.LimitedBy = "domain"
 		out.At.Notes = append(out.At.Notes, fmt.Sprintf("nothing was measured beyond %s %d, so larger ones may fit too", s.line.Axis, n))
 	}

@@ -72,21 +72,18 @@ func (r Replayer) PredictProgram(source replay.Source, q replay.Question, read f
 	return p, err
 }
 
-// Boundary predicts the lowest allocator limit from which a job always fits, or returns 0 if it cannot. The cell
-// argument gives the input size, allocator settings and torch version. To stay fast when max_split_size_mb is set,
-// Boundary simulates only a sample of the limits.
-func (r Replayer) Boundary(m Model, cell proto.Cell) proto.Bytes {
+// QuickShortcuts returns the shortcuts for replaying many sizes. Under max_split_size_mb they try only a sample of the caps.
+func QuickShortcuts(s allocator.Settings) replay.Shortcuts {
 	// With garbage_collection_threshold, a job can fail far above the lowest limit that works, so do not sample.
-	if s, _ := allocator.SettingsFromEnv(cell.AllocatorEnv()); s.MaxSplit > 0 && (s.GCThreshold == 0 || s.Expandable) {
-		return r.findBoundary(m, cell, sampledQuotas)
+	if s.MaxSplit > 0 && (s.GCThreshold == 0 || s.Expandable) {
+		return replay.Shortcuts{EdgesOnly: true, Replays: sampledQuotas}
 	}
-	return r.findBoundary(m, cell, 0)
+	return replay.Shortcuts{EdgesOnly: true}
 }
 
-// findBoundary simulates roughly the given number of memory limits, or every limit if that number is 0.
-func (r Replayer) findBoundary(m Model, cell proto.Cell, quotas int) proto.Bytes {
+// findBoundary predicts the allocator's boundary of a cell, or returns 0 if it cannot.
+func (r Replayer) findBoundary(m Model, cell proto.Cell, shortcuts replay.Shortcuts) proto.Bytes {
 	cell.QuotaKind = proto.QuotaAllocator
-	q := replay.Question{Cell: cell, Ties: allocator.TieRulesOf(cell.Torch), Step: proto.DefaultStep, Shortcuts: replay.Shortcuts{EdgesOnly: true, Replays: quotas}}
-	p, _ := r.Predict(m, q) // after an error, the result is 0
-	return p.Boundary.Boundary
+	p, _ := r.Predict(m, replay.Question{Cell: cell, Ties: allocator.TieRulesOf(cell.Torch), Step: proto.DefaultStep, Shortcuts: shortcuts})
+	return p.Boundary.Boundary // 0 after an error
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -32,12 +34,13 @@ func (r Replayer) Trusts(m Model, cell proto.Cell, seen []Seen) bool {
 	slices.SortFunc(seen, func(a, b Seen) int {
 		return cmp.Or(a.SeqLen-b.SeqLen, a.Batch-b.Batch, cmp.Compare(a.Boundary, b.Boundary))
 	})
+	settings, _ := allocator.SettingsFromEnv(cell.AllocatorEnv()) // the replay reports settings that it cannot simulate
 	n, compared := min(len(seen), comparedSizes), false
 	for i := range n {
 		s := seen[i*(len(seen)-1)/max(1, n-1)]
-		ratio := float64(r.Boundary(m, at(s))) / float64(s.Boundary)
+		ratio := float64(r.findBoundary(m, at(s), QuickShortcuts(settings))) / float64(s.Boundary)
 		if ratio < 1-mostTooLow { // sampling may have missed a higher limit that fails, so try them all
-			ratio = float64(r.findBoundary(m, at(s), 0)) / float64(s.Boundary)
+			ratio = float64(r.findBoundary(m, at(s), replay.Shortcuts{EdgesOnly: true})) / float64(s.Boundary)
 		}
 		if ratio != 0 && (ratio < 1-mostTooLow || ratio > 1+mostTooHigh) {
 			return false

@@ -32,14 +32,3 @@ func TestFittingCardsTakeEachCardsOwnReserve(t *testing.T) {
 		t.Error(got)
 	}
 }
-
-func TestLowerRefusesACapInAFailBand(t *testing.T) {
-	e := onH200(10000 * mib)
-	e.FailBands = []proto.Band{{From: 10040 * mib, To: 10060 * mib}}
-	usual := Size(e, cards.Card{}) // 10100 MiB
-	for limit, want := range map[proto.Bytes]bool{10064: true, 10062: false, 10050: false, 10038: false, 10036: true} {
-		if lowered, ok := usual.Lower(usual.Cap-limit*mib, Script); ok != want || ok && lowered.Cap != limit*mib {
-			t.Errorf("lowering to %d MiB gives %s and %v, want %v", limit, lowered.Cap, ok, want)
-		}
-	}
-}

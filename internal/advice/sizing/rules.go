@@ -22,11 +22,6 @@ const (
 	OtherVersion   Rule = "other-version"
 	OutsidePyTorch Rule = "outside-pytorch"
 	Asked          Rule = "asked"
-
-	DoubtfulModel     Rule = "doubtful-model"
-	BetweenReplays    Rule = "between-replays"
-	BetweenSweptCells Rule = "between-swept-cells"
-	ChunkSpikes       Rule = "chunk-spikes"
 )
 
 // Definition is all that is known about a rule. A rule without a Fixed amount or a Share has its amount
@@ -54,8 +49,8 @@ func Rules() []Definition {
 			"The percentage is of the boundary. Recordings of different builds of our own runner differed by 4 MiB at most."},
 		{Addresses, 24 * mib, found, "the boundary depends on the addresses that the driver assigns", measured,
 			"It is added to a boundary that was predicted and not tested. On an H200, the worst prediction was 22 MiB off."},
-		{Fragmentation, 0, share{1, 2}, "a size that was neither run nor replayed may lose more to fragmentation", measured,
-			"The percentage is of the memory that grows with the input. In replays, a small GPT lost nearly that much."},
+		{Fragmentation, 0, found, "a size that was not replayed exactly may lose more to fragmentation", measured,
+			"Its amount depends on the kind of evidence."},
 		{FailedRun, 0, share{1, 20}, "real runs needed more than was predicted", chosen,
 			"The percentage is added above a quota that failed at the same size; measure --certify doubles it with each failure. If check runs kept missing, every size that was not run gets the share by which they missed."},
 		{FailBand, 0, found, "the cap would lie in a fail band", measured,
@@ -79,15 +74,7 @@ func Rules() []Definition {
 		{OutsidePyTorch, 16 * mib, found, "memory outside PyTorch varies from run to run", measured,
 			"It is added to every reserve. On an H200, the need of a whole process differed from the prediction by up to 10 MiB."},
 		{Asked, 0, found, "as asked", chosen,
-			"--margin takes the place of the usual margins. The answer lists those that it replaced."},
-		{DoubtfulModel, 0, share{1, 25}, "the built-in memory model was not checked at this size", chosen,
-			"The percentage is of the boundary."},
-		{BetweenReplays, 0, share{1, 20}, "a size between those that were replayed may need more", measured,
-			"A formula that was checked only at some sizes gets this percentage of the boundary, or less if memory grows smoothly at those sizes."},
-		{BetweenSweptCells, 0, share{1, 20}, "no memory model covers the sizes between the swept cells", measured,
-			"The formula gets this percentage of the boundary. In replays of ESMFold, lengths between swept ones needed up to 4.5 % more."},
-		{ChunkSpikes, 0, share{1, 4}, "with chunks or garbage collection, single lengths need much more than their neighbours", measured,
-			"If a formula was not checked at every length, its allowance is raised to this percentage of the memory that grows with the input."},
+			"--margin takes the place of all margins but fragmentation and failed-run, which belong to an uncertain boundary. The answer lists those that it replaced."},
 	}
 }
 

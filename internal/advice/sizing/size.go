@@ -1,7 +1,7 @@
 // Package sizing is the one way from a boundary to a cap and a reserve. It owns every margin, and says which cards
 // hold a job. It replays nothing: where a replay finds an amount, the caller passes it in under a rule's name.
 //
-// Start reading at Rules, then Evidence and Size.
+// Start reading at Kinds and Rules, then Evidence and Size.
 package sizing
 
 import (
@@ -56,8 +56,11 @@ type Evidence struct {
 	Boundary proto.Bytes
 	// WholeProcess is set if the boundary counts the memory outside the allocator too.
 	WholeProcess bool
-	// IncludesRisk is set for the upper bound of a fitted formula, which gets no allowance for another script.
-	IncludesRisk bool
+	Kind         Kind
+	// Fixed is the part of the allocator's need that does not grow with the input, or 0 if it is not known.
+	Fixed proto.Bytes
+	// Missed is the share by which check runs of the job needed more than evidence of this kind said.
+	Missed float64
 	// Step is the grid of caps; 0 is the default.
 	Step      proto.Bytes
 	FailBands []proto.Band
@@ -68,7 +71,7 @@ type Evidence struct {
 	// Compared holds, by a card's name in package cards, an allowance from comparing this job with that card.
 	// It takes the place of the share for another GPU.
 	Compared map[string]Margin
-	// Asked, if set, replaces all margins.
+	// Asked, if set, replaces all margins but those for fragmentation and failed runs.
 	Asked *proto.Bytes
 
 	covered, added Margins
@@ -78,7 +81,7 @@ type Evidence struct {
 func FromReplay(b proto.Boundary) Evidence {
 	e := Evidence{Boundary: b.Boundary, FailBands: b.FailBands}
 	if b.LayoutSensitive {
-		return e.Allow(Addresses, "")
+		e.Kind = Predicted
 	}
 	return e
 }
@@ -111,6 +114,12 @@ func (e Evidence) Add(rule Rule, bytes proto.Bytes, why string) Evidence {
 
 func (e Evidence) step() proto.Bytes { return cmp.Or(e.Step, proto.DefaultStep) }
 
+// AllocatorNeed returns the allocator's part of Need.
+func (e Evidence) AllocatorNeed() proto.Bytes {
+	own, _ := e.splitNeed()
+	return own
+}
+
 // splitNeed returns the need of the allocator and that of the whole process.
 func (e Evidence) splitNeed() (allocator, process proto.Bytes) {
 	need := e.Need()
@@ -140,9 +149,9 @@ type Result struct {
 func Size(e Evidence, card cards.Card) Result { return size(e, findGPUMargin(e, card)) }
 
 func size(e Evidence, forGPU func(process proto.Bytes) Margin) Result {
-	margins := slices.Concat(e.covered, e.added)
 	own, process := e.splitNeed()
-	if !e.IncludesRisk {
+	margins := slices.Concat(e.covered, e.listKindMargins(own), e.added)
+	if allowances[e.Kind].Script {
 		if e.WholeProcess {
 			margins = margins.With(OutsidePyTorch, OutsidePyTorch.Fixed(), "")
 		}
@@ -153,11 +162,19 @@ func size(e Evidence, forGPU func(process proto.Bytes) Margin) Result {
 	if e.Asked == nil {
 		return r
 	}
-	why := Asked.define().Reason
-	if len(r.Margins) > 0 {
-		why += ", in place of the usual margins (" + r.Margins.String() + ")"
+	var kept, replaced Margins
+	for _, m := range r.Margins {
+		if m.Rule == Fragmentation || m.Rule == FailedRun {
+			kept = append(kept, m)
+		} else {
+			replaced = append(replaced, m)
+		}
 	}
-	return Sum(e, Margins{{Asked, *e.Asked, why}})
+	why := Asked.define().Reason
+	if len(replaced) > 0 {
+		why += ", in place of the usual margins (" + replaced.String() + ")"
+	}
+	return Sum(e, append(kept, Margin{Asked, *e.Asked, why}))
 }
 
 // describeShare returns a rule's percentage and its reason, with a word between them.
@@ -189,22 +206,6 @@ func Sum(e Evidence, margins Margins) Result {
 // RaiseTo returns the result with at least this quota, and the difference as one more margin.
 func (r Result) RaiseTo(rule Rule, quota proto.Bytes, why string) Result {
 	return Sum(r.evidence, r.Margins.With(rule, quota-r.Quota, why))
-}
-
-// Lower takes an amount off the margins of the named rules, starting with the last margin.
-// It returns false if those margins are too small, or if the lower quota would lie in a fail band.
-func (r Result) Lower(amount proto.Bytes, rules ...Rule) (Result, bool) {
-	if amount <= 0 {
-		return r, true
-	}
-	margins := slices.Clone(r.Margins)
-	for i, m := range slices.Backward(margins) {
-		if cut := min(amount, m.Bytes); cut > 0 && slices.Contains(rules, m.Rule) {
-			margins[i], amount = Margin{m.Rule, m.Bytes - cut, m.Rule.define().Reason + ", as far as the cap formula allows"}, amount-cut
-		}
-	}
-	lowered := Sum(r.evidence, slices.DeleteFunc(margins, func(m Margin) bool { return m.Bytes == 0 }))
-	return lowered, amount == 0 && lowered.leaveFailBands().Quota == lowered.Quota
 }
 
 // leaveFailBands raises a quota that lies in a fail band or next to one.

@@ -42,11 +42,18 @@ func TestSize(t *testing.T) {
 		{"another GPU", plain, t4, 10400, 11116},
 		{"a compared GPU", with(func(e *Evidence) { e.Compared = map[string]Margin{"T4": {Bytes: 40 * mib}} }), t4, 10140, 10856},
 		{"a GPU that was not compared", with(func(e *Evidence) { e.Compared = map[string]Margin{"L4": {}} }), t4, 10400, 11116},
-		{"an allowance gets no share", plain.Allow(DoubtfulModel, ""), cards.Card{}, 10500, 11216},
+		{"an allowance gets no share", plain.Allow(FailedRun, ""), cards.Card{}, 10600, 11316},
+		{"a prediction", with(func(e *Evidence) { e.Kind = Predicted }), cards.Card{}, 10124, 10840},
+		{"a smooth job's neighbour", with(func(e *Evidence) { e.Kind = Smooth }), cards.Card{}, 10194, 10910},
+		{"an inexact model", with(func(e *Evidence) { e.Kind = Approximate }), cards.Card{}, 10624, 11340},
+		{"a sparse sample", with(func(e *Evidence) { e.Kind, e.Fixed = Sparse, 6000*mib }), cards.Card{}, 11124, 11840},
+		{"an estimate", with(func(e *Evidence) { e.Kind, e.Fixed = Estimated, 6000*mib }), cards.Card{}, 12124, 12840},
+		{"an estimate that hardly grows", with(func(e *Evidence) { e.Kind, e.Fixed = Estimated, 9900*mib }), cards.Card{}, 10624, 11340},
+		{"misses raise the allowance too", with(func(e *Evidence) { e.Kind, e.Missed = Estimated, 0.5 }), cards.Card{}, 22624, 23340},
 		{"a covered need does", plain.Cover(InputOrders, 12000*mib, ""), cards.Card{}, 12120, 12836},
 		{"a lower need changes nothing", plain.Cover(InputOrders, 9000*mib, ""), cards.Card{}, 10100, 10816},
 		{"the whole process", with(func(e *Evidence) { e.Boundary, e.WholeProcess = 10700*mib, true }), t4, 10400, 11116},
-		{"a fitted bound", with(func(e *Evidence) { e.IncludesRisk = true }), t4, 10300, 11016},
+		{"a fitted bound", with(func(e *Evidence) { e.Kind = Bound }), t4, 10300, 11016},
 		{"a fail band", with(func(e *Evidence) { e.FailBands = []proto.Band{{From: 10102 * mib, To: 10120 * mib}} }), cards.Card{}, 10124, 10840},
 		{"no context known", with(func(e *Evidence) { e.Outside = nil }), cards.Card{}, 10100, 0},
 		{"an asked margin", with(func(e *Evidence) { e.Asked = new(199 * mib) }), t4, 10200, 10916},
@@ -61,13 +68,20 @@ func TestSize(t *testing.T) {
 	}
 }
 
+func TestAnAskedMarginDoesNotReplaceTheAllowanceOfAnEstimate(t *testing.T) {
+	e := Evidence{Boundary: 1000 * mib, Kind: Estimated, Missed: 0.1, Asked: new(proto.Bytes(0))}
+	if r := Size(e, cards.Card{}); r.Cap != 1650*mib {
+		t.Errorf("%s: %s", r.Cap, r.Margins)
+	}
+}
+
 func TestBoundaryPlusMarginsIsTheQuota(t *testing.T) {
 	random, rules, all := rand.New(rand.NewPCG(34, 1)), Rules(), cards.All()
 	upTo := func(most proto.Bytes) proto.Bytes { return proto.Bytes(random.Int64N(int64(most))) }
 	for range 300 {
 		step := proto.DefaultStep << random.IntN(6)
 		e := onH200(step + upTo(100*proto.GiB).RoundUp(step))
-		e.Step, e.WholeProcess, e.IncludesRisk = step, random.IntN(2) == 0, random.IntN(5) == 0
+		e.Step, e.WholeProcess, e.Kind = step, random.IntN(2) == 0, Kind(random.IntN(len(Kinds())))
 		from := (e.Boundary + e.Boundary/100).RoundUp(step)
 		e.FailBands = []proto.Band{{From: from, To: from + upTo(proto.GiB).RoundUp(step)}}
 		for range random.IntN(4) {

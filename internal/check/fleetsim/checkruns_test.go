@@ -37,7 +37,7 @@ func (s *sim) checkFormulas(v registry.View) {
 		sweep proto.MatrixID
 		group registry.GroupKey
 	}
-	spent, tested := map[payer]int{}, map[registry.GroupKey]int{}
+	spent, tested := map[payer]int{}, map[registry.GroupKey][]proto.Cell{}
 	for _, rec := range v.Records.All() {
 		if rec.Check != nil {
 			by := payer{rec.Check.Sweep, registry.AwaitedGroupOf(rec)}
@@ -49,7 +49,7 @@ func (s *sim) checkFormulas(v registry.View) {
 			}
 		}
 		if rec.IsCheck() && rec.Tested() {
-			tested[registry.GroupOf(rec)]++
+			tested[registry.GroupOf(rec)] = append(tested[registry.GroupOf(rec)], rec.Cell)
 		}
 		set, target := v.Coefficients[registry.GroupOf(rec)], proto.TargetReserve
 		if rec.Cell.QuotaKind == proto.QuotaAllocator {
@@ -66,8 +66,9 @@ func (s *sim) checkFormulas(v registry.View) {
 	}
 	for key, set := range v.Coefficients {
 		for _, f := range set.Items() {
-			if f.IsLimit() && (f.Checked == nil || f.Checked.Runs != 0 && f.Checked.Runs != tested[key]) {
-				s.check.fail("counts", fmt.Sprintf("a formula of %s says %+v, and %d check runs tested it", key.Group, f.Checked, tested[key]))
+			own := len(slices.DeleteFunc(slices.Clone(tested[key]), func(c proto.Cell) bool { return !f.Domain.Contains(c.SeqLen, c.Batch) }))
+			if f.IsLimit() && (f.Checked == nil || f.Checked.Runs != own) {
+				s.check.fail("counts", fmt.Sprintf("a formula of %s says %+v, and %d check runs tested it", key.Group, f.Checked, own))
 			}
 		}
 	}

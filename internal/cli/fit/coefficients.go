@@ -43,7 +43,7 @@ terms instead. --driver all gives formulas that are safe under every driver in s
 	read.add(get)
 	read.addRevision(get)
 	read.addSize(get)
-	c.AddCommand(get, a.coefficientHistoryCommand(), a.exportCommand(), a.importCommand(), a.watchCommand())
+	c.AddCommand(get, a.coefficientHistoryCommand(), a.exportCommand(), a.importCommand(), a.watchCommand(), a.retractCommand())
 	return c
 }
 

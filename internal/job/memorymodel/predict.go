@@ -40,11 +40,11 @@ type Question struct {
 
 // EvidenceAt returns what package sizing needs to know about a predicted boundary of the allocator.
 func (m *Model) EvidenceAt(boundary proto.Bytes) sizing.Evidence {
-	e := sizing.Evidence{Boundary: boundary, MeasuredOn: cards.Card{Name: m.Stack.GPU, Usable: m.Total}}
+	e := sizing.Evidence{Boundary: boundary, Kind: sizing.Predicted, MeasuredOn: cards.Card{Name: m.Stack.GPU, Usable: m.Total}}
 	if m.Outside > 0 {
 		e.Outside = &m.Outside
 	}
-	return e.Allow(sizing.Addresses, "")
+	return e
 }
 
 // FixedSize returns the length and batch that all recordings share; 0 for one that varies.

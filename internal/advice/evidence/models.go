@@ -1,0 +1,244 @@
+package evidence
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/internal/advice/model"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/cache"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+const (
+	// mostCompared is the most measurements, largest input first, from which a sample is taken to check a memory model.
+	mostCompared = 1024
+	// maxVerdicts is the size of the cache that remembers which memory models agree with the measurements.
+	maxVerdicts = 1024
+)
+
+// candidate is a memory model that a fleet may use for a job: one of its own programs, or else the built-in one.
+type candidate struct {
+	model.Model
+	program *registry.Program
+	single  bool // whether the program is used for batch 1, or for larger ones
+	builtIn *workloads.Model
+}
+
+// trustKey is the cache key for whether a memory model agrees with a set of measurements on one torch version.
+type trustKey struct {
+	model  proto.Digest
+	single bool
+	cells  *cells
+	torch  string
+}
+
+// listModels returns the memory models of a fleet's job in the order of preference: its own for single inputs and for
+// batches, and the built-in one for sizes up to the largest that were swept.
+func listModels(in *query) (models []candidate) {
+	if in.scope.model != nil {
+		return nil
+	}
+	for _, batch := range []int{1, 2} {
+		for _, p := range in.listPrograms(batch) {
+			models = append(models, in.openProgram(p, batch))
+		}
+	}
+	if w := esmfold.OpenExactModel(in.q.Workload, in.scope.subject.Params); w != nil {
+		m, swept := model.BuiltIn(w), in.scope.facts.domain
+		for r := range in.scope.unusual.in(everywhere()) { // sizes that did not fit were swept too
+			swept.SeqLen[1], swept.Batch[1] = max(swept.SeqLen[1], r.Cell.SeqLen), max(swept.Batch[1], r.Cell.Batch)
+		}
+		checked := m.Covers
+		m.Covers = func(c proto.Cell) bool { return c.SeqLen <= swept.SeqLen[1] && c.Batch <= swept.Batch[1] && checked(c) }
+		models = append(models, candidate{Model: m, builtIn: w})
+	}
+	return models
+}
+
+// openProgram returns a stored memory model, for single inputs or for batches. It is read only if a replay is not cached.
+func (in *query) openProgram(p *registry.Program, batch int) candidate {
+	return candidate{program: p, single: batch == 1, Model: model.Model{Digest: p.Digest,
+		Load:   sync.OnceValues(func() (*allocator.Family, error) { return in.Library.Family(p.Digest) }),
+		Covers: func(c proto.Cell) bool { return (c.Batch == 1) == (batch == 1) && p.Covers(c) }}}
+}
+
+// listPrograms returns the stored memory models for the job at a batch size: first those of matrices that named the
+// job's version of torch, and then that of the other matrices.
+func (in *query) listPrograms(batch int) (programs []*registry.Program) {
+	cell := in.scope.cell(in.q)
+	cell.Batch = batch
+	for _, stack := range append(slices.Clip(in.scope.stacks), stack{}) {
+		cell.Torch, cell.CUDA = stack.torch, stack.cuda
+		p := in.View.Programs[registry.FamilyOf(in.q.Origin, cell)]
+		if p != nil && in.Library.Family != nil && (stack.torch == "" || in.usesTorch(stack.torch)) && !slices.Contains(programs, p) {
+			programs = append(programs, p)
+		}
+	}
+	return programs
+}
+
+// findProgram returns the first usable of listPrograms, or nil.
+func (in *query) findProgram(batch int) *registry.Program {
+	return cmp.Or(slices.DeleteFunc(in.listPrograms(batch), func(p *registry.Program) bool { return !p.Usable() })...)
+}
+
+// trusts reports whether a memory model agrees well enough with the fleet's measurements to be used. A model
+// that there is nothing to compare with is trusted if it was made from the job's own recordings.
+func (in *query) trusts(c candidate) (bool, error) {
+	key := trustKey{c.Digest, c.single, in.scope.reference, cmp.Or(in.q.Torch, in.scope.torch())}
+	if verdict, ok := in.Index.verdicts.Get(key); ok {
+		return verdict, nil
+	}
+	var cell proto.Cell
+	var seen []model.Seen
+	for r := range key.cells.in(selection{Domain: everywhere().Domain, backward: true}) {
+		if c.Covers(r.Cell) && in.isOfTorch(r) && (isTested(r) || r.PredictedFrom() != proto.FromProgram) {
+			cell, seen = r.Cell, append(seen, model.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Boundary: in.scope.allocatorNeed(r)})
+		}
+		if len(seen) == mostCompared {
+			break
+		}
+	}
+	if seen == nil {
+		return c.program != nil, nil
+	}
+	cell.Torch = key.torch
+	var errLoad error
+	if load := c.Load; load != nil {
+		c.Load = func() (family *allocator.Family, _ error) {
+			family, errLoad = load()
+			return family, errLoad
+		}
+	}
+	verdict := in.replayer().Trusts(c.Model, cell, seen)
+	if errLoad != nil || in.Stop != nil && in.Stop() { // such a verdict lacks some comparisons
+		return false, cmp.Or(errLoad, allocator.ErrStopped)
+	}
+	in.Index.verdicts.Put(key, verdict, 0, cache.Limit{Values: maxVerdicts})
+	return verdict, nil
+}
+
+// replayModel predicts the job's boundary with the first trusted memory model that covers its size.
+func (*Fleet) replayModel(in *query) finding {
+	var ways []func(*query) finding
+	for _, c := range in.scope.learned.models() {
+		ways = append(ways, c.replay)
+	}
+	return findFirst(in, ways...)
+}
+
+func (c candidate) replay(in *query) finding {
+	cell, p := in.scope.cell(in.q), c.program
+	switch {
+	case p != nil && p.Stale != "" && c.single == (cell.Batch == 1):
+		return finding{}.withNote("the memory model is stale (%s) and was not used", p.Stale)
+	case !c.Covers(cell):
+		return finding{}
+	case !in.canReplay():
+		return explainNoReplay(in)
+	}
+	var predicted proto.Prediction
+	source := answer.Evidence{What: string(answer.BasisProgram), Program: c.Digest, Detail: "the built-in memory model, which agrees with this fleet's runs; replayed with these settings"}
+	trusted, err := in.trusts(c)
+	switch {
+	case err == nil && !trusted && p != nil:
+		return finding{}.withNote("the fleet's memory model does not predict its measured boundaries, and was not used")
+	case !trusted:
+	case p == nil:
+		predicted, err = in.replayBuiltIn(c.builtIn, 0)
+	default:
+		predicted, err = in.replayer().Predict(c.Model, in.modelQuestion())
+		source.Index, source.AgeSeconds, source.Detail = p.Index, in.age(p.Set), fmt.Sprintf("built from %s, replayed with these settings", countRecordings(p))
+	}
+	if errors.Is(err, allocator.ErrOutOfDomain) || p == nil && (err != nil || !trusted) {
+		return finding{}
+	} else if err != nil {
+		return finding{}.withNote("the memory model could not be read: %v", err)
+	}
+	f := useReplay(in, predicted, source)
+	for i := 0; p != nil && i < len(p.Domains); i++ {
+		if d := p.Domains[i]; d.Holds(cell) {
+			f.Domain = &proto.Domain{SeqLen: d.SeqLen, Batch: d.Batch}
+		}
+	}
+	// No check run tests a size outside the swept range.
+	if !esmfold.TraitsOf(in.q.Workload).ExactModel && (!in.scope.facts.domain.Contains(cell.SeqLen, cell.Batch) || in.scope.learned.inexact()) {
+		f.allowances.Kind = sizing.Approximate
+	}
+	return f
+}
+
+// countRecordings says how many recordings a memory model was built from, like "5 recordings". Old models lack the number.
+func countRecordings(p *registry.Program) string {
+	return strings.TrimPrefix(fmt.Sprintf("%d recordings", len(p.Inputs)), "0 ")
+}
+
+// findModel returns the first trusted memory model that covers a size, or nil.
+func (in *query) findModel(cell proto.Cell) *candidate {
+	for _, c := range in.scope.learned.models() {
+		if c.Covers(cell) && in.scope.settings.modelled {
+			if trusted, _ := in.trusts(c); trusted {
+				return &c
+			}
+		}
+	}
+	return nil
+}
+
+// loadModels returns the trusted memory models, each once and with its allocations read.
+func (in *query) loadModels() (models []model.Model) {
+	for _, c := range in.scope.learned.models() {
+		if c.program != nil && !c.program.Usable() || !in.scope.settings.modelled || slices.ContainsFunc(models, func(m model.Model) bool { return m.Digest == c.Digest }) {
+			continue
+		}
+		trusted, err := in.trusts(c)
+		if trusted && c.Load != nil {
+			c.Family, err = c.Load()
+		}
+		if trusted && err == nil {
+			models = append(models, c.Model)
+		}
+	}
+	return models
+}
+
+// Growth says how a job's memory grows with its input. What is not known is 0.
+type Growth struct {
+	// Fixed is the allocator's memory that does not grow, such as weights and optimizer state.
+	Fixed proto.Bytes
+	// MaxPower is the highest power of the length in any tensor.
+	MaxPower int
+	// Events is how many allocations and frees a trusted memory model has at the largest swept size.
+	Events func() int
+}
+
+func findGrowth(in *query) Growth {
+	g := Growth{Fixed: in.scope.weights, Events: func() int { return 0 }}
+	if largest := in.findSwept(from(1), from(1), true); largest != nil {
+		size := model.SizeOf(largest.Cell)
+		for _, m := range in.loadModels() {
+			if fixed, power, err := m.Growth(size); err == nil {
+				unrecorded := size // which has more scenarios to replay
+				unrecorded.SeqLen--
+				g = Growth{cmp.Or(fixed, g.Fixed), power, func() int { return max(m.Events(size), m.Events(unrecorded)) }}
+				break
+			}
+		}
+	}
+	least := in.scope.measured.summary().least
+	if smallest := in.findSwept(from(1), from(1), false); smallest != nil {
+		least = min(least, in.scope.allocatorNeed(smallest))
+	}
+	g.Fixed = min(g.Fixed, least)
+	return g
+}
