@@ -21,6 +21,7 @@ type Groups struct {
 	records   registry.Records // of the last call of Missing
 	committed map[registry.GroupKey]*registry.CoefficientSet
 	programs  map[registry.FamilyKey]*registry.Program
+	sweeps    map[proto.MatrixID]*registry.Sweep
 	cohorts   map[registry.GroupKey]*cohort // by registry.AwaitedGroupOf
 	// recorded has the recorded cells of cohorts that differ only in allocator settings and quota kind, oldest first.
 	recorded map[registry.FamilyKey]ordered[*registry.Record]
@@ -115,6 +116,13 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 
 // update takes the committed coefficients and memory models, and finds what is due by now.
 func (f *Groups) update(v registry.View) {
+	if before := f.sweeps; !registry.Same(before, v.Sweeps) {
+		if f.sweeps = v.Sweeps; wasAnyStoppedOrResumed(before, v.Sweeps) { // another sweep may now pay for check runs
+			for _, c := range f.cohorts {
+				f.changed.add(c)
+			}
+		}
+	}
 	if !registry.Same(f.committed, v.Coefficients) || !registry.Same(f.programs, v.Programs) {
 		f.committed, f.programs = v.Coefficients, v.Programs
 		for _, c := range f.cohorts {
@@ -138,6 +146,15 @@ func (f *Groups) update(v registry.View) {
 			f.due.keep(g, g.outdated && !g.isChecking())
 		}
 	}
+}
+
+func wasAnyStoppedOrResumed(before, now map[proto.MatrixID]*registry.Sweep) bool {
+	for id, sweep := range before {
+		if now[id] == nil || now[id].Cancelled != sweep.Cancelled {
+			return true
+		}
+	}
+	return false
 }
 
 func (g *group) findModels(v registry.View) (digests [2]proto.Digest) {

@@ -69,3 +69,23 @@ func TestPlannerFollowsEvidenceThatIsReplacedOrGone(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupIsFittedAgainWhenItsSweepIsCancelledOrRemoved(t *testing.T) {
+	for _, after := range []map[proto.MatrixID]*registry.Sweep{{"s": {ID: "s", Cancelled: true}}, {}} {
+		v, records := finishedView("my:job")
+		for i, rec := range records {
+			records[i] = new(*rec)
+			records[i].Sweeps = []proto.MatrixID{"s"}
+		}
+		v.Records, v.Coefficients = registry.Records{}.With(records...), nil
+		v.Sweeps = map[proto.MatrixID]*registry.Sweep{"s": {ID: "s", Search: proto.Search{Checks: 3}}}
+		var planner Planner
+		if fits := planner.Next(v).Fit; len(fits) != 1 || fits[0].Sweep == nil {
+			t.Fatalf("the sweep does not pay for check runs: %+v", fits)
+		}
+		v.Sweeps = after
+		if fits := planner.Next(v).Fit; len(fits) != 1 || fits[0].Sweep != nil || fits[0].Inputs != Next(v).Fit[0].Inputs {
+			t.Errorf("a running leader and a new one differ: %+v", fits)
+		}
+	}
+}
