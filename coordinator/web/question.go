@@ -126,8 +126,14 @@ func (s *site) fits(r *http.Request, client *api.Client, a asked) (answered, err
 	q.Set("advice", "true")
 	ask := func(c *api.Client, q url.Values) (api.Largest, error) { return c.MaxSeqLen(r.Context(), q) }
 	answer, err := askWithFallback(s, client, q, ask)
-	if err == nil && answer.LimitedBy == "domain" {
-		if longer, err := askBuiltIn(s, q, ask); err == nil && longer.Value > answer.Value {
+	for _, other := range []func() (api.Largest, error){
+		func() (api.Largest, error) { return ask(client, carryingOver(q)) },
+		func() (api.Largest, error) { return askBuiltIn(s, q, ask) },
+	} {
+		if err != nil || answer.LimitedBy != "domain" {
+			break
+		}
+		if longer, err := other(); err == nil && longer.Value > answer.Value {
 			answer = longer
 		}
 	}
@@ -144,11 +150,23 @@ func (a answered) Longest() asked {
 // not where the card does.
 func (a answered) AtLeast() bool { return a.Largest.LimitedBy == "domain" }
 
-// askWithFallback asks the fleet, and the built-in measurements where the fleet has not
-// swept enough. The templates mark such an answer.
+// carryingOver makes a question's driver a list of one. The API then estimates what that driver lacks from the
+// results of the others, and adds the increase that the driver caused.
+func carryingOver(q url.Values) url.Values {
+	if q = maps.Clone(q); q.Get("driver") != "" {
+		q.Set("driver", q.Get("driver")+",")
+	}
+	return q
+}
+
+// askWithFallback asks the fleet. Where it has not swept enough, its other drivers come next, and then the
+// built-in measurements, which know nothing of a new driver. The templates mark both.
 func askWithFallback[T any](s *site, client *api.Client, q url.Values, ask func(*api.Client, url.Values) (T, error)) (T, error) {
 	answer, err := ask(client, q)
 	if p, ok := errors.AsType[*api.Problem](err); ok && (p.Code == string(quota.OutsideDomain) || p.Code == string(quota.NotCovered)) {
+		if estimate, err := ask(client, carryingOver(q)); err == nil {
+			return estimate, nil
+		}
 		if builtIn, err := askBuiltIn(s, q, ask); err == nil {
 			return builtIn, nil
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -54,6 +55,15 @@ func TestHomeOpensOnTheNewDriverOfARealCard(t *testing.T) {
 	old := url.Values{"gpu": {before.gpu}, "driver": {before.driver}, "workload": {"job"}, "origin": {"simulated"}}
 	f.shows("/?subject="+url.QueryEscape(old.Encode()), warning, "Reserve on the card", "3034 MiB")
 	f.shows("/?live&subject="+url.QueryEscape(old.Encode()), warning)
+}
+
+func TestNewDriverAddsItsIncreaseWhereItWasNotSwept(t *testing.T) {
+	n, _ := newFleet(t)
+	old, err := n.client().Quota(t.Context(), url.Values{"driver": {quotatest.Driver}, "origin": {"simulated"}, "seq_len": {"600"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.shows("/?seq_len=600", "reserves by 40 MiB", "Reserve on the card", (old.Card + quotatest.Offset).String(), "carried over from "+quotatest.Driver)
 }
 
 func TestChartOfARolloutIsToScale(t *testing.T) {
