@@ -33,6 +33,7 @@ func (r Replayer) Predict(m Model, q replay.Question) (proto.Prediction, error) 
 	if m.Covers != nil && !m.Covers(c) {
 		return proto.Prediction{}, fmt.Errorf("%w: length %d at batch %d", allocator.ErrOutOfDomain, c.SeqLen, c.Batch)
 	}
+	q.OneLayout = true // nobody has seen this size's addresses, so it gets their margin in any case
 	source := replay.Source{Digest: m.Digest, SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize}
 	return r.PredictProgram(source, q, func() (_ *allocator.Program, err error) {
 		if m.Load != nil {

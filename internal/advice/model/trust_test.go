@@ -96,3 +96,11 @@ func TestSizeNamesOnlyWhatTheJobHas(t *testing.T) {
 		}
 	}
 }
+
+func TestPredictionOfAModelAlwaysDependsOnAddresses(t *testing.T) {
+	m, _ := mustBuild(t, perToken.grid([]int{100, 200, 300, 400, 500}, 1))
+	p, err := Replayer{}.Predict(m, replay.Question{Cell: proto.Cell{SeqLen: 350, Batch: 1, QuotaKind: proto.QuotaAllocator}, Step: proto.DefaultStep})
+	if err != nil || p.Boundary.Boundary != 1000*proto.MiB || !p.LayoutSensitive || p.RefusedPeak == 0 {
+		t.Errorf("%+v, %v", p, err)
+	}
+}

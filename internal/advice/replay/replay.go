@@ -34,6 +34,8 @@ type Question struct {
 type Shortcuts struct {
 	// EdgesOnly leaves LayoutSensitive and RefusedPeak unknown.
 	EdgesOnly bool
+	// OneLayout sets LayoutSensitive without testing it, which would take up to three more searches.
+	OneLayout bool
 	// Floor and Ceiling, if not 0, are the lowest and highest quota to look at.
 	Floor, Ceiling proto.Bytes
 	// Replays, if not 0, is about how many quotas are tried. Narrow fail bands may then be missed.
@@ -77,7 +79,8 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	case q.Settings == nil:
 		settings.Ties = recorded.Ties
 	}
-	o := allocator.SweepOptions{Settings: settings, Recorded: recorded, Step: int64(q.Step), OneLayout: q.EdgesOnly, Floor: int64(q.Floor), Ceiling: int64(q.Ceiling), Stop: stop}
+	o := allocator.SweepOptions{Settings: settings, Recorded: recorded, Step: int64(q.Step), OneLayout: q.EdgesOnly || q.OneLayout,
+		Floor: int64(q.Floor), Ceiling: int64(q.Ceiling), Stop: stop}
 	if q.Cell.QuotaKind != proto.QuotaAllocator {
 		o.Kind, o.Overhead = allocator.SweepDevice, int64(q.Overhead)
 	}
@@ -98,6 +101,7 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	}
 	p := proto.Prediction{Boundary: Boundary(result.SweepResult),
 		PeakAllocated: proto.Bytes(result.Uncapped.PeakAllocated), PeakReserved: proto.Bytes(result.Uncapped.PeakReserved)}
+	p.LayoutSensitive = p.LayoutSensitive || q.OneLayout
 	p.BandsKnown = q.Ceiling == 0 && len(result.Skipped) == 0
 	if o.Kind != allocator.SweepDevice && !q.EdgesOnly { // under others a run's own limit is not exactly known
 		refused := program.Replay(settings, allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(p.Boundary.Boundary - q.Step)}, Stop: stop})
