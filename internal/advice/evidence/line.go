@@ -9,9 +9,9 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -108,7 +108,7 @@ func (l *Line) Tensors(size int) proto.Bytes {
 // calling it that the limit must cover. It simulates each way once, and returns false for other workloads.
 func (l *Line) FitsCap(size int, limit proto.Bytes) bool {
 	in := l.scope.newQuery(l.question(size), Options{})
-	if !l.scope.settings.modelled || limit == 0 || l.q.Workload != workloads.ESMFold {
+	if !l.scope.settings.modelled || limit == 0 || !esmfold.TraitsOf(l.q.Workload).ExactModel {
 		return false
 	}
 	return !slices.ContainsFunc(append(in.listBatchModels(), l.scope.model.Family()), func(family *allocator.Family) bool {

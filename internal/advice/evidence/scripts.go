@@ -74,7 +74,7 @@ func coverResidues(in *query, f finding) finding {
 // listBatchModels returns the memory models under which each batch of a built-in ESMFold job must fit. For
 // other jobs it returns a single nil, which stands for each input's own model.
 func (in *query) listBatchModels() (families []*allocator.Family) {
-	if in.twin == nil || in.q.Workload != workloads.ESMFold {
+	if in.twin == nil || !esmfold.TraitsOf(in.q.Workload).ExactModel {
 		return []*allocator.Family{nil}
 	}
 	for _, m := range esmfold.ListBatchModels(in.twin, in.q, in.findTarget().otherGPU()) {
