@@ -56,7 +56,7 @@ type Predictor struct {
 	// gridAnswers are the replays that formulas were checked with.
 	gridAnswers *replay.Answers
 	// index is kept from one fit to the next.
-	index   evidence.Index
+	index   *evidence.Index
 	metrics *metrics
 	workers int
 	// room is for the jobs that hold recordings in memory, of all terms together.
@@ -66,7 +66,7 @@ type Predictor struct {
 // New returns a Predictor that replays as many recordings at once as there are
 // workers. It fails where its metrics are registered already.
 func New(workers int, deps Deps) (*Predictor, error) {
-	pr := &Predictor{Deps: deps, programs: &Programs{}, gridAnswers: &replay.Answers{}, metrics: newMetrics(), workers: workers,
+	pr := &Predictor{Deps: deps, programs: &Programs{}, gridAnswers: &replay.Answers{}, index: &evidence.Index{}, metrics: newMetrics(), workers: workers,
 		room: make(chan struct{}, workers+1)} // and one that makes a program
 	return pr, metric.Register(deps.Metrics, pr.metrics.replays, pr.metrics.replaySeconds, pr.metrics.builds, pr.metrics.fits)
 }

@@ -37,8 +37,8 @@ const staleAfter = 24 * time.Hour
 // concurrent use, also by several processes on one root.
 type Driver struct {
 	root string
-	// flush makes a folder's entries survive a power cut. Tests replace it.
-	flush func(folder string) error
+	// flush makes a folder's entries survive a power cut. Tests replace it. As a pointer it keeps Driver comparable.
+	flush *func(folder string) error
 }
 
 // New returns a driver over root and makes the folder. What processes that died
@@ -49,7 +49,7 @@ func New(root string) (*Driver, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open trace folder %s: %w", root, err)
 	}
-	d := &Driver{root: abs, flush: flush}
+	d := &Driver{root: abs, flush: new(flush)}
 	if err := os.MkdirAll(d.path(tempDir), 0o755); err != nil {
 		if errors.Is(err, fs.ErrNotExist) { // it cannot be made: nothing that could be missing
 			err = fmt.Errorf("%w: %w", fs.ErrPermission, err)
@@ -116,7 +116,7 @@ func (d *Driver) write(path string, body io.Reader, size proto.Bytes) error {
 	if err != nil {
 		return err
 	}
-	return d.flush(filepath.Dir(path))
+	return (*d.flush)(filepath.Dir(path))
 }
 
 func flush(folder string) error {

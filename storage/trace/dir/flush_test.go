@@ -16,7 +16,7 @@ func TestPutSucceedsOnlyOnceTheFolderWithTheNewNameIsFlushed(t *testing.T) {
 		t.Fatal(err)
 	}
 	broken := errors.New("the disk failed")
-	d.flush = func(folder string) error {
+	*d.flush = func(folder string) error {
 		if _, err := os.Stat(filepath.Join(folder, "name")); err != nil {
 			t.Errorf("the flushed folder lacks the object: %v", err)
 		}
