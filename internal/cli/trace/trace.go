@@ -24,7 +24,7 @@ func Commands(shared *cli.App) []*cobra.Command {
 	c := &cobra.Command{Use: "trace", Short: "Recorded allocator traces: list, fetch, replay"}
 	a.ServerFlag(c)
 	c.AddCommand(a.traceListCommand(), a.traceGetCommand(), a.traceReplayCommand(), a.traceBoundaryCommand(), a.traceWhatIfCommand(),
-		a.traceTopCommand(), a.traceDiffCommand(), a.traceConvertCommand(), a.traceShowCommand(), a.traceGCCommand())
+		a.traceTopCommand(), a.traceDiffCommand(), a.traceConvertCommand(), a.traceShowCommand(), a.traceGCCommand(), a.traceHealCommand())
 	return []*cobra.Command{c}
 }
 
