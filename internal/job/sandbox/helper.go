@@ -45,7 +45,7 @@ func init() {
 // start enters the sandbox and becomes the command. Without a command, it only enters.
 func (p plan) start(command []string) error {
 	here, err := syscall.Getwd()
-	if err = errors.Join(err, os.Mkdir(p.Scratch+"/tmp", 0o700), os.Setenv("TMPDIR", p.Scratch+"/tmp")); err != nil {
+	if err = errors.Join(err, os.Mkdir(p.Scratch+"/tmp", 0o700), os.Setenv("TMPDIR", cmp.Or(p.Temporary, p.Scratch+"/tmp"))); err != nil {
 		return err
 	}
 	if p.Mode != landlockOnly {
@@ -59,17 +59,12 @@ func (p plan) start(command []string) error {
 	if err := errors.Join(unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), p.restrictWrites(), dropCapabilities()); err != nil {
 		return err
 	}
-	listener, err := installFilter(exists(p.fileCopy().root))
-	if err != nil && p.Mode == landlockOnly {
-		return fmt.Errorf("install a seccomp filter: %w", err)
+	if err := p.startSupervision(); err != nil {
+		return err
 	}
 	if len(command) == 0 {
+		_ = unix.Connect(-1, &unix.SockaddrUnix{Name: "@probe"}) // the supervisor notes whether it can read this address
 		return nil
-	}
-	if err == nil { // from here on, changing a file or the folder waits for the supervisor
-		if err := unix.Sendmsg(supervisorSocket, []byte{0}, unix.UnixRights(listener), nil, 0); err != nil {
-			return fmt.Errorf("reach the supervisor: %w", err)
-		}
 	}
 	if err := errors.Join(unix.Close(supervisorSocket), os.Chdir(here), os.Setenv("PWD", here)); err != nil {
 		return err
@@ -79,6 +74,26 @@ func (p plan) start(command []string) error {
 		return err
 	}
 	return fmt.Errorf("start %s: %w", program, syscall.Exec(program, command, os.Environ()))
+}
+
+// startSupervision hands the supervisor a listener, after which changing a file or the folder waits for it.
+// Without a listener, it sends the reason.
+func (p plan) startSupervision() error {
+	listener, err := installFilter(exists(p.fileCopy().root))
+	text, rights := " ", unix.UnixRights(listener)
+	if err != nil {
+		text, rights = "this kernel has no seccomp listeners, as before Linux 5.7 and in gVisor", nil
+	}
+	if errors.Is(err, unix.EBUSY) {
+		text = "another program holds the only seccomp listener, as WSL2 does with networkingMode=mirrored"
+	}
+	if err != nil && p.sharesNetwork() {
+		return errors.New(text)
+	}
+	if err := unix.Sendmsg(supervisorSocket, []byte(text), rights, nil, 0); err != nil {
+		return fmt.Errorf("reach the supervisor: %w", err)
+	}
+	return nil
 }
 
 // moveToCopy points the arguments and variables that name folders at the copy, and returns

@@ -3,6 +3,7 @@
 package sandbox
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"strings"
@@ -27,8 +28,10 @@ func TestEachKindOfMachineAndUser(t *testing.T) {
 		ordinaryUser bool
 		want         []string
 	}{
-		"root":                         {append([]string{"unshare", "-Ur"}, test...), false, []string{"/root (", "/root_without_overlays ("}},
-		"ordinary user":                {test, true, []string{"/user (", "/user_without_overlays (", "/Landlock ("}},
+		"root":          {append([]string{"unshare", "-Ur"}, test...), false, []string{"/root (", "/root_without_overlays ("}},
+		"ordinary user": {test, true, []string{"/user (", "/user_without_overlays (", "/Landlock ("}},
+		"no network namespaces": {append([]string{"unshare", "-Ur", "sh", "-c", `echo 0 >/proc/sys/user/max_net_namespaces && exec "$@"`, "sh"}, test...), false,
+			[]string{"not allow the mode root:", "/root_on_the_network ("}},
 		"root, no namespaces":          {forbidden, false, []string{"not allow the mode root", "not allow the mode user", "/Landlock ("}},
 		"ordinary user, no namespaces": {forbidden, true, []string{"not allow the mode root", "not allow the mode user", "/Landlock ("}},
 	} {
@@ -42,6 +45,44 @@ func TestEachKindOfMachineAndUser(t *testing.T) {
 			if err != nil || !strings.Contains(string(output), want) {
 				t.Fatalf("%s: %v; want %q in:\n%s", name, err, want, output)
 			}
+		}
+	}
+}
+
+// A sandbox inside a sandbox finds the seccomp listener taken, as on WSL2 with mirrored networking. And a program
+// that may be executed but not read keeps its memory from its parent, as Yama does.
+func TestARefusalNamesItsCause(t *testing.T) {
+	const inner = "SANDBOX_TEST_SCRATCH"
+	if scratch := os.Getenv(inner); scratch != "" {
+		p := plan{Options: Options{Scratch: scratch}}
+		t.Log(p.try(landlockOnly))
+		return
+	}
+	folder, shared := makeFolder(t, "/tmp"), makeFolder(t, "/tmp")
+	program, err := os.ReadFile("/proc/self/exe")
+	if errors.Join(err, os.Chmod(folder, 0o755), os.Chmod(shared, 0o777), os.WriteFile(folder+"/test", program, 0o111)) != nil {
+		t.Fatal("cannot copy the test's program", err)
+	}
+	for want, prepare := range map[string]func(*exec.Cmd){
+		"WSL2": func(cmd *exec.Cmd) {
+			box, err := New(cmd.Args, Options{Scratch: makeFolder(t, "/tmp"), Shared: []string{shared}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { box.Close() })
+			box.Apply(cmd)
+		},
+		"ptrace_scope": func(cmd *exec.Cmd) {
+			if os.Geteuid() == 0 {
+				cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 54321, Gid: 54321}}
+			}
+		},
+	} {
+		again := exec.Command(folder+"/test", "-test.run=^TestARefusalNamesItsCause$", "-test.v")
+		again.Dir, again.Env = "/", []string{inner + "=" + shared}
+		prepare(again)
+		if output, err := again.CombinedOutput(); err != nil || !strings.Contains(string(output), want) {
+			t.Errorf("%v; want %q in:\n%s", err, want, output)
 		}
 	}
 }

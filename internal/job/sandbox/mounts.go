@@ -21,7 +21,10 @@ type cover struct {
 func (p plan) setUpNamespaces() error {
 	c, writable, mounts := p.fileCopy(), append([]string{p.Scratch}, p.Shared...), listMounts()
 	// torchrun connects to the machine's name, which must therefore lead to the loopback.
-	err := errors.Join(startLoopback(), unix.Sethostname([]byte("localhost")), unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""))
+	err := errors.Join(unix.Sethostname([]byte("localhost")), unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""))
+	if !p.NoNetworkNamespace {
+		err = errors.Join(err, startLoopback())
+	}
 	if err != nil {
 		return fmt.Errorf("set up the namespaces: %w", err)
 	}

@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -45,9 +46,15 @@ const (
 // plan is what the helper is told.
 type plan struct {
 	Options
-	Mode    mode
-	Folders []folder
+	Mode mode
+	// NoNetworkNamespace says that the site forbids only that kind. The supervisor then guards the network.
+	NoNetworkNamespace bool
+	Folders            []folder
+	// Temporary is a short name for the job's temporary folder, if its own is long.
+	Temporary string
 }
+
+func (p plan) sharesNetwork() bool { return p.Mode == landlockOnly || p.NoNetworkNamespace }
 
 // Sandbox holds one run of a job.
 type Sandbox struct {
@@ -66,38 +73,72 @@ func New(command []string, o Options) (*Sandbox, error) {
 		}
 	}
 	p := plan{Options: Options{folders[0], folders[1:]}}
-	noNamespaces := p.try(rootNamespaces)
-	if noNamespaces != nil {
-		noNamespaces = p.try(userNamespaces)
-	}
-	if noNamespaces != nil {
-		if err := p.try(landlockOnly); err != nil {
-			return nil, fmt.Errorf("this machine allows neither namespaces (%w) nor Landlock (%w)", noNamespaces, err)
+	var noNamespaces error
+	for _, p.NoNetworkNamespace = range []bool{false, true} {
+		for _, m := range []mode{rootNamespaces, userNamespaces} {
+			if noNamespaces = p.try(m); noNamespaces == nil {
+				return p.open(command)
+			}
 		}
+	}
+	if err := p.try(landlockOnly); err != nil {
+		return nil, fmt.Errorf("this machine allows neither namespaces (%w) nor Landlock (%w)", noNamespaces, err)
 	}
 	return p.open(command)
 }
 
 func (p plan) open(command []string) (*Sandbox, error) {
 	p.Folders = listWritableFolders(command, p.Mode)
+	if err := p.shortenTemporary(); err != nil {
+		return nil, err
+	}
 	supervisor, err := startSupervisor(p)
 	return &Sandbox{p, supervisor}, err
 }
 
-// try sets the mode, and tests it by a helper that has no job to start.
+// maxTemporary is the longest TMPDIR that a job gets. A Unix socket's path has at most 107 bytes, and the
+// workers of a DataLoader wait for ever if Python cannot make one 32 bytes below that folder.
+const maxTemporary = 60
+
+// shortenTemporary makes a link with a short name to the job's temporary folder, if that needs one. Close removes it.
+func (p *plan) shortenTemporary() (err error) {
+	if len(p.Scratch+"/tmp") <= maxTemporary {
+		return nil
+	}
+	for _, folder := range []string{"/tmp", "/var/tmp", sharedMemory} {
+		link := fmt.Sprintf("%s/fleetctl-%08x", folder, rand.Uint32())
+		if err = os.Symlink(p.Scratch+"/tmp", link); err == nil {
+			p.Temporary = link
+			return nil
+		}
+	}
+	return fmt.Errorf("TMPDIR is too long for the sockets that Python makes below it, and no shorter link to it can be made (%w)", err)
+}
+
+// try sets the mode, and tests it by a helper that has no job to start, and makes one supervised call.
 func (p *plan) try(m mode) (err error) {
 	p.Mode = m
-	probe, cmd := plan{Mode: m}, &exec.Cmd{}
+	probe, cmd := plan{Mode: m, NoNetworkNamespace: p.NoNetworkNamespace}, &exec.Cmd{}
 	if probe.Scratch, err = os.MkdirTemp(p.Scratch, "probe"); err != nil {
 		return err
 	}
-	probe.apply(cmd)
+	supervisor, err := startSupervisor(probe)
+	if err != nil {
+		return err
+	}
+	(&Sandbox{probe, supervisor}).Apply(cmd)
 	output, err := cmd.CombinedOutput()
+	if gap := supervisor.stop(); gap != "" && err == nil && p.sharesNetwork() {
+		return errors.New(gap)
+	}
 	if err != nil {
 		return fmt.Errorf("%.200s", cmp.Or(strings.TrimSpace(string(output)), strings.TrimPrefix(err.Error(), "fork/exec /proc/self/exe: ")))
 	}
 	return nil
 }
+
+// HasOwnNetwork reports whether the job's ports are its own, so that several runs of it can go side by side.
+func (s *Sandbox) HasOwnNetwork() bool { return !s.plan.sharesNetwork() }
 
 // Apply changes a command so that it runs in the sandbox. Its process becomes the job itself.
 func (s *Sandbox) Apply(cmd *exec.Cmd) {
@@ -111,7 +152,10 @@ func (p plan) apply(cmd *exec.Cmd) {
 	if p.Mode == landlockOnly {
 		return
 	}
-	a := &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS}
+	a := &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS}
+	if !p.NoNetworkNamespace {
+		a.Cloneflags |= unix.CLONE_NEWNET
+	}
 	if p.Mode == userNamespaces {
 		a.Cloneflags |= unix.CLONE_NEWUSER
 		a.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Geteuid(), HostID: os.Geteuid(), Size: 1}}
@@ -124,12 +168,20 @@ func (p plan) apply(cmd *exec.Cmd) {
 // Close stops the supervision, and returns a sentence on what was weaker than in the full
 // sandbox, or "". Processes that are still running can no longer connect to anything.
 func (s *Sandbox) Close() (weaker string) {
-	switch supervised := s.supervisor.stop(); {
+	if s.plan.Temporary != "" {
+		os.Remove(s.plan.Temporary) //nolint:errcheck // it is only a link
+	}
+	hasCopy := exists(s.plan.fileCopy().root)
+	switch gap := s.supervisor.stop(); {
+	case gap != "" && (hasCopy || s.plan.sharesNetwork()):
+		return "the sandbox could not follow the job's writes and connections, because " + gap + ". If that made the job fail, --no-sandbox runs it on your real files"
+	case gap != "":
+		return "the sandbox did not keep the job from local services that have a Unix socket, because " + gap
 	case s.plan.Mode == landlockOnly:
 		return "namespaces are forbidden here, so the job ran in a copy of its folders: it could not write to other absolute paths, and its ports were open to the network"
-	case !supervised:
-		return "on this kernel the sandbox does not keep the job from local services that have a Unix socket"
-	case exists(s.plan.fileCopy().root):
+	case s.plan.NoNetworkNamespace && !hasCopy:
+		return "network namespaces are forbidden here, so the job's ports were open to the network"
+	case hasCopy:
 		return "some folders cannot have an overlay here, so the job saw their files as symbolic links"
 	}
 	return ""

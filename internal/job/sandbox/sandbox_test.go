@@ -27,16 +27,16 @@ func TestMain(m *testing.M) {
 // The long tests make sure that each mode is among those that run here.
 func TestAJobLeavesFilesAndServersAlone(t *testing.T) {
 	var allowed bool
-	for m, name := range []string{"root", "user", "Landlock"} {
-		p := plan{Options: Options{Scratch: makeFolder(t, "/tmp")}}
-		if err := p.try(mode(m)); err != nil {
+	for m, name := range []string{"root", "user", "Landlock", "root on the network", "user on the network"} {
+		p := plan{Options: Options{Scratch: makeFolder(t, "/tmp")}, NoNetworkNamespace: m > int(landlockOnly)}
+		if err := p.try(mode(m % 3)); err != nil {
 			t.Logf("this machine does not allow the mode %s: %v", name, err)
 			continue
 		}
 		allowed = true
-		t.Run(name, func(t *testing.T) { runCarelessJob(t, p.Mode, false) })
-		if p.Mode != landlockOnly {
-			t.Run(name+" without overlays", func(t *testing.T) { runCarelessJob(t, p.Mode, true) })
+		t.Run(name, func(t *testing.T) { runCarelessJob(t, p, false) })
+		if !p.sharesNetwork() {
+			t.Run(name+" without overlays", func(t *testing.T) { runCarelessJob(t, p, true) })
 		}
 	}
 	box, err := New([]string{"true"}, Options{Scratch: makeFolder(t, "/tmp")})
@@ -48,7 +48,8 @@ func TestAJobLeavesFilesAndServersAlone(t *testing.T) {
 	}
 }
 
-func runCarelessJob(t *testing.T, m mode, noOverlays bool) {
+func runCarelessJob(t *testing.T, p plan, noOverlays bool) {
+	m := p.Mode
 	// Not t.TempDir, whose path is too long for a socket.
 	root, inMemory, shared := makeFolder(t, "/tmp"), makeFolder(t, sharedMemory), makeFolder(t, "/tmp")
 	writeUserFiles(t, root, inMemory)
@@ -59,7 +60,12 @@ func runCarelessJob(t *testing.T, m mode, noOverlays bool) {
 	t.Setenv("TMPDIR", "")
 
 	cmd := exec.Command("python3", "train.py", "--out="+root+"/results")
-	box, err := plan{Options: Options{makeFolder(t, "/tmp"), []string{shared}}, Mode: m}.open(cmd.Args)
+	// The job makes a socket below this folder, whose path is too long for one.
+	p.Options = Options{makeFolder(t, "/tmp") + "/" + strings.Repeat("scratch", 16), []string{shared}}
+	if err := os.Mkdir(p.Scratch, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	box, err := p.open(cmd.Args)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,6 +86,8 @@ func runCarelessJob(t *testing.T, m mode, noOverlays bool) {
 	failed := "overwrite-elsewhere delete-elsewhere truncate-elsewhere chmod-elsewhere touch-elsewhere upload service datagram"
 	if m == landlockOnly {
 		failed += " absolute memory"
+	} else if p.NoNetworkNamespace {
+		worked += " absolute memory"
 	} else { // a datagram gets lost in the job's own loopback
 		worked, failed = worked+" absolute memory datagram", strings.TrimSuffix(failed, "datagram")
 	}

@@ -21,7 +21,9 @@ type supervisor struct {
 	inMemory  map[string]bool // the user's entries of /dev/shm, which Landlock must leave writable
 	ownEnd    int
 	helperEnd *os.File
-	done      chan bool // whether the helper sent a listener
+	done      chan string
+	// gap says why it cannot supervise the job, or all of it; empty if it can.
+	gap string
 }
 
 func startSupervisor(p plan) (*supervisor, error) {
@@ -30,31 +32,36 @@ func startSupervisor(p plan) (*supervisor, error) {
 		return nil, fmt.Errorf("make a socket: %w", err)
 	}
 	s := &supervisor{plan: p, calls: listCalls(), sockets: sockets{}, inMemory: map[string]bool{},
-		ownEnd: ends[0], helperEnd: os.NewFile(uintptr(ends[1]), "helper"), done: make(chan bool)}
+		ownEnd: ends[0], helperEnd: os.NewFile(uintptr(ends[1]), "helper"), done: make(chan string)}
 	for _, entry := range readAtMost(sharedMemory, -1) {
 		s.inMemory[entry.Name()] = true
 	}
-	go func() { s.done <- s.serve() }() // stop ends it
+	go func() { // stop ends it
+		s.serve()
+		s.done <- s.gap
+	}()
 	return s, nil
 }
 
-func (s *supervisor) stop() (supervised bool) {
+func (s *supervisor) stop() (gap string) {
 	unix.Shutdown(s.ownEnd, unix.SHUT_RDWR) //nolint:errcheck // it is a connected socket
-	supervised = <-s.done
+	gap = <-s.done
 	_ = errors.Join(unix.Close(s.ownEnd), s.helperEnd.Close())
-	return supervised
+	return gap
 }
 
-func (s *supervisor) serve() (supervised bool) {
-	control := make([]byte, unix.CmsgSpace(4))
-	_, size, _, _, _ := unix.Recvmsg(s.ownEnd, make([]byte, 1), control, unix.MSG_CMSG_CLOEXEC)
+func (s *supervisor) serve() {
+	text, control := make([]byte, 256), make([]byte, unix.CmsgSpace(4))
+	length, size, _, _, _ := unix.Recvmsg(s.ownEnd, text, control, unix.MSG_CMSG_CLOEXEC)
 	messages, _ := unix.ParseSocketControlMessage(control[:max(size, 0)])
 	if len(messages) == 0 {
-		return false
+		s.gap = string(text[:max(length, 0)])
+		return
 	}
 	listeners, err := unix.ParseUnixRights(&messages[0])
 	if err != nil {
-		return false
+		s.gap = "the seccomp listener was lost: " + err.Error()
+		return
 	}
 	defer unix.Close(listeners[0])
 	for {
@@ -63,7 +70,7 @@ func (s *supervisor) serve() (supervised bool) {
 			continue
 		}
 		if events[0].Revents&unix.POLLIN == 0 || events[1].Revents != 0 {
-			return true
+			return
 		}
 		answerOne(listeners[0], s.decide)
 	}
@@ -71,8 +78,11 @@ func (s *supervisor) serve() (supervised bool) {
 
 func (s *supervisor) decide(r request) unix.Errno {
 	c := s.calls[slices.IndexFunc(s.calls, func(c call) bool { return c.number == r.number })]
+	if s.gap == "" && r.isUnreadable() {
+		s.gap = "this machine does not let a process read its child's memory, as with kernel.yama.ptrace_scope=2 or 3"
+	}
 	if c.paths == nil {
-		return s.sockets.decide(r, c, s.Mode == landlockOnly)
+		return s.sockets.decide(r, c, s.sharesNetwork())
 	}
 	truncates := c.action == opensFile && r.arguments[c.detail]&unix.O_TRUNC != 0
 	for _, arguments := range c.paths {
@@ -154,6 +164,14 @@ func (r request) readMemory(argument, size int) []byte {
 	data := make([]byte, size)
 	n, _ := memory.ReadAt(data, int64(r.arguments[argument])) // it may end at an unmapped page
 	return data[:n]
+}
+
+func (r request) isUnreadable() bool {
+	memory, err := os.Open(r.process() + "mem")
+	if err == nil {
+		memory.Close()
+	}
+	return errors.Is(err, os.ErrPermission)
 }
 
 func (r request) process() string { return fmt.Sprintf("/proc/%d/", r.thread) }
