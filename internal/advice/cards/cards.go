@@ -93,6 +93,22 @@ func All() []Card {
 	}
 }
 
+// MostUsable returns the highest total that torch has been seen to report for a card's model. It depends on the driver.
+// For a card whose memory was given, and one with a single reading, that is Usable.
+func (c Card) MostUsable() proto.Bytes {
+	gib := map[string]float64{
+		"RTX 3070":  7.78,  // akshitac8/OW-DETR#46
+		"RTX 4060":  7.75,  // ESRSchao/EdgeRegNet#2, and the data of Stone-ResearchLife/xMem
+		"RTX 3060":  11.76, // the same data
+		"A100":      39.50, // TianheWu/CoSeR#10
+		"A100 80GB": 79.25, // HiDream-ai/VAREdit#6
+	}
+	if model, _ := Lookup(c.Name); model.Usable == c.Usable {
+		return max(c.Usable, proto.Bytes(gib[model.Name]*float64(proto.GiB)).RoundDown(proto.DefaultStep))
+	}
+	return c.Usable
+}
+
 // Common returns the card with the least usable memory of each usual size, smallest first.
 func Common() []Card {
 	return slices.DeleteFunc(leastOfEachSize(), func(c Card) bool { return slices.Contains([]int{10, 11, 94, 180}, c.GB) })

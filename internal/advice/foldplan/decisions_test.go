@@ -34,10 +34,10 @@ func TestShortProteinsAreBatchedAndLongOnesChunked(t *testing.T) {
 		got = append(got, u.DescribeCard())
 	}
 	want := []string{
-		"parts/card0-01.fasta {1 128} [420 420] p3..p3 cap 10140 of 10848, need 9620, 1.1 s, 0 tokens",
-		"parts/card0-02.fasta {2 0} [200 200] p5..p6 cap 9500 of 10208, need 9020, 0.5 s, 599 tokens",
-		"parts/card1-01.fasta {1 0} [300 300] p4..p4 cap 10068 of 10776, need 9386, 0.6 s, 0 tokens",
-		"parts/card1-02.fasta {16 0} [40 90] p7..p22 cap 9574 of 10282, need 9154, 0.7 s, 679 tokens",
+		"parts/card0-01.fasta {1 128} [420 420] p3..p3 cap 10140 of 10332, need 9620, 1.1 s, 0 tokens",
+		"parts/card0-02.fasta {2 0} [200 200] p5..p6 cap 9500 of 9692, need 9020, 0.5 s, 599 tokens",
+		"parts/card1-01.fasta {1 0} [300 300] p4..p4 cap 10068 of 10260, need 9386, 0.6 s, 0 tokens",
+		"parts/card1-02.fasta {16 0} [40 90] p7..p22 cap 9574 of 9766, need 9154, 0.7 s, 679 tokens",
 		"batched 18", "single 1", "chunked 1", "unfit 3",
 		"fits no known card; split it into domains", "needs a card of 24 GB (L4)", "needs a card of 16 GB (T4)",
 	}

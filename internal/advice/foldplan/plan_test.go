@@ -57,7 +57,7 @@ func checkReplay(t *testing.T, p *Plan, o Options) {
 			lengths = append(lengths, slices.MaxFunc(batch, func(a, b *protein) int { return a.length - b.length }).length)
 		}
 		r := must(family.Series(g.Batch, g.Chunk).Replay(lengths, allocator.SeriesOptions{Settings: must(allocator.SettingsFromEnv(g.Env)), Limit: int64(g.Cap)}))
-		if r.OOM || g.Reserve > p.CardMemory || g.Reserve < g.Cap+700*proto.MiB {
+		if r.OOM || g.Reserve > p.CardMemory || g.Reserve < g.Cap+(cards.Card{Name: p.GPU}).Context() {
 			t.Errorf("%s, %+v, lengths %v: cap %s, reserve %s, out of memory: %t", p.GPU, g.Settings, g.SeqLen, g.Cap, g.Reserve, r.OOM)
 		}
 	}

@@ -1,7 +1,6 @@
 package virtualgpu
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,17 +40,6 @@ func limitsOf(major, minor int) limits {
 	return limits{1536, 24, 100 * kib, kib}
 }
 
-// publicContexts are in MiB. In public out-of-memory messages, a process held up to 142 outside PyTorch on
-// a T4, 325 on an RTX 3090 and 504 on an RTX 4090. About 64 are added for a job that loads more kernels.
-var publicContexts = map[string]proto.Bytes{"T4": 208, "RTX 3090": 392, "RTX 4090": 568}
-
-// assumeContext returns a card's public context, or else that of an ESMFold process on an H200, which was measured.
-// A context grows with the threads that a card runs at once, so a card with more of them gets more in proportion.
-func assumeContext(name string, threads int) proto.Bytes {
-	const measured, measuredThreads = 688, 132 * 2048
-	return cmp.Or(publicContexts[name], proto.Bytes(max(measured, measured*threads/measuredThreads))) * proto.MiB
-}
-
 // Cards returns the cards that can be made virtual.
 //
 // Capabilities, multiprocessors and caches are from TechPowerUp's GPU database, as the
@@ -61,13 +49,11 @@ func Cards() []Card {
 	card := func(name string, capability, processors int, l2MiB proto.Bytes) Card {
 		known, _ := cards.Lookup(name) // a test holds the names to that table
 		major, minor := capability/10, capability%10
-		limits := limitsOf(major, minor)
-		return Card{name, major, minor, processors, l2MiB * proto.MiB, known.Usable, assumeContext(known.Name, processors*limits.threads), limits}
+		return Card{name, major, minor, processors, l2MiB * proto.MiB, known.Usable, known.Context(), limitsOf(major, minor)}
 	}
-	// The total is from deviceQuery in NVIDIA/nccl#1637, the context from gpu-setup.md
-	// of danielLuo2/bioharbor.
+	// The total is from deviceQuery in NVIDIA/nccl#1637.
 	rtx5090 := card("NVIDIA GeForce RTX 5090", 120, 170, 96)
-	rtx5090.Total, rtx5090.Context = 33680457728, 614*proto.MiB
+	rtx5090.Total = 33680457728
 	// Read from the card on which our figures were measured.
 	h200 := card("NVIDIA H200", 90, 132, 60)
 	h200.Total = 150109880320

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -11,6 +12,14 @@ func TestEveryCardIsFoundByItsName(t *testing.T) {
 	for _, c := range Cards() {
 		if found, err := FindCard(c.Name); err != nil || found != c || c.Total < 7*proto.GiB {
 			t.Errorf("%s with %s: found %+v, %v", c.Name, c.Total, found, err)
+		}
+	}
+}
+
+func TestContextsRestOnTheCardsOwnThreads(t *testing.T) {
+	for _, c := range Cards() {
+		if known, _ := cards.Lookup(c.Name); cards.Threads(known.Name) < c.Processors*c.threads {
+			t.Errorf("package cards gives %s %d threads, but it has %d", c.Name, cards.Threads(known.Name), c.Processors*c.threads)
 		}
 	}
 }
