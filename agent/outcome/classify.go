@@ -153,12 +153,34 @@ func (run Run) classifyFailed() (proto.Outcome, string) {
 	case e.Signal != "":
 		return proto.OutcomeCrash, fmt.Sprintf("ended by signal %s in phase %s, and the host's kernel counted no out-of-memory kill", e.Signal, sentenceOr(e.Phase, "start"))
 	case e.ExitCode != nil && run.isCommand() && strings.TrimSpace(e.StderrTail) != "":
-		words := strings.TrimSpace(e.StderrTail)
-		return proto.OutcomeCrash, fmt.Sprintf("ended with exit code %d, last output: %s", *e.ExitCode, excerpt(words[strings.LastIndexByte(words, '\n')+1:]))
+		return proto.OutcomeCrash, fmt.Sprintf("ended with exit code %d, last output: %s", *e.ExitCode, quoteLastWords(e.StderrTail))
 	case e.ExitCode != nil:
 		return proto.OutcomeCrash, fmt.Sprintf("ended with exit code %d in phase %s without a message", *e.ExitCode, sentenceOr(e.Phase, "start"))
 	}
 	return proto.OutcomeCrash, "ended without a result, an error or an exit code"
+}
+
+// quoteLastWords returns the whole exception that ends a Python traceback, and of any other text the last line.
+func quoteLastWords(stderr string) string {
+	lines := strings.Split(strings.TrimSpace(stderr), "\n")
+	from := len(lines) - 1
+	for i, line := range lines[:from] {
+		if strings.HasPrefix(line, `  File "`) {
+			if next := slices.IndexFunc(lines[i:], func(line string) bool { return !strings.HasPrefix(line, " ") }); next > 0 {
+				from = i + next
+			}
+		}
+	}
+	// What follows a few lines later is the output of a program that went on.
+	const maxExceptionLines = 6
+	if len(lines)-from > maxExceptionLines {
+		from = len(lines) - 1
+	}
+	var quoted []string
+	for _, line := range lines[from:] {
+		quoted = append(quoted, excerpt(line))
+	}
+	return strings.Join(quoted, " ")
 }
 
 // classifyFault judges a text about the machine or a setting by whose it is.
