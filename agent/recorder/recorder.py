@@ -26,7 +26,7 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any
 
-from oomfleet_gpu import Card, RaisedOOMs, driver_version, list_cards, read_counters  # isort: skip
+from oomfleet_gpu import Card, RaisedOOMs, driver_version, list_cards, read_counters, report_to_agent  # isort: skip
 
 # An event takes some hundred bytes of the host's memory, and twice as much while
 # the snapshot is written. Where a run has more events, PyTorch keeps the newest.
@@ -87,6 +87,11 @@ class OutsideMeter:
     def begin(self) -> None:
         with self.calling:
             self.used_before = {name: card.used() for name, card in self.cards.items()}
+
+    def read_agents_card(self) -> int | None:
+        """Returns the bytes in use on the GPU of the agent that started this process."""
+        with self.calling:
+            return self.cards[os.environ["OOMFLEET_CARD"]].used()
 
     def find_uuid(self, i: int) -> str:
         """Older versions of torch do not tell a device's UUID. Then the driver does, or else CUDA_VISIBLE_DEVICES."""
@@ -296,6 +301,7 @@ class Recorder:
         threading.Thread(target=self.follow, args=(float(os.environ.get("OOMFLEET_RECORD_UNTIL") or "inf"),), daemon=True).start()
         if self.report.get("backend") == "native":  # another one calls CUDA for its counters
             threading.Thread(target=self.sample_outside, daemon=True).start()
+            report_to_agent(self.torch.cuda, self.outside.read_agents_card)
 
     def sample_outside(self) -> None:
         """Samples the devices in turn."""
