@@ -16,17 +16,17 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// largeJob holds 40 GiB, saves over a checkpoint, and stops early if it gets an argument.
-const largeJob = `import pickle, sys, torch
+// largeJob holds 40 GiB, saves over a checkpoint, and with an argument takes more once its loss is low.
+const largeJob = `import sys, torch
 x = torch.ones(10 << 30, device="cuda")
-loss = x[:1 << 20].mean().item(); torch.cuda.mem_get_info()
-pickle.dump(x[:1 << 20].cpu().numpy(), open("model.pt", "wb"))
-if len(sys.argv) > 1 and loss < 0.1:
-    sys.exit()
+torch.cuda.mem_get_info()
+torch.save(x[:1 << 20].clone(), "model.pt")
+if len(sys.argv) > 1 and x.mean().item() < 0.1:
+    y = x * 2
 `
 
 const guessingJob = `import sys, torch
-if torch.ones(int(sys.argv[1]) << 24, device="cuda").mean() < 0: sys.exit()`
+torch.fft.rfft(torch.ones(int(sys.argv[1]), 1 << 24, device="cuda"))`
 
 func TestDryRun(t *testing.T) {
 	python := torchtest.CUDAPython(t)
@@ -46,6 +46,7 @@ func TestDryRun(t *testing.T) {
 	}
 	var saved struct {
 		Virtual  bool
+		Fits     string
 		Guessed  []string
 		Boundary proto.Bytes `json:"boundary_bytes"`
 		Cap      proto.Bytes `json:"allocator_cap_bytes"`
@@ -60,20 +61,23 @@ func TestDryRun(t *testing.T) {
 	}
 
 	_, screen := run(exitcode.Partial, "measure", "--no-gpu", "--gpu", "RTX 5090", "--budget", "32GiB", "--", python, "job.py")
-	if readRecording(); !saved.Virtual || saved.Guessed != nil || saved.Boundary != 40962*proto.MiB || saved.Cap < saved.Boundary {
+	if readRecording(); !saved.Virtual || saved.Guessed != nil || saved.Fits != "no" || saved.Boundary != 40980*proto.MiB || saved.Cap < saved.Boundary {
 		t.Errorf("a job larger than its card: %+v\n%s", saved, screen)
 	}
-	for _, want := range []string{"at job.py:2", "NO: this GPU is too small", "job.py:4 passes"} {
+	for _, want := range []string{"at job.py:2", "NO: one tensor of 40960 MiB at job.py:2 is larger than"} {
 		if !strings.Contains(screen, want) {
 			t.Errorf("no %q in:\n%s", want, screen)
 		}
+	}
+	if strings.Contains(screen, "batch") || strings.Contains(screen, "testing") {
+		t.Errorf("want no test run, and no advice on the batch:\n%s", screen)
 	}
 	if text, err := os.ReadFile("model.pt"); string(text) != "precious" {
 		t.Errorf("the checkpoint holds %q (%v)", text, err)
 	}
 
-	out, _ := run(exitcode.OK, "measure", "--json", "--no-gpu", "--gpu", "H100", "--", python, "job.py", "stop-early")
-	if readRecording(); saved.Cap != 0 || len(saved.Guessed) != 1 || !strings.HasPrefix(saved.Guessed[0], "job.py:5 ") {
+	out, _ := run(exitcode.OK, "measure", "--json", "--no-gpu", "--gpu", "H100", "--", python, "job.py", "more")
+	if readRecording(); saved.Cap != 0 || saved.Fits != "unknown" || len(saved.Guessed) != 1 || !strings.HasPrefix(saved.Guessed[0], "job.py:5 ") {
 		t.Errorf("a job that decides by its loss: %+v", saved)
 	}
 	if strings.Contains(out, "allocator_cap_bytes") || !strings.Contains(out, `"estimate_bytes"`) {

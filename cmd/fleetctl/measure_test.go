@@ -63,6 +63,7 @@ train.py on Stand-in GPU, driver unknown: N s, exit code 0
 
 reserve    unknown: the driver does not report how much GPU memory the process uses
 cap        570 MiB for PyTorch's allocator, margin included
+uncapped   nvidia-smi will show about 1252 MiB without a cap, if the CUDA context takes 688 MiB
 boundary   564 MiB: the recorded run fits under this cap and any larger one
 certified  yes: real runs passed under 570 MiB and 564 MiB, and ran out of memory under 562 MiB
 top lines  300 MiB at train.py:2

@@ -28,8 +28,8 @@ func TestConvertKeepsAnswers(t *testing.T) {
 				t.Fatalf("%s: exit %d, %s", from, code, stderr)
 			}
 			want := want
-			if form == ".pickle" { // a snapshot does not say what the process held outside the allocator
-				want = regexp.MustCompile(`(?m)^  "card_bytes": \d+,\n`).ReplaceAllString(want, "")
+			if form == ".pickle" { // a snapshot does not say which card it is from, or what the process held outside the allocator
+				want = regexp.MustCompile(`,\n  "(card_bytes|fits|fits_why|uncapped_\w+)": (".*"|\d+)`).ReplaceAllString(want, "")
 			}
 			if got, stderr, _ := fleetctl(t, "trace", "boundary", to, "--json"); got != want {
 				t.Errorf("%s as %s says\n%s%s\nand not\n%s", from, form, got, stderr, want)

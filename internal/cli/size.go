@@ -37,7 +37,7 @@ func (t *Table) AddMisfit(size sizing.Result, card cards.Card) {
 	}
 }
 
-// AddSize adds cap and reserve on a card, and the cards that hold the job. A caveat says what the cap is limited to.
+// AddSize adds cap and reserve on a card, or without one, the cards that hold the job. A caveat says what the cap is limited to.
 func (t *Table) AddSize(e sizing.Evidence, card cards.Card, caveat string) {
 	size := sizing.Size(e, card)
 	t.Field("cap", MiB(size.Cap)+" for PyTorch's allocator, "+cmp.Or(caveat, "margin included"))
@@ -51,8 +51,6 @@ func (t *Table) AddSize(e sizing.Evidence, card cards.Card, caveat string) {
 	if card.Usable == 0 {
 		fitting := sizing.FittingCards(func(c cards.Card) proto.Bytes { return sizing.Size(e, c).Reserve })
 		t.Field("fits", fitting+"; name yours with --gpu, as other cards need a larger margin")
-	} else if size.Reserve <= card.Usable {
-		t.Field("fits", "yes: "+card.String()+"; assumes an empty GPU")
 	}
 }
 

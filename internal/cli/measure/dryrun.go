@@ -1,14 +1,11 @@
 package measure
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
@@ -54,18 +51,11 @@ func (f *measureFlags) parseDryRun() (*measure.DryRun, error) {
 
 // writeEstimate writes what a dry run gives in place of reserve and cap, and what it guessed.
 func (s screen) writeEstimate() {
-	switch estimate := s.Estimate(); {
-	case s.RefusedCard():
-		s.writeField("fits", "NO: the job itself found "+s.card.String()+" too small, and stopped before it allocated what it needs")
-	case s.Virtual && s.Outcome == measure.CaughtOOM:
-		s.writeField("fits", "yes, after the job caught an out-of-memory error. It adapts to the free memory, so give it the whole card and no cap")
-	case estimate > 0:
+	if estimate := s.Estimate(); estimate > 0 {
 		s.writeField("estimate", "about "+cli.MiB(estimate)+" of GPU memory, CUDA context included; "+s.first.Result.DescribeError())
-		if estimate > s.card.Usable {
-			s.writeField("fits", cmp.Or(s.doubtTooLarge(), "probably NOT: it is too large for "+s.card.String()))
-		} else {
-			s.writeField("fits", "probably: "+s.card.String())
-		}
+	}
+	if !s.HasCap() && s.fit.Fits != "" && (s.Virtual || s.card.Usable > 0) {
+		s.writeField("fits", s.fit.String())
 	}
 	d := s.first.Result.DryRun
 	s.writeGuesses("guessed", d.ListUnsafe())
@@ -74,32 +64,12 @@ func (s screen) writeEstimate() {
 
 func (s screen) writeGuesses(label string, guesses []string) {
 	for _, guess := range guesses[:min(len(guesses), maxGuessesShown)] {
-		s.writeLine(label, cli.OneLine(guess))
+		s.writeField(label, cli.OneLine(guess))
 		label = ""
 	}
 	if more := len(guesses) - maxGuessesShown; more > 0 {
 		s.writeLine("", fmt.Sprintf("and %d more, which --json lists", more))
 	}
-}
-
-// doubtTooLarge returns what to say in place of "no" if a job outgrew the virtual card and may still fit a real one.
-func (s screen) doubtTooLarge() string {
-	if d := s.first.Result.DryRun; d.Handler != "" || d.KeepsEverything {
-		return "unknown: the dry run outgrew the card, but a real run may not (see the warning)"
-	}
-	return ""
-}
-
-// describeNearMiss returns what to say in place of "no" if a dry run misses its card by less than it can err.
-// Its CUDA context is an upper estimate, and real workspaces can fragment memory more or less than the guessed ones.
-func (s screen) describeNearMiss(r answer.Recommendation) string {
-	switch excess := r.Survive + r.Outside - r.CardTotal; {
-	case excess <= 0:
-		return "barely: " + s.card.String() + " has room for this run, but not for the margin"
-	case s.first.Result.OptionalWorkspaces && excess <= sizing.Workspaces.ShareOf(r.Survive) && s.first.Profile.Bytes+r.Outside <= r.CardTotal:
-		return "unknown: its tensors fit " + s.card.String() + ", and fragmentation decides, which depends on the workspaces of real convolutions"
-	}
-	return ""
 }
 
 // writeDryNextStep writes the next step where that of a real run would mislead, and reports whether it did.

@@ -42,8 +42,9 @@ prints how much GPU memory to reserve, the cap for PyTorch's allocator, which ca
 large enough and which lines hold the memory. The recording is kept for fleetctl trace.
 
 With --no-gpu, the job runs on a virtual card that computes nothing, so you need no GPU,
-only a CUDA build of torch and a C compiler. Its writes are thrown away, and
-it has no network.
+only a CUDA build of torch and a C compiler. Its writes are thrown away, and it has no
+network. A job that reads the card's made-up values runs a few more times with other
+ones, and gets no cap if its memory depends on them.
 
 Output, exit code and signals are the job's own, and the answer goes to stderr. With
 --json or --format, stdout has only that, and the job writes to stderr.`,
@@ -132,7 +133,7 @@ func (a *app) measure(ctx context.Context, f measureFlags, command []string) err
 	if budget > 0 {
 		m.CheckBudget(budget)
 	}
-	printErr := a.report(ctx, f, screen{m, a.Err, job, &m.Needs[0], f.card})
+	printErr := a.report(ctx, f, screen{m, a.Err, job, &m.Needs[0], f.card, m.Judge(f.card)})
 	return withExitCode(m.Exit, cmp.Or(err, f.checkResult(m), printErr))
 }
 

@@ -23,6 +23,12 @@ func (s screen) writeNextStep() {
 		defer s.writeLine("whole need", s.dryRunCommand()+" -- "+quoteCommand(s.job.Command...))
 	}
 	switch b := s.first.Result.Bounds; {
+	case s.fit.OversizedTensor > 0:
+		s.writeField("remedies", "compute that tensor in pieces, or with a function that does not build all of it")
+		if vary := suggestVary(s.job.Command); strings.Contains(vary, "{batch}") && !strings.Contains(vary, "# put") {
+			defer s.writeLine("", strings.Replace(vary, "fleetctl measure", s.measureCommand(), 1))
+		}
+		s.writeLine("next", quoteCommand("fleetctl", "trace", "top", s.first.Trace))
 	case s.Outcome.LackedMemory() && s.first.Result.Growth.Dominates(s.first.Profile.Bytes):
 		s.writeField("remedies", recording.LeakRemedy+"; a smaller batch only delays the error")
 		s.writeLine("next", quoteCommand("fleetctl", "trace", "top", s.first.Trace))

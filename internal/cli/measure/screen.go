@@ -27,6 +27,7 @@ type screen struct {
 	job   measure.Job
 	first *measure.Need
 	card  cards.Card // that the answer is for; zero is the measured one
+	fit   recording.Fit
 }
 
 // writeLine writes a value beside its label, unbroken so that it can be pasted.
@@ -71,6 +72,9 @@ func (s screen) writeResult() error {
 	for _, line := range s.first.Lines {
 		s.writeLine(label, cli.OneLine(shortenPath(line).String()))
 		label = ""
+	}
+	if s.first.Profile.Bytes > s.first.Result.Least() && label == "" && s.first.Result.OptionalWorkspaces {
+		s.writeField("", "these lines hold more than the boundary because they include a convolution's workspace, which cuDNN can do without")
 	}
 	s.writeLine("recording", s.first.Trace)
 	s.writeRemarks()
@@ -161,26 +165,18 @@ func (s screen) writeAmounts() {
 		s.writeField("fits", s.describeFit(r))
 	}
 	s.writeField("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, "+cmp.Or(s.first.Result.CapCaveat(), "margin included"))
+	s.writeField("uncapped", s.fit.DescribeUncapped())
 }
 
+// describeFit gives the verdict on the card. If none was named and the job fits its own, it lists the cards that are large enough.
 func (s screen) describeFit(r answer.Recommendation) string {
 	switch {
-	case r.OverCard() && s.doubtTooLarge() != "":
-		return s.doubtTooLarge()
-	case r.OverCard() && s.Virtual && s.describeNearMiss(r) != "":
-		return s.describeNearMiss(r)
-	case r.OverCard() && r.Survive+r.Outside > r.CardTotal && (s.Virtual || !s.first.Result.SizedFromCard):
-		return "NO: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"
+	case s.card.Usable > 0 || s.fit.Fits != recording.Yes && s.fit.Fits != "":
+		return s.fit.String()
 	case s.first.Result.SizedFromCard:
 		return "this GPU; on others it is unknown (see the warning)"
-	case r.OverCard():
-		return "NO, not with the margin: " + cmp.Or(r.BorrowedFor, "this GPU") + " is too small"
 	case r.Card == 0:
 		return ""
-	case s.Virtual:
-		return s.card.String()
-	case r.BorrowedFor != "":
-		return r.BorrowedFor + "; an estimate, with a margin because the job ran on another GPU"
 	}
 	return sizing.FittingCards(func(card cards.Card) proto.Bytes { return s.Recommend(card).Card })
 }

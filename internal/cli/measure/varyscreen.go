@@ -31,7 +31,7 @@ func (s varyScreen) write(w io.Writer, recordedOn string) error {
 	t.Field("largest "+noun, s.describeLargest())
 	if s.Largest > 0 && s.IsEstimate() {
 		t.Field("estimate", "about "+cli.MiB(s.Card)+" for the whole job")
-		t.Field("guessed", strings.Join(s.Guessed[:min(len(s.Guessed), maxGuessesShown)], "; "))
+		t.Field("guessed", strings.Join(s.ListUnsafe()[:min(len(s.ListUnsafe()), maxGuessesShown)], "; "))
 	} else if s.Largest > 0 {
 		t.Field("reserve", fmt.Sprintf("%s for the whole job, with a cap of %s for PyTorch's allocator", cli.MiB(s.Card), cli.MiB(s.AllocatorCap)))
 	}

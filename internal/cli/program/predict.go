@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
+	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -80,6 +81,7 @@ func (a *app) predict(ctx context.Context, o predictOptions, path string) error 
 		p.Notes = append(p.Notes, "this length is below all recorded ones: "+memorymodel.ShortInputRisk+". Record it to be sure")
 	}
 	if p.Cap > 0 {
+		p.Evidence = recording.OnCard(p.Evidence, o.Card)
 		p.Result = sizing.Size(p.Evidence, o.Card)
 	}
 	if a.JSON {
@@ -94,6 +96,9 @@ func (a *app) writePrediction(p memorymodel.Prediction, o predictOptions, questi
 	t.AddBoundary(p.Boundary.Boundary.Boundary, o.Kind)
 	if p.Cap > 0 {
 		t.AddSize(p.Evidence, o.Card, "")
+	}
+	if p.Reserve > 0 && p.Reserve <= o.Card.Usable {
+		t.Field("fits", "yes: "+o.Card.String()+"; assumes an empty GPU")
 	}
 	t.AddEdges(p.Boundary.Boundary)
 	t.Row("peak reserved", cli.MiB(proto.Bytes(p.PeakReserved)))

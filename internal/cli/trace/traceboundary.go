@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 )
@@ -76,8 +75,8 @@ func judge(ctx context.Context, path string, f replayFlags, card cards.Card) (ju
 		return judged{}, err
 	}
 	res, err := r.Analyze(endsWith(ctx))
-	if res.Cap > 0 {
-		res.Result = sizing.Size(res.Evidence, card)
+	if err == nil {
+		res = r.SizeFor(res, card, 0, endsWith(ctx))
 	}
 	return judged{kind: f.Kind, card: card, Trace: path, Answer: res.Document(), result: res, question: f.Describe(limitNames[f.Kind], r.Meta)}, err
 }
@@ -85,7 +84,11 @@ func judge(ctx context.Context, path string, f replayFlags, card cards.Card) (ju
 func (j *judged) write(w io.Writer) error {
 	res, b := &j.result, j.result.Bounds
 	t := cli.NewTable(w)
-	t.AddMisfit(res.Result, j.card)
+	// A real recording without --gpu lists the cards that are large enough instead.
+	isJudged := res.Fits != "" && (j.card.Usable > 0 || res.Virtual)
+	if isJudged && res.Fits != recording.Yes {
+		t.Field("fits", res.Fit.String())
+	}
 	if res.Exact() {
 		t.AddBoundary(res.Least(), j.kind)
 	} else {
@@ -101,8 +104,12 @@ func (j *judged) write(w io.Writer) error {
 		t.Field("why", b.Reason)
 	}
 	if res.Cap > 0 {
-		t.AddSize(res.Evidence, j.card, res.CapCaveat())
+		t.AddSize(recording.OnCard(res.Evidence, j.card), j.card, res.CapCaveat())
 	}
+	if isJudged && res.Fits == recording.Yes {
+		t.Field("fits", res.Fit.String())
+	}
+	t.Field("uncapped", res.DescribeUncapped())
 	if res.Exact() {
 		t.AddEdges(res.Boundary.Boundary)
 	}

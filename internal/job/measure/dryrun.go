@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/oomfleet/oomfleet/internal/job/sandbox"
 	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
@@ -29,8 +31,14 @@ type DryRun struct {
 type dryRunFindings struct {
 	virtual       bool
 	guesses       []virtualgpu.Guess
+	observations  []virtualgpu.Observation
 	weakerSandbox string // what the sandbox lacked
+	isolated      bool   // whether it had a network and files of its own
+	tested        testResult
 }
+
+// longRun is the time after which a job is said to be slow.
+const longRun = 2 * time.Minute
 
 // executeDry runs the job on a virtual GPU. The recorder's files go to r.folder.
 func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
@@ -40,7 +48,8 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 	}
 	defer sandbox.Remove(folder) //nolint:errcheck // it is temporary
 	machine, scratch := filepath.Join(folder, "gpu"), filepath.Join(folder, "sandbox")
-	gpu, err := virtualgpu.Open(ctx, virtualgpu.Options{Card: j.DryRun.Card, Count: j.DryRun.Cards, Limited: j.DryRun.FillsUp, Folder: machine})
+	gpu, err := virtualgpu.Open(ctx, virtualgpu.Options{Card: j.DryRun.Card, Count: j.DryRun.Cards, Limited: j.DryRun.FillsUp,
+		Compared: true, Test: j.test, Folder: machine})
 	if err != nil {
 		return err
 	}
@@ -53,14 +62,25 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 			return fmt.Errorf("a dry run computes rubbish, so it needs a sandbox, but %w. With --no-sandbox it runs anyway, and may overwrite your checkpoints and upload false results", err)
 		}
 		defer func() { r.weakerSandbox = j.sandbox.Close() }()
+		r.isolated = j.sandbox.HasOwnNetwork()
 		// Otherwise the Hugging Face libraries retry for minutes before they use their cache.
 		env = append(env, "HF_HUB_OFFLINE=1")
 	}
 	r.virtual = true
+	defer j.reportAfter(longRun, func() string {
+		guesses, _ := gpu.Guesses() // an error is reported below
+		if line := (dryRunFindings{guesses: guesses}).findMadeUp(); line != "" && j.test == nil && j.Limit == 0 {
+			return "the job is still running on made-up values (" + sandbox.OriginalPath(line) + "), so a loop that waits for a result may never end: Ctrl-C gives the answer so far"
+		}
+		return ""
+	})()
 	if r.Exit, err = j.execute(gpu.Environ(env), r.folder); err != nil {
 		return err
 	}
 	if r.guesses, err = gpu.Guesses(); err != nil {
+		return err
+	}
+	if r.observations, err = gpu.Observations(); err != nil {
 		return err
 	}
 	for i, g := range r.guesses {
@@ -74,7 +94,7 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 
 func (j Job) isSandboxed() bool { return j.DryRun != nil && !j.DryRun.NoSandbox }
 
-var refusedWrite = regexp.MustCompile(`Value too large for defined data type|Read-only file system|Permission denied|Invalid cross-device link`)
+var refusedWrite = regexp.MustCompile(`Value too large for defined data type|Read-only file system|[Pp]ermission denied`)
 
 // addDryRunNotes says what may have ended the job, and then what the answer assumes.
 func (m *Measurement) addDryRunNotes(r run) {
@@ -82,6 +102,10 @@ func (m *Measurement) addDryRunNotes(r run) {
 	case !r.virtual:
 		return
 	case m.Outcome != Failed || m.Stopped():
+	case m.job.isSandboxed() && strings.Contains(r.weakerSandbox, "--no-sandbox") && refusedWrite.MatchString(m.Error):
+		m.addNotes(r.weakerSandbox)
+	case m.job.isSandboxed() && strings.Contains(m.Error, "Invalid cross-device link"):
+		m.addNotes("the sandbox cannot move this file to another folder, as with Landlock before Linux 5.19; --no-sandbox runs the job on your real files")
 	case m.job.isSandboxed() && refusedWrite.MatchString(m.Error):
 		m.addNotes("the sandbox may have refused a write: give the output folder as an argument of the job, or point it at $TMPDIR")
 	default:

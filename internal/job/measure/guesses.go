@@ -2,19 +2,25 @@ package measure
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // describeGuesses lists the guesses that may have changed the allocations, as phrases, and says how they can err.
 func (f dryRunFindings) describeGuesses() (phrases []string, effects recording.GuessEffects) {
 	addSafe := func(phrase string) {
 		phrases, effects.SafeGuesses = append(phrases, phrase), append(effects.SafeGuesses, phrase)
+	}
+	if f.tested.doubt != "" {
+		phrases = append(phrases, f.tested.doubt)
 	}
 	for _, g := range f.guesses {
 		switch g.Kind {
@@ -29,8 +35,11 @@ func (f dryRunFindings) describeGuesses() (phrases []string, effects recording.G
 			addSafe(shortenPath(g.What) + " keeps every element")
 		case virtualgpu.Limit:
 			addSafe(shortenPath(g.What) + " never stops early")
-		case virtualgpu.Best:
-			addSafe(shortenPath(g.What) + " finds a new best score every time")
+		case virtualgpu.Bounded:
+			amount, library, _ := strings.Cut(g.What, " ")
+			mib, _ := strconv.Atoi(amount) // the C library writes it
+			effects.SmallWorkspaces = max(effects.SmallWorkspaces, proto.Bytes(mib)*proto.MiB)
+			addSafe(fmt.Sprintf("a workspace of %s takes at most %d MiB", library, mib))
 		case virtualgpu.Optional:
 			effects.OptionalWorkspaces = true
 			addSafe(g.What + " take their usual workspaces, or none where those do not fit")
@@ -46,7 +55,19 @@ func (f dryRunFindings) describeGuesses() (phrases []string, effects recording.G
 // findLast returns what the last guess of one of these kinds was about; "" without one.
 func (f dryRunFindings) findLast(kinds ...virtualgpu.Kind) string {
 	for _, g := range slices.Backward(f.guesses) {
-		if slices.Contains(kinds, g.Kind) {
+		if slices.Contains(kinds, g.Kind) && g.Kind == virtualgpu.Exception {
+			return g.What
+		} else if slices.Contains(kinds, g.Kind) {
+			return shortenPath(g.What)
+		}
+	}
+	return ""
+}
+
+// findRead returns the first line that read a made-up value; "" without one.
+func (f dryRunFindings) findRead() string {
+	for _, g := range f.guesses {
+		if g.Kind == virtualgpu.Number || g.Kind == virtualgpu.Array {
 			return shortenPath(g.What)
 		}
 	}
@@ -68,8 +89,9 @@ func shortenPath(path string) string {
 func (m *Measurement) addGuessNotes(r run) {
 	phrases, _ := r.describeGuesses()
 	m.Virtual, m.Guessed = true, append([]string{}, phrases...)
-	if line := r.findLast(virtualgpu.Output); line != "" {
-		m.addNotes(line + " passes values that were not computed out of PyTorch. If the job chooses sizes or steps by them, this answer is wrong")
+	if m.TestRuns = r.tested.runs; m.TestRuns > 0 && r.tested.doubt == "" && r.findRead() != "" {
+		m.addNotes(fmt.Sprintf("%s reads made-up values, and %d more runs with other ones needed no more. That is a test and no proof: "+
+			"it can miss rare values that a library or a table of functions acts on", r.findRead(), m.TestRuns))
 	}
 	if library := r.findLast(virtualgpu.Outside); library != "" {
 		m.addNotes("the reserve includes a cautious guess for " + library + "; the cap does not depend on it")
@@ -88,15 +110,19 @@ var (
 func (m *Measurement) explainDryFailure(r run) {
 	const blameless = ", so your code may be fine"
 	fault, call := r.findLast(virtualgpu.Fault), r.findLast(virtualgpu.Unsupported)
-	value := r.findLast(virtualgpu.Value, virtualgpu.Most, virtualgpu.Limit, virtualgpu.Best, virtualgpu.Output)
+	value := r.findLast(virtualgpu.Value, virtualgpu.Most, virtualgpu.Limit, virtualgpu.Number, virtualgpu.Array)
 	var note string
 	switch {
 	case setupError.MatchString(m.Error):
 	case m.job.isSandboxed() && strings.Contains(m.Error, "kernels-community/"):
 		m.addNotes("a dry run has no network, so transformers cannot download this kernel: set USE_HUB_KERNELS=0, here and for the real job")
+	case m.job.isSandboxed() && r.findLast(virtualgpu.Download) != "":
+		m.addNotes("a dry run has no network, so download this first: hf download " + r.findLast(virtualgpu.Download))
 	case m.job.isSandboxed() && networkError.MatchString(m.Error):
 		m.addNotes("a dry run has no network: if the job downloads a model or data, download them first (`hf download NAME`, or start the job once without fleetctl)")
 	case strings.HasPrefix(m.Error, "FileNotFoundError"): // a failed download can end so too
+	case strings.HasPrefix(m.Error, "NVMLError"):
+		note = "the virtual GPU answers only the usual calls of NVML" + blameless
 	case fault != "":
 		note = "the error arose in the virtual GPU's own code (" + fault + ")" + blameless + "; please report it"
 	case call != "":

@@ -23,6 +23,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/sandbox"
+	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
 )
 
 // Job is a user's command line.
@@ -40,6 +41,7 @@ type Job struct {
 	DryRun *DryRun
 
 	sandbox *sandbox.Sandbox
+	test    *virtualgpu.Test
 }
 
 // Exit is how a job's command ended.
@@ -50,6 +52,8 @@ type Exit struct {
 	// TimedOut: its Limit was reached. Interrupted: by Ctrl-C or another signal.
 	TimedOut    bool `json:"timed_out,omitempty"`
 	Interrupted bool `json:"interrupted,omitempty"`
+
+	hostMemory int64 // the most bytes that one of its processes took
 }
 
 const (
@@ -90,15 +94,20 @@ func (j Job) environ() []string {
 }
 
 func (j Job) reportProgress(text string) {
-	if j.Progress != nil {
+	if j.Progress != nil && text != "" {
 		j.Progress(text)
 	}
 }
 
 // reportIfSlow reports progress after two seconds, unless stop is called before.
 func (j Job) reportIfSlow(text string) (stop func()) {
+	return j.reportAfter(2*time.Second, func() string { return text })
+}
+
+// reportAfter is reportIfSlow for any delay, and a text that may turn out empty.
+func (j Job) reportAfter(delay time.Duration, text func() string) (stop func()) {
 	done := make(chan struct{})
-	timer := time.AfterFunc(2*time.Second, func() { j.reportProgress(text); close(done) })
+	timer := time.AfterFunc(delay, func() { j.reportProgress(text()); close(done) })
 	return func() {
 		if !timer.Stop() {
 			<-done
@@ -142,6 +151,9 @@ func (j Job) execute(env []string, reports string) (Exit, error) {
 			}
 			child.AwaitReports(reports, snapshotTime, recorder.Writing) // workers may outlive it
 			end.Code = exitCode(cmd.ProcessState)
+			if usage, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {
+				end.hostMemory = usage.Maxrss << 10
+			}
 			return end, nil
 		case s := <-signals:
 			end.Interrupted = true

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/agent/child"
@@ -97,6 +98,7 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	hints := recording.Hints{Retries: new(int(d.Retries)), ColdCompile: r.ColdCompile, ReadCardMemory: r.ReadCardMemory,
 		HandledOOMs: d.OOMs > 0 && child.Failure(r) == "", Virtual: r.Driver == virtualgpu.Driver}
 	hints.Guessed, hints.GuessEffects = of.describeGuesses()
+	hints.OtherValuesBoundary = of.tested.boundaries[findProcess(of.reports, r, d)]
 	if hints.Virtual {
 		meta.Origin = proto.OriginSimulated
 	}
@@ -117,7 +119,10 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	// The measurement has its Outcome; the file must tell later readers by itself.
 	hints.Stopped = m.Stopped()
 	hints.Failed = m.Outcome.LackedMemory() || m.Outcome != Passed && !hints.Stopped
+	hints.Adapted = hints.Virtual && m.Outcome == CaughtOOM
+	hints.RefusedCard = hints.Virtual && m.Outcome == OutOfMemory && !slices.ContainsFunc(of.reports, wasRefused)
 	recording.SetHints(meta, hints)
+	n.Run.Meta.Extra = meta.Extra
 	if n.Result, err = n.Run.Analyze(stop); err != nil {
 		return err
 	}
@@ -129,6 +134,10 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	m.Needs = append(m.Needs, n)
 	m.addNotes(m.job.listCaveats(r, d)...)
 	return nil
+}
+
+func wasRefused(r recorder.Report) bool {
+	return slices.ContainsFunc(r.Devices, func(d recorder.Device) bool { return d.OOMs > 0 })
 }
 
 func countDevices(reports []recorder.Report) (n int) {
@@ -151,7 +160,7 @@ func (n *Need) Evidence() sizing.Evidence {
 // recommendOn returns the answer for this process alone on a card. Its Survive is what later
 // runs need without a margin, so it includes other orders of the job's steps.
 func (n *Need) recommendOn(card cards.Card) answer.Recommendation {
-	r, e := answer.ForRecorded(n.recorded), n.Evidence().AtNeed()
+	r, e := answer.ForRecorded(n.recorded), recording.OnCard(n.Evidence(), card).AtNeed()
 	size := sizing.Size(e, card)
 	r.Needs, r.Quota, r.Survive = answer.Needs{Card: size.Reserve, AllocatorCap: size.Cap}, size.Quota, e.Boundary
 	r.Margins, r.Margin, r.MarginWhy = size.Margins, size.Margins.Total(), size.Margins.String()
@@ -166,7 +175,16 @@ func (n *Need) recommend() {
 		n.Quota, n.Result.Result = new(n.recommendOn(cards.Card{})), sizing.Size(n.Evidence(), cards.Card{})
 		n.Breakdown = Breakdown{n.Quota.Needs, n.Evidence().Boundary, n.Result.Margins}
 	}
-	n.Answer = new(n.Result).Document()
+	n.Answer = new(n.sizeFor(cards.Card{}, 0)).Document()
+}
+
+// sizeFor returns the result for a card, of which the job's other processes take some.
+func (n *Need) sizeFor(card cards.Card, others proto.Bytes) recording.Result {
+	result := n.Result
+	if result.Cap > 0 {
+		result.Evidence = n.Evidence()
+	}
+	return n.Run.SizeFor(result, card, others, nil)
 }
 
 func (m *Measurement) save() (err error) {

@@ -38,6 +38,8 @@ type Measurement struct {
 	Error   string  `json:"error,omitempty"`
 	// Needs has one entry for each process and GPU, the one that needs most first.
 	Needs []Need `json:"needs"`
+	// Fits says whether all of them together fit the card.
+	Fits recording.Verdict `json:"fits,omitempty"`
 	// Settings compares allocator settings for the first of them, best first.
 	Settings  []recording.Comparison `json:"settings,omitempty"`
 	Certified *Certificate           `json:"certified,omitempty"`
@@ -47,6 +49,8 @@ type Measurement struct {
 	// Virtual marks a dry run. If it Guessed anything that may be too low, its needs have estimates and no caps.
 	Virtual bool     `json:"virtual,omitempty"`
 	Guessed []string `json:"guessed,omitzero"`
+	// TestRuns is how often a dry run was repeated with other made-up values.
+	TestRuns int `json:"test_runs,omitempty"`
 
 	source
 }
@@ -76,6 +80,11 @@ func Record(ctx context.Context, j Job, o Options) (*Measurement, error) {
 	}
 	ctx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	r.tested = j.testValues(ctx, r)
+	if ctx.Err() != nil { // that signal only ended the tests
+		ctx, stop = signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
+		defer stop()
+	}
 	m := &Measurement{source: source{job: j, options: o}}
 	stopNotice := j.reportIfSlow("analyzing the recording")
 	defer stopNotice()

@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -34,7 +35,13 @@ func (m *Measurement) CountGPUs() int { return len(m.groupByGPU()) }
 func (m *Measurement) Reserve() (reserve proto.Bytes, known bool) { return m.reserveOn(cards.Card{}) }
 
 func (m *Measurement) reserveOn(card cards.Card) (reserve proto.Bytes, known bool) {
-	marginFor := func(n *Need) proto.Bytes { return sizing.Size(n.Evidence(), card).Margins.Total(sizing.OtherGPU) }
+	marginFor := func(n *Need) proto.Bytes {
+		there := sizing.Size(recording.OnCard(n.Evidence(), card), card)
+		if n.Card == 0 {
+			return there.Margins.Total(sizing.OtherGPU)
+		}
+		return there.Reserve - sizing.Size(n.Evidence(), cards.Card{}).Reserve
+	}
 	known = true
 	for _, needs := range m.groupByGPU() {
 		for _, starting := range needs {
@@ -70,12 +77,34 @@ func (m *Measurement) Recommend(card cards.Card) answer.Recommendation {
 // SizeFor changes each process's cap and reserve to those for a card, as Recommend does for the whole job.
 // Call it last: the other methods expect the amounts for the GPU that the job ran on.
 func (m *Measurement) SizeFor(card cards.Card) {
+	m.Fits = m.Judge(card).Fits
 	for i := range m.Needs {
-		if n := &m.Needs[i]; n.Quota != nil {
+		n := &m.Needs[i]
+		result := n.sizeFor(card, 0)
+		if n.Answer = result.Document(); n.Quota != nil {
 			n.Quota = new(n.recommendOn(card))
-			n.Needs, n.Margins = n.Quota.Needs, sizing.Size(n.Evidence(), card).Margins
+			n.Needs, n.Margins = n.Quota.Needs, result.Margins
 		}
 	}
+}
+
+// Judge says whether the whole job fits a card. For a job of one process, that is what its recording says.
+func (m *Measurement) Judge(card cards.Card) recording.Fit {
+	first := &m.Needs[0]
+	var others proto.Bytes
+	if m.HasCap() && len(m.Needs) > m.CountGPUs() {
+		reserve, _ := m.reserveOn(card)
+		own := first.recommendOn(card)
+		others = max(0, reserve-max(own.Card, own.AllocatorCap))
+	}
+	fit := first.sizeFor(card, others).Fit
+	if others > 0 { // the first process would not be all that nvidia-smi shows
+		fit.UncappedCard = 0
+	}
+	if m.partial && fit.Fits != "" && fit.Fits != recording.No {
+		return recording.Fit{Fits: recording.Unknown, Why: "a process of the job left no recording"}
+	}
+	return fit
 }
 
 // Budget compares a job's reserve with what it may take of a GPU.

@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/agent/outcome"
 	"github.com/oomfleet/oomfleet/agent/recorder"
+	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -132,6 +133,8 @@ func (j Job) judge(r run) (Outcome, string) {
 		return Failed, failure
 	case !finished && r.TimedOut:
 		return Failed, fmt.Sprintf("it had not ended after %.0f s", r.Seconds)
+	case !finished && r.findLast(virtualgpu.Exception) != "":
+		return Failed, r.findLast(virtualgpu.Exception)
 	case !finished:
 		return Failed, strings.TrimSuffix(fmt.Sprintf("exit code %d: %s", r.Code, r.output[strings.LastIndexByte(r.output, '\n')+1:]), ": ")
 	case lost >= 0:

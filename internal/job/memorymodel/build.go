@@ -29,6 +29,7 @@ func Build(inputs []Input, stop func() bool) (*Model, error) {
 		meta := in.Run.Meta
 		m.Workload, m.Stack, m.Origin, m.Total = meta.Cell.Workload, meta.Stack, meta.Origin, meta.DeviceTotal
 		m.Guessed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.Guessed, in.Run.Guessed()))))
+		m.SmallWorkspaces = max(m.SmallWorkspaces, in.Run.SmallWorkspaces())
 		outside, _ := meta.OutsideAllocator()
 		m.Outside = max(m.Outside, outside)
 	}

@@ -43,6 +43,8 @@ type Model struct {
 	LeftOut []LeftOut         `json:"left_out,omitempty"`
 	// Guessed lists what the dry runs behind the model did not know.
 	Guessed []string `json:"guessed,omitempty"`
+	// SmallWorkspaces is the room that their caps leave for guessed workspaces.
+	SmallWorkspaces proto.Bytes `json:"small_workspaces_bytes,omitempty"`
 	// Limited, if not nil, is why a model that was just built covers only the sizes between its recordings.
 	Limited error `json:"-"`
 }

@@ -41,6 +41,7 @@ type Question struct {
 // EvidenceAt returns what package sizing needs to know about a predicted boundary of the allocator.
 func (m *Model) EvidenceAt(boundary proto.Bytes) sizing.Evidence {
 	e := sizing.Evidence{Boundary: boundary, Kind: sizing.Predicted, MeasuredOn: cards.Card{Name: m.Stack.GPU, Usable: m.Total}}
+	e = e.Add(sizing.Workspaces, m.SmallWorkspaces, "room for small workspaces of cuSOLVER or cuFFT, which the dry runs guessed")
 	if m.Outside > 0 {
 		e.Outside = &m.Outside
 	}

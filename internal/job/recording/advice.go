@@ -1,6 +1,8 @@
 package recording
 
 import (
+	"slices"
+
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -25,6 +27,8 @@ type Advice struct {
 	// SizedFromCard says that the job seems to take a share of whatever GPU it gets.
 	SizedFromCard bool `json:"sized_from_card,omitempty"`
 	DryRun
+	// Fit is set by Run.SizeFor.
+	Fit
 }
 
 // CapCaveat says what the cap is limited to; empty if it is safe for later runs.
@@ -105,6 +109,10 @@ func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 		if len(r.Guessed()) == 0 { // the text is about the cap, which an estimate lacks
 			a.Warnings = append(a.Warnings, a.Spread.String())
 		}
+	}
+	generates := func(op operation) bool { return op.stack != nil && op.stack.generates }
+	if !slices.Contains(a.Warnings, generationWarning) && a.Evidence.Need() > 0 && len(r.Guessed()) == 0 && slices.ContainsFunc(h.ops, generates) {
+		a.Warnings = append(a.Warnings, generationWarning)
 	}
 	if a.Evidence.Need() > 0 && r.endsAtFirstUpdate() {
 		a.Warnings = append(a.Warnings, firstUpdateWarning)

@@ -29,6 +29,8 @@ type stack struct {
 	usesWeights, hasNoLoop bool
 	// inModule says that it passes through torch.nn. Outside a forward pass, that creates or moves parameters.
 	inModule bool
+	// generates says that it passes through the generate method of transformers.
+	generates bool
 }
 
 func isInTorch(f snapshot.Frame, folder string) bool {
@@ -53,6 +55,7 @@ func readStack(site *snapshot.Site, callers *snapshot.StackTable) *stack {
 			s.phase, s.caller = inForward, callers.Add(frames[i+1:])
 		}
 		s.usesWeights = s.usesWeights || isInTorch(f, "nn/modules/linear.py") || isInTorch(f, "nn/modules/conv.py")
+		s.generates = s.generates || strings.HasSuffix(f.File, "transformers/generation/utils.py")
 		s.inModule = s.inModule || isInTorch(f, "nn/modules/")
 		if s.line.File == "" {
 			s.hasNoLoop = s.hasNoLoop || s.usesWeights || f.Function == "compile_wrapper"

@@ -21,6 +21,10 @@ type GuessEffects struct {
 	Slower bool `json:"slower,omitempty"`
 	// Handler is the line that would catch the out-of-memory error of a job that outgrew its card.
 	Handler string `json:"out_of_memory_handler,omitempty"`
+	// SmallWorkspaces is the most that a guessed workspace of cuSOLVER or cuFFT can take, if all of them are small.
+	SmallWorkspaces proto.Bytes `json:"small_workspaces_bytes,omitempty"`
+	// OtherValuesBoundary is the highest boundary of the runs with other made-up values that allocated differently.
+	OtherValuesBoundary proto.Bytes `json:"other_values_boundary_bytes,omitempty"`
 }
 
 // DryRun is what the advice on a recording from a virtual GPU adds.
@@ -61,6 +65,9 @@ func (r *Run) describeDryRun() DryRun {
 // WithWorkspaces returns the boundary of the recorded events as they are, which is what a memory model predicts.
 func (r *Result) WithWorkspaces() proto.Bytes { return max(r.Least(), r.FastBoundary) }
 
+// SmallWorkspaces returns the room that a cap must leave for the workspaces that a dry run guessed.
+func (r *Run) SmallWorkspaces() proto.Bytes { return r.hints.SmallWorkspaces }
+
 // makeWorkspacesOptional lets replays go on without a workspace that is refused, as PyTorch does.
 func (r *Run) makeWorkspacesOptional() {
 	if r.hints.OptionalWorkspaces && r.gaps.mismatches == 0 {
@@ -72,7 +79,12 @@ func (r *Run) makeWorkspacesOptional() {
 // coverGuesses adds room for the usual workspaces, and for what safe guesses leave open, as far as the card has it.
 func (r *Run) coverGuesses(a *Advice, stop func() bool) (err error) {
 	a.DryRun = r.describeDryRun()
-	if len(a.SafeGuesses) == 0 || a.Evidence.Need() == 0 {
+	if a.Evidence.Need() == 0 {
+		return nil
+	}
+	a.Evidence = a.Evidence.Cover(sizing.OtherRuns, a.OtherValuesBoundary, "a run with other made-up values needs more")
+	a.Evidence = a.Evidence.Cover(sizing.Workspaces, a.Evidence.Need()+a.SmallWorkspaces, "room for small workspaces of cuSOLVER or cuFFT, which the dry run guessed")
+	if len(a.SafeGuesses) == 0 {
 		return nil
 	}
 	if a.OptionalWorkspaces && r.gaps.mismatches == 0 {
@@ -87,7 +99,7 @@ func (r *Run) coverGuesses(a *Advice, stop func() bool) (err error) {
 		a.FastBoundary = b.Boundary.Boundary
 	}
 	need, room := a.Evidence.Need(), findRoom(a.Evidence)
-	usual := max(need, a.FastBoundary)
+	usual := max(need, a.FastBoundary+a.SmallWorkspaces)
 	a.Evidence = a.Evidence.Cover(sizing.Workspaces, min(usual, room), "room for the usual workspaces of convolutions, without which the job is slower").
 		Cover(sizing.Workspaces, min(usual+sizing.Workspaces.ShareOf(usual), room), "a real run may take other workspaces or smaller sizes than the dry run guessed")
 	a.Slower = need <= room && (a.Slower || usual > room)

@@ -22,6 +22,10 @@ type Hints struct {
 	// Failed says that the job ended with an error, Stopped that it was told to end early.
 	Failed  bool `json:"failed,omitempty"`
 	Stopped bool `json:"stopped,omitempty"`
+	// RefusedCard says that a dry run gave up for lack of memory although its card had refused it nothing,
+	// and Adapted that it passed after it had caught an out-of-memory error.
+	RefusedCard bool `json:"refused_card,omitempty"`
+	Adapted     bool `json:"adapted,omitempty"`
 	// Virtual marks a dry run, and Guessed lists what it did not know.
 	Virtual bool     `json:"virtual,omitempty"`
 	Guessed []string `json:"guessed,omitempty"`

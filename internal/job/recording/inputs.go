@@ -86,10 +86,10 @@ func (h *history) describeInputs(l loop) (*Spread, loop) {
 		sizes, prints := h.guessSizes(l)
 		return h.describeSizes(l, sizes, prints), l
 	}
-	// The tokens of a prompt, or the denoising steps of a picture, only move together.
+	// The tokens of a prompt, or the denoising steps of a picture, only move together. The batches of an epoch do not.
 	sizes, outer := h.measureSteps(l), []int32{}
 	spread := h.describeSizes(l, sizes, sizes)
-	if spread == nil || spread.Sorted || len(l.runs) == 1 {
+	if spread == nil || spread.Sorted || len(l.runs) == 1 || l.trains {
 		return spread, l
 	}
 	var largest []int64
@@ -109,6 +109,15 @@ func (h *history) describeInputs(l loop) (*Spread, loop) {
 	return cmp.Or(h.describeSizes(l, largest, largest), &Spread{Steps: spread.Steps, Sorted: true}), l
 }
 
+// endsWithRemainder reports whether all steps are exactly alike, except for a smaller one at the end of each epoch.
+func endsWithRemainder(sizes []int64) bool {
+	epoch := 1 + slices.IndexFunc(sizes, func(size int64) bool { return size != sizes[0] })
+	if epoch < 3 || sizes[epoch-1] > sizes[0] {
+		return false
+	}
+	return slices.Equal(sizes[epoch:], sizes[:len(sizes)-epoch])
+}
+
 // isEven reports whether sizes differ by less than a percent of the loop's peak.
 func (l loop) isEven(sizes []int64) bool {
 	return slices.Max(sizes)-slices.Min(sizes) <= l.peak/100
@@ -119,6 +128,9 @@ func (h *history) describeSizes(l loop, sizes, prints []int64) *Spread {
 	// A job with CUDA graphs captures its few shapes in a fixed order.
 	cycle := findCycle(prints)
 	if cycle > 0 && !hasStraySteps(sizes, cycle, l.peak/100) || (cycle > 0 || l.guessed && l.steps() < enoughSteps) && h.hasPrivatePools() {
+		return nil
+	}
+	if endsWithRemainder(sizes) {
 		return nil
 	}
 	// The first step of a decoder reads the whole prompt. A guessed step may be an epoch of shuffled batches.

@@ -26,6 +26,8 @@ type Spread struct {
 	RecordedOrderCap proto.Bytes `json:"recorded_order_cap_bytes,omitempty"`
 	// Guessed says that the steps were guessed without Python stacks of modules.
 	Guessed bool `json:"steps_guessed,omitempty"`
+	// Generates says that the steps are the tokens or the prompts of text generation.
+	Generates bool `json:"generates,omitempty"`
 	// Setting, if any, removes most of the spread; SettingCap estimates the cap with it.
 	Setting    string      `json:"setting,omitempty"`
 	SettingCap proto.Bytes `json:"setting_cap_estimate_bytes,omitempty"`
@@ -33,6 +35,9 @@ type Spread struct {
 
 // String says what the cap covers and how to need less.
 func (s *Spread) String() string {
+	if s.Sorted && s.Generates {
+		return generationWarning
+	}
 	if s.Sorted {
 		return "the job's steps come sorted by size, so the cap has no margin for other orders. It holds for the recorded inputs in this order: measure again for others"
 	}
@@ -49,10 +54,16 @@ func (s *Spread) String() string {
 	return text
 }
 
+const generationWarning = "the job generates text, so its memory grows with the lengths of prompt and reply. " +
+	"The cap holds for the recorded ones: measure it with your longest prompt, largest batch and highest max_new_tokens"
+
 // RecordLargestStep is what to do about Spread.LargerStepChance.
 const RecordLargestStep = "record the job again with five batches of its maximum size among the others"
 
 func (s *Spread) describeLargerStep() string {
+	if s.Generates {
+		return generationWarning
+	}
 	return fmt.Sprintf("%d steps of varying size do not show the largest one. With random inputs, a run of %d steps has a larger one with a probability of %d %%, "+
 		"and may then run out of memory. Unless this run had your largest batch, %s", s.Steps, s.LongRun, int(100*s.LargerStepChance), RecordLargestStep)
 }
@@ -104,20 +115,24 @@ func (s *shuffler) findCap(set allocator.Settings, from proto.Bytes, stop func()
 func (r *Run) coverOtherOrders(a *Advice, h *history, least proto.Bytes, stop func() bool) {
 	recorded := sizing.Size(a.Evidence, cards.Card{}).Cap
 	var shufflers []*shuffler
+	var peak int64
 	for _, l := range h.loops {
+		generates := l.generates
 		spread, l := h.describeInputs(l)
 		if spread == nil {
 			continue
 		}
-		if !spread.Sorted {
+		if spread.Generates = generates; !spread.Sorted {
 			// The need may be a loose upper bound, whose slack would count as fragmentation.
 			var needed proto.Bytes
 			shufflers = append(shufflers, h.newShuffler(l))
 			needed, spread.Orders = shufflers[len(shufflers)-1].findCap(r.wanted, least, stop)
 			a.Evidence = a.Evidence.Cover(sizing.InputOrders, needed, "the job's steps differ in size, and may come in another order")
 		}
-		if a.Spread == nil || a.Spread.Sorted || spread.LargerStepChance > a.Spread.LargerStepChance {
-			a.Spread = spread
+		// Of the loops that may meet a larger step, the one that holds most is described.
+		mayGrow := spread.LargerStepChance > 0
+		if a.Spread == nil || a.Spread.Sorted || mayGrow && (!a.MayMeetLargerStep() || l.peak > peak) {
+			a.Spread, peak = spread, l.peak
 		}
 	}
 	if sizing.Size(a.Evidence, cards.Card{}).Cap > recorded+recorded/largeMargin {

@@ -69,5 +69,8 @@ func (r *Run) findKeepingLine(h *history, l loop) string {
 	if held[most] <= smallRequest { // a list of losses, beside growth of another kind
 		return ""
 	}
-	return fmt.Sprintf("%s:%d", strings.Trim(strconv.Quote(most.File), `"`), most.Line)
+	return fmt.Sprintf("%s:%d", quoteFile(most.File), most.Line)
 }
+
+// quoteFile escapes what a terminal would not show of a file's name.
+func quoteFile(name string) string { return strings.Trim(strconv.Quote(name), `"`) }

@@ -21,6 +21,8 @@ type loop struct {
 	runs    []int
 	// guessed says that there were no stacks to read it from. It then has only cuts and period.
 	guessed, mayBeLayers bool
+	// trains says that an optimizer takes some of its steps, and generates that they are the tokens of replies.
+	trains, generates bool
 }
 
 func (l loop) steps() int  { return len(l.cuts) - 1 }
@@ -98,7 +100,7 @@ func (h *history) groupSteps(calls []call) (loops []loop) {
 			l.cuts, l.forward, current = append(l.cuts, 0), append(l.forward, nil), n
 		}
 		l := &loops[current]
-		previousEnd = c.end
+		previousEnd, l.trains, l.generates = c.end, l.trains || c.updates, l.generates || c.generates
 		if l.cuts[l.steps()] = c.end; !closing[c.caller] {
 			l.forward[l.steps()-1] = append(l.forward[l.steps()-1], c.allocations...)
 		}

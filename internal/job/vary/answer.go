@@ -74,7 +74,7 @@ type Answer struct {
 	LeftOut   []memorymodel.LeftOut `json:"left_out,omitempty"`
 	Certified *Certificate          `json:"certified,omitempty"`
 	Notes     []string              `json:"notes,omitempty"`
-	// DryRun marks an answer from dry runs. If the largest of them guessed, the answer has no caps.
+	// DryRun marks an answer from dry runs. If one of them guessed, the answer has no caps.
 	recording.DryRun
 }
 
@@ -122,7 +122,11 @@ func (s *Study) Answer(ctx context.Context, q Question) (*Answer, error) {
 			a.Notes = append(a.Notes, describeBelowRecordings(value))
 		}
 	}
-	a.markDryRun(s.passed[len(s.passed)-1].Needs[0].Result.DryRun)
+	guessing := slices.IndexFunc(s.passed, func(m *measure.Measurement) bool { return m.Needs[0].Result.IsEstimate() })
+	if guessing < 0 {
+		guessing = len(s.passed) - 1
+	}
+	a.markDryRun(s.passed[guessing].Needs[0].Result.DryRun)
 	return a, nil
 }
 

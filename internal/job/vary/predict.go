@@ -134,7 +134,7 @@ func (s *Study) readSettings() (conf string, ownCap proto.Bytes) {
 // overhead returns what a process takes of the GPU beyond its cap.
 func (s *Study) overhead() (most proto.Bytes) {
 	for _, p := range s.processes {
-		size := sizing.Size(p.model.EvidenceAt(proto.GiB), cards.Card{})
+		size := sizing.Size(recording.OnCard(p.model.EvidenceAt(proto.GiB), s.card), cards.Card{})
 		most = max(most, cmp.Or(size.Reserve, size.Cap+assumedContext)-size.Cap)
 	}
 	return most

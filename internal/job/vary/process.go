@@ -50,7 +50,7 @@ func (s *Study) modelProcesses(ctx context.Context) error {
 		p := process{headroom: max(1, s.coldShare)}
 		for _, n := range needs {
 			p.recorded = append(p.recorded, n.Result.WithWorkspaces())
-			p.headroom = max(p.headroom, float64(n.Result.Evidence.Need())/float64(max(1, n.Result.WithWorkspaces())))
+			p.headroom = max(p.headroom, float64(n.Result.Evidence.Need()-n.Result.SmallWorkspaces)/float64(max(1, n.Result.WithWorkspaces())))
 		}
 		if slices.ContainsFunc(s.processes, func(other process) bool { return slices.Equal(other.recorded, p.recorded) }) {
 			continue

@@ -57,17 +57,19 @@ func TestAttentionWorkspacesAreThoseThatCuDNNPlans(t *testing.T) {
 	run(nil, "", python, "-m", "pip", "install", "--quiet", "--no-deps", "--no-compile", "--target", folder, "nvidia-cudnn-frontend==1.35.1")
 	runtime, _ := filepath.Glob(filepath.Join(python, "../../lib/*/site-packages/nvidia/cu13/lib"))
 	env := append(os.Environ(), "PYTHONPATH="+folder, "LD_LIBRARY_PATH="+strings.Join(append(runtime, folder), ":"))
-	planned := run(env, "", python, "testdata/attention.py", "planned")
-	allocated := run(openCard(t, "H100").Environ(os.Environ()), "", python, "testdata/attention.py")
-	if len(planned) == 0 || len(planned) != len(allocated) {
-		t.Fatalf("planned %v, allocated %v", planned, allocated)
-	}
-	t.Logf("planned %v, allocated %v", planned, allocated)
-	for i := range planned {
-		want, _ := strconv.Atoi(planned[i])
-		got, _ := strconv.Atoi(allocated[i])
-		if max(got-want, want-got) > 4096 { // PyTorch adds a few scalars
-			t.Errorf("size %d, pass %d: the virtual GPU takes %d bytes, and cuDNN plans %d", i/2, i%2, got, want)
+	for _, card := range []string{"H100", "B200"} {
+		planned := run(env, "", python, "testdata/attention.py", card, "planned")
+		allocated := run(openCard(t, card).Environ(os.Environ()), "", python, "testdata/attention.py", card)
+		if len(planned) == 0 || len(planned) != len(allocated) {
+			t.Fatalf("%s: planned %v, allocated %v", card, planned, allocated)
+		}
+		t.Logf("%s: planned %v, allocated %v", card, planned, allocated)
+		for i := range planned {
+			want, _ := strconv.Atoi(planned[i])
+			got, _ := strconv.Atoi(allocated[i])
+			if max(got-want, want-got) > 4096 { // PyTorch adds a few scalars
+				t.Errorf("%s, size %d, pass %d: the virtual GPU takes %d bytes, and cuDNN plans %d", card, i/2, i%2, got, want)
+			}
 		}
 	}
 }

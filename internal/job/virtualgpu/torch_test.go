@@ -56,7 +56,7 @@ func TestValuesAreTrueOrReported(t *testing.T) {
 		}
 	}
 	want = append(want, Guess{Optional, "cuDNN's convolutions"}, Guess{Fallback, "a convolution"}, Guess{Workspace, "cuDNN's CTC loss"},
-		Guess{Workspace, "cuSOLVER"}, Guess{Workspace, "cuFFT"}, Guess{Unsupported, "cusparseCreateCsr"}, Guess{Unsupported, "an option of nvidia-smi"})
+		Guess{Workspace, "cuSOLVER"}, Guess{Bounded, "32 cuSOLVER"}, Guess{Bounded, "32 cuFFT"}, Guess{Unsupported, "cusparseCreateCsr"}, Guess{Unsupported, "an option of nvidia-smi"})
 	got := runPython(t, "RTX 5090", script)
 	for _, list := range [][]Guess{got, want} {
 		slices.SortFunc(list, func(a, b Guess) int { return strings.Compare(a.What, b.What) })
@@ -68,8 +68,8 @@ func TestValuesAreTrueOrReported(t *testing.T) {
 
 func TestGenerationRunsToItsLimit(t *testing.T) {
 	got := runPython(t, "H100", "testdata/generate.py")
-	if len(got) == 0 || slices.ContainsFunc(got, func(g Guess) bool { return g.Kind != Limit }) {
-		t.Errorf("guessed %v, want only that generation never stops early", got)
+	if !slices.ContainsFunc(got, func(g Guess) bool { return g.Kind == Limit }) || slices.ContainsFunc(got, func(g Guess) bool { return g.Kind == Value || g.Kind == Most }) {
+		t.Errorf("guessed %v, want that generation never stops early, and no size that was guessed", got)
 	}
 }
 
@@ -78,5 +78,27 @@ func TestRanksTalkToEachOther(t *testing.T) {
 		"--local-addr=127.0.0.1", "testdata/ranks.py")
 	if want := []Guess{{Outside, "NCCL's buffers"}}; !slices.Equal(got, want) {
 		t.Errorf("guessed %v, want %v", got, want)
+	}
+}
+
+// Another file system refuses a move with the same error as Landlock before Linux 5.19.
+func TestAComparedJobMovesFilesAndReportsItsError(t *testing.T) {
+	gpu := openCard(t, "T4")
+	gpu.options.Compared = true
+	const script = `import os, pathlib, sys, tempfile
+with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+    pathlib.Path(folder, "kernel").write_text("moved")
+    pathlib.Path(folder, "kernel").replace(sys.argv[1])
+    assert not os.listdir(folder)
+__name__, repo_id = "huggingface_hub.file_download", "some/model"
+raise OSError("no network.\nCheck it.")`
+	target := filepath.Join(t.TempDir(), "kernel")
+	python := exec.CommandContext(t.Context(), "python3", "-c", script, target)
+	python.Env = gpu.Environ(os.Environ())
+	output, _ := python.CombinedOutput()
+	text, _ := os.ReadFile(target)
+	got, err := gpu.Guesses()
+	if want := []Guess{{Exception, "OSError: no network. Check it."}, {Download, "some/model"}}; err != nil || string(text) != "moved" || !slices.Equal(got, want) {
+		t.Errorf("the file holds %q, and the guesses are %v (%v)\n%s", text, got, err, output)
 	}
 }

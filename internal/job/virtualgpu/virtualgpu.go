@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -46,6 +47,11 @@ type Options struct {
 	Limited bool
 	// NoValues computes nothing on the processor, for programs that read no tensor.
 	NoValues bool
+	// Compared makes the job repeatable, so that its runs can be compared. It seeds the random
+	// numbers that the job leaves unseeded.
+	Compared bool
+	// Test is set for a further run, which tests made-up values.
+	Test *Test
 	// Folder is an existing folder for what the machine's processes share. The caller removes it.
 	Folder string
 }
@@ -88,26 +94,23 @@ func (g *GPU) UUID(device int) string {
 // cards, and no real one. It drops CUDA_VISIBLE_DEVICES, which names real cards.
 func (g *GPU) Environ(environ []string) []string {
 	o, c := g.options, g.options.Card
-	limited, values := 0, "1"
+	limited := 0
 	if o.Limited {
 		limited = 1
-	}
-	if o.NoValues {
-		values = "0"
 	}
 	set := map[string]string{
 		"OOMFLEET_VIRTUAL_CARD": fmt.Sprintf("%d %d %d %d %d %d %d %d %d %d %d %d %x %s", c.Major, c.Minor, c.Processors,
 			c.threads, c.blocks, c.shared, c.shared-c.reservedShared, c.L2, c.Total, c.Context, o.Count, limited, g.machine, c.Name),
 		"OOMFLEET_VIRTUAL_FOLDER": o.Folder, "OOMFLEET_VIRTUAL_CACHE": g.cache, "OOMFLEET_VIRTUAL_CC": g.compiler,
-		"OOMFLEET_VIRTUAL_VALUES": values,
-		"PYTHONPATH":              filepath.Join(g.cache, hookFolder),
-		"LD_LIBRARY_PATH":         filepath.Join(g.cache, nvmlFolder),
-		"PATH":                    filepath.Join(g.cache, nvmlFolder),
+		"PYTHONPATH":      filepath.Join(g.cache, hookFolder),
+		"LD_LIBRARY_PATH": filepath.Join(g.cache, nvmlFolder),
+		"PATH":            filepath.Join(g.cache, nvmlFolder),
 		// Kernels that were tuned with false timings must not reach real runs.
 		"TORCHINDUCTOR_CACHE_DIR":   filepath.Join(g.cache, "inductor"),
 		"TRITON_CACHE_DIR":          filepath.Join(g.cache, "triton"),
 		"PYTORCH_KERNEL_CACHE_PATH": g.cache,
 	}
+	maps.Copy(set, o.describeValues())
 	var env []string
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
@@ -149,14 +152,16 @@ func (g *GPU) Processes(device int) map[int]proto.Bytes {
 type Kind string
 
 const (
-	// Value is a line whose path or sizes depended on a value that was not computed.
+	// Value is a line at which a function sized its result by a number that was not computed.
 	Value Kind = "value"
+	// Number is a line of the user's that got one made-up float, such as a loss, and Array one that got any other
+	// made-up values. Only a Test shows whether they matter.
+	Number Kind = "number"
+	Array  Kind = "array"
 	// Most is a line whose mask or filter was not computed, and was taken to keep everything.
 	Most Kind = "most"
 	// Limit is a line that may end a loop early, and was taken not to.
 	Limit Kind = "limit"
-	// Best is a line that tests for a new best score. It was made to find one every time, so training never stops early.
-	Best Kind = "best"
 	// Optional is a library whose workspace was guessed, and which does without it when memory is short.
 	Optional Kind = "optional"
 	// Fallback is an operation that had to do without such a workspace, since the card was full.
@@ -165,16 +170,19 @@ const (
 	Handler Kind = "handler"
 	// Fault is an error in the virtual GPU's own code that ended a process.
 	Fault Kind = "fault"
-	// Output is a line that passed values which were not computed to NumPy or a tokenizer, where they are not followed.
-	Output Kind = "output"
 	// Workspace is a library whose workspace was guessed.
 	Workspace Kind = "workspace"
+	// Bounded is a guessed workspace that cannot be large: the most MiB that it can take, and then the library.
+	Bounded Kind = "bounded"
 	// Outside is a library whose memory outside PyTorch's allocator was guessed.
 	Outside Kind = "outside"
 	// Unsupported is a call that was refused with an error.
 	Unsupported Kind = "unsupported"
 	// OwnRuntime is a library that cannot use the card. Some only look for one, and then go on without.
 	OwnRuntime Kind = "runtime"
+	// Exception is an error that ended a process, and Download the arguments of `hf download` for what it missed.
+	Exception Kind = "exception"
+	Download  Kind = "download"
 	// Error is why the virtual GPU could not start in a process.
 	Error Kind = "error"
 )

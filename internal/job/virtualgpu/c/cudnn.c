@@ -1,7 +1,7 @@
 // cuDNN chooses its workspaces in closed code. Those of convolutions and recurrent layers are guessed, and reported.
 #include "virtual.h"
 
-enum { MAX_DIMENSIONS = 8, CUDNN_NOT_SUPPORTED = 3000 };
+enum { MAX_DIMENSIONS = 8, ATTENTION_ENGINES = 64, CUDNN_NOT_SUPPORTED = 3000 };
 // What cuDNN added to the workspace of attention in recordings of an H200. Open code in PyTorch sizes most of the rest.
 enum { ATTENTION_WORKSPACE = 256 };
 
@@ -104,7 +104,9 @@ static void add_reduction(Descriptor* operation, const Descriptor* output) {
 // Its second engine needs no workspace, and PyTorch falls back to it. A workspace that can be refused in this way has
 // an odd size, by which package recording knows it.
 static int64_t workspace_of(Need need) {
-  if (!need.is_convolution) return ATTENTION_WORKSPACE + need.summed_bytes;
+  // The engine that the frontend asks for on a B200, for heads of size 256, plans three times the summed gradients.
+  int copies = card.major == 10 && need.engine != 0 ? 3 : 1;
+  if (!need.is_convolution) return ATTENTION_WORKSPACE + copies * need.summed_bytes;
   report("optional", "cuDNN's convolutions");
   return need.channels_first && need.engine == 0 ? need.operand_bytes + 1 : 0;
 }
@@ -130,7 +132,8 @@ API int cudnnBackendSetAttribute(Descriptor* d, int name, int type, int64_t coun
   return SUCCESS;
 }
 
-// A convolution has two engines, and any other graph one. They have no knobs or notes.
+// A convolution has two engines. Any other graph has many equal ones, since cuDNN's frontend asks for some by
+// their number, and its heuristics propose one. They have no knobs or notes.
 API int cudnnBackendGetAttribute(const Descriptor* d, int name, int type, int64_t room, int64_t* count, void* values) {
   bool is_empty = name == CONFIG_KNOBS || (name >= FIRST_ENGINE_LIST && name <= LAST_ENGINE_LIST);
   int64_t engines = d->need.is_convolution ? 2 : 1, found = is_empty ? 0 : name == HEURISTIC_RESULTS ? engines : 1;
@@ -143,7 +146,8 @@ API int cudnnBackendGetAttribute(const Descriptor* d, int name, int type, int64_
     others[i]->need.engine += i;
   }
   if (type == TYPE_INT64) {
-    *(int64_t*)values = name == GRAPH_ENGINE_COUNT ? engines : name == ENGINE_INDEX ? d->need.engine : 0;
+    int64_t all = d->need.is_convolution ? engines : ATTENTION_ENGINES;
+    *(int64_t*)values = name == GRAPH_ENGINE_COUNT ? all : name == ENGINE_INDEX ? d->need.engine : 0;
   }
   if (name == PLAN_WORKSPACE || name == CONFIG_WORKSPACE) *(int64_t*)values = workspace_of(d->need);
   if (name == CONFIG_SHARED_MEMORY) *(int*)values = 0;

@@ -1,4 +1,4 @@
-// cuBLAS and cuFFT. PyTorch chooses the size of cuBLAS's workspaces itself, so they are exact.
+// cuBLAS, cuSOLVER and cuFFT. PyTorch chooses the size of cuBLAS's workspaces itself, so they are exact.
 #include "virtual.h"
 
 API int cublasGetMathMode(UNUSED Handle handle, int* mode) {
@@ -16,6 +16,20 @@ API int cublasLtMatmulAlgoGetHeuristic(UNUSED Handle handle, UNUSED Handle opera
   return SUCCESS;
 }
 
+// Reports a guessed workspace. If it cannot be large, the report has an upper bound in MiB, which becomes a margin.
+#define REPORT_WORKSPACE(library, most)                      \
+  ((most) <= 32 * MIB    ? report("bounded", "32 " library)  \
+   : (most) <= 128 * MIB ? report("bounded", "128 " library) \
+                         : report("workspace", library))
+
+// NVIDIA gives no bound, so this one is generous: eight padded square matrices of complex doubles for each in the
+// batch. The batched Jacobi solver took 8 KiB for each 4 x 4 matrix in cupy/cupy#7261, where this allows 162. Its
+// successor divides and conquers, and is given 2 MiB more for each matrix.
+void report_solver(int rows, int columns, int batch, bool is_divide_and_conquer) {
+  double side = 32.0 + (rows > columns ? rows : columns);
+  REPORT_WORKSPACE("cuSOLVER", batch * (8 * 16 * side * side + is_divide_and_conquer * 2 * MIB));
+}
+
 API int cufftCreate(int* plan) {
   *plan = 1;
   return SUCCESS;
@@ -26,8 +40,8 @@ API int cufftXtMakePlanMany(UNUSED int plan, int rank, const int64_t* sizes, UNU
                             UNUSED int64_t in_stride, UNUSED int64_t in_distance, UNUSED int in_type,
                             UNUSED void* out_layout, UNUSED int64_t out_stride, UNUSED int64_t out_distance,
                             UNUSED int out_type, int64_t batch, size_t* workspace) {
-  report("workspace", "cuFFT");
   *workspace = batch * 2 * sizeof(float);
   for (int i = 0; i < rank; i++) *workspace *= sizes[i];
+  REPORT_WORKSPACE("cuFFT", 16 * *workspace);  // its manual's worst case is eight copies, here of complex doubles
   return SUCCESS;
 }

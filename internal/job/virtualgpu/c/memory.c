@@ -207,6 +207,11 @@ API int cudaMemGetInfo(size_t* free_bytes, size_t* total) {
   return status;
 }
 
+// An agent's ballast process fills the card through the driver.
+API int cuMemGetInfo_v2(size_t* free_bytes, size_t* total) { return cudaMemGetInfo(free_bytes, total); }
+API int cuMemAlloc_v2(void** address, size_t size) { return cudaMalloc(address, size); }
+API int cuMemFree_v2(void* address) { return cudaFree(address); }
+
 typedef struct {
   enum { UNREGISTERED, PINNED, ON_DEVICE } type;
   int device;
@@ -244,8 +249,9 @@ API struct {
 
 API int cudaMemcpy(void* to, const void* from, size_t size) {
   bool to_card = contains(card_space.range, to), to_host = !to_card && contains(card_space.range, from);
-  if (to_host && size <= sizeof(int64_t) && virtual_answer.count >= 0) {
-    virtual_answer.reads++;
+  bool is_number = to_host && size <= sizeof(int64_t);
+  virtual_answer.reads += is_number;
+  if (is_number && virtual_answer.count >= 0) {
     memcpy(to, size == 1 ? &virtual_answer.flag : &virtual_answer.count, size);
   } else if (to_host && size > MAX_COPY_TO_HOST) {
     memset(to, 0, size);

@@ -1,6 +1,8 @@
 // NVML: names, UUIDs, the memory that processes hold, and readings for loggers. This file and machine.c make
 // libnvidia-ml.so.1.
 #include "virtual.h"
+// virtual.h comes first, since it selects the features of the header below.
+#include <sched.h>
 
 enum { NVML_INVALID_ARGUMENT = 2, NVML_NOT_SUPPORTED = 3, NVML_NOT_FOUND = 6, NVML_INSUFFICIENT_SIZE = 7 };
 
@@ -132,11 +134,49 @@ API int nvmlDeviceGetComputeRunningProcesses_v3(Handle handle, unsigned* count, 
   return list_processes(handle, count, records, sizeof(Usage) + 2 * sizeof(unsigned));
 }
 
+// Accelerate binds each rank to the processors near its card. Here those are all that the process may use.
+API int nvmlDeviceGetCpuAffinity(UNUSED Handle handle, unsigned words, unsigned long* set) {
+  cpu_set_t allowed;
+  if (sched_getaffinity(0, sizeof allowed, &allowed) != 0) return NVML_NOT_SUPPORTED;
+  size_t size = words * sizeof *set;
+  memcpy(memset(set, 0, size), &allowed, size < sizeof allowed ? size : sizeof allowed);
+  return SUCCESS;
+}
+API int nvmlDeviceGetCpuAffinityWithinScope(Handle handle, unsigned words, unsigned long* set) {
+  return nvmlDeviceGetCpuAffinity(handle, words, set);
+}
+API int nvmlDeviceSetCpuAffinity(void) { return SUCCESS; }
+API int nvmlDeviceClearCpuAffinity(void) { return SUCCESS; }
+
+// nvmlPciInfo_t.
+typedef struct {
+  char short_id[16];
+  unsigned domain, bus, device, device_id, subsystem_id;
+  char id[32];
+} PciInfo;
+
+API int nvmlDeviceGetPciInfo_v3(Handle handle, PciInfo* info) {
+  enum { NVIDIA = 0x10de };
+  *info = (PciInfo){.bus = (unsigned char)index_of(handle), .device_id = NVIDIA};
+  snprintf(info->short_id, sizeof info->short_id, "0000:%02hhX:00.0", info->bus);
+  snprintf(info->id, sizeof info->id, "00000000:%02X:00.0", info->bus);
+  return SUCCESS;
+}
+
 // PyTorch and monitors require these to exist. Many real cards give the same answer.
-API int nvmlDeviceGetMigMode(void) { return NVML_NOT_SUPPORTED; }
-API int nvmlDeviceGetNvLinkState(void) { return NVML_NOT_SUPPORTED; }
-API int nvmlDeviceGetNvLinkRemoteDeviceType(void) { return NVML_NOT_SUPPORTED; }
-API int nvmlDeviceGetNvLinkRemotePciInfo_v2(void) { return NVML_NOT_SUPPORTED; }
+#define NO_READING(name) \
+  API int nvmlDeviceGet##name(void) { return NVML_NOT_SUPPORTED; }
+
+NO_READING(MigMode)
+NO_READING(NvLinkState)
+NO_READING(NvLinkRemoteDeviceType)
+NO_READING(NvLinkRemotePciInfo_v2)
+NO_READING(P2PStatus)
+NO_READING(MemoryAffinity)
+NO_READING(NumaNodeId)
+NO_READING(Serial)
+NO_READING(EccMode)
+NO_READING(PcieThroughput)
 
 // The beginning of nvmlGpuFabricInfoV_t.
 typedef struct {

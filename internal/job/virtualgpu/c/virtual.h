@@ -56,6 +56,9 @@ int current_device(void);
 int card_of(int device);
 API int cudaSetDevice(int device);
 
+// libraries.c
+void report_solver(int rows, int columns, int batch, bool is_divide_and_conquer);
+
 // memory.c
 int add_usage(int device, int64_t bytes);
 API int cudaMemcpy(void* to, const void* from, size_t size);

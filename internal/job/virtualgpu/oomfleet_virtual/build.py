@@ -57,12 +57,12 @@ DRIVER = """
     cuMulticastAddDevice cuMulticastBindMem cuMulticastCreate cuStreamWriteValue32
 """
 
-# cuSOLVER's queries for a workspace: the positions, from 0, of the matrix's size and of the answer.
+# cuSOLVER's queries for a workspace: the positions, from 0, of the matrix's rows and columns, of the answer and of the batch size.
 SOLVER_QUERIES = {
-    "gesvd": (1, 3), "gesvdj": (3, 12), "gesvdjBatched": (2, 11), "gesvdaStridedBatched": (3, 16), "getrf": (1, 5), "geqrf": (1, 5),
-    "potrf": (2, 5), "sytrf": (1, 4), "orgqr": (1, 7), "ungqr": (1, 7), "ormqr": (3, 11), "unmqr": (3, 11), "syevd": (3, 7),
-    "heevd": (3, 7), "syevj": (3, 7), "heevj": (3, 7), "syevjBatched": (3, 7), "heevjBatched": (3, 7), "Xpotrf": (3, 8),
-    "Xgeqrf": (2, 10), "Xsyevd": (4, 11), "XsyevBatched": (4, 11), "Xgeev": (4, 17), "Xsytrs": (2, 11),
+    "gesvd": (1, 2, 3), "gesvdj": (3, 4, 12), "gesvdjBatched": (2, 3, 11, 13), "gesvdaStridedBatched": (3, 4, 16, 17), "getrf": (1, 2, 5),
+    "geqrf": (1, 2, 5), "potrf": (2, 2, 5), "sytrf": (1, 1, 4), "orgqr": (1, 2, 7), "ungqr": (1, 2, 7), "ormqr": (3, 4, 11), "unmqr": (3, 4, 11),
+    "syevd": (3, 3, 7), "heevd": (3, 3, 7), "syevj": (3, 3, 7), "heevj": (3, 3, 7), "syevjBatched": (3, 3, 7, 9), "heevjBatched": (3, 3, 7, 9),
+    "Xpotrf": (3, 3, 8), "Xgeqrf": (2, 3, 10), "Xsyevd": (4, 4, 11), "XsyevBatched": (4, 4, 11, 13), "Xgeev": (4, 4, 17), "Xsytrs": (2, 3, 11),
 }  # fmt: skip
 
 
@@ -87,15 +87,16 @@ def read_imports(library: Path) -> Iterator[str]:
                     yield data[offset : data.find(b"\0", offset)].decode()
 
 
-def generate_solver_query(name: str, size_at: int, answer_at: int) -> str:
+def generate_solver_query(name: str, size_at: int, columns_at: int, answer_at: int, batch_at: int = 0) -> str:
     """Guesses a square matrix and some columns. The routines with an X answer in bytes, for the card and the host."""
-    parameters = ", ".join(f"intptr_t a{i}" for i in range(answer_at + 2))
+    parameters = ", ".join(f"intptr_t a{i}" for i in range(max(answer_at + 1, batch_at) + 1))
     elements = f"((size_t)(int)a{size_at} + 64) * ((int)a{size_at} < 4096 ? (int)a{size_at} : 4096)"
     if name.startswith("cusolverDnX"):
         answer = f"*(size_t *)a{answer_at} = 8 * {elements}; *(size_t *)a{answer_at + 1} = 0;"
     else:
         answer = f"*(int *)a{answer_at} = {elements} < INT32_MAX ? {elements} : INT32_MAX;"
-    return f'API int {name}({parameters}) {{ report("workspace", "cuSOLVER"); {answer} return SUCCESS; }}'
+    report = f"report_solver(a{size_at}, a{columns_at}, {f'a{batch_at}' if batch_at else 1}, {int('XsyevBatched' in name)})"
+    return f"API int {name}({parameters}) {{ {report}; {answer} return SUCCESS; }}"
 
 
 def generate_function(name: str) -> str:

@@ -23,7 +23,6 @@ MAX_UNKNOWN_FLOATS = 1 << 13
 
 # virtual_is_on_card in memory.c. The library is loaded before this module.
 is_on_card = ctypes.CFUNCTYPE(ctypes.c_bool, ctypes.c_void_p)(("virtual_is_on_card", ctypes.CDLL(None)))
-noise = torch.Generator().manual_seed(0)
 
 
 def storage_of(tensor: Tensor) -> int:
@@ -43,27 +42,37 @@ def is_same(a: Tensor, b: Tensor) -> bool:
 
 
 class Knowledge:
-    """A CUDA tensor is unknown until it is computed here. A CPU tensor is known unless it was made from an unknown one."""
+    """Remembers what the tensors on the card hold. Those on the host count as true: the runs test what reaches them.
+
+    A tensor is known once it is computed here from known ones. Of the others, floats are settled once the job has looked at
+    them, or if they come from integers, as labels do. The rest can still be given any value.
+    """
 
     def __init__(self) -> None:
         # Weak references keep the numbers from being used again, but not the memory from being freed.
-        self.exceptions: dict[int, StorageWeakRef] = {}
+        self.storages: dict[int, tuple[StorageWeakRef, bool]] = {}
         self.clean_at = 1024
-        self.any_unknown_on_host = False
 
     def is_known(self, tensor: Tensor) -> bool:
-        return (storage_of(tensor) in self.exceptions) == tensor.is_cuda or tensor.numel() == 0
+        return not tensor.is_cuda or self.storages.get(storage_of(tensor), (None, False))[1] or tensor.numel() == 0
 
-    def set(self, tensor: Tensor, known: bool) -> None:
+    def is_open(self, tensor: Tensor) -> bool:
+        """Returns whether a tensor holds floats that are neither known nor settled."""
+        return bool(tensor.is_cuda and tensor.is_floating_point() and storage_of(tensor) not in self.storages and tensor.numel())
+
+    def set(self, tensor: Tensor, known: bool, settled: bool = False) -> None:
         storage = storage_of(tensor)
-        if known != tensor.is_cuda:
-            self.exceptions.pop(storage, None)
-        elif storage and storage not in self.exceptions:
-            self.exceptions[storage] = StorageWeakRef(tensor.untyped_storage())
-            self.any_unknown_on_host |= not known
-            if len(self.exceptions) > self.clean_at:
-                self.exceptions = {number: ref for number, ref in list(self.exceptions.items()) if not ref.expired()}
-                self.clean_at = 1024 + 2 * len(self.exceptions)
+        if not (known or settled):
+            self.storages.pop(storage, None)
+        elif storage:
+            self.storages[storage] = StorageWeakRef(tensor.untyped_storage()), known
+            if len(self.storages) > self.clean_at:
+                self.storages = {number: entry for number, entry in list(self.storages.items()) if not entry[0].expired()}
+                self.clean_at = 1024 + 2 * len(self.storages)
+
+
+def covers_storage(tensor: Tensor) -> bool:
+    return bool(storage_of(tensor) and tensor.numel() * tensor.element_size() == tensor.untyped_storage().nbytes())
 
 
 def is_small(tensor: Tensor, known: bool = True) -> bool:
@@ -98,41 +107,17 @@ def call_on_host(func: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[s
         return func(*on_host(args), **kwargs)
 
 
-def fill_placeholder(tensor: Tensor) -> None:
-    """Replaces a small tensor's leftover bytes: 0 is a valid index, and 1.0 is safe to divide by."""
-    if tensor.numel() <= MAX_UNKNOWN_FLOATS or not tensor.is_floating_point() and is_small(tensor):
-        with contextlib.suppress(RuntimeError, ValueError):
-            on_host(tensor).fill_(tensor.is_floating_point())
-
-
-def vary_rows(tensor: Tensor) -> None:
-    """Makes the rows of a made-up CPU matrix differ, since a solver like scikit-learn's SVC may never end on equal ones.
-
-    It writes zeros and ones, which are also valid as labels and masks. A matrix without equal rows is left alone.
-    """
-    values = tensor.data
-    if values.is_floating_point() and not values.is_cuda and values.dim() == 2 and min(values.shape) > 1 and values.numel() <= 16 * MAX_INTEGERS:
-        with contextlib.suppress(RuntimeError):  # an expanded tensor cannot be written
-            if len(values.sum(1).unique()) < len(values):
-                values.bernoulli_(0.5, generator=noise)
-
-
-def select_everything(name: str, args: tuple[Any, ...], is_known: Callable[[Tensor], bool]) -> tuple[Any, ...]:
-    """Returns a function's arguments with its unknown masks made true everywhere, so that the result fits its size."""
+def replace_masks(name: str, args: tuple[Any, ...], is_known: Callable[[Tensor], bool], count: Callable[[Tensor], int]) -> tuple[Any, ...]:
+    """Returns a function's arguments with its unknown masks made to select so many elements, so that the result fits its size."""
 
     def replace(value: Any, is_mask: bool = False) -> Any:
         if isinstance(value, Tensor) and (is_mask or value.dtype in (torch.bool, torch.uint8)) and not is_known(value):
-            return torch.ones(value.shape, dtype=torch.bool, device="cpu")
+            return (torch.arange(value.numel(), device="cpu") < count(value)).view(value.shape)
         return type(value)(map(replace, value)) if type(value) in (list, tuple) else value
 
     if name in ("nonzero", "argwhere", "where"):
         return (replace(args[0], is_mask=True),) if len(args) == 1 else args
     return (args[0], replace(args[1]), *args[2:]) if name in ("__getitem__", "masked_select") and len(args) > 1 else args
-
-
-def random_like(tensor: Tensor) -> Tensor:
-    """Returns scores without ties. They depend on the shape alone, so a checkpointed layer chooses the same twice."""
-    return torch.rand(tensor.shape, generator=torch.Generator().manual_seed(0), device="cpu")
 
 
 class CardRandomness:

@@ -1,43 +1,41 @@
-"""Reports what the virtual GPU did not know, in the file that GPU.Guesses reads."""
+"""Reports what the virtual GPU did not know, in the files that GPU.Guesses and GPU.Observations read."""
 
 from __future__ import annotations
 
 import functools
-import itertools
+import json
 import os
 import re
 import sys
-from collections.abc import Iterator
 from types import FrameType
 from typing import Any
 
 PACKAGE = os.path.dirname(__file__)
 reported: set[tuple[str, str]] = set()
 
-# Packages that keep nothing on the card. What they read is blamed on the line that calls them.
-HOST_PACKAGES = {"collections", "csv", "cv2", "json", "logging", "math", "matplotlib", "numpy", "os", "pandas", "PIL", "scipy", "shutil", "sklearn", "tensorboardX", "time", "wandb"}
-# What reading an unknown value means in a library, by FILE:FUNCTION. With "", no allocation depends on it.
+# What an unknown value means in some functions of libraries, by FILE:FUNCTION. With "", no allocation depends on it.
 LIBRARY_READS = {
-    r"/distributed_c10d\.py:": "",  # objects that ranks exchange really travel
+    r"/torch/distributed/distributed_c10d\.py:": "",  # objects that ranks exchange really travel
     r"/openfold_utils/loss\.py:compute_tm$": "",  # ESMFold picks the best of a protein's scores
-    r"/torch/optim/lr_scheduler\.py:": "",
-    r"/yaml/representer\.py:": "",  # it tests each float for NaN
-    r"/timm/utils/checkpoint_saver\.py:": "",  # ranks the files that it keeps
-    r"/generation/utils\.py:_beam_search$": "limit",  # no beam ends, since no token counts as the last: see Values.compute
-    r"/transformers/(tokenization_\w+\.py:\w*decode|utils/generic\.py:(to_py_obj|<lambda>)|generation/streamers\.py:)": "output",
-    r"/pycocotools/": "output",
-    r"/torchvision/(utils\.py:save_image|transforms/functional\.py:to_pil_image)": "output",
+    r"/transformers/generation/utils\.py:_beam_search$": "limit",  # no beam ends, since no token counts as the last: see ENDS_OF_TEXT in values.py
 }
-INSTALLED = re.compile(r"/(site-packages|dist-packages|lib/python[\d.]+)/")
-LIBRARY_READ = re.compile("|".join(LIBRARY_READS))
+
+
+def append_line(name: str, line: str) -> None:
+    with open(os.path.join(os.environ["OOMFLEET_VIRTUAL_FOLDER"], name), "a", encoding="utf-8", errors="replace") as file:
+        file.write(line + "\n")
 
 
 def report(kind: str, what: str) -> None:
-    entry = ("value" if kind == "size" else kind, " ".join(what.split()))
+    entry = (kind, " ".join(what.split()))
     if kind and entry not in reported:
         reported.add(entry)
-        with open(os.path.join(os.environ["OOMFLEET_VIRTUAL_FOLDER"], "guesses"), "a", encoding="utf-8", errors="replace") as file:
-            print(*entry, sep="\t", file=file)
+        append_line("guesses", "\t".join(entry))
+
+
+def observe(**fields: Any) -> None:
+    """Writes an Observation, which is compared with those of other runs."""
+    append_line("observations", json.dumps({"rank": os.environ.get("RANK", ""), **fields}))
 
 
 def list_own_folders() -> tuple[str, str]:
@@ -45,64 +43,48 @@ def list_own_folders() -> tuple[str, str]:
     return PACKAGE, os.path.dirname(sys.modules["torch"].__file__ or "") + os.sep
 
 
+@functools.lru_cache(maxsize=4096)
+def is_installed(path: str) -> bool:
+    """Returns whether a file belongs to Python, to the recorder or to an installed package, wherever pip has put it."""
+    if re.search(r"/(site-packages|dist-packages|lib(64)?/python[\d.]+|oomfleet-hook)/|^<frozen ", path) or path.startswith(PACKAGE):
+        return True
+    folder = next((entry for entry in sys.path[1:] if entry and path.startswith(entry + os.sep)), None)
+    return folder is not None and has_packages(folder)
+
+
+@functools.cache
+def has_packages(folder: str) -> bool:
+    return os.path.isdir(folder) and any(name.endswith(".dist-info") for name in os.listdir(folder))
+
+
+@functools.lru_cache(maxsize=4096)
+def look_up_read(path: str, function: str) -> str | None:
+    return next((meaning for pattern, meaning in LIBRARY_READS.items() if re.search(pattern, f"{path}:{function}")), None)
+
+
 def find_frame() -> FrameType:
-    """Returns the innermost running frame outside torch, this package and HOST_PACKAGES, or one that LIBRARY_READS lists."""
+    """Returns the innermost running frame outside torch and this package, or one that LIBRARY_READS lists."""
     frame, own = sys._getframe(1), list_own_folders()
-    while frame.f_back and (frame.f_code.co_filename.startswith(own) or is_host(frame)) and not LIBRARY_READ.search(name_function(frame)):
+    while frame.f_back and frame.f_code.co_filename.startswith(own) and look_up_read(frame.f_code.co_filename, frame.f_code.co_name) is None:
         frame = frame.f_back
     return frame
 
 
-def is_host(frame: FrameType) -> bool:
-    return str(frame.f_globals.get("__name__")).partition(".")[0] in HOST_PACKAGES
+def name_line(frame: FrameType) -> str:
+    return f"{frame.f_code.co_filename}:{frame.f_lineno}"
 
 
-def name_function(frame: FrameType) -> str:
-    return f"{frame.f_code.co_filename}:{frame.f_code.co_name}"
+def name_users_line(frame: FrameType) -> str:
+    """Returns the innermost line of the user's own code from a frame outwards, or else the frame's own line."""
+    outer: FrameType | None = frame
+    while outer and is_installed(outer.f_code.co_filename):
+        outer = outer.f_back
+    return name_line(outer if outer and outer.f_lineno else frame)
 
 
-def describe_read(kind: str | None = None, outcome: bool | None = None, is_float: bool = False) -> tuple[str, str, bool | None]:
-    """Returns the kind of guess that the running line makes with an unknown value, the line, and the comparison's result."""
+def report_line(kind: str) -> bool:
+    """Reports a guess of the running line. Returns false if LIBRARY_READS knows better what it means."""
     frame = find_frame()
-    path, function = frame.f_code.co_filename, name_function(frame)
-    listed = next((meaning for pattern, meaning in LIBRARY_READS.items() if re.search(pattern, function)), kind)
-    if listed is None:
-        is_own_comparison = not any(map(is_host, itertools.takewhile(lambda inner: inner is not frame, walk_stack(sys._getframe()))))
-        listed, forced = classify_read(list_own_files(frame), frame.f_lineno, outcome if is_own_comparison else None, is_float)
-        outcome = outcome if forced is None else forced
-    return listed, f"{path}:{frame.f_lineno}", outcome
-
-
-def walk_stack(frame: FrameType | None) -> Iterator[FrameType]:
-    while frame:
-        yield frame
-        frame = frame.f_back
-
-
-def list_own_files(frame: FrameType) -> tuple[str, ...]:
-    """Returns a frame's file, and then the files of those callers that are not part of an installed library."""
-    first, *others = dict.fromkeys(outer.f_code.co_filename for outer in walk_stack(frame))
-    return first, *(path for path in others if not INSTALLED.search(path) and not path.startswith(PACKAGE))
-
-
-@functools.lru_cache(maxsize=1024)
-def classify_read(paths: tuple[str, ...], line: int, outcome: bool | None, is_float: bool) -> tuple[str, bool | None]:
-    from . import flow, source  # few jobs need them
-
-    is_library = bool(INSTALLED.search(paths[0]))
-    return flow.classify_line([source.read_module(path) for path in paths[: 1 if is_library else None]], is_library, line, outcome, is_float)
-
-
-def report_read(result: Any, is_float: bool = False) -> Any:
-    """Reports that the running line got a result from an unknown value, unless it only logs or saves it.
-
-    Returns the result, except that a test for the best score always succeeds.
-    """
-    kind, line, outcome = describe_read(None, result if isinstance(result, bool) else None, is_float)
-    report(kind, line)
-    return result if outcome is None else outcome
-
-
-def report_value(kind: str = "value") -> None:
-    """Reports that a size on the running line depended on a value that was not computed."""
-    report(*describe_read(kind)[:2])
+    listed = look_up_read(frame.f_code.co_filename, frame.f_code.co_name)
+    report(kind if listed is None else listed, name_users_line(frame) if listed is None and kind in ("number", "array") else name_line(frame))
+    return listed is None

@@ -1,7 +1,7 @@
 """Watches every torch function, so that a script finds true masks, lengths and indices on a card that computes nothing.
 
 Each function first runs on the virtual GPU, which makes the real allocations. If its tensors are small, it then runs on
-the processor too. Every other result is unknown, and a line whose path or sizes depend on one is reported.
+the processor too. Every other result is made up, and a line that reads one is reported.
 """
 
 from __future__ import annotations
@@ -18,8 +18,9 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from . import host, unknown
-from .reports import find_frame, report_read, report_value
+from . import decisions, host, made_up
+from .reads import Reads
+from .reports import find_frame, report_line
 
 Function = Callable[..., Any]
 
@@ -39,6 +40,13 @@ COUNTING = {"unique", "unique_consecutive", "repeat_interleave", "bincount", "on
 FILTERING = {"isin", "coalesce", "to_sparse", "nms"}
 # Functions that choose positions. Unknown scores are taken to be random, which spreads tokens evenly over experts.
 CHOOSING = {"argmax", "argmin", "argsort", "sort", "topk", "multinomial", "max", "min"}
+# Functions that only turn made-up floats into other ones. Beyond a few elements, computing them would just cost time.
+ARITHMETIC = re.compile(r"linear|addmm|b?mm|matmul|scaled_dot_product_attention|(layer|rms)_norm|[sg][ie]lu|relu|tanh|rsqrt|(__)?r?(add|sub|mul|pow|neg|matmul)(__)?")
+MAX_ARITHMETIC = 64
+# The tests by which transformers ends a text, or cuts Whisper's at timestamps. No made-up token passes them.
+ENDS_OF_TEXT = {"isin": "/generation/stopping_criteria.py", "ge": "/whisper/generation_whisper.py"}
+# Functions that give floats, but only whole ones.
+ROUNDING = {"round", "floor", "ceil", "trunc", "sign", "bernoulli"}
 # Unknown values are taken to be finite, and to pass the checks of torch.distributions.
 FINITE = {"isnan": False, "isinf": False, "isneginf": False, "isposinf": False, "isfinite": True, "_is_all_true": True}
 IN_PLACE = re.compile(r"__setitem__|__i(add|sub|mul|truediv|div|floordiv|mod|pow|and|or|xor|[lr]shift)__|.*[^_]_")
@@ -69,6 +77,7 @@ class Traits:
     checks: bool
     # It treats a large first tensor like any other: it neither reads it, nor chooses from it, nor ignores its values.
     is_ordinary: bool
+    is_arithmetic: bool
 
 
 @functools.lru_cache(maxsize=4096)
@@ -89,6 +98,7 @@ def describe(name: str, module: str) -> Traits:
         copies=copies,
         checks=checks,
         is_ordinary=not (is_special or copies or checks or overwrites),
+        is_arithmetic=bool(ARITHMETIC.fullmatch(name)),
     )
 
 
@@ -100,8 +110,6 @@ def find_tensors(values: Iterable[Any], found: list[Tensor]) -> list[Tensor]:
             find_tensors(value, found)
         elif isinstance(value, slice):
             find_tensors((value.start, value.stop), found)
-        elif isinstance(value, unknown.UnknownInt):
-            report_value()
     return found
 
 
@@ -113,6 +121,7 @@ class Values(torch.overrides.TorchFunctionMode):
     def __init__(self, answer: Answer) -> None:
         super().__init__()
         self.answer, self.knowledge, self.randomness = answer, host.Knowledge(), host.CardRandomness()
+        self.reads = Reads(self.knowledge)
 
     def __torch_function__(self, func: Function, types: Any, args: tuple[Any, ...] = (), kwargs: dict[str, Any] | None = None) -> Any:
         kwargs = kwargs or {}
@@ -126,11 +135,12 @@ class Values(torch.overrides.TorchFunctionMode):
         if traits.name in PRINTS:  # printing reads values, but decides nothing
             return func(host.on_host(args[0]) if args[0].is_cuda and host.storage_of(args[0]) else args[0], *args[1:], **kwargs)
         if traits.name == "_nested_tensor_from_mask_left_aligned" and args[0].is_cuda:
-            report_value("most")
+            report_line("most")
             return False  # nn.TransformerEncoder then keeps its padding: a nested tensor's sizes would come from the card
         inputs = find_tensors(kwargs.values(), find_tensors(args, []))
-        if traits.is_ordinary and inputs and is_large(inputs[0]) and all(t.dim() and t.dtype is not torch.bool for t in inputs):
-            return self.run_large(func, args, kwargs)
+        is_short = traits.is_ordinary and inputs and (is_large(inputs[0]) or traits.is_arithmetic and self.has_open_floats(inputs))
+        if is_short and all(t.dim() and t.dtype is not torch.bool for t in inputs):
+            return self.run_large(traits.name, func, args, kwargs, inputs[0])
         if traits.name in READS:
             return self.read(traits.name, func, args, kwargs)
         result = self.run(traits, func, args, kwargs)
@@ -143,12 +153,17 @@ class Values(torch.overrides.TorchFunctionMode):
             outputs = [] if all(host.storage_of(output) == first for output in outputs) else outputs  # views
         if outputs and outputs[0].is_cuda:
             self.compute(traits, lambda values: host.call_on_host(func, values, kwargs), args, inputs, outputs, bool(changed))
-        elif outputs and (self.knowledge.any_unknown_on_host or any(tensor.is_cuda for tensor in inputs)):
-            self.follow_to_host(traits, inputs, outputs)
+            if traits.copies or traits.name == "cuda":
+                self.reads.note_input(outputs[0])
+        elif outputs and outputs[0].is_cpu and (sources := [tensor for tensor in inputs if tensor.is_cuda]):
+            self.reads.copy_to_host(sources, outputs[0], traits.copies)
         return result
 
-    def run_large(self, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        """Runs a function of a tensor that is too large to be known. Most of a job's calls take this short way."""
+    def has_open_floats(self, inputs: list[Tensor]) -> bool:
+        return any(tensor.numel() > MAX_ARITHMETIC and self.knowledge.is_open(tensor) for tensor in inputs)
+
+    def run_large(self, name: str, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any], first: Tensor) -> Any:
+        """Runs a function of a tensor that is too large to be known, or arithmetic on made-up floats. Most of a job's calls take this short way."""
         answer = self.answer
         reads, before = answer.reads, answer.count
         answer.count, answer.flag = 0, True
@@ -157,11 +172,11 @@ class Values(torch.overrides.TorchFunctionMode):
         finally:
             answer.count = before
         if answer.reads != reads:
-            report_value()
+            report_line("value")
         for output in find_tensors([result], []):
-            if not is_large(output) and not output._is_view():
+            if not is_large(output) and output.is_cuda and not output._is_view():
                 self.knowledge.set(output, False)
-                host.fill_placeholder(output)
+                made_up.fill_placeholder(output, find_most(name, first, output))
         return result
 
     def run(self, traits: Traits, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
@@ -173,24 +188,24 @@ class Values(torch.overrides.TorchFunctionMode):
         reads, before = answer.reads, answer.count
         answer.count = FROM_MEMORY if traits.copies else count or 0
         answer.flag = not traits.checks
-        if count is None and traits.name not in INDEXING and self.has_known_sizes(args, kwargs):
+        # A function like arange(lengths.max()) reads a scalar, which the memory holds. Any other number is not known.
+        scalars = [t for t in find_tensors((args, *kwargs.values()), []) if t.is_cuda and t.dim() == 0 and t.dtype is not torch.bool]
+        if count is None and scalars and traits.name not in INDEXING:
             answer.count = FROM_MEMORY
         try:
             result = func(*args, **kwargs)
         finally:
             answer.count = before
-        if count is None and answer.reads != reads and not traits.checks:
-            report_value()
+        if count is None and answer.reads != reads and not (traits.checks or traits.copies):
+            if not scalars or traits.name in INDEXING:
+                report_line("value")
+            elif not all(map(self.knowledge.is_known, scalars)):
+                self.reads.note(scalars)
         node = count is not None and getattr(args[0] if traits.in_place else result, "grad_fn", None)
         if node:  # the backward pass applies the same mask
             node.register_prehook(lambda _: setattr(answer, "count", count))
             node.register_hook(lambda *_: setattr(answer, "count", 0))
         return result
-
-    def has_known_sizes(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bool:
-        """Returns whether a function that reads a value, like arange(lengths.max()), can only find a true one."""
-        scalars = [t for t in find_tensors((args, *kwargs.values()), []) if t.is_cuda and t.dim() == 0]
-        return bool(scalars) and all(map(self.knowledge.is_known, scalars))
 
     def predict_size(self, name: str, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> int | None:
         """Returns the number that sizes a function's result. An unknown mask selects everything, which is the safe side."""
@@ -200,7 +215,8 @@ class Values(torch.overrides.TorchFunctionMode):
         else:
             candidates = [] if name == "where" else find_tensors(args[1:2], [])
             deciding = [t for t in candidates if t.is_cuda and (t.dtype in (torch.bool, torch.uint8) or t.dim() == 0)]
-        if not deciding or name == "repeat_interleave" and deciding[0].is_floating_point():
+        repeats = args[1] if len(args) > 1 else kwargs.get("repeats", args[0] if args else None)
+        if not deciding or name == "repeat_interleave" and repeats is not deciding[0]:
             return None
         tensor = deciding[0]
         known, is_index = all(map(self.knowledge.is_known, deciding)), tensor.dim() == 0 and tensor.dtype is not torch.bool
@@ -208,9 +224,16 @@ class Values(torch.overrides.TorchFunctionMode):
         fills = name == "__setitem__" and not (isinstance(args[2], Tensor) and args[2].numel() > 1) and isinstance(args[1], Tensor)
         if fills and not is_index or name == "one_hot" and (len(args) > 1 or kwargs):
             return None
-        if not known and name != "masked_scatter":
-            report_value("value" if is_index or name in COUNTING else "most")
-        if not host.is_small(tensor) or not host.storage_of(tensor) or not (known or is_index or name in COUNTING):
+        is_readable = host.is_small(tensor) and host.storage_of(tensor)
+        if not known and (is_index or name in COUNTING):
+            if is_readable:
+                self.reads.note(deciding)
+            else:
+                report_line("value")
+        elif not known:
+            is_guess = name != "masked_scatter" and report_line("most")
+            return made_up.count_selected(tensor) if is_guess and not IN_PLACE.fullmatch(name) else int(tensor.numel())
+        if not is_readable:
             return int(tensor.numel())
         values = host.on_host(tensor)
         if name in ("unique", "unique_consecutive"):
@@ -222,55 +245,48 @@ class Values(torch.overrides.TorchFunctionMode):
     def compute(self, traits: Traits, call: Function, args: tuple[Any, ...], inputs: list[Tensor], outputs: list[Tensor], in_place: bool) -> None:
         """Fills the results on the card, and notes whether they are true."""
         knowledge, first = self.knowledge, outputs[0]
-        done = known = False
+        done = known = settled = False
+        read = inputs[1:] if traits.overwrites and (not in_place or host.covers_storage(first)) else inputs
         if traits.computable and all(map(host.is_small, outputs)):
-            covers = not in_place or first.numel() * first.element_size() == first.untyped_storage().nbytes() if traits.overwrites else False
-            read = inputs[1:] if covers else inputs
             known = all(map(knowledge.is_known, read))
             with contextlib.suppress(Exception), self.randomness.use() if traits.random else contextlib.nullcontext():
                 result = None
                 if traits.name in FINITE and not known:
                     result, known = torch.tensor(FINITE[traits.name], device="cpu"), True
-                elif traits.name == "isin" and not known and find_frame().f_code.co_filename.endswith("/generation/stopping_criteria.py"):
-                    report_value("limit")  # a made-up token must not end transformers' generation
+                elif traits.name in ENDS_OF_TEXT and not known and find_frame().f_code.co_filename.endswith(ENDS_OF_TEXT[traits.name]):
+                    report_line("limit")
                     result, known = torch.tensor(False, device="cpu"), True
                 elif traits.name == "nms":
                     result = torch.arange(len(first), device="cpu")
                 elif traits.name in MASKING and not known and not in_place and (traits.name != "where" or len(args) == 1):
-                    args = host.select_everything(traits.name, args, knowledge.is_known)
+                    args = host.replace_masks(traits.name, args, knowledge.is_known, made_up.count_selected)
                     result = call(args) if all(host.is_small(tensor, known) for tensor in (*find_tensors(args, []), *outputs)) else None
-                elif traits.name in CHOOSING and not known and not outputs[-1].is_floating_point() and inputs[0].is_floating_point():
-                    result = call((host.random_like(inputs[0]), *args[1:])) if inputs[0].numel() <= 16 * host.MAX_INTEGERS else None
+                elif traits.name in CHOOSING and not outputs[-1].is_floating_point() and knowledge.is_open(inputs[0]):
+                    if inputs[0].numel() <= 16 * host.MAX_INTEGERS:
+                        result = call((made_up.make_scores(inputs[0].shape, self.reads.count, traits.name != "multinomial"), *args[1:]))
                 elif all(host.is_small(tensor, known) for tensor in (*read, *outputs)):
+                    if not known and (not first.is_floating_point() or traits.name in ROUNDING):
+                        self.reads.settle(read)
                     result = host.on_host(args[0]) if traits.name in ("cuda", "to") else call(args)
-                    done = in_place
+                    done, settled = in_place, traits.name in ROUNDING
                 if result is not None and not in_place:
                     for output, value in zip(outputs, find_tensors([result], [])):
                         host.on_host(output).copy_(value)
                     done = True
+                settled = settled or not any(map(knowledge.is_open, read))
         for output in outputs:
-            knowledge.set(output, done and known)
+            knowledge.set(output, done and known, done and settled and output.is_floating_point())
             if not done and not in_place:
-                host.fill_placeholder(output)
-
-    def follow_to_host(self, traits: Traits, inputs: list[Tensor], outputs: list[Tensor]) -> None:
-        if traits.copies and inputs:  # a slice or a cast passes through a kernel on its way
-            source = inputs[-1] if traits.overwrites else inputs[0]
-            if source.is_cuda and host.is_small(source):
-                with contextlib.suppress(RuntimeError):
-                    outputs[0].data.copy_(host.on_host(source))
-        if not all(map(self.knowledge.is_known, inputs[1:] if traits.overwrites else inputs)):
-            for output in outputs:
-                self.knowledge.set(output, False)
-                if traits.copies and inputs[-1].is_cuda and output.is_floating_point() and output.element_size() > 1:
-                    with torch.no_grad():
-                        output.nan_to_num_(1.0, 1.0, 1.0)  # leftover bytes can read as NaN
+                made_up.fill_placeholder(output, find_most(traits.name, read[0], output) if read and traits.computable else 0)
 
     def read(self, name: str, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         """Runs a function that turns a tensor into a Python value."""
         inputs = find_tensors(args, [])
-        if name in ("numpy", "__array__") and not self.knowledge.is_known(inputs[0]):
-            host.vary_rows(inputs[0])
+        if not any(tensor.is_cuda for tensor in inputs):
+            return func(*args, **kwargs)
+        is_tied = name in ("equal", "allclose") and len(inputs) == 2 and host.is_same(*inputs)  # a test for tied weights
+        if not is_tied and not all(map(self.knowledge.is_known, inputs)) and self.reads.note(inputs) and len(inputs) == 1:
+            self.reads.settle(inputs)
         before, self.answer.count = self.answer.count, FROM_MEMORY
         try:
             result = func(*args, **kwargs)
@@ -278,20 +294,24 @@ class Values(torch.overrides.TorchFunctionMode):
             self.answer.count = before
         if name in ("tolist", "numpy", "equal", "allclose", "__contains__") and all(host.is_small(t) and host.storage_of(t) for t in inputs):
             result = host.call_on_host(func, args, kwargs)
-        if name in ("equal", "allclose") and len(inputs) == 2 and host.is_same(*inputs):  # a test for tied weights
-            return True
-        if all(map(self.knowledge.is_known, inputs)):
-            return result
-        if name == "item" or name == "tolist" and inputs[0].numel() <= host.MAX_UNKNOWN_FLOATS:
-            return unknown.mark_read(result, inputs[0].is_floating_point())
-        # Python strips the mark from what __float__ returns, and NumPy cannot carry one. So only the source tells their use.
-        return report_read(result, is_float=name in ("__float__", "tolist", "numpy", "__array__") and inputs[0].is_floating_point())
+            result = result.copy() if name == "numpy" else result
+        elif name in ("tolist", "numpy", "item", "__float__") and self.knowledge.is_open(inputs[0]):  # too large to settle, or a DTensor
+            result = func(self.reads.make_copy(inputs[0]), *args[1:], **kwargs)
+        return is_tied or result
+
+
+def find_most(name: str, first: Tensor, output: Tensor) -> int:
+    """Returns the largest integer that a function can give: a count or a position if it reduces its input, and otherwise 1."""
+    if not made_up.IS_TEST or output.is_floating_point():
+        return 0
+    reduced = first.numel() // max(1, output.numel())
+    return int(reduced if name in ("sum", "count_nonzero") else reduced - 1 if name in ("argmax", "argmin", "max", "min") and first.is_floating_point() else 1)
 
 
 def count_candidates(name: str, tensor: Tensor) -> int:
     """Returns the most that a filtering function can keep. Only isin's result has the same size whatever it keeps."""
     if name != "isin" and tensor.is_cuda:
-        report_value("most")
+        report_line("most")
     return int(tensor._nnz() if tensor.is_sparse else len(tensor) if name == "nms" else tensor.numel())
 
 
@@ -343,4 +363,5 @@ def install(library: ctypes.CDLL) -> None:
         return is_overridden(values) and (is_subclass or torch._C._len_torch_function_stack() > 1)
 
     torch.overrides.has_torch_function = has_torch_function
+    decisions.is_compiling = is_compiling
     mode.__enter__()

@@ -18,3 +18,10 @@ output = torch.nn.functional.scaled_dot_product_attention(query, key, value, is_
 output.backward(output)
 stats = torch.cuda.memory_stats()
 assert (stats["requested_bytes.all.peak"] - stats["requested_bytes.all.current"]) >> 20 in (257, 258)
+
+# Whisper moves through a recording by the timestamps that it generates, and must still come to the end.
+layers = {"encoder_layers": 1, "decoder_layers": 1, "d_model": 12, "max_source_positions": 50}
+with torch.device("cuda"):
+    whisper = transformers.WhisperForConditionalGeneration(transformers.WhisperConfig(**layers)).eval()
+whisper.generation_config.no_timestamps_token_id = 50363
+assert whisper.generate(torch.zeros(1, 80, 100, device="cuda"), max_new_tokens=4).shape == (1, 4)

@@ -1,7 +1,7 @@
 """Checks what a script sees on a virtual RTX 5090. Lines that end in a guess must be reported as that kind, and no others."""
 
 import ctypes
-import json
+import os
 import subprocess
 
 import numpy
@@ -37,90 +37,42 @@ assert lengths.to("cpu", torch.float32).tolist() == [3, 7, 5] and torch.empty(2)
 draws = {torch.randint(1 << 30, (), device="cuda").item() for _ in range(3)}
 assert len(draws) == 3
 
-# A loss that is only logged is no guess, and a mask holds in the backward pass too.
+assert len(torch.empty(1 << 23, dtype=torch.long, device="cuda").repeat_interleave(2, 0)) == 1 << 24
+
+# Printing a tensor is no guess, and a mask holds in the backward pass too.
 layer = torch.nn.Linear(4096, 4096).cuda()
 scores = checkpoint(lambda x: layer(x)[mask], torch.randn(3, 7, 4096, device="cuda"), use_reentrant=False)
 assert scores.shape == (15, 4096)
 loss = scores.mean()
 loss.backward()
-correct = 0
-correct += (scores.argmax(-1) == 0).sum().item()
-print(f"{loss.item() / 2:.3f} {loss:.3f} {100.0 * correct / 15:.1f}", loss)
+print(f"{loss:.3f}", loss)
 assert torch.isfinite(loss) and not loss.isnan().any()
+assert torch.tensor([lengths[0], lengths[1]]).tolist() == [3, 7]
 
-# Decisions by unknown values are reported.
-stop = loss.item() < 0.1  # guess: value
-stop = bool(loss < 0.1)  # guess: value
+# Every way in which a made-up value leaves the card is reported.
+print(loss.item())  # guess: number
+print(float(loss.detach()))  # guess: number
+copy = loss.cpu()  # guess: number
+copy = torch.tensor([loss.detach(), loss.detach()])  # guess: array
+stop = bool(loss < 0.1)  # guess: array
+steps = list(range(scores.argmin().item() % 3))  # guess: array
+labels = scores.argmax(-1).tolist()  # guess: array
+first = scores[scores[:, 0].argmax()]  # guess: array
+steps = torch.arange(scores[0].argmax(), device="cuda")  # guess: array
+kinds = scores.argmax(-1).unique()  # guess: array
 assert len(scores[scores > 0]) == scores.numel()  # guess: most
-steps = list(range(scores.argmin().item() % 3))  # guess: value
-stop = loss.cpu().item() > 0  # guess: value
 assert len(scores.relu().to_sparse().values()) == scores.numel()  # guess: most
 positions = torch.where(scores[:, 0] > 2)[0]  # guess: most
-assert str(positions.tolist()) == str(list(range(15)))
+assert positions.tolist() == list(range(15))  # guess: array
 
-# A decision that only keeps records is no guess, and one that would leave a loop is on the safe side.
-best = 9.0
-best = min(best, loss.item())
-if loss.item() < best:
-    best = loss.item()
-    print("saving", best)
-for _ in range(2):
-    scores.relu()
-    if loss.item() < 0.1:  # guess: limit
-        break
-    if loss.item() > 0.1:  # guess: value
-        break
-if loss.item() < 0.1:  # guess: value
-    batch = 512
-
-# Every epoch finds a better score, so early stopping never sets in.
-lowest_best, waited = 9.0, 0
-for epoch in range(5):
-    scores.relu()
-    if loss < lowest_best:  # guess: best
-        lowest_best, waited = loss.item(), 0
-    else:
-        waited += 1
-    if waited > 1:
-        break
-assert epoch == 4
-
-# Python reads an integer unseen in a slice, also one that was logged or kept as the best.
-longest_best, found = -1, scores.argmin().item()  # guess: value
-print(found)
-if found > longest_best:  # guess: best
-    longest_best = found
-    print("the longest so far")
-for _ in [1, 2][:longest_best]:
-    scores.relu()
-chosen = scores[:, 0].detach().cpu().numpy()  # guess: value
-layer(torch.ones(15, 4096)[chosen > 0.5].cuda())
-rows = int(numpy.exp(loss.item()))  # guess: value
-layer(scores[:rows])
-
-# The largest of several unknown numbers is still known to be made up. NumPy's reads are blamed on its caller.
-losses = [loss.item(), loss.item()]
-largest = max(losses)
-stop = largest > 2  # guess: value
-print(numpy.unique(scores.argmax(-1).cpu()))
-kinds = numpy.unique(scores.argmax(-1).cpu())  # guess: value
-
-# Scores may be ranked for a log, but not for a size.
-ranking = sorted([loss.item(), 2.0])
-print(json.dumps(ranking, indent=1))
-order = sorted([loss.item(), 2.0])  # guess: value
-print(order)
-batch = 8 if order[0] is loss else 16
-
-# A bound on an unknown number decides nothing while the result is still known to be made up.
-floor = max(loss.item(), 1e-3)
-floor = max(1e-3, floor)
-stop = floor > 2  # guess: value
-floor = min(loss.item(), 1e-3)  # guess: value
+# A line's numbers fall, so that every epoch finds a better loss, and each stays the same when it is read again.
+losses = [scores.mean() for _ in range(3)]
+once, again = ([loss.item() for loss in losses] for _ in range(2))  # guess: number
+assert once == again and once[0] > once[1] > once[2] > 0
 
 # Tied weights are equal, whatever they hold.
 assert torch.equal(layer.weight, layer.weight.data)
-tied = torch.equal(layer.weight, layer.weight.t())  # guess: value
+tied = torch.equal(layer.weight, layer.weight.t())  # guess: array
 
 # Checks pass, and functions that count inside their kernels run.
 torch.distributions.Normal(scores, scores.exp()).rsample()
@@ -146,7 +98,8 @@ torch.cuda.set_per_process_memory_fraction(1.0)
 letters = torch.empty(50, 16, 20, device="cuda", requires_grad=True).log_softmax(2)
 torch.nn.functional.ctc_loss(letters, torch.ones(160, dtype=torch.int32), [50] * 16, [10] * 16).backward()
 
-# Small problems for cuSOLVER and cuFFT run.
+# The workspaces of cuSOLVER and cuFFT have a bound if the problem is small.
+torch.linalg.qr(torch.empty(4000, 4000, device="cuda"))
 assert torch.linalg.svd(torch.eye(3, device="cuda") * 2)[1].tolist() == [2, 2, 2]
 assert torch.fft.rfft(scores).shape == (15, 2049)
 try:
@@ -164,11 +117,10 @@ assert abs(int(subprocess.getoutput("nvidia-smi --query-gpu=memory.free --format
 assert subprocess.getstatusoutput("nvidia-smi -L -i 1")[0] == 6 and subprocess.getstatusoutput("nvidia-smi dmon")[0] == 2
 rates = (ctypes.c_uint * 2)(7, 7)
 assert ctypes.CDLL("libnvidia-ml.so.1").nvmlDeviceGetUtilizationRates(1, rates) == 0 and list(rates) == [0, 0]
+processors, address = (ctypes.c_ulong * 16)(), ctypes.create_string_buffer(68)
+assert ctypes.CDLL("libnvidia-ml.so.1").nvmlDeviceGetCpuAffinity(1, 16, processors) == 0
+assert {i for i in range(1024) if processors[i // 64] >> i % 64 & 1} == os.sched_getaffinity(0)
+assert ctypes.CDLL("libnvidia-ml.so.1").nvmlDeviceGetPciInfo_v3(1, address) == 0 and address.value == b"0000:00:00.0"
 
-# Made-up rows differ when they reach NumPy, and true labels beside them stay.
-assert len(numpy.unique(layer.weight[:15, :64].clone().detach().cpu().numpy(), axis=0)) == 15
-assert torch.cat([scores.detach().cpu() * 0, torch.arange(15.0)[:, None]], 1).numpy()[-1, -1] == 14  # guess: output
-
-# Floats that become a size are reported, and so are integers that last until the script ends.
-torch.empty(int(scores[0, :4].detach().cpu().numpy().sum()) % 8, device="cuda")  # guess: value
-labels = scores.argmax(-1).tolist()  # guess: value
+# Made-up rows differ when they reach the host.
+assert len(numpy.unique(layer.weight[:15, :64].clone().detach().cpu().numpy(), axis=0)) == 15  # guess: array

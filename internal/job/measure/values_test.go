@@ -1,0 +1,54 @@
+//go:build long
+
+package measure
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
+	"github.com/oomfleet/oomfleet/internal/test/torchtest"
+)
+
+func TestMadeUpValuesAreTested(t *testing.T) { runValueScripts(t, true) }
+
+func runValueScripts(t *testing.T, quick bool) {
+	python := torchtest.CUDAPython(t)
+	text, err := os.ReadFile("testdata/values.txt")
+	card, noCard := virtualgpu.FindCard("H100")
+	if err != nil || noCard != nil {
+		t.Fatal(err, noCard)
+	}
+	parts := strings.Split(string(text), "\n-- ")[1:]
+	_, start, _ := strings.Cut(parts[0], " --\n")
+	for _, part := range parts[1:] {
+		title, script, _ := strings.Cut(part, " --\n")
+		want, name, _ := strings.Cut(title, ": ")
+		if strings.Contains(want, "quick") != quick {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			if script = start + "\n" + script; os.WriteFile("job.py", []byte(script), 0o600) != nil {
+				t.Fatal("cannot write the script")
+			}
+			var output bytes.Buffer
+			m, err := Record(t.Context(), Job{Command: []string{python, "job.py"}, Stdout: &output, Stderr: &output, DryRun: &DryRun{Card: card}}, Options{})
+			if err != nil || m.Outcome != Passed {
+				t.Fatalf("%v\n%s", err, &output)
+			}
+			t.Log(m.TestRuns, "test runs:", m.Guessed)
+			if m.HasCap() != strings.HasPrefix(want, "cap") || (m.TestRuns == 0) != strings.Contains(want, "once") {
+				t.Fatalf("want: %s; got a cap of %s after %d test runs", want, m.Needs[0].AllocatorCap, m.TestRuns)
+			}
+			line := fmt.Sprint("job.py:", 1+strings.Count(script[:strings.LastIndex(script, "# here")], "\n"), " ")
+			if !m.HasCap() && (!slices.ContainsFunc(m.Guessed, func(g string) bool { return strings.Contains(g, line) }) || m.Estimate() <= m.Needs[0].Result.OtherValuesBoundary) {
+				t.Errorf("want %q, and an estimate that covers every run; got %s", line, m.Estimate())
+			}
+		})
+	}
+}

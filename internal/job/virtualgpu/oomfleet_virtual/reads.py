@@ -1,0 +1,85 @@
+"""What happens where made-up values leave the card: the line is reported, and gets the values of this run."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import zlib
+from collections import Counter
+
+import torch
+from torch import Tensor
+
+from . import decisions, host, made_up
+from .reports import find_frame, name_users_line, observe, report_line
+
+IS_COMPARED = bool(os.environ.get("OOMFLEET_VIRTUAL_COMPARED"))
+# Shorter rows of integers are no text. Whisper starts with four tokens, one of which is the language that it detected.
+MIN_TOKENS = 8
+# So many of a line's first inputs are compared between runs.
+MAX_INPUTS = 256
+
+
+class Reads:
+    def __init__(self, knowledge: host.Knowledge) -> None:
+        self.knowledge = knowledge
+        self.count = 0
+        self.last_integer: int | None = None
+        self.inputs: Counter[str] = Counter()  # by line
+
+    def note(self, tensors: list[Tensor]) -> bool:
+        """Reports that the running line reads made-up values. Returns false if it is known to need what they hold now."""
+        first = tensors[0]
+        is_number = len(tensors) == 1 and first.numel() == 1 and first.is_floating_point() and host.covers_storage(first)
+        if not report_line("number" if is_number else "array"):
+            return False
+        self.count += 1
+        decisions.note_read(made_up.KIND)
+        if first.numel() == 1 and first.dtype is torch.int64 and host.storage_of(first):
+            self.last_integer = int(host.on_host(first))
+        return True
+
+    def settle(self, tensors: list[Tensor]) -> None:
+        """Gives small floats on the card the values of this run, before they are read, compared or rounded."""
+        for tensor in tensors:
+            if self.knowledge.is_open(tensor) and host.is_small(tensor) and host.storage_of(tensor):
+                values = host.on_host(tensor)
+                if tensor.element_size() > 1:
+                    values.nan_to_num_(1.0, 1.0, 1.0)  # leftover bytes can read as NaN
+                is_whole = host.covers_storage(tensor)
+                if made_up.IS_TEST or is_whole and tensor.numel() == 1:
+                    made_up.draw_floats(values)
+                    self.knowledge.set(tensor, False, is_whole)
+
+    def make_copy(self, tensor: Tensor) -> Tensor:
+        copy = torch.ones(tensor.shape, dtype=tensor.dtype, device="cpu")
+        made_up.draw_floats(copy)
+        return copy
+
+    def copy_to_host(self, sources: list[Tensor], output: Tensor, is_copy: bool) -> None:
+        """Fills a CPU tensor that a function has made from tensors on the card."""
+        is_made_up = not all(map(self.knowledge.is_known, sources)) and self.note(sources)
+        if not is_copy or not host.storage_of(output):
+            return
+        source, values = sources[-1], output.data
+        is_open = is_made_up and any(map(self.knowledge.is_open, sources))
+        is_small = len(sources) == 1 and host.is_small(source) and host.storage_of(source)
+        with contextlib.suppress(RuntimeError), torch.inference_mode(output.is_inference()):
+            if is_small:  # a slice or a cast passes through a kernel on its way
+                self.settle(sources if is_made_up else [])
+                values.copy_(host.on_host(source))
+            elif is_open and values.is_floating_point() and values.element_size() > 1:
+                made_up.draw_floats(values.nan_to_num_(1.0, 1.0, 1.0))
+            elif is_made_up and made_up.IS_TEST and len(sources) == 1 and not values.is_floating_point():
+                made_up.fill_integers(values, 1)
+            if is_open and values.is_floating_point() and not made_up.IS_TEST:
+                made_up.vary_rows(values)
+
+    def note_input(self, tensor: Tensor) -> None:
+        """Reports a digest of tokens that go to the card after a read. If made-up values choose a text, a real run may choose a longer one."""
+        is_text = tensor.dtype in (torch.int32, torch.int64) and tensor.dim() == 2 and tensor.shape[1] >= MIN_TOKENS
+        if IS_COMPARED and self.count and is_text and tensor.numel() and self.knowledge.is_known(tensor):
+            line, values = name_users_line(find_frame()), host.on_host(tensor)
+            turn, self.inputs[line] = self.inputs[line], self.inputs[line] + 1
+            if turn < MAX_INPUTS and int(values[0, -1]) != self.last_integer:  # a decoder's next token changes no length
+                observe(place=line, kind="input", turn=turn, digest=zlib.crc32(repr(values.flatten()[:4096].tolist()).encode()))
