@@ -1,5 +1,5 @@
 # One fleet, the same file for every coordinator and agent. It holds no secret:
-# the paths name files of each machine (docs/operate.md makes them), and the
+# the paths name files of each machine (docs/security.md makes them), and the
 # keys of the S3 service are OOMFLEET_S3_ACCESS_KEY and OOMFLEET_S3_SECRET_KEY.
 apiVersion: oomfleet/v1
 queue:

@@ -24,7 +24,7 @@ func secureCommand(t *testing.T, args ...string) (code int, out, errs string) {
 	return code, stdout.String(), stderr.String()
 }
 
-// TestSecureSetsUpAQueue follows docs/operate.md: certificate and users made by
+// TestSecureSetsUpAQueue follows docs/security.md: certificate and users made by
 // the commands let exactly those in, over TLS, beyond the loopback interface.
 func TestSecureSetsUpAQueue(t *testing.T) {
 	dir := t.TempDir()

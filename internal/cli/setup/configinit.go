@@ -35,7 +35,7 @@ Their files are copied into each folder. NATS must be nats-server 2.12 or later.
 
 All agents share one NATS user, which may report results for any GPU. If GPU nodes
 should not trust one another, give each its own with fleetctl secure nkey.
-docs/install.md explains every key of fleet.yaml.`,
+fleetctl help config-file explains every key of fleet.yaml.`,
 		Example: "  fleetctl config init trial\n  fleetctl config init fleet --hosts host-a,host-b,host-c --traces https://s3.example --traces-keys-file s3.keys",
 		RunE: func(_ *cobra.Command, args []string) (err error) {
 			if plan.Dir, err = filepath.Abs(args[0]); err != nil {

@@ -21,7 +21,7 @@ import (
 func (a *app) secureCommand() *cobra.Command {
 	c := &cobra.Command{Use: "secure", Short: "Create NATS credentials and TLS certificates",
 		Long: `Create what a fleet on several machines needs: NATS credentials, a certificate
-authority, and certificates for the API, raft and NATS. docs/operate.md says where
+authority, and certificates for the API, raft and NATS. docs/security.md says where
 each file goes.`}
 	c.AddCommand(a.nkeyCommand(), a.authorityCommand(), a.certificateCommand())
 	return c

@@ -27,22 +27,21 @@ func keysOf(t reflect.Type, path string) (keys []string) {
 	return keys
 }
 
-// TestEveryKeyIsExplained: the manual's table has the keys of the file, and no others.
+// TestEveryKeyIsExplained: the help topic has the keys of the file, and no others.
 func TestEveryKeyIsExplained(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/install.md")
+	topic, err := os.ReadFile("../../cli/help/config-file.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, table, _ := strings.Cut(string(page), "## Configuration keys")
 	var got []string
-	for _, row := range regexp.MustCompile("(?m)^\\| `([^|]+)` \\|").FindAllStringSubmatch(table, -1) {
-		got = append(got, strings.Split(row[1], "`, `")...)
+	for _, row := range regexp.MustCompile(`(?m)^  (\S+)  +\S`).FindAllStringSubmatch(string(topic), -1) {
+		got = append(got, row[1])
 	}
 	want := keysOf(reflect.TypeFor[config.Fleet](), "")
 	slices.Sort(got)
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
-		t.Errorf("docs/install.md explains\n%v\nthe file has\n%v", got, want)
+		t.Errorf("fleetctl help config-file explains\n%v\nthe file has\n%v", got, want)
 	}
 }
 

@@ -125,7 +125,7 @@ func (f *Fleet) ExposedUnless(accept string) error {
 	if len(errs) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w (see docs/operate.md; on a trusted private network you can %s):\n%w", ErrExposed, accept, errors.Join(errs...))
+	return fmt.Errorf("%w (see docs/security.md; on a trusted private network you can %s):\n%w", ErrExposed, accept, errors.Join(errs...))
 }
 
 func (q Queue) exposed() []error {

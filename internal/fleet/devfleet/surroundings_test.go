@@ -258,7 +258,7 @@ func TestExposedFleetDoesNotStart(t *testing.T) {
 	})
 	for _, args := range [][]string{{"coordinator"}, {"agent", "--sim", "--work-dir", t.TempDir()}} {
 		s := command(t, program, nil, append(args, "--config", conf)...)
-		for _, want := range []string{"plain http: write https, with api.cert_file", "api.tokens_file", "raft.cert_file", "queue.ca_file", "queue.nkey_file", "trace store is plain", "docs/operate.md", "insecure: true"} {
+		for _, want := range []string{"plain http: write https, with api.cert_file", "api.tokens_file", "raft.cert_file", "queue.ca_file", "queue.nkey_file", "trace store is plain", "docs/security.md", "insecure: true"} {
 			if s.code != 2 || !strings.Contains(s.errors, want) {
 				t.Errorf("%s: exit code %d, want 2 and %q:\n%s", args[0], s.code, want, s.errors)
 			}
