@@ -66,7 +66,7 @@ func TestLargestLengthPrefersChunksThatReachFurtherAndAreFaster(t *testing.T) {
 
 // fair-esm pins torch 1.12, which does not start with expandable segments.
 func TestRemediesSuitTheJobsTorch(t *testing.T) {
-	const job = "quota recommend --server none --gpu 3080 --seq-len 250"
+	const job = "quota recommend --server none --gpu 3080 --seq-len 280"
 	checkAnswer(t, job+" --torch 2.1", "", 0, "with expandable segments", "torch 2.1 or later")
 	checkAnswer(t, job+" --torch 1.12", "", 0, "--torch 1.12 --chunk-size 128", "expandable")
 	checkAnswer(t, job+" --torch 1.12 --format env", "", 2, "--chunk-size 128", "expandable")
