@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -321,5 +322,27 @@ func TestAPanicInAReplayReachesTheCaller(t *testing.T) {
 			t.Errorf("recovered %s", got)
 		}
 	}()
-	Fit(Group{Swept: sweep([]int{64, 128}, []int{1}), Events: 1, Find: func(int, int) (sizing.Evidence, bool) { panic("a broken invariant") }})
+	Fit(Group{Swept: sweep([]int{64, 128}, []int{1}), Events: 1, Find: func(l, b int) (sizing.Evidence, bool) {
+		if l%64 != 0 { // only these sizes are left to the workers
+			panic("a broken invariant")
+		}
+		return needs(linear).replay(l, b)
+	}})
+}
+
+// Answering such a size may read its recording from the trace store, which the workers must not do.
+func TestSizesThatWereRunAreAskedOnceAndBeforeAllOthers(t *testing.T) {
+	var mu sync.Mutex
+	var asked []Size
+	g := Group{Swept: sweep([]int{64, 128}, []int{2, 4}), Others: []Size{{100, 3}}, Events: 1, Find: func(l, b int) (sizing.Evidence, bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		asked = append(asked, Size{l, b})
+		return needs(linear).replay(l, b)
+	}}
+	Fit(g)
+	run := slices.Concat(g.Swept, g.Others)
+	if !slices.Equal(asked[:len(run)], run) || slices.ContainsFunc(asked[len(run):], func(at Size) bool { return slices.Contains(run, at) }) {
+		t.Errorf("the sizes were asked in the order %v", asked)
+	}
 }
