@@ -54,7 +54,7 @@ func (r Recommendation) DescribeFittingCards() string {
 		if included {
 			return r.Total()
 		}
-		return r.Total() + sizing.Size(e, card).Margins.Total(sizing.OtherGPU)
+		return r.Total() + sizing.Size(e, card).Margins.Total(sizing.OtherGPU) + sizing.ExtraContext(e.MeasuredOn, card)
 	}), ", not of")
 	return sizes
 }

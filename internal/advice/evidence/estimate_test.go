@@ -78,3 +78,27 @@ func TestSizesAroundAMisfitGetNoCap(t *testing.T) {
 		{"and leaves smaller sizes alone", smallCard, job(300, 1), ""},
 	})
 }
+
+// An RTX 4060 is taken to have a context of 157 MiB and an H100 one of 688 MiB, which is 532 MiB more on the grid.
+func TestAnswersForALargerCardHoldItsLargerContext(t *testing.T) {
+	small := onGPU("NVIDIA GeForce RTX 4060")
+	ofCaps, ofProcesses := fleetOf(cell(100, 1, small, recorded(150), certified(1000))), fleetOf(cell(100, 1, small, ofProcess, recorded(150), certified(1150)))
+	on := func(name string) jobEdit { return func(j *quota.Job) { j.CardName = name } }
+	for name, q := range map[string]question{
+		"a tested cap":              {fleet: ofCaps, job: job(100, 1, margin(0))},
+		"converted for the process": {fleet: ofCaps, job: job(100, 1, margin(0), process)},
+		"a tested process":          {fleet: ofProcesses, job: job(100, 1, margin(0), process)},
+		"an estimate":               {fleet: ofProcesses, job: job(50, 1, margin(0), process)},
+	} {
+		own, _ := q.fleet.Answer(q.job)
+		on("H100")(&q.job)
+		lent, err := q.fleet.Answer(q.job)
+		more := lent.Card - own.Card
+		if err != nil || more != 532*mib || lent.Outside-own.Outside != more || lent.AllocatorCap != own.AllocatorCap || lent.Quota != lent.Survive+lent.Margin {
+			t.Errorf("%s: %+v on its own card, and %+v on the other: %v", name, own.Amounts, lent.Amounts, err)
+		}
+	}
+	if r, _ := fleetOf(cell(100, 1, recorded(700), certified(1000))).Answer(job(100, 1, on("RTX 4060"))); r.Outside != 700*mib {
+		t.Errorf("a smaller card gets a context of %s, which nobody measured", r.Outside)
+	}
+}

@@ -25,6 +25,7 @@ func buildAnswer(in *query, f finding, size sizing.Result) (answer.Recommendatio
 	r.SetSize(size)
 	card := in.findTarget()
 	r.Outside, r.CardTotal, r.CardName = in.outside.most, card.usable, card.name
+	r = addLargerContext(in, r)
 	r.Advice.Loading, r.Carried, r.BorrowedFor = esmfold.LoadingOf(r.Asked), in.scope.model != nil, in.scope.borrowed
 	if card.borrowed && !in.scope.otherCard {
 		r.BorrowedFor = strings.TrimSpace(card.name + " " + r.BorrowedFor)

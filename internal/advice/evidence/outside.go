@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
@@ -28,15 +29,44 @@ func (in *query) findOutside(records []*registry.Record) (o outside) {
 		o = o.and(outsideOf(r.Recording()))
 	}
 	o = cmp.Or(o, in.scope.facts.outside)
-	if in.twin != nil { // the CUDA context of some cards differs from the H200's
+	// The table gives each GPU's CUDA context relative to the H200's, so only an H200's measurement may be lowered by it.
+	// addLargerContext does the opposite, for any job and card.
+	if in.twin != nil && in.scope.subject.GPU == workloads.GPU {
 		card, _ := cards.Lookup(in.findTarget().asked.Name)
-		// The table gives each GPU's CUDA context relative to the H200's, so only an H200's measurement may be lowered by it.
-		if by := workloads.Allowances()[card.Name].Context; by > 0 || in.scope.subject.GPU == workloads.GPU && o.most > -by {
+		if by := workloads.Allowances()[card.Name].Context; by < 0 && o.most > -by {
 			o.most += by
 			o.least, o.context = min(o.least, o.most), min(o.context, o.most)
 		}
 	}
 	return o
+}
+
+// addLargerContext adds to an answer what the CUDA context of the job's card takes beyond that of the measured one.
+// The cap stays as it is.
+func addLargerContext(in *query, r answer.Recommendation) answer.Recommendation {
+	extra := sizing.ExtraContext(cards.Card{Name: in.scope.subject.GPU, Usable: in.scope.cardTotal()}, in.findTarget().asked).RoundUp(r.Step)
+	if in.outside.recordings > 0 {
+		r.Outside += extra
+	}
+	if r.Card > 0 {
+		r.Card += extra
+	}
+	if in.q.LimitsProcess() {
+		r.Amounts, r.Quota = shiftBoundary(r.Amounts, extra), r.Quota+extra
+	}
+	return r
+}
+
+// shiftBoundary moves a boundary, with its fail bands and its no-retry quota.
+func shiftBoundary(a answer.Amounts, by proto.Bytes) answer.Amounts {
+	if a.Survive += by; a.NoRetry != nil {
+		a.NoRetry = new(*a.NoRetry + by)
+	}
+	a.FailBands = slices.Clone(a.FailBands)
+	for i, band := range a.FailBands {
+		a.FailBands[i] = proto.Band{From: band.From + by, To: band.To + by}
+	}
+	return a
 }
 
 // outsideOf returns the GPU memory that one run held outside PyTorch's allocator. It is the zero value if the run is
@@ -106,14 +136,8 @@ func translateOtherKind(in *query) finding {
 		by = -in.outside.least
 		f.allowances = f.allowances.Allow(sizing.OutsidePyTorch, "")
 	}
-	if f.Survive += by; !isTested(best) {
+	if f.Amounts = shiftBoundary(f.Amounts, by); !isTested(best) {
 		f.allowances.Kind = kindOfReplay(best.PredictedFrom() == proto.FromProgram, best.Settled.Boundary.LayoutSensitive)
-	}
-	if f.NoRetry != nil {
-		*f.NoRetry += by
-	}
-	for i, band := range f.FailBands {
-		f.FailBands[i] = proto.Band{From: band.From + by, To: band.To + by}
 	}
 	if in.scope.settings.Expandable {
 		f.allowances = f.allowances.Allow(sizing.Pages, "expandable segments may reserve beyond an allocator quota")

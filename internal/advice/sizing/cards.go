@@ -25,6 +25,15 @@ func IsOtherGPU(measured, card cards.Card) bool {
 	return card.Usable < size/10*9 || card.Usable > size/10*11
 }
 
+// ExtraContext returns by how much a card's CUDA context is larger than that of the measured model, or 0.
+// It is part of a process's need, not a margin. A card that is not known is taken to have a large context.
+func ExtraContext(measured, card cards.Card) proto.Bytes {
+	if !IsOtherGPU(measured, card) {
+		return 0
+	}
+	return max(0, card.Context()-measured.Context()).RoundUp(proto.DefaultStep)
+}
+
 // BorrowedMargin returns what a process of this size gets on another GPU model, if the two were not compared.
 func BorrowedMargin(process proto.Bytes) proto.Bytes {
 	return OtherGPU.ShareOf(process).RoundUp(proto.DefaultStep)
