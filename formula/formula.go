@@ -52,10 +52,13 @@ type Domain struct {
 
 // Checked says how the fleet tested a piece at sizes that it was not fitted to.
 type Checked struct {
-	// Runs counts the check runs in the piece's domain.
+	// Runs counts the check runs of the whole formula.
 	Runs int `json:"runs"`
 	// Misses counts those of them that needed more than the fleet had said.
 	Misses int `json:"misses"`
+	// RunsInDomain and MissesInDomain count those in the piece's own domain. Fleets before 0.6.0 give neither.
+	RunsInDomain   int `json:"runs_in_domain,omitempty"`
+	MissesInDomain int `json:"misses_in_domain,omitempty"`
 	// Replays counts the sizes that were checked by replaying a memory model.
 	Replays int `json:"replays"`
 	// Verdict is "passed" or "missed" for the formula's last round of check runs, or "untested". Fleets before 0.6.0 give none.

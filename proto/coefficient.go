@@ -78,10 +78,14 @@ type LimitModel struct {
 
 // Checked says how a formula was tested at sizes outside its matrix.
 type Checked struct {
-	// Runs counts the check runs in the formula's domain: runs at sizes that the fit had not seen.
+	// Runs counts the group's check runs: runs at sizes that the fit had not seen. Clients of version 0.5.0
+	// take a formula for checked if this is above 0 in every piece.
 	Runs int `json:"runs"`
 	// Misses counts those of them that needed more than the fleet had said.
 	Misses int `json:"misses"`
+	// RunsInDomain and MissesInDomain count those in this formula's own domain. They are known only if there is a verdict.
+	RunsInDomain   int `json:"runs_in_domain,omitempty"`
+	MissesInDomain int `json:"misses_in_domain,omitempty"`
 	// Replays counts the sizes in the formula's domain that were checked by replaying a memory model.
 	Replays int `json:"replays"`
 	// Verdict says how the group's last round of check runs ended. Builds before 0.6.0 stored none.

@@ -102,7 +102,7 @@ func (f *simFleet) quota(seqLen, batch int) proto.Bytes {
 func countChecks(caps []proto.Coefficients) (sum proto.Checked, passed bool) {
 	passed = true
 	for _, c := range caps {
-		sum.Runs, sum.Misses, passed = sum.Runs+c.Checked.Runs, sum.Misses+c.Checked.Misses, passed && formulaset.IsChecked(c)
+		sum.Runs, sum.Misses, passed = sum.Runs+c.Checked.RunsInDomain, sum.Misses+c.Checked.MissesInDomain, passed && formulaset.IsChecked(c)
 	}
 	return sum, passed
 }
@@ -139,7 +139,7 @@ func TestCheckRunsCorrectAModelThatTheMatrixMisled(t *testing.T) {
 	if renamed := f.sweep("renamed", checks(24), 64, 96, 128, 192); !reflect.DeepEqual(renamed, caps) {
 		t.Error("submitting the same cells again changed the formulas")
 	}
-	if wider := f.sweep("wider", checks(0), 256); formulaset.IsChecked(wider[len(wider)-1]) {
+	if wider := f.sweep("wider", checks(0), 256); formulaset.IsChecked(wider[len(wider)-1]) || wider[len(wider)-1].Checked.Runs > 0 {
 		t.Error("a range that had no check runs looks checked")
 	}
 }
@@ -231,8 +231,11 @@ func TestSizesThatFillTheCardLeaveTheDomainAndRaiseNoOther(t *testing.T) {
 				own++
 			}
 		}
-		if c.Checked.Runs != own || own == report.Checks.Runs {
-			t.Errorf("the piece for %v shows %d check runs, and has %d of %d", c.Domain, c.Checked.Runs, own, report.Checks.Runs)
+		if c.Checked.RunsInDomain != own || own == report.Checks.Runs {
+			t.Errorf("the piece for %v shows %d check runs, and has %d of %d", c.Domain, c.Checked.RunsInDomain, own, report.Checks.Runs)
+		}
+		if c.Checked.Runs != report.Checks.Runs { // clients of version 0.5.0 call a formula unchecked if this is 0 in any piece
+			t.Errorf("the piece for %v shows %d of the group's %d check runs", c.Domain, c.Checked.Runs, report.Checks.Runs)
 		}
 	}
 	for l := 64; l <= 192; l++ {

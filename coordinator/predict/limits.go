@@ -43,9 +43,10 @@ func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit) (items []proto.C
 	}
 	for _, formula := range formulas {
 		c, checked := formula.Coefficients, answers.Checked(formula.Domain)
-		if checked.Replays = formula.Replays; checked.Passed() && !wasChecked(f, formula.Domain) {
-			checked.Verdict = proto.CheckUntested
+		if !wasChecked(f, formula.Domain) { // without runs, so that clients of version 0.5.0 do not take it for checked
+			checked = &proto.Checked{Verdict: proto.CheckUntested}
 		}
+		checked.Replays = formula.Replays
 		c.Group, c.QuotaKind, c.Origin = f.Group, f.Key.QuotaKind, f.Key.Origin
 		if c.Model, err = json.Marshal(proto.LimitModel{Margins: formula.Margins, Inputs: f.Inputs, Checked: checked, MissShare: formula.MissShare}); err != nil {
 			return nil, nil, fmt.Errorf("encode the formula for the %s: %w", c.Target, err)

@@ -53,7 +53,7 @@ func listChecks(in *query) (checks []*registry.Record) {
 	return checks
 }
 
-// countChecks counts the check runs within a domain. The verdict is that of the job's last round, wherever it ran.
+// countChecks counts a job's check runs, and those within a domain. The verdict is that of the last round, wherever it ran.
 func countChecks(checks []*registry.Record, d proto.Domain) *proto.Checked {
 	checked, last := &proto.Checked{Verdict: proto.CheckUntested}, proto.Check{}
 	for _, r := range checks {
@@ -67,8 +67,9 @@ func countChecks(checks []*registry.Record, d proto.Domain) *proto.Checked {
 		if d.Contains(r.Cell.SeqLen, r.Cell.Batch) {
 			inside = 1
 		}
-		if checked.Runs += inside; r.Missed() {
-			checked.Verdict, checked.Misses = proto.CheckMissed, checked.Misses+inside
+		checked.Runs, checked.RunsInDomain = checked.Runs+1, checked.RunsInDomain+inside
+		if r.Missed() {
+			checked.Verdict, checked.Misses, checked.MissesInDomain = proto.CheckMissed, checked.Misses+1, checked.MissesInDomain+inside
 		}
 	}
 	return checked

@@ -85,7 +85,7 @@ func compareWithFormula(in *query, f finding) finding {
 	if in.scope.model != nil || f.Basis != answer.BasisProgram && f.Basis != answer.BasisNeighbour {
 		return f
 	}
-	f.Checked = countChecks(in.scope.learned.checks(), everywhere().Domain)
+	f.Checked = countChecks(in.scope.learned.checks(), proto.Domain{})
 	c := in.findFormula()
 	if c == nil || !in.usesTorch(c.Group.Torch) {
 		return f

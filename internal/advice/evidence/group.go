@@ -73,7 +73,7 @@ func (g Group) checks() []*registry.Record {
 	return slices.DeleteFunc(slices.Clone(g.in.scope.learned.checks()), func(r *registry.Record) bool { return r.Cell.QuotaKind != g.in.q.Kind })
 }
 
-// Checked counts the check runs within a domain, and says how the last round ended.
+// Checked counts the group's check runs and those within a domain, and says how the last round ended.
 func (g Group) Checked(d proto.Domain) *proto.Checked { return countChecks(g.checks(), d) }
 
 // CheckRuns returns the finished check runs that a sweep has paid for.

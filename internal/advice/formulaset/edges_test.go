@@ -62,3 +62,15 @@ func TestOfEquallyCheckedFormulasTheOneWithMoreMissesCounts(t *testing.T) {
 		t.Errorf("got %+v and %+v, want 2 misses in both orders", a, b)
 	}
 }
+
+func TestAPieceShowsItsOwnCheckRuns(t *testing.T) {
+	for want, checked := range map[string]proto.Checked{
+		"1 run, 0 missed":             {Runs: 9, Misses: 2, RunsInDomain: 1, Verdict: proto.CheckPassed},
+		"UNCHECKED: 3 runs, 1 missed": {Runs: 9, Misses: 2, RunsInDomain: 3, MissesInDomain: 1, Verdict: proto.CheckMissed},
+		"UNCHECKED":                   {Runs: 9, Misses: 2, RunsInDomain: 3, Verdict: proto.CheckMissed},
+	} {
+		if got := DescribeCheck(proto.Coefficients{Checked: &checked}); got != want {
+			t.Errorf("%+v: got %s, want %s", checked, got, want)
+		}
+	}
+}

@@ -127,16 +127,23 @@ func (r Row) Activations() string {
 // IsChecked reports whether the last round of check runs for the formula's group had no miss.
 func IsChecked(c proto.Coefficients) bool { return c.Checked.Passed() }
 
-// DescribeCheck says in a few words how a cap or reserve formula was tested.
+// DescribeCheck says in a few words how a cap or reserve formula was tested within its own domain.
 func DescribeCheck(c proto.Coefficients) string {
-	text := "UNCHECKED"
-	if IsChecked(c) {
-		text = fmt.Sprintf("%s, %d missed", counted(c.Checked.Runs, "run"), c.Checked.Misses)
-	} else if c.Checked != nil && c.Checked.Misses > 0 {
-		text += fmt.Sprintf(": %s, %d missed", counted(c.Checked.Runs, "run"), c.Checked.Misses)
+	checked := cmp.Or(c.Checked, &proto.Checked{})
+	runs, misses := checked.RunsInDomain, checked.MissesInDomain
+	if checked.Verdict == "" { // it was stored with only its group's counts
+		runs, misses = checked.Runs, checked.Misses
 	}
-	if c.Checked != nil && c.Checked.Replays > 0 {
-		text += ", " + counted(c.Checked.Replays, "replay")
+	text := fmt.Sprintf("%s, %d missed", counted(runs, "run"), misses)
+	switch {
+	case checked.Passed():
+	case misses > 0:
+		text = "UNCHECKED: " + text
+	default:
+		text = "UNCHECKED"
+	}
+	if checked.Replays > 0 {
+		text += ", " + counted(checked.Replays, "replay")
 	}
 	return text
 }

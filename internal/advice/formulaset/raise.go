@@ -99,7 +99,7 @@ func shortfall(c, other proto.Coefficients, d proto.Domain) (most float64) {
 // leastChecked returns the counts of the formula that was tested less. One that has not passed comes first.
 func leastChecked(a, b *proto.Checked) *proto.Checked {
 	x, y := *cmp.Or(a, &proto.Checked{}), *cmp.Or(b, &proto.Checked{})
-	if x.Passed() != y.Passed() && x.Passed() || x.Passed() == y.Passed() && cmp.Or(x.Runs-y.Runs, y.Misses-x.Misses) > 0 {
+	if x.Passed() != y.Passed() && x.Passed() || x.Passed() == y.Passed() && cmp.Or(x.RunsInDomain-y.RunsInDomain, x.Runs-y.Runs, y.Misses-x.Misses) > 0 {
 		x, y = y, x
 	}
 	x.Replays = min(x.Replays, y.Replays)

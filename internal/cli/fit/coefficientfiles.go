@@ -71,7 +71,7 @@ func writeCoefficientCSV(w io.Writer, all []proto.Coefficients) error {
 	out := csv.NewWriter(w)
 	out.Write([]string{"origin", "workload", "params", "gpu", "driver", "cuda", "torch", "chunk_size", "env", "quota_kind", "target", "term",
 		"value", "unit", "lo", "hi", "residual_max_rel", "seq_len_from", "seq_len_to", "batch_from", "batch_to", "points", "revision",
-		"check_runs", "check_misses", "check_replays", "check_verdict"})
+		"check_runs", "check_misses", "check_replays", "check_verdict", "check_runs_in_domain"})
 	number := func(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
 	for _, c := range all {
 		g, checked := c.Group, cmp.Or(c.Checked, &proto.Checked{})
@@ -80,7 +80,7 @@ func writeCoefficientCSV(w io.Writer, all []proto.Coefficients) error {
 				inCell(g.CUDA), inCell(g.Torch), strconv.Itoa(g.ChunkSize), inCell(proto.EnvString(g.Env)), string(c.QuotaKind), inCell(c.Target), inCell(t.Name), number(t.Value), inCell(t.Unit), number(t.Lo), number(t.Hi),
 				number(c.ResidualMaxRel), strconv.Itoa(c.Domain.SeqLen[0]), strconv.Itoa(c.Domain.SeqLen[1]), strconv.Itoa(c.Domain.Batch[0]),
 				strconv.Itoa(c.Domain.Batch[1]), strconv.Itoa(c.Points), strconv.Itoa(c.Revision),
-				strconv.Itoa(checked.Runs), strconv.Itoa(checked.Misses), strconv.Itoa(checked.Replays), inCell(checked.Verdict)})
+				strconv.Itoa(checked.Runs), strconv.Itoa(checked.Misses), strconv.Itoa(checked.Replays), inCell(checked.Verdict), strconv.Itoa(checked.RunsInDomain)})
 		}
 	}
 	out.Flush()
