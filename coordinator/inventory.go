@@ -61,7 +61,7 @@ func (t *gpuTerm) noteAgents(ctx context.Context, online []proto.AgentInfo) erro
 }
 
 func (c *Coordinator) updateInventory(ctx context.Context, update registry.UpdateInventory) (registry.Reply, error) {
-	reply, err := c.registry.Propose(ctx, registry.Command{UpdateInventory: &update})
+	reply, err := c.proposeNew(ctx, registry.Command{UpdateInventory: &update})
 	if err != nil {
 		return reply, fmt.Errorf("update the inventory: %w", err)
 	}

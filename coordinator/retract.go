@@ -58,7 +58,7 @@ func (c *Coordinator) Retract(ctx context.Context, r RetractRequest) (Retraction
 	after, reply := view.After(cmd)
 	out := describeRetraction(view, after)
 	if out.DryRun, out.Index = r.DryRun, view.AppliedIndex; reply.Refused == "" && !r.DryRun {
-		if reply, err = c.registry.Propose(ctx, cmd); err != nil {
+		if reply, err = c.proposeNew(ctx, cmd); err != nil {
 			return Retraction{}, fmt.Errorf("retract: %w", err)
 		}
 		out.Index = reply.Index

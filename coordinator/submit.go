@@ -152,6 +152,17 @@ func (c *Coordinator) awaitVersions(ctx context.Context) {
 	}
 }
 
+// proposeNew commits a command that older builds cannot read. In a cluster that has just
+// started, every member counts as an older build until the leader has learned its version.
+func (c *Coordinator) proposeNew(ctx context.Context, cmd registry.Command) (registry.Reply, error) {
+	reply, err := c.registry.Propose(ctx, cmd)
+	if errors.Is(err, registry.ErrOldMember) {
+		c.awaitVersions(ctx)
+		return c.registry.Propose(ctx, cmd)
+	}
+	return reply, err
+}
+
 // policyOf returns the rollout policy of a submission that has one.
 func policyOf(add registry.AddSweep) rollout.Policy {
 	return rollout.DescribePolicy(&registry.Sweep{Name: add.Name, Origin: add.Origin, Source: add.Source, Set: add.Set, Rollout: add.Rollout})

@@ -56,7 +56,7 @@ type Config struct {
 	TLS *tls.Config
 	// CurrentTLS, if not nil, is asked for each new connection in place of TLS, so that
 	// certificates can be replaced.
-	CurrentTLS func() *tls.Config
+	CurrentTLS func() *tls.Config `json:"-"`
 	// Heartbeat is how long a follower waits for its leader before it calls
 	// an election; 0 is 250 ms, at which a crashed leader is replaced within
 	// about half a second. Slow disks or far machines want more.
