@@ -109,8 +109,9 @@ func TestACoordinatorGetsTenSecondsToAnswer(t *testing.T) {
 func TestATokenDoesNotFollowARedirect(t *testing.T) {
 	var paths []string
 	client := Client{Servers: "http://127.0.0.1:7400", Token: "secret", Transport: inProcess(func(w http.ResponseWriter, r *http.Request) {
-		paths = append(paths, r.URL.Path)
-		http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
+		if paths = append(paths, r.URL.Path); len(paths) == 1 {
+			http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
+		}
 	})}
 	if _, err := client.Fetch(t.Context(), Query{}); err == nil || len(paths) != 1 {
 		t.Errorf("the client asked for %v: %v", paths, err)

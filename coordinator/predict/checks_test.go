@@ -265,6 +265,10 @@ func TestFormulaCoversThePredictedBoundaryOfABisectedCell(t *testing.T) {
 	if limit, _ := capAt(formulas, 100, 1); err != nil || limit < 2*proto.GiB {
 		t.Errorf("the cap is %s: %v", limit, err)
 	}
+	r, err := fleet.Recommend(quota.Question{Subject: quota.Subject{Workload: "my:job"}, SeqLen: 99, Batch: 1, Kind: proto.QuotaAllocator})
+	if err != nil || r.Survive < 2*proto.GiB {
+		t.Errorf("the estimate for a shorter length is %s: %v", r.Survive, err)
+	}
 }
 
 // unreachable is a trace store that cannot read memory models for now.
