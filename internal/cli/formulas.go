@@ -34,7 +34,8 @@ func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer
 		write := writePeaks
 		if len(b.Rows) > 0 {
 			write = func(w io.Writer, _ formulaset.Set) error { return writeBreakdown(w, b) }
-			legend = "B is the batch size and L the length. Slack covers fragmentation and margins. The cap is the reserve less the context."
+			legend = "B is the batch size and L the length. The cap is the reserve less the context.\n" +
+				"Fragmentation and margins are in the activations as far as they grow with B and L, and otherwise in the slack."
 		}
 		if err := write(w, set); err != nil {
 			return err

@@ -25,7 +25,7 @@ type pluginFlags struct {
 // add adds the flags, to a command that has those of the question.
 func (f *pluginFlags) add(c *cobra.Command) {
 	fl := c.Flags()
-	fl.Lookup("driver").Usage = "driver version, or several between commas (default: all, the drivers of the online agents; all,590.44 adds one)"
+	fl.Lookup("driver").Usage = "driver version, or several between commas (default: all, the drivers of all GPUs that the fleet remembers; all,590.44 adds one)"
 	fl.StringVar(&f.options.Torch, "torch", "", "oldest PyTorch that jobs use, like 2.10 (default: any)")
 	f.question.AddCardMemory(c)
 }
