@@ -123,8 +123,11 @@ func (t *gpuTerm) advanceChecks(ctx context.Context, online []proto.AgentInfo, a
 	if len(ends) == 0 {
 		return nil
 	}
-	_, err := t.updateInventory(ctx, registry.UpdateInventory{End: ends})
-	return err
+	if _, err := t.updateInventory(ctx, registry.UpdateInventory{End: ends}); err != nil || audited {
+		return err
+	}
+	view = t.registry.View() // whoever waited for the verdicts asks for quotas next, before the next audit
+	return t.noteIncreases(ctx, view, inventory.Judge(view))
 }
 
 func runningChecks(v registry.View) (ids []proto.AgentID) {

@@ -22,6 +22,8 @@ type gpuTerm struct {
 	checks   map[proto.AgentID]*checkProgress
 	// advanced is the Inventory.Index for which the checks' next runs were last sent.
 	advanced uint64
+	// compared are the records whose increases are stored.
+	compared registry.Records
 }
 
 // audit brings the inventory up to date, starts the checks that are due, and keeps odd GPUs out of the results.
@@ -72,10 +74,25 @@ func (c *Coordinator) updateInventory(ctx context.Context, update registry.Updat
 func (t *gpuTerm) judgeGPUs(ctx context.Context, online []proto.AgentInfo) error {
 	view := t.registry.View()
 	verdicts := inventory.Judge(view)
+	if err := t.noteIncreases(ctx, view, verdicts); err != nil { // first, since cells that run again lose their old results
+		return err
+	}
 	if err := t.isolateOddGPUs(ctx, view, verdicts, online); err != nil {
 		return err
 	}
 	return t.startDueChecks(ctx, verdicts, online)
+}
+
+// noteIncreases stores by how much jobs have come to need more than their results say.
+func (t *gpuTerm) noteIncreases(ctx context.Context, view registry.View, verdicts inventory.Verdicts) error {
+	if found := verdicts.FindIncreases(view, t.compared); len(found) > 0 {
+		if _, err := t.updateInventory(ctx, registry.UpdateInventory{Increases: found}); err != nil {
+			return err
+		}
+		t.log.Warn("jobs need more memory than earlier results say, so those are raised until fleetctl matrix submit --remeasure has run", "gpu", found[0].GPU, "driver", found[0].Driver)
+	}
+	t.compared = view.Records
+	return nil
 }
 
 // isolateOddGPUs tells the GPUs that differ to run no cells, and has the cells that they ran measured again.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -45,7 +46,8 @@ type SubmitRequest struct {
 	// none. The same again counts once, also with Again; see registry.Submission.
 	// Without one, each request with Again is a sweep of its own.
 	Request string
-	// Remeasure makes a sweep of its own that runs finished cells again.
+	// Remeasure makes a sweep of its own that runs finished cells again. Without a
+	// Source, it takes the cells of the newest sweep whose results are out of date.
 	Remeasure bool
 	// By is the name of the submitter's token, if there is one.
 	By string
@@ -75,6 +77,9 @@ type SubmitReply struct {
 func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply, error) {
 	if r.Origin != proto.OriginMeasured && r.Origin != proto.OriginSimulated {
 		return SubmitReply{}, &RefusedError{Why: fmt.Sprintf("a sweep's origin must be measured or simulated, not %q", r.Origin)}
+	}
+	if r.Remeasure && r.Source == "" && len(r.Set) == 0 {
+		return c.remeasureOutdated(ctx, r)
 	}
 	if made := c.registry.View().Requested(r.Request); made != nil {
 		if made.Origin != r.Origin || made.Source != r.Source || !slices.Equal(made.Set, r.Set) {
@@ -131,6 +136,26 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	}
 	c.log.Info("matrix submitted", "sweep", reply.Matrix.ID, "origin", sweep.Origin, "new", reply.New, "known", reply.Known, "settled", reply.Settled)
 	return reply, nil
+}
+
+// NothingOutdated is why a request to measure again is refused if it has no matrix, and no sweep needs it.
+const NothingOutdated = "no result is known to be out of date: name a matrix file to measure its cells again, or look for a change with fleetctl agents check --all"
+
+// remeasureOutdated starts a sweep for one of the sweeps whose results are out of date.
+func (c *Coordinator) remeasureOutdated(ctx context.Context, r SubmitRequest) (SubmitReply, error) {
+	view := c.registry.View()
+	if made := view.Requested(r.Request); made != nil && made.Remeasured {
+		return c.made(made)
+	} else if made != nil {
+		return SubmitReply{}, otherRequest(made)
+	}
+	outdated := inventory.FindOutdated(view)
+	if len(outdated) == 0 {
+		return SubmitReply{}, &RefusedError{Why: NothingOutdated}
+	}
+	old, cells := outdated[0].Sweep, outdated[0].Cells(view)
+	return c.add(ctx, registry.AddSweep{ID: rollout.SweepID(old.Origin, &matrix.Expansion{Name: old.Name, Search: old.Search, Cells: cells}),
+		Name: old.Name, Origin: old.Origin, Request: r.Request, By: r.By, Remeasure: true, Search: old.Search, Source: old.Source, Set: old.Set, Cells: cells}, true)
 }
 
 // versionWait is how long a submission waits for a new cluster's leader to learn its members' versions, which takes about a second.

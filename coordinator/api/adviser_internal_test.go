@@ -63,7 +63,7 @@ func TestARetractedRevisionCanOnlyBePinned(t *testing.T) {
 		{Key: key, Models: models, Revision: 1, Index: 10}, {Key: key, Models: models, Revision: 2, Index: 20, Retracted: 30}}}}
 	for _, c := range []struct{ revision, asOf, want int }{{0, 0, 0}, {2, 0, 2}, {0, 19, 1}, {0, 29, 2}, {0, 30, 0}} {
 		got := 0
-		if _, sets := (&coefficientsRequest{Revision: c.revision, AsOf: uint64(c.asOf)}).findSets(view, formulaFilter{}); len(sets) > 0 {
+		if _, sets := (&coefficientsRequest{Revision: c.revision, AsOf: uint64(c.asOf)}).findSets(view, formulaFilter{}, (*registry.CoefficientSet).Items); len(sets) > 0 {
 			got = sets[0][0].Revision
 		}
 		if got != c.want {

@@ -121,7 +121,11 @@ func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) 
 	}
 	anyRevision := *q
 	anyRevision.Revision = 0
-	groups, sets := anyRevision.findSets(view, filter)
+	itemsOf := (*registry.CoefficientSet).Items
+	if q.Revision == 0 && q.AsOf == 0 { // a pinned formula never changes
+		itemsOf = quota.Adviser{View: view, Index: &d.subjects}.Formulas
+	}
+	groups, sets := anyRevision.findSets(view, filter, itemsOf)
 	if q.Driver != "" && slices.ContainsFunc(sets, func(s formulaset.Set) bool { return s[0].Group.Driver != q.Driver }) {
 		shared, err := d.shareFormulas(ctx, view, q, sets)
 		if err != nil {
@@ -129,7 +133,7 @@ func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) 
 		}
 		sets, out.Missing, out.Notes = shared.sets, append(out.Missing, shared.missing...), shared.notes
 	} else if q.Revision > 0 {
-		groups, sets = q.findSets(view, filter)
+		groups, sets = q.findSets(view, filter, itemsOf)
 	}
 	items := slices.Concat(sets...)
 	out.Coefficients = append(out.Coefficients, filter.selectItems(items)...)
@@ -173,12 +177,12 @@ func (d *adviser) shareFormulas(ctx context.Context, view registry.View, q *coef
 }
 
 // findSets returns one formula of every group, and all formulas of the groups that the filter selects.
-func (q *coefficientsRequest) findSets(view registry.View, filter formulaFilter) (groups []proto.Coefficients, sets []formulaset.Set) {
+func (q *coefficientsRequest) findSets(view registry.View, filter formulaFilter, itemsOf func(*registry.CoefficientSet) []proto.Coefficients) (groups []proto.Coefficients, sets []formulaset.Set) {
 	for _, key := range view.GroupKeys() {
 		if set := q.findSet(view, key); set != nil && len(set.Models) > 0 {
 			groups = append(groups, set.Models[0])
 			if filter.matchesSet(set) {
-				sets = append(sets, set.Items())
+				sets = append(sets, itemsOf(set))
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -57,6 +58,11 @@ func (s *server) checkWork(ctx context.Context) (report health.Report) {
 		return report
 	}
 	report.Findings = health.FailedCells(failedCells(view), time.Now())
+	var outdated []string
+	for _, o := range inventory.FindOutdated(view) {
+		outdated = append(outdated, string(o.Sweep.ID))
+	}
+	report.Findings = append(report.Findings, health.OutdatedSweeps(outdated)...)
 	online, err := s.recentAgents(ctx)
 	if err != nil {
 		return report // without NATS every agent would look missing

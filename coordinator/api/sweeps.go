@@ -25,7 +25,7 @@ type Submission struct {
 	// Again makes a sweep of its own of a matrix that was submitted before.
 	Again bool `json:"again,omitempty"`
 	// Remeasure makes a sweep of its own that runs finished cells again.
-	Remeasure bool `json:"remeasure,omitempty" doc:"run finished cells again; earlier sweeps keep their results"`
+	Remeasure bool `json:"remeasure,omitempty" doc:"run finished cells again; earlier sweeps keep their results. With an empty source, each request takes one sweep whose results are out of date"`
 	// Request makes the same again harmless also with Again. It travels as the
 	// header Idempotency-Key, which a coordinator that does not know it passes over.
 	Request string `json:"-"`

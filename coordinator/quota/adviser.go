@@ -78,6 +78,12 @@ func (a Adviser) DriverLister() func(names []string, origin proto.Origin, gpu st
 	return fleet.ListDrivers
 }
 
+// Formulas returns a group's formulas as the fleet serves them: raised, if jobs have come to need more since they were measured.
+func (a Adviser) Formulas(set *registry.CoefficientSet) []proto.Coefficients {
+	data := evidence.Data{View: a.View, Index: &cmp.Or(a.Index, &Index{}).index}
+	return data.AddIncreases(set.Items(), set.Index)
+}
+
 // Recommend returns the quota for one run, from the best evidence that there is.
 func (a Adviser) Recommend(q Question) (Recommendation, error) {
 	return evidence.Recommend(a.finder().Source, q, evidence.Options{})

@@ -102,6 +102,13 @@ groups:
         annotations:
           summary: 'GPUs that differ from the others of their model: {{ $value }}'
           do: fleetctl agents list --all says how; repair each, then run fleetctl agents check
+      - alert: OOMFleetResultsOutdated
+        expr: max(oomfleet_findings{kind="results_outdated"}) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Sweeps that are older than a change of firmware or software: {{ $value }}'
+          do: run fleetctl matrix submit --remeasure
       - alert: OOMFleetCellsWaiting
         expr: max(oomfleet_findings{kind="cells_waiting"}) > 0
         for: 1h

@@ -17,5 +17,11 @@
 //
 // A GPU that a majority contradicts is set aside, and the cells that it ran are measured again (Verdicts.Spoiled).
 //
+// # Increases
+//
+// Results do not say which firmware they were measured under. So when the normal GPUs need more than the certifying runs did,
+// or a cell needs more when it is measured again, the leader stores the increase (Verdicts.FindIncreases). Answers add it to
+// every older result of that model and driver, and FindOutdated lists the sweeps that have such results.
+//
 // Start reading at Judge.
 package inventory

@@ -18,6 +18,7 @@ func (m *Verdict) conclude() {
 		m.Checked = m.readings.Ended
 	}
 	m.dropUnconfirmed()
+	m.noteGrowth()
 	m.keepStrongest()
 	m.Verdict = proto.GPUUnknown
 	switch {
@@ -56,7 +57,7 @@ func (m *Verdict) conclude() {
 const maxECCShare = 0.13
 
 // remeasureAdvice follows a difference from the run that certified a cell.
-const remeasureAdvice = "The fleet's answers are out of date: measure again with fleetctl matrix submit --remeasure."
+const remeasureAdvice = "The fleet's answers are out of date: run fleetctl matrix submit --remeasure to measure again."
 
 // explain says by how much a GPU differs, the likely cause, and what that means for jobs.
 func (f finding) explain(total proto.Bytes) string {

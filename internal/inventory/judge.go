@@ -17,6 +17,8 @@ type Verdict struct {
 	// readings is the check that the verdict rests on, or nil.
 	readings *registry.GPUCheck
 	findings []finding
+	// grown are the ways in which it needs more than the certifying runs did, if it agrees with the other GPUs.
+	grown []finding
 	// normal are the comparisons in which it did not stand out.
 	normal []agreement
 	// peers is how many other GPUs ran one of its cells.
@@ -47,6 +49,10 @@ type finding struct {
 	weak bool
 	// torch is what this GPU ran, and normalTorch what the others did.
 	torch, normalTorch string
+	// than is the certifying run, if it was compared with that.
+	than *reading
+	// unnamed says that it only counts as growth, and is not held against the GPU.
+	unnamed bool
 }
 
 // Judge compares each GPU with the others of its model and driver.
@@ -123,6 +129,14 @@ func (m *Verdict) dropUnconfirmed() {
 	m.findings = slices.DeleteFunc(m.findings, func(f finding) bool {
 		return f.weak && slices.Contains(m.normal, agreement{f.Reading, f.comparison})
 	})
+}
+
+// noteGrowth keeps the findings that show a change on all GPUs, and drops those that are no fault of this one.
+func (m *Verdict) noteGrowth() {
+	if !slices.ContainsFunc(m.findings, func(f finding) bool { return !f.certified && f.Reading != proto.ReadingOccupied }) {
+		m.grown = slices.DeleteFunc(slices.Clone(m.findings), func(f finding) bool { return f.Reading == proto.ReadingOccupied })
+	}
+	m.findings = slices.DeleteFunc(m.findings, func(f finding) bool { return f.unnamed })
 }
 
 // keepStrongest keeps one finding for each reading: one against other GPUs if there is one, and the largest.

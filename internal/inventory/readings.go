@@ -18,6 +18,7 @@ type reading struct {
 	workload, torch    string
 	context, allocated proto.Bytes // 0 if no run passed
 	total, occupied    proto.Bytes
+	weights            proto.Bytes
 	// boundary is the one that was tested. shift is +1 if the GPU's own is higher, and -1 if it is lower.
 	boundary, shift proto.Bytes
 }
@@ -65,7 +66,7 @@ func readCertified(record *registry.Record) *reading {
 	}
 	meters := readMeters(run.Meters)
 	return &reading{agent: run.Agent, index: run.Index, torch: run.Stack.Torch, context: meters.Context, allocated: meters.Allocated,
-		total: run.Card.Total, occupied: meters.Occupied, boundary: run.Quota}
+		total: run.Card.Total, occupied: meters.Occupied, boundary: run.Quota, weights: weightsOf(record.InForce())}
 }
 
 // isOutdated reports whether somebody had a check's cells measured again since, with other results. The job or the
@@ -146,11 +147,20 @@ func compareCells(v registry.View, origin proto.Origin, members []*Verdict) {
 		odd[m.gpu.ID] = slices.ContainsFunc(m.findings, func(f finding) bool { return f.Reading != proto.ReadingOccupied })
 	}
 	for _, key := range keys {
-		// What an odd GPU certified is not held against the others.
-		if c := certified[key.cell]; c != nil && !odd[c.agent] {
-			compareWithCertified(readings[key], *c, varying[key.cell])
+		// What an odd GPU certified is not held against the others. Yet it may be the last that an update has not reached,
+		// unless the others already needed more when they ran the cell.
+		if c := certified[key.cell]; c != nil && (!odd[c.agent] || !ranWithMore(v.Records.Get(registry.Key{Origin: origin, Cell: key.cell}), *c)) {
+			compareWithCertified(readings[key], *c, varying[key.cell], odd[c.agent])
 		}
 	}
+}
+
+// ranWithMore reports whether a run of a cell had a larger context or more tensors than the one that certified it.
+func ranWithMore(record *registry.Record, certified reading) bool {
+	return slices.ContainsFunc(record.InForce().Runs, func(run registry.Run) bool {
+		m := readMeters(run.Meters)
+		return run.Outcome.Verdict() == proto.VerdictPass && (m.Context > certified.context+tolerance || m.Allocated > certified.allocated+tolerance)
+	})
 }
 
 // compareReadings finds the GPUs whose readings of one cell differ from the normal ones. certified may be nil.
@@ -205,13 +215,13 @@ const desktopSwing = proto.GiB
 
 // compareWithCertified finds the GPUs that agree with the others, but for which the fleet's answers no longer hold.
 // Under another torch they may need more: the formulas of that version are separate.
-func compareWithCertified(readings []reading, certified reading, varies bool) {
+func compareWithCertified(readings []reading, certified reading, varies, unnamed bool) {
 	for _, r := range readings {
 		if r.index < certified.index {
 			continue
 		}
-		f := finding{comparison: comparison{r.workload, true}}
-		if disagree(r.total, certified.total) {
+		f := finding{comparison: comparison{r.workload, true}, than: &certified, unnamed: unnamed}
+		if disagree(r.total, certified.total) && !unnamed {
 			r.of.add(proto.ReadingUsable, r.total-certified.total, f)
 		}
 		if more := r.occupied - certified.occupied; more > desktopSwing {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -207,10 +208,12 @@ func List(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) [
 		list = append(list, proto.AgentInfo{ID: id, Origin: s.Origin, Stack: s.Stack, Card: s.Card, Host: s.Host, State: proto.AgentOffline,
 			SeenUnixMS: s.Seen.UnixMilli(), Missing: s.Missing})
 	}
-	verdicts := Judge(v)
+	verdicts, outdated := Judge(v), sync.OnceValue(func() []Outdated { return FindOutdated(v) })
 	for i, a := range list {
 		if gpu := v.Inventory.GPUs[a.ID]; gpu != nil && gpu.Stack == a.Stack && gpu.Card == a.Card {
-			list[i].Check = new(verdicts[a.ID].GPUCheck)
+			if list[i].Check = new(verdicts[a.ID].GPUCheck); strings.HasSuffix(list[i].Check.Why, remeasureAdvice) {
+				list[i].Check.Why += nameOutdated(outdated(), poolOf(a.Origin, a.Stack))
+			}
 		}
 	}
 	slices.SortFunc(list, func(a, b proto.AgentInfo) int { return cmp.Compare(a.ID, b.ID) })

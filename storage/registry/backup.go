@@ -57,6 +57,7 @@ func ReadBackup(r io.Reader) (View, error) {
 // Replacing is the backup v as it takes the place of now, at position at, which
 // is above both. The cluster's members stay, and log time does not run backward.
 func (v View) Replacing(now View, at uint64) View {
+	now.Inventory.Increases = now.Inventory.Increases.Since(v.AppliedIndex) // the backup has the earlier ones
 	v.AppliedIndex, v.Restored, v.Members = at, at, now.Members
 	v.Inventory = v.Inventory.mergedWith(now.Inventory)
 	if v.LastBackup = now.LastBackup; v.Inventory.Index > 0 && v.AppliedTime.After(now.LastBackup) {

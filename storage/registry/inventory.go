@@ -15,6 +15,8 @@ type Inventory struct {
 	Index uint64
 	// Forgot is when GPUs were last removed. One that was only seen before then is not added, or old news would undo the removal.
 	Forgot time.Time
+	// Increases are the changes after which jobs have needed more memory.
+	Increases Increases
 }
 
 // Takes reports whether a sighting would be stored.
@@ -35,6 +37,9 @@ func (i Inventory) mergedWith(other Inventory) Inventory {
 		}
 	}
 	i.GPUs = gpus
+	for _, increase := range other.Increases {
+		i.Increases = i.Increases.With(increase)
+	}
 	return i
 }
 
@@ -126,6 +131,8 @@ type UpdateInventory struct {
 	Start []StartCheck `json:"start,omitempty"`
 	Runs  []AddRun     `json:"runs,omitempty"`
 	End   []EndCheck   `json:"end,omitempty"`
+	// Increases are added to the inventory's.
+	Increases Increases `json:"increases,omitempty"`
 }
 
 // StartCheck begins a check with the same cells on each of some GPUs.
@@ -189,6 +196,9 @@ func (m *Machine) updateInventoryLocked(cmd *UpdateInventory) (reply Reply) {
 			}
 			put(gpu)
 		}
+	}
+	for _, increase := range cmd.Increases {
+		m.increases, reply.Accepted = m.increases.With(increase), true
 	}
 	return reply
 }

@@ -45,6 +45,7 @@ type position struct {
 	inventoryIndex uint64
 	forgot         time.Time
 	lastBackup     time.Time
+	increases      Increases
 }
 
 // New returns an empty machine at index 0.
@@ -136,7 +137,7 @@ func (m *Machine) View() View {
 		Members:      m.members.share(),
 		Late:         m.late,
 		Restored:     m.restored,
-		Inventory:    Inventory{GPUs: m.gpus.share(), Index: m.inventoryIndex, Forgot: m.forgot},
+		Inventory:    Inventory{GPUs: m.gpus.share(), Index: m.inventoryIndex, Forgot: m.forgot, Increases: m.increases},
 		Removed:      m.removed,
 		LastBackup:   m.lastBackup,
 	}

@@ -14,6 +14,9 @@ func (m *Machine) removeSweepLocked(id proto.MatrixID) {
 		return // it went with the sweep that it repeats
 	}
 	m.sweeps.remove(id)
+	if !m.hasLaterSweepLocked(sweep) { // the earlier results are in force again, so what this sweep showed against them goes too
+		m.increases = m.increases.Keep(func(i Increase) bool { return i.Index != sweep.Index })
+	}
 	for _, otherID := range slices.Sorted(maps.Keys(m.sweeps.m)) {
 		other := m.sweeps.m[otherID]
 		switch {
@@ -29,6 +32,15 @@ func (m *Machine) removeSweepLocked(id proto.MatrixID) {
 		m.leaveLocked(m.records.Get(Key{Origin: sweep.Origin, Cell: cell}), id)
 	}
 	m.handOverChecksLocked(sweep)
+}
+
+// hasLaterSweepLocked reports whether a later sweep has one of this sweep's cells.
+func (m *Machine) hasLaterSweepLocked(sweep *Sweep) bool {
+	return slices.ContainsFunc(sweep.Cells, func(cell proto.CellID) bool {
+		return slices.ContainsFunc(m.records.Get(Key{Origin: sweep.Origin, Cell: cell}).Sweeps, func(id proto.MatrixID) bool {
+			return m.sweeps.m[id] != nil && m.sweeps.m[id].Index > sweep.Index
+		})
+	})
 }
 
 // Replaces reports whether s has a rollout policy that took the place of another sweep's.

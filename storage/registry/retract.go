@@ -28,7 +28,7 @@ type Retract struct {
 
 // After returns the view that a command would lead to, and changes nothing.
 func (v View) After(cmd Command) (View, Reply) {
-	at := position{v.AppliedIndex, v.AppliedTime, v.Late, v.Restored, v.Removed, v.Inventory.Index, v.Inventory.Forgot, v.LastBackup}
+	at := position{v.AppliedIndex, v.AppliedTime, v.Late, v.Restored, v.Removed, v.Inventory.Index, v.Inventory.Forgot, v.LastBackup, v.Inventory.Increases}
 	m := &Machine{state: state{position: at, records: v.Records,
 		sweeps: shared(v.Sweeps), coefficients: shared(v.Coefficients), history: shared(v.History), settlements: shared(v.Settlements),
 		programs: shared(v.Programs), members: shared(v.Members), gpus: shared(v.Inventory.GPUs)}}

@@ -35,6 +35,7 @@ type snapshotHeader struct {
 	Inventory    uint64    `json:"inventory_index,omitempty"`
 	Forgot       time.Time `json:"forgot,omitzero"`
 	LastBackup   time.Time `json:"last_backup,omitzero"`
+	Increases    Increases `json:"increases,omitempty"`
 }
 
 // snapshotLine is one line after the header; exactly one field is set.
@@ -149,7 +150,7 @@ func (v View) hasVersion5Fields() bool {
 
 func (v View) header() snapshotHeader {
 	return snapshotHeader{Format: snapshotFormat, Version: v.snapshotVersion(), AppliedIndex: v.AppliedIndex, AppliedTime: v.AppliedTime, Late: v.Late,
-		Restored: v.Restored, Removed: v.Removed, Inventory: v.Inventory.Index, Forgot: v.Inventory.Forgot, LastBackup: v.LastBackup}
+		Restored: v.Restored, Removed: v.Removed, Inventory: v.Inventory.Index, Forgot: v.Inventory.Forgot, LastBackup: v.LastBackup, Increases: v.Inventory.Increases}
 }
 
 // writeItems writes the results that a backup holds.
@@ -312,7 +313,7 @@ func (m *Machine) readHeader(text []byte) error {
 	if err := decodeStrict(text, &header); err != nil {
 		return damaged(1, fmt.Sprintf("%.300v", err))
 	}
-	m.position = position{header.AppliedIndex, header.AppliedTime, header.Late, header.Restored, header.Removed, header.Inventory, header.Forgot, header.LastBackup}
+	m.position = position{header.AppliedIndex, header.AppliedTime, header.Late, header.Restored, header.Removed, header.Inventory, header.Forgot, header.LastBackup, header.Increases}
 	return nil
 }
 

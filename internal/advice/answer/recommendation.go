@@ -47,6 +47,9 @@ type Recommendation struct {
 	Advice Advice  `json:"advice,omitzero"`
 	// Article lists the quotas that common rules of thumb give for this job, for comparison.
 	Article []Rule `json:"article"`
+	// OutOfDate is a warning if the firmware or software has changed since the evidence was measured. The amounts then
+	// include the largest increase that the fleet has seen.
+	OutOfDate string `json:"out_of_date,omitempty"`
 	// Notes are warnings about the evidence, written for people.
 	Notes []string `json:"notes"`
 	Stamp

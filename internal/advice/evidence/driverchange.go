@@ -28,6 +28,13 @@ type driverChange struct {
 func estimateForDriver(r answer.Recommendation, from scope, driver string) answer.Recommendation {
 	c := from.source.data().measureChange(r.Origin, from.subject, driver)
 	inside, outside := c.insideAt(r.Survive, from.weights).RoundUp(r.Step), c.outside.RoundUp(r.Step)
+	r = addChange(r, inside, outside, "the change measured under driver "+driver)
+	r.Drivers = []answer.DriverQuota{{Driver: driver, Quota: r.Quota, Card: r.Card, CarriedFrom: from.subject.Driver, Change: inside + outside, Unmeasured: c.pairs == 0}}
+	return r
+}
+
+// addChange adds memory inside and outside the allocator to a recommendation.
+func addChange(r answer.Recommendation, inside, outside proto.Bytes, why string) answer.Recommendation {
 	more := inside
 	if r.QuotaKind != proto.QuotaAllocator {
 		more += outside
@@ -40,9 +47,7 @@ func estimateForDriver(r answer.Recommendation, from scope, driver string) answe
 	if r.Card > 0 {
 		r.Outside += outside
 	}
-	margins := sizing.Margins(r.Margins).With(sizing.OtherVersion, more, "the change measured under driver "+driver)
-	r.SetSize(sizing.Sum(r.SizingEvidence(), margins))
-	r.Drivers = []answer.DriverQuota{{Driver: driver, Quota: r.Quota, Card: r.Card, CarriedFrom: from.subject.Driver, Change: inside + outside, Unmeasured: c.pairs == 0}}
+	r.SetSize(sizing.Sum(r.SizingEvidence(), sizing.Margins(r.Margins).With(sizing.OtherVersion, more, why)))
 	return r
 }
 

@@ -164,6 +164,9 @@ func combine(answers []answer.Recommendation) answer.Recommendation {
 		if keptBy := r.Drivers[0].KeptBy; keptBy != "" {
 			out.Notes = append(slices.Clip(out.Notes), keptBy)
 		}
+		if out.OutOfDate == "" && r.OutOfDate != "" {
+			out.OutOfDate, out.Notes = r.OutOfDate, append(slices.Clip(out.Notes), r.OutOfDate)
+		}
 		out.AllocatorCap, out.Outside = max(out.AllocatorCap, r.AllocatorCap), max(out.Outside, r.Outside)
 		out.Extrapolated, out.BandsKnown = out.Extrapolated || r.Extrapolated, out.BandsKnown && r.BandsKnown
 		if r.Card > 0 && r.AllocatorCap > 0 {

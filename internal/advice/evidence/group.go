@@ -30,11 +30,9 @@ func (f *Fleet) OpenGroup(key registry.GroupKey, g proto.Group) (Group, bool) {
 	return Group{s.newQuery(q, Options{})}, s.cells != nil
 }
 
-// Recommend returns what the fleet answers for a size. The error is a *answer.Refusal.
+// Recommend returns what the fleet answers for a size, without the increases since it was measured. The error is a *answer.Refusal.
 func (g Group) Recommend(seqLen, batch int) (answer.Recommendation, error) {
-	q := g.in.q
-	q.SeqLen, q.Batch = seqLen, batch
-	return g.in.scope.recommend(q, Options{})
+	return g.in.at(seqLen, batch, Options{}).recommendAsMeasured()
 }
 
 // Evidence returns a size's boundary with all that decides its margins, and whether a memory model was replayed for it.

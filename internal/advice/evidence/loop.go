@@ -36,7 +36,11 @@ func RecommendLoop(source Source, j answer.Job, o Options) (answer.Recommendatio
 		if !in.canReplay() {
 			return answer.Recommendation{}, answer.Refusef(answer.NotCovered, "a job with several inputs cannot be predicted with these environment variables and this kind of quota: record the whole job with fleetctl measure")
 		}
-		return replayLoop(in, f, inputs)
+		r, err := replayLoop(in, f, inputs)
+		if err != nil {
+			return r, err
+		}
+		return in.addIncreases(r, nil), nil
 	}
 	if s.drivers != nil {
 		return s.drivers.answer(q, recommend)
@@ -114,7 +118,7 @@ func replayLoop(in *query, f finding, inputs []allocator.SeriesInput) (answer.Re
 	}
 	largest, q := slices.MaxFunc(inputs, bySize(in.q.ChunkSize)), in.q
 	q.SeqLen, q.Batch = largest.SeqLen, largest.Batch
-	alone, err := in.scope.recommend(q, in.options)
+	alone, err := in.scope.newQuery(q, in.options).recommendAsMeasured()
 	if err != nil {
 		return answer.Recommendation{}, err
 	}

@@ -104,7 +104,7 @@ func coverSmallerInputs(in *query, inputs []allocator.SeriesInput, largest answe
 		need, why := bound(i), "with chunks, a slightly shorter input can need more than the longest; expandable segments avoid that"
 		if q := in.q; !tooMany {
 			q.SeqLen, q.Batch = ranked[i].SeqLen, ranked[i].Batch
-			if alone, err := in.scope.recommend(q, in.options); err == nil {
+			if alone, err := in.scope.newQuery(q, in.options).recommendAsMeasured(); err == nil {
 				need, why = alone.Quota, fmt.Sprintf("to reach the cap recommended for length %d alone", q.SeqLen)
 			}
 		}

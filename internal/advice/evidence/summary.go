@@ -13,6 +13,8 @@ type summary struct {
 	domain proto.Domain
 	// least is the lowest memory need among the finished measurements, or 0 if none has finished.
 	least proto.Bytes
+	// oldest is the raft index of the earliest run, or 0 if there is none.
+	oldest uint64
 	// usable is the most free GPU memory that any run saw when it started.
 	usable proto.Bytes
 	// torchTotal is the lowest total GPU memory that torch reported, among runs in which it was less than NVML's total.
@@ -35,6 +37,7 @@ func summaryOf(r *registry.Record) summary {
 	s := summary{count: 1, domain: proto.Domain{SeqLen: only(r.Cell.SeqLen), Batch: only(r.Cell.Batch)}, least: boundaryOf(r)}
 	for i := range r.Runs {
 		run := &r.Runs[i]
+		s.oldest = lowest(s.oldest, run.Index)
 		if run.Card.Total > 0 {
 			s.card = newer(s.card, run)
 		}
@@ -65,14 +68,14 @@ func (s summary) and(o summary) summary {
 		return cmp.Or(s, o)
 	}
 	around := func(a, b proto.Range) proto.Range { return proto.Range{min(a[0], b[0]), max(a[1], b[1])} }
-	return summary{count: s.count + o.count, usable: max(s.usable, o.usable),
+	return summary{count: s.count + o.count, oldest: lowest(s.oldest, o.oldest), usable: max(s.usable, o.usable),
 		domain: proto.Domain{SeqLen: around(s.domain.SeqLen, o.domain.SeqLen), Batch: around(s.domain.Batch, o.domain.Batch)},
 		least:  lowest(s.least, o.least), torchTotal: lowest(s.torchTotal, o.torchTotal), outside: s.outside.and(o.outside),
 		card: newer(s.card, o.card), torch: newer(s.torch, o.torch), weights: newer(s.weights, o.weights), free: newer(s.free, o.free)}
 }
 
-// lowest returns the smaller of two amounts, ignoring an amount that is 0.
-func lowest(a, b proto.Bytes) proto.Bytes { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+// lowest returns the smaller of two numbers, ignoring one that is 0.
+func lowest[T cmp.Ordered](a, b T) T { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // newer returns the run that was stored later, or b if both were stored together. Either run may be nil.
 func newer(a, b *registry.Run) *registry.Run {

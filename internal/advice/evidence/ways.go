@@ -20,6 +20,15 @@ func (s scope) recommend(q answer.Question, o Options) (answer.Recommendation, e
 		return s.drivers.answer(q, func(s scope, q answer.Question) (answer.Recommendation, error) { return s.recommend(q, o) })
 	}
 	in := s.newQuery(q, o)
+	r, err := in.recommendAsMeasured()
+	if err != nil {
+		return r, err
+	}
+	return in.addIncreases(r, in.here), nil
+}
+
+// recommendAsMeasured is recommend for one driver, without the increases since the results were measured.
+func (in *query) recommendAsMeasured() (answer.Recommendation, error) {
 	f, err := findBoundary(in)
 	if err != nil {
 		return answer.Recommendation{}, err

@@ -144,14 +144,25 @@ func (a *app) matrixSubmitCommand() *cobra.Command {
 	var set []string
 	var origin string
 	var again, remeasure, wait bool
-	c := &cobra.Command{Use: "submit FILE", Short: "Submit a matrix to the fleet", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{Use: "submit FILE", Short: "Submit a matrix to the fleet",
+		Args: func(c *cobra.Command, args []string) error {
+			if remeasure && len(args)+len(set) == 0 && origin == "" {
+				return nil
+			}
+			return cobra.ExactArgs(1)(c, args)
+		},
 		Long: `Submit sends a matrix file to the coordinators, which start a sweep. Submitting the
 same file twice is safe: you get the same sweep, and finished cells do not run again.
 
 With --remeasure they do, as after a firmware change. Earlier sweeps keep their results,
-and matrix diff compares the new ones with them. A matrix without target.gpu runs on
-every GPU model that has an agent.`,
+and matrix diff compares the new ones with them. Without FILE, --remeasure runs every
+sweep that cluster status calls out of date, and --json prints one document for each.
+
+A matrix without target.gpu runs on every GPU model that has an agent.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
+			if len(args) == 0 {
+				return a.remeasureOutdated(ctx, client, wait)
+			}
 			source, err := a.readMatrix(args[0])
 			if err != nil {
 				return err
@@ -179,19 +190,7 @@ every GPU model that has an agent.`,
 				a.submitted(a.Err, reply)
 				return a.follow(ctx, client, reply.Matrix.ID, false)
 			}
-			sweep := follower{client: client, id: reply.Matrix.ID}
-			if report, err := sweep.look(ctx, time.Now()); err == nil {
-				for _, w := range report.Waits {
-					fmt.Fprintln(a.Err, w.Message+cli.Remedy(w))
-				}
-			}
-			if a.JSON {
-				a.notices(reply.Notices)
-				return cli.WriteJSON(a.Out, reply)
-			}
-			a.submitted(a.Out, reply)
-			fmt.Fprintf(a.Out, "watch it with: fleetctl matrix status %s --watch\n", reply.Matrix.ID)
-			return nil
+			return a.printStarted(ctx, client, reply)
 		})}
 	f := c.Flags()
 	f.StringArrayVar(&set, "set", nil, "override a key, like axes.seq_len=128,256; may be repeated")
@@ -200,6 +199,50 @@ every GPU model that has an agent.`,
 	f.BoolVar(&remeasure, "remeasure", false, "start a new sweep that runs finished cells again")
 	f.BoolVar(&wait, "wait", false, "wait until the sweep finishes, then print its status")
 	return c
+}
+
+// printStarted tells of a sweep that the command does not wait for.
+func (a *app) printStarted(ctx context.Context, client *api.Client, reply coordinator.SubmitReply) error {
+	sweep := follower{client: client, id: reply.Matrix.ID}
+	if report, err := sweep.look(ctx, time.Now()); err == nil {
+		for _, w := range report.Waits {
+			fmt.Fprintln(a.Err, w.Message+cli.Remedy(w))
+		}
+	}
+	if a.JSON {
+		a.notices(reply.Notices)
+		return cli.WriteJSON(a.Out, reply)
+	}
+	a.submitted(a.Out, reply)
+	fmt.Fprintf(a.Out, "watch it with: fleetctl matrix status %s --watch\n", reply.Matrix.ID)
+	return nil
+}
+
+// remeasureOutdated starts a sweep for each one whose results are out of date.
+func (a *app) remeasureOutdated(ctx context.Context, client *api.Client, wait bool) (failed error) {
+	var started []coordinator.SubmitReply
+	for {
+		s := api.Submission{Origin: proto.OriginMeasured, Remeasure: true, Request: rand.Text()} // each sweep keeps its own origin
+		reply, err := cli.UntilLeader(ctx, func(ctx context.Context) (coordinator.SubmitReply, error) { return client.Submit(ctx, s) })
+		if err != nil && strings.Contains(err.Error(), coordinator.NothingOutdated) {
+			break
+		}
+		if err == nil && wait {
+			a.submitted(a.Err, reply)
+		} else if err == nil {
+			err = a.printStarted(ctx, client, reply)
+		}
+		if started = append(started, reply); err != nil {
+			return a.Explain(err)
+		}
+	}
+	if len(started) == 0 {
+		fmt.Fprintln(a.Err, coordinator.NothingOutdated)
+	}
+	for i := 0; wait && i < len(started); i++ {
+		failed = cmp.Or(failed, a.follow(ctx, client, started[i].Matrix.ID, false))
+	}
+	return failed
 }
 
 func (a *app) submitted(w io.Writer, r coordinator.SubmitReply) {

@@ -237,6 +237,9 @@ func (s *screen) finish() error {
 		source += " (details: --explain)"
 	}
 	s.Field("source", source)
+	if s.r.OutOfDate != "" {
+		s.Field("warning", cli.OneLine(s.r.OutOfDate))
+	}
 	for _, d := range s.r.Drivers {
 		if d.KeptBy != "" {
 			s.Field("note", cli.OneLine(d.KeptBy))

@@ -33,6 +33,7 @@ const (
 	GPUsDiffer         Kind = "gpus_differ"
 	CellsWaiting       Kind = "cells_waiting"
 	CellsFailed        Kind = "cells_failed"
+	ResultsOutdated    Kind = "results_outdated"
 	CertificateExpires Kind = "certificate_expires"
 	CertificateRefused Kind = "certificate_refused"
 	BackupOld          Kind = "backup_old"
@@ -80,6 +81,7 @@ func kinds() []kindInfo {
 		{GPUsDiffer, PartAgents, Warning},
 		{CellsWaiting, PartSweeps, Warning},
 		{CellsFailed, PartSweeps, Warning},
+		{ResultsOutdated, PartSweeps, Warning},
 		{CertificateExpires, PartCertificates, Warning},
 		{CertificateRefused, PartCertificates, Warning},
 		{BackupOld, PartBackups, Warning},

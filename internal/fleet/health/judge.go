@@ -77,6 +77,15 @@ func MissingTraces(n int) []Finding {
 	return []Finding{New(TracesMissing, "", message, "restore the bucket, or record them again with fleetctl trace heal").Of(n)}
 }
 
+// OutdatedSweeps reports the sweeps with results from before a change of firmware or software.
+func OutdatedSweeps(ids []string) []Finding {
+	if len(ids) == 0 {
+		return nil
+	}
+	message := fmt.Sprintf("%s older than a change of firmware or software (%s), so answers add the largest increase seen", counted(len(ids), "sweep is", "sweeps are"), listed(ids))
+	return []Finding{New(ResultsOutdated, "", message, "measure again with fleetctl matrix submit --remeasure").Of(len(ids))}
+}
+
 // FailureWindow is how long a failed cell is reported. It outlasts a weekend, and it ends so
 // that a matrix which nobody repairs does not hide the next failure.
 const FailureWindow = 3 * day

@@ -1,0 +1,155 @@
+package coordinator
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+const firmware = 500 * proto.MiB
+
+// twoMatrices is three checked GPUs after the rig's matrix and a second one.
+func twoMatrices(t *testing.T, memory *cardMemory) (r *rig, wide proto.MatrixID) {
+	r = newRig(t, memory, sameDriver(3)...)
+	r.sweep("")
+	r.check()
+	source := "apiVersion: oomfleet/v1\nname: wide\nworkload: {name: esmfold}\nsearch: {checks: 0}\naxes: {seq_len: [80, 96], driver: installed}\n"
+	reply, err := r.c.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	r.must(err)
+	r.settle()
+	return r, reply.Matrix.ID
+}
+
+// reserves returns the quotas' and the formulas' reserves at some lengths, and how many of the quotas have a warning.
+func (r *rig) reserves(view registry.View) (amounts []proto.Bytes, warnings int) {
+	r.t.Helper()
+	adviser := quota.Adviser{View: view, Now: r.now, Agents: r.known}
+	for _, length := range []int{64, 72, 80, 96} {
+		for _, kind := range []proto.QuotaKind{proto.QuotaAllocator, proto.QuotaProcess} {
+			a, err := adviser.Recommend(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: length, Batch: 1, Kind: kind})
+			r.must(err)
+			if amounts = append(amounts, a.Card); a.OutOfDate != "" {
+				warnings++
+			}
+		}
+		for _, set := range view.Coefficients {
+			items := adviser.Formulas(set)
+			at := slices.IndexFunc(items, func(c proto.Coefficients) bool { return c.Target == proto.TargetReserve && c.Domain.Contains(length, 1) })
+			amounts = append(amounts, items[at].Bytes(length, 1))
+		}
+	}
+	return amounts, warnings
+}
+
+func (r *rig) outdated() (ids []proto.MatrixID) {
+	for _, o := range inventory.FindOutdated(r.replica.View()) {
+		ids = append(ids, o.Sweep.ID)
+	}
+	return ids
+}
+
+func TestEveryReserveFollowsAFirmwareUpdate(t *testing.T) {
+	memory := newCardMemory()
+	update := func(gpus ...*rigGPU) {
+		for _, g := range gpus {
+			g.Odd.Context = firmware
+		}
+	}
+	remeasure := func(r *rig) {
+		r.submit(true, "")
+		r.settle()
+	}
+	scenarios := map[string]func(*rig){
+		"a check shows it":             func(r *rig) { update(r.gpus...); r.check() },
+		"one matrix is measured again": func(r *rig) { update(r.gpus...); remeasure(r) },
+		"both, and a new leader":       func(r *rig) { update(r.gpus...); r.check(); remeasure(r); r.elect(); r.check() },
+	}
+	for last := range 3 {
+		scenarios[fmt.Sprint("node by node, with ", last, " last")] = func(r *rig) {
+			for i := range 3 {
+				update(r.gpus[(last+1+i)%3])
+				r.check(r.gpus[(last+1+i)%3])
+			}
+		}
+	}
+	for name, scenario := range scenarios {
+		t.Run(name, func(t *testing.T) {
+			r, _ := twoMatrices(t, memory)
+			before, _ := r.reserves(r.replica.View())
+			wantRaised := func(when string, view registry.View) (warnings int) {
+				t.Helper()
+				now, warnings := r.reserves(view)
+				for i := range now {
+					if more := now[i] - before[i]; more < firmware-proto.MiB || more > firmware+4*proto.MiB {
+						t.Fatalf("%s the reserves are %v, and before the update %v", when, now, before)
+					}
+				}
+				return warnings
+			}
+			scenario(r)
+			if warnings := wantRaised("after the update", r.replica.View()); (warnings > 0) != (len(r.outdated()) > 0) {
+				t.Errorf("%d warnings, and out of date are %v", warnings, r.outdated())
+			}
+			var backup bytes.Buffer
+			r.must(r.replica.View().WriteBackup(&backup))
+			restored, err := registry.ReadBackup(&backup)
+			r.must(err)
+			wantRaised("in a backup", restored)
+
+			for range r.outdated() {
+				_, err := r.c.Submit(t.Context(), SubmitRequest{Origin: proto.OriginMeasured, Remeasure: true})
+				r.must(err)
+			}
+			_, err = r.c.Submit(t.Context(), SubmitRequest{Origin: proto.OriginMeasured, Remeasure: true})
+			if refused, ok := errors.AsType[*RefusedError](err); !ok || refused.Why != NothingOutdated {
+				t.Fatalf("one more request: %v", err)
+			}
+			wantRaised("while the cells run again", r.replica.View())
+			r.settle()
+			if warnings := wantRaised("in the end", r.replica.View()); warnings > 0 || r.outdated() != nil {
+				t.Errorf("in the end there are %d warnings, and out of date are %v", warnings, r.outdated())
+			}
+		})
+	}
+}
+
+func TestAVerdictNamesTheSweepsToMeasureAgain(t *testing.T) {
+	memory := newCardMemory()
+	for _, change := range []sim.Oddities{{Context: firmware}, {ECC: proto.GiB}} {
+		r, wide := twoMatrices(t, memory)
+		for _, g := range r.gpus {
+			g.Odd = change
+		}
+		r.check()
+		if why := r.known()[0].Check.Why; !strings.Contains(why, string(wide)) || len(r.outdated()) != 2 {
+			t.Errorf("%+v: out of date are %v, and the verdict says %q", change, r.outdated(), why)
+		}
+		r.submit(true, "")
+		r.settle()
+		if got := r.outdated(); !slices.Equal(got, []proto.MatrixID{wide}) {
+			t.Errorf("%+v: out of date are %v, want %s", change, got, wide)
+		}
+	}
+}
+
+func TestOneOddGPURaisesNothing(t *testing.T) {
+	r, _ := twoMatrices(t, newCardMemory())
+	for _, odd := range r.gpus {
+		odd.Odd.Context = firmware
+		r.check()
+		odd.Odd.Context = 0
+		r.check()
+	}
+	if found := r.replica.View().Inventory.Increases; found != nil {
+		t.Errorf("%+v", found)
+	}
+}
