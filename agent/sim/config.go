@@ -37,6 +37,8 @@ type Config struct {
 	// Card tells the simulated cards of a fleet apart; the UUID follows from it
 	// and from the driver, and is the same at every start.
 	Card int
+	// FirstDriver, if set, takes the place of Driver in the UUID, so that a card keeps it under a new driver.
+	FirstDriver string
 	// Odd is how this card differs from the others.
 	Odd Oddities
 	// Fault makes every run misbehave (see Fault); TestWorkloads lets a single
@@ -50,7 +52,7 @@ func (c Config) driver() string { return cmp.Or(c.Driver, Driver) }
 
 // UUID is the card's stable name.
 func (c Config) UUID() string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d", c.driver(), c.Card))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d", cmp.Or(c.FirstDriver, c.driver()), c.Card))
 	return "SIM-" + hex.EncodeToString(sum[:8])
 }
 
@@ -79,6 +81,7 @@ func (c Config) Flags() []string {
 		}
 	}
 	add("driver", c.Driver)
+	add("first-driver", c.FirstDriver)
 	if c.ContextOffset != 0 {
 		add("context-offset", fmt.Sprint(int64(c.ContextOffset)))
 	}
@@ -115,6 +118,7 @@ func ParseFlags(args []string) (Config, error) {
 		}
 		return err
 	})
+	flags.StringVar(&c.FirstDriver, "first-driver", "", "the driver from which the card's UUID follows (default: --driver)")
 	flags.IntVar(&c.Card, "card", 0, "number of the simulated card")
 	flags.Func("odd", "how this card differs from the others: "+OddUsage, c.Odd.Set)
 	flags.StringVar((*string)(&c.Fault), "fault", "", "make every run misbehave (tests)")

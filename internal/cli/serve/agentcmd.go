@@ -49,7 +49,12 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 			if err := checkHost(f.Host); err != nil {
 				return err
 			}
-			if f.SimOdd, err = parseOddities(oddities, f.Sim); err != nil {
+			for _, name := range []string{"sim-driver", "sim-card", "sim-odd"} {
+				if cmd.Flags().Changed(name) && !f.Sim {
+					return exitcode.Usagef("--%s is only for a simulated GPU, not for a real or a virtual one: add --sim, or leave it out", name)
+				}
+			}
+			if f.SimOdd, err = parseOddities(oddities); err != nil {
 				return err
 			}
 			if cmd.Flags().Changed("resume-after") && (!f.OnlyWhenIdle || f.ResumeAfter <= 0) {
@@ -78,7 +83,7 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 	fl.StringVar(&model, "gpu", "", node.VirtualGPUUsage)
 	fl.BoolVar(&f.Sim, "sim", false, "simulate the GPU; all results are marked simulated")
 	fl.StringVar(&f.SimDriver, "sim-driver", "", "driver to simulate, from the configuration's simulated list (default: the first)")
-	fl.IntVar(&f.SimCard, "sim-card", 0, "index of the simulated GPU")
+	fl.IntVar(&f.SimCard, "sim-card", 0, "index of the simulated GPU; with the same --work-dir, it keeps its id under another driver")
 	fl.StringArrayVar(&oddities, "sim-odd", nil, "make the simulated GPU differ from the others: "+sim.OddUsage+"; may be repeated")
 	fl.StringArrayVar(&f.SimArgs, "sim-arg", nil, "argument for the simulated runner; may be repeated (tests)")
 	fl.DurationVar(&f.Drain, "drain-time", 20*time.Second, "how long to wait for the current run after SIGTERM or Ctrl-C")
@@ -107,11 +112,8 @@ func checkHost(host string) error {
 }
 
 // parseOddities reads the values of --sim-odd.
-func parseOddities(values []string, simulated bool) (sim.Oddities, error) {
+func parseOddities(values []string) (sim.Oddities, error) {
 	var odd sim.Oddities
-	if len(values) > 0 && !simulated {
-		return odd, exitcode.Usagef("--sim-odd changes a simulated GPU: add --sim, or leave it out")
-	}
 	for _, value := range values {
 		if err := odd.Set(value); err != nil {
 			return odd, exitcode.Usagef("--sim-odd %s: %w", value, err)

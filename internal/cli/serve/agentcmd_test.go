@@ -7,11 +7,12 @@ import (
 
 func TestAgentRefusesWrongFlags(t *testing.T) {
 	for args, want := range map[string]string{
-		"--host $(NODE_NAME)":                "is not a host name",
-		"--sim-odd ecc=1GiB":                 "add --sim",
-		"--sim --sim-odd fan=1":              "use ecc=1GiB",
-		"--resume-after 1m":                  "needs --only-when-idle",
-		"--only-when-idle --resume-after 0s": "above zero",
+		"--host $(NODE_NAME)":                 "is not a host name",
+		"--sim-odd ecc=1GiB":                  "add --sim",
+		"--virtual --gpu L4 --sim-driver 590": "--sim-driver is only for a simulated GPU",
+		"--sim --sim-odd fan=1":               "use ecc=1GiB",
+		"--resume-after 1m":                   "needs --only-when-idle",
+		"--only-when-idle --resume-after 0s":  "above zero",
 	} {
 		c := new(app).agentCommand()
 		c.SilenceErrors, c.SilenceUsage = true, true

@@ -168,6 +168,19 @@ func runUntilDrained(signalled context.Context, service *agent.Agent, within tim
 	}
 }
 
+// firstDriver returns the driver with which a simulated card first ran in a work folder. With that, the card keeps its
+// id through a rollout as a real one does, while agents in other folders may still share its number.
+func firstDriver(workDir string, card sim.Config) (string, error) {
+	path := filepath.Join(workDir, fmt.Sprintf("sim-card-%d", card.Card))
+	if first, _ := os.ReadFile(path); len(first) > 0 { // a new card has no file
+		return string(first), nil
+	}
+	if err := os.WriteFile(path, []byte(card.Driver), 0o600); err != nil {
+		return "", fmt.Errorf("write to the agent's work folder: %w: choose a writable one with --work-dir", err)
+	}
+	return card.Driver, nil
+}
+
 // proberConfig says which runner to start: this binary's simulated GPU, or
 // Python on a real or a virtual card.
 func proberConfig(ctx context.Context, fleet *config.Fleet, f AgentOptions, log *slog.Logger) (child.Config, func(), error) {
@@ -191,6 +204,11 @@ func proberConfig(ctx context.Context, fleet *config.Fleet, f AgentOptions, log 
 			return cfg, nil, exitcode.WrongInput(err)
 		}
 		card := sim.Config{Driver: driver.Driver, ContextOffset: offset, Card: f.SimCard, Odd: f.SimOdd}
+		if !f.Child { // its parent has made a key for the id that follows from the present driver
+			if card.FirstDriver, err = firstDriver(f.WorkDir, card); err != nil {
+				return cfg, nil, err
+			}
+		}
 		cfg.Command = append([]string{self, "internal", "simrunner"}, append(card.Flags(), f.SimArgs...)...)
 		if f.OnlyWhenIdle || f.SimOdd.Display > 0 || f.SimNeighbour != "" {
 			cfg.Meter = sim.Meter{Config: card, Neighbour: f.SimNeighbour}
