@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/oomfleet/oomfleet/deploy"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
@@ -114,9 +115,37 @@ func (p Program) NewRoot(s Streams) *cobra.Command {
 	root.SetGlobalNormalizationFunc(flagNames)
 	each(root, decimals)
 	each(root, strict)
+	each(root, refuseEmpty)
 	a.versionFlag(root)
 	a.completions(root)
 	return root
+}
+
+// refuseEmpty keeps an unset shell variable from widening a command that changes the fleet: elsewhere, an empty filter matches all.
+func refuseEmpty(c *cobra.Command) {
+	run := c.RunE
+	if run == nil || !slices.Contains([]string{"retract", "remove", "cancel", "acknowledge", "forget", "drain", "restore"}, c.Name()) {
+		return
+	}
+	c.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		isEmpty := func(value string) bool { return strings.TrimSpace(value) == "" }
+		if slices.ContainsFunc(args, isEmpty) {
+			return exitcode.Usagef("an argument is empty, perhaps because a shell variable is not set; usage: %s", cmd.UseLine())
+		}
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			values := []string{f.Value.String()}
+			if list, ok := f.Value.(pflag.SliceValue); ok {
+				values = list.GetSlice()
+			}
+			if f.Changed && (len(values) == 0 || slices.ContainsFunc(values, isEmpty)) {
+				err = exitcode.Usagef("--%s is empty, perhaps because a shell variable is not set: give it a value, or leave it out", f.Name)
+			}
+		})
+		if err != nil {
+			return err
+		}
+		return run(cmd, args)
+	}
 }
 
 // strict makes wrong arguments of a command exit with code 2, and a group
