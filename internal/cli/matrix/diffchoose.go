@@ -19,9 +19,9 @@ import (
 // diffPlan is what one matrix diff compares: at least one pair of sides, and several for several GPU models.
 type diffPlan struct {
 	pairs [][2]diffSide
-	// notes tell of rollouts that are left out, and unfinished is set if one of them is still running.
-	notes      []string
-	unfinished bool
+	// notes tell of rollouts that are left out. unfinished is set if one of them is still running, and open if one is open.
+	notes            []string
+	unfinished, open bool
 }
 
 // planDiff reads what the arguments name.
@@ -105,7 +105,7 @@ func (a *app) planRollouts(ctx context.Context, name, gpu string) (plan diffPlan
 	if choice.newest == "" && gpu != "" {
 		return plan, exitcode.Usagef("%s has no cells on the GPU %s; fleetctl matrix list shows the models of each sweep", name, gpu)
 	}
-	plan.notes, plan.unfinished = choice.notes, choice.unfinished
+	plan.notes, plan.unfinished, plan.open = choice.notes, choice.unfinished, choice.open
 	for _, r := range choice.shown {
 		// An open rollout keeps its baseline, so that the report agrees with the list and the metric.
 		sides, err := a.fleetSides(ctx, named.client, diff.Stack{Sweep: proto.MatrixRef{ID: r.Before}, GPU: r.BeforeGPU, Driver: r.BeforeDriver}, diff.Stack{Sweep: r.Sweep, GPU: r.GPU, Driver: r.Driver})
@@ -173,10 +173,10 @@ func (a *app) fleetSides(ctx context.Context, client *api.Client, before, after 
 type rolloutChoice struct {
 	shown []api.RolloutSummary
 	// newest is the newest sweep. If newestByDefault is set, it is not among shown, and the fleet chooses its baseline.
-	newest          proto.MatrixID
-	newestByDefault bool
-	notes           []string
-	unfinished      bool
+	newest           proto.MatrixID
+	newestByDefault  bool
+	notes            []string
+	unfinished, open bool
 }
 
 // chooseRollouts picks the newest sweep's rollouts and, for each other GPU model, its newest rollout if that is open.
@@ -212,7 +212,7 @@ func chooseRollouts(name, gpu string, sweeps []registry.Summary, rollouts []api.
 				return o.GPU == r.GPU && (o.Sweep == r.Sweep || o.SameAs == r.Sweep.ID)
 			})
 			if r.Open && !shown && wanted(r.GPU) {
-				c.notes = append(c.notes, fmt.Sprintf("an earlier rollout is still open: %s (fleetctl matrix diff %s)", describeRollout(r), r.Sweep.ID))
+				c.open, c.notes = true, append(c.notes, fmt.Sprintf("an earlier rollout is still open: %s (fleetctl matrix diff %s)", describeRollout(r), r.Sweep.ID))
 			}
 		}
 	}

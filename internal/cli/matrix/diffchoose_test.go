@@ -54,7 +54,7 @@ func TestWhatDiffShowsForAName(t *testing.T) {
 		for _, r := range choice.shown {
 			got = append(got, fmt.Sprint(r.Sweep.ID, " ", diff.ShortGPU(r.GPU)))
 		}
-		if text := strings.Join(append(got, choice.notes...), ", "); text != c.want || choice.unfinished != strings.Contains(text, "running") {
+		if text := strings.Join(append(got, choice.notes...), ", "); text != c.want || choice.unfinished != strings.Contains(text, "running") || choice.open != strings.Contains(text, "still open") {
 			t.Errorf("%q: got %q, want %q", c.sweeps, text, c.want)
 		}
 	}
