@@ -46,7 +46,7 @@ func (t *gpuTerm) startDueChecks(ctx context.Context, verdicts inventory.Verdict
 	view, now := t.registry.View(), t.now()
 	var due []proto.AgentInfo
 	for _, a := range online {
-		if m := verdicts[a.ID]; m != nil && whyNotRunning(a) == "" && m.IsDue(t.policies.Covers(view, a.Origin, a.Stack.GPU), now) {
+		if m := verdicts[a.ID]; m != nil && inventory.WhyNotRunning(a) == "" && m.IsDue(t.policies.Covers(view, a.Origin, a.Stack.GPU), now) {
 			due = append(due, a)
 		}
 	}
@@ -59,19 +59,6 @@ func (t *gpuTerm) startDueChecks(ctx context.Context, verdicts inventory.Verdict
 	}
 	_, err := t.updateInventory(ctx, registry.UpdateInventory{Start: starts})
 	return err
-}
-
-// whyNotRunning says why an agent would not run a check's task now, or returns "".
-func whyNotRunning(a proto.AgentInfo) string {
-	switch {
-	case a.ID == "":
-		return "its agent went offline"
-	case !a.TakesChecks:
-		return "its agent is older than 0.6.0, so upgrade it"
-	case a.State == proto.AgentIdle || a.State == proto.AgentBusy || a.State == proto.AgentWaiting && a.Reason == inventory.SetAsideReason:
-		return ""
-	}
-	return fmt.Sprintf("its agent is %s (%.300s)", a.State, cmp.Or(a.Reason, "no reason given"))
 }
 
 // checkProgress is how a check's present run is going.
@@ -149,7 +136,7 @@ func (p *checkProgress) whyStuck(a proto.AgentInfo, now time.Time) string {
 	longest := 2*time.Duration(p.task.TimeoutSeconds)*time.Second + checkPatience
 	switch {
 	case a.ID != "" && !a.TakesChecks || now.Sub(p.busy) > checkPatience:
-		return cmp.Or(whyNotRunning(a), "its agent reported no result; if that happens again, see whether its NATS credentials allow control messages")
+		return cmp.Or(inventory.WhyNotRunning(a), "its agent reported no result; if that happens again, see whether its NATS credentials allow control messages")
 	case now.Sub(p.asked) > longest:
 		return fmt.Sprintf("its agent was busy for over %s", longest)
 	}

@@ -430,3 +430,53 @@ func TestACheckEndsAfterARestore(t *testing.T) {
 	r.check()
 	r.want(r.gpus[0], proto.GPUGood, "")
 }
+
+func TestAGPUThatCannotBeCheckedKeepsItsVerdict(t *testing.T) {
+	r := newRig(t, newCardMemory(), sameDriver(2)...)
+	r.sweep("")
+	r.check()
+	shared := r.gpus[0]
+	r.startCheck(shared)
+	shared.busy = true
+	r.step()
+	r.wait(checkPatience)
+	r.settle()
+	if r.want(shared, proto.GPUGood, "could not be completed: its agent is waiting"); !r.verdict(shared).Incomplete {
+		t.Errorf("%+v", r.verdict(shared))
+	}
+	shared.busy = false
+	r.settle()
+	if got := r.verdict(shared); got.Verdict != proto.GPUGood || got.Incomplete || got.Runs != 4 {
+		t.Errorf("once it is idle: %+v", got)
+	}
+	shared.crashes = true
+	r.check(shared)
+	r.want(shared, proto.GPUUnknown, "twice as crash")
+}
+
+func TestTheOnlyLiveGPUIsToldWhoOutvotesIt(t *testing.T) {
+	r, odd := oddFleet(t, newCardMemory())
+	const words = "Only offline GPUs contradict it"
+	if why := r.known()[0].Check.Why; strings.Contains(why, words) {
+		t.Error(why)
+	}
+	r.signOff(r.gpus[1])
+	r.signOff(r.gpus[2])
+	id := r.submit(true, "")
+	r.settle()
+	if why := r.known()[0].Check.Why; !strings.Contains(why, words) {
+		t.Error(why)
+	}
+	online, _ := r.Agents(t.Context())
+	report, _ := r.replica.View().Report(id)
+	if waits := WaitsForAgents(report, online); len(waits) != 1 || !strings.Contains(waits[0].Advice, "agents forget") {
+		t.Fatalf("%+v", waits)
+	}
+	_, err := r.c.Forget(t.Context(), []proto.AgentID{r.gpus[1].id, r.gpus[2].id})
+	r.must(err)
+	r.step()
+	r.wait(proto.SetAsideFor)
+	r.settle()
+	r.wantState(id, registry.SweepSettled)
+	r.want(odd, proto.GPUGood, "")
+}

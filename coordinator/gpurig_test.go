@@ -30,11 +30,13 @@ type rigGPU struct {
 	id proto.AgentID
 	// An old agent takes no checks and hears no orders. A deaf one is new, but hears nothing either.
 	offline, old, deaf, crashes bool
-	direct                      []proto.Task
-	taken                       map[string]bool
-	aside                       proto.SetAside
-	asideUntil                  time.Time
-	cellRuns, checkRuns         int
+	// busy says that another process uses the card.
+	busy                bool
+	direct              []proto.Task
+	taken               map[string]bool
+	aside               proto.SetAside
+	asideUntil          time.Time
+	cellRuns, checkRuns int
 }
 
 func (g *rigGPU) info() proto.AgentInfo {
@@ -136,6 +138,9 @@ func (r *rig) Agents(context.Context) (online []proto.AgentInfo, _ error) {
 		if r.now.Before(g.asideUntil) && !g.aside.OwnTorch {
 			a.State, a.Reason = proto.AgentWaiting, g.aside.Reason
 		}
+		if g.busy {
+			a.State, a.Reason = proto.AgentWaiting, "another process uses the GPU"
+		}
 		if !g.offline {
 			online = append(online, a)
 		}
@@ -209,7 +214,7 @@ func (r *rig) inPullOrder() []*rigGPU {
 }
 
 func (r *rig) pull(g *rigGPU) (task proto.Task, ok bool) {
-	if g.offline {
+	if g.offline || g.busy {
 		return task, false
 	}
 	if len(g.direct) > 0 {

@@ -24,11 +24,12 @@ type Healing struct {
 
 // HealedCell is a cell whose trace, or the one that it was predicted from, is missing.
 type HealedCell struct {
-	ID      proto.CellID   `json:"id"`
-	Origin  proto.Origin   `json:"origin"`
-	Cell    proto.Cell     `json:"cell" doc:"the cell's workload, GPU, driver and sizes"`
-	Missing []proto.Digest `json:"missing" doc:"the digests of its missing objects"`
-	Rerun   bool           `json:"rerun" doc:"whether it is measured again; if not, no online agent can run it"`
+	ID      proto.CellID     `json:"id"`
+	Origin  proto.Origin     `json:"origin"`
+	Cell    proto.Cell       `json:"cell" doc:"the cell's workload, GPU, driver and sizes"`
+	Missing []proto.Digest   `json:"missing" doc:"the digests of its missing objects"`
+	Sweeps  []proto.MatrixID `json:"sweeps" doc:"the sweeps that have the cell"`
+	Rerun   bool             `json:"rerun" doc:"whether it is measured again; if not, no online agent can run it"`
 }
 
 // Heal finds the traces and memory models that the store has lost. Unless dryRun is set, it has their cells measured again
@@ -93,7 +94,11 @@ func findMissing(v registry.View, stored map[proto.Digest]bool) (out Healing, pr
 		}
 		if lost := slices.DeleteFunc(objectsOf(record), func(d proto.Digest) bool { return stored[d] }); len(lost) > 0 {
 			slices.Sort(lost)
-			out.Cells = append(out.Cells, HealedCell{ID: key.Cell, Origin: key.Origin, Cell: record.Cell, Missing: slices.Compact(lost)})
+			sweeps := record.Sweeps
+			if record.IsCheck() {
+				sweeps = []proto.MatrixID{record.Check.Sweep}
+			}
+			out.Cells = append(out.Cells, HealedCell{ID: key.Cell, Origin: key.Origin, Cell: record.Cell, Missing: slices.Compact(lost), Sweeps: sweeps})
 			for _, d := range lost {
 				missing[d] = true
 			}

@@ -43,7 +43,9 @@ func (r *rig) reserves(view registry.View) (amounts []proto.Bytes, warnings int)
 		}
 		for _, set := range view.Coefficients {
 			items := adviser.Formulas(set)
-			at := slices.IndexFunc(items, func(c proto.Coefficients) bool { return c.Target == proto.TargetReserve && c.Domain.Contains(length, 1) })
+			at := slices.IndexFunc(items, func(c proto.Coefficients) bool {
+				return c.Target == proto.TargetReserve && c.Domain.Contains(length, 1)
+			})
 			amounts = append(amounts, items[at].Bytes(length, 1))
 		}
 	}

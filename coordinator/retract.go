@@ -86,7 +86,8 @@ func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
 	case sweep == nil:
 		return nil, fmt.Errorf("retract %q: %w", r.Sweep, ErrUnknownSweep)
 	case r.Remove && sweep.Standing() && !hasNewerPolicy(v, sweep):
-		return nil, &RefusedError{Why: fmt.Sprintf("sweep %s is a rollout policy in force: end that first, with fleetctl matrix cancel %[1]s", sweep.ID)}
+		return nil, &RefusedError{Why: fmt.Sprintf("sweep %s is a rollout policy in force: first submit a changed matrix named %q to replace it, "+
+			"or end it with fleetctl matrix cancel %[1]s, after which no new card or driver is swept", sweep.ID, sweep.Name)}
 	case r.Remove:
 		cmd.Sweeps = []proto.MatrixID{sweep.ID}
 	}

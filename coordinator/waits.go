@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -33,9 +34,10 @@ func Unserved(origin proto.Origin, inWork []registry.StackCells, agents []proto.
 // withoutAgents completes the waits of the stacks that no agent works for, and drops the others.
 func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.AgentInfo) []proto.Wait {
 	announced, working, reasons := map[proto.Pool]bool{}, map[proto.Pool]bool{}, map[proto.Pool][]string{}
+	setAside := map[proto.Pool]bool{}
 	for _, a := range agents {
 		pool := a.Stack.Pool(a.Origin)
-		announced[pool] = true
+		announced[pool], setAside[pool] = true, (setAside[pool] || !announced[pool]) && a.Reason == inventory.SetAsideReason
 		if a.State != proto.AgentQuarantined && a.State != proto.AgentDraining && a.State != proto.AgentWaiting {
 			working[pool] = true
 			continue
@@ -61,6 +63,9 @@ func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.Agen
 		}
 		if announced[pool] {
 			w.Reason, why = proto.WaitNoWorkingAgent, listReasons(reasons[pool])
+			if setAside[pool] {
+				w.Advice = inventory.SetAsideAdvice
+			}
 		} else {
 			w.Advice = startAgent(origin, w, announced[proto.PoolOf(proto.OriginSimulated, w.GPU, w.Driver)])
 		}

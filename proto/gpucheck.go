@@ -21,6 +21,8 @@ type GPUCheck struct {
 	Runs int `json:"runs"`
 	// Running is true while a check is under way.
 	Running bool `json:"running,omitempty"`
+	// Incomplete is true if the last check could not be completed. The verdict then rests on the one before, if any.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// Checked is when the last check ended. It is zero if there was none under the GPU's present driver.
 	Checked     time.Time       `json:"checked,omitzero"`
 	Differences []GPUDifference `json:"differences,omitempty"`

@@ -81,4 +81,6 @@ const (
 	AgentWaiting AgentState = "waiting"
 	// AgentOffline is never announced. It marks a GPU that the fleet remembers, and whose agent is not running.
 	AgentOffline AgentState = "offline"
+	// AgentUnknown is never announced either. It marks an agent that was online until NATS stopped answering.
+	AgentUnknown AgentState = "unknown"
 )

@@ -19,6 +19,8 @@ import (
 // AgentList is the answer of the list of agents.
 type AgentList struct {
 	Agents []proto.AgentInfo `json:"agents"`
+	// Warning is set only in a list of all GPUs.
+	Warning string `json:"warning,omitempty" doc:"set if NATS does not answer; the agents that were online until then have the state unknown"`
 }
 
 // AgentIDs names some agents, in a request or in its answer.
@@ -37,16 +39,24 @@ func (s *server) registerAgents(h huma.API) {
 		func(ctx context.Context, in *struct {
 			All bool `query:"all" doc:"also list the GPUs whose agent is offline"`
 		}) (*body[AgentList], error) {
-			online, err := s.Agents.Agents(ctx)
-			if err != nil {
-				return nil, s.problemAt(partQueue, err)
+			if in.All { // the inventory can answer, so nobody waits long for NATS
+				var cancel context.CancelFunc
+				ctx, cancel = context.WithTimeout(ctx, 2*fleetTimeout)
+				defer cancel()
 			}
-			agents := inventory.List(s.Registry.View(), online, inventory.SignedOff(s.Agents), time.Now())
+			online, err := s.Agents.Agents(ctx)
+			view, warning := s.Registry.View(), ""
+			if err != nil && (!in.All || len(view.Inventory.GPUs) == 0) {
+				return nil, s.problemAt(partQueue, err)
+			} else if err != nil {
+				online, warning = inventory.LastOnline(view), "NATS does not answer the coordinators, so it is not known which agents are online"
+			}
+			agents := inventory.List(view, online, inventory.SignedOff(s.Agents), time.Now())
 			agents = slices.DeleteFunc(agents, func(a proto.AgentInfo) bool { return !in.All && a.State == proto.AgentOffline })
 			for i := range agents {
 				agents[i].QuotaKinds = append([]proto.QuotaKind{}, agents[i].QuotaKinds...) // never null
 			}
-			return &body[AgentList]{AgentList{agents}}, nil
+			return &body[AgentList]{AgentList{agents, warning}}, nil
 		})
 	gpus, supported := s.Sweeps.(Inventory)
 	huma.Register(h, huma.Operation{OperationID: "check-gpus", Method: http.MethodPost, Path: "/v1/checks", Summary: "Start a check on the GPUs of some agents"},
@@ -87,13 +97,17 @@ type knownGPUs struct {
 }
 
 // knownAgents lists every GPU that the fleet knows, online or not, with its verdict. While NATS
-// is down, all are offline. The caller must not change the list.
+// is down, those that were online until then are not called offline. The caller must not change the list.
 func (s *server) knownAgents(ctx context.Context) []proto.AgentInfo {
-	online, view, now := s.onlineAgents(ctx), s.Registry.View(), time.Now()
+	online, err := s.recentAgents(ctx)
+	view, now := s.Registry.View(), time.Now()
 	k := &s.gpus
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.index != view.Inventory.Index || now.After(k.until) {
+		if err != nil {
+			online = inventory.LastOnline(view)
+		}
 		k.list, k.index, k.until = inventory.List(view, online, inventory.SignedOff(s.Agents), now), view.Inventory.Index, now.Add(fleetAge)
 	}
 	return k.list

@@ -30,6 +30,8 @@ type Finding = health.Finding
 type Health struct {
 	Findings []Finding `json:"findings" doc:"what is wrong, failures first; empty for a healthy fleet"`
 	Notes    []string  `json:"notes,omitempty" doc:"what could not be checked"`
+	// LastBackup is left out of the answer to another coordinator.
+	LastBackup time.Time `json:"last_backup,omitzero" doc:"when the newest backup was taken; absent if none is known"`
 }
 
 func (s *server) registerHealth(h huma.API) {
@@ -77,7 +79,7 @@ func (s *server) fleetHealth(ctx context.Context, monitor *health.Monitor, autho
 		})
 	}
 	asking.Wait()
-	out := Health{Findings: health.Merge(lists...)}
+	out := Health{Findings: health.Merge(lists...), LastBackup: s.Registry.View().LastBackup}
 	for i, f := range out.Findings {
 		out.Findings[i].Message += seenOnlyBy(f, ids, lists, errs)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -110,5 +111,19 @@ func TestFindingsOfTheCluster(t *testing.T) {
 	}
 	if want := []health.Kind{health.NoLeader, health.RegistryDiffers, health.CoordinatorDown, health.CoordinatorDisk}; !reflect.DeepEqual(kinds, want) {
 		t.Errorf("got %v, want %v", kinds, want)
+	}
+}
+
+func TestCellsWaitWhileEveryGPUIsSetAside(t *testing.T) {
+	for reason, reported := range map[string]bool{inventory.SetAsideReason: true, "another process uses the GPU": false} {
+		c := newCluster(t)
+		c.addSweep("s1", proto.OriginMeasured, cell(64))
+		a := proto.AgentInfo{ID: "gpu-1", Origin: proto.OriginMeasured, Stack: proto.Stack{GPU: cell(64).GPU, Driver: cell(64).Driver}, State: proto.AgentWaiting, Reason: reason}
+		if err := c.queue.Announce(t.Context(), a, time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		if _, messages := c.health(c.serveSeeing("n1")); strings.Contains(messages, "1 cell waits") != reported {
+			t.Errorf("%s: %q", reason, messages)
+		}
 	}
 }

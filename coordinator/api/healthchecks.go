@@ -97,7 +97,8 @@ func waitingCells(view registry.View, online []proto.AgentInfo) (found []Finding
 	}
 	for s, n := range cells {
 		for _, wait := range coordinator.Unserved(s.origin, []registry.StackCells{{GPU: s.gpu, Driver: s.driver, Cells: n}}, online) {
-			if wait.Reason == proto.WaitNoAgent { // quarantined agents have their own finding
+			// Quarantined agents have their own finding, and those that wait for an idle GPU resume by themselves.
+			if wait.Reason == proto.WaitNoAgent || wait.Advice == inventory.SetAsideAdvice {
 				subject := string(proto.PoolOf(s.origin, s.gpu, s.driver))
 				found = append(found, health.New(health.CellsWaiting, subject, wait.Message, wait.Advice).Of(n))
 			}

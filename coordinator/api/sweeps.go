@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -94,7 +95,9 @@ func (s *server) registerSweeps(h huma.API) {
 				report.PolicyGPU = rollout.DescribePolicy(sweep).GPU
 			}
 			report.Missing = s.missing.ofSweep(view, report)
-			quota.Adviser{View: view, Index: &s.subjects}.Remark(report.Cells)
+			adviser := quota.Adviser{View: view, Index: &s.subjects}
+			adviser.Remark(report.Cells)
+			report.Coefficients = servedFormulas(adviser, report.Coefficients)
 			if report.State == registry.SweepRunning {
 				report.Runs = s.tally.Runs(view, sweep, time.Now())
 			}
@@ -114,4 +117,18 @@ func (s *server) registerSweeps(h huma.API) {
 			closed, err := s.Sweeps.Cancel(ctx, proto.MatrixID(in.ID))
 			return respond(s, Cancelled{proto.MatrixID(in.ID), closed}, err)
 		})
+}
+
+// servedFormulas replaces the formulas that are in force by what /v1/coefficients gives for them.
+func servedFormulas(a quota.Adviser, items []proto.Coefficients) (served []proto.Coefficients) {
+	if len(a.View.Inventory.Increases) == 0 || len(items) == 0 {
+		return items
+	}
+	for _, set := range formulaset.Split(items) {
+		if stored := a.View.Coefficients[registry.KeyOf(set[0])]; stored != nil && stored.Revision == set[0].Revision {
+			set = a.Formulas(stored)
+		}
+		served = append(served, set...)
+	}
+	return served
 }

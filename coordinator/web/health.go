@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
@@ -48,11 +49,12 @@ func (s *site) health(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return healthData{found, healthTiles(found.Findings, cluster, agents.Agents, sweeps.Sweeps), cluster.Members}, nil
+	return healthData{found, healthTiles(found, cluster, agents.Agents, sweeps.Sweeps), cluster.Members}, nil
 }
 
 // healthTiles gives each part the state of its worst finding. The findings' words stand in the list only.
-func healthTiles(findings []api.Finding, cluster api.ClusterStatus, agents []proto.AgentInfo, sweeps []registry.Summary) []partHealth {
+func healthTiles(found api.Health, cluster api.ClusterStatus, agents []proto.AgentInfo, sweeps []registry.Summary) []partHealth {
+	findings := found.Findings
 	tile := func(part, name, figures, whenGood string) partHealth {
 		for _, f := range findings { // failures come first
 			if f.Part == part {
@@ -75,6 +77,12 @@ func healthTiles(findings []api.Finding, cluster api.ClusterStatus, agents []pro
 	if slices.ContainsFunc(findings, func(f api.Finding) bool { return f.Kind == health.QueueDown }) {
 		agentsTile.State, agentsTile.Detail = unknown, "They are listed through NATS."
 	}
+	backups := tile(health.PartBackups, "Backups", "The last is from "+found.LastBackup.UTC().Format(time.DateOnly)+".", "")
+	if found.LastBackup.IsZero() {
+		if backups.Detail = "None is known: run fleetctl cluster backup."; backups.State == good {
+			backups.State = unknown
+		}
+	}
 	return []partHealth{
 		tile(health.PartCoordinators, "Coordinators", fmt.Sprintf("%d of %d answer, and %d more can fail.", cluster.Answering, cluster.Voters, cluster.MayLose), ""),
 		tile(health.PartQueue, "Queue (NATS)", "", "Every server answers."),
@@ -82,6 +90,6 @@ func healthTiles(findings []api.Finding, cluster api.ClusterStatus, agents []pro
 		agentsTile,
 		tile(health.PartSweeps, "Sweeps", fmt.Sprintf("Cells that wait or run: %d.", unfinished), ""),
 		tile(health.PartCertificates, "Certificates", "", "None expires soon."),
-		tile(health.PartBackups, "Backups", "", "None is overdue."),
+		backups,
 	}
 }

@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -43,9 +44,12 @@ func (g gpuRow) Seen() time.Time {
 	return time.UnixMilli(g.SeenUnixMS)
 }
 
-// listGPUs returns every GPU that the fleet remembers, sorted by host.
+// listGPUs returns every GPU that the fleet remembers, sorted by host. While NATS is down, it returns them with an error.
 func listGPUs(r *http.Request, client *api.Client) ([]gpuRow, error) {
 	all, err := client.AllAgents(r.Context())
+	if all.Warning != "" {
+		err = errors.New(all.Warning)
+	}
 	rows := make([]gpuRow, len(all.Agents))
 	for i, a := range all.Agents {
 		if a.Check == nil {
@@ -77,12 +81,13 @@ func countGPUs(rows []gpuRow) gpuCounts {
 // nodesData is what the page of nodes shows.
 type nodesData struct {
 	list[gpuRow]
-	Counts gpuCounts
+	Counts  gpuCounts
+	Warning error
 }
 
 func (s *site) nodes(r *http.Request, client *api.Client) (any, error) {
 	rows, err := listGPUs(r, client)
-	if err != nil {
+	if err != nil && len(rows) == 0 {
 		return nil, err
 	}
 	return nodesData{newList(rows, []column[gpuRow]{
@@ -97,7 +102,7 @@ func (s *site) nodes(r *http.Request, client *api.Client) (any, error) {
 		{key: "verdict", title: "Verdict", menu: true, text: func(g gpuRow) string { return string(g.Check.Verdict) }},
 		{key: "origin", title: "Origin", menu: true, hidden: true, text: func(g gpuRow) string { return string(g.Origin) }},
 		{key: "why", title: "Why", hidden: true, text: explainGPU},
-	}, r.URL.Query()), countGPUs(rows)}, nil
+	}, r.URL.Query()), countGPUs(rows), err}, nil
 }
 
 // explainGPU returns the reasons that a GPU's row shows. A good GPU's would match every search for a cause.

@@ -69,7 +69,8 @@ func describeRetraction(r coordinator.Retraction) (lines []string) {
 		lines = append(lines, "keep the earlier revisions, for clients that pinned them")
 	}
 	for _, driver := range r.StillUsed {
-		lines = append(lines, fmt.Sprintf("warning: GPUs still have driver %s, so driver=all can only estimate it from other drivers, and may fall", OneLine(driver)))
+		lines = append(lines, fmt.Sprintf("warning: GPUs still have driver %s, and driver=all may fall below what jobs need there. Keep those nodes out of "+
+			"service until an agent on one has run the matrix again; if they are gone for good, run fleetctl agents forget", OneLine(driver)))
 	}
 	if r.Traces > 0 {
 		lines = append(lines, fmt.Sprintf("leave %s in the trace store unused, for fleetctl trace gc to delete", Counted(r.Traces, "object")))

@@ -20,7 +20,13 @@ func (m *Verdict) conclude() {
 	m.dropUnconfirmed()
 	m.noteGrowth()
 	m.keepStrongest()
-	m.Verdict = proto.GPUUnknown
+	m.Verdict, m.Incomplete = proto.GPUUnknown, m.gpu.IsCurrent(check) && check.Problem != ""
+	// A check that was cut short, and not ended by its own runs, says nothing against an earlier one.
+	keepsEarlier := false
+	if m.Incomplete && m.readings != nil && m.readings.Problem == "" {
+		next, _ := NextRun(m.gpu)
+		keepsEarlier = next != nil
+	}
 	switch {
 	case len(m.findings) > 0:
 		var sentences []string
@@ -33,16 +39,14 @@ func (m *Verdict) conclude() {
 		if !m.SetAside && slices.ContainsFunc(m.findings, func(f finding) bool { return !f.certified }) {
 			m.Why += " As many GPUs agree with it as contradict it, so check more of them to see which are odd."
 		}
-		if m.gpu.Previous != nil && check.Problem != "" {
-			m.Why += " A newer check could not be completed: " + check.Problem + "."
-		}
+		keepsEarlier = m.Incomplete && m.gpu.Previous != nil
 	case m.Running:
 		m.Why = "Its check is running."
 	case check == nil:
 		m.Why = "It has not been checked."
 	case !m.gpu.IsCurrent(check):
 		m.Why = "It has not been checked since its driver, torch or memory changed."
-	case check.Problem != "":
+	case m.Incomplete && !keepsEarlier:
 		m.Why = "Its check could not be completed: " + check.Problem + "."
 	case m.readings == nil:
 		m.Why = "It has not been checked since its cells were measured again with other results."
@@ -51,13 +55,22 @@ func (m *Verdict) conclude() {
 	default:
 		m.Verdict, m.Why = proto.GPUGood, fmt.Sprintf("Its usable memory, context and boundaries are normal among the %d GPUs compared.", m.peers+1)
 	}
+	if keepsEarlier {
+		m.Why += " A newer check could not be completed: " + check.Problem + "."
+	}
+	if m.Incomplete && waitsForAgent(check) {
+		m.Why += " It is tried again as soon as the agent takes work."
+	}
 }
 
 // maxECCShare is the most of a card that ECC takes. It is a sixteenth on recent cards with GDDR memory, and an eighth on old ones.
 const maxECCShare = 0.13
 
+// RemeasureCommand measures every sweep again whose results are out of date.
+const RemeasureCommand = "fleetctl matrix submit --remeasure"
+
 // remeasureAdvice follows a difference from the run that certified a cell.
-const remeasureAdvice = "The fleet's answers are out of date: run fleetctl matrix submit --remeasure to measure again."
+const remeasureAdvice = "The fleet's answers are out of date: run " + RemeasureCommand + " to measure again."
 
 // explain says by how much a GPU differs, the likely cause, and what that means for jobs.
 func (f finding) explain(total proto.Bytes) string {

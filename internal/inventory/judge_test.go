@@ -142,6 +142,7 @@ func TestVerdicts(t *testing.T) {
 	}{
 		{"one GPU", 0, usual, []card{usual}, "good", "No other GPU"},
 		{"one GPU that has changed", 0, usual, []card{large}, "context+64", "--remeasure"},
+		{"one GPU that has replaced the others", elsewhere, usual, []card{large}, "context+64", "--remeasure"},
 		{"one GPU whose ECC was turned on", 0, usual, []card{ecc}, "usable_memory-1536", "--remeasure"},
 		{"one GPU that needs less now", 0, usual, []card{{context: -64 * mib, boundary: -64 * mib}}, "good", ""},
 		{"one GPU with a desktop", 0, usual, []card{{occupied: 400 * mib}}, "good", ""},

@@ -132,7 +132,8 @@ func compareCells(v registry.View, origin proto.Origin, members []*Verdict) {
 		return cmp.Or(cmp.Compare(a.cell, b.cell), cmp.Compare(a.boundary, b.boundary))
 	})
 	for _, key := range keys {
-		compareReadings(readings[key], certified[key.cell], varying[key.cell])
+		// The only GPU of a model and driver is what jobs get, so the run of one that is gone has no vote against it.
+		compareReadings(readings[key], choose(len(members) > 1, certified[key.cell], nil), varying[key.cell])
 	}
 	odd, torches := map[proto.AgentID]bool{}, map[string]int{}
 	for _, m := range members {

@@ -22,7 +22,8 @@ const (
 )
 
 // IsDue reports whether a GPU should be checked without being asked. Any GPU is if a change has outdated its check,
-// so that a known difference is not forgotten. One that a rollout policy covers also is if it is new, and to repeat a check.
+// so that a known difference is not forgotten, or if its agent could not run the last one.
+// One that a rollout policy covers also is if it is new, and to repeat a check.
 func (m *Verdict) IsDue(covered bool, now time.Time) bool {
 	c := m.gpu.Check
 	switch {
@@ -30,12 +31,36 @@ func (m *Verdict) IsDue(covered bool, now time.Time) bool {
 		return false
 	case c == nil || len(c.Cells) == 0 && m.gpu.Previous == nil:
 		return covered
-	case !m.gpu.IsCurrent(c) || m.readings == nil && c.Problem == "":
+	case !m.gpu.IsCurrent(c) || m.readings == nil && c.Problem == "" || waitsForAgent(c):
 		return true
 	case c.Problem != "":
 		return covered && now.Sub(c.Ended) > retryAfter
 	}
 	return covered && m.has(proto.ReadingOccupied) && now.Sub(c.Ended) > retryOccupiedAfter
+}
+
+// These are how the reasons of WhyNotRunning begin.
+const (
+	wentOffline = "its agent went offline"
+	agentIs     = "its agent is "
+)
+
+// WhyNotRunning says why an agent would not run a check's task now, or returns "".
+func WhyNotRunning(a proto.AgentInfo) string {
+	switch {
+	case a.ID == "":
+		return wentOffline
+	case !a.TakesChecks:
+		return agentIs + "older than 0.6.0, so upgrade it"
+	case a.State == proto.AgentIdle || a.State == proto.AgentBusy || a.State == proto.AgentWaiting && a.Reason == SetAsideReason:
+		return ""
+	}
+	return agentIs + fmt.Sprintf("%s (%.300s)", a.State, cmp.Or(a.Reason, "no reason given"))
+}
+
+// waitsForAgent reports whether a check was given up only because its agent took no work.
+func waitsForAgent(c *registry.GPUCheck) bool {
+	return c.Problem == wentOffline || strings.HasPrefix(c.Problem, agentIs)
 }
 
 // Probe is a run that a check asks for.

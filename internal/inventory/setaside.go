@@ -11,6 +11,24 @@ import (
 // SetAsideReason is what an agent announces while it is set aside.
 const SetAsideReason = "its GPU differs from the others of its model, so it runs no cells; see fleetctl agents list"
 
+// SetAsideAdvice says what ends the wait when every online GPU of a model and driver is set aside.
+const SetAsideAdvice = "start the offline agents of this model, or repair these GPUs. If the offline GPUs have changed too, check them again; " +
+	"if they are gone for good, remove them with fleetctl agents forget"
+
+// findOutvotedByOffline returns the models and drivers whose online GPUs are all set aside, or have no readings.
+func (vs Verdicts) findOutvotedByOffline(online []proto.AgentInfo) map[poolKey]bool {
+	pools := map[poolKey]bool{}
+	for _, m := range vs {
+		pools[poolOf(m.gpu.Origin, m.gpu.Stack)] = true
+	}
+	for _, a := range online {
+		if m := vs[a.ID]; m != nil && !m.SetAside && m.readings != nil {
+			delete(pools, poolOf(a.Origin, a.Stack))
+		}
+	}
+	return pools
+}
+
 // onlyTorch reports whether another version of torch explains all that a majority holds against a GPU.
 func (m *Verdict) onlyTorch() bool {
 	return !slices.ContainsFunc(m.findings, func(f finding) bool { return f.outvoted && !f.isOfTorch() })

@@ -187,6 +187,17 @@ func signOffOf(a proto.AgentInfo) registry.Sighting {
 	return sightingOf(a, false, time.UnixMilli(a.SeenUnixMS).UTC())
 }
 
+// LastOnline returns the agents that were online when the inventory was last written, in the state unknown.
+// It stands in for the queue's list while that cannot be had.
+func LastOnline(v registry.View) (agents []proto.AgentInfo) {
+	for id, gpu := range v.Inventory.GPUs {
+		if gpu.Online {
+			agents = append(agents, proto.AgentInfo{ID: id, Origin: gpu.Origin, Stack: gpu.Stack, Card: gpu.Card, Host: gpu.Host, State: proto.AgentUnknown})
+		}
+	}
+	return agents
+}
+
 // List returns the online agents and the known GPUs that have none, each with its verdict, sorted by id.
 // It includes the sign-offs that the leader has yet to store, so that no GPU is out of the list for a moment.
 func List(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) []proto.AgentInfo {
@@ -209,11 +220,17 @@ func List(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) [
 			SeenUnixMS: s.Seen.UnixMilli(), Missing: s.Missing})
 	}
 	verdicts, outdated := Judge(v), sync.OnceValue(func() []Outdated { return FindOutdated(v) })
+	alone := verdicts.findOutvotedByOffline(online)
 	for i, a := range list {
-		if gpu := v.Inventory.GPUs[a.ID]; gpu != nil && gpu.Stack == a.Stack && gpu.Card == a.Card {
-			if list[i].Check = new(verdicts[a.ID].GPUCheck); strings.HasSuffix(list[i].Check.Why, remeasureAdvice) {
-				list[i].Check.Why += nameOutdated(outdated(), poolOf(a.Origin, a.Stack))
-			}
+		if gpu := v.Inventory.GPUs[a.ID]; gpu == nil || gpu.Stack != a.Stack || gpu.Card != a.Card {
+			continue
+		}
+		check, pool := new(verdicts[a.ID].GPUCheck), poolOf(a.Origin, a.Stack)
+		if strings.HasSuffix(check.Why, remeasureAdvice) {
+			check.Why += nameOutdated(outdated(), pool)
+		}
+		if list[i].Check = check; check.SetAside && a.State != proto.AgentOffline && alone[pool] {
+			check.Why += " Only offline GPUs contradict it: " + SetAsideAdvice + "."
 		}
 	}
 	slices.SortFunc(list, func(a, b proto.AgentInfo) int { return cmp.Compare(a.ID, b.ID) })

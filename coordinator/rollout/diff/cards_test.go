@@ -150,3 +150,9 @@ func TestWorse(t *testing.T) {
 		}
 	}
 }
+
+func TestMeasuringAgainNamesTheDriver(t *testing.T) {
+	if on := (proto.Stack{GPU: "L4", Driver: "590.44"}); DescribeChange(on, on) != "Same card, torch and driver 590.44" {
+		t.Error(DescribeChange(on, on))
+	}
+}

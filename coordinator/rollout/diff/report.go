@@ -164,7 +164,7 @@ func DescribeChange(from, to proto.Stack) string {
 	if from.Torch == to.Torch {
 		add("CUDA", from.CUDA, to.CUDA)
 	}
-	return capitalize(cmp.Or(strings.Join(parts, ", "), "same card, driver and torch"))
+	return capitalize(cmp.Or(strings.Join(parts, ", "), strings.TrimSpace("same card, torch and driver "+to.Driver)))
 }
 
 // ShortGPU returns a card's name without its brand.

@@ -38,9 +38,13 @@ func (a *app) agentsListCommand() *cobra.Command {
 			if all {
 				list, which = client.AllAgents, "known"
 			}
-			agents, err := a.listAgents(ctx, list)
+			answer, err := a.askForAgents(ctx, list)
 			if err != nil {
 				return err
+			}
+			agents := answer.Agents
+			if answer.Warning != "" {
+				fmt.Fprintln(a.Err, "warning: "+answer.Warning)
 			}
 			if err := cli.TellTroubles(ctx, a.Err, client); err != nil {
 				return err
@@ -51,7 +55,7 @@ func (a *app) agentsListCommand() *cobra.Command {
 				}
 			}
 			if a.JSON {
-				return cli.WriteJSON(a.Out, api.AgentList{Agents: agents})
+				return cli.WriteJSON(a.Out, api.AgentList{Agents: agents, Warning: answer.Warning})
 			}
 			if len(agents) == 0 {
 				fmt.Fprintf(a.Out, "no agent is %s; start one with `fleetctl agent --config FILE`\nan agent that is starting is listed once it has loaded PyTorch\n", which)
@@ -63,15 +67,24 @@ func (a *app) agentsListCommand() *cobra.Command {
 	return c
 }
 
-// listAgents asks for a list of agents, for at most AgentsLimit.
+// listAgents is askForAgents for commands that must know which agents are online.
 func (a *app) listAgents(ctx context.Context, list func(context.Context) (api.AgentList, error)) ([]proto.AgentInfo, error) {
+	answer, err := a.askForAgents(ctx, list)
+	if answer.Warning != "" {
+		return nil, errors.New(answer.Warning + "; fleetctl cluster status says more")
+	}
+	return answer.Agents, err
+}
+
+// askForAgents asks for a list of agents, for at most AgentsLimit.
+func (a *app) askForAgents(ctx context.Context, list func(context.Context) (api.AgentList, error)) (api.AgentList, error) {
 	limited, cancel := context.WithTimeout(ctx, AgentsLimit)
 	defer cancel()
 	answer, err := list(limited)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		return nil, cli.AgentsUnknown(AgentsLimit)
+		return api.AgentList{}, cli.AgentsUnknown(AgentsLimit)
 	}
-	return answer.Agents, a.Explain(err)
+	return answer, a.Explain(err)
 }
 
 // agentTable shows first how many do what, which take no work and why, and which differ. With everyVerdict, it explains the other verdicts too.
@@ -85,7 +98,7 @@ func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) error 
 		switch {
 		case g.Missing:
 			notes = append(notes, nameOf(g)+" vanished without signing off")
-		case g.State == proto.AgentIdle || g.State == proto.AgentBusy || g.State == proto.AgentOffline:
+		case g.State == proto.AgentIdle || g.State == proto.AgentBusy || g.State == proto.AgentOffline || g.State == proto.AgentUnknown:
 		case !check.SetAside || g.State != proto.AgentWaiting:
 			notes = append(notes, fmt.Sprintf("%s is %s: %s", nameOf(g), g.State, cmp.Or(g.Reason, "no reason given")))
 		}

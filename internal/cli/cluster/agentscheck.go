@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -48,7 +50,8 @@ GPU that was checked once is checked again when its software or memory changes.
 
 The exit code is 3 unless every GPU is good, so scripts should pass --wait. Without it,
 fleetctl agents list shows the verdicts later. A check gives up after a minute in which
-the agent is offline or takes no work.`,
+the agent is offline or takes no work. The exit code is then 3, but the GPU keeps its
+earlier verdict, and is checked as soon as its agent takes work.`,
 		Example: "  fleetctl agents check gpu-07 --wait\n  fleetctl agents check --all --wait",
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, names []string) error {
 			switch {
@@ -160,14 +163,15 @@ func (a *app) awaitChecks(ctx context.Context, client *api.Client, gpus []proto.
 func (a *app) printVerdicts(gpus []proto.AgentInfo) (err error) {
 	var doc []checkedGPU
 	var notes []string
-	counts, running := map[proto.GPUVerdict]int{}, 0
+	counts, running, incomplete := map[proto.GPUVerdict]int{}, 0, false
 	for _, g := range gpus {
 		doc = append(doc, checkedGPU{g.ID, g.Host, g.Stack.GPU, g.Stack.Driver, g.Origin, *g.Check})
 		counts[g.Check.Verdict]++
+		incomplete = incomplete || g.Check.Incomplete
 		switch {
 		case g.Check.Running && g.Check.Verdict == proto.GPUUnknown:
 			running++
-		case g.Check.Verdict != proto.GPUGood || len(gpus) == 1:
+		case g.Check.Verdict != proto.GPUGood || g.Check.Incomplete || len(gpus) == 1:
 			notes = append(notes, explainVerdict(g))
 		}
 	}
@@ -183,9 +187,12 @@ func (a *app) printVerdicts(gpus []proto.AgentInfo) (err error) {
 		}
 		err = t.Flush()
 		fmt.Fprintf(a.Out, "\n%s: %d good, %d different, %d unknown\n", cli.Counted(len(gpus), "GPU"), counts[proto.GPUGood], counts[proto.GPUDiffers], counts[proto.GPUUnknown])
+		if slices.ContainsFunc(notes, func(note string) bool { return strings.Contains(note, inventory.RemeasureCommand) }) {
+			notes = append(notes, "next: "+inventory.RemeasureCommand) // on a line of its own, to be pasted
+		}
 		err = cmp.Or(err, writeNotes(a.Out, notes))
 	}
-	if err == nil && counts[proto.GPUGood] < len(gpus) {
+	if err == nil && (counts[proto.GPUGood] < len(gpus) || incomplete) {
 		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
 	}
 	return err

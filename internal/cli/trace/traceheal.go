@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 func (a *app) traceHealCommand() *cobra.Command {
@@ -66,7 +68,16 @@ func (a *app) printHealing(got coordinator.Healing, rerun int) error {
 		fmt.Fprintf(a.Out, "measuring %s again; fleetctl matrix list shows the progress\n", cli.Counted(rerun, "cell"))
 	}
 	if left := len(got.Cells) - rerun; left > 0 {
-		fmt.Fprintf(a.Out, "no online agent can run %s: start one and heal again, or remove the sweep with fleetctl matrix remove\n", cli.Counted(left, "cell"))
+		fmt.Fprintf(a.Out, "no online agent can run %s: start one and heal again. If none will come back, see what it takes to remove them:\n", cli.Counted(left, "cell"))
+		var sweeps []proto.MatrixID
+		for _, c := range got.Cells {
+			if !c.Rerun {
+				sweeps = append(sweeps, c.Sweeps...)
+			}
+		}
+		for _, id := range slices.Compact(slices.Sorted(slices.Values(sweeps))) {
+			fmt.Fprintln(a.Out, "  fleetctl matrix remove "+id)
+		}
 	}
 	return nil
 }

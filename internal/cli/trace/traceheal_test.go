@@ -1,0 +1,22 @@
+package trace
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestHealNamesTheSweepsThatNoAgentCanRun(t *testing.T) {
+	var out strings.Builder
+	a := app{&cli.App{Streams: cli.Streams{Out: &out}}}
+	cell := func(rerun bool, sweep proto.MatrixID) coordinator.HealedCell {
+		return coordinator.HealedCell{Missing: []proto.Digest{"d"}, Rerun: rerun, Sweeps: []proto.MatrixID{sweep}}
+	}
+	err := a.printHealing(coordinator.Healing{Missing: 3, Cells: []coordinator.HealedCell{cell(false, "old-1"), cell(true, "new-2"), cell(false, "old-1")}}, 1)
+	if text := out.String(); err != nil || strings.Count(text, "fleetctl matrix remove old-1\n") != 1 || strings.Contains(text, "new-2") {
+		t.Errorf("%v:\n%s", err, text)
+	}
+}

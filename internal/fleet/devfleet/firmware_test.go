@@ -1,0 +1,41 @@
+//go:build long
+
+package devfleet
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Fault: a firmware update makes every job need more. Then: every answer is raised, also for the matrix that was not measured again.
+func TestFirmwareUpdateWithTwoMatrices(t *testing.T) {
+	t.Parallel()
+	w := start(t, Config{Agents: 1, Drivers: oneDriver()})
+	w.finish(w.submitJob("short", "[128, 192]"))
+	wide := w.submitJob("wide", "[256, 384]")
+	w.finish(wide)
+	w.want(0, "no result is known to be out of date", "matrix submit --remeasure")
+	w.want(0, "706 MiB CUDA context", "coefficients get")
+
+	w.replaceAgent(0, "--sim-odd", "context=500MiB")
+	w.want(3, "next: fleetctl matrix submit --remeasure", "agents check --all --wait")
+	await(t, "the quota is raised", func() bool { return strings.Contains(w.quotas("--seq-len 256"), "reserve "+(10474*proto.MiB).String()) })
+	for _, command := range []string{"coefficients get", "coefficients get --driver all", "matrix status wide"} {
+		w.want(0, "1206 MiB CUDA context", command)
+	}
+	w.want(0, "706 MiB CUDA context", "coefficients get --revision 1")
+
+	w.finish(w.submitJob("short", "[128, 192]", "--remeasure"))
+	w.want(0, "include 500 MiB", "quota recommend --seq-len 256")
+	await(t, "the other matrix is named", func() bool {
+		return strings.Contains(w.cli("cluster", "status").out, "1 sweep is older than a change of firmware or software ("+string(wide))
+	})
+	w.want(0, "settled, 2 of 2", "matrix submit --remeasure --wait")
+	w.want(3, "Raise all 2 reserves by", "matrix diff wide --exit-on-action")
+	w.want(0, "no result is known to be out of date", "matrix submit --remeasure")
+
+	w.finish(w.submitJob("short", "[128, 192]", "--remeasure"))
+	w.want(3, "an earlier rollout is still open", "matrix diff short --exit-on-action")
+}
