@@ -14,9 +14,9 @@ const maxForcedRuns = 6
 type goal struct {
 	virtualgpu.Forced
 	place string
-	// required is false if the job need not survive it: the decision may not depend on made-up
-	// values at all, or has had the outcome, but not at every turn.
+	// required is false if the job need not survive it: the decision has had the outcome, but not at every turn.
 	required bool
+	isResult bool
 }
 
 // decision is what the runs have shown of one test or comparison in the user's code.
@@ -90,7 +90,7 @@ func (d *decision) findGoal(outcome bool) (g goal, needed bool) {
 			always = always || !slices.ContainsFunc(v.turns, func(o virtualgpu.Observation) bool { return o.Turn > 0 && o.Outcome != outcome })
 		}
 	}
-	g = goal{Forced: virtualgpu.Forced{Site: d.Site, Outcome: outcome}, place: shortenPath(sandbox.OriginalPath(d.Place)), required: does && !ever}
+	g = goal{Forced: virtualgpu.Forced{Site: d.Site, Outcome: outcome}, place: d.namePlace(), required: !ever, isResult: d.Kind == virtualgpu.Result}
 	for _, o := range d.visits[0].turns {
 		if o.Turn == 0 {
 			g.Digests = append(g.Digests, o.Digest)
@@ -100,18 +100,38 @@ func (d *decision) findGoal(outcome bool) (g goal, needed bool) {
 		g.From = 1 // the first score must become the best
 		return g, does && !d.Noise && !always && d.Kind == virtualgpu.Ordering
 	}
-	return g, (does || may) && !d.Noise && (outcome || d.Kind != virtualgpu.Loop && d.Kind != virtualgpu.Mask)
+	onlyTrueMatters := slices.Contains([]string{virtualgpu.Loop, virtualgpu.Mask, virtualgpu.Guard, virtualgpu.Result}, d.Kind)
+	return g, (does || may) && !d.Noise && (outcome || !onlyTrueMatters)
 }
 
+func (d *decision) namePlace() string { return shortenPath(sandbox.OriginalPath(d.Place)) }
+
+// findMissingResult returns the line of a result that may depend on made-up values, and that no run has got; "" without one.
+func findMissingResult(finished []*testRun) string {
+	isTrue := func(o virtualgpu.Observation) bool { return o.Outcome }
+	for _, d := range listDecisions(finished) {
+		does, may := d.dependsOnValues()
+		got := slices.ContainsFunc(d.visits, func(v visit) bool { return slices.ContainsFunc(v.turns, isTrue) })
+		if d.Kind == virtualgpu.Result && (does || may) && !d.Noise && !got {
+			return d.namePlace()
+		}
+	}
+	return ""
+}
+
+// forces reports whether a run changes a decision, and does more than look at a result again.
+func (r *testRun) forces() bool { return !r.goals[0].isResult }
+
 // planForcedRuns returns the runs that force the outcomes which are still missing. Each repeats a run that reached
-// its decision. Goals that find no place wait for the next round.
+// its decision. Goals that find no place wait for the next round, and so do results, which a forced decision may bring about.
 func planForcedRuns(finished []*testRun) (runs []*testRun) {
 	var parents []*testRun
+	decisions := listDecisions(finished)
 	for _, required := range []bool{true, false} {
-		for _, d := range listDecisions(finished) {
+		for _, d := range decisions {
 			for _, outcome := range []bool{true, false} {
 				g, needed := d.findGoal(outcome)
-				if !needed || g.required != required {
+				if !needed || g.required != required || d.Kind == virtualgpu.Result && slices.ContainsFunc(runs, (*testRun).forces) {
 					continue
 				}
 				parent, at := d.visits[0].run, -1

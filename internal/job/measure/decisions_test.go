@@ -24,10 +24,12 @@ func TestWhichDecisionsAreForced(t *testing.T) {
 		{"the operands never change", "test", "Fa Fb", "Fa Fb", ""},
 		{"both outcomes were seen", "test", "Fa Tb", "Fc Fd", ""},
 		{"the operands change and the outcome does not", "test", "Fa", "Fb", "true from 0, required"},
-		{"only one run reaches it", "test", "Ta", "", "false from 0"},
+		{"only one run reaches it", "test", "Ta", "", "false from 0, required"},
 		{"a loop that always ends by break", virtualgpu.Loop, "Ta", "Tb", ""},
 		{"a loss that falls in one run and rises in the other", virtualgpu.Ordering, "Ta Tb Tc", "Td Fe Ff", ""},
 		{"an accuracy that never keeps rising", virtualgpu.Ordering, "Ta Fb Fc", "Td Te Ff", "true from 1"},
+		{"a guard that never ends the job", virtualgpu.Guard, "Ta", "Tb", ""},
+		{"a guard that always ends the job", virtualgpu.Guard, "Fa", "Fb", "true from 0, required"},
 	} {
 		finished := []*testRun{observe(virtualgpu.Small, c.kind, c.small), observe(virtualgpu.Large, c.kind, c.large)}
 		var got string
@@ -39,6 +41,25 @@ func TestWhichDecisionsAreForced(t *testing.T) {
 		}
 		if again := planForcedRuns(finished); got != c.want || len(again) > 0 {
 			t.Errorf("%s: forces %q, and then %d more", c.name, got, len(again))
+		}
+	}
+}
+
+func TestAResultThatNoRunGetsIsMissing(t *testing.T) {
+	for _, c := range []struct {
+		name, small, large string
+		isNoise, want      bool
+	}{
+		{"other operands find nothing either", "Fa", "Fb", false, true},
+		{"only one run looks", "Fa", "", false, true},
+		{"one run finds something", "Fa", "Fb Tc", false, false},
+		{"the operands never change", "Fa", "Fa", false, false},
+		{"the operands are temporary names", "Fa", "Fb", true, false},
+	} {
+		small, large := observe(virtualgpu.Small, virtualgpu.Result, c.small), observe(virtualgpu.Large, virtualgpu.Result, c.large)
+		small.observations[0].Place, small.observations[0].Noise = "job.py:7", c.isNoise
+		if got := findMissingResult([]*testRun{small, large}); (got == "job.py:7") != c.want {
+			t.Errorf("%s: %q", c.name, got)
 		}
 	}
 }

@@ -29,7 +29,7 @@ const (
 	// A test run may take so many times as long as the first run, and a minute more.
 	testTimeFactor = 10
 	// maxRounds is how deeply forced decisions may nest.
-	maxRounds = 3
+	maxRounds = 4
 )
 
 // testResult is what the test runs showed.
@@ -105,7 +105,7 @@ func (t *tester) runRounds(ctx context.Context, tests []*testRun) (err error) {
 			if i := slices.IndexFunc(tests, (*testRun).mustPass); i >= 0 {
 				t.addDoubt(tests[i].goals[0].place + " is one of too many decisions by made-up values to test")
 			}
-			return nil
+			break
 		}
 		if err := t.runSideBySide(ctx, tests); err != nil {
 			return err
@@ -128,6 +128,9 @@ func (t *tester) runRounds(ctx context.Context, tests []*testRun) (err error) {
 		if tests = next; len(tests) == 0 {
 			tests = planForcedRuns(finished)
 		}
+	}
+	if line := findMissingResult(finished); line != "" {
+		t.addDoubt(line + " finds nothing in made-up values, so what the job does with real ones was not tested")
 	}
 	return nil
 }
@@ -249,11 +252,15 @@ func (r *testRun) mustPass() bool {
 	if r.goals == nil {
 		return r.Values != virtualgpu.Empty
 	}
-	return slices.ContainsFunc(r.goals, func(g goal) bool { return g.required })
+	return slices.ContainsFunc(r.goals, func(g goal) bool {
+		return g.required && !slices.ContainsFunc(r.observations, func(o virtualgpu.Observation) bool { return o.Site == g.Site && o.Noise })
+	})
 }
 
 func (r *testRun) describe() string {
 	switch {
+	case r.goals != nil && !r.forces():
+		return "to see whether " + r.goals[0].place + " depends on the values"
 	case r.goals != nil:
 		return fmt.Sprintf("with the test at %s made %t", r.goals[0].place, r.goals[0].Outcome)
 	case r.Values == virtualgpu.Usual:

@@ -51,6 +51,11 @@ const (
 	Input = "input"
 	// Loop is the test of a while loop, Mask a comparison of arrays, and Ordering any other comparison with < or >.
 	Loop, Mask, Ordering = "loop", "mask", "ordering"
+	// Guard is a test that may end the job. It is true if the job goes on.
+	Guard = "guard"
+	// Result is true if a call gave something that is not empty, a loop or a case of a match was entered, or a try succeeded.
+	// It cannot be forced: a run that is told to only finds out whether it is Noise.
+	Result = "result"
 )
 
 // Observation is one turn of a decision in the user's code, or an Input. Of a decision that
@@ -66,7 +71,7 @@ type Observation struct {
 	Outcome bool `json:"outcome"`
 	// Digest changes with the operands or the tokens. It is 0 if they were not looked at.
 	Digest uint32 `json:"digest"`
-	// Noise says that the operands differ between runs with the same values, so the decision was not forced.
+	// Noise says that the operands differ between runs with the same values, and do not come from a read. The job need not survive its forcing.
 	Noise bool `json:"noise"`
 }
 

@@ -3,7 +3,9 @@
 No made-up value is ever the word "yes", or label 281 of a thousand. So each test and comparison reports its outcome, with
 a digest of its operands. If the digests differ between runs and the outcome never does, a further run forces the other one.
 A variable inherits the digest of what it was computed from, so `if match:` depends on the text that was searched.
-The user's files are compiled with calls to this module for that. No name in them matters.
+
+Some outcomes cannot be forced: that a search finds something, that a loop has a turn, or that a `try` succeeds. They are
+reported as results, and a result that no run gets leaves the job untested. rewriter.py adds the calls to this module.
 """
 
 from __future__ import annotations
@@ -24,26 +26,28 @@ from types import CodeType, FrameType
 from typing import Any
 
 from .reports import is_installed, observe
+from .rewriter import Rewriter
 
-# The name under which the user's code finds this module.
-NAME = "__oomfleet_decisions__"
 # So many of a decision's first turns are reported, and so many of a container's items are digested.
 MAX_TURNS, MAX_ITEMS = 32, 64
 # A decision is forced only so often, so that a loop that it guards comes to an end.
 MAX_FORCED = 1000
-# Built-in functions whose result says all that a test learns of their arguments.
-SUMMARIES = {"len", "isinstance", "issubclass", "hasattr", "callable", "type"}
 CONTAINERS = (str, bytes, list, tuple, set, frozenset, dict)
 
 
 class State(threading.local):
     digest = 0  # the sum over all operands so far
+    last_read = 0  # that sum after the latest read of a made-up value
+    last_use = 0  # that sum after the latest such read, or use of a variable that was computed from one
 
 
 state, is_watching = State(), False
 turns: dict[str, int] = {}
 later_outcomes: set[tuple[str, bool]] = set()
 origins: dict[str, int] = {}  # by variable
+loop_origins: dict[str, int] = {}  # by variable of a loop. They count only for empty values, or each counter would inherit them.
+is_from_read: dict[str, bool] = {}  # by variable
+after_operands: dict[str, int] = {}  # by site: State.digest when the call itself began
 forced: dict[str, dict[str, Any]] = {}
 has_forced = False
 
@@ -57,12 +61,26 @@ def note_read(run: str) -> None:
     global is_watching
     is_watching = True
     state.digest += zlib.crc32(run.encode())
+    state.last_read = state.last_use = state.digest
+
+
+def is_array(value: Any) -> bool:
+    kind = type(value)
+    return str(kind.__module__).partition(".")[0] in ("numpy", "pandas", "torch") and hasattr(kind, "shape")
 
 
 def is_host_array(value: Any) -> bool:
-    kind = type(value)
-    is_array = str(kind.__module__).partition(".")[0] in ("numpy", "pandas", "torch") and hasattr(kind, "tolist") and hasattr(kind, "dtype")
-    return is_array and getattr(value, "is_cpu", True)
+    return is_array(value) and hasattr(type(value), "tolist") and getattr(value, "is_cpu", True)
+
+
+def is_empty(value: Any, depth: int = 2) -> bool:
+    """Returns whether a value is None, has no elements, or has only such ones."""
+    if isinstance(value, CONTAINERS[2:]) and depth:
+        return all(is_empty(item, depth - 1) for item in (dict.values(value) if isinstance(value, dict) else value))
+    if is_array(value):
+        with contextlib.suppress(RuntimeError):  # a nested tensor or a lazy parameter has no shape
+            return 0 in value.shape
+    return value is None or isinstance(value, CONTAINERS) and not value
 
 
 def digest_value(value: Any, depth: int = 3) -> int:
@@ -73,7 +91,7 @@ def digest_value(value: Any, depth: int = 3) -> int:
     if kind in (int, float, str, bytes):
         return zlib.crc32(ascii(value if kind is not int else hex(value)).encode())
     if isinstance(value, CONTAINERS[2:]):
-        items = itertools.islice(value.items() if isinstance(value, dict) else value, MAX_ITEMS)
+        items = itertools.islice(dict.items(value) if isinstance(value, dict) else value, MAX_ITEMS)
         return sum(digest_value(item, depth - 1) * place for place, item in enumerate(items, 1)) % (1 << 32)
     if is_host_array(value):
         with contextlib.suppress(Exception):  # such as a sparse tensor
@@ -85,18 +103,22 @@ def digest_value(value: Any, depth: int = 3) -> int:
 def see(site: str, value: Any) -> Any:
     if not is_compiling() and is_watching and turns.get(site, 0) < MAX_TURNS:
         state.digest += digest_value(value)
+        after_operands[site] = state.digest
     return value
 
 
 def inherit(variable: str, if_empty: bool, value: Any) -> Any:
-    if not is_compiling() and is_watching and (not if_empty or value is None or isinstance(value, CONTAINERS) and not value):
-        state.digest += origins.get(variable, 0)
+    if not is_compiling() and is_watching and ((has_nothing := is_empty(value)) or not if_empty):
+        state.digest += origins.get(variable, 0) + (loop_origins.get(variable, 0) if has_nothing else 0)
+        if is_from_read.get(variable):
+            state.last_use = state.digest
     return value
 
 
 def assign(variable: str, before: int, value: Any) -> Any:
     if not is_compiling() and is_watching:  # a flag is forced where it is computed
         origins[variable] = 0 if type(value) is bool else (state.digest - before) % (1 << 32)
+        is_from_read[variable] = state.last_use > before
     return value
 
 
@@ -106,140 +128,74 @@ def begin() -> int:
 
 def decide(site: str, place: str, kind: str, is_test: bool, before: int, value: Any) -> Any:
     """Returns the value of a test, comparison or call, or the one that is forced. A mask is true if any of its elements is."""
-    global has_forced
     if is_compiling():
         return value
     outcome = bool(value) if is_test else value
     if not is_watching:
         return outcome
-    if is_mask := not is_test and is_host_array(value) and str(value.dtype).endswith("bool"):
-        outcome, kind = bool(value.any()), "mask" if value.ndim else kind
-    turn = turns[site] = turns.get(site, -1) + 1
-    if type(outcome) is not bool:
-        return value
     if is_test:
         see(site, len(value) if isinstance(value, CONTAINERS) else value)
+    if kind == "statement":
+        turns[site] = turns.get(site, -1) + 1
+        return value
+    if type(outcome) is bool:
+        return take_turn(site, place, "test" if kind == "result" else kind, before, outcome)
+    if is_host_array(value) and str(getattr(value, "dtype", "")).endswith("bool"):
+        outcome = bool(value.any())
+        if take_turn(site, place, "mask" if value.ndim else "test" if kind == "result" else kind, before, outcome) != outcome:
+            return value & False if outcome else value | True
+    elif kind == "result" and not (value is None and state.last_read > max(before, after_operands.get(site, 0))):  # as with main()
+        take_turn(site, place, kind, before, not is_empty(value))
+    else:
+        turns[site] = turns.get(site, -1) + 1
+    return value
+
+
+def take_turn(site: str, place: str, kind: str, before: int, outcome: bool) -> bool:
+    """Reports a decision's outcome, and returns it or the one that is forced."""
+    global has_forced
+    turn = turns[site] = turns.get(site, -1) + 1
     digest, order = (state.digest - before) % (1 << 32), forced.get(site)
     # Until a decision is forced, this run repeats an earlier one. Operands that differ even so are times or temporary names.
-    is_noise = bool(order and turn == 0 and not has_forced and digest not in order["digests"])
-    if is_noise:
-        del forced[site]
-    elif order and order["from"] <= turn < (1 if kind == "loop" else MAX_FORCED) and outcome != order["outcome"]:
+    is_noise = bool(order and turn == 0 and not has_forced and digest not in order["digests"] and state.last_use <= before)
+    if order and kind != "result" and order["from"] <= turn < (1 if kind == "loop" else MAX_FORCED) and outcome != order["outcome"]:
         has_forced, outcome = True, order["outcome"]
-        value = (value | True if outcome else value & False) if is_mask else outcome
     if turn < MAX_TURNS or (site, outcome) not in later_outcomes:
         observe(site=site, place=place, kind=kind, turn=turn, outcome=outcome, digest=digest if turn < MAX_TURNS else 0, noise=is_noise)
     if turn:
         later_outcomes.add((site, outcome))
-    return outcome if is_test else value
+    return outcome
 
 
-class Rewriter(ast.NodeTransformer):
-    """Wraps tests, comparisons, and calls whose result is kept, in calls of decide."""
+def approach(sites: tuple[str, ...], place: str, variables: tuple[str, ...], before: int, value: Any) -> Any:
+    """Reports the body of a loop, or the cases of a match, as not reached yet. value is what the loop or the match is about."""
+    if not is_compiling() and is_watching:
+        for site in sites:
+            take_turn(site, place, "result", before, False)
+        loop_origins.update(dict.fromkeys(variables, (state.digest - before) % (1 << 32)))
+    return value
 
-    def __init__(self, path: str, text: bytes) -> None:
-        self.path, self.sites = path, (f"{zlib.crc32(text):x}-{number}" for number in itertools.count())
-        self.exits = ("sys.exit(", *(call for call in ("exit(", "quit(") if f"def {call}".encode() not in text))
-        # The module and the functions around the current node, each with the variables that it assigns.
-        self.scopes: list[tuple[str, set[str]]] = [(next(self.sites), set())]
 
-    def name_variable(self, name: str) -> str:
-        return next((scope for scope, names in reversed(self.scopes) if name in names), self.scopes[0][0]) + name
+def reach(site: str) -> bool:
+    if not is_compiling() and is_watching and site in turns and (site, True) not in later_outcomes:
+        later_outcomes.add((site, True))
+        observe(site=site, kind="result", turn=MAX_TURNS, outcome=True)
+    return True
 
-    def inherit(self, node: ast.expr, if_empty: bool = False) -> ast.expr:
-        return self.call(node, "inherit", self.name_variable(node.id), if_empty, node) if isinstance(node, ast.Name) else self.visit(node)
 
-    def ends_job(self, block: list[ast.stmt]) -> bool:
-        last = block[-1] if block else None
-        return isinstance(last, ast.Raise) or isinstance(last, ast.Expr) and ast.unparse(last).startswith(self.exits)
+class Attempt:
+    """Reports whether the body of a `try` comes to its end."""
 
-    def call(self, like: ast.expr, function: str, *arguments: ast.expr | str | bool) -> ast.expr:
-        nodes = [argument if isinstance(argument, ast.expr) else ast.Constant(argument) for argument in arguments]
-        return ast.copy_location(ast.Call(ast.Attribute(ast.Name(NAME, ast.Load()), function, ast.Load()), nodes, []), like)
+    def __init__(self, site: str, place: str) -> None:
+        self.site, self.place, self.before = site, place, begin()
 
-    def watch_operands(self, site: str, node: ast.expr) -> ast.expr:
-        def watch(operand: ast.expr) -> ast.expr:
-            is_plain = isinstance(operand, (ast.Constant, ast.Starred))
-            return self.visit(operand) if is_plain else self.call(operand, "see", site, self.watch_operands(site, operand))
+    def __enter__(self) -> None:
+        pass
 
-        if isinstance(node, ast.Name):
-            return self.inherit(node)
-        if isinstance(node, ast.Compare) and isinstance(node.ops[0], (ast.Is, ast.IsNot)):
-            node.left = self.inherit(node.left, if_empty=True)
-        elif isinstance(node, ast.Compare):
-            node.left, node.comparators = watch(node.left), list(map(watch, node.comparators))
-        elif isinstance(node, ast.Subscript) and not isinstance(node.slice, (ast.Slice, ast.Tuple)):
-            node.value, node.slice = self.visit(node.value), watch(node.slice)
-        elif isinstance(node, ast.Call) and getattr(node.func, "id", "") in SUMMARIES:
-            node.args = [self.inherit(argument, if_empty=True) for argument in node.args]
-        elif isinstance(node, ast.BinOp):
-            node.left, node.right = watch(node.left), watch(node.right)
-        elif isinstance(node, ast.NamedExpr):
-            node.value = self.watch_operands(site, node.value)
-        elif isinstance(node, ast.Call):
-            node.args, node.keywords = list(map(watch, node.args)), list(map(self.visit, node.keywords))
-            if isinstance(node.func, ast.Attribute):
-                node.func.value = watch(node.func.value)
-        else:
-            self.generic_visit(node)
-        return node
-
-    def wrap(self, node: ast.expr, is_test: bool = False, is_loop: bool = False) -> ast.expr:
-        if isinstance(node, ast.BoolOp):
-            node.values = [self.wrap(value, is_test, is_loop) for value in node.values]
-            return node
-        if isinstance(node, ast.UnaryOp) and isinstance(node.op, ast.Not):
-            node.operand = self.wrap(node.operand, True, is_loop)
-            return node
-        if isinstance(node, ast.Constant) or not (is_test or isinstance(node, (ast.Compare, ast.Call, ast.Subscript))):
-            return self.visit(node)
-        is_ordering = any(isinstance(operator, (ast.Lt, ast.LtE, ast.Gt, ast.GtE)) for operator in getattr(node, "ops", []))
-        site, kind = next(self.sites), "loop" if is_loop else "ordering" if is_ordering else "test"
-        return self.call(node, "decide", site, f"{self.path}:{node.lineno}", kind, is_test, self.call(node, "begin"), self.watch_operands(site, node))
-
-    def generic_visit(self, node: ast.AST) -> ast.AST:
-        if isinstance(node, ast.Assert):  # a job that works never takes the other way
-            return node
-        is_guard = isinstance(node, ast.If) and (self.ends_job(node.body) or self.ends_job(node.orelse))
-        for field, value in ast.iter_fields(node):
-            if field == "test":
-                value = value if is_guard else self.wrap(value, True, isinstance(node, ast.While))
-            elif field == "ifs":
-                value = [self.wrap(test, True) for test in value]
-            elif value and (field == "elt" or field == "value" and isinstance(node, (ast.Assign, ast.AugAssign, ast.AnnAssign, ast.Return, ast.DictComp))):
-                value = self.wrap(value)
-            elif isinstance(value, list):
-                value = [self.visit(item) if isinstance(item, ast.AST) else item for item in value]
-            elif field == "body" and isinstance(node, ast.Lambda):
-                value = self.wrap(value)
-            elif isinstance(value, ast.AST):
-                value = self.visit(value)
-            setattr(node, field, value)
-        return node
-
-    def visit_Module(self, node: ast.Module) -> ast.Module:
-        """Adds the import of this module, after the docstring and the imports from __future__."""
-        is_header = [getattr(line, "module", "") == "__future__" or isinstance(line, ast.Expr) and isinstance(line.value, ast.Constant) for line in node.body]
-        node.body.insert([*is_header, False].index(False), ast.ImportFrom(__package__, [ast.alias("decisions", NAME)], 0))
-        self.generic_visit(node)
-        return node
-
-    def visit_FunctionDef(self, node: ast.FunctionDef) -> ast.AST:
-        parts = list(ast.walk(node))
-        names = {part.id for part in parts if isinstance(part, ast.Name) and isinstance(part.ctx, ast.Store)} | {part.arg for part in parts if isinstance(part, ast.arg)}
-        self.scopes.append((next(self.sites), names.difference(*(part.names for part in parts if isinstance(part, (ast.Global, ast.Nonlocal))))))
-        self.generic_visit(node)
-        self.scopes.pop()
-        return node
-
-    def visit_Assign(self, node: ast.Assign) -> ast.AST:
-        self.generic_visit(node)
-        if isinstance(target := node.targets[0], ast.Name):
-            node.value = self.call(node.value, "assign", self.name_variable(target.id), self.call(node.value, "begin"), node.value)
-        return node
-
-    def visit_Compare(self, node: ast.Compare) -> ast.expr:
-        return self.wrap(node)
+    def __exit__(self, kind: type[BaseException] | None, error: object, traceback: object) -> None:
+        if not is_compiling() and is_watching:
+            has_failed = kind is not None and issubclass(kind, Exception) and kind is not StopIteration
+            take_turn(self.site, self.place, "result", self.before, not has_failed)
 
 
 def compile_watched(path: str) -> CodeType | None:
