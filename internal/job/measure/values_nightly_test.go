@@ -1,4 +1,4 @@
-//go:build long && nightly
+//go:build nightly && long
 
 package measure
 
