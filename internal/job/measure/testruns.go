@@ -68,11 +68,19 @@ func (j Job) testValues(ctx context.Context, first run) testResult {
 	if outcome, _ := j.judge(first); len(tests) == 0 || outcome != Passed && (outcome != Failed || !first.Stopped()) {
 		return testResult{}
 	}
+	if first.findLast(unsafeGuesses()...) != "" { // no test could win the cap back
+		return testResult{doubt: "the made-up values at " + first.findMadeUp() + " were not tested, since another guess already rules out a cap"}
+	}
 	t := tester{job: j, first: first, testResult: testResult{boundaries: map[processKey]proto.Bytes{}}}
 	if err := t.runRounds(ctx, tests); err != nil {
 		t.addDoubt(fmt.Sprintf("the made-up values at %s were not tested (%v)", first.findMadeUp(), err))
 	}
 	return t.testResult
+}
+
+// unsafeGuesses returns the kinds of guess that leave an estimate and no cap.
+func unsafeGuesses() []virtualgpu.Kind {
+	return []virtualgpu.Kind{virtualgpu.Value, virtualgpu.Workspace, virtualgpu.Unsupported}
 }
 
 // planTests returns the runs with other values. Numbers that are read one by one have no winners to mix.
@@ -238,7 +246,7 @@ func (t *tester) compare(ctx context.Context, r *testRun) {
 	}
 	// A run may meet what the first one did not.
 	for _, g := range r.guesses {
-		if slices.Contains([]virtualgpu.Kind{virtualgpu.Value, virtualgpu.Workspace, virtualgpu.Unsupported}, g.Kind) && t.first.findLast(g.Kind) == "" {
+		if slices.Contains(unsafeGuesses(), g.Kind) {
 			t.addDoubt(fmt.Sprintf("%s, the virtual GPU has to guess at %s", r.describe(), shortenPath(g.What)))
 		}
 	}
