@@ -69,8 +69,8 @@ func TestDryRun(t *testing.T) {
 			t.Errorf("no %q in:\n%s", want, screen)
 		}
 	}
-	if strings.Contains(screen, "batch") || strings.Contains(screen, "testing") {
-		t.Errorf("want no test run, and no advice on the batch:\n%s", screen)
+	if strings.Contains(screen, "batch") || strings.Contains(screen, "test run") || strings.Contains(screen, "size itself") {
+		t.Errorf("want no test run, and no advice on the batch or on sizing:\n%s", screen)
 	}
 	if text, err := os.ReadFile("model.pt"); string(text) != "precious" {
 		t.Errorf("the checkpoint holds %q (%v)", text, err)

@@ -42,6 +42,9 @@ func (s screen) writeField(label, text string) {
 }
 
 func (s screen) writeResult() error {
+	if here, err := os.Getwd(); err == nil {
+		s.fit.Why = strings.Replace(s.fit.Why, " at "+here+"/", " at ", 1)
+	}
 	on := s.first.Run.Meta.Stack
 	if s.Virtual {
 		fmt.Fprintf(s.w, "\nDry run of %s on a virtual %s, torch %s: %s\n\n", s.job.Name(), on.GPU, on.Torch, s.describeEnd())

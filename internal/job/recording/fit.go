@@ -95,7 +95,7 @@ func (r *Run) SizeFor(res Result, card cards.Card, others proto.Bytes, stop func
 	on.room = on.card.Usable - others - on.outside
 	res.Fit = r.findUncapped(on, stop)
 	if res.Fits, res.Why = r.judge(on); res.Fits != Yes && res.Fits != Barely && !res.KeepsEverything {
-		if size, line := r.findOversized(on.card.Usable); size > 0 && res.Handler == "" && !res.SizedFromCard {
+		if size, line := r.findOversized(on.card.Usable); size > 0 && res.Handler == "" && (!res.SizedFromCard || !on.isOther) {
 			res.Fits, res.OversizedTensor = No, size
 			res.Why = fmt.Sprintf("one tensor of %d MiB%s is larger than all of %s", toMiB(size), line, on.card)
 		}

@@ -73,6 +73,9 @@ func (r *Run) describeCardSizing(h *history) string {
 			continue
 		}
 		size := h.events[op.event].Size
+		if size > total { // only a dry run gets such a block, and it is no share of the card
+			return ""
+		}
 		kept[size] += size
 		pool = max(pool, kept[size])
 		percent := (size + total/200) / (total / 100)
