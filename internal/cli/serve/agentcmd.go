@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"regexp"
 	"time"
 
@@ -46,13 +47,8 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 			if f.Virtual, err = node.FindVirtualCard(model, "--virtual", virtual); err != nil {
 				return err
 			}
-			if err := checkHost(f.Host); err != nil {
+			if err := cmp.Or(checkHost(f.Host), checkSimFlags(cmd, f.Sim)); err != nil {
 				return err
-			}
-			for _, name := range []string{"sim-driver", "sim-card", "sim-odd"} {
-				if cmd.Flags().Changed(name) && !f.Sim {
-					return exitcode.Usagef("--%s is only for a simulated GPU, not for a real or a virtual one: add --sim, or leave it out", name)
-				}
 			}
 			if f.SimOdd, err = parseOddities(oddities); err != nil {
 				return err
@@ -107,6 +103,15 @@ var hostName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$`)
 func checkHost(host string) error {
 	if host != "" && !hostName.MatchString(host) {
 		return exitcode.Usagef("--host %.80q is not a host name: use letters, digits, dots, dashes and underscores", host)
+	}
+	return nil
+}
+
+func checkSimFlags(cmd *cobra.Command, simulated bool) error {
+	for _, name := range []string{"sim-driver", "sim-card", "sim-odd"} {
+		if cmd.Flags().Changed(name) && !simulated {
+			return exitcode.Usagef("--%s is only for a simulated GPU, not for a real or a virtual one: add --sim, or leave it out", name)
+		}
 	}
 	return nil
 }
