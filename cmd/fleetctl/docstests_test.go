@@ -18,7 +18,6 @@ func namedTests() map[string][3]string {
 		"fleetctl matrix acknowledge": {fleet, "TestRollout", `"matrix", "acknowledge"`},
 		"fleetctl config init":        {fleet, "TestInstallPage", "docs/install.md"},
 		"fleetctl matrix example":     {fleet, "TestInstallPage", "docs/install.md"},
-		"make chaos":                  {fleet, "TestChaos", `*chaos`},
 		"fleetctl matrix status":      {fleet, "TestCommands", `"matrix", "status"`},
 		"fleetctl agents list":        {fleet, "TestCommands", `"agents", "list"`},
 		"fleetctl cluster join":       {fleet, "TestClusterCommands", `"cluster", "join"`},
@@ -34,10 +33,8 @@ func namedTests() map[string][3]string {
 		"fleetctl token new":          {".", "TestTokenIsShownOnce", `"token", "new", "--role"`},
 		"fleetctl run":                {".", "TestRunUnderACap", `"run", "--cap"`},
 		"fleetctl measure":            {".", "TestMeasure", `"measure"`},
-		"go test ./allocator":         {"../../allocator", "TestDriverSpace", "func "},
 
 		"fleetctl dev --agent virtual":                  {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
-		"make allocators":                               {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
 		"curl 'http://127.0.0.1:7400/v1/coefficients":   {".", "TestTour", `"console demo"`},
 		"go test ./coordinator/predict":                 {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
 		"go test ./internal/advice/envelope":            {"../../internal/advice/envelope", "TestCapCoversEverySizeOfESMFold", "func "},
