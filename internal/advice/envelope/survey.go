@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// eventBudget is how many events a group may replay, summed over its sizes: about 15 seconds of one core.
+	// eventBudget is how many events a group may replay, summed over its sizes: about 15 seconds of one core
+	// for ESMFold. Other jobs can cost five times as much or more.
 	eventBudget = 1 << 26
 	// budgetsForAll is how many budgets a group may take to replay every size. A job known to be smooth gains less, and gets half.
 	budgetsForAll = 4
