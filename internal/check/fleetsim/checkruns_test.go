@@ -38,7 +38,11 @@ func (s *sim) checkFormulas(v registry.View) {
 		group registry.GroupKey
 	}
 	spent, tested := map[payer]int{}, map[registry.GroupKey][]proto.Cell{}
+	widened := map[registry.GroupKey]bool{} // by a sweep without check runs, so that some pieces count as untested
 	for _, rec := range v.Records.All() {
+		if !rec.IsCheck() && rec.Search.Checks == 0 {
+			widened[registry.GroupOf(rec)] = true
+		}
 		if rec.Check != nil {
 			by := payer{rec.Check.Sweep, registry.AwaitedGroupOf(rec)}
 			if spent[by]++; rec.IsCheck() && rec.Settled == nil {
@@ -67,8 +71,12 @@ func (s *sim) checkFormulas(v registry.View) {
 	for key, set := range v.Coefficients {
 		for _, f := range set.Items() {
 			own := len(slices.DeleteFunc(slices.Clone(tested[key]), func(c proto.Cell) bool { return !f.Domain.Contains(c.SeqLen, c.Batch) }))
-			if f.IsLimit() && (f.Checked == nil || f.Checked.Runs != own) {
-				s.check.fail("counts", fmt.Sprintf("a formula of %s says %+v, and %d check runs tested it", key.Group, f.Checked, own))
+			c := f.Checked
+			if !f.IsLimit() || c != nil && widened[key] && c.Runs == 0 && c.Verdict == proto.CheckUntested {
+				continue
+			}
+			if c == nil || c.Runs != len(tested[key]) || c.RunsInDomain != own {
+				s.check.fail("counts", fmt.Sprintf("a formula of %s says %+v, and %d of %d check runs tested it", key.Group, c, own, len(tested[key])))
 			}
 		}
 	}
