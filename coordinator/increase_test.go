@@ -155,3 +155,56 @@ func TestOneOddGPURaisesNothing(t *testing.T) {
 		t.Errorf("%+v", found)
 	}
 }
+
+// The second matrix is measured under the old driver only, so its answer for the new one is carried over.
+func TestACarriedOverReserveFollowsAFirmwareUpdate(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver, sim.Driver, nextDriver)
+	r.sweep("")
+	source := "apiVersion: oomfleet/v1\nname: chunks\nworkload: {name: esmfold}\nsearch: {checks: 0}\naxes: {seq_len: [384], chunk_size: 64, driver: " + sim.Driver + "}\n"
+	_, err := r.c.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	r.must(err)
+	r.settle()
+	r.check()
+	reserve := func() proto.Bytes {
+		adviser := quota.Adviser{View: r.replica.View(), Now: r.now, Agents: r.known}
+		a, err := adviser.Recommend(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all", ChunkSize: 64}, SeqLen: 384, Batch: 1, Kind: proto.QuotaAllocator})
+		r.must(err)
+		return a.Card
+	}
+	before := reserve()
+	r.gpus[0].Odd.Context, r.gpus[1].Odd.Context = firmware, firmware
+	r.check()
+	for range r.outdated() {
+		_, err := r.c.Submit(t.Context(), SubmitRequest{Origin: proto.OriginMeasured, Remeasure: true})
+		r.must(err)
+	}
+	r.settle()
+	r.gpus[2].Odd.Context = firmware
+	r.check()
+	if more := reserve() - before; more != firmware {
+		t.Errorf("the reserve grew by %s, want %s", more, firmware)
+	}
+}
+
+func TestAnswersFollowTheUsualCard(t *testing.T) {
+	r := newRig(t, newCardMemory(), sameDriver(3)...)
+	r.sweep("")
+	ask := func() (quota.Replicas, string) {
+		r.check()
+		adviser := quota.Adviser{View: r.replica.View(), Now: r.now, Agents: r.known}
+		replicas, err := adviser.ReplicasOn(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: 64, Batch: 1, Kind: proto.QuotaAllocator}, 0)
+		r.must(err)
+		return replicas, strings.Join(replicas.At.Notes, "\n")
+	}
+	const ecc, warning = 9 * proto.GiB, "this may not hold on the GPU of"
+	before, _ := ask()
+	r.gpus[2].Odd.ECC = ecc
+	if now, notes := ask(); now.Card != before.Card || !strings.Contains(notes, warning) {
+		t.Errorf("with one odd GPU the card has %s, want %s, and the notes are:\n%s", now.Card, before.Card, notes)
+	}
+	r.gpus[0].Odd.ECC, r.gpus[1].Odd.ECC = ecc, ecc
+	now, notes := ask()
+	if now.Card != before.Card-ecc || now.At.CardTotal != before.At.CardTotal-ecc || now.Replicas >= before.Replicas || strings.Contains(notes, warning) {
+		t.Errorf("with ECC everywhere %d jobs fit in %s, and before %d in %s; the notes are:\n%s", now.Replicas, now.Card, before.Replicas, before.Card, notes)
+	}
+}

@@ -42,8 +42,10 @@ func acrossDrivers(a quota.Adviser, q *coefficientsRequest, sets []formulaset.Se
 		var drivers []string
 		for _, d := range listDrivers(q.driverNames(), key.Origin, families[key][0][0].Group.GPU) {
 			drivers = append(drivers, d.Version)
-			if d.KeptBy != "" && !slices.Contains(out.notes, d.KeptBy) {
-				out.notes = append(out.notes, d.KeptBy)
+			for _, note := range []string{d.KeptBy, d.Odd} {
+				if note != "" && !slices.Contains(out.notes, note) {
+					out.notes = append(out.notes, note)
+				}
 			}
 		}
 		named := slices.DeleteFunc(slices.Clone(families[key]), func(s formulaset.Set) bool { return !slices.Contains(drivers, s[0].Group.Driver) })

@@ -77,9 +77,12 @@ func refuseUnknownCard(gpu string) error {
 }
 
 // cardTotal returns the GPU's total memory as torch reports it, since set_per_process_memory_fraction refers to that.
+func (s scope) cardTotal() proto.Bytes { return max(0, s.measuredTotal()-s.lostMemory) }
+
+// measuredTotal returns the GPU's total memory in the job's runs.
 // Older agents stored only NVML's larger total. For their runs it returns the free memory of the idle GPU or, if a
 // desktop was using the GPU, a safe low estimate.
-func (s scope) cardTotal() proto.Bytes {
+func (s scope) measuredTotal() proto.Bytes {
 	sum := s.facts
 	if sum.card == nil || s.otherCard {
 		return 0
@@ -115,7 +118,7 @@ func CountReplicas(source Source, q answer.Question, r answer.Recommendation) (a
 	}
 	if run := s.facts.free; run != nil && r.BorrowedFor == "" {
 		if out.Card == s.cardTotal() {
-			out.Card = *run.Meters.DeviceTotal // the memory already in use is subtracted from this same total below
+			out.Card = *run.Meters.DeviceTotal - s.lostMemory // the memory already in use is subtracted from this same total below
 		}
 		out.Taken = max(0, *run.Meters.DeviceTotal-*run.Meters.DeviceFreeBefore)
 	}

@@ -29,6 +29,9 @@ func estimateForDriver(r answer.Recommendation, from scope, driver string) answe
 	c := from.source.data().measureChange(r.Origin, from.subject, driver)
 	inside, outside := c.insideAt(r.Survive, from.weights).RoundUp(r.Step), c.outside.RoundUp(r.Step)
 	r = addChange(r, inside, outside, "the change measured under driver "+driver)
+	if r.CardTotal == from.cardTotal() {
+		r.CardTotal = max(0, from.measuredTotal()-from.source.data().findLostMemory(r.Origin, from, driver))
+	}
 	r.Drivers = []answer.DriverQuota{{Driver: driver, Quota: r.Quota, Card: r.Card, CarriedFrom: from.subject.Driver, Change: inside + outside, Unmeasured: c.pairs == 0}}
 	return r
 }
@@ -75,10 +78,12 @@ func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver stri
 				continue
 			}
 			variant.driver = of.Driver
+			increases := d.View.Inventory.Increases
+			known := bothIncreases{increases.For(origin, of.GPU, of.Driver, workload.name), increases.For(origin, of.GPU, driver, workload.name)}
 			if before := variants[variant]; before != nil && workload.name == of.Workload {
-				own.compareCells(before.cells.seal(), after.cells.seal())
+				own.compareCells(before.cells.seal(), after.cells.seal(), known)
 			} else if before != nil {
-				others.compareCells(before.cells.seal(), after.cells.seal())
+				others.compareCells(before.cells.seal(), after.cells.seal(), known)
 			}
 		}
 	}
@@ -86,12 +91,20 @@ func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver stri
 	return cmp.Or(own, others)
 }
 
-func (c *driverChange) compareCells(before, after *cells) {
+// bothIncreases holds the increases under two drivers. Runs are compared as they would turn out today, or a firmware
+// update that only one side has been measured with would hide the difference between the drivers.
+type bothIncreases struct{ before, after registry.Increases }
+
+func (b bothIncreases) outsideChange(was, is outside) proto.Bytes {
+	return is.most + b.after.Since(is.newest.Index).Outside() - was.most - b.before.Since(was.newest.Index).Outside()
+}
+
+func (c *driverChange) compareCells(before, after *cells, known bothIncreases) {
 	seen := 0
 	for r := range after.in(selection{Domain: before.summary().domain, backward: true}) {
 		for old := range before.in(atSize(r.Cell.SeqLen, r.Cell.Batch)) {
 			if old.Cell.QuotaKind == r.Cell.QuotaKind && old.Cell.Step == r.Cell.Step && maps.Equal(old.Cell.Env, r.Cell.Env) {
-				c.comparePair(old, r)
+				c.comparePair(old, r, known)
 			}
 		}
 		if seen++; seen == maxPairs {
@@ -101,20 +114,22 @@ func (c *driverChange) compareCells(before, after *cells) {
 	// The CUDA context hardly depends on the input size, so runs of different sizes can be compared too.
 	if was, is := before.summary().outside, after.summary().outside; was.recordings > 0 && is.recordings > 0 {
 		c.pairs++
-		c.outside = max(c.outside, is.most-was.most)
+		c.outside = max(c.outside, known.outsideChange(was, is))
 	}
 }
 
-func (c *driverChange) comparePair(before, after *registry.Record) {
+func (c *driverChange) comparePair(before, after *registry.Record, known bothIncreases) {
 	var outside proto.Bytes
 	if was, is := outsideOf(before.Recording()), outsideOf(after.Recording()); was.recordings > 0 && is.recordings > 0 {
 		outside = is.most - was.most
-		c.outside = max(c.outside, outside)
+		c.outside = max(c.outside, known.outsideChange(was, is))
 	}
 	was, is := boundaryOf(before), boundaryOf(after)
 	if was == 0 || is == 0 {
 		return
 	}
+	was += known.before.Since(summaryOf(before).oldest).Inside(was)
+	is += known.after.Since(summaryOf(after).oldest).Inside(is)
 	inside := is - was
 	if after.Cell.QuotaKind != proto.QuotaAllocator {
 		inside -= outside

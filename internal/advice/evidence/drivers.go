@@ -119,7 +119,13 @@ func (d *driverScopes) answer(q answer.Question, ask func(scope, answer.Question
 		r.Drivers[0].KeptBy = driver.KeptBy
 		answers = append(answers, *r)
 	}
-	return combine(answers), nil
+	out := combine(answers)
+	for _, driver := range d.asked {
+		if driver.Odd != "" {
+			out.Notes = append(slices.Clip(out.Notes), driver.Odd)
+		}
+	}
+	return out, nil
 }
 
 // answerForDriver returns the recommendation from a driver's own measurements. If that is missing or only a rough upper

@@ -44,7 +44,7 @@ func (f *Fleet) findDriverScope(q answer.Question) (scope, error) {
 	if err != nil {
 		return s, err
 	}
-	s.onMeasuredGPU = true
+	s.onMeasuredGPU, s.lostMemory = true, f.findLostMemory(q.Origin, s, s.subject.Driver)
 	return s.forJob(f, q)
 }
 

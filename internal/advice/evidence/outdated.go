@@ -54,6 +54,22 @@ func (in *query) addIncreases(r answer.Recommendation, here []*registry.Record) 
 	return r
 }
 
+// findLostMemory returns how much less memory the usual GPU with this driver has than a job's newest run had, as after
+// ECC was turned on everywhere. The usual GPU is the median one, so a single odd GPU changes nothing.
+func (d *Data) findLostMemory(origin proto.Origin, s scope, driver string) proto.Bytes {
+	var totals []proto.Bytes
+	for _, gpu := range d.View.Inventory.GPUs {
+		if gpu.Origin == origin && gpu.Stack.GPU == s.subject.GPU && gpu.Stack.Driver == driver && gpu.Card.Total > 0 {
+			totals = append(totals, gpu.Card.Total)
+		}
+	}
+	if len(totals) == 0 || s.facts.card == nil {
+		return 0
+	}
+	slices.Sort(totals)
+	return max(0, s.facts.card.Card.Total-totals[(len(totals)-1)/2])
+}
+
 // mostOutsideNow returns the most memory outside the allocator that these records' recordings would hold today.
 func mostOutsideNow(records []*registry.Record, known registry.Increases) (most proto.Bytes) {
 	for _, r := range records {

@@ -23,6 +23,8 @@ type scope struct {
 	// facts summarizes the workload's runs. weights is the memory of its parameters and buffers, or 0 if unknown.
 	facts   summary
 	weights proto.Bytes
+	// lostMemory is how much less memory the fleet's cards have now than in the newest run.
+	lostMemory proto.Bytes
 	// borrowed names the job's GPU and driver if the measurements were made on a different GPU or driver.
 	borrowed string
 	// otherCard is true if the user named a GPU model that differs from the measured model.
