@@ -127,3 +127,22 @@ func TestCellsWaitWhileEveryGPUIsSetAside(t *testing.T) {
 		}
 	}
 }
+
+func TestADriverWithoutASweepIsAFinding(t *testing.T) {
+	c := newCluster(t)
+	c.addSweep("s1", proto.OriginMeasured, cell(64))
+	gpu := func(host, model, driver string) registry.Sighting {
+		return registry.Sighting{ID: proto.AgentID(host), Host: host, Origin: proto.OriginMeasured, Stack: proto.Stack{GPU: model, Driver: driver}, Online: true}
+	}
+	upgraded := cell(64)
+	upgraded.Driver = "590.2"
+	seen := []registry.Sighting{gpu("old", upgraded.GPU, cell(64).Driver), gpu("new", upgraded.GPU, upgraded.Driver), gpu("unused", "NVIDIA L4", upgraded.Driver)}
+	c.apply(registry.Command{Version: registry.NewestCommandVersion(), UpdateInventory: &registry.UpdateInventory{Seen: seen}})
+	if _, messages := c.health(c.serveSeeing("n1")); strings.Count(messages, "no sweep covers") != 1 || !strings.Contains(messages, "driver 590.2 of the NVIDIA H200 on new,") {
+		t.Errorf("before its sweep: %q", messages)
+	}
+	c.addSweep("s2", proto.OriginMeasured, upgraded)
+	if _, messages := c.health(c.serveSeeing("n1")); strings.Contains(messages, "no sweep covers") {
+		t.Errorf("after its sweep: %q", messages)
+	}
+}

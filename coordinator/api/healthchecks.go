@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -63,12 +64,40 @@ func (s *server) checkWork(ctx context.Context) (report health.Report) {
 		outdated = append(outdated, string(o.Sweep.ID))
 	}
 	report.Findings = append(report.Findings, health.OutdatedSweeps(outdated)...)
+	report.Findings = append(report.Findings, unmeasuredDrivers(view)...)
 	online, err := s.recentAgents(ctx)
 	if err != nil {
 		return report // without NATS every agent would look missing
 	}
 	report.Findings = slices.Concat(report.Findings, health.Agents(s.knownAgents(ctx)), waitingCells(view, online))
 	return report
+}
+
+// unmeasuredDrivers reports each installed driver without cells, if its GPU model has cells under another driver.
+// driver=all then answers for it from that other driver's results.
+func unmeasuredDrivers(view registry.View) (found []Finding) {
+	swept := map[stack]bool{} // an empty driver stands for any
+	for key, r := range view.Records.All() {
+		if r.State() != proto.CellCancelled {
+			swept[stack{key.Origin, r.Cell.GPU, r.Cell.Driver}], swept[stack{key.Origin, r.Cell.GPU, ""}] = true, true
+		}
+	}
+	hosts := map[stack][]string{}
+	for _, gpu := range view.Inventory.GPUs {
+		if s := (stack{gpu.Origin, gpu.Stack.GPU, gpu.Stack.Driver}); !swept[s] && swept[stack{s.origin, s.gpu, ""}] {
+			hosts[s] = append(hosts[s], cmp.Or(gpu.Host, string(gpu.ID)))
+		}
+	}
+	for s, names := range hosts {
+		found = append(found, health.UnmeasuredDriver(string(proto.PoolOf(s.origin, s.gpu, s.driver)), s.gpu, s.driver, names))
+	}
+	return found
+}
+
+// stack is a GPU model with a driver.
+type stack struct {
+	origin      proto.Origin
+	gpu, driver string
 }
 
 // failedCells leaves out the cells that are too large for their card, because that is a result.
@@ -85,10 +114,6 @@ func failedCells(view registry.View) (failed []health.FailedCell) {
 
 // waitingCells reports each GPU model and driver that has open tasks and no agent that takes them.
 func waitingCells(view registry.View, online []proto.AgentInfo) (found []Finding) {
-	type stack struct {
-		origin      proto.Origin
-		gpu, driver string
-	}
 	cells := map[stack]int{}
 	for key, r := range view.Records.All() {
 		if r.Settled == nil || len(r.Open) > 0 {

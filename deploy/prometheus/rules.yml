@@ -109,6 +109,13 @@ groups:
         annotations:
           summary: 'Sweeps that are older than a change of firmware or software: {{ $value }}'
           do: run fleetctl matrix submit --remeasure
+      - alert: OOMFleetDriverUnmeasured
+        expr: max(oomfleet_findings{kind="driver_unmeasured"}) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: 'GPUs with a driver that no sweep covers: {{ $value }}'
+          do: fleetctl cluster status names the driver; submit your matrices for it
       - alert: OOMFleetCellsWaiting
         expr: max(oomfleet_findings{kind="cells_waiting"}) > 0
         for: 1h

@@ -47,7 +47,7 @@ func Agents(agents []proto.AgentInfo) (found []Finding) {
 			"fleetctl agents list gives each reason; an agent resumes once the cause is gone")
 	}
 	if n := len(differing); n > 0 {
-		add(GPUsDiffer, differing, counted(n, "GPU differs from the rest of its model", "GPUs differ from the rest of their model"), example(differing, differing[0].Check.Why),
+		add(GPUsDiffer, differing, counted(n, "GPU differs", "GPUs differ"), example(differing, differing[0].Check.Why),
 			"fix the cause, then run fleetctl agents check HOST")
 	}
 	return found

@@ -34,6 +34,7 @@ const (
 	CellsWaiting       Kind = "cells_waiting"
 	CellsFailed        Kind = "cells_failed"
 	ResultsOutdated    Kind = "results_outdated"
+	DriverUnmeasured   Kind = "driver_unmeasured"
 	CertificateExpires Kind = "certificate_expires"
 	CertificateRefused Kind = "certificate_refused"
 	BackupOld          Kind = "backup_old"
@@ -82,6 +83,7 @@ func kinds() []kindInfo {
 		{CellsWaiting, PartSweeps, Warning},
 		{CellsFailed, PartSweeps, Warning},
 		{ResultsOutdated, PartSweeps, Warning},
+		{DriverUnmeasured, PartSweeps, Warning},
 		{CertificateExpires, PartCertificates, Warning},
 		{CertificateRefused, PartCertificates, Warning},
 		{BackupOld, PartBackups, Warning},

@@ -91,7 +91,7 @@ func TestAgents(t *testing.T) {
 	gone := proto.AgentInfo{Host: "n7", State: proto.AgentOffline, Missing: true, SeenUnixMS: now.UnixMilli()}
 	expect(t, with(gone, gone), "2 agents vanished on n7 (last seen 2030-01-31 00:00 UTC)")
 	expect(t, with(proto.AgentInfo{ID: "gpu-1", State: proto.AgentQuarantined, Reason: "ECC"}), "1 agent is quarantined on gpu-1 (ECC)")
-	expect(t, with(proto.AgentInfo{Host: "n8", Check: &proto.GPUCheck{Verdict: proto.GPUDiffers, Why: "less memory"}}), "1 GPU differs from the rest of its model on n8 (less memory)")
+	expect(t, with(proto.AgentInfo{Host: "n8", Check: &proto.GPUCheck{Verdict: proto.GPUDiffers, Why: "less memory"}}), "1 GPU differs on n8 (less memory)")
 }
 
 func TestMetrics(t *testing.T) {

@@ -86,6 +86,13 @@ func OutdatedSweeps(ids []string) []Finding {
 	return []Finding{New(ResultsOutdated, "", message, "measure again with fleetctl matrix submit --remeasure").Of(len(ids))}
 }
 
+// UnmeasuredDriver reports the GPUs of a model whose driver no sweep covers, on these hosts.
+func UnmeasuredDriver(subject, gpu, driver string, hosts []string) Finding {
+	message := fmt.Sprintf("no sweep covers driver %s of the %s on %s, so jobs there may need more than the fleet answers", driver, gpu, listed(hosts))
+	return New(DriverUnmeasured, subject, message, "submit your matrices for that driver while one of its agents is online, "+
+		"or remove GPUs that are gone with fleetctl agents forget HOST").Of(len(hosts))
+}
+
 // FailureWindow is how long a failed cell is reported. It outlasts a weekend, and it ends so
 // that a matrix which nobody repairs does not hide the next failure.
 const FailureWindow = 3 * day
