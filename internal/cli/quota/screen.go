@@ -101,7 +101,13 @@ func (s *screen) addAmounts() {
 }
 
 func describeFit(r api.Recommendation) string {
+	need := r.Survive
+	if r.QuotaKind == proto.QuotaAllocator {
+		need += r.Outside
+	}
 	switch {
+	case r.OverCard() && r.Basis == quota.BasisBoundary && r.BorrowedFor == "" && need <= r.CardTotal:
+		return "NO: its boundary fits " + r.DescribeCard() + ", but its safety margin does not"
 	case r.OverCard():
 		return "NO: it is too large for " + r.DescribeCard()
 	case r.Card == 0:

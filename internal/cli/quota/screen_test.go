@@ -21,6 +21,16 @@ func TestTablesSayWhatDoesNotFit(t *testing.T) {
 	}
 }
 
+func TestAJobThatLacksOnlyItsMarginIsNotCalledTooLarge(t *testing.T) {
+	var r api.Recommendation
+	r.Basis, r.QuotaKind, r.Survive, r.Outside, r.Card = "boundary", proto.QuotaAllocator, 9*proto.GiB, proto.GiB, 11*proto.GiB
+	for total, want := range map[proto.Bytes]string{10*proto.GiB - 1: "NO: it is too large", 10 * proto.GiB: "NO: its boundary fits"} {
+		if r.CardTotal = total; !strings.HasPrefix(describeFit(r), want) {
+			t.Errorf("on %s: %q, want %q", total, describeFit(r), want)
+		}
+	}
+}
+
 func TestShardsAreBounded(t *testing.T) {
 	for shards, ok := range map[int]bool{0: true, 1: true, jobspec.MaxShards: true, -1: false, jobspec.MaxShards + 1: false, 1 << 62: false} {
 		f := formFlags{Options: jobspec.Options{Format: jobspec.Slurm, Shards: shards}}
