@@ -71,8 +71,12 @@ func (s screen) writeResult() error {
 	if b := s.Budget; b != nil && !b.Exceeded {
 		s.writeField("budget", fmt.Sprintf("%s of %s used", cli.MiB(b.Reserve), cli.MiB(b.Limit)))
 	}
-	label := "top lines"
-	for _, line := range s.first.Lines {
+	label, lines := "top lines", s.first.Lines
+	if len(s.first.OtherValuesLines) > 0 {
+		s.writeLine(label, "in the largest test run:")
+		label, lines = "", s.first.OtherValuesLines
+	}
+	for _, line := range lines {
 		s.writeLine(label, cli.OneLine(shortenPath(line).String()))
 		label = ""
 	}
@@ -144,6 +148,8 @@ func (s screen) writeProcesses() error {
 		}
 		if !n.Result.Exact() {
 			boundary = "at least " + boundary
+		} else if n.Result.Estimate > 0 {
+			boundary = "about " + cli.MiB(max(n.Result.Least(), n.Result.OtherValuesBoundary))
 		}
 		if !s.HasCap() {
 			n.Card, n.AllocatorCap = 0, 0
@@ -192,7 +198,7 @@ func (s screen) describeBoundary() string {
 	case b == nil && s.HasCap():
 		return least + ": the recorded run fits under this cap and any larger one"
 	case b == nil && s.Estimate() > 0:
-		return "about " + least + " for PyTorch's allocator"
+		return s.first.Result.DescribeEstimatedBoundary()
 	case b == nil:
 		return "at least " + least
 	case b.AtMost != nil && s.HasCap():

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 func (a *app) traceBoundaryCommand() *cobra.Command {
@@ -89,9 +90,12 @@ func (j *judged) write(w io.Writer) error {
 	if isJudged && res.Fits != recording.Yes {
 		t.Field("fits", res.Fit.String())
 	}
-	if res.Exact() {
+	switch {
+	case res.Exact() && res.Estimate > 0 && j.kind == string(proto.QuotaAllocator):
+		t.Field("boundary", res.DescribeEstimatedBoundary())
+	case res.Exact():
 		t.AddBoundary(res.Least(), j.kind)
-	} else {
+	default:
 		t.Row("boundary", "not known from this recording")
 		t.Row("at least", cli.MiB(b.AtLeast))
 		if b.AtMost != nil {
@@ -110,7 +114,7 @@ func (j *judged) write(w io.Writer) error {
 		t.Field("fits", res.Fit.String())
 	}
 	t.Field("uncapped", res.DescribeUncapped())
-	if res.Exact() {
+	if res.Exact() && !res.HasLargerTestRun() {
 		t.AddEdges(res.Boundary.Boundary)
 	}
 	if res.ByDefault > 0 {

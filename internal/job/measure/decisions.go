@@ -17,6 +17,7 @@ type goal struct {
 	// required is false if the job need not survive it: the decision has had the outcome, but not at every turn.
 	required bool
 	isResult bool
+	isBucket bool
 }
 
 // decision is what the runs have shown of one test or comparison in the user's code.
@@ -78,7 +79,8 @@ func (d *decision) dependsOnValues() (does, may bool) {
 
 // findGoal returns the goal of making a decision come out this way, if it needs a run.
 // A comparison like `score > best` must also succeed at every turn of some run, or early stopping hides the later epochs.
-func (d *decision) findGoal(outcome bool) (g goal, needed bool) {
+// For an estimate, a mask must select everything, even if it has selected something.
+func (d *decision) findGoal(outcome, forEstimate bool) (g goal, needed bool) {
 	does, may := d.dependsOnValues()
 	var ever, always bool
 	for _, v := range d.visits {
@@ -96,7 +98,15 @@ func (d *decision) findGoal(outcome bool) (g goal, needed bool) {
 			g.Digests = append(g.Digests, o.Digest)
 		}
 	}
-	if ever {
+	switch {
+	case d.Kind == virtualgpu.Layer:
+		return g, false
+	case d.Kind == virtualgpu.Bucket || d.Kind == virtualgpu.EmptyBucket:
+		g.isBucket, g.required = true, !d.hasTurn(func(o virtualgpu.Observation) bool { return o.Kind == virtualgpu.Bucket })
+		return g, outcome && !ever && !d.Noise && (does || may && g.required)
+	case ever && forEstimate && d.Kind == virtualgpu.Mask:
+		return g, outcome && does && !d.Noise && !d.Outcome
+	case ever:
 		g.From = 1 // the first score must become the best
 		return g, does && !d.Noise && !always && d.Kind == virtualgpu.Ordering
 	}
@@ -104,15 +114,19 @@ func (d *decision) findGoal(outcome bool) (g goal, needed bool) {
 	return g, (does || may) && !d.Noise && (outcome || !onlyTrueMatters)
 }
 
+func (d *decision) hasTurn(matches func(virtualgpu.Observation) bool) bool {
+	return slices.ContainsFunc(d.visits, func(v visit) bool { return slices.ContainsFunc(v.turns, matches) })
+}
+
 func (d *decision) namePlace() string { return shortenPath(sandbox.OriginalPath(d.Place)) }
 
-// findMissingResult returns the line of a result that may depend on made-up values, and that no run has got; "" without one.
+// findMissingResult returns the line of a result that may depend on made-up values and that no run has got,
+// or of a layer that never had any input; "" without one.
 func findMissingResult(finished []*testRun) string {
 	isTrue := func(o virtualgpu.Observation) bool { return o.Outcome }
 	for _, d := range listDecisions(finished) {
 		does, may := d.dependsOnValues()
-		got := slices.ContainsFunc(d.visits, func(v visit) bool { return slices.ContainsFunc(v.turns, isTrue) })
-		if d.Kind == virtualgpu.Result && (does || may) && !d.Noise && !got {
+		if (d.Kind == virtualgpu.Layer || d.Kind == virtualgpu.Result && (does || may) && !d.Noise) && !d.hasTurn(isTrue) {
 			return d.namePlace()
 		}
 	}
@@ -124,18 +138,24 @@ func (r *testRun) forces() bool { return !r.goals[0].isResult }
 
 // planForcedRuns returns the runs that force the outcomes which are still missing. Each repeats a run that reached
 // its decision. Goals that find no place wait for the next round, and so do results, which a forced decision may bring about.
-func planForcedRuns(finished []*testRun) (runs []*testRun) {
+// Buckets are filled together, in one run.
+func planForcedRuns(finished []*testRun, forEstimate bool) (runs []*testRun) {
 	var parents []*testRun
 	decisions := listDecisions(finished)
 	for _, required := range []bool{true, false} {
 		for _, d := range decisions {
 			for _, outcome := range []bool{true, false} {
-				g, needed := d.findGoal(outcome)
-				if !needed || g.required != required || d.Kind == virtualgpu.Result && slices.ContainsFunc(runs, (*testRun).forces) {
+				g, needed := d.findGoal(outcome, forEstimate)
+				if !needed || g.required != required || d.Kind == virtualgpu.Result && (forEstimate || slices.ContainsFunc(runs, (*testRun).forces)) {
 					continue
 				}
 				parent, at := d.visits[0].run, -1
-				if len(runs) < maxForcedRuns {
+				for i, r := range runs {
+					if g.isBucket && r.goals[0].isBucket && r.goals[0].required == required && parents[i] == parent {
+						at = i
+					}
+				}
+				if at < 0 && len(runs) < maxForcedRuns {
 					at, parents = len(runs), append(parents, parent)
 					runs = append(runs, &testRun{Test: virtualgpu.Test{Values: parent.Values, Mild: parent.Mild, Forced: slices.Clone(parent.Forced)}})
 				}

@@ -28,18 +28,22 @@ func TestWhichDecisionsAreForced(t *testing.T) {
 		{"a loop that always ends by break", virtualgpu.Loop, "Ta", "Tb", ""},
 		{"a loss that falls in one run and rises in the other", virtualgpu.Ordering, "Ta Tb Tc", "Td Fe Ff", ""},
 		{"an accuracy that never keeps rising", virtualgpu.Ordering, "Ta Fb Fc", "Td Te Ff", "true from 1"},
+		{"a bucket that stays empty while others fill", virtualgpu.EmptyBucket, "Fa", "Fb", "true from 0, required"},
+		{"a bucket that gets only some items", virtualgpu.Bucket, "Fa", "Fb", "true from 0"},
+		{"a bucket that gets everything", virtualgpu.Bucket, "Ta", "Fb", ""},
+		{"buckets that the values do not fill", virtualgpu.EmptyBucket, "Fa", "Fa", ""},
 		{"a guard that never ends the job", virtualgpu.Guard, "Ta", "Tb", ""},
 		{"a guard that always ends the job", virtualgpu.Guard, "Fa", "Fb", "true from 0, required"},
 	} {
 		finished := []*testRun{observe(virtualgpu.Small, c.kind, c.small), observe(virtualgpu.Large, c.kind, c.large)}
 		var got string
-		for _, r := range planForcedRuns(finished) {
+		for _, r := range planForcedRuns(finished, false) {
 			if got += fmt.Sprint(r.Forced[0].Outcome, " from ", r.Forced[0].From); r.mustPass() {
 				got += ", required"
 			}
 			r.observations, finished = finished[0].observations, append(finished, r)
 		}
-		if again := planForcedRuns(finished); got != c.want || len(again) > 0 {
+		if again := planForcedRuns(finished, false); got != c.want || len(again) > 0 {
 			t.Errorf("%s: forces %q, and then %d more", c.name, got, len(again))
 		}
 	}
@@ -70,7 +74,7 @@ func TestManyDecisionsShareTheRunsOfARound(t *testing.T) {
 		small.observations = append(small.observations, virtualgpu.Observation{Site: fmt.Sprint(i), Digest: 1})
 		large.observations = append(large.observations, virtualgpu.Observation{Site: fmt.Sprint(i), Digest: 2})
 	}
-	runs, forced := planForcedRuns([]*testRun{small, large}), 0
+	runs, forced := planForcedRuns([]*testRun{small, large}, false), 0
 	for _, r := range runs {
 		forced += len(r.Forced)
 	}

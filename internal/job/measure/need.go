@@ -50,6 +50,8 @@ type Need struct {
 	Quota *answer.Recommendation `json:"quota,omitempty"`
 	// Lines are the three that hold most at the peak, or at the refused request.
 	Lines []memprofile.Line `json:"lines,omitempty"`
+	// OtherValuesLines are those of a dry run's largest test run, if that needs more than the recorded run.
+	OtherValuesLines []memprofile.Line `json:"other_values_lines,omitempty"`
 
 	Profile memprofile.Profile `json:"-"`
 	Run     *recording.Run     `json:"-"`
@@ -125,6 +127,9 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	n.Run.Meta.Extra = meta.Extra
 	if n.Result, err = n.Run.Analyze(stop); err != nil {
 		return err
+	}
+	if n.Result.HasLargerTestRun() {
+		n.OtherValuesLines = of.tested.profiles[findProcess(of.reports, r, d)].Largest(3)
 	}
 	n.recorded.Boundary = n.Result.Boundary.Boundary
 	if need := n.Result.Evidence.Need(); need != n.recorded.Boundary.Boundary {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/recorder"
+	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -39,6 +40,8 @@ type testResult struct {
 	doubt string
 	// boundaries has each process's highest in the runs that allocated differently.
 	boundaries map[processKey]proto.Bytes
+	// profiles has what held the memory in those runs.
+	profiles map[processKey]memprofile.Profile
 }
 
 // testRun is one further run of the job.
@@ -71,7 +74,7 @@ func (j Job) testValues(ctx context.Context, first run) testResult {
 	if first.findLast(unsafeGuesses()...) != "" { // no test could win the cap back
 		return testResult{doubt: "the made-up values at " + first.findMadeUp() + " were not tested, since another guess already rules out a cap"}
 	}
-	t := tester{job: j, first: first, testResult: testResult{boundaries: map[processKey]proto.Bytes{}}}
+	t := tester{job: j, first: first, testResult: testResult{boundaries: map[processKey]proto.Bytes{}, profiles: map[processKey]memprofile.Profile{}}}
 	if err := t.runRounds(ctx, tests); err != nil {
 		t.addDoubt(fmt.Sprintf("the made-up values at %s were not tested (%v)", first.findMadeUp(), err))
 	}
@@ -108,6 +111,7 @@ func (t *tester) runRounds(ctx context.Context, tests []*testRun) (err error) {
 		return err
 	}
 	var finished []*testRun
+	var isLast bool
 	for round := 0; len(tests) > 0; round++ {
 		if round > maxRounds {
 			if i := slices.IndexFunc(tests, (*testRun).mustPass); i >= 0 {
@@ -130,11 +134,13 @@ func (t *tester) runRounds(ctx context.Context, tests []*testRun) (err error) {
 			}
 			finished = append(finished, r)
 		}
-		if t.doubt != "" {
+		switch tests = next; {
+		case t.doubt != "" && (isLast || round == maxRounds):
 			return nil
-		}
-		if tests = next; len(tests) == 0 {
-			tests = planForcedRuns(finished)
+		case t.doubt != "": // the cap is lost, but one more round may reach a part of the job that the estimate must cover
+			tests, isLast = planForcedRuns(finished, true), true
+		case len(tests) == 0:
+			tests = planForcedRuns(finished, false)
 		}
 	}
 	if line := findMissingResult(finished); line != "" {
@@ -234,7 +240,9 @@ func (t *tester) compare(ctx context.Context, r *testRun) {
 	}
 	var highest proto.Bytes
 	for key, boundary := range r.usage.findBoundaries(t.reference, func() bool { return ctx.Err() != nil }) {
-		t.boundaries[key], highest = max(t.boundaries[key], boundary), max(highest, boundary)
+		if highest = max(highest, boundary); boundary > t.boundaries[key] {
+			t.boundaries[key], t.profiles[key] = boundary, memprofile.Top(r.usage[key])
+		}
 	}
 	// Masks that select less are expected to allocate smaller sizes.
 	difference := r.usage.describeDifference(t.reference, r.Values != virtualgpu.Empty)
@@ -269,6 +277,8 @@ func (r *testRun) describe() string {
 	switch {
 	case r.goals != nil && !r.forces():
 		return "to see whether " + r.goals[0].place + " depends on the values"
+	case r.goals != nil && r.goals[0].isBucket:
+		return "with everything stored under the key that " + r.goals[0].place + " looks up"
 	case r.goals != nil:
 		return fmt.Sprintf("with the test at %s made %t", r.goals[0].place, r.goals[0].Outcome)
 	case r.Values == virtualgpu.Usual:

@@ -45,6 +45,9 @@ func runValueScripts(t *testing.T, quick bool) {
 			if m.HasCap() != strings.HasPrefix(want, "cap") || (m.TestRuns == 0) != strings.Contains(want, "once") {
 				t.Fatalf("want: %s; got a cap of %s after %d test runs", want, m.Needs[0].AllocatorCap, m.TestRuns)
 			}
+			if n := m.Needs[0]; n.Result.HasLargerTestRun() && (len(n.OtherValuesLines) == 0 || !strings.Contains(n.Result.DescribeEstimatedBoundary(), "largest test run")) {
+				t.Errorf("the top lines %v or the boundary, %s, are not of the largest run", n.OtherValuesLines, n.Result.DescribeEstimatedBoundary())
+			}
 			line := fmt.Sprint("job.py:", 1+strings.Count(script[:strings.LastIndex(script, "# here")], "\n"), " ")
 			if !m.HasCap() && (!slices.ContainsFunc(m.Guessed, func(g string) bool { return strings.Contains(g, line) }) || m.Estimate() <= m.Needs[0].Result.OtherValuesBoundary) {
 				t.Errorf("want %q, and an estimate that covers every run; got %s", line, m.Estimate())

@@ -65,6 +65,18 @@ func (r *Run) describeDryRun() DryRun {
 // WithWorkspaces returns the boundary of the recorded events as they are, which is what a memory model predicts.
 func (r *Result) WithWorkspaces() proto.Bytes { return max(r.Least(), r.FastBoundary) }
 
+// HasLargerTestRun reports whether an estimate comes from a run with other made-up values, and not from the recorded one.
+func (r *Result) HasLargerTestRun() bool { return r.Estimate > 0 && r.OtherValuesBoundary > r.Least() }
+
+// DescribeEstimatedBoundary returns the boundary that belongs to an estimate, and says which run it is from.
+func (r *Result) DescribeEstimatedBoundary() string {
+	if r.HasLargerTestRun() {
+		return fmt.Sprintf("about %d MiB for PyTorch's allocator in the largest test run; the recording is of the first run, which needs %d MiB",
+			toMiB(r.OtherValuesBoundary), toMiB(r.Least()))
+	}
+	return fmt.Sprintf("about %d MiB for PyTorch's allocator", toMiB(r.Least()))
+}
+
 // SmallWorkspaces returns the room that a cap must leave for the workspaces that a dry run guessed.
 func (r *Run) SmallWorkspaces() proto.Bytes { return r.hints.SmallWorkspaces }
 

@@ -45,7 +45,7 @@ type Forced struct {
 	Digests []uint32 `json:"digests"`
 }
 
-// The kinds of an Observation that matter to its reader. decisions.py and reads.py write them.
+// The kinds of an Observation that matter to its reader. decisions.py, buckets.py and reads.py write them.
 const (
 	// Input is a batch of tokens that went to the card after a made-up value was read.
 	Input = "input"
@@ -56,6 +56,10 @@ const (
 	// Result is true if a call gave something that is not empty, a loop or a case of a match was entered, or a try succeeded.
 	// It cannot be forced: a run that is told to only finds out whether it is Noise.
 	Result = "result"
+	// Bucket is a lookup in a dict or list, and EmptyBucket one that found nothing. It is true if no other key could give more.
+	Bucket, EmptyBucket = "bucket", "empty bucket"
+	// Layer is true if a layer that ran after a read had any input. It cannot be forced.
+	Layer = "layer"
 )
 
 // Observation is one turn of a decision in the user's code, or an Input. Of a decision that

@@ -10,7 +10,6 @@ reported as results, and a result that no run gets leaves the job untested. rewr
 
 from __future__ import annotations
 
-import ast
 import contextlib
 import itertools
 import json
@@ -26,7 +25,7 @@ from types import CodeType, FrameType
 from typing import Any
 
 from .reports import is_installed, observe
-from .rewriter import Rewriter
+from .rewriter import rewrite
 
 # So many of a decision's first turns are reported, and so many of a container's items are digested.
 MAX_TURNS, MAX_ITEMS = 32, 64
@@ -48,6 +47,7 @@ origins: dict[str, int] = {}  # by variable
 loop_origins: dict[str, int] = {}  # by variable of a loop. They count only for empty values, or each counter would inherit them.
 is_from_read: dict[str, bool] = {}  # by variable
 after_operands: dict[str, int] = {}  # by site: State.digest when the call itself began
+passed_over: dict[int, tuple[Any, int]] = {}  # by id: an empty bucket, and a digest of the keys that chose other ones
 forced: dict[str, dict[str, Any]] = {}
 has_forced = False
 
@@ -109,10 +109,15 @@ def see(site: str, value: Any) -> Any:
 
 def inherit(variable: str, if_empty: bool, value: Any) -> Any:
     if not is_compiling() and is_watching and ((has_nothing := is_empty(value)) or not if_empty):
-        state.digest += origins.get(variable, 0) + (loop_origins.get(variable, 0) if has_nothing else 0)
+        state.digest += origins.get(variable, 0) + (loop_origins.get(variable, 0) + passed_over.get(id(value), (None, 0))[1] if has_nothing else 0)
         if is_from_read.get(variable):
             state.last_use = state.digest
     return value
+
+
+def pass_over(bucket: Any, key: Any) -> None:
+    """Makes an empty bucket depend on a key that chose another one. The bucket is kept, so that its id stays its own."""
+    passed_over[id(bucket)] = bucket, passed_over.get(id(bucket), (None, 0))[1] + digest_value(key)
 
 
 def assign(variable: str, before: int, value: Any) -> Any:
@@ -207,7 +212,7 @@ def compile_watched(path: str) -> CodeType | None:
     if re.search(rb"(import|from) numba\b", text):  # it compiles bytecode, and cannot call this module
         return None
     try:
-        return compile(ast.fix_missing_locations(Rewriter(path, text).visit(ast.parse(text, path))), path, "exec", dont_inherit=True)
+        return compile(rewrite(path, text), path, "exec", dont_inherit=True)
     except (SyntaxError, ValueError, RecursionError):
         return None
 

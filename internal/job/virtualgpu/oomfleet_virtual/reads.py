@@ -6,12 +6,13 @@ import contextlib
 import os
 import zlib
 from collections import Counter
+from types import FrameType
 
 import torch
 from torch import Tensor
 
 from . import decisions, host, made_up
-from .reports import find_frame, name_users_line, observe, report_line
+from .reports import find_frame, is_installed, name_users_line, observe, report_line
 
 IS_COMPARED = bool(os.environ.get("OOMFLEET_VIRTUAL_COMPARED"))
 # Shorter rows of integers are no text. Whisper starts with four tokens, one of which is the language that it detected.
@@ -26,6 +27,7 @@ class Reads:
         self.count = 0
         self.last_integer: int | None = None
         self.inputs: Counter[str] = Counter()  # by line
+        self.layers: set[tuple[str, bool]] = set()
 
     def note(self, tensors: list[Tensor]) -> bool:
         """Reports that the running line reads made-up values. Returns false if it is known to need what they hold now."""
@@ -83,3 +85,17 @@ class Reads:
             turn, self.inputs[line] = self.inputs[line], self.inputs[line] + 1
             if turn < MAX_INPUTS and int(values[0, -1]) != self.last_integer:  # a decoder's next token changes no length
                 observe(place=line, kind="input", turn=turn, digest=zlib.crc32(repr(values.flatten()[:4096].tolist()).encode()))
+
+    def note_layer(self, inputs: list[Tensor]) -> None:
+        """Reports whether a layer has any input, once for each stack of the user's lines. Made-up values may have selected none."""
+        if not IS_COMPARED or not self.count or not inputs[0].is_cuda:
+            return
+        frame: FrameType | None = find_frame()
+        site, has_input = "", all(tensor.numel() for tensor in inputs)
+        while frame:
+            if not is_installed(frame.f_code.co_filename):
+                site += f"{frame.f_code.co_name}:{frame.f_lineno} "
+            frame = frame.f_back
+        if (site, has_input) not in self.layers:
+            self.layers.add((site, has_input))
+            observe(site=site, place=name_users_line(find_frame()), kind="layer", outcome=has_input)

@@ -1,4 +1,4 @@
-"""Adds calls of decisions.py to the user's code. The names of its functions and variables do not matter."""
+"""Adds calls of decisions.py and buckets.py to the user's code. The names of its functions and variables do not matter."""
 
 from __future__ import annotations
 
@@ -7,16 +7,16 @@ import itertools
 import zlib
 from typing import Any
 
-# The name under which the user's code finds decisions.py.
-NAME = "__oomfleet_decisions__"
+# The names under which the user's code finds decisions.py and buckets.py.
+NAME, BUCKETS = "__oomfleet_decisions__", "__oomfleet_buckets__"
 # Built-in functions whose result says all that a test learns of their arguments.
 SUMMARIES = {"len", "isinstance", "issubclass", "hasattr", "callable", "type"}
 ORDERINGS = (ast.Lt, ast.LtE, ast.Gt, ast.GtE)
 
 
-def call(like: ast.expr | ast.stmt, function: str, *arguments: Any) -> ast.expr:
+def call(like: ast.expr | ast.stmt, function: str, *arguments: Any, module: str = NAME) -> ast.expr:
     nodes = [argument if isinstance(argument, ast.expr) else ast.Constant(argument) for argument in arguments]
-    return ast.copy_location(ast.Call(ast.Attribute(ast.Name(NAME, ast.Load()), function, ast.Load()), nodes, []), like)
+    return ast.copy_location(ast.Call(ast.Attribute(ast.Name(module, ast.Load()), function, ast.Load()), nodes, []), like)
 
 
 def find_root(node: ast.expr) -> ast.expr:
@@ -153,9 +153,9 @@ class Rewriter(ast.NodeTransformer):
         return node
 
     def visit_Module(self, node: ast.Module) -> ast.Module:
-        """Adds the import of decisions.py, after the docstring and the imports from __future__."""
+        """Adds the imports of this package, after the docstring and the imports from __future__."""
         is_header = [getattr(line, "module", "") == "__future__" or isinstance(line, ast.Expr) and isinstance(line.value, ast.Constant) for line in node.body]
-        node.body.insert([*is_header, False].index(False), ast.ImportFrom(__package__, [ast.alias("decisions", NAME)], 0))
+        node.body.insert([*is_header, False].index(False), ast.ImportFrom(__package__, [ast.alias("decisions", NAME), ast.alias("buckets", BUCKETS)], 0))
         self.generic_visit(node)
         return node
 
@@ -213,3 +213,26 @@ class Rewriter(ast.NodeTransformer):
             attempt = call(node, "Attempt", next(self.sites), self.name_line(node))
             node.body = [ast.copy_location(ast.With([ast.withitem(attempt)], node.body), node)]
         return node
+
+
+def find_lookup(node: ast.AST) -> ast.Subscript | ast.Attribute | None:
+    """Returns the part of `a[key]` or `a.get(key)` whose value is `a`; None for any other node."""
+    if isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Load) and not isinstance(node.slice, ast.Slice):
+        return node
+    if isinstance(node, ast.Call) and node.args and isinstance(node.func, ast.Attribute) and node.func.attr in ("get", "pop", "setdefault"):
+        return node.func
+    return None
+
+
+def rewrite(path: str, text: bytes) -> ast.Module:
+    """Returns a file with its decisions and lookups watched."""
+    tree, rewriter = ast.parse(text, path), Rewriter(path, text)
+    nodes = list(ast.walk(tree))
+    hints = {part for node in nodes for field in ("annotation", "returns") if (hint := getattr(node, field, None)) for part in ast.walk(hint)}
+    methods = [node.value.func for node in nodes if isinstance(node, ast.Expr) and isinstance(node.value, ast.Call)]
+    stores = {method.value for method in methods if isinstance(method, ast.Attribute)}  # as in a[key].append(item)
+    tree = rewriter.visit(tree)
+    for node in nodes:
+        if node not in hints and (lookup := find_lookup(node)):
+            lookup.value = call(lookup, "watch", next(rewriter.sites), rewriter.name_line(lookup), node in stores, lookup.value, module=BUCKETS)
+    return ast.fix_missing_locations(tree)

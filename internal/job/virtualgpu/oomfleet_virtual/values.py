@@ -43,6 +43,8 @@ CHOOSING = {"argmax", "argmin", "argsort", "sort", "topk", "multinomial", "max",
 # Functions that only turn made-up floats into other ones. Beyond a few elements, computing them would just cost time.
 ARITHMETIC = re.compile(r"linear|addmm|b?mm|matmul|scaled_dot_product_attention|(layer|rms)_norm|[sg][ie]lu|relu|tanh|rsqrt|(__)?r?(add|sub|mul|pow|neg|matmul)(__)?")
 MAX_ARITHMETIC = 64
+# Functions that do the work of a model.
+LAYERS = re.compile(r"linear|addmm|b?mm|(__)?matmul(__)?|einsum|cdist|conv(_transpose)?\dd|embedding")
 # The tests by which transformers ends a text, or cuts Whisper's at timestamps. No made-up token passes them.
 ENDS_OF_TEXT = {"isin": "/generation/stopping_criteria.py", "ge": "/whisper/generation_whisper.py"}
 # Functions that give floats, but only whole ones.
@@ -78,6 +80,7 @@ class Traits:
     # It treats a large first tensor like any other: it neither reads it, nor chooses from it, nor ignores its values.
     is_ordinary: bool
     is_arithmetic: bool
+    is_layer: bool
 
 
 @functools.lru_cache(maxsize=4096)
@@ -99,6 +102,7 @@ def describe(name: str, module: str) -> Traits:
         checks=checks,
         is_ordinary=not (is_special or copies or checks or overwrites),
         is_arithmetic=bool(ARITHMETIC.fullmatch(name)),
+        is_layer=bool(LAYERS.fullmatch(name)),
     )
 
 
@@ -138,6 +142,8 @@ class Values(torch.overrides.TorchFunctionMode):
             report_line("most")
             return False  # nn.TransformerEncoder then keeps its padding: a nested tensor's sizes would come from the card
         inputs = find_tensors(kwargs.values(), find_tensors(args, []))
+        if traits.is_layer and inputs:
+            self.reads.note_layer(inputs)
         is_short = traits.is_ordinary and inputs and (is_large(inputs[0]) or traits.is_arithmetic and self.has_open_floats(inputs))
         if is_short and all(t.dim() and t.dtype is not torch.bool for t in inputs):
             return self.run_large(traits.name, func, args, kwargs, inputs[0])
