@@ -79,12 +79,18 @@ func TestLifecycle(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer cmd.Process.Kill()
-		await(t, "it is in a run", func() bool { return len(below(living(t, w.program), cmd.Process.Pid)) >= 3 })
+		announces := func(state proto.AgentState) bool {
+			return slices.ContainsFunc(w.knownGPUs(), func(a proto.AgentInfo) bool { return a.PID == cmd.Process.Pid && a.State == state })
+		}
+		// An agent starts processes before it is ready too, and a signal then ends it at once.
+		await(t, "it is in a run", func() bool {
+			return announces(proto.AgentBusy) && len(below(living(t, w.program), cmd.Process.Pid)) >= 3
+		})
 		began := time.Now()
 		if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "it announces that it drains", func() bool { return strings.Contains(w.states(), "draining") })
+		await(t, "it announces that it drains", func() bool { return announces(proto.AgentDraining) })
 		err := cmd.Wait()
 		if took := time.Since(began); err != nil || took < 2*time.Second || took > time.Minute {
 			t.Errorf("it ended after %s: %v\n%s", took, err, log)
