@@ -124,7 +124,7 @@ func (r *Run) judge(q cardQuestion) (Verdict, string) {
 	case need > q.room:
 		return r.judgeTooLarge(q, need, end.Failed)
 	case q.IsEstimate() && q.Estimate > 0 && q.Estimate <= q.room+q.outside:
-		return Unknown, "the estimate rests on a guess, so a real run may still need more than " + card
+		return Unknown, "the estimate rests on a guess, so a real run may still not fit " + card
 	case q.IsEstimate() && q.Estimate > 0:
 		return Unknown, "the estimate is too large for " + card + ", but rests on a guess"
 	case q.Cap == 0 || end.Failed:
