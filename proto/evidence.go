@@ -25,6 +25,9 @@ type Meters struct {
 	// was in use before the process, or NVML's figure for the process).
 	ProcessPeak *Bytes `json:"process_peak_bytes,omitempty"`
 	Context     *Bytes `json:"context_bytes,omitempty"`
+	// BaselineContext is the agent's Baseline.Context at the time of the run. Unlike Context, it does not depend on the
+	// cell's variables, and commands have it too.
+	BaselineContext Bytes `json:"baseline_context_bytes,omitempty"`
 	// DeviceFreeBefore is what the card had free before the run began (under
 	// a device quota: with the ballast in place).
 	DeviceFreeBefore *Bytes `json:"device_free_before_bytes,omitempty"`

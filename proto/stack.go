@@ -35,6 +35,15 @@ type Card struct {
 	Total Bytes  `json:"total_bytes"`
 }
 
+// Baseline is what a process finds on a card before its first tensor. It does not depend on the job, but changes with
+// the firmware, the driver, the ECC mode and torch. An amount that is not known is 0.
+type Baseline struct {
+	// Context is the size of the CUDA context, as in Meters.Context.
+	Context Bytes `json:"context_bytes,omitempty"`
+	// Usable is the card's memory as torch reports it, as in Meters.DeviceTotal. Card.Total also counts the firmware's part.
+	Usable Bytes `json:"usable_bytes,omitempty"`
+}
+
 // AgentID identifies an agent: derived from its card's UUID, in [a-z0-9-].
 type AgentID string
 
@@ -44,6 +53,9 @@ type AgentInfo struct {
 	Origin Origin  `json:"origin"`
 	Stack  Stack   `json:"stack"`
 	Card   Card    `json:"card"`
+	// Baseline was measured with this Stack and Card. It is zero until the agent has had the card to itself, and for
+	// agents before 0.7.0.
+	Baseline Baseline `json:"baseline,omitzero"`
 	// Host is the machine's name; PID the agent's process.
 	Host string `json:"host,omitempty"`
 	PID  int    `json:"pid,omitempty"`

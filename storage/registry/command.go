@@ -30,7 +30,11 @@ const CommandVersion = 1
 
 // NewestCommandVersion returns the newest command version that this build applies. Needs
 // says what raises it.
-func NewestCommandVersion() int { return inventoryVersion }
+func NewestCommandVersion() int { return baselineVersion }
+
+// baselineVersion is the version of commands and snapshots in which GPUs and runs have a baseline, and of all else
+// that came with release 0.7.0.
+const baselineVersion = 6
 
 // inventoryVersion is the version of commands and snapshots with an inventory of GPUs, cells that were measured
 // again, retractions, acknowledged rollouts or the names of submitters.

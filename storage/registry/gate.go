@@ -18,6 +18,9 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
+	if c.hasVersion6Fields() {
+		return baselineVersion
+	}
 	if c.Acknowledge != nil || c.UpdateInventory != nil || c.Retract != nil || c.NoteBackup != nil {
 		return inventoryVersion
 	}
@@ -39,6 +42,34 @@ func (c Command) Needs() int {
 	return CommandVersion
 }
 
+func (c Command) hasVersion6Fields() bool {
+	switch {
+	case c.UpdateInventory != nil:
+		return c.UpdateInventory.hasVersion6Fields()
+	case c.TakeResult != nil:
+		return c.TakeResult.Result.Evidence.Meters.BaselineContext != 0
+	}
+	return false
+}
+
+// withoutVersion6Fields drops those of them that a cluster can do without during an upgrade.
+func (c Command) withoutVersion6Fields() Command {
+	switch {
+	case c.UpdateInventory != nil:
+		c.UpdateInventory = c.UpdateInventory.withoutVersion6Fields()
+	case c.TakeResult != nil:
+		c.TakeResult = new(*c.TakeResult)
+		c.TakeResult.Result.Evidence.Meters.BaselineContext = 0
+	}
+	return c
+}
+
+// AllApplyVersion6 reports whether every coordinator has been upgraded to release 0.7.0 or later.
+func AllApplyVersion6(members map[string]Member) bool {
+	_, err := gate(baselineVersion, members)
+	return err == nil
+}
+
 func hasAnswerFields(c proto.Coefficients) bool {
 	return c.Revision != 0 || len(c.Margins) > 0 || c.Checked != nil
 }
@@ -46,6 +77,9 @@ func hasAnswerFields(c proto.Coefficients) bool {
 // TrimFor returns the command without the optional parts that one of these members could
 // not read, so that sweeps go on during an upgrade.
 func (c Command) TrimFor(members map[string]Member) Command {
+	if !AllApplyVersion6(members) {
+		c = c.withoutVersion6Fields()
+	}
 	if _, err := Gate(c, members); err == nil {
 		return c
 	}

@@ -75,10 +75,23 @@ type Sighting struct {
 	Stack  proto.Stack   `json:"stack"`
 	Card   proto.Card    `json:"card"`
 	Online bool          `json:"online,omitempty"`
+	// Baseline is the newest one that is known of the GPU. Stale says that its agent has not confirmed it since it
+	// last started, or since the stack or card changed.
+	Baseline proto.Baseline `json:"baseline,omitzero"`
+	Stale    bool           `json:"stale,omitempty"`
+	// From is the stack that the GPU had before its driver or torch last changed, or zero.
+	From proto.Stack `json:"from,omitzero"`
 	// Missing says that its agent went offline without signing off.
 	Missing bool `json:"missing,omitempty"`
 	// Seen is when an offline GPU was last seen, and when an online one was written.
 	Seen time.Time `json:"seen"`
+}
+
+func (s Sighting) hasVersion6Fields() bool { return s != s.withoutVersion6Fields() }
+
+func (s Sighting) withoutVersion6Fields() Sighting {
+	s.Baseline, s.Stale, s.From = proto.Baseline{}, false, proto.Stack{}
+	return s
 }
 
 // GPUCheck is a few runs of certified cells on one GPU.
@@ -133,6 +146,27 @@ type UpdateInventory struct {
 	End   []EndCheck   `json:"end,omitempty"`
 	// Increases are added to the inventory's.
 	Increases Increases `json:"increases,omitempty"`
+}
+
+func (u *UpdateInventory) hasVersion6Fields() bool {
+	return slices.ContainsFunc(u.Seen, Sighting.hasVersion6Fields)
+}
+
+func (u UpdateInventory) withoutVersion6Fields() *UpdateInventory {
+	u.Seen = slices.Clone(u.Seen)
+	for i, s := range u.Seen {
+		u.Seen[i] = s.withoutVersion6Fields()
+	}
+	return &u
+}
+
+func (i Inventory) hasVersion6Fields() bool {
+	for _, gpu := range i.GPUs {
+		if gpu.hasVersion6Fields() {
+			return true
+		}
+	}
+	return false
 }
 
 // StartCheck begins a check with the same cells on each of some GPUs.

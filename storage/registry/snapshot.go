@@ -109,6 +109,9 @@ func (v View) Hashes() (hash, content string) {
 
 // snapshotVersion returns the lowest version that the view can be written in.
 func (v View) snapshotVersion() int {
+	if v.hasVersion6Fields() {
+		return baselineVersion
+	}
 	if v.hasVersion5Fields() {
 		return inventoryVersion
 	}
@@ -129,6 +132,22 @@ func (v View) snapshotVersion() int {
 		}
 	}
 	return version
+}
+
+func (v View) hasVersion6Fields() bool {
+	if v.Inventory.hasVersion6Fields() {
+		return true
+	}
+	for _, r := range v.Records.All() {
+		if r.hasBaseline() || slices.ContainsFunc(r.Earlier, (*Record).hasBaseline) {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *Record) hasBaseline() bool {
+	return slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Meters.BaselineContext != 0 })
 }
 
 func (v View) hasVersion5Fields() bool {

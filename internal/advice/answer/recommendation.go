@@ -50,6 +50,8 @@ type Recommendation struct {
 	// OutOfDate is a warning if the firmware or software has changed since the evidence was measured. The amounts then
 	// include the largest increase that the fleet has seen.
 	OutOfDate string `json:"out_of_date,omitempty"`
+	// NotCovered names the GPUs that the answer is for but may be too low on, and says why. Notes has these warnings too.
+	NotCovered []string `json:"not_covered,omitempty"`
 	// Notes are warnings about the evidence, written for people.
 	Notes []string `json:"notes"`
 	Stamp
