@@ -58,6 +58,8 @@ type need struct {
 	// cap is boundary plus margins.
 	boundary proto.Bytes
 	margins  sizing.Margins
+	// warnings are those of the fleet's answers.
+	warnings []string
 }
 
 func (n need) reserve() proto.Bytes { return n.cap + n.outside }
@@ -71,6 +73,7 @@ func (n *need) cover(r answer.Recommendation) {
 	if size.Cap > n.cap {
 		n.cap, n.boundary, n.margins = size.Cap, r.Survive, size.Margins
 	}
+	n.warnings = answer.MergeWarnings(n.warnings, r.Warnings())
 	n.outside = max(n.outside, r.Card-r.AllocatorCap)
 	if r.NoRetry != nil {
 		n.noRetry = max(n.noRetry, *r.NoRetry+pageRoom)

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
@@ -51,7 +52,9 @@ type Plan struct {
 	Unfit        []Unfit   `json:"unfit"`
 	Skipped      []Skipped `json:"skipped,omitempty"`
 	Notes        []string  `json:"notes"`
-	input        *Input
+	// Warnings name the fleet's GPUs on which the amounts may be too low, and say if its results are out of date.
+	Warnings []string `json:"warnings,omitempty"`
+	input    *Input
 }
 
 // Settings are how a batch is folded. Chunk 0 is no chunking.
@@ -119,6 +122,7 @@ func New(in *Input, o Options) (*Plan, error) {
 		g := &p.Groups[i]
 		s.sizeGroup(g, needs[g.Settings])
 		p.FleetChecked = p.FleetChecked || needs[g.Settings].fleetChecked
+		p.Warnings = answer.MergeWarnings(p.Warnings, needs[g.Settings].warnings)
 	}
 	if p.Unfit, err = s.listUnfit(sorted[:len(sorted)-p.Planned()]); err != nil {
 		return p, err

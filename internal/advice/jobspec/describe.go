@@ -16,7 +16,11 @@ func describeAnswer(r answer.Recommendation) (out []string) {
 	if r.Card > 0 && r.AllocatorCap > 0 {
 		out = append(out, fmt.Sprintf("reserve %s of GPU memory; holds only while a limit is set (PyTorch's cap is %s)", r.Card.InMiB(), r.AllocatorCap.InMiB()))
 	}
-	return append(append(out, Summary(r)), ListAssumptions(r)...)
+	out = append(append(out, Summary(r)), ListAssumptions(r)...)
+	for _, warning := range r.Warnings() {
+		out = append(out, "warning: "+warning)
+	}
+	return out
 }
 
 // ListAssumptions says what the job's script must do for the answer to hold.

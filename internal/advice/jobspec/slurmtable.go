@@ -28,8 +28,10 @@ type SlurmTable struct {
 	FirstRefusal error
 	// Drivers are those that the quotas are for, each marked if any row was carried over.
 	Drivers map[string]answer.DriverQuota
-	builtin bool
-	text    strings.Builder
+	// Warnings are those of all rows. Each row's sentence has its own too, so every version of the plugin prints them.
+	Warnings []string
+	builtin  bool
+	text     strings.Builder
 }
 
 // hookPrefix marks the variables for a plugin that loads the import hook: it sets only
@@ -68,6 +70,10 @@ func (t *SlurmTable) AddAnswer(lengths string, r answer.Recommendation, o Option
 	if t.builtin = r.IsBuiltIn(); t.builtin {
 		row[2] += builtinMark
 	}
+	for _, warning := range s.Warnings {
+		row[2] += "; warning: " + warning
+	}
+	t.Warnings = answer.MergeWarnings(t.Warnings, s.Warnings)
 	for _, v := range s.Vars {
 		row = append(row, v.Name+"="+v.Value)
 	}

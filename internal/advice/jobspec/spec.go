@@ -61,6 +61,8 @@ type Spec struct {
 	// Comments describe the answer, VarNotes what must be known of Vars.
 	Comments, VarNotes []string
 	Vars               []Pair
+	// Warnings are those of the answer. Comments has them too.
+	Warnings []string
 	// Unset is a variable that would hide one of Vars from torch.
 	Unset string
 	// Gres is Slurm's generic resource, like "shard:12".
@@ -96,7 +98,8 @@ func build(r answer.Recommendation, o Options) (Spec, error) {
 	if o.Card.Usable > 0 && max(r.Quota, r.Card) > o.Card.Usable {
 		return Spec{}, fmt.Errorf("the run needs %s, and the card has %s: it does not fit%s", r.DescribeNeed(), o.Card.Usable.InMiB(), r.Advice.Hint())
 	}
-	b := &builder{r: r, o: o, vars: envForTorch(r, o.Torch), Spec: Spec{Format: o.Format, Bytes: int64(r.Quota), Comments: describeAnswer(r), Pod: newPod(r, o)}}
+	b := &builder{r: r, o: o, vars: envForTorch(r, o.Torch), Spec: Spec{Format: o.Format, Bytes: int64(r.Quota), Pod: newPod(r, o)}}
+	b.Comments, b.Warnings = describeAnswer(r), r.Warnings()
 	fill := map[string]func() error{Slurm: b.fillSlurm, Kubernetes: b.fillKubernetes, DRA: b.fillDRA, HAMi: b.fillHAMi, MPS: b.fillMPS,
 		Dmem: b.fillDmem, ECS: b.fillECS, Env: b.setLimit}[o.Format]
 	if fill == nil {

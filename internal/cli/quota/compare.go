@@ -37,7 +37,7 @@ To tell a real change from noise, use matrix diff.`,
 				return quotaflags.Explain(a.App, err)
 			}
 			if a.JSON {
-				return cli.WriteJSON(a.Out, r)
+				return a.writeJSON(r, append(r.A.Warnings(), r.B.Warnings()...))
 			}
 			return writeComparison(a.Out, r, f.explain)
 		}}
@@ -56,6 +56,9 @@ func writeComparison(w io.Writer, r api.QuotaComparison, explain bool) error {
 		}
 		if side.OverCard() {
 			sides.Field(" ", "does not fit "+side.DescribeCard()+"; quota recommend names remedies")
+		}
+		for _, warning := range side.Warnings() {
+			sides.Field(" ", "warning: "+cli.OneLine(warning))
 		}
 	}
 	if err := sides.Flush(); err != nil {

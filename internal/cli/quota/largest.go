@@ -78,7 +78,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 		return quotaflags.Explain(a.App, err)
 	}
 	if a.JSON {
-		return cli.WriteJSON(a.Out, r)
+		return a.writeJSON(r, r.At.Warnings())
 	}
 	s := newScreen(a.Out, q, r.At)
 	s.variants = q.CardOfAnswer(r.At).CompareVariants(answerOn)

@@ -109,7 +109,7 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 	}
 	switch form.Format {
 	case formatJSON:
-		return cli.WriteJSON(a.Out, r)
+		return a.writeJSON(r, r.Warnings())
 	case formatTable:
 		s := newScreen(a.Out, q, r)
 		if s.r.OverCard() {
@@ -117,6 +117,7 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 		}
 		return s.writeRecommendation()
 	}
+	a.warn(r.Warnings()) // eval and kubectl show no comments
 	if warning := q.WarnOfMemory(r); warning != "" {
 		fmt.Fprintln(a.Err, "warning:", warning)
 	}
@@ -129,4 +130,17 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 		err = q.addTooLong(err, a.describeTooLong(ctx, q, r.CardTotal, false))
 	}
 	return exitcode.WrongInput(err)
+}
+
+// warn writes warnings to standard error, one on each line.
+func (a *app) warn(warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(a.Err, "warning:", cli.OneLine(warning))
+	}
+}
+
+// writeJSON writes an answer, and repeats its warnings on standard error for scripts that read only the amounts.
+func (a *app) writeJSON(document any, warnings []string) error {
+	a.warn(warnings)
+	return cli.WriteJSON(a.Out, document)
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
-	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -47,7 +46,7 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 		return a.explainRefusal(ctx, q, err)
 	}
 	if a.JSON {
-		return cli.WriteJSON(a.Out, r)
+		return a.writeJSON(r, r.At.Warnings())
 	}
 	s := newScreen(a.Out, q, r.At)
 	s.variants = q.CardOfAnswer(r.At).CompareVariants(func(other cards.Card) string {

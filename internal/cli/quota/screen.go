@@ -243,8 +243,8 @@ func (s *screen) finish() error {
 		source += " (details: --explain)"
 	}
 	s.Field("source", source)
-	if s.r.OutOfDate != "" {
-		s.Field("warning", cli.OneLine(s.r.OutOfDate))
+	for _, warning := range s.r.Warnings() {
+		s.Field("warning", cli.OneLine(warning))
 	}
 	for _, d := range s.r.Drivers {
 		if d.KeptBy != "" {

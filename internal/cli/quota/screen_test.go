@@ -51,3 +51,13 @@ func TestSuggestedPlanIsForTheSameJob(t *testing.T) {
 		t.Error(q.suggestPlan())
 	}
 }
+
+func TestAnswersNameTheGPUsThatTheyDoNotCover(t *testing.T) {
+	var both api.QuotaComparison
+	both.B.NotCovered, both.B.OutOfDate = []string{"gpu-04\x1b[2K needs more"}, "old results"
+	var out strings.Builder
+	err := errors.Join(newScreen(&out, &request{}, both.B).writeRecommendation(), writeComparison(&out, both, false))
+	if err != nil || strings.Count(out.String(), `gpu-04\x1b[2K needs more`) != 2 || strings.Count(out.String(), "old results") != 2 {
+		t.Errorf("%v\n%s", err, out.String())
+	}
+}

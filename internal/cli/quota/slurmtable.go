@@ -132,6 +132,7 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 			return err
 		}
 	}
+	a.warn(table.Warnings)
 	drivers := slices.Sorted(maps.Keys(table.Drivers))
 	for _, name := range drivers {
 		if table.Drivers[name].Unmeasured {
@@ -139,7 +140,8 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 		}
 	}
 	if a.JSON {
-		return cli.WriteJSON(a.Out, map[string]any{"file": f.out, "from": f.from, "to": f.to, "answered": answered, "ranges": ranges, "hook_dir": header.HookDir})
+		return cli.WriteJSON(a.Out, map[string]any{"file": f.out, "from": f.from, "to": f.to, "answered": answered, "ranges": ranges, "hook_dir": header.HookDir,
+			"warnings": append([]string{}, table.Warnings...)})
 	}
 	fmt.Fprintf(a.Out, "%s: quotas for %d of the lengths %d to %d, and for %s\n", f.out, answered, f.from, f.to, cli.Counted(ranges, "range"))
 	for _, name := range drivers {

@@ -19,14 +19,14 @@ import (
 const rangeFactor = 5
 
 // fill returns the patch that gives a pod its quota, and what its author should know.
-func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warning string, err error) {
+func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings []string, err error) {
 	at, err := p.gpuContainer()
 	if err != nil {
-		return nil, "", err
+		return nil, nil, err
 	}
 	q, err := p.question(at)
 	if err != nil {
-		return nil, "", err
+		return nil, nil, err
 	}
 	alreadyShared := p.hasKAIShare() || p.Spec.Containers[at].claimsGPU()
 	q.Format, q.Torch = h.Format, cmp.Or(q.Torch, h.Torch)
@@ -40,14 +40,15 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warning st
 	q.Hook = canHook && q.Format == jobspec.Kubernetes
 	spec, err := h.ask(ctx, q)
 	if err != nil {
-		return nil, "", err
+		return nil, nil, err
 	}
-	if warning, err = h.checkSharing(p, p.Spec.Containers[at], q, spec); err != nil {
-		return nil, "", err
+	warning, err := h.checkSharing(p, p.Spec.Containers[at], q, spec)
+	if err != nil {
+		return nil, nil, err
 	}
 	if h.Format == KAI && !alreadyShared {
 		if patch, err = p.shareWithKAI(at, q, spec.Reserve); err != nil {
-			return nil, "", err
+			return nil, nil, err
 		}
 		if err := h.KAI.checkSharing(ctx); err != nil {
 			patch, warning = nil, "this pod gets its cap, but keeps a whole GPU: "+sentence(err)
@@ -56,7 +57,13 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warning st
 	if q.Hook {
 		spec.Vars, patch = append(spec.Vars, pythonPath), append(patch, p.mountHook(at)...)
 	}
-	return append(patch, p.merge(at, spec)...), warning, nil
+	if warning != "" {
+		warnings = []string{warning}
+	}
+	for _, text := range spec.Warnings {
+		warnings = append(warnings, shortLine(text))
+	}
+	return append(patch, p.merge(at, spec)...), warnings, nil
 }
 
 func (h Handler) ask(ctx context.Context, q Question) (jobspec.Spec, error) {

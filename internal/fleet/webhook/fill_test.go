@@ -68,3 +68,22 @@ func TestWaysOfSharing(t *testing.T) {
 		}
 	}
 }
+
+func TestPodsAreToldOfGPUsThatTheirQuotaDoesNotCover(t *testing.T) {
+	var in review
+	if err := json.Unmarshal([]byte(reviewOf(asking, plain)), &in); err != nil {
+		t.Fatal(err)
+	}
+	h := Handler{Format: jobspec.Kubernetes, Timeout: time.Hour, Count: func(string) {}, Log: slog.New(slog.DiscardHandler)}
+	h.Answer = func(ctx context.Context, q Question) (jobspec.Spec, error) {
+		spec, err := quarterCard(ctx, q)
+		spec.Warnings = []string{"gpu-04\r\nneeds more", "old results"}
+		return spec, err
+	}
+	patch, warnings := h.admit(t.Context(), in.Request)
+	text, _ := json.Marshal(patch)
+	if strings.Join(warnings, "|") != "oomfleet: gpu-04 needs more|oomfleet: old results" ||
+		!strings.Contains(string(text), `warning","value":"gpu-04 needs more; old results"`) || !strings.Contains(string(text), "fraction:0.125") {
+		t.Errorf("%q: %s", warnings, text)
+	}
+}

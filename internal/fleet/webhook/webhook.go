@@ -89,7 +89,7 @@ func (h Handler) admit(ctx context.Context, r *request) (patch []operation, warn
 	if r.Operation != "CREATE" || r.Kind.Group != "" || r.Kind.Kind != "Pod" || json.Unmarshal(r.Object, &p) != nil || !p.asks() {
 		return nil, nil
 	}
-	patch, warning, err := h.fill(ctx, p)
+	patch, found, err := h.fill(ctx, p)
 	if err != nil {
 		why := sentence(err)
 		h.Count("skipped")
@@ -98,14 +98,19 @@ func (h Handler) admit(ctx context.Context, r *request) (patch []operation, warn
 		return []operation{annotate(skipped, why)}, []string{"oomfleet left this pod's GPU memory unchanged: " + why}
 	}
 	h.Count("filled")
-	if warning != "" {
-		return append(patch, annotate(prefix+"warning", warning)), []string{"oomfleet: " + warning}
+	if len(found) > 0 {
+		patch = append(patch, annotate(prefix+"warning", strings.Join(found, "; ")))
 	}
-	return patch, nil
+	for _, warning := range found {
+		warnings = append(warnings, "oomfleet: "+warning)
+	}
+	return patch, warnings
 }
 
-// sentence is an error as one short line: a warning travels in an HTTP header, and
+func sentence(err error) string { return shortLine(err.Error()) }
+
+// shortLine returns a text as one short line: a warning travels in an HTTP header, and
 // annotations that grow too large would have the pod refused.
-func sentence(err error) string {
-	return fmt.Sprintf("%.400s", strings.Join(strings.FieldsFunc(err.Error(), func(r rune) bool { return !unicode.IsPrint(r) }), " "))
+func shortLine(text string) string {
+	return fmt.Sprintf("%.400s", strings.Join(strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }), " "))
 }

@@ -1,0 +1,33 @@
+package answer
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+)
+
+// Warnings returns what must be shown wherever the answer is handed out: the GPUs that it does not cover, and whether
+// its results are out of date. They contain host names, which may be any text.
+func (r Recommendation) Warnings() []string {
+	if r.OutOfDate == "" {
+		return slices.Clone(r.NotCovered)
+	}
+	return append(slices.Clone(r.NotCovered), r.OutOfDate)
+}
+
+var amountInMiB = lazyregexp.New(`\d+ MiB`)
+
+// MergeWarnings joins the warnings of two answers. Of those that differ only in their amounts it keeps the later one,
+// so that a table of many lengths does not warn once for each.
+func MergeWarnings(earlier, later []string) []string {
+	merged := slices.Clone(earlier)
+	for _, warning := range later {
+		words := amountInMiB.ReplaceAllString(warning, "")
+		if i := slices.IndexFunc(merged, func(w string) bool { return amountInMiB.ReplaceAllString(w, "") == words }); i >= 0 {
+			merged[i] = warning
+		} else {
+			merged = append(merged, warning)
+		}
+	}
+	return merged
+}
