@@ -68,6 +68,7 @@ func (in *query) modelQuestion() replay.Question {
 	q := in.replayQuestion()
 	if in.options.Quick {
 		q.Shortcuts = model.QuickShortcuts(in.scope.settings.Settings)
+		q.Floor = in.options.Floor
 	}
 	return q
 }
@@ -82,7 +83,7 @@ func (in *query) replayRecording(digest proto.Digest, recorded allocator.Setting
 // replayBuiltIn predicts the job's memory need from a built-in memory model, skipping limits below the given floor.
 func (in *query) replayBuiltIn(m *workloads.Model, floor proto.Bytes) (proto.Prediction, error) {
 	q := in.modelQuestion()
-	q.EdgesOnly, q.Floor, q.Ceiling = true, floor, cmp.Or(findCeiling(in, m), in.options.Ceiling)
+	q.EdgesOnly, q.Floor, q.Ceiling = true, max(floor, q.Floor), cmp.Or(findCeiling(in, m), in.options.Ceiling)
 	return in.replayer().Predict(model.Model{Digest: m.Digest(), Family: m.Family()}, q)
 }
 

@@ -89,6 +89,8 @@ type Options struct {
 	Quick bool
 	// Ceiling, if not 0, is the highest memory limit that is simulated for a built-in workload.
 	Ceiling proto.Bytes
+	// Floor, if not 0, is the lowest limit that a Quick replay tries. A boundary that is not above it may be too high.
+	Floor proto.Bytes
 }
 
 // Recommend returns the GPU memory limit for one run of a job, from the best evidence that the source has. Every error
