@@ -106,6 +106,8 @@ type Deps struct {
 	Metrics prometheus.Registerer
 	// Neighbours, if not nil, makes the agent work only while no other process uses the card.
 	Neighbours Neighbours
+	// Baseline, if not nil, measures the baseline that the agent announces and adds to its results.
+	Baseline BaselineMeter
 }
 
 // Agent works for one card. Run is called once.
@@ -135,7 +137,8 @@ type loopState struct {
 	suspect bool
 	// read says that the card was read since the last wait for a task, so that it
 	// is read once for each.
-	read bool
+	read     bool
+	baseline baselineState
 }
 
 // run is one execution of a task that counts.

@@ -13,6 +13,9 @@
 // After a run that was a fault of its own an agent is suspect: it takes no task
 // until its card passes a check (Agent.clear).
 //
+// Between tasks, an agent measures its baseline (baseline.go): at the start, after a change of
+// stack or card, once a day, and when a run finds another context.
+//
 // Coordinators may also send a task to this very GPU, which goes before the queue's
 // tasks, or set the agent aside from the queue for a while (orders).
 //

@@ -40,6 +40,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	idle, takeNoMore := context.WithCancel(ctx) // ends with ctx, and when there is to be no more work
 	defer cancel()
 	defer a.watchNeighbours(ctx)()
+	a.refreshBaseline(ctx)
 	defer inBackground(ctx, a.announce)()
 	defer inBackground(ctx, func(ctx context.Context) { a.awaitDrain(ctx, takeNoMore, cancel) })()
 	a.idle.start(a)
@@ -150,6 +151,7 @@ func (a *Agent) look(ctx context.Context, seen *probe.Description) error {
 		a.log.Warn("stack changed", "from", seen.Stack, "to", now.Stack, "card", now.Card.UUID)
 		*seen = now
 		a.self.set(a.info(now))
+		a.baseline = baselineState{}
 	}
 	return nil
 }
@@ -174,6 +176,9 @@ func (a *Agent) once(ctx, idle context.Context, seen *probe.Description) error {
 	}
 	if err := a.clear(idle); err != nil || a.suspect || waiting.Err() != nil {
 		return err
+	}
+	if a.refreshBaseline(idle); waiting.Err() != nil {
+		return nil
 	}
 	if task, ok := a.orders.takeDirectRun(); ok {
 		return a.runDirect(ctx, task, *seen)

@@ -109,6 +109,7 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 	if err != nil {
 		seen.Evidence.Fault = err.Error()
 	}
+	a.addBaseline(ctx, task.Cell, &seen.Evidence.Meters)
 	on = seen.On(on)
 	p := entry{Result: a.result(task, on, seen)}
 	if verdict := p.Result.Outcome.Verdict(); ended != nil && verdict != proto.VerdictPass && verdict != proto.VerdictFail {

@@ -16,8 +16,7 @@ import (
 // memory and computes. It ends as every run does, after Timing.Check at the
 // latest; under a cancelled context it returns the cause.
 func (p *Prober) Check(ctx context.Context) error {
-	seen, err := p.Run(ctx, proto.Task{ID: "check", Kind: proto.TaskProbe, TimeoutSeconds: int((p.cfg.Timing.Check + time.Second - 1) / time.Second),
-		Cell: proto.Cell{Workload: proto.Workload{Name: runner.WorkloadCheck}, SeqLen: 1, Batch: 1, QuotaKind: proto.QuotaAllocator}})
+	seen, err := p.Run(ctx, p.ownTask(runner.WorkloadCheck))
 	if err != nil {
 		return err
 	}
@@ -28,6 +27,13 @@ func (p *Prober) Check(ctx context.Context) error {
 		return fmt.Errorf("%s; check nvidia-smi -q and dmesg, and reset the card or take it out of service", why)
 	}
 	return nil
+}
+
+// ownTask returns a task for one of the workloads with which an agent examines its card.
+func (p *Prober) ownTask(workload string) proto.Task {
+	seconds := int((p.cfg.Timing.Check + time.Second - 1) / time.Second)
+	return proto.Task{ID: proto.TaskID(workload), Kind: proto.TaskProbe, TimeoutSeconds: seconds,
+		Cell: proto.Cell{Workload: proto.Workload{Name: workload}, SeqLen: 1, Batch: 1, QuotaKind: proto.QuotaAllocator}}
 }
 
 // failing is why a check was not passed, empty when it was. As with any run,

@@ -1,6 +1,13 @@
 package probe
 
-import "github.com/oomfleet/oomfleet/proto"
+import (
+	"errors"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// ErrCardInUse is returned when something needs the card to itself, and another job is on it.
+var ErrCardInUse = errors.New("another job uses the GPU")
 
 // Others is who uses the card besides the agent.
 type Others struct {

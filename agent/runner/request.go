@@ -33,6 +33,9 @@ const (
 // A matrix cannot name it (esmfold, or a name with a colon).
 const WorkloadCheck = "check"
 
+// WorkloadBaseline is like WorkloadCheck, but only makes a context and reports its size and the card's.
+const WorkloadBaseline = "baseline"
+
 // Workload names the program to run and its parameters, as in proto.Workload.
 type Workload struct {
 	Name   string            `json:"name"`

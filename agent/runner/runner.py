@@ -396,7 +396,7 @@ def compare(run: Run, torch: Any, got: dict[Any, list]) -> str:
 
 def workload_of(name):
     """ESMFold without gradients; a workload of the user's own as any script of theirs would run, so that it may train. A matrix
-    cannot name check, which has no colon."""
+    cannot name check or baseline, which have no colon."""
     if name in ("esmfold", "esmfold2"):
         def fold(run, torch):
             with torch.no_grad():
@@ -405,6 +405,8 @@ def workload_of(name):
         return fold
     if name == "check":
         return run_check
+    if name == "baseline":  # every run has measured its context by now
+        return lambda _run, _torch: None
     own = own_workload(name)
     return lambda run, _torch: own(run)
 

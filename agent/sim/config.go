@@ -21,6 +21,8 @@ const (
 	Torch        = "2.11.0+cu130"
 	Transformers = "5.17.0"
 	Total        = proto.Bytes(150_109_880_320)
+	// recordedContext is the CUDA context of every recording.
+	recordedContext = proto.Bytes(648_871_936)
 )
 
 // SyntheticSuffix ends the name of every driver that is not the recorded one.

@@ -28,7 +28,7 @@ var effects = []effect{
 	// Outside at L256 and L384: 1,863,122,944 bytes; context 1,319,960,576
 	// and 1,322,057,728, of which the smaller is taken.
 	{name: "CUDA_MODULE_LOADING", value: "EAGER",
-		context: 1_319_960_576 - 648_871_936, outside: 1_863_122_944 - 722_272_256, seconds: 2.4},
+		context: 1_319_960_576 - recordedContext, outside: 1_863_122_944 - 722_272_256, seconds: 2.4},
 	// Recorded at L256. The variable only forbids TF32, which PyTorch does not
 	// use for matrix products by default.
 	{name: "NVIDIA_TF32_OVERRIDE", value: "0"},

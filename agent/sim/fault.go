@@ -13,7 +13,7 @@ import (
 // Fault is a way in which a run misbehaves, for tests of the machinery around
 // it. FaultSlow carries a path, "slow=/path/of/a/fifo"; FaultHang, FaultFork and
 // FaultBroken may carry one, and a run is well then unless a file is there. A
-// check of the card (runner.WorkloadCheck) is a run.
+// check of the card (runner.WorkloadCheck) is a run, but measuring the baseline never fails.
 type Fault string
 
 const (

@@ -80,13 +80,17 @@ func (o Oddities) validate() error {
 // Total is the memory of the card.
 func (c Config) Total() proto.Bytes { return Total - c.Odd.ECC }
 
+// Baseline is what the card's agent measures before a first tensor.
+func (c Config) Baseline() proto.Baseline {
+	return proto.Baseline{Context: recordedContext + c.ContextOffset + c.Odd.Context, Usable: c.Total()}
+}
+
 // Torch is the version of torch that the card's runs use.
 func (c Config) Torch() string { return cmp.Or(c.Odd.Torch, Torch) }
 
 // applyOddities changes a run's world to that of an odd card.
 func (w *world) applyOddities(c Config) {
 	w.total, w.free = c.Total(), c.Total()-c.Odd.Display
-	w.context += c.Odd.Context
 	w.outsideNow += c.Odd.Context
 	if c.Torch() != Torch {
 		w.events, w.compiled = withExtra(w.events, w.loaded, otherTorchAddr, OtherTorchExtra), nil

@@ -44,6 +44,9 @@ func Run(args []string, stdin io.Reader) int {
 }
 
 func (j job) fault() Fault {
+	if j.Request.Workload.Name == runner.WorkloadBaseline {
+		return ""
+	}
 	if name, ok := strings.CutPrefix(j.Request.Workload.Name, workloadPrefix); ok && j.Config.TestWorkloads {
 		return Fault(name)
 	}
@@ -100,6 +103,11 @@ func (r *run) answer() (ok bool, err error) {
 	if r.Request.Workload.Name == runner.WorkloadCheck {
 		return true, runner.WriteEvent(r.out, &runner.Done{RunID: r.id, OutputFinite: new(true)})
 	}
+	if r.Request.Workload.Name == runner.WorkloadBaseline {
+		b := r.Config.Baseline()
+		meters := runner.Meters{Context: new(int64(b.Context)), DeviceTotal: new(int64(b.Usable))}
+		return true, runner.WriteEvent(r.out, &runner.Done{RunID: r.id, Meters: meters})
+	}
 	w, rejected, err := r.prepare()
 	if err != nil {
 		return false, err
@@ -136,7 +144,7 @@ func worldOf(cfg Config, req runner.Request) (w world, rejected *rejection, err 
 	if err != nil {
 		return w, nil, err
 	}
-	w.context = w.meta.Context + cfg.ContextOffset + w.effect.context
+	w.context = cfg.Baseline().Context + w.effect.context
 	w.outsideNow = w.outside + cfg.ContextOffset + w.effect.outside
 	w.applyOddities(cfg)
 	w.deviation = cfg.Deviations.of(req)

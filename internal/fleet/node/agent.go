@@ -113,7 +113,7 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 	}
 	defer q.Close()
 	reg := NewMetrics()
-	deps := agent.Deps{Queue: q, Prober: prober, Traces: store, Log: log, Metrics: reg}
+	deps := agent.Deps{Queue: q, Prober: prober, Baseline: prober, Traces: store, Log: log, Metrics: reg}
 	if f.OnlyWhenIdle {
 		deps.Neighbours = prober
 	}

@@ -1,0 +1,41 @@
+package child
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/agent/probe"
+	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// baselineNoise is how much the memory of other processes may move during a measurement of the baseline.
+const baselineNoise = 16 * proto.MiB
+
+// Baseline makes a run that only starts CUDA, and returns what it found. Beside another job it returns
+// probe.ErrCardInUse. With Config.Shared the caller, who watches the card all the time, decides what is a job.
+func (p *Prober) Baseline(ctx context.Context) (proto.Baseline, error) {
+	if p.cfg.Meter != nil && p.shared == nil {
+		sample, err := p.cfg.Meter.Sample()
+		if err != nil && sample.Total == 0 { // without a list of processes, the used memory still tells
+			return proto.Baseline{}, err
+		}
+		if others := othersIn(sample, nil); len(others.Jobs) > 0 || others.Unlisted > unlistedNoise {
+			return proto.Baseline{}, probe.ErrCardInUse
+		}
+	}
+	seen, err := p.Run(ctx, p.ownTask(runner.WorkloadBaseline))
+	e := seen.Evidence
+	switch {
+	case err != nil:
+		return proto.Baseline{}, err
+	case e.Phase != "done" || e.Exception != "":
+		return proto.Baseline{}, errors.New(failing(e))
+	case e.NeighbourMoved > baselineNoise:
+		return proto.Baseline{}, fmt.Errorf("the memory of other processes changed by %s meanwhile", e.NeighbourMoved.InUnits())
+	}
+	unknown := new(proto.Bytes)
+	return proto.Baseline{Context: max(0, *cmp.Or(e.Meters.Context, unknown)), Usable: *cmp.Or(e.Meters.DeviceTotal, unknown)}, nil
+}
