@@ -57,7 +57,8 @@ func (c *Coordinator) Heal(ctx context.Context, dryRun bool) (Healing, error) {
 	if dryRun || len(keys)+len(programs) == 0 {
 		return out, nil
 	}
-	reply, err := c.proposeNew(ctx, registry.Command{Retract: &registry.Retract{Seen: view.AppliedIndex, Rerun: keys, Programs: programs}})
+	reply, err := c.proposeNew(ctx, registry.Command{Retract: &registry.Retract{Seen: view.AppliedIndex, Rerun: keys, Programs: programs,
+		KeepResults: true, Lost: true}})
 	switch {
 	case err != nil:
 		return Healing{}, fmt.Errorf("record the missing traces again: %w", err)

@@ -112,7 +112,7 @@ func (t *gpuTerm) isolateOddGPUs(ctx context.Context, view registry.View, verdic
 		return nil
 	}
 	spoiled = spoiled[:min(len(spoiled), maxRetracted)] // the next audit takes the rest
-	reply, err := t.registry.Propose(ctx, registry.Command{Retract: &registry.Retract{Seen: view.AppliedIndex, Rerun: spoiled}})
+	reply, err := t.registry.Propose(ctx, registry.Command{Retract: &registry.Retract{Seen: view.AppliedIndex, Rerun: spoiled, KeepResults: true}})
 	if err != nil {
 		return fmt.Errorf("measure the cells of odd GPUs again: %w", err)
 	}

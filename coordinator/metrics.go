@@ -60,7 +60,7 @@ func replicaGauges(reg Registry) prometheus.Collector {
 	return metric.Gauges(func(set metric.Setter) {
 		v, byState, byOrigin := reg.View(), map[[2]string]int{}, map[proto.Origin]int{}
 		for key, rec := range v.Records.All() {
-			if !rec.IsCheck() {
+			if !rec.IsCheck() && !rec.IsKept() {
 				byState[[2]string{string(key.Origin), string(rec.State())}]++
 			}
 			byOrigin[key.Origin] += len(rec.Open)

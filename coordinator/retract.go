@@ -38,6 +38,7 @@ type Retraction struct {
 	Lost      int            `json:"cells_lost" doc:"cells that no longer have a result"`
 	Reverted  int            `json:"cells_reverted" doc:"cells that get their previous result back"`
 	Rerun     int            `json:"cells_rerun" doc:"cells that were only predicted from a retracted recording, and run again"`
+	Kept      int            `json:"recordings_kept,omitempty" doc:"recordings of removed sweeps that stay, because other sweeps use them"`
 	Refitted  []FormulaGroup `json:"refitted" doc:"groups whose formulas are fitted again"`
 	Restored  []FormulaGroup `json:"restored" doc:"groups that get their previous import back, as a new revision"`
 	Withdrawn []FormulaGroup `json:"withdrawn" doc:"groups whose formulas are no longer served, except by revision or as_of"`
@@ -55,7 +56,11 @@ func (c *Coordinator) Retract(ctx context.Context, r RetractRequest) (Retraction
 		return Retraction{}, err
 	}
 	cmd := registry.Command{Retract: retract}
-	after, reply := view.After(cmd)
+	if !registry.AllApplyVersion6(view.Members) && harmsOlderBuilds(view, cmd) {
+		return Retraction{}, &RefusedError{Why: fmt.Sprintf("sweep %s has been repeated, or other sweeps use its recordings, "+
+			"and coordinators before 0.7.0 cannot remove it safely: upgrade all of them first", r.Sweep)}
+	}
+	after, reply := view.After(cmd.TrimFor(view.Members))
 	out := describeRetraction(view, after)
 	if out.DryRun, out.Index = r.DryRun, view.AppliedIndex; reply.Refused == "" && !r.DryRun {
 		if reply, err = c.proposeNew(ctx, cmd); err != nil {
@@ -69,8 +74,17 @@ func (c *Coordinator) Retract(ctx context.Context, r RetractRequest) (Retraction
 	return out, nil
 }
 
+// harmsOlderBuilds reports whether a removal under the rules of version 5 would lose recordings that are in use,
+// or could crash a coordinator.
+func harmsOlderBuilds(view registry.View, cmd registry.Command) bool {
+	after, _ := view.After(cmd)
+	effect := describeRetraction(view, after)
+	hasChecks := func(id proto.MatrixID) bool { return id != cmd.Retract.Sweeps[0] && len(view.Sweeps[id].Checks) > 0 }
+	return effect.Kept > 0 || slices.ContainsFunc(effect.Sweeps, hasChecks)
+}
+
 func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
-	cmd, sweep := &registry.Retract{Seen: cmp.Or(r.Seen, v.AppliedIndex)}, v.Sweeps[r.Sweep]
+	cmd, sweep := &registry.Retract{Seen: cmp.Or(r.Seen, v.AppliedIndex), KeepResults: true}, v.Sweeps[r.Sweep]
 	switch hasImports, hasCells := len(r.Imports) > 0, len(r.Cells) > 0; {
 	case hasImports && r.Sweep == "" && !hasCells && !r.Remove:
 		for _, g := range r.Imports {
@@ -97,7 +111,7 @@ func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
 		switch {
 		case record == nil || !slices.Contains(record.Sweeps, sweep.ID) && !slices.Contains(sweep.Checks, id):
 			return nil, &RefusedError{Why: fmt.Sprintf("sweep %s has no cell %.80q", sweep.ID, id)}
-		case v.RecordOf(sweep, id) != record:
+		case v.RecordOf(sweep, id) != record && !record.Resumes(v.RecordOf(sweep, id)):
 			return nil, &RefusedError{Why: fmt.Sprintf("a later sweep has measured %s again, so no answer rests on this result: remove sweep %s to be rid of it", record.Cell, sweep.ID)}
 		}
 		cmd.Cells = append(cmd.Cells, key)
@@ -119,12 +133,16 @@ func describeRetraction(before, after registry.View) Retraction {
 	}
 	changed := map[registry.GroupKey]bool{}
 	for old, now := range after.Records.Since(before.Records) {
+		if now != nil && now.IsKept() && !old.IsKept() {
+			out.Kept++
+			changed[registry.GroupOf(old)] = true
+		}
 		if now != nil && now.Settled == old.Settled {
 			continue
 		}
 		changed[registry.GroupOf(old)] = true
 		switch {
-		case old.IsCheck() || old.State() == proto.CellCancelled:
+		case old.IsCheck() || old.IsKept() || old.State() == proto.CellCancelled:
 		case now == nil || now.State() == proto.CellCancelled:
 			out.Lost++
 		case now.Settled == nil:

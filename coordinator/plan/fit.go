@@ -172,6 +172,9 @@ func (c *cohort) sortIntoGroups() {
 	byVersions := map[[2]string]*group{}
 	var others []*registry.Record
 	for _, rec := range c.settled {
+		if rec.IsKept() { // its matrix was removed, so it only lends its recording
+			continue
+		}
 		if rec.IsCheck() || rec.Recording() == nil && !HasBoundary(rec) {
 			others = append(others, rec)
 			continue

@@ -128,7 +128,8 @@ func (a *Agenda) add(rec *registry.Record, s step, seen uint64) {
 		a.Issue = append(a.Issue, r)
 	}
 	if s.settle != nil {
-		a.Settle = append(a.Settle, registry.Settle{Key: rec.Key, Settlement: *s.settle, Runs: len(rec.Runs), Seen: seen})
+		a.Settle = append(a.Settle, registry.Settle{Key: rec.Key, Settlement: *s.settle, Runs: len(rec.Runs), Seen: seen,
+			KeepResults: rec.InForce() != rec})
 	}
 }
 

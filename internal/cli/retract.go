@@ -52,6 +52,7 @@ func describeRetraction(r coordinator.Retraction) (lines []string) {
 	}{
 		{r.Lost, "discard the result of %s"}, {r.Reverted, "go back to the previous result of %s"},
 		{r.Rerun, "predict or measure %s again, since a retracted recording was used"},
+		{r.Kept, "keep the recordings of %s for as long as other sweeps are predicted from them; if they are wrong, use fleetctl matrix retract instead"},
 	} {
 		if count.n > 0 {
 			lines = append(lines, fmt.Sprintf(count.format, Counted(count.n, "cell")))

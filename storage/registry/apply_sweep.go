@@ -186,12 +186,13 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 		for _, open := range record.Open {
 			reply.Closed = append(reply.Closed, open.Task)
 		}
-		if record.InForce() != record {
+		if old := record.InForce(); old != record && !old.Wrong {
 			m.revertLocked(record)
 			continue
 		}
 		m.updateLocked(record, func(r *Record) {
 			r.Open = nil
+			r.dropStandIn()
 			r.Settled = &Settlement{State: proto.CellCancelled, Reason: "every sweep that wanted this cell was cancelled",
 				Boundary: proto.Boundary{FailBands: []proto.Band{}}, Index: m.appliedIndex, Revision: m.revisionLocked(r.Key)}
 		})

@@ -58,7 +58,7 @@ func (t *Tally) Changes(v View, since uint64, known Records) (out []Change) {
 		}
 		add(Change{Index: record.Settled.Index, Kind: ChangeBoundary, Record: record})
 		for _, id := range record.Sweeps {
-			if record.seenBy(v.Sweeps[id]) != record {
+			if seen := record.seenBy(v.Sweeps[id]); seen != record && seen.Settled.Index != record.Settled.Index { // but for a rerun that just failed
 				continue
 			}
 			ended[id] = max(ended[id], record.Settled.Index)

@@ -37,10 +37,10 @@ func (m *Machine) addChecksLocked(origin proto.Origin, checks []AddCheck) (added
 // IsCheck reports whether the record is only a check run. It becomes an ordinary cell when a matrix asks for its size.
 func (r *Record) IsCheck() bool { return r.Check != nil && len(r.Sweeps) == 0 }
 
-// CountCells returns how many records are cells of a matrix, and not only check runs.
+// CountCells returns how many records are cells of a matrix, and not only check runs or kept recordings.
 func (v View) CountCells() (n int) {
 	for _, r := range v.Records.All() {
-		if !r.IsCheck() {
+		if !r.IsCheck() && !r.IsKept() {
 			n++
 		}
 	}

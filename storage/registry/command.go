@@ -149,6 +149,9 @@ type Settle struct {
 	// record that changed since (a new sweep may have widened its search)
 	// refuses. Zero is not checked.
 	Seen uint64 `json:"seen,omitempty"`
+	// KeepResults gives a cell whose rerun failed its earlier result back, and releases the kept recordings
+	// that the cell no longer uses. It needs version 6.
+	KeepResults bool `json:"keep_results,omitempty"`
 }
 
 // SetCoefficients commits a fit. The same models from the same evidence again

@@ -44,6 +44,10 @@ func (c Command) Needs() int {
 
 func (c Command) hasVersion6Fields() bool {
 	switch {
+	case c.Settle != nil:
+		return c.Settle.KeepResults
+	case c.Retract != nil:
+		return c.Retract.KeepResults || c.Retract.Lost
 	case c.UpdateInventory != nil:
 		return c.UpdateInventory.hasVersion6Fields()
 	case c.TakeResult != nil:
@@ -55,6 +59,12 @@ func (c Command) hasVersion6Fields() bool {
 // withoutVersion6Fields drops those of them that a cluster can do without during an upgrade.
 func (c Command) withoutVersion6Fields() Command {
 	switch {
+	case c.Settle != nil:
+		c.Settle = new(*c.Settle)
+		c.Settle.KeepResults = false
+	case c.Retract != nil:
+		c.Retract = new(*c.Retract)
+		c.Retract.KeepResults, c.Retract.Lost = false, false
 	case c.UpdateInventory != nil:
 		c.UpdateInventory = c.UpdateInventory.withoutVersion6Fields()
 	case c.TakeResult != nil:

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -82,13 +83,57 @@ func (m *Machine) revertLocked(record *Record) {
 	if record.Settled != nil {
 		m.reopenLocked(record.Key, record.Settled)
 	}
+	next, last := *record, len(record.Earlier)-1
+	next.Earlier = slices.Clone(record.Earlier[:last])
+	m.resumeLocked(&next, record.Earlier[last])
+}
+
+// resumeLocked gives a record the runs and the result of another measurement of its cell.
+func (m *Machine) resumeLocked(record, old *Record) {
 	m.updateLocked(record, func(r *Record) {
-		last := len(r.Earlier) - 1
-		old := r.Earlier[last]
 		r.clearResults()
-		r.Runs, r.RunsBefore, r.Prediction, r.Earlier = old.Runs, old.RunsBefore, old.Prediction, slices.Clone(r.Earlier[:last])
+		r.Runs, r.RunsBefore, r.Prediction = old.Runs, old.RunsBefore, old.Prediction
 		r.Settled = new(*old.Settled)
 		r.Settled.Index, r.Settled.Revision = m.appliedIndex, m.revisionLocked(r.Key)
+	})
+}
+
+// Resumes reports whether r is an earlier measurement that came back because its rerun failed.
+func (r *Record) Resumes(earlier *Record) bool {
+	return r.Settled != nil && r.Settled.Resumes > 0 && earlier.Settled != nil && r.Settled.Resumes == earlier.firstSettled()
+}
+
+func (r *Record) firstSettled() uint64 { return cmp.Or(r.Settled.Resumes, r.Settled.Index) }
+
+// outlivesRerun reports whether a measurement stays in force although its rerun has settled. It does if the rerun
+// failed without showing that the job needs more.
+func (r *Record) outlivesRerun(rerun *Record) bool {
+	hasAnswer := r.State() != proto.CellFailed || r.LeastNeed() > 0
+	return hasAnswer && !r.Wrong && rerun.State() == proto.CellFailed && rerun.LeastNeed() <= r.LeastNeed()
+}
+
+// undoFailedRerunLocked puts the old measurement back in force. A sweep that asked for the rerun still sees it fail.
+func (m *Machine) undoFailedRerunLocked(rerun, old *Record) {
+	if old.Replaced > 0 {
+		m.restartLocked(rerun, true)
+	} else {
+		m.reopenLocked(rerun.Key, rerun.Settled)
+	}
+	resumed := *old
+	resumed.Settled = new(*old.Settled)
+	resumed.Settled.Resumes = old.firstSettled()
+	if old.State() != proto.CellFailed {
+		resumed.Settled.Reason = "this result stays, because measuring it again failed: " + rerun.Settled.Reason
+	}
+	m.resumeLocked(m.records.Get(rerun.Key), &resumed)
+}
+
+// markWrongLocked marks the measurement that stands in for a restarted cell.
+func (m *Machine) markWrongLocked(key Key) {
+	m.updateLocked(m.records.Get(key), func(r *Record) {
+		standIn := *r.InForce()
+		standIn.Wrong = true
+		r.Earlier = append(slices.Clone(r.Earlier[:len(r.Earlier)-1]), &standIn)
 	})
 }
 

@@ -62,8 +62,13 @@ func (m *Machine) leaveLocked(record *Record, id proto.MatrixID) {
 			seen[record.seenBy(sweep)] = true
 		}
 	}
-	next.Earlier = slices.DeleteFunc(slices.Clone(record.Earlier), func(r *Record) bool { return r.Replaced > 0 && !seen[r] })
-	if len(next.Earlier) > 0 && !seen[record] && next.Settled != nil {
+	// A result that came back after a failed rerun stays as long as its original does.
+	isSeen := func(r *Record) bool {
+		return seen[r] || slices.ContainsFunc(record.Earlier, func(original *Record) bool { return seen[original] && r.Resumes(original) })
+	}
+	next.Earlier = slices.DeleteFunc(slices.Clone(record.Earlier), func(r *Record) bool { return r.Replaced > 0 && !isSeen(r) })
+	last := len(next.Earlier) - 1
+	if last >= 0 && !seen[record] && next.Settled != nil && (!isSeen(record) || record.Resumes(next.Earlier[last])) {
 		m.revertLocked(&next)
 		return
 	}
@@ -101,7 +106,9 @@ func (m *Machine) handOverChecksLocked(removed *Sweep) {
 		}
 		heir := heirs[AwaitedGroupOf(record)]
 		if heir == nil {
-			m.removeRecordLocked(record.Key)
+			if len(record.Sweeps) == 0 { // otherwise it goes with the sweep that it names, which is being removed too
+				m.removeRecordLocked(record.Key)
+			}
 			continue
 		}
 		sweep := *m.sweeps.m[heir.ID]

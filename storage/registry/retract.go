@@ -24,6 +24,11 @@ type Retract struct {
 	Imports []GroupKey `json:"imports,omitempty"`
 	// Programs are families whose memory model is built again.
 	Programs []FamilyKey `json:"programs,omitempty"`
+	// KeepResults asks for the rules of version 6. Recordings that other sweeps use outlive a removed sweep, and so do
+	// increases. Cells that borrowed a retracted recording run again. Wrong results are marked, and never come back.
+	KeepResults bool `json:"keep_results,omitempty"`
+	// Lost says that the results of Rerun are right, and only their traces are missing. It needs version 6.
+	Lost bool `json:"lost,omitempty"`
 }
 
 // After returns the view that a command would lead to, and changes nothing.
@@ -44,13 +49,19 @@ func (m *Machine) retractLocked(cmd *Retract) Reply {
 	before := m.records
 	m.discardLocked(cmd)
 	m.reopenVerdictsLocked(before)
+	discarded, increases := m.records, m.increases
 	for _, id := range cmd.Sweeps {
 		m.removeSweepLocked(id)
+	}
+	if cmd.KeepResults {
+		m.increases = increases
+		m.keepUsedLocked(discarded)
+		m.releaseUnusedLocked()
 	}
 	for _, key := range cmd.Imports {
 		m.retractImportLocked(key)
 	}
-	m.dropUnsupportedLocked(before)
+	m.dropUnsupportedLocked(before, cmd.KeepResults && len(cmd.Cells) > 0)
 	if len(cmd.Cells)+len(cmd.Sweeps)+len(cmd.Imports) > 0 {
 		m.removed = m.appliedIndex
 	}
@@ -119,6 +130,11 @@ func (m *Machine) discardLocked(cmd *Retract) {
 			m.retractCellLocked(record)
 		case rerun[key] || misled && record.Settled != nil && record.Settled.State == proto.CellPredicted:
 			m.restartLocked(record, false)
+			if cmd.KeepResults && !cmd.Lost {
+				m.markWrongLocked(key)
+			}
+		case misled && cmd.KeepResults && len(cmd.Cells) > 0 && record.borrows() && record.hasResult():
+			m.restartLocked(record, false) // test runs confirmed its boundary, but its reserve needs a recording
 		case misled && record.Settled == nil:
 			m.updateLocked(record, func(r *Record) { r.Prediction = nil })
 		}
@@ -134,6 +150,10 @@ func setOf(keys []Key) map[Key]bool {
 }
 
 func (m *Machine) retractCellLocked(record *Record) {
+	for n := len(record.Earlier); n > 0 && record.Resumes(record.Earlier[n-1]); n-- { // these are the same result
+		record = new(*record)
+		record.Earlier = slices.Clone(record.Earlier[:n-1])
+	}
 	if len(record.Earlier) > 0 {
 		m.revertLocked(record)
 		return
@@ -171,10 +191,11 @@ func (m *Machine) dropVerdictsLocked(sweeps map[proto.MatrixID]bool) {
 }
 
 // dropUnsupportedLocked withdraws the formulas and memory models that cannot be made again from the records that are left.
-func (m *Machine) dropUnsupportedLocked(before Records) {
+// With retracted, predictions that stand in although their recordings were retracted support nothing.
+func (m *Machine) dropUnsupportedLocked(before Records, retracted bool) {
 	cohorts, families := map[GroupKey]bool{}, map[FamilyKey]bool{}
 	for old, now := range m.records.Since(before) {
-		if now == nil || now.Settled != nil && now.Settled != old.Settled {
+		if now == nil || now.Settled != old.Settled && (now.Settled != nil || retracted) || now.IsKept() != old.IsKept() {
 			cohorts[AwaitedGroupOf(old)] = true
 			for _, key := range familiesOf(old) {
 				families[key] = true
@@ -189,7 +210,11 @@ func (m *Machine) dropUnsupportedLocked(before Records) {
 		for _, key := range familiesOf(record) {
 			delete(families, key)
 		}
-		if r := record.InForce(); !r.IsCheck() && r.Settled != nil && r.Settled.Boundary.Boundary > 0 {
+		r := record.InForce()
+		if record.IsKept() || retracted && r.Wrong && len(r.Runs) == 0 {
+			continue
+		}
+		if !r.IsCheck() && r.Settled != nil && r.Settled.Boundary.Boundary > 0 {
 			sizes[GroupOf(r)]++
 		}
 	}
@@ -226,10 +251,10 @@ func (m *Machine) withdrawLocked(key GroupKey) {
 	m.coefficients.remove(key)
 }
 
-// isDiscardedLocked reports whether no record holds the run of a task any more.
+// isDiscardedLocked reports whether no cell or check run holds the run of a task any more.
 func (m *Machine) isDiscardedLocked(task proto.TaskID) bool {
 	record := m.records.Get(KeyOfTask(task))
-	return record == nil || !slices.ContainsFunc(record.Runs, func(run Run) bool { return run.Task == task })
+	return record == nil || record.IsKept() || !slices.ContainsFunc(record.Runs, func(run Run) bool { return run.Task == task })
 }
 
 // retractImportLocked withdraws an import, and makes the one before it the newest revision.

@@ -135,7 +135,7 @@ func (v View) snapshotVersion() int {
 }
 
 func (v View) hasVersion6Fields() bool {
-	if v.Inventory.hasVersion6Fields() {
+	if v.hasVersion6Records() || v.Inventory.hasVersion6Fields() {
 		return true
 	}
 	for _, r := range v.Records.All() {

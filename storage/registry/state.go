@@ -70,6 +70,8 @@ type Record struct {
 	Sweeps []proto.MatrixID `json:"sweeps"`
 	// Check is set where the record began as a check run.
 	Check *proto.Check `json:"check,omitempty"`
+	// Kept is set where the record has outlived its sweeps; see IsKept.
+	Kept bool `json:"kept,omitempty"`
 	// Runs are accepted results in log order. NextRun numbers tasks, from 1.
 	Runs    []Run      `json:"runs,omitempty"`
 	Open    []OpenTask `json:"open,omitempty"`
@@ -89,6 +91,8 @@ type Record struct {
 	// Replaced is set in those: the raft index of the sweep that replaced them. It is 0 in a discarded
 	// measurement, which belongs to no sweep and stays only until the cell has settled again.
 	Replaced uint64 `json:"replaced_index,omitempty"`
+	// Wrong is set in a discarded measurement that must never be in force again, such as one from a GPU that differs.
+	Wrong bool `json:"wrong,omitempty"`
 	// Lateness is what came without a matching open task.
 	Lateness
 	// LastIndex is the raft index of the last entry that changed what a plan
@@ -105,6 +109,8 @@ type Settlement struct {
 	Index    uint64          `json:"index"`
 	// Revision counts the settlements of this cell from 1.
 	Revision int `json:"revision,omitempty"`
+	// Resumes is set if a rerun failed and an earlier result came back: the Index at which that first settled.
+	Resumes uint64 `json:"resumes_index,omitempty"`
 }
 
 // GroupKey identifies a set of coefficients.
