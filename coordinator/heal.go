@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
+	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // Healing lists what the trace store has lost, and what is done about it.
@@ -32,10 +34,18 @@ type HealedCell struct {
 	Rerun   bool             `json:"rerun" doc:"whether it is measured again; if not, no online agent can run it"`
 }
 
-// Heal finds the traces and memory models that the store has lost. Unless dryRun is set, it has their cells measured again
-// where an online agent can run them; until then, their present results answer questions. It fails as the store,
+// Heal finds the traces and memory models that the store has lost. Unless dryRun is set, it makes a lost folder
+// or bucket anew, and has their cells measured again where an online agent can run them;
+// until then, their present results answer questions. It fails as the store,
 // the queue and Registry.Propose do.
 func (c *Coordinator) Heal(ctx context.Context, dryRun bool) (Healing, error) {
+	if store, ok := c.retention.garbage.(interface{ Prepare(context.Context) error }); ok && !dryRun {
+		if err := store.Prepare(ctx); errors.Is(err, trace.ErrNoBucket) {
+			return Healing{}, &RefusedError{Why: "the trace store's bucket is gone, and the coordinator's keys may not make it: make it, and heal again"}
+		} else if err != nil {
+			return Healing{}, fmt.Errorf("prepare the trace store: %w", err)
+		}
+	}
 	view, stored, err := c.listStore(ctx)
 	if err != nil {
 		return Healing{}, err
@@ -76,7 +86,9 @@ func (c *Coordinator) listStore(ctx context.Context) (registry.View, map[proto.D
 		return view, nil, &RefusedError{Why: "this coordinator cannot list its trace store"}
 	}
 	for o, err := range c.retention.garbage.Objects(ctx) {
-		if err != nil {
+		if errors.Is(err, trace.ErrNoBucket) {
+			break
+		} else if err != nil {
 			return view, nil, fmt.Errorf("look for missing traces: %w", err)
 		}
 		stored[o.Digest] = true

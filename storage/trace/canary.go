@@ -11,6 +11,16 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// Prepare makes the store's folder or bucket if it is gone, and then tests the store as Canary does.
+func (s *Store) Prepare(ctx context.Context) error {
+	if driver, ok := s.driver.(interface{ Prepare(context.Context) error }); ok {
+		if err := driver.Prepare(ctx); err != nil {
+			return err
+		}
+	}
+	return s.Canary(ctx)
+}
+
 // Canary puts, reads, lists and deletes a small object with the options that
 // traces will use. Call it at start-up: a store that is misconfigured then says
 // so before a GPU has worked for nothing. The error names the step that failed

@@ -14,6 +14,8 @@ var (
 	// credentials, region, bucket or permissions. The message names the option
 	// to change; trying again without changing it is useless.
 	ErrRefused = errors.New("trace store cannot be used")
+	// ErrNoBucket is returned, together with ErrRefused, when the store's bucket is gone. Store.Prepare makes it again.
+	ErrNoBucket = errors.New("does not exist")
 	// ErrNoLink is returned by Link when others cannot fetch from the store by
 	// themselves. The message says why.
 	ErrNoLink = errors.New("the trace store cannot be reached from other machines")

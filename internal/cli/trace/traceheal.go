@@ -19,9 +19,10 @@ func (a *app) traceHealCommand() *cobra.Command {
 	var r api.Heal
 	c := &cobra.Command{Use: "heal", Short: "Record the traces again that the trace store has lost", Args: cobra.NoArgs,
 		Long: `Heal lists the cells whose traces or memory models are missing from the trace store, and
-measures them again. Their sweeps run until then, and their present results go on
-answering questions. A cell needs an online agent with its GPU model and driver; if that
-driver is gone for good, remove its sweep instead. The exit code is 3 if a cell is left.`,
+measures them again, after making a lost folder or bucket anew. Their present results go on
+answering questions, and stay if the new runs crash. A cell needs an online agent with its
+GPU model and driver; if that driver is gone for good, remove its sweep instead. The exit
+code is 3 if a cell is left.`,
 		Example: "  fleetctl trace heal --dry-run\n  fleetctl trace heal",
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			got, err := cli.UntilLeader(ctx, func(ctx context.Context) (coordinator.Healing, error) { return client.Heal(ctx, r) })

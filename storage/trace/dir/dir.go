@@ -70,6 +70,13 @@ func New(root string) (*Driver, error) {
 	return d, nil
 }
 
+// Prepare makes the folder again after it was lost or emptied; see trace.Store.Prepare. Put does not, because
+// it would fill the local disk while a network folder is not mounted.
+func (d *Driver) Prepare(context.Context) error {
+	_, err := New(d.root)
+	return err
+}
+
 func (d *Driver) path(steps ...string) string {
 	return filepath.Join(append([]string{d.root}, steps...)...)
 }

@@ -120,3 +120,17 @@ func TestFull(t *testing.T) {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
 }
+
+func TestLostFolderListsAsEmptyAndIsPreparedAgain(t *testing.T) {
+	root := filepath.Join(t.TempDir(), "traces")
+	store := trace.NewStore(open(t, root))
+	if err := os.RemoveAll(root); err != nil {
+		t.Fatal(err)
+	}
+	for o, err := range store.Objects(t.Context()) {
+		t.Errorf("the lost folder lists %v, %v", o, err)
+	}
+	if err := store.Prepare(t.Context()); err != nil {
+		t.Error(err)
+	}
+}

@@ -18,7 +18,7 @@ import (
 func (d *Driver) Unfinished(ctx context.Context) iter.Seq2[trace.Upload, error] {
 	return func(yield func(trace.Upload, error) bool) {
 		entries, err := os.ReadDir(d.path(tempDir))
-		if err == nil {
+		if err == nil || errors.Is(err, fs.ErrNotExist) { // the folder was emptied
 			err = ctx.Err()
 		}
 		if err != nil {

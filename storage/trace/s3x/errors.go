@@ -28,7 +28,7 @@ func (d *Driver) classify(err error) error {
 	case minio.NoSuchKey:
 		return fmt.Errorf("%w: %w", trace.ErrNotFound, err)
 	case minio.NoSuchBucket:
-		return refused(fmt.Sprintf("the S3 bucket %s does not exist", d.config.Bucket), err)
+		return fmt.Errorf("%w: the S3 bucket %s %w: %w", trace.ErrRefused, d.config.Bucket, trace.ErrNoBucket, err)
 	case "BucketAlreadyExists", "InvalidBucketName":
 		return refused(fmt.Sprintf("the S3 bucket name %s is invalid or belongs to another account", d.config.Bucket), err)
 	case "ExpiredToken", "InvalidToken", "InvalidClientTokenId", "InvalidTokenId", "TokenRefreshRequired":

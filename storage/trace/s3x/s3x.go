@@ -87,6 +87,15 @@ func (d *Driver) EnsureBucket(ctx context.Context) error {
 	return nil
 }
 
+// Prepare makes the bucket again after it was lost; see trace.Store.Prepare. Keys that may
+// only use objects cannot, and do not learn whether it is there.
+func (d *Driver) Prepare(ctx context.Context) error {
+	if err := d.EnsureBucket(ctx); !errors.Is(err, ErrDenied) {
+		return err
+	}
+	return nil
+}
+
 // Close ends idle connections. The driver stays usable.
 func (d *Driver) Close() { d.transport.CloseIdleConnections() }
 

@@ -257,3 +257,21 @@ func TestDiskFull(t *testing.T) {
 		t.Errorf("stat: %v", err)
 	}
 }
+
+func TestMissingBucketIsNamedAndPreparedAgain(t *testing.T) {
+	d, err := s3x.New(config(s3servertest.Start(t, s3servertest.Options{}), "lost"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(d.Close)
+	store := trace.NewStore(d)
+	for _, listErr := range store.Objects(t.Context()) {
+		err = listErr
+	}
+	if !errors.Is(err, trace.ErrNoBucket) || !errors.Is(err, trace.ErrRefused) {
+		t.Errorf("listing a missing bucket: %v", err)
+	}
+	if err := store.Prepare(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
