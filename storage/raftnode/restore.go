@@ -43,6 +43,9 @@ func (n *Node) Restore(ctx context.Context, from io.Reader, force bool) (registr
 	// Above every entry that there is, and those that come meanwhile: a view
 	// never goes back. Raft burns the position after it.
 	next := backup.Replacing(now, max(backup.AppliedIndex, n.raft.LastIndex())+restoreGap)
+	if err := next.ReadableByMembers(); err != nil {
+		return registry.Restored{}, fmt.Errorf("restore: %w", err)
+	}
 	var packed bytes.Buffer
 	if err := packSnapshot(&packed, next); err != nil {
 		return registry.Restored{}, err

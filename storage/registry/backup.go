@@ -2,6 +2,7 @@ package registry
 
 import (
 	"io"
+	"maps"
 	"time"
 )
 
@@ -43,6 +44,14 @@ func (v View) Content() string {
 // the inventory do not count, since they stay.
 func (v View) Empty() bool {
 	return len(v.Sweeps) == 0 && v.Records.Len() == 0 && len(v.Coefficients) == 0 && len(v.History) == 0 && len(v.Programs) == 0
+}
+
+// ReadableByMembers fails with ErrOldMember if a member has announced a version that cannot read the view's snapshot.
+func (v View) ReadableByMembers() error {
+	announced := maps.Clone(v.Members)
+	maps.DeleteFunc(announced, func(_ string, m Member) bool { return m.CommandVersion == 0 })
+	_, err := gate(v.snapshotVersion(), announced)
+	return err
 }
 
 // ReadBackup reads what WriteBackup wrote. It fails as Machine.Restore does.
