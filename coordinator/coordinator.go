@@ -152,6 +152,7 @@ type Coordinator struct {
 
 // parts carry out what the leader's loop has planned.
 type parts struct {
+	traces   Traces
 	dispatch *dispatch.Dispatcher
 	predict  *predict.Predictor
 	rollout  *rollout.Rollouts
@@ -184,6 +185,7 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 
 // makeParts makes the parts. It fails where their metrics are registered already.
 func (c *Coordinator) makeParts(deps Deps) (err error) {
+	c.traces = deps.Traces
 	if c.panics, err = recovery.New(c.log, deps.Metrics); err != nil {
 		return err
 	}

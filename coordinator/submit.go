@@ -65,6 +65,9 @@ type SubmitReply struct {
 	Notices matrix.Problems `json:"notices,omitempty"`
 	// Replaced is the sweep whose rollout policy this submission has ended. A notice says so too.
 	Replaced proto.MatrixID `json:"replaced,omitempty" doc:"The sweep whose rollout policy this submission has ended."`
+	// Origin and Last are set where outdated results are measured again without a matrix.
+	Origin proto.Origin `json:"origin,omitempty" doc:"The origin of the outdated sweep that is measured again."`
+	Last   bool         `json:"last,omitempty" doc:"No other sweep is out of date."`
 	// Index is the raft index at which all this holds.
 	Index uint64 `json:"index"`
 }
@@ -154,8 +157,10 @@ func (c *Coordinator) remeasureOutdated(ctx context.Context, r SubmitRequest) (S
 		return SubmitReply{}, &RefusedError{Why: NothingOutdated}
 	}
 	old, cells := outdated[0].Sweep, outdated[0].Cells(view)
-	return c.add(ctx, registry.AddSweep{ID: rollout.SweepID(old.Origin, &matrix.Expansion{Name: old.Name, Search: old.Search, Cells: cells}),
+	reply, err := c.add(ctx, registry.AddSweep{ID: rollout.SweepID(old.Origin, &matrix.Expansion{Name: old.Name, Search: old.Search, Cells: cells}),
 		Name: old.Name, Origin: old.Origin, Request: r.Request, By: r.By, Remeasure: true, Search: old.Search, Source: old.Source, Set: old.Set, Cells: cells}, true)
+	reply.Origin, reply.Last = old.Origin, len(outdated) == 1 || len(inventory.FindOutdated(c.registry.View())) == 0
+	return reply, err
 }
 
 // versionWait is how long a submission waits for a new cluster's leader to learn its members' versions, which takes about a second.

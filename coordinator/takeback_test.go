@@ -341,3 +341,24 @@ func TestTakingBackBesideAnOldCoordinator(t *testing.T) {
 	r.takeBackRemove(lender)
 	kept("after the upgrade")
 }
+
+func TestPreviewsNameTheAmountsThatChange(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver, nextDriver)
+	id := r.takeBackSweep("plain", takeBackPlain, false)
+	r.signOff(r.gpus[1])
+	r.settle()
+	old := r.takeBackAsk(65, "").reserve
+	forget, err := r.c.PreviewForget(t.Context(), []proto.AgentID{r.gpus[1].id})
+	r.must(err)
+	if c := forget.Changes; len(c) != 1 || c[0].ReserveAfter != old || c[0].ReserveBefore != old+48*proto.MiB {
+		t.Errorf("forgetting the only GPU of a driver that needs 48 MiB more than %s: %+v", old.InMiB(), c)
+	}
+	remove, err := r.c.Retract(t.Context(), RetractRequest{Sweep: id, Remove: true, DryRun: true})
+	r.must(err)
+	if c := remove.Preview.Changes; len(c) != 1 || c[0].ReserveBefore != old+48*proto.MiB || c[0].ReserveAfter != 0 {
+		t.Errorf("removing the only sweep: %+v", c)
+	}
+	if view := r.replica.View(); len(view.Inventory.GPUs) != 2 || view.Sweeps[id] == nil {
+		t.Error("a preview has changed something")
+	}
+}

@@ -28,6 +28,22 @@ type AgentIDs struct {
 	Agents []proto.AgentID `json:"agents" maxItems:"10000" doc:"the agents' ids"`
 }
 
+// ForgetRequest names the GPUs to forget.
+type ForgetRequest struct {
+	AgentIDs
+	DryRun bool `json:"dry_run,omitempty" doc:"only say how the amounts would change"`
+}
+
+// Forgotten is the answer to a ForgetRequest.
+type Forgotten struct {
+	ForgetRequest
+	Preview *coordinator.Preview `json:"preview,omitempty" doc:"how the amounts would change; only in a dry run"`
+}
+
+type forgetPreviewer interface {
+	PreviewForget(ctx context.Context, ids []proto.AgentID) (coordinator.Preview, error)
+}
+
 // Inventory changes what the fleet knows of its GPUs; only the leader can. Sweeps that have these methods are asked.
 type Inventory interface {
 	CheckGPUs(ctx context.Context, ids []proto.AgentID) error
@@ -70,11 +86,20 @@ func (s *server) registerAgents(h huma.API) {
 			return s.respondAboutAgents(in.Body.Agents, gpus.CheckGPUs(ctx, in.Body.Agents))
 		})
 	huma.Register(h, huma.Operation{OperationID: "forget", Method: http.MethodPost, Path: "/v1/agents/forget", Summary: "Remove offline GPUs from the inventory"},
-		func(ctx context.Context, in *struct{ Body AgentIDs }) (*body[AgentIDs], error) {
-			if !supported {
+		func(ctx context.Context, in *struct{ Body ForgetRequest }) (*body[Forgotten], error) {
+			previewer, previews := s.Sweeps.(forgetPreviewer)
+			if !supported || in.Body.DryRun && !previews {
 				return nil, unsupported()
 			}
-			return s.respondAboutAgents(gpus.Forget(ctx, in.Body.Agents))
+			if in.Body.DryRun {
+				preview, err := previewer.PreviewForget(ctx, in.Body.Agents)
+				return respond(s, Forgotten{in.Body, &preview}, err)
+			}
+			done, err := s.respondAboutAgents(gpus.Forget(ctx, in.Body.Agents))
+			if err != nil {
+				return nil, err
+			}
+			return &body[Forgotten]{Forgotten{ForgetRequest: ForgetRequest{AgentIDs: done.Body}}}, nil
 		})
 }
 
@@ -126,6 +151,11 @@ func (c *Client) CheckGPUs(ctx context.Context, ids []proto.AgentID) (AgentIDs, 
 // Forget removes offline GPUs from the inventory, and returns those that it had.
 func (c *Client) Forget(ctx context.Context, ids []proto.AgentID) (AgentIDs, error) {
 	return askNewRoute[AgentIDs](ctx, c, http.MethodPost, "/v1/agents/forget", AgentIDs{ids})
+}
+
+// PreviewForget says how forgetting some GPUs would change the amounts. Coordinators before 0.7.0 refuse it with CodeBadRequest.
+func (c *Client) PreviewForget(ctx context.Context, ids []proto.AgentID) (Forgotten, error) {
+	return askNewRoute[Forgotten](ctx, c, http.MethodPost, "/v1/agents/forget", ForgetRequest{AgentIDs{ids}, true})
 }
 
 // askNewRoute is ask for a request that coordinators before 0.6.0 do not know, and says so if one of them answers.

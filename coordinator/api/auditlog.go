@@ -111,6 +111,9 @@ func summarize(name string, document []byte) []slog.Attr {
 	if decoder.Decode(&root) != nil {
 		return nil
 	}
+	if source, _ := root["source"].(string); source == "" && root["remeasure"] == true {
+		delete(root, "origin") // it is ignored: an outdated sweep keeps its own, which the reply names
+	}
 	var attrs []slog.Attr
 	for fields := []field{{name, root}}; len(fields) > 0 && len(attrs) < auditFieldLimit; fields = fields[1:] {
 		f := fields[0]

@@ -61,7 +61,6 @@ func TestEveryWriteIsAuditedOnce(t *testing.T) {
 		c.newLine("token=t.admin", "path="+r.path, "forwarded_for=127.0.0.1")
 	}
 	c.send(c.keys.read, "GET", c.follower.URL+"/v1/sweeps?consistent=true", "")
-	c.send(c.keys.read, "POST", c.follower.URL+"/v1/sweeps", "{}")
 	c.send(c.keys.admin, "GET", c.follower.URL+"/v1/backup?consistent=true", "")
 	c.newLine("token=t.admin method=GET path=/v1/backup", "result=ok")
 }
@@ -114,5 +113,29 @@ func TestRolesOfMaintenanceRoutes(t *testing.T) {
 		if got := c.send(c.keys.write, "POST", c.leader.URL+path, "{}"); (got.status == http.StatusForbidden) != forbidden {
 			t.Errorf("%s with a write token: %d", path, got.status)
 		}
+	}
+}
+
+func TestRefusedWritesAreAudited(t *testing.T) {
+	c := newAuditedCluster(t)
+	c.send(c.keys.write, "POST", c.follower.URL+"/v1/retract", "{}")
+	c.newLine("token=t.write method=POST path=/v1/retract", "status=403 result=forbidden")
+	c.send(secret.Of("wrong"), "POST", c.leader.URL+"/v1/sweeps", "{}")
+	c.newLine("token=- method=POST", "status=401")
+	for range 100 {
+		c.send(secret.Of("wrong"), "POST", c.leader.URL+"/v1/sweeps", "{}")
+	}
+	c.send(c.keys.read, "POST", c.leader.URL+"/v1/sweeps", "{}")
+	if log := c.log.String(); strings.Count(log, "msg=audit") > 70 || !strings.Contains(log, "token=t.read") {
+		t.Errorf("a stranger has filled the log, or has hidden a known token's attempt:\n%s", log)
+	}
+}
+
+func TestAuditLeavesOutAnOriginThatIsIgnored(t *testing.T) {
+	c := newAuditedCluster(t)
+	body, _ := json.Marshal(api.Submission{Origin: proto.OriginMeasured, Remeasure: true})
+	c.send(c.keys.write, "POST", c.leader.URL+"/v1/sweeps", string(body))
+	if line := c.newLine("request.remeasure=true"); strings.Contains(line, "request.origin") {
+		t.Error(line)
 	}
 }

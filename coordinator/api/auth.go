@@ -74,13 +74,13 @@ func describeTokens(config *huma.Config) {
 	config.Security = []map[string][]string{{"token": {}}, {}}
 }
 
-// authenticate returns the holder of a request's token, and whether their role is enough; if
-// not, it has answered. Each coordinator asks for itself: what a follower passes on
+// authenticate returns the holder of a request's token, and a refusal unless their role is
+// enough. Each coordinator asks for itself: what a follower passes on
 // carries the caller's own token, and the leader judges it again.
-func (s *server) authenticate(w http.ResponseWriter, r *http.Request) (Holder, bool) {
+func (s *server) authenticate(r *http.Request) (Holder, *Problem) {
 	need := roleFor(r.Method, r.URL.Path)
 	if s.Tokens == nil || need == "" {
-		return Holder{}, true
+		return Holder{}, nil
 	}
 	var holder Holder
 	var p *Problem
@@ -98,15 +98,8 @@ func (s *server) authenticate(w http.ResponseWriter, r *http.Request) (Holder, b
 		p = problem(http.StatusUnauthorized, CodeBadToken, "this token is unknown to coordinator "+s.ID+": it was revoked, or its line is missing from this coordinator's api.tokens_file")
 	case !holder.Role.may(need):
 		p = problem(http.StatusForbidden, CodeForbidden, "a token with the role "+string(holder.Role)+" may not do this; it needs the role "+string(need))
-	default:
-		return holder, true
 	}
-	s.denied.note(r, p, holder)
-	if p.status == http.StatusUnauthorized {
-		w.Header().Set("WWW-Authenticate", `Bearer realm="oomfleet"`)
-	}
-	writeProblem(w, p)
-	return Holder{}, false
+	return holder, p
 }
 
 // tokenNameKey is the key under which a request's context holds the name of its token.

@@ -21,6 +21,8 @@ import (
 const (
 	backupPath  = "/v1/backup"
 	restorePath = "/v1/restore"
+	// paramWillConfirm is sent by clients since 0.7.0. Older ones never confirm, so their backups count once they are sent.
+	paramWillConfirm = "will_confirm"
 	// backupType is the media type of a backup: gzip around a registry
 	// snapshot (registry.View.WriteBackup).
 	backupType = "application/gzip"
@@ -31,9 +33,21 @@ const (
 	restoreWithin = 3 * time.Minute
 )
 
+// StoredBackup confirms that a client has stored and verified a backup.
+type StoredBackup struct {
+	Index uint64 `json:"index" minimum:"0" doc:"the raft index at which the backup was taken"`
+}
+
 func (s *server) registerBackup(h huma.API, mux *http.ServeMux) {
 	mux.HandleFunc("GET "+backupPath, s.backup)
 	document(h, plain{"backup", backupPath, "Download a backup of the fleet's database", backupType, nil})
+	download := h.OpenAPI().Paths[backupPath].Get
+	download.Parameters = append(download.Parameters, &huma.Param{Name: paramWillConfirm, In: "query", Schema: &huma.Schema{Type: huma.TypeBoolean},
+		Description: "count the backup only once it is confirmed with a POST"})
+	huma.Register(h, huma.Operation{OperationID: "confirm-backup", Method: http.MethodPost, Path: backupPath, Summary: "Confirm that a backup was stored and verified"},
+		func(ctx context.Context, in *struct{ Body StoredBackup }) (*body[StoredBackup], error) {
+			return respond(s, in.Body, s.noteBackup(ctx))
+		})
 	schema := h.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[registry.Restored](), true, "Restored")
 	h.OpenAPI().AddOperation(&huma.Operation{OperationID: "restore", Method: http.MethodPost, Path: restorePath, Summary: "Restore the fleet's database from a backup",
 		Parameters:  []*huma.Param{{Name: "force", In: "query", Schema: &huma.Schema{Type: huma.TypeBoolean}, Description: "overwrite a database that is not empty"}},
@@ -54,22 +68,28 @@ func (s *server) backup(w http.ResponseWriter, r *http.Request) {
 		s.Log.Warn("backup was interrupted", "error", err)
 		return
 	}
-	s.noteBackup(r.Context())
+	if willConfirm, _ := strconv.ParseBool(r.URL.Query().Get(paramWillConfirm)); willConfirm {
+		return
+	}
+	if err := s.noteBackup(r.Context()); err != nil {
+		s.Log.Warn("cannot store the time of this backup", "error", err)
+	}
 }
 
 // noteBackup stores the time of a backup for the health check. Only the leader can, and only once all members are upgraded.
-func (s *server) noteBackup(ctx context.Context) {
+func (s *server) noteBackup(ctx context.Context) error {
 	log, ok := s.Registry.(interface {
 		Propose(context.Context, registry.Command) (registry.Reply, error)
 	})
 	if !ok || !s.leads() {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, consistentWithin)
 	defer cancel()
-	if _, err := log.Propose(ctx, registry.Command{NoteBackup: &registry.NoteBackup{}}); err != nil && !errors.Is(err, registry.ErrOldMember) {
-		s.Log.Warn("cannot store the time of this backup", "error", err)
+	if _, err := log.Propose(ctx, registry.Command{NoteBackup: &registry.NoteBackup{}}); !errors.Is(err, registry.ErrOldMember) {
+		return err
 	}
+	return nil
 }
 
 // restore replaces the registry; the leader alone gets here.

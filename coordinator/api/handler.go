@@ -27,13 +27,19 @@ func (s *server) handler(next http.Handler) http.Handler {
 		defer s.recoverPanic(w, r)
 		body := limitBody(w, r)
 		body.timeout(anonymousBodyTimeout)
-		holder, ok := s.authenticate(w, r)
-		if !ok {
-			return
-		}
+		holder, refusal := s.authenticate(r)
 		r = r.WithContext(context.WithValue(r.Context(), tokenNameKey{}, holder.Name))
-		if needsAudit(r) {
+		// Strangers are audited only as often as their refusals are logged, so that they cannot fill the disk.
+		mayLog := refusal == nil || s.denied.note(r, refusal, holder) || refusal.Code == CodeForbidden
+		if needsAudit(r) && mayLog {
 			r, finishAudit = s.startAudit(w, r)
+		}
+		if refusal != nil {
+			if refusal.status == http.StatusUnauthorized {
+				w.Header().Set("WWW-Authenticate", `Bearer realm="oomfleet"`)
+			}
+			writeProblem(w, refusal)
+			return
 		}
 		if r.URL.Path == restorePath {
 			body.timeout(backupBodyTimeout)

@@ -27,8 +27,8 @@ type denials struct {
 	dropped int
 }
 
-// note logs one refusal. holder is the token's where it is known.
-func (d *denials) note(r *http.Request, p *Problem, holder Holder) {
+// note logs one refusal, and reports whether the log had room for it. holder is the token's where it is known.
+func (d *denials) note(r *http.Request, p *Problem, holder Holder) bool {
 	now := time.Now()
 	d.mu.Lock()
 	if now.Sub(d.since) >= deniedEvery {
@@ -44,7 +44,7 @@ func (d *denials) note(r *http.Request, p *Problem, holder Holder) {
 	}
 	d.mu.Unlock()
 	if full {
-		return
+		return false
 	}
 	path := r.URL.Path // never the query: somebody may have put a token there
 	args := []any{"code", p.Code, "from", remoteHost(r), "method", r.Method, "path", path[:min(deniedPath, len(path))]}
@@ -52,4 +52,5 @@ func (d *denials) note(r *http.Request, p *Problem, holder Holder) {
 		args = append(args, "holder", holder.Name, "role", holder.Role)
 	}
 	d.log.Warn("request refused", args...)
+	return true
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // YesFlag adds --yes to a command that takes something back.
@@ -35,10 +36,12 @@ func (a *App) Retract(ctx context.Context, client *api.Client, r coordinator.Ret
 	if !yes {
 		return a.Print(result, "Nothing was changed. To do it, add --yes.\n")
 	}
+	preview := result.Preview
 	r.DryRun, r.Seen = false, result.Index
 	if result, err = UntilLeader(ctx, ask); err != nil {
 		return a.Explain(err)
 	}
+	result.Preview = preview
 	return a.Print(result, "Done.\n")
 }
 
@@ -75,6 +78,37 @@ func describeRetraction(r coordinator.Retraction) (lines []string) {
 	}
 	if r.Traces > 0 {
 		lines = append(lines, fmt.Sprintf("leave %s in the trace store unused, for fleetctl trace gc to delete", Counted(r.Traces, "object")))
+	}
+	return append(lines, DescribePreview(r.Preview)...)
+}
+
+// DescribePreview returns a line for each job whose amounts change. The preview may be nil.
+func DescribePreview(p *coordinator.Preview) (lines []string) {
+	if p == nil {
+		return nil
+	}
+	amount := func(b proto.Bytes) string {
+		if b == 0 {
+			return "none"
+		}
+		return b.InMiB()
+	}
+	for _, c := range p.Changes {
+		job := GroupTitle(proto.Group{Workload: c.Cell.Workload, GPU: c.Cell.GPU, Driver: c.Cell.Driver, ChunkSize: c.Cell.ChunkSize, Env: c.Cell.Env})
+		line := fmt.Sprintf("%s, length %d, batch %d: the reserve goes from %s to %s", OneLine(job), c.Cell.SeqLen, c.Cell.Batch, amount(c.ReserveBefore), amount(c.ReserveAfter))
+		if by := c.ReserveAfter - c.ReserveBefore; c.ReserveBefore > 0 && c.ReserveAfter > 0 {
+			line += fmt.Sprintf(" (%+d MiB)", int64(by/proto.MiB))
+		}
+		if c.CapBefore != c.CapAfter {
+			line += fmt.Sprintf(", and the cap from %s to %s", amount(c.CapBefore), amount(c.CapAfter))
+		}
+		lines = append(lines, line)
+	}
+	switch {
+	case p.Skipped > 0:
+		lines = append(lines, fmt.Sprintf("the amounts of %s were not compared, and may change too", Counted(p.Skipped, "more job")))
+	case len(lines) == 0:
+		lines = []string{"no cap or reserve changes for driver=all, at the largest sizes of the jobs concerned"}
 	}
 	return lines
 }

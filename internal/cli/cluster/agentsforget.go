@@ -16,11 +16,13 @@ import (
 
 func (a *app) agentsForgetCommand() *cobra.Command {
 	var offlineFor time.Duration
+	var dryRun bool
 	c := &cobra.Command{Use: "forget HOST|ID...", Short: "Remove GPUs that are gone for good from the inventory",
 		Long: `The fleet remembers each GPU that it has seen, and driver=all covers its driver even
 while its agent is offline. Forget removes offline GPUs that no longer run jobs, so the
-answers can become lower. Their results stay, and a GPU whose agent returns is added again.`,
-		Example: "  fleetctl agents forget gpu-07\n  fleetctl agents forget --offline-for 2160h",
+answers can become lower; it prints by how much. Their results stay, and a GPU whose agent
+returns is added again.`,
+		Example: "  fleetctl agents forget gpu-07 --dry-run\n  fleetctl agents forget gpu-07\n  fleetctl agents forget --offline-for 2160h",
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, names []string) error {
 			if offlineFor < 0 || (offlineFor > 0) == (len(names) > 0) {
 				return exitcode.Usagef("name the hosts or agents to forget, or pass a positive --offline-for, but not both")
@@ -33,8 +35,9 @@ answers can become lower. Their results stay, and a GPU whose agent returns is a
 			if err != nil {
 				return err
 			}
-			return a.forget(ctx, client, gone)
+			return a.forget(ctx, client, gone, dryRun)
 		})}
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show which amounts would change")
 	c.Flags().DurationVar(&offlineFor, "offline-for", 0, "forget every GPU that has been offline for this long, like 2160h")
 	return c
 }
@@ -60,22 +63,34 @@ func selectOffline(known []proto.AgentInfo, names []string, offlineFor time.Dura
 	return gone, nil
 }
 
-func (a *app) forget(ctx context.Context, client *api.Client, gone []proto.AgentInfo) error {
-	ids := []proto.AgentID{}
+func (a *app) forget(ctx context.Context, client *api.Client, gone []proto.AgentInfo, dryRun bool) error {
+	ids, verb := []proto.AgentID{}, "forgot"
+	if dryRun {
+		verb = "would forget"
+	}
 	var notes []string
 	for _, g := range gone {
 		if !slices.Contains(ids, g.ID) {
-			ids, notes = append(ids, g.ID), append(notes, fmt.Sprintf("forgot %s (%s, driver %s)", nameOf(g), g.Stack.GPU, g.Stack.Driver))
+			ids, notes = append(ids, g.ID), append(notes, fmt.Sprintf("%s %s (%s, driver %s)", verb, nameOf(g), g.Stack.GPU, g.Stack.Driver))
 		}
 	}
-	if _, err := cli.UntilLeader(ctx, func(ctx context.Context) (api.AgentIDs, error) { return client.Forget(ctx, ids) }); err != nil {
+	result, err := cli.UntilLeader(ctx, func(ctx context.Context) (api.Forgotten, error) { return client.PreviewForget(ctx, ids) })
+	switch tooOld := cli.HasCode(err, api.CodeBadRequest); {
+	case tooOld && dryRun:
+		return fmt.Errorf("the leader cannot preview this, which needs version 0.7.0: %w", err)
+	case err != nil && !tooOld:
 		return a.Explain(err)
 	}
-	if a.JSON {
-		return cli.WriteJSON(a.Out, api.AgentIDs{Agents: ids})
+	if !dryRun {
+		if _, err := cli.UntilLeader(ctx, func(ctx context.Context) (api.AgentIDs, error) { return client.Forget(ctx, ids) }); err != nil {
+			return a.Explain(err)
+		}
+	}
+	if result.Agents, result.DryRun = ids, dryRun; a.JSON {
+		return cli.WriteJSON(a.Out, result)
 	}
 	if len(ids) == 0 {
-		notes = []string{"no GPU has been offline for that long"}
+		return writeNotes(a.Out, []string{"no GPU has been offline for that long"})
 	}
-	return writeNotes(a.Out, notes)
+	return writeNotes(a.Out, append(notes, cli.DescribePreview(result.Preview)...))
 }

@@ -30,10 +30,10 @@ func (a *app) backupCommand() *cobra.Command {
 	c := &cobra.Command{Use: "backup -o FILE", Short: "Back up the fleet's database to one file", Args: cobra.NoArgs,
 		Long: `Backup writes the coordinators' database to one file: sweeps, runs, boundaries,
 coefficients with their history, and the list of memory models. The file has a version
-and a checksum, and is verified before the command ends. Back up the trace store (S3
-or a folder) separately: its files are not included.`,
+and a checksum, and the fleet counts the backup only once the file is stored and verified.
+Back up the trace store (S3 or a folder) separately: its files are not included.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
-			content, err := client.Backup(ctx, !stale)
+			content, mustConfirm, err := client.BeginBackup(ctx, !stale)
 			if err != nil {
 				return a.Explain(err)
 			}
@@ -50,6 +50,9 @@ or a folder) separately: its files are not included.`,
 			if err != nil {
 				return err
 			}
+			if mustConfirm {
+				a.confirmBackup(ctx, client, view.AppliedIndex, stale)
+			}
 			if a.JSON && file == "-" { // stdout has the backup itself
 				return cli.WriteJSON(a.Err, backedUp(view, text.Len()))
 			} else if a.JSON {
@@ -63,6 +66,21 @@ or a folder) separately: its files are not included.`,
 	c.Flags().BoolVar(&stale, "any-replica", false, "back up any coordinator's copy, which may be stale; works without a leader")
 	c.MarkFlagRequired("output")
 	return c
+}
+
+// confirmBackup has the fleet count a backup. The file is good even if that fails, so it only warns.
+// A backup of any replica is taken when there may be no leader, and does not wait for one.
+func (a *app) confirmBackup(ctx context.Context, client *api.Client, index uint64, anyReplica bool) {
+	confirm := func(ctx context.Context) (api.StoredBackup, error) { return client.ConfirmBackup(ctx, index) }
+	var err error
+	if anyReplica {
+		_, err = confirm(ctx)
+	} else {
+		_, err = cli.UntilLeader(ctx, confirm)
+	}
+	if err != nil {
+		fmt.Fprintf(a.Err, "warning: the backup is stored, but the fleet could not note it, and may say that one is due: %v\n", err)
+	}
 }
 
 // backupSummary is what is in a backup.

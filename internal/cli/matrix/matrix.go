@@ -235,6 +235,9 @@ func (a *app) remeasureOutdated(ctx context.Context, client *api.Client, wait bo
 		if started = append(started, reply); err != nil {
 			return a.Explain(err)
 		}
+		if reply.Last {
+			break
+		}
 	}
 	if len(started) == 0 {
 		fmt.Fprintln(a.Err, coordinator.NothingOutdated)

@@ -1,0 +1,139 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// These limits keep a preview well within a client's timeout.
+const (
+	previewJobs   = 200
+	previewWithin = 10 * time.Second
+	// previewChanged is how many of a job's changed cells are asked about, beside its largest cell.
+	previewChanged = 3
+)
+
+// Preview says how a request would change the answers for driver=all.
+type Preview struct {
+	Changes []AmountChange `json:"changes" doc:"for each job whose answers change, the size at which its reserve falls most"`
+	Skipped int            `json:"jobs_skipped,omitempty" doc:"jobs that were not looked at, because there are too many"`
+}
+
+// AmountChange is the cap and the reserve of one cell before and after a request. 0 means that there is no such answer.
+type AmountChange struct {
+	Origin        proto.Origin `json:"origin"`
+	Cell          proto.Cell   `json:"cell" doc:"the job and its size; the driver is all"`
+	CapBefore     proto.Bytes  `json:"cap_before_bytes"`
+	CapAfter      proto.Bytes  `json:"cap_after_bytes"`
+	ReserveBefore proto.Bytes  `json:"reserve_before_bytes"`
+	ReserveAfter  proto.Bytes  `json:"reserve_after_bytes"`
+}
+
+// PreviewForget says how forgetting some GPUs would change the answers. It fails if ctx ends.
+func (c *Coordinator) PreviewForget(ctx context.Context, ids []proto.AgentID) (Preview, error) {
+	before, known, forgotten := c.registry.View(), c.knownAgents(), map[proto.AgentID]bool{}
+	after, _ := before.After(registry.Command{UpdateInventory: &registry.UpdateInventory{Forget: ids}})
+	for _, id := range ids {
+		forgotten[id] = true
+	}
+	models := map[string]bool{}
+	left := slices.DeleteFunc(slices.Clone(known), func(a proto.AgentInfo) bool {
+		models[a.Stack.GPU] = models[a.Stack.GPU] || forgotten[a.ID]
+		return forgotten[a.ID]
+	})
+	jobs := chooseCells(before, after, func(cell proto.Cell) bool { return models[cell.GPU] })
+	return compareAnswers(ctx, c.adviser(ctx, before, known), c.adviser(ctx, after, left), jobs)
+}
+
+func (c *Coordinator) previewRetraction(ctx context.Context, before, after registry.View) (Preview, error) {
+	known, touched := c.knownAgents(), map[[2]string]bool{}
+	for old := range after.Records.Since(before.Records) {
+		touched[[2]string{old.Cell.Workload.Name, old.Cell.GPU}] = true
+	}
+	jobs := chooseCells(before, after, func(cell proto.Cell) bool { return touched[[2]string{cell.Workload.Name, cell.GPU}] })
+	return compareAnswers(ctx, c.adviser(ctx, before, known), c.adviser(ctx, after, known), jobs)
+}
+
+func (c *Coordinator) adviser(ctx context.Context, view registry.View, agents []proto.AgentInfo) quota.Adviser {
+	programs := c.Programs()
+	return quota.Adviser{View: view, Index: &quota.Index{}, Now: c.now(), Agents: func() []proto.AgentInfo { return agents },
+		Library: quota.Library{
+			Family:    func(d proto.Digest) (*allocator.Family, error) { return programs.Family(ctx, c.traces, d) },
+			Recording: func(d proto.Digest) (*allocator.Program, error) { return programs.Recording(ctx, c.traces, d) },
+		}}
+}
+
+// chooseCells returns the cells to ask about for each job that matters: its largest, and the largest of those that change.
+func chooseCells(before, after registry.View, matters func(proto.Cell) bool) (jobs [][]*registry.Record) {
+	byJob := map[registry.GroupKey][]*registry.Record{}
+	for _, r := range before.Records.All() {
+		if matters(r.Cell) && !r.IsCheck() && r.InForce().LeastNeed() > 0 {
+			anyDriver := *r
+			anyDriver.Cell.Driver, anyDriver.Cell.QuotaKind = "", proto.QuotaAllocator
+			key := registry.AwaitedGroupOf(&anyDriver)
+			byJob[key] = append(byJob[key], r)
+		}
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(byJob), registry.GroupKey.Compare) {
+		records := byJob[key]
+		slices.SortFunc(records, func(a, b *registry.Record) int {
+			return cmp.Or(cmp.Compare(b.InForce().LeastNeed(), a.InForce().LeastNeed()), a.Key.Compare(b.Key))
+		})
+		changed := slices.DeleteFunc(records[1:], func(r *registry.Record) bool { return after.Records.Get(r.Key) == r })
+		jobs = append(jobs, records[:1+min(len(changed), previewChanged)])
+	}
+	return jobs
+}
+
+func compareAnswers(ctx context.Context, before, after quota.Adviser, jobs [][]*registry.Record) (Preview, error) {
+	within, cancel := context.WithTimeout(ctx, previewWithin)
+	defer cancel()
+	before.Stop = func() bool { return within.Err() != nil }
+	after.Stop = before.Stop
+	out := Preview{Changes: []AmountChange{}}
+	for i, records := range jobs {
+		var changes []AmountChange
+		for _, r := range records {
+			if change := compareAnswer(before, after, r); change.CapBefore != change.CapAfter || change.ReserveBefore != change.ReserveAfter {
+				changes = append(changes, change)
+			}
+		}
+		if i == previewJobs || within.Err() != nil {
+			out.Skipped = len(jobs) - i
+			break
+		}
+		if len(changes) > 0 {
+			out.Changes = append(out.Changes, slices.MinFunc(changes, func(a, b AmountChange) int {
+				return cmp.Compare(a.ReserveAfter-a.ReserveBefore, b.ReserveAfter-b.ReserveBefore)
+			}))
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return Preview{}, fmt.Errorf("preview the answers: %w", err)
+	}
+	return out, nil
+}
+
+func compareAnswer(before, after quota.Adviser, r *registry.Record) AmountChange {
+	cell := r.Cell
+	cell.Driver, cell.Torch, cell.CUDA = quota.AllDrivers, "", ""
+	q := quota.Question{SeqLen: cell.SeqLen, Batch: cell.Batch, Kind: proto.QuotaAllocator, Origin: r.Key.Origin, Subject: quota.Subject{
+		Workload: cell.Workload.Name, Params: cell.Workload.Params, GPU: cell.GPU, Driver: cell.Driver, ChunkSize: cell.ChunkSize, Env: cell.Env}}
+	change := AmountChange{Origin: r.Key.Origin, Cell: cell}
+	if answer, err := before.Recommend(q); err == nil {
+		change.CapBefore, change.ReserveBefore = answer.AllocatorCap, answer.Card
+	}
+	if answer, err := after.Recommend(q); err == nil {
+		change.CapAfter, change.ReserveAfter = answer.AllocatorCap, answer.Card
+	}
+	return change
+}
