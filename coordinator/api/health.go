@@ -47,6 +47,7 @@ func (s *server) registerHealth(h huma.API) {
 			}
 			return &body[Health]{s.fleetHealth(ctx, monitor, in.Authorization)}, nil
 		})
+	s.Monitor = monitor // later routes add checks of their own
 }
 
 // fleetHealth merges what all coordinators see. The leader's words come first, so the list is

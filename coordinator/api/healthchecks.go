@@ -69,8 +69,29 @@ func (s *server) checkWork(ctx context.Context) (report health.Report) {
 	if err != nil {
 		return report // without NATS every agent would look missing
 	}
-	report.Findings = slices.Concat(report.Findings, health.Agents(s.knownAgents(ctx)), waitingCells(view, online))
+	waiting := waitingCells(view, online)
+	if len(waiting) == 0 {
+		waiting = stalledTasks(view, time.Now())
+	}
+	report.Findings = slices.Concat(report.Findings, health.Agents(s.knownAgents(ctx)), waiting)
 	return report
+}
+
+// stalledTasks reports open tasks on a fleet that has had no result for long.
+func stalledTasks(view registry.View, now time.Time) []Finding {
+	tasks, firstIssued, lastResult := 0, now, time.Time{}
+	for _, r := range view.Records.All() {
+		tasks += len(r.Open)
+		for _, open := range r.Open {
+			if open.Issued.Before(firstIssued) {
+				firstIssued = open.Issued
+			}
+		}
+		if n := len(r.Runs); n > 0 && r.Runs[n-1].AppliedTime.After(lastResult) {
+			lastResult = r.Runs[n-1].AppliedTime
+		}
+	}
+	return health.StalledTasks(tasks, now.Sub(firstIssued), now.Sub(lastResult))
 }
 
 // unmeasuredDrivers reports each installed driver without cells, if its GPU model has cells under another driver.

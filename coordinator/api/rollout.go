@@ -42,7 +42,7 @@ type SweepComparison struct {
 // compareSweepsQuery names two sweeps and how they are judged.
 type compareSweepsQuery struct {
 	After        string  `query:"after" required:"true" doc:"id of the newer sweep"`
-	Before       string  `query:"before" doc:"id of the baseline sweep; by default, the same cells on the older driver that most agents have"`
+	Before       string  `query:"before" doc:"id of the baseline sweep; by default, the same cells on the stack that the GPUs came from"`
 	BeforeGPU    string  `query:"before_gpu" doc:"GPU model; by default that of the newer sweep, if the baseline has several"`
 	AfterGPU     string  `query:"after_gpu" doc:"GPU model; required if the sweep has several and before is given"`
 	BeforeDriver string  `query:"before_driver" doc:"driver version; required if the sweep has several"`
@@ -54,12 +54,16 @@ type compareSweepsQuery struct {
 
 func (s *server) registerRollout(h huma.API, quotas *adviser) {
 	r := &rollouts{adviser: quotas, conclusions: map[rolloutKey]conclusion{}}
+	s.Monitor.Add(r.checkOpen)
 	if keeper, ok := s.Sweeps.(rolloutKeeper); ok {
 		keeper.CountOpenRolloutsWith(r.countOpen)
 	}
 	huma.Register(h, huma.Operation{OperationID: "compare-sweeps", Method: http.MethodGet, Path: "/v1/compare", Summary: "Compare the memory use of two sweeps"},
 		func(ctx context.Context, q *compareSweepsQuery) (*body[SweepComparison], error) {
 			found, err := r.compare(ctx, *q)
+			if err == nil {
+				r.markRolledBack(ctx, &found.Document)
+			}
 			return &body[SweepComparison]{found}, err
 		})
 	huma.Register(h, huma.Operation{OperationID: "rollouts", Method: http.MethodGet, Path: "/v1/rollouts", Summary: "What to do after each rollout, the policies in force, and the sweeps that they cannot start"},
@@ -105,6 +109,17 @@ func (r *rollouts) compare(ctx context.Context, q compareSweepsQuery) (SweepComp
 		return SweepComparison{}, err
 	}
 	return found.Body, nil
+}
+
+// markRolledBack marks a report whose new stack belongs to a rollout that was rolled back.
+func (r *rollouts) markRolledBack(ctx context.Context, d *diff.Document) {
+	view, _ := r.look()
+	for _, c := range r.history.List(view, r.knownAgents(ctx)) {
+		if c.RolledBack && c.After == d.After.Sweep.ID && c.To.GPU == d.After.GPU && c.To.Driver == d.After.Driver {
+			d.Report.MarkRolledBack(c.From, c.To)
+			return
+		}
+	}
 }
 
 func compareSweeps(a quota.Adviser, q compareSweepsQuery) (diff.Document, error) {
@@ -158,7 +173,7 @@ func chooseBaseline(v registry.View, q *compareSweepsQuery, agents []proto.Agent
 	case report.State == registry.SweepRunning:
 		why = fmt.Sprintf("%s has not finished yet (%d of %d cells); wait for it with: fleetctl matrix status %[1]s --wait", q.After, report.Counts.Settled(), report.Counts.Total)
 	case newer:
-		why = fmt.Sprintf("all sweeps that finished before %s used newer drivers; name the sweep to compare it with", q.After)
+		why = fmt.Sprintf("all sweeps that finished before %s used newer drivers, which no GPU has or came from; name the sweep to compare it with", q.After)
 	case len(diff.GPUs(report)) > 1:
 		why = fmt.Sprintf("no GPU model of %s has results from an earlier driver or torch version; to compare two of its models (%s), give --gpu twice",
 			q.After, strings.Join(diff.GPUs(report), ", "))

@@ -7,12 +7,14 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -36,9 +38,9 @@ type RolloutSummary struct {
 	Before       proto.MatrixID  `json:"before"`
 	BeforeGPU    string          `json:"before_gpu" doc:"The GPU model that it was compared with."`
 	BeforeDriver string          `json:"before_driver"`
-	Open         bool            `json:"open" doc:"Whether the rollout waits for an operator: its action is not none, and it is no forecast, no duplicate and not acknowledged."`
+	Open         bool            `json:"open" doc:"Whether the rollout waits for an operator: its action is not none, and it is no forecast, no duplicate, not rolled back and not acknowledged."`
 	// Acknowledged stays set when a rollout opens again.
-	Acknowledged *proto.Acknowledgement `json:"acknowledged,omitempty" doc:"The last acknowledgement. If the rollout is open, its conclusion has become worse since."`
+	Acknowledged *proto.Acknowledgement `json:"acknowledged,omitempty" doc:"The last acknowledgement. If the rollout is open, its conclusion has become worse since, or its stack was gone and has come back."`
 	SameAs       proto.MatrixID         `json:"same_as,omitempty" doc:"An earlier sweep whose rollout has the same results."`
 	// Margin and Confidence are 0 for the defaults.
 	Margin     proto.Bytes `json:"margin_bytes,omitempty" doc:"The margin with which /v1/compare comes to this conclusion; absent for the default."`
@@ -80,6 +82,16 @@ type rollouts struct {
 type rolloutKey struct {
 	sweep       proto.MatrixID
 	gpu, driver string
+	// returnFrom is the baseline of a return, whose sweep may have a rollout of its own.
+	returnFrom proto.MatrixID
+}
+
+func keyOf(c rollout.Comparison) rolloutKey {
+	key := rolloutKey{sweep: c.After, gpu: c.To.GPU, driver: c.To.Driver}
+	if c.IsReturn {
+		key.returnFrom = c.Before
+	}
+	return key
 }
 
 // conclusion is what a comparison came to, and what that rested on.
@@ -122,20 +134,21 @@ func (r *rollouts) list(ctx context.Context) RolloutList {
 func (r *rollouts) concludeAll(ctx context.Context, view registry.View, only proto.MatrixID) (all []concludedRollout) {
 	agents := r.knownAgents(ctx)
 	comparisons, stacks := r.history.List(view, agents), summarizeStacks(view, agents)
-	originals := map[rolloutKey]rollout.Comparison{}
+	originals, returned := map[rolloutKey]rollout.Comparison{}, map[rolloutKey]bool{}
 	for _, c := range comparisons {
-		originals[rolloutKey{c.After, c.To.GPU, c.To.Driver}] = c
+		originals[keyOf(c)] = c
+		returned[rolloutKey{sweep: c.After, gpu: c.To.GPU, driver: c.To.Driver}] = c.IsReturn
 	}
 	for _, c := range slices.Backward(comparisons) {
 		if only != "" && c.After != only {
 			continue
 		}
 		s, original := view.Sweeps[c.After], c
-		if first, ok := originals[rolloutKey{c.SameAs, c.To.GPU, c.To.Driver}]; ok {
+		if first, ok := originals[rolloutKey{sweep: c.SameAs, gpu: c.To.GPU, driver: c.To.Driver}]; ok {
 			original = first
 		}
 		found, known := r.conclude(ctx, view, original, stacks)
-		if found.refused {
+		if found.refused || c.IsReturn && found.lead.Action != diff.ActionChange { // going back seldom needs more
 			continue
 		}
 		one := concludedRollout{RolloutSummary: RolloutSummary{Lead: found.lead, Sweep: proto.MatrixRef{Name: s.Name, ID: s.ID}, Origin: s.Origin, Submitted: s.Submitted,
@@ -150,7 +163,12 @@ func (r *rollouts) concludeAll(ctx context.Context, view registry.View, only pro
 		if s.Rollout != nil {
 			one.Acknowledged = s.Rollout.Acknowledged
 		}
-		one.Open = one.isOpen()
+		if c.RolledBack {
+			one.MarkRolledBack(c.From, c.To)
+		}
+		// What was acknowledged stays closed while no GPU has the stack, or they came back to it from a later one.
+		outlived := one.Acknowledged != nil && (c.Left || !c.IsReturn && returned[keyOf(c)])
+		one.Open = !outlived && one.isOpen()
 		all = append(all, one)
 	}
 	return all
@@ -158,7 +176,7 @@ func (r *rollouts) concludeAll(ctx context.Context, view registry.View, only pro
 
 func (o concludedRollout) isOpen() bool {
 	switch {
-	case o.Action == diff.ActionNone || o.Forecast || o.SameAs != "":
+	case o.Action == diff.ActionNone || o.Forecast || o.RolledBack || o.SameAs != "":
 		return false
 	case o.Acknowledged == nil:
 		return true
@@ -215,7 +233,7 @@ func basisOf(view registry.View, c rollout.Comparison, stacks map[[2]string]stac
 // conclude returns the conclusion of a comparison. If it cannot be made now, the last one stands.
 func (r *rollouts) conclude(ctx context.Context, view registry.View, c rollout.Comparison, stacks map[[2]string]stackSummary) (_ conclusion, known bool) {
 	basis := basisOf(view, c, stacks)
-	key := rolloutKey{c.After, c.To.GPU, c.To.Driver}
+	key := keyOf(c)
 	r.mu.Lock()
 	last, known := r.conclusions[key]
 	r.mu.Unlock()
@@ -250,6 +268,24 @@ func (r *rollouts) countOpen(ctx context.Context, view registry.View) (open map[
 		complete = complete && found.severity != nil
 	}
 	return open, complete
+}
+
+// checkOpen reports the open rollouts as findings.
+func (r *rollouts) checkOpen(ctx context.Context) (report health.Report) {
+	view, ok := r.currentView()
+	if !ok {
+		return report
+	}
+	ctx, cancel := context.WithTimeout(ctx, health.CheckTimeout/2)
+	defer cancel()
+	for _, o := range r.concludeAll(ctx, view, "") {
+		if o.Open {
+			message := fmt.Sprintf("a rollout on the %s is open (%s): %s", diff.ShortGPU(o.GPU), o.Change, strings.TrimSuffix(o.Conclusion, "."))
+			advice := fmt.Sprintf("follow fleetctl matrix diff %s, then close it with fleetctl matrix acknowledge %[1]s", o.Sweep.ID)
+			report.Findings = append(report.Findings, health.New(health.RolloutOpen, fmt.Sprint(o.Sweep.ID, " ", o.GPU, " ", o.Change), message, advice))
+		}
+	}
+	return report
 }
 
 // acknowledge closes the rollouts of a sweep, and returns them.

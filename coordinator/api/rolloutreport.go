@@ -106,17 +106,22 @@ func askFleet(a quota.Adviser, side *diff.Side) {
 
 // addHosts adds where and when a side's cells ran. An agent that the fleet has forgotten is named by its id.
 func addHosts(v registry.View, side *diff.Side, cells []proto.CellReport) {
-	hostOf, hosts := map[proto.AgentID]string{}, map[string]bool{}
+	agents, hosts, onlyOdd := map[proto.AgentID]proto.AgentInfo{}, map[string]bool{}, true
 	for _, a := range side.Agents {
-		hostOf[a.ID] = a.Host
+		agents[a.ID] = a
 	}
 	for _, c := range cells {
 		for _, run := range v.Records.Get(registry.Key{Origin: c.Origin, Cell: c.ID}).Runs {
-			hosts[cmp.Or(hostOf[run.Agent], "agent "+string(run.Agent))] = true
+			a := agents[run.Agent]
+			hosts[cmp.Or(a.Host, "agent "+string(run.Agent))] = true
+			onlyOdd = onlyOdd && a.Check != nil && a.Check.Verdict == proto.GPUDiffers
 			if run.AppliedTime.After(side.Finished) {
 				side.Finished = run.AppliedTime
 			}
 		}
 	}
 	side.Hosts = slices.Sorted(maps.Keys(hosts))
+	if onlyOdd {
+		side.OddHosts = side.Hosts
+	}
 }

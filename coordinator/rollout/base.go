@@ -40,7 +40,7 @@ func cellsOf(v registry.View, s *registry.Sweep) map[hardware]map[proto.CellID]b
 // some hundred sweeps with one another took them again and again, for seconds.
 // The zero value is ready. It is not safe for concurrent use.
 type bases struct {
-	agents   map[proto.Pool]int
+	gpus     moves
 	restored uint64 // View.Restored: behind another one the same id may be another sweep
 	known    map[proto.MatrixID]map[hardware]map[proto.CellID]bool
 	tally    registry.Tally
@@ -69,9 +69,8 @@ func (b *bases) cells(v registry.View, s *registry.Sweep) map[hardware]map[proto
 // alone goes first, then a real one if s is virtual (a forecast), one of the same GPU before another, one of the same name before
 // another, then the newest driver, then the newest sweep.
 //
-// A driver is held against an older one, whatever the order in which the two were
-// swept: who sweeps an old driver late (to go back to it, or to fill a gap) did not
-// roll it out over a newer one. Where its card's other drivers are all newer there
+// A driver is held against a newer one only if GPUs have that one or came from it, which
+// BaseInService knows. Where its card has no other drivers than such unused newer ones, there
 // is nothing to compare with, and newer says so. A card is held only against one that was swept before it.
 //
 // A sweep that measured its cells again is compared with their previous measurement.
@@ -79,10 +78,10 @@ func BaseOf(v registry.View, s *registry.Sweep) (base *registry.Sweep, driver st
 	return BaseInService(v, s, nil)
 }
 
-// BaseInService is BaseOf, but among older drivers it prefers the one that most agents
-// still have: that is the change which most nodes face.
+// BaseInService is BaseOf, but it prefers the stack that the GPUs came from, older or
+// newer, and then the one that most still have: that is the change which most nodes face.
 func BaseInService(v registry.View, s *registry.Sweep, agents []proto.AgentInfo) (base *registry.Sweep, driver string, newer bool) {
-	b := bases{agents: countAgents(agents)}
+	b := bases{gpus: countMoves(v, agents)}
 	return b.of(v, s)
 }
 
@@ -136,6 +135,7 @@ func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on hardw
 // earlierStack returns the stack that one stack of s replaces; see BaseOf.
 func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on hardware) (best candidate, newer bool) {
 	firstSwept := map[string]uint64{}
+	to, verdict := sweptWith(v, s, on), cmp.Or(s.Rollout, &proto.Rollout{}).Verdict
 	var candidates []candidate
 	for found := range b.earlier(v, s, on) {
 		t, h := found.newest, found.on
@@ -143,20 +143,21 @@ func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on hardware) (b
 		if found.first.Origin == s.Origin {
 			firstSwept[h.gpu] = min(found.first.Index, cmp.Or(firstSwept[h.gpu], s.Index))
 		}
-		switch {
-		case t == nil || t.Origin != s.Origin && !forecast || h == on:
-		case !forecast && h.gpu == on.gpu && versions(h.driver, on.driver) > 0:
-			newer = true
-		default:
-			verdict := cmp.Or(s.Rollout, &proto.Rollout{}).Verdict
-			candidates = append(candidates, candidate{t, h, []int{
-				oneIf(h.gpu == on.gpu && h.driver == on.driver), // it differs in torch or CUDA alone
-				oneIf(forecast), oneIf(h.gpu == on.gpu), oneIf(t.Name == s.Name),
-				b.agents[proto.PoolOf(t.Origin, h.gpu, h.driver)],
-				// The base of the verdict stays the base once all nodes have moved.
-				oneIf(verdict != nil && verdict.From.GPU == h.gpu && verdict.From.Driver == h.driver),
-			}})
+		if t == nil || t.Origin != s.Origin && !forecast || h == on {
+			continue
 		}
+		change := Comparison{From: sweptWith(v, t, h), To: to}
+		merits, gpus := b.gpus.weigh(t.Origin, change)
+		// The base of the verdict stays the base once all nodes have moved.
+		judged := verdict != nil && change.isOld(verdict.From)
+		if !forecast && h.gpu == on.gpu && versions(h.driver, on.driver) > 0 && gpus == 0 && !judged {
+			newer = true
+			continue
+		}
+		candidates = append(candidates, candidate{t, h, slices.Concat([]int{
+			oneIf(h.gpu == on.gpu && h.driver == on.driver), // it differs in torch or CUDA alone
+			oneIf(forecast), oneIf(h.gpu == on.gpu), oneIf(t.Name == s.Name),
+		}, merits, []int{oneIf(judged)})})
 	}
 	for _, c := range candidates {
 		laterCard := c.sweep.Origin == s.Origin && c.on.gpu != on.gpu && firstSwept[c.on.gpu] >= cmp.Or(firstSwept[on.gpu], s.Index)

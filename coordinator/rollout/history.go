@@ -18,6 +18,10 @@ type Comparison struct {
 	Confidence float64
 	// SameAs is an earlier sweep whose rollout already covers these results, as when a matrix is submitted twice.
 	SameAs proto.MatrixID
+	// Left says that no GPU has the new stack any more, and RolledBack that none went on from it to a third one either.
+	Left, RolledBack bool
+	// IsReturn says that the GPUs went back to a stack which was swept before the one that they left.
+	IsReturn bool
 }
 
 // History finds the rollouts among the sweeps. It needs only a view, so every coordinator finds the same.
@@ -37,12 +41,13 @@ type sweepRollouts struct {
 type sweepCounts struct{ sweeps, cancelled, judged, stacksInWork int }
 
 // List returns every rollout, the oldest first. A sweep on one GPU model and driver has the rollout of its
-// stored verdict. Any other has one for each model that changed; agents decide between several older drivers.
+// stored verdict. Any other has one for each model that changed; agents decide between several other drivers.
+// Returns to an earlier stack come last.
 func (h *History) List(v registry.View, agents []proto.AgentInfo) (all []Comparison) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if counts := countAgents(agents); !maps.Equal(counts, h.bases.agents) {
-		h.bases.agents, h.known = counts, nil
+	if counts := countMoves(v, agents); !maps.Equal(counts, h.bases.gpus) {
+		h.bases.gpus, h.known = counts, nil
 	}
 	known, originals := make(map[*registry.Sweep]sweepRollouts, len(v.Sweeps)), map[model][]Comparison{}
 	var upTo sweepCounts
@@ -67,7 +72,8 @@ func (h *History) List(v registry.View, agents []proto.AgentInfo) (all []Compari
 		all = append(all, found.comparisons...)
 	}
 	h.known = known
-	return all
+	h.bases.gpus.markLeft(v, all)
+	return h.bases.gpus.addReturns(v, all)
 }
 
 // rolloutsOf returns the rollouts of one sweep.
@@ -91,7 +97,7 @@ func (b *bases) rolloutsOf(v registry.View, s *registry.Sweep) []Comparison {
 // DefaultComparisons returns what each GPU model of a sweep is compared with unless somebody says otherwise.
 // Models that are still running, and those with nothing to compare, are left out.
 func DefaultComparisons(v registry.View, s *registry.Sweep, agents []proto.AgentInfo) []Comparison {
-	b := bases{agents: countAgents(agents)}
+	b := bases{gpus: countMoves(v, agents)}
 	return b.comparisons(v, s)
 }
 
@@ -101,7 +107,7 @@ func (b *bases) comparisons(v registry.View, s *registry.Sweep) (out []Compariso
 		byModel[on.gpu] = append(byModel[on.gpu], on)
 	}
 	add := func(base candidate, on hardware) {
-		c := Comparison{Before: base.sweep.ID, After: s.ID, From: base.on.stack(), To: on.stack()}
+		c := Comparison{Before: base.sweep.ID, After: s.ID, From: sweptWith(v, base.sweep, base.on), To: sweptWith(v, s, on)}
 		if p := policyOf(v, s); p != nil {
 			c.Margin, c.Confidence = p.Margin, p.Confidence
 		}
@@ -121,7 +127,7 @@ func (b *bases) comparisons(v registry.View, s *registry.Sweep) (out []Compariso
 		switch {
 		case len(out) > found:
 		case len(stacks) > 1:
-			count := func(h hardware) int { return b.agents[proto.PoolOf(s.Origin, h.gpu, h.driver)] }
+			count := func(h hardware) int { return b.gpus.count(s.Origin, anyStack, withDriver(h.gpu, h.driver)) }
 			add(candidate{sweep: s, on: slices.MaxFunc(stacks[1:], func(x, y hardware) int { return count(x) - count(y) })}, stacks[0])
 		default:
 			if base, _ := b.earlierStack(v, s, stacks[0]); base.sweep != nil {

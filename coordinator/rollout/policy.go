@@ -124,6 +124,33 @@ func (b Blocked) String() string {
 		b.Policy, b.Stack.GPU, b.Stack.Driver, cmp.Or(b.Stack.Torch, "unknown"), b.Reason)
 }
 
+// DescribeBlocked returns a sentence for each policy, GPU model and reason, however many stacks it holds for.
+func DescribeBlocked(all []Blocked) (sentences []string) {
+	var groups []Blocked
+	for _, b := range all {
+		i := slices.IndexFunc(groups, func(g Blocked) bool {
+			return g.Policy == b.Policy && g.Stack.GPU == b.Stack.GPU && g.Reason == b.Reason
+		})
+		if i < 0 {
+			groups = append(groups, b)
+			continue
+		}
+		on := &groups[i].Stack
+		on.Driver, on.Torch = addName(on.Driver, b.Stack.Driver), addName(on.Torch, b.Stack.Torch)
+	}
+	for _, g := range groups {
+		sentences = append(sentences, g.String())
+	}
+	return sentences
+}
+
+func addName(list, name string) string {
+	if name == "" || slices.Contains(strings.Split(list, " and "), name) {
+		return list
+	}
+	return strings.TrimPrefix(list+" and "+name, " and ")
+}
+
 // Blocked lists the sweeps that are due on the stacks of these agents.
 func (p *Policies) Blocked(v registry.View, agents []proto.AgentInfo, now time.Time) []Blocked {
 	p.mu.Lock()

@@ -87,10 +87,14 @@ type memory struct {
 	incomparable map[proto.MatrixID]bool
 	bases        bases
 	expansions   expansions
+	history      *History
+	// Acknowledgements were last looked at with this index of the inventory, and these sweeps.
+	lapsedAt  uint64
+	lapsedFor map[proto.MatrixID]*registry.Sweep
 }
 
 func newMemory() memory {
-	return memory{told: map[string]bool{}, incomparable: map[proto.MatrixID]bool{}}
+	return memory{told: map[string]bool{}, incomparable: map[proto.MatrixID]bool{}, history: &History{}}
 }
 
 // once reports whether this is said for the first time in this term.

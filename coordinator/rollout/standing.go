@@ -117,6 +117,9 @@ func (x *expansions) of(order *registry.Sweep, n newStack, all []newStack) (*mat
 // change without a new stack: cells are still in work.
 func (x *expansions) due(v registry.View, order *registry.Sweep, n newStack, all []newStack) (add *registry.AddSweep, waits bool, err error) {
 	e, err := x.of(order, n, all)
+	if problems, ok := errors.AsType[matrix.Problems](err); ok && len(problems) > 0 { // whoever reads this has no file to look lines up in
+		err = errors.New(problems[0].Message)
+	}
 	if err != nil {
 		return nil, false, fmt.Errorf("its matrix cannot run there: %w", err)
 	}

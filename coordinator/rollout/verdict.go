@@ -16,9 +16,12 @@ import (
 // Judge compares every sweep that has settled on one stack with that of the
 // same cells on the one before (BaseInService), and keeps the verdict with the sweep. A
 // sweep that only repeats cells is about the sweep that it was made for: that
-// one is compared again.
+// one is compared again. Acknowledgements of stacks that are gone lapse first.
 func (t *Term) Judge(ctx context.Context) error {
 	v := t.Registry.View() // with what this round has settled
+	if err := t.lapseAcknowledgements(ctx, v); err != nil {
+		return err
+	}
 	settled := slices.DeleteFunc(byIndex(v), func(s *registry.Sweep) bool {
 		return s.Cancelled || t.tally.Summary(v, s).State != registry.SweepSettled
 	})
@@ -26,7 +29,7 @@ func (t *Term) Judge(ctx context.Context) error {
 		return nil
 	}
 	if t.Online != nil {
-		t.bases.agents = countAgents(t.Online())
+		t.bases.gpus = countMoves(v, t.Online())
 	}
 	for _, s := range settled {
 		if s.Rollout != nil && s.Rollout.Verdict != nil || t.incomparable[s.ID] {
@@ -65,7 +68,7 @@ func (t *Term) compareSweep(ctx context.Context, v registry.View, s *registry.Sw
 	}
 	if !ok {
 		if _, _, newer := t.bases.of(v, about); newer && t.once("older driver"+string(about.ID)) {
-			t.Log.Info("sweep was not compared automatically, because no sweep on this GPU has an older driver: compare with matrix diff", "sweep", about.ID)
+			t.Log.Info("sweep was not compared automatically, because all other sweeps on this GPU are of newer drivers that are not in use: compare with matrix diff", "sweep", about.ID)
 		}
 		return nil
 	}

@@ -60,3 +60,7 @@ func TestNodesWithoutNATS(t *testing.T) {
 		t.Errorf("the page claims to know the agent's state:\n%s", page)
 	}
 }
+
+func TestHomeBeginsWithTheFindings(t *testing.T) {
+	nodeWithFindings(t, health.MissingTraces(3)...).shows("/", `href="/fleet">warning</a> 3 traces or memory models are missing`)
+}

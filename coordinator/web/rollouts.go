@@ -32,6 +32,8 @@ func (r rolloutRow) Status() string {
 	switch {
 	case r.Forecast:
 		return "forecast"
+	case r.RolledBack:
+		return "rolled back"
 	case r.Acknowledged != nil && r.Open:
 		return text + " again"
 	case r.Acknowledged != nil:
@@ -71,13 +73,13 @@ func compareUrgency(a, b rolloutRow) int {
 type rolloutList struct {
 	Rows     []rolloutRow
 	Policies []rollout.Policy
-	Blocked  []rollout.Blocked
+	Blocked  []string
 }
 
 // listRollouts leaves out the rollouts that only repeat an earlier one, as when a matrix is submitted every night.
 func listRollouts(r *http.Request, client *api.Client) (rolloutList, error) {
 	all, err := client.Rollouts(r.Context())
-	found := rolloutList{Policies: all.Policies, Blocked: all.Blocked}
+	found := rolloutList{Policies: all.Policies, Blocked: rollout.DescribeBlocked(all.Blocked)}
 	for _, one := range all.Rollouts {
 		if one.SameAs == "" {
 			found.Rows = append(found.Rows, rolloutRow{one})
@@ -91,7 +93,7 @@ func listRollouts(r *http.Request, client *api.Client) (rolloutList, error) {
 type rolloutsData struct {
 	list[rolloutRow]
 	Policies []rollout.Policy
-	Blocked  []rollout.Blocked
+	Blocked  []string
 }
 
 func (s *site) rollouts(r *http.Request, client *api.Client) (any, error) {

@@ -1,12 +1,15 @@
 package web
 
 import (
+	"context"
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -22,6 +25,8 @@ type startData struct {
 	// Rollouts has every open rollout, and the newest others.
 	Rollouts rolloutList
 	Fleet    fleet
+	// Findings are those that have no banner of their own.
+	Findings []api.Finding
 }
 
 // How many settled sweeps, closed rollouts and GPUs that need action the start page names.
@@ -61,8 +66,22 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 	if closed := slices.IndexFunc(d.Rollouts.Rows, func(r rolloutRow) bool { return !r.Open }); closed >= 0 {
 		d.Rollouts.Rows = d.Rollouts.Rows[:min(len(d.Rollouts.Rows), closed+shortRollouts)]
 	}
-	d.Fleet = fleetNow(r, client, d.Running)
+	d.Fleet, d.Findings = fleetNow(r, client, d.Running), otherFindings(r, client)
 	return d, nil
+}
+
+// findingsWithin is how long the start page waits for the fleet's checks. The Health page waits for all of them.
+const findingsWithin = 2 * time.Second
+
+func otherFindings(r *http.Request, client *api.Client) []api.Finding {
+	ctx, cancel := context.WithTimeout(r.Context(), findingsWithin)
+	defer cancel()
+	found, err := client.Health(ctx)
+	if err != nil {
+		return []api.Finding{{Severity: health.Warning, Message: "the fleet's checks are slow to answer", Advice: "see Health"}}
+	}
+	shown := []health.Kind{health.RolloutOpen, health.GPUsDiffer, health.AgentsMissing, health.AgentsQuarantined, health.CellsWaiting}
+	return slices.DeleteFunc(found.Findings, func(f api.Finding) bool { return slices.Contains(shown, f.Kind) })
 }
 
 // Outdating returns the open rollouts that change the amounts of the stack that was asked about.

@@ -74,7 +74,7 @@ func (s sweepRow) describeRollouts() string {
 type sweepsData struct {
 	list[sweepRow]
 	Policies []rollout.Policy
-	Blocked  []rollout.Blocked
+	Blocked  []string
 }
 
 func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {

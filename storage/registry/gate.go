@@ -50,6 +50,8 @@ func (c Command) hasVersion6Fields() bool {
 		return c.Retract.KeepResults || c.Retract.Lost
 	case c.UpdateInventory != nil:
 		return c.UpdateInventory.hasVersion6Fields()
+	case c.Acknowledge != nil:
+		return c.Acknowledge.Lapse
 	case c.TakeResult != nil:
 		return c.TakeResult.Result.Evidence.Meters.BaselineContext != 0
 	}

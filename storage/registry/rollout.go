@@ -46,6 +46,8 @@ func (m *Machine) setVerdictLocked(cmd *SetVerdict) Reply {
 type Acknowledge struct {
 	ID              proto.MatrixID        `json:"id"`
 	Acknowledgement proto.Acknowledgement `json:"acknowledgement"`
+	// Lapse is set by the leader when no GPU has an acknowledged stack any more. Only Seen changes then.
+	Lapse bool `json:"lapse,omitempty"`
 }
 
 func (m *Machine) acknowledgeLocked(cmd *Acknowledge) Reply {
@@ -60,8 +62,15 @@ func (m *Machine) acknowledgeLocked(cmd *Acknowledge) Reply {
 	if rollout.Acknowledged != nil && reflect.DeepEqual(rollout.Acknowledged.Seen, cmd.Acknowledgement.Seen) {
 		return Reply{}
 	}
-	rollout.Acknowledged = new(cmd.Acknowledgement)
-	rollout.Acknowledged.At = m.appliedTime
+	next := cmd.Acknowledgement
+	next.At = m.appliedTime
+	if cmd.Lapse {
+		if rollout.Acknowledged == nil {
+			return Reply{}
+		}
+		next.By, next.At = rollout.Acknowledged.By, rollout.Acknowledged.At
+	}
+	rollout.Acknowledged = &next
 	sweep := *known
 	sweep.Rollout = &rollout
 	m.sweeps.put(sweep.ID, &sweep)

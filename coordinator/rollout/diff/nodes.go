@@ -30,11 +30,16 @@ type DifferentGPU struct {
 	Why  string        `json:"why" doc:"What differs, and the likely cause."`
 }
 
+// IsUpgraded reports whether a GPU's stack is the new one of a rollout. Torch and CUDA count only if nothing else changed.
+func IsUpgraded(s, from, to proto.Stack) bool {
+	onlyTorch := from.GPU == to.GPU && from.Driver == to.Driver && (from.Torch != to.Torch || from.CUDA != to.CUDA)
+	return s.GPU == to.GPU && s.Driver == to.Driver && (!onlyTorch || s.Torch == to.Torch && s.CUDA == to.CUDA)
+}
+
 // CountNodes counts the GPUs of a rollout from one stack to another. It returns nil if the fleet
 // knows no GPU of the new stack's model, and if the stack did not change.
 func CountNodes(agents []proto.AgentInfo, origin proto.Origin, from, to proto.Stack) *Nodes {
-	samePool := from.GPU == to.GPU && from.Driver == to.Driver
-	if samePool && from.Torch == to.Torch && from.CUDA == to.CUDA {
+	if IsUpgraded(from, from, to) {
 		return nil
 	}
 	nodes, hosts := &Nodes{DifferentGPUs: []DifferentGPU{}}, map[string]*NodeCounts{}
@@ -46,7 +51,7 @@ func CountNodes(agents []proto.AgentInfo, origin proto.Origin, from, to proto.St
 		if hosts[host] == nil {
 			hosts[host] = &NodeCounts{}
 		}
-		upgraded := a.Stack.Driver == to.Driver && (!samePool || a.Stack.Torch == to.Torch && a.Stack.CUDA == to.CUDA)
+		upgraded := IsUpgraded(a.Stack, from, to)
 		different := upgraded && a.Check != nil && a.Check.Verdict == proto.GPUDiffers
 		checked := different || upgraded && a.Check != nil && a.Check.Verdict == proto.GPUGood
 		hosts[host].add(upgraded, checked, different)

@@ -19,6 +19,18 @@ type Lead struct {
 	Action string `json:"action"`
 	// Forecast is set if a virtual card was compared with real ones.
 	Forecast bool `json:"forecast"`
+	// RolledBack leaves Action as it is, because that still holds for a second attempt.
+	RolledBack bool `json:"rolled_back,omitempty" doc:"No GPU has the new stack any more. The action says what a second attempt would need."`
+}
+
+// MarkRolledBack says first in the conclusion that no GPU has the new stack any more.
+func (l *Lead) MarkRolledBack(from, to proto.Stack) {
+	place := describePlace(Stack{GPU: from.GPU, Driver: from.Driver, Torch: from.Torch}, Stack{GPU: to.GPU, Driver: to.Driver, Torch: to.Torch})
+	if IsUpgraded(from, from, to) { // it was measured again
+		place = "driver " + to.Driver
+	}
+	l.RolledBack = true
+	l.Conclusion = fmt.Sprintf("Rolled back: no node has %s any more. If you try it again: %s", place, strings.ToLower(l.Conclusion[:1])+l.Conclusion[1:])
 }
 
 // The actions of a Lead.
@@ -86,6 +98,10 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 	capacity := describeCapacity(r, before, after, groups)
 	found.place, found.shorter, found.noisy = describePlace(d.Before, d.After), capacity.shorter, d.Verdict == proto.VerdictNeedMore
 	r.conclude(found)
+	if len(after.OddHosts) > 0 {
+		r.Conclusion = fmt.Sprintf("These amounts may be wrong: they were measured only on %s, where a GPU differs from the others. "+
+			"Upgrade a normal GPU, and the fleet measures them again. %s", listNames(after.OddHosts), r.Conclusion)
+	}
 	r.Notes = listNotes(r, before, after)
 	if len(found.gained) > 0 {
 		capacity.gains = append(capacity.gains, "These failed before, and run now: "+listNames(found.gained)+".")

@@ -157,3 +157,11 @@ func TestChunkSizesAreExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestAReportSaysFirstThatItRestsOnAGPUThatDiffers(t *testing.T) {
+	after := Side{Report: sweep("b", "590", 1300*mib, lengths()...), OddHosts: []string{"gpu-04"}}
+	d, err := Sweeps(Side{Report: sweep("a", "580", 600*mib, lengths()...)}, after, Options{})
+	if err != nil || !strings.HasPrefix(d.Report.Conclusion, "These amounts may be wrong: they were measured only on gpu-04") {
+		t.Errorf("%q, %v", d.Report.Conclusion, err)
+	}
+}

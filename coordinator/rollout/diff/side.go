@@ -40,6 +40,8 @@ type Side struct {
 	Longest  func(proto.CellReport) int
 	Hosts    []string
 	Finished time.Time
+	// OddHosts is set if all runs were on GPUs that differ from the others. It names their hosts.
+	OddHosts []string
 	// Agents are all GPUs that the fleet knows, online or not.
 	Agents []proto.AgentInfo
 }

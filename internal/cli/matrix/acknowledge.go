@@ -20,6 +20,7 @@ func (a *app) matrixAcknowledgeCommand() *cobra.Command {
 		Long: `Acknowledge closes a rollout once you have acted on its report. It then leaves
 matrix list --open and the metric oomfleet_rollouts_open. It opens again if its
 conclusion gets worse, for example when a later check finds a node that differs.
+It also opens again if all its GPUs are rolled back, and one is upgraded once more.
 
 SWEEP is an id, or the name of a matrix that has one sweep with an open rollout.`,
 		Example: "  fleetctl matrix acknowledge nightly-e6c205f8\n  fleetctl matrix acknowledge nightly --all",

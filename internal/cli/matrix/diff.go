@@ -43,7 +43,7 @@ func (a *app) matrixDiffCommand() *cobra.Command {
 change, what no longer fits, and what a new card gains.
 
 NAME alone compares the newest sweep of a matrix with the stack that it replaces: the
-older driver that most GPUs have or, after submit --remeasure, the previous measurement.
+stack that the GPUs came from or, after submit --remeasure, the previous measurement.
 With several GPU models, it adds the newest rollout of each other model if that is open.
 The most urgent report comes first; in JSON, the rest are under "others".
 

@@ -83,8 +83,8 @@ func groupBySweep(rollouts []api.RolloutSummary) map[proto.MatrixID][]api.Rollou
 // writeSweepList writes conclusions, the blocked sweeps and the policies, and then the sweeps.
 func writeSweepList(w io.Writer, sweeps []registry.Summary, list api.RolloutList, allConclusions bool) error {
 	lines := describeConclusions(list.Rollouts, allConclusions)
-	for _, b := range list.Blocked {
-		lines = append(lines, b.String(), "")
+	for _, sentence := range rollout.DescribeBlocked(list.Blocked) {
+		lines = append(lines, sentence, "")
 	}
 	if err := cmp.Or(cli.WriteNotes(w, "", "", lines), writePolicies(w, list.Policies)); err != nil {
 		return err
@@ -157,6 +157,8 @@ func describeVerdict(s registry.Summary, rollouts []api.RolloutSummary) string {
 		return "forecast: " + text
 	case r.SameAs != "":
 		return "see " + string(r.SameAs)
+	case r.RolledBack:
+		return "rolled back"
 	case r.Acknowledged != nil && r.Open:
 		return text + " again"
 	case r.Acknowledged != nil:

@@ -31,6 +31,8 @@ const (
 	AgentsMissing      Kind = "agents_missing"
 	AgentsQuarantined  Kind = "agents_quarantined"
 	GPUsDiffer         Kind = "gpus_differ"
+	TasksStalled       Kind = "tasks_stalled"
+	RolloutOpen        Kind = "rollout_open"
 	CellsWaiting       Kind = "cells_waiting"
 	CellsFailed        Kind = "cells_failed"
 	ResultsOutdated    Kind = "results_outdated"
@@ -80,6 +82,8 @@ func kinds() []kindInfo {
 		{AgentsMissing, PartAgents, Warning},
 		{AgentsQuarantined, PartAgents, Warning},
 		{GPUsDiffer, PartAgents, Warning},
+		{TasksStalled, PartSweeps, Warning},
+		{RolloutOpen, PartSweeps, Warning},
 		{CellsWaiting, PartSweeps, Warning},
 		{CellsFailed, PartSweeps, Warning},
 		{ResultsOutdated, PartSweeps, Warning},

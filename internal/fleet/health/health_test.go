@@ -35,7 +35,8 @@ func TestEveryKindHasAnAlertAndIsExplained(t *testing.T) {
 	}
 	// These alerts use metrics that older coordinators have too.
 	older := map[health.Kind]string{health.NoLeader: "oomfleet_leader", health.RegistryDiffers: "raft_states_differing",
-		health.CoordinatorDisk: "raft_unwritable", health.CoordinatorDown: "raft_members_silent", health.QueueRefuses: "part_refuses"}
+		health.CoordinatorDisk: "raft_unwritable", health.CoordinatorDown: "raft_members_silent", health.QueueRefuses: "part_refuses",
+		health.RolloutOpen: "rollouts_open", health.TasksStalled: "tasks_open"}
 	for _, kind := range health.Kinds() {
 		metric, ok := older[kind]
 		if !ok {
@@ -117,5 +118,16 @@ func TestMetrics(t *testing.T) {
 	}
 	if len(values) != len(health.Kinds())+1 || values["queue_server_down"] != 2 || values["api"] != 100 || checked != 1 {
 		t.Errorf("%v after %d checks", values, checked)
+	}
+}
+
+func TestTasksStallOnlyIfNoneFinishes(t *testing.T) {
+	for _, c := range []struct {
+		waited, sinceResult time.Duration
+		want                int
+	}{{time.Hour, 2 * time.Hour, 1}, {time.Minute, day, 0}, {day, time.Minute, 0}} {
+		if found := health.StalledTasks(3, c.waited, c.sinceResult); len(found) != c.want {
+			t.Errorf("%+v: %v", c, found)
+		}
 	}
 }

@@ -93,6 +93,16 @@ func UnmeasuredDriver(subject, gpu, driver string, hosts []string) Finding {
 		"or remove GPUs that are gone with fleetctl agents forget HOST").Of(len(hosts))
 }
 
+// StalledTasks reports open tasks, given how long the oldest has waited and how old the fleet's last result is.
+// The limits are those of the alert OOMFleetStandsStill.
+func StalledTasks(tasks int, waited, sinceResult time.Duration) []Finding {
+	if waited < 30*time.Minute || sinceResult < time.Hour {
+		return nil
+	}
+	message := counted(tasks, "task is", "tasks are") + " waiting, but none has finished for an hour"
+	return []Finding{New(TasksStalled, "", message, "fleetctl matrix status NAME says why").Of(tasks)}
+}
+
 // FailureWindow is how long a failed cell is reported. It outlasts a weekend, and it ends so
 // that a matrix which nobody repairs does not hide the next failure.
 const FailureWindow = 3 * day
