@@ -88,3 +88,21 @@ func TestPlantedFaultsFailTheCheck(t *testing.T) {
 		})
 	}
 }
+
+func TestSimulatedBaselineIsThatOfItsRuns(t *testing.T) {
+	cfg := sim.Config{Driver: "1-synthetic", ContextOffset: 48 * proto.MiB, Odd: sim.Oddities{Context: 64 * proto.MiB, ECC: proto.GiB, Torch: "2.12.0"}}
+	p := simulated(t, cfg)
+	defer p.Close()
+	baseline, err := p.Baseline(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	cell := proto.Cell{Workload: proto.Workload{Name: "esmfold"}, SeqLen: 128, Batch: 1, QuotaKind: proto.QuotaAllocator}
+	seen, err := p.Run(t.Context(), proto.Task{ID: "run", Kind: proto.TaskProbe, TimeoutSeconds: 60, Cell: cell})
+	if m := seen.Evidence.Meters; err != nil || m.Context == nil || baseline != (proto.Baseline{Context: *m.Context, Usable: *m.DeviceTotal}) {
+		t.Errorf("the baseline is %+v, and a run has %+v, %v", baseline, seen.Evidence, err)
+	}
+	if baseline.Usable != sim.Total-proto.GiB || baseline.Context != (sim.Config{}).Baseline().Context+112*proto.MiB {
+		t.Errorf("the baseline %+v does not show how the card differs", baseline)
+	}
+}

@@ -117,6 +117,9 @@ type job struct {
 // run starts a run's process and sees it to its end; over when the runner is to
 // end with it.
 func (s Server) run(ctx context.Context, req runner.Request, requests <-chan received, out *os.File) (over bool, err error) {
+	if req.Workload.Name == runner.WorkloadBaseline {
+		return false, s.reportBaseline(runner.RunID{ID: req.ID}, out)
+	}
 	j := job{Config: s.Config, Request: req, Self: s.Run}
 	if j.fault() == FaultDie {
 		return true, errDied
@@ -162,6 +165,16 @@ func (s Server) run(ctx context.Context, req runner.Request, requests <-chan rec
 			}
 		}
 	}
+}
+
+// reportBaseline answers without a process, so that it suffers no Fault and tests do not take it for a task's run.
+func (s Server) reportBaseline(id runner.RunID, out *os.File) error {
+	b := s.Config.Baseline()
+	meters := runner.Meters{Context: new(int64(b.Context)), DeviceTotal: new(int64(b.Usable))}
+	if err := runner.WriteEvent(out, &runner.Done{RunID: id, Meters: meters}); err != nil {
+		return err
+	}
+	return runner.WriteEvent(out, &runner.Exited{RunID: id, Code: new(0)})
 }
 
 func exited(id string, state *os.ProcessState) *runner.Exited {

@@ -44,9 +44,6 @@ func Run(args []string, stdin io.Reader) int {
 }
 
 func (j job) fault() Fault {
-	if j.Request.Workload.Name == runner.WorkloadBaseline {
-		return ""
-	}
 	if name, ok := strings.CutPrefix(j.Request.Workload.Name, workloadPrefix); ok && j.Config.TestWorkloads {
 		return Fault(name)
 	}
@@ -102,11 +99,6 @@ func (r *run) answer() (ok bool, err error) {
 	}
 	if r.Request.Workload.Name == runner.WorkloadCheck {
 		return true, runner.WriteEvent(r.out, &runner.Done{RunID: r.id, OutputFinite: new(true)})
-	}
-	if r.Request.Workload.Name == runner.WorkloadBaseline {
-		b := r.Config.Baseline()
-		meters := runner.Meters{Context: new(int64(b.Context)), DeviceTotal: new(int64(b.Usable))}
-		return true, runner.WriteEvent(r.out, &runner.Done{RunID: r.id, Meters: meters})
 	}
 	w, rejected, err := r.prepare()
 	if err != nil {
