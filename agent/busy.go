@@ -22,7 +22,7 @@ const (
 	// that has appeared while the agent watched is more likely a job's, and needs unlistedSettleTime.
 	settleTime         = 5 * time.Second
 	unlistedSettleTime = 5 * time.Minute
-	// busyUtilization is the percentage from which small unlisted use is a job and not a desktop.
+	// busyUtilization is the percentage from which small graphics or unlisted use is a job and not a desktop.
 	busyUtilization = 50
 	// looksToYield is how many looks in a row must find another process. NVML reads used memory
 	// and processes one after the other, so a single look can be wrong.
@@ -119,9 +119,9 @@ func (o *occupancy) findUser(now time.Time, others probe.Others) (user string, u
 	switch {
 	case len(others.Jobs) > 0 && !(others.DuringRun && o.alarms.distrustsIDs()):
 		return describeJobs(others.Jobs), unlisted
-	case unlisted > 0 || computing:
+	case unlisted > 0 || computing && others.Unlisted >= others.Desktop:
 		return fmt.Sprintf("processes that the driver does not list hold %s of the GPU", others.Unlisted.InUnits()), unlisted
-	case desktop > 0:
+	case desktop > 0 || computing:
 		return fmt.Sprintf("graphics programs hold %s of the GPU", others.Desktop.InUnits()), 0
 	}
 	return "", 0

@@ -53,6 +53,7 @@ func TestWhenAGPUIsBusy(t *testing.T) {
 		"a desktop":              {{desktopOf(1500), 6 * time.Second, ""}, {desktopOf(1600), time.Minute, ""}, {desktopOf(1450), time.Minute, ""}},
 		"a login":                {empty, {desktopOf(600), soon, "graphics programs hold 600"}, {desktopOf(600), 36 * time.Second, ""}},
 		"a game":                 {{desktopOf(400), 6 * time.Second, ""}, {desktopOf(5000), time.Hour, "graphics"}},
+		"a small renderer":       {{probe.Others{Desktop: 900 * proto.MiB, Utilization: 95}, time.Hour, "graphics"}},
 		"an unlisted desktop":    {{unlistedOf(400), 6 * time.Second, ""}, {unlistedOf(900), soon, "does not list hold 900"}, {unlistedOf(400), 31 * time.Second, ""}},
 		"an unlisted large job":  {{unlistedOf(1100), time.Hour, "does not list"}},
 		"an unlisted small job":  {empty, {unlistedOf(500), 4 * time.Minute, "does not list"}, {unlistedOf(500), 2 * time.Minute, ""}},

@@ -16,6 +16,9 @@ import (
 // memory and computes. It ends as every run does, after Timing.Check at the
 // latest; under a cancelled context it returns the cause.
 func (p *Prober) Check(ctx context.Context) error {
+	if err := p.endRunner(ctx); err != nil {
+		return err
+	}
 	seen, err := p.Run(ctx, p.ownTask(runner.WorkloadCheck))
 	if err != nil {
 		return err
@@ -24,9 +27,19 @@ func (p *Prober) Check(ctx context.Context) error {
 		return nil // it has no numbers to check
 	}
 	if why := failing(seen.Evidence); why != "" {
-		return fmt.Errorf("%s; check nvidia-smi -q and dmesg, and reset the card or take it out of service", why)
+		return fmt.Errorf("%s; check nvidia-smi -q and dmesg, then stop the agent and reset the card, or take it out of service", why)
 	}
 	return nil
+}
+
+// endRunner makes the next run start a new runner. A warm one keeps the driver's libraries that it has loaded, and
+// would pass a check on a machine where no new process can use the card.
+func (p *Prober) endRunner(ctx context.Context) error {
+	if err := p.acquire(ctx); err != nil {
+		return err
+	}
+	defer p.release()
+	return p.stopRunner()
 }
 
 // ownTask returns a task for one of the workloads with which an agent examines its card.

@@ -11,7 +11,7 @@ import (
 // TestCheck: one sentence says why a card fails, and the next run is well where
 // the runner is.
 func TestCheck(t *testing.T) {
-	const advice = "; check nvidia-smi -q and dmesg, and reset the card or take it out of service"
+	const advice = "; check nvidia-smi -q and dmesg, then stop the agent and reset the card, or take it out of service"
 	for how, want := range map[string]string{
 		"hello":          "",
 		"check-pass":     "",

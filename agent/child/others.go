@@ -68,7 +68,7 @@ func (p *Prober) Others() (probe.Others, error) {
 	}
 	c.beforeRun, c.usedBefore = othersIn(sample, nil), sample.Used
 	others := c.beforeRun
-	if others.Unlisted > unlistedNoise {
+	if others.Unlisted > unlistedNoise || others.Desktop > 0 {
 		others.Utilization = c.meter.utilization()
 	}
 	return others, nil

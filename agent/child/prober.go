@@ -231,6 +231,11 @@ func (p *Prober) Close() error {
 		return nil
 	}
 	p.closed = true
+	return p.stopRunner()
+}
+
+// stopRunner ends the runner, if there is one, in good order.
+func (p *Prober) stopRunner() error {
 	if p.tree == nil {
 		return nil
 	}

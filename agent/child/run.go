@@ -34,12 +34,18 @@ func (p *Prober) Run(ctx context.Context, task proto.Task) (probe.Observation, e
 		return probe.Observation{}, err
 	}
 	defer p.release()
+	var seen probe.Observation
+	var err error
 	if isCommand {
-		return p.runCommand(ctx, task)
-	}
-	seen, err := p.run(ctx, task, nil)
-	if seen.Evidence.Exception == proto.ExceptionCaughtOOM {
+		seen, err = p.runCommand(ctx, task)
+	} else if seen, err = p.run(ctx, task, nil); seen.Evidence.Exception == proto.ExceptionCaughtOOM {
 		cutAtRefusal(&seen)
+	}
+	if err == nil && seen.Evidence.Phase != "done" && p.cfg.Meter != nil {
+		// CUDA's errors do not tell a lost card from a job's own fault, but the driver does.
+		if _, err = p.cfg.Meter.Identify(); err != nil {
+			err = fmt.Errorf("the run failed, and the card does not answer: %w", err)
+		}
 	}
 	return seen, err
 }

@@ -146,7 +146,7 @@ func (t *tree) wait(within time.Duration) error {
 	case <-t.ended:
 		return nil
 	case <-time.After(within):
-		return fmt.Errorf("process %d and what it runs were killed %v ago and are still there: one may hang in the driver; look at dmesg, then reset the card or restart the host", t.cmd.Process.Pid, within)
+		return fmt.Errorf("process %d and what it runs were killed %v ago and are still there: one may hang in the driver; look at dmesg, then stop the agent and reset the card, or restart the host", t.cmd.Process.Pid, within)
 	}
 }
 

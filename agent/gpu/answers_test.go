@@ -129,7 +129,7 @@ func TestADesktopIsAmongTheProcesses(t *testing.T) {
 		card := compute.card()
 		card.lib.graphicsProc = graphics.card().lib.computeProc
 		if sample, err := card.Sample(); err != nil || len(sample.Processes) != want || sample.Processes[want-1].PID != want ||
-			sample.Processes[0].Graphics != (answer == statusOK) {
+			sample.Processes[0].Graphics || sample.Processes[want-1].Graphics != (answer == statusOK) {
 			t.Errorf("status %d: %+v, %v", answer, sample, err)
 		}
 	}

@@ -2,7 +2,10 @@ package gpu
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -26,8 +29,8 @@ const (
 	closeWithin = 5 * time.Second
 )
 
-// Open finds a card: by UUID ("GPU-..."), by index ("0", "1"), or the first one
-// when which is empty; and says what it is. It returns ErrNoDriver without a driver, and a sentence
+// Open finds a card: by UUID ("GPU-..."), by index ("0", "1"), or, when which is empty, the first one that
+// CUDA_VISIBLE_DEVICES allows; and says what it is. It returns ErrNoDriver without a driver, and a sentence
 // that says what to do when there is no such card, or when the driver hangs.
 func Open(which string) (*Card, probe.Identity, error) { return open(load, which) }
 
@@ -68,7 +71,10 @@ func start(load func() (*nvml, error), which string) (*Card, probe.Identity, err
 	}
 	c := &Card{lib: lib}
 	var id probe.Identity
-	if err = c.find(which); err == nil {
+	if err = c.choose(which); err == nil && c.isSplit() {
+		err = errMIG
+	}
+	if err == nil {
 		id, err = c.Identify()
 	}
 	if err != nil {
@@ -78,42 +84,16 @@ func start(load func() (*nvml, error), which string) (*Card, probe.Identity, err
 	return c, id, nil
 }
 
-func (c *Card) find(which string) error {
-	if strings.HasPrefix(which, "GPU-") {
-		if s := c.lib.byUUID(which, &c.handle); s != statusOK {
-			return fmt.Errorf("card %s: %s; nvidia-smi -L lists the cards of this machine", which, s.explain())
-		}
-		return nil
-	}
-	var count, index uint32
-	if s := c.lib.count(&count); s != statusOK {
-		return fmt.Errorf("count the cards: %s", s.explain())
-	}
-	if count == 0 {
-		return fmt.Errorf("the NVIDIA driver is here but shows no card: check nvidia-smi -L")
-	}
-	if which != "" {
-		if _, err := fmt.Sscanf(which, "%d", &index); err != nil || fmt.Sprint(index) != which {
-			return fmt.Errorf("card %q is neither an index nor a UUID that begins with GPU-", which)
-		}
-	}
-	if index >= count {
-		return fmt.Errorf("card %d does not exist: this machine has %d, counted from 0", index, count)
-	}
-	if s := c.lib.byIndex(index, &c.handle); s != statusOK {
-		return fmt.Errorf("open card %d: %s", index, s.explain())
-	}
-	return nil
-}
-
 // Close ends the use of NVML; of one that hangs, for a few seconds.
 func (c *Card) Close() { endsWithin(closeWithin, func() { c.lib.shutdown() }) }
 
-// Identify reads model, driver, UUID and total memory, anew at each call: a
-// driver that was replaced under a running agent shows here as an error or as
-// another version.
+// Identify reads model, driver, UUID and total memory, anew at each call. It fails once
+// the driver's libraries have been replaced: NVML goes on answering this process, but new ones cannot start CUDA.
 func (c *Card) Identify() (probe.Identity, error) {
 	var id probe.Identity
+	if _, err := os.Stat(c.lib.path); c.lib.path != "" && errors.Is(err, fs.ErrNotExist) {
+		return id, fmt.Errorf("the driver was upgraded or removed (%s is gone): reboot this machine", c.lib.path)
+	}
 	for _, field := range []struct {
 		what string
 		to   *string
@@ -193,11 +173,9 @@ func (c *Card) Sample() (probe.Sample, error) {
 	}
 	drawing, _ := c.listProcesses(c.lib.graphicsProc) // cards without graphics may refuse it
 	for _, p := range drawing {
-		p.Graphics = true
-		// A process that both computes and draws is in both lists.
-		if at := slices.IndexFunc(out.Processes, func(o probe.Process) bool { return o.PID == p.PID }); at >= 0 {
-			out.Processes[at].Graphics = true
-		} else {
+		// A process that both computes and draws is in both lists, and counts as computing.
+		if !slices.ContainsFunc(out.Processes, func(o probe.Process) bool { return o.PID == p.PID }) {
+			p.Graphics = true
 			out.Processes = append(out.Processes, p)
 		}
 	}

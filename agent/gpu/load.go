@@ -4,6 +4,8 @@ package gpu
 
 import (
 	"fmt"
+	"os"
+	"regexp"
 
 	"github.com/ebitengine/purego"
 )
@@ -24,7 +26,7 @@ func load() (*nvml, error) {
 	if err != nil {
 		return nil, ErrNoDriver
 	}
-	n := &nvml{}
+	n := &nvml{path: loadedPath()}
 	for _, b := range []struct {
 		symbol string
 		to     any
@@ -42,10 +44,22 @@ func load() (*nvml, error) {
 		purego.RegisterFunc(b.to, at)
 	}
 	for symbol, to := range map[string]any{"nvmlDeviceGetGraphicsRunningProcesses_v3": &n.graphicsProc,
-		"nvmlDeviceGetMemoryInfo_v2": &n.memoryV2, "nvmlDeviceGetUtilizationRates": &n.utilization} {
+		"nvmlDeviceGetMemoryInfo_v2": &n.memoryV2, "nvmlDeviceGetUtilizationRates": &n.utilization, "nvmlDeviceGetMigMode": &n.migMode} {
 		if at, err := purego.Dlsym(handle, symbol); err == nil {
 			purego.RegisterFunc(to, at)
 		}
 	}
 	return n, nil
+}
+
+var mappedLibrary = regexp.MustCompile(`(?m)/.*/libnvidia-ml\.so[.0-9]*$`)
+
+// loadedPath returns the file from which NVML was loaded, or "" if this process cannot see it.
+func loadedPath() string {
+	maps, _ := os.ReadFile("/proc/self/maps")
+	path := string(mappedLibrary.Find(maps))
+	if _, err := os.Stat(path); err != nil {
+		return ""
+	}
+	return path
 }

@@ -15,8 +15,11 @@ const (
 	statusOK               status = 0
 	statusNotSupported     status = 3
 	statusNoPermission     status = 4
+	statusNotFound         status = 6
 	statusInsufficientSize status = 7
+	statusDriverNotLoaded  status = 9
 	statusGPULost          status = 15
+	statusResetRequired    status = 16
 	statusDriverMismatch   status = 18
 )
 
@@ -28,13 +31,15 @@ func (s status) explain() string {
 	case statusNoPermission:
 		return "no permission: run the agent as a user that may read the card"
 	case statusGPULost:
-		return "the card is lost (it fell off the bus): reset or replace it"
+		return "the card is lost (it fell off the bus): stop the agent and reset the card, or reboot this machine"
 	case statusDriverMismatch:
 		return "the driver and its library are of different versions (an upgrade without a restart): reboot this machine"
-	case 9:
+	case statusDriverNotLoaded:
 		return "the driver is not loaded: check nvidia-smi"
-	case 16:
-		return "the card requires a reset"
+	case statusResetRequired:
+		return "the card requires a reset: stop the agent first, because it keeps the card open"
+	case statusNotFound:
+		return "not found"
 	}
 	return fmt.Sprintf("NVML status %d", int32(s))
 }
@@ -81,6 +86,8 @@ type nvml struct {
 	memory      func(uintptr, *memoryInfo) status
 	computeProc func(uintptr, *uint32, *processInfo) status
 	optionalCalls
+	// path is the library's file, whose name ends in the driver's version; empty if it is not known.
+	path string
 }
 
 // optionalCalls are nil where the library lacks them.
@@ -88,4 +95,5 @@ type optionalCalls struct {
 	graphicsProc func(uintptr, *uint32, *processInfo) status
 	memoryV2     func(uintptr, *memoryInfoV2) status
 	utilization  func(uintptr, *utilizationInfo) status
+	migMode      func(card uintptr, current, pending *uint32) status
 }

@@ -3,7 +3,6 @@ package outcome
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -128,9 +127,6 @@ func (run Run) overdrawn() string {
 // classifyFailed judges a run that did not come to its end.
 func (run Run) classifyFailed() (proto.Outcome, string) {
 	e := run.Evidence
-	if why := brokenMeter(e.Meters); why != "" {
-		return proto.OutcomeAgentFault, why
-	}
 	r, raw := run.read()
 	text := telling(raw)
 	switch {
@@ -231,18 +227,6 @@ func telling(text string) string {
 		}
 	}
 	return excerpt(text)
-}
-
-// brokenMeter finds a meter that says that the card is lost. A meter that the
-// card merely does not offer is no fault.
-func brokenMeter(m proto.Meters) string {
-	for _, name := range slices.Sorted(maps.Keys(m.Missing)) {
-		reason := m.Missing[name]
-		if f := fold(reason); f.has("gpuislost", "gpurequiresreset", "libraryversionmismatch", "fallenoffthebus", "couldn'tcommunicate") {
-			return fmt.Sprintf("the card does not answer (%s): %s", name, excerpt(reason))
-		}
-	}
-	return ""
 }
 
 // excerpt is the beginning of a text as one line without control bytes.

@@ -183,9 +183,6 @@ var classifyCases = []struct {
 	{"xid in stderr", probe("allocator", seen(func(e *proto.Evidence) {
 		e.Signal, e.StderrTail = "killed", "NVRM: Xid (PCI:0000:02:00): 79, GPU has fallen off the bus."
 	})), proto.OutcomeAgentFault, ""},
-	{"meter says lost", probe("allocator", oom(atCap), seen(func(e *proto.Evidence) {
-		e.Meters.Missing = map[string]string{"process_peak_bytes": "[GPU is lost]"}
-	})), proto.OutcomeAgentFault, "process_peak_bytes"},
 	{"meter not offered", probe("allocator", oom(atCap), seen(func(e *proto.Evidence) {
 		e.Meters.Missing = map[string]string{"process_peak_bytes": "[N/A]"}
 	})), proto.OutcomeOOMQuota, ""},

@@ -13,7 +13,7 @@ var ErrCardInUse = errors.New("another job uses the GPU")
 type Others struct {
 	// Jobs are the listed processes that compute.
 	Jobs []Job
-	// Desktop is what the other listed processes hold: those that draw, and an MPS server.
+	// Desktop is what the other listed processes hold: those that only draw, and an MPS server.
 	Desktop proto.Bytes
 	// Unlisted is what is in use beyond the driver's part and the listed processes.
 	Unlisted proto.Bytes

@@ -95,12 +95,12 @@ type Sample struct {
 type Process struct {
 	PID  int
 	Used *proto.Bytes
-	// Graphics says that it draws, as a desktop's programs do. It may compute too.
+	// Graphics says that it only draws, as a desktop's programs do.
 	Graphics bool
 }
 
 // Silent is the error of a driver that hangs: what was asked of it for so long
 // has no answer.
 func Silent(within time.Duration) error {
-	return fmt.Errorf("the driver has not answered for %v: look at dmesg and try nvidia-smi; if the GPU hangs, reset it or restart the machine", within)
+	return fmt.Errorf("the driver has not answered for %v: look at dmesg and try nvidia-smi; if the GPU hangs, stop the agent and reset it, or restart the machine", within)
 }

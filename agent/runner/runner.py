@@ -72,6 +72,16 @@ def open_card() -> Card:
     return Card(os.environ.get("OOMFLEET_CARD") or 0)
 
 
+NVML_LIB_RM_VERSION_MISMATCH = 18
+
+
+def check_driver() -> None:
+    """Raises an error that says what to do if the driver's libraries do not belong to its kernel module."""
+    with contextlib.suppress(OSError):
+        if ctypes.CDLL("libnvidia-ml.so.1").nvmlInit_v2() == NVML_LIB_RM_VERSION_MISMATCH:
+            raise RuntimeError("the driver's libraries and its kernel module have different versions, as after an upgrade: reboot this machine")
+
+
 # --- ESMFold ------------------------------------------------------------------------------------------------
 
 # What the published checkpoints' configurations say; memory depends on nothing else of them.
@@ -801,6 +811,7 @@ def main():
         child(*json.loads(sys.argv[2]))
     parent = Parent()
     try:
+        check_driver()
         parent.hello()
     except ImportError as error:
         emit("fault", message=f"{sys.executable} cannot import {error.name}: install it there, or name another interpreter with --python")

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -83,12 +82,10 @@ func asksForFleetDrivers(q url.Values, refusal *api.Problem) bool {
 // names a card. It reports whether it did. A question that names this machine's model gets
 // this card's memory, which depends on ECC and, for some models, on the variant.
 func (f *Question) UseLocalCard() bool {
-	visible, restricted := os.LookupEnv("CUDA_VISIBLE_DEVICES")
-	if f.CardMemory != "" || restricted && visible == "" {
+	if f.CardMemory != "" {
 		return false
 	}
-	first, _, _ := strings.Cut(visible, ",")
-	card, id, err := gpu.Open(strings.TrimSpace(first))
+	card, id, err := gpu.Open("")
 	if err != nil {
 		return false
 	}

@@ -35,10 +35,10 @@ no timings. It runs only the commands of --command; what they save is rubbish.
 With --only-when-idle it shares the GPU. When another process appears, the agent ends its
 run and frees its memory within 2 s, and the task goes back without costing an attempt.
 A job that needs that memory sooner can still fail, above all beside a device quota, which
-fills the card. Any computing process counts as busy, but a desktop's steady use of up to
-2 GiB does not. In a container the driver hides other processes, so the agent goes by the
-card's used memory: up to 1 GiB counts as a desktop if the GPU is not computing, and if it
-was there at the start or has been steady for 5 minutes.
+fills the card. Any computing process counts as busy, even if it also draws, but a quiet
+desktop's steady use of up to 2 GiB does not. In a container the driver hides other
+processes, so the agent goes by the card's used memory: up to 1 GiB counts as a desktop if
+the GPU is not computing, and if it was there at the start or has been steady for 5 minutes.
 
 On SIGTERM or Ctrl-C the agent takes no more work and waits up to --drain-time for the
 current run. Then it stops the run, requeues the task and exits with 0.`,
@@ -74,7 +74,7 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 	fl.StringVar(&f.Python, "python", "python3", "Python interpreter that runs the jobs")
 	fl.StringVar(&f.PythonPath, "python-path", "", "folder with your own workload's module")
 	fl.StringArrayVar(&f.Commands, "command", nil, node.CommandUsage)
-	fl.StringVar(&f.Card, "card", "", "which GPU: an index, or a UUID like GPU-... (default: the first)")
+	fl.StringVar(&f.Card, "card", "", "which GPU: nvidia-smi's index, or a UUID like GPU-... (default: the first that CUDA_VISIBLE_DEVICES allows)")
 	fl.BoolVar(&virtual, "virtual", false, "run the real jobs on a virtual GPU; all results are marked simulated")
 	fl.StringVar(&model, "gpu", "", node.VirtualGPUUsage)
 	fl.BoolVar(&f.Sim, "sim", false, "simulate the GPU; all results are marked simulated")

@@ -271,14 +271,19 @@ func (f *Fleet) agentSpec(i int) spec {
 		driver := f.conf.Simulated[i%len(f.conf.Simulated)].Driver
 		args = append(args, "--sim", "--sim-driver", driver, "--sim-card", fmt.Sprint(i))
 	}
+	env := append(f.cfg.AgentEnv[:len(f.cfg.AgentEnv):len(f.cfg.AgentEnv)], f.keys...)
 	if f.cfg.Agent == AgentGPU && f.cfg.Agents > 1 {
-		args = append(args, "--card", fmt.Sprint(i))
+		if visible, restricted := os.LookupEnv("CUDA_VISIBLE_DEVICES"); restricted {
+			cards := strings.Split(visible, ",") // an agent takes the first that is left, and does not start without one
+			env = append(env, "CUDA_VISIBLE_DEVICES="+strings.Join(cards[min(i, len(cards)):], ","))
+		} else {
+			args = append(args, "--card", fmt.Sprint(i))
+		}
 	}
 	if f.cfg.Agent == AgentVirtual {
 		args = append(args, "--virtual")
 	}
 	args = append(args, f.cfg.AgentArgs...)
-	env := append(f.cfg.AgentEnv[:len(f.cfg.AgentEnv):len(f.cfg.AgentEnv)], f.keys...)
 	return spec{name: agentName(i), env: append(env, config.EnvQueueKeyFile+"="+f.keyFile(agentName(i)+".nk")),
 		args: func(string) []string { return args }}
 }

@@ -69,7 +69,11 @@ func (f *AgentOptions) makeWorkDir() error {
 		if err != nil {
 			return fmt.Errorf("find a work folder: %w; name one with --work-dir", err)
 		}
-		f.WorkDir = filepath.Join(cache, "oomfleet", "agent-"+strings.NewReplacer("/", "-", " ", "-").Replace(f.Virtual.Name+f.Card))
+		card := f.Virtual.Name + f.Card
+		if card == "" && !f.Sim {
+			card, _, _ = strings.Cut(os.Getenv("CUDA_VISIBLE_DEVICES"), ",")
+		}
+		f.WorkDir = filepath.Join(cache, "oomfleet", "agent-"+strings.NewReplacer("/", "-", " ", "-").Replace(card))
 	}
 	if err := os.MkdirAll(f.WorkDir, 0o700); err != nil {
 		return fmt.Errorf("create the agent's work folder: %w: choose a writable one with --work-dir", err)

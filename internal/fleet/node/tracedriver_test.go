@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
 	"github.com/oomfleet/oomfleet/internal/test/s3servertest"
 )
@@ -65,6 +66,9 @@ func TestStoreCheckSaysTheSameEachTime(t *testing.T) {
 }
 
 func TestMain(m *testing.M) {
+	if len(os.Args) > 2 && os.Args[1] == "internal" { // as fleetctl internal guard, below which an agent starts its runner
+		os.Exit(child.Guard(os.Args[3:]))
+	}
 	s3servertest.Main()
 	m.Run()
 }

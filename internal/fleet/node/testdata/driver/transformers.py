@@ -1,0 +1,1 @@
+raise ImportError("an installed transformers would not load with the pretend torch")
