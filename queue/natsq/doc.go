@@ -28,7 +28,7 @@
 // lease), no limit of deliveries (the server forgets counts in a crash and
 // leaves what it gave up in the stream for ever; attempts are counted in the
 // registry) and room for as many unacked tasks as the stream holds, so that
-// delayed retries never block the rest. Each pull is one request with an
+// delayed retries never block the rest. 65,536 agents may wait at it. Each pull is one request with an
 // inbox of its own and a short end: there is no long-lived subscription that a
 // server's restart could silence.
 //

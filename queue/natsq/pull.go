@@ -22,6 +22,10 @@ const strikesBeforeReset = 3
 // its expiry would round to zero, which the server takes for "never".
 const shortestFetch = 2 * time.Millisecond
 
+// maxWaiting is how many agents may wait at one consumer: as many as a server has connections by default. The
+// server's own default is 512, and it drops further pulls without an answer.
+const maxWaiting = 65536
+
 // source is a durable consumer: where to pull from.
 type source struct {
 	stream, durable, filter string
@@ -150,6 +154,7 @@ func (q *Queue) ensureConsumer(ctx context.Context, src source) (pullConsumer, e
 		Durable: src.durable, FilterSubject: src.filter,
 		DeliverPolicy: jetstream.DeliverAllPolicy, AckPolicy: jetstream.AckExplicitPolicy,
 		AckWait: src.lease, MaxDeliver: -1, MaxAckPending: cmp.Or(src.maxAckPending, int(s.CachedInfo().Config.MaxMsgs)),
+		MaxWaiting: maxWaiting,
 	}
 	cons, err := q.lookUpConsumer(ctx, s, src.durable)
 	if errors.Is(err, jetstream.ErrConsumerNotFound) {
@@ -157,6 +162,7 @@ func (q *Queue) ensureConsumer(ctx context.Context, src source) (pullConsumer, e
 	} else if err == nil {
 		have := cons.CachedInfo().Config
 		want.AckWait = max(want.AckWait, have.AckWait)
+		want.MaxWaiting = have.MaxWaiting // it cannot be changed; see widenConsumers
 		if have.AckWait != want.AckWait || have.MaxDeliver != want.MaxDeliver || have.MaxAckPending != want.MaxAckPending ||
 			len(have.BackOff) > 0 || have.InactiveThreshold > 0 {
 			cons, err = makeConsumer(ctx, s, want)
