@@ -78,7 +78,7 @@ func (i Identity) identity() ([]nats.Option, error) {
 	if i.CAFile == "" && i.CertFile == "" {
 		return opts, nil
 	}
-	files, err := certs.Files{CA: i.CAFile, Cert: i.CertFile, Key: i.KeyFile}.Watch(certs.Options{})
+	files, err := certs.Files{CA: i.CAFile, Cert: i.CertFile, Key: i.KeyFile}.Watch(certs.Options{Uses: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	if err != nil {
 		return nil, err
 	}

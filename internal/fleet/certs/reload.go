@@ -21,6 +21,8 @@ const pollInterval = 2 * time.Second
 type Options struct {
 	// Host is the name under which clients reach the server; empty if it is not known.
 	Host string
+	// Uses are those that a new certificate must keep; none means that of a server.
+	Uses []x509.ExtKeyUsage
 	// SystemRoots trusts the system's authorities as well as CA.
 	SystemRoots bool
 	// Log is told of each replacement, and once of each refusal. It may be nil.
@@ -52,6 +54,9 @@ type loaded struct {
 // Watch reads the files. CA may be empty, and so may both Cert and Key.
 func (f Files) Watch(options Options) (*Reloader, error) {
 	options.Log = cmp.Or(options.Log, slog.New(slog.DiscardHandler))
+	if len(options.Uses) == 0 {
+		options.Uses = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	}
 	r := &Reloader{files: f, options: options}
 	var err error
 	if r.inUse, err = r.load(r.readAll()); err != nil {
@@ -176,12 +181,12 @@ func (r *Reloader) load(content []byte) (*loaded, error) {
 		return nil, err
 	}
 	l.config.Certificates = []tls.Certificate{pair}
-	l.check(pair, r.options.Host)
+	l.check(pair, r.options)
 	return l, nil
 }
 
 // check notes the reasons for which others would refuse the certificate, and finds its chain.
-func (l *loaded) check(pair tls.Certificate, host string) {
+func (l *loaded) check(pair tls.Certificate, options Options) {
 	leaf := pair.Leaf
 	l.chain = []*x509.Certificate{leaf}
 	var outdated error
@@ -189,13 +194,13 @@ func (l *loaded) check(pair tls.Certificate, host string) {
 		outdated = fmt.Errorf("it is valid only from %s to %s", leaf.NotBefore.Format(time.RFC3339), leaf.NotAfter.Format(time.RFC3339))
 	}
 	l.checks = []error{outdated}
-	if host != "" {
-		l.checks = append(l.checks, leaf.VerifyHostname(host))
+	if options.Host != "" {
+		l.checks = append(l.checks, leaf.VerifyHostname(options.Host))
 	}
 	if l.config.RootCAs == nil {
 		return
 	}
-	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+	for _, usage := range options.Uses {
 		chain, err := verify(pair, x509.VerifyOptions{Roots: l.config.RootCAs, KeyUsages: []x509.ExtKeyUsage{usage}})
 		if err == nil {
 			l.chain = chain

@@ -3,6 +3,7 @@ package certs_test
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"log/slog"
 	"net/http"
@@ -41,6 +42,23 @@ func install(t *testing.T, to, from certs.Files) {
 	overwrite(t, to.Key, from.Key)
 }
 
+var bothEnds = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+
+// Public authorities no longer put client authentication into a server's certificate.
+func TestServerTakesARenewalWithoutClientUse(t *testing.T) {
+	dir := t.TempDir()
+	a := authority(t, dir)
+	f, renewed := issue(t, dir, "host", a), certs.Files{Cert: filepath.Join(dir, "new.pem"), Key: filepath.Join(dir, "new.key")}
+	r, err := f.Watch(certs.Options{Host: "host.example"})
+	must(t, err)
+	before := r.Client()
+	must(t, a.IssueServer(renewed.Cert, renewed.Key, []string{"host.example"}, time.Hour))
+	install(t, f, renewed)
+	if chain, refusal := r.Status(); refusal != nil || len(chain) != 2 || r.Client() == before {
+		t.Errorf("a chain of %d certificates, refusal: %v", len(chain), refusal)
+	}
+}
+
 func TestBrokenFilesLeaveThePreviousOnesInUse(t *testing.T) {
 	dir, elsewhere := t.TempDir(), t.TempDir()
 	a := authority(t, dir)
@@ -69,7 +87,7 @@ func TestBrokenFilesLeaveThePreviousOnesInUse(t *testing.T) {
 			f := issue(t, t.TempDir(), "host", a)
 			overwrite(t, f.CA, good.CA)
 			var log bytes.Buffer
-			r, err := f.Watch(certs.Options{Host: "host.example", Log: slog.New(slog.NewTextHandler(&log, nil))})
+			r, err := f.Watch(certs.Options{Host: "host.example", Uses: bothEnds, Log: slog.New(slog.NewTextHandler(&log, nil))})
 			must(t, err)
 			before := r.Client()
 			spoil(f)

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -44,10 +45,11 @@ func WatchCertificates(fleet *config.Fleet, me *config.Coordinator, log *slog.Lo
 		}
 		return nil
 	}
-	err := errors.Join(watch(useQueue, CertFiles(fleet.Queue.TLSFiles), certs.Options{}),
+	err := errors.Join(watch(useQueue, CertFiles(fleet.Queue.TLSFiles), certs.Options{Uses: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}),
 		watch(useTraces, certs.Files{CA: fleet.Traces.CAFile}, certs.Options{SystemRoots: true}))
 	if me != nil {
-		err = errors.Join(err, watch(useRaft, CertFiles(fleet.Raft), certs.Options{Host: HostOf("//" + me.Raft)}))
+		bothEnds := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+		err = errors.Join(err, watch(useRaft, CertFiles(fleet.Raft), certs.Options{Host: HostOf("//" + me.Raft), Uses: bothEnds}))
 	}
 	if me != nil && fleet.API.CertFile != "" {
 		err = errors.Join(err, watch(useAPI, CertFiles(fleet.API.TLSFiles), certs.Options{Host: HostOf(me.API)}))
