@@ -21,7 +21,10 @@ func (a *app) traceGCCommand() *cobra.Command {
 program of the registry refers to and is older than --keep is removed: traces of
 results that never came or are kept no longer, superseded programs, abandoned uploads.
 With --dry-run it is only listed. A coordinator whose configuration has traces.keep
-does the same by itself every six hours.`,
+does the same by itself every six hours.
+
+A bucket with versioning keeps what is deleted, and frees no space until a lifecycle rule
+with NoncurrentVersionExpiration ends the old versions. "config check" warns of that.`,
 		Example: "  fleetctl trace gc --dry-run\n  fleetctl trace gc --keep 336h",
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			if keep < 24*time.Hour {
@@ -44,7 +47,7 @@ does the same by itself every six hours.`,
 					return err
 				}
 			}
-			did := fmt.Sprintf("%d removed, %s freed", got.Removed, got.Freed)
+			did := fmt.Sprintf("%d removed (%s)", got.Removed, got.Freed)
 			if r.DryRun {
 				did = "nothing removed"
 			}

@@ -36,6 +36,20 @@ func s3Config(t config.Traces) (s3x.Config, error) {
 	return c, nil
 }
 
+// BucketKeepsDeleted reports whether the trace store is known to be a bucket in which deleting frees no space.
+func BucketKeepsDeleted(ctx context.Context, t config.Traces) bool {
+	cfg, err := s3Config(t)
+	if t.Dir != "" || err != nil {
+		return false
+	}
+	driver, err := s3x.New(cfg)
+	if err != nil {
+		return false
+	}
+	defer driver.Close()
+	return driver.KeepsDeleted(ctx)
+}
+
 // ensureBucket makes the bucket if it may. Keys with rights on objects only, like an agent's or those
 // of Google's Storage Object User, may not even ask for it. A test object then shows whether they do.
 func ensureBucket(ctx context.Context, driver *s3x.Driver) error {
