@@ -1,6 +1,9 @@
 # Untried on a GPU. An agent holds a whole card, so this is no DaemonSet: scale it up for
 # a sweep and to 0 afterwards, and choose cards and drivers with a nodeSelector. Keep it off
 # cards that HAMi, MPS or time slicing share, where neighbours change what it measures.
+#
+# By default the GPU Operator evicts no pod that has an emptyDir, so its driver upgrade fails on this pod's node. Scale
+# to 0 first, or set its Helm value driver.upgradePolicy.gpuPodDeletion.deleteEmptyDir=true, which holds for all pods.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: agent}
@@ -43,8 +46,11 @@ spec:
             - {name: keys, mountPath: /run/oomfleet}
             - {name: data, mountPath: /var/lib/oomfleet}
             - {name: tmp, mountPath: /tmp}
+            - {name: shm, mountPath: /dev/shm}
       volumes:
         - {name: config, configMap: {name: fleet}}
         - {name: keys, secret: {secretName: agent, defaultMode: 0440}}
         - {name: data, emptyDir: {}}
         - {name: tmp, emptyDir: {}}
+        # The workers of a DataLoader pass their batches through /dev/shm, which otherwise has 64 MiB.
+        - {name: shm, emptyDir: {medium: Memory, sizeLimit: 16Gi}}
