@@ -88,22 +88,22 @@ func (m *Machine) setCoefficientsLocked(cmd *SetCoefficients) Reply {
 	evidence := slices.Clone(cmd.Evidence)
 	slices.Sort(evidence)
 	evidence = slices.Compact(evidence)
-	set := &CoefficientSet{Key: cmd.Key, Models: cmd.Models, Evidence: evidence, Revision: 1,
+	set := &CoefficientSet{Key: cmd.Key, Models: cmd.Models, Evidence: evidence, Revision: m.nextRevisionLocked(cmd.Key, 0),
 		Index: m.appliedIndex, Fitted: m.appliedTime}
 	if history := m.history.m[cmd.Key]; m.coefficients.m[cmd.Key] == nil && len(history) > 0 {
 		if slices.ContainsFunc(evidence, m.isDiscardedLocked) {
 			return Reply{Refused: "a result that these coefficients were fitted to has been retracted"}
 		}
-		set.Revision = history[len(history)-1].Revision + 1
+		set.Revision = m.nextRevisionLocked(cmd.Key, history[len(history)-1].Revision)
 	}
 	added := m.addChecksLocked(cmd.Key.Origin, cmd.Checks)
 	if before := m.coefficients.m[cmd.Key]; before != nil {
 		if slices.Equal(before.Evidence, evidence) && canonical(before.Models) == canonical(set.Models) {
 			return Reply{Accepted: added}
 		}
-		set.Revision = before.Revision + 1
+		set.Revision = m.nextRevisionLocked(cmd.Key, before.Revision)
 		earlier := append(slices.Clip(m.history.m[cmd.Key]), before)
-		if !cmd.KeepAll {
+		if !cmd.KeepAll && len(m.served.m) == 0 { // revisions refer to earlier fits
 			earlier = slices.Clone(earlier[max(0, len(earlier)-HistoryLimit):])
 		}
 		m.history.put(cmd.Key, earlier)

@@ -33,7 +33,7 @@ func (v View) WriteBackup(w io.Writer) error {
 }
 
 // Content is a hash of the results that a backup holds: like Hash, without the log position,
-// the members and the inventory, which changes as agents come and go. A registry and the one restored from its backup have the
+// the members, and the inventory and revisions, which change as agents come and go. A registry and the one restored from its backup have the
 // same.
 func (v View) Content() string {
 	_, content := v.Hashes()
@@ -67,6 +67,9 @@ func ReadBackup(r io.Reader) (View, error) {
 // is above both. The cluster's members stay, and log time does not run backward.
 func (v View) Replacing(now View, at uint64) View {
 	now.Inventory.Increases = now.Inventory.Increases.Since(v.AppliedIndex) // the backup has the earlier ones
+	if AllApplyVersion6(now.Members) {
+		v.Restores = v.restoresAfter(now, at)
+	}
 	v.AppliedIndex, v.Restored, v.Members = at, at, now.Members
 	v.Inventory = v.Inventory.mergedWith(now.Inventory)
 	if v.LastBackup = now.LastBackup; v.Inventory.Index > 0 && v.AppliedTime.After(now.LastBackup) {

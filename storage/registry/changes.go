@@ -48,7 +48,10 @@ func (t *Tally) Changes(v View, since uint64, known Records) (out []Change) {
 			out = append(out, c)
 		}
 	}
-	for _, set := range v.Coefficients {
+	for key, set := range v.Coefficients {
+		if served := v.Served[key]; len(served) > 0 && served[len(served)-1].Index > max(since, set.Index) {
+			set = served[len(served)-1].Apply(set)
+		}
 		add(Change{Index: set.Index, Kind: ChangeCoefficients, Coefficients: set})
 	}
 	ended := make(map[proto.MatrixID]uint64) // the last entry that ended work of a sweep

@@ -23,6 +23,7 @@ type Command struct {
 	UpdateInventory *UpdateInventory `json:"update_inventory,omitempty"`
 	Retract         *Retract         `json:"retract,omitempty"`
 	NoteBackup      *NoteBackup      `json:"note_backup,omitempty"`
+	AddRevisions    *AddRevisions    `json:"add_revisions,omitempty"`
 }
 
 // CommandVersion is the command version that every build applies.

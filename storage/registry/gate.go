@@ -48,6 +48,8 @@ func (c Command) hasVersion6Fields() bool {
 		return c.Settle.KeepResults
 	case c.Retract != nil:
 		return c.Retract.KeepResults || c.Retract.Lost
+	case c.AddRevisions != nil:
+		return true
 	case c.UpdateInventory != nil:
 		return c.UpdateInventory.hasVersion6Fields()
 	case c.Acknowledge != nil:

@@ -29,6 +29,7 @@ type state struct {
 	records      Records
 	coefficients cow[GroupKey, *CoefficientSet]
 	history      cow[GroupKey, []*CoefficientSet]
+	served       cow[GroupKey, []*Revision]
 	settlements  cow[Key, []*Settlement]
 	programs     cow[FamilyKey, *Program]
 	members      cow[string, Member]
@@ -46,6 +47,7 @@ type position struct {
 	forgot         time.Time
 	lastBackup     time.Time
 	increases      Increases
+	restores       Restores
 }
 
 // New returns an empty machine at index 0.
@@ -112,6 +114,8 @@ func (m *Machine) dispatchLocked(cmd Command) Reply {
 		return m.updateInventoryLocked(cmd.UpdateInventory)
 	case cmd.Retract != nil:
 		return m.retractLocked(cmd.Retract)
+	case cmd.AddRevisions != nil:
+		return m.addRevisionsLocked(cmd.AddRevisions)
 	case cmd.NoteBackup != nil:
 		m.lastBackup = m.appliedTime
 		return Reply{Accepted: true}
@@ -132,6 +136,8 @@ func (m *Machine) View() View {
 		Records:      m.records,
 		Coefficients: m.coefficients.share(),
 		History:      m.history.share(),
+		Served:       m.served.share(),
+		Restores:     m.restores,
 		Settlements:  m.settlements.share(),
 		Programs:     m.programs.share(),
 		Members:      m.members.share(),

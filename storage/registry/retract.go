@@ -33,9 +33,9 @@ type Retract struct {
 
 // After returns the view that a command would lead to, and changes nothing.
 func (v View) After(cmd Command) (View, Reply) {
-	at := position{v.AppliedIndex, v.AppliedTime, v.Late, v.Restored, v.Removed, v.Inventory.Index, v.Inventory.Forgot, v.LastBackup, v.Inventory.Increases}
+	at := position{v.AppliedIndex, v.AppliedTime, v.Late, v.Restored, v.Removed, v.Inventory.Index, v.Inventory.Forgot, v.LastBackup, v.Inventory.Increases, v.Restores}
 	m := &Machine{state: state{position: at, records: v.Records,
-		sweeps: shared(v.Sweeps), coefficients: shared(v.Coefficients), history: shared(v.History), settlements: shared(v.Settlements),
+		sweeps: shared(v.Sweeps), coefficients: shared(v.Coefficients), history: shared(v.History), served: shared(v.Served), settlements: shared(v.Settlements),
 		programs: shared(v.Programs), members: shared(v.Members), gpus: shared(v.Inventory.GPUs)}}
 	cmd.Version = cmd.Needs()
 	reply := m.Apply(v.AppliedIndex+1, v.AppliedTime, cmd)
@@ -271,7 +271,7 @@ func (m *Machine) retractImportLocked(key GroupKey) {
 		}
 		if !wrong[models] {
 			m.coefficients.put(key, &CoefficientSet{Key: key, Models: set.Models, Evidence: set.Evidence,
-				Revision: history[len(history)-1].Revision + 1, Index: m.appliedIndex, Fitted: m.appliedTime})
+				Revision: m.nextRevisionLocked(key, history[len(history)-1].Revision), Index: m.appliedIndex, Fitted: m.appliedTime})
 			return
 		}
 	}

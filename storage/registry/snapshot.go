@@ -36,6 +36,7 @@ type snapshotHeader struct {
 	Forgot       time.Time `json:"forgot,omitzero"`
 	LastBackup   time.Time `json:"last_backup,omitzero"`
 	Increases    Increases `json:"increases,omitempty"`
+	Restores     Restores  `json:"restores,omitzero"`
 }
 
 // snapshotLine is one line after the header; exactly one field is set.
@@ -48,6 +49,7 @@ type snapshotLine struct {
 	Program      *Program        `json:"program,omitempty"`
 	Member       *Member         `json:"member,omitempty"`
 	GPU          *GPU            `json:"gpu,omitempty"`
+	Revision     *Revision       `json:"revision,omitempty"`
 	End          *snapshotEnd    `json:"end,omitempty"`
 }
 
@@ -72,6 +74,7 @@ func (v View) WriteSnapshot(w io.Writer) error {
 	s.line(v.header())
 	v.writeItems(s)
 	v.writeGPUs(s)
+	v.writeRevisions(s)
 	v.writeMembers(s)
 	sum := hex.EncodeToString(s.sum.Sum(nil))
 	s.line(snapshotLine{End: &snapshotEnd{SHA256: sum, Lines: s.lines}})
@@ -100,6 +103,7 @@ func (v View) Hashes() (hash, content string) {
 	v.writeItems(all)
 	all.also = nil
 	v.writeGPUs(all)
+	v.writeRevisions(all)
 	v.writeMembers(all)
 	if err := cmp.Or(all.err, backup.err); err != nil {
 		panic(fmt.Sprintf("registry: plain data always marshals once it came through the log: %v", err))
@@ -135,7 +139,7 @@ func (v View) snapshotVersion() int {
 }
 
 func (v View) hasVersion6Fields() bool {
-	if v.hasVersion6Records() || v.Inventory.hasVersion6Fields() {
+	if len(v.Served) > 0 || v.Restores.Floor > 0 || v.hasVersion6Records() || v.Inventory.hasVersion6Fields() {
 		return true
 	}
 	for _, r := range v.Records.All() {
@@ -169,7 +173,8 @@ func (v View) hasVersion5Fields() bool {
 
 func (v View) header() snapshotHeader {
 	return snapshotHeader{Format: snapshotFormat, Version: v.snapshotVersion(), AppliedIndex: v.AppliedIndex, AppliedTime: v.AppliedTime, Late: v.Late,
-		Restored: v.Restored, Removed: v.Removed, Inventory: v.Inventory.Index, Forgot: v.Inventory.Forgot, LastBackup: v.LastBackup, Increases: v.Inventory.Increases}
+		Restored: v.Restored, Removed: v.Removed, Inventory: v.Inventory.Index, Forgot: v.Inventory.Forgot, LastBackup: v.LastBackup, Increases: v.Inventory.Increases,
+		Restores: v.Restores}
 }
 
 // writeItems writes the results that a backup holds.
@@ -206,6 +211,14 @@ func (v View) writeItems(s *snapshotWriter) {
 func (v View) writeGPUs(s *snapshotWriter) {
 	for _, id := range slices.Sorted(maps.Keys(v.Inventory.GPUs)) {
 		s.line(snapshotLine{GPU: v.Inventory.GPUs[id]})
+	}
+}
+
+func (v View) writeRevisions(s *snapshotWriter) {
+	for _, key := range slices.SortedFunc(maps.Keys(v.Served), GroupKey.Compare) {
+		for _, r := range v.Served[key] {
+			s.line(snapshotLine{Revision: r})
+		}
 	}
 }
 
@@ -332,7 +345,7 @@ func (m *Machine) readHeader(text []byte) error {
 	if err := decodeStrict(text, &header); err != nil {
 		return damaged(1, fmt.Sprintf("%.300v", err))
 	}
-	m.position = position{header.AppliedIndex, header.AppliedTime, header.Late, header.Restored, header.Removed, header.Inventory, header.Forgot, header.LastBackup, header.Increases}
+	m.position = position{header.AppliedIndex, header.AppliedTime, header.Late, header.Restored, header.Removed, header.Inventory, header.Forgot, header.LastBackup, header.Increases, header.Restores}
 	return nil
 }
 
@@ -346,6 +359,8 @@ func (m *Machine) readLine(line snapshotLine) bool {
 		m.history.put(line.History.Key, append(m.history.m[line.History.Key], line.History))
 	case line.Coefficients != nil:
 		m.coefficients.put(line.Coefficients.Key, line.Coefficients)
+	case line.Revision != nil:
+		m.served.put(line.Revision.Key, append(m.served.m[line.Revision.Key], line.Revision))
 	case line.Settlement != nil:
 		key, settlement := line.Settlement.Key, line.Settlement.Settlement
 		m.settlements.put(key, append(m.settlements.m[key], &settlement))

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -133,6 +134,8 @@ type CoefficientSet struct {
 	Fitted   time.Time `json:"fitted"`
 	// Retracted is the raft index at which the set was withdrawn, or 0.
 	Retracted uint64 `json:"retracted_index,omitempty"`
+	// Why is set if this is not a stored fit, but was made from a Revision.
+	Why string `json:"-"`
 }
 
 // Items returns the set's formulas as answers show them, with their revision, margins and checks.
@@ -140,7 +143,7 @@ func (s *CoefficientSet) Items() []proto.Coefficients {
 	items := make([]proto.Coefficients, len(s.Models))
 	for i, c := range s.Models {
 		model := c.LimitModel()
-		c.Revision, c.Margins, c.Checked = s.Revision, model.Margins, model.Checked
+		c.Revision, c.Margins, c.Checked = s.Revision, model.Margins, cmp.Or(c.Checked, model.Checked)
 		items[i] = c
 	}
 	return items
@@ -167,6 +170,8 @@ type View struct {
 	// it, oldest first; see SetCoefficients.KeepAll.
 	Coefficients map[GroupKey]*CoefficientSet
 	History      map[GroupKey][]*CoefficientSet
+	// Served are the revisions that are not fits, oldest first.
+	Served map[GroupKey][]*Revision
 	// Settlements are those of before a cell was reopened, oldest first, at
 	// most HistoryLimit.
 	Settlements map[Key][]*Settlement
@@ -178,6 +183,7 @@ type View struct {
 	// Restored is the position at which a backup replaced all that was there
 	// before; 0 when that never happened.
 	Restored uint64
+	Restores Restores
 	// Removed is the position at which a sweep, a result or a formula was last taken out, or 0.
 	Removed   uint64
 	Inventory Inventory

@@ -61,6 +61,15 @@ func (v View) broken() string {
 			}
 		}
 	}
+	return v.brokenFormulas()
+}
+
+func (v View) brokenFormulas() string {
+	for key, served := range v.Served {
+		if slices.ContainsFunc(served, func(r *Revision) bool { return v.fitOf(r) == nil || !r.suits(v.fitOf(r)) }) {
+			return fmt.Sprintf("a revision of %.80q does not match its fit", key.Group)
+		}
+	}
 	for key, history := range v.History {
 		if v.Coefficients[key] == nil && history[len(history)-1].Retracted == 0 {
 			return fmt.Sprintf("coefficients of %.80q have a history but no current revision", key.Group)

@@ -1,0 +1,199 @@
+package registry
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// firstSharedRevision is where the numbers begin that only formulas for all drivers use. No group gets that far.
+const firstSharedRevision = 1_000_000
+
+// sharedFloorFactor keeps those numbers apart from the groups' after a restore.
+const sharedFloorFactor = 10
+
+// Revision is a served formula that is not a fit as it was stored: a fit that was raised for the GPUs as they were,
+// or a formula for all drivers. It holds only what differs from its fit, since fits are kept for ever.
+type Revision struct {
+	// Key is the group's, or its AllDriversKey. A group's fits and revisions share one series of numbers.
+	Key    GroupKey  `json:"key"`
+	Number int       `json:"number"`
+	Index  uint64    `json:"index"`
+	Time   time.Time `json:"time"`
+	Why    string    `json:"why"`
+	// Fit is the revision of the fit, and Base its group if that is not Key.
+	Base GroupKey `json:"base,omitzero"`
+	Fit  int      `json:"fit"`
+	// Versions replaces the group's driver, CUDA and torch.
+	Versions [3]string `json:"versions"`
+	Pieces   []Piece   `json:"pieces"`
+	Notes    []string  `json:"notes,omitempty"`
+}
+
+// Piece is one item of a fit, with what a revision changes in it.
+type Piece struct {
+	Item int `json:"item"`
+	// Values has the changed terms by position. Added names the terms that follow the fit's.
+	Values   map[int]float64 `json:"values,omitempty"`
+	Added    []string        `json:"added,omitempty"`
+	Checked  *proto.Checked  `json:"checked,omitempty"`
+	Residual float64         `json:"residual,omitempty"`
+	// Notes are positions in Revision.Notes.
+	Notes []int `json:"notes,omitempty"`
+}
+
+// AddRevisions stores revisions. Each gets its number, index and time here. A formula for all drivers may bring a
+// number, which it keeps if that is unused.
+type AddRevisions struct {
+	// Seen is the applied index of the view that they were made from. A formula that has had a revision since is left alone.
+	Seen      uint64     `json:"seen"`
+	Revisions []Revision `json:"revisions"`
+}
+
+// Restores is what keeps pins apart across restores.
+type Restores struct {
+	// Floor is below all numbers that groups get from now on.
+	Floor int `json:"floor"`
+	// Lost has the index of each backup and of its restore. What happened between them is gone.
+	Lost [][2]uint64 `json:"lost"`
+}
+
+// HasLost reports whether a restore has discarded the state at a raft index.
+func (r Restores) HasLost(index uint64) bool {
+	return slices.ContainsFunc(r.Lost, func(gap [2]uint64) bool { return gap[0] < index && index < gap[1] })
+}
+
+// restoresAfter returns the Restores of a backup that replaces now. A new cluster cannot know which numbers the old
+// one gave out after the backup, so they go on from the Unix time, which no series of revisions overtakes for long.
+func (v View) restoresAfter(now View, at uint64) Restores {
+	floor := max(int(now.AppliedTime.Unix()), v.Restores.Floor, now.Restores.Floor, firstSharedRevision)
+	for _, view := range []View{v, now} {
+		for _, key := range slices.Concat(view.GroupKeys(), slices.Collect(maps.Keys(view.Served))) {
+			if last := view.FindRevision(key, 0, 0); last != nil && view.Revisions(key) != nil {
+				floor = max(floor, last.Revision)
+			} else if last != nil {
+				floor = max(floor, last.Revision/sharedFloorFactor+1)
+			}
+		}
+	}
+	return Restores{floor, append(slices.Clip(v.Restores.Lost), [2]uint64{v.AppliedIndex, at})}
+}
+
+// AllDriversKey returns the key of the formula for all drivers that a group's formula is part of.
+func AllDriversKey(c proto.Coefficients) GroupKey {
+	c.Group.Driver, c.Group.CUDA, c.Group.Torch = "", "", ""
+	key := KeyOf(c)
+	key.Group = "all drivers " + key.Group
+	return key
+}
+
+func (m *Machine) addRevisionsLocked(cmd *AddRevisions) (reply Reply) {
+	for _, r := range cmd.Revisions {
+		fit, earlier := m.coefficients.m[cmp.Or(r.Base, r.Key)], m.served.m[r.Key]
+		if fit == nil || fit.Revision != r.Fit || !r.suits(fit) || m.restored > cmd.Seen || len(earlier) > 0 && earlier[len(earlier)-1].Index > cmd.Seen {
+			continue
+		}
+		switch last := m.lastServedLocked(r.Key); {
+		case fit.Key == r.Key:
+			r.Number = m.nextRevisionLocked(r.Key, fit.Revision)
+		case r.Number <= last || m.restores.Floor > 0:
+			r.Number = max(last, firstSharedRevision, m.restores.Floor*sharedFloorFactor) + 1
+		}
+		r.Index, r.Time, reply.Accepted = m.appliedIndex, m.appliedTime, true
+		m.served.put(r.Key, append(slices.Clip(earlier), &r))
+	}
+	return reply
+}
+
+func (m *Machine) lastServedLocked(key GroupKey) int {
+	if served := m.served.m[key]; len(served) > 0 {
+		return served[len(served)-1].Number
+	}
+	return 0
+}
+
+// nextRevisionLocked returns the next number of a group whose last fit has this one.
+func (m *Machine) nextRevisionLocked(key GroupKey, lastFit int) int {
+	return max(lastFit, m.lastServedLocked(key), m.restores.Floor) + 1
+}
+
+// suits reports whether the revision refers only to items, terms and notes that exist.
+func (r *Revision) suits(fit *CoefficientSet) bool {
+	for _, p := range r.Pieces {
+		if p.Item < 0 || p.Item >= len(fit.Models) || slices.ContainsFunc(p.Notes, func(i int) bool { return i < 0 || i >= len(r.Notes) }) {
+			return false
+		}
+		for i := range p.Values {
+			if i < 0 || i >= len(fit.Models[p.Item].Terms)+len(p.Added) {
+				return false
+			}
+		}
+	}
+	return len(r.Pieces) > 0
+}
+
+// Apply returns the formulas of the revision, given its fit.
+func (r *Revision) Apply(fit *CoefficientSet) *CoefficientSet {
+	set := *fit
+	set.Revision, set.Index, set.Fitted, set.Why, set.Models = r.Number, r.Index, r.Time, r.Why, nil
+	for _, p := range r.Pieces {
+		c := fit.Models[p.Item]
+		c.Group.Driver, c.Group.CUDA, c.Group.Torch = r.Versions[0], r.Versions[1], r.Versions[2]
+		c.Terms, c.Checked, c.ResidualMaxRel = slices.Clone(c.Terms), p.Checked, max(c.ResidualMaxRel, p.Residual)
+		for _, name := range p.Added {
+			c.Terms = append(c.Terms, proto.Term{Name: name, Unit: "bytes"})
+		}
+		for i, value := range p.Values {
+			c.Terms[i].Value, c.Terms[i].Lo, c.Terms[i].Hi = value, value, value
+		}
+		for _, i := range p.Notes {
+			c.Notes = append(slices.Clip(c.Notes), r.Notes[i])
+		}
+		set.Models = append(set.Models, c)
+	}
+	return &set
+}
+
+// fitOf returns the fit that a revision was made from. It is nil only in a damaged backup.
+func (v View) fitOf(r *Revision) *CoefficientSet {
+	fits := v.Revisions(cmp.Or(r.Base, r.Key))
+	if i, found := slices.BinarySearchFunc(fits, r.Fit, func(s *CoefficientSet, n int) int { return cmp.Compare(s.Revision, n) }); found {
+		return fits[i]
+	}
+	return nil
+}
+
+// NewestFirst lists everything that has a number under a key: its fits, and its other revisions.
+func (v View) NewestFirst(key GroupKey) iter.Seq[*CoefficientSet] {
+	return func(yield func(*CoefficientSet) bool) {
+		for fits, served := v.Revisions(key), v.Served[key]; len(fits)+len(served) > 0; {
+			var next *CoefficientSet
+			if f, s := len(fits)-1, len(served)-1; s < 0 || f >= 0 && fits[f].Revision > served[s].Number {
+				next, fits = fits[f], fits[:f]
+			} else {
+				next, served = served[s].Apply(v.fitOf(served[s])), served[:s]
+			}
+			if !yield(next) {
+				return
+			}
+		}
+	}
+}
+
+// FindRevision returns a key's revision with this number, if it existed at a raft index and had not been withdrawn by
+// then. 0 stands for the newest, and for no index. The result is nil if there is none.
+func (v View) FindRevision(key GroupKey, number int, asOf uint64) *CoefficientSet {
+	for set := range v.NewestFirst(key) {
+		if (number == 0 || set.Revision == number) && (asOf == 0 || set.Index <= asOf) {
+			if set.Retracted > 0 && set.Retracted <= asOf {
+				break
+			}
+			return set
+		}
+	}
+	return nil
+}
