@@ -31,6 +31,7 @@ type Term struct {
 	predict     *predict.Term
 	rollout     *rollout.Term
 	gpus        *gpuTerm
+	revisions   *revisionTerm
 	// unjudged: cells have settled since sweeps were compared last.
 	unjudged bool
 	// restored is View.Restored of the registry that all this is about.
@@ -49,6 +50,7 @@ func (c *Coordinator) begin(spawn func(work func())) *Term {
 	return &Term{
 		c: c, planner: &plan.Planner{}, planBackoff: backoff.Backoff{First: c.cfg.Pause, Longest: longestPlanBackoff},
 		dispatch: c.dispatch.Begin(), predict: c.predict.Begin(spawn), rollout: c.rollout.Begin(), gpus: &gpuTerm{Coordinator: c},
+		revisions: &revisionTerm{Coordinator: c},
 	}
 }
 
@@ -106,6 +108,9 @@ func (t *Term) Round(ctx context.Context, auditDue bool) (seen uint64, err error
 		}
 	}
 	t.forget(t.c.registry.View())
+	if err = t.revisions.store(ctx, t.c.registry.View(), auditDue); err != nil { // first, since it must not wait for a queue that is down
+		return 0, err
+	}
 	if auditDue {
 		t.unjudged = true
 		t.predict.Audited()
@@ -119,6 +124,9 @@ func (t *Term) Round(ctx context.Context, auditDue bool) (seen uint64, err error
 		err = t.gpus.advanceChecks(ctx, online, false)
 	}
 	view := t.c.registry.View()
+	if err == nil {
+		err = t.revisions.store(ctx, view, false)
+	}
 	if err == nil {
 		err = t.carryOut(ctx, view)
 	}
@@ -146,6 +154,7 @@ func (t *Term) forget(v registry.View) {
 	t.predict.Forget()
 	t.rollout.Forget()
 	t.gpus = &gpuTerm{Coordinator: t.c}
+	t.revisions = &revisionTerm{Coordinator: t.c}
 }
 
 // carryOut does what the plan for this view wants. Settlements come first, so

@@ -105,3 +105,26 @@ func leastChecked(a, b *proto.Checked) *proto.Checked {
 	x.Replays = min(x.Replays, y.Replays)
 	return &x
 }
+
+// Lack returns the most by which a cap or reserve formula lies below others of its target, where their domains overlap.
+func Lack(c proto.Coefficients, others []proto.Coefficients) (most proto.Bytes) {
+	c.Terms = renameContext(c.Terms)
+	for _, o := range others {
+		if shared := overlap(c.Domain, o.Domain); o.Target == c.Target && Area(shared) > 0 {
+			o.Terms = renameContext(o.Terms)
+			most = max(most, proto.Bytes(shortfall(c, o, shared))-1) // without its byte for rounding
+		}
+	}
+	return most
+}
+
+// renameContext makes the CUDA context an ordinary constant, which shortfall counts.
+func renameContext(terms []proto.Term) []proto.Term {
+	terms = slices.Clone(terms)
+	for i := range terms {
+		if terms[i].Name == "context" {
+			terms[i].Name = "slack"
+		}
+	}
+	return terms
+}

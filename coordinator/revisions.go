@@ -1,0 +1,71 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/coordinator/recovery"
+	"github.com/oomfleet/oomfleet/internal/revision"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+const (
+	// revisionsAtOnce keeps a raft entry to a few hundred kilobytes.
+	revisionsAtOnce = 128
+	// A look at all formulas is followed by a rest of restFactor times its length, less freeLook: a
+	// large fleet spends a tenth of its time on them at most, and a small one never waits.
+	restFactor = 10
+	freeLook   = 5 * time.Second
+)
+
+// revisionTerm stores a revision whenever a served formula changes. What it remembers only saves work.
+type revisionTerm struct {
+	*Coordinator
+	index quota.Index
+	// fits are those that have been looked at, and whole is the view of the last look at all formulas.
+	fits      map[registry.GroupKey]*registry.CoefficientSet
+	whole     registry.View
+	restUntil time.Time
+}
+
+// store looks at the formulas that have a new fit. It looks at all when the GPUs have changed, and at an audit.
+func (t *revisionTerm) store(ctx context.Context, view registry.View, auditDue bool) error {
+	began := t.now()
+	changed := view.Inventory.Index != t.whole.Inventory.Index || view.Removed != t.whole.Removed || auditDue && view.AppliedIndex != t.whole.AppliedIndex
+	all := changed && !began.Before(t.restUntil)
+	if !all && registry.Same(t.fits, view.Coefficients) || !registry.AllApplyVersion6(view.Members) {
+		return nil
+	}
+	families := revision.Open(view, &t.index).Families(view.GroupKeys())
+	families = slices.DeleteFunc(families, func(family []registry.GroupKey) bool {
+		return !all && !slices.ContainsFunc(family, func(key registry.GroupKey) bool { return t.fits[key] != view.Coefficients[key] })
+	})
+	stored, err := t.storeDue(ctx, view, families)
+	if stored && err == nil { // formulas for all drivers come after those of their groups
+		_, err = t.storeDue(ctx, t.registry.View(), families)
+	}
+	if err != nil && recovery.Reason(err) == "" { // a panic has been logged, and must not hold up sweeps
+		return fmt.Errorf("store revisions of formulas: %w", err)
+	}
+	if t.fits = view.Coefficients; all {
+		t.whole, t.restUntil = view, t.now().Add(restFactor*t.now().Sub(began)-freeLook)
+	}
+	return nil
+}
+
+func (t *revisionTerm) storeDue(ctx context.Context, view registry.View, families [][]registry.GroupKey) (stored bool, err error) {
+	var due []registry.Revision
+	err = t.panics.Do(recovery.Fit, "a backup (fleetctl cluster backup)", func() error {
+		due = revision.Open(view, &t.index).Due(families)
+		return nil
+	})
+	for batch := range slices.Chunk(due, revisionsAtOnce) {
+		if _, err := t.registry.Propose(ctx, registry.Command{AddRevisions: &registry.AddRevisions{Seen: view.AppliedIndex, Revisions: batch}}); err != nil {
+			return false, err
+		}
+	}
+	return len(due) > 0, err
+}

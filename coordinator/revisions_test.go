@@ -1,0 +1,223 @@
+package coordinator
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/revision"
+	"github.com/oomfleet/oomfleet/internal/test/coordinatortest"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// servedPin is a revision that a client has been given.
+type servedPin struct {
+	// formula is the key of a group, or of a formula for all drivers.
+	formula registry.GroupKey
+	number  int
+}
+
+// pinLog has the terms of every revision that a fleet has served, and the raft index at which it first did.
+type pinLog map[servedPin]struct {
+	terms string
+	index uint64
+}
+
+func termsOf(set formulaset.Set) (text string) {
+	for _, c := range set {
+		text += fmt.Sprintln(c.Group.Driver, c.Target, c.Domain, c.Terms)
+	}
+	return text
+}
+
+// formulaQueries returns the unpinned queries for each group and for all drivers.
+func formulaQueries(book revision.Book) map[registry.GroupKey]revision.Query {
+	queries := map[registry.GroupKey]revision.Query{}
+	for _, family := range book.Families(book.View.GroupKeys()) {
+		for _, key := range family {
+			queries[key] = revision.Query{Groups: []registry.GroupKey{key}}
+		}
+		like := book.View.Revisions(family[0])[0].Models[0]
+		if drivers := book.ListDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU); drivers != nil {
+			queries[registry.AllDriversKey(like)] = revision.Query{Groups: family, Drivers: drivers, All: true}
+		}
+	}
+	return queries
+}
+
+// check records what a fleet at rest serves, and reads every earlier revision again. Each must have its terms still,
+// unless a restore has lost it, and must be called too low wherever it is below the newest one.
+func (l pinLog) check(view registry.View) error {
+	book := revision.Open(view, &quota.Index{})
+	queries := formulaQueries(book)
+	for key, q := range queries {
+		a := book.Read(q)
+		if len(a.Set) == 0 {
+			continue
+		}
+		pin := servedPin{key, a.Set[0].Revision}
+		if a.Due || pin.number == 0 {
+			return fmt.Errorf("the leader has not stored a revision of %s", key.Group)
+		}
+		if known, served := l[pin]; !served || known.terms == termsOf(a.Set) {
+			known.terms, known.index = termsOf(a.Set), view.AppliedIndex
+			l[pin] = known
+		} else {
+			return fmt.Errorf("revision %d of %s was\n%sand is now\n%s", pin.number, key.Group, known.terms, termsOf(a.Set))
+		}
+	}
+	for pin, known := range l {
+		var a revision.Answer
+		if q, ok := queries[pin.formula]; ok {
+			q.Revision = pin.number
+			a = book.Read(q)
+		}
+		if termsOf(a.Set) != known.terms && (len(a.Set) > 0 || view.Restored < known.index) {
+			return fmt.Errorf("revision %d of %s was\n%sand its pin gives\n%s", pin.number, pin.formula.Group, known.terms, termsOf(a.Set))
+		}
+		for _, c := range a.Set {
+			for _, newest := range a.Newest.Target(c.Target) {
+				for _, length := range c.Domain.SeqLen {
+					lack := newest.Bytes(length, 1) - c.Bytes(length, 1)
+					if c.IsLimit() && newest.Domain.Contains(length, 1) && lack > proto.MiB && a.Lack(c) < lack {
+						return fmt.Errorf("revision %d of %s lacks %s, and its note says %s", pin.number, pin.formula.Group, lack, a.Lack(c))
+					}
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// allDrivers reads the rig's formula for all drivers.
+func (r *rig) allDrivers(number int, asOf uint64) revision.Answer {
+	book := revision.Open(r.replica.View(), nil)
+	for _, q := range formulaQueries(book) {
+		if q.All {
+			q.Revision, q.AsOf = number, asOf
+			return book.Read(q)
+		}
+	}
+	return revision.Answer{}
+}
+
+func (r *rig) setFirmware(context proto.Bytes) {
+	for _, g := range r.gpus {
+		g.Odd.Context = context
+	}
+	r.check()
+}
+
+func reserveLack(a revision.Answer) proto.Bytes { return a.Lack(a.Set.Target(proto.TargetReserve)[0]) }
+
+func TestAPinKeepsItsTermsAndIsToldWhatItLacks(t *testing.T) {
+	r, pins := newRig(t, newCardMemory(), sameDriver(3)...), pinLog{}
+	r.sweep(withPolicy)
+	r.check()
+	r.must(pins.check(r.replica.View()))
+	first, then := r.allDrivers(0, 0).Set, r.replica.Index
+	last := first[0].Revision
+	for _, step := range []struct {
+		do   func()
+		lack proto.Bytes
+		why  string
+	}{
+		{func() { r.gpus[2].Driver, r.gpus[2].ContextOffset = nextDriver, 48*proto.MiB; r.settle() }, 48 * proto.MiB, ""},
+		{func() { r.gpus[2].Driver, r.gpus[2].ContextOffset = sim.Driver, 0; r.settle() }, 0, "now have driver " + sim.Driver + ": up to"},
+		{func() { r.elect(); r.setFirmware(firmware) }, firmware, "MiB more"},
+	} {
+		step.do()
+		r.must(pins.check(r.replica.View()))
+		newest := r.allDrivers(0, 0).Set[0]
+		why := r.replica.View().FindRevision(registry.AllDriversKey(newest), newest.Revision, 0).Why
+		if newest.Revision <= last || !strings.Contains(why, step.why) {
+			t.Errorf("revision %d follows %d, because %s", newest.Revision, last, why)
+		}
+		last = newest.Revision
+		for _, a := range []revision.Answer{r.allDrivers(first[0].Revision, 0), r.allDrivers(0, then)} {
+			if lack := reserveLack(a); termsOf(a.Set) != termsOf(first) || lack < step.lack || lack > step.lack+4*proto.MiB {
+				t.Errorf("the pin lacks %s, want %s; its terms are\n%s", lack, step.lack, termsOf(a.Set))
+			}
+		}
+	}
+}
+
+func TestNoRevisionIsUsedTwiceAfterARestore(t *testing.T) {
+	for _, newCluster := range []bool{false, true} {
+		r, pins := newRig(t, newCardMemory(), sameDriver(3)...), pinLog{}
+		r.sweep("")
+		r.check()
+		var file bytes.Buffer
+		r.must(r.replica.View().WriteBackup(&file))
+		backup, err := registry.ReadBackup(&file)
+		r.must(err)
+		for _, context := range []proto.Bytes{firmware, 2 * firmware} {
+			r.setFirmware(context)
+			r.submit(true, "")
+			r.settle()
+			r.must(pins.check(r.replica.View()))
+			lost, index := r.allDrivers(0, 0).Set[0].Revision, r.replica.Index
+			if newCluster {
+				r.replica = coordinatortest.NewReplica()
+				r.replica.Index = index
+				r.wait(time.Hour)
+				r.elect()
+				r.settle()
+			}
+			r.must(r.replica.Restore(backup))
+			r.settle()
+			r.must(pins.check(r.replica.View()))
+			if a := r.allDrivers(lost, 0); len(a.Set) > 0 || !r.replica.View().Restores.HasLost(index) {
+				t.Errorf("new cluster %v: revision %d outlived the restore", newCluster, lost)
+			}
+		}
+	}
+}
+
+func TestAGPUThatKeepsChangingAddsFewRevisions(t *testing.T) {
+	r, pins := newRig(t, newCardMemory(), sim.Driver, nextDriver), pinLog{}
+	r.sweep("")
+	key := registry.AllDriversKey(r.allDrivers(0, 0).Set[0])
+	var counts []int
+	for range 8 {
+		for _, driver := range []string{sim.Driver, nextDriver} {
+			r.gpus[1].Driver = driver
+			r.settle()
+			r.must(pins.check(r.replica.View()))
+			if got := r.allDrivers(0, 0).Set[0].Group.Driver; !strings.HasSuffix(got, driver) {
+				t.Fatalf("the formula is for %s", got)
+			}
+		}
+		counts = append(counts, len(r.replica.View().Served[key]))
+	}
+	if counts[1] == counts[0] || counts[7] != counts[4] {
+		t.Errorf("the revisions grew to %v", counts)
+	}
+}
+
+func TestAFormulaThatIsNotStoredYetIsRightAndHasNoNumber(t *testing.T) {
+	r := newRig(t, newCardMemory(), sameDriver(3)...)
+	r.sweep("")
+	r.check()
+	before := r.replica.View().Served
+	r.setFirmware(firmware)
+	stored, view := r.allDrivers(0, 0).Set, r.replica.View()
+	view.Served = before
+	old := map[string]registry.Member{"a": {ID: "a", CommandVersion: 5}}
+	for _, view.Members = range []map[string]registry.Member{nil, old} {
+		book := revision.Open(view, nil)
+		for _, q := range formulaQueries(book) {
+			set := book.Read(q).Set
+			if limits := slices.DeleteFunc(set, func(c proto.Coefficients) bool { return !c.IsLimit() }); termsOf(limits) != termsOf(stored) || limits[0].Revision != 0 {
+				t.Errorf("members %v: revision %d is\n%s", view.Members, limits[0].Revision, termsOf(limits))
+			}
+		}
+	}
+}

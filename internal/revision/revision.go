@@ -1,0 +1,272 @@
+// Package revision decides which number a served formula has, what a pinned number stands for, and whether that is too
+// low by now. An answer gets a number only if pinning that number returns its terms; until then its revision is 0.
+// The package reads one view of the registry, and stores nothing.
+//
+// Start reading at Book.Read, then Book.Due.
+package revision
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Book has the formulas of one view. They depend on nothing else, so the leader and every reader arrive at the same.
+type Book struct{ quota.Adviser }
+
+// Open returns the book of a view. The index may be nil.
+func Open(view registry.View, index *quota.Index) Book {
+	agents := func() []proto.AgentInfo {
+		return inventory.List(view, inventory.LastOnline(view), nil, view.AppliedTime)
+	}
+	return Book{quota.Adviser{View: view, Index: index, Now: view.AppliedTime, Agents: sync.OnceValue(agents)}}
+}
+
+// Query asks for one formula.
+type Query struct {
+	// Groups is one group or, with Drivers, groups that differ only in driver and torch.
+	Groups []registry.GroupKey
+	// Drivers are those under which the formula must hold. All means that they were asked for as "all".
+	Drivers []string
+	All     bool
+	// Revision and AsOf pin the formula, unless they are 0.
+	Revision int
+	AsOf     uint64
+}
+
+// Answer is a formula. Its Set is empty if there is none.
+type Answer struct {
+	Set     formulaset.Set
+	Missing []proto.MissingFormula
+	// Due means that the leader has yet to store this formula as a revision.
+	Due bool
+	// Newest is what the query of a pinned formula gives without its pin. It is empty if that has been withdrawn.
+	Newest formulaset.Set
+	// OtherDrivers are those that a revision was for, if it was not found because they are not the query's.
+	OtherDrivers string
+}
+
+// Read answers a query.
+func (b Book) Read(q Query) (a Answer) {
+	switch {
+	case q.Revision == 0 && q.AsOf == 0:
+		return b.current(q)
+	case q.Drivers != nil:
+		a = b.pinnedShared(q)
+	default:
+		a.Set = b.pinnedGroup(q)
+	}
+	if len(a.Set) > 0 {
+		newest := b.current(q)
+		a.Newest, a.Due = newest.Set, newest.Due
+	}
+	return a
+}
+
+// Lack returns the most by which a pinned cap or reserve lies below the newest one. Less than a MiB counts as 0.
+func (a Answer) Lack(c proto.Coefficients) proto.Bytes {
+	if lack := formulaset.Lack(c, a.Newest); c.IsLimit() && lack >= proto.MiB {
+		return lack.RoundUp(proto.MiB)
+	}
+	return 0
+}
+
+func (b Book) current(q Query) (a Answer) {
+	if q.Drivers == nil {
+		if fit := b.View.Coefficients[q.Groups[0]]; fit != nil {
+			a.Set = b.Formulas(fit)
+			a.Set, a.Due = b.number(fit.Key, a.Set)
+		}
+		return a
+	}
+	a, _ = b.currentShared(q)
+	return a
+}
+
+func (b Book) pinnedGroup(q Query) formulaset.Set {
+	key := q.Groups[0]
+	if set := b.View.FindRevision(key, q.Revision, q.AsOf); set != nil {
+		return set.Items()
+	}
+	// A formula for all drivers is also found under the one driver that it names.
+	like := b.sample(key)
+	if set := b.View.FindRevision(registry.AllDriversKey(like), q.Revision, q.AsOf); q.Revision > 0 && set != nil && set.Key == key &&
+		set.Models[0].Group.Driver == like.Group.Driver {
+		return set.Items()
+	}
+	return nil
+}
+
+// sample returns any formula of a group that has or had some.
+func (b Book) sample(key registry.GroupKey) proto.Coefficients {
+	if earlier := b.View.History[key]; len(earlier) > 0 {
+		return earlier[0].Models[0]
+	}
+	return b.View.Coefficients[key].Models[0]
+}
+
+// Families sorts groups into those that differ only in driver and torch.
+func (b Book) Families(groups []registry.GroupKey) (families [][]registry.GroupKey) {
+	places := map[registry.GroupKey]int{}
+	for _, key := range groups {
+		family := registry.AllDriversKey(b.sample(key))
+		if _, seen := places[family]; !seen {
+			places[family], families = len(families), append(families, nil)
+		}
+		families[places[family]] = append(families[places[family]], key)
+	}
+	return families
+}
+
+// mostReturns is how often one formula gets a new number. After that it is served under its last one, so that a GPU
+// that keeps changing back and forth cannot fill the registry.
+const mostReturns = 4
+
+// number gives a formula the newest number that a key has for it, or 0, and reports whether it needs a new one.
+func (b Book) number(key registry.GroupKey, set formulaset.Set) (numbered formulaset.Set, due bool) {
+	var newest *registry.CoefficientSet
+	number, times := 0, 0
+	for stored := range b.View.NewestFirst(key) {
+		// Only a formula for all drivers can have other checks without a fit of its own.
+		same := sameTerms(stored.Models, set) && (stored.Key == key || slices.EqualFunc(stored.Items(), set, sameChecks))
+		if newest == nil && same {
+			return withRevision(set, stored.Revision), false
+		}
+		if newest == nil {
+			newest = stored
+		}
+		if same {
+			number, times = max(number, stored.Revision), times+1
+		}
+	}
+	// The highest of them is stored last all the same, because as_of finds that one.
+	return withRevision(set, number), times < mostReturns || lack(newest.Models, set) > 0 && lack(set, newest.Models) == 0
+}
+
+func withRevision(set formulaset.Set, revision int) formulaset.Set {
+	set = slices.Clone(set)
+	for i := range set {
+		set[i].Revision = revision
+	}
+	return set
+}
+
+func sameTerms(a, b []proto.Coefficients) bool {
+	return slices.EqualFunc(a, b, func(x, y proto.Coefficients) bool {
+		return x.Target == y.Target && x.Domain == y.Domain && x.Group.Driver == y.Group.Driver && x.Group.Torch == y.Group.Torch &&
+			slices.EqualFunc(x.Terms, y.Terms, func(s, t proto.Term) bool { return s.Name == t.Name && s.Value == t.Value })
+	})
+}
+
+func sameChecks(x, y proto.Coefficients) bool {
+	return x.Checked == y.Checked || x.Checked != nil && y.Checked != nil && *x.Checked == *y.Checked
+}
+
+// lack returns the most by which a cap or reserve of one formula lies below that of another.
+func lack(set, other []proto.Coefficients) (most proto.Bytes) {
+	for _, c := range set {
+		if c.IsLimit() {
+			most = max(most, formulaset.Lack(c, other))
+		}
+	}
+	return most
+}
+
+// Due returns the revisions that the leader must store for these families: those of their groups first, and those
+// for all drivers once no group needs one.
+func (b Book) Due(families [][]registry.GroupKey) (due []registry.Revision) {
+	listDrivers := b.DriverLister()
+	for _, family := range families {
+		before := len(due)
+		for _, key := range family {
+			if a := b.current(Query{Groups: []registry.GroupKey{key}}); a.Due {
+				due = append(due, b.describe(key, key, a.Set)...)
+			}
+		}
+		like, q := b.sample(family[0]), Query{Groups: family, All: true}
+		for _, d := range listDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU) {
+			q.Drivers = append(q.Drivers, d.Version)
+		}
+		if len(due) > before || q.Drivers == nil {
+			continue
+		}
+		if a, base := b.currentShared(q); a.Due {
+			for _, r := range b.describe(registry.AllDriversKey(like), base, a.Set) {
+				r.Base, r.Number = base, b.sumFor(q, a)
+				due = append(due, r)
+			}
+		}
+	}
+	return due
+}
+
+// describe returns a formula as changes to a group's fit, or nothing if it has other pieces than that fit.
+func (b Book) describe(key, base registry.GroupKey, set formulaset.Set) []registry.Revision {
+	fit, g := b.View.Coefficients[base], set[0].Group
+	r := registry.Revision{Key: key, Fit: fit.Revision, Versions: [3]string{g.Driver, g.CUDA, g.Torch}, Why: explain(b.View.FindRevision(key, 0, 0), set, key == base)}
+	items := fit.Items()
+	for _, c := range set {
+		p := registry.Piece{Values: map[int]float64{}}
+		p.Item = slices.IndexFunc(items, func(o proto.Coefficients) bool { return o.Target == c.Target && o.Domain == c.Domain })
+		if p.Item < 0 {
+			return nil
+		}
+		fitted := items[p.Item]
+		for i, t := range c.Terms {
+			if i >= len(fitted.Terms) {
+				p.Added = append(p.Added, t.Name)
+			}
+			if i >= len(fitted.Terms) || t.Value != fitted.Terms[i].Value {
+				p.Values[i] = t.Value
+			}
+		}
+		if !sameChecks(c, fitted) {
+			p.Checked = c.Checked
+		}
+		if c.ResidualMaxRel > fitted.ResidualMaxRel {
+			p.Residual = c.ResidualMaxRel
+		}
+		for _, note := range slices.DeleteFunc(slices.Clone(c.Notes), func(note string) bool { return slices.Contains(fitted.Notes, note) }) {
+			if !slices.Contains(r.Notes, note) {
+				r.Notes = append(r.Notes, note)
+			}
+			p.Notes = append(p.Notes, slices.Index(r.Notes, note))
+		}
+		r.Pieces = append(r.Pieces, p)
+	}
+	if !sameTerms(r.Apply(fit).Models, set) {
+		return nil
+	}
+	return []registry.Revision{r}
+}
+
+// explain says why a formula follows the revision before it.
+func explain(before *registry.CoefficientSet, set formulaset.Set, oneGroup bool) string {
+	drivers := strings.ReplaceAll(set[0].Group.Driver, ",", " and ")
+	if before == nil {
+		return "the GPUs have driver " + drivers
+	}
+	why := "a driver's formula changed"
+	switch was, now := formulaset.Set(before.Models).Breakdown().Context, set.Breakdown().Context; {
+	case before.Models[0].Group.Driver != set[0].Group.Driver:
+		why = "the GPUs now have driver " + drivers
+	case oneGroup && was != now:
+		why = fmt.Sprintf("the GPUs' CUDA context went from %d to %d MiB", was/proto.MiB, now/proto.MiB)
+	case oneGroup:
+		why = "checks or later sweeps showed a change in what jobs need"
+	}
+	if more := lack(before.Models, set); more > 0 {
+		return fmt.Sprintf("%s: up to %d MiB more", why, more.RoundUp(proto.MiB)/proto.MiB)
+	}
+	if less := lack(set, before.Models); less > 0 {
+		return fmt.Sprintf("%s: up to %d MiB less", why, less.RoundUp(proto.MiB)/proto.MiB)
+	}
+	return why
+}
