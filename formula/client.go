@@ -9,11 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,6 +26,8 @@ var (
 	ErrNotFound = errors.New("no formula matches")
 	// ErrAmbiguous is returned when formulas of several groups match a query.
 	ErrAmbiguous = errors.New("several groups match")
+	// ErrTooLow is returned for a strict query if the pinned revision is too low, or a GPU is not covered.
+	ErrTooLow = errors.New("the formula may be too low")
 )
 
 const (
@@ -50,6 +54,8 @@ type Query struct {
 	// Revision pins one of the group's revisions, and AsOf the whole fleet at an applied_index. 0 is the newest.
 	Revision int
 	AsOf     uint64
+	// Strict makes Fetch fail with ErrTooLow instead of warning that a pin is too low or a GPU is not covered.
+	Strict bool
 }
 
 func (q Query) encode() string {
@@ -83,6 +89,8 @@ type Client struct {
 	Insecure bool
 	// Transport defaults to one that trusts the authority in $OOMFLEET_CA, if that is set.
 	Transport http.RoundTripper
+	// Log gets each of a formula's Warnings. The default is slog.Default().
+	Log *slog.Logger
 }
 
 // answer holds the fields of a list of coefficients and those of a refusal.
@@ -91,12 +99,15 @@ type answer struct {
 		Formula
 		Piece
 	}
-	Missing []struct{ Message string }
-	Message string
+	Missing    []struct{ Message string }
+	Message    string
+	TooLow     []TooLow `json:"too_low"`
+	NotCovered []string `json:"not_covered"`
+	Notes      []string
 }
 
 // Fetch returns the formula that a query selects. It passes over coordinators that are down, behind or
-// too old. It fails with ErrNotFound, with ErrAmbiguous, or with what each coordinator said.
+// too old. It fails with ErrNotFound, ErrAmbiguous or ErrTooLow, or with what each coordinator said.
 func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
 	c, err := c.withDefaults()
 	if err != nil {
@@ -108,7 +119,9 @@ func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
 		a, err := c.get(ctx, server+"/v1/coefficients?"+q.encode())
 		if err == nil {
 			var f Formula
-			if f, err = a.pick(q); !errors.Is(err, ErrNotFound) {
+			if f, err = a.pick(q); err == nil {
+				return c.warn(ctx, f, a, q.Strict)
+			} else if !errors.Is(err, ErrNotFound) {
 				return f, err
 			}
 		}
@@ -116,6 +129,23 @@ func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
 	}
 	return Formula{}, errors.Join(failures...)
 }
+
+// warn adds an answer's notes to its formula, and logs them or fails on them.
+func (c Client) warn(ctx context.Context, f Formula, a answer, strict bool) (Formula, error) {
+	f.Warnings, f.NotCovered = a.Notes, a.NotCovered
+	if i := slices.IndexFunc(a.TooLow, func(low TooLow) bool { return slices.ContainsFunc(f.Pieces, low.isAbout) }); i >= 0 {
+		f.TooLow = &a.TooLow[i]
+	}
+	if strict && (f.TooLow != nil || len(f.NotCovered) > 0) {
+		return Formula{}, fmt.Errorf("%w: %s", ErrTooLow, strings.Join(f.Warnings, "; "))
+	}
+	for _, note := range f.Warnings {
+		cmp.Or(c.Log, slog.Default()).WarnContext(ctx, "memory formula", "note", note)
+	}
+	return f, nil
+}
+
+func (low TooLow) isAbout(p Piece) bool { return slices.Contains(p.Notes, low.Message) }
 
 func (c Client) withDefaults() (Client, error) {
 	c.Servers = cmp.Or(c.Servers, os.Getenv("OOMFLEET_SERVER"), "http://127.0.0.1:7400")

@@ -82,6 +82,20 @@ type Formula struct {
 	Revision int    `json:"revision"`
 	// Pieces have domains that do not overlap.
 	Pieces []Piece `json:"pieces"`
+	// TooLow is set if the formula was pinned, and the fleet has come to give a higher one.
+	TooLow *TooLow `json:"too_low,omitempty"`
+	// NotCovered has sentences that name the GPUs on which the formula may be too low.
+	NotCovered []string `json:"not_covered,omitempty"`
+	// Warnings are all the notes that came with the formula, including those two.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// TooLow says how much a pinned formula lacks at worst, and which revision to take instead.
+type TooLow struct {
+	Bytes int64 `json:"bytes"`
+	// Take is 0, which asks for the newest formula, if that has no number yet.
+	Take    int    `json:"take_revision"`
+	Message string `json:"message"`
 }
 
 // IsChecked reports whether the formula's last round of check runs had no miss. If not, a job between the swept sizes
