@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/revision"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -37,22 +37,22 @@ func TestCachedAnswersNeedNoSlot(t *testing.T) {
 }
 
 func TestFormulasForSeveralDriversFailIfAPartCannotBeComputed(t *testing.T) {
-	w := quotatest.New(t, "../../agent/sim/traces")
-	view := w.View()
-	d := newAdviser(&server{Deps: Deps{Registry: struct{ carried }{carried{view}}, Agents: carried{}, Traces: w, Log: slog.New(slog.DiscardHandler)}})
+	view := quotatest.New(t, "../../agent/sim/traces").View()
 	cell := quotatest.Cell(300, 1, 0) // which was not run, so the other driver's estimate needs a replay
-	sets := []formulaset.Set{{{Group: proto.Group{Workload: cell.Workload, GPU: cell.GPU, Driver: cell.Driver}, Origin: proto.OriginSimulated,
-		Target: proto.TargetCap, Domain: proto.Domain{SeqLen: proto.Range{128, 300}, Batch: proto.Range{1, 1}}}}}
+	c := proto.Coefficients{Group: proto.Group{Workload: cell.Workload, GPU: cell.GPU, Driver: cell.Driver}, Origin: proto.OriginSimulated,
+		Target: proto.TargetCap, Domain: proto.Domain{SeqLen: proto.Range{128, 300}, Batch: proto.Range{1, 1}}}
+	view.Coefficients = map[registry.GroupKey]*registry.CoefficientSet{registry.KeyOf(c): {Key: registry.KeyOf(c), Models: []proto.Coefficients{c}, Revision: 1}}
+	d := newAdviser(&server{Deps: Deps{Registry: struct{ carried }{carried{view}}, Agents: carried{}, Log: slog.New(slog.DiscardHandler)}})
 	var q coefficientsRequest
 	q.Driver = quotatest.Driver + ",600.1"
 	slots := d.slots
 	d.slots, d.slotWait = nil, 0
-	if _, err := d.shareFormulas(t.Context(), view, &q, sets); !IsBusy(err) {
+	if _, err := d.findFormulas(t.Context(), view, &q); !IsBusy(err) {
 		t.Errorf("a busy coordinator answered: %v", err)
 	}
 	d.slots, d.slotWait = slots, time.Minute
-	if shared, err := d.shareFormulas(t.Context(), view, &q, sets); err != nil || len(shared.sets[0]) != 1 {
-		t.Errorf("%+v, %v", shared, err)
+	if found, err := d.findFormulas(t.Context(), view, &q); err != nil || len(found.answers) != 1 || len(found.answers[0].Set) != 1 {
+		t.Errorf("%+v, %v", found.answers, err)
 	}
 }
 
@@ -63,8 +63,9 @@ func TestARetractedRevisionCanOnlyBePinned(t *testing.T) {
 		{Key: key, Models: models, Revision: 1, Index: 10}, {Key: key, Models: models, Revision: 2, Index: 20, Retracted: 30}}}}
 	for _, c := range []struct{ revision, asOf, want int }{{0, 0, 0}, {2, 0, 2}, {0, 19, 1}, {0, 29, 2}, {0, 30, 0}} {
 		got := 0
-		if _, sets := (&coefficientsRequest{Revision: c.revision, AsOf: uint64(c.asOf)}).findSets(view, formulaFilter{}, (*registry.CoefficientSet).Items); len(sets) > 0 {
-			got = sets[0][0].Revision
+		pin := revision.Query{Groups: []registry.GroupKey{key}, Revision: c.revision, AsOf: uint64(c.asOf)}
+		if set := revision.Open(view, nil).Read(pin).Set; len(set) > 0 {
+			got = set[0].Revision
 		}
 		if got != c.want {
 			t.Errorf("%+v: got revision %d", c, got)

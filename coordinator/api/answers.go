@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -12,10 +13,29 @@ import (
 type CoefficientList struct {
 	Coefficients []proto.Coefficients `json:"coefficients"`
 	// Missing lists the groups that lack a formula, and says why an answer is empty.
-	Missing []proto.MissingFormula `json:"missing,omitempty"`
-	// Notes say which offline GPUs keep a driver in an answer for all drivers. The ETag does not depend on them.
+	Missing    []proto.MissingFormula `json:"missing,omitempty"`
+	TooLow     []TooLow               `json:"too_low,omitempty" doc:"the pinned caps and reserves that are lower than the newest ones"`
+	NotCovered []string               `json:"not_covered,omitempty" doc:"sentences that name the GPUs on which these formulas may be too low"`
+	// Notes repeat both lists, and say which offline GPUs keep a driver in an answer for all drivers.
 	Notes []string `json:"notes,omitempty"`
 	Position
+}
+
+// MarshalJSON writes each item's revision even if it is 0, because clients expect the field.
+func (l CoefficientList) MarshalJSON() ([]byte, error) {
+	type plain CoefficientList
+	type item struct {
+		proto.Coefficients
+		Revision int `json:"revision"`
+	}
+	items := make([]item, len(l.Coefficients))
+	for i, c := range l.Coefficients {
+		items[i] = item{c, c.Revision}
+	}
+	return json.Marshal(struct {
+		Coefficients []item `json:"coefficients"`
+		plain
+	}{items, plain(l)})
 }
 
 // CoefficientQuery filters coefficients; an empty field matches all. It is

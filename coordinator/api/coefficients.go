@@ -11,13 +11,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // FormulaQuery selects formulas; a parameter that is left out matches all. It is
@@ -81,21 +80,7 @@ func PinQuery(c proto.Coefficients) url.Values {
 	return q
 }
 
-// findSet returns the group's revision that the request asks for, or nil.
-func (q *coefficientsRequest) findSet(view registry.View, key registry.GroupKey) *registry.CoefficientSet {
-	if q.Revision == 0 && q.AsOf == 0 {
-		return view.Coefficients[key]
-	}
-	for _, set := range slices.Backward(view.Revisions(key)) {
-		if (q.Revision == 0 || set.Revision == q.Revision) && (q.AsOf == 0 || set.Index <= q.AsOf) {
-			if q.AsOf > 0 && set.Retracted > 0 && set.Retracted <= q.AsOf {
-				break
-			}
-			return set
-		}
-	}
-	return nil
-}
+func (q *coefficientsRequest) isPinned() bool { return q.Revision > 0 || q.AsOf > 0 }
 
 func (d *adviser) registerCoefficients(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "coefficients", Method: http.MethodGet, Path: "/v1/coefficients",
@@ -108,46 +93,31 @@ func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) 
 		return nil, problem(http.StatusServiceUnavailable, CodeTooOld, fmt.Sprintf(
 			"this replica is at raft index %d, behind the as_of of %d; check the number, or ask another coordinator", at, q.AsOf))
 	}
-	view, at := d.look()
-	filter, err := q.parse(view)
+	found, err := d.awaitFormulas(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	out := CoefficientList{Coefficients: []proto.Coefficients{}, Position: at}
-	if q.Revision == 0 && q.AsOf == 0 {
-		out.Missing = d.missing.list(view, func(m proto.MissingFormula) bool {
-			return filter.matchesGroup(m.Group, m.Origin, m.QuotaKind) && slices.ContainsFunc(m.Targets, filter.matchesTarget)
-		})
-	}
-	anyRevision := *q
-	anyRevision.Revision = 0
-	itemsOf := (*registry.CoefficientSet).Items
-	if q.Revision == 0 && q.AsOf == 0 { // a pinned formula never changes
-		itemsOf = quota.Adviser{View: view, Index: &d.subjects}.Formulas
-	}
-	groups, sets := anyRevision.findSets(view, filter, itemsOf)
-	if q.Driver != "" && slices.ContainsFunc(sets, func(s formulaset.Set) bool { return s[0].Group.Driver != q.Driver }) {
-		shared, err := d.shareFormulas(ctx, view, q, sets)
-		if err != nil {
-			return nil, err
-		}
-		sets, out.Missing, out.Notes = shared.sets, append(out.Missing, shared.missing...), shared.notes
-	} else if q.Revision > 0 {
-		groups, sets = q.findSets(view, filter, itemsOf)
-	}
-	items := slices.Concat(sets...)
-	out.Coefficients = append(out.Coefficients, filter.selectItems(items)...)
+	found.selectItems(q.isPinned())
+	out := found.CoefficientList
 	if len(out.Coefficients) > 0 {
+		d.lowPins.note(tokenName(ctx), out, q.isPinned() || q.Driver != "", time.Now()) // whoever lists all formulas is only looking
 		return withETag(out, q.IfNoneMatch)
+	}
+	var items []proto.Coefficients
+	for _, a := range found.answers {
+		if items = append(items, a.Set...); len(a.Set) == 0 && a.OtherDrivers != "" && q.Revision > 0 {
+			return nil, problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf(
+				"revision %d was for other drivers: ask for driver=%s&revision=%d, or take the newest formula", q.Revision, a.OtherDrivers, q.Revision))
+		}
 	}
 	if q.Revision > 0 {
 		return nil, problem(http.StatusNotFound, CodeNotFound, fmt.Sprintf(
 			"no formula of revision %d matches; /v1/coefficients/history lists the revisions", q.Revision))
 	}
-	reason, message := filter.explainNoGroup(groups)
+	reason, message := found.filter.explainNoGroup(found.groups)
 	if len(items) > 0 {
-		reason, message = filter.explainNoItem(items)
-	} else if len(sets) > 0 {
+		reason, message = found.filter.explainNoItem(items)
+	} else if found.shared && q.AsOf == 0 {
 		message = "only a cap or reserve can hold for several drivers, and these settings have none: name one driver in full"
 	}
 	if len(out.Missing) == 0 || reason == quota.OutsideDomain {
@@ -157,42 +127,15 @@ func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) 
 	return withETag(out, q.IfNoneMatch)
 }
 
-// shareFormulas answers a request for several drivers. It fails, as a quota does, if a part could not be computed in time.
-func (d *adviser) shareFormulas(ctx context.Context, view registry.View, q *coefficientsRequest, sets []formulaset.Set) (sharedFormulas, error) {
-	if names := q.driverNames(); len(names) == 0 || len(names) > maxDrivers {
-		return sharedFormulas{}, problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf("driver must be a version, up to %d versions between commas, or all", maxDrivers))
-	}
-	shared, err := answered(ctx, d, func(a quota.Adviser) (sharedFormulas, error) {
-		a.View = view
-		return acrossDrivers(a, q, sets), nil
-	})
-	switch {
-	case err != nil:
-		return sharedFormulas{}, err
-	case q.Revision > 0 && len(shared.Body.sets) == 0:
-		return sharedFormulas{}, problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf("these drivers never shared a formula of revision %d, which would be "+
-			"the sum of their own revisions: take the revision and the drivers from an earlier answer, or pin with as_of", q.Revision))
-	}
-	return shared.Body, nil
-}
-
-// findSets returns one formula of every group, and all formulas of the groups that the filter selects.
-func (q *coefficientsRequest) findSets(view registry.View, filter formulaFilter, itemsOf func(*registry.CoefficientSet) []proto.Coefficients) (groups []proto.Coefficients, sets []formulaset.Set) {
-	for _, key := range view.GroupKeys() {
-		if set := q.findSet(view, key); set != nil && len(set.Models) > 0 {
-			groups = append(groups, set.Models[0])
-			if filter.matchesSet(set) {
-				sets = append(sets, itemsOf(set))
-			}
-		}
-	}
-	return groups, sets
-}
-
-// withETag tags an answer by its content without its position, so all coordinators give the same tag.
+// withETag tags an answer by its content without its position, so all coordinators give the same tag. Of the notes, it
+// counts only whether a pin is too low and which GPUs are not covered, so that a tool that polls hears of either once.
 func withETag(list CoefficientList, ifNoneMatch string) (*coefficientsResponse, error) {
+	tagged := CoefficientList{Coefficients: slices.Clone(list.Coefficients), Missing: list.Missing, NotCovered: list.NotCovered, TooLow: make([]TooLow, min(1, len(list.TooLow)))}
+	for i := range tagged.Coefficients {
+		tagged.Coefficients[i].Notes = nil
+	}
 	sum := sha256.New()
-	if err := json.NewEncoder(sum).Encode(CoefficientList{Coefficients: list.Coefficients, Missing: list.Missing}); err != nil {
+	if err := json.NewEncoder(sum).Encode(tagged); err != nil {
 		return nil, fmt.Errorf("encode coefficients: %w", err)
 	}
 	tag := fmt.Sprintf(`"%x"`, sum.Sum(nil)[:16])

@@ -108,7 +108,7 @@ func TestFormulasForSeveralDrivers(t *testing.T) {
 			t.Errorf("driver=%s:\n got %s\nwant %s", driver, got, want)
 		}
 	}
-	c.request("GET", server.URL+"/v1/coefficients?driver=all&revision=1", "").wantProblem(t, http.StatusBadRequest, api.CodeBadRequest, "as_of")
+	c.request("GET", server.URL+"/v1/coefficients?driver=all&revision=1", "").wantProblem(t, http.StatusBadRequest, api.CodeBadRequest, "driver=580.1&revision=1")
 
 	// The revision of a shared formula pins it, whichever driver is fitted later.
 	first := describe("all")

@@ -36,7 +36,7 @@ type Health struct {
 
 func (s *server) registerHealth(h huma.API) {
 	monitor := cmp.Or(s.Monitor, &health.Monitor{})
-	monitor.Add(s.checkCluster, s.checkTroubles, s.checkWork, func(context.Context) health.Report { return s.checkBackup(monitor.Limits) })
+	monitor.Add(s.checkCluster, s.checkTroubles, s.checkWork, s.checkPins, func(context.Context) health.Report { return s.checkBackup(monitor.Limits) })
 	huma.Register(h, huma.Operation{OperationID: "findings", Method: http.MethodGet, Path: healthPath, Summary: "What is wrong with the fleet"},
 		func(ctx context.Context, in *struct {
 			Own           bool   `query:"own" doc:"only what this coordinator sees, without asking the others"`

@@ -10,6 +10,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -25,6 +26,8 @@ type CoefficientRevision struct {
 	Revision     int                  `json:"revision"`
 	Newest       bool                 `json:"newest"`
 	Retracted    bool                 `json:"retracted,omitempty" doc:"Whether an operator withdrew this revision. It can still be pinned."`
+	AllDrivers   bool                 `json:"all_drivers,omitempty" doc:"Whether this is a revision of the formula for driver=all."`
+	Why          string               `json:"why" doc:"Why this revision was made."`
 	Index        uint64               `json:"index"`
 	Fitted       time.Time            `json:"fitted"`
 	Evidence     []proto.TaskID       `json:"evidence"`
@@ -133,14 +136,19 @@ func (s *server) registerHistory(h huma.API) {
 // history lists what the filter selects, by group and revision. Revision 0 is all.
 func (f formulaFilter) history(view registry.View, revision int) []CoefficientRevision {
 	out := []CoefficientRevision{}
-	for _, key := range view.GroupKeys() {
-		for _, set := range view.Revisions(key) {
+	keys := view.GroupKeys()
+	if f.Driver == quota.AllDrivers {
+		shared := slices.SortedFunc(maps.Keys(view.Served), registry.GroupKey.Compare)
+		keys = append(keys, slices.DeleteFunc(shared, func(key registry.GroupKey) bool { return view.Revisions(key) != nil })...)
+	}
+	for _, key := range keys {
+		for i, set := range slices.Backward(slices.Collect(view.NewestFirst(key))) {
 			if revision != 0 && revision != set.Revision || !f.matchesSet(set) {
 				continue
 			}
 			if items := f.selectItems(set.Items()); len(items) > 0 {
-				entry := revisionOf(set, set == view.Coefficients[key])
-				entry.Coefficients = items
+				entry := revisionOf(set, i == 0 && view.Coefficients[set.Key] != nil)
+				entry.Coefficients, entry.AllDrivers = items, set.Key != key
 				out = append(out, entry)
 			}
 		}
@@ -149,7 +157,11 @@ func (f formulaFilter) history(view registry.View, revision int) []CoefficientRe
 }
 
 func revisionOf(set *registry.CoefficientSet, newest bool) CoefficientRevision {
-	return CoefficientRevision{Origin: set.Key.Origin, QuotaKind: set.Key.QuotaKind, Group: set.Models[0].Group, Revision: set.Revision, Newest: newest, Retracted: set.Retracted > 0,
+	why := "a new fit"
+	if set.Key.Origin == proto.OriginImported {
+		why = "imported"
+	}
+	return CoefficientRevision{Why: cmp.Or(set.Why, why), Origin: set.Key.Origin, QuotaKind: set.Key.QuotaKind, Group: set.Models[0].Group, Revision: set.Revision, Newest: newest, Retracted: set.Retracted > 0,
 		Index: set.Index, Fitted: set.Fitted, Evidence: append([]proto.TaskID{}, set.Evidence...), Coefficients: set.Items()}
 }
 

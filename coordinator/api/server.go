@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -11,11 +12,13 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -78,6 +81,8 @@ type Deps struct {
 	Watch WatchLimits
 	// Metrics is served at /metrics.
 	Metrics http.Handler
+	// Counters takes the API's own metrics. It may be nil.
+	Counters prometheus.Registerer
 	// Monitor has the checks of NATS, the trace store and the certificates. New adds the
 	// API's own to it. It may be nil.
 	Monitor *health.Monitor
@@ -101,6 +106,7 @@ type server struct {
 	agentList recent[[]proto.AgentInfo]
 	gpus      knownGPUs
 	warnings  recent[[]string]
+	lowPins   lowPins
 }
 
 // New returns the handler of the whole API. It starts nothing.
@@ -110,6 +116,10 @@ func New(deps Deps) (http.Handler, error) {
 	}
 	deps.Log = cmp.Or(deps.Log, slog.New(slog.DiscardHandler))
 	s := &server{Deps: deps, denied: denials{log: deps.Log}, proxy: &http.Client{Timeout: time.Minute, CheckRedirect: noRedirect, Transport: peerTransport(deps.Peers)}}
+	s.lowPins.reads = metric.Counter("low_pin_reads_total", "Answers with a pinned formula that is lower than the newest one; fleetctl cluster status names the tokens.")
+	if err := metric.Register(deps.Counters, s.lowPins.reads); err != nil {
+		return nil, fmt.Errorf("register the API's metrics: %w", err)
+	}
 	mux := http.NewServeMux()
 	config := huma.DefaultConfig("OOMFleet", "1")
 	config.Info.Description = "How much GPU memory a workload really needs: sweeps, boundaries, coefficients, traces."

@@ -11,7 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/revision"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -97,7 +97,7 @@ func (s *server) registerSweeps(h huma.API) {
 			report.Missing = s.missing.ofSweep(view, report)
 			adviser := quota.Adviser{View: view, Index: &s.subjects}
 			adviser.Remark(report.Cells)
-			report.Coefficients = servedFormulas(adviser, report.Coefficients)
+			report.Coefficients = servedFormulas(revision.Open(view, &s.subjects), report.Coefficients)
 			if report.State == registry.SweepRunning {
 				report.Runs = s.tally.Runs(view, sweep, time.Now())
 			}
@@ -120,15 +120,18 @@ func (s *server) registerSweeps(h huma.API) {
 }
 
 // servedFormulas replaces the formulas that are in force by what /v1/coefficients gives for them.
-func servedFormulas(a quota.Adviser, items []proto.Coefficients) (served []proto.Coefficients) {
-	if len(a.View.Inventory.Increases) == 0 || len(items) == 0 {
-		return items
-	}
-	for _, set := range formulaset.Split(items) {
-		if stored := a.View.Coefficients[registry.KeyOf(set[0])]; stored != nil && stored.Revision == set[0].Revision {
-			set = a.Formulas(stored)
+func servedFormulas(book revision.Book, items []proto.Coefficients) []proto.Coefficients {
+	served := []proto.Coefficients{}
+	for len(items) > 0 {
+		key, end := registry.KeyOf(items[0]), 1
+		for end < len(items) && registry.KeyOf(items[end]) == key {
+			end++
 		}
-		served = append(served, set...)
+		set := items[:end]
+		if stored := book.View.Coefficients[key]; stored != nil && stored.Revision == set[0].Revision {
+			set = book.Read(revision.Query{Groups: []registry.GroupKey{key}}).Set
+		}
+		served, items = append(served, set...), items[end:]
 	}
 	return served
 }

@@ -27,8 +27,9 @@ type coefficientsData struct {
 	Curl    string
 	Checks  []api.BoundaryEntry
 	// Missing is about all groups.
-	Missing []proto.MissingFormula
-	Rules   []quota.Rule // at the longest length of the chart
+	Missing    []proto.MissingFormula
+	NotCovered []string
+	Rules      []quota.Rule // at the longest length of the chart
 }
 
 // fitted is a group with all its formulas. The embedded one is the peak that counts most of a process.
@@ -50,7 +51,7 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := coefficientsData{Groups: fittedOf(list.Coefficients)}
+	d := coefficientsData{Groups: fittedOf(list.Coefficients), NotCovered: list.NotCovered}
 	d.Missing = slices.DeleteFunc(list.Missing, func(m proto.MissingFormula) bool { return m.Group.Workload.Name == "" })
 	if len(d.Groups) == 0 {
 		return d, nil

@@ -102,6 +102,12 @@ groups:
         annotations:
           summary: 'GPUs that differ from the others of their model: {{ $value }}'
           do: fleetctl agents list --all says how; repair each, then run fleetctl agents check
+      - alert: OOMFleetPinTooLow
+        expr: max(oomfleet_findings{kind="pins_too_low"}) > 0 or sum(increase(oomfleet_low_pin_reads_total[5m])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: A tool reads a pinned formula that is too low, so its jobs may run out of memory
+          do: fleetctl cluster status names its token, and the revision to take
       - alert: OOMFleetResultsOutdated
         expr: max(oomfleet_findings{kind="results_outdated"}) > 0
         for: 1h

@@ -53,3 +53,15 @@ tests:
       - eval_time: 40m
         expr: count by (alertname) (ALERTS{alertstate="firing"})
         exp_samples: [{labels: '{alertname="OOMFleetUnreachable"}', value: 1}]
+  # A pin that is too low fires at once, and clears five minutes after its tool has moved on.
+  - interval: 1m
+    input_series:
+      - {series: 'oomfleet_leader{instance="a"}', values: '1x30'}
+      - {series: 'oomfleet_findings{instance="a",kind="pins_too_low"}', values: '0x4 1x5 0x19'}
+      - {series: 'oomfleet_low_pin_reads_total{instance="a"}', values: '0x4 1+1x5 6x19'}
+    promql_expr_test:
+      - {eval_time: 4m, expr: ALERTS, exp_samples: []}
+      - eval_time: 5m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: [{labels: '{alertname="OOMFleetPinTooLow"}', value: 1}]
+      - {eval_time: 16m, expr: ALERTS, exp_samples: []}

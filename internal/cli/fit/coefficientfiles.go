@@ -41,6 +41,10 @@ each term, for spreadsheets.`,
 				return a.Explain(err)
 			}
 			a.tellMissing(answer.Missing)
+			a.tellNotes(answer)
+			if err := read.checkStrictly(answer); err != nil {
+				return err
+			}
 			err = a.ToFile(file, func(w io.Writer) error {
 				if format == "csv" {
 					return writeCoefficientCSV(w, answer.Coefficients)
@@ -203,7 +207,7 @@ func (a *app) coefficientHistoryCommand() *cobra.Command {
 }
 
 func historyTable(w io.Writer, all []api.CoefficientRevision) error {
-	t := cli.NewTable(w, "GROUP", "GPU", "ORIGIN", "REVISION", "INDEX", "FITTED", "CHECKED BY", "NEWEST")
+	t := cli.NewTable(w, "GROUP", "GPU", "ORIGIN", "REVISION", "INDEX", "FITTED", "CHECKED BY", "NEWEST", "WHY")
 	for _, r := range all {
 		newest := ""
 		if r.Newest {
@@ -213,8 +217,11 @@ func historyTable(w io.Writer, all []api.CoefficientRevision) error {
 		if i := slices.IndexFunc(r.Coefficients, proto.Coefficients.IsLimit); i >= 0 {
 			checked = formulaset.DescribeCheck(r.Coefficients[i])
 		}
+		if r.AllDrivers {
+			r.Group.Driver = "all"
+		}
 		t.Row(cli.GroupName(r.Group), r.Group.GPU, string(r.Origin), strconv.Itoa(r.Revision), strconv.FormatUint(r.Index, 10),
-			r.Fitted.Local().Format("2006-01-02 15:04:05"), checked, newest)
+			r.Fitted.Local().Format("2006-01-02 15:04:05"), checked, newest, r.Why)
 	}
 	return t.Flush()
 }

@@ -1,7 +1,9 @@
 package fit
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -11,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -27,24 +30,37 @@ terms instead. --driver all gives formulas that are safe under every driver in s
 			if err != nil {
 				return a.Explain(err)
 			}
+			a.tellNotes(answer)
 			if a.JSON {
-				return cli.WriteJSON(a.Out, answer)
+				return cmp.Or(cli.WriteJSON(a.Out, answer), read.checkStrictly(answer))
 			}
 			a.tellMissing(answer.Missing)
-			for _, note := range answer.Notes {
-				fmt.Fprintln(a.Err, cli.Wrapped(cli.OneLine(note)))
-			}
 			if len(answer.Coefficients) == 0 {
 				fmt.Fprintln(a.Out, "no coefficients match")
 				return nil
 			}
-			return cli.WriteFormulas(a.Out, formulaset.Split(answer.Coefficients), writePeakTerms)
+			return cmp.Or(cli.WriteFormulas(a.Out, formulaset.Split(answer.Coefficients), writePeakTerms), read.checkStrictly(answer))
 		})}
 	read.add(get)
 	read.addRevision(get)
 	read.addSize(get)
 	c.AddCommand(get, a.coefficientHistoryCommand(), a.exportCommand(), a.importCommand(), a.watchCommand(), a.retractCommand())
 	return c
+}
+
+// tellNotes warns of pins that are too low and of GPUs that are not covered.
+func (a *app) tellNotes(answer api.CoefficientList) {
+	for _, note := range answer.Notes {
+		fmt.Fprintln(a.Err, cli.Wrapped(cli.OneLine(note)))
+	}
+}
+
+// checkStrictly fails under --strict if the answer may be too low.
+func (r *reading) checkStrictly(answer api.CoefficientList) error {
+	if r.strict && len(answer.TooLow)+len(answer.NotCovered) > 0 {
+		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("these formulas may be too low")}
+	}
+	return nil
 }
 
 // tellMissing says which formulas an answer lacks, or why it is empty.

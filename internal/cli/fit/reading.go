@@ -15,6 +15,7 @@ type reading struct {
 	filter     map[string]*string
 	env        []string
 	compact    bool
+	strict     bool
 	consistent bool
 	maxAge     time.Duration
 }
@@ -36,9 +37,11 @@ func (r *reading) add(c *cobra.Command) {
 	c.Flags().DurationVar(&r.maxAge, "max-age", 0, "fail if the coordinator's data may be older than this, like 5s")
 }
 
-// addRevision gives a command the flag that pins a revision.
+// addRevision gives a command the flags that pin formulas.
 func (r *reading) addRevision(c *cobra.Command) {
 	r.filter["revision"] = c.Flags().String("revision", "", "this revision of each group instead of the newest")
+	r.filter["as_of"] = c.Flags().String("as-of", "", "the formulas as they were at this applied_index")
+	c.Flags().BoolVar(&r.strict, "strict", false, "exit with 3 if a pinned formula is too low, or a GPU is not covered")
 }
 
 // addSize gives a command the flags that select the formulas for one size of job.

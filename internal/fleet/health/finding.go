@@ -37,6 +37,7 @@ const (
 	CellsFailed        Kind = "cells_failed"
 	ResultsOutdated    Kind = "results_outdated"
 	DriverUnmeasured   Kind = "driver_unmeasured"
+	PinsTooLow         Kind = "pins_too_low"
 	CertificateExpires Kind = "certificate_expires"
 	CertificateRefused Kind = "certificate_refused"
 	BackupOld          Kind = "backup_old"
@@ -88,6 +89,7 @@ func kinds() []kindInfo {
 		{CellsFailed, PartSweeps, Warning},
 		{ResultsOutdated, PartSweeps, Warning},
 		{DriverUnmeasured, PartSweeps, Warning},
+		{PinsTooLow, PartSweeps, Warning},
 		{CertificateExpires, PartCertificates, Warning},
 		{CertificateRefused, PartCertificates, Warning},
 		{BackupOld, PartBackups, Warning},

@@ -76,7 +76,7 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 		return err
 	}
 	handler, err := api.New(api.Deps{ID: me.ID, Version: a.Version, Sweeps: service, Registry: local, Traces: store, Agents: q, Imports: service,
-		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Monitor: monitor, Tokens: tokens, Peers: certificates.peerAccess(fleet.Insecure), Log: log})
+		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Counters: reg, Monitor: monitor, Tokens: tokens, Peers: certificates.peerAccess(fleet.Insecure), Log: log})
 	if err != nil {
 		return err
 	}

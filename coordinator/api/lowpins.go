@@ -1,0 +1,105 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+const (
+	// mostLowPins is how many pins one coordinator remembers. The one that was read longest ago makes room.
+	mostLowPins = 256
+	// lowPinKept is how long a pin is reported after its last read, unless its token moves on before.
+	lowPinKept = time.Hour
+)
+
+// lowPins remembers, in this process only, which tokens have read pins that are too low.
+type lowPins struct {
+	reads prometheus.Counter
+
+	mu   sync.Mutex // guards pins
+	pins map[pinReader]lowPin
+}
+
+// pinReader is a token and a formula, under whichever driver.
+type pinReader struct {
+	token, target string
+	formula       registry.GroupKey
+}
+
+type lowPin struct {
+	TooLow
+	read time.Time
+}
+
+// note records an answer. If moving is set, the token has moved on from its pins of the formulas that are not too low.
+func (l *lowPins) note(token string, list CoefficientList, moving bool, now time.Time) {
+	if len(list.TooLow) > 0 {
+		l.reads.Inc()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.pins == nil {
+		l.pins = map[pinReader]lowPin{}
+	}
+	if len(list.TooLow) == 0 && len(l.pins) == 0 {
+		return
+	}
+	low := map[string]TooLow{}
+	for _, t := range list.TooLow {
+		low[t.Message] = t
+	}
+	found := map[pinReader]bool{}
+	for _, c := range list.Coefficients {
+		reader := pinReader{token, c.Target, registry.AllDriversKey(c)}
+		if i := slices.IndexFunc(c.Notes, func(note string) bool { return low[note].Bytes > 0 }); i >= 0 {
+			l.pins[reader], found[reader] = lowPin{low[c.Notes[i]], now}, true
+		} else if moving && !found[reader] {
+			delete(l.pins, reader)
+		}
+	}
+	if len(l.pins) > mostLowPins {
+		newestFirst := slices.SortedFunc(maps.Keys(l.pins), func(a, b pinReader) int { return l.pins[b].read.Compare(l.pins[a].read) })
+		for _, reader := range newestFirst[mostLowPins:] {
+			delete(l.pins, reader)
+		}
+	}
+}
+
+// findings returns one finding for each token, about its worst pin.
+func (l *lowPins) findings(now time.Time) (found []Finding) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.pins, func(_ pinReader, p lowPin) bool { return now.Sub(p.read) > lowPinKept })
+	byToken := map[string][]lowPin{}
+	for reader, p := range l.pins {
+		byToken[reader.token] = append(byToken[reader.token], p)
+	}
+	for token, pins := range byToken {
+		worst := slices.MaxFunc(pins, func(a, b lowPin) int { return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Message, b.Message)) })
+		who, more := "a tool without a token", ""
+		if token != "" {
+			who = "the token " + token
+		}
+		if len(pins) > 1 {
+			more = fmt.Sprintf(", the worst of %d", len(pins))
+		}
+		message := fmt.Sprintf("%s has read a pinned formula that is %d MiB too low%s", who, worst.Bytes/proto.MiB, more)
+		found = append(found, health.New(health.PinsTooLow, token, message+"; tell its owner that "+worst.Message, "").Of(len(pins)))
+	}
+	return found
+}
+
+func (s *server) checkPins(context.Context) health.Report {
+	return health.Report{Findings: s.lowPins.findings(time.Now())}
+}
