@@ -155,8 +155,8 @@ func (c *checker) served(v registry.View, cells []proto.CellID) bool {
 }
 
 // baseOf is the sweep before s of the same cells on the next older driver, and that
-// driver: of one name before another, then the newer one. Which older driver most agents
-// had depends on the moment, so from may name it.
+// driver: of one name before another, then the newer one. Which driver the agents had or
+// came from depends on the moment, so from may name it, and may name a newer one.
 func (c *checker) baseOf(v registry.View, s *registry.Sweep, from string) (base *registry.Sweep, driver string) {
 	own, drivers := c.pointsOf(v, s)
 	if len(drivers) != 1 {
@@ -177,7 +177,7 @@ func (c *checker) baseOf(v registry.View, s *registry.Sweep, from string) (base 
 		for d := range on {
 			shared := slices.ContainsFunc(slices.Collect(maps.Keys(points)), func(p placed) bool { return p.driver == d && own[placed{drivers.any(), p.cell}] })
 			r := rank{t.Name == s.Name, d, t.Index}
-			if !shared || d >= drivers.any() || from != "" && d != from {
+			if !shared || d == drivers.any() || from == "" && d > drivers.any() || from != "" && d != from {
 				continue
 			}
 			if base == nil || r.name && !best.name || r.name == best.name && (r.driver > best.driver || r.driver == best.driver && r.index > best.index) {
