@@ -90,7 +90,7 @@ func NextCommand(r Reading) string {
 	switch {
 	case r.Where == InESMFold:
 		return "fleetctl plan PROTEINS.fasta --gpu NAME"
-	case r.says != "" || r.vendor != nvidia:
+	case r.says != "" || r.remedy != "" || r.vendor != nvidia:
 		return ""
 	}
 	switch r.Kind {
@@ -117,6 +117,9 @@ const (
 
 // suggestRemedy is one sentence on how the job can need less.
 func suggestRemedy(r Reading) string {
+	if r.remedy != "" {
+		return r.remedy
+	}
 	switch r.Where {
 	case AtLoading:
 		return "It failed while the model was loading, so a smaller batch will not help: load the weights on the CPU (memory-mapped), convert them to 16 bits there and then move them, or reserve enough for that peak."
@@ -182,7 +185,7 @@ func adviseUnexplained(r Reading) string {
 		quota += " while growing from " + cmp.Or(r.Reserved, r.Allocated).InUnits() + " to " + wanted.InUnits()
 	}
 	return join("The request failed although the card had room: "+numbers+".",
-		quota+": check the scheduler's or container's limit, "+nvidiaShares+", and the memory fraction (PyTorch 2.3 does not print it).",
+		quota+": check the scheduler's or container's limit (such as HAMi's), "+nvidiaShares+", and the memory fraction (PyTorch 2.3 does not print it).",
 		"If there is none, retry with no other process on the card and without expandable_segments"+expandableFails+".")
 }
 

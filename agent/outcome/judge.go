@@ -27,10 +27,10 @@ func (s sentence) kind() string {
 		return KindEnvFault
 	case s.Allocated != nil && s.Total != nil && (*s.Allocated > *s.Total || orZero(s.Reserved) > *s.Total+slack):
 		return KindHostSpill
-	case s.Allocated == nil:
-		return KindTruncated
 	case s.hadRoom(s.unusableFree()):
 		return KindFreeExceedsTried
+	case s.Allocated == nil:
+		return KindTruncated
 	case s.fitsWithoutOthers():
 		return KindOtherTenant
 	case s.unaccounted():
@@ -68,23 +68,42 @@ func (s sentence) cappedKind() string {
 	return KindOOM
 }
 
-// others is what the named processes hold, this one left out. In a container
-// this process may be named by an id that it does not know itself: then it is
-// the one that holds what the allocator reserved and a context.
+// others is what the named processes hold, this one left out.
 func (s sentence) others() proto.Bytes {
 	var total proto.Bytes
-	self, reserved := -1, orZero(s.Reserved)
+	self := s.findSelf()
 	for i, held := range s.processes {
-		total += held
-		if s.Own == nil && reserved > 0 && held >= reserved && held <= reserved+maxContext &&
-			(self < 0 || held < s.processes[self]) {
+		if i != self {
+			total += held
+		}
+	}
+	return total
+}
+
+// findSelf returns this process's place among the named ones, or -1. In a container it is named
+// by an id that it does not know itself. It is the smallest that holds what the allocator
+// reserved. That one may hold more than a context beside it, but only if the named processes
+// account for so much of the card that this one must be among them.
+func (s sentence) findSelf() int {
+	if s.Own != nil || s.Reserved == nil {
+		return -1
+	}
+	self, reserved := -1, *s.Reserved
+	var listed proto.Bytes
+	for i, held := range s.processes {
+		listed += held
+		if held+2*rounding >= reserved && (self < 0 || held < s.processes[self]) {
 			self = i
 		}
 	}
-	if self >= 0 {
-		total -= s.processes[self]
+	if reserved == 0 || self < 0 {
+		return -1
 	}
-	return total
+	mustBeListed := s.Total != nil && s.Free != nil && *s.Total-*s.Free-listed < reserved+leastContext
+	if mustBeListed || s.processes[self] <= reserved+maxContext {
+		return self
+	}
+	return -1
 }
 
 func (s sentence) fitsWithoutOthers() bool {

@@ -98,6 +98,7 @@ func (s *logScan) finish() {
 		s.log.Line = findWords(s.log.Reading.Kind, s.window, s.windowStarts)
 	}
 	s.explainUnclearError()
+	s.adoptWrappersRemedy()
 	s.blameHAMi()
 	if r := s.log.Reading; r.refused() || r.warning {
 		s.endedByHost()

@@ -45,7 +45,7 @@ const (
 // readOthers reads a text without a sentence of PyTorch's allocator.
 func readOthers(f folded) (r Reading, rank int) {
 	for i, reader := range []func(folded) (Reading, bool){
-		readESMFold, readRejected, readAsync, readNCCL, readXLA, readTF, readOther, readDeviceWording, readHostWording, readHostAllocation,
+		readESMFold, readFailedStart, readRejected, readAsync, readNCCL, readXLA, readTF, readOther, readDeviceWording, readHostWording, readHostAllocation,
 	} {
 		if r, ok := reader(f); ok {
 			return r, rankAllocators - i

@@ -68,6 +68,8 @@ type Reading struct {
 	// says is the advice that belongs to the program's own words; empty for what
 	// the kind alone explains.
 	says string
+	// remedy replaces the usual advice on how to need less, for a program with settings of its own.
+	remedy string
 	// warning is set for words that programs mostly live through.
 	warning bool
 	vendor  vendor

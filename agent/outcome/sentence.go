@@ -67,6 +67,9 @@ func findSentence(f folded) (sentence, bool) {
 // reading is what the sentence says, judged.
 func (s sentence) reading() Reading {
 	s.Kind = s.kind()
+	if self := s.findSelf(); self >= 0 {
+		s.Own = &s.processes[self]
+	}
 	if s.Kind == KindEnvFault {
 		s.says = "By default, Intel GPUs allow no single block of 4 GiB or more, however much memory is free{}. Set UR_L0_ENABLE_RELAXED_ALLOCATION_LIMITS=1, or make the largest tensor smaller."
 	}
@@ -132,7 +135,10 @@ func (m *mentions) next(from int) (start, end int) {
 // parseSentence reads one sentence; before is the text that leads to it. It is
 // not ok where nothing says that the device's memory was refused.
 func parseSentence(before, text string) (s sentence, ok bool) {
-	s.Where = whereSentence(before)
+	frames := lastTraceback(before)
+	if s.Where = whereSentence(frames); s.Where == "" {
+		s.remedy = serverRemedy(frames)
+	}
 	before = before[max(0, len(before)-240):]
 	if strings.HasSuffix(before, "you") { // "you tried to allocate": the host's allocator
 		return s, false

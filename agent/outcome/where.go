@@ -20,15 +20,19 @@ var (
 	oldBuild = []string{"nokernelimageisavailable", "nobinaryforgpu", "notcompatiblewiththecurrentpytorchinstallation", "devicekernelimageisinvalid"}
 )
 
+// lastTraceback returns the frames that end a text, or "".
+func lastTraceback(before string) string {
+	before = before[max(0, len(before)-maxTraceback):]
+	if start := strings.LastIndex(before, "traceback(mostrecentcalllast)"); start >= 0 {
+		return before[start:]
+	}
+	return ""
+}
+
 // whereSentence looks at the traceback that leads to an allocator's sentence.
 // Without one nothing is said: a log mentions loading in many other places.
-func whereSentence(before string) Where {
-	before = before[max(0, len(before)-maxTraceback):]
-	start := strings.LastIndex(before, "traceback(mostrecentcalllast)")
-	if start < 0 {
-		return ""
-	}
-	frames, innermost := before[start:], ""
+func whereSentence(frames string) Where {
+	innermost := ""
 	if i := strings.LastIndex(frames, `file"`); i >= 0 {
 		innermost = frames[i:]
 	}

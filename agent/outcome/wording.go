@@ -53,6 +53,9 @@ var fittingLength = lazyregexp.New(`(?:estimatedmaximummodellengthis|canbestored
 
 func readDeviceWording(f folded) (Reading, bool) {
 	r, ok := readWording(f, deviceWordings)
+	if !ok {
+		return readWording(f, wrapperWordings)
+	}
 	if option := "max_model_len"; strings.Contains(r.says, option) {
 		if m := fittingLength.FindStringSubmatch(f.compact); m != nil {
 			r.says = strings.Replace(r.says, option, option+" to "+m[1], 1)
@@ -61,14 +64,32 @@ func readDeviceWording(f folded) (Reading, bool) {
 	return r, ok
 }
 
-func readHostWording(f folded) (Reading, bool) { return readWording(f, hostWordings) }
+func readHostWording(f folded) (Reading, bool) {
+	for _, reader := range []func(folded) (Reading, bool){readRayKill, readFullVolume} {
+		if r, ok := reader(f); ok {
+			return r, true
+		}
+	}
+	return readWording(f, hostWordings)
+}
+
+// readFailedStart reads "out of memory" from the calls that start CUDA, which allocate nothing
+// on a card (microsoft/WSL#10269, NVIDIA/cudf#14699).
+func readFailedStart(f folded) (Reading, bool) { return readWording(f, failedStart) }
+
+var failedStart = []wording{{words: []string{"cuinit", "getdevicecount", "failedtoinitializecuda", "erroratdriverinit"}, kind: KindEnvFault, needed: true,
+	sizes: sizes(`(?:cuinit|getdevicecount|failedtoinitializecuda|erroratdriverinit)(?:[^a-z]|failed|with|error|resultsin|returned|code|internal|cuda)*`+
+		`(?:out_?of_?memory|memoryallocation)`, `error2:outofmemory`,
+		`getdevicecountfile.{0,120}check_status[a-z_.]*cudaruntimeerror:cudaerrormemoryallocation`),
+	says: "CUDA could not start. The error says \"out of memory\", but the job had not allocated anything yet, so making it smaller will not help. " +
+		"This is known from WSL with several GPUs: show the job only one with CUDA_VISIBLE_DEVICES, update WSL and the driver, and check that ulimit -v is unlimited."}}
 
 func (w wording) read(text, words string) (Reading, bool) {
 	for before, after := range findMentions(text, words, maxWordings) {
 		r := Reading{Kind: w.kind, says: w.says}
 		found := w.fill(&r, before[max(0, len(before)-beforeWords):]+words+after[:min(len(after), afterWords)])
 		if found || !w.needed {
-			return r.settled(), true
+			return r.explainMissingMemory(), true
 		}
 	}
 	return Reading{}, false
@@ -108,15 +129,6 @@ func near(a, b *proto.Bytes) bool {
 	return b != nil && max(*a, *b)-min(*a, *b) <= max(*a, *b)/100
 }
 
-// settled corrects a kind that the numbers contradict: what a card lacks beside a
-// context is nobody else's.
-func (r Reading) settled() Reading {
-	if r.Kind == KindOtherTenant && r.Total != nil && r.Free != nil && *r.Total-*r.Free <= maxContext {
-		r.Kind = KindOOM
-	}
-	return r
-}
-
 // amount is a size with or without its unit.
 const amount = `[0-9]+(?:\.[0-9]+)?(?:bytes|[kmgt]i?b)?`
 
@@ -128,11 +140,14 @@ func sizes(texts ...string) []*lazyregexp.Regexp {
 	return all
 }
 
+// resultTwo is CUDA's code for out of memory, in the driver and in the runtime.
+const resultTwo = `(?:curesult|cudaerror)(?:error)?[:=]?(?:result=|code[:=]?)?2`
+
 // deviceWordings are refusals of the GPU's memory.
 var deviceWordings = []wording{
 	{words: []string{"onstartupislessthandesiredgpumemoryutilization"}, kind: KindOtherTenant, unit: "gib",
 		sizes: sizes(`\((?P<free>#)/(?P<total>#)\)onstartupisless[a-z]*\([0-9]+(?:[.,][0-9]+)?,(?P<tried>#)\)`),
-		says:  "vLLM claims a fraction of the whole card at startup, and less than that is free{}. Stop other processes on the card (including a crashed server), or lower gpu_memory_utilization."},
+		says:  vllmClaims + " Stop other processes on the card (including a crashed server), or lower gpu_memory_utilization."},
 	{words: []string{"kvcacheisneeded,whichislargerthan"}, kind: KindOOM, unit: "gib",
 		sizes: sizes(`(?P<tried>#)kvcacheisneeded,whichislargerthantheavailablekvcachememory\((?P<allowed>#)\)`),
 		says:  "After loading the weights, vLLM has too little memory for the KV cache of one full-length request{}. Lower max_model_len, or raise gpu_memory_utilization if the card has room."},
@@ -140,8 +155,6 @@ var deviceWordings = []wording{
 		says: "The weights and the profiling run leave vLLM too little memory for its KV cache. Raise gpu_memory_utilization if the card has room; otherwise lower max_model_len, quantize the weights or use more cards."},
 	{words: []string{"errorinmemoryprofiling."}, kind: KindOtherTenant,
 		says: "Another process allocated or freed memory on this card while vLLM was profiling. Start servers one at a time, or give each its own card."},
-	{words: []string{"outofmemoryoccurredwhenwarmingup"}, kind: KindNoSize,
-		says: "vLLM's warm-up did not fit beside its weights and cache. Lower max_num_seqs, or lower gpu_memory_utilization so that the cache leaves more room."},
 	{words: []string{"memorycapacityisunbalanced"}, kind: KindOtherTenant, needed: true, sizes: sizes(`error:thememorycapacityisunbalanced`),
 		says: "SGLang found much less free memory on one of its cards than on the others. Check nvidia-smi for other processes, or choose free cards with CUDA_VISIBLE_DEVICES."},
 	{words: []string{"toincrease--mem-fraction-static", "leavenogpumemoryforthekvcache"}, kind: KindNoSize,
@@ -150,8 +163,6 @@ var deviceWordings = []wording{
 		says: "SGLang's own pool for requests is full, not the card. Allow fewer requests at once (--max-running-requests) or shorter ones."},
 	{words: []string{"inalignedallocator"}, kind: KindOOM, needed: true, sizes: sizes(`(?:failedtoallocate|whenallocating)memoryfor[a-z0-9_]+withsize(?P<tried>#)`),
 		says: "FlashInfer's fixed-size workspace is too small for this batch{}. Allow fewer requests or shorter prompts at once, or enlarge it (SGLang: SGLANG_FLASHINFER_WORKSPACE_SIZE)."},
-	{words: []string{"notenoughmemorytohandle"}, kind: KindNoSize,
-		says: "text-generation-inference ran out of memory during warm-up. Lower --max-batch-prefill-tokens and --max-input-length, or use a larger card; the sizes are earlier in the log."},
 	{words: []string{"oom"}, kind: KindAtCap, needed: true, sizes: sizes(`device[0-9]+oom(?P<tried>[0-9]+)/(?P<allowed>[0-9]+)`),
 		says: "The container reached its HAMi limit{}; the amount covers all of its GPU memory. " + raiseHAMiLimit},
 	{words: []string{"deviceoomencountered:"}, kind: KindAtCap, sizes: sizes(`usage=(?P<tried>[0-9]+)limit=(?P<allowed>[0-9]+)`),
@@ -170,8 +181,6 @@ var deviceWordings = []wording{
 		says: "bitsandbytes could not allocate GPU memory, which it takes outside PyTorch's allocator. Leave it room with a smaller batch, a paged optimizer, or a lower memory fraction for PyTorch."},
 	{words: []string{"somemodulesaredispatchedonthecpuorthedisk"}, kind: KindNoSize,
 		says: "transformers estimates that the quantized model does not fit in the free GPU memory. Check for other processes on the card and for a max_memory that is too low, or use a larger card."},
-	{words: []string{"noexecutablebatchsizefound"}, kind: KindNoSize,
-		says: "accelerate reduced the batch size to zero: even one sample did not fit. Use shorter samples or a smaller model; the first error in the log has the sizes."},
 	{words: []string{"ranoutofmemory,skipping", "ranoutofmemory,retrying"}, kind: KindNoSize,
 		says: "An input did not fit in GPU memory and the job skipped it, as Boltz does: there is no result for it, even if the exit code is 0. Use a larger card, a shorter input or fewer samples at once."},
 	{words: []string{"cudamallocfailed:outofmemory"}, kind: KindOOM, needed: true,
@@ -189,6 +198,10 @@ var deviceWordings = []wording{
 		says: "DirectML could not allocate GPU memory{}. Use a smaller batch or input, and close other programs that use the GPU (ComfyUI: try --lowvram)."},
 	{words: []string{"availablefreemem:"}, kind: KindNoSize, needed: true, sizes: sizes(`hsa_status_error_out_of_resources`),
 		says: "The ROCm runtime found no GPU memory for a kernel's scratch space, which lies outside PyTorch's allocator. Leave it more room with a lower memory fraction or a smaller batch."},
+	{words: []string{"curesulterror", "cudaerrorerror"}, kind: KindNoSize, needed: true, sizes: sizes(resultTwo + `(?:\(outofmemory\))?file=`),
+		says: "torch_memory_saver, which SGLang uses to pause and resume, could not get GPU memory. Lower --mem-fraction-static, and have a trainer on the same card free its memory before the engine resumes."},
+	{words: []string{"curesult", "cudaerror"}, kind: KindNoSize, needed: true, sizes: sizes(resultTwo + `(?:\(outofmemory|file|func|at|$)`),
+		says: "The GPU ran out of memory outside PyTorch's allocator: that is what CUDA's error 2 means. Check nvidia-smi for other processes, and keep PyTorch's cap 1 to 2 GiB below the card's memory."},
 	{words: []string{"devicememoryallocationofsize"}, kind: KindOOM, needed: true, sizes: sizes(`devicememoryallocationofsize(?P<tried>#)failed`),
 		says: "A GPU allocation failed{}. Put fewer layers on the GPU, or use a larger card."},
 }
