@@ -32,7 +32,11 @@ func (f *CardFlags) Resolve() (err error) {
 
 // AddMisfit adds a row if a job does not fit the card that was named. It comes first on a screen.
 func (t *Table) AddMisfit(size sizing.Result, card cards.Card) {
-	if card.Usable > 0 && size.Quota > 0 && max(size.Reserve, size.Cap) > card.Usable {
+	switch need := max(size.Reserve, size.Cap); {
+	case card.Usable == 0 || size.Quota == 0 || need <= card.Usable:
+	case card.MayHold(need):
+		t.Field("fits", "not known: it needs more than the cautious estimate for "+card.String())
+	default:
 		t.Field("fits", "NO: it is too large for "+card.String())
 	}
 }

@@ -15,11 +15,35 @@ func driverReserve(total proto.Bytes) proto.Bytes {
 	return min(410*proto.MiB+total/80, 1536*proto.MiB)
 }
 
-const fromTotal = "estimate: nvidia-smi's total less what a driver keeps"
+const (
+	fromTotal     = "estimate: nvidia-smi's total less what a driver keeps"
+	fromVGPUTotal = "estimate: the total less what a vGPU keeps"
+)
+
+// A vGPU's total, in nvidia-smi and in torch, includes what it keeps for itself: an empty process on
+// an A10-24Q had 21.37 of 23.72 GiB free (kaito-project/kaito#1374). In percent of the profile's size:
+const (
+	vgpuFree  = 90 // more is unlikely to be free
+	vgpuTotal = 93 // more is a total, even with ECC on
+)
+
+// MayHold reports whether a need above Usable could fit all the same, because Usable is
+// only a cautious guess for a MIG instance or a vGPU.
+func (c Card) MayHold(need proto.Bytes) bool {
+	name := parseName(c.Name)
+	percent := proto.Bytes(100)
+	if name.isVGPU {
+		percent = vgpuTotal
+	}
+	return c.isEstimate() && name.isPartition() && need <= proto.Bytes(name.gb)*proto.GiB/100*percent
+}
 
 // WithTotal returns the card for which NVML and nvidia-smi report a total. The name may be
 // empty or unknown.
 func WithTotal(name string, total proto.Bytes) Card {
+	if parsed := parseName(name); parsed.isVGPU && parsed.gb > 0 {
+		return Card{Name: name, GB: parsed.gb, Usable: min(estimatePartition(parsed).Usable, (total / 100 * vgpuFree).RoundDown(proto.DefaultStep)), Source: fromVGPUTotal}
+	}
 	card := Card{Name: name, Usable: (total - driverReserve(total)).RoundDown(proto.DefaultStep), Source: fromTotal}
 	alike := leastOfEachSize()
 	if model := parseName(name).model; usuallyWithoutECC.MatchString(model) { // with ECC on, it is like a server's card
@@ -89,14 +113,16 @@ func listEstimated() (cards []Card) {
 // estimatePartition returns a MIG instance or a vGPU, whose names round the memory up. The
 // shares are the lowest that `nvidia-smi mig -lgip` shows in public: 9.5 GiB for an A100's
 // 1g.10gb, 20 GiB for a GB200's 1g.24gb and 21.62 GiB for an H100 NVL's 2g.24gb
-// (NVIDIA/gpu-operator#1303 and #900).
+// (NVIDIA/gpu-operator#1303 and #900). A profile like the H100 NVL's 1g.24gb, with a quarter
+// of its card, has the memory of the one with two slices.
 func estimatePartition(name gpuName) Card {
 	percent := 83
+	whole, known := findModel(gpuName{model: name.model})
 	switch {
 	case name.isVGPU:
 	case slices.Contains([]int{5, 10, 20, 40, 80}, name.gb):
 		percent = 95
-	case name.migSlices > 1:
+	case name.migSlices > 1, known && name.gb > whole.GB/6:
 		percent = 90
 	}
 	usable := proto.Bytes(name.gb*percent) * proto.GiB / 100

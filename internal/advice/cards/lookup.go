@@ -39,7 +39,7 @@ func Lookup(text string) (Card, bool) {
 	name := parseName(text)
 	var card Card
 	switch known, ok := findModel(name); {
-	case name.gb > 0 && (name.migSlices > 0 || name.isVGPU):
+	case name.isPartition():
 		card = estimatePartition(name)
 	case ok:
 		return known, true

@@ -67,17 +67,16 @@ func Resolve(gpu, memory string) (Card, error) {
 		return sized, err
 	}
 	named, known := findVariant(gpu, cmp.Or(findSizeOfTotal(memory), sized.GB))
-	switch {
+	amount, _ := proto.ParseAmount(memory) // 0 for none, and for a card's name
+	switch size := proto.Bytes(named.GB) * proto.GiB; {
 	case known && (memory == "" || sized == ofSize(proto.Bytes(named.GB)*proto.GiB)):
 		name := parseName(gpu)
 		named.anySize, named.anyECC = memory == "" && name.gb == 0, name.migSlices == 0 && !name.isVGPU
 		return named, nil
-	case known && findSizeOfTotal(memory) == named.GB:
-		total, _ := proto.ParseAmount(memory) // ParseMemory has read it
-		return WithTotal(named.Name, total.Bytes), nil
+	case known && findSizeOfTotal(memory) == named.GB, parseName(gpu).isVGPU && amount.Bytes > size/100*vgpuTotal && amount.Bytes <= size:
+		return WithTotal(named.Name, amount.Bytes), nil
 	case known && findSizeOfTotal(memory) > 0 && findSizeOfTotal(memory) < named.GB: // a part of this card, not another's total
-		part, _ := proto.ParseAmount(memory)
-		return Card{Name: gpu, Usable: part.Quota(proto.DefaultStep)}, nil
+		return Card{Name: gpu, Usable: amount.Quota(proto.DefaultStep)}, nil
 	case memory != "":
 		sized.Name = cmp.Or(sized.Name, gpu)
 		return sized, nil
@@ -111,6 +110,9 @@ func (c Card) Warning() string {
 	return ""
 }
 
+// giveFreeMemory asks for less than a job can have, by one CUDA context. The total can be more than it can have.
+const giveFreeMemory = "for a closer one, give --card-memory what torch.cuda.mem_get_info() calls free on the idle GPU"
+
 // WarnOfMemory returns what a user should know of the card that Resolve returns: that the
 // memory is probably more than it has, such as the sum of several cards, that nvidia-smi's
 // total was lowered, or that the amount is an estimate.
@@ -122,9 +124,14 @@ func WarnOfMemory(gpu, memory string) string {
 	if oftenWithECC.MatchString(parseName(named.Name).model) {
 		most += proto.Bytes(named.GB) * proto.GiB / 16
 	}
+	if parseName(gpu).isVGPU {
+		most = proto.Bytes(named.GB) * proto.GiB / 100 * vgpuFree
+	}
 	size := findSizeOfTotal(memory)
 	ownSize := (size > 0 || given.Warning() != "") && given.Usable <= proto.Bytes(named.GB)*proto.GiB
 	switch {
+	case given.Source == fromVGPUTotal:
+		return fmt.Sprintf("%s is the vGPU's total, of which it keeps a tenth or more for itself, so this counts on %s; %s", amount.Bytes, given.Usable, giveFreeMemory)
 	case known && !ownSize && given.Usable > most:
 		return fmt.Sprintf("--card-memory is more than one %s is known to have, so the job may run out of memory: leave it out, or give what is free on one card", named)
 	case size > 0 && given.Source != "":
@@ -134,7 +141,7 @@ func WarnOfMemory(gpu, memory string) string {
 	case size > 0 && given.Warning() == "":
 		return fmt.Sprintf("%s is taken as exact; if it is nvidia-smi's total, the card has less: name it with --gpu", given.Usable)
 	case memory == "" && given.isEstimate():
-		return fmt.Sprintf("the %d MiB usable on %s are a cautious estimate; for the exact amount, give what torch.cuda.mem_get_info() calls the total with --card-memory", given.Usable/proto.MiB, given.Name)
+		return fmt.Sprintf("the %d MiB usable on %s are a cautious estimate; %s", given.Usable/proto.MiB, given.Name, giveFreeMemory)
 	}
 	return given.Warning()
 }

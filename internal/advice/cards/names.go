@@ -17,7 +17,7 @@ var (
 	// migProfile is like "3g.40gb", alone or at the end of a name; "1c.3g.40gb" shares that memory.
 	migProfile = regexp.MustCompile(`(?:mig[\s_-]*)?(?:\dc\.)?\b(\d)g\.(\d{1,3})gb\S*`)
 	// vgpuProfile ends the name of a virtual machine's share of a card, like "A40-24Q".
-	vgpuProfile = regexp.MustCompile(`-(\d{1,3})[qc]$`)
+	vgpuProfile = regexp.MustCompile(`-(\d{1,3})[qcab]$`)
 	// severalCards is a count before or after a model, like "2x 4090".
 	severalCards = regexp.MustCompile(`^\d+[x×*]|\d[x×*]\d+$`)
 )
@@ -32,6 +32,8 @@ type gpuName struct {
 	migSlices int
 	isVGPU    bool
 }
+
+func (n gpuName) isPartition() bool { return n.gb > 0 && (n.migSlices > 0 || n.isVGPU) }
 
 func parseName(text string) (n gpuName) {
 	text = laptop.ReplaceAllString(strings.ToLower(strings.TrimSpace(text)), "laptop")

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/cli"
@@ -105,7 +106,9 @@ func describeFit(r api.Recommendation) string {
 	if r.QuotaKind == proto.QuotaAllocator {
 		need += r.Outside
 	}
-	switch {
+	switch card, _ := cards.Lookup(r.CardName); {
+	case r.OverCard() && card.Usable == r.CardTotal && card.MayHold(r.Total()):
+		return "not known: it needs more than the cautious estimate for " + r.DescribeCard()
 	case r.OverCard() && r.Basis == quota.BasisBoundary && r.BorrowedFor == "" && need <= r.CardTotal:
 		return "NO: its boundary fits " + r.DescribeCard() + ", but its safety margin does not"
 	case r.OverCard():

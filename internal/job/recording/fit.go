@@ -144,6 +144,8 @@ func (r *Run) judgeTooLarge(q cardQuestion, need proto.Bytes, failed bool) (Verd
 		return Unknown, "the dry run outgrew the card, but a real run may not (see the warning)"
 	case q.IsEstimate():
 		return Unknown, "probably NOT, since the estimate is too large for " + q.card.String()
+	case q.Exact() && !failed && q.card.MayHold(q.card.Usable+need-q.room):
+		return Unknown, "it needs more than the cautious estimate for " + q.card.String()
 	case q.Exact() && !failed && (r.hints.Virtual || q.isOther) && need-q.room <= q.card.MostUsable()-q.card.Usable:
 		return Barely, fmt.Sprintf("the run fits %s only if torch reports a total of %d MiB or more for it, as it does under some drivers",
 			q.card, toMiB(q.card.Usable+need-q.room))
