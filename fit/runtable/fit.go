@@ -39,7 +39,7 @@ func (t Table) SplitGroups() []RunGroup {
 			n++
 		}
 		g := RunGroup{Group: t.Groups[rest[0].Group], Rows: rest[:n], check: !t.JSON}
-		g.notes = slices.Concat(dropMissedPeaks(g.Rows), dropPeaksAtCardSize(g.Rows, g.GPU), t.Notes)
+		g.notes = slices.Concat(dropRunsOnSeveralGPUs(g.Rows, g.GPU), dropMissedPeaks(g.Rows), dropPeaksAtCardSize(g.Rows, g.GPU), t.Notes)
 		groups = append(groups, g)
 		rest = rest[n:]
 	}

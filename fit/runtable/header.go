@@ -72,7 +72,7 @@ func findHeader(g *table.Grid, n named) (header, error) {
 	if withoutRuns != nil {
 		return *withoutRuns, nil
 	}
-	return nearest, why
+	return nearest, cmp.Or(checkLengthsAcross(g), why)
 }
 
 func isNumber(text string) bool { return text != "" && strings.Trim(text, "0123456789.,") == "" }
@@ -250,10 +250,11 @@ func (h header) of(f field) (column, bool) {
 // the rows where other tables begin.
 func (h header) each(g *table.Grid, do func(line int, cells []string, problem string)) (otherTables []int, err error) {
 	var buffer []string
-	inOtherTable := false
+	var inOtherTable, hasRows, belowRule bool
 	for i := h.row + 1; i < g.Len(); i++ {
 		buffer = g.Cells(i, buffer[:0])
 		cells := h.trim(g, buffer)
+		belowRule = belowRule || hasRows && g.FollowsRule(i)
 		if h.isComment(g, cells) || !g.IsHeader(i) && (h.skips(cells) || h.sumsUp(cells)) {
 			continue
 		}
@@ -264,11 +265,16 @@ func (h header) each(g *table.Grid, do func(line int, cells []string, problem st
 				}
 				otherTables = append(otherTables, i)
 			}
+			hasRows, belowRule = false, false
 			continue
+		}
+		if !inOtherTable && belowRule && (len(cells) != h.size || !h.hasLength(cells)) { // the rule closed the table
+			inOtherTable, otherTables = true, append(otherTables, i)
 		}
 		if inOtherTable {
 			continue
 		}
+		hasRows, belowRule = true, false
 		problem := ""
 		switch {
 		case len(cells) > h.size:

@@ -87,6 +87,11 @@ func decimalMark(g *table.Grid, h header, o Options) (mark byte, taken []string,
 			}
 			a, okA := c.sensible(text, '.', o.Unit)
 			b, okB := c.sensible(text, ',', o.Unit)
+			if !okA && !okB && c.field == reserved { // reserved MiB have a fraction after all, as a mean does
+				anyPeak := column{meaning: meaning{field: allocated, unit: c.unit}}
+				a, okA = anyPeak.sensible(text, '.', o.Unit)
+				b, okB = anyPeak.sensible(text, ',', o.Unit)
+			}
 			if !okA {
 				againstPoint++
 			}

@@ -36,8 +36,9 @@ type Row struct {
 	// LeftOut says why the run is not one to fit; empty for those that are.
 	LeftOut Reason
 
-	cardSize     int64 // as the row states it, or 0
-	hadNoRetries bool  // the row says so
+	cardSize      int64 // as the row states it, or 0
+	onSeveralGPUs bool
+	hadNoRetries  bool // the row says so
 }
 
 // Reason is the end of a sentence that begins with "runs".
@@ -53,6 +54,7 @@ const (
 	WithNoPeak Reason = "with no peak"
 
 	UnknownOutcome Reason = "with an unknown outcome"
+	OnSeveralGPUs  Reason = "on several GPUs"
 	FilledCard     Reason = "that filled the card"
 )
 

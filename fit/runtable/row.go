@@ -23,13 +23,14 @@ type rowReader struct {
 	groups    map[string]int // by the texts that tell them apart
 	all       []proto.Group
 	taken     []string
-	shared    []string       // units of 1000 by name, read as 1024
-	above     map[int]string // the last text of each column that fillDown fills
+	shared    []string // units of 1000 by name, read as 1024
+	above     []string // the row before, after fillDown
 	remarksAt []int
 	totalAt   column // the card's memory
+	countAt   int    // the column with the number of GPUs, or -1
 	statuses  outcomeWords
 
-	isJSON, hasESMFoldForm bool
+	isJSON, isMarkdown, hasESMFoldForm bool
 	// Of the row that is read:
 	text     [fields]string
 	ended    Reason // what its status says
@@ -42,13 +43,7 @@ func newRowReader(g *table.Grid, h header, o Options) (*rowReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	above := map[int]string{}
-	for i, c := range h.columns {
-		if !g.JSON && (c.field == gpu && o.GPU == "" || c.field == param && strings.HasPrefix(plain(c.name), "model")) {
-			above[i] = ""
-		}
-	}
-	return &rowReader{above: above, remarksAt: h.remarks(), header: h, notation: n, options: o, groups: map[string]int{}, taken: taken,
+	return &rowReader{countAt: h.findCountColumn(), isMarkdown: g.IsHeader(h.row), remarksAt: h.remarks(), header: h, notation: n, options: o, groups: map[string]int{}, taken: taken,
 		totalAt: h.findSizeColumn(), isJSON: g.JSON, hasESMFoldForm: o.Workload == "" && hasESMFoldForm(g, h)}, nil
 }
 
@@ -60,22 +55,6 @@ func (r *rowReader) problem(format string, args ...any) {
 func (r *rowReader) take(text string) {
 	if !slices.Contains(r.taken, text) {
 		r.taken = append(r.taken, text)
-	}
-}
-
-// fillDown gives an empty cell of a model or a card the name above it: tables for
-// people name it once, often in a merged cell.
-func (r *rowReader) fillDown(cells []string) {
-	for i, c := range r.columns {
-		above, ok := r.above[i]
-		switch {
-		case !ok:
-		case cells[c.at] != "":
-			r.above[i] = cells[c.at]
-		case above != "":
-			cells[c.at] = above
-			r.take("an empty " + shown(c.name) + " as the one above it")
-		}
 	}
 }
 
@@ -122,6 +101,11 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 		r.statuses.see(r.text[outcome], r.ended)
 	}
 	row.hadNoRetries = !blank(r.text[retries])
+	if r.countAt >= 0 && isSeveral(cells[r.countAt]) {
+		row.onSeveralGPUs = true
+		r.take(shown(r.names[r.countAt]) + " as the number of GPUs")
+		r.idle = slices.DeleteFunc(r.idle, func(name string) bool { return name == r.names[r.countAt] })
+	}
 	if r.totalAt.at >= 0 {
 		row.cardSize = readSize(cells[r.totalAt.at], r.totalAt.unit, r.decimal)
 	}

@@ -172,6 +172,9 @@ func alignedGrid(text string, schema Schema) (*Grid, error) {
 	g, line := &Grid{Loose: true, RowNames: true, comments: true}, 0
 	for row := range strings.Lines(text) {
 		if line++; strings.Trim(row, "-=─━ \r\n") == "" {
+			if Trim(row) != "" {
+				g.ruled = append(g.ruled, g.Len())
+			}
 			continue
 		}
 		cells := spacedCells(row, schema)

@@ -13,6 +13,8 @@ type Grid struct {
 	rows []gridRow
 	// headers are the rows that begin a Markdown table, in order.
 	headers []int
+	// ruled are the rows of aligned columns that stand below a rule, in order.
+	ruled []int
 	// Names are those of JSON's fields; nil where a row has them.
 	Names []string
 	// JSON is set for objects; Loose where a row may have fewer cells than the
@@ -36,6 +38,12 @@ func (g *Grid) Line(i int) int { return int(g.rows[i].line) }
 // IsHeader reports whether the file's format marks a row as the first of a table, as Markdown does.
 func (g *Grid) IsHeader(i int) bool {
 	_, found := slices.BinarySearch(g.headers, i)
+	return found
+}
+
+// FollowsRule reports whether a line of dashes stands above a row of aligned columns.
+func (g *Grid) FollowsRule(i int) bool {
+	_, found := slices.BinarySearch(g.ruled, i)
 	return found
 }
 
