@@ -25,5 +25,8 @@ func openHTML(f *io.SectionReader, device int) (*Recording, error) {
 	}
 	// The decoder fails at the closing quote, but the pickle has ended by then.
 	start := int64(found[1])
-	return ofSnapshot(base64.NewDecoder(base64.StdEncoding, io.NewSectionReader(f, start, f.Size()-start)), device)
+	decode := func() io.Reader {
+		return base64.NewDecoder(base64.StdEncoding, io.NewSectionReader(f, start, f.Size()-start))
+	}
+	return ofSnapshot(decode(), decode(), device)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
 
 // Meta is what a trace file says of its run beside the events. Everything is
@@ -48,8 +49,8 @@ func (m Meta) OutsideAllocator() (proto.Bytes, bool) {
 // AllocatorConf is the value of PYTORCH_CUDA_ALLOC_CONF that the run was recorded under.
 // Old versions of torch do not report it; the cell's environment then says it.
 func (m Meta) AllocatorConf() string {
-	if conf, reported := m.Settings[allocator.EnvConf]; reported {
-		return conf
+	if _, reported := m.Settings[allocator.EnvConf]; reported {
+		return (&snapshot.Snapshot{Settings: m.Settings}).Conf()
 	}
 	return m.Cell.Env[allocator.EnvConf]
 }

@@ -66,7 +66,7 @@ func open(f io.ReaderAt, size int64, device int) (*Recording, error) {
 	case size == 0:
 		return nil, fmt.Errorf("%w: the file is empty", ErrFormat)
 	case head[0] == 0x80:
-		return ofSnapshot(whole, device)
+		return ofSnapshot(whole, io.NewSectionReader(f, 0, size), device)
 	case head[0] == 0x1f && head[1] == 0x8b:
 		unpacked, err := gzip.NewReader(whole)
 		if err != nil {
@@ -76,7 +76,12 @@ func open(f io.ReaderAt, size int64, device int) (*Recording, error) {
 		if first, err := in.Peek(1); err != nil || first[0] != 0x80 {
 			return nil, fmt.Errorf("%w: only PyTorch snapshots can be read from gzip: unpack it first", ErrFormat)
 		}
-		return ofSnapshot(&bounded{in, looseGzip + mostGzip*size}, device)
+		copied, err := gzip.NewReader(io.NewSectionReader(f, 0, size))
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrFormat, err)
+		}
+		most := looseGzip + mostGzip*size
+		return ofSnapshot(&bounded{in, most}, &bounded{copied, most}, device)
 	case isHTML(head[:]):
 		return openHTML(whole, device)
 	case string(head[:]) == "PK\x03\x04":
@@ -141,8 +146,8 @@ func (b *bounded) Read(p []byte) (int, error) {
 }
 
 // ofSnapshot takes one device's recording out of a memory snapshot.
-func ofSnapshot(in io.Reader, device int) (*Recording, error) {
-	s, err := snapshot.Read(in)
+func ofSnapshot(in, copied io.Reader, device int) (*Recording, error) {
+	s, err := snapshot.ReadWithCopy(in, copied)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrFormat, err)
 	}

@@ -1,6 +1,9 @@
 package snapshot
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // Limits of what a file may ask for. Picklers put at most 1,000 things on the
 // stack before they add them to a list, and a snapshot is nested eight deep.
@@ -17,7 +20,12 @@ const (
 	maxEmpty = 8 << 20
 )
 
-var errLong = errors.New("it is larger than the limit of 4 GiB")
+const recordLess = "record fewer steps, or give _record_memory_history a lower max_entries"
+
+var (
+	errLong       = errors.New("it is larger than the limit of 4 GiB: " + recordLess)
+	errManyEvents = fmt.Errorf("it has more than %d events: %s", MaxEvents, recordLess)
+)
 
 // The fewest bytes of a file, on average, for an entry of the memo, an event or a block, and
 // a segment. Snapshots take more: each has several keys. So memory follows a file's length.

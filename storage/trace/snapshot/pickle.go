@@ -3,6 +3,7 @@ package snapshot
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"math/bits"
 )
@@ -76,6 +77,7 @@ type value struct {
 // dicts and lists on the stack, in order.
 type machine struct {
 	in          *input
+	copied      io.Reader // the file once more, until its events are counted; may be nil
 	stack       []value
 	marks       []int
 	records     []record
@@ -99,7 +101,7 @@ func (m *machine) run() (value, error) {
 		if err != nil {
 			return value{}, err
 		}
-		op := b[0]
+		op, start := b[0], m.in.pos()-1
 		if op == opStop {
 			if len(m.stack) != 1 || len(m.marks) > 0 {
 				return value{}, errors.New("the pickle is incomplete")
@@ -113,6 +115,11 @@ func (m *machine) run() (value, error) {
 		}
 		if len(m.stack) > maxStack || len(m.marks) > maxMarks {
 			return value{}, fmt.Errorf("its data is nested too deeply for a snapshot (at byte %d)", m.in.pos())
+		}
+		if m.copied != nil && m.events >= countAheadFrom {
+			if err := m.countAhead(start); err != nil {
+				return value{}, err
+			}
 		}
 		if m.found == 0 && m.in.pos() > maxEmpty {
 			return value{}, fmt.Errorf("its first %d bytes contain no allocator data", maxEmpty)

@@ -109,8 +109,15 @@ const dumpAdvice = `write one with torch.cuda.memory._dump_snapshot("run.pickle"
 
 // Read takes a snapshot apart. It runs nothing of it, does not panic, and takes
 // memory in proportion to what it has read. Errors say what is wrong with it.
-func Read(r io.Reader) (*Snapshot, error) {
-	m := &machine{in: newInput(r, MaxSize), words: wordList(), stacks: NewStackTable()}
+func Read(r io.Reader) (*Snapshot, error) { return ReadWithCopy(r, nil) }
+
+// ReadWithCopy is Read for a file that can be read twice. It counts the events of a long
+// snapshot in the copy first, and so refuses one with too many long before Read would.
+func ReadWithCopy(r, copied io.Reader) (*Snapshot, error) {
+	if file, ok := r.(interface{ Size() int64 }); ok && file.Size() > MaxSize {
+		return nil, errLong
+	}
+	m := &machine{in: newInput(r, MaxSize), copied: copied, words: wordList(), stacks: NewStackTable()}
 	top, err := m.run()
 	if err != nil {
 		return nil, err
@@ -205,12 +212,17 @@ func (d *Device) Held() int64 {
 // Conf is the text of PYTORCH_CUDA_ALLOC_CONF that makes the settings of the
 // snapshot. Where it has none, its other entries say what was in force.
 func (s *Snapshot) Conf() string {
-	if conf, ok := s.Settings[allocator.EnvConf]; ok {
-		return conf
-	}
 	var options []string
-	if s.Settings["expandable_segments"] == "true" {
+	// The text is only the last that PyTorch parsed. Parsing resets the other options, but not this one.
+	conf, reported := s.Settings[allocator.EnvConf]
+	if strings.EqualFold(s.Settings["expandable_segments"], "true") && !strings.Contains(conf, "expandable_segments") {
 		options = append(options, "expandable_segments:True")
+	}
+	if conf != "" {
+		options = append(options, conf)
+	}
+	if reported {
+		return strings.Join(options, ",")
 	}
 	if n, err := strconv.ParseInt(s.Settings["max_split_size"], 10, 64); err == nil && n > 0 && n < 1<<50 {
 		options = append(options, fmt.Sprintf("max_split_size_mb:%d", n>>20))

@@ -265,7 +265,7 @@ func (m *machine) add(c *collection, r *record) error {
 	switch {
 	case r.holds(wordAction):
 		if m.events++; m.events > MaxEvents {
-			return fmt.Errorf("it has more than %d events: record fewer steps", MaxEvents)
+			return errManyEvents
 		}
 		e := r.event
 		if e.Size < 0 {
