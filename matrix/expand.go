@@ -1,7 +1,6 @@
 package matrix
 
 import (
-	"fmt"
 	"iter"
 	"slices"
 
@@ -151,11 +150,11 @@ func (r *reader) within(spec *Spec, sel selection, total int, what string) int {
 		}
 	}
 	if total += size; total > spec.MaxCells {
-		more := fmt.Sprint(total)
 		if total > HardMaxCells {
-			more = fmt.Sprintf("more than %d", HardMaxCells)
+			r.fail(sel.at, "%s comes to more than %d cells, the most that limits.max_cells allows: split the matrix into several files, or list fewer values", what, HardMaxCells)
+		} else {
+			r.fail(sel.at, "%s comes to %d cells; limits.max_cells is %d (it can be raised to %d)", what, total, spec.MaxCells, HardMaxCells)
 		}
-		r.fail(sel.at, "%s comes to %s cells; limits.max_cells is %d (it can be raised to %d)", what, more, spec.MaxCells, HardMaxCells)
 	}
 	return total
 }

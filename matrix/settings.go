@@ -77,7 +77,7 @@ func (r *reader) option(p pair, name, item, large string) {
 // what their author means.
 func (r *reader) poorSettings(p pair, name string, values map[string]string) {
 	if values["expandable_segments"] == "True" && values["max_split_size_mb"] != "" {
-		r.notice(p.value, "%s: expandable_segments together with max_split_size_mb can make reserved memory grow to the whole quota", name)
+		r.notice(p.value, "%s: expandable_segments with max_split_size_mb is not recommended: together they can reserve all the memory that the job may have", name)
 	}
 	if values["backend"] == "cudaMallocAsync" {
 		r.notice(p.value, "%s: cudaMallocAsync cannot be recorded, so its cells are bisected with real runs", name)

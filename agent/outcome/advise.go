@@ -200,7 +200,7 @@ func adviseFull(r Reading) string {
 			"No allocator setting helps: check the shapes at the failing line, and use a smaller chunk or batch, a shorter input or a larger card.")
 	case scattered(r):
 		return join("The card is full: "+full(r)+lastFree(r)+", and "+unusedPart(r).InUnits()+" is reserved but unused because of fragmentation"+together(r)+".",
-			"Try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone (never together with max_split_size_mb) before you change the job.", suggestRemedy(r))
+			"Try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True before you change the job, but not with max_split_size_mb: together they can reserve all the memory that the job may have.", suggestRemedy(r))
 	}
 	return join("The card is full: "+full(r)+lastFree(r)+"."+held(r), suggestRemedy(r))
 }

@@ -130,13 +130,14 @@ func TestWhatIfOrdersSettingsAndWarns(t *testing.T) {
 		t.Fatalf("got %+v", d.Settings)
 	}
 	for i, r := range d.Settings {
-		if i > 0 && r.Boundary.Boundary.Boundary < d.Settings[i-1].Boundary.Boundary.Boundary {
+		isLast := i == len(d.Settings)-1
+		if i > 0 && !isLast && r.Boundary.Boundary.Boundary < d.Settings[i-1].Boundary.Boundary.Boundary {
 			t.Errorf("row %d is out of order", i)
 		}
 		if mapped := r.MappedUpTo > 0; mapped != strings.Contains(r.Warning, "searched up to") || mapped && r.Boundary.Boundary.Boundary > proto.Bytes(r.MappedUpTo) {
 			t.Errorf("%s: mapped up to %d, %q", r.Setting, r.MappedUpTo, r.Warning)
 		}
-		if both := r.Setting == "expandable_segments:True,max_split_size_mb:128"; both != strings.Contains(r.Warning, "whatever cap") {
+		if both := r.Setting == "expandable_segments:True,max_split_size_mb:128"; both != isLast || both != strings.Contains(r.Warning, "not recommended") {
 			t.Errorf("%s: warning %q", r.Setting, r.Warning)
 		}
 	}

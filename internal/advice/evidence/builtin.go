@@ -101,7 +101,7 @@ func (*BuiltIn) replayModel(in *query) finding {
 	}
 	f := useReplay(in, p, answer.Evidence{What: string(answer.BasisProgram), Program: m.Digest(), Detail: "built in, and replayed now with these settings"})
 	if ceiling := findCeiling(in, m); ceiling > 0 {
-		f = f.withNote("with expandable_segments and max_split_size_mb together, the job takes all the memory that its cap allows; quotas above %s were not replayed",
+		f = f.withNote("expandable_segments with max_split_size_mb is not recommended: together they can reserve all the memory that the job may have; quotas above %s were not replayed",
 			ceiling.RoundDown(proto.DefaultStep))
 	}
 	if doubt := m.Doubt(q.SeqLen, q.Batch, q.ChunkSize); doubt != "" && f.found() {

@@ -51,9 +51,17 @@ func (c *Comparison) Prefix() string {
 	return map[string]string{AtLeast: "at least ", Estimate: "about "}[c.Bound]
 }
 
+// isRecommended is false for expandable segments with max_split_size_mb, whatever the pair saves.
+// PyTorch takes a merged free range for an oversized block and maps new pages instead of reusing
+// it, until the cap or the card is full. Older versions then fail an assertion (pytorch/pytorch#119452).
+func (c *Comparison) isRecommended() bool {
+	settings, err := allocator.ParseSettings(c.Setting)
+	return err == nil && !fillsAnyCap(settings)
+}
+
 // DescribeBest names the best setting of a comparison and what it saves.
 func DescribeBest(rows []Comparison) string {
-	i := slices.IndexFunc(rows, func(c Comparison) bool { return c.Saves > 0 })
+	i := slices.IndexFunc(rows, func(c Comparison) bool { return c.Saves > 0 && c.isRecommended() })
 	if i < 0 {
 		return "no other allocator setting lowers the boundary"
 	}
@@ -76,7 +84,8 @@ type CompareOptions struct {
 }
 
 // Compare finds the boundary under each setting, lowest first. Each gets a short search,
-// and only the best a longer one. A setting whose search fails comes last, with its Error.
+// and only the best a longer one. The pair that is not recommended comes after the others,
+// and a setting whose search fails comes last, with its Error.
 func (r *Run) Compare(o CompareOptions) ([]Comparison, error) {
 	r, base, err := r.findBaseline(o)
 	if err != nil {
@@ -120,7 +129,12 @@ func (r *Run) Compare(o CompareOptions) ([]Comparison, error) {
 	}
 }
 
-func (c *Comparison) rank() proto.Bytes { return cmp.Or(c.Boundary.Boundary.Boundary, math.MaxInt64) }
+func (c *Comparison) rank() proto.Bytes {
+	if c.Error == "" && !c.isRecommended() {
+		return math.MaxInt64 - 1
+	}
+	return cmp.Or(c.Boundary.Boundary.Boundary, math.MaxInt64)
+}
 
 // findBaseline returns the run to compare settings on, and its boundary as recorded.
 func (r *Run) findBaseline(o CompareOptions) (*Run, Boundary, error) {
@@ -175,11 +189,18 @@ func (r *Run) estimateWith(conf string, least, base proto.Bytes, stop func() boo
 	}
 	row.Boundary.Boundary = proto.Boundary{Boundary: boundary, NoRetry: max(boundary, roundUp(proto.Bytes(row.PeakReserved)+r.overhead))}
 	row.Saves = int64(base - boundary)
+	if fillsAnyCap(r.wanted) {
+		row.Warning = warnOfPair(row.PeakReserved)
+	}
 	return row
 }
 
 // fillsAnyCap reports whether reserved memory grows to whatever cap there is.
 func fillsAnyCap(s allocator.Settings) bool { return s.Expandable && s.MaxSplit > 0 }
+
+func warnOfPair(uncapped int64) string {
+	return fmt.Sprintf("not recommended: together they can reserve all the memory that the job may have (uncapped: %s)", proto.Bytes(uncapped))
+}
 
 func (r *Run) compareWith(conf string, base Boundary, budget allocator.Budget, stop func() bool) Comparison {
 	row, o := Comparison{Setting: conf}, allocator.SweepOptions{Stop: stop}
@@ -202,7 +223,7 @@ func (r *Run) compareWith(conf string, base Boundary, budget allocator.Budget, s
 	var warnings []string
 	switch {
 	case fillsAnyCap(r.wanted):
-		warnings = append(warnings, fmt.Sprintf("reserved memory grows to whatever cap there is (uncapped: %s)", proto.Bytes(row.PeakReserved)))
+		warnings = append(warnings, warnOfPair(row.PeakReserved))
 	case r.wanted.GCThreshold > 0:
 		warnings = append(warnings, "garbage collection acts under a cap only")
 	case r.wanted.MaxSplit > 0 && row.Saves > 0 && row.PeakReserved > int64(base.NoRetry):

@@ -11,10 +11,11 @@ func TestShortSearchesAreMarkedAndFindTheSameBest(t *testing.T) {
 	rec, _ := network{}.run(shuffledLengths(1, 60, 1)).record(t, "", allocator.Limit{})
 	r, err := New(rec, nil)
 	check(t, err)
-	full, err := r.Exhaustive().Compare(CompareOptions{})
+	const runnerUp = expandable + ",roundup_power2_divisions:16" // only the best gets a long search
+	full, err := r.Exhaustive().Compare(CompareOptions{Extra: []string{runnerUp}})
 	check(t, err)
 	const refusesAll = "per_process_memory_fraction:0"
-	rows, err := r.Compare(CompareOptions{Extra: []string{refusesAll}})
+	rows, err := r.Compare(CompareOptions{Extra: []string{runnerUp, refusesAll}})
 	check(t, err)
 	if last := rows[len(full)]; last.Setting != refusesAll || last.Error == "" || rows[0].Setting != full[0].Setting {
 		t.Fatalf("best %q, want %q; last %+v", rows[0].Setting, full[0].Setting, last)
@@ -34,7 +35,7 @@ func TestShortSearchesAreMarkedAndFindTheSameBest(t *testing.T) {
 		t.Error("the job is too short: nothing was sampled")
 	}
 
-	quick, err := r.Compare(CompareOptions{Quick: true})
+	quick, err := r.Compare(CompareOptions{Quick: true, Extra: []string{runnerUp}})
 	check(t, err)
 	if got, want := quick[0].rank(), full[0].rank(); quick[0].Bound != Estimate || got < want*99/100 || got > want*102/100 {
 		t.Errorf("a quick comparison finds %s%s at best, want about %s", quick[0].Prefix(), got, want)
