@@ -92,7 +92,8 @@ func (s sentence) findSelf() int {
 	var listed proto.Bytes
 	for i, held := range s.processes {
 		listed += held
-		if held+2*rounding >= reserved && (self < 0 || held < s.processes[self]) {
+		// The only process may hold less, if vLLM has put a pool to sleep.
+		if (held+2*rounding >= reserved || len(s.processes) == 1) && (self < 0 || held < s.processes[self]) {
 			self = i
 		}
 	}
@@ -100,7 +101,7 @@ func (s sentence) findSelf() int {
 		return -1
 	}
 	mustBeListed := s.Total != nil && s.Free != nil && *s.Total-*s.Free-listed < reserved+leastContext
-	if mustBeListed || s.processes[self] <= reserved+maxContext {
+	if held := s.processes[self]; mustBeListed || held >= reserved && held <= reserved+maxContext {
 		return self
 	}
 	return -1

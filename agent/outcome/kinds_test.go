@@ -27,7 +27,7 @@ var kindCases = []struct{ name, text, want string }{
 		g + "Tried to allocate 2.00 GiB. GPU 0 has a total capacity of 8.00 GiB of which 1.00 GiB is free. Of the allocated memory 6.50 GiB is allocated by PyTorch, and 0 bytes is reserved by PyTorch but unallocated.",
 		`{"Kind":"oom","Tried":1073741824,"Total":8589934592,"Free":0,"Allocated":8053063680,"Reserved":8053063680}`},
 	{"cut after the free memory", g + "Tried to allocate 2.00 GiB. GPU 0 has a total capacity of 8.00 GiB of which 1.00 GiB is fr",
-		`{"Kind":"oom_truncated","Tried":2147483648,"Total":8589934592}`},
+		`{"Kind":"oom_truncated","Tried":2147483648,"Total":8589934592,"Free":1073741824}`},
 	{"a quarter of the card is a neighbour's", g + "Tried to allocate 1.00 GiB. GPU 0 has a total capacity of 24.00 GiB of which 0 bytes is free. Process 11 has 6.00 GiB memory in use. Process 12 has 17.50 GiB memory in use. Of the allocated memory 16.00 GiB is allocated by PyTorch, and 1.00 GiB is reserved by PyTorch but unallocated.",
 		`{"Kind":"oom_other_tenant","Tried":1073741824,"Total":25769803776,"Free":0,"Allocated":17179869184,"Reserved":18253611008}`},
 	// Other allocators.

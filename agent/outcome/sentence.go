@@ -30,7 +30,7 @@ const maxSentence = 16 << 10
 var (
 	sTried     = lazyregexp.New(`^triedtoallocate` + sizeText)
 	sTotal     = lazyregexp.New(`(?:totalcapaci?tyof` + sizeText + `|` + sizeText + `totalcapaci?ty)`)
-	sFree      = lazyregexp.New(sizeText + `(?:is)?free`)
+	sFree      = lazyregexp.New(sizeText + `(?:is)?free|ofwhich` + sizeText)
 	sAllocated = lazyregexp.New(`(?:oftheallocatedmemory` + sizeText + `|` + sizeText + `alreadyallocated|mpsallocated:` + sizeText + `)`)
 	sReserved  = lazyregexp.New(sizeText + `reserved`)
 	sUnused    = lazyregexp.New(sizeText + `(?:isreserved|cached)`)

@@ -77,10 +77,10 @@ func readHostWording(f folded) (Reading, bool) {
 // on a card (microsoft/WSL#10269, NVIDIA/cudf#14699).
 func readFailedStart(f folded) (Reading, bool) { return readWording(f, failedStart) }
 
-var failedStart = []wording{{words: []string{"cuinit", "getdevicecount", "failedtoinitializecuda", "erroratdriverinit"}, kind: KindEnvFault, needed: true,
-	sizes: sizes(`(?:cuinit|getdevicecount|failedtoinitializecuda|erroratdriverinit)(?:[^a-z]|failed|with|error|resultsin|returned|code|internal|cuda)*`+
-		`(?:out_?of_?memory|memoryallocation)`, `error2:outofmemory`,
-		`getdevicecountfile.{0,120}check_status[a-z_.]*cudaruntimeerror:cudaerrormemoryallocation`),
+var failedStart = []wording{{words: []string{"cuinit", "getdevicecount", "failedtoinitializecuda", "driverinit"}, kind: KindEnvFault, needed: true,
+	sizes: sizes(`(?:cuinit|getdevicecount|failedtoinitializecuda|driverinit(?:ialization)?)(?:[^a-z]|failed|with|error|resultsin|returned|code|internal|cuda)*`+
+		`(?:out_?of_?memory|memoryallocation)`, `error2:outofmemory`, `(?:cuinit|getdevicecount)(?:\(.?\))?(?:returned|failedwith)(?:error|code)?:?2(?:[^0-9]|$)`,
+		`getdevicecount(?:file.{0,120}check_status|raisecudaruntimeerror\(status\))[a-z_.]*cudaruntimeerror:cudaerrormemoryallocation`),
 	says: "CUDA could not start. The error says \"out of memory\", but the job had not allocated anything yet, so making it smaller will not help. " +
 		"This is known from WSL with several GPUs: show the job only one with CUDA_VISIBLE_DEVICES, update WSL and the driver, and check that ulimit -v is unlimited."}}
 

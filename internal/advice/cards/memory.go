@@ -135,7 +135,7 @@ func WarnOfMemory(gpu, memory string) string {
 	case known && !ownSize && given.Usable > most:
 		return fmt.Sprintf("--card-memory is more than one %s is known to have, so the job may run out of memory: leave it out, or give what is free on one card", named)
 	case size > 0 && given.Source != "":
-		return fmt.Sprintf("%s is the total that nvidia-smi shows; the driver keeps a part, so this counts on %s", amount.Bytes, given.Usable)
+		return fmt.Sprintf("%s is the total that nvidia-smi shows; the driver keeps a part, so this counts on %s (a vGPU keeps more: give --gpu its profile, like A10-24Q)", amount.Bytes, given.Usable)
 	case known && size > 0 && size < named.GB:
 		return ""
 	case size > 0 && given.Warning() == "":
