@@ -158,7 +158,11 @@ groups:
           summary: The last backup is too old
           do: run fleetctl cluster backup, and check its schedule
       - alert: OOMFleetCertificateAboutToExpire
-        expr: min(oomfleet_certificate_expiry_timestamp_seconds) - time() < 86400 and max(oomfleet_findings{kind="certificate_expires"}) > 0
+        # With a day left, or an eighth of its lifetime if that is less.
+        expr: >-
+          min(oomfleet_certificate_expiry_timestamp_seconds - time() < 86400
+          unless oomfleet_certificate_expiry_timestamp_seconds - time() > oomfleet_certificate_lifetime_seconds / 8)
+          and max(oomfleet_findings{kind="certificate_expires"}) > 0
         for: 5m
         labels: {severity: page}
         annotations:

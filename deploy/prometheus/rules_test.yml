@@ -65,3 +65,18 @@ tests:
         expr: count by (alertname) (ALERTS{alertstate="firing"})
         exp_samples: [{labels: '{alertname="OOMFleetPinTooLow"}', value: 1}]
       - {eval_time: 16m, expr: ALERTS, exp_samples: []}
+  # A one-day certificate is renewed after 16 hours, and then no more.
+  - interval: 5m
+    input_series:
+      - {series: 'oomfleet_leader{instance="a"}', values: '1x480'}
+      - {series: 'oomfleet_certificate_expiry_timestamp_seconds{instance="a",use="api"}', values: '86400x191 144000x288'}
+      - {series: 'oomfleet_certificate_lifetime_seconds{instance="a",use="api"}', values: '86400x480'}
+      - {series: 'oomfleet_findings{instance="a",kind="certificate_expires"}', values: '0x407 1x72'}
+    promql_expr_test:
+      - {eval_time: 33h, expr: 'count_over_time(ALERTS[33h])', exp_samples: []}
+      - eval_time: 36h
+        expr: count by (alertname) (ALERTS)
+        exp_samples: [{labels: '{alertname="OOMFleetCertificateExpires"}', value: 1}]
+      - eval_time: 38h
+        expr: count by (alertname) (ALERTS{alertstate="firing",severity="page"})
+        exp_samples: [{labels: '{alertname="OOMFleetCertificateAboutToExpire"}', value: 1}]

@@ -206,7 +206,8 @@ func TestAlerts(t *testing.T) {
 		m.write(t, "fleet/host.pem", m.read("fleet/admin/"+name+".pem"), 0o600)
 		m.write(t, "fleet/host.key", m.read("fleet/admin/"+name+".key"), 0o600)
 	}
-	for name, valid := range map[string]string{"short": "72h", "long": "8760h"} {
+	// A certificate is valid from an hour ago, so the short one has between a quarter and an eighth of its time left.
+	for name, valid := range map[string]string{"short": "19m", "long": "8760h"} {
 		m.run(t, "fleetctl", "secure", "certificate", "--dir=fleet/admin", "--host=127.0.0.1", "--name="+name, "--valid="+valid)
 	}
 	install("short")

@@ -66,6 +66,15 @@ func TestExpiringCertificates(t *testing.T) {
 	expect(t, health.Limits{}.Expiring(health.Chain("api", []*x509.Certificate{authority}), now), "add a new authority")
 }
 
+func TestCertificateThatIsRenewedOnTimeIsNoFinding(t *testing.T) {
+	for _, lifetime := range []time.Duration{day, 6 * day, 45 * day, 64 * day, 90 * day} {
+		for left, want := range map[time.Duration]string{lifetime/3 - lifetime/50: "", lifetime / 5: "expires on"} {
+			c := &x509.Certificate{NotBefore: now.Add(left - lifetime), NotAfter: now.Add(left)}
+			expect(t, health.Limits{}.Expiring(health.Chain("api", []*x509.Certificate{c}), now), want)
+		}
+	}
+}
+
 func TestOldBackup(t *testing.T) {
 	var never time.Time
 	ago := func(days time.Duration) time.Time { return now.Add(-days * day) }
@@ -102,7 +111,7 @@ func TestMetrics(t *testing.T) {
 		checked++
 		dead := func(server string) health.Finding { return health.New(health.QueueServerDown, server, "", "") }
 		return health.Report{Findings: []health.Finding{dead("a"), dead("b"), dead("a")},
-			Certificates: health.Chain("api", []*x509.Certificate{{NotAfter: time.Unix(200, 0)}, {NotAfter: time.Unix(100, 0)}})}
+			Certificates: health.Chain("api", []*x509.Certificate{{NotAfter: time.Unix(200, 0)}, {NotBefore: time.Unix(40, 0), NotAfter: time.Unix(100, 0)}})}
 	})
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(monitor.Metrics(t.Context()))
@@ -113,10 +122,14 @@ func TestMetrics(t *testing.T) {
 	values := map[string]float64{}
 	for _, family := range families {
 		for _, m := range family.GetMetric() {
-			values[m.GetLabel()[0].GetValue()] = m.GetGauge().GetValue()
+			key := m.GetLabel()[0].GetValue()
+			if strings.Contains(family.GetName(), "lifetime") {
+				key += " lifetime"
+			}
+			values[key] = m.GetGauge().GetValue()
 		}
 	}
-	if len(values) != len(health.Kinds())+1 || values["queue_server_down"] != 2 || values["api"] != 100 || checked != 1 {
+	if len(values) != len(health.Kinds())+2 || values["queue_server_down"] != 2 || values["api"] != 100 || values["api lifetime"] != 60 || checked != 1 {
 		t.Errorf("%v after %d checks", values, checked)
 	}
 }

@@ -18,6 +18,8 @@ type Certificate struct {
 	*x509.Certificate
 }
 
+func (c Certificate) lifetime() time.Duration { return c.NotAfter.Sub(c.NotBefore) }
+
 // Chain returns the certificates of a chain for one use.
 func Chain(use string, chain []*x509.Certificate) (all []Certificate) {
 	for _, c := range chain {
@@ -31,7 +33,7 @@ func Chain(use string, chain []*x509.Certificate) (all []Certificate) {
 func (l Limits) Expiring(certificates []Certificate, now time.Time) (found []Finding) {
 	for _, c := range certificates {
 		left := c.NotAfter.Sub(now)
-		if l.certificateNotice() < 0 || left > l.certificateNotice() {
+		if l.CertificateNotice < 0 || left > l.certificateNotice(c) {
 			continue
 		}
 		hosts := slices.Clone(c.DNSNames)

@@ -30,8 +30,11 @@ type Limits struct {
 
 const day = 24 * time.Hour
 
-// certificateNotice is by default just below the 30 days at which cert-manager and certbot renew.
-func (l Limits) certificateNotice() time.Duration { return cmp.Or(l.CertificateNotice, 28*day) }
+// certificateNotice is by default just after the time at which tools renew: with 30 days left, or with a third of
+// the lifetime, as cert-manager and step-ca do.
+func (l Limits) certificateNotice(c Certificate) time.Duration {
+	return cmp.Or(l.CertificateNotice, min(28*day, max(0, c.lifetime()/4)))
+}
 
 // maxBackupAge by default allows for a weekly backup that runs late.
 func (l Limits) maxBackupAge() time.Duration { return cmp.Or(l.MaxBackupAge, 8*day) }
@@ -93,6 +96,7 @@ func (m *Monitor) Report(ctx context.Context) Report {
 func (m *Monitor) Metrics(ctx context.Context) prometheus.Collector {
 	findings := metric.Desc("findings", "Servers, agents, cells or traces with this kind of weakness, as this coordinator sees it; fleetctl cluster status describes them.", "kind")
 	expiry := metric.Desc("certificate_expiry_timestamp_seconds", "When the first certificate in the chain of this use expires, in Unix time.", "use")
+	lifetime := metric.Desc("certificate_lifetime_seconds", "For how long that certificate was issued.", "use")
 	return metric.Gauges(func(set metric.Setter) {
 		report := m.Report(ctx)
 		counts := map[Kind]int{}
@@ -107,7 +111,8 @@ func (m *Monitor) Metrics(ctx context.Context) prometheus.Collector {
 			if !seen[c.Use] {
 				seen[c.Use] = true
 				set(expiry, float64(c.NotAfter.Unix()), c.Use)
+				set(lifetime, c.lifetime().Seconds(), c.Use)
 			}
 		}
-	}, findings, expiry)
+	}, findings, expiry, lifetime)
 }
