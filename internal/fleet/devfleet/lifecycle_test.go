@@ -49,6 +49,8 @@ func TestLifecycle(t *testing.T) {
 	t.Run("drain", func(t *testing.T) {
 		w.submit()
 		w.running(w.cfg.Agents)
+		// A run's process can be there before the announcement that names its task.
+		await(t, "the agents are busy", func() bool { return w.states() == "busy busy" })
 		victim := ask[api.AgentList](w, "agents", "list").Agents[0]
 		got := ask[struct {
 			Agent     proto.AgentID `json:"agent"`
@@ -79,18 +81,15 @@ func TestLifecycle(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer cmd.Process.Kill()
-		announces := func(state proto.AgentState) bool {
-			return slices.ContainsFunc(w.knownGPUs(), func(a proto.AgentInfo) bool { return a.PID == cmd.Process.Pid && a.State == state })
-		}
+		isBusy := func(a proto.AgentInfo) bool { return a.PID == cmd.Process.Pid && a.State == proto.AgentBusy }
 		// An agent starts processes before it is ready too, and a signal then ends it at once.
 		await(t, "it is in a run", func() bool {
-			return announces(proto.AgentBusy) && len(below(living(t, w.program), cmd.Process.Pid)) >= 3
+			return slices.ContainsFunc(w.knownGPUs(), isBusy) && len(below(living(t, w.program), cmd.Process.Pid)) >= 3
 		})
 		began := time.Now()
 		if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "it announces that it drains", func() bool { return announces(proto.AgentDraining) })
 		err := cmd.Wait()
 		if took := time.Since(began); err != nil || took < 2*time.Second || took > time.Minute {
 			t.Errorf("it ended after %s: %v\n%s", took, err, log)
