@@ -137,11 +137,11 @@ func describeRetraction(before, after registry.View) Retraction {
 			out.Sweeps = append(out.Sweeps, id)
 		}
 	}
-	changed := map[registry.GroupKey]bool{}
+	changed, kept := map[registry.GroupKey]bool{}, map[registry.GroupKey]bool{}
 	for old, now := range after.Records.Since(before.Records) {
 		if now != nil && now.IsKept() && !old.IsKept() {
 			out.Kept++
-			changed[registry.GroupOf(old)] = true
+			kept[registry.GroupOf(old)] = true
 		}
 		if now != nil && now.Settled == old.Settled {
 			continue
@@ -166,12 +166,15 @@ func describeRetraction(before, after registry.View) Retraction {
 		switch group := (FormulaGroup{old.Models[0].Group, key.QuotaKind}); {
 		case now == nil:
 			out.Withdrawn = append(out.Withdrawn, group)
+			if kept[key] && !changed[key] {
+				continue // all its cells go on answering
+			}
 			if driver := group.Group.Driver; inUse[proto.PoolOf(key.Origin, group.Group.GPU, driver)] && !slices.Contains(out.StillUsed, driver) {
 				out.StillUsed = append(out.StillUsed, driver)
 			}
 		case now != old:
 			out.Restored = append(out.Restored, group)
-		case changed[key]:
+		case changed[key] || kept[key]:
 			out.Refitted = append(out.Refitted, group)
 		}
 	}

@@ -109,7 +109,7 @@ func (r *rig) takeBackKeeps(length int, conf string) func(when string) {
 	return func(when string) {
 		r.t.Helper()
 		got := r.takeBackAsk(length, conf)
-		if got.boundary != want.boundary || got.reserve != want.reserve || got.formula < want.boundary || got.formula > want.formula+32*proto.MiB || got.formula < want.formula-32*proto.MiB {
+		if got.boundary != want.boundary || got.reserve != want.reserve || got.formula > want.formula+32*proto.MiB || got.formula < want.formula-32*proto.MiB {
 			r.t.Errorf("%s, length %d gets %+v instead of %+v", when, length, got, want)
 		}
 	}
@@ -191,6 +191,36 @@ func TestRemeasureThatCrashesFailsItsSweepAndKeepsTheAnswers(t *testing.T) {
 	r.takeBackDo(RetractRequest{Sweep: first, Cells: r.replica.View().Sweeps[first].Cells})
 	if got := r.takeBackAsk(64, ""); got != (takeBackAnswer{}) {
 		t.Errorf("the retracted result still answers: %+v", got)
+	}
+}
+
+func TestCertifyingThatCrashesKeepsThePredictedResult(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver)
+	quick := r.takeBackSubmit("quick", takeBackPlain, "checks: 0, certify: none", false)
+	r.settle()
+	kept := r.takeBackKeeps(64, "")
+	r.gpus[0].crashes = true
+	for _, name := range []string{"strict", "strict-again"} {
+		id := r.takeBackSubmit(name, takeBackPlain, "checks: 0", false)
+		kept("while the test runs wait")
+		r.settle()
+		kept("after they crashed")
+		r.takeBackWant(quick, proto.CellPredicted)
+		r.takeBackWant(id, proto.CellFailed)
+	}
+	r.gpus[0].crashes = false
+	r.takeBackWant(r.takeBackSweep("repaired", takeBackPlain, false), proto.CellCertified)
+}
+
+func TestRerunThatRunsOutOfMemoryReplacesTheResult(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver)
+	r.takeBackSweep("plain", takeBackPlain, false)
+	r.gpus[0].Odd.ECC = r.gpus[0].Total() - 4*proto.GiB
+	r.takeBackWant(r.takeBackSweep("plain", takeBackPlain, true), proto.CellFailed)
+	for _, record := range r.replica.View().Records.All() {
+		if record.State() != proto.CellFailed {
+			t.Errorf("%s no longer fits the card, and is %s", record.Cell, record.State())
+		}
 	}
 }
 

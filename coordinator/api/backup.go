@@ -21,7 +21,8 @@ import (
 const (
 	backupPath  = "/v1/backup"
 	restorePath = "/v1/restore"
-	// paramWillConfirm is sent by clients since 0.7.0. Older ones never confirm, so their backups count once they are sent.
+	// paramWillConfirm is sent by clients since 0.7.0. Older ones never confirm. Their backups count once they are sent,
+	// but only until all coordinators are upgraded: from then on they cannot verify the file, and throw it away.
 	paramWillConfirm = "will_confirm"
 	// backupType is the media type of a backup: gzip around a registry
 	// snapshot (registry.View.WriteBackup).
@@ -43,7 +44,7 @@ func (s *server) registerBackup(h huma.API, mux *http.ServeMux) {
 	document(h, plain{"backup", backupPath, "Download a backup of the fleet's database", backupType, nil})
 	download := h.OpenAPI().Paths[backupPath].Get
 	download.Parameters = append(download.Parameters, &huma.Param{Name: paramWillConfirm, In: "query", Schema: &huma.Schema{Type: huma.TypeBoolean},
-		Description: "count the backup only once it is confirmed with a POST"})
+		Description: "promise to confirm the backup with a POST; it counts only then"})
 	huma.Register(h, huma.Operation{OperationID: "confirm-backup", Method: http.MethodPost, Path: backupPath, Summary: "Confirm that a backup was stored and verified"},
 		func(ctx context.Context, in *struct{ Body StoredBackup }) (*body[StoredBackup], error) {
 			return respond(s, in.Body, s.noteBackup(ctx))
@@ -68,7 +69,7 @@ func (s *server) backup(w http.ResponseWriter, r *http.Request) {
 		s.Log.Warn("backup was interrupted", "error", err)
 		return
 	}
-	if willConfirm, _ := strconv.ParseBool(r.URL.Query().Get(paramWillConfirm)); willConfirm {
+	if willConfirm, _ := strconv.ParseBool(r.URL.Query().Get(paramWillConfirm)); willConfirm || registry.AllApplyVersion6(view.Members) {
 		return
 	}
 	if err := s.noteBackup(r.Context()); err != nil {

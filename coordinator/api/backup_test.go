@@ -4,6 +4,8 @@ import (
 	"errors"
 	"io"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 func TestBackupCountsOnlyOnceItIsConfirmed(t *testing.T) {
@@ -19,5 +21,17 @@ func TestBackupCountsOnlyOnceItIsConfirmed(t *testing.T) {
 	}
 	if _, err := client.ConfirmBackup(t.Context(), 1); err != nil || !counted() {
 		t.Errorf("after the confirmation: error %v, counted %v", err, counted())
+	}
+}
+
+func TestBackupOfAnOldClientCountsOnlyWhileItCanReadIt(t *testing.T) {
+	for version, want := range map[int]bool{5: true, 6: false} {
+		c := newCluster(t)
+		server := c.serve("n1", nil)
+		c.apply(registry.Command{SetMember: &registry.SetMember{Member: registry.Member{ID: "n1", API: server.URL, CommandVersion: version}}})
+		c.request("GET", server.URL+"/v1/backup", "")
+		if counted := !c.machine.View().LastBackup.IsZero(); counted != want {
+			t.Errorf("in a cluster of version %d: counted %v", version, counted)
+		}
 	}
 }

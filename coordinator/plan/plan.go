@@ -129,7 +129,7 @@ func (a *Agenda) add(rec *registry.Record, s step, seen uint64) {
 	}
 	if s.settle != nil {
 		a.Settle = append(a.Settle, registry.Settle{Key: rec.Key, Settlement: *s.settle, Runs: len(rec.Runs), Seen: seen,
-			KeepResults: rec.InForce() != rec})
+			KeepResults: rec.InForce() != rec || len(rec.Sweeps) > 1 && s.settle.State == proto.CellFailed})
 	}
 }
 

@@ -49,13 +49,11 @@ func (m *Machine) settleLocked(cmd *Settle) Reply {
 		r.Settled = &settlement
 		r.dropStandIn()
 	})
-	old, settled := record.InForce(), m.records.Get(cmd.Key)
-	if cmd.KeepResults && old != record && old.outlivesRerun(settled) {
-		m.undoFailedRerunLocked(settled, old)
+	if cmd.KeepResults && m.keepResultLocked(record) {
 		return Reply{Accepted: true}
 	}
 	m.withdrawAbandonedLocked(record)
-	if cmd.KeepResults && old.borrows() && !m.isGroupRerunningLocked(record.Cell) {
+	if cmd.KeepResults && record.InForce().borrows() && !m.isGroupRerunningLocked(record.Cell) {
 		m.releaseUnusedLocked()
 	}
 	return Reply{Accepted: true}

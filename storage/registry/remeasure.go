@@ -9,11 +9,14 @@ import (
 
 // InForce returns the record that answers should rest on. While a cell is measured again, this is its previous measurement.
 func (r *Record) InForce() *Record {
-	if len(r.Earlier) > 0 && r.Settled == nil {
-		return r.Earlier[len(r.Earlier)-1]
+	if n := len(r.Earlier); n > 0 && r.Settled == nil && !r.Earlier[n-1].isUndone() {
+		return r.Earlier[n-1]
 	}
 	return r
 }
+
+// isUndone reports whether an earlier measurement is a failed rerun, which gave way in the entry that settled it.
+func (r *Record) isUndone() bool { return r.Replaced > 0 && r.Replaced == r.Settled.Index }
 
 // MustRecord reports whether somebody asked for the cell to be measured again, so that it may not be predicted from other cells.
 func (r *Record) MustRecord() bool { return len(r.Earlier) > 0 && r.Earlier[0].Replaced > 0 }
@@ -109,7 +112,44 @@ func (r *Record) firstSettled() uint64 { return cmp.Or(r.Settled.Resumes, r.Sett
 // failed without showing that the job needs more.
 func (r *Record) outlivesRerun(rerun *Record) bool {
 	hasAnswer := r.State() != proto.CellFailed || r.LeastNeed() > 0
-	return hasAnswer && !r.Wrong && rerun.State() == proto.CellFailed && rerun.LeastNeed() <= r.LeastNeed()
+	return hasAnswer && !r.Wrong && rerun.failedWithin(r.LeastNeed())
+}
+
+// failedWithin reports whether a cell has failed without filling its card or showing that it needs more than this.
+func (r *Record) failedWithin(need proto.Bytes) bool {
+	return r.State() == proto.CellFailed && r.FilledCard() == nil && r.LeastNeed() <= need
+}
+
+// beforeWideningLocked returns a record as it was before a later sweep reopened it to ask for more, such as test runs
+// of a predicted cell. It returns nil if the record is in work for another reason.
+func (m *Machine) beforeWideningLocked(record *Record) *Record {
+	lost, n := m.settlements.m[record.Key], len(record.Sweeps)
+	if len(lost) == 0 || n < 2 {
+		return nil
+	}
+	old := *record
+	old.Settled, old.Earlier, old.Replaced = lost[len(lost)-1], nil, m.sweeps.m[record.Sweeps[n-1]].Index
+	if standIn := record.InForce(); old.Settled.Boundary.Boundary == 0 || standIn != record && standIn.Settled.Revision == old.Settled.Revision {
+		return nil
+	}
+	old.Search = m.sweeps.m[record.Sweeps[0]].Search // so that asking for more reopens it again
+	old.Search.Checks = record.Search.Checks
+	return &old
+}
+
+// keepResultLocked puts a cell's result back in force if the rerun that has just settled has failed, and reports
+// whether it did. before is the record just before it settled.
+func (m *Machine) keepResultLocked(before *Record) bool {
+	rerun, old, widened := m.records.Get(before.Key), before.InForce(), m.beforeWideningLocked(before)
+	switch {
+	case widened != nil && rerun.failedWithin(widened.Settled.Boundary.Boundary):
+		old, rerun = widened, new(*rerun)
+		rerun.Search, rerun.Earlier = old.Search, append(slices.Clip(rerun.Earlier), old)
+	case widened != nil || old == before || !old.outlivesRerun(rerun):
+		return false
+	}
+	m.undoFailedRerunLocked(rerun, old)
+	return true
 }
 
 // undoFailedRerunLocked puts the old measurement back in force. A sweep that asked for the rerun still sees it fail.
