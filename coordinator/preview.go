@@ -32,10 +32,10 @@ type Preview struct {
 type AmountChange struct {
 	Origin        proto.Origin `json:"origin"`
 	Cell          proto.Cell   `json:"cell" doc:"the job and its size; the driver is all"`
-	CapBefore     proto.Bytes  `json:"cap_before_bytes"`
-	CapAfter      proto.Bytes  `json:"cap_after_bytes"`
-	ReserveBefore proto.Bytes  `json:"reserve_before_bytes"`
-	ReserveAfter  proto.Bytes  `json:"reserve_after_bytes"`
+	CapBefore     proto.Bytes  `json:"cap_before_bytes" doc:"the allocator cap now"`
+	CapAfter      proto.Bytes  `json:"cap_after_bytes" doc:"the allocator cap afterwards; 0 for none"`
+	ReserveBefore proto.Bytes  `json:"reserve_before_bytes" doc:"the reserve now"`
+	ReserveAfter  proto.Bytes  `json:"reserve_after_bytes" doc:"the reserve afterwards; 0 for none"`
 }
 
 // PreviewForget says how forgetting some GPUs would change the answers. It fails if ctx ends.

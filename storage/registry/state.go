@@ -111,7 +111,7 @@ type Settlement struct {
 	// Revision counts the settlements of this cell from 1.
 	Revision int `json:"revision,omitempty"`
 	// Resumes is set if a rerun failed and an earlier result came back: the Index at which that first settled.
-	Resumes uint64 `json:"resumes_index,omitempty"`
+	Resumes uint64 `json:"resumes_index,omitempty" doc:"if a rerun failed and this result came back, the raft index at which it first settled"`
 }
 
 // GroupKey identifies a set of coefficients.
