@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 )
@@ -20,9 +21,9 @@ func (h header) findCountColumn() int {
 	})
 }
 
+// isSeveral reads a count like "2", "2.0" or "2xA100".
 func isSeveral(count string) bool {
-	digits, _ := splitUnit(count)
-	n, _ := strconv.ParseFloat(written(digits), 64) // other text is no count
+	n, _ := strconv.Atoi(strings.TrimSuffix(count, strings.TrimLeft(count, "0123456789"))) // other text is no count
 	return n > 1
 }
 

@@ -18,25 +18,36 @@ func (r *rowReader) fillDown(cells []string) {
 		return
 	}
 	if r.above == nil {
-		r.above = make([]string, len(cells))
+		r.above = make([]string, r.size)
 	}
 	firstFilled := slices.IndexFunc(cells, func(cell string) bool { return cell != "" })
-	isOtherRun := slices.ContainsFunc(r.columns, func(c column) bool {
-		return c.identifies() && cells[c.at] != "" && cells[c.at] != r.above[c.at]
-	})
 	for _, c := range r.columns {
+		if cells[c.at] != "" || r.above[c.at] == "" {
+			continue
+		}
 		isName := c.field == gpu && r.options.GPU == "" || c.field == param && strings.HasPrefix(plain(c.name), "model")
 		// Cells are merged from the left. Elsewhere, an empty size was forgotten and an empty setting is the default.
-		isSize := (c.field == seqLen || c.field == batch) && isOtherRun && r.isLeftOfAnotherAxis(c)
+		isSize := (c.field == seqLen || c.field == batch) && (r.findLastChange(cells) > c.at || r.isMarkdown && r.findLastChange(cells) >= 0)
 		isSetting := c.field == param && c.at < firstFilled && (c.at > 0 || r.isMarkdown && !strings.HasPrefix(plain(c.name), "quant"))
-		if cells[c.at] == "" && r.above[c.at] != "" && (isName || isSize || isSetting) {
+		if isName || isSize || isSetting {
 			cells[c.at] = r.above[c.at]
 			r.take("an empty " + shown(c.name) + " as the one above it")
 		}
-		r.above[c.at] = cells[c.at]
 	}
+	copy(r.above, cells)
 }
 
-func (r *rowReader) isLeftOfAnotherAxis(c column) bool {
-	return slices.ContainsFunc(r.columns, func(other column) bool { return other.at > c.at && other.identifies() })
+// findLastChange returns the last column in which a row names another size or setting than the row above, or -1.
+func (r *rowReader) findLastChange(cells []string) int {
+	for at, cell := range slices.Backward(cells[:r.size]) {
+		if cell == "" || cell == r.above[at] {
+			continue
+		}
+		i := slices.IndexFunc(r.columns, func(c column) bool { return c.at == at })
+		// An unknown column of words, like "Method", is a setting too.
+		if i >= 0 && r.columns[i].identifies() || i < 0 && cell[0] >= 'A' && !slices.Contains(r.remarksAt, at) {
+			return at
+		}
+	}
+	return -1
 }

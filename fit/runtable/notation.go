@@ -92,6 +92,11 @@ func decimalMark(g *table.Grid, h header, o Options) (mark byte, taken []string,
 				a, okA = anyPeak.sensible(text, '.', o.Unit)
 				b, okB = anyPeak.sensible(text, ',', o.Unit)
 			}
+			if digits, _ := splitUnit(text); !okA && !okB { // the cell is wrong for another reason than its mark
+				_, okA = parseNumber(digits, '.')
+				_, okB = parseNumber(digits, ',')
+				b = a
+			}
 			if !okA {
 				againstPoint++
 			}

@@ -16,7 +16,7 @@ var errLengthsAcross = errors.New("the lengths are the column headings, but each
 // lengthHeading is like "512", "8k", "L=1,024" or "2048 tokens".
 var lengthHeading = lazyregexp.New(`(?i)^[a-z_ =:]*([0-9][0-9,]*) ?(k?)(?: ?(?:tokens?|aa|residues))?$`)
 
-// checkLengthsAcross refuses a table in which one of the first rows has labels, and then only growing lengths.
+// checkLengthsAcross refuses a table in which one of the first rows has labels, and then growing lengths.
 func checkLengthsAcross(g *table.Grid) error {
 	const leastLengths, shortest, headerRows = 2, 16, 3
 	seen := 0
@@ -29,7 +29,9 @@ func checkLengthsAcross(g *table.Grid) error {
 		var lengths []int
 		for _, cell := range slices.Backward(cells[1:]) {
 			m := lengthHeading.FindStringSubmatch(cell)
-			if m == nil {
+			if m == nil && lengths == nil { // remarks may follow
+				continue
+			} else if m == nil {
 				break
 			}
 			n, _ := strconv.Atoi(strings.ReplaceAll(m[1], ",", "")) // too many digits give the largest number

@@ -177,7 +177,7 @@ func alignedGrid(text string, schema Schema) (*Grid, error) {
 			}
 			continue
 		}
-		cells := spacedCells(row, schema)
+		cells := spacedCells(strings.ReplaceAll(row, "\u00a0", " "), schema)
 		for i := range cells {
 			cells[i] = strings.Trim(cells[i], `"`)
 		}
