@@ -30,7 +30,6 @@ func oddities() []oddity {
 		{"ecc", func(size proto.Bytes) sim.Oddities { return sim.Oddities{ECC: size} }, proto.ReadingUsable, "ECC is on"},
 		{"context", func(size proto.Bytes) sim.Oddities { return sim.Oddities{Context: size} }, proto.ReadingContext, "other CUDA settings"},
 		{"display", func(size proto.Bytes) sim.Oddities { return sim.Oddities{Display: size} }, proto.ReadingOccupied, "a display or a leftover process"},
-		{"torch", func(proto.Bytes) sim.Oddities { return sim.Oddities{Torch: "2.12.0"} }, proto.ReadingBoundary, "another build of torch (2.12.0, not 2.11.0+cu130)"},
 	}
 }
 
@@ -64,9 +63,7 @@ func TestThreeOddGPUsAmong200(t *testing.T) {
 				least += float64(noise / proto.MiB)
 			}
 			kinds[g], sizes[g] = kind, proto.Bytes(least*math.Pow(8192/least, math.Pow(r.random.Float64(), 2)))*proto.MiB
-			if g.Odd = kind.make(sizes[g]); g.Odd.Torch != "" {
-				sizes[g] = sim.OtherTorchExtra
-			}
+			g.Odd = kind.make(sizes[g])
 		}
 		r.sweep("")
 		r.check()
@@ -94,7 +91,12 @@ func TestAnOddGPULeavesNoMarkOnTheAnswers(t *testing.T) {
 	memory := newCardMemory()
 	clean := newRig(t, memory, sameDriver(3)...)
 	clean.sweep("")
-	for _, kind := range oddities() {
+	torch := oddity{name: "torch", make: func(proto.Bytes) sim.Oddities { return sim.Oddities{Torch: "2.12.0"} }}
+	for _, kind := range append(oddities(), torch) {
+		verdict := proto.GPUDiffers
+		if kind.name == torch.name { // another torch is no fault, but must not leak into the others' results either
+			verdict = proto.GPUGood
+		}
 		t.Run(kind.name, func(t *testing.T) {
 			r := newRig(t, memory, sameDriver(3)...)
 			odd := r.gpus[0]
@@ -113,10 +115,10 @@ func TestAnOddGPULeavesNoMarkOnTheAnswers(t *testing.T) {
 			if got, want := r.answers(sim.Driver), clean.answers(sim.Driver); got != want {
 				t.Errorf("the answers are\n%s\nand without the odd GPU\n%s", got, want)
 			}
-			r.want(odd, proto.GPUDiffers, kind.cause)
+			r.want(odd, verdict, kind.cause)
 			r.want(r.gpus[1], proto.GPUGood, "")
 			r.check() // with the boundaries of the new runs
-			r.want(odd, proto.GPUDiffers, kind.cause)
+			r.want(odd, verdict, kind.cause)
 		})
 	}
 }
@@ -154,7 +156,7 @@ func TestAGPUThatIsSetAside(t *testing.T) {
 	})
 	t.Run("works again once it is repaired and checked", func(t *testing.T) {
 		r, odd := oddFleet(t, memory)
-		r.gpus[1].offline, r.gpus[2].offline = true, true
+		r.gpus[1].busy, r.gpus[2].busy = true, true
 		id := r.submit(true, "")
 		r.settle()
 		r.wantState(id, registry.SweepRunning)
@@ -171,7 +173,7 @@ func TestAGPUThatIsSetAside(t *testing.T) {
 		r.settle()
 		r.want(odd, proto.GPUDiffers, "context is 64 MiB larger")
 	})
-	t.Run("has its cells run again even if it is forgotten before another GPU is online", func(t *testing.T) {
+	t.Run("leaves its results out of date if it is forgotten before another GPU is online", func(t *testing.T) {
 		r := newRig(t, memory, sameDriver(3)...)
 		r.sweep("")
 		r.check()
@@ -195,6 +197,9 @@ func TestAGPUThatIsSetAside(t *testing.T) {
 		_, err := r.c.Forget(t.Context(), []proto.AgentID{odd.id})
 		r.must(err)
 		r.gpus[1].offline = false
+		r.settle()
+		_, err = r.c.Submit(t.Context(), SubmitRequest{Origin: proto.OriginSimulated, Remeasure: true})
+		r.must(err)
 		r.settle()
 		if got := r.answers(sim.Driver); got != want {
 			t.Errorf("the answers are\n%s\nwant\n%s", got, want)
@@ -261,7 +266,7 @@ func TestAPolicyChecksNewAndChangedGPUs(t *testing.T) {
 	}
 }
 
-// TestGradualTorchRollout upgrades five GPUs one by one. The first differ until most have followed, and both versions keep their formulas.
+// TestGradualTorchRollout upgrades five GPUs one by one. None is taken for broken, and both versions keep their formulas.
 func TestGradualTorchRollout(t *testing.T) {
 	r := newRig(t, newCardMemory(), sameDriver(5)...)
 	first := r.sweep(withPolicy)
@@ -269,12 +274,8 @@ func TestGradualTorchRollout(t *testing.T) {
 	for upgraded, g := range r.gpus {
 		g.Odd.Torch = "2.12.0"
 		r.settle()
-		for i, g := range r.gpus {
-			if i <= upgraded && upgraded < 2 {
-				r.want(g, proto.GPUDiffers, "another build of torch")
-			} else if i <= upgraded || upgraded < 2 {
-				r.want(g, proto.GPUGood, "")
-			}
+		for _, g := range r.gpus {
+			r.want(g, proto.GPUGood, "")
 		}
 		view := r.replica.View()
 		after, _ := view.Report(first)
@@ -452,31 +453,4 @@ func TestAGPUThatCannotBeCheckedKeepsItsVerdict(t *testing.T) {
 	shared.crashes = true
 	r.check(shared)
 	r.want(shared, proto.GPUUnknown, "twice as crash")
-}
-
-func TestTheOnlyLiveGPUIsToldWhoOutvotesIt(t *testing.T) {
-	r, odd := oddFleet(t, newCardMemory())
-	const words = "Only offline GPUs contradict it"
-	if why := r.known()[0].Check.Why; strings.Contains(why, words) {
-		t.Error(why)
-	}
-	r.signOff(r.gpus[1])
-	r.signOff(r.gpus[2])
-	id := r.submit(true, "")
-	r.settle()
-	if why := r.known()[0].Check.Why; !strings.Contains(why, words) {
-		t.Error(why)
-	}
-	online, _ := r.Agents(t.Context())
-	report, _ := r.replica.View().Report(id)
-	if waits := WaitsForAgents(report, online); len(waits) != 1 || !strings.Contains(waits[0].Advice, "agents forget") {
-		t.Fatalf("%+v", waits)
-	}
-	_, err := r.c.Forget(t.Context(), []proto.AgentID{r.gpus[1].id, r.gpus[2].id})
-	r.must(err)
-	r.step()
-	r.wait(proto.SetAsideFor)
-	r.settle()
-	r.wantState(id, registry.SweepSettled)
-	r.want(odd, proto.GPUGood, "")
 }

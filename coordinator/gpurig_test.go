@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -28,8 +29,12 @@ const nextDriver = sim.Driver + sim.SyntheticSuffix
 type rigGPU struct {
 	sim.Config
 	id proto.AgentID
+	// model replaces the simulated card's name.
+	model string
 	// An old agent takes no checks and hears no orders. A deaf one is new, but hears nothing either.
 	offline, old, deaf, crashes bool
+	// An agent without a baseline is one of release 0.6.0.
+	noBaseline bool
 	// busy says that another process uses the card.
 	busy                bool
 	direct              []proto.Task
@@ -40,9 +45,13 @@ type rigGPU struct {
 }
 
 func (g *rigGPU) info() proto.AgentInfo {
-	return proto.AgentInfo{ID: g.id, Origin: proto.OriginSimulated, Host: "host-" + string(g.id), State: proto.AgentIdle, TakesChecks: !g.old,
+	var baseline proto.Baseline
+	if !g.old && !g.noBaseline {
+		baseline = g.Baseline()
+	}
+	return proto.AgentInfo{ID: g.id, Baseline: baseline, Origin: proto.OriginSimulated, Host: "host-" + string(g.id), State: proto.AgentIdle, TakesChecks: !g.old,
 		QuotaKinds: []proto.QuotaKind{proto.QuotaAllocator}, Card: proto.Card{UUID: string(g.id), Total: g.Total()},
-		Stack: proto.Stack{GPU: sim.GPU, Driver: g.Driver, CUDA: sim.CUDA, Torch: g.Torch(), Transformers: sim.Transformers}}
+		Stack: proto.Stack{GPU: cmp.Or(g.model, sim.GPU), Driver: g.Driver, CUDA: sim.CUDA, Torch: g.Torch(), Transformers: sim.Transformers}}
 }
 
 // cardMemory keeps the simulated card's runs, and is the trace store. Rigs can share one.
@@ -224,7 +233,7 @@ func (r *rig) pull(g *rigGPU) (task proto.Task, ok bool) {
 	}
 	stack, aside := g.info().Stack, r.now.Before(g.asideUntil)
 	at := slices.IndexFunc(r.tasks, func(task proto.Task) bool {
-		return task.Cell.Driver == g.Driver && task.Cell.RunsOn(stack) && (!aside || g.aside.OwnTorch && task.Cell.Torch != "")
+		return task.Cell.GPU == stack.GPU && task.Cell.Driver == g.Driver && task.Cell.RunsOn(stack) && (!aside || g.aside.OwnTorch && task.Cell.Torch != "")
 	})
 	if at < 0 {
 		return task, false
@@ -257,6 +266,7 @@ func (r *rig) run(g *rigGPU, task proto.Task) proto.Result {
 	r.must(err)
 	m := &result.Evidence.Meters
 	r.must(json.Unmarshal(text, m))
+	m.BaselineContext = a.Baseline.Context
 	*m.ProcessPeak += proto.Bytes(r.random.Int64N(int64(r.noise/proto.MiB)+1)) * proto.MiB
 	if result.Evidence.Seconds = trial.Seconds; !trial.Passed {
 		result.Outcome = proto.OutcomeOOMQuota

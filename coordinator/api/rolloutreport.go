@@ -30,7 +30,7 @@ func fleetSide(a quota.Adviser, id proto.MatrixID, gpu, driver string) (diff.Sid
 	if earlier, replaced := viewBeforeRemeasuring(a.View, sweep, cells); replaced {
 		a.View, a.Index = earlier, &quota.Index{}
 	}
-	a.View.Inventory.Increases = nil // they would hide the very change that a new measurement shows
+	a.View.Inventory = registry.Inventory{} // what answers add for today's GPUs would hide the very change that a sweep shows
 	askFleet(a, &side)
 	addHosts(a.View, &side, cells)
 	return side, nil

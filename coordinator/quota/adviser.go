@@ -48,11 +48,11 @@ type Adviser struct {
 
 // finder chooses the source of the answers.
 func (a Adviser) finder() remedy.Finder {
-	data := evidence.Data{View: a.View, Library: evidence.Library(a.Library), Index: &cmp.Or(a.Index, &Index{}).index, At: a.At, Now: a.Now, Stop: a.Stop}
+	fleet := a.fleet()
 	if a.Carried {
-		return remedy.Finder{Source: &evidence.BuiltIn{Data: data}}
+		return remedy.Finder{Source: &evidence.BuiltIn{Data: fleet.Data}}
 	}
-	f := remedy.Finder{Source: &evidence.Fleet{Data: data, Agents: a.Agents}}
+	f := remedy.Finder{Source: fleet}
 	if a.BuiltIn != nil {
 		f.Fallback = func() (evidence.Source, error) {
 			builtIn, err := a.BuiltIn()
@@ -74,14 +74,7 @@ func (a Adviser) ListDrivers(names []string, origin proto.Origin, gpu string) (v
 // DriverLister returns a ListDrivers that also names the offline GPUs that keep a driver in the list.
 // It calls Agents at most once, and serves one goroutine.
 func (a Adviser) DriverLister() func(names []string, origin proto.Origin, gpu string) []Driver {
-	fleet := evidence.Fleet{Data: evidence.Data{View: a.View, Index: &cmp.Or(a.Index, &Index{}).index}, Agents: a.Agents}
-	return fleet.ListDrivers
-}
-
-// Formulas returns a group's formulas as the fleet serves them: raised, if jobs have come to need more since they were measured.
-func (a Adviser) Formulas(set *registry.CoefficientSet) []proto.Coefficients {
-	data := evidence.Data{View: a.View, Index: &cmp.Or(a.Index, &Index{}).index}
-	return data.AddIncreases(set.Items(), set.Index)
+	return a.fleet().ListDrivers
 }
 
 // Recommend returns the quota for one run, from the best evidence that there is.

@@ -10,18 +10,21 @@
 // # Checks
 //
 // A check runs two certified cells on one GPU, at their boundary and one step below it (NextRun). Only the
-// readings are stored. The verdict is computed from the readings of all GPUs with that model and driver
+// readings are stored. The verdict is computed from the readings of all GPUs with that model, driver and torch
 // (Judge), so there is no baseline to maintain: what most of them show is normal, and in a tie the reading
 // that leaves jobs more memory is. The run that certified a cell has a vote too, so that a single GPU is
 // compared with something, and a change on all GPUs at once is noticed.
 //
 // A GPU that a majority contradicts is set aside, and the cells that it ran are measured again (Verdicts.Spoiled).
 //
-// # Increases
+// # Answers
 //
-// Results do not say which firmware they were measured under. So when the normal GPUs need more than the certifying runs did,
-// or a cell needs more when it is measured again, the leader stores the increase (Verdicts.FindIncreases). Answers add it to
-// every older result of that model and driver, and FindOutdated lists the sweeps that have such results.
+// Each run and each GPU says how large its CUDA context is, and how much of its card is usable. Describe sums up the GPUs
+// that are not set aside, and GPUs.Compare holds a result against them. So an answer depends on the results and the GPUs
+// as they are, and not on the order in which they came to be. GPUs that it cannot cover are named (GPUs.Warnings).
 //
-// Start reading at Judge.
+// No meter shows that a job has come to need more inside the allocator. When checks or new measurements do, the leader
+// stores that as an increase (Verdicts.FindIncreases), and answers add it to the older results.
+//
+// Start reading at GPUs.Compare, then Judge.
 package inventory

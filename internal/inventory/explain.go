@@ -36,22 +36,20 @@ func (m *Verdict) conclude() {
 		}
 		m.Verdict, m.Why = proto.GPUDiffers, strings.Join(sentences, " ")
 		m.SetAside = slices.ContainsFunc(m.findings, func(f finding) bool { return f.outvoted })
-		if !m.SetAside && slices.ContainsFunc(m.findings, func(f finding) bool { return !f.certified }) {
-			m.Why += " As many GPUs agree with it as contradict it, so check more of them to see which are odd."
-		}
+		m.Why += m.explainNotSetAside()
 		keepsEarlier = m.Incomplete && m.gpu.Previous != nil
 	case m.Running:
 		m.Why = "Its check is running."
 	case check == nil:
 		m.Why = "It has not been checked."
 	case !m.gpu.IsCurrent(check):
-		m.Why = "It has not been checked since its driver, torch or memory changed."
+		m.Why = "It has not been checked since its driver, torch, memory or context changed."
 	case m.Incomplete && !keepsEarlier:
 		m.Why = "Its check could not be completed: " + check.Problem + "."
 	case m.readings == nil:
 		m.Why = "It has not been checked since its cells were measured again with other results."
 	case m.peers == 0:
-		m.Verdict, m.Why = proto.GPUGood, "It needs no more than the certified cells did. No other GPU of this model and driver has run them."
+		m.Verdict, m.Why = proto.GPUGood, "Nothing shows that it needs more than the fleet says. No other GPU of this model, driver and torch has run its cells."
 	default:
 		m.Verdict, m.Why = proto.GPUGood, fmt.Sprintf("Its usable memory, context and boundaries are normal among the %d GPUs compared.", m.peers+1)
 	}
@@ -61,6 +59,20 @@ func (m *Verdict) conclude() {
 	if m.Incomplete && waitsForAgent(check) {
 		m.Why += " It is tried again as soon as the agent takes work."
 	}
+}
+
+// explainNotSetAside returns a sentence that says why a GPU which differs from the others goes on running cells, or "".
+func (m *Verdict) explainNotSetAside() string {
+	at := slices.IndexFunc(m.findings, func(f finding) bool { return !f.certified })
+	switch {
+	case m.SetAside || at < 0:
+		return ""
+	case m.findings[at].carried:
+		return fmt.Sprintf(" That was under driver %s and torch %s, and no normal GPU has its new ones yet.", m.gpu.From.Driver, m.gpu.From.Torch)
+	case m.findings[at].inBaseline && m.findings[at].Bytes < 0:
+		return " Its results are raised to the context of the others."
+	}
+	return " No majority with an online GPU contradicts it, so it is not set aside. Check more GPUs, and forget those that are gone."
 }
 
 // maxECCShare is the most of a card that ECC takes. It is a sixteenth on recent cards with GDDR memory, and an eighth on old ones.
@@ -81,6 +93,9 @@ func (f finding) explain(total proto.Bytes) string {
 	}
 	var what, effect string
 	cause := "it has another build of torch or of a library, or other CUDA settings"
+	if f.inBaseline {
+		cause = "it has other firmware, another kernel module, or other CUDA settings"
+	}
 	if f.isOfTorch() {
 		cause = fmt.Sprintf("it has another build of torch (%s, not %s)", f.torch, f.normalTorch)
 	}
@@ -98,6 +113,9 @@ func (f finding) explain(total proto.Bytes) string {
 	case proto.ReadingContext:
 		what = fmt.Sprintf("Its CUDA context is %s %s", amount, choose(more, "larger", "smaller"))
 		effect = choose(more, "Jobs on it can exceed their reserve by that much.", "Jobs on it are safe.")
+		if more && f.inBaseline && !f.outvoted {
+			effect = "Reserves include that."
+		}
 	case proto.ReadingBoundary:
 		what = fmt.Sprintf("A certified cell needs %s %s %s", choose(size > proto.DefaultStep, "about", "at least"), amount, choose(more, "more", "less"))
 		effect = choose(more, "Jobs on it can run out of memory under the others' caps.", "Other jobs may need more, so the others' caps are not confirmed on it.")
@@ -120,7 +138,7 @@ func choose[T any](first bool, a, b T) T {
 	return b
 }
 
-// isOfTorch reports whether another version of torch explains the finding.
+// isOfTorch reports whether another version of torch explains the finding, as when a command has its own Python.
 func (f finding) isOfTorch() bool {
 	return f.torch != f.normalTorch && f.torch != "" && f.normalTorch != ""
 }

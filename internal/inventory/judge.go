@@ -17,12 +17,14 @@ type Verdict struct {
 	// readings is the check that the verdict rests on, or nil.
 	readings *registry.GPUCheck
 	findings []finding
-	// grown are the ways in which it needs more than the certifying runs did, if it agrees with the other GPUs.
+	// grown are the cells in which it needs more inside the allocator than the certifying runs did, if it agrees with the other GPUs.
 	grown []finding
 	// normal are the comparisons in which it did not stand out.
 	normal []agreement
 	// peers is how many other GPUs ran one of its cells.
 	peers int
+	// usualTorch is the torch of most GPUs, if this one has another.
+	usualTorch string
 }
 
 // comparison says what a GPU was compared with.
@@ -51,11 +53,15 @@ type finding struct {
 	torch, normalTorch string
 	// than is the certifying run, if it was compared with that.
 	than *reading
+	// inBaseline says that the GPU's baseline shows it, so that answers allow for it unless the GPU is set aside.
+	inBaseline bool
+	// carried says that it was found under the GPU's previous driver or torch, and that nothing has tested it since.
+	carried bool
 	// unnamed says that it only counts as growth, and is not held against the GPU.
 	unnamed bool
 }
 
-// Judge compares each GPU with the others of its model and driver.
+// Judge compares each GPU with the others of its model, driver and torch.
 func Judge(v registry.View) Verdicts {
 	verdicts, pools := make(Verdicts, len(v.Inventory.GPUs)), map[poolKey][]*Verdict{}
 	for id, gpu := range v.Inventory.GPUs {
@@ -68,7 +74,16 @@ func Judge(v registry.View) Verdicts {
 	}
 	for pool, members := range pools {
 		compareCards(members)
-		compareCells(v, pool.origin, members)
+		byTorch := map[string][]*Verdict{}
+		for _, m := range members {
+			byTorch[m.gpu.Stack.Torch] = append(byTorch[m.gpu.Stack.Torch], m)
+		}
+		for _, alike := range byTorch {
+			compareContexts(alike)
+			compareCells(v, pool.origin, alike)
+			carryDifferences(alike)
+		}
+		markOtherTorches(byTorch)
 		for _, m := range members {
 			m.conclude()
 		}
@@ -76,25 +91,75 @@ func Judge(v registry.View) Verdicts {
 	return verdicts
 }
 
-// compareCards compares the memory that is there for jobs.
+// compareCards compares the memory that is there for jobs: NVML's total, and torch's, which leaves out the firmware's part.
 func compareCards(members []*Verdict) {
-	usable, occupied := poll{within: tolerance}, poll{within: tolerance}
+	total, usable, occupied := poll{within: tolerance}, poll{within: tolerance}, poll{within: tolerance}
 	for _, m := range members {
 		if m.gpu.Card.Total > 0 {
-			usable.values = append(usable.values, -m.gpu.Card.Total)
+			total.vote(-m.gpu.Card.Total, m)
+		}
+		if m.gpu.Baseline.Usable > 0 {
+			usable.vote(-m.gpu.Baseline.Usable, m)
 		}
 		if amount, ok := occupiedOf(m.gpu); ok {
-			occupied.values = append(occupied.values, amount)
+			occupied.vote(amount, m)
 		}
 	}
+	total.count()
 	usable.count()
 	occupied.count()
 	for _, m := range members {
-		if total := m.gpu.Card.Total; total > 0 && usable.differs(-total) {
-			m.add(proto.ReadingUsable, total+usable.normal, finding{outvoted: usable.outvotes(-total)})
+		if amount := m.gpu.Card.Total; amount > 0 && total.differs(-amount) {
+			m.add(proto.ReadingUsable, amount+total.normal, finding{outvoted: total.outvotes(-amount, m)})
+		} else if amount := m.gpu.Baseline.Usable; amount > 0 && len(usable.values) > len(members)/2 && usable.differs(-amount) {
+			m.add(proto.ReadingUsable, amount+usable.normal, finding{outvoted: usable.outvotes(-amount, m)})
 		}
 		if amount, ok := occupiedOf(m.gpu); ok && amount > occupied.normal && occupied.differs(amount) {
-			m.add(proto.ReadingOccupied, amount-occupied.normal, finding{outvoted: occupied.outvotes(amount)})
+			m.add(proto.ReadingOccupied, amount-occupied.normal, finding{outvoted: occupied.outvotes(amount, m)})
+		}
+	}
+}
+
+// compareContexts compares the baseline contexts of GPUs with one torch. A smaller one sets no GPU aside, because
+// answers raise its results to the others' context.
+func compareContexts(members []*Verdict) {
+	context := poll{within: tolerance}
+	members = slices.DeleteFunc(slices.Clone(members), func(m *Verdict) bool { return m.gpu.Baseline.Context == 0 })
+	for _, m := range members {
+		context.vote(m.gpu.Baseline.Context, m)
+	}
+	context.count()
+	for _, m := range members {
+		if own := m.gpu.Baseline.Context; context.differs(own) {
+			m.add(proto.ReadingContext, own-context.normal, finding{inBaseline: true, outvoted: own > context.normal && context.outvotes(own, m)})
+		}
+	}
+}
+
+// carryDifferences keeps the verdicts of GPUs that differed under their last driver or torch, until a GPU that did not
+// has the new one too.
+func carryDifferences(members []*Verdict) {
+	if slices.ContainsFunc(members, func(m *Verdict) bool { return m.gpu.Differed.Reading == "" }) {
+		return
+	}
+	for _, m := range members {
+		if d := m.gpu.Differed; !m.has(d.Reading) {
+			m.add(d.Reading, d.Bytes, finding{carried: true, inBaseline: m.gpu.Baseline.Context > 0})
+		}
+	}
+}
+
+// markOtherTorches marks the GPUs that do not have the commonest torch. They leave the cells that name no torch to
+// the others, because a cell whose runs had different versions is right for neither.
+func markOtherTorches(byTorch map[string][]*Verdict) {
+	counts := map[string]int{}
+	for torch, members := range byTorch {
+		counts[torch] = choose(torch == "", 0, len(members))
+	}
+	usual := commonest(counts)
+	for torch, members := range byTorch {
+		for _, m := range members {
+			m.usualTorch = choose(torch == usual || torch == "", "", usual)
 		}
 	}
 }
@@ -133,16 +198,17 @@ func (m *Verdict) dropUnconfirmed() {
 
 // noteGrowth keeps the findings that show a change on all GPUs, and drops those that are no fault of this one.
 func (m *Verdict) noteGrowth() {
-	if !slices.ContainsFunc(m.findings, func(f finding) bool { return !f.certified && f.Reading != proto.ReadingOccupied }) {
-		m.grown = slices.DeleteFunc(slices.Clone(m.findings), func(f finding) bool { return f.Reading == proto.ReadingOccupied })
+	if !slices.ContainsFunc(m.findings, func(f finding) bool { return !f.certified && !f.inBaseline && f.Reading != proto.ReadingOccupied }) {
+		m.grown = slices.DeleteFunc(slices.Clone(m.findings), func(f finding) bool { return f.Reading != proto.ReadingBoundary })
 	}
 	m.findings = slices.DeleteFunc(m.findings, func(f finding) bool { return f.unnamed })
 }
 
-// keepStrongest keeps one finding for each reading: one against other GPUs if there is one, and the largest.
+// keepStrongest keeps one finding for each reading. It prefers one that answers do not allow for, then one against other
+// GPUs, and then the largest.
 func (m *Verdict) keepStrongest() {
 	weight := func(f finding) []proto.Bytes {
-		return []proto.Bytes{choose[proto.Bytes](f.outvoted, 1, 0), choose[proto.Bytes](f.certified, 0, 1), max(f.Bytes, -f.Bytes)}
+		return []proto.Bytes{choose[proto.Bytes](f.outvoted, 1, 0), choose[proto.Bytes](f.inBaseline, 0, 1), choose[proto.Bytes](f.certified, 0, 1), max(f.Bytes, -f.Bytes)}
 	}
 	var kept []finding
 	for _, f := range m.findings {

@@ -133,6 +133,7 @@ func TestVerdicts(t *testing.T) {
 	const elsewhere = 99 // a certifying GPU that was not checked
 	var usual card
 	large, small, ecc, torch := card{context: 64 * mib}, card{context: -64 * mib}, card{less: 1536 * mib}, card{boundary: 100 * mib, torch: "2.12"}
+	ownTorch := card{boundary: 100 * mib, change: func(_ int, run *registry.CheckedRun) { run.Torch = "2.12" }}
 	for _, c := range []struct {
 		name      string
 		number    int
@@ -148,13 +149,15 @@ func TestVerdicts(t *testing.T) {
 		{"one GPU with a desktop", 0, usual, []card{{occupied: 400 * mib}}, "good", ""},
 		{"one GPU with a leftover process", 0, usual, []card{{occupied: 4000 * mib}}, "occupied_memory+4000", "leftover"},
 		{"one GPU under a new torch", 0, usual, []card{torch}, "good", ""},
-		{"a tie names the worse and sets nobody aside", 0, usual, []card{usual, large}, "good context+64", "check more of them"},
+		{"a tie names the worse and sets nobody aside", 0, usual, []card{usual, large}, "good context+64", "Check more GPUs"},
 		{"a tie in which the worse certified", 1, large, []card{usual, large}, "good context+64", ""},
 		{"a tie of memory in which the smaller certified", 1, ecc, []card{usual, ecc}, "good usable_memory-1536", "ECC is on"},
 		{"the certifying run breaks a tie", elsewhere, usual, []card{usual, large}, "good context+64!", "exceed their reserve"},
-		{"two against two", 0, usual, []card{usual, usual, torch, torch}, "good good boundary+100 boundary+100", "(2.12, not 2.11)"},
+		{"two against two", 0, usual, []card{usual, usual, large, large}, "good good context+64 context+64", "not set aside"},
+		{"a new torch is no fault", 0, usual, []card{usual, usual, torch}, "good good good", "No other GPU"},
+		{"a command has another torch", 0, usual, []card{usual, usual, ownTorch}, "good good boundary+100!", "(2.12, not 2.11)"},
 		{"the certifying GPU is odd", 2, small, []card{usual, usual, small}, "good good context-64!", "are safe"},
-		{"its boundary is wrong for the others", 2, torch, []card{usual, usual, torch}, "good good boundary+100!", "(2.12, not 2.11)"},
+		{"its boundary is wrong for the others", 2, card{boundary: 100 * mib}, []card{usual, usual, {boundary: 100 * mib}}, "good good boundary+100!", "100 MiB more"},
 		{"one step is enough", 0, usual, []card{usual, usual, {boundary: 2 * mib}}, "good good boundary+2!", "at least 2 MiB more"},
 		{"one step less", 0, usual, []card{usual, usual, {boundary: -2 * mib}}, "good good boundary-2!", "at least 2 MiB less"},
 		{"the tolerance", 0, usual, []card{usual, usual, usual, {context: 16 * mib, less: 16 * mib, occupied: 16 * mib}, {context: 17 * mib}}, "good good good good context+17!", ""},
@@ -162,7 +165,7 @@ func TestVerdicts(t *testing.T) {
 		{"ECC is off on one", 0, ecc, []card{ecc, ecc, usual}, "good good usable_memory+1536!", "ECC is off"},
 		{"only one has no display", 0, usual, []card{{occupied: 99 * mib}, {occupied: 99 * mib}, usual}, "good good good", ""},
 		{"all have changed", 0, usual, []card{{boundary: 40 * mib}, {boundary: 40 * mib}}, "boundary+40 boundary+40", "out of date"},
-		{"all have a new torch, and one another", 0, usual, []card{torch, torch, {boundary: 300 * mib, torch: "2.13"}}, "good good boundary+200!", "(2.13, not 2.12)"},
+		{"all have a new torch, and one is odd", 0, usual, []card{torch, torch, {boundary: 300 * mib, torch: "2.12"}}, "good good boundary+200!", "200 MiB more"},
 		{"a passing process", 0, usual, []card{usual, usual, {change: func(n int, run *registry.CheckedRun) { run.Occupied = proto.Bytes(n) * proto.GiB }}}, "good good good", ""},
 		{"a context that is high in one run", 0, usual, []card{usual, usual, {change: func(n int, run *registry.CheckedRun) { run.Context += choose(n == 0, 99*mib, 0) }}}, "good good good", ""},
 		{"a context that cannot be read", 0, usual, []card{usual, usual, {change: func(_ int, run *registry.CheckedRun) { run.Context = 0 }}}, "good good good", ""},
@@ -228,7 +231,7 @@ func TestWhichCellsOfAnotherTorchRunAgain(t *testing.T) {
 		online[0].State = proto.AgentIdle
 		return len(Judge(f.View).Spoiled(f.View, online))
 	}
-	if f.want("good good boundary+100!"); spoiled() != 0 {
+	if f.want("good good good"); spoiled() != 0 {
 		t.Error("a sweep of before the others were upgraded is run again")
 	}
 	for _, r := range f.Records.All() {
@@ -299,5 +302,23 @@ func TestALargerBoundaryIsStoredOnce(t *testing.T) {
 	}
 	if f.Inventory.Increases = nil; find().Inside(1000*mib) != 40*mib {
 		t.Errorf("measuring again alone shows %+v", find())
+	}
+}
+
+func TestACardWithLessUsableMemoryDiffersAlthoughItsTotalIsTheSame(t *testing.T) {
+	f := newFleet(t, 0, card{}, card{}, card{}, card{})
+	for i, reserved := range []proto.Bytes{400 * mib, 400 * mib, 912 * mib} {
+		f.Inventory.GPUs[idOf(i)].Baseline = proto.Baseline{Context: 400 * mib, Usable: cardTotal - reserved}
+	}
+	f.want("good good usable_memory-512!")
+	if got := Describe(f.View).GPUs(proto.OriginMeasured, "L4", "580", "").Warnings(); len(got) != 1 || !strings.Contains(got[0], "gpu-2") {
+		t.Errorf("the warnings are %q", got)
+	}
+}
+
+func TestGrowthThatTheBaselineDoesNotShowIsNamed(t *testing.T) {
+	f := newFleet(t, 0, card{}, card{context: 64 * mib}, card{context: 64 * mib})
+	if got := Describe(f.View).GPUs(proto.OriginMeasured, "L4", "580", "").Warnings(); len(got) != 1 || !strings.Contains(got[0], "gpu-0, gpu-1") {
+		t.Errorf("the warnings are %q", got)
 	}
 }

@@ -4,20 +4,30 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// tolerance is by how much two readings may differ and still agree. On one H200, a process's memory outside the
-// allocator varies by up to 10 MiB with the other processes on the card. It is also a rollout's default margin.
-const tolerance = 16 * proto.MiB
+const tolerance = registry.Tolerance
 
 // poll finds the normal value of one reading among several GPUs. Lower values are better for jobs.
 type poll struct {
-	values []proto.Bytes
+	// values has every vote, and online those of the GPUs that are online.
+	values, online []proto.Bytes
 	// within is by how much values may differ and still agree.
 	within proto.Bytes
 	normal proto.Bytes
 	// agreeing is how many values agree with the normal one.
 	agreeing int
+	// offlineOnly says that GPUs are online, and that none of them has the normal value.
+	offlineOnly bool
+}
+
+// vote adds a value. The voter is nil for the run that certified a cell.
+func (p *poll) vote(value proto.Bytes, voter *Verdict) {
+	p.values = append(p.values, value)
+	if voter != nil && voter.gpu.Online {
+		p.online = append(p.online, value)
+	}
 }
 
 // count finds the normal value: the median of the largest set of values that agree, and of several such sets the lowest.
@@ -33,6 +43,7 @@ func (p *poll) count() {
 		}
 	}
 	p.agreeing = p.countNear(p.normal)
+	p.offlineOnly = len(p.online) > 0 && !slices.ContainsFunc(p.online, func(value proto.Bytes) bool { return !p.differs(value) })
 }
 
 func (p *poll) countNear(value proto.Bytes) int {
@@ -46,8 +57,12 @@ func (p *poll) differs(value proto.Bytes) bool {
 	return max(value-p.normal, p.normal-value) > p.within
 }
 
-// outvotes reports whether more values agree with the normal one than with this one.
-func (p *poll) outvotes(value proto.Bytes) bool { return p.agreeing > p.countNear(value) }
+// outvotes reports whether more values agree with the normal one than with a GPU's. Offline GPUs never outvote all
+// online ones, and a GPU that differed under its last driver loses a tie.
+func (p *poll) outvotes(value proto.Bytes, voter *Verdict) bool {
+	lead := p.agreeing - p.countNear(value)
+	return !p.offlineOnly && (lead > 0 || lead == 0 && voter.gpu.Differed.Reading != "")
+}
 
 // commonest returns the key with the highest count, and the lowest such key.
 func commonest(counts map[string]int) (best string) {

@@ -17,8 +17,10 @@ type reading struct {
 	index              uint64
 	workload, torch    string
 	context, allocated proto.Bytes // 0 if no run passed
-	total, occupied    proto.Bytes
-	weights            proto.Bytes
+	// baseline is the part of the context that the GPU's baseline accounts for, or 0.
+	baseline        proto.Bytes
+	total, occupied proto.Bytes
+	weights         proto.Bytes
 	// boundary is the one that was tested. shift is +1 if the GPU's own is higher, and -1 if it is lower.
 	boundary, shift proto.Bytes
 }
@@ -49,7 +51,7 @@ func readCell(m *Verdict, c registry.CheckedCell) (r *reading, varies bool) {
 		}
 		r.torch = cmp.Or(run.Torch, r.torch)
 		if run.Outcome.Verdict() == proto.VerdictPass && r.allocated == 0 {
-			r.context, r.allocated = run.Context, run.Allocated
+			r.context, r.baseline, r.allocated = run.Context, run.BaselineContext, run.Allocated
 		}
 	}
 	return r, c.Inexact || at.passed*at.failed > 0 || below.passed*below.failed > 0
@@ -66,7 +68,8 @@ func readCertified(record *registry.Record) *reading {
 	}
 	meters := readMeters(run.Meters)
 	return &reading{agent: run.Agent, index: run.Index, torch: run.Stack.Torch, context: meters.Context, allocated: meters.Allocated,
-		total: run.Card.Total, occupied: meters.Occupied, boundary: run.Quota, weights: weightsOf(record.InForce())}
+		baseline: contextOf(record.Cell, run.Meters),
+		total:    run.Card.Total, occupied: meters.Occupied, boundary: run.Quota, weights: weightsOf(record.InForce())}
 }
 
 // isOutdated reports whether somebody had a check's cells measured again since, with other results. The job or the
@@ -106,7 +109,7 @@ func (r *reading) moveTo(certified reading) {
 	r.boundary = certified.boundary
 }
 
-// compareCells compares the context and the boundary of each cell that the GPUs ran.
+// compareCells compares the context and the boundary of each cell that some GPUs with one torch ran.
 func compareCells(v registry.View, origin proto.Origin, members []*Verdict) {
 	readings, certified, varying := map[readingsKey][]reading{}, map[proto.CellID]*reading{}, map[proto.CellID]bool{}
 	for _, m := range members {
@@ -133,18 +136,13 @@ func compareCells(v registry.View, origin proto.Origin, members []*Verdict) {
 	})
 	for _, key := range keys {
 		// The only GPU of a model and driver is what jobs get, so the run of one that is gone has no vote against it.
-		compareReadings(readings[key], choose(len(members) > 1, certified[key.cell], nil), varying[key.cell])
+		c := certified[key.cell]
+		votes := c != nil && len(members) > 1 && slices.ContainsFunc(readings[key], func(r reading) bool { return r.torch == c.torch })
+		compareReadings(readings[key], choose(votes, c, nil), varying[key.cell])
 	}
-	odd, torches := map[proto.AgentID]bool{}, map[string]int{}
-	for _, m := range members {
-		torches[m.gpu.Stack.Torch]++
-	}
+	odd := map[proto.AgentID]bool{}
 	for _, m := range members {
 		m.dropUnconfirmed()
-		// The first nodes of a torch rollout ran other cells than the later ones, and stop being odd when most have followed.
-		m.findings = slices.DeleteFunc(m.findings, func(f finding) bool {
-			return f.isOfTorch() && f.torch == m.gpu.Stack.Torch && torches[f.torch] > torches[f.normalTorch]
-		})
 		odd[m.gpu.ID] = slices.ContainsFunc(m.findings, func(f finding) bool { return f.Reading != proto.ReadingOccupied })
 	}
 	for _, key := range keys {
@@ -170,15 +168,19 @@ func compareReadings(readings []reading, certified *reading, varies bool) {
 	if certified != nil && !slices.ContainsFunc(readings, func(r reading) bool { return r.agent == certified.agent }) {
 		voters = append(slices.Clip(readings), *certified)
 	}
+	if !slices.ContainsFunc(voters, func(r reading) bool { return r.context > 0 && r.baseline == 0 }) {
+		voters = withoutBaselines(voters) // compareContexts has compared that part
+		readings = voters[:len(readings)]
+	}
 	context, allocated, shift := poll{within: tolerance}, poll{within: tolerance}, poll{}
 	for _, r := range voters {
 		if r.context > 0 {
-			context.values = append(context.values, r.context)
+			context.vote(r.context, r.of)
 		}
 		if r.allocated > 0 {
-			allocated.values = append(allocated.values, r.allocated)
+			allocated.vote(r.allocated, r.of)
 		}
-		shift.values = append(shift.values, r.shift)
+		shift.vote(r.shift, r.of)
 	}
 	context.count()
 	allocated.count()
@@ -194,21 +196,32 @@ func compareReadings(readings []reading, certified *reading, varies bool) {
 		r.of.peers = max(r.of.peers, len(voters)-1)
 		f := finding{comparison: comparison{workload: r.workload}, torch: r.torch, normalTorch: normalTorch}
 		if disagree(r.context, context.normal) {
-			f.outvoted = context.outvotes(r.context)
+			f.outvoted = context.outvotes(r.context, r.of)
 			r.addContext(f, context.normal)
 		} else if r.context > 0 && context.agreeing > 1 {
 			r.of.agree(proto.ReadingContext, f.comparison)
 		}
 		if shift.differs(r.shift) {
-			f.outvoted = shift.outvotes(r.shift)
+			f.outvoted = shift.outvotes(r.shift, r.of)
 			r.addBoundary(f, r.shift > shift.normal, allocated.normal, varies)
 		} else if r.shift != 0 && disagree(r.allocated, allocated.normal) { // all are off the certified boundary, but not equally far
-			f.outvoted = allocated.outvotes(r.allocated)
+			f.outvoted = allocated.outvotes(r.allocated, r.of)
 			r.addBoundary(f, r.allocated > allocated.normal, allocated.normal, varies)
 		} else if shift.agreeing > 1 {
 			r.of.agree(proto.ReadingBoundary, f.comparison)
 		}
 	}
+}
+
+// withoutBaselines returns the readings with only the part of each context that came after the first tensor.
+func withoutBaselines(readings []reading) []reading {
+	readings = slices.Clone(readings)
+	for i, r := range readings {
+		if r.context > 0 {
+			readings[i].context = max(1, r.context-r.baseline) // 0 would mean that it is unknown
+		}
+	}
+	return readings
 }
 
 // desktopSwing is by how much a desktop's use of a card may grow over time without a remark.
@@ -232,6 +245,8 @@ func compareWithCertified(readings []reading, certified reading, varies, unnamed
 			continue
 		}
 		if disagree(r.context, certified.context) && r.context > certified.context {
+			f := f
+			f.inBaseline = r.baseline > 0 && certified.baseline > 0 && r.context-r.baseline <= certified.context-certified.baseline+tolerance
 			r.addContext(f, certified.context)
 		} else if r.context > 0 && certified.context > 0 {
 			r.of.agree(proto.ReadingContext, f.comparison)

@@ -165,6 +165,7 @@ func AddRun(v registry.View, r proto.Result) (registry.AddRun, bool) {
 	}
 	run := readMeters(r.Evidence.Meters)
 	run.Cell, run.Quota, run.Outcome, run.Torch = r.CellID, r.Quota, r.Outcome, r.Stack.Torch
+	run.BaselineContext = contextOf(next.Cell, r.Evidence.Meters)
 	if r.Outcome.Verdict() != proto.VerdictPass && r.Outcome != proto.OutcomeOOMQuota {
 		run.Why = fmt.Sprintf("%.300s", r.Why)
 	}

@@ -12,22 +12,10 @@ import (
 const SetAsideReason = "its GPU differs from the others of its model, so it runs no cells; see fleetctl agents list"
 
 // SetAsideAdvice says what ends the wait when every online GPU of a model and driver is set aside.
-const SetAsideAdvice = "start the offline agents of this model, or repair these GPUs. If the offline GPUs have changed too, check them again; " +
-	"if they are gone for good, remove them with fleetctl agents forget"
+const SetAsideAdvice = "start the offline agents of this model, or repair these GPUs"
 
-// findOutvotedByOffline returns the models and drivers whose online GPUs are all set aside, or have no readings.
-func (vs Verdicts) findOutvotedByOffline(online []proto.AgentInfo) map[poolKey]bool {
-	pools := map[poolKey]bool{}
-	for _, m := range vs {
-		pools[poolOf(m.gpu.Origin, m.gpu.Stack)] = true
-	}
-	for _, a := range online {
-		if m := vs[a.ID]; m != nil && !m.SetAside && m.readings != nil {
-			delete(pools, poolOf(a.Origin, a.Stack))
-		}
-	}
-	return pools
-}
+// standsBack reports whether a GPU should leave the cells of others alone: it is set aside, or has another torch.
+func (m *Verdict) standsBack() bool { return m.SetAside || m.usualTorch != "" }
 
 // onlyTorch reports whether another version of torch explains all that a majority holds against a GPU.
 func (m *Verdict) onlyTorch() bool {
@@ -44,7 +32,7 @@ func (m *Verdict) misleads() bool {
 func (vs Verdicts) findStandIns(online []proto.AgentInfo) map[poolKey][]proto.AgentInfo {
 	pools := map[poolKey][]proto.AgentInfo{}
 	for _, a := range online {
-		if m := vs[a.ID]; m != nil && !m.SetAside && (a.State == proto.AgentIdle || a.State == proto.AgentBusy) {
+		if m := vs[a.ID]; m != nil && !m.standsBack() && (a.State == proto.AgentIdle || a.State == proto.AgentBusy) {
 			pool := poolOf(a.Origin, a.Stack)
 			pools[pool] = append(pools[pool], a)
 		}
@@ -62,11 +50,22 @@ func (vs Verdicts) mustStop(a proto.AgentInfo) bool {
 func (vs Verdicts) SetAside(online []proto.AgentInfo) map[proto.AgentID]proto.SetAside {
 	out, others := map[proto.AgentID]proto.SetAside{}, vs.findStandIns(online)
 	for _, a := range online {
-		if m := vs[a.ID]; m != nil && m.SetAside && (vs.mustStop(a) || len(others[poolOf(a.Origin, a.Stack)]) > 0) {
+		canReplace := func(other proto.AgentInfo) bool { return hasWorkloadsOf(other, a) }
+		if m := vs[a.ID]; m != nil && m.standsBack() && (vs.mustStop(a) || slices.ContainsFunc(others[poolOf(a.Origin, a.Stack)], canReplace)) {
 			out[a.ID] = proto.SetAside{Agent: a.ID, Reason: SetAsideReason, OwnTorch: m.onlyTorch()}
 		}
 	}
 	return out
+}
+
+// hasWorkloadsOf reports whether an agent can run every workload that another can.
+func hasWorkloadsOf(a, other proto.AgentInfo) bool {
+	for name, text := range other.Commands {
+		if a.Commands[name] != text {
+			return false
+		}
+	}
+	return a.Stack.Transformers != "" || other.Stack.Transformers == ""
 }
 
 // Spoiled returns the finished cells whose result rests on a GPU that is set aside. It waits until the checks of a model
@@ -82,7 +81,7 @@ func (vs Verdicts) Spoiled(v registry.View, online []proto.AgentInfo) (keys []re
 	for _, m := range vs {
 		if pool := poolOf(m.gpu.Origin, m.gpu.Stack); m.Running {
 			delete(runners, pool)
-		} else if m.SetAside {
+		} else if m.standsBack() {
 			odd[pool] = true
 		}
 	}
@@ -140,19 +139,26 @@ func torchUseOf(v registry.View, r *registry.Record, run *registry.Run, torch st
 // hasUsed reports whether the run's sweep also ran under a version of torch.
 func (m *Verdict) spoils(r *registry.Record, run *registry.Run, hasUsed func(torch string) bool) bool {
 	verdict := run.Outcome.Verdict()
-	if m == nil || !m.SetAside || poolOf(m.gpu.Origin, m.gpu.Stack) != poolOfRecord(r) || verdict != proto.VerdictPass && verdict != proto.VerdictFail {
+	if m == nil || !m.standsBack() || poolOf(m.gpu.Origin, m.gpu.Stack) != poolOfRecord(r) || verdict != proto.VerdictPass && verdict != proto.VerdictFail {
 		return false
+	}
+	// The last nodes of a torch rollout have the rarer torch too, and their sweeps of before it stay.
+	if m.usualTorch != "" && r.Cell.Torch == "" && run.Stack.Torch == m.gpu.Stack.Torch && hasUsed(m.usualTorch) {
+		return true
 	}
 	return slices.ContainsFunc(m.findings, func(f finding) bool {
 		switch {
 		case !f.outvoted:
 			return false
+		case f.inBaseline:
+			return !disagree(contextOf(r.Cell, run.Meters), m.gpu.Baseline.Context)
 		case f.Reading == proto.ReadingUsable:
-			return run.Card.Total == m.gpu.Card.Total
+			usable := run.Meters.DeviceTotal
+			return run.Card.Total == m.gpu.Card.Total && (usable == nil || !disagree(*usable, m.gpu.Baseline.Usable))
 		case f.Reading == proto.ReadingOccupied: // only recordings count, because a device quota takes memory on purpose
 			usual, _ := occupiedOf(m.gpu)
 			return run.Kind == proto.TaskRecord && readMeters(run.Meters).Occupied > usual-f.Bytes+tolerance
-		case f.isOfTorch(): // the last nodes of a torch rollout are outvoted too, and their sweeps of before it stay
+		case f.isOfTorch():
 			return r.Cell.Torch == "" && run.Stack.Torch == f.torch && hasUsed(f.normalTorch)
 		}
 		return true

@@ -49,11 +49,12 @@ func (t *Tracker) Changes(v registry.View, online, signedOff []proto.AgentInfo, 
 			seen[id] = t.vanished(gpu.Sighting, now)
 		}
 	}
+	o := newObserver(v)
 	for _, a := range signedOff {
-		seen[a.ID] = signOffOf(a)
+		seen[a.ID] = o.signOff(a)
 	}
 	for _, a := range online {
-		seen[a.ID] = sightingOf(a, true, now)
+		seen[a.ID] = o.sight(a, true, now)
 	}
 	maps.DeleteFunc(t.last, func(id proto.AgentID, _ heartbeat) bool { return gpus[id] == nil || !gpus[id].Online })
 	if t.last == nil {
@@ -82,10 +83,6 @@ func (t *Tracker) vanished(s registry.Sighting, now time.Time) registry.Sighting
 	return s
 }
 
-func sightingOf(a proto.AgentInfo, online bool, at time.Time) registry.Sighting {
-	return registry.Sighting{ID: a.ID, Origin: a.Origin, Host: a.Host, Stack: a.Stack, Card: a.Card, Online: online, Seen: at}
-}
-
 // isNews reports whether a sighting belongs in the inventory, and is not there yet.
 func isNews(inv registry.Inventory, s registry.Sighting) bool {
 	if known := inv.GPUs[s.ID]; known != nil {
@@ -99,8 +96,9 @@ func isNews(inv registry.Inventory, s registry.Sighting) bool {
 
 // Sightings returns the entries of those online agents that the inventory lacks, or describes otherwise.
 func Sightings(v registry.View, online []proto.AgentInfo, now time.Time) (out []registry.Sighting) {
+	o := newObserver(v)
 	for _, a := range online {
-		if s := sightingOf(a, true, now); isNews(v.Inventory, s) {
+		if s := o.sight(a, true, now); isNews(v.Inventory, s) {
 			out = append(out, s)
 		}
 	}
@@ -175,16 +173,13 @@ func SignedOff(queue any) []proto.AgentInfo {
 
 // SignOffs returns the entries of those agents that have signed off, and that the inventory lacks or describes otherwise.
 func SignOffs(v registry.View, signedOff []proto.AgentInfo) (out []registry.Sighting) {
+	o := newObserver(v)
 	for _, a := range signedOff {
-		if s := signOffOf(a); isNews(v.Inventory, s) {
+		if s := o.signOff(a); isNews(v.Inventory, s) {
 			out = append(out, s)
 		}
 	}
 	return out
-}
-
-func signOffOf(a proto.AgentInfo) registry.Sighting {
-	return sightingOf(a, false, time.UnixMilli(a.SeenUnixMS).UTC())
 }
 
 // LastOnline returns the agents that were online when the inventory was last written, in the state unknown.
@@ -216,11 +211,10 @@ func List(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) [
 		delete(offline, a.ID)
 	}
 	for id, s := range offline {
-		list = append(list, proto.AgentInfo{ID: id, Origin: s.Origin, Stack: s.Stack, Card: s.Card, Host: s.Host, State: proto.AgentOffline,
+		list = append(list, proto.AgentInfo{ID: id, Origin: s.Origin, Stack: s.Stack, Card: s.Card, Baseline: s.Baseline, Host: s.Host, State: proto.AgentOffline,
 			SeenUnixMS: s.Seen.UnixMilli(), Missing: s.Missing})
 	}
 	verdicts, outdated := Judge(v), sync.OnceValue(func() []Outdated { return FindOutdated(v) })
-	alone := verdicts.findOutvotedByOffline(online)
 	for i, a := range list {
 		if gpu := v.Inventory.GPUs[a.ID]; gpu == nil || gpu.Stack != a.Stack || gpu.Card != a.Card {
 			continue
@@ -229,9 +223,7 @@ func List(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) [
 		if strings.HasSuffix(check.Why, remeasureAdvice) {
 			check.Why += nameOutdated(outdated(), pool)
 		}
-		if list[i].Check = check; check.SetAside && a.State != proto.AgentOffline && alone[pool] {
-			check.Why += " Only offline GPUs contradict it: " + SetAsideAdvice + "."
-		}
+		list[i].Check = check
 	}
 	slices.SortFunc(list, func(a, b proto.AgentInfo) int { return cmp.Compare(a.ID, b.ID) })
 	return list

@@ -12,11 +12,11 @@ type Increase struct {
 	Origin proto.Origin `json:"origin"`
 	GPU    string       `json:"gpu"`
 	Driver string       `json:"driver"`
-	// Workload is set if that workload needs more inside the allocator. Otherwise every job needs more outside it.
+	// Workload is set if that workload needs more inside the allocator. Otherwise every job needs more outside it:
+	// only release 0.6.0 stored such increases, and they count where a run or a GPU has no baseline.
 	Workload string `json:"workload,omitempty"`
 	// Index is the raft index from which runs include the increase.
-	Index uint64 `json:"index"`
-	// Bytes is 0 if the card's usable memory is all that has changed.
+	Index uint64      `json:"index"`
 	Bytes proto.Bytes `json:"bytes"`
 	// Largest is the earlier boundary of the workload's largest cell that was compared, and Weights the weights' part of it.
 	Largest proto.Bytes `json:"largest_bytes,omitempty"`

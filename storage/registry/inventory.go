@@ -15,7 +15,7 @@ type Inventory struct {
 	Index uint64
 	// Forgot is when GPUs were last removed. One that was only seen before then is not added, or old news would undo the removal.
 	Forgot time.Time
-	// Increases are the changes after which jobs have needed more memory.
+	// Increases are the changes after which jobs have needed more memory inside the allocator.
 	Increases Increases
 }
 
@@ -53,8 +53,18 @@ type GPU struct {
 	Previous *GPUCheck `json:"previous,omitempty"`
 }
 
-// IsCurrent reports whether a check began with the GPU's present software and memory. The check may be nil.
-func (g *GPU) IsCurrent(c *GPUCheck) bool { return c != nil && c.Stack == g.Stack && c.Card == g.Card }
+// Tolerance is by how much two readings of a GPU may differ and still agree. On one H200, a process's memory outside
+// the allocator varies by up to 10 MiB with the other processes on the card. It is also a rollout's default margin.
+const Tolerance = 16 * proto.MiB
+
+// IsCurrent reports whether a check was made with the GPU's present software, memory and context. The check may be nil.
+func (g *GPU) IsCurrent(c *GPUCheck) bool {
+	if c == nil || c.Stack != g.Stack || c.Card != g.Card {
+		return false
+	}
+	then, now := c.baselineContext(), g.Baseline.Context
+	return c.IsRunning() || then == 0 || now == 0 || max(then-now, now-then) <= Tolerance
+}
 
 // Readings returns the current check that has ended and says the most about the GPU, or nil.
 func (g *GPU) Readings() *GPUCheck {
@@ -81,6 +91,8 @@ type Sighting struct {
 	Stale    bool           `json:"stale,omitempty"`
 	// From is the stack that the GPU had before its driver or torch last changed, or zero.
 	From proto.Stack `json:"from,omitzero"`
+	// Differed is how it differed from the other GPUs under that stack, or zero.
+	Differed proto.GPUDifference `json:"differed,omitzero"`
 	// Missing says that its agent went offline without signing off.
 	Missing bool `json:"missing,omitempty"`
 	// Seen is when an offline GPU was last seen, and when an online one was written.
@@ -90,7 +102,7 @@ type Sighting struct {
 func (s Sighting) hasVersion6Fields() bool { return s != s.withoutVersion6Fields() }
 
 func (s Sighting) withoutVersion6Fields() Sighting {
-	s.Baseline, s.Stale, s.From = proto.Baseline{}, false, proto.Stack{}
+	s.Baseline, s.Stale, s.From, s.Differed = proto.Baseline{}, false, proto.Stack{}, proto.GPUDifference{}
 	return s
 }
 
@@ -112,6 +124,19 @@ type GPUCheck struct {
 // IsRunning reports whether the check is under way. It may be nil.
 func (c *GPUCheck) IsRunning() bool { return c != nil && c.Ended.IsZero() }
 
+// baselineContext returns the GPU's baseline context during a check, or 0. The check may be nil.
+func (c *GPUCheck) baselineContext() proto.Bytes {
+	if c == nil {
+		return 0
+	}
+	for _, run := range slices.Backward(c.Runs) {
+		if run.hasBaseline() {
+			return run.BaselineContext
+		}
+	}
+	return 0
+}
+
 // CheckedCell is a certified cell, with the boundary that it had when a check began.
 type CheckedCell struct {
 	ID       proto.CellID `json:"id"`
@@ -131,9 +156,13 @@ type CheckedRun struct {
 	// Allocated is the allocator's peak, and Context what the process held beside the allocator.
 	Allocated proto.Bytes `json:"peak_allocated_bytes,omitempty"`
 	Context   proto.Bytes `json:"context_bytes,omitempty"`
+	// BaselineContext is the part of Context that the GPU's baseline accounts for.
+	BaselineContext proto.Bytes `json:"baseline_context_bytes,omitempty"`
 	// Occupied is the card's memory that was in use before the run.
 	Occupied proto.Bytes `json:"occupied_bytes,omitempty"`
 }
+
+func (r CheckedRun) hasBaseline() bool { return r.BaselineContext != 0 }
 
 // UpdateInventory changes the inventory. Its parts are applied in the order of the fields.
 type UpdateInventory struct {
@@ -149,11 +178,14 @@ type UpdateInventory struct {
 }
 
 func (u *UpdateInventory) hasVersion6Fields() bool {
-	return slices.ContainsFunc(u.Seen, Sighting.hasVersion6Fields)
+	return slices.ContainsFunc(u.Seen, Sighting.hasVersion6Fields) || slices.ContainsFunc(u.Runs, func(add AddRun) bool { return add.Run.hasBaseline() })
 }
 
 func (u UpdateInventory) withoutVersion6Fields() *UpdateInventory {
-	u.Seen = slices.Clone(u.Seen)
+	u.Seen, u.Runs = slices.Clone(u.Seen), slices.Clone(u.Runs)
+	for i := range u.Runs {
+		u.Runs[i].Run.BaselineContext = 0
+	}
 	for i, s := range u.Seen {
 		u.Seen[i] = s.withoutVersion6Fields()
 	}
@@ -162,7 +194,7 @@ func (u UpdateInventory) withoutVersion6Fields() *UpdateInventory {
 
 func (i Inventory) hasVersion6Fields() bool {
 	for _, gpu := range i.GPUs {
-		if gpu.hasVersion6Fields() {
+		if gpu.hasVersion6Fields() || gpu.Check.baselineContext() > 0 || gpu.Previous.baselineContext() > 0 {
 			return true
 		}
 	}

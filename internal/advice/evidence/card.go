@@ -77,7 +77,13 @@ func refuseUnknownCard(gpu string) error {
 }
 
 // cardTotal returns the GPU's total memory as torch reports it, since set_per_process_memory_fraction refers to that.
-func (s scope) cardTotal() proto.Bytes { return max(0, s.measuredTotal()-s.lostMemory) }
+func (s scope) cardTotal() proto.Bytes {
+	total := s.measuredTotal()
+	if total == 0 {
+		return 0
+	}
+	return lowest(total, s.gpus.Compare(s.facts.cardCell).Usable)
+}
 
 // measuredTotal returns the GPU's total memory in the job's runs.
 // Older agents stored only NVML's larger total. For their runs it returns the free memory of the idle GPU or, if a
@@ -117,8 +123,8 @@ func CountReplicas(source Source, q answer.Question, r answer.Recommendation) (a
 		return answer.Replicas{}, err
 	}
 	if run := s.facts.free; run != nil && r.BorrowedFor == "" {
-		if out.Card == s.cardTotal() {
-			out.Card = *run.Meters.DeviceTotal - s.lostMemory // the memory already in use is subtracted from this same total below
+		if usable := s.gpus.Compare(s.facts.freeCell).Usable; out.Card == s.cardTotal() && usable == *run.Meters.DeviceTotal {
+			out.Card = usable // the memory already in use is subtracted from this same total below
 		}
 		out.Taken = max(0, *run.Meters.DeviceTotal-*run.Meters.DeviceFreeBefore)
 	}

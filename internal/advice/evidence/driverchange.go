@@ -2,10 +2,13 @@ package evidence
 
 import (
 	"cmp"
+	"iter"
 	"maps"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -24,13 +27,22 @@ type driverChange struct {
 	largest, insideAtLargest proto.Bytes
 }
 
-// estimateForDriver adapts a recommendation to another driver, by adding the extra memory measured under that driver.
+// estimateForDriver adapts a recommendation to another driver, by adding what the GPUs with that driver need beyond
+// those of its own, and the rest of the difference that other jobs showed between the two.
 func estimateForDriver(r answer.Recommendation, from scope, driver string) answer.Recommendation {
-	c := from.source.data().measureChange(r.Origin, from.subject, driver)
-	inside, outside := c.insideAt(r.Survive, from.weights).RoundUp(r.Step), c.outside.RoundUp(r.Step)
+	there := from
+	there.gpus = from.source.data().findGPUs(r.Origin, from, driver, r.Torch)
+	c := from.source.data().measureChange(r.Origin, from.subject, driver, there.gpus)
+	here := slices.Collect(from.cells.in(atSize(r.SeqLen, r.Batch)))
+	forGPUs := max(0, there.compare(here, r.QuotaKind).outside-from.compare(here, r.QuotaKind).outside)
+	inside, outside := c.insideAt(r.Survive, from.weights).RoundUp(r.Step), (forGPUs + c.outside).RoundUp(r.Step)
 	r = addChange(r, inside, outside, "the change measured under driver "+driver)
 	if r.CardTotal == from.cardTotal() {
-		r.CardTotal = max(0, from.measuredTotal()-from.source.data().findLostMemory(r.Origin, from, driver))
+		r.CardTotal = there.cardTotal()
+	}
+	r.NotCovered = there.gpus.Warnings()
+	if c.pairs == 0 {
+		r.NotCovered = append(slices.Clip(r.NotCovered), warnOfDriver(there.gpus, driver)...)
 	}
 	r.Drivers = []answer.DriverQuota{{Driver: driver, Quota: r.Quota, Card: r.Card, CarriedFrom: from.subject.Driver, Change: inside + outside, Unmeasured: c.pairs == 0}}
 	return r
@@ -67,8 +79,8 @@ func (c driverChange) insideAt(boundary, weights proto.Bytes) proto.Bytes {
 }
 
 // measureChange compares the memory of a workload's runs under two driver versions. If the workload has not run under
-// both, it compares other workloads on the same GPU.
-func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver string) driverChange {
+// both, it compares other workloads on the same GPU. Both sides are taken as they would turn out on the given GPUs.
+func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver string, gpus inventory.GPUs) driverChange {
 	var own, others driverChange
 	x := d.lockIndex()
 	defer x.mu.Unlock()
@@ -79,7 +91,7 @@ func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver stri
 			}
 			variant.driver = of.Driver
 			increases := d.View.Inventory.Increases
-			known := bothIncreases{increases.For(origin, of.GPU, of.Driver, workload.name), increases.For(origin, of.GPU, driver, workload.name)}
+			known := bothSides{gpus, increases.For(origin, of.GPU, of.Driver, workload.name), increases.For(origin, of.GPU, driver, workload.name)}
 			if before := variants[variant]; before != nil && workload.name == of.Workload {
 				own.compareCells(before.cells.seal(), after.cells.seal(), known)
 			} else if before != nil {
@@ -91,15 +103,18 @@ func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver stri
 	return cmp.Or(own, others)
 }
 
-// bothIncreases holds the increases under two drivers. Runs are compared as they would turn out today, or a firmware
-// update that only one side has been measured with would hide the difference between the drivers.
-type bothIncreases struct{ before, after registry.Increases }
-
-func (b bothIncreases) outsideChange(was, is outside) proto.Bytes {
-	return is.most + b.after.Since(is.newest.Index).Outside() - was.most - b.before.Since(was.newest.Index).Outside()
+// bothSides brings runs under two drivers to the same footing. Otherwise a firmware update that only one side has
+// been measured with would hide the difference between the drivers, or be taken for one.
+type bothSides struct {
+	gpus          inventory.GPUs
+	before, after registry.Increases
 }
 
-func (c *driverChange) compareCells(before, after *cells, known bothIncreases) {
+func (b bothSides) outsideChange(was, is iter.Seq[*registry.Record]) proto.Bytes {
+	return mostOutside(b.gpus, is) - mostOutside(b.gpus, was)
+}
+
+func (c *driverChange) compareCells(before, after *cells, known bothSides) {
 	seen := 0
 	for r := range after.in(selection{Domain: before.summary().domain, backward: true}) {
 		for old := range before.in(atSize(r.Cell.SeqLen, r.Cell.Batch)) {
@@ -114,15 +129,15 @@ func (c *driverChange) compareCells(before, after *cells, known bothIncreases) {
 	// The CUDA context hardly depends on the input size, so runs of different sizes can be compared too.
 	if was, is := before.summary().outside, after.summary().outside; was.recordings > 0 && is.recordings > 0 {
 		c.pairs++
-		c.outside = max(c.outside, known.outsideChange(was, is))
+		c.outside = max(c.outside, known.outsideChange(before.in(everywhere()), after.in(everywhere())))
 	}
 }
 
-func (c *driverChange) comparePair(before, after *registry.Record, known bothIncreases) {
+func (c *driverChange) comparePair(before, after *registry.Record, known bothSides) {
 	var outside proto.Bytes
 	if was, is := outsideOf(before.Recording()), outsideOf(after.Recording()); was.recordings > 0 && is.recordings > 0 {
 		outside = is.most - was.most
-		c.outside = max(c.outside, known.outsideChange(was, is))
+		c.outside = max(c.outside, known.outsideChange(slices.Values([]*registry.Record{before}), slices.Values([]*registry.Record{after})))
 	}
 	was, is := boundaryOf(before), boundaryOf(after)
 	if was == 0 || is == 0 {

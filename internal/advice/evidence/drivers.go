@@ -24,6 +24,31 @@ type driverScopes struct {
 	widest string
 }
 
+// asker answers a question from the measurements under one driver and torch.
+type asker func(scope, answer.Question) (answer.Recommendation, error)
+
+// answerForEach asks about each driver and torch that the question covers, and returns an answer that holds under all.
+func (s scope) answerForEach(q answer.Question, ask asker) (r answer.Recommendation, err error) {
+	forTorches := func(s scope, q answer.Question) (answer.Recommendation, error) { return s.answerForTorches(q, ask) }
+	if s.drivers != nil {
+		r, err = s.drivers.answer(q, forTorches)
+	} else {
+		r, err = forTorches(s, q)
+	}
+	r.Notes = addNew(r.Notes, r.NotCovered...)
+	return r, err
+}
+
+// addNew returns a list with those of the sentences that it lacks. It does not change the list.
+func addNew(list []string, sentences ...string) []string {
+	for _, sentence := range sentences {
+		if !slices.Contains(list, sentence) {
+			list = append(slices.Clip(list), sentence)
+		}
+	}
+	return list
+}
+
 func namesSeveralDrivers(q answer.Question) bool {
 	return q.Driver == answer.AllDrivers || strings.Contains(q.Driver, ",")
 }
@@ -90,7 +115,7 @@ func (s scope) lastRun() uint64 {
 }
 
 // answer gets a recommendation for each driver from the ask function, and merges them into one that is safe for all.
-func (d *driverScopes) answer(q answer.Question, ask func(scope, answer.Question) (answer.Recommendation, error)) (answer.Recommendation, error) {
+func (d *driverScopes) answer(q answer.Question, ask asker) (answer.Recommendation, error) {
 	known := map[string]*answer.Recommendation{} // nil for a driver under which the job cannot be sized
 	var refusal, misfit error
 	// NotCovered only says that a driver has too few measurements so far. Any other error is more useful to the user.
@@ -120,10 +145,13 @@ func (d *driverScopes) answer(q answer.Question, ask func(scope, answer.Question
 		answers = append(answers, *r)
 	}
 	out := combine(answers)
-	for _, driver := range d.asked {
-		if driver.Odd != "" {
-			out.Notes = append(slices.Clip(out.Notes), driver.Odd)
+	for _, r := range answers {
+		if out.Drivers = append(out.Drivers, r.Drivers...); r.Drivers[0].KeptBy != "" {
+			out.Notes = append(slices.Clip(out.Notes), r.Drivers[0].KeptBy)
 		}
+	}
+	if out.MixesDrivers() {
+		out.Notes = append([]string{"for the drivers " + out.DriverSummary()}, out.Notes...)
 	}
 	return out, nil
 }
@@ -158,7 +186,7 @@ func improvesOn(r, best answer.Recommendation) bool {
 	return best.IsLoose() && !r.IsLoose() && (best.Card == 0 || r.Quota < best.Quota)
 }
 
-// combine merges the recommendations for several drivers, so that each memory amount is safe under every driver.
+// combine merges the recommendations for several drivers or versions of torch, so that each amount is safe under all.
 func combine(answers []answer.Recommendation) answer.Recommendation {
 	out := slices.MaxFunc(answers, func(x, y answer.Recommendation) int {
 		return cmp.Or(cmp.Compare(x.Quota, y.Quota), cmp.Compare(x.Card, y.Card))
@@ -166,10 +194,7 @@ func combine(answers []answer.Recommendation) answer.Recommendation {
 	out.Drivers = nil
 	var beside proto.Bytes
 	for _, r := range answers {
-		out.Drivers = append(out.Drivers, r.Drivers...)
-		if keptBy := r.Drivers[0].KeptBy; keptBy != "" {
-			out.Notes = append(slices.Clip(out.Notes), keptBy)
-		}
+		out.NotCovered = addNew(out.NotCovered, r.NotCovered...)
 		if out.OutOfDate == "" && r.OutOfDate != "" {
 			out.OutOfDate, out.Notes = r.OutOfDate, append(slices.Clip(out.Notes), r.OutOfDate)
 		}
@@ -190,9 +215,6 @@ func combine(answers []answer.Recommendation) answer.Recommendation {
 	}
 	if beside > 0 { // the process must have room for the largest allocator limit plus the largest CUDA context
 		out.Card = max(out.Card, out.AllocatorCap+beside)
-	}
-	if out.MixesDrivers() {
-		out.Notes = append([]string{"for the drivers " + out.DriverSummary()}, out.Notes...)
 	}
 	return out
 }

@@ -44,8 +44,11 @@ func (f *Fleet) findDriverScope(q answer.Question) (scope, error) {
 	if err != nil {
 		return s, err
 	}
-	s.onMeasuredGPU, s.lostMemory = true, f.findLostMemory(q.Origin, s, s.subject.Driver)
-	return s.forJob(f, q)
+	s.onMeasuredGPU, s.gpus = true, f.findGPUs(q.Origin, s, s.subject.Driver, q.Torch)
+	if s, err = s.forJob(f, q); err == nil && q.Torch == "" {
+		s.torches, err = f.findTorchScopes(s, q)
+	}
+	return s, err
 }
 
 func (f *Fleet) findLoopModel(in *query, batch int) (*allocator.Family, answer.Evidence, error) {

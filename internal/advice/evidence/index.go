@@ -19,6 +19,7 @@ import (
 type Index struct {
 	streams  cache.Cache[streamKey, fitting]
 	verdicts cache.Cache[trustKey, bool]
+	present  presentCache
 
 	mu           sync.Mutex // guards the fields below, and the contents of subjects
 	records      registry.Records

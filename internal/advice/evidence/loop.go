@@ -40,12 +40,9 @@ func RecommendLoop(source Source, j answer.Job, o Options) (answer.Recommendatio
 		if err != nil {
 			return r, err
 		}
-		return in.addIncreases(r, nil), nil
+		return in.fitToGPUs(r, nil), nil
 	}
-	if s.drivers != nil {
-		return s.drivers.answer(q, recommend)
-	}
-	return recommend(s, q)
+	return s.answerForEach(q, recommend)
 }
 
 // findLoopModels attaches a memory model to each of a job's inputs, and substitutes a larger input where the model does

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -23,8 +24,8 @@ type scope struct {
 	// facts summarizes the workload's runs. weights is the memory of its parameters and buffers, or 0 if unknown.
 	facts   summary
 	weights proto.Bytes
-	// lostMemory is how much less memory the fleet's cards have now than in the newest run.
-	lostMemory proto.Bytes
+	// gpus are the fleet's GPUs of that model and driver, as they are now.
+	gpus inventory.GPUs
 	// borrowed names the job's GPU and driver if the measurements were made on a different GPU or driver.
 	borrowed string
 	// otherCard is true if the user named a GPU model that differs from the measured model.
@@ -33,6 +34,8 @@ type scope struct {
 	onMeasuredGPU bool
 	// drivers holds the measurements under each driver version, if the user asked about several.
 	drivers *driverScopes
+	// torches holds the measurements for each torch that the GPUs have, if the user named none and there is a choice.
+	torches map[string]scope
 	// model is the workload's built-in memory model. It is nil if the results come from a fleet.
 	model    *workloads.Model
 	settings jobSettings

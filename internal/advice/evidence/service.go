@@ -17,7 +17,9 @@ type Driver struct {
 	Version string
 	// KeptBy is set if the driver is in the answer only because of offline GPUs. It is a sentence that names them.
 	KeptBy string
-	// Odd is a sentence that names the GPUs with this driver on which the answer may not hold, or "".
+	// Odd is always empty.
+	//
+	// Deprecated: answers name the GPUs that they do not cover in NotCovered.
 	Odd string
 }
 
@@ -31,8 +33,6 @@ type driverUse struct {
 	online, offline int
 	// latest is the offline GPU that was seen last.
 	latest *proto.AgentInfo
-	// odd are the hosts of the GPUs that are set aside.
-	odd []string
 }
 
 // driversInService returns the drivers of a model's GPUs. It reads the list of GPUs once, however often it is called.
@@ -58,9 +58,6 @@ func countDrivers(agents []proto.AgentInfo) map[gpuModel]map[string]*driverUse {
 			service[model][driver] = &driverUse{}
 		}
 		use := service[model][driver]
-		if a.Check != nil && a.Check.SetAside {
-			use.odd = append(use.odd, cmp.Or(a.Host, string(a.ID)))
-		}
 		if a.State != proto.AgentOffline {
 			use.online++
 			continue
@@ -86,17 +83,6 @@ func (u *driverUse) describeOffline(driver string) string {
 	return fmt.Sprintf("driver %s is included only for %s; if that GPU is gone for good, remove it with fleetctl agents forget %.64s", driver, which, u.latest.ID)
 }
 
-func (u *driverUse) describeOdd() string {
-	if u == nil || len(u.odd) == 0 {
-		return ""
-	}
-	which := fmt.Sprintf("the GPU of %.64s, which differs", slices.Min(u.odd))
-	if len(u.odd) > 1 {
-		which = fmt.Sprintf("the GPU of %.64s and %d more, which differ", slices.Min(u.odd), len(u.odd)-1)
-	}
-	return "this may not hold on " + which + " from the others; fleetctl agents list --all says how"
-}
-
 // ListDrivers expands driver names, which may be shortened versions or "all", into the full versions for a GPU model, sorted.
 func (f *Fleet) ListDrivers(names []string, origin proto.Origin, gpu string) (drivers []Driver) {
 	swept, named := f.sweptDrivers(origin, gpu), map[string]bool{} // false for a driver that only "all" brings in
@@ -111,9 +97,6 @@ func (f *Fleet) ListDrivers(names []string, origin proto.Origin, gpu string) (dr
 	}
 	for _, version := range slices.Sorted(maps.Keys(named)) {
 		d := Driver{Version: version}
-		if !named[version] {
-			d.Odd = f.driversInService(origin, gpu)[version].describeOdd()
-		}
 		if !named[version] && len(named) > 1 {
 			d.KeptBy = f.driversInService(origin, gpu)[version].describeOffline(version)
 		}

@@ -23,6 +23,8 @@ type summary struct {
 	// These are the newest runs that reported the card's total memory, the torch version, the size of the weights, and
 	// the free memory at the start. Each is nil if no run did.
 	card, torch, weights, free *registry.Run
+	// cardCell and freeCell are the records that have the runs card and free.
+	cardCell, freeCell *registry.Record
 }
 
 // boundaryOf returns the memory need that a finished measurement found, or 0 if it has none.
@@ -39,7 +41,7 @@ func summaryOf(r *registry.Record) summary {
 		run := &r.Runs[i]
 		s.oldest = lowest(s.oldest, run.Index)
 		if run.Card.Total > 0 {
-			s.card = newer(s.card, run)
+			s.card, s.cardCell = newer(s.card, run), r
 		}
 		if free := run.Meters.DeviceFreeBefore; free != nil {
 			s.usable = max(s.usable, *free)
@@ -57,7 +59,7 @@ func summaryOf(r *registry.Record) summary {
 			s.weights = run
 		}
 		if run.Meters.DeviceFreeBefore != nil && run.Meters.DeviceTotal != nil {
-			s.free = run
+			s.free, s.freeCell = run, r
 		}
 	}
 	return s
@@ -68,10 +70,17 @@ func (s summary) and(o summary) summary {
 		return cmp.Or(s, o)
 	}
 	around := func(a, b proto.Range) proto.Range { return proto.Range{min(a[0], b[0]), max(a[1], b[1])} }
-	return summary{count: s.count + o.count, oldest: lowest(s.oldest, o.oldest), usable: max(s.usable, o.usable),
+	sum := summary{count: s.count + o.count, oldest: lowest(s.oldest, o.oldest), usable: max(s.usable, o.usable),
 		domain: proto.Domain{SeqLen: around(s.domain.SeqLen, o.domain.SeqLen), Batch: around(s.domain.Batch, o.domain.Batch)},
 		least:  lowest(s.least, o.least), torchTotal: lowest(s.torchTotal, o.torchTotal), outside: s.outside.and(o.outside),
 		card: newer(s.card, o.card), torch: newer(s.torch, o.torch), weights: newer(s.weights, o.weights), free: newer(s.free, o.free)}
+	if sum.cardCell = s.cardCell; sum.card == o.card {
+		sum.cardCell = o.cardCell
+	}
+	if sum.freeCell = s.freeCell; sum.free == o.free {
+		sum.freeCell = o.freeCell
+	}
+	return sum
 }
 
 // lowest returns the smaller of two numbers, ignoring one that is 0.

@@ -3,12 +3,14 @@ package evidence
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -60,6 +62,81 @@ func predictForOtherTorch(in *query, r *registry.Record, tested string) finding 
 	note := fmt.Sprintf("NOT VERIFIED on torch %s: the test runs of this cell used torch %s", in.q.Torch, cmp.Or(tested, "of an unknown version"))
 	f.notes = slices.Insert(f.notes, 0, note)
 	return f
+}
+
+// findTorchScopes returns a job's measurements for each torch that its GPUs have and that has results. It returns nil
+// if the results leave no choice, or none is for such a torch, as when a command brings its own.
+func (f *Fleet) findTorchScopes(s scope, q answer.Question) (scopes map[string]scope, err error) {
+	measured := map[string]bool{}
+	for _, at := range s.stacks {
+		measured[at.torch] = true
+	}
+	if len(measured) < 2 || !s.followsAgentsTorch(s.torch()) {
+		return nil, nil
+	}
+	scopes = map[string]scope{}
+	for q.Torch = range s.gpus.HostsByTorch() {
+		if q.Torch != "" && measured[q.Torch] {
+			if scopes[q.Torch], err = f.findDriverScope(q); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return scopes, nil
+}
+
+// followsAgentsTorch reports whether a job that ran under a torch would run under its agent's. A command may have its own.
+func (s scope) followsAgentsTorch(torch string) bool {
+	_, isCommand := proto.Workload{Name: s.subject.Workload, Params: s.subject.Params}.Command()
+	return !isCommand || s.gpus.HadTorch(torch)
+}
+
+// answerForTorches returns an answer that holds under each torch that the GPUs have, and names the GPUs under whose
+// torch the job was not measured. A torch that no GPU has any more does not count.
+func (s scope) answerForTorches(q answer.Question, ask asker) (answer.Recommendation, error) {
+	var answers []answer.Recommendation
+	var measured []string
+	for _, torch := range slices.Sorted(maps.Keys(s.torches)) {
+		named := q
+		named.Torch = torch
+		if r, err := ask(s.torches[torch], named); err == nil {
+			answers = append(answers, r)
+			if s.torches[torch].hasOwnTorch && r.Torch == torch {
+				measured = append(measured, torch)
+			}
+		} else if answer.IsRefusal(err, answer.NothingFits) {
+			return r, err
+		}
+	}
+	if len(answers) == 0 {
+		r, err := ask(s, q)
+		if err != nil {
+			return r, err
+		}
+		answers, measured = append(answers, r), []string{cmp.Or(r.Torch, s.torch())}
+	}
+	r := answers[0]
+	if len(answers) > 1 {
+		r = combine(answers)
+	}
+	if r.NotCovered = s.gpus.Warnings(); q.Torch == "" {
+		r.NotCovered = append(slices.Clip(r.NotCovered), s.warnOfTorches(measured)...)
+	}
+	return r, nil
+}
+
+// warnOfTorches names the GPUs whose torch is none of those under which a job was measured.
+func (s scope) warnOfTorches(measured []string) (warnings []string) {
+	if s.torch() == "" || !s.followsAgentsTorch(s.torch()) {
+		return nil
+	}
+	hosts := s.gpus.HostsByTorch()
+	for _, torch := range slices.Sorted(maps.Keys(hosts)) {
+		if torch != "" && !slices.Contains(measured, torch) {
+			warnings = append(warnings, inventory.WarnOf(hosts[torch], fmt.Sprintf("because the job has not been measured under torch %.64s; sweep it there", torch))...)
+		}
+	}
+	return warnings
 }
 
 // torch returns the torch version of the workload's newest run. It is empty if no run reported a version.

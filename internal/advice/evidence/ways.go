@@ -16,18 +16,17 @@ import (
 
 // recommend finds the memory that a job needs at one length and batch size, and adds safety margins and warnings.
 func (s scope) recommend(q answer.Question, o Options) (answer.Recommendation, error) {
-	if s.drivers != nil {
-		return s.drivers.answer(q, func(s scope, q answer.Question) (answer.Recommendation, error) { return s.recommend(q, o) })
-	}
-	in := s.newQuery(q, o)
-	r, err := in.recommendAsMeasured()
-	if err != nil {
-		return r, err
-	}
-	return in.addIncreases(r, in.here), nil
+	return s.answerForEach(q, func(s scope, q answer.Question) (answer.Recommendation, error) {
+		in := s.newQuery(q, o)
+		r, err := in.recommendAsMeasured()
+		if err != nil {
+			return r, err
+		}
+		return in.fitToGPUs(r, in.here), nil
+	})
 }
 
-// recommendAsMeasured is recommend for one driver, without the increases since the results were measured.
+// recommendAsMeasured is recommend for one driver and torch, on the GPUs as they were when the results were measured.
 func (in *query) recommendAsMeasured() (answer.Recommendation, error) {
 	f, err := findBoundary(in)
 	if err != nil {

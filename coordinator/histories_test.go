@@ -1,0 +1,266 @@
+package coordinator
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+var (
+	firstHistory = flag.Uint64("history.seed", 1, "the seed of the first random history")
+	historyCount = flag.Uint64("history.n", 3, "how many random histories to play")
+)
+
+const (
+	secondModel = "NVIDIA H200 NVL"
+	newTorch    = "2.12.0"
+)
+
+// historyMatrices are the lengths of each matrix.
+var historyMatrices = map[string]string{"short": "64, 65", "long": "66, 67"}
+
+// history is a fleet of two GPU models to which random things happen.
+type history struct {
+	*rig
+	choice *rand.Rand
+	steps  []string
+	backup *registry.View
+	// needs has what a length takes of an ordinary card, for each torch.
+	needs map[string]map[int]proto.Bytes
+}
+
+func newHistory(t *testing.T, memory *cardMemory, seed uint64) *history {
+	h := &history{rig: newRig(t, memory, sameDriver(5)...), choice: rand.New(rand.NewPCG(seed, 60))}
+	h.gpus[3].model, h.gpus[4].model = secondModel, secondModel
+	return h
+}
+
+// measureNeeds sweeps every length on an ordinary card under each torch.
+func measureNeeds(t *testing.T, memory *cardMemory) map[string]map[int]proto.Bytes {
+	needs := map[string]map[int]proto.Bytes{}
+	for _, torch := range []string{"", newTorch} {
+		r := newRig(t, memory, sim.Driver)
+		r.gpus[0].Odd.Torch, needs[torch] = torch, map[int]proto.Bytes{}
+		r.sweepMatrix("all", "seq_len: [64, 65, 66, 67], driver: installed")
+		for length := 64; length <= 67; length++ {
+			needs[torch][length] = r.quotaOf(length).Survive + r.quotaOf(length).Outside
+		}
+	}
+	return needs
+}
+
+func pick[T any](h *history, options ...T) T { return options[h.choice.IntN(len(options))] }
+
+// changeGPUs changes one thing on one, some or all GPUs.
+func (h *history) changeGPUs() string {
+	context, ecc := pick(h, 0, 300*proto.MiB, firmware), pick(h, 0, 9*proto.GiB)
+	upgraded, torch := pick(h, false, true), pick(h, "", newTorch)
+	kind, text := pick(h, "context", "context", "ecc", "driver", "torch"), ""
+	for _, at := range h.choice.Perm(len(h.gpus))[:pick(h, 1, 2, 3, 5)] {
+		g := h.gpus[at]
+		switch kind {
+		case "context":
+			g.Odd.Context = context
+		case "ecc":
+			g.Odd.ECC = ecc
+		case "torch":
+			g.Odd.Torch = torch
+		case "driver":
+			if g.Driver, g.ContextOffset = sim.Driver, 0; upgraded {
+				g.Driver, g.ContextOffset = nextDriver, 48*proto.MiB
+			}
+		}
+		text += fmt.Sprintf(" %s(%s %+v)", g.id, g.Driver, g.Odd)
+	}
+	return kind + text
+}
+
+func (h *history) sweepOne(name string, remeasure bool) {
+	h.submitMatrix(name, fmt.Sprintf("seq_len: [%s], driver: installed", historyMatrices[name]), "checks: 0", remeasure)
+}
+
+// takeStep does one random thing, and says what.
+func (h *history) takeStep() string {
+	view, name := h.replica.View(), pick(h, "short", "long")
+	kind := pick(h, "gpus", "gpus", "gpus", "gpus", "sweep", "remeasure", "check", "retract", "remove", "heal", "backup", "leader")
+	switch kind {
+	case "gpus":
+		return h.changeGPUs()
+	case "sweep", "remeasure":
+		h.sweepOne(name, kind == "remeasure")
+		return kind + " " + name
+	case "check":
+		h.startCheck()
+	case "retract", "remove":
+		if len(view.Sweeps) > 1 {
+			id := pick(h, slices.Sorted(maps.Keys(view.Sweeps))...)
+			if _, err := h.c.Retract(h.t.Context(), RetractRequest{Sweep: id, Remove: kind == "remove"}); !errors.As(err, new(*RefusedError)) {
+				h.must(err)
+			}
+			return kind + " " + string(id)
+		}
+	case "heal":
+		h.c.retention.garbage = takeBackLostBucket{}
+		_, err := h.c.Heal(h.t.Context(), false)
+		h.must(err)
+	case "backup":
+		if h.backup != nil {
+			h.must(h.replica.Restore(*h.backup))
+			return "restore"
+		}
+		h.backup = &view
+	case "leader":
+		h.elect()
+	}
+	return kind
+}
+
+// sized is what a scheduler is told about one job on one GPU model, for all drivers.
+type sized struct {
+	quota, formula           proto.Bytes
+	replicas                 int
+	quotaNames, formulaNames string
+}
+
+// ask returns the answers for a length. An amount is 0 if the fleet refuses to give it.
+func ask(a quota.Adviser, model string, length int) (s sized) {
+	q := questionAbout(length)
+	q.GPU = model
+	if r, err := a.ReplicasOn(q, 0); err == nil {
+		s.quota, s.replicas, s.quotaNames = r.At.Card, r.Replicas, strings.Join(r.At.NotCovered, "\n")
+	}
+	var family []formulaset.Set
+	for _, key := range a.View.GroupKeys() {
+		if set := a.View.Coefficients[key]; set != nil && set.Models[0].Group.GPU == model {
+			family = append(family, a.Formulas(set))
+		}
+	}
+	if len(family) == 0 {
+		return s
+	}
+	drivers := a.ListDrivers([]string{quota.AllDrivers}, proto.OriginSimulated, model)
+	merged, _ := a.MergeDrivers(family, drivers)
+	for _, c := range merged.Target(proto.TargetReserve) {
+		if c.Domain.Contains(length, 1) {
+			s.formula, s.formulaNames = c.Bytes(length, 1), strings.Join(a.NotCoveredBy(family, drivers), "\n")
+		}
+	}
+	return s
+}
+
+func (h *history) failf(format string, args ...any) {
+	h.t.Helper()
+	h.t.Fatalf("%s\nafter:\n%s", fmt.Sprintf(format, args...), strings.Join(h.steps, "\n"))
+}
+
+// wantCoveredOrNamed holds every answer against every GPU. It returns how many answers there were.
+func (h *history) wantCoveredOrNamed() (answered int) {
+	a := h.fullAdviser()
+	for _, length := range []int{64, 67} {
+		answers := map[string]sized{sim.GPU: ask(a, sim.GPU, length), secondModel: ask(a, secondModel, length)}
+		for _, g := range h.gpus {
+			s, host := answers[g.info().Stack.GPU], g.info().Host
+			need := h.needs[g.Odd.Torch][length] + g.ContextOffset + g.Odd.Context
+			if s.quota > 0 && (s.quota < need || proto.Bytes(s.replicas)*need > g.Total()) && !strings.Contains(s.quotaNames, host) ||
+				s.formula > 0 && s.formula < need && !strings.Contains(s.formulaNames, host) {
+				h.failf("length %d needs %s of the %s of %s, and gets %+v", length, need.InMiB(), g.Total().InMiB(), host, s)
+			}
+			if s.quota > 0 && s.formula > 0 {
+				answered++
+			}
+		}
+	}
+	return answered
+}
+
+// amounts returns the answers without their warnings.
+func amounts(a quota.Adviser) (all []sized) {
+	for _, model := range []string{sim.GPU, secondModel} {
+		for _, length := range []int{64, 67} {
+			s := ask(a, model, length)
+			all = append(all, sized{quota: s.quota, formula: s.formula, replicas: s.replicas})
+		}
+	}
+	return all
+}
+
+// wantNoMemory compares the answers with those of a fleet that has the same results, and sees the GPUs for the first time.
+func (h *history) wantNoMemory() {
+	a, fresh := h.fullAdviser(), h.fullAdviser()
+	online, _ := h.Agents(h.t.Context())
+	fresh.View.Inventory = registry.Inventory{GPUs: map[proto.AgentID]*registry.GPU{}}
+	for _, s := range inventory.Sightings(fresh.View, online, h.now) {
+		// That a GPU differed under its last driver is meant to be remembered.
+		s.Differed = a.View.Inventory.GPUs[s.ID].Differed
+		fresh.View.Inventory.GPUs[s.ID] = &registry.GPU{Sighting: s}
+	}
+	if got, want := amounts(a), amounts(fresh); !slices.Equal(got, want) {
+		h.failf("the answers are %+v, and without the GPUs' past %+v", got, want)
+	}
+}
+
+// finish makes all GPUs alike, and measures everything again.
+func (h *history) finish() []sized {
+	for _, g := range h.gpus {
+		g.Driver, g.ContextOffset, g.Odd = sim.Driver, 0, sim.Oddities{Context: 300 * proto.MiB}
+	}
+	h.rest()
+	for _, name := range []string{"short", "long"} {
+		h.sweepOne(name, true)
+		h.rest()
+	}
+	all := amounts(h.fullAdviser())
+	for i := range all {
+		all[i].formula = 0 // its pieces depend on which sweep brought which cell
+	}
+	return all
+}
+
+// rest lets the fleet finish its work, also on GPUs that were set aside until now.
+func (h *history) rest() {
+	h.settle()
+	h.wait(proto.SetAsideFor)
+	h.settle()
+}
+
+// TestRandomHistories plays firmware updates, ECC, drivers, torch, sweeps, retractions, removals, healing, restores and
+// changes of leader in random order. Try more with -history.seed and -history.n.
+func TestRandomHistories(t *testing.T) {
+	t.Parallel()
+	memory := newCardMemory()
+	needs, want := measureNeeds(t, memory), newHistory(t, memory, 0).finish()
+	for seed := *firstHistory; seed < *firstHistory+*historyCount; seed++ {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			h := newHistory(t, memory, seed)
+			h.needs = needs
+			h.sweepOne("short", false)
+			h.sweepOne("long", false)
+			h.settle()
+			answered := 0
+			for range 12 {
+				h.steps = append(h.steps, h.takeStep())
+				h.rest()
+				answered += h.wantCoveredOrNamed()
+				h.wantNoMemory()
+			}
+			if answered == 0 {
+				h.failf("the fleet refused every question")
+			}
+			if got := h.finish(); !slices.Equal(got, want) {
+				h.failf("with all GPUs alike and measured again, the answers are %+v, and in a new fleet %+v", got, want)
+			}
+		})
+	}
+}
