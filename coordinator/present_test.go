@@ -366,3 +366,24 @@ func TestAnswersFollowATorchRolloutAndItsRollback(t *testing.T) {
 		t.Errorf("after the rollback the reserve is %s, want %s; warnings: %q", got.Card, before.Card, warningsOf(got))
 	}
 }
+
+// One matrix is predicted from the other's recordings, and is not fitted again when those are replaced.
+func TestAFormulaFallsWithTheRecordingsOfAnotherMatrix(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver)
+	measure := func(name string) {
+		env := map[string]string{"plain": "{}", "split": `{PYTORCH_CUDA_ALLOC_CONF: "max_split_size_mb:128"}`}[name]
+		r.submitMatrix(name, "seq_len: [64, 65], driver: installed, env: ["+env+"]", "checks: 0", true)
+		r.settle()
+	}
+	measure("plain")
+	measure("split")
+	before := r.formulaReserve(64)
+	updateFirmware(r.gpus...)
+	measure("plain")
+	r.gpus[0].Odd.Context = 0
+	measure("split")
+	measure("plain")
+	if got := r.formulaReserve(64); got != before {
+		t.Errorf("the largest formula gives %s, and gave %s on the same GPU", got.InMiB(), before.InMiB())
+	}
+}

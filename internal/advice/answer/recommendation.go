@@ -48,7 +48,7 @@ type Recommendation struct {
 	// Article lists the quotas that common rules of thumb give for this job, for comparison.
 	Article []Rule `json:"article"`
 	// OutOfDate is a warning if the firmware or software has changed since the evidence was measured. The amounts then
-	// include the largest increase that the fleet has seen.
+	// include what the GPUs need more now, and may be too high after a rollback.
 	OutOfDate string `json:"out_of_date,omitempty"`
 	// NotCovered names the GPUs that the answer is for but may be too low on, and says why. Notes has these warnings too.
 	NotCovered []string `json:"not_covered,omitempty"`

@@ -92,6 +92,12 @@ func mostOutside(gpus inventory.GPUs, records iter.Seq[*registry.Record]) (most 
 	return most
 }
 
+// with returns the change, given an increase inside the allocator.
+func (c change) with(inside proto.Bytes) change {
+	c.outdated = c.outdated || inside > 0
+	return c
+}
+
 // describe returns the remark on an answer that was raised by some amount, or "".
 func (c change) describe(driver string, added proto.Bytes) string {
 	if !c.outdated {
@@ -131,7 +137,7 @@ func (in *query) fitToGPUs(r answer.Recommendation, here []*registry.Record) ans
 	if inside+outside > 0 {
 		r = addChange(r, inside, outside, "the increase since these results were measured")
 	}
-	c.outdated = c.outdated || inside > 0
+	c = c.with(inside)
 	if note := c.describe(s.subject.Driver, inside+outside); note != "" {
 		r.Notes = append(slices.Clip(r.Notes), note)
 		if c.outdated {

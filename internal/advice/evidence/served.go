@@ -32,31 +32,36 @@ func (f *Fleet) Formulas(stored *registry.CoefficientSet) formulaset.Set {
 	if s.gpus.IsZero() {
 		return set
 	}
-	// The context is set, not added to, because the fit may or may not have seen the newest recordings.
-	records := slices.DeleteFunc(slices.Collect(s.cells.in(everywhere())), func(r *registry.Record) bool {
-		return r.Group().Torch != set[0].Group.Torch
-	})
-	change, outside := s.compare(records, proto.QuotaAllocator), mostOutside(s.gpus, slices.Values(records))
-	if outside == 0 {
-		outside = mostOutside(s.gpus, s.cells.in(everywhere()))
+	// As for a quota, the recordings under any allocator settings count.
+	records := slices.Collect(s.cells.in(everywhere()))
+	if own := slices.DeleteFunc(slices.Clone(records), func(r *registry.Record) bool {
+		return r.Recording() == nil || r.Group().Torch != set[0].Group.Torch
+	}); len(own) > 0 {
+		records = own
 	}
+	change, outside := s.compare(records, proto.QuotaAllocator), mostOutside(s.gpus, slices.Values(records))
+	mayFall := outside > 0 && !slices.ContainsFunc(records, func(r *registry.Record) bool {
+		return r.Recording() != nil && r.Recording().Meters.BaselineContext == 0
+	})
 	increases := s.findIncreases(set[0].Origin, lowest(s.facts.oldest, stored.Index))
 	set = slices.Clone(set)
 	for i, c := range set {
 		if !c.IsLimit() {
 			continue
 		}
-		inside, context := increases.Inside(c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1])), proto.Bytes(0)
+		inside, added := increases.Inside(c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1])), proto.Bytes(0)
 		if at := slices.IndexFunc(c.Terms, func(t proto.Term) bool { return t.Name == "context" }); at >= 0 && c.Target == proto.TargetReserve {
-			context = outside + sizing.OutsidePyTorch.Fixed() - proto.Bytes(c.Terms[at].Value)
+			// The context is set and not added to, because the fit may have seen other recordings than there are now.
+			context := (outside + sizing.OutsidePyTorch.Fixed()).RoundUp(proto.DefaultStep)
+			more := context - proto.Bytes(c.Terms[at].Value)
+			if more > registry.Tolerance || more > 0 && change.outside > 0 || more < -registry.Tolerance && mayFall {
+				c.Terms = slices.Clone(c.Terms)
+				c.Terms[at].Value, c.Terms[at].Lo, c.Terms[at].Hi = float64(context), float64(context), float64(context)
+			}
+			added = change.outside.RoundUp(proto.DefaultStep)
 		}
-		if context <= 0 || context <= registry.Tolerance && change.outside == 0 {
-			context = 0
-		}
-		set[i] = formulaset.Add(formulaset.Add(c, "slack", float64(inside)), "context", float64(context.RoundUp(proto.DefaultStep)))
-		change := change
-		change.outdated = change.outdated || inside > 0 || context > 0 && change.outside == 0
-		if note := change.describe(c.Group.Driver, inside+context.RoundUp(proto.DefaultStep)); note != "" {
+		set[i] = formulaset.Add(c, "slack", float64(inside))
+		if note := change.with(inside).describe(c.Group.Driver, inside+added); note != "" {
 			set[i].Notes = append(slices.Clip(c.Notes), note)
 		}
 	}

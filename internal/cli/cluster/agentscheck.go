@@ -39,14 +39,15 @@ func (a *app) agentsCheckCommand() *cobra.Command {
 	c := &cobra.Command{Use: "check HOST|ID...|--all", Short: "Run certified cells on each GPU, and compare it with the others",
 		Long: `Check runs two certified cells on each GPU, in at most six runs. It compares the GPU's
 usable memory, the memory in use before a job, the CUDA context and the boundaries with
-those of the other GPUs of that model and driver. What most of them show is normal;
-amounts that are within 16 MiB agree, and boundaries must be equal.
+those of the other GPUs of that model, driver and torch. What most of them show is
+normal; amounts that are within 16 MiB agree, and boundaries must be equal.
 
 The verdict is good, differs or unknown. A GPU that a majority contradicts is set aside:
 it runs no cells, and the cells that it ran are measured again on the others. After a
-repair, check it again; if the others have changed too, check them all. Offline GPUs keep
-their vote until they are forgotten. A rollout policy checks new GPUs by itself, and any
-GPU that was checked once is checked again when its software or memory changes.
+repair, check it again; if the others have changed too, check them all. Offline GPUs vote
+until they are forgotten, but never outvote all online ones. A rollout policy checks new
+GPUs by itself, and any GPU that was checked once is checked again when its software,
+memory or context changes.
 
 The exit code is 3 unless every GPU is good, so scripts should pass --wait. Without it,
 fleetctl agents list shows the verdicts later. A check gives up after a minute in which

@@ -84,7 +84,7 @@ func OutdatedSweeps(ids []string) []Finding {
 	if len(ids) == 0 {
 		return nil
 	}
-	message := fmt.Sprintf("%s older than a change of firmware or software (%s), so answers add the largest increase seen", counted(len(ids), "sweep is", "sweeps are"), listed(ids))
+	message := fmt.Sprintf("%s older than a change of firmware or software (%s), so answers are adjusted to the GPUs, or are too high", counted(len(ids), "sweep is", "sweeps are"), listed(ids))
 	return []Finding{New(ResultsOutdated, "", message, "measure again with fleetctl matrix submit --remeasure").Of(len(ids))}
 }
 
