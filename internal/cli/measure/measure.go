@@ -44,7 +44,7 @@ large enough and which lines hold the memory. The recording is kept for fleetctl
 With --no-gpu, the job runs on a virtual card that computes nothing, so you need no GPU,
 only a CUDA build of torch and a C compiler. Its writes are thrown away, and it has no
 network. A job that reads the card's made-up values runs a few more times with other
-ones, and gets no cap if its memory depends on them. See fleetctl help dry-runs.
+ones, and gets no cap if its memory may depend on them. See fleetctl help dry-runs.
 
 Output, exit code and signals are the job's own, and the answer goes to stderr. With
 --json or --format, stdout has only that, and the job writes to stderr.`,

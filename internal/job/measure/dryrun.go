@@ -31,7 +31,6 @@ type DryRun struct {
 type dryRunFindings struct {
 	virtual       bool
 	guesses       []virtualgpu.Guess
-	observations  []virtualgpu.Observation
 	weakerSandbox string // what the sandbox lacked
 	isolated      bool   // whether it had a network and files of its own
 	tested        testResult
@@ -78,9 +77,6 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 		return err
 	}
 	if r.guesses, err = gpu.Guesses(); err != nil {
-		return err
-	}
-	if r.observations, err = gpu.Observations(); err != nil {
 		return err
 	}
 	for i, g := range r.guesses {

@@ -91,7 +91,7 @@ func (m *Measurement) addGuessNotes(r run) {
 	m.Virtual, m.Guessed = true, append([]string{}, phrases...)
 	if m.TestRuns = r.tested.runs; m.TestRuns > 0 && r.tested.doubt == "" && r.findRead() != "" {
 		m.addNotes(fmt.Sprintf("%s reads made-up values, and %d more runs with other ones needed no more. That is a test and no proof: "+
-			"it can miss rare values that a library or a table of functions acts on", r.findRead(), m.TestRuns))
+			"it can miss rare values that a library acts on", r.findRead(), m.TestRuns))
 	}
 	if library := r.findLast(virtualgpu.Outside); library != "" {
 		m.addNotes("the reserve includes a cautious guess for " + library + "; the cap does not depend on it")

@@ -22,16 +22,12 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// A dry run whose made-up values reached the host is repeated with other values. Then the
-// decisions that depended on them, and still went only one way, are forced the other way.
-// The cap stands if no run holds more or allocates other sizes than the first.
+// A job gets no cap if made-up values may steer what its own code does on the card: flow.py in package virtualgpu has
+// the rule. What libraries do with them is tested instead. The job is repeated with other values and without its early
+// exits, and the cap stands if no run holds more or allocates other sizes than the first.
 
-const (
-	// A test run may take so many times as long as the first run, and a minute more.
-	testTimeFactor = 10
-	// maxRounds is how deeply forced decisions may nest.
-	maxRounds = 4
-)
+// A test run may take so many times as long as the first run, and a minute more.
+const testTimeFactor = 10
 
 // testResult is what the test runs showed.
 type testResult struct {
@@ -47,8 +43,6 @@ type testResult struct {
 // testRun is one further run of the job.
 type testRun struct {
 	virtualgpu.Test
-	// goals are what a forced run is for.
-	goals []goal
 	run
 	usage usage
 	// failure says why it did not pass; empty if it did.
@@ -68,8 +62,11 @@ type tester struct {
 // testValues runs the tests that a dry run needs. An error or a signal leaves a doubt.
 func (j Job) testValues(ctx context.Context, first run) testResult {
 	tests := first.planTests()
-	if outcome, _ := j.judge(first); len(tests) == 0 || outcome != Passed && (outcome != Failed || !first.Stopped()) {
+	if outcome, _ := j.judge(first); outcome != Passed && (outcome != Failed || !first.Stopped()) {
 		return testResult{}
+	}
+	if len(tests) == 0 {
+		return testResult{doubt: first.describeSteering(nil)}
 	}
 	if first.findLast(unsafeGuesses()...) != "" { // no test could win the cap back
 		return testResult{doubt: "the made-up values at " + first.findMadeUp() + " were not tested, since another guess already rules out a cap"}
@@ -81,6 +78,33 @@ func (j Job) testValues(ctx context.Context, first run) testResult {
 	return t.testResult
 }
 
+// describeSteering says where made-up values may steer the job's use of the card; "" if nowhere.
+// An early exit is harmless if the test runs leave it out.
+func (f dryRunFindings) describeSteering(leftOut []string) string {
+	if lines := f.list(virtualgpu.Steers); len(lines) > 0 {
+		return shortenPath(lines[0]) + " may use the GPU in a way that depends on made-up values"
+	}
+	for _, line := range f.list(virtualgpu.EarlyExit) {
+		if !slices.Contains(leftOut, line) {
+			return shortenPath(line) + " may end the work early, depending on made-up values"
+		}
+	}
+	if len(f.list(virtualgpu.Following)) > len(f.list(virtualgpu.Followed)) {
+		return "the made-up values at " + cmp.Or(f.findMadeUp(), "a line that prints them") + " could not be followed through the job's source"
+	}
+	return ""
+}
+
+// list returns what the guesses of a kind are about.
+func (f dryRunFindings) list(kind virtualgpu.Kind) (whats []string) {
+	for _, g := range f.guesses {
+		if g.Kind == kind {
+			whats = append(whats, g.What)
+		}
+	}
+	return whats
+}
+
 // unsafeGuesses returns the kinds of guess that leave an estimate and no cap.
 func unsafeGuesses() []virtualgpu.Kind {
 	return []virtualgpu.Kind{virtualgpu.Value, virtualgpu.Workspace, virtualgpu.Unsupported}
@@ -90,7 +114,7 @@ func unsafeGuesses() []virtualgpu.Kind {
 func (f dryRunFindings) planTests() (tests []*testRun) {
 	add := func(values virtualgpu.Values, after ...virtualgpu.Kind) {
 		if f.findLast(after...) != "" {
-			tests = append(tests, &testRun{Test: virtualgpu.Test{Values: values}})
+			tests = append(tests, &testRun{Test: virtualgpu.Test{Values: values, LeftOut: f.list(virtualgpu.EarlyExit)}})
 		}
 	}
 	add(virtualgpu.Small, virtualgpu.Number, virtualgpu.Array)
@@ -110,42 +134,32 @@ func (t *tester) runRounds(ctx context.Context, tests []*testRun) (err error) {
 	if t.reference, err = t.findReference(ctx); err != nil {
 		return err
 	}
-	var finished []*testRun
-	var isLast bool
-	for round := 0; len(tests) > 0; round++ {
-		if round > maxRounds {
-			if i := slices.IndexFunc(tests, (*testRun).mustPass); i >= 0 {
-				t.addDoubt(tests[i].goals[0].place + " is one of too many decisions by made-up values to test")
-			}
-			break
-		}
+	steering := t.first.describeSteering(t.first.list(virtualgpu.EarlyExit))
+	for len(tests) > 0 { // even without a cap, they make the estimate better
 		if err := t.runSideBySide(ctx, tests); err != nil {
 			return err
 		}
-		var next []*testRun
+		var milder []*testRun
 		for _, r := range tests {
 			t.compare(ctx, r)
 			switch {
-			case r.failure != "" && r.goals == nil && !r.Mild && !r.TimedOut:
-				next = append(next, &testRun{Test: virtualgpu.Test{Values: r.Values, Mild: true}})
-				continue
-			case r.failure != "" && r.mustPass():
+			case r.failure == "":
+				steering = cmp.Or(steering, r.describeSteering(r.LeftOut))
+				if missed := slices.IndexFunc(r.LeftOut, func(line string) bool { return !slices.Contains(r.list(virtualgpu.LeftOut), line) }); missed >= 0 {
+					t.addDoubt(shortenPath(r.LeftOut[missed]) + " may end the work early, depending on made-up values")
+				}
+			case !r.Mild && !r.TimedOut && steering == "":
+				milder = append(milder, &testRun{Test: virtualgpu.Test{Values: r.Values, Mild: true, LeftOut: r.LeftOut}})
+			case r.Values != virtualgpu.Empty || len(r.LeftOut) > 0: // a job need not survive masks that select nothing
 				t.addDoubt(fmt.Sprintf("%s, the job %s, so the made-up values at %s could not be tested", r.describe(), r.failure, t.first.findMadeUp()))
 			}
-			finished = append(finished, r)
 		}
-		switch tests = next; {
-		case t.doubt != "" && (isLast || round == maxRounds):
-			return nil
-		case t.doubt != "": // the cap is lost, but one more round may reach a part of the job that the estimate must cover
-			tests, isLast = planForcedRuns(finished, true), true
-		case len(tests) == 0:
-			tests = planForcedRuns(finished, false)
-		}
+		tests = milder
 	}
-	if line := findMissingResult(finished); line != "" {
-		t.addDoubt(line + " finds nothing in made-up values, so what the job does with real ones was not tested")
+	if t.highest == 0 {
+		t.doubt = cmp.Or(steering, t.doubt)
 	}
+	t.addDoubt(steering)
 	return nil
 }
 
@@ -246,9 +260,6 @@ func (t *tester) compare(ctx context.Context, r *testRun) {
 	}
 	// Masks that select less are expected to allocate smaller sizes.
 	difference := r.usage.describeDifference(t.reference, r.Values != virtualgpu.Empty)
-	if line := findOtherInput(t.first.observations, r.observations); difference == "" && r.goals == nil && line != "" {
-		difference = line + " gives the model other tokens"
-	}
 	if difference != "" && (t.doubt == "" || highest > t.highest) {
 		t.doubt, t.highest = fmt.Sprintf("%s reads made-up values, and %s, %s", t.first.findMadeUp(), r.describe(), difference), highest
 	}
@@ -263,24 +274,8 @@ func (t *tester) compare(ctx context.Context, r *testRun) {
 
 func (t *tester) addDoubt(doubt string) { t.doubt = cmp.Or(t.doubt, doubt) }
 
-// mustPass reports whether a failure leaves something untested that a working job may well do.
-func (r *testRun) mustPass() bool {
-	if r.goals == nil {
-		return r.Values != virtualgpu.Empty
-	}
-	return slices.ContainsFunc(r.goals, func(g goal) bool {
-		return g.required && !slices.ContainsFunc(r.observations, func(o virtualgpu.Observation) bool { return o.Site == g.Site && o.Noise })
-	})
-}
-
 func (r *testRun) describe() string {
 	switch {
-	case r.goals != nil && !r.forces():
-		return "to see whether " + r.goals[0].place + " depends on the values"
-	case r.goals != nil && r.goals[0].isBucket:
-		return "with everything stored under the key that " + r.goals[0].place + " looks up"
-	case r.goals != nil:
-		return fmt.Sprintf("with the test at %s made %t", r.goals[0].place, r.goals[0].Outcome)
 	case r.Values == virtualgpu.Usual:
 		return "with torch.compile's cache filled"
 	case r.Values == virtualgpu.Empty && r.Mild:

@@ -11,8 +11,6 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
-	"github.com/oomfleet/oomfleet/internal/job/sandbox"
-	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -149,20 +147,4 @@ func findUsersLine(rec *trace.Recording, event int) string {
 		return fmt.Sprintf("%s:%d", site.At.File, site.At.Line)
 	}
 	return "the job"
-}
-
-// findOtherInput returns the line that sends other tokens to the card than at the same turn of the first run; "" without one.
-func findOtherInput(first, other []virtualgpu.Observation) string {
-	digests := map[virtualgpu.Observation]uint32{}
-	for i, o := range slices.Concat(first, other) {
-		key := virtualgpu.Observation{Place: sandbox.OriginalPath(o.Place), Rank: o.Rank, Turn: o.Turn}
-		switch digest, seen := digests[key]; {
-		case o.Kind != virtualgpu.Input:
-		case i < len(first):
-			digests[key] = o.Digest
-		case seen && digest != o.Digest:
-			return shortenPath(key.Place)
-		}
-	}
-	return ""
 }

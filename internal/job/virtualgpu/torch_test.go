@@ -66,6 +66,24 @@ func TestValuesAreTrueOrReported(t *testing.T) {
 	}
 }
 
+func TestMadeUpValuesAreFollowedThroughTheSource(t *testing.T) {
+	gpu := openCard(t, "H100")
+	gpu.options.Compared = true
+	python := exec.CommandContext(t.Context(), torchtest.CUDAPython(t), "testdata/steering.py")
+	python.Env = gpu.Environ(append(os.Environ(), "OMP_NUM_THREADS=1"))
+	if output, err := python.CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, output)
+	}
+}
+
+func TestExpandableSegmentsComeWithAContext(t *testing.T) {
+	runPython(t, "H100", "-c", `import os, subprocess, torch
+os.environ["PYTORCH_CUDA_ALLOC_CONF"] = "expandable_segments:True"
+held = torch.empty(1 << 20, device="cuda")
+used = int(subprocess.check_output(["nvidia-smi", "--query-gpu=memory.used", "--format=csv,noheader,nounits"]))
+assert used > 400, used`)
+}
+
 func TestGenerationRunsToItsLimit(t *testing.T) {
 	got := runPython(t, "H100", "testdata/generate.py")
 	if !slices.ContainsFunc(got, func(g Guess) bool { return g.Kind == Limit }) || slices.ContainsFunc(got, func(g Guess) bool { return g.Kind == Value || g.Kind == Most }) {

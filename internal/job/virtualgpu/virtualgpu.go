@@ -155,9 +155,14 @@ const (
 	// Value is a line at which a function sized its result by a number that was not computed.
 	Value Kind = "value"
 	// Number is a line of the user's that got one made-up float, such as a loss, and Array one that got any other
-	// made-up values. Only a Test shows whether they matter.
+	// made-up values.
 	Number Kind = "number"
 	Array  Kind = "array"
+	// Steers is a line of the user's where such values may steer the use of the card. EarlyExit is a break or an exit that
+	// they decide, and LeftOut one that a Test did not take.
+	Steers, EarlyExit, LeftOut Kind = "steers", "early exit", "left out"
+	// Following is a process that must search its source for those lines, and Followed one that has.
+	Following, Followed Kind = "following", "followed"
 	// Most is a line whose mask or filter was not computed, and was taken to keep everything.
 	Most Kind = "most"
 	// Limit is a line that may end a loop early, and was taken not to.

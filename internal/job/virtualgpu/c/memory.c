@@ -186,7 +186,7 @@ API int cuMemGetAllocationGranularity(size_t* size) {
 }
 
 API int cuMemCreate(Pages** pages, size_t size, const PageProperties* properties) {
-  int status = add_usage(properties->device, size);
+  int status = cudaSetDevice(properties->device) ?: add_usage(properties->device, size);  // the context comes first
   if (status != SUCCESS) return status;
   *pages = malloc(sizeof(Pages));
   **pages = (Pages){size, properties->device};

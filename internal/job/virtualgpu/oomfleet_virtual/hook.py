@@ -120,7 +120,7 @@ finally:
         os.rename, os.replace = Mover(os.rename), Mover(os.replace)
         if "random" in sys.modules:
             sys.modules["random"].seed(SEED)
-    if "OOMFLEET_VIRTUAL_FORCED" in os.environ:
-        from oomfleet_virtual import decisions
+    if exits := os.environ.get("OOMFLEET_VIRTUAL_LEFT_OUT"):
+        from oomfleet_virtual import sites
 
-        decisions.install(os.environ["OOMFLEET_VIRTUAL_FORCED"])
+        sites.leave_out_exits(exits.split("/"))

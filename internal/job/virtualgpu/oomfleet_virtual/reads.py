@@ -4,30 +4,25 @@ from __future__ import annotations
 
 import contextlib
 import os
-import zlib
-from collections import Counter
-from types import FrameType
 
 import torch
 from torch import Tensor
 
-from . import decisions, host, made_up
-from .reports import find_frame, is_installed, name_users_line, observe, report_line
+from . import host, made_up, sites
+from .reports import report_line
 
 IS_COMPARED = bool(os.environ.get("OOMFLEET_VIRTUAL_COMPARED"))
-# Shorter rows of integers are no text. Whisper starts with four tokens, one of which is the language that it detected.
-MIN_TOKENS = 8
-# So many of a line's first inputs are compared between runs.
-MAX_INPUTS = 256
+
+
+def note_site(kind: str) -> None:
+    if IS_COMPARED:
+        sites.note(kind)
 
 
 class Reads:
     def __init__(self, knowledge: host.Knowledge) -> None:
         self.knowledge = knowledge
         self.count = 0
-        self.last_integer: int | None = None
-        self.inputs: Counter[str] = Counter()  # by line
-        self.layers: set[tuple[str, bool]] = set()
 
     def note(self, tensors: list[Tensor]) -> bool:
         """Reports that the running line reads made-up values. Returns false if it is known to need what they hold now."""
@@ -36,9 +31,7 @@ class Reads:
         if not report_line("number" if is_number else "array"):
             return False
         self.count += 1
-        decisions.note_read(made_up.KIND)
-        if first.numel() == 1 and first.dtype is torch.int64 and host.storage_of(first):
-            self.last_integer = int(host.on_host(first))
+        note_site("read")
         return True
 
     def settle(self, tensors: list[Tensor]) -> None:
@@ -76,26 +69,3 @@ class Reads:
                 made_up.fill_integers(values, 1)
             if is_open and values.is_floating_point() and not made_up.IS_TEST:
                 made_up.vary_rows(values)
-
-    def note_input(self, tensor: Tensor) -> None:
-        """Reports a digest of tokens that go to the card after a read. If made-up values choose a text, a real run may choose a longer one."""
-        is_text = tensor.dtype in (torch.int32, torch.int64) and tensor.dim() == 2 and tensor.shape[1] >= MIN_TOKENS
-        if IS_COMPARED and self.count and is_text and tensor.numel() and self.knowledge.is_known(tensor):
-            line, values = name_users_line(find_frame()), host.on_host(tensor)
-            turn, self.inputs[line] = self.inputs[line], self.inputs[line] + 1
-            if turn < MAX_INPUTS and int(values[0, -1]) != self.last_integer:  # a decoder's next token changes no length
-                observe(place=line, kind="input", turn=turn, digest=zlib.crc32(repr(values.flatten()[:4096].tolist()).encode()))
-
-    def note_layer(self, inputs: list[Tensor]) -> None:
-        """Reports whether a layer has any input, once for each stack of the user's lines. Made-up values may have selected none."""
-        if not IS_COMPARED or not self.count or not inputs[0].is_cuda:
-            return
-        frame: FrameType | None = find_frame()
-        site, has_input = "", all(tensor.numel() for tensor in inputs)
-        while frame:
-            if not is_installed(frame.f_code.co_filename):
-                site += f"{frame.f_code.co_name}:{frame.f_lineno} "
-            frame = frame.f_back
-        if (site, has_input) not in self.layers:
-            self.layers.add((site, has_input))
-            observe(site=site, place=name_users_line(find_frame()), kind="layer", outcome=has_input)

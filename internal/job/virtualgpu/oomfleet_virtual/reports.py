@@ -1,14 +1,12 @@
-"""Reports what the virtual GPU did not know, in the files that GPU.Guesses and GPU.Observations read."""
+"""Reports what the virtual GPU did not know, in the file that GPU.Guesses reads."""
 
 from __future__ import annotations
 
 import functools
-import json
 import os
 import re
 import sys
 from types import FrameType
-from typing import Any
 
 PACKAGE = os.path.dirname(__file__)
 reported: set[tuple[str, str]] = set()
@@ -21,21 +19,12 @@ LIBRARY_READS = {
 }
 
 
-def append_line(name: str, line: str) -> None:
-    with open(os.path.join(os.environ["OOMFLEET_VIRTUAL_FOLDER"], name), "a", encoding="utf-8", errors="replace") as file:
-        file.write(line + "\n")
-
-
 def report(kind: str, what: str) -> None:
     entry = (kind, " ".join(what.split()))
     if kind and entry not in reported:
         reported.add(entry)
-        append_line("guesses", "\t".join(entry))
-
-
-def observe(**fields: Any) -> None:
-    """Writes an Observation, which is compared with those of other runs."""
-    append_line("observations", json.dumps({"rank": os.environ.get("RANK", ""), **fields}))
+        with open(os.path.join(os.environ["OOMFLEET_VIRTUAL_FOLDER"], "guesses"), "a", encoding="utf-8", errors="replace") as file:
+            file.write("\t".join(entry) + "\n")
 
 
 def list_own_folders() -> tuple[str, str]:

@@ -11,7 +11,7 @@ import traceback
 from pathlib import Path
 from typing import Any, NoReturn
 
-from . import build
+from . import build, sites
 from .reports import PACKAGE, list_own_folders, report
 
 
@@ -72,6 +72,7 @@ def hide_own_frames(torch: Any) -> None:
 
     def take_clean_snapshot(*args: Any) -> Any:
         snapshot = take_snapshot(*args)
+        sites.judge()  # a process that is stopped takes a snapshot, but skips atexit
         blocks = (block for segment in snapshot["segments"] for block in segment["blocks"])
         entries = itertools.chain(blocks, snapshot["segments"], *snapshot["device_traces"])
         for frames in {id(entry["frames"]): entry["frames"] for entry in entries if entry.get("frames")}.values():

@@ -9,7 +9,9 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import functools
+import numbers
 import re
+import sys
 import threading
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -18,8 +20,8 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from . import decisions, host, made_up
-from .reads import Reads
+from . import host, made_up, sites
+from .reads import IS_COMPARED, Reads, note_site
 from .reports import find_frame, report_line
 
 Function = Callable[..., Any]
@@ -43,8 +45,6 @@ CHOOSING = {"argmax", "argmin", "argsort", "sort", "topk", "multinomial", "max",
 # Functions that only turn made-up floats into other ones. Beyond a few elements, computing them would just cost time.
 ARITHMETIC = re.compile(r"linear|addmm|b?mm|matmul|scaled_dot_product_attention|(layer|rms)_norm|[sg][ie]lu|relu|tanh|rsqrt|(__)?r?(add|sub|mul|pow|neg|matmul)(__)?")
 MAX_ARITHMETIC = 64
-# Functions that do the work of a model.
-LAYERS = re.compile(r"linear|addmm|b?mm|(__)?matmul(__)?|einsum|cdist|conv(_transpose)?\dd|embedding")
 # The tests by which transformers ends a text, or cuts Whisper's at timestamps. No made-up token passes them.
 ENDS_OF_TEXT = {"isin": "/generation/stopping_criteria.py", "ge": "/whisper/generation_whisper.py"}
 # Functions that give floats, but only whole ones.
@@ -80,7 +80,6 @@ class Traits:
     # It treats a large first tensor like any other: it neither reads it, nor chooses from it, nor ignores its values.
     is_ordinary: bool
     is_arithmetic: bool
-    is_layer: bool
 
 
 @functools.lru_cache(maxsize=4096)
@@ -102,7 +101,6 @@ def describe(name: str, module: str) -> Traits:
         checks=checks,
         is_ordinary=not (is_special or copies or checks or overwrites),
         is_arithmetic=bool(ARITHMETIC.fullmatch(name)),
-        is_layer=bool(LAYERS.fullmatch(name)),
     )
 
 
@@ -121,6 +119,12 @@ def is_large(tensor: Tensor) -> bool:
     return bool(tensor.numel() > host.MAX_FLOATS and tensor.is_cuda and tensor.is_floating_point())
 
 
+def note_use(name: str, args: tuple[Any, ...], inputs: list[Tensor]) -> None:
+    if any(tensor.is_cuda for tensor in inputs):
+        keys = (args[1] if type(args[1]) is tuple else args[1:]) if name == "__getitem__" else [None]
+        note_site("view" if all(isinstance(key, numbers.Integral) for key in keys) else "use")
+
+
 class Values(torch.overrides.TorchFunctionMode):
     def __init__(self, answer: Answer) -> None:
         super().__init__()
@@ -134,16 +138,27 @@ class Values(torch.overrides.TorchFunctionMode):
         if not torch.cuda._initialized and "device" not in kwargs and func not in MOVES:
             return func(*args, **kwargs)
         traits = describe(getattr(func, "__name__", ""), getattr(func, "__module__", None) or "")
-        if traits.ignored or is_tracing():
+        if is_tracing():
             return func(*args, **kwargs)
-        if traits.name in PRINTS:  # printing reads values, but decides nothing
+        if traits.ignored:
+            if traits.name in ("backward", "grad", "view", "split", "chunk", "expand"):
+                inputs = find_tensors(args, [])
+                note_use(traits.name, args, inputs)
+                if traits.name not in ("backward", "grad") and not all(map(self.knowledge.is_known, inputs[1:])) and self.reads.note(inputs[1:]):
+                    note_site("size")
+            elif traits.name == "storage_offset" and sys._getframe(1).f_code.co_name == "_reduce_ex_internal" and not self.knowledge.is_known(args[0]):
+                note_site("read")  # torch.save
+            return func(*args, **kwargs)
+        if traits.name in PRINTS:  # no test run could show what the job does with the text
+            if not self.knowledge.is_known(args[0]):
+                note_site("read")
             return func(host.on_host(args[0]) if args[0].is_cuda and host.storage_of(args[0]) else args[0], *args[1:], **kwargs)
         if traits.name == "_nested_tensor_from_mask_left_aligned" and args[0].is_cuda:
             report_line("most")
             return False  # nn.TransformerEncoder then keeps its padding: a nested tensor's sizes would come from the card
         inputs = find_tensors(kwargs.values(), find_tensors(args, []))
-        if traits.is_layer and inputs:
-            self.reads.note_layer(inputs)
+        if traits.name not in READS:
+            note_use(traits.name, args, inputs)
         is_short = traits.is_ordinary and inputs and (is_large(inputs[0]) or traits.is_arithmetic and self.has_open_floats(inputs))
         if is_short and all(t.dim() and t.dtype is not torch.bool for t in inputs):
             return self.run_large(traits.name, func, args, kwargs, inputs[0])
@@ -158,9 +173,9 @@ class Values(torch.overrides.TorchFunctionMode):
             first = host.storage_of(inputs[0])
             outputs = [] if all(host.storage_of(output) == first for output in outputs) else outputs  # views
         if outputs and outputs[0].is_cuda:
+            if not any(tensor.is_cuda for tensor in inputs):
+                note_site("use")
             self.compute(traits, lambda values: host.call_on_host(func, values, kwargs), args, inputs, outputs, bool(changed))
-            if traits.copies or traits.name == "cuda":
-                self.reads.note_input(outputs[0])
         elif outputs and outputs[0].is_cpu and (sources := [tensor for tensor in inputs if tensor.is_cuda]):
             self.reads.copy_to_host(sources, outputs[0], traits.copies)
         return result
@@ -205,8 +220,8 @@ class Values(torch.overrides.TorchFunctionMode):
         if count is None and answer.reads != reads and not (traits.checks or traits.copies):
             if not scalars or traits.name in INDEXING:
                 report_line("value")
-            elif not all(map(self.knowledge.is_known, scalars)):
-                self.reads.note(scalars)
+            elif not all(map(self.knowledge.is_known, scalars)) and self.reads.note(scalars):
+                note_site("size")
         node = count is not None and getattr(args[0] if traits.in_place else result, "grad_fn", None)
         if node:  # the backward pass applies the same mask
             node.register_prehook(lambda _: setattr(answer, "count", count))
@@ -233,11 +248,14 @@ class Values(torch.overrides.TorchFunctionMode):
         is_readable = host.is_small(tensor) and host.storage_of(tensor)
         if not known and (is_index or name in COUNTING):
             if is_readable:
-                self.reads.note(deciding)
+                if self.reads.note(deciding) and (name == "repeat_interleave" or name == "one_hot"):
+                    note_site("size")
             else:
                 report_line("value")
         elif not known:
             is_guess = name != "masked_scatter" and report_line("most")
+            if is_guess:
+                note_site("filter")
             return made_up.count_selected(tensor) if is_guess and not IN_PLACE.fullmatch(name) else int(tensor.numel())
         if not is_readable:
             return int(tensor.numel())
@@ -261,6 +279,7 @@ class Values(torch.overrides.TorchFunctionMode):
                     result, known = torch.tensor(FINITE[traits.name], device="cpu"), True
                 elif traits.name in ENDS_OF_TEXT and not known and find_frame().f_code.co_filename.endswith(ENDS_OF_TEXT[traits.name]):
                     report_line("limit")
+                    note_site("filter")
                     result, known = torch.tensor(False, device="cpu"), True
                 elif traits.name == "nms":
                     result = torch.arange(len(first), device="cpu")
@@ -318,6 +337,7 @@ def count_candidates(name: str, tensor: Tensor) -> int:
     """Returns the most that a filtering function can keep. Only isin's result has the same size whatever it keeps."""
     if name != "isin" and tensor.is_cuda:
         report_line("most")
+        note_site("filter")
     return int(tensor._nnz() if tensor.is_sparse else len(tensor) if name == "nms" else tensor.numel())
 
 
@@ -369,5 +389,6 @@ def install(library: ctypes.CDLL) -> None:
         return is_overridden(values) and (is_subclass or torch._C._len_torch_function_stack() > 1)
 
     torch.overrides.has_torch_function = has_torch_function
-    decisions.is_compiling = is_compiling
+    if IS_COMPARED:
+        sites.watch_files()  # an earlier process of the job may have read values
     mode.__enter__()
