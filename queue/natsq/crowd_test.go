@@ -75,7 +75,7 @@ func waitInCrowd(t *testing.T, agents, connections int, idle time.Duration) {
 			})
 		}
 	}
-	for tick, end := time.Tick(20*time.Millisecond), time.Now().Add(idle); time.Now().Before(end) || consumerInfo(t, js, pool).NumWaiting < agents; <-tick {
+	for tick, end := time.Tick(100*time.Millisecond), time.Now().Add(idle); time.Now().Before(end) || consumerInfo(t, js, pool).NumWaiting < agents; <-tick {
 		if ctx.Err() != nil {
 			t.Fatalf("only %d of %d agents wait", consumerInfo(t, js, pool).NumWaiting, agents)
 		}

@@ -39,7 +39,9 @@ func (w *watch) empty(ctx context.Context, cons pullConsumer, err error) error {
 	if ctx.Err() != nil { // the caller's wait ended during the request, which says nothing about NATS
 		return context.Cause(ctx)
 	}
-	w.q.forget(w.src)
+	if !w.q.cfg.Agent || !errors.Is(err, jetstream.ErrNoHeartbeat) { // an overloaded server needs no look-up from each agent
+		w.q.forget(w.src)
+	}
 	first, log := !w.failures.Failing(), w.q.cfg.Log.With("consumer", w.src.durable, "error", err)
 	w.failures.Longest = longestPause
 	if missing := errors.Is(err, jetstream.ErrConsumerNotFound) || errors.Is(err, jetstream.ErrStreamNotFound); missing && w.q.cfg.Agent {
@@ -66,8 +68,12 @@ func (w *watch) empty(ctx context.Context, cons pullConsumer, err error) error {
 
 // inspect finds a consumer that will never deliver: one that is ahead of its
 // stream after a crash, or one that is silent while messages wait. An agent may
-// not mend it; the coordinators' audit does, see repairConsumers.
+// not mend it; the coordinators' audit does, see repairConsumers. Nor does it look:
+// for each look the server goes through all waiting pulls, which 2,000 idle agents would overload.
 func (w *watch) inspect(ctx context.Context, cons pullConsumer) error {
+	if w.q.cfg.Agent {
+		return nil
+	}
 	scoped, end := w.q.scope(ctx, true)
 	defer end()
 	ctx, cancel := context.WithTimeout(scoped, requestLimit)
@@ -75,12 +81,6 @@ func (w *watch) inspect(ctx context.Context, cons pullConsumer) error {
 	info, err := cons.Info(ctx)
 	if err != nil {
 		return lost(scoped, err)
-	}
-	if w.q.cfg.Agent {
-		if info.NumPending > 0 && !info.Paused {
-			w.q.cfg.Log.Warn("NATS has queued messages but delivers none, pulling again", "consumer", w.src.durable, "pending", info.NumPending)
-		}
-		return nil
 	}
 	s, err := w.q.stream(ctx, w.src.stream)
 	if err != nil {
