@@ -20,7 +20,7 @@ import (
 
 var (
 	firstHistory = flag.Uint64("history.seed", 1, "the seed of the first random history")
-	historyCount = flag.Uint64("history.n", 3, "how many random histories to play")
+	historyCount = flag.Uint64("history.n", 6, "how many random histories to play")
 )
 
 const (
@@ -67,8 +67,8 @@ func pick[T any](h *history, options ...T) T { return options[h.choice.IntN(len(
 func (h *history) changeGPUs() string {
 	context, ecc := pick(h, 0, 300*proto.MiB, firmware), pick(h, 0, 9*proto.GiB)
 	upgraded, torch := pick(h, false, true), pick(h, "", newTorch)
-	kind, text := pick(h, "context", "context", "ecc", "driver", "torch"), ""
-	for _, at := range h.choice.Perm(len(h.gpus))[:pick(h, 1, 2, 3, 5)] {
+	kind, text := pick(h, "context", "context", "context", "ecc", "driver", "torch"), ""
+	for _, at := range h.choice.Perm(len(h.gpus))[:pick(h, 1, 1, 2, 5)] {
 		g := h.gpus[at]
 		switch kind {
 		case "context":
@@ -94,7 +94,7 @@ func (h *history) sweepOne(name string, remeasure bool) {
 // takeStep does one random thing, and says what.
 func (h *history) takeStep() string {
 	view, name := h.replica.View(), pick(h, "short", "long")
-	kind := pick(h, "gpus", "gpus", "gpus", "gpus", "sweep", "remeasure", "check", "retract", "remove", "heal", "backup", "leader")
+	kind := pick(h, "gpus", "gpus", "gpus", "gpus", "gpus", "gpus", "sweep", "remeasure", "check", "retract", "remove", "heal", "backup", "leader")
 	switch kind {
 	case "gpus":
 		return h.changeGPUs()
