@@ -164,7 +164,8 @@ func TestAPolicyThatCannotStartIsListed(t *testing.T) {
 		t.Fatal(err)
 	}
 	list, err := c.client(server).Rollouts(t.Context())
-	if err != nil || len(list.Blocked) != 1 || list.Blocked[0].Stack != lacksCommand.Stack || !strings.Contains(list.Blocked[0].Reason, "train") {
+	if err != nil || len(list.Blocked) != 1 || list.Blocked[0].Stack != lacksCommand.Stack || !strings.Contains(list.Blocked[0].Reason, "train") ||
+		strings.Contains(list.Blocked[0].Reason, "column") {
 		t.Errorf("%+v, %v", list.Blocked, err)
 	}
 }
