@@ -44,7 +44,7 @@ func findHeader(g *table.Grid, n named) (header, error) {
 	}
 	var nearest header
 	var withoutRuns *header
-	why := errors.New("there is no header: the first line must name the columns, as in seq_len,batch,peak_reserved_gib; " + nameThem)
+	why := errors.New("there is no header that names a length and a peak, as in seq_len,batch,peak_reserved_gib; " + rowPerRun + "; " + nameThem)
 	var cells []string
 	for i := range min(g.Len(), preamble) {
 		cells = g.Cells(i, cells[:0])
@@ -72,7 +72,7 @@ func findHeader(g *table.Grid, n named) (header, error) {
 	if withoutRuns != nil {
 		return *withoutRuns, nil
 	}
-	return nearest, cmp.Or(checkLengthsAcross(g), why)
+	return nearest, why
 }
 
 func isNumber(text string) bool { return text != "" && strings.Trim(text, "0123456789.,") == "" }
@@ -128,12 +128,17 @@ func readHeader(names []string, n named) (header, error) {
 	}
 	if len(problems) > twice && len(h.idle) > 0 {
 		problems = append(problems, "unrecognised columns: "+listed(h.idle), nameThem)
+		if slices.ContainsFunc(h.idle, func(name string) bool { return strings.ContainsAny(name, "0123456789") }) {
+			problems = append(problems, rowPerRun)
+		}
 	}
 	if len(problems) > 0 {
 		return h, errors.New(strings.Join(problems, "; "))
 	}
 	return h, nil
 }
+
+const rowPerRun = "if the lengths are the column headings, write a row for each run instead"
 
 const nameThem = "map your own column names with --column seq_len=NAME or --column process_gib=NAME"
 

@@ -1,7 +1,6 @@
 package runtable
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -145,9 +144,6 @@ func (h header) hasAll(columns []string) error {
 // MatchHeader implements table.Schema.
 func (n named) MatchHeader(g *table.Grid) (known int, ok bool) {
 	h, err := findHeader(g, n)
-	if errors.Is(err, errLengthsAcross) { // its lengths and peaks are known
-		return max(len(h.columns), 2), false
-	}
 	return len(h.columns), err == nil
 }
 

@@ -213,7 +213,7 @@ func TestRefusals(t *testing.T) {
 	book := workbook(t, [][]any{{"seq_len", "process_gib"}, {1, 2}})
 	for name, c := range map[string]struct{ text, says string }{
 		"nothing":        {" \n\r\n", "it is empty"},
-		"no header":      {"128,1,18.7\n256,1,21.4\n", "the first line must name the columns"},
+		"no header":      {"128,1,18.7\n256,1,21.4\n", "no header that names"},
 		"no peaks":       {"seq_len,batch\n1,2\n", "a column of peaks is missing"},
 		"twice":          {"seq_len,batch,Batch,process_gib\n1,1,1,2\n", `column "Batch" appears twice`},
 		"two tables":     {"seq_len,process_gib\n1,2\nseq_len,peak_allocated_gib\n1,2\n", "line 3: another table begins here"},

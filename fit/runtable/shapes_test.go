@@ -1,7 +1,6 @@
 package runtable
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -61,9 +60,9 @@ func TestLengthsAsHeadingsAreExplained(t *testing.T) {
 		"seq_len;128;256;512\nmemory_gb;1,5;2,5;4,5\n":                     true,
 		"model   L=128   L=256   L=512\na   1.5   2.5   4.5\n":             true,
 		"Method,512,1024,2048,Notes\na,5,6,7,slow\n":                       true,
-		"a,128,900\na,256,1200\n":                                          false,
+		"length,speed\n128,900\n":                                          false,
 	} {
-		if _, err := Read([]byte(text), Options{}); err == nil || errors.Is(err, errLengthsAcross) != want {
+		if _, err := Read([]byte(text), Options{}); err == nil || strings.Contains(err.Error(), rowPerRun) != want {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
