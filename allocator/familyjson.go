@@ -110,6 +110,7 @@ type sizeDoc struct {
 	padding
 	// Recorded has the length, batch size and bytes of each sample of an irregular size.
 	Recorded [][3]int64 `json:"recorded,omitempty"`
+	Strided  *strided   `json:"strided,omitempty"`
 }
 
 func (m monomial) String() string {
@@ -167,6 +168,7 @@ func (f *Family) MarshalJSON() ([]byte, error) {
 				s.Terms[t.monomial.String()] = t.coef.RatString()
 			}
 			if r := size.irregular; r != nil {
+				s.Strided = r.strided
 				for i, c := range r.cells {
 					s.Recorded = append(s.Recorded, [3]int64{int64(c.seqLen), int64(c.batch), r.sizes[i]})
 				}
@@ -320,12 +322,13 @@ func (s *sizeDoc) polynomial() (polynomial, error) {
 	for _, r := range s.Recorded {
 		recorded.cells, recorded.sizes = append(recorded.cells, cell{int(r[0]), int(r[1]), 0}), append(recorded.sizes, r[2])
 	}
-	if max(s.Length, s.Tokens, s.Patch) > maxPadding || len(s.Recorded) > maxRecordings ||
+	if max(s.Length, s.Tokens, s.Patch) > maxPadding || len(s.Recorded) > maxRecordings || s.Strided != nil && !s.Strided.isValid() ||
 		slices.ContainsFunc(s.Recorded, func(r [3]int64) bool { return slices.Min(r[:]) < 1 || r[2] >= addressEnd }) {
 		return out, errors.New("a size has an invalid padding or invalid recorded values")
 	}
 	if len(s.Recorded) > 0 {
 		out.irregular = newIrregular(recorded)
+		out.irregular.strided = s.Strided
 	}
 	for _, m := range append(basis(3, true), pairwise()...) {
 		text, ok := s.Terms[m.String()]

@@ -20,10 +20,13 @@ func (f *Family) Growth(seqLen, batch, chunk int) (fixed int64, degree int, err 
 	grows := make([]bool, len(p.sizes))
 	for i, size := range p.sizes {
 		grows[i] = size.leading().degree() > 0 || size.irregular != nil || p.scalable > 0 && size.uncertain
-		if size.irregular != nil && size.irregular.followsOrder() {
-			degree = max(degree, size.irregular.order.l)
-		} else if size.irregular == nil {
+		switch r := size.irregular; {
+		case r == nil:
 			degree = max(degree, size.leading().l)
+		case r.strided != nil:
+			degree = max(degree, r.strided.Terms[0].Sides)
+		case r.followsOrder():
+			degree = max(degree, r.order.l)
 		}
 	}
 	order := unroll(p.sites, len(p.steps), c.chunks()-p.base.chunks())

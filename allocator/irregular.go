@@ -75,9 +75,11 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 	return polynomial{}, false
 }
 
-// irregular holds the recorded sizes of an allocation that follows no formula.
+// irregular holds the recorded sizes of an allocation that follows no polynomial.
 type irregular struct {
 	samples
+	// strided, if set, gives the other sizes. Builds that do not know it guess them from the samples.
+	strided *strided
 	// order is the power of length and batch size with which the sizes rise most steadily.
 	order monomial
 	// scatter is the largest factor by which a size differs from the line between its two neighbours in that order.
@@ -87,7 +89,7 @@ type irregular struct {
 func newIrregular(s samples) *irregular {
 	best, leastFall := &irregular{samples: s}, math.Inf(1)
 	for _, m := range []monomial{{1, 1}, {1, 0}, {0, 1}, {2, 1}, {2, 0}, {1, 2}} {
-		r, fall, inner := &irregular{s, m, 1}, 0.0, map[float64]bool{}
+		r, fall, inner := &irregular{samples: s, order: m, scatter: 1}, 0.0, map[float64]bool{}
 		for i, a := range s.cells {
 			var others samples
 			for j, b := range s.cells {
@@ -180,6 +182,10 @@ func (r *irregular) guessAt(c cell, estimate int64) [3]int64 {
 		if other == c {
 			recorded = max(recorded, r.sizes[i])
 		}
+	}
+	if recorded == 0 && r.strided != nil {
+		size := r.strided.at(c)
+		return [3]int64{size, size, size}
 	}
 	low, high, line := r.interpolate(r.order, c)
 	if recorded == 0 && (high == 0 || slices.Min(r.sizes) == slices.Max(r.sizes)) {

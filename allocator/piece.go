@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 )
 
 // cell is what a program depends on.
@@ -61,6 +62,8 @@ type piece struct {
 	// scalable, if not 0, marks a variant that is one recording with constant sizes. It is the
 	// most that the uncertain sizes hold at once. They are scaled together for other cells.
 	scalable int64
+	// skeleton is the program of steps, with the index of its formula in place of each size. It is built on first use.
+	skeleton atomic.Pointer[Program]
 }
 
 // newPiece aligns recordings of one chunk size and finds their sizes.
@@ -219,13 +222,40 @@ func (p *piece) assemble(c cell, sizes []int64) (*Program, error) {
 	if total > maxSteps {
 		return nil, fmt.Errorf("%w: %v would do more than %d operations", ErrOutOfDomain, c, maxSteps)
 	}
+	if total != len(p.steps) || total > maxSkeleton {
+		return p.build(c, turns, func(formula int32) int64 { return sizes[formula] })
+	}
+	// Building a program and finding its loops costs several replays, and neither depends on the sizes.
+	skeleton := p.skeleton.Load()
+	if skeleton == nil {
+		var err error
+		if skeleton, err = p.build(c, 0, func(formula int32) int64 { return int64(formula) }); err != nil {
+			return nil, err
+		}
+		p.skeleton.Store(skeleton)
+	}
+	program := *skeleton
+	program.streams, program.segments, program.ops = p.streams, p.places, slices.Clone(skeleton.ops)
+	for i := range program.ops {
+		if o := &program.ops[i]; o.kind == opAlloc {
+			o.size = sizes[o.size]
+		}
+	}
+	return &program, nil
+}
+
+// maxSkeleton is the most steps of a piece whose skeleton is kept, at 24 bytes each.
+const maxSkeleton = 1 << 21
+
+// build gives the program whose loops turn so many times more than those of the base.
+func (p *piece) build(c cell, turns int, sizeOf func(formula int32) int64) (*Program, error) {
 	b := builder{p: Program{oomAt: -1, synthetic: true, streams: p.streams, segments: p.places}}
 	order := unroll(p.sites, len(p.steps), turns)
 	b.p.ops = make([]op, 0, len(order))
 	for _, k := range order {
 		size := int64(0)
 		if p.steps[k].kind == opAlloc {
-			size = sizes[p.sizeOf[k]]
+			size = sizeOf(p.sizeOf[k])
 		}
 		if !b.add(p.steps[k], size) {
 			return nil, errBroken

@@ -2,6 +2,7 @@ package allocator
 
 import (
 	"fmt"
+	"math"
 	"math/big"
 	"slices"
 )
@@ -43,6 +44,9 @@ type polynomial struct {
 // chunk. A fraction of a byte is rounded up.
 func (p *polynomial) at(c cell) (int64, error) {
 	c = p.padding.apply(c)
+	if size, ok := p.sumWhole(c); ok {
+		return size, nil
+	}
 	sum := new(big.Rat)
 	for _, t := range p.terms {
 		sum.Add(sum, new(big.Rat).Mul(t.coef, t.monomial.at(c.seqLen, c.batch)))
@@ -58,6 +62,21 @@ func (p *polynomial) at(c cell) (int64, error) {
 		return 0, fmt.Errorf("a size would be %s bytes", sum.RatString())
 	}
 	return sum.Num().Int64(), nil
+}
+
+// sumWhole is the usual case of at, without fractions: all terms are whole, and small enough to be exact as floats.
+func (p *polynomial) sumWhole(c cell) (size int64, ok bool) {
+	for _, t := range p.terms {
+		if p.perRow || !t.coef.IsInt() || !t.coef.Num().IsInt64() {
+			return 0, false
+		}
+		value := float64(t.coef.Num().Int64()) * t.value(c)
+		if math.Abs(value) >= 1<<52 {
+			return 0, false
+		}
+		size += int64(value)
+	}
+	return size, size > 0
 }
 
 // basis lists the monomials that a size may hold: L to the given degree, affine

@@ -52,7 +52,7 @@ func (s *sampler) sample() (SearchResult, error) {
 		s.fill(gap)
 	}
 	s.summarize()
-	s.result.LayoutSensitive = s.decided && !s.result.AboveDevice && s.edgeDependsOnLayout()
+	s.result.LayoutSensitive = s.decided && !s.o.OneLayout && !s.result.AboveDevice && s.edgeDependsOnLayout()
 	if s.meter.over() {
 		return SearchResult{}, s.meter.gaveUp("to search the quotas")
 	}

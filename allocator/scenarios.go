@@ -109,6 +109,7 @@ func (f *Family) AtWorst(seqLen, batch, chunk int, o SweepOptions) (*Program, er
 // FindWorst returns the scenario with the highest boundary, and that boundary.
 // Quotas are sampled where an exact sweep is slow: a second for each scenario of a deep network.
 func (f *Family) FindWorst(seqLen, batch, chunk int, o SweepOptions) (worst *Program, boundary int64, err error) {
+	o.OneLayout, o.BoundaryOnly = true, true
 	for program, err := range f.Scenarios(seqLen, batch, chunk) {
 		if err != nil {
 			return nil, 0, err
@@ -120,6 +121,7 @@ func (f *Family) FindWorst(seqLen, batch, chunk int, o SweepOptions) (worst *Pro
 		if worst == nil || result.Boundary > boundary {
 			worst, boundary = program, result.Boundary
 		}
+		o.Floor = max(o.Floor, boundary-roundLarge) // the others matter only if they fail above it
 	}
 	return worst, boundary, nil
 }

@@ -85,6 +85,9 @@ func (s *sweeper) walk() error {
 		}
 		low := s.lowest(quota)
 		s.note(low, r)
+		if r.OOM && s.o.BoundaryOnly {
+			break
+		}
 		quota = low - s.o.Step
 	}
 	s.finish(top)

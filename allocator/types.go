@@ -155,6 +155,8 @@ type SweepOptions struct {
 	Down int64
 	// Floor, if not 0, is a quota below which none is looked at. A Boundary above it is exact.
 	Floor int64
+	// BoundaryOnly ends a Sweep at the highest quota that fails, so LowestPass and FailBands are not known.
+	BoundaryOnly bool
 	// OneLayout saves the sweeps under other layouts, so LayoutSensitive is not known.
 	OneLayout bool
 	// MaxReplays bounds the replays, for each layout; 0 is 20,000.

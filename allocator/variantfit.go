@@ -115,6 +115,7 @@ func (e *estimator) fitVariant(runs []specimen) error {
 	if err := e.fitRuns(runs); err != nil {
 		return err
 	}
+	shapes := fitStrided(e.fits)
 	for i, f := range e.fits {
 		// Of formulas that fit equally well, fitFormula takes the steepest, which is too low for smaller inputs.
 		top, oneLength := e.sizes[i].leading(), !slices.ContainsFunc(f.cells, func(c cell) bool { return c.seqLen != f.cells[0].seqLen })
@@ -122,11 +123,14 @@ func (e *estimator) fitVariant(runs []specimen) error {
 		if f.quality == fitExact && !ambiguous {
 			continue
 		}
-		if padded, ok := f.fitPadded(e.monomials); ok && f.quality != fitExact {
-			e.sizes[i] = padded
-		} else {
-			e.sizes[i].irregular = newIrregular(f.samples)
+		if shapes[i] == nil && f.quality != fitExact {
+			if padded, ok := f.fitPadded(e.monomials); ok {
+				e.sizes[i] = padded
+				continue
+			}
 		}
+		e.sizes[i].irregular = newIrregular(f.samples)
+		e.sizes[i].irregular.strided = shapes[i]
 	}
 	for i, f := range e.fits {
 		e.sizes[i].uncertain = f.role == roleWorkspace

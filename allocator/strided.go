@@ -1,0 +1,172 @@
+package allocator
+
+import (
+	"math"
+	"slices"
+)
+
+const (
+	// maxStride is the largest product of strides that is looked for. Speech models reach 320.
+	maxStride = 512
+	// maxShrink bounds how many positions unpadded convolutions may cut off a feature map.
+	maxShrink = 64
+	// fewestSides is how many different sides confirm a shape. Three are needed to find it.
+	fewestSides = 5
+	// mostShapes bounds the shapes of one variant, since every pair of them is tried for a workspace.
+	mostShapes = 48
+	// alignmentBytes is how far a workspace may lie below its formula, because its parts are aligned.
+	alignmentBytes = 1024
+)
+
+// featureMap is the shape of the output of convolutions and pooling. Each makes floor((L + 2p - k) / s) + 1 of a
+// side L, and any chain of them comes to floor((L + Offset) / Stride).
+type featureMap struct {
+	Stride int `json:"stride"`
+	Offset int `json:"offset"`
+	// Sides is 1 for sound, 2 for square pictures and 3 for cubes.
+	Sides int `json:"sides"`
+}
+
+func (m featureMap) side(seqLen int) int { return max(1, (seqLen+m.Offset)/m.Stride) }
+
+// positions returns the positions of a whole batch.
+func (m featureMap) positions(c cell) float64 {
+	return monomial{m.Sides, 1}.value(cell{seqLen: m.side(c.seqLen), batch: c.batch})
+}
+
+// strided is a size made of feature maps. A tensor has one. A convolution's workspace may hold its input, its
+// output and a constant for its filter.
+type strided struct {
+	Constant int64         `json:"constant,omitempty"`
+	Terms    []stridedTerm `json:"terms"`
+}
+
+type stridedTerm struct {
+	featureMap
+	Bytes int64 `json:"bytes"` // for each position
+}
+
+func (s *strided) at(c cell) int64 {
+	sum := float64(s.Constant)
+	for _, t := range s.Terms {
+		sum += float64(float64(t.Bytes) * t.positions(c))
+	}
+	return int64(min(sum, addressEnd))
+}
+
+func (s *strided) isValid() bool {
+	return s.Constant >= 0 && len(s.Terms) > 0 && len(s.Terms) <= 2 && !slices.ContainsFunc(s.Terms, func(t stridedTerm) bool {
+		return t.Bytes < 1 || t.Stride < 1 || t.Stride > maxStride || t.Sides < 1 || t.Sides > 3 ||
+			t.Offset < -maxShrink*maxStride || t.Offset > (maxShrink+1)*maxStride
+	})
+}
+
+// fitStrided returns a formula for each size that is made of feature maps, and nil for the others.
+func fitStrided(fits []sizeFit) []*strided {
+	found := make([]*strided, len(fits))
+	var shapes []featureMap
+	for i, f := range fits {
+		if found[i] = f.fitFeatureMap(); found[i] != nil && len(shapes) < mostShapes && !slices.Contains(shapes, found[i].Terms[0].featureMap) {
+			shapes = append(shapes, found[i].Terms[0].featureMap)
+		}
+	}
+	for i, f := range fits {
+		if found[i] == nil && f.quality != fitExact {
+			found[i] = f.fitWorkspace(shapes)
+		}
+	}
+	return found
+}
+
+// fitFeatureMap finds the shape of a tensor. Where the samples leave a choice, it takes the longest stride, and
+// then the usual offsets: those of "same" padding and of whole patches. Any other is as large as the samples allow.
+func (s samples) fitFeatureMap() *strided {
+	lengths, perInput := []int{}, map[int]int64{}
+	for i, c := range s.cells {
+		size := s.sizes[i] / int64(c.batch)
+		if earlier, seen := perInput[c.seqLen]; s.sizes[i]%int64(c.batch) != 0 || seen && earlier != size {
+			return nil
+		}
+		lengths, perInput[c.seqLen] = append(lengths, c.seqLen), size
+	}
+	lengths = slices.Compact(slices.Sorted(slices.Values(lengths)))
+	if s.countPerInput() < fewestSides {
+		return nil
+	}
+	first, last := lengths[0], lengths[len(lengths)-1]
+	var growth [4]float64 // of a side, by the number of sides
+	for sides := 1; sides <= 3; sides++ {
+		growth[sides] = math.Pow(float64(perInput[last])/float64(perInput[first]), 1/float64(sides))
+	}
+	for stride := min(maxStride, last-first); stride > 0; stride-- {
+		for _, before := range slices.Concat([]int{0, stride - 1}, lengths) { // the side steps up just after this length
+			for sides := 1; sides <= 3; sides++ {
+				m := featureMap{stride, stride - 1 - before%stride, sides}
+				low, high := (first+m.Offset)/stride, (last+m.Offset)/stride
+				side := float64(high-low) / (growth[sides] - 1)
+				shift := math.Round(side) - float64(low)
+				if !(math.Abs(side-math.Round(side)) < 1e-4 && side > 0.5 && math.Abs(shift) <= maxShrink) {
+					continue
+				}
+				m.Offset += int(shift) * stride
+				found := &strided{Terms: []stridedTerm{{m, int64(float64(s.sizes[0]) / m.positions(s.cells[0]))}}}
+				if least, most := s.findRests(found); least == 0 && most == 0 {
+					return found
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// countPerInput returns how many different sizes the samples have for one input of their batch.
+func (s samples) countPerInput() int {
+	sizes := map[int64]bool{}
+	for i, c := range s.cells {
+		sizes[s.sizes[i]/int64(c.batch)] = true
+	}
+	return len(sizes)
+}
+
+// findRests returns the least and the most by which the samples exceed a formula.
+func (s samples) findRests(f *strided) (least, most int64) {
+	least, most = math.MaxInt64, math.MinInt64
+	for i, c := range s.cells {
+		rest := s.sizes[i] - f.at(c)
+		least, most = min(least, rest), max(most, rest)
+	}
+	return least, most
+}
+
+// fitWorkspace finds a constant plus one or two of the job's feature maps, by least squares.
+func (s samples) fitWorkspace(shapes []featureMap) *strided {
+	if s.countPerInput() <= fewestSides {
+		return nil
+	}
+	rise := func(m featureMap, i int) float64 { return m.positions(s.cells[i]) - m.positions(s.cells[0]) }
+	for apart := range shapes { // single shapes first, then those of neighbouring layers
+		for k, a := range shapes[apart:] {
+			b := shapes[k]
+			var aa, ab, bb, ay, by float64
+			for i := range s.cells {
+				u, v, y := rise(a, i), rise(b, i), float64(s.sizes[i]-s.sizes[0])
+				aa, ab, bb, ay, by = aa+u*u, ab+u*v, bb+v*v, ay+u*y, by+v*y
+			}
+			term := func(m featureMap, bytes float64) stridedTerm {
+				if !(bytes > 0 && bytes < addressEnd) {
+					bytes = 0
+				}
+				return stridedTerm{m, int64(math.Round(bytes))}
+			}
+			found := &strided{Terms: []stridedTerm{term(a, ay/aa)}}
+			if determinant := aa*bb - ab*ab; apart > 0 {
+				found.Terms = []stridedTerm{term(a, (ay*bb-by*ab)/determinant), term(b, (by*aa-ay*ab)/determinant)}
+			}
+			least, most := s.findRests(found)
+			if found.Constant = most; found.isValid() && most-least <= min(alignmentBytes, slices.Min(s.sizes)/alignmentBytes) {
+				return found
+			}
+		}
+	}
+	return nil
+}
