@@ -23,14 +23,19 @@ const (
 )
 
 // planChecks returns the next round of check runs in the formulas' domains, or none if the testing is over.
-// Each tests the quota that the fleet answers for its size.
-func planChecks(f plan.Fit, answers evidence.Group, formulas []envelope.Formula) (checks []registry.AddCheck) {
+// Each tests the quota that the fleet answers for its size. draft is called only if its formulas are needed.
+func planChecks(f plan.Fit, answers evidence.Group, draft func() []envelope.Formula) (checks []registry.AddCheck) {
 	known := map[checkruns.Size]bool{}
 	for _, rec := range slices.Concat(f.Records, f.Related, f.Checks, f.Failed) {
 		known[checkruns.Size(sizeOf(rec))] = true
 	}
-	g := checkruns.Group{Gaps: answers.Gaps(), Runs: answers.CheckRuns(f.Sweep.ID), Planned: countPlannedChecks(f), Limit: f.Sweep.Search.Checks,
+	g := checkruns.Group{Runs: answers.CheckRuns(f.Sweep.ID), Planned: countPlannedChecks(f), Limit: f.Sweep.Search.Checks,
 		Seed: fmt.Sprint(f.Group.Workload, f.Group.ChunkSize, proto.EnvString(f.Group.Env))}
+	if g.IsOver() {
+		return nil
+	}
+	formulas := draft()
+	g.Gaps = answers.Gaps()
 	g.Usable = func(s checkruns.Size) bool {
 		return !known[s] && fitsCard(formulas, s, answers.CardMemory())
 	}

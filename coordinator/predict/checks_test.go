@@ -261,7 +261,7 @@ func TestFormulaCoversThePredictedBoundaryOfABisectedCell(t *testing.T) {
 		fleet.View.Records = fleet.View.Records.With(&bisected)
 	}
 	pr.Registry = fixedView{view: fleet.View}
-	formulas, _, err := pr.fitLimits(t.Context(), plan.Next(fleet.View).Fit[0])
+	formulas, err := lastLimits(t, pr, plan.Next(fleet.View).Fit[0])
 	if limit, _ := capAt(formulas, 100, 1); err != nil || limit < 2*proto.GiB {
 		t.Errorf("the cap is %s: %v", limit, err)
 	}

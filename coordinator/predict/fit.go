@@ -19,28 +19,33 @@ import (
 // fitted gets none, and the log says so once a term of leadership. An error means that the commit
 // did not come through.
 func (pr *Predictor) Fit(ctx context.Context, f plan.Fit) error {
-	key, records := f.Key, f.Records
-	var models []proto.Coefficients
-	var checks []registry.AddCheck
-	var unreachable error
-	err := pr.Panics.Do(recovery.Fit, aboutTraces(tracesBehind(records)), func() (err error) {
-		models, err = fitPeaks(f)
-		if f.Inputs != "" {
-			var limits []proto.Coefficients
-			limits, checks, unreachable = pr.fitLimits(ctx, f)
-			models = append(models, limits...)
+	var failed error
+	committed := false
+	err := pr.Panics.Do(recovery.Fit, aboutTraces(tracesBehind(f.Records)), func() error {
+		peaks, err := fitPeaks(f)
+		commit := func(limits []proto.Coefficients, checks []registry.AddCheck) error {
+			if committed = len(peaks)+len(limits) > 0; !committed {
+				return nil
+			}
+			return pr.commit(ctx, f, slices.Concat(peaks, limits), checks)
+		}
+		if f.Inputs == "" {
+			failed = commit(nil, nil)
+		} else {
+			failed = pr.fitLimits(ctx, f, commit)
 		}
 		return err
 	})
-	if unreachable != nil {
-		return fmt.Errorf("fit cap and reserve: %w", unreachable)
-	}
-	if len(models) == 0 || recovery.Reason(err) != "" {
+	if failed == nil && (!committed || recovery.Reason(err) != "") {
 		pr.metrics.fits.WithLabelValues(fitRefused).Inc()
-		pr.Log.Info("no memory formula could be fitted for this group of cells", "group", key.Group, "quota_kind", key.QuotaKind, "origin", key.Origin,
-			"recordings", len(records), "why", err)
-		return nil
+		pr.Log.Info("no memory formula could be fitted for this group of cells", "group", f.Key.Group, "quota_kind", f.Key.QuotaKind, "origin", f.Key.Origin,
+			"recordings", len(f.Records), "why", err)
 	}
+	return failed
+}
+
+func (pr *Predictor) commit(ctx context.Context, f plan.Fit, models []proto.Coefficients, checks []registry.AddCheck) error {
+	key, records := f.Key, f.Records
 	set := registry.SetCoefficients{Key: key, Models: models, Checks: checks}
 	for _, rec := range slices.Concat(records, f.Checks) {
 		if run := rec.Recording(); run != nil {

@@ -1,31 +1,40 @@
 package predict
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/envelope"
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// fitLimits returns the formulas for cap and reserve, and the check runs that test them next.
-// An error means that the store could not be read.
-func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit) (items []proto.Coefficients, checks []registry.AddCheck, err error) {
+// draftInputs is added to the inputs of a draft that the full fit follows, so that the planner still finds that due.
+const draftInputs = "-draft"
+
+// fitLimits calls commit with the formulas for cap and reserve, and the check runs that test them next. Check runs
+// change the memory model, so the formulas are a quick draft until the last of them. If the full fit is slow, a draft
+// is committed before it too. The error is that of commit, or means that the store could not be read.
+func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit, commit func([]proto.Coefficients, []registry.AddCheck) error) error {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	answers, ok := pr.openFleet(ctx, abort).OpenGroup(f.Key, f.Group)
 	if !ok {
-		return nil, nil, errors.New("the group's cells were retracted meanwhile")
+		return errors.New("the group's cells were retracted meanwhile")
 	}
 	growth := answers.Growth()
-	g := envelope.Group{Cell: f.Records[0].Cell, Find: answers.Evidence, Holes: answers.Holes(), Fixed: growth.Fixed, MaxPower: growth.MaxPower, Events: growth.Events()}
+	g := envelope.Group{Cell: f.Records[0].Cell, Find: answers.Evidence, Stop: stopOf(ctx), Holes: answers.Holes(),
+		Fixed: growth.Fixed, MaxPower: growth.MaxPower, Events: growth.Events()}
 	for i, rec := range slices.Concat(f.Records, f.Checks, f.Failed, f.Related) {
 		if i < len(f.Records) && plan.HasBoundary(rec) {
 			g.Swept = append(g.Swept, sizeOf(rec))
@@ -33,14 +42,48 @@ func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit) (items []proto.C
 			g.Others = append(g.Others, sizeOf(rec))
 		}
 	}
-	var formulas []envelope.Formula
-	if g.Draft = f.Sweep != nil; g.Draft { // check runs change the model, so the costly fit comes after the last of them
-		formulas = envelope.Fit(g)
-		checks = planChecks(f, answers, formulas)
+	publish := func(formulas []envelope.Formula, inputs string, checks []registry.AddCheck) error {
+		items, err := describeLimits(f, answers, formulas, inputs)
+		if err = cmp.Or(context.Cause(ctx), err); err != nil {
+			return fmt.Errorf("fit cap and reserve: %w", err)
+		}
+		return commit(items, checks)
 	}
-	if g.Draft = false; len(checks) == 0 {
-		formulas = envelope.Fit(g)
+	quick := g
+	quick.Draft = true
+	draft := sync.OnceValue(func() []envelope.Formula { return envelope.Fit(quick) })
+	if f.Sweep != nil {
+		if checks := planChecks(f, answers, draft); len(checks) > 0 {
+			return publish(draft(), f.Inputs, checks)
+		}
 	}
+	if g.IsSlow() && needsDraft(pr.Registry.View().Coefficients[f.Key], f, answers) {
+		if err := publish(draft(), f.Inputs+draftInputs, nil); err != nil {
+			return err
+		}
+	}
+	return publish(envelope.Fit(g), f.Inputs, nil)
+}
+
+// needsDraft reports whether the committed formulas lack a size that was run, or give one too little. Otherwise
+// they serve better than a draft until the full fit is done.
+func needsDraft(set *registry.CoefficientSet, f plan.Fit, answers evidence.Group) bool {
+	return set == nil || slices.ContainsFunc(slices.Concat(f.Records, f.Checks, f.Failed), func(rec *registry.Record) bool {
+		length, batch := rec.Cell.SeqLen, rec.Cell.Batch
+		e, _ := answers.Evidence(length, batch, 0, false)
+		sized := sizing.Size(e, cards.Card{})
+		needs := map[string]proto.Bytes{proto.TargetCap: sized.Cap, proto.TargetReserve: sized.Reserve}
+		for _, c := range set.Models {
+			if c.Domain.Contains(length, batch) && c.Bytes(length, batch) >= needs[c.Target] {
+				delete(needs, c.Target)
+			}
+		}
+		return e.Boundary > 0 && needs[proto.TargetCap]+needs[proto.TargetReserve] > 0
+	})
+}
+
+// describeLimits returns the formulas as they are stored.
+func describeLimits(f plan.Fit, answers evidence.Group, formulas []envelope.Formula, inputs string) (items []proto.Coefficients, err error) {
 	for _, formula := range formulas {
 		c, checked := formula.Coefficients, answers.Checked(formula.Domain)
 		if !wasChecked(f, formula.Domain) { // without runs, so that clients of version 0.5.0 do not take it for checked
@@ -48,12 +91,12 @@ func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit) (items []proto.C
 		}
 		checked.Replays = formula.Replays
 		c.Group, c.QuotaKind, c.Origin = f.Group, f.Key.QuotaKind, f.Key.Origin
-		if c.Model, err = json.Marshal(proto.LimitModel{Margins: formula.Margins, Inputs: f.Inputs, Checked: checked, MissShare: formula.MissShare}); err != nil {
-			return nil, nil, fmt.Errorf("encode the formula for the %s: %w", c.Target, err)
+		if c.Model, err = json.Marshal(proto.LimitModel{Margins: formula.Margins, Inputs: inputs, Checked: checked, MissShare: formula.MissShare}); err != nil {
+			return nil, fmt.Errorf("encode the formula for the %s: %w", c.Target, err)
 		}
 		items = append(items, c)
 	}
-	return items, checks, context.Cause(ctx)
+	return items, nil
 }
 
 // openFleet returns the source of the fleet's answers. It calls abort if the store cannot be read for now,

@@ -180,7 +180,7 @@ func fitBoundaries(t *testing.T, pr *Predictor, cell proto.Cell, boundaries map[
 	var formulas []proto.Coefficients
 	if job := plan.Next(view).Fit[0]; job.Inputs != "" { // a single cell gets no formula
 		var err error
-		if formulas, _, err = pr.fitLimits(t.Context(), job); err != nil {
+		if formulas, err = lastLimits(t, pr, job); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -201,4 +201,13 @@ func TestModelAgreesAboveAFailBand(t *testing.T) {
 	if !(model.Replayer{}).Trusts(model.BuiltIn(builtin), cell, []model.Seen{{SeqLen: 256, Batch: 1, Boundary: 9036 * proto.MiB}}) {
 		t.Error("the model is not used")
 	}
+}
+
+// lastLimits returns the formulas that a fit would commit last.
+func lastLimits(t *testing.T, pr *Predictor, f plan.Fit) (formulas []proto.Coefficients, err error) {
+	err = pr.fitLimits(t.Context(), f, func(limits []proto.Coefficients, _ []registry.AddCheck) error {
+		formulas = limits
+		return nil
+	})
+	return formulas, err
 }

@@ -21,6 +21,8 @@ type Term struct {
 	// fitted are the recordings of the last fit of a group, so that a group with
 	// too few of them is not tried again until it has others.
 	fitted map[registry.GroupKey]string
+	// cancels end the fits that are running.
+	cancels map[registry.GroupKey]context.CancelFunc
 	// failures are those of replays and builds since the last audit.
 	failures int
 }
@@ -32,7 +34,7 @@ const mostFits = 8
 // Begin begins a term. spawn runs a job beside the caller; nil starts a goroutine.
 func (pr *Predictor) Begin(spawn func(work func())) *Term {
 	done := make(chan func(), pr.workers+1+mostFits)
-	t := &Term{Predictor: pr, done: done, fitted: make(map[registry.GroupKey]string),
+	t := &Term{Predictor: pr, done: done, fitted: make(map[registry.GroupKey]string), cancels: make(map[registry.GroupKey]context.CancelFunc),
 		replays: newJobs[registry.Key](pr.workers, pr.room, done),
 		builds:  newJobs[registry.FamilyKey](1, pr.room, done),
 		fits:    newJobs[registry.GroupKey](mostFits, nil, done)}
@@ -56,7 +58,7 @@ func (t *Term) Start(ctx context.Context, a plan.Agenda) {
 		t.builds.start(b.Family, func() error { return t.Build(ctx, b) }, func(err error) { t.note(ctx, err, "program of "+b.Family.Family) })
 	}
 	for f := range a.Fit {
-		if t.fits.full() {
+		if t.fits.full() && t.cancels[f.Key] == nil {
 			break
 		}
 		t.startFit(ctx, f)
@@ -64,23 +66,39 @@ func (t *Term) Start(ctx context.Context, a plan.Agenda) {
 }
 
 // startFit fits a group, unless the same recordings were tried before and gave
-// nothing.
+// nothing. A running fit of other inputs is cancelled, and the next plan starts this one.
 func (t *Term) startFit(ctx context.Context, f plan.Fit) {
 	if t.fitted[f.Key] == f.Recordings+f.Inputs {
+		return
+	}
+	if cancel := t.cancels[f.Key]; cancel != nil {
+		cancel()
 		return
 	}
 	// Groups that differ only in driver or card need the same replays, so they are fitted one after another.
 	alike := proto.Coefficients{Group: f.Group}
 	alike.Group.Driver, alike.Group.GPU = "", ""
 	before := t.Registry.View().Coefficients[f.Key]
-	began := t.fits.start(registry.KeyOf(alike), func() error { return t.Fit(ctx, f) }, func(err error) {
-		if err != nil || t.Registry.View().Coefficients[f.Key] != before { // it is asked for again only if it is outdated again
+	fitting, cancel := context.WithCancel(ctx)
+	work := func() error {
+		if err := t.Fit(fitting, f); fitting.Err() == nil || ctx.Err() != nil {
+			return err
+		}
+		return nil // it was outdated, so its successor need not wait
+	}
+	began := t.fits.start(registry.KeyOf(alike), work, func(err error) {
+		cancelled := fitting.Err() != nil
+		cancel()
+		delete(t.cancels, f.Key)
+		if err != nil || cancelled || t.Registry.View().Coefficients[f.Key] != before { // it is asked for again only if it is outdated again
 			delete(t.fitted, f.Key)
 		}
 	})
-	if began {
-		t.fitted[f.Key] = f.Recordings + f.Inputs
+	if !began {
+		cancel()
+		return
 	}
+	t.fitted[f.Key], t.cancels[f.Key] = f.Recordings+f.Inputs, cancel
 }
 
 // note logs a replay or a build that failed: the first since the last audit as a

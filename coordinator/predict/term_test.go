@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -21,5 +22,61 @@ func TestSlowFitHoldsUpNoOtherSettings(t *testing.T) {
 		if started := term.fitted[fits[i].Key] != ""; started != want {
 			t.Errorf("%+v has started: %t", fits[i].Group, started)
 		}
+	}
+}
+
+// heldFit returns a fleet whose sweep of many sizes is due for its fit.
+func heldFit(t *testing.T) (*simFleet, plan.Fit) {
+	f := fleetOf(t, func(int, int) int { return 30 })
+	var cells []proto.Cell
+	for _, length := range []int{64, 96, 128, 192, 3000} {
+		for _, batch := range []int{2, 4} {
+			cells = append(cells, proto.Cell{Workload: proto.Workload{Name: "my:job"}, GPU: sim.GPU, Driver: sim.Driver, SeqLen: length, Batch: batch,
+				QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep})
+		}
+	}
+	f.apply(registry.Command{AddSweep: &registry.AddSweep{ID: "s", Origin: proto.OriginSimulated, Cells: cells, Search: checks(0)}})
+	for len(plan.Next(f.replica.View()).Fit) == 0 {
+		f.round()
+	}
+	return f, plan.Next(f.replica.View()).Fit[0]
+}
+
+func TestAFitOfOutdatedInputsIsCancelled(t *testing.T) {
+	f, current := heldFit(t)
+	outdated := current
+	outdated.Inputs = "earlier cells"
+	var jobs []func()
+	term := f.predict.Begin(func(work func()) { jobs = append(jobs, work) })
+	start := func(fit plan.Fit) {
+		term.Start(t.Context(), plan.Agenda{Predict: slices.Values([]plan.Replay{}), Build: slices.Values([]plan.Build{}), Fit: slices.Values([]plan.Fit{fit})})
+	}
+	start(outdated)
+	start(current)
+	jobs[0]()
+	(<-term.Done())()
+	if start(current); len(f.replica.View().Coefficients) > 0 || len(jobs) != 2 {
+		t.Errorf("%d groups have formulas, and %d fits were started", len(f.replica.View().Coefficients), len(jobs))
+	}
+}
+
+func TestASlowFitCommitsADraftFirst(t *testing.T) {
+	f, fit := heldFit(t)
+	var replays []int
+	var due []bool
+	err := f.predict.fitLimits(t.Context(), fit, func(limits []proto.Coefficients, _ []registry.AddCheck) error {
+		err := f.predict.commit(t.Context(), fit, limits, nil)
+		replays, due = append(replays, limits[0].LimitModel().Checked.Replays), append(due, len(plan.Next(f.replica.View()).Fit) > 0)
+		if limit, _ := capAt(limits, 2001, 3); limit < f.quota(2001, 3) {
+			t.Errorf("commit %d gives only %s", len(due), limit)
+		}
+		return err
+	})
+	if err != nil || !slices.Equal(due, []bool{true, false}) || replays[0] >= replays[1] {
+		t.Fatalf("after each commit, a fit was due: %v; replays %v; %v", due, replays, err)
+	}
+	answers, _ := f.predict.openFleet(t.Context(), func(error) {}).OpenGroup(fit.Key, fit.Group)
+	if needsDraft(f.replica.View().Coefficients[fit.Key], fit, answers) {
+		t.Error("a draft would replace formulas that still hold")
 	}
 }

@@ -13,6 +13,9 @@ import (
 	"slices"
 )
 
+// FewestAfterMiss is how many check runs it takes to confirm a memory model that was corrected after a miss.
+const FewestAfterMiss = 6
+
 const (
 	// runsAfterMiss sizes the next round of check runs: after n runs needed more memory than predicted, the next round has
 	// at least runsAfterMiss*(n+1) runs.
@@ -83,6 +86,9 @@ func NextRound(g Group) (picks []Pick) {
 	return picks
 }
 
+// IsOver reports whether NextRound would return nothing, whatever the sizes and gaps.
+func (g Group) IsOver() bool { return countRuns(g) <= 0 }
+
 // countRuns returns how many check runs the next round should have.
 func countRuns(g Group) int {
 	wanted := g.Planned
@@ -98,7 +104,7 @@ func countRuns(g Group) int {
 		wanted = 0
 	}
 	if misses := len(lastMisses(g.Runs)); misses > 0 {
-		wanted = max(wanted, runsAfterMiss*(misses+1))
+		wanted = max(wanted, runsAfterMiss*(misses+1), min(g.Planned, FewestAfterMiss))
 	}
 	return min(wanted, g.Limit-len(g.Runs))
 }

@@ -6,6 +6,7 @@
 // evidence. The range is then split where that saves most memory.
 //
 // Start reading at Fit. range.go finds the range, survey.go the boundaries in it, and split.go the domains.
+// floor.go keeps the search for a boundary short.
 package envelope
 
 import (
@@ -37,8 +38,12 @@ type Group struct {
 	// Find returns a size's evidence, whose boundary is 0 if there is none, and whether a memory model covers the
 	// size. Sizes that were run are asked for one at a time, since their recordings may have to be read.
 	// The others are asked for from several goroutines.
-	Find func(seqLen, batch int) (e sizing.Evidence, replayed bool)
-	// Events is how many allocations and frees the memory model has at the largest swept size, or 0 without a model.
+	// A boundary below the floor may be given as any amount between the two. With screen, the size is only
+	// one of a sample, and may get just its likeliest boundary if that lies well below the floor.
+	Find func(seqLen, batch int, floor proto.Bytes, screen bool) (e sizing.Evidence, replayed bool)
+	// Stop, if set, ends the fit early. Its formulas are then of no use.
+	Stop func() bool
+	// Events is how many allocations and frees it takes to replay the largest swept size, or 0 without a model.
 	Events int
 	// Fixed is the memory that does not grow with the input, or 0 if it is not known.
 	Fixed proto.Bytes
@@ -65,12 +70,13 @@ func Fit(g Group) []Formula {
 	}
 	s := newSurvey(g)
 	parts := s.explore(s.findRange())
-	if len(parts) == 0 {
+	if len(parts) == 0 || s.stopped() {
 		return nil
 	}
 	shape := s.chooseShape(parts)
-	parts = s.split(parts, shape)
-	s.spend(parts, s.budget) // so that no final part rests on a few points or lacks its corners
+	parts = s.split(parts, shape, fewestNoisyPoints)
+	s.finishSamples(parts)
+	s.screens = false // the sizes that climb tries are the likeliest to need more
 	parts = slices.DeleteFunc(parts, func(p part) bool { return len(p.points) == 0 })
 
 	caps, contexts := make([]Formula, len(parts)), make([]proto.Bytes, len(parts))
@@ -99,6 +105,20 @@ func Fit(g Group) []Formula {
 	return append(caps, reserves...)
 }
 
+// IsSlow reports whether Fit would take more than a second or so, which makes a draft worth publishing first.
+func (g Group) IsSlow() bool {
+	if len(g.Swept) == 0 {
+		return false
+	}
+	low, high := g.Swept[0], g.Swept[0]
+	for _, at := range g.Swept {
+		low = Size{min(low.SeqLen, at.SeqLen), min(low.Batch, at.Batch)}
+		high = Size{max(high.SeqLen, at.SeqLen), max(high.Batch, at.Batch)}
+	}
+	sizes := float64(high.SeqLen-low.SeqLen+1) * float64(high.Batch-low.Batch+1)
+	return g.Events > 0 && sizes*float64(max(g.Events, fewestEvents)) > eventBudget/2
+}
+
 func constant(name string, bytes float64) proto.Term {
 	return proto.Term{Name: name, Value: bytes, Unit: "bytes", Lo: bytes, Hi: bytes}
 }
@@ -108,6 +128,10 @@ func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context p
 	f.Target, f.Domain = proto.TargetCap, p.domain
 	var largest sizing.Result
 	bounds, unseen, least := p.bounds(), s.kindOfUnseen(p), sizing.Estimated
+	if unseen == sizing.Approximate && !s.Draft && p.holdsUp(shape) {
+		unseen = sizing.Sampled
+	}
+	fullySampled := unseen <= sizing.Approximate && len(p.points)-len(s.ran) >= fullSample
 	for i, pt := range p.points {
 		if pt.replayed {
 			f.Replays++
@@ -116,7 +140,11 @@ func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context p
 			f.Points++
 		}
 		e := pt.evidence
-		e.Kind, e.Fixed = max(e.Kind, unseen), s.Fixed
+		// A full sample stands for the other sizes. If a size that was run needs more, it is what the allowance is for.
+		if _, ran := s.ran[pt.Size]; !ran || !fullySampled {
+			e.Kind = max(e.Kind, unseen)
+		}
+		e.Fixed = s.Fixed
 		if e.Kind > sizing.Measured {
 			least = min(least, e.Kind)
 		}
@@ -135,10 +163,7 @@ func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context p
 	for _, m := range largest.Margins {
 		f.Margins = append(f.Margins, proto.Margin{Rule: string(m.Rule), Bytes: m.Bytes, Why: m.Why})
 	}
-	terms, _, _ := shape.Fit(bounds)
-	for _, t := range terms {
-		f.Terms = append(f.Terms, proto.Term(t))
-	}
+	f.Terms = fitEnvelope(p.domain, bounds, shape).Terms
 	for _, pt := range p.points {
 		f.ResidualMaxRel = max(f.ResidualMaxRel, float64(f.Bytes(pt.SeqLen, pt.Batch))/float64(pt.boundary)-1)
 	}
@@ -153,16 +178,45 @@ func (s *survey) kindOfUnseen(p part) sizing.Kind {
 		return sizing.Measured // estimates have their own allowance
 	case p.smooth:
 		return sizing.Smooth
-	case s.hasSpikes() || len(p.points) < 2*fewestNoisyPoints && !s.expectsSmooth(p.domain) && !s.traits.SmoothWithoutChunks:
+	case s.hasSpikes() || len(p.points) < fullSample && !s.expectsSmooth(p.domain) && !s.traits.SmoothWithoutChunks:
 		return sizing.Sparse
 	}
 	return sizing.Approximate
 }
 
+// holdsUp reports whether a sample's envelope can do with half of the usual allowance for the sizes outside it. The
+// envelope must give the average size the other half already, and with its own half it must cover each tenth of the
+// sample when it is fitted without that tenth.
+func (p part) holdsUp(shape fit.EnvelopeOptions) bool {
+	const folds = 10
+	bounds, allowance := p.bounds(), sizing.Kinds()[sizing.Sampled].OfBoundary
+	if _, _, mean := shape.Fit(bounds); len(bounds) < fullSample || mean < allowance {
+		return false
+	}
+	for fold := range folds {
+		var sets [2][]fit.Bound // kept and left out
+		for i, b := range bounds {
+			if i%folds == fold {
+				sets[1] = append(sets[1], b)
+			} else {
+				sets[0] = append(sets[0], b)
+			}
+		}
+		envelope := fitEnvelope(p.domain, sets[0], shape)
+		exceeds := func(b fit.Bound) bool {
+			return float64(b.Bytes) > (1+allowance)*float64(envelope.Bytes(b.SeqLen, b.Batch))
+		}
+		if slices.ContainsFunc(sets[1], exceeds) {
+			return false
+		}
+	}
+	return true
+}
+
 // describe returns a formula's notes: how it was checked, and how to save memory if it wastes much.
 func (s *survey) describe(f Formula, p part) []string {
 	const noModel = "the cap is estimated from the swept cells, with an allowance; sweeping 5 or more lengths may give a model"
-	found := fmt.Sprintf("the cap is never below their boundaries, and at most %.1f %% above", 100*f.ResidualMaxRel)
+	found := fmt.Sprintf("the cap is never below their boundaries, and up to %.1f %% above", 100*f.ResidualMaxRel)
 	sizes, estimated := area(p.domain), f.Points < len(p.points)
 	var check string
 	switch {

@@ -22,13 +22,14 @@ const mib = proto.MiB
 // needs gives a job's boundary at each size, or 0 where it is not known.
 type needs func(l, b int) proto.Bytes
 
-// replay is the Find of a job whose memory model is exact.
-func (truth needs) replay(l, b int) (sizing.Evidence, bool) {
-	return sizing.Evidence{Boundary: truth(l, b), Kind: sizing.Predicted, Outside: new(600 * mib)}, true
+// replay is the Find of a job whose memory model is exact. Below the floor, it says up to 3 % too much.
+func (truth needs) replay(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool) {
+	need := truth(l, b)
+	return sizing.Evidence{Boundary: max(need, min(floor, need*103/100)), Kind: sizing.Predicted, Outside: new(600 * mib)}, true
 }
 
 // estimate is the Find of a job without a memory model.
-func (truth needs) estimate(l, b int) (sizing.Evidence, bool) {
+func (truth needs) estimate(l, b int, _ proto.Bytes, _ bool) (sizing.Evidence, bool) {
 	return sizing.Evidence{Boundary: truth(l, b), Kind: sizing.Estimated}, false
 }
 
@@ -183,9 +184,9 @@ func TestCapCoversEverySizeOfFragmentedJobs(t *testing.T) {
 		if sizes := (1025 - job.shortest) * (10 - job.batch); len(caps) != sizes || replays != sizes {
 			t.Errorf("%s: %d of %d sizes have a cap, and %d were replayed", job.name, len(caps), sizes, replays)
 		}
-		for _, g.Events = range []int{60_000, 100_000, 400_000} {
+		for _, g.Events = range []int{60_000, 400_000} {
 			formulas := Fit(g)
-			if least := report(fmt.Sprint(g.Events, " events"), formulas); least < 0 || !strings.Contains(formulas[0].Notes[0], "a sample") {
+			if least := report(fmt.Sprint(g.Events, " events"), formulas); least < 0.02 || !strings.Contains(formulas[0].Notes[0], "a sample") {
 				t.Errorf("%s, with %d events: %.4f above the boundary, %q", job.name, g.Events, least, formulas[0].Notes)
 			}
 		}
@@ -196,12 +197,12 @@ func TestCapCoversEverySizeOfFragmentedJobs(t *testing.T) {
 }
 
 func TestReplaysStayWithinTheBudget(t *testing.T) {
-	for conf, most := range map[string]int64{"": 1750, "garbage_collection_threshold:0.6": 160, "expandable_segments:True": 60} {
+	for conf, most := range map[string]int64{"": 1800, "garbage_collection_threshold:0.6": 160, "expandable_segments:True": 60} {
 		var replays atomic.Int64
 		g := Group{Cell: withSettings(conf), Swept: sweep([]int{100, 100_000}, []int{2, 64}), Events: 50_000}
-		g.Find = func(l, b int) (sizing.Evidence, bool) {
+		g.Find = func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool) {
 			replays.Add(1)
-			return linear.replay(l, b)
+			return linear.replay(l, b, floor, false)
 		}
 		if formulas := fitCaps(g); len(formulas) != 1 || replays.Load() > most || int(replays.Load()) != formulas[0].Replays {
 			t.Errorf("%q: %d formulas from %d replays, of which %d were reported", conf, len(formulas), replays.Load(), formulas[0].Replays)
@@ -218,7 +219,8 @@ func TestAllowancesCoverLengthsThatWereNotSeen(t *testing.T) {
 		percent proto.Bytes
 	}{
 		{proto.Cell{}, 60_000, 6},
-		{proto.Cell{}, 400_000, 24},
+		{proto.Cell{}, 400_000, 6},
+		{proto.Cell{}, 1 << 24, 24},
 		{proto.Cell{ChunkSize: 64}, 60_000, 24},
 		{withSettings("garbage_collection_threshold:0.6"), 60_000, 24},
 		{proto.Cell{}, 0, 49},
@@ -322,11 +324,11 @@ func TestAPanicInAReplayReachesTheCaller(t *testing.T) {
 			t.Errorf("recovered %s", got)
 		}
 	}()
-	Fit(Group{Swept: sweep([]int{64, 128}, []int{1}), Events: 1, Find: func(l, b int) (sizing.Evidence, bool) {
+	Fit(Group{Swept: sweep([]int{64, 128}, []int{1}), Events: 1, Find: func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool) {
 		if l%64 != 0 { // only these sizes are left to the workers
 			panic("a broken invariant")
 		}
-		return needs(linear).replay(l, b)
+		return needs(linear).replay(l, b, floor, false)
 	}})
 }
 
@@ -334,11 +336,11 @@ func TestAPanicInAReplayReachesTheCaller(t *testing.T) {
 func TestSizesThatWereRunAreAskedOnceAndBeforeAllOthers(t *testing.T) {
 	var mu sync.Mutex
 	var asked []Size
-	g := Group{Swept: sweep([]int{64, 128}, []int{2, 4}), Others: []Size{{100, 3}}, Events: 1, Find: func(l, b int) (sizing.Evidence, bool) {
+	g := Group{Swept: sweep([]int{64, 128}, []int{2, 4}), Others: []Size{{100, 3}}, Events: 1, Find: func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool) {
 		mu.Lock()
 		defer mu.Unlock()
 		asked = append(asked, Size{l, b})
-		return needs(linear).replay(l, b)
+		return needs(linear).replay(l, b, floor, false)
 	}}
 	Fit(g)
 	run := slices.Concat(g.Swept, g.Others)

@@ -17,6 +17,8 @@ const (
 	// A sampled part keeps at least this many points. Where boundaries jump, about one size in a
 	// hundred may need much more than its neighbours, and a smaller sample would miss all of them.
 	fewestPoints, fewestNoisyPoints = 16, 150
+	// fullSample is how many points a final part needs to do without the allowance for a sparse sample.
+	fullSample = 2 * fewestNoisyPoints
 	// A cut must lower the excess by leastGain in the part that it cuts, and by a tenth of that over the whole range.
 	leastGain = 0.004
 	// The most used domain is cut first while its excess is above these. With the margins, they make 4 % and 10 %.
@@ -36,7 +38,7 @@ func (s *survey) chooseShape(parts []part) fit.EnvelopeOptions {
 	for shape.MaxPower = 1; shape.MaxPower <= 3; shape.MaxPower++ {
 		total := 0.0
 		for _, p := range parts {
-			total += excess(p, shape) / float64(len(parts))
+			total += excess(p.bounds(), shape) / float64(len(parts))
 		}
 		if total < 0.8*lowest-leastGain {
 			best, lowest = shape, total
@@ -45,9 +47,9 @@ func (s *survey) chooseShape(parts []part) fit.EnvelopeOptions {
 	return best
 }
 
-// excess returns how far a part's envelope lies above its points, as a weighted average of the mean and the worst.
-func excess(p part, shape fit.EnvelopeOptions) float64 {
-	_, worst, mean := shape.Fit(p.bounds())
+// excess returns how far an envelope lies above its bounds, as a weighted average of the mean and the worst.
+func excess(bounds []fit.Bound, shape fit.EnvelopeOptions) float64 {
+	_, worst, mean := shape.Fit(bounds)
 	return (worst + meanWeight*mean) / (1 + meanWeight)
 }
 
@@ -63,11 +65,12 @@ type cut struct {
 }
 
 // split makes the cut that saves most until there are mostFormulas parts, or no cut is worth another formula.
-func (s *survey) split(parts []part, shape fit.EnvelopeOptions) []part {
+// Where boundaries jump, a sampled part keeps at least fewest points.
+func (s *survey) split(parts []part, shape fit.EnvelopeOptions, fewest int) []part {
 	var cuts []cut
 	total := 0.0
 	for _, p := range parts {
-		cuts, total = append(cuts, s.bestCut(p, shape)), total+weight(p.domain)
+		cuts, total = append(cuts, s.bestCut(p, shape, fewest)), total+weight(p.domain)
 	}
 	for len(parts) < mostFormulas {
 		best := slices.MaxFunc(cuts, func(a, b cut) int { return cmp.Compare(a.gain, b.gain) })
@@ -76,7 +79,7 @@ func (s *survey) split(parts []part, shape fit.EnvelopeOptions) []part {
 		}
 		i := slices.IndexFunc(cuts, func(c cut) bool { return c.gain == best.gain })
 		parts = slices.Replace(parts, i, i+1, best.halves...)
-		cuts = slices.Replace(cuts, i, i+1, s.bestCut(best.halves[0], shape), s.bestCut(best.halves[1], shape))
+		cuts = slices.Replace(cuts, i, i+1, s.bestCut(best.halves[0], shape, fewest), s.bestCut(best.halves[1], shape, fewest))
 	}
 	slices.SortFunc(parts, func(a, b part) int {
 		return cmp.Or(a.domain.Batch[0]-b.domain.Batch[0], a.domain.SeqLen[0]-b.domain.SeqLen[0])
@@ -85,8 +88,9 @@ func (s *survey) split(parts []part, shape fit.EnvelopeOptions) []part {
 }
 
 // bestCut returns the cut of a part that saves most, or the zero cut if none saves enough.
-func (s *survey) bestCut(p part, shape fit.EnvelopeOptions) (best cut) {
-	whole, fewest := excess(p, shape), fewestNoisyPoints
+func (s *survey) bestCut(p part, shape fit.EnvelopeOptions, fewest int) (best cut) {
+	bounds, inside := p.bounds(), []fit.Bound{}
+	whole := excess(bounds, shape)
 	if s.Events == 0 || s.expectsSmooth(p.domain) {
 		fewest = fewestPoints
 	}
@@ -98,21 +102,23 @@ func (s *survey) bestCut(p part, shape fit.EnvelopeOptions) (best cut) {
 			halves[1].domain.SeqLen[0] = low.SeqLen[1] + 1
 		}
 		gain := whole * weight(p.domain)
-		for i := range halves {
-			h := &halves[i]
-			h.points = slices.DeleteFunc(slices.Clone(p.points), func(pt point) bool { return !h.domain.Contains(pt.SeqLen, pt.Batch) })
-			if len(h.points) < fewest && !h.complete() {
+		for _, h := range halves {
+			inside = slices.DeleteFunc(append(inside[:0], bounds...), func(b fit.Bound) bool { return !h.domain.Contains(b.SeqLen, b.Batch) })
+			if len(inside) < min(fewest, area(h.domain)) {
 				gain = 0
 				break
 			}
-			gain -= excess(*h, shape) * weight(h.domain)
+			gain -= excess(inside, shape) * weight(h.domain)
 		}
 		if gain > max(best.gain, leastGain*weight(p.domain)) {
 			best = cut{halves, gain}
 		}
 	}
+	for i, h := range best.halves {
+		best.halves[i].points = slices.DeleteFunc(slices.Clone(p.points), func(pt point) bool { return !h.domain.Contains(pt.SeqLen, pt.Batch) })
+	}
 	if s.isMostUsed(p.domain) && p.complete() {
-		if _, worst, _ := shape.Fit(p.bounds()); worst > mostUsedExcess && s.Cell.ChunkSize == 0 || worst > mostUsedExcessInChunks {
+		if _, worst, _ := shape.Fit(bounds); worst > mostUsedExcess && s.Cell.ChunkSize == 0 || worst > mostUsedExcessInChunks {
 			best.gain *= 100
 		}
 	}

@@ -3,6 +3,7 @@ package envelope
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"runtime"
 	"runtime/debug"
@@ -19,9 +20,12 @@ import (
 )
 
 const (
-	// eventBudget is how many events a group may replay, summed over its sizes: about 15 seconds of one core
-	// for ESMFold. Other jobs can cost five times as much or more.
+	// eventBudget is how many events a group may replay, summed over its sizes: a few seconds of one core.
 	eventBudget = 1 << 26
+	// A long recording costs time instead of memory: it gets fewestSizes, up to a few minutes' worth of events.
+	fewestSizes, mostEvents = 640, 1 << 31
+	// firstEvents is the budget of a box's first sample, which is all that a draft has. It allows at least fewestPoints.
+	firstEvents = 1 << 22
 	// budgetsForAll is how many budgets a group may take to replay every size. A job known to be smooth gains less, and gets half.
 	budgetsForAll = 4
 	// Setting up a size costs as much as fewestEvents.
@@ -88,6 +92,10 @@ type survey struct {
 	budget int
 	// ran has the points of the sizes that were run.
 	ran map[Size]point
+	// floors are what setFloors has found.
+	floors []proto.Coefficients
+	// screens is passed to Find. fillsSamples says that every final part gets a full sample, whatever the budget.
+	screens, fillsSamples bool
 }
 
 func newSurvey(g Group) *survey {
@@ -100,14 +108,21 @@ func newSurvey(g Group) *survey {
 	}
 	s.ran = ran
 	s.settings, _ = allocator.SettingsFromEnv(g.Cell.AllocatorEnv()) // nothing is replayed under unknown settings
-	switch s.budget = eventBudget / s.costOfSize(); {
+	switch cost := s.costOfSize(); {
 	case g.Events == 0:
 		s.budget = estimatedSizes
 	case g.Draft:
-		s.budget = min(s.budget, firstSample)
+		s.budget = min(eventBudget/cost, firstSample)
+	case s.traits.ExactModel || s.hasSpikes(): // the first is known to be smooth, and more sizes do not lower the other's allowance
+		s.budget = eventBudget / cost
+	default:
+		s.budget = max(eventBudget/cost, min(fewestSizes, mostEvents/cost))
+		s.fillsSamples = s.budget >= fewestSizes
 	}
 	return s
 }
+
+func (s *survey) stopped() bool { return s.Stop != nil && s.Stop() }
 
 // costOfSize returns the work of finding one boundary, in events under the default settings.
 func (s *survey) costOfSize() int {
@@ -136,23 +151,19 @@ func (s *survey) hasSpikes() bool {
 func (s *survey) isMostUsed(d proto.Domain) bool { return s.traits.MostlyBatchOne && d.Batch[1] == 1 }
 
 // explore returns the boxes with their points. It replays all sizes if a few budgets are enough for that,
-// because a formula then needs no allowance and misses no spike. Otherwise it spends half of the budget, and leaves the rest for the final parts.
+// because a formula then needs no allowance and misses no spike. Otherwise it spends most of the budget,
+// and leaves the rest for the final parts.
 func (s *survey) explore(boxes []proto.Domain) (parts []part) {
+	parts = s.sampleFirst(boxes)
 	sizes := 0
-	for _, d := range boxes {
-		p := part{domain: d}
-		if s.sample(&p, firstSample); len(p.points) == 0 {
-			continue
-		}
-		_, scatter, _ := fit.EnvelopeOptions{MaxPower: 3, MeanWeight: 1}.Fit(p.bounds())
-		cost := area(d) * s.costOfSize()
-		p.smooth = s.expectsSmooth(d) && scatter <= smoothScatter && cost > eventBudget/8
-		if s.Events > 0 && !s.Draft && !p.smooth && s.isMostUsed(d) && s.settings.GCThreshold == 0 && cost <= 8*eventBudget {
+	for i := range parts {
+		p, d := &parts[i], parts[i].domain
+		if s.Events > 0 && !s.Draft && !p.smooth && s.isMostUsed(d) && s.settings.GCThreshold == 0 && area(d)*s.costOfSize() <= 8*eventBudget {
 			budget := s.budget // this formula has a budget of its own
-			s.sample(&p, area(d))
+			s.sample(p, area(d))
 			s.budget = budget
 		}
-		if parts = append(parts, p); !p.smooth {
+		if !p.smooth {
 			sizes += area(d) - len(p.points)
 		}
 	}
@@ -160,12 +171,64 @@ func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 	if s.traits.SmoothWithoutChunks {
 		budgets /= 2
 	}
-	if sizes > budgets*s.budget {
-		sizes = s.budget / 2
+	affordable := budgets * s.budget
+	if !s.Draft && s.Events > 0 {
+		affordable = max(budgets*(eventBudget/s.costOfSize()), 2*s.budget)
+	}
+	if sizes > affordable {
+		sizes, s.screens = s.budget*3/4, true
 	}
 	s.spend(parts, sizes)
 	return parts
 }
+
+// sampleFirst returns the boxes with a small sample of exact boundaries, and sets the floors from them.
+// A draft's floors come from the sizes that were run.
+func (s *survey) sampleFirst(boxes []proto.Domain) (parts []part) {
+	if s.Draft && s.Events > 0 {
+		for _, d := range boxes {
+			ran := slices.SortedFunc(maps.Values(s.ran), func(a, b point) int { return compareSizes(a.Size, b.Size) })
+			parts = append(parts, part{domain: d, points: slices.DeleteFunc(ran, func(pt point) bool { return !d.Contains(pt.SeqLen, pt.Batch) })})
+		}
+		s.setFloors(parts)
+		parts, s.screens = nil, true
+	}
+	for _, d := range boxes {
+		p, n := part{domain: d}, firstSample
+		if s.Draft || s.fillsSamples && !s.expectsSmooth(d) {
+			n = min(n, max(fewestPoints, firstEvents/s.costOfSize()))
+		}
+		if s.sample(&p, n); len(p.points) > 0 {
+			_, scatter, _ := fit.EnvelopeOptions{MaxPower: 3, MeanWeight: 1}.Fit(p.bounds())
+			p.smooth = s.expectsSmooth(d) && scatter <= smoothScatter && area(d)*s.costOfSize() > eventBudget/8 && !s.Draft
+			parts = append(parts, p)
+		}
+	}
+	if !s.Draft && s.Events > 0 {
+		s.spend(parts, min(floorSample, s.budget/32))
+		s.setFloors(parts)
+	}
+	return parts
+}
+
+// finishSamples sees to it that no final part rests on a few points or lacks its corners.
+func (s *survey) finishSamples(parts []part) {
+	for i := range parts {
+		if p := &parts[i]; s.fillsSamples && !p.smooth && !s.expectsSmooth(p.domain) {
+			s.sample(p, max(0, fullSample-len(p.points)))
+		}
+	}
+	s.spend(parts, s.budget)
+	screened := s.screens
+	for i := range parts {
+		if p := &parts[i]; screened && p.complete() { // it gets no allowance, so no scenario may be skipped
+			p.points, s.screens = nil, false
+			s.sample(p, area(p.domain))
+		}
+	}
+}
+
+func compareSizes(a, b Size) int { return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen) }
 
 // spend shares a number of replays equally among the parts. What small parts do not need goes to the others.
 func (s *survey) spend(parts []part, replays int) {
@@ -216,11 +279,7 @@ func (s *survey) sample(p *part, n int) {
 func (s *survey) climb(p *part, shape fit.EnvelopeOptions) {
 	seen := p.sizes()
 	for range climbs {
-		var envelope proto.Coefficients
-		terms, _, _ := shape.Fit(p.bounds())
-		for _, t := range terms {
-			envelope.Terms = append(envelope.Terms, proto.Term(t))
-		}
+		envelope := fitEnvelope(p.domain, p.bounds(), shape)
 		room := func(pt point) float64 { return float64(envelope.Bytes(pt.SeqLen, pt.Batch)) / float64(pt.cap) }
 		var sizes []Size
 		for _, pt := range slices.SortedStableFunc(slices.Values(p.points), func(a, b point) int { return cmp.Compare(room(a), room(b)) }) {
@@ -237,7 +296,7 @@ func (s *survey) climb(p *part, shape fit.EnvelopeOptions) {
 }
 
 func (s *survey) addPoints(p *part, sizes []Size) {
-	slices.SortFunc(sizes, func(a, b Size) int { return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen) })
+	slices.SortFunc(sizes, compareSizes)
 	p.points = append(p.points, slices.DeleteFunc(s.findAll(sizes), func(pt point) bool { return pt.boundary <= 0 })...)
 }
 
@@ -260,7 +319,7 @@ func (s *survey) findAll(sizes []Size) []point {
 					panicked.CompareAndSwap(nil, new(fmt.Sprintf("%v\n%s", value, debug.Stack())))
 				}
 			}()
-			for i := int(next.Add(1)) - 1; i < len(sizes) && panicked.Load() == nil; i = int(next.Add(1)) - 1 {
+			for i := int(next.Add(1)) - 1; i < len(sizes) && panicked.Load() == nil && !s.stopped(); i = int(next.Add(1)) - 1 {
 				points[i] = s.find(sizes[i])
 			}
 		})
@@ -277,7 +336,7 @@ func (s *survey) find(at Size) point {
 		return pt
 	}
 	pt := point{Size: at}
-	if pt.evidence, pt.replayed = s.Find(at.SeqLen, at.Batch); pt.evidence.Boundary > 0 {
+	if pt.evidence, pt.replayed = s.Find(at.SeqLen, at.Batch, s.floorAt(at), s.screens); pt.evidence.Boundary > 0 {
 		sized := sizing.Size(pt.evidence, cards.Card{})
 		pt.boundary, pt.cap = pt.evidence.AllocatorNeed(), sized.Cap
 	}

@@ -32,8 +32,8 @@ func TestDomainsAreCutWhereTheBoundaryJumps(t *testing.T) {
 	}
 }
 
-// The budget is 2^26 events. A sample is replayed where all sizes would cost more than four times what is left
-// of it, or twice for ESMFold. Its neighbours then add a quarter.
+// A sample is replayed where all sizes would cost more than 2^28 events, or half that for ESMFold, and more than two
+// samples. A long recording still gets 640 sizes, up to 2^31 events. Their neighbours then add a quarter.
 func TestHowManySizesAreReplayed(t *testing.T) {
 	protein := proto.Cell{Workload: proto.Workload{Name: workloads.ESMFold}}
 	chunked := protein
@@ -43,8 +43,9 @@ func TestHowManySizesAreReplayed(t *testing.T) {
 		longest, batch, events, replay int
 	}{
 		{proto.Cell{}, 300, 1, 1 << 19, 300},
-		{proto.Cell{}, 400, 1, 1 << 19, 162},
-		{proto.Cell{}, 100, 9, 1 << 19, 162},
+		{proto.Cell{}, 100, 9, 1 << 19, 800},
+		{proto.Cell{}, 2000, 1, 1 << 19, 814},
+		{proto.Cell{}, 2000, 1, 1 << 24, 162},
 		{withSettings("garbage_collection_threshold:0.6"), 2000, 1, 1 << 14, 579},
 		{withSettings("max_split_size_mb:64"), 64, 1, 1 << 16, 64},
 		{withSettings("max_split_size_mb:64"), 100, 1, 1 << 16, 50},
@@ -81,7 +82,7 @@ func TestASampleHasBothEndsOfSeveralBatchSizes(t *testing.T) {
 func TestNotesAndMarginsSayHowAFormulaWasChecked(t *testing.T) {
 	// kinds gives the lengths from 10 on these kinds of evidence.
 	kinds := func(all ...sizing.Kind) Group {
-		return Group{Swept: sweep([]int{10, 9 + len(all)}, []int{1}), Find: func(l, b int) (sizing.Evidence, bool) {
+		return Group{Swept: sweep([]int{10, 9 + len(all)}, []int{1}), Find: func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool) {
 			return sizing.Evidence{Boundary: linear(l, b), Kind: all[l-10], Outside: new(600 * mib)}, all[l-10] == sizing.Predicted
 		}}
 	}
@@ -94,7 +95,7 @@ func TestNotesAndMarginsSayHowAFormulaWasChecked(t *testing.T) {
 		{kinds(sizing.Measured, sizing.Estimated, sizing.Measured), "no memory model covers", "[addresses fragmentation script]"},
 		{kinds(sizing.Predicted, sizing.Predicted, sizing.Estimated, sizing.Measured), "by replay at 2 of 4 sizes", "[addresses fragmentation script]"},
 		{kinds(sizing.Predicted, sizing.Predicted), "by replay at all sizes", "[addresses script]"},
-		{Group{Swept: sweep([]int{10, 90}, []int{1}), Find: dip.replay}, "at most 29.2 % above; wastes up to 30 %", "[addresses script]"},
+		{Group{Swept: sweep([]int{10, 90}, []int{1}), Find: dip.replay}, "up to 29.2 % above; wastes up to 30 %", "[addresses script]"},
 	} {
 		c.g.Events, c.g.MaxPower = 1, 1
 		s := newSurvey(c.g)
@@ -129,7 +130,7 @@ func TestSmallPartsLeaveTheirShareOfReplaysToOthers(t *testing.T) {
 
 func TestASampleIsCutOnlyIfBothHalvesKeepEnoughPoints(t *testing.T) {
 	var jumps needs = func(l, b int) proto.Bytes { return linear(l, b) + proto.Bytes(l/5001)*9000*mib }
-	for events, want := range map[int]int{1 << 18: 1, 1 << 16: 2} { // these allow 256 and 1024 replays
+	for events, want := range map[int]int{1 << 23: 1, 1 << 16: 2} { // these allow 256 and 1024 replays
 		if formulas := fitCaps(Group{Swept: sweep([]int{1, 10000}, []int{1}), Find: jumps.replay, Events: events, MaxPower: 1}); len(formulas) != want {
 			t.Errorf("%d events: %d formulas, want %d", events, len(formulas), want)
 		}
@@ -144,5 +145,38 @@ func TestASampleClimbsToTheTopOfASpike(t *testing.T) {
 	g := Group{Swept: sweep([]int{1, 500, 9000}, []int{1}), Find: spike.replay, Events: 1 << 19, MaxPower: 1, Fixed: 1000 * mib}
 	if least, _, _ := compare(t, Fit(g), spike); least < 0 {
 		t.Errorf("the cap is %.3f below a boundary", -least)
+	}
+}
+
+func TestASampleGetsHalfTheAllowanceOnlyIfItHoldsUp(t *testing.T) {
+	for name, c := range map[string]struct {
+		extraPercent func(i int) int64
+		want         bool
+	}{
+		"even scatter":        {func(i int) int64 { return int64(i % 9) }, true},
+		"no room for a spike": {func(int) int64 { return 0 }, false},
+		"one size stands out": {func(i int) int64 { return int64(i%9 + map[int]int{200: 15}[i]) }, false},
+	} {
+		var p part
+		for i := range 400 {
+			p.points = append(p.points, point{Size: Size{100 + i, 1}, cap: linear(100+i, 1) / 100 * proto.Bytes(100+c.extraPercent(i))})
+		}
+		if got := p.holdsUp(fit.EnvelopeOptions{MaxPower: 1, MeanWeight: meanWeight}); got != c.want {
+			t.Errorf("%s: holds up: %t", name, got)
+		}
+	}
+}
+
+// A formula whose sizes were all replayed has no allowance, so it must cover every scenario of each.
+func TestNoScenarioIsSkippedWhereAllSizesAreReplayed(t *testing.T) {
+	for _, draft := range []bool{false, true} {
+		g := Group{Swept: sweep([]int{100, 130}, []int{1}), Events: 1000, MaxPower: 1, Draft: draft}
+		var truth needs = func(l, b int) proto.Bytes { return linear(l, b) + map[int]proto.Bytes{117: 500 * mib}[l] }
+		g.Find = func(l, b int, floor proto.Bytes, screen bool) (sizing.Evidence, bool) {
+			return map[bool]needs{true: linear, false: truth}[screen].replay(l, b, floor, screen)
+		}
+		if least, _, _ := compare(t, Fit(g), truth); least < 0 {
+			t.Errorf("as a draft: %t; the cap is %.3f below a boundary", draft, -least)
+		}
 	}
 }

@@ -14,8 +14,9 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// A prediction counts as exact if it is too high by at most one part in exactWithin, or 3 %.
-const exactWithin = 33
+// A prediction counts as exact if it is too high by at most one part in exactWithin, or 3 %, and too low by at most
+// one part in lowWithin, which is half of the margin for the script.
+const exactWithin, lowWithin = 33, 200
 
 // learned is what a job's runs say about all of its sizes. Each part is worked out when it is first needed.
 type learned struct {
@@ -111,20 +112,39 @@ func findModelShare(in *query) (share float64) {
 	return share
 }
 
-// isModelInexact reports whether a check run missed, or most needed clearly less than predicted. A model that is
-// seldom exact may err on the safe side at one size, and on the other at the next.
-func isModelInexact(checks []*registry.Record) bool {
-	balance := 0
-	for _, r := range checks {
-		switch need := r.LeastNeed(); {
-		case need == 0 || r.FilledCard() != nil:
-		case r.Missed():
-			return true
-		case r.Check.Cap > sizeAsPredicted(need+need/exactWithin):
-			balance++
-		default:
-			balance--
+// isModelInexact reports whether check runs give reason to doubt the memory model at sizes that were not run. A model
+// that is seldom exact may err on the safe side at one size, and on the other at the next. After a miss the model is
+// rebuilt, and the doubt ends only if enough later runs would have passed without the allowance for it.
+func isModelInexact(checks []*registry.Record) (inexact bool) {
+	missedRounds, confirmed, balance, low := 0, 0, 0, false
+	for len(checks) > 0 {
+		first, kind := checks[0].Check, sizing.Predicted
+		if inexact { // the round's caps had the allowance
+			kind = sizing.Approximate
 		}
+		capOf := func(boundary proto.Bytes) proto.Bytes {
+			return sizing.Size(sizing.Evidence{Boundary: boundary, Kind: kind}, cards.Card{}).Quota
+		}
+		missed := false
+		for ; len(checks) > 0 && checks[0].Check.Sweep == first.Sweep && checks[0].Check.Round == first.Round; checks = checks[1:] {
+			r := checks[0]
+			switch need := r.LeastNeed(); {
+			case need == 0 || r.FilledCard() != nil:
+				continue
+			case r.Missed():
+				missed = true
+			case r.Check.Cap > capOf(need+need/exactWithin):
+				balance++
+			default:
+				low = low || inexact && r.Check.Cap < capOf(need-need/lowWithin)
+				balance--
+			}
+			confirmed++
+		}
+		if missed {
+			missedRounds, confirmed, balance = missedRounds+1, 0, 0
+		}
+		inexact = balance > 0 || low || missedRounds > 1 || missedRounds == 1 && confirmed < checkruns.FewestAfterMiss
 	}
-	return balance > 0
+	return inexact
 }

@@ -36,9 +36,9 @@ func (g Group) Recommend(seqLen, batch int) (answer.Recommendation, error) {
 }
 
 // Evidence returns a size's boundary with all that decides its margins, and whether a memory model was replayed for it.
-// The boundary is 0 unless it comes from the group's cells or memory models.
-func (g Group) Evidence(seqLen, batch int) (e sizing.Evidence, replayed bool) {
-	in := g.in.at(seqLen, batch, Options{Quick: true})
+// The boundary is 0 unless it comes from the group's cells or memory models. Options explains floor and screen.
+func (g Group) Evidence(seqLen, batch int, floor proto.Bytes, screen bool) (e sizing.Evidence, replayed bool) {
+	in := g.in.at(seqLen, batch, Options{Quick: true, Floor: floor, Screen: screen})
 	f, err := findBoundary(in)
 	if err != nil || f.Basis == answer.BasisCoefficients {
 		return e, false

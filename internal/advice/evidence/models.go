@@ -103,7 +103,8 @@ func (in *query) trusts(c candidate) (bool, error) {
 	var seen []model.Seen
 	for r := range key.cells.in(selection{Domain: everywhere().Domain, backward: true}) {
 		if c.Covers(r.Cell) && in.isOfTorch(r) && (isTested(r) || r.PredictedFrom() != proto.FromProgram) {
-			cell, seen = r.Cell, append(seen, model.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Boundary: in.scope.allocatorNeed(r)})
+			cell, seen = r.Cell, append(seen, model.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Boundary: in.scope.allocatorNeed(r),
+				Adaptive: r.State() == proto.CellAdaptive})
 		}
 		if len(seen) == mostCompared {
 			break

@@ -68,7 +68,7 @@ func (in *query) modelQuestion() replay.Question {
 	q := in.replayQuestion()
 	if in.options.Quick {
 		q.Shortcuts = model.QuickShortcuts(in.scope.settings.Settings)
-		q.Floor = in.options.Floor
+		q.Floor, q.Screen = in.options.Floor, in.options.Screen
 	}
 	return q
 }

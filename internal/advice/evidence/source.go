@@ -91,6 +91,8 @@ type Options struct {
 	Ceiling proto.Bytes
 	// Floor, if not 0, is the lowest limit that a Quick replay tries. A boundary that is not above it may be too high.
 	Floor proto.Bytes
+	// Screen lets a Quick replay skip the less likely scenarios of a size that stays well below the floor.
+	Screen bool
 }
 
 // Recommend returns the GPU memory limit for one run of a job, from the best evidence that the source has. Every error

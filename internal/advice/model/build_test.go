@@ -281,10 +281,10 @@ func TestTrustsOnlyAModelThatPredictsWhatWasSeen(t *testing.T) {
 		seen    []Seen
 		trusted bool
 	}{
-		{[]Seen{{343, 6, 400 * proto.MiB}, {705, 1000, proto.GiB}}, true},
-		{[]Seen{{343, 6, 400 * proto.MiB}, {477, 12, 860 * proto.MiB}}, false},
-		{[]Seen{{477, 12, 800 * proto.MiB}}, false},
-		{[]Seen{{705, 1000, proto.GiB}}, false},
+		{[]Seen{{343, 6, 400 * proto.MiB, false}, {705, 1000, proto.GiB, false}}, true},
+		{[]Seen{{343, 6, 400 * proto.MiB, false}, {477, 12, 860 * proto.MiB, false}}, false},
+		{[]Seen{{477, 12, 800 * proto.MiB, false}}, false},
+		{[]Seen{{705, 1000, proto.GiB, false}}, false},
 	} {
 		if got := (Replayer{}).Trusts(m, proto.Cell{Torch: "2.15.0"}, c.seen); got != c.trusted {
 			t.Errorf("%v: trusted is %v", c.seen, got)

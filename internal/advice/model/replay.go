@@ -13,6 +13,9 @@ import (
 // cover.
 const sampledQuotas = 10
 
+// Under Shortcuts.Screen, all scenarios are replayed if the likeliest comes within one part in screenWithin of the floor.
+const screenWithin = 50
+
 // Replayer runs predicted or recorded allocations through a simulation of PyTorch's allocator. All fields are optional.
 type Replayer struct {
 	// Answers caches the predictions.
@@ -35,20 +38,59 @@ func (r Replayer) Predict(m Model, q replay.Question) (proto.Prediction, error) 
 	}
 	q.OneLayout = true // nobody has seen this size's addresses, so it gets their margin in any case
 	source := replay.Source{Digest: m.Digest, SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize}
-	return r.PredictProgram(source, q, func() (_ *allocator.Program, err error) {
+	return r.remember(source, q, func() (_ proto.Prediction, err error) {
 		if m.Load != nil {
 			if m.Family, err = m.Load(); err != nil {
-				return nil, err
+				return proto.Prediction{}, err
 			}
 		}
+		if d, err := m.Family.Domain(c.SeqLen, c.Batch, c.ChunkSize); err == nil && d.Estimated && q.BoundaryOnly {
+			return r.findHighest(m, q)
+		}
 		key, _ := q.Key(source) // replay.Predict reports allocator settings that cannot be simulated
-		return m.Family.AtWorst(c.SeqLen, c.Batch, c.ChunkSize, allocator.SweepOptions{Settings: key.Settings, Stop: r.Stop})
+		program, err := m.Family.AtWorst(c.SeqLen, c.Batch, c.ChunkSize, allocator.SweepOptions{Settings: key.Settings, Stop: r.Stop})
+		if err != nil {
+			return proto.Prediction{}, err
+		}
+		return replay.Predict(program, q, r.stopped)
 	})
+}
+
+// findHighest returns the highest prediction among the scenarios of a size. Each is searched only above the
+// floor and the boundaries before it, which mostly takes a single replay.
+func (r Replayer) findHighest(m Model, q replay.Question) (worst proto.Prediction, _ error) {
+	for program, err := range m.Family.Scenarios(q.Cell.SeqLen, q.Cell.Batch, q.Cell.ChunkSize) {
+		if err != nil {
+			return proto.Prediction{}, err
+		}
+		p, err := replay.Predict(program, q, r.stopped)
+		if err != nil || p.Refused != "" {
+			return p, err
+		}
+		if q.Screen && worst.Boundary.Boundary == 0 && p.Boundary.Boundary < q.Floor-q.Floor/screenWithin {
+			return p, nil
+		}
+		if p.Boundary.Boundary > worst.Boundary.Boundary {
+			worst, q.Floor = p, max(q.Floor, p.Boundary.Boundary)
+		}
+	}
+	return worst, nil
 }
 
 // PredictProgram finds the memory limits under which one fixed sequence of allocations fits, such as a recorded run. It
 // calls the read function to load that sequence only if the result is not cached.
 func (r Replayer) PredictProgram(source replay.Source, q replay.Question, read func() (*allocator.Program, error)) (proto.Prediction, error) {
+	return r.remember(source, q, func() (proto.Prediction, error) {
+		program, err := read()
+		if err != nil {
+			return proto.Prediction{}, err
+		}
+		return replay.Predict(program, q, r.stopped)
+	})
+}
+
+// remember returns the cached answer to a question, or else waits for a slot and calls predict.
+func (r Replayer) remember(source replay.Source, q replay.Question, predict func() (proto.Prediction, error)) (proto.Prediction, error) {
 	key, cached := q.Key(source)
 	if cached = cached && r.Answers != nil && source.Digest != ""; cached {
 		if p, ok := r.Answers.Known(key); ok {
@@ -62,24 +104,21 @@ func (r Replayer) PredictProgram(source replay.Source, q replay.Question, read f
 	if r.stopped() {
 		return proto.Prediction{}, allocator.ErrStopped
 	}
-	program, err := read()
-	if err != nil {
-		return proto.Prediction{}, err
-	}
-	p, err := replay.Predict(program, q, r.stopped)
+	p, err := predict()
 	if err == nil && cached {
 		r.Answers.Keep(key, p)
 	}
 	return p, err
 }
 
-// QuickShortcuts returns the shortcuts for replaying many sizes. Under max_split_size_mb they try only a sample of the caps.
+// QuickShortcuts returns the shortcuts for finding only the boundaries of many sizes.
+// Under max_split_size_mb they try only a sample of the caps.
 func QuickShortcuts(s allocator.Settings) replay.Shortcuts {
 	// With garbage_collection_threshold, a job can fail far above the lowest limit that works, so do not sample.
 	if s.MaxSplit > 0 && (s.GCThreshold == 0 || s.Expandable) {
-		return replay.Shortcuts{EdgesOnly: true, Replays: sampledQuotas}
+		return replay.Shortcuts{EdgesOnly: true, BoundaryOnly: true, Replays: sampledQuotas}
 	}
-	return replay.Shortcuts{EdgesOnly: true}
+	return replay.Shortcuts{EdgesOnly: true, BoundaryOnly: true}
 }
 
 // findBoundary predicts the allocator's boundary of a cell, or returns 0 if it cannot.

@@ -21,6 +21,9 @@ const (
 type Seen struct {
 	SeqLen, Batch int
 	Boundary      proto.Bytes
+	// Adaptive says that the job took smaller workspaces to get by with so little. A model keeps the usual ones,
+	// so it may be any amount higher.
+	Adaptive bool
 }
 
 // Trusts reports whether a memory model's predictions agree with the measured memory needs. The cell argument gives the
@@ -40,9 +43,9 @@ func (r Replayer) Trusts(m Model, cell proto.Cell, seen []Seen) bool {
 		s := seen[i*(len(seen)-1)/max(1, n-1)]
 		ratio := float64(r.findBoundary(m, at(s), QuickShortcuts(settings))) / float64(s.Boundary)
 		if ratio < 1-mostTooLow { // sampling may have missed a higher limit that fails, so try them all
-			ratio = float64(r.findBoundary(m, at(s), replay.Shortcuts{EdgesOnly: true})) / float64(s.Boundary)
+			ratio = float64(r.findBoundary(m, at(s), replay.Shortcuts{EdgesOnly: true, BoundaryOnly: true})) / float64(s.Boundary)
 		}
-		if ratio != 0 && (ratio < 1-mostTooLow || ratio > 1+mostTooHigh) {
+		if ratio != 0 && (ratio < 1-mostTooLow || ratio > 1+mostTooHigh && !s.Adaptive) {
 			return false
 		}
 		compared = compared || ratio != 0

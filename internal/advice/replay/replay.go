@@ -38,6 +38,10 @@ type Shortcuts struct {
 	OneLayout bool
 	// Floor and Ceiling, if not 0, are the lowest and highest quota to look at.
 	Floor, Ceiling proto.Bytes
+	// BoundaryOnly leaves the lowest pass and the fail bands unknown.
+	BoundaryOnly bool
+	// Screen skips a memory model's other scenarios if the likeliest stays well below Floor.
+	Screen bool
 	// Replays, if not 0, is about how many quotas are tried. Narrow fail bands may then be missed.
 	Replays int
 }
@@ -80,7 +84,7 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 		settings.Ties = recorded.Ties
 	}
 	o := allocator.SweepOptions{Settings: settings, Recorded: recorded, Step: int64(q.Step), OneLayout: q.EdgesOnly || q.OneLayout,
-		Floor: int64(q.Floor), Ceiling: int64(q.Ceiling), Stop: stop}
+		Floor: int64(q.Floor), Ceiling: int64(q.Ceiling), BoundaryOnly: q.BoundaryOnly, Stop: stop}
 	if q.Cell.QuotaKind != proto.QuotaAllocator {
 		o.Kind, o.Overhead = allocator.SweepDevice, int64(q.Overhead)
 	}
@@ -102,7 +106,7 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	p := proto.Prediction{Boundary: Boundary(result.SweepResult),
 		PeakAllocated: proto.Bytes(result.Uncapped.PeakAllocated), PeakReserved: proto.Bytes(result.Uncapped.PeakReserved)}
 	p.LayoutSensitive = p.LayoutSensitive || q.OneLayout
-	p.BandsKnown = q.Ceiling == 0 && len(result.Skipped) == 0
+	p.BandsKnown = q.Ceiling == 0 && !q.BoundaryOnly && len(result.Skipped) == 0
 	if o.Kind != allocator.SweepDevice && !q.EdgesOnly { // under others a run's own limit is not exactly known
 		refused := program.Replay(settings, allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(p.Boundary.Boundary - q.Step)}, Stop: stop})
 		switch {

@@ -14,6 +14,7 @@ const (
 	Measured Kind = iota
 	Predicted
 	Smooth
+	Sampled
 	Approximate
 	Sparse
 	Estimated
@@ -40,6 +41,7 @@ func Kinds() []Allowance {
 		Measured:    {"measured", true, false, 0, 0, "the size was run or recorded"},
 		Predicted:   {"predicted", true, true, 0, 0, "a trusted memory model was replayed at the size"},
 		Smooth:      {"smooth", true, true, 0.007, 0, "nearby sizes were replayed, and memory grows smoothly"},
+		Sampled:     {"sampled", true, true, 0.025, 0, "the formula covers the worst of hundreds of sizes, and none of them stands out"},
 		Approximate: {"approximate", true, true, 0.05, 0, "only nearby sizes are known, or the model is inexact or unchecked here"},
 		Sparse:      {"sparse", true, true, 0.05, 0.25, "few sizes were replayed, or single ones stand out"},
 		Estimated:   {"estimated", true, true, 0.05, 0.5, "no memory model covers the size"},

@@ -1,0 +1,38 @@
+package evidence
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+func TestACorrectedModelLosesItsAllowanceOnlyOnEvidence(t *testing.T) {
+	// round returns n check runs that need 10,000 MiB, of a model that predicted so many.
+	round := func(number, n int, kind sizing.Kind, predictedMiB proto.Bytes) []*registry.Record {
+		limit := sizing.Size(sizing.Evidence{Boundary: predictedMiB * proto.MiB, Kind: kind}, cards.Card{}).Quota
+		return slices.Repeat([]*registry.Record{{Check: &proto.Check{Round: number, Cap: limit},
+			Settled: &registry.Settlement{State: proto.CellPredicted, Boundary: proto.Boundary{Boundary: 10_000 * proto.MiB}}}}, n)
+	}
+	const plain, raised = sizing.Predicted, sizing.Approximate
+	miss := round(1, 1, plain, 9000)
+	for name, c := range map[string]struct {
+		checks  []*registry.Record
+		inexact bool
+	}{
+		"exact":                          {round(1, 9, plain, 10_000), false},
+		"too high":                       {round(1, 9, plain, 10_500), true},
+		"a miss":                         {slices.Concat(miss, round(1, 8, plain, 10_000)), true},
+		"corrected":                      {slices.Concat(miss, round(2, 6, raised, 10_000)), false},
+		"corrected, but hardly tested":   {slices.Concat(miss, round(2, 5, raised, 10_000)), true},
+		"passed thanks to the allowance": {slices.Concat(miss, round(2, 11, raised, 10_000), round(2, 1, raised, 9900)), true},
+		"corrected twice":                {slices.Concat(miss, round(2, 1, raised, 9000), round(3, 9, raised, 10_000)), true},
+	} {
+		if got := isModelInexact(c.checks); got != c.inexact {
+			t.Errorf("%s: inexact is %t", name, got)
+		}
+	}
+}
