@@ -30,7 +30,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= $(FASTGC) go build
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help allocators card-margins build store dist wheel test test-long nightly mutants vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
+.PHONY: help allocators card-margins build store dist wheel test test-long nightly mutants vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions bench-formulas test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -90,12 +90,18 @@ bench-fleet: build ## processor time of a cell, and quotas a second; also CELLS=
 bench-plan: build ## fleetctl plan against quota recommend --lengths of BESIDE=commit or program
 bench-trace: build ## trace what-if and trace boundary against those of BESIDE=commit or program
 bench-questions: build ## the slowest quota questions and trace show against those of BESIDE=commit or program
-bench-fleet bench-plan bench-trace bench-questions:
+bench-formulas: build ## waste and cost of formulas on a virtual GPU; PYTHON needs CUDA torch; also JOBS=names FOLDER=jobs SIZES=20 BESIDE=commit or program
+bench-fleet bench-plan bench-trace bench-questions bench-formulas:
 	@other='$(abspath $(BESIDE))'; \
 	if [ -n "$$other" ] && [ ! -f "$$other" ]; then \
 		commit=$$(git rev-parse -q --verify '$(BESIDE)^{commit}') || { echo 'BESIDE is a commit or a program, not $(BESIDE)' >&2; exit 2; }; \
 		source=$$(mktemp -d); trap 'rm -rf "$$source"' EXIT; other=$$source/fleetctl; \
 		git archive "$$commit" | tar -x -C "$$source"; (cd "$$source" && $(GOBUILD) -o "$$other" ./cmd/fleetctl); \
+	fi; \
+	if [ $@ = bench-formulas ]; then \
+		python3 -B internal/check/formulabench/bench.py --fleetctl bin/fleetctl --beside "$$other" --python '$(PYTHON)' \
+			$(if $(FOLDER),--folder '$(FOLDER)') $(if $(SIZES),--sizes $(SIZES)) $(JOBS); \
+		exit; \
 	fi; \
 	go test -vet=off -tags long -run '^$$' -bench '(?i)$(@:bench-%=%)' -benchtime 1x -timeout 0 ./internal/check/fleetbench \
 		-args -fleetctl "$$PWD/bin/fleetctl" -beside "$$other" $(if $(CELLS),-cells $(CELLS)) $(if $(WINDOW),-window $(WINDOW))

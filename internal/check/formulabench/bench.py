@@ -1,0 +1,171 @@
+"""Sweeps jobs on a virtual GPU, and prints how far quotas and formulas lie above the boundaries of other sizes.
+
+A folder holds each job as NAME.py, which takes a length and a batch size, and sizes.json with the axes of its sweep:
+
+    {"NAME": {"axes": {"seq_len": [128, 256, 512, 1024], "batch": [2, 16]}}}
+
+Sizes are drawn at random between the swept ones and measured with dry runs, unless a job lists its own under
+"length_batch_boundary_reserved", in MiB. The exit code is 1 if any cap is too low or missing.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import json
+import os
+import random
+import re
+import signal
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.error
+import urllib.parse
+import urllib.request
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+MIB = 2**20
+MEASURED = "length_batch_boundary_reserved"
+HEADER = """Medians above the boundary, in %. The formula's waste is split into the error of the memory model, the margins
+and the distance of the envelope. Seconds are the coordinator's processor time.
+
+|Job|Build|Too low|Quota|Formula|Model|Margins|Envelope|1.1 x reserved|Seconds|Check runs|Missed|
+|---|---|---|---|---|---|---|---|---|---|---|---|"""
+
+
+def measure_sizes(args: argparse.Namespace, job: str, axes: dict[str, list[int]]) -> list[list[int]]:
+    """Returns length, batch size, boundary and peak reserved memory of random sizes that are not swept."""
+    lengths, batches = (range(min(axes[name]), max(axes[name]) + 1) for name in ("seq_len", "batch"))
+    unswept = [(n, b) for n in lengths for b in batches if n not in axes["seq_len"] or b not in axes["batch"]]
+    rows = []
+    for length, batch in sorted(random.Random(job).sample(unswept, min(args.sizes, len(unswept)))):
+        script = [args.python, str(args.folder / f"{job}.py"), str(length), str(batch)]
+        command = [args.fleetctl, "measure", "--no-gpu", "--gpu", args.gpu, "--json", "--", *script]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        if done.returncode != 0:
+            sys.exit(f"the dry run of {job} at length {length}, batch {batch} failed:\n{done.stderr}")
+        answer = json.loads(done.stdout)["needs"][0]["answer"]
+        rows.append([length, batch, answer["boundary_bytes"] // MIB, answer["uncapped_reserved_bytes"] // MIB])
+    return rows
+
+
+@contextlib.contextmanager
+def start_fleet(args: argparse.Namespace, program: str, job: str) -> Iterator[tuple[str, int]]:
+    """Yields the address of a fleet that can run the job, and the id of its first process."""
+    command = [program, "dev", "--agent", "virtual", "--gpu", args.gpu, "--agents", "2", "--python", args.python,
+               f"--command={job}=python {args.folder / job}.py {{seq_len}} {{batch}}"]
+    with tempfile.TemporaryDirectory() as work, open(f"{work}/log", "w") as log:
+        fleet = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=work)
+        try:
+            while not (found := re.search(r"http://127\.0\.0\.1:\d+", Path(log.name).read_text())):
+                if fleet.poll() is not None:
+                    sys.exit(Path(log.name).read_text())
+                time.sleep(0.5)
+            yield found[0], fleet.pid
+        finally:
+            fleet.send_signal(signal.SIGINT)
+            fleet.wait()
+
+
+def read_coordinator_seconds(parent: int) -> float:
+    ticks = 0
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            fields = (process / "stat").read_text().rsplit(")", 1)[1].split()
+            if int(fields[1]) == parent and "coordinator" in (process / "cmdline").read_text().split("\0"):
+                ticks += int(fields[11]) + int(fields[12])
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
+def sweep(program: str, server: str, job: str, axes: dict[str, list[int]]) -> None:
+    matrix = json.dumps({"apiVersion": "oomfleet/v1", "name": job, "workload": {"command": job}, "axes": axes})
+    command = [program, "matrix", "submit", "-", "--wait", "--origin", "simulated", "--server", server]
+    for _ in range(60):  # it is refused until an agent is online
+        done = subprocess.run(command, input=matrix, capture_output=True, text=True, check=False)
+        if done.returncode in (0, 3):
+            return
+        time.sleep(3)
+    sys.exit(done.stderr)
+
+
+def fetch(server: str, path: str, **query: object) -> dict[str, Any]:
+    """Returns a JSON answer, or nothing if the fleet refuses."""
+    try:
+        with urllib.request.urlopen(f"{server}/v1/{path}?{urllib.parse.urlencode(query)}", timeout=600) as response:
+            return json.load(response)
+    except urllib.error.HTTPError:
+        return {}
+
+
+def compare(server: str, job: str, size: list[int]) -> list[float]:
+    """Returns the percentages of one size, in the order of the table. A missing cap counts as 0 bytes."""
+    length, batch, boundary, reserved = size
+    query = {"workload": job, "origin": "simulated", "seq_len": length, "batch": batch}
+    quota = fetch(server, "quota", **query)
+    piece = (fetch(server, "coefficients", target="cap", **query).get("coefficients") or [{"terms": []}])[0]
+    factors = {"BL": batch * length, "BL2": batch * length**2, "BL3": batch * length**3}
+    formula = sum(term["value"] * factors.get(term["name"], 1) for term in piece["terms"])
+    cap = quota.get("allocator_cap_bytes", 0)
+    margins = sum(margin["bytes"] for margin in quota.get("margins", []))
+    predicted = cap - margins
+    # A formula that rests on a sample has a margin for fragmentation, which it states for its largest size.
+    stated = {margin["rule"]: margin["bytes"] for margin in piece.get("margins", [])}
+    if "fragmentation" in stated and not any(m["rule"] == "fragmentation" for m in quota.get("margins", [])):
+        margins += predicted * stated["fragmentation"] / (100 * stated["script"])  # which is 1 % of that size
+    need = boundary * MIB
+    above = [cap - need, formula - need, predicted - need, margins, formula - margins - predicted, 1.1 * reserved * MIB - need]
+    return [100 * amount / need for amount in above]
+
+
+def run_job(args: argparse.Namespace, build: str, job: str, facts: dict[str, Any]) -> tuple[int, float]:
+    """Prints a job's row, and returns how many of its sizes got too little, and the coordinator's seconds."""
+    program = args.fleetctl if build == "this" else args.beside
+    with start_fleet(args, program, job) as (server, pid):
+        sweep(program, server, job, facts["axes"])
+        seconds = read_coordinator_seconds(pid)
+        rows = [compare(server, job, size) for size in facts[MEASURED]]
+        pieces = fetch(server, "coefficients", workload=job, origin="simulated", target="cap").get("coefficients")
+    checked = pieces[0].get("checked", {}) if pieces else {}
+    low = [size for size, row in zip(facts[MEASURED], rows) if min(row[:2]) < 0]
+    medians = [f"{statistics.median(column):.1f}" for column in zip(*rows)]
+    cells = [job, build, f"{len(low)} of {len(rows)}", *medians, f"{seconds:.1f}", checked.get("runs", 0), checked.get("misses", 0)]
+    print("", *cells, "", sep="|", flush=True)
+    for length, batch, boundary, _ in low:
+        print(f"{job}, {build} build: no cap covers the {boundary} MiB of length {length}, batch {batch}", file=sys.stderr)
+    return len(low), seconds
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("jobs", nargs="*", help="names of jobs; all by default")
+    parser.add_argument("--fleetctl", required=True, type=os.path.abspath)
+    parser.add_argument("--beside", default="", help="another build, which sweeps each job in turn")
+    parser.add_argument("--python", default="python3", help="needs a CUDA build of torch, and what the jobs import")
+    parser.add_argument("--folder", type=lambda text: Path(text).resolve(), default=Path(__file__).resolve().with_name("testdata"))
+    parser.add_argument("--gpu", default="RTX 5090")
+    parser.add_argument("--sizes", type=int, default=20, help="how many random sizes to measure")
+    args = parser.parse_args()
+    known = json.loads((args.folder / "sizes.json").read_text())
+    if args.sizes < 1 or set(args.jobs) - set(known):
+        parser.error(f"--sizes must be at least 1, and the jobs are {', '.join(known)}")
+    print(HEADER, flush=True)
+    too_low, seconds = 0, {"this": 0.0, "other": 0.0}
+    for job in args.jobs or known:
+        facts = known[job]
+        facts[MEASURED] = facts.get(MEASURED) or measure_sizes(args, job, facts["axes"])
+        for build in ["this", "other"] if args.beside else ["this"]:
+            low, spent = run_job(args, build, job, facts)
+            too_low += low if build == "this" else 0
+            seconds[build] += spent
+    if seconds["other"]:
+        print(f"\nThe coordinator took {seconds['this'] / seconds['other']:.2f} of the other build's processor time.")
+    return int(too_low > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
