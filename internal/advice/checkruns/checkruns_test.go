@@ -60,8 +60,8 @@ func TestMissesBringMoreRunsUpToTheLimit(t *testing.T) {
 	missed := &g.Runs[0]
 	missed.Shortfall = 0.1
 	picks := NextRound(g)
-	if len(picks) != 4 || ratio(picks[0].SeqLen, missed.SeqLen) > 1.16 {
-		t.Fatalf("after a miss at %v, want four runs, the first near it: %v", missed.Size, picks)
+	if len(picks) != FewestAfterMiss || ratio(picks[0].SeqLen, missed.SeqLen) > 1.16 {
+		t.Fatalf("after a miss at %v, want six runs, the first near it: %v", missed.Size, picks)
 	}
 	for ; len(picks) > 0; picks = NextRound(g) {
 		finish(&g, picks, func(r *Run) { r.Shortfall = 0.01 })

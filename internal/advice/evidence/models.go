@@ -231,7 +231,8 @@ func findGrowth(in *query) Growth {
 			if fixed, power, err := m.Growth(size); err == nil {
 				unrecorded := size // which has more scenarios to replay
 				unrecorded.SeqLen--
-				g = Growth{cmp.Or(fixed, g.Fixed), power, func() int { return max(m.Events(size), m.Events(unrecorded)) }}
+				skip := !esmfold.TraitsOf(in.q.Workload).ExactModel // ESMFold is replayed for other scripts too
+				g = Growth{cmp.Or(fixed, g.Fixed), power, func() int { return max(m.Events(size, skip), m.Events(unrecorded, skip)) }}
 				break
 			}
 		}

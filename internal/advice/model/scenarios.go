@@ -63,14 +63,18 @@ func (m Model) Passes(s Size, caps []proto.Bytes, c Certainty, o allocator.Sweep
 	return c == EveryScenario, nil
 }
 
-// Events estimates the cost of replaying all possible runs of this size once, in allocations and frees. Those in
-// layers and steps that only repeat earlier ones are skipped by a replay, and cost an eighth.
-func (m Model) Events(s Size) (n int) {
+// Events counts the allocations and frees in all possible runs of this size, to estimate the cost of simulating them.
+// A replay skips the layers and steps that only repeat earlier ones. With skipRepeats, those count an eighth.
+func (m Model) Events(s Size, skipRepeats bool) (n int) {
 	uncapped := allocator.SweepOptions{Settings: allocator.Settings{Ties: m.Family.TieRules()}, Floor: math.MaxInt64 / 2, OneLayout: true}
 	for program, err := range m.Family.Scenarios(s.SeqLen, s.Batch, s.Chunk) {
-		if err == nil {
+		switch {
+		case err != nil:
+		case skipRepeats:
 			r, _ := program.Sweep(uncapped)
 			n += max(r.Steps, program.Events()/8, 1)
+		default:
+			n += program.Events()
 		}
 	}
 	return n

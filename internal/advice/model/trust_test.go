@@ -50,8 +50,8 @@ func TestPassesNeedsEveryCapToHold(t *testing.T) {
 			}
 		}
 	}
-	if _, err := m.Passes(at, nil, EveryScenario, allocator.SweepOptions{Stop: func() bool { return true }}); !errors.Is(err, allocator.ErrStopped) || m.Events(at) == 0 {
-		t.Errorf("when stopped: %v; %d events", err, m.Events(at))
+	if _, err := m.Passes(at, nil, EveryScenario, allocator.SweepOptions{Stop: func() bool { return true }}); !errors.Is(err, allocator.ErrStopped) || m.Events(at, true) == 0 {
+		t.Errorf("when stopped: %v; %d events", err, m.Events(at, true))
 	}
 }
 
