@@ -46,7 +46,11 @@ func formulaQueries(book revision.Book) map[registry.GroupKey]revision.Query {
 		}
 		like := book.View.Revisions(family[0])[0].Models[0]
 		if drivers := book.ListDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU); drivers != nil {
-			queries[registry.AllDriversKey(like)] = revision.Query{Groups: family, Drivers: drivers, All: true}
+			for torch, groups := range book.Parts(family) {
+				key := registry.AllDriversKey(like)
+				key.Group += torch
+				queries[key] = revision.Query{Groups: groups, Drivers: drivers, All: true, OnlyTorch: torch}
+			}
 		}
 	}
 	return queries
@@ -100,7 +104,7 @@ func (l pinLog) check(view registry.View) error {
 func (r *rig) allDrivers(number int, asOf uint64) revision.Answer {
 	book := revision.Open(r.replica.View(), nil)
 	for _, q := range formulaQueries(book) {
-		if q.All {
+		if q.All && q.OnlyTorch == "" {
 			q.Revision, q.AsOf = number, asOf
 			return book.Read(q)
 		}
@@ -136,7 +140,7 @@ func TestAPinKeepsItsTermsAndIsToldWhatItLacks(t *testing.T) {
 		step.do()
 		r.must(pins.check(r.replica.View()))
 		newest := r.allDrivers(0, 0).Set[0]
-		why := r.replica.View().FindRevision(registry.AllDriversKey(newest), newest.Revision, 0).Why
+		why := r.replica.View().Newest(registry.AllDriversKey(newest)).Why
 		if newest.Revision <= last || !strings.Contains(why, step.why) {
 			t.Errorf("revision %d follows %d, because %s", newest.Revision, last, why)
 		}
@@ -146,6 +150,18 @@ func TestAPinKeepsItsTermsAndIsToldWhatItLacks(t *testing.T) {
 				t.Errorf("the pin lacks %s, want %s; its terms are\n%s", lack, step.lack, termsOf(a.Set))
 			}
 		}
+	}
+}
+
+func TestEachTorchHasRevisionsForAllDrivers(t *testing.T) {
+	r, pins := newRig(t, newCardMemory(), sim.Driver), pinLog{}
+	r.sweep(withPolicy)
+	r.must(pins.check(r.replica.View()))
+	r.gpus[0].Odd.Torch = "2.12.0"
+	r.settle()
+	r.must(pins.check(r.replica.View()))
+	if queries := formulaQueries(revision.Open(r.replica.View(), nil)); len(queries) != 5 {
+		t.Errorf("want two groups, one formula for both and one for each, got %v", queries)
 	}
 }
 

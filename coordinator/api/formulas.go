@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -78,14 +79,15 @@ func (d *adviser) findFormulas(ctx context.Context, view registry.View, q *coeff
 	var keys []registry.GroupKey
 	for _, key := range view.GroupKeys() {
 		set := view.Coefficients[key]
-		if set == nil && q.isPinned() {
+		offered := set != nil || q.isPinned()
+		if set == nil {
 			set = view.History[key][0]
 		}
-		if set != nil && len(set.Models) > 0 {
+		if found.filter.matchesSet(set) {
+			keys, found.shared = append(keys, key), found.shared || offered && q.Driver != "" && set.Models[0].Group.Driver != q.Driver
+		}
+		if offered && len(set.Models) > 0 {
 			found.groups = append(found.groups, set.Models[0])
-			if found.filter.matchesSet(set) {
-				keys, found.shared = append(keys, key), found.shared || q.Driver != "" && set.Models[0].Group.Driver != q.Driver
-			}
 		}
 	}
 	if names := q.driverNames(); found.shared && (len(names) == 0 || len(names) > maxDrivers) {
@@ -108,8 +110,15 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 	if f.shared {
 		families = book.Families(keys)
 	}
+	wholeFamilies := sync.OnceValue(func() map[registry.GroupKey][]registry.GroupKey {
+		byKey := map[registry.GroupKey][]registry.GroupKey{}
+		for _, family := range book.Families(book.View.GroupKeys()) {
+			byKey[registry.AllDriversKey(book.View.Newest(family[0]).Models[0])] = family
+		}
+		return byKey
+	})
 	for _, family := range families {
-		like := book.View.Revisions(family[0])[0].Models[0]
+		like := book.View.Newest(family[0]).Models[0]
 		query := revision.Query{Groups: family, All: q.Driver == quota.AllDrivers, Revision: q.Revision, AsOf: q.AsOf}
 		drivers := []string{like.Group.Driver}
 		if f.shared {
@@ -117,6 +126,9 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 				query.Drivers, f.Notes = append(query.Drivers, d.Version), appendNew(f.Notes, d.KeptBy)
 			}
 			drivers = query.Drivers
+			if query.All && q.Torch+q.CUDA != "" {
+				query.OnlyTorch, query.All = findPart(book, wholeFamilies()[registry.AllDriversKey(like)], family)
+			}
 		}
 		if len(drivers) == 0 {
 			continue
@@ -128,6 +140,16 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 		}
 	}
 	f.Notes = appendNew(f.Notes, f.NotCovered...)
+}
+
+// findPart reports whether the groups that a request selects from a family have revisions for all drivers, and under which torch.
+func findPart(book revision.Book, whole, selected []registry.GroupKey) (onlyTorch string, found bool) {
+	for torch, part := range book.Parts(whole) {
+		if slices.Equal(part, selected) {
+			return torch, true
+		}
+	}
+	return "", false
 }
 
 func appendNew(list []string, texts ...string) []string {

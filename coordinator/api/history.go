@@ -142,12 +142,14 @@ func (f formulaFilter) history(view registry.View, revision int) []CoefficientRe
 		keys = append(keys, slices.DeleteFunc(shared, func(key registry.GroupKey) bool { return view.Revisions(key) != nil })...)
 	}
 	for _, key := range keys {
-		for i, set := range slices.Backward(slices.Collect(view.NewestFirst(key))) {
+		sets := slices.Collect(view.NewestFirst(key))
+		for i, set := range slices.Backward(sets) {
 			if revision != 0 && revision != set.Revision || !f.matchesSet(set) {
 				continue
 			}
 			if items := f.selectItems(set.Items()); len(items) > 0 {
-				entry := revisionOf(set, i == 0 && view.Coefficients[set.Key] != nil)
+				newest := slices.IndexFunc(sets, func(s *registry.CoefficientSet) bool { return s.OnlyTorch == set.OnlyTorch })
+				entry := revisionOf(set, i == newest && view.Coefficients[set.Key] != nil)
 				entry.Coefficients, entry.AllDrivers = items, set.Key != key
 				out = append(out, entry)
 			}

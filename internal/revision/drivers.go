@@ -24,7 +24,7 @@ func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 	if a.Set, a.Missing = merged.Set, merged.Missing; len(a.Set) == 0 {
 		return Answer{Missing: a.Missing}, base
 	}
-	numbered, due := b.number(registry.AllDriversKey(a.Set[0]), a.Set)
+	numbered, due := b.number(registry.AllDriversKey(a.Set[0]), q.OnlyTorch, a.Set)
 	if q.All && registry.AllApplyVersion6(b.View.Members) {
 		a.Set, a.Due = numbered, due
 	} else if numbered[0].Revision > 0 {
@@ -66,7 +66,7 @@ func (b Book) sumFor(q Query, a Answer) int {
 	groups := 0
 	for _, key := range q.Groups {
 		if b.View.Coefficients[key] != nil && slices.Contains(q.Drivers, b.sample(key).Group.Driver) {
-			q.Revision, groups = q.Revision+b.View.FindRevision(key, 0, 0).Revision, groups+1
+			q.Revision, groups = q.Revision+b.View.Newest(key).Revision, groups+1
 		}
 	}
 	// An estimate changes with later sweeps, and a sum under one driver's name would be taken for one of its own revisions.
@@ -77,10 +77,13 @@ func (b Book) sumFor(q Query, a Answer) int {
 }
 
 func (b Book) pinnedShared(q Query) (a Answer) {
-	stored := b.View.FindRevision(registry.AllDriversKey(b.sample(q.Groups[0])), q.Revision, q.AsOf)
-	if stored != nil {
-		g := stored.Models[0].Group
-		if a.OtherDrivers = g.Driver; q.All || g.Driver == strings.Join(q.Drivers, ",") && slices.Contains(q.Groups, stored.Key) {
+	key := registry.AllDriversKey(b.sample(q.Groups[0]))
+	stored := b.find(key, q)
+	if stored == nil && q.OnlyTorch != "" { // the family may have had no other torch then
+		stored = b.find(key, Query{Revision: q.Revision, AsOf: q.AsOf})
+	}
+	if stored != nil && slices.Contains(q.Groups, stored.Key) {
+		if a.OtherDrivers = stored.Models[0].Group.Driver; q.All || a.OtherDrivers == strings.Join(q.Drivers, ",") {
 			return Answer{Set: stored.Items()}
 		}
 	}

@@ -6,9 +6,7 @@
 package revision
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -36,6 +34,8 @@ type Query struct {
 	// Drivers are those under which the formula must hold. All means that they were asked for as "all".
 	Drivers []string
 	All     bool
+	// OnlyTorch is set with All if Groups has only those of one torch version, and the family has others.
+	OnlyTorch string
 	// Revision and AsOf pin the formula, unless they are 0.
 	Revision int
 	AsOf     uint64
@@ -82,7 +82,7 @@ func (b Book) current(q Query) (a Answer) {
 	if q.Drivers == nil {
 		if fit := b.View.Coefficients[q.Groups[0]]; fit != nil {
 			a.Set = b.Formulas(fit)
-			a.Set, a.Due = b.number(fit.Key, a.Set)
+			a.Set, a.Due = b.number(fit.Key, "", a.Set)
 		}
 		return a
 	}
@@ -92,14 +92,28 @@ func (b Book) current(q Query) (a Answer) {
 
 func (b Book) pinnedGroup(q Query) formulaset.Set {
 	key := q.Groups[0]
-	if set := b.View.FindRevision(key, q.Revision, q.AsOf); set != nil {
+	if set := b.find(key, q); set != nil {
 		return set.Items()
 	}
 	// A formula for all drivers is also found under the one driver that it names.
 	like := b.sample(key)
-	if set := b.View.FindRevision(registry.AllDriversKey(like), q.Revision, q.AsOf); q.Revision > 0 && set != nil && set.Key == key &&
+	if set := b.find(registry.AllDriversKey(like), q); q.Revision > 0 && set != nil && set.Key == key &&
 		set.Models[0].Group.Driver == like.Group.Driver {
 		return set.Items()
+	}
+	return nil
+}
+
+// find returns a key's revision with the query's number, or else its newest. It must have existed, and not have been
+// withdrawn, at the query's raft index. The result is nil if there is none.
+func (b Book) find(key registry.GroupKey, q Query) *registry.CoefficientSet {
+	for set := range b.View.NewestFirst(key) {
+		if (set.Revision == q.Revision || q.Revision == 0 && set.OnlyTorch == q.OnlyTorch) && (q.AsOf == 0 || set.Index <= q.AsOf) {
+			if set.Retracted > 0 && set.Retracted <= q.AsOf {
+				break
+			}
+			return set
+		}
 	}
 	return nil
 }
@@ -130,10 +144,13 @@ func (b Book) Families(groups []registry.GroupKey) (families [][]registry.GroupK
 const mostReturns = 4
 
 // number gives a formula the newest number that a key has for it, or 0, and reports whether it needs a new one.
-func (b Book) number(key registry.GroupKey, set formulaset.Set) (numbered formulaset.Set, due bool) {
+func (b Book) number(key registry.GroupKey, onlyTorch string, set formulaset.Set) (numbered formulaset.Set, due bool) {
 	var newest *registry.CoefficientSet
 	number, times := 0, 0
 	for stored := range b.View.NewestFirst(key) {
+		if stored.OnlyTorch != onlyTorch {
+			continue
+		}
 		// Only a formula for all drivers can have other checks without a fit of its own.
 		same := sameTerms(stored.Models, set) && (stored.Key == key || slices.EqualFunc(stored.Items(), set, sameChecks))
 		if newest == nil && same {
@@ -177,96 +194,4 @@ func lack(set, other []proto.Coefficients) (most proto.Bytes) {
 		}
 	}
 	return most
-}
-
-// Due returns the revisions that the leader must store for these families: those of their groups first, and those
-// for all drivers once no group needs one.
-func (b Book) Due(families [][]registry.GroupKey) (due []registry.Revision) {
-	listDrivers := b.DriverLister()
-	for _, family := range families {
-		before := len(due)
-		for _, key := range family {
-			if a := b.current(Query{Groups: []registry.GroupKey{key}}); a.Due {
-				due = append(due, b.describe(key, key, a.Set)...)
-			}
-		}
-		like, q := b.sample(family[0]), Query{Groups: family, All: true}
-		for _, d := range listDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU) {
-			q.Drivers = append(q.Drivers, d.Version)
-		}
-		if len(due) > before || q.Drivers == nil {
-			continue
-		}
-		if a, base := b.currentShared(q); a.Due {
-			for _, r := range b.describe(registry.AllDriversKey(like), base, a.Set) {
-				r.Base, r.Number = base, b.sumFor(q, a)
-				due = append(due, r)
-			}
-		}
-	}
-	return due
-}
-
-// describe returns a formula as changes to a group's fit, or nothing if it has other pieces than that fit.
-func (b Book) describe(key, base registry.GroupKey, set formulaset.Set) []registry.Revision {
-	fit, g := b.View.Coefficients[base], set[0].Group
-	r := registry.Revision{Key: key, Fit: fit.Revision, Versions: [3]string{g.Driver, g.CUDA, g.Torch}, Why: explain(b.View.FindRevision(key, 0, 0), set, key == base)}
-	items := fit.Items()
-	for _, c := range set {
-		p := registry.Piece{Values: map[int]float64{}}
-		p.Item = slices.IndexFunc(items, func(o proto.Coefficients) bool { return o.Target == c.Target && o.Domain == c.Domain })
-		if p.Item < 0 {
-			return nil
-		}
-		fitted := items[p.Item]
-		for i, t := range c.Terms {
-			if i >= len(fitted.Terms) {
-				p.Added = append(p.Added, t.Name)
-			}
-			if i >= len(fitted.Terms) || t.Value != fitted.Terms[i].Value {
-				p.Values[i] = t.Value
-			}
-		}
-		if !sameChecks(c, fitted) {
-			p.Checked = c.Checked
-		}
-		if c.ResidualMaxRel > fitted.ResidualMaxRel {
-			p.Residual = c.ResidualMaxRel
-		}
-		for _, note := range slices.DeleteFunc(slices.Clone(c.Notes), func(note string) bool { return slices.Contains(fitted.Notes, note) }) {
-			if !slices.Contains(r.Notes, note) {
-				r.Notes = append(r.Notes, note)
-			}
-			p.Notes = append(p.Notes, slices.Index(r.Notes, note))
-		}
-		r.Pieces = append(r.Pieces, p)
-	}
-	if !sameTerms(r.Apply(fit).Models, set) {
-		return nil
-	}
-	return []registry.Revision{r}
-}
-
-// explain says why a formula follows the revision before it.
-func explain(before *registry.CoefficientSet, set formulaset.Set, oneGroup bool) string {
-	drivers := strings.ReplaceAll(set[0].Group.Driver, ",", " and ")
-	if before == nil {
-		return "the GPUs have driver " + drivers
-	}
-	why := "a driver's formula changed"
-	switch was, now := formulaset.Set(before.Models).Breakdown().Context, set.Breakdown().Context; {
-	case before.Models[0].Group.Driver != set[0].Group.Driver:
-		why = "the GPUs now have driver " + drivers
-	case oneGroup && was != now:
-		why = fmt.Sprintf("the GPUs' CUDA context went from %d to %d MiB", was/proto.MiB, now/proto.MiB)
-	case oneGroup:
-		why = "checks or later sweeps showed a change in what jobs need"
-	}
-	if more := lack(before.Models, set); more > 0 {
-		return fmt.Sprintf("%s: up to %d MiB more", why, more.RoundUp(proto.MiB)/proto.MiB)
-	}
-	if less := lack(set, before.Models); less > 0 {
-		return fmt.Sprintf("%s: up to %d MiB less", why, less.RoundUp(proto.MiB)/proto.MiB)
-	}
-	return why
 }

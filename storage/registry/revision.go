@@ -25,6 +25,8 @@ type Revision struct {
 	Index  uint64    `json:"index"`
 	Time   time.Time `json:"time"`
 	Why    string    `json:"why"`
+	// OnlyTorch is set in a formula for all drivers that leaves out the groups of other torch versions.
+	OnlyTorch string `json:"only_torch,omitempty"`
 	// Fit is the revision of the fit, and Base its group if that is not Key.
 	Base GroupKey `json:"base,omitzero"`
 	Fit  int      `json:"fit"`
@@ -73,7 +75,7 @@ func (v View) restoresAfter(now View, at uint64) Restores {
 	floor := max(int(now.AppliedTime.Unix()), v.Restores.Floor, now.Restores.Floor, firstSharedRevision)
 	for _, view := range []View{v, now} {
 		for _, key := range slices.Concat(view.GroupKeys(), slices.Collect(maps.Keys(view.Served))) {
-			if last := view.FindRevision(key, 0, 0); last != nil && view.Revisions(key) != nil {
+			if last := view.Newest(key); last != nil && view.Revisions(key) != nil {
 				floor = max(floor, last.Revision)
 			} else if last != nil {
 				floor = max(floor, last.Revision/sharedFloorFactor+1)
@@ -94,7 +96,8 @@ func AllDriversKey(c proto.Coefficients) GroupKey {
 func (m *Machine) addRevisionsLocked(cmd *AddRevisions) (reply Reply) {
 	for _, r := range cmd.Revisions {
 		fit, earlier := m.coefficients.m[cmp.Or(r.Base, r.Key)], m.served.m[r.Key]
-		if fit == nil || fit.Revision != r.Fit || !r.suits(fit) || m.restored > cmd.Seen || len(earlier) > 0 && earlier[len(earlier)-1].Index > cmd.Seen {
+		overtakes := func(o *Revision) bool { return o.Index > cmd.Seen && o.OnlyTorch == r.OnlyTorch }
+		if fit == nil || fit.Revision != r.Fit || !r.suits(fit) || m.restored > cmd.Seen || slices.ContainsFunc(earlier, overtakes) {
 			continue
 		}
 		switch last := m.lastServedLocked(r.Key); {
@@ -139,7 +142,7 @@ func (r *Revision) suits(fit *CoefficientSet) bool {
 // Apply returns the formulas of the revision, given its fit.
 func (r *Revision) Apply(fit *CoefficientSet) *CoefficientSet {
 	set := *fit
-	set.Revision, set.Index, set.Fitted, set.Why, set.Models = r.Number, r.Index, r.Time, r.Why, nil
+	set.Revision, set.Index, set.Fitted, set.Why, set.OnlyTorch, set.Models = r.Number, r.Index, r.Time, r.Why, r.OnlyTorch, nil
 	for _, p := range r.Pieces {
 		c := fit.Models[p.Item]
 		c.Group.Driver, c.Group.CUDA, c.Group.Torch = r.Versions[0], r.Versions[1], r.Versions[2]
@@ -184,16 +187,10 @@ func (v View) NewestFirst(key GroupKey) iter.Seq[*CoefficientSet] {
 	}
 }
 
-// FindRevision returns a key's revision with this number, if it existed at a raft index and had not been withdrawn by
-// then. 0 stands for the newest, and for no index. The result is nil if there is none.
-func (v View) FindRevision(key GroupKey, number int, asOf uint64) *CoefficientSet {
+// Newest returns the last revision of a key, or nil.
+func (v View) Newest(key GroupKey) *CoefficientSet {
 	for set := range v.NewestFirst(key) {
-		if (number == 0 || set.Revision == number) && (asOf == 0 || set.Index <= asOf) {
-			if set.Retracted > 0 && set.Retracted <= asOf {
-				break
-			}
-			return set
-		}
+		return set
 	}
 	return nil
 }

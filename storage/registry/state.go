@@ -134,8 +134,9 @@ type CoefficientSet struct {
 	Fitted   time.Time `json:"fitted"`
 	// Retracted is the raft index at which the set was withdrawn, or 0.
 	Retracted uint64 `json:"retracted_index,omitempty"`
-	// Why is set if this is not a stored fit, but was made from a Revision.
-	Why string `json:"-"`
+	// Why and OnlyTorch are those of the Revision that this was made from. A stored fit has neither.
+	Why       string `json:"-"`
+	OnlyTorch string `json:"-"`
 }
 
 // Items returns the set's formulas as answers show them, with their revision, margins and checks.
