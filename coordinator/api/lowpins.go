@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -87,15 +86,15 @@ func (l *lowPins) findings(now time.Time) (found []Finding) {
 	}
 	for token, pins := range byToken {
 		worst := slices.MaxFunc(pins, func(a, b lowPin) int { return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Message, b.Message)) })
-		who, more := "a tool without a token", ""
+		who, what := "a tool without a token", "a pin that is"
 		if token != "" {
 			who = "the token " + token
 		}
 		if len(pins) > 1 {
-			more = fmt.Sprintf(", the worst of %d", len(pins))
+			what = fmt.Sprintf("%d pins that are", len(pins))
 		}
-		message := fmt.Sprintf("%s has read a pinned formula that is %d MiB too low%s", who, worst.Bytes/proto.MiB, more)
-		found = append(found, health.New(health.PinsTooLow, token, message+"; tell its owner that "+worst.Message, "").Of(len(pins)))
+		message := fmt.Sprintf("%s has read %s too low; tell its owner that %s", who, what, worst.Message)
+		found = append(found, health.New(health.PinsTooLow, token, message, "").Of(len(pins)))
 	}
 	return found
 }
