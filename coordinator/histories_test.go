@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/internal/revision"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -185,6 +186,35 @@ func (h *history) wantCoveredOrNamed() (answered int) {
 	return answered
 }
 
+// wantPinsKept reads every revision that was ever served. One for all drivers that is too low for a GPU must say so, or name it.
+func (h *history) wantPinsKept(pins pinLog) {
+	book := revision.Open(h.replica.View(), &quota.Index{})
+	if err := pins.check(book.View); err != nil {
+		h.failf("%v", err)
+	}
+	queries := formulaQueries(book)
+	for pin := range pins {
+		q := queries[pin.formula]
+		if q.Revision = pin.number; !q.All || q.OnlyTorch != "" {
+			continue
+		}
+		a := book.Read(q)
+		if len(a.Newest) == 0 { // it is lost, or says that it was withdrawn
+			continue
+		}
+		named := strings.Join(book.NotCoveredBy(a.Family, q.Drivers), "\n")
+		for _, c := range a.Set.Target(proto.TargetReserve) {
+			for _, g := range h.gpus {
+				length := c.Domain.SeqLen[1]
+				need := h.needs[g.Odd.Torch][length] + g.ContextOffset + g.Odd.Context
+				if g.info().Stack.GPU == c.Group.GPU && c.Bytes(length, 1)+a.Lack(c) < need && !strings.Contains(named, g.info().Host) {
+					h.failf("length %d needs %s of %s, but revision %d gives %s and admits to lack %s", length, need, g.id, pin.number, c.Bytes(length, 1), a.Lack(c))
+				}
+			}
+		}
+	}
+}
+
 // amounts returns the answers without their warnings.
 func amounts(a quota.Adviser) (all []sized) {
 	for _, model := range []string{sim.GPU, secondModel} {
@@ -248,12 +278,13 @@ func TestRandomHistories(t *testing.T) {
 			h.sweepOne("short", false)
 			h.sweepOne("long", false)
 			h.settle()
-			answered := 0
+			answered, pins := 0, pinLog{}
 			for range 12 {
 				h.steps = append(h.steps, h.takeStep())
 				h.rest()
 				answered += h.wantCoveredOrNamed()
 				h.wantNoMemory()
+				h.wantPinsKept(pins)
 			}
 			if answered == 0 {
 				h.failf("the fleet refused every question")

@@ -105,7 +105,7 @@ func (d *adviser) findFormulas(ctx context.Context, view registry.View, q *coeff
 
 // read adds the formulas of some groups. live also knows the agents that the inventory does not have yet.
 func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coefficientsRequest, keys []registry.GroupKey) {
-	listDrivers, named := live.DriverLister(), map[stack]bool{}
+	listDrivers, listed := live.DriverLister(), map[stack][]quota.Driver{}
 	families := slices.Collect(slices.Chunk(keys, 1))
 	if f.shared {
 		families = book.Families(keys)
@@ -120,23 +120,26 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 	for _, family := range families {
 		like := book.View.Newest(family[0]).Models[0]
 		query := revision.Query{Groups: family, All: q.Driver == quota.AllDrivers, Revision: q.Revision, AsOf: q.AsOf}
-		drivers := []string{like.Group.Driver}
-		if f.shared {
-			for _, d := range listDrivers(q.driverNames(), like.Origin, like.Group.GPU) {
+		if model := (stack{origin: like.Origin, gpu: like.Group.GPU}); f.shared {
+			if listed[model] == nil {
+				listed[model] = listDrivers(q.driverNames(), like.Origin, like.Group.GPU)
+			}
+			for _, d := range listed[model] {
 				query.Drivers, f.Notes = append(query.Drivers, d.Version), appendNew(f.Notes, d.KeptBy)
 			}
-			drivers = query.Drivers
+			if query.Drivers == nil {
+				continue
+			}
 			if query.All && q.Torch+q.CUDA != "" {
 				query.OnlyTorch, query.All = findPart(book, wholeFamilies()[registry.AllDriversKey(like)], family)
 			}
 		}
-		if len(drivers) == 0 {
-			continue
-		}
 		a := book.Read(query)
 		f.answers, f.Missing = append(f.answers, a), append(f.Missing, a.Missing...)
-		if pool := (stack{like.Origin, like.Group.GPU, drivers[0]}); len(a.Set) > 0 && !named[pool] {
-			named[pool], f.NotCovered = true, appendNew(f.NotCovered, live.NotCovered(like.Origin, like.Group.GPU, drivers)...)
+		if len(a.Family) > 0 {
+			f.NotCovered = appendNew(f.NotCovered, live.NotCoveredBy(a.Family, query.Drivers)...)
+		} else if len(a.Set) > 0 {
+			f.NotCovered = appendNew(f.NotCovered, live.NotCovered(like.Origin, like.Group.GPU, []string{like.Group.Driver})...)
 		}
 	}
 	f.Notes = appendNew(f.Notes, f.NotCovered...)

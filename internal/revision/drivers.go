@@ -14,13 +14,12 @@ import (
 
 // currentShared returns the formula for several drivers, and the group whose pieces it has.
 func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
-	var sets []formulaset.Set
 	for _, key := range q.Groups {
 		if group := b.current(Query{Groups: []registry.GroupKey{key}}); len(group.Set) > 0 {
-			sets, a.Due = append(sets, group.Set), a.Due || group.Due
+			a.Family, a.Due = append(a.Family, group.Set), a.Due || group.Due
 		}
 	}
-	merged, base := b.merge(sets, q.Drivers)
+	merged, base := b.merge(a.Family, q.Drivers)
 	if a.Set, a.Missing = merged.Set, merged.Missing; len(a.Set) == 0 {
 		return Answer{Missing: a.Missing}, base
 	}
@@ -87,6 +86,7 @@ func (b Book) pinnedShared(q Query) (a Answer) {
 			return Answer{Set: stored.Items()}
 		}
 	}
+	b.View.Inventory, b.Agents = registry.Inventory{}, nil // what was pinned must not follow the GPUs
 	histories, moments := b.histories(q.Groups)
 	if q.Revision == 0 {
 		a, _ = b.merge(itemsOf(setsAt(histories, q.AsOf)), q.Drivers)

@@ -45,6 +45,8 @@ type Query struct {
 type Answer struct {
 	Set     formulaset.Set
 	Missing []proto.MissingFormula
+	// Family has the groups' present formulas, if the query has drivers.
+	Family []formulaset.Set
 	// Due means that the leader has yet to store this formula as a revision.
 	Due bool
 	// Newest is what the query of a pinned formula gives without its pin. It is empty if that has been withdrawn.
@@ -65,7 +67,7 @@ func (b Book) Read(q Query) (a Answer) {
 	}
 	if len(a.Set) > 0 {
 		newest := b.current(q)
-		a.Newest, a.Due = newest.Set, newest.Due
+		a.Newest, a.Family, a.Due = newest.Set, newest.Family, newest.Due
 	}
 	return a
 }
