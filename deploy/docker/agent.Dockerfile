@@ -1,18 +1,18 @@
-# UNTRIED with the default BASE and PACKAGES, and on a real GPU. After `make dist`:
+# Untried on a real GPU. After `make dist`:
 #
 #   buildah build -f deploy/docker/agent.Dockerfile -t oomfleet-agent dist
 #
 # A boundary holds for the PyTorch that it was measured with, so build on the image
 # that your jobs run in: --build-arg BASE=your-image --build-arg PACKAGES=
 #
-# The default is built for CUDA 12.8, so it runs an RTX 5090 from driver 570 on. A plain
-# `pip install torch` brings CUDA 13, which needs driver 580. For a V100 take cuda12.6.
-ARG BASE=pytorch/pytorch:2.11.0-cuda12.8-cudnn9-runtime
+# The default is PyPI's torch, which brings CUDA 13 and needs driver 580. For an older driver, or a V100, add
+# --build-arg PACKAGES="torch==2.11.0+cu126 transformers==5.17.0 --extra-index-url https://download.pytorch.org/whl/cu126"
+ARG BASE=docker.io/library/debian:bookworm-slim
 FROM ${BASE}
 USER root
-ARG PACKAGES="transformers==5.17.0"
+ARG PACKAGES="torch==2.11.0 transformers==5.17.0"
 # torch.compile needs a C compiler and Python's headers.
-RUN [ -z "$PACKAGES" ] || { apt-get update && apt-get install -y --no-install-recommends g++ python3-dev \
+RUN [ -z "$PACKAGES" ] || { apt-get update && apt-get install -y --no-install-recommends ca-certificates g++ python3-dev python3-pip \
  && rm -rf /var/lib/apt/lists/* && PIP_BREAK_SYSTEM_PACKAGES=1 python3 -m pip install --no-cache-dir $PACKAGES; }
 COPY root/usr/bin/fleetctl /usr/bin/fleetctl
 # PyTorch looks its user's name up.
