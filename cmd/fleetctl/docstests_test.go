@@ -42,6 +42,7 @@ func namedTests() map[string][3]string {
 		"go test -tags long ./internal/advice/foldplan": {"../../internal/advice/foldplan", "TestFolderFoldsAndResumes", "func "},
 		"go test -tags long,nightly -run Attention":     {"../../internal/job/virtualgpu", "TestAttentionWorkspacesAreThoseThatCuDNNPlans", "func "},
 		"make bench-questions":                          {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
+		"make bench-formulas":                           {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
 		"make card-margins":                             {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
 	}
 }
