@@ -365,6 +365,9 @@ func TestAnswersFollowATorchRolloutAndItsRollback(t *testing.T) {
 	if got := r.quotaOf(64); got.Card != before.Card || warningsOf(got) != "" {
 		t.Errorf("after the rollback the reserve is %s, want %s; warnings: %q", got.Card, before.Card, warningsOf(got))
 	}
+	if got := r.quotaOf(80); got.NotCovered != nil || got.Torch != g.Torch() {
+		t.Errorf("after the rollback a size between the cells is for torch %q, with the warnings %q", got.Torch, got.NotCovered)
+	}
 }
 
 // One matrix is predicted from the other's recordings, and is not fitted again when those are replaced.

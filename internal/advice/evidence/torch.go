@@ -100,10 +100,11 @@ func (s scope) answerForTorches(q answer.Question, ask asker) (answer.Recommenda
 		named := q
 		named.Torch = torch
 		if r, err := ask(s.torches[torch], named); err == nil {
-			answers = append(answers, r)
-			if s.torches[torch].hasOwnTorch && r.Torch == torch {
-				measured = append(measured, torch)
+			// Memory models and estimates use only that torch's cells, but a size's own cell may be another's.
+			if s.torches[torch].hasOwnTorch && (r.Torch == torch || r.CellID == "" && r.Basis != answer.BasisRecording) {
+				measured, r.Torch = append(measured, torch), torch
 			}
+			answers = append(answers, r)
 		} else if answer.IsRefusal(err, answer.NothingFits) {
 			return r, err
 		}
