@@ -5,8 +5,8 @@
 # A boundary holds for the PyTorch that it was measured with, so build on the image
 # that your jobs run in: --build-arg BASE=your-image --build-arg PACKAGES=
 #
-# The default is PyPI's torch, which brings CUDA 13 and needs driver 580. For an older driver, or a V100, add
-# --build-arg PACKAGES="torch==2.11.0+cu126 transformers==5.17.0 --extra-index-url https://download.pytorch.org/whl/cu126"
+# The default is PyPI's torch, which brings CUDA 13 and needs driver 580. For an older driver, or a V100,
+# build on an image with a torch for CUDA 12, as above.
 ARG BASE=docker.io/library/debian:bookworm-slim
 FROM ${BASE}
 USER root
