@@ -135,6 +135,23 @@ func TestADesktopIsAmongTheProcesses(t *testing.T) {
 	}
 }
 
+func TestASmallProcessThatComputesAndDrawsMayBeADesktop(t *testing.T) {
+	for _, c := range []struct {
+		used        uint64
+		utilization status
+		want        bool
+	}{{504 << 20, statusOK, true}, {1536 << 20, statusOK, false}, {usedUnknown, statusOK, false}, {504 << 20, statusNotSupported, false}} {
+		a := healthy()
+		a.processes = []processInfo{{pid: 1, used: c.used}}
+		card := a.card()
+		card.lib.graphicsProc = card.lib.computeProc
+		card.lib.utilization = func(uintptr, *utilizationInfo) status { return c.utilization }
+		if sample, err := card.Sample(); err != nil || len(sample.Processes) != 1 || sample.Processes[0].Graphics != c.want {
+			t.Errorf("%+v: %+v, %v", c, sample, err)
+		}
+	}
+}
+
 func TestTheDriversPartIsNobodys(t *testing.T) {
 	a := healthy()
 	a.processes = []processInfo{{pid: 1, used: 30 << 30}}

@@ -152,12 +152,21 @@ func (c *Card) readReserved() proto.Bytes {
 // Utilization returns the percentage of about the last second in which a kernel ran, or 0 if
 // the driver does not tell.
 func (c *Card) Utilization() int {
+	percent, _ := c.readUtilization()
+	return percent
+}
+
+func (c *Card) readUtilization() (percent int, known bool) {
 	var u utilizationInfo
 	if c.lib.utilization == nil || c.lib.utilization(c.handle, &u) != statusOK || u.gpu > 100 {
-		return 0
+		return 0, false
 	}
-	return int(u.gpu)
+	return int(u.gpu), true
 }
+
+// maxDesktopProgram is the most that a desktop's program may hold if it also computes.
+// GNOME's remote desktop has been reported with 504 MiB.
+const maxDesktopProgram = proto.GiB
 
 // Sample reads the memory in use and the processes that hold it. If only the processes cannot
 // be read, it returns the memory with the error.
@@ -173,10 +182,13 @@ func (c *Card) Sample() (probe.Sample, error) {
 	}
 	drawing, _ := c.listProcesses(c.lib.graphicsProc) // cards without graphics may refuse it
 	for _, p := range drawing {
-		// A process that both computes and draws is in both lists, and counts as computing.
-		if !slices.ContainsFunc(out.Processes, func(o probe.Process) bool { return o.PID == p.PID }) {
+		i := slices.IndexFunc(out.Processes, func(o probe.Process) bool { return o.PID == p.PID })
+		if i < 0 {
 			p.Graphics = true
 			out.Processes = append(out.Processes, p)
+		} else if p.Used != nil && max(*p.Used, out.Processes[i].Held()) <= maxDesktopProgram {
+			// It also computes, so only the utilization can tell it from a small job.
+			_, out.Processes[i].Graphics = c.readUtilization()
 		}
 	}
 	return out, nil

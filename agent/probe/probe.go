@@ -95,7 +95,7 @@ type Sample struct {
 type Process struct {
 	PID  int
 	Used *proto.Bytes
-	// Graphics says that it only draws, as a desktop's programs do.
+	// Graphics says that it may be a desktop's program: it only draws, or it also computes but is small.
 	Graphics bool
 }
 
