@@ -32,6 +32,8 @@ type baselineState struct {
 	// oddContext is the last context of a run that caused a measurement. Some settings always give another context
 	// than the baseline's, and their runs need not cause one each.
 	oddContext proto.Bytes
+	// waitLogged says that the log has named who delays this measurement.
+	waitLogged bool
 }
 
 // refreshBaseline measures and announces the baseline if that is due and the agent may use the card.
@@ -44,13 +46,19 @@ func (a *Agent) refreshBaseline(ctx context.Context) {
 	var err error
 	ended := a.useGPU(ctx, proto.Task{}, func(ctx context.Context) { found, err = a.deps.Baseline.Baseline(ctx) })
 	switch {
-	case ended != nil, errors.Is(err, probe.ErrCardInUse): // it stays due
+	case ended != nil: // it stays due
+	case errors.Is(err, probe.ErrCardInUse):
+		if !a.baseline.waitLogged {
+			a.log.Warn("cannot measure the CUDA context until the GPU is free", "error", err)
+		}
+		a.baseline.waitLogged = true
 	case err != nil:
 		a.log.Warn("cannot measure the CUDA context, trying again later", "error", err)
 		a.baseline.due = time.Now().Add(a.cfg.LongestPause)
 	default:
 		a.log.Info("measured the CUDA context", "context", found.Context.InMiB(), "usable", found.Usable.InMiB())
 		a.baseline.due = time.Now().Add(baselineLifetime - rand.N(baselineJitter)) //nolint:gosec // jitter is no secret
+		a.baseline.waitLogged = false
 		a.self.change(func(i *proto.AgentInfo) { i.Baseline = found })
 	}
 }

@@ -3,6 +3,8 @@ package agent_test
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -86,6 +88,21 @@ func TestBaselineOfAnotherCardIsNotAnnounced(t *testing.T) {
 			f.wantBaseline(m, 600*proto.MiB, 2)
 		})
 	}
+}
+
+func TestWhoDelaysTheBaselineIsLoggedOnce(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		var log strings.Builder
+		deps := f.deps()
+		deps.Baseline, deps.Log = &baselineMeter{err: probe.ErrCardInUse}, slog.New(slog.NewTextHandler(&log, nil))
+		a := f.start(deps)
+		<-a.Ready()
+		f.pass(10 * time.Minute)
+		a.stop()
+		if strings.Count(log.String(), probe.ErrCardInUse.Error()) != 1 {
+			f.Errorf("the log is:\n%s", &log)
+		}
+	})
 }
 
 func TestRunWithAnotherContextRenewsTheBaseline(t *testing.T) {

@@ -1,9 +1,7 @@
 package agent
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
@@ -118,31 +116,13 @@ func (o *occupancy) findUser(now time.Time, others probe.Others) (user string, u
 	computing := !o.idle && others.Utilization >= busyUtilization
 	switch {
 	case len(others.Jobs) > 0 && !(others.DuringRun && o.alarms.distrustsIDs()):
-		return describeJobs(others.Jobs), unlisted
+		return probe.DescribeJobs(others.Jobs), unlisted
 	case unlisted > 0 || computing && others.Unlisted >= others.Desktop:
 		return fmt.Sprintf("processes that the driver does not list hold %s of the GPU", others.Unlisted.InUnits()), unlisted
 	case desktop > 0 || computing:
 		return fmt.Sprintf("graphics programs hold %s of the GPU", others.Desktop.InUnits()), 0
 	}
 	return "", 0
-}
-
-// describeJobs names the largest job.
-func describeJobs(jobs []probe.Job) string {
-	largest := slices.MaxFunc(jobs, func(a, b probe.Job) int { return cmp.Compare(a.Held(), b.Held()) })
-	text := fmt.Sprintf("process %d", largest.PID)
-	if largest.Name != "" {
-		text += fmt.Sprintf(" (%q)", largest.Name)
-	}
-	if largest.Used == nil {
-		text += " uses the GPU"
-	} else {
-		text += fmt.Sprintf(" holds %s of the GPU", largest.Used.InUnits())
-	}
-	if len(jobs) > 1 {
-		text += fmt.Sprintf(", and is one of %d", len(jobs))
-	}
-	return text
 }
 
 const (

@@ -22,8 +22,11 @@ func (p *Prober) Baseline(ctx context.Context) (proto.Baseline, error) {
 		if err != nil && sample.Total == 0 { // without a list of processes, the used memory still tells
 			return proto.Baseline{}, err
 		}
-		if others := othersIn(sample, nil); len(others.Jobs) > 0 || others.Unlisted > unlistedNoise {
-			return proto.Baseline{}, probe.ErrCardInUse
+		switch others := othersIn(sample, nil); {
+		case len(others.Jobs) > 0:
+			return proto.Baseline{}, fmt.Errorf("%w: %s", probe.ErrCardInUse, probe.DescribeJobs(others.Jobs))
+		case others.Unlisted > unlistedNoise:
+			return proto.Baseline{}, fmt.Errorf("%w: processes that the driver does not list hold %s", probe.ErrCardInUse, others.Unlisted.InUnits())
 		}
 	}
 	seen, err := p.Run(ctx, p.ownTask(runner.WorkloadBaseline))

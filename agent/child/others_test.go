@@ -1,6 +1,7 @@
 package child
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -144,6 +145,18 @@ func TestSharedCardKeepsNoMPSServerBetweenRuns(t *testing.T) {
 		_, err := p.Run(t.Context(), task)
 		if calls, _ := os.ReadFile(filepath.Join(dir, "calls")); err != nil || string(calls) != strings.Repeat("-d\nquit\n", runs) {
 			t.Errorf("after %d runs, MPS was told %q: %v", runs, calls, err)
+		}
+	}
+}
+
+func TestBaselineSaysWhoHoldsTheCard(t *testing.T) {
+	for want, sample := range map[string]probe.Sample{
+		"process 16777216 holds 700": sampleOf(700, holding(1<<24, 700)),
+		"does not list hold 700":     sampleOf(700),
+	} {
+		p := &Prober{cfg: Config{Meter: &scriptedCard{samples: []probe.Sample{sample}}}}
+		if _, err := p.Baseline(t.Context()); !errors.Is(err, probe.ErrCardInUse) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 }

@@ -1,7 +1,10 @@
 package probe
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -13,7 +16,7 @@ var ErrCardInUse = errors.New("another job uses the GPU")
 type Others struct {
 	// Jobs are the listed processes that compute.
 	Jobs []Job
-	// Desktop is what the other listed processes hold: those that only draw, and an MPS server.
+	// Desktop is what the other listed processes hold: those with Graphics set, and an MPS server.
 	Desktop proto.Bytes
 	// Unlisted is what is in use beyond the driver's part and the listed processes.
 	Unlisted proto.Bytes
@@ -46,4 +49,22 @@ func (p Process) Held() proto.Bytes {
 		return 0
 	}
 	return *p.Used
+}
+
+// DescribeJobs names the largest of one or more jobs.
+func DescribeJobs(jobs []Job) string {
+	largest := slices.MaxFunc(jobs, func(a, b Job) int { return cmp.Compare(a.Held(), b.Held()) })
+	text := fmt.Sprintf("process %d", largest.PID)
+	if largest.Name != "" {
+		text += fmt.Sprintf(" (%q)", largest.Name)
+	}
+	if largest.Used == nil {
+		text += " uses the GPU"
+	} else {
+		text += fmt.Sprintf(" holds %s of the GPU", largest.Used.InUnits())
+	}
+	if len(jobs) > 1 {
+		text += fmt.Sprintf(", and is one of %d", len(jobs))
+	}
+	return text
 }
