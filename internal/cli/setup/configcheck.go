@@ -81,7 +81,7 @@ message and a test object. It is safe while the fleet runs. Exit code 1: a check
 			storeWorks := slices.ContainsFunc(results, func(r preflightResult) bool { return r.Name == "traces" && r.OK })
 			if len(own) > 0 && storeWorks && node.BucketKeepsDeleted(ctx, fleet.Traces) {
 				warnings = append(warnings, warning{Name: "traces",
-					Detail: "the bucket has versioning, so trace gc frees no space: add a lifecycle rule with NoncurrentVersionExpiration"})
+					Detail: "the bucket has versioning, so trace gc frees no space: add an unfiltered lifecycle rule with NoncurrentVersionExpiration"})
 			}
 			failed := len(slices.DeleteFunc(slices.Clone(results), func(r preflightResult) bool { return r.OK }))
 			if err := a.writePreflights(results, warnings, failed == 0); err != nil || failed == 0 {

@@ -2,15 +2,17 @@ package s3x
 
 import (
 	"context"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
 )
 
 // KeepsDeleted reports whether deleting an object frees no space: the bucket has versioning, and no lifecycle rule
-// ends old versions. It reports false if the keys may not read these settings.
+// ends the old versions of all traces. It reports false if the keys may not read these settings, and if versioning
+// is suspended, since what is stored from then on is really deleted.
 func (d *Driver) KeepsDeleted(ctx context.Context) bool {
 	versioning, err := d.core.GetBucketVersioning(ctx, d.config.Bucket)
-	if err != nil || !versioning.Enabled() && !versioning.Suspended() {
+	if err != nil || !versioning.Enabled() {
 		return false
 	}
 	lifecycle, err := d.core.GetBucketLifecycle(ctx, d.config.Bucket)
@@ -18,7 +20,11 @@ func (d *Driver) KeepsDeleted(ctx context.Context) bool {
 		return minio.ToErrorResponse(err).Code == "NoSuchLifecycleConfiguration"
 	}
 	for _, rule := range lifecycle.Rules {
-		if rule.Status == "Enabled" && !rule.NoncurrentVersionExpiration.IsDaysNull() {
+		filter := rule.RuleFilter
+		prefix := rule.Prefix + filter.Prefix + filter.And.Prefix // at most one is set
+		filter.Prefix, filter.And.Prefix = "", ""
+		coversTraces := strings.HasPrefix("traces/", prefix) && filter.IsNull()
+		if rule.Status == "Enabled" && coversTraces && !rule.NoncurrentVersionExpiration.IsDaysNull() {
 			return false
 		}
 	}

@@ -1,6 +1,7 @@
 package s3x_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -17,11 +18,16 @@ func TestKeepsDeleted(t *testing.T) {
 	// The bundled server has neither versions nor lifecycle rules.
 	const expiry = "<NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration>"
 	for _, c := range []struct {
-		rule, refusal string
-		want          bool
+		versioning, rule, refusal string
+		want                      bool
 	}{
 		{refusal: "NoSuchLifecycleConfiguration", want: true},
 		{refusal: "AccessDenied"},
+		{versioning: "Suspended", refusal: "NoSuchLifecycleConfiguration"},
+		{rule: "<Status>Enabled</Status><Filter><Prefix>traces/</Prefix></Filter>" + expiry},
+		{rule: "<Status>Enabled</Status><Filter><Prefix>logs/</Prefix></Filter>" + expiry, want: true},
+		{rule: "<Status>Enabled</Status><Prefix>logs/</Prefix>" + expiry, want: true},
+		{rule: "<Status>Enabled</Status><Filter><Tag><Key>a</Key><Value>b</Value></Tag></Filter>" + expiry, want: true},
 		{rule: "<Status>Enabled</Status>" + expiry},
 		{rule: "<Status>Disabled</Status>" + expiry, want: true},
 		{rule: "<Status>Enabled</Status><Expiration><Days>7</Days></Expiration>", want: true},
@@ -29,7 +35,7 @@ func TestKeepsDeleted(t *testing.T) {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			switch {
 			case r.URL.Query().Has("versioning"):
-				fmt.Fprint(w, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+				fmt.Fprint(w, "<VersioningConfiguration><Status>"+cmp.Or(c.versioning, "Enabled")+"</Status></VersioningConfiguration>")
 			case c.refusal != "":
 				http.Error(w, "<Error><Code>"+c.refusal+"</Code></Error>", http.StatusNotFound)
 			default:
