@@ -36,6 +36,7 @@ func (r *Run) inferSettings(stop func() bool) error {
 		if report.Mismatches == 0 || set.Expandable {
 			settings := maps.Collect(maps.All(r.Meta.Settings))
 			settings[allocator.EnvConf] = conf
+			delete(settings, "expandable_segments") // it would override the text
 			r.Meta.Settings, r.recorded, r.wanted, r.gaps.mismatches = settings, set, set, report.Mismatches
 			r.gaps.notes = append(r.gaps.notes, "the file does not name its allocator settings; its events match "+conf)
 			return nil

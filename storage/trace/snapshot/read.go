@@ -212,14 +212,22 @@ func (d *Device) Held() int64 {
 // Conf is the text of PYTORCH_CUDA_ALLOC_CONF that makes the settings of the
 // snapshot. Where it has none, its other entries say what was in force.
 func (s *Snapshot) Conf() string {
-	var options []string
-	// The text is only the last that PyTorch parsed. Parsing resets the other options, but not this one.
-	conf, reported := s.Settings[allocator.EnvConf]
-	if strings.EqualFold(s.Settings["expandable_segments"], "true") && !strings.Contains(conf, "expandable_segments") {
-		options = append(options, "expandable_segments:True")
+	const on, off = "expandable_segments:True", "expandable_segments:False"
+	is := func(want string) func(string) bool {
+		return func(option string) bool { return strings.Join(strings.Fields(option), "") == want }
 	}
-	if conf != "" {
-		options = append(options, conf)
+	conf, reported := s.Settings[allocator.EnvConf]
+	options := strings.FieldsFunc(conf, func(r rune) bool { return r == ',' })
+	// The option's own entry wins. The text is only the last that PyTorch parsed, which this option
+	// outlives, and PyTorch ignores the option where it is not supported.
+	switch strings.ToLower(s.Settings["expandable_segments"]) {
+	case "false":
+		options = slices.DeleteFunc(options, is(on))
+	case "true":
+		options = slices.DeleteFunc(options, is(off))
+		if !slices.ContainsFunc(options, is(on)) {
+			options = slices.Insert(options, 0, on)
+		}
 	}
 	if reported {
 		return strings.Join(options, ",")
