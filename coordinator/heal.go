@@ -22,6 +22,8 @@ type Healing struct {
 	Missing int          `json:"missing_objects" doc:"traces and memory models that answers need, and that the trace store lacks"`
 	Cells   []HealedCell `json:"cells" doc:"the finished cells that need them"`
 	Index   uint64       `json:"index"`
+
+	MadeFolder string `json:"made_folder,omitempty" doc:"the trace store's folder, if the leader had to make it anew"`
 }
 
 // HealedCell is a cell whose trace, or the one that it was predicted from, is missing.
@@ -39,8 +41,10 @@ type HealedCell struct {
 // until then, their present results answer questions. It fails as the store,
 // the queue and Registry.Propose do.
 func (c *Coordinator) Heal(ctx context.Context, dryRun bool) (Healing, error) {
-	if store, ok := c.retention.garbage.(interface{ Prepare(context.Context) error }); ok && !dryRun {
-		if err := store.Prepare(ctx); errors.Is(err, trace.ErrNoBucket) {
+	var madeFolder string
+	if store, ok := c.retention.garbage.(trace.Preparer); ok && !dryRun {
+		var err error
+		if madeFolder, err = store.Prepare(ctx); errors.Is(err, trace.ErrNoBucket) {
 			return Healing{}, &RefusedError{Why: "the trace store's bucket is gone, and the coordinator's keys may not make it: make it, and heal again"}
 		} else if err != nil {
 			return Healing{}, fmt.Errorf("prepare the trace store: %w", err)
@@ -55,7 +59,7 @@ func (c *Coordinator) Heal(ctx context.Context, dryRun bool) (Healing, error) {
 		return Healing{}, fmt.Errorf("%w: %w", ErrAgentsUnknown, err)
 	}
 	out, programs := findMissing(view, stored)
-	out.DryRun, out.Index = dryRun, view.AppliedIndex
+	out.DryRun, out.Index, out.MadeFolder = dryRun, view.AppliedIndex, madeFolder
 	var keys []registry.Key
 	canRun := inventory.Runners(agents)
 	for i, cell := range out.Cells {

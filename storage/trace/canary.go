@@ -11,14 +11,20 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// Preparer is a store or a driver that can make its folder or bucket again; see Store.Prepare.
+type Preparer interface {
+	Prepare(ctx context.Context) (madeFolder string, err error)
+}
+
 // Prepare makes the store's folder or bucket if it is gone, and then tests the store as Canary does.
-func (s *Store) Prepare(ctx context.Context) error {
-	if driver, ok := s.driver.(interface{ Prepare(context.Context) error }); ok {
-		if err := driver.Prepare(ctx); err != nil {
-			return err
+// It returns the path of a folder that it had to make.
+func (s *Store) Prepare(ctx context.Context) (madeFolder string, err error) {
+	if driver, ok := s.driver.(Preparer); ok {
+		if madeFolder, err = driver.Prepare(ctx); err != nil {
+			return "", err
 		}
 	}
-	return s.Canary(ctx)
+	return madeFolder, s.Canary(ctx)
 }
 
 // Canary puts, reads, lists and deletes a small object with the options that

@@ -22,7 +22,10 @@ func (a *app) traceHealCommand() *cobra.Command {
 measures them again, after making a lost folder or bucket anew. Their present results go on
 answering questions, and stay if the new runs crash. A cell needs an online agent with its
 GPU model and driver; if that driver is gone for good, remove its sweep instead. The exit
-code is 3 if a cell is left.`,
+code is 3 if a cell is left.
+
+If the store is a network folder, first check that it is mounted on the coordinators.
+Otherwise heal takes it for lost, and makes a new one on the leader's own disk.`,
 		Example: "  fleetctl trace heal --dry-run\n  fleetctl trace heal",
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			got, err := cli.UntilLeader(ctx, func(ctx context.Context) (coordinator.Healing, error) { return client.Heal(ctx, r) })
@@ -50,6 +53,9 @@ code is 3 if a cell is left.`,
 }
 
 func (a *app) printHealing(got coordinator.Healing, rerun int) error {
+	if got.MadeFolder != "" {
+		fmt.Fprintf(a.Out, "made the folder %q anew; if it is a network folder that is not mounted, mount it now, or traces go to the leader's own disk\n", got.MadeFolder)
+	}
 	if got.Missing == 0 {
 		fmt.Fprintln(a.Out, "the trace store has every trace and memory model that the answers need")
 		return nil

@@ -20,3 +20,14 @@ func TestHealNamesTheSweepsThatNoAgentCanRun(t *testing.T) {
 		t.Errorf("%v:\n%s", err, text)
 	}
 }
+
+func TestHealSaysThatItMadeTheFolder(t *testing.T) {
+	for _, folder := range []string{"", "/mnt/traces"} {
+		var out strings.Builder
+		a := app{&cli.App{Streams: cli.Streams{Out: &out}}}
+		err := a.printHealing(coordinator.Healing{MadeFolder: folder}, 0)
+		if text := out.String(); err != nil || !strings.Contains(text, folder) || strings.Contains(text, "not mounted") != (folder != "") {
+			t.Errorf("%v:\n%s", err, text)
+		}
+	}
+}

@@ -72,9 +72,12 @@ func New(root string) (*Driver, error) {
 
 // Prepare makes the folder again after it was lost or emptied; see trace.Store.Prepare. Put does not, because
 // it would fill the local disk while a network folder is not mounted.
-func (d *Driver) Prepare(context.Context) error {
-	_, err := New(d.root)
-	return err
+func (d *Driver) Prepare(context.Context) (madeFolder string, err error) {
+	if _, err := os.Stat(d.path(tempDir)); err != nil { // the root itself may be an empty mount point
+		madeFolder = d.root
+	}
+	_, err = New(d.root)
+	return madeFolder, err
 }
 
 func (d *Driver) path(steps ...string) string {

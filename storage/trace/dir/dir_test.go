@@ -130,7 +130,9 @@ func TestLostFolderListsAsEmptyAndIsPreparedAgain(t *testing.T) {
 	for o, err := range store.Objects(t.Context()) {
 		t.Errorf("the lost folder lists %v, %v", o, err)
 	}
-	if err := store.Prepare(t.Context()); err != nil {
-		t.Error(err)
+	for _, want := range []string{root, ""} {
+		if made, err := store.Prepare(t.Context()); made != want || err != nil {
+			t.Errorf("made %q, want %q: %v", made, want, err)
+		}
 	}
 }

@@ -89,11 +89,11 @@ func (d *Driver) EnsureBucket(ctx context.Context) error {
 
 // Prepare makes the bucket again after it was lost; see trace.Store.Prepare. Keys that may
 // only use objects cannot, and do not learn whether it is there.
-func (d *Driver) Prepare(ctx context.Context) error {
+func (d *Driver) Prepare(ctx context.Context) (madeFolder string, err error) {
 	if err := d.EnsureBucket(ctx); !errors.Is(err, ErrDenied) {
-		return err
+		return "", err
 	}
-	return nil
+	return "", nil
 }
 
 // Close ends idle connections. The driver stays usable.

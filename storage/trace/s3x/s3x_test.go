@@ -271,7 +271,7 @@ func TestMissingBucketIsNamedAndPreparedAgain(t *testing.T) {
 	if !errors.Is(err, trace.ErrNoBucket) || !errors.Is(err, trace.ErrRefused) {
 		t.Errorf("listing a missing bucket: %v", err)
 	}
-	if err := store.Prepare(t.Context()); err != nil {
+	if _, err := store.Prepare(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
