@@ -105,7 +105,8 @@ func (s samples) fitFeatureMap() *strided {
 				low, high := (first+m.Offset)/stride, (last+m.Offset)/stride
 				side := float64(high-low) / (growth[sides] - 1)
 				shift := math.Round(side) - float64(low)
-				if !(math.Abs(side-math.Round(side)) < 1e-4 && side > 0.5 && math.Abs(shift) <= maxShrink) {
+				isWhole := math.Abs(side-math.Round(side)) < 1e-4 // false if the sizes do not grow
+				if !isWhole || side < 0.5 || math.Abs(shift) > maxShrink {
 					continue
 				}
 				m.Offset += int(shift) * stride
@@ -153,7 +154,7 @@ func (s samples) fitWorkspace(shapes []featureMap) *strided {
 				aa, ab, bb, ay, by = aa+u*u, ab+u*v, bb+v*v, ay+u*y, by+v*y
 			}
 			term := func(m featureMap, bytes float64) stridedTerm {
-				if !(bytes > 0 && bytes < addressEnd) {
+				if math.IsNaN(bytes) || bytes < 0 || bytes >= addressEnd {
 					bytes = 0
 				}
 				return stridedTerm{m, int64(math.Round(bytes))}
