@@ -406,7 +406,7 @@ func TestFittedAgainAfterARestore(t *testing.T) {
 	id := f.submit(c, "[64, 66, 68, 72]")
 	f.fitted(id)
 	before := f.registry.View()
-	before.Coefficients, before.History = nil, nil
+	before.Coefficients, before.History, before.Served = nil, nil, nil
 	if err := f.registry.Restore(before); err != nil {
 		t.Fatal(err)
 	}
