@@ -390,3 +390,14 @@ func TestAFormulaFallsWithTheRecordingsOfAnotherMatrix(t *testing.T) {
 		t.Errorf("the largest formula gives %s, and gave %s on the same GPU", got.InMiB(), before.InMiB())
 	}
 }
+
+func TestAFractionForASmallerCardNamesTheLargerOnes(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver, nextDriver)
+	r.sweep("")
+	r.gpus[0].Odd.ECC = 9 * proto.GiB
+	r.settle()
+	got := strings.Join(r.quotaOf(64).NotCovered, "")
+	if !strings.Contains(got, r.gpus[1].info().Host) || strings.Contains(got, r.gpus[0].info().Host) {
+		t.Errorf("not covered are %q", got)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/revision"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -142,7 +143,30 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 			f.NotCovered = appendNew(f.NotCovered, live.NotCovered(like.Origin, like.Group.GPU, []string{like.Group.Driver})...)
 		}
 	}
+	if !f.shared && q.Torch == "" {
+		f.nameOtherTorches(live)
+	}
 	f.Notes = appendNew(f.Notes, f.NotCovered...)
+}
+
+// nameOtherTorches names the GPUs whose torch none of a driver's formulas is for, as when a pin outlives its torch.
+func (f *foundFormulas) nameOtherTorches(live quota.Adviser) {
+	var order []registry.GroupKey
+	byDriver := map[registry.GroupKey][]formulaset.Set{}
+	for _, a := range f.answers {
+		if caps := a.Set.Target(proto.TargetCap); len(caps) > 0 {
+			like := caps[0]
+			like.Group.CUDA, like.Group.Torch = "", ""
+			key := registry.KeyOf(like)
+			if byDriver[key] == nil {
+				order = append(order, key)
+			}
+			byDriver[key] = append(byDriver[key], a.Set)
+		}
+	}
+	for _, key := range order {
+		f.NotCovered = appendNew(f.NotCovered, live.NotCoveredBy(byDriver[key], []string{byDriver[key][0][0].Group.Driver})...)
+	}
 }
 
 // findPart reports whether the groups that a request selects from a family have revisions for all drivers, and under which torch.

@@ -24,6 +24,8 @@ type presentPool struct {
 	// hosts has the hosts of all GPUs by their agent's torch, and formerTorches the versions that GPUs have left.
 	hosts         map[string][]string
 	formerTorches map[string]bool
+	// byUsable has the hosts of the covered GPUs by their usable memory.
+	byUsable map[proto.Bytes][]string
 	// warnings name the GPUs on which an answer may be too low.
 	warnings []string
 }
@@ -44,13 +46,17 @@ func Describe(v registry.View) *Present {
 		key, torch, host := poolOf(m.gpu.Origin, m.gpu.Stack), m.gpu.Stack.Torch, cmp.Or(m.gpu.Host, string(id))
 		pool := p.pools[key]
 		if pool == nil {
-			pool = &presentPool{covered: map[string][]gpuKind{}, hosts: map[string][]string{}, formerTorches: map[string]bool{}}
+			pool = &presentPool{covered: map[string][]gpuKind{}, hosts: map[string][]string{}, formerTorches: map[string]bool{},
+				byUsable: map[proto.Bytes][]string{}}
 			p.pools[key], doubted[key] = pool, map[string][]string{}
 		}
 		pool.hosts[torch], pool.formerTorches[m.gpu.From.Torch] = append(pool.hosts[torch], host), true
 		isAlike := func(k gpuKind) bool { return k.total == m.gpu.Card.Total && k.Baseline == m.gpu.Baseline }
 		if !m.SetAside && !slices.ContainsFunc(pool.covered[torch], isAlike) {
 			pool.covered[torch] = append(pool.covered[torch], gpuKind{m.gpu.Card.Total, m.gpu.Baseline, host})
+		}
+		if !m.SetAside {
+			pool.byUsable[m.gpu.Baseline.Usable] = append(pool.byUsable[m.gpu.Baseline.Usable], host)
 		}
 		if why := m.whyNotCovered(); why != "" {
 			doubted[key][why] = append(doubted[key][why], host)
@@ -79,7 +85,7 @@ func (m *Verdict) whyNotCovered() string {
 		case f.Reading == proto.ReadingUsable && f.Bytes < 0 && m.SetAside:
 			ways = append(ways, "the usable memory is "+amount+" smaller")
 		case f.Reading == proto.ReadingUsable && m.SetAside:
-			ways = append(ways, "a cap that is set as a fraction of the card is too large")
+			ways = append(ways, fractionTooLarge)
 		case f.Reading == proto.ReadingOccupied:
 			ways = append(ways, amount+" more are in use before a job starts")
 		}
@@ -153,6 +159,19 @@ func (g GPUs) IsZero() bool { return len(g.kinds) == 0 && len(g.increases) == 0 
 // Warnings name the GPUs on which any answer may be too low. The caller must not change the list.
 func (g GPUs) Warnings() []string { return cmp.Or(g.pool, &presentPool{}).warnings }
 
+const fractionTooLarge = "a cap that is set as a fraction of the card is too large"
+
+// WarnOfFraction names the GPUs on which a cap's fraction of a smaller card would let a job exceed its reserve.
+func (g GPUs) WarnOfFraction(limit, card proto.Bytes) []string {
+	var hosts []string
+	for usable, alike := range cmp.Or(g.pool, &presentPool{}).byUsable {
+		if card > 0 && float64(limit)*float64(usable-card)/float64(card) > float64(tolerance) {
+			hosts = append(hosts, alike...)
+		}
+	}
+	return WarnOf(hosts, "where "+fractionTooLarge+"; set it in bytes with fleetctl run --cap")
+}
+
 // HostsByTorch returns the GPUs' hosts for each version of torch that their agents have. The caller must not change it.
 func (g GPUs) HostsByTorch() map[string][]string { return cmp.Or(g.pool, &presentPool{}).hosts }
 
@@ -211,6 +230,8 @@ func (g GPUs) Compare(r *registry.Record) (c Change) {
 		}
 		c.Outdated = c.Outdated || since.Inside(0) > 0
 	}
+	// Only a sweep's cells can be measured again, and only if a GPU still has the torch that they name.
+	c.Outdated = c.Outdated && len(r.Sweeps) > 0 && (r.Cell.Torch == "" || g.HostsByTorch()[r.Cell.Torch] != nil)
 	return c
 }
 

@@ -35,6 +35,16 @@ func (s scope) answerForEach(q answer.Question, ask asker) (r answer.Recommendat
 	} else {
 		r, err = forTorches(s, q)
 	}
+	if err == nil && q.CardMemory == 0 && q.CardName == "" {
+		drivers := []Driver{{Version: s.subject.Driver}}
+		if s.drivers != nil {
+			drivers = s.drivers.asked
+		}
+		for _, d := range drivers {
+			gpus := s.source.data().findGPUs(q.Origin, s, d.Version, "")
+			r.NotCovered = addNew(r.NotCovered, gpus.WarnOfFraction(r.AllocatorCap, r.CardTotal)...)
+		}
+	}
 	r.Notes = addNew(r.Notes, r.NotCovered...)
 	return r, err
 }

@@ -100,10 +100,10 @@ func (c change) with(inside proto.Bytes) change {
 
 // describe returns the remark on an answer that was raised by some amount, or "".
 func (c change) describe(driver string, added proto.Bytes) string {
-	if !c.outdated {
-		if added == 0 {
-			return ""
-		}
+	if !c.outdated && added == 0 {
+		return ""
+	}
+	if !c.outdated && c.host != "" {
 		return fmt.Sprintf("the amounts include %s for the GPU of %.64s, whose CUDA context is the largest", added.InMiB(), c.host)
 	}
 	text := fmt.Sprintf("the firmware or software has changed since some of these results were measured under driver %s", driver)

@@ -134,7 +134,7 @@ func (s scope) warnOfTorches(measured []string) (warnings []string) {
 	hosts := s.gpus.HostsByTorch()
 	for _, torch := range slices.Sorted(maps.Keys(hosts)) {
 		if torch != "" && !slices.Contains(measured, torch) {
-			warnings = append(warnings, inventory.WarnOf(hosts[torch], fmt.Sprintf("because the job has not been measured under torch %.64s; sweep it there", torch))...)
+			warnings = append(warnings, inventory.WarnOf(hosts[torch], fmt.Sprintf("because it was not measured under torch %.64s; sweep the job there, or take that version's formula", torch))...)
 		}
 	}
 	return warnings
