@@ -70,13 +70,19 @@ func (s *sim) checkFormulas(v registry.View) {
 	}
 	for key, set := range v.Coefficients {
 		for _, f := range set.Items() {
-			own := len(slices.DeleteFunc(slices.Clone(tested[key]), func(c proto.Cell) bool { return !f.Domain.Contains(c.SeqLen, c.Batch) }))
+			anyTorch := f // a check run that only filled the card is filed under no version
+			anyTorch.Group.CUDA, anyTorch.Group.Torch = "", ""
+			runs := tested[key]
+			if other := registry.KeyOf(anyTorch); other != key {
+				runs = slices.Concat(runs, tested[other])
+			}
+			own := len(slices.DeleteFunc(slices.Clone(runs), func(c proto.Cell) bool { return !f.Domain.Contains(c.SeqLen, c.Batch) }))
 			c := f.Checked
 			if !f.IsLimit() || c != nil && widened[key] && c.Runs == 0 && c.Verdict == proto.CheckUntested {
 				continue
 			}
-			if c == nil || c.Runs != len(tested[key]) || c.RunsInDomain != own {
-				s.check.fail("counts", fmt.Sprintf("a formula of %s says %+v, and %d of %d check runs tested it", key.Group, c, own, len(tested[key])))
+			if c == nil || c.Runs != len(runs) || c.RunsInDomain != own {
+				s.check.fail("counts", fmt.Sprintf("a formula of %s says %+v, and %d of %d check runs tested it", key.Group, c, own, len(runs)))
 			}
 		}
 	}
