@@ -401,3 +401,16 @@ func TestAFractionForASmallerCardNamesTheLargerOnes(t *testing.T) {
 		t.Errorf("not covered are %q", got)
 	}
 }
+
+func TestASweepEndsAlthoughEachGPUIsOddInItsOwnWay(t *testing.T) {
+	r := newRig(t, newCardMemory(), sameDriver(3)...)
+	updateFirmware(r.gpus[1])
+	r.gpus[2].Odd.ECC = 8 * proto.GiB
+	r.settle()
+	for _, g := range r.gpus[1:] {
+		g.Driver, g.ContextOffset = nextDriver, 48*proto.MiB
+	}
+	r.settle()
+	r.wait(proto.SetAsideFor)
+	r.wantState(r.sweep(""), "settled")
+}

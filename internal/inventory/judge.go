@@ -84,6 +84,7 @@ func Judge(v registry.View) Verdicts {
 			carryDifferences(alike)
 		}
 		markOtherTorches(byTorch)
+		keepOneWorking(members)
 		for _, m := range members {
 			m.conclude()
 		}
@@ -145,6 +146,20 @@ func carryDifferences(members []*Verdict) {
 	for _, m := range members {
 		if d := m.gpu.Differed; !m.has(d.Reading) {
 			m.add(d.Reading, d.Bytes, finding{carried: true, inBaseline: m.gpu.Baseline.Context > 0})
+		}
+	}
+}
+
+// keepOneWorking sets no online GPU aside if that would hit them all, as when each is odd in its own way.
+// Answers then cover them all, and sweeps go on.
+func keepOneWorking(members []*Verdict) {
+	online := slices.DeleteFunc(slices.Clone(members), func(m *Verdict) bool { return !m.gpu.Online })
+	if slices.ContainsFunc(online, func(m *Verdict) bool { return !m.misleads() }) {
+		return
+	}
+	for _, m := range online {
+		for i := range m.findings {
+			m.findings[i].outvoted = false
 		}
 	}
 }

@@ -204,7 +204,7 @@ func (g GPUs) Compare(r *registry.Record) (c Change) {
 		usable = *run.Meters.DeviceTotal
 	}
 	c.Usable, c.Outdated = usable, len(g.kinds) > 0
-	haveContexts := context > 0 && len(g.kinds) > 0
+	haveContexts := run.Meters.BaselineContext > 0 && len(g.kinds) > 0
 	for _, k := range g.kinds {
 		if disagree(k.Context, context) && k.Context-context > c.Context {
 			c.Context, c.Host = k.Context-context, k.host
