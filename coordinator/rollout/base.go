@@ -137,6 +137,10 @@ func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on hardware) (b
 	firstSwept := map[string]uint64{}
 	to, verdict := sweptWith(v, s, on), cmp.Or(s.Rollout, &proto.Rollout{}).Verdict
 	var candidates []candidate
+	sweptBefore := false
+	for found := range b.earlier(v, s, on) {
+		sweptBefore = sweptBefore || found.first.Origin == s.Origin && found.on.gpu == on.gpu && found.on.driver == on.driver
+	}
 	for found := range b.earlier(v, s, on) {
 		t, h := found.newest, found.on
 		forecast := found.first.Origin == proto.OriginMeasured && s.Origin == proto.OriginSimulated && diff.IsVirtual(on.driver)
@@ -148,6 +152,9 @@ func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on hardware) (b
 		}
 		change := Comparison{From: sweptWith(v, t, h), To: to}
 		merits, gpus := b.gpus.weigh(t.Origin, change)
+		if sweptBefore { // another sweep under the old driver is no downgrade, unless GPUs went back to it
+			gpus = b.gpus.count(t.Origin, change.isOld, change.isNew)
+		}
 		// The base of the verdict stays the base once all nodes have moved.
 		judged := verdict != nil && change.isOld(verdict.From)
 		if !forecast && h.gpu == on.gpu && versions(h.driver, on.driver) > 0 && gpus == 0 && !judged {
