@@ -60,6 +60,8 @@ type AddRevisions struct {
 type Restores struct {
 	// Floor is below all numbers that groups get from now on.
 	Floor int `json:"floor"`
+	// Imports are the imported groups that existed at a restore. The others count from 1, as scripts expect of a new import.
+	Imports []GroupKey `json:"imports,omitempty"`
 	// Lost has the index of each backup and of its restore. What happened between them is gone.
 	Lost [][2]uint64 `json:"lost"`
 }
@@ -73,6 +75,9 @@ func (r Restores) HasLost(index uint64) bool {
 // one gave out after the backup, so they go on from the Unix time, which no series of revisions overtakes for long.
 func (v View) restoresAfter(now View, at uint64) Restores {
 	floor := max(int(now.AppliedTime.Unix()), v.Restores.Floor, now.Restores.Floor, firstSharedRevision)
+	imports := slices.Concat(v.Restores.Imports, now.Restores.Imports, v.GroupKeys(), now.GroupKeys())
+	imports = slices.DeleteFunc(imports, func(key GroupKey) bool { return key.Origin != proto.OriginImported })
+	slices.SortFunc(imports, GroupKey.Compare)
 	for _, view := range []View{v, now} {
 		for _, key := range slices.Concat(view.GroupKeys(), slices.Collect(maps.Keys(view.Served))) {
 			if last := view.Newest(key); last != nil && view.Revisions(key) != nil {
@@ -82,7 +87,7 @@ func (v View) restoresAfter(now View, at uint64) Restores {
 			}
 		}
 	}
-	return Restores{floor, append(slices.Clip(v.Restores.Lost), [2]uint64{v.AppliedIndex, at})}
+	return Restores{floor, slices.Compact(imports), append(slices.Clip(v.Restores.Lost), [2]uint64{v.AppliedIndex, at})}
 }
 
 // AllDriversKey returns the key of the formula for all drivers that a group's formula is part of.
@@ -121,7 +126,11 @@ func (m *Machine) lastServedLocked(key GroupKey) int {
 
 // nextRevisionLocked returns the next number of a group whose last fit has this one.
 func (m *Machine) nextRevisionLocked(key GroupKey, lastFit int) int {
-	return max(lastFit, m.lastServedLocked(key), m.restores.Floor) + 1
+	floor := m.restores.Floor
+	if _, known := slices.BinarySearchFunc(m.restores.Imports, key, GroupKey.Compare); key.Origin == proto.OriginImported && !known {
+		floor = 0
+	}
+	return max(lastFit, m.lastServedLocked(key), floor) + 1
 }
 
 // suits reports whether the revision refers only to items, terms and notes that exist.
