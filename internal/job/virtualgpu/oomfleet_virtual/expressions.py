@@ -15,6 +15,7 @@ from . import names
 # An object is named by the node that made it, or by its attribute, and has the five marks of all that it holds.
 MADE_UP, ON_CARD, LIBRARY, FILTERED, LAZY = "made up", "on the card", "of a library", "filtered on the card", "a generator"
 FLAGS = frozenset((MADE_UP, ON_CARD, LIBRARY, FILTERED, LAZY))
+STATE = "state of the host's libraries"  # one object, which holds their random generators and settings
 FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
 ITERATION = ("__iter__", "__next__", "__getitem__")
 Marks = set[Any]
@@ -143,7 +144,7 @@ class Expressions:
     def evaluate_Attribute(self, node: ast.Attribute, base: Marks | None = None) -> Marks:
         marks: Marks = {LIBRARY} if base is None and node.attr in names.STORES else {MADE_UP} if "read" in self.find_seen(node) else set()
         base = self.evaluate(node.value) if base is None else base
-        marks |= base & FLAGS
+        marks |= base & {*FLAGS, STATE} | ({STATE} if node.attr in names.STATEFUL and not is_own(base) else set())
         if node.attr in names.HOST_ATTRIBUTES:
             marks = {MADE_UP} if MADE_UP in base or FILTERED in base and node.attr in names.SIZES else set()
         if not base & {ON_CARD, LIBRARY} or is_own(base) or any(map(is_collection, base)):
@@ -241,8 +242,20 @@ class Expressions:
             result = set().union(*(self.call(function, positional, named, self.find_held(given) if is_spread else set()) for function in own))
         if own and not (callee & {LIBRARY, ON_CARD} or seen) and (not isinstance(func, ast.Attribute) or is_own(base)):
             return result | callee & {MADE_UP}
-        call = Call(node, getattr(func, "attr", getattr(func, "id", "")), base, callee & FLAGS | base & FLAGS, given, seen, is_statement)
-        return self.call_library(call, result)
+        if STATE in callee | given:
+            self.add(STATE, (callee | given) & {MADE_UP})
+            if self.scope.is_decided:  # a library may draw a size from the same generator
+                self.doubt(node)
+        if names.HOOKS & set(ast.unparse(func).split(".")):
+            self.check_hook(node, given)
+        call = Call(node, getattr(func, "attr", getattr(func, "id", "")), base - {STATE}, callee & FLAGS | base & FLAGS, given, seen, is_statement)
+        return self.call_library(call, result | (self.marks[STATE] if STATE in callee else set()))
+
+    def check_hook(self, node: ast.AST, marks: Marks) -> None:
+        """Doubts a job that sends reports to its own code or to a buffer. Any report could then change what it does."""
+        for mark in self.find_all_held(marks):
+            if isinstance(mark, (*FUNCTIONS, ast.ClassDef, Instance)) or isinstance(mark, ast.Call) and ast.unparse(mark.func).endswith(names.BUFFERS):
+                self.doubt(node)
 
     def call_library(self, call: Call, result: Marks) -> Marks:
         """Returns what a function that is not the user's may give, or one of the user's with the same name."""
@@ -257,6 +270,8 @@ class Expressions:
             self.check_call(call)
             self.change_operands(call, operands | result & FLAGS)
         for part in node.keywords:
+            if part.arg == "file" and is_own(self.evaluate(part.value)) or part.arg == "record" and name == "catch_warnings":
+                self.doubt(node)
             if part.arg in ("out", "file"):
                 self.change(part.value, operands & {MADE_UP})
         made = set() if name in names.IMMUTABLE else {node}
@@ -286,7 +301,7 @@ class Expressions:
         is_move = call.name in ("cuda", "to") and "cpu" not in ast.unparse(node) or any(part.arg == "device" for part in node.keywords)
         uses_card = call.seen - {"read"} or ON_CARD in operands or is_move or call.given & {LIBRARY, LAZY} and call.name in names.DRIVERS
         # Given an empty list, a library does nothing. With torch's functions and the methods of tensors, any use of the card is seen.
-        is_tensors = not call.is_statement and ast.unparse(node.func).startswith(("torch.", "F.")) or MADE_UP in call.callee and call.base
+        is_tensors = not call.is_statement and ast.unparse(node.func).startswith(("torch.", "F.")) and "rand" not in call.name or MADE_UP in call.callee and call.base
         is_seen = is_tensors and not self.scope.is_decided or call.name in ("append", "add", "extend") and any(map(is_collection, call.base))
         if "size" in call.seen or (self.scope.is_decided or MADE_UP in operands) and (uses_card or LIBRARY in call.callee and not is_seen):
             self.doubt(node)
@@ -300,8 +315,8 @@ class Expressions:
         is_function = all(isinstance(mark, str) for mark in call.base)
         if node.args and (call.is_statement and is_function or call.name == "next" or "heap" in call.name):
             self.change(node.args[0], flags - {LIBRARY})
-        if call.name in ("dump", "redirect_stdout") and node.args:
-            self.change(node.args[-1], made_up if call.name == "dump" else {MADE_UP})
+        if call.name == "dump" and node.args:
+            self.change(node.args[-1], made_up)
 
     def call(self, callee: Any, positional: list[Marks], named: dict[str | None, Marks], anywhere: Marks, wanted: tuple[str, ...] = ("__call__", "forward", *ITERATION)) -> Marks:
         """Calls one of the user's functions, classes or instances. Any parameter may get the marks `anywhere`."""
@@ -365,6 +380,8 @@ class Expressions:
             if (scope.is_decided or MADE_UP in key) and (ON_CARD in marks or seen - {"read"}) or is_setting and MADE_UP in marks | key:
                 self.doubt(target)
             if isinstance(target, ast.Attribute):
+                if target.attr in names.HOOKS | names.REPORTS | {"write"} and not is_own(owner):
+                    self.check_hook(target, marks)
                 self.add("." + target.attr, marks | ({MADE_UP} if scope.ends_early and not marks & {LIBRARY, ON_CARD} else set()))
                 self.add((None, target.attr), marks if "module" in owner else set())
                 self.add("attributes", marks & {MADE_UP})

@@ -21,11 +21,13 @@ from .expressions import (
     LIBRARY,
     MADE_UP,
     ON_CARD,
+    STATE,
     Expressions,
     Instance,
     Marks,
     Scope,
     is_collection,
+    is_own,
 )
 
 MAX_SECONDS = 30
@@ -118,8 +120,10 @@ class Flow(Expressions):
                 marks = {"module"} | self.marks[None, alias.name]
             else:
                 marks = set() if package in names.HOST_PACKAGES and alias.name not in names.OPAQUE else {LIBRARY}
+                if not marks and (package not in names.STATELESS or names.STATEFUL & {*f"{getattr(node, 'module', '')}.{alias.name}".split(".")}):
+                    marks = {STATE}
             self.add(self.name_variable(alias.asname or alias.name.partition(".")[0]), marks)
-            if self.scope.is_decided and package not in names.HOST_PACKAGES or alias.name == "*" and LIBRARY in marks:
+            if self.scope.is_decided and package not in names.HOST_PACKAGES or alias.name == "*" and marks & {LIBRARY, STATE}:
                 self.doubt(node)
 
     run_ImportFrom = run_Import
@@ -249,6 +253,8 @@ class Flow(Expressions):
         bases = set().union(*map(self.evaluate, node.bases))
         self.add(self.name_variable(node.name), {node})
         self.add(Instance(node), bases & FLAGS)
+        if not is_own(bases) and any(ast.unparse(base).endswith(("Handler", "Logger", "LoggerAdapter")) for base in node.bases):
+            self.check_hook(node, {node})
         if node.decorator_list or node.bases and not bases:  # a data class, or one that extends a list, is used as a whole
             self.add((Instance(node), "is container"), {True})
         for base in [mark for mark in bases if isinstance(mark, ast.ClassDef)]:

@@ -11,6 +11,20 @@ HOST_PACKAGES = {
 } - {"copy", "subprocess", "multiprocessing", "importlib", "runpy", "ctypes"}
 # Those of their functions that run code which the source does not show, or change how other code runs.
 OPAQUE = {"exec", "eval", "__import__", "globals", "locals", "vars", "setattr", "system", "popen", "execv", "execvp", "environ", "putenv", "seed"}
+# Those of them whose calls change only their arguments, files or reports. Any other has state of its own, as `random` has.
+STATELESS = {
+    *("argparse", "bisect", "collections", "contextlib", "csv", "dataclasses", "datetime", "functools", "glob", "hashlib", "heapq", "io", "itertools"),
+    *("json", "logging", "math", "operator", "os", "pathlib", "pickle", "pprint", "re", "shutil", "statistics", "string", "sys", "textwrap", "time", "typing", "warnings"),
+    *("numpy", "scipy", "sklearn", "pandas", "matplotlib", "seaborn", "PIL", "cv2", "tqdm", "rich", "tabulate", "yaml", "wandb", "mlflow"),
+}
+# The parts of these packages that have such state all the same.
+STATEFUL = {"random", "rvs", "resample", "train_test_split", "chdir", "setLevel", "isEnabledFor"}
+# Functions and attributes that say where reports go, and the objects from which a job can get them back.
+HOOKS = {
+    *("addHandler", "addFilter", "setFormatter", "setStream", "basicConfig", "dictConfig", "setLoggerClass", "setLogRecordFactory", "handlers", "filters"),
+    *("emit", "stream", "stdout", "stderr", "redirect_stdout", "redirect_stderr", "showwarning", "formatwarning", "StreamHandler"),
+}
+BUFFERS = ("StringIO", "BytesIO", "QueueHandler", "MemoryHandler", "BufferingHandler")
 # Functions that give a tensor's size.
 SIZES = {"len", "shape", "size", "numel", "nelement"}
 # Functions and attributes whose result is on the host.
