@@ -22,7 +22,7 @@ func TestHealNamesTheSweepsThatNoAgentCanRun(t *testing.T) {
 }
 
 func TestHealSaysThatItMadeTheFolder(t *testing.T) {
-	for _, folder := range []string{"", "/mnt/traces"} {
+	for _, folder := range []string{"", "/srv/traces"} {
 		var out strings.Builder
 		a := app{&cli.App{Streams: cli.Streams{Out: &out}}}
 		err := a.printHealing(coordinator.Healing{MadeFolder: folder}, 0)
