@@ -101,6 +101,7 @@ func TestQuotasThroughARollout(t *testing.T) {
 	awaitMoved(0)
 	w.finish(w.submitLengths(RecordedDriver, "512", "--set=axes.chunk_size=64")) // only ever under the old driver
 	w.finish(w.submitLengths("installed", "128,192,256,320,384"))
+	w.cli("agents", "forget", "--offline-for", "1ms") // or answers would cover the stopped agents' larger context already
 	s := startSchedulers(w)
 	jobs, before := []rolloutJob{{"384", 0}, {"700", 0}, {"512", 64}, {"200..201", 0}}, map[rolloutJob]proto.Bytes{}
 	for _, job := range jobs {
