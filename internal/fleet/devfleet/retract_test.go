@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -120,12 +121,17 @@ func TestResultsAreMeasuredAgainRetractedAndRemoved(t *testing.T) {
 	answers := func() string { return w.quotas("--seq-len 96", "--seq-len 128") + w.formulas() }
 	before, pinned := answers(), w.formulas("--revision", "1")
 
-	w.replaceAgent(0, "--sim-odd", "context=64MiB") // as after a firmware update
+	endUpdated := w.replaceAgent(0, "--sim-odd", "context=64MiB") // as after a firmware update
 	second := w.submitJob("job", "[64, 96, 128]", "--remeasure")
 	w.finish(second)
 	w.want(0, "Raise all 3 reserves by 64 MiB", fmt.Sprint("matrix diff --margin 100MiB ", first, " ", second))
 	w.want(2, "a later sweep has measured", "matrix retract --yes "+string(first))
 	w.want(0, "go back to the previous result of 3 cells", "matrix remove --yes "+string(second))
+	if answers() == before {
+		t.Error("the answers fell although the GPU still has the larger context")
+	}
+	endUpdated(syscall.SIGTERM)
+	w.replaceAgent(0)
 	await(t, "the answers are those of the first sweep", func() bool { return answers() == before })
 
 	for command, words := range map[string]string{
