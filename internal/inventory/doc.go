@@ -11,7 +11,7 @@
 //
 // A check runs two certified cells on one GPU, at their boundary and one step below it (NextRun). Only the
 // readings are stored. The verdict is computed from the readings of all GPUs with that model, driver and torch
-// (Judge), so there is no baseline to maintain: what most of them show is normal, and in a tie the reading
+// (Judge), so nobody maintains reference values: what most of them show is normal, and in a tie the reading
 // that leaves jobs more memory is. The run that certified a cell has a vote too, so that a single GPU is
 // compared with something, and a change on all GPUs at once is noticed.
 //
