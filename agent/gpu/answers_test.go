@@ -28,7 +28,7 @@ func (a answers) card() *Card {
 		uuid:   func(_ uintptr, to *byte, n uint32) status { return say(to, n, a.uuid) },
 		driver: func(to *byte, n uint32) status { return say(to, n, a.driver) },
 		memory: func(_ uintptr, to *memoryInfo) status { *to = a.memory; return a.mem },
-		computeProc: func(_ uintptr, n *uint32, to *processInfo) status {
+		computeProc: func(_ uintptr, n *uint32, to *uint64) status {
 			room := *n
 			*n = uint32(len(a.processes))
 			if int(room) < len(a.processes) {

@@ -195,23 +195,24 @@ func (c *Card) Sample() (probe.Sample, error) {
 }
 
 // listProcesses reads one of NVML's lists.
-func (c *Card) listProcesses(list func(uintptr, *uint32, *processInfo) status) (out []probe.Process, err error) {
-	infos := make([]processInfo, 64)
-	for {
-		n := uint32(len(infos))
-		s := list(c.handle, &n, &infos[0])
-		if s == statusInsufficientSize {
-			infos = make([]processInfo, int(n)+16)
+func (c *Card) listProcesses(list processList) (out []probe.Process, err error) {
+	size := 3
+	if c.lib.longProcessInfo {
+		size = 4
+	}
+	for n := uint32(64); ; n += 16 {
+		words := make([]uint64, int(n)*size)
+		s := list(c.handle, &n, &words[0])
+		if s == statusInsufficientSize { // n is now the number of processes, and more may come
 			continue
 		}
 		if s != statusOK {
 			return out, fmt.Errorf("list the card's processes: %s", s.explain())
 		}
-		for _, p := range infos[:n] {
-			seen := probe.Process{PID: int(p.pid)}
-			if p.used != usedUnknown {
-				used := proto.Bytes(p.used)
-				seen.Used = &used
+		for info := range slices.Chunk(words[:int(n)*size], size) {
+			seen := probe.Process{PID: int(uint32(info[0]))}
+			if used := info[1]; used != usedUnknown {
+				seen.Used = new(proto.Bytes(used))
 			}
 			out = append(out, seen)
 		}

@@ -57,6 +57,13 @@ func TestLayout(t *testing.T) {
 	}
 }
 
+// processInfo is nvmlProcessInfo_t as most drivers have it.
+type processInfo struct {
+	pid  uint32
+	used uint64
+	_    [2]uint32
+}
+
 // TestEveryStatusSaysSomething: an answer that is not a number becomes a
 // sentence, never 0.
 func TestEveryStatusSaysSomething(t *testing.T) {
@@ -68,8 +75,11 @@ func TestEveryStatusSaysSomething(t *testing.T) {
 }
 
 // bytesAt and processesAt are the room that a caller of NVML has made.
-func bytesAt(at *byte, n uint32) []byte                   { return unsafe.Slice(at, n) }
-func processesAt(at *processInfo, n uint32) []processInfo { return unsafe.Slice(at, n) }
+func bytesAt(at *byte, n uint32) []byte { return unsafe.Slice(at, n) }
+
+func processesAt(at *uint64, n uint32) []processInfo {
+	return unsafe.Slice((*processInfo)(unsafe.Pointer(at)), n)
+}
 
 // TestDriverThatHangs: wherever a driver hangs, the start of an agent ends with a
 // sentence, and its end does not wait for it.

@@ -49,6 +49,11 @@ func load() (*nvml, error) {
 			purego.RegisterFunc(to, at)
 		}
 	}
+	// The first drivers of series 535 added a field without giving the call a new version. They have the calls for
+	// confidential computing, but not yet the list to which that field then moved (XuehaiPan/nvitop#79).
+	_, noConfidential := purego.Dlsym(handle, "nvmlDeviceGetConfComputeMemSizeInfo")
+	_, noDetailList := purego.Dlsym(handle, "nvmlDeviceGetRunningProcessDetailList")
+	n.longProcessInfo = noConfidential == nil && noDetailList != nil
 	return n, nil
 }
 

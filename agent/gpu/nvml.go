@@ -61,14 +61,9 @@ const memoryVersion2 = 40 | 2<<24
 // utilizationInfo is nvmlUtilization_t, in percent.
 type utilizationInfo struct{ gpu, memory uint32 }
 
-// processInfo is nvmlProcessInfo_t (v2 and v3 of the call).
-type processInfo struct {
-	pid           uint32
-	_             uint32
-	used          uint64
-	instance      uint32
-	computeInstID uint32
-}
+// processList fills an array of nvmlProcessInfo_t. Its size depends on the driver, so it is read as 64-bit words: the
+// lower half of the first is the pid, and the second is the used memory.
+type processList func(card uintptr, count *uint32, words *uint64) status
 
 // usedUnknown is what NVML writes where it cannot tell a process's memory.
 const usedUnknown = ^uint64(0)
@@ -84,15 +79,17 @@ type nvml struct {
 	uuid        func(uintptr, *byte, uint32) status
 	driver      func(*byte, uint32) status
 	memory      func(uintptr, *memoryInfo) status
-	computeProc func(uintptr, *uint32, *processInfo) status
+	computeProc processList
 	optionalCalls
 	// path is the library's file, whose name ends in the driver's version; empty if it is not known.
 	path string
+	// longProcessInfo says that nvmlProcessInfo_t has four words instead of three.
+	longProcessInfo bool
 }
 
 // optionalCalls are nil where the library lacks them.
 type optionalCalls struct {
-	graphicsProc func(uintptr, *uint32, *processInfo) status
+	graphicsProc processList
 	memoryV2     func(uintptr, *memoryInfoV2) status
 	utilization  func(uintptr, *utilizationInfo) status
 	migMode      func(card uintptr, current, pending *uint32) status

@@ -38,7 +38,7 @@ type machine struct {
 }
 
 // onPretendDriver runs a test in a process of its own, because a process loads NVML only once.
-func onPretendDriver(t *testing.T, test func(*machine)) {
+func onPretendDriver(t *testing.T, test func(*machine), compilerFlags ...string) {
 	if folder := os.Getenv(machineVariable); folder != "" {
 		m := &machine{T: t, folder: folder}
 		m.set("context", "500")
@@ -48,6 +48,7 @@ func onPretendDriver(t *testing.T, test func(*machine)) {
 	t.Parallel()
 	folder := t.TempDir()
 	build := exec.CommandContext(t.Context(), "cc", "-shared", "-fPIC", "-o", filepath.Join(folder, library), "testdata/driver/nvml.c")
+	build.Args = append(build.Args, compilerFlags...)
 	run := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
 	run.Env = append(os.Environ(), machineVariable+"="+folder, "LD_LIBRARY_PATH="+folder, "CUDA_VISIBLE_DEVICES=0")
 	m := &machine{T: t, folder: folder}
@@ -188,6 +189,29 @@ func TestNVMLChoosesTheCardAsCUDADoes(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestNVMLListsProcessesUnderEachDriver(t *testing.T) {
+	for _, driver := range []string{"BEFORE_535", "EARLY_535", "LATE_535"} {
+		t.Run(driver, func(t *testing.T) {
+			onPretendDriver(t, func(m *machine) {
+				m.set("computing", "100")
+				m.set("more", "99")
+				card, _, err := gpu.Open("")
+				m.must(err)
+				defer card.Close()
+				sample, err := card.Sample()
+				if err != nil || len(sample.Processes) != 100 {
+					m.Fatalf("%d processes, %v", len(sample.Processes), err)
+				}
+				for i, p := range sample.Processes {
+					if p.PID != 5000001+i || p.Held() != 100*proto.MiB {
+						m.Fatalf("entry %d is process %d with %v", i, p.PID, p.Held())
+					}
+				}
+			}, "-D"+driver)
+		})
+	}
 }
 
 func TestNVMLAgentMeasuresItsOwnCard(t *testing.T) {

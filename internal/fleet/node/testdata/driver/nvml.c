@@ -8,12 +8,15 @@
 //   computing  MiB of a neighbour in the list of computing processes
 //   drawing    the same for graphics
 //   context    MiB of a process's context, once it has called startCuda
+//   more       how many further neighbours each list has
+//
+// With -DEARLY_535 or -DLATE_535 it has the calls and the process entries of those drivers.
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { NOT_FOUND = 6, MISMATCH = 18, CARDS = 2, NEIGHBOUR_PID = 5000001 };
+enum { NOT_FOUND = 6, INSUFFICIENT_SIZE = 7, MISMATCH = 18, CARDS = 2, NEIGHBOUR_PID = 5000001 };
 static const uint64_t MIB = 1 << 20, TOTAL_MIB = 16384, FIRMWARE_MIB = 384;
 static uint64_t own_context;
 
@@ -21,7 +24,17 @@ struct process {
   uint32_t pid;
   uint64_t used;
   uint32_t instances[2];
+#ifdef EARLY_535
+  uint64_t protected_memory;
+#endif
 };
+
+#if defined(EARLY_535) || defined(LATE_535)
+void nvmlDeviceGetConfComputeMemSizeInfo(void) {}
+#endif
+#ifdef LATE_535
+void nvmlDeviceGetRunningProcessDetailList(void) {}
+#endif
 
 static int state(const char* name) {
   char path[4096];
@@ -87,9 +100,11 @@ int nvmlDeviceGetMemoryInfo(uintptr_t card, uint64_t total_free_used[3]) {
   return state("status");
 }
 
-static int list(int mib, unsigned* count, struct process* first) {
-  *count = mib > 0;
-  *first = (struct process){.pid = NEIGHBOUR_PID, .used = mib * MIB};
+static int list(int mib, unsigned* count, struct process* out) {
+  unsigned room = *count;
+  *count = mib > 0 ? 1 + state("more") : 0;
+  if (*count > room) return INSUFFICIENT_SIZE;
+  for (unsigned i = 0; i < *count; i++) out[i] = (struct process){.pid = NEIGHBOUR_PID + i, .used = mib * MIB};
   return state("status");
 }
 
