@@ -62,7 +62,7 @@ func TestAnswersThatAreNoValues(t *testing.T) {
 		"requires reset":   {func(a *answers) { a.mem = 16 }, "requires a reset"},
 		"shared memory":    {func(a *answers) { a.mem = statusNotSupported }, "memory: not supported on this card"},
 		"no permission":    {func(a *answers) { a.mem = statusNoPermission }, "no permission"},
-		"status 999":       {func(a *answers) { a.mem = 999 }, "NVML status 999"},
+		"status 999":       {func(a *answers) { a.mem = 999 }, "NVML status 999: check nvidia-smi"},
 		"no memory":        {func(a *answers) { a.memory = memoryInfo{} }, "gives no memory"},
 		"unknown memory":   {func(a *answers) { a.memory.total = usedUnknown }, "gives no memory"},
 		"free is unknown":  {func(a *answers) { a.memory.free = usedUnknown }, "gives no memory"},

@@ -14,8 +14,7 @@ import (
 // errMIG is returned for a MIG device, and for a card that is split into such devices.
 var errMIG = errors.New("MIG devices are not supported: choose a whole card that has MIG turned off")
 
-// choose opens the card that the user names, or else the one that a CUDA program would use first.
-// NVML itself ignores CUDA_VISIBLE_DEVICES.
+// choose opens the card that the user names, or else the first in CUDA_VISIBLE_DEVICES, which NVML itself ignores.
 func (c *Card) choose(which string) error {
 	visible, restricted := os.LookupEnv("CUDA_VISIBLE_DEVICES")
 	if which != "" || !restricted {
@@ -33,12 +32,18 @@ func (c *Card) findVisible(entry string) error {
 	if entry == "" || entry == "-1" {
 		return errors.New("it hides all cards")
 	}
-	if err := c.find(entry); err != nil || strings.HasPrefix(entry, "GPU-") || os.Getenv("CUDA_DEVICE_ORDER") == "PCI_BUS_ID" {
+	if err := c.find(entry); err != nil || strings.HasPrefix(entry, "GPU-") {
 		return err
 	}
-	// NVML counts in the order of the bus. CUDA puts the fastest card first, which is the same only among equals.
+	// NVML also counts the cards that are lost or forbidden, and CUDA only those that it can use.
 	cards := c.readAll()
-	if slices.ContainsFunc(cards, func(other probe.Identity) bool { return other.GPU != cards[0].GPU }) {
+	own, _ := c.Identify() // the caller reports a card that does not answer itself
+	if index, _ := strconv.Atoi(entry); slices.Contains(cards[:min(index, len(cards))], own) {
+		return errors.New("an earlier card does not answer, so CUDA and nvidia-smi may number the cards differently")
+	}
+	// NVML counts in the order of the bus. CUDA puts the fastest card first, which is the same only among equals.
+	mixed := slices.ContainsFunc(cards, func(other probe.Identity) bool { return other.GPU != cards[0].GPU })
+	if mixed && os.Getenv("CUDA_DEVICE_ORDER") != "PCI_BUS_ID" {
 		return errors.New("CUDA and nvidia-smi may number different models differently, unless CUDA_DEVICE_ORDER=PCI_BUS_ID is set")
 	}
 	return nil

@@ -41,7 +41,7 @@ func (s status) explain() string {
 	case statusNotFound:
 		return "not found"
 	}
-	return fmt.Sprintf("NVML status %d", int32(s))
+	return fmt.Sprintf("NVML status %d: check nvidia-smi and dmesg", int32(s))
 }
 
 // memoryInfo is nvmlMemory_t.

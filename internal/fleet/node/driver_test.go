@@ -171,10 +171,12 @@ func TestNVMLChoosesTheCardAsCUDADoes(t *testing.T) {
 			{visible: "1", state: "mixed", want: "unless CUDA_DEVICE_ORDER=PCI_BUS_ID"},
 			{visible: "1", state: "mixed", order: "PCI_BUS_ID", want: "GPU-a1-1234"},
 			{visible: "GPU-a1", state: "mixed", want: "GPU-a1-1234"},
+			{visible: "1", state: "forbidden", order: "PCI_BUS_ID", want: "an earlier card does not answer"},
+			{visible: "GPU-a1", state: "forbidden", want: "GPU-a1-1234"},
 		} {
 			m.Setenv("CUDA_VISIBLE_DEVICES", c.visible)
 			m.Setenv("CUDA_DEVICE_ORDER", c.order)
-			for _, state := range []string{"mig", "mixed"} {
+			for _, state := range []string{"mig", "mixed", "forbidden"} {
 				m.set(state, map[bool]string{true: "1", false: "0"}[state == c.state])
 			}
 			card, id, err := gpu.Open(c.card)

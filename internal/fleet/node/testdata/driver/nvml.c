@@ -4,6 +4,7 @@
 //   upgraded   the kernel module is of another version, so new processes cannot start NVML
 //   status     what every call about a card returns
 //   mixed      the second card is of another model
+//   forbidden  the first card may not be opened
 //   mig        the cards are in MIG mode
 //   computing  MiB of a neighbour in the list of computing processes
 //   drawing    the same for graphics
@@ -16,7 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NOT_FOUND = 6, INSUFFICIENT_SIZE = 7, MISMATCH = 18, CARDS = 2, NEIGHBOUR_PID = 5000001 };
+enum { NO_PERMISSION = 4, NOT_FOUND = 6, INSUFFICIENT_SIZE = 7, MISMATCH = 18, CARDS = 2, NEIGHBOUR_PID = 5000001 };
 static const uint64_t MIB = 1 << 20, TOTAL_MIB = 16384, FIRMWARE_MIB = 384;
 static uint64_t own_context;
 
@@ -63,7 +64,7 @@ int nvmlDeviceGetCount_v2(unsigned* count) {
 
 int nvmlDeviceGetHandleByIndex_v2(unsigned index, uintptr_t* card) {
   *card = index;
-  return state("status");
+  return index == 0 && state("forbidden") ? NO_PERMISSION : state("status");
 }
 
 int nvmlDeviceGetUUID(uintptr_t card, char* text, unsigned size) {
