@@ -4,6 +4,7 @@
 #
 # By default the GPU Operator evicts no pod that has an emptyDir, so its driver upgrade fails on this pod's node. Scale
 # to 0 first, or set its Helm value driver.upgradePolicy.gpuPodDeletion.deleteEmptyDir=true, which holds for all pods.
+# With autoUpgrade=false its driver manager evicts instead, and needs DRAIN_DELETE_EMPTYDIR_DATA=true in driver.manager.env.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: agent}
@@ -30,6 +31,8 @@ spec:
           args: [agent, --config=/etc/oomfleet/fleet.yaml, --work-dir=/var/lib/oomfleet/agent, "--metrics-addr=:7401", "--host=$(NODE_NAME)"]
           env:
             - {name: HOME, value: /var/lib/oomfleet}
+            # GKE only mounts the driver's libraries, so there add this unless your image has it:
+            # - {name: LD_LIBRARY_PATH, value: /usr/local/nvidia/lib64}
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
           envFrom: [{secretRef: {name: agent-s3}}]
           ports: [{name: metrics, containerPort: 7401}]
