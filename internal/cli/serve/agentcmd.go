@@ -35,8 +35,8 @@ no timings. It runs only the commands of --command; what they save is rubbish.
 With --only-when-idle it shares the GPU. When another process appears, the agent ends its
 run and frees its memory within 2 s, and the task goes back without costing an attempt.
 A job that needs that memory sooner can still fail, above all beside a device quota, which
-fills the card. Any computing process counts as busy, even if it also draws, but a quiet
-desktop's steady use of up to 2 GiB does not. In a container the driver hides other
+fills the card. Computing processes count as busy, but a quiet desktop's steady use of up to
+2 GiB does not, nor a quiet program of up to 1 GiB that also draws. A container hides other
 processes, so the agent goes by the card's used memory: up to 1 GiB counts as a desktop if
 the GPU is not computing, and if it was there at the start or has been steady for 5 minutes.
 
