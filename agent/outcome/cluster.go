@@ -16,11 +16,11 @@ var (
 )
 
 func readRayKill(f folded) (Reading, bool) {
-	if !f.has("memorypressure", "lowonmemory", "rayoutofmemoryerror", "memoryusagethreshold") || !rayKill.MatchString(f.compact) {
+	if !f.has("memorypressure", "lowonmemory", "rayoutofmemoryerror", "memoryusagethreshold") || !rayKill().MatchString(f.compact) {
 		return Reading{}, false
 	}
 	says := "Ray ended the worker because the host's RAM was nearly full"
-	if m := rayUsage.FindStringSubmatch(f.compact); m != nil {
+	if m := rayUsage().FindStringSubmatch(f.compact); m != nil {
 		says += " (" + m[1] + " of " + m[2] + " GB in use)"
 	}
 	return Reading{Kind: KindHostOOMKill, says: says + "; this is not about GPU memory. " +
@@ -39,7 +39,7 @@ func readFullVolume(f folded) (Reading, bool) {
 	if !f.has("usageofemptydirvolume") {
 		return Reading{}, false
 	}
-	m := fullVolume.FindStringSubmatch(f.compact)
+	m := fullVolume().FindStringSubmatch(f.compact)
 	if m == nil || !isVolumeInMemory(m[1], f.compact) {
 		return Reading{}, false
 	}
@@ -53,10 +53,10 @@ func readFullVolume(f folded) (Reading, bool) {
 
 // isVolumeInMemory goes by the pod as kubectl describes it or prints it, and else by the volume's name.
 func isVolumeInMemory(name, text string) bool {
-	name, text = strings.ReplaceAll(name, "-", ""), notAlphanumeric.ReplaceAllString(text, "")
+	name, text = strings.ReplaceAll(name, "-", ""), notAlphanumeric().ReplaceAllString(text, "")
 	if m := regexp.MustCompile(name + `typeemptydir[a-z]{0,80}?medium(memory)?`).FindStringSubmatch(text); m != nil {
 		return m[1] != ""
 	}
 	inSpec := regexp.MustCompile(`emptydirmediummemorysizelimit[0-9]+[a-z]{0,2}name` + name + `|name` + name + `emptydirmediummemory`)
-	return inSpec.MatchString(text) || memoryVolumeName.MatchString(name)
+	return inSpec.MatchString(text) || memoryVolumeName().MatchString(name)
 }

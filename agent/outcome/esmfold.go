@@ -22,7 +22,7 @@ type skippedProteins struct {
 }
 
 func (s *skippedProteins) count(compact string) {
-	for _, m := range esmFoldFailure.FindAllStringSubmatch(compact, -1) {
+	for _, m := range esmFoldFailure().FindAllStringSubmatch(compact, -1) {
 		n, _ := strconv.Atoi(m[1] + m[2]) // seven digits at most
 		if m[1] != "" {
 			s.inBatches += n

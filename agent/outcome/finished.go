@@ -26,12 +26,12 @@ var (
 
 func isWarning(line string) bool {
 	line = line[:min(len(line), maxSign)]
-	return hasAny(line, []string{"W", "warn", "failed to alloc"}) && warningLevel.MatchString(ansiEscape.ReplaceAllString(line, ""))
+	return hasAny(line, []string{"W", "warn", "failed to alloc"}) && warningLevel().MatchString(ansiEscape().ReplaceAllString(line, ""))
 }
 
 // saysFinished takes a line in lower case.
 func saysFinished(low string) bool {
-	return hasAny(low, finishWords) && finishes.MatchString(low) && !notFinished.MatchString(low)
+	return hasAny(low, finishWords) && finishes().MatchString(low) && !notFinished().MatchString(low)
 }
 
 // epilogue is how many lines a job or its scheduler prints after the job says that it is done.
@@ -86,7 +86,7 @@ func (l *life) seeLevel(low string, number int, warning bool) {
 		l.mentioned = number
 	}
 	if !warning && hasAny(low, []string{"out of memory", "error:", "exhausted"}) ||
-		hasAny(low, []string{"skip", "could not", "giving up"}) && lostWork.MatchString(low) {
+		hasAny(low, []string{"skip", "could not", "giving up"}) && lostWork().MatchString(low) {
 		l.failed = number
 	}
 }

@@ -25,7 +25,7 @@ func (h *hamiRefusal) see(text string, line int) {
 	if strings.Contains(text, "cuMemoryAllocate failed") { // below the limit, the card itself was full
 		*h = hamiRefusal{}
 	} else if strings.Contains(text, " OOM ") {
-		if m := hamiLine.FindStringSubmatch(text); m != nil {
+		if m := hamiLine().FindStringSubmatch(text); m != nil {
 			h.line = line
 			h.limit, _ = parseSize(m[1], "bytes")
 		}

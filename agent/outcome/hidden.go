@@ -26,15 +26,15 @@ func failedInCompiledCode(f folded) bool {
 	if !f.has("apicallfailed") || f.has("unmatcheddim", "unmatcheddtype", "unmatchedstride", "dimvalueistoo") {
 		return false
 	}
-	m := failedCall.FindStringSubmatch(f.compact)
-	return m != nil && !allocatesNothing.MatchString(m[1]) && !strings.Contains(m[0], "device_type_cpu")
+	m := failedCall().FindStringSubmatch(f.compact)
+	return m != nil && !allocatesNothing().MatchString(m[1]) && !strings.Contains(m[0], "device_type_cpu")
 }
 
 func refusedByAsyncBackend(f folded) bool {
 	if !f.has("allocationondevice") {
 		return false
 	}
-	return slices.ContainsFunc(f.lines, asyncRefusal.MatchString) || f.lines == nil && strings.HasSuffix(f.compact, "allocationondevice")
+	return slices.ContainsFunc(f.lines, asyncRefusal().MatchString) || f.lines == nil && strings.HasSuffix(f.compact, "allocationondevice")
 }
 
 // allocatorWarning is PyTorch's warning of a failed cudaMalloc, and what came after it. PyTorch
@@ -76,8 +76,8 @@ func (c *clues) see(text string, line int, l *life) {
 	c.hami.see(text, line)
 	switch w := &c.latest; {
 	case w.line == 0 || w.errorLine > 0:
-	case hasAny(text, []string{"Error", "Exception", "what()", "fault", "Interrupt"}) && errorLine.MatchString(text):
-		w.errorLine, w.isUnrelated = line, unrelatedError.MatchString(text)
+	case hasAny(text, []string{"Error", "Exception", "what()", "fault", "Interrupt"}) && errorLine().MatchString(text):
+		w.errorLine, w.isUnrelated = line, unrelatedError().MatchString(text)
 		c.failed = *w
 	case l.ended == line:
 		w.inTraceback = true
@@ -90,7 +90,7 @@ func (c *clues) seeUse(text string, line int) {
 	if !hasAny(text, []string{"iB", "GB", "MB"}) || !hasAny(text, []string{"GPU", "gpu", "CUDA", "cuda", "VRAM", "MiB |"}) {
 		return
 	}
-	m := memoryUse.FindStringSubmatch(strings.ToLower(text))
+	m := memoryUse().FindStringSubmatch(strings.ToLower(text))
 	if m == nil {
 		return
 	}

@@ -73,18 +73,18 @@ func (l *life) see(line string, number int) {
 	if saysFinished(low) {
 		l.finished = number
 	}
-	if strings.Contains(line, "Killed") && (killLine.MatchString(strings.TrimSpace(line)) || strings.Contains(line, "Killed process")) {
+	if strings.Contains(line, "Killed") && (killLine().MatchString(strings.TrimSpace(line)) || strings.Contains(line, "Killed process")) {
 		l.killed = number
 	}
 	switch {
 	case hasAny(low, closeWords):
 		l.closing, l.lastStep = number, l.steps[2]
-	case l.finished != number && hasAny(low, endWords) && ends.MatchString(low):
+	case l.finished != number && hasAny(low, endWords) && ends().MatchString(low):
 		l.ended = number
 	case !l.told:
-	case hasAny(low, handleWords) && handles.MatchString(low):
+	case hasAny(low, handleWords) && handles().MatchString(low):
 		l.handled = number
-	case hasAny(low, stepWords) && steps.MatchString(low):
+	case hasAny(low, stepWords) && steps().MatchString(low):
 		l.steps = [3]int{l.steps[1], l.steps[2], number}
 		if l.steps[0] > l.handled && l.handled > l.ended {
 			l.recovered = l.handled

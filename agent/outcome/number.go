@@ -22,7 +22,7 @@ func normalizeSizes(line string) string {
 	}
 	var out strings.Builder
 	done := 0
-	for _, m := range groupedNumber.FindAllStringSubmatchIndex(line, -1) {
+	for _, m := range groupedNumber().FindAllStringSubmatchIndex(line, -1) {
 		digits, unit := line[m[2]:m[3]], strings.ToLower(strings.TrimSpace(line[m[3]:m[1]]))
 		out.WriteString(line[done:m[2]])
 		out.WriteString(normalizeNumber(digits, unit, m[4] >= 0))
@@ -61,9 +61,9 @@ func normalizeNumber(digits, unit string, isSize bool) string {
 	// One group of three is a fraction of a GiB, but thousands of a smaller unit.
 	smallUnit := strings.HasPrefix(unit, "b") || mark == "," && strings.ContainsAny(unit, "km")
 	switch {
-	case thousands.MatchString(digits) && (repeated || plain && smallUnit):
+	case thousands().MatchString(digits) && (repeated || plain && smallUnit):
 		return separators.Replace(digits)
-	case isSize && !repeated && (plain || thousands.MatchString(whole)) && (unit != "" || len(rest) == 2):
+	case isSize && !repeated && (plain || thousands().MatchString(whole)) && (unit != "" || len(rest) == 2):
 		return separators.Replace(whole) + "." + rest
 	}
 	return digits

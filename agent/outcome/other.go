@@ -52,7 +52,7 @@ func readNCCL(f folded) (Reading, bool) {
 		return Reading{}, false // pinned memory, which is the host's
 	}
 	calloc := f.has("ncclwarnfailedtocuda") && !f.has("cudafailure")
-	if !calloc && (!f.has("cudafailure") || !nFailure.MatchString(f.compact)) {
+	if !calloc && (!f.has("cudafailure") || !nFailure().MatchString(f.compact)) {
 		return Reading{}, false
 	}
 	r := Reading{Kind: KindNCCL}
@@ -65,7 +65,7 @@ func readXLA(f folded) (Reading, bool) {
 	if !exhausted || f.has("oomwhenallocatingtensor") {
 		return Reading{}, false
 	}
-	if m := xTried.FindStringSubmatchIndex(f.compact); m != nil {
+	if m := xTried().FindStringSubmatchIndex(f.compact); m != nil {
 		r := Reading{Kind: KindXLA}.tried(f.compact, m)
 		r.Free, _ = find(xFree, f.compact)
 		return r, true
@@ -78,7 +78,7 @@ func readXLA(f folded) (Reading, bool) {
 }
 
 func readTF(f folded) (Reading, bool) {
-	if f.has("host_bfc)ranout", "cpu_bfc)ranout", "byallocatorcpu", "byallocatormklcpu") && !tDevice.MatchString(f.compact) {
+	if f.has("host_bfc)ranout", "cpu_bfc)ranout", "byallocatorcpu", "byallocatormklcpu") && !tDevice().MatchString(f.compact) {
 		return Reading{}, false
 	}
 	bfc := f.has("_bfc)ranoutofmemory", "ranoutofmemorytryingtoallocate", "bfcarena", "bfc_arena")
@@ -87,7 +87,7 @@ func readTF(f folded) (Reading, bool) {
 		return Reading{}, false
 	}
 	r := Reading{Kind: KindTF}
-	if m := tTried.FindStringSubmatchIndex(f.compact); m != nil && m[2] >= 0 {
+	if m := tTried().FindStringSubmatchIndex(f.compact); m != nil && m[2] >= 0 {
 		r = r.tried(f.compact, m)
 	}
 	return r, true
@@ -166,10 +166,10 @@ func deviceOOM(f folded) bool {
 	}
 	for before, after := range findMentions(f.compact, "outofmemory", maxMentions) {
 		near, far := before[max(0, len(before)-window):], before[max(0, len(before)-farWindow):]
-		if questioned(after) || hedge.MatchString(near) || strings.HasPrefix(after, "error:outofresource") || strings.HasPrefix(after, "happened.#retracted") {
+		if questioned(after) || hedge().MatchString(near) || strings.HasPrefix(after, "error:outofresource") || strings.HasPrefix(after, "happened.#retracted") {
 			continue
 		}
-		if strings.HasPrefix(after, "error") && !strings.HasSuffix(near, "java.lang.") || deviceWord.MatchString(near) || deviceError.MatchString(far) {
+		if strings.HasPrefix(after, "error") && !strings.HasSuffix(near, "java.lang.") || deviceWord().MatchString(near) || deviceError().MatchString(far) {
 			return true
 		}
 	}

@@ -61,7 +61,7 @@ func speaker(line string) int {
 	if !strings.Contains(line, "ried to allocate") {
 		return 0
 	}
-	m := rankName.FindStringSubmatch(line[:min(len(line), 120)])
+	m := rankName().FindStringSubmatch(line[:min(len(line), 120)])
 	if m == nil {
 		return 0
 	}
@@ -71,7 +71,7 @@ func speaker(line string) int {
 
 // card is the GPU that a sentence names, counted down from -1; 0 for none.
 func card(sentence string) int {
-	m := cardName.FindStringSubmatch(sentence[:min(len(sentence), 80)])
+	m := cardName().FindStringSubmatch(sentence[:min(len(sentence), 80)])
 	if m == nil {
 		return 0
 	}

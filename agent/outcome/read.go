@@ -71,11 +71,11 @@ func wordsKind(f folded) (kind string, rank int) {
 		return KindHostOOMKill, 9
 	case f.has(badOptions...):
 		return KindEnvFault, 8
-	case (f.has(maybeWords...) || failedInCompiledCode(f)) && !hardFault(f), f.has("internalassertfailedat") && maybeAssert.MatchString(f.compact):
+	case (f.has(maybeWords...) || failedInCompiledCode(f)) && !hardFault(f), f.has("internalassertfailedat") && maybeAssert().MatchString(f.compact):
 		return KindMaybe, 7
 	case hardFault(f):
 		return KindEnvFault, 6
-	case f.has(hostWords...) || f.has("memoryerror") && (memoryError.MatchString(f.compact) || slices.Contains(f.lines, "MemoryError")):
+	case f.has(hostWords...) || f.has("memoryerror") && (memoryError().MatchString(f.compact) || slices.Contains(f.lines, "MemoryError")):
 		return KindHostOOM, 5
 	case killed(f) && !f.has(otherEnds...):
 		return KindHostOOMKill, 4
@@ -89,6 +89,6 @@ func wordsKind(f folded) (kind string, rank int) {
 
 // killed reports whether a line says so in the shell's words, or a code does.
 func killed(f folded) bool {
-	isKillLine := func(line string) bool { return strings.Contains(line, "Killed") && killLine.MatchString(line) }
-	return slices.ContainsFunc(f.lines, isKillLine) || f.has("137", "247", "-9") && killCode.MatchString(f.compact) || f.has("sigkill")
+	isKillLine := func(line string) bool { return strings.Contains(line, "Killed") && killLine().MatchString(line) }
+	return slices.ContainsFunc(f.lines, isKillLine) || f.has("137", "247", "-9") && killCode().MatchString(f.compact) || f.has("sigkill")
 }

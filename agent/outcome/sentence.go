@@ -143,7 +143,7 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 	if strings.HasSuffix(before, "you") { // "you tried to allocate": the host's allocator
 		return s, false
 	}
-	if mps := sMPS.FindString(before); mps != "" {
+	if mps := sMPS().FindString(before); mps != "" {
 		text += mps
 	} else if !strings.HasSuffix(before, "outofmemory.") && !strings.Contains(text, "totalcapac") {
 		return s, false
@@ -165,7 +165,7 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 		unused, _ := find(sUnused, text)
 		s.Reserved = sum(s.Allocated, unused)
 	}
-	for _, m := range sProcess.FindAllStringSubmatch(text, 1024) {
+	for _, m := range sProcess().FindAllStringSubmatch(text, 1024) {
 		if held, _ := parseSize(m[1], m[2]); held != nil {
 			s.processes = append(s.processes, *held)
 		}
@@ -175,8 +175,8 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 
 // find parses the first size that the expression matches; its groups come in
 // pairs of digits and unit, of which one pair matches.
-func find(re *lazyregexp.Regexp, text string) (size *proto.Bytes, huge bool) {
-	m := re.FindStringSubmatch(text)
+func find(re lazyregexp.Regexp, text string) (size *proto.Bytes, huge bool) {
+	m := re().FindStringSubmatch(text)
 	for i := 1; i+1 < len(m); i += 2 {
 		if m[i] != "" {
 			return parseSize(m[i], m[i+1])

@@ -12,7 +12,7 @@ var (
 // readSummary reads the first table that counts an out-of-memory. That proves no
 // failure: the count includes errors that cuDNN or the script handled.
 func readSummary(f folded) (Reading, bool) {
-	m := summaryOOMs.FindStringSubmatchIndex(f.compact)
+	m := summaryOOMs().FindStringSubmatchIndex(f.compact)
 	if m == nil {
 		return Reading{}, false
 	}

@@ -53,13 +53,13 @@ var (
 	wordStart = lazyregexp.New(`^(?:[A-Z]{4,8}\b|[A-Z][a-z]{2} {1,2}[0-9]|[EWIF][0-9]{4} |[Rr]ank)`)
 )
 
-func prefixes(alternatives ...string) *lazyregexp.Regexp {
+func prefixes(alternatives ...string) lazyregexp.Regexp {
 	return lazyregexp.New(`^(?:` + strings.Join(alternatives, `|`) + `)`)
 }
 
 // prefix is where the line's first prefix ends, 0 for none.
 func prefix(line string) int {
-	var re *lazyregexp.Regexp
+	var re lazyregexp.Regexp
 	switch c := line[0]; {
 	case c == '[':
 		re = boxPrefix
@@ -71,7 +71,7 @@ func prefix(line string) int {
 		re = digitPrefix
 	case c >= 'A' && c <= 'Z' || c >= 'a' && c <= 'z' || c == '_' || c == '.':
 		head := line[:min(len(line), 64)]
-		if !strings.Contains(head, " - ") && !strings.ContainsAny(head, "|│") && !wordStart.MatchString(head) {
+		if !strings.Contains(head, " - ") && !strings.ContainsAny(head, "|│") && !wordStart().MatchString(head) {
 			return 0
 		}
 		re = wordPrefix
@@ -80,7 +80,7 @@ func prefix(line string) int {
 	default:
 		return 0
 	}
-	if end := re.FindStringIndex(line); end != nil {
+	if end := re().FindStringIndex(line); end != nil {
 		return end[1]
 	}
 	return 0
@@ -120,7 +120,7 @@ func (f *folding) add(text string, continued bool) {
 	// of a log in UTF-16.
 	text = strings.ReplaceAll(text, "\x00", "")
 	if strings.Contains(text, "\x1b") {
-		text = ansiEscape.ReplaceAllString(text, "")
+		text = ansiEscape().ReplaceAllString(text, "")
 	}
 	if strings.Contains(text, `\`) {
 		text = escapes.Replace(text)

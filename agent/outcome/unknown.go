@@ -11,10 +11,10 @@ import (
 func unknownRefusal(f folded) bool {
 	for before, after := range findMentions(f.compact, "memory", maxMentions) {
 		before, after = before[max(0, len(before)-72):], after[:min(len(after), 48)]
-		if otherSense.MatchString(after) || questioned(after) || hedge.MatchString(strings.TrimSuffix(strings.TrimSuffix(before, "outof"), "out-of-")) {
+		if otherSense().MatchString(after) || questioned(after) || hedge().MatchString(strings.TrimSuffix(strings.TrimSuffix(before, "outof"), "out-of-")) {
 			continue
 		}
-		if wanting.MatchString(before) || failing.MatchString(after) || strings.HasSuffix(before, "outof") && !goesOn.MatchString(after) {
+		if wanting().MatchString(before) || failing().MatchString(after) || strings.HasSuffix(before, "outof") && !goesOn().MatchString(after) {
 			return true
 		}
 	}
@@ -49,8 +49,8 @@ func complains(line string) bool {
 	if !hasAny(low, failureWords) || !hasAny(low, memoryWords) {
 		return false
 	}
-	low = strings.ToLower(ansiEscape.ReplaceAllString(line, ""))
-	return failure.MatchString(low) && memoryName.MatchString(harmless.ReplaceAllString(low, ""))
+	low = strings.ToLower(ansiEscape().ReplaceAllString(line, ""))
+	return failure().MatchString(low) && memoryName().MatchString(harmless().ReplaceAllString(low, ""))
 }
 
 var (

@@ -37,7 +37,7 @@ func whereSentence(frames string) Where {
 		innermost = frames[i:]
 	}
 	switch {
-	case loading.MatchString(frames):
+	case loading().MatchString(frames):
 		return AtLoading
 	case hasAny(innermost, []string{"/optim/", `\optim\`, "optimizer.step(", "opt.step("}):
 		return InOptimizer
@@ -62,7 +62,7 @@ func whereKind(kind string, f folded) Where {
 		return InAsyncBackend
 	case (kind == KindMaybe || kind == KindNoSize) && f.has(starting...):
 		return AtFirstUse
-	case kind == KindNoSize && (f.has(noSizeWords...) || deviceError.MatchString(f.compact)):
+	case kind == KindNoSize && (f.has(noSizeWords...) || deviceError().MatchString(f.compact)):
 		return InDriver
 	}
 	return ""

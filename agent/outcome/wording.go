@@ -16,7 +16,7 @@ type wording struct {
 	// sizes find numbers by the names of their groups: tried, total, free,
 	// allowed; the most exact comes first. Where needed is set, the words alone say
 	// nothing.
-	sizes  []*lazyregexp.Regexp
+	sizes  []lazyregexp.Regexp
 	needed bool
 	// unit is that of numbers which are printed without one; empty is bytes.
 	unit string
@@ -57,7 +57,7 @@ func readDeviceWording(f folded) (Reading, bool) {
 		return readWording(f, wrapperWordings)
 	}
 	if option := "max_model_len"; strings.Contains(r.says, option) {
-		if m := fittingLength.FindStringSubmatch(f.compact); m != nil {
+		if m := fittingLength().FindStringSubmatch(f.compact); m != nil {
 			r.says = strings.Replace(r.says, option, option+" to "+m[1], 1)
 		}
 	}
@@ -100,10 +100,10 @@ func (w wording) fill(r *Reading, text string) (found bool) {
 	into := map[string]**proto.Bytes{"tried": &r.Tried, "total": &r.Total, "free": &r.Free, "allowed": &r.Allowed}
 	bogus := map[string]bool{}
 	for _, re := range w.sizes {
-		m := re.FindStringSubmatch(text)
+		m := re().FindStringSubmatch(text)
 		found = found || m != nil
 		for i := 1; i < len(m); i++ {
-			name := re.SubexpNames()[i]
+			name := re().SubexpNames()[i]
 			if m[i] == "" {
 				continue
 			}
@@ -132,8 +132,8 @@ func near(a, b *proto.Bytes) bool {
 // amount is a size with or without its unit.
 const amount = `[0-9]+(?:\.[0-9]+)?(?:bytes|[kmgt]i?b)?`
 
-func sizes(texts ...string) []*lazyregexp.Regexp {
-	all := make([]*lazyregexp.Regexp, len(texts))
+func sizes(texts ...string) []lazyregexp.Regexp {
+	all := make([]lazyregexp.Regexp, len(texts))
 	for i, text := range texts {
 		all[i] = lazyregexp.New(strings.ReplaceAll(text, "#", amount))
 	}

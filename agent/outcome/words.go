@@ -41,7 +41,7 @@ func xidFault(f folded) bool {
 	if !f.has("xid(") {
 		return false
 	}
-	for _, m := range xid.FindAllStringSubmatch(f.compact, 64) {
+	for _, m := range xid().FindAllStringSubmatch(f.compact, 64) {
 		switch m[1] {
 		case "13", "31", "43", "45": // exception, page fault, reset and stop of one program's channel
 		default:

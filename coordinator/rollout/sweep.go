@@ -50,7 +50,7 @@ var notInID = lazyregexp.New(`[^a-zA-Z0-9]`)
 
 // slug keeps of a name what an id may hold.
 func slug(name string) string {
-	return cmp.Or(strings.Trim(strings.ToLower(notInID.ReplaceAllString(name, "-")), "-"), "matrix")
+	return cmp.Or(strings.Trim(strings.ToLower(notInID().ReplaceAllString(name, "-")), "-"), "matrix")
 }
 
 // Repeat is the sweep that records cells again, without its id. It fails where

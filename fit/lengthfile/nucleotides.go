@@ -46,9 +46,9 @@ func looksLikeNucleotides(chain, header string) bool {
 	switch {
 	case len(chain) >= longNucleotides && kinds >= 3 && (isPlain || count*10 >= len(chain)*9):
 		return true
-	case peptideHeader.MatchString(header):
+	case peptideHeader().MatchString(header):
 		return false
-	case nucleicHeader.MatchString(header):
+	case nucleicHeader().MatchString(header):
 		return isPlain || count*3 >= len(chain)*2
 	}
 	if kinds >= 4 && len(chain) >= 15 && count*5 >= len(chain)*4 { // a primer with a few ambiguous bases

@@ -17,7 +17,7 @@ var countColumn = lazyregexp.New(`^(?:(?:n|nb|no|num|number)(?:of)?(?:gpu|card|d
 // findCountColumn returns the place of the column with each run's number of GPUs, or -1.
 func (h header) findCountColumn() int {
 	return slices.IndexFunc(h.names, func(name string) bool {
-		return countColumn.MatchString(plain(name)) && h.named.meaning(name).field == nothing
+		return countColumn().MatchString(plain(name)) && h.named.meaning(name).field == nothing
 	})
 }
 

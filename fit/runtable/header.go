@@ -219,8 +219,8 @@ var (
 )
 
 // cutSize takes a size out of the setup's name, unless a column gives it.
-func (h *header) cutSize(f field, pattern *lazyregexp.Regexp) int {
-	match := pattern.FindStringSubmatch(h.variant)
+func (h *header) cutSize(f field, pattern lazyregexp.Regexp) int {
+	match := pattern().FindStringSubmatch(h.variant)
 	if _, hasColumn := h.of(f); hasColumn || match == nil {
 		return 0
 	}

@@ -38,7 +38,7 @@ func (c column) readOutcome(status string) Reason {
 		return ""
 	case status == "pass_after_retries":
 		return MetTheEnd
-	case says(status, no), isBoolean && says(written(status), "0 0.0"), failure.MatchString(status) && !denial.MatchString(status):
+	case says(status, no), isBoolean && says(written(status), "0 0.0"), failure().MatchString(status) && !denial().MatchString(status):
 		return NotPassed
 	}
 	return UnknownOutcome

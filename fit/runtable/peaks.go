@@ -116,7 +116,7 @@ func cardSize(rows []Row, gpu string) int64 {
 	if size := rows[0].cardSize; size > 0 && !slices.ContainsFunc(rows, func(r Row) bool { return r.cardSize != size && r.cardSize > 0 }) {
 		return size
 	}
-	if m := sizeInName.FindStringSubmatch(gpu); m != nil {
+	if m := sizeInName().FindStringSubmatch(gpu); m != nil {
 		return readSize(m[0], "", '.')
 	}
 	name, _, _ := strings.Cut(gpu, ",")
@@ -127,7 +127,7 @@ func cardSize(rows []Row, gpu string) int64 {
 // findSizeColumn returns the column with the card's total memory; its place is -1 if there is none.
 func (h header) findSizeColumn() column {
 	for i, name := range h.names {
-		if m := sizeColumn.FindStringSubmatch(plain(name)); m != nil && h.named.meaning(name).field == nothing {
+		if m := sizeColumn().FindStringSubmatch(plain(name)); m != nil && h.named.meaning(name).field == nothing {
 			return column{at: i, name: name, meaning: meaning{unit: m[1]}}
 		}
 	}

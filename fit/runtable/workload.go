@@ -53,7 +53,7 @@ func (r *rowReader) defaultWorkload(params map[string]string) string {
 	namesModel := false
 	for name, value := range params {
 		if name = plain(name); strings.HasPrefix(name, "model") || name == "engine" {
-			if esmFoldName.MatchString(value) {
+			if esmFoldName().MatchString(value) {
 				return esmFold
 			}
 			namesModel = true

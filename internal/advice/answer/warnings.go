@@ -22,8 +22,8 @@ var amountInMiB = lazyregexp.New(`\d+ MiB`)
 func MergeWarnings(earlier, later []string) []string {
 	merged := slices.Clone(earlier)
 	for _, warning := range later {
-		words := amountInMiB.ReplaceAllString(warning, "")
-		if i := slices.IndexFunc(merged, func(w string) bool { return amountInMiB.ReplaceAllString(w, "") == words }); i >= 0 {
+		words := amountInMiB().ReplaceAllString(warning, "")
+		if i := slices.IndexFunc(merged, func(w string) bool { return amountInMiB().ReplaceAllString(w, "") == words }); i >= 0 {
 			merged[i] = warning
 		} else {
 			merged = append(merged, warning)

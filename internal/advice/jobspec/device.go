@@ -33,7 +33,7 @@ func deviceOf(card cards.Card) Device {
 			d.Usable = 0
 		}
 	}
-	d.Model = strings.ToUpper(modelInName.FindString(sizeInName.ReplaceAllString(name, " ")))
+	d.Model = strings.ToUpper(modelInName().FindString(sizeInName().ReplaceAllString(name, " ")))
 	return d
 }
 

@@ -55,7 +55,7 @@ func newPod(r answer.Recommendation, o Options) Pod {
 
 // containerName is a workload's name in the letters that Kubernetes takes.
 func containerName(workload string) string {
-	name := cmp.Or(strings.Trim(strings.ToLower(notInName.ReplaceAllString(workload, "-")), "-"), "workload")
+	name := cmp.Or(strings.Trim(strings.ToLower(notInName().ReplaceAllString(workload, "-")), "-"), "workload")
 	return strings.TrimRight(name[:min(len(name), 63)], "-")
 }
 
@@ -105,7 +105,7 @@ var (
 
 // quoteName quotes a name that YAML would not read as that text.
 func quoteName(name string) string {
-	if plainName.MatchString(name) && !yamlKeyword.MatchString(name) {
+	if plainName().MatchString(name) && !yamlKeyword().MatchString(name) {
 		return name
 	}
 	return strconv.Quote(name)
