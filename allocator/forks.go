@@ -54,7 +54,7 @@ func (s *forks) checkpoint() {
 	if a.set.Expandable {
 		v = a.stats.Reserved + upTo(size, a.set.largeSegment())
 	}
-	raises := v > g.passed && v >= s.least || a.ages && a.stats.Reserved > g.idle
+	raises := v > g.passed && v >= max(s.least, s.o.Floor-s.o.Overhead) || a.ages && a.stats.Reserved > g.idle
 	if !raises {
 		return
 	}

@@ -18,7 +18,8 @@ type scenario struct {
 // owned is a recorded cell with the variant that reproduces it.
 type owned struct {
 	cell
-	variant *piece
+	variant  *piece
+	distance float64 // from the cell that is asked about
 }
 
 // coversAll reports whether every size in a range lies in a piece that is good.
@@ -49,12 +50,11 @@ func (f *Family) listOwned(c cell) (runs []owned) {
 		}
 		for _, own := range v.own {
 			if c.chunk == 0 || own == c {
-				runs = append(runs, owned{own, v})
+				runs = append(runs, owned{own, v, math.Hypot(own.logFrom(c))})
 			}
 		}
 	}
-	distance := func(r owned) float64 { return math.Hypot(r.logFrom(c)) }
-	slices.SortStableFunc(runs, func(a, b owned) int { return cmp.Compare(distance(a), distance(b)) })
+	slices.SortStableFunc(runs, func(a, b owned) int { return cmp.Compare(a.distance, b.distance) })
 	return runs
 }
 
@@ -139,11 +139,16 @@ func (p *piece) listSizes(c cell, growing float64) (values [4][]int64) {
 	tokens, padded := int64(c.seqLen*c.batch), int64(tile.apply(c).seqLen)
 	// Recordings of whole tiles cannot show padding. A padded workspace no longer fits the block that a tensor left.
 	hidden := p.scalable == 0 && !slices.ContainsFunc(p.domain.recorded, func(r cell) bool { return tile.apply(r).seqLen != r.seqLen*r.batch })
+	for n := range values {
+		values[n] = make([]int64, 0, len(p.sizes))
+	}
 	for i := range p.sizes {
 		formula := &p.sizes[i]
-		size, err := formula.at(c)
-		if err != nil { // the tensor would be empty here
-			size, _ = formula.at(p.base)
+		size := int64(0)
+		if formula.irregular == nil || formula.irregular.strided == nil { // a feature map needs no estimate, which is slow
+			if size, _ = formula.at(c); size == 0 { // the tensor would be empty here
+				size, _ = formula.at(p.base)
+			}
 		}
 		if growing > 0 && formula.uncertain { // a round factor keeps sums of sizes exact
 			size = int64(math.Ceil(float64(size) * math.Ceil(512*growing/float64(p.scalable)) / 512))

@@ -59,7 +59,7 @@ func (r Replayer) Predict(m Model, q replay.Question) (proto.Prediction, error) 
 // findHighest returns the highest prediction among the scenarios of a size. Each is searched only above the
 // floor and the boundaries before it, which mostly takes a single replay.
 func (r Replayer) findHighest(m Model, q replay.Question) (worst proto.Prediction, _ error) {
-	for program, err := range m.Family.Scenarios(q.Cell.SeqLen, q.Cell.Batch, q.Cell.ChunkSize) {
+	for program, err := range m.Family.DistinctScenarios(q.Cell.SeqLen, q.Cell.Batch, q.Cell.ChunkSize) {
 		if err != nil {
 			return proto.Prediction{}, err
 		}
