@@ -101,7 +101,9 @@ func (a *Agent) awaitDrain(ctx context.Context, takeNoMore, end context.CancelFu
 		case <-ctx.Done():
 			return
 		case <-late:
-			a.log.Warn("drain timed out, the running task is handed back to the queue")
+			if a.running.Load() != nil {
+				a.log.Warn("drain timed out, the running task is handed back to the queue")
+			}
 			end()
 			return
 		case <-a.drain.wake:
