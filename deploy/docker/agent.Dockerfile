@@ -18,6 +18,8 @@ COPY root/usr/bin/fleetctl /usr/bin/fleetctl
 # PyTorch looks its user's name up.
 RUN useradd --non-unique --uid 65532 --create-home --home-dir /var/lib/oomfleet oomfleet
 ENV NVIDIA_DRIVER_CAPABILITIES=compute,utility
+# GKE mounts the driver's libraries here, and does not register them.
+ENV LD_LIBRARY_PATH=${LD_LIBRARY_PATH:+$LD_LIBRARY_PATH:}/usr/local/nvidia/lib64
 USER 65532:65532
 ENTRYPOINT ["/usr/bin/fleetctl"]
 CMD ["agent", "--config", "/etc/oomfleet/fleet.yaml"]

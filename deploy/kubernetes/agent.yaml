@@ -31,8 +31,6 @@ spec:
           args: [agent, --config=/etc/oomfleet/fleet.yaml, --work-dir=/var/lib/oomfleet/agent, "--metrics-addr=:7401", "--host=$(NODE_NAME)"]
           env:
             - {name: HOME, value: /var/lib/oomfleet}
-            # GKE only mounts the driver's libraries, so there add this unless your image has it:
-            # - {name: LD_LIBRARY_PATH, value: /usr/local/nvidia/lib64}
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
           envFrom: [{secretRef: {name: agent-s3}}]
           ports: [{name: metrics, containerPort: 7401}]
