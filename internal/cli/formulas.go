@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -13,7 +12,7 @@ import (
 
 // WriteFormulas shows each group's reserve as CUDA context, fixed overhead and activations, with how it was
 // checked. For a group without a cap or reserve, it calls writePeaks.
-func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer, formulaset.Set) error) error {
+func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer, formulaset.Set)) {
 	legend, explained := "B is the batch size and L the length.", false
 	for _, set := range sets {
 		c, b := set[0], set.Breakdown()
@@ -31,22 +30,19 @@ func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer
 		} else if i >= 0 {
 			explained = true
 		}
-		write := writePeaks
 		if len(b.Rows) > 0 {
-			write = func(w io.Writer, _ formulaset.Set) error { return writeBreakdown(w, b) }
+			writeBreakdown(w, b)
 			legend = "B is the batch size and L the length. The cap is the reserve less the context.\n" +
 				"Fragmentation and margins are in the activations as far as they grow with B and L, and otherwise in the slack."
-		}
-		if err := write(w, set); err != nil {
-			return err
+		} else {
+			writePeaks(w, set)
 		}
 		fmt.Fprintln(w)
 	}
-	_, err := fmt.Fprintln(w, legend)
-	return err
+	fmt.Fprintln(w, legend)
 }
 
-func writeBreakdown(w io.Writer, b formulaset.Breakdown) error {
+func writeBreakdown(w io.Writer, b formulaset.Breakdown) {
 	fmt.Fprintf(w, "  %s = ", b.Target)
 	if b.Target == proto.TargetReserve {
 		fmt.Fprintf(w, "%d MiB CUDA context + ", b.Context/proto.MiB)
@@ -57,20 +53,19 @@ func writeBreakdown(w io.Writer, b formulaset.Breakdown) error {
 		t.Row("  "+Span(r.Domain.SeqLen), Span(r.Domain.Batch), r.Activations(), fmt.Sprintf("%d MiB", r.Slack/proto.MiB),
 			formulaset.DescribeCheck(r.Coefficients))
 	}
-	err := t.Flush()
+	t.Flush()
 	for _, note := range b.Notes {
-		err = cmp.Or(err, WriteNote(w, "  ", "note: "+OneLine(note)))
+		WriteNote(w, "  ", "note: "+OneLine(note))
 	}
-	return err
 }
 
 // writePeakSums shows one line for each peak: the sum of its terms.
-func writePeakSums(w io.Writer, set formulaset.Set) error {
+func writePeakSums(w io.Writer, set formulaset.Set) {
 	t := NewTable(w, "  PEAK", "LENGTHS", "BATCHES", "BYTES = SUM OF")
 	for _, c := range set {
 		t.Formula(c, 64, Span(c.Domain.SeqLen), Span(c.Domain.Batch))
 	}
-	return t.Flush()
+	t.Flush()
 }
 
 // GroupTitle names a group with its GPU and driver.

@@ -13,7 +13,7 @@ import (
 )
 
 // CheckedWriter remembers that a write failed, so that no command says that it is
-// done whose output is lost. Several may write.
+// done whose output is lost, and none has to check its writes. Several may write.
 type CheckedWriter struct {
 	W   io.Writer
 	err atomic.Pointer[error]
@@ -68,7 +68,8 @@ func (t *Table) Row(cells ...string) {
 	fmt.Fprintln(t.w, strings.Join(cells, "\t"))
 }
 
-func (t *Table) Flush() error { return t.w.Flush() }
+// Flush writes the rows. Like all output of a command, it leaves errors to CheckedWriter.
+func (t *Table) Flush() { _ = t.w.Flush() }
 
 // fieldWidth is how much of a line a value beside its name may take.
 const fieldWidth = 104
@@ -93,17 +94,15 @@ const ScreenWidth = 120
 
 // WriteNote writes a sentence in as many lines as it takes, what follows the
 // first one indented further.
-func WriteNote(w io.Writer, indent, text string) error {
-	_, err := fmt.Fprintln(w, indent+strings.ReplaceAll(Wrap(text, ScreenWidth-len(indent)-2), "\n", "\n"+indent+"  "))
-	return err
+func WriteNote(w io.Writer, indent, text string) {
+	fmt.Fprintln(w, indent+strings.ReplaceAll(Wrap(text, ScreenWidth-len(indent)-2), "\n", "\n"+indent+"  "))
 }
 
 // WriteNotes writes each sentence as WriteNote does, after a label like "note: ".
-func WriteNotes(w io.Writer, indent, label string, texts []string) (err error) {
+func WriteNotes(w io.Writer, indent, label string, texts []string) {
 	for _, text := range texts {
-		err = cmp.Or(err, WriteNote(w, indent, label+text))
+		WriteNote(w, indent, label+text)
 	}
-	return err
 }
 
 // Wrapped is a sentence as writeNote writes it, without the end of the line.

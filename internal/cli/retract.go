@@ -29,9 +29,7 @@ func (a *App) Retract(ctx context.Context, client *api.Client, r coordinator.Ret
 		return a.Explain(err)
 	}
 	if !a.JSON {
-		if err := WriteNotes(a.Out, "", "", describeRetraction(result)); err != nil {
-			return err
-		}
+		WriteNotes(a.Out, "", "", describeRetraction(result))
 	}
 	if !yes {
 		return a.Print(result, "Nothing was changed. To do it, add --yes.\n")

@@ -69,12 +69,12 @@ func (p Program) Execute(ctx context.Context, args []string, s Streams) int {
 	root := p.NewRoot(s)
 	root.SetArgs(args)
 	c, err := root.ExecuteContextC(ctx)
-	if err == nil {
-		failure := out.err.Load()
-		if failure == nil {
-			return exitcode.OK
-		}
+	coded, hasCode := errors.AsType[*exitcode.Error](err)
+	if failure := out.err.Load(); failure != nil && (err == nil || hasCode && coded.Code == exitcode.Partial) {
 		err = fmt.Errorf("write the output: %w", *failure)
+	}
+	if err == nil {
+		return exitcode.OK
 	}
 	err = explainMissingFlags(c, err)
 	if text := strings.TrimSpace(err.Error()); text != "" {

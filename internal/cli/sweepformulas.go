@@ -13,7 +13,7 @@ import (
 const mostGroupsShown = 6
 
 // WriteSweepFormulas says which formulas are missing, and shows the others, those for default settings first.
-func WriteSweepFormulas(w io.Writer, r proto.Report) error {
+func WriteSweepFormulas(w io.Writer, r proto.Report) {
 	if len(r.Missing) > 0 && r.State != "running" {
 		fmt.Fprintln(w)
 		for _, line := range describeMissing(r.Missing) {
@@ -21,15 +21,14 @@ func WriteSweepFormulas(w io.Writer, r proto.Report) error {
 		}
 	}
 	if len(r.Coefficients) == 0 {
-		return nil
+		return
 	}
 	sets := formulaset.Split(r.Coefficients)
 	fmt.Fprintln(w)
-	err := WriteFormulas(w, sets[:min(len(sets), mostGroupsShown)], writePeakSums)
+	WriteFormulas(w, sets[:min(len(sets), mostGroupsShown)], writePeakSums)
 	if more := len(sets) - mostGroupsShown; more > 0 {
 		fmt.Fprintf(w, "For the formulas of %s, add --json, or ask a running fleet: fleetctl coefficients get\n", Counted(more, "more group"))
 	}
-	return err
 }
 
 // describeMissing returns one line for each reason, which names the first group that it applies to.

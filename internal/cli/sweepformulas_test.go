@@ -20,9 +20,7 @@ func TestStatusEndsOnAFormulaForEachGroup(t *testing.T) {
 		r.Missing = append(r.Missing, proto.MissingFormula{Targets: []string{"allocated"}, Message: "sweep more lengths"})
 	}
 	var out strings.Builder
-	if err := WriteSweepFormulas(&out, r); err != nil {
-		t.Fatal(err)
-	}
+	WriteSweepFormulas(&out, r)
 	for text, want := range map[string]int{"reserve = 6 MiB CUDA context + 8 MiB fixed overhead": 6, "0.5*B*L^2": 6, "on T4": 3, "4 runs, 1 missed": 3,
 		"UNCHECKED\n": 3, "UNCHECKED means": 1, "2 more groups": 1, "process": 0, "chunk size 64": 0, "sweep more lengths": 1, "3 other groups": 1} {
 		if got := strings.Count(out.String(), text); got != want {

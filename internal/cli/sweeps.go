@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -94,17 +93,16 @@ const RequestTimeout = 4 * time.Second
 
 // TellTroubles writes what the leader cannot use beside something else that was
 // asked for, and nothing where no leader answers.
-func TellTroubles(ctx context.Context, w io.Writer, client *api.Client) error {
+func TellTroubles(ctx context.Context, w io.Writer, client *api.Client) {
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout/2)
 	defer cancel()
 	at, err := client.LeaderStatus(ctx)
 	if err != nil {
-		return nil // the status of the leader is not what was asked for
+		return // the status of the leader is not what was asked for
 	}
 	for _, t := range at.Troubles {
-		err = cmp.Or(err, WriteNote(w, "", WaitText(t.Wait(), time.Now())))
+		WriteNote(w, "", WaitText(t.Wait(), time.Now()))
 	}
-	return err
 }
 
 // AgentsUnknown is why a list of agents was not had within a limit. Nobody but

@@ -46,9 +46,7 @@ func (a *app) agentsListCommand() *cobra.Command {
 			if answer.Warning != "" {
 				fmt.Fprintln(a.Err, "warning: "+answer.Warning)
 			}
-			if err := cli.TellTroubles(ctx, a.Err, client); err != nil {
-				return err
-			}
+			cli.TellTroubles(ctx, a.Err, client)
 			if len(args) > 0 {
 				if agents, err = selectAgents(agents, args[0], which); err != nil {
 					return err
@@ -59,9 +57,10 @@ func (a *app) agentsListCommand() *cobra.Command {
 			}
 			if len(agents) == 0 {
 				fmt.Fprintf(a.Out, "no agent is %s; start one with `fleetctl agent --config FILE`\nan agent that is starting is listed once it has loaded PyTorch\n", which)
-				return nil
+			} else {
+				agentTable(a.Out, agents, len(args) > 0)
 			}
-			return agentTable(a.Out, agents, len(args) > 0)
+			return nil
 		})}
 	c.Flags().BoolVar(&all, "all", false, "also list the GPUs that the fleet remembers, and whose agent is offline")
 	return c
@@ -88,7 +87,7 @@ func (a *app) askForAgents(ctx context.Context, list func(context.Context) (api.
 }
 
 // agentTable shows first how many do what, which take no work and why, and which differ. With everyVerdict, it explains the other verdicts too.
-func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) error {
+func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) {
 	agents = slices.SortedStableFunc(slices.Values(agents), func(a, b proto.AgentInfo) int { return cmp.Compare(a.Host, b.Host) })
 	states := map[proto.AgentState]int{}
 	var notes []string
@@ -116,9 +115,7 @@ func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) error 
 			notes = append(notes, fmt.Sprintf("driver %s on %s (%s): %s on %s", g.Driver, g.GPU, g.Origin, cli.Counted(len(g.Agents), "agent"), cli.Counted(g.Hosts, "host")))
 		}
 	}
-	if err := writeNotes(w, notes); err != nil {
-		return err
-	}
+	writeNotes(w, notes)
 	fmt.Fprintln(w)
 	t := cli.NewTable(w, "AGENT", "HOST", "GPU", "DRIVER", "TORCH", "MEMORY", "STATE", "VERDICT", "SEEN")
 	for _, g := range agents {
@@ -129,15 +126,14 @@ func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) error 
 		t.Row(string(g.ID), g.Host, g.Stack.GPU, g.Stack.Driver, g.Stack.Torch, fmt.Sprintf("%.0f GiB", cli.InGiB(int64(g.Card.Total))),
 			string(g.State), string(checkOf(g).Verdict), seen)
 	}
-	return t.Flush()
+	t.Flush()
 }
 
 // writeNotes prints sentences that hold what agents announced, which must not steer the terminal.
-func writeNotes(w io.Writer, notes []string) error {
-	for i, note := range notes {
-		notes[i] = cli.OneLine(note)
+func writeNotes(w io.Writer, notes []string) {
+	for _, note := range notes {
+		cli.WriteNote(w, "", cli.OneLine(note))
 	}
-	return cli.WriteNotes(w, "", "", notes)
 }
 
 func nameOf(g proto.AgentInfo) string {

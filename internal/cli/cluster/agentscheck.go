@@ -186,12 +186,12 @@ func (a *app) printVerdicts(gpus []proto.AgentInfo) (err error) {
 		for _, g := range doc {
 			t.Row(g.Host, string(g.ID), g.GPU, g.Driver, strconv.Itoa(g.Runs), string(g.Verdict))
 		}
-		err = t.Flush()
+		t.Flush()
 		fmt.Fprintf(a.Out, "\n%s: %d good, %d different, %d unknown\n", cli.Counted(len(gpus), "GPU"), counts[proto.GPUGood], counts[proto.GPUDiffers], counts[proto.GPUUnknown])
 		if slices.ContainsFunc(notes, func(note string) bool { return strings.Contains(note, inventory.RemeasureCommand) }) {
 			notes = append(notes, "next: "+inventory.RemeasureCommand) // on a line of its own, to be pasted
 		}
-		err = cmp.Or(err, writeNotes(a.Out, notes))
+		writeNotes(a.Out, notes)
 	}
 	if err == nil && (counts[proto.GPUGood] < len(gpus) || incomplete) {
 		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}

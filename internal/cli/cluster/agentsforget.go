@@ -90,7 +90,8 @@ func (a *app) forget(ctx context.Context, client *api.Client, gone []proto.Agent
 		return cli.WriteJSON(a.Out, result)
 	}
 	if len(ids) == 0 {
-		return writeNotes(a.Out, []string{"no GPU has been offline for that long"})
+		return a.Print(result, "no GPU has been offline for that long\n")
 	}
-	return writeNotes(a.Out, append(notes, cli.DescribePreview(result.Preview)...))
+	writeNotes(a.Out, append(notes, cli.DescribePreview(result.Preview)...))
+	return nil
 }

@@ -1,14 +1,11 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,10 +43,11 @@ help metrics). These lines do not change the exit code.`,
 			if a.JSON {
 				err = cli.WriteJSON(a.Out, report)
 			} else {
-				err = errors.Join(writeCluster(a.Out, status), writeFindings(a.Out, report.Health))
+				writeCluster(a.Out, status)
+				writeFindings(a.Out, report.Health)
 			}
 			if err == nil && status.Leader != "" && len(report.Notes) > 0 { // all that a leader before 0.6.0 can tell
-				err = cli.TellTroubles(ctx, a.Err, client)
+				cli.TellTroubles(ctx, a.Err, client)
 			}
 			if i := slices.IndexFunc(report.Health.Findings, isAlarm); err == nil && i >= 0 {
 				err = errors.New(report.Health.Findings[i].String())
@@ -83,40 +81,33 @@ func askHealth(ctx context.Context, client *api.Client, status api.ClusterStatus
 // isAlarm picks the finding that is the command's error.
 func isAlarm(f api.Finding) bool { return f.Kind == health.RegistryDiffers }
 
-func writeFindings(w io.Writer, h api.Health) error {
-	var text strings.Builder
+func writeFindings(w io.Writer, h api.Health) {
 	for _, f := range h.Findings {
 		if !isAlarm(f) {
-			fmt.Fprintf(&text, "%s: %s\n", f.Severity, f)
+			fmt.Fprintf(w, "%s: %s\n", f.Severity, f)
 		}
 	}
 	for _, note := range h.Notes {
-		fmt.Fprintf(&text, "note: %s\n", note)
+		fmt.Fprintf(w, "note: %s\n", note)
 	}
 	if len(h.Findings)+len(h.Notes) == 0 {
-		text.WriteString("nothing needs attention\n")
+		fmt.Fprintln(w, "nothing needs attention")
 	}
-	_, err := io.WriteString(w, text.String())
-	return err
 }
 
-func writeCluster(w io.Writer, s api.ClusterStatus) error {
-	t := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(t, "ID\tROLE\tVOTE\tINDEX\tLAG\tAGE\tHASH\tSTATE\tRAFT\tAPI\tVERSION")
+func writeCluster(w io.Writer, s api.ClusterStatus) {
+	t := cli.NewTable(w, "ID", "ROLE", "VOTE", "INDEX", "LAG", "AGE", "HASH", "STATE", "RAFT", "API", "VERSION")
 	for _, m := range s.Members {
 		vote := map[bool]string{true: "yes", false: "not yet"}[m.Voter]
 		if m.Role == "" {
-			fmt.Fprintf(t, "%s\tunreachable\t%s\t-\t-\t-\t-\t-\t%s\t%s\t-\n", m.ID, vote, m.RaftAddr, m.API)
+			t.Row(m.ID, "unreachable", vote, "", "", "", "", "", m.RaftAddr, m.API, "")
 			continue
 		}
 		age := time.Duration(m.Age * float64(time.Second)).Round(time.Millisecond)
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%s\t%.12s\t%s\t%s\t%s\t%s\n", m.ID, m.Role, vote, m.AppliedIndex, m.Lag, age, m.Hash, m.State, m.RaftAddr, m.API, cmp.Or(m.Version, "-"))
+		t.Row(m.ID, m.Role, vote, fmt.Sprint(m.AppliedIndex), fmt.Sprint(m.Lag), age.String(), fmt.Sprintf("%.12s", m.Hash), m.State, m.RaftAddr, m.API, m.Version)
 	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(w, "%s; %s\n", leadText(s), answerText(s))
-	return err
+	t.Flush()
+	fmt.Fprintf(w, "%s; %s\n", leadText(s), answerText(s))
 }
 
 // leadText is who leads. Of a leader that has just died the others do not know

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"errors"
 	"strings"
 	"testing"
 
@@ -31,8 +30,10 @@ func TestClusterInWords(t *testing.T) {
 			s.Members[1].Trouble, says = "its disk is full", says+"failing: coordinator b needs help: its disk is full\n"
 		}
 		var out bytes.Buffer
-		if err := errors.Join(writeCluster(&out, s), writeFindings(&out, api.Health{Findings: s.Findings()})); err != nil || !strings.Contains(out.String(), says) {
-			t.Errorf("%v\n%s\nlacks %q", err, out.String(), says)
+		writeCluster(&out, s)
+		writeFindings(&out, api.Health{Findings: s.Findings()})
+		if !strings.Contains(out.String(), says) {
+			t.Errorf("%s\nlacks %q", out.String(), says)
 		}
 	}
 }

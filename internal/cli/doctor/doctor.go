@@ -68,7 +68,8 @@ may be gzipped. It needs no fleet and no GPU. See also: fleetctl help logs.`,
 				return err
 			}
 			if !a.JSON {
-				return d.write(a.Out)
+				d.write(a.Out)
+				return nil
 			}
 			if len(d.next) > 0 {
 				d.Advice += " Next: " + strings.Join(d.next, ", then ")
@@ -197,7 +198,7 @@ func (d diagnosis) headline() string {
 }
 
 // write shows the document to a person: the answer, what is known, then the advice.
-func (d diagnosis) write(w io.Writer) error {
+func (d diagnosis) write(w io.Writer) {
 	fmt.Fprintf(w, "%s\n\n", d.headline())
 	t := cli.NewTable(w, "kind", d.Kind)
 	if d.line > 1 {
@@ -221,15 +222,12 @@ func (d diagnosis) write(w io.Writer) error {
 	for _, row := range d.rows {
 		t.Field(row[0], row[1])
 	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
+	t.Flush()
 	text := cli.Wrap(d.Advice, 100)
 	if len(d.next) > 0 {
 		text += "\n\nNext: " + strings.Join(d.next, "\n      ")
 	}
-	_, err := fmt.Fprintf(w, "\n%s\n", text)
-	return err
+	fmt.Fprintf(w, "\n%s\n", text)
 }
 
 // doctorKind is a kind as a sentence, without its full stop.

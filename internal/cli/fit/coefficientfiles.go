@@ -88,10 +88,7 @@ func writeCoefficientCSV(w io.Writer, all []proto.Coefficients) error {
 		}
 	}
 	out.Flush()
-	if err := out.Error(); err != nil {
-		return fmt.Errorf("write the table: %w", err)
-	}
-	return nil
+	return out.Error()
 }
 
 // inCell is a text that a spreadsheet shows and does not calculate.
@@ -199,14 +196,15 @@ func (a *app) coefficientHistoryCommand() *cobra.Command {
 			if a.JSON {
 				return cli.WriteJSON(a.Out, answer)
 			}
-			return historyTable(a.Out, answer.History)
+			historyTable(a.Out, answer.History)
+			return nil
 		})}
 	read.add(c)
 	c.Flags().IntVar(&revision, "revision", 0, "only this revision of each group")
 	return c
 }
 
-func historyTable(w io.Writer, all []api.CoefficientRevision) error {
+func historyTable(w io.Writer, all []api.CoefficientRevision) {
 	t := cli.NewTable(w, "GROUP", "GPU", "ORIGIN", "REVISION", "INDEX", "FITTED", "CHECKED BY", "NEWEST", "WHY")
 	for _, r := range all {
 		newest := ""
@@ -223,5 +221,5 @@ func historyTable(w io.Writer, all []api.CoefficientRevision) error {
 		t.Row(cli.GroupName(r.Group), r.Group.GPU, string(r.Origin), strconv.Itoa(r.Revision), strconv.FormatUint(r.Index, 10),
 			r.Fitted.Local().Format("2006-01-02 15:04:05"), checked, newest, r.Why)
 	}
-	return t.Flush()
+	t.Flush()
 }

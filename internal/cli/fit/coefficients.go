@@ -39,7 +39,8 @@ terms instead. --driver all gives formulas that are safe under every driver in s
 				fmt.Fprintln(a.Out, "no coefficients match")
 				return nil
 			}
-			return cmp.Or(cli.WriteFormulas(a.Out, formulaset.Split(answer.Coefficients), writePeakTerms), read.checkStrictly(answer))
+			cli.WriteFormulas(a.Out, formulaset.Split(answer.Coefficients), writePeakTerms)
+			return read.checkStrictly(answer)
 		})}
 	read.add(get)
 	read.addRevision(get)
@@ -74,7 +75,7 @@ func (a *app) tellMissing(missing []proto.MissingFormula) {
 }
 
 // writePeakTerms shows each term of each peak with its interval, which is in the value's unit.
-func writePeakTerms(w io.Writer, set formulaset.Set) error {
+func writePeakTerms(w io.Writer, set formulaset.Set) {
 	t := cli.NewTable(w, "  TARGET", "WORST RESIDUAL", "TERM", "VALUE", "INTERVAL", "UNIT")
 	for _, c := range set {
 		target := fmt.Sprintf("  %s L%s B%s", c.Target, cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch))
@@ -87,7 +88,7 @@ func writePeakTerms(w io.Writer, set formulaset.Set) error {
 			target, residual = " ", " "
 		}
 	}
-	return t.Flush()
+	t.Flush()
 }
 
 // termValue shows a constant in MiB, and a factor in bytes per unit.

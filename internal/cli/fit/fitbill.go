@@ -58,10 +58,10 @@ const mostBilled = 16
 
 // writeBill answers in GiB where a process's memory goes, and how much of it is
 // missing from a quota that counts the weights alone.
-func writeBill(w io.Writer, g groupFit) error {
+func writeBill(w io.Writer, g groupFit) {
 	rows, more := billOf(g)
 	if len(rows) == 0 {
-		return nil
+		return
 	}
 	fmt.Fprintln(w, "  where the memory of a process goes, in GiB:")
 	t := cli.NewTable(w, "  LENGTH", "BATCH", "WEIGHTS", "+ ACTIVATIONS", "+ CACHE", "+ OUTSIDE PYTORCH", "= PROCESS", "ABOVE STATED WEIGHTS")
@@ -73,13 +73,11 @@ func writeBill(w io.Writer, g groupFit) error {
 		t.Row(fmt.Sprintf("  %d", r.run.SeqLen), fmt.Sprint(r.run.Batch), twoDigits(r.weights), twoDigits(r.activations), twoDigits(r.cache),
 			twoDigits(r.beside), twoDigits(r.run.Process), more)
 	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
+	t.Flush()
 	if more {
 		fmt.Fprintln(w, "  and more; --explain lists all runs")
 	}
-	return cli.WriteNote(w, "  ", billText(rows))
+	cli.WriteNote(w, "  ", billText(rows))
 }
 
 // billText says the account of the run that misses most in words.

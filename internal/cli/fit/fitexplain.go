@@ -40,7 +40,7 @@ func accountsOf(all []groupFit) ([]account, error) {
 }
 
 // writeAccounts shows a table for each group and target, in whole bytes.
-func writeAccounts(w io.Writer, all []account) error {
+func writeAccounts(w io.Writer, all []account) {
 	for len(all) > 0 {
 		n := 1
 		for n < len(all) && all[n].Target == all[0].Target && reflect.DeepEqual(all[n].Group, all[0].Group) {
@@ -62,14 +62,11 @@ func writeAccounts(w io.Writer, all []account) error {
 			}
 			t.Row(append(row, fmt.Sprint(a.Remainder))...)
 		}
-		if err := t.Flush(); err != nil {
-			return err
-		}
+		t.Flush()
 		if all = all[n:]; len(all) > 0 {
 			fmt.Fprintln(w)
 		}
 	}
-	return nil
 }
 
 // part is what a term comes to; 0 for one that the model has not.

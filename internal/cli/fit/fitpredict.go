@@ -78,13 +78,12 @@ and batches that were fitted it refuses unless told to --extrapolate.`,
 					}
 				}
 			}
-			if err := a.warnOfMisses(group); err != nil {
-				return err
-			}
+			a.warnOfMisses(group)
 			if a.JSON {
 				return cli.WriteJSON(a.Out, d)
 			}
-			return d.write(a.Out)
+			d.write(a.Out)
+			return nil
 		}}
 	c.Flags().IntVar(&f.seqLen, "seq-len", 0, "sequence length in residues (required)")
 	c.Flags().IntVar(&f.batch, "batch", 1, "sequences at once")
@@ -98,7 +97,7 @@ and batches that were fitted it refuses unless told to --extrapolate.`,
 const far = 0.05
 
 // warnOfMisses says on stderr where a fit is far off its own points.
-func (a *app) warnOfMisses(group []proto.Coefficients) error {
+func (a *app) warnOfMisses(group []proto.Coefficients) {
 	for _, c := range group {
 		if c.ResidualMaxRel < far || c.IsLimit() {
 			continue
@@ -107,11 +106,8 @@ func (a *app) warnOfMisses(group []proto.Coefficients) error {
 		if m, err := quota.ModelOf(c); err == nil && m.Misses() != "" {
 			text = m.Misses()
 		}
-		if err := cli.WriteNote(a.Err, "", "warning: "+text+"; predictions between the measured lengths are unreliable"); err != nil {
-			return fmt.Errorf("print a warning: %w", err)
-		}
+		cli.WriteNote(a.Err, "", "warning: "+text+"; predictions between the measured lengths are unreliable")
 	}
-	return nil
 }
 
 // MaxCoefficients is more than any document of coefficients has.
@@ -197,7 +193,7 @@ func outside(group []proto.Coefficients, f predictFlags) string {
 		f.seqLen, f.batch, d.SeqLen[0], d.SeqLen[1], d.Batch[0], d.Batch[1])
 }
 
-func (d ForecastDocument) write(w io.Writer) error {
+func (d ForecastDocument) write(w io.Writer) {
 	if d.Reserve > 0 {
 		fmt.Fprintf(w, "reserve  %s\n", d.Reserve.RoundUp(proto.MiB))
 	}
@@ -208,7 +204,7 @@ func (d ForecastDocument) write(w io.Writer) error {
 		fmt.Fprintf(w, "checks   %s\n", formulaset.DescribeCheck(proto.Coefficients{Checked: d.Checked}))
 	}
 	if d.Allocated == nil && d.Reserved == nil && d.Process == nil {
-		return nil
+		return
 	}
 	t := cli.NewTable(w, "PEAK", "EXPECTED", "INTERVAL")
 	for _, row := range []struct {
@@ -219,7 +215,7 @@ func (d ForecastDocument) write(w io.Writer) error {
 			t.Row(row.name, wholeMiB(row.f.Value), wholeMiB(row.f.Lo)+" .. "+wholeMiB(row.f.Hi))
 		}
 	}
-	return t.Flush()
+	t.Flush()
 }
 
 // wholeMiB is an amount to the MiB: a prediction has no decimals to show.

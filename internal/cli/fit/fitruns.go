@@ -57,7 +57,9 @@ the fleet did not measure them.`,
 			if a.JSON {
 				return cli.WriteJSON(a.Out, CoefficientsDocument{Coefficients: coefficientsOf(all), Accounts: accounts})
 			}
-			return errors.Join(writeFits(a.Out, all), writeAccounts(a.Out, accounts))
+			writeFits(a.Out, all)
+			writeAccounts(a.Out, accounts)
+			return nil
 		}}
 	labels.add(c)
 	c.Flags().BoolVar(&explain, "explain", false, "break each run's peak down by term, in bytes")
@@ -181,17 +183,16 @@ func GroupLabel(g proto.Group) string {
 
 // writeFits shows a block for each group: a formula a target, where the memory
 // of its runs goes, then the notes.
-func writeFits(w io.Writer, all []groupFit) error {
+func writeFits(w io.Writer, all []groupFit) {
 	for _, g := range all {
 		fmt.Fprintf(w, "%s (%s)\n", GroupLabel(g.Group), proto.OriginImported)
 		t := cli.NewTable(w, "  TARGET", "WORST RESIDUAL", "LENGTHS", "BATCHES", "POINTS", "BYTES = SUM OF")
 		for _, c := range g.coefficients {
 			t.Formula(c, 64, fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel), cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch), fmt.Sprint(c.Points))
 		}
-		if err := errors.Join(t.Flush(), writeBill(w, g), cli.WriteNotes(w, "  ", "note: ", notesOf(g.coefficients))); err != nil {
-			return err
-		}
+		t.Flush()
+		writeBill(w, g)
+		cli.WriteNotes(w, "  ", "note: ", notesOf(g.coefficients))
 		fmt.Fprintln(w)
 	}
-	return nil
 }

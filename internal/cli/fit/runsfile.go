@@ -83,9 +83,7 @@ func (a *app) groupRuns(data []byte, name string, labels importLabels) ([]runtab
 	case len(table.Rows) == 0:
 		return nil, exitcode.Usagef("%s has no runs", name)
 	}
-	if err := cli.WriteNotes(a.Err, "", "", table.Taken); err != nil {
-		return nil, fmt.Errorf("print a note: %w", err)
-	}
+	cli.WriteNotes(a.Err, "", "", table.Taken)
 	return table.SplitGroups(), nil
 }
 

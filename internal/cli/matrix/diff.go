@@ -116,9 +116,10 @@ func (a *app) runDiff(ctx context.Context, plan diffPlan, run diffRun) error {
 		docs = append(docs, a.askFleet(ctx, sides, doc))
 	}
 	byUrgency := slices.SortedStableFunc(slices.Values(docs), func(x, y diff.Document) int { return diff.Urgency(y.Report.Action) - diff.Urgency(x.Report.Action) })
-	if err := cmp.Or(run.write(byUrgency), cli.WriteNotes(a.Err, "", "note: ", plan.notes)); err != nil {
+	if err := run.write(byUrgency); err != nil {
 		return err
 	}
+	cli.WriteNotes(a.Err, "", "note: ", plan.notes)
 	var code error
 	for i, doc := range docs {
 		if run.flags.repeat != 0 {

@@ -3,7 +3,6 @@ package matrix
 import (
 	"cmp"
 	"encoding/csv"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -36,10 +35,11 @@ func (a *app) chooseDiffWriter(f diffFlags, formatGiven bool) (func([]diff.Docum
 }
 
 // writeEach writes one comparison as it is. Several get an overview, and each a heading with its GPU model.
-func (a *app) writeEach(write func(diff.Document) error, heading string) func([]diff.Document) error {
-	return func(docs []diff.Document) (err error) {
+func (a *app) writeEach(write func(diff.Document), heading string) func([]diff.Document) error {
+	return func(docs []diff.Document) error {
 		if len(docs) == 1 {
-			return write(docs[0])
+			write(docs[0])
+			return nil
 		}
 		text := cli.Wrapped
 		if heading == "# " {
@@ -50,9 +50,9 @@ func (a *app) writeEach(write func(diff.Document) error, heading string) func([]
 		}
 		for _, d := range docs {
 			fmt.Fprintf(a.Out, "\n%s%s\n\n", heading, text(diff.ShortGPU(d.After.GPU)))
-			err = errors.Join(err, write(d))
+			write(d)
 		}
-		return err
+		return nil
 	}
 }
 
@@ -78,11 +78,9 @@ func (a *app) diffCSV(docs []diff.Document) error {
 }
 
 // diffTable is the whole report for a terminal, with the statistics of every term and cell.
-func (a *app) diffTable(d diff.Document) error {
+func (a *app) diffTable(d diff.Document) {
 	w := a.Out
-	if err := writeReport(w, d, len(d.Report.Rows())); err != nil {
-		return err
-	}
+	writeReport(w, d, len(d.Report.Rows()))
 	envs := diffEnvironments(d)
 	cells := [][]string{{"CELL", "VERDICT", "BOUNDARY", "ALLOCATED", "RESERVED", "PROCESS", "FITS OLD BOUNDARY"}}
 	for _, c := range d.Cells {
@@ -93,20 +91,16 @@ func (a *app) diffTable(d diff.Document) error {
 			continue
 		}
 		fmt.Fprintln(w)
-		if err := writeRows(w, rows, envs); err != nil {
-			return err
-		}
+		writeRows(w, rows, envs)
 	}
 	fmt.Fprintln(w)
-	return cli.WriteNotes(w, "", "", append(d.Caveats(), "correction for multiple comparisons: "+d.Basis.Correction, diffLegend))
+	cli.WriteNotes(w, "", "", append(d.Caveats(), "correction for multiple comparisons: "+d.Basis.Correction, diffLegend))
 }
 
 // writeDiffSummary is the report for a terminal, without the tables of statistics.
-func (a *app) writeDiffSummary(d diff.Document) error {
+func (a *app) writeDiffSummary(d diff.Document) {
 	const maxRows, maxRemarks = 24, 3
-	if err := writeReport(a.Out, d, maxRows); err != nil {
-		return err
-	}
+	writeReport(a.Out, d, maxRows)
 	notes := d.Caveats()
 	if more := len(notes) - maxRemarks; more > 0 {
 		notes = append(notes[:maxRemarks], "and "+cli.Counted(more, "more note"))
@@ -115,24 +109,20 @@ func (a *app) writeDiffSummary(d diff.Document) error {
 	if d.Verdict == proto.VerdictNeedMore && len(d.Repeat) > 0 {
 		next += "; in a fleet, --repeat records the inconclusive cells again"
 	}
-	return cli.WriteNotes(a.Out, "  ", "", append(notes, next))
+	cli.WriteNotes(a.Out, "  ", "", append(notes, next))
 }
 
 // writeReport writes the conclusion, at most maxRows of the caps and reserves, the sections, and last the verdict.
-func writeReport(w io.Writer, d diff.Document, maxRows int) error {
+func writeReport(w io.Writer, d diff.Document, maxRows int) {
 	r, envs := d.Report, diffEnvironments(d)
-	if err := cli.WriteNotes(w, "", "", []string{d.Title(), r.Conclusion}); err != nil {
-		return err
-	}
+	cli.WriteNotes(w, "", "", []string{d.Title(), r.Conclusion})
 	var notes []string
 	if rows := r.Table(); len(rows) > 1 {
 		for i, name := range rows[0] {
 			rows[0][i] = strings.Replace(strings.ToUpper(name), "MIB", "MiB", 1)
 		}
 		fmt.Fprintln(w)
-		if err := writeRows(w, rows[:min(len(rows), 1+maxRows)], envs); err != nil {
-			return err
-		}
+		writeRows(w, rows[:min(len(rows), 1+maxRows)], envs)
 		if more := len(rows) - 1 - maxRows; more > 0 {
 			notes = append(notes, fmt.Sprintf("... and %s; --explain lists all.", cli.Counted(more, "more cell")))
 		}
@@ -140,22 +130,21 @@ func writeReport(w io.Writer, d diff.Document, maxRows int) error {
 	for i, env := range envs {
 		notes = append(notes, fmt.Sprintf("env %d: %s", i+1, env))
 	}
-	err := cli.WriteNotes(w, "", "", append(notes, r.Notes...))
+	cli.WriteNotes(w, "", "", append(notes, r.Notes...))
 	for _, section := range append(slices.Clip(r.Sections), diff.Section{Title: "Statistics", Lines: []string{d.VerdictLine()}}) {
 		fmt.Fprintf(w, "\n%s\n", section.Title)
-		err = errors.Join(err, cli.WriteNotes(w, "  ", "", section.Lines))
+		cli.WriteNotes(w, "  ", "", section.Lines)
 	}
-	return err
 }
 
 // writeRows writes a table whose first column has numbers in the place of environments.
-func writeRows(w io.Writer, rows [][]string, envs []string) error {
+func writeRows(w io.Writer, rows [][]string, envs []string) {
 	t := cli.NewTable(w)
 	for _, row := range rows {
 		row[0] = withoutEnvironment(row[0], envs)
 		t.Row(row...)
 	}
-	return t.Flush()
+	t.Flush()
 }
 
 const diffLegend = "ALLOCATED, RESERVED and PROCESS are peaks without a cap, with the change in brackets. " +
@@ -178,7 +167,7 @@ func withoutEnvironment(name string, envs []string) string {
 }
 
 // diffMarkdown is the report for a change ticket. Its statistics list only the terms that explain the verdict.
-func (a *app) diffMarkdown(d diff.Document) error {
+func (a *app) diffMarkdown(d diff.Document) {
 	w, r := a.Out, d.Report
 	list := func(lines []string) {
 		fmt.Fprintln(w)
@@ -196,7 +185,6 @@ func (a *app) diffMarkdown(d diff.Document) error {
 	}
 	otherVerdict := func(row []string) bool { return row[2] != diff.Reword(d.Verdict) || d.Verdict == proto.VerdictSame }
 	markdownTable(w, termHeader(), slices.DeleteFunc(termRows(d), otherVerdict))
-	return nil
 }
 
 func markdownTable(w io.Writer, header []string, rows [][]string) {

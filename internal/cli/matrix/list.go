@@ -48,7 +48,8 @@ func (a *app) matrixListCommand() *cobra.Command {
 			case onlyOpen:
 				list.Policies, list.Blocked = nil, nil
 			}
-			return writeSweepList(a.Out, answer.Sweeps, list, onlyOpen)
+			writeSweepList(a.Out, answer.Sweeps, list, onlyOpen)
+			return nil
 		})}
 	c.Flags().BoolVar(&onlyOpen, "open", false, "list only the rollouts that need a change or have no sure conclusion, and are not acknowledged")
 	return c
@@ -81,14 +82,13 @@ func groupBySweep(rollouts []api.RolloutSummary) map[proto.MatrixID][]api.Rollou
 }
 
 // writeSweepList writes conclusions, the blocked sweeps and the policies, and then the sweeps.
-func writeSweepList(w io.Writer, sweeps []registry.Summary, list api.RolloutList, allConclusions bool) error {
+func writeSweepList(w io.Writer, sweeps []registry.Summary, list api.RolloutList, allConclusions bool) {
 	lines := describeConclusions(list.Rollouts, allConclusions)
 	for _, sentence := range rollout.DescribeBlocked(list.Blocked) {
 		lines = append(lines, sentence, "")
 	}
-	if err := cmp.Or(cli.WriteNotes(w, "", "", lines), writePolicies(w, list.Policies)); err != nil {
-		return err
-	}
+	cli.WriteNotes(w, "", "", lines)
+	writePolicies(w, list.Policies)
 	bySweep := groupBySweep(list.Rollouts)
 	rows := [][]string{{"SWEEP", "GPU", "ORIGIN", "STATE", "SETTLED", "FAILED", "SUBMITTED", "BY", "TRIGGER", "VERDICT"}}
 	for _, s := range sweeps {
@@ -107,7 +107,7 @@ func writeSweepList(w io.Writer, sweeps []registry.Summary, list api.RolloutList
 		}
 		t.Row(row...)
 	}
-	return t.Flush()
+	t.Flush()
 }
 
 func modelsOf(s registry.Summary) []string { return strings.Split(s.GPU, ", ") }
@@ -178,15 +178,14 @@ func rank(r api.RolloutSummary) int {
 	return 0
 }
 
-func writePolicies(w io.Writer, policies []rollout.Policy) error {
+func writePolicies(w io.Writer, policies []rollout.Policy) {
 	if len(policies) == 0 {
-		return nil
+		return
 	}
 	t := cli.NewTable(w, "POLICY IN FORCE", "ORIGIN", "WORKLOAD", "COVERS", "SWEEPS A DAY")
 	for _, p := range policies {
 		t.Row(string(p.Sweep.ID), string(p.Origin), p.Workload, rollout.DescribeCoverage(p.GPU), fmt.Sprintf("up to %d for each model", p.MaxPerDay))
 	}
-	err := t.Flush()
+	t.Flush()
 	fmt.Fprintln(w)
-	return err
 }

@@ -122,9 +122,7 @@ func (a *app) matrixExpandCommand() *cobra.Command {
 				t.Row(string(expandedID(cell)), cell.Workload.String(), cell.GPU, cell.Driver, fmt.Sprint(cell.SeqLen), fmt.Sprint(cell.Batch),
 					fmt.Sprint(cell.ChunkSize), string(cell.QuotaKind), proto.EnvString(cell.Env))
 			}
-			if err := t.Flush(); err != nil {
-				return err
-			}
+			t.Flush()
 			fmt.Fprintf(a.Out, "\n%s\n", e.Estimate())
 			return nil
 		}}

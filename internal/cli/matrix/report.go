@@ -35,10 +35,9 @@ func (a *app) writeReport(r proto.Report, allColumns bool) error {
 		fmt.Fprintf(a.Out, "%s\n", text)
 	}
 	fmt.Fprintln(a.Out)
-	if err := cellTable(a.Out, r, allColumns); err != nil {
-		return err
-	}
-	return cli.WriteSweepFormulas(a.Out, r)
+	cellTable(a.Out, r, allColumns)
+	cli.WriteSweepFormulas(a.Out, r)
+	return nil
 }
 
 // reportHead is where a sweep stands, a line each: the counts, the pace, whose
@@ -148,7 +147,7 @@ func describeState(c proto.CellReport, waits []proto.Wait) string {
 
 // cellTable shows each cell on a line; a column that says the same everywhere is
 // in the head instead.
-func cellTable(w io.Writer, r proto.Report, allColumns bool) error {
+func cellTable(w io.Writer, r proto.Report, allColumns bool) {
 	several, envs := len(drivers(r.Cells)) > 1, environments(r.Cells)
 	models := len(diff.GPUs(r)) > 1
 	row := func(cell, gpu, env, driver string, rest ...string) []string {
@@ -182,5 +181,5 @@ func cellTable(w io.Writer, r proto.Report, allColumns bool) error {
 		t.Row(row(cli.CellPlace(c), diff.ShortGPU(c.GPU), env, c.Driver, describeState(c, r.Waits), cli.MiB(c.Boundary.Boundary), cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved),
 			fmt.Sprint(c.Probes), forward)...)
 	}
-	return t.Flush()
+	t.Flush()
 }

@@ -153,9 +153,7 @@ func (f *measureFlags) checkResult(m *measure.Measurement) error {
 // report prints the answer, and only then waits for the comparison of settings.
 func (a *app) report(ctx context.Context, f measureFlags, s screen) error {
 	if !a.JSON {
-		if err := s.writeResult(); err != nil {
-			return err
-		}
+		s.writeResult()
 	}
 	_, stop := cli.ShowProgress(a.Err, "comparing allocator settings (Ctrl-C skips this)")
 	err := s.CompareSettings(recording.CompareOptions{Base: &s.first.Result, Stop: func() bool { return ctx.Err() != nil }})

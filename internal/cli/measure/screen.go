@@ -41,7 +41,7 @@ func (s screen) writeField(label, text string) {
 	}
 }
 
-func (s screen) writeResult() error {
+func (s screen) writeResult() {
 	if here, err := os.Getwd(); err == nil {
 		s.fit.Why = strings.Replace(s.fit.Why, " at "+here+"/", " at ", 1)
 	}
@@ -52,9 +52,7 @@ func (s screen) writeResult() error {
 		fmt.Fprintf(s.w, "\n%s on %s, driver %s: %s\n\n", s.job.Name(), on.GPU, cli.NameOr(on.Driver), s.describeEnd())
 	}
 	if len(s.Needs) > 1 {
-		if err := s.writeProcesses(); err != nil {
-			return err
-		}
+		s.writeProcesses()
 	}
 	if s.HasCap() {
 		s.writeAmounts()
@@ -86,7 +84,6 @@ func (s screen) writeResult() error {
 	s.writeLine("recording", s.first.Trace)
 	s.writeRemarks()
 	s.writeNextStep()
-	return nil
 }
 
 // maxDryRunRemarks keeps a dry run's answer, which also lists its guesses, on one screen.
@@ -139,7 +136,7 @@ func (s screen) describeEnd() string {
 	return fmt.Sprintf("%.0f s, exit code %d", s.Seconds, s.Code)
 }
 
-func (s screen) writeProcesses() error {
+func (s screen) writeProcesses() {
 	t := cli.NewTable(s.w, "PROCESS", "GPU", "RESERVE", "CAP", "BOUNDARY", "RECORDING")
 	for _, n := range s.Needs {
 		who, boundary := fmt.Sprint(n.PID), cli.MiB(n.Result.Least())
@@ -157,7 +154,7 @@ func (s screen) writeProcesses() error {
 		t.Row(who, fmt.Sprint(n.Device), cli.MiB(n.Card), cli.MiB(n.AllocatorCap), boundary, n.Trace)
 	}
 	t.Row()
-	return t.Flush()
+	t.Flush()
 }
 
 func (s screen) writeAmounts() {
@@ -245,7 +242,7 @@ func (s screen) writeSpec(w io.Writer, format string) error {
 		text += "# NOT SAFE for larger batches than were recorded: " + recording.RecordLargestStep + "\n"
 	}
 	if err == nil {
-		_, err = io.WriteString(w, text)
+		fmt.Fprint(w, text)
 	}
 	return err
 }

@@ -74,7 +74,7 @@ func (a *app) measureVarying(ctx context.Context, f measureFlags, job measure.Jo
 	if a.JSON {
 		err = cli.WriteJSON(a.Out, s)
 	} else {
-		err = s.write(a.Err, study.Model().Stack.GPU)
+		s.write(a.Err, study.Model().Stack.GPU)
 	}
 	if err == nil && s.Largest == 0 {
 		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}

@@ -24,7 +24,7 @@ type varyScreen struct {
 	job      measure.Job
 }
 
-func (s varyScreen) write(w io.Writer, recordedOn string) error {
+func (s varyScreen) write(w io.Writer, recordedOn string) {
 	noun := s.variable.Noun()
 	fmt.Fprintf(w, "\n%s on %s: %s\n\n", s.job.Name(), recordedOn, s.describeRuns(s.Runs))
 	t := cli.NewTable(w)
@@ -58,11 +58,11 @@ func (s varyScreen) write(w io.Writer, recordedOn string) error {
 	}
 	t.Row("memory model", s.Model+", for `fleetctl program predict`")
 	t.Row("next", s.suggestNext())
-	if err := t.Flush(); err != nil || len(s.Cards) == 0 {
-		return err
+	t.Flush()
+	if len(s.Cards) > 0 {
+		fmt.Fprintln(w)
+		s.writeCards(w)
 	}
-	fmt.Fprintln(w)
-	return s.writeCards(w)
 }
 
 func (s varyScreen) describeLargest() string {
@@ -141,7 +141,7 @@ func (s varyScreen) suggestNext() string {
 	return command
 }
 
-func (s varyScreen) writeCards(w io.Writer) error {
+func (s varyScreen) writeCards(w io.Writer) {
 	sizes, plain, tuned := []string{"other cards"}, []string{"largest " + s.variable.Noun()}, []string{"best setting"}
 	names := []string{"such as"}
 	for _, c := range s.Cards {
@@ -153,5 +153,5 @@ func (s varyScreen) writeCards(w io.Writer) error {
 	if t.Row(plain...); s.Setting != nil {
 		t.Row(tuned...)
 	}
-	return t.Flush()
+	t.Flush()
 }

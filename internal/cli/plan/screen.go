@@ -48,10 +48,11 @@ func (o *options) print(p *foldplan.Plan) error {
 	o.addSkipped(t, p)
 	t.Fields("note", p.Notes)
 	o.addNextStep(t, p)
-	if err := t.Flush(); err != nil || !o.explain || p.Planned() == 0 {
-		return err
+	t.Flush()
+	if o.explain && p.Planned() > 0 {
+		o.printGroups(p)
 	}
-	return o.printGroups(p)
+	return nil
 }
 
 // describeTime puts the GPU that was timed beside the number, where it is not the user's.
@@ -99,12 +100,12 @@ func (o *options) addNextStep(t *cli.Table, p *foldplan.Plan) {
 	}
 }
 
-func (o *options) printGroups(p *foldplan.Plan) error {
+func (o *options) printGroups(p *foldplan.Plan) {
 	fmt.Fprintf(o.Out, "\nMemory: %s.\nAll groups use %s.\n", p.DescribeSource(), proto.EnvString(p.Groups[0].Env))
 	t := cli.NewTable(o.Out, "CARD", "PROTEINS", "LENGTHS", "BATCH", "CHUNK", "CAP", "RESERVE", "TIME")
 	for _, g := range p.Groups {
 		t.Row(strconv.Itoa(g.Card), strconv.Itoa(len(g.Names)), cli.Span(g.SeqLen), strconv.Itoa(g.Batch), strconv.Itoa(g.Chunk),
 			g.Cap.String(), g.Reserve.String(), foldplan.FormatSeconds(g.Seconds))
 	}
-	return t.Flush()
+	t.Flush()
 }

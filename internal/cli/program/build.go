@@ -82,7 +82,8 @@ func (a *app) build(ctx context.Context, o buildOptions, paths []string) error {
 		t.Fields("error", memorymodel.DescribeErrors(m.LeftOut))
 	}
 	t.Row("next", "fleetctl program predict "+cli.Quoted(o.output)+suggestFlags(m, inputs[len(inputs)-1].Size))
-	return t.Flush()
+	t.Flush()
+	return nil
 }
 
 // suggestFlags returns the flags of predict for twice a recorded size, if the model reaches that far.

@@ -87,10 +87,11 @@ func (a *app) predict(ctx context.Context, o predictOptions, path string) error 
 	if a.JSON {
 		return cli.WriteJSON(a.Out, p)
 	}
-	return a.writePrediction(p, o, o.Size.String()+", "+o.Describe(o.Kind+" quota", trace.Meta{Stack: m.Stack, Cell: proto.Cell{Workload: m.Workload}}))
+	a.writePrediction(p, o, o.Size.String()+", "+o.Describe(o.Kind+" quota", trace.Meta{Stack: m.Stack, Cell: proto.Cell{Workload: m.Workload}}))
+	return nil
 }
 
-func (a *app) writePrediction(p memorymodel.Prediction, o predictOptions, question string) error {
+func (a *app) writePrediction(p memorymodel.Prediction, o predictOptions, question string) {
 	t := cli.NewTable(a.Out)
 	t.AddMisfit(p.Result, o.Card)
 	t.AddBoundary(p.Boundary.Boundary.Boundary, o.Kind)
@@ -114,5 +115,5 @@ func (a *app) writePrediction(p memorymodel.Prediction, o predictOptions, questi
 		t.Field("note", "the boundary can move with the addresses that the driver assigns, usually by a few MiB")
 	}
 	t.Fields("note", p.Notes)
-	return t.Flush()
+	t.Flush()
 }

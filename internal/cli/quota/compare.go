@@ -39,7 +39,8 @@ To tell a real change from noise, use matrix diff.`,
 			if a.JSON {
 				return a.writeJSON(r, append(r.A.Warnings(), r.B.Warnings()...))
 			}
-			return writeComparison(a.Out, r, f.explain)
+			writeComparison(a.Out, r, f.explain)
+			return nil
 		}}
 	f.addFlags(c, true, true)
 	c.Flags().StringArrayVar(&with, "with", nil, "FIELD=VALUE in which the second question differs, may be repeated (required)")
@@ -47,7 +48,7 @@ To tell a real change from noise, use matrix diff.`,
 	return c
 }
 
-func writeComparison(w io.Writer, r api.QuotaComparison, explain bool) error {
+func writeComparison(w io.Writer, r api.QuotaComparison, explain bool) {
 	sides := cli.NewTable(w)
 	for i, side := range []api.Recommendation{r.A, r.B} {
 		sides.Field("AB"[i:i+1], fmt.Sprintf("%s (%s)", jobspec.DescribeJob(side), describeSource(side)))
@@ -61,9 +62,7 @@ func writeComparison(w io.Writer, r api.QuotaComparison, explain bool) error {
 			sides.Field(" ", "warning: "+cli.OneLine(warning))
 		}
 	}
-	if err := sides.Flush(); err != nil {
-		return err
-	}
+	sides.Flush()
 	fmt.Fprintln(w)
 	t := cli.NewTable(w, " ", "A", "B", "B - A")
 	if min(r.A.Card, r.B.Card, r.A.AllocatorCap, r.B.AllocatorCap) > 0 {
@@ -89,7 +88,7 @@ func writeComparison(w io.Writer, r api.QuotaComparison, explain bool) error {
 		}
 		t.Row(term.Target+" "+term.Name, cli.MiB(term.A), cli.MiB(term.B), note)
 	}
-	return t.Flush()
+	t.Flush()
 }
 
 // moved is a difference with its sign.

@@ -1,7 +1,6 @@
 package quota
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -14,7 +13,7 @@ import (
 )
 
 // writeExplanation shows all that an answer rests on.
-func writeExplanation(w io.Writer, r api.Recommendation) error {
+func writeExplanation(w io.Writer, r api.Recommendation) {
 	fmt.Fprintln(w)
 	t := cli.NewTable(w)
 	label := "margin"
@@ -58,22 +57,19 @@ func writeExplanation(w io.Writer, r api.Recommendation) error {
 	if x := r.Translation; x != nil {
 		t.Field("converted", translationText(*x))
 	}
-	err := t.Flush()
+	t.Flush()
 	if len(r.Article) > 0 {
 		fmt.Fprintln(w)
 		t = cli.NewTable(w, "RULE OF THUMB", "ASKS FOR", "AGAINST THE QUOTA", "FROM")
 		for _, rule := range r.Article {
 			t.Row(rule.Rule, gib(rule.Asks), againstText(rule), rule.Basis)
 		}
-		err = cmp.Or(err, t.Flush())
+		t.Flush()
 	}
 	if len(r.Notes) > 0 {
 		fmt.Fprintln(w)
 	}
-	if err := cmp.Or(err, cli.WriteNotes(w, "", "note: ", r.Notes)); err != nil {
-		return fmt.Errorf("write the answer: %w", err)
-	}
-	return nil
+	cli.WriteNotes(w, "", "note: ", r.Notes)
 }
 
 func evidenceText(e quota.Evidence) string {

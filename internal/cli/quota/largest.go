@@ -106,5 +106,6 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	if !ofBatch && limit == 0 && r.At.Workload == "esmfold" && len(q.Env) == 0 && len(r.At.Advice.Remedies) > 0 && q.ChunkSize == 0 {
 		s.Row(" ", "fleetctl plan FILE combines such savings, and folds the longest proteins that the card can hold")
 	}
-	return s.finish()
+	s.finish()
+	return nil
 }

@@ -115,7 +115,8 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 		if s.r.OverCard() {
 			s.tooLong = a.describeTooLong(ctx, q, s.r.CardTotal, !r.Advice.HasFittingRemedy())
 		}
-		return s.writeRecommendation()
+		s.writeRecommendation()
+		return nil
 	}
 	a.warn(r.Warnings()) // eval and kubectl show no comments
 	if warning := q.WarnOfMemory(r); warning != "" {

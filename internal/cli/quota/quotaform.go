@@ -83,11 +83,6 @@ func (f *formFlags) write(w io.Writer, r api.Recommendation) error {
 		return err
 	}
 	text, err := spec.Text()
-	if err != nil {
-		return err
-	}
-	if _, err := io.WriteString(w, text); err != nil {
-		return fmt.Errorf("write the answer: %w", err)
-	}
-	return nil
+	fmt.Fprint(w, text)
+	return err
 }

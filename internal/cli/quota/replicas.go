@@ -69,5 +69,6 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 		}
 		return describeSaving(remedy)
 	})
-	return s.finish()
+	s.finish()
+	return nil
 }

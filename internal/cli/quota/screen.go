@@ -38,7 +38,7 @@ func newScreen(w io.Writer, q *request, r api.Recommendation) *screen {
 	return &screen{Table: cli.NewTable(w), w: w, q: q, r: r}
 }
 
-func (s *screen) writeRecommendation() error {
+func (s *screen) writeRecommendation() {
 	job := jobspec.DescribeJob(s.r)
 	if s.r.ForwardSeconds > 0 && !s.r.OverCard() {
 		job += fmt.Sprintf("; about %.1f s on %s", s.r.ForwardSeconds, s.r.TimedOn)
@@ -63,7 +63,7 @@ func (s *screen) writeRecommendation() error {
 	case s.tooLong == "" || s.r.Advice.HasFittingRemedy():
 		s.addRemedies("remedy", quota.Alternative.Describe)
 	}
-	return s.finish()
+	s.finish()
 }
 
 // addAmounts adds the numbers that a job is given. An older coordinator names only the quota.
@@ -239,7 +239,7 @@ func (s *screen) addRunCommand(command string) {
 }
 
 // finish adds the rows that every answer ends with, and writes the screen.
-func (s *screen) finish() error {
+func (s *screen) finish() {
 	s.addAssumptions()
 	source := describeSource(s.r)
 	if !s.q.explain {
@@ -269,8 +269,8 @@ func (s *screen) finish() error {
 	case s.r.OverCard():
 		s.Field("next", s.suggestLargerCard()+"; on this card, not even the model's weights fit")
 	}
-	if err := s.Flush(); err != nil || !s.q.explain {
-		return err
+	s.Flush()
+	if s.q.explain {
+		writeExplanation(s.w, s.r)
 	}
-	return writeExplanation(s.w, s.r)
 }

@@ -1,7 +1,6 @@
 package quota
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -15,9 +14,10 @@ func TestTablesSayWhatDoesNotFit(t *testing.T) {
 	var both api.QuotaComparison
 	both.B.Quota, both.B.CardTotal = 2*proto.GiB, proto.GiB
 	var out strings.Builder
-	err := errors.Join(newScreen(&out, &request{}, both.B).writeRecommendation(), writeComparison(&out, both, false))
-	if err != nil || strings.Count(out.String(), "a card with 1024 MiB usable") != 2 {
-		t.Errorf("%v\n%s", err, out.String())
+	newScreen(&out, &request{}, both.B).writeRecommendation()
+	writeComparison(&out, both, false)
+	if strings.Count(out.String(), "a card with 1024 MiB usable") != 2 {
+		t.Error(out.String())
 	}
 }
 
@@ -56,8 +56,9 @@ func TestAnswersNameTheGPUsThatTheyDoNotCover(t *testing.T) {
 	var both api.QuotaComparison
 	both.B.NotCovered, both.B.OutOfDate = []string{"gpu-04\x1b[2K needs more"}, "old results"
 	var out strings.Builder
-	err := errors.Join(newScreen(&out, &request{}, both.B).writeRecommendation(), writeComparison(&out, both, false))
-	if err != nil || strings.Count(out.String(), `gpu-04\x1b[2K needs more`) != 2 || strings.Count(out.String(), "old results") != 2 {
-		t.Errorf("%v\n%s", err, out.String())
+	newScreen(&out, &request{}, both.B).writeRecommendation()
+	writeComparison(&out, both, false)
+	if strings.Count(out.String(), `gpu-04\x1b[2K needs more`) != 2 || strings.Count(out.String(), "old results") != 2 {
+		t.Error(out.String())
 	}
 }

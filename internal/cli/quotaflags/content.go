@@ -40,9 +40,7 @@ func (c *Content) scan(in io.Reader, notes io.Writer) (quota.Lengths, error) {
 		return nil, err
 	}
 	if file.Taken != "" {
-		if err := cli.WriteNote(notes, "", "taken: "+file.Taken); err != nil {
-			return nil, fmt.Errorf("print a note: %w", err)
-		}
+		cli.WriteNote(notes, "", "taken: "+file.Taken)
 	}
 	return quota.LengthsOf(slices.Collect(maps.Keys(c.Counts)))
 }

@@ -85,7 +85,7 @@ func (a *app) runDiff(ctx context.Context, paths []string, o diffOptions) error 
 	case o.format == "markdown":
 		d.writeMarkdown(a.Out, o.limit)
 	default:
-		err = d.writeTable(a.Out, o.limit)
+		d.writeTable(a.Out, o.limit)
 	}
 	if err == nil && d.Regression {
 		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}

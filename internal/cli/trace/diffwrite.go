@@ -82,22 +82,23 @@ func (d *diffDocument) rows(limit int, quote func(string) string) (rows [][]stri
 	return rows
 }
 
-func (d *diffDocument) writeTable(w io.Writer, limit int) error {
+func (d *diffDocument) writeTable(w io.Writer, limit int) {
 	t := cli.NewTable(w, "outcome", d.describeOutcome())
 	t.Row("boundary", d.Before.describeBoundary()+" before, "+d.After.describeBoundary()+" after")
 	for _, note := range d.Notes {
 		t.Field("note", cli.OneLine(note))
 	}
 	rows := d.rows(limit, cli.OneLine)
-	if err := t.Flush(); err != nil || len(rows) == 0 {
-		return err
+	t.Flush()
+	if len(rows) == 0 {
+		return
 	}
 	fmt.Fprintln(w)
 	t = cli.NewTable(w, "CHANGE", "BEFORE", "AFTER", "LINE")
 	for _, row := range rows {
 		t.Row(row...)
 	}
-	return t.Flush()
+	t.Flush()
 }
 
 func (d *diffDocument) writeMarkdown(w io.Writer, limit int) {

@@ -113,7 +113,8 @@ outcome is "undetermined".`,
 			if d.Note != "" {
 				t.Field("note", d.Note)
 			}
-			return t.Flush()
+			t.Flush()
+			return nil
 		}}
 	cli.AmountFlag(c, &amount, "quota", "the quota, in bytes or with MiB or GiB (default none)")
 	f.Add(c)

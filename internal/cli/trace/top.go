@@ -105,9 +105,7 @@ func (a *app) runTop(path string, o topOptions) error {
 			name = " "
 		}
 	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
+	t.Flush()
 	o.writeLines(a.Out, p)
 	return nil
 }

@@ -51,7 +51,8 @@ func (a *app) traceListCommand() *cobra.Command {
 			for _, e := range answer.Traces {
 				t.Row(string(e.Ref.Digest), e.Cell.String(), string(e.Origin), tracedQuota(e), string(e.Outcome), fmt.Sprint(e.Ref.Events), e.Ref.Size.String(), string(e.Agent))
 			}
-			return t.Flush()
+			t.Flush()
+			return nil
 		})}
 	c.Flags().StringVar(&sweep, "sweep", "", "only traces of this sweep's cells; its id, or the name of its matrix")
 	return c

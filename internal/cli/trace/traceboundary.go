@@ -44,7 +44,8 @@ recordings, such as a job's ranks, the one that needs most comes first.`,
 			case a.JSON:
 				return cli.WriteJSON(a.Out, answers[0].Answer)
 			}
-			return answers[0].write(a.Out)
+			answers[0].write(a.Out)
+			return nil
 		}}
 	f.Add(c)
 	f.addDevice(c)
@@ -82,7 +83,7 @@ func judge(ctx context.Context, path string, f replayFlags, card cards.Card) (ju
 	return judged{kind: f.Kind, card: card, Trace: path, Answer: res.Document(), result: res, question: f.Describe(limitNames[f.Kind], r.Meta)}, err
 }
 
-func (j *judged) write(w io.Writer) error {
+func (j *judged) write(w io.Writer) {
 	res, b := &j.result, j.result.Bounds
 	t := cli.NewTable(w)
 	// A real recording without --gpu lists the cards that are large enough instead.
@@ -135,7 +136,7 @@ func (j *judged) write(w io.Writer) error {
 	if !res.Exact() {
 		t.Field("next", b.RecordNext)
 	}
-	return t.Flush()
+	t.Flush()
 }
 
 // writeRanks compares recordings.
@@ -158,8 +159,9 @@ func (a *app) writeRanks(answers []judged) error {
 		}
 		t.Row(j.Trace, cli.MiB(j.result.Least()), cli.MiB(j.result.NoRetry), cli.ShortBands(j.result.Boundary.Boundary), cli.MiB(j.result.Cap))
 	}
-	if err := t.Flush(); err != nil || !partial {
-		return err
+	t.Flush()
+	if partial {
+		cli.WriteNote(a.Out, "", "note: some of these answers have caveats; name one recording alone to see them")
 	}
-	return cli.WriteNote(a.Out, "", "note: some of these answers have caveats; name one recording alone to see them")
+	return nil
 }

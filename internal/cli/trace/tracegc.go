@@ -43,9 +43,7 @@ with NoncurrentVersionExpiration ends the old versions. "config check" warns of 
 				for _, o := range got.Garbage {
 					t.Row(string(o.Kind), o.Key, o.Size.String(), o.Modified.UTC().Format(time.DateTime))
 				}
-				if err := t.Flush(); err != nil {
-					return err
-				}
+				t.Flush()
 			}
 			did := fmt.Sprintf("%d removed (%s)", got.Removed, got.Freed)
 			if r.DryRun {

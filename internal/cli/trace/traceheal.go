@@ -41,7 +41,7 @@ Otherwise heal takes it for lost, and makes a new one on the leader's own disk.`
 			if a.JSON {
 				err = cli.WriteJSON(a.Out, got)
 			} else {
-				err = a.printHealing(got, rerun)
+				a.printHealing(got, rerun)
 			}
 			if left := len(got.Cells); err == nil && (left > rerun || left > 0 && r.DryRun) {
 				return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
@@ -52,21 +52,19 @@ Otherwise heal takes it for lost, and makes a new one on the leader's own disk.`
 	return c
 }
 
-func (a *app) printHealing(got coordinator.Healing, rerun int) error {
+func (a *app) printHealing(got coordinator.Healing, rerun int) {
 	if got.MadeFolder != "" {
 		fmt.Fprintf(a.Out, "made the folder %q anew; if it is a network folder that is not mounted, mount it now, or traces go to the leader's own disk\n", got.MadeFolder)
 	}
 	if got.Missing == 0 {
 		fmt.Fprintln(a.Out, "the trace store has every trace and memory model that the answers need")
-		return nil
+		return
 	}
 	t := cli.NewTable(a.Out, "WORKLOAD", "GPU", "CELL", "MISSING", "AGENT")
 	for _, c := range got.Cells {
 		t.Row(c.Cell.Workload.String(), c.Cell.GPU, c.Cell.String(), fmt.Sprintf("%.12s", c.Missing[0]), map[bool]string{true: "online", false: "none"}[c.Rerun])
 	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
+	t.Flush()
 	fmt.Fprintf(a.Out, "\nmissing from the trace store: %s, for %s\n", cli.Counted(got.Missing, "object"), cli.Counted(len(got.Cells), "cell"))
 	switch {
 	case got.DryRun && (rerun > 0 || len(got.Cells) == 0):
@@ -86,5 +84,4 @@ func (a *app) printHealing(got coordinator.Healing, rerun int) error {
 			fmt.Fprintln(a.Out, "  fleetctl matrix remove "+id)
 		}
 	}
-	return nil
 }

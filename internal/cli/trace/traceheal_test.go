@@ -15,9 +15,9 @@ func TestHealNamesTheSweepsThatNoAgentCanRun(t *testing.T) {
 	cell := func(rerun bool, sweep proto.MatrixID) coordinator.HealedCell {
 		return coordinator.HealedCell{Missing: []proto.Digest{"d"}, Rerun: rerun, Sweeps: []proto.MatrixID{sweep}}
 	}
-	err := a.printHealing(coordinator.Healing{Missing: 3, Cells: []coordinator.HealedCell{cell(false, "old-1"), cell(true, "new-2"), cell(false, "old-1")}}, 1)
-	if text := out.String(); err != nil || strings.Count(text, "fleetctl matrix remove old-1\n") != 1 || strings.Contains(text, "new-2") {
-		t.Errorf("%v:\n%s", err, text)
+	a.printHealing(coordinator.Healing{Missing: 3, Cells: []coordinator.HealedCell{cell(false, "old-1"), cell(true, "new-2"), cell(false, "old-1")}}, 1)
+	if text := out.String(); strings.Count(text, "fleetctl matrix remove old-1\n") != 1 || strings.Contains(text, "new-2") {
+		t.Error(text)
 	}
 }
 
@@ -25,9 +25,9 @@ func TestHealSaysThatItMadeTheFolder(t *testing.T) {
 	for _, folder := range []string{"", "/srv/traces"} {
 		var out strings.Builder
 		a := app{&cli.App{Streams: cli.Streams{Out: &out}}}
-		err := a.printHealing(coordinator.Healing{MadeFolder: folder}, 0)
-		if text := out.String(); err != nil || !strings.Contains(text, folder) || strings.Contains(text, "not mounted") != (folder != "") {
-			t.Errorf("%v:\n%s", err, text)
+		a.printHealing(coordinator.Healing{MadeFolder: folder}, 0)
+		if text := out.String(); !strings.Contains(text, folder) || strings.Contains(text, "not mounted") != (folder != "") {
+			t.Error(text)
 		}
 	}
 }

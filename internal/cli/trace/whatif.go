@@ -65,10 +65,11 @@ func (a *app) compareSettings(ctx context.Context, path string, f replayFlags, e
 	if f.device != "" {
 		file += " --device " + cli.Quoted(f.device)
 	}
-	return writeComparisons(a.Out, file, rows, own.Bounds)
+	writeComparisons(a.Out, file, rows, own.Bounds)
+	return nil
 }
 
-func writeComparisons(w io.Writer, file string, rows []recording.Comparison, bounds *recording.Bounds) error {
+func writeComparisons(w io.Writer, file string, rows []recording.Comparison, bounds *recording.Bounds) {
 	heading, notes := "BOUNDARY", groupWarnings(rows)
 	switch rows[0].Bound {
 	case recording.AtLeast:
@@ -84,21 +85,17 @@ func writeComparisons(w io.Writer, file string, rows []recording.Comparison, bou
 		}
 		t.Row(cmp.Or(r.Setting, "(default)"), boundary, cli.MiB(proto.Bytes(r.Saves)), cli.MiB(r.NoRetry), cli.ShortBands(r.Boundary.Boundary), cli.MiB(proto.Bytes(r.PeakReserved)))
 	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
+	t.Flush()
 	if sampled {
 		notes = append(notes, "* not searched in full: a larger quota may still fail (--exhaustive searches all)")
 	}
 	fmt.Fprintln(w)
-	if err := cli.WriteNotes(w, "", "note: ", notes); err != nil {
-		return err
-	}
+	cli.WriteNotes(w, "", "note: ", notes)
 	if bounds != nil {
-		return cli.WriteNote(w, "", "next: "+bounds.RecordNext)
+		cli.WriteNote(w, "", "next: "+bounds.RecordNext)
+	} else {
+		fmt.Fprintf(w, "next: `fleetctl trace boundary %s --env %s=%s` gives the cap to set\n", file, allocator.EnvConf, rows[0].Setting)
 	}
-	_, err := fmt.Fprintf(w, "next: `fleetctl trace boundary %s --env %s=%s` gives the cap to set\n", file, allocator.EnvConf, rows[0].Setting)
-	return err
 }
 
 // groupWarnings returns each warning once, with the settings that it applies to.
