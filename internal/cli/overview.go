@@ -21,19 +21,8 @@ Start here:
 Exit codes: 0 done (even if the answer is "does not fit"), 1 failed, 2 wrong input
 or no answer, 3 done, but something failed, changed, is over budget or was left out.`
 
-// hideRareCommands leaves commands that few users need out of the help. They keep working,
-// and have their own --help.
-func hideRareCommands(root *cobra.Command) {
-	for _, path := range [][]string{{"program"}, {"quota", "compare"}} {
-		if c, rest, err := root.Find(path); err == nil && len(rest) == 0 {
-			c.Hidden = true
-		}
-	}
-}
-
 // groupByTask sorts the commands in the help by what users want to do.
 func groupByTask(root *cobra.Command) {
-	hideRareCommands(root)
 	for _, group := range []struct {
 		title    string
 		commands []string

@@ -32,16 +32,12 @@ func (a *app) agentsDrainCommand() *cobra.Command {
 not finish in time (--within) is stopped, and its task goes to another agent. The
 command returns when the agent has exited. The agent exits with code 0, so configure
 its service to restart only on failure.`,
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
 			if within < time.Second || within > 24*time.Hour {
 				return exitcode.Usagef("--within %s is not between 1s and 24h", within)
 			}
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			return a.drainAll(cmd.Context(), client, args[0], within)
-		}}
+			return a.drainAll(ctx, client, args[0], within)
+		})}
 	c.Flags().DurationVar(&within, "within", 10*time.Minute, "how long to wait for the current run before stopping it")
 	return c
 }

@@ -142,7 +142,7 @@ configuration and an empty data_dir. It does not vote until it has caught up, so
 failed join cannot cost the quorum. For an existing member, join updates its
 addresses. They come from --config, or from --raft and --api.`,
 		Example: "  fleetctl cluster join d --config fleet.yaml\n  fleetctl cluster join b --raft 10.0.0.9:7300 --api https://10.0.0.9:7400",
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
 			m.ID = args[0]
 			if file != "" {
 				_, at, err := node.LoadCoordinator(file, m.ID)
@@ -154,16 +154,12 @@ addresses. They come from --config, or from --raft and --api.`,
 			if m.RaftAddr == "" || m.API == "" {
 				return exitcode.Usagef("the addresses of coordinator %s are missing: pass --config, or --raft and --api", m.ID)
 			}
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			done, err := cli.UntilLeader(cmd.Context(), func(ctx context.Context) (api.NewMember, error) { return client.Join(ctx, m) })
+			done, err := cli.UntilLeader(ctx, func(ctx context.Context) (api.NewMember, error) { return client.Join(ctx, m) })
 			if err != nil {
 				return a.Explain(err)
 			}
 			return a.Print(done, "%s is a member at %s; cluster status shows when it has caught up and votes\n", done.ID, done.RaftAddr)
-		}}
+		})}
 	c.Flags().StringVar(&file, "config", "", "the fleet's configuration file, which has the addresses")
 	c.Flags().StringVar(&m.RaftAddr, "raft", "", "its raft address, as host:port")
 	c.Flags().StringVar(&m.API, "api", "", "base URL of the joining coordinator's API")

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -118,32 +117,25 @@ func readBackup(file []byte) (registry.View, error) {
 	return view, nil
 }
 
+// maxBackup is the most that a coordinator takes.
+const maxBackup = 256 << 20
+
 func (a *app) restoreCommand() *cobra.Command {
 	var force bool
 	c := &cobra.Command{Use: "restore FILE|-", Short: "Restore the fleet's database from a backup", Args: cobra.ExactArgs(1),
 		Long: `Restore loads a backup on all coordinators. The database must be empty, unless you
 pass --force. A file that is damaged or was written by a newer version is refused.
 Unfinished tasks resume, and cluster membership does not change.`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var file []byte
-			var err error
-			if args[0] == "-" {
-				file, err = io.ReadAll(a.In)
-			} else {
-				file, err = os.ReadFile(args[0])
-			}
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
+			file, _, err := a.ReadInput(args[0], "the backup", maxBackup)
 			if err != nil {
-				return exitcode.WrongInput(fmt.Errorf("read the backup: %w", err))
+				return err
 			}
 			view, err := readBackup(file)
 			if err != nil {
 				return exitcode.WrongInput(fmt.Errorf("%s: %w", args[0], err))
 			}
-			client, err := a.Client()
-			if err != nil {
-				return err
-			}
-			done, err := client.Restore(cmd.Context(), file, force)
+			done, err := client.Restore(ctx, file, force)
 			if err != nil {
 				return a.Explain(err)
 			}
@@ -152,7 +144,7 @@ Unfinished tasks resume, and cluster membership does not change.`,
 			}
 			return a.Print(done, "restored %s in %s, %s of coefficients and %s, at raft index %d\n", cli.Counted(done.Cells, "cell"),
 				cli.Counted(done.Sweeps, "sweep"), cli.Counted(done.Coefficients, "group"), cli.Counted(done.Programs, "memory model"), done.Index)
-		}}
+		})}
 	c.Flags().BoolVar(&force, "force", false, "overwrite a database that is not empty")
 	return c
 }

@@ -137,7 +137,7 @@ coefficients never mix with measured or simulated ones: ask for them with
 
 // readImport reads either kind of file.
 func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients, error) {
-	data, name, err := a.readAll(path, "runs", runtable.Limit)
+	data, name, err := a.ReadInput(path, "the runs", runtable.Limit)
 	if err != nil {
 		return nil, err
 	}
@@ -159,11 +159,7 @@ func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients
 		}
 		return document.Coefficients, nil
 	}
-	groups, err := a.groupRuns(data, name, labels)
-	if err != nil {
-		return nil, err
-	}
-	all, err := a.fitRuns(name, groups)
+	all, err := a.fitTable(data, name, labels)
 	return coefficientsOf(all), err
 }
 

@@ -115,7 +115,7 @@ const MaxCoefficients = 256 << 20
 
 // readCoefficients reads the list of any document that has one.
 func (a *app) readCoefficients(path string) ([]proto.Coefficients, error) {
-	data, name, err := a.readAll(path, "coefficients", MaxCoefficients)
+	data, name, err := a.ReadInput(path, "the coefficients", MaxCoefficients)
 	if err != nil {
 		return nil, err
 	}

@@ -40,11 +40,11 @@ columns were read and what was left out. Results are marked "imported", because
 the fleet did not measure them.`,
 		Example: "  fleetctl fit runs my_runs.csv --json >coefficients.json",
 		RunE: func(_ *cobra.Command, args []string) error {
-			groups, err := a.readRuns(args[0], labels)
+			data, name, err := a.ReadInput(args[0], "the runs", runtable.Limit)
 			if err != nil {
 				return err
 			}
-			all, err := a.fitRuns(args[0], groups)
+			all, err := a.fitTable(data, name, labels)
 			if err != nil {
 				return err
 			}
@@ -90,8 +90,12 @@ func coefficientsOf(all []groupFit) (out []proto.Coefficients) {
 // mostUnfitted is how many groups are named that have too few runs.
 const mostUnfitted = 20
 
-// fitRuns fits every group of a table, in the groups' order in the file.
-func (a *app) fitRuns(name string, groups []runtable.RunGroup) ([]groupFit, error) {
+// fitTable fits every group of a table, in the groups' order in the file.
+func (a *app) fitTable(data []byte, name string, labels importLabels) ([]groupFit, error) {
+	groups, err := a.groupRuns(data, name, labels)
+	if err != nil {
+		return nil, err
+	}
 	var all []groupFit
 	leftOut := map[string]int{}
 	runs, fitted, tooFew, pools := 0, 0, []string{}, []string{}

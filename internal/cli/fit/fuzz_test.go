@@ -3,7 +3,6 @@ package fit
 import (
 	"bytes"
 	"io"
-	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -22,11 +21,11 @@ func FuzzFitRuns(f *testing.F) {
 		`{"seq_len":256,"batch":1,"peak_reserved_bytes":9900000000,"env":{"A":"1"},"cap_kind":"none"}`)
 	f.Add("seq_len,batch,peak_reserved_gb\n0,x,-3\n1,1,18700\n1,2\n1,1,NaN\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		groups, err := (&app{clitest.App(strings.NewReader(text))}).readRuns("-", importLabels{})
+		groups, err := (&app{clitest.App(nil)}).groupRuns([]byte(text), "stdin", importLabels{})
 		if clitest.Refused(t, len(text), err) || len(groups[0].Rows) > 6 { // to fit takes long, and has nothing more to read
 			return
 		}
-		fits, err := (&app{clitest.App(nil)}).fitRuns("stdin", groups)
+		fits, err := (&app{clitest.App(nil)}).fitTable([]byte(text), "stdin", importLabels{})
 		if clitest.Refused(t, len(text), err) {
 			return
 		}

@@ -1,11 +1,8 @@
 package fit
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -58,15 +55,6 @@ func tableName(name string) string {
 	return strings.TrimSuffix(name, filepath.Ext(name))
 }
 
-// readRuns reads a file of runs in any form, or stdin for "-".
-func (a *app) readRuns(path string, labels importLabels) ([]runtable.RunGroup, error) {
-	data, name, err := a.readAll(path, "runs", runtable.Limit)
-	if err != nil {
-		return nil, err
-	}
-	return a.groupRuns(data, name, labels)
-}
-
 // groupRuns sorts a file's runs into their groups, and says on stderr what was
 // taken for what.
 func (a *app) groupRuns(data []byte, name string, labels importLabels) ([]runtable.RunGroup, error) {
@@ -85,35 +73,4 @@ func (a *app) groupRuns(data []byte, name string, labels importLabels) ([]runtab
 	}
 	cli.WriteNotes(a.Err, "", "", table.Taken)
 	return table.SplitGroups(), nil
-}
-
-// readAll reads a file or stdin whole; a file past the limit is refused before it is read.
-func (a *app) readAll(path, what string, limit int64) (data []byte, name string, err error) {
-	in, name, err := a.Input(path, "the "+what)
-	if err != nil {
-		return nil, name, err
-	}
-	defer in.Close()
-	var out bytes.Buffer
-	if file, ok := in.(*os.File); ok {
-		about, err := file.Stat()
-		if err != nil {
-			return nil, name, exitcode.WrongInput(fmt.Errorf("read %s: %w", name, err))
-		}
-		if about.Size() > limit {
-			return nil, name, tooLarge(name, what, limit)
-		}
-		out.Grow(int(about.Size()) + bytes.MinRead)
-	}
-	if _, err := out.ReadFrom(io.LimitReader(in, limit+1)); err != nil {
-		return nil, name, exitcode.WrongInput(fmt.Errorf("read %s: %w", name, err))
-	}
-	if int64(out.Len()) > limit {
-		return nil, name, tooLarge(name, what, limit)
-	}
-	return out.Bytes(), name, nil
-}
-
-func tooLarge(name, what string, limit int64) error {
-	return exitcode.Usagef("%s has more than %d MiB: give fewer %s", name, limit>>20, what)
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/devfleet"
 	"github.com/oomfleet/oomfleet/internal/fleet/node"
-	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -65,11 +64,8 @@ results are marked simulated and have no timings; what a --command saves is rubb
 			}
 			var source []byte
 			if submit != "" {
-				if source, err = a.readMatrix(submit); err != nil {
+				if source, err = a.readMatrix(submit, set); err != nil {
 					return err
-				}
-				if _, err := matrix.Parse(source, matrix.Options{Set: set}); err != nil {
-					return badMatrix(submit, err)
 				}
 			}
 			return a.runDev(cmd.Context(), cfg, submission{source, set, stay})

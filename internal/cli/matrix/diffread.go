@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/url"
 	"os"
 	"strings"
@@ -82,14 +81,9 @@ const maxReport = 512 << 20
 
 // readReport reads the status document of a sweep from a file.
 func (a *app) readReport(path string) (r proto.Report, err error) {
-	in, path, err := a.Input(path, "the sweep JSON")
+	text, path, err := a.ReadInput(path, "the sweep JSON", maxReport)
 	if err != nil {
 		return r, err
-	}
-	defer in.Close()
-	text, err := io.ReadAll(io.LimitReader(in, maxReport))
-	if err != nil {
-		return r, exitcode.WrongInput(fmt.Errorf("read the sweep JSON: %w", err))
 	}
 	if err := json.NewDecoder(bytes.NewReader(text)).Decode(&r); err != nil {
 		return r, exitcode.Usagef("%s is not sweep JSON: %w; use the output of dev --submit or matrix status with --json", path, err)

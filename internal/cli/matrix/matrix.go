@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -30,26 +29,17 @@ func (a *app) matrixCommand() *cobra.Command {
 	return c
 }
 
-// readMatrix reads a matrix file, or stdin for "-".
-func (a *app) readMatrix(path string) ([]byte, error) {
-	if path == "-" {
-		text, err := io.ReadAll(io.LimitReader(a.In, 4<<20))
-		if err != nil {
-			return nil, fmt.Errorf("read the matrix from stdin: %w", err)
-		}
-		return text, nil
-	}
-	f, err := os.Open(path)
+// maxMatrix is more than package matrix takes, so that it is the one to name the limit.
+const maxMatrix = 4 << 20
+
+// readMatrix reads a matrix file, or stdin for "-", and checks it under the overrides.
+func (a *app) readMatrix(path string, set []string) ([]byte, error) {
+	source, _, err := a.ReadInput(path, "the matrix file", maxMatrix)
 	if err != nil {
-		return nil, exitcode.WrongInput(fmt.Errorf("read the matrix file: %w: name one that can be read, or - for stdin", err))
+		return nil, err
 	}
-	defer f.Close()
-	// One byte more than matrix.Expand takes, so that it is it who refuses.
-	text, err := io.ReadAll(io.LimitReader(f, matrix.MaxSource+1))
-	if err != nil {
-		return nil, exitcode.WrongInput(fmt.Errorf("read the matrix file: %w: name one that can be read, or - for stdin", err))
-	}
-	return text, nil
+	_, err = matrix.Parse(source, matrix.Options{Set: set})
+	return source, badMatrix(path, err)
 }
 
 // badMatrix shows every problem of a file with its place.
@@ -98,7 +88,7 @@ func (a *app) matrixExpandCommand() *cobra.Command {
 	var set []string
 	c := &cobra.Command{Use: "expand FILE", Short: "List the cells (combinations of settings) of a matrix file, without a fleet", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			source, err := a.readMatrix(args[0])
+			source, _, err := a.ReadInput(args[0], "the matrix file", maxMatrix)
 			if err != nil {
 				return err
 			}
@@ -161,12 +151,9 @@ A matrix without target.gpu runs on every GPU model that has an agent.`,
 			if len(args) == 0 {
 				return a.remeasureOutdated(ctx, client, wait)
 			}
-			source, err := a.readMatrix(args[0])
+			source, err := a.readMatrix(args[0], set)
 			if err != nil {
 				return err
-			}
-			if _, err := matrix.Parse(source, matrix.Options{Set: set}); err != nil {
-				return badMatrix(args[0], err)
 			}
 			o, err := proto.ParseOrigin(cmp.Or(origin, string(proto.OriginMeasured)))
 			if err != nil || o == proto.OriginImported {

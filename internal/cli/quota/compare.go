@@ -17,7 +17,7 @@ import (
 func (a *app) quotaCompareCommand() *cobra.Command {
 	var f request
 	var with []string
-	c := &cobra.Command{Use: "compare", Short: "Two quotas side by side", Args: cobra.NoArgs,
+	c := &cobra.Command{Use: "compare", Short: "Two quotas side by side", Args: cobra.NoArgs, Hidden: true,
 		Long: `Show two answers side by side: the one that the flags ask for, and the same with the
 fields that --with changes: seq_len, batch, chunk_size, gpu, driver, workload,
 param=KEY=VALUE, env=KEY=VALUE (env= for none). Both must have the same origin.
