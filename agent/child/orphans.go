@@ -22,11 +22,8 @@ func endOrphans(t *tree, began uint64, within time.Duration) error {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%d processes of the run are still there %v after they were killed", len(left), within)
 		}
-		for _, p := range left {
-			if err := endProcess(p.pid, time.Until(deadline)); err != nil {
-				return err
-			}
-		}
+		signalThose(left, unix.SIGKILL)
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 
@@ -57,31 +54,4 @@ func orphans(t *tree, began uint64) ([]process, error) {
 		}
 	}
 	return left, nil
-}
-
-// endProcess kills one process and waits until it is gone.
-func endProcess(pid int, within time.Duration) error {
-	fd, err := unix.PidfdOpen(pid, 0)
-	if errors.Is(err, unix.ESRCH) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("open process %d: %w", pid, err)
-	}
-	defer unix.Close(fd) //nolint:errcheck // read only
-	if err := unix.PidfdSendSignal(fd, unix.SIGKILL, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
-		return fmt.Errorf("kill process %d: %w", pid, err)
-	}
-	for {
-		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(max(within, 0)/time.Millisecond))
-		switch {
-		case errors.Is(err, unix.EINTR):
-		case err != nil:
-			return fmt.Errorf("wait for process %d: %w", pid, err)
-		case n == 0:
-			return fmt.Errorf("process %d is still there %v after it was killed", pid, within)
-		default:
-			return nil
-		}
-	}
 }

@@ -25,10 +25,6 @@ func readProcess(pid int) (process, error) {
 	if err != nil {
 		return process{}, err
 	}
-	return readStat(p)
-}
-
-func readStat(p procfs.Proc) (process, error) {
 	stat, err := p.Stat()
 	return process{pid: p.PID, parent: stat.PPID, started: stat.Starttime, zombie: stat.State == "Z"}, err
 }
@@ -43,7 +39,7 @@ func descendants(root int) ([]process, error) {
 	}
 	children := map[int][]process{}
 	for _, entry := range all {
-		if p, err := readStat(entry); err == nil {
+		if p, err := readProcess(entry.PID); err == nil {
 			children[p.parent] = append(children[p.parent], p)
 		}
 	}

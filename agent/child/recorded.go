@@ -61,9 +61,7 @@ func Reports(folder string) (reports []recorder.Report, err error) {
 // AwaitReports waits until no living process has a report in one of these states, or
 // until the time is up.
 func AwaitReports(folder string, within time.Duration, while ...recorder.State) {
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(within); time.Now().Before(deadline); <-tick.C {
+	for deadline := time.Now().Add(within); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 		reports, err := Reports(folder) // who reads them next tells of an error
 		if err != nil || !slices.ContainsFunc(reports, func(r recorder.Report) bool {
 			p, err := readProcess(r.PID)

@@ -18,11 +18,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
-// maxTraceRows bounds the trace of one run: ESMFold makes at most a few hundred
-// thousand, and a runner that never stops must not fill the agent's memory. What
-// is more than a trace file may hold could not be kept anyway.
-const maxTraceRows = trace.MaxEvents
-
 // Run runs one task and returns what was seen of it. Under a cancelled context
 // it kills the run with everything that it started and returns the cause.
 func (p *Prober) Run(ctx context.Context, task proto.Task) (probe.Observation, error) {
@@ -258,8 +253,8 @@ func (r *run) exit(e *runner.Exited) error {
 }
 
 func (r *run) takeTrace(e *runner.Trace) error {
-	if len(r.seen.Events)+len(e.Actions) > maxTraceRows {
-		return violation(fmt.Errorf("a trace of more than %d events", maxTraceRows))
+	if len(r.seen.Events)+len(e.Actions) > trace.MaxEvents { // more could not be kept, and must not fill the agent's memory
+		return violation(fmt.Errorf("a trace of more than %d events", trace.MaxEvents))
 	}
 	if free := cap(r.seen.Events) - len(r.seen.Events); free < len(e.Actions) { // append would grow by a quarter, and copy five times as much
 		r.seen.Events = slices.Grow(r.seen.Events, max(len(e.Actions), len(r.seen.Events)))
