@@ -13,7 +13,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 	"github.com/oomfleet/oomfleet/storage/trace"
-	"github.com/oomfleet/oomfleet/storage/trace/s3x"
 )
 
 // startCheckWithin is how long a coordinator that has a registry to serve waits for NATS or S3.
@@ -47,21 +46,15 @@ func (b *backends) openTraces(ctx context.Context, t config.Traces) (*trace.Stor
 	if failure == nil || !b.hasRegistry || t.Dir != "" || errors.Is(failure, trace.ErrRefused) || errors.Is(failure, trace.ErrClockSkew) {
 		return store, failure
 	}
-	cfg, err := s3Config(t)
-	if err != nil {
-		return nil, err
-	}
-	driver, err := s3x.New(cfg)
+	driver, err := newS3Driver(t)
 	if err != nil {
 		return nil, failure
 	}
 	b.log.Warn("starting without the trace store; requests that need it fail until it is back", "error", failure)
 	store = trace.NewStore(driver).WithClock(time.Now)
 	b.postponed = append(b.postponed, func(ctx context.Context) error {
-		if err := ensureBucket(ctx, driver); err != nil {
-			return err
-		}
-		return store.Canary(ctx)
+		_, err := store.Prepare(ctx)
+		return err
 	})
 	return store, nil
 }

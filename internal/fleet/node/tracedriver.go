@@ -18,46 +18,32 @@ import (
 // envRoleURL is where AWS's own tools ask for a role's keys, if not at the usual address.
 const envRoleURL = "AWS_EC2_METADATA_SERVICE_ENDPOINT"
 
-// s3Config is how a process of the fleet reaches the S3 service. The fleet's own
+// newS3Driver returns the driver of the S3 service, and sends nothing yet. The fleet's own
 // keys go before those of AWS, so that a machine may have both.
-func s3Config(t config.Traces) (s3x.Config, error) {
+func newS3Driver(t config.Traces) (*s3x.Driver, error) {
 	access, key, err := t.Keys()
 	c := s3x.Config{URL: t.URL, PublicURL: t.PublicURL, Bucket: t.Bucket, Region: t.Region, CAFile: t.CAFile, Checksum: t.Checksum, PathStyle: t.PathStyle,
 		AccessKey: access, SecretKey: key.Reveal()}
 	switch {
 	case err != nil:
-		return c, exitcode.WrongInput(err)
+		return nil, exitcode.WrongInput(err)
 	case access != "":
 	case t.Role:
 		c.KeysFrom, c.RoleURL = s3x.KeysFromRole, os.Getenv(envRoleURL)
 	default:
 		c.KeysFrom = s3x.KeysFromAWS
 	}
-	return c, nil
+	return s3x.New(c)
 }
 
 // BucketKeepsDeleted reports whether the trace store is known to be a bucket in which deleting frees no space.
 func BucketKeepsDeleted(ctx context.Context, t config.Traces) bool {
-	cfg, err := s3Config(t)
+	driver, err := newS3Driver(t)
 	if t.Dir != "" || err != nil {
-		return false
-	}
-	driver, err := s3x.New(cfg)
-	if err != nil {
 		return false
 	}
 	defer driver.Close()
 	return driver.KeepsDeleted(ctx)
-}
-
-// ensureBucket makes the bucket if it may. Keys with rights on objects only, like an agent's or those
-// of Google's Storage Object User, may not even ask for it. A test object then shows whether they do.
-func ensureBucket(ctx context.Context, driver *s3x.Driver) error {
-	err := driver.EnsureBucket(ctx)
-	if errors.Is(err, s3x.ErrDenied) {
-		return nil
-	}
-	return err
 }
 
 // traceDriver opens the store itself.
@@ -69,19 +55,15 @@ func traceDriver(ctx context.Context, t config.Traces) (trace.Driver, error) {
 		}
 		return driver, nil
 	}
-	cfg, err := s3Config(t)
-	if err != nil {
-		return nil, err
-	}
-	driver, err := s3x.New(cfg)
+	driver, err := newS3Driver(t)
 	if err == nil {
-		err = ensureBucket(ctx, driver)
+		_, err = driver.Prepare(ctx)
 	}
 	switch {
 	case errors.Is(err, s3x.ErrNoKeys):
 		return nil, exitcode.Usagef("the trace store's keys are missing: set traces.keys_file to a file with ACCESS_KEY:SECRET_KEY, set $%s and $%s, use the standard AWS credentials, or set traces.role: true to use this machine's IAM role: %w",
 			config.EnvAccessKey, config.EnvSecretKey, err)
-	case errors.Is(err, s3x.ErrAssumedRole):
+	case errors.Is(err, s3x.ErrAssumedRole), errors.As(err, new(*exitcode.Error)):
 		return nil, exitcode.WrongInput(err)
 	case err != nil:
 		return nil, fmt.Errorf("open the trace store: %w: %s", err, storeAdvice(t, err))

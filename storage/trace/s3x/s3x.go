@@ -87,8 +87,8 @@ func (d *Driver) EnsureBucket(ctx context.Context) error {
 	return nil
 }
 
-// Prepare makes the bucket again after it was lost; see trace.Store.Prepare. Keys that may
-// only use objects cannot, and do not learn whether it is there.
+// Prepare makes the bucket if it may; see trace.Store.Prepare. Keys with rights on objects only, like an
+// agent's or those of Google's Storage Object User, may not even ask for it. A test object then shows whether they do.
 func (d *Driver) Prepare(ctx context.Context) (madeFolder string, err error) {
 	if err := d.EnsureBucket(ctx); !errors.Is(err, ErrDenied) {
 		return "", err
