@@ -29,15 +29,13 @@ type AgentOptions struct {
 	Config, WorkDir, MetricsAddr string
 	// Host is the name that the agent reports; empty for the machine's own.
 	Host string
-	GPUOptions
-	SimOptions
-	Child bool
-	Ready func(address string) // called when a Child can take work
-	AgentTimes
-}
+	// A real or a virtual card:
+	Python, PythonPath, Card string
+	Commands                 []string
+	// Virtual is the model of a virtual card; zero for a real one.
+	Virtual virtualgpu.Card
 
-// SimOptions are those of an agent on a simulated card.
-type SimOptions struct {
+	// A simulated card:
 	Sim       bool
 	SimDriver string
 	SimCard   int
@@ -45,21 +43,13 @@ type SimOptions struct {
 	SimArgs   []string
 	// SimNeighbour is sim.Meter.Neighbour.
 	SimNeighbour string
-}
 
-// AgentTimes say when an agent works, and when it ends.
-type AgentTimes struct {
-	Drain, Idle  time.Duration
-	OnlyWhenIdle bool
-	ResumeAfter  time.Duration
-}
+	// When the agent works, and when it ends:
+	Drain, Idle, ResumeAfter time.Duration
+	OnlyWhenIdle             bool
 
-// GPUOptions are those of an agent on a real or a virtual card.
-type GPUOptions struct {
-	Python, PythonPath, Card string
-	Commands                 []string
-	// Virtual is the model of a virtual card; zero for a real one.
-	Virtual virtualgpu.Card
+	Child bool
+	Ready func(address string) // called when a Child can take work
 }
 
 // makeWorkDir creates the work folder, by default in the user's cache.

@@ -11,7 +11,7 @@ func TestASimulatedCardKeepsItsIDUnderANewDriver(t *testing.T) {
 	const next = sim.Driver + sim.SyntheticSuffix
 	fleet := &config.Fleet{Simulated: []config.SimulatedDriver{{Driver: sim.Driver}, {Driver: next}}}
 	start := func(folder, driver string) string {
-		cfg, _, err := proberConfig(t.Context(), fleet, AgentOptions{WorkDir: folder, SimOptions: SimOptions{Sim: true, SimDriver: driver}}, nil)
+		cfg, _, err := proberConfig(t.Context(), fleet, AgentOptions{WorkDir: folder, Sim: true, SimDriver: driver}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -78,7 +78,7 @@ func (m *machine) set(name, value string) {
 func (m *machine) startAgent(onlyWhenIdle bool) {
 	m.Helper()
 	log := slog.New(slog.NewTextHandler(m.Output(), nil))
-	options := AgentOptions{WorkDir: m.TempDir(), GPUOptions: GPUOptions{Python: "python3", PythonPath: m.folder}}
+	options := AgentOptions{WorkDir: m.TempDir(), Python: "python3", PythonPath: m.folder}
 	options.OnlyWhenIdle = onlyWhenIdle
 	cfg, closeCard, err := proberConfig(m.Context(), &config.Fleet{}, options, log)
 	m.must(err)
