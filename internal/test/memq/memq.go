@@ -48,7 +48,7 @@ func (c Config) withDefaults() Config {
 // use. It starts no goroutine.
 type Queue struct {
 	s    *store
-	once *sync.Once
+	once sync.Once
 	done chan struct{} // closed by Close
 }
 
@@ -57,9 +57,7 @@ type store struct {
 	cfg Config
 
 	mu        sync.Mutex // guards the rest
-	seq       uint64
 	pools     map[proto.Pool]*lane
-	tasks     int // in all pools
 	reports   *lane
 	seen      map[string]bool // ids of all reports ever stored
 	agents    map[proto.AgentID]announced
@@ -74,16 +72,12 @@ func New(cfg Config) (*Queue, error) {
 	}
 	s := &store{cfg: cfg.withDefaults(), pools: map[proto.Pool]*lane{}, reports: newLane(),
 		seen: map[string]bool{}, agents: map[proto.AgentID]announced{}, listeners: map[*listener]bool{}, changed: make(chan struct{})}
-	return s.client(), nil
-}
-
-func (s *store) client() *Queue {
-	return &Queue{s: s, once: &sync.Once{}, done: make(chan struct{})}
+	return &Queue{s: s, done: make(chan struct{})}, nil
 }
 
 // Client returns one more client of the same queue, as another process would
 // have it. Closing one leaves the others.
-func (q *Queue) Client() *Queue { return q.s.client() }
+func (q *Queue) Client() *Queue { return &Queue{s: q.s, done: make(chan struct{})} }
 
 // Close implements queue.Queue.
 func (q *Queue) Close() error {
@@ -132,25 +126,22 @@ func (s *store) poolLocked(pool proto.Pool) *lane {
 	return l
 }
 
-// wait takes the next item of a lane for lease. The data comes with it: it is
-// read under the lock, since whoever removes the item takes the data out of it.
-func (q *Queue) wait(ctx context.Context, op string, lane func() *lane, lease time.Duration) (*item, []byte, error) {
+// wait takes the next item of a lane for lease.
+func (q *Queue) wait(ctx context.Context, op string, lane func() *lane, lease time.Duration) (*item, error) {
 	for {
 		if err := q.open(ctx, op); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		q.s.mu.Lock()
 		now := q.s.cfg.Clock.Now()
-		if it := lane().take(now, now.Add(lease)); it != nil {
-			data := it.data
-			q.s.mu.Unlock()
-			return it, data, nil
-		}
-		due, held := lane().next()
+		it, due := lane().take(now, now.Add(lease))
 		changed := q.s.changed
 		q.s.mu.Unlock()
+		if it != nil {
+			return it, nil
+		}
 		var alarm <-chan time.Time
-		if held {
+		if !due.IsZero() {
 			alarm = q.s.cfg.Clock.After(due.Sub(now))
 		}
 		select {

@@ -5,8 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -25,8 +25,7 @@ func (q *Queue) Report(ctx context.Context, r proto.Result) error {
 			return fmt.Errorf("%w: it holds %d reports", queue.ErrFull, len(q.s.reports.items))
 		}
 		q.s.seen[key] = true
-		q.s.seq++
-		q.s.reports.add(&item{key: key, data: data, seq: q.s.seq})
+		q.s.reports.add(&item{key: key, data: data})
 		q.s.wakeLocked()
 		return nil
 	})
@@ -34,11 +33,11 @@ func (q *Queue) Report(ctx context.Context, r proto.Result) error {
 
 // NextReport implements queue.Queue.
 func (q *Queue) NextReport(ctx context.Context) (queue.Report, error) {
-	it, data, err := q.wait(ctx, "next report", func() *lane { return q.s.reports }, q.s.cfg.ReportLease)
+	it, err := q.wait(ctx, "next report", func() *lane { return q.s.reports }, q.s.cfg.ReportLease)
 	if err != nil {
 		return nil, err
 	}
-	return &report{q: q, item: it, data: data}, nil
+	return &report{q: q, item: it}, nil
 }
 
 // ReportsPending implements queue.Queue.
@@ -54,12 +53,11 @@ func (q *Queue) ReportsPending(ctx context.Context) (n int, err error) {
 type report struct {
 	q    *Queue
 	item *item
-	data []byte
 }
 
 func (r *report) Result() (proto.Result, error) {
 	var res proto.Result
-	if err := json.Unmarshal(r.data, &res); err != nil {
+	if err := json.Unmarshal(r.item.data, &res); err != nil {
 		return proto.Result{}, fmt.Errorf("decode result: %w", err)
 	}
 	return res, nil
@@ -100,24 +98,16 @@ func (q *Queue) Retire(ctx context.Context, id proto.AgentID) error {
 }
 
 // Agents implements queue.Queue.
-func (q *Queue) Agents(ctx context.Context) ([]proto.AgentInfo, error) {
-	if err := q.open(ctx, "list agents"); err != nil {
-		return nil, err
-	}
-	q.s.mu.Lock()
-	defer q.s.mu.Unlock()
-	var agents []proto.AgentInfo
-	for id, said := range q.s.agents {
-		if !said.until.After(q.s.cfg.Clock.Now()) {
-			delete(q.s.agents, id)
-			continue
+func (q *Queue) Agents(ctx context.Context) (agents []proto.AgentInfo, err error) {
+	err = q.locked(ctx, "list agents", func() error {
+		maps.DeleteFunc(q.s.agents, func(_ proto.AgentID, said announced) bool { return !said.until.After(q.s.cfg.Clock.Now()) })
+		for i, id := range slices.Sorted(maps.Keys(q.s.agents)) {
+			agents = append(agents, proto.AgentInfo{})
+			if err := json.Unmarshal(q.s.agents[id].data, &agents[i]); err != nil {
+				return err
+			}
 		}
-		var a proto.AgentInfo
-		if err := json.Unmarshal(said.data, &a); err != nil {
-			return nil, fmt.Errorf("list agents: %s: %w", id, err)
-		}
-		agents = append(agents, a)
-	}
-	slices.SortFunc(agents, func(a, b proto.AgentInfo) int { return strings.Compare(string(a.ID), string(b.ID)) })
-	return agents, nil
+		return nil
+	})
+	return agents, err
 }

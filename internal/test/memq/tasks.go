@@ -37,54 +37,43 @@ func (s *store) publishLocked(t proto.Task) error {
 		if old.fence == uint64(t.Fence) {
 			return nil
 		}
-		s.removeLocked(l, old)
+		l.remove(old)
 	}
-	if s.tasks >= s.cfg.MaxTasks {
-		return fmt.Errorf("%w: it holds %d tasks", queue.ErrFull, s.tasks)
+	held := 0
+	for _, pool := range s.pools {
+		held += len(pool.items)
 	}
-	s.seq++
-	s.tasks++
-	l.add(&item{key: string(t.ID), data: data, seq: s.seq, fence: uint64(t.Fence)})
+	if held >= s.cfg.MaxTasks {
+		return fmt.Errorf("%w: it holds %d tasks", queue.ErrFull, held)
+	}
+	l.add(&item{key: string(t.ID), data: data, fence: uint64(t.Fence)})
 	return nil
-}
-
-func (s *store) removeLocked(l *lane, it *item) {
-	if !it.gone {
-		s.tasks--
-		l.remove(it)
-	}
 }
 
 // Waiting implements queue.Queue.
 func (q *Queue) Waiting(ctx context.Context) (map[proto.TaskID]bool, error) {
-	if err := q.open(ctx, "list waiting tasks"); err != nil {
-		return nil, err
-	}
-	q.s.mu.Lock()
-	defer q.s.mu.Unlock()
-	ids := make(map[proto.TaskID]bool, q.s.tasks)
-	for _, l := range q.s.pools {
-		for id := range l.items {
-			ids[proto.TaskID(id)] = true
+	ids := map[proto.TaskID]bool{}
+	return ids, q.locked(ctx, "list waiting tasks", func() error {
+		for _, l := range q.s.pools {
+			for id := range l.items {
+				ids[proto.TaskID(id)] = true
+			}
 		}
-	}
-	return ids, nil
+		return nil
+	})
 }
 
 // Remove implements queue.Queue.
 func (q *Queue) Remove(ctx context.Context, pool proto.Pool, ids []proto.TaskID) error {
-	if err := q.open(ctx, "remove tasks"); err != nil {
-		return err
-	}
-	q.s.mu.Lock()
-	defer q.s.mu.Unlock()
-	l := q.s.poolLocked(pool)
-	for _, id := range ids {
-		if it := l.items[string(id)]; it != nil {
-			q.s.removeLocked(l, it)
+	return q.locked(ctx, "remove tasks", func() error {
+		l := q.s.poolLocked(pool)
+		for _, id := range ids {
+			if it := l.items[string(id)]; it != nil {
+				l.remove(it)
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // Next implements queue.Queue.
@@ -92,11 +81,11 @@ func (q *Queue) Next(ctx context.Context, pool proto.Pool) (queue.Delivery, erro
 	if err := checkToken("pool", string(pool)); err != nil {
 		return nil, fmt.Errorf("next task: %w", err)
 	}
-	it, data, err := q.wait(ctx, "next task", func() *lane { return q.s.poolLocked(pool) }, q.s.cfg.Lease)
+	it, err := q.wait(ctx, "next task", func() *lane { return q.s.poolLocked(pool) }, q.s.cfg.Lease)
 	if err != nil {
 		return nil, err
 	}
-	return &delivery{q: q, pool: pool, item: it, data: data}, nil
+	return &delivery{q: q, pool: pool, item: it}, nil
 }
 
 // delivery implements queue.Delivery. Nothing in it tells one holder from
@@ -105,12 +94,11 @@ type delivery struct {
 	q    *Queue
 	pool proto.Pool
 	item *item
-	data []byte // item.data is the store's
 }
 
 func (d *delivery) Task() (proto.Task, error) {
 	var t proto.Task
-	if err := json.Unmarshal(d.data, &t); err != nil {
+	if err := json.Unmarshal(d.item.data, &t); err != nil {
 		return proto.Task{}, fmt.Errorf("decode task %s: %w", d.item.key, err)
 	}
 	return t, nil
@@ -119,30 +107,28 @@ func (d *delivery) Task() (proto.Task, error) {
 func (d *delivery) Lease() time.Duration { return d.q.s.cfg.Lease }
 
 func (d *delivery) Extend(ctx context.Context) error {
-	return d.tell(ctx, "extend task", func(s *store, l *lane) {
-		if !d.item.due.IsZero() { // a lease that ran out is not taken back
-			l.hold(d.item, s.cfg.Clock.Now().Add(s.cfg.Lease))
+	return d.tell(ctx, "extend task", func(now time.Time, _ *lane) {
+		if !d.item.due.Before(now) { // a lease that ran out is not taken back
+			d.item.due = now.Add(d.Lease())
 		}
 	})
 }
 
 func (d *delivery) Ack(ctx context.Context) error {
-	return d.tell(ctx, "ack task", func(s *store, l *lane) { s.removeLocked(l, d.item) })
+	return d.tell(ctx, "ack task", func(_ time.Time, l *lane) { l.remove(d.item) })
 }
 
 func (d *delivery) Retry(ctx context.Context, delay time.Duration) error {
-	return d.tell(ctx, "give back task", func(s *store, l *lane) {
-		l.hold(d.item, s.cfg.Clock.Now().Add(max(delay, 0)))
-	})
+	return d.tell(ctx, "give back task", func(now time.Time, _ *lane) { d.item.due = now.Add(delay) })
 }
 
 func (d *delivery) Drop(ctx context.Context, _ string) error {
-	return d.tell(ctx, "drop task", func(s *store, l *lane) { s.removeLocked(l, d.item) })
+	return d.tell(ctx, "drop task", func(_ time.Time, l *lane) { l.remove(d.item) })
 }
 
-func (d *delivery) tell(ctx context.Context, op string, do func(*store, *lane)) error {
+func (d *delivery) tell(ctx context.Context, op string, do func(now time.Time, l *lane)) error {
 	return d.q.locked(ctx, op+" "+d.item.key, func() error {
-		do(d.q.s, d.q.s.poolLocked(d.pool))
+		do(d.q.s.cfg.Clock.Now(), d.q.s.poolLocked(d.pool))
 		d.q.s.wakeLocked()
 		return nil
 	})
