@@ -73,7 +73,7 @@ message and a test object. It is safe while the fleet runs. Exit code 1: a check
 			ctx, cancel := context.WithTimeout(cmd.Context(), limit)
 			defer cancel()
 			var queue queueState
-			results := runPreflights(ctx, append(servicePreflights(fleet, own, &queue), a.coordinatorPreflights(fleet, own)...))
+			results := runPreflights(ctx, append(a.servicePreflights(fleet, own, &queue), a.coordinatorPreflights(fleet, own)...))
 			warnings := slices.Concat(a.healthWarnings(cmd.Context(), fleet, own, queue.report, results), singlePointsOfFailure(fleet))
 			for _, detail := range queue.singlePoints {
 				warnings = append(warnings, warning{Name: health.PartQueue, Detail: detail})
@@ -104,7 +104,7 @@ type queueState struct {
 }
 
 // servicePreflights try queue and store as these coordinators do, without any as an agent does.
-func servicePreflights(fleet *config.Fleet, own []config.Coordinator, queue *queueState) []preflight {
+func (a *app) servicePreflights(fleet *config.Fleet, own []config.Coordinator, queue *queueState) []preflight {
 	host, _ := os.Hostname() // it keeps the canaries of machines apart
 	name, agent := "check "+host, len(own) == 0
 	return []preflight{
@@ -131,10 +131,10 @@ func servicePreflights(fleet *config.Fleet, own []config.Coordinator, queue *que
 		}},
 		{"traces", func(ctx context.Context) (string, error) {
 			if agent {
-				_, err := node.OpenTraces(ctx, fleet.Traces, name)
+				_, err := node.OpenTraces(ctx, fleet.Traces, name, a.Logger())
 				return "stores and reads", err
 			}
-			_, err := node.OpenTraces(ctx, fleet.Traces, "")
+			_, err := node.OpenTraces(ctx, fleet.Traces, "", a.Logger())
 			return "stores, reads, lists and deletes", err
 		}},
 	}

@@ -95,7 +95,7 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 		return err
 	}
 	host, _ := os.Hostname() // shown only; an agent without a name is one all the same
-	store, err := OpenTraces(ctx, fleet.Traces, "agent "+host+" "+f.WorkDir)
+	store, err := OpenTraces(ctx, fleet.Traces, "agent "+host+" "+f.WorkDir, log)
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ func (b *backends) limit(ctx context.Context) (context.Context, context.CancelFu
 func (b *backends) openTraces(ctx context.Context, t config.Traces) (*trace.Store, error) {
 	limited, cancel := b.limit(ctx)
 	defer cancel()
-	store, failure := OpenTraces(limited, t, "")
+	store, failure := OpenTraces(limited, t, "", b.log)
 	if failure == nil || !b.hasRegistry || t.Dir != "" || errors.Is(failure, trace.ErrRefused) || errors.Is(failure, trace.ErrClockSkew) {
 		return store, failure
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"time"
 
@@ -47,11 +48,15 @@ func BucketKeepsDeleted(ctx context.Context, t config.Traces) bool {
 }
 
 // traceDriver opens the store itself.
-func traceDriver(ctx context.Context, t config.Traces) (trace.Driver, error) {
+func traceDriver(ctx context.Context, t config.Traces, log *slog.Logger) (trace.Driver, error) {
 	if t.Dir != "" {
+		before, _ := os.ReadDir(t.Dir) // New reports what is wrong with the folder
 		driver, err := dir.New(t.Dir)
 		if err != nil {
 			return nil, fmt.Errorf("open the trace store: %w: check traces.dir in the configuration", err)
+		}
+		if len(before) == 0 { // nothing tells a new fleet's folder from an empty mount point
+			log.Warn("made a new trace store; if its folder is a network folder that is not mounted, mount it now, or traces go to this machine's own disk", "dir", t.Dir)
 		}
 		return driver, nil
 	}
@@ -90,8 +95,8 @@ func storeAdvice(t config.Traces, err error) string {
 // OpenTraces opens the trace store of a configuration and tries it. agent, if
 // not empty, is the name of one: its keys may do no more than put and read
 // traces, so it lists and deletes nothing.
-func OpenTraces(ctx context.Context, t config.Traces, agent string) (*trace.Store, error) {
-	driver, err := traceDriver(ctx, t)
+func OpenTraces(ctx context.Context, t config.Traces, agent string, log *slog.Logger) (*trace.Store, error) {
+	driver, err := traceDriver(ctx, t, log)
 	if err != nil {
 		return nil, err
 	}

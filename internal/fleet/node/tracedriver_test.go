@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -21,7 +22,7 @@ func TestRightsOnObjectsAreEnough(t *testing.T) {
 	t.Setenv(config.EnvAccessKey, s3servertest.AccessKey) // so no other source of keys is asked
 	t.Setenv(config.EnvSecretKey, s3servertest.SecretKey)
 	server := s3servertest.Start(t, s3servertest.Options{})
-	if _, err := OpenTraces(t.Context(), config.Traces{URL: server.URL(), Bucket: "existing"}, ""); err != nil {
+	if _, err := OpenTraces(t.Context(), config.Traces{URL: server.URL(), Bucket: "existing"}, "", slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	target, err := url.Parse(server.URL())
@@ -40,15 +41,30 @@ func TestRightsOnObjectsAreEnough(t *testing.T) {
 	}))
 	defer google.Close()
 	for bucket, want := range map[string]string{"existing": "<nil>", "missing": "bucket missing does not exist", "foreign": "is denied access to bucket foreign"} {
-		if _, err := OpenTraces(t.Context(), config.Traces{URL: google.URL, Bucket: bucket}, ""); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := OpenTraces(t.Context(), config.Traces{URL: google.URL, Bucket: bucket}, "", slog.New(slog.DiscardHandler)); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %q", bucket, err, want)
+		}
+	}
+}
+
+func TestAFolderThatMayNotBeMountedIsReported(t *testing.T) {
+	for name, folder := range map[string]string{"missing": filepath.Join(t.TempDir(), "traces"), "empty mount point": t.TempDir()} {
+		var out strings.Builder
+		log := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		for range 2 { // the second time, the store is there
+			if _, err := OpenTraces(t.Context(), config.Traces{Dir: folder}, "agent", log); err != nil {
+				t.Fatal(err)
+			}
+			if strings.Count(out.String(), "not mounted") != 1 || !strings.Contains(out.String(), folder) {
+				t.Errorf("%s: want one warning that names the folder, got %q", name, out.String())
+			}
 		}
 	}
 }
 
 func TestStoreCheckSaysTheSameEachTime(t *testing.T) {
 	cfg := config.Traces{Dir: filepath.Join(t.TempDir(), "traces")}
-	store, err := OpenTraces(t.Context(), cfg, "")
+	store, err := OpenTraces(t.Context(), cfg, "", slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
