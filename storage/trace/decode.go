@@ -102,21 +102,12 @@ func refuse(err *error, clear func()) {
 		return
 	}
 	if text := (*err).Error(); len(text) > maxText {
-		*err = &shortened{strings.ToValidUTF8(text[:maxText], "") + "...", *err}
+		*err = fmt.Errorf("%s...%.0w", strings.ToValidUTF8(text[:maxText], ""), *err) // wraps it without showing it
 	}
 	if !errors.Is(*err, ErrFormat) {
 		*err = fmt.Errorf("%w: %w", ErrFormat, *err)
 	}
 }
-
-// shortened is an error of which only the beginning is shown.
-type shortened struct {
-	text  string
-	whole error
-}
-
-func (e *shortened) Error() string { return e.text }
-func (e *shortened) Unwrap() error { return e.whole }
 
 // openParquet reads the footer, after checking what the library takes on trust.
 func openParquet(r io.ReaderAt, size int64) (*parquet.File, error) {

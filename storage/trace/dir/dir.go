@@ -159,18 +159,11 @@ func (d *Driver) Open(ctx context.Context, key string) (io.ReadCloser, trace.Inf
 
 // Stat implements trace.Driver.
 func (d *Driver) Stat(ctx context.Context, key string) (trace.Info, error) {
-	path, err := d.file(ctx, key)
-	var st fs.FileInfo
-	if err == nil {
-		st, err = os.Stat(path)
-	}
-	if err == nil && !st.Mode().IsRegular() {
-		err = fs.ErrNotExist
-	}
+	content, info, err := d.Open(ctx, key)
 	if err != nil {
-		return trace.Info{}, fmt.Errorf("stat %s: %w", key, classify(err))
+		return trace.Info{}, err
 	}
-	return infoOf(st), nil
+	return info, content.Close()
 }
 
 // Delete implements trace.Driver.
