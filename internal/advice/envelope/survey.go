@@ -168,7 +168,7 @@ func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 		}
 	}
 	budgets := budgetsForAll
-	if s.traits.SmoothWithoutChunks {
+	if s.traits.SmoothWithoutChunks && !s.hasSpikes() {
 		budgets /= 2
 	}
 	affordable := budgets * s.budget
