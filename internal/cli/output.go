@@ -39,13 +39,18 @@ func WriteJSON(w io.Writer, v any) error {
 	return nil
 }
 
-// Print writes a command's result: its document with --json, and else the text.
-func (a *App) Print(document any, format string, args ...any) error {
+// Show writes a command's result: its document with --json, and else what write prints.
+func (a *App) Show(document any, write func(io.Writer)) error {
 	if a.JSON {
 		return WriteJSON(a.Out, document)
 	}
-	_, err := fmt.Fprintf(a.Out, format, args...)
-	return err
+	write(a.Out)
+	return nil
+}
+
+// Print is Show for a result that is one text.
+func (a *App) Print(document any, format string, args ...any) error {
+	return a.Show(document, func(w io.Writer) { fmt.Fprintf(w, format, args...) })
 }
 
 // Table writes rows in aligned columns, under a header where there is one.

@@ -52,15 +52,11 @@ func (a *app) agentsListCommand() *cobra.Command {
 					return err
 				}
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, api.AgentList{Agents: agents, Warning: answer.Warning})
-			}
+			answer = api.AgentList{Agents: agents, Warning: answer.Warning}
 			if len(agents) == 0 {
-				fmt.Fprintf(a.Out, "no agent is %s; start one with `fleetctl agent --config FILE`\nan agent that is starting is listed once it has loaded PyTorch\n", which)
-			} else {
-				agentTable(a.Out, agents, len(args) > 0)
+				return a.Print(answer, "no agent is %s; start one with `fleetctl agent --config FILE`\nan agent that is starting is listed once it has loaded PyTorch\n", which)
 			}
-			return nil
+			return a.Show(answer, func(w io.Writer) { agentTable(w, agents, len(args) > 0) })
 		})}
 	c.Flags().BoolVar(&all, "all", false, "also list the GPUs that the fleet remembers, and whose agent is offline")
 	return c

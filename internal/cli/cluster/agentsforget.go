@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -86,12 +87,9 @@ func (a *app) forget(ctx context.Context, client *api.Client, gone []proto.Agent
 			return a.Explain(err)
 		}
 	}
-	if result.Agents, result.DryRun = ids, dryRun; a.JSON {
-		return cli.WriteJSON(a.Out, result)
-	}
+	result.Agents, result.DryRun = ids, dryRun
 	if len(ids) == 0 {
 		return a.Print(result, "no GPU has been offline for that long\n")
 	}
-	writeNotes(a.Out, append(notes, cli.DescribePreview(result.Preview)...))
-	return nil
+	return a.Show(result, func(w io.Writer) { writeNotes(w, append(notes, cli.DescribePreview(result.Preview)...)) })
 }

@@ -40,12 +40,7 @@ help metrics). These lines do not change the exit code.`,
 				return a.Explain(err)
 			}
 			report := clusterReport{status, askHealth(ctx, client, status)}
-			if a.JSON {
-				err = cli.WriteJSON(a.Out, report)
-			} else {
-				writeCluster(a.Out, status)
-				writeFindings(a.Out, report.Health)
-			}
+			err = a.Show(report, report.write)
 			if err == nil && status.Leader != "" && len(report.Notes) > 0 { // all that a leader before 0.6.0 can tell
 				cli.TellTroubles(ctx, a.Err, client)
 			}
@@ -60,6 +55,11 @@ help metrics). These lines do not change the exit code.`,
 type clusterReport struct {
 	api.ClusterStatus
 	api.Health
+}
+
+func (r clusterReport) write(w io.Writer) {
+	writeCluster(w, r.ClusterStatus)
+	writeFindings(w, r.Health)
 }
 
 // askHealth returns the fleet's findings. Those about the coordinators come from status, so that they agree with its table.

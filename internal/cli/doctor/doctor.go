@@ -67,14 +67,11 @@ may be gzipped. It needs no fleet and no GPU. See also: fleetctl help logs.`,
 			if err != nil {
 				return err
 			}
-			if !a.JSON {
-				d.write(a.Out)
-				return nil
-			}
+			document := d.DoctorDocument
 			if len(d.next) > 0 {
-				d.Advice += " Next: " + strings.Join(d.next, ", then ")
+				document.Advice += " Next: " + strings.Join(d.next, ", then ")
 			}
-			return cli.WriteJSON(a.Out, d.DoctorDocument)
+			return a.Show(document, d.write)
 		}}}
 }
 

@@ -189,11 +189,7 @@ func (a *app) coefficientHistoryCommand() *cobra.Command {
 			if err != nil {
 				return a.Explain(err)
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, answer)
-			}
-			historyTable(a.Out, answer.History)
-			return nil
+			return a.Show(answer, func(w io.Writer) { historyTable(w, answer.History) })
 		})}
 	read.add(c)
 	c.Flags().IntVar(&revision, "revision", 0, "only this revision of each group")

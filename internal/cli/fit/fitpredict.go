@@ -79,11 +79,7 @@ and batches that were fitted it refuses unless told to --extrapolate.`,
 				}
 			}
 			a.warnOfMisses(group)
-			if a.JSON {
-				return cli.WriteJSON(a.Out, d)
-			}
-			d.write(a.Out)
-			return nil
+			return a.Show(d, d.write)
 		}}
 	c.Flags().IntVar(&f.seqLen, "seq-len", 0, "sequence length in residues (required)")
 	c.Flags().IntVar(&f.batch, "batch", 1, "sequences at once")

@@ -48,10 +48,7 @@ SWEEP is an id, or the name of a matrix that has one sweep with an open rollout.
 			if len(ids) == 0 {
 				fmt.Fprintln(a.Err, "no rollout is open, so there is nothing to acknowledge")
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, done)
-			}
-			return nil
+			return a.Print(done, "")
 		})}
 	c.Flags().BoolVar(&all, "all", false, "acknowledge every open rollout of the named matrices, or of the whole fleet")
 	return c

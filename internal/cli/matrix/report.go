@@ -15,7 +15,7 @@ import (
 // printStatus writes a sweep's status: its document, or a table and the coefficients. The table has only states and
 // boundaries unless allColumns is set. Failed cells make the exit code 3 once the sweep is done.
 func (a *app) printStatus(r proto.Report, allColumns bool) error {
-	if err := a.writeReport(r, allColumns); err != nil {
+	if err := a.Show(r, func(w io.Writer) { writeStatus(w, r, allColumns) }); err != nil {
 		return err
 	}
 	if r.State != "running" && r.Counts.Failed > 0 {
@@ -24,20 +24,16 @@ func (a *app) printStatus(r proto.Report, allColumns bool) error {
 	return nil
 }
 
-// writeReport shows first how far the sweep is and what keeps it from its end,
+// writeStatus shows first how far the sweep is and what keeps it from its end,
 // as the cells of a large one take more than a screen.
-func (a *app) writeReport(r proto.Report, allColumns bool) error {
-	if a.JSON {
-		return cli.WriteJSON(a.Out, r)
-	}
-	fmt.Fprintln(a.Out, strings.Join(reportHead(r, describePace(r)), "\n"))
+func writeStatus(w io.Writer, r proto.Report, allColumns bool) {
+	fmt.Fprintln(w, strings.Join(reportHead(r, describePace(r)), "\n"))
 	if text := rolloutText(r); text != "" {
-		fmt.Fprintf(a.Out, "%s\n", text)
+		fmt.Fprintln(w, text)
 	}
-	fmt.Fprintln(a.Out)
-	cellTable(a.Out, r, allColumns)
-	cli.WriteSweepFormulas(a.Out, r)
-	return nil
+	fmt.Fprintln(w)
+	cellTable(w, r, allColumns)
+	cli.WriteSweepFormulas(w, r)
 }
 
 // reportHead is where a sweep stands, a line each: the counts, the pace, whose

@@ -209,9 +209,8 @@ func TestWaitGoesOnUntilTheFormulasAreFinal(t *testing.T) {
 		t.Errorf("a group with too few cells is waited for: %s", describeFitting(r))
 	}
 	out.Reset()
-	a := &app{&cli.App{Streams: cli.Streams{Out: &out, Err: &out}}}
-	err := a.writeReport(r, false)
-	if text := out.String(); err != nil || !strings.Contains(text, "2 check runs at sizes outside the matrix, 1 missed") || !strings.Contains(text, "BOUNDARY\n") {
-		t.Errorf("%v:\n%s", err, text)
+	writeStatus(&out, r, false)
+	if text := out.String(); !strings.Contains(text, "2 check runs at sizes outside the matrix, 1 missed") || !strings.Contains(text, "BOUNDARY\n") {
+		t.Error(text)
 	}
 }

@@ -3,6 +3,7 @@ package program
 import (
 	"cmp"
 	"context"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -84,15 +85,12 @@ func (a *app) predict(ctx context.Context, o predictOptions, path string) error 
 		p.Evidence = recording.OnCard(p.Evidence, o.Card)
 		p.Result = sizing.Size(p.Evidence, o.Card)
 	}
-	if a.JSON {
-		return cli.WriteJSON(a.Out, p)
-	}
-	a.writePrediction(p, o, o.Size.String()+", "+o.Describe(o.Kind+" quota", trace.Meta{Stack: m.Stack, Cell: proto.Cell{Workload: m.Workload}}))
-	return nil
+	question := o.Size.String() + ", " + o.Describe(o.Kind+" quota", trace.Meta{Stack: m.Stack, Cell: proto.Cell{Workload: m.Workload}})
+	return a.Show(p, func(w io.Writer) { writePrediction(w, p, o, question) })
 }
 
-func (a *app) writePrediction(p memorymodel.Prediction, o predictOptions, question string) {
-	t := cli.NewTable(a.Out)
+func writePrediction(w io.Writer, p memorymodel.Prediction, o predictOptions, question string) {
+	t := cli.NewTable(w)
 	t.AddMisfit(p.Result, o.Card)
 	t.AddBoundary(p.Boundary.Boundary.Boundary, o.Kind)
 	if p.Cap > 0 {

@@ -108,10 +108,8 @@ func (a *app) traceURL(ctx context.Context, client *api.Client, digest proto.Dig
 	if err != nil {
 		return a.Explain(err)
 	}
-	if a.JSON {
-		return cli.WriteJSON(a.Out, link)
+	if !a.JSON {
+		fmt.Fprintf(a.Err, "valid until %s, for anyone who has the URL\n", link.Expires.Local().Format("2006-01-02 15:04:05"))
 	}
-	fmt.Fprintf(a.Err, "valid until %s, for anyone who has the URL\n", link.Expires.Local().Format("2006-01-02 15:04:05"))
-	fmt.Fprintln(a.Out, link.URL)
-	return nil
+	return a.Print(link, "%s\n", link.URL)
 }

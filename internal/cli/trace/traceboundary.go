@@ -38,14 +38,11 @@ recordings, such as a job's ranks, the one that needs most comes first.`,
 				}
 			}
 			stop()
-			switch {
-			case len(args) > 1:
-				return a.writeRanks(answers)
-			case a.JSON:
-				return cli.WriteJSON(a.Out, answers[0].Answer)
+			if len(args) == 1 {
+				return a.Show(answers[0].Answer, answers[0].write)
 			}
-			answers[0].write(a.Out)
-			return nil
+			slices.SortStableFunc(answers, func(x, y judged) int { return cmp.Compare(y.result.Least(), x.result.Least()) })
+			return a.Show(map[string]any{"traces": answers}, func(w io.Writer) { writeRanks(w, answers) })
 		}}
 	f.Add(c)
 	f.addDevice(c)
@@ -140,12 +137,8 @@ func (j *judged) write(w io.Writer) {
 }
 
 // writeRanks compares recordings.
-func (a *app) writeRanks(answers []judged) error {
-	slices.SortStableFunc(answers, func(x, y judged) int { return cmp.Compare(y.result.Least(), x.result.Least()) })
-	if a.JSON {
-		return cli.WriteJSON(a.Out, map[string]any{"traces": answers})
-	}
-	t := cli.NewTable(a.Out, "TRACE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "CAP")
+func writeRanks(w io.Writer, answers []judged) {
+	t := cli.NewTable(w, "TRACE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "CAP")
 	partial := false
 	for _, j := range answers {
 		partial = partial || !j.result.Exact() || !j.result.BandsKnown || len(j.result.Warnings) > 0
@@ -161,7 +154,6 @@ func (a *app) writeRanks(answers []judged) error {
 	}
 	t.Flush()
 	if partial {
-		cli.WriteNote(a.Out, "", "note: some of these answers have caveats; name one recording alone to see them")
+		cli.WriteNote(w, "", "note: some of these answers have caveats; name one recording alone to see them")
 	}
-	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -38,11 +39,7 @@ Otherwise heal takes it for lost, and makes a new one on the leader's own disk.`
 					rerun++
 				}
 			}
-			if a.JSON {
-				err = cli.WriteJSON(a.Out, got)
-			} else {
-				a.printHealing(got, rerun)
-			}
+			err = a.Show(got, func(w io.Writer) { writeHealing(w, got, rerun) })
 			if left := len(got.Cells); err == nil && (left > rerun || left > 0 && r.DryRun) {
 				return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
 			}
@@ -52,28 +49,28 @@ Otherwise heal takes it for lost, and makes a new one on the leader's own disk.`
 	return c
 }
 
-func (a *app) printHealing(got coordinator.Healing, rerun int) {
+func writeHealing(w io.Writer, got coordinator.Healing, rerun int) {
 	if got.MadeFolder != "" {
-		fmt.Fprintf(a.Out, "made the folder %q anew; if it is a network folder that is not mounted, mount it now, or traces go to the leader's own disk\n", got.MadeFolder)
+		fmt.Fprintf(w, "made the folder %q anew; if it is a network folder that is not mounted, mount it now, or traces go to the leader's own disk\n", got.MadeFolder)
 	}
 	if got.Missing == 0 {
-		fmt.Fprintln(a.Out, "the trace store has every trace and memory model that the answers need")
+		fmt.Fprintln(w, "the trace store has every trace and memory model that the answers need")
 		return
 	}
-	t := cli.NewTable(a.Out, "WORKLOAD", "GPU", "CELL", "MISSING", "AGENT")
+	t := cli.NewTable(w, "WORKLOAD", "GPU", "CELL", "MISSING", "AGENT")
 	for _, c := range got.Cells {
 		t.Row(c.Cell.Workload.String(), c.Cell.GPU, c.Cell.String(), fmt.Sprintf("%.12s", c.Missing[0]), map[bool]string{true: "online", false: "none"}[c.Rerun])
 	}
 	t.Flush()
-	fmt.Fprintf(a.Out, "\nmissing from the trace store: %s, for %s\n", cli.Counted(got.Missing, "object"), cli.Counted(len(got.Cells), "cell"))
+	fmt.Fprintf(w, "\nmissing from the trace store: %s, for %s\n", cli.Counted(got.Missing, "object"), cli.Counted(len(got.Cells), "cell"))
 	switch {
 	case got.DryRun && (rerun > 0 || len(got.Cells) == 0):
-		fmt.Fprintln(a.Out, "to record them again, run fleetctl trace heal")
+		fmt.Fprintln(w, "to record them again, run fleetctl trace heal")
 	case rerun > 0:
-		fmt.Fprintf(a.Out, "measuring %s again; fleetctl matrix list shows the progress\n", cli.Counted(rerun, "cell"))
+		fmt.Fprintf(w, "measuring %s again; fleetctl matrix list shows the progress\n", cli.Counted(rerun, "cell"))
 	}
 	if left := len(got.Cells) - rerun; left > 0 {
-		fmt.Fprintf(a.Out, "no online agent can run %s: start one and heal again. If none will come back, see what it takes to remove them:\n", cli.Counted(left, "cell"))
+		fmt.Fprintf(w, "no online agent can run %s: start one and heal again. If none will come back, see what it takes to remove them:\n", cli.Counted(left, "cell"))
 		var sweeps []proto.MatrixID
 		for _, c := range got.Cells {
 			if !c.Rerun {
@@ -81,7 +78,7 @@ func (a *app) printHealing(got coordinator.Healing, rerun int) {
 			}
 		}
 		for _, id := range slices.Compact(slices.Sorted(slices.Values(sweeps))) {
-			fmt.Fprintln(a.Out, "  fleetctl matrix remove "+id)
+			fmt.Fprintln(w, "  fleetctl matrix remove "+id)
 		}
 	}
 }

@@ -5,17 +5,15 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 func TestHealNamesTheSweepsThatNoAgentCanRun(t *testing.T) {
 	var out strings.Builder
-	a := app{&cli.App{Streams: cli.Streams{Out: &out}}}
 	cell := func(rerun bool, sweep proto.MatrixID) coordinator.HealedCell {
 		return coordinator.HealedCell{Missing: []proto.Digest{"d"}, Rerun: rerun, Sweeps: []proto.MatrixID{sweep}}
 	}
-	a.printHealing(coordinator.Healing{Missing: 3, Cells: []coordinator.HealedCell{cell(false, "old-1"), cell(true, "new-2"), cell(false, "old-1")}}, 1)
+	writeHealing(&out, coordinator.Healing{Missing: 3, Cells: []coordinator.HealedCell{cell(false, "old-1"), cell(true, "new-2"), cell(false, "old-1")}}, 1)
 	if text := out.String(); strings.Count(text, "fleetctl matrix remove old-1\n") != 1 || strings.Contains(text, "new-2") {
 		t.Error(text)
 	}
@@ -24,8 +22,7 @@ func TestHealNamesTheSweepsThatNoAgentCanRun(t *testing.T) {
 func TestHealSaysThatItMadeTheFolder(t *testing.T) {
 	for _, folder := range []string{"", "/srv/traces"} {
 		var out strings.Builder
-		a := app{&cli.App{Streams: cli.Streams{Out: &out}}}
-		a.printHealing(coordinator.Healing{MadeFolder: folder}, 0)
+		writeHealing(&out, coordinator.Healing{MadeFolder: folder}, 0)
 		if text := out.String(); !strings.Contains(text, folder) || strings.Contains(text, "not mounted") != (folder != "") {
 			t.Error(text)
 		}

@@ -55,18 +55,14 @@ func (a *app) compareSettings(ctx context.Context, path string, f replayFlags, e
 		progress(fmt.Sprintf("compared %d of %d settings", done, total))
 	}})
 	stop()
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case a.JSON:
-		return cli.WriteJSON(a.Out, map[string]any{"settings": rows})
 	}
 	file := cli.Quoted(path)
 	if f.device != "" {
 		file += " --device " + cli.Quoted(f.device)
 	}
-	writeComparisons(a.Out, file, rows, own.Bounds)
-	return nil
+	return a.Show(map[string]any{"settings": rows}, func(w io.Writer) { writeComparisons(w, file, rows, own.Bounds) })
 }
 
 func writeComparisons(w io.Writer, file string, rows []recording.Comparison, bounds *recording.Bounds) {
