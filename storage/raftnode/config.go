@@ -12,8 +12,9 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Server is one member of the cluster.
@@ -69,22 +70,12 @@ type Config struct {
 	//
 	// Deprecated: Leave it 0, so that the interval grows with the registry.
 	SnapshotEvery uint64
-	// forTests is what only tests change.
-	forTests testConfig
+	// build is the newest command version that this node applies; only tests set it, to play an older build.
+	build int
 	// Logger takes what raft has to say; nil discards it.
 	Logger *slog.Logger
 	// Registerer takes the node's metrics until it is closed; nil takes none.
 	Registerer prometheus.Registerer
-}
-
-// testConfig is for tests that need other builds or cannot wait; zero fields are
-// the product's.
-type testConfig struct {
-	// build is the newest command version that this build applies.
-	build int
-	// lookEvery and compareEvery are how often a leader looks at its members, and
-	// holds their states against each other.
-	lookEvery, compareEvery time.Duration
 }
 
 // Limits that raftnode fixes.
@@ -165,15 +156,11 @@ func (c Config) cluster(addr string) raft.Configuration {
 	return out
 }
 
-func (c Config) applies() int { return cmp.Or(c.forTests.build, registry.NewestCommandVersion()) }
+func (c Config) applies() int { return cmp.Or(c.build, registry.NewestCommandVersion()) }
 
-func (c Config) lookEvery() time.Duration {
-	return cmp.Or(c.forTests.lookEvery, c.Keep.Every, 4*c.heartbeat())
-}
+func (c Config) lookEvery() time.Duration { return cmp.Or(c.Keep.Every, 4*c.heartbeat()) }
 
-func (c Config) compareEvery() time.Duration {
-	return cmp.Or(c.forTests.compareEvery, c.Keep.CompareEvery, 15*time.Second)
-}
+func (c Config) compareEvery() time.Duration { return cmp.Or(c.Keep.CompareEvery, 15*time.Second) }
 
 func (c Config) removeDeadAfter() time.Duration {
 	return cmp.Or(c.RemoveDeadAfter, c.Keep.RemoveDeadAfter, 30*time.Minute)

@@ -94,7 +94,7 @@ func TestUnwrittenIsSeen(t *testing.T) {
 	t.Parallel()
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
-		cfgs[i].forTests = hasty
+		cfgs[i].Keep = hasty
 	}
 	nodes := cluster(t, cfgs, nil)
 	l := leader(t, nodes...)

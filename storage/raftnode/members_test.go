@@ -15,7 +15,7 @@ import (
 )
 
 // hasty looks at its members all the time.
-var hasty = testConfig{lookEvery: 20 * time.Millisecond, compareEvery: 50 * time.Millisecond}
+var hasty = Keep{Every: 20 * time.Millisecond, CompareEvery: 50 * time.Millisecond}
 
 // joiner is a server that waits to be added to a cluster.
 func joiner(t *testing.T, id string, servers []Server) (*Node, Server) {
@@ -25,7 +25,7 @@ func joiner(t *testing.T, id string, servers []Server) (*Node, Server) {
 		t.Fatal(err)
 	}
 	own := Server{ID: id, RaftAddr: listener.Addr().String(), Join: true}
-	n := open(t, Config{ID: id, DataDir: t.TempDir(), Listener: listener, Heartbeat: 2 * time.Second, forTests: hasty, Servers: append(append([]Server{}, servers...), own)})
+	n := open(t, Config{ID: id, DataDir: t.TempDir(), Listener: listener, Heartbeat: 2 * time.Second, Keep: hasty, Servers: append(append([]Server{}, servers...), own)})
 	return n, Server{ID: own.ID, RaftAddr: own.RaftAddr}
 }
 
@@ -71,7 +71,7 @@ func member(n *Node, id string) bool {
 func hastyThree(t *testing.T) ([]*Node, []Server) {
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
-		cfgs[i].forTests = hasty
+		cfgs[i].Keep = hasty
 	}
 	return cluster(t, cfgs, nil), cfgs[0].Servers
 }
@@ -234,7 +234,7 @@ func TestDeadMemberIsReplaced(t *testing.T) {
 	t.Parallel()
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
-		cfgs[i].forTests = hasty
+		cfgs[i].Keep = hasty
 		cfgs[i].RemoveDeadAfter = 6 * time.Second // longer than a busy machine keeps a member silent
 	}
 	nodes := cluster(t, cfgs, nil)
@@ -279,7 +279,7 @@ func TestSilentWithoutALeader(t *testing.T) {
 	t.Parallel()
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
-		cfgs[i].forTests, cfgs[i].Heartbeat = hasty, 250*time.Millisecond
+		cfgs[i].Keep, cfgs[i].Heartbeat = hasty, 250*time.Millisecond
 	}
 	nodes := cluster(t, cfgs, nil)
 	l := leader(t, nodes...)
@@ -376,7 +376,7 @@ func TestRecover(t *testing.T) {
 	} else if err := s.close(); err != nil {
 		t.Error(err)
 	}
-	cfg.forTests = hasty
+	cfg.Keep = hasty
 	alone := open(t, cfg)
 	ready(t, leader(t, alone))
 	if alone.View().Sweeps["a"] == nil || len(alone.Stats().Servers) != 1 {

@@ -18,8 +18,8 @@ func TestVersionsAreTheMembersOwn(t *testing.T) {
 	t.Parallel()
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
-		cfgs[i].forTests = hasty
-		cfgs[i].forTests.build = registry.CommandVersion + i
+		cfgs[i].Keep = hasty
+		cfgs[i].build = registry.CommandVersion + i
 	}
 	nodes := cluster(t, cfgs, nil)
 	l := leader(t, nodes...)
