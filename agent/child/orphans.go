@@ -13,8 +13,7 @@ import (
 // the run other than the runner (an MPS daemon, whose server starts late). It
 // returns once they are gone, or an error when that cannot be had.
 func endOrphans(t *tree, began uint64, within time.Duration) error {
-	deadline := time.Now().Add(within)
-	for {
+	for deadline, tick := time.Now().Add(within), time.Tick(5*time.Millisecond); ; <-tick {
 		left, err := orphans(t, began)
 		if err != nil || len(left) == 0 {
 			return err
@@ -23,7 +22,6 @@ func endOrphans(t *tree, began uint64, within time.Duration) error {
 			return fmt.Errorf("%d processes of the run are still there %v after they were killed", len(left), within)
 		}
 		signalThose(left, unix.SIGKILL)
-		time.Sleep(5 * time.Millisecond)
 	}
 }
 

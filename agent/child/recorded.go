@@ -61,7 +61,7 @@ func Reports(folder string) (reports []recorder.Report, err error) {
 // AwaitReports waits until no living process has a report in one of these states, or
 // until the time is up.
 func AwaitReports(folder string, within time.Duration, while ...recorder.State) {
-	for deadline := time.Now().Add(within); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	for deadline, tick := time.Now().Add(within), time.Tick(50*time.Millisecond); time.Now().Before(deadline); <-tick {
 		reports, err := Reports(folder) // who reads them next tells of an error
 		if err != nil || !slices.ContainsFunc(reports, func(r recorder.Report) bool {
 			p, err := readProcess(r.PID)
