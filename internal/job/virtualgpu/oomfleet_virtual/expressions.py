@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import builtins
 import contextlib
 from collections import defaultdict
 from collections.abc import Iterator
@@ -11,40 +12,24 @@ from typing import Any
 
 from . import names
 
-# What an expression may give is a set of marks: these five, the user's functions and classes, and the objects that it may be.
-# An object is named by the node that made it, or by its attribute, and has the five marks of all that it holds.
-MADE_UP, ON_CARD, LIBRARY, FILTERED, LAZY = "made up", "on the card", "of a library", "filtered on the card", "a generator"
-FLAGS = frozenset((MADE_UP, ON_CARD, LIBRARY, FILTERED, LAZY))
-STATE = "state of the host's libraries"  # one object, which holds their random generators and settings
+# What an expression may give is a set of marks; an empty set means that nothing is known. An object is marked by the node
+# that made it, and all instances of a class by the class. These three also apply to whatever holds or is computed from one:
+MADE_UP, ON_CARD, FILTERED = "made up", "on the card", "of a made-up size"
+FLAGS = frozenset((MADE_UP, ON_CARD, FILTERED))
+# Where a function or object is from: see names.py.
+PLAIN, DATA, LIBRARY, MODULE = "plain", "of a data package", "of any other package", "a module of the user's"
+CLASS, ITERATOR, HAS_READ = "the class itself", "an iterator", "has read made-up values"
 FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
-ITERATION = ("__iter__", "__next__", "__getitem__")
 Marks = set[Any]
 
 
-@dataclass(frozen=True)
-class Instance:
-    of: ast.ClassDef
+def select(marks: Marks, kinds: Any = ast.AST) -> Marks:
+    return {mark for mark in marks if isinstance(mark, kinds)}
 
 
-@dataclass
-class Call:
-    """A call, with the marks of the object whose method it is, of what is called, and of its arguments."""
-
-    node: ast.Call
-    name: str
-    base: Marks
-    callee: Marks
-    given: Marks
-    seen: set[str]
-    is_statement: bool
-
-
-def is_own(marks: Marks) -> bool:
-    return any(isinstance(mark, (Instance, ast.ClassDef)) or mark == "module" for mark in marks)
-
-
-def is_collection(mark: Any) -> bool:
-    return isinstance(mark, (ast.List, ast.Dict, ast.Set, ast.ListComp, ast.DictComp)) or isinstance(mark, ast.Call) and ast.unparse(mark.func).endswith(("list", "dict", "set", "deque"))
+def list_owners(marks: Marks) -> Marks:
+    """Returns the keys of these objects' attributes. Any object of a library may be, or wrap, one of a class that extends it."""
+    return select(marks) | marks & {LIBRARY, MODULE}
 
 
 @dataclass
@@ -52,25 +37,24 @@ class Scope:
     """A module or function, while it is followed. The names of all modules share one namespace."""
 
     path: str
-    node: ast.AST
+    node: Any = MODULE
     outer: Scope | None = None
     own: set[str] = field(default_factory=set)
     # The variables whose last assignment is certain. Any other one may hold whatever it is ever given.
     certain: dict[str, Marks] = field(default_factory=dict)
-    # Whether made-up values decide if the current code runs, and whether they decide only when its loop ends.
-    is_decided: bool = False
-    ends_early: bool = False
-    # Whether an error in the current code is caught, so that the job goes on.
-    can_fail: bool = False
+    # Why made-up values decide whether the current code runs: an "if" around it, or an earlier "continue", "return" or "break".
+    decided: set[str] = field(default_factory=set)
 
 
 class Expressions:
-    def __init__(self, seen: dict[Any, set[str]]) -> None:
+    def __init__(self, seen: dict[Any, set[str]], modules: set[str]) -> None:
+        self.modules = modules  # the full names of the user's
         self.seen, self.unexplained = seen, {key for key, kinds in seen.items() if kinds & {"read", "size"}}
-        self.marks: defaultdict[Any, Marks] = defaultdict(set)  # by variable, object, or property of a function
+        # What an object holds, a function returns, or a variable or attribute may be. The last two have the key (owner, name).
+        self.marks: defaultdict[Any, Marks] = defaultdict(set)
         self.changes = self.uses = 0
         self.doubts: dict[str, None] = {}
-        self.scope = Scope("", ast.Pass())
+        self.scope = Scope("")
 
     def add(self, key: Any, marks: Marks) -> None:
         self.changes += not marks <= self.marks[key]
@@ -84,38 +68,34 @@ class Expressions:
         path, is_call = self.scope.path, isinstance(node, ast.Call)
         keys = {(path, node.end_lineno, node.end_col_offset, is_call), *((path, line, None, is_call) for line in range(node.lineno, node.end_lineno + 1))}
         self.unexplained -= keys
-        return set().union(*(self.seen.get(key, ()) for key in keys))
+        seen = set().union(*(self.seen.get(key, ()) for key in keys))
+        self.add((self.scope.node, "uses the card"), {ON_CARD} if seen else set())
+        self.uses += bool(seen & {"read", "check"})
+        if "size" in seen:
+            self.doubt(node)
+        return seen
 
     def read_if_seen(self, marks: Marks, first: int, node: Any) -> Marks:
         """Returns what comes of a test, a loop or an unpacking, which can read a tensor or run a lazy pipeline."""
         keys = {(self.scope.path, line, None, None) for line in range(first, node.end_lineno + 1)}
-        if not marks & {ON_CARD, LIBRARY} or not any("read" in self.seen.get(key, ()) for key in keys):
+        if not self.find_all_held(marks) & {ON_CARD, LIBRARY} or not any("read" in self.seen.get(key, ()) for key in keys):
             return marks
         self.unexplained -= keys
-        return {MADE_UP}
+        return marks - {ON_CARD, LIBRARY} | {MADE_UP}
 
-    def name_variable(self, name: str) -> tuple[ast.AST | None, str]:
-        scope: Scope | None = self.scope
-        while scope and name not in scope.own:
+    def name_variable(self, name: str) -> tuple[Any, str]:
+        scope = self.scope
+        while scope.outer and name not in scope.own:
             scope = scope.outer
-        return scope.node if scope else None, name
+        return scope.node, name
 
-    @contextlib.contextmanager
-    def decided_by(self, marks: Marks) -> Iterator[None]:
-        scope, before = self.scope, self.scope.is_decided
-        scope.is_decided |= MADE_UP in marks
-        yield
-        scope.is_decided = before
-
-    def evaluate(self, node: Any) -> Marks:
-        marks: Marks = getattr(self, "evaluate_" + type(node).__name__, self.evaluate_parts)(node)
-        marks = marks | self.find_all_held(marks) & FLAGS
-        self.uses += MADE_UP in marks
-        return marks
+    def mark_module(self, name: str) -> Marks:
+        """Returns MODULE if a name, or the end of a longer one, is that of a module of the user's."""
+        return {MODULE} if any(f".{name}." in f".{module}." for module in self.modules) else set()
 
     def find_held(self, marks: Marks) -> Marks:
         """Returns what an item or a slice of these objects may be."""
-        return marks.union(*(self.marks.get(mark, ()) for mark in marks))
+        return marks.union(*(self.marks[mark] for mark in marks))
 
     def find_all_held(self, marks: Marks) -> Marks:
         new = marks
@@ -123,9 +103,28 @@ class Expressions:
             marks = marks | new
         return marks
 
+    def find_flags(self, marks: Marks) -> Marks:
+        flags = self.find_all_held(marks) & FLAGS
+        self.uses += MADE_UP in flags
+        return flags
+
+    def is_touched(self, marks: Marks) -> bool:
+        """Returns whether an operation gets made-up values, or runs only for some."""
+        return MADE_UP in self.find_flags(marks) or bool(self.scope.decided)
+
+    @contextlib.contextmanager
+    def decided_by(self, marks: Marks) -> Iterator[None]:
+        added = {"if"} - self.scope.decided if MADE_UP in marks else set()
+        self.scope.decided |= added
+        yield
+        self.scope.decided -= added
+
+    def evaluate(self, node: Any) -> Marks:
+        return set(getattr(self, "evaluate_" + type(node).__name__, self.evaluate_parts)(node))
+
     def evaluate_parts(self, node: ast.AST) -> Marks:
         marks = set().union(*(self.evaluate(part) for part in ast.iter_child_nodes(node) if isinstance(part, ast.expr)))
-        return self.find_held(marks) if isinstance(node, ast.Starred) else marks
+        return self.find_held(marks) if isinstance(node, ast.Starred) else marks or {PLAIN}
 
     def evaluate_List(self, node: ast.AST) -> Marks:
         self.add(node, self.evaluate_parts(node))
@@ -134,60 +133,75 @@ class Expressions:
     evaluate_Tuple = evaluate_Set = evaluate_Dict = evaluate_List
 
     def evaluate_test(self, node: Any) -> Marks:
-        return self.read_if_seen(self.evaluate(node), node.lineno - 1, node)  # the line may be that of `if (`
+        """Returns a test's marks, which include MADE_UP if its outcome is."""
+        marks = self.read_if_seen(self.evaluate(node), node.lineno - 1, node)  # the line may be that of `if (`
+        return marks | {MADE_UP} if self.find_flags(marks) - {ON_CARD} else marks
 
     def evaluate_Name(self, node: ast.Name) -> Marks:
-        if node.id in self.scope.certain:
-            return set(self.scope.certain[node.id])
-        return self.marks[self.name_variable(node.id)] | ({LIBRARY} if node.id in names.OPAQUE and not self.marks[self.name_variable(node.id)] else set())
-
-    def evaluate_Attribute(self, node: ast.Attribute, base: Marks | None = None) -> Marks:
-        marks: Marks = {LIBRARY} if base is None and node.attr in names.STORES else {MADE_UP} if "read" in self.find_seen(node) else set()
-        base = self.evaluate(node.value) if base is None else base
-        marks |= base & {*FLAGS, STATE} | ({STATE} if node.attr in names.STATEFUL and not is_own(base) else set())
-        if node.attr in names.HOST_ATTRIBUTES:
-            marks = {MADE_UP} if MADE_UP in base or FILTERED in base and node.attr in names.SIZES else set()
-        if not base & {ON_CARD, LIBRARY} or is_own(base) or any(map(is_collection, base)):
-            marks |= {"." + node.attr} | self.marks["." + node.attr]
-        elif node.attr in names.RESULTS and ON_CARD not in base:
-            marks.add(MADE_UP)
-        if "module" in base:
-            marks |= self.marks[None, node.attr]
-        for function in [mark for mark in marks if any("property" in ast.unparse(d) for d in getattr(mark, "decorator_list", ()))]:
-            marks |= self.enter(function, [], {}, set())
-        return marks | ({LIBRARY} if node.attr in names.OPAQUE and isinstance(node.value, (ast.Name, ast.Attribute)) and not base else set())
-
-    def operate(self, node: Any, marks: Marks) -> Marks:
-        """Returns the result of an operator whose operands have these marks."""
-        seen = self.find_seen(node)
-        if "size" in seen:
+        marks = self.scope.certain.get(node.id, self.marks[self.name_variable(node.id)])
+        if marks or not hasattr(builtins, node.id):
+            return marks
+        if node.id in names.OPAQUE and (self.uses or self.scope.outer):  # the start of a script may load its settings so
             self.doubt(node)
-        if "read" in seen:
-            return marks - {ON_CARD} | {MADE_UP}
-        if seen == {"view"}:  # whichever element is chosen, it has the same size
-            return marks & {FILTERED} | {ON_CARD}
-        is_lookup = isinstance(node, ast.Subscript) and not seen and not self.scope.is_decided  # it has run, and not on a tensor
-        if (seen or ON_CARD in marks and not is_lookup) and (MADE_UP in marks or self.scope.is_decided):
-            self.doubt(node)
-        return marks | ({ON_CARD} if seen else set()) | ({FILTERED} if "filter" in seen else set())
+        return {LIBRARY if names.STATEFUL.fullmatch(node.id) else PLAIN}
+
+    def find_attribute(self, base: Marks, name: str) -> tuple[Marks, Marks]:
+        """Returns what the user's code stores under a name, and what else the attribute may be."""
+        stored = set().union(*(self.marks[owner, name] | self.marks[owner, "*"] for owner in list_owners(base)))
+        for function in select(stored, ast.FunctionDef):
+            if "property" in "".join(map(ast.unparse, function.decorator_list)):
+                stored = stored - {function} | self.enter(function, set())
+        own = select(base, ast.ClassDef) | base & {MODULE, CLASS}
+        if MODULE in base:
+            stored |= self.mark_module(name)
+        if base <= {MODULE} or any(self.marks[owner, name, "is defined"] for owner in own):
+            return stored | base & {MADE_UP}, select(base) - own
+        other = base if base - own or name == "__dict__" else set()
+        return stored, other | ({LIBRARY} if other and names.STATEFUL.fullmatch(name) else set()) | ({MADE_UP} if other and name in names.RESULTS else set())
+
+    def evaluate_Attribute(self, node: ast.Attribute) -> Marks:
+        base = self.evaluate(node.value)
+        stored, other = self.find_attribute(base, node.attr)
+        if other and node.attr in names.HOST_ATTRIBUTES:
+            other = {MADE_UP} if self.find_flags(base) & ({MADE_UP, FILTERED} if node.attr in names.SIZES else {MADE_UP}) else {PLAIN}
+        elif other and node.attr in names.STORES:  # a method that is handed on is not followed
+            other = {LIBRARY}
+        elif other and (node.attr in names.RESULTS or HAS_READ in self.find_held(base)):
+            other = {node, MADE_UP}
+        return stored | other | ({MADE_UP} if "read" in self.find_seen(node) else set())
+
+    def operate(self, node: Any, operands: Marks) -> Marks:
+        """Checks an operator, and returns the flags of its result."""
+        seen, flags = self.find_seen(node), self.find_flags(operands)
+        if seen == {"view"}:  # whichever element is chosen, it is made up and has the same size
+            return flags - {MADE_UP}
+        if self.is_touched(flags):
+            self.hand_over(select(operands, ast.ClassDef), flags)
+            if seen - {"read"} or ON_CARD in flags or ITERATOR in operands:
+                self.doubt(node)
+        return add_seen(flags, seen)
 
     def evaluate_BinOp(self, node: ast.AST) -> Marks:
-        marks = self.operate(node, self.evaluate_parts(node))
-        self.add(node, self.find_held(marks) - marks)  # as when lists are joined
-        return marks & FLAGS | {node}
+        operands = self.evaluate_parts(node)
+        self.add(node, self.find_held(operands) - operands)  # as when lists are joined
+        return self.operate(node, operands) | {node}
 
     def evaluate_Subscript(self, node: ast.Subscript) -> Marks:
-        return self.operate(node, self.find_held(self.evaluate(node.value)) | self.evaluate(node.slice) & FLAGS)
+        items, key = self.find_held(self.evaluate(node.value)), self.evaluate(node.slice)
+        if self.is_touched(key):  # such a table grows when it is read
+            self.change({call for call in select(items, ast.Call) if ast.unparse(call.func).endswith("defaultdict")}, {MADE_UP})
+        return self.operate(node, items | key) | items - FLAGS
 
     def evaluate_Compare(self, node: ast.Compare) -> Marks:
-        marks = self.evaluate_parts(node)
-        return marks & {MADE_UP} if isinstance(node.ops[0], (ast.Is, ast.IsNot)) else self.operate(node, marks) & FLAGS | {node}
+        if len(node.ops) > 1:  # a chain ends at its first false part
+            self.evaluate_BoolOp(ast.BoolOp(ast.And(), [node.left, *node.comparators]))
+        return self.evaluate_parts(node) & {MADE_UP} | {PLAIN} if isinstance(node.ops[0], (ast.Is, ast.IsNot)) else self.evaluate_BinOp(node)
 
     def evaluate_UnaryOp(self, node: ast.UnaryOp) -> Marks:
-        return self.evaluate_test(node.operand) & {MADE_UP} if isinstance(node.op, ast.Not) else self.evaluate_BinOp(node)
+        return self.evaluate_test(node.operand) & {MADE_UP} | {PLAIN} if isinstance(node.op, ast.Not) else self.evaluate_BinOp(node)
 
     def evaluate_FormattedValue(self, node: ast.FormattedValue) -> Marks:
-        return {MADE_UP} if self.read_if_seen(self.evaluate_parts(node), node.lineno - 1, node) & {MADE_UP, ON_CARD} else set()
+        return {MADE_UP} if self.find_flags(self.read_if_seen(self.evaluate_parts(node), node.lineno - 1, node)) else {PLAIN}
 
     def evaluate_BoolOp(self, node: ast.BoolOp) -> Marks:
         marks: Marks = set()
@@ -201,191 +215,110 @@ class Expressions:
         with self.decided_by(test):
             return test | self.evaluate(node.body) | self.evaluate(node.orelse)
 
-    def evaluate_NamedExpr(self, node: ast.NamedExpr) -> Marks:
-        self.assign(node.target, marks := self.evaluate(node.value))
-        self.scope.certain.pop(node.target.id, None)
-        return marks
-
-    def evaluate_Yield(self, node: ast.AST) -> Marks:
-        self.give_back(self.evaluate_parts(node) | {LAZY})
-        return set()
-
-    evaluate_YieldFrom = evaluate_Yield
-
-    def evaluate_ListComp(self, node: Any) -> Marks:
-        scope = self.scope
-        before = dict(scope.certain), scope.is_decided
-        for loop in node.generators:
-            items = self.read_if_seen(self.find_all_held(self.evaluate(loop.iter)), node.lineno, loop.iter)
-            scope.is_decided |= MADE_UP in items
-            scope.certain.update((part.id, items) for part in ast.walk(loop.target) if isinstance(part, ast.Name))
-            for test in loop.ifs:
-                scope.is_decided |= MADE_UP in self.evaluate_test(test)
-        marks = self.evaluate_parts(node) | ({MADE_UP} if scope.is_decided else set())
-        self.add(node, marks)
-        if scope.is_decided and ON_CARD in marks:
-            self.doubt(node)
-        scope.certain, scope.is_decided = before
-        return {node, LAZY} if isinstance(node, ast.GeneratorExp) and ON_CARD in marks else {node}
-
-    evaluate_SetComp = evaluate_DictComp = evaluate_GeneratorExp = evaluate_ListComp
-
     def evaluate_Call(self, node: ast.Call, is_statement: bool = False) -> Marks:
-        func, seen = node.func, self.find_seen(node)
+        func = node.func
         base = self.evaluate(func.value) if isinstance(func, ast.Attribute) else set()
-        callee = self.evaluate_Attribute(func, base) if isinstance(func, ast.Attribute) else self.evaluate(func)
+        stored, other = self.find_attribute(base, func.attr) if isinstance(func, ast.Attribute) else (self.evaluate(func), set())
         positional, named = [self.evaluate(part) for part in node.args], {part.arg: self.evaluate(part.value) for part in node.keywords}
-        given = set().union(*positional, *named.values())
-        is_spread = None in named or any(isinstance(part, ast.Starred) for part in node.args)
-        own = [mark for mark in callee if isinstance(mark, (*FUNCTIONS, ast.ClassDef, Instance))]
-        with self.decided_by(callee):
-            result = set().union(*(self.call(function, positional, named, self.find_held(given) if is_spread else set()) for function in own))
-        if own and not (callee & {LIBRARY, ON_CARD} or seen) and (not isinstance(func, ast.Attribute) or is_own(base)):
-            return result | callee & {MADE_UP}
-        if STATE in callee | given:
-            self.add(STATE, (callee | given) & {MADE_UP})
-            if self.scope.is_decided:  # a library may draw a size from the same generator
-                self.doubt(node)
-        if names.HOOKS & set(ast.unparse(func).split(".")):
-            self.check_hook(node, given)
-        call = Call(node, getattr(func, "attr", getattr(func, "id", "")), base - {STATE}, callee & FLAGS | base & FLAGS, given, seen, is_statement)
-        return self.call_library(call, result | (self.marks[STATE] if STATE in callee else set()))
-
-    def check_hook(self, node: ast.AST, marks: Marks) -> None:
-        """Doubts a job that sends reports to its own code or to a buffer. Any report could then change what it does."""
-        for mark in self.find_all_held(marks):
-            if isinstance(mark, (*FUNCTIONS, ast.ClassDef, Instance)) or isinstance(mark, ast.Call) and ast.unparse(mark.func).endswith(names.BUFFERS):
-                self.doubt(node)
-
-    def call_library(self, call: Call, result: Marks) -> Marks:
-        """Returns what a function that is not the user's may give, or one of the user's with the same name."""
-        node, name, seen, operands = call.node, call.name, call.seen, call.given & FLAGS | call.callee
-        functions = {mark for mark in self.find_all_held(call.given) if isinstance(mark, (*FUNCTIONS, Instance))}
-        is_report = self.is_report(call)
-        if not is_report:
-            with self.decided_by(operands):  # it may call what it is given, with whatever else it is given
-                for function in functions:
-                    result |= self.call(function, [], {}, self.find_held(call.given | call.base) - functions | operands)
-            call.given = call.given | (result & {MADE_UP} if functions and LIBRARY in call.callee else set())
-            self.check_call(call)
-            self.change_operands(call, operands | result & FLAGS)
-        for part in node.keywords:
-            if part.arg == "file" and is_own(self.evaluate(part.value)) or part.arg == "record" and name == "catch_warnings":
-                self.doubt(node)
-            if part.arg in ("out", "file"):
-                self.change(part.value, operands & {MADE_UP})
-        made = set() if name in names.IMMUTABLE else {node}
-        if "read" in seen or name in names.TO_HOST and is_report:
-            is_unseen_read = self.scope.is_decided and ON_CARD in operands and name not in names.SIZES
-            return made | ({MADE_UP} if "read" in seen or is_unseen_read or (operands | result) & {MADE_UP, FILTERED} else set())
-        if name == "state_dict":
-            return operands - {ON_CARD} | {LIBRARY, node}
-        if name == "getattr":
-            attribute = getattr(node.args[1], "value", None) if node.args[1:] else None
-            result |= {f".{attribute}"} | self.marks[f".{attribute}"] if isinstance(attribute, str) else {LIBRARY, *self.marks["attributes"]}
-        if name in names.PARTS or made and isinstance(node.func, ast.Name) and LIBRARY not in call.callee:  # such as zip or max
-            result |= self.find_held(call.given | call.base)
-        self.add(node, functions)  # as a DataLoader goes on using its data set
-        return result | operands | made | ({ON_CARD} if seen else set()) | ({FILTERED} if "filter" in seen else set())
-
-    def is_report(self, call: Call) -> bool:
-        if call.name == "step":  # of a scheduler that is given a score
-            return bool(call.node.args) and not call.seen and not self.scope.is_decided and not is_own(call.base)
-        if call.name in names.AMBIGUOUS and call.callee & {LIBRARY, ON_CARD}:
-            return call.seen == {"read"} or not (call.seen or ON_CARD in call.callee | call.given or self.scope.is_decided and LIBRARY in call.given)
-        return call.name in names.REPORTS
-
-    def check_call(self, call: Call) -> None:
-        """Doubts a call that made-up values steer, unless it cannot use the card."""
-        node, operands = call.node, call.callee | call.given
-        is_move = call.name in ("cuda", "to") and "cpu" not in ast.unparse(node) or any(part.arg == "device" for part in node.keywords)
-        uses_card = call.seen - {"read"} or ON_CARD in operands or is_move or call.given & {LIBRARY, LAZY} and call.name in names.DRIVERS
-        # Given an empty list, a library does nothing. With torch's functions and the methods of tensors, any use of the card is seen.
-        is_tensors = not call.is_statement and ast.unparse(node.func).startswith(("torch.", "F.")) and "rand" not in call.name or MADE_UP in call.callee and call.base
-        is_seen = is_tensors and not self.scope.is_decided or call.name in ("append", "add", "extend") and any(map(is_collection, call.base))
-        if "size" in call.seen or (self.scope.is_decided or MADE_UP in operands) and (uses_card or LIBRARY in call.callee and not is_seen):
+        if ast.unparse(func) == "super":
+            positional = [self.marks[self.name_variable("self")]]
+        self.hand_over(named.pop("compute_metrics", set()), {MADE_UP})  # a trainer calls it with its results
+        arguments = [*positional, *named.values()]
+        given, seen = set().union(*arguments), self.find_seen(node)
+        is_spread = None in named or CLASS in base or any(isinstance(part, ast.Starred) for part in node.args)
+        with self.decided_by(stored):
+            result = stored & {MADE_UP} | self.call_own(stored, self.find_held(given) if is_spread else set(), positional, named)
+        other = other | stored - select(stored, (*FUNCTIONS, ast.ClassDef)) - {CLASS, MADE_UP}
+        if other or seen or stored == {MADE_UP}:
+            return result | self.call_library(node, base, other | stored & {MADE_UP}, arguments, is_statement)
+        if not stored and self.is_touched(given):  # nothing is known of what is called
             self.doubt(node)
+        return result
 
-    def change_operands(self, call: Call, flags: Marks) -> None:
-        """A method may keep its arguments. A function whose result is not used changes its first one, as heappush does."""
-        node, made_up = call.node, flags & {MADE_UP} | ({MADE_UP} if "read" in call.seen and call.name.endswith("_") else set())
-        if isinstance(node.func, ast.Attribute) and (call.is_statement or MADE_UP in call.given or self.scope.is_decided or call.name in names.PARTS):
-            is_kept = call.is_statement or call.name == "setdefault"
-            self.change(node.func.value, made_up | (call.given if is_kept and (LIBRARY not in call.base or any(map(is_collection, call.base))) else set()))
-        is_function = all(isinstance(mark, str) for mark in call.base)
-        if node.args and (call.is_statement and is_function or call.name == "next" or "heap" in call.name):
-            self.change(node.args[0], flags - {LIBRARY})
-        if call.name == "dump" and node.args:
-            self.change(node.args[-1], made_up)
+    def call_own(self, callee: Marks, anywhere: Marks, positional: list[Marks], named: dict[str | None, Marks]) -> Marks:
+        """Calls those of the marks that are the user's functions, classes or instances."""
+        functions, classes = select(callee, FUNCTIONS), select(callee, ast.ClassDef)
+        for owner in classes:
+            for name in ("__init__", "__post_init__") if CLASS in callee else ("__call__", "forward"):
+                functions |= select(self.marks[owner, name], FUNCTIONS)
+            if CLASS in callee and not self.marks[owner, "__init__"]:  # such as a data class
+                self.change({owner}, anywhere.union(*positional, *named.values()))
+        result = set().union(*(self.enter(function, anywhere, positional, named) for function in functions))
+        return classes | callee & {LIBRARY} if CLASS in callee else result
 
-    def call(self, callee: Any, positional: list[Marks], named: dict[str | None, Marks], anywhere: Marks, wanted: tuple[str, ...] = ("__call__", "forward", *ITERATION)) -> Marks:
-        """Calls one of the user's functions, classes or instances. Any parameter may get the marks `anywhere`."""
-        if isinstance(callee, FUNCTIONS):
-            return self.enter(callee, positional, named, anywhere)
-        is_class = isinstance(callee, ast.ClassDef)
-        methods = self.marks[callee if is_class else callee.of, "methods"]
-        wanted = ("__init__", "__post_init__") if is_class else wanted
-        result = set().union(*(self.enter(method, positional, named, anywhere) for method in list(methods) if method.name in wanted))
-        if is_class and not any(method.name == "__init__" for method in methods):  # such as a dataclass
-            result = result.union(anywhere, *positional, *named.values())
-        return result | {Instance(callee)} if is_class else result
+    def call_library(self, node: ast.Call, base: Marks, callee: Marks, arguments: list[Marks], is_statement: bool) -> Marks:
+        """Checks a call of a function that is not the user's, and returns what it may give."""
+        name, seen = getattr(node.func, "attr", getattr(node.func, "id", "")), self.find_seen(node)
+        given = set().union(*arguments)
+        operands = base | callee | given
+        flags, is_touched = self.find_flags(operands), self.is_touched(operands)
+        made_up = {MADE_UP} if is_touched or "read" in seen or HAS_READ in self.find_held(base) and not seen else set()
+        for part in node.keywords:
+            if part.arg in ("out", "file"):
+                self.change(self.evaluate(part.value), made_up)
+        is_scored = name == "step" and MADE_UP in flags and LIBRARY in callee and not (seen or self.scope.decided)  # a scheduler
+        if is_scored or is_statement and "read" in seen and LIBRARY in callee and name not in names.REPORTS:
+            self.change(base, {MADE_UP if name.endswith("_") else HAS_READ})
+        if name == "detach":
+            return base
+        is_offload = name == "cpu" and is_statement
+        if is_scored or name in names.REPORTS and not is_offload or name in names.CONVERSIONS and not base:
+            shared = select(base, ast.Call) if name == "numpy" and not seen else set()
+            return {node, LIBRARY if name == "state_dict" else PLAIN} | shared | ({MADE_UP} if FILTERED in flags else made_up)
 
-    def enter(self, function: Any, positional: list[Marks], named: dict[str | None, Marks], anywhere: Marks) -> Marks:
-        arguments = function.args
-        ordered = [part.arg for part in (*arguments.posonlyargs, *arguments.args)][bool(self.marks[function, "is method"]) :]
+        is_library = LIBRARY in callee or any(LIBRARY in marks and not select(marks) for marks in arguments)
+        is_known = name in names.HARMLESS or name in names.ARITHMETIC and not self.scope.decided
+        is_move = name in ("cuda", "to") or any(part.arg == "device" for part in node.keywords)
+        if is_touched and (seen - {"read"} or ON_CARD in flags or ITERATOR in operands or is_move or is_library and not is_known):
+            self.doubt(node)
+        if name not in names.HARMLESS:
+            reachable = self.find_all_held(operands) if is_touched or is_library else operands
+            self.hand_over(reachable, {LIBRARY} | flags & {MADE_UP} if is_library else self.find_held(operands) - select(operands, FUNCTIONS) | flags)
+        if LIBRARY in callee and seen:  # it may have moved a model to the card
+            self.change(base, {ON_CARD} if is_statement else set())
+            return {node} | add_seen(flags, seen) | (set() if "read" in seen else {LIBRARY})
+        # A method may change its object. A function whose result is not used may change its arguments, as heappush does.
+        if name not in names.HARMLESS and (is_statement or name not in names.ARITHMETIC or name.endswith("_")):
+            changed = callee if select(callee) or not is_statement else set().union(*arguments[: len(node.args)])
+            self.change(changed, (made_up if is_touched or is_statement else set()) | (given if name in names.STORES else set()))
+        shared = select(operands, ast.Call) if callee & {LIBRARY, DATA} else self.find_held(operands) - FLAGS - {DATA}  # an array's view, or any part
+        if name in names.FRESH or LIBRARY in callee and name not in names.ARITHMETIC:
+            shared = set()
+        is_iterator = name in names.ITERATORS and not select(base)
+        return {node, ITERATOR if is_iterator else PLAIN} | callee & {LIBRARY} | shared | add_seen(flags, seen) | made_up
+
+    def hand_over(self, marks: Marks, arguments: Marks) -> None:
+        """Lets a library call the user's functions and methods among the marks, at any time and with any of these arguments."""
+        with self.decided_by(arguments):
+            for function in select(marks | self.find_held(select(marks, ast.ClassDef)), FUNCTIONS):
+                self.enter(function, arguments | (self.marks[function, "uses the card"] if LIBRARY in arguments else set()))
+
+    def enter(self, function: Any, anywhere: Marks, positional: Any = (), named: Any = None) -> Marks:
+        """Gives a function its arguments, and returns its result. Any parameter may get the marks `anywhere`."""
+        arguments, named = function.args, named or {}
+        ordered = [part.arg for part in (*arguments.posonlyargs, *arguments.args)][bool(self.marks[function, "is a method"]) :]
         known = {*ordered, *(part.arg for part in arguments.kwonlyargs)}
         rest = anywhere.union(*positional[len(ordered) :], *(marks for name, marks in named.items() if name not in known))
         for name, marks in (*zip(ordered, positional), *named.items(), *((name, anywhere) for name in known)):
             self.add((function, name), marks)
         for part in filter(None, (arguments.vararg, arguments.kwarg)):
             self.add((function, part.arg), rest)
-        if self.scope.is_decided:
-            self.add((function, "is decided"), {MADE_UP})
-        if self.scope.can_fail:
-            self.add((function, "can fail"), {True})
+        self.add((function, "is called"), {True})
+        self.add((function, "is decided"), {"if"} if self.scope.decided else set())
+        self.scope.decided |= self.marks[function, "ends early"]
         self.uses += bool(self.marks[function, "uses values"])
-        return set(self.marks[function, "gives back"])
+        return set(self.marks[function])
 
-    def give_back(self, marks: Marks) -> None:
-        self.add((self.scope.node, "gives back"), marks | ({MADE_UP} if self.scope.is_decided or self.scope.ends_early else set()))
+    def change(self, objects: Marks, marks: Marks) -> None:
+        """Puts something into objects. Any attribute of an instance may then be that."""
+        for mark in select(objects) - select(objects, FUNCTIONS):
+            self.add(mark, marks)
+            if isinstance(mark, ast.ClassDef):
+                self.add((mark, "*"), marks)
 
-    def change(self, node: ast.expr, marks: Marks) -> None:
-        """Puts something into the objects that an expression may give, and into those that hold them."""
-        objects = self.evaluate(node)
-        if self.scope.is_decided or self.scope.ends_early and not objects & {LIBRARY, ON_CARD}:
-            marks = marks | {MADE_UP}
-        for mark in objects - FLAGS - {"module"}:
-            if not isinstance(mark, (*FUNCTIONS, ast.ClassDef, Instance)) or self.marks[mark, "is container"]:
-                self.add(mark, marks | objects & {MADE_UP})  # a made-up key may have chosen which part changes
-        if isinstance(node, ast.Attribute):
-            self.change(node.value, marks & {MADE_UP})
 
-    def assign(self, target: Any, marks: Marks) -> None:
-        scope = self.scope
-        if scope.is_decided:
-            marks = marks | {MADE_UP}
-        if isinstance(target, ast.Name):
-            variable = self.name_variable(target.id)
-            if scope.is_decided and ON_CARD in marks:  # values decide what is kept
-                self.doubt(target)
-            self.add(variable, marks | ({MADE_UP} if scope.ends_early and not marks & {LIBRARY, ON_CARD} else set()))
-            if not self.marks[target.id, "is shared"]:
-                scope.certain[target.id] = marks
-        elif isinstance(target, (ast.Attribute, ast.Subscript)):
-            seen = self.find_seen(target)
-            key = self.evaluate(target.slice) & FLAGS if isinstance(target, ast.Subscript) else set()
-            marks = marks - {ON_CARD} | {MADE_UP} if "read" in seen else marks
-            owner = self.evaluate(target.value)
-            is_setting = LIBRARY in owner and all(isinstance(mark, str) for mark in owner) and MADE_UP not in owner
-            if (scope.is_decided or MADE_UP in key) and (ON_CARD in marks or seen - {"read"}) or is_setting and MADE_UP in marks | key:
-                self.doubt(target)
-            if isinstance(target, ast.Attribute):
-                if target.attr in names.HOOKS | names.REPORTS | {"write"} and not is_own(owner):
-                    self.check_hook(target, marks)
-                self.add("." + target.attr, marks | ({MADE_UP} if scope.ends_early and not marks & {LIBRARY, ON_CARD} else set()))
-                self.add((None, target.attr), marks if "module" in owner else set())
-                self.add("attributes", marks & {MADE_UP})
-            self.change(target.value, marks & {MADE_UP} if isinstance(target, ast.Attribute) else marks | key & {MADE_UP})
-        else:
-            for part in getattr(target, "elts", None) or [target.value]:
-                self.assign(part, self.read_if_seen(self.find_held(marks), target.lineno, target))
+def add_seen(flags: Marks, seen: set[str]) -> Marks:
+    """Returns the flags of a result, given those of its operands and what the operation was seen to do."""
+    if "read" in seen:
+        return {MADE_UP}
+    return flags | ({ON_CARD} if seen else set()) | ({FILTERED} if "filter" in seen else set())

@@ -1,129 +1,169 @@
 """Finds the lines of the user's code where made-up values may steer what happens on the card.
 
-The rule: a value that was read from the card may be computed with, stored and reported on the host. It may not be given to
-anything that can use the card, nor decide whether such a thing runs. That covers the code which no run has reached.
+The rule: code that gets a made-up value, or that runs only for some values, may just compute, store and report on the host,
+with the packages of names.py. That covers the code which no run has reached. Anything else there is doubted.
 
-The one exception is a `break` from a `for` loop, or an exit. The test runs leave those out, and so bound the job.
+The one exception is an exit, or a `break` from a `for` loop. The test runs leave those out, and so bound the job up to that
+point. All that comes after such a loop falls under the rule.
 """
 
 from __future__ import annotations
 
 import ast
 import time
+from pathlib import Path
 from typing import Any
 
 from . import names
 from .expressions import (
-    FLAGS,
+    CLASS,
+    DATA,
     FUNCTIONS,
-    ITERATION,
-    LAZY,
+    ITERATOR,
     LIBRARY,
     MADE_UP,
+    MODULE,
     ON_CARD,
-    STATE,
+    PLAIN,
     Expressions,
-    Instance,
     Marks,
     Scope,
-    is_collection,
-    is_own,
+    list_owners,
+    select,
 )
+from .source import is_exit
 
 MAX_SECONDS = 30
 
 
-def is_exit(node: ast.AST) -> bool:
-    if isinstance(node, ast.Raise):
-        return node.exc is not None and ast.unparse(node.exc).startswith("SystemExit")
-    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Call) and ast.unparse(node.value.func) in names.EXITS
-
-
 def list_assigned(node: ast.AST) -> set[str]:
-    return {part.id for part in ast.walk(node) if isinstance(part, ast.Name) and not isinstance(part.ctx, ast.Load)}
+    """Returns the variables that a node assigns, without those of the functions and comprehensions in it."""
+    if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load):
+        return {node.id}
+    return set().union(*(list_assigned(part) for part in ast.iter_child_nodes(node) if not isinstance(part, (*FUNCTIONS, ast.comprehension))))
 
 
 class Flow(Expressions):
     def __init__(self, trees: dict[str, ast.Module], seen: Any, modules: set[str]) -> None:
-        super().__init__(seen)
-        self.trees, self.modules = trees, modules - names.HOST_PACKAGES  # the names under which the trees are imported
+        super().__init__(seen, modules)
+        self.trees = trees
         self.early_exits: dict[str, None] = {}
         self.loops: list[ast.AST] = []
-        self.skips = 0  # how many statements so far may skip the rest of their block because of made-up values
+        nodes = [node for tree in trees.values() for node in ast.walk(tree)]
+        self.shared = {name for node in nodes if isinstance(node, (ast.Global, ast.Nonlocal)) for name in node.names}
+        self.shared |= {node.target.id for node in nodes if isinstance(node, ast.NamedExpr)}
 
     def follow(self) -> bool:
         """Goes through all files until nothing more is learnt. Returns false if that takes too long."""
-        for node in (node for tree in self.trees.values() for node in ast.walk(tree) if isinstance(node, (ast.Global, ast.Nonlocal))):
-            for name in node.names:
-                self.add((name, "is shared"), {True})
         before, deadline = -1, time.process_time() + MAX_SECONDS
         while before != self.changes:
-            before = self.changes
+            before, self.doubts, self.early_exits = self.changes, {}, {}
             for path, tree in self.trees.items():
-                self.scope = Scope(path, tree)
+                self.scope, self.uses = Scope(path), 0
                 self.run_block(tree.body)
+                self.add((Path(path).stem, "ends early"), self.scope.decided & {"break"})
                 if time.process_time() > deadline:
                     return False
         self.doubts.update((f"{path}:{line}", None) for path, line, *_ in self.unexplained)
         return True
 
     def run_block(self, block: list[ast.stmt]) -> None:
-        scope, before, skips, uses = self.scope, self.scope.is_decided, self.skips, self.uses
         for node in block:
-            if is_exit(node) and scope.is_decided:
-                self.early_exits[f"{scope.path}:{node.lineno}"] = None
-            getattr(self, "run_" + type(node).__name__, self.evaluate_parts)(node)
-            scope.is_decided |= self.skips > skips or scope.can_fail and self.uses > uses
-        scope.is_decided = before
+            if not is_exit(node):
+                getattr(self, "run_" + type(node).__name__, self.evaluate_parts)(node)
+            elif self.scope.decided - {"break"}:
+                self.early_exits[f"{self.scope.path}:{node.lineno}"] = None
+            else:  # as in sys.exit(main())
+                self.evaluate_parts(next(ast.iter_child_nodes(node)))
 
     def run_branch(self, test: Marks, block: list[ast.stmt]) -> None:
         """Follows a block that may not run, or not to its end."""
         before = dict(self.scope.certain)
         with self.decided_by(test):
             self.run_block(block)
-        self.scope.certain = before
+        self.scope.certain = {name: marks for name, marks in before.items() if self.scope.certain.get(name) is marks}
 
-    def forget(self, node: ast.AST) -> None:
-        for name in list_assigned(node):
-            self.scope.certain.pop(name, None)
+    def bind(self, name: str, marks: Marks) -> None:
+        marks = marks | ({MADE_UP} if self.scope.decided else set())
+        self.add(self.name_variable(name), marks)
+        if not self.scope.outer:
+            self.add(MODULE, marks)
+        if name not in self.shared:
+            self.scope.certain[name] = marks
+
+    def assign(self, target: Any, marks: Marks) -> None:
+        if isinstance(target, ast.Name):
+            if self.is_touched(marks & {MADE_UP}) and ON_CARD in self.find_flags(marks):  # values decide what is kept
+                self.doubt(target)
+            self.bind(target.id, marks)
+        elif isinstance(target, (ast.Attribute, ast.Subscript)):
+            self.store(target, marks)
+        else:
+            for part in target.elts if hasattr(target, "elts") else [target.value]:
+                self.assign(part, self.read_if_seen(self.find_held(marks), target.lineno, target))
+
+    def store(self, target: Any, marks: Marks) -> None:
+        """Assigns to an attribute or an item."""
+        owner, seen = self.evaluate(target.value), self.find_seen(target)
+        key = self.find_flags(self.evaluate(target.slice)) if isinstance(target, ast.Subscript) else set()
+        is_chosen = self.is_touched(key | owner & {MADE_UP})
+        marks = {MADE_UP} if "read" in seen else marks | ({MADE_UP} if is_chosen else set())
+        classes = select(owner, ast.ClassDef)
+        is_setting = not list_owners(owner) - {LIBRARY} or isinstance(target, ast.Attribute) and LIBRARY in owner and not classes
+        if self.is_touched(marks) and (ON_CARD in self.find_flags(marks) or is_setting or seen and "read" not in seen):
+            self.doubt(target)
+        if isinstance(target, ast.Subscript):
+            self.change(owner, marks)
+            self.hand_over(classes, marks)
+            return
+        for mark in list_owners(owner):
+            self.add((mark, target.attr), marks)
+            self.add((mark, target.attr, "is defined"), {True})
+        for mark in select(owner):
+            self.add(mark, marks)
+        if not classes and (MADE_UP in owner or target.attr in names.RESULTS):  # such as a new sys.stdout
+            self.hand_over(marks, {MADE_UP})
 
     def run_Expr(self, node: ast.Expr) -> None:
-        marks = self.evaluate_Call(node.value, is_statement=True) if isinstance(node.value, ast.Call) else self.evaluate(node.value)
-        self.uses += MADE_UP in marks
+        self.find_flags(self.evaluate_Call(node.value, is_statement=True) if isinstance(node.value, ast.Call) else self.evaluate(node.value))
 
     def run_Assign(self, node: Any) -> None:
         for target in getattr(node, "targets", None) or [node.target] * bool(node.value):
-            if isinstance(target, ast.Tuple) and isinstance(node.value, ast.Tuple) and len(target.elts) == len(node.value.elts):
-                for part, marks in zip(target.elts, [self.evaluate(value) for value in node.value.elts]):
-                    self.assign(part, marks)
-            else:  # None frees what the variable held
-                self.assign(target, self.evaluate(target) & {ON_CARD} if self.scope.is_decided and ast.unparse(node.value) == "None" else self.evaluate(node.value))
+            is_paired = isinstance(target, ast.Tuple) and isinstance(node.value, ast.Tuple) and len(target.elts) == len(node.value.elts)
+            pairs = zip(target.elts, node.value.elts) if is_paired else [(target, node.value)]
+            for part, marks in [(part, self.evaluate(value)) for part, value in pairs]:
+                if self.scope.decided and ON_CARD in self.find_flags(self.evaluate(part)):  # values decide what is freed
+                    self.doubt(part)
+                self.assign(part, marks)
 
     run_AnnAssign = run_Assign
 
     def run_AugAssign(self, node: ast.AugAssign) -> None:
-        old = self.evaluate(node.target)
-        marks = self.operate(node, old | self.evaluate(node.value) & FLAGS)
-        for mark in old:  # a list or an array changes in place
-            if isinstance(mark, (ast.Call, ast.BinOp)) or is_collection(mark):
-                self.add(mark, marks & FLAGS | ({MADE_UP} if self.scope.is_decided else set()))
-        self.assign(node.target, marks)
+        old, value = self.evaluate(node.target), self.evaluate(node.value)
+        flags = self.operate(node, old | value)
+        self.change(old, flags | self.find_held(value) - value | ({MADE_UP} if self.scope.decided else set()))  # a list or an array changes in place
+        self.assign(node.target, old | flags)
 
     def run_Delete(self, node: ast.Delete) -> None:
         for target in node.targets:
-            self.assign(target, self.evaluate(target) & {ON_CARD})
+            self.assign(target, self.find_flags(self.evaluate(target)) & {ON_CARD} if self.scope.decided else set())
+
+    def evaluate_NamedExpr(self, node: ast.NamedExpr) -> Marks:
+        self.assign(node.target, marks := self.evaluate(node.value))
+        return marks
 
     def run_Import(self, node: Any) -> None:
         for alias in node.names:
-            package = (getattr(node, "module", alias.name) or "").partition(".")[0]
-            if getattr(node, "level", 0) or package in self.modules:
-                marks = {"module"} | self.marks[None, alias.name]
+            path = ".".join(filter(None, (getattr(node, "module", None), alias.name))).split(".")
+            if getattr(node, "level", 0) or any(module.partition(".")[0] == path[0] for module in self.modules):
+                marks = self.mark_module(".".join(path)) or self.marks[MODULE, alias.name]
+                self.scope.decided.update(*(self.marks[part, "ends early"] for part in path))
+            elif path[0] in names.PLAIN_PACKAGES | names.DATA_PACKAGES and not any(map(names.STATEFUL.fullmatch, path)):
+                marks = {DATA if path[0] in names.DATA_PACKAGES else PLAIN} | ({MADE_UP} if path[0] in names.LOGS or path[-1] in names.RESULTS else set())
             else:
-                marks = set() if package in names.HOST_PACKAGES and alias.name not in names.OPAQUE else {LIBRARY}
-                if not marks and (package not in names.STATELESS or names.STATEFUL & {*f"{getattr(node, 'module', '')}.{alias.name}".split(".")}):
-                    marks = {STATE}
+                marks = {LIBRARY}
             self.add(self.name_variable(alias.asname or alias.name.partition(".")[0]), marks)
-            if self.scope.is_decided and package not in names.HOST_PACKAGES or alias.name == "*" and marks & {LIBRARY, STATE}:
+            if self.scope.decided and not marks & {PLAIN, DATA}:
                 self.doubt(node)
 
     run_ImportFrom = run_Import
@@ -132,152 +172,178 @@ class Flow(Expressions):
         test = self.evaluate_test(node.test)
         self.run_branch(test, node.body)
         self.run_branch(test, node.orelse)
-        self.forget(node)
 
     def run_Match(self, node: Any) -> None:
         subject = self.evaluate_test(node.subject)
         for case in node.cases:
-            for part in ast.walk(case.pattern):
-                if name := getattr(part, "name", None) or getattr(part, "rest", None):
-                    self.assign(ast.copy_location(ast.Name(name), part), subject)
-            subject = subject | (self.evaluate_test(case.guard) & {MADE_UP} if case.guard else set())
-            self.run_branch(subject, case.body)
-        self.forget(node)
+            if case.guard or not isinstance(case.pattern, (ast.MatchValue, ast.MatchOr)) and ast.unparse(case.pattern) != "_":
+                self.doubt(node)
+            self.run_branch(subject | self.find_flags(self.evaluate_parts(case.pattern)), case.body)
+
+    def list_items(self, loop: Any, line: int) -> Marks:
+        """Returns what the variable of a `for` may be. That includes MADE_UP if the number of turns is."""
+        source = self.evaluate(loop.iter)
+        items = self.read_if_seen(self.find_held(source), line, loop.iter)
+        if self.scope.decided:
+            self.hand_over(select(source, ast.ClassDef), {MADE_UP})
+            if ITERATOR in source or ON_CARD in self.find_flags(source):
+                self.doubt(loop.iter)
+        return items - {ITERATOR} | self.find_flags(items) & {MADE_UP}
 
     def run_For(self, node: Any) -> None:
-        scope, skips, uses, ends_early = self.scope, self.skips, self.uses, self.scope.ends_early
-        items = set() if isinstance(node, ast.While) else self.read_if_seen(self.find_held(self.evaluate(node.iter)), node.lineno, node.iter)
-        if scope.is_decided and {LAZY, ON_CARD} <= items:
-            self.doubt(node)
-        for instance in [mark for mark in items if isinstance(mark, Instance)]:
-            with self.decided_by(items):
-                items = items | self.call(instance, [], {}, set(), ITERATION)
-        self.forget(node)
-        with self.decided_by(items | self.marks[node, "is decided"]):
-            scope.ends_early |= bool(self.marks[node, "ends early"])
+        scope, before = self.scope, set(self.scope.decided)
+        items = set() if isinstance(node, ast.While) else self.list_items(node, node.lineno)
+        for name in list_assigned(node):
+            scope.certain.pop(name, None)
+        self.add((node, "is decided"), {MADE_UP} if before or MADE_UP in items else set())
+        with self.decided_by(self.marks[node, "is decided"]):
             if isinstance(node, ast.While):
-                items = self.evaluate_test(node.test)
+                self.add((node, "is decided"), self.evaluate_test(node.test) & {MADE_UP})
             else:
                 self.assign(node.target, items)
-            self.add((node, "is decided"), items & {MADE_UP})
             self.loops.append(node)
-            self.run_branch(items, node.body)
+            self.run_branch(set(), node.body)
             self.loops.pop()
-        self.add((node, "is decided"), {MADE_UP} if scope.can_fail and self.uses > uses else set())
-        scope.ends_early, self.skips = ends_early, skips + bool(self.marks[node, "returns"])
-        self.forget(node)
-        self.run_branch(self.marks[node, "is decided"] | self.marks[node, "ends early"], node.orelse)
-        self.forget(node)
+        for name in list_assigned(node):
+            scope.certain.pop(name, None)
+        scope.decided -= {"continue"} - before
+        self.add((node, "is decided"), {MADE_UP} if scope.decided else set())
+        scope.decided |= self.marks[node, "ends early"]
+        self.run_branch(self.marks[node, "is decided"], node.orelse)
 
     run_AsyncFor = run_While = run_For
 
     def run_Break(self, node: ast.Break) -> None:
         loop = self.loops[-1]
-        if self.scope.is_decided and not self.marks[loop, "is decided"]:
-            is_bounded = isinstance(loop, ast.For) and not any(word in ast.unparse(loop.iter) for word in ("count(", "cycle(", "repeat("))
-            self.add((loop, "ends early" if is_bounded else "is decided"), {MADE_UP})
-            if is_bounded:
-                self.early_exits[f"{self.scope.path}:{node.lineno}"] = None
+        if not self.scope.decided or self.marks[loop, "is decided"]:
+            return
+        if isinstance(loop, ast.For) and ITERATOR not in self.evaluate(loop.iter):  # an iterator may never end
+            self.add((loop, "ends early"), {"break"})
+            self.early_exits[f"{self.scope.path}:{node.lineno}"] = None
+        else:
+            self.add((loop, "is decided"), {MADE_UP})
 
     def run_Continue(self, _: ast.Continue) -> None:
-        self.skips += self.scope.is_decided
+        self.scope.decided |= {"continue"} if self.scope.decided else set()
 
     def run_Return(self, node: ast.Return) -> None:
         self.give_back(self.evaluate_parts(node))
-        if self.scope.is_decided:
-            self.skips += 1
-            for loop in self.loops:
-                self.add((loop, "is decided"), {MADE_UP})
-                self.add((loop, "returns"), {MADE_UP})
+        self.scope.decided |= {"return"} if self.scope.decided else set()
+
+    def evaluate_Yield(self, node: ast.AST) -> Marks:
+        self.give_back(self.evaluate_parts(node) | {ITERATOR})
+        return set()
+
+    evaluate_YieldFrom = evaluate_Yield
+
+    def give_back(self, marks: Marks) -> None:
+        self.add(self.scope.node, marks | ({MADE_UP} if self.scope.decided else set()))
 
     def run_With(self, node: Any) -> None:
+        can_catch = False
         for item in node.items:
             marks = self.evaluate(item.context_expr)
-            if {MADE_UP, LIBRARY} <= marks and "open(" not in ast.unparse(item):  # such as autocast
+            if {MADE_UP, LIBRARY} <= marks:  # such as autocast
                 self.doubt(node)
+            can_catch |= "suppress" in ast.unparse(item) or bool(select(marks, ast.ClassDef)) or ITERATOR in marks
             if item.optional_vars:
                 self.assign(item.optional_vars, marks)
-        if any("suppress" in ast.unparse(item) for item in node.items):
-            self.run_Try(ast.copy_location(ast.Try(node.body, [ast.ExceptHandler(None, None, [])], [], []), node))
+        if can_catch:
+            self.run_attempt(node)
         else:
             self.run_block(node.body)
 
     run_AsyncWith = run_With
 
+    def run_attempt(self, node: Any) -> None:
+        """Follows a block whose errors are caught. If it uses made-up values, they decide how far it gets."""
+        uses = self.uses
+        self.run_branch(self.marks[node, "can fail"], node.body)
+        self.add((node, "can fail"), {MADE_UP} if self.uses > uses else set())
+
     def run_Try(self, node: Any) -> None:
-        scope, before, uses = self.scope, self.scope.can_fail, self.uses
-        goes_on = [handler for handler in node.handlers if not (handler.body and isinstance(handler.body[-1], ast.Raise))]
-        scope.can_fail |= any(not (handler.type and ast.unparse(handler.type).endswith(names.OUTSIDE_ERRORS)) for handler in goes_on)
-        self.run_branch(set(), node.body)
-        failure = {MADE_UP} if scope.can_fail and self.uses > uses else set()
-        scope.can_fail = before
+        going_on = [handler for handler in node.handlers if not isinstance(handler.body[-1], ast.Raise) and not is_exit(handler.body[-1])]
+        if any(not (handler.type and ast.unparse(handler.type).endswith(names.OUTSIDE_ERRORS)) for handler in going_on):
+            self.run_attempt(node)
+        else:
+            self.run_branch(set(), node.body)
         for handler in node.handlers:
-            self.add(self.name_variable(handler.name), failure)
-        self.forget(node)
+            self.add(self.name_variable(handler.name), {PLAIN} | self.marks[node, "can fail"])
         for block in (*(handler.body for handler in node.handlers), node.orelse):
-            self.run_branch(failure, block)
+            self.run_branch(self.marks[node, "can fail"], block)
         self.run_block(node.finalbody)
 
     run_TryStar = run_Try
 
+    def evaluate_ListComp(self, node: Any) -> Marks:
+        outer = self.scope
+        own = set().union(*(list_assigned(loop.target) for loop in node.generators))
+        scope = self.scope = Scope(outer.path, node, outer, own, dict(outer.certain), set(outer.decided))
+        for loop in node.generators:
+            items = self.list_items(loop, node.lineno)
+            scope.decided |= {"if"} if MADE_UP in items else set()
+            self.assign(loop.target, items)
+            for test in loop.ifs:
+                scope.decided |= {"if"} if MADE_UP in self.evaluate_test(test) else set()
+        self.give_back(self.evaluate_parts(node))
+        if scope.decided and ON_CARD in self.find_flags({node}) or "break" in scope.decided - outer.decided:
+            self.doubt(node)
+        self.scope = outer
+        return {node}
+
+    evaluate_SetComp = evaluate_DictComp = evaluate_GeneratorExp = evaluate_ListComp
+
     def evaluate_Lambda(self, node: Any) -> Marks:
         """Follows a function's body, with what all of its calls have given it."""
-        arguments, outer, before = node.args, self.scope, (self.loops, self.skips, self.uses)
+        arguments, outer, before = node.args, self.scope, (self.loops, self.uses)
         ordered = [*arguments.posonlyargs, *arguments.args]
         for part, default in (*zip(reversed(ordered), reversed(arguments.defaults)), *zip(arguments.kwonlyargs, arguments.kw_defaults)):
             self.add((node, part.arg), self.evaluate(default) if default else set())
-        shared = {name for part in ast.walk(node) if isinstance(part, (ast.Global, ast.Nonlocal)) for name in part.names}
-        own = list_assigned(node) - shared | {part.arg for part in ast.walk(arguments) if isinstance(part, ast.arg)}
-        self.scope, self.loops = Scope(outer.path, node, outer, own, is_decided=bool(self.marks[node, "is decided"])), []
+        own = list_assigned(node) - self.shared | {part.arg for part in ast.walk(arguments) if isinstance(part, ast.arg)}
+        self.scope, self.loops = Scope(outer.path, node, outer, own, decided=set(self.marks[node, "is decided"])), []
         if isinstance(node, ast.Lambda):
-            self.scope.certain = {name: marks for name, marks in outer.certain.items() if name not in own and MADE_UP in marks}
             self.give_back(self.evaluate(node.body))
         else:
-            self.scope.can_fail = bool(self.marks[node, "can fail"])
             self.run_block(node.body)
-        self.add((node, "uses values"), {MADE_UP} if self.uses > before[2] else set())
-        self.scope, (self.loops, self.skips, self.uses) = outer, before
+        self.add((node, "ends early"), self.scope.decided & {"break"})
+        self.add((node, "uses values"), {True} if self.uses > before[1] else set())
+        if self.marks[node, "uses values"] and self.marks[node, "uses the card"] and not self.marks[node, "is called"]:
+            self.doubt(node)  # it has run, and its results go to an unknown place
+        self.scope, (self.loops, self.uses) = outer, before
         return {node}
 
+    def decorate(self, node: Any, marks: Marks) -> Marks:
+        """A decorator may put a function into a table, wrap it, or keep its results."""
+        for decorator in node.decorator_list:
+            callee = self.evaluate(decorator)
+            marks = marks | self.call_own(callee, set(), [marks], {})
+            if LIBRARY in callee and not ast.unparse(decorator).startswith("torch."):
+                self.hand_over(marks, {LIBRARY})
+                marks |= {LIBRARY}
+        return marks
+
     def run_FunctionDef(self, node: Any) -> None:
-        marks = self.evaluate_Lambda(node) | ({MADE_UP} if self.scope.is_decided else set())
-        for decorator in node.decorator_list:  # the user's own may put the function into a table, or wrap it
-            for function in [mark for mark in self.evaluate(decorator) if isinstance(mark, FUNCTIONS)]:
-                marks |= self.enter(function, [{node}], {}, set())
-        self.add(self.name_variable(node.name), marks)
-        self.scope.certain.pop(node.name, None)
+        self.bind(node.name, self.decorate(node, self.evaluate_Lambda(node)))
 
     run_AsyncFunctionDef = run_FunctionDef
 
     def run_ClassDef(self, node: ast.ClassDef) -> None:
-        bases = set().union(*map(self.evaluate, node.bases))
-        self.add(self.name_variable(node.name), {node})
-        self.add(Instance(node), bases & FLAGS)
-        if not is_own(bases) and any(ast.unparse(base).endswith(("Handler", "Logger", "LoggerAdapter")) for base in node.bases):
-            self.check_hook(node, {node})
-        if node.decorator_list or node.bases and not bases:  # a data class, or one that extends a list, is used as a whole
-            self.add((Instance(node), "is container"), {True})
-        for base in [mark for mark in bases if isinstance(mark, ast.ClassDef)]:
-            self.add((node, "methods"), self.marks[base, "methods"])
-            self.add(Instance(node), self.marks[Instance(base)])
-        for part in node.body:
-            if isinstance(part, (ast.FunctionDef, ast.AsyncFunctionDef)):
-                self.run_method(node, part)
-            else:
-                self.run_branch(set(), [part])
-                for name in list_assigned(part):
-                    self.add("." + name, self.marks[self.name_variable(name)])
-
-    def run_method(self, owner: ast.ClassDef, node: Any) -> None:
-        instance = Instance(owner)
-        self.add("." + node.name, {node})
-        self.add((owner, "methods"), {node})
-        self.add("attributes", {node})
-        if node.args.args and not any(ast.unparse(decorator) == "staticmethod" for decorator in node.decorator_list):
-            self.add((node, "is method"), {True})
-            self.add((node, node.args.args[0].arg), {instance})
-        if node.name.startswith("on_"):  # a trainer's callback is given its results
-            self.enter(node, [], {}, {MADE_UP})
-        self.evaluate_Lambda(node)
-        if node.name in ("__len__", "__iter__", "__next__", "__getitem__", "__bool__", "__contains__", "__int__", "__index__"):  # called without a name
-            self.add(instance, self.marks[node, "gives back"] & {MADE_UP})
+        instance = {node}.union(*map(self.evaluate, node.bases)) - {CLASS}
+        methods = select(set(node.body), FUNCTIONS)
+        self.run_branch(set(), [part for part in node.body if part not in methods])
+        attributes = [(name, self.marks[self.name_variable(name)]) for name in list_assigned(node)]
+        for name, marks in attributes + [(method.name, self.decorate(method, {method})) for method in methods]:
+            # Whoever has an instance can reach all of it. A library calls only the methods that it knows.
+            is_reached = LIBRARY not in instance or name.startswith("__") or name == "forward"
+            self.add(node, marks if is_reached else set())
+            for owner in list_owners(instance):
+                self.add((owner, name), marks)
+                self.add((owner, name, "is defined"), {True})
+        for method in sorted(methods, key=lambda method: method.lineno):
+            if method.args.args and "staticmethod" not in map(ast.unparse, method.decorator_list):
+                self.add((method, "is a method"), {True})
+                self.add((method, method.args.args[0].arg), instance | ({CLASS} if method.args.args[0].arg == "cls" else set()))
+            if instance & {LIBRARY, MADE_UP}:  # a trainer's callback is given its results
+                self.hand_over({method}, {MADE_UP} if method.name.startswith("on_") else instance & {LIBRARY, MADE_UP})
+            self.evaluate_Lambda(method)
+        self.bind(node.name, self.decorate(node, instance | {CLASS}))

@@ -18,8 +18,10 @@ from types import CodeType, FrameType
 from typing import Any
 
 from .reports import PACKAGE, is_installed, report
+from .source import is_exit
 
-# What an instruction of the user's did: "read", "use" of the card, "view" of one element, "filter", or "size" by a made-up number.
+# What an instruction of the user's did: "read", "use" of the card, "view" of one element, "filter", "size" by a made-up number,
+# or a "check" that raises an error for some values.
 instructions: set[tuple[CodeType, int, int, str]] = set()
 # A file that the job's first read makes. Any file that is newer may hold made-up values.
 MARKER = os.path.join(os.environ["OOMFLEET_VIRTUAL_FOLDER"], "first-read")
@@ -44,7 +46,7 @@ def note(kind: str, frame: FrameType | None = None) -> None:
         frame = frame.f_back
     if frame:
         instructions.add((frame.f_code, frame.f_lasti, frame.f_lineno, kind))
-        if kind in ("read", "filter") and judged is None:
+        if kind in ("read", "filter", "check") and judged is None:
             judged = 0
             report("following", str(os.getpid()))
             atexit.register(judge)
@@ -76,7 +78,7 @@ def note_file(event: str, args: tuple[Any, ...]) -> None:
     frame: FrameType | None = sys._getframe(1)
     is_direct = True  # whether only Python's own library lies between
     while frame and not is_users(path := frame.f_code.co_filename):
-        if any(part in path for part in ("importlib", "linecache", "/logging/", "/shutil.py", "/tempfile.py", "/torch/_", "/triton/")):
+        if any(part in path for part in ("importlib", "linecache", "/gettext.py", "/logging/", "/shutil.py", "/tempfile.py", "/torch/_", "/triton/")):
             return
         is_direct, frame = is_direct and (path.startswith(PACKAGE) or "-packages/" not in path), frame.f_back
     try:
@@ -125,7 +127,7 @@ def judge() -> None:
     sources = {path: read_source(path) for path in sorted(paths)}
     if any(not sources[key[0]] and "read" in kinds for key, kinds in seen.items()):
         return
-    flow = Flow({path: ast.parse(text) for path, text in sources.items()}, seen, {name.partition(".")[0] for name in files})
+    flow = Flow({path: ast.parse(text) for path, text in sources.items()}, seen, set(files))
     if not flow.follow():
         return
     for kind, places in (("steers", flow.doubts), ("early exit", flow.early_exits), ("followed", [str(os.getpid())])):
@@ -135,7 +137,6 @@ def judge() -> None:
 
 def leave_out_exits(lines: list[str]) -> None:
     """Makes the user's files run without their `break` or exit at these lines, each of which is NAME:LINE."""
-    from .flow import is_exit
 
     def compile_without(path: str) -> CodeType | None:
         numbers = {int(number) for name, _, number in (line.rpartition(":") for line in lines) if name == os.path.basename(path)}

@@ -1,4 +1,4 @@
-"""Reads the job's source to find what catches an out-of-memory error."""
+"""Reads the job's source to find what catches an out-of-memory error, and what ends the job."""
 
 from __future__ import annotations
 
@@ -9,6 +9,12 @@ import re
 from types import FrameType
 
 OUT_OF_MEMORY = re.compile(r"out.?of.?memory|(?<![a-z])oom(?![a-z])|reduce_batch", re.IGNORECASE)
+
+
+def is_exit(node: ast.AST) -> bool:
+    if isinstance(node, ast.Raise):
+        return node.exc is not None and ast.unparse(node.exc).startswith("SystemExit")
+    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Call) and ast.unparse(node.value.func) in ("sys.exit", "exit", "quit", "os._exit")
 
 
 @functools.lru_cache(maxsize=64)

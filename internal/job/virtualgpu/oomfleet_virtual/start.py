@@ -11,7 +11,7 @@ import traceback
 from pathlib import Path
 from typing import Any, NoReturn
 
-from . import build, sites
+from . import build, sites, source
 from .reports import PACKAGE, list_own_folders, report
 
 
@@ -52,8 +52,6 @@ def after_torch(torch: Any, library: ctypes.CDLL) -> None:
 @ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_void_p)
 def look_for_handler(_: object) -> int:
     """Runs when the job has outgrown the card, and reports the line that would have caught the error on a real one."""
-    from . import source
-
     if handler := source.find_running_handler(sys._getframe(), list_own_folders()):
         report("handler", handler)
     return 0

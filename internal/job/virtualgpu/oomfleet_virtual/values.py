@@ -21,6 +21,7 @@ import torch
 from torch import Tensor
 
 from . import host, made_up, sites
+from .names import RANDOM
 from .reads import IS_COMPARED, Reads, note_site
 from .reports import find_frame, report_line
 
@@ -52,7 +53,6 @@ ROUNDING = {"round", "floor", "ceil", "trunc", "sign", "bernoulli"}
 # Unknown values are taken to be finite, and to pass the checks of torch.distributions.
 FINITE = {"isnan": False, "isinf": False, "isneginf": False, "isposinf": False, "isfinite": True, "_is_all_true": True}
 IN_PLACE = re.compile(r"__setitem__|__i(add|sub|mul|truediv|div|floordiv|mod|pow|and|or|xor|[lr]shift)__|.*[^_]_")
-RANDOM = re.compile(r"rand|normal|uniform|bernoulli|dropout|multinomial|exponential|poisson|gumbel|attention")
 # Functions that do not read their first tensor's values.
 OVERWRITING = re.compile(r"zero_|fill_|copy_|(trunc_)?normal_|uniform_|random_|\w+_like|new_\w+")
 
@@ -119,12 +119,6 @@ def is_large(tensor: Tensor) -> bool:
     return bool(tensor.numel() > host.MAX_FLOATS and tensor.is_cuda and tensor.is_floating_point())
 
 
-def note_use(name: str, args: tuple[Any, ...], inputs: list[Tensor]) -> None:
-    if any(tensor.is_cuda for tensor in inputs):
-        keys = (args[1] if type(args[1]) is tuple else args[1:]) if name == "__getitem__" else [None]
-        note_site("view" if all(isinstance(key, numbers.Integral) for key in keys) else "use")
-
-
 class Values(torch.overrides.TorchFunctionMode):
     def __init__(self, answer: Answer) -> None:
         super().__init__()
@@ -143,7 +137,7 @@ class Values(torch.overrides.TorchFunctionMode):
         if traits.ignored:
             if traits.name in ("backward", "grad", "view", "split", "chunk", "expand"):
                 inputs = find_tensors(args, [])
-                note_use(traits.name, args, inputs)
+                self.note_use(traits.name, args, inputs)
                 if traits.name not in ("backward", "grad") and not all(map(self.knowledge.is_known, inputs[1:])) and self.reads.note(inputs[1:]):
                     note_site("size")
             elif traits.name == "storage_offset" and sys._getframe(1).f_code.co_name == "_reduce_ex_internal" and not self.knowledge.is_known(args[0]):
@@ -158,7 +152,7 @@ class Values(torch.overrides.TorchFunctionMode):
             return False  # nn.TransformerEncoder then keeps its padding: a nested tensor's sizes would come from the card
         inputs = find_tensors(kwargs.values(), find_tensors(args, []))
         if traits.name not in READS:
-            note_use(traits.name, args, inputs)
+            self.note_use(traits.name, args, inputs)
         is_short = traits.is_ordinary and inputs and (is_large(inputs[0]) or traits.is_arithmetic and self.has_open_floats(inputs))
         if is_short and all(t.dim() and t.dtype is not torch.bool for t in inputs):
             return self.run_large(traits.name, func, args, kwargs, inputs[0])
@@ -179,6 +173,12 @@ class Values(torch.overrides.TorchFunctionMode):
         elif outputs and outputs[0].is_cpu and (sources := [tensor for tensor in inputs if tensor.is_cuda]):
             self.reads.copy_to_host(sources, outputs[0], traits.copies)
         return result
+
+    def note_use(self, name: str, args: tuple[Any, ...], inputs: list[Tensor]) -> None:
+        if any(tensor.is_cuda for tensor in inputs):
+            keys = (args[1] if type(args[1]) is tuple else args[1:]) if name == "__getitem__" else [None]
+            is_view = all(isinstance(key, numbers.Integral) for key in keys) and not self.knowledge.is_known(args[0])
+            note_site("view" if is_view else "use")
 
     def has_open_floats(self, inputs: list[Tensor]) -> bool:
         return any(tensor.numel() > MAX_ARITHMETIC and self.knowledge.is_open(tensor) for tensor in inputs)
@@ -222,6 +222,8 @@ class Values(torch.overrides.TorchFunctionMode):
                 report_line("value")
             elif not all(map(self.knowledge.is_known, scalars)) and self.reads.note(scalars):
                 note_site("size")
+        if traits.checks and answer.reads != reads:
+            note_site("check")
         node = count is not None and getattr(args[0] if traits.in_place else result, "grad_fn", None)
         if node:  # the backward pass applies the same mask
             node.register_prehook(lambda _: setattr(answer, "count", count))
@@ -276,6 +278,8 @@ class Values(torch.overrides.TorchFunctionMode):
             with contextlib.suppress(Exception), self.randomness.use() if traits.random else contextlib.nullcontext():
                 result = None
                 if traits.name in FINITE and not known:
+                    if traits.name != "_is_all_true" and sites.is_users(find_frame().f_code.co_filename):
+                        note_site("filter")  # so that a test of the result counts as a read
                     result, known = torch.tensor(FINITE[traits.name], device="cpu"), True
                 elif traits.name in ENDS_OF_TEXT and not known and find_frame().f_code.co_filename.endswith(ENDS_OF_TEXT[traits.name]):
                     report_line("limit")
