@@ -52,26 +52,28 @@ func (f dryRunFindings) describeGuesses() (phrases []string, effects recording.G
 	return phrases, effects
 }
 
-// findLast returns what the last guess of one of these kinds was about; "" without one.
-func (f dryRunFindings) findLast(kinds ...virtualgpu.Kind) string {
-	for _, g := range slices.Backward(f.guesses) {
-		if slices.Contains(kinds, g.Kind) && g.Kind == virtualgpu.Exception {
-			return g.What
-		} else if slices.Contains(kinds, g.Kind) {
-			return shortenPath(g.What)
+// list returns what the guesses of these kinds are about.
+func (f dryRunFindings) list(kinds ...virtualgpu.Kind) (whats []string) {
+	for _, g := range f.guesses {
+		if slices.Contains(kinds, g.Kind) {
+			whats = append(whats, g.What)
 		}
 	}
-	return ""
+	return whats
+}
+
+// findLast returns what the last guess of one of these kinds was about; "" without one.
+func (f dryRunFindings) findLast(kinds ...virtualgpu.Kind) string {
+	whats := f.list(kinds...)
+	if slices.Reverse(whats); kinds[0] == virtualgpu.Exception { // its text is no path
+		return cmp.Or(whats...)
+	}
+	return shortenPath(cmp.Or(whats...))
 }
 
 // findRead returns the first line that read a made-up value; "" without one.
 func (f dryRunFindings) findRead() string {
-	for _, g := range f.guesses {
-		if g.Kind == virtualgpu.Number || g.Kind == virtualgpu.Array {
-			return shortenPath(g.What)
-		}
-	}
-	return ""
+	return shortenPath(cmp.Or(f.list(virtualgpu.Number, virtualgpu.Array)...))
 }
 
 // shortenPath names a file from the current folder, or from the folder of installed packages.

@@ -99,12 +99,7 @@ func (j Job) reportProgress(text string) {
 	}
 }
 
-// reportIfSlow reports progress after two seconds, unless stop is called before.
-func (j Job) reportIfSlow(text string) (stop func()) {
-	return j.reportAfter(2*time.Second, func() string { return text })
-}
-
-// reportAfter is reportIfSlow for any delay, and a text that may turn out empty.
+// reportAfter reports progress after a delay, unless stop is called before or the text turns out empty.
 func (j Job) reportAfter(delay time.Duration, text func() string) (stop func()) {
 	done := make(chan struct{})
 	timer := time.AfterFunc(delay, func() { j.reportProgress(text()); close(done) })

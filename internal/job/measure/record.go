@@ -86,7 +86,7 @@ func Record(ctx context.Context, j Job, o Options) (*Measurement, error) {
 		defer stop()
 	}
 	m := &Measurement{source: source{job: j, options: o}}
-	stopNotice := j.reportIfSlow("analyzing the recording")
+	stopNotice := j.reportAfter(2*time.Second, func() string { return "analyzing the recording" })
 	defer stopNotice()
 	err = m.analyze(ctx, r)
 	return m, errors.Join(err, m.save())

@@ -66,7 +66,7 @@ func (j Job) testValues(ctx context.Context, first run) testResult {
 		return testResult{}
 	}
 	if len(tests) == 0 {
-		return testResult{doubt: first.describeSteering(nil)}
+		return testResult{doubt: first.describeSteering(nil, nil)}
 	}
 	if first.findLast(unsafeGuesses()...) != "" { // no test could win the cap back
 		return testResult{doubt: "the made-up values at " + first.findMadeUp() + " were not tested, since another guess already rules out a cap"}
@@ -79,12 +79,12 @@ func (j Job) testValues(ctx context.Context, first run) testResult {
 }
 
 // describeSteering says where made-up values may steer the job's use of the card; "" if nowhere.
-// An early exit is harmless if the test runs leave it out.
-func (f dryRunFindings) describeSteering(leftOut []string) string {
+// An early exit, of this run or an earlier one, is harmless if it was left out.
+func (f dryRunFindings) describeSteering(earlier, leftOut []string) string {
 	if lines := f.list(virtualgpu.Steers); len(lines) > 0 {
 		return shortenPath(lines[0]) + " may use the GPU in a way that depends on made-up values"
 	}
-	for _, line := range f.list(virtualgpu.EarlyExit) {
+	for _, line := range append(f.list(virtualgpu.EarlyExit), earlier...) {
 		if !slices.Contains(leftOut, line) {
 			return shortenPath(line) + " may end the work early, depending on made-up values"
 		}
@@ -93,16 +93,6 @@ func (f dryRunFindings) describeSteering(leftOut []string) string {
 		return "the made-up values at " + cmp.Or(f.findMadeUp(), "a line that prints them") + " could not be followed through the job's source"
 	}
 	return ""
-}
-
-// list returns what the guesses of a kind are about.
-func (f dryRunFindings) list(kind virtualgpu.Kind) (whats []string) {
-	for _, g := range f.guesses {
-		if g.Kind == kind {
-			whats = append(whats, g.What)
-		}
-	}
-	return whats
 }
 
 // unsafeGuesses returns the kinds of guess that leave an estimate and no cap.
@@ -134,7 +124,7 @@ func (t *tester) runRounds(ctx context.Context, tests []*testRun) (err error) {
 	if t.reference, err = t.findReference(ctx); err != nil {
 		return err
 	}
-	steering := t.first.describeSteering(t.first.list(virtualgpu.EarlyExit))
+	steering := t.first.describeSteering(nil, t.first.list(virtualgpu.EarlyExit))
 	for len(tests) > 0 { // even without a cap, they make the estimate better
 		if err := t.runSideBySide(ctx, tests); err != nil {
 			return err
@@ -144,10 +134,7 @@ func (t *tester) runRounds(ctx context.Context, tests []*testRun) (err error) {
 			t.compare(ctx, r)
 			switch {
 			case r.failure == "":
-				steering = cmp.Or(steering, r.describeSteering(r.LeftOut))
-				if missed := slices.IndexFunc(r.LeftOut, func(line string) bool { return !slices.Contains(r.list(virtualgpu.LeftOut), line) }); missed >= 0 {
-					t.addDoubt(shortenPath(r.LeftOut[missed]) + " may end the work early, depending on made-up values")
-				}
+				steering = cmp.Or(steering, r.describeSteering(r.LeftOut, r.list(virtualgpu.LeftOut)))
 			case !r.Mild && !r.TimedOut && steering == "":
 				milder = append(milder, &testRun{Test: virtualgpu.Test{Values: r.Values, Mild: true, LeftOut: r.LeftOut}})
 			case r.Values != virtualgpu.Empty || len(r.LeftOut) > 0: // a job need not survive masks that select nothing
