@@ -414,3 +414,20 @@ func TestASweepEndsAlthoughEachGPUIsOddInItsOwnWay(t *testing.T) {
 	r.wait(proto.SetAsideFor)
 	r.wantState(r.sweep(""), "settled")
 }
+
+func TestTheListOfDriversNamesAnOddGPU(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver, sim.Driver, sim.Driver)
+	r.sweep(withPolicy)
+	odd := func() string {
+		view := r.replica.View()
+		return quota.Adviser{View: view}.DriverLister()([]string{quota.AllDrivers}, proto.OriginSimulated, view.Inventory.GPUs[r.gpus[0].id].Stack.GPU)[0].Odd
+	}
+	if got := odd(); got != "" {
+		t.Errorf("all GPUs are alike, but: %s", got)
+	}
+	r.gpus[2].Odd.Context = 400 * proto.MiB
+	r.check()
+	if got := odd(); !strings.Contains(got, "may not hold on the GPU of ") || !strings.Contains(got, "400 MiB larger") {
+		t.Errorf("the odd GPU is described as %q", got)
+	}
+}

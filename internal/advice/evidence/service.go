@@ -17,9 +17,7 @@ type Driver struct {
 	Version string
 	// KeptBy is set if the driver is in the answer only because of offline GPUs. It is a sentence that names them.
 	KeptBy string
-	// Odd is always empty.
-	//
-	// Deprecated: answers name the GPUs that they do not cover in NotCovered.
+	// Odd names the GPUs with this driver on which any answer may be too low, or is "". Answers have it in NotCovered.
 	Odd string
 }
 
@@ -96,7 +94,7 @@ func (f *Fleet) ListDrivers(names []string, origin proto.Origin, gpu string) (dr
 		}
 	}
 	for _, version := range slices.Sorted(maps.Keys(named)) {
-		d := Driver{Version: version}
+		d := Driver{Version: version, Odd: strings.Join(f.NotCovered(origin, gpu, []string{version}), "; ")}
 		if !named[version] && len(named) > 1 {
 			d.KeptBy = f.driversInService(origin, gpu)[version].describeOffline(version)
 		}
