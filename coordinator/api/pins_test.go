@@ -11,6 +11,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/formula"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 func TestAPinThatIsTooLowSaysSo(t *testing.T) {
@@ -67,4 +69,30 @@ func joinFindings(h api.Health) (text string) {
 		text += f.String() + "\n"
 	}
 	return text
+}
+
+func TestAPinForOneDriverNamesTheGPUsWithAnotherTorch(t *testing.T) {
+	c := newCluster(t)
+	client := c.client(c.serve("n1", nil))
+	old := proto.Stack{GPU: card, Driver: "580", Torch: "2.11.0"}
+	c.sweepOn("old-torch", false, swept{card, old.Driver, 7 * proto.GiB})
+	item := proto.Coefficients{Origin: proto.OriginMeasured, QuotaKind: proto.QuotaAllocator, Target: proto.TargetCap,
+		Terms: []proto.Term{{Name: "fixed", Value: 1 << 33}}, Domain: proto.Domain{SeqLen: proto.Range{1, 100}, Batch: proto.Range{1, 1}}}
+	for _, r := range c.machine.View().Records.All() {
+		item.Group = r.Group()
+	}
+	old.Torch = item.Group.Torch
+	c.apply(registry.Command{SetCoefficients: &registry.SetCoefficients{Key: registry.KeyOf(item), Models: []proto.Coefficients{item}}})
+	for torch, named := range map[string]bool{old.Torch: false, "2.99.0": true} {
+		gpu := registry.Sighting{ID: "gpu-1", Host: "node-1", Origin: proto.OriginMeasured, Stack: old, Online: true}
+		gpu.Stack.Torch = torch
+		c.apply(registry.Command{UpdateInventory: &registry.UpdateInventory{Seen: []registry.Sighting{gpu}}})
+		list, err := client.Coefficients(t.Context(), url.Values{"driver": {old.Driver}, "revision": {"1"}})
+		if err != nil || len(list.Coefficients) != 1 {
+			t.Fatalf("%+v, %v", list, err)
+		}
+		if got := strings.Join(list.NotCovered, "\n"); named != strings.Contains(got, "node-1, because it was not measured under torch "+torch) {
+			t.Errorf("a GPU with torch %s: %q", torch, got)
+		}
+	}
 }

@@ -66,6 +66,13 @@ func (f movingFleet) sweep(driver string, gib proto.Bytes) {
 	f.lead()
 }
 
+// rollOut installs a driver on some GPUs, and sweeps it.
+func (f movingFleet) rollOut(driver string, gib proto.Bytes, gpus ...int) {
+	f.Helper()
+	f.install(driver, gpus...)
+	f.sweep(driver, gib)
+}
+
 func (f movingFleet) lead() {
 	f.Helper()
 	if err := f.term.Judge(f.Context()); err != nil {
@@ -103,8 +110,7 @@ func (f movingFleet) want(want ...string) {
 func TestARollbackClosesARolloutAndASecondAttemptOpensIt(t *testing.T) {
 	f := newMovingFleet(t, "580", "580", "580")
 	f.sweep("580", 7)
-	f.install("590", 0, 1)
-	f.sweep("590", 8)
+	f.rollOut("590", 8, 0, 1)
 	found, err := f.client.Health(t.Context())
 	if err != nil || !slices.ContainsFunc(found.Findings, func(f api.Finding) bool { return f.Kind == health.RolloutOpen }) {
 		t.Errorf("the open rollout is not among %v: %v", found.Findings, err)
@@ -136,16 +142,14 @@ func TestADriverIsComparedWithTheOneThatItsGPUsCameFrom(t *testing.T) {
 	f := newMovingFleet(t, "580", "580", "560", "560", "560")
 	f.sweep("560", 9)
 	f.sweep("580", 7)
-	f.install("570", 0)
-	f.sweep("570", 8)
+	f.rollOut("570", 8, 0)
 	f.want("580>570 open", "560>580 closed")
 }
 
 func TestGoingOnToAThirdDriverIsNoRollback(t *testing.T) {
 	f := newMovingFleet(t, "570", "570")
 	f.sweep("570", 7)
-	f.install("580", 0, 1)
-	f.sweep("580", 8)
+	f.rollOut("580", 8, 0, 1)
 	f.install("590", 0, 1)
 	f.want("570>580 open")
 	f.sweep("590", 8)
@@ -157,10 +161,8 @@ func TestGoingOnToAThirdDriverIsNoRollback(t *testing.T) {
 func TestATrialDriverThatIsReplacedIsNoBaseline(t *testing.T) {
 	f := newMovingFleet(t, "570", "570", "570")
 	f.sweep("570", 7)
-	f.install("580", 0)
-	f.sweep("580", 9)
-	f.install("590", 0)
-	f.sweep("590", 8)
+	f.rollOut("580", 9, 0)
+	f.rollOut("590", 8, 0)
 	f.want("570>590 open", "570>580 rolled back")
 }
 
