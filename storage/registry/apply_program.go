@@ -12,8 +12,8 @@ func (m *Machine) setProgramLocked(cmd *SetProgram) Reply {
 	}
 	inputs := slices.Sorted(slices.Values(cmd.Inputs))
 	next := &Program{Family: cmd.Family, Inputs: slices.Compact(inputs), Digest: cmd.Program, Refused: cmd.Refused, NeedMore: cmd.NeedMore,
-		Domains: slices.Clone(cmd.Domains), Tested: cmd.Tested, Stale: cmd.Stale, Revision: 1, Index: m.appliedIndex, Set: m.appliedTime}
-	before := m.programs.m[cmd.Family]
+		Domains: slices.Clone(cmd.Domains), Tested: cmd.Tested, Stale: cmd.Stale, Revision: 1, Index: m.v.AppliedIndex, Set: m.v.AppliedTime}
+	before := m.v.Programs[cmd.Family]
 	switch {
 	case cmd.Stale != "" && (before == nil || before.Digest != cmd.Program):
 		return Reply{Refused: "the memory model to mark as stale has already been replaced"}
@@ -28,14 +28,14 @@ func (m *Machine) setProgramLocked(cmd *SetProgram) Reply {
 		return Reply{} // the first word on these recordings holds
 	}
 	if before != nil {
-		next.Revision, next.Index, next.Set = before.Revision+1, m.appliedIndex, m.appliedTime
+		next.Revision, next.Index, next.Set = before.Revision+1, m.v.AppliedIndex, m.v.AppliedTime
 		next.Earlier = before.Earlier
 		if before.Digest != "" && before.Digest != next.Digest {
 			earlier := append(slices.Clip(before.Earlier), before.Digest)
 			next.Earlier = slices.Clone(earlier[max(0, len(earlier)-ProgramHistoryLimit):])
 		}
 	}
-	m.programs.put(cmd.Family, next)
+	own(m, &m.v.Programs)[cmd.Family] = next
 	return Reply{Accepted: true}
 }
 

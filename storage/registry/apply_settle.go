@@ -9,7 +9,7 @@ import (
 )
 
 func (m *Machine) setPredictionLocked(cmd *SetPrediction) Reply {
-	record := m.records.Get(cmd.Key)
+	record := m.v.Records.Get(cmd.Key)
 	switch {
 	case record == nil:
 		return Reply{Refused: fmt.Sprintf("there is no %s cell %q", cmd.Key.Origin, cmd.Key.Cell)}
@@ -27,7 +27,7 @@ func (m *Machine) setPredictionLocked(cmd *SetPrediction) Reply {
 }
 
 func (m *Machine) settleLocked(cmd *Settle) Reply {
-	record := m.records.Get(cmd.Key)
+	record := m.v.Records.Get(cmd.Key)
 	switch {
 	case record == nil:
 		return Reply{Refused: fmt.Sprintf("there is no %s cell %q", cmd.Key.Origin, cmd.Key.Cell)}
@@ -43,7 +43,7 @@ func (m *Machine) settleLocked(cmd *Settle) Reply {
 		return Reply{Refused: fmt.Sprintf("cell %s cannot settle as %q", cmd.Key.Cell, cmd.Settlement.State)}
 	}
 	settlement := cmd.Settlement
-	settlement.Index, settlement.Revision = m.appliedIndex, m.revisionLocked(cmd.Key)
+	settlement.Index, settlement.Revision = m.v.AppliedIndex, m.revisionLocked(cmd.Key)
 	settlement.Boundary.FailBands = notNil(settlement.Boundary.FailBands)
 	m.updateLocked(record, func(r *Record) {
 		r.Settled = &settlement
@@ -61,7 +61,7 @@ func (m *Machine) settleLocked(cmd *Settle) Reply {
 
 // revisionLocked is the number of a cell's next settlement.
 func (m *Machine) revisionLocked(key Key) int {
-	if earlier := m.settlements.m[key]; len(earlier) > 0 {
+	if earlier := m.v.Settlements[key]; len(earlier) > 0 {
 		return earlier[len(earlier)-1].Revision + 1
 	}
 	return 1
@@ -69,8 +69,8 @@ func (m *Machine) revisionLocked(key Key) int {
 
 // reopenLocked keeps the settlement that a record is about to lose.
 func (m *Machine) reopenLocked(key Key, lost *Settlement) {
-	earlier := append(slices.Clip(m.settlements.m[key]), lost)
-	m.settlements.put(key, slices.Clone(earlier[max(0, len(earlier)-HistoryLimit):]))
+	earlier := append(slices.Clip(m.v.Settlements[key]), lost)
+	own(m, &m.v.Settlements)[key] = slices.Clone(earlier[max(0, len(earlier)-HistoryLimit):])
 }
 
 // settledStates are the states that a plan may settle a cell in. Cancelled is
@@ -87,26 +87,26 @@ func (m *Machine) setCoefficientsLocked(cmd *SetCoefficients) Reply {
 	slices.Sort(evidence)
 	evidence = slices.Compact(evidence)
 	set := &CoefficientSet{Key: cmd.Key, Models: cmd.Models, Evidence: evidence, Revision: m.nextRevisionLocked(cmd.Key, 0),
-		Index: m.appliedIndex, Fitted: m.appliedTime}
-	if history := m.history.m[cmd.Key]; m.coefficients.m[cmd.Key] == nil && len(history) > 0 {
+		Index: m.v.AppliedIndex, Fitted: m.v.AppliedTime}
+	if history := m.v.History[cmd.Key]; m.v.Coefficients[cmd.Key] == nil && len(history) > 0 {
 		if slices.ContainsFunc(evidence, m.isDiscardedLocked) {
 			return Reply{Refused: "a result that these coefficients were fitted to has been retracted"}
 		}
 		set.Revision = m.nextRevisionLocked(cmd.Key, history[len(history)-1].Revision)
 	}
 	added := m.addChecksLocked(cmd.Key.Origin, cmd.Checks)
-	if before := m.coefficients.m[cmd.Key]; before != nil {
+	if before := m.v.Coefficients[cmd.Key]; before != nil {
 		if slices.Equal(before.Evidence, evidence) && canonical(before.Models) == canonical(set.Models) {
 			return Reply{Accepted: added}
 		}
 		set.Revision = m.nextRevisionLocked(cmd.Key, before.Revision)
-		earlier := append(slices.Clip(m.history.m[cmd.Key]), before)
-		if !cmd.KeepAll && len(m.served.m) == 0 { // revisions refer to earlier fits
+		earlier := append(slices.Clip(m.v.History[cmd.Key]), before)
+		if !cmd.KeepAll && len(m.v.Served) == 0 { // revisions refer to earlier fits
 			earlier = slices.Clone(earlier[max(0, len(earlier)-HistoryLimit):])
 		}
-		m.history.put(cmd.Key, earlier)
+		own(m, &m.v.History)[cmd.Key] = earlier
 	}
-	m.coefficients.put(cmd.Key, set)
+	own(m, &m.v.Coefficients)[cmd.Key] = set
 	return Reply{Accepted: true}
 }
 
@@ -137,15 +137,15 @@ func (m *Machine) setMemberLocked(cmd *SetMember) Reply {
 	if cmd.Member.ID == "" {
 		return Reply{Refused: "a member needs an id"}
 	}
-	known, ok := m.members.m[cmd.Member.ID]
+	known, ok := m.v.Members[cmd.Member.ID]
 	switch {
 	case cmd.Member.API == "" && !ok, ok && known == cmd.Member:
 		return Reply{}
 	case cmd.Member.API == "":
-		m.members.remove(cmd.Member.ID)
+		delete(own(m, &m.v.Members), cmd.Member.ID)
 		return Reply{Accepted: true}
 	}
-	m.members.put(cmd.Member.ID, cmd.Member)
+	own(m, &m.v.Members)[cmd.Member.ID] = cmd.Member
 	return Reply{Accepted: true}
 }
 

@@ -19,7 +19,7 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 	if why := m.refuseRepeatLocked(cmd, ids); why != "" {
 		return Reply{Refused: why}
 	}
-	if known := m.sweeps.m[cmd.ID]; known != nil {
+	if known := m.v.Sweeps[cmd.ID]; known != nil {
 		if known.Origin != cmd.Origin || !slices.Equal(known.Cells, ids) {
 			return Reply{Refused: fmt.Sprintf("sweep %s exists with other cells: submit under another id", cmd.ID)}
 		}
@@ -27,19 +27,19 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 		reply.Sweep = cmd.ID
 		return reply
 	}
-	m.sweeps.put(cmd.ID, &Sweep{ID: cmd.ID, Name: cmd.Name, Origin: cmd.Origin, Search: cmd.Search, Source: cmd.Source,
-		Set: cmd.Set, Cells: ids, Submission: Submission{m.appliedTime, m.appliedIndex, cmd.Request, cmd.By, cmd.Remeasure}, Rollout: cmd.Rollout})
+	own(m, &m.v.Sweeps)[cmd.ID] = &Sweep{ID: cmd.ID, Name: cmd.Name, Origin: cmd.Origin, Search: cmd.Search, Source: cmd.Source,
+		Set: cmd.Set, Cells: ids, Submission: Submission{m.v.AppliedTime, m.v.AppliedIndex, cmd.Request, cmd.By, cmd.Remeasure}, Rollout: cmd.Rollout}
 	if cmd.Remeasure {
 		m.remeasureLocked(cmd.Origin, ids)
 	}
 	created := make(map[proto.CellID]bool)
 	for i, cell := range cells {
 		key := Key{Origin: cmd.Origin, Cell: ids[i]}
-		record := m.records.Get(key)
+		record := m.v.Records.Get(key)
 		if record == nil {
 			created[ids[i]] = true
-			m.records = m.records.With(&Record{Key: key, Cell: cell, Search: cmd.Search, Sweeps: []proto.MatrixID{cmd.ID},
-				NextRun: 1, LastIndex: m.appliedIndex})
+			m.v.Records = m.v.Records.With(&Record{Key: key, Cell: cell, Search: cmd.Search, Sweeps: []proto.MatrixID{cmd.ID},
+				NextRun: 1, LastIndex: m.v.AppliedIndex})
 			continue
 		}
 		m.joinLocked(record, cmd)
@@ -86,7 +86,7 @@ func canonicalCells(cells []proto.Cell) ([]proto.Cell, []proto.CellID) {
 func (m *Machine) countCellsLocked(origin proto.Origin, ids []proto.CellID, created map[proto.CellID]bool) Reply {
 	var reply Reply
 	for _, id := range ids {
-		switch record := m.records.Get(Key{Origin: origin, Cell: id}); {
+		switch record := m.v.Records.Get(Key{Origin: origin, Cell: id}); {
 		case created[id]:
 			reply.New++
 		case record.Settled != nil:
@@ -126,8 +126,8 @@ func (m *Machine) joinLocked(record *Record, cmd *AddSweep) {
 func (m *Machine) updateLocked(record *Record, change func(*Record)) {
 	next := *record
 	change(&next)
-	next.LastIndex = m.appliedIndex
-	m.records = m.records.With(&next)
+	next.LastIndex = m.v.AppliedIndex
+	m.v.Records = m.v.Records.With(&next)
 }
 
 // widen is the search that satisfies both a and b. Prediction wins over
@@ -156,7 +156,7 @@ func certifyRank(c proto.Certify) int {
 }
 
 func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
-	known := m.sweeps.m[cmd.ID]
+	known := m.v.Sweeps[cmd.ID]
 	if known == nil {
 		return Reply{Refused: fmt.Sprintf("there is no sweep %q", cmd.ID)}
 	}
@@ -171,11 +171,11 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 		return Reply{Refused: fmt.Sprintf("sweep %s has already finished: there is nothing to cancel, and its results stay", cmd.ID)}
 	}
 	sweep := *known
-	sweep.Cancelled, sweep.CancelledIndex = true, m.appliedIndex
-	m.sweeps.put(sweep.ID, &sweep)
+	sweep.Cancelled, sweep.CancelledIndex = true, m.v.AppliedIndex
+	own(m, &m.v.Sweeps)[sweep.ID] = &sweep
 	reply := Reply{Accepted: true}
 	for _, id := range m.cellsAndChecksLocked(known) {
-		record := m.records.Get(Key{Origin: sweep.Origin, Cell: id})
+		record := m.v.Records.Get(Key{Origin: sweep.Origin, Cell: id})
 		if record.Settled != nil {
 			reply.Closed = append(reply.Closed, m.closeRepeatsLocked(record)...)
 			continue
@@ -194,7 +194,7 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 			r.Open = nil
 			r.dropStandIn()
 			r.Settled = &Settlement{State: proto.CellCancelled, Reason: "every sweep that wanted this cell was cancelled",
-				Boundary: proto.Boundary{FailBands: []proto.Band{}}, Index: m.appliedIndex, Revision: m.revisionLocked(r.Key)}
+				Boundary: proto.Boundary{FailBands: []proto.Band{}}, Index: m.v.AppliedIndex, Revision: m.revisionLocked(r.Key)}
 		})
 	}
 	return reply
@@ -202,14 +202,14 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 
 func (m *Machine) cellsAndChecksLocked(sweep *Sweep) []proto.CellID {
 	return slices.Concat(sweep.Cells, slices.DeleteFunc(slices.Clone(sweep.Checks), func(id proto.CellID) bool {
-		return !m.records.Get(Key{Origin: sweep.Origin, Cell: id}).IsCheck()
+		return !m.v.Records.Get(Key{Origin: sweep.Origin, Cell: id}).IsCheck()
 	}))
 }
 
 // hasWorkLocked reports whether a sweep waits for a cell, a check run or a repeated recording.
 func (m *Machine) hasWorkLocked(sweep *Sweep) bool {
 	return !sweep.Cancelled && slices.ContainsFunc(m.cellsAndChecksLocked(sweep), func(id proto.CellID) bool {
-		record := m.records.Get(Key{Origin: sweep.Origin, Cell: id}).seenBy(sweep)
+		record := m.v.Records.Get(Key{Origin: sweep.Origin, Cell: id}).seenBy(sweep)
 		return record.Settled == nil || sweep.Missing(record) > 0
 	})
 }
@@ -217,7 +217,7 @@ func (m *Machine) hasWorkLocked(sweep *Sweep) bool {
 // wantedLocked reports whether a live sweep wants the record.
 func (m *Machine) wantedLocked(record *Record) bool {
 	return slices.ContainsFunc(record.Sweeps, func(id proto.MatrixID) bool {
-		sweep := m.sweeps.m[id]
+		sweep := m.v.Sweeps[id]
 		return !sweep.Cancelled && record.seenBy(sweep) == record && (repeats(sweep.Rollout) == 0 || !record.MustRecord())
 	})
 }

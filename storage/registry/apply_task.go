@@ -16,16 +16,16 @@ func (m *Machine) issueLocked(cmd *Issue) Reply {
 	}
 	var reply Reply
 	for _, request := range cmd.Requests {
-		record := m.records.Get(request.Key)
+		record := m.v.Records.Get(request.Key)
 		// A record changed by this same entry is one that got a task already.
-		if record == nil || !issuable(record, request) || record.LastIndex > cmd.Seen && record.LastIndex != m.appliedIndex ||
+		if record == nil || !issuable(record, request) || record.LastIndex > cmd.Seen && record.LastIndex != m.v.AppliedIndex ||
 			slices.ContainsFunc(record.Open, func(o OpenTask) bool { return o.Task.Kind == request.Kind && o.Task.Quota == request.Quota }) {
 			continue
 		}
-		task := newTask(record, request, proto.Fence(m.appliedIndex))
+		task := newTask(record, request, proto.Fence(m.v.AppliedIndex))
 		m.updateLocked(record, func(r *Record) {
 			r.NextRun++
-			r.Open = append(slices.Clip(r.Open), OpenTask{Task: task, Issued: m.appliedTime})
+			r.Open = append(slices.Clip(r.Open), OpenTask{Task: task, Issued: m.v.AppliedTime})
 		})
 		reply.Issued = append(reply.Issued, task)
 	}
@@ -92,9 +92,9 @@ func originPrefix(o proto.Origin) string {
 
 func (m *Machine) takeResultLocked(cmd *TakeResult) Reply {
 	result := cmd.Result
-	record := m.records.Get(Key{Origin: result.Origin, Cell: result.CellID})
+	record := m.v.Records.Get(Key{Origin: result.Origin, Cell: result.CellID})
 	if record == nil {
-		m.late++
+		m.v.Late++
 		return Reply{Refused: fmt.Sprintf("there is no %s cell %q", result.Origin, result.CellID)}
 	}
 	at, why := matchOpen(record, result)
@@ -110,7 +110,7 @@ func (m *Machine) takeResultLocked(cmd *TakeResult) Reply {
 		r.Runs = append(slices.Clip(r.Runs), Run{
 			Task: result.Task, Kind: result.Kind, Quota: result.Quota, Outcome: result.Outcome, Why: result.Why,
 			Agent: result.Agent, Stack: result.Stack, Card: result.Card, Meters: result.Evidence.Meters,
-			Seconds: result.Evidence.Seconds, Trace: result.Evidence.Trace, AppliedTime: m.appliedTime, Index: m.appliedIndex,
+			Seconds: result.Evidence.Seconds, Trace: result.Evidence.Trace, AppliedTime: m.v.AppliedTime, Index: m.v.AppliedIndex,
 		})
 	})
 	return Reply{Accepted: true}

@@ -20,15 +20,15 @@ type AddCheck struct {
 func (m *Machine) addChecksLocked(origin proto.Origin, checks []AddCheck) (added bool) {
 	for _, add := range checks {
 		cells, ids := canonicalCells([]proto.Cell{add.Cell})
-		key, known := Key{Origin: origin, Cell: ids[0]}, m.sweeps.m[add.Check.Sweep]
-		if known == nil || known.Cancelled || known.Origin != origin || m.records.Get(key) != nil {
+		key, known := Key{Origin: origin, Cell: ids[0]}, m.v.Sweeps[add.Check.Sweep]
+		if known == nil || known.Cancelled || known.Origin != origin || m.v.Records.Get(key) != nil {
 			continue
 		}
 		sweep := *known
 		sweep.Checks = append(slices.Clip(sweep.Checks), key.Cell)
-		m.sweeps.put(sweep.ID, &sweep)
-		m.records = m.records.With(&Record{Key: key, Cell: cells[0], Search: proto.Search{Strategy: add.Strategy, Certify: proto.CertifyNone},
-			Sweeps: []proto.MatrixID{}, Check: &add.Check, NextRun: 1, LastIndex: m.appliedIndex})
+		own(m, &m.v.Sweeps)[sweep.ID] = &sweep
+		m.v.Records = m.v.Records.With(&Record{Key: key, Cell: cells[0], Search: proto.Search{Strategy: add.Strategy, Certify: proto.CertifyNone},
+			Sweeps: []proto.MatrixID{}, Check: &add.Check, NextRun: 1, LastIndex: m.v.AppliedIndex})
 		added = true
 	}
 	return added

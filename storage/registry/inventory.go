@@ -223,28 +223,28 @@ type EndCheck struct {
 }
 
 func (m *Machine) updateInventoryLocked(cmd *UpdateInventory) (reply Reply) {
-	m.inventoryIndex = m.appliedIndex
+	m.v.Inventory.Index = m.v.AppliedIndex
 	put := func(gpu GPU) {
-		m.gpus.put(gpu.ID, &gpu)
+		own(m, &m.v.Inventory.GPUs)[gpu.ID] = &gpu
 		reply.Accepted = true
 	}
 	for _, seen := range cmd.Seen {
-		if known := m.gpus.m[seen.ID]; known != nil {
+		if known := m.v.Inventory.GPUs[seen.ID]; known != nil {
 			put(GPU{seen, known.Check, known.Previous})
-		} else if (Inventory{Forgot: m.forgot}).Takes(seen) {
+		} else if m.v.Inventory.Takes(seen) {
 			put(GPU{Sighting: seen})
 		}
 	}
 	for _, id := range cmd.Forget {
-		if m.gpus.m[id] != nil {
-			m.gpus.remove(id)
-			m.forgot, reply.Accepted = m.appliedTime, true
+		if m.v.Inventory.GPUs[id] != nil {
+			delete(own(m, &m.v.Inventory.GPUs), id)
+			m.v.Inventory.Forgot, reply.Accepted = m.v.AppliedTime, true
 		}
 	}
 	for _, start := range cmd.Start {
 		for _, id := range start.GPUs {
-			if gpu := m.gpus.m[id]; gpu != nil && !gpu.Check.IsRunning() {
-				put(GPU{gpu.Sighting, &GPUCheck{Index: m.appliedIndex, Stack: gpu.Stack, Card: gpu.Card, Cells: start.Cells}, gpu.Readings()})
+			if gpu := m.v.Inventory.GPUs[id]; gpu != nil && !gpu.Check.IsRunning() {
+				put(GPU{gpu.Sighting, &GPUCheck{Index: m.v.AppliedIndex, Stack: gpu.Stack, Card: gpu.Card, Cells: start.Cells}, gpu.Readings()})
 			}
 		}
 	}
@@ -256,7 +256,7 @@ func (m *Machine) updateInventoryLocked(cmd *UpdateInventory) (reply Reply) {
 	}
 	for _, end := range cmd.End {
 		if gpu, ok := m.checkingLocked(end.GPU, end.Index); ok {
-			gpu.Check.Ended, gpu.Check.Problem = m.appliedTime, end.Problem
+			gpu.Check.Ended, gpu.Check.Problem = m.v.AppliedTime, end.Problem
 			if end.Problem == "" || gpu.Previous != nil && len(gpu.Previous.Runs) == 0 {
 				gpu.Previous = nil
 			}
@@ -264,14 +264,14 @@ func (m *Machine) updateInventoryLocked(cmd *UpdateInventory) (reply Reply) {
 		}
 	}
 	for _, increase := range cmd.Increases {
-		m.increases, reply.Accepted = m.increases.With(increase), true
+		m.v.Inventory.Increases, reply.Accepted = m.v.Inventory.Increases.With(increase), true
 	}
 	return reply
 }
 
 // checkingLocked returns copies of a GPU and its check, if the check that began at index is under way.
 func (m *Machine) checkingLocked(id proto.AgentID, index uint64) (GPU, bool) {
-	gpu := m.gpus.m[id]
+	gpu := m.v.Inventory.GPUs[id]
 	if gpu == nil || !gpu.Check.IsRunning() || gpu.Check.Index != index {
 		return GPU{}, false
 	}

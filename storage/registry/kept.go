@@ -41,7 +41,7 @@ type usage struct {
 
 func (m *Machine) findUsageLocked() usage {
 	u := usage{map[proto.Digest]bool{}, map[size]bool{}, map[size]bool{}, map[FamilyKey]bool{}, map[FamilyKey]bool{}}
-	for _, record := range m.records.All() {
+	for _, record := range m.v.Records.All() {
 		switch r := record.InForce(); {
 		case record.IsKept():
 		case r.Recording() != nil:
@@ -54,7 +54,7 @@ func (m *Machine) findUsageLocked() usage {
 			families := familiesOf(r)
 			u.borrowedIn[families[0]] = true
 			for _, key := range families {
-				if p := m.programs.m[key]; p != nil {
+				if p := m.v.Programs[key]; p != nil {
 					for _, input := range p.Inputs {
 						u.named[input] = true
 					}
@@ -79,7 +79,7 @@ func (u usage) needs(r *Record) bool {
 // keepUsedLocked puts back the recordings that went with removed sweeps, if other sweeps use them.
 func (m *Machine) keepUsedLocked(before Records) {
 	u := m.findUsageLocked()
-	for old, now := range m.records.Since(before) {
+	for old, now := range m.v.Records.Since(before) {
 		switch {
 		case now == nil && u.needs(old.InForce()):
 			m.updateLocked(old, func(r *Record) {
@@ -91,7 +91,7 @@ func (m *Machine) keepUsedLocked(before Records) {
 		case now != nil && now.borrows() && old.Recording() != nil && old.hasResult() && u.lacks(old):
 			// It went back to a measurement whose borrowed recordings are gone, so its own newer one stays in force.
 			m.restartLocked(now, true)
-			m.resumeLocked(m.records.Get(now.Key), old)
+			m.resumeLocked(m.v.Records.Get(now.Key), old)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func (m *Machine) keepUsedLocked(before Records) {
 // releaseUnusedLocked removes the kept records that no cell uses any more.
 func (m *Machine) releaseUnusedLocked() {
 	var kept []*Record
-	for _, r := range m.records.All() {
+	for _, r := range m.v.Records.All() {
 		if r.IsKept() {
 			kept = append(kept, r)
 		}
@@ -117,7 +117,7 @@ func (m *Machine) releaseUnusedLocked() {
 
 // isGroupRerunningLocked reports whether a cell with the same workload, GPU, driver and settings is still being measured again.
 func (m *Machine) isGroupRerunningLocked(c proto.Cell) bool {
-	for _, r := range m.records.All() {
+	for _, r := range m.v.Records.All() {
 		if o := &r.Cell; r.InForce() != r && !r.IsKept() && o.Workload.Name == c.Workload.Name && o.GPU == c.GPU && o.Driver == c.Driver &&
 			o.ChunkSize == c.ChunkSize && maps.Equal(o.Env, c.Env) && r.InForce().borrows() {
 			return true

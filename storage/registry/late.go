@@ -44,8 +44,8 @@ func (m *Machine) lateLocked(record *Record, r proto.Result, why string) {
 		slices.ContainsFunc(record.LateRuns, func(l LateRun) bool { return l.Task == r.Task && l.Fence == r.Fence && l.Agent == r.Agent })
 	if !repeated {
 		late := append(slices.Clip(record.LateRuns), LateRun{Task: r.Task, Fence: r.Fence, Kind: r.Kind, Quota: r.Quota, Outcome: r.Outcome,
-			Agent: r.Agent, Why: why, Trace: r.Evidence.Trace, AppliedTime: m.appliedTime, Index: m.appliedIndex})
+			Agent: r.Agent, Why: why, Trace: r.Evidence.Trace, AppliedTime: m.v.AppliedTime, Index: m.v.AppliedIndex})
 		next.LateRuns = slices.Clone(late[max(0, len(late)-LateLimit):])
 	}
-	m.records = m.records.With(&next)
+	m.v.Records = m.v.Records.With(&next)
 }

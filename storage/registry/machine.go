@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,41 +19,20 @@ const HistoryLimit = 16
 // order; View by any number of goroutines at any time. The same commands with
 // the same indices and times give the same state on every node.
 type Machine struct {
-	mu sync.Mutex // guards state
-	state
-}
-
-// state is everything that a snapshot holds.
-type state struct {
-	position
-	sweeps       cow[proto.MatrixID, *Sweep]
-	records      Records
-	coefficients cow[GroupKey, *CoefficientSet]
-	history      cow[GroupKey, []*CoefficientSet]
-	served       cow[GroupKey, []*Revision]
-	settlements  cow[Key, []*Settlement]
-	programs     cow[FamilyKey, *Program]
-	members      cow[string, Member]
-	gpus         cow[proto.AgentID, *GPU]
-}
-
-// position is where the log stands, and when some things last happened in it.
-type position struct {
-	appliedIndex   uint64
-	appliedTime    time.Time
-	late           int
-	restored       uint64
-	removed        uint64
-	inventoryIndex uint64
-	forgot         time.Time
-	lastBackup     time.Time
-	increases      Increases
-	restores       Restores
+	mu sync.Mutex // guards the rest
+	// v is the state. Its maps are written only through own.
+	v View
+	// owned points to those of its maps that no other view shares.
+	owned []any
 }
 
 // New returns an empty machine at index 0.
 func New() *Machine {
-	return &Machine{}
+	return &Machine{v: View{
+		Sweeps: map[proto.MatrixID]*Sweep{}, Settlements: map[Key][]*Settlement{}, Programs: map[FamilyKey]*Program{},
+		Coefficients: map[GroupKey]*CoefficientSet{}, History: map[GroupKey][]*CoefficientSet{}, Served: map[GroupKey][]*Revision{},
+		Members: map[string]Member{}, Inventory: Inventory{GPUs: map[proto.AgentID]*GPU{}},
+	}}
 }
 
 // Apply applies one entry of the log and says what came of it. at is the
@@ -67,16 +47,16 @@ func New() *Machine {
 func (m *Machine) Apply(index uint64, at time.Time, cmd Command) Reply {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if index <= m.appliedIndex {
-		panic(fmt.Sprintf("registry: entry %d comes after entry %d", index, m.appliedIndex))
+	if index <= m.v.AppliedIndex {
+		panic(fmt.Sprintf("registry: entry %d comes after entry %d", index, m.v.AppliedIndex))
 	}
 	if cmd.Version < 1 || cmd.Version > NewestCommandVersion() {
 		panic(fmt.Sprintf("registry: entry %d has command version %d and this build applies 1 to %d: "+
 			"upgrade this node and start it again, nothing is lost", index, cmd.Version, NewestCommandVersion()))
 	}
-	m.appliedIndex = index
-	if at = at.UTC().Round(0); at.After(m.appliedTime) {
-		m.appliedTime = at
+	m.v.AppliedIndex = index
+	if at = at.UTC().Round(0); at.After(m.v.AppliedTime) {
+		m.v.AppliedTime = at
 	}
 	reply := m.dispatchLocked(cmd)
 	reply.Index = index
@@ -117,7 +97,7 @@ func (m *Machine) dispatchLocked(cmd Command) Reply {
 	case cmd.AddRevisions != nil:
 		return m.addRevisionsLocked(cmd.AddRevisions)
 	case cmd.NoteBackup != nil:
-		m.lastBackup = m.appliedTime
+		m.v.LastBackup = m.v.AppliedTime
 		return Reply{Accepted: true}
 	}
 	panic("registry: Validate let a command pass that has no case in dispatchLocked")
@@ -129,24 +109,8 @@ func (m *Machine) dispatchLocked(cmd Command) Reply {
 func (m *Machine) View() View {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return View{
-		AppliedIndex: m.appliedIndex,
-		AppliedTime:  m.appliedTime,
-		Sweeps:       m.sweeps.share(),
-		Records:      m.records,
-		Coefficients: m.coefficients.share(),
-		History:      m.history.share(),
-		Served:       m.served.share(),
-		Restores:     m.restores,
-		Settlements:  m.settlements.share(),
-		Programs:     m.programs.share(),
-		Members:      m.members.share(),
-		Late:         m.late,
-		Restored:     m.restored,
-		Inventory:    Inventory{GPUs: m.gpus.share(), Index: m.inventoryIndex, Forgot: m.forgot, Increases: m.increases},
-		Removed:      m.removed,
-		LastBackup:   m.lastBackup,
-	}
+	m.owned = nil
+	return m.v
 }
 
 // Hash is a hash of the whole state: nodes at the same applied index have the
@@ -160,40 +124,13 @@ func Same[K comparable, V any](a, b map[K]V) bool {
 	return reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer()
 }
 
-// cow is a map that is copied before the first write after it was shared.
-type cow[K comparable, V any] struct {
-	m      map[K]V
-	shared bool
-}
-
-// shared returns a cow for a map that a view holds.
-func shared[K comparable, V any](m map[K]V) cow[K, V] { return cow[K, V]{m, true} }
-
-func (c *cow[K, V]) share() map[K]V {
-	if c.m == nil {
-		c.m = map[K]V{}
+// own returns one of the machine's maps for writing. It copies the map first if a view shares it.
+func own[K comparable, V any](m *Machine, field *map[K]V) map[K]V {
+	if !slices.Contains(m.owned, any(field)) {
+		m.owned, *field = append(m.owned, field), maps.Clone(*field)
 	}
-	c.shared = true
-	return c.m
-}
-
-func (c *cow[K, V]) put(key K, value V) {
-	c.own()
-	c.m[key] = value
-}
-
-func (c *cow[K, V]) remove(key K) {
-	c.own()
-	delete(c.m, key)
-}
-
-// own makes the map one that no view shares.
-func (c *cow[K, V]) own() {
-	switch {
-	case c.m == nil:
-		c.m = map[K]V{}
-	case c.shared:
-		c.m = maps.Clone(c.m)
+	if *field == nil {
+		*field = map[K]V{}
 	}
-	c.shared = false
+	return *field
 }

@@ -48,7 +48,7 @@ func (m *Machine) restartLocked(record *Record, keep bool) {
 	old := *record
 	old.Earlier, old.Open, old.Sweeps = nil, nil, slices.Clip(record.Sweeps)
 	if keep {
-		old.Replaced = m.appliedIndex
+		old.Replaced = m.v.AppliedIndex
 	}
 	m.reopenLocked(record.Key, record.Settled)
 	m.updateLocked(record, func(r *Record) {
@@ -76,7 +76,7 @@ func (m *Machine) withdrawAbandonedLocked(rerun *Record) {
 		return
 	}
 	key, isKept := GroupOf(standIn), func(task proto.TaskID) bool { return !m.isDiscardedLocked(task) }
-	if set := m.coefficients.m[key]; set != nil && key != GroupOf(rerun) && !slices.ContainsFunc(set.Evidence, isKept) {
+	if set := m.v.Coefficients[key]; set != nil && key != GroupOf(rerun) && !slices.ContainsFunc(set.Evidence, isKept) {
 		m.withdrawLocked(key)
 	}
 }
@@ -97,7 +97,7 @@ func (m *Machine) resumeLocked(record, old *Record) {
 		r.clearResults()
 		r.Runs, r.RunsBefore, r.Prediction = old.Runs, old.RunsBefore, old.Prediction
 		r.Settled = new(*old.Settled)
-		r.Settled.Index, r.Settled.Revision = m.appliedIndex, m.revisionLocked(r.Key)
+		r.Settled.Index, r.Settled.Revision = m.v.AppliedIndex, m.revisionLocked(r.Key)
 	})
 }
 
@@ -123,16 +123,16 @@ func (r *Record) failedWithin(need proto.Bytes) bool {
 // beforeWideningLocked returns a record as it was before a later sweep reopened it to ask for more, such as test runs
 // of a predicted cell. It returns nil if the record is in work for another reason.
 func (m *Machine) beforeWideningLocked(record *Record) *Record {
-	lost, n := m.settlements.m[record.Key], len(record.Sweeps)
+	lost, n := m.v.Settlements[record.Key], len(record.Sweeps)
 	if len(lost) == 0 || n < 2 {
 		return nil
 	}
 	old := *record
-	old.Settled, old.Earlier, old.Replaced = lost[len(lost)-1], nil, m.sweeps.m[record.Sweeps[n-1]].Index
+	old.Settled, old.Earlier, old.Replaced = lost[len(lost)-1], nil, m.v.Sweeps[record.Sweeps[n-1]].Index
 	if standIn := record.InForce(); old.Settled.Boundary.Boundary == 0 || standIn != record && standIn.Settled.Revision == old.Settled.Revision {
 		return nil
 	}
-	old.Search = m.sweeps.m[record.Sweeps[0]].Search // so that asking for more reopens it again
+	old.Search = m.v.Sweeps[record.Sweeps[0]].Search // so that asking for more reopens it again
 	old.Search.Checks = record.Search.Checks
 	return &old
 }
@@ -140,7 +140,7 @@ func (m *Machine) beforeWideningLocked(record *Record) *Record {
 // keepResultLocked puts a cell's result back in force if the rerun that has just settled has failed, and reports
 // whether it did. before is the record just before it settled.
 func (m *Machine) keepResultLocked(before *Record) bool {
-	rerun, old, widened := m.records.Get(before.Key), before.InForce(), m.beforeWideningLocked(before)
+	rerun, old, widened := m.v.Records.Get(before.Key), before.InForce(), m.beforeWideningLocked(before)
 	switch {
 	case widened != nil && rerun.failedWithin(widened.Settled.Boundary.Boundary):
 		old, rerun = widened, new(*rerun)
@@ -165,12 +165,12 @@ func (m *Machine) undoFailedRerunLocked(rerun, old *Record) {
 	if old.State() != proto.CellFailed {
 		resumed.Settled.Reason = "this result stays, because measuring it again failed: " + rerun.Settled.Reason
 	}
-	m.resumeLocked(m.records.Get(rerun.Key), &resumed)
+	m.resumeLocked(m.v.Records.Get(rerun.Key), &resumed)
 }
 
 // markWrongLocked marks the measurement that stands in for a restarted cell.
 func (m *Machine) markWrongLocked(key Key) {
-	m.updateLocked(m.records.Get(key), func(r *Record) {
+	m.updateLocked(m.v.Records.Get(key), func(r *Record) {
 		standIn := *r.InForce()
 		standIn.Wrong = true
 		r.Earlier = append(slices.Clone(r.Earlier[:len(r.Earlier)-1]), &standIn)
@@ -181,12 +181,12 @@ func (m *Machine) markWrongLocked(key Key) {
 func (m *Machine) remeasureLocked(origin proto.Origin, ids []proto.CellID) {
 	groups := map[GroupKey]bool{}
 	for _, id := range ids {
-		if record := m.records.Get(Key{Origin: origin, Cell: id}); record != nil && record.hasResult() {
+		if record := m.v.Records.Get(Key{Origin: origin, Cell: id}); record != nil && record.hasResult() {
 			groups[AwaitedGroupOf(record)] = true
 			m.restartLocked(record, true)
 		}
 	}
-	for _, record := range m.records.All() {
+	for _, record := range m.v.Records.All() {
 		if record.IsCheck() && record.hasResult() && groups[AwaitedGroupOf(record)] {
 			m.restartLocked(record, false)
 		}

@@ -9,16 +9,16 @@ import (
 
 // removeSweepLocked removes a sweep that has ended, the sweeps that repeat its cells, and the measurements that no other sweep sees.
 func (m *Machine) removeSweepLocked(id proto.MatrixID) {
-	sweep := m.sweeps.m[id]
+	sweep := m.v.Sweeps[id]
 	if sweep == nil {
 		return // it went with the sweep that it repeats
 	}
-	m.sweeps.remove(id)
+	delete(own(m, &m.v.Sweeps), id)
 	if !m.hasLaterSweepLocked(sweep) { // the earlier results are in force again, so what this sweep showed against them goes too
-		m.increases = m.increases.Keep(func(i Increase) bool { return i.Index != sweep.Index })
+		m.v.Inventory.Increases = m.v.Inventory.Increases.Keep(func(i Increase) bool { return i.Index != sweep.Index })
 	}
-	for _, otherID := range slices.Sorted(maps.Keys(m.sweeps.m)) {
-		other := m.sweeps.m[otherID]
+	for _, otherID := range slices.Sorted(maps.Keys(m.v.Sweeps)) {
+		other := m.v.Sweeps[otherID]
 		switch {
 		case other == nil || other.Rollout == nil:
 		case other.Rollout.Trigger != nil && other.Rollout.Trigger.Kind == proto.TriggerRepeat && other.Rollout.Trigger.Of == id:
@@ -29,7 +29,7 @@ func (m *Machine) removeSweepLocked(id proto.MatrixID) {
 	}
 	m.dropVerdictsLocked(map[proto.MatrixID]bool{id: true})
 	for _, cell := range sweep.Cells {
-		m.leaveLocked(m.records.Get(Key{Origin: sweep.Origin, Cell: cell}), id)
+		m.leaveLocked(m.v.Records.Get(Key{Origin: sweep.Origin, Cell: cell}), id)
 	}
 	m.handOverChecksLocked(sweep)
 }
@@ -37,8 +37,8 @@ func (m *Machine) removeSweepLocked(id proto.MatrixID) {
 // hasLaterSweepLocked reports whether a later sweep has one of this sweep's cells.
 func (m *Machine) hasLaterSweepLocked(sweep *Sweep) bool {
 	return slices.ContainsFunc(sweep.Cells, func(cell proto.CellID) bool {
-		return slices.ContainsFunc(m.records.Get(Key{Origin: sweep.Origin, Cell: cell}).Sweeps, func(id proto.MatrixID) bool {
-			return m.sweeps.m[id] != nil && m.sweeps.m[id].Index > sweep.Index
+		return slices.ContainsFunc(m.v.Records.Get(Key{Origin: sweep.Origin, Cell: cell}).Sweeps, func(id proto.MatrixID) bool {
+			return m.v.Sweeps[id] != nil && m.v.Sweeps[id].Index > sweep.Index
 		})
 	})
 }
@@ -58,7 +58,7 @@ func (m *Machine) leaveLocked(record *Record, id proto.MatrixID) {
 	}
 	seen := map[*Record]bool{}
 	for _, other := range next.Sweeps {
-		if sweep := m.sweeps.m[other]; sweep != nil {
+		if sweep := m.v.Sweeps[other]; sweep != nil {
 			seen[record.seenBy(sweep)] = true
 		}
 	}
@@ -80,7 +80,7 @@ func (m *Machine) isCheckOfLiveSweepLocked(r *Record) bool {
 	if r.Check == nil {
 		return false
 	}
-	sweep := m.sweeps.m[r.Check.Sweep]
+	sweep := m.v.Sweeps[r.Check.Sweep]
 	return sweep != nil && slices.Contains(sweep.Checks, r.Key.Cell)
 }
 
@@ -91,16 +91,16 @@ func (m *Machine) handOverChecksLocked(removed *Sweep) {
 		return
 	}
 	heirs := map[GroupKey]*Sweep{}
-	for _, record := range m.records.All() {
+	for _, record := range m.v.Records.All() {
 		group := AwaitedGroupOf(record)
 		for _, id := range record.Sweeps {
-			if sweep := m.sweeps.m[id]; sweep != nil && (heirs[group] == nil || sweep.Index > heirs[group].Index) {
+			if sweep := m.v.Sweeps[id]; sweep != nil && (heirs[group] == nil || sweep.Index > heirs[group].Index) {
 				heirs[group] = sweep
 			}
 		}
 	}
 	for _, cell := range removed.Checks {
-		record := m.records.Get(Key{Origin: removed.Origin, Cell: cell})
+		record := m.v.Records.Get(Key{Origin: removed.Origin, Cell: cell})
 		if record == nil {
 			continue
 		}
@@ -111,9 +111,9 @@ func (m *Machine) handOverChecksLocked(removed *Sweep) {
 			}
 			continue
 		}
-		sweep := *m.sweeps.m[heir.ID]
+		sweep := *m.v.Sweeps[heir.ID]
 		sweep.Checks = append(slices.Clip(sweep.Checks), cell)
-		m.sweeps.put(sweep.ID, &sweep)
+		own(m, &m.v.Sweeps)[sweep.ID] = &sweep
 		m.updateLocked(record, func(r *Record) {
 			r.Check = new(*r.Check)
 			r.Check.Sweep = sweep.ID
@@ -122,6 +122,6 @@ func (m *Machine) handOverChecksLocked(removed *Sweep) {
 }
 
 func (m *Machine) removeRecordLocked(key Key) {
-	m.records = m.records.Without(key)
-	m.settlements.remove(key)
+	m.v.Records = m.v.Records.Without(key)
+	delete(own(m, &m.v.Settlements), key)
 }

@@ -30,13 +30,11 @@ type Submission struct {
 
 // Requested is the sweep that a request made; nil for none. It walks through all
 // sweeps: submissions are rare.
-func (v View) Requested(request string) *Sweep { return requested(v.Sweeps, request) }
-
-func requested(sweeps map[proto.MatrixID]*Sweep, request string) *Sweep {
+func (v View) Requested(request string) *Sweep {
 	if request == "" {
 		return nil
 	}
-	for _, s := range sweeps {
+	for _, s := range v.Sweeps {
 		if s.Request == request { // of one sweep at most
 			return s
 		}
@@ -47,7 +45,7 @@ func requested(sweeps map[proto.MatrixID]*Sweep, request string) *Sweep {
 // againLocked answers a request that has made its sweep already; false for any
 // other command.
 func (m *Machine) againLocked(cmd *AddSweep, ids []proto.CellID) (Reply, bool) {
-	made := requested(m.sweeps.m, cmd.Request)
+	made := m.v.Requested(cmd.Request)
 	if made == nil {
 		return Reply{}, false
 	}

@@ -33,10 +33,7 @@ type Retract struct {
 
 // After returns the view that a command would lead to, and changes nothing.
 func (v View) After(cmd Command) (View, Reply) {
-	at := position{v.AppliedIndex, v.AppliedTime, v.Late, v.Restored, v.Removed, v.Inventory.Index, v.Inventory.Forgot, v.LastBackup, v.Inventory.Increases, v.Restores}
-	m := &Machine{state: state{position: at, records: v.Records,
-		sweeps: shared(v.Sweeps), coefficients: shared(v.Coefficients), history: shared(v.History), served: shared(v.Served), settlements: shared(v.Settlements),
-		programs: shared(v.Programs), members: shared(v.Members), gpus: shared(v.Inventory.GPUs)}}
+	m := &Machine{v: v}
 	cmd.Version = cmd.Needs()
 	reply := m.Apply(v.AppliedIndex+1, v.AppliedTime, cmd)
 	return m.View(), reply
@@ -46,15 +43,15 @@ func (m *Machine) retractLocked(cmd *Retract) Reply {
 	if why := m.refuseRetractLocked(cmd); why != "" {
 		return Reply{Refused: why}
 	}
-	before := m.records
+	before := m.v.Records
 	m.discardLocked(cmd)
 	m.reopenVerdictsLocked(before)
-	discarded, increases := m.records, m.increases
+	discarded, increases := m.v.Records, m.v.Inventory.Increases
 	for _, id := range cmd.Sweeps {
 		m.removeSweepLocked(id)
 	}
 	if cmd.KeepResults {
-		m.increases = increases
+		m.v.Inventory.Increases = increases
 		m.keepUsedLocked(discarded)
 		m.releaseUnusedLocked()
 	}
@@ -63,7 +60,7 @@ func (m *Machine) retractLocked(cmd *Retract) Reply {
 	}
 	m.dropUnsupportedLocked(before, cmd.KeepResults && len(cmd.Cells) > 0)
 	if len(cmd.Cells)+len(cmd.Sweeps)+len(cmd.Imports) > 0 {
-		m.removed = m.appliedIndex
+		m.v.Removed = m.v.AppliedIndex
 	}
 	return Reply{Accepted: true}
 }
@@ -71,7 +68,7 @@ func (m *Machine) retractLocked(cmd *Retract) Reply {
 func (m *Machine) refuseRetractLocked(cmd *Retract) string {
 	const changed = "%s has changed in the meantime: look at it, and ask again"
 	for _, key := range slices.Concat(cmd.Cells, cmd.Rerun) {
-		switch record := m.records.Get(key); {
+		switch record := m.v.Records.Get(key); {
 		case record == nil || !record.hasResult():
 			return fmt.Sprintf("cell %s has no result", key.Cell)
 		case record.Settled.Index > cmd.Seen:
@@ -79,7 +76,7 @@ func (m *Machine) refuseRetractLocked(cmd *Retract) string {
 		}
 	}
 	for _, id := range cmd.Sweeps {
-		sweep := m.sweeps.m[id]
+		sweep := m.v.Sweeps[id]
 		switch {
 		case sweep == nil:
 			return fmt.Sprintf("there is no sweep %q", id)
@@ -90,7 +87,7 @@ func (m *Machine) refuseRetractLocked(cmd *Retract) string {
 		}
 	}
 	for _, key := range cmd.Imports {
-		switch set := m.coefficients.m[key]; {
+		switch set := m.v.Coefficients[key]; {
 		case set == nil || key.Origin != proto.OriginImported:
 			return "there are no such imported coefficients"
 		case set.Index > cmd.Seen:
@@ -105,24 +102,24 @@ func (m *Machine) refuseRetractLocked(cmd *Retract) string {
 func (m *Machine) discardLocked(cmd *Retract) {
 	bad := map[proto.Digest]bool{}
 	for _, key := range slices.Concat(cmd.Cells, cmd.Rerun) {
-		for _, run := range m.records.Get(key).Runs {
+		for _, run := range m.v.Records.Get(key).Runs {
 			if run.Trace != nil {
 				bad[run.Trace.Digest] = true
 			}
 		}
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(m.programs.m), FamilyKey.Compare) {
-		p := m.programs.m[key]
+	for _, key := range slices.SortedFunc(maps.Keys(m.v.Programs), FamilyKey.Compare) {
+		p := m.v.Programs[key]
 		if slices.Contains(cmd.Programs, key) || slices.ContainsFunc(p.Inputs, func(d proto.Digest) bool { return bad[d] }) {
 			for _, digest := range append(slices.Clip(p.Earlier), p.Digest) {
 				bad[digest] = true
 			}
-			m.programs.remove(key)
+			delete(own(m, &m.v.Programs), key)
 		}
 	}
 	delete(bad, "")
 	retracted, rerun := setOf(cmd.Cells), setOf(cmd.Rerun)
-	for key, record := range m.records.All() {
+	for key, record := range m.v.Records.All() {
 		p := record.Prediction
 		misled := p != nil && (bad[p.Trace] || bad[p.Program])
 		switch {
@@ -162,16 +159,16 @@ func (m *Machine) retractCellLocked(record *Record) {
 	m.updateLocked(record, func(r *Record) {
 		r.clearResults()
 		r.Settled = &Settlement{State: proto.CellCancelled, Reason: "its result was retracted; submit the matrix with --again to measure it anew",
-			Boundary: proto.Boundary{FailBands: []proto.Band{}}, Index: m.appliedIndex, Revision: m.revisionLocked(r.Key)}
+			Boundary: proto.Boundary{FailBands: []proto.Band{}}, Index: m.v.AppliedIndex, Revision: m.revisionLocked(r.Key)}
 	})
 }
 
 // reopenVerdictsLocked drops the comparisons of sweeps whose records have changed, so that they are made again.
 func (m *Machine) reopenVerdictsLocked(before Records) {
 	changed := map[proto.MatrixID]bool{}
-	for old := range m.records.Since(before) {
+	for old := range m.v.Records.Since(before) {
 		for _, id := range old.Sweeps {
-			changed[id] = changed[id] || old.seenBy(m.sweeps.m[id]) == old
+			changed[id] = changed[id] || old.seenBy(m.v.Sweeps[id]) == old
 		}
 	}
 	m.dropVerdictsLocked(changed)
@@ -179,13 +176,13 @@ func (m *Machine) reopenVerdictsLocked(before Records) {
 
 // dropVerdictsLocked drops the comparisons in which one of these sweeps takes part.
 func (m *Machine) dropVerdictsLocked(sweeps map[proto.MatrixID]bool) {
-	for _, id := range slices.Sorted(maps.Keys(m.sweeps.m)) {
-		known := m.sweeps.m[id]
+	for _, id := range slices.Sorted(maps.Keys(m.v.Sweeps)) {
+		known := m.v.Sweeps[id]
 		if r := known.Rollout; r != nil && r.Verdict != nil && (sweeps[id] || sweeps[r.Verdict.Base]) {
 			sweep := *known
 			sweep.Rollout = new(*r)
 			sweep.Rollout.Verdict = nil
-			m.sweeps.put(id, &sweep)
+			own(m, &m.v.Sweeps)[id] = &sweep
 		}
 	}
 }
@@ -194,7 +191,7 @@ func (m *Machine) dropVerdictsLocked(sweeps map[proto.MatrixID]bool) {
 // With retracted, predictions that stand in although their recordings were retracted support nothing.
 func (m *Machine) dropUnsupportedLocked(before Records, retracted bool) {
 	cohorts, families := map[GroupKey]bool{}, map[FamilyKey]bool{}
-	for old, now := range m.records.Since(before) {
+	for old, now := range m.v.Records.Since(before) {
 		if now == nil || now.Settled != old.Settled && (now.Settled != nil || retracted) || now.IsKept() != old.IsKept() {
 			cohorts[AwaitedGroupOf(old)] = true
 			for _, key := range familiesOf(old) {
@@ -206,7 +203,7 @@ func (m *Machine) dropUnsupportedLocked(before Records, retracted bool) {
 		return
 	}
 	sizes := map[GroupKey]int{}
-	for _, record := range m.records.All() {
+	for _, record := range m.v.Records.All() {
 		for _, key := range familiesOf(record) {
 			delete(families, key)
 		}
@@ -219,10 +216,10 @@ func (m *Machine) dropUnsupportedLocked(before Records, retracted bool) {
 		}
 	}
 	for key := range families {
-		m.programs.remove(key)
+		delete(own(m, &m.v.Programs), key)
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(m.coefficients.m), GroupKey.Compare) {
-		models := m.coefficients.m[key].Models
+	for _, key := range slices.SortedFunc(maps.Keys(m.v.Coefficients), GroupKey.Compare) {
+		models := m.v.Coefficients[key].Models
 		anyVersion := models[0]
 		anyVersion.Group.CUDA, anyVersion.Group.Torch = "", ""
 		cohort, left := KeyOf(anyVersion), sizes[key]
@@ -245,33 +242,33 @@ func familiesOf(r *Record) [2]FamilyKey {
 
 // withdrawLocked moves a group's coefficients into its history, where pinned revisions find them.
 func (m *Machine) withdrawLocked(key GroupKey) {
-	set := *m.coefficients.m[key]
-	set.Retracted, m.removed = m.appliedIndex, m.appliedIndex
-	m.history.put(key, append(slices.Clip(m.history.m[key]), &set))
-	m.coefficients.remove(key)
+	set := *m.v.Coefficients[key]
+	set.Retracted, m.v.Removed = m.v.AppliedIndex, m.v.AppliedIndex
+	own(m, &m.v.History)[key] = append(slices.Clip(m.v.History[key]), &set)
+	delete(own(m, &m.v.Coefficients), key)
 }
 
 // isDiscardedLocked reports whether no cell or check run holds the run of a task any more.
 func (m *Machine) isDiscardedLocked(task proto.TaskID) bool {
-	record := m.records.Get(KeyOfTask(task))
+	record := m.v.Records.Get(KeyOfTask(task))
 	return record == nil || record.IsKept() || !slices.ContainsFunc(record.Runs, func(run Run) bool { return run.Task == task })
 }
 
 // retractImportLocked withdraws an import, and makes the one before it the newest revision.
 func (m *Machine) retractImportLocked(key GroupKey) {
-	if m.coefficients.m[key] == nil {
+	if m.v.Coefficients[key] == nil {
 		return // it was named twice
 	}
 	m.withdrawLocked(key)
-	history, wrong := m.history.m[key], map[string]bool{}
+	history, wrong := m.v.History[key], map[string]bool{}
 	for _, set := range slices.Backward(history) {
 		models := canonical(set.Models)
 		if set.Retracted > 0 {
 			wrong[models] = true
 		}
 		if !wrong[models] {
-			m.coefficients.put(key, &CoefficientSet{Key: key, Models: set.Models, Evidence: set.Evidence,
-				Revision: m.nextRevisionLocked(key, history[len(history)-1].Revision), Index: m.appliedIndex, Fitted: m.appliedTime})
+			own(m, &m.v.Coefficients)[key] = &CoefficientSet{Key: key, Models: set.Models, Evidence: set.Evidence,
+				Revision: m.nextRevisionLocked(key, history[len(history)-1].Revision), Index: m.v.AppliedIndex, Fitted: m.v.AppliedTime}
 			return
 		}
 	}

@@ -100,25 +100,25 @@ func AllDriversKey(c proto.Coefficients) GroupKey {
 
 func (m *Machine) addRevisionsLocked(cmd *AddRevisions) (reply Reply) {
 	for _, r := range cmd.Revisions {
-		fit, earlier := m.coefficients.m[cmp.Or(r.Base, r.Key)], m.served.m[r.Key]
+		fit, earlier := m.v.Coefficients[cmp.Or(r.Base, r.Key)], m.v.Served[r.Key]
 		overtakes := func(o *Revision) bool { return o.Index > cmd.Seen && o.OnlyTorch == r.OnlyTorch }
-		if fit == nil || fit.Revision != r.Fit || !r.suits(fit) || m.restored > cmd.Seen || slices.ContainsFunc(earlier, overtakes) {
+		if fit == nil || fit.Revision != r.Fit || !r.suits(fit) || m.v.Restored > cmd.Seen || slices.ContainsFunc(earlier, overtakes) {
 			continue
 		}
 		switch last := m.lastServedLocked(r.Key); {
 		case fit.Key == r.Key:
 			r.Number = m.nextRevisionLocked(r.Key, fit.Revision)
-		case r.Number <= last || m.restores.Floor > 0:
-			r.Number = max(last, firstSharedRevision, m.restores.Floor*sharedFloorFactor) + 1
+		case r.Number <= last || m.v.Restores.Floor > 0:
+			r.Number = max(last, firstSharedRevision, m.v.Restores.Floor*sharedFloorFactor) + 1
 		}
-		r.Index, r.Time, reply.Accepted = m.appliedIndex, m.appliedTime, true
-		m.served.put(r.Key, append(slices.Clip(earlier), &r))
+		r.Index, r.Time, reply.Accepted = m.v.AppliedIndex, m.v.AppliedTime, true
+		own(m, &m.v.Served)[r.Key] = append(slices.Clip(earlier), &r)
 	}
 	return reply
 }
 
 func (m *Machine) lastServedLocked(key GroupKey) int {
-	if served := m.served.m[key]; len(served) > 0 {
+	if served := m.v.Served[key]; len(served) > 0 {
 		return served[len(served)-1].Number
 	}
 	return 0
@@ -126,8 +126,8 @@ func (m *Machine) lastServedLocked(key GroupKey) int {
 
 // nextRevisionLocked returns the next number of a group whose last fit has this one.
 func (m *Machine) nextRevisionLocked(key GroupKey, lastFit int) int {
-	floor := m.restores.Floor
-	if _, known := slices.BinarySearchFunc(m.restores.Imports, key, GroupKey.Compare); key.Origin == proto.OriginImported && !known {
+	floor := m.v.Restores.Floor
+	if _, known := slices.BinarySearchFunc(m.v.Restores.Imports, key, GroupKey.Compare); key.Origin == proto.OriginImported && !known {
 		floor = 0
 	}
 	return max(lastFit, m.lastServedLocked(key), floor) + 1

@@ -17,7 +17,7 @@ type SetVerdict struct {
 }
 
 func (m *Machine) setVerdictLocked(cmd *SetVerdict) Reply {
-	known := m.sweeps.m[cmd.ID]
+	known := m.v.Sweeps[cmd.ID]
 	if known == nil {
 		return Reply{Refused: fmt.Sprintf("there is no sweep %q", cmd.ID)}
 	}
@@ -37,7 +37,7 @@ func (m *Machine) setVerdictLocked(cmd *SetVerdict) Reply {
 	rollout.Verdict = &verdict
 	sweep := *known
 	sweep.Rollout = &rollout
-	m.sweeps.put(sweep.ID, &sweep)
+	own(m, &m.v.Sweeps)[sweep.ID] = &sweep
 	return Reply{Accepted: true}
 }
 
@@ -51,7 +51,7 @@ type Acknowledge struct {
 }
 
 func (m *Machine) acknowledgeLocked(cmd *Acknowledge) Reply {
-	known := m.sweeps.m[cmd.ID]
+	known := m.v.Sweeps[cmd.ID]
 	if known == nil {
 		return Reply{Refused: fmt.Sprintf("there is no sweep %q", cmd.ID)}
 	}
@@ -63,7 +63,7 @@ func (m *Machine) acknowledgeLocked(cmd *Acknowledge) Reply {
 		return Reply{}
 	}
 	next := cmd.Acknowledgement
-	next.At = m.appliedTime
+	next.At = m.v.AppliedTime
 	if cmd.Lapse {
 		if rollout.Acknowledged == nil {
 			return Reply{}
@@ -73,7 +73,7 @@ func (m *Machine) acknowledgeLocked(cmd *Acknowledge) Reply {
 	rollout.Acknowledged = &next
 	sweep := *known
 	sweep.Rollout = &rollout
-	m.sweeps.put(sweep.ID, &sweep)
+	own(m, &m.v.Sweeps)[sweep.ID] = &sweep
 	return Reply{Accepted: true}
 }
 
@@ -128,7 +128,7 @@ func (m *Machine) endOrderLocked(known *Sweep) {
 	rollout.Ended = true
 	sweep := *known
 	sweep.Rollout = &rollout
-	m.sweeps.put(sweep.ID, &sweep)
+	own(m, &m.v.Sweeps)[sweep.ID] = &sweep
 }
 
 // repeatTries is how many recordings of a repeat may come to nothing, and
@@ -198,7 +198,7 @@ func (m *Machine) refuseRepeatLocked(cmd *AddSweep, ids []proto.CellID) string {
 		return ""
 	}
 	for _, id := range ids {
-		if r := m.records.Get(Key{Origin: cmd.Origin, Cell: id}); r == nil || r.IsCheck() || !repeatable(r) && m.sweeps.m[cmd.ID] == nil {
+		if r := m.v.Records.Get(Key{Origin: cmd.Origin, Cell: id}); r == nil || r.IsCheck() || !repeatable(r) && m.v.Sweeps[cmd.ID] == nil {
 			return fmt.Sprintf("cell %s has no result yet, so there is nothing to repeat", id)
 		}
 	}
@@ -208,7 +208,7 @@ func (m *Machine) refuseRepeatLocked(cmd *AddSweep, ids []proto.CellID) string {
 // closeRepeatsLocked closes the open repeats of a settled record that no other
 // live sweep waits for.
 func (m *Machine) closeRepeatsLocked(record *Record) []proto.Task {
-	if len(record.Open) == 0 || slices.ContainsFunc(record.Sweeps, func(id proto.MatrixID) bool { return m.sweeps.m[id].Missing(record) > 0 }) {
+	if len(record.Open) == 0 || slices.ContainsFunc(record.Sweeps, func(id proto.MatrixID) bool { return m.v.Sweeps[id].Missing(record) > 0 }) {
 		return nil
 	}
 	var closed []proto.Task

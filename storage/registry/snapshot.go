@@ -279,7 +279,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.state = next.state
+	m.v, m.owned = next.v, nil
 	return nil
 }
 
@@ -345,31 +345,34 @@ func (m *Machine) readHeader(text []byte) error {
 	if err := decodeStrict(text, &header); err != nil {
 		return damaged(1, fmt.Sprintf("%.300v", err))
 	}
-	m.position = position{header.AppliedIndex, header.AppliedTime, header.Late, header.Restored, header.Removed, header.Inventory, header.Forgot, header.LastBackup, header.Increases, header.Restores}
+	v := &m.v
+	v.AppliedIndex, v.AppliedTime, v.Late, v.LastBackup = header.AppliedIndex, header.AppliedTime, header.Late, header.LastBackup
+	v.Restored, v.Restores, v.Removed = header.Restored, header.Restores, header.Removed
+	v.Inventory.Index, v.Inventory.Forgot, v.Inventory.Increases = header.Inventory, header.Forgot, header.Increases
 	return nil
 }
 
 func (m *Machine) readLine(line snapshotLine) bool {
 	switch {
 	case line.Sweep != nil:
-		m.sweeps.put(line.Sweep.ID, line.Sweep)
+		own(m, &m.v.Sweeps)[line.Sweep.ID] = line.Sweep
 	case line.Record != nil:
-		m.records = m.records.With(line.Record)
+		m.v.Records = m.v.Records.With(line.Record)
 	case line.History != nil:
-		m.history.put(line.History.Key, append(m.history.m[line.History.Key], line.History))
+		own(m, &m.v.History)[line.History.Key] = append(m.v.History[line.History.Key], line.History)
 	case line.Coefficients != nil:
-		m.coefficients.put(line.Coefficients.Key, line.Coefficients)
+		own(m, &m.v.Coefficients)[line.Coefficients.Key] = line.Coefficients
 	case line.Revision != nil:
-		m.served.put(line.Revision.Key, append(m.served.m[line.Revision.Key], line.Revision))
+		own(m, &m.v.Served)[line.Revision.Key] = append(m.v.Served[line.Revision.Key], line.Revision)
 	case line.Settlement != nil:
 		key, settlement := line.Settlement.Key, line.Settlement.Settlement
-		m.settlements.put(key, append(m.settlements.m[key], &settlement))
+		own(m, &m.v.Settlements)[key] = append(m.v.Settlements[key], &settlement)
 	case line.Program != nil:
-		m.programs.put(line.Program.Family, line.Program)
+		own(m, &m.v.Programs)[line.Program.Family] = line.Program
 	case line.Member != nil:
-		m.members.put(line.Member.ID, *line.Member)
+		own(m, &m.v.Members)[line.Member.ID] = *line.Member
 	case line.GPU != nil:
-		m.gpus.put(line.GPU.ID, line.GPU)
+		own(m, &m.v.Inventory.GPUs)[line.GPU.ID] = line.GPU
 	default:
 		return false
 	}
