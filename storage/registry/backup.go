@@ -24,6 +24,11 @@ type Restored struct {
 // NoteBackup records that a backup was taken; see View.LastBackup.
 type NoteBackup struct{}
 
+func (m *Machine) noteBackupLocked(*NoteBackup) Reply {
+	m.v.LastBackup = m.v.AppliedTime
+	return Reply{Accepted: true}
+}
+
 // WriteBackup writes all but the cluster itself: a backup may be restored into
 // a cluster of other coordinators. The form is a snapshot's, so that it has a
 // version and a checksum.

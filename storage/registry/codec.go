@@ -14,15 +14,7 @@ func (c Command) Validate() error {
 	if c.Version < 1 || c.Version > NewestCommandVersion() {
 		return fmt.Errorf("command version %d, this build supports 1 to %d: upgrade it", c.Version, NewestCommandVersion())
 	}
-	set := 0
-	for _, present := range []bool{c.AddSweep != nil, c.CancelSweep != nil, c.Issue != nil, c.TakeResult != nil,
-		c.SetPrediction != nil, c.SetProgram != nil, c.Settle != nil, c.SetCoefficients != nil, c.SetMember != nil, c.SetVerdict != nil,
-		c.Acknowledge != nil, c.UpdateInventory != nil, c.Retract != nil, c.NoteBackup != nil, c.AddRevisions != nil} {
-		if present {
-			set++
-		}
-	}
-	if set != 1 {
+	if set := len(c.operations()); set != 1 {
 		return fmt.Errorf("a raft command must hold exactly one operation, not %d", set)
 	}
 	return nil

@@ -58,49 +58,40 @@ func (m *Machine) Apply(index uint64, at time.Time, cmd Command) Reply {
 	if at = at.UTC().Round(0); at.After(m.v.AppliedTime) {
 		m.v.AppliedTime = at
 	}
-	reply := m.dispatchLocked(cmd)
+	if err := cmd.Validate(); err != nil {
+		return Reply{Index: index, Refused: err.Error()}
+	}
+	reply := cmd.operations()[0](m)
 	reply.Index = index
 	return reply
 }
 
-func (m *Machine) dispatchLocked(cmd Command) Reply {
-	if err := cmd.Validate(); err != nil {
-		return Reply{Refused: err.Error()}
+// operations returns a function that applies it for each operation in the command.
+func (c Command) operations() []func(*Machine) Reply {
+	return slices.Concat(
+		operation(c.AddSweep, (*Machine).addSweepLocked),
+		operation(c.CancelSweep, (*Machine).cancelSweepLocked),
+		operation(c.Issue, (*Machine).issueLocked),
+		operation(c.TakeResult, (*Machine).takeResultLocked),
+		operation(c.SetPrediction, (*Machine).setPredictionLocked),
+		operation(c.SetProgram, (*Machine).setProgramLocked),
+		operation(c.Settle, (*Machine).settleLocked),
+		operation(c.SetCoefficients, (*Machine).setCoefficientsLocked),
+		operation(c.SetMember, (*Machine).setMemberLocked),
+		operation(c.SetVerdict, (*Machine).setVerdictLocked),
+		operation(c.Acknowledge, (*Machine).acknowledgeLocked),
+		operation(c.UpdateInventory, (*Machine).updateInventoryLocked),
+		operation(c.Retract, (*Machine).retractLocked),
+		operation(c.AddRevisions, (*Machine).addRevisionsLocked),
+		operation(c.NoteBackup, (*Machine).noteBackupLocked),
+	)
+}
+
+func operation[T any](arguments *T, apply func(*Machine, *T) Reply) []func(*Machine) Reply {
+	if arguments == nil {
+		return nil
 	}
-	switch {
-	case cmd.AddSweep != nil:
-		return m.addSweepLocked(cmd.AddSweep)
-	case cmd.CancelSweep != nil:
-		return m.cancelSweepLocked(cmd.CancelSweep)
-	case cmd.Issue != nil:
-		return m.issueLocked(cmd.Issue)
-	case cmd.TakeResult != nil:
-		return m.takeResultLocked(cmd.TakeResult)
-	case cmd.SetPrediction != nil:
-		return m.setPredictionLocked(cmd.SetPrediction)
-	case cmd.SetProgram != nil:
-		return m.setProgramLocked(cmd.SetProgram)
-	case cmd.Settle != nil:
-		return m.settleLocked(cmd.Settle)
-	case cmd.SetCoefficients != nil:
-		return m.setCoefficientsLocked(cmd.SetCoefficients)
-	case cmd.SetMember != nil:
-		return m.setMemberLocked(cmd.SetMember)
-	case cmd.SetVerdict != nil:
-		return m.setVerdictLocked(cmd.SetVerdict)
-	case cmd.Acknowledge != nil:
-		return m.acknowledgeLocked(cmd.Acknowledge)
-	case cmd.UpdateInventory != nil:
-		return m.updateInventoryLocked(cmd.UpdateInventory)
-	case cmd.Retract != nil:
-		return m.retractLocked(cmd.Retract)
-	case cmd.AddRevisions != nil:
-		return m.addRevisionsLocked(cmd.AddRevisions)
-	case cmd.NoteBackup != nil:
-		m.v.LastBackup = m.v.AppliedTime
-		return Reply{Accepted: true}
-	}
-	panic("registry: Validate let a command pass that has no case in dispatchLocked")
+	return []func(*Machine) Reply{func(m *Machine) Reply { return apply(m, arguments) }}
 }
 
 // View is the state after the last applied entry. It costs nothing until the
