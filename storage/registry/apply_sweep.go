@@ -130,6 +130,13 @@ func (m *Machine) updateLocked(record *Record, change func(*Record)) {
 	m.v.Records = m.v.Records.With(&next)
 }
 
+// updateSweepLocked does the same for a sweep.
+func (m *Machine) updateSweepLocked(id proto.MatrixID, change func(*Sweep)) {
+	next := *m.v.Sweeps[id]
+	change(&next)
+	own(m, &m.v.Sweeps)[id] = &next
+}
+
 // widen is the search that satisfies both a and b. Prediction wins over
 // bisection, because it answers what a bisection does and more.
 func widen(a, b proto.Search) proto.Search {
@@ -165,17 +172,15 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 	}
 	if !m.hasWorkLocked(known) {
 		if known.Standing() {
-			m.endOrderLocked(known)
+			m.updateRolloutLocked(cmd.ID, func(r *proto.Rollout) { r.Ended = true })
 			return Reply{Accepted: true}
 		}
 		return Reply{Refused: fmt.Sprintf("sweep %s has already finished: there is nothing to cancel, and its results stay", cmd.ID)}
 	}
-	sweep := *known
-	sweep.Cancelled, sweep.CancelledIndex = true, m.v.AppliedIndex
-	own(m, &m.v.Sweeps)[sweep.ID] = &sweep
+	m.updateSweepLocked(cmd.ID, func(s *Sweep) { s.Cancelled, s.CancelledIndex = true, m.v.AppliedIndex })
 	reply := Reply{Accepted: true}
 	for _, id := range m.cellsAndChecksLocked(known) {
-		record := m.v.Records.Get(Key{Origin: sweep.Origin, Cell: id})
+		record := m.v.Records.Get(Key{Origin: known.Origin, Cell: id})
 		if record.Settled != nil {
 			reply.Closed = append(reply.Closed, m.closeRepeatsLocked(record)...)
 			continue

@@ -24,9 +24,7 @@ func (m *Machine) addChecksLocked(origin proto.Origin, checks []AddCheck) (added
 		if known == nil || known.Cancelled || known.Origin != origin || m.v.Records.Get(key) != nil {
 			continue
 		}
-		sweep := *known
-		sweep.Checks = append(slices.Clip(sweep.Checks), key.Cell)
-		own(m, &m.v.Sweeps)[sweep.ID] = &sweep
+		m.updateSweepLocked(known.ID, func(s *Sweep) { s.Checks = append(slices.Clip(s.Checks), key.Cell) })
 		m.v.Records = m.v.Records.With(&Record{Key: key, Cell: cells[0], Search: proto.Search{Strategy: add.Strategy, Certify: proto.CertifyNone},
 			Sweeps: []proto.MatrixID{}, Check: &add.Check, NextRun: 1, LastIndex: m.v.AppliedIndex})
 		added = true

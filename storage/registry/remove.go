@@ -24,7 +24,7 @@ func (m *Machine) removeSweepLocked(id proto.MatrixID) {
 		case other.Rollout.Trigger != nil && other.Rollout.Trigger.Kind == proto.TriggerRepeat && other.Rollout.Trigger.Of == id:
 			m.removeSweepLocked(otherID)
 		case other.Standing() && sweep.Replaces(other):
-			m.endOrderLocked(other) // or it would be in force again
+			m.updateRolloutLocked(otherID, func(r *proto.Rollout) { r.Ended = true }) // or it would be in force again
 		}
 	}
 	m.dropVerdictsLocked(map[proto.MatrixID]bool{id: true})
@@ -111,12 +111,10 @@ func (m *Machine) handOverChecksLocked(removed *Sweep) {
 			}
 			continue
 		}
-		sweep := *m.v.Sweeps[heir.ID]
-		sweep.Checks = append(slices.Clip(sweep.Checks), cell)
-		own(m, &m.v.Sweeps)[sweep.ID] = &sweep
+		m.updateSweepLocked(heir.ID, func(s *Sweep) { s.Checks = append(slices.Clip(s.Checks), cell) })
 		m.updateLocked(record, func(r *Record) {
 			r.Check = new(*r.Check)
-			r.Check.Sweep = sweep.ID
+			r.Check.Sweep = heir.ID
 		})
 	}
 }

@@ -177,12 +177,8 @@ func (m *Machine) reopenVerdictsLocked(before Records) {
 // dropVerdictsLocked drops the comparisons in which one of these sweeps takes part.
 func (m *Machine) dropVerdictsLocked(sweeps map[proto.MatrixID]bool) {
 	for _, id := range slices.Sorted(maps.Keys(m.v.Sweeps)) {
-		known := m.v.Sweeps[id]
-		if r := known.Rollout; r != nil && r.Verdict != nil && (sweeps[id] || sweeps[r.Verdict.Base]) {
-			sweep := *known
-			sweep.Rollout = new(*r)
-			sweep.Rollout.Verdict = nil
-			own(m, &m.v.Sweeps)[id] = &sweep
+		if verdict := m.v.Sweeps[id].rollout().Verdict; verdict != nil && (sweeps[id] || sweeps[verdict.Base]) {
+			m.updateRolloutLocked(id, func(r *proto.Rollout) { r.Verdict = nil })
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -26,18 +27,10 @@ func (m *Machine) setVerdictLocked(cmd *SetVerdict) Reply {
 	default:
 		return Reply{Refused: fmt.Sprintf("a verdict must be \"same\", \"changed\" or \"need more\", not %q", cmd.Verdict.Verdict)}
 	}
-	var rollout proto.Rollout
-	if known.Rollout != nil {
-		rollout = *known.Rollout
-	}
-	if rollout.Verdict != nil && *rollout.Verdict == cmd.Verdict {
+	if before := known.rollout().Verdict; before != nil && *before == cmd.Verdict {
 		return Reply{}
 	}
-	verdict := cmd.Verdict
-	rollout.Verdict = &verdict
-	sweep := *known
-	sweep.Rollout = &rollout
-	own(m, &m.v.Sweeps)[sweep.ID] = &sweep
+	m.updateRolloutLocked(cmd.ID, func(r *proto.Rollout) { r.Verdict = new(cmd.Verdict) })
 	return Reply{Accepted: true}
 }
 
@@ -55,25 +48,15 @@ func (m *Machine) acknowledgeLocked(cmd *Acknowledge) Reply {
 	if known == nil {
 		return Reply{Refused: fmt.Sprintf("there is no sweep %q", cmd.ID)}
 	}
-	var rollout proto.Rollout
-	if known.Rollout != nil {
-		rollout = *known.Rollout
-	}
-	if rollout.Acknowledged != nil && reflect.DeepEqual(rollout.Acknowledged.Seen, cmd.Acknowledgement.Seen) {
+	before, next := known.rollout().Acknowledged, cmd.Acknowledgement
+	if before == nil && cmd.Lapse || before != nil && reflect.DeepEqual(before.Seen, next.Seen) {
 		return Reply{}
 	}
-	next := cmd.Acknowledgement
 	next.At = m.v.AppliedTime
 	if cmd.Lapse {
-		if rollout.Acknowledged == nil {
-			return Reply{}
-		}
-		next.By, next.At = rollout.Acknowledged.By, rollout.Acknowledged.At
+		next.By, next.At = before.By, before.At
 	}
-	rollout.Acknowledged = &next
-	sweep := *known
-	sweep.Rollout = &rollout
-	own(m, &m.v.Sweeps)[sweep.ID] = &sweep
+	m.updateRolloutLocked(cmd.ID, func(r *proto.Rollout) { r.Acknowledged = &next })
 	return Reply{Accepted: true}
 }
 
@@ -102,7 +85,7 @@ func (v View) RolloutOf(s *Sweep) *proto.Rollout {
 	}
 	var next *Sweep
 	for _, t := range v.Sweeps {
-		if t.hasPolicy() && t.policyName() == s.policyName() && t.Index > s.Index && (next == nil || t.Index < next.Index) {
+		if t.Replaces(s) && (next == nil || t.Index < next.Index) {
 			next = t
 		}
 	}
@@ -122,13 +105,14 @@ func (s *Sweep) rolloutBefore(next proto.MatrixID) *proto.Rollout {
 	return &rollout
 }
 
-// endOrderLocked ends the standing order of a sweep that has settled.
-func (m *Machine) endOrderLocked(known *Sweep) {
-	rollout := *known.Rollout
-	rollout.Ended = true
-	sweep := *known
-	sweep.Rollout = &rollout
-	own(m, &m.v.Sweeps)[sweep.ID] = &sweep
+// rollout returns a copy of the sweep's Rollout, which is empty if it has none.
+func (s *Sweep) rollout() proto.Rollout { return *cmp.Or(s.Rollout, &proto.Rollout{}) }
+
+func (m *Machine) updateRolloutLocked(id proto.MatrixID, change func(*proto.Rollout)) {
+	m.updateSweepLocked(id, func(s *Sweep) {
+		s.Rollout = new(s.rollout())
+		change(s.Rollout)
+	})
 }
 
 // repeatTries is how many recordings of a repeat may come to nothing, and
