@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -18,7 +19,7 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
-	if c.hasVersion6Fields() {
+	if c.AddRevisions != nil || c.Acknowledge != nil && c.Acknowledge.Lapse || !reflect.DeepEqual(c, c.withoutVersion6Fields()) {
 		return baselineVersion
 	}
 	if c.Acknowledge != nil || c.UpdateInventory != nil || c.Retract != nil || c.NoteBackup != nil {
@@ -42,25 +43,7 @@ func (c Command) Needs() int {
 	return CommandVersion
 }
 
-func (c Command) hasVersion6Fields() bool {
-	switch {
-	case c.Settle != nil:
-		return c.Settle.KeepResults
-	case c.Retract != nil:
-		return c.Retract.KeepResults || c.Retract.Lost
-	case c.AddRevisions != nil:
-		return true
-	case c.UpdateInventory != nil:
-		return c.UpdateInventory.hasVersion6Fields()
-	case c.Acknowledge != nil:
-		return c.Acknowledge.Lapse
-	case c.TakeResult != nil:
-		return c.TakeResult.Result.Evidence.Meters.BaselineContext != 0
-	}
-	return false
-}
-
-// withoutVersion6Fields drops those of them that a cluster can do without during an upgrade.
+// withoutVersion6Fields drops the fields of version 6 that a cluster can do without during an upgrade.
 func (c Command) withoutVersion6Fields() Command {
 	switch {
 	case c.Settle != nil:

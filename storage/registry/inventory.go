@@ -99,8 +99,6 @@ type Sighting struct {
 	Seen time.Time `json:"seen"`
 }
 
-func (s Sighting) hasVersion6Fields() bool { return s != s.withoutVersion6Fields() }
-
 func (s Sighting) withoutVersion6Fields() Sighting {
 	s.Baseline, s.Stale, s.From, s.Differed = proto.Baseline{}, false, proto.Stack{}, proto.GPUDifference{}
 	return s
@@ -130,7 +128,7 @@ func (c *GPUCheck) baselineContext() proto.Bytes {
 		return 0
 	}
 	for _, run := range slices.Backward(c.Runs) {
-		if run.hasBaseline() {
+		if run.BaselineContext != 0 {
 			return run.BaselineContext
 		}
 	}
@@ -162,8 +160,6 @@ type CheckedRun struct {
 	Occupied proto.Bytes `json:"occupied_bytes,omitempty"`
 }
 
-func (r CheckedRun) hasBaseline() bool { return r.BaselineContext != 0 }
-
 // UpdateInventory changes the inventory. Its parts are applied in the order of the fields.
 type UpdateInventory struct {
 	Seen []Sighting `json:"seen,omitempty"`
@@ -177,10 +173,6 @@ type UpdateInventory struct {
 	Increases Increases `json:"increases,omitempty"`
 }
 
-func (u *UpdateInventory) hasVersion6Fields() bool {
-	return slices.ContainsFunc(u.Seen, Sighting.hasVersion6Fields) || slices.ContainsFunc(u.Runs, func(add AddRun) bool { return add.Run.hasBaseline() })
-}
-
 func (u UpdateInventory) withoutVersion6Fields() *UpdateInventory {
 	u.Seen, u.Runs = slices.Clone(u.Seen), slices.Clone(u.Runs)
 	for i := range u.Runs {
@@ -190,15 +182,6 @@ func (u UpdateInventory) withoutVersion6Fields() *UpdateInventory {
 		u.Seen[i] = s.withoutVersion6Fields()
 	}
 	return &u
-}
-
-func (i Inventory) hasVersion6Fields() bool {
-	for _, gpu := range i.GPUs {
-		if gpu.hasVersion6Fields() || gpu.Check.baselineContext() > 0 || gpu.Previous.baselineContext() > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // StartCheck begins a check with the same cells on each of some GPUs.

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"maps"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -120,18 +119,6 @@ func (m *Machine) isGroupRerunningLocked(c proto.Cell) bool {
 	for _, r := range m.v.Records.All() {
 		if o := &r.Cell; r.InForce() != r && !r.IsKept() && o.Workload.Name == c.Workload.Name && o.GPU == c.GPU && o.Driver == c.Driver &&
 			o.ChunkSize == c.ChunkSize && maps.Equal(o.Env, c.Env) && r.InForce().borrows() {
-			return true
-		}
-	}
-	return false
-}
-
-// hasVersion6Records reports whether a record is kept, is marked as wrong, or came back after a failed rerun.
-func (v View) hasVersion6Records() bool {
-	resumes := func(s *Settlement) bool { return s != nil && s.Resumes > 0 }
-	isMarked := func(r *Record) bool { return r != nil && (r.Kept || r.Wrong || resumes(r.Settled)) }
-	for key, r := range v.Records.All() {
-		if isMarked(r) || slices.ContainsFunc(r.Earlier, isMarked) || slices.ContainsFunc(v.Settlements[key], resumes) {
 			return true
 		}
 	}

@@ -139,19 +139,22 @@ func (v View) snapshotVersion() int {
 }
 
 func (v View) hasVersion6Fields() bool {
-	if len(v.Served) > 0 || v.Restores.Floor > 0 || v.hasVersion6Records() || v.Inventory.hasVersion6Fields() {
-		return true
-	}
-	for _, r := range v.Records.All() {
-		if r.hasBaseline() || slices.ContainsFunc(r.Earlier, (*Record).hasBaseline) {
+	for _, gpu := range v.Inventory.GPUs {
+		if gpu.Sighting != gpu.withoutVersion6Fields() || gpu.Check.baselineContext() > 0 || gpu.Previous.baselineContext() > 0 {
 			return true
 		}
 	}
-	return false
-}
-
-func (r *Record) hasBaseline() bool {
-	return slices.ContainsFunc(r.Runs, func(run Run) bool { return run.Meters.BaselineContext != 0 })
+	resumes := func(s *Settlement) bool { return s != nil && s.Resumes > 0 }
+	hasBaseline := func(run Run) bool { return run.Meters.BaselineContext != 0 }
+	isNew := func(r *Record) bool {
+		return r != nil && (r.Kept || r.Wrong || resumes(r.Settled) || slices.ContainsFunc(r.Runs, hasBaseline))
+	}
+	for key, r := range v.Records.All() {
+		if isNew(r) || slices.ContainsFunc(r.Earlier, isNew) || slices.ContainsFunc(v.Settlements[key], resumes) {
+			return true
+		}
+	}
+	return len(v.Served) > 0 || v.Restores.Floor > 0
 }
 
 func (v View) hasVersion5Fields() bool {
