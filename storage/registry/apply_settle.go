@@ -86,20 +86,17 @@ func (m *Machine) setCoefficientsLocked(cmd *SetCoefficients) Reply {
 	evidence := slices.Clone(cmd.Evidence)
 	slices.Sort(evidence)
 	evidence = slices.Compact(evidence)
-	set := &CoefficientSet{Key: cmd.Key, Models: cmd.Models, Evidence: evidence, Revision: m.nextRevisionLocked(cmd.Key, 0),
-		Index: m.v.AppliedIndex, Fitted: m.v.AppliedTime}
-	if history := m.v.History[cmd.Key]; m.v.Coefficients[cmd.Key] == nil && len(history) > 0 {
-		if slices.ContainsFunc(evidence, m.isDiscardedLocked) {
-			return Reply{Refused: "a result that these coefficients were fitted to has been retracted"}
-		}
-		set.Revision = m.nextRevisionLocked(cmd.Key, history[len(history)-1].Revision)
+	before := m.v.Coefficients[cmd.Key]
+	if before == nil && len(m.v.History[cmd.Key]) > 0 && slices.ContainsFunc(evidence, m.isDiscardedLocked) {
+		return Reply{Refused: "a result that these coefficients were fitted to has been retracted"}
 	}
+	set := &CoefficientSet{Key: cmd.Key, Models: cmd.Models, Evidence: evidence, Revision: m.v.nextRevision(cmd.Key),
+		Index: m.v.AppliedIndex, Fitted: m.v.AppliedTime}
 	added := m.addChecksLocked(cmd.Key.Origin, cmd.Checks)
-	if before := m.v.Coefficients[cmd.Key]; before != nil {
+	if before != nil {
 		if slices.Equal(before.Evidence, evidence) && canonical(before.Models) == canonical(set.Models) {
 			return Reply{Accepted: added}
 		}
-		set.Revision = m.nextRevisionLocked(cmd.Key, before.Revision)
 		earlier := append(slices.Clip(m.v.History[cmd.Key]), before)
 		if !cmd.KeepAll && len(m.v.Served) == 0 { // revisions refer to earlier fits
 			earlier = slices.Clone(earlier[max(0, len(earlier)-HistoryLimit):])

@@ -264,7 +264,7 @@ func (m *Machine) retractImportLocked(key GroupKey) {
 		}
 		if !wrong[models] {
 			own(m, &m.v.Coefficients)[key] = &CoefficientSet{Key: key, Models: set.Models, Evidence: set.Evidence,
-				Revision: m.nextRevisionLocked(key, history[len(history)-1].Revision), Index: m.v.AppliedIndex, Fitted: m.v.AppliedTime}
+				Revision: m.v.nextRevision(key), Index: m.v.AppliedIndex, Fitted: m.v.AppliedTime}
 			return
 		}
 	}

@@ -80,10 +80,10 @@ func (v View) restoresAfter(now View, at uint64) Restores {
 	slices.SortFunc(imports, GroupKey.Compare)
 	for _, view := range []View{v, now} {
 		for _, key := range slices.Concat(view.GroupKeys(), slices.Collect(maps.Keys(view.Served))) {
-			if last := view.Newest(key); last != nil && view.Revisions(key) != nil {
-				floor = max(floor, last.Revision)
-			} else if last != nil {
-				floor = max(floor, last.Revision/sharedFloorFactor+1)
+			if view.Revisions(key) != nil {
+				floor = max(floor, view.lastRevision(key))
+			} else {
+				floor = max(floor, view.lastRevision(key)/sharedFloorFactor+1)
 			}
 		}
 	}
@@ -105,9 +105,9 @@ func (m *Machine) addRevisionsLocked(cmd *AddRevisions) (reply Reply) {
 		if fit == nil || fit.Revision != r.Fit || !r.suits(fit) || m.v.Restored > cmd.Seen || slices.ContainsFunc(earlier, overtakes) {
 			continue
 		}
-		switch last := m.lastServedLocked(r.Key); {
+		switch last := m.v.lastRevision(r.Key); {
 		case fit.Key == r.Key:
-			r.Number = m.nextRevisionLocked(r.Key, fit.Revision)
+			r.Number = m.v.nextRevision(r.Key)
 		case r.Number <= last || m.v.Restores.Floor > 0:
 			r.Number = max(last, firstSharedRevision, m.v.Restores.Floor*sharedFloorFactor) + 1
 		}
@@ -117,20 +117,18 @@ func (m *Machine) addRevisionsLocked(cmd *AddRevisions) (reply Reply) {
 	return reply
 }
 
-func (m *Machine) lastServedLocked(key GroupKey) int {
-	if served := m.v.Served[key]; len(served) > 0 {
-		return served[len(served)-1].Number
-	}
-	return 0
+// lastRevision returns the highest number that a key has, or 0.
+func (v View) lastRevision(key GroupKey) int {
+	return cmp.Or(v.Newest(key), &CoefficientSet{}).Revision
 }
 
-// nextRevisionLocked returns the next number of a group whose last fit has this one.
-func (m *Machine) nextRevisionLocked(key GroupKey, lastFit int) int {
-	floor := m.v.Restores.Floor
-	if _, known := slices.BinarySearchFunc(m.v.Restores.Imports, key, GroupKey.Compare); key.Origin == proto.OriginImported && !known {
+// nextRevision returns the next number of a group.
+func (v View) nextRevision(key GroupKey) int {
+	floor := v.Restores.Floor
+	if _, known := slices.BinarySearchFunc(v.Restores.Imports, key, GroupKey.Compare); key.Origin == proto.OriginImported && !known {
 		floor = 0
 	}
-	return max(lastFit, m.lastServedLocked(key), floor) + 1
+	return max(v.lastRevision(key), floor) + 1
 }
 
 // suits reports whether the revision refers only to items, terms and notes that exist.
