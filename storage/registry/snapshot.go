@@ -71,11 +71,7 @@ func (m *Machine) Snapshot(w io.Writer) error { return m.View().WriteSnapshot(w)
 // the machine goes on.
 func (v View) WriteSnapshot(w io.Writer) error {
 	s := newSnapshotWriter(w)
-	s.line(v.header())
-	v.writeItems(s)
-	v.writeGPUs(s)
-	v.writeRevisions(s)
-	v.writeMembers(s)
+	v.writeLines(s, nil)
 	sum := hex.EncodeToString(s.sum.Sum(nil))
 	s.line(snapshotLine{End: &snapshotEnd{SHA256: sum, Lines: s.lines}})
 	if s.err == nil {
@@ -97,14 +93,8 @@ func (v View) Hash() string {
 // Hashes are Hash and Content, at the cost of one.
 func (v View) Hashes() (hash, content string) {
 	all, backup := newSnapshotWriter(io.Discard), newSnapshotWriter(io.Discard)
-	all.line(v.header())
 	backup.line(View{Late: v.Late}.header())
-	all.also = backup.sum
-	v.writeItems(all)
-	all.also = nil
-	v.writeGPUs(all)
-	v.writeRevisions(all)
-	v.writeMembers(all)
+	v.writeLines(all, backup.sum)
 	if err := cmp.Or(all.err, backup.err); err != nil {
 		panic(fmt.Sprintf("registry: plain data always marshals once it came through the log: %v", err))
 	}
@@ -180,6 +170,25 @@ func (v View) header() snapshotHeader {
 		Restores: v.Restores}
 }
 
+// writeLines writes all but the end line. content, unless it is nil, also gets the lines of the results.
+func (v View) writeLines(s *snapshotWriter, content io.Writer) {
+	s.line(v.header())
+	s.also = content
+	v.writeItems(s)
+	s.also = nil
+	for _, id := range slices.Sorted(maps.Keys(v.Inventory.GPUs)) {
+		s.line(snapshotLine{GPU: v.Inventory.GPUs[id]})
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(v.Served), GroupKey.Compare) {
+		for _, r := range v.Served[key] {
+			s.line(snapshotLine{Revision: r})
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(v.Members)) {
+		s.line(snapshotLine{Member: new(v.Members[id])})
+	}
+}
+
 // writeItems writes the results that a backup holds.
 func (v View) writeItems(s *snapshotWriter) {
 	for _, id := range slices.Sorted(maps.Keys(v.Sweeps)) {
@@ -208,27 +217,6 @@ func (v View) writeItems(s *snapshotWriter) {
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(v.Programs), FamilyKey.Compare) {
 		s.line(snapshotLine{Program: v.Programs[key]})
-	}
-}
-
-func (v View) writeGPUs(s *snapshotWriter) {
-	for _, id := range slices.Sorted(maps.Keys(v.Inventory.GPUs)) {
-		s.line(snapshotLine{GPU: v.Inventory.GPUs[id]})
-	}
-}
-
-func (v View) writeRevisions(s *snapshotWriter) {
-	for _, key := range slices.SortedFunc(maps.Keys(v.Served), GroupKey.Compare) {
-		for _, r := range v.Served[key] {
-			s.line(snapshotLine{Revision: r})
-		}
-	}
-}
-
-func (v View) writeMembers(s *snapshotWriter) {
-	for _, id := range slices.Sorted(maps.Keys(v.Members)) {
-		member := v.Members[id]
-		s.line(snapshotLine{Member: &member})
 	}
 }
 
