@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/internal/revision"
@@ -152,10 +153,12 @@ func ask(a quota.Adviser, model string, length int) (s sized) {
 		return s
 	}
 	drivers := a.ListDrivers([]string{quota.AllDrivers}, proto.OriginSimulated, model)
-	merged, _ := a.MergeDrivers(family, drivers)
+	book := revision.Open(a.View, a.Index)
+	book.Library, book.Agents = evidence.Library(a.Library), a.Agents
+	merged, _ := book.MergeDrivers(family, drivers)
 	for _, c := range merged.Target(proto.TargetReserve) {
 		if c.Domain.Contains(length, 1) {
-			s.formula, s.formulaNames = c.Bytes(length, 1), strings.Join(a.NotCoveredBy(family, drivers), "\n")
+			s.formula, s.formulaNames = c.Bytes(length, 1), strings.Join(book.NotCoveredBy(family, drivers), "\n")
 		}
 	}
 	return s

@@ -45,7 +45,11 @@ func formulaQueries(book revision.Book) map[registry.GroupKey]revision.Query {
 			queries[key] = revision.Query{Groups: []registry.GroupKey{key}}
 		}
 		like := book.View.Revisions(family[0])[0].Models[0]
-		if drivers := book.ListDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU); drivers != nil {
+		var drivers []string
+		for _, d := range book.ListDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU) {
+			drivers = append(drivers, d.Version)
+		}
+		if drivers != nil {
 			for torch, groups := range book.Parts(family) {
 				key := registry.AllDriversKey(like)
 				key.Group += torch

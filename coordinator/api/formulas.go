@@ -106,7 +106,7 @@ func (d *adviser) findFormulas(ctx context.Context, view registry.View, q *coeff
 
 // read adds the formulas of some groups. live also knows the agents that the inventory does not have yet.
 func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coefficientsRequest, keys []registry.GroupKey) {
-	listDrivers, listed := live.DriverLister(), map[stack][]quota.Driver{}
+	listDrivers := live.DriverLister()
 	families := slices.Collect(slices.Chunk(keys, 1))
 	if f.shared {
 		families = book.Families(keys)
@@ -121,11 +121,8 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 	for _, family := range families {
 		like := book.View.Newest(family[0]).Models[0]
 		query := revision.Query{Groups: family, All: q.Driver == quota.AllDrivers, Revision: q.Revision, AsOf: q.AsOf}
-		if model := (stack{origin: like.Origin, gpu: like.Group.GPU}); f.shared {
-			if listed[model] == nil {
-				listed[model] = listDrivers(q.driverNames(), like.Origin, like.Group.GPU)
-			}
-			for _, d := range listed[model] {
+		if f.shared {
+			for _, d := range listDrivers(q.driverNames(), like.Origin, like.Group.GPU) {
 				query.Drivers, f.Notes = append(query.Drivers, d.Version), appendNew(f.Notes, d.KeptBy)
 			}
 			if query.Drivers == nil {
@@ -138,19 +135,19 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 		a := book.Read(query)
 		f.answers, f.Missing = append(f.answers, a), append(f.Missing, a.Missing...)
 		if len(a.Family) > 0 {
-			f.NotCovered = appendNew(f.NotCovered, live.NotCoveredBy(a.Family, query.Drivers)...)
+			f.NotCovered = appendNew(f.NotCovered, book.NotCoveredBy(a.Family, query.Drivers)...)
 		} else if len(a.Set) > 0 {
-			f.NotCovered = appendNew(f.NotCovered, live.NotCovered(like.Origin, like.Group.GPU, []string{like.Group.Driver})...)
+			f.NotCovered = appendNew(f.NotCovered, book.NotCovered(like.Origin, like.Group.GPU, like.Group.Driver)...)
 		}
 	}
 	if !f.shared && q.Torch == "" {
-		f.nameOtherTorches(live)
+		f.nameOtherTorches(book)
 	}
 	f.Notes = appendNew(f.Notes, f.NotCovered...)
 }
 
 // nameOtherTorches names the GPUs whose torch none of a driver's formulas is for, as when a pin outlives its torch.
-func (f *foundFormulas) nameOtherTorches(live quota.Adviser) {
+func (f *foundFormulas) nameOtherTorches(book revision.Book) {
 	var order []registry.GroupKey
 	byDriver := map[registry.GroupKey][]formulaset.Set{}
 	for _, a := range f.answers {
@@ -165,7 +162,7 @@ func (f *foundFormulas) nameOtherTorches(live quota.Adviser) {
 		}
 	}
 	for _, key := range order {
-		f.NotCovered = appendNew(f.NotCovered, live.NotCoveredBy(byDriver[key], []string{byDriver[key][0][0].Group.Driver})...)
+		f.NotCovered = appendNew(f.NotCovered, book.NotCoveredBy(byDriver[key], []string{byDriver[key][0][0].Group.Driver})...)
 	}
 }
 

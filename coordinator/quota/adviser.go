@@ -23,7 +23,7 @@ import (
 type Library evidence.Library
 
 // Index speeds up questions about large registries. The zero value is ready, and safe for concurrent use.
-type Index struct{ index evidence.Index }
+type Index evidence.Index
 
 // Adviser answers questions from one view of a registry. It is safe for concurrent use if its Library is.
 // Every error from its methods is a *Refusal.
@@ -44,6 +44,12 @@ type Adviser struct {
 	Agents func() []proto.AgentInfo
 	// BuiltIn, if set, returns an Adviser for the built-in measurements. It supplies remedies that the fleet has not measured.
 	BuiltIn func() (Adviser, error)
+}
+
+func (a Adviser) fleet() *evidence.Fleet {
+	index := (*evidence.Index)(cmp.Or(a.Index, &Index{}))
+	data := evidence.Data{View: a.View, Library: evidence.Library(a.Library), Index: index, At: a.At, Now: a.Now, Stop: a.Stop}
+	return &evidence.Fleet{Data: data, Agents: a.Agents}
 }
 
 // finder chooses the source of the answers.
@@ -75,6 +81,11 @@ func (a Adviser) ListDrivers(names []string, origin proto.Origin, gpu string) (v
 // It calls Agents at most once, and serves one goroutine.
 func (a Adviser) DriverLister() func(names []string, origin proto.Origin, gpu string) []Driver {
 	return a.fleet().ListDrivers
+}
+
+// Formulas returns a group's formulas as the fleet serves them: raised until they hold on the GPUs as they are now.
+func (a Adviser) Formulas(set *registry.CoefficientSet) []proto.Coefficients {
+	return a.fleet().Formulas(set)
 }
 
 // Recommend returns the quota for one run, from the best evidence that there is.

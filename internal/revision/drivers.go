@@ -86,7 +86,7 @@ func (b Book) pinnedShared(q Query) (a Answer) {
 			return Answer{Set: stored.Items()}
 		}
 	}
-	b.View.Inventory, b.Agents = registry.Inventory{}, nil // what was pinned must not follow the GPUs
+	b = Book{b.WithoutGPUs()} // what was pinned must not follow the GPUs
 	histories, moments := b.histories(q.Groups)
 	if q.Revision == 0 {
 		a, _ = b.merge(itemsOf(setsAt(histories, q.AsOf)), q.Drivers)

@@ -15,7 +15,6 @@ import (
 // Due returns the revisions that the leader must store for these families: those of their groups first, and those
 // for all drivers once no group needs one.
 func (b Book) Due(families [][]registry.GroupKey) (due []registry.Revision) {
-	installed := map[[2]string][]string{} // by origin and GPU model
 	for _, family := range families {
 		before := len(due)
 		for _, key := range family {
@@ -24,11 +23,9 @@ func (b Book) Due(families [][]registry.GroupKey) (due []registry.Revision) {
 			}
 		}
 		like := b.sample(family[0])
-		model := [2]string{string(like.Origin), like.Group.GPU}
-		drivers, known := installed[model]
-		if !known {
-			drivers = b.ListDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU)
-			installed[model] = drivers
+		var drivers []string
+		for _, d := range b.ListDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU) {
+			drivers = append(drivers, d.Version)
 		}
 		if len(due) > before || drivers == nil {
 			continue

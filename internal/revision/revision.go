@@ -6,10 +6,12 @@
 package revision
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/proto"
@@ -17,14 +19,16 @@ import (
 )
 
 // Book has the formulas of one view. They depend on nothing else, so the leader and every reader arrive at the same.
-type Book struct{ quota.Adviser }
+// It serves one goroutine.
+type Book struct{ *evidence.Fleet }
 
 // Open returns the book of a view. The index may be nil.
 func Open(view registry.View, index *quota.Index) Book {
 	agents := func() []proto.AgentInfo {
 		return inventory.List(view, inventory.LastOnline(view), nil, view.AppliedTime)
 	}
-	return Book{quota.Adviser{View: view, Index: index, Now: view.AppliedTime, Agents: sync.OnceValue(agents)}}
+	data := evidence.Data{View: view, Index: (*evidence.Index)(cmp.Or(index, &quota.Index{})), Now: view.AppliedTime}
+	return Book{&evidence.Fleet{Data: data, Agents: sync.OnceValue(agents)}}
 }
 
 // Query asks for one formula.

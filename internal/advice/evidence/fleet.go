@@ -18,9 +18,13 @@ type Fleet struct {
 	Data
 	// Agents, if set, lists the GPUs that the fleet knows, online or not. Asking for all drivers means their drivers.
 	Agents func() []proto.AgentInfo
+}
 
-	// service summarizes Agents. It is made on first use, so a Fleet serves one goroutine.
-	service map[gpuModel]map[string]*driverUse
+// WithoutGPUs returns the fleet as if it knew no GPU, so that it answers from its results alone.
+func (f *Fleet) WithoutGPUs() *Fleet {
+	data := f.Data
+	data.View.Inventory, data.memo = registry.Inventory{}, nil
+	return &Fleet{Data: data}
 }
 
 // Model returns nil, because a fleet answers from its own measurements.

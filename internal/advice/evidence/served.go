@@ -68,20 +68,17 @@ func (f *Fleet) Formulas(stored *registry.CoefficientSet) formulaset.Set {
 	return set
 }
 
-// NotCovered returns warnings that name the GPUs of a model, with one of these drivers, on which any answer may be too low.
-func (f *Fleet) NotCovered(origin proto.Origin, gpu string, drivers []string) (warnings []string) {
-	for _, driver := range drivers {
-		warnings = addNew(warnings, f.describeGPUs().GPUs(origin, gpu, driver, "").Warnings()...)
-	}
-	return warnings
+// NotCovered returns warnings that name the GPUs of a model and driver on which any answer may be too low.
+func (f *Fleet) NotCovered(origin proto.Origin, gpu, driver string) []string {
+	return f.describeGPUs().GPUs(origin, gpu, driver, "").Warnings()
 }
 
 // NotCoveredBy is NotCovered for what MergeDrivers makes of a family. It also names the GPUs under whose driver or
 // torch the family has no formulas.
-func (f *Fleet) NotCoveredBy(family []formulaset.Set, drivers []string) []string {
+func (f *Fleet) NotCoveredBy(family []formulaset.Set, drivers []string) (warnings []string) {
 	c := family[0][0]
-	warnings := f.NotCovered(c.Origin, c.Group.GPU, drivers)
 	for _, driver := range drivers {
+		warnings = addNew(warnings, f.NotCovered(c.Origin, c.Group.GPU, driver)...)
 		own := withLimits(family, driver)
 		if len(own) == 0 {
 			own = withLimits(family, "")

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -21,86 +22,62 @@ type Driver struct {
 	Odd string
 }
 
-type gpuModel struct {
-	origin proto.Origin
-	name   string
+// ListDrivers expands driver names, which may be shortened versions or "all", into the full versions for a GPU model,
+// sorted. The caller must not change the list.
+func (f *Fleet) ListDrivers(names []string, origin proto.Origin, gpu string) []Driver {
+	return remember(&f.Data, memoKey{"drivers", strings.Join(names, ","), origin, gpu}, func() []Driver { return f.listDrivers(names, origin, gpu) })
 }
 
-// driverUse counts the GPUs of one model that have one driver.
-type driverUse struct {
-	online, offline int
-	// latest is the offline GPU that was seen last.
-	latest *proto.AgentInfo
-}
-
-// driversInService returns the drivers of a model's GPUs. It reads the list of GPUs once, however often it is called.
-func (f *Fleet) driversInService(origin proto.Origin, gpu string) map[string]*driverUse {
-	if f.service == nil && f.Agents != nil {
-		f.service = countDrivers(f.Agents())
-	}
-	return f.service[gpuModel{origin, gpu}]
-}
-
-func countDrivers(agents []proto.AgentInfo) map[gpuModel]map[string]*driverUse {
-	service := map[gpuModel]map[string]*driverUse{}
-	for i := range agents {
-		a := &agents[i]
-		model, driver := gpuModel{a.Origin, a.Stack.GPU}, a.Stack.Driver
-		if driver == "" {
-			continue
-		}
-		if service[model] == nil {
-			service[model] = map[string]*driverUse{}
-		}
-		if service[model][driver] == nil {
-			service[model][driver] = &driverUse{}
-		}
-		use := service[model][driver]
-		if a.State != proto.AgentOffline {
-			use.online++
-			continue
-		}
-		use.offline++
-		if use.latest == nil || cmp.Or(cmp.Compare(a.SeenUnixMS, use.latest.SeenUnixMS), cmp.Compare(use.latest.ID, a.ID)) > 0 {
-			use.latest = a
-		}
-	}
-	return service
-}
-
-// describeOffline says which GPUs keep a driver in service. It is empty if one of them is online.
-func (u *driverUse) describeOffline(driver string) string {
-	if u == nil || u.online > 0 {
-		return ""
-	}
-	which := fmt.Sprintf("the GPU of %.64s, offline since %s", cmp.Or(u.latest.Host, string(u.latest.ID)),
-		time.UnixMilli(u.latest.SeenUnixMS).UTC().Format("2006-01-02 15:04 UTC"))
-	if u.offline > 1 {
-		which += fmt.Sprintf(", and %d more (fleetctl agents list --all)", u.offline-1)
-	}
-	return fmt.Sprintf("driver %s is included only for %s; if that GPU is gone for good, remove it with fleetctl agents forget %.64s", driver, which, u.latest.ID)
-}
-
-// ListDrivers expands driver names, which may be shortened versions or "all", into the full versions for a GPU model, sorted.
-func (f *Fleet) ListDrivers(names []string, origin proto.Origin, gpu string) (drivers []Driver) {
+func (f *Fleet) listDrivers(names []string, origin proto.Origin, gpu string) (drivers []Driver) {
+	inService := sync.OnceValue(func() map[string][]proto.AgentInfo { return f.gpusByDriver(origin, gpu) })
 	swept, named := f.sweptDrivers(origin, gpu), map[string]bool{} // false for a driver that only "all" brings in
 	for _, name := range names {
 		versions := []string{name}
 		if !slices.Contains(swept, name) {
-			versions = expandDriver(name, swept, slices.Collect(maps.Keys(f.driversInService(origin, gpu))))
+			versions = expandDriver(name, swept, slices.Collect(maps.Keys(inService())))
 		}
 		for _, version := range versions {
 			named[version] = named[version] || name != answer.AllDrivers
 		}
 	}
 	for _, version := range slices.Sorted(maps.Keys(named)) {
-		d := Driver{Version: version, Odd: strings.Join(f.NotCovered(origin, gpu, []string{version}), "; ")}
+		d := Driver{Version: version, Odd: strings.Join(f.NotCovered(origin, gpu, version), "; ")}
 		if !named[version] && len(named) > 1 {
-			d.KeptBy = f.driversInService(origin, gpu)[version].describeOffline(version)
+			d.KeptBy = describeOffline(inService()[version], version)
 		}
 		drivers = append(drivers, d)
 	}
 	return drivers
+}
+
+// gpusByDriver returns the GPUs of a model. It reads the list of all GPUs once, however often it is called.
+func (f *Fleet) gpusByDriver(origin proto.Origin, gpu string) map[string][]proto.AgentInfo {
+	if f.Agents == nil {
+		return nil
+	}
+	byDriver := map[string][]proto.AgentInfo{}
+	for _, a := range remember(&f.Data, memoKey{"GPUs"}, f.Agents) {
+		if a.Origin == origin && a.Stack.GPU == gpu && a.Stack.Driver != "" {
+			byDriver[a.Stack.Driver] = append(byDriver[a.Stack.Driver], a)
+		}
+	}
+	return byDriver
+}
+
+// describeOffline says which GPUs keep a driver in service. It is empty if one of them is online.
+func describeOffline(gpus []proto.AgentInfo, driver string) string {
+	if len(gpus) == 0 || slices.ContainsFunc(gpus, func(a proto.AgentInfo) bool { return a.State != proto.AgentOffline }) {
+		return ""
+	}
+	latest := slices.MaxFunc(gpus, func(a, b proto.AgentInfo) int {
+		return cmp.Or(cmp.Compare(a.SeenUnixMS, b.SeenUnixMS), cmp.Compare(b.ID, a.ID))
+	})
+	which := fmt.Sprintf("the GPU of %.64s, offline since %s", cmp.Or(latest.Host, string(latest.ID)),
+		time.UnixMilli(latest.SeenUnixMS).UTC().Format("2006-01-02 15:04 UTC"))
+	if len(gpus) > 1 {
+		which += fmt.Sprintf(", and %d more (fleetctl agents list --all)", len(gpus)-1)
+	}
+	return fmt.Sprintf("driver %s is included only for %s; if that GPU is gone for good, remove it with fleetctl agents forget %.64s", driver, which, latest.ID)
 }
 
 // expandDriver returns the drivers that "all" or a version like 580 stands for. An unknown version stands for itself.

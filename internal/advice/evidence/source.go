@@ -54,6 +54,26 @@ type Data struct {
 	Stop func() bool
 	// Slots, if set, is a semaphore that limits how many replays run at once.
 	Slots chan struct{}
+
+	// memo has what formulas and questions about several drivers have worked out, so those serve one goroutine.
+	memo map[memoKey]any
+}
+
+// memoKey is the name of a value, and all that it depends on.
+type memoKey [7]any
+
+// remember computes a value once for each key. With it, a look at all formulas does not repeat for each group what
+// they have in common.
+func remember[T any](d *Data, key memoKey, compute func() T) T {
+	value, known := d.memo[key].(T)
+	if !known {
+		if d.memo == nil {
+			d.memo = map[memoKey]any{}
+		}
+		value = compute()
+		d.memo[key] = value
+	}
+	return value
 }
 
 func (d *Data) data() *Data { return d }
