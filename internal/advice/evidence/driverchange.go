@@ -32,7 +32,7 @@ type driverChange struct {
 func estimateForDriver(r answer.Recommendation, from scope, driver string) answer.Recommendation {
 	there := from
 	there.gpus = from.source.data().findGPUs(r.Origin, from, driver, r.Torch)
-	c := from.source.data().measureChange(r.Origin, from.subject, driver, there.gpus)
+	c := from.source.data().measureChange(r.Origin, from.subject, driver, cmp.Or(r.Torch, from.torch()))
 	here := slices.Collect(from.cells.in(atSize(r.SeqLen, r.Batch)))
 	forGPUs := max(0, there.compare(here, r.QuotaKind).outside-from.compare(here, r.QuotaKind).outside)
 	inside, outside := c.insideAt(r.Survive, from.weights).RoundUp(r.Step), (forGPUs + c.outside).RoundUp(r.Step)
@@ -79,28 +79,34 @@ func (c driverChange) insideAt(boundary, weights proto.Bytes) proto.Bytes {
 }
 
 // measureChange compares the memory of a workload's runs under two driver versions. If the workload has not run under
-// both, it compares other workloads on the same GPU. Both sides are taken as they would turn out on the given GPUs.
-func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver string, gpus inventory.GPUs) driverChange {
-	var own, others driverChange
+// both, it compares other workloads on the same GPU. Both sides are taken as they would turn out on the GPUs that
+// have the second driver and a torch.
+func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver, torch string) driverChange {
+	gpus, increases := d.describeGPUs().GPUs(origin, of.GPU, driver, torch), d.View.Inventory.Increases
 	x := d.lockIndex()
 	defer x.mu.Unlock()
-	for workload, variants := range x.subjects {
-		for variant, after := range variants {
-			if workload.origin != origin || variant.gpu != of.GPU || variant.driver != driver {
-				continue
-			}
-			variant.driver = of.Driver
-			increases := d.View.Inventory.Increases
+	compare := func(workloads iter.Seq[workloadKey]) (c driverChange) {
+		for workload := range workloads {
 			known := bothSides{gpus, increases.For(origin, of.GPU, of.Driver, workload.name), increases.For(origin, of.GPU, driver, workload.name)}
-			if before := variants[variant]; before != nil && workload.name == of.Workload {
-				own.compareCells(before.cells.seal(), after.cells.seal(), known)
-			} else if before != nil {
-				others.compareCells(before.cells.seal(), after.cells.seal(), known)
+			for variant, after := range x.subjects[workload] {
+				isAfter := workload.origin == origin && variant.gpu == of.GPU && variant.driver == driver
+				variant.driver = of.Driver
+				if before := x.subjects[workload][variant]; isAfter && before != nil {
+					c.compareCells(before.cells.seal(), after.cells.seal(), known)
+				}
 			}
 		}
+		return c
 	}
+	own := remember(d, memoKey{"own change", origin, of.GPU, of.Driver, driver, torch, of.Workload}, func() driverChange {
+		return compare(slices.Values([]workloadKey{{origin, of.Workload}}))
+	})
+	if own.pairs > 0 {
+		return own
+	}
+	others := remember(d, memoKey{"any change", origin, of.GPU, of.Driver, driver, torch}, func() driverChange { return compare(maps.Keys(x.subjects)) })
 	others.largest = 0 // an increase seen in another workload is not scaled with the job's size
-	return cmp.Or(own, others)
+	return others
 }
 
 // bothSides brings runs under two drivers to the same footing. Otherwise a firmware update that only one side has

@@ -25,6 +25,28 @@ func (f *Fleet) scopeOf(c proto.Coefficients, driver string) scope {
 	return s
 }
 
+// presentContext is what a job holds outside the allocator on the GPUs as they are now.
+type presentContext struct {
+	bytes  proto.Bytes
+	change change
+	// mayFall says that every recording has a baseline, so that a formula may be lowered to bytes.
+	mayFall bool
+}
+
+// findContext reads the recordings of one torch, or all if it has none. As for a quota, any allocator settings count.
+func (s scope) findContext(torch string) presentContext {
+	records := slices.Collect(s.cells.in(everywhere()))
+	own := slices.DeleteFunc(slices.Clone(records), func(r *registry.Record) bool { return r.Recording() == nil || r.Group().Torch != torch })
+	if len(own) > 0 {
+		records = own
+	}
+	lacksBaseline := func(r *registry.Record) bool {
+		return r.Recording() != nil && r.Recording().Meters.BaselineContext == 0
+	}
+	bytes := mostOutside(s.gpus, slices.Values(records))
+	return presentContext{bytes, s.compare(records, proto.QuotaAllocator), bytes > 0 && !slices.ContainsFunc(records, lacksBaseline)}
+}
+
 // Formulas returns a group's stored formulas, raised as its quotas are until they hold on the GPUs as they are now.
 func (f *Fleet) Formulas(stored *registry.CoefficientSet) formulaset.Set {
 	set := formulaset.Set(stored.Items())
@@ -32,17 +54,8 @@ func (f *Fleet) Formulas(stored *registry.CoefficientSet) formulaset.Set {
 	if s.gpus.IsZero() {
 		return set
 	}
-	// As for a quota, the recordings under any allocator settings count.
-	records := slices.Collect(s.cells.in(everywhere()))
-	if own := slices.DeleteFunc(slices.Clone(records), func(r *registry.Record) bool {
-		return r.Recording() == nil || r.Group().Torch != set[0].Group.Torch
-	}); len(own) > 0 {
-		records = own
-	}
-	change, outside := s.compare(records, proto.QuotaAllocator), mostOutside(s.gpus, slices.Values(records))
-	mayFall := outside > 0 && !slices.ContainsFunc(records, func(r *registry.Record) bool {
-		return r.Recording() != nil && r.Recording().Meters.BaselineContext == 0
-	})
+	torch := set[0].Group.Torch
+	now := remember(&f.Data, memoKey{"context", s.cells, torch}, func() presentContext { return s.findContext(torch) })
 	increases := s.findIncreases(set[0].Origin, lowest(s.facts.oldest, stored.Index))
 	set = slices.Clone(set)
 	for i, c := range set {
@@ -52,16 +65,16 @@ func (f *Fleet) Formulas(stored *registry.CoefficientSet) formulaset.Set {
 		inside, added := increases.Inside(c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1])), proto.Bytes(0)
 		if at := slices.IndexFunc(c.Terms, func(t proto.Term) bool { return t.Name == "context" }); at >= 0 && c.Target == proto.TargetReserve {
 			// The context is set and not added to, because the fit may have seen other recordings than there are now.
-			context := (outside + sizing.OutsidePyTorch.Fixed()).RoundUp(proto.DefaultStep)
+			context := (now.bytes + sizing.OutsidePyTorch.Fixed()).RoundUp(proto.DefaultStep)
 			more := context - proto.Bytes(c.Terms[at].Value)
-			if more > registry.Tolerance || more > 0 && change.outside > 0 || more < -registry.Tolerance && mayFall {
+			if more > registry.Tolerance || more > 0 && now.change.outside > 0 || more < -registry.Tolerance && now.mayFall {
 				c.Terms = slices.Clone(c.Terms)
 				c.Terms[at].Value, c.Terms[at].Lo, c.Terms[at].Hi = float64(context), float64(context), float64(context)
 			}
-			added = change.outside.RoundUp(proto.DefaultStep)
+			added = now.change.outside.RoundUp(proto.DefaultStep)
 		}
 		set[i] = formulaset.Add(c, "slack", float64(inside))
-		if note := change.with(inside).describe(c.Group.Driver, inside+added); note != "" {
+		if note := now.change.with(inside).describe(c.Group.Driver, inside+added); note != "" {
 			set[i].Notes = append(slices.Clip(c.Notes), note)
 		}
 	}
