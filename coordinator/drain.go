@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -18,15 +17,14 @@ var ErrUnknownAgent = errors.New("no such agent is online")
 // before; ask again until it is gone, since one that did not hear it goes on.
 // It fails with ErrUnknownAgent, and as the queue does.
 func (c *Coordinator) Drain(ctx context.Context, id proto.AgentID, within time.Duration) (proto.AgentInfo, error) {
-	agents, err := c.queue.Agents(ctx)
+	online, err := c.onlineByID(ctx)
 	if err != nil {
 		return proto.AgentInfo{}, fmt.Errorf("drain agent %s: %w", id, err)
 	}
-	at := slices.IndexFunc(agents, func(a proto.AgentInfo) bool { return a.ID == id })
-	if at < 0 {
+	agent, ok := online[id]
+	if !ok {
 		return proto.AgentInfo{}, fmt.Errorf("drain %q: %w", id, ErrUnknownAgent)
 	}
-	agent := agents[at]
 	say := proto.Control{Drain: []proto.AgentID{id}, DrainSeconds: int(max(within, time.Second).Seconds())}
 	if err := c.queue.Tell(ctx, agent.Stack.Pool(agent.Origin), say); err != nil {
 		return proto.AgentInfo{}, fmt.Errorf("drain agent %s: %w", id, err)

@@ -37,8 +37,7 @@ func (c *Coordinator) CheckGPUs(ctx context.Context, ids []proto.AgentID) error 
 		agents = append(agents, a)
 	}
 	view := c.registry.View()
-	_, err = c.updateInventory(ctx, registry.UpdateInventory{Seen: inventory.Sightings(view, agents, c.now().UTC()), Start: inventory.StartChecks(view, agents, false)})
-	return err
+	return c.updateInventory(ctx, registry.UpdateInventory{Seen: inventory.Sightings(view, agents, c.now().UTC()), Start: inventory.StartChecks(view, agents, false)})
 }
 
 // startDueChecks starts the checks that nobody has to ask for.
@@ -57,8 +56,7 @@ func (t *gpuTerm) startDueChecks(ctx context.Context, verdicts inventory.Verdict
 	if len(starts) == 0 {
 		return nil
 	}
-	_, err := t.updateInventory(ctx, registry.UpdateInventory{Start: starts})
-	return err
+	return t.updateInventory(ctx, registry.UpdateInventory{Start: starts})
 }
 
 // checkProgress is how a check's present run is going.
@@ -110,7 +108,7 @@ func (t *gpuTerm) advanceChecks(ctx context.Context, online []proto.AgentInfo, a
 	if len(ends) == 0 {
 		return nil
 	}
-	if _, err := t.updateInventory(ctx, registry.UpdateInventory{End: ends}); err != nil || audited {
+	if err := t.updateInventory(ctx, registry.UpdateInventory{End: ends}); err != nil || audited {
 		return err
 	}
 	view = t.registry.View() // whoever waited for the verdicts asks for quotas next, before the next audit
@@ -177,6 +175,5 @@ func (c *Coordinator) commitCheckRun(ctx context.Context, result proto.Result) e
 		c.metrics.late.Inc()
 		return nil
 	}
-	_, err := c.updateInventory(ctx, registry.UpdateInventory{Runs: []registry.AddRun{add}})
-	return err
+	return c.updateInventory(ctx, registry.UpdateInventory{Runs: []registry.AddRun{add}})
 }

@@ -71,13 +71,10 @@ func (c *Coordinator) Heal(ctx context.Context, dryRun bool) (Healing, error) {
 	if dryRun || len(keys)+len(programs) == 0 {
 		return out, nil
 	}
-	reply, err := c.proposeNew(ctx, registry.Command{Retract: &registry.Retract{Seen: view.AppliedIndex, Rerun: keys, Programs: programs,
+	reply, err := c.request(ctx, registry.Command{Retract: &registry.Retract{Seen: view.AppliedIndex, Rerun: keys, Programs: programs,
 		KeepResults: true, Lost: true}})
-	switch {
-	case err != nil:
+	if err != nil {
 		return Healing{}, fmt.Errorf("record the missing traces again: %w", err)
-	case reply.Refused != "":
-		return Healing{}, &RefusedError{Why: reply.Refused}
 	}
 	out.Index = reply.Index
 	return out, c.countMissing(ctx)

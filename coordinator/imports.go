@@ -54,12 +54,9 @@ func (c *Coordinator) Import(ctx context.Context, models []proto.Coefficients) (
 	}
 	var out ImportReply
 	for _, key := range slices.SortedFunc(maps.Keys(sets), registry.GroupKey.Compare) {
-		reply, err := c.registry.Propose(ctx, registry.Command{SetCoefficients: &registry.SetCoefficients{Key: key, Models: sets[key], Evidence: []proto.TaskID{}}})
+		reply, err := c.request(ctx, registry.Command{SetCoefficients: &registry.SetCoefficients{Key: key, Models: sets[key], Evidence: []proto.TaskID{}}})
 		if err != nil {
 			return ImportReply{}, fmt.Errorf("import coefficients: %w", err)
-		}
-		if reply.Refused != "" {
-			return ImportReply{}, &RefusedError{Why: reply.Refused}
 		}
 		group := ImportedGroup{Group: sets[key][0].Group, QuotaKind: key.QuotaKind, Changed: reply.Accepted, Targets: []string{}}
 		for _, m := range sets[key] {
@@ -83,8 +80,8 @@ func conflicts(a, b proto.Coefficients) bool {
 // revisionAt is the revision of a group's set as it stood at an index.
 func revisionAt(v registry.View, key registry.GroupKey, index uint64) int {
 	revision := 0
-	for _, set := range append(slices.Clip(v.History[key]), v.Coefficients[key]) {
-		if set != nil && set.Index <= index {
+	for _, set := range v.Revisions(key) {
+		if set.Index <= index {
 			revision = set.Revision
 		}
 	}

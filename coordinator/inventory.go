@@ -51,7 +51,7 @@ func (t *gpuTerm) noteAgents(ctx context.Context, online []proto.AgentInfo) erro
 	if len(update.Seen) == 0 {
 		return nil
 	}
-	if _, err := t.updateInventory(ctx, update); err != nil {
+	if err := t.updateInventory(ctx, update); err != nil {
 		return err
 	}
 	for _, s := range update.Seen {
@@ -62,12 +62,11 @@ func (t *gpuTerm) noteAgents(ctx context.Context, online []proto.AgentInfo) erro
 	return nil
 }
 
-func (c *Coordinator) updateInventory(ctx context.Context, update registry.UpdateInventory) (registry.Reply, error) {
-	reply, err := c.proposeNew(ctx, registry.Command{UpdateInventory: &update})
-	if err != nil {
-		return reply, fmt.Errorf("update the inventory: %w", err)
+func (c *Coordinator) updateInventory(ctx context.Context, update registry.UpdateInventory) error {
+	if _, err := c.request(ctx, registry.Command{UpdateInventory: &update}); err != nil {
+		return fmt.Errorf("update the inventory: %w", err)
 	}
-	return reply, nil
+	return nil
 }
 
 // judgeGPUs acts on the verdicts.
@@ -86,7 +85,7 @@ func (t *gpuTerm) judgeGPUs(ctx context.Context, online []proto.AgentInfo) error
 // noteIncreases stores by how much jobs have come to need more than their results say.
 func (t *gpuTerm) noteIncreases(ctx context.Context, view registry.View, verdicts inventory.Verdicts) error {
 	if found := verdicts.FindIncreases(view, t.compared); len(found) > 0 {
-		if _, err := t.updateInventory(ctx, registry.UpdateInventory{Increases: found}); err != nil {
+		if err := t.updateInventory(ctx, registry.UpdateInventory{Increases: found}); err != nil {
 			return err
 		}
 		t.log.Warn("jobs need more memory than earlier results say, so those are raised until fleetctl matrix submit --remeasure has run", "gpu", found[0].GPU, "driver", found[0].Driver)
@@ -161,7 +160,7 @@ func (c *Coordinator) Forget(ctx context.Context, ids []proto.AgentID) ([]proto.
 		}
 	}
 	if len(known) > 0 {
-		_, err = c.updateInventory(ctx, registry.UpdateInventory{Seen: unstored, Forget: known})
+		err = c.updateInventory(ctx, registry.UpdateInventory{Seen: unstored, Forget: known})
 	}
 	return known, err
 }

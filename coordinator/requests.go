@@ -55,12 +55,9 @@ func otherRequest(made *registry.Sweep) error {
 // Acknowledge closes the rollouts of a sweep, as they stand in seen. by is the name of the operator's token, if there
 // is one. It fails with a RefusedError and as Registry.Propose does; only the leader can do it.
 func (c *Coordinator) Acknowledge(ctx context.Context, id proto.MatrixID, by string, seen []proto.Severity) error {
-	reply, err := c.proposeNew(ctx, registry.Command{Acknowledge: &registry.Acknowledge{ID: id, Acknowledgement: proto.Acknowledgement{By: by, Seen: seen}}})
-	if err != nil {
+	cmd := registry.Command{Acknowledge: &registry.Acknowledge{ID: id, Acknowledgement: proto.Acknowledgement{By: by, Seen: seen}}}
+	if _, err := c.request(ctx, cmd); err != nil {
 		return fmt.Errorf("acknowledge %s: %w", id, err)
-	}
-	if reply.Refused != "" {
-		return &RefusedError{Why: reply.Refused}
 	}
 	c.log.Info("rollout acknowledged", "sweep", id)
 	return nil

@@ -62,17 +62,17 @@ func (c *Coordinator) Retract(ctx context.Context, r RetractRequest) (Retraction
 			"and coordinators before 0.7.0 cannot remove it safely: upgrade all of them first", r.Sweep)}
 	}
 	after, reply := view.After(cmd.TrimFor(view.Members))
-	out := describeRetraction(view, after)
-	if out.DryRun, out.Index = r.DryRun, view.AppliedIndex; reply.Refused == "" && !r.DryRun {
-		if reply, err = c.proposeNew(ctx, cmd); err != nil {
-			return Retraction{}, fmt.Errorf("retract: %w", err)
-		}
-		out.Index = reply.Index
-	}
 	if reply.Refused != "" {
 		return Retraction{}, &RefusedError{Why: reply.Refused}
 	}
-	if r.DryRun && r.Sweep != "" {
+	out := describeRetraction(view, after)
+	out.DryRun, out.Index = r.DryRun, view.AppliedIndex
+	if !r.DryRun {
+		if reply, err = c.request(ctx, cmd); err != nil {
+			return Retraction{}, fmt.Errorf("retract: %w", err)
+		}
+		out.Index = reply.Index
+	} else if r.Sweep != "" {
 		preview, err := c.previewRetraction(ctx, view, after)
 		out.Preview = &preview
 		return out, err
@@ -105,7 +105,7 @@ func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
 		return nil, &RefusedError{Why: fmt.Sprintf("at most %d cells can be retracted at once: narrow them down, or remove the sweep", maxRetracted)}
 	case sweep == nil:
 		return nil, fmt.Errorf("retract %q: %w", r.Sweep, ErrUnknownSweep)
-	case r.Remove && sweep.Standing() && !hasNewerPolicy(v, sweep):
+	case r.Remove && sweep.Standing() && v.RolloutOf(sweep).ReplacedBy == "":
 		return nil, &RefusedError{Why: fmt.Sprintf("sweep %s is a rollout policy in force: first submit a changed matrix named %q to replace it, "+
 			"or end it with fleetctl matrix cancel %[1]s, after which no new card or driver is swept", sweep.ID, sweep.Name)}
 	case r.Remove:
@@ -123,10 +123,6 @@ func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
 		cmd.Cells = append(cmd.Cells, key)
 	}
 	return cmd, nil
-}
-
-func hasNewerPolicy(v registry.View, sweep *registry.Sweep) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(v.Sweeps)), func(other *registry.Sweep) bool { return other.Replaces(sweep) })
 }
 
 // describeRetraction compares the views before and after a retraction.

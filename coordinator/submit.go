@@ -182,13 +182,16 @@ func (c *Coordinator) awaitVersions(ctx context.Context) {
 	}
 }
 
-// proposeNew commits a command that older builds cannot read. In a cluster that has just
-// started, every member counts as an older build until the leader has learned its version.
-func (c *Coordinator) proposeNew(ctx context.Context, cmd registry.Command) (registry.Reply, error) {
+// request commits a command, and fails with a RefusedError if the registry refuses it. In a cluster that has just
+// started, every member counts as an older build until the leader has learned its version, so it may wait for that.
+func (c *Coordinator) request(ctx context.Context, cmd registry.Command) (registry.Reply, error) {
 	reply, err := c.registry.Propose(ctx, cmd)
 	if errors.Is(err, registry.ErrOldMember) {
 		c.awaitVersions(ctx)
-		return c.registry.Propose(ctx, cmd)
+		reply, err = c.registry.Propose(ctx, cmd)
+	}
+	if err == nil && reply.Refused != "" {
+		err = &RefusedError{Why: reply.Refused}
 	}
 	return reply, err
 }
@@ -233,12 +236,9 @@ func (c *Coordinator) Cancel(ctx context.Context, id proto.MatrixID) (closed int
 	if c.registry.View().Sweeps[id] == nil {
 		return 0, fmt.Errorf("cancel %q: %w", id, ErrUnknownSweep)
 	}
-	reply, err := c.registry.Propose(ctx, registry.Command{CancelSweep: &registry.CancelSweep{ID: id}})
+	reply, err := c.request(ctx, registry.Command{CancelSweep: &registry.CancelSweep{ID: id}})
 	if err != nil {
 		return 0, fmt.Errorf("cancel sweep %s: %w", id, err)
-	}
-	if reply.Refused != "" {
-		return 0, &RefusedError{Why: reply.Refused}
 	}
 	pools := make(map[proto.Pool][]proto.TaskID)
 	for _, t := range reply.Closed {
