@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"runtime"
 	"sync"
@@ -115,7 +114,7 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 	case errors.As(err, &refused):
 		return nil, problem(statusOf(refused.Code), string(refused.Code), refused.Why)
 	case err != nil:
-		return nil, d.problemOf(fmt.Errorf("answer a question: %w", err))
+		return nil, d.problemOf(err)
 	}
 	return &body[T]{answer}, nil
 }

@@ -74,43 +74,26 @@ func (s *server) registerAgents(h huma.API) {
 			}
 			return &body[AgentList]{AgentList{agents, warning}}, nil
 		})
-	gpus, supported := s.Sweeps.(Inventory)
 	huma.Register(h, huma.Operation{OperationID: "check-gpus", Method: http.MethodPost, Path: "/v1/checks", Summary: "Start a check on the GPUs of some agents"},
-		func(ctx context.Context, in *struct{ Body AgentIDs }) (*body[AgentIDs], error) {
-			if !supported {
-				return nil, unsupported()
-			}
+		ifSupported(s, "", func(ctx context.Context, gpus Inventory, in *struct{ Body AgentIDs }) (AgentIDs, error) {
 			if len(in.Body.Agents) == 0 {
-				return nil, problem(http.StatusUnprocessableEntity, CodeBadRequest, "name at least one agent")
+				return in.Body, problem(http.StatusUnprocessableEntity, CodeBadRequest, "name at least one agent")
 			}
-			return s.respondAboutAgents(in.Body.Agents, gpus.CheckGPUs(ctx, in.Body.Agents))
-		})
+			return in.Body, gpus.CheckGPUs(ctx, in.Body.Agents)
+		}))
 	huma.Register(h, huma.Operation{OperationID: "forget", Method: http.MethodPost, Path: "/v1/agents/forget", Summary: "Remove offline GPUs from the inventory"},
-		func(ctx context.Context, in *struct{ Body ForgetRequest }) (*body[Forgotten], error) {
-			previewer, previews := s.Sweeps.(forgetPreviewer)
-			if !supported || in.Body.DryRun && !previews {
-				return nil, unsupported()
+		ifSupported(s, "", func(ctx context.Context, gpus Inventory, in *struct{ Body ForgetRequest }) (out Forgotten, err error) {
+			if !in.Body.DryRun {
+				out.Agents, err = gpus.Forget(ctx, in.Body.Agents)
+				return out, err
 			}
-			if in.Body.DryRun {
-				preview, err := previewer.PreviewForget(ctx, in.Body.Agents)
-				return respond(s, Forgotten{in.Body, &preview}, err)
+			previewer, ok := gpus.(forgetPreviewer)
+			if !ok {
+				return out, unsupported()
 			}
-			done, err := s.respondAboutAgents(gpus.Forget(ctx, in.Body.Agents))
-			if err != nil {
-				return nil, err
-			}
-			return &body[Forgotten]{Forgotten{ForgetRequest: ForgetRequest{AgentIDs: done.Body}}}, nil
-		})
-}
-
-func (s *server) respondAboutAgents(ids []proto.AgentID, err error) (*body[AgentIDs], error) {
-	switch {
-	case errors.Is(err, coordinator.ErrUnknownAgent):
-		return nil, problem(http.StatusNotFound, CodeNotFound, err.Error()+"; agents list shows them")
-	case errors.Is(err, coordinator.ErrAgentsUnknown):
-		return nil, s.problemAt(partQueue, err)
-	}
-	return respond(s, AgentIDs{ids}, err)
+			preview, err := previewer.PreviewForget(ctx, in.Body.Agents)
+			return Forgotten{in.Body, &preview}, err
+		}))
 }
 
 // knownGPUs keeps the list of all GPUs for a moment, because every question about all drivers needs it.

@@ -115,7 +115,7 @@ func (s *server) restore(w http.ResponseWriter, r *http.Request) *Problem {
 	case errors.Is(err, registry.ErrSnapshotDamaged), errors.Is(err, registry.ErrSnapshotVersion), broken(err):
 		return badBackup(err)
 	case err != nil:
-		return s.problemOf(err).(*Problem)
+		return s.problemOf(err)
 	}
 	s.Log.Warn("database was restored from a backup", "index", done.Index, "backup_index", done.BackupIndex, "cells", done.Cells, "force", force)
 	w.Header().Set("Content-Type", "application/json")

@@ -154,10 +154,8 @@ func (s *server) changeCluster(ctx context.Context, m NewMember, change func(con
 		return nil, problem(http.StatusNotFound, CodeNotFound, refusal.Why)
 	case refused:
 		return nil, problem(http.StatusConflict, CodeRefused, refusal.Why)
-	case err != nil:
-		return nil, s.problemOf(err)
 	}
-	return &body[NewMember]{m}, nil
+	return respond(s, m, err)
 }
 
 // Cluster asks a coordinator how all of them stand.

@@ -1,12 +1,14 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -62,10 +64,17 @@ func uncertain() *Problem {
 
 // problemOf turns an error of the packages below into an answer; what is not
 // known to be harmless stays inside and is logged.
-func (s *server) problemOf(err error) error {
+func (s *server) problemOf(err error) *Problem { return s.problemAt("", err) }
+
+// problemAt is problemOf for a request that needs one part of the fleet besides
+// the registry: where that is why there is no answer, the answer names it.
+func (s *server) problemAt(part string, err error) *Problem {
+	var known *Problem
 	var bad matrix.Problems
 	var refused *coordinator.RefusedError
 	switch {
+	case errors.As(err, &known):
+		return known
 	case errors.As(err, &bad):
 		p := problem(http.StatusUnprocessableEntity, CodeBadMatrix, "the matrix file has errors")
 		p.Details = bad
@@ -74,6 +83,10 @@ func (s *server) problemOf(err error) error {
 		return problem(http.StatusConflict, CodeRefused, refused.Why)
 	case errors.Is(err, coordinator.ErrUnknownSweep):
 		return problem(http.StatusNotFound, CodeNotFound, "there is no such sweep; matrix list shows them")
+	case errors.Is(err, coordinator.ErrUnknownAgent):
+		return problem(http.StatusNotFound, CodeNotFound, err.Error()+"; agents list shows them")
+	case errors.Is(err, diff.ErrInput):
+		return problem(http.StatusUnprocessableEntity, CodeBadRequest, err.Error())
 	case errors.Is(err, registry.ErrUncertain):
 		return uncertain()
 	case errors.Is(err, registry.ErrNotLeader), errors.Is(err, registry.ErrClosed):
@@ -89,17 +102,13 @@ func (s *server) problemOf(err error) error {
 		return problem(http.StatusNotFound, CodeNotFound, "the trace store has no such trace")
 	}
 	s.Log.Error("request failed", "error", err)
-	return problem(http.StatusServiceUnavailable, CodeUnavailable, "a service that the coordinator needs is unavailable; the coordinator's log says which")
-}
-
-// problemAt is problemOf for a request that needs one part of the fleet besides
-// the registry: where that is why there is no answer, the answer names it.
-func (s *server) problemAt(part string, err error) *Problem {
-	p := s.problemOf(err).(*Problem)
-	if p.Code == CodeUnavailable {
-		p.Message = part + " is unavailable: check that it is running and that its address and keys are right; the coordinator's log has details"
+	if errors.Is(err, coordinator.ErrAgentsUnknown) {
+		part = partQueue
 	}
-	return p
+	if part == "" {
+		return unavailable("a service that the coordinator needs is unavailable; the coordinator's log says which")
+	}
+	return unavailable(part + " is unavailable: check that it is running and that its address and keys are right; the coordinator's log has details")
 }
 
 // respond is an operation's answer: the document, or the Problem of err.
@@ -108,6 +117,21 @@ func respond[T any](s *server, document T, err error) (*body[T], error) {
 		return nil, s.problemOf(err)
 	}
 	return &body[T]{document}, nil
+}
+
+// ifSupported returns the handler of a route that needs more methods than Sweeps has. part is as for problemAt.
+func ifSupported[Service, In, Out any](s *server, part string, serve func(context.Context, Service, *In) (Out, error)) func(context.Context, *In) (*body[Out], error) {
+	return func(ctx context.Context, in *In) (*body[Out], error) {
+		service, ok := s.Sweeps.(Service)
+		if !ok {
+			return nil, unsupported()
+		}
+		out, err := serve(ctx, service, in)
+		if err != nil {
+			return nil, s.problemAt(part, err)
+		}
+		return &body[Out]{out}, nil
+	}
 }
 
 // The parts that a request may need besides the registry.

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 	"time"
@@ -49,36 +48,19 @@ func unsupported() *Problem {
 }
 
 func (s *server) registerLifecycle(h huma.API) {
-	keeper, supported := s.Sweeps.(Keeper)
 	huma.Register(h, huma.Operation{OperationID: "drain", Method: http.MethodPost, Path: "/v1/agents/{id}/drain", Summary: "Drain an agent: it finishes its run and exits"},
-		func(ctx context.Context, in *struct {
+		ifSupported(s, partQueue, func(ctx context.Context, keeper Keeper, in *struct {
 			ID   string `path:"id"`
 			Body Drain
-		}) (*body[Drained], error) {
-			if !supported {
-				return nil, unsupported()
-			}
+		}) (Drained, error) {
 			agent, err := keeper.Drain(ctx, proto.AgentID(in.ID), min(time.Duration(in.Body.WithinSeconds)*time.Second, longestDrain))
-			if errors.Is(err, coordinator.ErrUnknownAgent) {
-				return nil, problem(http.StatusNotFound, CodeNotFound, "no such agent is online; agents list shows them")
-			}
-			if err != nil {
-				return nil, s.problemAt(partQueue, err)
-			}
 			agent.QuotaKinds = append([]proto.QuotaKind{}, agent.QuotaKinds...) // never null
-			return &body[Drained]{Drained{agent}}, nil
-		})
+			return Drained{agent}, err
+		}))
 	huma.Register(h, huma.Operation{OperationID: "collect", Method: http.MethodPost, Path: collectPath, Summary: "Delete or list unused objects in the trace store"},
-		func(ctx context.Context, in *struct{ Body Collect }) (*body[coordinator.Collection], error) {
-			if !supported {
-				return nil, unsupported()
-			}
-			got, err := keeper.Collect(ctx, coordinator.CollectRequest{Keep: time.Duration(in.Body.KeepSeconds) * time.Second, DryRun: in.Body.DryRun, Force: in.Body.Force})
-			if err != nil {
-				return nil, s.problemAt(partTraces, err)
-			}
-			return &body[coordinator.Collection]{got}, nil
-		})
+		ifSupported(s, partTraces, func(ctx context.Context, keeper Keeper, in *struct{ Body Collect }) (coordinator.Collection, error) {
+			return keeper.Collect(ctx, coordinator.CollectRequest{Keep: time.Duration(in.Body.KeepSeconds) * time.Second, DryRun: in.Body.DryRun, Force: in.Body.Force})
+		}))
 }
 
 // Drain tells an agent to take no more work; see coordinator.Coordinator.Drain.

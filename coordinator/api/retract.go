@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -22,29 +21,14 @@ type Heal struct {
 }
 
 func (s *server) registerRetract(h huma.API) {
-	retracter, supported := s.Sweeps.(Retracter)
 	huma.Register(h, huma.Operation{OperationID: "retract", Method: http.MethodPost, Path: "/v1/retract", Summary: "Retract results or imports, or remove a sweep", MaxBodyBytes: maxBody},
-		func(ctx context.Context, in *struct{ Body coordinator.RetractRequest }) (*body[coordinator.Retraction], error) {
-			if !supported {
-				return nil, unsupported()
-			}
-			done, err := retracter.Retract(ctx, in.Body)
-			return respond(s, done, err)
-		})
+		ifSupported(s, "", func(ctx context.Context, r Retracter, in *struct{ Body coordinator.RetractRequest }) (coordinator.Retraction, error) {
+			return r.Retract(ctx, in.Body)
+		}))
 	huma.Register(h, huma.Operation{OperationID: "heal", Method: http.MethodPost, Path: "/v1/traces/heal", Summary: "List the missing traces, and record them again"},
-		func(ctx context.Context, in *struct{ Body Heal }) (*body[coordinator.Healing], error) {
-			if !supported {
-				return nil, unsupported()
-			}
-			done, err := retracter.Heal(ctx, in.Body.DryRun)
-			switch {
-			case errors.Is(err, coordinator.ErrAgentsUnknown):
-				return nil, s.problemAt(partQueue, err)
-			case err != nil:
-				return nil, s.problemAt(partTraces, err)
-			}
-			return &body[coordinator.Healing]{done}, nil
-		})
+		ifSupported(s, partTraces, func(ctx context.Context, r Retracter, in *struct{ Body Heal }) (coordinator.Healing, error) {
+			return r.Heal(ctx, in.Body.DryRun)
+		}))
 }
 
 // Retract takes results or imports back, or removes a sweep.

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -62,53 +61,36 @@ func (s *server) registerRollout(h huma.API, quotas *adviser) {
 		func(ctx context.Context, q *compareSweepsQuery) (*body[SweepComparison], error) {
 			found, err := r.compare(ctx, *q)
 			if err == nil {
-				r.markRolledBack(ctx, &found.Document)
+				r.markRolledBack(ctx, &found.Body.Document)
 			}
-			return &body[SweepComparison]{found}, err
+			return found, err
 		})
 	huma.Register(h, huma.Operation{OperationID: "rollouts", Method: http.MethodGet, Path: "/v1/rollouts", Summary: "What to do after each rollout, the policies in force, and the sweeps that they cannot start"},
 		func(ctx context.Context, _ *struct{}) (*body[RolloutList], error) {
 			return &body[RolloutList]{r.list(ctx)}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "acknowledge", Method: http.MethodPost, Path: "/v1/sweeps/{id}/acknowledge", Summary: "Close a sweep's rollout until its conclusion gets worse"},
-		func(ctx context.Context, in *struct {
+		ifSupported(s, "", func(ctx context.Context, keeper rolloutKeeper, in *struct {
 			ID string `path:"id"`
-		}) (*body[Acknowledged], error) {
-			reply, err := r.acknowledge(ctx, proto.MatrixID(in.ID))
-			return respond(s, reply, err)
-		})
+		}) (Acknowledged, error) {
+			return r.acknowledge(ctx, keeper, proto.MatrixID(in.ID))
+		}))
 	huma.Register(h, huma.Operation{OperationID: "repeat", Method: http.MethodPost, Path: "/v1/sweeps/{id}/repeat", Summary: "Record finished cells again"},
-		func(ctx context.Context, in *struct {
+		ifSupported(s, "", func(ctx context.Context, again Repeater, in *struct {
 			ID   string `path:"id"`
 			Key  string `header:"Idempotency-Key" maxLength:"64" pattern:"^[A-Za-z0-9_-]+$" doc:"unique key chosen by the client; retries with the same key take effect once"`
 			Body Repetition
-		}) (*body[coordinator.SubmitReply], error) {
-			again, ok := s.Sweeps.(Repeater)
-			if !ok {
-				return nil, problem(http.StatusServiceUnavailable, CodeUnavailable, "this coordinator does not support repeating a sweep's runs (matrix diff --repeat)")
-			}
-			reply, err := again.Repeat(ctx, coordinator.RepeatRequest{Of: proto.MatrixID(in.ID), Cells: in.Body.Cells, Repeats: in.Body.Repeats, Request: in.Key})
-			return respond(s, reply, err)
-		})
+		}) (coordinator.SubmitReply, error) {
+			return again.Repeat(ctx, coordinator.RepeatRequest{Of: proto.MatrixID(in.ID), Cells: in.Body.Cells, Repeats: in.Body.Repeats, Request: in.Key})
+		}))
 }
 
 // compare compares two sweeps.
-func (r *rollouts) compare(ctx context.Context, q compareSweepsQuery) (SweepComparison, error) {
-	var refused error
-	found, err := answered(ctx, r.adviser, func(a quota.Adviser) (found SweepComparison, _ error) {
-		found.Position = Position(a.At)
-		found.Document, refused = compareSweeps(a, q)
-		return found, nil
+func (r *rollouts) compare(ctx context.Context, q compareSweepsQuery) (*body[SweepComparison], error) {
+	return answered(ctx, r.adviser, func(a quota.Adviser) (SweepComparison, error) {
+		found, err := compareSweeps(a, q)
+		return SweepComparison{found, Position(a.At)}, err
 	})
-	switch {
-	case errors.Is(refused, diff.ErrInput):
-		return SweepComparison{}, problem(http.StatusUnprocessableEntity, CodeBadRequest, refused.Error())
-	case refused != nil:
-		return SweepComparison{}, r.problemOf(refused)
-	case err != nil:
-		return SweepComparison{}, err
-	}
-	return found.Body, nil
 }
 
 // markRolledBack marks a report whose new stack belongs to a rollout that was rolled back.

@@ -246,7 +246,7 @@ func (r *rollouts) conclude(ctx context.Context, view registry.View, c rollout.C
 	stored := view.Sweeps[c.After].Rollout
 	switch {
 	case err == nil:
-		last = conclusion{basis: basis, lead: found.Report.Lead, severity: found.Severity()}
+		last = conclusion{basis: basis, lead: found.Body.Report.Lead, severity: found.Body.Severity()}
 	case isProblem && refusal.Code == CodeBadRequest && (stored == nil || stored.Verdict == nil):
 		last = conclusion{basis: basis, refused: true}
 	default:
@@ -289,11 +289,7 @@ func (r *rollouts) checkOpen(ctx context.Context) (report health.Report) {
 }
 
 // acknowledge closes the rollouts of a sweep, and returns them.
-func (r *rollouts) acknowledge(ctx context.Context, id proto.MatrixID) (Acknowledged, error) {
-	keeper, ok := r.Sweeps.(rolloutKeeper)
-	if !ok {
-		return Acknowledged{}, unavailable("this coordinator does not support acknowledging a rollout")
-	}
+func (r *rollouts) acknowledge(ctx context.Context, keeper rolloutKeeper, id proto.MatrixID) (Acknowledged, error) {
 	view, _ := r.look()
 	if view.Sweeps[id] == nil {
 		return Acknowledged{}, coordinator.ErrUnknownSweep

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"time"
 
@@ -67,9 +66,6 @@ func (s *server) registerSweeps(h huma.API) {
 		}) (*body[coordinator.SubmitReply], error) {
 			reply, err := s.Sweeps.Submit(ctx, coordinator.SubmitRequest{Source: in.Body.Source, Set: in.Body.Set, Origin: in.Body.Origin,
 				Again: in.Body.Again, Remeasure: in.Body.Remeasure, Request: in.Key, By: tokenName(ctx)})
-			if errors.Is(err, coordinator.ErrAgentsUnknown) {
-				return nil, s.problemAt(partQueue, err)
-			}
 			return respond(s, reply, err)
 		})
 	huma.Register(h, huma.Operation{OperationID: "sweeps", Method: http.MethodGet, Path: "/v1/sweeps", Summary: "List sweeps"},

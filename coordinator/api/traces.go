@@ -11,6 +11,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/internal/secret"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -75,7 +76,7 @@ func (s *server) registerTraces(h huma.API, mux *http.ServeMux) {
 		}) (*body[TraceList], error) {
 			view, at := s.look()
 			if in.Sweep != "" && view.Sweeps[proto.MatrixID(in.Sweep)] == nil {
-				return nil, problem(http.StatusNotFound, CodeNotFound, "there is no such sweep; matrix list shows them")
+				return nil, s.problemOf(coordinator.ErrUnknownSweep)
 			}
 			return &body[TraceList]{TraceList{tracesOf(view, proto.MatrixID(in.Sweep)), at}}, nil
 		})
