@@ -26,7 +26,7 @@ type SweepProgress struct {
 	Position
 }
 
-func (s *server) registerProgress(h huma.API, waits *waits) {
+func (s *server) registerProgress(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "progress", Method: http.MethodGet, Path: progressPath, Summary: "Progress of a sweep, without per-cell results"},
 		func(ctx context.Context, in *struct {
 			ID            string `path:"id"`
@@ -43,7 +43,7 @@ func (s *server) registerProgress(h huma.API, waits *waits) {
 			if out.State == registry.SweepRunning {
 				out.Runs, left = s.tally.Runs(view, sweep, time.Now()), s.tally.InWork(view, sweep)
 			}
-			out.Waits = waits.of(ctx, len(left) > 0, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
+			out.Waits = s.waits(ctx, len(left) > 0, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
 				return coordinator.Unserved(sweep.Origin, left, agents)
 			})
 			return &body[SweepProgress]{out}, nil

@@ -121,7 +121,8 @@ const listWithin = 15 * time.Second
 
 func (r *rollouts) list(ctx context.Context) RolloutList {
 	view, at := r.look()
-	out := RolloutList{Rollouts: []RolloutSummary{}, Policies: r.policies.InForce(view), Blocked: r.policies.Blocked(view, r.onlineAgents(ctx), time.Now()), Position: at}
+	online, _ := r.recentAgents(ctx) // none while NATS is down
+	out := RolloutList{Rollouts: []RolloutSummary{}, Policies: r.policies.InForce(view), Blocked: r.policies.Blocked(view, online, time.Now()), Position: at}
 	ctx, cancel := context.WithTimeout(ctx, listWithin)
 	defer cancel()
 	for _, found := range r.concludeAll(ctx, view, "") {

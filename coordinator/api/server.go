@@ -106,6 +106,7 @@ type server struct {
 	agentList recent[[]proto.AgentInfo]
 	gpus      knownGPUs
 	warnings  recent[[]string]
+	troubles  recent[[]coordinator.Trouble]
 	lowPins   lowPins
 }
 

@@ -73,8 +73,7 @@ func (s *server) registerSweeps(h huma.API) {
 			view, at := s.look()
 			return &body[SweepList]{SweepList{s.tally.SweepList(view), at}}, nil
 		})
-	waits := &waits{server: s}
-	s.registerProgress(h, waits)
+	s.registerProgress(h)
 	huma.Register(h, huma.Operation{OperationID: "sweep", Method: http.MethodGet, Path: sweepPath, Summary: "Status and results of a sweep"},
 		func(ctx context.Context, in *struct {
 			ID            string `path:"id"`
@@ -98,7 +97,7 @@ func (s *server) registerSweeps(h huma.API) {
 				report.Runs = s.tally.Runs(view, sweep, time.Now())
 			}
 			_, checks := view.CheckProgress(sweep)
-			report.Waits = waits.of(ctx, report.State == registry.SweepRunning || len(checks) > 0, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
+			report.Waits = s.waits(ctx, report.State == registry.SweepRunning || len(checks) > 0, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
 				if report.State != registry.SweepRunning {
 					return coordinator.Unserved(report.Origin, checks, agents)
 				}

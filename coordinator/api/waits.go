@@ -23,31 +23,25 @@ const (
 	fleetRetry = 5 * time.Second
 )
 
-// waits says what running sweeps wait for.
-type waits struct {
-	*server
-	troubles recent[[]coordinator.Trouble]
-}
-
-// of is empty for a sweep that goes on, or does not run. authorization is the
+// waits is empty for a sweep that goes on, or does not run. authorization is the
 // caller's, for the leader; forAgents says which of its cells none of these agents serves.
-func (w *waits) of(ctx context.Context, running bool, authorization string, forAgents func([]proto.AgentInfo) []proto.Wait) (out []proto.Wait) {
+func (s *server) waits(ctx context.Context, running bool, authorization string, forAgents func([]proto.AgentInfo) []proto.Wait) (out []proto.Wait) {
 	if !running {
 		return nil
 	}
 	ctx = context.WithoutCancel(ctx) // others get the answer too; each question has its own end
-	troubles := w.known(ctx, authorization)
+	troubles := s.leaderTroubles(ctx, authorization)
 	for _, t := range troubles {
 		out = append(out, t.Wait())
 	}
 	if slices.ContainsFunc(troubles, func(t coordinator.Trouble) bool { return t.Part == coordinator.PartQueue }) {
 		return out // agents cannot be announced there either
 	}
-	if w.Registry.LeaderID() == "" {
+	if s.Registry.LeaderID() == "" {
 		out = append(out, proto.Wait{Reason: proto.WaitNoLeader, Message: "the cluster has no leader, so sweeps are paused",
 			Advice: "fleetctl cluster status shows which coordinators are unreachable"})
 	}
-	agents, err := w.recentAgents(ctx)
+	agents, err := s.recentAgents(ctx)
 	if errors.Is(err, queue.ErrNoLeader) {
 		return append(out, coordinator.Trouble{Part: coordinator.PartQueue, Message: err.Error()}.Wait())
 	}
@@ -68,23 +62,14 @@ func (s *server) recentAgents(ctx context.Context) ([]proto.AgentInfo, error) {
 	})
 }
 
-// onlineAgents is recentAgents, and empty while NATS is down.
-func (s *server) onlineAgents(ctx context.Context) []proto.AgentInfo {
-	agents, err := s.recentAgents(ctx)
-	if err != nil {
-		return nil
-	}
-	return agents
-}
-
-// known is what the leader cannot use; none where nobody says.
-func (w *waits) known(ctx context.Context, authorization string) (troubles []coordinator.Trouble) {
-	if troubled, ok := w.Sweeps.(Troubled); ok && w.leads() {
+// leaderTroubles is what the leader cannot use; none where nobody says.
+func (s *server) leaderTroubles(ctx context.Context, authorization string) (troubles []coordinator.Trouble) {
+	if troubled, ok := s.Sweeps.(Troubled); ok && s.leads() {
 		return troubled.Troubles()
 	}
-	if leader, known := w.Registry.View().Members[w.Registry.LeaderID()]; known && !w.leads() {
-		troubles, _ = w.troubles.get(func() ([]coordinator.Trouble, error) {
-			status, err := w.peerStatus(ctx, leader.API, authorization)
+	if leader, known := s.Registry.View().Members[s.Registry.LeaderID()]; known && !s.leads() {
+		troubles, _ = s.troubles.get(func() ([]coordinator.Trouble, error) {
+			status, err := s.peerStatus(ctx, leader.API, authorization)
 			return status.Troubles, err
 		})
 	}
