@@ -12,20 +12,13 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// hardware is the part of a stack that is part of a cell.
-type hardware struct{ gpu, driver, torch, cuda string }
-
-func (h hardware) stack() proto.Stack {
-	return proto.Stack{GPU: h.gpu, Driver: h.driver, Torch: h.torch, CUDA: h.cuda}
-}
-
 // cellsOf are a sweep's cells by what they have in common with cells of another
 // stack, for each stack of the sweep.
-func cellsOf(v registry.View, s *registry.Sweep) map[hardware]map[proto.CellID]bool {
-	out := make(map[hardware]map[proto.CellID]bool)
+func cellsOf(v registry.View, s *registry.Sweep) map[proto.Stack]map[proto.CellID]bool {
+	out := make(map[proto.Stack]map[proto.CellID]bool)
 	for _, id := range s.Cells {
 		c := v.Records.Get(registry.Key{Origin: s.Origin, Cell: id}).Cell
-		on := hardware{c.GPU, c.Driver, c.Torch, c.CUDA}
+		on := proto.Stack{GPU: c.GPU, Driver: c.Driver, Torch: c.Torch, CUDA: c.CUDA}
 		if out[on] == nil {
 			out[on] = make(map[proto.CellID]bool)
 		}
@@ -42,7 +35,7 @@ func cellsOf(v registry.View, s *registry.Sweep) map[hardware]map[proto.CellID]b
 type bases struct {
 	gpus     moves
 	restored uint64 // View.Restored: behind another one the same id may be another sweep
-	known    map[proto.MatrixID]map[hardware]map[proto.CellID]bool
+	known    map[proto.MatrixID]map[proto.Stack]map[proto.CellID]bool
 	tally    registry.Tally
 	sweepIndex
 }
@@ -53,10 +46,10 @@ func (b *bases) settled(v registry.View, s *registry.Sweep, gpu string) bool {
 }
 
 // cells is cellsOf, made once for each sweep.
-func (b *bases) cells(v registry.View, s *registry.Sweep) map[hardware]map[proto.CellID]bool {
+func (b *bases) cells(v registry.View, s *registry.Sweep) map[proto.Stack]map[proto.CellID]bool {
 	if b.known == nil || b.restored != v.Restored {
 		b.sums = nil
-		b.restored, b.known = v.Restored, make(map[proto.MatrixID]map[hardware]map[proto.CellID]bool)
+		b.restored, b.known = v.Restored, make(map[proto.MatrixID]map[proto.Stack]map[proto.CellID]bool)
 	}
 	if b.known[s.ID] == nil {
 		b.known[s.ID] = cellsOf(v, s)
@@ -82,7 +75,8 @@ func BaseOf(v registry.View, s *registry.Sweep) (base *registry.Sweep, driver st
 // newer, and then the one that most still have: that is the change which most nodes face.
 func BaseInService(v registry.View, s *registry.Sweep, agents []proto.AgentInfo) (base *registry.Sweep, driver string, newer bool) {
 	b := bases{gpus: countMoves(v, agents)}
-	return b.of(v, s)
+	best, newer := b.choose(v, s)
+	return best.sweep, best.on.Driver, newer
 }
 
 func countAgents(agents []proto.AgentInfo) map[proto.Pool]int {
@@ -91,12 +85,6 @@ func countAgents(agents []proto.AgentInfo) map[proto.Pool]int {
 		perPool[a.Stack.Pool(a.Origin)]++
 	}
 	return perPool
-}
-
-// of is BaseOf.
-func (b *bases) of(v registry.View, s *registry.Sweep) (base *registry.Sweep, driver string, newer bool) {
-	best, newer := b.choose(v, s)
-	return best.sweep, best.on.driver, newer
 }
 
 // choose returns the base of a sweep that has one stack. The candidate's sweep is nil if there is none.
@@ -113,7 +101,7 @@ func (b *bases) choose(v registry.View, s *registry.Sweep) (best candidate, newe
 
 // previousMeasurement returns the sweep that has the results which s replaced on a stack: the one with most of its
 // cells, and then the newest. The candidate's sweep is nil unless s measured cells again.
-func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on hardware) (best candidate) {
+func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on proto.Stack) (best candidate) {
 	if !s.Remeasured {
 		return best
 	}
@@ -133,19 +121,19 @@ func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on hardw
 }
 
 // earlierStack returns the stack that one stack of s replaces; see BaseOf.
-func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on hardware) (best candidate, newer bool) {
+func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on proto.Stack) (best candidate, newer bool) {
 	firstSwept := map[string]uint64{}
 	to, verdict := sweptWith(v, s, on), cmp.Or(s.Rollout, &proto.Rollout{}).Verdict
 	var candidates []candidate
 	sweptBefore := false
 	for found := range b.earlier(v, s, on) {
-		sweptBefore = sweptBefore || found.first.Origin == s.Origin && found.on.gpu == on.gpu && found.on.driver == on.driver
+		sweptBefore = sweptBefore || found.first.Origin == s.Origin && found.on.GPU == on.GPU && found.on.Driver == on.Driver
 	}
 	for found := range b.earlier(v, s, on) {
 		t, h := found.newest, found.on
-		forecast := found.first.Origin == proto.OriginMeasured && s.Origin == proto.OriginSimulated && diff.IsVirtual(on.driver)
+		forecast := found.first.Origin == proto.OriginMeasured && s.Origin == proto.OriginSimulated && diff.IsVirtual(on.Driver)
 		if found.first.Origin == s.Origin {
-			firstSwept[h.gpu] = min(found.first.Index, cmp.Or(firstSwept[h.gpu], s.Index))
+			firstSwept[h.GPU] = min(found.first.Index, cmp.Or(firstSwept[h.GPU], s.Index))
 		}
 		if t == nil || t.Origin != s.Origin && !forecast || h == on {
 			continue
@@ -157,22 +145,22 @@ func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on hardware) (b
 		}
 		// The base of the verdict stays the base once all nodes have moved.
 		judged := verdict != nil && change.isOld(verdict.From)
-		if !forecast && h.gpu == on.gpu && versions(h.driver, on.driver) > 0 && gpus == 0 && !judged {
+		if !forecast && h.GPU == on.GPU && versions(h.Driver, on.Driver) > 0 && gpus == 0 && !judged {
 			newer = true
 			continue
 		}
 		candidates = append(candidates, candidate{t, h, slices.Concat([]int{
-			oneIf(h.gpu == on.gpu && h.driver == on.driver), // it differs in torch or CUDA alone
-			oneIf(forecast), oneIf(h.gpu == on.gpu), oneIf(t.Name == s.Name),
+			oneIf(h.GPU == on.GPU && h.Driver == on.Driver), // it differs in torch or CUDA alone
+			oneIf(forecast), oneIf(h.GPU == on.GPU), oneIf(t.Name == s.Name),
 		}, merits, []int{oneIf(judged)})})
 	}
 	for _, c := range candidates {
-		laterCard := c.sweep.Origin == s.Origin && c.on.gpu != on.gpu && firstSwept[c.on.gpu] >= cmp.Or(firstSwept[on.gpu], s.Index)
+		laterCard := c.sweep.Origin == s.Origin && c.on.GPU != on.GPU && firstSwept[c.on.GPU] >= cmp.Or(firstSwept[on.GPU], s.Index)
 		if !laterCard && (best.sweep == nil || c.compare(best) > 0) {
 			best = c
 		}
 	}
-	if best.sweep == nil || newer && best.on.gpu != on.gpu { // another card's driver is no predecessor
+	if best.sweep == nil || newer && best.on.GPU != on.GPU { // another card's driver is no predecessor
 		return candidate{}, newer
 	}
 	return best, false
@@ -181,15 +169,15 @@ func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on hardware) (b
 // candidate is a stack that a sweep may be compared with.
 type candidate struct {
 	sweep *registry.Sweep
-	on    hardware
+	on    proto.Stack
 	// merits are the reasons to prefer it, the strongest first.
 	merits []int
 }
 
 // compare is above 0 for the better one; never 0 for two that differ.
 func (c candidate) compare(o candidate) int {
-	return cmp.Or(slices.Compare(c.merits, o.merits), versions(c.on.driver, o.on.driver),
-		cmp.Compare(c.sweep.Index, o.sweep.Index), strings.Compare(c.on.gpu, o.on.gpu), strings.Compare(c.on.driver, o.on.driver))
+	return cmp.Or(slices.Compare(c.merits, o.merits), versions(c.on.Driver, o.on.Driver),
+		cmp.Compare(c.sweep.Index, o.sweep.Index), strings.Compare(c.on.GPU, o.on.GPU), strings.Compare(c.on.Driver, o.on.Driver))
 }
 
 func oneIf(condition bool) int {

@@ -28,7 +28,7 @@ func TestByVersion(t *testing.T) {
 // are one version written in two ways.
 func TestOneOfTwoStacksIsTheBetter(t *testing.T) {
 	s := new(registry.Sweep)
-	for _, pair := range [][2]hardware{{{gpu: "a", driver: "580.9"}, {gpu: "a", driver: "580.09"}}, {{gpu: "a", driver: "580.9"}, {gpu: "b", driver: "580.9"}}, {{gpu: "a", driver: "580.9"}, {gpu: "a", driver: "580.10"}}} {
+	for _, pair := range [][2]proto.Stack{{{GPU: "a", Driver: "580.9"}, {GPU: "a", Driver: "580.09"}}, {{GPU: "a", Driver: "580.9"}, {GPU: "b", Driver: "580.9"}}, {{GPU: "a", Driver: "580.9"}, {GPU: "a", Driver: "580.10"}}} {
 		x, y := candidate{sweep: s, on: pair[0]}, candidate{sweep: s, on: pair[1]}
 		if x.compare(y) == 0 || x.compare(y) != -y.compare(x) {
 			t.Errorf("%v: %d and %d", pair, x.compare(y), y.compare(x))
@@ -116,7 +116,7 @@ func TestBasesAreRemembered(t *testing.T) {
 		}
 	}
 	b := &term.bases
-	mark := hardware{gpu: "seen before"}
+	mark := proto.Stack{GPU: "seen before"}
 	if b.known["s"] == nil {
 		t.Fatal("a comparison remembers nothing")
 	}

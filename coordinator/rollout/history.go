@@ -102,11 +102,11 @@ func DefaultComparisons(v registry.View, s *registry.Sweep, agents []proto.Agent
 }
 
 func (b *bases) comparisons(v registry.View, s *registry.Sweep) (out []Comparison) {
-	byModel := map[string][]hardware{}
+	byModel := map[string][]proto.Stack{}
 	for on := range b.cells(v, s) {
-		byModel[on.gpu] = append(byModel[on.gpu], on)
+		byModel[on.GPU] = append(byModel[on.GPU], on)
 	}
-	add := func(base candidate, on hardware) {
+	add := func(base candidate, on proto.Stack) {
 		c := Comparison{Before: base.sweep.ID, After: s.ID, From: sweptWith(v, base.sweep, base.on), To: sweptWith(v, s, on)}
 		if p := policyOf(v, s); p != nil {
 			c.Margin, c.Confidence = p.Margin, p.Confidence
@@ -118,7 +118,7 @@ func (b *bases) comparisons(v registry.View, s *registry.Sweep) (out []Compariso
 			continue
 		}
 		stacks, found := byModel[gpu], len(out)
-		slices.SortFunc(stacks, func(x, y hardware) int { return versions(y.driver, x.driver) })
+		slices.SortFunc(stacks, func(x, y proto.Stack) int { return versions(y.Driver, x.Driver) })
 		for _, on := range stacks {
 			if base := b.previousMeasurement(v, s, on); base.sweep != nil {
 				add(base, on)
@@ -127,8 +127,8 @@ func (b *bases) comparisons(v registry.View, s *registry.Sweep) (out []Compariso
 		switch {
 		case len(out) > found:
 		case len(stacks) > 1:
-			count := func(h hardware) int { return b.gpus.count(s.Origin, anyStack, withDriver(h.gpu, h.driver)) }
-			add(candidate{sweep: s, on: slices.MaxFunc(stacks[1:], func(x, y hardware) int { return count(x) - count(y) })}, stacks[0])
+			count := func(h proto.Stack) int { return b.gpus.count(s.Origin, anyStack, withDriver(h.GPU, h.Driver)) }
+			add(candidate{sweep: s, on: slices.MaxFunc(stacks[1:], func(x, y proto.Stack) int { return count(x) - count(y) })}, stacks[0])
 		default:
 			if base, _ := b.earlierStack(v, s, stacks[0]); base.sweep != nil {
 				add(base, stacks[0])
@@ -163,11 +163,11 @@ func (b *bases) findOriginal(v registry.View, c Comparison, earlier []Comparison
 }
 
 // cellsOn returns a sweep's cells on one GPU model and driver, as cellsOf does.
-func (b *bases) cellsOn(v registry.View, id proto.MatrixID, stack proto.Stack) (hardware, map[proto.CellID]bool) {
+func (b *bases) cellsOn(v registry.View, id proto.MatrixID, stack proto.Stack) (proto.Stack, map[proto.CellID]bool) {
 	for on, cells := range b.cells(v, v.Sweeps[id]) {
-		if on.gpu == stack.GPU && on.driver == stack.Driver {
+		if on.GPU == stack.GPU && on.Driver == stack.Driver {
 			return on, cells
 		}
 	}
-	return hardware{}, nil
+	return proto.Stack{}, nil
 }

@@ -21,7 +21,9 @@ type move struct {
 type moves map[move]int
 
 func countMoves(v registry.View, agents []proto.AgentInfo) moves {
-	trim := func(s proto.Stack) proto.Stack { return hardware{s.GPU, s.Driver, s.Torch, s.CUDA}.stack() }
+	trim := func(s proto.Stack) proto.Stack {
+		return proto.Stack{GPU: s.GPU, Driver: s.Driver, Torch: s.Torch, CUDA: s.CUDA}
+	}
 	counts := moves{}
 	for _, a := range agents {
 		m := move{origin: a.Origin, now: trim(a.Stack)}
@@ -145,16 +147,16 @@ func (t *Term) lapseAcknowledgements(ctx context.Context, v registry.View) error
 }
 
 // sweptWith returns the stack on which a sweep's cells ran. Only cells that were run again for a new torch name theirs.
-func sweptWith(v registry.View, s *registry.Sweep, on hardware) proto.Stack {
+func sweptWith(v registry.View, s *registry.Sweep, on proto.Stack) proto.Stack {
 	for _, id := range s.Cells {
-		if on.torch != "" {
+		if on.Torch != "" {
 			break
 		}
-		if r := v.RecordOf(s, id); r.Cell.GPU == on.gpu && r.Cell.Driver == on.driver && len(r.Runs) > 0 {
-			on.torch, on.cuda = r.Runs[0].Stack.Torch, r.Runs[0].Stack.CUDA
+		if r := v.RecordOf(s, id); r.Cell.GPU == on.GPU && r.Cell.Driver == on.Driver && len(r.Runs) > 0 {
+			on.Torch, on.CUDA = r.Runs[0].Stack.Torch, r.Runs[0].Stack.CUDA
 		}
 	}
-	return on.stack()
+	return on
 }
 
 // weigh says how well an earlier stack stands for what the GPUs face on their way to a new one. Its first merit is

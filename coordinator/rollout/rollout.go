@@ -82,7 +82,6 @@ type memory struct {
 	told map[string]bool
 	// judged are the sweeps that had settled at the last comparison.
 	judged []*registry.Sweep
-	tally  registry.Tally
 	// incomparable are sweeps of which the comparison was refused.
 	incomparable map[proto.MatrixID]bool
 	bases        bases

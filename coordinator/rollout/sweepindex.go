@@ -24,13 +24,13 @@ type sweepIndex struct {
 type seriesKey struct {
 	origin proto.Origin
 	name   string
-	on     hardware
+	on     proto.Stack
 	cells  uint64
 }
 
 type sweepStack struct {
 	sweep proto.MatrixID
-	on    hardware
+	on    proto.Stack
 }
 
 // inOrder is byIndex, sorted once for each set of sweeps.
@@ -76,13 +76,13 @@ func checksum(cells map[proto.CellID]bool) (sum uint64) {
 
 // earlierSeries is the part of a series that came before some sweep.
 type earlierSeries struct {
-	on hardware
+	on proto.Stack
 	// newest is the last sweep that has settled on this GPU model, or nil.
 	first, newest *registry.Sweep
 }
 
 // earlier yields each series that has a sweep before s, and a cell in common with those of s on one stack.
-func (b *bases) earlier(v registry.View, s *registry.Sweep, on hardware) iter.Seq[earlierSeries] {
+func (b *bases) earlier(v registry.View, s *registry.Sweep, on proto.Stack) iter.Seq[earlierSeries] {
 	return func(yield func(earlierSeries) bool) {
 		own := b.cells(v, s)[on]
 		for key, sweeps := range b.allSeries(v) {
@@ -92,7 +92,7 @@ func (b *bases) earlier(v registry.View, s *registry.Sweep, on hardware) iter.Se
 			}
 			found := earlierSeries{on: key.on, first: sweeps[0]}
 			for _, t := range slices.Backward(sweeps) {
-				if b.settled(v, t, key.on.gpu) {
+				if b.settled(v, t, key.on.GPU) {
 					found.newest = t
 					break
 				}

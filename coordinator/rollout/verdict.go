@@ -23,7 +23,7 @@ func (t *Term) Judge(ctx context.Context) error {
 		return err
 	}
 	settled := slices.DeleteFunc(byIndex(v), func(s *registry.Sweep) bool {
-		return s.Cancelled || t.tally.Summary(v, s).State != registry.SweepSettled
+		return s.Cancelled || t.bases.tally.Summary(v, s).State != registry.SweepSettled
 	})
 	if slices.Equal(settled, t.judged) {
 		return nil
@@ -67,7 +67,7 @@ func (t *Term) compareSweep(ctx context.Context, v registry.View, s *registry.Sw
 		return nil
 	}
 	if !ok {
-		if _, _, newer := t.bases.of(v, about); newer && t.once("older driver"+string(about.ID)) {
+		if _, newer := t.bases.choose(v, about); newer && t.once("older driver"+string(about.ID)) {
 			t.Log.Info("sweep was not compared automatically, because all other sweeps on this GPU are of newer drivers that are not in use: compare with matrix diff", "sweep", about.ID)
 		}
 		return nil
@@ -144,7 +144,7 @@ func (b *bases) difference(v registry.View, s *registry.Sweep) (doc diff.Documen
 		ok = before.Torch != ""
 	} else {
 		best, _ := b.choose(v, s)
-		base, before.GPU, before.Driver, ok = best.sweep, best.on.gpu, best.on.driver, best.sweep != nil
+		base, before.GPU, before.Driver, ok = best.sweep, best.on.GPU, best.on.Driver, best.sweep != nil
 	}
 	if !ok {
 		return doc, false, nil
