@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -76,7 +77,7 @@ func (t *gpuTerm) advanceChecks(ctx context.Context, online []proto.AgentInfo, a
 	t.advanced = view.Inventory.Index
 	var agents map[proto.AgentID]proto.AgentInfo
 	var ends []registry.EndCheck
-	var runs directRuns
+	var runs []proto.DirectRun
 	before, now := t.checks, t.now()
 	t.checks = map[proto.AgentID]*checkProgress{}
 	for _, id := range runningChecks(view) {
@@ -101,10 +102,10 @@ func (t *gpuTerm) advanceChecks(ctx context.Context, online []proto.AgentInfo, a
 		case problem != "":
 			ends = append(ends, registry.EndCheck{GPU: id, Index: gpu.Check.Index, Problem: problem})
 		case isNew || audited && agents[id].Task != task.ID:
-			runs.add(task, id)
+			runs = append(runs, proto.DirectRun{Task: task, Agents: []proto.AgentID{id}})
 		}
 	}
-	t.tell(ctx, runs.orders)
+	t.tell(ctx, gatherRuns(runs))
 	if len(ends) == 0 {
 		return nil
 	}
@@ -141,31 +142,17 @@ func (p *checkProgress) whyStuck(a proto.AgentInfo, now time.Time) string {
 	return ""
 }
 
-// directRuns gathers tasks into one message for each pool. Agents with the same task share one copy of it.
-type directRuns struct {
-	orders map[proto.Pool]proto.Control
-	at     map[directRunKey]int
-}
-
-type directRunKey struct {
-	id    proto.TaskID
-	fence proto.Fence
-	quota proto.Bytes
-	pool  proto.Pool
-}
-
-func (d *directRuns) add(task proto.Task, agent proto.AgentID) {
-	if d.orders == nil {
-		d.orders, d.at = map[proto.Pool]proto.Control{}, map[directRunKey]int{}
+// gatherRuns returns one message for each pool, given a run for each agent. Agents with the same task share one copy of it.
+func gatherRuns(runs []proto.DirectRun) map[proto.Pool]proto.Control {
+	orders := map[proto.Pool]proto.Control{}
+	for _, alike := range lists.Group(runs, func(r proto.DirectRun) [4]any { return [4]any{r.Task.ID, r.Task.Fence, r.Task.Quota, r.Task.Pool()} }) {
+		run, pool := proto.DirectRun{Task: alike[0].Task}, alike[0].Task.Pool()
+		for _, r := range alike {
+			run.Agents = append(run.Agents, r.Agents...)
+		}
+		orders[pool] = proto.Control{Runs: append(orders[pool].Runs, run)}
 	}
-	key := directRunKey{task.ID, task.Fence, task.Quota, task.Pool()}
-	runs := d.orders[key.pool].Runs
-	at, known := d.at[key]
-	if !known {
-		at, d.at[key], runs = len(runs), len(runs), append(runs, proto.DirectRun{Task: task})
-	}
-	runs[at].Agents = append(runs[at].Agents, agent)
-	d.orders[key.pool] = proto.Control{Runs: runs}
+	return orders
 }
 
 // commitCheckRun adds a result to its GPU's check, if that is waiting for it.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -60,9 +61,7 @@ func (c *Coordinator) Import(ctx context.Context, models []proto.Coefficients) (
 		}
 		group := ImportedGroup{Group: sets[key][0].Group, QuotaKind: key.QuotaKind, Changed: reply.Accepted, Targets: []string{}}
 		for _, m := range sets[key] {
-			if !slices.Contains(group.Targets, m.Target) {
-				group.Targets = append(group.Targets, m.Target)
-			}
+			group.Targets = lists.AddNew(group.Targets, m.Target)
 		}
 		group.Revision = revisionAt(c.registry.View(), key, reply.Index)
 		out.Groups, out.Index = append(out.Groups, group), reply.Index

@@ -4,29 +4,24 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // waitsForTorch lists the cells of a torch upgrade whose GPU and driver have agents, but
 // none with that torch. The other agents keep handing their tasks back.
 func waitsForTorch(r proto.Report, agents []proto.AgentInfo) []proto.Wait {
-	var stacks []proto.Stack
-	cells := map[proto.Stack]int{}
-	for _, c := range r.Cells {
-		if c.Torch == "" || c.State != proto.CellRunning {
-			continue
-		}
-		wanted := proto.Stack{GPU: c.GPU, Driver: c.Driver, Torch: c.Torch, CUDA: c.CUDA}
-		if cells[wanted]++; cells[wanted] == 1 {
-			stacks = append(stacks, wanted)
-		}
+	wanted := func(c proto.CellReport) proto.Stack {
+		return proto.Stack{GPU: c.GPU, Driver: c.Driver, Torch: c.Torch, CUDA: c.CUDA}
 	}
+	running := slices.DeleteFunc(slices.Clone(r.Cells), func(c proto.CellReport) bool { return c.Torch == "" || c.State != proto.CellRunning })
 	var waits []proto.Wait
-	for _, s := range stacks {
+	for _, cells := range lists.Group(running, wanted) {
+		s := wanted(cells[0])
 		inPool := func(a proto.AgentInfo) bool { return a.Stack.Pool(a.Origin) == s.Pool(r.Origin) }
 		hasTorch := func(a proto.AgentInfo) bool { return inPool(a) && a.Stack.Torch == s.Torch && a.Stack.CUDA == s.CUDA }
 		if slices.ContainsFunc(agents, inPool) && !slices.ContainsFunc(agents, hasTorch) {
-			waits = append(waits, proto.Wait{Reason: proto.WaitNoAgent, GPU: s.GPU, Driver: s.Driver, Cells: cells[s],
+			waits = append(waits, proto.Wait{Reason: proto.WaitNoAgent, GPU: s.GPU, Driver: s.Driver, Cells: len(cells),
 				Message: fmt.Sprintf("no agent with %s, driver %s has torch %s for CUDA %s, which this sweep tests", s.GPU, s.Driver, s.Torch, s.CUDA),
 				Advice:  "start one whose --python has it, or end the sweep: fleetctl matrix cancel " + string(r.Matrix.ID)})
 		}

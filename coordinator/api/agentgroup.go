@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -17,19 +18,12 @@ type AgentGroup struct {
 
 // GroupAgents groups agents by GPU model and driver.
 func GroupAgents(agents []proto.AgentInfo) (groups []AgentGroup) {
-	byGroup := func(a, b proto.AgentInfo) int {
-		return cmp.Or(cmp.Compare(a.Origin, b.Origin), cmp.Compare(a.Stack.GPU, b.Stack.GPU), cmp.Compare(a.Stack.Driver, b.Stack.Driver))
-	}
-	sorted := slices.SortedStableFunc(slices.Values(agents), func(a, b proto.AgentInfo) int { return cmp.Or(byGroup(a, b), cmp.Compare(a.Host, b.Host)) })
-	for i, a := range sorted {
-		if i == 0 || byGroup(sorted[i-1], a) != 0 {
-			groups = append(groups, AgentGroup{Origin: a.Origin, GPU: a.Stack.GPU, Driver: a.Stack.Driver})
-		}
-		g := &groups[len(groups)-1]
-		if len(g.Agents) == 0 || sorted[i-1].Host != a.Host {
-			g.Hosts++
-		}
-		g.Agents = append(g.Agents, a)
+	sorted := slices.SortedStableFunc(slices.Values(agents), func(a, b proto.AgentInfo) int {
+		return cmp.Or(cmp.Compare(a.Origin, b.Origin), cmp.Compare(a.Stack.GPU, b.Stack.GPU), cmp.Compare(a.Stack.Driver, b.Stack.Driver), cmp.Compare(a.Host, b.Host))
+	})
+	for _, alike := range lists.Group(sorted, func(a proto.AgentInfo) stack { return stack{a.Origin, a.Stack.GPU, a.Stack.Driver} }) {
+		first, hosts := alike[0], lists.Distinct(alike, func(a proto.AgentInfo) string { return a.Host })
+		groups = append(groups, AgentGroup{first.Origin, first.Stack.GPU, first.Stack.Driver, len(hosts), alike})
 	}
 	return groups
 }

@@ -10,11 +10,12 @@ import (
 	"io"
 	"mime"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 const (
@@ -109,9 +110,7 @@ type severalError struct{ errs []error }
 func (e *severalError) Error() string {
 	var texts []string
 	for _, err := range e.errs {
-		if text := err.Error(); !slices.Contains(texts, text) { // two may well say the same
-			texts = append(texts, text)
-		}
+		texts = lists.AddNew(texts, err.Error()) // two may well say the same
 	}
 	return strings.Join(texts, "; ")
 }

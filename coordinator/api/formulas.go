@@ -11,6 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/internal/revision"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -123,7 +124,7 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 		query := revision.Query{Groups: family, All: q.Driver == quota.AllDrivers, Revision: q.Revision, AsOf: q.AsOf}
 		if f.shared {
 			for _, d := range listDrivers(q.driverNames(), like.Origin, like.Group.GPU) {
-				query.Drivers, f.Notes = append(query.Drivers, d.Version), appendNew(f.Notes, d.KeptBy)
+				query.Drivers, f.Notes = append(query.Drivers, d.Version), lists.AddNew(f.Notes, d.KeptBy)
 			}
 			if query.Drivers == nil {
 				continue
@@ -135,34 +136,27 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 		a := book.Read(query)
 		f.answers, f.Missing = append(f.answers, a), append(f.Missing, a.Missing...)
 		if len(a.Family) > 0 {
-			f.NotCovered = appendNew(f.NotCovered, book.NotCoveredBy(a.Family, query.Drivers)...)
+			f.NotCovered = lists.AddNew(f.NotCovered, book.NotCoveredBy(a.Family, query.Drivers)...)
 		} else if len(a.Set) > 0 {
-			f.NotCovered = appendNew(f.NotCovered, book.NotCovered(like.Origin, like.Group.GPU, like.Group.Driver)...)
+			f.NotCovered = lists.AddNew(f.NotCovered, book.NotCovered(like.Origin, like.Group.GPU, like.Group.Driver)...)
 		}
 	}
 	if !f.shared && q.Torch == "" {
 		f.nameOtherTorches(book)
 	}
-	f.Notes = appendNew(f.Notes, f.NotCovered...)
+	f.Notes = lists.AddNew(f.Notes, f.NotCovered...)
 }
 
 // nameOtherTorches names the GPUs whose torch none of a driver's formulas is for, as when a pin outlives its torch.
 func (f *foundFormulas) nameOtherTorches(book revision.Book) {
-	var order []registry.GroupKey
-	byDriver := map[registry.GroupKey][]formulaset.Set{}
+	var capped []formulaset.Set
 	for _, a := range f.answers {
-		if caps := a.Set.Target(proto.TargetCap); len(caps) > 0 {
-			like := caps[0]
-			like.Group.CUDA, like.Group.Torch = "", ""
-			key := registry.KeyOf(like)
-			if byDriver[key] == nil {
-				order = append(order, key)
-			}
-			byDriver[key] = append(byDriver[key], a.Set)
+		if len(a.Set.Target(proto.TargetCap)) > 0 {
+			capped = append(capped, a.Set)
 		}
 	}
-	for _, key := range order {
-		f.NotCovered = appendNew(f.NotCovered, book.NotCoveredBy(byDriver[key], []string{byDriver[key][0][0].Group.Driver})...)
+	for _, sets := range lists.Group(capped, func(set formulaset.Set) registry.GroupKey { return registry.AnyTorchKey(set[0]) }) {
+		f.NotCovered = lists.AddNew(f.NotCovered, book.NotCoveredBy(sets, []string{sets[0][0].Group.Driver})...)
 	}
 }
 
@@ -174,15 +168,6 @@ func findPart(book revision.Book, whole, selected []registry.GroupKey) (onlyTorc
 		}
 	}
 	return "", false
-}
-
-func appendNew(list []string, texts ...string) []string {
-	for _, text := range texts {
-		if text != "" && !slices.Contains(list, text) {
-			list = append(list, text)
-		}
-	}
-	return list
 }
 
 // selectItems fills the list with the formulas for the wanted targets and sizes, and says which are not to be relied on.
@@ -202,7 +187,7 @@ func (f *foundFormulas) selectItems(pinned bool) {
 			case c.Revision == 0:
 				note = "a formula of revision 0 is up to date, but has no number to pin: ask again later, or for one driver or all"
 			}
-			items[i].Notes, f.Notes = appendNew(slices.Clip(c.Notes), note), appendNew(f.Notes, note)
+			items[i].Notes, f.Notes = lists.AddNew(c.Notes, note), lists.AddNew(f.Notes, note)
 		}
 		f.Coefficients, f.TooLow = append(f.Coefficients, items...), append(f.TooLow, low...)
 	}

@@ -25,8 +25,7 @@ func (m *missingFormulas) list(view registry.View, wanted func(proto.MissingForm
 // ofSweep returns those of a sweep's groups.
 func (m *missingFormulas) ofSweep(view registry.View, r proto.Report) []proto.MissingFormula {
 	keyOf := func(g proto.Group, kind proto.QuotaKind, origin proto.Origin) registry.GroupKey {
-		g.CUDA, g.Torch = "", ""
-		return registry.KeyOf(proto.Coefficients{Group: g, QuotaKind: kind, Origin: origin})
+		return registry.AnyTorchKey(proto.Coefficients{Group: g, QuotaKind: kind, Origin: origin})
 	}
 	swept := map[registry.GroupKey]bool{}
 	for _, c := range r.Cells {

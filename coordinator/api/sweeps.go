@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/internal/revision"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -117,16 +118,12 @@ func (s *server) registerSweeps(h huma.API) {
 // servedFormulas replaces the formulas that are in force by what /v1/coefficients gives for them.
 func servedFormulas(book revision.Book, items []proto.Coefficients) []proto.Coefficients {
 	served := []proto.Coefficients{}
-	for len(items) > 0 {
-		key, end := registry.KeyOf(items[0]), 1
-		for end < len(items) && registry.KeyOf(items[end]) == key {
-			end++
-		}
-		set := items[:end]
+	for _, set := range lists.Group(items, registry.KeyOf) {
+		key := registry.KeyOf(set[0])
 		if stored := book.View.Coefficients[key]; stored != nil && stored.Revision == set[0].Revision {
 			set = book.Read(revision.Query{Groups: []registry.GroupKey{key}}).Set
 		}
-		served, items = append(served, set...), items[end:]
+		served = append(served, set...)
 	}
 	return served
 }

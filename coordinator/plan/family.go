@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -315,10 +316,5 @@ func (pt *point) input() Input {
 
 // digestsOf are the inputs as the registry keeps them.
 func digestsOf(inputs []Input) []proto.Digest {
-	var digests []proto.Digest
-	for _, in := range inputs {
-		digests = append(digests, in.Trace.Digest)
-	}
-	slices.Sort(digests)
-	return slices.Compact(digests)
+	return lists.Distinct(inputs, func(in Input) proto.Digest { return in.Trace.Digest })
 }

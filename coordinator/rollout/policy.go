@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -126,29 +127,16 @@ func (b Blocked) String() string {
 
 // DescribeBlocked returns a sentence for each policy, GPU model and reason, however many stacks it holds for.
 func DescribeBlocked(all []Blocked) (sentences []string) {
-	var groups []Blocked
-	for _, b := range all {
-		i := slices.IndexFunc(groups, func(g Blocked) bool {
-			return g.Policy == b.Policy && g.Stack.GPU == b.Stack.GPU && g.Reason == b.Reason
-		})
-		if i < 0 {
-			groups = append(groups, b)
-			continue
+	for _, group := range lists.Group(all, func(b Blocked) Blocked { return Blocked{b.Policy, proto.Stack{GPU: b.Stack.GPU}, b.Reason} }) {
+		var drivers, torches []string
+		for _, b := range group {
+			drivers, torches = lists.AddNew(drivers, b.Stack.Driver), lists.AddNew(torches, b.Stack.Torch)
 		}
-		on := &groups[i].Stack
-		on.Driver, on.Torch = addName(on.Driver, b.Stack.Driver), addName(on.Torch, b.Stack.Torch)
-	}
-	for _, g := range groups {
-		sentences = append(sentences, g.String())
+		merged := group[0]
+		merged.Stack.Driver, merged.Stack.Torch = strings.Join(drivers, " and "), strings.Join(torches, " and ")
+		sentences = append(sentences, merged.String())
 	}
 	return sentences
-}
-
-func addName(list, name string) string {
-	if name == "" || slices.Contains(strings.Split(list, " and "), name) {
-		return list
-	}
-	return strings.TrimPrefix(list+" and "+name, " and ")
 }
 
 // Blocked lists the sweeps that are due on the stacks of these agents.

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -145,16 +146,15 @@ type hostGroup struct {
 // namedHosts is how many nodes a hostGroup names.
 const namedHosts = 200
 
-// groupHosts sorts the nodes of a rollout by its own counting. gpus must be sorted by host.
+// groupHosts sorts the nodes of a rollout by its own counting.
 func groupHosts(gpus []gpuRow, d diff.Document) []hostGroup {
 	groups := []hostGroup{{Title: "Different", Class: "failing"}, {Title: "Upgraded, not checked", Class: "warning"},
 		{Title: "Upgraded and good", Class: good}, {Title: "Not upgraded", Class: unknown}}
 	stacks := d.Short()
-	for len(gpus) > 0 {
+	for _, rows := range lists.Group(gpus, gpuRow.Name) {
 		var agents []proto.AgentInfo
-		host := gpus[0].Name()
-		for ; len(gpus) > 0 && gpus[0].Name() == host; gpus = gpus[1:] {
-			agents = append(agents, gpus[0].AgentInfo)
+		for _, g := range rows {
+			agents = append(agents, g.AgentInfo)
 		}
 		n := diff.CountNodes(agents, d.Basis.Origin, stacks.From, stacks.To)
 		if n == nil {
@@ -162,7 +162,7 @@ func groupHosts(gpus []gpuRow, d diff.Document) []hostGroup {
 		}
 		group := &groups[slices.Index([]bool{n.Different > 0, n.Upgraded > n.Checked, n.Checked > 0, true}, true)]
 		if len(group.Hosts) < namedHosts {
-			group.Hosts = append(group.Hosts, host)
+			group.Hosts = append(group.Hosts, rows[0].Name())
 		} else {
 			group.More++
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -68,13 +69,11 @@ type gpuCounts struct {
 }
 
 func countGPUs(rows []gpuRow) gpuCounts {
-	counts, hosts := gpuCounts{GPUs: len(rows), Verdicts: map[string]int{}, States: map[string]int{}}, map[string]bool{}
+	counts := gpuCounts{len(rows), len(lists.Distinct(rows, gpuRow.Name)), map[string]int{}, map[string]int{}}
 	for _, g := range rows {
-		hosts[g.Name()] = true
 		counts.Verdicts[string(g.Check.Verdict)]++
 		counts.States[g.Status()]++
 	}
-	counts.Hosts = len(hosts)
 	return counts
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // lengthChart is a histogram of lengths on a logarithmic axis, so that one giant
@@ -40,16 +41,12 @@ func chartLengths(methods []foldplan.Method) lengthChart {
 	c := lengthChart{Methods: methods, Tallest: slices.Max(counts[:])}
 	var heights [bins]float64
 	for _, m := range methods {
-		for rest := m.Lengths; len(rest) > 0; {
-			bin, n := binOf(rest[0]), 1
-			for n < len(rest) && binOf(rest[n]) == bin {
-				n++
-			}
+		for _, lengths := range lists.Group(m.Lengths, binOf) {
+			bin, n := binOf(lengths[0]), len(lengths)
 			height := max(leastHeight, fullHeight*float64(n)/float64(c.Tallest))
 			heights[bin] += height
 			c.Bars = append(c.Bars, lengthBar{X: 100 * float64(bin) / bins, Y: baseline - heights[bin], Width: 88.0 / bins, Height: height,
-				Kind: m.Kind, Title: fmt.Sprintf("lengths %d to %d: %d %s", rest[0], rest[n-1], n, m.Text)})
-			rest = rest[n:]
+				Kind: m.Kind, Title: fmt.Sprintf("lengths %d to %d: %d %s", lengths[0], lengths[n-1], n, m.Text)})
 		}
 	}
 	last := -1.0

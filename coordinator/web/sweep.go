@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -182,20 +183,16 @@ func gridName(c proto.CellReport) string {
 }
 
 func (d *sweepData) grid(name string, cells []proto.CellReport) grid {
-	g := grid{Name: name}
-	lengths, heats := []int{}, map[[2]int]*heat{}
+	g := grid{Name: name, Batches: lists.Distinct(cells, func(c proto.CellReport) int { return c.Batch })}
+	heats := map[[2]int]*heat{}
 	for _, c := range cells {
-		lengths, g.Batches = append(lengths, c.SeqLen), append(g.Batches, c.Batch)
 		h := heatOf(c)
 		if b := h.Bytes; b > 0 {
 			h.Shade = 1 + int(float64(b-d.Least)/float64(max(1, d.Most-d.Least))*(heatSteps-1))
 		}
 		heats[[2]int{c.SeqLen, c.Batch}] = h
 	}
-	slices.Sort(lengths)
-	slices.Sort(g.Batches)
-	g.Batches = slices.Compact(g.Batches)
-	for _, length := range slices.Compact(lengths) {
+	for _, length := range lists.Distinct(cells, func(c proto.CellReport) int { return c.SeqLen }) {
 		row := gridRow{SeqLen: length}
 		for _, batch := range g.Batches {
 			row.Cells = append(row.Cells, heats[[2]int{length, batch}])

@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -133,16 +134,8 @@ func (b Book) sample(key registry.GroupKey) proto.Coefficients {
 }
 
 // Families sorts groups into those that differ only in driver and torch.
-func (b Book) Families(groups []registry.GroupKey) (families [][]registry.GroupKey) {
-	places := map[registry.GroupKey]int{}
-	for _, key := range groups {
-		family := registry.AllDriversKey(b.sample(key))
-		if _, seen := places[family]; !seen {
-			places[family], families = len(families), append(families, nil)
-		}
-		families[places[family]] = append(families[places[family]], key)
-	}
-	return families
+func (b Book) Families(groups []registry.GroupKey) [][]registry.GroupKey {
+	return lists.Group(groups, func(key registry.GroupKey) registry.GroupKey { return registry.AllDriversKey(b.sample(key)) })
 }
 
 // mostReturns is how often one formula gets a new number. After that it is served under its last one, so that a GPU

@@ -52,9 +52,13 @@ func GroupOf(r *Record) GroupKey {
 // AwaitedGroupOf is GroupOf without the versions of CUDA and torch: it is known
 // before anything was run, so it tells which cells a group still waits for.
 func AwaitedGroupOf(r *Record) GroupKey {
-	group := r.Group()
-	group.CUDA, group.Torch = "", ""
-	return groupKey(r.Key.Origin, r.Cell.QuotaKind, group)
+	return AnyTorchKey(proto.Coefficients{Origin: r.Key.Origin, QuotaKind: r.Cell.QuotaKind, Group: r.Group()})
+}
+
+// AnyTorchKey is KeyOf without the versions of CUDA and torch.
+func AnyTorchKey(c proto.Coefficients) GroupKey {
+	c.Group.CUDA, c.Group.Torch = "", ""
+	return KeyOf(c)
 }
 
 // KeyOf is the key of the set that coefficients belong to.

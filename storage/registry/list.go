@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -45,12 +46,8 @@ func (t *Tally) SweepList(v View) []Summary {
 			s.Rollout = sweep.rolloutBefore(next[sweep.policyName()])
 			next[sweep.policyName()] = sweep.ID
 		}
-		var drivers []string
-		for _, on := range v.StacksOf(sweep) {
-			drivers = append(drivers, on.Driver)
-		}
-		slices.Sort(drivers)
-		s.Driver, s.By = strings.Join(slices.Compact(drivers), ", "), sweep.By
+		drivers := lists.Distinct(v.StacksOf(sweep), func(on StackCells) string { return on.Driver })
+		s.Driver, s.By = strings.Join(drivers, ", "), sweep.By
 		if s.Trigger = s.DescribeTrigger(); sweep.Remeasured && s.Trigger == "" {
 			s.Trigger = "measured again"
 		}

@@ -62,10 +62,7 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 func (v View) coefficientsOf(groups map[GroupKey]bool, before uint64) []proto.Coefficients {
 	out := []proto.Coefficients{}
 	for _, key := range slices.SortedFunc(maps.Keys(v.Coefficients), GroupKey.Compare) {
-		set := v.Coefficients[key]
-		anyVersion := set.Models[0]
-		anyVersion.Group.CUDA, anyVersion.Group.Torch = "", ""
-		if !groups[key] && !groups[KeyOf(anyVersion)] {
+		if !groups[key] && !groups[AnyTorchKey(v.Coefficients[key].Models[0])] {
 			continue
 		}
 		for _, set := range slices.Backward(v.Revisions(key)) {

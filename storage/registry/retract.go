@@ -216,9 +216,7 @@ func (m *Machine) dropUnsupportedLocked(before Records, retracted bool) {
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(m.v.Coefficients), GroupKey.Compare) {
 		models := m.v.Coefficients[key].Models
-		anyVersion := models[0]
-		anyVersion.Group.CUDA, anyVersion.Group.Torch = "", ""
-		cohort, left := KeyOf(anyVersion), sizes[key]
+		cohort, left := AnyTorchKey(models[0]), sizes[key]
 		if cohort != key {
 			left += sizes[cohort] // cells that were only predicted have no version of torch
 		}

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -121,11 +121,7 @@ func (s Side) choose() ([]proto.CellReport, error) {
 
 // GPUs are the GPU models of a report, sorted.
 func GPUs(r proto.Report) []string {
-	models := map[string]bool{}
-	for _, c := range r.Cells {
-		models[c.GPU] = true
-	}
-	return slices.Sorted(maps.Keys(models))
+	return lists.Distinct(r.Cells, func(c proto.CellReport) string { return c.GPU })
 }
 
 // OnGPU returns a report with only the cells of one GPU model, which may have a short name.
@@ -211,12 +207,7 @@ func together(before, after side) error {
 
 // Drivers are the driver versions of a report, sorted.
 func Drivers(r proto.Report) []string {
-	var out []string
-	for _, c := range r.Cells {
-		out = append(out, c.Driver)
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
+	return lists.Distinct(r.Cells, func(c proto.CellReport) string { return c.Driver })
 }
 
 // nameOf is a cell without its driver, for people.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -32,19 +33,15 @@ func (d Document) VerdictLine() string {
 
 // Caveats says what could not be compared or decided.
 func (d Document) Caveats() []string {
-	var out, reasons []string
-	names := map[string][]string{}
-	for _, c := range d.Cells {
-		if c.Reason == "" {
-			continue
+	var out []string
+	for _, cells := range lists.Group(d.Cells, func(c Cell) string { return c.Reason }) {
+		var names []string
+		for _, c := range cells {
+			names = append(names, c.Name())
 		}
-		if names[c.Reason] == nil {
-			reasons = append(reasons, c.Reason)
+		if reason := cells[0].Reason; reason != "" {
+			out = append(out, listNames(names)+": "+reason)
 		}
-		names[c.Reason] = append(names[c.Reason], c.Name())
-	}
-	for _, reason := range reasons {
-		out = append(out, listNames(names[reason])+": "+reason)
 	}
 	for _, r := range d.Repeat {
 		out = append(out, fmt.Sprintf("%s needs %s more on each side: %s", r.Cell, plural(r.More, "recording"), r.Describe(r.More)))

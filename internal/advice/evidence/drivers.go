@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -42,21 +43,11 @@ func (s scope) answerForEach(q answer.Question, ask asker) (r answer.Recommendat
 		}
 		for _, d := range drivers {
 			gpus := s.source.data().findGPUs(q.Origin, s, d.Version, "")
-			r.NotCovered = addNew(r.NotCovered, gpus.WarnOfFraction(r.AllocatorCap, r.CardTotal)...)
+			r.NotCovered = lists.AddNew(r.NotCovered, gpus.WarnOfFraction(r.AllocatorCap, r.CardTotal)...)
 		}
 	}
-	r.Notes = addNew(r.Notes, r.NotCovered...)
+	r.Notes = lists.AddNew(r.Notes, r.NotCovered...)
 	return r, err
-}
-
-// addNew returns a list with those of the sentences that it lacks. It does not change the list.
-func addNew(list []string, sentences ...string) []string {
-	for _, sentence := range sentences {
-		if !slices.Contains(list, sentence) {
-			list = append(slices.Clip(list), sentence)
-		}
-	}
-	return list
 }
 
 func namesSeveralDrivers(q answer.Question) bool {
@@ -91,7 +82,7 @@ func (f *Fleet) findDriverScopes(q answer.Question) (scope, error) {
 func (f *Fleet) sweptScopes(q answer.Question) (swept []scope, err error) {
 	x := f.lockIndex()
 	matches, _ := x.narrowLocked(keep(x.listLocked(q.Origin, q.Workload), (*known).answers), q) // the caller reports an empty list
-	gpus, drivers := distinct(matches, gpuOf), distinct(matches, driverOf)
+	gpus, drivers := lists.Distinct(matches, gpuOf), lists.Distinct(matches, driverOf)
 	x.mu.Unlock()
 	if len(gpus) > 1 {
 		return nil, refuseSeveralGPUs(gpus)
@@ -204,7 +195,7 @@ func combine(answers []answer.Recommendation) answer.Recommendation {
 	out.Drivers = nil
 	var beside proto.Bytes
 	for _, r := range answers {
-		out.NotCovered = addNew(out.NotCovered, r.NotCovered...)
+		out.NotCovered = lists.AddNew(out.NotCovered, r.NotCovered...)
 		if out.OutOfDate == "" && r.OutOfDate != "" {
 			out.OutOfDate, out.Notes = r.OutOfDate, append(slices.Clip(out.Notes), r.OutOfDate)
 		}

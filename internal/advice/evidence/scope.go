@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -156,15 +157,15 @@ func (x *Index) narrowLocked(all []*known, q answer.Question) ([]*known, error) 
 
 // oneOf returns the results of the only matching index entry, or an error if several GPUs, drivers or variants match.
 func oneOf(left []*known, q answer.Question) (scope, error) {
-	if gpus := distinct(left, gpuOf); len(gpus) > 1 {
+	if gpus := lists.Distinct(left, gpuOf); len(gpus) > 1 {
 		return scope{}, refuseSeveralGPUs(gpus)
 	}
-	if stacks := distinct(left, func(k *known) string { return k.group.GPU + " under driver " + k.group.Driver }); len(stacks) > 1 {
+	if stacks := lists.Distinct(left, func(k *known) string { return k.group.GPU + " under driver " + k.group.Driver }); len(stacks) > 1 {
 		return scope{}, answer.Refusef(answer.Ambiguous, "several GPUs or drivers are known (%s): name one with gpu and driver; the driver \"all\" gives a quota that is safe under each", strings.Join(stacks, "; "))
 	}
 	usual := esmfold.PreferDefaults(q.Workload, left, func(k *known) map[string]string { return k.group.Workload.Params })
 	if len(usual) > 1 {
-		variants := distinct(left, func(k *known) string { return proto.EnvString(k.group.Workload.Params) })
+		variants := lists.Distinct(left, func(k *known) string { return proto.EnvString(k.group.Workload.Params) })
 		return scope{}, answer.Refusef(answer.Ambiguous, "several variants of workload %s are known (%s): name one with param", q.Workload, strings.Join(variants, "; "))
 	}
 	return usual[0].scope(q), nil
@@ -196,16 +197,7 @@ func namesOf(all []*known, name func(*known) string) string {
 	if all = keep(all, (*known).settled); len(all) == 0 {
 		return "none, as no cell has finished yet"
 	}
-	return strings.Join(distinct(all, name), ", ")
-}
-
-// distinct returns the different values that one property has among index entries, sorted.
-func distinct(all []*known, property func(*known) string) (values []string) {
-	for _, k := range all {
-		values = append(values, property(k))
-	}
-	slices.Sort(values)
-	return slices.Compact(values)
+	return strings.Join(lists.Distinct(all, name), ", ")
 }
 
 func gpuOf(k *known) string    { return k.group.GPU }

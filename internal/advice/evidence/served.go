@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -91,11 +92,11 @@ func (f *Fleet) NotCovered(origin proto.Origin, gpu, driver string) []string {
 func (f *Fleet) NotCoveredBy(family []formulaset.Set, drivers []string) (warnings []string) {
 	c := family[0][0]
 	for _, driver := range drivers {
-		warnings = addNew(warnings, f.NotCovered(c.Origin, c.Group.GPU, driver)...)
+		warnings = lists.AddNew(warnings, f.NotCovered(c.Origin, c.Group.GPU, driver)...)
 		own := withLimits(family, driver)
 		if len(own) == 0 {
 			own = withLimits(family, "")
-			warnings = addNew(warnings, warnOfDriver(f.scopeOf(c, driver).gpus, driver)...)
+			warnings = lists.AddNew(warnings, warnOfDriver(f.scopeOf(c, driver).gpus, driver)...)
 		}
 		if base := widest(own); base != nil {
 			var torches []string
@@ -104,7 +105,7 @@ func (f *Fleet) NotCoveredBy(family []formulaset.Set, drivers []string) (warning
 					torches = append(torches, set[0].Group.Torch)
 				}
 			}
-			warnings = addNew(warnings, f.scopeOf(base[0], driver).warnOfTorches(torches)...)
+			warnings = lists.AddNew(warnings, f.scopeOf(base[0], driver).warnOfTorches(torches)...)
 		}
 	}
 	return warnings

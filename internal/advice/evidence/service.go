@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -100,5 +101,5 @@ func (f *Fleet) sweptDrivers(origin proto.Origin, gpu string) []string {
 	x := f.lockIndex()
 	defer x.mu.Unlock()
 	swept := keep(x.allLocked(origin), func(k *known) bool { return k.answers() && k.group.Driver != "" && (gpu == "" || k.group.GPU == gpu) })
-	return distinct(swept, driverOf)
+	return lists.Distinct(swept, driverOf)
 }

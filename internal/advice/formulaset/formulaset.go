@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -26,14 +27,8 @@ type Set []proto.Coefficients
 
 // Split returns one set for each group. Groups with default settings come first.
 func Split(all []proto.Coefficients) (sets []Set) {
-	index := map[string]int{}
-	for _, c := range all {
-		key := fmt.Sprintf("%#v %s %s", c.Group, c.QuotaKind, c.Origin)
-		if _, seen := index[key]; !seen {
-			index[key] = len(sets)
-			sets = append(sets, nil)
-		}
-		sets[index[key]] = append(sets[index[key]], c)
+	for _, set := range lists.Group(all, func(c proto.Coefficients) string { return fmt.Sprintf("%#v %s %s", c.Group, c.QuotaKind, c.Origin) }) {
+		sets = append(sets, set)
 	}
 	slices.SortStableFunc(sets, func(a, b Set) int {
 		x, y := a[0].Group, b[0].Group

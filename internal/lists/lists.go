@@ -1,0 +1,41 @@
+// Package lists has the few functions on slices that the standard library lacks. None changes its argument.
+//
+// Start reading at Group.
+package lists
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Group puts the items with equal keys together. The groups are in the order of their first items, and none is empty.
+func Group[T any, K comparable](items []T, key func(T) K) (groups [][]T) {
+	places := map[K]int{}
+	for _, item := range items {
+		k := key(item)
+		if _, seen := places[k]; !seen {
+			places[k], groups = len(groups), append(groups, nil)
+		}
+		groups[places[k]] = append(groups[places[k]], item)
+	}
+	return groups
+}
+
+// Distinct returns the different values that one property has among the items, sorted.
+func Distinct[T any, V cmp.Ordered](items []T, property func(T) V) (values []V) {
+	for _, item := range items {
+		values = append(values, property(item))
+	}
+	slices.Sort(values)
+	return slices.Compact(values)
+}
+
+// AddNew returns a list with those of the texts that it lacks, except for empty ones.
+func AddNew(list []string, texts ...string) []string {
+	for _, text := range texts {
+		if text != "" && !slices.Contains(list, text) {
+			list = append(slices.Clip(list), text)
+		}
+	}
+	return list
+}
