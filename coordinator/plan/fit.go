@@ -68,7 +68,7 @@ func (f *Groups) cohortOf(rec *registry.Record) *cohort {
 	c := &cohort{example: rec, settled: make(map[registry.Key]*registry.Record), checking: make(map[registry.Key]*registry.Record)}
 	cell := rec.Cell
 	cell.CUDA, cell.Torch = "", ""
-	family := familiesOf(rec.Key.Origin, cell)[0]
+	family := registry.FamiliesOf(rec.Key.Origin, cell)[0]
 	if _, known := f.recorded[family]; !known {
 		f.recorded[family] = newOrdered(func(a, b *registry.Record) int {
 			return cmp.Or(cmp.Compare(a.Recording().Index, b.Recording().Index), a.Key.Compare(b.Key))
@@ -76,15 +76,6 @@ func (f *Groups) cohortOf(rec *registry.Record) *cohort {
 	}
 	c.recorded, f.cohorts[key] = f.recorded[family], c
 	return c
-}
-
-// familiesOf returns the families of a cell at batch 1 and at larger batches.
-func familiesOf(origin proto.Origin, cell proto.Cell) (keys [2]registry.FamilyKey) {
-	for i := range keys {
-		cell.Batch = i + 1
-		keys[i] = registry.FamilyOf(origin, cell)
-	}
-	return keys
 }
 
 // see takes a record that has changed; before is nil for a new one.
@@ -224,7 +215,7 @@ func (g *group) compareWith(v registry.View) {
 			return cmp.Or(a.Cell.SeqLen-b.Cell.SeqLen, a.Cell.Batch-b.Cell.Batch, cmp.Compare(a.Key.Cell, b.Key.Cell))
 		})
 	}
-	g.families = familiesOf(g.fit.Key.Origin, g.fit.Records[0].Cell)
+	g.families = registry.FamiliesOf(g.fit.Key.Origin, g.fit.Records[0].Cell)
 	g.models = g.findModels(v)
 	g.chooseSponsor(v.Sweeps)
 	var tasks []string

@@ -141,7 +141,7 @@ func (p *Planner) join(rec *registry.Record) *memo {
 	p.cells[rec.Key] = m
 	key, also := registry.FamilyOf(rec.Key.Origin, rec.Cell), registry.FamilyKey{}
 	if mayEstimate(rec.Cell.Workload) { // one model for all batch sizes, which covers those between 1 and the next that was swept
-		both := familiesOf(rec.Key.Origin, rec.Cell)
+		both := registry.FamiliesOf(rec.Key.Origin, rec.Cell)
 		also, key = both[0], both[1]
 	}
 	if p.families[key] == nil {

@@ -17,7 +17,7 @@ func reference(v registry.View) (a Actions) {
 	for _, rec := range v.Records.All() {
 		m := &memo{key: rec.Key, record: rec, traits: traitsOf(rec), settings: proto.EnvString(rec.Cell.AllocatorEnv())}
 		key, also := registry.FamilyOf(rec.Key.Origin, rec.Cell), registry.FamilyKey{}
-		if both := familiesOf(rec.Key.Origin, rec.Cell); mayEstimate(rec.Cell.Workload) {
+		if both := registry.FamiliesOf(rec.Key.Origin, rec.Cell); mayEstimate(rec.Cell.Workload) {
 			also, key = both[0], both[1]
 		}
 		if families[key] == nil {

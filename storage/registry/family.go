@@ -45,6 +45,13 @@ func FamilyOf(origin proto.Origin, c proto.Cell) FamilyKey {
 	}{c.Workload, c.GPU, c.Driver, c.ChunkSize, c.ProgramEnv(), class, c.Torch, c.CUDA})}
 }
 
+// FamiliesOf returns a cell's families at batch 1 and above. A user's job has one memory model for both.
+func FamiliesOf(origin proto.Origin, c proto.Cell) [2]FamilyKey {
+	one, several := c, c
+	one.Batch, several.Batch = 1, 2
+	return [2]FamilyKey{FamilyOf(origin, one), FamilyOf(origin, several)}
+}
+
 // Compare orders keys: origin, family.
 func (k FamilyKey) Compare(o FamilyKey) int {
 	return cmp.Or(cmp.Compare(k.Origin, o.Origin), cmp.Compare(k.Family, o.Family))

@@ -26,7 +26,9 @@ type size struct {
 	seqLen, batch int
 }
 
-func sizeOf(r *Record) size { return size{familiesOf(r)[0], r.Cell.SeqLen, r.Cell.Batch} }
+func sizeOf(r *Record) size {
+	return size{FamiliesOf(r.Key.Origin, r.Cell)[0], r.Cell.SeqLen, r.Cell.Batch}
+}
 
 // usage says which recordings the cells of the sweeps have, and which they borrow.
 type usage struct {
@@ -50,7 +52,7 @@ func (m *Machine) findUsageLocked() usage {
 		case r.Prediction.Program == "" && (r.Prediction.Lesson == nil || r.Prediction.Lesson.Program == ""):
 			u.borrowedAt[sizeOf(r)], u.named[r.Prediction.Trace] = true, true
 		default:
-			families := familiesOf(r)
+			families := FamiliesOf(r.Key.Origin, r.Cell)
 			u.borrowedIn[families[0]] = true
 			for _, key := range families {
 				if p := m.v.Programs[key]; p != nil {

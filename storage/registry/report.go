@@ -24,8 +24,9 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 	if sweep == nil {
 		return proto.Report{}, false
 	}
+	summary := new(Tally).Summary(v, sweep)
 	report := proto.Report{
-		Matrix: proto.MatrixRef{Name: sweep.Name, ID: sweep.ID}, Origin: sweep.Origin,
+		Matrix: summary.Matrix, Origin: sweep.Origin, State: summary.State, Counts: summary.Counts,
 		Cells:        make([]proto.CellReport, 0, len(sweep.Cells)),
 		AppliedIndex: v.AppliedIndex, Rollout: sweep.Rollout,
 	}
@@ -40,17 +41,11 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 		if sweep.Cancelled && record.Settled == nil {
 			row.State, row.Reason = proto.CellCancelled, "this sweep was cancelled; the cell keeps running for another sweep"
 		}
-		count(&report.Counts, row.State, record.Settled != nil, 1)
 		report.Cells = append(report.Cells, row)
 		groups[GroupOf(record)] = true
 	}
-	switch {
-	case sweep.Cancelled:
-		report.State = SweepCancelled
-	case report.Counts.Settled() == report.Counts.Total && !v.repeating(sweep):
-		report.State = SweepSettled
-	default:
-		report.State, report.Open = SweepRunning, v.open(sweep)
+	if report.State == SweepRunning {
+		report.Open = v.open(sweep)
 	}
 	report.Coefficients = v.coefficientsOf(groups, replaced)
 	report.Checks, _ = v.CheckProgress(sweep)

@@ -190,7 +190,7 @@ func (m *Machine) dropUnsupportedLocked(before Records, retracted bool) {
 	for old, now := range m.v.Records.Since(before) {
 		if now == nil || now.Settled != old.Settled && (now.Settled != nil || retracted) || now.IsKept() != old.IsKept() {
 			cohorts[AwaitedGroupOf(old)] = true
-			for _, key := range familiesOf(old) {
+			for _, key := range FamiliesOf(old.Key.Origin, old.Cell) {
 				families[key] = true
 			}
 		}
@@ -200,7 +200,7 @@ func (m *Machine) dropUnsupportedLocked(before Records, retracted bool) {
 	}
 	sizes := map[GroupKey]int{}
 	for _, record := range m.v.Records.All() {
-		for _, key := range familiesOf(record) {
+		for _, key := range FamiliesOf(record.Key.Origin, record.Cell) {
 			delete(families, key)
 		}
 		r := record.InForce()
@@ -225,13 +225,6 @@ func (m *Machine) dropUnsupportedLocked(before Records, retracted bool) {
 			m.withdrawLocked(key)
 		}
 	}
-}
-
-// familiesOf returns a record's families at batch 1 and above. A user's job has one memory model for both.
-func familiesOf(r *Record) [2]FamilyKey {
-	one, several := r.Cell, r.Cell
-	one.Batch, several.Batch = 1, 2
-	return [2]FamilyKey{FamilyOf(r.Key.Origin, one), FamilyOf(r.Key.Origin, several)}
 }
 
 // withdrawLocked moves a group's coefficients into its history, where pinned revisions find them.

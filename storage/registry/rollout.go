@@ -203,13 +203,6 @@ func (m *Machine) closeRepeatsLocked(record *Record) []proto.Task {
 	return closed
 }
 
-// repeating reports whether a sweep waits for recordings of settled cells.
-func (v View) repeating(s *Sweep) bool {
-	return repeats(s.Rollout) > 0 && slices.ContainsFunc(s.Cells, func(id proto.CellID) bool {
-		return s.Missing(v.Records.Get(Key{Origin: s.Origin, Cell: id})) > 0
-	})
-}
-
 // recording reports whether the run is an uncapped recording that passed.
 func (r *Run) recording() bool {
 	return r.Kind == proto.TaskRecord && r.Quota == 0 && r.Outcome.Verdict() == proto.VerdictPass
