@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -18,7 +17,6 @@ const maxStopped = 10_000
 // agents are what the leader's last audit saw of the agents.
 // An agent that is not announced any more is not among them.
 type agents struct {
-	mu        sync.Mutex // guards all below
 	announced []proto.AgentInfo
 	byPool    map[proto.Pool]int
 	clocksOff map[proto.AgentID]bool // those whose clocks are, which the log has
@@ -29,42 +27,26 @@ type agents struct {
 // minutes at which a trace store refuses the agent.
 const clockLimit = time.Minute
 
-// set takes what was announced at a time, and returns those whose clocks are off
+// noteAgents takes what was announced at a time, and returns those whose clocks are off
 // by more than clockLimit and were not before.
-func (a *agents) set(announced []proto.AgentInfo, at time.Time) (off []proto.AgentInfo) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	clocksOff := map[proto.AgentID]bool{}
-	a.byPool = map[proto.Pool]int{}
-	for _, agent := range announced {
-		a.byPool[agent.Stack.Pool(agent.Origin)]++
-		if agent.SeenUnixMS == 0 || at.Sub(time.UnixMilli(agent.SeenUnixMS)).Abs() <= clockLimit {
+func (d *Dispatcher) noteAgents(announced []proto.AgentInfo, at time.Time) (off []proto.AgentInfo) {
+	seen := &agents{announced, map[proto.Pool]int{}, map[proto.AgentID]bool{}}
+	for _, a := range announced {
+		seen.byPool[a.Stack.Pool(a.Origin)]++
+		if a.SeenUnixMS == 0 || at.Sub(time.UnixMilli(a.SeenUnixMS)).Abs() <= clockLimit {
 			continue
 		}
-		clocksOff[agent.ID] = true
-		if !a.clocksOff[agent.ID] {
-			off = append(off, agent)
+		seen.clocksOff[a.ID] = true
+		if !d.agents.Load().clocksOff[a.ID] {
+			off = append(off, a)
 		}
 	}
-	a.announced, a.clocksOff = announced, clocksOff
+	d.agents.Store(seen)
 	return off
 }
 
-// serving is how many are of a pool.
-func (a *agents) serving(pool proto.Pool) int {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.byPool[pool]
-}
-
-func (a *agents) list() []proto.AgentInfo {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.announced
-}
-
 // Online returns the agents that the last audit saw.
-func (d *Dispatcher) Online() []proto.AgentInfo { return d.agents.list() }
+func (d *Dispatcher) Online() []proto.AgentInfo { return d.agents.Load().announced }
 
 // auditAgents looks at what the agents announce, and tells those that run a task
 // which is not open any more to end it: one that did not hear it when the task
@@ -77,7 +59,7 @@ func (t *Term) auditAgents(ctx context.Context) {
 		return
 	}
 	now := t.Now()
-	for _, a := range t.agents.set(agents, now) {
+	for _, a := range t.noteAgents(agents, now) {
 		t.Log.Warn("an agent's clock differs from this coordinator's, and S3 rejects requests at 15 minutes of skew: check NTP on both machines",
 			"agent", a.ID, "host", a.Host, "its_time", time.UnixMilli(a.SeenUnixMS).UTC(), "time_here", now.UTC())
 	}

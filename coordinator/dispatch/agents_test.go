@@ -14,7 +14,7 @@ func TestClocksOfAgents(t *testing.T) {
 	agent := func(id proto.AgentID, off time.Duration) proto.AgentInfo {
 		return proto.AgentInfo{ID: id, SeenUnixMS: now.Add(off).UnixMilli()}
 	}
-	var r agents
+	r, _ := New(1, Deps{}) // there are no metrics to clash
 	for i, step := range []struct {
 		agents []proto.AgentInfo
 		want   string
@@ -26,14 +26,14 @@ func TestClocksOfAgents(t *testing.T) {
 		{[]proto.AgentInfo{agent("a", 20*time.Minute), agent("b", -2*time.Minute)}, "a"},
 	} {
 		var got []string
-		for _, a := range r.set(step.agents, now) {
+		for _, a := range r.noteAgents(step.agents, now) {
 			got = append(got, string(a.ID))
 		}
 		if said := strings.Join(got, " "); said != step.want {
 			t.Errorf("step %d: %q, want %q", i, said, step.want)
 		}
-		if len(r.list()) != len(step.agents) {
-			t.Errorf("step %d: %d agents are there", i, len(r.list()))
+		if len(r.Online()) != len(step.agents) {
+			t.Errorf("step %d: %d agents are there", i, len(r.Online()))
 		}
 	}
 }

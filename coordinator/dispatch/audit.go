@@ -47,7 +47,7 @@ func (t *Term) auditTasks(ctx context.Context) error {
 		return fmt.Errorf("audit the reports: %w", err)
 	}
 	if pending == 0 {
-		t.noReports(asked)
+		t.reportsTaken.Store(&asked)
 	}
 	view := t.Registry.View()
 	lost := t.windows.audited(view, waiting)

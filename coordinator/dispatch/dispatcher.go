@@ -11,9 +11,10 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -56,11 +57,9 @@ type Dispatcher struct {
 	Deps
 	tasksPerPool int
 	metrics      *metrics
-	agents       agents
-
-	mu sync.Mutex // guards reportsTaken
+	agents       atomic.Pointer[agents]
 	// reportsTaken is when the leader last saw that no report waited.
-	reportsTaken time.Time
+	reportsTaken atomic.Pointer[time.Time]
 }
 
 // New returns a Dispatcher that keeps at most so many tasks of one pool in the
@@ -68,23 +67,14 @@ type Dispatcher struct {
 // already.
 func New(tasksPerPool int, deps Deps) (d *Dispatcher, err error) {
 	d = &Dispatcher{Deps: deps, tasksPerPool: tasksPerPool}
-	d.metrics, err = newMetrics(deps.Metrics, d.agents.list)
+	d.agents.Store(&agents{})
+	d.metrics, err = newMetrics(deps.Metrics, d.Online)
 	return d, err
 }
 
 // ReportsTaken is when the leader last saw that every report was taken in; zero
 // where it has not in this term.
-func (d *Dispatcher) ReportsTaken() time.Time {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.reportsTaken
-}
-
-func (d *Dispatcher) noReports(at time.Time) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.reportsTaken = at
-}
+func (d *Dispatcher) ReportsTaken() time.Time { return *cmp.Or(d.reportsTaken.Load(), &time.Time{}) }
 
 // Term is the dispatch of one term of leadership. It belongs to the goroutine of
 // the leader's loop; what it remembers only saves work.
@@ -102,12 +92,12 @@ func (t *Term) Listed() ([]proto.AgentInfo, bool) { return t.Online(), t.listed 
 
 // Begin begins a term.
 func (d *Dispatcher) Begin() *Term {
-	d.noReports(time.Time{})
+	d.reportsTaken.Store(nil)
 	return &Term{Dispatcher: d, windows: newWindows(d.windowOf)}
 }
 
 // End forgets the agents and what is held back: another leader looks after them.
 func (t *Term) End() {
-	t.agents.set(nil, time.Time{})
+	t.agents.Store(&agents{})
 	t.metrics.held.Set(0)
 }

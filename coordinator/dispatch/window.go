@@ -188,5 +188,5 @@ func (w *windows) count() (n int) {
 // windowOf is how many tasks of a pool may lie in the queue: more than the
 // default where many agents were announced at the last audit.
 func (d *Dispatcher) windowOf(pool proto.Pool) int {
-	return max(d.tasksPerPool, perAgent*d.agents.serving(pool))
+	return max(d.tasksPerPool, perAgent*d.agents.Load().byPool[pool])
 }

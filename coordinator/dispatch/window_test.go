@@ -22,7 +22,7 @@ func TestWindowGrowsWithAgents(t *testing.T) {
 	for i := range 25 {
 		agents = append(agents, proto.AgentInfo{ID: proto.AgentID(fmt.Sprint(i)), Origin: proto.OriginMeasured, Stack: stack})
 	}
-	d.agents.set(agents, time.Time{})
+	d.noteAgents(agents, time.Time{})
 	if n := d.windowOf(pool); n != 100 {
 		t.Errorf("a window of %d for 25 agents", n)
 	}
