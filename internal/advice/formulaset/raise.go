@@ -74,8 +74,16 @@ func scaleGrowth(terms []proto.Term, factor float64) {
 }
 
 // shortfall returns the most by which c lies below another formula in a domain, without their CUDA contexts.
+func shortfall(c, other proto.Coefficients, d proto.Domain) float64 {
+	if most := float64(largestGap(c, other, d)) - (termValue(other, "context") - termValue(c, "context")); most > 0 {
+		return most + 1 // both sums were rounded
+	}
+	return 0
+}
+
+// largestGap returns the most by which another formula exceeds c in a domain, which may be below zero.
 // The difference is linear in the batch size and cubic in the length, so it peaks at an edge or where its slope is 0.
-func shortfall(c, other proto.Coefficients, d proto.Domain) (most float64) {
+func largestGap(c, other proto.Coefficients, d proto.Domain) proto.Bytes {
 	more := func(name string) float64 { return termValue(other, name) - termValue(c, name) }
 	square, linear, constant := 3*more("BL3"), 2*more("BL2"), more("BL")
 	q := -(linear + math.Copysign(math.Sqrt(linear*linear-4*square*constant), linear)) / 2
@@ -85,13 +93,11 @@ func shortfall(c, other proto.Coefficients, d proto.Domain) (most float64) {
 			lengths = append(lengths, int(root), int(root)+1)
 		}
 	}
+	most := proto.Bytes(math.MinInt64)
 	for _, length := range lengths {
 		for _, batch := range d.Batch {
-			most = max(most, float64(other.Bytes(length, batch)-c.Bytes(length, batch))-more("context"))
+			most = max(most, other.Bytes(length, batch)-c.Bytes(length, batch))
 		}
-	}
-	if most > 0 {
-		most++ // both sums were rounded
 	}
 	return most
 }
@@ -108,23 +114,10 @@ func leastChecked(a, b *proto.Checked) *proto.Checked {
 
 // Lack returns the most by which a cap or reserve formula lies below others of its target, where their domains overlap.
 func Lack(c proto.Coefficients, others []proto.Coefficients) (most proto.Bytes) {
-	c.Terms = renameContext(c.Terms)
 	for _, o := range others {
 		if shared := overlap(c.Domain, o.Domain); o.Target == c.Target && Area(shared) > 0 {
-			o.Terms = renameContext(o.Terms)
-			most = max(most, proto.Bytes(shortfall(c, o, shared))-1) // without its byte for rounding
+			most = max(most, largestGap(c, o, shared))
 		}
 	}
 	return most
-}
-
-// renameContext makes the CUDA context an ordinary constant, which shortfall counts.
-func renameContext(terms []proto.Term) []proto.Term {
-	terms = slices.Clone(terms)
-	for i := range terms {
-		if terms[i].Name == "context" {
-			terms[i].Name = "slack"
-		}
-	}
-	return terms
 }
