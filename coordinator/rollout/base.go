@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -145,7 +145,7 @@ func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on proto.Stack)
 		}
 		// The base of the verdict stays the base once all nodes have moved.
 		judged := verdict != nil && change.isOld(verdict.From)
-		if !forecast && h.GPU == on.GPU && versions(h.Driver, on.Driver) > 0 && gpus == 0 && !judged {
+		if !forecast && h.GPU == on.GPU && lists.CompareNatural(h.Driver, on.Driver) > 0 && gpus == 0 && !judged {
 			newer = true
 			continue
 		}
@@ -176,7 +176,7 @@ type candidate struct {
 
 // compare is above 0 for the better one; never 0 for two that differ.
 func (c candidate) compare(o candidate) int {
-	return cmp.Or(slices.Compare(c.merits, o.merits), versions(c.on.Driver, o.on.Driver),
+	return cmp.Or(slices.Compare(c.merits, o.merits), lists.CompareNatural(c.on.Driver, o.on.Driver),
 		cmp.Compare(c.sweep.Index, o.sweep.Index), strings.Compare(c.on.GPU, o.on.GPU), strings.Compare(c.on.Driver, o.on.Driver))
 }
 
@@ -194,7 +194,7 @@ func DriversToCompare(r proto.Report, agents []proto.AgentInfo) (before, after s
 	for _, c := range r.Cells {
 		count[c.Driver] = perPool[proto.PoolOf(c.Origin, c.GPU, c.Driver)]
 	}
-	drivers := slices.SortedFunc(maps.Keys(count), func(x, y string) int { return versions(y, x) })
+	drivers := slices.SortedFunc(maps.Keys(count), func(x, y string) int { return lists.CompareNatural(y, x) })
 	if len(drivers) < 2 {
 		return "", "", false
 	}
@@ -208,16 +208,4 @@ func overlap(a, b map[proto.CellID]bool) bool {
 		}
 	}
 	return false
-}
-
-// versions orders drivers as versions go: 580.9 comes before 580.10.
-func versions(a, b string) int {
-	return slices.CompareFunc(strings.Split(a, "."), strings.Split(b, "."), func(x, y string) int {
-		m, errM := strconv.Atoi(x)
-		n, errN := strconv.Atoi(y)
-		if errM != nil || errN != nil {
-			return strings.Compare(x, y)
-		}
-		return cmp.Compare(m, n)
-	})
 }

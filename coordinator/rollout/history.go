@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -118,7 +119,7 @@ func (b *bases) comparisons(v registry.View, s *registry.Sweep) (out []Compariso
 			continue
 		}
 		stacks, found := byModel[gpu], len(out)
-		slices.SortFunc(stacks, func(x, y proto.Stack) int { return versions(y.Driver, x.Driver) })
+		slices.SortFunc(stacks, func(x, y proto.Stack) int { return lists.CompareNatural(y.Driver, x.Driver) })
 		for _, on := range stacks {
 			if base := b.previousMeasurement(v, s, on); base.sweep != nil {
 				add(base, on)

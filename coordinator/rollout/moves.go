@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -165,7 +166,7 @@ func sweptWith(v registry.View, s *registry.Sweep, on proto.Stack) proto.Stack {
 func (ms moves) weigh(origin proto.Origin, c Comparison) (merits []int, gpus int) {
 	came, have := ms.count(origin, c.isOld, c.isNew), ms.count(origin, anyStack, c.isOld)
 	likely := came + have
-	if came == 0 && c.From.GPU == c.To.GPU && versions(c.From.Driver, c.To.Driver) > 0 {
+	if came == 0 && c.From.GPU == c.To.GPU && lists.CompareNatural(c.From.Driver, c.To.Driver) > 0 {
 		likely = 0
 	}
 	exact := func(s proto.Stack) bool { return s == c.From }

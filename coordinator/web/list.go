@@ -1,12 +1,13 @@
 package web
 
 import (
-	"cmp"
 	"maps"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // pageRows is how many rows of a list are shown at once. A fleet of 200 GPUs fits on one page.
@@ -36,7 +37,7 @@ func (c column[T]) order(a, b T) int {
 	if c.compare != nil {
 		return c.compare(a, b)
 	}
-	return compareNatural(c.text(a), c.text(b))
+	return lists.CompareNatural(c.text(a), c.text(b))
 }
 
 // listed is a row of a list.
@@ -159,7 +160,7 @@ func (l *list[T]) addMenus(rows []T) {
 		if chosen != "" || len(values) > 1 {
 			values[chosen] = true
 			delete(values, "")
-			l.Menus = append(l.Menus, menu{c.key, c.title, chosen, slices.SortedFunc(maps.Keys(values), compareNatural)})
+			l.Menus = append(l.Menus, menu{c.key, c.title, chosen, slices.SortedFunc(maps.Keys(values), lists.CompareNatural)})
 		}
 	}
 }
@@ -209,25 +210,4 @@ func trueFirst(a, b bool) int {
 		return -1
 	}
 	return 1
-}
-
-// compareNatural orders texts with their numbers by value: gpu-9 comes before gpu-10, and 580.95 before 580.159.
-func compareNatural(a, b string) int {
-	for x, y := a, b; x != "" && y != ""; {
-		restX, restY := strings.TrimLeft(x, "0123456789"), strings.TrimLeft(y, "0123456789")
-		order := cmp.Compare(x[0], y[0])
-		if restX == x || restY == y {
-			restX, restY = x[1:], y[1:]
-		} else {
-			m, n := strings.TrimLeft(x[:len(x)-len(restX)], "0"), strings.TrimLeft(y[:len(y)-len(restY)], "0")
-			order = cmp.Or(cmp.Compare(len(m), len(n)), cmp.Compare(m, n))
-		}
-		if order != 0 {
-			return order
-		}
-		if x, y = restX, restY; (x == "") != (y == "") {
-			return cmp.Compare(x, y)
-		}
-	}
-	return cmp.Compare(a, b)
 }

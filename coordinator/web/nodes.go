@@ -58,7 +58,7 @@ func listGPUs(r *http.Request, client *api.Client) ([]gpuRow, error) {
 		}
 		rows[i] = gpuRow{a}
 	}
-	slices.SortStableFunc(rows, func(a, b gpuRow) int { return compareNatural(a.Name(), b.Name()) })
+	slices.SortStableFunc(rows, func(a, b gpuRow) int { return lists.CompareNatural(a.Name(), b.Name()) })
 	return rows, err
 }
 

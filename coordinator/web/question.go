@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -198,7 +199,7 @@ func update(r *http.Request, client *api.Client, a asked) (answered, error) {
 	q := a.point()
 	q.Set("with", "driver="+a.Driver)
 	answer, err := client.CompareQuotas(r.Context(), q)
-	if compareNatural(answer.A.Driver, answer.B.Driver) > 0 { // the page calls them before and after
+	if lists.CompareNatural(answer.A.Driver, answer.B.Driver) > 0 { // the page calls them before and after
 		answer.A, answer.B = answer.B, answer.A
 	}
 	return answered{asked: a, Both: &answer}, err

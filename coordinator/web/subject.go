@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -91,7 +92,7 @@ func compareSubjects(a, b subject) int {
 	origins := []string{string(proto.OriginMeasured), string(proto.OriginImported), string(proto.OriginSimulated)}
 	return cmp.Or(slices.Index(origins, x.Get("origin"))-slices.Index(origins, y.Get("origin")),
 		trueFirst(!diff.IsVirtual(x.Get("driver")), !diff.IsVirtual(y.Get("driver"))),
-		cmp.Compare(x.Get("gpu"), y.Get("gpu")), compareNatural(y.Get("driver"), x.Get("driver")),
+		cmp.Compare(x.Get("gpu"), y.Get("gpu")), lists.CompareNatural(y.Get("driver"), x.Get("driver")),
 		len(x["env"])-len(y["env"]), trueFirst(!x.Has("chunk_size"), !y.Has("chunk_size")), cmp.Compare(a.Name, b.Name))
 }
 

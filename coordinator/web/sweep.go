@@ -111,7 +111,7 @@ func sweepOf(report proto.Report) sweepData {
 	d.MoreFailed = max(0, len(d.Failed)-mostRows)
 	d.Failed = d.Failed[:len(d.Failed)-d.MoreFailed]
 	var gpu, driver, oldest string
-	for _, name := range slices.SortedFunc(maps.Keys(groups), func(a, b [3]string) int { return slices.CompareFunc(a[:], b[:], compareNatural) }) {
+	for _, name := range slices.SortedFunc(maps.Keys(groups), func(a, b [3]string) int { return slices.CompareFunc(a[:], b[:], lists.CompareNatural) }) {
 		g := d.grid(cmp.Or(name[2], defaultSettings), groups[name])
 		switch {
 		case name[0] != gpu:

@@ -6,6 +6,7 @@ package lists
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // Group puts the items with equal keys together. The groups are in the order of their first items, and none is empty.
@@ -38,4 +39,25 @@ func AddNew(list []string, texts ...string) []string {
 		}
 	}
 	return list
+}
+
+// CompareNatural orders texts with their numbers by value: gpu-9 comes before gpu-10, and 580.95 before 580.159.
+func CompareNatural(a, b string) int {
+	for x, y := a, b; x != "" && y != ""; {
+		restX, restY := strings.TrimLeft(x, "0123456789"), strings.TrimLeft(y, "0123456789")
+		order := cmp.Compare(x[0], y[0])
+		if restX == x || restY == y {
+			restX, restY = x[1:], y[1:]
+		} else {
+			m, n := strings.TrimLeft(x[:len(x)-len(restX)], "0"), strings.TrimLeft(y[:len(y)-len(restY)], "0")
+			order = cmp.Or(cmp.Compare(len(m), len(n)), cmp.Compare(m, n))
+		}
+		if order != 0 {
+			return order
+		}
+		if x, y = restX, restY; (x == "") != (y == "") {
+			return cmp.Compare(x, y)
+		}
+	}
+	return cmp.Compare(a, b)
 }
