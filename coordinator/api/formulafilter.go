@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -91,7 +92,7 @@ func (q FormulaQuery) parse(view registry.View) (formulaFilter, error) {
 		{"cuda", q.CUDA, func(c item) string { return c.Group.CUDA }, nil},
 		{"torch", q.Torch, func(c item) string { return c.Group.Torch },
 			func(c item) bool {
-				return c.Group.Torch == q.Torch || !exactTorch && isVersionOf(c.Group.Torch, q.Torch)
+				return c.Group.Torch == q.Torch || !exactTorch && answer.IsVersion(c.Group.Torch, q.Torch)
 			}},
 		{"quota_kind", q.QuotaKind, func(c item) string { return string(c.QuotaKind) }, nil},
 		{"chunk_size", wantChunk, func(c item) string { return strconv.Itoa(c.Group.ChunkSize) }, nil},
@@ -113,19 +114,9 @@ func includes(have, want map[string]string) bool {
 	return true
 }
 
-// isVersionOf reports whether a version is the short one, or continues it: 2.11.0+cu130 is a version of 2.11.
-func isVersionOf(version, short string) bool {
-	return version == short || strings.HasPrefix(version, short+".") || strings.HasPrefix(version, short+"+")
-}
-
-// driverNames returns the versions that the query lists, and the word "all" if it has that.
-func (q FormulaQuery) driverNames() []string {
-	return strings.FieldsFunc(q.Driver, func(r rune) bool { return r == ',' || r == ' ' })
-}
-
 // selectsDriver reports whether a driver's formulas can contribute to the answer.
 func (q FormulaQuery) selectsDriver(driver string) bool {
-	return q.Driver == quota.AllDrivers || strings.Contains(q.Driver, ",") || isVersionOf(driver, q.Driver)
+	return q.Driver == quota.AllDrivers || strings.Contains(q.Driver, ",") || answer.IsVersion(driver, q.Driver)
 }
 
 func (f formulaFilter) matchesGroup(g proto.Group, origin proto.Origin, kind proto.QuotaKind) bool {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/internal/revision"
@@ -17,12 +18,8 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-const (
-	// maxDrivers bounds the work of one request, as it does for quotas.
-	maxDrivers = 32
-	// revisionWithin is how long a request waits for the leader to give a changed formula its number.
-	revisionWithin = 2 * time.Second
-)
+// revisionWithin is how long a request waits for the leader to give a changed formula its number.
+const revisionWithin = 2 * time.Second
 
 // TooLow says that a pinned cap or reserve is lower than the one that the fleet gives now.
 type TooLow struct {
@@ -41,8 +38,9 @@ type foundFormulas struct {
 	// groups has one formula of every group in the fleet.
 	groups  []proto.Coefficients
 	answers []revision.Answer
-	// shared means that the answers hold for several drivers.
-	shared bool
+	// shared means that the answers hold for several drivers, which the request names.
+	shared  bool
+	drivers []string
 }
 
 // awaitFormulas finds a request's formulas, and gives a leader a moment to store the revisions that they need.
@@ -92,8 +90,8 @@ func (d *adviser) findFormulas(ctx context.Context, view registry.View, q *coeff
 			found.groups = append(found.groups, set.Models[0])
 		}
 	}
-	if names := q.driverNames(); found.shared && (len(names) == 0 || len(names) > maxDrivers) {
-		return found, problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf("driver must be a version, up to %d versions between commas, or all", maxDrivers))
+	if found.drivers, err = answer.SplitDrivers(q.Driver); found.shared && err != nil {
+		return found, problem(http.StatusBadRequest, CodeBadRequest, err.Error())
 	}
 	// A formula for several drivers may need replays. It fails, as a quota does, if they cannot be made in time.
 	_, err = answered(ctx, d, func(live quota.Adviser) (struct{}, error) {
@@ -123,7 +121,7 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 		like := book.View.Newest(family[0]).Models[0]
 		query := revision.Query{Groups: family, All: q.Driver == quota.AllDrivers, Revision: q.Revision, AsOf: q.AsOf}
 		if f.shared {
-			for _, d := range listDrivers(q.driverNames(), like.Origin, like.Group.GPU) {
+			for _, d := range listDrivers(f.drivers, like.Origin, like.Group.GPU) {
 				query.Drivers, f.Notes = append(query.Drivers, d.Version), lists.AddNew(f.Notes, d.KeptBy)
 			}
 			if query.Drivers == nil {

@@ -13,6 +13,24 @@ import (
 // may also list versions between commas, with or without AllDrivers.
 const AllDrivers = "all"
 
+// maxDrivers is how many drivers one question may list, which bounds its work.
+const maxDrivers = 32
+
+// SplitDrivers returns the versions in a list, and AllDrivers if it has that. The error is a *Refusal.
+func SplitDrivers(list string) ([]string, error) {
+	names := strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
+	if len(names) == 0 || len(names) > maxDrivers {
+		return nil, Refusef(BadQuestion, "driver must be a version, up to %d versions between commas, or %s", maxDrivers, AllDrivers)
+	}
+	return names, nil
+}
+
+// IsVersion reports whether an installed version like 2.15.0+cu130 matches a version that a user named, like 2.15 or
+// 2.15.0. An empty name matches every version.
+func IsVersion(installed, named string) bool {
+	return named == "" || installed == named || strings.HasPrefix(installed, named+".") || strings.HasPrefix(installed, named+"+")
+}
+
 // DriverQuota is the GPU memory that a job needs under one NVIDIA driver version.
 type DriverQuota struct {
 	Driver string      `json:"driver"`

@@ -12,9 +12,6 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// maxDrivers is how many drivers one question may list.
-const maxDrivers = 32
-
 // driverScopes holds the measurements for a job that must fit under several driver versions.
 type driverScopes struct {
 	// asked lists the driver versions under which the memory limit must be safe.
@@ -70,9 +67,9 @@ func (f *Fleet) findDriverScopes(q answer.Question) (scope, error) {
 		sx, sy := x.facts, y.facts
 		return cmp.Or(sx.domain.Batch[1]-sy.domain.Batch[1], sx.domain.SeqLen[1]-sy.domain.SeqLen[1], sx.count-sy.count)
 	})
-	asked := strings.FieldsFunc(named, func(r rune) bool { return r == ',' || r == ' ' })
-	if len(asked) == 0 || len(asked) > maxDrivers {
-		return scope{}, answer.Refusef(answer.BadQuestion, "driver must be a version, up to %d versions between commas, or %s", maxDrivers, answer.AllDrivers)
+	asked, err := answer.SplitDrivers(named)
+	if err != nil {
+		return scope{}, err
 	}
 	s.drivers = &driverScopes{asked: f.ListDrivers(asked, q.Origin, s.subject.GPU), swept: swept, widest: s.subject.Driver}
 	return s, nil

@@ -11,7 +11,7 @@ import (
 // counts only runs on the given torch version, or all runs if that version is empty.
 func highestFailureOf(r *registry.Record, torch string) (quota proto.Bytes) {
 	for _, run := range r.Runs {
-		if run.Quota > quota && run.Outcome.Known() && run.Outcome.Verdict() == proto.VerdictFail && isTorch(run.Stack.Torch, torch) {
+		if run.Quota > quota && run.Outcome.Known() && run.Outcome.Verdict() == proto.VerdictFail && answer.IsVersion(run.Stack.Torch, torch) {
 			quota = run.Quota
 		}
 	}

@@ -58,7 +58,7 @@ func (in *query) rankFormulas(target string) []*formula {
 
 // usesTorch reports whether the job runs on the given torch version. By default, it runs on that of the newest run.
 func (in *query) usesTorch(version string) bool {
-	return isTorch(version, cmp.Or(in.q.Torch, in.scope.torch()))
+	return answer.IsVersion(version, cmp.Or(in.q.Torch, in.scope.torch()))
 }
 
 // useStoredFormula takes the job's cap from a formula whose cells and models are not at hand, as after an import.

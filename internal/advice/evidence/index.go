@@ -201,7 +201,7 @@ func (k *known) scope(q answer.Question) scope {
 	s.reference = cmp.Or(k.boundaries[settingsKey{env, proto.QuotaAllocator}], k.boundaries[settingsKey{keyOf(k.group.Env), proto.QuotaAllocator}], s.measured).seal()
 	s.failures, s.unusual = k.failures.seal(), k.unusual.seal()
 	s.stacks = slices.SortedFunc(maps.Keys(k.stacks), func(a, b stack) int { return cmp.Or(cmp.Compare(b.torch, a.torch), cmp.Compare(b.cuda, a.cuda)) })
-	s.hasOwnTorch = slices.ContainsFunc(s.stacks, func(at stack) bool { return at.env == env && isTorch(at.torch, cmp.Or(q.Torch, s.torch())) })
+	s.hasOwnTorch = slices.ContainsFunc(s.stacks, func(at stack) bool { return at.env == env && answer.IsVersion(at.torch, cmp.Or(q.Torch, s.torch())) })
 	if run := s.facts.weights; run != nil {
 		s.weights = *run.Meters.Weights
 	}

@@ -40,7 +40,7 @@ func (d *Data) describeGPUs() *inventory.Present {
 // findGPUs returns the GPUs with a driver on which a job would run. torch may be empty, or a shortened version.
 func (d *Data) findGPUs(origin proto.Origin, s scope, driver, torch string) inventory.GPUs {
 	for _, at := range s.stacks {
-		if torch != "" && at.torch != torch && isTorch(at.torch, torch) {
+		if torch != "" && at.torch != torch && answer.IsVersion(at.torch, torch) {
 			torch = at.torch
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -15,12 +14,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// isTorch reports whether an installed version like 2.15.0+cu130 matches a version that a user named, like 2.15 or
-// 2.15.0. An empty name matches every version.
-func isTorch(installed, named string) bool {
-	return named == "" || installed == named || strings.HasPrefix(installed, named+".") || strings.HasPrefix(installed, named+"+")
-}
-
 // verifiedOn returns the torch version of a real run that fit under the measured memory limit, preferring the version
 // that the user named. Without such a run, it returns the version that the measurement is filed under.
 func verifiedOn(r *registry.Record, named string) string {
@@ -28,7 +21,7 @@ func verifiedOn(r *registry.Record, named string) string {
 	for i := range r.Runs {
 		run := &r.Runs[i]
 		if run.Kind == proto.TaskProbe && run.Quota == boundaryOf(r) && run.Outcome.Verdict() == proto.VerdictPass {
-			if found = run.Stack.Torch; isTorch(found, named) {
+			if found = run.Stack.Torch; answer.IsVersion(found, named) {
 				break
 			}
 		}
@@ -44,7 +37,7 @@ func (in *query) isOfTorch(r *registry.Record) bool {
 
 // dropOtherTorches discards the results from other torch versions, if the job was verified on the requested version.
 func (in *query) dropOtherTorches() {
-	other := func(r *registry.Record) bool { return !isTorch(verifiedOn(r, in.q.Torch), in.q.Torch) }
+	other := func(r *registry.Record) bool { return !answer.IsVersion(verifiedOn(r, in.q.Torch), in.q.Torch) }
 	if in.q.Torch != "" && in.finest(in.q.Kind, func(r *registry.Record) bool { return isTested(r) && !other(r) }) != nil {
 		in.here = slices.DeleteFunc(in.here, other)
 	}

@@ -144,7 +144,7 @@ func findTested(in *query) finding {
 		return finding{}
 	}
 	tested := verifiedOn(r, in.q.Torch)
-	if !isTorch(tested, in.q.Torch) {
+	if !answer.IsVersion(tested, in.q.Torch) {
 		return predictForOtherTorch(in, r, tested)
 	}
 	f := citeRecord(in, r, answer.BasisBoundary, r.Settled.Boundary)
