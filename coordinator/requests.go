@@ -37,15 +37,8 @@ func (c *Coordinator) add(ctx context.Context, sweep registry.AddSweep, own bool
 func (c *Coordinator) made(s *registry.Sweep) (SubmitReply, error) {
 	v := c.registry.View()
 	c.log.Info("duplicate request, returning the existing sweep", "sweep", s.ID)
-	reply := SubmitReply{Matrix: proto.MatrixRef{Name: s.Name, ID: s.ID}, Index: v.AppliedIndex}
-	for _, id := range s.Cells {
-		if v.RecordOf(s, id).Settled != nil {
-			reply.Settled++
-		} else {
-			reply.Known++
-		}
-	}
-	return reply, nil
+	sum := new(registry.Tally).Summary(v, s)
+	return SubmitReply{Matrix: sum.Matrix, Known: sum.Counts.Total - sum.Counts.Settled(), Settled: sum.Counts.Settled(), Index: v.AppliedIndex}, nil
 }
 
 func otherRequest(made *registry.Sweep) error {

@@ -28,16 +28,20 @@ func (m *Verdict) misleads() bool {
 	return slices.ContainsFunc(m.findings, func(f finding) bool { return f.outvoted && !f.isOfTorch() && f.Reading != proto.ReadingOccupied })
 }
 
-// findStandIns returns the online agents that can take over the work of those that are set aside.
-func (vs Verdicts) findStandIns(online []proto.AgentInfo) map[poolKey][]proto.AgentInfo {
+// byPool sorts the agents that pass a test by model and driver.
+func byPool(agents []proto.AgentInfo, wanted func(proto.AgentInfo) bool) map[poolKey][]proto.AgentInfo {
 	pools := map[poolKey][]proto.AgentInfo{}
-	for _, a := range online {
-		if m := vs[a.ID]; m != nil && !m.standsBack() && (a.State == proto.AgentIdle || a.State == proto.AgentBusy) {
-			pool := poolOf(a.Origin, a.Stack)
+	for _, a := range agents {
+		if pool := poolOf(a.Origin, a.Stack); wanted(a) {
 			pools[pool] = append(pools[pool], a)
 		}
 	}
 	return pools
+}
+
+// canStandIn reports whether an agent can take over the work of those that are set aside.
+func (vs Verdicts) canStandIn(a proto.AgentInfo) bool {
+	return vs[a.ID] != nil && !vs[a.ID].standsBack() && (a.State == proto.AgentIdle || a.State == proto.AgentBusy)
 }
 
 // mustStop reports whether an agent is set aside even if no other can do the work. An agent before 0.6.0 never
@@ -48,7 +52,7 @@ func (vs Verdicts) mustStop(a proto.AgentInfo) bool {
 
 // SetAside returns the online agents that must leave the work queue to others.
 func (vs Verdicts) SetAside(online []proto.AgentInfo) map[proto.AgentID]proto.SetAside {
-	out, others := map[proto.AgentID]proto.SetAside{}, vs.findStandIns(online)
+	out, others := map[proto.AgentID]proto.SetAside{}, byPool(online, vs.canStandIn)
 	for _, a := range online {
 		canReplace := func(other proto.AgentInfo) bool { return hasWorkloadsOf(other, a) }
 		if m := vs[a.ID]; m != nil && m.standsBack() && (vs.mustStop(a) || slices.ContainsFunc(others[poolOf(a.Origin, a.Stack)], canReplace)) {
@@ -72,12 +76,8 @@ func hasWorkloadsOf(a, other proto.AgentInfo) bool {
 // and driver have ended, because their verdicts can change until then, and until an agent that could run the cell is online.
 // That may be the odd one itself: the cell then waits for another, and is not overlooked once the GPU is repaired or forgotten.
 func (vs Verdicts) Spoiled(v registry.View, online []proto.AgentInfo) (keys []registry.Key) {
-	runners, odd := vs.findStandIns(online), map[poolKey]bool{}
-	for _, a := range online {
-		if pool := poolOf(a.Origin, a.Stack); vs.mustStop(a) {
-			runners[pool] = append(runners[pool], a)
-		}
-	}
+	runners := byPool(online, func(a proto.AgentInfo) bool { return vs.canStandIn(a) || vs.mustStop(a) })
+	odd := map[poolKey]bool{}
 	for _, m := range vs {
 		if pool := poolOf(m.gpu.Origin, m.gpu.Stack); m.Running {
 			delete(runners, pool)
@@ -171,11 +171,7 @@ func anyRuns(agents []proto.AgentInfo, c proto.Cell) bool {
 
 // Runners returns a function that reports whether one of these agents could run a cell.
 func Runners(agents []proto.AgentInfo) func(proto.Origin, proto.Cell) bool {
-	pools := map[poolKey][]proto.AgentInfo{}
-	for _, a := range agents {
-		pool := poolOf(a.Origin, a.Stack)
-		pools[pool] = append(pools[pool], a)
-	}
+	pools := byPool(agents, func(proto.AgentInfo) bool { return true })
 	return func(origin proto.Origin, c proto.Cell) bool {
 		return anyRuns(pools[poolKey{origin, c.GPU, c.Driver}], c)
 	}

@@ -95,14 +95,18 @@ func isNews(inv registry.Inventory, s registry.Sighting) bool {
 }
 
 // Sightings returns the entries of those online agents that the inventory lacks, or describes otherwise.
-func Sightings(v registry.View, online []proto.AgentInfo, now time.Time) (out []registry.Sighting) {
+func Sightings(v registry.View, online []proto.AgentInfo, now time.Time) []registry.Sighting {
 	o := newObserver(v)
-	for _, a := range online {
-		if s := o.sight(a, true, now); isNews(v.Inventory, s) {
-			out = append(out, s)
+	return findNews(v, online, func(a proto.AgentInfo) registry.Sighting { return o.sight(a, true, now) })
+}
+
+func findNews(v registry.View, agents []proto.AgentInfo, sight func(proto.AgentInfo) registry.Sighting) (news []registry.Sighting) {
+	for _, a := range agents {
+		if s := sight(a); isNews(v.Inventory, s) {
+			news = append(news, s)
 		}
 	}
-	return out
+	return news
 }
 
 // findInRuns returns the GPUs that ran a cell and that the inventory lacks, each as of its newest run.
@@ -172,14 +176,8 @@ func SignedOff(queue any) []proto.AgentInfo {
 }
 
 // SignOffs returns the entries of those agents that have signed off, and that the inventory lacks or describes otherwise.
-func SignOffs(v registry.View, signedOff []proto.AgentInfo) (out []registry.Sighting) {
-	o := newObserver(v)
-	for _, a := range signedOff {
-		if s := o.signOff(a); isNews(v.Inventory, s) {
-			out = append(out, s)
-		}
-	}
-	return out
+func SignOffs(v registry.View, signedOff []proto.AgentInfo) []registry.Sighting {
+	return findNews(v, signedOff, newObserver(v).signOff)
 }
 
 // LastOnline returns the agents that were online when the inventory was last written, in the state unknown.

@@ -127,10 +127,7 @@ func (b Book) find(key registry.GroupKey, q Query) *registry.CoefficientSet {
 
 // sample returns any formula of a group that has or had some.
 func (b Book) sample(key registry.GroupKey) proto.Coefficients {
-	if earlier := b.View.History[key]; len(earlier) > 0 {
-		return earlier[0].Models[0]
-	}
-	return b.View.Coefficients[key].Models[0]
+	return b.View.Revisions(key)[0].Models[0]
 }
 
 // Families sorts groups into those that differ only in driver and torch.
