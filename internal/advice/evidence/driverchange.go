@@ -28,8 +28,9 @@ type driverChange struct {
 }
 
 // estimateForDriver adapts a recommendation to another driver, by adding what the GPUs with that driver need beyond
-// those of its own, and the rest of the difference that other jobs showed between the two.
-func estimateForDriver(r answer.Recommendation, from scope, driver string) answer.Recommendation {
+// those of its own, and the rest of the difference that other jobs showed between the two. named is the
+// torch that the user asked for, if any.
+func estimateForDriver(r answer.Recommendation, from scope, driver, named string) answer.Recommendation {
 	there := from
 	there.gpus = from.source.data().findGPUs(r.Origin, from, driver, r.Torch)
 	c := from.source.data().measureChange(r.Origin, from.subject, driver, cmp.Or(r.Torch, from.torch()))
@@ -43,6 +44,9 @@ func estimateForDriver(r answer.Recommendation, from scope, driver string) answe
 	r.NotCovered = there.gpus.Warnings()
 	if c.pairs == 0 {
 		r.NotCovered = append(slices.Clip(r.NotCovered), warnOfDriver(there.gpus, driver)...)
+	} else if named == "" {
+		measured := append(slices.Collect(maps.Keys(from.torches)), cmp.Or(r.Torch, from.torch()))
+		r.NotCovered = append(slices.Clip(r.NotCovered), there.warnOfTorches(measured)...)
 	}
 	r.Drivers = []answer.DriverQuota{{Driver: driver, Quota: r.Quota, Card: r.Card, CarriedFrom: from.subject.Driver, Change: inside + outside, Unmeasured: c.pairs == 0}}
 	return r

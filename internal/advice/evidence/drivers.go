@@ -135,7 +135,7 @@ func (d *driverScopes) answer(q answer.Question, ask asker) (answer.Recommendati
 	}
 	var answers []answer.Recommendation
 	for _, driver := range d.asked {
-		r := answerForDriver(driver.Version, d.swept, answerOf)
+		r := answerForDriver(driver.Version, q.Torch, d.swept, answerOf)
 		if r == nil || misfit != nil { // no other driver's answer can stand in for a run that did not fit
 			return answer.Recommendation{}, cmp.Or(misfit, refusal)
 		}
@@ -156,7 +156,7 @@ func (d *driverScopes) answer(q answer.Question, ask asker) (answer.Recommendati
 
 // answerForDriver returns the recommendation from a driver's own measurements. If that is missing or only a rough upper
 // bound, it makes an estimate from another driver's measurements. It returns nil if that fails too.
-func answerForDriver(driver string, swept []scope, answerOf func(scope) *answer.Recommendation) (best *answer.Recommendation) {
+func answerForDriver(driver, torch string, swept []scope, answerOf func(scope) *answer.Recommendation) (best *answer.Recommendation) {
 	if i := slices.IndexFunc(swept, func(s scope) bool { return s.subject.Driver == driver }); i >= 0 {
 		if own := answerOf(swept[i]); own != nil {
 			best = new(*own)
@@ -168,7 +168,7 @@ func answerForDriver(driver string, swept []scope, answerOf func(scope) *answer.
 			break
 		}
 		if other := answerOf(s); other != nil && s.subject.Driver != driver {
-			if estimate := estimateForDriver(*other, s, driver); best == nil || improvesOn(estimate, *best) {
+			if estimate := estimateForDriver(*other, s, driver, torch); best == nil || improvesOn(estimate, *best) {
 				best = &estimate
 			}
 		}
