@@ -13,7 +13,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
-	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -185,9 +184,14 @@ func (f formulaFilter) explainNoItem(items []proto.Coefficients) (quota.Code, st
 func listChoices(items []proto.Coefficients, value func(proto.Coefficients) string) string {
 	var choices []string
 	for _, c := range items {
-		if choices = lists.AddNew(choices, cmp.Or(value(c), "none")); len(choices) > mostChoices {
-			return strings.Join(choices[:mostChoices], "; ") + "; and more"
+		choice := cmp.Or(value(c), "none")
+		if slices.Contains(choices, choice) {
+			continue
 		}
+		if len(choices) == mostChoices {
+			return strings.Join(choices, "; ") + "; and more"
+		}
+		choices = append(choices, choice)
 	}
 	return strings.Join(choices, "; ")
 }
