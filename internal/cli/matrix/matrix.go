@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -35,6 +36,9 @@ const maxMatrix = 4 << 20
 // readMatrix reads a matrix file, or stdin for "-", and checks it under the overrides.
 func (a *app) readMatrix(path string, set []string) ([]byte, error) {
 	source, _, err := a.ReadInput(path, "the matrix file", maxMatrix)
+	if _, isFile := errors.AsType[*fs.PathError](err); isFile {
+		return nil, fmt.Errorf("%w: name one that can be read, or - for stdin", err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -89,6 +93,9 @@ func (a *app) matrixExpandCommand() *cobra.Command {
 	c := &cobra.Command{Use: "expand FILE", Short: "List the cells (combinations of settings) of a matrix file, without a fleet", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			source, _, err := a.ReadInput(args[0], "the matrix file", maxMatrix)
+			if _, isFile := errors.AsType[*fs.PathError](err); isFile {
+				return fmt.Errorf("%w: name one that can be read, or - for stdin", err)
+			}
 			if err != nil {
 				return err
 			}
