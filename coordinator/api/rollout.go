@@ -70,13 +70,13 @@ func (s *server) registerRollout(h huma.API, quotas *adviser) {
 			return &body[RolloutList]{r.list(ctx)}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "acknowledge", Method: http.MethodPost, Path: "/v1/sweeps/{id}/acknowledge", Summary: "Close a sweep's rollout until its conclusion gets worse"},
-		ifSupported(s, "", func(ctx context.Context, keeper rolloutKeeper, in *struct {
+		ifAvailable(s, func(ctx context.Context, keeper rolloutKeeper, in *struct {
 			ID string `path:"id"`
 		}) (Acknowledged, error) {
 			return r.acknowledge(ctx, keeper, proto.MatrixID(in.ID))
 		}))
 	huma.Register(h, huma.Operation{OperationID: "repeat", Method: http.MethodPost, Path: "/v1/sweeps/{id}/repeat", Summary: "Record finished cells again"},
-		ifSupported(s, "", func(ctx context.Context, again Repeater, in *struct {
+		ifAvailable(s, func(ctx context.Context, again Repeater, in *struct {
 			ID   string `path:"id"`
 			Key  string `header:"Idempotency-Key" maxLength:"64" pattern:"^[A-Za-z0-9_-]+$" doc:"unique key chosen by the client; retries with the same key take effect once"`
 			Body Repetition
@@ -171,4 +171,12 @@ func (c *Client) CompareSweeps(ctx context.Context, question url.Values) (SweepC
 // Repeat records settled cells again. It counts once: see Submit.
 func (c *Client) Repeat(ctx context.Context, of proto.MatrixID, r Repetition) (coordinator.SubmitReply, error) {
 	return askOnce[coordinator.SubmitReply](ctx, c, r.Request, "/v1/sweeps/"+url.PathEscape(string(of))+"/repeat", r)
+}
+
+// ifAvailable is ifSupported for the two routes that were released with status 503 for a missing service.
+func ifAvailable[Service, In, Out any](s *server, serve func(context.Context, Service, *In) (Out, error)) func(context.Context, *In) (*body[Out], error) {
+	if _, ok := s.Sweeps.(Service); ok {
+		return ifSupported(s, "", serve)
+	}
+	return func(context.Context, *In) (*body[Out], error) { return nil, unavailable(unsupported().Message) }
 }
