@@ -74,3 +74,13 @@ func TestAPieceShowsItsOwnCheckRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestSizesThatNoNewerFormulaCoversLackItsContext(t *testing.T) {
+	pinned := reserve(proto.Range{10, 20}, map[string]float64{"fixed": 1000, "context": 600})
+	for lengths, want := range map[proto.Range]proto.Bytes{{10, 20}: 0, {10, 15}: 300, {21, 30}: 300} {
+		newest := reserve(lengths, map[string]float64{"fixed": 100, "context": 900})
+		if got := Lack(pinned, []proto.Coefficients{newest}); got != want {
+			t.Errorf("beside lengths %v it lacks %d bytes, want %d", lengths, got, want)
+		}
+	}
+}

@@ -113,11 +113,20 @@ func leastChecked(a, b *proto.Checked) *proto.Checked {
 }
 
 // Lack returns the most by which a cap or reserve formula lies below others of its target, where their domains overlap.
+// At sizes that no other covers, it still lacks what their context has gained.
 func Lack(c proto.Coefficients, others []proto.Coefficients) (most proto.Bytes) {
+	uncovered, context := Area(c.Domain), 0.0
 	for _, o := range others {
-		if shared := overlap(c.Domain, o.Domain); o.Target == c.Target && Area(shared) > 0 {
-			most = max(most, largestGap(c, o, shared))
+		if o.Target != c.Target {
+			continue
 		}
+		context = max(context, termValue(o, "context"))
+		if shared := overlap(c.Domain, o.Domain); Area(shared) > 0 {
+			most, uncovered = max(most, largestGap(c, o, shared)), uncovered-Area(shared)
+		}
+	}
+	if uncovered > 0 {
+		most = max(most, proto.Bytes(context-termValue(c, "context")))
 	}
 	return most
 }
