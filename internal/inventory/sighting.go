@@ -79,15 +79,19 @@ func (m *Verdict) lastingDifference() proto.GPUDifference {
 }
 
 // BaselineFromRun returns a GPU's entry with the baseline that one of its runs shows, or false if that is no news.
-// Agents before 0.7.0 announce none, so this is how the fleet learns of their firmware.
+// Agents before 0.7.0 announce none, so this is how the fleet learns of their firmware. The runs of newer agents can
+// arrive before the next audit reads their announcement. They only raise the context, since they may also be late.
 func BaselineFromRun(v registry.View, r proto.Result, now time.Time) (registry.Sighting, bool) {
 	gpu, record, m := v.Inventory.GPUs[r.Agent], v.Records.Get(registry.Key{Origin: r.Origin, Cell: r.CellID}), r.Evidence.Meters
-	if gpu == nil || record == nil || m.BaselineContext != 0 || r.Outcome.Verdict() != proto.VerdictPass ||
+	if gpu == nil || record == nil || r.Outcome.Verdict() != proto.VerdictPass ||
 		gpu.Stack != r.Stack || gpu.Card != r.Card || !registry.AllApplyVersion6(v.Members) {
 		return registry.Sighting{}, false
 	}
 	measured := proto.Baseline{Context: contextOf(record.Cell, m)}
-	if m.DeviceTotal != nil && measured.Context > 0 {
+	if m.BaselineContext != 0 && m.BaselineContext <= gpu.Baseline.Context+baselineNoise {
+		return registry.Sighting{}, false
+	}
+	if m.BaselineContext == 0 && m.DeviceTotal != nil && measured.Context > 0 {
 		measured.Usable = *m.DeviceTotal
 	}
 	s := withBaseline(gpu.Sighting, measured)
