@@ -33,12 +33,18 @@ func (a *app) matrixCommand() *cobra.Command {
 // maxMatrix is more than package matrix takes, so that it is the one to name the limit.
 const maxMatrix = 4 << 20
 
-// readMatrix reads a matrix file, or stdin for "-", and checks it under the overrides.
-func (a *app) readMatrix(path string, set []string) ([]byte, error) {
+// readSource reads a matrix file, or stdin for "-".
+func (a *app) readSource(path string) ([]byte, error) {
 	source, _, err := a.ReadInput(path, "the matrix file", maxMatrix)
 	if _, isFile := errors.AsType[*fs.PathError](err); isFile {
 		return nil, fmt.Errorf("%w: name one that can be read, or - for stdin", err)
 	}
+	return source, err
+}
+
+// readMatrix reads a matrix file and checks it under the overrides.
+func (a *app) readMatrix(path string, set []string) ([]byte, error) {
+	source, err := a.readSource(path)
 	if err != nil {
 		return nil, err
 	}
@@ -92,10 +98,7 @@ func (a *app) matrixExpandCommand() *cobra.Command {
 	var set []string
 	c := &cobra.Command{Use: "expand FILE", Short: "List the cells (combinations of settings) of a matrix file, without a fleet", Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			source, _, err := a.ReadInput(args[0], "the matrix file", maxMatrix)
-			if _, isFile := errors.AsType[*fs.PathError](err); isFile {
-				return fmt.Errorf("%w: name one that can be read, or - for stdin", err)
-			}
+			source, err := a.readSource(args[0])
 			if err != nil {
 				return err
 			}
