@@ -2,8 +2,8 @@ package allocator
 
 import "iter"
 
-// negligibleShare is the share of a job's peak below which the order of its small tensors cannot matter.
-// They lie in a pool of their own, and what that loses to fragmentation is then a fraction of a percent.
+// negligibleShare is the share of a job's peak below which the order of its small tensors is ignored. They lie in a
+// pool of their own, whose fragmentation is then left to the margins. The share is chosen, not measured.
 const negligibleShare = 0.04
 
 // outline is what a program's boundary depends on.
