@@ -1,6 +1,7 @@
 package allocator
 
 import (
+	"maps"
 	"math"
 	"slices"
 )
@@ -63,11 +64,20 @@ func (s *strided) isValid() bool {
 
 // fitStrided returns a formula for each size that is made of feature maps, and nil for the others.
 func fitStrided(fits []sizeFit) []*strided {
-	found := make([]*strided, len(fits))
-	var shapes []featureMap
+	found, options := make([]*strided, len(fits)), make([][]shapeRange, len(fits))
+	var tensors []int
 	for i, f := range fits {
-		if found[i] = f.fitFeatureMap(); found[i] != nil && len(shapes) < mostShapes && !slices.Contains(shapes, found[i].Terms[0].featureMap) {
-			shapes = append(shapes, found[i].Terms[0].featureMap)
+		if options[i] = f.listShapes(); len(options[i]) > 0 {
+			tensors = append(tensors, i)
+		}
+	}
+	// Short strides go first, since a few samples settle them.
+	slices.SortStableFunc(tensors, func(a, b int) int { return options[a][0].Stride - options[b][0].Stride })
+	var shapes []featureMap
+	for _, i := range tensors {
+		m := chooseShape(options[i], shapes)
+		if found[i] = fits[i].scaleShape(m); len(shapes) < mostShapes && !slices.Contains(shapes, m) {
+			shapes = append(shapes, m)
 		}
 	}
 	for i, f := range fits {
@@ -78,46 +88,70 @@ func fitStrided(fits []sizeFit) []*strided {
 	return found
 }
 
-// fitFeatureMap finds the shape of a tensor. Where the samples leave a choice, it takes the longest stride, and
-// then the usual offsets: those of "same" padding and of whole patches. Any other is as large as the samples allow.
-func (s samples) fitFeatureMap() *strided {
-	lengths, perInput := []int{}, map[int]int64{}
-	for i, c := range s.cells {
-		size := s.sizes[i] / int64(c.batch)
-		if earlier, seen := perInput[c.seqLen]; s.sizes[i]%int64(c.batch) != 0 || seen && earlier != size {
-			return nil
+// shapeRange is a feature map that fits a tensor's samples, as it does with any smaller offset down to leastOffset.
+type shapeRange struct {
+	featureMap
+	leastOffset int
+}
+
+// chooseShape settles what the samples leave open. A layer's side steps up only where that of its input does, so the
+// best shape follows from the longest known stride. After that come the strides at which "same" padding or whole
+// patches fit, and then the longer ones. The offset is as large as it can be, which errs towards more memory.
+func chooseShape(options []shapeRange, known []featureMap) (best featureMap) {
+	bestRank := 0
+	for _, o := range options {
+		for _, input := range append(slices.Clip(known), featureMap{Stride: 1}) {
+			m, rank := o.featureMap, 2*input.Stride
+			if o.leastOffset <= 0 && o.Offset >= 0 || o.leastOffset < o.Stride && o.Offset >= o.Stride-1 {
+				rank++
+			}
+			m.Offset -= ((m.Offset-input.Offset)%input.Stride + input.Stride) % input.Stride
+			if m.Stride%input.Stride == 0 && m.Offset >= o.leastOffset && rank > bestRank {
+				best, bestRank = m, rank
+			}
 		}
-		lengths, perInput[c.seqLen] = append(lengths, c.seqLen), size
 	}
-	lengths = slices.Compact(slices.Sorted(slices.Values(lengths)))
+	return best
+}
+
+// listShapes returns all shapes that a tensor with these samples may have, the longest stride first.
+func (s samples) listShapes() (shapes []shapeRange) {
 	if s.countPerInput() < fewestSides {
 		return nil
 	}
-	first, last := lengths[0], lengths[len(lengths)-1]
-	var growth [4]float64 // of a side, by the number of sides
-	for sides := 1; sides <= 3; sides++ {
-		growth[sides] = math.Pow(float64(perInput[last])/float64(perInput[first]), 1/float64(sides))
+	perInput := map[int]float64{}
+	for i, c := range s.cells {
+		perInput[c.seqLen] = float64(s.sizes[i] / int64(c.batch))
 	}
-	for stride := min(maxStride, last-first); stride > 0; stride-- {
-		for _, before := range slices.Concat([]int{0, stride - 1}, lengths) { // the side steps up just after this length
-			for sides := 1; sides <= 3; sides++ {
-				m := featureMap{stride, stride - 1 - before%stride, sides}
-				low, high := (first+m.Offset)/stride, (last+m.Offset)/stride
-				side := float64(high-low) / (growth[sides] - 1)
-				shift := math.Round(side) - float64(low)
-				isWhole := math.Abs(side-math.Round(side)) < 1e-4 // false if the sizes do not grow
-				if !isWhole || side < 0.5 || math.Abs(shift) > maxShrink {
+	lengths := slices.Sorted(maps.Keys(perInput))
+	first, last := lengths[0], lengths[len(lengths)-1]
+	for sides := 1; sides <= 3; sides++ {
+		growth := func(length int) float64 { return math.Pow(perInput[length]/perInput[first], 1/float64(sides)) }
+		rise := growth(last) - 1
+		for stride := min(maxStride, last-first); stride > 0; stride-- {
+			for _, steps := range []int{(last - first) / stride, (last-first)/stride + 1} {
+				side := float64(steps) / rise // at the first length
+				if isWhole := math.Abs(side-math.Round(side)) < 1e-4; !isWhole || side < 0.5 || math.Abs(side-float64(first/stride)) > maxShrink {
 					continue
 				}
-				m.Offset += int(shift) * stride
-				found := &strided{Terms: []stridedTerm{{m, int64(float64(s.sizes[0]) / m.positions(s.cells[0]))}}}
-				if least, most := s.findRests(found); least == 0 && most == 0 {
-					return found
+				r := shapeRange{featureMap{stride, math.MaxInt, sides}, math.MinInt}
+				for _, length := range lengths {
+					offset := int(math.Round(side*growth(length)))*stride - length
+					r.leastOffset, r.Offset = max(r.leastOffset, offset), min(r.Offset, offset+stride-1)
+				}
+				if least, most := s.findRests(s.scaleShape(r.featureMap)); r.leastOffset <= r.Offset && least == 0 && most == 0 {
+					shapes = append(shapes, r)
 				}
 			}
 		}
 	}
-	return nil
+	slices.SortStableFunc(shapes, func(a, b shapeRange) int { return b.Stride - a.Stride })
+	return shapes
+}
+
+// scaleShape returns the tensor of a shape that has the size of the first sample.
+func (s samples) scaleShape(m featureMap) *strided {
+	return &strided{Terms: []stridedTerm{{m, int64(float64(s.sizes[0]) / m.positions(s.cells[0]))}}}
 }
 
 // countPerInput returns how many different sizes the samples have for one input of their batch.

@@ -2,6 +2,7 @@ package allocator
 
 import (
 	"encoding/json"
+	"math/rand/v2"
 	"testing"
 )
 
@@ -70,6 +71,40 @@ func TestConvolutionsArePredictedToTheByte(t *testing.T) {
 					t.Fatalf("%s at side %d: an allocation has %d bytes, want %d", name, side, o.size, want[0])
 				}
 				want = want[1:]
+			}
+		}
+	}
+}
+
+// A few runs leave a choice of strides and offsets for the deep layers, such as 17 in place of 16.
+func TestFewRunsNeverGiveTooSmallAFeatureMap(t *testing.T) {
+	same, pool := convLayer{3, 2, 1, 256}, convLayer{2, 2, 0, 256}
+	for name, layers := range map[string][]convLayer{
+		"padded":                   {same, same, same, same, same},
+		"padded, and then pooling": {same, same, pool, pool, pool},
+		"patches":                  {{14, 14, 0, 256}},
+	} {
+		random := rand.New(rand.NewPCG(1, 2))
+		for range 100 {
+			sides := []int{160, 224, 299, 384}
+			for range 6 {
+				sides = append(sides, 160+random.IntN(225))
+			}
+			fits := make([]sizeFit, len(layers))
+			for _, side := range sides {
+				for i, sizes := 0, convnet(layers, 2, side, 4); i < len(fits); i++ {
+					fits[i].cells, fits[i].sizes = append(fits[i].cells, cell{side, 4, 0}), append(fits[i].sizes, sizes[1+2*i])
+				}
+			}
+			for i, shape := range fitStrided(fits) {
+				if shape == nil && fits[i].countPerInput() >= fewestSides {
+					t.Fatalf("%s, run at %v: layer %d has no shape", name, sides, i)
+				}
+				for side := 160; shape != nil && side <= 384; side++ {
+					if got, want := shape.at(cell{side, 4, 0}), convnet(layers, 2, side, 4)[1+2*i]; got < want {
+						t.Fatalf("%s, run at %v: layer %d has %d bytes at side %d, want %d", name, sides, i, got, side, want)
+					}
+				}
 			}
 		}
 	}
