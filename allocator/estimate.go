@@ -104,7 +104,7 @@ func (e *estimator) fitRuns(runs []specimen) (err error) {
 		return err
 	}
 	for _, r := range runs {
-		o, err := e.layOver(e.template, r, e.monomials)
+		o, err := e.layOver(r)
 		if err != nil {
 			return err
 		}

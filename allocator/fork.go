@@ -5,7 +5,7 @@ import "slices"
 // copyFrom makes r a replay that stands where src stands, in r's own memory.
 // Hooks and checks are not copied.
 func (r *replay) copyFrom(src *replay) {
-	r.p, r.at, r.oomAt, r.plans = src.p, src.at, src.oomAt, src.plans
+	r.p, r.sizes, r.at, r.oomAt, r.plans = src.p, src.sizes, src.at, src.oomAt, src.plans
 	r.live = append(r.live[:0], src.live...)
 	r.flushes = append(r.flushes[:0], src.flushes...)
 	if r.a == nil {

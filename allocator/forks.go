@@ -35,7 +35,7 @@ func (s *forks) options(limit int64) ReplayOptions {
 func (s *forks) replay(limit int64) ReplayResult {
 	s.resume(limit)
 	s.run.a.sweep.want = s.checkpoint
-	if !s.decided {
+	if !s.decided && !s.o.OneLayout { // watching for ties slows every allocation
 		s.run.a.sweep.tie = func() { s.decided, s.run.a.sweep.tie = true, nil } // once is enough
 	}
 	s.run.steps = 0

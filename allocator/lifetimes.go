@@ -48,7 +48,7 @@ func listTensors(steps []step, sizes []int64) ([]allocation, error) {
 	if err != nil {
 		return nil, err
 	}
-	var tensors []allocation
+	tensors := make([]allocation, 0, len(steps)/2)
 	freesTensor := make([]int32, len(steps)+1) // by step: the tensor's index plus one
 	frees := uint32(0)
 	for i, s := range steps {

@@ -1,9 +1,6 @@
 package allocator
 
-import (
-	"math"
-	"slices"
-)
+import "slices"
 
 const (
 	// matchWindow is how many tensors of each run are aligned at a time. Half of
@@ -15,6 +12,7 @@ const (
 	anchorTries  = 32
 	// ratioTolerance allows for padding and for lengths such as L+2.
 	ratioTolerance = 0.04
+	ratioBins      = 1 << 16
 	unmatched      = -1
 )
 
@@ -23,7 +21,7 @@ const (
 // turn: an epoch has fewer steps at a larger batch.
 type matcher struct {
 	ours, theirs []allocation
-	logRatios    []float64 // by which a size can differ between the two
+	related      [ratioBins]bool // by binOfRatio: whether a size can differ by this much between the two
 	anchors      map[uint64][]int
 	pairs        []int
 	scores       [matchWindow + 1][matchWindow + 1]int16
@@ -31,7 +29,12 @@ type matcher struct {
 
 // matchTensors returns an index into theirs, or unmatched, for each of ours.
 func matchTensors(ours, theirs []allocation, logRatios []float64) []int {
-	m := &matcher{ours: ours, theirs: theirs, logRatios: logRatios, pairs: slices.Repeat([]int{unmatched}, len(ours))}
+	m := &matcher{ours: ours, theirs: theirs, pairs: slices.Repeat([]int{unmatched}, len(ours))}
+	for _, ratio := range logRatios {
+		for bin := binOfRatio(ratio - ratioTolerance); bin <= binOfRatio(ratio+ratioTolerance); bin++ {
+			m.related[bin] = true
+		}
+	}
 	for i, j := 0, 0; i < len(ours); {
 		// The last few before a difference may agree by chance: leave them to the window.
 		for n := m.countAgreeing(i, j, len(ours)); n > sure; n-- {
@@ -60,12 +63,15 @@ func (m *matcher) score(i, j int) (score int16) {
 	if a.pattern == b.pattern {
 		score = samePattern
 	}
-	for _, ratio := range m.logRatios {
-		if math.Abs(a.logSize-b.logSize-ratio) < ratioTolerance {
-			return score + relatedSize
-		}
+	if m.related[binOfRatio(a.logSize-b.logSize)] {
+		score += relatedSize
 	}
 	return score
+}
+
+// binOfRatio rounds the logarithm of a ratio to about a thousandth. Ratios beyond all sizes share the outer bins.
+func binOfRatio(logRatio float64) int {
+	return min(max(int(1024*logRatio+ratioBins/2), 0), ratioBins-1)
 }
 
 func (m *matcher) countAgreeing(i, j, limit int) int {

@@ -15,12 +15,12 @@ type outline struct {
 }
 
 // DistinctScenarios is Scenarios without those that need the same as an earlier one. Many differ only in
-// small temporary tensors, or in what is freed when the job ends.
+// small temporary tensors, or in what is freed when the job ends. The programs are only for replays and sweeps.
 func (f *Family) DistinctScenarios(seqLen, batch, chunk int) iter.Seq2[*Program, error] {
 	return func(yield func(*Program, error) bool) {
 		var previous *Program // it is outlined only if another follows
 		seen := map[outline]bool{}
-		for program, err := range f.Scenarios(seqLen, batch, chunk) {
+		for program, err := range f.sharedScenarios(seqLen, batch, chunk) {
 			if previous != nil && err == nil {
 				if len(seen) == 0 {
 					seen[previous.outline()] = true
@@ -56,7 +56,7 @@ func (p *Program) outline() outline {
 		o, t := &ops[i], tensor{pool: 1}
 		switch o.kind {
 		case opAlloc, opWorkspace:
-			if t.size = upTo(o.size, minBlock); t.size <= smallSize {
+			if t.size = upTo(p.sizeOf(o), minBlock); t.size <= smallSize {
 				t.pool = 0
 			}
 			t.name = hash[t.pool]

@@ -22,7 +22,8 @@ type overlay struct {
 }
 
 // layOver matches the allocations of a recording with those of the template.
-func (p *piece) layOver(template, other specimen, monomials []monomial) (overlay, error) {
+func (e *estimator) layOver(other specimen) (overlay, error) {
+	p, template := e.piece, e.template
 	order := unroll(p.sites, len(p.steps), other.chunks()-p.base.chunks())
 	steps, sizes := make([]step, len(order)), make([]int64, len(order))
 	for i, k := range order {
@@ -36,12 +37,14 @@ func (p *piece) layOver(template, other specimen, monomials []monomial) (overlay
 	o.peak = slices.Max(sumLive(theirs, func(j int) int64 { return theirs[j].size }))
 	matched := other.sizes
 	if !o.identical {
-		ours, err := listTensors(steps, sizes)
-		if err != nil {
-			return overlay{}, err
+		ours := e.tensors
+		if len(steps) != len(template.steps) {
+			if ours, err = listTensors(steps, sizes); err != nil {
+				return overlay{}, err
+			}
 		}
 		var logRatios []float64
-		for _, m := range monomials {
+		for _, m := range e.monomials {
 			logRatios = append(logRatios, math.Log(m.value(template.cell)/m.value(other.cell)))
 		}
 		pairs := matchTensors(ours, theirs, logRatios)

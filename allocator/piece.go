@@ -62,7 +62,7 @@ type piece struct {
 	// scalable, if not 0, marks a variant that is one recording with constant sizes. It is the
 	// most that the uncertain sizes hold at once. They are scaled together for other cells.
 	scalable int64
-	// skeleton is the program of steps, with the index of its formula in place of each size. It is built on first use.
+	// skeleton is the program of steps, with the complement of its formula's index in place of each size. It is built on first use.
 	skeleton atomic.Pointer[Program]
 }
 
@@ -203,10 +203,11 @@ func (p *piece) extend(c cell) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.assemble(c, sizes)
+	program, err := p.assemble(c, sizes)
+	return program.unshared(), err
 }
 
-// assemble gives the program of a cell with these values for the size formulas.
+// assemble gives the program of a cell with these values for the size formulas. Its ops may be shared.
 func (p *piece) assemble(c cell, sizes []int64) (*Program, error) {
 	turns := c.chunks() - p.base.chunks()
 	if turns < -len(p.steps) || turns < 0 && !slices.ContainsFunc(p.domain.recorded, func(r cell) bool { return r.chunks() <= c.chunks() }) {
@@ -229,18 +230,13 @@ func (p *piece) assemble(c cell, sizes []int64) (*Program, error) {
 	skeleton := p.skeleton.Load()
 	if skeleton == nil {
 		var err error
-		if skeleton, err = p.build(c, 0, func(formula int32) int64 { return int64(formula) }); err != nil {
+		if skeleton, err = p.build(c, 0, func(formula int32) int64 { return ^int64(formula) }); err != nil {
 			return nil, err
 		}
 		p.skeleton.Store(skeleton)
 	}
 	program := *skeleton
-	program.streams, program.segments, program.ops = p.streams, p.places, slices.Clone(skeleton.ops)
-	for i := range program.ops {
-		if o := &program.ops[i]; o.kind == opAlloc {
-			o.size = sizes[o.size]
-		}
-	}
+	program.streams, program.segments, program.sizes = p.streams, p.places, sizes
 	return &program, nil
 }
 

@@ -1,6 +1,9 @@
 package allocator
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // opKind is one step of a compiled trace.
 type opKind uint8
@@ -32,7 +35,9 @@ type op struct {
 // frees, and the recorded outcomes that the self-check compares with. It is
 // immutable and safe for concurrent replays.
 type Program struct {
-	ops     []op
+	ops []op
+	// sizes, if set, holds the sizes of ops that are shared with other programs; see sizeOf.
+	sizes   []int64
 	slots   int
 	streams []lane // by number
 	// addrs are the recorded addresses of allocations, in the order of opAlloc.
@@ -45,6 +50,27 @@ type Program struct {
 	// it with.
 	synthetic bool
 	fallbacks fallbacks // nil without opWorkspace
+}
+
+// sizeOf returns the bytes that an op asks for. A negative size is the complement of an index into p.sizes.
+func (p *Program) sizeOf(o *op) int64 {
+	if o.size < 0 {
+		return p.sizes[^o.size]
+	}
+	return o.size
+}
+
+// unshared returns the program with the sizes written into ops of its own. Only replays and sweeps can do without.
+func (p *Program) unshared() *Program {
+	if p == nil || p.sizes == nil {
+		return p
+	}
+	own := *p
+	own.ops, own.sizes = slices.Clone(p.ops), nil
+	for i := range own.ops {
+		own.ops[i].size = p.sizeOf(&own.ops[i])
+	}
+	return &own
 }
 
 // Events is how many allocations and frees a full replay executes.

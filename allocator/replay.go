@@ -55,7 +55,7 @@ type replay struct {
 	p       *Program
 	a       *Allocator
 	live    []int32 // by slot: its block
-	sizes   []int64 // of the input, where the program is a pass
+	sizes   []int64 // for ops with a negative size: the program's, or the input's where the program is a pass
 	flushes []int   // by slot, of a deferred free: see completeDeferred
 	at      int     // the op that runs next, or runs now
 	oomAt   int     // event of the refused allocation, -1 without one
@@ -81,7 +81,7 @@ func (p *Program) start(s Settings, o ReplayOptions) *replay {
 	for _, h := range p.streams {
 		a.lane(h) // numbers agree with the program's
 	}
-	return &replay{p: p, a: a, live: make([]int32, p.slots), oomAt: -1}
+	return &replay{p: p, a: a, sizes: p.sizes, live: make([]int32, p.slots), oomAt: -1}
 }
 
 // run executes ops up to but not including end, or to the first refusal, or as

@@ -22,6 +22,13 @@ const scenarioCount = 12
 // that the recordings kept fixed.
 func (f *Family) Scenarios(seqLen, batch, chunk int) iter.Seq2[*Program, error] {
 	return func(yield func(*Program, error) bool) {
+		f.sharedScenarios(seqLen, batch, chunk)(func(p *Program, err error) bool { return yield(p.unshared(), err) })
+	}
+}
+
+// sharedScenarios is Scenarios without copying the ops.
+func (f *Family) sharedScenarios(seqLen, batch, chunk int) iter.Seq2[*Program, error] {
+	return func(yield func(*Program, error) bool) {
 		c := cell{seqLen, batch, chunk}
 		if runs := f.listOwned(c); len(runs) > 0 {
 			for _, s := range listVariantScenarios(runs, c) {
@@ -123,5 +130,5 @@ func (f *Family) FindWorst(seqLen, batch, chunk int, o SweepOptions) (worst *Pro
 		}
 		o.Floor = max(o.Floor, boundary-roundLarge) // the others matter only if they fail above it
 	}
-	return worst, boundary, nil
+	return worst.unshared(), boundary, nil
 }

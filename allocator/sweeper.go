@@ -150,9 +150,9 @@ func (p *Program) peakLive(set *Settings) int64 {
 		}
 		switch o := &p.ops[i]; o.kind {
 		case opAlloc:
-			sizes[o.slot] = upTo(o.size, minBlock)
+			sizes[o.slot] = upTo(p.sizeOf(o), minBlock)
 			if divided {
-				sizes[o.slot] = set.round(o.size)
+				sizes[o.slot] = set.round(p.sizeOf(o))
 			}
 			live += sizes[o.slot]
 			peak = max(peak, live)

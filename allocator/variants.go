@@ -68,12 +68,16 @@ func listVariantScenarios(runs []owned, c cell) (scenarios []scenario) {
 	chosen, growing := keepRuns(runs, func(r owned) bool { return r.cell == c }), 0.0
 	switch {
 	case runs[0].cell == c:
+	case len(runs[0].variant.own) == len(runs) && runs[0].variant.scalable == 0: // it is the only variant
 	case runs[0].variant.scalable > 0:
 		chosen, growing = runs[:min(len(runs), scaledRuns)], estimateScalable(runs, c)
 	default:
 		chosen = findNeighbours(runs, c)
 	}
 	for _, r := range chosen {
+		if slices.ContainsFunc(scenarios, func(s scenario) bool { return s.piece == r.variant }) {
+			continue
+		}
 		for _, values := range r.variant.listSizes(c, growing) {
 			if !slices.ContainsFunc(scenarios, func(s scenario) bool { return s.piece == r.variant && slices.Equal(s.values, values) }) {
 				scenarios = append(scenarios, scenario{r.variant, values})
@@ -160,7 +164,7 @@ func (p *piece) listSizes(c cell, growing float64) (values [4][]int64) {
 		if size = guesses[0]; hidden && formula.uncertain && formula.leading().degree() > 0 {
 			size += size / tokens * (padded - tokens)
 		}
-		for n, value := range append(guesses[:], size) {
+		for n, value := range [4]int64{guesses[0], guesses[1], guesses[2], size} {
 			values[n] = append(values[n], min(max(1, value), addressEnd))
 		}
 	}

@@ -155,7 +155,7 @@ func (r *replay) request(o *op) int64 {
 	if size, fell := r.plans[o.size]; fell && o.kind == opWorkspace {
 		return size
 	}
-	return o.size
+	return r.p.sizeOf(o)
 }
 
 // workspace executes an opWorkspace; false where the run cannot do without it.
