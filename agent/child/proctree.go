@@ -15,7 +15,7 @@ type process struct {
 	parent int
 	// started is the start time in clock ticks since boot (stat, field 22).
 	started uint64
-	// zombie: it has ended and holds nothing but its entry.
+	// zombie says that all its threads have ended. Linux shows the state Z as soon as the first one has.
 	zombie bool
 }
 
@@ -26,7 +26,7 @@ func readProcess(pid int) (process, error) {
 		return process{}, err
 	}
 	stat, err := p.Stat()
-	return process{pid: p.PID, parent: stat.PPID, started: stat.Starttime, zombie: stat.State == "Z"}, err
+	return process{pid: p.PID, parent: stat.PPID, started: stat.Starttime, zombie: stat.State == "Z" && stat.NumThreads <= 1}, err
 }
 
 // descendants returns everything below root, root itself excluded. Processes that end while
