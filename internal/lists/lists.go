@@ -22,11 +22,28 @@ func Group[T any, K comparable](items []T, key func(T) K) (groups [][]T) {
 	return groups
 }
 
-// Distinct returns the different values that one property has among the items, sorted.
-func Distinct[T any, V cmp.Ordered](items []T, property func(T) V) (values []V) {
+// Map returns one property of each item, in order. It is nil if there are no items.
+func Map[T, V any](items []T, property func(T) V) (values []V) {
+	values = slices.Grow(values, len(items))
 	for _, item := range items {
 		values = append(values, property(item))
 	}
+	return values
+}
+
+// Keep returns the items that pass a test, in order. It is nil if none does.
+func Keep[T any](items []T, test func(T) bool) (kept []T) {
+	for _, item := range items {
+		if test(item) {
+			kept = append(kept, item)
+		}
+	}
+	return kept
+}
+
+// Distinct returns the different values that one property has among the items, sorted.
+func Distinct[T any, V cmp.Ordered](items []T, property func(T) V) []V {
+	values := Map(items, property)
 	slices.Sort(values)
 	return slices.Compact(values)
 }

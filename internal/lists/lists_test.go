@@ -14,6 +14,18 @@ func TestGroupsKeepTheirOrderAndValuesAreSorted(t *testing.T) {
 	}
 }
 
+// Documents leave out a list that is nil, and callers test for it.
+func TestMapAndKeepGiveNilForNothing(t *testing.T) {
+	words, isLong := []string{"ccc", "a", "bb"}, func(word string) bool { return len(word) > 1 }
+	got := fmt.Sprint(lists.Map(words, isLong), lists.Keep(words, isLong), words)
+	if got != "[true false true] [ccc bb] [ccc a bb]" {
+		t.Error(got)
+	}
+	if lists.Map(words[:0], isLong) != nil || lists.Keep(words[1:2], isLong) != nil {
+		t.Error("an empty result is not nil")
+	}
+}
+
 func TestAddNewLeavesASharedListAlone(t *testing.T) {
 	shared := []string{"a", "b"}
 	if got := fmt.Sprint(lists.AddNew(shared[:1], "c", "", "a", "c"), shared); got != "[a c] [a b]" {
