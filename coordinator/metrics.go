@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -38,11 +39,8 @@ func newMetrics() *metrics {
 	}
 }
 
-func texts[T ~string](values []T) (out []string) {
-	for _, v := range values {
-		out = append(out, string(v))
-	}
-	return out
+func texts[T ~string](values []T) []string {
+	return lists.Map(values, func(v T) string { return string(v) })
 }
 
 func (m *metrics) register(to prometheus.Registerer) error {

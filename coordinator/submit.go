@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -99,12 +100,8 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	if err != nil && spec.NeedsInstalled() {
 		return SubmitReply{}, fmt.Errorf("%w: %w", ErrAgentsUnknown, err)
 	}
-	for _, a := range agents {
-		if a.Origin == r.Origin {
-			options.Installed = append(options.Installed, a.Stack)
-			options.Agents = append(options.Agents, a)
-		}
-	}
+	options.Agents = lists.Keep(agents, func(a proto.AgentInfo) bool { return a.Origin == r.Origin })
+	options.Installed = lists.Map(options.Agents, func(a proto.AgentInfo) proto.Stack { return a.Stack })
 	expansion, err := matrix.Expand([]byte(r.Source), options)
 	if err != nil {
 		return SubmitReply{}, err

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // Problem is one thing that is wrong in a matrix file, or a notice about it.
@@ -34,11 +36,7 @@ type Problems []Problem
 
 // Error is one line for each problem, without excerpts.
 func (ps Problems) Error() string {
-	lines := make([]string, len(ps))
-	for i, p := range ps {
-		lines[i] = p.String()
-	}
-	return strings.Join(lines, "\n")
+	return strings.Join(lists.Map(ps, Problem.String), "\n")
 }
 
 // String is what a person reads: every problem with its excerpt.

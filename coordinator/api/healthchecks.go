@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -59,10 +60,7 @@ func (s *server) checkWork(ctx context.Context) (report health.Report) {
 		return report
 	}
 	report.Findings = health.FailedCells(failedCells(view), time.Now())
-	var outdated []string
-	for _, o := range inventory.FindOutdated(view) {
-		outdated = append(outdated, string(o.Sweep.ID))
-	}
+	outdated := lists.Map(inventory.FindOutdated(view), func(o inventory.Outdated) string { return string(o.Sweep.ID) })
 	report.Findings = append(report.Findings, health.OutdatedSweeps(outdated)...)
 	report.Findings = append(report.Findings, unmeasuredDrivers(view)...)
 	online, err := s.recentAgents(ctx)

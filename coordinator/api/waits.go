@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 )
@@ -25,15 +26,13 @@ const (
 
 // waits is empty for a sweep that goes on, or does not run. authorization is the
 // caller's, for the leader; forAgents says which of its cells none of these agents serves.
-func (s *server) waits(ctx context.Context, running bool, authorization string, forAgents func([]proto.AgentInfo) []proto.Wait) (out []proto.Wait) {
+func (s *server) waits(ctx context.Context, running bool, authorization string, forAgents func([]proto.AgentInfo) []proto.Wait) []proto.Wait {
 	if !running {
 		return nil
 	}
 	ctx = context.WithoutCancel(ctx) // others get the answer too; each question has its own end
 	troubles := s.leaderTroubles(ctx, authorization)
-	for _, t := range troubles {
-		out = append(out, t.Wait())
-	}
+	out := lists.Map(troubles, coordinator.Trouble.Wait)
 	if slices.ContainsFunc(troubles, func(t coordinator.Trouble) bool { return t.Part == coordinator.PartQueue }) {
 		return out // agents cannot be announced there either
 	}

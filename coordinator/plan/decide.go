@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -182,9 +183,5 @@ func (l ledger) follow(f finding, lim limits, why string) step {
 	case f.found:
 		return l.settled(bisected(f, lim, why))
 	}
-	var aims []aim
-	for _, q := range f.probes {
-		aims = append(aims, aim{proto.TaskProbe, q})
-	}
-	return l.wanting(aims...)
+	return l.wanting(lists.Map(f.probes, func(q proto.Bytes) aim { return aim{proto.TaskProbe, q} })...)
 }

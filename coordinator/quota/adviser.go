@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/largest"
 	"github.com/oomfleet/oomfleet/internal/advice/remedy"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -70,11 +71,8 @@ func (a Adviser) finder() remedy.Finder {
 }
 
 // ListDrivers returns the fleet's drivers for a GPU model that these full or shortened versions, or AllDrivers, mean.
-func (a Adviser) ListDrivers(names []string, origin proto.Origin, gpu string) (versions []string) {
-	for _, d := range a.DriverLister()(names, origin, gpu) {
-		versions = append(versions, d.Version)
-	}
-	return versions
+func (a Adviser) ListDrivers(names []string, origin proto.Origin, gpu string) []string {
+	return lists.Map(a.DriverLister()(names, origin, gpu), func(d Driver) string { return d.Version })
 }
 
 // DriverLister returns a ListDrivers that also names the offline GPUs that keep a driver in the list.

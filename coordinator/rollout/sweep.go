@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -20,10 +21,7 @@ import (
 // the same sweep: the matrix's name and a hash of origin, search and cells, and
 // of the standing order where the file has one.
 func SweepID(origin proto.Origin, e *matrix.Expansion) proto.MatrixID {
-	ids := make([]proto.CellID, 0, len(e.Cells))
-	for _, cell := range e.Cells {
-		ids = append(ids, cell.ID())
-	}
+	ids := lists.Map(e.Cells, proto.Cell.ID)
 	slices.Sort(ids)
 	// The default number of check runs is left out, so that a matrix keeps the id that it had before there were any.
 	search := e.Search

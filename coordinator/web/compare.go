@@ -152,10 +152,7 @@ func groupHosts(gpus []gpuRow, d diff.Document) []hostGroup {
 		{Title: "Upgraded and good", Class: good}, {Title: "Not upgraded", Class: unknown}}
 	stacks := d.Short()
 	for _, rows := range lists.Group(gpus, gpuRow.Name) {
-		var agents []proto.AgentInfo
-		for _, g := range rows {
-			agents = append(agents, g.AgentInfo)
-		}
+		agents := lists.Map(rows, func(g gpuRow) proto.AgentInfo { return g.AgentInfo })
 		n := diff.CountNodes(agents, d.Basis.Origin, stacks.From, stacks.To)
 		if n == nil {
 			continue

@@ -73,11 +73,8 @@ type menu struct {
 // come first. Rows that are equal keep their order.
 func newList[T listed](rows []T, columns []column[T], query url.Values) list[T] {
 	l := list[T]{Total: len(rows), Query: url.Values{}, Shared: map[string]string{}, columns: columns}
-	keys := []string{"q", "action", "sort"}
-	for _, c := range columns {
-		keys = append(keys, c.key)
-	}
-	for _, key := range keys {
+	keys := lists.Map(columns, func(c column[T]) string { return c.key })
+	for _, key := range append(keys, "q", "action", "sort") {
 		if value := query.Get(key); value != "" {
 			l.Query.Set(key, value)
 		}
@@ -118,11 +115,7 @@ func (l *list[T]) hasWords(row T, words []string) bool {
 }
 
 func (l *list[T]) texts(row T) []string {
-	texts := make([]string, len(l.columns))
-	for i, c := range l.columns {
-		texts[i] = c.text(row)
-	}
-	return texts
+	return lists.Map(l.columns, func(c column[T]) string { return c.text(row) })
 }
 
 // sortMatches also makes the headings, which show the order.

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -26,11 +27,7 @@ func (s sweepRow) NeedsAction() bool { return len(s.Rollouts) > 0 && s.Rollouts[
 
 // Cards lists the sweep's GPU models without their brand.
 func (s sweepRow) Cards() string {
-	models := strings.Split(s.GPU, ", ")
-	for i, model := range models {
-		models[i] = diff.ShortGPU(model)
-	}
-	return strings.Join(models, ", ")
+	return strings.Join(lists.Map(strings.Split(s.GPU, ", "), diff.ShortGPU), ", ")
 }
 
 // Cause says why the sweep ran.
@@ -63,10 +60,7 @@ func (s sweepRow) describeCells() string {
 }
 
 func (s sweepRow) describeRollouts() string {
-	var texts []string
-	for _, r := range s.Rollouts {
-		texts = append(texts, r.Status()+": "+r.Conclusion)
-	}
+	texts := lists.Map(s.Rollouts, func(r rolloutRow) string { return r.Status() + ": " + r.Conclusion })
 	return strings.Join(texts, " ")
 }
 
@@ -90,10 +84,7 @@ func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {
 	for _, one := range rollouts.Rows {
 		bySweep[one.Sweep.ID] = append(bySweep[one.Sweep.ID], one)
 	}
-	rows := make([]sweepRow, len(sweeps.Sweeps))
-	for i, one := range sweeps.Sweeps {
-		rows[i] = sweepRow{one, bySweep[one.Matrix.ID]}
-	}
+	rows := lists.Map(sweeps.Sweeps, func(s registry.Summary) sweepRow { return sweepRow{s, bySweep[s.Matrix.ID]} })
 	return sweepsData{newList(rows, sweepColumns(), r.URL.Query()), rollouts.Policies, rollouts.Blocked}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -139,9 +140,6 @@ func setsAt(histories [][]*registry.CoefficientSet, index uint64) (sets []*regis
 	return sets
 }
 
-func itemsOf(stored []*registry.CoefficientSet) (sets []formulaset.Set) {
-	for _, set := range stored {
-		sets = append(sets, set.Items())
-	}
-	return sets
+func itemsOf(stored []*registry.CoefficientSet) []formulaset.Set {
+	return lists.Map(stored, func(set *registry.CoefficientSet) formulaset.Set { return set.Items() })
 }

@@ -10,17 +10,14 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // ensurePools makes the consumers that agents need for these tasks. The tasks are in by
 // then, so what goes wrong here is left to the next audit.
 func (q *Queue) ensurePools(ctx context.Context, tasks []proto.Task) {
-	pools := map[proto.Pool]bool{}
-	for _, t := range tasks {
-		pools[t.Pool()] = true
-	}
-	for pool := range pools {
+	for _, pool := range lists.Distinct(tasks, proto.Task.Pool) {
 		q.ensurePool(ctx, q.poolSource(pool))
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/fleet/certs"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/queue"
 )
 
@@ -157,9 +158,7 @@ func (q *Queue) SinglePointsOfFailure() (warnings []string) {
 }
 
 // Warnings lists the findings of Inspect and the single points of failure as text.
-func (q *Queue) Warnings(ctx context.Context) (warnings []string) {
-	for _, f := range q.Inspect(ctx).Findings {
-		warnings = append(warnings, f.String())
-	}
+func (q *Queue) Warnings(ctx context.Context) []string {
+	warnings := lists.Map(q.Inspect(ctx).Findings, health.Finding.String)
 	return append(warnings, q.SinglePointsOfFailure()...)
 }

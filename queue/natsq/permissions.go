@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -90,11 +91,7 @@ func (u User) Config() string {
 }
 
 func quoted(subjects []string) string {
-	var out []string
-	for _, s := range subjects {
-		out = append(out, `"`+s+`"`)
-	}
-	return strings.Join(out, ", ")
+	return strings.Join(lists.Map(subjects, func(s string) string { return `"` + s + `"` }), ", ")
 }
 
 func infoSubject(stream, durable string) string {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // promoteLag is how many entries a member without a vote may be behind to be
@@ -103,24 +105,14 @@ func (m *maintainer) missLeader(ctx context.Context) {
 		m.asked = time.Time{}
 	case now.Sub(m.asked) >= m.cfg.compareEvery():
 		m.asked = now
-		silent := 0
-		for _, member := range m.Members(ctx) {
-			if member.Role == "" {
-				silent++
-			}
-		}
+		silent := len(lists.Keep(m.Members(ctx), func(member Member) bool { return member.Role == "" }))
 		m.group.count(func(s *GroupStats) { s.Silent, s.Differing = silent, 0 })
 	}
 }
 
 // warnOfTwoVoters warns of a cluster of two voters, once until their number changes.
 func (m *maintainer) warnOfTwoVoters(servers []raft.Server) {
-	voters := 0
-	for _, s := range servers {
-		if s.Suffrage == raft.Voter {
-			voters++
-		}
-	}
+	voters := len(lists.Keep(servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter }))
 	if voters == 2 && m.voters != 2 {
 		m.logger.Warn("the cluster has two voters and stops if either fails; add a third with fleetctl cluster join")
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -199,12 +201,7 @@ func (n *Node) Remove(ctx context.Context, id string) error {
 	if !member {
 		return fmt.Errorf("%w: %q", ErrNotMember, id)
 	}
-	well := 0
-	for _, m := range n.Members(ctx) {
-		if m.Voter && m.ID != id && m.Role != "" {
-			well++
-		}
-	}
+	well := len(lists.Keep(n.Members(ctx), func(m Member) bool { return m.Voter && m.ID != id && m.Role != "" }))
 	if well < voters/2+1 {
 		return fmt.Errorf("%w: %d of the other %d voters answer", ErrQuorum, well, voters)
 	}

@@ -3,6 +3,7 @@ package registry
 import (
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -44,14 +45,7 @@ func (list Increases) With(add Increase) Increases {
 }
 
 // Keep returns the increases that pass a test.
-func (list Increases) Keep(test func(Increase) bool) (kept Increases) {
-	for _, i := range list {
-		if test(i) {
-			kept = append(kept, i)
-		}
-	}
-	return kept
-}
+func (list Increases) Keep(test func(Increase) bool) Increases { return lists.Keep(list, test) }
 
 // For returns the increases that apply to a workload on a GPU model and driver.
 func (list Increases) For(origin proto.Origin, gpu, driver, workload string) Increases {

@@ -6,8 +6,10 @@ import (
 	"io"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 	"github.com/parquet-go/parquet-go"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
 
 // A trace with Python stacks has two more columns: the number of each event's stack
@@ -124,11 +126,7 @@ func readStacks(file *parquet.File, column int) ([]*snapshot.Site, error) {
 		if err := json.Unmarshal(text, &stored); err != nil {
 			return fmt.Errorf("event %d: %w", row, err)
 		}
-		frames := make([]snapshot.Frame, len(stored))
-		for i, f := range stored {
-			frames[i] = snapshot.Frame(f)
-		}
-		sites[row] = table.Add(frames)
+		sites[row] = table.Add(lists.Map(stored, func(f storedFrame) snapshot.Frame { return snapshot.Frame(f) }))
 		return nil
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -24,11 +25,7 @@ func (d *Document) conclude() {
 			d.Counts.NeedMore++
 		}
 	}
-	var verdicts []proto.VerdictWord
-	for _, g := range d.Groups {
-		verdicts = append(verdicts, g.Verdict)
-	}
-	d.Verdict = all(verdicts)
+	d.Verdict = all(lists.Map(d.Groups, func(g Group) proto.VerdictWord { return g.Verdict }))
 	if d.Verdict == proto.VerdictNotCompared {
 		d.Verdict = proto.VerdictNeedMore
 	}

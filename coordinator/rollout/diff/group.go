@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -64,10 +65,7 @@ func (d *Document) cell(p pair, said fit.Comparison, env map[string]string) Cell
 		m.Change, c.Reason = onGrid(p, d.Basis)
 		c.Measures = append(c.Measures, m)
 	}
-	var verdicts []proto.VerdictWord
-	for _, m := range c.Measures {
-		verdicts = append(verdicts, proto.VerdictWord(m.Verdict))
-	}
+	verdicts := lists.Map(c.Measures, func(m Measure) proto.VerdictWord { return proto.VerdictWord(m.Verdict) })
 	for i, cell := range []proto.CellReport{a, b} {
 		if cell.Boundary.Boundary == 0 && !d.Basis.RecordingsOnly {
 			c.Reason = fmt.Sprintf("there is no boundary %s: the cell %s", []string{"before", "after"}[i], describe(cell))

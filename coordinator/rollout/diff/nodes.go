@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -107,10 +108,7 @@ func (n *Nodes) describe(gpu string) []string {
 
 // describeStep returns the step of the conclusion that names the different nodes.
 func (n *Nodes) describeStep() string {
-	var names []string
-	for _, gpu := range n.DifferentGPUs {
-		names = append(names, cmp.Or(gpu.Host, string(gpu.ID)))
-	}
+	names := lists.Map(n.DifferentGPUs, func(gpu DifferentGPU) string { return cmp.Or(gpu.Host, string(gpu.ID)) })
 	if len(names) == 1 {
 		return "look at " + names[0] + ", where a GPU differs from the others"
 	}

@@ -35,12 +35,8 @@ func (d Document) VerdictLine() string {
 func (d Document) Caveats() []string {
 	var out []string
 	for _, cells := range lists.Group(d.Cells, func(c Cell) string { return c.Reason }) {
-		var names []string
-		for _, c := range cells {
-			names = append(names, c.Name())
-		}
 		if reason := cells[0].Reason; reason != "" {
-			out = append(out, listNames(names)+": "+reason)
+			out = append(out, listNames(lists.Map(cells, Cell.Name))+": "+reason)
 		}
 	}
 	for _, r := range d.Repeat {

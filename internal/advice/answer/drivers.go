@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -58,11 +59,7 @@ func (d DriverQuota) String() string {
 
 // DriverSummary lists the driver versions for which the recommendation holds.
 func (r Recommendation) DriverSummary() string {
-	var names []string
-	for _, d := range r.Drivers {
-		names = append(names, d.String())
-	}
-	return cmp.Or(strings.Join(names, ", "), r.Driver)
+	return cmp.Or(strings.Join(lists.Map(r.Drivers, DriverQuota.String), ", "), r.Driver)
 }
 
 // MixesDrivers reports whether the recommendation also covers drivers that its measurements were not made with.

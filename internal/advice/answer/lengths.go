@@ -2,10 +2,13 @@ package answer
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // MaxLengths is how many different lengths a job may have. More would not fit into the header of an HTTP request.
@@ -104,10 +107,7 @@ func (l Lengths) WithCounts(counts map[int]int) string {
 	if counts == nil {
 		return l.String()
 	}
-	parts := make([]string, len(l))
-	for i, length := range l {
-		parts[i] = strconv.Itoa(length) + "x" + strconv.Itoa(counts[length])
-	}
+	parts := lists.Map(l, func(length int) string { return fmt.Sprintf("%dx%d", length, counts[length]) })
 	return strings.Join(parts, ",")
 }
 

@@ -78,7 +78,7 @@ func (f *Fleet) findDriverScopes(q answer.Question) (scope, error) {
 // sweptScopes returns a job's measurements under each driver that has any, the most recently run driver first.
 func (f *Fleet) sweptScopes(q answer.Question) (swept []scope, err error) {
 	x := f.lockIndex()
-	matches, _ := x.narrowLocked(keep(x.listLocked(q.Origin, q.Workload), (*known).answers), q) // the caller reports an empty list
+	matches, _ := x.narrowLocked(lists.Keep(x.listLocked(q.Origin, q.Workload), (*known).answers), q) // the caller reports an empty list
 	gpus, drivers := lists.Distinct(matches, gpuOf), lists.Distinct(matches, driverOf)
 	x.mu.Unlock()
 	if len(gpus) > 1 {

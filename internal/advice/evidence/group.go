@@ -6,6 +6,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -59,11 +60,8 @@ func (g Group) Growth() Growth { return g.in.scope.learned.growth() }
 func (g Group) CardMemory() proto.Bytes { return g.in.scope.cardTotal() }
 
 // Holes returns the sizes that do not fit the card, or cannot be relied on to.
-func (g Group) Holes() (holes []proto.Domain) {
-	for _, h := range g.in.scope.learned.holes() {
-		holes = append(holes, h.sizes())
-	}
-	return holes
+func (g Group) Holes() []proto.Domain {
+	return lists.Map(g.in.scope.learned.holes(), hole.sizes)
 }
 
 // checks returns the group's own check runs. Those under another kind of quota inform its answers, but did not test them.

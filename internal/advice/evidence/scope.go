@@ -87,17 +87,13 @@ func (d *Data) selectScope(q answer.Question) (scope, error) {
 		}
 		return oneOf(x.currentLocked(matches), q)
 	}
-	s, err := find(keep(all, (*known).answers))
+	s, err := find(lists.Keep(all, (*known).answers))
 	if err != nil {
 		if waiting, none := find(all); none == nil {
 			return waiting, nil
 		}
 	}
 	return s, err
-}
-
-func keep(all []*known, wanted func(*known) bool) []*known {
-	return slices.DeleteFunc(slices.Clone(all), func(k *known) bool { return !wanted(k) })
 }
 
 // currentLocked handles a job whose command was edited and measured again. If all index entries are versions of one
@@ -121,7 +117,7 @@ func (x *Index) currentLocked(all []*known) []*known {
 // is left, the error names the field that did not match and lists the measured values.
 func (x *Index) narrowLocked(all []*known, q answer.Question) ([]*known, error) {
 	if len(all) == 0 {
-		if all = keep(x.allLocked(q.Origin), (*known).answers); len(all) == 0 {
+		if all = lists.Keep(x.allLocked(q.Origin), (*known).answers); len(all) == 0 {
 			return nil, answer.Refusef(answer.NotCovered, "no %s sweep has run: submit a matrix first%s", q.Origin, x.elsewhereLocked(q))
 		}
 		return nil, answer.Refusef(answer.NotCovered, "no %s sweep covers workload %s; workloads covered: %s%s", q.Origin,
@@ -131,7 +127,7 @@ func (x *Index) narrowLocked(all []*known, q answer.Question) ([]*known, error) 
 	if err != nil {
 		return nil, err
 	}
-	underDriver := keep(left, func(k *known) bool { return q.Driver == "" || k.group.Driver == q.Driver })
+	underDriver := lists.Keep(left, func(k *known) bool { return q.Driver == "" || k.group.Driver == q.Driver })
 	if len(underDriver) == 0 {
 		return nil, answer.Refusef(answer.UnknownDriver, "driver %s is not known to any %s sweep of %s; drivers covered: %s%s", q.Driver, q.Origin, q.Workload,
 			namesOf(left, driverOf), x.elsewhereLocked(q))
@@ -145,7 +141,7 @@ func (x *Index) narrowLocked(all []*known, q answer.Question) ([]*known, error) 
 			namesOf(underDriver, gpuOf), hint)
 	}
 	env := proto.Cell{Env: q.Env}.ProgramEnv()
-	of := keep(left, func(k *known) bool { return k.group.ChunkSize == q.ChunkSize && maps.Equal(k.group.Env, env) })
+	of := lists.Keep(left, func(k *known) bool { return k.group.ChunkSize == q.ChunkSize && maps.Equal(k.group.Env, env) })
 	if len(of) == 0 {
 		return nil, answer.Refusef(answer.NotCovered, "no %s sweep covers chunk size %d%s; covered: %s%s", q.Origin, q.ChunkSize, withEnv(env),
 			namesOf(left, func(k *known) string {
@@ -194,7 +190,7 @@ func (s scope) suggestSweep(origin proto.Origin) string {
 
 // namesOf lists one property, such as the driver, of all index entries with finished results, for an error message.
 func namesOf(all []*known, name func(*known) string) string {
-	if all = keep(all, (*known).settled); len(all) == 0 {
+	if all = lists.Keep(all, (*known).settled); len(all) == 0 {
 		return "none, as no cell has finished yet"
 	}
 	return strings.Join(lists.Distinct(all, name), ", ")
@@ -214,7 +210,7 @@ func (d *Data) elsewhere(q answer.Question) string {
 func (x *Index) elsewhereLocked(q answer.Question) string {
 	hint := ""
 	for _, origin := range origins() {
-		swept := keep(x.listLocked(origin, q.Workload), func(k *known) bool {
+		swept := lists.Keep(x.listLocked(origin, q.Workload), func(k *known) bool {
 			return k.settled() && k.group.Driver != "" && (q.Driver == "" || k.group.Driver == q.Driver)
 		})
 		if origin != q.Origin && len(swept) > 0 {
@@ -233,10 +229,10 @@ func withEnv(env map[string]string) string {
 
 // ofGPU returns the index entries for the named GPU, or all if none is named. An exact match of the name is preferred.
 func ofGPU(all []*known, name string) []*known {
-	if exact := keep(all, func(k *known) bool { return name == "" || k.group.GPU == name }); len(exact) > 0 {
+	if exact := lists.Keep(all, func(k *known) bool { return name == "" || k.group.GPU == name }); len(exact) > 0 {
 		return exact
 	}
-	return keep(all, func(k *known) bool { return namesGPU(name, k.group.GPU) })
+	return lists.Keep(all, func(k *known) bool { return namesGPU(name, k.group.GPU) })
 }
 
 // namesGPU reports whether a GPU name that a user typed matches the name that the driver reports. It accepts all that
@@ -254,7 +250,7 @@ func withParams(all []*known, q answer.Question) ([]*known, error) {
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(q.Params))) {
 		// In reverse, so that ESMFold's "stem" comes before "convert", which depends on it.
 		asked[name] = q.Params[name]
-		left := keep(all, func(k *known) bool { return esmfold.HasParams(k.group.Workload, asked) })
+		left := lists.Keep(all, func(k *known) bool { return esmfold.HasParams(k.group.Workload, asked) })
 		if len(left) == 0 {
 			hint := ""
 			if _, err := workloads.Open(q.Workload, q.Params); err == nil {

@@ -100,6 +100,6 @@ func expandDriver(name string, swept, inService []string) []string {
 func (f *Fleet) sweptDrivers(origin proto.Origin, gpu string) []string {
 	x := f.lockIndex()
 	defer x.mu.Unlock()
-	swept := keep(x.allLocked(origin), func(k *known) bool { return k.answers() && k.group.Driver != "" && (gpu == "" || k.group.GPU == gpu) })
+	swept := lists.Keep(x.allLocked(origin), func(k *known) bool { return k.answers() && k.group.Driver != "" && (gpu == "" || k.group.GPU == gpu) })
 	return lists.Distinct(swept, driverOf)
 }

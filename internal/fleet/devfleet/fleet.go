@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // AgentKind says what the agents run on.
@@ -130,11 +131,7 @@ func (f *Fleet) Ready() <-chan struct{} { return f.ready }
 
 // API is the coordinators' base URLs, separated by commas; valid once ready.
 func (f *Fleet) API() string {
-	var urls []string
-	for _, c := range f.conf.Coordinators {
-		urls = append(urls, c.API)
-	}
-	return strings.Join(urls, ",")
+	return strings.Join(lists.Map(f.conf.Coordinators, func(c config.Coordinator) string { return c.API }), ",")
 }
 
 // ConfigFile is the fleet's configuration file; it exists once ready.

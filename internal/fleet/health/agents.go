@@ -6,29 +6,20 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Agents reports the GPUs of the inventory that need a person, with one finding for each kind. An
 // agent that signed off is none of them, so a fleet may run its agents only when it has work.
 func Agents(agents []proto.AgentInfo) (found []Finding) {
-	var missing, quarantined, differing []proto.AgentInfo
-	for _, a := range agents {
-		switch {
-		case a.State == proto.AgentOffline && a.Missing:
-			missing = append(missing, a)
-		case a.State == proto.AgentQuarantined:
-			quarantined = append(quarantined, a)
-		}
-		if a.Check != nil && a.Check.Verdict == proto.GPUDiffers {
-			differing = append(differing, a)
-		}
-	}
+	missing := lists.Keep(agents, func(a proto.AgentInfo) bool { return a.State == proto.AgentOffline && a.Missing })
+	quarantined := lists.Keep(agents, func(a proto.AgentInfo) bool { return a.State == proto.AgentQuarantined })
+	differing := lists.Keep(agents, func(a proto.AgentInfo) bool {
+		return a.Check != nil && a.Check.Verdict == proto.GPUDiffers
+	})
 	add := func(kind Kind, group []proto.AgentInfo, what, detail, advice string) {
-		var hosts []string
-		for _, a := range group {
-			hosts = append(hosts, cmp.Or(a.Host, string(a.ID)))
-		}
+		hosts := lists.Map(group, func(a proto.AgentInfo) string { return cmp.Or(a.Host, string(a.ID)) })
 		found = append(found, New(kind, "", fmt.Sprintf("%s on %s (%s)", what, listed(hosts), detail), advice).Of(len(group)))
 	}
 	example := func(group []proto.AgentInfo, reason string) string {

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // Kind is a kind of weakness. Each has an alert in deploy/prometheus/rules.yml.
@@ -97,11 +99,8 @@ func kinds() []kindInfo {
 }
 
 // Kinds lists every kind.
-func Kinds() (all []Kind) {
-	for _, info := range kinds() {
-		all = append(all, info.kind)
-	}
-	return all
+func Kinds() []Kind {
+	return lists.Map(kinds(), func(info kindInfo) Kind { return info.kind })
 }
 
 // Finding is one thing that is wrong with a fleet.

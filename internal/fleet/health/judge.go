@@ -5,8 +5,11 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"slices"
 	"time"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 const minuteLayout = "2006-01-02 15:04 UTC"
@@ -21,11 +24,8 @@ type Certificate struct {
 func (c Certificate) lifetime() time.Duration { return c.NotAfter.Sub(c.NotBefore) }
 
 // Chain returns the certificates of a chain for one use.
-func Chain(use string, chain []*x509.Certificate) (all []Certificate) {
-	for _, c := range chain {
-		all = append(all, Certificate{use, c})
-	}
-	return all
+func Chain(use string, chain []*x509.Certificate) []Certificate {
+	return lists.Map(chain, func(c *x509.Certificate) Certificate { return Certificate{use, c} })
 }
 
 // Expiring reports the certificates that end soon. The words do not depend on who looks or on
@@ -36,10 +36,7 @@ func (l Limits) Expiring(certificates []Certificate, now time.Time) (found []Fin
 		if l.CertificateNotice < 0 || left > l.certificateNotice(c) {
 			continue
 		}
-		hosts := slices.Clone(c.DNSNames)
-		for _, ip := range c.IPAddresses {
-			hosts = append(hosts, ip.String())
-		}
+		hosts := slices.Concat(c.DNSNames, lists.Map(c.IPAddresses, net.IP.String))
 		name := "the certificate of " + cmp.Or(listed(hosts), c.Subject.CommonName)
 		advice := "issue a new one (fleetctl secure certificate) and replace its files; fleetctl's services need no restart"
 		if c.IsCA && len(hosts) == 0 {
@@ -121,10 +118,7 @@ func FailedCells(cells []FailedCell, now time.Time) []Finding {
 	if len(cells) == 0 {
 		return nil
 	}
-	var sweeps []string
-	for _, c := range cells {
-		sweeps = append(sweeps, c.Sweep)
-	}
+	sweeps := lists.Map(cells, func(c FailedCell) string { return c.Sweep })
 	last := slices.MaxFunc(cells, func(a, b FailedCell) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Reason, b.Reason)) })
 	message := fmt.Sprintf("%s failed in the last three days, in %s (latest: %s)", counted(len(cells), "cell", "cells"), listed(sweeps), last.Reason)
 	return []Finding{New(CellsFailed, "", message, "fleetctl matrix status says why; fix the cause and submit the matrix with --again").Of(len(cells))}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 )
 
@@ -22,10 +23,7 @@ func logCluster(ctx context.Context, node *raftnode.Node, log *slog.Logger) erro
 	var leader string
 	var members []string
 	for {
-		var current []string
-		for _, s := range node.Servers() {
-			current = append(current, s.ID+"@"+s.RaftAddr)
-		}
+		current := lists.Map(node.Servers(), func(s raftnode.Server) string { return s.ID + "@" + s.RaftAddr })
 		if !slices.Equal(current, members) {
 			log.Info("members of the cluster", "members", strings.Join(current, ","))
 		}

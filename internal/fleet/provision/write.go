@@ -11,6 +11,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/fleet/certs"
+	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 )
 
@@ -77,10 +79,7 @@ func (p Plan) writeAdmin() (shared, error) {
 	if err != nil {
 		return shared{}, err
 	}
-	var servers []string
-	for _, c := range p.Fleet().Coordinators {
-		servers = append(servers, c.API)
-	}
+	servers := lists.Map(p.Fleet().Coordinators, func(c config.Coordinator) string { return c.API })
 	env := export("OOMFLEET_SERVER", strings.Join(servers, ",")) + export("OOMFLEET_CA", p.Admin("ca.pem")) + export("OOMFLEET_TOKEN_FILE", p.Admin("token"))
 	return shared{authority: authority, ca: string(ca), tokens: holder.Line() + "\n"},
 		errors.Join(write(p.Admin("token"), token.Reveal()+"\n"), write(p.Admin("env"), env))

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // rangeFactor is how much longer a pod waits for the quota of many inputs, which takes
@@ -60,9 +61,7 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings [
 	if warning != "" {
 		warnings = []string{warning}
 	}
-	for _, text := range spec.Warnings {
-		warnings = append(warnings, shortLine(text))
-	}
+	warnings = append(warnings, lists.Map(spec.Warnings, shortLine)...)
 	return append(patch, p.merge(at, spec)...), warnings, nil
 }
 

@@ -3,6 +3,8 @@ package snapshot
 import (
 	"regexp"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // Frame is a line of Python.
@@ -37,11 +39,7 @@ func (s *Site) Frames() []Frame {
 	if s == nil || s.frames == nil {
 		return nil
 	}
-	frames := make([]Frame, len(*s.frames))
-	for i, f := range *s.frames {
-		frames[i] = f.Frame
-	}
-	return frames
+	return lists.Map(*s.frames, func(f *frameInfo) Frame { return f.Frame })
 }
 
 func newSite(frames []*frameInfo) *Site {
