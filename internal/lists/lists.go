@@ -5,6 +5,7 @@ package lists
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -56,6 +57,14 @@ func AddNew(list []string, texts ...string) []string {
 		}
 	}
 	return list
+}
+
+// JoinFirst returns the first few texts between commas, and counts the others: "a, b and 3 more".
+func JoinFirst(texts []string, most int) string {
+	if len(texts) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(texts[:most], ", "), len(texts)-most)
+	}
+	return strings.Join(texts, ", ")
 }
 
 // CompareNatural orders texts with their numbers by value: gpu-9 comes before gpu-10, and 580.95 before 580.159.
