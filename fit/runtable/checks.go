@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -30,34 +31,24 @@ func checkImport(rows []Row) []string {
 	if len(asks) > 0 {
 		notes = append(notes, "the rule of thumb weights + seq_len/256 * 8 GiB + 8 GiB does not match these runs: it asks for "+strings.Join(asks, ", "))
 	}
-	return append(append(notes, disagreeing(rows)...), belowReserved(rows)...)
+	sizes := groupBySize(rows)
+	return slices.Concat(notes, disagreeing(sizes), belowReserved(sizes))
 }
 
-// cells calls do for the runs of each length and batch, smaller ones first.
-func cells(rows []Row, do func([]*Row)) {
-	all := make([]*Row, len(rows))
-	for i := range rows {
-		all[i] = &rows[i]
-	}
-	order := func(a, b *Row) int {
-		return cmp.Or(cmp.Compare(a.Point.Batch, b.Point.Batch), cmp.Compare(a.Point.SeqLen, b.Point.SeqLen))
-	}
-	slices.SortStableFunc(all, order)
-	for len(all) > 0 {
-		n := 1
-		for n < len(all) && order(all[0], all[n]) == 0 {
-			n++
-		}
-		do(all[:n])
-		all = all[n:]
-	}
+// groupBySize returns the runs of each length and batch, smaller ones first.
+func groupBySize(rows []Row) [][]Row {
+	groups := lists.Group(rows, func(r Row) [2]int { return [2]int{r.Point.SeqLen, r.Point.Batch} })
+	slices.SortFunc(groups, func(a, b []Row) int {
+		return cmp.Or(a[0].Point.Batch-b[0].Point.Batch, a[0].Point.SeqLen-b[0].Point.SeqLen)
+	})
+	return groups
 }
 
 // disagreeing finds runs of one length and batch whose process peaks lie further
 // apart than rounding explains.
-func disagreeing(rows []Row) []string {
+func disagreeing(sizes [][]Row) []string {
 	var places []string
-	cells(rows, func(runs []*Row) {
+	for _, runs := range sizes {
 		var least, most fit.Point
 		for _, r := range runs {
 			p := r.Point
@@ -71,7 +62,7 @@ func disagreeing(rows []Row) []string {
 		if most.Process-least.Process > least.Rounding+most.Rounding+int64(proto.MiB) && len(places) < maxExamples {
 			places = append(places, fmt.Sprintf("%.1f and %.1f GiB at L%d B%d", inGiB(least.Process), inGiB(most.Process), most.SeqLen, most.Batch))
 		}
-	})
+	}
 	if len(places) == 0 {
 		return nil
 	}
@@ -105,16 +96,16 @@ func lessThanWeights(points []fit.Point, models []fit.Model) []string {
 }
 
 // belowReserved finds processes that are said to hold less than their own cache.
-func belowReserved(rows []Row) (notes []string) {
-	cells(rows, func(runs []*Row) {
-		m := slices.MaxFunc(runs, func(a, b *Row) int { return cmp.Compare(a.Point.Reserved, b.Point.Reserved) })
+func belowReserved(sizes [][]Row) (notes []string) {
+	for _, runs := range sizes {
+		m := slices.MaxFunc(runs, func(a, b Row) int { return cmp.Compare(a.Point.Reserved, b.Point.Reserved) })
 		for _, r := range runs {
 			if p, q := r.Point, m.Point; p.Process > 0 && p.Process+p.Rounding+q.Rounding+int64(proto.MiB) < q.Reserved && len(notes) < maxExamples {
 				notes = append(notes, fmt.Sprintf("L%d B%d: the process peak (line %d, %.2f GiB) is below what PyTorch reserved (line %d, %.2f GiB): sampling, as with nvidia-smi, can miss peaks",
 					p.SeqLen, p.Batch, r.Line, inGiB(p.Process), m.Line, inGiB(q.Reserved)))
 			}
 		}
-	})
+	}
 	return notes
 }
 
@@ -144,7 +135,7 @@ func outOfCard(rows []Row, models []fit.Model) []string {
 	if len(places) == 0 {
 		return nil
 	}
-	return []string{didNotFit + joinFirst(places[:min(len(places), maxExamples)], len(places)) + odd}
+	return []string{didNotFit + lists.JoinFirst(places, maxExamples) + odd}
 }
 
 // IsOutOfMemoryNote reports whether a note of a fit lists the runs that ran out of memory.

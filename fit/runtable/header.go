@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/internal/table"
 )
 
@@ -357,19 +358,11 @@ func (h header) taken() (out []string) {
 
 // listed names columns in a sentence.
 func listed(all []string) string {
-	names := make([]string, min(len(all), maxIdle))
-	for i := range names {
-		names[i] = shown(all[i])
+	names := make([]string, len(all))
+	for i, name := range all {
+		names[i] = shown(name)
 	}
-	return joinFirst(names, len(all))
-}
-
-// joinFirst lists the first of so many items, and counts the others.
-func joinFirst(first []string, count int) string {
-	if count > len(first) {
-		return fmt.Sprintf("%s and %d more", strings.Join(first, ", "), count-len(first))
-	}
-	return strings.Join(first, ", ")
+	return lists.JoinFirst(names, maxIdle)
 }
 
 // maxIdle is how many unused columns are named.

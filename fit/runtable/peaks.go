@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -28,7 +29,6 @@ func dropMissedPeaks(rows []Row) (notes []string) {
 		leastContext = contexts[(len(contexts)-1)/2] / 2
 	}
 	var lines []string
-	count := 0
 	for i, r := range rows {
 		p := r.Point
 		least := max(p.Allocated, p.Reserved)
@@ -39,14 +39,12 @@ func dropMissedPeaks(rows []Row) (notes []string) {
 			continue
 		}
 		rows[i].Point.Process = 0
-		if count++; count <= maxExamples {
-			lines = append(lines, fmt.Sprintf("line %d (L%d B%d, %.2f GiB)", r.Line, p.SeqLen, p.Batch, inGiB(p.Process)))
-		}
+		lines = append(lines, fmt.Sprintf("line %d (L%d B%d, %.2f GiB)", r.Line, p.SeqLen, p.Batch, inGiB(p.Process)))
 	}
-	if count == 0 {
+	if len(lines) == 0 {
 		return nil
 	}
-	return []string{"the process peak in " + joinFirst(lines, count) + " is below what PyTorch reserved plus a CUDA context, and is not fitted: " +
+	return []string{"the process peak in " + lists.JoinFirst(lines, maxExamples) + " is below what PyTorch reserved plus a CUDA context, and is not fitted: " +
 		"sampling, as with nvidia-smi, can miss peaks"}
 }
 

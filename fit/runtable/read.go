@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/internal/table"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -110,13 +111,9 @@ func Read(data []byte, o Options) (Table, error) {
 			all.Rows = append(all.Rows, row)
 		}
 		all.JSON = runs.JSON
-		all.Taken, all.Notes = appendNew(all.Taken, runs.Taken), appendNew(all.Notes, runs.Notes)
+		all.Taken, all.Notes = lists.AddNew(all.Taken, runs.Taken...), lists.AddNew(all.Notes, runs.Notes...)
 	}
 	return all, nil
-}
-
-func appendNew(texts, more []string) []string {
-	return append(texts, slices.DeleteFunc(more, func(text string) bool { return slices.Contains(texts, text) })...)
 }
 
 func readRows(g *table.Grid, h header, o Options) (Table, error) {
@@ -127,7 +124,7 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 	}
 	runs, bad := Table{JSON: g.JSON, Rows: make([]Row, 0, g.Len())}, g.Bad
 	mixed := mixture{first: map[[3]int]seenRun{}}
-	var failedCells errorCells
+	var errorCells []string
 	otherTables, err := h.each(g, func(line int, cells []string, problem string) {
 		var row Row
 		if problem == "" {
@@ -139,7 +136,7 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 		}
 		row.Line = line
 		mixed.see(h, row, cells)
-		failedCells.see(h, line, cells)
+		errorCells = append(errorCells, h.listErrorCells(line, cells)...)
 		runs.Rows = append(runs.Rows, row)
 	})
 	if err != nil {
@@ -157,7 +154,7 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 	}
 	status, _ := h.of(outcome)
 	runs.Taken = slices.Concat(runs.Taken, r.statuses.resolve(status.name, runs.Rows),
-		failedCells.notes(), h.noteCommentedRuns(g), h.noteOtherTables(g, otherTables))
+		noteErrorCells(errorCells), h.noteCommentedRuns(g), h.noteOtherTables(g, otherTables))
 	if runs.Taken = append(runs.Taken, g.Notes...); mixed.note != "" {
 		runs.Taken = append(runs.Taken, mixed.note)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/internal/table"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -52,11 +53,7 @@ func (r *rowReader) problem(format string, args ...any) {
 }
 
 // take says once what was taken for what.
-func (r *rowReader) take(text string) {
-	if !slices.Contains(r.taken, text) {
-		r.taken = append(r.taken, text)
-	}
-}
+func (r *rowReader) take(text string) { r.taken = lists.AddNew(r.taken, text) }
 
 // row reads one row; the problem is one sentence about all that is wrong.
 func (r *rowReader) row(cells []string) (row Row, problem string) {
@@ -171,8 +168,8 @@ func (r *rowReader) amount(i int, text string) (bytes, rounding int64) {
 	case bytes > 0 && bytes < int64(proto.MiB) && c.field != capBytes:
 		r.problem("%s is %s, too little for a GPU run: is it in another unit?", shown(c.name), shown(text))
 	default:
-		if u := strings.ToLower(unit); (u == "gb" || u == "mb" || u == "kb") && !slices.Contains(r.shared, u) {
-			r.shared = append(r.shared, u)
+		if u := strings.ToLower(unit); u == "gb" || u == "mb" || u == "kb" {
+			r.shared = lists.AddNew(r.shared, u)
 		}
 		return bytes, number{digits: 5, scale: r.decimals[i] + 1}.times(size)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -34,21 +35,12 @@ func WriteSweepFormulas(w io.Writer, r proto.Report) {
 // describeMissing returns one line for each reason, which names the first group that it applies to.
 func describeMissing(missing []proto.MissingFormula) (lines []string) {
 	key := func(m proto.MissingFormula) string { return strings.Join(m.Targets, ", ") + ": " + m.Message }
-	counts := map[string]int{}
-	for _, m := range missing {
-		counts[key(m)]++
-	}
-	for _, m := range missing {
-		n := counts[key(m)]
-		if n == 0 {
-			continue
+	for _, group := range lists.Group(missing, key) {
+		name := GroupTitle(group[0].Group)
+		if len(group) > 1 {
+			name += fmt.Sprintf(" (and %s)", Counted(len(group)-1, "other group"))
 		}
-		delete(counts, key(m))
-		name := GroupTitle(m.Group)
-		if n > 1 {
-			name += fmt.Sprintf(" (and %s)", Counted(n-1, "other group"))
-		}
-		lines = append(lines, name+" has no formula for "+key(m))
+		lines = append(lines, name+" has no formula for "+key(group[0]))
 	}
 	return lines
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -165,13 +166,8 @@ func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients
 
 // notesOf are what models say of themselves, each once.
 func notesOf(models []proto.Coefficients) (out []string) {
-	seen := map[string]bool{}
 	for _, m := range models {
-		for _, note := range m.Notes {
-			if !seen[note] {
-				seen[note], out = true, append(out, note)
-			}
-		}
+		out = lists.AddNew(out, m.Notes...)
 	}
 	return out
 }

@@ -48,17 +48,22 @@ the fleet did not measure them.`,
 			if err != nil {
 				return err
 			}
-			var accounts []account
+			var accounts [][]account
 			if explain {
 				if accounts, err = accountsOf(all); err != nil {
 					return err
 				}
 			}
 			if a.JSON {
-				return cli.WriteJSON(a.Out, CoefficientsDocument{Coefficients: coefficientsOf(all), Accounts: accounts})
+				return cli.WriteJSON(a.Out, CoefficientsDocument{Coefficients: coefficientsOf(all), Accounts: slices.Concat(accounts...)})
 			}
 			writeFits(a.Out, all)
-			writeAccounts(a.Out, accounts)
+			for i, runs := range accounts {
+				if i > 0 {
+					fmt.Fprintln(a.Out)
+				}
+				writeAccounts(a.Out, runs)
+			}
 			return nil
 		}}
 	labels.add(c)

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -60,27 +61,19 @@ func (g *groupChoice) pick(all []proto.Coefficients) ([]proto.Coefficients, erro
 			like(g.kind, string(c.QuotaKind)) && like(g.from, string(c.Origin)) &&
 			(!g.chunkGiven || g.chunk == c.Group.ChunkSize) && (len(g.env) == 0 || maps.Equal(env, c.Group.Env))
 	}
-	groups, every := map[string][]proto.Coefficients{}, map[string][]proto.Coefficients{}
-	for _, c := range all {
-		key := strings.Join(choiceFlags(c), " ")
-		every[key] = append(every[key], c)
-		if fits(c) {
-			groups[key] = append(groups[key], c)
-		}
-	}
+	every := lists.Group(all, func(c proto.Coefficients) string { return strings.Join(choiceFlags(c), " ") })
+	groups := slices.DeleteFunc(slices.Clone(every), func(group []proto.Coefficients) bool { return !fits(group[0]) })
 	switch len(groups) {
 	case 0:
 		return nil, errors.New("no group matches the flags; the file has" + listGroups(every))
 	case 1:
-		for _, group := range groups {
-			return group, nil
-		}
+		return groups[0], nil
 	}
 	return nil, fmt.Errorf("%d groups match the flags; choose one with%s", len(groups), listGroups(groups))
 }
 
 // listGroups shows the flags by which groups differ, one group a line.
-func listGroups(groups map[string][]proto.Coefficients) string {
+func listGroups(groups [][]proto.Coefficients) string {
 	common := map[string]int{}
 	for _, group := range groups {
 		for _, flag := range choiceFlags(group[0]) {

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -78,25 +79,16 @@ func reportHead(r proto.Report, pace string) []string {
 // reasons groups the cells that say something of themselves by what it is.
 func reasons(cells []proto.CellReport) (lines []string) {
 	const named = 3
-	var order []string
-	places, where := map[string][]string{}, stackNamer(cells)
-	for _, c := range cells {
-		if c.Reason == "" {
+	where := stackNamer(cells)
+	for _, group := range lists.Group(cells, func(c proto.CellReport) string { return string(c.State) + ": " + c.Reason }) {
+		if group[0].Reason == "" {
 			continue
 		}
-		key := string(c.State) + ": " + c.Reason
-		if places[key] == nil {
-			order = append(order, key)
+		var places []string
+		for _, c := range group {
+			places = append(places, cli.CellPlace(c)+" "+where(c))
 		}
-		places[key] = append(places[key], fmt.Sprintf("%s %s", cli.CellPlace(c), where(c)))
-	}
-	for _, key := range order {
-		names := places[key]
-		text := strings.Join(names[:min(len(names), named)], ", ")
-		if more := len(names) - named; more > 0 {
-			text += fmt.Sprintf(" and %d more", more)
-		}
-		lines = append(lines, cli.Wrapped(text+": "+key))
+		lines = append(lines, cli.Wrapped(fmt.Sprintf("%s: %s: %s", lists.JoinFirst(places, named), group[0].State, group[0].Reason)))
 	}
 	return lines
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -95,20 +96,16 @@ func writeComparisons(w io.Writer, file string, rows []recording.Comparison, bou
 }
 
 // groupWarnings returns each warning once, with the settings that it applies to.
-func groupWarnings(rows []recording.Comparison) []string {
-	var order []string
-	settings := map[string][]string{}
-	for _, r := range rows {
-		if r.Warning = cmp.Or(r.Error, r.Warning); r.Warning == "" {
-			continue
+func groupWarnings(rows []recording.Comparison) (warnings []string) {
+	warningOf := func(r recording.Comparison) string { return cmp.Or(r.Error, r.Warning) }
+	for _, group := range lists.Group(rows, warningOf) {
+		var settings []string
+		for _, r := range group {
+			settings = append(settings, r.Setting)
 		}
-		if settings[r.Warning] == nil {
-			order = append(order, r.Warning)
+		if warning := warningOf(group[0]); warning != "" {
+			warnings = append(warnings, strings.Join(settings, ", ")+": "+warning)
 		}
-		settings[r.Warning] = append(settings[r.Warning], r.Setting)
 	}
-	for i, warning := range order {
-		order[i] = strings.Join(settings[warning], ", ") + ": " + warning
-	}
-	return order
+	return warnings
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -161,13 +162,7 @@ func (e Exit) Stopped() bool {
 }
 
 // addNotes adds those that are new: ranks have the same ones.
-func (m *Measurement) addNotes(notes ...string) {
-	for _, note := range notes {
-		if note != "" && !slices.Contains(m.Notes, note) {
-			m.Notes = append(m.Notes, note)
-		}
-	}
-}
+func (m *Measurement) addNotes(notes ...string) { m.Notes = lists.AddNew(m.Notes, notes...) }
 
 // describeGap says why a process has no whole recording; "" if it has one.
 func describeGap(r recorder.Report) string {

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -62,17 +63,6 @@ func buildModel(inputs []Input, stop func() bool) (model.Built, error) {
 	return built, err
 }
 
-func groupInputs(inputs []Input, same func(a, b Input) bool) (groups [][]Input) {
-	for _, in := range inputs {
-		if at := slices.IndexFunc(groups, func(group []Input) bool { return same(group[0], in) }); at >= 0 {
-			groups[at] = append(groups[at], in)
-		} else {
-			groups = append(groups, []Input{in})
-		}
-	}
-	return groups
-}
-
 func listNames(inputs []Input) string {
 	var names []string
 	for _, in := range inputs {
@@ -82,9 +72,9 @@ func listNames(inputs []Input) string {
 }
 
 func checkSameJob(inputs []Input) error {
-	groups := groupInputs(inputs, func(a, b Input) bool {
-		x, y := a.Run.Meta, b.Run.Meta
-		return x.Cell.Workload.Equal(y.Cell.Workload) && x.Stack == y.Stack && x.Origin == y.Origin
+	groups := lists.Group(inputs, func(in Input) string {
+		meta := in.Run.Meta
+		return fmt.Sprintf("%q %q %#v %q", meta.Cell.Workload.Name, meta.Cell.Workload.Params, meta.Stack, meta.Origin)
 	})
 	if len(groups) < 2 {
 		return nil
@@ -100,7 +90,7 @@ func checkSameJob(inputs []Input) error {
 
 // suggestSubsets names the recordings that give a model without the others, if any do.
 func suggestSubsets(inputs []Input, stop func() bool) string {
-	groups := groupInputs(inputs, func(a, b Input) bool { return a.Chunk == b.Chunk && (a.Batch > 1) == (b.Batch > 1) })
+	groups := lists.Group(inputs, func(in Input) Size { return Size{Batch: min(in.Batch, 2), Chunk: in.Chunk} }) // batches above 1 go together
 	if len(groups) < 2 {
 		return ""
 	}
