@@ -34,6 +34,9 @@ func (a *App) Retract(ctx context.Context, client *api.Client, r coordinator.Ret
 	if !yes {
 		return a.Print(result, "Nothing was changed. To do it, add --yes.\n")
 	}
+	if out, ok := a.Out.(*CheckedWriter); ok && out.err.Load() != nil {
+		return fmt.Errorf("nothing was changed, because the preview could not be written: %w", *out.err.Load())
+	}
 	preview := result.Preview
 	r.DryRun, r.Seen = false, result.Index
 	if result, err = UntilLeader(ctx, ask); err != nil {
