@@ -3,6 +3,7 @@ package outcome
 import (
 	"cmp"
 	"math/big"
+	"strconv"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -24,22 +25,19 @@ const noSize = proto.Bytes(1) << 60
 // parseSize converts a printed size exactly: decimals times unit, rounded to
 // the nearest byte, ties up. It reports huge, with nil, for what is no size.
 func parseSize(digits, unit string) (size *proto.Bytes, huge bool) {
-	whole, fraction, _ := strings.Cut(digits, ".")
-	if len(whole) > 30 || len(fraction) > 30 {
+	if whole, fraction, _ := strings.Cut(digits, "."); len(whole) > 30 || len(fraction) > 30 {
 		return nil, true
 	}
-	n, ok := new(big.Int).SetString(whole+fraction, 10)
+	exact, ok := new(big.Rat).SetString(digits)
 	if !ok {
 		return nil, true
 	}
-	scale := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(len(fraction))), nil)
-	n.Mul(n, big.NewInt(unitBytes(unit)))
-	n.Add(n.Lsh(n, 1), scale) // floor((2·n + scale) / (2·scale)) rounds ties up
-	n.Quo(n, scale.Lsh(scale, 1))
-	if n.Cmp(big.NewInt(int64(noSize))) >= 0 {
+	// FloatString rounds ties up. What ParseInt cannot hold is huge too.
+	n, err := strconv.ParseInt(exact.Mul(exact, big.NewRat(unitBytes(unit), 1)).FloatString(0), 10, 64)
+	if err != nil || proto.Bytes(n) >= noSize {
 		return nil, true
 	}
-	return new(proto.Bytes(n.Int64())), false
+	return new(proto.Bytes(n)), false
 }
 
 // unitBytes takes "bytes", "b", or a unit that begins with k, m, g or t.

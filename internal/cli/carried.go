@@ -30,11 +30,13 @@ func (a *App) QuotaClient(ctx context.Context) (*api.Client, error) {
 }
 
 // NamesServer reports whether a flag or the environment says whom to ask.
-func (a *App) NamesServer() bool { return a.Server != "" || os.Getenv("OOMFLEET_SERVER") != "" }
+func (a *App) NamesServer() bool { return a.namedServer() != "" }
+
+func (a *App) namedServer() string { return cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER")) }
 
 // UsesBuiltIn reports whether QuotaClient asks the built-in measurements.
 func (a *App) UsesBuiltIn(ctx context.Context) bool {
-	return cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER")) == noServer || !a.NamesServer() && nobodyAt(ctx, Home)
+	return a.namedServer() == noServer || !a.NamesServer() && nobodyAt(ctx, Home)
 }
 
 // nobodyAt is whether an address of this machine refuses connections, or loopback is down.

@@ -24,7 +24,7 @@ import (
 // Client returns a client for --server, $OOMFLEET_SERVER or this machine, with
 // this user's access.
 func (a *App) Client() (*api.Client, error) {
-	c, err := api.NewClient(cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER"), "http://127.0.0.1:7400"))
+	c, err := api.NewClient(cmp.Or(a.namedServer(), "http://"+Home))
 	if err != nil {
 		return nil, exitcode.WrongInput(err)
 	}
@@ -79,7 +79,6 @@ func (a *App) Explain(err error) error {
 // the error says enough.
 func (a *App) unreached(err error) string {
 	var invalid x509.CertificateInvalidError
-	named := cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER"))
 	switch {
 	case err == nil:
 		return ""
@@ -91,9 +90,9 @@ func (a *App) unreached(err error) string {
 		return "its certificate is expired or not yet valid: renew its certificate, or correct this machine's clock"
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return "it does not use TLS: write http:// in --server or OOMFLEET_SERVER"
-	case strings.Contains(named, "http://") && strings.Contains(err.Error(), "400 Bad Request"):
+	case strings.Contains(a.namedServer(), "http://") && strings.Contains(err.Error(), "400 Bad Request"):
 		return "if the coordinator uses TLS, write https:// in --server or OOMFLEET_SERVER"
-	case errors.Is(err, syscall.ECONNREFUSED) && named == "":
+	case errors.Is(err, syscall.ECONNREFUSED) && !a.NamesServer():
 		return "that is the default address: set your fleet's with --server or OOMFLEET_SERVER, or start a fleet with fleetctl dev"
 	}
 	return ""

@@ -148,11 +148,16 @@ func FormatRun(limit proto.Bytes, env map[string]string, command ...string) stri
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		words = append(words, "--env", name+"="+env[name])
 	}
-	words = slices.Concat(words, []string{"--"}, command)
+	return QuoteCommand(slices.Concat(words, []string{"--"}, command)...)
+}
+
+// QuoteCommand returns the words of a command as a shell takes them.
+func QuoteCommand(words ...string) string {
+	quoted := make([]string, len(words))
 	for i, word := range words {
-		words[i] = QuoteShell(word)
+		quoted[i] = QuoteShell(word)
 	}
-	return strings.Join(words, " ")
+	return strings.Join(quoted, " ")
 }
 
 // RunCommand returns the command that starts a job with the answer's cap and variables;

@@ -194,7 +194,7 @@ func (a *app) printVerdicts(gpus []proto.AgentInfo) (err error) {
 		writeNotes(a.Out, notes)
 	}
 	if err == nil && (counts[proto.GPUGood] < len(gpus) || incomplete) {
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
+		return exitcode.Silent(exitcode.Partial)
 	}
 	return err
 }

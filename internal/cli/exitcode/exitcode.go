@@ -4,6 +4,7 @@
 package exitcode
 
 import (
+	"errors"
 	"fmt"
 )
 
@@ -28,6 +29,14 @@ func (e *Error) Unwrap() error { return e.Err }
 // Usagef is wrong usage or input: exit code 2.
 func Usagef(format string, args ...any) error {
 	return &Error{Usage, fmt.Errorf(format, args...)}
+}
+
+// Silent ends the process with a code, and without a message. It returns nil for OK.
+func Silent(code int) error {
+	if code == OK {
+		return nil
+	}
+	return &Error{code, errors.New("")}
 }
 
 // WrongInput marks an error as wrong usage or input.

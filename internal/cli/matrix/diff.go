@@ -133,7 +133,7 @@ func (a *app) runDiff(ctx context.Context, plan diffPlan, run diffRun) error {
 	case !run.flags.exitOnAction:
 		return code
 	case byUrgency[0].Report.Action == diff.ActionChange:
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
+		return exitcode.Silent(exitcode.Partial)
 	case plan.open:
 		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("exit code 3: an earlier rollout is still open; act on its report, then close it with fleetctl matrix acknowledge")}
 	case byUrgency[0].Report.Action == diff.ActionUnknown || plan.unfinished:

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
@@ -75,7 +76,7 @@ func (s screen) writeGuesses(label string, guesses []string) {
 // writeDryNextStep writes the next step where that of a real run would mislead, and reports whether it did.
 func (s screen) writeDryNextStep() bool {
 	const realRun = "run `fleetctl measure` without --no-gpu on a real card"
-	job := " -- " + quoteCommand(s.job.Command...)
+	job := " -- " + jobspec.QuoteCommand(s.job.Command...)
 	switch d := s.first.Result.DryRun; {
 	case !s.Virtual:
 		return false
@@ -112,5 +113,5 @@ func (s screen) dryRunCommand() string {
 		known, _ := cards.Lookup(card.Name)
 		name = known.Name
 	}
-	return quoteCommand("fleetctl", "measure", "--no-gpu", "--gpu", name)
+	return jobspec.QuoteCommand("fleetctl", "measure", "--no-gpu", "--gpu", name)
 }

@@ -20,7 +20,7 @@ func (s screen) writeNextStep() {
 		return
 	}
 	if s.Outcome.LackedMemory() && !s.Virtual {
-		defer s.writeLine("whole need", s.dryRunCommand()+" -- "+quoteCommand(s.job.Command...))
+		defer s.writeLine("whole need", s.dryRunCommand()+" -- "+jobspec.QuoteCommand(s.job.Command...))
 	}
 	switch b := s.first.Result.Bounds; {
 	case s.fit.OversizedTensor > 0:
@@ -28,17 +28,17 @@ func (s screen) writeNextStep() {
 		if vary := suggestVary(s.job.Command); strings.Contains(vary, "{batch}") && !strings.Contains(vary, "# put") {
 			defer s.writeLine("", strings.Replace(vary, "fleetctl measure", s.measureCommand(), 1))
 		}
-		s.writeLine("next", quoteCommand("fleetctl", "trace", "top", s.first.Trace))
+		s.writeLine("next", jobspec.QuoteCommand("fleetctl", "trace", "top", s.first.Trace))
 	case s.Outcome.LackedMemory() && s.first.Result.Growth.Dominates(s.first.Profile.Bytes):
 		s.writeField("remedies", recording.LeakRemedy+"; a smaller batch only delays the error")
-		s.writeLine("next", quoteCommand("fleetctl", "trace", "top", s.first.Trace))
+		s.writeLine("next", jobspec.QuoteCommand("fleetctl", "trace", "top", s.first.Trace))
 	case s.Outcome.LackedMemory() && !s.first.Profile.BatchMatters():
 		s.writeField("remedies", strings.Join(s.first.Profile.Remedies(), "; "))
 		s.writeField("next", "apply a remedy and measure again: little of this memory depends on the batch size")
 	case s.Outcome.LackedMemory() || s.Estimate() > 0 || s.HasCap() && s.Recommend(s.card).OverCard():
 		s.writeField("remedies", strings.Join(s.first.Profile.Remedies(), "; "))
 		s.writeLine("next", strings.Replace(suggestVary(s.job.Command), "fleetctl measure", s.measureCommand(), 1))
-		s.writeLine("", quoteCommand("fleetctl", "trace", "top", s.first.Trace))
+		s.writeLine("", jobspec.QuoteCommand("fleetctl", "trace", "top", s.first.Trace))
 	case !s.HasCap() && b != nil:
 		s.writeField("next", b.RecordNext)
 	case !s.HasCap() && (s.Certified == nil || len(s.Certified.Runs) == 0):
@@ -46,7 +46,7 @@ func (s screen) writeNextStep() {
 	case !s.HasCap():
 		s.writeField("next", "make the job repeatable (same input and seed, nothing left from an earlier run), then measure it again")
 	case s.needsWarmRun():
-		s.writeLine("next", s.measureCommand()+" -- "+quoteCommand(s.job.Command...))
+		s.writeLine("next", s.measureCommand()+" -- "+jobspec.QuoteCommand(s.job.Command...))
 	case s.first.Result.MayMeetLargerStep():
 		r := s.Recommend(s.card)
 		s.writeField("next", recording.RecordLargestStep+". Only if this run had your largest batch:")
@@ -55,14 +55,6 @@ func (s screen) writeNextStep() {
 		r := s.Recommend(s.card)
 		s.writeLine("next", jobspec.FormatRun(r.AllocatorCap, r.Env, s.job.Command...))
 	}
-}
-
-func quoteCommand(words ...string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
-		quoted[i] = jobspec.QuoteShell(word)
-	}
-	return strings.Join(quoted, " ")
 }
 
 // batchOption matches the names that scripts give their batch size.
@@ -83,11 +75,11 @@ func suggestVary(command []string) string {
 		words := slices.Clone(command)
 		switch words[at] = placeholder; {
 		case size > 8:
-			return "fleetctl measure --vary batch=2,4,6 -- " + quoteCommand(words...)
+			return "fleetctl measure --vary batch=2,4,6 -- " + jobspec.QuoteCommand(words...)
 		case size > 3:
-			return "fleetctl measure --vary batch=1,2,3 -- " + quoteCommand(words...)
+			return "fleetctl measure --vary batch=1,2,3 -- " + jobspec.QuoteCommand(words...)
 		}
 		return "apply a remedy and measure again: the batch size is already small"
 	}
-	return "fleetctl measure --vary batch=2,4,6 -- " + quoteCommand(command...) + "  # put {batch} where the batch size goes"
+	return "fleetctl measure --vary batch=2,4,6 -- " + jobspec.QuoteCommand(command...) + "  # put {batch} where the batch size goes"
 }

@@ -2,7 +2,6 @@ package measure
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -77,7 +76,7 @@ func (a *app) measureVarying(ctx context.Context, f measureFlags, job measure.Jo
 		s.write(a.Err, study.Model().Stack.GPU)
 	}
 	if err == nil && s.Largest == 0 {
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
+		return exitcode.Silent(exitcode.Partial)
 	}
 	return err
 }

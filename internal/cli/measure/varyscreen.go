@@ -132,7 +132,7 @@ func (s varyScreen) suggestNext() string {
 		return "fleetctl trace top " + jobspec.QuoteShell(s.Runs[0].Trace)
 	}
 	if s.IsEstimate() {
-		return "fleetctl measure -- " + quoteCommand(s.variable.Fill(s.job.Command, s.Largest)...) + "  # on the real card"
+		return "fleetctl measure -- " + jobspec.QuoteCommand(s.variable.Fill(s.job.Command, s.Largest)...) + "  # on the real card"
 	}
 	command := jobspec.FormatRun(s.AllocatorCap, findInheritedSettings(nil), s.variable.Fill(s.job.Command, s.Largest)...)
 	if s.LargerStepChance > 0 {

@@ -104,7 +104,7 @@ func (o *options) run(ctx context.Context, paths []string) error {
 	if err := o.print(plan); err != nil || len(plan.Unfit) == 0 {
 		return err
 	}
-	return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
+	return exitcode.Silent(exitcode.Partial)
 }
 
 func (o *options) parseFlags() (settings foldplan.Options, err error) {

@@ -6,31 +6,28 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 )
 
 // commandFor returns a quota command with the user's flags, and with a remedy's flags in place of those that they
 // override. It leaves out a search's --quota.
 func (q *request) commandFor(command, flags string) string {
-	words, added := []string{command}, strings.Fields(flags)
+	words, added := strings.Fields(command), strings.Fields(flags)
 	q.command.Flags().Visit(func(f *pflag.Flag) {
 		name := "--" + f.Name
 		switch pairs, isList := f.Value.(pflag.SliceValue); {
 		case isList:
 			for _, pair := range pairs.GetSlice() {
 				if key, _, _ := strings.Cut(pair, "="); !strings.Contains(flags, name+" "+key+"=") {
-					words = append(words, name, cli.Quoted(pair))
+					words = append(words, name, pair)
 				}
 			}
 		case slices.Contains(added, name), name == "--quota":
 		case f.Value.Type() != "bool":
-			words = append(words, name, cli.Quoted(f.Value.String()))
+			words = append(words, name, f.Value.String())
 		case f.Value.String() == "true":
 			words = append(words, name)
 		}
 	})
-	for _, word := range added {
-		words = append(words, cli.Quoted(word))
-	}
-	return strings.Join(words, " ")
+	return jobspec.QuoteCommand(append(words, added...)...)
 }

@@ -48,10 +48,7 @@ func (a *app) s3Command() *cobra.Command {
 
 func (a *app) guardCommand() *cobra.Command {
 	return &cobra.Command{Use: "guard", DisableFlagParsing: true, RunE: func(_ *cobra.Command, args []string) error {
-		if code := child.Guard(args); code != 0 {
-			return &exitcode.Error{Code: code, Err: errors.New("")}
-		}
-		return nil
+		return exitcode.Silent(child.Guard(args))
 	}}
 }
 

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"errors"
 	"fmt"
 	"os"
 
@@ -30,9 +29,6 @@ func (a *app) simRunnerCommand() *cobra.Command {
 // simRunCommand is one run of the simulated GPU, a process of its own.
 func (a *app) simRunCommand() *cobra.Command {
 	return &cobra.Command{Use: "simrun", DisableFlagParsing: true, RunE: func(_ *cobra.Command, args []string) error {
-		if code := sim.Run(args, a.In); code != 0 {
-			return &exitcode.Error{Code: code, Err: errors.New("")}
-		}
-		return nil
+		return exitcode.Silent(sim.Run(args, a.In))
 	}}
 }

@@ -1,11 +1,9 @@
 package setup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
@@ -47,7 +45,7 @@ func (a *app) healthWarnings(ctx context.Context, fleet *config.Fleet, own []con
 // askFleet sends the user's token only to the servers that the user has named for it, and not to
 // whatever a configuration file lists.
 func (a *app) askFleet(ctx context.Context, fleet *config.Fleet) (api.Health, error) {
-	if cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER")) == "" {
+	if !a.NamesServer() {
 		return api.Health{}, errors.New("set OOMFLEET_SERVER and a token, or run fleetctl cluster status")
 	}
 	client, err := a.Client()
@@ -57,10 +55,10 @@ func (a *app) askFleet(ctx context.Context, fleet *config.Fleet) (api.Health, er
 	ctx, cancel := context.WithTimeout(ctx, api.HealthTimeout)
 	defer cancel()
 	status, err := client.Status(ctx)
+	if errors.As(err, new(*api.Problem)) {
+		return api.Health{}, err
+	}
 	if err != nil {
-		if errors.As(err, new(*api.Problem)) {
-			return api.Health{}, err
-		}
 		return api.Health{}, errors.New("no coordinator answers")
 	}
 	for _, member := range status.Members {

@@ -3,12 +3,12 @@ package setup
 import (
 	"fmt"
 	"net"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/fleet/node"
 )
 
 // warning is a line of `config check` about something that works now, but may stop the fleet later.
@@ -50,14 +50,11 @@ func singlePointsOfFailure(fleet *config.Fleet) (found []warning) {
 
 // hostOf returns the host of a URL. All loopback addresses are localhost.
 func hostOf(address string) string {
-	u, err := url.Parse(strings.TrimSpace(address))
-	if err != nil {
-		return ""
-	}
-	if net.ParseIP(u.Hostname()).IsLoopback() {
+	host := node.HostOf(strings.TrimSpace(address))
+	if net.ParseIP(host).IsLoopback() {
 		return "localhost"
 	}
-	return u.Hostname()
+	return host
 }
 
 // essentialHost returns a host without which the others are no majority; empty if there is none.

@@ -3,7 +3,6 @@ package trace
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -88,7 +87,7 @@ func (a *app) runDiff(ctx context.Context, paths []string, o diffOptions) error 
 		d.writeTable(a.Out, o.limit)
 	}
 	if err == nil && d.Regression {
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
+		return exitcode.Silent(exitcode.Partial)
 	}
 	return err
 }

@@ -2,7 +2,6 @@ package trace
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -41,7 +40,7 @@ Otherwise heal takes it for lost, and makes a new one on the leader's own disk.`
 			}
 			err = a.Show(got, func(w io.Writer) { writeHealing(w, got, rerun) })
 			if left := len(got.Cells); err == nil && (left > rerun || left > 0 && r.DryRun) {
-				return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("")}
+				return exitcode.Silent(exitcode.Partial)
 			}
 			return err
 		})}

@@ -29,11 +29,9 @@ func (m *Measurement) groupByGPU() map[string][]Need {
 // CountGPUs returns how many GPUs the job used.
 func (m *Measurement) CountGPUs() int { return len(m.groupByGPU()) }
 
-// Reserve returns the most that the job's processes take of one GPU at the same time,
+// reserveOn returns the most that the job's processes take of one GPU at the same time,
 // when all run under the first one's cap. Where the memory outside the allocator is not
 // known, it is left out and known is false.
-func (m *Measurement) Reserve() (reserve proto.Bytes, known bool) { return m.reserveOn(cards.Card{}) }
-
 func (m *Measurement) reserveOn(card cards.Card) (reserve proto.Bytes, known bool) {
 	marginFor := func(n *Need) proto.Bytes {
 		there := sizing.Size(recording.OnCard(n.Evidence(), card), card)
@@ -123,7 +121,7 @@ func (m *Measurement) CheckBudget(limit proto.Bytes) {
 	if !m.HasCap() {
 		return
 	}
-	reserve, known := m.Reserve()
+	reserve, known := m.reserveOn(cards.Card{})
 	m.Budget = &Budget{Limit: limit, Reserve: reserve, Exceeded: reserve > limit}
 	if !known {
 		m.addNotes("the budget was compared with the cap alone; the CUDA context adds some hundred MiB")

@@ -33,7 +33,7 @@ func TestReserve(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := recordScript(t, c.script, strings.Fields(c.env)...)
-			if got, known := m.Reserve(); got != c.want*proto.MiB || !known || m.CountGPUs() != c.gpus {
+			if got, known := m.reserveOn(cards.Card{}); got != c.want*proto.MiB || !known || m.CountGPUs() != c.gpus {
 				t.Errorf("%v (known: %v) on %d GPUs, want %d MiB on %d: %q", got, known, m.CountGPUs(), c.want, c.gpus, m.Notes)
 			}
 		})
@@ -54,7 +54,7 @@ func TestOtherCards(t *testing.T) {
 func TestReserveCoversTheRunUnderTheCap(t *testing.T) {
 	m := recordScript(t, "a = torch.hold(300); nvidia.outside = run and 100 << 20")
 	err := m.Certify(t.Context())
-	if got, _ := m.Reserve(); err != nil || got != 1020*proto.MiB {
+	if got, _ := m.reserveOn(cards.Card{}); err != nil || got != 1020*proto.MiB {
 		t.Errorf("%v, %v", got, err)
 	}
 }

@@ -73,7 +73,7 @@ func (u usage) findBoundaries(reference usage, stop func() bool) map[processKey]
 		if first := reference[key]; first != nil && slices.EqualFunc(rec.Events, first.Events, same) {
 			continue
 		}
-		boundaries[key] = proto.Bytes(findPeak(rec.Events, allocator.Event.ReservedChange).bytes) // enough, if it cannot be replayed
+		boundaries[key], _ = findPeak(rec.Events, allocator.Event.ReservedChange) // enough, if it cannot be replayed
 		if run, err := recording.New(rec, stop); err == nil {
 			if result, err := run.FindBoundary(stop); err == nil {
 				boundaries[key] = result.Least()
@@ -83,28 +83,23 @@ func (u usage) findBoundaries(reference usage, stop func() bool) map[processKey]
 	return boundaries
 }
 
-type peak struct {
-	bytes int64
-	event int
-}
-
-func findPeak(events []allocator.Event, change func(allocator.Event) int64) (p peak) {
-	var sum int64
+// findPeak returns the largest sum of the events' changes, and the event that reaches it.
+func findPeak(events []allocator.Event, change func(allocator.Event) int64) (most proto.Bytes, event int) {
+	var sum proto.Bytes
 	for i, e := range events {
-		if sum += change(e); sum > p.bytes {
-			p = peak{sum, i}
+		if sum += proto.Bytes(change(e)); sum > most {
+			most, event = sum, i
 		}
 	}
-	return p
+	return most, event
 }
 
-func findTensorPeak(rec *trace.Recording) peak {
-	return findPeak(rec.Events, func(e allocator.Event) int64 {
-		if e.Size <= tinyBlock {
-			return 0
-		}
-		return e.HeldChange()
-	})
+// heldChange is what an event adds to the tensors in use, without tiny ones.
+func heldChange(e allocator.Event) int64 {
+	if e.Size <= tinyBlock {
+		return 0
+	}
+	return e.HeldChange()
 }
 
 // describeDifference names the line at which a run first allocates a size that the reference never
@@ -122,15 +117,16 @@ func (u usage) describeDifference(reference usage, compareSizes bool) string {
 		other := slices.IndexFunc(rec.Events, func(e allocator.Event) bool {
 			return e.Action == allocator.Alloc && e.Size > tinyBlock && !sizes[e.Size]
 		})
-		own, usual := findTensorPeak(rec), findTensorPeak(first)
-		peaks := fmt.Sprintf("tensors take %s instead of %s", memprofile.Size(proto.Bytes(own.bytes)), memprofile.Size(proto.Bytes(usual.bytes)))
-		switch isMore := own.bytes > usual.bytes; {
-		case other >= 0 && own.bytes >= usual.bytes+int64(proto.MiB):
+		own, peakEvent := findPeak(rec.Events, heldChange)
+		usual, _ := findPeak(first.Events, heldChange)
+		peaks := fmt.Sprintf("tensors take %s instead of %s", memprofile.Size(own), memprofile.Size(usual))
+		switch isMore := own > usual; {
+		case other >= 0 && own >= usual+proto.MiB:
 			return findUsersLine(rec, other) + " allocates other sizes: " + peaks
 		case other >= 0 && (compareSizes || isMore):
 			return findUsersLine(rec, other) + " allocates other sizes"
 		case isMore:
-			return findUsersLine(rec, own.event) + " holds more: " + peaks
+			return findUsersLine(rec, peakEvent) + " holds more: " + peaks
 		}
 	}
 	return ""

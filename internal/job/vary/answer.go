@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
@@ -207,21 +208,19 @@ func (s *Study) describeCard(c cards.Card) Fit {
 func fitCommonCards(current, best predictor) ([]Fit, error) {
 	common := cards.Common()
 	best.Study = current.Study
-	fits, errs := make([]Fit, len(common)), make([]error, len(common))
-	busy := make(chan struct{}, runtime.GOMAXPROCS(0))
-	var wg sync.WaitGroup
+	fits := make([]Fit, len(common))
+	var searches errgroup.Group
+	searches.SetLimit(runtime.GOMAXPROCS(0))
 	for i, c := range common {
-		busy <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-busy }()
+		searches.Go(func() (err error) {
 			f := current.describeCard(c)
-			f.Largest, errs[i] = current.on(c).findSafe(f.limit)
-			if f.WithSetting = f.Largest; errs[i] == nil && best.conf != current.conf {
-				f.WithSetting, errs[i] = best.on(c).findSafe(f.limit)
+			f.Largest, err = current.on(c).findSafe(f.limit)
+			if f.WithSetting = f.Largest; err == nil && best.conf != current.conf {
+				f.WithSetting, err = best.on(c).findSafe(f.limit)
 			}
 			fits[i] = f
+			return err
 		})
 	}
-	wg.Wait()
-	return fits, cmp.Or(errs...)
+	return fits, searches.Wait()
 }
