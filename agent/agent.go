@@ -156,11 +156,11 @@ func New(cfg Config, deps Deps) (*Agent, error) {
 		return nil, errors.New("an agent needs a queue, a prober and a trace store")
 	}
 	deps.Log = cmp.Or(deps.Log, slog.New(slog.DiscardHandler))
-	m, err := newMetrics(deps.Metrics)
+	box, err := openOutbox(cfg.WorkDir)
 	if err != nil {
 		return nil, err
 	}
-	box, err := openOutbox(cfg.WorkDir)
+	m, err := newMetrics(deps.Metrics, box)
 	if err != nil {
 		return nil, err
 	}

@@ -34,7 +34,6 @@ func (a *Agent) keep(p *entry) {
 		// Without a disk the run is still delivered, only not across a crash.
 		a.log.Error("outbox is not writable, free disk space in the work folder", "error", err)
 	}
-	a.metrics.outbox.Set(float64(a.outbox.count()))
 }
 
 // deliver stores the trace of a finished run and reports its result. It tries until
@@ -47,7 +46,6 @@ func (a *Agent) deliver(ctx context.Context, p entry) error {
 		err := a.send(ctx, p)
 		if err == nil {
 			a.outbox.remove(p)
-			a.metrics.outbox.Set(float64(a.outbox.count()))
 			a.self.state(proto.AgentBusy, "", task)
 			return nil
 		}
@@ -99,7 +97,6 @@ func trimmed(r proto.Result) proto.Result {
 // ended before the store or the queue took it. The registry decides whether it
 // still counts. An error means that something could not be delivered yet.
 func (a *Agent) deliverLeftovers(ctx context.Context) error {
-	defer func() { a.metrics.outbox.Set(float64(a.outbox.count())) }()
 	for _, name := range a.outbox.clean(a.log) {
 		p, err := a.outbox.read(name)
 		if err != nil {

@@ -18,12 +18,11 @@ type metrics struct {
 	leaseFailures    prometheus.Counter
 	deliveryFailures prometheus.Counter
 	cancelled        prometheus.Counter
-	outbox           prometheus.Gauge
 }
 
 // newMetrics makes and registers the metrics; a nil registerer keeps them to
 // the agent.
-func newMetrics(reg prometheus.Registerer) (*metrics, error) {
+func newMetrics(reg prometheus.Registerer, box *outbox) (*metrics, error) {
 	m := &metrics{
 		runs: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "oomfleet_agent_runs_total",
 			Help: "Runs that ended, by kind and outcome."}, []string{"kind", "outcome"}),
@@ -35,10 +34,10 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		leaseFailures:    metric.Counter("agent_lease_failures_total", "Lease renewals that failed."),
 		deliveryFailures: metric.Counter("agent_delivery_failures_total", "Attempts to deliver a finished run that failed."),
 		cancelled:        metric.Counter("agent_runs_cancelled_total", "Runs that were ended because their task was cancelled."),
-		outbox: prometheus.NewGauge(prometheus.GaugeOpts{Name: "oomfleet_agent_outbox_results",
-			Help: "Finished runs that wait on disk to be delivered."}),
 	}
-	if err := metric.Register(reg, m.runs, m.seconds, m.peak, m.faults, m.leaseFailures, m.deliveryFailures, m.cancelled, m.outbox); err != nil {
+	waiting := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "oomfleet_agent_outbox_results",
+		Help: "Finished runs that wait on disk to be delivered."}, func() float64 { return float64(box.count()) })
+	if err := metric.Register(reg, m.runs, m.seconds, m.peak, m.faults, m.leaseFailures, m.deliveryFailures, m.cancelled, waiting); err != nil {
 		return nil, fmt.Errorf("register the agent's metrics: %w", err)
 	}
 	return m, nil
