@@ -85,7 +85,8 @@ const (
 // publish sends one message and waits until it is stored. A server that cannot
 // write a message says nothing, and goes on with everything else: where it
 // answers a ping meanwhile, its silence is queue.ErrNoRoom. In a cluster it
-// means that the stream has lost its leader.
+// means that the stream has lost its leader. After a reconnect it only means that
+// the message or its answer was lost with the connection.
 func (q *Queue) publish(ctx context.Context, msg *nats.Msg, opts ...jetstream.PublishOpt) error {
 	return q.acknowledged(ctx, func(ctx context.Context) error {
 		_, err := q.js.PublishMsg(ctx, msg, opts...)
@@ -108,13 +109,14 @@ func (q *Queue) publishMending(ctx context.Context, msg *nats.Msg, mend func(con
 func (q *Queue) acknowledged(ctx context.Context, send func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, ackLimit)
 	defer cancel()
+	reconnects := q.nc.Stats().Reconnects
 	err := publishError(send(limited))
 	if !timedOut(err) || ctx.Err() != nil || q.clustered() {
 		return err
 	}
 	ping, cancel := context.WithTimeout(ctx, pingLimit)
 	defer cancel()
-	if q.nc.FlushWithContext(ping) != nil {
+	if q.nc.FlushWithContext(ping) != nil || q.nc.Stats().Reconnects != reconnects {
 		return err
 	}
 	return fmt.Errorf("%w: the server at %s answers, and has not stored a message within %s", queue.ErrNoRoom, q.cfg.shownURL(), ackLimit)

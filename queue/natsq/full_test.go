@@ -80,6 +80,18 @@ func TestServerDiskFull(t *testing.T) {
 	}
 }
 
+func TestALostConnectionIsNotAFullDisk(t *testing.T) {
+	t.Parallel() // no answer comes for ackLimit
+	wire := startProxy(t, startChild(t).url)
+	q := open(t, natsq.Config{URL: wire.url()})
+	task := queuetest.NewTask("1", 1, 7)
+	wire.cutAt(string(task.ID))
+	_, err := q.Publish(within(t, patience), []proto.Task{task})
+	if !errors.Is(err, queue.ErrNoAnswer) || errors.Is(err, queue.ErrNoRoom) {
+		t.Errorf("the task was lost with its connection, and the error is: %v", err)
+	}
+}
+
 // Fault: a full disk lets NATS record an acknowledgement but not remove the message. Then: the
 // audit finds the message and has it delivered again.
 func TestStrandedReport(t *testing.T) {
