@@ -346,6 +346,63 @@ func TestANewDriverDoesNotClearAnOddGPU(t *testing.T) {
 	r.want(odd, proto.GPUGood, "")
 }
 
+// Two of three upgraded GPUs are back in production before their agents could measure the new driver's context.
+func TestContextsOfTheOldDriverDoNotOutvoteTheNewOne(t *testing.T) {
+	r := newRig(t, newCardMemory(), sameDriver(3)...)
+	r.sweep("")
+	before, idle := r.quotaOf(64).Card, r.gpus[0]
+	for _, g := range r.gpus {
+		g.Driver, g.ContextOffset, g.noBaseline, g.busy = nextDriver, 48*proto.MiB, g != idle, g != idle
+	}
+	r.settle()
+	if got := r.verdict(idle); got.Verdict == proto.GPUDiffers {
+		t.Fatalf("the only GPU that has measured the new driver differs: %s", got.Why)
+	}
+	r.sweep("")
+	if got := r.quotaOf(64).Card; got != before+48*proto.MiB {
+		t.Errorf("the reserve went from %s to %s", before.InMiB(), got.InMiB())
+	}
+}
+
+func TestAnOddGPUIsCoveredUntilANormalOneHasMeasuredTheNewDriver(t *testing.T) {
+	r, odd := oddFleet(t, newCardMemory())
+	before := r.quotaOf(64).Card
+	for _, g := range r.gpus {
+		g.Driver, g.ContextOffset, g.noBaseline, g.busy = nextDriver, 48*proto.MiB, g != odd, g != odd
+	}
+	r.settle()
+	r.sweep("")
+	if got, need := r.quotaOf(64).Card, before+48*proto.MiB+odd.Odd.Context; got < need {
+		t.Errorf("the reserve is %s, and the GPU that ran the cells needs %s", got.InMiB(), need.InMiB())
+	}
+	for _, g := range r.gpus {
+		g.noBaseline, g.busy = false, false
+	}
+	r.settle()
+	if got := r.verdict(odd); !got.SetAside {
+		t.Errorf("all GPUs have measured the new driver, and the verdict is %+v", got)
+	}
+}
+
+// An agent of release 0.6.0 shows its context only in its runs, so it must get some.
+func TestAGPUIsJudgedByTheContextOfItsPresentDriver(t *testing.T) {
+	for _, oddity := range []proto.Bytes{0, firmware} {
+		r := newRig(t, newCardMemory(), sim.Driver, sim.Driver, nextDriver)
+		g := r.gpus[2]
+		r.sweep("")
+		g.Driver, g.ContextOffset, g.Odd.Context, g.noBaseline = sim.Driver, 0, oddity, true
+		r.settle()
+		if got := r.verdict(g); got.Verdict == proto.GPUDiffers {
+			t.Fatalf("it differs before it has run under this driver: %s", got.Why)
+		}
+		ran := g.cellRuns
+		r.sweepMatrix("wide", "seq_len: [80, 96], driver: installed")
+		if got := r.verdict(g); g.cellRuns == ran || got.SetAside != (oddity > 0) {
+			t.Errorf("with a context that is %s larger, it made %d runs and its verdict is %+v", oddity.InMiB(), g.cellRuns-ran, got)
+		}
+	}
+}
+
 func TestAnswersFollowATorchRolloutAndItsRollback(t *testing.T) {
 	r := newRig(t, newCardMemory(), sameDriver(3)...)
 	r.sweep(withPolicy)

@@ -122,10 +122,12 @@ func compareCards(members []*Verdict) {
 }
 
 // compareContexts compares the baseline contexts of GPUs with one torch. A smaller one sets no GPU aside, because
-// answers raise its results to the others' context.
+// answers raise its results to the others' context. That of an earlier driver or torch counts only if the GPU differed then.
 func compareContexts(members []*Verdict) {
 	context := poll{within: tolerance}
-	members = slices.DeleteFunc(slices.Clone(members), func(m *Verdict) bool { return m.gpu.Baseline.Context == 0 })
+	members = slices.DeleteFunc(slices.Clone(members), func(m *Verdict) bool {
+		return m.gpu.Baseline.Context == 0 || m.gpu.Inherited && m.gpu.Differed.Reading == ""
+	})
 	for _, m := range members {
 		context.vote(m.gpu.Baseline.Context, m)
 	}

@@ -40,6 +40,7 @@ func (o observer) sight(a proto.AgentInfo, online bool, at time.Time) registry.S
 		s.Baseline, s.From, s.Differed = known.Baseline, known.From, known.Differed
 		moved := known.Stack.Driver != s.Stack.Driver || known.Stack.Torch != s.Stack.Torch
 		s.Stale = s.Baseline.Context > 0 && (known.Stale || moved || known.Card != s.Card || online && !known.Online)
+		s.Inherited = s.Stale && (known.Inherited || moved)
 		if known.Card != s.Card {
 			s.Baseline.Usable, s.Differed = 0, proto.GPUDifference{}
 		}
@@ -65,7 +66,7 @@ func withBaseline(s registry.Sighting, measured proto.Baseline) registry.Sightin
 	}
 	update(&s.Baseline.Context, measured.Context)
 	update(&s.Baseline.Usable, measured.Usable)
-	s.Stale = s.Stale && measured.Context <= 0
+	s.Stale, s.Inherited = s.Stale && measured.Context <= 0, s.Inherited && measured.Context <= 0
 	return s
 }
 

@@ -89,6 +89,8 @@ type Sighting struct {
 	// last started, or since the stack or card changed.
 	Baseline proto.Baseline `json:"baseline,omitzero"`
 	Stale    bool           `json:"stale,omitempty"`
+	// Inherited says that the baseline's context was measured under an earlier driver or torch.
+	Inherited bool `json:"inherited,omitempty"`
 	// From is the stack that the GPU had before its driver or torch last changed, or zero.
 	From proto.Stack `json:"from,omitzero"`
 	// Differed is how it differed from the other GPUs under that stack, or zero.
@@ -100,7 +102,7 @@ type Sighting struct {
 }
 
 func (s Sighting) withoutVersion6Fields() Sighting {
-	s.Baseline, s.Stale, s.From, s.Differed = proto.Baseline{}, false, proto.Stack{}, proto.GPUDifference{}
+	s.Baseline, s.Stale, s.Inherited, s.From, s.Differed = proto.Baseline{}, false, false, proto.Stack{}, proto.GPUDifference{}
 	return s
 }
 

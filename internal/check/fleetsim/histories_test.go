@@ -43,6 +43,13 @@ func TestVerdictCountsALateResult(t *testing.T) {
 	}
 }
 
+// In this history, a GPU goes back to a driver with a smaller context, and reports a run before it has been measured again.
+func TestARolledBackGPUKeepsWorking(t *testing.T) {
+	if h, err := Run(t.Context(), Config{Seed: 308, Faults: Faults()}); err != nil || h.Violation != nil {
+		t.Errorf("%v: %+v", err, h.Violation)
+	}
+}
+
 func play(t *testing.T, n int) {
 	t.Helper()
 	faults, err := ParseFaults(*faultsFlag)

@@ -62,6 +62,9 @@ func (a *agent) card() proto.Card {
 // tell says something to the agents of a pool; those that stand still or are not
 // there do not hear it.
 func (q *stream) tell(pool proto.Pool, c proto.Control) {
+	if len(c.SetAside) > 0 && q.upkeep == nil {
+		q.check.fail("truth", fmt.Sprintf("%s is set aside, and no GPU is odd", c.SetAside[0].Agent))
+	}
 	for _, a := range q.agents {
 		if !a.down && a.frozen <= q.now && a.stack.Pool(proto.OriginSimulated) == pool {
 			a.hears(c)
