@@ -53,10 +53,7 @@ static size_t element_size(const Descriptor* d) {
   return d->data_type == DOUBLE ? 8 : d->data_type == HALF || d->data_type == BFLOAT16 ? 2 : 4;
 }
 
-static int create(Descriptor** d) {
-  *d = calloc(1, sizeof(Descriptor));
-  return SUCCESS;
-}
+static int create(Descriptor** d) { return ANSWER(d, calloc(1, sizeof(Descriptor))); }
 
 static int destroy(Descriptor* d) {
   free(d);
@@ -74,10 +71,7 @@ API int cudnnDestroyRNNDescriptor(Descriptor* d) { return destroy(d); }
 API int cudnnCreateRNNDataDescriptor(Descriptor** d) { return create(d); }
 API int cudnnDestroyRNNDataDescriptor(Descriptor* d) { return destroy(d); }
 
-API int cudnnGetStream(UNUSED Handle handle, Handle* stream) {
-  *stream = NULL;
-  return SUCCESS;
-}
+API int cudnnGetStream(UNUSED Handle handle, Handle* stream) { return ANSWER(stream, NULL); }
 
 static int64_t bytes_of(const Descriptor* tensor) {
   int64_t bytes = element_size(tensor);
@@ -162,28 +156,24 @@ API int cudnnBackendExecute(UNUSED Handle handle, const Descriptor* plan) {
   return SUCCESS;
 }
 
-static int guess_batch_norm(size_t* size) {
-  *size = 0;
-  return SUCCESS;
-}
-
+// Batch normalization is taken to need no workspace.
 API int cudnnGetBatchNormalizationForwardTrainingExWorkspaceSize(UNUSED Handle handle, UNUSED int mode, UNUSED int ops,
                                                                  UNUSED Handle x, UNUSED Handle z, UNUSED Handle y,
                                                                  UNUSED Handle scale, UNUSED Handle activation,
                                                                  size_t* size) {
-  return guess_batch_norm(size);
+  return ANSWER(size, 0);
 }
 
 API int cudnnGetBatchNormalizationBackwardExWorkspaceSize(UNUSED Handle handle, UNUSED int mode, UNUSED int ops,
                                                           UNUSED Handle x, UNUSED Handle y, UNUSED Handle dy,
                                                           UNUSED Handle dz, UNUSED Handle dx, UNUSED Handle scale,
                                                           UNUSED Handle activation, size_t* size) {
-  return guess_batch_norm(size);
+  return ANSWER(size, 0);
 }
 
 API int cudnnGetBatchNormalizationTrainingExReserveSpaceSize(UNUSED Handle handle, UNUSED int mode, UNUSED int ops,
                                                              UNUSED Handle activation, UNUSED Handle x, size_t* size) {
-  return guess_batch_norm(size);
+  return ANSWER(size, 0);
 }
 
 API int cudnnSetTensorNdDescriptor(Descriptor* d, int data_type, int rank, const int* sizes) {
@@ -210,10 +200,7 @@ API int cudnnGetCTCLossWorkspaceSize(Handle handle, const Descriptor* scores, Ha
 
 // Recurrent layers. Their weights lie in one buffer: all matrices, then all biases.
 
-API int cudnnDropoutGetStatesSize(UNUSED Handle handle, size_t* size) {
-  *size = MIB;
-  return SUCCESS;
-}
+API int cudnnDropoutGetStatesSize(UNUSED Handle handle, size_t* size) { return ANSWER(size, MIB); }
 
 API int cudnnSetRNNDescriptor_v8(Descriptor* rnn, UNUSED int algorithm, int cell, UNUSED int bias, int bidirectional,
                                  UNUSED int input_mode, int data_type, UNUSED int precision, UNUSED int math,

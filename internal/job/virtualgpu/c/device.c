@@ -31,13 +31,10 @@ API int cudaGetDeviceCount(int* count) {
   for (*count = 0; card_of(*count) >= 0;) ++*count;
   return *count ? SUCCESS : NO_DEVICE;
 }
-API int cuDeviceGetCount(int* count) { return cudaGetDeviceCount(count); }
+ALIAS(cuDeviceGetCount, cudaGetDeviceCount);
 
-API int cudaGetDevice(int* device) {
-  *device = current;
-  return SUCCESS;
-}
-API int cuCtxGetDevice(int* device) { return cudaGetDevice(device); }
+API int cudaGetDevice(int* device) { return ANSWER(device, current); }
+ALIAS(cuCtxGetDevice, cudaGetDevice);
 
 API int cuDeviceGet(int* device, int number) {
   *device = number;
@@ -70,21 +67,12 @@ API int cuDevicePrimaryCtxGetState(int device, unsigned* flags, int* active) {
   return SUCCESS;
 }
 
-API int cudaDeviceCanAccessPeer(int* can) {
-  *can = 0;
-  return SUCCESS;
-}
+API int cudaDeviceCanAccessPeer(int* can) { return ANSWER(can, 0); }
 
-API int cudaDriverGetVersion(int* version) {
-  *version = DRIVER_CUDA_VERSION;
-  return SUCCESS;
-}
-API int cuDriverGetVersion(int* version) { return cudaDriverGetVersion(version); }
+API int cudaDriverGetVersion(int* version) { return ANSWER(version, DRIVER_CUDA_VERSION); }
+ALIAS(cuDriverGetVersion, cudaDriverGetVersion);
 
-API int cudaRuntimeGetVersion(int* version) {
-  *version = CUDA_VERSION;
-  return SUCCESS;
-}
+API int cudaRuntimeGetVersion(int* version) { return ANSWER(version, CUDA_VERSION); }
 
 API int cuDeviceGetUuid(unsigned char* uuid, int device) {
   memset(uuid, 0, 16);
@@ -142,7 +130,7 @@ API int cudaGetDeviceProperties(Properties *p, int device) {
   strcpy(p->name, card.name);
   return cuDeviceGetUuid(p->uuid, device);
 }
-API int cudaGetDeviceProperties_v2(Properties *p, int device) { return cudaGetDeviceProperties(p, device); }
+ALIAS(cudaGetDeviceProperties_v2, cudaGetDeviceProperties);
 
 // The numbers are those of cudaDeviceAttr. The attributes that are left out are optional features, which this card
 // does not have: clusters, memory pools, RDMA, fabric handles and the like.
@@ -158,13 +146,10 @@ API int cudaDeviceGetAttribute(int *value, unsigned attribute, int device) {
   return SUCCESS;
 }
 // clang-format on
-API int cuDeviceGetAttribute(int* value, unsigned attribute, int device) {
-  return cudaDeviceGetAttribute(value, attribute, device);
-}
+ALIAS(cuDeviceGetAttribute, cudaDeviceGetAttribute);
 
 API int cuGetErrorString(UNUSED int status, const char** text) {
-  *text = "the virtual GPU refused this call";
-  return SUCCESS;
+  return ANSWER(text, "the virtual GPU refused this call");
 }
 
 static int refuse_driver_function(void) {

@@ -1,11 +1,8 @@
 // cuBLAS, cuSOLVER and cuFFT. PyTorch chooses the size of cuBLAS's workspaces itself, so they are exact.
 #include "virtual.h"
 
-API int cublasGetMathMode(UNUSED Handle handle, int* mode) {
-  *mode = 0;
-  return SUCCESS;
-}
-API int cublasGetPointerMode_v2(Handle handle, int* mode) { return cublasGetMathMode(handle, mode); }
+API int cublasGetMathMode(UNUSED Handle handle, int* mode) { return ANSWER(mode, 0); }
+ALIAS(cublasGetPointerMode_v2, cublasGetMathMode);
 
 API int cublasLtMatmulAlgoGetHeuristic(UNUSED Handle handle, UNUSED Handle operation, UNUSED Handle a, UNUSED Handle b,
                                        UNUSED Handle c, UNUSED Handle d, UNUSED Handle preference, UNUSED int wanted,
@@ -30,10 +27,7 @@ void report_solver(int rows, int columns, int batch, bool is_divide_and_conquer)
   REPORT_WORKSPACE("cuSOLVER", batch * (8 * 16 * side * side + is_divide_and_conquer * 2 * MIB));
 }
 
-API int cufftCreate(int* plan) {
-  *plan = 1;
-  return SUCCESS;
-}
+API int cufftCreate(int* plan) { return ANSWER(plan, 1); }
 
 // The workspace is taken to be one copy of the signals as complex floats.
 API int cufftXtMakePlanMany(UNUSED int plan, int rank, const int64_t* sizes, UNUSED void* in_layout,

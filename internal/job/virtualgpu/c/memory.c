@@ -158,11 +158,11 @@ static int release(Space* space, void* address) {
 API int cudaMalloc(void** address, size_t size) { return allocate(&card_space, address, size, current_device()); }
 API int cudaFree(void* address) { return cudaSetDevice(current_device()) ?: release(&card_space, address); }
 API int cudaHostAlloc(void** address, size_t size) { return allocate(&pinned_space, address, size, NO_OWNER); }
-API int cudaMallocHost(void** address, size_t size) { return cudaHostAlloc(address, size); }
+ALIAS(cudaMallocHost, cudaHostAlloc);
 API int cudaFreeHost(void* address) { return release(&pinned_space, address); }
 
 // Managed memory moves between host and card. It is counted as if it all stayed on the card.
-API int cudaMallocManaged(void** address, size_t size) { return cudaMalloc(address, size); }
+ALIAS(cudaMallocManaged, cudaMalloc);
 
 // Expandable segments reserve addresses first, and then map pages into them.
 typedef struct {
@@ -180,10 +180,7 @@ API int cuMemUnmap(void* address, size_t size) {
   return madvise(address, size, MADV_DONTNEED) ? INVALID_VALUE : SUCCESS;
 }
 
-API int cuMemGetAllocationGranularity(size_t* size) {
-  *size = PAGE;
-  return SUCCESS;
-}
+API int cuMemGetAllocationGranularity(size_t* size) { return ANSWER(size, PAGE); }
 
 API int cuMemCreate(Pages** pages, size_t size, const PageProperties* properties) {
   int status = cudaSetDevice(properties->device) ?: add_usage(properties->device, size);  // the context comes first
@@ -208,9 +205,9 @@ API int cudaMemGetInfo(size_t* free_bytes, size_t* total) {
 }
 
 // An agent's ballast process fills the card through the driver.
-API int cuMemGetInfo_v2(size_t* free_bytes, size_t* total) { return cudaMemGetInfo(free_bytes, total); }
-API int cuMemAlloc_v2(void** address, size_t size) { return cudaMalloc(address, size); }
-API int cuMemFree_v2(void* address) { return cudaFree(address); }
+ALIAS(cuMemGetInfo_v2, cudaMemGetInfo);
+ALIAS(cuMemAlloc_v2, cudaMalloc);
+ALIAS(cuMemFree_v2, cudaFree);
 
 typedef struct {
   enum { UNREGISTERED, PINNED, ON_DEVICE } type;
@@ -260,7 +257,7 @@ API int cudaMemcpy(void* to, const void* from, size_t size) {
   }
   return SUCCESS;
 }
-API int cudaMemcpyAsync(void* to, const void* from, size_t size) { return cudaMemcpy(to, from, size); }
+ALIAS(cudaMemcpyAsync, cudaMemcpy);
 
 API int cudaMemcpyPeerAsync(void* to, UNUSED int to_device, const void* from, UNUSED int from_device, size_t size) {
   return cudaMemcpy(to, from, size);
@@ -276,4 +273,4 @@ API int cudaMemset(void* address, int value, size_t size) {
   if (size <= MAX_COPY_TO_CARD) memset(address, value, size);
   return SUCCESS;
 }
-API int cudaMemsetAsync(void* address, int value, size_t size) { return cudaMemset(address, value, size); }
+ALIAS(cudaMemsetAsync, cudaMemset);

@@ -220,8 +220,7 @@ API int ncclAlltoAll(const void* in, void* out, size_t count, int type, Communic
 }
 
 API int ncclRedOpCreatePreMulSum(int* operation) {
-  *operation = SUM;  // only gradients are scaled so, and their values are unknown anyway
-  return SUCCESS;
+  return ANSWER(operation, SUM);  // only gradients are scaled so, and their values are unknown anyway
 }
 
 API int ncclGetUniqueId(UniqueId* id) {
@@ -241,10 +240,7 @@ API int ncclCommInitRank(Communicator** c, int size, UniqueId id, int rank) {
   return create_communicator(c,
                              (Communicator){.id = id.number, .size = size, .rank = rank, .device = current_device()});
 }
-
-API int ncclCommInitRankConfig(Communicator** c, int size, UniqueId id, int rank) {
-  return ncclCommInitRank(c, size, id, rank);
-}
+ALIAS(ncclCommInitRankConfig, ncclCommInitRank);
 
 API int ncclCommInitAll(Communicator** all, int size, const int* devices) {
   UniqueId id;
@@ -280,17 +276,8 @@ API int ncclCommAbort(Communicator* c) {
   return SUCCESS;
 }
 
-API int ncclCommCount(const Communicator* c, int* size) {
-  *size = c->size;
-  return SUCCESS;
-}
+API int ncclCommCount(const Communicator* c, int* size) { return ANSWER(size, c->size); }
 
-API int ncclCommUserRank(const Communicator* c, int* rank) {
-  *rank = c->rank;
-  return SUCCESS;
-}
+API int ncclCommUserRank(const Communicator* c, int* rank) { return ANSWER(rank, c->rank); }
 
-API int ncclCommGetAsyncError(UNUSED Communicator* c, int* error) {
-  *error = SUCCESS;
-  return SUCCESS;
-}
+API int ncclCommGetAsyncError(UNUSED Communicator* c, int* error) { return ANSWER(error, SUCCESS); }

@@ -21,17 +21,10 @@ API int nvmlSystemGetDriverVersion(char* text, unsigned size) { return write_tex
 API int nvmlSystemGetNVMLVersion(char* text, unsigned size) { return write_text(text, size, DRIVER_VERSION); }
 API int nvmlDeviceGetName(UNUSED Handle handle, char* text, unsigned size) { return write_text(text, size, card.name); }
 
-API int nvmlSystemGetCudaDriverVersion_v2(int* version) {
-  *version = DRIVER_CUDA_VERSION;
-  return SUCCESS;
-}
+API int nvmlSystemGetCudaDriverVersion_v2(int* version) { return ANSWER(version, DRIVER_CUDA_VERSION); }
+ALIAS(nvmlSystemGetCudaDriverVersion, nvmlSystemGetCudaDriverVersion_v2);
 
-API int nvmlSystemGetCudaDriverVersion(int* version) { return nvmlSystemGetCudaDriverVersion_v2(version); }
-
-API int nvmlDeviceGetCount_v2(unsigned* count) {
-  *count = card.count;
-  return SUCCESS;
-}
+API int nvmlDeviceGetCount_v2(unsigned* count) { return ANSWER(count, card.count); }
 
 API int nvmlDeviceGetHandleByIndex_v2(unsigned index, Handle* handle) {
   *handle = (Handle)(intptr_t)(index + 1);
@@ -79,16 +72,11 @@ API int nvmlDeviceGetMemoryInfo_v2(Handle handle, MemoryInfo2* info) {
   return SUCCESS;
 }
 
-static int answer(unsigned* to, unsigned value) {
-  *to = value;
-  return SUCCESS;
-}
-
 #define READING(name, value) \
-  API int nvmlDeviceGet##name(UNUSED Handle handle, unsigned* to) { return answer(to, value); }
+  API int nvmlDeviceGet##name(UNUSED Handle handle, unsigned* to) { return ANSWER(to, value); }
 // These take the number of a sensor or a clock.
 #define READING_OF(name, value) \
-  API int nvmlDeviceGet##name(UNUSED Handle handle, UNUSED int which, unsigned* to) { return answer(to, value); }
+  API int nvmlDeviceGet##name(UNUSED Handle handle, UNUSED int which, unsigned* to) { return ANSWER(to, value); }
 
 READING(Index, index_of(handle))
 READING(MinorNumber, index_of(handle))
@@ -104,16 +92,15 @@ READING_OF(ClockInfo, CLOCK_KHZ / 1000)
 READING_OF(MaxClockInfo, CLOCK_KHZ / 1000)
 
 API int nvmlDeviceGetUtilizationRates(UNUSED Handle handle, unsigned* rates) {
-  return answer(&rates[0], 0) ?: answer(&rates[1], 0);
+  return ANSWER(&rates[0], 0) ?: ANSWER(&rates[1], 0);
 }
 
 API int nvmlDeviceGetCudaComputeCapability(UNUSED Handle handle, unsigned* major, unsigned* minor) {
-  return answer(major, card.major) ?: answer(minor, card.minor);
+  return ANSWER(major, card.major) ?: ANSWER(minor, card.minor);
 }
 
 API int nvmlDeviceGetTotalEnergyConsumption(UNUSED Handle handle, uint64_t* millijoules) {
-  *millijoules = 0;
-  return SUCCESS;
+  return ANSWER(millijoules, 0);
 }
 
 // The first version of this record ends after the bytes; the third has two more numbers.
@@ -142,9 +129,7 @@ API int nvmlDeviceGetCpuAffinity(UNUSED Handle handle, unsigned words, unsigned 
   memcpy(memset(set, 0, size), &allowed, size < sizeof allowed ? size : sizeof allowed);
   return SUCCESS;
 }
-API int nvmlDeviceGetCpuAffinityWithinScope(Handle handle, unsigned words, unsigned long* set) {
-  return nvmlDeviceGetCpuAffinity(handle, words, set);
-}
+ALIAS(nvmlDeviceGetCpuAffinityWithinScope, nvmlDeviceGetCpuAffinity);
 API int nvmlDeviceSetCpuAffinity(void) { return SUCCESS; }
 API int nvmlDeviceClearCpuAffinity(void) { return SUCCESS; }
 
@@ -188,8 +173,4 @@ typedef struct {
 } FabricInfo;
 
 // With expandable segments, torch 2.13 requires this call to succeed. State 0 means no fabric.
-API int nvmlDeviceGetGpuFabricInfoV(Handle handle, FabricInfo* info) {
-  (void)handle;
-  info->state = 0;
-  return SUCCESS;
-}
+API int nvmlDeviceGetGpuFabricInfoV(UNUSED Handle handle, FabricInfo* info) { return ANSWER(&info->state, 0); }

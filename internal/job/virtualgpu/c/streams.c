@@ -14,17 +14,11 @@ API int cudaDeviceGetStreamPriorityRange(int* lowest, int* highest) {
   return SUCCESS;
 }
 
-API int cudaStreamGetPriority(UNUSED Handle stream, int* priority) {
-  *priority = 0;
-  return SUCCESS;
-}
+API int cudaStreamGetPriority(UNUSED Handle stream, int* priority) { return ANSWER(priority, 0); }
 
 // Autotuners divide by this time, so it is not zero.
-API int cudaEventElapsedTime(float* milliseconds) {
-  *milliseconds = 1;
-  return SUCCESS;
-}
-API int cudaEventElapsedTime_v2(float* milliseconds) { return cudaEventElapsedTime(milliseconds); }
+API int cudaEventElapsedTime(float* milliseconds) { return ANSWER(milliseconds, 1); }
+ALIAS(cudaEventElapsedTime_v2, cudaEventElapsedTime);
 
 API int cudaLaunchHostFunc(UNUSED Handle stream, void (*function)(void*), void* argument) {
   function(argument);
@@ -47,22 +41,15 @@ API int cudaStreamEndCapture(UNUSED Handle stream, Handle* graph) {
   return SUCCESS;
 }
 
-API int cudaStreamIsCapturing(Handle stream, int* status) {
-  *status = stream && capture;
-  return SUCCESS;
-}
-
-API int cuStreamIsCapturing(Handle stream, int* status) { return cudaStreamIsCapturing(stream, status); }
+API int cudaStreamIsCapturing(Handle stream, int* status) { return ANSWER(status, stream && capture); }
+ALIAS(cuStreamIsCapturing, cudaStreamIsCapturing);
 
 API int cudaStreamGetCaptureInfo(Handle stream, int* status, uintptr_t* id, Handle* graph) {
   if (id) *id = (uintptr_t)capture;
   if (graph) *graph = capture;
   return cudaStreamIsCapturing(stream, status);
 }
-
-API int cudaStreamGetCaptureInfo_v2(Handle stream, int* status, uintptr_t* id, Handle* graph) {
-  return cudaStreamGetCaptureInfo(stream, status, id, graph);
-}
+ALIAS(cudaStreamGetCaptureInfo_v2, cudaStreamGetCaptureInfo);
 
 // PyTorch counts the nodes only to warn of an empty graph.
 API int cudaGraphGetNodes(UNUSED Handle graph, Handle* nodes, size_t* count) {
@@ -101,11 +88,5 @@ API int cudaOccupancyMaxActiveBlocksPerMultiprocessor(int* blocks, UNUSED Handle
   if (*blocks > card.blocks_per_processor) *blocks = card.blocks_per_processor;
   return SUCCESS;
 }
-
-API int cudaOccupancyMaxActiveBlocksPerMultiprocessorWithFlags(int* blocks, Handle kernel, int threads) {
-  return cudaOccupancyMaxActiveBlocksPerMultiprocessor(blocks, kernel, threads);
-}
-
-API int cuOccupancyMaxActiveBlocksPerMultiprocessor(int* blocks, Handle kernel, int threads) {
-  return cudaOccupancyMaxActiveBlocksPerMultiprocessor(blocks, kernel, threads);
-}
+ALIAS(cudaOccupancyMaxActiveBlocksPerMultiprocessorWithFlags, cudaOccupancyMaxActiveBlocksPerMultiprocessor);
+ALIAS(cuOccupancyMaxActiveBlocksPerMultiprocessor, cudaOccupancyMaxActiveBlocksPerMultiprocessor);

@@ -14,6 +14,10 @@
 #define API __attribute__((visibility("default")))
 #define UNUSED __attribute__((unused))
 #define MIB ((size_t)1 << 20)
+// Stores a result through a pointer, and is the status of a call that has succeeded.
+#define ANSWER(to, value) (*(to) = (value), SUCCESS)
+// Exports a function of the same file under a second name.
+#define ALIAS(name, function) API __typeof__(function) name __attribute__((alias(#function)))
 
 typedef void* Handle;
 

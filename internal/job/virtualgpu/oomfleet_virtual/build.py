@@ -115,7 +115,7 @@ def generate_source(libraries: list[Path], sources: list[Path]) -> str:
     names = {name for library in libraries for name in read_imports(library) if REPLACED.match(name) and not REAL.search(name)}
     if "cudaMalloc" not in names:
         raise BuildError("this torch has the CUDA runtime linked into it, so it cannot be replaced; install torch from PyPI")
-    written = {name for source in sources for name in re.findall(r"^API [\w *]+?(\w+)\(", source.read_text(), re.MULTILINE)}
+    written = {name for source in sources for name in re.findall(r"^(?:API [\w *]+?|ALIAS\()(\w+)[(,]", source.read_text(), re.MULTILINE)}
     functions = map(generate_function, sorted(names.union(DRIVER.split()) - written))
     return "\n".join(['#include "virtual.h"', *functions])
 
