@@ -56,7 +56,7 @@ type arena struct {
 	vacancy int32     // head of the list of vacant slots
 	sets    []freeSet // of stream s: small pool 2s, large pool 2s+1
 	calls   [2]int32  // by pool, under garbage collection
-	born    int32     // driver segments and ranges so far
+	born    int32     // driver segments so far
 	clock   uint32    // the age of the newest block
 	walked  int       // free blocks gone over, which the meter has not counted yet
 	scratch []int32   // blocks that a flush or a collection goes over
@@ -217,7 +217,10 @@ func (a *Allocator) Free(id int32) {
 	if uses := a.streams.uses[id]; len(uses) > 0 {
 		delete(a.streams.uses, id)
 		a.suspend(id)
-		a.await(id, uses)
+		a.streams.waits[id] = len(uses)
+		for _, st := range uses { // each stream must pass the event that is recorded on it now
+			a.streams.events[st] = append(a.streams.events[st], id)
+		}
 		return
 	}
 	a.free(id)

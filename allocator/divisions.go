@@ -58,11 +58,9 @@ func (s *parsed) setDivisions(t *tokens) error {
 			}
 			numbered = true
 		}
-		switch t.peek() {
+		switch t.next() {
 		case ",":
-			t.next()
 		case "]":
-			t.next()
 			return nil
 		default:
 			return fmt.Errorf("roundup_power2_divisions: the list has no closing bracket")

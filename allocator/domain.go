@@ -47,13 +47,11 @@ type Domain struct {
 }
 
 // ShortestRecorded returns the smallest length that was recorded; 0 if none was.
-func (d Domain) ShortestRecorded() (length int) {
-	for _, c := range d.recorded {
-		if length == 0 || c.seqLen < length {
-			length = c.seqLen
-		}
+func (d Domain) ShortestRecorded() int {
+	if len(d.recorded) == 0 {
+		return 0
 	}
-	return length
+	return spanOf(d.recorded).SeqLenFrom
 }
 
 // Recorded yields the length and batch size of each recording.

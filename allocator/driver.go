@@ -78,10 +78,7 @@ func (d *driverSpace) choose(size int64) choice {
 			return choice{addr: g.end() - uint64(length), hole: -1, gap: i}
 		}
 	}
-	front := d.front
-	if front == 0 {
-		front = 1 << 46
-	}
+	front := cmp.Or(d.front, 1<<46)
 	if front < uint64(length) { // addresses end below: go on above all
 		front = uint64(length)
 		if n := len(d.chunks); n > 0 {
@@ -94,7 +91,7 @@ func (d *driverSpace) choose(size int64) choice {
 	return choice{addr: front - uint64(length), hole: -1, gap: -1}
 }
 
-func chunksOf(size int64) int64 { return (size + chunkSize - 1) / chunkSize * chunkSize }
+func chunksOf(size int64) int64 { return upTo(size, chunkSize) }
 
 // take hands out an address.
 func (d *driverSpace) take(size int64) uint64 {
@@ -257,8 +254,10 @@ func (d *driverSpace) discover(s span) {
 	d.meter.scan(len(d.chunks) + len(d.gaps) + len(d.held))
 	c := chunk{lo: s.addr / chunkSize * chunkSize, hi: (s.end() + chunkSize - 1) / chunkSize * chunkSize, live: 1}
 	c.strange = c.lo != s.addr
-	if next := d.after(c.hi); c.strange && next != 0 && !slices.ContainsFunc(d.gaps, func(g span) bool { return g.addr < next && g.end() > c.hi }) {
-		c.hi = next
+	if i, _ := d.search(c.hi); c.strange && i < len(d.chunks) {
+		if next := d.chunks[i].lo; !slices.ContainsFunc(d.gaps, func(g span) bool { return g.addr < next && g.end() > c.hi }) {
+			c.hi = next
+		}
 	}
 	parts := []span{c.span()}
 	first, below := len(d.chunks) == 0, false
@@ -324,14 +323,6 @@ func (d *driverSpace) expect(later []recorded) (moved bool) {
 		d.front = front
 	}
 	return moved
-}
-
-// after is where the first chunk at or above an address begins, 0 without one.
-func (d *driverSpace) after(addr uint64) uint64 {
-	if i, _ := d.search(addr); i < len(d.chunks) {
-		return d.chunks[i].lo
-	}
-	return 0
 }
 
 // search returns the number of the first chunk that begins at or above an address, and whether it begins there.

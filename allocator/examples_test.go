@@ -189,7 +189,7 @@ func drawSegments(a *Allocator, names map[string]int32) any {
 
 func (a *Allocator) bornAt(id int32) int32 {
 	if s := a.blocks[id].segment; s >= 0 {
-		return a.ranges[s].born
+		return s // ranges are listed in the order in which they were opened
 	} else {
 		return -s
 	}

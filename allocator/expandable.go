@@ -11,7 +11,6 @@ type expandableRange struct {
 	base   uint64
 	size   int64
 	mapped int64
-	born   int32
 }
 
 // page is the unit in which ranges of a pool are mapped.
@@ -57,10 +56,9 @@ func (a *Allocator) mapFor(set uint16, size int64) int32 {
 		next := a.blocks[id].next
 		id = a.mapFront(next, min(size-a.blocks[id].size, a.blocks[next].size))
 	}
-	if id == none {
-		return none
+	if id != none {
+		a.unfile(id)
 	}
-	a.unfile(id)
 	return id
 }
 
@@ -89,8 +87,7 @@ func (a *Allocator) runFor(set uint16, size int64) int32 {
 // openRange reserves the address space of 9/8 of the card.
 func (a *Allocator) openRange(set uint16, size int64) int32 {
 	length := max(upTo(a.total+a.total/8, a.page(set)), upTo(size, a.page(set)))
-	a.born++
-	r := expandableRange{base: a.place.take(length, upTo(size, a.page(set))), size: length, born: a.born}
+	r := expandableRange{base: a.place.take(length, upTo(size, a.page(set))), size: length}
 	if a.sweep.tie != nil && len(a.streams.unmapped[set]) > 0 {
 		a.sweep.tie() // two ranges of one pool and stream: addresses say which goes first
 	}

@@ -201,7 +201,7 @@ func TestFarFrees(t *testing.T) {
 func TestLoopsAreSoughtWithinBounds(t *testing.T) {
 	m := &meter{most: 1 << 20, every: 1 << 10}
 	long := make([]step, 1<<14)
-	if turnLength(m, []step{{kind: opFree}}, long, seam{1 << 13, 1}); !m.over() {
+	if turnLength(m, []step{{kind: opFree}}, long, 1<<13, 1); !m.over() {
 		t.Errorf("%d steps", m.work)
 	}
 }

@@ -101,12 +101,11 @@ func (p *placer) take(size, compare int64) uint64 {
 		p.down -= uint64(size)
 		return p.down
 	case LayoutReuse:
-		for i := len(p.freed) - 1; i >= 0; i-- {
-			if p.freed[i].size == size {
-				addr := p.freed[i].addr
+		for i, s := range slices.Backward(p.freed) {
+			if s.size == size {
 				p.space.meter.scan(len(p.freed) - i)
 				p.freed = slices.Delete(p.freed, i, i+1)
-				return addr
+				return s.addr
 			}
 		}
 		p.space.meter.scan(len(p.freed))

@@ -40,7 +40,7 @@ func walkLoopEnds(short, long []step, turns int, visit func(i, j, length int) er
 		if i == len(short) && j == len(long) {
 			return nil
 		}
-		length := turnLength(m, short[i:], long, seam{j, turns})
+		length := turnLength(m, short[i:], long, j, turns)
 		if m.over() {
 			return fmt.Errorf("%w: looking for a loop at operation %d: %w", ErrSequencesDiffer, i, m.err)
 		}
@@ -84,10 +84,6 @@ func findAddedTurns(short, long specimen) ([]site, error) {
 // siteWork bounds findSites, in steps: some seconds.
 const siteWork = 1 << 32
 
-// seam is the operation of the long run where it goes on with further turns, and
-// how many.
-type seam struct{ j, turns int }
-
 func agree[T comparable](a, b []T) int {
 	n := min(len(a), len(b))
 	for i := range n {
@@ -101,9 +97,8 @@ func agree[T comparable](a, b []T) int {
 // turnLength is the length of the body that the long run repeats from j on, 0
 // where it repeats none: further turns equal the one before, and the rest of the
 // short run follows behind them, the further the better.
-func turnLength(m *meter, rest, long []step, at seam) int {
+func turnLength(m *meter, rest, long []step, j, turns int) int {
 	best, reach := 0, 0
-	j, turns := at.j, at.turns
 	for p := 1; p <= j && j+turns*p <= len(long) && !m.over(); p++ {
 		n := agree(long[j:j+turns*p], long[j-p:])
 		if m.spend(n + 1); n < turns*p {

@@ -128,9 +128,7 @@ func parse(conf string, oldDivisions bool) (parsed, error) {
 		if err := s.setKey(key, t); err != nil {
 			return parsed{}, fmt.Errorf("allocator setting %.200q: %w", conf, err)
 		}
-		if t.peek() == "," {
-			t.next()
-		} else if w := t.peek(); w != "" {
+		if w := t.next(); w != "," && w != "" {
 			return parsed{}, fmt.Errorf("allocator setting %.200q: unexpected %.80q after %s", conf, w, shown(key))
 		}
 	}

@@ -56,15 +56,6 @@ func (a *Allocator) RecordStream(id int32, stream int64) {
 	s.uses[id] = append(s.uses[id], st)
 }
 
-// await keeps a freed block out of reach until each of the streams has passed
-// the event that is recorded on it now.
-func (a *Allocator) await(id int32, uses []int32) {
-	a.streams.waits[id] = len(uses)
-	for _, st := range uses {
-		a.streams.events[st] = append(a.streams.events[st], id)
-	}
-}
-
 // Complete says that a stream has passed all events recorded on it so far. The
 // blocks come free at the next Malloc, as in the real allocator.
 func (a *Allocator) Complete(stream int64) {

@@ -3,6 +3,7 @@ package allocator
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -77,13 +78,8 @@ func (t TieRules) first() TieRules {
 }
 
 func (t TieRules) each() []TieRules {
-	rules := []TieRules{t.first()}
-	for rule := t.first() << 1; rule&AllTieRules != 0; rule <<= 1 {
-		if t&rule != 0 {
-			rules = append(rules, rule)
-		}
-	}
-	return rules
+	rules := []TieRules{TiesByAddress, TiesBySegmentAge, TiesByBlockAge}
+	return slices.DeleteFunc(rules, func(rule TieRules) bool { return rule != t.first() && t&rule == 0 })
 }
 
 // WithTies returns the settings with these rules. TiesByAddress is stored as the zero

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // ErrManyPaths is returned by Cases where quotas take so many ways through the
@@ -49,9 +50,7 @@ func (r *Run) Cases(set allocator.Settings, stop func() bool) (Map, error) {
 	case err != nil:
 		return Map{}, fmt.Errorf("replay the run under all quotas: %w", err)
 	}
-	for _, v := range m.Map {
-		m.Cases = append(m.Cases, Case{From: v.From, To: v.To, Course: r.Under(set, v.From, stop)})
-	}
+	m.Cases = lists.Map(m.Map, func(v allocator.Interval) Case { return Case{v.From, v.To, r.Under(set, v.From, stop)} })
 	if stop != nil && stop() {
 		return Map{}, allocator.ErrStopped
 	}

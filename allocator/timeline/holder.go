@@ -2,10 +2,10 @@ package timeline
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // Holder is one size of block among those that were held at the peak.
@@ -30,46 +30,18 @@ type Peak struct {
 }
 
 // Peak finds what held the memory at the peak.
-func (r *Run) Peak(set allocator.Settings, stop func() bool) Peak {
-	var p Peak
-	var held int64
-	op := 0
-	watch := func(on func(allocator.Event)) {
-		op = 0
-		r.program.Replay(set, allocator.ReplayOptions{DeviceTotal: r.total, Stop: stop, Observe: func(e allocator.Event) {
-			if isOp(e) {
-				op++
-				on(e)
-			}
-		}})
-	}
-	watch(func(e allocator.Event) {
-		held += e.HeldChange()
-		if held > p.Bytes {
-			p.Bytes, p.Op = held, op
+func (r *Run) Peak(set allocator.Settings, stop func() bool) (p Peak) {
+	ops := make([]allocator.Event, 0, r.ops)
+	r.program.Replay(set, allocator.ReplayOptions{DeviceTotal: r.total, Stop: stop, Observe: func(e allocator.Event) {
+		if isOp(e) {
+			ops = append(ops, e)
 		}
-	})
-	type block struct {
-		size int64
-		op   int
+	}})
+	p.Op, p.Bytes = allocator.FindPeak(ops, 0)
+	for _, alike := range lists.Group(allocator.FindLive(ops[:p.Op]), func(i int) int64 { return ops[i].Size }) {
+		p.Holders = append(p.Holders, Holder{Size: ops[alike[0]].Size, Count: len(alike), First: alike[0] + 1, Last: alike[len(alike)-1] + 1})
 	}
-	blocks := map[uint64]block{}
-	watch(func(e allocator.Event) {
-		switch {
-		case op > p.Op:
-		case e.Action == allocator.Alloc:
-			blocks[e.Addr] = block{e.Size, op}
-		default:
-			delete(blocks, e.Addr)
-		}
-	})
-	sizes := map[int64]Holder{}
-	for _, b := range blocks {
-		h := cmp.Or(sizes[b.size], Holder{Size: b.size, First: b.op})
-		h.Count, h.First, h.Last = h.Count+1, min(h.First, b.op), max(h.Last, b.op)
-		sizes[b.size] = h
-	}
-	p.Holders = slices.SortedFunc(maps.Values(sizes), func(a, b Holder) int {
+	slices.SortFunc(p.Holders, func(a, b Holder) int {
 		return cmp.Or(cmp.Compare(b.Bytes(), a.Bytes()), cmp.Compare(a.Size, b.Size))
 	})
 	return p
