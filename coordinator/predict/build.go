@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -22,18 +23,13 @@ import (
 // what came of it. An error means that it was not known today: the store or the
 // registry could not be reached.
 func (pr *Predictor) Build(ctx context.Context, b plan.Build) error {
-	set := registry.SetProgram{Family: b.Family}
-	for _, in := range b.Inputs {
-		set.Inputs = append(set.Inputs, in.Trace.Digest)
-	}
-	refused := set
+	set := registry.SetProgram{Family: b.Family, Inputs: lists.Map(b.Inputs, func(in plan.Input) proto.Digest { return in.Trace.Digest })}
 	err := pr.Panics.Do(recovery.Build, aboutTraces(set.Inputs), func() (err error) {
 		set, err = pr.program(ctx, b, set)
 		return err
 	})
 	if why := recovery.Reason(err); why != "" { // for good: the family's cells are recorded
-		set, err = refused, nil
-		set.Refused = why
+		set.Refused, err = why, nil
 	}
 	for _, family := range []registry.FamilyKey{b.Also, b.Family} { // the planner looks at the last one
 		if err != nil || family == (registry.FamilyKey{}) {

@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -111,16 +112,13 @@ func fitPeaks(f plan.Fit) ([]proto.Coefficients, error) {
 		if err != nil {
 			return nil, fmt.Errorf("encode the fitted formula for %s memory: %w", m.Target, err)
 		}
-		c := proto.Coefficients{
+		documents = append(documents, proto.Coefficients{
 			Group: f.Group, QuotaKind: f.Key.QuotaKind, Origin: f.Key.Origin, Target: string(m.Target),
 			ResidualMaxRel: m.ResidualMaxRel,
 			Domain:         proto.Domain{SeqLen: m.Domain.SeqLen, Batch: m.Domain.Batch},
 			Points:         m.Points, Notes: m.Notes, Model: text,
-		}
-		for _, t := range m.Terms {
-			c.Terms = append(c.Terms, proto.Term(t))
-		}
-		documents = append(documents, c)
+			Terms: lists.Map(m.Terms, func(t fit.Term) proto.Term { return proto.Term(t) }),
+		})
 	}
 	return documents, nil
 }

@@ -1,6 +1,7 @@
 package predict
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -77,9 +78,7 @@ func (j *jobs[K]) finished(key K, err error) {
 		delete(j.failed, key)
 		return
 	}
-	if j.failed[key] == nil {
-		j.failed[key] = &backoff.Backoff{First: 1, Longest: longestBackoff}
-	}
+	j.failed[key] = cmp.Or(j.failed[key], &backoff.Backoff{First: 1, Longest: longestBackoff})
 	j.failed[key].Fail(j.now())
 }
 

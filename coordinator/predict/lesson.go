@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
-	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -204,7 +203,7 @@ func (pr *Predictor) source(ctx context.Context, r plan.Replay) (*allocator.Prog
 	if err != nil {
 		return nil, err
 	}
-	p, err := recording.Compile(rec.Events)
+	p, err := allocator.Compile(rec.Events)
 	return p, unusable(err)
 }
 

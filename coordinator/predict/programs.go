@@ -84,7 +84,7 @@ func (p *Programs) Recording(ctx context.Context, from TraceReader, digest proto
 		if err != nil {
 			return nil, 0, err
 		}
-		program, err := recording.Compile(events)
+		program, err := allocator.Compile(events)
 		if err != nil {
 			return nil, 0, fmt.Errorf("%w %s: %w", ErrUnreadable, digest, err)
 		}

@@ -17,10 +17,7 @@ type unusableError string
 
 func (e unusableError) Error() string { return string(e) }
 
-func isUnusable(err error) bool {
-	_, ok := errors.AsType[unusableError](err)
-	return ok
-}
+func isUnusable(err error) bool { return errors.As(err, new(unusableError)) }
 
 // unusable marks an error as one that no retry cures. It returns nil for nil.
 func unusable(err error) error {

@@ -3,7 +3,6 @@ package predict
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -11,7 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
-	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -99,7 +98,7 @@ func (pr *Predictor) predictByRecording(ctx context.Context, r plan.Replay) (a a
 	if err != nil {
 		return a, unusableError(replay.Unmodelled(err))
 	}
-	program, err := recording.Compile(rec.Events)
+	program, err := allocator.Compile(rec.Events)
 	if err != nil {
 		return a, unusable(err)
 	}
@@ -145,12 +144,5 @@ func aboutReplay(r plan.Replay) string {
 const namedTraces = 3
 
 func aboutTraces(digests []proto.Digest) string {
-	var names []string
-	for _, d := range digests[:min(namedTraces, len(digests))] {
-		names = append(names, "trace "+string(d))
-	}
-	if more := len(digests) - namedTraces; more > 0 {
-		names = append(names, fmt.Sprintf("%d more", more))
-	}
-	return strings.Join(names, ", ")
+	return lists.JoinFirst(lists.Map(digests, func(d proto.Digest) string { return "trace " + string(d) }), namedTraces)
 }

@@ -8,7 +8,6 @@ package cards
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -116,24 +115,4 @@ func Common() []Card {
 
 func leastOfEachSize() []Card {
 	return slices.CompactFunc(All(), func(a, b Card) bool { return a.GB == b.GB })
-}
-
-// DescribeFit names the smallest size of card that holds a reserve, and the usual sizes
-// that do not.
-func DescribeFit(reserve proto.Bytes) string {
-	var small []string
-	for _, c := range leastOfEachSize() {
-		if c.Usable < reserve {
-			if slices.Contains(Common(), c) {
-				small = append(small, fmt.Sprintf("%d GB", c.GB))
-			}
-			continue
-		}
-		text := fmt.Sprintf("cards of %d GB (%s) and more", c.GB, c.Name)
-		if len(small) > 0 {
-			text += ", not of " + strings.Join(small, ", ")
-		}
-		return text
-	}
-	return "none of the known cards"
 }

@@ -38,11 +38,6 @@ func TestAReserveFitsUpToTheLastByte(t *testing.T) {
 			t.Errorf("%s: %q", reserve, text)
 		}
 	}
-	for reserve, want := range map[proto.Bytes]string{7700 * proto.MiB: "cards of 8 GB (RTX 3070) and more", 7702 * proto.MiB: "cards of 10 GB (RTX 3080) and more, not of 8 GB"} {
-		if got := DescribeFit(reserve); got != want {
-			t.Errorf("%s fits %s", reserve, got)
-		}
-	}
 }
 
 func TestAPartOfACardNeedsASize(t *testing.T) {

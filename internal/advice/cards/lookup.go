@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -54,9 +55,5 @@ func Lookup(text string) (Card, bool) {
 
 // Names lists the known cards for a message.
 func Names() string {
-	var names []string
-	for _, c := range All() {
-		names = append(names, c.Name)
-	}
-	return strings.Join(names, ", ")
+	return strings.Join(lists.Map(All(), func(c Card) string { return c.Name }), ", ")
 }

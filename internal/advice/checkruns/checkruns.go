@@ -11,6 +11,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // FewestAfterMiss is how many check runs it takes to confirm a memory model that was corrected after a miss.
@@ -91,16 +93,9 @@ func (g Group) IsOver() bool { return countRuns(g) <= 0 }
 
 // countRuns returns how many check runs the next round should have.
 func countRuns(g Group) int {
-	wanted := g.Planned
-	rejected := 0
-	for _, r := range g.Runs {
-		if r.Rejected {
-			rejected++
-		} else {
-			wanted--
-		}
-	}
-	if rejected > g.Planned { // the job rejected too many input sizes, so stop trying replacements
+	tested := len(lists.Keep(g.Runs, func(r Run) bool { return !r.Rejected }))
+	wanted := g.Planned - tested
+	if len(g.Runs)-tested > g.Planned { // the job rejected too many input sizes, so stop trying replacements
 		wanted = 0
 	}
 	if misses := len(lastMisses(g.Runs)); misses > 0 {
@@ -110,13 +105,9 @@ func countRuns(g Group) int {
 }
 
 // lastMisses returns the runs of the last round that needed more memory than predicted, the worst first.
-func lastMisses(runs []Run) (misses []Run) {
+func lastMisses(runs []Run) []Run {
 	last := LastRound(runs)
-	for _, r := range runs {
-		if r.Round == last && (r.Shortfall > 0 || r.Misfit) {
-			misses = append(misses, r)
-		}
-	}
+	misses := lists.Keep(runs, func(r Run) bool { return r.Round == last && (r.Shortfall > 0 || r.Misfit) })
 	slices.SortStableFunc(misses, func(a, b Run) int { return cmp.Compare(b.Shortfall, a.Shortfall) })
 	return misses
 }
@@ -185,14 +176,11 @@ func newChooser(g Group) *chooser {
 	seed := fnv.New64a()
 	seed.Write([]byte(g.Seed)) // writing to a hash never fails
 	c := &chooser{Group: g, random: rand.New(rand.NewPCG(seed.Sum64(), uint64(len(g.Runs)))), low: g.Swept[0], high: g.Swept[0],
-		known: slices.Clone(g.Swept), misses: lastMisses(g.Runs)}
+		known: slices.Concat(g.Swept, lists.Map(g.Runs, func(r Run) Size { return r.Size })), misses: lastMisses(g.Runs)}
 	for _, s := range g.Swept {
 		c.low = Size{min(c.low.SeqLen, s.SeqLen), min(c.low.Batch, s.Batch)}
 		c.high = Size{max(c.high.SeqLen, s.SeqLen), max(c.high.Batch, s.Batch)}
 		c.stride = gcd(c.stride, s.SeqLen)
-	}
-	for _, r := range g.Runs {
-		c.known = append(c.known, r.Size)
 	}
 	if !slices.ContainsFunc(g.Runs, func(r Run) bool { return r.Rejected }) {
 		c.stride = 1

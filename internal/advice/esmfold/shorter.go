@@ -17,8 +17,7 @@ func BoundExcess(largest answer.Asked, settings allocator.Settings) func(length,
 	if largest.ChunkSize == 0 || largest.Workload != workloads.ESMFold || settings.Expandable {
 		return nil
 	}
-	params := map[string]string{}
-	maps.Copy(params, largest.Params)
+	params := maps.Clone(largest.Params)
 	delete(params, "convert") // measure the peak of the forward pass, not that of casting the weights on the GPU
 	model, err := workloads.Open(largest.Workload, params)
 	if err != nil {

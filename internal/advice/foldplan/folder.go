@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"text/template"
 	"time"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 //go:embed scripts/fold.py scripts/*.tmpl
@@ -43,12 +45,8 @@ func (p *Plan) Files() ([]File, error) {
 	for _, g := range p.Groups {
 		addFASTA(g.File, g.proteins)
 	}
-	var unfit []*protein
-	for _, u := range p.Unfit {
-		unfit = append(unfit, u.protein)
-	}
-	if unfit != nil {
-		addFASTA("unfit.fasta", unfit)
+	if len(p.Unfit) > 0 {
+		addFASTA("unfit.fasta", lists.Map(p.Unfit, func(u Unfit) *protein { return u.protein }))
 	}
 	if len(p.Skipped) > 0 {
 		files = append(files, File{"skipped.csv", 0o666, p.writeSkipped})

@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/measured"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -150,12 +151,10 @@ func (s *sizer) sizeGroup(g *Group, longest need) {
 // listUnfit finds the smallest known card for each of the proteins, which come longest first.
 func (s *sizer) listUnfit(proteins []*protein) (unfit []Unfit, err error) {
 	unfit = make([]Unfit, len(proteins))
-	var lengths []int
 	for i, p := range proteins {
 		unfit[i] = Unfit{Name: p.name, SeqLen: p.length, protein: p}
-		lengths = append(lengths, p.length)
 	}
-	lengths = slices.Compact(lengths)
+	lengths := slices.Compact(lists.Map(proteins, func(p *protein) int { return p.length }))
 	left := len(unfit)
 	for _, card := range cards.All() {
 		if card.Usable <= s.Card.Usable {

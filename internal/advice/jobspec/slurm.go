@@ -14,20 +14,16 @@ const MaxShards = 1024
 // fillSlurm writes the lines of a batch script.
 func (b *builder) fillSlurm() error {
 	switch {
+	case b.o.Card.Usable == 0 && (b.o.Shards > 0 || b.r.QuotaKind == proto.QuotaProcess):
+		return errors.New("the card's total memory is not known: give --card-memory")
 	case b.o.Shards > 0:
 		bytes, err := reserveOf(b.r)
 		if err != nil {
 			return err
 		}
-		if b.o.Card.Usable == 0 {
-			return errors.New("the card's total memory is not known: give --card-memory")
-		}
 		b.Comments = append(b.Comments, fmt.Sprintf("%s of the card's %s, CUDA context included; Slurm counts shards but does not enforce them", bytes.InMiB(), b.o.Card.Usable.InMiB()))
 		b.Gres = fmt.Sprintf("shard:%d", countParts(bytes, b.o.Card.Usable, b.o.Shards))
 	case b.r.QuotaKind == proto.QuotaProcess:
-		if b.o.Card.Usable == 0 {
-			return errors.New("the card's total memory is not known: give --card-memory")
-		}
 		b.Comments = append(b.Comments, "assumes 100 MPS units per GPU in gres.conf; Slurm limits the job's share of threads, not its memory")
 		b.Gres = fmt.Sprintf("mps:%d", countParts(b.r.Quota, b.o.Card.Usable, 100))
 	default:

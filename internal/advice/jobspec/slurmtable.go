@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // SlurmHeader is the first line of a SlurmTable.
@@ -106,8 +107,5 @@ func (t *SlurmTable) ReplacesFleetTable(old string) bool {
 func (t *SlurmTable) String() string { return t.text.String() }
 
 func (t *SlurmTable) addLine(fields ...string) {
-	for i := range fields {
-		fields[i] = OneLine(fields[i])
-	}
-	t.text.WriteString(strings.Join(fields, "\t") + "\n")
+	t.text.WriteString(strings.Join(lists.Map(fields, OneLine), "\t") + "\n")
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -119,10 +120,7 @@ func CheckEnforceable(r answer.Recommendation, askedOrigin string) error {
 }
 
 func (s *Spec) setVars(vars map[string]string) {
-	s.Vars = nil
-	for _, name := range slices.Sorted(maps.Keys(vars)) {
-		s.Vars = append(s.Vars, Pair{name, vars[name]})
-	}
+	s.Vars = lists.Map(slices.Sorted(maps.Keys(vars)), func(name string) Pair { return Pair{name, vars[name]} })
 }
 
 // Brief returns the specification without the description of its evidence.

@@ -39,11 +39,7 @@ func Open() (registry.View, error) {
 		view.Records = view.Records.With(recordOf(c, d.CardTotal))
 	}
 	for _, c := range d.Coefficients {
-		group, err := json.Marshal(c.Group)
-		if err != nil {
-			return view, fmt.Errorf("read the built-in measurements: %w", err)
-		}
-		key := registry.GroupKey{Origin: c.Origin, QuotaKind: c.QuotaKind, Group: string(group)}
+		key := registry.KeyOf(c)
 		if view.Coefficients[key] == nil {
 			view.Coefficients[key] = &registry.CoefficientSet{Key: key, Revision: 1}
 		}
@@ -59,8 +55,7 @@ func recordOf(c proto.CellReport, total proto.Bytes) *registry.Record {
 		Env: c.Env, QuotaKind: c.QuotaKind, Step: proto.DefaultStep}
 	r := &registry.Record{Key: registry.Key{Origin: c.Origin, Cell: cell.ID()}, Cell: cell,
 		Settled: &registry.Settlement{State: c.State, Reason: c.Reason, Boundary: c.Boundary, Revision: 1}}
-	for i := range c.Recordings {
-		m := c.Recordings[i]
+	for _, m := range c.Recordings {
 		r.Runs = append(r.Runs, registry.Run{Kind: proto.TaskRecord, Outcome: proto.OutcomePass, Stack: *c.Stack, Card: proto.Card{Total: total},
 			Meters: proto.Meters{PeakAllocated: &m.PeakAllocated, PeakReserved: &m.PeakReserved, ProcessPeak: &m.ProcessPeak, Context: &m.Context, Weights: &m.Weights}})
 	}

@@ -18,10 +18,7 @@ type change struct {
 }
 
 func apply(j answer.Job, changes ...change) answer.Job {
-	env, params := map[string]string{}, map[string]string{}
-	maps.Copy(env, j.Env)
-	maps.Copy(params, j.Params)
-	j.Env, j.Params = env, params
+	j.Env, j.Params = maps.Collect(maps.All(j.Env)), maps.Collect(maps.All(j.Params)) // copies that are never nil
 	counted := j.Loop.MaxTokens > 0 || j.Loop.KeepResults > 1
 	for _, c := range changes {
 		c.edit(&j)

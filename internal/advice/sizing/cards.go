@@ -2,6 +2,7 @@ package sizing
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"sort"
 	"strings"
@@ -54,15 +55,19 @@ func findGPUMargin(e Evidence, card cards.Card) func(process proto.Bytes) Margin
 	return func(process proto.Bytes) Margin { return Margin{OtherGPU, BorrowedMargin(process), why} }
 }
 
-// FittingCards names the smallest size of card that holds a job, given the job's reserve on any card.
+// FittingCards names the smallest size of card that holds a job, given the job's reserve on any card, and the usual
+// sizes that do not.
 func FittingCards(reserveOn func(cards.Card) proto.Bytes) string {
-	var needed proto.Bytes
-	for _, card := range slices.CompactFunc(cards.All(), func(a, b cards.Card) bool { return a.GB == b.GB }) {
-		if needed = max(card.Usable, reserveOn(card)); needed == card.Usable {
-			break
+	var small []string
+	for _, c := range slices.CompactFunc(cards.All(), func(a, b cards.Card) bool { return a.GB == b.GB }) {
+		if reserveOn(c) <= c.Usable {
+			return strings.TrimSuffix(fmt.Sprintf("cards of %d GB (%s) and more, not of %s", c.GB, c.Name, strings.Join(small, ", ")), ", not of ")
+		}
+		if slices.Contains(cards.Common(), c) {
+			small = append(small, fmt.Sprintf("%d GB", c.GB))
 		}
 	}
-	return cards.DescribeFit(needed)
+	return "none of the known cards"
 }
 
 // LargestBoundary is the inverse of Size: the largest boundary whose quota on a card is at most the given one.

@@ -26,6 +26,14 @@ func TestACapKeepsOneStepAwayFromAFailBand(t *testing.T) {
 	}
 }
 
+func TestAReserveFitsACardUpToTheLastByte(t *testing.T) {
+	for reserve, want := range map[proto.Bytes]string{7700 * mib: "cards of 8 GB (RTX 3070) and more", 7702 * mib: "cards of 10 GB (RTX 3080) and more, not of 8 GB"} {
+		if got := FittingCards(func(cards.Card) proto.Bytes { return reserve }); got != want {
+			t.Errorf("%s fits %s", reserve, got)
+		}
+	}
+}
+
 func TestFittingCardsTakeEachCardsOwnReserve(t *testing.T) {
 	reserveOn := func(c cards.Card) proto.Bytes { return max(9000*mib, c.Usable+mib*proto.Bytes(20-c.GB)) } // fits from 20 GB on
 	if got := FittingCards(reserveOn); !strings.HasPrefix(got, "cards of 24 GB") {

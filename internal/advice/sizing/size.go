@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -44,11 +45,7 @@ func (list Margins) Total(rules ...Rule) (sum proto.Bytes) {
 
 // String lists the amounts with their reasons.
 func (list Margins) String() string {
-	parts := make([]string, len(list))
-	for i, m := range list {
-		parts[i] = fmt.Sprintf("%s: %s", m.Bytes, m.Why)
-	}
-	return strings.Join(parts, "; ")
+	return strings.Join(lists.Map(list, func(m Margin) string { return fmt.Sprintf("%s: %s", m.Bytes, m.Why) }), "; ")
 }
 
 // Evidence is what is known about a job's memory. Its methods return changed copies.
@@ -162,14 +159,8 @@ func size(e Evidence, forGPU func(process proto.Bytes) Margin) Result {
 	if e.Asked == nil {
 		return r
 	}
-	var kept, replaced Margins
-	for _, m := range r.Margins {
-		if m.Rule == Fragmentation || m.Rule == FailedRun {
-			kept = append(kept, m)
-		} else {
-			replaced = append(replaced, m)
-		}
-	}
+	stays := func(m Margin) bool { return m.Rule == Fragmentation || m.Rule == FailedRun }
+	kept, replaced := lists.Keep(r.Margins, stays), slices.DeleteFunc(slices.Clone(r.Margins), stays)
 	why := Asked.define().Reason
 	if len(replaced) > 0 {
 		why += ", in place of the usual margins (" + replaced.String() + ")"

@@ -32,11 +32,9 @@ func Defaults(workload string) map[string]string {
 // completeParams checks parameters and spells them as a matrix does.
 func completeParams(workload string, given map[string]string) (map[string]string, error) {
 	params := Defaults(workload)
-	switch workload {
-	case ESMFold:
+	if workload == ESMFold {
 		params["convert"] = "cpu"
-	case ESMFold2:
-	default:
+	} else if params == nil {
 		return nil, fmt.Errorf("workload %q is not built in (%s and %s are): measure your job with fleetctl measure, or ask a fleet that has run it", workload, ESMFold, ESMFold2)
 	}
 	for _, name := range slices.Sorted(maps.Keys(given)) {

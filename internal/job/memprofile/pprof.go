@@ -9,6 +9,7 @@ import (
 	"github.com/google/pprof/profile"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/storage/trace"
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
@@ -72,9 +73,7 @@ func (b *pprofBuilder) sample(event int, kind Kind) *profile.Sample {
 	if at := b.locate(event); at.Label != "" {
 		stack = append(stack, at)
 	}
-	for _, at := range stack {
-		s.Location = append(s.Location, b.location(at))
-	}
+	s.Location = lists.Map(stack, b.location)
 	b.samples[key], b.out.Sample = s, append(b.out.Sample, s)
 	return s
 }

@@ -2,10 +2,10 @@ package memprofile
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
@@ -126,15 +126,12 @@ func (a *analysis) profile(end int) Profile {
 		return p
 	}
 	a.classifyBlocks(blocks)
-	byLine := map[Location][]block{}
-	for _, b := range blocks {
-		at := a.locate(b.allocated)
-		byLine[at] = append(byLine[at], b)
+	for _, ofLine := range lists.Group(blocks, func(b block) Location { return a.locate(b.allocated) }) {
+		p.Lines = append(p.Lines, a.sumLine(ofLine))
 	}
-	for _, at := range slices.SortedFunc(maps.Keys(byLine), compareLocations) {
-		p.Lines = append(p.Lines, a.sumLine(byLine[at]))
-	}
-	slices.SortStableFunc(p.Lines, func(x, y Line) int { return cmp.Compare(y.Bytes, x.Bytes) })
+	slices.SortFunc(p.Lines, func(x, y Line) int {
+		return cmp.Or(cmp.Compare(y.Bytes, x.Bytes), compareLocations(x.Location, y.Location))
+	})
 	p.Kinds = sumKinds(blocks)
 	for i := 0; i < len(a.rec.Events) && !p.trains; i++ {
 		p.trains = a.rec.Events[i].Action == allocator.Alloc && a.phaseAt(i) >= backward

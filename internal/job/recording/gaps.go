@@ -34,8 +34,7 @@ type checkResult struct {
 const failedReason = "the recorded job failed, so the rest of it may need more"
 
 func findGaps(rec *trace.Recording) gaps {
-	g := gaps{Missing: rec.Missing, use: trace.UseOf(rec.Events, rec.Missing)}
-	g.idle = true
+	g := gaps{Missing: rec.Missing, use: trace.UseOf(rec.Events, rec.Missing), idle: true}
 	var reserved int64
 	for i, e := range rec.Events {
 		reserved += e.ReservedChange()

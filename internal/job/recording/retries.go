@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -111,15 +112,8 @@ func couldServe(released, request allocator.Event, set allocator.Settings) bool 
 // listReadings returns the sets of releases that may have been the allocator's retries,
 // the likeliest first.
 func (r *Run) listReadings(releases []release) [][]release {
-	var possible, likely []release
-	for _, rel := range releases {
-		if rel.demand > 0 {
-			possible = append(possible, rel)
-		}
-		if rel.demand > r.grantedLimit() {
-			likely = append(likely, rel)
-		}
-	}
+	possible := lists.Keep(releases, func(rel release) bool { return rel.demand > 0 })
+	likely := lists.Keep(releases, func(rel release) bool { return rel.demand > r.grantedLimit() })
 	counted := -1
 	if r.hints.Retries != nil && !releasesPartly(r.recorded) {
 		counted = *r.hints.Retries - r.gaps.ooms // every error follows a retry

@@ -196,11 +196,6 @@ func FromProgram(p *allocator.Program, ties allocator.TieRules, meta trace.Meta,
 // Events returns the events that are replayed. Callers must not change them.
 func (r *Run) Events() []allocator.Event { return r.events }
 
-// Compile prepares one of the fleet's uncapped recordings for replay.
-func Compile(events []allocator.Event) (*allocator.Program, error) {
-	return allocator.Compile(events)
-}
-
 // Check fails unless the model reproduces every address of a recording. It returns the
 // settings with the tie rules under which it does.
 func Check(events []allocator.Event, recorded allocator.Settings, stop func() bool) (allocator.Settings, error) {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 const sharedMemory = "/dev/shm"
@@ -32,9 +34,7 @@ func listWritableFolders(command []string, m mode) (folders []folder) {
 	here, _ := syscall.Getwd() // without one, the job does not start either
 	named := map[string]bool{}
 	paths := []string{"/tmp", "/var/tmp", sharedMemory, os.Getenv("TMPDIR"), os.Getenv("HOME") + "/.cache"}
-	for _, name := range folderVariables {
-		paths = append(paths, os.Getenv(name))
-	}
+	paths = append(paths, lists.Map(folderVariables, os.Getenv)...)
 	entries, _ := os.ReadDir(".")
 	for _, entry := range entries {
 		if entry.Type() == fs.ModeSymlink { // such as out -> /scratch/me/out

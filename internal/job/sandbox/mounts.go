@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // cover is a folder that is shown in the place of another.
@@ -149,12 +151,9 @@ func remount(path string, flags uintptr) error {
 	return unix.Mount("", path, "", unix.MS_REMOUNT|unix.MS_BIND|kept|flags, "")
 }
 
-func listMounts() (paths []string) {
+func listMounts() []string {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	for _, fields := range readTable("/proc/self/mounts", 2) {
-		paths = append(paths, unescape.Replace(fields[1]))
-	}
-	return paths
+	return lists.Map(readTable("/proc/self/mounts", 2), func(fields []string) string { return unescape.Replace(fields[1]) })
 }
 
 // readTable returns the rows of a file in /proc that have at least so many columns.

@@ -142,11 +142,8 @@ func (s *Sandbox) HasOwnNetwork() bool { return !s.plan.sharesNetwork() }
 
 // Apply changes a command so that it runs in the sandbox. Its process becomes the job itself.
 func (s *Sandbox) Apply(cmd *exec.Cmd) {
-	s.plan.apply(cmd)
+	p := s.plan
 	cmd.ExtraFiles = []*os.File{s.supervisor.helperEnd}
-}
-
-func (p plan) apply(cmd *exec.Cmd) {
 	text, _ := json.Marshal(p) // strings and numbers always encode
 	cmd.Path, cmd.Args = "/proc/self/exe", append([]string{helperName, string(text)}, cmd.Args...)
 	if p.Mode == landlockOnly {

@@ -69,9 +69,6 @@ func install(ctx context.Context) (installation, error) {
 }
 
 func findCompiler() (string, error) {
-	if runtime.GOOS != "linux" {
-		return "", errors.New("the virtual GPU needs Linux, like PyTorch's CUDA wheels")
-	}
 	if named := strings.TrimSpace(os.Getenv("CC")); named != "" {
 		return named, nil
 	}

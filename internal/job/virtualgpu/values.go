@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // Values names the made-up values of a run. made_up.py draws them.
@@ -44,10 +46,7 @@ func (o Options) describeValues() map[string]string {
 	case o.NoValues:
 		set[values] = "0"
 	case o.Test != nil:
-		var lines []string
-		for _, line := range o.Test.LeftOut {
-			lines = append(lines, filepath.Base(line)) // each sandbox may have its own folders
-		}
+		lines := lists.Map(o.Test.LeftOut, filepath.Base) // each sandbox may have its own folders
 		set[values], set["OOMFLEET_VIRTUAL_LEFT_OUT"] = string(o.Test.Values), strings.Join(lines, "/")
 		if o.Test.Mild {
 			set[values] += " mild"

@@ -13,7 +13,7 @@
 package virtualgpu
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -70,13 +70,11 @@ func Open(ctx context.Context, o Options) (*GPU, error) {
 	}
 	o.Count = max(o.Count, 1)
 	var err error
-	if o.Folder, err = filepath.Abs(o.Folder); err != nil {
-		return nil, fmt.Errorf("prepare the virtual GPU: %w", err)
+	if o.Folder, err = filepath.Abs(o.Folder); err == nil {
+		err = cmp.Or(os.MkdirAll(filepath.Join(o.Folder, "usage"), 0o700), os.MkdirAll(filepath.Join(o.Folder, "messages"), 0o700))
 	}
-	for _, name := range []string{"usage", "messages"} {
-		if err := os.MkdirAll(filepath.Join(o.Folder, name), 0o700); err != nil {
-			return nil, fmt.Errorf("prepare the virtual GPU: %w", err)
-		}
+	if err != nil {
+		return nil, fmt.Errorf("prepare the virtual GPU: %w", err)
 	}
 	installed, err := install(ctx)
 	return &GPU{o, rand.Uint32(), installed}, err
@@ -200,22 +198,16 @@ type Guess struct {
 }
 
 // Guesses returns what the machine's processes have reported so far, each once, in order.
-func (g *GPU) Guesses() ([]Guess, error) {
-	file, err := os.Open(filepath.Join(g.options.Folder, "guesses"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
+func (g *GPU) Guesses() (guesses []Guess, _ error) {
+	text, err := os.ReadFile(filepath.Join(g.options.Folder, "guesses"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read what the virtual GPU guessed: %w", err)
 	}
-	defer file.Close()
-	var guesses []Guess
-	lines := bufio.NewScanner(file)
-	for lines.Scan() {
-		kind, what, _ := strings.Cut(lines.Text(), "\t")
+	for line := range strings.Lines(string(text)) {
+		kind, what, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "\t")
 		if guess := (Guess{Kind(kind), what}); !slices.Contains(guesses, guess) {
 			guesses = append(guesses, guess)
 		}
 	}
-	return guesses, lines.Err()
+	return guesses, nil
 }
