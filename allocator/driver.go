@@ -73,8 +73,8 @@ func (d *driverSpace) choose(size int64) choice {
 	}
 	d.meter.scan(len(d.holes) + len(d.gaps))
 	length := chunksOf(size)
-	for i := len(d.gaps) - 1; i >= 0; i-- {
-		if g := d.gaps[i]; g.size >= length+gapSlack {
+	for i, g := range slices.Backward(d.gaps) {
+		if g.size >= length+gapSlack {
 			return choice{addr: g.end() - uint64(length), hole: -1, gap: i}
 		}
 	}

@@ -2,7 +2,6 @@ package allocator
 
 import (
 	"bytes"
-	"cmp"
 	"compress/flate"
 	"encoding/binary"
 	"encoding/json"
@@ -131,15 +130,11 @@ func (m monomial) String() string {
 func (f *Family) MarshalJSON() ([]byte, error) {
 	doc := familyDoc{Version: familyVersion, Ties: f.ties}
 	for _, p := range slices.Concat(f.pieces, f.variants) {
-		steps, err := p.pack()
-		if err != nil {
-			return nil, err
-		}
 		d := &p.domain
 		out := pieceDoc{
 			rangeDoc: rangeDoc{Chunk: d.Chunk, SeqLen: [2]int{d.SeqLenFrom, d.SeqLenTo}, Batch: [2]int{d.BatchFrom, d.BatchTo},
 				Partial: d.Partial, Estimated: d.Estimated},
-			Tested: []Tested{d.Tested, d.partialTested}, lanesDoc: docOfLanes(p.streams), Steps: steps,
+			Tested: []Tested{d.Tested, d.partialTested}, lanesDoc: docOfLanes(p.streams), Steps: p.pack(),
 		}
 		if out.Pools != nil {
 			doc.Version = pooledVersion
@@ -180,7 +175,7 @@ func (f *Family) MarshalJSON() ([]byte, error) {
 	return json.Marshal(doc)
 }
 
-func (p *piece) pack() ([]byte, error) {
+func (p *piece) pack() []byte {
 	var raw []byte
 	for k, s := range p.steps {
 		raw = binary.AppendUvarint(raw, uint64(s.arg)<<3|uint64(s.kind))
@@ -190,9 +185,9 @@ func (p *piece) pack() ([]byte, error) {
 	}
 	var out bytes.Buffer
 	w, _ := flate.NewWriter(&out, flate.BestCompression) // only an invalid level fails
-	_, err := w.Write(raw)
-	err = cmp.Or(err, w.Close())
-	return out.Bytes(), err
+	w.Write(raw)                                         //nolint:errcheck // a buffer takes everything
+	w.Close()
+	return out.Bytes()
 }
 
 // UnmarshalJSON reads what MarshalJSON wrote and checks that every piece gives

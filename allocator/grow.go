@@ -79,14 +79,16 @@ func (a *Allocator) releaseOversize(set uint16, size int64) bool {
 func (a *Allocator) flush() {
 	a.stats.SyncAllStreams++
 	a.finishAll()
-	list := a.scratch[:0]
-	for pool := 1; pool >= 0; pool-- {
-		for _, st := range a.streams.order {
-			list = a.all(&a.sets[2*int(st)+pool], list)
-		}
+	a.scratch = a.listCached(0, a.listCached(1, a.scratch[:0]))
+	a.giveBack(a.scratch)
+}
+
+// listCached appends the free blocks of the small (0) or the large (1) pools that are not private.
+func (a *Allocator) listCached(pool int32, list []int32) []int32 {
+	for _, st := range a.streams.order {
+		list = a.all(&a.sets[2*st+pool], list)
 	}
-	a.scratch = list
-	a.giveBack(list)
+	return list
 }
 
 // giveBack releases or unmaps as much of these free blocks as can be.
@@ -108,10 +110,7 @@ func (a *Allocator) collect() {
 	if a.gate.resting(a.stats.Reserved) {
 		return
 	}
-	list := a.scratch[:0]
-	for _, st := range a.streams.order {
-		list = a.all(&a.sets[2*st+1], list)
-	}
+	list := a.listCached(1, a.scratch[:0])
 	a.scratch = list
 	var ages, count int64
 	for _, id := range list {

@@ -180,20 +180,17 @@ func mayFit(monomials []monomial, cells []cell, y []*big.Rat) bool {
 
 // subsets calls f with every choice of k of the monomials.
 func subsets(all []monomial, k int, f func([]monomial)) {
-	pick := make([]monomial, 0, k)
-	var walk func(from int)
-	walk = func(from int) {
+	var walk func(from int, pick []monomial)
+	walk = func(from int, pick []monomial) {
 		if len(pick) == k {
 			f(pick)
 			return
 		}
 		for i := from; i <= len(all)-(k-len(pick)); i++ {
-			pick = append(pick, all[i])
-			walk(i + 1)
-			pick = pick[:len(pick)-1]
+			walk(i+1, append(pick, all[i]))
 		}
 	}
-	walk(0)
+	walk(0, make([]monomial, 0, k))
 }
 
 // sparsest returns every polynomial with the fewest monomials that passes

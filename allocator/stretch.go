@@ -3,6 +3,7 @@ package allocator
 import (
 	"cmp"
 	"hash/maphash"
+	"maps"
 	"math/bits"
 	"slices"
 )
@@ -63,7 +64,7 @@ type distance struct{ period, count, from, to int }
 
 // distances are the likely periods of a program: the distances between equal
 // windows that lie closest together, those that cover most first.
-func distances(ops []op) []distance {
+func distances(ops []op) []*distance {
 	if len(ops) < leastLength {
 		return nil
 	}
@@ -92,13 +93,8 @@ func distances(ops []op) []distance {
 			d.to = i
 		}
 	}
-	var out []distance
-	for _, d := range found {
-		if d.to-d.from >= leastTurns*d.period {
-			out = append(out, *d)
-		}
-	}
-	slices.SortFunc(out, func(x, y distance) int {
+	out := slices.DeleteFunc(slices.Collect(maps.Values(found)), func(d *distance) bool { return d.to-d.from < leastTurns*d.period })
+	slices.SortFunc(out, func(x, y *distance) int {
 		return cmp.Or(cmp.Compare(y.count*y.period, x.count*x.period), cmp.Compare(x.period, y.period))
 	})
 	return out[:min(len(out), maxPeriods)]

@@ -32,11 +32,8 @@ func (p *Plan) Files() ([]File, error) {
 	if err := p.input.CheckSequences(); err != nil {
 		return nil, err
 	}
-	templates, err := template.New("").Funcs(template.FuncMap{"duration": FormatSeconds, "maxTokens": maxTokens,
-		"minutes": slurmMinutes, "last": func(n int) int { return n - 1 }}).ParseFS(scripts, "scripts/*")
-	if err != nil {
-		return nil, fmt.Errorf("read the scripts: %w", err)
-	}
+	functions := template.FuncMap{"duration": FormatSeconds, "maxTokens": maxTokens, "minutes": slurmMinutes, "last": func(n int) int { return n - 1 }}
+	templates := template.Must(template.New("").Funcs(functions).ParseFS(scripts, "scripts/*")) // they are embedded
 	stems := fileStems(p.input.proteins)
 	var files []File
 	addFASTA := func(name string, proteins []*protein) {

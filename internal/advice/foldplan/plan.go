@@ -19,6 +19,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -167,21 +168,17 @@ func (p *Plan) suggestFloat16(o Options) error {
 
 // addGroups gathers batches, which come longest first, by card and settings.
 func (p *Plan) addGroups(batches []batch) {
-	byCard := make([][]Group, p.Cards)
-	for _, b := range batches {
-		groups := byCard[b.card]
-		i := slices.IndexFunc(groups, func(g Group) bool { return g.Settings == b.Settings })
-		if i < 0 {
-			i = len(groups)
-			byCard[b.card] = append(groups, Group{Card: b.card, Settings: b.Settings, Env: allocatorEnv(),
-				SeqLen: proto.Range{0, b.proteins[0].length}, File: fmt.Sprintf("parts/card%d-%02d.fasta", b.card, i+1)})
-		}
-		g := &byCard[b.card][i]
-		g.Seconds += b.seconds
-		g.proteins = append(g.proteins, b.proteins...)
-		for _, one := range b.proteins {
-			g.Names, g.SeqLen[0] = append(g.Names, one.name), one.length
+	for _, ofCard := range lists.Group(batches, func(b batch) int { return b.card }) {
+		for i, alike := range lists.Group(ofCard, func(b batch) Settings { return b.Settings }) {
+			g := Group{Card: alike[0].card, Settings: alike[0].Settings, Env: allocatorEnv(), File: fmt.Sprintf("parts/card%d-%02d.fasta", alike[0].card, i+1)}
+			for _, b := range alike {
+				g.Seconds += b.seconds
+				g.proteins = append(g.proteins, b.proteins...)
+			}
+			g.Names = lists.Map(g.proteins, func(one *protein) string { return one.name })
+			g.SeqLen = proto.Range{g.proteins[len(g.proteins)-1].length, g.proteins[0].length}
+			p.Groups = append(p.Groups, g)
 		}
 	}
-	p.Groups = append(p.Groups, slices.Concat(byCard...)...)
+	slices.SortStableFunc(p.Groups, func(a, b Group) int { return a.Card - b.Card })
 }

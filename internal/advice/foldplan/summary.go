@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -106,13 +107,9 @@ func (p *Plan) Methods() []Method {
 		} else if g.Chunk > 0 {
 			m = &all[2]
 		}
-		for _, one := range g.proteins {
-			m.Lengths = append(m.Lengths, one.length)
-		}
+		m.Lengths = append(m.Lengths, lists.Map(g.proteins, func(one *protein) int { return one.length })...)
 	}
-	for _, u := range p.Unfit {
-		all[3].Lengths = append(all[3].Lengths, u.SeqLen)
-	}
+	all[3].Lengths = lists.Map(p.Unfit, func(u Unfit) int { return u.SeqLen })
 	for _, m := range all {
 		slices.Sort(m.Lengths)
 	}

@@ -116,13 +116,13 @@ func OneLine(text string) string {
 
 // QuoteShell is a word as a shell takes it, and as a terminal shows it.
 func QuoteShell(word string) string {
-	plain := strings.IndexFunc(word, func(r rune) bool {
+	isSpecial := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_-./:=,@%+", r)
-	}) < 0
+	}
 	switch {
-	case word != "" && plain:
+	case word != "" && !strings.ContainsFunc(word, isSpecial):
 		return word
-	case strings.IndexFunc(word, func(r rune) bool { return !unicode.IsPrint(r) }) >= 0:
+	case strings.ContainsFunc(word, func(r rune) bool { return !unicode.IsPrint(r) }):
 		return "$'" + strings.ReplaceAll(strings.Trim(strconv.Quote(word), `"`), "'", `\'`) + "'"
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"

@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -153,11 +154,7 @@ func FormatRun(limit proto.Bytes, env map[string]string, command ...string) stri
 
 // QuoteCommand returns the words of a command as a shell takes them.
 func QuoteCommand(words ...string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
-		quoted[i] = QuoteShell(word)
-	}
-	return strings.Join(quoted, " ")
+	return strings.Join(lists.Map(words, QuoteShell), " ")
 }
 
 // RunCommand returns the command that starts a job with the answer's cap and variables;

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // change is one thing that a user can do to save memory, with the Python code and the fleetctl flags for it.
@@ -43,18 +44,20 @@ func emptyCache(now answer.Loop) change {
 
 const expandableSegments = "expandable segments"
 
-// expandSegments returns the change that turns on expandable segments. It returns false if the job's torch lacks that
+// expandSegments returns the change that turns on expandable segments. It returns none if the job's torch lacks that
 // option, if the job already sets it, or if the job uses both names of the allocator's environment variable.
-func expandSegments(j answer.Job) (change, bool) {
+func expandSegments(j answer.Job) []change {
 	name := allocator.EnvConf
 	_, hasOld := j.Env[name]
 	_, hasNew := j.Env[allocator.EnvConfNew]
 	if hasNew {
 		name = allocator.EnvConfNew
 	}
+	if allocator.TorchBefore(j.Torch, 2, 1) || hasOld && hasNew || strings.Contains(j.Env[name], "expandable_segments") {
+		return nil
+	}
 	value := strings.TrimLeft(strings.TrimRight(strings.ReplaceAll(j.Env[name], " ", ""), ",")+",expandable_segments:True", ",")
-	return change{expandableSegments, "", "--env " + name + "=" + value, func(j *answer.Job) { j.Env[name] = value }},
-		!allocator.TorchBefore(j.Torch, 2, 1) && !(hasOld && hasNew) && !strings.Contains(j.Env[name], "expandable_segments")
+	return []change{{expandableSegments, "", "--env " + name + "=" + value, func(j *answer.Job) { j.Env[name] = value }}}
 }
 
 // halveBatches returns changes that halve the batch size again and again, largest batch first, stopping above 1.
@@ -92,10 +95,7 @@ func (a Finder) listRemedies(j answer.Job, asked answer.Asked) (single, combined
 	if j.Batch > 1 {
 		last = append(last, change{"batch 1", "", "--batch 1", func(j *answer.Job) { j.Batch = 1 }})
 	}
-	var expand []change
-	if c, ok := expandSegments(j); ok {
-		expand = append(expand, c)
-	}
+	expand := expandSegments(j)
 	for _, c := range slices.Concat(free, expand, chunks, halveBatches(j), last) {
 		// With many inputs, suggest empty_cache() along with chunking: that needs less memory and is faster to simulate.
 		if changed := apply(j, c); changed.ChunkSize != j.ChunkSize && apply(j, free...).Loop.EmptyCache != j.Loop.EmptyCache {
@@ -113,11 +113,8 @@ func (a Finder) listRemedies(j answer.Job, asked answer.Asked) (single, combined
 
 // describeChanges joins the names, Python code and flags of several changes. The caller fills in the memory amounts.
 func describeChanges(changes []change) answer.Alternative {
-	var names, python, flags []string
-	for _, c := range changes {
-		if names, flags = append(names, c.name), append(flags, c.flags); c.python != "" {
-			python = append(python, c.python)
-		}
-	}
+	names := lists.Map(changes, func(c change) string { return c.name })
+	flags := lists.Map(changes, func(c change) string { return c.flags })
+	python := lists.Keep(lists.Map(changes, func(c change) string { return c.python }), func(code string) bool { return code != "" })
 	return answer.Alternative{Change: strings.Join(names, " and "), Python: strings.Join(python, "; "), Flags: strings.Join(flags, " ")}
 }

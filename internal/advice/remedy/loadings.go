@@ -62,17 +62,15 @@ func (a Finder) diffLoading(j answer.Job, r answer.Recommendation, c change) (mo
 	if other, err := a.recommendLongest(apply(j, c)); errOwn == nil && err == nil {
 		return answer.Needs{Card: other.Card - own.Card, AllocatorCap: other.AllocatorCap - own.AllocatorCap}, true
 	}
-	j.SeqLen, j.Subject = r.SeqLen, r.Subject
-	var boundaries [2]proto.Bytes
-	for i, params := range []map[string]string{j.Params, apply(j, c).Params} {
-		if j.Params = params; r.Card > 0 && r.AllocatorCap > 0 {
-			boundaries[i] = evidence.EstimateBoundary(a.Source, j.Question)
-		}
-		if boundaries[i] == 0 {
-			return answer.Needs{}, false
-		}
+	if r.Card == 0 || r.AllocatorCap == 0 {
+		return answer.Needs{}, false
 	}
-	diff := (boundaries[1] - boundaries[0]) / proto.MiB
+	j.SeqLen, j.Subject = r.SeqLen, r.Subject
+	before, after := evidence.EstimateBoundary(a.Source, j.Question), evidence.EstimateBoundary(a.Source, apply(j, c).Question)
+	if before == 0 || after == 0 {
+		return answer.Needs{}, false
+	}
+	diff := (after - before) / proto.MiB
 	diff = (diff + sizing.Script.ShareOf(diff)) * proto.MiB
 	return answer.Needs{Card: diff, AllocatorCap: diff}, true
 }

@@ -61,7 +61,11 @@ func FittingCards(reserveOn func(cards.Card) proto.Bytes) string {
 	var small []string
 	for _, c := range slices.CompactFunc(cards.All(), func(a, b cards.Card) bool { return a.GB == b.GB }) {
 		if reserveOn(c) <= c.Usable {
-			return strings.TrimSuffix(fmt.Sprintf("cards of %d GB (%s) and more, not of %s", c.GB, c.Name, strings.Join(small, ", ")), ", not of ")
+			text := fmt.Sprintf("cards of %d GB (%s) and more", c.GB, c.Name)
+			if len(small) > 0 {
+				text += ", not of " + strings.Join(small, ", ")
+			}
+			return text
 		}
 		if slices.Contains(cards.Common(), c) {
 			small = append(small, fmt.Sprintf("%d GB", c.GB))

@@ -202,8 +202,7 @@ func (r Result) RaiseTo(rule Rule, quota proto.Bytes, why string) Result {
 // leaveFailBands raises a quota that lies in a fail band or next to one.
 func (r Result) leaveFailBands() Result {
 	step := r.evidence.step()
-	bands := slices.Clone(r.evidence.FailBands)
-	slices.SortFunc(bands, func(a, b proto.Band) int { return cmp.Compare(a.From, b.From) })
+	bands := slices.SortedFunc(slices.Values(r.evidence.FailBands), func(a, b proto.Band) int { return cmp.Compare(a.From, b.From) })
 	for _, band := range bands {
 		if r.Quota >= band.From-step && r.Quota <= band.To+step {
 			r = r.RaiseTo(FailBand, band.To+2*step, fmt.Sprintf("quotas from %s to %s fail", band.From, band.To))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -191,9 +192,7 @@ func (m *Measurement) timeout() time.Duration {
 func (m *Measurement) try(ctx context.Context, limit proto.Bytes) (Trial, error) {
 	order := recorder.Order{Quota: int64(limit)}
 	if !slices.ContainsFunc(m.Needs, func(n Need) bool { return n.PID != m.Needs[0].PID }) { // else each would get a context on every GPU
-		for _, n := range m.Needs {
-			order.Devices = append(order.Devices, n.Device)
-		}
+		order.Devices = lists.Map(m.Needs, func(n Need) int { return n.Device })
 	}
 	t, err := m.job.try(ctx, order, m.timeout())
 	if err == nil {

@@ -29,7 +29,6 @@ type DryRun struct {
 
 // dryRunFindings is what a dry run adds to a run.
 type dryRunFindings struct {
-	virtual       bool
 	guesses       []virtualgpu.Guess
 	weakerSandbox string // what the sandbox lacked
 	isolated      bool   // whether it had a network and files of its own
@@ -65,7 +64,6 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 		// Otherwise the Hugging Face libraries retry for minutes before they use their cache.
 		env = append(env, "HF_HUB_OFFLINE=1")
 	}
-	r.virtual = true
 	defer j.reportAfter(longRun, func() string {
 		guesses, _ := gpu.Guesses() // an error is reported below
 		if line := (dryRunFindings{guesses: guesses}).findMadeUp(); line != "" && j.test == nil && j.Limit == 0 {
@@ -95,7 +93,7 @@ var refusedWrite = regexp.MustCompile(`Value too large for defined data type|Rea
 // addDryRunNotes says what may have ended the job, and then what the answer assumes.
 func (m *Measurement) addDryRunNotes(r run) {
 	switch {
-	case !r.virtual:
+	case m.job.DryRun == nil:
 		return
 	case m.Outcome != Failed || m.Stopped():
 	case m.job.isSandboxed() && strings.Contains(r.weakerSandbox, "--no-sandbox") && refusedWrite.MatchString(m.Error):

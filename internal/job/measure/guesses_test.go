@@ -26,7 +26,7 @@ func TestDryFailureNamesItsLikelyCause(t *testing.T) {
 		{"exit code 2", virtualgpu.Optional, "", false},
 	} {
 		m := &Measurement{Outcome: Failed, Error: c.failure, source: source{job: Job{DryRun: &DryRun{}}}}
-		m.addDryRunNotes(run{dryRunFindings: dryRunFindings{virtual: true, guesses: []virtualgpu.Guess{{Kind: c.guess, What: "here"}}}})
+		m.addDryRunNotes(run{dryRunFindings: dryRunFindings{guesses: []virtualgpu.Guess{{Kind: c.guess, What: "here"}}}})
 		notes := strings.Join(m.Notes, "\n")
 		if !strings.Contains(notes, c.note) || (notes == "") != (c.note == "") || m.MayHaveFailedByDryRun() != c.doubted {
 			t.Errorf("%+v: notes %q", c, notes)

@@ -79,8 +79,7 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 		if !newerTorch {
 			return unreadable
 		}
-		rec, n.Trace = &trace.Recording{Meta: trace.Meta{Settings: map[string]string{}}}, ""
-		maps.Copy(rec.Meta.Settings, r.Settings)
+		rec, n.Trace = &trace.Recording{Meta: trace.Meta{Settings: maps.Collect(maps.All(r.Settings))}}, ""
 	}
 	if len(r.Settings) == 0 { // old versions of torch do not report their settings
 		rec.Meta.Settings[allocator.EnvConf] = r.Env[allocator.EnvConf]
@@ -91,8 +90,7 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	meta.Stack = proto.Stack{GPU: d.GPU, Driver: r.Driver, CUDA: r.CUDA, Torch: r.Torch, Python: r.Python}
 	meta.Origin, meta.DeviceTotal = proto.OriginMeasured, proto.Bytes(d.Total)
 	meta.PeakAllocated, meta.PeakReserved = proto.Bytes(d.PeakAllocated), proto.Bytes(d.PeakReserved)
-	n.recorded = answer.Recorded{Subject: answer.Subject{Workload: name, GPU: d.GPU, Driver: r.Driver, Env: map[string]string{}}, Torch: r.Torch, CardTotal: meta.DeviceTotal}
-	maps.Copy(n.recorded.Env, r.Env)
+	n.recorded = answer.Recorded{Subject: answer.Subject{Workload: name, GPU: d.GPU, Driver: r.Driver, Env: maps.Collect(maps.All(r.Env))}, Torch: r.Torch, CardTotal: meta.DeviceTotal}
 	if d.Outside != nil {
 		outside := proto.Bytes(*d.Outside)
 		meta.ProcessPeak, n.recorded.Outside = meta.PeakReserved+outside, &outside

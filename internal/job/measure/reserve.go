@@ -8,6 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -17,13 +18,8 @@ func (m *Measurement) HasCap() bool {
 	return m.Needs[0].Quota != nil && !m.partial && (m.Outcome == Passed || m.Outcome == Failed && m.Stopped())
 }
 
-func (m *Measurement) groupByGPU() map[string][]Need {
-	groups := map[string][]Need{}
-	for _, n := range m.Needs {
-		gpu := cmp.Or(n.UUID, strconv.Itoa(n.Device))
-		groups[gpu] = append(groups[gpu], n)
-	}
-	return groups
+func (m *Measurement) groupByGPU() [][]Need {
+	return lists.Group(m.Needs, func(n Need) string { return cmp.Or(n.UUID, strconv.Itoa(n.Device)) })
 }
 
 // CountGPUs returns how many GPUs the job used.

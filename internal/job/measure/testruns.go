@@ -68,7 +68,7 @@ func (j Job) testValues(ctx context.Context, first run) testResult {
 	if len(tests) == 0 {
 		return testResult{doubt: first.describeSteering(nil, nil)}
 	}
-	if first.findLast(unsafeGuesses()...) != "" { // no test could win the cap back
+	if first.findLast(unsafeGuesses...) != "" { // no test could win the cap back
 		return testResult{doubt: "the made-up values at " + first.findMadeUp() + " were not tested, since another guess already rules out a cap"}
 	}
 	t := tester{job: j, first: first, testResult: testResult{boundaries: map[processKey]proto.Bytes{}, profiles: map[processKey]memprofile.Profile{}}}
@@ -95,10 +95,8 @@ func (f dryRunFindings) describeSteering(earlier, leftOut []string) string {
 	return ""
 }
 
-// unsafeGuesses returns the kinds of guess that leave an estimate and no cap.
-func unsafeGuesses() []virtualgpu.Kind {
-	return []virtualgpu.Kind{virtualgpu.Value, virtualgpu.Workspace, virtualgpu.Unsupported}
-}
+// unsafeGuesses are the kinds of guess that leave an estimate and no cap.
+var unsafeGuesses = []virtualgpu.Kind{virtualgpu.Value, virtualgpu.Workspace, virtualgpu.Unsupported}
 
 // planTests returns the runs with other values. Numbers that are read one by one have no winners to mix.
 func (f dryRunFindings) planTests() (tests []*testRun) {
@@ -193,10 +191,9 @@ func (t *tester) countSlots() int {
 	}
 	kib, _ := strconv.ParseInt(string(found[1]), 10, 64) // it is digits
 	free := kib << 10
-	if text, err := os.ReadFile("/sys/fs/cgroup/memory.max"); err == nil {
-		if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
-			free = min(free, limit)
-		}
+	text, _ = os.ReadFile("/sys/fs/cgroup/memory.max") // without it, there is no limit
+	if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
+		free = min(free, limit)
 	}
 	processes := max(1, len(t.first.reports))
 	return max(1, min(runtime.GOMAXPROCS(0), int(free/max(1, 2*t.first.hostMemory)))/processes)
@@ -252,7 +249,7 @@ func (t *tester) compare(ctx context.Context, r *testRun) {
 	}
 	// A run may meet what the first one did not.
 	for _, g := range r.guesses {
-		if slices.Contains(unsafeGuesses(), g.Kind) {
+		if slices.Contains(unsafeGuesses, g.Kind) {
 			t.addDoubt(fmt.Sprintf("%s, the virtual GPU has to guess at %s", r.describe(), shortenPath(g.What)))
 		}
 	}

@@ -64,11 +64,7 @@ func buildModel(inputs []Input, stop func() bool) (model.Built, error) {
 }
 
 func listNames(inputs []Input) string {
-	var names []string
-	for _, in := range inputs {
-		names = append(names, in.Name)
-	}
-	return strings.Join(names, " ")
+	return strings.Join(lists.Map(inputs, func(in Input) string { return in.Name }), " ")
 }
 
 func checkSameJob(inputs []Input) error {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/model"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -74,11 +75,7 @@ func DescribeErrors(tests []LeftOut) []string {
 	if len(tests) == 0 {
 		return []string{"not measured: record one more size, so that a run can be left out as a test"}
 	}
-	var lines []string
-	for _, l := range tests {
-		lines = append(lines, l.String())
-	}
-	return lines
+	return lists.Map(tests, LeftOut.String)
 }
 
 // ShortInputRisk is why the recordings say nothing certain of shorter inputs.
@@ -91,11 +88,7 @@ func (m *Model) IsBelowRecordings(length int) bool {
 
 // DescribeRanges lists the sizes that the model covers.
 func (m *Model) DescribeRanges() []string {
-	lines := []string{}
-	for _, d := range m.Family.Domains() {
-		lines = append(lines, d.String())
-	}
-	return lines
+	return append([]string{}, lists.Map(m.Family.Domains(), allocator.Domain.String)...)
 }
 
 // Write writes the model as one line of JSON.

@@ -79,8 +79,12 @@ func overlap(x, y map[uint64]bool) float64 {
 // align pairs lines in order, as diff does. It maximizes squared similarity, so that one
 // good pair outweighs two poor ones.
 func (m *matcher) align(xs, ys []*fingerprint, least float64) {
-	if least == weakMatch && isUnedited(xs, ys) {
-		m.pairEqualLines(xs, ys)
+	byLine := map[int64]*fingerprint{}
+	for _, x := range xs {
+		byLine[x.Line] = x
+	}
+	if least == weakMatch && isUnedited(xs, ys, byLine) {
+		m.pairEqualLines(byLine, ys)
 		for _, f := range slices.Concat(xs, ys) {
 			m.settled[f] = true
 		}
@@ -93,7 +97,7 @@ func (m *matcher) align(xs, ys []*fingerprint, least float64) {
 		return
 	}
 	if len(xs)*len(ys) > m.budget {
-		m.pairEqualLines(xs, ys)
+		m.pairEqualLines(byLine, ys)
 		return
 	}
 	m.budget -= len(xs) * len(ys)
@@ -128,11 +132,7 @@ const shiftReach = 3
 // isUnedited reports whether a function's lines kept their numbers, whatever they hold now:
 // most lines stand in both runs and make the same calls, and the function's end has not moved.
 // Other lines are branches that only one run took.
-func isUnedited(xs, ys []*fingerprint) bool {
-	byLine := map[int64]*fingerprint{}
-	for _, x := range xs {
-		byLine[x.Line] = x
-	}
+func isUnedited(xs, ys []*fingerprint, byLine map[int64]*fingerprint) bool {
 	var last int64
 	var before, after []proto.Bytes
 	for _, y := range ys {
@@ -161,11 +161,7 @@ func onlyResized(xs, ys []*fingerprint) bool {
 	})
 }
 
-func (m *matcher) pairEqualLines(xs, ys []*fingerprint) {
-	byLine := map[int64]*fingerprint{}
-	for _, x := range xs {
-		byLine[x.Line] = x
-	}
+func (m *matcher) pairEqualLines(byLine map[int64]*fingerprint, ys []*fingerprint) {
 	for _, y := range ys {
 		if x := byLine[y.Line]; x != nil && m.partner[x] == nil && pathSuffix(x.File, 1) == pathSuffix(y.File, 1) {
 			m.partner[x], m.partner[y] = y, x

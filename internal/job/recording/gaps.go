@@ -12,30 +12,24 @@ import (
 // gaps lists what a recording lacks.
 type gaps struct {
 	trace.Missing
-	use     trace.Use
-	refused *Refusal // the first out-of-memory error; replay ends there
-	failed  bool     // the job ended with another error
-	checkResult
-	pools     bool // the run has private pools
-	lostPools bool // it may have had some that the file does not name
-	idle      bool // the history has no allocation or free
-	capped    bool // its settings have a per_process_memory_fraction
-	ooms      int
-	peak      int64 // of reserved bytes, as recorded
-	notes     []string
-}
-
-// checkResult is the outcome of the self-check.
-type checkResult struct {
-	mismatches  int    // with any, only the sums in use are trusted
-	unexplained string // why there are mismatches, if the allocator's rules are the cause
+	use         trace.Use
+	refused     *Refusal // the first out-of-memory error; replay ends there
+	failed      bool     // the job ended with another error
+	mismatches  int      // of the self-check; with any, only the sums in use are trusted
+	unexplained string   // why there are mismatches, if the allocator's rules are the cause
+	pools       bool     // the run has private pools, or may have had some that the file does not name
+	idle        bool     // the history has no allocation or free
+	capped      bool     // its settings have a per_process_memory_fraction
+	ooms        int
+	peak        int64 // of reserved bytes, as recorded
+	notes       []string
 }
 
 const failedReason = "the recorded job failed, so the rest of it may need more"
 
 func findGaps(rec *trace.Recording) gaps {
 	g := gaps{Missing: rec.Missing, use: trace.UseOf(rec.Events, rec.Missing), idle: true}
-	var reserved int64
+	reserved, namesPools := int64(0), false
 	for i, e := range rec.Events {
 		reserved += e.ReservedChange()
 		g.peak = max(g.peak, reserved)
@@ -43,10 +37,10 @@ func findGaps(rec *trace.Recording) gaps {
 		if e.Action == allocator.OOM {
 			g.ooms++
 		}
-		g.pools = g.pools || e.Pool != 0
-		g.lostPools = g.lostPools || e.Stream != 0 && e.Pool == 0 && e.ReservedChange() < 0
+		namesPools = namesPools || e.Pool != 0
+		g.pools = g.pools || namesPools || e.Stream != 0 && e.ReservedChange() < 0
 	}
-	if g.pools {
+	if namesPools {
 		g.notes = append(g.notes, "the job has private pools (CUDA graphs, MemPool), which are counted in full")
 	}
 	var others []string

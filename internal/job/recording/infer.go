@@ -25,10 +25,7 @@ func (r *Run) inferSettings(stop func() bool) error {
 		}
 	}
 	for _, conf := range confs {
-		set, err := allocator.ParseSettings(conf)
-		if err != nil {
-			return err
-		}
+		set, _ := allocator.ParseSettings(conf) // the texts above are valid
 		set, report, err := r.program.MatchTieRules(set.WithTies(r.recorded.Ties), stop)
 		if err != nil {
 			return err

@@ -91,24 +91,16 @@ func Open(path string, device int, stop func() bool) (*Run, error) {
 	return r, nil
 }
 
-// RequireStart refuses a recording that is empty or whose initial state is unknown.
-func RequireStart(rec *trace.Recording) error {
+// New checks a recording against the allocator model, and refuses one that is empty or whose initial
+// state is unknown. The result answers for allocator caps under the recorded settings; see With.
+func New(rec *trace.Recording, stop func() bool) (*Run, error) {
 	switch {
 	case len(rec.Events) == 0:
-		return unusablef("the recording has no events; %s", recordAdvice)
+		return nil, unusablef("the recording has no events; %s", recordAdvice)
 	case rec.Meta.Truncated:
-		return unusablef("the start of the recording was lost, so it cannot be replayed; %s", recordAdvice)
+		return nil, unusablef("the start of the recording was lost, so it cannot be replayed; %s", recordAdvice)
 	case rec.Missing.Start:
-		return unusablef("the recording began after the model was loaded, or lost its start. Use the PyTorch snapshot that it was made from; %s", recordAdvice)
-	}
-	return nil
-}
-
-// New checks a recording against the allocator model. The result answers for
-// allocator caps under the recorded settings; see With.
-func New(rec *trace.Recording, stop func() bool) (*Run, error) {
-	if err := RequireStart(rec); err != nil {
-		return nil, err
+		return nil, unusablef("the recording began after the model was loaded, or lost its start. Use the PyTorch snapshot that it was made from; %s", recordAdvice)
 	}
 	settings, err := rec.Meta.AllocatorSettings()
 	if err != nil {
@@ -176,7 +168,7 @@ func (r *Run) compile(stop func() bool) error {
 	switch {
 	case g.mismatches == 0:
 		return r.removeRetries(releases, stop)
-	case g.Before > 0, (g.pools || g.lostPools) && !allocator.IsNewerTorch(r.Meta.Stack.Torch):
+	case g.Before > 0, g.pools && !allocator.IsNewerTorch(r.Meta.Stack.Torch):
 		return nil
 	}
 	return r.acceptUnexplained(report)

@@ -38,7 +38,7 @@ func FromPeaks(rec *trace.Recording, cause error) *Run {
 	if use.Held == 0 {
 		use.Held = rec.Meta.PeakAllocated
 	}
-	r.gaps = gaps{use: use, checkResult: checkResult{1, describeUnexplained(rec.Meta.Stack.Torch, cause.Error())}}
+	r.gaps = gaps{use: use, mismatches: 1, unexplained: describeUnexplained(rec.Meta.Stack.Torch, cause.Error())}
 	return r
 }
 

@@ -43,9 +43,7 @@ func (p plan) setUpNamespaces() error {
 	if err != nil {
 		return err
 	}
-	for _, path := range writable {
-		covers = append(covers, cover{source: path, target: path})
-	}
+	covers = append(covers, lists.Map(writable, func(path string) cover { return cover{source: path, target: path} })...)
 	for i, next := range covers { // the first cover may hide the sources of the others
 		if covers[i].source, err = pin(next.source); err != nil {
 			return err

@@ -71,9 +71,10 @@ func TestValueBelowAFailBandDoesNotFit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, of := predictor{Study: s, stop: func() bool { return false }}, process{model: &memorymodel.Model{Family: family}, headroom: 1}
+	s.processes = []process{{model: &memorymodel.Model{Family: family}, headroom: 1}}
+	p := predictor{Study: s, stop: func() bool { return false }}
 	for limit, want := range map[proto.Bytes]bool{1950: true, 2030: false, 2600: true} {
-		if got, err := p.fits(of, 10, limit*proto.MiB, model.LikeliestScenario); got != want || err != nil {
+		if got, err := p.allFit(10, limit*proto.MiB, model.LikeliestScenario); got != want || err != nil {
 			t.Errorf("under %d MiB: fits %t (%v)", int64(limit), got, err)
 		}
 	}

@@ -56,20 +56,16 @@ func (p predictor) recommendCap(value int) (proto.Bytes, error) {
 	return limit, nil
 }
 
-// fits replays a value under a cap, and under a few caps around it: those below
-// are the margin, and those above find fail bands that a larger GPU would meet.
-func (p predictor) fits(of process, value int, limit proto.Bytes, c model.Certainty) (bool, error) {
-	higher := limit / 33 // 3 %
-	caps := []proto.Bytes{sizing.LargestBoundary(of.evidenceAt, p.card, limit), limit, limit + higher/2, limit + higher}
-	if c == model.AnyScenario { // without a margin
-		caps = caps[1:2]
-	}
-	return of.model.Replayable().Passes(p.sizeFor(of, value), caps, c, allocator.SweepOptions{Settings: p.settings, Stop: p.stop})
-}
-
+// allFit replays a value for each process under a cap, and under a few caps around it: those
+// below are the margin, and those above find fail bands that a larger GPU would meet.
 func (p predictor) allFit(value int, limit proto.Bytes, c model.Certainty) (bool, error) {
+	higher := limit / 33 // 3 %
 	for _, of := range p.processes {
-		if ok, err := p.fits(of, value, limit, c); !ok {
+		caps := []proto.Bytes{sizing.LargestBoundary(of.evidenceAt, p.card, limit), limit, limit + higher/2, limit + higher}
+		if c == model.AnyScenario { // without a margin
+			caps = caps[1:2]
+		}
+		if ok, err := of.model.Replayable().Passes(p.sizeFor(of, value), caps, c, allocator.SweepOptions{Settings: p.settings, Stop: p.stop}); !ok {
 			return false, err
 		}
 	}

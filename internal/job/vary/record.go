@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -103,11 +104,10 @@ func (s *Study) recordWarm(ctx context.Context, value int, o measure.Options) (*
 
 // warnOfOutsideGrowth adds a note if memory that the model does not see grows from run to run.
 func (s *Study) warnOfOutsideGrowth() {
-	var outside []proto.Bytes
-	for _, m := range s.passed {
+	outside := lists.Map(s.passed, func(m *measure.Measurement) proto.Bytes {
 		bytes, _ := m.Needs[0].Run.Meta.OutsideAllocator()
-		outside = append(outside, bytes)
-	}
+		return bytes
+	})
 	if first, last := outside[0], outside[len(outside)-1]; slices.IsSorted(outside) && first > 0 && last-first > 64*proto.MiB {
 		s.notes = append(s.notes, fmt.Sprintf("memory outside PyTorch's allocator grew from %d to %d MiB, and further growth is not predicted: use --certify on the GPU that will run the job",
 			first/proto.MiB, last/proto.MiB))

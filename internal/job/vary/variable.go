@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // The names of the variables, as in a matrix.
@@ -63,11 +64,7 @@ func Parse(text string, command []string) (Variable, error) {
 
 // Fill returns the command with the value in place of the variable.
 func (v Variable) Fill(command []string, value int) []string {
-	filled := make([]string, len(command))
-	for i, word := range command {
-		filled[i] = strings.ReplaceAll(word, "{"+v.Name+"}", strconv.Itoa(value))
-	}
-	return filled
+	return lists.Map(command, func(word string) string { return strings.ReplaceAll(word, "{"+v.Name+"}", strconv.Itoa(value)) })
 }
 
 // Noun is the variable's name in a sentence.

@@ -53,23 +53,20 @@ static size_t element_size(const Descriptor* d) {
   return d->data_type == DOUBLE ? 8 : d->data_type == HALF || d->data_type == BFLOAT16 ? 2 : 4;
 }
 
-static int create(Descriptor** d) { return ANSWER(d, calloc(1, sizeof(Descriptor))); }
+API int cudnnCreateTensorDescriptor(Descriptor** d) { return ANSWER(d, calloc(1, sizeof(Descriptor))); }
+ALIAS(cudnnCreateFilterDescriptor, cudnnCreateTensorDescriptor);
+ALIAS(cudnnCreateRNNDescriptor, cudnnCreateTensorDescriptor);
+ALIAS(cudnnCreateRNNDataDescriptor, cudnnCreateTensorDescriptor);
+API int cudnnBackendCreateDescriptor(UNUSED int type, Descriptor** d) { return cudnnCreateTensorDescriptor(d); }
 
-static int destroy(Descriptor* d) {
+API int cudnnDestroyTensorDescriptor(Descriptor* d) {
   free(d);
   return SUCCESS;
 }
-
-API int cudnnBackendCreateDescriptor(UNUSED int type, Descriptor** d) { return create(d); }
-API int cudnnBackendDestroyDescriptor(Descriptor* d) { return destroy(d); }
-API int cudnnCreateTensorDescriptor(Descriptor** d) { return create(d); }
-API int cudnnDestroyTensorDescriptor(Descriptor* d) { return destroy(d); }
-API int cudnnCreateFilterDescriptor(Descriptor** d) { return create(d); }
-API int cudnnDestroyFilterDescriptor(Descriptor* d) { return destroy(d); }
-API int cudnnCreateRNNDescriptor(Descriptor** d) { return create(d); }
-API int cudnnDestroyRNNDescriptor(Descriptor* d) { return destroy(d); }
-API int cudnnCreateRNNDataDescriptor(Descriptor** d) { return create(d); }
-API int cudnnDestroyRNNDataDescriptor(Descriptor* d) { return destroy(d); }
+ALIAS(cudnnDestroyFilterDescriptor, cudnnDestroyTensorDescriptor);
+ALIAS(cudnnDestroyRNNDescriptor, cudnnDestroyTensorDescriptor);
+ALIAS(cudnnDestroyRNNDataDescriptor, cudnnDestroyTensorDescriptor);
+ALIAS(cudnnBackendDestroyDescriptor, cudnnDestroyTensorDescriptor);
 
 API int cudnnGetStream(UNUSED Handle handle, Handle* stream) { return ANSWER(stream, NULL); }
 

@@ -63,8 +63,7 @@ API int cuCtxGetCurrent(Handle* context) { return cuDevicePrimaryCtxRetain(conte
 API int cuDevicePrimaryCtxGetState(int device, unsigned* flags, int* active) {
   if (card_of(device) < 0) return INVALID_DEVICE;
   *flags = 0;
-  *active = has_context[device];
-  return SUCCESS;
+  return ANSWER(active, has_context[device]);
 }
 
 API int cudaDeviceCanAccessPeer(int* can) { return ANSWER(can, 0); }

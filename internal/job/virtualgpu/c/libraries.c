@@ -9,8 +9,7 @@ API int cublasLtMatmulAlgoGetHeuristic(UNUSED Handle handle, UNUSED Handle opera
                                        void* results, int* count) {
   enum { RESULT_SIZE = 96 };
   memset(results, 0, RESULT_SIZE);
-  *count = 1;
-  return SUCCESS;
+  return ANSWER(count, 1);
 }
 
 // Reports a guessed workspace. If it cannot be large, the report has an upper bound in MiB, which becomes a margin.

@@ -232,8 +232,7 @@ API int cudaPointerGetAttributes(PointerAttributes* attributes, const void* addr
 API int cuPointerGetAttribute(void** value, int attribute, void* address) {
   enum { DEVICE_POINTER = 3 };
   if (attribute != DEVICE_POINTER) return refuse("most attributes of cuPointerGetAttribute", NOT_SUPPORTED);
-  *value = address;
-  return SUCCESS;
+  return ANSWER(value, address);
 }
 
 // Operators like nonzero copy a number that a kernel computed to the host, and size their result by it. No kernel

@@ -54,8 +54,7 @@ ALIAS(cudaStreamGetCaptureInfo_v2, cudaStreamGetCaptureInfo);
 // PyTorch counts the nodes only to warn of an empty graph.
 API int cudaGraphGetNodes(UNUSED Handle graph, Handle* nodes, size_t* count) {
   if (nodes) return refuse("listing the nodes of a CUDA graph", NOT_SUPPORTED);
-  *count = 1;
-  return SUCCESS;
+  return ANSWER(count, 1);
 }
 
 API Handle* __cudaRegisterFatBinary(void) {
@@ -79,8 +78,7 @@ API int cudaFuncGetAttributes(KernelAttributes* attributes) {
 
 API int cuFuncGetAttribute(int* value, int attribute) {
   enum { MAX_THREADS = 0, REGISTERS = 4 };
-  *value = attribute == MAX_THREADS ? KERNEL_THREADS : attribute == REGISTERS ? KERNEL_REGISTERS : 0;
-  return SUCCESS;
+  return ANSWER(value, attribute == MAX_THREADS ? KERNEL_THREADS : attribute == REGISTERS ? KERNEL_REGISTERS : 0);
 }
 
 API int cudaOccupancyMaxActiveBlocksPerMultiprocessor(int* blocks, UNUSED Handle kernel, int threads) {
