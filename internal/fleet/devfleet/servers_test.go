@@ -50,6 +50,21 @@ func (w *world) results() jetstream.StreamState {
 	return s.CachedInfo().State
 }
 
+// judgeWithQueue is judge, and also checks that all that the queue ever took was committed, and nothing else.
+// It first waits for the queue to empty: a report whose ack was lost stays there until its lease ends, and
+// the sweep does not wait for that.
+func (w *world) judgeWithQueue(r proto.Report) {
+	w.t.Helper()
+	var results jetstream.StreamState
+	await(w.t, "every report is acked", func() bool {
+		results = w.results()
+		return results.Msgs == 0
+	})
+	if a := w.judge(r); uint64(len(a.reports)) != results.LastSeq {
+		w.t.Errorf("the queue took %d reports; %d were committed, or %d with repeats", results.LastSeq, len(a.reports), a.offered)
+	}
+}
+
 // outbox lists the finished runs that an agent keeps on disk.
 func (w *world) outbox(agent string) []string {
 	w.t.Helper()
@@ -100,13 +115,7 @@ func TestQueueKilled(t *testing.T) {
 		await(t, name+" keeps a finished run", func() bool { return len(w.outbox(name)) > 0 })
 	}
 	w.up("queue")
-	report := w.finish(id)
-	results := w.results()
-	a := w.judge(report)
-	// All that the queue ever took was committed, and came from nowhere else.
-	if n := uint64(len(a.reports)); n != results.LastSeq || results.Msgs != 0 {
-		t.Errorf("the queue took %d reports and still holds %d; %d were committed", results.LastSeq, results.Msgs, n)
-	}
+	w.judgeWithQueue(w.finish(id))
 }
 
 // TestQueueLosesItsDisk: the queue's server comes back with nothing. The registry
@@ -145,12 +154,7 @@ func TestCoordinatorKilled(t *testing.T) {
 	w.gate.open()
 	await(t, "reports wait for a coordinator", func() bool { return w.waitingReports() >= 2 })
 	w.up("coordinator-a")
-	report := w.finish(id)
-	results := w.results()
-	a := w.judge(report)
-	if n := uint64(len(a.reports)); n != results.LastSeq || results.Msgs != 0 {
-		t.Errorf("the queue took %d reports and still holds %d; %d were committed", results.LastSeq, results.Msgs, n)
-	}
+	w.judgeWithQueue(w.finish(id))
 }
 
 // TestEverythingKilledAtOnce: the machine goes down in the middle of a sweep.
