@@ -70,15 +70,15 @@ func (s *sim) checkFormulas(v registry.View) {
 	}
 	for key, set := range v.Coefficients {
 		for _, f := range set.Items() {
-			anyTorch := f // a check run that only filled the card is filed under no version
+			anyTorch := f // a check run that only filled the card, and a cell that was only predicted, are filed under no version
 			anyTorch.Group.CUDA, anyTorch.Group.Torch = "", ""
-			runs := tested[key]
+			runs, isWidened := tested[key], widened[key]
 			if other := registry.KeyOf(anyTorch); other != key {
-				runs = slices.Concat(runs, tested[other])
+				runs, isWidened = slices.Concat(runs, tested[other]), isWidened || widened[other]
 			}
 			own := len(slices.DeleteFunc(slices.Clone(runs), func(c proto.Cell) bool { return !f.Domain.Contains(c.SeqLen, c.Batch) }))
 			c := f.Checked
-			if !f.IsLimit() || c != nil && widened[key] && c.Runs == 0 && c.Verdict == proto.CheckUntested {
+			if !f.IsLimit() || c != nil && isWidened && c.Runs == 0 && c.Verdict == proto.CheckUntested {
 				continue
 			}
 			if c == nil || c.Runs != len(runs) || c.RunsInDomain != own {
