@@ -74,10 +74,7 @@ func GroupTitle(g proto.Group) string {
 	if g.ChunkSize > 0 {
 		title += fmt.Sprintf(", chunk size %d", g.ChunkSize)
 	}
-	if env := proto.EnvString(g.Env); env != "" {
-		title += ", " + env
-	}
-	return title
+	return title + Prefixed(", ", proto.EnvString(g.Env))
 }
 
 // Formula adds a target's line, and as many more as its terms need; width is how
@@ -127,10 +124,7 @@ func GroupName(g proto.Group) string {
 	if g.ChunkSize > 0 {
 		name += fmt.Sprintf(" c%d", g.ChunkSize)
 	}
-	if env := proto.EnvString(g.Env); env != "" {
-		name += " " + env
-	}
-	return name
+	return name + Prefixed(" ", proto.EnvString(g.Env))
 }
 
 func Span(r proto.Range) string { return fmt.Sprintf("%d-%d", r[0], r[1]) }

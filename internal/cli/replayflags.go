@@ -38,20 +38,8 @@ func (f *ReplayFlags) Describe(quota string, m trace.Meta) string {
 	if m.Cell.SeqLen > 0 {
 		job += " " + CellPlace(proto.CellReport{SeqLen: m.Cell.SeqLen, Batch: m.Cell.Batch, ChunkSize: m.Cell.ChunkSize})
 	}
-	if m.Stack.GPU != "" {
-		job += " on " + m.Stack.GPU
-	}
-	parts := []string{quota}
-	if job != "" {
-		parts = append(parts, strings.TrimSpace(job))
-	}
-	if m.Stack.Driver != "" {
-		parts = append(parts, "driver "+m.Stack.Driver)
-	}
-	if len(f.Env) > 0 {
-		parts = append(parts, "with "+strings.Join(f.Env, " "))
-	}
-	return strings.Join(parts, ", ")
+	job = strings.TrimSpace(job + Prefixed(" on ", m.Stack.GPU))
+	return quota + Prefixed(", ", job) + Prefixed(", driver ", m.Stack.Driver) + Prefixed(", with ", strings.Join(f.Env, " "))
 }
 
 // CellFlags say of which cell a recording is that does not say so itself.

@@ -77,15 +77,7 @@ func WaitText(w proto.Wait, now time.Time) string {
 
 // Remedy is what a part of the fleet said and what ends the wait; it goes behind
 // the sentence.
-func Remedy(w proto.Wait) (text string) {
-	if w.Detail != "" {
-		text = ": " + w.Detail
-	}
-	if w.Advice != "" {
-		text += "; " + w.Advice
-	}
-	return text
-}
+func Remedy(w proto.Wait) string { return Prefixed(": ", w.Detail) + Prefixed("; ", w.Advice) }
 
 // RequestTimeout bounds what is asked beside something else, which nothing that is
 // broken may hold up.

@@ -45,3 +45,11 @@ func OneLine(text string) string { return jobspec.OneLine(text) }
 func NameOr(name string) string { return cmp.Or(name, "unknown") }
 
 func InGiB(b int64) float64 { return float64(b) / float64(proto.GiB) }
+
+// Prefixed returns text after a prefix, or nothing if text is empty.
+func Prefixed(prefix, text string) string {
+	if text == "" {
+		return ""
+	}
+	return prefix + text
+}

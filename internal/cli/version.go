@@ -46,9 +46,6 @@ func (a *App) printVersion(notices bool) error {
 	if notices {
 		b.Notices = deploy.Notices()
 	}
-	details := fmt.Sprintf("protocol %d, %s, %s", b.Protocol, b.Go, b.Platform)
-	if b.Commit != "" {
-		details += ", commit " + b.Commit
-	}
+	details := fmt.Sprintf("protocol %d, %s, %s", b.Protocol, b.Go, b.Platform) + Prefixed(", commit ", b.Commit)
 	return a.Print(b, "fleetctl %s (%s)\n%s", b.Version, details, b.Notices)
 }

@@ -68,9 +68,7 @@ may be gzipped. It needs no fleet and no GPU. See also: fleetctl help logs.`,
 				return err
 			}
 			document := d.DoctorDocument
-			if len(d.next) > 0 {
-				document.Advice += " Next: " + strings.Join(d.next, ", then ")
-			}
+			document.Advice += cli.Prefixed(" Next: ", strings.Join(d.next, ", then "))
 			return a.Show(document, d.write)
 		}}}
 }
@@ -220,11 +218,8 @@ func (d diagnosis) write(w io.Writer) {
 		t.Field(row[0], row[1])
 	}
 	t.Flush()
-	text := cli.Wrap(d.Advice, 100)
-	if len(d.next) > 0 {
-		text += "\n\nNext: " + strings.Join(d.next, "\n      ")
-	}
-	fmt.Fprintf(w, "\n%s\n", text)
+	next := cli.Prefixed("\n\nNext: ", strings.Join(d.next, "\n      "))
+	fmt.Fprintf(w, "\n%s%s\n", cli.Wrap(d.Advice, 100), next)
 }
 
 // doctorKind is a kind as a sentence, without its full stop.

@@ -174,20 +174,9 @@ func whatIsLeftOut(leftOut map[string]int) string {
 
 // GroupLabel is all of a group that is known, for people.
 func GroupLabel(g proto.Group) string {
-	parts := []string{g.Workload.Name}
-	for _, name := range slices.Sorted(maps.Keys(g.Workload.Params)) {
-		parts = append(parts, name+"="+g.Workload.Params[name])
-	}
-	for _, known := range [][2]string{{"", g.GPU}, {"", g.Driver}, {"CUDA ", g.CUDA}, {"torch ", g.Torch}} {
-		if known[1] != "" {
-			parts = append(parts, known[0]+known[1])
-		}
-	}
-	parts = append(parts, fmt.Sprintf("chunk %d", g.ChunkSize))
-	if env := proto.EnvString(g.Env); env != "" {
-		parts = append(parts, env)
-	}
-	return cli.OneLine(strings.Join(parts, " "))
+	workload := g.Workload.Name + cli.Prefixed(" ", proto.EnvString(g.Workload.Params))
+	stack := cli.Prefixed(" ", g.GPU) + cli.Prefixed(" ", g.Driver) + cli.Prefixed(" CUDA ", g.CUDA) + cli.Prefixed(" torch ", g.Torch)
+	return cli.OneLine(workload + stack + fmt.Sprint(" chunk ", g.ChunkSize) + cli.Prefixed(" ", proto.EnvString(g.Env)))
 }
 
 // writeFits shows a block for each group: a formula a target, where the memory

@@ -21,7 +21,7 @@ import (
 
 func (a *app) devCommand() *cobra.Command {
 	var cfg devfleet.Config
-	var agent, submit, python, pythonPath, model string
+	var submit, python, pythonPath, model string
 	var set, commands []string
 	var stay bool
 	c := &cobra.Command{Use: "dev", Short: "Run a whole fleet on this machine", Args: cobra.NoArgs,
@@ -38,7 +38,6 @@ under real caps, with a C compiler and a CUDA build of torch, but compute nothin
 results are marked simulated and have no timings; what a --command saves is rubbish.`,
 		Example: "  fleetctl matrix example | fleetctl dev --submit -\n  fleetctl matrix example esmfold-gpu | fleetctl dev --agent gpu --submit - --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg.Agent = devfleet.AgentKind(agent)
 			if _, err := node.ParseCommands(commands); err != nil {
 				return err
 			}
@@ -74,7 +73,7 @@ results are marked simulated and have no timings; what a --command saves is rubb
 	f.StringVar(&submit, "submit", "", "matrix file to run; the fleet exits when the sweep finishes")
 	f.BoolVar(&stay, "stay", false, "with --submit: keep the fleet and its web page running until Ctrl-C")
 	f.StringArrayVar(&set, "set", nil, "override a key of the matrix, like axes.seq_len=128,256; may be repeated")
-	f.StringVar(&agent, "agent", "sim", "sim: simulated GPUs with two driver versions; gpu: this machine's GPU; virtual: real jobs on a virtual --gpu")
+	f.StringVar((*string)(&cfg.Agent), "agent", "sim", "sim: simulated GPUs with two driver versions; gpu: this machine's GPU; virtual: real jobs on a virtual --gpu")
 	f.StringVar(&model, "gpu", "", node.VirtualGPUUsage)
 	f.IntVar(&cfg.Agents, "agents", 0, "number of agents (default 2 simulated, or 1 on the first GPU; more GPU agents take one card each)")
 	f.IntVar(&cfg.Coordinators, "coordinators", 1, "number of coordinators: 1 or 3")

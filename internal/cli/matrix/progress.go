@@ -78,10 +78,7 @@ func (p *progress) show(r proto.Report) {
 		}
 		p.printed = time.Now()
 		line := fmt.Sprintf("%s: %d of %d cells settled, %d failed (%.0f s)", r.Matrix.ID, settled, r.Counts.Total, r.Counts.Failed, time.Since(p.began).Seconds())
-		if pace := describePace(r); pace != "" {
-			line += "; " + pace
-		}
-		fmt.Fprintln(p.w, line)
+		fmt.Fprintln(p.w, line+cli.Prefixed("; ", describePace(r)))
 		return
 	}
 	p.label.Store(fmt.Sprintf("%d of %d cells settled  %s", settled, r.Counts.Total, describePace(r)))

@@ -48,7 +48,7 @@ func reportHead(r proto.Report, pace string) []string {
 	if r.State == "running" && c.Total > 0 {
 		head += fmt.Sprintf(" (%d %%), %d queued or running, %d pending", 100*c.Settled()/c.Total, c.Running, c.Pending)
 	}
-	lines := []string{head + fmt.Sprintf(", %d failed", c.Failed) + prefixed("; submitted by ", r.By)}
+	lines := []string{head + fmt.Sprintf(", %d failed", c.Failed) + cli.Prefixed("; submitted by ", r.By)}
 	if pace != "" {
 		lines = append(lines, pace)
 	}

@@ -51,15 +51,7 @@ func rolloutText(report proto.Report) string {
 		say("statistics: %s (%s same, %d changed, %d inconclusive)", diff.Reword(v.Summary), cli.Counted(v.Same, "cell"), v.Changed, v.NeedMore)
 	}
 	if ack := r.Acknowledged; ack != nil {
-		say("acknowledged on %s%s", ack.At.Local().Format("2006-01-02 15:04"), prefixed(" by ", ack.By))
+		say("acknowledged on %s%s", ack.At.Local().Format("2006-01-02 15:04"), cli.Prefixed(" by ", ack.By))
 	}
 	return strings.Join(lines, "\n")
-}
-
-// prefixed returns text after a prefix, or nothing if text is empty.
-func prefixed(prefix, text string) string {
-	if text == "" {
-		return ""
-	}
-	return prefix + text
 }

@@ -73,23 +73,14 @@ func writeExplanation(w io.Writer, r api.Recommendation) {
 }
 
 func evidenceText(e quota.Evidence) string {
-	text := e.What
-	if e.Cell != "" {
-		text += " " + e.Cell
-	}
-	if e.State != "" {
-		text += ", " + string(e.State)
-	}
+	text := e.What + cli.Prefixed(" ", e.Cell) + cli.Prefixed(", ", string(e.State))
 	if e.Bytes > 0 {
 		text += ", " + cli.MiB(e.Bytes)
 	}
 	if e.Passes+e.Fails > 0 {
 		text += fmt.Sprintf(", test runs: %d fitted there, %d ran out of memory one step below", e.Passes, e.Fails)
 	}
-	if e.Detail != "" {
-		text += ", " + e.Detail
-	}
-	return text
+	return text + cli.Prefixed(", ", e.Detail)
 }
 
 // referenceText is where a piece of evidence is found, and how old it is.

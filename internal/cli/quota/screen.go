@@ -42,9 +42,7 @@ func (s *screen) writeRecommendation() {
 	job := jobspec.DescribeJob(s.r)
 	if s.r.ForwardSeconds > 0 && !s.r.OverCard() {
 		job += fmt.Sprintf("; about %.1f s on %s", s.r.ForwardSeconds, s.r.TimedOn)
-		if recycles := s.r.Params["recycles"]; recycles != "" {
-			job += " with recycles=" + recycles
-		}
+		job += cli.Prefixed(" with recycles=", s.r.Params["recycles"])
 	}
 	if s.r.OverCard() {
 		s.Field("fits", describeFit(s.r))
@@ -191,10 +189,7 @@ func describeSource(r api.Recommendation) string {
 	if r.IsBuiltIn() {
 		text = "built-in, " + text
 	}
-	if r.BorrowedFor != "" {
-		text += "; an estimate for " + cli.OneLine(r.BorrowedFor)
-	}
-	return text
+	return text + cli.Prefixed("; an estimate for ", cli.OneLine(r.BorrowedFor))
 }
 
 // suggestLargerCard is for a job that no remedy fits on its card.
@@ -232,10 +227,7 @@ func (s *screen) addRunCommand(command string) {
 	if allocator.TorchBefore(s.q.Torch, 1, 12) {
 		s.Field("warning", "fleetctl run needs torch 1.12 or later")
 	}
-	if unset != "" {
-		command = "env " + unset + command
-	}
-	s.Row("run", command)
+	s.Row("run", cli.Prefixed("env ", unset)+command)
 }
 
 // finish adds the rows that every answer ends with, and writes the screen.
