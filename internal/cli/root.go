@@ -123,11 +123,10 @@ func (p Program) NewRoot(s Streams) *cobra.Command {
 
 // refuseEmpty keeps an unset shell variable from widening a command that changes the fleet: elsewhere, an empty filter matches all.
 func refuseEmpty(c *cobra.Command) {
-	run := c.RunE
-	if run == nil || !slices.Contains([]string{"retract", "remove", "cancel", "acknowledge", "forget", "drain", "restore"}, c.Name()) {
+	if !slices.Contains([]string{"retract", "remove", "cancel", "acknowledge", "forget", "drain", "restore"}, c.Name()) {
 		return
 	}
-	c.RunE = func(cmd *cobra.Command, args []string) (err error) {
+	c.PreRunE = func(cmd *cobra.Command, args []string) (err error) {
 		isEmpty := func(value string) bool { return strings.TrimSpace(value) == "" }
 		if slices.ContainsFunc(args, isEmpty) {
 			return exitcode.Usagef("an argument is empty, perhaps because a shell variable is not set; usage: %s", cmd.UseLine())
@@ -141,10 +140,7 @@ func refuseEmpty(c *cobra.Command) {
 				err = exitcode.Usagef("--%s is empty, perhaps because a shell variable is not set: give it a value, or leave it out", f.Name)
 			}
 		})
-		if err != nil {
-			return err
-		}
-		return run(cmd, args)
+		return err
 	}
 }
 
@@ -168,4 +164,18 @@ func strict(c *cobra.Command) {
 			return cmd.Help()
 		}
 	}
+}
+
+// NewGroup returns a command that only holds others.
+func NewGroup(name, short string, commands ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{Use: name, Short: short}
+	c.AddCommand(commands...)
+	return c
+}
+
+// NewFleetGroup is NewGroup for commands that talk to a fleet.
+func (a *App) NewFleetGroup(name, short string, commands ...*cobra.Command) *cobra.Command {
+	c := NewGroup(name, short, commands...)
+	a.ServerFlag(c)
+	return c
 }

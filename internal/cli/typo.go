@@ -20,9 +20,7 @@ import (
 // unknownCommand refuses a word where a command is wanted, and names those that
 // may have been meant.
 func unknownCommand(group *cobra.Command, word string) error {
-	if group.SuggestionsMinimumDistance == 0 {
-		group.SuggestionsMinimumDistance = 2 // cobra's own default, which only its own check sets
-	}
+	group.SuggestionsMinimumDistance = 2 // cobra's own default, which only its own check sets
 	near := findInSubgroups(group, word)
 	if len(near) == 0 {
 		near = group.SuggestionsFor(word)

@@ -23,13 +23,6 @@ import (
 // queue after as long, and with several of them one after the other would.
 const AgentsLimit = 10 * time.Second
 
-func (a *app) agentsCommand() *cobra.Command {
-	c := &cobra.Command{Use: "agents", Short: "List, check, drain and forget the agents on GPU nodes"}
-	a.ServerFlag(c)
-	c.AddCommand(a.agentsListCommand(), a.agentsCheckCommand(), a.agentsDrainCommand(), a.agentsForgetCommand())
-	return c
-}
-
 func (a *app) agentsListCommand() *cobra.Command {
 	var all bool
 	c := &cobra.Command{Use: "list [HOST]", Short: "List the agents by host, with the verdict on each GPU", Args: cobra.MaximumNArgs(1),

@@ -18,13 +18,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 )
 
-func (a *app) clusterCommand() *cobra.Command {
-	c := &cobra.Command{Use: "cluster", Short: "Manage the coordinators: status, membership, backup and restore"}
-	a.ServerFlag(c)
-	c.AddCommand(a.clusterStatusCommand(), a.clusterJoinCommand(), a.clusterRemoveCommand(), a.clusterRecoverCommand(), a.backupCommand(), a.restoreCommand())
-	return c
-}
-
 func (a *app) clusterStatusCommand() *cobra.Command {
 	return &cobra.Command{Use: "status", Short: "Show the coordinators, and whatever is wrong with the fleet", Args: cobra.NoArgs,
 		Long: `Status asks one coordinator, which asks the others on their raft port. LAG is the

@@ -14,5 +14,11 @@ type app struct{ *cli.App }
 // Commands returns this package's top-level commands.
 func Commands(shared *cli.App) []*cobra.Command {
 	a := &app{shared}
-	return []*cobra.Command{a.registryCommand(), a.agentsCommand(), a.clusterCommand()}
+	agents := a.NewFleetGroup("agents", "List, check, drain and forget the agents on GPU nodes",
+		a.agentsListCommand(), a.agentsCheckCommand(), a.agentsDrainCommand(), a.agentsForgetCommand())
+	cluster := a.NewFleetGroup("cluster", "Manage the coordinators: status, membership, backup and restore",
+		a.clusterStatusCommand(), a.clusterJoinCommand(), a.clusterRemoveCommand(), a.clusterRecoverCommand(), a.backupCommand(), a.restoreCommand())
+	registry := a.NewFleetGroup("registry", "Aliases of cluster backup and cluster restore", a.backupCommand(), a.restoreCommand())
+	registry.Hidden = true
+	return []*cobra.Command{registry, agents, cluster}
 }

@@ -16,13 +16,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-func (a *app) registryCommand() *cobra.Command {
-	c := &cobra.Command{Use: "registry", Short: "Aliases of cluster backup and cluster restore", Hidden: true}
-	a.ServerFlag(c)
-	c.AddCommand(a.backupCommand(), a.restoreCommand())
-	return c
-}
-
 func (a *app) backupCommand() *cobra.Command {
 	var file string
 	var stale bool

@@ -17,9 +17,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-func (a *app) coefficientsCommand() *cobra.Command {
-	c := &cobra.Command{Use: "coefficients", Short: "Show, export and import the fleet's fitted memory formulas"}
-	a.ServerFlag(c)
+func (a *app) getCommand() *cobra.Command {
 	var read reading
 	get := &cobra.Command{Use: "get", Short: "Print the fitted coefficients, from any coordinator", Args: cobra.NoArgs,
 		Long: `Get prints each group's reserve as CUDA context, fixed overhead, activations and slack,
@@ -45,8 +43,7 @@ terms instead. --driver all gives formulas that are safe under every driver in s
 	read.add(get)
 	read.addRevision(get)
 	read.addSize(get)
-	c.AddCommand(get, a.coefficientHistoryCommand(), a.exportCommand(), a.importCommand(), a.watchCommand(), a.retractCommand())
-	return c
+	return get
 }
 
 // tellNotes warns of pins that are too low and of GPUs that are not covered.

@@ -14,5 +14,8 @@ type app struct{ *cli.App }
 // Commands returns this package's top-level commands.
 func Commands(shared *cli.App) []*cobra.Command {
 	a := &app{shared}
-	return []*cobra.Command{a.coefficientsCommand(), a.fitCommand()}
+	coefficients := a.NewFleetGroup("coefficients", "Show, export and import the fleet's fitted memory formulas",
+		a.getCommand(), a.coefficientHistoryCommand(), a.exportCommand(), a.importCommand(), a.watchCommand(), a.retractCommand())
+	fit := cli.NewGroup("fit", "Derive a memory formula from measured peaks, without a fleet", a.fitRunsCommand(), a.fitPredictCommand())
+	return []*cobra.Command{coefficients, fit}
 }

@@ -17,12 +17,6 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-func (a *app) fitCommand() *cobra.Command {
-	c := &cobra.Command{Use: "fit", Short: "Derive a memory formula from measured peaks, without a fleet"}
-	c.AddCommand(a.fitRunsCommand(), a.fitPredictCommand())
-	return c
-}
-
 func (a *app) fitRunsCommand() *cobra.Command {
 	var labels importLabels
 	var explain bool

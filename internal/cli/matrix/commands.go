@@ -14,5 +14,8 @@ type app struct{ *cli.App }
 // Commands returns this package's top-level commands.
 func Commands(shared *cli.App) []*cobra.Command {
 	a := &app{shared}
-	return []*cobra.Command{a.devCommand(), a.matrixCommand()}
+	matrix := a.NewFleetGroup("matrix", "Run and compare sweeps over lengths, batch sizes and drivers",
+		a.matrixExpandCommand(), a.matrixSubmitCommand(), a.matrixStatusCommand(), a.matrixListCommand(), a.matrixCancelCommand(), a.matrixSchemaCommand(),
+		a.matrixDiffCommand(), a.matrixAcknowledgeCommand(), a.retractCommand(), a.removeCommand(), a.matrixExampleCommand())
+	return []*cobra.Command{a.devCommand(), matrix}
 }

@@ -22,14 +22,6 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-func (a *app) matrixCommand() *cobra.Command {
-	c := &cobra.Command{Use: "matrix", Short: "Run and compare sweeps over lengths, batch sizes and drivers"}
-	a.ServerFlag(c)
-	c.AddCommand(a.matrixExpandCommand(), a.matrixSubmitCommand(), a.matrixStatusCommand(), a.matrixListCommand(), a.matrixCancelCommand(), a.matrixSchemaCommand(),
-		a.matrixDiffCommand(), a.matrixAcknowledgeCommand(), a.retractCommand(), a.removeCommand(), a.matrixExampleCommand())
-	return c
-}
-
 // maxMatrix is more than package matrix takes, so that it is the one to name the limit.
 const maxMatrix = 4 << 20
 

@@ -14,5 +14,8 @@ type app struct{ *cli.App }
 // Commands returns this package's top-level commands.
 func Commands(shared *cli.App) []*cobra.Command {
 	a := &app{shared}
-	return []*cobra.Command{a.quotaCommand(), a.slurmCommand(), a.webhookCommand()}
+	quota := a.NewFleetGroup("quota", "What a job needs, and what fits a card",
+		a.quotaRecommendCommand(), a.quotaMaxCommand("seq-len"), a.quotaMaxCommand("batch"), a.quotaReplicasCommand(), a.quotaCompareCommand())
+	slurm := a.NewFleetGroup("slurm", "Let Slurm give jobs their share of a GPU", a.slurmTableCommand())
+	return []*cobra.Command{quota, slurm, a.webhookCommand()}
 }

@@ -16,13 +16,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 )
 
-func (a *app) quotaCommand() *cobra.Command {
-	c := &cobra.Command{Use: "quota", Short: "What a job needs, and what fits a card"}
-	a.ServerFlag(c)
-	c.AddCommand(a.quotaRecommendCommand(), a.quotaMaxCommand("seq-len"), a.quotaMaxCommand("batch"), a.quotaReplicasCommand(), a.quotaCompareCommand())
-	return c
-}
-
 // request holds the flags of a quota command.
 type request struct {
 	quotaflags.Question

@@ -61,7 +61,7 @@ type slurmTable struct {
 	out       string
 }
 
-func (a *app) slurmCommand() *cobra.Command {
+func (a *app) slurmTableCommand() *cobra.Command {
 	f := slurmTable{pluginFlags: pluginFlags{options: jobspec.Options{Format: jobspec.Slurm}}}
 	c := &cobra.Command{Use: "table", Short: "Write the quotas that the job_submit plugin reads", Args: cobra.NoArgs, Long: slurmTableHelp,
 		Example: "  fleetctl slurm table --workload esmfold --shards-per-gpu 140 --output /etc/slurm/oomfleet/gpu/esmfold.tsv",
@@ -82,10 +82,7 @@ func (a *app) slurmCommand() *cobra.Command {
 	fl.StringVar(&f.hookDir, "hook-dir", "", "folder for the Python file that sets the cap, at the same path on all nodes (default: python beside the table)")
 	f.add(c)
 	c.MarkFlagRequired("output")
-	group := &cobra.Command{Use: "slurm", Short: "Let Slurm give jobs their share of a GPU"}
-	a.ServerFlag(group)
-	group.AddCommand(c)
-	return group
+	return c
 }
 
 func (f *slurmTable) check() error {

@@ -14,5 +14,7 @@ type app struct{ *cli.App }
 // Commands returns this package's top-level commands.
 func Commands(shared *cli.App) []*cobra.Command {
 	a := &app{shared}
-	return []*cobra.Command{a.tokenCommand(), a.secureCommand(), a.configCommand()}
+	token := cli.NewGroup("token", "Create API tokens", a.tokenNewCommand())
+	config := cli.NewGroup("config", "Write and check a fleet's configuration", a.configInitCommand(), a.configCheckCommand())
+	return []*cobra.Command{token, a.secureCommand(), config}
 }

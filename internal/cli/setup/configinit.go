@@ -16,12 +16,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace/s3x"
 )
 
-func (a *app) configCommand() *cobra.Command {
-	c := &cobra.Command{Use: "config", Short: "Write and check a fleet's configuration"}
-	c.AddCommand(a.configInitCommand(), a.configCheckCommand())
-	return c
-}
-
 func (a *app) configInitCommand() *cobra.Command {
 	plan := provision.Plan{Simulated: []config.SimulatedDriver{{Driver: devfleet.RecordedDriver}, {Driver: devfleet.SyntheticDriver, ContextOffset: devfleet.SyntheticOffset}}}
 	c := &cobra.Command{Use: "init FOLDER", Short: "Write the configuration and the keys of a new fleet", Args: cobra.ExactArgs(1),

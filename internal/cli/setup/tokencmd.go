@@ -15,12 +15,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/secret"
 )
 
-func (a *app) tokenCommand() *cobra.Command {
-	c := &cobra.Command{Use: "token", Short: "Create API tokens"}
-	c.AddCommand(a.tokenNewCommand())
-	return c
-}
-
 // newToken are the flags of one new token.
 type newToken struct {
 	role, name, file, add string

@@ -21,9 +21,8 @@ type app struct{ *cli.App }
 // Commands returns this package's top-level commands.
 func Commands(shared *cli.App) []*cobra.Command {
 	a := &app{shared}
-	c := &cobra.Command{Use: "trace", Short: "Recorded allocator traces: list, fetch, replay"}
-	a.ServerFlag(c)
-	c.AddCommand(a.traceListCommand(), a.traceGetCommand(), a.traceReplayCommand(), a.traceBoundaryCommand(), a.traceWhatIfCommand(),
+	c := a.NewFleetGroup("trace", "Recorded allocator traces: list, fetch, replay",
+		a.traceListCommand(), a.traceGetCommand(), a.traceReplayCommand(), a.traceBoundaryCommand(), a.traceWhatIfCommand(),
 		a.traceTopCommand(), a.traceDiffCommand(), a.traceConvertCommand(), a.traceShowCommand(), a.traceGCCommand(), a.traceHealCommand())
 	return []*cobra.Command{c}
 }
