@@ -11,49 +11,36 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// chooseDiffWriter returns the function that writes comparisons in the format that the flags ask for.
-func (a *app) chooseDiffWriter(f diffFlags, formatGiven bool) (func([]diff.Document) error, error) {
+// writeDiffs writes comparisons in the format that the flags ask for. As text, several get an overview, and each
+// a heading with its GPU model.
+func (a *app) writeDiffs(f diffFlags, docs []diff.Document) error {
+	write, heading, text := a.writeDiffSummary, "== ", cli.Wrapped
 	switch {
-	case a.JSON && f.format != "table" && f.format != "json":
-		return nil, exitcode.Usagef("--json and --format %s exclude each other", f.format)
 	case a.JSON || f.format == "json":
-		return a.diffJSON, nil
+		return a.diffJSON(docs)
 	case f.format == "csv":
-		return a.diffCSV, nil
+		return a.diffCSV(docs)
 	case f.format == "markdown":
-		return a.writeEach(a.diffMarkdown, "# "), nil
-	case f.format != "table":
-		return nil, exitcode.Usagef("--format must be table, json, markdown or csv, not %q", f.format)
-	case f.explain || formatGiven:
-		return a.writeEach(a.diffTable, "== "), nil
+		write, heading, text = a.diffMarkdown, "# ", markdownCell
+	case f.explain:
+		write = a.diffTable
 	}
-	return a.writeEach(a.writeDiffSummary, "== "), nil
-}
-
-// writeEach writes one comparison as it is. Several get an overview, and each a heading with its GPU model.
-func (a *app) writeEach(write func(diff.Document), heading string) func([]diff.Document) error {
-	return func(docs []diff.Document) error {
-		if len(docs) == 1 {
-			write(docs[0])
-			return nil
-		}
-		text := cli.Wrapped
-		if heading == "# " {
-			text = markdownCell
-		}
-		for _, d := range docs {
-			fmt.Fprintln(a.Out, text("- "+diff.ShortGPU(d.After.GPU)+": "+d.Report.Conclusion))
-		}
-		for _, d := range docs {
-			fmt.Fprintf(a.Out, "\n%s%s\n\n", heading, text(diff.ShortGPU(d.After.GPU)))
-			write(d)
-		}
+	if len(docs) == 1 {
+		write(docs[0])
 		return nil
 	}
+	for _, d := range docs {
+		fmt.Fprintln(a.Out, text("- "+diff.ShortGPU(d.After.GPU)+": "+d.Report.Conclusion))
+	}
+	for _, d := range docs {
+		fmt.Fprintf(a.Out, "\n%s%s\n\n", heading, text(diff.ShortGPU(d.After.GPU)))
+		write(d)
+	}
+	return nil
 }
 
 func (a *app) diffJSON(docs []diff.Document) error {
@@ -82,17 +69,14 @@ func (a *app) diffTable(d diff.Document) {
 	w := a.Out
 	writeReport(w, d, len(d.Report.Rows()))
 	envs := diffEnvironments(d)
-	cells := [][]string{{"CELL", "VERDICT", "BOUNDARY", "ALLOCATED", "RESERVED", "PROCESS", "FITS OLD BOUNDARY"}}
-	for _, c := range d.Cells {
-		cells = append(cells, cellRow(c))
-	}
-	for _, rows := range [][][]string{append([][]string{termHeader()}, termRows(d)...), cells} {
-		if len(rows) == 1 {
-			continue
+	writeTable := func(header []string, rows [][]string) {
+		if len(rows) > 0 {
+			fmt.Fprintln(w)
+			writeRows(w, slices.Insert(rows, 0, header), envs)
 		}
-		fmt.Fprintln(w)
-		writeRows(w, rows, envs)
 	}
+	writeTable(termHeader(), termRows(d))
+	writeTable([]string{"CELL", "VERDICT", "BOUNDARY", "ALLOCATED", "RESERVED", "PROCESS", "FITS OLD BOUNDARY"}, lists.Map(d.Cells, cellRow))
 	fmt.Fprintln(w)
 	cli.WriteNotes(w, "", "", append(d.Caveats(), "correction for multiple comparisons: "+d.Basis.Correction, diffLegend))
 }

@@ -99,15 +99,8 @@ func writeSweepList(w io.Writer, sweeps []registry.Summary, list api.RolloutList
 		rows = append(rows, []string{string(s.Matrix.ID), gpu, string(s.Origin), s.State, fmt.Sprintf("%d/%d", s.Counts.Settled()-s.Counts.Cancelled, s.Counts.Total),
 			fmt.Sprint(s.Counts.Failed), s.Submitted.Local().Format("2006-01-02 15:04"), s.By, cmp.Or(s.Trigger, s.DescribeTrigger()), describeVerdict(s, bySweep[s.Matrix.ID])})
 	}
-	t, by := cli.NewTable(w), slices.Index(rows[0], "BY")
 	named := slices.ContainsFunc(sweeps, func(s registry.Summary) bool { return s.By != "" })
-	for _, row := range rows {
-		if !named {
-			row = slices.Delete(row, by, by+1)
-		}
-		t.Row(row...)
-	}
-	t.Flush()
+	writeColumns(w, rows, map[string]bool{"BY": !named})
 }
 
 func modelsOf(s registry.Summary) []string { return strings.Split(s.GPU, ", ") }

@@ -28,10 +28,7 @@ func (a *app) printStatus(r proto.Report, allColumns bool) error {
 // writeStatus shows first how far the sweep is and what keeps it from its end,
 // as the cells of a large one take more than a screen.
 func writeStatus(w io.Writer, r proto.Report, allColumns bool) {
-	fmt.Fprintln(w, strings.Join(reportHead(r, describePace(r)), "\n"))
-	if text := rolloutText(r); text != "" {
-		fmt.Fprintln(w, text)
-	}
+	fmt.Fprintln(w, strings.Join(append(reportHead(r, describePace(r)), describeRolloutState(r)...), "\n"))
 	fmt.Fprintln(w)
 	cellTable(w, r, allColumns)
 	cli.WriteSweepFormulas(w, r)
@@ -84,10 +81,7 @@ func reasons(cells []proto.CellReport) (lines []string) {
 		if group[0].Reason == "" {
 			continue
 		}
-		var places []string
-		for _, c := range group {
-			places = append(places, cli.CellPlace(c)+" "+where(c))
-		}
+		places := lists.Map(group, func(c proto.CellReport) string { return cli.CellPlace(c) + " " + where(c) })
 		lines = append(lines, cli.Wrapped(fmt.Sprintf("%s: %s: %s", lists.JoinFirst(places, named), group[0].State, group[0].Reason)))
 	}
 	return lines
@@ -112,13 +106,8 @@ func drivers(cells []proto.CellReport) []string {
 }
 
 // distinct returns each text of the items once, in their order, without the empty one.
-func distinct[T any](items []T, text func(T) string) (all []string) {
-	for _, item := range items {
-		if t := text(item); t != "" && !slices.Contains(all, t) {
-			all = append(all, t)
-		}
-	}
-	return all
+func distinct[T any](items []T, text func(T) string) []string {
+	return lists.AddNew(nil, lists.Map(items, text)...)
 }
 
 // describeState returns a cell's state. The registry calls a cell running once its task is
@@ -136,25 +125,13 @@ func describeState(c proto.CellReport, waits []proto.Wait) string {
 // cellTable shows each cell on a line; a column that says the same everywhere is
 // in the head instead.
 func cellTable(w io.Writer, r proto.Report, allColumns bool) {
-	several, envs := len(drivers(r.Cells)) > 1, environments(r.Cells)
-	models := len(diff.GPUs(r)) > 1
-	row := func(cell, gpu, env, driver string, rest ...string) []string {
-		out := []string{cell}
-		if models {
-			out = append(out, gpu)
-		}
-		if len(envs) > 0 {
-			out = append(out, env)
-		}
-		if several {
-			out = append(out, driver)
-		}
-		if !allColumns {
-			rest = rest[:2]
-		}
-		return append(out, rest...)
+	envs := environments(r.Cells)
+	hidden := map[string]bool{"GPU": len(diff.GPUs(r)) < 2, "ENV": len(envs) == 0, "DRIVER": len(drivers(r.Cells)) < 2}
+	details := []string{"NO-RETRY", "FAIL BANDS", "RESERVED", "TESTS", "FORWARD S"}
+	for _, name := range details {
+		hidden[name] = !allColumns
 	}
-	t := cli.NewTable(w, row("CELL", "GPU", "ENV", "DRIVER", "STATE", "BOUNDARY", "NO-RETRY", "FAIL BANDS", "RESERVED", "TESTS", "FORWARD S")...)
+	rows := [][]string{append([]string{"CELL", "GPU", "ENV", "DRIVER", "STATE", "BOUNDARY"}, details...)}
 	for _, c := range r.Cells {
 		env, failBands, forward := "", "", ""
 		if c.ForwardSeconds > 0 {
@@ -166,8 +143,23 @@ func cellTable(w io.Writer, r proto.Report, allColumns bool) {
 		if c.Boundary.Boundary > 0 {
 			failBands = cli.ShortBands(c.Boundary)
 		}
-		t.Row(row(cli.CellPlace(c), diff.ShortGPU(c.GPU), env, c.Driver, describeState(c, r.Waits), cli.MiB(c.Boundary.Boundary), cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved),
-			fmt.Sprint(c.Probes), forward)...)
+		rows = append(rows, []string{cli.CellPlace(c), diff.ShortGPU(c.GPU), env, c.Driver, describeState(c, r.Waits), cli.MiB(c.Boundary.Boundary), cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved),
+			fmt.Sprint(c.Probes), forward})
+	}
+	writeColumns(w, rows, hidden)
+}
+
+// writeColumns writes a table without the columns that are hidden by their names, which are its first row.
+func writeColumns(w io.Writer, rows [][]string, hidden map[string]bool) {
+	t := cli.NewTable(w)
+	for _, row := range rows {
+		var shown []string
+		for i, name := range rows[0] {
+			if !hidden[name] {
+				shown = append(shown, row[i])
+			}
+		}
+		t.Row(shown...)
 	}
 	t.Flush()
 }

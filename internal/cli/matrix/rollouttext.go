@@ -2,20 +2,18 @@ package matrix
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// rolloutText is what a sweep has to do with a new stack, a line each.
-func rolloutText(report proto.Report) string {
+// describeRolloutState says what a sweep has to do with a new stack, a line each.
+func describeRolloutState(report proto.Report) (lines []string) {
 	r := report.Rollout
 	if r == nil {
-		return ""
+		return nil
 	}
-	var lines []string
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	if p := r.Policy; p != nil {
 		what := "new cards, drivers and torch versions"
@@ -53,5 +51,5 @@ func rolloutText(report proto.Report) string {
 	if ack := r.Acknowledged; ack != nil {
 		say("acknowledged on %s%s", ack.At.Local().Format("2006-01-02 15:04"), cli.Prefixed(" by ", ack.By))
 	}
-	return strings.Join(lines, "\n")
+	return lines
 }
