@@ -55,7 +55,7 @@ and batches that were fitted it refuses unless told to --extrapolate.`,
 		Example: "  fleetctl fit predict coefficients.json --seq-len 500 --batch 1 --chunk-size 64",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.choice.chunkGiven = cmd.Flags().Changed("chunk-size")
-			if f.seqLen < 1 || f.batch < 1 || f.choice.chunk < 0 {
+			if f.seqLen < 1 || f.batch < 1 || f.choice.wanted.Group.ChunkSize < 0 {
 				return exitcode.Usagef("--seq-len and --batch must be at least 1, --chunk-size at least 0")
 			}
 			all, err := a.readCoefficients(args[0])

@@ -17,26 +17,23 @@ import (
 
 // groupChoice is what flags say of the group that is meant.
 type groupChoice struct {
-	chunk             int
-	chunkGiven        bool
-	env, params       []string
-	workload, gpu     string
-	driver, cuda      string
-	torch, kind, from string
+	wanted      proto.Coefficients
+	chunkGiven  bool
+	env, params []string
 }
 
 func (g *groupChoice) add(c *cobra.Command) {
-	f := c.Flags()
-	f.IntVar(&g.chunk, "chunk-size", 0, "choose the coefficients for this chunk size, 0 for none")
+	f, group := c.Flags(), &g.wanted.Group
+	f.IntVar(&group.ChunkSize, "chunk-size", 0, "choose the coefficients for this chunk size, 0 for none")
 	f.StringArrayVar(&g.env, "env", nil, "choose the coefficients for this environment variable, as KEY=VALUE or none; may be repeated")
 	f.StringArrayVar(&g.params, "param", nil, "choose the coefficients for this workload parameter, like stem=bfloat16; may be repeated")
-	f.StringVar(&g.workload, "workload", "", "choose the coefficients for this workload")
-	f.StringVar(&g.gpu, "gpu", "", "choose the coefficients for this GPU model")
-	f.StringVar(&g.driver, "driver", "", "choose the coefficients for this driver")
-	f.StringVar(&g.cuda, "cuda", "", "choose the coefficients for this CUDA version")
-	f.StringVar(&g.torch, "torch", "", "choose the coefficients for this PyTorch version")
-	f.StringVar(&g.kind, "kind", "", "choose the coefficients for this quota kind")
-	f.StringVar(&g.from, "origin", "", "choose measured, simulated or imported coefficients")
+	f.StringVar(&group.Workload.Name, "workload", "", "choose the coefficients for this workload")
+	f.StringVar(&group.GPU, "gpu", "", "choose the coefficients for this GPU model")
+	f.StringVar(&group.Driver, "driver", "", "choose the coefficients for this driver")
+	f.StringVar(&group.CUDA, "cuda", "", "choose the coefficients for this CUDA version")
+	f.StringVar(&group.Torch, "torch", "", "choose the coefficients for this PyTorch version")
+	f.StringVar((*string)(&g.wanted.QuotaKind), "kind", "", "choose the coefficients for this quota kind")
+	f.StringVar((*string)(&g.wanted.Origin), "origin", "", "choose measured, simulated or imported coefficients")
 }
 
 // pick returns the coefficients of the one group that the flags leave.
@@ -50,19 +47,15 @@ func (g *groupChoice) pick(all []proto.Coefficients) ([]proto.Coefficients, erro
 	if err := cli.ParsePairs("--param", g.params, params); err != nil {
 		return nil, err
 	}
-	fits := func(c proto.Coefficients) bool {
-		like := func(wanted, have string) bool { return wanted == "" || wanted == have }
-		for name, value := range params {
-			if have, ok := c.Group.Workload.Params[name]; !ok || have != value {
-				return false
-			}
-		}
-		return like(g.workload, c.Group.Workload.Name) && like(g.gpu, c.Group.GPU) && like(g.driver, c.Group.Driver) && like(g.cuda, c.Group.CUDA) && like(g.torch, c.Group.Torch) &&
-			like(g.kind, string(c.QuotaKind)) && like(g.from, string(c.Origin)) &&
-			(!g.chunkGiven || g.chunk == c.Group.ChunkSize) && (len(g.env) == 0 || maps.Equal(env, c.Group.Env))
-	}
+	g.wanted.Group.Env, g.wanted.Group.Workload.Params = env, params
+	given := slices.DeleteFunc(choiceFlags(g.wanted), func(flag string) bool {
+		return flag == "--chunk-size 0" && !g.chunkGiven || flag == "--env none" && len(g.env) == 0
+	})
 	every := lists.Group(all, func(c proto.Coefficients) string { return strings.Join(choiceFlags(c), " ") })
-	groups := slices.DeleteFunc(slices.Clone(every), func(group []proto.Coefficients) bool { return !fits(group[0]) })
+	groups := lists.Keep(every, func(group []proto.Coefficients) bool {
+		own := choiceFlags(group[0])
+		return !slices.ContainsFunc(given, func(flag string) bool { return !slices.Contains(own, flag) })
+	})
 	switch len(groups) {
 	case 0:
 		return nil, errors.New("no group matches the flags; the file has" + listGroups(every))
@@ -107,10 +100,7 @@ func choiceFlags(c proto.Coefficients) []string {
 	add("--cuda", g.CUDA)
 	add("--torch", g.Torch)
 	add("--chunk-size", fmt.Sprint(g.ChunkSize))
-	var env []string
-	for _, name := range slices.Sorted(maps.Keys(g.Env)) {
-		env = append(env, "--env "+cli.Quoted(name+"="+g.Env[name]))
-	}
+	env := lists.Map(slices.Sorted(maps.Keys(g.Env)), func(name string) string { return "--env " + cli.Quoted(name+"="+g.Env[name]) })
 	out = append(out, cmp.Or(strings.Join(env, " "), "--env none"))
 	add("--kind", string(c.QuotaKind))
 	add("--origin", string(c.Origin))
