@@ -8,6 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // completionWait is how long a shell that completes a word waits for a fleet.
@@ -65,18 +68,12 @@ func (a *App) complete(ask func(context.Context, *api.Client) []string, then cob
 	}
 }
 
-func sweepNames(ctx context.Context, client *api.Client) (names []string) {
+func sweepNames(ctx context.Context, client *api.Client) []string {
 	list, _ := client.Sweeps(ctx)
-	for _, s := range list.Sweeps {
-		names = append(names, cobra.CompletionWithDesc(string(s.Matrix.ID), s.State))
-	}
-	return names
+	return lists.Map(list.Sweeps, func(s registry.Summary) string { return cobra.CompletionWithDesc(string(s.Matrix.ID), s.State) })
 }
 
-func agentNames(ctx context.Context, client *api.Client) (names []string) {
+func agentNames(ctx context.Context, client *api.Client) []string {
 	list, _ := client.Agents(ctx)
-	for _, g := range list.Agents {
-		names = append(names, cobra.CompletionWithDesc(string(g.ID), string(g.State)))
-	}
-	return names
+	return lists.Map(list.Agents, func(g proto.AgentInfo) string { return cobra.CompletionWithDesc(string(g.ID), string(g.State)) })
 }

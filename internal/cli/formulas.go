@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -54,16 +55,14 @@ func writeBreakdown(w io.Writer, b formulaset.Breakdown) {
 			formulaset.DescribeCheck(r.Coefficients))
 	}
 	t.Flush()
-	for _, note := range b.Notes {
-		WriteNote(w, "  ", "note: "+OneLine(note))
-	}
+	WriteNotes(w, "  ", "note: ", lists.Map(b.Notes, OneLine))
 }
 
 // writePeakSums shows one line for each peak: the sum of its terms.
 func writePeakSums(w io.Writer, set formulaset.Set) {
 	t := NewTable(w, "  PEAK", "LENGTHS", "BATCHES", "BYTES = SUM OF")
 	for _, c := range set {
-		t.Formula(c, 64, Span(c.Domain.SeqLen), Span(c.Domain.Batch))
+		t.Formula(c, Span(c.Domain.SeqLen), Span(c.Domain.Batch))
 	}
 	t.Flush()
 }
@@ -77,21 +76,18 @@ func GroupTitle(g proto.Group) string {
 	return title + Prefixed(", ", proto.EnvString(g.Env))
 }
 
-// Formula adds a target's line, and as many more as its terms need; width is how
-// much of a line they may take.
-func (t *Table) Formula(c proto.Coefficients, width int, before ...string) {
-	name := "  " + c.Target
-	for _, line := range formulaLines(c, width) {
-		t.Row(append(append([]string{name}, before...), line)...)
-		name = " "
-		for i := range before {
-			before[i] = " "
-		}
+// Formula adds a target's line, and as many more as its terms need.
+func (t *Table) Formula(c proto.Coefficients, before ...string) {
+	row := append([]string{"  " + c.Target}, before...)
+	for _, line := range formulaLines(c) {
+		t.Row(append(row, line)...)
+		row = slices.Repeat([]string{" "}, len(row))
 	}
 }
 
 // formulaLines is the sum of a target's terms, broken between them.
-func formulaLines(c proto.Coefficients, width int) []string {
+func formulaLines(c proto.Coefficients) []string {
+	const width = 64
 	lines := []string{""}
 	for _, term := range c.Terms {
 		if term.Value == 0 {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"text/tabwriter"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -110,6 +111,18 @@ func WriteNotes(w io.Writer, indent, label string, texts []string) {
 	}
 }
 
+// WriteEscapedNotes writes sentences that hold what others announced, which must not steer the terminal.
+func WriteEscapedNotes(w io.Writer, texts []string) { WriteNotes(w, "", "", lists.Map(texts, OneLine)) }
+
+// Warn writes warnings to standard error, one on each line. It leaves out empty ones.
+func (a *App) Warn(warnings ...string) {
+	for _, warning := range warnings {
+		if warning != "" {
+			fmt.Fprintln(a.Err, "warning:", OneLine(warning))
+		}
+	}
+}
+
 // Wrapped is a sentence as writeNote writes it, without the end of the line.
 func Wrapped(text string) string {
 	return strings.ReplaceAll(Wrap(text, ScreenWidth-2), "\n", "\n  ")
@@ -138,9 +151,6 @@ func Bands(b proto.Boundary) string {
 	if len(b.FailBands) == 0 {
 		return "none"
 	}
-	parts := make([]string, len(b.FailBands))
-	for i, band := range b.FailBands {
-		parts[i] = fmt.Sprintf("%d-%d MiB", band.From/proto.MiB, band.To/proto.MiB)
-	}
-	return strings.Join(parts, ", ")
+	describe := func(band proto.Band) string { return fmt.Sprintf("%d-%d MiB", band.From/proto.MiB, band.To/proto.MiB) }
+	return strings.Join(lists.Map(b.FailBands, describe), ", ")
 }

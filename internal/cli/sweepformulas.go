@@ -17,9 +17,7 @@ const mostGroupsShown = 6
 func WriteSweepFormulas(w io.Writer, r proto.Report) {
 	if len(r.Missing) > 0 && r.State != "running" {
 		fmt.Fprintln(w)
-		for _, line := range describeMissing(r.Missing) {
-			fmt.Fprintln(w, Wrapped(line))
-		}
+		WriteNotes(w, "", "", describeMissing(r.Missing))
 	}
 	if len(r.Coefficients) == 0 {
 		return

@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -112,10 +113,7 @@ func explainMissingFlags(c *cobra.Command, err error) error {
 	if !ok {
 		return err
 	}
-	var flags []string
-	for _, m := range flagWord.FindAllStringSubmatch(names, -1) {
-		flags = append(flags, "--"+m[1])
-	}
+	flags := lists.Map(flagWord.FindAllStringSubmatch(names, -1), func(m []string) string { return "--" + m[1] })
 	return exitcode.Usagef("%s requires %s; see %s --help", c.CommandPath(), strings.Join(flags, " and "), c.CommandPath())
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -36,9 +37,7 @@ func (a *app) agentsListCommand() *cobra.Command {
 				return err
 			}
 			agents := answer.Agents
-			if answer.Warning != "" {
-				fmt.Fprintln(a.Err, "warning: "+answer.Warning)
-			}
+			a.Warn(answer.Warning)
 			cli.TellTroubles(ctx, a.Err, client)
 			if len(args) > 0 {
 				if agents, err = selectAgents(agents, args[0], which); err != nil {
@@ -94,17 +93,15 @@ func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) {
 			notes = append(notes, explainVerdict(g))
 		}
 	}
-	var counts []string
-	for _, state := range slices.Sorted(maps.Keys(states)) {
-		counts = append(counts, fmt.Sprintf("%d %s", states[state], state))
-	}
+	count := func(state proto.AgentState) string { return fmt.Sprintf("%d %s", states[state], state) }
+	counts := lists.Map(slices.Sorted(maps.Keys(states)), count)
 	fmt.Fprintf(w, "%s: %s\n", cli.Counted(len(agents), "agent"), strings.Join(counts, ", "))
 	for _, g := range api.GroupAgents(agents) {
 		if g.Driver != "" {
 			notes = append(notes, fmt.Sprintf("driver %s on %s (%s): %s on %s", g.Driver, g.GPU, g.Origin, cli.Counted(len(g.Agents), "agent"), cli.Counted(g.Hosts, "host")))
 		}
 	}
-	writeNotes(w, notes)
+	cli.WriteEscapedNotes(w, notes)
 	fmt.Fprintln(w)
 	t := cli.NewTable(w, "AGENT", "HOST", "GPU", "DRIVER", "TORCH", "MEMORY", "STATE", "VERDICT", "SEEN")
 	for _, g := range agents {
@@ -116,13 +113,6 @@ func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) {
 			string(g.State), string(checkOf(g).Verdict), seen)
 	}
 	t.Flush()
-}
-
-// writeNotes prints sentences that hold what agents announced, which must not steer the terminal.
-func writeNotes(w io.Writer, notes []string) {
-	for _, note := range notes {
-		cli.WriteNote(w, "", cli.OneLine(note))
-	}
 }
 
 func nameOf(g proto.AgentInfo) string {

@@ -191,7 +191,7 @@ func (a *app) printVerdicts(gpus []proto.AgentInfo) (err error) {
 		if slices.ContainsFunc(notes, func(note string) bool { return strings.Contains(note, inventory.RemeasureCommand) }) {
 			notes = append(notes, "next: "+inventory.RemeasureCommand) // on a line of its own, to be pasted
 		}
-		writeNotes(a.Out, notes)
+		cli.WriteEscapedNotes(a.Out, notes)
 	}
 	if err == nil && (counts[proto.GPUGood] < len(gpus) || incomplete) {
 		return exitcode.Silent(exitcode.Partial)

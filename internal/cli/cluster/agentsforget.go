@@ -91,5 +91,5 @@ func (a *app) forget(ctx context.Context, client *api.Client, gone []proto.Agent
 	if len(ids) == 0 {
 		return a.Print(result, "no GPU has been offline for that long\n")
 	}
-	return a.Show(result, func(w io.Writer) { writeNotes(w, append(notes, cli.DescribePreview(result.Preview)...)) })
+	return a.Show(result, func(w io.Writer) { cli.WriteEscapedNotes(w, append(notes, cli.DescribePreview(result.Preview)...)) })
 }

@@ -43,9 +43,8 @@ type DoctorDocument struct {
 // diagnosis is the document and what the screen lays out separately.
 type diagnosis struct {
 	DoctorDocument
-	line    int // of the log
-	endedAt int // the line of a later failure with another cause
-	rows    [][2]string
+	line    int      // of the log
+	endedAt int      // the line of a later failure with another cause
 	next    []string // commands
 }
 
@@ -160,22 +159,18 @@ func readPackedLog(in io.Reader) (outcome.Log, error) {
 
 // severalRefusals says which of several refusals is told.
 func (a *app) severalRefusals(log outcome.Log) {
-	if log.LivedThrough > 0 {
+	switch {
+	case log.LivedThrough > 0:
 		fmt.Fprintf(a.Err, "the job recovered from the error in line %d; explaining the later one in line %d\n", log.LivedThrough, log.Line)
-		return
-	}
-	if log.Refusals < 2 {
-		return
-	}
-	if log.Processes > 1 && log.Line == log.FirstLine {
+	case log.Processes > 1 && log.Refusals > 1 && log.Line == log.FirstLine:
 		fmt.Fprintf(a.Err, "%d out-of-memory errors in this log, by %d processes or GPUs at once; explaining the first, in line %d\n", log.Refusals, log.Processes, log.Line)
-		return
+	case log.Refusals > 1:
+		first := "in line " + fmt.Sprint(log.FirstLine)
+		if log.First.Tried != nil {
+			first += ", when " + log.First.Tried.String() + " was requested"
+		}
+		fmt.Fprintf(a.Err, "%d out-of-memory errors in this log; explaining the one in line %d; the first is %s (%s)\n", log.Refusals, log.Line, first, log.First.Kind)
 	}
-	first := "in line " + fmt.Sprint(log.FirstLine)
-	if log.First.Tried != nil {
-		first += ", when " + log.First.Tried.String() + " was requested"
-	}
-	fmt.Fprintf(a.Err, "%d out-of-memory errors in this log; explaining the one in line %d; the first is %s (%s)\n", log.Refusals, log.Line, first, log.First.Kind)
 }
 
 // headline is the answer in one sentence.
@@ -214,8 +209,13 @@ func (d diagnosis) write(w io.Writer) {
 			t.Row(row.name, row.bytes.InUnits())
 		}
 	}
-	for _, row := range d.rows {
-		t.Field(row[0], row[1])
+	if d.Refused != nil {
+		t.Field("failed", d.Refused.Origin().String())
+	}
+	name := "largest"
+	for _, line := range d.Lines {
+		t.Field(name, line.String())
+		name = " "
 	}
 	t.Flush()
 	next := cli.Prefixed("\n\nNext: ", strings.Join(d.next, "\n      "))

@@ -97,15 +97,8 @@ func diagnoseRecording(ctx context.Context, path string) (diagnosis, error) {
 }
 
 func (d *diagnosis) addProfile(p memprofile.Profile) {
-	if !p.HasStacks {
-		return
-	}
-	if d.Lines, d.Refused = p.Largest(3), p.Refused; p.Refused != nil {
-		d.rows = append(d.rows, [2]string{"failed", p.Refused.Origin().String()})
-	}
-	name := "largest"
-	for _, line := range d.Lines {
-		d.rows, name = append(d.rows, [2]string{name, line.String()}), " "
+	if p.HasStacks {
+		d.Lines, d.Refused = p.Largest(3), p.Refused
 	}
 }
 

@@ -42,7 +42,7 @@ each term, for spreadsheets.`,
 				return a.Explain(err)
 			}
 			a.tellMissing(answer.Missing)
-			a.tellNotes(answer)
+			cli.WriteEscapedNotes(a.Err, answer.Notes)
 			if err := read.checkStrictly(answer); err != nil {
 				return err
 			}

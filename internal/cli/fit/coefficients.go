@@ -28,7 +28,7 @@ terms instead. --driver all gives formulas that are safe under every driver in s
 			if err != nil {
 				return a.Explain(err)
 			}
-			a.tellNotes(answer)
+			cli.WriteEscapedNotes(a.Err, answer.Notes)
 			if a.JSON {
 				return cmp.Or(cli.WriteJSON(a.Out, answer), read.checkStrictly(answer))
 			}
@@ -44,13 +44,6 @@ terms instead. --driver all gives formulas that are safe under every driver in s
 	read.addRevision(get)
 	read.addSize(get)
 	return get
-}
-
-// tellNotes warns of pins that are too low and of GPUs that are not covered.
-func (a *app) tellNotes(answer api.CoefficientList) {
-	for _, note := range answer.Notes {
-		fmt.Fprintln(a.Err, cli.Wrapped(cli.OneLine(note)))
-	}
 }
 
 // checkStrictly fails under --strict if the answer may be too low.

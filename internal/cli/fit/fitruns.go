@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/fit/runtable"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -159,11 +160,8 @@ func whatIsLeftOut(leftOut map[string]int) string {
 	if len(leftOut) == 0 {
 		return "none left out"
 	}
-	var parts []string
-	for _, reason := range slices.Sorted(maps.Keys(leftOut)) {
-		parts = append(parts, fmt.Sprintf("%d %s", leftOut[reason], reason))
-	}
-	return "left out: " + strings.Join(parts, ", ")
+	count := func(reason string) string { return fmt.Sprintf("%d %s", leftOut[reason], reason) }
+	return "left out: " + strings.Join(lists.Map(slices.Sorted(maps.Keys(leftOut)), count), ", ")
 }
 
 // GroupLabel is all of a group that is known, for people.
@@ -180,7 +178,7 @@ func writeFits(w io.Writer, all []groupFit) {
 		fmt.Fprintf(w, "%s (%s)\n", GroupLabel(g.Group), proto.OriginImported)
 		t := cli.NewTable(w, "  TARGET", "WORST RESIDUAL", "LENGTHS", "BATCHES", "POINTS", "BYTES = SUM OF")
 		for _, c := range g.coefficients {
-			t.Formula(c, 64, fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel), cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch), fmt.Sprint(c.Points))
+			t.Formula(c, fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel), cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch), fmt.Sprint(c.Points))
 		}
 		t.Flush()
 		writeBill(w, g)

@@ -53,9 +53,7 @@ func (s varyScreen) write(w io.Writer, recordedOn string) {
 		t.Field(fmt.Sprintf("%s %d", noun, p.Value), describePredicted(p))
 	}
 	t.Field("error", memorymodel.DescribeErrors(s.LeftOut)[0])
-	for _, note := range s.Notes {
-		t.Field("note", note)
-	}
+	t.Fields("note", s.Notes)
 	t.Row("memory model", s.Model+", for `fleetctl program predict`")
 	t.Row("next", s.suggestNext())
 	t.Flush()

@@ -18,6 +18,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 type options struct {
@@ -92,10 +93,7 @@ func (o *options) run(ctx context.Context, paths []string) error {
 	if err != nil {
 		return o.Explain(err)
 	}
-	plan.Notes = append(plan.Notes, notes...)
-	if warning := cards.WarnOfMemory(o.gpu, o.memory); warning != "" {
-		plan.Notes = append(plan.Notes, warning)
-	}
+	plan.Notes = lists.AddNew(append(plan.Notes, notes...), cards.WarnOfMemory(o.gpu, o.memory))
 	if o.folder != "" && plan.Planned() > 0 {
 		if err := writeFolder(o.folder, plan); err != nil {
 			return err

@@ -16,9 +16,7 @@ import (
 const shownUnfit = 5
 
 func (o *options) print(p *foldplan.Plan) error {
-	for _, warning := range p.Warnings {
-		fmt.Fprintln(o.Err, "warning:", cli.OneLine(warning))
-	}
+	o.Warn(p.Warnings...)
 	if o.JSON {
 		return cli.WriteJSON(o.Out, p)
 	}

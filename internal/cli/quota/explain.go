@@ -3,8 +3,8 @@ package quota
 import (
 	"fmt"
 	"io"
-	"math"
 	"strings"
+	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -96,7 +96,7 @@ func referenceText(e quota.Evidence) string {
 		parts = append(parts, fmt.Sprintf("index %d", e.Index))
 	}
 	if e.AgeSeconds > 0 {
-		parts = append(parts, ago(e.AgeSeconds))
+		parts = append(parts, cli.Roughly(time.Duration(e.AgeSeconds*float64(time.Second)))+" ago")
 	}
 	return strings.Join(parts, ", ")
 }
@@ -120,19 +120,6 @@ func againstText(rule quota.Rule) string {
 		return gib(-rule.Waste) + " short: may run out of memory"
 	}
 	return gib(rule.Waste) + " wasted"
-}
-
-// ago is an age in the unit that suits it.
-func ago(seconds float64) string {
-	for _, u := range []struct {
-		from, unit float64
-		name       string
-	}{{2 * 86400, 86400, "days"}, {2 * 3600, 3600, "hours"}, {120, 60, "minutes"}} {
-		if seconds >= u.from {
-			return fmt.Sprintf("%.0f %s ago", math.Floor(seconds/u.unit), u.name)
-		}
-	}
-	return fmt.Sprintf("%.0f seconds ago", seconds)
 }
 
 // gib shows an amount in GiB, as such rules do.

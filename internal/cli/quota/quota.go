@@ -111,10 +111,8 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 		s.writeRecommendation()
 		return nil
 	}
-	a.warn(r.Warnings()) // eval and kubectl show no comments
-	if warning := q.WarnOfMemory(r); warning != "" {
-		fmt.Fprintln(a.Err, "warning:", warning)
-	}
+	a.Warn(r.Warnings()...) // eval and kubectl show no comments
+	a.Warn(q.WarnOfMemory(r))
 	if form.Format == jobspec.Env || form.Format == jobspec.Slurm { // such jobs inherit the shell's variables
 		for _, name := range listUncoveredSettings(r) {
 			fmt.Fprintf(a.Err, "warning: the cap is not for this shell's %s: unset it before you use these lines, or pass it with --env\n", name)
@@ -126,15 +124,8 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 	return exitcode.WrongInput(err)
 }
 
-// warn writes warnings to standard error, one on each line.
-func (a *app) warn(warnings []string) {
-	for _, warning := range warnings {
-		fmt.Fprintln(a.Err, "warning:", cli.OneLine(warning))
-	}
-}
-
 // writeJSON writes an answer, and repeats its warnings on standard error for scripts that read only the amounts.
 func (a *app) writeJSON(document any, warnings []string) error {
-	a.warn(warnings)
+	a.Warn(warnings...)
 	return cli.WriteJSON(a.Out, document)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -238,9 +239,7 @@ func (s *screen) finish() {
 		source += " (details: --explain)"
 	}
 	s.Field("source", source)
-	for _, warning := range s.r.Warnings() {
-		s.Field("warning", cli.OneLine(warning))
-	}
+	s.Fields("warning", lists.Map(s.r.Warnings(), cli.OneLine))
 	for _, d := range s.r.Drivers {
 		if d.KeptBy != "" {
 			s.Field("note", cli.OneLine(d.KeptBy))

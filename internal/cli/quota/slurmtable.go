@@ -129,7 +129,7 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 			return err
 		}
 	}
-	a.warn(table.Warnings)
+	a.Warn(table.Warnings...)
 	drivers := slices.Sorted(maps.Keys(table.Drivers))
 	for _, name := range drivers {
 		if table.Drivers[name].Unmeasured {

@@ -47,10 +47,7 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 			if f.Virtual, err = node.FindVirtualCard(model, "--virtual", virtual); err != nil {
 				return err
 			}
-			if err := cmp.Or(checkHost(f.Host), checkSimFlags(cmd, f.Sim)); err != nil {
-				return err
-			}
-			if f.SimOdd, err = parseOddities(oddities); err != nil {
+			if err := cmp.Or(checkHost(f.Host), readSimFlags(cmd, &f, oddities)); err != nil {
 				return err
 			}
 			if cmd.Flags().Changed("resume-after") && (!f.OnlyWhenIdle || f.ResumeAfter <= 0) {
@@ -107,22 +104,17 @@ func checkHost(host string) error {
 	return nil
 }
 
-func checkSimFlags(cmd *cobra.Command, simulated bool) error {
+// readSimFlags checks the flags of a simulated GPU, and reads the values of --sim-odd.
+func readSimFlags(cmd *cobra.Command, f *node.AgentOptions, oddities []string) error {
 	for _, name := range []string{"sim-driver", "sim-card", "sim-odd"} {
-		if cmd.Flags().Changed(name) && !simulated {
+		if cmd.Flags().Changed(name) && !f.Sim {
 			return exitcode.Usagef("--%s is only for a simulated GPU, not for a real or a virtual one: add --sim, or leave it out", name)
 		}
 	}
-	return nil
-}
-
-// parseOddities reads the values of --sim-odd.
-func parseOddities(values []string) (sim.Oddities, error) {
-	var odd sim.Oddities
-	for _, value := range values {
-		if err := odd.Set(value); err != nil {
-			return odd, exitcode.Usagef("--sim-odd %s: %w", value, err)
+	for _, value := range oddities {
+		if err := f.SimOdd.Set(value); err != nil {
+			return exitcode.Usagef("--sim-odd %s: %w", value, err)
 		}
 	}
-	return odd, nil
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/node"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // warning is a line of `config check` about something that works now, but may stop the fleet later.
@@ -25,13 +26,8 @@ func singlePointsOfFailure(fleet *config.Fleet) (found []warning) {
 	add := func(name, format string, args ...any) {
 		found = append(found, warning{Name: name, Detail: fmt.Sprintf(format, args...)})
 	}
-	var coordinators, servers []string
-	for _, c := range fleet.Coordinators {
-		coordinators = append(coordinators, hostOf("//"+c.Raft))
-	}
-	for server := range strings.SplitSeq(fleet.Queue.URL, ",") {
-		servers = append(servers, hostOf(server))
-	}
+	coordinators := lists.Map(fleet.Coordinators, func(c config.Coordinator) string { return hostOf("//" + c.Raft) })
+	servers := lists.Map(strings.Split(fleet.Queue.URL, ","), hostOf)
 	if host := essentialHost(coordinators); len(coordinators) < 3 {
 		add("coordinators", "the fleet stops while a coordinator is down: run three, on three machines")
 	} else if host != "" {

@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/certs"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 )
@@ -92,9 +93,7 @@ func (f nkeyFlags) grant() (natsq.Grant, error) {
 	if f.simulated {
 		origin = proto.OriginSimulated
 	}
-	for _, driver := range f.drivers {
-		g.Pools = append(g.Pools, proto.PoolOf(origin, f.gpu, driver))
-	}
+	g.Pools = lists.Map(f.drivers, func(driver string) proto.Pool { return proto.PoolOf(origin, f.gpu, driver) })
 	if f.card != "" {
 		g.Agent = agent.IDOf(f.card)
 	}

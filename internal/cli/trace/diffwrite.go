@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -85,9 +86,7 @@ func (d *diffDocument) rows(limit int, quote func(string) string) (rows [][]stri
 func (d *diffDocument) writeTable(w io.Writer, limit int) {
 	t := cli.NewTable(w, "outcome", d.describeOutcome())
 	t.Row("boundary", d.Before.describeBoundary()+" before, "+d.After.describeBoundary()+" after")
-	for _, note := range d.Notes {
-		t.Field("note", cli.OneLine(note))
-	}
+	t.Fields("note", lists.Map(d.Notes, cli.OneLine))
 	rows := d.rows(limit, cli.OneLine)
 	t.Flush()
 	if len(rows) == 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -48,18 +49,13 @@ func (a *app) completeDigest(ctx context.Context, client *api.Client, text strin
 	if err != nil {
 		return "", a.Explain(err)
 	}
-	var found proto.Digest
-	for _, t := range list.Traces {
-		if !strings.HasPrefix(string(t.Ref.Digest), text) {
-			continue
-		}
-		if found != "" && found != t.Ref.Digest {
-			return "", exitcode.Usagef("several traces start with %s: give more digits; trace list shows them", text)
-		}
-		found = t.Ref.Digest
-	}
-	if found == "" {
+	digests := lists.Distinct(list.Traces, func(t api.TraceEntry) proto.Digest { return t.Ref.Digest })
+	found := lists.Keep(digests, func(d proto.Digest) bool { return strings.HasPrefix(string(d), text) })
+	switch len(found) {
+	case 0:
 		return "", exitcode.Usagef("no trace of this fleet starts with %s; trace list shows them", text)
+	case 1:
+		return found[0], nil
 	}
-	return found, nil
+	return "", exitcode.Usagef("several traces start with %s: give more digits; trace list shows them", text)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -125,9 +126,7 @@ func (j *judged) write(w io.Writer) {
 	if res.Estimate > 0 {
 		t.Row("estimate", "about "+cli.MiB(res.Estimate)+" of GPU memory, CUDA context included")
 	}
-	for _, guess := range res.Guessed {
-		t.Field("guessed", cli.OneLine(guess))
-	}
+	t.Fields("guessed", lists.Map(res.Guessed, cli.OneLine))
 	t.Fields("warning", res.Warnings)
 	t.Fields("note", res.Notes)
 	if !res.Exact() {

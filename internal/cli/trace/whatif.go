@@ -99,10 +99,7 @@ func writeComparisons(w io.Writer, file string, rows []recording.Comparison, bou
 func groupWarnings(rows []recording.Comparison) (warnings []string) {
 	warningOf := func(r recording.Comparison) string { return cmp.Or(r.Error, r.Warning) }
 	for _, group := range lists.Group(rows, warningOf) {
-		var settings []string
-		for _, r := range group {
-			settings = append(settings, r.Setting)
-		}
+		settings := lists.Map(group, func(r recording.Comparison) string { return r.Setting })
 		if warning := warningOf(group[0]); warning != "" {
 			warnings = append(warnings, strings.Join(settings, ", ")+": "+warning)
 		}
