@@ -57,9 +57,6 @@ func (a *Agent) work(ctx context.Context, d queue.Delivery, on probe.Description
 		a.settle(ctx, d, this, ending{delay: otherTorchDelay})
 		return nil
 	}
-	a.idle.stop()
-	defer a.idle.start(a)
-	a.self.state(proto.AgentBusy, "", task.ID)
 	stop := a.keepLease(ctx, d)
 	end := a.attempt(ctx, task, on)
 	stop() // before the last word: a renewal after it would hold back a task that was handed back
@@ -79,9 +76,6 @@ func (a *Agent) runDirect(ctx context.Context, task proto.Task, on probe.Descrip
 		delete(a.reported, this)
 		return nil
 	}
-	a.idle.stop()
-	defer a.idle.start(a)
-	a.self.state(proto.AgentBusy, "", task.ID)
 	end := a.attempt(ctx, task, on)
 	if !end.delivered {
 		a.orders.forget(this)
@@ -91,6 +85,9 @@ func (a *Agent) runDirect(ctx context.Context, task proto.Task, on probe.Descrip
 
 // attempt runs a task and delivers its result.
 func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Description) ending {
+	a.idle.stop()
+	defer a.idle.start(a)
+	a.self.state(proto.AgentBusy, "", task.ID)
 	log := a.log.With("task", task.ID, "cell", task.CellID, "fence", task.Fence)
 	// The one reading of the card for this task: the wait for it may have been long.
 	fresh, err := a.describe(ctx)

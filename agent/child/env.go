@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // inherited reports whether a runner gets a variable of the agent's environment.
@@ -20,12 +22,10 @@ func inherited(name string) bool {
 
 // runnerEnv filters an environment down to the allowed names and adds extra.
 func runnerEnv(environ, extra []string) []string {
-	var env []string
-	for _, entry := range environ {
-		if name, _, _ := strings.Cut(entry, "="); inherited(name) {
-			env = append(env, entry)
-		}
-	}
+	env := lists.Keep(environ, func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		return inherited(name)
+	})
 	return append(env, extra...)
 }
 

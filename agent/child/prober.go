@@ -227,9 +227,6 @@ func (p *Prober) commandLine() string { return strings.Join(p.cfg.Command, " ") 
 func (p *Prober) Close() error {
 	p.busy <- struct{}{}
 	defer p.release()
-	if p.closed {
-		return nil
-	}
 	p.closed = true
 	return p.stopRunner()
 }

@@ -1,6 +1,7 @@
 package gpu
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 )
@@ -23,25 +24,19 @@ const (
 	statusDriverMismatch   status = 18
 )
 
+var explanations = map[status]string{
+	statusNotSupported:    "not supported on this card",
+	statusNoPermission:    "no permission: run the agent as a user that may read the card",
+	statusGPULost:         "the card is lost (it fell off the bus): stop the agent and reset the card, or reboot this machine",
+	statusDriverMismatch:  "the driver and its library are of different versions (an upgrade without a restart): reboot this machine",
+	statusDriverNotLoaded: "the driver is not loaded: check nvidia-smi",
+	statusResetRequired:   "the card requires a reset: stop the agent first, because it keeps the card open",
+	statusNotFound:        "not found",
+}
+
 // explain says what an NVML status means and what to do about it.
 func (s status) explain() string {
-	switch s {
-	case statusNotSupported:
-		return "not supported on this card"
-	case statusNoPermission:
-		return "no permission: run the agent as a user that may read the card"
-	case statusGPULost:
-		return "the card is lost (it fell off the bus): stop the agent and reset the card, or reboot this machine"
-	case statusDriverMismatch:
-		return "the driver and its library are of different versions (an upgrade without a restart): reboot this machine"
-	case statusDriverNotLoaded:
-		return "the driver is not loaded: check nvidia-smi"
-	case statusResetRequired:
-		return "the card requires a reset: stop the agent first, because it keeps the card open"
-	case statusNotFound:
-		return "not found"
-	}
-	return fmt.Sprintf("NVML status %d: check nvidia-smi and dmesg", int32(s))
+	return cmp.Or(explanations[s], fmt.Sprintf("NVML status %d: check nvidia-smi and dmesg", int32(s)))
 }
 
 // memoryInfo is nvmlMemory_t.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -172,11 +173,7 @@ func quoteLastWords(stderr string) string {
 	if len(lines)-from > maxExceptionLines {
 		from = len(lines) - 1
 	}
-	var quoted []string
-	for _, line := range lines[from:] {
-		quoted = append(quoted, excerpt(line))
-	}
-	return strings.Join(quoted, " ")
+	return strings.Join(lists.Map(lines[from:], excerpt), " ")
 }
 
 // classifyFault judges a text about the machine or a setting by whose it is.

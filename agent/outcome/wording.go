@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -133,11 +134,7 @@ func near(a, b *proto.Bytes) bool {
 const amount = `[0-9]+(?:\.[0-9]+)?(?:bytes|[kmgt]i?b)?`
 
 func sizes(texts ...string) []lazyregexp.Regexp {
-	all := make([]lazyregexp.Regexp, len(texts))
-	for i, text := range texts {
-		all[i] = lazyregexp.New(strings.ReplaceAll(text, "#", amount))
-	}
-	return all
+	return lists.Map(texts, func(text string) lazyregexp.Regexp { return lazyregexp.New(strings.ReplaceAll(text, "#", amount)) })
 }
 
 // resultTwo is CUDA's code for out of memory, in the driver and in the runtime.

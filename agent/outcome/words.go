@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/lazyregexp"
@@ -38,17 +39,9 @@ var hardFaults = []string{
 var xid = lazyregexp.New(`xid\([^)]{0,40}\):([0-9]+)`)
 
 func xidFault(f folded) bool {
-	if !f.has("xid(") {
-		return false
-	}
-	for _, m := range xid().FindAllStringSubmatch(f.compact, 64) {
-		switch m[1] {
-		case "13", "31", "43", "45": // exception, page fault, reset and stop of one program's channel
-		default:
-			return true
-		}
-	}
-	return false
+	programsOwn := []string{"13", "31", "43", "45"} // exception, page fault, reset and stop of one program's channel
+	isFault := func(m []string) bool { return !slices.Contains(programsOwn, m[1]) }
+	return f.has("xid(") && slices.ContainsFunc(xid().FindAllStringSubmatch(f.compact, 64), isFault)
 }
 
 func hardFault(f folded) bool { return f.has(hardFaults...) || xidFault(f) }

@@ -10,6 +10,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -97,10 +98,7 @@ func (c Config) Flags() []string {
 	if d := c.Deviations; d.Share > 0 {
 		add("deviate", fmt.Sprint(d.Share))
 		add("deviate-seed", fmt.Sprint(d.Seed))
-		kinds := make([]string, len(d.Kinds))
-		for i, k := range d.Kinds {
-			kinds[i] = string(k)
-		}
+		kinds := lists.Map(d.Kinds, func(k DeviationKind) string { return string(k) })
 		add("deviate-kinds", strings.Join(kinds, ","))
 	}
 	return args

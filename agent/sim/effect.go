@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -53,12 +54,14 @@ type rejection struct {
 	bad       bool
 }
 
-func unsupported(format string, args ...any) *rejection {
+func (r *rejection) Error() string { return r.message }
+
+func unsupported(format string, args ...any) error {
 	return &rejection{exception: "Unsupported", message: fmt.Sprintf(format, args...)}
 }
 
 // understand reads the environment of a request.
-func understand(req runner.Request) (environment, *rejection) {
+func understand(req runner.Request) (environment, error) {
 	var e environment
 	conf := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(req.Env)) {
@@ -88,9 +91,5 @@ func understand(req runner.Request) (environment, *rejection) {
 }
 
 func knownEffects() string {
-	var known []string
-	for _, k := range effects {
-		known = append(known, k.name+"="+k.value)
-	}
-	return strings.Join(known, ", ")
+	return strings.Join(lists.Map(effects, func(k effect) string { return k.name + "=" + k.value }), ", ")
 }

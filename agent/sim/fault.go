@@ -74,7 +74,7 @@ func (f Fault) now() (kind Fault, path string, on bool) {
 
 // broken is how a run ends on a card whose memory is damaged, nil for a card
 // that is well.
-func (f Fault) broken() *rejection {
+func (f Fault) broken() error {
 	if kind, _, on := f.now(); kind != FaultBroken || !on {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // openModel returns the built-in memory model of a request's workload.
-func openModel(req runner.Request) (*workloads.Model, *rejection) {
+func openModel(req runner.Request) (*workloads.Model, error) {
 	if workloads.Defaults(req.Workload.Name) == nil {
 		return nil, unsupported("workload %s was not recorded: simulated agents run only %s and %s", req.Workload.Name, workloads.ESMFold, workloads.ESMFold2)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -57,9 +58,5 @@ func Programs() []string {
 	if err != nil {
 		return nil // TestProgramsAreOfTheRecordings reads the same text
 	}
-	var out []string
-	for _, d := range family.Domains() {
-		out = append(out, d.String())
-	}
-	return out
+	return lists.Map(family.Domains(), allocator.Domain.String)
 }

@@ -44,10 +44,7 @@ func traceName(seqLen, batch, chunk int) string {
 
 // Recorded lists the cells that have a recording, as "L384 B1" or "L512 B1 c64".
 func Recorded() []string {
-	names, err := fs.Glob(traces, "traces/*.parquet")
-	if err != nil {
-		panic(fmt.Sprintf("sim: the pattern of embedded traces is constant: %v", err))
-	}
+	names, _ := fs.Glob(traces, "traces/*.parquet") // only a malformed pattern fails
 	for i, name := range names {
 		names[i] = strings.ReplaceAll(strings.TrimSuffix(path.Base(name), ".parquet"), "_", " ")
 	}

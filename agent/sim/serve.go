@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -70,10 +71,7 @@ func ignoreEOF(err error) error {
 }
 
 func (s Server) hello() *runner.Hello {
-	kinds := make([]string, 0, 3)
-	for _, k := range proto.QuotaKinds() {
-		kinds = append(kinds, string(k))
-	}
+	kinds := lists.Map(proto.QuotaKinds(), func(k proto.QuotaKind) string { return string(k) })
 	return &runner.Hello{
 		Protocol: runner.Protocol, PID: os.Getpid(), Torch: s.Config.Torch(), Transformers: Transformers, CUDA: CUDA, QuotaKinds: kinds,
 		Sim: runner.Sim{Simulated: true, GPU: GPU, Driver: s.Config.driver(), UUID: s.Config.UUID(), TotalBytes: int64(s.Config.Total())},

@@ -73,8 +73,14 @@ type world struct {
 	total, free proto.Bytes
 }
 
-// answer runs the job; ok is whether the workload came to its end.
+// answer runs the job; ok is whether the workload came to its end. A rejection becomes the run's last event.
 func (r *run) answer() (ok bool, err error) {
+	defer func() {
+		if why, rejected := errors.AsType[*rejection](err); rejected {
+			err = runner.WriteEvent(r.out, &runner.Failed{RunID: r.id, Phase: "start", Exception: why.exception, Message: why.message,
+				Traceback: why.exception + ": " + why.message, BadCell: why.bad})
+		}
+	}()
 	if err := runner.WriteEvent(r.out, &runner.Started{RunID: r.id, PID: os.Getpid()}); err != nil {
 		return false, err
 	}
@@ -85,13 +91,13 @@ func (r *run) answer() (ok bool, err error) {
 	defer runtime.KeepAlive(memory)
 	if fault := r.fault(); fault != "" {
 		if err := fault.validate(); err != nil {
-			return false, r.reject(unsupported("%v", err))
+			return false, unsupported("%v", err)
 		}
 		if err := fault.misbehave(r.out, r.Self); err != nil {
 			return false, fmt.Errorf("fault %s: %w", fault, err)
 		}
-		if rejected := fault.broken(); rejected != nil {
-			return false, r.reject(rejected)
+		if err := fault.broken(); err != nil {
+			return false, err
 		}
 		if strings.HasPrefix(r.Request.Workload.Name, workloadPrefix) {
 			r.Request.Workload.Name = "esmfold"
@@ -100,47 +106,44 @@ func (r *run) answer() (ok bool, err error) {
 	if r.Request.Workload.Name == runner.WorkloadCheck {
 		return true, runner.WriteEvent(r.out, &runner.Done{RunID: r.id, OutputFinite: new(true)})
 	}
-	w, rejected, err := r.prepare()
+	w, err := r.prepare()
 	if err != nil {
 		return false, err
-	}
-	if rejected != nil {
-		return false, r.reject(rejected)
 	}
 	return r.play(w)
 }
 
 // prepare finds recording, settings and limit of the request, and what this run
 // does of its own.
-func (r *run) prepare() (w world, rejected *rejection, err error) {
-	if w, rejected, err = worldOf(r.Config, r.Request); rejected != nil || err != nil {
-		return w, rejected, err
+func (r *run) prepare() (w world, err error) {
+	if w, err = worldOf(r.Config, r.Request); err != nil {
+		return w, err
 	}
 	w.deviate(r.Config.Deviations, r.Request, r.Config.Deviations.variantOf(r.Request, r.name()))
-	w.limit, rejected = w.limitOf(r.Request, proto.Bytes(r.Request.QuotaBytes))
-	return w, rejected, nil
+	w.limit, err = w.limitOf(r.Request, proto.Bytes(r.Request.QuotaBytes))
+	return w, err
 }
 
 // worldOf is all that the runs of a request's cell have in common.
-func worldOf(cfg Config, req runner.Request) (w world, rejected *rejection, err error) {
-	if w.model, rejected = openModel(req); rejected != nil {
-		return w, rejected, nil
+func worldOf(cfg Config, req runner.Request) (w world, err error) {
+	if w.model, err = openModel(req); err != nil {
+		return w, err
 	}
-	if w.environment, rejected = understand(req); rejected != nil {
-		return w, rejected, nil
+	if w.environment, err = understand(req); err != nil {
+		return w, err
 	}
 	w.recording, err = findRun(w.model, req)
 	if errors.Is(err, allocator.ErrOutOfDomain) {
-		return w, unsupported("a simulated agent cannot run this cell, which is %v", err), nil
+		return w, unsupported("a simulated agent cannot run this cell, which is %v", err)
 	}
 	if err != nil {
-		return w, nil, err
+		return w, err
 	}
 	w.context = cfg.Baseline().Context + w.effect.context
 	w.outsideNow = w.outside + cfg.ContextOffset + w.effect.outside
 	w.applyOddities(cfg)
 	w.deviation = cfg.Deviations.of(req)
-	return w, nil, nil
+	return w, nil
 }
 
 // deviate changes the events as the cell's deviation says, for one variant of a
@@ -167,7 +170,7 @@ func (r *run) name() string {
 }
 
 // limitOf is the limit on the allocator's reserved bytes under a quota.
-func (w *world) limitOf(req runner.Request, quota proto.Bytes) (allocator.Limit, *rejection) {
+func (w *world) limitOf(req runner.Request, quota proto.Bytes) (allocator.Limit, error) {
 	limit := allocator.Limit{Device: int64(w.free - w.outsideNow)}
 	kind, err := proto.ParseQuotaKind(req.QuotaKind)
 	if err != nil && quota > 0 {
@@ -191,9 +194,4 @@ func (w *world) limitOf(req runner.Request, quota proto.Bytes) (allocator.Limit,
 		limit.Device = max(1, int64(min(quota, w.free)-w.outsideNow))
 	}
 	return limit, nil
-}
-
-func (r *run) reject(why *rejection) error {
-	return runner.WriteEvent(r.out, &runner.Failed{RunID: r.id, Phase: "start", Exception: why.exception, Message: why.message,
-		Traceback: why.exception + ": " + why.message, BadCell: why.bad})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -36,12 +37,9 @@ type way struct {
 func TruthOf(cfg Config, c proto.Cell) (Truth, error) {
 	req := requestOf(c)
 	step := cmp.Or(max(c.Step, 0), proto.DefaultStep)
-	common, rejected, err := worldOf(cfg, req)
+	common, err := worldOf(cfg, req)
 	if err != nil {
-		return Truth{}, err
-	}
-	if rejected != nil {
-		return Truth{}, fmt.Errorf("truth of %s: %s", c, rejected.message)
+		return Truth{}, fmt.Errorf("truth of %s: %w", c, err)
 	}
 	t := Truth{Deviation: common.deviation, step: step}
 	variants := 1
@@ -87,9 +85,9 @@ func (w *world) walk(req runner.Request, step proto.Bytes) (way, error) {
 	if err != nil {
 		return way{}, err
 	}
-	whole, rejected := w.limitOf(req, 0)
-	if rejected != nil {
-		return way{}, fmt.Errorf("without a quota: %s", rejected.message)
+	whole, err := w.limitOf(req, 0)
+	if err != nil {
+		return way{}, fmt.Errorf("without a quota: %w", err)
 	}
 	options := allocator.ReplayOptions{Limit: whole, DeviceTotal: int64(w.total)}
 	uncapped := plays.program.Replay(w.settings, options)
@@ -110,16 +108,17 @@ func (w *world) walk(req runner.Request, step proto.Bytes) (way, error) {
 	// that adapts may ask for less. Not so what was allocated at once without a
 	// quota: a block may be larger than what was asked for, where one lay there,
 	// by up to 20 MiB under max_split_size_mb.
-	least := liveBytes(w.events)
+	_, least := allocator.FindPeak(w.events, 0)
 	if plays.caught != nil {
-		least = min(least, liveBytes(thrifty(w.events, w.loaded, w.deviation.Bytes)))
+		_, adapted := allocator.FindPeak(thrifty(w.events, w.loaded, w.deviation.Bytes), 0)
+		least = min(least, adapted)
 	}
 	found := way{floor: (proto.Bytes(least) + overhead - expandablePage).RoundDown(step)}
 	found.pass = make([]bool, (top-found.floor)/step+1)
 	for q := top; q >= found.floor && q >= w.context; {
-		limit, rejected := w.limitOf(req, q)
-		if rejected != nil {
-			return way{}, fmt.Errorf("at %v: %s", q, rejected.message)
+		limit, err := w.limitOf(req, q)
+		if err != nil {
+			return way{}, fmt.Errorf("at %v: %w", q, err)
 		}
 		result := plays.replay(w.settings, allocator.ReplayOptions{Limit: limit, DeviceTotal: int64(w.total)})
 		low := (proto.Bytes(result.PeakReserved) + overhead).RoundUp(step)
@@ -134,12 +133,6 @@ func (w *world) walk(req runner.Request, step proto.Bytes) (way, error) {
 		return way{}, fmt.Errorf("runs out of memory under %v, although it reserves no more than that without a quota", top)
 	}
 	return found, nil
-}
-
-// liveBytes is the most that is asked for at once.
-func liveBytes(events []allocator.Event) int64 {
-	_, most := allocator.FindPeak(events, 0)
-	return most
 }
 
 // passes is the outcome at the largest quota on the grid up to q.
@@ -173,14 +166,11 @@ func (t Truth) Passes(quota proto.Bytes) (every, any bool) {
 // Range is the lowest and the highest survive boundary of the cell's runs, in
 // bytes. They differ for DeviateOrder only.
 func (t Truth) Range() (lowest, highest proto.Bytes) {
-	for i, f := range t.ways {
-		b := f.boundary(t.step)
-		if i == 0 || b < lowest {
-			lowest = b
-		}
-		highest = max(highest, b)
+	boundaries := lists.Map(t.ways, func(f way) proto.Bytes { return f.boundary(t.step) })
+	if len(boundaries) == 0 {
+		return 0, 0
 	}
-	return lowest, highest
+	return slices.Min(boundaries), slices.Max(boundaries)
 }
 
 // Boundary is the smallest quota such that under it and under every larger one

@@ -23,12 +23,9 @@ type Trial struct {
 // unsupported or wrong; Config.Fault is left out.
 func Try(cfg Config, req runner.Request) (Trial, error) {
 	r := run{job: job{Config: cfg, Request: req}, id: runner.RunID{ID: req.ID}}
-	w, rejected, err := r.prepare()
+	w, err := r.prepare()
 	if err != nil {
-		return Trial{}, err
-	}
-	if rejected != nil {
-		return Trial{}, fmt.Errorf("try run %s: %s", req.ID, rejected.message)
+		return Trial{}, fmt.Errorf("try run %s: %w", req.ID, err)
 	}
 	result, seen, err := r.replay(w)
 	if err != nil {
