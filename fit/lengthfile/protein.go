@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/internal/table"
 )
 
@@ -210,17 +211,14 @@ func (t *header) joinSequence(cells []string) string {
 }
 
 func (t *header) describeSequences() string {
-	if t.sequenceAt >= 0 {
-		return fmt.Sprintf("the sequences in column %.40q", t.names[t.sequenceAt])
+	quoteName := func(at int) string { return fmt.Sprintf("%.40q", t.names[at]) }
+	switch {
+	case t.sequenceAt >= 0:
+		return "the sequences in column " + quoteName(t.sequenceAt)
+	case len(t.chains) == 1:
+		return "the sequences in column " + quoteName(t.chains[0])
 	}
-	if len(t.chains) == 1 {
-		return fmt.Sprintf("the sequences in column %.40q", t.names[t.chains[0]])
-	}
-	var names []string
-	for _, at := range t.chains {
-		names = append(names, fmt.Sprintf("%.40q", t.names[at]))
-	}
-	return "the chains in the columns " + strings.Join(names, " and ")
+	return "the chains in the columns " + strings.Join(lists.Map(t.chains, quoteName), " and ")
 }
 
 // describeUnread names a further column that holds proteins, since the user may have meant it as a chain.

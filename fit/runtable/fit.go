@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -74,10 +75,7 @@ func withoutPools(points []fit.Point) (notes []string) {
 // Fit fits the runs of one group that are to be fitted.
 func (g RunGroup) Fit() ([]proto.Coefficients, error) {
 	rows := g.Fitted()
-	points := make([]fit.Point, len(rows))
-	for i, r := range rows {
-		points[i] = r.Point
-	}
+	points := lists.Map(rows, func(r Row) fit.Point { return r.Point })
 	notes := withoutPools(points)
 	models, err := fit.Fit(points, fit.Options{})
 	if errors.Is(err, fit.ErrTooFewPoints) && len(notes) > 0 {
@@ -101,9 +99,7 @@ func (g RunGroup) Fit() ([]proto.Coefficients, error) {
 		c := proto.Coefficients{Group: g.Group, QuotaKind: proto.QuotaAllocator, Origin: proto.OriginImported, Target: string(m.Target),
 			ResidualMaxRel: m.ResidualMaxRel, Domain: proto.Domain{SeqLen: m.Domain.SeqLen, Batch: m.Domain.Batch},
 			Points: m.Points, Notes: m.Notes, Model: text}
-		for _, t := range m.Terms {
-			c.Terms = append(c.Terms, proto.Term(t))
-		}
+		c.Terms = lists.Map(m.Terms, func(t fit.Term) proto.Term { return proto.Term(t) })
 		out = append(out, c)
 	}
 	return out, nil

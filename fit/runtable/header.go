@@ -357,13 +357,7 @@ func (h header) taken() (out []string) {
 }
 
 // listed names columns in a sentence.
-func listed(all []string) string {
-	names := make([]string, len(all))
-	for i, name := range all {
-		names[i] = shown(name)
-	}
-	return lists.JoinFirst(names, maxIdle)
-}
+func listed(names []string) string { return lists.JoinFirst(lists.Map(names, shown), maxIdle) }
 
 // maxIdle is how many unused columns are named.
 const maxIdle = 12

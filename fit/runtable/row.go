@@ -183,11 +183,8 @@ func (r *rowReader) otherwise(text string) bool {
 }
 
 // notes hold for all that is fitted from the table.
-func (r *rowReader) notes() (out []string) {
-	for _, unit := range r.shared {
-		out = append(out, fmt.Sprintf("%s was read as %d bytes each", unit, unitBytes(unit)))
-	}
-	return out
+func (r *rowReader) notes() []string {
+	return lists.Map(r.shared, func(unit string) string { return fmt.Sprintf("%s was read as %d bytes each", unit, unitBytes(unit)) })
 }
 
 // group is the place of the run's group: all that tells it from others.

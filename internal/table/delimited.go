@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // separators are tried in this order; the one whose header names most columns wins.
@@ -54,11 +56,7 @@ func readings(text string, schema Schema) []func(string) (*Grid, error) {
 	if !strings.ContainsAny(text, separators+"|│┃") {
 		return []func(string) (*Grid, error){aligned}
 	}
-	out := []func(string) (*Grid, error){}
-	for _, separator := range separators {
-		out = append(out, csvGrid(separator))
-	}
-	return append(out, markdownGrid, aligned)
+	return append(lists.Map([]rune(separators), csvGrid), markdownGrid, aligned)
 }
 
 // uncommented takes the mark off comments before the first row, where numpy

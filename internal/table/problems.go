@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // Problems are sentences about wrong lines.
@@ -41,12 +43,9 @@ func (p *Problems) Add(line int, format string, args ...any) {
 func (p *Problems) Error() string {
 	lines := slices.Clone(p.lines)
 	slices.SortStableFunc(lines, func(a, b problem) int { return a.line - b.line })
-	var out strings.Builder
-	for _, one := range lines {
-		fmt.Fprintf(&out, "\nline %d: %s", one.line, one.text)
-	}
+	texts := lists.Map(lines, func(one problem) string { return fmt.Sprintf("line %d: %s", one.line, one.text) })
 	if p.more > 0 {
-		fmt.Fprintf(&out, "\nand %d more lines", p.more)
+		texts = append(texts, fmt.Sprintf("and %d more lines", p.more))
 	}
-	return out.String()[min(1, out.Len()):]
+	return strings.Join(texts, "\n")
 }

@@ -4,6 +4,8 @@ import (
 	"encoding/csv"
 	"errors"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // ErrOpenQuote is returned for a row that never becomes whole.
@@ -11,12 +13,8 @@ var ErrOpenQuote = errors.New("a quotation mark is never closed: save the table 
 
 // Separators are those that a line may have, the likeliest first. The last is a
 // space, which stands for any white space.
-func Separators(line string) (out []rune) {
-	for _, r := range "\t;," {
-		if strings.ContainsRune(line, r) {
-			out = append(out, r)
-		}
-	}
+func Separators(line string) []rune {
+	out := lists.Keep([]rune("\t;,"), func(r rune) bool { return strings.ContainsRune(line, r) })
 	if strings.HasPrefix(line, "|") || strings.Contains(line, " | ") { // elsewhere it is part of a name: sp|P69905
 		out = append(out, '|')
 	}
