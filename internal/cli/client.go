@@ -25,11 +25,8 @@ import (
 // this user's access.
 func (a *App) Client() (*api.Client, error) {
 	c, err := api.NewClient(cmp.Or(a.namedServer(), "http://"+Home))
-	if err != nil {
-		return nil, exitcode.WrongInput(err)
-	}
-	access, err := a.access()
-	if err != nil {
+	access, errAccess := a.access()
+	if err := cmp.Or(err, errAccess); err != nil {
 		return nil, exitcode.WrongInput(err)
 	}
 	c, err = c.With(access)
@@ -101,18 +98,25 @@ func (a *App) unreached(err error) string {
 // UntilLeader asks again while the coordinators choose a leader, as they do when
 // one was lost, or handed over since it is asked to remove itself. So ask has to
 // be one that is harmless twice: a submission or a repeat carries one key.
-func UntilLeader[T any](ctx context.Context, ask func(context.Context) (T, error)) (T, error) {
-	for limit := time.After(10 * time.Second); ; {
-		out, err := ask(ctx)
-		if !HasCode(err, api.CodeNoLeader, api.CodeUncertain) {
+func UntilLeader[T any](ctx context.Context, ask func(context.Context) (T, error)) (out T, err error) {
+	deadline := time.Now().Add(10 * time.Second)
+	for range Poll(ctx, 250*time.Millisecond) {
+		if out, err = ask(ctx); !HasCode(err, api.CodeNoLeader, api.CodeUncertain) || time.Now().After(deadline) {
 			return out, err
 		}
-		select {
-		case <-time.After(250 * time.Millisecond):
-		case <-limit:
-			return out, err
-		case <-ctx.Done():
-			return out, ctx.Err()
+	}
+	return out, ctx.Err()
+}
+
+// Poll repeats a loop's body with a pause in between, until ctx ends. The body runs at least once.
+func Poll(ctx context.Context, pause time.Duration) func(body func() bool) {
+	return func(body func() bool) {
+		for body() {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(pause):
+			}
 		}
 	}
 }

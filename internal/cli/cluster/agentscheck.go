@@ -135,7 +135,8 @@ func (a *app) awaitChecks(ctx context.Context, client *api.Client, gpus []proto.
 			started[g.ID] = &gpus[i]
 		}
 	}
-	for deadline, tick := time.After(timeout), time.Tick(500*time.Millisecond); ; {
+	deadline := time.Now().Add(timeout)
+	for range cli.Poll(ctx, min(timeout, 500*time.Millisecond)) {
 		known, err := a.listAgents(ctx, client.AllAgents)
 		if errors.As(err, new(*exitcode.Error)) {
 			return err
@@ -150,15 +151,12 @@ func (a *app) awaitChecks(ctx context.Context, client *api.Client, gpus []proto.
 		if !running {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-deadline:
+		if time.Now().After(deadline) {
 			fmt.Fprintf(a.Err, "stopped waiting after %s; the checks go on, and fleetctl agents list shows how they end\n", timeout)
 			return err
-		case <-tick:
 		}
 	}
+	return ctx.Err()
 }
 
 func (a *app) printVerdicts(gpus []proto.AgentInfo) (err error) {

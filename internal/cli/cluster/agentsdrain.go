@@ -96,7 +96,7 @@ func (a *app) drain(ctx context.Context, client *api.Client, doc *drainedDocumen
 	first := told.Agent
 	doc.Task = first.Task
 	until := time.Now().Add(within + drainGrace)
-	for tick := time.Tick(time.Second); ; {
+	for range cli.Poll(ctx, time.Second) {
 		list, err := client.Agents(ctx)
 		if err != nil {
 			return a.Explain(err)
@@ -122,10 +122,6 @@ func (a *app) drain(ctx context.Context, client *api.Client, doc *drainedDocumen
 				return a.Explain(err)
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick:
-		}
 	}
+	return ctx.Err()
 }

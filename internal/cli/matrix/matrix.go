@@ -273,23 +273,18 @@ and --watch, since this command started.`,
 // sweepAwaited is sweepNamed for those who wait anyway: a fleet that does not
 // answer for a moment is waited for, and said.
 func (a *app) sweepAwaited(ctx context.Context, client *api.Client, name string) (proto.Report, error) {
-	limit, tick := time.After(silenceLimit), time.Tick(followEvery)
-	for said := false; ; said = true {
+	deadline, said := time.Now().Add(silenceLimit), false
+	for range cli.Poll(ctx, followEvery) {
 		report, err := a.SweepNamed(ctx, client, name)
-		if err == nil || ctx.Err() != nil || errors.As(err, new(*exitcode.Error)) { // wrong input does not pass
+		if err == nil || ctx.Err() != nil || errors.As(err, new(*exitcode.Error)) || time.Now().After(deadline) { // wrong input does not pass
 			return report, err
 		}
 		if !said {
 			fmt.Fprintf(a.Err, "%v; waiting for an answer\n", err)
 		}
-		select {
-		case <-ctx.Done():
-			return report, context.Cause(ctx)
-		case <-limit:
-			return report, err
-		case <-tick:
-		}
+		said = true
 	}
+	return proto.Report{}, context.Cause(ctx)
 }
 
 func (a *app) matrixCancelCommand() *cobra.Command {

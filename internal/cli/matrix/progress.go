@@ -261,11 +261,10 @@ const (
 // that does not answer for a moment is waited for; ctx ends the wait.
 func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p *progress) (proto.Report, error) {
 	defer p.done()
-	tick := time.Tick(followEvery)
 	var silentSince time.Time
 	var last proto.Report
 	f := follower{client: client, id: id, cells: p.watch && p.terminal}
-	for {
+	for range cli.Poll(ctx, followEvery) {
 		report, err := f.look(ctx, time.Now())
 		switch {
 		case err == nil:
@@ -288,12 +287,8 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 		default:
 			p.silent(last, time.Since(silentSince))
 		}
-		select {
-		case <-ctx.Done():
-			return proto.Report{}, fmt.Errorf("stopped waiting for %s: %w; the sweep goes on in the fleet", id, context.Cause(ctx))
-		case <-tick:
-		}
 	}
+	return proto.Report{}, fmt.Errorf("stopped waiting for %s: %w; the sweep goes on in the fleet", id, context.Cause(ctx))
 }
 
 // fitWait is how long formulas are waited for while no check run is left and nothing changes.
