@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -177,20 +178,18 @@ func (a *app) printVerdicts(gpus []proto.AgentInfo) (err error) {
 	if running > 0 {
 		notes = append(notes, fmt.Sprintf("still checking %s; fleetctl agents list shows the verdicts", cli.Counted(running, "GPU")))
 	}
-	if a.JSON {
-		err = cli.WriteJSON(a.Out, map[string]any{"gpus": doc})
-	} else {
-		t := cli.NewTable(a.Out, "HOST", "AGENT", "GPU", "DRIVER", "RUNS", "VERDICT")
+	err = a.Show(map[string]any{"gpus": doc}, func(w io.Writer) {
+		t := cli.NewTable(w, "HOST", "AGENT", "GPU", "DRIVER", "RUNS", "VERDICT")
 		for _, g := range doc {
 			t.Row(g.Host, string(g.ID), g.GPU, g.Driver, strconv.Itoa(g.Runs), string(g.Verdict))
 		}
 		t.Flush()
-		fmt.Fprintf(a.Out, "\n%s: %d good, %d different, %d unknown\n", cli.Counted(len(gpus), "GPU"), counts[proto.GPUGood], counts[proto.GPUDiffers], counts[proto.GPUUnknown])
+		fmt.Fprintf(w, "\n%s: %d good, %d different, %d unknown\n", cli.Counted(len(gpus), "GPU"), counts[proto.GPUGood], counts[proto.GPUDiffers], counts[proto.GPUUnknown])
 		if slices.ContainsFunc(notes, func(note string) bool { return strings.Contains(note, inventory.RemeasureCommand) }) {
 			notes = append(notes, "next: "+inventory.RemeasureCommand) // on a line of its own, to be pasted
 		}
-		cli.WriteEscapedNotes(a.Out, notes)
-	}
+		cli.WriteEscapedNotes(w, notes)
+	})
 	if err == nil && (counts[proto.GPUGood] < len(gpus) || incomplete) {
 		return exitcode.Silent(exitcode.Partial)
 	}

@@ -175,7 +175,7 @@ func (a *app) severalRefusals(log outcome.Log) {
 
 // headline is the answer in one sentence.
 func (d diagnosis) headline() string {
-	meaning := doctorKind(d.Kind)
+	meaning := kindMeanings[d.Kind]
 	if d.Kind == outcome.KindOOM && d.Tried != nil && d.Total != nil && *d.Tried > *d.Total {
 		meaning = "The GPU ran out of memory: one request is larger than the whole card"
 	}
@@ -222,27 +222,25 @@ func (d diagnosis) write(w io.Writer) {
 	fmt.Fprintf(w, "\n%s%s\n", cli.Wrap(d.Advice, 100), next)
 }
 
-// doctorKind is a kind as a sentence, without its full stop.
-func doctorKind(kind string) string {
-	return map[string]string{
-		outcome.KindOOM:              "The GPU ran out of memory",
-		outcome.KindAtCap:            "The job reached its cap on GPU memory",
-		outcome.KindOtherTenant:      "The GPU ran out of memory because other processes are using it",
-		outcome.KindFreeExceedsTried: "The job was refused GPU memory although the card had room",
-		outcome.KindUnaccounted:      "The GPU ran out of memory, and most of it is not held by this job",
-		outcome.KindHostSpill:        "The GPU ran out of memory, after spilling into the host's RAM",
-		outcome.KindTruncated:        "The GPU ran out of memory",
-		outcome.KindNoSize:           "The GPU ran out of memory",
-		outcome.KindAsyncBackend:     "The GPU ran out of memory",
-		outcome.KindNCCL:             "NCCL could not get GPU memory",
-		outcome.KindXLA:              "XLA could not get GPU memory",
-		outcome.KindTF:               "TensorFlow or ONNX Runtime could not get GPU memory",
-		outcome.KindMaybe:            "The GPU may have run out of memory, but the error does not say so",
-		outcome.KindHostOOM:          "The host ran out of RAM; this is not about GPU memory",
-		outcome.KindHostOOMKill:      "The job was killed, most likely for using too much host RAM",
-		outcome.KindBogus:            "The job asked for an invalid amount of memory",
-		outcome.KindEnvFault:         "The problem is the machine, its driver or a setting",
-		outcome.KindNotOOM:           "No out-of-memory error was found",
-		outcome.KindUnrecognised:     "An unknown error mentions memory",
-	}[kind]
+// kindMeanings has a sentence for each kind, without its full stop.
+var kindMeanings = map[string]string{
+	outcome.KindOOM:              "The GPU ran out of memory",
+	outcome.KindAtCap:            "The job reached its cap on GPU memory",
+	outcome.KindOtherTenant:      "The GPU ran out of memory because other processes are using it",
+	outcome.KindFreeExceedsTried: "The job was refused GPU memory although the card had room",
+	outcome.KindUnaccounted:      "The GPU ran out of memory, and most of it is not held by this job",
+	outcome.KindHostSpill:        "The GPU ran out of memory, after spilling into the host's RAM",
+	outcome.KindTruncated:        "The GPU ran out of memory",
+	outcome.KindNoSize:           "The GPU ran out of memory",
+	outcome.KindAsyncBackend:     "The GPU ran out of memory",
+	outcome.KindNCCL:             "NCCL could not get GPU memory",
+	outcome.KindXLA:              "XLA could not get GPU memory",
+	outcome.KindTF:               "TensorFlow or ONNX Runtime could not get GPU memory",
+	outcome.KindMaybe:            "The GPU may have run out of memory, but the error does not say so",
+	outcome.KindHostOOM:          "The host ran out of RAM; this is not about GPU memory",
+	outcome.KindHostOOMKill:      "The job was killed, most likely for using too much host RAM",
+	outcome.KindBogus:            "The job asked for an invalid amount of memory",
+	outcome.KindEnvFault:         "The problem is the machine, its driver or a setting",
+	outcome.KindNotOOM:           "No out-of-memory error was found",
+	outcome.KindUnrecognised:     "An unknown error mentions memory",
 }

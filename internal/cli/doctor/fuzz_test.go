@@ -16,7 +16,7 @@ func FuzzLog(f *testing.F) {
 			_, err = diagnoseRecording(t.Context(), "-")
 			return err
 		}
-		if err == nil && (log.Reading.Kind == "" || doctorKind(log.Reading.Kind) == "") {
+		if err == nil && (log.Reading.Kind == "" || kindMeanings[log.Reading.Kind] == "") {
 			t.Errorf("read as %+v", log.Reading)
 		}
 		return err

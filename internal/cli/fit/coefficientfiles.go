@@ -120,17 +120,15 @@ coefficients never mix with measured or simulated ones: ask for them with
 			for _, note := range notesOf(models) {
 				fmt.Fprintln(a.Err, "note: "+cli.OneLine(note))
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, reply)
-			}
-			for _, g := range reply.Groups {
-				word := "unchanged"
-				if g.Changed {
-					word = "imported"
+			return a.Show(reply, func(w io.Writer) {
+				for _, g := range reply.Groups {
+					word := "unchanged"
+					if g.Changed {
+						word = "imported"
+					}
+					fmt.Fprintf(w, "%s: %s, revision %d (%s)\n", GroupLabel(g.Group), word, g.Revision, strings.Join(g.Targets, ", "))
 				}
-				fmt.Fprintf(a.Out, "%s: %s, revision %d (%s)\n", GroupLabel(g.Group), word, g.Revision, strings.Join(g.Targets, ", "))
-			}
-			return nil
+			})
 		})}
 	labels.add(c)
 	return c

@@ -49,17 +49,15 @@ the fleet did not measure them.`,
 					return err
 				}
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, CoefficientsDocument{Coefficients: coefficientsOf(all), Accounts: slices.Concat(accounts...)})
-			}
-			writeFits(a.Out, all)
-			for i, runs := range accounts {
-				if i > 0 {
-					fmt.Fprintln(a.Out)
+			return a.Show(CoefficientsDocument{Coefficients: coefficientsOf(all), Accounts: slices.Concat(accounts...)}, func(w io.Writer) {
+				writeFits(w, all)
+				for i, runs := range accounts {
+					if i > 0 {
+						fmt.Fprintln(w)
+					}
+					writeAccounts(w, runs)
 				}
-				writeAccounts(a.Out, runs)
-			}
-			return nil
+			})
 		}}
 	labels.add(c)
 	c.Flags().BoolVar(&explain, "explain", false, "break each run's peak down by term, in bytes")

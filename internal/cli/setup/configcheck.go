@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
 	"sync"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -158,15 +158,14 @@ func runPreflights(ctx context.Context, all []preflight) []preflightResult {
 }
 
 func (a *app) writePreflights(results []preflightResult, warnings []warning, ok bool) error {
-	if a.JSON {
-		return cli.WriteJSON(a.Out, map[string]any{"ok": ok, "checks": results, "warnings": append([]warning{}, warnings...)})
-	}
-	t := tabwriter.NewWriter(a.Out, 0, 4, 2, ' ', 0)
-	for _, r := range results {
-		fmt.Fprintf(t, "%s\t%s\t%s\n", map[bool]string{true: "ok", false: "FAILED"}[r.OK], r.Name, r.Detail)
-	}
-	for _, w := range warnings {
-		fmt.Fprintf(t, "%s\t%s\t%s\n", cmp.Or(w.Severity, health.Warning), w.Name, w.Detail)
-	}
-	return t.Flush()
+	return a.Show(map[string]any{"ok": ok, "checks": results, "warnings": append([]warning{}, warnings...)}, func(w io.Writer) {
+		t := cli.NewTable(w)
+		for _, r := range results {
+			t.Row(map[bool]string{true: "ok", false: "FAILED"}[r.OK], r.Name, r.Detail)
+		}
+		for _, found := range warnings {
+			t.Row(cmp.Or(found.Severity, health.Warning), found.Name, found.Detail)
+		}
+		t.Flush()
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"strconv"
 
@@ -96,25 +97,23 @@ outcome is "undetermined".`,
 			if err != nil {
 				return err
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, d)
-			}
-			t := cli.NewTable(a.Out, "outcome", d.Outcome)
-			under := "no quota"
-			if quota > 0 {
-				under = f.Kind + " quota " + cli.MiB(quota)
-			}
-			t.Row("under", f.Describe(under, r.Meta))
-			t.Row("peak reserved", cli.MiB(proto.Bytes(d.PeakRes)))
-			t.Row("peak allocated", cli.MiB(proto.Bytes(d.PeakAlloc)))
-			t.Row("allocator retries", fmt.Sprint(d.Retries))
-			t.Row("refused request", cli.MiB(proto.Bytes(d.TriedBytes)))
-			t.Fields("note", d.Notes)
-			if d.Note != "" {
-				t.Field("note", d.Note)
-			}
-			t.Flush()
-			return nil
+			return a.Show(d, func(w io.Writer) {
+				t := cli.NewTable(w, "outcome", d.Outcome)
+				under := "no quota"
+				if quota > 0 {
+					under = f.Kind + " quota " + cli.MiB(quota)
+				}
+				t.Row("under", f.Describe(under, r.Meta))
+				t.Row("peak reserved", cli.MiB(proto.Bytes(d.PeakRes)))
+				t.Row("peak allocated", cli.MiB(proto.Bytes(d.PeakAlloc)))
+				t.Row("allocator retries", fmt.Sprint(d.Retries))
+				t.Row("refused request", cli.MiB(proto.Bytes(d.TriedBytes)))
+				t.Fields("note", d.Notes)
+				if d.Note != "" {
+					t.Field("note", d.Note)
+				}
+				t.Flush()
+			})
 		}}
 	cli.AmountFlag(c, &amount, "quota", "the quota, in bytes or with MiB or GiB (default none)")
 	f.Add(c)

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -43,15 +44,13 @@ func (a *app) traceListCommand() *cobra.Command {
 			if err != nil {
 				return a.Explain(err)
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, answer)
-			}
-			t := cli.NewTable(a.Out, "TRACE", "CELL", "ORIGIN", "QUOTA", "OUTCOME", "EVENTS", "SIZE", "AGENT")
-			for _, e := range answer.Traces {
-				t.Row(string(e.Ref.Digest), e.Cell.String(), string(e.Origin), tracedQuota(e), string(e.Outcome), fmt.Sprint(e.Ref.Events), e.Ref.Size.String(), string(e.Agent))
-			}
-			t.Flush()
-			return nil
+			return a.Show(answer, func(w io.Writer) {
+				t := cli.NewTable(w, "TRACE", "CELL", "ORIGIN", "QUOTA", "OUTCOME", "EVENTS", "SIZE", "AGENT")
+				for _, e := range answer.Traces {
+					t.Row(string(e.Ref.Digest), e.Cell.String(), string(e.Origin), tracedQuota(e), string(e.Outcome), fmt.Sprint(e.Ref.Events), e.Ref.Size.String(), string(e.Agent))
+				}
+				t.Flush()
+			})
 		})}
 	c.Flags().StringVar(&sweep, "sweep", "", "only traces of this sweep's cells; its id, or the name of its matrix")
 	return c

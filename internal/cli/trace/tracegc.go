@@ -3,6 +3,7 @@ package trace
 import (
 	"context"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,22 +36,20 @@ with NoncurrentVersionExpiration ends the old versions. "config check" warns of 
 			if err != nil {
 				return a.Explain(err)
 			}
-			if a.JSON {
-				return cli.WriteJSON(a.Out, got)
-			}
-			if r.DryRun && len(got.Garbage) > 0 {
-				t := cli.NewTable(a.Out, "KIND", "OBJECT", "SIZE", "SINCE")
-				for _, o := range got.Garbage {
-					t.Row(string(o.Kind), o.Key, o.Size.String(), o.Modified.UTC().Format(time.DateTime))
+			return a.Show(got, func(w io.Writer) {
+				if r.DryRun && len(got.Garbage) > 0 {
+					t := cli.NewTable(w, "KIND", "OBJECT", "SIZE", "SINCE")
+					for _, o := range got.Garbage {
+						t.Row(string(o.Kind), o.Key, o.Size.String(), o.Modified.UTC().Format(time.DateTime))
+					}
+					t.Flush()
 				}
-				t.Flush()
-			}
-			did := fmt.Sprintf("%d removed (%s)", got.Removed, got.Freed)
-			if r.DryRun {
-				did = "nothing removed"
-			}
-			fmt.Fprintf(a.Out, "%d objects, %s: %d in use, %d too recent to delete, %d unused; %s\n", got.Objects, got.Size, got.Referred, got.Young, got.Found, did)
-			return nil
+				did := fmt.Sprintf("%d removed (%s)", got.Removed, got.Freed)
+				if r.DryRun {
+					did = "nothing removed"
+				}
+				fmt.Fprintf(w, "%d objects, %s: %d in use, %d too recent to delete, %d unused; %s\n", got.Objects, got.Size, got.Referred, got.Young, got.Found, did)
+			})
 		})}
 	c.Flags().DurationVar(&keep, "keep", 7*24*time.Hour, "delete only unused objects that are older than this")
 	c.Flags().BoolVar(&r.DryRun, "dry-run", false, "list what would be deleted, and delete nothing")

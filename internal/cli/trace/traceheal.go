@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -32,12 +33,7 @@ Otherwise heal takes it for lost, and makes a new one on the leader's own disk.`
 			if err != nil {
 				return a.Explain(err)
 			}
-			rerun := 0
-			for _, cell := range got.Cells {
-				if cell.Rerun {
-					rerun++
-				}
-			}
+			rerun := len(lists.Keep(got.Cells, func(c coordinator.HealedCell) bool { return c.Rerun }))
 			err = a.Show(got, func(w io.Writer) { writeHealing(w, got, rerun) })
 			if left := len(got.Cells); err == nil && (left > rerun || left > 0 && r.DryRun) {
 				return exitcode.Silent(exitcode.Partial)
