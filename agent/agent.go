@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -93,6 +94,7 @@ func (c Config) withDefaults() Config {
 	c.Pause = cmp.Or(c.Pause, 5*time.Second)
 	c.LongestPause = cmp.Or(c.LongestPause, 5*time.Minute)
 	c.LookAgain = cmp.Or(c.LookAgain, time.Minute)
+	c.IdleTimeout = cmp.Or(c.IdleTimeout, math.MaxInt64)
 	c.ResumeAfter = cmp.Or(c.ResumeAfter, DefaultResumeAfter)
 	return c
 }
@@ -120,7 +122,6 @@ type Agent struct {
 	self    *presence
 	running atomic.Pointer[current] // nil for none
 	drain   drain
-	idle    idleTimer
 	orders  orders
 	sharing sharing
 	loopState
@@ -139,6 +140,9 @@ type loopState struct {
 	// is read once for each.
 	read     bool
 	baseline baselineState
+	// idle drains an agent that has had no task for Config.IdleTimeout, so that a batch system gets its card back.
+	// Time in quarantine counts.
+	idle *time.Timer
 }
 
 // run is one execution of a task that counts.

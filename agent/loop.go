@@ -43,8 +43,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.refreshBaseline(ctx)
 	defer inBackground(ctx, a.announce)()
 	defer inBackground(ctx, func(ctx context.Context) { a.awaitDrain(ctx, takeNoMore, cancel) })()
-	a.idle.start(a)
-	defer a.idle.stop()
+	// A task that arrives at this very moment is handed back.
+	a.idle = time.AfterFunc(a.cfg.IdleTimeout, func() { a.Drain("it has had no task for "+a.cfg.IdleTimeout.String(), 0) })
+	defer a.idle.Stop()
 	return a.loop(ctx, idle, seen)
 }
 

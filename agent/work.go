@@ -85,8 +85,8 @@ func (a *Agent) runDirect(ctx context.Context, task proto.Task, on probe.Descrip
 
 // attempt runs a task and delivers its result.
 func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Description) ending {
-	a.idle.stop()
-	defer a.idle.start(a)
+	a.idle.Stop()
+	defer a.idle.Reset(a.cfg.IdleTimeout)
 	a.self.state(proto.AgentBusy, "", task.ID)
 	log := a.log.With("task", task.ID, "cell", task.CellID, "fence", task.Fence)
 	// The one reading of the card for this task: the wait for it may have been long.

@@ -40,9 +40,7 @@ func appendColumn[N int64 | uint64](line, raw []byte, column []N) []byte {
 	if !slices.ContainsFunc(column, func(n N) bool { return n != 0 }) {
 		return line
 	}
-	for _, n := range column {
-		raw = binary.LittleEndian.AppendUint64(raw, uint64(n))
-	}
+	raw, _ = binary.Append(raw, binary.LittleEndian, column) // integers always encode
 	return base64.StdEncoding.AppendEncode(line, raw)
 }
 
@@ -88,8 +86,6 @@ func parseColumn[N int64 | uint64](text, raw []byte, rows int) ([]N, error) {
 	if len(raw) != 8*rows {
 		return nil, fmt.Errorf("columns of different lengths: %d actions, and a column of %d bytes", rows, len(raw))
 	}
-	for i := range column {
-		column[i] = N(binary.LittleEndian.Uint64(raw[8*i:]))
-	}
-	return column, nil
+	_, err = binary.Decode(raw, binary.LittleEndian, column)
+	return column, err
 }

@@ -739,10 +739,8 @@ class Parent:
     def kill(self):
         for pid in (self.pid, self.ballast_pid):
             if pid:
-                try:
+                with contextlib.suppress(ProcessLookupError):
                     os.killpg(pid, signal.SIGKILL)
-                except ProcessLookupError:
-                    pass
 
     def reap(self):
         while self.pid or self.ballast_pid:
