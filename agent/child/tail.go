@@ -1,7 +1,9 @@
 package child
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -33,26 +35,17 @@ func (t *tail) follow() {
 	// bytes are on their way between the kernel and kept. The poller is
 	// edge-triggered: the callback may only wait once the pipe is empty.
 	raw.Read(func(fd uintptr) bool { //nolint:errcheck // the pipe was closed, or its deadline has passed
-		got := more
-		for got == more {
-			got = t.readSome(int(fd))
+		var err error
+		for err == nil {
+			err = t.readSome(int(fd))
 		}
-		return got == over
+		return err != unix.EAGAIN
 	})
 }
 
-// What a readSome came to.
-type readState int
-
-const (
-	more  readState = iota // there may be more
-	empty                  // nothing is there now
-	over                   // end of file
-)
-
 // readSome takes at most a few hundred kilobytes, so that a flood does not keep
-// the lock for good.
-func (t *tail) readSome(fd int) readState {
+// the lock for good. It returns nil if there may be more, and EAGAIN if nothing is there now.
+func (t *tail) readSome(fd int) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var buf [16 << 10]byte
@@ -60,16 +53,14 @@ func (t *tail) readSome(fd int) readState {
 		n, err := unix.Read(fd, buf[:])
 		switch {
 		case err == unix.EINTR:
-		case err == unix.EAGAIN:
-			return empty
 		case err != nil || n == 0:
-			return over
+			return cmp.Or(err, io.EOF)
 		default:
 			t.kept = append(t.kept, buf[:n]...)
 			t.kept = t.kept[max(0, len(t.kept)-tailSize):]
 		}
 	}
-	return more
+	return nil
 }
 
 // begin marks the present end: bytes takes nothing from before it.

@@ -1,7 +1,9 @@
 package runner
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -280,7 +282,7 @@ func ParseEvent(line []byte) (Event, error) {
 }
 
 // Events reads events from a runner.
-type Events struct{ lines *lines }
+type Events struct{ lines *bufio.Scanner }
 
 // NewEvents returns a reader of events. It reads nothing yet.
 func NewEvents(in io.Reader) *Events { return &Events{newLines(in)} }
@@ -288,9 +290,8 @@ func NewEvents(in io.Reader) *Events { return &Events{newLines(in)} }
 // Next returns the next event, io.EOF at the end, and any other error for a
 // violation of the protocol; after one the stream is of no further use.
 func (e *Events) Next() (Event, error) {
-	line, err := e.lines.next()
-	if err != nil {
-		return nil, err
+	if !e.lines.Scan() {
+		return nil, cmp.Or(e.lines.Err(), io.EOF)
 	}
-	return ParseEvent(line)
+	return ParseEvent(e.lines.Bytes())
 }

@@ -3,6 +3,7 @@ package runner
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -84,7 +85,7 @@ func writeLine(w io.Writer, value any, what string) error {
 }
 
 // Requests reads requests from in, for a runner written in Go.
-type Requests struct{ lines *lines }
+type Requests struct{ lines *bufio.Scanner }
 
 // NewRequests returns a reader of requests. It reads nothing yet.
 func NewRequests(in io.Reader) *Requests { return &Requests{newLines(in)} }
@@ -92,10 +93,10 @@ func NewRequests(in io.Reader) *Requests { return &Requests{newLines(in)} }
 // Next returns the next request, io.EOF at the end of the input, and any other
 // error for a line that is not a request.
 func (r *Requests) Next() (Request, error) {
-	line, err := r.lines.next()
-	if err != nil {
-		return Request{}, err
+	if !r.lines.Scan() {
+		return Request{}, cmp.Or(r.lines.Err(), io.EOF)
 	}
+	line := r.lines.Bytes()
 	var req Request
 	if err := strict(line, &req); err != nil {
 		return Request{}, fmt.Errorf("request %s: %.300w", excerpt(line), err)
@@ -115,35 +116,23 @@ func (r *Requests) Next() (Request, error) {
 // ErrLineTooLong is returned when a line is longer than MaxLine.
 var ErrLineTooLong = fmt.Errorf("line is longer than %d bytes", MaxLine)
 
-// lines splits a stream into bounded lines; the slice that next returns is
-// valid until the next call.
-type lines struct {
-	in  *bufio.Reader
-	buf []byte
-}
-
-func newLines(in io.Reader) *lines { return &lines{in: bufio.NewReaderSize(in, 64<<10)} }
-
-// next returns one line without its newline. A last line without a newline was
+// newLines splits a stream into bounded lines. A last line without a newline was
 // cut short: it is io.ErrUnexpectedEOF, as half a line is no message.
-func (l *lines) next() ([]byte, error) {
-	l.buf = l.buf[:0]
-	for {
-		part, err := l.in.ReadSlice('\n')
-		l.buf = append(l.buf, part...)
-		switch {
-		case len(l.buf) > MaxLine+1:
-			return nil, ErrLineTooLong
-		case err == nil:
-			return l.buf[:len(l.buf)-1], nil
-		case errors.Is(err, bufio.ErrBufferFull):
-			continue
-		case errors.Is(err, io.EOF) && len(l.buf) > 0:
-			return nil, io.ErrUnexpectedEOF
-		default:
-			return nil, err
+func newLines(in io.Reader) *bufio.Scanner {
+	lines := bufio.NewScanner(in)
+	lines.Buffer(make([]byte, 64<<10), MaxLine+1)
+	lines.Split(func(data []byte, atEOF bool) (advance int, line []byte, err error) {
+		switch end := bytes.IndexByte(data, '\n'); {
+		case end >= 0:
+			return end + 1, data[:end], nil
+		case len(data) > MaxLine:
+			err = ErrLineTooLong
+		case atEOF && len(data) > 0:
+			err = io.ErrUnexpectedEOF
 		}
-	}
+		return 0, nil, err
+	})
+	return lines
 }
 
 // strict decodes one JSON value that fills the line and has no unknown field.

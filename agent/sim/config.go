@@ -131,13 +131,11 @@ func ParseFlags(args []string) (Config, error) {
 		}
 		return nil
 	})
-	if err := flags.Parse(args); err != nil {
-		return Config{}, fmt.Errorf("simulated runner: %w", err)
+	err := flags.Parse(args)
+	if err == nil && flags.NArg() > 0 {
+		err = fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
-	if flags.NArg() > 0 {
-		return Config{}, fmt.Errorf("simulated runner: unexpected argument %q", flags.Arg(0))
-	}
-	if err := c.Validate(); err != nil {
+	if err := cmp.Or(err, c.Validate()); err != nil {
 		return Config{}, fmt.Errorf("simulated runner: %w", err)
 	}
 	return c, nil

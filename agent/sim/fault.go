@@ -148,7 +148,7 @@ func startGrandchild(self []string) (int, error) {
 // grandchild never returns.
 func grandchild() {
 	signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
-	if _, err := hold(); err != nil {
+	if err := hold(); err != nil {
 		panic(err)
 	}
 	os.NewFile(eventsFD, "ready").Close() //nolint:errcheck // only closing counts
@@ -156,15 +156,15 @@ func grandchild() {
 }
 
 // hold maps a little memory and touches it: a process that holds something.
-func hold() ([]byte, error) {
+func hold() error {
 	memory, err := syscall.Mmap(-1, 0, 1<<20, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON)
 	if err != nil {
-		return nil, fmt.Errorf("map memory: %w", err)
+		return fmt.Errorf("map memory: %w", err)
 	}
 	for i := 0; i < len(memory); i += os.Getpagesize() {
 		memory[i] = 1
 	}
-	return memory, nil
+	return nil
 }
 
 func forever() {

@@ -20,9 +20,6 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// errDied is what FaultDie makes Serve return.
-var errDied = errors.New("the simulated runner was told to die in the middle of a run")
-
 // Server is a simulated runner.
 type Server struct {
 	// Config says what card it plays.
@@ -51,7 +48,7 @@ func (s Server) Serve(ctx context.Context, in io.Reader, out *os.File) error {
 			return context.Cause(ctx)
 		case r := <-requests:
 			if r.err != nil || r.request.Op == runner.OpExit {
-				return ignoreEOF(r.err)
+				return r.err
 			}
 			if r.request.Op == runner.OpKill {
 				continue // of a run that has ended meanwhile
@@ -61,13 +58,6 @@ func (s Server) Serve(ctx context.Context, in io.Reader, out *os.File) error {
 			}
 		}
 	}
-}
-
-func ignoreEOF(err error) error {
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
 }
 
 func (s Server) hello() *runner.Hello {
@@ -92,12 +82,15 @@ func receive(in io.Reader) (<-chan received, func()) {
 	go func() {
 		for lines := runner.NewRequests(in); ; {
 			request, err := lines.Next()
+			if errors.Is(err, io.EOF) { // it means the same
+				request.Op, err = runner.OpExit, nil
+			}
 			select {
 			case requests <- received{request, err}:
 			case <-quit:
 				return
 			}
-			if err != nil {
+			if err != nil || request.Op == runner.OpExit {
 				return
 			}
 		}
@@ -120,7 +113,7 @@ func (s Server) run(ctx context.Context, req runner.Request, requests <-chan rec
 	}
 	j := job{Config: s.Config, Request: req, Self: s.Run}
 	if j.fault() == FaultDie {
-		return true, errDied
+		return true, errors.New("the simulated runner was told to die in the middle of a run")
 	}
 	text, err := json.Marshal(j)
 	if err != nil {
@@ -154,7 +147,7 @@ func (s Server) run(ctx context.Context, req runner.Request, requests <-chan rec
 		case r := <-requests:
 			switch {
 			case r.err != nil, r.request.Op == runner.OpExit:
-				over, err, requests = true, ignoreEOF(r.err), nil
+				over, err, requests = true, r.err, nil
 				kill()
 			case r.request.Op == runner.OpKill && r.request.ID == req.ID:
 				kill()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/agent/runner"
@@ -84,11 +83,9 @@ func (r *run) answer() (ok bool, err error) {
 	if err := runner.WriteEvent(r.out, &runner.Started{RunID: r.id, PID: os.Getpid()}); err != nil {
 		return false, err
 	}
-	memory, err := hold()
-	if err != nil {
+	if err := hold(); err != nil {
 		return false, err
 	}
-	defer runtime.KeepAlive(memory)
 	if fault := r.fault(); fault != "" {
 		if err := fault.validate(); err != nil {
 			return false, unsupported("%v", err)
