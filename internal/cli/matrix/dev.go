@@ -16,14 +16,15 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/devfleet"
 	"github.com/oomfleet/oomfleet/internal/fleet/node"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 func (a *app) devCommand() *cobra.Command {
 	var cfg devfleet.Config
 	var submit, python, pythonPath, model string
-	var set, commands []string
-	var stay bool
+	var commands []string
+	var what submission
 	c := &cobra.Command{Use: "dev", Short: "Run a whole fleet on this machine", Args: cobra.NoArgs,
 		Long: `Run NATS, a coordinator and agents as separate processes on this machine, with
 temporary data. The API listens on 127.0.0.1:7400, the other commands' default, unless
@@ -61,18 +62,17 @@ results are marked simulated and have no timings; what a --command saves is rubb
 			if err := cfg.Validate(); err != nil {
 				return exitcode.WrongInput(err)
 			}
-			var source []byte
 			if submit != "" {
-				if source, err = a.readMatrix(submit, set); err != nil {
+				if what.source, err = a.readMatrix(submit, what.set); err != nil {
 					return err
 				}
 			}
-			return a.runDev(cmd.Context(), cfg, submission{source, set, stay})
+			return a.runDev(cmd.Context(), cfg, what)
 		}}
 	f := c.Flags()
 	f.StringVar(&submit, "submit", "", "matrix file to run; the fleet exits when the sweep finishes")
-	f.BoolVar(&stay, "stay", false, "with --submit: keep the fleet and its web page running until Ctrl-C")
-	f.StringArrayVar(&set, "set", nil, "override a key of the matrix, like axes.seq_len=128,256; may be repeated")
+	f.BoolVar(&what.stay, "stay", false, "with --submit: keep the fleet and its web page running until Ctrl-C")
+	f.StringArrayVar(&what.set, "set", nil, "override a key of the matrix, like axes.seq_len=128,256; may be repeated")
 	f.StringVar((*string)(&cfg.Agent), "agent", "sim", "sim: simulated GPUs with two driver versions; gpu: this machine's GPU; virtual: real jobs on a virtual --gpu")
 	f.StringVar(&model, "gpu", "", node.VirtualGPUUsage)
 	f.IntVar(&cfg.Agents, "agents", 0, "number of agents (default 2 simulated, or 1 on the first GPU; more GPU agents take one card each)")
@@ -165,13 +165,8 @@ func (a *app) submitAndFollow(ctx context.Context, fleet *devfleet.Fleet, agent 
 	if err != nil {
 		return a.Explain(err)
 	}
-	var unserved []string
-	for _, w := range coordinator.WaitsForAgents(report, agents.Agents) {
-		if w.Reason == proto.WaitNoAgent {
-			unserved = append(unserved, w.Message)
-		}
-	}
-	if len(unserved) > 0 {
+	waits := lists.Keep(coordinator.WaitsForAgents(report, agents.Agents), func(w proto.Wait) bool { return w.Reason == proto.WaitNoAgent })
+	if unserved := lists.Map(waits, func(w proto.Wait) string { return w.Message }); len(unserved) > 0 {
 		return fmt.Errorf("%s; this fleet's agents have a different GPU or driver, so the sweep would never end: change target.gpu and axes.driver, or set them to installed",
 			strings.Join(unserved, "; "))
 	}

@@ -31,25 +31,21 @@ func (a *app) matrixListCommand() *cobra.Command {
 				bySweep := groupBySweep(list.Rollouts)
 				answer.Sweeps = slices.DeleteFunc(answer.Sweeps, func(s registry.Summary) bool { return bySweep[s.Matrix.ID] == nil })
 			}
+			doc := struct {
+				api.SweepList
+				Rollouts []api.RolloutSummary `json:"rollouts,omitempty"`
+				Policies []rollout.Policy     `json:"policies,omitempty"`
+				Blocked  []rollout.Blocked    `json:"blocked,omitempty"`
+			}{answer, list.Rollouts, list.Policies, list.Blocked}
 			switch {
-			case a.JSON:
-				return cli.WriteJSON(a.Out, struct {
-					api.SweepList
-					Rollouts []api.RolloutSummary `json:"rollouts,omitempty"`
-					Policies []rollout.Policy     `json:"policies,omitempty"`
-					Blocked  []rollout.Blocked    `json:"blocked,omitempty"`
-				}{answer, list.Rollouts, list.Policies, list.Blocked})
 			case len(answer.Sweeps) == 0 && onlyOpen:
-				fmt.Fprintln(a.Out, "no rollout is open")
-				return nil
+				return a.Print(doc, "no rollout is open\n")
 			case len(answer.Sweeps) == 0:
-				fmt.Fprintln(a.Out, "no sweep yet; submit one with `fleetctl matrix submit FILE`")
-				return nil
+				return a.Print(doc, "no sweep yet; submit one with `fleetctl matrix submit FILE`\n")
 			case onlyOpen:
 				list.Policies, list.Blocked = nil, nil
 			}
-			writeSweepList(a.Out, answer.Sweeps, list, onlyOpen)
-			return nil
+			return a.Show(doc, func(w io.Writer) { writeSweepList(w, answer.Sweeps, list, onlyOpen) })
 		})}
 	c.Flags().BoolVar(&onlyOpen, "open", false, "list only the rollouts that need a change or have no sure conclusion, and are not acknowledged")
 	return c

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -69,21 +70,19 @@ func (a *app) build(ctx context.Context, o buildOptions, paths []string) error {
 	if err := cli.ReplaceFile(o.output, m.Write); err != nil {
 		return err
 	}
-	if a.JSON {
-		return cli.WriteJSON(a.Out, map[string]any{"file": o.output, "domains": m.DescribeRanges(), "recordings": len(paths),
-			"left_out": append([]memorymodel.LeftOut{}, m.LeftOut...)})
-	}
-	t := cli.NewTable(a.Out)
-	t.Field("model", fmt.Sprintf("%s, from %d recordings of %s", o.output, len(paths), cmp.Or(m.Workload.String(), "one job")))
-	t.Fields("covers", m.DescribeRanges())
-	if m.Limited != nil {
-		t.Field("limit", "larger sizes cannot be predicted: "+m.Limited.Error())
-	} else {
-		t.Fields("error", memorymodel.DescribeErrors(m.LeftOut))
-	}
-	t.Row("next", "fleetctl program predict "+cli.Quoted(o.output)+suggestFlags(m, inputs[len(inputs)-1].Size))
-	t.Flush()
-	return nil
+	doc := map[string]any{"file": o.output, "domains": m.DescribeRanges(), "recordings": len(paths), "left_out": append([]memorymodel.LeftOut{}, m.LeftOut...)}
+	return a.Show(doc, func(w io.Writer) {
+		t := cli.NewTable(w)
+		t.Field("model", fmt.Sprintf("%s, from %d recordings of %s", o.output, len(paths), cmp.Or(m.Workload.String(), "one job")))
+		t.Fields("covers", m.DescribeRanges())
+		if m.Limited != nil {
+			t.Field("limit", "larger sizes cannot be predicted: "+m.Limited.Error())
+		} else {
+			t.Fields("error", memorymodel.DescribeErrors(m.LeftOut))
+		}
+		t.Row("next", "fleetctl program predict "+cli.Quoted(o.output)+suggestFlags(m, inputs[len(inputs)-1].Size))
+		t.Flush()
+	})
 }
 
 // suggestFlags returns the flags of predict for twice a recorded size, if the model reaches that far.
