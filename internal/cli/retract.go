@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -46,10 +47,8 @@ func (a *App) Retract(ctx context.Context, client *api.Client, r coordinator.Ret
 	return a.Print(result, "Done.\n")
 }
 
-func describeRetraction(r coordinator.Retraction) (lines []string) {
-	for _, id := range r.Sweeps {
-		lines = append(lines, "remove the sweep "+string(id))
-	}
+func describeRetraction(r coordinator.Retraction) []string {
+	lines := lists.Map(r.Sweeps, func(id proto.MatrixID) string { return "remove the sweep " + string(id) })
 	for _, count := range []struct {
 		n      int
 		format string

@@ -105,7 +105,7 @@ func (a *app) planRollouts(ctx context.Context, name, gpu string) (plan diffPlan
 	if choice.newest == "" && gpu != "" {
 		return plan, exitcode.Usagef("%s has no cells on the GPU %s; fleetctl matrix list shows the models of each sweep", name, gpu)
 	}
-	plan.notes, plan.unfinished, plan.open = choice.notes, choice.unfinished, choice.open
+	plan = choice.diffPlan
 	for _, r := range choice.shown {
 		// An open rollout keeps its baseline, so that the report agrees with the list and the metric.
 		sides, err := a.fleetSides(ctx, named.client, diff.Stack{Sweep: proto.MatrixRef{ID: r.Before}, GPU: r.BeforeGPU, Driver: r.BeforeDriver}, diff.Stack{Sweep: r.Sweep, GPU: r.GPU, Driver: r.Driver})
@@ -173,10 +173,9 @@ func (a *app) fleetSides(ctx context.Context, client *api.Client, before, after 
 type rolloutChoice struct {
 	shown []api.RolloutSummary
 	// newest is the newest sweep. If newestByDefault is set, it is not among shown, and the fleet chooses its baseline.
-	newest           proto.MatrixID
-	newestByDefault  bool
-	notes            []string
-	unfinished, open bool
+	newest          proto.MatrixID
+	newestByDefault bool
+	diffPlan        // its pairs are left to the caller
 }
 
 // chooseRollouts picks the newest sweep's rollouts and, for each other GPU model, its newest rollout if that is open.

@@ -46,9 +46,7 @@ func reportHead(r proto.Report, pace string) []string {
 		head += fmt.Sprintf(" (%d %%), %d queued or running, %d pending", 100*c.Settled()/c.Total, c.Running, c.Pending)
 	}
 	lines := []string{head + fmt.Sprintf(", %d failed", c.Failed) + cli.Prefixed("; submitted by ", r.By)}
-	if pace != "" {
-		lines = append(lines, pace)
-	}
+	lines = lists.AddNew(lines, pace)
 	if checks := r.Checks; checks.Runs > 0 && len(r.Cells) > 0 {
 		line := fmt.Sprintf("%s at sizes outside the matrix, %d missed", cli.Counted(checks.Runs, "check run"), checks.Misses)
 		if checks.Misses > 0 {

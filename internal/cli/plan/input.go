@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/fit/lengthfile"
 	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // maxProteins bounds the memory of the command at a few GiB.
@@ -30,9 +31,7 @@ func (o *options) readInput(paths []string, spool foldplan.Spool) (input *foldpl
 		if err != nil {
 			return nil, nil, exitcode.WrongInput(err)
 		}
-		if note != "" {
-			notes = append(notes, note)
-		}
+		notes = lists.AddNew(notes, note)
 		for _, file := range files {
 			if seen[filepath.Clean(file)] {
 				continue

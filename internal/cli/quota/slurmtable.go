@@ -136,19 +136,18 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 			fmt.Fprintf(a.Err, "warning: nothing has run under driver %s yet; write the table again once fleetctl matrix list shows its verdict\n", jobspec.OneLine(name))
 		}
 	}
-	if a.JSON {
-		return cli.WriteJSON(a.Out, map[string]any{"file": f.out, "from": f.from, "to": f.to, "answered": answered, "ranges": ranges, "hook_dir": header.HookDir,
-			"warnings": append([]string{}, table.Warnings...)})
-	}
-	fmt.Fprintf(a.Out, "%s: quotas for %d of the lengths %d to %d, and for %s\n", f.out, answered, f.from, f.to, cli.Counted(ranges, "range"))
-	for _, name := range drivers {
-		fmt.Fprintln(a.Out, "for driver", jobspec.OneLine(table.Drivers[name].String()))
-	}
-	if f.question.Driver == "" && len(drivers) > 0 {
-		fmt.Fprintln(a.Out, "if a node without an online agent has another driver, add it: --driver all,VERSION")
-	}
-	_, err = fmt.Fprintf(a.Out, "the compute nodes need %s too\n", header.HookDir)
-	return err
+	doc := map[string]any{"file": f.out, "from": f.from, "to": f.to, "answered": answered, "ranges": ranges, "hook_dir": header.HookDir,
+		"warnings": append([]string{}, table.Warnings...)}
+	return a.Show(doc, func(w io.Writer) {
+		fmt.Fprintf(w, "%s: quotas for %d of the lengths %d to %d, and for %s\n", f.out, answered, f.from, f.to, cli.Counted(ranges, "range"))
+		for _, name := range drivers {
+			fmt.Fprintln(w, "for driver", jobspec.OneLine(table.Drivers[name].String()))
+		}
+		if f.question.Driver == "" && len(drivers) > 0 {
+			fmt.Fprintln(w, "if a node without an online agent has another driver, add it: --driver all,VERSION")
+		}
+		fmt.Fprintf(w, "the compute nodes need %s too\n", header.HookDir)
+	})
 }
 
 func (f slurmTable) header() (h jobspec.SlurmHeader, err error) {

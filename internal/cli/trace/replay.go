@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -108,10 +109,7 @@ outcome is "undetermined".`,
 				t.Row("peak allocated", cli.MiB(proto.Bytes(d.PeakAlloc)))
 				t.Row("allocator retries", fmt.Sprint(d.Retries))
 				t.Row("refused request", cli.MiB(proto.Bytes(d.TriedBytes)))
-				t.Fields("note", d.Notes)
-				if d.Note != "" {
-					t.Field("note", d.Note)
-				}
+				t.Fields("note", lists.AddNew(d.Notes, d.Note))
 				t.Flush()
 			})
 		}}
