@@ -169,7 +169,8 @@ func New(cfg Config, deps Deps) (*Agent, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	return &Agent{cfg: cfg, deps: deps, log: deps.Log, metrics: m, outbox: box, self: newPresence(),
+	return &Agent{cfg: cfg, deps: deps, log: deps.Log, metrics: m, outbox: box,
+		self:  &presence{wake: make(chan struct{}, 1), first: make(chan struct{})},
 		drain: drain{wake: make(chan struct{}, 1)}, loopState: loopState{reported: map[run]bool{}},
 		sharing: sharing{turn: make(chan struct{}, 1), occupancy: occupancy{resumeAfter: cfg.ResumeAfter}}}, nil
 }

@@ -20,10 +20,6 @@ type presence struct {
 	gpuBusy string
 }
 
-func newPresence() *presence {
-	return &presence{wake: make(chan struct{}, 1), first: make(chan struct{})}
-}
-
 // set replaces everything.
 func (p *presence) set(info proto.AgentInfo) {
 	p.change(func(i *proto.AgentInfo) { *i = info })

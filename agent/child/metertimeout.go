@@ -36,25 +36,23 @@ func (p *timeoutMeter) utilization() int {
 }
 
 func callWithin[T any](p *timeoutMeter, call func() (T, error)) (T, error) {
-	type answer struct {
-		value T
-		err   error
-	}
+	var value T
+	var err error
 	timeout := time.After(p.limit)
-	answered := make(chan answer, 1)
+	answered := make(chan struct{})
 	select {
 	case p.open <- struct{}{}:
 		go func() {
-			value, err := call()
+			value, err = call()
 			<-p.open
-			answered <- answer{value, err}
+			close(answered)
 		}()
 	case <-timeout:
 		return *new(T), probe.Silent(p.limit)
 	}
 	select {
-	case a := <-answered:
-		return a.value, a.err
+	case <-answered:
+		return value, err
 	case <-timeout:
 		return *new(T), probe.Silent(p.limit)
 	}

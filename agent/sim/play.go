@@ -86,8 +86,7 @@ func (r *run) phases(w world, result allocator.CaughtResult, m runner.Meters) er
 	if err != nil {
 		return fmt.Errorf("recording's load: %w", err)
 	}
-	weights := int64(w.meta.Weights)
-	meters := runner.Meters{LoadedAllocated: &load.Allocated, LoadedReserved: &load.Reserved, Weights: &weights}
+	meters := runner.Meters{LoadedAllocated: &load.Allocated, LoadedReserved: &load.Reserved, Weights: new(int64(w.meta.Weights))}
 	for _, phase := range []string{"load", "forward"} {
 		if err := runner.WriteEvent(r.out, &runner.Phase{RunID: r.id, Phase: phase, Meters: meters}); err != nil {
 			return err
@@ -129,7 +128,7 @@ func (r *run) refused(w world, result allocator.CaughtResult, m runner.Meters) e
 	case quota == 0:
 	case r.Request.QuotaKind == string(proto.QuotaDevice):
 		// The runner plays the ballast.
-		text.free, text.other, text.otherPID = min(quota, w.free)-process, w.total-min(quota, w.free), os.Getppid()
+		text.free, text.other = min(quota, w.free)-process, w.total-min(quota, w.free)
 	case r.Request.QuotaKind == string(proto.QuotaProcess):
 		text.free = min(quota, w.free) - process
 	}
