@@ -13,6 +13,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import json
+import math
 import os
 import random
 import re
@@ -32,10 +33,11 @@ from typing import Any
 MIB = 2**20
 MEASURED = "length_batch_boundary_reserved"
 HEADER = """Medians above the boundary, in %. The formula's waste is split into the error of the memory model, the margins
-and the distance of the envelope. Seconds are the coordinator's processor time.
+and the distance of the envelope. Seconds and MiB are the coordinator's processor time and peak memory.
+Wait is the seconds from the last cell to the first formula.
 
-|Job|Build|Too low|Quota|Formula|Model|Margins|Envelope|1.1 x reserved|Seconds|Check runs|Missed|
-|---|---|---|---|---|---|---|---|---|---|---|---|"""
+|Job|Build|Too low|Quota|Formula|Model|Margins|Envelope|1.1 x reserved|Seconds|MiB|Wait|Check runs|Missed|
+|---|---|---|---|---|---|---|---|---|---|---|---|---|---|"""
 
 
 def measure_sizes(args: argparse.Namespace, job: str, axes: dict[str, list[int]]) -> list[list[int]]:
@@ -72,25 +74,43 @@ def start_fleet(args: argparse.Namespace, program: str, job: str) -> Iterator[tu
             fleet.wait()
 
 
-def read_coordinator_seconds(parent: int) -> float:
-    ticks = 0
+def read_coordinator_usage(parent: int) -> tuple[float, int]:
+    """Returns the processor seconds and the peak MiB of a fleet's coordinator."""
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             fields = (process / "stat").read_text().rsplit(")", 1)[1].split()
             if int(fields[1]) == parent and "coordinator" in (process / "cmdline").read_text().split("\0"):
-                ticks += int(fields[11]) + int(fields[12])
-    return ticks / os.sysconf("SC_CLK_TCK")
+                peak_kib = (process / "status").read_text().split("VmHWM:")[1].split()[0]
+                return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK"), int(peak_kib) // 1024
+    sys.exit("the fleet's coordinator has stopped")
 
 
-def sweep(program: str, server: str, job: str, axes: dict[str, list[int]]) -> None:
+def submit(program: str, server: str, job: str, axes: dict[str, list[int]]) -> str:
+    """Returns the id of the job's sweep."""
     matrix = json.dumps({"apiVersion": "oomfleet/v1", "name": job, "workload": {"command": job}, "axes": axes})
-    command = [program, "matrix", "submit", "-", "--wait", "--origin", "simulated", "--server", server]
+    command = [program, "matrix", "submit", "-", "--json", "--origin", "simulated", "--server", server]
     for _ in range(60):  # it is refused until an agent is online
         done = subprocess.run(command, input=matrix, capture_output=True, text=True, check=False)
-        if done.returncode in (0, 3):
-            return
+        if done.returncode == 0:
+            return str(json.loads(done.stdout)["matrix"]["id"])
         time.sleep(3)
     sys.exit(done.stderr)
+
+
+def follow(program: str, server: str, job: str, axes: dict[str, list[int]]) -> float:
+    """Sweeps a job, check runs included. Returns the seconds from its last cell to a formula for its largest size."""
+    sweep = submit(program, server, job, axes)
+    largest = {name: max(values) for name, values in axes.items()}
+    last_cell = first_formula = math.inf
+    command = [program, "matrix", "status", sweep, "--wait", "--server", server]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as waiting:
+        while first_formula == math.inf and waiting.poll() is None:
+            time.sleep(0.25)
+            if fetch(server, f"sweeps/{sweep}/progress")["state"] != "running":
+                last_cell = min(last_cell, time.monotonic())
+                if fetch(server, "coefficients", workload=job, origin="simulated", target="cap", **largest).get("coefficients"):
+                    first_formula = time.monotonic()
+    return first_formula - last_cell
 
 
 def fetch(server: str, path: str, **query: object) -> dict[str, Any]:
@@ -126,15 +146,15 @@ def run_job(args: argparse.Namespace, build: str, job: str, facts: dict[str, Any
     """Prints a job's row, and returns how many of its sizes got too little, and the coordinator's seconds."""
     program = args.fleetctl if build == "this" else args.beside
     with start_fleet(args, program, job) as (server, pid):
-        sweep(program, server, job, facts["axes"])
-        seconds = read_coordinator_seconds(pid)
+        wait = follow(program, server, job, facts["axes"])
+        seconds, peak = read_coordinator_usage(pid)
         rows = [compare(server, job, size) for size in facts[MEASURED]]
         pieces = fetch(server, "coefficients", workload=job, origin="simulated", target="cap").get("coefficients")
     checked = pieces[0].get("checked", {}) if pieces else {}
     low = [size for size, row in zip(facts[MEASURED], rows) if min(row[:2]) < 0]
     medians = [f"{statistics.median(column):.1f}" for column in zip(*rows)]
-    cells = [job, build, f"{len(low)} of {len(rows)}", *medians, f"{seconds:.1f}", checked.get("runs", 0), checked.get("misses", 0)]
-    print("", *cells, "", sep="|", flush=True)
+    cells = [job, build, f"{len(low)} of {len(rows)}", *medians, f"{seconds:.1f}", peak, f"{wait:.1f}"]
+    print("", *cells, checked.get("runs", 0), checked.get("misses", 0), "", sep="|", flush=True)
     for length, batch, boundary, _ in low:
         print(f"{job}, {build} build: no cap covers the {boundary} MiB of length {length}, batch {batch}", file=sys.stderr)
     return len(low), seconds
