@@ -175,9 +175,9 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 	trouble := &troubles{now: deps.Now, at: map[Part]Trouble{}}
 	c := &Coordinator{
 		cfg: cfg.withDefaults(), registry: gated{deps.Registry}, queue: watchedQueue{deps.Queue, trouble},
-		retention: retention{garbage: deps.Garbage}, troubles: trouble, now: deps.Now, log: cmp.Or(deps.Log, slog.New(slog.DiscardHandler)), metrics: newMetrics(),
+		retention: retention{garbage: deps.Garbage}, troubles: trouble, now: deps.Now, log: cmp.Or(deps.Log, slog.New(slog.DiscardHandler)),
 	}
-	if err := errors.Join(c.metrics.register(deps.Metrics), metric.Register(deps.Metrics, replicaGauges(deps.Registry), trouble.gauge()), c.makeParts(deps)); err != nil {
+	if err := errors.Join(metric.Register(deps.Metrics, replicaGauges(deps.Registry), trouble.gauge()), c.makeParts(deps)); err != nil {
 		return nil, fmt.Errorf("register coordinator metrics: %w", err)
 	}
 	return c, nil
@@ -186,6 +186,9 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 // makeParts makes the parts. It fails where their metrics are registered already.
 func (c *Coordinator) makeParts(deps Deps) (err error) {
 	c.traces = deps.Traces
+	if c.metrics, err = newMetrics(deps.Metrics); err != nil {
+		return err
+	}
 	if c.panics, err = recovery.New(c.log, deps.Metrics); err != nil {
 		return err
 	}

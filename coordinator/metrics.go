@@ -26,8 +26,8 @@ type metrics struct {
 	removedBytes, examined      prometheus.Counter
 }
 
-func newMetrics() *metrics {
-	return &metrics{
+func newMetrics(reg prometheus.Registerer) (*metrics, error) {
+	m := &metrics{
 		results:        metric.Counters("results_total", "Results accepted by this node as the leader, by outcome.", "outcome", texts(proto.Outcomes())...),
 		late:           metric.Counter("results_late_total", "Results that were ignored because their task was already finished, cancelled or reissued."),
 		unreadable:     metric.Counter("reports_dropped_total", "Results that were dropped because they could not be decoded or were too large."),
@@ -37,14 +37,11 @@ func newMetrics() *metrics {
 		removedBytes:   metric.Counter("collected_bytes_total", "Bytes that this node removed from the trace store."),
 		examined:       metric.Counter("plan_examined_total", "Cells that this coordinator examined to decide what to run next."),
 	}
+	return m, metric.Register(reg, m.results, m.late, m.unreadable, m.foreign, m.collections, m.removedObjects, m.removedBytes, m.examined)
 }
 
 func texts[T ~string](values []T) []string {
 	return lists.Map(values, func(v T) string { return string(v) })
-}
-
-func (m *metrics) register(to prometheus.Registerer) error {
-	return metric.Register(to, m.results, m.late, m.unreadable, m.foreign, m.collections, m.removedObjects, m.removedBytes, m.examined)
 }
 
 // replicaGauges reads gauges off the node's replica when they are collected, so that

@@ -118,11 +118,10 @@ func (c *Coordinator) retain(ctx context.Context) error {
 			return nil
 		}
 		got, err := c.Collect(ctx, CollectRequest{Keep: r.Keep})
-		var refused *RefusedError
-		switch {
+		switch refused, isRefused := errors.AsType[*RefusedError](err); {
 		case err == nil:
 			c.log.Info("removed unused objects from the trace store", "removed", got.Removed, "freed_bytes", int64(got.Freed), "found", got.Found, "objects", got.Objects)
-		case errors.As(err, &refused):
+		case isRefused:
 			c.log.Warn("skipped garbage collection of the trace store", "why", refused.Why)
 		case ctx.Err() == nil:
 			c.log.Warn("garbage collection of the trace store failed, will retry", "error", err)

@@ -88,10 +88,9 @@ func (t *troubles) over(of ...Part) {
 }
 
 // list is in the order of allParts.
-func (t *troubles) list() []Trouble {
+func (t *troubles) list() (out []Trouble) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var out []Trouble
 	for _, p := range allParts() {
 		if trouble, ok := t.at[p]; ok {
 			out = append(out, trouble)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -24,10 +25,9 @@ func WaitsForAgents(r proto.Report, agents []proto.AgentInfo) []proto.Wait {
 
 // Unserved is WaitsForAgents from counts alone, which do not tell since when.
 func Unserved(origin proto.Origin, inWork []registry.StackCells, agents []proto.AgentInfo) []proto.Wait {
-	var stacks []proto.Wait
-	for _, s := range inWork {
-		stacks = append(stacks, proto.Wait{GPU: s.GPU, Driver: s.Driver, Cells: s.Cells})
-	}
+	stacks := lists.Map(inWork, func(s registry.StackCells) proto.Wait {
+		return proto.Wait{GPU: s.GPU, Driver: s.Driver, Cells: s.Cells}
+	})
 	return withoutAgents(origin, stacks, agents)
 }
 

@@ -73,11 +73,9 @@ func (r *reader) alone(loader *yaml.Loader) {
 func (r *reader) readable() bool {
 	before := len(r.problems)
 	for i, line := range r.lines {
-		column := 0
-		for _, c := range line {
-			column++
+		for column, c := range []rune(line) {
 			if c < ' ' && c != '\t' && c != '\r' || c >= 0x7f && c < 0xa0 && c != 0x85 {
-				r.report(i+1, column, fmt.Sprintf("control character %U is not text", c))
+				r.report(i+1, column+1, fmt.Sprintf("control character %U is not text", c))
 				break
 			}
 		}

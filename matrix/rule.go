@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -71,15 +71,11 @@ func (r *reader) judgeExclude(rule, axes selection) {
 // values lists an axis for a message, in the order of the file.
 func values(entries []entry) string {
 	const shown = 8
-	var texts []string
-	for _, e := range entries[:min(shown, len(entries))] {
+	texts := lists.Map(entries, func(e entry) string {
 		if e.vars != nil {
-			e.text = "{" + proto.EnvString(e.vars) + "}"
+			return "{" + proto.EnvString(e.vars) + "}"
 		}
-		texts = append(texts, e.text)
-	}
-	if extra := len(entries) - shown; extra > 0 {
-		texts = append(texts, fmt.Sprintf("and %d more", extra))
-	}
-	return strings.Join(texts, ", ")
+		return e.text
+	})
+	return lists.JoinFirst(texts, shown)
 }

@@ -41,11 +41,6 @@ func (r Role) may(other Role) bool {
 	return slices.Index(roles, r) >= slices.Index(roles, other)
 }
 
-// adminPaths begin the paths whose writes change the cluster itself, or delete data.
-func adminPaths() []string {
-	return []string{"/v1/cluster", "/v1/backup", "/v1/restore", "/v1/registry", "/v1/retract", collectPath}
-}
-
 // roleFor is what a request needs; "" for what everybody may ask: whether the
 // process lives, and what the API looks like. Unknown paths need a token too.
 func roleFor(method, path string) Role {
@@ -58,7 +53,8 @@ func roleFor(method, path string) Role {
 	case read:
 		return RoleRead
 	}
-	for _, prefix := range adminPaths() {
+	// Writes below these paths change the cluster itself, or delete data.
+	for _, prefix := range []string{"/v1/cluster", "/v1/backup", "/v1/restore", "/v1/registry", "/v1/retract", collectPath} {
 		if path == prefix || strings.HasPrefix(path, prefix+"/") {
 			return RoleAdmin
 		}
@@ -82,16 +78,13 @@ func (s *server) authenticate(r *http.Request) (Holder, *Problem) {
 	if s.Tokens == nil || need == "" {
 		return Holder{}, nil
 	}
-	var holder Holder
-	var p *Problem
 	token, ok := bearer(r.Header)
-	err := ErrUnknownToken
-	if ok {
-		holder, err = s.Tokens.Check(token, time.Now())
+	if !ok {
+		return Holder{}, problem(http.StatusUnauthorized, CodeNoToken, "this coordinator requires a token: set $OOMFLEET_TOKEN_FILE, or send Authorization: Bearer")
 	}
+	var p *Problem
+	holder, err := s.Tokens.Check(token, time.Now())
 	switch {
-	case !ok:
-		p = problem(http.StatusUnauthorized, CodeNoToken, "this coordinator requires a token: set $OOMFLEET_TOKEN_FILE, or send Authorization: Bearer")
 	case errors.Is(err, ErrStaleToken):
 		p = problem(http.StatusUnauthorized, CodeStaleToken, "this token has expired; make a new one with fleetctl token new")
 	case err != nil:

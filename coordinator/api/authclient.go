@@ -59,11 +59,7 @@ func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastRe
 // private reports whether nobody else can read what is sent to u: it goes over
 // TLS, or does not leave this machine.
 func private(u *url.URL) bool {
-	if u.Scheme == "https" {
-		return true
-	}
-	ip := net.ParseIP(u.Hostname())
-	return u.Hostname() == "localhost" || ip != nil && ip.IsLoopback()
+	return u.Scheme == "https" || u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
 }
 
 // setToken adds the token to a request, if there is one.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -54,13 +55,9 @@ func (s *server) registerHealth(h huma.API) {
 // the same whoever is asked.
 func (s *server) fleetHealth(ctx context.Context, monitor *health.Monitor, authorization string) Health {
 	members, leader := s.Registry.View().Members, s.Registry.LeaderID()
-	ids := []string{s.ID}
-	for id := range members {
-		if id != s.ID {
-			ids = append(ids, id)
-		}
-	}
+	ids := slices.AppendSeq([]string{s.ID}, maps.Keys(members))
 	slices.Sort(ids)
+	ids = slices.Compact(ids)
 	if i := slices.Index(ids, leader); i > 0 {
 		ids = slices.Concat(ids[i:], ids[:i])
 	}

@@ -27,11 +27,10 @@ func (s *server) askPeer(ctx context.Context, base, path, authorization string, 
 	if answer.StatusCode == http.StatusOK {
 		return json.NewDecoder(answer.Body).Decode(document)
 	}
-	refusal := &Problem{Message: answer.Status}
 	if answer.StatusCode == http.StatusNotFound {
-		refusal.Message = "it runs an older version"
-		return refusal
+		return &Problem{Message: "it runs an older version"}
 	}
+	refusal := &Problem{Message: answer.Status}
 	_ = json.NewDecoder(answer.Body).Decode(refusal) // else the status says it
 	return refusal
 }

@@ -144,11 +144,9 @@ func probed(rec *registry.Record) bool {
 // outside the range are left out.
 func claimsOf(b proto.Boundary, how proto.Certify, lim limits) []claim {
 	var claims []claim
-	seen := make(map[proto.Bytes]bool)
 	add := func(q proto.Bytes) {
-		if q >= lim.min && q <= lim.max && !seen[q] {
-			seen[q] = true
-			claims = append(claims, claim{q, says(b, q)})
+		if c := (claim{q, says(b, q)}); q >= lim.min && q <= lim.max && !slices.Contains(claims, c) {
+			claims = append(claims, c)
 		}
 	}
 	add(b.Boundary - lim.step)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -283,10 +284,9 @@ func isEvidence(set *registry.CoefficientSet, task proto.TaskID) bool {
 // job returns the group's fit, with the recordings of its versions under any allocator settings.
 func (g *group) job() Fit {
 	job := g.fit
-	job.Records = make([]*registry.Record, len(g.fit.Records))
-	for i, rec := range g.fit.Records {
-		job.Records[i] = g.cohort.settled[rec.Key] // it may have got more runs
-	}
+	job.Records = lists.Map(g.fit.Records, func(rec *registry.Record) *registry.Record {
+		return g.cohort.settled[rec.Key] // it may have got more runs
+	})
 	g.cohort.recorded.tree.Reverse(func(rec *registry.Record) bool {
 		if of := rec.Group(); of.CUDA == job.Group.CUDA && of.Torch == job.Group.Torch {
 			job.Related = append(job.Related, rec)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -67,9 +68,7 @@ func readLedger(rec *registry.Record) ledger {
 			t.last += ": " + r.Why
 		}
 	}
-	for _, o := range rec.Open {
-		l.open = append(l.open, aim{o.Task.Kind, o.Task.Quota})
-	}
+	l.open = lists.Map(rec.Open, func(o registry.OpenTask) aim { return aim{o.Task.Kind, o.Task.Quota} })
 	return l
 }
 

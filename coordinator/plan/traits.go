@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
@@ -42,9 +43,7 @@ func traitsOf(rec *registry.Record) traits {
 	}
 	f.again = f.able && rec.MustRecord()
 	f.waits = f.shares && rec.Settled == nil && run == nil
-	for _, o := range rec.Open {
-		f.out = f.out || o.Task.Kind == proto.TaskRecord
-	}
+	f.out = slices.ContainsFunc(rec.Open, func(o registry.OpenTask) bool { return o.Task.Kind == proto.TaskRecord })
 	if run != nil && run.Trace != nil && modelled {
 		f.trace, f.index = *run.Trace, run.Index
 		f.cuda, f.torch, f.total = run.Stack.CUDA, run.Stack.Torch, totalOf(run)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -22,18 +23,15 @@ const rolloutDay = 24 * time.Hour
 // come: of each name and origin the newest that has an order, unless that one
 // was cancelled. A one-off of the same file has none and changes nothing.
 func standingOrders(v registry.View) []*registry.Sweep {
-	type order struct {
-		origin proto.Origin
-		name   string
-	}
-	newest := make(map[order]*registry.Sweep)
+	nameOf := func(s *registry.Sweep) [2]string { return [2]string{string(s.Origin), s.Name} }
+	newest := map[[2]string]*registry.Sweep{}
 	sweeps := byIndex(v)
 	for _, s := range sweeps {
 		if s.Rollout != nil && s.Rollout.Policy != nil {
-			newest[order{s.Origin, s.Name}] = s
+			newest[nameOf(s)] = s
 		}
 	}
-	return slices.DeleteFunc(sweeps, func(s *registry.Sweep) bool { return newest[order{s.Origin, s.Name}] != s || !s.Standing() })
+	return slices.DeleteFunc(sweeps, func(s *registry.Sweep) bool { return newest[nameOf(s)] != s || !s.Standing() })
 }
 
 // newStack is a stack as its first agent announced it.
@@ -126,7 +124,7 @@ func (x *expansions) due(v registry.View, order *registry.Sweep, n newStack, all
 	if len(e.Cells) == 0 {
 		return nil, false, nil
 	}
-	if known(v, order.Origin, e.Cells) && inWork(v, order.Origin, e.Cells) {
+	if inWork(v, order.Origin, e.Cells) {
 		return nil, true, nil
 	}
 	cells, newTorch := tieToTorch(v, order.Origin, e.Cells, n.stack)
@@ -166,16 +164,10 @@ func findMissing(v registry.View, order *registry.Sweep, cells []proto.Cell) (mi
 	return false, cancelled
 }
 
-// inWork reports whether a cell has not settled yet; all must be known.
+// inWork reports whether all cells have a record, and some of them have not settled.
 func inWork(v registry.View, origin proto.Origin, cells []proto.Cell) bool {
-	return slices.ContainsFunc(cells, func(c proto.Cell) bool {
-		return v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}).Settled == nil
-	})
-}
-
-// known reports whether every cell was asked for before.
-func known(v registry.View, origin proto.Origin, cells []proto.Cell) bool {
-	return !slices.ContainsFunc(cells, func(c proto.Cell) bool { return v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}) == nil })
+	records := lists.Map(cells, func(c proto.Cell) *registry.Record { return v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}) })
+	return !slices.Contains(records, nil) && slices.ContainsFunc(records, func(r *registry.Record) bool { return r.Settled == nil })
 }
 
 // startedToday counts the sweeps that an order has started on a GPU model within a day. Each model has GPUs of

@@ -7,6 +7,7 @@ import (
 	"net/url"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -37,9 +38,7 @@ func (s *site) cell(r *http.Request, client *api.Client) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		for _, b := range list.Boundaries {
-			cells = append(cells, b.CellReport)
-		}
+		cells = lists.Map(list.Boundaries, func(b api.BoundaryEntry) proto.CellReport { return b.CellReport })
 	}
 	for _, c := range cells {
 		if c.ID == id {
@@ -55,11 +54,7 @@ func (s *site) cell(r *http.Request, client *api.Client) (any, error) {
 	}
 	d.History = history.History
 	traces, err := client.Traces(r.Context(), d.Sweep)
-	for _, t := range traces.Traces {
-		if t.CellID == id && t.Origin == d.Cell.Origin {
-			d.Runs = append(d.Runs, t)
-		}
-	}
+	d.Runs = lists.Keep(traces.Traces, func(t api.TraceEntry) bool { return t.CellID == id && t.Origin == d.Cell.Origin })
 	return d, err
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -126,9 +127,6 @@ func traceEdge(c proto.Coefficients, batch, layer int) (points [][2]float64) {
 
 // pathThrough returns the SVG path of a line through the points.
 func pathThrough(points [][2]float64, x, y scale) string {
-	var places []string
-	for _, p := range points {
-		places = append(places, fmt.Sprint(round(x.at(p[0])), round(y.at(max(y.from, p[1])))))
-	}
+	places := lists.Map(points, func(p [2]float64) string { return fmt.Sprint(round(x.at(p[0])), round(y.at(max(y.from, p[1])))) })
 	return "M" + strings.Join(places, "L")
 }

@@ -73,8 +73,7 @@ type menu struct {
 // come first. Rows that are equal keep their order.
 func newList[T listed](rows []T, columns []column[T], query url.Values) list[T] {
 	l := list[T]{Total: len(rows), Query: url.Values{}, Shared: map[string]string{}, columns: columns}
-	keys := lists.Map(columns, func(c column[T]) string { return c.key })
-	for _, key := range append(keys, "q", "action", "sort") {
+	for _, key := range append(l.keys(), "q", "action", "sort") {
 		if value := query.Get(key); value != "" {
 			l.Query.Set(key, value)
 		}
@@ -185,14 +184,11 @@ func (l list[T]) Next() string {
 }
 
 func (l list[T]) table() [][]string {
-	out := [][]string{nil}
-	for _, c := range l.columns {
-		out[0] = append(out[0], c.key)
-	}
-	for _, row := range l.matches {
-		out = append(out, l.texts(row))
-	}
-	return out
+	return append([][]string{l.keys()}, lists.Map(l.matches, l.texts)...)
+}
+
+func (l list[T]) keys() []string {
+	return lists.Map(l.columns, func(c column[T]) string { return c.key })
 }
 
 func trueFirst(a, b bool) int {

@@ -21,10 +21,7 @@ type views map[string]*template.Template
 // parseViews reads the embedded templates; only a broken build makes it panic.
 func parseViews() views {
 	frame := template.Must(template.New("frame.html").Funcs(words()).ParseFS(files, "templates/frame.html", "templates/parts.html"))
-	entries, err := files.ReadDir("templates")
-	if err != nil {
-		panic("list the page's templates: " + err.Error())
-	}
+	entries, _ := files.ReadDir("templates") // an embedded folder can always be read
 	out := views{}
 	for _, e := range entries {
 		if name := strings.TrimSuffix(e.Name(), ".html"); name != "frame" && name != "parts" {

@@ -89,9 +89,9 @@ func listRollouts(r *http.Request, client *api.Client) (rolloutList, error) {
 	return found, err
 }
 
-// rolloutsData is what the list of rollouts shows.
-type rolloutsData struct {
-	list[rolloutRow]
+// listWithPolicies is the list of rollouts or of sweeps, with the rollout policies beside it.
+type listWithPolicies[T listed] struct {
+	list[T]
 	Policies []rollout.Policy
 	Blocked  []string
 }
@@ -101,7 +101,7 @@ func (s *site) rollouts(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return rolloutsData{newList(all.Rows, []column[rolloutRow]{
+	return listWithPolicies[rolloutRow]{newList(all.Rows, []column[rolloutRow]{
 		{key: "change", title: "Change", text: func(r rolloutRow) string { return r.Change }},
 		{key: "gpu", title: "Card", menu: true, text: func(r rolloutRow) string { return diff.ShortGPU(r.GPU) }},
 		{key: "id", title: "Sweep", text: func(r rolloutRow) string { return string(r.Sweep.ID) }},

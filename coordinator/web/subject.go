@@ -76,10 +76,7 @@ func subjectsOf(cells []api.BoundaryEntry, imported []proto.Coefficients) []subj
 		s.Lengths = [2]int{min(s.Lengths[0], c.SeqLen), max(s.Lengths[1], c.SeqLen)}
 		s.Batches = [2]int{min(s.Batches[0], c.Batch), max(s.Batches[1], c.Batch)}
 	}
-	out := make([]subject, 0, len(found))
-	for _, key := range slices.Sorted(maps.Keys(found)) {
-		out = append(out, *found[key])
-	}
+	out := lists.Map(slices.Sorted(maps.Keys(found)), func(key string) subject { return *found[key] })
 	tellApart(out)
 	slices.SortStableFunc(out, compareSubjects)
 	return out

@@ -193,11 +193,8 @@ func (d *sweepData) grid(name string, cells []proto.CellReport) grid {
 		heats[[2]int{c.SeqLen, c.Batch}] = h
 	}
 	for _, length := range lists.Distinct(cells, func(c proto.CellReport) int { return c.SeqLen }) {
-		row := gridRow{SeqLen: length}
-		for _, batch := range g.Batches {
-			row.Cells = append(row.Cells, heats[[2]int{length, batch}])
-		}
-		g.Rows = append(g.Rows, row)
+		row := lists.Map(g.Batches, func(batch int) *heat { return heats[[2]int{length, batch}] })
+		g.Rows = append(g.Rows, gridRow{SeqLen: length, Cells: row})
 	}
 	d.Folded = d.Folded || len(g.Rows) > mostRows
 	g.Rows = folded(g.Rows)

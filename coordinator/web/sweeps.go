@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -64,13 +63,6 @@ func (s sweepRow) describeRollouts() string {
 	return strings.Join(texts, " ")
 }
 
-// sweepsData is what the list of sweeps shows.
-type sweepsData struct {
-	list[sweepRow]
-	Policies []rollout.Policy
-	Blocked  []string
-}
-
 func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {
 	sweeps, err := client.Sweeps(r.Context())
 	if err != nil {
@@ -85,7 +77,7 @@ func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {
 		bySweep[one.Sweep.ID] = append(bySweep[one.Sweep.ID], one)
 	}
 	rows := lists.Map(sweeps.Sweeps, func(s registry.Summary) sweepRow { return sweepRow{s, bySweep[s.Matrix.ID]} })
-	return sweepsData{newList(rows, sweepColumns(), r.URL.Query()), rollouts.Policies, rollouts.Blocked}, nil
+	return listWithPolicies[sweepRow]{newList(rows, sweepColumns(), r.URL.Query()), rollouts.Policies, rollouts.Blocked}, nil
 }
 
 func sweepColumns() []column[sweepRow] {

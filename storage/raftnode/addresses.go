@@ -67,10 +67,7 @@ func (a *addresses) note(file []Server, log []raft.Server) error {
 	if a.noted = next; !changed {
 		return nil
 	}
-	text, err := json.Marshal(next)
-	if err != nil {
-		return fmt.Errorf("save raft addresses: %w", err)
-	}
+	text, _ := json.Marshal(next) // strings always marshal
 	if err := atomicfile.WriteFile(a.path, append(text, '\n'), 0o640); err != nil {
 		return fmt.Errorf("save raft addresses: %w", err)
 	}

@@ -99,10 +99,7 @@ func (s *store) reachedFile() string { return filepath.Join(s.dir, "reached") }
 
 // reached is 0 where nothing can be said: a crash may leave the file empty.
 func (s *store) reached() uint64 {
-	text, err := os.ReadFile(s.reachedFile())
-	if err != nil {
-		return 0
-	}
+	text, _ := os.ReadFile(s.reachedFile())
 	index, _ := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
 	return index
 }

@@ -93,10 +93,7 @@ func (n *Node) askStatus(ctx context.Context, at raft.ServerAddress, atLeast uin
 	if err := conn.SetDeadline(end); err != nil {
 		return out, err
 	}
-	text, err := json.Marshal(statusRequest{At: atLeast, Late: true})
-	if err != nil {
-		return out, err
-	}
+	text, _ := json.Marshal(statusRequest{At: atLeast, Late: true}) // a number and a boolean always marshal
 	if _, err := conn.Write(append(append([]byte{statusByte}, text...), '\n')); err != nil {
 		return out, fmt.Errorf("ask %s: %w", at, err)
 	}

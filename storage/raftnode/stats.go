@@ -4,6 +4,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strconv"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // Stats is how a node stands.
@@ -50,15 +52,10 @@ func (n *Node) ID() string { return n.cfg.ID }
 // Servers are the cluster's members and where they are, with and without a vote;
 // none when the node is closed.
 func (n *Node) Servers() []Server {
-	servers, err := n.servers()
-	if err != nil {
-		return nil
-	}
-	var out []Server
-	for _, s := range servers {
-		out = append(out, Server{ID: string(s.ID), RaftAddr: string(n.group.addresses.of(s.ID, s.Address))})
-	}
-	return out
+	servers, _ := n.servers() // none if it fails
+	return lists.Map(servers, func(s raft.Server) Server {
+		return Server{ID: string(s.ID), RaftAddr: string(n.group.addresses.of(s.ID, s.Address))}
+	})
 }
 
 // folderSize is what files take; one that goes away meanwhile counts nothing.

@@ -196,10 +196,7 @@ type snapshots struct {
 // List returns the newest snapshot, if there is one.
 func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 	list, err := s.FileSnapshotStore.List()
-	if err != nil {
-		return nil, err
-	}
-	return list[:min(1, len(list))], nil
+	return list[:min(1, len(list))], err
 }
 
 // Open opens a snapshot after its checksum was verified.

@@ -40,10 +40,9 @@ func (m *Machine) setProgramLocked(cmd *SetProgram) Reply {
 }
 
 func refuseProgram(cmd *SetProgram) string {
-	if origin := cmd.Family.Origin; origin != proto.OriginMeasured && origin != proto.OriginSimulated {
+	switch origin := cmd.Family.Origin; {
+	case origin != proto.OriginMeasured && origin != proto.OriginSimulated:
 		return "a memory model is made from measured or simulated recordings, not from " + string(origin) + " ones"
-	}
-	switch {
 	case cmd.Family.Family == "":
 		return "a memory model must name its workload family"
 	case len(cmd.Inputs) == 0:

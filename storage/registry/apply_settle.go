@@ -134,15 +134,14 @@ func (m *Machine) setMemberLocked(cmd *SetMember) Reply {
 	if cmd.Member.ID == "" {
 		return Reply{Refused: "a member needs an id"}
 	}
-	known, ok := m.v.Members[cmd.Member.ID]
-	switch {
+	switch known, ok := m.v.Members[cmd.Member.ID]; {
 	case cmd.Member.API == "" && !ok, ok && known == cmd.Member:
 		return Reply{}
 	case cmd.Member.API == "":
 		delete(own(m, &m.v.Members), cmd.Member.ID)
-		return Reply{Accepted: true}
+	default:
+		own(m, &m.v.Members)[cmd.Member.ID] = cmd.Member
 	}
-	own(m, &m.v.Members)[cmd.Member.ID] = cmd.Member
 	return Reply{Accepted: true}
 }
 

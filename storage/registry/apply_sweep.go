@@ -13,19 +13,15 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 		return Reply{Refused: why}
 	}
 	cells, ids := canonicalCells(cmd.Cells)
-	if reply, again := m.againLocked(cmd, ids); again {
-		return reply
+	if made := m.v.Requested(cmd.Request); made != nil {
+		const used = "idempotency key %s was already used for sweep %s, which has other cells: use a key for one request only"
+		return m.answerAgainLocked(made, cmd.Origin, ids, fmt.Sprintf(used, cmd.Request, made.ID))
 	}
 	if why := m.refuseRepeatLocked(cmd, ids); why != "" {
 		return Reply{Refused: why}
 	}
 	if known := m.v.Sweeps[cmd.ID]; known != nil {
-		if known.Origin != cmd.Origin || !slices.Equal(known.Cells, ids) {
-			return Reply{Refused: fmt.Sprintf("sweep %s exists with other cells: submit under another id", cmd.ID)}
-		}
-		reply := m.countCellsLocked(cmd.Origin, ids, nil)
-		reply.Sweep = cmd.ID
-		return reply
+		return m.answerAgainLocked(known, cmd.Origin, ids, fmt.Sprintf("sweep %s exists with other cells: submit under another id", cmd.ID))
 	}
 	own(m, &m.v.Sweeps)[cmd.ID] = &Sweep{ID: cmd.ID, Name: cmd.Name, Origin: cmd.Origin, Search: cmd.Search, Source: cmd.Source,
 		Set: cmd.Set, Cells: ids, Submission: Submission{m.v.AppliedTime, m.v.AppliedIndex, cmd.Request, cmd.By, cmd.Remeasure}, Rollout: cmd.Rollout}
@@ -188,9 +184,7 @@ func (m *Machine) cancelSweepLocked(cmd *CancelSweep) Reply {
 		if m.wantedLocked(record) {
 			continue
 		}
-		for _, open := range record.Open {
-			reply.Closed = append(reply.Closed, open.Task)
-		}
+		reply.Closed = append(reply.Closed, record.openTasks()...)
 		if old := record.InForce(); old != record && !old.Wrong {
 			m.revertLocked(record)
 			continue

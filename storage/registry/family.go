@@ -119,10 +119,9 @@ func (p *Program) MadeFrom(inputs []proto.Digest) bool {
 
 // PredictedFrom is what the record's prediction was read off; empty without one.
 func (r *Record) PredictedFrom() proto.PredictedFrom {
-	if r.Prediction == nil {
-		return ""
-	}
 	switch {
+	case r.Prediction == nil:
+		return ""
 	case r.Prediction.Program != "":
 		return proto.FromProgram
 	case r.Prediction.Lesson != nil:

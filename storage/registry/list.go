@@ -39,12 +39,12 @@ func (t *Tally) SweepList(v View) []Summary {
 		return cmp.Or(cmp.Compare(b.Index, a.Index), strings.Compare(string(a.ID), string(b.ID)))
 	})
 	list := make([]Summary, 0, len(sweeps))
-	next := map[policyName]proto.MatrixID{}
+	next := map[[2]string]proto.MatrixID{} // by origin and name, which a policy shares with those that it replaces
 	for _, sweep := range sweeps {
 		s := t.Summary(v, sweep)
-		if sweep.hasPolicy() {
-			s.Rollout = sweep.rolloutBefore(next[sweep.policyName()])
-			next[sweep.policyName()] = sweep.ID
+		if policy := [2]string{string(sweep.Origin), sweep.Name}; sweep.hasPolicy() {
+			s.Rollout = sweep.rolloutBefore(next[policy])
+			next[policy] = sweep.ID
 		}
 		drivers := lists.Distinct(v.StacksOf(sweep), func(on StackCells) string { return on.Driver })
 		s.Driver, s.By = strings.Join(drivers, ", "), sweep.By

@@ -42,19 +42,14 @@ func (v View) Requested(request string) *Sweep {
 	return nil
 }
 
-// againLocked answers a request that has made its sweep already; false for any
-// other command.
-func (m *Machine) againLocked(cmd *AddSweep, ids []proto.CellID) (Reply, bool) {
-	made := m.v.Requested(cmd.Request)
-	if made == nil {
-		return Reply{}, false
+// answerAgainLocked answers a command whose sweep exists already. It is refused if it names other cells.
+func (m *Machine) answerAgainLocked(made *Sweep, origin proto.Origin, ids []proto.CellID, refusal string) Reply {
+	if made.Origin != origin || !slices.Equal(made.Cells, ids) {
+		return Reply{Refused: refusal}
 	}
-	if made.Origin != cmd.Origin || !slices.Equal(made.Cells, ids) {
-		return Reply{Refused: fmt.Sprintf("idempotency key %s was already used for sweep %s, which has other cells: use a key for one request only", cmd.Request, made.ID)}, true
-	}
-	reply := m.countCellsLocked(made.Origin, made.Cells, nil)
+	reply := m.countCellsLocked(origin, ids, nil)
 	reply.Sweep = made.ID
-	return reply, true
+	return reply
 }
 
 // refuseRequestKey says why a text cannot be a request key; empty for one that can,

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -22,9 +23,7 @@ func (m *Machine) setVerdictLocked(cmd *SetVerdict) Reply {
 	if known == nil {
 		return Reply{Refused: fmt.Sprintf("there is no sweep %q", cmd.ID)}
 	}
-	switch cmd.Verdict.Verdict {
-	case proto.VerdictSame, proto.VerdictChanged, proto.VerdictNeedMore:
-	default:
+	if !slices.Contains([]proto.VerdictWord{proto.VerdictSame, proto.VerdictChanged, proto.VerdictNeedMore}, cmd.Verdict.Verdict) {
 		return Reply{Refused: fmt.Sprintf("a verdict must be \"same\", \"changed\" or \"need more\", not %q", cmd.Verdict.Verdict)}
 	}
 	if before := known.rollout().Verdict; before != nil && *before == cmd.Verdict {
@@ -65,16 +64,8 @@ func hasVersion5Fields(r *proto.Rollout) bool { return r != nil && r.Acknowledge
 
 // Standing reports whether the sweep is a standing order for stacks to come.
 func (s *Sweep) Standing() bool {
-	return s.Rollout != nil && s.Rollout.Policy != nil && !s.Rollout.Ended && !s.Cancelled
+	return s.hasPolicy() && !s.Rollout.Ended && !s.Cancelled
 }
-
-// policyName is what a policy has in common with those that it replaces.
-type policyName struct {
-	origin proto.Origin
-	name   string
-}
-
-func (s *Sweep) policyName() policyName { return policyName{s.Origin, s.Name} }
 
 func (s *Sweep) hasPolicy() bool { return s.Rollout != nil && s.Rollout.Policy != nil }
 
@@ -195,12 +186,12 @@ func (m *Machine) closeRepeatsLocked(record *Record) []proto.Task {
 	if len(record.Open) == 0 || slices.ContainsFunc(record.Sweeps, func(id proto.MatrixID) bool { return m.v.Sweeps[id].Missing(record) > 0 }) {
 		return nil
 	}
-	var closed []proto.Task
-	for _, open := range record.Open {
-		closed = append(closed, open.Task)
-	}
 	m.updateLocked(record, func(r *Record) { r.Open = nil })
-	return closed
+	return record.openTasks()
+}
+
+func (r *Record) openTasks() []proto.Task {
+	return lists.Map(r.Open, func(open OpenTask) proto.Task { return open.Task })
 }
 
 // recording reports whether the run is an uncapped recording that passed.

@@ -74,11 +74,8 @@ func (v View) WriteSnapshot(w io.Writer) error {
 	v.writeLines(s, nil)
 	sum := hex.EncodeToString(s.sum.Sum(nil))
 	s.line(snapshotLine{End: &snapshotEnd{SHA256: sum, Lines: s.lines}})
-	if s.err == nil {
-		s.err = s.out.Flush()
-	}
-	if s.err != nil {
-		return fmt.Errorf("write registry snapshot: %w", s.err)
+	if err := cmp.Or(s.err, s.out.Flush()); err != nil {
+		return fmt.Errorf("write registry snapshot: %w", err)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // columnSet says where a file keeps the columns of a trace.
@@ -37,11 +38,7 @@ func anyEvent(*allocator.Event) bool { return true }
 
 // indexes lists the columns that are read.
 func (c columnSet) indexes() []int {
-	all := []int{c.action}
-	for _, column := range c.integers {
-		all = append(all, column.index)
-	}
-	return all
+	return append([]int{c.action}, lists.Map(c.integers, func(column intColumn) int { return column.index })...)
 }
 
 func findColumns(schema *parquet.Schema) (columnSet, error) {

@@ -112,10 +112,7 @@ func open(f io.ReaderAt, size int64, device int) (*Recording, error) {
 func (r *Recording) Encode(w io.Writer) error {
 	meta := r.Meta
 	if r.Missing != (Missing{}) {
-		text, err := json.Marshal(r.Missing)
-		if err != nil {
-			return fmt.Errorf("encode trace metadata: %w", err)
-		}
+		text, _ := json.Marshal(r.Missing) // numbers and booleans always marshal
 		meta.Extra = map[string]string{}
 		maps.Copy(meta.Extra, r.Meta.Extra)
 		meta.Extra[keyMissing] = string(text)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -108,12 +109,7 @@ func unpaired(has, lacks side, only string) []Unpaired {
 // shared divides the error that is allowed among the groups (Bonferroni); fit
 // divides each share among the terms and cells of its group (Holm).
 func shared(confidence float64, groups [][]pair, basis *Basis) float64 {
-	judged := 0
-	for _, pairs := range groups {
-		if slices.ContainsFunc(pairs, pair.recorded) {
-			judged++
-		}
-	}
+	judged := len(lists.Keep(groups, func(pairs []pair) bool { return slices.ContainsFunc(pairs, pair.recorded) }))
 	basis.Correction = "Holm, over the terms and cells of a group"
 	if judged < 2 {
 		return confidence
@@ -143,12 +139,10 @@ func points(c proto.CellReport) []fit.Point {
 	if len(recordings) == 0 && (c.PeakAllocated > 0 || c.PeakReserved > 0 || c.ProcessPeak > 0) {
 		recordings = []proto.Recording{{PeakAllocated: c.PeakAllocated, PeakReserved: c.PeakReserved, ProcessPeak: c.ProcessPeak}}
 	}
-	var out []fit.Point
-	for _, r := range recordings {
-		out = append(out, fit.Point{SeqLen: c.SeqLen, Batch: c.Batch, Allocated: int64(r.PeakAllocated), Reserved: int64(r.PeakReserved),
-			Process: int64(r.ProcessPeak), Weights: int64(r.Weights), Context: int64(r.Context), LoadedReserved: int64(r.LoadedReserved)})
-	}
-	return out
+	return lists.Map(recordings, func(r proto.Recording) fit.Point {
+		return fit.Point{SeqLen: c.SeqLen, Batch: c.Batch, Allocated: int64(r.PeakAllocated), Reserved: int64(r.PeakReserved),
+			Process: int64(r.ProcessPeak), Weights: int64(r.Weights), Context: int64(r.Context), LoadedReserved: int64(r.LoadedReserved)}
+	})
 }
 
 // compareGroup asks fit about the pairs that were recorded on both sides; ok is

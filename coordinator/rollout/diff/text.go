@@ -3,6 +3,7 @@ package diff
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -45,12 +46,8 @@ func (d Document) Caveats() []string {
 	for _, u := range d.Unpaired {
 		out = append(out, fmt.Sprintf("%s is only in the sweep %s the change, and is not compared", u.Cell, u.Only))
 	}
-	for _, g := range d.Groups {
-		for _, n := range g.Notes {
-			out = append(out, "note: "+n)
-		}
-	}
-	for _, n := range d.Basis.Notes {
+	ofGroups := lists.Map(d.Groups, func(g Group) []string { return g.Notes })
+	for _, n := range slices.Concat(append(ofGroups, d.Basis.Notes)...) {
 		out = append(out, "note: "+n)
 	}
 	return out

@@ -28,16 +28,14 @@ type asker func(scope, answer.Question) (answer.Recommendation, error)
 // answerForEach asks about each driver and torch that the question covers, and returns an answer that holds under all.
 func (s scope) answerForEach(q answer.Question, ask asker) (r answer.Recommendation, err error) {
 	forTorches := func(s scope, q answer.Question) (answer.Recommendation, error) { return s.answerForTorches(q, ask) }
+	drivers := []Driver{{Version: s.subject.Driver}}
 	if s.drivers != nil {
+		drivers = s.drivers.asked
 		r, err = s.drivers.answer(q, forTorches)
 	} else {
 		r, err = forTorches(s, q)
 	}
 	if err == nil && q.CardMemory == 0 && q.CardName == "" {
-		drivers := []Driver{{Version: s.subject.Driver}}
-		if s.drivers != nil {
-			drivers = s.drivers.asked
-		}
 		for _, d := range drivers {
 			gpus := s.source.data().findGPUs(q.Origin, s, d.Version, "")
 			r.NotCovered = lists.AddNew(r.NotCovered, gpus.WarnOfFraction(r.AllocatorCap, r.CardTotal)...)

@@ -175,8 +175,7 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, *registry.Rec
 }
 
 // allLocked returns the index entries of one origin (measured, simulated or imported). The caller must hold the lock.
-func (x *Index) allLocked(origin proto.Origin) []*known {
-	var out []*known
+func (x *Index) allLocked(origin proto.Origin) (out []*known) {
 	for workload, variants := range x.subjects {
 		if workload.origin == origin {
 			out = slices.AppendSeq(out, maps.Values(variants))

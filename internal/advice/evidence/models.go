@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/cache"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -131,10 +132,7 @@ func (in *query) trusts(c candidate) (bool, error) {
 
 // replayModel predicts the job's boundary with the first trusted memory model that covers its size.
 func (*Fleet) replayModel(in *query) finding {
-	var ways []func(*query) finding
-	for _, c := range in.scope.learned.models() {
-		ways = append(ways, c.replay)
-	}
+	ways := lists.Map(in.scope.learned.models(), func(c candidate) func(*query) finding { return c.replay })
 	return findFirst(in, ways...)
 }
 

@@ -92,18 +92,13 @@ func mostOutside(gpus inventory.GPUs, records iter.Seq[*registry.Record]) (most 
 	return most
 }
 
-// with returns the change, given an increase inside the allocator.
-func (c change) with(inside proto.Bytes) change {
-	c.outdated = c.outdated || inside > 0
-	return c
-}
-
 // describe returns the remark on an answer that was raised by some amount, or "".
-func (c change) describe(driver string, added proto.Bytes) string {
-	if !c.outdated && added == 0 {
+func (c change) describe(driver string, inside, outside proto.Bytes) string {
+	outdated, added := c.outdated || inside > 0, inside+outside
+	if !outdated && added == 0 {
 		return ""
 	}
-	if !c.outdated && c.host != "" {
+	if !outdated && c.host != "" {
 		return fmt.Sprintf("the amounts include %s for the GPU of %.64s, whose CUDA context is the largest", added.InMiB(), c.host)
 	}
 	text := fmt.Sprintf("the firmware or software has changed since some of these results were measured under driver %s", driver)
@@ -137,10 +132,9 @@ func (in *query) fitToGPUs(r answer.Recommendation, here []*registry.Record) ans
 	if inside+outside > 0 {
 		r = addChange(r, inside, outside, "the increase since these results were measured")
 	}
-	c = c.with(inside)
-	if note := c.describe(s.subject.Driver, inside+outside); note != "" {
+	if note := c.describe(s.subject.Driver, inside, outside); note != "" {
 		r.Notes = append(slices.Clip(r.Notes), note)
-		if c.outdated {
+		if c.outdated || inside > 0 {
 			r.OutOfDate = note
 		}
 	}

@@ -75,7 +75,7 @@ func (f *Fleet) Formulas(stored *registry.CoefficientSet) formulaset.Set {
 			added = now.change.outside.RoundUp(proto.DefaultStep)
 		}
 		set[i] = formulaset.Add(c, "slack", float64(inside))
-		if note := now.change.with(inside).describe(c.Group.Driver, inside+added); note != "" {
+		if note := now.change.describe(c.Group.Driver, inside, added); note != "" {
 			set[i].Notes = append(slices.Clip(c.Notes), note)
 		}
 	}
@@ -99,12 +99,8 @@ func (f *Fleet) NotCoveredBy(family []formulaset.Set, drivers []string) (warning
 			warnings = lists.AddNew(warnings, warnOfDriver(f.scopeOf(c, driver).gpus, driver)...)
 		}
 		if base := widest(own); base != nil {
-			var torches []string
-			for _, set := range own {
-				if fills(set, base) {
-					torches = append(torches, set[0].Group.Torch)
-				}
-			}
+			filling := lists.Keep(own, func(set formulaset.Set) bool { return fills(set, base) })
+			torches := lists.Map(filling, func(set formulaset.Set) string { return set[0].Group.Torch })
 			warnings = lists.AddNew(warnings, f.scopeOf(base[0], driver).warnOfTorches(torches)...)
 		}
 	}

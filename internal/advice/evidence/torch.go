@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -60,16 +61,13 @@ func predictForOtherTorch(in *query, r *registry.Record, tested string) finding 
 // findTorchScopes returns a job's measurements for each torch that its GPUs have and that has results. It returns nil
 // if the results leave no choice, or none is for such a torch, as when a command brings its own.
 func (f *Fleet) findTorchScopes(s scope, q answer.Question) (scopes map[string]scope, err error) {
-	measured := map[string]bool{}
-	for _, at := range s.stacks {
-		measured[at.torch] = true
-	}
+	measured := lists.Distinct(s.stacks, func(at stack) string { return at.torch })
 	if len(measured) < 2 || !s.followsAgentsTorch(s.torch()) {
 		return nil, nil
 	}
 	scopes = map[string]scope{}
 	for q.Torch = range s.gpus.HostsByTorch() {
-		if q.Torch != "" && measured[q.Torch] {
+		if q.Torch != "" && slices.Contains(measured, q.Torch) {
 			if scopes[q.Torch], err = f.findDriverScope(q); err != nil {
 				return nil, err
 			}

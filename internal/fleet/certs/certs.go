@@ -88,19 +88,16 @@ func (a *Authority) Write(certFile, keyFile string) error {
 // Issue writes a certificate for hosts (names or addresses) and its key. It is
 // good as a server and as a client, as raft's members need.
 func (a *Authority) Issue(certFile, keyFile string, hosts []string, valid time.Duration) error {
-	return a.issue(files{certFile, keyFile}, hosts, valid, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
+	return a.issue(certFile, keyFile, hosts, valid, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
 }
 
 // IssueServer is Issue for what is a server alone, as the queue and the trace
 // store are: whoever steals its key is no raft member, not even on its host.
 func (a *Authority) IssueServer(certFile, keyFile string, hosts []string, valid time.Duration) error {
-	return a.issue(files{certFile, keyFile}, hosts, valid, x509.ExtKeyUsageServerAuth)
+	return a.issue(certFile, keyFile, hosts, valid, x509.ExtKeyUsageServerAuth)
 }
 
-// files are where a certificate and its key go.
-type files struct{ cert, key string }
-
-func (a *Authority) issue(to files, hosts []string, valid time.Duration, usages ...x509.ExtKeyUsage) error {
+func (a *Authority) issue(certFile, keyFile string, hosts []string, valid time.Duration, usages ...x509.ExtKeyUsage) error {
 	if len(hosts) == 0 {
 		return errors.New("issue a certificate: name at least one host")
 	}
@@ -116,7 +113,7 @@ func (a *Authority) issue(to files, hosts []string, valid time.Duration, usages 
 	if err != nil {
 		return err
 	}
-	return issued.Write(to.cert, to.key)
+	return issued.Write(certFile, keyFile)
 }
 
 // writePEM writes a new file, and makes its folder.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -48,16 +49,12 @@ func (c Commands) Add(name string, words proto.Command) error {
 }
 
 func wordsOf(list *yaml.Node) (words proto.Command, err error) {
-	if list.Alias != nil {
-		list = list.Alias
-	}
+	list = cmp.Or(list.Alias, list)
 	if list.Kind != yaml.SequenceNode {
 		return nil, errors.New(`commands do not run in a shell: write a list, like [python, fold.py, --length, "{seq_len}"]`)
 	}
 	for i, word := range list.Content {
-		if word.Alias != nil {
-			word = word.Alias
-		}
+		word = cmp.Or(word.Alias, word)
 		if word.Kind != yaml.ScalarNode {
 			return nil, fmt.Errorf(`item %d is not a YAML string: put it in quotes, like "{seq_len}"`, i+1)
 		}

@@ -115,7 +115,7 @@ func (f *Fleet) ExposedUnless(accept string) error {
 			bad("raft of coordinator %s has no authentication: set raft.ca_file, raft.cert_file and raft.key_file", c.ID)
 		}
 	}
-	errs = append(errs, f.Queue.exposed()...)
+	f.Queue.checkExposure(bad)
 	if u, err := url.Parse(f.Traces.URL); err == nil && f.Traces.URL != "" && u.Scheme != "https" && !loopback(u.Host) {
 		bad("the trace store is plain http: write https")
 	}
@@ -128,21 +128,19 @@ func (f *Fleet) ExposedUnless(accept string) error {
 	return fmt.Errorf("%w (see docs/security.md; on a trusted private network you can %s):\n%w", ErrExposed, accept, errors.Join(errs...))
 }
 
-func (q Queue) exposed() []error {
-	var errs []error
+func (q Queue) checkExposure(bad func(format string, args ...any)) {
 	for _, one := range strings.Split(q.URL, ",") {
 		u, err := url.Parse(strings.TrimSpace(one))
 		if err != nil || loopback(u.Host) {
 			continue
 		}
 		if u.Scheme != "tls" && u.Scheme != "wss" && q.CAFile == "" {
-			errs = append(errs, fmt.Errorf("NATS at %s does not use TLS: write tls:// and set queue.ca_file", u.Host))
+			bad("NATS at %s does not use TLS: write tls:// and set queue.ca_file", u.Host)
 		}
 		if q.SeedFile() == "" && q.CredsFile == "" && q.CertFile == "" && u.User == nil {
-			errs = append(errs, fmt.Errorf("NATS at %s has no authentication: set queue.nkey_file or queue.creds_file", u.Host))
+			bad("NATS at %s has no authentication: set queue.nkey_file or queue.creds_file", u.Host)
 		}
 	}
-	return errs
 }
 
 // loopback reports whether an address stays on this machine. A name other than
@@ -152,6 +150,5 @@ func loopback(hostPort string) bool {
 	if err != nil {
 		host = hostPort
 	}
-	ip := net.ParseIP(strings.Trim(host, "[]"))
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return host == "localhost" || net.ParseIP(strings.Trim(host, "[]")).IsLoopback()
 }

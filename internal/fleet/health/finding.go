@@ -175,9 +175,5 @@ const namedLimit = 5
 
 // listed joins the first distinct names, in order.
 func listed(names []string) string {
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	if len(names) > namedLimit {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:namedLimit], ", "), len(names)-namedLimit)
-	}
-	return strings.Join(names, ", ")
+	return lists.JoinFirst(slices.Compact(slices.Sorted(slices.Values(names))), namedLimit)
 }

@@ -73,9 +73,7 @@ func (c Config) Validate() error {
 		errs = append(errs, errors.New("cert file and key file must be set together"))
 	}
 	host, _, err := splitAddr(c.Addr)
-	if err != nil {
-		errs = append(errs, err)
-	}
+	errs = append(errs, err)
 	if ip := net.ParseIP(host); err == nil && host != "localhost" && (ip == nil || !ip.IsLoopback()) && (c.UsersFile == "" || c.CertFile == "") {
 		errs = append(errs, fmt.Errorf("address %q is reachable from other machines, so it requires users, a TLS certificate and its key", c.Addr))
 	}

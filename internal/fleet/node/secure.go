@@ -52,10 +52,7 @@ func OpenTokens(fleet *config.Fleet, log *slog.Logger) (*api.Tokens, error) {
 		return nil, nil
 	}
 	tokens, err := api.OpenTokens(fleet.API.TokensFile, log)
-	if err != nil {
-		return nil, exitcode.WrongInput(err)
-	}
-	return tokens, nil
+	return tokens, exitcode.WrongInput(err)
 }
 
 // peerAccess is how a coordinator reaches the API of another.

@@ -63,10 +63,7 @@ var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
 
 // Validate returns every problem of the hosts, or else of the fleet that they make.
 func (p Plan) Validate() error {
-	var errs []error
-	if err := p.checkServices(); err != nil {
-		errs = append(errs, err)
-	}
+	errs := []error{p.checkServices()}
 	for i, host := range p.Hosts {
 		if ip := net.ParseIP(host); ip == nil && !hostName.MatchString(host) || ip.IsUnspecified() {
 			errs = append(errs, fmt.Errorf("host %q must be a reachable host name or IP address without a port, like host-a.example", host))
@@ -86,8 +83,8 @@ func (p Plan) Validate() error {
 	if p.Traces != "" && !filepath.IsAbs(p.Traces) && !strings.HasPrefix(p.Traces, "https://") && !strings.HasPrefix(p.Traces, "http://") {
 		errs = append(errs, fmt.Errorf("the trace store %q is neither a URL like https://s3.example nor the absolute path of a folder", p.Traces))
 	}
-	if len(errs) > 0 {
-		return errors.Join(errs...)
+	if err := errors.Join(errs...); err != nil {
+		return err
 	}
 	fleet := p.Fleet()
 	return errors.Join(fleet.Validate(), fleet.ExposedUnless("add --insecure"))

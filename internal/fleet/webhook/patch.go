@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // operation is one of a JSON Patch (RFC 6902). An API server refuses the pod when a
@@ -36,10 +37,7 @@ func (p pod) merge(at int, spec jobspec.Spec) []operation {
 	if spec.GPUMem > 0 {
 		patch = append(patch, operation{"add", path + "/resources/limits/" + escape("nvidia.com/gpumem"), fmt.Sprint(spec.GPUMem)})
 	}
-	var env []variable
-	for _, v := range spec.Vars {
-		env = append(env, variable{Name: v.Name, Value: v.Value})
-	}
+	env := lists.Map(spec.Vars, func(v jobspec.Pair) variable { return variable{Name: v.Name, Value: v.Value} })
 	if len(have.Env) == 0 && len(env) > 0 {
 		return append(patch, operation{"add", path + "/env", env})
 	}

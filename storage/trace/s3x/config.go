@@ -81,12 +81,9 @@ func (c Config) Validate() error {
 	default:
 		errs = append(errs, fmt.Errorf("the source of the S3 keys is %q, and must be %s or %s", c.KeysFrom, KeysFromAWS, KeysFromRole))
 	}
-	if _, err := c.authorities(); err != nil {
-		errs = append(errs, err)
-	}
-	switch c.Checksum {
-	case "", ChecksumCRC32C, ChecksumMD5:
-	default:
+	_, badCA := c.authorities()
+	errs = append(errs, badCA)
+	if c.Checksum != "" && c.Checksum != ChecksumCRC32C && c.Checksum != ChecksumMD5 {
 		errs = append(errs, fmt.Errorf("the S3 checksum is %q, and must be %s or %s", c.Checksum, ChecksumCRC32C, ChecksumMD5))
 	}
 	return errors.Join(errs...)
