@@ -38,6 +38,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
+	"github.com/oomfleet/oomfleet/internal/validate"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -98,15 +99,10 @@ type Config struct {
 
 // Validate returns every problem of c at once.
 func (c Config) Validate() error {
-	var errs []error
-	if c.AuditEvery < 0 || c.Pause < 0 {
-		errs = append(errs, errors.New("audit interval and pause cannot be negative"))
-	}
-	if c.ReplayWorkers < 0 || c.TasksPerPool < 0 {
-		errs = append(errs, errors.New("replay workers and tasks per pool cannot be negative"))
-	}
-	errs = append(errs, c.Retention.validate())
-	return errors.Join(errs...)
+	var errs validate.Problems
+	errs.AddIf(c.AuditEvery < 0 || c.Pause < 0, "audit interval and pause cannot be negative")
+	errs.AddIf(c.ReplayWorkers < 0 || c.TasksPerPool < 0, "replay workers and tasks per pool cannot be negative")
+	return errors.Join(append(errs, c.Retention.validate())...)
 }
 
 func (c Config) withDefaults() Config {

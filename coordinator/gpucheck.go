@@ -44,12 +44,10 @@ func (c *Coordinator) CheckGPUs(ctx context.Context, ids []proto.AgentID) error 
 // startDueChecks starts the checks that nobody has to ask for.
 func (t *gpuTerm) startDueChecks(ctx context.Context, verdicts inventory.Verdicts, online []proto.AgentInfo) error {
 	view, now := t.registry.View(), t.now()
-	var due []proto.AgentInfo
-	for _, a := range online {
-		if m := verdicts[a.ID]; m != nil && inventory.WhyNotRunning(a) == "" && m.IsDue(t.policies.Covers(view, a.Origin, a.Stack.GPU), now) {
-			due = append(due, a)
-		}
-	}
+	due := lists.Keep(online, func(a proto.AgentInfo) bool {
+		m := verdicts[a.ID]
+		return m != nil && inventory.WhyNotRunning(a) == "" && m.IsDue(t.policies.Covers(view, a.Origin, a.Stack.GPU), now)
+	})
 	if len(due) == 0 {
 		return nil
 	}

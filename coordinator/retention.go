@@ -112,7 +112,7 @@ func (c *Coordinator) retain(ctx context.Context) error {
 	if r.Keep == 0 || c.retention.garbage == nil {
 		return nil
 	}
-	for wait := r.Every / 6; ctx.Err() == nil; wait = r.Every {
+	for wait := r.Every / 6; ; wait = r.Every {
 		pause(ctx, wait, nil)
 		if ctx.Err() != nil {
 			return nil
@@ -127,7 +127,6 @@ func (c *Coordinator) retain(ctx context.Context) error {
 			c.log.Warn("garbage collection of the trace store failed, will retry", "error", err)
 		}
 	}
-	return nil
 }
 
 // Collect looks for objects that the registry does not refer to, and removes

@@ -118,15 +118,14 @@ func (r *reader) mapping(n *yaml.Node, path string) bool {
 }
 
 func (r *reader) unknown(n *yaml.Node, name, key string, known []string) {
-	if key == "<<" {
+	switch word, near := Nearest(key, known); {
+	case key == "<<":
 		r.fail(n, "%s: YAML merge keys are not supported; write the keys out", name)
-		return
-	}
-	if word, ok := Nearest(key, known); ok {
+	case near:
 		r.fail(n, `unknown key %q; did you mean %q?`, name, word)
-		return
+	default:
+		r.fail(n, "unknown key %q; valid keys: %s", name, strings.Join(known, ", "))
 	}
-	r.fail(n, "unknown key %q; valid keys: %s", name, strings.Join(known, ", "))
 }
 
 func (r *reader) key(n *yaml.Node) (string, bool) {

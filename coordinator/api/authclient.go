@@ -41,10 +41,7 @@ func (c *Client) With(a Access) (*Client, error) {
 	}
 	transport := a.secure(inner.(*http.Transport).Clone())
 	for _, base := range c.bases {
-		u, err := url.Parse(base)
-		if err != nil {
-			return nil, fmt.Errorf("coordinator address %q: %w", base, err)
-		}
+		u, _ := url.Parse(base) // NewClient has checked it
 		if !a.Token.Empty() && !a.Insecure && !private(u) {
 			return nil, fmt.Errorf("coordinator at %s: %w", base, errPlain)
 		}

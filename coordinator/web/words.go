@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -27,7 +28,7 @@ func words() template.FuncMap {
 		"gib": func(b proto.Bytes) string {
 			return fmt.Sprintf("%.1f GiB", math.Ceil(10*float64(b)/float64(proto.GiB))/10)
 		},
-		"mib": mibText, "counted": counted, "shortGPU": diff.ShortGPU, "coverage": rollout.DescribeCoverage,
+		"mib": mibText, "counted": lists.Counted, "shortGPU": diff.ShortGPU, "coverage": rollout.DescribeCoverage,
 		"termValue": termValue, "sizes": describeSizes, "stateName": stateName,
 		"term": termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
 		"isChecked": formulaset.IsChecked, "describeCheck": formulaset.DescribeCheck,
@@ -41,14 +42,6 @@ func words() template.FuncMap {
 // mibText returns an amount in whole MiB, rounded up.
 func mibText(b proto.Bytes) string {
 	return fmt.Sprintf("%.0f MiB", math.Ceil(float64(b)/float64(proto.MiB)))
-}
-
-// counted returns a number with its noun, like "1 GPU" or "2 GPUs".
-func counted(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // dropServerFlags removes the flags that only tell the command line where to ask.

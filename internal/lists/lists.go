@@ -67,6 +67,14 @@ func JoinFirst(texts []string, most int) string {
 	return strings.Join(texts, ", ")
 }
 
+// Counted returns a number of items in words: "1 cell", "2 cells".
+func Counted(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
 // CompareNatural orders texts with their numbers by value: gpu-9 comes before gpu-10, and 580.95 before 580.159.
 func CompareNatural(a, b string) int {
 	for x, y := a, b; x != "" && y != ""; {

@@ -32,3 +32,11 @@ func TestAddNewLeavesASharedListAlone(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestCounted(t *testing.T) {
+	for n, want := range []string{"0 cells", "1 cell", "2 cells"} {
+		if got := lists.Counted(n, "cell"); got != want {
+			t.Errorf("Counted(%d) = %q, want %q", n, got, want)
+		}
+	}
+}

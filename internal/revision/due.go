@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -23,10 +24,8 @@ func (b Book) Due(families [][]registry.GroupKey) (due []registry.Revision) {
 			}
 		}
 		like := b.sample(family[0])
-		var drivers []string
-		for _, d := range b.ListDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU) {
-			drivers = append(drivers, d.Version)
-		}
+		inUse := b.ListDrivers([]string{quota.AllDrivers}, like.Origin, like.Group.GPU)
+		drivers := lists.Map(inUse, func(d quota.Driver) string { return d.Version })
 		if len(due) > before || drivers == nil {
 			continue
 		}

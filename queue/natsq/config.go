@@ -3,11 +3,12 @@ package natsq
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/oomfleet/oomfleet/internal/validate"
 )
 
 // Defaults for the zero values of Config.
@@ -54,25 +55,21 @@ type Config struct {
 
 // Validate returns every problem of c at once.
 func (c Config) Validate() error {
-	var errs []error
-	if c.URL == "" {
-		errs = append(errs, errors.New("no queue URL"))
-	}
+	var errs validate.Problems
+	errs.AddIf(c.URL == "", "no queue URL")
 	for _, u := range strings.Split(c.URL, ",") {
 		if _, err := url.Parse(strings.TrimSpace(u)); err != nil {
-			errs = append(errs, errors.New("queue URL cannot be parsed")) // the error would repeat a password
+			errs.Add("queue URL cannot be parsed") // the error would repeat a password
 		}
 	}
-	errs = append(errs, c.Identity.problems()...)
+	errs.AddIf((c.CertFile == "") != (c.KeyFile == ""), "cert file and key file must be set together")
+	errs.AddIf(c.NKeyFile != "" && c.CredsFile != "", "an nkey file and a creds file cannot be used together: keep one")
 	const least = 100 * time.Millisecond
 	for i, d := range []time.Duration{c.Lease, c.ReportLease, c.Patience} {
-		if d != 0 && d < least {
-			errs = append(errs, fmt.Errorf("%s %s is shorter than %s", []string{"lease", "report lease", "patience"}[i], d, least))
-		}
+		errs.AddIf(d != 0 && d < least,
+			"%s %s is shorter than %s", []string{"lease", "report lease", "patience"}[i], d, least)
 	}
-	if c.MaxTasks < 0 || c.Replicas < 0 {
-		errs = append(errs, errors.New("max tasks and replicas cannot be negative"))
-	}
+	errs.AddIf(c.MaxTasks < 0 || c.Replicas < 0, "max tasks and replicas cannot be negative")
 	return errors.Join(errs...)
 }
 

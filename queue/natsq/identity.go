@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 
 	"github.com/nats-io/nats.go"
@@ -27,17 +26,6 @@ type Identity struct {
 	// CAFile, CertFile and KeyFile are PEM files for TLS: whom to trust, and
 	// the client's own certificate. They are read again for each connection.
 	CAFile, CertFile, KeyFile string
-}
-
-func (i Identity) problems() []error {
-	var errs []error
-	if (i.CertFile == "") != (i.KeyFile == "") {
-		errs = append(errs, errors.New("cert file and key file must be set together"))
-	}
-	if i.NKeyFile != "" && i.CredsFile != "" {
-		errs = append(errs, errors.New("an nkey file and a creds file cannot be used together: keep one"))
-	}
-	return errs
 }
 
 // inboxOf is where the answers for one nkey come to: a place that no other

@@ -11,6 +11,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/oomfleet/oomfleet/internal/validate"
 )
 
 // Names on the server. They are the same in every fleet: fleets that share a
@@ -134,35 +136,23 @@ func (q *Queue) stream(ctx context.Context, name string) (jetstream.Stream, erro
 // checkStream returns everything in have that breaks a promise of this package,
 // at once. The number of messages is the operator's own.
 func checkStream(have, want jetstream.StreamConfig) error {
-	var errs []error
-	differ := func(what string, have, want any, why string) {
-		errs = append(errs, fmt.Errorf("%s is %v, want %v: %s", what, have, want, why))
-	}
-	if have.Retention != want.Retention {
-		differ("retention", have.Retention, want.Retention, "acknowledged messages must be deleted")
-	}
-	if have.Discard != want.Discard {
-		differ("discard policy", have.Discard, want.Discard, "a full stream would silently drop the oldest tasks")
-	}
-	if have.Storage != want.Storage {
-		differ("storage", have.Storage, want.Storage, "a restart would lose everything")
-	}
-	if have.MaxMsgs <= 0 {
-		differ("max messages", have.MaxMsgs, "a limit", "without one the disk can fill up")
-	}
-	if have.MaxBytes > 0 || have.MaxMsgsPerSubject > 0 || have.MaxAge > 0 {
-		differ("limits", "more than one kind", "max messages only", "with combined limits NATS can acknowledge a message without storing it")
-	}
-	if have.PersistMode != want.PersistMode {
-		differ("persist mode", have.PersistMode, want.PersistMode, "publishes would be acknowledged before they are stored")
-	}
-	if want.AllowAtomicPublish && !have.AllowAtomicPublish {
-		differ("atomic publish", false, true, "batches are all or nothing; this needs nats-server 2.12 or later")
-	}
+	var errs validate.Problems
+	errs.AddIf(have.Retention != want.Retention,
+		"retention is %v, want %v: acknowledged messages must be deleted", have.Retention, want.Retention)
+	errs.AddIf(have.Discard != want.Discard,
+		"discard policy is %v, want %v: a full stream would silently drop the oldest tasks", have.Discard, want.Discard)
+	errs.AddIf(have.Storage != want.Storage,
+		"storage is %v, want %v: a restart would lose everything", have.Storage, want.Storage)
+	errs.AddIf(have.MaxMsgs <= 0, "max messages is %v, want a limit: without one the disk can fill up", have.MaxMsgs)
+	errs.AddIf(have.MaxBytes > 0 || have.MaxMsgsPerSubject > 0 || have.MaxAge > 0,
+		"limits is more than one kind, want max messages only: with combined limits NATS can acknowledge a message without storing it")
+	errs.AddIf(have.PersistMode != want.PersistMode,
+		"persist mode is %v, want %v: publishes would be acknowledged before they are stored", have.PersistMode, want.PersistMode)
+	errs.AddIf(want.AllowAtomicPublish && !have.AllowAtomicPublish,
+		"atomic publish is false, want true: batches are all or nothing; this needs nats-server 2.12 or later")
 	for _, s := range want.Subjects {
-		if !slices.Contains(have.Subjects, s) {
-			differ("subjects", have.Subjects, s, "published messages would not be stored")
-		}
+		errs.AddIf(!slices.Contains(have.Subjects, s),
+			"subjects is %v, want %v: published messages would not be stored", have.Subjects, s)
 	}
 	return errors.Join(errs...)
 }

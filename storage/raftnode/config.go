@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/oomfleet/oomfleet/internal/validate"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -102,29 +102,21 @@ const (
 
 // Validate reports everything that is wrong with c, at once.
 func (c Config) Validate() error {
-	var errs []error
-	if c.ID == "" {
-		errs = append(errs, errors.New("raft: ID is missing"))
-	}
-	if c.DataDir == "" {
-		errs = append(errs, errors.New("raft: DataDir is missing"))
-	}
-	if c.Heartbeat < 0 || c.Heartbeat > 0 && c.Heartbeat < 50*time.Millisecond {
-		errs = append(errs, fmt.Errorf("raft: Heartbeat %s is below 50ms", c.Heartbeat))
-	}
+	var errs validate.Problems
+	errs.AddIf(c.ID == "", "raft: ID is missing")
+	errs.AddIf(c.DataDir == "", "raft: DataDir is missing")
+	errs.AddIf(c.Heartbeat < 0 || c.Heartbeat > 0 && c.Heartbeat < 50*time.Millisecond,
+		"raft: Heartbeat %s is below 50ms", c.Heartbeat)
 	ids, addrs := map[string]bool{}, map[string]bool{}
 	for _, s := range c.Servers {
-		if s.ID == "" || ids[s.ID] {
-			errs = append(errs, fmt.Errorf("raft: server id %q is empty or listed twice", s.ID))
-		}
+		errs.AddIf(s.ID == "" || ids[s.ID], "raft: server id %q is empty or listed twice", s.ID)
 		if _, _, err := net.SplitHostPort(s.RaftAddr); err != nil || addrs[s.RaftAddr] {
-			errs = append(errs, fmt.Errorf("raft: address %q of server %q is not host:port or is listed twice", s.RaftAddr, s.ID))
+			errs.Add("raft: address %q of server %q is not host:port or is listed twice", s.RaftAddr, s.ID)
 		}
 		ids[s.ID], addrs[s.RaftAddr] = true, true
 	}
-	if len(c.Servers) > 0 && !ids[c.ID] {
-		errs = append(errs, fmt.Errorf("raft: servers do not list this node, %q; the list must be the same on every node", c.ID))
-	}
+	errs.AddIf(len(c.Servers) > 0 && !ids[c.ID],
+		"raft: servers do not list this node, %q; the list must be the same on every node", c.ID)
 	return errors.Join(errs...)
 }
 

@@ -50,7 +50,7 @@ func Open(cfg Config) (_ *Node, err error) {
 			err = errors.Join(err, n.release())
 		}
 	}()
-	if n.stream, err = listen(cfg); err != nil {
+	if n.stream, err = listen(cfg, n.memberHosts); err != nil {
 		return nil, err
 	}
 	logger := newLogger(n.logger)
@@ -62,8 +62,6 @@ func Open(cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n.group = newGroup(known, cfg.compareEvery())
-	hosts := n.memberHosts
-	n.stream.hosts.Store(&hosts)
 	packer, err := newPacker()
 	if err != nil {
 		return nil, err
@@ -144,13 +142,10 @@ func (n *Node) bootstrap(config *raft.Config, transport raft.Transport, cluster 
 // for a configuration for ever. In term 1 nothing else can have been written:
 // the first election begins term 2.
 func (n *Node) finishBootstrap(cluster raft.Configuration) error {
-	last, err := n.store.log.LastIndex()
-	if err != nil {
-		return fmt.Errorf("find the last entry: %w", err)
-	}
-	term, err := n.store.term()
-	if err != nil {
-		return fmt.Errorf("find the current term: %w", err)
+	last, errLast := n.store.log.LastIndex()
+	term, errTerm := n.store.term()
+	if err := cmp.Or(errLast, errTerm); err != nil {
+		return fmt.Errorf("find the last entry and the current term: %w", err)
 	}
 	if last > 0 || term > 1 {
 		return nil

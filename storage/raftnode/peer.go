@@ -48,22 +48,16 @@ func ofMember(peer tls.ConnectionState, hosts []string) error {
 // memberHosts are the hosts at which members are, as the file says and as the
 // log does. Both count: of a member that has moved, one of them is behind.
 func (n *Node) memberHosts() []string {
-	hosts := hostsOf(n.cfg, n.stream.advertised)
+	hosts := []string{hostOf(n.stream.advertised.String())}
+	for _, s := range n.cfg.Servers {
+		hosts = append(hosts, hostOf(s.RaftAddr))
+	}
 	r := n.group.raft.Load()
 	if r == nil {
 		return hosts
 	}
 	for _, s := range r.GetConfiguration().Configuration().Servers {
 		hosts = append(hosts, hostOf(string(s.Address)))
-	}
-	return hosts
-}
-
-// hostsOf are the hosts that the configuration names, own being this node's.
-func hostsOf(cfg Config, own net.Addr) []string {
-	hosts := []string{hostOf(own.String())}
-	for _, s := range cfg.Servers {
-		hosts = append(hosts, hostOf(s.RaftAddr))
 	}
 	return hosts
 }

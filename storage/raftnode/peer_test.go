@@ -87,7 +87,7 @@ func TestForeignPeerIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		wire, err := listen(Config{ID: "n1", Listener: listener, TLS: secure})
+		wire, err := listen(Config{ID: "n1", Listener: listener, TLS: secure}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -30,7 +30,7 @@ func TestPlainPeerIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wire, err := listen(Config{ID: "n1", Listener: listener}) // no TLS
+	wire, err := listen(Config{ID: "n1", Listener: listener}, nil) // no TLS
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/oomfleet/oomfleet/internal/lists"
 )
 

@@ -25,7 +25,6 @@ type stream struct {
 	ctx        context.Context
 	stop       context.CancelFunc
 	status     atomic.Pointer[func(context.Context, uint64) nodeStatus] // nil until the node is open
-	hosts      atomic.Pointer[func() []string]                          // of members; nil until the node is open
 
 	mu    sync.Mutex // guards conns
 	conns map[net.Conn]bool
@@ -33,7 +32,7 @@ type stream struct {
 
 // listen opens the raft port. Raft passes no context to Dial, so the stream has
 // one of its own: it ends with the stream, and with it dials that are under way.
-func listen(cfg Config) (*stream, error) {
+func listen(cfg Config, memberHosts func() []string) (*stream, error) {
 	listener := cfg.Listener
 	if listener == nil {
 		var err error
@@ -48,12 +47,6 @@ func listen(cfg Config) (*stream, error) {
 	}
 	if s.tls == nil {
 		s.tls = func() *tls.Config { return cfg.TLS }
-	}
-	memberHosts := func() []string {
-		if hosts := s.hosts.Load(); hosts != nil {
-			return (*hosts)()
-		}
-		return hostsOf(cfg, s.advertised)
 	}
 	s.accept = func() *tls.Config { return serverTLS(s.tls(), memberHosts) }
 	return s, nil

@@ -30,7 +30,7 @@ func (p pipes) Addr() net.Addr { return address("pipe:1") }
 func TestSilentPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := pipes{make(chan net.Conn, 1)}
-		s, err := listen(Config{Listener: p})
+		s, err := listen(Config{Listener: p}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,11 +34,11 @@ func (d *Document) conclude() {
 	case d.Verdict == proto.VerdictChanged && moved != "":
 		d.Summary += ": " + moved
 	case d.Verdict == proto.VerdictNeedMore && len(d.Repeat) > 0:
-		d.Summary += fmt.Sprintf(": %s to repeat", plural(len(d.Repeat), "cell"))
+		d.Summary += fmt.Sprintf(": %s to repeat", lists.Counted(len(d.Repeat), "cell"))
 	case d.Verdict == proto.VerdictNeedMore:
-		d.Summary += ": " + plural(d.Counts.NeedMore+d.Counts.NotCompared, "cell") + " without a verdict"
+		d.Summary += ": " + lists.Counted(d.Counts.NeedMore+d.Counts.NotCompared, "cell") + " without a verdict"
 	case d.Verdict == proto.VerdictSame && d.Counts.NotCompared > 0:
-		d.Summary += "; " + plural(d.Counts.NotCompared, "cell") + " not compared"
+		d.Summary += "; " + lists.Counted(d.Counts.NotCompared, "cell") + " not compared"
 	}
 	if d.Counts.NotCompared > 0 {
 		d.Basis.Notes = append(d.Basis.Notes, "in a cell that is not compared, the boundary moved by no more than the margin, but no recordings show its CUDA context")
@@ -106,13 +106,6 @@ func Signed(b proto.Bytes) string {
 		return fmt.Sprintf("%+d B", int64(b))
 	}
 	return fmt.Sprintf("%+.0f MiB", math.Round(float64(b)/float64(proto.MiB)))
-}
-
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 // Short is the document as a sweep keeps it.

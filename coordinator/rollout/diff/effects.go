@@ -7,6 +7,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -55,13 +56,13 @@ func describeFormulas(checks []FormulaCheck) (lines []string) {
 	for _, f := range checks {
 		if len(f.TooLow) > 0 {
 			lines = append(lines, fmt.Sprintf("The old stack's %s formula is too low for %d of %s, by up to %s MiB: %s. Use the new stack's formula.",
-				f.Target, len(f.TooLow), plural(f.Cells, "cell"), inMiB(f.Shortfall), listNames(f.TooLow)))
+				f.Target, len(f.TooLow), lists.Counted(f.Cells, "cell"), inMiB(f.Shortfall), listNames(f.TooLow)))
 		}
 		if len(f.AboveCard) > 0 {
 			lines = append(lines, fmt.Sprintf("The old stack's %s formula gives more than the new card has for %s. Use the new stack's formula.", f.Target, listNames(f.AboveCard)))
 		}
 		if len(f.TooLow)+len(f.AboveCard) == 0 {
-			lines = append(lines, fmt.Sprintf("The old stack's %s formula still covers the %s compared. Sizes between them were not checked.", f.Target, plural(f.Cells, "cell")))
+			lines = append(lines, fmt.Sprintf("The old stack's %s formula still covers the %s compared. Sizes between them were not checked.", f.Target, lists.Counted(f.Cells, "cell")))
 		}
 	}
 	return lines

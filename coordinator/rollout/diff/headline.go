@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -13,13 +14,13 @@ import (
 func (r *Report) conclude(found findings) {
 	steps, remarks := r.listSteps(found)
 	if found.unchecked > 0 {
-		remarks = append(remarks, plural(found.unchecked, "cell")+" could not be checked.")
+		remarks = append(remarks, lists.Counted(found.unchecked, "cell")+" could not be checked.")
 	}
 	if found.failedBoth > 0 {
-		remarks = append(remarks, plural(found.failedBoth, "cell")+" failed on both stacks.")
+		remarks = append(remarks, lists.Counted(found.failedBoth, "cell")+" failed on both stacks.")
 	}
 	if found.shared > 0 {
-		remarks = append(remarks, plural(found.shared, "cell")+" did not run again, so both sweeps have the same result there.")
+		remarks = append(remarks, lists.Counted(found.shared, "cell")+" did not run again, so both sweeps have the same result there.")
 	}
 	shorter := found.shorter
 	switch {
@@ -87,7 +88,7 @@ func describeLost(lost []proto.CellReport, place string) string {
 	c := lost[0]
 	text := fmt.Sprintf("keep %s off %s at length %d with batch size %d (%s)", c.Workload.Name, place, c.SeqLen, c.Batch, nameOf(c))
 	if len(lost) > 1 {
-		text += " and in " + plural(len(lost)-1, "more cell")
+		text += " and in " + lists.Counted(len(lost)-1, "more cell")
 	}
 	return text
 }
@@ -150,9 +151,7 @@ func (d Document) Severity() proto.Severity {
 		}
 	}
 	if r.Nodes != nil {
-		for _, gpu := range r.Nodes.DifferentGPUs {
-			s.Different = append(s.Different, gpu.ID)
-		}
+		s.Different = lists.Map(r.Nodes.DifferentGPUs, func(gpu DifferentGPU) proto.AgentID { return gpu.ID })
 	}
 	return s
 }

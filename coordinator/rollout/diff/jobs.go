@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -82,9 +83,9 @@ func jobs(cells []Cell, card proto.Bytes) Jobs {
 	switch n := len(j.CardTooSmall); {
 	case card == 0 || sized == 0:
 	case n > 0:
-		say("A card of %v no longer holds %s that it held before: %s.", card, plural(n, "cell"), strings.Join(j.CardTooSmall, ", "))
+		say("A card of %v no longer holds %s that it held before: %s.", card, lists.Counted(n, "cell"), strings.Join(j.CardTooSmall, ", "))
 	case held == 0:
-		say("A card of %v was already too small for all %s.", card, plural(sized, "cell"))
+		say("A card of %v was already too small for all %s.", card, lists.Counted(sized, "cell"))
 	default:
 		say("A card of %v still holds every cell that it held before (%d of %d).", card, held, sized)
 	}

@@ -85,7 +85,7 @@ func (c *NodeCounts) add(upgraded, checked, different bool) {
 }
 
 func (c NodeCounts) describe(noun, gpu string) string {
-	return fmt.Sprintf("%s%s: %d upgraded, %d checked, %d different.", plural(c.Total, noun), gpu, c.Upgraded, c.Checked, c.Different)
+	return fmt.Sprintf("%s%s: %d upgraded, %d checked, %d different.", lists.Counted(c.Total, noun), gpu, c.Upgraded, c.Checked, c.Different)
 }
 
 // describe returns the report's lines on nodes. n may be nil.

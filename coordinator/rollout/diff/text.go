@@ -25,7 +25,7 @@ func (d Document) Title() string {
 
 // VerdictLine gives the verdict of the statistics, and the cells that it rests on.
 func (d Document) VerdictLine() string {
-	counts := fmt.Sprintf("%s same, %d changed, %d inconclusive", plural(d.Counts.Same, "cell"), d.Counts.Changed, d.Counts.NeedMore)
+	counts := fmt.Sprintf("%s same, %d changed, %d inconclusive", lists.Counted(d.Counts.Same, "cell"), d.Counts.Changed, d.Counts.NeedMore)
 	if d.Counts.NotCompared > 0 {
 		counts += fmt.Sprintf(", %d not compared", d.Counts.NotCompared)
 	}
@@ -41,7 +41,7 @@ func (d Document) Caveats() []string {
 		}
 	}
 	for _, r := range d.Repeat {
-		out = append(out, fmt.Sprintf("%s needs %s more on each side: %s", r.Cell, plural(r.More, "recording"), r.Describe(r.More)))
+		out = append(out, fmt.Sprintf("%s needs %s more on each side: %s", r.Cell, lists.Counted(r.More, "recording"), r.Describe(r.More)))
 	}
 	for _, u := range d.Unpaired {
 		out = append(out, fmt.Sprintf("%s is only in the sweep %s the change, and is not compared", u.Cell, u.Only))

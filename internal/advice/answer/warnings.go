@@ -4,15 +4,13 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // Warnings returns what must be shown wherever the answer is handed out: the GPUs that it does not cover, and whether
 // its results are out of date. They contain host names, which may be any text.
 func (r Recommendation) Warnings() []string {
-	if r.OutOfDate == "" {
-		return slices.Clone(r.NotCovered)
-	}
-	return append(slices.Clone(r.NotCovered), r.OutOfDate)
+	return lists.AddNew(slices.Clone(r.NotCovered), r.OutOfDate)
 }
 
 var amountInMiB = lazyregexp.New(`\d+ MiB`)

@@ -75,9 +75,7 @@ func (f *Fleet) Formulas(stored *registry.CoefficientSet) formulaset.Set {
 			added = now.change.outside.RoundUp(proto.DefaultStep)
 		}
 		set[i] = formulaset.Add(c, "slack", float64(inside))
-		if note := now.change.describe(c.Group.Driver, inside, added); note != "" {
-			set[i].Notes = append(slices.Clip(c.Notes), note)
-		}
+		set[i].Notes = lists.AddNew(c.Notes, now.change.describe(c.Group.Driver, inside, added))
 	}
 	return set
 }

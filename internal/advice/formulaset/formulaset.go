@@ -129,7 +129,7 @@ func DescribeCheck(c proto.Coefficients) string {
 	if checked.Verdict == "" { // it was stored with only its group's counts
 		runs, misses = checked.Runs, checked.Misses
 	}
-	text := fmt.Sprintf("%s, %d missed", counted(runs, "run"), misses)
+	text := fmt.Sprintf("%s, %d missed", lists.Counted(runs, "run"), misses)
 	switch {
 	case checked.Passed():
 	case misses > 0:
@@ -138,14 +138,7 @@ func DescribeCheck(c proto.Coefficients) string {
 		text = "UNCHECKED"
 	}
 	if checked.Replays > 0 {
-		text += ", " + counted(checked.Replays, "replay")
+		text += ", " + lists.Counted(checked.Replays, "replay")
 	}
 	return text
-}
-
-func counted(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
 }

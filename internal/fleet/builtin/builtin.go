@@ -19,15 +19,13 @@ import (
 // one, so that no replay is computed twice.
 func Client() (*api.Client, error) { return sharedClient() }
 
-var sharedClient = sync.OnceValues(newClient)
-
-func newClient() (*api.Client, error) {
+var sharedClient = sync.OnceValues(func() (*api.Client, error) {
 	view, err := measured.Open(nil)
 	if err != nil {
 		return nil, err
 	}
 	return api.NewCarriedClient(view, noTraces{})
-}
+})
 
 // noTraces is an empty trace store: the built-in memory models are not stored ones.
 type noTraces struct{}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/plaintext"
+	"github.com/oomfleet/oomfleet/internal/validate"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -220,82 +221,61 @@ var idForm = regexp.MustCompile(`^[a-z0-9_-]+$`)
 
 // Validate returns every problem at once.
 func (f *Fleet) Validate() error {
-	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	if f.APIVersion != APIVersion {
-		bad("apiVersion is %q, this build reads %q", f.APIVersion, APIVersion)
-	}
-	if f.Queue.URL == "" {
-		bad("queue.url is missing: write nats://host:4222")
-	}
-	if l := f.Queue.Lease; l != 0 && l < time.Second {
-		bad("queue.lease %s must be at least 1s, to allow for network delays", l)
-	}
+	var errs validate.Problems
+	errs.AddIf(f.APIVersion != APIVersion, "apiVersion is %q, this build reads %q", f.APIVersion, APIVersion)
+	errs.AddIf(f.Queue.URL == "", "queue.url is missing: write nats://host:4222")
+	errs.AddIf(f.Queue.Lease != 0 && f.Queue.Lease < time.Second,
+		"queue.lease %s must be at least 1s, to allow for network delays", f.Queue.Lease)
 	switch t := f.Traces; {
 	case t.URL != "" && t.Dir != "":
-		bad("traces has both url and dir: keep one")
+		errs.Add("traces has both url and dir: keep one")
 	case t.URL == "" && t.Dir == "":
-		bad("traces has neither url (an S3 service) nor dir (a shared folder)")
+		errs.Add("traces has neither url (an S3 service) nor dir (a shared folder)")
 	case t.PublicURL != "" && t.URL == "":
-		bad("traces.public_url applies only to S3 (traces.url), not to traces.dir")
+		errs.Add("traces.public_url applies only to S3 (traces.url), not to traces.dir")
 	case t.URL == "" && (t.Role || t.PathStyle || t.Checksum != ""):
-		bad("traces.role, traces.path_style and traces.checksum apply only to S3 (traces.url), not to traces.dir")
+		errs.Add("traces.role, traces.path_style and traces.checksum apply only to S3 (traces.url), not to traces.dir")
 	case t.KeysFile != "" && (t.URL == "" || t.Role):
-		bad("traces.keys_file cannot be used with traces.dir or traces.role: keep one")
+		errs.Add("traces.keys_file cannot be used with traces.dir or traces.role: keep one")
 	case t.Checksum != "" && t.Checksum != "crc32c" && t.Checksum != "md5":
-		bad("traces.checksum must be crc32c or md5, not %q", t.Checksum)
+		errs.Add("traces.checksum must be crc32c or md5, not %q", t.Checksum)
 	case t.URL != "" && t.Bucket == "":
-		bad("traces.bucket is missing")
+		errs.Add("traces.bucket is missing")
 	case t.Keep != 0 && t.Keep < 24*time.Hour:
-		bad("traces.keep %s must be at least 24h, so that uploads outlast a NATS outage", t.Keep)
+		errs.Add("traces.keep %s must be at least 24h, so that uploads outlast a NATS outage", t.Keep)
 	case t.Dir != "" && !filepath.IsAbs(t.Dir):
-		bad("traces.dir %q must be an absolute path", t.Dir)
+		errs.Add("traces.dir %q must be an absolute path", t.Dir)
 	}
 	forming := slices.DeleteFunc(slices.Clone(f.Coordinators), func(c Coordinator) bool { return c.Join })
-	if n := len(forming); n == 0 || n%2 == 0 {
-		bad("%d coordinators: configure one or three (with two, losing either stops the fleet)", n)
-	}
-	if h := f.Cluster.Heartbeat; h != 0 && h < 50*time.Millisecond {
-		bad("cluster.heartbeat %s must be at least 50ms, to allow for busy machines", h)
-	}
-	if d := f.Cluster.RemoveDeadAfter; d > 0 && d < time.Minute {
-		bad("cluster.remove_dead_after %s must be at least 1m, to allow for restarts", d)
-	}
-	if f.Queue.Replicas < 0 || f.Queue.Replicas > 5 {
-		bad("queue.replicas %d must be 1 to 5", f.Queue.Replicas)
-	}
+	errs.AddIf(len(forming)%2 == 0,
+		"%d coordinators: configure one or three (with two, losing either stops the fleet)", len(forming))
+	errs.AddIf(f.Cluster.Heartbeat != 0 && f.Cluster.Heartbeat < 50*time.Millisecond,
+		"cluster.heartbeat %s must be at least 50ms, to allow for busy machines", f.Cluster.Heartbeat)
+	errs.AddIf(f.Cluster.RemoveDeadAfter > 0 && f.Cluster.RemoveDeadAfter < time.Minute,
+		"cluster.remove_dead_after %s must be at least 1m, to allow for restarts", f.Cluster.RemoveDeadAfter)
+	errs.AddIf(f.Queue.Replicas < 0 || f.Queue.Replicas > 5, "queue.replicas %d must be 1 to 5", f.Queue.Replicas)
 	seen := map[string]bool{}
 	for i, c := range f.Coordinators {
-		if !idForm.MatchString(c.ID) {
-			bad("coordinators[%d].id %q: use lower-case letters, digits, - and _", i, c.ID)
-		}
-		if seen[c.ID] {
-			bad("coordinators[%d].id %q is listed twice", i, c.ID)
-		}
+		errs.AddIf(!idForm.MatchString(c.ID),
+			"coordinators[%d].id %q: use lower-case letters, digits, - and _", i, c.ID)
+		errs.AddIf(seen[c.ID], "coordinators[%d].id %q is listed twice", i, c.ID)
 		seen[c.ID] = true
 		if _, _, err := net.SplitHostPort(c.Raft); err != nil {
-			bad("coordinators[%d].raft %q is not host:port", i, c.Raft)
+			errs.Add("coordinators[%d].raft %q is not host:port", i, c.Raft)
 		}
 		if u, err := url.Parse(c.API); err != nil || u.Host == "" || u.Port() == "" || u.Scheme != "http" && u.Scheme != "https" {
-			bad("coordinators[%d].api %q is not a URL with a port, like http://host:7400", i, c.API)
+			errs.Add("coordinators[%d].api %q is not a URL with a port, like http://host:7400", i, c.API)
 		}
-		if c.DataDir == "" {
-			bad("coordinators[%d].data_dir is missing", i)
-		}
+		errs.AddIf(c.DataDir == "", "coordinators[%d].data_dir is missing", i)
 	}
 	for i, d := range f.Simulated {
-		if d.Driver == "" {
-			bad("simulated[%d].driver is missing", i)
-		}
+		errs.AddIf(d.Driver == "", "simulated[%d].driver is missing", i)
 		offset, err := d.Offset()
-		if err != nil {
-			bad("simulated[%d].context_offset: %w", i, err)
-		}
-		if offset != 0 && !strings.HasSuffix(d.Driver, "-synthetic") {
-			bad("simulated[%d]: context_offset requires a driver name that ends in -synthetic, not %q", i, d.Driver)
-		}
+		errs.AddIf(err != nil, "simulated[%d].context_offset: %w", i, err)
+		errs.AddIf(offset != 0 && !strings.HasSuffix(d.Driver, "-synthetic"),
+			"simulated[%d]: context_offset requires a driver name that ends in -synthetic, not %q", i, d.Driver)
 	}
-	f.checkGuards(bad)
+	f.checkGuards(&errs)
 	return errors.Join(errs...)
 }
 

@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"os"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/validate"
 )
 
 // EnvQueueKeyFile names a file with the seed of this process's own queue user,
@@ -53,31 +55,24 @@ func (i Identity) AgentSeedFile() string {
 }
 
 // checkGuards reports what is wrong with the files that guard the fleet.
-func (f *Fleet) checkGuards(bad func(format string, args ...any)) {
+func (f *Fleet) checkGuards(errs *validate.Problems) {
 	for _, files := range []struct {
 		name string
 		TLSFiles
 	}{{"queue", f.Queue.TLSFiles}, {"api", f.API.TLSFiles}, {"raft", f.Raft}} {
-		if (files.CertFile == "") != (files.KeyFile == "") {
-			bad("%s.cert_file and %s.key_file must be set together", files.name, files.name)
-		}
+		errs.AddIf((files.CertFile == "") != (files.KeyFile == ""),
+			"%s.cert_file and %s.key_file must be set together", files.name, files.name)
 	}
-	if f.Raft != (TLSFiles{}) && (f.Raft.CAFile == "" || f.Raft.CertFile == "") {
-		bad("raft needs ca_file, cert_file and key_file for mutual TLS")
-	}
-	if f.Queue.NKeyFile != "" && f.Queue.CredsFile != "" {
-		bad("queue has both nkey_file and creds_file: keep one")
-	}
-	if f.Queue.AgentNKeyFile != "" && f.Queue.NKeyFile == "" {
-		bad("queue.agent_nkey_file needs queue.nkey_file, which names the coordinators' key")
-	}
+	errs.AddIf(f.Raft != (TLSFiles{}) && (f.Raft.CAFile == "" || f.Raft.CertFile == ""),
+		"raft needs ca_file, cert_file and key_file for mutual TLS")
+	errs.AddIf(f.Queue.NKeyFile != "" && f.Queue.CredsFile != "", "queue has both nkey_file and creds_file: keep one")
+	errs.AddIf(f.Queue.AgentNKeyFile != "" && f.Queue.NKeyFile == "",
+		"queue.agent_nkey_file needs queue.nkey_file, which names the coordinators' key")
 	for i, c := range f.Coordinators {
-		if strings.HasPrefix(c.API, "https://") && f.API.CertFile == "" {
-			bad("coordinators[%d].api is https: set api.cert_file and api.key_file", i)
-		}
-		if strings.HasPrefix(c.API, "http://") && f.API.CertFile != "" {
-			bad("coordinators[%d].api is http but api.cert_file is set: write https", i)
-		}
+		errs.AddIf(strings.HasPrefix(c.API, "https://") && f.API.CertFile == "",
+			"coordinators[%d].api is https: set api.cert_file and api.key_file", i)
+		errs.AddIf(strings.HasPrefix(c.API, "http://") && f.API.CertFile != "",
+			"coordinators[%d].api is http but api.cert_file is set: write https", i)
 	}
 }
 
@@ -96,31 +91,26 @@ func (f *Fleet) ExposedUnless(accept string) error {
 	if f.Insecure {
 		return nil
 	}
-	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	var errs validate.Problems
 	for _, c := range f.Coordinators {
 		u, err := url.Parse(c.API)
 		if err != nil || loopback(u.Host) {
 			continue
 		}
-		if u.Scheme != "https" {
-			bad("the API of coordinator %s is plain http: write https, with api.cert_file and api.key_file", c.ID)
-		}
-		if f.API.TokensFile == "" {
-			bad("the API of coordinator %s has no authentication: set api.tokens_file", c.ID)
-		}
+		errs.AddIf(u.Scheme != "https",
+			"the API of coordinator %s is plain http: write https, with api.cert_file and api.key_file", c.ID)
+		errs.AddIf(f.API.TokensFile == "", "the API of coordinator %s has no authentication: set api.tokens_file", c.ID)
 	}
 	for _, c := range f.Coordinators {
-		if !loopback(c.Raft) && f.Raft.CertFile == "" {
-			bad("raft of coordinator %s has no authentication: set raft.ca_file, raft.cert_file and raft.key_file", c.ID)
-		}
+		errs.AddIf(!loopback(c.Raft) && f.Raft.CertFile == "",
+			"raft of coordinator %s has no authentication: set raft.ca_file, raft.cert_file and raft.key_file", c.ID)
 	}
-	f.Queue.checkExposure(bad)
+	f.Queue.checkExposure(&errs)
 	if u, err := url.Parse(f.Traces.URL); err == nil && f.Traces.URL != "" && u.Scheme != "https" && !loopback(u.Host) {
-		bad("the trace store is plain http: write https")
+		errs.Add("the trace store is plain http: write https")
 	}
 	if u, err := url.Parse(f.Traces.PublicURL); err == nil && f.Traces.PublicURL != "" && u.Scheme != "https" && !loopback(u.Host) {
-		bad("traces.public_url is plain http, so download links could be intercepted: write https")
+		errs.Add("traces.public_url is plain http, so download links could be intercepted: write https")
 	}
 	if len(errs) == 0 {
 		return nil
@@ -128,18 +118,16 @@ func (f *Fleet) ExposedUnless(accept string) error {
 	return fmt.Errorf("%w (see docs/security.md; on a trusted private network you can %s):\n%w", ErrExposed, accept, errors.Join(errs...))
 }
 
-func (q Queue) checkExposure(bad func(format string, args ...any)) {
+func (q Queue) checkExposure(errs *validate.Problems) {
 	for _, one := range strings.Split(q.URL, ",") {
 		u, err := url.Parse(strings.TrimSpace(one))
 		if err != nil || loopback(u.Host) {
 			continue
 		}
-		if u.Scheme != "tls" && u.Scheme != "wss" && q.CAFile == "" {
-			bad("NATS at %s does not use TLS: write tls:// and set queue.ca_file", u.Host)
-		}
-		if q.SeedFile() == "" && q.CredsFile == "" && q.CertFile == "" && u.User == nil {
-			bad("NATS at %s has no authentication: set queue.nkey_file or queue.creds_file", u.Host)
-		}
+		errs.AddIf(u.Scheme != "tls" && u.Scheme != "wss" && q.CAFile == "",
+			"NATS at %s does not use TLS: write tls:// and set queue.ca_file", u.Host)
+		errs.AddIf(q.SeedFile() == "" && q.CredsFile == "" && q.CertFile == "" && u.User == nil,
+			"NATS at %s has no authentication: set queue.nkey_file or queue.creds_file", u.Host)
 	}
 }
 

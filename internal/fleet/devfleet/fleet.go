@@ -14,6 +14,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
 	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/validate"
 )
 
 // AgentKind says what the agents run on.
@@ -74,16 +75,12 @@ type Config struct {
 
 // Validate returns every problem at once.
 func (c Config) Validate() error {
-	var errs []error
-	if c.Agent != AgentSim && c.Agent != AgentGPU && c.Agent != AgentVirtual {
-		errs = append(errs, fmt.Errorf("--agent must be sim, gpu or virtual, not %q", c.Agent))
-	}
-	if c.Agents < 0 || c.Agents > 64 {
-		errs = append(errs, fmt.Errorf("%d agents: 1 to 64 can be started on one machine", c.Agents))
-	}
-	if c.Coordinators != 0 && c.Coordinators != 1 && c.Coordinators != 3 {
-		errs = append(errs, fmt.Errorf("%d coordinators: use one or three", c.Coordinators))
-	}
+	var errs validate.Problems
+	errs.AddIf(c.Agent != AgentSim && c.Agent != AgentGPU && c.Agent != AgentVirtual,
+		"--agent must be sim, gpu or virtual, not %q", c.Agent)
+	errs.AddIf(c.Agents < 0 || c.Agents > 64, "%d agents: 1 to 64 can be started on one machine", c.Agents)
+	errs.AddIf(c.Coordinators != 0 && c.Coordinators != 1 && c.Coordinators != 3,
+		"%d coordinators: use one or three", c.Coordinators)
 	return errors.Join(errs...)
 }
 

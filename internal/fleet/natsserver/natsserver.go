@@ -24,6 +24,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/oomfleet/oomfleet/internal/validate"
 )
 
 // startLimit is how long the server may take to listen. Recovering a store with
@@ -62,20 +64,14 @@ type Config struct {
 
 // Validate returns every problem of c at once.
 func (c Config) Validate() error {
-	var errs []error
-	if c.Dir == "" {
-		errs = append(errs, errors.New("no data folder"))
-	}
-	if c.MaxPayload < 0 {
-		errs = append(errs, fmt.Errorf("max payload %d is negative", c.MaxPayload))
-	}
-	if (c.CertFile == "") != (c.KeyFile == "") {
-		errs = append(errs, errors.New("cert file and key file must be set together"))
-	}
+	var errs validate.Problems
+	errs.AddIf(c.Dir == "", "no data folder")
+	errs.AddIf(c.MaxPayload < 0, "max payload %d is negative", c.MaxPayload)
+	errs.AddIf((c.CertFile == "") != (c.KeyFile == ""), "cert file and key file must be set together")
 	host, _, err := splitAddr(c.Addr)
 	errs = append(errs, err)
 	if ip := net.ParseIP(host); err == nil && host != "localhost" && (ip == nil || !ip.IsLoopback()) && (c.UsersFile == "" || c.CertFile == "") {
-		errs = append(errs, fmt.Errorf("address %q is reachable from other machines, so it requires users, a TLS certificate and its key", c.Addr))
+		errs.Add("address %q is reachable from other machines, so it requires users, a TLS certificate and its key", c.Addr)
 	}
 	return errors.Join(errs...)
 }

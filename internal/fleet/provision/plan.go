@@ -8,7 +8,6 @@ package provision
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"path/filepath"
 	"regexp"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/validate"
 )
 
 // The ports of a new fleet. Coordinators on one machine count up from theirs.
@@ -63,26 +63,22 @@ var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
 
 // Validate returns every problem of the hosts, or else of the fleet that they make.
 func (p Plan) Validate() error {
-	errs := []error{p.checkServices()}
+	errs := validate.Problems{p.checkServices()}
 	for i, host := range p.Hosts {
 		if ip := net.ParseIP(host); ip == nil && !hostName.MatchString(host) || ip.IsUnspecified() {
-			errs = append(errs, fmt.Errorf("host %q must be a reachable host name or IP address without a port, like host-a.example", host))
+			errs.Add("host %q must be a reachable host name or IP address without a port, like host-a.example", host)
 		}
-		if slices.Contains(p.Hosts[:i], host) {
-			errs = append(errs, fmt.Errorf("host %q is listed twice: each coordinator needs a machine of its own", host))
-		}
+		errs.AddIf(slices.Contains(p.Hosts[:i], host),
+			"host %q is listed twice: each coordinator needs a machine of its own", host)
 	}
-	if len(p.Hosts) > 7 {
-		errs = append(errs, fmt.Errorf("%d hosts: name only the coordinators' machines, usually three; agents need no entry", len(p.Hosts)))
-	}
+	errs.AddIf(len(p.Hosts) > 7,
+		"%d hosts: name only the coordinators' machines, usually three; agents need no entry", len(p.Hosts))
 	for server := range strings.SplitSeq(p.Queue, ",") {
-		if p.Queue != "" && !strings.Contains(server, "://") {
-			errs = append(errs, fmt.Errorf("the NATS address %q is not a URL like tls://nats.example:4222", server))
-		}
+		errs.AddIf(p.Queue != "" && !strings.Contains(server, "://"),
+			"the NATS address %q is not a URL like tls://nats.example:4222", server)
 	}
-	if p.Traces != "" && !filepath.IsAbs(p.Traces) && !strings.HasPrefix(p.Traces, "https://") && !strings.HasPrefix(p.Traces, "http://") {
-		errs = append(errs, fmt.Errorf("the trace store %q is neither a URL like https://s3.example nor the absolute path of a folder", p.Traces))
-	}
+	errs.AddIf(p.Traces != "" && !filepath.IsAbs(p.Traces) && !strings.HasPrefix(p.Traces, "https://") && !strings.HasPrefix(p.Traces, "http://"),
+		"the trace store %q is neither a URL like https://s3.example nor the absolute path of a folder", p.Traces)
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}

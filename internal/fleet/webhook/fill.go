@@ -58,10 +58,7 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings [
 	if q.Hook {
 		spec.Vars, patch = append(spec.Vars, pythonPath), append(patch, p.mountHook(at)...)
 	}
-	if warning != "" {
-		warnings = []string{warning}
-	}
-	warnings = append(warnings, lists.Map(spec.Warnings, shortLine)...)
+	warnings = append(lists.AddNew(nil, warning), lists.Map(spec.Warnings, shortLine)...)
 	return append(patch, p.merge(at, spec)...), warnings, nil
 }
 

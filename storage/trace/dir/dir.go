@@ -194,10 +194,7 @@ func (d *Driver) List(ctx context.Context, prefix string) iter.Seq2[trace.Object
 			if err != nil || entry.IsDir() {
 				return err
 			}
-			relative, err := filepath.Rel(d.root, path)
-			if err != nil {
-				return err
-			}
+			relative, _ := filepath.Rel(d.root, path) // cannot fail, since both are absolute
 			key := filepath.ToSlash(relative)
 			if !trace.ValidKey(key) || !strings.HasPrefix(key, prefix) {
 				return nil

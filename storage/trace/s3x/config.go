@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/certs"
+	"github.com/oomfleet/oomfleet/internal/validate"
 )
 
 // Checksums that guard a transfer.
@@ -61,31 +62,26 @@ type Config struct {
 // Validate returns every problem of c at once. It reads CAFile.
 func (c Config) Validate() error {
 	_, badURL := c.endpoint()
-	errs := []error{badURL}
+	errs := validate.Problems{badURL}
 	if c.PublicURL != "" {
 		_, err := endpointOf("public url", c.PublicURL)
 		errs = append(errs, err)
 	}
 	if err := s3utils.CheckValidBucketNameStrict(c.Bucket); err != nil {
-		errs = append(errs, fmt.Errorf("the S3 bucket name %q is invalid: %w", c.Bucket, err))
+		errs.Add("the S3 bucket name %q is invalid: %w", c.Bucket, err)
 	}
 	switch c.KeysFrom {
 	case "":
-		if c.AccessKey == "" {
-			errs = append(errs, errors.New("the S3 access key is empty"))
-		}
-		if c.SecretKey == "" {
-			errs = append(errs, errors.New("the S3 secret key is empty"))
-		}
+		errs.AddIf(c.AccessKey == "", "the S3 access key is empty")
+		errs.AddIf(c.SecretKey == "", "the S3 secret key is empty")
 	case KeysFromAWS, KeysFromRole:
 	default:
-		errs = append(errs, fmt.Errorf("the source of the S3 keys is %q, and must be %s or %s", c.KeysFrom, KeysFromAWS, KeysFromRole))
+		errs.Add("the source of the S3 keys is %q, and must be %s or %s", c.KeysFrom, KeysFromAWS, KeysFromRole)
 	}
 	_, badCA := c.authorities()
 	errs = append(errs, badCA)
-	if c.Checksum != "" && c.Checksum != ChecksumCRC32C && c.Checksum != ChecksumMD5 {
-		errs = append(errs, fmt.Errorf("the S3 checksum is %q, and must be %s or %s", c.Checksum, ChecksumCRC32C, ChecksumMD5))
-	}
+	errs.AddIf(c.Checksum != "" && c.Checksum != ChecksumCRC32C && c.Checksum != ChecksumMD5,
+		"the S3 checksum is %q, and must be %s or %s", c.Checksum, ChecksumCRC32C, ChecksumMD5)
 	return errors.Join(errs...)
 }
 

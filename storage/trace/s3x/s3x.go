@@ -74,8 +74,7 @@ func (d *Driver) EnsureBucket(ctx context.Context) error {
 	if there {
 		return nil
 	}
-	var answer minio.ErrorResponse
-	if err != nil && !errors.As(err, &answer) {
+	if err != nil && !errors.As(err, new(minio.ErrorResponse)) {
 		return fmt.Errorf("trace store at %s: %w", d.config, d.classify(err))
 	}
 	// Also when asking was forbidden: the answer to a HEAD has no body that
