@@ -204,12 +204,14 @@ func (s *source) follow(e expression, seen map[symbol]bool, report func(value st
 		}
 	case *ast.CallExpr:
 		for _, name := range symbolsOf(e.with(node.Fun)) {
-			if name.index = e.index; name.name == "Or" || name.name == "append" || name.name == "string" {
+			if name.index = e.index; name.name == "Or" || name.name == "append" || name.name == "string" || name.pkg == "lists" {
 				for _, argument := range node.Args {
 					next = append(next, e.with(argument))
 				}
 			}
-			names = append(names, name)
+			if name.pkg != "lists" { // following these would mix the values of all their callers
+				names = append(names, name)
+			}
 		}
 	}
 	for _, name := range names {
