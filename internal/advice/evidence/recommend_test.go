@@ -20,7 +20,14 @@ func one(edits ...recordEdit) quota.Adviser {
 func TestMeasuredAndPredictedSizes(t *testing.T) {
 	here, tested := job(100, 1), cell(100, 1, recorded(700), certified(1000))
 	withBand := func(p *proto.Prediction) { p.FailBands = []proto.Band{{From: 1008 * mib, To: 1020 * mib}} }
+	fellBack := func(r *registry.Record) {
+		r.Prediction = &proto.Prediction{Lesson: &proto.Lesson{Kind: proto.LessonWorkspace, Said: proto.Boundary{Boundary: 1150 * mib}}}
+		settled(proto.CellAdaptive, 1000)(r)
+	}
 	checkAnswers(t, []question{
+		{"smaller workspaces on a real GPU", one(passedAt(1148), fellBack), here, "boundary 1000 1010 1726"},
+		{"smaller workspaces on a virtual GPU", one(underDriver("0.0.0-virtual"), passedAt(1148), fellBack), here, "boundary 1000 1160 1876"},
+		{"smaller workspaces twice", one(underDriver("0.0.0-virtual"), passedAt(1190), passedAt(1148), fellBack), here, "boundary 1000 1200 1916"},
 		{"certified", one(traced(100), passedAt(1000), passedAt(1000), passedAt(998), failedAt(998), failedAt(996), certified(1000), noRetryFrom(1200)), here, "boundary 1000 1010 1726"},
 		{"bisected", one(settled(proto.CellBisected, 1000)), here, "boundary 1000 1010 1726"},
 		{"adaptive", one(settled(proto.CellAdaptive, 1000), lastRun(func(r *registry.Run) { r.Meters.ForwardSeconds = 2 })), here, "boundary 1000 1010 1726"},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -157,8 +158,21 @@ func findTested(in *query) finding {
 		}
 	case proto.CellAdaptive:
 		f = f.withNote("adaptive: this workload falls back to using less memory when an allocation fails, so it may be slower near the quota")
+		f.allowances = f.allowances.Add(sizing.Workspaces, findUsualWorkspaces(r), "room for the usual workspaces of convolutions, since only a virtual GPU did with less")
 	}
 	return f
+}
+
+// findUsualWorkspaces returns what a virtual GPU saved by falling back to smaller workspaces, which a real one may not have.
+func findUsualWorkspaces(r *registry.Record) proto.Bytes {
+	if p := r.Prediction; p == nil || p.Lesson == nil || p.Lesson.Kind != proto.LessonWorkspace || !strings.HasSuffix(r.Cell.Driver, "virtual") {
+		return 0
+	}
+	usual := r.Prediction.Lesson.Said.Boundary
+	for _, run := range r.Runs { // the first test runs were made at the first prediction, which a second lesson does not name
+		usual = max(usual, run.Quota)
+	}
+	return usual - boundaryOf(r)
 }
 
 // findPrediction returns the stored prediction of the memory need for exactly the job's input size and settings.
