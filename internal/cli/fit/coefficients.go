@@ -46,10 +46,11 @@ terms instead. --driver all gives formulas that are safe under every driver in s
 	return get
 }
 
-// checkStrictly fails under --strict if the answer may be too low.
+// checkStrictly fails under --strict if the answer is empty or may be too low. Only a note tells of a withdrawn pin.
 func (r *reading) checkStrictly(answer api.CoefficientList) error {
-	if r.strict && len(answer.TooLow)+len(answer.NotCovered) > 0 {
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("these formulas may be too low")}
+	pinHasNote := *r.filter["revision"]+*r.filter["as_of"] != "" && len(answer.Notes) > 0
+	if r.strict && (pinHasNote || len(answer.Coefficients) == 0 || len(answer.TooLow)+len(answer.NotCovered) > 0) {
+		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("the formulas are missing or may be too low")}
 	}
 	return nil
 }

@@ -1,0 +1,38 @@
+package fit
+
+import (
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
+	formula, note := make([]proto.Coefficients, 1), []string{"it has been withdrawn"}
+	for name, c := range map[string]struct {
+		flags  []string
+		answer api.CoefficientList
+		fails  bool
+	}{
+		"good pin":           {[]string{"--strict", "--revision=2"}, api.CoefficientList{Coefficients: formula}, false},
+		"too low":            {[]string{"--strict", "--revision=2"}, api.CoefficientList{Coefficients: formula, TooLow: make([]api.TooLow, 1)}, true},
+		"withdrawn revision": {[]string{"--strict", "--revision=2"}, api.CoefficientList{Coefficients: formula, Notes: note}, true},
+		"withdrawn index":    {[]string{"--strict", "--as-of=70"}, api.CoefficientList{Coefficients: formula, Notes: note}, true},
+		"note without a pin": {[]string{"--strict"}, api.CoefficientList{Coefficients: formula, Notes: note}, false},
+		"no formula":         {[]string{"--strict"}, api.CoefficientList{}, true},
+		"not strict":         {[]string{"--revision=2"}, api.CoefficientList{Notes: note}, false},
+	} {
+		var read reading
+		command := &cobra.Command{}
+		read.add(command)
+		read.addRevision(command)
+		if err := command.ParseFlags(c.flags); err != nil {
+			t.Fatal(err)
+		}
+		if err := read.checkStrictly(c.answer); (err != nil) != c.fails {
+			t.Errorf("%s: got error %v", name, err)
+		}
+	}
+}
