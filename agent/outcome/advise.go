@@ -48,7 +48,7 @@ func adviseForNVIDIA(r Reading) string {
 		return join("The host ran out of RAM"+sized(r)+"; this is not about GPU memory.", "Give the job more RAM, or load less data at once.")
 	case KindHostOOMKill:
 		return "The process was killed with SIGKILL, most likely because the host ran out of RAM. " +
-			"A time limit or an operator gives the same exit code, so confirm with dmesg or the cgroup's oom_kill counter, then request more RAM."
+			"Unless the log names the OOM killer, confirm with dmesg or the cgroup's oom_kill counter, since a time limit or an operator gives the same exit code. Then request more RAM."
 	case KindBogus:
 		return "The requested size is invalid: a length was negative or memory was corrupted. More memory will not help; check the shapes at the failing line."
 	case KindEnvFault:
@@ -57,7 +57,8 @@ func adviseForNVIDIA(r Reading) string {
 				"Then measure again, because memory use differs between cards and builds."
 		}
 		return "This is a problem with the machine, its driver or a setting, not with memory. Check nvidia-smi and dmesg for errors, " +
-			"that the driver supports the installed libraries, and that this PyTorch version knows every allocator option."
+			"that the driver supports the installed libraries, and that this PyTorch version accepts every option and value in PYTORCH_CUDA_ALLOC_CONF. " +
+			"Retry without expandable_segments" + expandableFails + "."
 	case KindUnrecognised:
 		return "An error mentions memory, but doctor does not recognise the message. " +
 			"Check nvidia-smi to see whether the GPU is full, and dmesg or the scheduler's accounting for the host's RAM."
@@ -199,8 +200,11 @@ func adviseFull(r Reading) string {
 		return join("This one request is larger than the card: "+full(r)+".",
 			"No allocator setting helps: check the shapes at the failing line, and use a smaller chunk or batch, a shorter input or a larger card.")
 	case scattered(r):
-		return join("The card is full: "+full(r)+lastFree(r)+", and "+unusedPart(r).InUnits()+" is reserved but unused because of fragmentation"+together(r)+".",
-			"Try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True before you change the job, but not with max_split_size_mb: together they can reserve all the memory that the job may have.", suggestRemedy(r))
+		setting := "Try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True before you change the job, but not with max_split_size_mb: together they can reserve all the memory that the job may have."
+		if r.noExpandable {
+			setting = "This platform has no expandable segments, so try PYTORCH_CUDA_ALLOC_CONF=max_split_size_mb:128 alone."
+		}
+		return join("The card is full: "+full(r)+lastFree(r)+", and "+unusedPart(r).InUnits()+" is reserved but unused because of fragmentation"+together(r)+".", setting, suggestRemedy(r))
 	}
 	return join("The card is full: "+full(r)+lastFree(r)+"."+held(r), suggestRemedy(r))
 }
@@ -232,7 +236,7 @@ func scattered(r Reading) bool {
 
 // reuse is advice to use what is held already, where that would do.
 func reuse(r Reading) string {
-	if !scattered(r) {
+	if !scattered(r) || r.noExpandable {
 		return ""
 	}
 	return "; " + unusedPart(r).InUnits() + " is reserved but unused, which PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone may recover"

@@ -106,3 +106,20 @@ func TestWhereNeedsATraceback(t *testing.T) {
 		}
 	}
 }
+
+func TestExpandableSegmentsAreNotSuggestedWhereTheyAreNotSupported(t *testing.T) {
+	const warning = "model.py:12: UserWarning: expandable_segments not supported on this platform\n"
+	const refusal = "torch.OutOfMemoryError: CUDA out of memory. Tried to allocate 1.50 GiB. GPU 0 has a total capacity of 12.00 GiB of which 0 bytes is free. " +
+		"Of the allocated memory 7.90 GiB is allocated by PyTorch, and 3.05 GiB is reserved by PyTorch but unallocated.\n"
+	for text, want := range map[string]bool{refusal: true, warning + refusal: false} {
+		log, err := ReadLog(strings.NewReader(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range []Reading{Read(text), log.Reading} {
+			if advice := Advise(r); strings.Contains(advice, "expandable_segments:True") != want {
+				t.Errorf("for %q the advice is: %s", text, advice)
+			}
+		}
+	}
+}

@@ -61,9 +61,10 @@ type clues struct {
 	// latest is the last warning, and failed the last one that an error followed.
 	latest, failed allocatorWarning
 	// useLine is the last line that shows the GPU's use, and mostlyFree what it shows.
-	useLine    int
-	mostlyFree bool
-	hami       hamiRefusal
+	useLine      int
+	mostlyFree   bool
+	hami         hamiRefusal
+	noExpandable bool
 }
 
 func (c *clues) see(text string, line int, l *life) {
@@ -71,6 +72,7 @@ func (c *clues) see(text string, line int, l *life) {
 		c.latest = allocatorWarning{text: "failed with OOM on device" + rest[:min(len(rest), maxSign)], line: line}
 		return
 	}
+	c.noExpandable = c.noExpandable || strings.Contains(text, "expandable_segments") && fold(text).has(softFaults...)
 	text = text[:min(len(text), maxSign)]
 	c.seeUse(text, line)
 	c.hami.see(text, line)

@@ -109,7 +109,7 @@ func (s *logScan) finish() {
 		*r, s.log.WentOn = s.around.skipped.reading(), 0 // counted in the whole log; the advice says that it went on
 	}
 	s.dismissWarning()
-	s.log.Reading.vendor = s.around.vendor
+	s.log.Reading.vendor, s.log.Reading.noExpandable = s.around.vendor, s.around.clues.noExpandable
 }
 
 // logScan is a log on its way through ReadLog.

@@ -15,7 +15,7 @@ import (
 func Read(text string) Reading {
 	f := fold(text)
 	r := readFolded(text, f)
-	r.vendor = findVendor(f)
+	r.vendor, r.noExpandable = findVendor(f), f.has(softFaults...)
 	return r
 }
 

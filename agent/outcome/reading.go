@@ -72,7 +72,9 @@ type Reading struct {
 	remedy string
 	// warning is set for words that programs mostly live through.
 	warning bool
-	vendor  vendor
+	// noExpandable is set if PyTorch has warned that it cannot use expandable segments.
+	noExpandable bool
+	vendor       vendor
 }
 
 // IsUnclear reports whether the text leaves open if the program failed for lack of memory.
