@@ -40,12 +40,15 @@ type AmountChange struct {
 
 // PreviewForget says how forgetting some GPUs would change the answers. It fails if ctx ends.
 func (c *Coordinator) PreviewForget(ctx context.Context, ids []proto.AgentID) (Preview, error) {
-	before, known, models := c.registry.View(), c.knownAgents(), map[string]bool{}
+	before, known, forgotten := c.registry.View(), c.knownAgents(), map[proto.AgentID]bool{}
 	after, _ := before.After(registry.Command{UpdateInventory: &registry.UpdateInventory{Forget: ids}})
+	for _, id := range ids {
+		forgotten[id] = true
+	}
+	models := map[string]bool{}
 	left := slices.DeleteFunc(slices.Clone(known), func(a proto.AgentInfo) bool {
-		forgotten := slices.Contains(ids, a.ID)
-		models[a.Stack.GPU] = models[a.Stack.GPU] || forgotten
-		return forgotten
+		models[a.Stack.GPU] = models[a.Stack.GPU] || forgotten[a.ID]
+		return forgotten[a.ID]
 	})
 	jobs := chooseCells(before, after, func(cell proto.Cell) bool { return models[cell.GPU] })
 	return compareAnswers(ctx, c.adviser(ctx, before, known), c.adviser(ctx, after, left), jobs)
