@@ -2,10 +2,10 @@ package cli
 
 import (
 	"cmp"
-	"fmt"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -29,12 +29,7 @@ func Wrap(text string, width int) string {
 	return out.String()
 }
 
-func Counted(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
+func Counted(n int, noun string) string { return lists.Counted(n, noun) }
 
 // Quoted is a word as a shell takes it, and as a terminal shows it.
 func Quoted(word string) string { return jobspec.QuoteShell(word) }
