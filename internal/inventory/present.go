@@ -95,6 +95,8 @@ func (m *Verdict) whyNotCovered() string {
 		return "where " + strings.Join(ways, " and ") + "; see fleetctl agents list --all"
 	case m.gpu.Stale:
 		return "where the CUDA context has not been measured since the agent restarted; let the GPU go idle, or run fleetctl agents check"
+	case m.gpu.Online && m.gpu.Baseline.Context == 0:
+		return "where the CUDA context has never been measured; let the GPU go idle, or run fleetctl agents check"
 	}
 	return ""
 }
@@ -218,7 +220,9 @@ func (g GPUs) Compare(r *registry.Record) (c Change) {
 		}
 		// Early agents stored NVML's total in place of torch's, which is no sign of a change.
 		sameCard := !disagree(k.total, run.Card.Total) && (!disagree(has, usable) || usable == run.Card.Total)
-		if sameCard && k.Context != ignored && !disagree(k.Context, context) {
+		cannotCompare := context == 0 && k.Context > 0
+		sameContext := k.Context != ignored && !cannotCompare && !disagree(k.Context, context)
+		if sameCard && sameContext {
 			c.Outdated = false
 		}
 		haveContexts = haveContexts && k.Context != 0

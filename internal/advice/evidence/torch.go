@@ -111,9 +111,7 @@ func (s scope) answerForTorches(q answer.Question, ask asker) (answer.Recommenda
 	if len(answers) > 1 {
 		r = combine(answers)
 	}
-	if r.NotCovered = s.gpus.Warnings(); q.Torch == "" {
-		r.NotCovered = append(slices.Clip(r.NotCovered), s.warnOfTorches(measured)...)
-	}
+	r.NotCovered = slices.Concat(s.gpus.Warnings(), s.warnOfTorches(measured))
 	return r, nil
 }
 
