@@ -28,6 +28,8 @@ type GPUCheck struct {
 	Differences []GPUDifference `json:"differences,omitempty"`
 	// SetAside is true if the GPU runs no cells, because its results would not hold for the others.
 	SetAside bool `json:"set_aside,omitempty"`
+	// Replaced is true if the GPU is offline, and its host has got another GPU since: the card was probably swapped.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // GPUDifference is by how much one of a GPU's readings is above that of the other GPUs. It is negative if it is below.

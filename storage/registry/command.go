@@ -31,7 +31,10 @@ const CommandVersion = 1
 
 // NewestCommandVersion returns the newest command version that this build applies. Needs
 // says what raises it.
-func NewestCommandVersion() int { return baselineVersion }
+func NewestCommandVersion() int { return version7 }
+
+// version7 is the version of commands and snapshots with anything that came with release 0.8.0.
+const version7 = 7
 
 // baselineVersion is the version of commands and snapshots in which GPUs and runs have a baseline, and of all else
 // that came with release 0.7.0.

@@ -19,6 +19,9 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
+	if !reflect.DeepEqual(c, c.withoutVersion7Fields()) {
+		return version7
+	}
 	if c.AddRevisions != nil || c.Acknowledge != nil && c.Acknowledge.Lapse || !reflect.DeepEqual(c, c.withoutVersion6Fields()) {
 		return baselineVersion
 	}
@@ -41,6 +44,20 @@ func (c Command) Needs() int {
 		return forwardTimeVersion
 	}
 	return CommandVersion
+}
+
+// withoutVersion7Fields drops the fields of version 7 that a cluster can do without during an upgrade.
+func (c Command) withoutVersion7Fields() Command {
+	if c.UpdateInventory != nil {
+		c.UpdateInventory = c.UpdateInventory.withoutVersion7Fields()
+	}
+	return c
+}
+
+// AllApplyVersion7 reports whether every coordinator has been upgraded to release 0.8.0 or later.
+func AllApplyVersion7(members map[string]Member) bool {
+	_, err := gate(version7, members)
+	return err == nil
 }
 
 // withoutVersion6Fields drops the fields of version 6 that a cluster can do without during an upgrade.
@@ -74,6 +91,9 @@ func hasAnswerFields(c proto.Coefficients) bool {
 // TrimFor returns the command without the optional parts that one of these members could
 // not read, so that sweeps go on during an upgrade.
 func (c Command) TrimFor(members map[string]Member) Command {
+	if !AllApplyVersion7(members) {
+		c = c.withoutVersion7Fields()
+	}
 	if !AllApplyVersion6(members) {
 		c = c.withoutVersion6Fields()
 	}

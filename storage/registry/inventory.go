@@ -99,6 +99,26 @@ type Sighting struct {
 	Missing bool `json:"missing,omitempty"`
 	// Seen is when an offline GPU was last seen, and when an online one was written.
 	Seen time.Time `json:"seen"`
+	// FirstSeen is when the GPU joined the inventory. It is zero if that was before release 0.8.0.
+	FirstSeen time.Time `json:"first_seen,omitzero"`
+	// Standing is how the GPU last compared with the others. It is empty until the leader has judged the GPU as it is.
+	Standing Standing `json:"standing,omitempty"`
+}
+
+// Standing is the part of a GPU's verdict that is stored, so that it lasts while GPUs go offline and lose their votes.
+type Standing string
+
+// The standings of a GPU.
+const (
+	StandingNormal   Standing = "normal"
+	StandingDiffers  Standing = "differs"
+	StandingSetAside Standing = "set_aside"
+)
+
+func (s Sighting) withoutVersion7Fields() Sighting {
+	s.FirstSeen = time.Time{}
+	s.Standing = ""
+	return s
 }
 
 func (s Sighting) withoutVersion6Fields() Sighting {
@@ -182,6 +202,14 @@ func (u UpdateInventory) withoutVersion6Fields() *UpdateInventory {
 	}
 	for i, s := range u.Seen {
 		u.Seen[i] = s.withoutVersion6Fields()
+	}
+	return &u
+}
+
+func (u UpdateInventory) withoutVersion7Fields() *UpdateInventory {
+	u.Seen = slices.Clone(u.Seen)
+	for i, s := range u.Seen {
+		u.Seen[i] = s.withoutVersion7Fields()
 	}
 	return &u
 }

@@ -100,6 +100,9 @@ func (v View) Hashes() (hash, content string) {
 
 // snapshotVersion returns the lowest version that the view can be written in.
 func (v View) snapshotVersion() int {
+	if v.hasVersion7Fields() {
+		return version7
+	}
 	if v.hasVersion6Fields() {
 		return baselineVersion
 	}
@@ -123,6 +126,15 @@ func (v View) snapshotVersion() int {
 		}
 	}
 	return version
+}
+
+func (v View) hasVersion7Fields() bool {
+	for _, gpu := range v.Inventory.GPUs {
+		if gpu.Sighting != gpu.withoutVersion7Fields() {
+			return true
+		}
+	}
+	return false
 }
 
 func (v View) hasVersion6Fields() bool {
