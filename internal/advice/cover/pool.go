@@ -1,0 +1,118 @@
+package cover
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Pool is the GPUs of one model and driver, online or not. It never changes, and the zero value has none.
+type Pool struct {
+	Groups []Group
+	// FormerTorches are the versions that its agents had before their present ones.
+	FormerTorches []string
+	// Increases are those of the whole fleet.
+	Increases registry.Increases
+	// contextTorch is the Job.ContextTorch of the results that it is compared with.
+	contextTorch string
+}
+
+// IsZero reports whether there is nothing to compare results with.
+func (p Pool) IsZero() bool { return len(p.Groups) == 0 && len(p.Increases) == 0 }
+
+// ForTorch returns the pool for a job that runs under a version of torch.
+func (p Pool) ForTorch(torch string) Pool {
+	p.contextTorch = ""
+	if slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Torch == torch && !g.isLeftOut() }) {
+		p.contextTorch = torch
+	}
+	return p
+}
+
+// Torches returns the versions that the GPUs' agents have, sorted.
+func (p Pool) Torches() []string {
+	return lists.Distinct(p.Groups, func(g Group) string { return g.Torch })
+}
+
+// HasTorch reports whether one of the GPUs' agents has a version of torch.
+func (p Pool) HasTorch(torch string) bool {
+	return slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Torch == torch })
+}
+
+// HadTorch reports whether one of the GPUs' agents has a version of torch, or had it before its present one.
+func (p Pool) HadTorch(torch string) bool {
+	return p.HasTorch(torch) || slices.Contains(p.FormerTorches, torch)
+}
+
+// Change is what a result needs so that it holds on all GPUs of a pool that can be covered.
+type Change struct {
+	// Adjustment has the largest amounts that any of them calls for.
+	Adjustment
+	// Host is that of the GPU which needs the most outside the allocator, if its context shows that.
+	Host string
+	// Usable is the memory that the job can use on the smallest of them, or 0 if its run does not tell.
+	Usable proto.Bytes
+	// Outdated says that measuring the result again would change answers.
+	Outdated bool
+}
+
+// Compare holds a record against every GPU. One that is nil, or has no run of its own, shows no change.
+func (p Pool) Compare(job Job, record *registry.Record) Change {
+	run, hasRun := runOf(record, p.Increases)
+	if !hasRun {
+		return Change{}
+	}
+	change, matches := p.compareRun(job, run)
+	noGPUIsTheSame := matches[MatchChanged] && !matches[MatchSame]
+	needsStoredIncrease := change.Outside > 0 && change.Host == ""
+	hasGrown := increasesSince(record, p.Increases).Inside(0) > 0
+	if p.canMeasureAgain(record) {
+		change.Outdated = noGPUIsTheSame || needsStoredIncrease || hasGrown
+	}
+	return change
+}
+
+// RaiseInside returns how much more a job needs inside the allocator, which does not depend on where it was measured.
+func (p Pool) RaiseInside(job Job) proto.Bytes {
+	change, _ := p.compareRun(job, Run{})
+	return change.Inside
+}
+
+// compareRun also returns which matches there were.
+func (p Pool) compareRun(job Job, run Run) (change Change, matches [MatchChanged + 1]bool) {
+	job.ContextTorch = p.contextTorch
+	result := Result{Job: job, Run: run}
+	for _, group := range p.groupsOrStandIn() {
+		coverage := Check(result, group.GPU)
+		matches[coverage.Match] = true
+		change.Inside = max(change.Inside, coverage.Inside)
+		change.LessUsable = max(change.LessUsable, coverage.LessUsable)
+		if coverage.Outside <= change.Outside {
+			continue
+		}
+		change.Outside = coverage.Outside
+		change.Host = ""
+		if larger, _ := contextChange(result, group.GPU); larger == coverage.Outside {
+			change.Host = group.Members[0].Host
+		}
+	}
+	change.Usable = run.Usable.Bytes() - change.LessUsable
+	return change, matches
+}
+
+// groupsOrStandIn returns the groups or, if none counts, a GPU of which nothing is known. So the stored increases
+// still apply after all GPUs have been forgotten.
+func (p Pool) groupsOrStandIn() []Group {
+	if slices.ContainsFunc(p.Groups, func(g Group) bool { return !g.isLeftOut() }) {
+		return p.Groups
+	}
+	return []Group{{}}
+}
+
+// canMeasureAgain reports whether a record is a sweep's cell, and a GPU still has the torch that it names.
+func (p Pool) canMeasureAgain(record *registry.Record) bool {
+	hasTorch := record.Cell.Torch == "" || p.HasTorch(record.Cell.Torch)
+	return len(record.Sweeps) > 0 && hasTorch
+}
