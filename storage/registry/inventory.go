@@ -103,6 +103,8 @@ type Sighting struct {
 	FirstSeen time.Time `json:"first_seen,omitzero"`
 	// Standing is how the GPU last compared with the others. It is empty until the leader has judged the GPU as it is.
 	Standing Standing `json:"standing,omitempty"`
+	// WasNormal says that its standing has been normal at some time since it last changed.
+	WasNormal bool `json:"was_normal,omitempty"`
 }
 
 // Standing is the part of a GPU's verdict that is stored, so that it lasts while GPUs go offline and lose their votes.
@@ -118,6 +120,7 @@ const (
 func (s Sighting) withoutVersion7Fields() Sighting {
 	s.FirstSeen = time.Time{}
 	s.Standing = ""
+	s.WasNormal = false
 	return s
 }
 
@@ -193,6 +196,8 @@ type UpdateInventory struct {
 	End   []EndCheck   `json:"end,omitempty"`
 	// Increases are added to the inventory's.
 	Increases Increases `json:"increases,omitempty"`
+	// Standings replace those of the GPUs.
+	Standings map[proto.AgentID]Standing `json:"standings,omitempty"`
 }
 
 func (u UpdateInventory) withoutVersion6Fields() *UpdateInventory {
@@ -207,6 +212,7 @@ func (u UpdateInventory) withoutVersion6Fields() *UpdateInventory {
 }
 
 func (u UpdateInventory) withoutVersion7Fields() *UpdateInventory {
+	u.Standings = nil
 	u.Seen = slices.Clone(u.Seen)
 	for i, s := range u.Seen {
 		u.Seen[i] = s.withoutVersion7Fields()
@@ -279,7 +285,22 @@ func (m *Machine) updateInventoryLocked(cmd *UpdateInventory) (reply Reply) {
 	for _, increase := range cmd.Increases {
 		m.v.Inventory.Increases, reply.Accepted = m.v.Inventory.Increases.With(increase), true
 	}
+	m.setStandingsLocked(cmd.Standings)
+	reply.Accepted = reply.Accepted || len(cmd.Standings) > 0
 	return reply
+}
+
+func (m *Machine) setStandingsLocked(standings map[proto.AgentID]Standing) {
+	for id, standing := range standings {
+		known := m.v.Inventory.GPUs[id]
+		if known == nil {
+			continue
+		}
+		gpu := *known
+		gpu.Standing = standing
+		gpu.WasNormal = gpu.WasNormal || standing == StandingNormal
+		own(m, &m.v.Inventory.GPUs)[id] = &gpu
+	}
 }
 
 // checkingLocked returns copies of a GPU and its check, if the check that began at index is under way.
