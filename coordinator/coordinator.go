@@ -95,6 +95,8 @@ type Config struct {
 	ReplayWorkers int
 	// Retention is what becomes of stored objects that nothing refers to.
 	Retention Retention
+	// ForgetOfflineAfter is how long a GPU is offline before the fleet forgets it; 0 is never.
+	ForgetOfflineAfter time.Duration
 }
 
 // Validate returns every problem of c at once.
@@ -102,6 +104,7 @@ func (c Config) Validate() error {
 	var errs validate.Problems
 	errs.AddIf(c.AuditEvery < 0 || c.Pause < 0, "audit interval and pause cannot be negative")
 	errs.AddIf(c.ReplayWorkers < 0 || c.TasksPerPool < 0, "replay workers and tasks per pool cannot be negative")
+	errs.AddIf(c.ForgetOfflineAfter < 0, "the time after which offline GPUs are forgotten cannot be negative")
 	return errors.Join(append(errs, c.Retention.validate())...)
 }
 

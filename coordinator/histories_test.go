@@ -158,7 +158,7 @@ func ask(a quota.Adviser, model string, length int) (s sized) {
 	merged, _ := book.MergeDrivers(family, drivers)
 	for _, c := range merged.Target(proto.TargetReserve) {
 		if c.Domain.Contains(length, 1) {
-			s.formula, s.formulaNames = c.Bytes(length, 1), strings.Join(book.NotCoveredBy(family, drivers), "\n")
+			s.formula, s.formulaNames = c.Bytes(length, 1), strings.Join(book.FindGaps(family, drivers).Warnings(), "\n")
 		}
 	}
 	return s
@@ -205,7 +205,7 @@ func (h *history) wantPinsKept(pins pinLog) {
 		if len(a.Newest) == 0 { // it is lost, or says that it was withdrawn
 			continue
 		}
-		named := strings.Join(book.NotCoveredBy(a.Family, q.Drivers), "\n")
+		named := strings.Join(book.FindGaps(a.Family, q.Drivers).Warnings(), "\n")
 		for _, c := range a.Set.Target(proto.TargetReserve) {
 			for _, g := range h.gpus {
 				length := c.Domain.SeqLen[1]

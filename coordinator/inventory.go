@@ -48,7 +48,7 @@ func (t *gpuTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
 
 func (t *gpuTerm) noteAgents(ctx context.Context, online []proto.AgentInfo) error {
 	update := t.tracker.Changes(t.registry.View(), online, inventory.SignedOff(t.queue.Queue), t.now().UTC())
-	if len(update.Seen) == 0 {
+	if len(update.Seen) == 0 && len(update.Forget) == 0 {
 		return nil
 	}
 	if err := t.updateInventory(ctx, update); err != nil {
@@ -58,6 +58,9 @@ func (t *gpuTerm) noteAgents(ctx context.Context, online []proto.AgentInfo) erro
 		if s.Missing {
 			t.log.Warn("an agent vanished without signing off", "agent", s.ID, "host", s.Host)
 		}
+	}
+	if len(update.Forget) > 0 {
+		t.log.Info("offline GPUs were forgotten", "gpus", len(update.Forget), "first", update.Forget[0])
 	}
 	return nil
 }
@@ -76,10 +79,22 @@ func (t *gpuTerm) judgeGPUs(ctx context.Context, online []proto.AgentInfo) error
 	if err := t.noteIncreases(ctx, view, verdicts); err != nil { // first, since cells that run again lose their old results
 		return err
 	}
+	if err := t.noteStandings(ctx, view, verdicts); err != nil {
+		return err
+	}
 	if err := t.isolateOddGPUs(ctx, view, verdicts, online); err != nil {
 		return err
 	}
 	return t.startDueChecks(ctx, verdicts, online)
+}
+
+// noteStandings stores how the GPUs compare, so that they keep their verdicts while others go offline.
+func (t *gpuTerm) noteStandings(ctx context.Context, view registry.View, verdicts inventory.Verdicts) error {
+	standings := verdicts.NewStandings()
+	if len(standings) == 0 || !registry.AllApplyVersion7(view.Members) {
+		return nil
+	}
+	return t.updateInventory(ctx, registry.UpdateInventory{Standings: standings})
 }
 
 // noteIncreases stores by how much jobs have come to need more than their results say.

@@ -154,6 +154,7 @@ func (t *Term) forget(v registry.View) {
 	t.predict.Forget()
 	t.rollout.Forget()
 	t.gpus = &gpuTerm{Coordinator: t.c}
+	t.gpus.tracker.ForgetAfter = t.c.cfg.ForgetOfflineAfter
 	t.revisions = &revisionTerm{Coordinator: t.c}
 }
 

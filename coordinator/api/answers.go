@@ -16,6 +16,8 @@ type CoefficientList struct {
 	Missing    []proto.MissingFormula `json:"missing,omitempty"`
 	TooLow     []TooLow               `json:"too_low,omitempty" doc:"the pinned caps and reserves that are lower than the newest ones"`
 	NotCovered []string               `json:"not_covered,omitempty" doc:"sentences that name the GPUs on which these formulas may be too low"`
+	// NotCoveredGPUs lists the same GPUs for programs.
+	NotCoveredGPUs []proto.UncoveredGPU `json:"not_covered_gpus,omitempty"`
 	// Notes repeat both lists, and say which offline GPUs keep a driver in an answer for all drivers.
 	Notes []string `json:"notes,omitempty"`
 	Position

@@ -131,6 +131,7 @@ func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) 
 // counts only whether a pin is too low and which GPUs are not covered, so that a tool that polls hears of either once.
 func withETag(list CoefficientList, ifNoneMatch string) (*coefficientsResponse, error) {
 	tagged := CoefficientList{Coefficients: slices.Clone(list.Coefficients), Missing: list.Missing, NotCovered: list.NotCovered, TooLow: make([]TooLow, min(1, len(list.TooLow)))}
+	tagged.NotCoveredGPUs = list.NotCoveredGPUs
 	for i := range tagged.Coefficients {
 		tagged.Coefficients[i].Notes = nil
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/internal/revision"
@@ -117,6 +118,7 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 		}
 		return byKey
 	})
+	var queries []revision.Query
 	for _, family := range families {
 		like := book.View.Newest(family[0]).Models[0]
 		query := revision.Query{Groups: family, All: q.Driver == quota.AllDrivers, Revision: q.Revision, AsOf: q.AsOf}
@@ -132,30 +134,36 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 			}
 		}
 		a := book.Read(query)
-		f.answers, f.Missing = append(f.answers, a), append(f.Missing, a.Missing...)
-		if len(a.Family) > 0 {
-			f.NotCovered = lists.AddNew(f.NotCovered, book.NotCoveredBy(a.Family, query.Drivers)...)
-		} else if len(a.Set) > 0 {
-			f.NotCovered = lists.AddNew(f.NotCovered, book.NotCovered(like.Origin, like.Group.GPU, like.Group.Driver)...)
-		}
+		queries = append(queries, query)
+		f.answers = append(f.answers, a)
+		f.Missing = append(f.Missing, a.Missing...)
 	}
-	if !f.shared && q.Torch == "" {
-		f.nameOtherTorches(book)
-	}
+	gaps := f.findGaps(book, queries)
+	f.NotCovered = gaps.Warnings()
+	f.NotCoveredGPUs = gaps.GPUs()
 	f.Notes = lists.AddNew(f.Notes, f.NotCovered...)
 }
 
-// nameOtherTorches names the GPUs whose torch none of a driver's formulas is for, as when a pin outlives its torch.
-func (f *foundFormulas) nameOtherTorches(book revision.Book) {
-	var capped []formulaset.Set
-	for _, a := range f.answers {
-		if len(a.Set.Target(proto.TargetCap)) > 0 {
-			capped = append(capped, a.Set)
+// findGaps returns the GPUs on which the answers to these queries may be too low.
+func (f *foundFormulas) findGaps(book revision.Book, queries []revision.Query) (gaps cover.Gaps) {
+	var ofOneDriver []formulaset.Set
+	for i, a := range f.answers {
+		switch {
+		case len(a.Family) > 0:
+			gaps = append(gaps, book.FindGaps(a.Family, queries[i].Drivers)...)
+		case len(a.Set) == 0:
+		case f.shared: // it is a pin of formulas that have been withdrawn
+			gaps = append(gaps, book.FindCommonGaps(a.Set[0].Origin, a.Set[0].Group.GPU, queries[i].Drivers...)...)
+		default:
+			ofOneDriver = append(ofOneDriver, a.Set)
 		}
 	}
-	for _, sets := range lists.Group(capped, func(set formulaset.Set) registry.GroupKey { return registry.AnyTorchKey(set[0]) }) {
-		f.NotCovered = lists.AddNew(f.NotCovered, book.NotCoveredBy(sets, []string{sets[0][0].Group.Driver})...)
+	// A GPU is covered if one of the answers is for its torch.
+	anyTorch := func(set formulaset.Set) registry.GroupKey { return registry.AnyTorchKey(set[0]) }
+	for _, sets := range lists.Group(ofOneDriver, anyTorch) {
+		gaps = append(gaps, book.FindGaps(sets, []string{sets[0][0].Group.Driver})...)
 	}
+	return gaps
 }
 
 // findPart reports whether the groups that a request selects from a family have revisions for all drivers, and under which torch.

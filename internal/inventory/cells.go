@@ -130,3 +130,10 @@ func certifyingRun(r *registry.Record) *registry.Run {
 	}
 	return nil
 }
+
+func choose[T any](first bool, a, b T) T {
+	if first {
+		return a
+	}
+	return b
+}

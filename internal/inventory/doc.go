@@ -4,8 +4,8 @@
 // # The inventory
 //
 // Heartbeats stay in the queue. The registry is written only when a GPU comes, goes or changes (Tracker).
-// A GPU is known by its UUID, so pods that come and go on one card are one entry. Nothing expires with
-// time: where agents run only for sweeps, a node can be silent for months and still run jobs under its driver.
+// A GPU is known by its UUID, so pods that come and go on one card are one entry. By default nothing
+// expires: where agents run only for sweeps, a node can be silent for months and still run jobs under its driver.
 //
 // # Checks
 //
@@ -15,16 +15,16 @@
 // that leaves jobs more memory is. The run that certified a cell has a vote too, so that a single GPU is
 // compared with something, and a change on all GPUs at once is noticed.
 //
-// A GPU that a majority contradicts is set aside, and the cells that it ran are measured again (Verdicts.Spoiled).
+// A GPU that a majority of the online GPUs contradicts is set aside, and the cells that it ran are measured again
+// (Verdicts.Spoiled). The leader stores each GPU's standing, which it keeps while it or the others are offline.
 //
 // # Answers
 //
-// Each run and each GPU says how large its CUDA context is, and how much of its card is usable. Describe sums up the GPUs
-// that are not set aside, and GPUs.Compare holds a result against them. So an answer depends on the results and the GPUs
-// as they are, and not on the order in which they came to be. GPUs that it cannot cover are named (GPUs.Warnings).
+// Describe sums up the GPUs and their verdicts for package cover, which holds results against them. So an answer
+// depends on the results and the GPUs as they are, and not on the order in which they came to be.
 //
 // No meter shows that a job has come to need more inside the allocator. When checks or new measurements do, the leader
 // stores that as an increase (Verdicts.FindIncreases), and answers add it to the older results.
 //
-// Start reading at GPUs.Compare, then Judge.
+// Start reading at Judge, then poll.
 package inventory

@@ -152,7 +152,7 @@ func TestVerdicts(t *testing.T) {
 		{"a tie names the worse and sets nobody aside", 0, usual, []card{usual, large}, "good context+64", "Check more GPUs"},
 		{"a tie in which the worse certified", 1, large, []card{usual, large}, "good context+64", ""},
 		{"a tie of memory in which the smaller certified", 1, ecc, []card{usual, ecc}, "good usable_memory-1536", "ECC is on"},
-		{"the certifying run breaks a tie", elsewhere, usual, []card{usual, large}, "good context+64!", "exceed their reserve"},
+		{"a GPU that is gone breaks no tie", elsewhere, usual, []card{usual, large}, "good context+64", "exceed"},
 		{"two against two", 0, usual, []card{usual, usual, large, large}, "good good context+64 context+64", "not set aside"},
 		{"a new torch is no fault", 0, usual, []card{usual, usual, torch}, "good good good", "No other GPU"},
 		{"a command has another torch", 0, usual, []card{usual, usual, ownTorch}, "good good boundary+100!", "(2.12, not 2.11)"},
@@ -311,14 +311,18 @@ func TestACardWithLessUsableMemoryDiffersAlthoughItsTotalIsTheSame(t *testing.T)
 		f.Inventory.GPUs[idOf(i)].Baseline = proto.Baseline{Context: 400 * mib, Usable: cardTotal - reserved}
 	}
 	f.want("good good usable_memory-512!")
-	if got := Describe(f.View).GPUs(proto.OriginMeasured, "L4", "580", "").Warnings(); len(got) != 1 || !strings.Contains(got[0], "gpu-2") {
+	if got := f.warnings(); len(got) != 1 || !strings.Contains(got[0], "gpu-2") {
 		t.Errorf("the warnings are %q", got)
 	}
 }
 
 func TestGrowthThatTheBaselineDoesNotShowIsNamed(t *testing.T) {
 	f := newFleet(t, 0, card{}, card{context: 64 * mib}, card{context: 64 * mib})
-	if got := Describe(f.View).GPUs(proto.OriginMeasured, "L4", "580", "").Warnings(); len(got) != 1 || !strings.Contains(got[0], "gpu-0, gpu-1") {
+	if got := f.warnings(); len(got) != 1 || !strings.Contains(got[0], "gpu-0, gpu-1") {
 		t.Errorf("the warnings are %q", got)
 	}
+}
+
+func (f *fleet) warnings() []string {
+	return Describe(f.View).Get(proto.OriginMeasured, "L4", "580").FindCommonGaps().Warnings()
 }

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -22,25 +24,47 @@ func FindOutdated(v registry.View) (list []Outdated) {
 	if len(v.Inventory.GPUs) == 0 {
 		return nil
 	}
-	present, stacks, pools := Describe(v), stacksOf(v), map[*registry.Sweep]map[poolKey]bool{}
+	gpus := Describe(v)
+	stacks := stacksOf(v)
+	changedPools := map[*registry.Sweep]map[poolKey]bool{}
 	for _, r := range v.Records.All() {
-		if r.Settled == nil || len(r.Sweeps) == 0 || len(r.Runs) == 0 || r.Recording() == nil && r.Settled.Boundary.Boundary == 0 {
-			continue
-		}
 		pool := poolOfRecord(r)
-		if !present.GPUs(pool.origin, pool.gpu, pool.driver, r.Group().Torch).Compare(r).Outdated || !slices.ContainsFunc(stacks[pool], r.Cell.RunsOn) {
+		if !hasOwnResult(r) || !slices.ContainsFunc(stacks[pool], r.Cell.RunsOn) || !gpus.isOutdated(r) {
 			continue
 		}
-		sweep := v.Sweeps[slices.MaxFunc(r.Sweeps, func(a, b proto.MatrixID) int { return cmp.Compare(v.Sweeps[a].Index, v.Sweeps[b].Index) })]
-		if pools[sweep] == nil {
-			pools[sweep] = map[poolKey]bool{}
+		sweep := findNewestSweep(v, r)
+		if changedPools[sweep] == nil {
+			changedPools[sweep] = map[poolKey]bool{}
 		}
-		pools[sweep][pool] = true
+		changedPools[sweep][pool] = true
 	}
-	for _, sweep := range slices.SortedFunc(maps.Keys(pools), func(a, b *registry.Sweep) int { return cmp.Or(cmp.Compare(b.Index, a.Index), cmp.Compare(a.ID, b.ID)) }) {
-		list = append(list, Outdated{sweep, pools[sweep]})
+	newestFirst := func(a, b *registry.Sweep) int {
+		return cmp.Or(cmp.Compare(b.Index, a.Index), cmp.Compare(a.ID, b.ID))
+	}
+	for _, sweep := range slices.SortedFunc(maps.Keys(changedPools), newestFirst) {
+		list = append(list, Outdated{sweep, changedPools[sweep]})
 	}
 	return list
+}
+
+// hasOwnResult reports whether a record is a sweep's cell that has run, and has settled with something to answer from.
+func hasOwnResult(r *registry.Record) bool {
+	if r.Settled == nil || len(r.Sweeps) == 0 || len(r.Runs) == 0 {
+		return false
+	}
+	return r.Recording() != nil || r.Settled.Boundary.Boundary > 0
+}
+
+func (p Pools) isOutdated(r *registry.Record) bool {
+	pool := p.Get(r.Key.Origin, r.Cell.GPU, r.Cell.Driver).ForTorch(r.Group().Torch)
+	return pool.Compare(cover.Job{Workload: r.Cell.Workload, Driver: r.Cell.Driver}, r).Outdated
+}
+
+func findNewestSweep(v registry.View, r *registry.Record) *registry.Sweep {
+	id := slices.MaxFunc(r.Sweeps, func(a, b proto.MatrixID) int {
+		return cmp.Compare(v.Sweeps[a].Index, v.Sweeps[b].Index)
+	})
+	return v.Sweeps[id]
 }
 
 // stacksOf returns the distinct stacks of the inventory's GPUs.
@@ -68,17 +92,15 @@ func (o Outdated) Cells(v registry.View) (cells []proto.Cell) {
 
 // nameOutdated returns a sentence that names the sweeps to measure again on a model and driver, or "".
 func nameOutdated(list []Outdated, pool poolKey) string {
-	const most = 5
-	var names string
-	n := 0
+	const mostNamed = 5
+	var ids []string
 	for _, o := range list {
-		if !o.pools[pool] {
-			continue
+		if o.pools[pool] {
+			ids = append(ids, string(o.Sweep.ID))
 		}
-		if n++; n > most {
-			return names + " and more."
-		}
-		names += choose(n == 1, " That covers ", ", ") + string(o.Sweep.ID)
 	}
-	return names + choose(n > 0, ".", "")
+	if len(ids) == 0 {
+		return ""
+	}
+	return " That covers " + lists.JoinFirst(ids, mostNamed) + "."
 }

@@ -1,7 +1,6 @@
 package inventory
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -17,12 +16,17 @@ const baselineNoise = tolerance / 2
 type observer struct {
 	gpus     map[proto.AgentID]*registry.GPU
 	verdicts func() Verdicts
-	// upgraded is false while a coordinator could not store a baseline.
-	upgraded bool
+	// These are false while one of the coordinators is too old to store such a field.
+	storesBaselines, storesArrivals bool
 }
 
 func newObserver(v registry.View) observer {
-	return observer{v.Inventory.GPUs, sync.OnceValue(func() Verdicts { return Judge(v) }), registry.AllApplyVersion6(v.Members)}
+	return observer{
+		gpus:            v.Inventory.GPUs,
+		verdicts:        sync.OnceValue(func() Verdicts { return Judge(v) }),
+		storesBaselines: registry.AllApplyVersion6(v.Members),
+		storesArrivals:  registry.AllApplyVersion7(v.Members),
+	}
 }
 
 // signOff returns the entry of an agent that has ended in good order.
@@ -32,73 +36,128 @@ func (o observer) signOff(a proto.AgentInfo) registry.Sighting {
 
 // sight returns an agent's entry, with what the inventory remembers of its GPU.
 func (o observer) sight(a proto.AgentInfo, online bool, at time.Time) registry.Sighting {
-	s := registry.Sighting{ID: a.ID, Origin: a.Origin, Host: a.Host, Stack: a.Stack, Card: a.Card, Online: online, Seen: at}
-	if !o.upgraded {
+	s := registry.Sighting{
+		ID:     a.ID,
+		Origin: a.Origin,
+		Host:   a.Host,
+		Stack:  a.Stack,
+		Card:   a.Card,
+		Online: online,
+		Seen:   at,
+	}
+	if !o.storesBaselines {
 		return s
 	}
-	if known := o.gpus[a.ID]; known != nil && known.Stack.GPU == s.Stack.GPU {
-		s.Baseline, s.From, s.Differed = known.Baseline, known.From, known.Differed
-		moved := known.Stack.Driver != s.Stack.Driver || known.Stack.Torch != s.Stack.Torch
-		s.Stale = s.Baseline.Context > 0 && (known.Stale || moved || known.Card != s.Card || online && !known.Online)
-		s.Inherited = s.Stale && (known.Inherited || moved)
-		if known.Card != s.Card {
-			s.Baseline.Usable, s.Differed = 0, proto.GPUDifference{}
+	known := o.gpus[a.ID]
+	if known == nil || known.Stack.GPU != s.Stack.GPU {
+		if o.storesArrivals {
+			s.FirstSeen = at
 		}
-		if s = withBaseline(s, a.Baseline); moved {
-			s.From, s.Differed = known.Stack, o.verdicts()[a.ID].lastingDifference()
-		}
-		return s
+		return withBaseline(s, a.Baseline)
 	}
-	return withBaseline(s, a.Baseline)
+	s = withBaseline(withPast(s, known.Sighting), a.Baseline)
+	if hasOtherVersions(s, known.Sighting) {
+		s.From = known.Stack
+		s.Differed = o.verdicts()[a.ID].lastingDifference()
+	}
+	return s
 }
 
-// withBaseline adds a newly measured baseline to an entry. A GPU whose context shrinks, or whose memory changes,
-// may have been repaired.
-func withBaseline(s registry.Sighting, measured proto.Baseline) registry.Sighting {
-	shrank := disagree(measured.Context, s.Baseline.Context) && measured.Context < s.Baseline.Context
-	if shrank || disagree(measured.Usable, s.Baseline.Usable) {
+func hasOtherVersions(s, earlier registry.Sighting) bool {
+	return s.Stack.Driver != earlier.Stack.Driver || s.Stack.Torch != earlier.Stack.Torch
+}
+
+// withPast adds to a new entry what is still true of the GPU's earlier one.
+func withPast(s, earlier registry.Sighting) registry.Sighting {
+	s.Baseline = earlier.Baseline
+	s.From = earlier.From
+	s.Differed = earlier.Differed
+	s.FirstSeen = earlier.FirstSeen
+	s.Standing = earlier.Standing
+	s.WasNormal = earlier.WasNormal
+
+	upgraded := hasOtherVersions(s, earlier)
+	otherCard := s.Card != earlier.Card
+	restarted := s.Online && !earlier.Online
+	mayHaveChanged := upgraded || otherCard || restarted
+	s.Stale = s.Baseline.Context > 0 && (earlier.Stale || mayHaveChanged)
+	s.Inherited = s.Stale && (earlier.Inherited || upgraded)
+	if otherCard {
+		s.Baseline.Usable = 0
 		s.Differed = proto.GPUDifference{}
 	}
-	update := func(stored *proto.Bytes, now proto.Bytes) {
-		if now > 0 && max(now-*stored, *stored-now) > baselineNoise {
-			*stored = now
-		}
+	if upgraded || otherCard {
+		return withoutStanding(s)
 	}
-	update(&s.Baseline.Context, measured.Context)
-	update(&s.Baseline.Usable, measured.Usable)
-	s.Stale, s.Inherited = s.Stale && measured.Context <= 0, s.Inherited && measured.Context <= 0
 	return s
+}
+
+// withBaseline adds a newly measured baseline to an entry.
+func withBaseline(s registry.Sighting, measured proto.Baseline) registry.Sighting {
+	earlier := s.Baseline
+	s.Baseline.Context = updateAmount(earlier.Context, measured.Context)
+	s.Baseline.Usable = updateAmount(earlier.Usable, measured.Usable)
+	if measured.Context > 0 {
+		s.Stale = false
+		s.Inherited = false
+	}
+	contextShrank := disagree(measured.Context, earlier.Context) && measured.Context < earlier.Context
+	mayBeRepaired := contextShrank || disagree(measured.Usable, earlier.Usable)
+	if mayBeRepaired {
+		s.Differed = proto.GPUDifference{}
+	}
+	// A first baseline shows no repair, so a GPU that is set aside stays so.
+	staysSetAside := earlier == proto.Baseline{} && s.Standing == registry.StandingSetAside
+	if s.Baseline == earlier || staysSetAside {
+		return s
+	}
+	return withoutStanding(s)
+}
+
+// updateAmount returns the measured amount, unless there is none or it is as good as the stored one.
+func updateAmount(stored, measured proto.Bytes) proto.Bytes {
+	if measured > 0 && abs(measured-stored) > baselineNoise {
+		return measured
+	}
+	return stored
 }
 
 // lastingDifference returns a way in which a GPU differs that a new driver would not mend, or the zero value.
 func (m *Verdict) lastingDifference() proto.GPUDifference {
-	at := slices.IndexFunc(m.findings, func(f finding) bool { return (f.outvoted || f.carried) && f.Reading != proto.ReadingOccupied })
-	if at < 0 {
-		return proto.GPUDifference{}
+	for _, f := range m.findings {
+		if (f.outvoted || f.carried) && f.Reading != proto.ReadingOccupied {
+			return f.GPUDifference
+		}
 	}
-	return m.findings[at].GPUDifference
+	return proto.GPUDifference{}
 }
 
 // BaselineFromRun returns a GPU's entry with the baseline that one of its runs shows, or false if that is no news.
 // Agents before 0.7.0 announce none, so this is how the fleet learns of their firmware. The runs of newer agents can
 // arrive before the next audit reads their announcement. They only raise the context, since they may also be late.
 func BaselineFromRun(v registry.View, r proto.Result, now time.Time) (registry.Sighting, bool) {
-	gpu, record, m := v.Inventory.GPUs[r.Agent], v.Records.Get(registry.Key{Origin: r.Origin, Cell: r.CellID}), r.Evidence.Meters
-	if gpu == nil || record == nil || r.Outcome.Verdict() != proto.VerdictPass ||
-		gpu.Stack != r.Stack || gpu.Card != r.Card || !registry.AllApplyVersion6(v.Members) {
+	gpu := v.Inventory.GPUs[r.Agent]
+	record := v.Records.Get(registry.Key{Origin: r.Origin, Cell: r.CellID})
+	if gpu == nil || record == nil || !registry.AllApplyVersion6(v.Members) {
 		return registry.Sighting{}, false
 	}
-	measured := proto.Baseline{Context: contextOf(record.Cell, m)}
-	if m.BaselineContext != 0 && m.BaselineContext <= gpu.Baseline.Context+baselineNoise {
+	ranOnItAsItIs := gpu.Stack == r.Stack && gpu.Card == r.Card
+	if !ranOnItAsItIs || r.Outcome.Verdict() != proto.VerdictPass {
 		return registry.Sighting{}, false
 	}
-	if m.BaselineContext == 0 && m.DeviceTotal != nil && measured.Context > 0 {
-		measured.Usable = *m.DeviceTotal
+	meters := r.Evidence.Meters
+	agentAnnounces := meters.BaselineContext != 0
+	if agentAnnounces && meters.BaselineContext <= gpu.Baseline.Context+baselineNoise {
+		return registry.Sighting{}, false
+	}
+	measured := proto.Baseline{Context: contextOf(record.Cell, meters)}
+	if !agentAnnounces && meters.DeviceTotal != nil && measured.Context > 0 {
+		measured.Usable = *meters.DeviceTotal
 	}
 	s := withBaseline(gpu.Sighting, measured)
-	isNew := s != gpu.Sighting
+	isNews := s != gpu.Sighting
 	if s.Online {
 		s.Seen = now
 	}
-	return s, isNew
+	return s, isNews
 }

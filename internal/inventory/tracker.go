@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -26,20 +25,29 @@ const maxNames = 2048
 // Tracker compares the inventory with the agents that are online. The zero value is ready.
 // One goroutine at a time may use it.
 type Tracker struct {
+	// ForgetAfter is how long a GPU is offline before it is forgotten. 0 keeps it.
+	ForgetAfter time.Duration
+
 	// seeded says that the inventory has every GPU that ran a cell.
 	seeded bool
 	last   map[proto.AgentID]heartbeat
 }
 
+// heartbeat is an agent's latest announcement.
 type heartbeat struct {
-	at time.Time
+	// sentUnixMS is the agent's clock when it sent it, and heard the leader's when it first read it.
+	sentUnixMS int64
+	heard      time.Time
 	// signsOff is false for an agent before 0.6.0, whose orderly exit cannot be told from a crash.
 	signsOff bool
 }
 
 // Changes returns what the inventory lacks, given the agents that are online and those that have lately signed off.
-func (t *Tracker) Changes(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) registry.UpdateInventory {
-	gpus, seen := v.Inventory.GPUs, map[proto.AgentID]registry.Sighting{}
+func (t *Tracker) Changes(
+	v registry.View, online, signedOff []proto.AgentInfo, now time.Time,
+) (update registry.UpdateInventory) {
+	gpus := v.Inventory.GPUs
+	seen := map[proto.AgentID]registry.Sighting{}
 	if !t.seeded {
 		seen = findInRuns(v)
 		t.seeded = len(seen) == 0
@@ -56,42 +64,58 @@ func (t *Tracker) Changes(v registry.View, online, signedOff []proto.AgentInfo, 
 	for _, a := range online {
 		seen[a.ID] = o.sight(a, true, now)
 	}
+	t.noteHeartbeats(gpus, online, now)
+	maps.DeleteFunc(seen, func(_ proto.AgentID, s registry.Sighting) bool { return !isNews(v.Inventory, s) })
+	for _, id := range slices.Sorted(maps.Keys(seen)) {
+		update.Seen = append(update.Seen, seen[id])
+	}
+	if len(seen) > 0 || t.ForgetAfter > 0 {
+		update.Forget = t.findExpired(listOffline(gpus, seen), now)
+	}
+	return update
+}
+
+func (t *Tracker) noteHeartbeats(gpus map[proto.AgentID]*registry.GPU, online []proto.AgentInfo, now time.Time) {
 	maps.DeleteFunc(t.last, func(id proto.AgentID, _ heartbeat) bool { return gpus[id] == nil || !gpus[id].Online })
 	if t.last == nil {
 		t.last = make(map[proto.AgentID]heartbeat, len(online))
 	}
 	for _, a := range online {
-		t.last[a.ID] = heartbeat{now, a.TakesChecks}
+		// The queue lists a dead agent's last announcement for a while, and again after an outage.
+		isRepeated := a.SeenUnixMS != 0 && a.SeenUnixMS == t.last[a.ID].sentUnixMS
+		if !isRepeated {
+			t.last[a.ID] = heartbeat{sentUnixMS: a.SeenUnixMS, heard: now, signsOff: a.TakesChecks}
+		}
 	}
-	maps.DeleteFunc(seen, func(_ proto.AgentID, s registry.Sighting) bool { return !isNews(v.Inventory, s) })
-	var update registry.UpdateInventory
-	for _, id := range slices.Sorted(maps.Keys(seen)) {
-		update.Seen = append(update.Seen, seen[id])
-	}
-	if len(seen) > 0 {
-		update.Forget = findSurplus(gpus, seen)
-	}
-	return update
 }
 
 // vanished returns a GPU's entry for the case that its agent is gone without a word.
 func (t *Tracker) vanished(s registry.Sighting, now time.Time) registry.Sighting {
-	s.Online, s.Missing, s.Seen = false, true, now // it went while there was no leader to see it
-	if beat, ok := t.last[s.ID]; ok {
-		s.Missing, s.Seen = beat.signsOff, beat.at
+	beat, known := t.last[s.ID]
+	if !known { // it went while there was no leader to see it
+		beat = heartbeat{heard: now, signsOff: true}
 	}
+	s.Online = false
+	s.Missing = beat.signsOff
+	s.Seen = beat.heard
 	return s
 }
 
 // isNews reports whether a sighting belongs in the inventory, and is not there yet.
 func isNews(inv registry.Inventory, s registry.Sighting) bool {
-	if known := inv.GPUs[s.ID]; known != nil {
-		same := known.Sighting
-		if same.Seen = s.Seen; same == s && (s.Online || known.Seen.Equal(s.Seen)) {
-			return false
-		}
+	if known := inv.GPUs[s.ID]; known != nil && isSameEntry(known.Sighting, s) {
+		return false
 	}
-	return s.ID != "" && s.Stack.GPU != "" && len(fmt.Sprint(s.ID, s.Origin, s.Host, s.Stack, s.Card.UUID)) <= maxNames && inv.Takes(s)
+	isComplete := s.ID != "" && s.Stack.GPU != ""
+	namesFit := len(fmt.Sprint(s.ID, s.Origin, s.Host, s.Stack, s.Card.UUID)) <= maxNames
+	return isComplete && namesFit && inv.Takes(s)
+}
+
+// isSameEntry compares two entries. The time counts only for an offline GPU.
+func isSameEntry(stored, s registry.Sighting) bool {
+	sameTime := s.Online || stored.Seen.Equal(s.Seen)
+	stored.Seen = s.Seen
+	return sameTime && stored == s
 }
 
 // Sightings returns the entries of those online agents that the inventory lacks, or describes otherwise.
@@ -100,7 +124,23 @@ func Sightings(v registry.View, online []proto.AgentInfo, now time.Time) []regis
 	return findNews(v, online, func(a proto.AgentInfo) registry.Sighting { return o.sight(a, true, now) })
 }
 
-func findNews(v registry.View, agents []proto.AgentInfo, sight func(proto.AgentInfo) registry.Sighting) (news []registry.Sighting) {
+// SignOffs returns the entries of the agents that have signed off, if the inventory lacks them or says otherwise.
+func SignOffs(v registry.View, signedOff []proto.AgentInfo) []registry.Sighting {
+	return findNews(v, signedOff, newObserver(v).signOff)
+}
+
+// SignedOff returns the agents that had lately ended in good order when a queue last listed the online ones, if it
+// knows.
+func SignedOff(queue any) []proto.AgentInfo {
+	if q, ok := queue.(interface{ SignedOff() []proto.AgentInfo }); ok {
+		return q.SignedOff()
+	}
+	return nil
+}
+
+func findNews(
+	v registry.View, agents []proto.AgentInfo, sight func(proto.AgentInfo) registry.Sighting,
+) (news []registry.Sighting) {
 	for _, a := range agents {
 		if s := sight(a); isNews(v.Inventory, s) {
 			news = append(news, s)
@@ -112,12 +152,21 @@ func findNews(v registry.View, agents []proto.AgentInfo, sight func(proto.AgentI
 // findInRuns returns the GPUs that ran a cell and that the inventory lacks, each as of its newest run.
 // That fills the inventory after an upgrade, and after an older build's backup was restored.
 func findInRuns(v registry.View) map[proto.AgentID]registry.Sighting {
-	seen, newest := map[proto.AgentID]registry.Sighting{}, map[proto.AgentID]uint64{}
+	seen := map[proto.AgentID]registry.Sighting{}
+	newest := map[proto.AgentID]uint64{}
 	for key, record := range v.Records.All() {
 		for i := range record.Runs {
-			if run := &record.Runs[i]; v.Inventory.GPUs[run.Agent] == nil && run.Index > newest[run.Agent] {
-				newest[run.Agent] = run.Index
-				seen[run.Agent] = registry.Sighting{ID: run.Agent, Origin: key.Origin, Stack: run.Stack, Card: run.Card, Seen: run.AppliedTime}
+			run := &record.Runs[i]
+			if v.Inventory.GPUs[run.Agent] != nil || run.Index <= newest[run.Agent] {
+				continue
+			}
+			newest[run.Agent] = run.Index
+			seen[run.Agent] = registry.Sighting{
+				ID:     run.Agent,
+				Origin: key.Origin,
+				Stack:  run.Stack,
+				Card:   run.Card,
+				Seen:   run.AppliedTime,
 			}
 		}
 	}
@@ -125,104 +174,43 @@ func findInRuns(v registry.View) map[proto.AgentID]registry.Sighting {
 	return seen
 }
 
-// findSurplus returns the offline GPUs beyond the limit of their model and driver.
-func findSurplus(gpus map[proto.AgentID]*registry.GPU, seen map[proto.AgentID]registry.Sighting) (surplus []proto.AgentID) {
-	offline := map[poolKey][]registry.Sighting{}
-	add := func(s registry.Sighting) {
-		if !s.Online {
-			offline[poolOf(s.Origin, s.Stack)] = append(offline[poolOf(s.Origin, s.Stack)], s)
-		}
-	}
+// listOffline returns the GPUs that are offline once some new entries are stored, by model and driver.
+func listOffline(
+	gpus map[proto.AgentID]*registry.GPU, seen map[proto.AgentID]registry.Sighting,
+) map[poolKey][]registry.Sighting {
+	all := maps.Clone(seen)
 	for id, gpu := range gpus {
-		if _, changed := seen[id]; !changed {
-			add(gpu.Sighting)
+		if _, changed := seen[id]; !changed && !gpu.Online {
+			all[id] = gpu.Sighting
 		}
 	}
-	for _, s := range seen {
-		add(s)
+	offline := map[poolKey][]registry.Sighting{}
+	for _, s := range all {
+		if !s.Online {
+			pool := poolOf(s.Origin, s.Stack)
+			offline[pool] = append(offline[pool], s)
+		}
 	}
-	for pool, all := range offline {
+	return offline
+}
+
+// findExpired returns the GPUs that have been offline for too long, or are beyond the limit of their model and driver.
+func (t *Tracker) findExpired(offline map[poolKey][]registry.Sighting, now time.Time) (expired []proto.AgentID) {
+	for pool, gpus := range offline {
 		limit := maxOffline
 		if pool.origin == proto.OriginSimulated && strings.HasSuffix(pool.driver, "virtual") {
 			limit = maxOfflineVirtual
 		}
-		slices.SortFunc(all, func(a, b registry.Sighting) int { return cmp.Or(b.Seen.Compare(a.Seen), cmp.Compare(a.ID, b.ID)) })
-		for _, s := range all[min(limit, len(all)):] {
-			surplus = append(surplus, s.ID)
+		slices.SortFunc(gpus, func(a, b registry.Sighting) int {
+			return cmp.Or(b.Seen.Compare(a.Seen), cmp.Compare(a.ID, b.ID))
+		})
+		for i, s := range gpus {
+			isLongGone := t.ForgetAfter > 0 && now.Sub(s.Seen) > t.ForgetAfter
+			if i >= limit || isLongGone {
+				expired = append(expired, s.ID)
+			}
 		}
 	}
-	slices.Sort(surplus)
-	return surplus
-}
-
-// poolKey names the GPUs that are compared with each other.
-type poolKey struct {
-	origin      proto.Origin
-	gpu, driver string
-}
-
-func poolOf(origin proto.Origin, s proto.Stack) poolKey { return poolKey{origin, s.GPU, s.Driver} }
-
-func poolOfRecord(r *registry.Record) poolKey {
-	return poolKey{r.Key.Origin, r.Cell.GPU, r.Cell.Driver}
-}
-
-// SignedOff returns the agents that had lately ended in good order when a queue last listed the online ones, if it knows.
-func SignedOff(queue any) []proto.AgentInfo {
-	if q, ok := queue.(interface{ SignedOff() []proto.AgentInfo }); ok {
-		return q.SignedOff()
-	}
-	return nil
-}
-
-// SignOffs returns the entries of those agents that have signed off, and that the inventory lacks or describes otherwise.
-func SignOffs(v registry.View, signedOff []proto.AgentInfo) []registry.Sighting {
-	return findNews(v, signedOff, newObserver(v).signOff)
-}
-
-// LastOnline returns the agents that were online when the inventory was last written, in the state unknown.
-// It stands in for the queue's list while that cannot be had.
-func LastOnline(v registry.View) (agents []proto.AgentInfo) {
-	for id, gpu := range v.Inventory.GPUs {
-		if gpu.Online {
-			agents = append(agents, proto.AgentInfo{ID: id, Origin: gpu.Origin, Stack: gpu.Stack, Card: gpu.Card, Host: gpu.Host, State: proto.AgentUnknown})
-		}
-	}
-	return agents
-}
-
-// List returns the online agents and the known GPUs that have none, each with its verdict, sorted by id.
-// It includes the sign-offs that the leader has yet to store, so that no GPU is out of the list for a moment.
-func List(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) []proto.AgentInfo {
-	offline := make(map[proto.AgentID]registry.Sighting, len(v.Inventory.GPUs))
-	for id, gpu := range v.Inventory.GPUs {
-		s := gpu.Sighting
-		s.Seen = choose(s.Online, now, s.Seen) // it has only just gone
-		offline[id] = s
-	}
-	for _, s := range SignOffs(v, signedOff) {
-		offline[s.ID] = s
-	}
-	list := append([]proto.AgentInfo{}, online...)
-	for i, a := range list {
-		list[i].Missing, list[i].Check = false, nil
-		delete(offline, a.ID)
-	}
-	for id, s := range offline {
-		list = append(list, proto.AgentInfo{ID: id, Origin: s.Origin, Stack: s.Stack, Card: s.Card, Baseline: s.Baseline, Host: s.Host, State: proto.AgentOffline,
-			SeenUnixMS: s.Seen.UnixMilli(), Missing: s.Missing})
-	}
-	verdicts, outdated := Judge(v), sync.OnceValue(func() []Outdated { return FindOutdated(v) })
-	for i, a := range list {
-		if gpu := v.Inventory.GPUs[a.ID]; gpu == nil || gpu.Stack != a.Stack || gpu.Card != a.Card {
-			continue
-		}
-		check, pool := new(verdicts[a.ID].GPUCheck), poolOf(a.Origin, a.Stack)
-		if strings.HasSuffix(check.Why, remeasureAdvice) {
-			check.Why += nameOutdated(outdated(), pool)
-		}
-		list[i].Check = check
-	}
-	slices.SortFunc(list, func(a, b proto.AgentInfo) int { return cmp.Compare(a.ID, b.ID) })
-	return list
+	slices.Sort(expired)
+	return expired
 }

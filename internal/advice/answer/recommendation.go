@@ -52,6 +52,8 @@ type Recommendation struct {
 	OutOfDate string `json:"out_of_date,omitempty"`
 	// NotCovered names the GPUs that the answer is for but may be too low on, and says why. Notes has these warnings too.
 	NotCovered []string `json:"not_covered,omitempty"`
+	// NotCoveredGPUs lists the same GPUs for programs.
+	NotCoveredGPUs []proto.UncoveredGPU `json:"not_covered_gpus,omitempty"`
 	// Notes are warnings about the evidence, written for people.
 	Notes []string `json:"notes"`
 	Stamp

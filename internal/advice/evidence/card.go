@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // target is the GPU that a job will run on.
@@ -82,7 +83,12 @@ func (s scope) cardTotal() proto.Bytes {
 	if total == 0 {
 		return 0
 	}
-	return lowest(total, s.gpus.Compare(s.facts.cardCell).Usable)
+	return lowest(total, s.usableNow(s.facts.cardCell))
+}
+
+// usableNow returns the memory that the job of a record can use on the smallest GPU, or 0 if the record does not tell.
+func (s scope) usableNow(r *registry.Record) proto.Bytes {
+	return s.gpus.Compare(s.job(s.torch()), r).Usable
 }
 
 // measuredTotal returns the GPU's total memory in the job's runs.
@@ -123,7 +129,8 @@ func CountReplicas(source Source, q answer.Question, r answer.Recommendation) (a
 		return answer.Replicas{}, err
 	}
 	if run := s.facts.free; run != nil && r.BorrowedFor == "" {
-		if usable := s.gpus.Compare(s.facts.freeCell).Usable; out.Card == s.cardTotal() && usable == *run.Meters.DeviceTotal {
+		usable := s.usableNow(s.facts.freeCell)
+		if out.Card == s.cardTotal() && usable == *run.Meters.DeviceTotal {
 			out.Card = usable // the memory already in use is subtracted from this same total below
 		}
 		out.Taken = max(0, *run.Meters.DeviceTotal-*run.Meters.DeviceFreeBefore)

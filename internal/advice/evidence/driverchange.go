@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
-	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -27,29 +27,51 @@ type driverChange struct {
 	largest, insideAtLargest proto.Bytes
 }
 
-// estimateForDriver adapts a recommendation to another driver, by adding what the GPUs with that driver need beyond
-// those of its own, and the rest of the difference that other jobs showed between the two. named is the
-// torch that the user asked for, if any.
-func estimateForDriver(r answer.Recommendation, from scope, driver, named string) answer.Recommendation {
+// estimateForDriver adapts an answer to another driver. It adds what the GPUs with that driver need beyond those of its
+// own, and the rest of the difference that other jobs showed between the two.
+func estimateForDriver(a quotaAnswer, from scope, driver string) quotaAnswer {
+	data := from.source.data()
+	r := a.Recommendation
+	torch := cmp.Or(r.Torch, from.torch())
 	there := from
-	there.gpus = from.source.data().findGPUs(r.Origin, from, driver, r.Torch)
-	c := from.source.data().measureChange(r.Origin, from.subject, driver, cmp.Or(r.Torch, from.torch()))
-	here := slices.Collect(from.cells.in(atSize(r.SeqLen, r.Batch)))
-	forGPUs := max(0, there.compare(here, r.QuotaKind).outside-from.compare(here, r.QuotaKind).outside)
-	inside, outside := c.insideAt(r.Survive, from.weights).RoundUp(r.Step), (forGPUs + c.outside).RoundUp(r.Step)
+	there.gpus = data.findGPUs(r.Origin, from, driver, r.Torch)
+
+	records := from.recordsBehind(slices.Collect(from.cells.in(atSize(r.SeqLen, r.Batch))))
+	raiseThere := findRaise(there.gpus, there.job(torch), records, r.QuotaKind)
+	raiseHere := findRaise(from.gpus, from.job(torch), records, r.QuotaKind)
+	forGPUs := max(0, raiseThere.outside-raiseHere.outside)
+
+	change := data.measureChange(r.Origin, from.subject, driver, torch)
+	inside := change.insideAt(r.Survive, from.weights).RoundUp(r.Step)
+	outside := (forGPUs + change.outside).RoundUp(r.Step)
 	r = addChange(r, inside, outside, "the change measured under driver "+driver)
 	if r.CardTotal == from.cardTotal() {
 		r.CardTotal = there.cardTotal()
 	}
-	r.NotCovered = there.gpus.Warnings()
-	if c.pairs == 0 {
-		r.NotCovered = append(slices.Clip(r.NotCovered), warnOfDriver(there.gpus, driver)...)
-	} else if named == "" {
-		measured := append(slices.Collect(maps.Keys(from.torches)), cmp.Or(r.Torch, from.torch()))
-		r.NotCovered = append(slices.Clip(r.NotCovered), there.warnOfTorches(measured)...)
+	unmeasured := change.pairs == 0
+	r.Drivers = []answer.DriverQuota{{
+		Driver:      driver,
+		Quota:       r.Quota,
+		Card:        r.Card,
+		CarriedFrom: from.subject.Driver,
+		Change:      inside + outside,
+		Unmeasured:  unmeasured,
+	}}
+	estimate := quotaAnswer{Recommendation: r}
+	if !unmeasured && !data.knowsNoGPU() { // else nothing is known of that driver, and no part stands for its GPUs
+		job := there.job(cmp.Or(a.onlyTorch(), torch))
+		job.Driver = driver
+		estimate.parts = []cover.Part{there.gpus.NewPart(job, records)}
 	}
-	r.Drivers = []answer.DriverQuota{{Driver: driver, Quota: r.Quota, Card: r.Card, CarriedFrom: from.subject.Driver, Change: inside + outside, Unmeasured: c.pairs == 0}}
-	return r
+	return estimate
+}
+
+// onlyTorch returns the version that an answer of one part is for, or "".
+func (a quotaAnswer) onlyTorch() string {
+	if len(a.parts) != 1 {
+		return ""
+	}
+	return a.parts[0].Torch
 }
 
 // addChange adds memory inside and outside the allocator to a recommendation.
@@ -59,9 +81,10 @@ func addChange(r answer.Recommendation, inside, outside proto.Bytes, why string)
 		more += outside
 	}
 	if more > 0 {
-		if r.Article = []answer.Rule{}; r.NoRetry != nil {
-			r.NoRetry = new(*r.NoRetry + more)
-		}
+		r.Article = []answer.Rule{} // the rules of thumb were judged against the lower quota
+	}
+	if more > 0 && r.NoRetry != nil {
+		r.NoRetry = new(*r.NoRetry + more)
 	}
 	if r.Card > 0 {
 		r.Outside += outside
@@ -79,89 +102,115 @@ func (c driverChange) insideAt(boundary, weights proto.Bytes) proto.Bytes {
 	if weights >= c.largest {
 		weights = 0
 	}
-	return max(c.inside, proto.Bytes(float64(c.insideAtLargest)*float64(boundary-weights)/float64(c.largest-weights)))
+	scaled := float64(c.insideAtLargest) * float64(boundary-weights) / float64(c.largest-weights)
+	return max(c.inside, proto.Bytes(scaled))
 }
 
 // measureChange compares the memory of a workload's runs under two driver versions. If the workload has not run under
-// both, it compares other workloads on the same GPU. Both sides are taken as they would turn out on the GPUs that
-// have the second driver and a torch.
+// both, it compares other workloads on the same GPU.
 func (d *Data) measureChange(origin proto.Origin, of answer.Subject, driver, torch string) driverChange {
-	gpus, increases := d.describeGPUs().GPUs(origin, of.GPU, driver, torch), d.View.Inventory.Increases
+	pair := driverPair{
+		origin: origin,
+		model:  of.GPU,
+		from:   of.Driver,
+		to:     driver,
+		gpus:   d.describeGPUs().Get(origin, of.GPU, driver).ForTorch(torch),
+	}
 	x := d.lockIndex()
 	defer x.mu.Unlock()
-	compare := func(workloads iter.Seq[workloadKey]) (c driverChange) {
-		for workload := range workloads {
-			known := bothSides{gpus, increases.For(origin, of.GPU, of.Driver, workload.name), increases.For(origin, of.GPU, driver, workload.name)}
-			for variant, after := range x.subjects[workload] {
-				isAfter := workload.origin == origin && variant.gpu == of.GPU && variant.driver == driver
-				variant.driver = of.Driver
-				if before := x.subjects[workload][variant]; isAfter && before != nil {
-					c.compareCells(before.cells.seal(), after.cells.seal(), known)
-				}
-			}
-		}
-		return c
-	}
 	own := remember(d, memoKey{"own change", origin, of.GPU, of.Driver, driver, torch, of.Workload}, func() driverChange {
-		return compare(slices.Values([]workloadKey{{origin, of.Workload}}))
+		return pair.compareLocked(x, slices.Values([]workloadKey{{origin, of.Workload}}))
 	})
 	if own.pairs > 0 {
 		return own
 	}
-	others := remember(d, memoKey{"any change", origin, of.GPU, of.Driver, driver, torch}, func() driverChange { return compare(maps.Keys(x.subjects)) })
+	others := remember(d, memoKey{"any change", origin, of.GPU, of.Driver, driver, torch}, func() driverChange {
+		return pair.compareLocked(x, maps.Keys(x.subjects))
+	})
 	others.largest = 0 // an increase seen in another workload is not scaled with the job's size
 	return others
 }
 
-// bothSides brings runs under two drivers to the same footing. Otherwise a firmware update that only one side has
-// been measured with would hide the difference between the drivers, or be taken for one.
-type bothSides struct {
-	gpus          inventory.GPUs
-	before, after registry.Increases
+// driverPair is two drivers of one GPU model. Runs under both are taken as they would turn out on the GPUs that have
+// the second. Otherwise a firmware update that only one side has been measured with would hide the difference between
+// the drivers, or be taken for one.
+type driverPair struct {
+	origin   proto.Origin
+	model    string
+	from, to string
+	gpus     cover.Pool
 }
 
-func (b bothSides) outsideChange(was, is iter.Seq[*registry.Record]) proto.Bytes {
-	return mostOutside(b.gpus, is) - mostOutside(b.gpus, was)
+// compareLocked compares the variants of some workloads that have run under both drivers.
+func (p driverPair) compareLocked(x *Index, workloads iter.Seq[workloadKey]) (change driverChange) {
+	for workload := range workloads {
+		if workload.origin != p.origin {
+			continue
+		}
+		for variant, after := range x.subjects[workload] {
+			if variant.gpu != p.model || variant.driver != p.to {
+				continue
+			}
+			variant.driver = p.from
+			if before := x.subjects[workload][variant]; before != nil {
+				p.compareCells(&change, before.cells.seal(), after.cells.seal())
+			}
+		}
+	}
+	return change
 }
 
-func (c *driverChange) compareCells(before, after *cells, known bothSides) {
+func (p driverPair) compareCells(change *driverChange, before, after *cells) {
 	seen := 0
 	for r := range after.in(selection{Domain: before.summary().domain, backward: true}) {
 		for old := range before.in(atSize(r.Cell.SeqLen, r.Cell.Batch)) {
-			if old.Cell.QuotaKind == r.Cell.QuotaKind && old.Cell.Step == r.Cell.Step && maps.Equal(old.Cell.Env, r.Cell.Env) {
-				c.comparePair(old, r, known)
+			sameQuota := old.Cell.QuotaKind == r.Cell.QuotaKind && old.Cell.Step == r.Cell.Step
+			if sameQuota && maps.Equal(old.Cell.Env, r.Cell.Env) {
+				p.comparePair(change, old, r)
 			}
 		}
-		if seen++; seen == maxPairs {
+		seen++
+		if seen == maxPairs {
 			break
 		}
 	}
 	// The CUDA context hardly depends on the input size, so runs of different sizes can be compared too.
-	if was, is := before.summary().outside, after.summary().outside; was.recordings > 0 && is.recordings > 0 {
-		c.pairs++
-		c.outside = max(c.outside, known.outsideChange(before.in(everywhere()), after.in(everywhere())))
+	if before.summary().outside.recordings > 0 && after.summary().outside.recordings > 0 {
+		change.pairs++
+		change.outside = max(change.outside, p.outsideChange(before.in(everywhere()), after.in(everywhere())))
 	}
 }
 
-func (c *driverChange) comparePair(before, after *registry.Record, known bothSides) {
-	var outside proto.Bytes
-	if was, is := outsideOf(before.Recording()), outsideOf(after.Recording()); was.recordings > 0 && is.recordings > 0 {
-		outside = is.most - was.most
-		c.outside = max(c.outside, known.outsideChange(slices.Values([]*registry.Record{before}), slices.Values([]*registry.Record{after})))
+func (p driverPair) comparePair(change *driverChange, before, after *registry.Record) {
+	var recordedOutside proto.Bytes
+	if showsOutside(before) && showsOutside(after) {
+		recordedOutside = outsideOf(after.Recording()).most - outsideOf(before.Recording()).most
+		outside := p.outsideChange(slices.Values([]*registry.Record{before}), slices.Values([]*registry.Record{after}))
+		change.outside = max(change.outside, outside)
 	}
-	was, is := boundaryOf(before), boundaryOf(after)
-	if was == 0 || is == 0 {
+	if boundaryOf(before) == 0 || boundaryOf(after) == 0 {
 		return
 	}
-	was += known.before.Since(summaryOf(before).oldest).Inside(was)
-	is += known.after.Since(summaryOf(after).oldest).Inside(is)
-	inside := is - was
-	if after.Cell.QuotaKind != proto.QuotaAllocator {
-		inside -= outside
+	was := p.boundaryToday(before)
+	inside := p.boundaryToday(after) - was
+	if isWholeProcess(after) {
+		inside -= recordedOutside
 	}
-	c.pairs++
-	c.inside = max(c.inside, inside)
-	if was > c.largest || was == c.largest && inside > c.insideAtLargest {
-		c.largest, c.insideAtLargest = was, inside
+	change.pairs++
+	change.inside = max(change.inside, inside)
+	if cmp.Or(cmp.Compare(was, change.largest), cmp.Compare(inside, change.insideAtLargest)) > 0 {
+		change.largest = was
+		change.insideAtLargest = inside
 	}
+}
+
+func (p driverPair) outsideChange(before, after iter.Seq[*registry.Record]) proto.Bytes {
+	job := cover.Job{Driver: p.to}
+	return mostOutside(p.gpus, job, after) - mostOutside(p.gpus, job, before)
+}
+
+// boundaryToday returns a cell's boundary, with what its workload has come to need more since it was measured.
+func (p driverPair) boundaryToday(r *registry.Record) proto.Bytes {
+	increases := p.gpus.Increases.For(p.origin, p.model, r.Cell.Driver, r.Cell.Workload.Name)
+	return boundaryOf(r) + increases.Since(summaryOf(r).oldest).Inside(boundaryOf(r))
 }

@@ -19,7 +19,7 @@ import (
 type Index struct {
 	streams  cache.Cache[streamKey, fitting]
 	verdicts cache.Cache[trustKey, bool]
-	present  presentCache
+	pools    poolCache
 
 	mu           sync.Mutex // guards the fields below, and the contents of subjects
 	records      registry.Records

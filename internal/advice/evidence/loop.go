@@ -25,24 +25,41 @@ func RecommendLoop(source Source, j answer.Job, o Options) (answer.Recommendatio
 	if err != nil {
 		return answer.Recommendation{}, err
 	}
-	recommend := func(s scope, q answer.Question) (answer.Recommendation, error) {
+	return s.answerForEach(q, func(s scope, q answer.Question) (quotaAnswer, error) {
 		in := s.newQuery(q, o)
-		in.outside = in.findOutside(nil) // use all recorded runs, since the process loads the kernels for every length
-		style := answer.LoopStyle{MaxTokens: loop.MaxTokens, KeepResults: loop.KeepResults, EmptyCache: loop.EmptyCache, Counted: loop.Counts != nil}
-		inputs, f, err := findLoopModels(in, listInputs(loop, lengths, q.Batch), answer.Stream{Shortest: lengths[0], Longest: q.SeqLen, Lengths: len(lengths), Order: loop.Order, LoopStyle: style})
+		r, err := in.recommendForLoop(loop, lengths)
 		if err != nil {
-			return answer.Recommendation{}, err
-		}
-		if !in.canReplay() {
-			return answer.Recommendation{}, answer.Refusef(answer.NotCovered, "a job with several inputs cannot be predicted with these environment variables and this kind of quota: record the whole job with fleetctl measure")
-		}
-		r, err := replayLoop(in, f, inputs)
-		if err != nil {
-			return r, err
+			return quotaAnswer{Recommendation: r}, err
 		}
 		return in.fitToGPUs(r, nil), nil
+	})
+}
+
+// recommendForLoop is RecommendLoop for one driver and torch, on the GPUs as they were when the results were measured.
+func (in *query) recommendForLoop(loop answer.Loop, lengths []int) (answer.Recommendation, error) {
+	in.outside = in.findOutside(nil) // use all recorded runs, since the process loads the kernels for every length
+	stream := answer.Stream{
+		Shortest: lengths[0],
+		Longest:  in.q.SeqLen,
+		Lengths:  len(lengths),
+		Order:    loop.Order,
+		LoopStyle: answer.LoopStyle{
+			MaxTokens:   loop.MaxTokens,
+			KeepResults: loop.KeepResults,
+			EmptyCache:  loop.EmptyCache,
+			Counted:     loop.Counts != nil,
+		},
 	}
-	return s.answerForEach(q, recommend)
+	inputs, f, err := findLoopModels(in, listInputs(loop, lengths, in.q.Batch), stream)
+	if err != nil {
+		return answer.Recommendation{}, err
+	}
+	if !in.canReplay() {
+		return answer.Recommendation{}, answer.Refusef(answer.NotCovered,
+			"a job with several inputs cannot be predicted with these environment variables and this kind of quota: "+
+				"record the whole job with fleetctl measure")
+	}
+	return replayLoop(in, f, inputs)
 }
 
 // findLoopModels attaches a memory model to each of a job's inputs, and substitutes a larger input where the model does

@@ -9,9 +9,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
-	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -26,7 +26,7 @@ type scope struct {
 	facts   summary
 	weights proto.Bytes
 	// gpus are the fleet's GPUs of that model and driver, as they are now.
-	gpus inventory.GPUs
+	gpus cover.Pool
 	// borrowed names the job's GPU and driver if the measurements were made on a different GPU or driver.
 	borrowed string
 	// otherCard is true if the user named a GPU model that differs from the measured model.

@@ -6,10 +6,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -30,25 +30,38 @@ func (f *Fleet) ListDrivers(names []string, origin proto.Origin, gpu string) []D
 }
 
 func (f *Fleet) listDrivers(names []string, origin proto.Origin, gpu string) (drivers []Driver) {
-	inService := sync.OnceValue(func() map[string][]proto.AgentInfo { return f.gpusByDriver(origin, gpu) })
+	inService := f.gpusByDriver(origin, gpu)
 	swept, named := f.sweptDrivers(origin, gpu), map[string]bool{} // false for a driver that only "all" brings in
 	for _, name := range names {
 		versions := []string{name}
 		if !slices.Contains(swept, name) {
-			versions = expandDriver(name, swept, slices.Collect(maps.Keys(inService())))
+			versions = expandDriver(name, swept, slices.Collect(maps.Keys(inService)))
 		}
 		for _, version := range versions {
 			named[version] = named[version] || name != answer.AllDrivers
 		}
 	}
 	for _, version := range slices.Sorted(maps.Keys(named)) {
-		d := Driver{Version: version, Odd: strings.Join(f.NotCovered(origin, gpu, version), "; ")}
+		d := Driver{Version: version, Odd: f.describeOdd(origin, gpu, version, inService[version])}
 		if !named[version] && len(named) > 1 {
-			d.KeptBy = describeOffline(inService()[version], version)
+			d.KeptBy = describeOffline(inService[version], version)
 		}
 		drivers = append(drivers, d)
 	}
 	return drivers
+}
+
+// describeOdd names the GPUs with a driver on which any answer may be too low. An agent that is listed as set aside
+// counts even if the view's inventory does not know that.
+func (f *Fleet) describeOdd(origin proto.Origin, gpu, driver string, agents []proto.AgentInfo) string {
+	gaps := f.FindCommonGaps(origin, gpu, driver)
+	named := map[proto.AgentID]bool{}
+	for _, uncovered := range gaps.GPUs() {
+		named[uncovered.Agent] = true
+	}
+	others := lists.Keep(agents, func(a proto.AgentInfo) bool { return !named[a.ID] })
+	gaps = append(gaps, inventory.FindSetAside(others)...)
+	return strings.Join(gaps.Warnings(), "; ")
 }
 
 // gpusByDriver returns the GPUs of a model. It reads the list of all GPUs once, however often it is called.

@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
-	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -58,75 +57,73 @@ func predictForOtherTorch(in *query, r *registry.Record, tested string) finding 
 	return f
 }
 
-// findTorchScopes returns a job's measurements for each torch that its GPUs have and that has results. It returns nil
-// if the results leave no choice, or none is for such a torch, as when a command brings its own.
-func (f *Fleet) findTorchScopes(s scope, q answer.Question) (scopes map[string]scope, err error) {
+// findTorchScopes returns a job's measurements for each version of torch that needs a part of its own.
+func (f *Fleet) findTorchScopes(s scope, q answer.Question) (map[string]scope, error) {
 	measured := lists.Distinct(s.stacks, func(at stack) string { return at.torch })
-	if len(measured) < 2 || !s.followsAgentsTorch(s.torch()) {
-		return nil, nil
-	}
-	scopes = map[string]scope{}
-	for q.Torch = range s.gpus.HostsByTorch() {
-		if q.Torch != "" && slices.Contains(measured, q.Torch) {
-			if scopes[q.Torch], err = f.findDriverScope(q); err != nil {
-				return nil, err
-			}
+	scopes := map[string]scope{}
+	for _, torch := range s.chooseTorches(measured) {
+		if torch == "" {
+			continue
 		}
+		q.Torch = torch
+		own, err := f.findDriverScope(q)
+		if err != nil {
+			return nil, err
+		}
+		scopes[torch] = own
 	}
 	return scopes, nil
 }
 
-// followsAgentsTorch reports whether a job that ran under a torch would run under its agent's. A command may have its own.
-func (s scope) followsAgentsTorch(torch string) bool {
-	_, isCommand := proto.Workload{Name: s.subject.Workload, Params: s.subject.Params}.Command()
-	return !isCommand || s.gpus.HadTorch(torch)
-}
-
-// answerForTorches returns an answer that holds under each torch that the GPUs have, and names the GPUs under whose
-// torch the job was not measured. A torch that no GPU has any more does not count.
-func (s scope) answerForTorches(q answer.Question, ask asker) (answer.Recommendation, error) {
-	var answers []answer.Recommendation
-	var measured []string
+// answerForTorches returns an answer that holds under each torch that the GPUs have, and that has results.
+func (s scope) answerForTorches(q answer.Question, ask asker) (quotaAnswer, error) {
+	var answers []quotaAnswer
 	for _, torch := range slices.Sorted(maps.Keys(s.torches)) {
 		named := q
 		named.Torch = torch
-		if r, err := ask(s.torches[torch], named); err == nil {
-			// Memory models and estimates use only that torch's cells, but a size's own cell may be another's.
-			if s.torches[torch].hasOwnTorch && (r.Torch == torch || r.CellID == "" && r.Basis != answer.BasisRecording) {
-				measured, r.Torch = append(measured, torch), torch
-			}
-			answers = append(answers, r)
-		} else if answer.IsRefusal(err, answer.NothingFits) {
-			return r, err
+		own := s.torches[torch]
+		a, err := ask(own, named)
+		if answer.IsRefusal(err, answer.NothingFits) {
+			return a, err
 		}
-	}
-	if len(answers) == 0 {
-		r, err := ask(s, q)
 		if err != nil {
-			return r, err
+			continue
 		}
-		answers, measured = append(answers, r), []string{cmp.Or(r.Torch, s.torch())}
+		if own.hasOwnTorch && own.measuredTorch(a.Recommendation, torch) == torch {
+			a.Torch = torch
+		}
+		answers = append(answers, a)
 	}
-	r := answers[0]
-	if len(answers) > 1 {
-		r = combine(answers)
+	switch len(answers) {
+	case 0:
+		return ask(s, q)
+	case 1:
+		return answers[0], nil
 	}
-	r.NotCovered = slices.Concat(s.gpus.Warnings(), s.warnOfTorches(measured))
-	return r, nil
+	return combine(answers), nil
 }
 
-// warnOfTorches names the GPUs whose torch is none of those under which a job was measured.
-func (s scope) warnOfTorches(measured []string) (warnings []string) {
-	if s.torch() == "" || !s.followsAgentsTorch(s.torch()) {
-		return nil
+// measuredTorch returns the version under which an answer's evidence was measured. named is the one that was asked for.
+func (s scope) measuredTorch(r answer.Recommendation, named string) string {
+	// Memory models and estimates use only the named version's cells, but a size's own cell may be another's.
+	citesCell := r.CellID != "" || r.Basis == answer.BasisRecording
+	if named != "" && s.hasOwnTorch && !citesCell {
+		return s.fullTorch(named)
 	}
-	hosts := s.gpus.HostsByTorch()
-	for _, torch := range slices.Sorted(maps.Keys(hosts)) {
-		if torch != "" && !slices.Contains(measured, torch) {
-			warnings = append(warnings, inventory.WarnOf(hosts[torch], fmt.Sprintf("because it was not measured under torch %.64s; sweep the job there, or take that version's formula", torch))...)
+	return cmp.Or(r.Torch, s.torch())
+}
+
+// fullTorch returns the measured version that a shortened one stands for. Without one, it is that of the newest run.
+func (s scope) fullTorch(named string) string {
+	if named == "" {
+		return s.torch()
+	}
+	for _, at := range s.stacks {
+		if at.torch != named && answer.IsVersion(at.torch, named) {
+			return at.torch
 		}
 	}
-	return warnings
+	return named
 }
 
 // torch returns the torch version of the workload's newest run. It is empty if no run reported a version.

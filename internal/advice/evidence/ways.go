@@ -17,11 +17,11 @@ import (
 
 // recommend finds the memory that a job needs at one length and batch size, and adds safety margins and warnings.
 func (s scope) recommend(q answer.Question, o Options) (answer.Recommendation, error) {
-	return s.answerForEach(q, func(s scope, q answer.Question) (answer.Recommendation, error) {
+	return s.answerForEach(q, func(s scope, q answer.Question) (quotaAnswer, error) {
 		in := s.newQuery(q, o)
 		r, err := in.recommendAsMeasured()
 		if err != nil {
-			return r, err
+			return quotaAnswer{Recommendation: r}, err
 		}
 		return in.fitToGPUs(r, in.here), nil
 	})

@@ -1,0 +1,84 @@
+package inventory
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// LastOnline returns the agents that were online when the inventory was last written, in the state unknown.
+// It stands in for the queue's list while that cannot be had.
+func LastOnline(v registry.View) (agents []proto.AgentInfo) {
+	for _, gpu := range v.Inventory.GPUs {
+		if gpu.Online {
+			agents = append(agents, agentOf(gpu.Sighting, proto.AgentUnknown))
+		}
+	}
+	return agents
+}
+
+func agentOf(s registry.Sighting, state proto.AgentState) proto.AgentInfo {
+	return proto.AgentInfo{
+		ID:       s.ID,
+		Origin:   s.Origin,
+		Stack:    s.Stack,
+		Card:     s.Card,
+		Baseline: s.Baseline,
+		Host:     s.Host,
+		State:    state,
+	}
+}
+
+// List returns the online agents and the known GPUs that have none, each with its verdict, sorted by id.
+// It includes the sign-offs that the leader has yet to store, so that no GPU is out of the list for a moment.
+func List(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) []proto.AgentInfo {
+	offline := make(map[proto.AgentID]registry.Sighting, len(v.Inventory.GPUs))
+	for id, gpu := range v.Inventory.GPUs {
+		s := gpu.Sighting
+		if s.Online { // if it is gone, it has only just gone
+			s.Seen = now
+		}
+		offline[id] = s
+	}
+	for _, s := range SignOffs(v, signedOff) {
+		offline[s.ID] = s
+	}
+	list := []proto.AgentInfo{}
+	for _, a := range online {
+		a.Missing = false
+		a.Check = nil
+		list = append(list, a)
+		delete(offline, a.ID)
+	}
+	for _, s := range offline {
+		a := agentOf(s, proto.AgentOffline)
+		a.SeenUnixMS = s.Seen.UnixMilli()
+		a.Missing = s.Missing
+		list = append(list, a)
+	}
+	addVerdicts(v, list)
+	slices.SortFunc(list, func(a, b proto.AgentInfo) int { return cmp.Compare(a.ID, b.ID) })
+	return list
+}
+
+// addVerdicts sets the check of each agent whose GPU the inventory knows as it is.
+func addVerdicts(v registry.View, agents []proto.AgentInfo) {
+	verdicts := Judge(v)
+	outdated := sync.OnceValue(func() []Outdated { return FindOutdated(v) })
+	for i, a := range agents {
+		gpu := v.Inventory.GPUs[a.ID]
+		if gpu == nil || gpu.Stack != a.Stack || gpu.Card != a.Card {
+			continue
+		}
+		check := verdicts[a.ID].GPUCheck
+		if strings.HasSuffix(check.Why, remeasureAdvice) {
+			check.Why += nameOutdated(outdated(), poolOf(a.Origin, a.Stack))
+		}
+		agents[i].Check = &check
+	}
+}
