@@ -164,6 +164,8 @@ type Cluster struct {
 	// it, if as many as formed the cluster are well without it; 0 is 30m, and
 	// never is a negative one.
 	RemoveDeadAfter time.Duration `yaml:"remove_dead_after,omitempty"`
+	// ForgetOfflineAfter is how long a GPU's agent is offline before the fleet forgets the GPU; 0 is never.
+	ForgetOfflineAfter time.Duration `yaml:"forget_offline_after,omitempty"`
 }
 
 // Read reads and checks a file.
@@ -253,6 +255,8 @@ func (f *Fleet) Validate() error {
 		"cluster.heartbeat %s must be at least 50ms, to allow for busy machines", f.Cluster.Heartbeat)
 	errs.AddIf(f.Cluster.RemoveDeadAfter > 0 && f.Cluster.RemoveDeadAfter < time.Minute,
 		"cluster.remove_dead_after %s must be at least 1m, to allow for restarts", f.Cluster.RemoveDeadAfter)
+	errs.AddIf(f.Cluster.ForgetOfflineAfter != 0 && f.Cluster.ForgetOfflineAfter < time.Minute,
+		"cluster.forget_offline_after %s must be at least 1m, to allow for restarts", f.Cluster.ForgetOfflineAfter)
 	errs.AddIf(f.Queue.Replicas < 0 || f.Queue.Replicas > 5, "queue.replicas %d must be 1 to 5", f.Queue.Replicas)
 	seen := map[string]bool{}
 	for i, c := range f.Coordinators {

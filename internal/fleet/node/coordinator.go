@@ -70,7 +70,11 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	}
 	defer func() { err = errors.Join(err, node.Close()) }()
 	local := newReplica(node, fleet)
-	service, err := coordinator.New(coordinator.Config{Retention: coordinator.Retention{Keep: fleet.Traces.Keep}},
+	settings := coordinator.Config{
+		Retention:          coordinator.Retention{Keep: fleet.Traces.Keep},
+		ForgetOfflineAfter: fleet.Cluster.ForgetOfflineAfter,
+	}
+	service, err := coordinator.New(settings,
 		coordinator.Deps{Registry: local, Queue: q, Traces: store, Garbage: store, Log: log, Metrics: reg})
 	if err != nil {
 		return err
