@@ -104,6 +104,8 @@ type answer struct {
 	TooLow     []TooLow `json:"too_low"`
 	NotCovered []string `json:"not_covered"`
 	Notes      []string
+
+	NotCoveredGPUs []UncoveredGPU `json:"not_covered_gpus"`
 }
 
 // Fetch returns the formula that a query selects. It passes over coordinators that are down, behind or
@@ -132,7 +134,9 @@ func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
 
 // warn adds an answer's notes to its formula, and logs them or fails on them.
 func (c Client) warn(ctx context.Context, f Formula, a answer, strict bool) (Formula, error) {
-	f.Warnings, f.NotCovered = a.Notes, a.NotCovered
+	f.Warnings = a.Notes
+	f.NotCovered = a.NotCovered
+	f.NotCoveredGPUs = a.NotCoveredGPUs
 	if i := slices.IndexFunc(a.TooLow, func(low TooLow) bool { return slices.ContainsFunc(f.Pieces, low.isAbout) }); i >= 0 {
 		f.TooLow = &a.TooLow[i]
 	}

@@ -86,8 +86,19 @@ type Formula struct {
 	TooLow *TooLow `json:"too_low,omitempty"`
 	// NotCovered has sentences that name the GPUs on which the formula may be too low.
 	NotCovered []string `json:"not_covered,omitempty"`
-	// Warnings are all the notes that came with the formula, including those two.
+	// NotCoveredGPUs lists the same GPUs, so that a scheduler can keep the job off them. Fleets before 0.8.0 omit it.
+	NotCoveredGPUs []UncoveredGPU `json:"not_covered_gpus,omitempty"`
+	// Warnings are all the notes that came with the formula, including those of TooLow and NotCovered.
 	Warnings []string `json:"warnings,omitempty"`
+}
+
+// UncoveredGPU is a GPU on which a formula may be too low.
+type UncoveredGPU struct {
+	Host  string `json:"host"`
+	UUID  string `json:"uuid"`
+	Agent string `json:"agent"`
+	// Reason is a code such as "gpu_differs"; `fleetctl help answers` lists them. Later releases may add codes.
+	Reason string `json:"reason"`
 }
 
 // TooLow says how much a pinned formula lacks at worst, and which revision to take instead.
