@@ -35,7 +35,7 @@ terms instead. --driver all gives formulas that are safe under every driver in s
 			a.tellMissing(answer.Missing)
 			if len(answer.Coefficients) == 0 {
 				fmt.Fprintln(a.Out, "no coefficients match")
-				return nil
+				return read.checkStrictly(answer)
 			}
 			cli.WriteFormulas(a.Out, formulaset.Split(answer.Coefficients), writePeakTerms)
 			return read.checkStrictly(answer)
