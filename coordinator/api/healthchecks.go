@@ -65,7 +65,9 @@ func (s *server) checkWork(ctx context.Context) (report health.Report) {
 	report.Findings = append(report.Findings, unmeasuredDrivers(view)...)
 	online, err := s.recentAgents(ctx)
 	if err != nil {
-		return report // without NATS every agent would look missing
+		// The inventory still knows which GPUs differ or vanished, but not whether an agent would take the work.
+		report.Findings = append(report.Findings, health.Agents(s.knownAgents(ctx))...)
+		return report
 	}
 	waiting := waitingCells(view, online)
 	if len(waiting) == 0 {
