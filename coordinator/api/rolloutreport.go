@@ -29,11 +29,36 @@ func fleetSide(a quota.Adviser, id proto.MatrixID, gpu, driver string) (diff.Sid
 	cells = slices.DeleteFunc(slices.Clone(cells), func(c proto.CellReport) bool { return driver != "" && c.Driver != driver })
 	if earlier, replaced := viewBeforeRemeasuring(a.View, sweep, cells); replaced {
 		a.View, a.Index = earlier, &quota.Index{}
+	} else {
+		side.NotCovered = findUncovered(a, cells)
 	}
 	a.View.Inventory = registry.Inventory{} // what answers add for today's GPUs would hide the very change that a sweep shows
 	askFleet(a, &side)
 	addHosts(a.View, &side, cells)
 	return side, nil
+}
+
+// findUncovered returns the warnings of the fleet's answer for one of a sweep's cells. They depend on the job and the
+// GPUs, and hardly on the size.
+func findUncovered(a quota.Adviser, cells []proto.CellReport) []string {
+	at := slices.IndexFunc(cells, func(c proto.CellReport) bool { return c.Boundary.Boundary > 0 })
+	if at < 0 {
+		return nil
+	}
+	answer, _ := a.Recommend(questionAbout(cells[at])) // the report says so if a cell no longer fits
+	return answer.NotCovered
+}
+
+func questionAbout(c proto.CellReport) quota.Question {
+	subject := quota.Subject{
+		Workload:  c.Workload.Name,
+		Params:    c.Workload.Params,
+		GPU:       c.GPU,
+		Driver:    c.Driver,
+		ChunkSize: c.ChunkSize,
+		Env:       c.Env,
+	}
+	return quota.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind, Origin: c.Origin}
 }
 
 // viewBeforeRemeasuring returns the view with the results and formulas that some cells of a sweep had until a
@@ -81,8 +106,8 @@ func recordsBeforeRemeasuring(v registry.View, sweep *registry.Sweep) registry.R
 // askFleet makes one side of a comparison use the same answers as /v1/quota.
 func askFleet(a quota.Adviser, side *diff.Side) {
 	question := func(c proto.CellReport) quota.Question {
-		subject := quota.Subject{Workload: c.Workload.Name, Params: c.Workload.Params, GPU: c.GPU, Driver: c.Driver, ChunkSize: c.ChunkSize, Env: c.Env}
-		q := quota.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind, Origin: c.Origin, Torch: c.Torch}
+		q := questionAbout(c)
+		q.Torch = c.Torch
 		if c.Stack != nil {
 			q.Torch = c.Stack.Torch
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -102,6 +103,7 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 		r.Conclusion = fmt.Sprintf("These amounts may be wrong: they were measured only on %s, where a GPU differs from the others. "+
 			"Upgrade a normal GPU, and the fleet measures them again. %s", listNames(after.OddHosts), r.Conclusion)
 	}
+	r.noteUncovered(after.NotCovered)
 	r.Notes = listNotes(r, before, after)
 	if len(found.gained) > 0 {
 		capacity.gains = append(capacity.gains, "These failed before, and run now: "+listNames(found.gained)+".")
@@ -109,6 +111,7 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 	d.Jobs.Sentences = slices.Concat(describeLosses(r, found.whyLost), capacity.losses, d.Jobs.Sentences)
 	r.Sections = slices.DeleteFunc([]Section{
 		{"Nodes", r.Nodes.describe(to.GPU)},
+		{"GPUs that are not covered", lists.Map(after.NotCovered, asSentence)},
 		{"What no longer fits", d.Jobs.Sentences},
 		{"Pinned formulas", describeFormulas(r.Formulas)},
 		{"What you gain", capacity.gains},
@@ -116,6 +119,16 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 	}, func(s Section) bool { return len(s.Lines) == 0 })
 	d.Report = r
 }
+
+// noteUncovered qualifies a conclusion that asks for nothing, if it is not known to hold on all GPUs. The action stays,
+// or each restart of an agent would open the rollout again.
+func (r *Report) noteUncovered(warnings []string) {
+	if len(warnings) > 0 && r.Action == ActionNone {
+		r.Conclusion += " That is not known of the GPUs that are not covered."
+	}
+}
+
+func asSentence(warning string) string { return capitalize(warning) + "." }
 
 // addLimits fills in r.Limits and r.Lost, and returns what it found of the other cells.
 func (r *Report) addLimits(before, after side, groups [][]pair) (found findings) {

@@ -42,6 +42,8 @@ type Side struct {
 	Finished time.Time
 	// OddHosts is set if all runs were on GPUs that differ from the others. It names their hosts.
 	OddHosts []string
+	// NotCovered names the GPUs on which the fleet's answers for these cells may be too low.
+	NotCovered []string
 	// Agents are all GPUs that the fleet knows, online or not.
 	Agents []proto.AgentInfo
 }
