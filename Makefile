@@ -30,7 +30,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= $(FASTGC) go build
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help allocators card-margins build store dist wheel test test-long nightly mutants vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions bench-formulas test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint sim chaos clean
+.PHONY: help allocators card-margins build store dist wheel test test-long nightly mutants vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions bench-formulas test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint lint-new sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -145,8 +145,11 @@ chaos: ## 200 cells while processes are killed, paused and cut off at random, an
 	@go test -tags long,nightly -count=1 -timeout 10m -v -run '^(TestChaos|TestFailover)$$' ./internal/fleet/devfleet \
 		-args -chaos $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) | grep -v '^=== '
 
-lint: ## golangci-lint, which includes gofmt, vet and staticcheck; also PKG=./dir/...
+lint: lint-new ## `lint-new`, and golangci-lint, which includes gofmt, vet and staticcheck; also PKG=./dir/...
 	@.ci/golangci-lint $(PKG)
+
+lint-new: ## in seconds: line length, complexity and dense habits in new Go and Python; also PKG=./dir/...
+	@go run ./internal/check/lint/newcode $(PKG)
 
 linters: ## `lint`, ruff, mypy, C warnings, clang-format and actionlint, in the versions that .ci/linters installs; promtool
 	@.ci/linters
