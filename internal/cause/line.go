@@ -1,0 +1,93 @@
+// Package cause words what is wrong with a fleet as one short line for each cause, with the next step.
+// It groups agents by why they take no work, and shortens chains of errors. It only reads texts, and
+// whoever shows a short one keeps the whole for --verbose and JSON.
+//
+// Start reading at Explain, then GroupAgents.
+package cause
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+)
+
+const (
+	// LineLimit is the most characters that a line of a status has: two rows of a usual terminal.
+	LineLimit = 200
+	// leastDetail is the room below which an error is left out, since too little of it would remain.
+	leastDetail = 16
+	// separator is what Go puts between the links of an error chain.
+	separator = ": "
+)
+
+// machineText matches what only a program reads: a digest, or the URL that net/http quotes.
+var machineText = lazyregexp.New(`[0-9a-f]{32}|"https?://`)
+
+// Explain returns a message followed by as much of an error as fits into limit characters.
+func Explain(message, chain string, limit int) string {
+	room := limit - Length(message) - len(separator)
+	if chain == "" || room < leastDetail {
+		return message
+	}
+	return message + separator + Shorten(chain, room)
+}
+
+// Shorten returns an error chain in at most limit characters. It drops the links up to the last one
+// with a digest or URL, and then those that are farthest from the root cause.
+func Shorten(chain string, limit int) string {
+	links := strings.Split(OneLine(chain), separator)
+	for len(links) > 1 && slices.ContainsFunc(links[:len(links)-1], machineText().MatchString) {
+		links = links[1:]
+	}
+	for len(links) > 1 && Length(strings.Join(links, separator)) > limit {
+		links = links[1:]
+	}
+	return cut(strings.Join(links, separator), limit)
+}
+
+// cut ends a text that is too long with three dots, after a whole word if it can.
+func cut(text string, limit int) string {
+	const dots = "..."
+	if Length(text) <= limit {
+		return text
+	}
+	return firstLine(text, max(1, limit-len(dots))) + dots
+}
+
+// Fold breaks the lines that are longer than LineLimit, as they are with very long names. It loses nothing.
+func Fold(text string) string {
+	const indent = "  "
+	var folded []string
+	for line := range strings.SplitSeq(strings.ToValidUTF8(text, ""), "\n") {
+		for Length(line) > LineLimit {
+			first := firstLine(line, LineLimit)
+			folded = append(folded, first)
+			line = indent + strings.TrimLeft(line[len(first):], " ")
+		}
+		folded = append(folded, line)
+	}
+	return strings.Join(folded, "\n")
+}
+
+// firstLine returns the start of a text that is longer than limit, up to a space in its second half if it has one.
+func firstLine(text string, limit int) string {
+	runes := []rune(text)
+	for end := limit; end > limit/2; end-- {
+		if runes[end] == ' ' {
+			return string(runes[:end])
+		}
+	}
+	return string(runes[:limit])
+}
+
+// OneLine makes foreign text safe to print as one line of a terminal.
+func OneLine(text string) string {
+	isGap := func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }
+	return strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text, ""), isGap), " ")
+}
+
+// Length counts the characters of a text.
+func Length(text string) int { return utf8.RuneCountInString(text) }
