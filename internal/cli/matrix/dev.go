@@ -133,7 +133,11 @@ func (a *app) runDev(ctx context.Context, cfg devfleet.Config, what submission) 
 			return errors.Join(<-ended, err)
 		}
 		cancel()
-		return cmp.Or(err, <-ended)
+		stopped := <-ended
+		if cmp.Or(err, stopped) == nil && !what.stay && !a.JSON {
+			fmt.Fprintln(a.Err, "\nthe fleet has stopped; with --stay it goes on serving its API and web UI")
+		}
+		return cmp.Or(err, stopped)
 	}
 }
 

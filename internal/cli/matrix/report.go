@@ -7,14 +7,16 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/cause"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// printStatus writes a sweep's status: its document, or a table and the coefficients. The table has only states and
-// boundaries unless allColumns is set. Failed cells make the exit code 3 once the sweep is done.
+// printStatus writes a sweep's status: its document, or a table and the coefficients. Unless allColumns is set, it
+// has only states, boundaries and the formulas for the first settings. Failed cells make the exit code 3 once the
+// sweep is done.
 func (a *app) printStatus(r proto.Report, allColumns bool) error {
 	if err := a.Show(r, func(w io.Writer) { writeStatus(w, r, allColumns) }); err != nil {
 		return err
@@ -28,10 +30,11 @@ func (a *app) printStatus(r proto.Report, allColumns bool) error {
 // writeStatus shows first how far the sweep is and what keeps it from its end,
 // as the cells of a large one take more than a screen.
 func writeStatus(w io.Writer, r proto.Report, allColumns bool) {
-	fmt.Fprintln(w, strings.Join(append(reportHead(r, describePace(r)), describeRolloutState(r)...), "\n"))
+	head := append(reportHead(r, describePace(r)), describeRolloutState(r)...)
+	fmt.Fprintln(w, cause.Fold(strings.Join(head, "\n")))
 	fmt.Fprintln(w)
 	cellTable(w, r, allColumns)
-	cli.WriteSweepFormulas(w, r)
+	cli.WriteSweepFormulas(w, r, allColumns)
 }
 
 // reportHead is where a sweep stands, a line each: the counts, the pace, whose
@@ -144,7 +147,35 @@ func cellTable(w io.Writer, r proto.Report, allColumns bool) {
 		rows = append(rows, []string{cli.CellPlace(c), diff.ShortGPU(c.GPU), env, c.Driver, describeState(c, r.Waits), cli.MiB(c.Boundary.Boundary), cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved),
 			fmt.Sprint(c.Probes), forward})
 	}
+	if !allColumns && !hidden["DRIVER"] {
+		rows = mergeDrivers(rows, r.Cells)
+	}
 	writeColumns(w, rows, hidden)
+}
+
+// mergeDrivers makes one row of a cell's rows if its state and boundary are the same under all of the
+// sweep's drivers. rows are a header, and then one row for each of the cells.
+func mergeDrivers(rows [][]string, cells []proto.CellReport) [][]string {
+	gpu := slices.Index(rows[0], "GPU")
+	driver := slices.Index(rows[0], "DRIVER")
+	boundary := slices.Index(rows[0], "BOUNDARY")
+	withoutDriver := func(row []string) string {
+		return strings.Join(slices.Concat(row[:driver], row[driver+1:boundary+1]), "\t")
+	}
+	driversOf := map[string]int{}
+	for _, ofGPU := range lists.Group(cells, func(c proto.CellReport) string { return c.GPU }) {
+		driversOf[diff.ShortGPU(ofGPU[0].GPU)] = len(drivers(ofGPU))
+	}
+	merged := [][]string{rows[0]}
+	for _, same := range lists.Group(rows[1:], withoutDriver) {
+		covered := len(lists.Distinct(same, func(row []string) string { return row[driver] }))
+		if covered > 1 && covered == driversOf[same[0][gpu]] {
+			same[0][driver] = "all"
+			same = same[:1]
+		}
+		merged = append(merged, same...)
+	}
+	return merged
 }
 
 // writeColumns writes a table without the columns that are hidden by their names, which are its first row.
