@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/cause"
 	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -13,7 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// WaitsForAgents says, one wait a stack, which cells of a running sweep wait for an
+// WaitsForAgents says, for each stack and cause, which cells of a running sweep wait for an
 // agent: none of their stack is announced, or none of those takes work. A sweep in
 // this state makes no progress and no error.
 func WaitsForAgents(r proto.Report, agents []proto.AgentInfo) []proto.Wait {
@@ -31,77 +33,80 @@ func Unserved(origin proto.Origin, inWork []registry.StackCells, agents []proto.
 	return withoutAgents(origin, stacks, agents)
 }
 
-// withoutAgents completes the waits of the stacks that no agent works for, and drops the others.
-func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.AgentInfo) []proto.Wait {
-	announced, working, reasons := map[proto.Pool]bool{}, map[proto.Pool]bool{}, map[proto.Pool][]string{}
-	setAside := map[proto.Pool]bool{}
+// withoutAgents returns the waits of the stacks that no agent works for.
+func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.AgentInfo) (waits []proto.Wait) {
+	pools := map[proto.Pool][]proto.AgentInfo{}
 	for _, a := range agents {
 		pool := a.Stack.Pool(a.Origin)
-		announced[pool], setAside[pool] = true, (setAside[pool] || !announced[pool]) && a.Reason == inventory.SetAsideReason
-		if a.State != proto.AgentQuarantined && a.State != proto.AgentDraining && a.State != proto.AgentWaiting {
-			working[pool] = true
-			continue
-		}
-		text := fmt.Sprintf("%s is %s", a.ID, a.State)
-		if a.Host != "" {
-			text = fmt.Sprintf("%s on %s is %s", a.ID, a.Host, a.State)
-		}
-		if a.Reason != "" {
-			text += " (" + a.Reason + ")"
-		}
-		reasons[pool] = append(reasons[pool], text)
+		pools[pool] = append(pools[pool], a)
 	}
-	var out []proto.Wait
 	for _, w := range stacks {
-		pool := proto.PoolOf(origin, w.GPU, w.Driver)
-		if working[pool] {
-			continue
-		}
-		why := "no agent is online"
-		if w.Reason = proto.WaitNoAgent; len(agents) > 0 {
-			why = "no such agent is online"
-		}
-		if announced[pool] {
-			w.Reason, why = proto.WaitNoWorkingAgent, listReasons(reasons[pool])
-			if setAside[pool] {
-				w.Advice = inventory.SetAsideAdvice
+		own := pools[proto.PoolOf(origin, w.GPU, w.Driver)]
+		switch {
+		case len(own) == 0:
+			why := "no such agent is online"
+			if len(agents) == 0 {
+				why = "no agent is online"
 			}
-		} else {
-			w.Advice = startAgent(origin, w, announced[proto.PoolOf(proto.OriginSimulated, w.GPU, w.Driver)])
+			w.Reason = proto.WaitNoAgent
+			w.Message = fmt.Sprintf("%s for an agent with %s, driver %s, %s: %s",
+				countWaiting(w.Cells), w.GPU, w.Driver, origin, why)
+			w.Advice = startAgent(origin, w, len(pools[proto.PoolOf(proto.OriginSimulated, w.GPU, w.Driver)]) > 0)
+			waits = append(waits, w)
+		case !slices.ContainsFunc(own, cause.TakesWork):
+			waits = append(waits, waitsByCause(w, own)...)
 		}
-		verb := "cells wait"
-		if w.Cells == 1 {
-			verb = "cell waits"
-		}
-		w.Message = fmt.Sprintf("%d %s for an agent with %s, driver %s, %s: %s", w.Cells, verb, w.GPU, w.Driver, origin, why)
-		out = append(out, w)
 	}
-	return out
+	return waits
 }
 
-// listReasons joins the first few agents' reasons. On a fleet that is shared with production, hundreds may wait.
-func listReasons(reasons []string) string {
-	const most = 3
-	if len(reasons) <= most {
-		return strings.Join(reasons, ", ")
+// waitsByCause returns a wait for each cause for which a stack's agents take no work. Only the first
+// counts the cells in its fields, so that a sum over all waits is right.
+func waitsByCause(stack proto.Wait, agents []proto.AgentInfo) (waits []proto.Wait) {
+	groups := cause.GroupAgents(agents)
+	for i, g := range groups {
+		w := stack
+		w.Reason = proto.WaitNoWorkingAgent
+		w.Message = fmt.Sprintf("%s (%s, %s): %s", countWaiting(w.Cells), diff.ShortGPU(w.GPU), w.Driver, g.Summary())
+		w.Detail = g.Detail()
+		w.Advice = g.Advice()
+		if g.IsService() {
+			w.Message = g.Summary() + ", so cells wait"
+		}
+		if g.Kind == cause.SetAside && len(groups) == 1 {
+			w.Advice = inventory.SetAsideAdvice
+		}
+		if i > 0 {
+			w.Cells = 0
+		}
+		waits = append(waits, w)
 	}
-	return fmt.Sprintf("%s, and %d more take no work", strings.Join(reasons[:most], ", "), len(reasons)-most)
+	return waits
+}
+
+func countWaiting(cells int) string {
+	if cells == 1 {
+		return "1 cell waits"
+	}
+	return fmt.Sprintf("%d cells wait", cells)
 }
 
 // startAgent is what ends the wait for an agent; simulated is whether there are
 // simulated ones of that stack.
 func startAgent(origin proto.Origin, w proto.Wait, simulated bool) string {
 	switch {
+	case strings.HasSuffix(w.Driver, "virtual") && origin != proto.OriginSimulated:
+		return "submit with --origin simulated for a virtual GPU"
 	case strings.HasSuffix(w.Driver, "virtual"):
-		return "start one with that GPU's name: fleetctl agent --virtual --gpu NAME --config FILE, and submit with --origin simulated"
+		return "start one with fleetctl agent --virtual --gpu NAME"
 	case origin == proto.OriginSimulated && !strings.Contains(w.GPU, "H200"):
-		return "agents with --sim are H200s; start a virtual one (fleetctl agent --virtual --gpu NAME --config FILE), and submit with driver: installed"
+		return "use fleetctl agent --virtual, and driver: installed"
 	case origin == proto.OriginSimulated:
-		return "start one: fleetctl agent --sim --sim-driver " + w.Driver + " --config FILE"
+		return "run fleetctl agent --sim --sim-driver " + w.Driver
 	case simulated:
-		return "only simulated agents have this GPU and driver: use them with matrix submit --origin simulated"
+		return "submit with --origin simulated to use simulated ones"
 	}
-	return "start one on a node with that GPU: fleetctl agent --config FILE"
+	return "run fleetctl agent on a node with that GPU"
 }
 
 // unsettled counts the cells of a report that are in work, by stack.
@@ -137,22 +142,24 @@ func (t Trouble) Wait() proto.Wait {
 	switch t.Part {
 	case PartQueue:
 		w.Message = "NATS cannot store tasks or results"
-		w.Advice = "check the disk and the log of the NATS server, and free some space. The built-in server then recovers by itself; restart any other. Nothing is lost"
+		w.Advice = "free some space on its disk, then restart it unless it is fleetctl queue"
 		if t.Silent {
-			w.Reason, w.Message = proto.WaitAgentsUnknown, "cannot list the agents: NATS does not answer the coordinators"
-			w.Advice = "start NATS, or check queue.url and the credentials in the coordinators' configuration. Sweeps wait until then, and nothing is lost"
+			w.Reason = proto.WaitAgentsUnknown
+			w.Message = "NATS does not answer the coordinators, so sweeps wait"
+			w.Advice = "start NATS, or run fleetctl config check"
 		}
 		if strings.Contains(t.Message, queue.ErrNoLeader.Error()) { // followers get the leader's error only as text
-			w.Reason, w.Message = proto.WaitAgentsUnknown, queue.ErrNoLeader.Error()
+			w.Reason = proto.WaitAgentsUnknown
+			w.Message = queue.ErrNoLeader.Error()
 			w.Detail = strings.ReplaceAll(w.Detail, w.Message+": ", "")
-			w.Advice = "start the NATS servers that are down. Then run fleetctl config check, which says whether each stream has three copies. Sweeps wait until then"
+			w.Advice = "start the NATS servers that are down"
 		}
 	case PartTraces:
-		w.Message = "the leader cannot read the trace store, so it cannot compute boundaries"
-		w.Advice = "check that it is running and accepts the coordinators' keys. Nothing is lost"
+		w.Message = cause.StoreName + " cannot be read, so cells get no boundaries"
+		w.Advice = cause.StoreAdvice(t.Message)
 	case PartPrograms:
-		w.Message = "the leader cannot write to the trace store, so sweeps need more GPU runs than usual"
-		w.Advice = "check its disk space, its limits and the coordinators' keys. Nothing is lost"
+		w.Message = cause.StoreName + " takes no memory models, so sweeps need more GPU runs"
+		w.Advice = cause.StoreAdvice(t.Message)
 	}
 	return w
 }

@@ -24,7 +24,7 @@ func TestWaitsNameTheMissingStack(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	r.Origin = proto.OriginSimulated
-	if got := WaitsForAgents(r, nil); got[0].Advice != "start one: fleetctl agent --sim --sim-driver 580.1 --config FILE" {
+	if got := WaitsForAgents(r, nil); got[0].Advice != "run fleetctl agent --sim --sim-driver 580.1" {
 		t.Errorf("got %q", got[0].Advice)
 	}
 	r.State = "settled"
@@ -42,7 +42,7 @@ func TestWaitsHaveABeginning(t *testing.T) {
 	}
 	r := proto.Report{State: "running", Origin: proto.OriginMeasured, Cells: []proto.CellReport{cell(proto.CellRunning), cell(proto.CellPending)},
 		Open: []proto.OpenCells{{GPU: "NVIDIA H200", Driver: "580.2", Cells: 1, Since: since}}}
-	const start = "start one on a node with that GPU: fleetctl agent --config FILE"
+	const start = "run fleetctl agent on a node with that GPU"
 	if got := WaitsForAgents(r, nil); len(got) != 1 || !got[0].Since.Equal(since) || got[0].Advice != start ||
 		got[0].Message != "2 cells wait for an agent with NVIDIA H200, driver 580.2, measured: no agent is online" {
 		t.Errorf("%+v", got)
@@ -57,8 +57,10 @@ func TestWaitsHaveABeginning(t *testing.T) {
 	}
 	idle := there
 	idle.State, idle.Reason = proto.AgentQuarantined, "the card is lost"
-	if got := WaitsForAgents(r, []proto.AgentInfo{idle}); len(got) != 1 || got[0].Reason != proto.WaitNoWorkingAgent || got[0].Advice != "" ||
-		got[0].Message != "1 cell waits for an agent with NVIDIA H200, driver 580.2, measured: gpu-1 is quarantined (the card is lost)" {
+	want := proto.Wait{Reason: proto.WaitNoWorkingAgent, GPU: "NVIDIA H200", Driver: "580.2", Cells: 1, Since: since,
+		Message: "1 cell waits (H200, 580.2): 1 agent is quarantined on gpu-1",
+		Detail:  "the card is lost", Advice: "see fleetctl agents list"}
+	if got := WaitsForAgents(r, []proto.AgentInfo{idle}); len(got) != 1 || got[0] != want {
 		t.Errorf("quarantined: %+v", got)
 	}
 	if got := WaitsForAgents(r, []proto.AgentInfo{idle, there}); len(got) != 0 {

@@ -28,10 +28,11 @@ func TestTroublesAreSaid(t *testing.T) {
 		agents   bool // whether agents are asked for all the same
 	}{
 		"queue": {trouble(coordinator.PartQueue, "publish tasks: batch is incomplete"),
-			[]string{"NATS cannot store tasks or results, for 3 min now: publish tasks: batch is incomplete; ", "free some space. The built-in server then recovers by itself"}, false},
+			[]string{"store tasks or results, for 3 min: publish tasks: batch is incomplete; free some space"}, false},
 		"store": {trouble(coordinator.PartTraces, "connection refused") + "," + trouble(coordinator.PartPrograms, "store is full"),
-			[]string{"cannot read the trace store, so it cannot compute boundaries, for 3 min now: connection refused; ", "cannot write to the trace store", "store is full"}, true},
-		"new":  {trouble("printer", "out of paper"), []string{"cannot use a service that it needs (printer), for 3 min now: out of paper"}, true},
+			[]string{"cannot be read, so cells get no boundaries, for 3 min: connection refused; start it"}, true},
+		"new": {trouble("printer", "out of paper"),
+			[]string{"cannot use a service that it needs (printer), for 3 min: out of paper"}, true},
 		"none": {"", nil, true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -45,8 +45,7 @@ func (s *server) waits(ctx context.Context, running bool, authorization string, 
 		return append(out, coordinator.Trouble{Part: coordinator.PartQueue, Message: err.Error()}.Wait())
 	}
 	if err != nil {
-		return append(out, proto.Wait{Reason: proto.WaitAgentsUnknown, Message: "cannot list the agents: NATS does not answer the coordinators",
-			Advice: "start NATS, or check queue.url and the credentials in the coordinators' configuration"})
+		return append(out, coordinator.Trouble{Part: coordinator.PartQueue, Silent: true}.Wait())
 	}
 	return append(out, forAgents(agents)...)
 }

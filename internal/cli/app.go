@@ -24,6 +24,9 @@ type App struct {
 	insecure      bool
 }
 
+// Verbose reports whether --verbose was given.
+func (a *App) Verbose() bool { return a.verbose }
+
 // Logger writes to stderr: warnings, or everything with --verbose.
 func (a *App) Logger() *slog.Logger {
 	level := slog.LevelWarn

@@ -105,7 +105,7 @@ func (p Program) NewRoot(s Streams) *cobra.Command {
 		return exitcode.Usagef("%s%s", flagError(err), endWithHelp(nearestFlag(c, err), c))
 	})
 	root.PersistentFlags().BoolVar(&a.JSON, "json", false, "print the result as one JSON document")
-	root.PersistentFlags().BoolVarP(&a.verbose, "verbose", "v", false, "log details to stderr")
+	root.PersistentFlags().BoolVarP(&a.verbose, "verbose", "v", false, "show whole errors, and log details to stderr")
 	for _, group := range p.Groups {
 		root.AddCommand(group(a)...)
 	}

@@ -3,11 +3,13 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
 	"math"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cause"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -66,18 +68,29 @@ func ShortBands(b proto.Boundary) string {
 	return Bands(b)
 }
 
-// WaitText is what a sweep waits for, for how long at a time, and how it ends.
-func WaitText(w proto.Wait, now time.Time) string {
+// WaitText is what a sweep waits for, for how long, and the next step. It is one short line, unless
+// verbose asks for the whole error.
+func WaitText(w proto.Wait, now time.Time, verbose bool) string {
 	text := w.Message
 	if !w.Since.IsZero() {
-		text += fmt.Sprintf(", for %s now", Roughly(max(0, now.Sub(w.Since))))
+		text += ", for " + Roughly(max(0, now.Sub(w.Since)))
 	}
-	return text + Remedy(w)
+	advice := Prefixed("; ", w.Advice)
+	if verbose {
+		return cause.OneLine(text + Prefixed(": ", w.Detail) + advice)
+	}
+	return cause.Fold(cause.Explain(cause.OneLine(text), w.Detail, cause.LineLimit-cause.Length(advice)) + advice)
 }
 
-// Remedy is what a part of the fleet said and what ends the wait; it goes behind
-// the sentence.
-func Remedy(w proto.Wait) string { return Prefixed(": ", w.Detail) + Prefixed("; ", w.Advice) }
+// TellWaits writes a line to standard error for each cause of some waits.
+func (a *App) TellWaits(waits []proto.Wait) {
+	if !a.Verbose() {
+		waits = cause.DistinctWaits(waits)
+	}
+	for _, w := range waits {
+		fmt.Fprintln(a.Err, WaitText(w, time.Now(), a.Verbose()))
+	}
+}
 
 // RequestTimeout bounds what is asked beside something else, which nothing that is
 // broken may hold up.
@@ -85,16 +98,14 @@ const RequestTimeout = 4 * time.Second
 
 // TellTroubles writes what the leader cannot use beside something else that was
 // asked for, and nothing where no leader answers.
-func TellTroubles(ctx context.Context, w io.Writer, client *api.Client) {
+func (a *App) TellTroubles(ctx context.Context, client *api.Client) {
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout/2)
 	defer cancel()
 	at, err := client.LeaderStatus(ctx)
 	if err != nil {
 		return // the status of the leader is not what was asked for
 	}
-	for _, t := range at.Troubles {
-		WriteNote(w, "", WaitText(t.Wait(), time.Now()))
-	}
+	a.TellWaits(lists.Map(at.Troubles, coordinator.Trouble.Wait))
 }
 
 // AgentsUnknown is why a list of agents was not had within a limit. Nobody but

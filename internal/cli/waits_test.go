@@ -15,11 +15,11 @@ func TestWaitText(t *testing.T) {
 		want  string
 	}{
 		{time.Time{}, "2 cells wait: it is full; make room"},
-		{now.Add(-3 * time.Minute), "2 cells wait, for 3 min now: it is full; make room"},
-		{now.Add(time.Hour), "2 cells wait, for 1 s now: it is full; make room"}, // a clock that is behind
+		{now.Add(-3 * time.Minute), "2 cells wait, for 3 min: it is full; make room"},
+		{now.Add(time.Hour), "2 cells wait, for 1 s: it is full; make room"}, // a clock that is behind
 	} {
 		w.Since = c.since
-		if got := WaitText(w, now); got != c.want {
+		if got := WaitText(w, now, false); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}

@@ -38,7 +38,7 @@ func (a *app) agentsListCommand() *cobra.Command {
 			}
 			agents := answer.Agents
 			a.Warn(answer.Warning)
-			cli.TellTroubles(ctx, a.Err, client)
+			a.TellTroubles(ctx, client)
 			if len(args) > 0 {
 				if agents, err = selectAgents(agents, args[0], which); err != nil {
 					return err

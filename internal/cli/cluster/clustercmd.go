@@ -35,7 +35,7 @@ help metrics). These lines do not change the exit code.`,
 			report := clusterReport{status, askHealth(ctx, client, status)}
 			err = a.Show(report, report.write)
 			if err == nil && status.Leader != "" && len(report.Notes) > 0 { // all that a leader before 0.6.0 can tell
-				cli.TellTroubles(ctx, a.Err, client)
+				a.TellTroubles(ctx, client)
 			}
 			if i := slices.IndexFunc(report.Health.Findings, isAlarm); err == nil && i >= 0 {
 				err = errors.New(report.Health.Findings[i].String())

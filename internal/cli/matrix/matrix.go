@@ -192,9 +192,7 @@ A matrix without target.gpu runs on every GPU model that has an agent.`,
 func (a *app) printStarted(ctx context.Context, client *api.Client, reply coordinator.SubmitReply) error {
 	sweep := follower{client: client, id: reply.Matrix.ID}
 	if report, err := sweep.look(ctx, time.Now()); err == nil {
-		for _, w := range report.Waits {
-			fmt.Fprintln(a.Err, w.Message+cli.Remedy(w))
-		}
+		a.TellWaits(report.Waits)
 	}
 	if a.JSON {
 		a.notices(reply.Notices)
@@ -260,9 +258,7 @@ and --watch, since this command started.`,
 			if wait || watch {
 				return a.follow(ctx, client, report.Matrix.ID, watch)
 			}
-			for _, w := range report.Waits {
-				fmt.Fprintln(a.Err, cli.WaitText(w, time.Now()))
-			}
+			a.TellWaits(report.Waits)
 			return a.printStatus(report, true)
 		})}
 	c.Flags().BoolVar(&wait, "wait", false, "wait until the sweep finishes")
@@ -306,6 +302,7 @@ no longer start sweeps. SWEEP is an id, or the name of a matrix that has one act
 func (a *app) follow(ctx context.Context, client *api.Client, id proto.MatrixID, watch bool) error {
 	p := newProgress(a.Err)
 	p.watch = watch
+	p.verbose = a.Verbose()
 	report, err := awaitSettled(ctx, client, id, p)
 	if err != nil {
 		return a.Explain(err)

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cause"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -25,6 +26,7 @@ type progress struct {
 	w        io.Writer
 	terminal bool
 	watch    bool
+	verbose  bool
 	settledBar
 	settled int
 	stage   string    // the finished runs, and what the formulas wait for
@@ -71,7 +73,7 @@ func (p *progress) show(r proto.Report) {
 		return
 	}
 	if !p.terminal {
-		quiet := min(quietFor, max(time.Second, time.Since(p.began)/3))
+		quiet := min(quietFor, max(firstQuiet, time.Since(p.began)*2/3))
 		finished := settledMore && r.State != "running"
 		if !finished && (!p.moved.After(p.printed) && fitting == "" || time.Since(p.printed) < quiet) {
 			return
@@ -98,8 +100,9 @@ func (p *progress) show(r proto.Report) {
 
 const (
 	barSteps = 1000
-	// quietFor is the least time between two lines of a log. The first lines come sooner.
-	quietFor = 15 * time.Second
+	// The least time between two lines of a log grows from firstQuiet to quietFor.
+	firstQuiet = 3 * time.Second
+	quietFor   = 15 * time.Second
 )
 
 // mostOnScreen is how many of the cells in work a screen lists.
@@ -143,7 +146,7 @@ func (p *progress) screen(r proto.Report) {
 		head = append(head, fmt.Sprintf("the cells are shown as they were %s ago", cli.Roughly(age)))
 	}
 	for _, w := range p.waits {
-		head = append(head, cli.Wrapped(w.Message+cli.Remedy(w)))
+		head = append(head, cli.Wrapped(cli.WaitText(w, time.Now(), p.verbose)))
 	}
 	if still := time.Since(p.moved); still > stillLimit && len(p.waits) == 0 {
 		head = append(head, fmt.Sprintf("no run has finished for %s; fleetctl agents list shows what runs", cli.Roughly(still)))
@@ -214,14 +217,15 @@ func fitted(text string, columns int) (lines []string) {
 // warn takes what a sweep waits for now, and says it once where there is no
 // screen to say it each time.
 func (p *progress) warn(waits []proto.Wait) {
-	p.waits = waits
+	p.waits = cause.DistinctWaits(waits)
 	if p.watch && p.terminal {
 		return
 	}
-	for _, w := range waits {
+	for _, w := range p.waits {
 		if !slices.Contains(p.warned, w.Message) {
 			p.warned = append(p.warned, w.Message)
-			fmt.Fprintln(p.w, w.Message+cli.Remedy(w))
+			w.Since = time.Time{} // the line stays in a log, where an age would soon be wrong
+			fmt.Fprintln(p.w, cli.WaitText(w, time.Now(), p.verbose))
 		}
 	}
 }

@@ -69,7 +69,8 @@ func TestBrokenCard(t *testing.T) {
 		await(t, when, func() bool {
 			s := w.cli(command...)
 			all := strings.Join(strings.Fields(s.out+s.errors), " ")
-			return strings.Contains(all, bad) && strings.Contains(all, "is quarantined") && strings.Contains(all, failed)
+			named := strings.Contains(all, bad) || command[0] == "matrix" // which names only hosts
+			return named && strings.Contains(all, "is quarantined") && strings.Contains(all, failed)
 		})
 	}
 	finishes := func(id proto.MatrixID, cells int) {
@@ -94,7 +95,7 @@ func TestBrokenCard(t *testing.T) {
 	w.down(agentName(1))
 	alone := submit("alone", "232, 240, 248")
 	looks(3)
-	says("the sweep's status says what it waits for, and why", "matrix", "status", string(alone))
+	says("the sweep's status says what it waits for, and why", "matrix", "status", string(alone), "--verbose")
 	if r, err := w.client().Sweep(t.Context(), alone); err != nil || r.Counts.Settled() != 0 || len(results) != 0 {
 		t.Errorf("with a broken card alone: %+v, %d runs, %v", r.Counts, len(results), err)
 	}
