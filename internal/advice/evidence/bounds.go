@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/padding"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -64,9 +65,34 @@ func findFittedBound(in *query, notes []string) (finding, error) {
 	case q.Bytes >= mostBytes:
 		return finding{}, answer.Refusef(answer.OutsideDomain, "at length %d and batch %d the estimate is more than any card has (over %s)", in.q.SeqLen, in.q.Batch, proto.Bytes(mostBytes))
 	}
+	if in.q.Origin == proto.OriginImported && padding.IsPossible(c.Group.Workload) {
+		q, notes = in.allowForPadding(model, q, notes)
+	}
 	f := useFittedBound(in, c, q, outside)
 	f.notes = slices.Concat(notes, f.notes)
 	return f, nil
+}
+
+// allowForPadding adds a note on what a model that pads its input can need. If the runs show that the model does,
+// it raises the bound to that.
+func (in *query) allowForPadding(model fit.Model, bound fit.Quota, notes []string) (fit.Quota, []string) {
+	next, found := padding.NextLength(model, in.q.SeqLen)
+	if !found {
+		return bound, notes
+	}
+	atNext, _ := model.QuotaFor(next, in.q.Batch, bound.Risk) // only ErrOutside is possible, with an answer
+	peak := min(mostBytes, max(atNext.Bytes, padding.MeasuredPeak(model, next, in.q.Batch)))
+	if peak <= bound.Bytes {
+		return bound, notes
+	}
+	note := fmt.Sprintf("if the model pads its input to fixed lengths, this is too low: "+
+		"ask for length %d, the next that was measured", next)
+	if padding.IsLikely(model) {
+		bound.Bytes = peak
+		note = fmt.Sprintf("the measured peaks grow in steps, as when a model pads its input, "+
+			"so this is the answer for length %d, the next that was measured", next)
+	}
+	return bound, append(slices.Clone(notes), note)
 }
 
 // findPeakFormula returns the best fitted curve of peak memory: that of the whole process if the limit is on the

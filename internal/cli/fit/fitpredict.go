@@ -4,12 +4,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/fit/runtable"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/padding"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
@@ -34,6 +36,14 @@ type Forecast struct {
 	Value int64 `json:"value"`
 	Lo    int64 `json:"lo"`
 	Hi    int64 `json:"hi"`
+	// IfPadded is given between two measured lengths, where padding the input would take more than the curve says.
+	IfPadded PaddedPeak `json:"if_padded,omitzero"`
+}
+
+// PaddedPeak is the upper end of the interval at the next measured length.
+type PaddedPeak struct {
+	SeqLen int   `json:"seq_len"`
+	Hi     int64 `json:"hi"`
 }
 
 // predictFlags are the question and the choice of a group.
@@ -51,7 +61,11 @@ new run's peak lies. COEFFICIENTS is a document with a list "coefficients": what
 fit runs, coefficients get and matrix status print with --json.
 
 Where the document holds several groups, flags choose one. Outside the lengths
-and batches that were fitted it refuses unless told to --extrapolate.`,
+and batches that were fitted it refuses unless told to --extrapolate.
+
+A model that pads its input to fixed lengths can need as much as at the next
+measured length. The interval includes that if the runs grow in steps;
+otherwise a warning gives the amount.`,
 		Example: "  fleetctl fit predict coefficients.json --seq-len 500 --batch 1 --chunk-size 64",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.choice.chunkGiven = cmd.Flags().Changed("chunk-size")
@@ -79,6 +93,7 @@ and batches that were fitted it refuses unless told to --extrapolate.`,
 				}
 			}
 			a.warnOfMisses(group)
+			a.warnOfPadding(d)
 			return a.Show(d, d.write)
 		}}
 	c.Flags().IntVar(&f.seqLen, "seq-len", 0, "sequence length in residues (required)")
@@ -132,6 +147,7 @@ func (a *app) readCoefficients(path string) ([]proto.Coefficients, error) {
 // predict answers from the coefficients of one group.
 func predict(group []proto.Coefficients, f predictFlags) (ForecastDocument, error) {
 	d := ForecastDocument{InDomain: true}
+	isPadded := growsInSteps(group)
 	for _, c := range group {
 		if c.IsLimit() {
 			d.addLimit(c, f.seqLen, f.batch)
@@ -149,7 +165,10 @@ func predict(group []proto.Coefficients, f predictFlags) (ForecastDocument, erro
 			return d, fmt.Errorf("the file has two sets of %s coefficients for one group", c.Target)
 		}
 		p := m.Predict(f.seqLen, f.batch)
-		*at = &Forecast{p.Value, p.Lo, p.Hi}
+		*at = &Forecast{Value: p.Value, Lo: p.Lo, Hi: p.Hi}
+		if padding.IsPossible(c.Group.Workload) {
+			(*at).allowForPadding(m, f.seqLen, f.batch, isPadded)
+		}
 		d.InDomain = d.InDomain && p.InDomain
 	}
 	hasPeaks := d.Allocated != nil || d.Reserved != nil || d.Process != nil
@@ -203,15 +222,21 @@ func (d ForecastDocument) write(w io.Writer) {
 		return
 	}
 	t := cli.NewTable(w, "PEAK", "EXPECTED", "INTERVAL")
-	for _, row := range []struct {
-		name string
-		f    *Forecast
-	}{{"allocated", d.Allocated}, {"reserved", d.Reserved}, {"process", d.Process}} {
-		if row.f != nil {
-			t.Row(row.name, wholeMiB(row.f.Value), wholeMiB(row.f.Lo)+" .. "+wholeMiB(row.f.Hi))
-		}
+	for _, row := range d.rows() {
+		t.Row(row.name, wholeMiB(row.forecast.Value), wholeMiB(row.forecast.Lo)+" .. "+wholeMiB(row.forecast.Hi))
 	}
 	t.Flush()
+}
+
+type forecastRow struct {
+	name     string
+	forecast *Forecast
+}
+
+// rows returns the peaks that the document has, smallest first.
+func (d ForecastDocument) rows() []forecastRow {
+	all := []forecastRow{{"allocated", d.Allocated}, {"reserved", d.Reserved}, {"process", d.Process}}
+	return slices.DeleteFunc(all, func(row forecastRow) bool { return row.forecast == nil })
 }
 
 // wholeMiB is an amount to the MiB: a prediction has no decimals to show.

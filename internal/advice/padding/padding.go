@@ -1,0 +1,72 @@
+// Package padding allows for models that pad their input to a few fixed lengths, as Chai-1 and AlphaFold 3 do.
+// Their memory grows in steps, so a curve through their runs is too low between two measured lengths.
+// A run at the next measured length is padded at least as far, which makes it an upper bound.
+package padding
+
+import (
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const (
+	// clearGrowth is a growth, as a share of the peak, that is more than a curve usually misses its runs by.
+	clearGrowth = 0.01
+	// flatShare is the part of the curve's growth below which two runs count as equal.
+	flatShare = 0.25
+)
+
+// IsPossible reports whether runs may be of a model that pads. ESMFold is known not to.
+func IsPossible(workload proto.Workload) bool {
+	return workload.Name != "esmfold"
+}
+
+// IsLikely reports whether the runs show a step: two lengths with the same peak, where the curve clearly grows.
+// False does not rule padding out, since runs at one length of each step lie on a smooth curve.
+func IsLikely(m fit.Model) bool {
+	for _, short := range m.Measured {
+		for _, long := range m.Measured {
+			if short.Batch == long.Batch && short.SeqLen < long.SeqLen && isFlat(m, short, long) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func isFlat(m fit.Model, short, long fit.Measured) bool {
+	expected := curveAt(m, long) - curveAt(m, short)
+	measured := float64(long.Hi - short.Lo) // the most that rounding allows
+	return expected > clearGrowth*float64(long.Hi) && measured < flatShare*expected
+}
+
+// curveAt adds up the terms. Model.Predict would pull the sum towards the measured peaks.
+func curveAt(m fit.Model, run fit.Measured) float64 {
+	sum := 0.0
+	for _, term := range m.Terms {
+		sum += term.Value * fit.Variable(term.Name, run.SeqLen, run.Batch)
+	}
+	return sum
+}
+
+// NextLength returns the shortest measured length above seqLen.
+// It returns false if seqLen was measured itself, or if nothing longer was.
+func NextLength(m fit.Model, seqLen int) (int, bool) {
+	next := m.Domain.SeqLen[1] // all that is known of a model that lists no runs
+	for _, run := range m.Measured {
+		if run.SeqLen >= seqLen {
+			next = min(next, run.SeqLen)
+		}
+	}
+	return next, next > seqLen && seqLen != m.Domain.SeqLen[0]
+}
+
+// MeasuredPeak returns the highest peak of the runs that are no larger than the given size, or 0.
+func MeasuredPeak(m fit.Model, seqLen, batch int) int64 {
+	var peak int64
+	for _, run := range m.Measured {
+		if run.SeqLen <= seqLen && run.Batch <= batch {
+			peak = max(peak, run.Hi)
+		}
+	}
+	return peak
+}
